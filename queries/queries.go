@@ -40,7 +40,7 @@ type Row[K comparable, V any] struct {
 	Value     V
 	Timestamp model.Timestamp
 	Window    model.Window
-	// Watermark indicates completeness: the row reflects all on-time results before it.
+	// Watermark indicates completeness: the row reflects all on-time results with earlier timestamps.
 	Watermark model.Timestamp
 }
 
@@ -49,7 +49,7 @@ type Row[K comparable, V any] struct {
 // Each task is read at a different instant, so a page is not a consistent snapshot of the table.
 type Page[K comparable, V any] struct {
 	Rows []Row[K, V]
-	// Watermark is as in a Row.
+	// Watermark indicates completeness: the rows reflect all on-time results with earlier timestamps.
 	Watermark model.Timestamp
 	// More reports that the page was truncated at the limit. Next is then the first key not returned.
 	More bool

@@ -38,7 +38,7 @@ func collectionHasTTL(c *model.Collection) bool {
 	return n.Traits.Expires || slices.ContainsFunc(inputs, collectionHasTTL)
 }
 
-// alignExpiry prepares a and b for a join. If the rows of both expire, it delays each deletion until the other
+// alignExpiry prepares tables a and b for a join. If the rows of both expire, it delays each deletion until the other
 // input's watermark catches up. The kind and opts are those of the join.
 func alignExpiry[A, B any](a model.PCollection[A], b model.PCollection[B], kind string, opts []model.Option) (model.PCollection[A], model.PCollection[B]) {
 	if !hasRowTTL(a) || !hasRowTTL(b) {
@@ -117,7 +117,7 @@ func addExpiryAlignment(cs []model.Input, edges []rowAdapter) (rows []*model.Nod
 // lateDeletions delays deletions until the watermark reaches them. Later changes of the same row queue after the
 // deletion, so that a new row is not joined with the old row's partners. Other inserts are not delayed.
 //
-// Invariant: the queue of a key is in time order, and the timer is set for its first entry.
+// Invariant: the queue of a key is in time order, and the timer is set for the first queued change.
 type lateDeletions struct {
 	waiting state.Value[[]rowChange]
 	due     state.EventTimer
@@ -167,7 +167,7 @@ func (l lateDeletions) calls(op *engine.Op, s state.Scope, outs [][]any) engine.
 	}
 }
 
-// An alignedJoinOutput emits each change to its input of the join.
+// An alignedJoinOutput emits each row change to the join input that the change belongs to.
 //
 // Each input is buffered in its own channel. A deletion must not overtake an insert buffered in another channel,
 // because the two rows may join.

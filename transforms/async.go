@@ -16,7 +16,7 @@ import (
 // Calls configures the concurrency, timeout and retries of [Async] and [AsyncBatches].
 type Calls struct {
 	// AtOnce is the maximum number of concurrent calls across all tasks. Each task gets an equal share, and at least
-	// one, so a single busy task cannot use all of it. On the Kafka runner, the shares are per worker.
+	// one, so a single busy task cannot use the whole limit. On the Kafka runner, the shares are per worker.
 	AtOnce int
 	// Timeout is the context timeout of each attempt; 0 means none.
 	Timeout time.Duration

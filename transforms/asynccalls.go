@@ -23,18 +23,18 @@ type asyncCalls struct {
 	op             *engine.Op
 	calls          Calls
 	hasDeadLetters bool // failures produce dead letters instead of failing the job
-	paced          bool // see asyncFunction
+	paced          bool // the calls only wait for a rate limiter (LimitRate)
 	ctx            context.Context
 	ready          func()
 	after          func(time.Duration, func()) (stop func() bool)
 	random         func(int64) int64
 	started        bool // the task has started
-	// save appends an element of a call to a checkpoint's list; take restores such a list.
+	// save appends element i of a call to a checkpoint's list of pending elements; take resubmits such a list on restore.
 	save func(elements asyncElements, i int, m *model.Meta, into any)
 	take func(from any)
-	// waiting holds the calls that have not started, in input order. The last may still grow.
+	// waiting holds the calls that have not started, in input order. The last call may still receive elements.
 	waiting       []*asyncCall
-	minHolds      []*asyncCall // waiting calls whose hold is below that of every later call, in order
+	minHolds      []*asyncCall // waiting calls with a lower watermark hold than every later call, in order
 	queued        int          // number of elements in the waiting calls
 	lastInputStep uint64       // scheduling step in which the last element arrived
 	// unsent holds the started calls whose results have not been emitted, in input order. retries holds the subset
@@ -56,10 +56,10 @@ type asyncCall struct {
 	number   uint64 // sequence number; a call split from a failed batch inherits it
 	elements asyncElements
 	metas    []model.Meta
-	origins  []int           // origin of each element; see engine.Op
+	origins  []int           // origin of each element; see engine.Op.Origin
 	hold     model.Timestamp // lowest watermark hold of the elements
 	tried    int             // attempts of this call
-	attempts int             // attempts of this call and of the failed batch it was split from
+	attempts int             // tried, plus the attempts of the failed batch that this call was split from
 	stop     func() bool     // cancels the backoff timer
 	err      error
 	done     bool
@@ -176,9 +176,9 @@ func (a *asyncCalls) recordElementMeta(q *asyncCall, m *model.Meta) {
 		a.minHolds = a.minHolds[:n-1]
 	}
 	a.minHolds = append(a.minHolds, q)
-	if len(q.metas) == a.batchSize { // a partial batch waits for the rest of the available input
+	if len(q.metas) == a.batchSize { // start only full batches; a partial one waits for more input
 		if a.pool != nil && len(a.finished) > 0 {
-			// The task may be waiting in an upstream LimitRate. Unless slots are freed here, the paced elements would
+			// The task may be waiting in an upstream LimitRate. Unless call slots are freed here, rate-limited elements would
 			// queue up, and then start in a burst.
 			a.collectFinished()
 		}
@@ -195,7 +195,7 @@ func (a *asyncCalls) collectFinished() {
 	a.setBusy(a.Waits())
 }
 
-// setBusy reports to the pool whether the task has calls outstanding.
+// setBusy reports to the shared concurrency pool whether the task has calls outstanding.
 func (a *asyncCalls) setBusy(busy bool) {
 	if a.pool == nil || a.busy == busy {
 		return
@@ -207,7 +207,7 @@ func (a *asyncCalls) setBusy(busy bool) {
 	}
 }
 
-// Settle emits the available results and, if all is set, waits for the rest. It implements [engine.AsyncOperator].
+// Settle emits the available results and, if all is set, waits for all pending calls. It implements [engine.AsyncOperator].
 func (a *asyncCalls) Settle(all bool) {
 	for {
 		a.collectFinished()
@@ -296,7 +296,7 @@ func (a *asyncCalls) Save(into func(origin int) any) {
 // Resume resubmits elements restored from a checkpoint. It implements [engine.AsyncOperator].
 func (a *asyncCalls) Resume(from any) { a.take(from) }
 
-// startCalls starts calls while slots are free. It starts a partial batch only if allowPartial is set.
+// startCalls starts queued calls up to the concurrency limit. It starts a partial batch only if allowPartial is set.
 func (a *asyncCalls) startCalls(allowPartial bool) {
 	if !a.started || a.op.Failed() {
 		return
@@ -324,7 +324,7 @@ func (a *asyncCalls) startCalls(allowPartial bool) {
 	}
 }
 
-// scheduleAttempt makes an attempt after a pause, in another goroutine.
+// scheduleAttempt runs an attempt of call q in another goroutine, after the given pause.
 func (a *asyncCalls) scheduleAttempt(q *asyncCall, pause time.Duration) {
 	q.stop = a.after(pause, func() { a.runAttempt(q) })
 }
@@ -374,7 +374,8 @@ func (a *asyncCalls) isFatal(err error) bool {
 	return a.ctx.Err() != nil || errors.As(err, new(noDeadLetterError)) || errors.As(err, new(resultCountError))
 }
 
-// emitFinished emits the finished results that the ordering mode allows.
+// emitFinished emits the results of finished calls. Unless Calls.Unordered is set, it stops at the first
+// unfinished call.
 func (a *asyncCalls) emitFinished() {
 	left := a.unsent[:0]
 	for _, q := range a.unsent {

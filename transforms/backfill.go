@@ -59,7 +59,8 @@ func readPeriod[T any](p *model.Pipeline, src source.Source[T], span period) mod
 	}, model.Name(filter))
 }
 
-// A period is the non-generic part of a periodSource. Splits and positions pass through unchanged, so runners use all
+// A period is one source of a [Backfill] with its side of the cut-over time. It is the non-generic part of a
+// periodSource. Splits and positions pass through unchanged, so runners use all
 // optional interfaces of the wrapped source directly.
 type period struct {
 	inner interface {
@@ -122,7 +123,7 @@ func (s *period) Describe() string {
 	return s.describeBound()
 }
 
-// Continues reports whether positions saved under another description remain valid.
+// Continues reports whether read positions saved under the earlier source description, was, remain valid.
 func (s *period) Continues(was string) (bool, error) {
 	bound, inner, _ := strings.Cut(was, ": ")
 	if bound != s.describeBound() {

@@ -93,7 +93,7 @@ func (b batches[K, V]) OnWindowExpiration(_ context.Context, f *Firing[K], out O
 	return b.emit(f, out)
 }
 
-// emit emits the buffered values. If the last one overflowed the batch, it starts the next batch.
+// emit emits the buffered values. If the last value overflowed the batch, that value starts the next batch.
 func (b batches[K, V]) emit(f *Firing[K], out Output[model.KV[K, []V]]) error {
 	latest, waiting := b.latest.Lookup(f)
 	if !waiting {
@@ -109,7 +109,7 @@ func (b batches[K, V]) emit(f *Firing[K], out Output[model.KV[K, []V]]) error {
 		batch = batch[:last:last]
 	}
 	at := max(f.Timestamp, latest)
-	uncounted := b.limits.Bytes > 0 && size.Bytes == 0 // as in recordValue
+	uncounted := b.limits.Bytes > 0 && size.Bytes == 0 // restored from a job without a byte limit
 	if uncounted || !b.isWithinLimits(len(batch), size.Bytes) {
 		first, bytes := 0, 0
 		for i := range batch {
@@ -136,7 +136,7 @@ type batchLimiter struct {
 	buffer sync.Pool                    // of *[]byte
 	latest state.Value[model.Timestamp] // latest timestamp in the batch
 	due    state.ProcessingTimer        // fires when the batch is full or Wait has elapsed
-	end    state.EventTimer             // the end of a window with an allowed lateness
+	end    state.EventTimer             // fires at the end of a window that has an allowed lateness
 	size   state.Value[batchSize]       // used only if Bytes or Wait is set
 }
 
@@ -175,7 +175,7 @@ func (b *batchLimiter) encodedSize(v any) (int, error) {
 }
 
 // isWithinLimits reports whether a batch of n values and the given size is within the limits. A restored batch can
-// exceed them if the limits were lowered.
+// exceed the limits if an upgrade lowered them.
 func (b *batchLimiter) isWithinLimits(n, bytes int) bool {
 	return n == 1 || (b.limits.Values == 0 || n <= b.limits.Values) && (b.limits.Bytes == 0 || bytes <= b.limits.Bytes)
 }

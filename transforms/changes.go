@@ -98,7 +98,7 @@ func Changes[T any](c model.PCollection[T], opts ...model.Option) model.PCollect
 	return model.OutputOf[Change[T]](p, addRestatedRows(log, rowAdapterFor[Change[T]](), rowRestatementConfig{perWindow: true}, beside), 0)
 }
 
-// changelog is [Changes] without the repeated rows. It is stateless.
+// changelog is the stateless part of [Changes]: it does not re-emit a key's remaining row after a Delete.
 func changelog[T any](c model.PCollection[T], opts []model.Option) model.PCollection[Change[T]] {
 	encode, err := coderForType(reflect.TypeFor[T](), "element")
 	if w := windowingOf(c); w != nil && w.Several != nil {
@@ -118,7 +118,7 @@ func changelog[T any](c model.PCollection[T], opts []model.Option) model.PCollec
 	})
 }
 
-// A changeBuffer buffers the retractions and replacements of one update.
+// A changeBuffer buffers the retractions and replacements of one atomic update, to pair them into changes.
 type changeBuffer[T any] struct {
 	op       *engine.Op
 	next     engine.Emit[Change[T]]
@@ -239,7 +239,7 @@ func (p *changeMatcher) matchPairs(olds, nows int) {
 		rows[r] = append(rows[r], i)
 	}
 	replaces := make([]int, nows)  // index of the replaced element, or -1
-	replaced := make([]bool, olds) // not derivable from rows, where keys with a NaN never match
+	replaced := make([]bool, olds) // not derivable from the rows map, where keys with a NaN never match
 	for i := range nows {
 		replaces[i] = -1
 		if r := changedRowIDOf(p.now(i)); !said[i] && len(rows[r]) > 0 {

@@ -87,8 +87,8 @@ func normalizeStrategy(s model.WindowingStrategy) model.WindowingStrategy {
 	return s
 }
 
-// commonWindowing returns a windowing that all of cs can be converted to. Windows are assigned if they are in any
-// input, and merged only if they are in all inputs.
+// commonWindowing returns a windowing that all of cs can be converted to. Its windows count as assigned if any input's
+// windows are assigned, and as merged only if the windows of all inputs are merged.
 func commonWindowing(cs ...model.Input) *model.Windowing {
 	var w *model.Windowing
 	for _, c := range cs {
@@ -107,7 +107,7 @@ func commonWindowing(cs ...model.Input) *model.Windowing {
 	return w
 }
 
-// conformWindowing converts c to the assigned and merged status of w.
+// conformWindowing adds a transform, if needed, so that c agrees with w on whether windows are assigned and merged.
 //
 //go:noinline
 func conformWindowing[T any](c model.PCollection[T], w *model.Windowing) model.PCollection[T] {

@@ -82,7 +82,7 @@ type oneOf[A, B, C, D, E any] struct {
 	E *E
 }
 
-// lists holds the values of a key, by input.
+// lists holds the values of a key, in one slice per input of the CoGroup.
 type lists[A, B, C, D, E any] struct {
 	a []A
 	b []B
@@ -127,7 +127,8 @@ func (g multiCoGroupConfig) validate() error {
 	return err
 }
 
-// coGroups flattens the inputs and groups them by key. It calls inputs inside the transform's name scope.
+// coGroups flattens the inputs and groups them by key. It calls the inputs function inside the composite
+// transform's name scope.
 func coGroups[K comparable, A, B, C, D, E, R any](g multiCoGroupConfig, inputs func() []model.PCollection[model.KV[K, oneOf[A, B, C, D, E]]], fn func(K, *lists[A, B, C, D, E], func(R))) (out model.PCollection[R]) {
 	if err := g.validate(); err != nil {
 		return model.Add1[R](g.inputs[0].Pipeline(), model.Definition{Kind: g.kind, Inputs: inputList(g.inputs[0]), Err: err, Options: g.opts})

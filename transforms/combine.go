@@ -126,8 +126,8 @@ func globally[T, A, O any](c model.PCollection[T], kind string, by func() model.
 	return out
 }
 
-// lateDataOptions returns the option that sends dropped elements to l. It returns no options if late is
-// empty.
+// lateDataOptions returns the option that sends dropped elements to l. It returns no options if late, the user's
+// LateData options, is empty.
 //
 //go:noinline
 func lateDataOptions[T any](l *model.LateData[T], late []model.Option) []model.Option {
@@ -137,8 +137,8 @@ func lateDataOptions[T any](l *model.LateData[T], late []model.Option) []model.O
 	return []model.Option{l.To()}
 }
 
-// forwardLate sends the dropped elements to late, the LateData options of a transform on c, converting each with
-// value. It returns false after a construction error.
+// forwardLate passes the late elements that an inner transform dropped to the user's LateData options, late. It converts
+// each element back to the type of c with the value function. It returns false after a construction error.
 //
 //go:noinline
 func forwardLate[T, G any](c model.PCollection[T], dropped *model.LateData[G], late []model.Option, value func(G) T) bool {
@@ -158,7 +158,7 @@ func forwardLate[T, G any](c model.PCollection[T], dropped *model.LateData[G], l
 	})
 }
 
-// inCompositeScope builds a composite transform, whose name prefixes the names of its parts.
+// inCompositeScope builds a composite transform, whose name prefixes the names of the transforms that build adds.
 //
 //go:noinline
 func inCompositeScope(c model.Input, kind string, opts []model.Option, build func()) {
@@ -262,7 +262,7 @@ func firstPanes[T any](c model.PCollection[T]) model.PCollection[T] {
 	})
 }
 
-// keyedByItself makes each element a key, and combines equal ones.
+// keyedByItself uses each element as its own key, and aggregates equal elements with the given combiner.
 func keyedByItself[T comparable, A, O any](c model.PCollection[T], by func() model.Combiner[struct{}, A, O], late []model.Option) model.PCollection[model.KV[T, O]] {
 	keyed := mapBatched(c, "Key", func(v T) model.KV[T, struct{}] { return model.KV[T, struct{}]{Key: v} }, func(vs []T, kvs []model.KV[T, struct{}]) {
 		for i := range kvs[:len(vs)] {

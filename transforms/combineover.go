@@ -72,7 +72,7 @@ type combineOver[K comparable, V, A, O any] struct {
 	over    Preceding
 	results *encodingComparer
 	by      model.Combiner[V, A, O]
-	// keys stores a pointer per key, so that a call needs one lookup and no copy. Go also instantiates a cell of
+	// keys stores a pointer to each key's state, so that a callback needs one lookup and no copy. Go also instantiates a cell of
 	// pointers only once for all types.
 	keys state.Value[*overKey[V, A, O]]
 	due  state.EventTimer // fires when the watermark passes the earliest waiting element, or when the state can be released

@@ -25,7 +25,7 @@ func (t *overTask[K, V, A, O]) applyLateElement(k *overKey[V, A, O], at, waterma
 		}
 	}
 	k.Results[own] = overResult[O]{1, t.now[own-first]}
-	t.emit(&k.Elements[own], &k.Results[own], false) // emit it last, so that Changes pairs the others
+	t.emit(&k.Elements[own], &k.Results[own], false) // last, so that Changes pairs each retraction with its correction
 	t.op.EndUpdate()
 	clear(t.now)
 	if own == len(k.Elements)-1 {

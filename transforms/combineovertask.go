@@ -10,7 +10,7 @@ import (
 
 // An overTask is the per-task working memory of a [CombineOver]. Only keyed state persists between calls.
 //
-// Invariant: a waiting element is not late and has no result yet.
+// Invariant: an element that is waiting for the watermark is not late and has no result yet.
 type overTask[K comparable, V, A, O any] struct {
 	over    Preceding
 	results *encodingComparer
@@ -23,7 +23,7 @@ type overTask[K comparable, V, A, O any] struct {
 	meta    model.Meta
 	out     model.KV[K, Pair[V, O]]
 	element model.KV[K, V] // input of the combiner, for error messages
-	now     []O            // scratch
+	now     []O            // scratch buffer for recomputed results
 }
 
 // retainsElements reports whether elements are kept after their result is emitted.
@@ -86,8 +86,8 @@ func (t *overTask[K, V, A, O]) emitReadyResults(k *overKey[V, A, O]) bool {
 	return true
 }
 
-// removePoisonElements removes poison elements from the first waiting elements, which have the same time. It reports
-// whether it removed any. A checkpoint may already contain them, so the filter on the input is not enough.
+// removePoisonElements removes poison elements from the waiting elements with the earliest timestamp. It reports
+// whether it removed any. A checkpoint may already contain poison elements, so filtering the input is not enough.
 func (t *overTask[K, V, A, O]) removePoisonElements(k *overKey[V, A, O]) (removed bool) {
 	at := k.Elements[k.Passed].At
 	for i := k.Passed; i < len(k.Elements) && k.Elements[i].At == at; {
@@ -110,7 +110,7 @@ func (t *overTask[K, V, A, O]) emitEarliestResults(k *overKey[V, A, O]) {
 	for ; k.Passed < len(k.Elements) && k.Elements[k.Passed].At == at; k.Passed++ {
 		t.fold.add(&k.Fold, k.Elements[k.Passed].Value)
 	}
-	if k.Passed > first+1 { // the result is shared, so a failure in it identifies no single element
+	if k.Passed > first+1 { // the result is shared, so a failure to compute it cannot be blamed on one element
 		t.op.Enter(&t.meta, &t.element)
 	}
 	r := overResult[O]{Result: t.fold.result(&k.Fold)}

@@ -150,7 +150,7 @@ func Top[T any](n int, compare func(a, b T) int) func() model.Combiner[T, []T, [
 
 // top keeps up to n values in descending order, with ties in arrival order.
 //
-// An accumulator from an older checkpoint may be a min-heap. The first Add that changes it sorts it.
+// An accumulator from an older checkpoint may be a min-heap. The first Add that changes such an accumulator sorts it.
 type top[T any] struct {
 	n       int
 	compare func(a, b T) int

@@ -78,7 +78,7 @@ func (r deadLetterRequest) Refuse(p *model.Pipeline) error {
 	return errors.New("this transform does not accept transforms.DeadLetters; pass the option to TryMap, Async or AsyncBatches")
 }
 
-// attach binds the DeadLetters to n, unless it is already bound.
+// attach binds the DeadLetters to transform n, unless the DeadLetters is already bound.
 func (r deadLetterRequest) attach(p *model.Pipeline, n *model.Node) {
 	if r.to.pipeline == nil {
 		*r.to = deadLetterOutput{p, n}

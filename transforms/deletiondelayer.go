@@ -15,14 +15,14 @@ type deletionDelayer[K comparable, V any] struct {
 	// deletes reports whether a change removes a row. sameRow reports whether two changes must stay in order.
 	deletes func(s state.Scope, change *V) bool
 	sameRow func(a, b *V) bool
-	// commutes reports whether a change is independent of all others, which saves the scan of the queue. It may be nil.
+	// commutes reports whether a change is independent of all others, so that the queue need not be scanned. It may be nil.
 	commutes func(change *V) bool
 
 	queue state.OrderedList[V]
 	due   state.EventTimer
 }
 
-// cells appends the delayer's state cells to those of its operator.
+// cells appends the delayer's state cells to others, the state cells of its operator.
 func (h *deletionDelayer[K, V]) cells(others ...state.Cell) []state.Cell {
 	if h == nil {
 		return others
@@ -60,7 +60,8 @@ func (h *deletionDelayer[K, V]) calls(s state.Scope, process func(*model.Meta, *
 	return calls
 }
 
-// delayIfNeeded queues a change if it must wait, and reports whether it did.
+// delayIfNeeded queues a deletion, or a change that must follow a queued change of the same row. It reports whether it
+// queued the change.
 func (h *deletionDelayer[K, V]) delayIfNeeded(s state.Scope, at model.Timestamp, change *V) bool {
 	waits := h.deletes(s, change) && !inputEnded(s)
 	if h.commutes == nil || !h.commutes(change) {

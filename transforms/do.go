@@ -24,7 +24,7 @@ type outputState[T any] struct {
 // A currentElement holds the element that a task's function is currently processing.
 type currentElement struct {
 	meta *model.Meta // nil when emitting is not allowed
-	v    any         // a pointer
+	v    any         // points to the element's value
 	err  error       // error from Emit or EmitAt
 	// flushed is set if the DoFn is a Flusher. In that case last holds a copy of the latest element's metadata, because
 	// meta is valid only during the call. given reports whether last is set.
@@ -40,7 +40,7 @@ func (in *currentElement) set(m *model.Meta, v any) {
 	}
 }
 
-// flush calls f, which may emit in the global window.
+// flush calls f.Flush, which may emit only if the last element was in the global window.
 func (in *currentElement) flush(ctx context.Context, f Flusher) error {
 	in.meta, in.v, in.err = nil, nil, nil
 	if in.given && in.last.Window == model.GlobalWindow {
@@ -243,7 +243,7 @@ func newFirstOutput[U any](op *engine.Op, in *currentElement, outs []any) Output
 	return out
 }
 
-// canBatchOutput reports whether the results of a [doSpec] for one batch share a window.
+// canBatchOutput reports whether op can emit in batches, because all outputs for one input batch have the same window.
 //
 //go:noinline
 func canBatchOutput(op *engine.Op) bool {
@@ -263,7 +263,7 @@ func doDefinition(c model.Input, kind string, missing bool, opts []model.Option)
 	}
 }
 
-// doSpec returns the spec of a transform. Each task calls build to create its per-element function.
+// doSpec returns the FusedSpec of a Do-like transform. Each task calls build to create its per-element function.
 //
 //go:noinline
 func doSpec[T any](build func(op *engine.Op, outs [][]any, in *currentElement) func(context.Context, model.Element[T]) error) engine.FuseFunc {

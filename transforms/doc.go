@@ -32,7 +32,7 @@ func inputList(cs ...model.Input) []model.Input { return cs }
 //
 //go:noinline
 func addElementwise[T, U any](c model.PCollection[T], kind string, traits model.Traits, missing bool, f func(*engine.Op, engine.Emit[U]) engine.Emit[T], opts []model.Option) model.PCollection[U] {
-	spec := func(op *engine.Op, outs [][]any) any { return f(op, engine.Tee[U](outs[0])) } // calling fuse would instantiate one more function
+	spec := func(op *engine.Op, outs [][]any) any { return f(op, engine.Tee[U](outs[0])) } // avoids instantiating singleOutputFusedSpec
 	p, n := addFused(c, kind, traits, missing, spec, reflect.TypeFor[U](), opts)
 	return model.OutputOf[U](p, n, 0)
 }
@@ -90,7 +90,7 @@ func checkEncodable(t reflect.Type, what string) error {
 	return fmt.Errorf("the %s cannot be encoded: %w", what, err)
 }
 
-// coderForType returns the encoding of type t, or the error of checkEncodable.
+// coderForType returns the coder for type t, or the error of checkEncodable.
 func coderForType(t reflect.Type, what string) (*coder.Untyped, error) {
 	if err := checkEncodable(t, what); err != nil {
 		return nil, err

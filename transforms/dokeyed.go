@@ -108,7 +108,7 @@ type keyedFunc[K comparable, V, U any] struct {
 
 func (f keyedFunc[K, V, U]) Cells() []state.Cell { return f.cells }
 
-// plain distinguishes keyedFunc from a user-defined KeyedDoFn.
+// plain is a marker method that distinguishes keyedFunc from a user-defined KeyedDoFn.
 func (f keyedFunc[K, V, U]) plain() {}
 
 func (f keyedFunc[K, V, U]) Process(ctx context.Context, e *Keyed[K, V], out Output[U]) error {
@@ -209,7 +209,7 @@ func firstError(err error, in *currentElement) error {
 	return in.err
 }
 
-// checkSameCells returns an error if an instance of fn has another type or other cells.
+// checkSameCells returns an error if fn, the result of of.Instance, has a different type or different state cells.
 func checkSameCells[K comparable, V, U any](layout *binding.Layout, of, fn KeyedDoFn[K, V, U]) error {
 	if reflect.TypeOf(of) != reflect.TypeOf(fn) {
 		return fmt.Errorf("method Instance returned a %[2]T for a %[1]T; it must return the same type", of, fn)

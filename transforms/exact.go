@@ -11,7 +11,7 @@ import (
 // Sums and means over an input with retractions are exact, so that a retracted value leaves no rounding error,
 // infinity or NaN. The accumulator is a slice of the value type. See engine.Retractor.
 
-// The accumulator of a floating-point sum begins with four counts, each with a high and a low part: NaNs, positive
+// The accumulator of a floating-point sum begins with four counts, each stored as a high and a low word: NaNs, positive
 // infinities, negative infinities and all values. They are followed by the place of the first digit and the digits
 // of the sum of the finite values, least significant first. A digit d at place p represents d*2^(12p-1074) and is
 // between -4096 and 4096.
@@ -25,7 +25,7 @@ const (
 
 	exactBits        = 12
 	exactMinExponent = -1074   // the exponent of the smallest float
-	exactCarry       = 1 << 20 // the limit of a low part; a float32 counts up to 1<<24
+	exactCarry       = 1 << 20 // the limit of a count's low word; a float32 is exact up to 1<<24
 )
 
 // floatSum is the combiner of Sum for floats. It implements engine.Retractor instead of [model.Inverter].
@@ -64,7 +64,7 @@ func exceedsFloat64Precision[N Number]() bool {
 	return !isFloat[N]() && uint64(N(large)) == large
 }
 
-// exactAdd adds v, or subtracts it if sign is -1.
+// exactAdd adds v to an exact accumulator, or subtracts it if sign is -1.
 func exactAdd[N Number](acc *[]N, v N, sign int64) {
 	if *acc == nil {
 		*acc = make([]N, exactDigits, exactDigits+6)
@@ -114,7 +114,7 @@ func exactCarryUnit[N Number]() N {
 	return N(n)
 }
 
-// exactCarryOf returns the carry of a low part n: 1, -1 or 0.
+// exactCarryOf returns the carry out of a count's low word n: 1, -1 or 0.
 func exactCarryOf[N Number](n N) N {
 	switch u := exactCarryUnit[N](); {
 	case n >= u:
@@ -125,7 +125,7 @@ func exactCarryOf[N Number](n N) N {
 	return 0
 }
 
-// exactAddToDigit adds d to the digit at place, and carries.
+// exactAddToDigit adds d to the digit at place, and propagates the carry to higher digits.
 func exactAddToDigit[N Number](acc *[]N, place int, d float64) {
 	for d != 0 {
 		i := exactDigitIndex(acc, place)
@@ -167,7 +167,7 @@ func exactDigitIndex[N Number](acc *[]N, place int) int {
 	return i
 }
 
-// exactTrimZeros drops zeros at both ends of the digits.
+// exactTrimZeros removes the accumulator's leading and trailing zero digits.
 func exactTrimZeros[N Number](acc *[]N) {
 	a := *acc
 	for len(a) > exactDigits && a[len(a)-1] == 0 {
@@ -233,7 +233,7 @@ func exactFiniteSum[N Number](acc []N) *big.Float {
 	return total.SetMantExp(total, int(acc[exactPlace])*exactBits+exactMinExponent)
 }
 
-// exactSum returns the sum, rounded once.
+// exactSum returns the sum in an exact accumulator, rounded only once.
 func exactSum[N Number](of *[]N) N {
 	acc := *of
 	if acc == nil {
@@ -252,7 +252,7 @@ func exactSum[N Number](of *[]N) N {
 	return N(f)
 }
 
-// exactMean returns the mean. The sum may be too large for a float.
+// exactMean returns the mean of an exact accumulator, even if the sum would overflow a float.
 func exactMean[N Number](of *[]N) float64 {
 	acc := *of
 	if acc == nil || exactCountAt(acc, exactCount) == 0 {

@@ -88,7 +88,7 @@ type fillGaps[K comparable, V any] struct {
 	between       func(before, after V, part float64) V
 	ahead         timeOrderedBuffer[V]
 	last          state.Value[stamped[V]] // the last value that the watermark passed, if a grid point may need it
-	// point holds the watermark at the next grid point that may need the last value. It fires when the watermark has
+	// The point timer holds the watermark at the next grid point that may need the last value. It fires when the watermark has
 	// passed that grid point or, when interpolating, once no next value can arrive within MaxGap.
 	point state.EventTimer
 }
@@ -135,7 +135,7 @@ func (g *fillGaps[K, V]) calls(op *engine.Op, s state.Scope, next engine.Emit[mo
 	}
 }
 
-// dropUnneededValue removes a value that no point needs. A point needs only the nearest values on both sides, so
+// dropUnneededValue removes a buffered value that no grid point needs. A point needs only the nearest values on both sides, so
 // only the first and the last value between two points are kept.
 func (g *fillGaps[K, V]) dropUnneededValue(s state.Scope, at model.Timestamp) {
 	to := nextGridPoint(g.every, at) + 1

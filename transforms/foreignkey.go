@@ -126,7 +126,8 @@ type twoInputSpec struct {
 	side func(port int, next any) any
 }
 
-// newTwoInputSpec returns a twoInputSpec. Each of sides returns the Emit that converts one input and forwards it to next.
+// newTwoInputSpec returns a twoInputSpec. The sides argument has one adapter per input, which converts that
+// input's elements to the common type and forwards them to next.
 func newTwoInputSpec[K comparable, V any](spec *engine.KeyedSpec[K, V], sides [2]func(next engine.Emit[model.KV[K, V]]) any) *twoInputSpec {
 	return &twoInputSpec{engine.NewKeyedExchange(spec), func(port int, next any) any { return sides[port](next.(engine.Emit[model.KV[K, V]])) }}
 }

@@ -9,14 +9,14 @@ import (
 	"github.com/millrace/millrace/model/state"
 )
 
-// A reference is a left row with the right key that it refers to.
+// A reference is a row of the left table, with its foreign key: the key of the right row that it refers to.
 type reference[F comparable, A any] struct {
 	To  F
 	Row A
 }
 
-// A referral is the input of a right key's task: a change to the right rows or, if Right.Kind is zero, a
-// subscription change from a left key.
+// A referral is an input of the operator that is partitioned by right key: a change to the right rows or, if Right.Kind
+// is zero, a subscription change from a left key.
 type referral[K comparable, B any] struct {
 	Right Change[B]
 	From  K
@@ -31,14 +31,15 @@ type rightRows[F comparable, B any] struct {
 	Rows   []B
 }
 
-// leftNews is the input of a left key's task: a change to the left rows or, if Left.Kind is zero, a response with
-// right rows.
+// leftNews is an input of the operator that is partitioned by left key: a change to the left rows or, if Left.Kind is
+// zero, a response with right rows.
 type leftNews[F comparable, A, B any] struct {
 	Left  Change[reference[F, A]]
 	Right rightRows[F, B]
 }
 
-// referredRows is the operator partitioned by right key.
+// referredRows is the foreign-key join's operator that is partitioned by right key. It stores the right rows, and sends
+// them to the left keys that subscribe to them.
 type referredRows[K, F comparable, A, B any] struct {
 	comparer  *encodingComparer
 	rows      state.Value[[]B]
@@ -46,7 +47,8 @@ type referredRows[K, F comparable, A, B any] struct {
 	delayed   *deletionDelayer[F, referral[K, B]] // nil unless both inputs expire
 }
 
-// newDeletionDelayer returns a delayer for deletions of right rows and of references. References are only counted, so their order is irrelevant.
+// newDeletionDelayer returns a delayer for deletions of right rows and of references. References are only counted, so
+// their order is irrelevant.
 func (referredRows[K, F, A, B]) newDeletionDelayer() *deletionDelayer[F, referral[K, B]] {
 	return &deletionDelayer[F, referral[K, B]]{
 		deletes: func(_ state.Scope, c *referral[K, B]) bool {
@@ -125,23 +127,24 @@ func (r referredRows[K, F, A, B]) calls(_ *engine.Op, outs [][]any, s binding.Sc
 	})
 }
 
-// A referrer is the state of a left key.
+// A referrer is the state of one key of a foreign-key join's left table.
 type referrer[F comparable, A, B, R any] struct {
 	Rows []referringRow[F, A, R]
-	// Right caches the responses for current subscriptions, and for cancelled ones not yet acknowledged.
+	// Right caches the right rows of current subscriptions, and of subscriptions whose cancellation is unacknowledged.
 	Right []rightRows[F, B]
 	Heard model.Timestamp // time of the latest input
 	Panes int64           // number of panes emitted
 }
 
-// A referringRow is a left row with its emitted results. Until its right rows arrive, these are the results of the
+// A referringRow is a left row with its emitted results. Until its right rows arrive, it keeps the results of the
 // row that it replaced.
 type referringRow[F comparable, A, R any] struct {
 	Now  reference[F, A]
 	Said resultPane[R]
 }
 
-// referringRows is the operator partitioned by left key.
+// referringRows is the foreign-key join's operator that is partitioned by left key. It joins the left rows with the
+// right rows that it receives.
 type referringRows[K, F comparable, A, B, R any] struct {
 	rowComparer, resultComparer *encodingComparer
 	join                        func(to []R, k K, a A, bs []B) []R
@@ -149,8 +152,8 @@ type referringRows[K, F comparable, A, B, R any] struct {
 	delayed                     *deletionDelayer[K, leftNews[F, A, B]] // nil unless both inputs expire
 }
 
-// newDeletionDelayer returns a delayer for deletions of left rows and for responses that remove right rows. The two arrive on different paths, so either
-// could overtake a partner that is still in transit.
+// newDeletionDelayer returns a delayer for deletions of left rows and for responses that remove right rows. The two
+// arrive on different inputs, so either could overtake a join partner that is still in transit.
 func (r referringRows[K, F, A, B, R]) newDeletionDelayer() *deletionDelayer[K, leftNews[F, A, B]] {
 	return &deletionDelayer[K, leftNews[F, A, B]]{
 		deletes: func(s state.Scope, c *leftNews[F, A, B]) bool {
@@ -325,7 +328,7 @@ func applyChange[T any](rows []T, c *Change[T], alike *encodingComparer) []T {
 	return rows
 }
 
-// findReplacedRow returns which of n rows a change replaces or deletes, or -1.
+// findReplacedRow returns the index, among n rows, of the row that a change replaces or deletes, or -1.
 func findReplacedRow[T any](c *Change[T], n int, row func(i int) *T, alike *encodingComparer) int {
 	for i := 0; i < n && c.Kind != Insert; i++ {
 		if alike.equal(row(i), &c.Old) {

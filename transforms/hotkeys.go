@@ -8,17 +8,18 @@ import (
 	"github.com/millrace/millrace/model"
 )
 
-// spreadSpec is the FusedSpec of SpreadHotKeys. Its first output has the elements, keyed by their part. Its second
-// announces each nonzero part when it receives its first element of a key and window.
+// spreadSpec is the FusedSpec of SpreadHotKeys. It salts hot keys: each [KeyPart] is a key plus a salt, called its
+// part. The first output has the elements, keyed by KeyPart. The second
+// output announces each nonzero salt when it is first used for a key and window.
 //
 // The choice of hot keys does not affect results, so it is not checkpointed. After a restart, a task detects hot
-// keys and announces their parts again.
+// keys and announces their salts again.
 type spreadSpec[K comparable, A any] struct {
 	hash     func(*K) uint64
 	hashPart func(*KeyPart[K]) uint64
 }
 
-// Fuse returns a task's function that assigns each element to a part of its key. It implements engine.FusedSpec.
+// Fuse returns a task's function that adds a salt to the key of each element. It implements engine.FusedSpec.
 func (s spreadSpec[K, A]) Fuse(op *engine.Op, outs [][]any) any {
 	next, tell := engine.Tee[model.KV[KeyPart[K], A]](outs[0]), engine.Tee[model.KV[K, partNumber]](outs[1])
 	keys := map[K]*hotKey{}
@@ -30,7 +31,7 @@ func (s spreadSpec[K, A]) Fuse(op *engine.Op, outs [][]any) any {
 	var told model.KV[K, partNumber]
 	return engine.Emit[model.KV[K, A]](func(m *model.Meta, kv *model.KV[K, A]) {
 		out.Key.Key, out.Key.Part, out.Value = kv.Key, 0, kv.Value
-		// Possibly late elements stay in part 0, because the other input's values for their window may have expired.
+		// Possibly late elements keep salt 0, because the other input's values for their window may have expired.
 		if finder.parts > 1 && finder.countAndCheckHot(s.hash(&kv.Key)) && m.Window.End > op.Watermark() {
 			h := keys[kv.Key]
 			if h == nil {
@@ -49,13 +50,13 @@ func (s spreadSpec[K, A]) Fuse(op *engine.Op, outs [][]any) any {
 }
 
 const (
-	// maxParts is the maximum number of parts per key. The other input's values are replicated to each part.
+	// maxParts is the maximum number of salts per key. The other input's values are replicated for each salt.
 	maxParts = 32
 	// minHotCount is the minimum element count of a hot key.
 	minHotCount = 32
 	// hotDecayInterval is the total count at which a hotKeyFinder halves its counters.
 	hotDecayInterval = 4096
-	// consecutivePerPart is the number of consecutive elements sent to one part, which keeps batches full.
+	// consecutivePerPart is the number of consecutive elements that get the same salt, which keeps batches full.
 	consecutivePerPart = 16
 )
 
@@ -65,7 +66,7 @@ type hotKeyFinder struct {
 	op     *engine.Op
 	counts [1024]uint32
 	seen   uint32 // the sum of counts
-	parts  uint32 // number of parts per hot key
+	parts  uint32 // number of salts per hot key
 	forget func(watermark model.Timestamp)
 }
 
@@ -94,8 +95,8 @@ func (f *hotKeyFinder) halveCounts() {
 	f.forget(f.op.Watermark())
 }
 
-// chooseKeyParts returns the numbers of a key's parts. The first is 0. The others are chosen so that each part belongs to a
-// different task. The hash argument hashes a part.
+// chooseKeyParts returns the salts of a hot key. The first is 0. The others are chosen so that each salted key goes to a
+// different task. The hash argument hashes the key with a given salt.
 func (f *hotKeyFinder) chooseKeyParts(hash func(part uint32) uint64) []uint32 {
 	_, tasks := f.op.TaskIndexAndCount()
 	parts := []uint32{0}
@@ -113,15 +114,15 @@ func (f *hotKeyFinder) chooseKeyParts(hash func(part uint32) uint64) []uint32 {
 
 // A hotKey is a task's routing state for a currently or recently hot key.
 //
-// The first element of each window goes to part 0, so part 0 is non-empty whenever any part is.
+// The first element of each window gets salt 0, so salt 0 has elements whenever any salt does.
 type hotKey struct {
 	parts []uint32
 	turn  uint32
-	// announced has, per window, one bit for each part that has received an element.
+	// announced has, per window, one bit for each salt that has been used.
 	announced map[model.Window]uint32
 }
 
-// nextPart returns the part for the next element in w, and whether that is the first element of a nonzero part in w.
+// nextPart returns the salt for the next element in window w, and whether this is the first use of a nonzero salt in w.
 func (h *hotKey) nextPart(w model.Window) (part uint32, fresh bool) {
 	told, known := h.announced[w]
 	if !known {
@@ -145,7 +146,7 @@ func (h *hotKey) dropPassedWindows(watermark model.Timestamp) bool {
 	return len(h.announced) == 0
 }
 
-// distinctParts returns part 0 and the given parts without duplicates. Several tasks may announce the same part.
+// distinctParts returns salt 0 and the given salts without duplicates. Several tasks may announce the same salt.
 func distinctParts(parts []partNumber) []partNumber {
 	all := append(make([]partNumber, 1, 1+len(parts)), parts...)
 	slices.Sort(all)

@@ -119,9 +119,9 @@ func extractValidFor(opts []model.Option) (limit time.Duration, others []model.O
 // element finds its version however far the watermark jumps.
 type asOf[A, B any] struct {
 	waiting state.OrderedList[A]
-	// Only the first entry of versions may be older than the history retention.
+	// versions holds the key's versions by timestamp. Only the oldest may precede the history retention.
 	versions state.OrderedList[B]
-	// complete is the time from which versions has no gaps, which matters after an upgrade to a longer retention. It is
+	// complete is the time from which no version has been discarded, which matters after an upgrade to a longer retention. It is
 	// declared only with a history retention. It is unset for keys stored by a job without one.
 	complete state.Value[model.Timestamp]
 	history  time.Duration    // how long a version is kept after its end
@@ -191,8 +191,9 @@ func (j *asOf[A, B]) isBeforeHistory(s state.Scope, at, watermark model.Timestam
 	return !known || at < since
 }
 
-// setJoinTimer sets the due timer to just after the timestamp first, because a version with the same timestamp may
-// arrive until the watermark passes it. Elements at the end of the global window are handled by onInputEnd.
+// setJoinTimer sets the due timer to just after first, the earliest waiting element's timestamp, because a version with
+// the same timestamp may arrive until the watermark passes it. Elements at the end of the global window are handled by
+// onInputEnd.
 func (j *asOf[A, B]) setJoinTimer(s state.Scope, first model.Timestamp) {
 	if first < model.GlobalWindow.MaxTimestamp() {
 		j.due.Set(s, first+1)
@@ -208,7 +209,8 @@ func (j *asOf[A, B]) versionMayBeDiscarded(s state.Scope, at model.Timestamp) bo
 // isDeletion reports whether b deletes its key.
 func (j *asOf[A, B]) isDeletion(b B) bool { return j.deletes && reflect.ValueOf(b).IsNil() }
 
-// versionExpiry returns the time at which a version expires unless it is replaced. A deletion expires immediately.
+// versionExpiry returns the time at which version b, with timestamp at, expires if no newer version replaces it. A
+// deletion expires immediately.
 func (j *asOf[A, B]) versionExpiry(at model.Timestamp, b B) model.Timestamp {
 	switch {
 	case j.isDeletion(b):

@@ -25,7 +25,7 @@ type timeJoin[A, B any] interface {
 	onInputEnd(s state.Scope, at model.Timestamp, emit emitJoined[A, B])
 }
 
-// An emitJoined emits the result for a and b with timestamp at. inA and inB report which are present.
+// An emitJoined emits the join result of values a and b, with timestamp at. inA and inB report which values are present.
 type emitJoined[A, B any] func(at model.Timestamp, a A, b B, inA, inB bool)
 
 // joinByTime adds a join of two collections that is implemented by the given timeJoin.
@@ -125,7 +125,7 @@ func joinInputAdapters[K comparable, A, B any]() [2]func(next engine.Emit[model.
 	}
 }
 
-// timeJoinCallbacks returns the functions through which a task joins.
+// timeJoinCallbacks returns a task's element, timer and end-of-input callbacks for an event-time join.
 func timeJoinCallbacks[K comparable, A, B, R any](op *engine.Op, outs [][]any, s state.Scope, by timeJoin[A, B], fn func(K, A, B, bool, bool) R) engine.KeyedCalls[K, leftOrRight[A, B]] {
 	next := engine.Tee[R](outs[0])
 	dropLeft, dropRight := lateElementDropper[K, A](op, outs), lateElementDropper[K, B](op, outs)

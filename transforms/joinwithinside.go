@@ -9,7 +9,7 @@ import (
 
 // An intervalJoinSide stores the elements of one input of a joinWithin until they can no longer match.
 //
-// An outer side, which emits unmatched elements, stores those separately. It can then identify them without
+// An outer side, which emits unmatched elements, stores them separately from matched ones. It can then identify them without
 // consulting the other side, whose elements may already have been released.
 type intervalJoinSide[T any] struct {
 	outer bool
@@ -91,7 +91,8 @@ func (w *intervalJoinSide[T]) setTimerFor(s state.Scope, at model.Timestamp) {
 	}
 }
 
-// unmatchedTime returns the output timestamp of an unmatched element when a timer for now fires. It is at least
+// unmatchedTime returns the output timestamp of an unmatched element with timestamp at; now is the time of the timer
+// that fired. The result is at least
 // now-1, because an upgrade may have shortened reach, and the watermark may have passed earlier times.
 func (w *intervalJoinSide[T]) unmatchedTime(at, now model.Timestamp) model.Timestamp {
 	return min(max(at, at.Add(w.reach), now-1), model.GlobalWindow.MaxTimestamp())

@@ -59,7 +59,7 @@ func requireAppendOnly(c model.Input) error {
 }
 
 // requireUnwindowed is like requireAppendOnly, but also requires the global window. The what argument names the
-// unit, such as a session, that may span windows.
+// thing that may span several windows, such as "a session", for the error message.
 func requireUnwindowed(c model.Input, what string) error {
 	err := requireAppendOnly(c)
 	if w := windowingOf(c); w != nil && normalizeStrategy(w.Strategy).Windows != nil {

@@ -79,7 +79,7 @@ func (t *rateLimiter) wait(ctx context.Context) error {
 		return nil
 	case <-ctx.Done():
 		t.mu.Lock()
-		t.next = t.next.Add(-every) // release the slot for the job's next attempt
+		t.next = t.next.Add(-every) // cancel the reservation, so that a restarted job does not wait for it
 		t.mu.Unlock()
 		return errors.Join(errors.New("job ended while an element was waiting for the rate limit"), context.Cause(ctx))
 	}

@@ -13,7 +13,7 @@ import (
 
 // A Pattern describes the sequences of values that [MatchPattern] detects.
 type Pattern[V any] struct {
-	// Steps are the parts of a match, in time order.
+	// Steps are the conditions that the values of a match must satisfy, in time order.
 	Steps []Step[V]
 	// Within is the longest time from the first value of a match to its last one.
 	Within time.Duration
@@ -25,7 +25,7 @@ type Pattern[V any] struct {
 	Ties func(a, b V) int
 }
 
-// A Step is one part of a [Pattern]. It matches one value, unless Min or Max is set.
+// A Step is one condition in the sequence of a [Pattern]. It matches one value, unless Min or Max is set.
 type Step[V any] struct {
 	// Name identifies the step in the methods of [Match].
 	Name string

@@ -35,7 +35,7 @@ type patternValues[V any] struct {
 	scope state.Scope
 	kept  state.OrderedList[V]
 	state patternState
-	// passed holds the values that the watermark has just passed, numbered from first.
+	// passed holds the values that the watermark has just passed. first is the sequence number of passed[0].
 	passed []V
 	first  int64
 }
@@ -113,7 +113,7 @@ func (v *matchPattern[K, V, R]) feedReadyValues(values *patternValues[V], at mod
 	}
 
 	// The matcher modifies this state in place. That is safe because a checkpoint in progress has already captured
-	// it.
+	// the state.
 	values.state = v.progress.Get(s)
 	before := values.state.First
 	values.first = values.state.endValueNumber()
@@ -155,7 +155,7 @@ func (p *patternSteps) setTimer(s state.Scope, progress state.Value[patternState
 		if st.Pattern == p.id && p.deadline(&st) <= at {
 			return
 		}
-		if st.Pattern != p.id && st.Pattern != 0 { // invalidate it for the old pattern too, in case of a rollback
+		if st.Pattern != p.id && st.Pattern != 0 { // invalidate the state for the old pattern too, in case of a rollback
 			st.Pattern = 0
 			progress.Set(s, st)
 		}

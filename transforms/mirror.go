@@ -19,7 +19,7 @@ import (
 // consumer of [Changes].
 //
 // After rekeying, several rows may share a key, and a consumer that deletes by key would remove them all. The rows
-// of each key are therefore stored, and a deletion is followed by an update that restates the latest remaining row.
+// of each key are therefore stored, and a deletion is followed by an update that re-emits the latest remaining row.
 
 // addMirroring adds the transforms that prepare c for a mirroring sink, and returns the last one. It returns nil if
 // c is not a changelog of keyed rows.
@@ -35,13 +35,13 @@ type rowRestatementConfig struct {
 }
 
 // restatingSpec is the spec of the last transform that [Changes] adds for a rekeyed table. It lets a mirroring sink, which
-// restates rows itself and may need the order across keys, read the plain changelog.
+// re-emits remaining rows itself and may need the order across keys, bypass that transform and read the plain changelog.
 type restatingSpec struct {
 	rowFusedSpec
 	plain *model.Node
 }
 
-// addRestatedRows adds the transforms that follow each deletion in the changelog c by the remaining row of its key, and
+// addRestatedRows adds the transforms that re-emit a key's remaining row after each deletion in the changelog c, and
 // returns the last one. It returns nil if the rows of c have no keys.
 func addRestatedRows(c model.Input, edge rowAdapter, config rowRestatementConfig, opts []model.Option) (last *model.Node) {
 	logged, ok := reflect.New(edge.typ).Interface().(untypedChange)
@@ -95,7 +95,7 @@ func (g *singleTaskRouter) key(key []byte) string {
 	}
 }
 
-// A untypedChange is a pointer to a [Change] of any type.
+// An untypedChange is a pointer to a [Change] of any type.
 type untypedChange interface {
 	// rows returns pointers to the kind, the old and the new row.
 	rows() (kind *ChangeKind, old, now any)
@@ -126,7 +126,7 @@ func (c *loggedChange) decode(row *coder.Untyped, to untypedChange) error {
 	return nil
 }
 
-// changeEncoder encodes changes.
+// A changeEncoder encodes each [Change] of a changelog as a loggedChange, keyed by the encoded key of its row.
 type changeEncoder struct {
 	op        *engine.Op
 	encode    *coder.Untyped
@@ -177,7 +177,7 @@ func (l *changeEncoder) encodeChange(m *model.Meta, v any) {
 // Invariant: if a key has any rows, the rows cell is not empty.
 type remainingRows struct {
 	presentRows
-	more state.Map[string, moreRows] // overflow rows, unordered, keyed by encoding
+	more state.Map[string, moreRows] // overflow rows: those beyond maxOrderedRows, keyed by their encoding
 	// perWindow is set if all rows of a key have the same window. Otherwise only rows of the global window may overflow.
 	perWindow bool
 }
@@ -185,7 +185,7 @@ type remainingRows struct {
 // moreRows counts the overflow rows of one window that differ only in their timestamps.
 type moreRows struct {
 	N    int
-	Last writtenRow // without Row
+	Last writtenRow // metadata of the last such row; its Row field is empty
 }
 
 // maxOrderedRows is the number of rows per key that are kept in order. A key with more rows is unlikely to be a
@@ -256,8 +256,8 @@ func (r remainingRows) applyChange(s state.Scope, c *loggedChange) (latest writt
 // written before this state existed trigger the same search, so the search must stay cheap.
 const maxSearchedRows = 1024
 
-// findReplacedRow returns the index in rows of the row that old refers to. An overflow row is removed
-// instead. The result is -1 for an overflow row or an unknown row.
+// findReplacedRow returns the index in rows of the row that old refers to. If that is an overflow row, it removes
+// the row from state. The result is -1 for an overflow row or an unknown row.
 func (r remainingRows) findReplacedRow(s state.Scope, rows []writtenRow, old *writtenRow) int {
 	if i := findEqualRow(rows, old); i >= 0 || r.removeOverflowRow(s, old) {
 		return i

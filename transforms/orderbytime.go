@@ -54,7 +54,7 @@ func (o orderByTime[K, V]) resetTimer(s state.Scope, w model.Window, at model.Ti
 		o.passed.SetWithOutput(s, at+1, at)
 	case w == model.GlobalWindow: // the input has ended, so no other value has this timestamp
 		o.passed.SetWithOutput(s, at, at)
-	default: // the last instant of the window, for OnWindowExpiration
+	default: // the value is at the window's last instant, so OnWindowExpiration emits it
 		o.passed.Clear(s)
 	}
 }

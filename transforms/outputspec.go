@@ -6,8 +6,9 @@ import (
 	"github.com/millrace/millrace/internal/engine"
 )
 
-// An outputTransformMarker marks the spec of a transform that passes elements out of the pipeline. A rehearsal (dry run) replaces such a spec
-// with a recorder, which it builds by reflection, so that programs compile no code for it per element type.
+// An outputTransformMarker marks the spec of a transform that passes elements out of the pipeline. A rehearsal (dry
+// run) replaces such a spec with a recorder, which it builds by reflection, so that the recorder is not instantiated
+// for each element type.
 type outputTransformMarker struct{ emit reflect.Type }
 
 // EmitType returns the type engine.Emit[T] of the transform's input.

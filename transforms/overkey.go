@@ -8,12 +8,12 @@ import (
 
 // An overKey is the per-key state of [CombineOver].
 type overKey[V, A, O any] struct {
-	// Elements is in timestamp order and ends with those still waiting for the watermark. Earlier ones are kept
+	// Elements is in timestamp order, and ends with the elements still waiting for the watermark. Earlier elements are kept
 	// while they may contribute to another result or be corrected.
 	Elements []overElement[V]
 	// Passed is the number of elements that the watermark has passed.
 	Passed int
-	// Results holds the result of each passed element. It is empty without a Lateness.
+	// Results holds the result of each element that the watermark has passed. It is empty without a Lateness.
 	Results []overResult[O]
 	Fold    foldedKey[V, A]
 }
@@ -65,7 +65,7 @@ func (k *overKey[V, A, O]) removeFirst(n int) {
 	k.Fold.First = max(0, k.Fold.First-n)
 }
 
-// dropFirstN removes the first n elements of s. It moves the remaining elements only if they are fewer than those
+// dropFirstN removes the first n elements of s. It copies the remaining elements only if they are no more than the elements
 // removed, or would otherwise retain much more memory than they need.
 func dropFirstN[T any](s []T, n int) []T {
 	rest := s[n:]

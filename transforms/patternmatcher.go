@@ -11,10 +11,10 @@ import (
 //
 // Each partial match (patternRun) starts at a value that satisfies the first step and yields at most one match.
 // Without overlapping, only one is active at a time. When it ends, the values after its match, or after its first
-// value if it failed, are replayed, so they are retained until then.
+// value if it failed, are fed to the matcher again, so they are retained until then.
 type patternMatcher struct {
 	*patternSteps
-	// accepts calls the user's predicate for a step on value n, given the path so far.
+	// accepts calls the user's predicate for a step on the value with sequence number n; p is the partial match so far.
 	accepts func(step int, n int64, p *patternPath) bool
 	// found receives a match that became final at the given time.
 	found func(at model.Timestamp, p *patternPath)
@@ -23,7 +23,7 @@ type patternMatcher struct {
 	open, nots, fitting []int // step indexes
 	paths               []patternPath
 	times               []model.Timestamp
-	borrowed            bool // the state's Times aliases times
+	borrowed            bool // patternState.Times aliases the times buffer, and must be copied before it is stored
 }
 
 // emptyPath is the path of a partial match before its first value.
@@ -88,7 +88,8 @@ func (m *patternMatcher) feedNextValue(s *patternState) {
 	}
 }
 
-// extendPaths advances paths by value n. It prunes the paths after a complete one, which have lower priority.
+// extendPaths offers value number n to each alternative (path) of a partial match. It prunes the paths that follow a
+// complete path, because they have lower priority.
 func (m *patternMatcher) extendPaths(paths []patternPath, n int64) []patternPath {
 	m.paths = m.paths[:0]
 	for i := range paths {
@@ -101,7 +102,8 @@ func (m *patternMatcher) extendPaths(paths []patternPath, n int64) []patternPath
 	return append(paths[:0], m.paths...)
 }
 
-// appendSuccessors appends to m.paths the successors of p for value n. The path forks if the value satisfies several steps.
+// appendSuccessors appends to m.paths the paths that result from offering value number n to path p. The path forks if
+// the value satisfies several steps.
 func (m *patternMatcher) appendSuccessors(p *patternPath, n int64) {
 	if p.Whole {
 		m.paths = append(m.paths, *p)
@@ -128,7 +130,7 @@ func (m *patternMatcher) appendSuccessors(p *patternPath, n int64) {
 	}
 }
 
-// skipValue adds p to m.paths, without value n.
+// skipValue adds to m.paths the successor of path p that skips value number n, if that path can still complete.
 func (m *patternMatcher) skipValue(p *patternPath, n int64) {
 	if p.Step < 0 {
 		return
@@ -144,7 +146,7 @@ func (m *patternMatcher) skipValue(p *patternPath, n int64) {
 	m.keepPathIfViable(after)
 }
 
-// keepPathIfViable adds p to m.paths, unless it can never be completed.
+// keepPathIfViable adds path p to m.paths, unless p can never become a complete match.
 func (m *patternMatcher) keepPathIfViable(p patternPath) {
 	complete := m.findCandidateSteps(&p)
 	if len(m.open) == 0 {
@@ -188,8 +190,8 @@ func (m *patternMatcher) findCandidateSteps(p *patternPath) (complete bool) {
 	return true
 }
 
-// finishDecidedMatches ends the partial matches whose outcome is final, given that all values up to until have been
-// fed. It reports whether values must be replayed.
+// finishDecidedMatches ends the partial matches whose outcome is final, given that all values with timestamps up to
+// until have been fed to the matcher. It reports whether some values must be fed again.
 func (m *patternMatcher) finishDecidedMatches(s *patternState, until, now model.Timestamp) (again bool) {
 	open := s.Runs[:0]
 	for _, r := range s.Runs {
@@ -229,7 +231,7 @@ func (m *patternMatcher) preferredMatch(paths []patternPath, over bool) (match *
 	return nil, true
 }
 
-// lastMatchTime returns the last time at which r may match a value.
+// lastMatchTime returns the latest timestamp of a value that partial match r can still accept.
 func (p *patternSteps) lastMatchTime(s *patternState, r *patternRun) model.Timestamp {
 	return min(s.timestampOfValue(r.Start).Add(p.within), model.GlobalWindow.MaxTimestamp())
 }

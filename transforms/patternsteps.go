@@ -10,7 +10,7 @@ import (
 	"github.com/millrace/millrace/model"
 )
 
-// patternSteps are a [Pattern] without its types and functions. All tasks share them.
+// patternSteps is the non-generic part of a [Pattern]: its steps without their predicates. All tasks share it.
 type patternSteps struct {
 	steps       []patternStep
 	within      time.Duration
@@ -66,7 +66,7 @@ func (p *patternSteps) check() error {
 	return errors.Join(errs...)
 }
 
-// indexOfStep returns the index of a step.
+// indexOfStep returns the index of the named step. It panics if there is no such step.
 func (p *patternSteps) indexOfStep(name string) int {
 	for i := range p.steps {
 		if p.steps[i].name == name {
@@ -84,10 +84,10 @@ func (p *patternSteps) indexOfStep(name string) int {
 type patternState struct {
 	// Pattern is the id of the patternSteps that produced Runs.
 	Pattern uint64
-	// First is the number of the first value that is kept. Times holds the timestamps of the kept values.
+	// First is the sequence number of the first value that is kept. Times holds the timestamps of the kept values.
 	First int64
 	Times []model.Timestamp
-	// Fed is the number of the next value to feed to the partial matches.
+	// Fed is the sequence number of the next value to feed to the partial matches.
 	Fed int64
 	// Runs holds the partial matches, ordered by their first values.
 	Runs []patternRun
@@ -96,7 +96,8 @@ type patternState struct {
 func (s *patternState) endValueNumber() int64                    { return s.First + int64(len(s.Times)) }
 func (s *patternState) timestampOfValue(n int64) model.Timestamp { return s.Times[n-s.First] }
 
-// A patternRun is a partial match that begins at value Start. Paths holds its alternatives, in order of preference.
+// A patternRun is a partial match that begins at the value with sequence number Start. Paths holds its alternatives, in
+// order of preference.
 type patternRun struct {
 	Start int64
 	Paths []patternPath
@@ -114,7 +115,7 @@ type patternPath struct {
 	Whole   bool
 }
 
-// A patternRange is the range [From, To) of values that a step matched.
+// A patternRange is the range [From, To) of sequence numbers of the values that a step matched.
 type patternRange struct {
 	Step     int
 	From, To int64
@@ -137,7 +138,7 @@ func (p *patternPath) assignValue(step int, n int64) {
 // endValueNumber returns the sequence number that follows the path's last value.
 func (p *patternPath) endValueNumber() int64 { return p.Taken[len(p.Taken)-1].To }
 
-// lastValueOfStep returns the last value that a step matched.
+// lastValueOfStep returns the sequence number of the last value that a step matched.
 func (p *patternPath) lastValueOfStep(step int) (n int64, ok bool) {
 	for i := len(p.Taken) - 1; i >= 0; i-- {
 		if p.Taken[i].Step == step {

@@ -12,9 +12,9 @@ import (
 // A rowAdapter adapts a table's row type to non-generic code, which handles rows as pointers.
 type rowAdapter struct {
 	typ reflect.Type
-	// take returns an Emit that passes rows to f.
+	// take returns a typed engine.Emit that passes a pointer to each row to f.
 	take func(f func(m *model.Meta, v any)) any
-	// give returns a function that passes rows to the Emits of an output.
+	// give returns a function that passes row pointers to next, the typed engine.Emit functions of an output.
 	give func(next []any) func(m *model.Meta, v any)
 }
 
@@ -55,7 +55,7 @@ func (f rowFusedSpec) Fuse(op *engine.Op, outs [][]any) any { return f(op, outs)
 // another window.
 var rowWindows = model.WindowingStrategy{Windows: windowing.Global{}}
 
-// encodedRows adds a transform that converts the elements of c to keyed values of type V. make returns the
+// encodedRows adds a transform that converts the elements of c to keyed values of type V. The make argument returns a task's
 // per-element function.
 func encodedRows[V any](c model.Input, edge rowAdapter, make func(op *engine.Op, next engine.Emit[model.KV[string, V]]) func(m *model.Meta, v any)) model.PCollection[model.KV[string, V]] {
 	return model.Add1[model.KV[string, V]](c.Pipeline(), model.Definition{

@@ -18,7 +18,7 @@ import (
 // therefore stores the current rows and exposes only the latest.
 
 // hasOneRowPerKey reports whether a deletion in c always leaves its key without rows. Rows of the same key in different
-// windows matter only if one of them may be deleted.
+// windows matter only if one of those rows may be deleted.
 func hasOneRowPerKey(c model.Input) bool {
 	_, overall := hasUniqueKeys(c)
 	return overall
@@ -131,7 +131,7 @@ func addRowDecoder(rows model.PCollection[writtenRow], edge rowAdapter, encode *
 	})
 }
 
-// rowChangeCollector turns the updates of a table into changes by key.
+// rowChangeCollector groups the rows and retractions of each atomic table update into one rowChange per key.
 type rowChangeCollector struct {
 	op      *engine.Op
 	encode  *coder.Untyped
@@ -195,7 +195,7 @@ func (r *rowChangeCollector) flush() {
 	}
 }
 
-// presentRows is the keyedTransform that stores the rows of a key in timestamp order and exposes the last one.
+// presentRows is the keyedTransform that stores the rows of a key in timestamp order and emits only the latest.
 //
 // Invariant: the last row is the only one emitted and not retracted.
 type presentRows struct {
@@ -275,7 +275,7 @@ func (p presentRows) resetTimer(s state.Scope, rows []writtenRow) {
 // applyRowChange returns the rows of a key after a change, and the previously visible row. It does not modify rows,
 // which is stored in state.
 //
-// If no rows are stored, the state may have been added by an upgrade, so the retracted row is assumed to have been
+// If no rows are stored, an upgrade may have just added this transform, so the retracted row is assumed to have been
 // visible.
 func applyRowChange(rows []writtenRow, c *rowChange) (after []writtenRow, before writtenRow) {
 	if known := slices.Concat(c.Old, rows); len(known) > 0 {
@@ -318,7 +318,8 @@ func findRetractedRow(rows []writtenRow, old *writtenRow) int {
 
 func samePane(row, old *writtenRow) bool { return row.At == old.At && row.Pane.Index == old.Pane.Index }
 
-// findMostSimilarRow returns the index of the candidate in the window of old whose value is closest to that of old, or -1.
+// findMostSimilarRow returns the index of the row whose encoding is most similar to old's, or -1. It considers only rows
+// that are in old's window and satisfy the candidate predicate.
 func findMostSimilarRow(rows []writtenRow, old *writtenRow, candidate func(row, old *writtenRow) bool) int {
 	best, most := -1, -1
 	for i := range rows {

@@ -47,7 +47,7 @@ func recodeRows(v any, by []*binding.Recoder) (err error) {
 		for i := range *v {
 			change(&(*v)[i])
 		}
-	case *rowChange: // this and the next case are in-flight elements
+	case *rowChange: // this case and the next migrate elements in flight between tasks
 		change(v)
 	case *loggedChange:
 		for _, row := range []*writtenRow{&v.Old, &v.New} {

@@ -78,7 +78,7 @@ func (g *sessions[K, V]) Cells() []state.Cell {
 func (g *sessions[K, V]) calls(_ *engine.Op, s state.Scope, next engine.Emit[model.KV[K, Session[V]]], drop func(model.Timestamp, model.KV[K, V])) engine.KeyedCalls[K, V] {
 	meta := model.Meta{Window: model.GlobalWindow, Pane: model.NoPane}
 	var out model.KV[K, Session[V]]
-	// emit emits the first session, which has the values up to last.
+	// emit emits the first session with output timestamp at. The session has the values with timestamps up to last.
 	emit := func(at, last model.Timestamp) {
 		out.Value = Session[V]{Last: last}
 		for t, v := range g.values.Range(s, model.MinTimestamp, last+1) {
@@ -155,7 +155,8 @@ func (g *sessions[K, V]) findSessionEnd(s state.Scope, from model.Timestamp) ses
 	return end
 }
 
-// scheduleSessionEnd records the end of the first session and sets its timer. The output timestamp is at least reached,
+// scheduleSessionEnd records the end of the first session and sets its timer. The output timestamp is at least
+// reached, the current event time,
 // because an upgrade may have shortened the gap.
 func (g *sessions[K, V]) scheduleSessionEnd(s state.Scope, reached model.Timestamp, end sessionEnd) {
 	over := end.At.Add(g.gap)

@@ -82,7 +82,7 @@ type sideCollections []sideCollection
 // A sideCollection is one collection of a Side.
 type sideCollection struct {
 	in   model.Input
-	what string // "AsMap at main.go:12"
+	what string // description for error messages, such as "AsMap at main.go:12"
 	kind string
 	// changes reports whether a window may be updated after it is ready.
 	changes bool
@@ -177,7 +177,7 @@ func Both[A, B any](a Side[A], b Side[B]) Side[Pair[A, B]] {
 }
 
 // asSide returns the Side for c; err is a construction error from the caller. empty creates the contents of a
-// window, which compare values of type Q, and toView reads them.
+// window, given an equality function for values of type Q. toView converts those contents to the view of type S.
 func asSide[E, Q any, C engine.SideContents, S any](c model.PCollection[E], kind string, err error, empty func(engine.EqualFunc) C, toView func(C) (S, error)) Side[S] {
 	view := engine.NewSideView[E](reflect.TypeFor[Q](), empty, toView)
 	leaf := newSideCollection(c, kind, err, reflect.TypeFor[E](), view.Inputs[0], model.OutputOf[E](c.Pipeline(), nil, 0))
@@ -203,7 +203,7 @@ func newSideCollection(c model.Input, kind string, err error, element reflect.Ty
 	if errE := checkEncodable(element, "element"); errE != nil {
 		errQ = errE // the more specific error
 	}
-	if !w.Grouped { // otherwise a pane replaces the one before it
+	if !w.Grouped { // after an aggregation, a pane replaces the previous one instead
 		err = errors.Join(err, rejectDoubleCounting(w))
 	}
 	if err = errors.Join(err, errQ, checkSideInputWindowing(c, kind)); err != nil {

@@ -8,7 +8,7 @@ import (
 // A slidingAggregator aggregates a sliding range of elements, for one key at a time. With a [model.Inverter] or
 // engine.Retractor, it subtracts the elements that leave the range and stores the accumulator with the key.
 //
-// Other combiners use the two-stack algorithm. Sum aggregates the newer elements, and older[i] the last i+1 older
+// Other combiners use the two-stack algorithm. foldedKey.Sum aggregates the newer elements, and older[i] the last i+1 older
 // ones. When the older elements run out, the newer ones take their place, so the amortized cost per element is
 // constant.
 //
@@ -27,13 +27,13 @@ type slidingAggregator[V, A, O any] struct {
 // A foldedKey is the per-key state of a slidingAggregator.
 type foldedKey[V, A any] struct {
 	Mode  foldMode
-	Since model.Timestamp // elements before it are not in the range
+	Since model.Timestamp // start time of the aggregated range
 	First int             // the index of the first element of the range
 	Sum   A
 	Exact []V // the accumulator of an engine.Retractor
 }
 
-// A foldMode identifies the range that an accumulator covers. After an upgrade, an accumulator of another mode
+// A foldMode is the kind of range that an accumulator covers. After an upgrade, an accumulator of another mode
 // cannot be reused.
 type foldMode uint8
 
@@ -58,7 +58,7 @@ func newSlidingAggregator[V, A, O any](by model.Combiner[V, A, O], over Precedin
 	return f
 }
 
-// resetRange empties the range. The next element is the one at the index first.
+// resetRange empties the aggregated range, which then starts at time since and at element index first.
 func (f *slidingAggregator[V, A, O]) resetRange(k *foldedKey[V, A], since model.Timestamp, first int) {
 	clear(f.older)
 	f.older = f.older[:0]
@@ -66,7 +66,7 @@ func (f *slidingAggregator[V, A, O]) resetRange(k *foldedKey[V, A], since model.
 	f.end, f.newer = first, first
 }
 
-// add adds the next element.
+// add extends the aggregated range with v, the value of the next element.
 func (f *slidingAggregator[V, A, O]) add(k *foldedKey[V, A], v V) {
 	*f.now = v
 	if f.exact.Put != nil {

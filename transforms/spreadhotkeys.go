@@ -53,7 +53,7 @@ func SpreadHotKeys[K comparable, A, B any](a model.PCollection[model.KV[K, A]], 
 	inCompositeScope(a, "SpreadHotKeys", opts, func() {
 		w := commonWindowing(a, b)
 		if w != nil {
-			w.Assigned = true // parts are assigned per window
+			w.Assigned = true // salts are assigned per window
 		}
 		hashPart, err := hashOf[KeyPart[K]]()
 		n := p.Add(model.Definition{
@@ -96,8 +96,8 @@ func rejectKeyParts(key any) error {
 }
 
 // checkTransformsAfterSpread returns an error if a transform between SpreadHotKeys and a join of c removes elements from their
-// announced parts. The join would lose pairs or, if it is an outer join, report a b as unmatched although its a is
-// in another part. It returns nil unless key, any key of the join, is a KeyPart.
+// announced salted keys. The join would lose pairs or, if it is an outer join, report a b as unmatched although its a is
+// under another salt. It returns nil unless key, any key of the join, is a KeyPart.
 //
 // WithTimestamps is allowed, because it keeps the windows that SpreadHotKeys assigned.
 func checkTransformsAfterSpread(key any, c model.Input, reportsUnmatched bool) error {
@@ -127,11 +127,11 @@ func checkTransformsAfterSpread(key any, c model.Input, reportsUnmatched bool) e
 
 func (KeyPart[K]) part() {}
 
-// A partNumber announces a non-empty part of a key to the task that holds the key's b values.
+// A partNumber is a salt that is in use for a hot key. It is sent to the task that holds the key's values of input b.
 type partNumber uint32
 
-// copyToParts replicates each b of a key to part 0 and to all other parts that have an a. Part 0 has an a whenever
-// any part does (see hotKey), so a b is unmatched there only if it has no match at all.
+// copyToParts replicates a key's values of input b for salt 0 and for every other salt that input a uses. Input a uses
+// salt 0 whenever it uses any (see hotKey), so a b value is unmatched under salt 0 only if it has no match at all.
 func copyToParts[K comparable, B any](k K, bs []B, parts []partNumber, emit func(model.KV[KeyPart[K], B])) {
 	if len(bs) == 0 {
 		return

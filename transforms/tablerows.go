@@ -28,7 +28,7 @@ func isTable(s model.WindowingStrategy) bool {
 	return reflect.DeepEqual(normalizeStrategy(s), normalizeStrategy(tableWindows))
 }
 
-// tableInputError returns the error of a transform that does not accept a table. The cannot argument is the reason,
+// tableInputError returns the error of a transform that does not accept a table. The cannot argument gives the reason,
 // and the instead argument is an optional further remedy.
 func tableInputError(table *model.Windowing, cannot, instead string) error {
 	return fmt.Errorf("input is a table (created at %v), whose updates retract old rows, and %s; pass the table's input stream, or its changelog from transforms.Changes%s", table.Site, cannot, instead)
@@ -45,7 +45,8 @@ type tableRow[V any] struct {
 
 const noRow = -1
 
-// replaceRows returns a function that replaces the row of a key in one atomic update. Either row may be noRow.
+// replaceRows returns a function that replaces the row of a key in one atomic update. Either row may be absent (its
+// Pane is noRow).
 //
 //go:noinline
 func replaceRows[K comparable, V any](op *engine.Op, next engine.Emit[model.KV[K, V]]) func(key K, old, now tableRow[V]) {

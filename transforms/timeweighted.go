@@ -47,8 +47,8 @@ type timeWeighted[K comparable, N Number] struct {
 	step          state.EventTimer // fires when the watermark passes the current interval
 }
 
-// A lasting is the accumulator of a grid interval up to time At. Value is in effect until Until, or until the next
-// value.
+// A lasting is the time-weighted sum of a key's values in one grid interval, up to time At. Value is in effect until
+// Until, or until the next value.
 type lasting struct {
 	At, Until model.Timestamp
 	Value     float64

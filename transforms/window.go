@@ -45,7 +45,7 @@ func Window[T any](c model.PCollection[T], s model.WindowingStrategy, opts ...mo
 //
 //go:noinline
 func addWindow(c model.Input, s model.WindowingStrategy, t reflect.Type, usesElement bool, opts []model.Option, spec engine.FuseFunc) (*model.Pipeline, *model.Node) {
-	// If windows depend on the element, they must be assigned before it changes.
+	// If windows depend on the element, they must be assigned here, before a downstream transform changes it.
 	_, global := s.Windows.(windowing.Global)
 	d := model.Definition{
 		Kind:      "Window",

@@ -8,7 +8,7 @@ import (
 	"github.com/millrace/millrace/model/sink"
 )
 
-// checkSinkAcceptsPanes returns an error if sink s would misinterpret the panes of c. It records in d whether s is
+// checkSinkAcceptsPanes returns an error if sink s would misinterpret the panes of c. It records in definition d whether s is
 // append-only.
 func checkSinkAcceptsPanes(s any, c model.Input, d *model.Definition) error {
 	takes, option := sink.Appends, ""

@@ -164,14 +164,14 @@ func (t AfterEach) OnElement(c *model.TriggerContext) {
 	}
 }
 
-// OnMerge implements [model.Trigger]. The least advanced source windows determine the current subtrigger, and the
-// state of the others is discarded. A finished subtrigger that the merge reactivates becomes current again.
+// OnMerge implements [model.Trigger]. The least advanced pre-merge windows determine the current subtrigger, and the
+// trigger state of the other windows is discarded. A finished subtrigger that the merge reactivates becomes current again.
 func (t AfterEach) OnMerge(c *model.TriggerContext, from []model.TriggerCell) {
 	cell, current := c.Cell(), len(t)
 	if cell.Count > 0 {
 		current = t.firstUnfinished(c)
 	}
-	cell.Count += max(from[0].Count, 1) // a nonzero Count records that a source window has been merged
+	cell.Count += max(from[0].Count, 1) // a nonzero Count records that a pre-merge window was added
 	for i := range current {
 		s, was := c.Sub(i), c.SubCells(from, i)
 		if !was[0].Finished {
@@ -242,7 +242,7 @@ func (t OrFinally) OnMerge(c *model.TriggerContext, from []model.TriggerCell) {
 			cell.Count = max(cell.Count, 1)
 		}
 	}
-	// If the trigger is still active, so is Main: the finished state came from another window.
+	// If the merged trigger is still active, Main must be too: Main finished only in another pre-merge window.
 	if !cell.Finished && main.Cell().Finished {
 		main.Reset()
 	}

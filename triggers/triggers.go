@@ -77,9 +77,9 @@ func forEachUnfinished(c *model.TriggerContext, f func(i int, s *model.TriggerCo
 
 // A trigger that may finish counts the elements it has seen in its cell's Count.
 
-// mergeLeafTrigger merges the finished flag of a source window's cell into a leaf trigger, and reports whether the source
-// was unfinished, so that its state must be merged too. The merged trigger is finished only if it was finished in
-// all source windows.
+// mergeLeafTrigger merges the finished flag of a pre-merge window into a trigger without subtriggers. It reports whether
+// that window's trigger was unfinished, so that its state must be merged too. The merged trigger is finished only if it
+// was finished in all pre-merge windows.
 func mergeLeafTrigger(c *model.TriggerContext, from []model.TriggerCell) bool {
 	cell := c.Cell()
 	switch {
@@ -92,12 +92,12 @@ func mergeLeafTrigger(c *model.TriggerContext, from []model.TriggerCell) bool {
 	return true
 }
 
-// A finished composite records the cause in its cell's At.
+// A finished composite trigger records why it finished, as these flags in the At field of its state cell.
 const (
 	// byEnd means that the composite fired only because the watermark reached the end of the window. Merging into a
 	// window that has not ended reactivates it.
 	byEnd model.Timestamp = 1 << iota
-	// byMain means that an OrFinally finished with its Main. It resumes if Main does.
+	// byMain means that an OrFinally finished because its Main did. It is reactivated if a merge reactivates Main.
 	byMain
 )
 
@@ -110,7 +110,8 @@ func markFinished(c *model.TriggerContext) {
 	}
 }
 
-// mergeCompositeTrigger merges a composite that finishes as a whole. One that finished because its window ended is
+// mergeCompositeTrigger merges a pre-merge window's state into a composite trigger that finishes as a whole (AfterAll,
+// AfterAny or OrFinally). A trigger that finished because its window ended is
 // reactivated if the merged window has not ended.
 func mergeCompositeTrigger(c *model.TriggerContext, from []model.TriggerCell) {
 	cell, was := c.Cell(), from[0]
@@ -118,7 +119,7 @@ func mergeCompositeTrigger(c *model.TriggerContext, from []model.TriggerCell) {
 		if cell.Finished {
 			c.Reset()
 		}
-		cell.Count += max(was.Count, 1) // a nonzero Count records that a source window has been merged
+		cell.Count += max(was.Count, 1) // a nonzero Count records that a pre-merge window was added
 		mergeSubtriggers(c, from)
 		return
 	}
@@ -133,7 +134,7 @@ func mergeCompositeTrigger(c *model.TriggerContext, from []model.TriggerCell) {
 	mergeSubtriggers(c, from) // needed if a later merge reactivates the trigger
 }
 
-// mergeSubtriggers merges each subtrigger with its cells in from.
+// mergeSubtriggers merges into each subtrigger its state from the pre-merge window's cells, from.
 func mergeSubtriggers(c *model.TriggerContext, from []model.TriggerCell) {
 	for i := range c.Trigger().Subtriggers() {
 		s := c.Sub(i)

@@ -14,7 +14,7 @@ import (
 // [model.WindowingStrategy] is [model.FireAlways].
 type AfterWatermark struct{ Early, Late model.Trigger }
 
-// The cells of an AfterWatermark are its own, then Early's, if any, then Late's. Its Count is 1 once the on-time
+// An AfterWatermark has its own state cell, followed by the cells of Early and Late, if set. Its Count is 1 once the on-time
 // pane has fired.
 
 func (t AfterWatermark) String() string {

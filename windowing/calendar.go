@@ -224,7 +224,8 @@ func (c *calendarWindowCache) addWindowsToDate(y int, m time.Month, d, n int) (i
 	return y, m, d + n
 }
 
-// startInstant returns the first instant at which the local time is at or after the offset on a date. That local time
+// startInstant returns the first instant at which the local time is at or after midnight plus c.offset on the
+// given date. That local time
 // may occur twice or be skipped.
 func (c *calendarWindowCache) startInstant(y int, m time.Month, d int) time.Time {
 	shown := time.Date(y, m, d, 0, 0, 0, 0, time.UTC).Add(c.offset) // the local time, expressed in UTC

@@ -10,7 +10,7 @@ import (
 // Fixed assigns tumbling windows of length Size, aligned to the Unix epoch plus Offset. For example, daily windows
 // in New York's winter have an Offset of 5 h.
 //
-// State: one entry per key and window, from its first element until the watermark passes its end plus the allowed
+// State: one state entry per key and window, from its first element until the watermark passes its end plus the allowed
 // lateness.
 type Fixed struct{ Size, Offset time.Duration }
 

@@ -48,7 +48,7 @@ func (k DifferenceKind) String() string {
 	}
 }
 
-// A Difference is one place in which two schemas differ.
+// A Difference is one change between a stored schema and the current schema.
 type Difference struct {
 	Path    string // as in Items[].Price; empty for the whole type
 	Kind    DifferenceKind
@@ -57,7 +57,7 @@ type Difference struct {
 	Former  string // stored name of a renamed field
 }
 
-// String is a sentence about a value, such as "the field N was an int32 and is now an int64".
+// String describes the difference in a sentence, such as "the field N was an int32 and is now an int64".
 func (d Difference) String() string {
 	switch text := d.describe("value"); d.Kind {
 	case Narrowed:
@@ -166,7 +166,7 @@ type schemaComparison struct {
 	// disjointStructsDiffer makes structs without a common field count as different types.
 	disjointStructsDiffer bool
 	found                 []Difference
-	// retagged is set if a field's former names differ from the stored ones.
+	// retagged is set if a field's rename tag lists other former names than the stored schema does.
 	retagged bool
 	// renameHints receives the likely former name of each added field, by path. It is nil unless hints are
 	// requested.

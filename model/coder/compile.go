@@ -124,7 +124,7 @@ func (b *codecBuilder) compileByKind(c *codec, t reflect.Type, m codecMode, path
 }
 
 // recursiveCodec returns an indirect codec for a recursive type that is still being compiled. Every type cycle
-// contains such a link, which enforces the depth limit.
+// contains such a codec, which enforces the depth limit.
 func recursiveCodec(c *codec, t reflect.Type) *codec {
 	if c.node.label == "" {
 		c.node.label = sanitizeTypeLabel(typename.Of(t))

@@ -29,7 +29,7 @@ func Losses(stored, current *Schema) []Loss {
 	return lost
 }
 
-// guessRenames pairs the added fields of a struct with type-compatible removed ones, preferring those at the same
+// guessRenames pairs the added fields of a struct with type-compatible removed ones, preferring a removed field at the same
 // position. from is the result of storedFieldIndexes.
 func (c *schemaComparison) guessRenames(path string, stored, current *schemaNode, from []int) {
 	from = slices.Clone(from)

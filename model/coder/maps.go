@@ -14,7 +14,7 @@ type mapCodec struct {
 	key, value *codec
 	minSize    int     // minimum encoded size of an entry
 	size       uintptr // approximate memory size of an entry
-	clear      bool    // the decoders are given zeroed memory
+	clear      bool    // zero the scratch key and value before decoding each entry
 	scratch    sync.Pool
 }
 
@@ -82,7 +82,7 @@ func (e *encodedMapEntries) add(m *mapCodec, k, v unsafe.Pointer, depth int) err
 	return nil
 }
 
-// appendSorted appends the entries in their order. No encoding is a prefix of
+// appendSorted appends the encoded map entries in byte order. No encoding is a prefix of
 // another, so ordering whole entries orders them by key.
 func (e *encodedMapEntries) appendSorted(dst []byte) []byte {
 	slices.SortFunc(e.spans, func(a, b byteSpan) int {

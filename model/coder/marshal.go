@@ -17,7 +17,7 @@ var (
 	messageType     = reflect.TypeFor[proto.Message]()
 )
 
-// marshalsItself reports whether t is to be stored through methods of its own.
+// marshalsItself reports whether t is encoded by its own binary marshaling methods.
 func marshalsItself(t reflect.Type) bool {
 	if t.Kind() == reflect.Pointer || t.Kind() == reflect.Interface {
 		return false

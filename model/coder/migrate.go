@@ -72,7 +72,7 @@ func checkMigratable(changes []Difference) error {
 	return &MigrationError{Refused: bad}
 }
 
-// compileMigration compiles the decoder.
+// compileMigration compiles the decoder for [Coder.From], and lists the schema differences.
 func compileMigration(stored *Schema, later []*Schema, r codecRequest) (decodeFunc, []Difference, error) {
 	c, err := codecOf(r)
 	if err != nil {

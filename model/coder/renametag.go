@@ -103,7 +103,7 @@ func storedFieldIndexes(stored, current *schemaNode) []int {
 	if stored.latest == nil {
 		return matchFields(stored, current)
 	}
-	// A tag may refer to a field that was added after these values were stored.
+	// A rename tag may refer to a field that was added after these values were stored.
 	from := matchFields(stored.latest, current)
 	for i, at := range from {
 		if at >= 0 {
@@ -124,7 +124,7 @@ func (n *schemaNode) fieldIndex(name string) int {
 // one. A tag that the stored field also has was already applied, and is not applied again.
 func matchFields(stored, current *schemaNode) []int {
 	from := slices.Repeat([]int{-1}, len(current.fields))
-	// own returns the stored field of the same name, unless another field's tag has claimed it.
+	// own returns the index of the stored field with f's name, unless another field's tag has claimed it.
 	own := func(f nodeField) int {
 		if i := stored.fieldIndex(f.name); !slices.Contains(from, i) {
 			return i

@@ -62,7 +62,7 @@ const (
 	kindStruct
 )
 
-// kindNames are the words of the text form, for kinds that have one.
+// kindNames holds the name of each non-composite kind in the schema's text format.
 var kindNames = [...]string{
 	kindBool:       "bool",
 	kindInt8:       "int8",

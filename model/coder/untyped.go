@@ -121,7 +121,7 @@ func (u *Untyped) hash(p unsafe.Pointer) uint64 {
 
 var hashBuffers = sync.Pool{New: func() any { return new([]byte) }}
 
-// hashScalar hashes a key whose kind need not be encoded first. It returns false for other kinds.
+// hashScalar hashes a string or integer key directly, without encoding it. It returns false for other kinds.
 func hashScalar(kind reflect.Kind, p unsafe.Pointer) (uint64, bool) {
 	switch kind {
 	case reflect.String:
@@ -152,7 +152,8 @@ func hashScalar(kind reflect.Kind, p unsafe.Pointer) (uint64, bool) {
 
 func hashUint64(p unsafe.Pointer) uint64 { return splitmix.Hash(*(*uint64)(p)) }
 
-// constantHash is not inlined, because Go would copy the closure into each instantiation of its caller.
+// constantHash returns a hash function with a fixed result. It is not inlined, because Go would copy the closure into
+// each instantiation of its caller.
 //
 //go:noinline
 func constantHash(hash uint64) func(unsafe.Pointer) uint64 {

@@ -51,7 +51,7 @@ func appendLongUvarint(dst []byte, u uint64) []byte {
 	return binary.AppendUvarint(binary.LittleEndian.AppendUint64(dst, spreadVarintBits(u)|continuationBits), u>>56)
 }
 
-// spreadVarintBits puts the lowest eight groups of seven bits into a byte each.
+// spreadVarintBits spreads the low 56 bits of u over eight bytes, seven bits in each.
 func spreadVarintBits(u uint64) uint64 {
 	u = u&0x000000000fffffff | u<<4&0x0fffffff00000000
 	u = u&0x00003fff00003fff | u<<2&0x3fff00003fff0000
@@ -158,7 +158,7 @@ func writeLengthPrefix(dst []byte, start, bias int) []byte {
 	return dst
 }
 
-// clampToInt keeps a lower bound on an encoding's length within an int on every machine.
+// clampToInt caps n, a minimum encoded size, so that it fits an int on 32-bit machines too.
 func clampToInt(n uint64) int { return int(min(n, math.MaxInt32)) }
 
 // A fieldPathError records the field path at which encoding or decoding failed.

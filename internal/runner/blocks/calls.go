@@ -12,11 +12,11 @@ import (
 )
 
 // PendingCalls holds a key group's elements that had pending asynchronous calls in imported state. A bundle waits for all
-// of its calls, so a state log never has such entries. The task's first bundle repeats the calls.
+// of its calls, so a state log never contains pending calls. The task's first bundle repeats the calls.
 type PendingCalls struct {
 	Groups int    `json:"groups"`
 	Cells  []Cell `json:"cells"`
-	// Entries are keys and values, in order.
+	// Entries holds the saved key-value pairs of the pending elements, in key order.
 	Entries [][2][]byte `json:"entries"`
 
 	taken []string // names of the state cells claimed by tasks
@@ -42,14 +42,15 @@ func (j *Job) PendingCallsOf(from ImportedState, group int) (*PendingCalls, erro
 	return c, nil
 }
 
-// WithPendingCalls returns a copy of the job whose tasks, all of one key group, take over c. The argument may be nil.
+// WithPendingCalls returns a copy of the job whose new tasks restore the pending calls c, which may be nil. All of
+// those tasks must belong to the same key group.
 func (j *Job) WithPendingCalls(c *PendingCalls) *Job {
 	with := *j
 	with.calls = c
 	return &with
 }
 
-// Err returns an error if some of the elements were not claimed by any task. The receiver may be nil.
+// Err returns an error if no task has restored some of the pending elements. The receiver may be nil.
 func (c *PendingCalls) Err() error {
 	if c == nil {
 		return nil

@@ -13,7 +13,7 @@ import (
 
 // A Compatibility is the result of checking a stage's compatibility with its saved state.
 type Compatibility struct {
-	// Identity is the state's identity after this pipeline has restored it.
+	// Identity is the encoded logIdentity (transform, windows and schemas) that the state has once this pipeline restores it.
 	Identity []byte
 	// Rejected is the reason why the state cannot be restored, or "". Individual Upgrades may also be rejected.
 	Rejected string
@@ -22,7 +22,8 @@ type Compatibility struct {
 	Dropped []string
 }
 
-// CheckCompatibility compares a stage with the Identity returned by an earlier call, which may be nil.
+// CheckCompatibility checks whether a stage can restore its saved state. savedIdentity is the Identity that this
+// method returned for the earlier pipeline version, or nil.
 func (j *Job) CheckCompatibility(stage int, savedIdentity []byte) (f Compatibility, err error) {
 	var was *logIdentity
 	if savedIdentity != nil {

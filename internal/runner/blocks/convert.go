@@ -14,7 +14,7 @@ import (
 // This file converts the state of a stage to and from a runner with a different number of key groups. A task that is
 // never started loads the state and saves it again.
 
-// A Cell describes a state cell as saved by a runner. The keys of its entries start with ID.
+// A Cell describes a state cell as saved by a runner. The cell's storage keys start with ID.
 type Cell struct {
 	ID      uint32   `json:"id"`
 	Name    string   `json:"name"`
@@ -26,13 +26,13 @@ type ImportedState struct {
 	// Groups is the number of key groups of the imported state.
 	Groups int
 	Cells  []Cell
-	// Open iterates over the entries with keys in [start, end).
+	// Open iterates over the saved key-value pairs with keys in [start, end).
 	Open  func(start, end []byte) backend.Entries
 	Times TaskTimes
 }
 
-// ImportState returns a state log with a key group's share of the imported state. The number of key groups in from must be a multiple
-// of the job's.
+// ImportState returns a state log with a key group's share of the imported state. The number of key groups in from must
+// be a multiple of the job's.
 func (j *Job) ImportState(stage, group int, from ImportedState) (log []byte, err error) {
 	s := j.Plan.Stages[stage]
 	store, names, err := j.importIntoStore(s, from, j.Groups, group, j.Groups)
@@ -62,7 +62,7 @@ func (t *Task) ExportState(groups int) (e ExportedState, err error) {
 		from.Cells = append(from.Cells, Cell{cellID(name), name, schemas})
 	}
 	index, n := t.group, t.job.Groups
-	if groups%n != 0 { // its keys do not map to a contiguous range of the target's key groups
+	if groups%n != 0 { // this key group's keys do not map to a contiguous range of the target's key groups
 		index, n = 0, 1
 	}
 	store, names, err := t.job.importIntoStore(t.task.Stage(), from, groups, index, n)
@@ -77,7 +77,7 @@ func (t *Task) ExportState(groups int) (e ExportedState, err error) {
 // currentState returns the state as of the last Finish.
 func (t *Task) currentState() (savedState, error) {
 	if s := t.spill; s != nil {
-		header := newLogEntry(t.loggedTimes, t.pendingHeader, &backend.Changes{}) // the task may not have logged it yet
+		header := newLogEntry(t.loggedTimes, t.pendingHeader, &backend.Changes{}) // the task may not have logged its identity yet
 		if err := errors.Join(ApplyLog(s.finished, s.table), ApplyLog(header, s.table)); err != nil {
 			return savedState{}, err
 		}

@@ -21,15 +21,15 @@ import (
 // pipeline, and decode values whose types have changed. Logs from older versions have none and are read unchecked.
 type logIdentity struct {
 	Groups  int    `json:"groups"`
-	Stage   string `json:"stage"` // name of the stage's head
+	Stage   string `json:"stage"` // name of the stage's first transform
 	Kind    string `json:"kind"`  // transform kind
 	Windows string `json:"windows,omitempty"`
 	// Cells maps each state cell to the schemas with which it may have been saved, oldest first.
 	Cells map[string][]string `json:"cells,omitempty"`
 	// Unsaved is set if the state was kept only in memory; see [Job.OpenInMemory].
 	Unsaved bool `json:"unsaved,omitempty"`
-	// Alike distinguishes the unnamed transforms that could be assigned each other's names. It is nil if the user
-	// named this transform.
+	// Alike maps each unnamed transform that could get this one's default name to its distinguishing features. It is
+	// nil if the user named this transform.
 	Alike map[string][]string `json:"alike,omitempty"`
 
 	marks lineage.Signature // signature of the transform; not saved

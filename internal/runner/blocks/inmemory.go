@@ -8,7 +8,7 @@ import (
 )
 
 // A runner without checkpoints never replays a log, so a task may keep its state only in memory. Its first log entry
-// records that, so that the log is not mistaken for complete state.
+// marks the state as unsaved, so that the log is not mistaken for complete state.
 
 // OpenInMemory creates a task with in-memory state for a key group that has no log.
 func (j *Job) OpenInMemory(ctx context.Context, stage, group int) (*Task, error) {

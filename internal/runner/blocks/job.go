@@ -24,13 +24,13 @@ type Job struct {
 	BatchSize int
 	// AllowDropped lets tasks restore a savepoint with state that the pipeline no longer declares.
 	AllowDropped bool
-	// Loads is set if the runner propagates [Mark.Loaded] between tasks.
+	// Loads is set if the runner notifies downstream tasks when a task has emitted its initial backlog ([Mark.Loaded]).
 	Loads bool
 	// OriginalNames maps the runner-assigned names of some stages to their original names in the pipeline.
 	OriginalNames map[string]string
 	// NewPoisonFilter, if set, returns the poison element filter for a new task.
 	NewPoisonFilter func() engine.PoisonFilter
-	// Ledger, if set, is shared by all tasks that the job opens.
+	// Ledger, if set, records quarantined elements. All tasks that the job opens share it.
 	Ledger engine.QuarantineLedger
 
 	calls    *PendingCalls // see [Job.WithPendingCalls]
@@ -54,7 +54,7 @@ type exchangePort struct {
 // encodeBuffers pools the buffers for encoding blocks, whose sizes vary too much to preallocate.
 var encodeBuffers = sync.Pool{New: func() any { return new([]byte) }}
 
-// encode encodes a batch as a block.
+// encode encodes a batch as the data of a [Block], prefixed with the input port number.
 func (p *exchangePort) encode(number int, batch any) (_ []byte, err error) {
 	b := encodeBuffers.Get().(*[]byte)
 	defer encodeBuffers.Put(b)
@@ -66,7 +66,7 @@ func (p *exchangePort) encode(number int, batch any) (_ []byte, err error) {
 	return bytes.Clone(*b), err
 }
 
-// largeBlock is the size above which a block takes over its buffer instead of being copied.
+// largeBlock is the size above which a block keeps the buffer that it was encoded into, instead of being copied out.
 const largeBlock = 1 << 20
 
 // Get returns an empty batch from the pool. It implements [engine.Pool].

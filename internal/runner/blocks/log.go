@@ -10,12 +10,13 @@ import (
 	"github.com/millrace/millrace/model"
 )
 
-// A state log has one entry per bundle that changed state. An entry consists of its length, the task's times, and
+// A state log has one entry per bundle that changed state. An entry consists of its length, the [TaskTimes], and
 // the state changes: range deletions, then key deletions, then puts. The first entry starts with the state's
 // identity.
 
-// appendIdentity appends the state's identity and deletes removedCells. Otherwise a later pipeline
-// version that declares them again would see their old values.
+// appendIdentity appends the state's identity to a log entry, with a range deletion for each of removedCells. Without the
+// deletions, a later pipeline
+// version that declares those state cells again would see their old values.
 func appendIdentity(b []byte, encodedIdentity []byte, removedCells []string) []byte {
 	b = appendLengthPrefixed(append(b, opIdentity), encodedIdentity)
 	for _, cell := range removedCells {
@@ -25,8 +26,8 @@ func appendIdentity(b []byte, encodedIdentity []byte, removedCells []string) []b
 	return b
 }
 
-// newLogEntry returns a log entry. If encodedIdentity is not nil, it is the output of appendIdentity and
-// follows the times.
+// newLogEntry returns a state log entry with a task's times and state changes. encodedIdentity is nil or the output of
+// appendIdentity, and is written after the times.
 func newLogEntry(at TaskTimes, encodedIdentity []byte, c *backend.Changes) []byte {
 	const most = 2 * binary.MaxVarintLen32 // bytes for the length prefixes of one change
 	const room = binary.MaxVarintLen64     // reserved for the entry's length, to avoid copying a large entry
@@ -74,7 +75,7 @@ func (s *logState) size() (n int) {
 var errCorruptLog = errors.New("corrupt state log for key group")
 
 // replayLog reads a log backwards, so that only the latest value of each key is retained and deleted keys are skipped.
-// Each piece of the log must contain whole entries.
+// The log may be passed as several byte slices, each of which must contain whole log entries.
 func replayLog(pieces ...[]byte) (*logState, error) {
 	var all [][]byte
 	for _, log := range pieces {
@@ -142,7 +143,7 @@ func cutLogEntry(b []byte) (at TaskTimes, changes []logMutation, err error) {
 	return at, changes, err
 }
 
-// visitLogEntry passes the mutations of an entry to visit, and returns its times.
+// visitLogEntry passes the mutations of a log entry to visit, and returns the entry's watermarks and processing time.
 func visitLogEntry(b []byte, visit func(logMutation) error) (at TaskTimes, err error) {
 	for _, t := range []*model.Timestamp{&at.Watermark, &at.Out, &at.Now} {
 		v, n := binary.Varint(b)
@@ -207,7 +208,7 @@ func (r keyRanges) contains(key []byte) bool {
 	return i < len(r) && bytes.Compare(r[i].key, key) <= 0
 }
 
-// iterate iterates over the entries with keys in [start, end).
+// iterate iterates over the key-value pairs with keys in [start, end).
 func (s *logState) iterate(start, end []byte) backend.Entries {
 	lo, _ := s.find(start)
 	hi, _ := s.find(end)

@@ -5,19 +5,20 @@ import (
 	"github.com/millrace/millrace/model"
 )
 
-// This file supports runners without built-in watermarks. Each task publishes its Mark after a bundle, and
-// downstream tasks take the minimum, as in the direct runner. Such a runner never calls Advance.
+// This file supports runners without built-in watermarks. Each task publishes its watermark, as a Mark, after a bundle, and
+// downstream tasks take the minimum, as in the direct runner. Such a runner never calls [Task.AdvanceWatermark].
 
 // A Mark is a task's output watermark, with its idle and loaded status.
 type Mark struct {
-	// Watermark is a lower bound on the event times of its future output, except for late elements.
+	// Watermark is a lower bound on the event times of the task's future output, except for late elements.
 	Watermark model.Timestamp
 	// Idle is set if the task does not hold back downstream watermarks until it emits again. Loaded is set once it
 	// has emitted all input that existed at startup.
 	Idle, Loaded bool
 }
 
-// Mark returns the task's mark. It must be delivered after the blocks of the last Finish.
+// Mark returns the task's output watermark and status. The runner must deliver it downstream after the blocks that the
+// last Finish returned.
 func (t *Task) Mark() Mark {
 	s, watermark := t.task.Status(), t.task.Watermark()
 	if watermark == model.MaxTimestamp {
@@ -26,8 +27,9 @@ func (t *Task) Mark() Mark {
 	return Mark{watermark, s.Idle, s.Loaded}
 }
 
-// ReceiveMark processes the mark of a key group of the upstream stage with index feed. Before delivering a block from an
-// idle sender, the runner must deliver a mark that is not idle.
+// ReceiveMark processes the watermark and status of one key group of an upstream stage; feed is the index of that stage
+// among this stage's inputs. Before delivering a block from an
+// idle sender, the runner must deliver a Mark whose Idle is false.
 func (t *Task) ReceiveMark(feed, group int, m Mark) error {
 	channel, out := feed*t.job.Groups+group, t.task.Watermark()
 	if channel == 0 { // all blocks are attributed to channel 0

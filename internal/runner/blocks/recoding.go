@@ -2,7 +2,8 @@ package blocks
 
 import "github.com/millrace/millrace/internal/engine"
 
-// RecodingCoder is [engine.NewMigratingCoder] for blocks that were sent to a stage while it had the given [Compatibility] Identity.
+// RecodingCoder returns a coder that migrates blocks written by an earlier pipeline version ([engine.NewMigratingCoder]).
+// savedIdentity is the stage's [Compatibility] Identity in that version.
 func (j *Job) RecodingCoder(stage int, c engine.BatchCoder, savedIdentity []byte) (engine.BatchCoder, error) {
 	was, err := decodeIdentity(savedIdentity)
 	if err != nil {

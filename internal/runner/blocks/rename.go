@@ -8,7 +8,7 @@ import (
 
 // This file renames the state of a stage.
 
-// withName returns the identity under a new name, and a map from old to new state cell IDs.
+// withName returns a copy of the state identity with a new stage name, and a map from old to new state cell IDs.
 func (of logIdentity) withName(name string) (*logIdentity, map[uint32]uint32) {
 	was, ids := of.Cells, map[uint32]uint32{}
 	of.Cells = map[string][]string{}
@@ -20,7 +20,7 @@ func (of logIdentity) withName(name string) (*logIdentity, map[uint32]uint32) {
 	return &of, ids
 }
 
-// RenameIdentity returns the Identity of a [Compatibility] for a stage that has a new name.
+// RenameIdentity rewrites an encoded state identity (see [Compatibility]) for a stage that was renamed to name.
 func RenameIdentity(savedIdentity []byte, name string) ([]byte, error) {
 	of, err := decodeIdentity(savedIdentity)
 	if err != nil {

@@ -9,7 +9,8 @@ import (
 	"github.com/millrace/millrace/model"
 )
 
-// A siblingSignature distinguishes a stage head from other unnamed transforms that could be assigned its default name.
+// A siblingSignature distinguishes a stage's first transform (its head) from other unnamed transforms that could be
+// assigned its default name.
 type siblingSignature struct {
 	headSignature lineage.Signature // signature of the head
 	// featuresByName maps the name of each such transform, including the head, to its distinguishing features. It is nil if

@@ -10,11 +10,12 @@ import (
 	"github.com/millrace/millrace/internal/state/backend"
 )
 
-// This file lets a task spill state to its table. An eviction is a log entry like any other, so the log stays complete,
-// and the table is still only a cache. The runner applies entries to the table once they are durable. Until then, the
-// task reads its evictions from an overlay. A cache in front of the table answers most point lookups of keyed state.
+// This file lets a task spill state to its on-disk table (table.go). An eviction is a log entry like any other, so the
+// log stays complete, and the table is still only a cache. The runner applies log entries to the table once they are
+// durable. Until then, the task reads its evictions from an overlay. A cache in front of the table answers most point
+// lookups of keyed state.
 
-// A SpillTable is a table with an overlay. Writes go to the overlay, and reads see both.
+// A SpillTable is an on-disk state table with an overlay of uncommitted writes. Writes go to the overlay, and reads see both.
 type SpillTable interface {
 	TableReader
 	TableWriter
@@ -42,7 +43,7 @@ type MemoryPool struct {
 	NewCache func(indexBytes int) KeyCache
 
 	tasks, resident atomic.Int64
-	uncommitted     atomic.Int64 // the size of the tasks' evicted and finished logs
+	uncommitted     atomic.Int64 // bytes in the tasks' uncommitted log entries, from evictions and finished bundles
 }
 
 // MustWaitForCommit reports whether the tasks should wait until their logs are committed. A log is copied several times on
@@ -57,14 +58,14 @@ type spiller struct {
 	config backend.SpillConfig
 	joined bool     // the task is counted as a member of the pool
 	share  int64    // the task's share of the pool's resident bytes
-	cache  KeyCache // nil until the first Take
-	// evicted holds a log entry for each eviction since the last Finish. unapplied holds the uncommitted ones that the
-	// overlay lacks; they are added when a read reaches the table.
+	cache  KeyCache // nil until the first call of Take
+	// evicted holds a log entry for each eviction since the last Finish. unapplied holds the uncommitted evictions
+	// that are not in the overlay yet; they are applied before the next read from the table.
 	evicted, unapplied [][]byte
-	// finished is the entry that the last Finish has added to the evictions, until it is committed.
+	// finished is the log entry of the last finished bundle, until that bundle is committed.
 	finished     []byte
 	awaitsCommit bool
-	uncommitted  int // the size of the entries that are not committed
+	uncommitted  int // bytes in uncommitted log entries
 }
 
 // OpenSpilling is [Job.OpenTable] for a task that keeps only part of its state in memory. After each Finish, the caller
@@ -81,7 +82,8 @@ func (j *Job) OpenSpilling(ctx context.Context, stage, group int, table SpillTab
 
 func (s *spiller) Get(key, dst []byte) ([]byte, bool, error) { return s.get(key, dst, false) }
 
-// Take implements [backend.TakingSpillStore]. Only states that are read in this way are worth caching.
+// Take implements [backend.TakingSpillStore]. It enables the key cache for the state cell of key, because only
+// state that is read through Take is worth caching.
 func (s *spiller) Take(key, dst []byte) ([]byte, bool, error) {
 	if s.cache == nil {
 		s.cache = s.pool.NewCache(int(s.pool.Bytes / 4 / max(1, s.pool.tasks.Load())))
@@ -147,14 +149,15 @@ func (s *spiller) addUncommittedBytes(n int) {
 	s.uncommitted += n
 }
 
-// finishBundle returns the evictions since its last call. The entry, which may be nil, follows them in the log.
+// finishBundle returns the log entries of the evictions since the previous bundle. The entry argument is the
+// bundle's own log entry, or nil; it follows the evictions in the log.
 func (s *spiller) finishBundle(entry []byte) (evicted [][]byte) {
 	evicted, s.evicted, s.finished, s.awaitsCommit = s.evicted, nil, entry, true
 	s.addUncommittedBytes(len(entry))
 	return evicted
 }
 
-// updateMemoryBudget updates the task's budget. In this and the following methods, s may be nil.
+// updateMemoryBudget recomputes the task's share of the memory pool. In this and the following methods, s may be nil.
 func (s *spiller) updateMemoryBudget() {
 	if s == nil || !s.task.store.IsSpillable() {
 		return
@@ -209,7 +212,7 @@ func (t *Task) NotifyCommitted() error {
 	s.addUncommittedBytes(-s.uncommitted)
 	s.table.DiscardOverlay()
 	s.unapplied = slices.Clone(s.evicted)
-	for _, entry := range s.evicted { // they are newer than the committed entry
+	for _, entry := range s.evicted { // these evictions are newer than the committed bundle
 		s.addUncommittedBytes(len(entry))
 		err = cmp.Or(err, s.updateCache(entry))
 	}

@@ -11,21 +11,22 @@ import (
 // This file keeps a log in replayed form, as an ordered table of its live keys. A task opens a table without reading
 // the log, and a spilling task (spill.go) reads only the keys that it needs.
 
-// The table also holds the log's last times and identity. Keys of state begin with a byte below 0x80.
+// These table keys hold the log's latest TaskTimes and identity. They cannot collide with state keys, which begin with a
+// byte below 0x80.
 var timesKey, identityKey = []byte{0xff, 't'}, []byte{0xff, 'i'}
 
-// A TableWriter modifies a table. It must not retain its arguments.
+// A TableWriter modifies a state table, the replayed form of a state log. It must not retain its arguments.
 type TableWriter interface {
 	Set(key, value []byte) error
 	Delete(key []byte) error
 	DeleteRange(start, end []byte) error
 }
 
-// A TableReader reads a table.
+// A TableReader reads a state table, the replayed form of a state log.
 type TableReader interface {
 	// Get appends the value of key to dst.
 	Get(key, dst []byte) (value []byte, found bool, err error)
-	// Iterate returns the entries with keys in [start, end).
+	// Iterate returns the key-value pairs with keys in [start, end).
 	Iterate(start, end []byte) backend.Entries
 }
 
@@ -61,7 +62,7 @@ func ApplyLog(log []byte, to TableWriter) error {
 	return nil
 }
 
-// ReplaceTable makes a table hold only the given log.
+// ReplaceTable clears a state table and replays the given log into it.
 func ReplaceTable(table TableWriter, log [][]byte) error {
 	err := table.DeleteRange(nil, []byte{0xff, 0xff})
 	for _, piece := range log {
@@ -70,7 +71,7 @@ func ReplaceTable(table TableWriter, log [][]byte) error {
 	return err
 }
 
-// snapshotEntryBytes is the approximate size of the entries that SnapshotTable writes.
+// snapshotEntryBytes is the approximate size of the log entries that SnapshotTable writes.
 const snapshotEntryBytes = 256 << 10
 
 // SnapshotTable converts a table to an equivalent log, and calls write with each log entry. The entry is valid only

@@ -38,7 +38,7 @@ type Task struct {
 	clockSet     bool      // processing time has been set
 	// Taken is the number of records received.
 	Taken int64
-	// Live is the size of the state in bytes when the task was opened. The log may have been larger.
+	// Live is the size in bytes of the live state when the task was opened, without the log's overwritten and deleted values.
 	Live int
 	// snapshotHeader is the encoded identity that starts a full snapshot. pendingHeader is an identity that has yet to be
 	// logged.
@@ -59,11 +59,12 @@ type BundleResult struct {
 	Log       []byte
 	Evictions [][]byte
 	// Next and NextNow are the earliest watermark and processing time at which the task has work if no more blocks
-	// arrive. Hold is a lower bound on the event times of that output. MaxTimestamp means never.
+	// arrive. Hold is a lower bound on the event times of that work's output. MaxTimestamp means never.
 	Next, NextNow, Hold model.Timestamp
 	// Reached is the watermark of the task's input. With side inputs, it is MinTimestamp.
 	Reached model.Timestamp
-	// Splits are the unread remainders of a source's splits, and Watermark is a lower bound on the event times of their elements.
+	// Splits are the unread remainders of a source's splits, and Watermark is a lower bound on the event times of their
+	// elements.
 	Splits    []source.Split
 	Watermark model.Timestamp
 	// Ended lists the finished splits, if their source needs to be notified.
@@ -74,8 +75,8 @@ type BundleResult struct {
 	Quarantined []engine.QuarantinedElement
 }
 
-// Open restores the task of a key group from its log, which may be empty or in several pieces. It rejects the log of
-// another pipeline.
+// Open restores the task of a key group from its log, which may be empty or split across several byte slices. It
+// rejects the log of another pipeline.
 func (j *Job) Open(ctx context.Context, stage, group int, log ...[]byte) (*Task, error) {
 	saved, err := replayLog(log...)
 	if err != nil {
@@ -136,7 +137,8 @@ func (j *Job) newRestorableTask(ctx context.Context, s *plan.Stage, group int, s
 	return t, j.newStateIdentity(s, t.store, names), nil
 }
 
-// NewSinkTask creates a stateless task that writes to the sinks of a stage. The next Finish prepares all of its input.
+// NewSinkTask creates a stateless task that writes to the sinks of a stage. The next Finish pre-commits everything
+// that the task has written.
 func (j *Job) NewSinkTask(ctx context.Context, stage, group int, a Attempt) (*Task, error) {
 	s := j.Plan.Stages[stage]
 	t := &Task{job: j, store: backend.NewStore(cellID, j.Groups, group, j.Groups), loggedTimes: noTimes}
@@ -159,8 +161,8 @@ func (j *Job) Read(ctx context.Context, stage, index int) (*Task, error) {
 	return j.ResumeSourceTask(ctx, stage, index, model.MinTimestamp, nil)
 }
 
-// ResumeSourceTask is like Read, but resumes at a predecessor's watermark. If wake is not nil, it is called from any goroutine
-// when a split has new elements.
+// ResumeSourceTask is like Read, but resumes at the watermark of the task that it replaces. If wake is not nil, it is
+// called from any goroutine when a split has new elements.
 func (j *Job) ResumeSourceTask(ctx context.Context, stage, index int, watermark model.Timestamp, wake func()) (*Task, error) {
 	t := &Task{job: j, isSource: true, watermarkCap: model.MaxTimestamp}
 	c := j.taskConfig(ctx, j.Plan.Stages[stage], index%j.Groups, nil)
@@ -194,7 +196,7 @@ func (t *Task) loadState(s *plan.Stage, saved savedState) error {
 			return stateReadError(s, err)
 		}
 		t.task.Restore(t.loggedTimes.Watermark, t.loggedTimes.Out, t.loggedTimes.Now)
-		t.task.Outbox() // discard watermarks that the runner already has
+		t.task.Outbox() // discard the restored watermarks, which the runner already has
 	}
 	return t.task.Begin()
 }
@@ -288,7 +290,7 @@ func (t *Task) VisitCounts(visit func(*model.Node, engine.Counts)) { t.task.Coun
 // ScriptedProcessingTime returns the processing time of scripted sources, or false if there are none.
 func (t *Task) ScriptedProcessingTime() (now model.Timestamp, scripted bool) { return t.task.Now() }
 
-// encodeOutputBlocks encodes the task's output batches as blocks. Their event-time lower bound is at.
+// encodeOutputBlocks encodes the task's output batches as blocks. The at argument is a lower bound on their event times.
 func (t *Task) encodeOutputBlocks(at model.Timestamp) error {
 	for _, e := range t.task.Outbox() {
 		m := e.Message

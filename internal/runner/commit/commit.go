@@ -11,7 +11,7 @@ import (
 
 // An Attempt describes a call of Commit.
 type Attempt struct {
-	// First is set if no earlier call can have committed the same output.
+	// First is set if no earlier Commit call can have committed the same output.
 	First bool
 	// AllowLoss is set by -allow-dropped-state.
 	AllowLoss bool
@@ -25,7 +25,7 @@ type Outcome int
 const (
 	// Done means that the output is committed.
 	Done Outcome = iota
-	// Failed means that a later call may succeed.
+	// Failed means that the commit failed, but a retry may succeed.
 	Failed
 	// Lost means that output was deleted before its commit. Retrying cannot help.
 	Lost
@@ -38,7 +38,7 @@ const (
 // misplacedOutputError marks the error of a sink that may find its output later, for example once a disk is mounted.
 type misplacedOutputError interface{ Misplaced() }
 
-// Classify returns the outcome of a call that returned err, and which output is missing, if any.
+// Classify returns the outcome of a Commit call that returned err, and which output is missing, if any.
 func Classify(err error, a Attempt) (Outcome, *sink.MissingOutputError) {
 	missing, ok := errors.AsType[*sink.MissingOutputError](err)
 	switch {

@@ -62,13 +62,13 @@ type Analyzer struct {
 
 	// State of the current attempt.
 	attempt         int
-	samples         []counterSample        // of the last minute, the oldest first
-	localTasks      []int                  // the tasks that the samples have counted
+	samples         []counterSample        // samples of the last minute, oldest first
+	localTasks      []int                  // indexes of the local tasks that the samples cover
 	stageWatermarks []watermarkObservation // by stage
 	calls           map[[2]int]oldestPendingCall
 	splits          map[splitID]*splitThroughput
 	lags            lagHistory
-	bursts          map[[2]int]*burstRateEstimator // by edge; a stage is an edge to itself
+	bursts          map[[2]int]*burstRateEstimator // by (from, to) stage IDs; (s, s) is the rate of stage s itself
 }
 
 // A counterSample holds the counters of one observation.
@@ -81,7 +81,8 @@ type counterSample struct {
 	read            map[string]source.Progress
 }
 
-// A watermarkObservation is a stage's input watermark, or the output watermark of a source or side-input lookup.
+// A watermarkObservation is a stage's input watermark, or the output watermark of a source or side-input lookup,
+// with the time at which it last changed.
 type watermarkObservation struct {
 	at    model.Timestamp
 	since time.Time
@@ -97,7 +98,7 @@ type splitID struct{ source, id string }
 
 type splitThroughput struct {
 	last   time.Time      // arrival of the last element
-	counts []counterValue // of the last ten seconds
+	counts []counterValue // element counts of the last ten seconds
 }
 
 type counterValue struct {
@@ -151,8 +152,8 @@ func (j *Analyzer) Analyze(s Observation) *Analysis {
 	return &Analysis{t.Report}
 }
 
-// Add copies the analysis into a newer report of the same job. The receiver may be nil. It sets rates, and so writes to the
-// slices of r, only if working is set.
+// Add copies the analysis into a newer report of the same job. The receiver may be nil. Only if working is set does it also
+// copy the rates, which modifies the slices of r.
 func (v *Analysis) Add(r *runners.Report, working bool) {
 	if v == nil {
 		return
@@ -293,7 +294,7 @@ func (t *analysisPass) trackWatermarks() {
 		at := t.outputWatermark(id)
 		if s.Head.Class != model.Source {
 			in := t.Tasks[id][t.taskWithMinInputWatermark(id)].In
-			if !s.Head.Traits.LooksUp || at > in { // otherwise its elements may wait for a side input
+			if !s.Head.Traits.LooksUp || at > in { // otherwise keep the output watermark: elements may wait for a side input
 				at = in
 			}
 		}
@@ -369,7 +370,7 @@ func (t *analysisPass) watermarkStalledSince(stage int) time.Time {
 	return m.since
 }
 
-// oldestCallLimits returns the limits of the transform with the stage's oldest call.
+// oldestCallLimits returns the timeout and attempt limits of the transform that has the stage's oldest pending async call.
 func (t *analysisPass) oldestCallLimits(stage int) engine.CallLimits {
 	for _, task := range t.Tasks[stage] {
 		if of := task.Calls.Of; of != nil && of.Name == t.Report.Stages[stage].Calls.Name {
@@ -401,11 +402,11 @@ type diagnosticKey struct {
 	name string
 }
 
-// A lastLogMessage records the last log message about a subject.
+// A lastLogMessage records the last log message about a diagnostic.
 type lastLogMessage struct {
 	summary    string
 	at         time.Time
-	unresolved bool // its resolution has not been logged yet
+	unresolved bool // "problem resolved" has not been logged yet
 }
 
 // relogAfter is the minimum interval between log messages for one diagnostic. Without it, a watermark that advances

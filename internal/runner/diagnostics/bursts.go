@@ -2,8 +2,8 @@ package diagnostics
 
 import "time"
 
-// A burstRateEstimator measures a counter that increases only when windows fire. Its rate over the last ten seconds would be 0
-// most of the time.
+// A burstRateEstimator measures a counter that increases only when windows fire. A plain ten-second rate of such a
+// counter would be 0 most of the time.
 type burstRateEstimator struct {
 	previousEnd counterValue // the end of the previous burst, or the first observation
 	burstStart  time.Time    // the start of the latest burst
@@ -11,7 +11,7 @@ type burstRateEstimator struct {
 }
 
 // update records the counter's value. If the counter increases in bursts, it returns the size of the latest burst
-// divided by the time between bursts, which decays once the next burst is overdue. Otherwise it returns steady.
+// divided by the time between bursts, which decays once the next burst is overdue. Otherwise it returns steady, the plain rate.
 func (b *burstRateEstimator) update(now time.Time, n int64, steady float64) float64 {
 	switch {
 	case b.last.at.IsZero() || n < b.last.n:

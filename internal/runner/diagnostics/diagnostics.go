@@ -65,7 +65,8 @@ func diskFullRemedy(failure string) []string {
 	return nil
 }
 
-// jobFailureDiagnostics reports a failure as an error until the job has taken a checkpoint, and as a warning for ten minutes.
+// jobFailureDiagnostics reports the latest job failure: as an error until the restarted job has taken a checkpoint, and
+// then as a warning until ten minutes after the failure.
 func (t *analysisPass) jobFailureDiagnostics() []runners.Diagnostic {
 	r := &t.Report
 	if len(r.Failures) == 0 || r.State != runners.Restarting && t.now.Sub(r.Failures[0].At) > 10*time.Minute {
@@ -203,7 +204,8 @@ func (t *analysisPass) hungTaskDiagnostic(stage int) runners.Diagnostic {
 	}
 }
 
-// stalledWatermarkDiagnostics returns one diagnostic per cause, which names the first aggregation that it holds back.
+// stalledWatermarkDiagnostics returns one diagnostic per cause of a stalled watermark. Each names the first aggregation
+// that the cause holds back.
 func (t *analysisPass) stalledWatermarkDiagnostics() (list []runners.Diagnostic) {
 	for _, c := range t.holdChains() {
 		cause := c.cause()
@@ -338,7 +340,7 @@ func (t *analysisPass) laggingSourceDiagnostics() (list []runners.Diagnostic) {
 			continue
 		}
 		why := t.describeBacklog(src, stage)
-		// A backpressured source reads in bursts, and reports its backlog only then.
+		// A backpressured source reads in bursts, and updates its backlog only when it reads.
 		_, found := t.diagnosticStarts[diagnosticKey{runners.FallsBehind, src.Name}]
 		if lost := t.watermarkLagGrowth(limits); why == "" && (lost >= hangThreshold && src.Done < src.Total || lost > 0 && found) {
 			why = "The job's event time advances more slowly than the clock."
@@ -379,7 +381,7 @@ func (t *analysisPass) describeBacklog(src runners.SourceReport, stage int) stri
 	return "Its input grows faster than it is read. The backlog would take " + formatDuration(takes) + " to read."
 }
 
-// watermarkLagGrowth returns how far a busy stage's watermark has slipped against the clock in the last 30 seconds.
+// watermarkLagGrowth returns how much further a busy stage's watermark has fallen behind the wall clock in the last 30 seconds.
 func (t *analysisPass) watermarkLagGrowth(stage int) time.Duration {
 	was, s := t.sampleOlderThan(stallThreshold), t.Report.Stages[stage]
 	passed := t.now.Sub(was.at)
@@ -389,7 +391,7 @@ func (t *analysisPass) watermarkLagGrowth(stage int) time.Duration {
 	return passed - min(passed, s.Watermark.Sub(was.watermarks[stage]))
 }
 
-// addBottleneck adds the bottleneck to f: the last stage that waits for calls, or else the busiest stage.
+// addBottleneck adds the bottleneck to diagnostic f: the last stage that waits for async calls, or else the busiest stage.
 func (t *analysisPass) addBottleneck(f *runners.Diagnostic, busiest int) {
 	s := t.Report.Stages[busiest]
 	for id, x := range t.Report.Stages {

@@ -55,8 +55,9 @@ func Guarantees(p *model.Pipeline, guaranteeOf func(Output) (runners.Level, stri
 	return list
 }
 
-// GuaranteeWithRestore returns the guarantee of an output in a job that restores its state after a failure. The again argument is
-// the reason why duplicates are possible, or "". The otherwise argument is the explanation for exactly-once.
+// GuaranteeWithRestore returns the guarantee of an output in a job that restores its state after a failure. The again
+// argument is the reason why duplicates are possible, or "". The otherwise argument is the explanation to return if the
+// output is exactly-once.
 func GuaranteeWithRestore(o Output, again, otherwise string) (runners.Level, string) {
 	forgets := engine.AnyNotReplayableReason(o.Sources)
 	for _, n := range o.Sources {

@@ -39,7 +39,7 @@ func (t *analysisPass) holdChains() []holdChain {
 	}
 	for _, s := range t.plan.Stages {
 		if engine.QueryableTableInfoOf(s.Head) != nil {
-			continue // a table exposes the results of another stage immediately
+			continue // a queryable table exposes the results of another stage immediately
 		}
 		name := s.Head.Name
 		if s.Head.Class == model.Source || engine.IsRedistributionOnly(s.Head) {
@@ -74,13 +74,14 @@ func (t *analysisPass) watermarkHold(s *plan.Stage, name string) runners.Hold {
 		h.Stands = true
 	case runners.PaneLink, runners.TransformLink: // an expected delay
 		h.Stands = false
-	case runners.SourceLink, runners.SplitLink, runners.MemberLink: // if that watermark advances, elements only wait for a side-input window or a rate limit
+	case runners.SourceLink, runners.SplitLink, runners.MemberLink: // if the source's watermark advances, elements only wait for a side-input window or a rate limit
 		h.Stands = h.Stands && t.now.Sub(t.watermarkStalledSince(cause.Stage)) >= stallThreshold
 	}
 	return h
 }
 
-// nonWatermarkHoldLinks returns the hold chain's links if results wait for a commit, a checkpoint or a restart rather than a watermark.
+// nonWatermarkHoldLinks returns the hold chain's links if results wait for a commit, a checkpoint or a restart rather
+// than a watermark.
 func (t *analysisPass) nonWatermarkHoldLinks(s *plan.Stage, name string) (links []runners.Link, since time.Time) {
 	r, at := &t.Report, model.MinTimestamp
 	if s.ID < len(r.Stages) {
@@ -142,7 +143,8 @@ func (t *analysisPass) firstHoldLink(s *plan.Stage, name string) (l runners.Link
 	return l, len(unboundedSources(inputs)) > 0
 }
 
-// traceHoldToCause returns the links from s to the cause. If first is set, it explains the input watermark of s instead
+// traceHoldToCause returns the hold chain's links from stage s upstream to the root cause. If first is set, s starts the
+// chain, and the links explain the input watermark of s instead
 // of its output watermark.
 func (t *analysisPass) traceHoldToCause(s *plan.Stage, first, stalled bool) []runners.Link {
 	if l := t.hungTaskHoldLink(s.ID); l != nil && (!first || l.Kind == runners.TaskLink || len(s.Feeds) == 0) {
@@ -151,7 +153,7 @@ func (t *analysisPass) traceHoldToCause(s *plan.Stage, first, stalled bool) []ru
 	if task := t.Tasks[s.ID][t.taskWithMinOutputWatermark(s.ID)]; stalled && !first && task.Calls.Hold && t.lastHungTaskHoldLink() == nil {
 		l := runners.Link{Kind: runners.TransformLink, Name: task.Calls.Of.Name, Stage: s.ID, Watermark: task.Out, Text: "An element waits for its call, which has not timed out."}
 		if task.Calls.Paced {
-			l.Text = "An element waits for its turn."
+			l.Text = "An element waits for the rate limit."
 		}
 		return []runners.Link{l}
 	}
@@ -217,7 +219,7 @@ func (t *analysisPass) describeInputWatermarks(feeds []plan.StageInput, lowest *
 	return fmt.Sprintf("%s has reached %s, but %s only %s.", displayName(ahead.Head), t.formatEventTime(t.outputWatermark(ahead.ID)), displayName(lowest.Head), t.formatEventTime(t.outputWatermark(lowest.ID)))
 }
 
-// taskHoldLink returns the link of a task whose head holds the watermark.
+// taskHoldLink returns the hold chain link for a task whose first transform holds the watermark with a timer or pane.
 func (t *analysisPass) taskHoldLink(s *plan.Stage, task int) runners.Link {
 	at := [2]int{s.ID, task}
 	h, asked := t.holders[at]
@@ -308,7 +310,7 @@ func (t *analysisPass) splitHoldLink(s *plan.Stage, x runners.SplitReport) runne
 	return l
 }
 
-// hungTaskHoldLink returns the link for a hung task or call of a stage, or nil.
+// hungTaskHoldLink returns the hold chain link for a stage's hung task or async call, or nil.
 func (t *analysisPass) hungTaskHoldLink(stage int) *runners.Link {
 	for i, task := range t.Tasks[stage] {
 		if task.InStep >= hangThreshold {
@@ -334,7 +336,8 @@ func (t *analysisPass) describeTask(i int) string {
 	return fmt.Sprint("task ", i)
 }
 
-// lastHungTaskHoldLink returns the most downstream hung task or call. That hang may cause the upstream ones.
+// lastHungTaskHoldLink returns the hold chain link for the most downstream hung task or async call, or nil. Its
+// backpressure may be the cause of hangs upstream.
 func (t *analysisPass) lastHungTaskHoldLink() *runners.Link {
 	for stage := len(t.Tasks) - 1; stage >= 0; stage-- {
 		if l := t.hungTaskHoldLink(stage); l != nil {

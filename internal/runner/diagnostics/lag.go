@@ -22,7 +22,7 @@ const (
 // lagHistory is the history that resultLagDiagnostics needs. The zero value is empty.
 type lagHistory struct {
 	sources map[int]sourceLag    // by stage
-	since   map[string]time.Time // when each delay began, by its summary
+	since   map[string]time.Time // when each delay began, by the summary text of its diagnostic
 }
 
 type sourceLag struct {
@@ -30,7 +30,8 @@ type sourceLag struct {
 	minLag time.Duration // the smallest lag behind the clock so far
 }
 
-// resultLagDiagnostics returns the delays of an unbounded job, unless another diagnostic already explains them.
+// resultLagDiagnostics returns at most one diagnostic for delayed results of an unbounded job, unless an existing
+// diagnostic already explains the delay.
 func (t *analysisPass) resultLagDiagnostics(existing []runners.Diagnostic) (list []runners.Diagnostic) {
 	if !t.Report.Endless {
 		return nil
@@ -81,7 +82,8 @@ func (t *analysisPass) capacityAdvice() string {
 	return "Speed up the busiest stage or the service that it calls, or raise `-parallelism`."
 }
 
-// steadyBacklogDiagnostic reports unread input that is not shrinking, as a backfill would, but grows too slowly for laggingSourceDiagnostics.
+// steadyBacklogDiagnostic reports a source backlog that does not shrink, unlike that of a backfill, but grows too slowly
+// for laggingSourceDiagnostics to report it.
 func (t *analysisPass) steadyBacklogDiagnostic(stage int) *runners.Diagnostic {
 	name, was := t.plan.Stages[stage].Head.Name, t.sampleOlderThan(minReportedLag)
 	first, known := was.read[name]
@@ -98,7 +100,8 @@ func (t *analysisPass) steadyBacklogDiagnostic(stage int) *runners.Diagnostic {
 		fmt.Sprintf("New input waits about %s before it is read.", formatDuration(wait)), t.capacityAdvice())
 }
 
-// estimateQueueDelay returns the time that a queue of this length takes at the observed throughput (Little's law).
+// estimateQueueDelay returns the waiting time in a queue of the given length (Little's law). The observed throughput is
+// done elements in the duration in.
 func estimateQueueDelay(length, done int64, in time.Duration) time.Duration {
 	return time.Duration(float64(in) * min(float64(length)/float64(done), 1e6))
 }
@@ -121,7 +124,7 @@ func (t *analysisPass) slowWatermarkDiagnostic(stage int) *runners.Diagnostic {
 		t.lags.sources = map[int]sourceLag{}
 	}
 	t.lags.sources[stage] = w
-	// The time since the last advance does not count: a stalled watermark has its own diagnostic, and a quiet source
+	// The time since the last watermark advance does not count: a stalled watermark has its own diagnostic, and a quiet source
 	// is not a fault.
 	still := t.now.Sub(w.since)
 	if w.minLag > maxLiveLag || still >= stallThreshold || lag-still-w.minLag < minReportedLag {
@@ -135,7 +138,7 @@ func (t *analysisPass) slowWatermarkDiagnostic(stage int) *runners.Diagnostic {
 }
 
 // minSplitWatermark returns the lowest watermark of a source's active splits, or MaxTimestamp. Unlike the stage's
-// watermark, it is not held by service calls.
+// watermark, the result is not held back by pending async calls.
 func (t *analysisPass) minSplitWatermark(stage int) model.Timestamp {
 	at := model.MaxTimestamp
 	for _, src := range t.Report.Sources {
@@ -170,7 +173,7 @@ func (t *analysisPass) slowCommitDiagnostic() *runners.Diagnostic {
 		took, why = age, "The current checkpoint has been in progress for %s."
 	}
 	for _, sink := range t.Report.Commits {
-		// A restored checkpoint is older than the attempt.
+		// Cap the age at the attempt's duration, because a restored checkpoint predates the attempt.
 		if age := min(t.now.Sub(c.At), t.Report.Elapsed); sink.Committed.Before(c.At) && age > took {
 			took, why = age, "The newest checkpoint has been waiting for its commit for %s."
 		}

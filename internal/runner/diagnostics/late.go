@@ -12,8 +12,8 @@ import (
 	"github.com/millrace/millrace/runners"
 )
 
-// lateDataAdvice explains how to keep the elements that n has dropped as late. It names the option of each upstream source
-// whose input was more out of order than the source allows, and the smallest value that would have been enough.
+// lateDataAdvice explains how to keep the elements that n has dropped as late. For each upstream source whose
+// input exceeded its out-of-orderness bound, it names the option that sets the bound, and the smallest sufficient value.
 func lateDataAdvice(n *model.Node) string {
 	var raise []string
 	for src, b := range outOfOrdernessBounds(n) {
@@ -73,7 +73,8 @@ func outOfOrdernessReport(src *model.Node) *runners.DisorderReport {
 	return r
 }
 
-// outOfOrdernessSummary describes the cost of each out-of-orderness bound for the sources upstream of n that have had late elements.
+// outOfOrdernessSummary describes how many elements would be late under each candidate out-of-orderness bound, for the
+// sources upstream of n that have had late elements.
 func outOfOrdernessSummary(n *model.Node) string {
 	var parts []string
 	for src := range outOfOrdernessBounds(n) {

@@ -37,12 +37,13 @@ func WarnUnnamedTransforms(p *model.Pipeline, log *slog.Logger) {
 	}
 }
 
-// hasSwappableState reports whether n has state that no other check protects. The description of a source is checked on restore.
+// hasSwappableState reports whether an upgrade could restore another transform's state into n undetected. A source
+// with a description is safe, because a restore compares the descriptions.
 func hasSwappableState(n *model.Node) bool {
 	return n.Class == model.Exchange && !engine.IsRedistributionOnly(n) || n.Class == model.Source && engine.Describe(n) == ""
 }
 
-// describeWindows describes the windows of n's input. State is never restored into other windows.
+// describeWindows describes the windows of n's input. Transforms with different windows cannot swap state.
 func describeWindows(n *model.Node) string {
 	if len(n.Inputs) == 0 {
 		return ""

@@ -22,7 +22,7 @@ type WarningLogger struct {
 	stalls  []*stallDetector
 }
 
-// NewWarningLogger returns the Warnings for a job that executes p.
+// NewWarningLogger returns a WarningLogger for a job that executes p.
 func NewWarningLogger(p *model.Pipeline, log *slog.Logger) *WarningLogger {
 	return &WarningLogger{log: log, p: p, dropped: map[string]int64{}, stalls: newStallDetectors(p)}
 }
@@ -43,8 +43,8 @@ func (w *WarningLogger) Check(report runners.Report) {
 	}
 }
 
-// CheckDroppedElements logs only the warnings about dropped elements. Unlike Check, it is valid for a report that covers only some
-// key groups.
+// CheckDroppedElements logs only the warnings about dropped elements. Unlike Check, it is valid for a report that
+// covers only some key groups.
 func (w *WarningLogger) CheckDroppedElements(report runners.Report) {
 	w.logDroppedElements(report.ThisAttempt(), 2)
 }
@@ -54,7 +54,7 @@ func (w *WarningLogger) End(report runners.Report) {
 	w.logDroppedElements(report.ThisAttempt(), 1)
 	for _, n := range w.p.Nodes() {
 		if summary := outOfOrdernessSummary(n); summary != "" && report.ThisAttempt().Grouping(n.Name).Dropped > 0 && !hasLateDataOutput(n) {
-			w.log.Info("the cost of each out-of-orderness setting", "transform", n.Name, "sources", summary)
+			w.log.Info("late elements under each out-of-orderness setting", "transform", n.Name, "sources", summary)
 		}
 		if g := report.Grouping(n.Name); report.State == runners.Finished && g.DroppedRestored > 0 && !hasLateDataOutput(n) {
 			w.log.Warn("the results also lack late elements that were dropped before the last restart",
@@ -120,7 +120,7 @@ type stallDetector struct {
 	logged       bool
 }
 
-// observe updates the count of consecutive observations in which s was stalled.
+// observe updates the count of consecutive reports in which the source has sent elements but has no watermark.
 func (s *stallDetector) observe(report runners.Report) {
 	at := slices.IndexFunc(report.Sources, func(x runners.SourceReport) bool { return x.Name == s.source.Name })
 	still := at >= 0 && report.Sources[at].Elements > 0 && report.Sources[at].Watermark == model.MinTimestamp
@@ -176,7 +176,7 @@ func watermarkInputs(n *model.Node) (inputs []*model.Collection) {
 	})
 }
 
-// needsWatermark reports whether t fires nothing before the watermark is at the end of the
+// needsWatermark reports whether trigger t cannot fire before the watermark reaches the end of the
 // window. For an unknown trigger it returns false.
 func needsWatermark(t model.Trigger) bool {
 	switch t := t.(type) {

@@ -18,7 +18,7 @@ type Clock struct {
 	log  *slog.Logger
 
 	initialized bool
-	wall        time.Time // the last reading
+	wall        time.Time // wall time at the last call of Now
 	monotonic   time.Duration
 	ahead       time.Duration // offset from the wall clock
 	last        model.Timestamp

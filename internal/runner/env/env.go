@@ -23,7 +23,7 @@ type Driver interface {
 	// AfterFunc makes Next call f once d has passed. Stopping the returned Timer cancels the call.
 	AfterFunc(d time.Duration, f func()) Timer
 	Limits() Limits
-	// Next chooses the action to take at m. An error fails the job, which may then restart.
+	// Next chooses one of the actions that m allows. An error fails the job, which may then restart.
 	Next(m SchedulingChoices) (Action, error)
 	// Dead reports whether the simulated process has crashed. The job then skips its cleanup.
 	Dead() bool
@@ -32,7 +32,7 @@ type Driver interface {
 // A Timer is the result of AfterFunc. [time.Timer] implements it.
 type Timer interface{ Stop() bool }
 
-// Limits are the granularities at which a job divides its work. Small limits exercise that code even with small
+// Limits are the granularities at which a job divides its work. Small limits exercise the boundary cases even with small
 // inputs.
 type Limits struct {
 	// Batch is the maximum number of records in a message.
@@ -43,7 +43,7 @@ type Limits struct {
 	Messages int
 	// Cells is the number of state entries that a task saves in one scheduling step.
 	Cells int
-	// OvertakeAfter is how long a checkpoint waits for a watermark advance before overtaking it.
+	// OvertakeAfter is how long a checkpoint waits for a watermark advance in progress before interrupting it.
 	OvertakeAfter time.Duration
 }
 
@@ -66,8 +66,8 @@ const (
 	BarrierInFlight
 	// BarrierComplete means that all tasks have finished the checkpoint, so it can be committed.
 	BarrierComplete
-	// Committing means that the commit is between two of its external effects. Wait
-	// continues it.
+	// Committing means that the checkpoint's commit is paused between two of its external effects. The Wait action
+	// resumes the commit.
 	Committing
 	// Failed means that the job is waiting to restart. The driver can only advance time.
 	Failed

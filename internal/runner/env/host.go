@@ -14,7 +14,8 @@ type Host struct {
 	Limits Limits
 }
 
-// HostFromContext returns the driver in ctx with its limits, or else the real machine with the given limits.
+// HostFromContext returns a Host for the simulation driver in ctx or, if there is none, for the real machine with the
+// given limits.
 func HostFromContext(ctx context.Context, machine Limits) Host {
 	if d := DriverFromContext(ctx); d != nil {
 		return Host{d, d.Limits()}

@@ -25,13 +25,13 @@ type Bundle struct {
 	unclosed    map[logicalStream]bool // inputs whose end has not arrived
 	port        *Port                  // the port of the current block, if it has elements
 	family      *TimerFamily           // the timer family of the current block, if it has timers
-	unread      []byte                 // the unread rest of the current block
+	unread      []byte                 // the unread bytes of the current block
 	blockOffset int                    // offset of unread in the block
 	input       Input
 	readPos     readPosition
 
 	messages         int   // output messages sent
-	sent             int64 // bytes
+	sent             int64 // output bytes sent
 	outs             map[string]*Output
 	timers           map[logicalStream]*timerOutput
 	residuals        []*fnpb.DelayedBundleApplication
@@ -48,7 +48,7 @@ type logicalStream struct{ transform, family string }
 
 // An Input is an element or a fired timer. Its slices are valid until the bundle ends.
 type Input struct {
-	// Transform is the port of the element, or the transform of the timer.
+	// Transform is the ID of the element's input port, or of the timer's transform.
 	Transform string
 	// Family is the family of the timer, or "" for an element.
 	Family string
@@ -155,7 +155,7 @@ func (b *Bundle) nextBlock() error {
 	return nil
 }
 
-// readInput reads an input from the block. It returns false if the input was split off, or is
+// readInput decodes the next element or timer of the current block. It returns false for an element that was split off, or
 // a cleared timer.
 func (b *Bundle) readInput() (bool, error) {
 	if b.family != nil {

@@ -31,7 +31,7 @@ func (c *controlStream) respond(id string, a *fnpb.InstructionResponse, err erro
 	_ = c.stream.Send(a)
 }
 
-// A stage is a descriptor and its processor.
+// A stage is a ProcessBundleDescriptor and the Processor compiled from it.
 type stage struct {
 	once            sync.Once
 	descriptorProto *fnpb.ProcessBundleDescriptor // as registered; nil if it has to be fetched
@@ -107,7 +107,8 @@ func (w *worker) withBundle(id string, f func(*Bundle)) error {
 	return callWithRecover(func() error { f(b); return nil })
 }
 
-// stageFor returns the stage with this ID, creating it if necessary. The sent descriptor may be nil.
+// stageFor returns the stage with this ID, creating it if necessary. The sent argument is the descriptor that the
+// runner registered, or nil.
 func (w *worker) stageFor(id string, sent *fnpb.ProcessBundleDescriptor) *stage {
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -21,7 +21,7 @@ type Port struct {
 	PCollection string
 
 	url        string
-	encodedLen encodedLenFunc // measures received elements
+	encodedLen encodedLenFunc // returns the encoded length of a received element
 }
 
 // A TimerFamily is a group of timers of one transform.

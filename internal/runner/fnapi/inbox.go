@@ -28,7 +28,7 @@ type inputBuffer struct {
 	mu            sync.Mutex
 	limit         int
 	bufferedBytes int
-	unclaimed     int // the part of bufferedBytes for bundles that have not started
+	unclaimed     int // bytes buffered for bundles that have not started
 	waiting       int // number of bundles blocked on input
 	drained       *sync.Cond
 	inboxes       map[string]*bundleInbox
@@ -67,7 +67,8 @@ func (in *inputBuffer) inboxFor(id string) *bundleInbox {
 	return box
 }
 
-// claimInbox claims the inbox of a bundle. The streams of urls send its input.
+// claimInbox returns the inbox of a starting bundle, and marks it as in use. urls lists the data endpoints that send the
+// bundle's input.
 func (in *inputBuffer) claimInbox(id string, urls []string) (*bundleInbox, error) {
 	in.mu.Lock()
 	defer in.mu.Unlock()
@@ -88,7 +89,7 @@ func (in *inputBuffer) claimInbox(id string, urls []string) (*bundleInbox, error
 	return box, nil
 }
 
-// put adds a block from the stream of url. It waits while the inputBuffer is full.
+// put queues a block for bundle id, received from the data endpoint url. It waits while the inputBuffer is full.
 func (in *inputBuffer) put(url, id string, b dataBlock) error {
 	in.mu.Lock()
 	defer in.mu.Unlock()

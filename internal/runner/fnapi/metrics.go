@@ -132,7 +132,7 @@ type bundleMetrics struct {
 	all map[metricKey]metricValue
 
 	collections map[string]*Counter // number of elements, by collection
-	elements    *Counter            // number of elements from the port, if there is only one
+	elements    *Counter            // number of input elements; nil unless the stage has exactly one input port
 }
 
 const sumInt64 = "beam:metrics:sum_int64:v1"

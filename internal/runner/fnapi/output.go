@@ -11,7 +11,7 @@ import (
 )
 
 // A bundle sends its output in messages of about minMessageBytes bytes. Flink accepts at most a hundred messages during
-// a bundle and then blocks it forever, so after messagesBeforeGrowth the size grows, up to maxMessageBytes bytes.
+// a bundle and then blocks it forever, so after messagesBeforeGrowth messages the size grows, up to maxMessageBytes bytes.
 const (
 	minMessageBytes      = 512 << 10
 	maxMessageBytes      = 64 << 20
@@ -59,7 +59,7 @@ func (o *Output) send(last bool) error {
 	o.b.sent += int64(len(o.buf))
 	if len(o.buf) > 0 {
 		m.Data = append(m.Data, &fnpb.Elements_Data{InstructionId: o.b.id, TransformId: o.port.Transform, Data: o.buf})
-		o.buf = nil // gRPC may use it until it is sent
+		o.buf = nil // gRPC may use the buffer until the message is sent
 	}
 	if last {
 		m.Data = append(m.Data, &fnpb.Elements_Data{InstructionId: o.b.id, TransformId: o.port.Transform, IsLast: true})

@@ -23,10 +23,10 @@ type readPosition struct {
 	splittable bool // there is only one port, so its elements can be numbered
 
 	mu       sync.Mutex
-	index    int64 // of the current element, counted from 0
+	index    int64 // index of the current element, from 0
 	started  bool
 	wasSplit bool
-	limit    int64 // the first element that was split off, if wasSplit
+	limit    int64 // index of the first element that was split off, if wasSplit
 	stopped  bool  // no element is being processed
 	splitter Splitter
 }

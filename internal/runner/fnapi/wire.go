@@ -21,7 +21,7 @@ const noFiringPane = 0x0f
 
 var errShort = errors.New("unexpected end of data")
 
-// A wireError reports the part of a message that could not be decoded, and its byte offset.
+// A wireError reports an element or timer in a data message that could not be decoded, and its byte offset.
 type wireError struct {
 	what   string
 	offset int
@@ -89,7 +89,7 @@ func readTime(b []byte) (ms int64, n int, err error) {
 	return int64(binary.BigEndian.Uint64(b) ^ 1<<63), 8, nil
 }
 
-// skipGlobalWindows reads a list of windows. A global window has no bytes.
+// skipGlobalWindows skips an encoded window list, which must contain only the global window. That window encodes to no bytes.
 func skipGlobalWindows(b []byte) (int, error) {
 	if len(b) < 4 {
 		return 0, errShort

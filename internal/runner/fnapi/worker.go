@@ -58,9 +58,9 @@ const defaultInputLimit = 64 << 20
 // A worker is one SDK harness, identified by its worker ID. It stops when its control stream ends.
 type worker struct {
 	opts    Options
-	ctx     context.Context // for all calls, with the worker's id in the metadata
+	ctx     context.Context // context of all gRPC calls, with the worker ID in its metadata
 	cancel  context.CancelCauseFunc
-	running sync.WaitGroup // all goroutines, except that of Run
+	running sync.WaitGroup // all goroutines except the one that calls Run
 	input   *inputBuffer
 	metrics metricIDs
 	logs    *logForwarder
@@ -97,7 +97,7 @@ func Run(ctx context.Context, o Options) error {
 	return errors.Join(err, w.close())
 }
 
-// withWorkerID adds the worker's id to all calls.
+// withWorkerID returns a context that adds the worker ID to the metadata of outgoing gRPC calls.
 func withWorkerID(ctx context.Context, id string) context.Context {
 	return metadata.AppendToOutgoingContext(ctx, "worker_id", id)
 }

@@ -110,7 +110,8 @@ func (r *Recorder) Inspect(q trace.Request) (a trace.Response, err error) {
 	return a, err
 }
 
-// selectTraceKey traces a key in every transform whose key type accepts the text. An empty key stops tracing.
+// selectTraceKey starts tracing the key given as text, in every transform whose key type can parse it. An empty key
+// stops tracing.
 func (r *Recorder) selectTraceKey(text string, running bool) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -149,7 +150,7 @@ func (r *Recorder) trace() *trace.Trace {
 	return out
 }
 
-// parseKey returns a pointer to a key of an input of n, or the zero Value and an error.
+// parseKey parses text as a key of the given input port of n. It returns a pointer to the key, or the zero Value and an error.
 func parseKey(n *model.Node, port int, text string) (p reflect.Value, err error) {
 	t := engine.KeyTypeOf(n.Inputs[port].Type)
 	if t == nil {

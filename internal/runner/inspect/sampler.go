@@ -14,7 +14,8 @@ import (
 	"github.com/millrace/millrace/model"
 )
 
-// maxSamples is the number of samples that are kept per transform. As many are kept for its selected key.
+// maxSamples is the number of samples that are kept per transform. The same number is kept for the
+// transform's selected key.
 const maxSamples = 100
 
 // A sampler keeps the latest samples of a transform's inputs.
@@ -68,7 +69,7 @@ func windowsOf(w *model.Windowing, m *model.Meta) string {
 	case w.Strategy.Windows == nil:
 		windows[0] = model.GlobalWindow
 	case engine.CallWithRecover(func() error { windows = w.Strategy.Windows.AssignWindows(nil, m.Timestamp); return nil }) != nil:
-		return "unknown" // the transform reports the panic
+		return "unknown" // the WindowFn panicked; the transform that assigns the windows reports that
 	}
 	const listed = 2
 	var names []string

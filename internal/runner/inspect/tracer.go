@@ -29,8 +29,8 @@ type tracer struct {
 	partial, truncated bool
 	events             []trace.Event
 	bytes              int
-	// advances holds the time advances since the last event. Most have no effect on the key, and only the latest of
-	// each clock is kept, so that a quiet key can be traced indefinitely.
+	// advances holds the watermark and processing-time advances since the last event. Most have no effect on the key,
+	// and only the latest of each kind is kept, so that a quiet key can be traced indefinitely.
 	advances []trace.Event
 }
 
@@ -46,7 +46,8 @@ func (t *tracer) start(p reflect.Value, partial bool) {
 	}
 }
 
-// restart discards the trace and begins a new one for the same key. The caller holds the Recorder's lock, as do all callers of start.
+// restart discards the trace and begins a new one for the same key. The caller holds the Recorder's lock, as do all
+// callers of start.
 func (t *tracer) restart() { t.start(t.key, false) }
 
 func (t *tracer) Record(key *engine.SelectedKey, from engine.TraceEvent) {
@@ -66,7 +67,7 @@ func (t *tracer) Record(key *engine.SelectedKey, from engine.TraceEvent) {
 	if n := len(t.events); e.Kind == trace.Dropped && n > 0 && t.events[n-1].Kind == trace.Dropped {
 		return // another window of the same element
 	}
-	if e.IsCause() { // so the pending advances had no effect
+	if e.IsCause() { // a new cause, so the pending time advances had no effect on the key
 		t.advances = dropSupersededAdvance(t.advances)
 	}
 	if e.Kind == trace.Watermark || e.Kind == trace.Clock {
@@ -79,7 +80,7 @@ func (t *tracer) Record(key *engine.SelectedKey, from engine.TraceEvent) {
 	}
 }
 
-// dropSupersededAdvance removes the time advance, if any, that the newest advance supersedes.
+// dropSupersededAdvance removes an earlier watermark or processing-time advance of the same kind as the newest, if any.
 func dropSupersededAdvance(advances []trace.Event) []trace.Event {
 	for i := range len(advances) - 1 {
 		if advances[i].Kind == advances[len(advances)-1].Kind {
@@ -89,7 +90,8 @@ func dropSupersededAdvance(advances []trace.Event) []trace.Event {
 	return advances
 }
 
-// truncate ends the trace before its last cause, whose effects may be incomplete.
+// truncate ends the trace before its last cause (an element or a time advance), whose recorded effects may be
+// incomplete.
 func (t *tracer) truncate() {
 	n := len(t.events) - 1
 	for n > 0 && !t.events[n].IsCause() {

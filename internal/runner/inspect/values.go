@@ -21,7 +21,8 @@ import (
 
 const binaryPrefix = "base64:"
 
-// Values converts the elements of one keyed transform. Keys are omitted, because a trace has only one.
+// Values converts the elements of one keyed transform to and from trace text. Keys are omitted, because a trace covers
+// only one key.
 type Values struct {
 	node   *model.Node
 	groups bool
@@ -143,7 +144,7 @@ func marshal(v reflect.Value) (string, error) {
 // maxText is the length in bytes at which the text of a value is cut.
 const maxText = 1000
 
-// displayText returns human-readable text for a value. It never reads a sequence, which may be readable only once.
+// displayText returns human-readable text for a value. It never reads an iter.Seq, which may be single-use.
 func displayText(v reflect.Value) string {
 	if v.Kind() == reflect.Func {
 		return typename.Of(v.Type())
@@ -158,7 +159,7 @@ func displayText(v reflect.Value) string {
 	return s
 }
 
-// keyText returns a key in the form in which it can be selected, if it has one.
+// keyText returns the text with which a user can select the key for sampling or tracing, or else its display text.
 func keyText(key reflect.Value) string {
 	text := displayText(key)
 	if key.Kind() == reflect.String {
@@ -166,7 +167,7 @@ func keyText(key reflect.Value) string {
 	}
 	_ = engine.CallWithRecover(func() error {
 		if s, err := marshal(key); err == nil && len(s) <= maxText && json.Unmarshal([]byte(s), &text) != nil {
-			text = s // not a JSON string, which is a type's own text and is used without quotes
+			text = s // a JSON string is instead unquoted into text by the condition above
 		}
 		return nil
 	})

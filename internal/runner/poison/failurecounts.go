@@ -15,7 +15,8 @@ import (
 // use.
 type FailureCounts struct {
 	byElement map[Identity]*FailureHistory
-	// unmatched counts the rules armed since the last match. matches is Rules.MatchCount at that time.
+	// unmatched counts the quarantine rules armed since a rule last matched an element. matches is the last seen value of
+	// Rules.MatchCount.
 	unmatched int
 	matches   int64
 }
@@ -33,7 +34,7 @@ type Identity struct {
 // A FailureHistory tracks an element that has failed, but not often enough to be quarantined.
 type FailureHistory struct {
 	failures      int
-	lastTimestamp model.Timestamp // of the last failure
+	lastTimestamp model.Timestamp // the element's timestamp at its last failure
 	anyTime       bool            // the failures had different timestamps
 	checkpoints   int             // the job's checkpoint count at the last failure
 }
@@ -65,7 +66,8 @@ func isPermanentError(err error) bool {
 	return errors.As(err, &p) && p.Permanent()
 }
 
-// RecordFailure counts a failure of c, and arms a rule once c has failed the given number of times. If c cannot be quarantined,
+// RecordFailure counts a failure of c, and arms a quarantine rule once element c has failed the given number
+// of times. If c cannot be quarantined,
 // exempt is the reason. The tasks argument is the parallelism.
 func (p *FailureCounts) RecordFailure(c *engine.FailedElement, rules *Rules, times, tasks int) (s *FailureHistory, armed bool, exempt string) {
 	s = p.countFailure(c, rules.CheckpointCount())
@@ -74,7 +76,7 @@ func (p *FailureCounts) RecordFailure(c *engine.FailedElement, rules *Rules, tim
 		case r.Digest != c.Digest:
 		case r.CoversTimestamp(c.Timestamp):
 			return nil, false, "the element was not recognised on its way to the transform; either your code changes it before it fails, or it was buffered in the transform's state; do not modify input elements, or handle the case in the code"
-		case !r.Matched(): // it has recurred with another timestamp
+		case !r.Matched(): // the element has recurred with another timestamp
 			rules.Disarm(r)
 			s.failures, s.anyTime = s.failures+r.Failures, true
 		}
@@ -118,8 +120,9 @@ func (p *FailureCounts) countFailure(c *engine.FailedElement, checkpoints int) *
 	return s
 }
 
-// HasOtherWithEqualFailures reports whether another element has failed as often as s since the same checkpoint. Each task may have a
-// poison element, and any may fail first. Together they must not use up more restarts than one does.
+// HasOtherWithEqualFailures reports whether another element has failed as often as s since the same checkpoint. Each
+// task may have a poison element, and any may fail first. Together they must not use up more restarts than a single
+// poison element.
 func (p *FailureCounts) HasOtherWithEqualFailures(s *FailureHistory, tasks int) bool {
 	others, asOften := 0, false
 	for _, other := range p.byElement {

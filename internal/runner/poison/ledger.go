@@ -13,24 +13,25 @@ import (
 )
 
 // A Ledger records quarantined elements, so that their retractions can be withheld too. It implements [engine.QuarantineLedger]
-// for all tasks that are restored from the same totals, and is safe for concurrent use.
+// for all tasks that are restored from the same saved counters (package totals), and is safe for concurrent use.
 //
 // Invariant: a retraction is withheld only if an equal element, with the same timestamp and window, was quarantined and
 // has not been retracted since.
 type Ledger struct {
-	size atomic.Int64 // total count of all entries, so that the usual empty ledger needs no lock
+	size atomic.Int64 // number of recorded elements, so that the usual empty ledger needs no lock
 
 	mu      sync.Mutex
 	entries map[timestampBucket]map[string]int64
 }
 
-// A timestampBucket groups the entries by timestamp, so that most retractions need no digest.
+// A timestampBucket groups quarantined elements by transform and timestamp, so that most retractions can be passed on
+// without hashing them.
 type timestampBucket struct {
 	transform string
 	at        model.Timestamp
 }
 
-// NewLedger returns a ledger with the withheld elements of restored.
+// NewLedger returns a ledger that contains the quarantined elements recorded in the restored totals.
 func NewLedger(restored totals.ByTransform) *Ledger {
 	l := &Ledger{entries: map[timestampBucket]map[string]int64{}}
 	for name, t := range restored {
@@ -76,7 +77,7 @@ func (l *Ledger) Filter(op *engine.Op, emit any) any {
 	})
 }
 
-// removeMatchingEntry removes the entry that a retraction belongs to, and reports whether there was one.
+// removeMatchingEntry removes the quarantined element that a retraction refers to, and reports whether there was one.
 func (l *Ledger) removeMatchingEntry(op *engine.Op, m *model.Meta, element reflect.Value) bool {
 	s := timestampBucket{op.Node.Name, m.Timestamp}
 	l.mu.Lock()

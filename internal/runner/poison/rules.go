@@ -19,7 +19,7 @@ import (
 
 // This file withholds elements from the user code that has failed on them.
 
-// A Rule selects the elements to quarantine. Its exported fields are immutable once it is armed.
+// A Rule selects the elements to quarantine. Its exported fields are immutable once it is armed (activated by [Rules.Arm]).
 type Rule struct {
 	engine.FailedElement
 	// AnyTime makes the rule match any timestamp, because the failures had different ones.
@@ -27,7 +27,7 @@ type Rule struct {
 	Failures int
 
 	matched atomic.Bool
-	armedAt int // the checkpoint count when it was armed
+	armedAt int // the job's checkpoint count when the rule was armed
 }
 
 // Matched reports whether an element has matched the rule, in any attempt.
@@ -55,8 +55,9 @@ func NewRules() *Rules {
 	return &Rules{lists: map[*model.Node]*ruleList{}, firstMatchCh: make(chan struct{}, 1)}
 }
 
-// FirstMatch receives a value when a rule first matches an element. A checkpoint is then due; otherwise a job that fails
-// more often than it checkpoints would never commit, and would replay ever more input. The receiver may be nil.
+// FirstMatch returns a channel that receives a value when a rule first matches an element. A checkpoint is then due;
+// otherwise a job that fails more often than it checkpoints would never commit, and would replay ever more input. The
+// receiver may be nil.
 func (rs *Rules) FirstMatch() <-chan struct{} {
 	if rs == nil {
 		return nil
@@ -174,9 +175,9 @@ func (s *taskFilter) Filter(op *engine.Op, emit any) any {
 	return emit
 }
 
-// filterEmit wraps an Emit[T] without knowing T. All pointers share a calling convention, so a function that takes an
-// unsafe.Pointer can stand in for it. A reflect.MakeFunc wrapper would allocate for each element, even after the
-// rule is disarmed.
+// filterEmit wraps an Emit[T], without knowing T, to drop the elements for which rejects returns true. All pointers
+// share a calling convention, so a function that takes an unsafe.Pointer can stand in for it. A reflect.MakeFunc
+// wrapper would allocate for each element, even after the rule is disarmed.
 func filterEmit(emit any, rejects func(*model.Meta, reflect.Value) bool) any {
 	typed := reflect.New(reflect.TypeOf(emit))
 	typed.Elem().Set(reflect.ValueOf(emit))
@@ -200,7 +201,7 @@ func (s *taskFilter) Sieve(op *engine.Op) func(*model.Meta, reflect.Value) bool 
 	if !slices.Contains(s.lists, g) {
 		s.lists = append(s.lists, g)
 	}
-	// Rules never match a retraction: the Ledger withholds exactly those whose element was quarantined.
+	// Rules never match a retraction: the Ledger withholds exactly the retractions of quarantined elements.
 	retracts := len(op.Node.Inputs) > 0 && op.Node.Inputs[0].Windowing.Retractions
 	return func(m *model.Meta, element reflect.Value) bool {
 		return !(retracts && m.Pane.Retraction) && s.quarantineIfMatched(op, g.list(), m, element)
@@ -232,7 +233,7 @@ type ElementDescription struct {
 	// Element is nil if JSON cannot encode the element. Text is "" if the JSON is lossless.
 	Element json.RawMessage
 	Text    string
-	Key     json.RawMessage // nil if it has none
+	Key     json.RawMessage // nil if the element has no key
 }
 
 func describeElement(r *Rule, v reflect.Value) ElementDescription {
@@ -252,7 +253,7 @@ func describeElement(r *Rule, v reflect.Value) ElementDescription {
 
 var keyedType = reflect.TypeFor[interface{ AnyKey() any }]()
 
-// materializeValues replaces the sequence in a grouped KV with a slice. It returns any other KV unchanged.
+// materializeValues replaces the iter.Seq in a grouped KV with a slice. It returns any other KV unchanged.
 func materializeValues(kv reflect.Value) reflect.Value {
 	seq := kv.Field(1)
 	if seq.Kind() != reflect.Func || !seq.Type().CanSeq() || seq.IsNil() {

@@ -9,8 +9,8 @@ import (
 // belongs to the goroutine that restarts the job.
 //
 // Runners differ only in how failures count against their restart strategy. The direct runner stops counting the failures of
-// an element once it is quarantined. The Kafka runner exempts a bounded number in advance, because its key groups may
-// move to other workers.
+// an element once it is quarantined. The Kafka runner exempts a bounded number of failures in advance, because its key
+// groups may move to other workers.
 type Tracker struct {
 	Tally  QuarantineCounter
 	counts FailureCounts
@@ -24,7 +24,7 @@ type FailureAssessment struct {
 	Exempt string
 	// Armed is set if the next attempt quarantines the element.
 	Armed bool
-	// Tied is set if another element has failed as often. Together they should cost no more restarts than one.
+	// Tied is set if another element has failed as often. Together they should use up no more restarts than one element.
 	Tied bool
 }
 

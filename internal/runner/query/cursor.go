@@ -24,7 +24,8 @@ func (l *Lookup) formatRangeBound(key any) (runners.KeyText, error) {
 	return runners.KeyText(cursorPrefix + base64.RawURLEncoding.EncodeToString(b)), err
 }
 
-// resolveRangeBound is convertKey for the ends of a range, which may also be cursors. Text that is not a valid cursor is an ordinary key.
+// resolveRangeBound converts a bound of a query's key range like convertKey, but also accepts a cursor (see
+// cursorPrefix). Text that is not a valid cursor is an ordinary key.
 func (l *Lookup) resolveRangeBound(given any) (any, error) {
 	t := l.table.Keys.Type()
 	text, _ := given.(runners.KeyText)

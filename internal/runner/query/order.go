@@ -58,7 +58,7 @@ type keyComponent struct {
 	compare compareFunc
 }
 
-// keyComponentsOf returns the parts of a struct or an array. It reports false if one of them is unordered.
+// keyComponentsOf returns the fields of a struct or the elements of an array. It reports false if one of them has no ordering.
 func keyComponentsOf(t reflect.Type) (parts []keyComponent, ok bool) {
 	switch t.Kind() {
 	case reflect.Struct:

@@ -27,7 +27,7 @@ type Lookup struct {
 	Stage *plan.Stage
 
 	table         *engine.QueryableTableInfo
-	key, from, to any // pointers, or nil
+	key, from, to any // pointers to the requested key and to the range bounds, or nil
 	prefix        string
 	leadingString func(key any) string
 	limit         int
@@ -95,7 +95,7 @@ func (l *Lookup) Answer(tasks int, visit TaskVisitor) (runners.Answer, error) {
 	return l.Finish(found)
 }
 
-// Tasks returns the tasks that may hold matching rows.
+// Tasks returns the tasks that may hold matching rows, given the number of key groups and the number of all tasks.
 func (l *Lookup) Tasks(groups, all int) (list []int) {
 	if l.key != nil {
 		return []int{backend.OwnerOfGroup(backend.KeyGroup(l.table.Keys.Hash(l.key), groups), groups, all)}
@@ -136,7 +136,7 @@ func (l *Lookup) Merge(into *PartialResult, more PartialResult) {
 	}
 }
 
-// Finish returns the answer, once all tasks are merged.
+// Finish converts the merged partial results of all tasks to the query's answer.
 func (l *Lookup) Finish(all PartialResult) (runners.Answer, error) {
 	a := runners.Answer{Table: l.table.Table, Watermark: all.watermark, Rows: []runners.Row{}}
 	if err := engine.CallWithRecover(func() error { return l.fillAnswer(&a, all.rows) }); err != nil {
@@ -145,7 +145,7 @@ func (l *Lookup) Finish(all PartialResult) (runners.Answer, error) {
 	return a, nil
 }
 
-// rowsOf returns up to limit+1 rows.
+// rowsOf returns one task's matching rows: up to limit+1, so that the extra row gives the key of the next page.
 func (l *Lookup) rowsOf(s *engine.QueryableTable) ([]engine.Row, error) {
 	if l.key == nil {
 		return s.Scan(engine.KeyRange{Before: l.isBeforeRange, Within: l.isWithinRange, From: l.startSortKey()}, l.limit+1)
@@ -173,7 +173,8 @@ func (l *Lookup) isWithinRange(key any) bool {
 	return (l.to == nil || l.table.Compare(key, l.to) < 0) && (l.prefix == "" || strings.HasPrefix(l.leadingString(key), l.prefix))
 }
 
-// fillAnswer puts copies of the rows into a. Values are immutable after an exchange, so the tasks may run concurrently.
+// fillAnswer puts deep copies of the rows into a. The tasks need not be paused, because values are immutable after
+// an exchange.
 func (l *Lookup) fillAnswer(a *runners.Answer, rows []engine.Row) error {
 	if len(rows) > l.limit {
 		next, err := l.formatRangeBound(rows[l.limit].Key)

@@ -93,7 +93,8 @@ func parseKeyText(text string, p reflect.Value) error {
 	return d.Decode(p.Interface())
 }
 
-// leadingStringFunc returns a function that extracts the leading string of a key of type t, or nil if there is none.
+// leadingStringFunc returns a function that extracts the string at the start of a key of type t, for prefix queries: the
+// key itself or its first field. It returns nil if such keys do not start with a string.
 func leadingStringFunc(t reflect.Type) func(key any) string {
 	var path []int
 	for t.Kind() == reflect.Struct && t.NumField() > 0 {

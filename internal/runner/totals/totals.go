@@ -1,7 +1,7 @@
 // Package totals sums the job counters that survive a restart: dropped elements, and quarantined elements that await
 // their retraction. Runners store them with the state.
 //
-// Invariant: the stored totals are the restored ones plus the tallies of all tasks at the same checkpoint.
+// Invariant: the stored totals are the restored totals plus the counters of all tasks at the same checkpoint.
 package totals
 
 import (
@@ -18,7 +18,7 @@ type Total struct {
 	Withheld map[string]int64 `json:"withheld,omitempty"`
 }
 
-// AsRestoredCounts returns t as the restored part of a transform's counts.
+// AsRestoredCounts returns an engine.Counts whose DroppedRestored and WindowlessRestored fields are set from t.
 func (t Total) AsRestoredCounts() engine.Counts {
 	return engine.Counts{DroppedRestored: t.Dropped, WindowlessRestored: t.Windowless}
 }
@@ -44,14 +44,14 @@ func (all ByTransform) Add(name string, t Total) {
 	}
 }
 
-// AddAll adds all the given totals to those of the same transforms.
+// AddAll adds each total in more to the total of the same transform.
 func (all ByTransform) AddAll(more ByTransform) {
 	for name, t := range more {
 		all.Add(name, t)
 	}
 }
 
-// AddTallies adds the tallies of a task.
+// AddTallies adds the operator counters of one task to the totals.
 func (all ByTransform) AddTallies(tallies []engine.OperatorCounters) {
 	for _, t := range tallies {
 		withheld := map[string]int64{}

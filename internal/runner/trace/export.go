@@ -64,7 +64,7 @@ import (
 	return format.Source([]byte(b.String()))
 }
 
-// writeTestStep writes a cause and its effects.
+// writeTestStep writes the test statements for one cause (an element or a time advance) and the panes that it produced.
 func (x *TransformTrace) writeTestStep(b *strings.Builder, step []Event) error {
 	var elements, panes []string
 	comment := ""

@@ -32,7 +32,7 @@ func (o *Options) commonOptions() cli.Options {
 	}
 }
 
-// A backend dispatches to the runner that its options select. It implements [cliProgram.Backend].
+// A backend dispatches to the runner that its options select. It implements [cli.Backend].
 type backend struct{ *Options }
 
 func (b backend) Role() cli.Role {
@@ -94,7 +94,7 @@ func (b backend) rejectDebugOptions() error {
 	return nil
 }
 
-// describeSetFlags lists the flags of the options that have a value, or returns "" if there are none.
+// describeSetFlags returns the flag names of the settings that have a value, as in "-a or -b", or "" if there are none.
 func describeSetFlags(settings []cli.Setting) string {
 	var set []string
 	for _, s := range settings {

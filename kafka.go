@@ -27,7 +27,7 @@ func (o *Options) addKafkaFlags(fs *flag.FlagSet) {
 	cli.DurationFlag(fs, &k.TransactionEvery, "transaction-every", "`interval` between two transactions (default 500ms)", time.Millisecond)
 	cli.DurationFlag(fs, &k.SessionTimeout, "session-timeout", "`duration` after which other workers take over from an unresponsive one (default 6s)", 100*time.Millisecond)
 	cli.DurationFlag(fs, &k.StartupTimeout, "startup-timeout", "`duration` for which a starting worker waits for an unreachable or slow cluster (default 1m)", time.Millisecond)
-	fs.StringVar(&k.LocalDir, "local-dir", k.LocalDir, "`directory` for a local copy of the state, so that a restart reads only the changelog's tail; with -state-memory, state spills to it (default none)")
+	fs.StringVar(&k.LocalDir, "local-dir", k.LocalDir, "`directory` for the local stores of the state, so that a restart reads only the changelog's tail; with -state-memory, state spills to it (default none)")
 	cli.CountFlag(fs, &k.Standbys, "standby", "`number` of standby replicas of each key group; needs -local-dir (default none)", 0)
 	fs.StringVar(&k.SaveTo, "save-to", k.SaveTo, "once all other workers have stopped, write a savepoint to this new state `directory`, and exit")
 	fs.BoolVar(&k.Drain, "drain", k.Drain, "once all other workers have stopped, read the input that exists, then end it permanently, so that all windows fire")

@@ -110,8 +110,9 @@ func Diff(ctx context.Context, p *model.Pipeline, o Options) (*runners.PlanDiff,
 }
 
 // AddFlags defines the flags that set o, with its current values as defaults. Like package flag, it panics if fs
-// already has one of their names. Therefore no flag is ever added here: only [Program] has the flags for Kafka, Status,
-// StatusAccess, StopTimeout and quarantine, and here the flags for checkpoint storage keep their deprecated names.
+// already has one of their names. A new flag could therefore break callers, so this set of flags is frozen: only
+// [Program] has the flags for Kafka, Status, StatusAccess, StopTimeout and quarantine, and AddFlags defines the flags for
+// checkpoint storage under their deprecated names.
 func (o *Options) AddFlags(fs *flag.FlagSet) {
 	yielding := flag.NewFlagSet("", flag.ContinueOnError)
 	o.commonOptions().AddFixedFlags(fs)

@@ -31,7 +31,7 @@ func Main(build func(p *model.Pipeline) error) { Program{Build: build}.Main() }
 // "millrace-", as in -millrace-listen. Only -plan-diff is reserved.
 //
 // The first SIGINT or SIGTERM stops the job gracefully. The second cancels the context of user code, and ends the job as
-// soon as that code returns. The third terminates the process, as does the first while Build runs. Signals within a
+// soon as that code returns. The third terminates the process, as does any signal while Build runs. Signals within a
 // tenth of a second count as one.
 type Program struct {
 	// Build constructs the pipeline.

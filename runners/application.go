@@ -67,7 +67,7 @@ type ApplicationStage struct {
 	Dropped int64 `json:"dropped,omitempty"`
 }
 
-// An ApplicationHold is a [Hold] whose chain of causes spans several workers.
+// An ApplicationHold explains what holds back a transform's results, like a [Hold], following the causes across workers.
 type ApplicationHold struct {
 	Name    string            `json:"name"`
 	Since   time.Time         `json:"since"`
@@ -75,7 +75,7 @@ type ApplicationHold struct {
 	Links   []ApplicationLink `json:"links"`
 }
 
-// An ApplicationLink is a [Link] in such a chain of causes, with the worker that reported it.
+// An ApplicationLink is one cause in the chain of an [ApplicationHold], with the worker that reported it.
 type ApplicationLink struct {
 	Link
 	Worker string `json:"worker"`

@@ -41,7 +41,7 @@ type CheckpointReport struct {
 
 // A PagingReport holds statistics on state spilling, summed over all tasks.
 type PagingReport struct {
-	// Evicted and Loaded count the entries evicted from memory and read back.
+	// Evicted and Loaded count the state entries (one per key and window) that were spilled to disk and read back.
 	Evicted int64 `json:"evicted"`
 	Loaded  int64 `json:"loaded"`
 	// Budget is the memory limit for state, in bytes. Resident is the estimated current usage, and Most its peak.
@@ -51,7 +51,7 @@ type PagingReport struct {
 	// Over counts how often a task exceeded its share of Budget by half. The task then blocks until a checkpoint is
 	// durable and it can evict.
 	Over int64 `json:"over"`
-	// Compressed counts the entries that were compressed to keep them in memory.
+	// Compressed counts the state entries that were compressed to keep them in memory.
 	Compressed int64 `json:"compressed"`
 }
 

@@ -45,7 +45,7 @@ const (
 	CommitHangs        DiagnosticKind = "commit-hangs"     // a sink's Commit does not return
 	StepHangs          DiagnosticKind = "step-hangs"       // user code, a source or a sink's Write does not return
 	CallHangs          DiagnosticKind = "call-hangs"       // a service does not respond
-	WatermarkStalled   DiagnosticKind = "watermark-stands" // the last link of its Hold gives the cause
+	WatermarkStalled   DiagnosticKind = "watermark-stands" // the watermark does not advance; Report.Holds gives the cause
 	FallsBehind        DiagnosticKind = "falls-behind"     // the input grows faster than it is read
 	ResultsLag         DiagnosticKind = "results-lag"      // the job makes progress, but results are delayed by 30 s or more
 	HotKeyFound        DiagnosticKind = "hot-key"          // one key overloads its task
@@ -67,18 +67,18 @@ type Hold struct {
 	// Since is when the watermark last advanced. Stands reports that it has stalled.
 	Since  time.Time `json:"since"`
 	Stands bool      `json:"stands"`
-	// Links lead from the results to the cause. Each waits for the next.
+	// Links is the dependency chain from the delayed results to the root cause. Each link waits for the next one.
 	Links []Link `json:"links"`
 }
 
-// A Link is one element of the dependency chain in a [Hold].
+// A Link is one object, such as a window, transform or split, in the dependency chain that delays results; see [Hold].
 type Link struct {
 	Kind LinkKind `json:"kind"`
 	Name string   `json:"name"`
 	// Stage is an index into Report.Stages, or -1.
 	Stage     int             `json:"stage"`
 	Watermark model.Timestamp `json:"watermark"`
-	// Text is one or two sentences. Text between backticks is code.
+	// Text describes the link for the user, in one or two sentences. Text between backticks is code.
 	Text string `json:"text"`
 }
 

@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// A DisorderReport describes how far out of order a source's elements have arrived in this process, and what each
-// setting of its out-of-orderness would cost.
+// A DisorderReport describes how far out of order a source's elements have arrived in this process, and how many
+// would have been late under various out-of-orderness bounds.
 //
 // An element counts as late if it is further behind an earlier element of its split than the setting allows. Fewer
 // elements may be dropped: a late element's window may still be open, and a slower split holds the watermark back.
@@ -17,12 +17,12 @@ type DisorderReport struct {
 	Allowed time.Duration `json:"allowedNanos"`
 	// Elements counts the measured elements.
 	Elements int64 `json:"elements"`
-	// Settings are in increasing order. The first is Allowed, and the last is the smallest with no late element. If
-	// Allowed is sufficient, it is the only one.
+	// Settings lists candidate out-of-orderness bounds in increasing order. The first is Allowed, and the last is the
+	// smallest with no late element. If no element is late under Allowed, there is only one.
 	Settings []DisorderSetting `json:"settings"`
 }
 
-// A DisorderSetting is an out-of-orderness, and the number of elements that would have been late with it.
+// A DisorderSetting is an out-of-orderness bound, and the number of elements that would have been late with it.
 type DisorderSetting struct {
 	Allowed time.Duration `json:"allowedNanos"`
 	Late    int64         `json:"late"`

@@ -15,7 +15,7 @@ type MemberReport struct {
 	// KeyGroups are the key groups that the worker owns. Of is the application's total.
 	KeyGroups []KeyGroupReport `json:"keyGroups,omitempty"`
 	Of        int              `json:"of"`
-	// Standbys are the key groups of other workers whose changelogs it replicates.
+	// Standbys are the key groups of other workers for which this worker keeps a standby replica.
 	Standbys []StandbyReport `json:"standbys,omitempty"`
 	// Waits is the reason why the worker cannot join the application, or "".
 	Waits string `json:"waits,omitempty"`

@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// A Verdict is the outcome for one part of a checkpoint when a pipeline is restored from it.
+// A Verdict is what happens to the saved state of one source, sink or transform when a checkpoint is restored.
 type Verdict uint8
 
 const (
@@ -42,7 +42,7 @@ type PlanDiff struct {
 	Changes []PlanChange
 }
 
-// A PlanChange is the outcome for one source, sink or kind of state.
+// A PlanChange describes what a restore would do with the saved state of one source, sink or transform.
 type PlanChange struct {
 	Verdict Verdict
 	// What is "source", "state" or "sink".

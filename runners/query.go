@@ -53,7 +53,7 @@ func (k KeyText) MarshalJSON() ([]byte, error) {
 // An Answer is the result of a [Query].
 type Answer struct {
 	Table string `json:"table"`
-	// Watermark is the completeness of the rows: they reflect all on-time results before it.
+	// Watermark is the event time up to which the rows are complete: they reflect all on-time results before it.
 	Watermark model.Timestamp `json:"watermark"`
 	// Rows is empty if there is no such key.
 	Rows []Row `json:"rows"`

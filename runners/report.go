@@ -87,8 +87,8 @@ type StageReport struct {
 	Tasks   int `json:"tasks"`
 	Ended   int `json:"ended"`
 	Blocked int `json:"blocked"`
-	// Busy is the total working time of the tasks. The stage where it is closest to Tasks times the elapsed time is
-	// the bottleneck. It is 0 in a simulation.
+	// Busy is the total working time of the tasks. The stage whose Busy is closest to Tasks times the elapsed time is
+	// the bottleneck. Busy is 0 in a simulation.
 	Busy time.Duration `json:"busyNanos"`
 	// Queued is the number of elements in the stage's input queues.
 	Queued int64 `json:"queued"`
@@ -101,8 +101,8 @@ type StageReport struct {
 	// the elements arrive only when windows fire, over the last interval between firings.
 	Elements  int64   `json:"elements"`
 	PerSecond float64 `json:"perSecond"`
-	// Busiest is the utilization of the busiest task over the last ten seconds, from 0 to 1. Limits marks the stage
-	// where it is highest: the actual or potential bottleneck.
+	// Busiest is the utilization of the busiest task over the last ten seconds, from 0 to 1. Limits is set for the
+	// stage with the highest Busiest: the actual or potential bottleneck.
 	Busiest float64 `json:"busiest"`
 	Limits  bool    `json:"limits,omitempty"`
 	// StateBytes estimates the size of the stage's state in the newest checkpoint.

@@ -171,7 +171,7 @@ func (t AfterEach) OnMerge(c *model.TriggerContext, from []model.TriggerCell) {
 	if cell.Count > 0 {
 		current = t.firstUnfinished(c)
 	}
-	cell.Count += max(from[0].Count, 1) // a nonzero Count records that a pre-merge window was added
+	cell.Count += max(from[0].Count, 1) // a nonzero Count means that a pre-merge window was merged in
 	for i := range current {
 		s, was := c.Sub(i), c.SubCells(from, i)
 		if !was[0].Finished {

@@ -75,7 +75,7 @@ func forEachUnfinished(c *model.TriggerContext, f func(i int, s *model.TriggerCo
 	}
 }
 
-// A trigger that may finish counts the elements it has seen in its cell's Count.
+// A trigger that may finish counts the elements that it has seen in the Count field of its state cell.
 
 // mergeLeafTrigger merges the finished flag of a pre-merge window into a trigger without subtriggers. It reports whether
 // that window's trigger was unfinished, so that its state must be merged too. The merged trigger is finished only if it
@@ -119,7 +119,7 @@ func mergeCompositeTrigger(c *model.TriggerContext, from []model.TriggerCell) {
 		if cell.Finished {
 			c.Reset()
 		}
-		cell.Count += max(was.Count, 1) // a nonzero Count records that a pre-merge window was added
+		cell.Count += max(was.Count, 1) // a nonzero Count means that a pre-merge window was merged in
 		mergeSubtriggers(c, from)
 		return
 	}
@@ -134,7 +134,7 @@ func mergeCompositeTrigger(c *model.TriggerContext, from []model.TriggerCell) {
 	mergeSubtriggers(c, from) // needed if a later merge reactivates the trigger
 }
 
-// mergeSubtriggers merges into each subtrigger its state from the pre-merge window's cells, from.
+// mergeSubtriggers merges a pre-merge window's trigger state, given in from, into each subtrigger.
 func mergeSubtriggers(c *model.TriggerContext, from []model.TriggerCell) {
 	for i := range c.Trigger().Subtriggers() {
 		s := c.Sub(i)

@@ -66,7 +66,7 @@ func measureAll(ctx context.Context, o options) printableResult {
 
 // suiteResults holds the outcomes of several queries.
 type suiteResults struct {
-	outcomes []printableResult // reports or comparisons
+	outcomes []printableResult // one per query: its measurements, or a comparison of two runners
 	failures []error
 }
 

@@ -8,7 +8,7 @@ import (
 // A brokerCPUMeter measures the broker CPU time caused by a job. A nil brokerCPUMeter measures nothing.
 type brokerCPUMeter struct {
 	cpu        func() (time.Duration, error) // cumulative since the broker started
-	idleCores  float64                       // cores used without a client
+	idleCores  float64                       // CPU cores that the broker uses without a client
 	cpuAtStart time.Duration
 }
 

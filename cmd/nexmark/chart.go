@@ -43,7 +43,7 @@ func (s suiteResults) bars() (groups [][]chartBar) {
 	return groups
 }
 
-// checkChartPath validates the -picture path before the potentially long measurements.
+// checkChartPath validates the -picture path, so that a wrong path is reported before the long measurements.
 func (o options) checkChartPath() error {
 	if o.picture == "" {
 		return nil

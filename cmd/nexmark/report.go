@@ -51,7 +51,7 @@ type printableResult interface {
 // reports holds measurements of one query over the same events.
 type reports []report
 
-// checkAgainstOracle compares the results with the oracle's.
+// checkAgainstOracle compares each result with that of the naive reference implementation, and sets its Oracle field.
 func (rs reports) checkAgainstOracle(q nexmark.Query, events int64) error {
 	want, err := oracle.Compute(q, events)
 	if err != nil {

@@ -26,13 +26,13 @@ func BidsSince(events Events, trigger model.Trigger) model.PCollection[model.KV[
 	return transforms.Count(transforms.Window(transforms.Map(Bids(events), bidder), panes))
 }
 
-// withRetractingWindows applies a retracting windowing strategy, so that downstream aggregations produce tables. A row is updated
-// when refresh fires and when its window ends.
+// withRetractingWindows applies a retracting windowing strategy, so that aggregations produce updating tables. A
+// result is updated when the refresh trigger fires and when its window ends.
 func withRetractingWindows(bids Events, windows model.WindowFn, refresh model.Trigger) Events {
 	return transforms.Window(bids, model.WindowingStrategy{Windows: windows, Trigger: triggers.AfterWatermark{Early: refresh}, Panes: model.Retracting})
 }
 
-// LastBids returns a table with the last bid of each bidder for each auction. Rows change when refresh fires.
+// LastBids returns a table with the last bid of each bidder for each auction, updated by the refresh trigger.
 func LastBids(events Events, refresh model.Trigger) Events {
 	type pair struct{ Bidder, Auction int64 }
 	bids := transforms.KeyBy(withRetractingWindows(Bids(events), windowing.Global{}, refresh), func(bid nexmark.Event) pair { return pair{bid.Ref, bid.ID} })
@@ -44,7 +44,7 @@ func LastBids(events Events, refresh model.Trigger) Events {
 	}))
 }
 
-// TopBids returns a table with the ten highest bids for each auction, the highest first. Rows change when refresh fires.
+// TopBids returns a table with the ten highest bids for each auction, highest first, updated by the refresh trigger.
 func TopBids(events Events, refresh model.Trigger) model.PCollection[model.KV[int64, []nexmark.Event]] {
 	bids := transforms.KeyBy(withRetractingWindows(Bids(events), windowing.Global{}, refresh), id)
 	return transforms.CombinePerKey(bids, transforms.Top(10, func(a, b nexmark.Event) int {

@@ -14,10 +14,10 @@ var days = windowing.Fixed{Size: 24 * time.Hour}
 // ByRank holds four counts: all bids, and bids with a low, medium or high price.
 type ByRank [4]int64
 
-// priceRangeSet is a bit set of ByRank indices.
+// priceRangeSet is a bit set of price ranges. Bit i selects count i of a ByRank.
 type priceRangeSet uint8
 
-// priceRangesOf returns the counts that include a bid: the total, and the bid's price range.
+// priceRangesOf returns the price ranges in which a bid is counted: all prices, and its own low, medium or high range.
 func priceRangesOf(bid nexmark.Event) priceRangeSet {
 	switch {
 	case bid.Price < 10_000:
@@ -51,7 +51,7 @@ type Prices struct {
 // Average returns the average price, rounded down.
 func (p Prices) Average() int64 { return p.Sum / p.Bids[0] }
 
-// DailyPrices returns a table with the prices of each auction on each day. Rows change when refresh fires.
+// DailyPrices returns a table with the prices of each auction on each day, updated by the refresh trigger.
 func DailyPrices(events Events, refresh model.Trigger) model.PCollection[model.KV[int64, Prices]] {
 	prices := transforms.Map(withRetractingWindows(Bids(events), days, refresh), func(bid nexmark.Event) model.KV[int64, Prices] {
 		return model.KVOf(bid.ID, Prices{ByRank{}.incremented(priceRangesOf(bid)), bid.Price, bid.Price, bid.Price})
@@ -67,12 +67,12 @@ type Traffic struct {
 	Last                    int64 // the time of the last bid
 }
 
-// DailyTraffic returns a table with the traffic of each day. Rows change when refresh fires.
+// DailyTraffic returns a table with the traffic of each day, updated by the refresh trigger.
 func DailyTraffic(events Events, refresh model.Trigger) model.PCollection[Traffic] {
 	return transforms.Values(trafficBy(events, refresh, func(nexmark.Event) string { return "" }))
 }
 
-// ChannelTraffic returns a table with the traffic of each channel on each day. Rows change when refresh fires.
+// ChannelTraffic returns a table with the traffic of each channel on each day, updated by the refresh trigger.
 func ChannelTraffic(events Events, refresh model.Trigger) model.PCollection[model.KV[string, Traffic]] {
 	return trafficBy(events, refresh, func(bid nexmark.Event) string {
 		channel, _ := nexmark.Referrer(&bid)
@@ -88,7 +88,7 @@ func trafficBy(events Events, refresh model.Trigger, key func(nexmark.Event) str
 // tallying is the combiner that computes Traffic.
 type tallying struct{}
 
-// A trafficAccumulator is the accumulator for Traffic. Its maps record the counts that already include each bidder and auction.
+// A trafficAccumulator is the accumulator for Traffic. Its maps hold the price ranges in which each ID was counted.
 type trafficAccumulator struct {
 	Traffic           Traffic
 	Bidders, Auctions map[int64]priceRangeSet
@@ -119,7 +119,7 @@ func (tallying) Merge(t, other trafficAccumulator) trafficAccumulator {
 
 func (tallying) Result(t trafficAccumulator) Traffic { return t.Traffic }
 
-// countOnce increments each count in r that does not include id yet.
+// countOnce counts a distinct ID: it increments the count of each price range in r in which id has not been seen yet.
 func countOnce(counts *ByRank, seen *map[int64]priceRangeSet, id int64, r priceRangeSet) {
 	had := (*seen)[id]
 	if r&^had == 0 {

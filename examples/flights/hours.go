@@ -39,7 +39,7 @@ type hourKey struct {
 	Start, End model.Timestamp
 }
 
-// A pane holds a pane's index and value.
+// A pane is the delay summary from one firing of a window, with the index of that firing.
 type pane struct {
 	Index int64
 	Delay Delay

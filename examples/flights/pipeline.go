@@ -49,7 +49,7 @@ func Build(p *model.Pipeline, s Settings) model.PCollection[Results] {
 	)...)
 }
 
-// countedParts returns the parts of the results that together account for every row of the input.
+// countedParts returns the partial results that account for every input row: hourly delays, cancellations and bad rows.
 func countedParts(hours model.PCollection[report.Hour], cancelled model.PCollection[Flight], bad model.PCollection[csvio.BadRow]) []model.PCollection[Results] {
 	return []model.PCollection[Results]{
 		partOf(hours, func(e model.Element[report.Hour]) Results { return Results{Hours: []report.Hour{e.Value}} }),

@@ -19,18 +19,18 @@ type Results struct {
 	Hours     []report.Hour
 	Rain      []Delays // by rain category
 	Airlines  []Delays
-	Routes    []Delays // the ten worst
+	Routes    []Delays // the ten routes with the highest mean delay
 	Ranking   int64    // number of rankings emitted, up to and including Routes
 	Cancelled int64
 	BadRows   []csvio.BadRow
 }
 
-// partOf converts each element to a part of the results.
+// partOf converts each element to a partial Results value in the global window.
 func partOf[T any](c model.PCollection[T], convert func(model.Element[T]) Results) model.PCollection[Results] {
 	return transforms.Window(transforms.MapElement(c, convert), model.WindowingStrategy{Windows: windowing.Global{}})
 }
 
-// gather merges the parts into one value, at the end of the input.
+// gather merges the partial results into one value, at the end of the input.
 func gather(parts ...model.PCollection[Results]) model.PCollection[Results] {
 	return transforms.CombineGlobally(transforms.Flatten(parts...), func() model.Combiner[Results, Results, Results] { return merger{} })
 }

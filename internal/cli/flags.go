@@ -14,7 +14,7 @@ import (
 	"github.com/millrace/millrace/runners/restart"
 )
 
-// A flag that the program defines takes precedence, and Millrace's flag of that name takes YieldPrefix.
+// A flag that the program defines takes precedence, and Millrace's flag of that name is prefixed with YieldPrefix.
 //
 // Millrace has two kinds of flags. Fixed flags are added to the program's flag set after parsing, because programs look
 // them up there. Yielding flags are not added, so that programs may reuse their names in Build. Every new flag must be a
@@ -23,7 +23,8 @@ import (
 // YieldPrefix is prepended to the name of a Millrace flag if the program defines a flag with the same name.
 const YieldPrefix = "millrace-"
 
-// AddFixedFlags defines the fixed flags that set o. Their defaults are its current values.
+// AddFixedFlags defines the fixed flags, whose names a program must not reuse in Build. They set the fields of o, and
+// default to the current values.
 func (o Options) AddFixedFlags(fs *flag.FlagSet) {
 	CountFlag(fs, o.Parallelism, "parallelism", "`number` of tasks per stage (default one per core; on a portable runner, its own default)", 1)
 	batch := "a few thousand"
@@ -48,7 +49,7 @@ func (o Options) AddFixedFlags(fs *flag.FlagSet) {
 	})
 }
 
-// AddYieldingFlags defines the yielding flags that set o.
+// AddYieldingFlags defines the yielding flags, whose names a program may reuse for its own flags. They set the fields of o.
 func (o Options) AddYieldingFlags(fs *flag.FlagSet) {
 	DurationFlag(fs, o.StopTimeout, "stop-timeout", "`duration` after which a graceful stop is aborted; the next start resumes from the last checkpoint (default none)", 0)
 	fs.StringVar(o.CheckpointStorage, "checkpoint-storage", *o.CheckpointStorage, "`URL` of an object store to which checkpoints are uploaded, so that they survive the loss of this machine (default none)")
@@ -62,8 +63,9 @@ func (o Options) AddYieldingFlags(fs *flag.FlagSet) {
 	fs.StringVar(&o.Debug.TraceFile, "trace-file", o.Debug.TraceFile, "write the trace to this `file` when the job ends, for millrace explain")
 }
 
-// addStatusAccessFlags defines the flags that name files. A process that a portable runner has launched gets the same
-// flags on another machine, where the files do not exist and are not needed.
+// addStatusAccessFlags defines the flags that name the status server's token and certificate files. The files are not
+// read if launched is set: a worker that a portable runner has launched gets the same flags on another machine, where
+// the files do not exist and are not needed.
 func (o Options) addStatusAccessFlags(fs *flag.FlagSet, launched bool) {
 	access := o.StatusAccess
 	encrypted := func() *tls.Config {
@@ -87,7 +89,7 @@ func (o Options) addStatusAccessFlags(fs *flag.FlagSet, launched bool) {
 	})
 }
 
-// FileFlag defines a flag that reads a file, unless ignored is set.
+// FileFlag defines a flag whose value is a file path, which is passed to read. If ignored is set, the flag has no effect.
 func FileFlag(fs *flag.FlagSet, ignored bool, name, usage string, read func(path string) error) {
 	fs.Func(name, usage, func(path string) error {
 		if ignored {
@@ -97,14 +99,14 @@ func FileFlag(fs *flag.FlagSet, ignored bool, name, usage string, read func(path
 	})
 }
 
-// DefineFlagAlias defines the deprecated flag old in fs, with the value of its replacement in from.
+// DefineFlagAlias defines the deprecated flag named old in fs, as an alias of its replacement in the flag set from.
 func DefineFlagAlias(fs, from *flag.FlagSet, old string) {
 	f := from.Lookup(Renamed[old])
 	fs.Var(f.Value, old, f.Usage)
 }
 
 // parseFlags parses args into fs, which holds the program's own flags. It returns the current names of Millrace's flags
-// that args set, and a function that reports whether a flag of fs is a yielding one.
+// that args set, and a function that reports whether a flag of fs is a yielding flag (one whose name programs may reuse).
 //
 // Before parsing, it defines only the Millrace flags in args, so that the usage of fs lists the program's flags and
 // printUsage can group the others. Yielding flags stay undefined, because the program may define flags in Build.
@@ -159,8 +161,9 @@ func checkReservedFlag(fs *flag.FlagSet) error {
 	return nil
 }
 
-// checkMisplacedFlags returns an error if a flag for which counts is true follows a positional argument. Package flag
-// stops parsing there: in "-verbose true -state-dir s", there would be no state directory. Arguments after "--" are not flags.
+// checkMisplacedFlags returns an error if a flag follows a positional argument, where package flag stops parsing: in
+// "-verbose true -state-dir s", -state-dir would be ignored. The function counts selects the flag names to check.
+// Arguments after "--" are not flags.
 func checkMisplacedFlags(fs *flag.FlagSet, args []string, counts func(name string) bool) error {
 	const end = "--"
 	if n := len(args) - fs.NArg(); n > 0 && args[n-1] == end {

@@ -22,7 +22,8 @@ import (
 
 // A Backend runs pipelines according to the options that a [Program] has parsed.
 type Backend interface {
-	// AddFlags defines the backend's own flags. A program must not reuse the names of the fixed ones.
+	// AddFlags defines the backend's own flags. A program may reuse the names of the flags in yielding, but not of those
+	// in fixed.
 	AddFlags(fixed, yielding *flag.FlagSet)
 	// Configure is called after parsing. The given set has the current names of Millrace's flags that the command line sets.
 	Configure(given map[string]bool, args []string) error
@@ -172,7 +173,7 @@ func (o Options) Configure(given map[string]bool, _ []string) error {
 	case *o.Restart != nil && !noRestart && !durable:
 		return errors.New("-restart needs -state-dir: without a checkpoint to resume from, the failed attempt's output would be duplicated")
 	}
-	ClearDefaults(o.unusedOptions(), given) // a program's default for jobs with a state directory deserves no warning
+	ClearDefaults(o.unusedOptions(), given) // so that only options from the command line cause a warning
 	return nil
 }
 

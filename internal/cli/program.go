@@ -46,7 +46,8 @@ type Program struct {
 	metrics, rehearse                  string
 }
 
-// DefineFlags returns all of Millrace's flags.
+// DefineFlags returns all of Millrace's flags, in two sets. A program's Build may reuse the names of the flags in
+// yielding, but not of those in fixed.
 func (p *Program) DefineFlags() (fixed, yielding *flag.FlagSet) {
 	fixed, yielding = flag.NewFlagSet("", flag.ContinueOnError), flag.NewFlagSet("", flag.ContinueOnError)
 	p.Options.AddFixedFlags(fixed)
@@ -141,7 +142,8 @@ func (p *Program) logger(w io.Writer, level slog.Level) *slog.Logger {
 	return slog.New(slog.NewTextHandler(w, &slog.HandlerOptions{Level: level}))
 }
 
-// buildPipeline calls Build. Package flag panics if Build defines a flag with the name of a fixed flag; build returns that as an error.
+// buildPipeline calls Build. Package flag panics if Build redefines one of Millrace's flags in fixed;
+// buildPipeline converts that panic to an error.
 func (p *Program) buildPipeline(pipeline *model.Pipeline, fixed *flag.FlagSet) (err error) {
 	defer func() {
 		v := recover()
@@ -229,7 +231,7 @@ func (p *Program) reportProgress(role Role, logger *slog.Logger) {
 	}
 }
 
-// runWithMetrics runs the job, and meanwhile serves its metrics on l unless that is nil.
+// runWithMetrics runs the job, and serves its metrics on the listener l if l is not nil.
 func (p *Program) runWithMetrics(ctx context.Context, pipeline *model.Pipeline, l net.Listener, logger *slog.Logger) (runners.Report, error) {
 	if l == nil {
 		return p.Backend.Run(ctx, pipeline)

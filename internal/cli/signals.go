@@ -14,7 +14,8 @@ import (
 // A SignalNotifier subscribes to the process's signals until restore is called.
 type SignalNotifier func() (signals <-chan os.Signal, restore func())
 
-// NotifyShutdownSignals is the Notifier for SIGINT and SIGTERM. Outside the subscription, they terminate the process.
+// NotifyShutdownSignals is the SignalNotifier for SIGINT and SIGTERM. Before the call and after restore, these signals
+// terminate the process.
 func NotifyShutdownSignals() (signals <-chan os.Signal, restore func()) {
 	c := make(chan os.Signal, 2)
 	signal.Notify(c, os.Interrupt, syscall.SIGTERM)
@@ -70,7 +71,8 @@ func watchSignals(ctx context.Context, logger *slog.Logger, incoming <-chan os.S
 	return s
 }
 
-// restoreAfterSecondSignal calls restore one signalWindow after the second signal, unless stop is called first.
+// restoreAfterSecondSignal calls restore, which reinstates default signal handling, one signalWindow after the second
+// signal. Calling stop before that signal cancels the call.
 func (s *signalHandler) restoreAfterSecondSignal(restore func()) (stop func() bool) {
 	return context.AfterFunc(s.ctx, func() { time.AfterFunc(signalWindow, restore) })
 }

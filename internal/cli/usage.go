@@ -66,7 +66,8 @@ func printUsage(fs *flag.FlagSet, flags map[string]flag.Flag, runner string) {
 	}
 }
 
-// runnerFromArgs returns the value of -runner in args, or else the default. Parsing may have stopped at an earlier -h.
+// runnerFromArgs returns the value of -runner in args, or else the given default. It scans args itself, because flag
+// parsing stops at a -h that precedes -runner.
 func runnerFromArgs(args []string, runner string) string {
 	for i, arg := range args {
 		if _, value, inline := strings.Cut(arg, "="); flagName(arg) == "runner" && inline {

@@ -38,8 +38,8 @@ func (l *BatchLimits) IsCached(topic string) bool {
 	return ok
 }
 
-// Fetch fetches the limit of a topic from the cluster. The client must not have written to the topic yet, because it
-// asks for the limit only once. If the limit is unavailable, the default applies.
+// Fetch fetches the limit of a topic from the cluster. The client must not have written to the topic yet, because the
+// client calls Limit only once per topic. If the limit is unavailable, the default applies.
 func (l *BatchLimits) Fetch(ctx context.Context, cl *kgo.Client, topic string) {
 	bytes := int32(defaultBatchLimit)
 	limited, cancel := context.WithTimeout(ctx, RequestTimeout)

@@ -6,7 +6,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// A Sink writes to topics. If they are in the runner's cluster, it hands its records to an [RecordCollector].
+// A Sink writes to Kafka topics. If the topics are in the Kafka runner's own cluster, the sink passes its records to a
+// [RecordCollector], so that they are written in the runner's transaction.
 type Sink interface {
 	// ClusterID returns the ID of the sink's cluster. It returns an error if the sink's topic does not exist.
 	ClusterID(ctx context.Context) (string, error)
@@ -14,7 +15,7 @@ type Sink interface {
 
 // A RecordCollector collects the sink records of a key group for one transaction. It is owned by that key group's goroutine.
 type RecordCollector struct {
-	// Sinks are the sinks that write to this outlet.
+	// Sinks are the sinks that write to this collector.
 	Sinks   map[Sink]bool
 	Records []*kgo.Record
 	// Bytes estimates the memory used by Records.
@@ -42,7 +43,7 @@ func WithRecordCollector(ctx context.Context, o *RecordCollector) context.Contex
 	return context.WithValue(ctx, recordCollectorKey{}, o)
 }
 
-// RecordCollectorFor returns the outlet for s, or nil if s must use its own producer.
+// RecordCollectorFor returns the collector in ctx for the sink s, or nil if s must use its own producer.
 func RecordCollectorFor(ctx context.Context, s Sink) *RecordCollector {
 	if o, ok := ctx.Value(recordCollectorKey{}).(*RecordCollector); ok && o.Sinks[s] {
 		return o
@@ -50,10 +51,11 @@ func RecordCollectorFor(ctx context.Context, s Sink) *RecordCollector {
 	return nil
 }
 
-// A Route is the Context of a record. It carries the sink's partitioner and its error annotator.
+// A Route is the value of a sink record's Context field. It tells the runner's producer how to partition the record, and
+// how to explain a write error.
 type Route struct {
 	context.Context
-	// Partition returns one of n partitions. Several goroutines may call it.
+	// Partition returns the partition of r in a topic with n partitions. It must be safe for concurrent use.
 	Partition func(r *kgo.Record, n int) (int, error)
 	// Explain adds a remedy to a write error.
 	Explain func(error) error

@@ -183,7 +183,7 @@ func declaredFuncName(fn *ast.FuncDecl) string {
 	}
 }
 
-// qualifiedFuncName returns the name of f in the form of Text.Func.
+// qualifiedFuncName returns the name of f in the form of ErrorText.Func.
 func qualifiedFuncName(f *types.Func) string {
 	if f.Pkg() == nil {
 		return ""

@@ -5,7 +5,7 @@ import "strings"
 // Module is the path of the module that the table describes.
 const Module = "github.com/millrace/millrace"
 
-// A Row is a layer. Its packages may import packages in earlier rows, but not each other.
+// A Row is one layer of the module's import hierarchy. Its packages may import packages in earlier rows, but not each other.
 type Row struct {
 	// Packages lists directories. A trailing "/..." includes all subdirectories.
 	Packages []string

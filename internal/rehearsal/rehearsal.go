@@ -1,8 +1,8 @@
 // Package rehearsal is the program's side of "millrace rehearse". It rewrites a pipeline so that it has no external
 // effects, and runs it on the direct runner from a private copy of a checkpoint.
 //
-// Invariant: the runner receives no real sink, no ForEach function and no source that it could acknowledge. It needs
-// no rehearsal mode, because the rewritten graph gives it nothing to write to.
+// Invariant: the runner receives no real sink, no ForEach function and no source that it could acknowledge. The runner
+// needs no rehearsal mode, because the rewritten graph gives it nothing to write to.
 //
 // Elements pass through reflection here, so that programs compile no code per element type for rehearsals.
 package rehearsal
@@ -45,8 +45,8 @@ func Run(ctx context.Context, p *model.Pipeline, program direct.Runner, dir stri
 	return result.Write(dir)
 }
 
-// replaceSourcesAndSinks replaces the sources and sinks of p, and returns them under the names by which they are compared. Kinds and
-// names stay unchanged in p, so that it is exactly as compatible with the checkpoint as before.
+// replaceSourcesAndSinks replaces the sources and sinks of p, and returns them under the names by which the runs are
+// compared. Transform kinds and names stay unchanged, so that p remains compatible with the same checkpoints.
 func replaceSourcesAndSinks(p *model.Pipeline, q protocol.Request, out *recordFile) (inputs map[string]*boundedSource, sinks []string, err error) {
 	inputs = map[string]*boundedSource{}
 	var errs []error
@@ -86,7 +86,7 @@ func nameInEarlierRun(p *model.Pipeline, name string, earlier *protocol.Result) 
 		return name
 	}
 	candidates := []string{name}
-	for _, r := range slices.Backward(p.Renamings()) { // parts before their composites
+	for _, r := range slices.Backward(p.Renamings()) { // inner transforms before the composites that contain them
 		for _, c := range candidates {
 			if rest, ok := strings.CutPrefix(c, r.Name); ok && (rest == "" || r.Composite && rest[0] == '/') {
 				for _, was := range r.Was {
@@ -105,8 +105,8 @@ func nameInEarlierRun(p *model.Pipeline, name string, earlier *protocol.Result) 
 
 // runToEnd runs the isolated pipeline until its input has ended and all windows have fired.
 func runToEnd(ctx context.Context, p *model.Pipeline, program direct.Runner, dir string) error {
-	// The options are listed, not copied, so that checkpoint storage, quarantine and any future option stay off.
-	// Restarts stay off too, because they would record elements twice.
+	// Only selected options are copied from the program's runner, so that checkpoint storage, quarantine and any future
+	// option stay off. Restarts stay off too, because they would record elements twice.
 	runner := direct.Runner{
 		Parallelism: program.Parallelism, SourceBatch: program.SourceBatch, Logger: program.Logger,
 		Checkpoints: direct.Checkpoints{

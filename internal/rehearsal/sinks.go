@@ -23,7 +23,7 @@ type outputSpec interface {
 	EmitType() reflect.Type
 }
 
-// A recorder is the spec that replaces an outputSpec.
+// A recorder replaces a Write, ForEach or Print during a rehearsal, and writes the transform's input to the record file.
 type recorder struct {
 	name string
 	emit reflect.Type

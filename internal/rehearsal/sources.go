@@ -57,7 +57,7 @@ func newBoundedSource(n *model.Node, name string, q protocol.Request) *boundedSo
 // splitKey returns a form of a split ID that JSON preserves, even if the ID is not valid UTF-8.
 func splitKey(id string) string { return strconv.Quote(id) }
 
-// A boundedSourceSpec reads an input, and passes its elements to the typed consumers of the real source.
+// A boundedSourceSpec reads a boundedSource, and passes its elements to the typed consumers of the real source.
 type boundedSourceSpec struct{ *engine.ReadSpec }
 
 func (in *boundedSource) spec() engine.SourceSpec {
@@ -79,7 +79,7 @@ func (in *boundedSource) Splits(ctx context.Context, hint int) ([]source.Split, 
 	return in.real.Splits(ctx, hint)
 }
 
-// Unwrap exposes the optional interfaces that input does not override.
+// Unwrap exposes the optional interfaces of the real source that boundedSource does not override.
 func (in *boundedSource) Unwrap() any {
 	if inbox, ok := source.As[msglog.Source](in.real.Reads()); ok {
 		return nonReceivingInbox{inbox, in.real.Reads()}
@@ -133,7 +133,7 @@ func (c nonReceivingInbox) Attach(ctx context.Context, log msglog.Log, _ bool) (
 	return c.Source.Attach(ctx, log, false)
 }
 
-// Open implements [source.Source]. The elements are pointers to those of the real source.
+// Open implements [source.Source]. The reader emits pointers to the real source's elements, as reflect.Values.
 func (in *boundedSource) Open(ctx context.Context, split source.Split) (source.Reader[reflect.Value], error) {
 	opened := reflect.ValueOf(in.real.Reads()).MethodByName("Open").Call([]reflect.Value{reflect.ValueOf(ctx), reflect.ValueOf(split)})
 	if err, _ := opened[1].Interface().(error); err != nil || opened[0].IsNil() {
@@ -159,7 +159,7 @@ type untypedReader interface {
 	Close() error
 }
 
-// A reader reads one split of an input.
+// A reader reads one split of a boundedSource.
 type reader struct {
 	untypedReader
 	read reflect.Value // the real reader's Read method
@@ -168,12 +168,13 @@ type reader struct {
 	left int64 // the maximum number of elements still to read
 
 	marked     bool
-	backlog    source.Backlogged // nil if total marks the end of the backlog
+	backlog    source.Backlogged // nil if the real reader cannot report its backlog; total is used instead
 	total      int64
 	emptySince time.Time // zero unless the last Read found no data
 }
 
-// repeatTimeout is how long a reader waits for elements that an earlier run has read, if it cannot report its backlog.
+// repeatTimeout is how long a reader waits for elements that an earlier run has read. It applies only to readers that
+// cannot report the end of their backlog.
 const repeatTimeout = 10 * time.Second
 
 // maxPause is the longest pause between two reads of a split, as in a drain.

@@ -110,8 +110,8 @@ func makeAddressable(v reflect.Value) reflect.Value {
 	return c
 }
 
-// leadingField returns the field Key of a struct, or else its first exported field. For a line of text, it returns
-// the part before the first separator. Other values are their own key.
+// leadingField guesses the key of a value: the field Key of a struct, or else its first exported field. For a string, it
+// returns the text before the first separator. Other values are their own key.
 func leadingField(v reflect.Value) reflect.Value {
 	for v.Kind() == reflect.Pointer || v.Kind() == reflect.Interface {
 		v = v.Elem()

@@ -22,8 +22,8 @@ const (
 
 var errTimeout = fmt.Errorf("no successful response from the store in %v", responseTimeout)
 
-// timeoutError returns errTimeout if the timeout ended ctx, and otherwise err. The result does not match the context's error,
-// which callers would mistake for their own cancellation.
+// timeoutError returns errTimeout if the timeout ended ctx, and otherwise err. A timeout does not wrap the context's
+// error, which callers would mistake for their own cancellation.
 func timeoutError(ctx context.Context, err error) error {
 	if err != nil && context.Cause(ctx) == errTimeout {
 		return fmt.Errorf("%w: %v", errTimeout, err)

@@ -41,8 +41,8 @@ func (j *job) prepareResubmit() bool {
 	return true
 }
 
-// cancelIfStopped cancels the job if it was stopped during resubmission. A stop with a savepoint is not repeated here,
-// because it retries until it succeeds.
+// cancelIfStopped cancels a resubmitted job if Stop was called during the resubmission. It does nothing for a stop with
+// a savepoint, because Stop itself keeps retrying until the savepoint succeeds.
 func (j *job) cancelIfStopped() {
 	j.mu.Lock()
 	stopped := j.stopped && (j.rest == nil || !hasUnboundedSource(j.plan))

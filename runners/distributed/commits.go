@@ -22,7 +22,7 @@ import (
 // With bounded input, it commits everything at the end. Otherwise it stores the committables in the portable
 // runner's state and commits them after two bundle finalization callbacks. One is not enough: when a checkpoint
 // completes, Flink finalizes all finished bundles, including those that finished after the checkpoint was taken. A
-// later bundle removes the committed entries. If a worker dies before that, its successor commits them again, which
+// later bundle removes them from the state. If a worker dies before that, its successor commits them again, which
 // is idempotent.
 //
 // Some sinks prepare rows instead of files. If commits keep failing, the state must not grow beyond what the runner
@@ -36,27 +36,27 @@ type sinkCommitter struct {
 	finalizeMu sync.Mutex // serializes commits, because finalization callbacks may run concurrently
 
 	mu sync.Mutex // guards the fields below
-	// committed holds the committed entries that may still be in the state. Entries are identified by content,
-	// because the key may have moved to another worker and back.
+	// committed holds the committables that were committed but may still be in the state. They are identified by their
+	// encoding, because the key may have moved to another worker and back.
 	committed map[string]bool
 	// token is the cache token of the last bundle. Flink issues a new one only when it starts or restores a job, so
 	// the state seen by the first bundle with a token is durable.
 	token string
-	// finalized holds the entries that were in the state when the last completed finalization was requested.
-	// finalizations counts the completed ones.
+	// finalized holds the committables that were in the state when the last completed bundle finalization was
+	// requested. finalizations counts the completed bundle finalizations.
 	finalized     map[string]bool
 	finalizations int
-	// unattempted holds the entries that this committer received and has not tried to commit. If their output is missing,
-	// it is lost. Missing output of other entries may have been committed and then consumed.
+	// unattempted holds the committables that this committer received and has not tried to commit. If their prepared
+	// output is missing, data was lost. For other committables, missing output may have been committed and then consumed.
 	unattempted map[string]bool
-	// outputMissing holds the entries whose output was missing on the first attempt. The next bundle marks them in the
-	// state, so that they do not count as committed after a restart.
+	// outputMissing holds the committables whose prepared output was missing on the first commit attempt. The next bundle
+	// marks them in the state, so that they do not count as committed after a restart.
 	outputMissing map[string]bool
 	// failingSince is when commits began to fail, or 0. failed is the error for the next bundle to return.
 	failingSince model.Timestamp
 	failed       error
 	requestedAt  model.Timestamp // when finalization was last requested
-	timeout      time.Duration   // how long to wait before requesting it again
+	timeout      time.Duration   // how long to wait before requesting finalization again
 }
 
 func (s *sinkCommitter) processElement(r *bundleContext, at int64, value []byte) error {
@@ -72,7 +72,7 @@ type committerBundle struct {
 	*sinkCommitter
 	bundle                 *bundleContext
 	added                  []byte
-	entries                [][]byte // the entries encoded in added
+	entries                [][]byte // the bundle's new committables, which added holds in encoded form
 	isFirstBundle          bool
 	clockFired, inputEnded bool
 }
@@ -103,12 +103,12 @@ const (
 	// finalizeTimeout is how long to wait for a finalization callback before requesting another, because the
 	// requesting bundle may have been discarded silently. The timeout doubles with each retry.
 	finalizeTimeout = time.Minute
-	// maxFinalizeTimeout caps that timeout.
+	// maxFinalizeTimeout caps the doubling of finalizeTimeout.
 	maxFinalizeTimeout = 10 * time.Minute
 	// maxCommitFailure is how long commits may keep failing before the job fails. It is also the timeout of one
 	// commit.
 	maxCommitFailure = 10 * time.Minute
-	// maxPendingBytes limits the size of entries whose commit has failed. Above it, the job fails.
+	// maxPendingBytes limits the total size of the committables whose commit has failed. Above it, the job fails.
 	maxPendingBytes = 512 << 20
 	// finalizeExpiry is how long a finalization callback stays valid. Checkpoints may be far apart.
 	finalizeExpiry = 24 * time.Hour
@@ -141,7 +141,7 @@ func (b *committerBundle) finish() error {
 	return nil
 }
 
-// appendCommittables appends entries to the state.
+// appendCommittables appends encoded committables to the committer's bag state.
 func (b *committerBundle) appendCommittables(bag fnapi.Bag, entries [][]byte) {
 	var data []byte
 	for _, e := range entries {
@@ -160,7 +160,8 @@ func selectByIndex[T any](list []T, numbers []int) (some []T) {
 	return some
 }
 
-// recordNewCommittables records the bundle's new entries. It returns the error of an earlier commit if the job must fail.
+// recordNewCommittables marks the bundle's new committables as not yet attempted. It returns the error of an earlier
+// commit if the job must fail.
 func (b *committerBundle) recordNewCommittables() error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -174,13 +175,13 @@ func (b *committerBundle) recordNewCommittables() error {
 	return err
 }
 
-// missingOutputPrefix prefixes an entry whose output was missing on the first attempt. It is longer than any varint, so no
-// other entry starts with it.
+// missingOutputPrefix marks a stored committable whose prepared output was missing on the first commit attempt. The
+// prefix is longer than any varint, so no unmarked committable starts with it.
 var missingOutputPrefix = bytes.Repeat([]byte{0xff}, 10)
 
 func hasMissingOutputPrefix(entry []byte) bool { return bytes.HasPrefix(entry, missingOutputPrefix) }
 
-// readCommittables returns the entries in the state, both encoded and decoded.
+// readCommittables returns the committables in the bag state, both encoded and decoded.
 func (b *committerBundle) readCommittables(bag fnapi.Bag) (entries [][]byte, list []sink.Committable, err error) {
 	data, err := b.bundle.Get(bag).Bytes()
 	for err == nil && len(data) > 0 {
@@ -203,8 +204,7 @@ func (b *committerBundle) commitAll(bag fnapi.Bag) error {
 	return b.commit(list, !b.w.unbounded) // with unbounded input, some may already be committed
 }
 
-// commit commits list in shard order. If first is set, this is the first attempt for all entries in
-// list.
+// commit commits list in shard order. If first is set, no committable in list has been attempted before.
 func (b *committerBundle) commit(list []sink.Committable, first bool) error {
 	if len(list) == 0 {
 		return nil
@@ -235,8 +235,8 @@ type lostOutputError struct{ error }
 
 func (e lostOutputError) Unwrap() error { return e.error }
 
-// scheduleCommitWhenDurable removes committed entries from the state, and schedules the others to be committed once the state is
-// durable.
+// scheduleCommitWhenDurable removes the committables that were committed from the state, and schedules the others to be
+// committed once the state is durable.
 func (b *committerBundle) scheduleCommitWhenDurable(bag fnapi.Bag) error {
 	entries, list, err := b.readCommittables(bag)
 	if err != nil {
@@ -261,7 +261,7 @@ func (b *committerBundle) scheduleCommitWhenDurable(bag fnapi.Bag) error {
 	return nil
 }
 
-// encodeCommittableEntry returns the stored form of an entry, with missingOutputPrefix if its output was missing.
+// encodeCommittableEntry returns the stored form of a committable, with missingOutputPrefix if its output was missing.
 func (s *sinkCommitter) encodeCommittableEntry(entry []byte) []byte {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -271,8 +271,8 @@ func (s *sinkCommitter) encodeCommittableEntry(entry []byte) []byte {
 	return entry
 }
 
-// forgetRemovedEntries drops the bookkeeping for entries that have left the state. It reports whether the state must be rewritten
-// to remove committed entries or mark those with missing output.
+// forgetRemovedEntries drops the bookkeeping for committables that are no longer in the state. It reports whether the
+// state must be rewritten, to remove committed ones or to mark those with missing output.
 func (s *sinkCommitter) forgetRemovedEntries(entries [][]byte) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -289,7 +289,7 @@ func (s *sinkCommitter) forgetRemovedEntries(entries [][]byte) bool {
 	return len(s.committed)+len(s.outputMissing) > 0
 }
 
-// uncommittedIndexes returns the indexes of the entries that are not committed.
+// uncommittedIndexes returns the indexes of the committables in entries that are not committed yet.
 func (s *sinkCommitter) uncommittedIndexes(entries [][]byte) (numbers []int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -314,8 +314,9 @@ func (s *sinkCommitter) shouldRequestFinalization() (question int, ok bool) {
 	return s.finalizations, true
 }
 
-// commitFinalizedEntries commits the uncommitted entries that have been finalized twice. The finalization counts even if the
-// commit fails, so that later entries are not delayed.
+// commitFinalizedEntries commits the pending committables that two bundle finalizations have covered, and that are
+// therefore in a completed checkpoint. The finalization counts even if the commit fails, so that later committables are
+// not delayed. The question argument is the sequence number from shouldRequestFinalization.
 func (b *committerBundle) commitFinalizedEntries(question int, entries [][]byte, list []sink.Committable) {
 	b.finalizeMu.Lock()
 	defer b.finalizeMu.Unlock()
@@ -333,9 +334,9 @@ func (b *committerBundle) commitFinalizedEntries(question int, entries [][]byte,
 		return err
 	}
 	fresh, missed, others := b.classifyByCommitAttempt(entries, due)
-	errs := []error{try(others, false), try(missed, true)} // these are older than the unattempted entries
+	errs := []error{try(others, false), try(missed, true)} // these are older than the unattempted committables
 	if errors.Join(errs...) != nil {
-		// A shard's newer entries must not be committed before its older ones.
+		// A shard's newer committables must not be committed before its older ones.
 		waits := map[int]bool{}
 		for _, i := range slices.Concat(others, missed) {
 			waits[list[i].Shard.Index] = waits[list[i].Shard.Index] || !slices.Contains(committed, i)
@@ -349,8 +350,8 @@ func (b *committerBundle) commitFinalizedEntries(question int, entries [][]byte,
 	b.recordCommitResult(began, totalBytes(tried), errors.Join(append(errs, err)...))
 }
 
-// classifyByCommitAttempt divides the due entries into those never attempted, those whose output was missing on the first attempt,
-// and the rest.
+// classifyByCommitAttempt divides the committables at the indexes in due into those never attempted, those whose output
+// was missing on the first attempt, and the rest.
 func (s *sinkCommitter) classifyByCommitAttempt(entries [][]byte, due []int) (fresh, missed, others []int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -367,7 +368,7 @@ func (s *sinkCommitter) classifyByCommitAttempt(entries [][]byte, due []int) (fr
 	return fresh, missed, others
 }
 
-// recordFirstCommitAttempt records the result of the first commit attempt for previously unattempted entries.
+// recordFirstCommitAttempt records the result of the first commit attempt for the committables at the indexes in fresh.
 func (s *sinkCommitter) recordFirstCommitAttempt(entries [][]byte, fresh []int, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -399,9 +400,9 @@ func (b *committerBundle) recordCommitResult(began model.Timestamp, waiting int,
 	}
 }
 
-// committableIndexes returns the indexes of the entries for which this is the second finalization. It returns false if another
-// callback has run since the request, because both may belong to the same checkpoint. The caller holds finalizeMu,
-// as for recordFinalization.
+// committableIndexes returns the indexes of the committables that are safe to commit, because the previous bundle
+// finalization covered them too. It returns false if another finalization callback has run since this one was requested,
+// because both may belong to the same checkpoint. The caller holds finalizeMu, as for recordFinalization.
 func (s *sinkCommitter) committableIndexes(question int, entries [][]byte) (numbers []int, ok bool) {
 	if question != s.finalizations {
 		return nil, false
@@ -414,7 +415,8 @@ func (s *sinkCommitter) committableIndexes(question int, entries [][]byte) (numb
 	return numbers, true
 }
 
-// recordFinalization records a finalization of entries, and which of them were committed.
+// recordFinalization records that a bundle finalization has covered the committables in entries, and that those at the
+// indexes in committed were committed.
 func (s *sinkCommitter) recordFinalization(entries [][]byte, committed []int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

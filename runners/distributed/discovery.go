@@ -7,30 +7,32 @@ import (
 	"github.com/millrace/millrace/model/source"
 )
 
-// This file holds the watermark of a [source.Partitioned] source until a listing has confirmed it. After each listing,
-// the enumerator sends every group its new splits, and then a confirmation with the time at which the listing began. A group
-// may then emit the watermarks that it had reached before that time.
+// This file holds back the watermark of a [source.Partitioned] source until split discovery has confirmed that no
+// partition is missing. After each listing of the splits, the enumerator sends every split group its new splits, and then
+// a confirmation with the time at which the listing began. The group may then emit the watermarks that it had reached
+// before that time.
 
-// confirmationID marks a confirmation, which travels as a split and is never stored.
+// confirmationID is the ID of the pseudo-split with which the enumerator confirms a completed split listing to the
+// reader. That split is never stored.
 const confirmationID = "\x00listed"
 
 func listingConfirmationSplit(began model.Timestamp) source.Split {
 	return source.Split{ID: confirmationID, Position: binary.AppendVarint(nil, int64(began))}
 }
 
-// A watermarkHold is the part of a group's watermark that waits for a confirmation. It is only in memory: after a restart, the
-// watermark waits for one more listing.
+// A watermarkHold buffers the watermarks of a split group until the enumerator confirms a later split listing. It is
+// only in memory: after a restart, the watermark waits for one more listing.
 type watermarkHold struct {
-	listingStartedAt model.Timestamp  // when the last listing began
+	listingStartedAt model.Timestamp  // when the last confirmed split listing began
 	waiting          []timedWatermark // oldest first
 }
 
 type timedWatermark struct{ watermark, at model.Timestamp }
 
-// maxUnconfirmed bounds a hold while listings fail.
+// maxUnconfirmed limits the watermarks that a watermarkHold buffers while split listings fail.
 const maxUnconfirmed = 64
 
-// watermarkHoldOf returns the hold of group g. The caller holds s.mu.
+// watermarkHoldOf returns the watermarkHold of split group g. The caller holds s.mu.
 func (s *unboundedReadStep) watermarkHoldOf(g int) *watermarkHold {
 	if s.holds[g] == nil {
 		s.holds[g] = &watermarkHold{listingStartedAt: model.MinTimestamp}
@@ -38,7 +40,8 @@ func (s *unboundedReadStep) watermarkHoldOf(g int) *watermarkHold {
 	return s.holds[g]
 }
 
-// recordIfListingConfirmation reports whether split is a confirmation, and records it.
+// recordIfListingConfirmation reports whether split is the enumerator's confirmation of a split listing. If so, it
+// records the listing's start time for split group g.
 func (s *unboundedReadStep) recordIfListingConfirmation(g int, split source.Split) bool {
 	if split.ID != confirmationID {
 		return false
@@ -50,7 +53,8 @@ func (s *unboundedReadStep) recordIfListingConfirmation(g int, split source.Spli
 	return true
 }
 
-// confirmedWatermark records that a group has reached a watermark, and returns how much of that it may emit.
+// confirmedWatermark records that split group g has reached watermark. It returns the watermark that the group may emit:
+// one that it had reached before the last confirmed split listing began.
 func (s *unboundedReadStep) confirmedWatermark(g int, watermark model.Timestamp) model.Timestamp {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -2,9 +2,9 @@
 // stores state, shuffles elements and recovers from failures. The program's own workers process the bundles, through
 // the Beam Fn API.
 //
-// The portable runner sees a simplified pipeline: blocks of records instead of elements, key groups instead of keys,
-// and no windows. Package engine implements windows, triggers, lateness and user state, as on the direct runner, so
-// the results are the same. See package blocks for details.
+// The portable runner sees a simplified pipeline: blocks (batches of encoded elements) instead of elements, key groups
+// instead of keys, and no windows. Package engine implements windows, triggers, lateness and user state, as on the
+// direct runner, so the results are the same. See package blocks for details.
 //
 // Invariant: everything in a worker's memory is either also in the portable runner's state or discarded with the
 // bundle. The runner may therefore retry bundles and move key groups between workers. The exception is Flink without

@@ -23,10 +23,12 @@ import (
 // keepAliveHold is the keepAliveStep's watermark hold. It precedes all end-of-input timers.
 const keepAliveHold = beforeEndOfInput - 1000
 
-// saltedKeysMarker is the keepAliveStep's element. In jobs with plain keys, the element is empty.
+// saltedKeysMarker is the element of a keepAliveStep in a job with salted keys (see keys.go). In a job with unsalted
+// keys, the element is empty.
 const saltedKeysMarker = "spread"
 
-// A keepAliveStep is a splittable DoFn that emits one empty block and never finishes.
+// A keepAliveStep is a splittable DoFn that keeps the input of an unbounded source open. It emits one empty block, which
+// starts the split enumerator, and never finishes.
 type keepAliveStep struct {
 	id, in string
 	outs   outputCollections
@@ -46,7 +48,7 @@ func newKeepAliveStep(w *worker, id string, t *pipepb.PTransform) step {
 	return &keepAliveStep{id, soleInputName(t), outs}
 }
 
-// initialRestrictionStep pairs an element with the restriction "first".
+// initialRestrictionStep gives an element the restriction "first", by which a splittable DoFn recognizes its first call.
 type initialRestrictionStep struct{ outs outputCollections }
 
 func (s initialRestrictionStep) processElement(r *bundleContext, at int64, value []byte) error {
@@ -74,9 +76,10 @@ func (s *keepAliveStep) processElement(r *bundleContext, at int64, value []byte)
 // all splits ever assigned. It periodically polls a [source.Growing] for new splits, such as new Kafka partitions,
 // so a restored job also finds splits that were added while it was stopped.
 //
-// A group is a key of the reader, and the portable runner moves it only as a whole. Every group starts with a
-// split, because Flink's watermark ignores tasks without one and does not regress when they get one. If the
-// watermark depends on all splits, because some may become idle, they form a single group.
+// A split group is a set of splits under one key of the reader, so the portable runner moves it only as a whole.
+// Every group starts with a split, because Flink's watermark ignores tasks without one and does not regress
+// when they get one. If the watermark depends on all splits, because some may become idle, they
+// form a single group.
 type splitEnumeratorStep struct {
 	w        *worker
 	stage    int
@@ -114,16 +117,17 @@ func (b *splitEnumeratorBundle) onTimer(_ *fnapi.Timer, family string) error {
 const (
 	// listTimeout limits how long a source may take to list new splits. Listing blocks checkpoints.
 	listTimeout = 10 * time.Second
-	// staticListInterval is the timer interval for a source that does not grow. The timer is kept because an
-	// upgraded program may have a growing source.
+	// staticListInterval is the enumerator's timer interval for a source with a fixed set of splits. The timer keeps
+	// running because the source may discover splits after an upgrade of the program.
 	staticListInterval = time.Minute
-	// confirmEvery is the minimum interval between the listings that confirm watermarks. Each listing costs the reader a bundle.
+	// confirmEvery is the minimum interval between the split listings that release held watermarks (see discovery.go).
+	// Each listing costs the reader a bundle.
 	confirmEvery = time.Second
 )
 
 // splitEnumeratorState is the decoded state of a splitEnumeratorStep.
 type splitEnumeratorState struct {
-	groups int // 0 until there are splits
+	groups int // number of split groups; 0 until there are splits
 	known  map[string]bool
 }
 
@@ -164,7 +168,7 @@ func (b *splitEnumeratorBundle) finish() error {
 		return err
 	}
 	if b.isFirstBundle || len(list) > 0 && len(state.known) == 0 {
-		hold := int64(beforeEndOfInput) // the groups hold the watermark
+		hold := int64(beforeEndOfInput) // the readers of the split groups hold the watermark
 		if growing != nil && len(list) == 0 {
 			hold = fnapi.MinTime
 		}

@@ -109,7 +109,7 @@ func (f *flinkClient) request(ctx context.Context, method, path string, body, an
 	return nil
 }
 
-// A httpStatusError is an HTTP error response from Flink.
+// An httpStatusError is an HTTP error response from Flink.
 type httpStatusError struct {
 	status int
 	text   string

@@ -20,7 +20,8 @@ type keyGroupTask struct {
 	isFirstBundle bool     // this is the key group's first bundle
 	firedTags     []string // tags of the timers that have fired in this bundle
 	watermark     int64    // the highest watermark implied by a fired timer
-	// next, clock and hold are the times of the current timers, or unknown.
+	// next, clock and hold cache the timers that are set on the portable runner: the next event-time firing, the next
+	// processing-time firing, and the watermark hold. Each may be unknownTime.
 	next, clock, hold int64
 }
 

@@ -44,7 +44,7 @@ type job struct {
 
 	mu      sync.Mutex
 	id      string // the job service's job ID
-	chained bool   // see prepareResubmit
+	chained bool   // the job was resubmitted with Flink's operator chaining; see prepareResubmit
 	state   jobpb.JobState_Enum
 	metrics *jobpb.MetricResults // the latest metrics from the runner
 	stopped bool

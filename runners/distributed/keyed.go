@@ -12,7 +12,7 @@ import (
 	"github.com/millrace/millrace/model"
 )
 
-// keyedStep runs the key groups of a plan stage.
+// keyedStep executes one stage of the plan, with one task per key group.
 //
 // It caches a key group's task between bundles only under a cache token, with which the portable runner guarantees
 // that no other worker has modified the state. A failed bundle discards the task.
@@ -93,8 +93,8 @@ func (b *keyedBundle) keyGroupTaskOf(g int) (*keyGroupTask, error) {
 	return t, t.AdvanceProcessingTime(b.w.now())
 }
 
-// openKeyGroup creates the task of a key group. A task that stays cached for the whole job and is never restored writes no
-// state log.
+// openKeyGroup creates the task of a key group. The task writes no state log if the runner takes no checkpoints and
+// kept is set, which means that the task stays cached between bundles.
 func (b *keyedBundle) openKeyGroup(g int, log []byte, kept bool) (*blocks.Task, error) {
 	if b.Unsaved && kept && len(log) == 0 {
 		return b.w.job.OpenInMemory(b.w.ctx, b.Stage, g)

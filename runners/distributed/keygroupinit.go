@@ -4,7 +4,7 @@ import (
 	"strings"
 )
 
-// keyGroupInitStep sends an empty block to every key group of every stage, to initialize it.
+// keyGroupInitStep initializes every key group of every stage by sending it an empty block of elements.
 type keyGroupInitStep struct {
 	w    *worker
 	outs outputCollections

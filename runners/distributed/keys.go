@@ -48,9 +48,9 @@ func hasUnsaltedKey(data []byte) bool { return len(data) > 0 && data[0] == unsal
 // a power of two from 128 to 32768 unless max_parallelism overrides it, and gives each task a range of the results.
 // For each such power, any prefix of the keys is evenly spread.
 //
-// Modulo 128, the results are the reversed bits of i (the van der Corput sequence). Each further bit extends this to
-// a digital sequence of the next size: it is the XOR of the bits of i selected by a row of Pascal's triangle modulo
-// 2.
+// Modulo 128, the results are the reversed bits of i (the van der Corput sequence). Each higher bit of the hash keeps
+// the spread even for the next power of two (a digital sequence). That bit is the XOR of the bits of i selected by a
+// row of Pascal's triangle modulo 2.
 func targetFlinkKeyHash(i int) uint32 {
 	at := uint32(bits.Reverse8(uint8(i)) >> 1)
 	for row := range 8 {

@@ -38,9 +38,9 @@ func (r *Runner) launchMode() (how, what string) {
 func (r *Runner) checkWorkers() error {
 	switch how, what := r.launchMode(); {
 	case r.Workers != "" && !strings.Contains(r.Workers, ":"), how != "" && what == "":
-		return fmt.Errorf("distributed: the workers (-workers) are %q; they must be HOST:PORT, process:PATH or docker:IMAGE", r.Workers)
+		return fmt.Errorf("distributed: invalid -workers value %q; it must be HOST:PORT, process:PATH or docker:IMAGE", r.Workers)
 	case how == launchProcess && !path.IsAbs(what):
-		return fmt.Errorf("distributed: the workers (-workers) are %q; the path must begin with /, because it is resolved on each machine of the cluster", r.Workers)
+		return fmt.Errorf("distributed: invalid -workers value %q; the path must begin with /, because it is resolved on each machine of the cluster", r.Workers)
 	}
 	return nil
 }

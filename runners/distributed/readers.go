@@ -54,8 +54,8 @@ type residual struct {
 	watermark model.Timestamp // lower bound for the remaining elements
 }
 
-// readWithinBudget reads from the encoded splits and the newly assigned ones in fresh. It stops after the time budget in share,
-// or when the bundle's output exceeds the byte limit in sent.
+// readWithinBudget reads from the encoded splits and from the newly assigned splits in fresh. The share argument is the
+// time budget, and sent is the limit on the bundle's output in bytes. Reading stops when either is exceeded.
 func (s *splitReaderCache) readWithinBudget(r *bundleContext, splits []byte, fresh []source.Split, share time.Duration, sent int64) (residual, error) {
 	t, err := s.readerFor(splits, fresh)
 	if err != nil {

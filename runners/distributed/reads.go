@@ -66,7 +66,8 @@ func (s *splitRestrictionStep) processElement(r *bundleContext, at int64, value 
 	return nil
 }
 
-// hasSaltAfterSplitID reports whether there is a salt after the ID of a split. Jobs with plain keys have none.
+// hasSaltAfterSplitID reports whether an encoded split ID is followed by a salt, which steers Flink's assignment of the
+// split to a task. Jobs with unsalted keys have none.
 func hasSaltAfterSplitID(id []byte) bool {
 	_, salt, err := fnapi.CutBytes(id)
 	return err == nil && len(salt) > 0

@@ -25,7 +25,7 @@ type Runner struct {
 	// Name is the job name; "" means "millrace".
 	Name string
 	// KeyGroups is the number of key groups; 0 means 32. It limits the parallelism of a stage across the cluster. More
-	// groups mean smaller blocks and more overhead. The number is part of the job's state and cannot change when a
+	// groups mean smaller shuffle batches and more overhead. The number is part of the job's state and cannot change when a
 	// savepoint is restored.
 	KeyGroups int
 	// Options are pipeline options for the portable runner, by their Beam names, such as "parallelism".

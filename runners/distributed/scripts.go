@@ -28,7 +28,7 @@ const (
 	urnScriptPlayer    = "millrace:play:v1"
 	urnPrismWorkaround = "millrace:stir:v1"
 	// testStreamWatermark is the watermark of the TestStream, and playerTimerTime the firing time of the timers that
-	// hold a player's watermark.
+	// hold the watermark of a scriptedSourceEmitter.
 	testStreamWatermark = fnapi.EndOfGlobalWindow + 3600_000
 	playerTimerTime     = testStreamWatermark + 3600_000
 )
@@ -47,8 +47,8 @@ func scriptedStages(job *blocks.Job) (stages []int) {
 	return stages
 }
 
-// scriptTickCount returns the number of ticks needed to play the scripts. Each step takes at most two: one to advance
-// processing time, and one to emit its elements.
+// scriptTickCount returns the number of ticks needed to play the scripts. Each script step takes at most two: one to
+// advance processing time, and one to emit its elements.
 func scriptTickCount(ctx context.Context, job *blocks.Job) (n int, err error) {
 	for _, stage := range scriptedStages(job) {
 		splits, err := job.Plan.Stages[stage].Head.Spec.(engine.SourceSpec).Splits(ctx, 1)
@@ -73,7 +73,8 @@ func scriptTickCount(ctx context.Context, job *blocks.Job) (n int, err error) {
 	return n, nil
 }
 
-// addScriptedSources adds the scripted sources.
+// addScriptedSources adds the transforms that play the scripts of streamtest sources: a TestStream of ticks, the driver,
+// and an emitter for each source.
 func (t *translator) addScriptedSources(stages []int) {
 	element := fnapi.AppendBytes(fnapi.AppendBytes(nil, unsaltedKey(0)), nil)
 	tick := &pipepb.TestStreamPayload_Event{Event: &pipepb.TestStreamPayload_Event_ElementEvent{ElementEvent: &pipepb.TestStreamPayload_Event_AddElements{
@@ -136,7 +137,7 @@ func scriptedSourceEmitterName(stage int) string { return fmt.Sprint("script", s
 // processingTimeMarker starts a block that carries the current processing time.
 const processingTimeMarker = 0xfe
 
-// A scriptedSourceDriver reads the scripted sources, one step at a time.
+// A scriptedSourceDriver reads the scripted test sources, one script step at a time.
 type scriptedSourceDriver struct {
 	w     *worker
 	id    string // transform ID
@@ -241,7 +242,7 @@ func decodeProcessingTime(b []byte) (model.Timestamp, error) {
 	return model.Timestamp(v), nil
 }
 
-// sendToEmitter forwards a source's output to its player.
+// sendToEmitter forwards a scripted source's output to its scriptedSourceEmitter.
 func (c *scriptedSourceDriver) sendToEmitter(r *bundleContext, s *scriptedSource) error {
 	result, err := s.Finish()
 	if err != nil {
@@ -272,7 +273,7 @@ func (c *scriptedSourceDriver) Close() error {
 	return errors.Join(errs...)
 }
 
-// A scriptedSourceEmitter sends the blocks of a scripted source, and holds their watermark.
+// A scriptedSourceEmitter sends the output of a scripted test source downstream, and holds the watermark at the scripted time.
 type scriptedSourceEmitter struct {
 	w    *worker
 	id   string // transform ID

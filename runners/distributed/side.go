@@ -8,8 +8,8 @@ import (
 	"github.com/millrace/millrace/model"
 )
 
-// watermarkMarker starts a block that carries the watermark of a side input instead of records. Other blocks start
-// with their input index.
+// watermarkMarker is the first byte of a block that carries the watermark of a side input instead of elements. Other
+// blocks start with their input index.
 const watermarkMarker = 0xff
 
 func appendWatermark(b []byte, port int, watermark model.Timestamp) []byte {

@@ -188,8 +188,8 @@ func (b *sinkWriterBundle) write(g int, list []byte, resumed bool) (err error) {
 
 func (s *sinkWriterStep) sinkNode() *model.Node { return s.w.job.Plan.Stages[s.part.Stage].Body[0] }
 
-// sinkNameMarker starts a block that names the sink of the following blocks. It detects a savepoint from another pipeline,
-// whose blocks would look the same.
+// sinkNameMarker is the first byte of a buffered block that holds the name of the sink for the following blocks. The
+// name exposes a savepoint from another pipeline, whose buffered elements would otherwise look the same.
 const sinkNameMarker = 0xfd
 
 func (s *sinkWriterStep) encodedIdentity() []byte {

@@ -33,7 +33,7 @@ type worker struct {
 	failures                      bundleFailures
 	// scripted is set if processing time comes from scripted sources instead of the clock.
 	scripted bool
-	// maxPendingBytes limits the size of a sink's entries whose commit has failed.
+	// maxPendingBytes limits the total size of a sink's committables whose commit has failed.
 	maxPendingBytes int
 	// keys holds the encoded key of each key group, computed lazily.
 	keys         [][]byte
@@ -41,14 +41,16 @@ type worker struct {
 	unsaltedKeys bool // for tests: start jobs with plain keys, as older versions did
 }
 
-// earliestTimerOffset is the offset of the earliest timers from the minimum timestamp.
+// earliestTimerOffset is the offset of the earliest timers from the minimum timestamp, in milliseconds. The timestamps
+// below it are reserved for blocks; see bundleContext.send.
 const earliestTimerOffset = 1 << 40
 
 // endOfInputTag is the tag of the timer that fires when all input has ended.
 const endOfInputTag = "last"
 
-// beforeEndOfInput precedes all end-of-input timers, which hold the watermark at or before it. A stage's timers therefore
-// fire only after those of upstream stages have fired and their output has arrived.
+// beforeEndOfInput is a timestamp before the firing times of all end-of-input timers, and is their latest watermark hold.
+// A stage's end-of-input timers therefore fire only after those of upstream stages have fired and their output has
+// arrived.
 const beforeEndOfInput = fnapi.EndOfGlobalWindow - 1<<36
 
 // endOfInputTimer returns an end-of-input timer. Each one has a different firing time, because Prism confuses a timer with
@@ -57,7 +59,7 @@ func (w *worker) endOfInputTimer(key []byte, hold int64) *fnapi.Timer {
 	return &fnapi.Timer{Key: key, Tag: []byte(endOfInputTag), Fire: fnapi.EndOfGlobalWindow - w.endTimerCount.Add(1)%(1<<36), Hold: min(hold, beforeEndOfInput)}
 }
 
-// processingTimeTimer returns a processing-time timer. It holds no watermark; the end-of-input timer does.
+// processingTimeTimer returns a processing-time timer. It has no watermark hold, because the end-of-input timer has one.
 func (w *worker) processingTimeTimer(key []byte, after time.Duration) *fnapi.Timer {
 	return &fnapi.Timer{Key: key, Tag: []byte("clock"), Fire: floorMillis(w.now().Add(after)), Hold: fnapi.EndOfGlobalWindow}
 }
@@ -313,7 +315,7 @@ func (r *bundleContext) send(collection string, group int, data []byte) error {
 	return r.emit(collection, fnapi.MinTime+r.w.sentBlockCount.Add(1)%earliestTimerOffset, r.buf)
 }
 
-// sendBlocks sends blocks to their stages.
+// sendBlocks sends each block of encoded elements to its destination stage and key group.
 func (r *bundleContext) sendBlocks(job *blocks.Job, outs outputCollections, list []blocks.Block) error {
 	for _, b := range list {
 		collection, ok := outs[stageOutputName(job, b.Stage, int(b.Data[0]))]

@@ -30,7 +30,7 @@ const (
 	urnCommit          = "millrace:commit:v1" // commits what a sink has prepared
 )
 
-// A transformPayload identifies the part of the plan that a transform executes. It is the transform's payload.
+// A transformPayload is the payload of a submitted Beam transform. It identifies the plan stage that the transform executes.
 type transformPayload struct {
 	Stage int `json:"stage"`
 	Port  int `json:"port,omitempty"`
@@ -66,7 +66,7 @@ func decodeTransformPayload(b []byte) (p transformPayload, err error) {
 }
 
 // stageOutputName names the transform output that carries blocks to a stage input. Inputs that share a watermark share an
-// outlet.
+// output.
 func stageOutputName(job *blocks.Job, stage, port int) string {
 	if job.InputWatermarkCount(stage) < 2 {
 		port = 0
@@ -80,17 +80,17 @@ type translator struct {
 	unbounded bool
 	every     time.Duration    // how often sinks write
 	ticks     int              // number of TestStream ticks for scripted sources
-	common    transformPayload // fields shared by all parts
+	common    transformPayload // payload fields shared by all transforms
 	out       *pipepb.Pipeline
-	// collectionsByOutlet maps an outlet to the collections that feed it.
+	// collectionsByOutlet maps each stage input, named by stageOutputName, to the collections that feed it.
 	collectionsByOutlet map[string][]string
 }
 
 const environment = "go"
 
 // translate builds the Beam pipeline for job, with transforms that run in env. The every argument is the sinks'
-// write interval, ticks is the number of ticks for scripted sources, and common holds the fields shared by all
-// parts.
+// write interval, ticks is the number of ticks for scripted sources, and common holds the payload fields shared by
+// all transforms.
 func translate(job *blocks.Job, env *pipepb.Environment, every time.Duration, ticks int, common transformPayload) *pipepb.Pipeline {
 	common.Plan = planFingerprint(job)
 	t := &translator{job: job, unbounded: hasUnboundedSource(job), every: every, ticks: ticks, common: common, collectionsByOutlet: map[string][]string{}, out: &pipepb.Pipeline{
@@ -156,7 +156,7 @@ func commonComponents(env *pipepb.Environment) *pipepb.Components {
 	}
 }
 
-// addTransform adds a transform. The outputs are collections of blocks, by outlet.
+// addTransform adds a transform. The outputs are collections of blocks, by output name.
 func (t *translator) addTransform(id string, f *pipepb.FunctionSpec, in []string, outs map[string]string) {
 	tr := &pipepb.PTransform{UniqueName: id, Spec: f, Inputs: map[string]string{}, Outputs: outs}
 	for i, c := range in {
@@ -202,7 +202,7 @@ func (t *translator) addImpulse(of string) string {
 	return out
 }
 
-// addOutputCollections adds a collection for each outlet of a stage.
+// addOutputCollections adds a collection for each output of a stage.
 func (t *translator) addOutputCollections(stage int) map[string]string {
 	outs := map[string]string{}
 	for _, tail := range t.job.Plan.Stages[stage].Tails {
@@ -284,7 +284,7 @@ func (t *translator) addStage(stage int) {
 	t.addParDo(fmt.Sprint("stage", stage), urnStage, transformPayload{Stage: stage}, t.flattenInputs(main), t.addOutputCollections(stage), makeStateful)
 }
 
-// committerOutputName returns the name of the outlet that feeds a stage's committer.
+// committerOutputName returns the name of the transform output that feeds a stage's committer.
 func committerOutputName(stage int) string { return fmt.Sprint("commit", stage) }
 
 func (t *translator) addSink(stage int) {
@@ -324,7 +324,7 @@ func makeStateful(f *pipepb.ParDoPayload) {
 	}
 }
 
-// flattenInputs returns one collection with all blocks that go to an outlet.
+// flattenInputs returns the union of the collections that feed the named stage input.
 func (t *translator) flattenInputs(name string) string {
 	in := t.collectionsByOutlet[name]
 	if len(in) == 1 {

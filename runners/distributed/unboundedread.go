@@ -20,7 +20,7 @@ import (
 type unboundedReadStep struct {
 	*splitReaderCache
 	mu sync.Mutex
-	// busy records, for each group that this worker has read, whether input remained after the last read.
+	// busy records, for each split group that this worker has read, whether input remained after the last read.
 	busy        map[int]bool
 	holds       map[int]*watermarkHold // by group, if the source is source.Partitioned
 	lateBundles int                    // consecutive bundles that started at least a second late
@@ -67,7 +67,7 @@ func (s *unboundedReadStep) recordBundleDelay(by time.Duration) bool {
 type unboundedReadBundle struct {
 	*unboundedReadStep
 	bundle        *bundleContext
-	due           map[int][]source.Split // the groups to read, with their new splits
+	due           map[int][]source.Split // the split groups to read, with their new splits
 	maxTimerDelay time.Duration          // the largest timer delay
 }
 
@@ -105,15 +105,17 @@ const (
 	maxReadPause = 5 * time.Second
 	// lateBundlesToWarn is how many consecutive bundles must start a second late before a warning is logged.
 	lateBundlesToWarn = 30
-	// discoveryWait is how long a group waits, after the job was paused for a long time, for the enumerator to find new
-	// splits. Otherwise their records would be late.
+	// discoveryWait delays the first read after a long downtime, so that the enumerator can find the splits that were
+	// added meanwhile. Otherwise the records of those splits would be late.
 	discoveryWait = 2 * time.Second
-	// maxSharedPause is the longest delay for which groups share one read time, so that their timers fire together.
+	// maxSharedPause is a threshold for the delay before a split group's next read. All groups with at most this delay
+	// get the same delay, so that their timers fire in one bundle.
 	maxSharedPause = time.Second
 )
 
-// finish reads from each group that is due. The groups share the bundle's time and byte budgets. Groups that were
-// idle last time read first, because they leave most of their share to the others.
+// finish reads from each split group whose timer has fired or that has new splits.
+// The groups share the bundle's time and byte budgets. Groups that were idle last time read first, because they
+// leave most of their share to the others.
 func (b *unboundedReadBundle) finish() error {
 	var order, busy []int
 	late := b.maxTimerDelay
@@ -202,7 +204,7 @@ func (b *unboundedReadBundle) readSplitGroup(g int, share time.Duration, sent in
 	return left.after, ends, nil
 }
 
-// appendReadState encodes the state of a group: its watermark and its unread splits.
+// appendReadState encodes the state of a split group: its watermark and its unread splits.
 func (o sourceIdentity) appendReadState(b []byte, reached model.Timestamp, splits []byte) []byte {
 	return fnapi.AppendBytes(b, append(binary.AppendVarint(o.appendPrefix(nil), int64(reached)), splits...))
 }

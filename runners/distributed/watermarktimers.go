@@ -35,7 +35,8 @@ func (l watermarkTimerSet) setInitialTimers(set func(tag string, fire int64)) {
 	}
 }
 
-// rescheduleTimer calls set with the first firing time after at for the timer with this tag. It ignores other timers.
+// rescheduleTimer moves the watermark timer with this tag to the first multiple of its interval after the time at, by
+// calling set. It ignores tags of other kinds of timers.
 func (l watermarkTimerSet) rescheduleTimer(tag string, at int64, set func(tag string, fire int64)) {
 	number, ok := strings.CutPrefix(tag, watermarkTimerTag)
 	i, err := strconv.Atoi(number)

@@ -67,7 +67,7 @@ func (s sampleWriter) exportWorkerStage(x runners.StageReport, measured bool) {
 	s.add(stageBusy, x.Busy.Seconds(), name)
 	s.add(stageBlocked, float64(x.Blocked), name)
 	s.exportStageLoad(x)
-	if x.Wait > 0 { // otherwise it has received no record
+	if x.Wait > 0 { // otherwise the stage has received no record
 		s.add(stageWait, x.Wait.Seconds(), name)
 	}
 }

@@ -12,20 +12,20 @@ import (
 // of short-lived splits, so cardinality is limited over time and not just per scrape.
 
 const (
-	// Each source has maxSplitSlots slots for splits with series, plus extra slots for silent splits, which alerts
-	// should name.
+	// At most maxSplitSlots splits of a source have their own series. Up to extraSilentSlots more are allowed for silent
+	// splits (without recent elements, but holding back the watermark), so that alerts can name them.
 	maxSplitSlots, extraSilentSlots = 200, 50
-	// slotTTL is how long a slot stays reserved after its split was last seen.
+	// slotTTL is how long a split counts toward the series limit after it was last reported.
 	slotTTL = time.Hour
 )
 
-// A splitSlots tracks which splits have a slot. It is safe for concurrent scrapes.
+// A splitSlots limits the number of splits that have their own series. It is safe for concurrent scrapes.
 type splitSlots struct {
 	mu   sync.Mutex
 	seen map[string]map[string]time.Time // by source and split
 }
 
-// selectSplits returns the splits that have a slot, after assigning free slots.
+// selectSplits returns the splits that get their own series. It admits new splits while the source is below its limit.
 func (l *splitSlots) selectSplits(source string, splits []runners.SplitReport, now time.Time) (listed []runners.SplitReport) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -72,7 +72,7 @@ func mergeDuplicateSplits(splits []runners.SplitReport) (list []runners.SplitRep
 	return list
 }
 
-// exportSplitPositions exports progress metrics for the listed splits and returns those splits.
+// exportSplitPositions exports progress metrics for the splits within the series limit, and returns those splits.
 func (s sampleWriter) exportSplitPositions(src runners.SourceReport, l *splitSlots, now time.Time) []runners.SplitReport {
 	splits := mergeDuplicateSplits(src.Splits)
 	listed := l.selectSplits(src.Name, splits, now)

@@ -43,8 +43,8 @@ func newHandler(access Access, c clock) *Handler {
 // for the streams.
 func (h *Handler) Close() { h.poller.close() }
 
-// contentSecurityPolicy is the Content-Security-Policy. Only style attributes may be inline; the graph positions its boxes with
-// them.
+// contentSecurityPolicy is sent with every response. It allows no inline content except style attributes, with which the
+// page positions the boxes of the pipeline graph.
 const contentSecurityPolicy = "default-src 'none'; script-src 'self'; style-src 'self'; style-src-attr 'unsafe-inline'; connect-src 'self'; " +
 	"img-src data:; base-uri 'none'; form-action 'none'; frame-ancestors 'none'"
 

@@ -20,7 +20,7 @@ type historySample struct {
 	at time.Time
 	// seconds is the time since the previous sample. The counts cover that interval.
 	seconds, read, dropped, restarts float64
-	// These are NaN if the report lacks them. All but progress are in seconds.
+	// The following measurements are NaN if the report lacks them. All but progress are in seconds.
 	committedLag, computedLag, commitAge, checkpoint, progress float64
 	// keyGroups is the number of key groups that a Kafka-runner worker owns.
 	keyGroups int
@@ -94,7 +94,7 @@ type historySummary struct {
 	MostBehind []roundedFloat `json:"mostBehind"`
 	CommitAge  []roundedFloat `json:"commitAge"`
 	Checkpoint []roundedFloat `json:"checkpoint"`
-	// Read is a rate, and the other two are sums.
+	// Read is the elements read per second in each point's interval. Dropped and Restarts are totals over the interval.
 	Read     []roundedFloat `json:"read"`
 	Dropped  []roundedFloat `json:"dropped"`
 	Restarts []roundedFloat `json:"restarts"`

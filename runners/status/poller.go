@@ -44,7 +44,7 @@ type reportPoller struct {
 	latest  atomic.Pointer[reportSnapshot]
 
 	started chan struct{}
-	// The close method cancels the closing context. The goroutine then polls once more and cancels the closed context.
+	// closing is done once close has been called. closed is done once the polling goroutine has made its final poll.
 	closing, closed        context.Context
 	beginClose, markClosed context.CancelFunc
 }

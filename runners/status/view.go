@@ -18,7 +18,7 @@ import (
 // A pageView is the payload that the page receives every second. Only the page depends on its format.
 type pageView struct {
 	Program processInfo `json:"program"`
-	// Report lists a limited number of splits per source. Splits counts all of them, by source.
+	// Report is the job's report, with a limited number of splits per source. Splits counts all splits of each source.
 	Report     runners.Report  `json:"report"`
 	Splits     []splitCounts   `json:"splits"`
 	Complete   model.Timestamp `json:"complete"`
@@ -147,8 +147,8 @@ func outputWatermark(r runners.Report) model.Timestamp {
 	return lowest
 }
 
-// isSourceIdle reports whether s starts with a source whose splits are all idle or owned by other workers. Its
-// watermark holds nothing back.
+// isSourceIdle reports whether s starts with a source whose splits are all idle or owned by other workers. The
+// watermark of such a stage does not delay results.
 func isSourceIdle(r runners.Report, s runners.StageReport) bool {
 	return slices.ContainsFunc(r.Sources, func(src runners.SourceReport) bool {
 		return slices.Contains(s.Transforms, src.Name) && src.Waiting == 0 && !slices.ContainsFunc(src.Splits, func(x runners.SplitReport) bool { return !x.Idle })
@@ -192,14 +192,14 @@ func isWaitingToJoin(r runners.Report) bool {
 	return r.Member != nil && r.Member.Waits != "" && (r.State == runners.Starting || r.State == runners.Running)
 }
 
-// isWaitingForUpgrade reports whether the worker is waiting for another pipeline version to leave. Any other waiting worker is
-// about to save, restore or drain the application.
+// isWaitingForUpgrade reports whether the worker is waiting for the workers of another pipeline version to leave.
+// Any other waiting worker is about to save, restore or drain the application.
 func isWaitingForUpgrade(r runners.Report) bool {
 	return isWaitingToJoin(r) && strings.HasPrefix(r.Member.Waits, "workers with another pipeline")
 }
 
 // ownedKeyGroups returns the key groups that a worker currently owns. The report of a worker that is not running still
-// lists its last ones.
+// lists the key groups that it owned last, so the result is nil for such a worker.
 func ownedKeyGroups(r runners.Report) []runners.KeyGroupReport {
 	if r.Member == nil || r.State != runners.Running {
 		return nil

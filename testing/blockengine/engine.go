@@ -73,7 +73,7 @@ type stage struct {
 type keyGroup struct {
 	task    *blocks.Task // nil if it must be restored from the log
 	log     []byte
-	waiting [][]byte // pending input blocks
+	waiting [][]byte // pending input blocks (batches of encoded elements)
 	next    model.Timestamp
 	nextNow model.Timestamp
 	hold    model.Timestamp
@@ -94,7 +94,7 @@ func (r *execution) openStage(s *plan.Stage) error {
 	return nil
 }
 
-// runUntilIdle processes blocks and timers until none are pending.
+// runUntilIdle processes blocks of elements and timers until none are pending.
 func (r *execution) runUntilIdle() error {
 	for more := true; more; {
 		more = false
@@ -153,7 +153,7 @@ func (r *execution) advanceWatermarks(s *stage) (rose bool, err error) {
 	return rose, nil
 }
 
-// runBundle passes a key group its pending blocks and then calls f, if not nil.
+// runBundle runs one bundle of a key group: it processes the pending blocks of elements, and then calls f, if not nil.
 func (r *execution) runBundle(s *stage, index int, f func(*blocks.Task) error) (err error) {
 	g := s.groups[index]
 	if g.task == nil {

@@ -7,8 +7,8 @@ import (
 	"github.com/millrace/millrace/runners"
 )
 
-// addTaskCounts accumulates a task's counters. If ended is set, the task is being discarded, and its buffered elements are
-// left for its successor to count.
+// addTaskCounts accumulates a task's counters. If ended is set, the task is being discarded, and its
+// buffered elements are not counted, because the task that replaces it counts them.
 func (r *execution) addTaskCounts(t *blocks.Task, ended bool) {
 	t.VisitCounts(func(n *model.Node, c engine.Counts) {
 		if ended {

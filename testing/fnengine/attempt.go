@@ -79,12 +79,12 @@ func parDoPayload(t *pipepb.PTransform) *pipepb.ParDoPayload {
 	return &p
 }
 
-// Send sends a block of encoded elements to a port.
+// Send sends a batch of encoded elements to a data port of the stage.
 func (a *Attempt) Send(port string, elements []byte) error {
 	return a.w.Send(&fnpb.Elements{Data: []*fnpb.Elements_Data{{InstructionId: a.ID, TransformId: port, Data: elements}}})
 }
 
-// Fire sends a block of encoded timers to a transform.
+// Fire sends a batch of encoded timers to a transform.
 func (a *Attempt) Fire(transform, family string, timers []byte) error {
 	return a.w.Send(&fnpb.Elements{Timers: []*fnpb.Elements_Timers{{InstructionId: a.ID, TransformId: transform, TimerFamilyId: family, Timers: timers}}})
 }

@@ -43,7 +43,8 @@ type element struct {
 	from  *executableStage
 	at    int64
 	value []byte
-	// hold is a lower bound on the element's output timestamps, and clock is its earliest processing time.
+	// hold is a lower bound on the element's output timestamps, and clock is the earliest processing time at which
+	// the element may be delivered.
 	hold, clock int64
 }
 
@@ -95,7 +96,8 @@ func (e *executableStage) firableTimers(now int64, flink bool) map[string][]*pen
 	return due
 }
 
-// maxInputWatermark returns the maximum input watermark: the minimum of the upstream watermarks and the pending elements' holds.
+// maxInputWatermark returns how far the input watermark may advance: to the minimum of the upstream watermarks and the
+// pending elements' holds.
 func (e *executableStage) maxInputWatermark() int64 {
 	at := int64(maxTime)
 	for _, u := range e.producers {

@@ -172,7 +172,7 @@ func (j *Job) advanceWatermarks() (moved bool) {
 	return moved
 }
 
-// timerWatermarksUpTo returns the watermarks at which timers fire, from the current watermark up to the given one.
+// timerWatermarksUpTo returns the watermarks at which timers fire, between the stage's input watermark and to.
 func (e *executableStage) timerWatermarksUpTo(to int64, flink bool) (at []int64) {
 	for _, t := range e.timers {
 		if fires := t.firingWatermark(flink); fires > e.in && fires < to && !e.timerFamilies[t.family] {

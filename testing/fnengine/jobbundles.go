@@ -25,8 +25,8 @@ type injectedFault int
 const (
 	faultNone injectedFault = iota
 	faultMalformedInput
-	faultStateRequest  // its state requests fail
-	faultDiscardResult // it succeeds, but its result is discarded
+	faultStateRequest  // the bundle's state requests fail
+	faultDiscardResult // the bundle succeeds, but its result is discarded
 	faultKillWorker
 	numFaults
 )
@@ -198,7 +198,7 @@ func (j *Job) processBundles(list []*bundle) error {
 	return nil
 }
 
-// sendInput sends a bundle's input in pieces. Send errors are ignored, because a dead worker is reported by Result.
+// sendInput sends a bundle's input in several messages. Send errors are ignored, because a dead worker is reported by Result.
 func (j *Job) sendInput(b *bundle) {
 	cut := j.Luck.IntN(len(b.elements) + 1)
 	timersFirst := j.Luck.IntN(2) == 0

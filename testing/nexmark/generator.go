@@ -80,7 +80,7 @@ func At(i int64, e *Event) {
 	}
 }
 
-// hotID returns the hot ID when last is the zero-based index of the latest ID.
+// hotID returns the currently popular person or auction ID. The last argument is the zero-based index of the latest ID.
 func hotID(last int64) int64 { return firstID + last/hotSpan*hotSpan }
 
 // recentID returns one of the latest span IDs, or of all IDs if there are fewer. The last argument is the zero-based
@@ -90,7 +90,7 @@ func recentID(last, span int64, random uint64) int64 {
 	return firstID + last - int64(random%uint64(n))
 }
 
-// splitMix64 is splitmix64: one step of the generator seeded with x.
+// splitMix64 returns the first output of the SplitMix64 random number generator seeded with x.
 func splitMix64(x uint64) uint64 {
 	x += 0x9E3779B97F4A7C15
 	x = (x ^ (x >> 30)) * 0xBF58476D1CE4E5B9

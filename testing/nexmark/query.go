@@ -9,7 +9,7 @@ import (
 // Query names a query of the benchmark.
 type Query string
 
-// The queries that every runner implements. The others start at [Q0].
+// The queries that every runner implements. The remaining Nexmark queries are declared in suite.go.
 const (
 	// Q1 converts currencies: it emits each bid with its price multiplied by 908/1000 in integer arithmetic. It
 	// measures per-element overhead.

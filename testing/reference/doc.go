@@ -40,7 +40,7 @@
 //     still apply the retractions. It emits that pane even without a new element: when its trigger next fires, or
 //     else when it expires.
 //   - A session shrinks or splits when elements that extended it are retracted, unless the smaller session would
-//     have expired. If it has emitted panes, each piece emits a pane immediately after the retractions. To support
+//     have expired. If it has emitted panes, each remaining session emits a pane right after the retractions. To support
 //     this, the engine keeps an accumulator for each timestamp of such a session.
 //   - A combine subtracts a retracted value from its accumulator if its combiner is a model.Inverter; floating-point
 //     sums and means are then exact. Otherwise the aggregation stores the values. Two values are equal if their

@@ -273,8 +273,8 @@ func (k *keyState) mustFireUnchangedPane() bool {
 	return k.strategy.OnTime == model.FireAlways || k.strategy.Closing == model.FireAlways
 }
 
-// hasPendingPane reports whether l has a pane to emit: it has new elements or, in retracting mode, panes of merged
-// windows to replace.
+// hasPendingPane reports whether l has a pane to emit: it has new elements or, in retracting mode, panes of
+// pre-merge windows to replace.
 func (k *keyState) hasPendingPane(l *openWindow) bool {
 	return len(l.history.unemittedElements()) > 0 || k.strategy.Panes == model.Retracting &&
 		slices.ContainsFunc(l.history.unretractedPanes(), func(p Pane) bool { return p.Window != l.Window })

@@ -7,7 +7,7 @@ import (
 )
 
 // A history is the append-only event sequence of one key and window. If the window resulted from a merge, the first
-// event contains the histories of the original windows.
+// event contains the histories of the pre-merge windows.
 type history []event
 
 // An event is an entry in a history, with the watermark and processing time at which it occurred.
@@ -19,7 +19,7 @@ type event struct {
 	at         model.Timestamp // for eventArrived: the element's timestamp
 	retraction bool            // for eventArrived: the element is a retraction
 	pane       Pane            // for eventEmitted: the pane
-	parts      []history       // for eventMerged: the original windows' histories
+	parts      []history       // for eventMerged: the pre-merge windows' histories
 }
 
 type eventKind uint8
@@ -158,8 +158,8 @@ func (s history) paneTimestamp(c model.TimestampCombiner, w model.Window, wm mod
 }
 
 // watermarkHold returns window w's watermark hold. If the next pane has an on-time element, the hold is that pane's
-// timestamp. In retracting mode, the hold also precedes the expiry of merged windows with unretracted panes, because
-// downstream transforms must keep those windows until the retraction arrives.
+// timestamp. In retracting mode, the hold also precedes the expiry of pre-merge windows with unretracted panes,
+// because downstream transforms must keep those windows until the retraction arrives.
 func (s history) watermarkHold(strategy model.WindowingStrategy, w model.Window) model.Timestamp {
 	at := model.MaxTimestamp
 	if s.hasOnTimeElement() {

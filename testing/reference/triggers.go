@@ -199,12 +199,13 @@ func compositeAfterFiring(t model.Trigger, own []history, h event) (left []histo
 	return left, true, !isCompositeReady(t, own, before)
 }
 
-// withoutFinishedWindows returns s without the merged windows in which the leaf trigger t had finished.
+// withoutFinishedWindows returns history s without the pre-merge windows in which the leaf trigger t had finished.
 func withoutFinishedWindows(t model.Trigger, s history) history {
 	return mapMergedHistories(s, func(p history) (history, bool) { return withoutFinishedWindows(t, p), !isTriggerFinished(t, p) })
 }
 
-// mapMergedHistories returns s with f applied to each history merged into it, omitting those for which f returns false.
+// mapMergedHistories returns s with f applied to the history of each pre-merge window. It omits the windows for which f
+// returns false.
 func mapMergedHistories(s history, f func(history) (history, bool)) (out history) {
 	for _, h := range s {
 		if h.kind == eventMerged {
@@ -356,8 +357,8 @@ func sequenceAfterMerge(t triggers.AfterEach, h event) (turn int, own []history)
 	return len(t), own
 }
 
-// processingTimers returns the processing times at which t must be reevaluated after s: those that its active subtriggers wait
-// for.
+// processingTimers returns the processing times at which t must be reevaluated, given history s. These are the times
+// that its active subtriggers wait for.
 func processingTimers(t model.Trigger, s history, h event) (at []model.Timestamp) {
 	if isTriggerFinished(t, s) {
 		return nil

@@ -30,7 +30,7 @@ type crashMerger struct {
 	surviving   *vfs.MemFS
 	keepPercent int
 	rng         *rand.Rand
-	removed     []string // paths that were removed
+	removed     []string // paths whose removal was not synced
 }
 
 func (m *crashMerger) keepsChange() bool { return m.rng.IntN(100) < m.keepPercent }

@@ -28,9 +28,9 @@ type simulatedDisk struct {
 
 	mu         sync.Mutex
 	ops        int
-	events     []event // future events, in order
+	events     []event // scheduled faults at disk operations, in order
 	nameOps    int     // number of renames and directory syncs
-	nameEvents []event // future events at renames and directory syncs, in order
+	nameEvents []event // scheduled faults at renames and directory syncs, in order
 	failUntil  int     // operations before this number fail
 	fullUntil  int     // the disk is full before this operation number
 	torn       bool    // crash after the current operation
@@ -52,7 +52,7 @@ const (
 	opSync
 )
 
-// pebbleDir is Pebble's directory. Only the process that writes it reads it.
+// pebbleDir is Pebble's directory. No later process reads it after a crash.
 const pebbleDir = stateDir + "/live/"
 
 // beforeOperation counts an operation and decides whether it fails. The result named part is the percentage of a
@@ -94,7 +94,7 @@ func (d *simulatedDisk) beforeOperation(what, path string, kind opKind) (part in
 	return 100, nil
 }
 
-// applyFault applies a disk event. Its results have the same meaning as those of [simulatedDisk.beforeOperation].
+// applyFault injects a scheduled disk fault. Its results have the same meaning as those of [simulatedDisk.beforeOperation].
 func (d *simulatedDisk) applyFault(e event) (part int, err error) {
 	switch e.kind {
 	case doDiskCrash, doNameCrash:

@@ -24,7 +24,7 @@ const stateDir = "/state"
 type process struct {
 	number                      int
 	disk                        *simulatedDisk
-	events                      []event // future events that occur at scheduling steps
+	events                      []event // scheduled faults and actions that occur at scheduling steps
 	trace                       *replayLogger
 	tasks                       int
 	limits                      env.Limits
@@ -208,7 +208,7 @@ func (l *process) Next(m env.SchedulingChoices) (env.Action, error) {
 	return env.Action{}, errors.New("simulate: the job is stuck: it has not finished, but no task has work or a pending timer")
 }
 
-// applyEvent applies an event that is scheduled at a step.
+// applyEvent applies a fault or action that is scheduled at a scheduling step.
 func (l *process) applyEvent(e event) (env.Action, error) {
 	switch e.kind {
 	case doCheckpoint:

@@ -37,9 +37,9 @@ const (
 	doCrash
 	// doKill kills only the process. Its unsynced writes survive, though a later crash may lose them.
 	doKill
-	// doDiskCrash is a crash before an operation.
+	// doDiskCrash is a machine crash just before a disk operation.
 	doDiskCrash
-	// doDiskKill is a kill before an operation.
+	// doDiskKill is a process kill just before a disk operation.
 	doDiskKill
 	// doDiskTorn is a crash during a write. Field a is the percentage of the write that reaches the disk.
 	doDiskTorn
@@ -47,7 +47,8 @@ const (
 	doDiskFail
 	// doDiskFull fails operations that need free space. Field a is the duration, in operations.
 	doDiskFull
-	// doNameCrash, doNameKill and doNameFail are the equivalents for renames and directory syncs.
+	// doNameCrash, doNameKill and doNameFail are a machine crash, a process kill and an I/O error at a rename or
+	// directory sync.
 	doNameCrash
 	doNameKill
 	doNameFail

@@ -88,8 +88,8 @@ func Run(t testing.TB, build func(p *model.Pipeline), opts ...Option) {
 // A simulation holds the pipeline of one Run call and the results of its fault-free job.
 type simulation struct {
 	build func(*model.Pipeline)
-	next  func(*model.Pipeline) // the later version, or nil
-	want  map[string][]string   // by output
+	next  func(*model.Pipeline) // the pipeline version to upgrade to, or nil
+	want  map[string][]string   // the expected results, by output name
 	steps int
 }
 
@@ -184,7 +184,7 @@ func (c *simulation) runSeeds(first uint64, n int, sum *simulationStats) (failed
 }
 
 // runSchedule runs the processes of a schedule, followed by fault-free processes, until the pipeline has finished
-// twice.
+// twice. The second time checks that restarting a finished job changes nothing.
 func (c *simulation) runSchedule(s schedule, t *replayLogger, sum *simulationStats) error {
 	disk := newPersistentStorage()
 	*sum = simulationStats{seeds: 1}

@@ -96,7 +96,7 @@ func (s Stream[T]) Open(_ context.Context, split source.Split) (source.Reader[T]
 	return r, nil
 }
 
-// A streamReader reads a split.
+// A streamReader reads one split of a [Stream].
 type streamReader[T any] struct {
 	stream            Stream[T]
 	split             int

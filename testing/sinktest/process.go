@@ -201,7 +201,7 @@ func (p *simulatedAttempt) close() error {
 	return errors.Join(errs...)
 }
 
-// runZombieWriter may make a process that was presumed dead write and prepare an element. That output is never committed.
+// runZombieWriter randomly lets a process that was presumed dead write and prepare an element, which is never committed.
 func (c *checker) runZombieWriter(ctx context.Context) {
 	if !c.zombies || len(c.crashed) == 0 || c.rng.IntN(2) == 0 {
 		return

@@ -45,7 +45,8 @@ func (c *checker) checkGrowing(splits []source.Split) error {
 	return nil
 }
 
-// checkNewSplit checks that added, which is s as returned by NewSplits, ends with all elements of s.
+// checkNewSplit compares two forms of one split: s from Splits, and added from NewSplits. The elements of added must end
+// with all elements of s.
 func (c *checker) checkNewSplit(s, added source.Split) error {
 	part, err := c.readAll(s)
 	if err != nil {

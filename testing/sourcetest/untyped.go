@@ -31,7 +31,7 @@ type openedReader struct {
 	newFillFunc func(room int) readFunc // nil unless the reader is a [source.Filler]
 }
 
-// A untypedOpenFunc is a source's Open method with untyped elements.
+// An untypedOpenFunc is a source's Open method with untyped elements.
 type untypedOpenFunc func(source.Split) (openedReader, error)
 
 func untypedOpenFuncOf[T any](src source.Source[T]) untypedOpenFunc {

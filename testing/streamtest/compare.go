@@ -62,8 +62,8 @@ type valueComparer struct {
 	defaultsOnly bool // only the default options apply
 }
 
-// matchValues matches each value in want with an equal value in got. It returns the unmatched values of want in missing,
-// the unmatched values of got in extra, and the matched values of want in both.
+// matchValues matches each value in want with an equal value in got. The result missing has the unmatched values of
+// want, extra has the unmatched values of got, and both has the matched values.
 func (e valueComparer) matchValues(want, got []any) (missing, extra, both []any) {
 	likely, sure := e.bucketFunc(len(want) * len(got))
 	free := make([]bool, len(got))

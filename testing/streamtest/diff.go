@@ -8,7 +8,8 @@ import (
 	"unicode/utf8"
 )
 
-// A diffBlock is a title followed by sorted texts. The note is printed after the title but is not compared.
+// A diffBlock is a section of a failure diff, such as one pane: a title followed by sorted, formatted values.
+// The note is printed after the title but is not compared.
 type diffBlock struct {
 	title, note string
 	texts       []string
@@ -21,7 +22,7 @@ type diffRow struct {
 	elided      string // if set, a placeholder for omitted rows
 }
 
-// A diffCell is one side of a diff row. Each line is printed after the sign.
+// A diffCell is one side of a diff row. Each of its lines is prefixed with sign: "-", "+" or blanks.
 type diffCell struct {
 	sign  string
 	lines []string

@@ -73,7 +73,7 @@ func (k *CapturedDrops[T]) WantDropped(t testing.TB, want ...Drop[T]) {
 	k.recording.wantDroppedElements(t, reflect.TypeFor[Drop[T]](), wanted, got)
 }
 
-// wantDroppedElements asserts that got equals want. The argument named of is the caller's Drop type.
+// wantDroppedElements asserts that got equals want. The argument of is the caller's instantiation of Drop.
 func (k *recording) wantDroppedElements(t testing.TB, of reflect.Type, want, got []Drop[any]) {
 	t.Helper()
 	if !k.requireRun(t) {

@@ -112,7 +112,7 @@ func (k *recording) explainCollectionDiff(other *recording, missing, extra, both
 	return b.String()
 }
 
-// writeValueDiff prints a diff of missing and extra, with the common values as context.
+// writeValueDiff prints a diff of the missing and the extra values, with the common values as context.
 func (k *recording) writeValueDiff(b *strings.Builder, left, right string, missing, extra, both []any) {
 	rows := alignTexts(k.sortedStrings(slices.Concat(missing, both)), k.sortedStrings(slices.Concat(extra, both)))
 	if !writeDiffTable(b, left, right, rows) {
@@ -172,7 +172,7 @@ func (k *recording) writeTimeline(b *strings.Builder) {
 	}
 }
 
-// retractionOrigin describes the steps that emitted the values that f retracts.
+// retractionOrigin describes the script steps that emitted the values that the pane f retracts.
 func (k *recording) retractionOrigin(f emittedPane) string {
 	if !f[0].Pane.Retraction {
 		return ""

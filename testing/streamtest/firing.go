@@ -8,7 +8,7 @@ import (
 	"github.com/millrace/millrace/model"
 )
 
-// An emittedPane is an emitted pane: the elements with the same step, window and timing. Either all of them are
+// An emittedPane holds the emitted elements with the same script step, window and timing. Either all of them are
 // retractions or none is.
 type emittedPane []Fired[any]
 

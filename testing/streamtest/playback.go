@@ -110,7 +110,7 @@ func (p *playback) start(waits bool, over func()) {
 // bubble advances only when all goroutines are blocked.
 const stepDelay = time.Nanosecond
 
-// seek records that a reader of t resumes after the first n events.
+// seek records that a reader of input t resumes after the first n script events.
 func (p *playback) seek(t *inputTrack, n int) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -138,8 +138,8 @@ func (p *playback) finishEvent(t *inputTrack) {
 	}
 }
 
-// beginStep starts the next step of t if it is due. Otherwise the result named later, if nonzero, is the delay
-// before the caller should retry.
+// beginStep starts the next script step of input t if all earlier steps have been played and its time has come.
+// Otherwise it returns false, and the delay before the caller should retry, which may be zero.
 func (p *playback) beginStep(t *inputTrack) (later time.Duration, begun bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

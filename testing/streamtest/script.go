@@ -14,9 +14,9 @@ import (
 type Script struct {
 	p      *model.Pipeline
 	site   model.Site    // where the script was created
-	tracks []*inputTrack // its inputs
+	tracks []*inputTrack // the script's inputs
 	steps  []*step
-	single bool      // created by NewStream
+	single bool      // the script was created by NewStream, and has a single input
 	play   *playback // set when the first input is added to the pipeline
 
 	advancedAllWatermarks bool // a step has advanced all watermarks
@@ -38,7 +38,7 @@ type inputTrack struct {
 	events []event
 	// elapsed[i] is the processing time that passes in the first i events.
 	elapsed       []time.Duration
-	watermark     model.Timestamp // after the last event
+	watermark     model.Timestamp // the input's watermark after its last event
 	ended         bool
 	addToPipeline func() // adds the input to the pipeline; idempotent
 
@@ -146,7 +146,8 @@ func (s *Script) openTracks(transform, method string) (open []*inputTrack) {
 	return open
 }
 
-// canAdvanceWatermark reports whether the watermark of tracks may move to at.
+// canAdvanceWatermark reports whether the watermarks of the given inputs may advance to at. If a watermark would move
+// backward or out of range, it records a construction error.
 func (s *Script) canAdvanceWatermark(transform string, at model.Timestamp, tracks []*inputTrack) bool {
 	switch {
 	case len(tracks) == 0:
@@ -203,7 +204,7 @@ func (s *Script) end(owner *inputTrack) {
 	}
 }
 
-// addStep appends a step, with the event e for each of tracks.
+// addStep appends a step to the script, and appends the event e to each of the given inputs.
 func (s *Script) addStep(owner *inputTrack, text string, e event, tracks ...*inputTrack) {
 	e.step = &step{owner: owner, text: text}
 	s.steps = append(s.steps, e.step)

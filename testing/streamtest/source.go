@@ -82,7 +82,7 @@ type scriptCursor struct {
 	watermark model.Timestamp
 }
 
-// rewindTrack resets track t of s and returns its initial split.
+// rewindTrack rewinds input t of script s to its first step, and returns its initial split.
 func rewindTrack(s *Script, t *inputTrack) ([]source.Split, error) {
 	if err := s.checkEnded(); err != nil {
 		return nil, err
@@ -146,7 +146,7 @@ func (h *scriptCursor) read(most int, emit func(e *event, i int)) source.Status 
 	return source.Status{Done: h.next == len(h.track.events)}
 }
 
-// advanceWatermark applies e to the watermark.
+// advanceWatermark updates the cursor's watermark if the script event e advances it.
 func (h *scriptCursor) advanceWatermark(e event) {
 	switch e.kind {
 	case advance:

@@ -15,7 +15,7 @@ import (
 )
 
 // runGet prints rows of a table of the running job, or lists its tables. A missing key is an error, so that scripts can
-// test for it.
+// test whether a key exists.
 func runGet(args []string, stdout, stderr io.Writer) error {
 	var q control.Query
 	dir, words, err := parseFlagsAndArgs("get", args, stderr, func(fs *flag.FlagSet) {

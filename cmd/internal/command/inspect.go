@@ -15,7 +15,7 @@ import (
 	"github.com/millrace/millrace/internal/util/oneline"
 )
 
-// inspectJob sends q to the job that runs on dir.
+// inspectJob sends the sampling or tracing request q to the running job whose state directory is dir.
 func inspectJob(dir string, q trace.Request) (a trace.Response, err error) {
 	request, err := json.Marshal(q)
 	if err != nil {
@@ -148,7 +148,8 @@ func runExplain(args []string, stdout, stderr io.Writer) error {
 	return createNewFile(test, source)
 }
 
-// readTrace returns the trace of the job that runs on dir, or else the one in file. If key is not "", the trace is of that key.
+// readTrace returns a key's trace from the running job whose state directory is dir or, if dir is "", from file. If key
+// is not "", it selects the traced key.
 func readTrace(dir, file, key string) (*trace.Trace, error) {
 	if dir != "" {
 		a, err := inspectJob(dir, trace.Request{Trace: true, Key: key, Select: key != ""})

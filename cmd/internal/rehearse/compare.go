@@ -3,7 +3,7 @@ package rehearse
 // A keyWindowID identifies the records that are compared as one multiset. The window is "" if it is the global one.
 type keyWindowID struct{ sink, key, window string }
 
-// A diffKind classifies a group whose old and new values differ.
+// A diffKind classifies a result group (one sink, key and window) whose values differ between the old and new programs.
 type diffKind int
 
 const (
@@ -13,19 +13,19 @@ const (
 	numKinds
 )
 
-// A sinkDiff is the comparison of one sink.
+// A sinkDiff summarizes the differences between the output that the old and the new program wrote to one sink.
 type sinkDiff struct {
 	groups   int
 	counts   [numKinds]int
 	examples [numKinds][]keyWindowDiff
-	// unrepeatable is the number of groups without early or late panes in which the old and control runs differ.
+	// unrepeatable counts the result groups without early or late panes that differ between two runs of the old program.
 	unrepeatable int
 }
 
-// maxValues is the number of values that are kept for each side of a group.
+// maxValues is the number of differing values that the report lists per key and window, for each of the two programs.
 const maxValues = 5
 
-// A keyWindowDiff is the comparison of one key and window.
+// A keyWindowDiff holds the differences between the old and the new program's output for one key and window.
 type keyWindowDiff struct {
 	keyWindowID
 	// values lists the first values whose counts differ between the old and the new run; omitted counts the rest.
@@ -41,16 +41,17 @@ type countedValue struct {
 	count int64
 }
 
-// An outputComparer consumes entries that are sorted by group and value.
+// An outputComparer compares the output of the runs. It consumes their records sorted by result group (sink, key and
+// window), and then by value.
 type outputComparer struct {
 	sinks      map[string]*sinkDiff
 	hasControl bool
 	show       int
 
-	group  *keyWindowDiff // nil before the first entry of a group
+	group  *keyWindowDiff // the current result group; nil before its first record
 	value  string
 	counts [numRuns]int64
-	// written is set if a value of the group was not cancelled by retractions in the old or new run.
+	// written is set if the current result group has a value that retractions did not cancel, in the old or new run.
 	written bool
 }
 

@@ -85,7 +85,7 @@ func (r Rehearsal) Run(ctx context.Context, stdout, stderr io.Writer) (outcome O
 		q.Repeat = rep.results[oldRun]
 		fmt.Fprintf(stderr, "rehearsal: %s run: %s\n", runNames[run], program)
 		if rep.results[run], err = r.runProgram(ctx, program, base, dir, q, stderr); err != nil {
-			return 0, fmt.Errorf("the %s run (%s) failed: %v", runNames[run], program, err) // not %w: its exit code is not ours
+			return 0, fmt.Errorf("the %s run (%s) failed: %v", runNames[run], program, err) // not %w, to hide its exit code
 		}
 		if err := errors.Join(records.loadRecordFile(ctx, run, protocol.RecordsFile(dir)), os.RemoveAll(dir)); err != nil {
 			return 0, err
@@ -100,8 +100,9 @@ func (r Rehearsal) Run(ctx context.Context, stdout, stderr io.Writer) (outcome O
 	return rep.outcome(), err
 }
 
-// findProgram returns the path of an executable that supports rehearsals. An unknown flag stops a program that uses
-// millrace.Main, but a script or a program without flags would ignore it, and write to its real sinks.
+// findProgram returns the path of an executable that supports rehearsals. It checks the executable's content, because
+// a script or a program without flags would ignore the rehearsal flag and write to its real sinks. Only a program that
+// parses flags, as millrace.Main does, exits on an unknown one.
 func findProgram(name string) (string, error) {
 	path, err := exec.LookPath(name)
 	if err != nil {

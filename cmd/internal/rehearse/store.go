@@ -19,8 +19,9 @@ import (
 
 // A recordStore sorts the records of all runs on disk, so that they are compared in bounded memory.
 //
-// An entry's key is entryPrefix and then its group (sink, key and window), its value and a sequence number, separated by
-// zero bytes. Its value is an [recordMetadata]. A key with panePrefix locates the latest replacing record of a run and group.
+// A record's database key is entryPrefix followed by its result group (sink, key and window), its value and a sequence
+// number, separated by zero bytes. The database value is a [recordMetadata]. For accumulating panes, an index key with
+// panePrefix points to the record of the latest pane of each run and result group.
 type recordStore struct {
 	db   *pebble.DB
 	next uint64 // sequence number
@@ -95,7 +96,8 @@ func windowText(w model.Window) string {
 	return w.String()
 }
 
-// replacePane deletes the entry to which slot refers, and makes slot refer to key, unless that entry is of a later pane.
+// replacePane points the index key slot at the record stored under key, and deletes the record of an earlier pane that
+// the index pointed at. If the index already has a later pane, it changes nothing and returns false.
 func (s *recordStore) replacePane(slot []byte, pane int64, key []byte) (latest bool, err error) {
 	if previous, closer, err := s.db.Get(slot); err == nil {
 		defer closer.Close()

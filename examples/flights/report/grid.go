@@ -13,14 +13,14 @@ const zone = "America/New_York"
 // Zone returns the time zone of the airports. Times on the page are in this zone.
 func Zone() (*time.Location, error) { return time.LoadLocation(zone) }
 
-// cell summarizes the delays of a set of flights.
+// cell summarizes the delays of a set of flights, such as those of one airport in one hour.
 type cell struct {
 	flights int
 	sum     float64 // total delay in minutes
 	worst   int
 }
 
-// add adds the flights of another cell.
+// add adds the flights and delays of o to c.
 func (c *cell) add(o cell) {
 	if o.flights == 0 {
 		return
@@ -87,7 +87,7 @@ func newGrid(hours []Hour) (*grid, error) {
 	return g, nil
 }
 
-// computeSums computes all sums that the page shows.
+// computeSums aggregates the delays by airport, by day and by hour of the day.
 func (g *grid) computeSums(hours []Hour, loc *time.Location) {
 	n := len(g.origins)
 	g.cells = make([][]cell, n)
@@ -126,8 +126,8 @@ func (g *grid) dayIndex(day time.Time) int { return int(day.Sub(g.first) / (24 *
 // date returns the day with this number.
 func (g *grid) date(day int) time.Time { return g.first.AddDate(0, 0, day) }
 
-// cellAt returns the cell of an airport, a day and a row. The first row is the earliest hour
-// of the day.
+// cellAt returns the delays of an airport in one hour of one day. The row argument is that hour's row in the
+// heat map, where row 0 is the earliest hour with flights.
 func (g *grid) cellAt(origin, day, row int) cell { return g.cells[origin][day*24+g.from+row] }
 
 // daysByMeanDelay returns the numbers of the days that have at least minFlights flights, ordered
@@ -166,7 +166,7 @@ func (g *grid) months() []month {
 	return list
 }
 
-// A delayClass is a range of mean delays with the same colour.
+// A delayClass is a range of mean delays that the heat map draws in the same colour.
 type delayClass struct {
 	Below float64 // exclusive upper bound, in minutes
 	Label string

@@ -19,7 +19,7 @@ const tableRows = 10
 type Input struct {
 	Hours []Hour // the results, in any order
 
-	// Flight counts by arrival timing. If all are zero, the page omits this section.
+	// Flight counts by lateness. If all are zero, the page omits its section on lateness.
 	OnTime  int // arrived before the watermark passed their window
 	Late    int // arrived within the allowed lateness and updated a result
 	Dropped int // arrived after their window expired
@@ -81,7 +81,7 @@ func Page(w io.Writer, in Input) error {
 	return page.Execute(w, v)
 }
 
-// templateData is the template's data.
+// templateData holds the values that the page's HTML template renders.
 type templateData struct {
 	CSS      template.CSS
 	JS       template.JS
@@ -90,7 +90,7 @@ type templateData struct {
 	Title    string
 	Story    string
 	Partial  bool   // whether the dropped flights are missing from the hours
-	Missing  string // the number of those flights
+	Missing  string // the number of dropped flights
 	Classes  []delayClass
 	Airports []airportChart
 	Sprites  template.HTML
@@ -104,10 +104,10 @@ type templateData struct {
 	Data     scriptData
 }
 
-// headlineFigure is a headline number.
+// headlineFigure is a summary statistic at the top of the page, such as the number of flights.
 type headlineFigure struct{ Number, Unit, Label string }
 
-// headlineFigures returns the headline numbers.
+// headlineFigures returns the summary statistics for the top of the page.
 func (g *grid) headlineFigures(in Input) []headlineFigure {
 	windows := 0
 	for _, t := range Totals(in.Hours) {
@@ -201,7 +201,7 @@ type airportChart struct {
 	Picture                template.HTML
 }
 
-// drawAirports draws all airports.
+// drawAirports draws the wide-screen delay chart of each airport.
 func (g *grid) drawAirports(hours []Hour) []airportChart {
 	var list []airportChart
 	for i, t := range Totals(hours) {
@@ -225,8 +225,8 @@ func formatLongDelay(delay int) string {
 	return formatCount(delay/60) + " h " + formatCount(delay%60) + " min"
 }
 
-// scriptData is the input of the page's script. For each airport it lists the cells by day and hour, as "flights mean
-// worst". The mean is in tenths of a minute. A cell without flights is empty.
+// scriptData is the input of the page's script. For each airport it lists the delays by day and hour, as "flights mean
+// worst". The mean is in tenths of a minute. An hour without flights is an empty string.
 type scriptData struct {
 	First   string   `json:"first"`
 	Days    int      `json:"days"`

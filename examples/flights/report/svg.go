@@ -29,8 +29,8 @@ func formatCoordinate(x float64) string {
 	return strconv.FormatFloat(x, 'f', -1, 64)
 }
 
-// drawCellSprites draws each airport's cells once, for reuse by the charts. A cell is one day wide and one hour high. The
-// cells of a class form one path of horizontal strokes, and adjacent cells share a stroke.
+// drawCellSprites draws each airport's heat map once, for reuse by the charts. A cell is one day wide and one hour high.
+// The cells of one colour form one path of horizontal strokes, and adjacent cells share a stroke.
 func (g *grid) drawCellSprites() string {
 	var c canvas
 	for o := range g.origins {
@@ -55,7 +55,7 @@ func (g *grid) drawCellSprites() string {
 	return c.String()
 }
 
-// sameClassRunLength returns the number of consecutive days, starting at day, that have the same class in the given row.
+// sameClassRunLength returns the number of consecutive days, starting at day, with the same colour in a heat map row.
 func (g *grid) sameClassRunLength(origin, day, row int) int {
 	look := func(day int) int {
 		if at := g.cellAt(origin, day, row); at.flights > 0 {

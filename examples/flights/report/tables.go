@@ -97,13 +97,13 @@ type latenessSection struct {
 	Parts                   []latenessCategory
 }
 
-// latenessCategory is one of the stream section's three categories.
+// latenessCategory describes the flights in one lateness category: on time, late or dropped.
 type latenessCategory struct {
 	Name, Count, Percent, Text string
 	Share                      string // bar width, in percent; "" to omit the segment
 }
 
-// newLatenessSection builds the stream section. It returns nil if the counts are unknown.
+// newLatenessSection builds the page section on on-time, late and dropped flights. It returns nil if the counts are unknown.
 func newLatenessSection(in Input) *latenessSection {
 	all := in.OnTime + in.Late + in.Dropped
 	if all <= 0 {

@@ -15,7 +15,7 @@ const (
 	tallTop   = 20 + tallBars + 20
 )
 
-// drawTallChart draws all airports side by side, for narrow screens. Days run from top to bottom.
+// drawTallChart draws the delay charts of all airports side by side, for narrow screens. Days run from top to bottom.
 func (g *grid) drawTallChart() string {
 	var c canvas
 	n := float64(len(g.origins))
@@ -42,7 +42,7 @@ func (g *grid) drawTallChart() string {
 	return c.String()
 }
 
-// drawTallAirport draws one airport, starting at the x coordinate left.
+// drawTallAirport draws one airport's column of the narrow-screen chart, starting at the x coordinate left.
 func (g *grid) drawTallAirport(c *canvas, origin int, left, width float64) {
 	hour := width / float64(g.rows)
 	high := 0.0

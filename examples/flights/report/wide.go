@@ -20,8 +20,8 @@ const (
 	wideTop   = wideHead + wideDaily + 8
 )
 
-// drawWideChart draws one airport for wide screens. The mean of every day is a line at the top.
-// Below it is a cell for every hour. The bars to the right are the means of every hour of
+// drawWideChart draws one airport's delay chart for wide screens. A line at the top shows the daily mean delay.
+// Below the line is a heat map with a cell for every hour. Bars to the right show the mean delay by hour of
 // the day.
 func (g *grid) drawWideChart(origin int) string {
 	var c canvas
@@ -63,7 +63,7 @@ func (g *grid) drawMonthLabels(c *canvas, bottom float64) {
 	}
 }
 
-// drawDailyMeans draws the mean of every day.
+// drawDailyMeans draws an airport's daily mean delay as a line.
 func (g *grid) drawDailyMeans(c *canvas, origin int) {
 	high := 0.0
 	for _, days := range g.daily {
@@ -119,7 +119,7 @@ func (g *grid) labelWorstDays(c *canvas, origin int, y func(float64) float64) {
 	}
 }
 
-// drawHourlyMeans draws the mean of every hour of the day.
+// drawHourlyMeans draws an airport's mean delay by hour of the day as bars.
 func (g *grid) drawHourlyMeans(c *canvas, origin int, bottom float64) {
 	high := 0.0
 	for i := range g.hourly {

@@ -40,8 +40,8 @@ type Request struct {
 	AllowAsync bool
 	// AdvanceWatermarks passes on the sources' watermarks. Otherwise they are held until the input ends.
 	AdvanceWatermarks bool
-	// Repeat, if not nil, is the result of an earlier run. Its input is read again, and its transform names are used
-	// for transforms that have been renamed since.
+	// Repeat, if not nil, is the result of an earlier run. This run reads the same input, and reports renamed sources
+	// and sinks under the names that they had in the earlier run.
 	Repeat *Result
 }
 

@@ -103,7 +103,7 @@ func (w *World) sleepIfFaultActive(t Fault, d time.Duration) {
 
 var shops = []string{"berlin", "lisbon", "oslo", "paris", "rome"}
 
-// produceDueOrders adds the orders that are due.
+// produceDueOrders appends to the topic the orders that the configured rate has produced since the last call.
 func (w *World) produceDueOrders() {
 	for now := time.Now(); !w.producedUntil.Add(w.every).After(now); {
 		w.producedUntil = w.producedUntil.Add(w.every)

@@ -18,9 +18,9 @@ import (
 type Cluster struct {
 	Dir          string
 	Port         int    // job service port; the next two are Flink's REST and job manager ports
-	Version      string // of Flink; empty means DefaultVersion
+	Version      string // Flink version; empty means DefaultVersion
 	TaskManagers int
-	Slots        int // per task manager
+	Slots        int // task slots per task manager
 	// Hosts runs the second task manager in a Linux network namespace, which simulates a separate host. It requires
 	// root and the ip command.
 	Hosts bool

@@ -39,7 +39,7 @@ func fetchJars(version string) (string, error) {
 type Local struct {
 	Dir     string
 	Port    int    // job service port
-	Version string // of Flink; empty means DefaultVersion
+	Version string // Flink version; empty means DefaultVersion
 }
 
 func (l Local) service() jvm.Service {

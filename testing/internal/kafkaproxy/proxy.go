@@ -33,8 +33,8 @@ type Proxy struct {
 	ports map[string]int32 // by broker address
 }
 
-// Start starts a proxy for the given broker's cluster. If the version limit most is not nil, the proxy imitates an
-// older cluster: it advertises no newer request versions and no cluster features.
+// Start starts a proxy for the given broker's cluster. If the argument most is not nil, the proxy imitates an older
+// cluster: it advertises no request versions above those in most, and no cluster features.
 func Start(t testing.TB, broker string, most *kversion.Versions) *Proxy {
 	ctx, cancel := context.WithCancel(context.Background())
 	p := &Proxy{t: t, ctx: ctx, maxVersions: most, ports: map[string]int32{}}

@@ -12,7 +12,7 @@ import (
 	"time"
 )
 
-// Tests holds a package's compiled test binaries. Each mutation is in one of them.
+// Tests holds a package's compiled test binaries. Each mutation is compiled into exactly one binary.
 type Tests struct{ of map[string]testBinary }
 
 // A testBinary is a test binary and the number that enables a mutation in it. The number is 0 if the binary has only
@@ -89,7 +89,7 @@ func (t *Tests) Run(bug string, args ...string) (out []byte, err error) {
 	return cmd.CombinedOutput()
 }
 
-// CrashIfMutationHangs calls f. If a mutation is enabled, which may cause a hang, Watch crashes the process after a minute.
+// CrashIfMutationHangs calls f. If a mutation is enabled and f does not return within a minute, it crashes the process.
 func CrashIfMutationHangs(f func()) {
 	if os.Getenv(mutationEnv) != "" {
 		defer time.AfterFunc(time.Minute, func() { panic(timeoutMessage) }).Stop()

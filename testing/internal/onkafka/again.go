@@ -10,7 +10,8 @@ import (
 
 const environment = "MILLRACE_TEST_ON_KAFKA"
 
-// UseKafkaRunnerIfChild makes streamtest use the Kafka runner if this process was started by [RerunTestsOnKafka]. Call it from an init function.
+// UseKafkaRunnerIfChild makes streamtest use the Kafka runner if this process was started by [RerunTestsOnKafka].
+// Call it from an init function.
 func UseKafkaRunnerIfChild() {
 	if os.Getenv(environment) != "" {
 		runby.Run = Run

@@ -43,7 +43,7 @@ func q11(ctx context.Context, n int64, p int) nexmark.Result {
 	return result
 }
 
-// q11ContinueSessions merges continuing sessions into the next slice and emits the others.
+// q11ContinueSessions merges each open session that continues into the next time slice's sessions, and emits the others.
 func q11ContinueSessions(open, slice map[int64]session, emit func(bidder int64, s session)) {
 	for bidder, s := range open {
 		if next, ok := slice[bidder]; ok && next.first < s.last+q11Gap {

@@ -6,13 +6,13 @@ import (
 	"github.com/millrace/millrace/testing/nexmark"
 )
 
-// q20Slice is the slice length of q20 in milliseconds.
+// q20Slice is the length of a time slice of q20 in milliseconds.
 const q20Slice = 1_000
 
 // A bid holds the bid fields that the joins need.
 type bid struct{ auction, bidder, price, time int64 }
 
-// A sliceEvents holds one worker's auctions and bids for one slice.
+// A sliceEvents holds one worker's auctions and bids for one time slice.
 type sliceEvents struct {
 	auctions []nexmark.Event
 	bids     []bid

@@ -6,7 +6,7 @@ import (
 	"github.com/millrace/millrace/testing/nexmark"
 )
 
-// slicesPerWindow is the number of slices in a window of Q5. A slice is one period long.
+// slicesPerWindow is the number of time slices in a sliding window of Q5. A slice is as long as the window's slide.
 const slicesPerWindow = nexmark.Q5Window / nexmark.Q5Period
 
 type q5SliceCounts struct {
@@ -45,7 +45,7 @@ func q5(ctx context.Context, n int64, p int) nexmark.Result {
 	return windows.result()
 }
 
-// q5Worker reports the bids of its share of the events, slice by slice.
+// q5Worker counts the bids per auction in worker k's share of the events, and sends the counts of each time slice.
 func q5Worker(ctx context.Context, n, p, k int64, parts chan<- q5SliceCounts) {
 	var e nexmark.Event
 	slice, bids := int64(0), make(map[int64]int64, 1024)

@@ -37,7 +37,7 @@ func q8(ctx context.Context, n int64, p int) nexmark.Result {
 	return result
 }
 
-// q8Join looks up the sellers of each part of a window among the persons of all parts.
+// q8Join joins one window's sellers with its persons, given each worker's events for that window.
 func q8Join(parts []q8WindowEvents) (count, sum int64) {
 	for _, auctions := range parts {
 		for _, seller := range auctions.sellers {
@@ -52,7 +52,7 @@ func q8Join(parts []q8WindowEvents) (count, sum int64) {
 	return count, sum
 }
 
-// q8Worker reports the persons and sellers of its share of the events, window by window.
+// q8Worker collects the persons and sellers in worker k's share of the events, and sends those of each window.
 func q8Worker(ctx context.Context, n, p, k int64, parts chan<- q8WindowEvents) {
 	var e nexmark.Event
 	part := q8WindowEvents{persons: map[int64]string{}}

@@ -9,7 +9,7 @@ import (
 	"github.com/millrace/millrace/testing/nexmark"
 )
 
-// The auction duration and the slice length of sales, in milliseconds.
+// The auction duration and the length of a time slice in forEachSale, in milliseconds.
 const (
 	salesOpen  = 100
 	salesSlice = 1_000

@@ -9,7 +9,7 @@ import (
 
 // forEachTimeSlice divides n events into time slices of millis milliseconds. Each of p workers calls collect for its share of
 // a slice: every step'th event in [from, to). A single goroutine calls merge for each slice in order, with
-// the workers' parts and the slice's end time.
+// the workers' partial results and the slice's end time.
 func forEachTimeSlice[Part any](ctx context.Context, n int64, p int, millis int64, collect func(from, to, step int64) Part, merge func(parts []Part, end int64)) {
 	length, step := millis*nexmark.EventsPerMilli, int64(p)
 	var workers sync.WaitGroup

@@ -6,7 +6,7 @@ import (
 	"github.com/millrace/millrace/testing/nexmark"
 )
 
-// A timedPrice holds the bid fields that within needs.
+// A timedPrice holds the bid fields that intervalJoin needs.
 type timedPrice struct{ time, price int64 }
 
 // intervalJoin joins bids by key. Worker k owns the keys with key%p == k and generates all events to find them, which is

@@ -11,10 +11,10 @@ import (
 	"github.com/millrace/millrace/testing/nexmark"
 )
 
-// An emitRowFunc function receives the columns of a row, each an int64 or a string.
+// An emitRowFunc receives the columns of a query's result row, each an int64 or a string.
 type emitRowFunc func(columns ...any)
 
-// suite holds the queries whose results are rows.
+// suite holds the reference implementations of the queries whose results are compared as hashed rows.
 var suite = map[nexmark.Query]func(eventStream, emitRowFunc){
 	nexmark.Q0: q0, nexmark.Q2: q2, nexmark.Q3: q3, nexmark.Q4: q4, nexmark.Q6: q6,
 	nexmark.Q7: q7, nexmark.Q9: q9, nexmark.Q10: q10, nexmark.Q11: q11, nexmark.Q12: q12,
@@ -152,7 +152,7 @@ func q14(s eventStream, emit emitRowFunc) {
 	}
 }
 
-// countByRank applies count to all bids and to the bids of each rank.
+// countByRank applies count to all bids and to the bids in each price range: low, medium and high.
 func countByRank(bids []bid, count func([]bid) int64) []any {
 	between := func(from, to int64) []bid {
 		return slices.DeleteFunc(slices.Clone(bids), func(b bid) bool { return b.price < from || b.price >= to })

@@ -113,7 +113,7 @@ type latencyRecorder struct {
 	histograms []*histogram // one per writer, which owns it until the job ends
 }
 
-// percentiles returns the percentiles. Call it after the job has ended.
+// percentiles returns the latency percentiles over all writers. Call it after the job has ended.
 func (w *latencyRecorder) percentiles() (Latency, error) {
 	var all histogram
 	for _, h := range w.histograms {

@@ -103,7 +103,7 @@ func (r *pacedReader) dueEventCount() int {
 	return int(max(0, (end-r.next+r.step-1)/r.step))
 }
 
-// advance records that n events were read, and requests a delay if no more are due.
+// advance records that n of the due events were read. It returns status, with a delay if no more events are due.
 func (r *pacedReader) advance(n, due int, status source.Status) source.Status {
 	if r.next += int64(n) * r.step; n == due && !status.Done {
 		status.ResumeAfter = pollEvery

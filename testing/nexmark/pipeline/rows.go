@@ -20,8 +20,8 @@ func repeatedRow(n int64, row nexmark.Row) rows {
 
 func singleRow(row nexmark.Row) rows { return repeatedRow(1, row) }
 
-// addRowsToTotals adds each result's rows to the totals and subtracts those of retractions. All queries share one sink type, so
-// it is compiled once.
+// addRowsToTotals adds the count and hash of each result's rows to the totals, and subtracts them for a retraction. All
+// queries share one sink type, so that the generic sink is compiled only once.
 func addRowsToTotals[T any](t *totals, results model.PCollection[T], rowsOf func(T, model.Window) rows) {
 	changes := transforms.MapElement(results, func(e model.Element[T]) rows {
 		r := rowsOf(e.Value, e.Window)

@@ -18,8 +18,8 @@ var (
 	q12Windows model.Trigger = triggers.AfterProcessingTime{Align: 10 * time.Second}
 )
 
-// suite holds the queries that package auctions implements. Each entry adds a query and the function that maps its
-// results to rows.
+// suite holds the queries that package auctions implements. Each function adds a query to the pipeline, and adds
+// the query's result rows to the totals.
 var suite = map[nexmark.Query]func(auctions.Events, *totals){
 	nexmark.Q0: func(e auctions.Events, t *totals) { addRowsToTotals(t, auctions.Bids(e), wholeBidRows) },
 	nexmark.Q2: func(e auctions.Events, t *totals) { addRowsToTotals(t, auctions.Watched(e), auctionPriceRows) },

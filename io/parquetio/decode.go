@@ -29,7 +29,7 @@ type boundFile struct {
 
 func (p *readPlan) openAndBindFile(path string, from io.ReaderAt, size int64) (t *boundFile, err error) {
 	t = &boundFile{plan: p, columnBinder: columnBinder{leaves: map[*typeShape]*schemaNode{}, limits: p.limits}}
-	if t.file, err = openFile(from, size); err != nil {
+	if t.file, err = openFile(from, size, &p.lastFooter); err != nil {
 		return nil, err
 	}
 	partitions := hive.PartitionsOf(path)

@@ -10,6 +10,7 @@ import (
 	"math/bits"
 	"regexp"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/parquet-go/parquet-go"
@@ -29,45 +30,69 @@ const (
 
 // A file is an open Parquet file. Its errors do not include the file name.
 type file struct {
-	*parquet.File
+	*metadata
 	stored *cachedReader
 	root   *schemaNode
+}
+
+// metadata is a decoded footer. It is immutable, and its [parquet.File] cannot read from the file.
+type metadata struct {
+	*parquet.File
+	encoded []byte
 	// firstRows holds the index of each row group's first row, followed by the total row count.
 	firstRows []int64
 }
 
-func openFile(from io.ReaderAt, size int64) (f *file, err error) {
-	f = &file{stored: &cachedReader{from: from}, firstRows: []int64{0}}
+// openFile opens a file, and reuses the last metadata if the footer is the same. A large file has both a large footer and
+// many splits, so decoding the footer for each split would take quadratic time.
+func openFile(from io.ReaderAt, size int64, last *atomic.Pointer[metadata]) (f *file, err error) {
+	f = &file{stored: &cachedReader{from: from}}
 	tail := byteRange{max(0, size-tailBytes), size}
 	if err := f.stored.prefetch([]byteRange{tail}); err != nil {
 		return nil, err
 	}
-	last := f.stored.cached[0].bytes
-	if !bytes.HasSuffix(last, []byte(magic)) || size < 12 {
+	end := f.stored.cached[0].bytes
+	if !bytes.HasSuffix(end, []byte(magic)) || size < 12 {
 		return nil, notParquetError(f.stored, size)
 	}
 	defer f.stored.recoverCorruption(&err)
-	footerBytes := int64(binary.LittleEndian.Uint32(last[len(last)-trailerBytes:]))
-	if err := checkFooter(f.stored, size, footerBytes); err != nil {
+	footer, err := readFooter(f.stored, size, int64(binary.LittleEndian.Uint32(end[len(end)-trailerBytes:])))
+	if err != nil {
 		return nil, err
 	}
-	f.File, err = parquet.OpenFile(f.stored, size, parquet.SkipMagicBytes(true), parquet.SkipPageIndex(true),
+	if f.metadata = last.Load(); f.metadata == nil || f.Size() != size || !bytes.Equal(f.encoded, footer) {
+		if f.metadata, err = decodeFooter(f.stored, size, footer); err != nil {
+			return nil, err
+		}
+		last.Store(f.metadata)
+	}
+	f.root = (&schemaTreeBuilder{remaining: f.Metadata().Schema}).buildNode(nil)
+	return f, nil
+}
+
+func decodeFooter(from io.ReaderAt, size int64, footer []byte) (m *metadata, err error) {
+	if err := checkFooter(footer); err != nil {
+		return nil, err
+	}
+	m = &metadata{encoded: footer, firstRows: []int64{0}}
+	borrowed := &struct{ io.ReaderAt }{from}
+	defer func() { borrowed.ReaderAt = bytes.NewReader(nil) }() // the metadata outlives the split and its buffers
+	m.File, err = parquet.OpenFile(borrowed, size, parquet.SkipMagicBytes(true), parquet.SkipPageIndex(true),
 		parquet.SkipBloomFilters(true), parquet.ReadBufferSize(columnReadBytes), parquet.FileCompressionCodecs(boundedCodecs...))
 	if err != nil {
 		return nil, err
 	}
-	correctChunkSizes(f.Metadata(), size-trailerBytes-footerBytes)
-	f.root = (&schemaTreeBuilder{remaining: f.Metadata().Schema}).buildNode(nil)
-	for _, group := range f.Metadata().RowGroups {
-		if group.NumRows < 0 || f.rowCount()+group.NumRows < 0 {
+	correctChunkSizes(m.Metadata(), size-trailerBytes-int64(len(footer)))
+	for _, group := range m.Metadata().RowGroups {
+		if group.NumRows < 0 || m.rowCount()+group.NumRows < 0 {
 			return nil, fmt.Errorf("a row group has the invalid row count %d", group.NumRows)
 		}
-		f.firstRows = append(f.firstRows, f.rowCount()+group.NumRows)
+		m.firstRows = append(m.firstRows, m.rowCount()+group.NumRows)
 	}
-	if f.rowCount() < f.NumRows() { // some writers leave the total at 0
-		return nil, fmt.Errorf("row groups contain only %d of the file's %d rows", f.rowCount(), f.NumRows())
+	if m.rowCount() < m.NumRows() { // some writers leave the total at 0
+		return nil, fmt.Errorf("row groups contain only %d of the file's %d rows", m.rowCount(), m.NumRows())
 	}
-	return f, nil
+	return m, nil
 }
 
 var errEncrypted = unsupportedError{errors.New("encrypted files are not supported; write the file again without encryption")}
@@ -94,7 +119,7 @@ func correctChunkSizes(m *format.FileMetaData, footerStart int64) {
 	}
 }
 
-func (f *file) rowCount() int64 { return f.firstRows[len(f.firstRows)-1] }
+func (m *metadata) rowCount() int64 { return m.firstRows[len(m.firstRows)-1] }
 
 // nominalOffsetOfRow maps a row to a nominal byte offset by spreading the rows evenly over the file. A split owns the row
 // groups whose first row maps into it.

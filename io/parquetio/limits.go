@@ -46,26 +46,31 @@ func (l readLimits) pageTooLargeError(values, size int64) error {
 	return limitErrorf("a page of %s needs %d bytes of memory, and the limit is %d; raise MaxPageBytes, or write the file again with smaller pages", plural.Format(values, "value"), size, l.pageBytes)
 }
 
-// checkFooter validates a footer of length bytes in a file of the given size, and caches it for the library.
-func checkFooter(stored *cachedReader, size, length int64) error {
-	const remedy = "write the file again with fewer columns or larger row groups, or split it"
+const footerLimitRemedy = "write the file again with fewer columns or larger row groups, or split it"
+
+// readFooter returns the footer of length bytes in a file of the given size, and caches it for the library.
+func readFooter(stored *cachedReader, size, length int64) ([]byte, error) {
 	switch {
 	case length > size-trailerBytes:
-		return fmt.Errorf("a footer of %d bytes does not fit in the file", length)
+		return nil, fmt.Errorf("a footer of %d bytes does not fit in the file", length)
 	case length > maxFooterBytes:
-		return limitErrorf("footer has %d bytes, which exceeds the limit of %d; %s", length, maxFooterBytes, remedy)
+		return nil, limitErrorf("footer has %d bytes, which exceeds the limit of %d; %s", length, maxFooterBytes, footerLimitRemedy)
 	}
 	if err := stored.prefetch([]byteRange{{size - trailerBytes - length, size}}); err != nil {
-		return err
+		return nil, err
 	}
 	held := stored.cached[0].bytes
-	footer := held[int64(len(held))-trailerBytes-length : len(held)-trailerBytes]
+	return held[int64(len(held))-trailerBytes-length : len(held)-trailerBytes], nil
+}
+
+// checkFooter validates an encoded footer before the library decodes it.
+func checkFooter(footer []byte) error {
 	scan := thriftScanner{rest: footer}
 	if err := scan.skip(thrift.STRUCT, 0); err != nil {
 		return fmt.Errorf("reading the footer: %w", err)
 	}
 	if scan.entries > maxFooterEntries {
-		return limitErrorf("footer lists %d columns, row groups and column chunks, which exceeds the limit of %d; %s", scan.entries, maxFooterEntries, remedy)
+		return limitErrorf("footer lists %d columns, row groups and column chunks, which exceeds the limit of %d; %s", scan.entries, maxFooterEntries, footerLimitRemedy)
 	}
 	var m struct {
 		Schema     []format.SchemaElement `thrift:"2,required"`

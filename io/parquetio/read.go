@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"reflect"
 	"strings"
+	"sync/atomic"
 	"time"
 	"unsafe"
 
@@ -109,7 +110,7 @@ func Source[T any](pattern string, opts Options[T]) source.Source[T] {
 	return filesource.WithEventTimes(src, at, opts.OutOfOrderness)
 }
 
-// A readPlan describes the conversion of files to rows. It is immutable.
+// A readPlan describes the conversion of files to rows. It is safe for concurrent use.
 type readPlan struct {
 	pattern      string
 	allowNoFiles bool
@@ -121,6 +122,7 @@ type readPlan struct {
 	// If hasTimeRange is set, only event times in [from, until) are read.
 	hasTimeRange bool
 	from, until  model.Timestamp
+	lastFooter   atomic.Pointer[metadata]
 }
 
 // readPlanOf builds the read plan. timed is set if the options had an EventTime.

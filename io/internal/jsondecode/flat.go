@@ -2,7 +2,6 @@ package jsondecode
 
 import (
 	"encoding"
-	"encoding/binary"
 	"encoding/json"
 	"math/bits"
 	"reflect"
@@ -65,40 +64,9 @@ type structDecoder struct {
 	expected atomic.Pointer[[]expectedMember]
 }
 
-// An expectedMember is the text between two values of an object, such as `,"key":`.
-type expectedMember struct {
-	// Comparing words is faster than comparing strings.
-	words, masks [maxExpectedBytes / 8]uint64
-	len          int
-	field        int // -1 if the key matches no field
-}
-
-func newExpectedMember(text []byte, field int) expectedMember {
-	m := expectedMember{len: len(text), field: field}
-	if len(text) > maxExpectedBytes {
-		return expectedMember{words: [3]uint64{1}, field: field} // never matches
-	}
-	for i, c := range text {
-		m.words[i/8] |= uint64(c) << (i % 8 * 8)
-		m.masks[i/8] |= 0xff << (i % 8 * 8)
-	}
-	return m
-}
-
-// matches reports whether b starts with the text.
-func (m *expectedMember) matches(b *[maxExpectedBytes]byte) bool {
-	le := binary.LittleEndian
-	return (le.Uint64(b[:8])&m.masks[0]^m.words[0])|(le.Uint64(b[8:16])&m.masks[1]^m.words[1])|(le.Uint64(b[16:])&m.masks[2]^m.words[2]) == 0
-}
-
-const (
-	maxExpectedBytes = 24
-	// maxExpectedMembers bounds the memory for an object with many unused keys.
-	maxExpectedMembers = 256
-)
-
 type flatField struct {
 	name   string
+	bit    uint64 // identifies the field in a set
 	offset uintptr
 	decode valueDecoder
 }
@@ -122,7 +90,7 @@ func structDecoderOf(s *Shape, outer []reflect.Type) valueDecoder {
 		if decode == nil || !field.IsExported() || strings.Contains(field.Tag.Get("json"), ",string") || strings.ContainsFunc(f.Name, isUnsupportedNameRune) {
 			return nil
 		}
-		d.fields = append(d.fields, flatField{f.Name, offset, decode})
+		d.fields = append(d.fields, flatField{f.Name, 1 << n, offset, decode})
 		d.byLength[len(f.Name)%32] |= 1 << n
 	}
 	return d.decode
@@ -143,46 +111,47 @@ func (d *structDecoder) decode(b []byte, i int, p unsafe.Pointer) int {
 	}
 	i++
 	for seen, next := uint64(0), 0; ; { // next is 0 only for the first member
-		var n int
-		if next < len(expected) && len(b)-i > maxExpectedBytes && expected[next].matches((*[maxExpectedBytes]byte)(b[i:])) {
-			i, n = SkipSpace(b, i+expected[next].len), expected[next].field
-			next++
-		} else {
-			start := i
-			if i = SkipSpace(b, i); hasByteAt(b, i, '}') {
-				if len(learned) > 0 {
-					d.expected.Store(new(learned))
-				}
-				return i + 1
-			}
-			if i, n = d.decodeKey(b, i, next == 0); i < 0 {
+		if next < len(expected) {
+			first := next
+			if i, next = decodeExpectedMembers(expected, next, b, i, p); i < 0 {
 				return -1
 			}
-			if known == nil && len(learned) < maxExpectedMembers {
-				learned = append(learned, newExpectedMember(b[start:i], n))
+			if next > first {
+				decoded := expected[next-1].fieldsSoFar&^expected[first].fieldsSoFar | expected[first].bit
+				if seen&decoded != 0 {
+					return -1
+				}
+				seen |= decoded
 			}
-			next = nextExpectedMember(expected, next, n)
 		}
-		if i == len(b) {
+		start := i
+		if i = SkipSpace(b, i); hasByteAt(b, i, '}') {
+			if len(learned) > 0 {
+				d.expected.Store(new(learned))
+			}
+			return i + 1
+		}
+		var n int
+		if i, n = d.decodeKey(b, i, next == 0); i < 0 || i == len(b) {
 			return -1
 		}
+		var field *flatField
 		if n >= 0 {
-			if seen&(1<<n) != 0 {
+			if field = &d.fields[n]; seen&field.bit != 0 {
 				return -1
 			}
-			seen |= 1 << n
+			seen |= field.bit
 		}
+		if known == nil && len(learned) < maxExpectedMembers {
+			learned = append(learned, newExpectedMember(b[start:i], field, seen))
+		}
+		next = nextExpectedMember(expected, next, field)
 		var ok bool
-		if n >= 0 && b[i] != 'n' {
-			f := &d.fields[n]
-			i = f.decode(b, i, unsafe.Add(p, f.offset))
+		if field != nil && b[i] != 'n' {
+			i = field.decode(b, i, unsafe.Add(p, field.offset))
 			ok = i >= 0
-		} else if b[i] != '"' {
-			i, ok = skipValue(b, i, d.depth)
-		} else if end := plainStringEnd(b, i+1); hasByteAt(b, end, '"') {
-			i, ok = end+1, true
 		} else {
-			i, ok = skipString(b, i)
+			i, ok = skipValue(b, i, d.depth)
 		}
 		if !ok {
 			return -1
@@ -205,17 +174,6 @@ func (d *structDecoder) decodeKey(b []byte, i int, first bool) (value, field int
 		return -1, -1
 	}
 	return SkipSpace(b, colon+1), d.find(b[i+1 : end])
-}
-
-// nextExpectedMember returns the index of the member to expect after an unexpected member of the given field. The next
-// argument is the index that was expected.
-func nextExpectedMember(expected []expectedMember, next, field int) int {
-	for i := next; field >= 0 && i < min(len(expected), next+4); i++ {
-		if expected[i].field == field {
-			return i + 1
-		}
-	}
-	return next + 1
 }
 
 // find returns the field that matches an ASCII key, exactly or else ignoring case, or -1.
@@ -302,7 +260,7 @@ func decodeFloat[F float32 | float64](b []byte, i int, p unsafe.Pointer) int {
 }
 
 func decodeTime(b []byte, i int, p unsafe.Pointer) int {
-	end := plainStringEnd(b, i+1)
+	end := plainStringEnd(b, i+len(`"2006-01-02T15:04:05`)) // both parsers reject special bytes before that
 	if b[i] != '"' || !hasByteAt(b, end, '"') {
 		return -1
 	}

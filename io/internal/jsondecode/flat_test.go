@@ -73,7 +73,8 @@ func TestFlatDecoderMatchesEncodingJSON(t *testing.T) {
 
 // The decoder expects the keys of its first record, so each record here follows a similar one.
 func TestExpectedKeysDoNotChangeTheResult(t *testing.T) {
-	members := strings.Fields(`"s":"a" "S":"b" "i":-12 "I":3 "x":"y" "xs":[1] "in":{"n":1,"x":"..............................."} "b":true "a_key_that_is_too_long_to_expect":0 "f":null`)
+	members := strings.Fields(`"s":"a" "S":"b" "i":-12 "I":3 "x":"y" "xs":[1] "in":{"n":1,"x":"..............................."} "b":true "a_key_that_is_too_long_to_expect":0 "f":null` +
+		` "opt":null "y":12 "z":1.5e3 "w":"é\n" "at":"2024-02-29T00:00:00Z" "a_key_of_three_words":-1`)
 	rapid.Check(t, func(t *rapid.T) {
 		d := New(reflect.TypeFor[flatRecord](), Options{})
 		order := rapid.Permutation(members).Draw(t, "order")
@@ -88,6 +89,9 @@ func TestExpectedKeysDoNotChangeTheResult(t *testing.T) {
 				}
 			}
 			kept := slices.DeleteFunc(slices.Clone(order), func(string) bool { return rapid.IntRange(0, 5).Draw(t, "omit") == 0 })
+			if rapid.Bool().Draw(t, "repeat") {
+				kept = slices.Insert(kept, rapid.IntRange(0, len(kept)).Draw(t, "position"), rapid.SampledFrom(order).Draw(t, "member"))
+			}
 			record = "{" + strings.Join(kept, separator) + "}"
 			at := rapid.IntRange(1, len(record)-1).Draw(t, "at")
 			record = record[:at] + rapid.SampledFrom([]string{"", "", " ", ",", `"`, "}"}).Draw(t, "insert") + record[at+rapid.IntRange(0, 1).Draw(t, "delete"):]

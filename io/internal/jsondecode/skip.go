@@ -83,7 +83,7 @@ var endsPlainString = func() (table [256]bool) {
 func plainStringEnd(b []byte, i int) int {
 	for ; i+8 <= len(b); i += 8 {
 		// Each subtraction sets the high bit of the first byte that matches. A borrow affects only later bytes.
-		w := binary.LittleEndian.Uint64(b[i:])
+		w := binary.LittleEndian.Uint64(b[i : i+8 : i+8])
 		if hits := (w | (w - ' '*eachByte) | (w ^ '"'*eachByte - eachByte) | (w ^ '\\'*eachByte - eachByte)) &^ lowBits; hits != 0 {
 			return i + bits.TrailingZeros64(hits)/8
 		}

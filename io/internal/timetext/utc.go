@@ -1,17 +1,25 @@
 package timetext
 
-import "time"
+import (
+	"encoding/binary"
+	"time"
+)
 
 // ParseUTC parses the commonest form of RFC 3339, which ends in Z, about three times as fast as [time.Parse] and with
 // the same result. For any other text, ok is false.
 func ParseUTC(b []byte) (t time.Time, ok bool) {
 	const whole = len("2006-01-02T15:04:05")
 	last := len(b) - 1
-	if last < whole || b[last] != 'Z' || b[4] != '-' || b[7] != '-' || b[10] != 'T' || b[13] != ':' || b[16] != ':' {
+	if last < whole || b[last] != 'Z' {
 		return t, false
 	}
-	year, month, day := twoDigits(b[0], b[1])*100+twoDigits(b[2], b[3]), twoDigits(b[5], b[6]), twoDigits(b[8], b[9])
-	hour, minute, second := twoDigits(b[11], b[12]), twoDigits(b[14], b[15]), twoDigits(b[17], b[18])
+	date, dateOK := digitPairs(b[:8], 0x2d30302d30303030, 0xff0000ff00000000)      // 0000-00-
+	clock, clockOK := digitPairs(b[11:19], 0x30303a30303a3030, 0x0000ff0000ff0000) // 00:00:00
+	if !dateOK || !clockOK || b[10] != 'T' {
+		return t, false
+	}
+	year, month, day := uint32(byte(date))*100+uint32(byte(date>>16)), uint32(byte(date>>40)), twoDigits(b[8], b[9])
+	hour, minute, second := uint32(byte(clock)), uint32(byte(clock>>24)), uint32(byte(clock>>48))
 	if year-1 >= 9999 || month-1 >= 12 || day-1 >= daysIn(year, month) || hour > 23 || minute > 59 || second > 59 {
 		return t, false
 	}
@@ -38,6 +46,14 @@ func ParseUTC(b []byte) (t time.Time, ok bool) {
 }
 
 var nanosPerDigit = [10]int64{1: 1e8, 1e7, 1e6, 1e5, 1e4, 1e3, 100, 10, 1}
+
+// digitPairs checks eight bytes against a little-endian pattern, which has '0' for each digit. The separators mask selects
+// its other bytes. Byte i of the result is the two-digit number that starts at b[i].
+func digitPairs(b []byte, pattern, separators uint64) (pairs uint64, ok bool) {
+	const eachByte = 0x0101010101010101
+	digits := binary.LittleEndian.Uint64(b) ^ pattern
+	return digits*10 + digits>>8, (digits|(digits+6*eachByte))&(0xf0*eachByte)|digits&separators == 0
+}
 
 // twoDigits returns a number that is too large for any part of a time if a or b is not a digit.
 func twoDigits(a, b byte) uint32 {

@@ -105,7 +105,7 @@ type rowChange struct {
 func addLatestRowByKey(c model.Input, edge rowAdapter, kind string, opts []model.Option, key appendKeyFunc) (last *model.Node) {
 	encode, err := coderForType(edge.typ, "row")
 	if err != nil {
-		err = fmt.Errorf("%w; rows that may have been rekeyed must be stored to distinguish them; if their keys are unique, declare that with transforms.KeepsKeys on the transform that assigns them", err)
+		err = fmt.Errorf("%w; rekeyed rows may share a key, so they must be kept in state; if their keys are unique, declare that with transforms.KeepsKeys on the transform that assigns them", err)
 		return c.Pipeline().Add(model.Definition{Kind: kind, Inputs: inputList(c), Err: err, Options: opts})
 	}
 	w := preservedWindowing(c)

@@ -320,7 +320,7 @@ func TestSideInputThatLacksAPieceIsRejected(t *testing.T) {
 	for k := range all {
 		s.disk.Durable = maps.Clone(all)
 		delete(s.disk.Durable, k)
-		if err := s.start(plenty); err == nil || !strings.Contains(err.Error(), "piece") {
+		if err := s.start(plenty); err == nil || !strings.Contains(err.Error(), "chunk") {
 			t.Errorf("without %x: %v", k, err)
 		}
 	}

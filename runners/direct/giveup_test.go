@@ -126,7 +126,7 @@ func TestSlowCheckpointTimesOut(t *testing.T) {
 		}
 		out.want(t, 100)
 		// It fails 3 times, after 10 s each, and the fourth one succeeds.
-		if c := report.Checkpoints; c.Failed != 3 || c.InARow != 0 || !strings.Contains(c.LastFailure, "it took too long, more than 10s") {
+		if c := report.Checkpoints; c.Failed != 3 || c.InARow != 0 || !strings.Contains(c.LastFailure, "timed out after 10s") {
 			t.Errorf("the report says %+v, want 3 failures", c)
 		}
 	})
@@ -145,7 +145,7 @@ func TestCheckpointTimeoutFailsAJobThatToleratesNoFailures(t *testing.T) {
 		}
 		r := savedIn(fs)
 		r.Checkpoints.Timeout = 10 * time.Second
-		if _, err := r.Run(t.Context(), copied(&counter{n: 100, pause: 100 * time.Millisecond}, nil, out)); err == nil || !strings.Contains(err.Error(), "it took too long") {
+		if _, err := r.Run(t.Context(), copied(&counter{n: 100, pause: 100 * time.Millisecond}, nil, out)); err == nil || !strings.Contains(err.Error(), "timed out after") {
 			t.Fatal(err)
 		}
 		if len(out.aborted) == 0 {
@@ -357,9 +357,9 @@ func TestSinkThatBlocksForever(t *testing.T) {
 		text               string
 		warnings           int
 	}{
-		"until its time is over":         {false, false, time.Minute + 10*time.Second, "committing: it took too long, more than 1m0s", 2}, // after 10 s and 30 s
+		"until its time is over":         {false, false, time.Minute + 10*time.Second, "committing: timed out after 1m0s", 2}, // after 10 s and 30 s
 		"until a little after a failure": {true, false, 5*time.Second + 10*time.Second + 10*time.Second, "cancelled by the test", 1},
-		"without a state directory":      {false, true, 10 * time.Minute, "committing: it took too long, more than 10m0s", 0},
+		"without a state directory":      {false, true, 10 * time.Minute, "committing: timed out after 10m0s", 0},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

@@ -185,7 +185,7 @@ func TestCheckpointReportsWhatItWaitsFor(t *testing.T) {
 				t.Errorf("the log has no line\n%s", line)
 			}
 		}
-		if c := report.Checkpoints; c.Failed != 1 || !strings.Contains(c.LastFailure, "more than 1m0s; it waits for "+strings.Trim(waits, `"`)) {
+		if c := report.Checkpoints; c.Failed != 1 || !strings.Contains(c.LastFailure, "timed out after 1m0s while waiting for "+strings.Trim(waits, `"`)) {
 			t.Errorf("the failure is %v", c.LastFailure)
 		}
 		if t.Failed() {

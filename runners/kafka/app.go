@@ -72,7 +72,7 @@ func (a *application) openStorage(ctx context.Context) (err error) {
 		})
 	}
 	if err != nil {
-		return fmt.Errorf("the directory for local changelog copies (-local-dir, or kafka.Runner.LocalDir): %w", err)
+		return fmt.Errorf("the directory for local stores (-local-dir, or kafka.Runner.LocalDir): %w", err)
 	}
 	// The rest of the budget is for the database, the indexes of the caches, and changes on their way to the cluster.
 	if a.StateMemory > 0 {

@@ -69,7 +69,7 @@ func TestFailuresAreReported(t *testing.T) {
 			w.must(w.client().ProduceSync(w.t.Context(), &kgo.Record{Topic: "app-blocks", Value: []byte("hello, is anybody there?")}).FirstErr())
 		}, want: "something other than Millrace"},
 		"a standby without a disk": {change: func(r *kafka.Runner) { r.Standbys = 1 }, want: "-local-dir"},
-		"a file as the folder":     {change: func(r *kafka.Runner) { r.LocalDir = "doc.go" }, want: "the directory for local changelog copies"},
+		"a file as the folder":     {change: func(r *kafka.Runner) { r.LocalDir = "doc.go" }, want: "the directory for local stores"},
 		"a store that is no URL":   {change: func(r *kafka.Runner) { r.CheckpointStorage = "bucket" }, want: "must be a URL"},
 		"no topic for results":     {before: func(w *world) { w.must(w.cluster.DeleteTopic("results")) }, want: "there is no such topic"},
 	} {

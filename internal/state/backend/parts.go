@@ -225,7 +225,7 @@ func (j *valueMerger) mergeEntry(t *Table, i Entry) {
 }
 
 func (j *valueMerger) missingPartError(part, total uint32) error {
-	return fmt.Errorf("reading %s of key %s: part %d of %d is missing", j.state.name, j.keyText(), part+1, total)
+	return fmt.Errorf("reading %s of key %s: value chunk %d of %d is missing", j.state.name, j.keyText(), part+1, total)
 }
 
 // A partsLoadState is the state of an entry with value chunks that is being loaded into non-spillable windows.

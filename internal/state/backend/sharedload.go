@@ -62,7 +62,7 @@ func (l *loadingReplica) missingPiecesError() error {
 	if l == nil {
 		return nil
 	}
-	return fmt.Errorf("window %v has only %d of its %d pieces", l.state.window, len(l.read), l.pieces)
+	return fmt.Errorf("window %v has only %d of its %d chunks", l.state.window, len(l.read), l.pieces)
 }
 
 // loadWholeValue loads a whole value that a task without peers saved for itself. The next checkpoint saves it in chunks.
@@ -84,7 +84,7 @@ func (t *TaskCells) loadPiece(w model.Window, tag byte, value []byte) (err error
 	case tag == headTag:
 		err = t.loadHeader(w, value)
 	case l == nil || l.state.window != w:
-		return fmt.Errorf("window %v has more pieces than its header declares", w)
+		return fmt.Errorf("window %v has more chunks than its header declares", w)
 	default:
 		var place uint64
 		value, err = decodeUvarints(value, &place)
@@ -170,4 +170,4 @@ func decodeUvarints(value []byte, numbers ...*uint64) (rest []byte, err error) {
 	return value, nil
 }
 
-var errInvalidPieceHeader = errors.New("invalid piece header")
+var errInvalidPieceHeader = errors.New("invalid chunk header")

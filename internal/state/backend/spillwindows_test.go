@@ -347,7 +347,7 @@ func TestAPartThatIsMissingIsAnError(t *testing.T) {
 				l.merged(func() {}, nth(0))
 				err = l.store.Failure()
 			}
-			if err == nil || !strings.Contains(err.Error(), "reading lists of key 7: part") {
+			if err == nil || !strings.Contains(err.Error(), "reading lists of key 7: value chunk") {
 				t.Errorf("%s, without %x: %v", name, part, err)
 			}
 		}

@@ -157,7 +157,7 @@ func (d *directorySaver) awaitTaskSnapshots(x *scheduler.PendingCheckpoint, done
 		case <-done:
 			return isClosed(x.Done), nil // if x is done, the job ended cleanly and the checkpoint is complete
 		case <-timeout.C:
-			return false, fmt.Errorf("checkpoint %d: it took too long, more than %v; it waits for %s", x.ID, d.Timeout, d.Steps.DescribeUnacknowledgedStages(x))
+			return false, fmt.Errorf("checkpoint %d: timed out after %v while waiting for %s", x.ID, d.Timeout, d.Steps.DescribeUnacknowledgedStages(x))
 		case <-long.C:
 			d.Log.Warn("a checkpoint is slow", "checkpoint", x.ID, "age", time.Since(x.Begun).Round(time.Millisecond),
 				"time-out", d.Timeout, "waits for", d.Steps.DescribeUnacknowledgedStages(x))

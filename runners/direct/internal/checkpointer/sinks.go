@@ -307,7 +307,7 @@ func (o *pendingOutputs) runFinalSinkCall(limit time.Duration, f func(context.Co
 
 // callWithTimeout calls f with a timeout. Option names the setting for the timeout, for the error message.
 func callWithTimeout(ctx context.Context, limit time.Duration, option string, f func(context.Context) error) error {
-	ctx, cancel := context.WithTimeoutCause(ctx, limit, fmt.Errorf("it took too long, more than %v%s", limit, option))
+	ctx, cancel := context.WithTimeoutCause(ctx, limit, fmt.Errorf("timed out after %v%s", limit, option))
 	defer cancel()
 	err := f(ctx)
 	if cause := context.Cause(ctx); err != nil && cause != nil && !errors.Is(err, cause) {

@@ -116,6 +116,6 @@ func Diff(ctx context.Context, p *model.Pipeline, o Options) (*runners.PlanDiff,
 func (o *Options) AddFlags(fs *flag.FlagSet) {
 	yielding := flag.NewFlagSet("", flag.ContinueOnError)
 	o.commonOptions().AddFixedFlags(fs)
-	o.commonOptions().AddYieldingFlags(yielding)
+	o.commonOptions().AddOverridableFlags(yielding)
 	backend{o}.AddFlags(fs, yielding)
 }

@@ -62,7 +62,7 @@ func ReadKeyed[K comparable, T any](p *model.Pipeline, from *Savepoint, transfor
 		for _, t := range w.Timers {
 			k.Timers = append(k.Timers, Timer{t.Name, t.Tag, t.At, t.Output})
 		}
-		access := &savedStateAccess{specs: reader.layout.Specs, slots: slots, clocks: [2]model.Timestamp{src.watermark, src.now}, expiry: w.Bounds.End.Add(src.states[0].Transform.Lateness)}
+		access := &savedStateAccess{specs: reader.layout.Specs, cellStates: slots, clocks: [2]model.Timestamp{src.watermark, src.now}, expiry: w.Bounds.End.Add(src.states[0].Transform.Lateness)}
 		frame := binding.NewFrame(reader.layout, access)
 		frame.Begin()
 		k.Scope = frame
@@ -126,8 +126,8 @@ func specsBySchemaVersion(spec *binding.Spec, history []*schema.Schema) (version
 	return versions, nil
 }
 
-func (r *cellReader) decode(cells []inspect.Cell) (slots []binding.Slot, err error) {
-	slots = make([]binding.Slot, len(r.specs))
+func (r *cellReader) decode(cells []inspect.Cell) (slots []binding.CellState, err error) {
+	slots = make([]binding.CellState, len(r.specs))
 	for _, c := range cells {
 		i := slices.IndexFunc(r.layout.Specs, func(s *binding.Spec) bool { return s.Name == c.Name })
 		if i < 0 {
@@ -138,7 +138,7 @@ func (r *cellReader) decode(cells []inspect.Cell) (slots []binding.Slot, err err
 			err = checkNoTrailingBytes(spec.DecodeInto(c.Whole, slots[i]))
 		}
 		for j := 0; j < len(c.Pieces) && err == nil; j++ {
-			err = checkNoTrailingBytes(spec.DecodePiece(c.Pieces[j], slots[i]))
+			err = checkNoTrailingBytes(spec.DecodeChunk(c.Pieces[j], slots[i]))
 		}
 		if err != nil {
 			return nil, err
@@ -149,21 +149,21 @@ func (r *cellReader) decode(cells []inspect.Cell) (slots []binding.Slot, err err
 
 // savedStateAccess implements [binding.Access] for a saved window. It records modifications, which would be lost.
 type savedStateAccess struct {
-	specs    []*binding.Spec
-	slots    []binding.Slot
-	clocks   [2]model.Timestamp
-	expiry   model.Timestamp
-	modified bool
+	specs      []*binding.Spec
+	cellStates []binding.CellState
+	clocks     [2]model.Timestamp
+	expiry     model.Timestamp
+	modified   bool
 }
 
-func (a *savedStateAccess) Change(i int) binding.Slot {
-	if a.modified = true; a.slots[i] == nil {
-		a.slots[i] = a.specs[i].New()
+func (a *savedStateAccess) Change(i int) binding.CellState {
+	if a.modified = true; a.cellStates[i] == nil {
+		a.cellStates[i] = a.specs[i].New()
 	}
-	return a.slots[i]
+	return a.cellStates[i]
 }
 
-func (a *savedStateAccess) Slot(i int) binding.Slot                        { return a.slots[i] }
+func (a *savedStateAccess) CellState(i int) binding.CellState              { return a.cellStates[i] }
 func (a *savedStateAccess) Drop(int)                                       { a.modified = true }
 func (*savedStateAccess) Wake(binding.Clock, model.Timestamp)              {}
 func (a *savedStateAccess) Time(c binding.Clock) model.Timestamp           { return a.clocks[c] }

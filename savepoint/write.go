@@ -145,7 +145,7 @@ func (s *stateSink[T]) Commit(ctx context.Context, prepared []sink.Committable) 
 	if !slices.ContainsFunc(p.Nodes(), func(n *model.Node) bool { return n.Name == s.to.Transform }) {
 		return fmt.Errorf("the build function added no transform named %q; name it with model.Name", s.to.Transform)
 	}
-	built, err := runUntil(ctx, &p, filepath.Join(work, "built"), src.read)
+	built, err := runJobUntilInputRead(ctx, &p, filepath.Join(work, "built"), src.read)
 	if err != nil {
 		return fmt.Errorf("building the state of %q: %w", s.to.Transform, err)
 	}
@@ -157,8 +157,8 @@ var quietLog = slog.New(slog.DiscardHandler)
 // savepointName is the name of every savepoint that Write creates.
 const savepointName = "written"
 
-// runUntil runs p until the read channel is closed, and returns the path of its final savepoint.
-func runUntil(ctx context.Context, p *model.Pipeline, dir string, read <-chan struct{}) (path string, err error) {
+// runJobUntilInputRead runs p until the read channel is closed, and returns the path of its final savepoint.
+func runJobUntilInputRead(ctx context.Context, p *model.Pipeline, dir string, read <-chan struct{}) (path string, err error) {
 	job := direct.Runner{Logger: quietLog, Checkpoints: direct.Checkpoints{Dir: dir, Retain: 1}}.Start(ctx, p)
 	select {
 	case <-read:

@@ -91,7 +91,7 @@ func addExpiryAlignment(cs []model.Input, edges []rowAdapter) (rows []*model.Nod
 		changes[i] = changesByKey(c, edges[i], encode[i], keyAppenderFor(edges[i].typ), i)
 	}
 	all := Flatten(changes...)
-	impl := lateDeletions{state.NewValue[[]rowChange]("waiting"), state.NewEventTimer("due")}
+	impl := expiryAligner{state.NewValue[[]rowChange]("waiting"), state.NewEventTimer("due")}
 	declareEncodedRows(impl.waiting, encode...)
 	layout, errCells := binding.Bind(reflect.TypeOf(impl), impl.Cells())
 	hash, errKey := hashOf[string]()
@@ -114,18 +114,18 @@ func addExpiryAlignment(cs []model.Input, edges []rowAdapter) (rows []*model.Nod
 	return rows
 }
 
-// lateDeletions delays deletions until the watermark reaches them. Later changes of the same row queue after the
+// expiryAligner delays deletions until the watermark reaches them. Later changes of the same row queue after the
 // deletion, so that a new row is not joined with the old row's partners. Other inserts are not delayed.
 //
 // Invariant: the queue of a key is in time order, and the timer is set for the first queued change.
-type lateDeletions struct {
+type expiryAligner struct {
 	waiting state.Value[[]rowChange]
 	due     state.EventTimer
 }
 
-func (l lateDeletions) Cells() []state.Cell { return []state.Cell{l.waiting, l.due} }
+func (l expiryAligner) Cells() []state.Cell { return []state.Cell{l.waiting, l.due} }
 
-func (l lateDeletions) calls(op *engine.Op, s state.Scope, outs [][]any) engine.KeyedCalls[string, rowChange] {
+func (l expiryAligner) calls(op *engine.Op, s state.Scope, outs [][]any) engine.KeyedCalls[string, rowChange] {
 	out := &alignedJoinOutput{op: op}
 	for i := range outs {
 		out.next = append(out.next, engine.Tee[writtenRow](outs[i]))

@@ -23,7 +23,7 @@ type asyncCalls struct {
 	op             *engine.Op
 	calls          Calls
 	hasDeadLetters bool // failures produce dead letters instead of failing the job
-	paced          bool // the calls only wait for a rate limiter (LimitRate)
+	rateLimited    bool // the calls only wait for a rate limiter (LimitRate)
 	ctx            context.Context
 	ready          func()
 	after          func(time.Duration, func()) (stop func() bool)
@@ -37,9 +37,9 @@ type asyncCalls struct {
 	minHolds      []*asyncCall // waiting calls with a lower watermark hold than every later call, in order
 	queued        int          // number of elements in the waiting calls
 	lastInputStep uint64       // scheduling step in which the last element arrived
-	// unsent holds the started calls whose results have not been emitted, in input order. retries holds the subset
+	// unemitted holds the started calls whose results have not been emitted, in input order. retries holds the subset
 	// of single-element calls, split from a failed batch, that await a free slot.
-	unsent, retries     []*asyncCall
+	unemitted, retries  []*asyncCall
 	number              uint64          // sequence number of the last call
 	open                int             // calls in progress or in backoff
 	maxCalls, batchSize int             // limits on concurrent calls and on elements per call
@@ -81,12 +81,12 @@ type asyncElements interface {
 // newAsync returns the input function of a task's async operator, with batch size n.
 func newAsync[T, U any](op *engine.Op, calls Calls, n int, impl asyncFunction[T, U]) engine.Emit[T] {
 	a := newAsyncCalls(op, calls, n, impl.dead != nil, reflect.TypeFor[[]asyncElement[T]]())
-	a.paced = impl.paced
+	a.rateLimited = impl.rateLimited
 	take := func(m *model.Meta, v *T) {
 		if op.Failed() {
 			return
 		}
-		q := a.currentBatch()
+		q := a.callForNextElement()
 		if q.elements == nil {
 			q.elements = &asyncBatch[T, U]{impl: &impl}
 		}
@@ -131,7 +131,7 @@ func newAsyncCalls(op *engine.Op, calls Calls, n int, hasDeadLetters bool, saved
 	})
 	op.OnClose(func() error {
 		cancel()
-		for _, q := range a.unsent {
+		for _, q := range a.unemitted {
 			if q.stop != nil && q.stop() {
 				a.open--
 			}
@@ -154,8 +154,8 @@ func runAfter(d time.Duration, f func()) (stop func() bool) {
 	return time.AfterFunc(d, f).Stop
 }
 
-// currentBatch returns the call to which the next element is added.
-func (a *asyncCalls) currentBatch() *asyncCall {
+// callForNextElement returns the call to which the next element is added.
+func (a *asyncCalls) callForNextElement() *asyncCall {
 	if n := len(a.waiting); n > 0 && len(a.waiting[n-1].metas) < a.batchSize {
 		return a.waiting[n-1]
 	}
@@ -224,7 +224,7 @@ func (a *asyncCalls) Settle(all bool) {
 		case q := <-a.finished:
 			a.handleAttemptResult(q)
 		case <-a.ctx.Done(): // do not wait out a backoff
-			q := a.unsent[0]
+			q := a.unemitted[0]
 			a.op.Fail(&q.metas[0], q.elements.firstElement(), context.Cause(a.ctx))
 			return
 		}
@@ -234,16 +234,16 @@ func (a *asyncCalls) Settle(all bool) {
 // shouldWaitForInput reports whether the next batch should wait for more input. While other calls are in progress, it
 // waits until a whole scheduling step adds no element, which keeps batches large under load.
 func (a *asyncCalls) shouldWaitForInput() bool {
-	return len(a.waiting) > 0 && a.open > 0 && len(a.unsent) < a.maxCalls && a.op.StepCount() < a.lastInputStep+2
+	return len(a.waiting) > 0 && a.open > 0 && len(a.unemitted) < a.maxCalls && a.op.StepCount() < a.lastInputStep+2
 }
 
 // Waits reports whether any results are outstanding. It implements [engine.AsyncOperator].
-func (a *asyncCalls) Waits() bool { return len(a.unsent)+len(a.waiting) > 0 }
+func (a *asyncCalls) Waits() bool { return len(a.unemitted)+len(a.waiting) > 0 }
 
 // Outstanding returns the sequence numbers of the oldest and newest outstanding calls. It implements
 // [engine.AsyncOperator].
 func (a *asyncCalls) Outstanding() (oldest, newest uint64) {
-	for _, calls := range [][]*asyncCall{a.unsent, a.waiting} {
+	for _, calls := range [][]*asyncCall{a.unemitted, a.waiting} {
 		if n := len(calls); n > 0 {
 			if oldest == 0 {
 				oldest = calls[0].number
@@ -256,7 +256,7 @@ func (a *asyncCalls) Outstanding() (oldest, newest uint64) {
 
 // Limits returns the timeout and attempt limits of the calls. It implements [engine.AsyncOperator].
 func (a *asyncCalls) Limits() engine.CallLimits {
-	return engine.CallLimits{Paced: a.paced, Timeout: a.calls.Timeout, Attempts: max(1, a.calls.Attempts)}
+	return engine.CallLimits{Paced: a.rateLimited, Timeout: a.calls.Timeout, Attempts: max(1, a.calls.Attempts)}
 }
 
 // Room returns the remaining queue capacity, in elements. It implements [engine.AsyncOperator]. The queue holds one
@@ -272,7 +272,7 @@ func (a *asyncCalls) Hold() model.Timestamp {
 	if len(a.minHolds) > 0 {
 		at = a.minHolds[0].hold
 	}
-	for _, q := range a.unsent {
+	for _, q := range a.unemitted {
 		at = min(at, q.hold)
 	}
 	return at
@@ -281,7 +281,7 @@ func (a *asyncCalls) Hold() model.Timestamp {
 // Save adds the pending elements to a checkpoint. It implements [engine.AsyncOperator].
 func (a *asyncCalls) Save(into func(origin int) any) {
 	last, list := -1, any(nil)
-	for _, calls := range [][]*asyncCall{a.unsent, a.waiting} {
+	for _, calls := range [][]*asyncCall{a.unemitted, a.waiting} {
 		for _, q := range calls {
 			for i := range q.metas {
 				if origin := q.origins[i]; origin != last {
@@ -307,7 +307,7 @@ func (a *asyncCalls) startCalls(allowPartial bool) {
 		a.scheduleAttempt(q, 0)
 	}
 	a.retries = slices.Delete(a.retries, 0, free)
-	for len(a.waiting) > 0 && len(a.unsent) < a.maxCalls {
+	for len(a.waiting) > 0 && len(a.unemitted) < a.maxCalls {
 		q := a.waiting[0]
 		if len(q.metas) < a.batchSize && !allowPartial {
 			return
@@ -318,7 +318,7 @@ func (a *asyncCalls) startCalls(allowPartial bool) {
 			a.minHolds = a.minHolds[1:]
 		}
 		a.queued -= len(q.metas)
-		a.unsent = append(a.unsent, q)
+		a.unemitted = append(a.unemitted, q)
 		a.open++
 		a.scheduleAttempt(q, 0)
 	}
@@ -352,8 +352,8 @@ func (a *asyncCalls) handleAttemptResult(q *asyncCall) {
 	for i := range q.metas {
 		alone[i] = &asyncCall{number: q.number, elements: q.elements.singleElementBatch(i), metas: q.metas[i : i+1], origins: q.origins[i : i+1], hold: q.hold, attempts: q.attempts}
 	}
-	at := slices.Index(a.unsent, q)
-	a.unsent = slices.Replace(a.unsent, at, at+1, alone...)
+	at := slices.Index(a.unemitted, q)
+	a.unemitted = slices.Replace(a.unemitted, at, at+1, alone...)
 	a.retries = append(a.retries, alone...)
 }
 
@@ -377,8 +377,8 @@ func (a *asyncCalls) isFatal(err error) bool {
 // emitFinished emits the results of finished calls. Unless Calls.Unordered is set, it stops at the first
 // unfinished call.
 func (a *asyncCalls) emitFinished() {
-	left := a.unsent[:0]
-	for _, q := range a.unsent {
+	left := a.unemitted[:0]
+	for _, q := range a.unemitted {
 		switch {
 		case !q.done, a.op.Failed(), len(left) > 0 && !a.calls.Unordered:
 			left = append(left, q)
@@ -395,8 +395,8 @@ func (a *asyncCalls) emitFinished() {
 			a.op.Fail(&q.metas[0], q.elements.firstElement(), q.err)
 		}
 	}
-	clear(a.unsent[len(left):])
-	a.unsent = left
+	clear(a.unemitted[len(left):])
+	a.unemitted = left
 }
 
 // runAttempt runs one attempt of q and reports its completion to the task.
@@ -435,11 +435,11 @@ func (a *asyncCalls) invokeWithRecover(q *asyncCall) (err error) {
 
 // An asyncFunction holds the function and outputs shared by all calls of an operator.
 type asyncFunction[T, U any] struct {
-	paced bool // calls only wait for a rate limiter
-	op    *engine.Op
-	fn    func(context.Context, []T) ([]U, error) // returns one result for each element
-	next  engine.Emit[U]
-	dead  engine.Emit[DeadLetter[T]] // nil if a failure fails the job
+	rateLimited bool // calls only wait for a rate limiter
+	op          *engine.Op
+	fn          func(context.Context, []T) ([]U, error) // returns one result for each element
+	next        engine.Emit[U]
+	dead        engine.Emit[DeadLetter[T]] // nil if a failure fails the job
 }
 
 // asyncBatch implements asyncElements for an asyncFunction.

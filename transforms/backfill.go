@@ -102,12 +102,12 @@ func (s *period) Validate() error {
 
 func (s *period) String() string {
 	if n, ok := s.inner.(fmt.Stringer); ok {
-		return n.String() + ", " + s.describeBound()
+		return n.String() + ", " + s.describeCutover()
 	}
-	return s.describeBound()
+	return s.describeCutover()
 }
 
-func (s *period) describeBound() string {
+func (s *period) describeCutover() string {
 	if s.live {
 		return "since " + s.cutover.UTC().Format(time.RFC3339Nano)
 	}
@@ -118,15 +118,15 @@ func (s *period) describeBound() string {
 // lose or duplicate events.
 func (s *period) Describe() string {
 	if d, ok := source.As[source.Described](s.inner); ok {
-		return s.describeBound() + ": " + d.Describe()
+		return s.describeCutover() + ": " + d.Describe()
 	}
-	return s.describeBound()
+	return s.describeCutover()
 }
 
 // Continues reports whether read positions saved under the earlier source description, was, remain valid.
 func (s *period) Continues(was string) (bool, error) {
 	bound, inner, _ := strings.Cut(was, ": ")
-	if bound != s.describeBound() {
+	if bound != s.describeCutover() {
 		return false, errors.New("the cut-over time differs, which would lose or duplicate events; pass the same fixed time at every start, or start without the checkpoint")
 	}
 	if c, ok := source.As[interface{ Continues(string) (bool, error) }](s.inner); ok {

@@ -95,7 +95,7 @@ func Changes[T any](c model.PCollection[T], opts ...model.Option) model.PCollect
 	if log.Collection() == nil {
 		return log
 	}
-	return model.OutputOf[Change[T]](p, addRestatedRows(log, rowAdapterFor[Change[T]](), rowRestatementConfig{perWindow: true}, beside), 0)
+	return model.OutputOf[Change[T]](p, addRemainingRowEmitter(log, rowAdapterFor[Change[T]](), remainingRowConfig{perWindow: true}, beside), 0)
 }
 
 // changelog is the stateless part of [Changes]: it does not re-emit a key's remaining row after a Delete.
@@ -122,14 +122,14 @@ func changelog[T any](c model.PCollection[T], opts []model.Option) model.PCollec
 type changeBuffer[T any] struct {
 	op       *engine.Op
 	next     engine.Emit[Change[T]]
-	old, now []changing[T]
+	old, now []bufferedElement[T]
 	out      Change[T]
 }
 
 // maxRetainedUpdate is the largest buffer capacity, in elements, that is reused for the next update.
 const maxRetainedUpdate = 4096
 
-type changing[T any] struct {
+type bufferedElement[T any] struct {
 	meta   model.Meta
 	origin int
 	value  T
@@ -157,9 +157,9 @@ func newChangeBuffer[T any](op *engine.Op, encode *coder.Untyped, next engine.Em
 	return func(m *model.Meta, v *T) {
 		switch {
 		case m.Pane.Retraction:
-			c.old = append(c.old, changing[T]{*m, op.Origin(), *v})
+			c.old = append(c.old, bufferedElement[T]{*m, op.Origin(), *v})
 		case op.InUpdate():
-			c.now = append(c.now, changing[T]{*m, op.Origin(), *v})
+			c.now = append(c.now, bufferedElement[T]{*m, op.Origin(), *v})
 		default:
 			c.out = Change[T]{Kind: Insert, New: *v}
 			next(m, &c.out)

@@ -23,13 +23,13 @@ func CoGroup3[K comparable, A, B, C, R any](a model.PCollection[model.KV[K, A]],
 	fn func(k K, a []A, b []B, c []C, emit func(R)), opts ...model.Option) model.PCollection[R] {
 	type one = oneOf[A, B, C, absent, absent]
 	g := multiCoGroupConfig{"CoGroup3", inputList(a, b, c), fn == nil, []reflect.Type{reflect.TypeFor[A](), reflect.TypeFor[B](), reflect.TypeFor[C]()}, opts}
-	return coGroups(g, func() []model.PCollection[model.KV[K, one]] {
+	return addMultiCoGroup(g, func() []model.PCollection[model.KV[K, one]] {
 		return []model.PCollection[model.KV[K, one]]{
-			valuesAs(a, func(v A) one { return one{A: &v} }),
-			valuesAs(b, func(v B) one { return one{B: &v} }),
-			valuesAs(c, func(v C) one { return one{C: &v} }),
+			mapValues(a, func(v A) one { return one{A: &v} }),
+			mapValues(b, func(v B) one { return one{B: &v} }),
+			mapValues(c, func(v C) one { return one{C: &v} }),
 		}
-	}, func(k K, of *lists[A, B, C, absent, absent], emit func(R)) { fn(k, of.a, of.b, of.c, emit) })
+	}, func(k K, of *valuesByInput[A, B, C, absent, absent], emit func(R)) { fn(k, of.a, of.b, of.c, emit) })
 }
 
 // CoGroup4 is [CoGroup3] of four collections:
@@ -40,14 +40,14 @@ func CoGroup4[K comparable, A, B, C, D, R any](a model.PCollection[model.KV[K, A
 	fn func(k K, a []A, b []B, c []C, d []D, emit func(R)), opts ...model.Option) model.PCollection[R] {
 	type one = oneOf[A, B, C, D, absent]
 	g := multiCoGroupConfig{"CoGroup4", inputList(a, b, c, d), fn == nil, []reflect.Type{reflect.TypeFor[A](), reflect.TypeFor[B](), reflect.TypeFor[C](), reflect.TypeFor[D]()}, opts}
-	return coGroups(g, func() []model.PCollection[model.KV[K, one]] {
+	return addMultiCoGroup(g, func() []model.PCollection[model.KV[K, one]] {
 		return []model.PCollection[model.KV[K, one]]{
-			valuesAs(a, func(v A) one { return one{A: &v} }),
-			valuesAs(b, func(v B) one { return one{B: &v} }),
-			valuesAs(c, func(v C) one { return one{C: &v} }),
-			valuesAs(d, func(v D) one { return one{D: &v} }),
+			mapValues(a, func(v A) one { return one{A: &v} }),
+			mapValues(b, func(v B) one { return one{B: &v} }),
+			mapValues(c, func(v C) one { return one{C: &v} }),
+			mapValues(d, func(v D) one { return one{D: &v} }),
 		}
-	}, func(k K, of *lists[A, B, C, D, absent], emit func(R)) { fn(k, of.a, of.b, of.c, of.d, emit) })
+	}, func(k K, of *valuesByInput[A, B, C, D, absent], emit func(R)) { fn(k, of.a, of.b, of.c, of.d, emit) })
 }
 
 // CoGroup5 is [CoGroup3] of five collections:
@@ -58,15 +58,15 @@ func CoGroup5[K comparable, A, B, C, D, E, R any](a model.PCollection[model.KV[K
 	fn func(k K, a []A, b []B, c []C, d []D, e []E, emit func(R)), opts ...model.Option) model.PCollection[R] {
 	type one = oneOf[A, B, C, D, E]
 	g := multiCoGroupConfig{"CoGroup5", inputList(a, b, c, d, e), fn == nil, []reflect.Type{reflect.TypeFor[A](), reflect.TypeFor[B](), reflect.TypeFor[C](), reflect.TypeFor[D](), reflect.TypeFor[E]()}, opts}
-	return coGroups(g, func() []model.PCollection[model.KV[K, one]] {
+	return addMultiCoGroup(g, func() []model.PCollection[model.KV[K, one]] {
 		return []model.PCollection[model.KV[K, one]]{
-			valuesAs(a, func(v A) one { return one{A: &v} }),
-			valuesAs(b, func(v B) one { return one{B: &v} }),
-			valuesAs(c, func(v C) one { return one{C: &v} }),
-			valuesAs(d, func(v D) one { return one{D: &v} }),
-			valuesAs(e, func(v E) one { return one{E: &v} }),
+			mapValues(a, func(v A) one { return one{A: &v} }),
+			mapValues(b, func(v B) one { return one{B: &v} }),
+			mapValues(c, func(v C) one { return one{C: &v} }),
+			mapValues(d, func(v D) one { return one{D: &v} }),
+			mapValues(e, func(v E) one { return one{E: &v} }),
 		}
-	}, func(k K, of *lists[A, B, C, D, E], emit func(R)) { fn(k, of.a, of.b, of.c, of.d, of.e, emit) })
+	}, func(k K, of *valuesByInput[A, B, C, D, E], emit func(R)) { fn(k, of.a, of.b, of.c, of.d, of.e, emit) })
 }
 
 // absent is the value type of an unused input.
@@ -82,8 +82,8 @@ type oneOf[A, B, C, D, E any] struct {
 	E *E
 }
 
-// lists holds the values of a key, in one slice per input of the CoGroup.
-type lists[A, B, C, D, E any] struct {
+// valuesByInput holds the values of a key, in one slice per input of the CoGroup.
+type valuesByInput[A, B, C, D, E any] struct {
 	a []A
 	b []B
 	c []C
@@ -91,7 +91,7 @@ type lists[A, B, C, D, E any] struct {
 	e []E
 }
 
-func (l *lists[A, B, C, D, E]) add(v oneOf[A, B, C, D, E]) {
+func (l *valuesByInput[A, B, C, D, E]) add(v oneOf[A, B, C, D, E]) {
 	switch {
 	case v.A != nil:
 		l.a = append(l.a, *v.A)
@@ -106,7 +106,7 @@ func (l *lists[A, B, C, D, E]) add(v oneOf[A, B, C, D, E]) {
 	}
 }
 
-// A multiCoGroupConfig holds the non-generic arguments of coGroups.
+// A multiCoGroupConfig holds the non-generic arguments of addMultiCoGroup.
 type multiCoGroupConfig struct {
 	kind    string
 	inputs  []model.Input
@@ -127,9 +127,9 @@ func (g multiCoGroupConfig) validate() error {
 	return err
 }
 
-// coGroups flattens the inputs and groups them by key. It calls the inputs function inside the composite
+// addMultiCoGroup flattens the inputs and groups them by key. It calls the inputs function inside the composite
 // transform's name scope.
-func coGroups[K comparable, A, B, C, D, E, R any](g multiCoGroupConfig, inputs func() []model.PCollection[model.KV[K, oneOf[A, B, C, D, E]]], fn func(K, *lists[A, B, C, D, E], func(R))) (out model.PCollection[R]) {
+func addMultiCoGroup[K comparable, A, B, C, D, E, R any](g multiCoGroupConfig, inputs func() []model.PCollection[model.KV[K, oneOf[A, B, C, D, E]]], fn func(K, *valuesByInput[A, B, C, D, E], func(R))) (out model.PCollection[R]) {
 	if err := g.validate(); err != nil {
 		return model.Add1[R](g.inputs[0].Pipeline(), model.Definition{Kind: g.kind, Inputs: inputList(g.inputs[0]), Err: err, Options: g.opts})
 	}
@@ -137,7 +137,7 @@ func coGroups[K comparable, A, B, C, D, E, R any](g multiCoGroupConfig, inputs f
 		groups := GroupByKey(Flatten(alignAllExpiry(inputs())...))
 		out = FlatMap(groups, func(kv model.KV[K, iter.Seq[oneOf[A, B, C, D, E]]]) iter.Seq[R] {
 			return func(yield func(R) bool) {
-				var of lists[A, B, C, D, E]
+				var of valuesByInput[A, B, C, D, E]
 				for v := range kv.Value {
 					of.add(v)
 				}
@@ -149,7 +149,7 @@ func coGroups[K comparable, A, B, C, D, E, R any](g multiCoGroupConfig, inputs f
 	return out
 }
 
-// valuesAs maps the values of c with fn.
-func valuesAs[K comparable, V, W any](c model.PCollection[model.KV[K, V]], fn func(V) W) model.PCollection[model.KV[K, W]] {
-	return mapKind(c, "Tagged", func(kv model.KV[K, V]) model.KV[K, W] { return model.KVOf(kv.Key, fn(kv.Value)) }, []model.Option{model.Traits{KeepsAll: true, KeepsKeys: true}.With()})
+// mapValues maps the values of c with fn.
+func mapValues[K comparable, V, W any](c model.PCollection[model.KV[K, V]], fn func(V) W) model.PCollection[model.KV[K, W]] {
+	return addMap(c, "Tagged", func(kv model.KV[K, V]) model.KV[K, W] { return model.KVOf(kv.Key, fn(kv.Value)) }, []model.Option{model.Traits{KeepsAll: true, KeepsKeys: true}.With()})
 }

@@ -106,20 +106,20 @@ func validateCombiner(missing bool, combiner any) error {
 //
 // State: one accumulator per window, until the window expires.
 func CombineGlobally[T, A, O any](c model.PCollection[T], by func() model.Combiner[T, A, O], opts ...model.Option) model.PCollection[O] {
-	return globally(c, "CombineGlobally", by, opts)
+	return addCombineGlobally(c, "CombineGlobally", by, opts)
 }
 
-func globally[T, A, O any](c model.PCollection[T], kind string, by func() model.Combiner[T, A, O], opts []model.Option) (out model.PCollection[O]) {
+func addCombineGlobally[T, A, O any](c model.PCollection[T], kind string, by func() model.Combiner[T, A, O], opts []model.Option) (out model.PCollection[O]) {
 	late, opts := model.PartLate(opts)
 	inCompositeScope(c, kind, opts, func() {
-		keyed := mapBatched(c, "WithVoidKey", func(v T) model.KV[struct{}, T] { return model.KV[struct{}, T]{Value: v} }, func(vs []T, kvs []model.KV[struct{}, T]) {
+		keyed := addMapWithBatchFunc(c, "WithVoidKey", func(v T) model.KV[struct{}, T] { return model.KV[struct{}, T]{Value: v} }, func(vs []T, kvs []model.KV[struct{}, T]) {
 			for i := range kvs[:len(vs)] {
 				kvs[i].Value = vs[i]
 			}
 		}, nil)
 		var dropped model.LateData[model.KV[struct{}, T]]
 		out = Values(combine(keyed, "CombinePerKey", by, lateDataOptions(&dropped, late)))
-		if !forwardLate(c, &dropped, late, func(kv model.KV[struct{}, T]) T { return kv.Value }) {
+		if !forwardLateElements(c, &dropped, late, func(kv model.KV[struct{}, T]) T { return kv.Value }) {
 			out = model.OutputOf[O](c.Pipeline(), nil, 0)
 		}
 	})
@@ -137,11 +137,11 @@ func lateDataOptions[T any](l *model.LateData[T], late []model.Option) []model.O
 	return []model.Option{l.To()}
 }
 
-// forwardLate passes the late elements that an inner transform dropped to the user's LateData options, late. It converts
+// forwardLateElements passes the late elements that an inner transform dropped to the user's LateData options, late. It converts
 // each element back to the type of c with the value function. It returns false after a construction error.
 //
 //go:noinline
-func forwardLate[T, G any](c model.PCollection[T], dropped *model.LateData[G], late []model.Option, value func(G) T) bool {
+func forwardLateElements[T, G any](c model.PCollection[T], dropped *model.LateData[G], late []model.Option, value func(G) T) bool {
 	if len(late) == 0 {
 		return true
 	}
@@ -219,7 +219,7 @@ func (r *reducer[V]) Result(a reduced[V]) V { return a.Value }
 // State: one counter per distinct element and window, until the window expires.
 func Count[T comparable](c model.PCollection[T], opts ...model.Option) (out model.PCollection[model.KV[T, int64]]) {
 	late, opts := model.PartLate(opts)
-	inCompositeScope(c, "Count", opts, func() { out = keyedByItself(c, Counting[struct{}], late) })
+	inCompositeScope(c, "Count", opts, func() { out = combineEqualElements(c, Counting[struct{}], late) })
 	return out
 }
 
@@ -230,13 +230,13 @@ func Count[T comparable](c model.PCollection[T], opts ...model.Option) (out mode
 func Distinct[T comparable](c model.PCollection[T], opts ...model.Option) (out model.PCollection[T]) {
 	late, opts := model.PartLate(opts)
 	inCompositeScope(c, "Distinct", opts, func() {
-		out = firstPanes(Keys(keyedByItself(c, func() model.Combiner[struct{}, occurrences, struct{}] { return anything{} }, late)))
+		out = keepFirstPanes(Keys(combineEqualElements(c, func() model.Combiner[struct{}, occurrences, struct{}] { return anything{} }, late)))
 	})
 	return out
 }
 
-// firstPanes keeps the first pane of each key and window.
-func firstPanes[T any](c model.PCollection[T]) model.PCollection[T] {
+// keepFirstPanes keeps the first pane of each key and window.
+func keepFirstPanes[T any](c model.PCollection[T]) model.PCollection[T] {
 	w := windowingOf(c)
 	if w == nil || w.Several == nil {
 		return c
@@ -262,16 +262,16 @@ func firstPanes[T any](c model.PCollection[T]) model.PCollection[T] {
 	})
 }
 
-// keyedByItself uses each element as its own key, and aggregates equal elements with the given combiner.
-func keyedByItself[T comparable, A, O any](c model.PCollection[T], by func() model.Combiner[struct{}, A, O], late []model.Option) model.PCollection[model.KV[T, O]] {
-	keyed := mapBatched(c, "Key", func(v T) model.KV[T, struct{}] { return model.KV[T, struct{}]{Key: v} }, func(vs []T, kvs []model.KV[T, struct{}]) {
+// combineEqualElements uses each element as its own key, and aggregates equal elements with the given combiner.
+func combineEqualElements[T comparable, A, O any](c model.PCollection[T], by func() model.Combiner[struct{}, A, O], late []model.Option) model.PCollection[model.KV[T, O]] {
+	keyed := addMapWithBatchFunc(c, "Key", func(v T) model.KV[T, struct{}] { return model.KV[T, struct{}]{Key: v} }, func(vs []T, kvs []model.KV[T, struct{}]) {
 		for i := range kvs[:len(vs)] {
 			kvs[i].Key = vs[i]
 		}
 	}, nil)
 	var dropped model.LateData[model.KV[T, struct{}]]
 	out := combine(keyed, "CombinePerKey", by, lateDataOptions(&dropped, late))
-	if !forwardLate(c, &dropped, late, func(kv model.KV[T, struct{}]) T { return kv.Key }) {
+	if !forwardLateElements(c, &dropped, late, func(kv model.KV[T, struct{}]) T { return kv.Key }) {
 		return model.OutputOf[model.KV[T, O]](c.Pipeline(), nil, 0)
 	}
 	return out

@@ -81,9 +81,9 @@ type combineOver[K comparable, V, A, O any] struct {
 func (o *combineOver[K, V, A, O]) Cells() []state.Cell { return []state.Cell{o.keys, o.due} }
 
 func (o *combineOver[K, V, A, O]) calls(op *engine.Op, s state.Scope, next engine.Emit[model.KV[K, Pair[V, O]]], drop func(model.Timestamp, model.KV[K, V])) engine.KeyedCalls[K, V] {
-	t := &overTask[K, V, A, O]{over: o.over, results: o.results, due: o.due, op: op, gate: op.QuarantineGate(), s: s, next: next}
+	t := &combineOverTask[K, V, A, O]{over: o.over, results: o.results, due: o.due, op: op, gate: op.QuarantineGate(), s: s, next: next}
 	t.meta = model.Meta{Window: model.GlobalWindow, Pane: model.NoPane}
-	t.fold = newSlidingAggregator(o.by, o.over, &t.element.Value)
+	t.aggregator = newSlidingAggregator(o.by, o.over, &t.element.Value)
 	return engine.KeyedCalls[K, V]{
 		Process: func(m *model.Meta, e *engine.KeyedElement[K, V]) error {
 			at, watermark := m.Timestamp, op.FirstInputWatermark()

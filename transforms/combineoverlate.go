@@ -8,7 +8,7 @@ import (
 )
 
 // applyLateElement emits the result of a late element, and updates the results of the later elements whose frames include it.
-func (t *overTask[K, V, A, O]) applyLateElement(k *overKey[V, A, O], at, watermark model.Timestamp, e *engine.KeyedElement[K, V]) {
+func (t *combineOverTask[K, V, A, O]) applyLateElement(k *overKey[V, A, O], at, watermark model.Timestamp, e *engine.KeyedElement[K, V]) {
 	t.out.Key, t.element.Key = e.Key, e.Key
 	first, end := k.indexAtOrAfter(at), min(k.indexAtOrAfter(t.over.lastIncludingTime(at)+1), k.Passed)
 	own := k.insert(at, &e.Value)
@@ -35,22 +35,22 @@ func (t *overTask[K, V, A, O]) applyLateElement(k *overKey[V, A, O], at, waterma
 
 // recomputeResults computes the results of the elements from index first to index end, and stores them in t.now. Only
 // the new element, at index own, can be quarantined.
-func (t *overTask[K, V, A, O]) recomputeResults(k *overKey[V, A, O], first, end, own int) {
+func (t *combineOverTask[K, V, A, O]) recomputeResults(k *overKey[V, A, O], first, end, own int) {
 	t.op.Enter(&t.meta, &t.element)
 	t.initFrame(k, k.Elements[first].At, first)
 	t.now = t.now[:0]
-	for from := first; from < end; from = t.fold.end {
+	for from := first; from < end; from = t.aggregator.end {
 		at := k.Elements[from].At
-		t.fold.removeBefore(&k.Fold, t.over.frameStart(at), k.Elements)
-		for t.fold.end < end && k.Elements[t.fold.end].At == at {
-			if t.op.Enter(&t.meta, &t.element); t.fold.end == own {
+		t.aggregator.removeBefore(&k.Fold, t.over.frameStart(at), k.Elements)
+		for t.aggregator.end < end && k.Elements[t.aggregator.end].At == at {
+			if t.op.Enter(&t.meta, &t.element); t.aggregator.end == own {
 				t.gate.Enter(at, &t.element)
 			}
-			t.fold.add(&k.Fold, k.Elements[t.fold.end].Value)
+			t.aggregator.add(&k.Fold, k.Elements[t.aggregator.end].Value)
 		}
-		now := t.fold.result(&k.Fold)
+		now := t.aggregator.result(&k.Fold)
 		t.op.Enter(&t.meta, &t.element)
-		for range t.fold.end - from {
+		for range t.aggregator.end - from {
 			t.now = append(t.now, now)
 		}
 	}

@@ -8,31 +8,31 @@ import (
 	"github.com/millrace/millrace/model/state"
 )
 
-// An overTask is the per-task working memory of a [CombineOver]. Only keyed state persists between calls.
+// A combineOverTask is the per-task working memory of a [CombineOver]. Only keyed state persists between calls.
 //
 // Invariant: an element that is waiting for the watermark is not late and has no result yet.
-type overTask[K comparable, V, A, O any] struct {
-	over    Preceding
-	results *encodingComparer
-	due     state.EventTimer
-	op      *engine.Op
-	gate    *engine.QuarantineGate
-	s       state.Scope
-	next    engine.Emit[model.KV[K, Pair[V, O]]]
-	fold    slidingAggregator[V, A, O]
-	meta    model.Meta
-	out     model.KV[K, Pair[V, O]]
-	element model.KV[K, V] // input of the combiner, for error messages
-	now     []O            // scratch buffer for recomputed results
+type combineOverTask[K comparable, V, A, O any] struct {
+	over       Preceding
+	results    *encodingComparer
+	due        state.EventTimer
+	op         *engine.Op
+	gate       *engine.QuarantineGate
+	s          state.Scope
+	next       engine.Emit[model.KV[K, Pair[V, O]]]
+	aggregator slidingAggregator[V, A, O]
+	meta       model.Meta
+	out        model.KV[K, Pair[V, O]]
+	element    model.KV[K, V] // input of the combiner, for error messages
+	now        []O            // scratch buffer for recomputed results
 }
 
 // retainsElements reports whether elements are kept after their result is emitted.
-func (t *overTask[K, V, A, O]) retainsElements() bool {
+func (t *combineOverTask[K, V, A, O]) retainsElements() bool {
 	return t.over.Window == nil || t.over.Lateness > 0
 }
 
 // bufferElement buffers an element until the watermark passes it.
-func (t *overTask[K, V, A, O]) bufferElement(k *overKey[V, A, O], at model.Timestamp, v *V) {
+func (t *combineOverTask[K, V, A, O]) bufferElement(k *overKey[V, A, O], at model.Timestamp, v *V) {
 	if k.insert(at, v) == k.Passed {
 		t.setTimer(at)
 	}
@@ -40,31 +40,31 @@ func (t *overTask[K, V, A, O]) bufferElement(k *overKey[V, A, O], at model.Times
 
 // setTimer sets the due timer for the earliest waiting element and holds the watermark there. The timer is capped at
 // the end of the global window, after which no element can arrive.
-func (t *overTask[K, V, A, O]) setTimer(first model.Timestamp) {
+func (t *combineOverTask[K, V, A, O]) setTimer(first model.Timestamp) {
 	t.due.SetWithOutput(t.s, min(first+1, model.GlobalWindow.MaxTimestamp()), first)
 }
 
 // initFrame initializes the aggregator with the elements before index end that are in the frame of timestamp at.
-func (t *overTask[K, V, A, O]) initFrame(k *overKey[V, A, O], at model.Timestamp, end int) {
+func (t *combineOverTask[K, V, A, O]) initFrame(k *overKey[V, A, O], at model.Timestamp, end int) {
 	since := t.over.frameStart(at)
 	first := min(k.indexAtOrAfter(since), end)
-	t.fold.resetRange(&k.Fold, since, first)
+	t.aggregator.resetRange(&k.Fold, since, first)
 	for _, e := range k.Elements[first:end] {
-		t.fold.add(&k.Fold, e.Value)
+		t.aggregator.add(&k.Fold, e.Value)
 	}
 }
 
 // emitReadyResults emits the results of all elements that the watermark has passed. It returns false if the key's state
 // can be released.
-func (t *overTask[K, V, A, O]) emitReadyResults(k *overKey[V, A, O]) bool {
+func (t *combineOverTask[K, V, A, O]) emitReadyResults(k *overKey[V, A, O]) bool {
 	passed, ended := t.op.FirstInputWatermark(), inputEnded(t.s)
 	first := k.Elements[k.Passed].At
 	if passed = max(passed, first+1); ended {
 		passed = model.MaxTimestamp + 1
 	}
 	t.op.Enter(&t.meta, &t.element)
-	t.fold.end = k.Passed
-	if k.Fold.Mode == foldNone || k.Fold.Mode != t.fold.keeps || t.retainsElements() && t.over.frameStart(first) < k.Fold.Since {
+	t.aggregator.end = k.Passed
+	if k.Fold.Mode == accumulateNone || k.Fold.Mode != t.aggregator.keeps || t.retainsElements() && t.over.frameStart(first) < k.Fold.Since {
 		t.initFrame(k, first, k.Passed)
 	}
 	last := first
@@ -88,7 +88,7 @@ func (t *overTask[K, V, A, O]) emitReadyResults(k *overKey[V, A, O]) bool {
 
 // removePoisonElements removes poison elements from the waiting elements with the earliest timestamp. It reports
 // whether it removed any. A checkpoint may already contain poison elements, so filtering the input is not enough.
-func (t *overTask[K, V, A, O]) removePoisonElements(k *overKey[V, A, O]) (removed bool) {
+func (t *combineOverTask[K, V, A, O]) removePoisonElements(k *overKey[V, A, O]) (removed bool) {
 	at := k.Elements[k.Passed].At
 	for i := k.Passed; i < len(k.Elements) && k.Elements[i].At == at; {
 		if t.element.Value = k.Elements[i].Value; t.gate.Rejects(at, &t.element) {
@@ -101,19 +101,19 @@ func (t *overTask[K, V, A, O]) removePoisonElements(k *overKey[V, A, O]) (remove
 }
 
 // emitEarliestResults emits the results of the earliest waiting elements, which share a timestamp.
-func (t *overTask[K, V, A, O]) emitEarliestResults(k *overKey[V, A, O]) {
+func (t *combineOverTask[K, V, A, O]) emitEarliestResults(k *overKey[V, A, O]) {
 	first, at := k.Passed, k.Elements[k.Passed].At
 	t.meta.Timestamp = at
 	t.op.Enter(&t.meta, &t.element)
-	t.fold.removeBefore(&k.Fold, t.over.frameStart(at), k.Elements)
+	t.aggregator.removeBefore(&k.Fold, t.over.frameStart(at), k.Elements)
 	t.gate.Enter(at, &t.element)
 	for ; k.Passed < len(k.Elements) && k.Elements[k.Passed].At == at; k.Passed++ {
-		t.fold.add(&k.Fold, k.Elements[k.Passed].Value)
+		t.aggregator.add(&k.Fold, k.Elements[k.Passed].Value)
 	}
 	if k.Passed > first+1 { // the result is shared, so a failure to compute it cannot be blamed on one element
 		t.op.Enter(&t.meta, &t.element)
 	}
-	r := overResult[O]{Result: t.fold.result(&k.Fold)}
+	r := overResult[O]{Result: t.aggregator.result(&k.Fold)}
 	if t.over.Lateness > 0 {
 		r.Said = 1
 	}
@@ -126,7 +126,7 @@ func (t *overTask[K, V, A, O]) emitEarliestResults(k *overKey[V, A, O]) {
 }
 
 // emit emits a result or its retraction.
-func (t *overTask[K, V, A, O]) emit(e *overElement[V], r *overResult[O], retraction bool) {
+func (t *combineOverTask[K, V, A, O]) emit(e *overElement[V], r *overResult[O], retraction bool) {
 	t.meta.Timestamp = e.At
 	if r.Said > 0 {
 		t.meta.Pane = model.Pane{Index: r.Said - 1, NonSpeculativeIndex: -1, Timing: model.Early, First: r.Said == 1, Retraction: retraction}
@@ -136,12 +136,12 @@ func (t *overTask[K, V, A, O]) emit(e *overElement[V], r *overResult[O], retract
 }
 
 // discardBefore discards the elements earlier than the given time, which no future frame includes.
-func (t *overTask[K, V, A, O]) discardBefore(k *overKey[V, A, O], before model.Timestamp) {
-	if t.fold.keeps == foldNone {
+func (t *combineOverTask[K, V, A, O]) discardBefore(k *overKey[V, A, O], before model.Timestamp) {
+	if t.aggregator.keeps == accumulateNone {
 		k.Fold = foldedKey[V, A]{}
 	} else {
 		t.op.Enter(&t.meta, &t.element)
-		t.fold.removeBefore(&k.Fold, before, k.Elements)
+		t.aggregator.removeBefore(&k.Fold, before, k.Elements)
 	}
 	n := 0
 	for n < k.Passed && (k.Elements[n].At < before || !t.retainsElements()) {
@@ -151,6 +151,6 @@ func (t *overTask[K, V, A, O]) discardBefore(k *overKey[V, A, O], before model.T
 }
 
 // scheduleCleanup sets the due timer to the time at which no future frame includes the element with timestamp last.
-func (t *overTask[K, V, A, O]) scheduleCleanup(last model.Timestamp) {
+func (t *combineOverTask[K, V, A, O]) scheduleCleanup(last model.Timestamp) {
 	setOrClearTimer(t.due, t.s, t.over.lastIncludingTime(last).Add(t.over.Lateness)+1)
 }

@@ -65,7 +65,7 @@ func deduplicate[T any, K comparable](c model.PCollection[T], kind string, key f
 			}
 			return nil
 		}, lateDataOptions(&dropped, late)...)
-		if !forwardLate(c, &dropped, late, func(kv model.KV[K, T]) T { return kv.Value }) {
+		if !forwardLateElements(c, &dropped, late, func(kv model.KV[K, T]) T { return kv.Value }) {
 			out = model.OutputOf[T](c.Pipeline(), nil, 0)
 		}
 	})

@@ -103,7 +103,7 @@ func exactAddToCount[N Number](acc []N, i int, n N, sign int64) {
 	} else {
 		acc[i+1] += n
 	}
-	carry := exactCarryOf(acc[i+1])
+	carry := exactCountCarry(acc[i+1])
 	acc[i] += carry
 	acc[i+1] -= carry * exactCarryUnit[N]()
 }
@@ -114,8 +114,8 @@ func exactCarryUnit[N Number]() N {
 	return N(n)
 }
 
-// exactCarryOf returns the carry out of a count's low word n: 1, -1 or 0.
-func exactCarryOf[N Number](n N) N {
+// exactCountCarry returns the carry out of a count's low word n: 1, -1 or 0.
+func exactCountCarry[N Number](n N) N {
 	switch u := exactCarryUnit[N](); {
 	case n >= u:
 		return 1

@@ -51,7 +51,7 @@ type expiringTable[K comparable, V any] struct {
 func (t expiringTable[K, V]) Cells() []state.Cell { return []state.Cell{t.row, t.expires} }
 
 func (t expiringTable[K, V]) calls(op *engine.Op, s state.Scope, next engine.Emit[model.KV[K, V]], drop func(model.Timestamp, model.KV[K, V])) engine.KeyedCalls[K, V] {
-	replace := replaceRows(op, next)
+	replace := newRowReplacer(op, next)
 	return engine.KeyedCalls[K, V]{
 		Process: func(m *model.Meta, e *engine.KeyedElement[K, V]) error {
 			now := tableRow[V]{At: m.Timestamp, Said: binding.CurrentEventTime(s), Value: e.Value}

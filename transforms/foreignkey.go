@@ -90,7 +90,7 @@ func joinByForeignKey[K, F comparable, A, B, R any](left model.PCollection[model
 		lefts, rights := Window(changelog(references, nil), tableWindows), Window(changelog(right, nil), tableWindows)
 		bothExpire := hasRowTTL(left) && hasRowTTL(right)
 
-		referred := referredRows[K, F, A, B]{newEncodingComparer(encodeB), state.NewValue[[]B]("rows"), state.NewMap[K, int]("referrers"), nil}
+		referred := foreignKeyRightOperator[K, F, A, B]{newEncodingComparer(encodeB), state.NewValue[[]B]("rows"), state.NewMap[K, int]("referrers"), nil}
 		if bothExpire {
 			referred.delayed = referred.newDeletionDelayer()
 		}
@@ -99,7 +99,7 @@ func joinByForeignKey[K, F comparable, A, B, R any](left model.PCollection[model
 			Calls: referred.calls,
 		}, referred.inputAdapters())
 
-		referring := referringRows[K, F, A, B, R]{newEncodingComparer(encodeA), newEncodingComparer(encodeR), join, state.NewValue[referrer[F, A, B, R]]("row"), nil}
+		referring := foreignKeyLeftOperator[K, F, A, B, R]{newEncodingComparer(encodeA), newEncodingComparer(encodeR), join, state.NewValue[referrer[F, A, B, R]]("row"), nil}
 		if bothExpire {
 			referring.delayed = referring.newDeletionDelayer()
 		}

@@ -38,9 +38,9 @@ type leftNews[F comparable, A, B any] struct {
 	Right rightRows[F, B]
 }
 
-// referredRows is the foreign-key join's operator that is partitioned by right key. It stores the right rows, and sends
+// foreignKeyRightOperator is the foreign-key join's operator that is partitioned by right key. It stores the right rows, and sends
 // them to the left keys that subscribe to them.
-type referredRows[K, F comparable, A, B any] struct {
+type foreignKeyRightOperator[K, F comparable, A, B any] struct {
 	comparer  *encodingComparer
 	rows      state.Value[[]B]
 	referrers state.Map[K, int]                   // number of referencing rows per left key
@@ -49,7 +49,7 @@ type referredRows[K, F comparable, A, B any] struct {
 
 // newDeletionDelayer returns a delayer for deletions of right rows and of references. References are only counted, so
 // their order is irrelevant.
-func (referredRows[K, F, A, B]) newDeletionDelayer() *deletionDelayer[F, referral[K, B]] {
+func (foreignKeyRightOperator[K, F, A, B]) newDeletionDelayer() *deletionDelayer[F, referral[K, B]] {
 	return &deletionDelayer[F, referral[K, B]]{
 		deletes: func(_ state.Scope, c *referral[K, B]) bool {
 			return c.Right.Kind == Delete || c.Right.Kind == 0 && c.Refer < 0
@@ -60,7 +60,7 @@ func (referredRows[K, F, A, B]) newDeletionDelayer() *deletionDelayer[F, referra
 }
 
 // inputAdapters returns the input adapters for the left and right changelogs.
-func (r referredRows[K, F, A, B]) inputAdapters() [2]func(next engine.Emit[model.KV[F, referral[K, B]]]) any {
+func (r foreignKeyRightOperator[K, F, A, B]) inputAdapters() [2]func(next engine.Emit[model.KV[F, referral[K, B]]]) any {
 	return [2]func(next engine.Emit[model.KV[F, referral[K, B]]]) any{
 		func(next engine.Emit[model.KV[F, referral[K, B]]]) any {
 			var out model.KV[F, referral[K, B]]
@@ -89,7 +89,7 @@ func (r referredRows[K, F, A, B]) inputAdapters() [2]func(next engine.Emit[model
 	}
 }
 
-func (r referredRows[K, F, A, B]) calls(_ *engine.Op, outs [][]any, s binding.Scope) engine.KeyedCalls[F, referral[K, B]] {
+func (r foreignKeyRightOperator[K, F, A, B]) calls(_ *engine.Op, outs [][]any, s binding.Scope) engine.KeyedCalls[F, referral[K, B]] {
 	next := engine.Tee[model.KV[K, rightRows[F, B]]](outs[0])
 	meta := model.Meta{Window: model.GlobalWindow, Pane: model.NoPane}
 	var out model.KV[K, rightRows[F, B]]
@@ -143,9 +143,9 @@ type referringRow[F comparable, A, R any] struct {
 	Said resultPane[R]
 }
 
-// referringRows is the foreign-key join's operator that is partitioned by left key. It joins the left rows with the
+// foreignKeyLeftOperator is the foreign-key join's operator that is partitioned by left key. It joins the left rows with the
 // right rows that it receives.
-type referringRows[K, F comparable, A, B, R any] struct {
+type foreignKeyLeftOperator[K, F comparable, A, B, R any] struct {
 	rowComparer, resultComparer *encodingComparer
 	join                        func(to []R, k K, a A, bs []B) []R
 	row                         state.Value[referrer[F, A, B, R]]
@@ -154,7 +154,7 @@ type referringRows[K, F comparable, A, B, R any] struct {
 
 // newDeletionDelayer returns a delayer for deletions of left rows and for responses that remove right rows. The two
 // arrive on different inputs, so either could overtake a join partner that is still in transit.
-func (r referringRows[K, F, A, B, R]) newDeletionDelayer() *deletionDelayer[K, leftNews[F, A, B]] {
+func (r foreignKeyLeftOperator[K, F, A, B, R]) newDeletionDelayer() *deletionDelayer[K, leftNews[F, A, B]] {
 	return &deletionDelayer[K, leftNews[F, A, B]]{
 		deletes: func(s state.Scope, c *leftNews[F, A, B]) bool {
 			if c.Left.Kind != 0 {
@@ -177,7 +177,7 @@ func (r referringRows[K, F, A, B, R]) newDeletionDelayer() *deletionDelayer[K, l
 }
 
 // inputAdapters returns the input adapters for the left changelog and the right-row responses.
-func (r referringRows[K, F, A, B, R]) inputAdapters() [2]func(next engine.Emit[model.KV[K, leftNews[F, A, B]]]) any {
+func (r foreignKeyLeftOperator[K, F, A, B, R]) inputAdapters() [2]func(next engine.Emit[model.KV[K, leftNews[F, A, B]]]) any {
 	return [2]func(next engine.Emit[model.KV[K, leftNews[F, A, B]]]) any{
 		func(next engine.Emit[model.KV[K, leftNews[F, A, B]]]) any {
 			var out model.KV[K, leftNews[F, A, B]]
@@ -198,7 +198,7 @@ func (r referringRows[K, F, A, B, R]) inputAdapters() [2]func(next engine.Emit[m
 
 // calls returns the operator's callbacks. A change recomputes only the affected rows, because many rows may share a
 // key.
-func (r referringRows[K, F, A, B, R]) calls(op *engine.Op, outs [][]any, s binding.Scope) engine.KeyedCalls[K, leftNews[F, A, B]] {
+func (r foreignKeyLeftOperator[K, F, A, B, R]) calls(op *engine.Op, outs [][]any, s binding.Scope) engine.KeyedCalls[K, leftNews[F, A, B]] {
 	var of referrer[F, A, B, R] // state of the current key
 	replace, renew := r.resultUpdaters(op, outs, &of)
 	return r.delayed.calls(s, func(m *model.Meta, e *engine.KeyedElement[K, leftNews[F, A, B]]) {
@@ -222,7 +222,7 @@ func (r referringRows[K, F, A, B, R]) calls(op *engine.Op, outs [][]any, s bindi
 				of.Rows = slices.Delete(slices.Clone(of.Rows), at, at+1)
 			}
 		} else {
-			of.Right = applyResponse(of.Right, &e.Value.Right)
+			of.Right = updateCachedRightRows(of.Right, &e.Value.Right)
 			of.Rows = slices.Clone(of.Rows) // the stored slice must not be modified
 			for i := range of.Rows {
 				if of.Rows[i].Now.To == e.Value.Right.Key {
@@ -240,8 +240,8 @@ func (r referringRows[K, F, A, B, R]) calls(op *engine.Op, outs [][]any, s bindi
 
 // resultUpdaters returns two functions: replace retracts old results and emits new ones, and renew recomputes a row of
 // *of if its right rows are known.
-func (r referringRows[K, F, A, B, R]) resultUpdaters(op *engine.Op, outs [][]any, of *referrer[F, A, B, R]) (replace func(k K, old, now *resultPane[R]), renew func(m *model.Meta, k K, row *referringRow[F, A, R])) {
-	replace = replaceResults[K, R](op, outs)
+func (r foreignKeyLeftOperator[K, F, A, B, R]) resultUpdaters(op *engine.Op, outs [][]any, of *referrer[F, A, B, R]) (replace func(k K, old, now *resultPane[R]), renew func(m *model.Meta, k K, row *referringRow[F, A, R])) {
+	replace = newResultReplacer[K, R](op, outs)
 	var user model.KV[K, A] // input of the user function, for error messages
 	return replace, func(m *model.Meta, k K, row *referringRow[F, A, R]) {
 		right := slices.IndexFunc(of.Right, func(r rightRows[F, B]) bool { return r.Key == row.Now.To })
@@ -261,9 +261,9 @@ func (r referringRows[K, F, A, B, R]) resultUpdaters(op *engine.Op, outs [][]any
 	}
 }
 
-// applyResponse returns the cached right rows, updated with a response. It does not modify the cache, which is stored
+// updateCachedRightRows returns the cached right rows, updated with a response. It does not modify the cache, which is stored
 // in state.
-func applyResponse[F comparable, B any](known []rightRows[F, B], response *rightRows[F, B]) []rightRows[F, B] {
+func updateCachedRightRows[F comparable, B any](known []rightRows[F, B], response *rightRows[F, B]) []rightRows[F, B] {
 	known = slices.DeleteFunc(slices.Clone(known), func(r rightRows[F, B]) bool { return r.Key == response.Key })
 	if response.Refers {
 		known = append(known, *response)
@@ -278,11 +278,11 @@ type resultPane[R any] struct {
 	Index int64
 }
 
-// replaceResults returns a function that replaces the results of a left row in one atomic update. Either pane may be
+// newResultReplacer returns a function that replaces the results of a left row in one atomic update. Either pane may be
 // empty.
 //
 //go:noinline
-func replaceResults[K comparable, R any](op *engine.Op, outs [][]any) func(k K, old, now *resultPane[R]) {
+func newResultReplacer[K comparable, R any](op *engine.Op, outs [][]any) func(k K, old, now *resultPane[R]) {
 	next := engine.Tee[model.KV[K, R]](outs[0])
 	meta := model.Meta{Window: model.GlobalWindow}
 	var out model.KV[K, R]

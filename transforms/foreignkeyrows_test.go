@@ -37,7 +37,7 @@ func newSlowJoin(t testing.TB) *slowJoin {
 	encodeInt, _ := coderForType(reflect.TypeFor[int](), "number")
 	encodeText, _ := coderForType(reflect.TypeFor[string](), "text")
 
-	lefts := referringRows[string, string, int, int, string]{newEncodingComparer(encodeRow), newEncodingComparer(encodeText), func(to []string, _ string, a int, bs []int) []string {
+	lefts := foreignKeyLeftOperator[string, string, int, int, string]{newEncodingComparer(encodeRow), newEncodingComparer(encodeText), func(to []string, _ string, a int, bs []int) []string {
 		for _, b := range bs {
 			to = append(to, fmt.Sprint(a, " with ", b))
 		}
@@ -59,7 +59,7 @@ func newSlowJoin(t testing.TB) *slowJoin {
 	toRight := map[string]func(string, slowReferral) error{}
 	empty := []func() bool{func() bool { _, some := lefts.row.Lookup(ofLeft); return !some }}
 	for _, key := range []string{"x", "y"} {
-		rights := referredRows[string, string, int, int]{newEncodingComparer(encodeInt), state.NewValue[[]int]("rows"), state.NewMap[string, int]("referrers"), nil}
+		rights := foreignKeyRightOperator[string, string, int, int]{newEncodingComparer(encodeInt), state.NewValue[[]int]("rows"), state.NewMap[string, int]("referrers"), nil}
 		ofRight := state.NewLocal(rights.rows, rights.referrers)
 		answer := lefts.inputAdapters()[1](takeLeft(key)).(engine.Emit[model.KV[string, rightRows[string, int]]])
 		calls := rights.calls(engine.StandaloneOp(), [][]any{{answer}}, ofRight)
@@ -73,7 +73,7 @@ func newSlowJoin(t testing.TB) *slowJoin {
 			send(j, from+" to "+kv.Key, kv.Key, kv.Value, toRight[kv.Key])
 		}
 	}
-	sides := referredRows[string, string, int, int]{}.inputAdapters()
+	sides := foreignKeyRightOperator[string, string, int, int]{}.inputAdapters()
 	refer := sides[0](takeRight("left")).(engine.Emit[Change[model.KV[string, reference[string, int]]]])
 	direct := lefts.inputAdapters()[0](takeLeft("left")).(engine.Emit[Change[model.KV[string, reference[string, int]]]])
 	j.left = func(m *model.Meta, c *Change[model.KV[string, reference[string, int]]]) {

@@ -35,10 +35,10 @@ func (s spreadSpec[K, A]) Fuse(op *engine.Op, outs [][]any) any {
 		if finder.parts > 1 && finder.countAndCheckHot(s.hash(&kv.Key)) && m.Window.End > op.Watermark() {
 			h := keys[kv.Key]
 			if h == nil {
-				h = &hotKey{turn: consecutivePerPart - 1, parts: finder.chooseKeyParts(func(part uint32) uint64 { return s.hashPart(&KeyPart[K]{kv.Key, part}) })}
+				h = &hotKey{turn: consecutivePerSalt - 1, parts: finder.chooseSalts(func(part uint32) uint64 { return s.hashPart(&KeyPart[K]{kv.Key, part}) })}
 				keys[kv.Key] = h
 			}
-			part, fresh := h.nextPart(m.Window)
+			part, fresh := h.nextSalt(m.Window)
 			if fresh {
 				told.Key, told.Value = kv.Key, partNumber(part)
 				tell(m, &told)
@@ -50,14 +50,14 @@ func (s spreadSpec[K, A]) Fuse(op *engine.Op, outs [][]any) any {
 }
 
 const (
-	// maxParts is the maximum number of salts per key. The other input's values are replicated for each salt.
-	maxParts = 32
+	// maxSalts is the maximum number of salts per key. The other input's values are replicated for each salt.
+	maxSalts = 32
 	// minHotCount is the minimum element count of a hot key.
 	minHotCount = 32
 	// hotDecayInterval is the total count at which a hotKeyFinder halves its counters.
 	hotDecayInterval = 4096
-	// consecutivePerPart is the number of consecutive elements that get the same salt, which keeps batches full.
-	consecutivePerPart = 16
+	// consecutivePerSalt is the number of consecutive elements that get the same salt, which keeps batches full.
+	consecutivePerSalt = 16
 )
 
 // A hotKeyFinder detects keys whose share of the recent elements exceeds a quarter of one task's fair share. It
@@ -72,7 +72,7 @@ type hotKeyFinder struct {
 
 func newHotKeyFinder(op *engine.Op) *hotKeyFinder {
 	_, tasks := op.TaskIndexAndCount()
-	return &hotKeyFinder{op: op, parts: uint32(min(tasks, maxParts))}
+	return &hotKeyFinder{op: op, parts: uint32(min(tasks, maxSalts))}
 }
 
 // countAndCheckHot counts an element, and reports whether its key is hot.
@@ -95,9 +95,9 @@ func (f *hotKeyFinder) halveCounts() {
 	f.forget(f.op.Watermark())
 }
 
-// chooseKeyParts returns the salts of a hot key. The first is 0. The others are chosen so that each salted key goes to a
+// chooseSalts returns the salts of a hot key. The first is 0. The others are chosen so that each salted key goes to a
 // different task. The hash argument hashes the key with a given salt.
-func (f *hotKeyFinder) chooseKeyParts(hash func(part uint32) uint64) []uint32 {
+func (f *hotKeyFinder) chooseSalts(hash func(part uint32) uint64) []uint32 {
 	_, tasks := f.op.TaskIndexAndCount()
 	parts := []uint32{0}
 	taken := make([]bool, tasks)
@@ -122,8 +122,8 @@ type hotKey struct {
 	announced map[model.Window]uint32
 }
 
-// nextPart returns the salt for the next element in window w, and whether this is the first use of a nonzero salt in w.
-func (h *hotKey) nextPart(w model.Window) (part uint32, fresh bool) {
+// nextSalt returns the salt for the next element in window w, and whether this is the first use of a nonzero salt in w.
+func (h *hotKey) nextSalt(w model.Window) (part uint32, fresh bool) {
 	told, known := h.announced[w]
 	if !known {
 		if h.announced == nil {
@@ -133,7 +133,7 @@ func (h *hotKey) nextPart(w model.Window) (part uint32, fresh bool) {
 		return 0, false
 	}
 	h.turn++
-	i := h.turn / consecutivePerPart % uint32(len(h.parts))
+	i := h.turn / consecutivePerSalt % uint32(len(h.parts))
 	if fresh = told&(1<<i) == 0; fresh {
 		h.announced[w] = told | 1<<i
 	}
@@ -146,8 +146,8 @@ func (h *hotKey) dropPassedWindows(watermark model.Timestamp) bool {
 	return len(h.announced) == 0
 }
 
-// distinctParts returns salt 0 and the given salts without duplicates. Several tasks may announce the same salt.
-func distinctParts(parts []partNumber) []partNumber {
+// distinctSalts returns salt 0 and the given salts without duplicates. Several tasks may announce the same salt.
+func distinctSalts(parts []partNumber) []partNumber {
 	all := append(make([]partNumber, 1, 1+len(parts)), parts...)
 	slices.Sort(all)
 	return slices.Compact(all)

@@ -61,7 +61,7 @@ func timeJoinDefinition[K comparable, A, B any](a, b model.Input, kind string, e
 		TakesLate: true,
 		Inputs:    inputList(a, b),
 		Windowing: preservedWindowing(a),
-		Err:       errors.Join(err, rejectKeyParts(*new(K)), checkEncodable(reflect.TypeFor[A](), "left value"), checkEncodable(reflect.TypeFor[B](), "right value"), checkJoinableByTime(a, b, kind)),
+		Err:       errors.Join(err, rejectSaltedKeys(*new(K)), checkEncodable(reflect.TypeFor[A](), "left value"), checkEncodable(reflect.TypeFor[B](), "right value"), checkJoinableByTime(a, b, kind)),
 		Options:   opts,
 	}
 }

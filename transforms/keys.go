@@ -12,26 +12,26 @@ func KeyBy[K comparable, V any](c model.PCollection[V], key func(V) K, opts ...m
 	if key != nil {
 		fn = func(v V) model.KV[K, V] { return model.KV[K, V]{Key: key(v), Value: v} }
 	}
-	return mapKind(c, "KeyBy", fn, withRecordedFunction(key, opts))
+	return addMap(c, "KeyBy", fn, withRecordedFunction(key, opts))
 }
 
 // Keys drops the values: PCollection[KV[K, V]] -> PCollection[K].
 //
 // State: none.
 func Keys[K comparable, V any](c model.PCollection[model.KV[K, V]], opts ...model.Option) model.PCollection[K] {
-	return mapKind(c, "Keys", func(kv model.KV[K, V]) K { return kv.Key }, opts)
+	return addMap(c, "Keys", func(kv model.KV[K, V]) K { return kv.Key }, opts)
 }
 
 // Values drops the keys: PCollection[KV[K, V]] -> PCollection[V].
 //
 // State: none.
 func Values[K comparable, V any](c model.PCollection[model.KV[K, V]], opts ...model.Option) model.PCollection[V] {
-	return mapKind(c, "Values", func(kv model.KV[K, V]) V { return kv.Value }, opts)
+	return addMap(c, "Values", func(kv model.KV[K, V]) V { return kv.Value }, opts)
 }
 
 // Swap exchanges keys and values: PCollection[KV[K, V]] -> PCollection[KV[V, K]].
 //
 // State: none.
 func Swap[K, V comparable](c model.PCollection[model.KV[K, V]], opts ...model.Option) model.PCollection[model.KV[V, K]] {
-	return mapKind(c, "Swap", func(kv model.KV[K, V]) model.KV[V, K] { return model.KV[V, K]{Key: kv.Value, Value: kv.Key} }, opts)
+	return addMap(c, "Swap", func(kv model.KV[K, V]) model.KV[V, K] { return model.KV[V, K]{Key: kv.Value, Value: kv.Key} }, opts)
 }

@@ -24,16 +24,16 @@ func LatestPerKey[K comparable, V any](c model.PCollection[model.KV[K, V]], opts
 	if _, err := coderForType(reflect.TypeFor[V](), "value"); err != nil {
 		return model.Add1[model.KV[K, V]](c.Pipeline(), model.Definition{Kind: "LatestPerKey", Inputs: inputList(c), Err: err, Options: opts})
 	}
-	return latestBy(c, opts)
+	return addLatestPerKey(c, opts)
 }
 
-// latestBy implements LatestPerKey without checking that V is encodable.
-func latestBy[K comparable, V any](c model.PCollection[model.KV[K, V]], opts []model.Option) (out model.PCollection[model.KV[K, V]]) {
+// addLatestPerKey implements LatestPerKey without checking that V is encodable.
+func addLatestPerKey[K comparable, V any](c model.PCollection[model.KV[K, V]], opts []model.Option) (out model.PCollection[model.KV[K, V]]) {
 	late, opts := model.PartLate(opts)
 	inCompositeScope(c, "LatestPerKey", opts, func() {
 		var dropped model.LateData[model.KV[K, stamped[V]]]
-		out = combine(withTimes(c), "CombinePerKey", func() model.Combiner[stamped[V], stamped[V], V] { return latest[V]{} }, lateDataOptions(&dropped, late))
-		if !forwardLate(c, &dropped, late, func(kv model.KV[K, stamped[V]]) model.KV[K, V] {
+		out = combine(attachTimestamps(c), "CombinePerKey", func() model.Combiner[stamped[V], stamped[V], V] { return latest[V]{} }, lateDataOptions(&dropped, late))
+		if !forwardLateElements(c, &dropped, late, func(kv model.KV[K, stamped[V]]) model.KV[K, V] {
 			return model.KV[K, V]{Key: kv.Key, Value: kv.Value.Value}
 		}) {
 			out = model.OutputOf[model.KV[K, V]](c.Pipeline(), nil, 0)
@@ -49,9 +49,9 @@ type stamped[V any] struct {
 	Value V
 }
 
-// withTimes attaches each element's timestamp to its value. Unlike MapElement it does not explode windows, so
+// attachTimestamps attaches each element's timestamp to its value. Unlike MapElement it does not explode windows, so
 // sliding windows can still share slices.
-func withTimes[K comparable, V any](c model.PCollection[model.KV[K, V]]) model.PCollection[model.KV[K, stamped[V]]] {
+func attachTimestamps[K comparable, V any](c model.PCollection[model.KV[K, V]]) model.PCollection[model.KV[K, stamped[V]]] {
 	return addElementwise(c, "WithTimes", model.Traits{KeepsAll: true, KeepsKeys: true}, false, func(_ *engine.Op, next engine.Emit[model.KV[K, stamped[V]]]) engine.Emit[model.KV[K, V]] {
 		var out model.KV[K, stamped[V]]
 		return func(m *model.Meta, kv *model.KV[K, V]) {

@@ -43,7 +43,7 @@ func LimitRate[T any](c model.PCollection[T], n int, per time.Duration, opts ...
 	turns := &rateLimiter{every: max(1, per/time.Duration(n))}
 	calls := Calls{AtOnce: int(max(1, min(time.Second/10/turns.every, 1000)))}
 	d.Spec = singleOutputFusedSpec[T, T](func(op *engine.Op, next engine.Emit[T]) engine.Emit[T] {
-		return newAsync(op, calls, 1, asyncFunction[T, T]{op: op, paced: true, fn: func(ctx context.Context, in []T) ([]T, error) { return in, turns.wait(ctx) }, next: next})
+		return newAsync(op, calls, 1, asyncFunction[T, T]{op: op, rateLimited: true, fn: func(ctx context.Context, in []T) ([]T, error) { return in, turns.wait(ctx) }, next: next})
 	})
 	return model.Add1[T](c.Pipeline(), d)
 }

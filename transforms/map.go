@@ -16,18 +16,18 @@ import (
 //
 // State: none.
 func Map[T, U any](c model.PCollection[T], fn func(T) U, opts ...model.Option) model.PCollection[U] {
-	return mapKind(c, "Map", fn, withRecordedFunction(fn, opts))
+	return addMap(c, "Map", fn, withRecordedFunction(fn, opts))
 }
 
-func mapKind[T, U any](c model.PCollection[T], kind string, fn func(T) U, opts []model.Option) model.PCollection[U] {
-	return mapBatched(c, kind, fn, nil, opts)
+func addMap[T, U any](c model.PCollection[T], kind string, fn func(T) U, opts []model.Option) model.PCollection[U] {
+	return addMapWithBatchFunc(c, kind, fn, nil, opts)
 }
 
-// mapBatched is mapKind with an optional batch function: all, if not nil, applies fn to a whole batch without a call
+// addMapWithBatchFunc is addMap with an optional batch function: all, if not nil, applies fn to a whole batch without a call
 // per element. It must not panic.
 //
 //go:noinline
-func mapBatched[T, U any](c model.PCollection[T], kind string, fn func(T) U, all func([]T, []U), opts []model.Option) model.PCollection[U] {
+func addMapWithBatchFunc[T, U any](c model.PCollection[T], kind string, fn func(T) U, all func([]T, []U), opts []model.Option) model.PCollection[U] {
 	return addElementwise(c, kind, model.Traits{KeepsAll: true}, fn == nil, func(op *engine.Op, next engine.Emit[U]) engine.Emit[T] {
 		var results []U
 		var run engine.Elements

@@ -66,7 +66,7 @@ func (v *matchPattern[K, V, R]) calls(op *engine.Op, s state.Scope, next engine.
 		return where(row.Value, Match[V]{meta.Timestamp, values, p})
 	}
 	matcher.found = func(at model.Timestamp, p *patternPath) {
-		meta.Timestamp, row.Value = at, values.valueAt(p.endValueNumber()-1)
+		meta.Timestamp, row.Value = at, values.valueAt(p.endSequenceNumber()-1)
 		op.Enter(&meta, &row)
 		out = v.fn(row.Key, Match[V]{at, values, p})
 		next(&meta, &out)
@@ -116,13 +116,13 @@ func (v *matchPattern[K, V, R]) feedReadyValues(values *patternValues[V], at mod
 	// the state.
 	values.state = v.progress.Get(s)
 	before := values.state.First
-	values.first = values.state.endValueNumber()
+	values.first = values.state.nextSequenceNumber()
 	matcher.processValues(&values.state, len(values.passed), at)
 	after := values.state.First
 	if after > before {
 		v.kept.ClearRange(s, model.Timestamp(before), model.Timestamp(after))
 	}
-	for n := max(after, values.first); n < values.state.endValueNumber(); n++ {
+	for n := max(after, values.first); n < values.state.nextSequenceNumber(); n++ {
 		v.kept.Add(s, model.Timestamp(n), values.valueAt(n))
 	}
 	clear(values.passed)

@@ -21,29 +21,29 @@ import (
 // After rekeying, several rows may share a key, and a consumer that deletes by key would remove them all. The rows
 // of each key are therefore stored, and a deletion is followed by an update that re-emits the latest remaining row.
 
-// addMirroring adds the transforms that prepare c for a mirroring sink, and returns the last one. It returns nil if
+// prepareForMirroringSink adds the transforms that prepare c for a mirroring sink, and returns the last one. It returns nil if
 // c is not a changelog of keyed rows.
-func addMirroring(c model.Input, edge rowAdapter, s any, opts []model.Option) (last *model.Node) {
+func prepareForMirroringSink(c model.Input, edge rowAdapter, s any, opts []model.Option) (last *model.Node) {
 	sharded, ok := s.(sink.Sharded)
-	return addRestatedRows(c, edge, rowRestatementConfig{oneTask: ok && sharded.Shards() == 1}, opts)
+	return addRemainingRowEmitter(c, edge, remainingRowConfig{oneTask: ok && sharded.Shards() == 1}, opts)
 }
 
-// rowRestatementConfig configures [addRestatedRows].
-type rowRestatementConfig struct {
+// remainingRowConfig configures [addRemainingRowEmitter].
+type remainingRowConfig struct {
 	oneTask   bool // route all keys to one task, to preserve the order across keys
 	perWindow bool // rows of different windows are independent, as in the output of Changes
 }
 
-// restatingSpec is the spec of the last transform that [Changes] adds for a rekeyed table. It lets a mirroring sink, which
+// remainingRowSpec is the spec of the last transform that [Changes] adds for a rekeyed table. It lets a mirroring sink, which
 // re-emits remaining rows itself and may need the order across keys, bypass that transform and read the plain changelog.
-type restatingSpec struct {
+type remainingRowSpec struct {
 	rowFusedSpec
 	plain *model.Node
 }
 
-// addRestatedRows adds the transforms that re-emit a key's remaining row after each deletion in the changelog c, and
+// addRemainingRowEmitter adds the transforms that re-emit a key's remaining row after each deletion in the changelog c, and
 // returns the last one. It returns nil if the rows of c have no keys.
-func addRestatedRows(c model.Input, edge rowAdapter, config rowRestatementConfig, opts []model.Option) (last *model.Node) {
+func addRemainingRowEmitter(c model.Input, edge rowAdapter, config remainingRowConfig, opts []model.Option) (last *model.Node) {
 	logged, ok := reflect.New(edge.typ).Interface().(untypedChange)
 	if !ok {
 		return nil
@@ -56,24 +56,24 @@ func addRestatedRows(c model.Input, edge rowAdapter, config rowRestatementConfig
 		return nil
 	}
 	inCompositeScope(c, "Mirrored", opts, func() {
-		changes := encodedRows(c, edge, func(op *engine.Op, next engine.Emit[model.KV[string, loggedChange]]) func(*model.Meta, any) {
+		changes := addRowEncodingTransform(c, edge, func(op *engine.Op, next engine.Emit[model.KV[string, loggedChange]]) func(*model.Meta, any) {
 			if len(last.Outputs[0].Consumers) == 0 { // only mirroring sinks read the changelog
 				return func(*model.Meta, any) {}
 			}
 			log := &changeEncoder{op: op, encode: encode, key: key, perWindow: config.perWindow, next: next}
 			if config.oneTask {
 				hash, _ := hashOf[string]()
-				log.gathers = &singleTaskRouter{hash: hash}
+				log.router = &singleTaskRouter{hash: hash}
 			}
 			return log.encodeChange
 		})
 		w := preservedWindowing(c)
-		impl := remainingRows{newLatestRowSelector(w, encode), state.NewMap[string, moreRows]("more"), config.perWindow}
+		impl := remainingRowEmitter{newLatestRowSelector(w, encode), state.NewMap[string, moreRows]("more"), config.perWindow}
 		declareEncodedRows(impl.more, encode)
 		rows := addKeyed(changes, impl, model.Definition{Kind: "Rows", Windowing: w})
-		last = decodedRows(rows, edge, model.Traits{KeepsAll: true, OneRow: !config.perWindow}, func(c *loggedChange, to any) error { return c.decode(encode, to.(untypedChange)) })
+		last = addRowDecodingTransform(rows, edge, model.Traits{KeepsAll: true, OneRow: !config.perWindow}, func(c *loggedChange, to any) error { return c.decode(encode, to.(untypedChange)) })
 		if last != nil && config.perWindow {
-			last.Spec = restatingSpec{last.Spec.(rowFusedSpec), c.Collection().Producer}
+			last.Spec = remainingRowSpec{last.Spec.(rowFusedSpec), c.Collection().Producer}
 		}
 	})
 	return last
@@ -132,7 +132,7 @@ type changeEncoder struct {
 	encode    *coder.Untyped
 	key       appendKeyFunc
 	perWindow bool              // the window is part of the key
-	gathers   *singleTaskRouter // nil if the keys are distributed across all tasks
+	router    *singleTaskRouter // nil if the keys are distributed across all tasks
 	next      engine.Emit[model.KV[string, loggedChange]]
 	scratch   []byte
 }
@@ -164,19 +164,19 @@ func (l *changeEncoder) encodeChange(m *model.Meta, v any) {
 	if l.perWindow && m.Window != model.GlobalWindow {
 		l.scratch = binary.AppendVarint(binary.AppendVarint(l.scratch, int64(m.Window.Start)), int64(m.Window.End))
 	}
-	if l.gathers != nil {
-		kv.Key = l.gathers.key(l.scratch)
+	if l.router != nil {
+		kv.Key = l.router.key(l.scratch)
 	} else {
 		kv.Key = string(l.scratch)
 	}
 	l.next(&model.Meta{Timestamp: m.Timestamp, Window: model.GlobalWindow, Pane: model.NoPane}, &kv)
 }
 
-// remainingRows is the keyedTransform that forwards changes and, after a deletion, re-emits the key's remaining row.
+// remainingRowEmitter is the keyedTransform that forwards changes and, after a deletion, re-emits the key's remaining row.
 //
 // Invariant: if a key has any rows, the rows cell is not empty.
-type remainingRows struct {
-	presentRows
+type remainingRowEmitter struct {
+	latestRowSelector
 	more state.Map[string, moreRows] // overflow rows: those beyond maxOrderedRows, keyed by their encoding
 	// perWindow is set if all rows of a key have the same window. Otherwise only rows of the global window may overflow.
 	perWindow bool
@@ -192,9 +192,9 @@ type moreRows struct {
 // primary key.
 const maxOrderedRows = 16
 
-func (r remainingRows) Cells() []state.Cell { return append(r.presentRows.Cells(), r.more) }
+func (r remainingRowEmitter) Cells() []state.Cell { return append(r.latestRowSelector.Cells(), r.more) }
 
-func (r remainingRows) calls(op *engine.Op, s state.Scope, next engine.Emit[loggedChange], _ func(model.Timestamp, model.KV[string, loggedChange])) engine.KeyedCalls[string, loggedChange] {
+func (r remainingRowEmitter) calls(op *engine.Op, s state.Scope, next engine.Emit[loggedChange], _ func(model.Timestamp, model.KV[string, loggedChange])) engine.KeyedCalls[string, loggedChange] {
 	forget := r.expiryCallback(s)
 	var replaced model.Meta
 	return engine.KeyedCalls[string, loggedChange]{
@@ -226,7 +226,7 @@ func (r remainingRows) calls(op *engine.Op, s state.Scope, next engine.Emit[logg
 }
 
 // applyChange applies a change and returns a current row of the key: the latest one, unless rows have overflowed.
-func (r remainingRows) applyChange(s state.Scope, c *loggedChange) (latest writtenRow) {
+func (r remainingRowEmitter) applyChange(s state.Scope, c *loggedChange) (latest writtenRow) {
 	rows := r.rows.Get(s)
 	change := rowChange{At: model.MinTimestamp}
 	if c.Old.Some {
@@ -258,7 +258,7 @@ const maxSearchedRows = 1024
 
 // findReplacedRow returns the index in rows of the row that old refers to. If that is an overflow row, it removes
 // the row from state. The result is -1 for an overflow row or an unknown row.
-func (r remainingRows) findReplacedRow(s state.Scope, rows []writtenRow, old *writtenRow) int {
+func (r remainingRowEmitter) findReplacedRow(s state.Scope, rows []writtenRow, old *writtenRow) int {
 	if i := findEqualRow(rows, old); i >= 0 || r.removeOverflowRow(s, old) {
 		return i
 	}
@@ -280,14 +280,14 @@ func (r remainingRows) findReplacedRow(s state.Scope, rows []writtenRow, old *wr
 	return i
 }
 
-func (r remainingRows) putOverflowRow(s state.Scope, row writtenRow) {
+func (r remainingRowEmitter) putOverflowRow(s state.Scope, row writtenRow) {
 	k := string(row.Row)
 	row.Row = nil
 	r.more.Put(s, k, moreRows{r.more.Get(s, k).N + 1, row})
 }
 
 // removeOverflowRow removes an overflow row, and reports whether it existed.
-func (r remainingRows) removeOverflowRow(s state.Scope, row *writtenRow) bool {
+func (r remainingRowEmitter) removeOverflowRow(s state.Scope, row *writtenRow) bool {
 	k := string(row.Row)
 	m, ok := r.more.Lookup(s, k)
 	switch {
@@ -303,7 +303,7 @@ func (r remainingRows) removeOverflowRow(s state.Scope, row *writtenRow) bool {
 }
 
 // popOverflowRows removes up to maxOrderedRows overflow rows and returns them in timestamp order.
-func (r remainingRows) popOverflowRows(s state.Scope) (rows []writtenRow) {
+func (r remainingRowEmitter) popOverflowRows(s state.Scope) (rows []writtenRow) {
 	for k, m := range r.more.All(s) {
 		if len(rows) == maxOrderedRows {
 			break

@@ -20,10 +20,10 @@ type patternMatcher struct {
 	found func(at model.Timestamp, p *patternPath)
 
 	// Scratch buffers.
-	open, nots, fitting []int // step indexes
-	paths               []patternPath
-	times               []model.Timestamp
-	borrowed            bool // patternState.Times aliases the times buffer, and must be copied before it is stored
+	open, notSteps, matchingSteps []int // step indexes
+	paths                         []patternPath
+	times                         []model.Timestamp
+	borrowed                      bool // patternState.Times aliases the times buffer, and must be copied before it is stored
 }
 
 // emptyPath is the path of a partial match before its first value.
@@ -45,7 +45,7 @@ func (m *patternMatcher) processValues(s *patternState, n int, at model.Timestam
 		m.times = s.Times
 	}
 	for {
-		until, more := at, s.Fed < s.endValueNumber()
+		until, more := at, s.Fed < s.nextSequenceNumber()
 		if more {
 			until = s.timestampOfValue(s.Fed) - 1
 		}
@@ -110,19 +110,19 @@ func (m *patternMatcher) appendSuccessors(p *patternPath, n int64) {
 		return
 	}
 	m.findCandidateSteps(p)
-	m.fitting = m.fitting[:0]
+	m.matchingSteps = m.matchingSteps[:0]
 	for _, step := range m.open {
 		if m.accepts(step, n, p) {
-			m.fitting = append(m.fitting, step)
+			m.matchingSteps = append(m.matchingSteps, step)
 		}
 	}
-	if len(m.fitting) == 0 {
+	if len(m.matchingSteps) == 0 {
 		m.skipValue(p, n)
 		return
 	}
-	for i, step := range m.fitting {
+	for i, step := range m.matchingSteps {
 		fork := *p
-		if i < len(m.fitting)-1 {
+		if i < len(m.matchingSteps)-1 {
 			fork.Taken = slices.Clone(p.Taken)
 		}
 		fork.assignValue(step, n)
@@ -137,7 +137,7 @@ func (m *patternMatcher) skipValue(p *patternPath, n int64) {
 	}
 	after := *p
 	after.Skipped = true
-	for _, step := range m.nots {
+	for _, step := range m.notSteps {
 		if m.accepts(step, n, p) {
 			after.Barred = step
 			break
@@ -153,7 +153,7 @@ func (m *patternMatcher) keepPathIfViable(p patternPath) {
 		if !complete {
 			return
 		}
-		p.Whole = len(m.nots) == 0
+		p.Whole = len(m.notSteps) == 0
 	}
 	m.paths = append(m.paths, p)
 }
@@ -161,7 +161,7 @@ func (m *patternMatcher) keepPathIfViable(p patternPath) {
 // findCandidateSteps sets m.open to the steps that may match the next value of p, and m.nots to the Not steps that a
 // skipped value must not satisfy. It reports whether p is already a valid match.
 func (m *patternMatcher) findCandidateSteps(p *patternPath) (complete bool) {
-	m.open, m.nots = m.open[:0], m.nots[:0]
+	m.open, m.notSteps = m.open[:0], m.notSteps[:0]
 	if p.Step >= 0 {
 		s := &m.steps[p.Step]
 		if p.Count < s.max && !(s.next && p.Skipped) {
@@ -177,7 +177,7 @@ func (m *patternMatcher) findCandidateSteps(p *patternPath) (complete bool) {
 			if p.Barred == i {
 				return false
 			}
-			m.nots = append(m.nots, i)
+			m.notSteps = append(m.notSteps, i)
 			continue
 		}
 		if !(s.next && p.Skipped) {
@@ -208,7 +208,7 @@ func (m *patternMatcher) finishDecidedMatches(s *patternState, until, now model.
 		}
 		again = true
 		if s.Fed = r.Start + 1; match != nil {
-			s.Fed = match.endValueNumber()
+			s.Fed = match.endSequenceNumber()
 		}
 	}
 	clear(s.Runs[len(open):])

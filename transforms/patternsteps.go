@@ -93,7 +93,7 @@ type patternState struct {
 	Runs []patternRun
 }
 
-func (s *patternState) endValueNumber() int64                    { return s.First + int64(len(s.Times)) }
+func (s *patternState) nextSequenceNumber() int64                { return s.First + int64(len(s.Times)) }
 func (s *patternState) timestampOfValue(n int64) model.Timestamp { return s.Times[n-s.First] }
 
 // A patternRun is a partial match that begins at the value with sequence number Start. Paths holds its alternatives, in
@@ -135,8 +135,8 @@ func (p *patternPath) assignValue(step int, n int64) {
 	p.Taken = append(p.Taken, patternRange{step, n, n + 1})
 }
 
-// endValueNumber returns the sequence number that follows the path's last value.
-func (p *patternPath) endValueNumber() int64 { return p.Taken[len(p.Taken)-1].To }
+// endSequenceNumber returns the sequence number that follows the path's last value.
+func (p *patternPath) endSequenceNumber() int64 { return p.Taken[len(p.Taken)-1].To }
 
 // lastValueOfStep returns the sequence number of the last value that a step matched.
 func (p *patternPath) lastValueOfStep(step int) (n int64, ok bool) {

@@ -55,9 +55,9 @@ func (f rowFusedSpec) Fuse(op *engine.Op, outs [][]any) any { return f(op, outs)
 // another window.
 var rowWindows = model.WindowingStrategy{Windows: windowing.Global{}}
 
-// encodedRows adds a transform that converts the elements of c to keyed values of type V. The make argument returns a task's
+// addRowEncodingTransform adds a transform that converts the elements of c to keyed values of type V. The make argument returns a task's
 // per-element function.
-func encodedRows[V any](c model.Input, edge rowAdapter, make func(op *engine.Op, next engine.Emit[model.KV[string, V]]) func(m *model.Meta, v any)) model.PCollection[model.KV[string, V]] {
+func addRowEncodingTransform[V any](c model.Input, edge rowAdapter, make func(op *engine.Op, next engine.Emit[model.KV[string, V]]) func(m *model.Meta, v any)) model.PCollection[model.KV[string, V]] {
 	return model.Add1[model.KV[string, V]](c.Pipeline(), model.Definition{
 		Kind:      "RowChanges",
 		Class:     model.Fused,
@@ -74,8 +74,8 @@ func encodedRows[V any](c model.Input, edge rowAdapter, make func(op *engine.Op,
 	})
 }
 
-// decodedRows adds a transform that decodes values back into elements.
-func decodedRows[V any](rows model.PCollection[V], edge rowAdapter, traits model.Traits, decode func(from *V, to any) error) *model.Node {
+// addRowDecodingTransform adds a transform that decodes values back into elements.
+func addRowDecodingTransform[V any](rows model.PCollection[V], edge rowAdapter, traits model.Traits, decode func(from *V, to any) error) *model.Node {
 	return rows.Pipeline().Add(model.Definition{
 		Kind:    "Row",
 		Class:   model.Fused,

@@ -118,14 +118,14 @@ func addLatestRowByKey(c model.Input, edge rowAdapter, kind string, opts []model
 
 // changesByKey turns the updates of a table into changes of the rows of each key.
 func changesByKey(c model.Input, edge rowAdapter, encode *coder.Untyped, key appendKeyFunc, side int) model.PCollection[model.KV[string, rowChange]] {
-	return encodedRows(c, edge, func(op *engine.Op, next engine.Emit[model.KV[string, rowChange]]) func(*model.Meta, any) {
+	return addRowEncodingTransform(c, edge, func(op *engine.Op, next engine.Emit[model.KV[string, rowChange]]) func(*model.Meta, any) {
 		return newRowChangeCollector(op, encode, key, side, next).addRow
 	})
 }
 
 // addRowDecoder adds the transform that decodes rows.
 func addRowDecoder(rows model.PCollection[writtenRow], edge rowAdapter, encode *coder.Untyped, traits model.Traits) *model.Node {
-	return decodedRows(rows, edge, traits, func(r *writtenRow, to any) error {
+	return addRowDecodingTransform(rows, edge, traits, func(r *writtenRow, to any) error {
 		_, err := encode.Decode(r.Row, to)
 		return err
 	})
@@ -195,24 +195,24 @@ func (r *rowChangeCollector) flush() {
 	}
 }
 
-// presentRows is the keyedTransform that stores the rows of a key in timestamp order and emits only the latest.
+// latestRowSelector is the keyedTransform that stores the rows of a key in timestamp order and emits only the latest.
 //
 // Invariant: the last row is the only one emitted and not retracted.
-type presentRows struct {
+type latestRowSelector struct {
 	strategy model.WindowingStrategy // windowing of the table
 	rows     state.Value[[]writtenRow]
 	forgets  state.EventTimer // set if a row is in a non-global window
 }
 
-func newLatestRowSelector(table *model.Windowing, encode *coder.Untyped) presentRows {
-	p := presentRows{table.Strategy, state.NewValue[[]writtenRow]("rows"), state.NewEventTimer("forgets")}
+func newLatestRowSelector(table *model.Windowing, encode *coder.Untyped) latestRowSelector {
+	p := latestRowSelector{table.Strategy, state.NewValue[[]writtenRow]("rows"), state.NewEventTimer("forgets")}
 	declareEncodedRows(p.rows, encode)
 	return p
 }
 
-func (p presentRows) Cells() []state.Cell { return []state.Cell{p.rows, p.forgets} }
+func (p latestRowSelector) Cells() []state.Cell { return []state.Cell{p.rows, p.forgets} }
 
-func (p presentRows) calls(op *engine.Op, s state.Scope, next engine.Emit[writtenRow], _ func(model.Timestamp, model.KV[string, rowChange])) engine.KeyedCalls[string, rowChange] {
+func (p latestRowSelector) calls(op *engine.Op, s state.Scope, next engine.Emit[writtenRow], _ func(model.Timestamp, model.KV[string, rowChange])) engine.KeyedCalls[string, rowChange] {
 	return engine.KeyedCalls[string, rowChange]{
 		Process: func(_ *model.Meta, e *engine.KeyedElement[string, rowChange]) error {
 			c := &e.Value
@@ -232,7 +232,7 @@ func (p presentRows) calls(op *engine.Op, s state.Scope, next engine.Emit[writte
 }
 
 // saveRows saves the rows of a key.
-func (p presentRows) saveRows(s state.Scope, rows []writtenRow) {
+func (p latestRowSelector) saveRows(s state.Scope, rows []writtenRow) {
 	if len(rows) == 0 {
 		p.rows.Clear(s)
 		p.forgets.Clear(s)
@@ -243,7 +243,7 @@ func (p presentRows) saveRows(s state.Scope, rows []writtenRow) {
 }
 
 // expiryCallback returns the timer callback that releases the rows of expired windows.
-func (p presentRows) expiryCallback(s state.Scope) func(*model.Meta, *engine.KeyedFiring) error {
+func (p latestRowSelector) expiryCallback(s state.Scope) func(*model.Meta, *engine.KeyedFiring) error {
 	return func(_ *model.Meta, f *engine.KeyedFiring) error {
 		rows := p.rows.Get(s)
 		var left []writtenRow
@@ -259,7 +259,7 @@ func (p presentRows) expiryCallback(s state.Scope) func(*model.Meta, *engine.Key
 
 // resetTimer sets the timer for the earliest window expiry. The visible row is retained as long as other rows
 // remain.
-func (p presentRows) resetTimer(s state.Scope, rows []writtenRow) {
+func (p latestRowSelector) resetTimer(s state.Scope, rows []writtenRow) {
 	if len(rows) > 1 {
 		rows = rows[:len(rows)-1]
 	}

@@ -55,7 +55,7 @@ func recodeRows(v any, by []*binding.Recoder) (err error) {
 				err = by[0].Recode(&row.Row)
 			}
 		}
-	case *string: // a key of remainingRows.more
+	case *string: // a key of remainingRowEmitter.more
 		if by[0].MayCollide() {
 			return fmt.Errorf("more than %d rows have this key, and their type has lost a field; keep the field, and restore a savepoint from before the field was removed", maxOrderedRows)
 		}

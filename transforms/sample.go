@@ -38,8 +38,8 @@ func SamplePerKey[K comparable, V any](c model.PCollection[model.KV[K, V]], n in
 	late, opts := model.PartLate(opts)
 	inCompositeScope(c, "SamplePerKey", opts, func() {
 		var dropped model.LateData[model.KV[K, ranked[V]]]
-		out = combine(withRanks(c, encode), "CombinePerKey", sampling[V](n, c), lateDataOptions(&dropped, late))
-		if !forwardLate(c, &dropped, late, func(kv model.KV[K, ranked[V]]) model.KV[K, V] {
+		out = combine(attachRandomRanks(c, encode), "CombinePerKey", newSampleCombiner[V](n, c), lateDataOptions(&dropped, late))
+		if !forwardLateElements(c, &dropped, late, func(kv model.KV[K, ranked[V]]) model.KV[K, V] {
 			return model.KV[K, V]{Key: kv.Key, Value: kv.Value.Value}
 		}) {
 			out = model.OutputOf[model.KV[K, []V]](c.Pipeline(), nil, 0)
@@ -59,10 +59,10 @@ func Sample[T any](c model.PCollection[T], n int, opts ...model.Option) (out mod
 	}
 	late, opts := model.PartLate(opts)
 	inCompositeScope(c, "Sample", opts, func() {
-		keyed := mapKind(c, "WithVoidKey", func(v T) model.KV[struct{}, T] { return model.KV[struct{}, T]{Value: v} }, nil)
+		keyed := addMap(c, "WithVoidKey", func(v T) model.KV[struct{}, T] { return model.KV[struct{}, T]{Value: v} }, nil)
 		var dropped model.LateData[model.KV[struct{}, ranked[T]]]
-		out = Values(combine(withRanks(keyed, encode), "CombinePerKey", sampling[T](n, keyed), lateDataOptions(&dropped, late)))
-		if !forwardLate(c, &dropped, late, func(kv model.KV[struct{}, ranked[T]]) T { return kv.Value.Value }) {
+		out = Values(combine(attachRandomRanks(keyed, encode), "CombinePerKey", newSampleCombiner[T](n, keyed), lateDataOptions(&dropped, late)))
+		if !forwardLateElements(c, &dropped, late, func(kv model.KV[struct{}, ranked[T]]) T { return kv.Value.Value }) {
 			out = model.OutputOf[[]T](c.Pipeline(), nil, 0)
 		}
 	})
@@ -90,9 +90,9 @@ type ranked[V any] struct {
 	Value V
 }
 
-// withRanks assigns each value a rank. The rank depends on earlier input, so that equal elements are sampled
+// attachRandomRanks assigns each value a rank. The rank depends on earlier input, so that equal elements are sampled
 // independently, except with retractions, which must get the rank of their element.
-func withRanks[K comparable, V any](c model.PCollection[model.KV[K, V]], encode *coder.Untyped) model.PCollection[model.KV[K, ranked[V]]] {
+func attachRandomRanks[K comparable, V any](c model.PCollection[model.KV[K, V]], encode *coder.Untyped) model.PCollection[model.KV[K, ranked[V]]] {
 	w := windowingOf(c)
 	return addElementwise(c, "Rank", model.Traits{KeepsAll: true, KeepsKeys: true}, false, func(op *engine.Op, next engine.Emit[model.KV[K, ranked[V]]]) engine.Emit[model.KV[K, V]] {
 		hash := newElementHasher(encode)
@@ -146,8 +146,8 @@ func mix64(x uint64) uint64 {
 	return x ^ x>>31
 }
 
-// sampling returns a constructor for the combiner that keeps the n values with the highest ranks.
-func sampling[V any, K comparable](n int, c model.PCollection[model.KV[K, V]]) func() model.Combiner[ranked[V], []ranked[V], []V] {
+// newSampleCombiner returns a constructor for the combiner that keeps the n values with the highest ranks.
+func newSampleCombiner[V any, K comparable](n int, c model.PCollection[model.KV[K, V]]) func() model.Combiner[ranked[V], []ranked[V], []V] {
 	retractions := windowingOf(c).Retractions
 	encode, _ := coderForType(reflect.TypeFor[V](), "value") // checkSample has reported any error
 	return func() model.Combiner[ranked[V], []ranked[V], []V] {

@@ -111,7 +111,7 @@ func singleton[T any](c model.PCollection[T], kind string, none func() (T, error
 	if w := windowingOf(c); w != nil && w.Strategy.Panes == model.Accumulating && normalizeStrategy(w.Strategy).Trigger != nil {
 		more += "; for each pane to replace the previous one, set Panes to model.Discarding"
 	}
-	return asSide[T, T](c, kind, nil, engine.NewSideValue[T], func(s *engine.SideValue[T]) (T, error) {
+	return newSide[T, T](c, kind, nil, engine.NewSideValue[T], func(s *engine.SideValue[T]) (T, error) {
 		v, n := s.Value()
 		switch {
 		case n == 0:
@@ -132,7 +132,7 @@ func AsIterable[T any](c model.PCollection[T]) Side[[]T] {
 	if w := windowingOf(c); w != nil && w.Grouped && !w.Retractions && (normalizeStrategy(w.Strategy).Trigger != nil || w.Strategy.Lateness > 0) {
 		err = fmt.Errorf("each key may have several panes (%v, set at %v), and an iterable cannot identify the elements that a new pane replaces; use transforms.AsMap or AsMultimap with the same keys, or set Panes to model.Retracting there", w.Strategy, w.Site)
 	}
-	return asSide[T, T](c, "AsIterable", err, engine.NewSideList[T], func(l *engine.SideList[T]) ([]T, error) { return l.Values(), nil })
+	return newSide[T, T](c, "AsIterable", err, engine.NewSideList[T], func(l *engine.SideList[T]) ([]T, error) { return l.Values(), nil })
 }
 
 // AsMap returns a side input that maps each key in a window of c to its value: PCollection[KV[K, V]] ->
@@ -141,7 +141,7 @@ func AsIterable[T any](c model.PCollection[T]) Side[[]T] {
 // State: every key and value, in each task. Keys may spill to disk; see [Side].
 func AsMap[K comparable, V any](c model.PCollection[model.KV[K, V]]) Side[MapView[K, V]] {
 	_, err := hashOf[K]()
-	return asSide[model.KV[K, V], V](c, "AsMap", err, engine.NewSideMap[K, V], func(m *engine.SideMap[K, V]) (MapView[K, V], error) {
+	return newSide[model.KV[K, V], V](c, "AsMap", err, engine.NewSideMap[K, V], func(m *engine.SideMap[K, V]) (MapView[K, V], error) {
 		if k, n := m.FindDuplicateKey(); n > 0 {
 			return MapView[K, V]{}, fmt.Errorf("the window has %d values for the key %v, but a map must have one; apply transforms.LatestPerKey (for a table, transforms.LatestRow) or transforms.CombinePerKey upstream, or use transforms.AsMultimap", n, k)
 		}
@@ -155,7 +155,7 @@ func AsMap[K comparable, V any](c model.PCollection[model.KV[K, V]]) Side[MapVie
 // State: every key and value, in each task. Keys may spill to disk; see [Side].
 func AsMultimap[K comparable, V any](c model.PCollection[model.KV[K, V]]) Side[MultimapView[K, V]] {
 	_, err := hashOf[K]()
-	return asSide[model.KV[K, V], V](c, "AsMultimap", err, engine.NewSideMultimap[K, V], func(m *engine.SideMultimap[K, V]) (MultimapView[K, V], error) {
+	return newSide[model.KV[K, V], V](c, "AsMultimap", err, engine.NewSideMultimap[K, V], func(m *engine.SideMultimap[K, V]) (MultimapView[K, V], error) {
 		return MultimapView[K, V]{m}, nil
 	})
 }
@@ -176,13 +176,13 @@ func Both[A, B any](a Side[A], b Side[B]) Side[Pair[A, B]] {
 	return both
 }
 
-// asSide returns the Side for c; err is a construction error from the caller. empty creates the contents of a
+// newSide returns the Side for c; err is a construction error from the caller. empty creates the contents of a
 // window, given an equality function for values of type Q. toView converts those contents to the view of type S.
-func asSide[E, Q any, C engine.SideContents, S any](c model.PCollection[E], kind string, err error, empty func(engine.EqualFunc) C, toView func(C) (S, error)) Side[S] {
+func newSide[E, Q any, C engine.SideContents, S any](c model.PCollection[E], kind string, err error, empty func(engine.EqualFunc) C, toView func(C) (S, error)) Side[S] {
 	view := engine.NewSideView[E](reflect.TypeFor[Q](), empty, toView)
 	leaf := newSideCollection(c, kind, err, reflect.TypeFor[E](), view.Inputs[0], model.OutputOf[E](c.Pipeline(), nil, 0))
 	if view.Inputs[0].Whole {
-		leaf.in = panesOf(c, kind)
+		leaf.in = collectPanes(c, kind)
 	}
 	return Side[S]{sideCollections{leaf}, view}
 }
@@ -312,11 +312,11 @@ func checkSideInputWindowing(c model.Input, kind string) error {
 	return nil
 }
 
-// panesOf collects the elements of each pane of c into one slice element.
-func panesOf[E any](c model.PCollection[E], kind string) (out model.PCollection[[]E]) {
+// collectPanes collects the elements of each pane of c into one slice element.
+func collectPanes[E any](c model.PCollection[E], kind string) (out model.PCollection[[]E]) {
 	inCompositeScope(c, kind, nil, func() {
-		keyed := mapKind(c, "WithVoidKey", func(v E) model.KV[struct{}, E] { return model.KV[struct{}, E]{Value: v} }, nil)
-		out = mapKind(GroupByKey(keyed), "Panes", func(g model.KV[struct{}, iter.Seq[E]]) []E { return slices.Collect(g.Value) }, nil)
+		keyed := addMap(c, "WithVoidKey", func(v E) model.KV[struct{}, E] { return model.KV[struct{}, E]{Value: v} }, nil)
+		out = addMap(GroupByKey(keyed), "Panes", func(g model.KV[struct{}, iter.Seq[E]]) []E { return slices.Collect(g.Value) }, nil)
 	})
 	return out
 }

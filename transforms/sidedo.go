@@ -17,7 +17,7 @@ import (
 //
 // State: the side input, and the elements waiting for it.
 func DoWith[T, S, U any](c model.PCollection[T], side Side[S], fn func(ctx context.Context, e model.Element[T], side S, out Output[U]) error, opts ...model.Option) model.PCollection[U] {
-	return withSide[T, S, U](c, side, "DoWith", model.Traits{}, fn == nil, opts, func(op *engine.Op, outs [][]any) func(*model.Meta, *T, *S) {
+	return addSideInputDo[T, S, U](c, side, "DoWith", model.Traits{}, fn == nil, opts, func(op *engine.Op, outs [][]any) func(*model.Meta, *T, *S) {
 		in := &currentElement{}
 		out := newOutput[U](op, in, outs[0])
 		next := out.s.next
@@ -46,7 +46,7 @@ func DoWith[T, S, U any](c model.PCollection[T], side Side[S], fn func(ctx conte
 //
 // State: the side input, and the elements waiting for it; see [Side].
 func MapWith[T, S, U any](c model.PCollection[T], side Side[S], fn func(T, S) U, opts ...model.Option) model.PCollection[U] {
-	return withSide[T, S, U](c, side, "MapWith", model.Traits{KeepsAll: true}, fn == nil, opts, func(op *engine.Op, outs [][]any) func(*model.Meta, *T, *S) {
+	return addSideInputDo[T, S, U](c, side, "MapWith", model.Traits{KeepsAll: true}, fn == nil, opts, func(op *engine.Op, outs [][]any) func(*model.Meta, *T, *S) {
 		next := engine.Tee[U](outs[0])
 		var u U
 		return func(m *model.Meta, v *T, side *S) {
@@ -63,7 +63,7 @@ func MapWith[T, S, U any](c model.PCollection[T], side Side[S], fn func(T, S) U,
 //
 // State: the side input, and the elements waiting for it; see [Side].
 func FilterWith[T, S any](c model.PCollection[T], side Side[S], keep func(T, S) bool, opts ...model.Option) model.PCollection[T] {
-	return withSide[T, S, T](c, side, "FilterWith", model.Traits{KeepsKeys: true}, keep == nil, opts, func(op *engine.Op, outs [][]any) func(*model.Meta, *T, *S) {
+	return addSideInputDo[T, S, T](c, side, "FilterWith", model.Traits{KeepsKeys: true}, keep == nil, opts, func(op *engine.Op, outs [][]any) func(*model.Meta, *T, *S) {
 		next := engine.Tee[T](outs[0])
 		return func(m *model.Meta, v *T, side *S) {
 			op.Enter(m, v)
@@ -74,8 +74,8 @@ func FilterWith[T, S any](c model.PCollection[T], side Side[S], keep func(T, S) 
 	})
 }
 
-// withSide adds a transform that has a side input.
-func withSide[T, S, U any](c model.PCollection[T], side Side[S], kind string, traits model.Traits, missing bool, opts []model.Option, process func(op *engine.Op, outs [][]any) func(*model.Meta, *T, *S)) model.PCollection[U] {
+// addSideInputDo adds a transform that has a side input.
+func addSideInputDo[T, S, U any](c model.PCollection[T], side Side[S], kind string, traits model.Traits, missing bool, opts []model.Option, process func(op *engine.Op, outs [][]any) func(*model.Meta, *T, *S)) model.PCollection[U] {
 	spec := engine.NewSideInputExchange(&engine.SideSpec[T, S]{View: side.view, Process: process})
 	err := errors.Join(checkFunctionNotNil(missing), checkEncodable(reflect.TypeFor[T](), "element, which may have to wait for the side input,"), side.leaves.checkMainInput(c, len(side.view.Inputs) == 0))
 	p, n := addSideInputTransform(c, side.leaves, kind, traits, spec, err, reflect.TypeFor[U](), opts)

@@ -17,7 +17,7 @@ type slidingAggregator[V, A, O any] struct {
 	by      model.Combiner[V, A, O]
 	inverse model.Inverter[V, A]    // nil unless the combiner is an Inverter
 	exact   engine.Retracting[V, O] // zero unless the combiner is an engine.Retractor
-	keeps   foldMode                // kind of accumulator stored per key, if any
+	keeps   accumulatorMode         // kind of accumulator stored per key, if any
 	now     *V                      // input of the combiner, for error messages
 	end     int                     // index after the last element of the range
 	newer   int                     // the index of the first of the newer elements
@@ -26,21 +26,21 @@ type slidingAggregator[V, A, O any] struct {
 
 // A foldedKey is the per-key state of a slidingAggregator.
 type foldedKey[V, A any] struct {
-	Mode  foldMode
+	Mode  accumulatorMode
 	Since model.Timestamp // start time of the aggregated range
 	First int             // the index of the first element of the range
 	Sum   A
 	Exact []V // the accumulator of an engine.Retractor
 }
 
-// A foldMode is the kind of range that an accumulator covers. After an upgrade, an accumulator of another mode
+// An accumulatorMode is the kind of range that an accumulator covers. After an upgrade, an accumulator of another mode
 // cannot be reused.
-type foldMode uint8
+type accumulatorMode uint8
 
 const (
-	foldNone      foldMode = iota
-	foldTimeRange          // a sliding time range
-	foldWindow             // a window, whose elements all leave at once
+	accumulateNone      accumulatorMode = iota
+	accumulateTimeRange                 // a sliding time range
+	accumulateWindow                    // a window, whose elements all leave at once
 )
 
 func newSlidingAggregator[V, A, O any](by model.Combiner[V, A, O], over Preceding, now *V) slidingAggregator[V, A, O] {
@@ -51,9 +51,9 @@ func newSlidingAggregator[V, A, O any](by model.Combiner[V, A, O], over Precedin
 	}
 	switch {
 	case over.Window != nil:
-		f.keeps = foldWindow
+		f.keeps = accumulateWindow
 	case f.inverse != nil || f.exact.Put != nil:
-		f.keeps = foldTimeRange
+		f.keeps = accumulateTimeRange
 	}
 	return f
 }
@@ -111,7 +111,7 @@ func (f *slidingAggregator[V, A, O]) rebuildSuffixAggregates(elements []overElem
 func (f *slidingAggregator[V, A, O]) removeBefore(k *foldedKey[V, A], since model.Timestamp, elements []overElement[V]) {
 	switch {
 	case since <= k.Since:
-	case f.keeps == foldWindow || f.end == 0 || elements[f.end-1].At < since:
+	case f.keeps == accumulateWindow || f.end == 0 || elements[f.end-1].At < since:
 		f.resetRange(k, since, f.end)
 	default:
 		for elements[k.First].At < since {

@@ -66,7 +66,7 @@ func SpreadHotKeys[K comparable, A, B any](a model.PCollection[model.KV[K, A]], 
 			Err:     err,
 		})
 		as = model.OutputOf[model.KV[KeyPart[K], A]](p, n, 0)
-		bs = coGroup(b, model.OutputOf[model.KV[K, partNumber]](p, n, 1), joinConfig{kind: "Copy"}, nil, copyToParts[K, B], late)
+		bs = coGroup(b, model.OutputOf[model.KV[K, partNumber]](p, n, 1), joinConfig{kind: "Copy"}, nil, replicateForSalts[K, B], late)
 	})
 	return as, bs
 }
@@ -81,15 +81,15 @@ func requireSinglePane(cs ...model.Input) error {
 	return nil
 }
 
-// isKeyPart reports whether key is a KeyPart.
-func isKeyPart(key any) bool {
+// isSaltedKey reports whether key is a KeyPart.
+func isSaltedKey(key any) bool {
 	_, part := key.(interface{ part() })
 	return part
 }
 
-// rejectKeyParts returns an error if key is a KeyPart. It is for transforms that cannot follow SpreadHotKeys.
-func rejectKeyParts(key any) error {
-	if !isKeyPart(key) {
+// rejectSaltedKeys returns an error if key is a KeyPart. It is for transforms that cannot follow SpreadHotKeys.
+func rejectSaltedKeys(key any) error {
+	if !isSaltedKey(key) {
 		return nil
 	}
 	return errors.New("this join matches by timestamp, but its keys come from SpreadHotKeys, which moves the second collection's timestamps to the end of the window; join the inputs of SpreadHotKeys instead")
@@ -101,7 +101,7 @@ func rejectKeyParts(key any) error {
 //
 // WithTimestamps is allowed, because it keeps the windows that SpreadHotKeys assigned.
 func checkTransformsAfterSpread(key any, c model.Input, reportsUnmatched bool) error {
-	if !isKeyPart(key) || c.Collection() == nil {
+	if !isSaltedKey(key) || c.Collection() == nil {
 		return nil
 	}
 	var moves, drops *model.Node
@@ -130,13 +130,13 @@ func (KeyPart[K]) part() {}
 // A partNumber is a salt that is in use for a hot key. It is sent to the task that holds the key's values of input b.
 type partNumber uint32
 
-// copyToParts replicates a key's values of input b for salt 0 and for every other salt that input a uses. Input a uses
+// replicateForSalts replicates a key's values of input b for salt 0 and for every other salt that input a uses. Input a uses
 // salt 0 whenever it uses any (see hotKey), so a b value is unmatched under salt 0 only if it has no match at all.
-func copyToParts[K comparable, B any](k K, bs []B, parts []partNumber, emit func(model.KV[KeyPart[K], B])) {
+func replicateForSalts[K comparable, B any](k K, bs []B, parts []partNumber, emit func(model.KV[KeyPart[K], B])) {
 	if len(bs) == 0 {
 		return
 	}
-	for _, part := range distinctParts(parts) {
+	for _, part := range distinctSalts(parts) {
 		for _, b := range bs {
 			emit(model.KV[KeyPart[K], B]{Key: KeyPart[K]{k, uint32(part)}, Value: b})
 		}

@@ -45,11 +45,11 @@ type tableRow[V any] struct {
 
 const noRow = -1
 
-// replaceRows returns a function that replaces the row of a key in one atomic update. Either row may be absent (its
+// newRowReplacer returns a function that replaces the row of a key in one atomic update. Either row may be absent (its
 // Pane is noRow).
 //
 //go:noinline
-func replaceRows[K comparable, V any](op *engine.Op, next engine.Emit[model.KV[K, V]]) func(key K, old, now tableRow[V]) {
+func newRowReplacer[K comparable, V any](op *engine.Op, next engine.Emit[model.KV[K, V]]) func(key K, old, now tableRow[V]) {
 	meta := model.Meta{Window: model.GlobalWindow}
 	var out model.KV[K, V]
 	say := func(r tableRow[V], retraction bool) {

@@ -55,8 +55,8 @@ type lasting struct {
 	Sum, Time float64 // integral of the values, and the time covered, in microseconds
 }
 
-// advance integrates the current value up to time to.
-func (l *lasting) advance(to model.Timestamp) {
+// integrateUntil integrates the current value up to time to.
+func (l *lasting) integrateUntil(to model.Timestamp) {
 	if d := float64(min(to, l.Until) - l.At); d > 0 {
 		l.Sum += l.Value * d
 		l.Time += d
@@ -94,7 +94,7 @@ func (w *timeWeighted[K, N]) calls(_ *engine.Op, s state.Scope, next engine.Emit
 			at, v := w.ahead.popEarliest(s)
 			sum, some := w.sum.Lookup(s)
 			if some {
-				sum.advance(at)
+				sum.integrateUntil(at)
 			} else {
 				w.scheduleIntervalEnd(s, nextGridPoint(w.every, at+1))
 			}
@@ -117,7 +117,7 @@ func (w *timeWeighted[K, N]) finishInterval(s state.Scope, end model.Timestamp, 
 	sum := w.sum.Get(s)
 	_, more := w.ahead.earliestTimestamp(s)
 	for last := !more && inputEnded(s); ; end += w.every {
-		sum.advance(end)
+		sum.integrateUntil(end)
 		if sum.Time > 0 {
 			emit(end-1, sum.Sum/sum.Time)
 		}

@@ -96,10 +96,10 @@ func resolveRekeyedRows[T any](c model.PCollection[T], s any, opts []model.Optio
 	if ok && !mirrors && c.Collection().Windowing.TakenBack != nil {
 		last = addLatestRowByKey(c, edge, "RowsByKey", beside, func(dst []byte, v any) ([]byte, error) { return keyed.AppendKey(dst, v.(*T)), nil })
 	} else if mirrors {
-		if spec, ok := c.Collection().Producer.Spec.(restatingSpec); ok {
+		if spec, ok := c.Collection().Producer.Spec.(remainingRowSpec); ok {
 			c = model.OutputOf[T](p, spec.plain, 0)
 		}
-		last = addMirroring(c, edge, s, beside)
+		last = prepareForMirroringSink(c, edge, s, beside)
 	}
 	if last == nil {
 		return c

@@ -12,7 +12,7 @@ type Repeatedly struct {
 	Trigger model.Trigger
 }
 
-func (t Repeatedly) String() string { return formatCall("repeatedly", t.Trigger) }
+func (t Repeatedly) String() string { return formatCompositeTrigger("repeatedly", t.Trigger) }
 
 // Validate implements [model.Trigger].
 func (t Repeatedly) Validate() error { return validateSubtriggers("Repeatedly", 1, t.Subtriggers()) }
@@ -44,7 +44,7 @@ func (t Repeatedly) OnFire(c *model.TriggerContext) {
 // watermark, it waits again for the subtriggers that depend on the end of the window.
 type AfterAll []model.Trigger
 
-func (t AfterAll) String() string { return formatCall("all", t...) }
+func (t AfterAll) String() string { return formatCompositeTrigger("all", t...) }
 
 // Validate implements [model.Trigger].
 func (t AfterAll) Validate() error { return validateSubtriggers("AfterAll", 1, t) }
@@ -59,7 +59,7 @@ func (t AfterAll) Finishes(time.Duration) bool { return true }
 // OnElement implements [model.Trigger].
 func (t AfterAll) OnElement(c *model.TriggerContext) {
 	c.Cell().Count++
-	forEachUnfinished(c, func(i int, s *model.TriggerContext) { t[i].OnElement(s) })
+	forEachUnfinishedSubtrigger(c, func(i int, s *model.TriggerContext) { t[i].OnElement(s) })
 }
 
 // OnMerge implements [model.Trigger].
@@ -70,21 +70,21 @@ func (t AfterAll) OnMerge(c *model.TriggerContext, from []model.TriggerCell) {
 // ShouldFire implements [model.Trigger].
 func (t AfterAll) ShouldFire(c *model.TriggerContext) bool {
 	all := true
-	forEachUnfinished(c, func(i int, s *model.TriggerContext) { all = t[i].ShouldFire(s) && all })
+	forEachUnfinishedSubtrigger(c, func(i int, s *model.TriggerContext) { all = t[i].ShouldFire(s) && all })
 	return all
 }
 
 // OnFire implements [model.Trigger].
 func (t AfterAll) OnFire(c *model.TriggerContext) {
 	markFinished(c)
-	forEachUnfinished(c, func(i int, s *model.TriggerContext) { t[i].OnFire(s) })
+	forEachUnfinishedSubtrigger(c, func(i int, s *model.TriggerContext) { t[i].OnFire(s) })
 }
 
 // AfterAny fires once, when any of its subtriggers is ready, and then finishes. If it fired only because the window
 // ended, it is reactivated in a session that grows past the watermark.
 type AfterAny []model.Trigger
 
-func (t AfterAny) String() string { return formatCall("any", t...) }
+func (t AfterAny) String() string { return formatCompositeTrigger("any", t...) }
 
 // Validate implements [model.Trigger].
 func (t AfterAny) Validate() error { return validateSubtriggers("AfterAny", 1, t) }
@@ -98,7 +98,7 @@ func (t AfterAny) Finishes(time.Duration) bool { return true }
 // OnElement implements [model.Trigger].
 func (t AfterAny) OnElement(c *model.TriggerContext) {
 	c.Cell().Count++
-	forEachUnfinished(c, func(i int, s *model.TriggerContext) { t[i].OnElement(s) })
+	forEachUnfinishedSubtrigger(c, func(i int, s *model.TriggerContext) { t[i].OnElement(s) })
 }
 
 // OnMerge implements [model.Trigger].
@@ -109,14 +109,14 @@ func (t AfterAny) OnMerge(c *model.TriggerContext, from []model.TriggerCell) {
 // ShouldFire implements [model.Trigger].
 func (t AfterAny) ShouldFire(c *model.TriggerContext) bool {
 	any := false
-	forEachUnfinished(c, func(i int, s *model.TriggerContext) { any = t[i].ShouldFire(s) || any })
+	forEachUnfinishedSubtrigger(c, func(i int, s *model.TriggerContext) { any = t[i].ShouldFire(s) || any })
 	return any
 }
 
 // OnFire implements [model.Trigger]. Subtriggers that did not fire are reset.
 func (t AfterAny) OnFire(c *model.TriggerContext) {
 	markFinished(c)
-	forEachUnfinished(c, func(i int, s *model.TriggerContext) {
+	forEachUnfinishedSubtrigger(c, func(i int, s *model.TriggerContext) {
 		if t[i].ShouldFire(s) {
 			t[i].OnFire(s)
 		} else {
@@ -128,7 +128,7 @@ func (t AfterAny) OnFire(c *model.TriggerContext) {
 // AfterEach runs its subtriggers in order, each until it finishes. It finishes when the last one does.
 type AfterEach []model.Trigger
 
-func (t AfterEach) String() string { return formatCall("each", t...) }
+func (t AfterEach) String() string { return formatCompositeTrigger("each", t...) }
 
 // Validate implements [model.Trigger].
 func (t AfterEach) Validate() error { return validateSubtriggers("AfterEach", 1, t) }
@@ -211,7 +211,7 @@ func (t AfterEach) OnFire(c *model.TriggerContext) {
 // window ended, and resumes with Main if it finished with Main.
 type OrFinally struct{ Main, Until model.Trigger }
 
-func (t OrFinally) String() string { return formatCall("or-finally", t.Main, t.Until) }
+func (t OrFinally) String() string { return formatCompositeTrigger("or-finally", t.Main, t.Until) }
 
 // Validate implements [model.Trigger].
 func (t OrFinally) Validate() error { return validateSubtriggers("OrFinally", 2, t.Subtriggers()) }
@@ -233,11 +233,11 @@ func (t OrFinally) OnElement(c *model.TriggerContext) {
 func (t OrFinally) OnMerge(c *model.TriggerContext, from []model.TriggerCell) {
 	cell, main := c.Cell(), c.Sub(0)
 	goesOn := cell.Count > 0 && !cell.Finished
-	if goesOn && from[0].Finished && from[0].At&byMain != 0 {
+	if goesOn && from[0].Finished && from[0].At&finishedByMain != 0 {
 		mergeSubtriggers(c, from)
 	} else {
 		mergeCompositeTrigger(c, from)
-		if cell.Finished && cell.At&byMain != 0 && c.Watermark < c.Window.End && !main.Cell().Finished {
+		if cell.Finished && cell.At&finishedByMain != 0 && c.Watermark < c.Window.End && !main.Cell().Finished {
 			cell.Finished, cell.At = false, 0
 			cell.Count = max(cell.Count, 1)
 		}
@@ -260,7 +260,7 @@ func (t OrFinally) OnFire(c *model.TriggerContext) {
 	if t.Until.ShouldFire(until) {
 		cell.Finished = true
 		if !until.FiresBeforeEnd() {
-			cell.At = byEnd
+			cell.At = finishedByWindowEnd
 		}
 		t.Until.OnFire(until)
 		main.Reset()
@@ -268,7 +268,7 @@ func (t OrFinally) OnFire(c *model.TriggerContext) {
 	}
 	t.Main.OnFire(main)
 	if cell.Finished = main.Cell().Finished; cell.Finished {
-		cell.At = byMain
+		cell.At = finishedByMain
 		until.Reset()
 	}
 }

@@ -29,8 +29,8 @@ func (triggerDefaults) OnElement(*model.TriggerContext)                    {}
 func (triggerDefaults) OnMerge(*model.TriggerContext, []model.TriggerCell) {}
 func (triggerDefaults) OnFire(*model.TriggerContext)                       {}
 
-// formatCall formats ts as the arguments of name.
-func formatCall(name string, ts ...model.Trigger) string {
+// formatCompositeTrigger formats ts as the arguments of name.
+func formatCompositeTrigger(name string, ts ...model.Trigger) string {
 	var b strings.Builder
 	b.WriteString(name)
 	b.WriteByte('(')
@@ -66,8 +66,8 @@ func validateSubtriggers(name string, atLeast int, ts []model.Trigger) error {
 	return errors.Join(errs...)
 }
 
-// forEachUnfinished calls f with every subtrigger that has not finished.
-func forEachUnfinished(c *model.TriggerContext, f func(i int, s *model.TriggerContext)) {
+// forEachUnfinishedSubtrigger calls f with every subtrigger that has not finished.
+func forEachUnfinishedSubtrigger(c *model.TriggerContext, f func(i int, s *model.TriggerContext)) {
 	for i := range c.Trigger().Subtriggers() {
 		if s := c.Sub(i); !s.Cell().Finished {
 			f(i, s)
@@ -94,11 +94,11 @@ func mergeLeafTrigger(c *model.TriggerContext, from []model.TriggerCell) bool {
 
 // A finished composite trigger records why it finished, as these flags in the At field of its state cell.
 const (
-	// byEnd means that the composite fired only because the watermark reached the end of the window. Merging into a
+	// finishedByWindowEnd means that the composite fired only because the watermark reached the end of the window. Merging into a
 	// window that has not ended reactivates it.
-	byEnd model.Timestamp = 1 << iota
-	// byMain means that an OrFinally finished because its Main did. It is reactivated if a merge reactivates Main.
-	byMain
+	finishedByWindowEnd model.Timestamp = 1 << iota
+	// finishedByMain means that an OrFinally finished because its Main did. It is reactivated if a merge reactivates Main.
+	finishedByMain
 )
 
 // markFinished marks a firing composite as finished. Call it before the subtriggers' OnFire.
@@ -106,7 +106,7 @@ func markFinished(c *model.TriggerContext) {
 	cell := c.Cell()
 	cell.Finished = true
 	if !c.FiresBeforeEnd() {
-		cell.At = byEnd
+		cell.At = finishedByWindowEnd
 	}
 }
 
@@ -115,7 +115,7 @@ func markFinished(c *model.TriggerContext) {
 // reactivated if the merged window has not ended.
 func mergeCompositeTrigger(c *model.TriggerContext, from []model.TriggerCell) {
 	cell, was := c.Cell(), from[0]
-	if !was.Finished || was.At&byEnd != 0 && c.Watermark < c.Window.End {
+	if !was.Finished || was.At&finishedByWindowEnd != 0 && c.Watermark < c.Window.End {
 		if cell.Finished {
 			c.Reset()
 		}

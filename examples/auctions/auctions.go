@@ -70,10 +70,12 @@ func Suggestions(events Events) model.PCollection[Suggestion] {
 		func(_ int64, offer, seller nexmark.Event, _ bool) Suggestion {
 			return Suggestion{offer.ID, seller.S1, seller.S2}
 		})
-	return transforms.Filter(all, near)
+	return transforms.Filter(all, isInSelectedState)
 }
 
-func near(s Suggestion) bool { return s.State == "OR" || s.State == "ID" || s.State == "CA" }
+func isInSelectedState(s Suggestion) bool {
+	return s.State == "OR" || s.State == "ID" || s.State == "CA"
+}
 
 // Open is how long an auction accepts bids.
 const Open = 100 * time.Millisecond
@@ -86,13 +88,13 @@ type Sale struct {
 
 // Sales emits the winning bid of each auction when the auction closes. Ties go to the lower buyer ID.
 func Sales(events Events) model.PCollection[Sale] {
-	return best(events, model.WindowingStrategy{Windows: wholeAuction{}})
+	return bestBidPerAuction(events, model.WindowingStrategy{Windows: wholeAuction{}})
 }
 
 // Leaders returns a table with the best bid so far for each auction. Once an auction has closed, its row is the
 // sale.
 func Leaders(events Events) model.PCollection[Sale] {
-	return best(events, model.WindowingStrategy{Windows: wholeAuction{}, Trigger: triggers.Always{}, Panes: model.Retracting})
+	return bestBidPerAuction(events, model.WindowingStrategy{Windows: wholeAuction{}, Trigger: triggers.Always{}, Panes: model.Retracting})
 }
 
 // A shortBid holds the bid fields that the joins need. A join stores whole elements, so drop unused fields upstream.
@@ -103,8 +105,8 @@ func bidByAuction(e nexmark.Event) model.KV[int64, shortBid] {
 	return model.KVOf(e.ID, shortBid{e.Ref, e.Price})
 }
 
-// best returns the best bid of each auction. The windowing strategy determines when results are emitted.
-func best(events Events, windows model.WindowingStrategy) model.PCollection[Sale] {
+// bestBidPerAuction returns the best bid of each auction. The windowing strategy determines when results are emitted.
+func bestBidPerAuction(events Events, windows model.WindowingStrategy) model.PCollection[Sale] {
 	type opening struct{ Ref, Time int64 }
 	offers := transforms.Map(eventsOfKind(events, nexmark.Auction), func(e nexmark.Event) model.KV[int64, opening] { return model.KVOf(e.ID, opening{e.Ref, e.Time}) })
 	bids := transforms.JoinWithin(offers, transforms.Map(eventsOfKind(events, nexmark.Bid), bidByAuction), transforms.Within{After: Open},

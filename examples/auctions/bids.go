@@ -25,10 +25,10 @@ func Archive(events Events, dir string) {
 	textio.WriteBy(Bids(events), dir+"/bids", folders.By[nexmark.Event]{
 		{Name: "day", Time: time.DateOnly},
 		{Name: "minute", Time: "15-04"},
-	}, line, textio.WriteOptions{Suffix: ".csv"})
+	}, formatBidLine, textio.WriteOptions{Suffix: ".csv"})
 }
 
-func line(bid nexmark.Event) string {
+func formatBidLine(bid nexmark.Event) string {
 	text := make([]byte, 0, 128)
 	for _, n := range []int64{bid.ID, bid.Ref, bid.Price, bid.Time} {
 		text = append(strconv.AppendInt(text, n, 10), ',')

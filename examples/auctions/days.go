@@ -28,14 +28,14 @@ func priceRangesOf(bid nexmark.Event) priceRangeSet {
 	return 0b1001
 }
 
-func (c ByRank) incremented(r priceRangeSet) ByRank {
+func (c ByRank) incrementCounts(r priceRangeSet) ByRank {
 	for i := range c {
 		c[i] += int64(r >> i & 1)
 	}
 	return c
 }
 
-func (c ByRank) plus(d ByRank) ByRank {
+func (c ByRank) addCounts(d ByRank) ByRank {
 	for i := range c {
 		c[i] += d[i]
 	}
@@ -54,10 +54,10 @@ func (p Prices) Average() int64 { return p.Sum / p.Bids[0] }
 // DailyPrices returns a table with the prices of each auction on each day, updated by the refresh trigger.
 func DailyPrices(events Events, refresh model.Trigger) model.PCollection[model.KV[int64, Prices]] {
 	prices := transforms.Map(withRetractingWindows(Bids(events), days, refresh), func(bid nexmark.Event) model.KV[int64, Prices] {
-		return model.KVOf(bid.ID, Prices{ByRank{}.incremented(priceRangesOf(bid)), bid.Price, bid.Price, bid.Price})
+		return model.KVOf(bid.ID, Prices{ByRank{}.incrementCounts(priceRangesOf(bid)), bid.Price, bid.Price, bid.Price})
 	})
 	return transforms.Reduce(prices, func(a, b Prices) Prices {
-		return Prices{a.Bids.plus(b.Bids), min(a.Lowest, b.Lowest), max(a.Highest, b.Highest), a.Sum + b.Sum}
+		return Prices{a.Bids.addCounts(b.Bids), min(a.Lowest, b.Lowest), max(a.Highest, b.Highest), a.Sum + b.Sum}
 	})
 }
 
@@ -98,29 +98,29 @@ func (tallying) New() trafficAccumulator { return trafficAccumulator{} }
 
 func (tallying) Add(t trafficAccumulator, bid nexmark.Event) trafficAccumulator {
 	r := priceRangesOf(bid)
-	t.Traffic.Bids = t.Traffic.Bids.incremented(r)
+	t.Traffic.Bids = t.Traffic.Bids.incrementCounts(r)
 	t.Traffic.Last = max(t.Traffic.Last, bid.Time)
-	countOnce(&t.Traffic.Bidders, &t.Bidders, bid.Ref, r)
-	countOnce(&t.Traffic.Auctions, &t.Auctions, bid.ID, r)
+	countDistinctID(&t.Traffic.Bidders, &t.Bidders, bid.Ref, r)
+	countDistinctID(&t.Traffic.Auctions, &t.Auctions, bid.ID, r)
 	return t
 }
 
 func (tallying) Merge(t, other trafficAccumulator) trafficAccumulator {
-	t.Traffic.Bids = t.Traffic.Bids.plus(other.Traffic.Bids)
+	t.Traffic.Bids = t.Traffic.Bids.addCounts(other.Traffic.Bids)
 	t.Traffic.Last = max(t.Traffic.Last, other.Traffic.Last)
 	for bidder, r := range other.Bidders {
-		countOnce(&t.Traffic.Bidders, &t.Bidders, bidder, r)
+		countDistinctID(&t.Traffic.Bidders, &t.Bidders, bidder, r)
 	}
 	for auction, r := range other.Auctions {
-		countOnce(&t.Traffic.Auctions, &t.Auctions, auction, r)
+		countDistinctID(&t.Traffic.Auctions, &t.Auctions, auction, r)
 	}
 	return t
 }
 
 func (tallying) Result(t trafficAccumulator) Traffic { return t.Traffic }
 
-// countOnce counts a distinct ID: it increments the count of each price range in r in which id has not been seen yet.
-func countOnce(counts *ByRank, seen *map[int64]priceRangeSet, id int64, r priceRangeSet) {
+// countDistinctID counts a distinct ID: it increments the count of each price range in r in which id has not been seen yet.
+func countDistinctID(counts *ByRank, seen *map[int64]priceRangeSet, id int64, r priceRangeSet) {
 	had := (*seen)[id]
 	if r&^had == 0 {
 		return
@@ -129,5 +129,5 @@ func countOnce(counts *ByRank, seen *map[int64]priceRangeSet, id int64, r priceR
 		*seen = map[int64]priceRangeSet{}
 	}
 	(*seen)[id] = had | r
-	*counts = counts.incremented(r &^ had)
+	*counts = counts.incrementCounts(r &^ had)
 }

@@ -19,7 +19,7 @@ func SuggestionTable(events Events) model.PCollection[Suggestion] {
 		func(auction int64, _, seller nexmark.Event) Suggestion {
 			return Suggestion{auction, seller.S1, seller.S2}
 		})
-	return transforms.Filter(transforms.Values(all), near)
+	return transforms.Filter(transforms.Values(all), isInSelectedState)
 }
 
 // OfferTable is [Offers] for input with retractions.

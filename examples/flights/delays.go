@@ -9,8 +9,8 @@ import (
 // Delays holds the delay statistics of an airline, route or rain category, keyed by its name.
 type Delays = model.KV[string, Delay]
 
-// worse compares by mean delay, breaking ties by name.
-func worse(a, b Delays) int {
+// compareByMeanDelay compares by mean delay, breaking ties by name.
+func compareByMeanDelay(a, b Delays) int {
 	return cmp.Or(cmp.Compare(a.Value.Mean(), b.Value.Mean()), cmp.Compare(b.Key, a.Key))
 }
 

@@ -91,7 +91,7 @@ func runWith(t *testing.T, r direct.Runner, s Settings, build func(*model.Pipeli
 // buildHours leaves out all results but the hours.
 func buildHours(p *model.Pipeline, s Settings) model.PCollection[Results] {
 	departed, cancelled, bad := Read(p, s)
-	return gather(countedParts(Hourly(departed, s), cancelled, bad)...)
+	return mergePartialResults(partialResultsForAllRows(Hourly(departed, s), cancelled, bad)...)
 }
 
 // sorted returns hours in the form and order of the CSV file.

@@ -27,9 +27,9 @@ func Hourly(departed model.PCollection[Flight], s Settings) model.PCollection[re
 // pane of its window, which replaces the earlier ones.
 func Latest(panes model.PCollection[model.KV[string, Delay]]) model.PCollection[report.Hour] {
 	return transforms.Composite("Latest", panes, func(panes model.PCollection[model.KV[string, Delay]]) model.PCollection[report.Hour] {
-		numbered := transforms.Do(panes, number)
+		numbered := transforms.Do(panes, withPaneIndex)
 		whole := transforms.Window(numbered, model.WindowingStrategy{Windows: windowing.Global{}})
-		return transforms.Map(transforms.Reduce(whole, later), hour)
+		return transforms.Map(transforms.Reduce(whole, laterPane), toHourResult)
 	})
 }
 
@@ -45,19 +45,19 @@ type pane struct {
 	Delay Delay
 }
 
-func number(_ context.Context, e model.Element[model.KV[string, Delay]], out transforms.Output[model.KV[hourKey, pane]]) error {
+func withPaneIndex(_ context.Context, e model.Element[model.KV[string, Delay]], out transforms.Output[model.KV[hourKey, pane]]) error {
 	out.Emit(model.KVOf(hourKey{e.Value.Key, e.Window.Start, e.Window.End}, pane{e.Pane.Index, e.Value.Value}))
 	return nil
 }
 
-func later(a, b pane) pane {
+func laterPane(a, b pane) pane {
 	if b.Index > a.Index {
 		return b
 	}
 	return a
 }
 
-func hour(kv model.KV[hourKey, pane]) report.Hour {
+func toHourResult(kv model.KV[hourKey, pane]) report.Hour {
 	d := kv.Value.Delay
 	return report.Hour{
 		Origin:  kv.Key.Origin,

@@ -150,9 +150,9 @@ func printAndSaveResults(w io.Writer, out string, s Settings, found *Results, de
 	for _, h := range report.Worst(found.Hours, 10, 5) {
 		fmt.Fprintf(w, "  %-3s  %s  %7d  %6.2f min  %d min\n", h.Origin, h.Start.In(zone).Format("2006-01-02 15:04 MST"), h.Flights, h.Mean, h.Worst)
 	}
-	means(w, "Mean delay by rain, at the airport and in the hour in which flights left", found.Rain)
-	means(w, "Mean delay of each airline", found.Airlines)
-	means(w, "The worst routes with at least 100 flights", found.Routes)
+	printMeanDelays(w, "Mean delay by rain, at the airport and in the hour in which flights left", found.Rain)
+	printMeanDelays(w, "Mean delay of each airline", found.Airlines)
+	printMeanDelays(w, "The worst routes with at least 100 flights", found.Routes)
 	fmt.Fprintf(w, "\nThe stream, with the watermark %v behind and windows kept for %v:\n", s.Bound, s.Lateness)
 	fmt.Fprintf(w, "  %s on time, %s late, %s dropped as too late\n", formatThousands(delays.OnTime), formatThousands(delays.Late), formatThousands(delays.Dropped))
 	are := "are"
@@ -176,9 +176,9 @@ func pluralize(n int64, noun string) string {
 	return formatThousands(n) + " " + noun
 }
 
-// means prints mean delays, the largest first.
-func means(w io.Writer, title string, rows []Delays) {
-	slices.SortFunc(rows, func(a, b Delays) int { return worse(b, a) })
+// printMeanDelays prints mean delays, the largest first.
+func printMeanDelays(w io.Writer, title string, rows []Delays) {
+	slices.SortFunc(rows, func(a, b Delays) int { return compareByMeanDelay(b, a) })
 	fmt.Fprintf(w, "\n%s:\n", title)
 	for _, r := range rows {
 		fmt.Fprintf(w, "  %-27s  %7s flights  %6.2f min\n", r.Key, formatThousands(int64(r.Value.Flights)), r.Value.Mean())

@@ -21,8 +21,10 @@ type Flight struct {
 
 func (f Flight) eventTime() model.Timestamp { return model.TimestampOf(f.Scheduled) }
 
-// left returns the actual departure time.
-func (f Flight) left() time.Time { return f.Scheduled.Add(time.Duration(*f.Delay) * time.Minute) }
+// departureTime returns the actual departure time.
+func (f Flight) departureTime() time.Time {
+	return f.Scheduled.Add(time.Duration(*f.Delay) * time.Minute)
+}
 
 // Settings are the values of the flags.
 type Settings struct {
@@ -39,22 +41,22 @@ func Build(p *model.Pipeline, s Settings) model.PCollection[Results] {
 	departed, cancelled, bad := Read(p, s)
 	rain := ByRain(departed, ReadWeather(p, s.Weather))
 	airlines := ByAirline(departed, ReadAirlines(p, s.Airlines))
-	return gather(append(
-		countedParts(Hourly(departed, s), cancelled, bad),
-		partOf(rain, func(e model.Element[Delays]) Results { return Results{Rain: []Delays{e.Value}} }),
-		partOf(airlines, func(e model.Element[Delays]) Results { return Results{Airlines: []Delays{e.Value}} }),
-		partOf(transforms.Changes(WorstRoutes(departed, 100)), func(e model.Element[transforms.Change[[]Delays]]) Results {
+	return mergePartialResults(append(
+		partialResultsForAllRows(Hourly(departed, s), cancelled, bad),
+		toPartialResults(rain, func(e model.Element[Delays]) Results { return Results{Rain: []Delays{e.Value}} }),
+		toPartialResults(airlines, func(e model.Element[Delays]) Results { return Results{Airlines: []Delays{e.Value}} }),
+		toPartialResults(transforms.Changes(WorstRoutes(departed, 100)), func(e model.Element[transforms.Change[[]Delays]]) Results {
 			return Results{Routes: e.Value.New, Ranking: e.Pane.Index + 1}
 		}),
 	)...)
 }
 
-// countedParts returns the partial results that account for every input row: hourly delays, cancellations and bad rows.
-func countedParts(hours model.PCollection[report.Hour], cancelled model.PCollection[Flight], bad model.PCollection[csvio.BadRow]) []model.PCollection[Results] {
+// partialResultsForAllRows returns the partial results that account for every input row: hourly delays, cancellations and bad rows.
+func partialResultsForAllRows(hours model.PCollection[report.Hour], cancelled model.PCollection[Flight], bad model.PCollection[csvio.BadRow]) []model.PCollection[Results] {
 	return []model.PCollection[Results]{
-		partOf(hours, func(e model.Element[report.Hour]) Results { return Results{Hours: []report.Hour{e.Value}} }),
-		partOf(cancelled, func(model.Element[Flight]) Results { return Results{Cancelled: 1} }),
-		partOf(bad, func(e model.Element[csvio.BadRow]) Results { return Results{BadRows: []csvio.BadRow{e.Value}} }),
+		toPartialResults(hours, func(e model.Element[report.Hour]) Results { return Results{Hours: []report.Hour{e.Value}} }),
+		toPartialResults(cancelled, func(model.Element[Flight]) Results { return Results{Cancelled: 1} }),
+		toPartialResults(bad, func(e model.Element[csvio.BadRow]) Results { return Results{BadRows: []csvio.BadRow{e.Value}} }),
 	}
 }
 

@@ -25,13 +25,13 @@ type Results struct {
 	BadRows   []csvio.BadRow
 }
 
-// partOf converts each element to a partial Results value in the global window.
-func partOf[T any](c model.PCollection[T], convert func(model.Element[T]) Results) model.PCollection[Results] {
+// toPartialResults converts each element to a partial Results value in the global window.
+func toPartialResults[T any](c model.PCollection[T], convert func(model.Element[T]) Results) model.PCollection[Results] {
 	return transforms.Window(transforms.MapElement(c, convert), model.WindowingStrategy{Windows: windowing.Global{}})
 }
 
-// gather merges the partial results into one value, at the end of the input.
-func gather(parts ...model.PCollection[Results]) model.PCollection[Results] {
+// mergePartialResults merges the partial results into one value, at the end of the input.
+func mergePartialResults(parts ...model.PCollection[Results]) model.PCollection[Results] {
 	return transforms.CombineGlobally(transforms.Flatten(parts...), func() model.Combiner[Results, Results, Results] { return merger{} })
 }
 

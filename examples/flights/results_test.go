@@ -34,7 +34,7 @@ func TestResultsOfTheYear(t *testing.T) {
 		{"airlines", found.Airlines, sums(all, airlineOf(t))},
 		{"routes", found.Routes, worstRoutes(all)},
 	} {
-		slices.SortFunc(tc.got, func(a, b Delays) int { return worse(b, a) })
+		slices.SortFunc(tc.got, func(a, b Delays) int { return compareByMeanDelay(b, a) })
 		if diff := cmp.Diff(tc.want, tc.got); diff != "" {
 			t.Errorf("%s: the results differ from the plain computation's (-want +got):\n%s", tc.name, diff)
 		}
@@ -46,7 +46,7 @@ func sums(rows []expect.Row, name func(expect.Row) string) (delays []Delays) {
 	for name, d := range expect.By(rows, name) {
 		delays = append(delays, model.KVOf(name, Delay(d)))
 	}
-	slices.SortFunc(delays, func(a, b Delays) int { return worse(b, a) })
+	slices.SortFunc(delays, func(a, b Delays) int { return compareByMeanDelay(b, a) })
 	return delays
 }
 
@@ -82,7 +82,7 @@ func rainOf(t *testing.T) func(expect.Row) string {
 		if err != nil {
 			t.Fatal(err)
 		}
-		return rain(fell)
+		return rainCategory(fell)
 	}
 }
 
@@ -100,7 +100,7 @@ func airlineOf(t *testing.T) func(expect.Row) string {
 
 func TestRain(t *testing.T) {
 	for inches, want := range map[float64]string{0: "none", 0.01: "light", 0.1: "light", 0.11: "moderate", 0.3: "moderate", 0.31: "heavy"} {
-		if got := rain(inches); got != want {
+		if got := rainCategory(inches); got != want {
 			t.Errorf("%v inches: %s, want %s", inches, got, want)
 		}
 	}

@@ -24,5 +24,5 @@ func WorstRoutes(departed model.PCollection[Flight], atLeast int) model.PCollect
 		Windows: windowing.Global{},
 		Trigger: triggers.Always{}, // update the ranking for each new mean
 		Panes:   model.Retracting,
-	}), transforms.Top(10, worse))
+	}), transforms.Top(10, compareByMeanDelay))
 }

@@ -25,20 +25,20 @@ func ReadWeather(p *model.Pipeline, path string) model.PCollection[Weather] {
 // ByRain aggregates the delays by the rainfall at the airport at departure time.
 func ByRain(departed model.PCollection[Flight], weather model.PCollection[Weather]) model.PCollection[Delays] {
 	// Flights arrive in order of actual departure, so with that timestamp none is late for the join.
-	left := transforms.WithTimestamps(departed, func(f Flight) model.Timestamp { return model.TimestampOf(f.left()) })
+	left := transforms.WithTimestamps(departed, func(f Flight) model.Timestamp { return model.TimestampOf(f.departureTime()) })
 	flights := transforms.KeyBy(left, func(f Flight) string { return f.Origin })
 	hours := transforms.KeyBy(weather, func(w Weather) string { return w.Origin })
 	delays := transforms.JoinAsOf(flights, hours, func(_ string, f Flight, w Weather, found bool) model.KV[string, int] {
 		if !found {
 			return model.KVOf("not known", *f.Delay)
 		}
-		return model.KVOf(rain(w.Precip), *f.Delay)
+		return model.KVOf(rainCategory(w.Precip), *f.Delay)
 	}, transforms.ValidFor(2*time.Hour)) // the table has gaps
 	return transforms.CombinePerKey(delays, Stats)
 }
 
-// rain returns the meteorological category for an hour's rainfall.
-func rain(inches float64) string {
+// rainCategory returns the meteorological category for an hour's rainfall.
+func rainCategory(inches float64) string {
 	switch {
 	case inches == 0:
 		return "none"

@@ -29,7 +29,7 @@ func main() {
 		Options: local.Options{Status: "localhost:8080"},
 		Build: func(p *model.Pipeline) error {
 			numbers := transforms.GenerateSequence(p, source.Sequence{Unbounded: true, Count: 2000, Per: time.Second}, model.Name("Orders"))
-			Rank(transforms.Map(numbers, madeUp))
+			Rank(transforms.Map(numbers, syntheticProduct))
 			return nil
 		},
 	}.Main()
@@ -55,14 +55,14 @@ func Rank(products model.PCollection[string]) queries.Table[string, []Seller] {
 	sellers := transforms.Map(sales, func(s model.KV[string, int64]) model.KV[string, Seller] {
 		return model.KVOf("hour", Seller{s.Key, s.Value})
 	})
-	return queries.Publish(transforms.CombinePerKey(sellers, transforms.Top(20, better), model.Name("Ranking")), "top", thisHour)
+	return queries.Publish(transforms.CombinePerKey(sellers, transforms.Top(20, compareByUnitsSold), model.Name("Ranking")), "top", thisHour)
 }
 
-func better(a, b Seller) int {
+func compareByUnitsSold(a, b Seller) int {
 	return cmp.Or(cmp.Compare(a.Sold, b.Sold), cmp.Compare(b.Product, a.Product))
 }
 
-// madeUp returns a synthetic product for order n. The distribution is heavily skewed.
-func madeUp(n int64) string {
+// syntheticProduct returns a synthetic product for order n. The distribution is heavily skewed.
+func syntheticProduct(n int64) string {
 	return fmt.Sprint("product-", int(math.Pow(1000, rand.New(rand.NewPCG(uint64(n), 0)).Float64())))
 }

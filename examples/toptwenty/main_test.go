@@ -17,7 +17,7 @@ func TestRankingIsEmittedBeforeTheHourEnds(t *testing.T) {
 		const orders = 5000
 		var p model.Pipeline
 		numbers := transforms.GenerateSequence(&p, source.Sequence{Unbounded: true, Count: 1000, Per: time.Second})
-		top := Rank(transforms.Map(transforms.Filter(numbers, func(n int64) bool { return n < orders }), madeUp))
+		top := Rank(transforms.Map(transforms.Filter(numbers, func(n int64) bool { return n < orders }), syntheticProduct))
 		job, err := local.Start(t.Context(), &p, local.Options{})
 		if err != nil {
 			t.Fatal(err)
@@ -28,13 +28,13 @@ func TestRankingIsEmittedBeforeTheHourEnds(t *testing.T) {
 
 		sold := map[string]int64{}
 		for n := range int64(orders) {
-			sold[madeUp(n)]++
+			sold[syntheticProduct(n)]++
 		}
 		var want []Seller
 		for product, n := range sold {
 			want = append(want, Seller{product, n})
 		}
-		slices.SortFunc(want, func(a, b Seller) int { return better(b, a) })
+		slices.SortFunc(want, func(a, b Seller) int { return compareByUnitsSold(b, a) })
 		if row, _, err := top.Get(t.Context(), job, "hour"); err != nil || !slices.Equal(row.Value, want[:20]) {
 			t.Errorf("the ranking is %v, %v\nwant %v", row.Value, err, want[:20])
 		}

@@ -49,8 +49,8 @@ func (o Options) AddFixedFlags(fs *flag.FlagSet) {
 	})
 }
 
-// AddYieldingFlags defines the yielding flags, whose names a program may reuse for its own flags. They set the fields of o.
-func (o Options) AddYieldingFlags(fs *flag.FlagSet) {
+// AddOverridableFlags defines the yielding flags, whose names a program may reuse for its own flags. They set the fields of o.
+func (o Options) AddOverridableFlags(fs *flag.FlagSet) {
 	DurationFlag(fs, o.StopTimeout, "stop-timeout", "`duration` after which a graceful stop is aborted; the next start resumes from the last checkpoint (default none)", 0)
 	fs.StringVar(o.CheckpointStorage, "checkpoint-storage", *o.CheckpointStorage, "`URL` of an object store to which checkpoints are uploaded, so that they survive the loss of this machine (default none)")
 	fs.BoolVar(o.CommitAfterUpload, "commit-after-upload", *o.CommitAfterUpload, "commit output only after its checkpoint is uploaded")

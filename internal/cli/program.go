@@ -51,7 +51,7 @@ type Program struct {
 func (p *Program) DefineFlags() (fixed, yielding *flag.FlagSet) {
 	fixed, yielding = flag.NewFlagSet("", flag.ContinueOnError), flag.NewFlagSet("", flag.ContinueOnError)
 	p.Options.AddFixedFlags(fixed)
-	p.Options.AddYieldingFlags(yielding)
+	p.Options.AddOverridableFlags(yielding)
 	p.Options.addStatusAccessFlags(yielding, p.Launched)
 	p.Backend.AddFlags(fixed, yielding)
 	fixed.BoolVar(&p.explain, "explain", false, "print the execution plan and the guarantee of each sink, and exit")

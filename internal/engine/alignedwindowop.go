@@ -50,9 +50,9 @@ type alignedWindowOp struct {
 	prefetcher      prefetcher
 }
 
-// A slowPathRow is an input record that needs special handling: it arrived after the end of its window slice, or its
+// A slowPathRecord is an input record that needs special handling: it arrived after the end of its window slice, or its
 // memory size is being sampled.
-type slowPathRow struct {
+type slowPathRecord struct {
 	row any // a *Record
 	// add adds the record's value to its key's accumulator in t and returns the key's index in t.
 	add func(t *backend.Table, row any, start accumulatorInit) backend.Entry
@@ -168,7 +168,7 @@ func (*alignedWindowOp) Hold() model.Timestamp { return model.MaxTimestamp }
 
 // tableForSlice returns the table that accumulates n elements of slice s. It returns nil if the watermark has reached
 // the end of s, so that some of its windows may have fired, or if a memory size sample is due. The caller must
-// then use addSlowPathRow.
+// then use addSlowPathRecord.
 func (g *alignedWindowOp) tableForSlice(s model.Window, n int64) *backend.Table {
 	if s.End <= g.watermark || g.unfiredSlices.ShouldSampleSize() {
 		return nil
@@ -230,11 +230,11 @@ func (g *alignedWindowOp) slicesOf(w model.Window) []model.Window {
 
 // addLateElements handles n elements of a slice whose end the watermark has reached. They are added to the slice if any
 // of its windows has not fired. Each fired window emits a late pane for them, and each expired window drops them.
-func (g *alignedWindowOp) addLateElements(s model.Window, n int64, row *slowPathRow) {
+func (g *alignedWindowOp) addLateElements(s model.Window, n int64, row *slowPathRecord) {
 	kept, dropped := false, g.op.Counts.Dropped
 	for _, w := range g.windowsOf(s) {
 		switch {
-		case w.End > g.watermark || g.isPendingForKey(w, row):
+		case w.End > g.watermark || g.isUnfiredForKey(w, row):
 			kept = true
 		case g.strategy.Expiry(w) <= g.watermark:
 			g.op.Counts.Dropped += n
@@ -247,24 +247,24 @@ func (g *alignedWindowOp) addLateElements(s model.Window, n int64, row *slowPath
 		}
 	}
 	if g.op.Counts.Dropped > dropped {
-		g.op.recordDroppedRow(row.row, g.watermark)
+		g.op.reportDroppedRecord(row.row, g.watermark)
 	}
 	if kept {
 		g.op.Counts.OnTime += n
 		g.openSlice(s)
-		i := addRowToTable(g.unfiredSlices, g.lastTable, row, initOpenAccumulator)
+		i := addRecordToTable(g.unfiredSlices, g.lastTable, row, initOpenAccumulator)
 		if g.total != nil {
-			g.total.addLateRow(s, i, row)
+			g.total.addLateRecord(s, i, row)
 		}
 	}
 }
 
-func (g *alignedWindowOp) fireLatePane(w model.Window, row *slowPathRow) {
+func (g *alignedWindowOp) fireLatePane(w model.Window, row *slowPathRecord) {
 	t, fresh := g.firedWindows.Window(w)
 	if fresh {
 		g.expiring.add(g.strategy.Expiry(w), w)
 	}
-	i := addRowToTable(g.firedWindows, t, row, initFiredAccumulator)
+	i := addRecordToTable(g.firedWindows, t, row, initFiredAccumulator)
 	if g.op.task.checkStoreFailure() { // the pane would miss earlier elements
 		return
 	}
@@ -321,7 +321,7 @@ func (g *alignedWindowOp) Advance(_ int, watermark model.Timestamp) {
 }
 
 func (g *alignedWindowOp) fireWindow(w model.Window) {
-	g.resetGroupWatermarksBefore(w)
+	g.resetKeyGroupWatermarksBefore(w)
 	parts := g.slicesOf(w)
 	t := g.unfiredSlices.Lookup(parts[0])
 	shared := g.hasSharedSlices(w, parts)
@@ -335,13 +335,13 @@ func (g *alignedWindowOp) fireWindow(w model.Window) {
 		g.setCurrentWindow(w)
 		if g.selectRunningTotal(parts) {
 			g.accumulatorLoad = g.total.slideTo(parts, g.unfiredSlices)
-			t, order = g.total.paneTable(), g.total
+			t, order = g.total.accumulatorsToFire(), g.total
 		} else {
 			t = g.mergeSlices(parts)
 		}
 	}
 	if t != nil && t.Len() > 0 {
-		g.op.countDueKeys(t.Len())
+		g.op.addToStepWork(t.Len())
 		g.fireOnTimePanes(w, t, order)
 	}
 	g.dropFinishedSlices(w)
@@ -452,7 +452,7 @@ func (g *alignedWindowOp) fireOnTimePanes(w model.Window, t *backend.Table, orde
 		return !g.op.Failed()
 	}
 	if order != nil {
-		for _, i := range order.orderedEntries() {
+		for _, i := range order.keyIndexesInFiringOrder() {
 			if !fire(i) {
 				break
 			}

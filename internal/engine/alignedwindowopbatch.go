@@ -26,7 +26,7 @@ func (g *alignedWindowOp) canFireBatched(t *backend.Table) bool {
 	if g.op.Node.Traits.Pairs && g.op.task.isTracing() {
 		return false
 	}
-	return g.acc.out.fireBatch != nil && t.Len() >= minBatchedPanes && g.groupWatermarks == nil && g.op.staysBatched()
+	return g.acc.out.fireBatch != nil && t.Len() >= minBatchedPanes && g.groupWatermarks == nil && g.op.isBatchedToEndOfStage()
 }
 
 // fireBatched emits a pane for each key of t. The order argument is the running total that produced t, which
@@ -49,7 +49,7 @@ func (g *alignedWindowOp) fireBatched(w model.Window, pane model.Pane, t *backen
 		g.acc.out.fireBatch(&r.out, &g.firing, accs, entries)
 	}
 	if order != nil {
-		for entries := range slices.Chunk(order.orderedEntries(), MaxBatchLen) {
+		for entries := range slices.Chunk(order.keyIndexesInFiringOrder(), MaxBatchLen) {
 			if fire(entries); g.op.Failed() {
 				return
 			}

@@ -11,10 +11,10 @@ import (
 // This file lets alignedWindowOp's key groups be at different watermarks, which happens while the task yields to a
 // barrier (partialadvance.go) and after a restore.
 
-// partialAdvance implements [yieldingReceiver]. A PartialAdvance identifies a window only by its end, so ok is false
+// watermarkAdvanceProgress implements [interruptibleReceiver]. A PartialWatermarkAdvance identifies a window only by its end, so ok is false
 // between two windows with the same end.
-func (g *alignedWindowOp) partialAdvance() (PartialAdvance, bool) {
-	m := g.op.partialAdvanceForAllKeyGroups(g.watermark)
+func (g *alignedWindowOp) watermarkAdvanceProgress() (PartialWatermarkAdvance, bool) {
+	m := g.op.uniformWatermarkProgress(g.watermark)
 	if g.due.earliestTime() <= g.watermark || g.maxGroupWatermark > g.watermark {
 		return m, false
 	}
@@ -30,28 +30,28 @@ func (g *alignedWindowOp) partialAdvance() (PartialAdvance, bool) {
 
 // yield suspends the firing of a spilled window, because new elements will modify its tables. The window is requeued
 // and later fires for the remaining key groups.
-func (g *alignedWindowOp) yield(m PartialAdvance) {
+func (g *alignedWindowOp) yield(m PartialWatermarkAdvance) {
 	g.groupWatermarks = nil
 	if g.spilledFiring.WindowMerger != nil {
 		g.spilledFiring.Stop()
 		g.enqueueWindow(g.spilledFiring.window)
 		g.spilledFiring = spilledWindowIterator{}
-		g.setGroupWatermarks(m)
+		g.setKeyGroupWatermarks(m)
 	}
 }
 
-func (g *alignedWindowOp) receiveYielded(port int, batch any) bool {
+func (g *alignedWindowOp) receiveAheadOfBarrier(port int, batch any) bool {
 	g.Receive(port, batch)
 	return true
 }
 
-// setGroupWatermarks records the watermark up to which each key group has fired its windows.
-func (g *alignedWindowOp) setGroupWatermarks(groups ...PartialAdvance) {
+// setKeyGroupWatermarks records the watermark up to which each key group has fired its windows.
+func (g *alignedWindowOp) setKeyGroupWatermarks(groups ...PartialWatermarkAdvance) {
 	g.groupWatermarks = make([]model.Timestamp, g.op.task.cfg.KeyGroups)
 	for _, m := range groups {
 		g.maxGroupWatermark = max(g.maxGroupWatermark, m.At)
 		for group := m.First; group < m.End; group++ {
-			g.groupWatermarks[group] = m.groupWatermark(group)
+			g.groupWatermarks[group] = m.keyGroupWatermark(group)
 		}
 	}
 }
@@ -66,8 +66,8 @@ func (g *alignedWindowOp) hasFiredForKey(w model.Window, hash uint64) bool {
 	return g.groupWatermarks[backend.KeyGroup(hash, len(g.groupWatermarks))] >= w.End
 }
 
-// isPendingForKey reports whether w has yet to fire for the record's key although the watermark has reached its end.
-func (g *alignedWindowOp) isPendingForKey(w model.Window, row *slowPathRow) bool {
+// isUnfiredForKey reports whether w has yet to fire for the record's key although the watermark has reached its end.
+func (g *alignedWindowOp) isUnfiredForKey(w model.Window, row *slowPathRecord) bool {
 	return g.groupWatermarks != nil && !g.hasFiredForKey(w, reflect.ValueOf(row.row).Elem().FieldByName("Hash").Uint())
 }
 
@@ -77,19 +77,19 @@ func (g *alignedWindowOp) firstUnfiredKeyGroup(w model.Window) int {
 	if g.groupWatermarks == nil {
 		return 0
 	}
-	m := g.op.partialAdvanceForAllKeyGroups(w.End)
+	m := g.op.uniformWatermarkProgress(w.End)
 	for m.Fired < m.End && g.groupWatermarks[m.Fired] >= w.End {
 		m.Fired++
 	}
 	return m.Fired
 }
 
-// resetGroupWatermarksBefore discards the per-key-group watermarks if none of them has reached the end of w.
-func (g *alignedWindowOp) resetGroupWatermarksBefore(w model.Window) {
+// resetKeyGroupWatermarksBefore discards the per-key-group watermarks if none of them has reached the end of w.
+func (g *alignedWindowOp) resetKeyGroupWatermarksBefore(w model.Window) {
 	if g.groupWatermarks == nil {
 		return
 	}
-	if m := g.op.partialAdvanceForAllKeyGroups(w.End); m.First == m.End || slices.Max(g.groupWatermarks[m.First:m.End]) < w.End {
+	if m := g.op.uniformWatermarkProgress(w.End); m.First == m.End || slices.Max(g.groupWatermarks[m.First:m.End]) < w.End {
 		g.groupWatermarks = nil
 	}
 }

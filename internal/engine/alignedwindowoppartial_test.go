@@ -33,7 +33,7 @@ func yieldsOf(t *testing.T, windows ...model.Window) (yields []int) {
 	for task.pause.paused = true; task.pause.paused; {
 		task.pause = pauseState{inResumableCall: true, work: maxStepWork}
 		g.Advance(0, 10)
-		if m, ok := g.partialAdvance(); ok && task.pause.paused {
+		if m, ok := g.watermarkAdvanceProgress(); ok && task.pause.paused {
 			if slices.Max(append(unfired[:m.Fired:m.Fired], 0)) > 0 || !slices.Equal(unfired[m.Fired:], all[m.Fired:]) {
 				t.Errorf("it yields at %+v, where %v of %v are still to fire", m, unfired, all)
 			}

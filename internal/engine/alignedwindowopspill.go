@@ -24,20 +24,20 @@ func sliceValueKind(acc *aggregator, slides bool) backend.ValueKind {
 	return kind
 }
 
-// addSlowPathRow processes a record that is late for slice s or whose size is sampled (tableForSlice returned nil).
-func (g *alignedWindowOp) addSlowPathRow(s model.Window, n int64, row *slowPathRow) {
+// addSlowPathRecord processes a record that is late for slice s or whose size is sampled (tableForSlice returned nil).
+func (g *alignedWindowOp) addSlowPathRecord(s model.Window, n int64, row *slowPathRecord) {
 	if s.End <= g.watermark {
 		g.addLateElements(s, n, row)
 	} else {
 		g.op.Counts.OnTime += n
 		g.openSlice(s)
-		addRowToTable(g.unfiredSlices, g.lastTable, row, initOpenAccumulator)
+		addRecordToTable(g.unfiredSlices, g.lastTable, row, initOpenAccumulator)
 	}
 	g.evictExcess()
 }
 
-// addRowToTable adds a record to table t of ws, and samples the accumulator's memory size if a sample is due.
-func addRowToTable(ws *backend.Windows, t *backend.Table, row *slowPathRow, start accumulatorInit) backend.Entry {
+// addRecordToTable adds a record to table t of ws, and samples the accumulator's memory size if a sample is due.
+func addRecordToTable(ws *backend.Windows, t *backend.Table, row *slowPathRecord, start accumulatorInit) backend.Entry {
 	if !ws.ShouldSampleSize() {
 		return row.add(t, row.row, start)
 	}
@@ -54,7 +54,7 @@ func (g *alignedWindowOp) fireNextKeys() {
 	w := g.spilledFiring.window
 	g.setCurrentWindow(w)
 	if g.spilledFiring.Next(g.merged) {
-		g.op.countDueKeys(g.merged.Len())
+		g.op.addToStepWork(g.merged.Len())
 		g.fireOnTimePanes(w, g.merged, nil)
 		g.clearMergedSlices()
 		return

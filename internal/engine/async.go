@@ -127,9 +127,9 @@ func (o *Op) InputWatermark() model.Timestamp { return o.task.inputWatermark }
 // StepCount returns the number of steps the task has started. It is valid only if Config.Ready is set.
 func (o *Op) StepCount() uint64 { return o.task.steps }
 
-// advanceWhileAsyncCapacity advances processing time one timer at a time while the asynchronous operators have
+// fireTimersWhileAsyncHasCapacity advances processing time one timer at a time while the asynchronous operators have
 // capacity. This keeps a repeating timer from catching up on a long interval in a single step.
-func (t *Task) advanceWhileAsyncCapacity(now model.Timestamp) {
+func (t *Task) fireTimersWhileAsyncHasCapacity(now model.Timestamp) {
 	for t.now < now && t.err == nil && t.AsyncCapacity() > 0 {
 		t.now = min(now, max(t.receiver.NextProcessingTime(), t.now+1))
 		t.traceTime()
@@ -197,11 +197,11 @@ func (t *Task) resubmitInFlight(out model.Timestamp) {
 			continue
 		}
 		o.inFlight.EachCheckpointed(func(c *backend.TaskCell) {
-			t.setOrigin(c.Group())
+			t.setOriginKeyGroup(c.Group())
 			o.async.Resume(c.V)
 		})
 	}
-	t.clearOrigin()
+	t.clearOriginKeyGroup()
 	t.clearInFlight()
 }
 

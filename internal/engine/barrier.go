@@ -112,7 +112,7 @@ func (t *Task) processBarrier(id uint64) {
 		s.sendBarrier(id)
 	}
 	t.takeSnapshot(id)
-	t.pauseAfterYield()
+	t.pauseAgainAfterBarrier()
 }
 
 // A Snapshot is a task's part of a checkpoint, excluding the state held by its [backend.Store].
@@ -120,9 +120,9 @@ type Snapshot struct {
 	Barrier uint64
 	// Watermark is the task's input watermark, Out its output watermark, and Now its processing time.
 	Watermark, Out, Now model.Timestamp
-	// PartialAdvance records how far the task got in firing the windows and timers due by Watermark. It is nil if all
+	// PartialWatermarkAdvance records how far the task got in firing the windows and timers due by Watermark. It is nil if all
 	// of them have fired.
-	PartialAdvance *PartialAdvance
+	PartialAdvance *PartialWatermarkAdvance
 	// Splits are the unread parts of the splits that the task reads.
 	Splits []Split
 	// Ended lists the splits finished since the previous snapshot. It is set only for a [source.Acknowledging]

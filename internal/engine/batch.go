@@ -42,8 +42,8 @@ func SendsAccumulators(n *model.Node) bool {
 // record type that cannot be encoded.
 func NewBatchCoder(n *model.Node, port int) (BatchCoder, error) {
 	batch := n.Spec.(ExchangeSpec).Batch(n, port)
-	if s, ok := batch.(sideBatch); ok {
-		return newSideCoder(s.element)
+	if s, ok := batch.(sideInputBatchType); ok {
+		return newSideInputBatchCoder(s.element)
 	}
 	// Use reflection on the row type to avoid instantiating generic code for each type.
 	records := reflect.TypeOf(batch).Elem()
@@ -51,24 +51,24 @@ func NewBatchCoder(n *model.Node, port int) (BatchCoder, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &rowCoder{records, rows, rows.Decode}, nil
+	return &recordBatchCoder{records, rows, rows.Decode}, nil
 }
 
-// A rowCoder encodes Records.
-type rowCoder struct {
+// A recordBatchCoder encodes Records.
+type recordBatchCoder struct {
 	records reflect.Type
 	rows    *coder.Untyped // coder for the Rows slice
 	decode  decoder
 }
 
-func (c *rowCoder) Schema() *coder.Schema { return c.rows.Schema() }
+func (c *recordBatchCoder) Schema() *coder.Schema { return c.rows.Schema() }
 
-func (c *rowCoder) From(stored *coder.Schema) (BatchCoder, error) {
+func (c *recordBatchCoder) From(stored *coder.Schema) (BatchCoder, error) {
 	decode, err := migratingDecoder(c.rows, stored)
-	return &rowCoder{c.records, c.rows, decode}, err
+	return &recordBatchCoder{c.records, c.rows, decode}, err
 }
 
-func (c *rowCoder) Append(dst []byte, batch any) ([]byte, error) {
+func (c *recordBatchCoder) Append(dst []byte, batch any) ([]byte, error) {
 	records := reflect.ValueOf(batch).Elem()
 	dst, err := c.rows.Append(dst, records.Field(0).Addr().Interface())
 	if err != nil {
@@ -77,7 +77,7 @@ func (c *rowCoder) Append(dst []byte, batch any) ([]byte, error) {
 	return records.Field(1).Addr().Interface().(*Updates).encode(dst), nil
 }
 
-func (c *rowCoder) Decode(src []byte, spare any) (batch any, rows int, err error) {
+func (c *recordBatchCoder) Decode(src []byte, spare any) (batch any, rows int, err error) {
 	v := reflect.ValueOf(spare)
 	if spare == nil {
 		v = reflect.New(c.records)
@@ -93,22 +93,22 @@ func (c *rowCoder) Decode(src []byte, spare any) (batch any, rows int, err error
 	return v.Interface(), list.Len(), nil
 }
 
-// A sideBatch describes the batches of a side input port, whose records point to values of type element.
+// A sideInputBatchType describes the batches of a side input port, whose records point to values of type element.
 // [ExchangeSpec.Batch] returns it for such ports.
-type sideBatch struct{ element reflect.Type }
+type sideInputBatchType struct{ element reflect.Type }
 
-// A sideCoder encodes the Records of a side input.
-type sideCoder struct {
+// A sideInputBatchCoder encodes the Records of a side input.
+type sideInputBatchCoder struct {
 	head   *coder.Untyped // coder for sideHead
 	value  *coder.Untyped
 	decode decoder // decodes one value
 }
 
-func (c *sideCoder) Schema() *coder.Schema { return c.value.Schema() }
+func (c *sideInputBatchCoder) Schema() *coder.Schema { return c.value.Schema() }
 
-func (c *sideCoder) From(stored *coder.Schema) (BatchCoder, error) {
+func (c *sideInputBatchCoder) From(stored *coder.Schema) (BatchCoder, error) {
 	decode, err := migratingDecoder(c.value, stored)
-	return &sideCoder{c.head, c.value, decode}, err
+	return &sideInputBatchCoder{c.head, c.value, decode}, err
 }
 
 // A sideHead is the header that precedes each side input value on the wire.
@@ -118,7 +118,7 @@ type sideHead struct {
 	Meta model.Meta
 }
 
-func newSideCoder(element reflect.Type) (BatchCoder, error) {
+func newSideInputBatchCoder(element reflect.Type) (BatchCoder, error) {
 	head, err := coder.ForType(reflect.TypeFor[sideHead]())
 	if err != nil {
 		return nil, err
@@ -127,11 +127,11 @@ func newSideCoder(element reflect.Type) (BatchCoder, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &sideCoder{head, value, value.Decode}, nil
+	return &sideInputBatchCoder{head, value, value.Decode}, nil
 }
 
-func (c *sideCoder) Append(dst []byte, batch any) (_ []byte, err error) {
-	rows := batch.(*Records[sideRow]).Rows
+func (c *sideInputBatchCoder) Append(dst []byte, batch any) (_ []byte, err error) {
+	rows := batch.(*Records[sideInputRecord]).Rows
 	for i := range rows {
 		r := &rows[i]
 		if dst, err = c.head.Append(dst, &sideHead{r.hasElement, len(r.retractions), r.meta}); err != nil {
@@ -154,23 +154,23 @@ func (c *sideCoder) Append(dst []byte, batch any) (_ []byte, err error) {
 	return dst, nil
 }
 
-func (c *sideCoder) Decode(src []byte, spare any) (batch any, n int, err error) {
-	rows, ok := spare.(*Records[sideRow])
+func (c *sideInputBatchCoder) Decode(src []byte, spare any) (batch any, n int, err error) {
+	rows, ok := spare.(*Records[sideInputRecord])
 	if !ok {
-		rows = new(Records[sideRow])
+		rows = new(Records[sideInputRecord])
 	}
 	for len(src) > 0 {
 		var h sideHead
 		if src, err = c.head.Decode(src, &h); err != nil {
 			return nil, 0, err
 		}
-		r := sideRow{hasElement: h.Has, sideElement: sideElement{meta: h.Meta}}
+		r := sideInputRecord{hasElement: h.Has, sideInputElement: sideInputElement{meta: h.Meta}}
 		for range h.Back {
 			var b sideHead
 			if src, err = c.head.Decode(src, &b); err != nil {
 				return nil, 0, err
 			}
-			e := sideElement{meta: b.Meta}
+			e := sideInputElement{meta: b.Meta}
 			if e.v, src, err = c.decodeValue(src); err != nil {
 				return nil, 0, err
 			}
@@ -186,7 +186,7 @@ func (c *sideCoder) Decode(src []byte, spare any) (batch any, n int, err error) 
 	return rows, len(rows.Rows), nil
 }
 
-func (c *sideCoder) decodeValue(src []byte) (v any, rest []byte, err error) {
+func (c *sideInputBatchCoder) decodeValue(src []byte) (v any, rest []byte, err error) {
 	v = reflect.New(c.value.Type()).Interface()
 	rest, err = c.decode(src, v)
 	return v, rest, err

@@ -23,8 +23,8 @@ type wakeupScheduler interface {
 	runWakeup(due queueEntry[backend.Entry], clock int)
 }
 
-// A perKeyAdvancer completes an interrupted watermark advance for individual keys, so that they can accept elements.
-type perKeyAdvancer struct {
+// A perKeyWatermarkAdvancer completes an interrupted watermark advance for individual keys, so that they can accept elements.
+type perKeyWatermarkAdvancer struct {
 	wakeupScheduler
 	op        *Op
 	keys      *backend.Table
@@ -35,7 +35,7 @@ type perKeyAdvancer struct {
 // receive advances the keys of a batch to the input watermark, and then processes the batch. It returns false if the
 // task must pause first; the task then repeats the call. It uses reflection because calls are rare and generic code would be
 // instantiated for each type.
-func (c perKeyAdvancer) receive(port int, batch any) (taken bool) {
+func (c perKeyWatermarkAdvancer) receive(port int, batch any) (taken bool) {
 	step, target := *c.watermark, c.op.FirstInputWatermark()
 	defer func() { *c.watermark = step }()
 	rows, done := reflect.ValueOf(batch).Elem().FieldByName("Rows"), map[any]bool{}
@@ -47,10 +47,10 @@ func (c perKeyAdvancer) receive(port int, batch any) (taken bool) {
 		done[key.Interface()] = true
 		k, known := c.keys.Open(rows.Index(i).FieldByName("Hash").Uint(), key)
 		*c.watermark = step
-		if known && !c.advanceKey(k, backend.EventTime, target) {
+		if known && !c.fireDueWorkForKey(k, backend.EventTime, target) {
 			return false
 		}
-		if *c.watermark = target; known && !c.advanceKey(k, backend.ProcessingTime, c.op.task.now) {
+		if *c.watermark = target; known && !c.fireDueWorkForKey(k, backend.ProcessingTime, c.op.task.now) {
 			return false
 		}
 		c.op.evictExcess(c.keys)
@@ -61,9 +61,9 @@ func (c perKeyAdvancer) receive(port int, batch any) (taken bool) {
 	return true
 }
 
-// advanceKey runs a key's wakeups up to the given time, in order. It returns false if the step's work limit is
+// fireDueWorkForKey runs a key's wakeups up to the given time, in order. It returns false if the step's work limit is
 // reached.
-func (c perKeyAdvancer) advanceKey(k backend.Entry, clock int, to model.Timestamp) bool {
+func (c perKeyWatermarkAdvancer) fireDueWorkForKey(k backend.Entry, clock int, to model.Timestamp) bool {
 	var q windowHeap[backend.Entry]
 	note := func(w model.Window) {
 		if at := c.wakeupTime(k, w, clock); at <= to {
@@ -83,7 +83,7 @@ func (c perKeyAdvancer) advanceKey(k backend.Entry, clock int, to model.Timestam
 			*c.watermark = max(*c.watermark, due.at)
 		}
 		c.runWakeup(due, clock)
-		if c.op.countDueKeys(1); c.op.task.workLimitReached() && !c.op.Failed() {
+		if c.op.addToStepWork(1); c.op.task.workLimitReached() && !c.op.Failed() {
 			return false
 		}
 		note(due.window)

@@ -144,9 +144,9 @@ func (g *keyedOp) rewindWindow(w *keyedWindow, offset time.Duration) {
 			turn(&w.extra.timers[clock].items[i].at)
 		}
 	}
-	slots := g.stateSlots(w)
+	slots := g.cellStates(w)
 	for i, spec := range g.layout.Specs {
-		if s, ok := slots[i].(binding.Expiring); ok && spec.Expires() && spec.Clock == clock {
+		if s, ok := slots[i].(binding.ExpiringCellState); ok && spec.Expires() && spec.Clock == clock {
 			s.EachExpiry(turn)
 		}
 	}

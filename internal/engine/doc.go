@@ -45,7 +45,7 @@
 //   - [QueryableTable] serves interactive queries.
 //
 // The aggregations refer to keys and accumulators by table index ([backend.Entry]); their generic code is confined to typed.go.
-// triggerOp and keyedOp share windowChunks and windowLists for per-key windows. All state lives in package backend. The
+// triggerOp and keyedOp share windowAllocator and windowLists for per-key windows. All state lives in package backend. The
 // operators form one package because they depend on task internals, such as the cursor and exchange outputs, that should not be
 // exported.
 package engine

@@ -89,10 +89,10 @@ func (o *Op) emitsBatches() bool {
 	return len(o.consumers) > 0 && !(o.QuarantineEnabled() && o.task.cfg.PoisonFilter.Armed())
 }
 
-// staysBatched reports whether o's output remains batched to the end of the stage.
-func (o *Op) staysBatched() bool {
+// isBatchedToEndOfStage reports whether o's output remains batched to the end of the stage.
+func (o *Op) isBatchedToEndOfStage() bool {
 	for _, next := range o.consumers {
-		if next.unpacksBatches || len(next.consumers) > 0 && !next.staysBatched() {
+		if next.unpacksBatches || len(next.consumers) > 0 && !next.isBatchedToEndOfStage() {
 			return false
 		}
 	}
@@ -123,7 +123,7 @@ type fillFunc func(ctx context.Context, times []model.Timestamp) (int, source.St
 //
 //go:noinline
 func (o *Op) batchPollFunc(r untypedReader, e *Elements, f fillFunc, read pollFunc) pollFunc {
-	wrapper, wraps := r.(fillReporter)
+	wrapper, wraps := r.(batchReadReporter)
 	// A bounded source does not run out of data, so a short batch must not end the poll. That would emit a watermark, and
 	// make lateness depend on the reader's buffers.
 	bounded := o.Node.Spec.(SourceSpec).Bounded()
@@ -156,11 +156,11 @@ func (o *Op) batchPollFunc(r untypedReader, e *Elements, f fillFunc, read pollFu
 	}
 }
 
-// writeBatches makes a sink operator accept batches. The write function calls [sink.AllWriter]'s WriteAll on a
+// enableBatchWrites makes a sink operator accept batches. The write function calls [sink.AllWriter]'s WriteAll on a
 // batch's Values.
 //
 //go:noinline
-func (o *Op) writeBatches(write func(values any, m *sink.Metas) error) {
+func (o *Op) enableBatchWrites(write func(values any, m *sink.Metas) error) {
 	w := o.Node.Inputs[0].Windowing
 	if !w.Assigned && !isGlobalWindowFn(w.Strategy.Windows) { // each element needs its own window assignment
 		return

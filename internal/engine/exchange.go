@@ -70,8 +70,8 @@ func newExchangeOutput[R any](op *Op, port int) *exchangeOutput[R] {
 	return o
 }
 
-// appendRowForTask appends a record to the batch for a downstream task. The caller must fill the record before the next call.
-func appendRowForTask[R any](o *exchangeOutput[R], task int) *R {
+// appendRecordForTask appends a record to the batch for a downstream task. The caller must fill the record before the next call.
+func appendRecordForTask[R any](o *exchangeOutput[R], task int) *R {
 	b := o.batches[task]
 	if b == nil || len(b.Rows) == cap(b.Rows) {
 		b = batchWithCapacity(o, task, b)

@@ -113,19 +113,19 @@ func combineReceiver[K comparable, V, A, O any](s *CombineSpec[K, V, A, O], op *
 		}
 	}
 	if usesCombinerLifting(op.Node) {
-		return newAggregationReceiver(op, acc, portHandler{aligned: alignedRowHandler[K](fold.Merge, nil)})
+		return newAggregationReceiver(op, acc, portHandler{aligned: alignedWindowBatchHandler[K](fold.Merge, nil)})
 	}
 	add := func(into *A, part *V) { *into = c.Add(*into, *part) }
 	remove := func(into *A, part *V) { *into = inverse.Subtract(*into, *part) }
 	drop := newDroppedEmitter[K, V](op, outs)
-	return newAggregationReceiver(op, acc, portHandler{alignedRowHandler[K](add, drop), triggerRowHandler[K](add, remove, drop)})
+	return newAggregationReceiver(op, acc, portHandler{alignedWindowBatchHandler[K](add, drop), triggerOpBatchHandler[K](add, remove, drop)})
 }
 
 // newRecomputingReceiver returns a Receiver for combiners that cannot subtract a value. It retains all values and
 // recomputes the result without the retracted ones. With a Retractor, it retains fewer values.
 func newRecomputingReceiver[K comparable, V, A, O any](s *CombineSpec[K, V, A, O], op *Op, outs [][]any, next Emit[model.KV[K, O]]) Receiver {
 	c := s.Combiner
-	fold, add, remove := retainAllFold[V](), retainValue[V], valueRemover[V](op, s.Encode, false)
+	fold, add, remove := listAccumulatorOps[V](), appendToListAccumulator[V], valueRemover[V](op, s.Encode, false)
 	read := func(values *[]V) O {
 		acc := c.New()
 		for _, v := range *values {
@@ -137,7 +137,7 @@ func newRecomputingReceiver[K comparable, V, A, O any](s *CombineSpec[K, V, A, O
 		by := r.Retracting()
 		fold.Merge, add, remove, read = by.Join, by.Put, by.Take, by.Read
 	}
-	return newAggregationReceiver(op, newAggregator[K](fold, singleResultEmitter(next, read)), portHandler{triggered: triggerRowHandler[K](add, remove, newDroppedEmitter[K, V](op, outs))})
+	return newAggregationReceiver(op, newAggregator[K](fold, singleResultEmitter(next, read)), portHandler{triggered: triggerOpBatchHandler[K](add, remove, newDroppedEmitter[K, V](op, outs))})
 }
 
 // A Retractor is a [model.Combiner] with an alternative accumulator for inputs that have retractions.
@@ -153,17 +153,17 @@ type Retracting[V, O any] struct {
 	Read func(acc *[]V) O
 }
 
-// retainAllFold returns the operations of an accumulator that keeps every value in a list.
+// listAccumulatorOps returns the operations of an accumulator that keeps every value in a list.
 //
 //go:noinline
-func retainAllFold[V any]() *backend.AccumulatorOps[[]V] {
+func listAccumulatorOps[V any]() *backend.AccumulatorOps[[]V] {
 	return &backend.AccumulatorOps[[]V]{
 		Init:  func(into *[]V) { *into = nil },
 		Merge: func(into, from *[]V) { *into = append(*into, *from...) },
 	}
 }
 
-func retainValue[V any](into *[]V, part *V) { *into = append(*into, *part) }
+func appendToListAccumulator[V any](into *[]V, part *V) { *into = append(*into, *part) }
 
 // valueRemover returns a function that removes one value whose encoding equals the retracted value's. It searches
 // linearly from the end, because recently changed values are the most likely to change again. If lent is set,
@@ -263,7 +263,7 @@ func groupReceiver[K comparable, V any](s *GroupSpec[K, V], op *Op, outs [][]any
 		// Clip the slice, so that values appended later do not appear in a sequence that user code retained.
 		return slices.Values(slices.Clip(*values))
 	})
-	fold := retainAllFold[V]()
+	fold := listAccumulatorOps[V]()
 	acc := newAggregator[K](fold, out)
 	acc.tables, acc.appends = tableOpsFor[K](fold), true
 	// A sequence is saved as a slice of its values.
@@ -279,7 +279,7 @@ func groupReceiver[K comparable, V any](s *GroupSpec[K, V], op *Op, outs [][]any
 		},
 	}
 	drop := newDroppedEmitter[K, V](op, outs)
-	return newAggregationReceiver(op, acc, portHandler{alignedRowHandler[K](retainValue[V], drop), triggerRowHandler[K](retainValue[V], valueRemover[V](op, s.Encode, true), drop)})
+	return newAggregationReceiver(op, acc, portHandler{alignedWindowBatchHandler[K](appendToListAccumulator[V], drop), triggerOpBatchHandler[K](appendToListAccumulator[V], valueRemover[V](op, s.Encode, true), drop)})
 }
 
 // A CoGroupSpec describes two collections grouped by a common key.
@@ -360,7 +360,7 @@ func coGroupReceiver[K comparable, A, B, O any](s *CoGroupSpec[K, A, B, O], op *
 	addB := func(into *Both[A, B], part *B) { into.B = append(into.B, *part) }
 	dropA, dropB := newDroppedEmitter[K, A](op, outs), newDroppedEmitter[K, B](op, outs)
 	return newAggregationReceiver(op, acc,
-		portHandler{alignedRowHandler[K](addA, dropA), triggerRowHandler[K](addA, func(into *Both[A, B], part *A) { removeA(&into.A, part) }, dropA)},
-		portHandler{alignedRowHandler[K](addB, dropB), triggerRowHandler[K](addB, func(into *Both[A, B], part *B) { removeB(&into.B, part) }, dropB)},
+		portHandler{alignedWindowBatchHandler[K](addA, dropA), triggerOpBatchHandler[K](addA, func(into *Both[A, B], part *A) { removeA(&into.A, part) }, dropA)},
+		portHandler{alignedWindowBatchHandler[K](addB, dropB), triggerOpBatchHandler[K](addB, func(into *Both[A, B], part *B) { removeB(&into.B, part) }, dropB)},
 	)
 }

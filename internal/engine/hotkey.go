@@ -2,8 +2,8 @@ package engine
 
 import "reflect"
 
-// sampledRows is the approximate number of records that a HotKeySampler samples.
-const sampledRows = 256
+// hotKeySampleSize is the approximate number of records that a HotKeySampler samples.
+const hotKeySampleSize = 256
 
 // A HotKeySampler finds the most frequent key in a sample of records. It formats keys, which costs as much as processing
 // thousands of elements, so use it only occasionally. The zero value is empty.
@@ -20,7 +20,7 @@ func (t *HotKeySampler) Add(batch any) (enough bool) {
 		t.counts = map[string]int{}
 	}
 	rows := reflect.ValueOf(batch).Elem().FieldByName("Rows")
-	for i := 0; i < rows.Len(); i += max(1, rows.Len()/sampledRows) {
+	for i := 0; i < rows.Len(); i += max(1, rows.Len()/hotKeySampleSize) {
 		row, keyed := rows.Index(i).Addr().Interface().(keyedElement)
 		if !keyed {
 			return true
@@ -32,7 +32,7 @@ func (t *HotKeySampler) Add(batch any) (enough bool) {
 			t.mostFrequent = text
 		}
 	}
-	return t.samples >= sampledRows/4
+	return t.samples >= hotKeySampleSize/4
 }
 
 // MostFrequent returns the most frequent key and its fraction of the sampled records, which is 0 if the records have no keys.

@@ -34,7 +34,7 @@ func (t *Task) hasFinishedInitialLoad() bool {
 		if t.floor < model.MaxTimestamp || len(t.readers) == 0 && !t.expectsMoreSplits {
 			return false // more splits may follow, or the end-of-input message will signal it
 		}
-		return t.hasEmittedInitialCalls()
+		return t.hasEmittedInitialAsyncResults()
 	}
 	if !t.in.allLoaded() {
 		return false
@@ -42,7 +42,7 @@ func (t *Task) hasFinishedInitialLoad() bool {
 	if s, ok := t.receiver.(*sideInputOp); ok && !s.initialWindowsProcessed() {
 		return false
 	}
-	return t.hasEmittedInitialCalls()
+	return t.hasEmittedInitialAsyncResults()
 }
 
 // initialWindowsProcessed reports whether all windows that were waiting for side inputs when this method was first called
@@ -55,9 +55,9 @@ func (s *sideInputOp) initialWindowsProcessed() bool {
 	return len(s.groups) == 0 || s.groups[0].number > s.newestInitialGroup
 }
 
-// hasEmittedInitialCalls reports whether the asynchronous operators have emitted the results of all calls that were
+// hasEmittedInitialAsyncResults reports whether the asynchronous operators have emitted the results of all calls that were
 // outstanding when this method was first called.
-func (t *Task) hasEmittedInitialCalls() bool {
+func (t *Task) hasEmittedInitialAsyncResults() bool {
 	if !t.hasAsync {
 		return true
 	}

@@ -37,8 +37,8 @@ func intervalJoinReceiver[K comparable, A, B, O any](s *IntervalJoinSpec[K, A, B
 		out = s.Pair(*k, *a, *b)
 		next(&meta, &out)
 	}
-	j.rows[0] = intervalJoinRowHandler(j, 0, newDroppedEmitter[K, A](op, outs), pair)
-	j.rows[1] = intervalJoinRowHandler(j, 1, newDroppedEmitter[K, B](op, outs), func(at model.Timestamp, k *K, b *B, a *A) { pair(at, k, a, b) })
+	j.rows[0] = intervalJoinBatchHandler(j, 0, newDroppedEmitter[K, A](op, outs), pair)
+	j.rows[1] = intervalJoinBatchHandler(j, 1, newDroppedEmitter[K, B](op, outs), func(at model.Timestamp, k *K, b *B, a *A) { pair(at, k, a, b) })
 	return j
 }
 
@@ -168,13 +168,13 @@ func newSliceTable[K comparable, T any]() (backend.Keys, backend.Values) {
 	})
 }
 
-// intervalJoinRowHandler returns the function that processes one side's batches. It calls pair for each element of the
+// intervalJoinBatchHandler returns the function that processes one side's batches. It calls pair for each element of the
 // other side that lies within the join interval.
 //
-// It is not inlined, for the same reason as alignedRowHandler.
+// It is not inlined, for the same reason as alignedWindowBatchHandler.
 //
 //go:noinline
-func intervalJoinRowHandler[K comparable, T, U any](j *intervalJoin, side int, drop droppedElementEmitter, pair func(at model.Timestamp, k *K, v *T, u *U)) func(batch any) {
+func intervalJoinBatchHandler[K comparable, T, U any](j *intervalJoin, side int, drop droppedElementEmitter, pair func(at model.Timestamp, k *K, v *T, u *U)) func(batch any) {
 	own, other := &j.sides[side], &j.sides[1-side]
 	var r *Record[K, T]
 	near := func(e *stamped[U]) { pair(max(r.At, e.At), &r.Key, &r.Part, &e.Value) }
@@ -196,7 +196,7 @@ func intervalJoinRowHandler[K comparable, T, U any](j *intervalJoin, side int, d
 			r = &rows[i]
 			from, to := r.At.Add(-other.maxMatchOffset), r.At.Add(own.maxMatchOffset)
 			if i%prefetchKeys == 0 {
-				j.prefetcher.loadRowHashes(batch, i)
+				j.prefetcher.loadKeyHashes(batch, i)
 				j.prefetcher.collectNonResidentKeys(own.last)
 				other.prefetch(&j.prefetcher, from, to)
 				own.prefetch(&j.prefetcher, r.At, r.At)
@@ -219,7 +219,7 @@ func intervalJoinRowHandler[K comparable, T, U any](j *intervalJoin, side int, d
 					if !found {
 						continue
 					}
-					if earlier := t.LoadEarlierParts(lists, k); earlier != nil {
+					if earlier := t.LoadValueChunks(lists, k); earlier != nil {
 						earlier.(*backend.Slab[stampedList[U]]).At(0).forEachInRange(from, to, near)
 					}
 					lists.(*backend.Slab[stampedList[U]]).At(k).forEachInRange(from, to, near)
@@ -386,7 +386,7 @@ func (j *intervalJoin) Receive(port int, batch any) {
 // dropLate drops a record that is behind the watermark.
 func (j *intervalJoin) dropLate(row any, drop droppedElementEmitter) {
 	j.op.Counts.Dropped++
-	j.op.recordDroppedRow(row, j.watermark)
+	j.op.reportDroppedRecord(row, j.watermark)
 	if drop != nil {
 		drop(row, model.GlobalWindow, j.watermark, model.TooLate)
 	}

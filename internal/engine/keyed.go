@@ -85,7 +85,7 @@ func keyedSender[K comparable, V any](op *Op, port int, hash func(*K) uint64) an
 	out := newExchangeOutput[KeyedElement[K, V]](op, port)
 	return ExplodeWindows(op, op.Node.Inputs[port].Windowing, Emit[model.KV[K, V]](func(m *model.Meta, kv *model.KV[K, V]) {
 		h := hash(&kv.Key)
-		r := appendRowForTask(out, out.writer.taskOf(h))
+		r := appendRecordForTask(out, out.writer.taskOf(h))
 		r.Hash, r.Key, r.Meta, r.Value = h, kv.Key, *m, kv.Value
 	}))
 }
@@ -93,7 +93,7 @@ func keyedSender[K comparable, V any](op *Op, port int, hash func(*K) uint64) an
 func keyedReceiver[K comparable, V any](s *KeyedSpec[K, V], op *Op, outs [][]any) Receiver {
 	g, drop := newKeyedOp(op, s.Layout, new(backend.Index[K])), newDroppedEmitter[K, V](op, outs)
 	calls := s.Calls(op, outs, g.frame)
-	g.processBatch = func(batch any) { processKeyedRows(g, batch, calls.Process, drop) }
+	g.processBatch = func(batch any) { processKeyedRecords(g, batch, calls.Process, drop) }
 	g.setCallbacks(calls.OnTimer, calls.OnExpiry)
 	return g
 }
@@ -116,8 +116,8 @@ func (g *keyedOp) setCallbacks(onTimer, onExpiry func(m *model.Meta, f *KeyedFir
 	})
 }
 
-// processKeyedRows processes the records of a batch. It is the generic part of keyedOp.
-func processKeyedRows[K comparable, V any](g *keyedOp, batch any, process func(m *model.Meta, e *KeyedElement[K, V]) error, drop droppedElementEmitter) {
+// processKeyedRecords processes the records of a batch. It is the generic part of keyedOp.
+func processKeyedRecords[K comparable, V any](g *keyedOp, batch any, process func(m *model.Meta, e *KeyedElement[K, V]) error, drop droppedElementEmitter) {
 	keys := g.keys.Keys.(*backend.Index[K])
 	rows := batch.(*Records[KeyedElement[K, V]]).Rows
 	for i := range rows {
@@ -125,7 +125,7 @@ func processKeyedRows[K comparable, V any](g *keyedOp, batch any, process func(m
 			return
 		}
 		if i%prefetchKeys == 0 && g.shouldPrefetch() {
-			g.prefetcher.loadRowHashes(batch, i)
+			g.prefetcher.loadKeyHashes(batch, i)
 			g.prefetch(g.prefetcher.prefetchKeys(g.keys))
 		}
 		r := &rows[i]
@@ -167,12 +167,12 @@ func processKeyedRows[K comparable, V any](g *keyedOp, batch any, process func(m
 func newKeyedOp(op *Op, layout *binding.Layout, keys backend.Keys) *keyedOp {
 	w := windowingOf(op.Node)
 	g := &keyedOp{
-		op:        op,
-		layout:    layout,
-		strategy:  windowLifetimeOf(op, w),
-		watermark: model.MinTimestamp,
-		now:       model.MinTimestamp,
-		freeSlots: make([][]binding.Slot, len(layout.Specs)),
+		op:             op,
+		layout:         layout,
+		strategy:       windowLifetimeOf(op, w),
+		watermark:      model.MinTimestamp,
+		now:            model.MinTimestamp,
+		freeCellStates: make([][]binding.CellState, len(layout.Specs)),
 	}
 	g.windows.windowLists, g.windows.cells = newWindowLists(g, w, false), len(layout.Specs)
 	g.keys = backend.OpenSpillable(op.store(), op.declareState("cells", g.newCodec), keys, g, g, keyedEntrySize)

@@ -10,16 +10,16 @@ import (
 // keyedAccess implements [binding.Access] for the callbacks of a keyedOp.
 type keyedAccess keyedOp
 
-// Slot implements [binding.Access]. It returns the contents of state cell i for reading, or nil if the cell is empty.
-func (a *keyedAccess) Slot(i int) binding.Slot {
+// CellState implements [binding.Access]. It returns the contents of state cell i for reading, or nil if the cell is empty.
+func (a *keyedAccess) CellState(i int) binding.CellState {
 	return a.call.slots[i]
 }
 
 // Change implements [binding.Access]. It returns the contents of state cell i for writing, allocating them if necessary.
-func (a *keyedAccess) Change(i int) binding.Slot {
+func (a *keyedAccess) Change(i int) binding.CellState {
 	slots := a.call.slots
 	if slots[i] == nil {
-		slots[i] = (*keyedOp)(a).newSlot(i)
+		slots[i] = (*keyedOp)(a).newCellState(i)
 	}
 	return slots[i]
 }
@@ -27,9 +27,9 @@ func (a *keyedAccess) Change(i int) binding.Slot {
 // Drop implements [binding.Access]. It clears state cell i.
 func (a *keyedAccess) Drop(i int) {
 	if slots := a.call.slots; slots[i] != nil {
-		(*keyedOp)(a).recycleSlot(i, slots[i])
+		(*keyedOp)(a).recycleCellState(i, slots[i])
 		slots[i] = nil
-		a.windows.journals.invalidateColumn(a.call.w.number, i)
+		a.windows.journals.markCollectionForRewrite(a.call.w.number, i)
 	}
 }
 

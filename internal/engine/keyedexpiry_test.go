@@ -229,7 +229,7 @@ func TestMergedWindowsReleaseExpiredState(t *testing.T) {
 		if k.err() != nil || k.openWindowCount != 1 {
 			t.Fatalf("%d windows, %v", k.openWindowCount, k.err())
 		}
-		slots := k.windows.cellsOf(k.windows.singleWindow(0))
+		slots := k.windows.cellStatesOf(k.windows.singleWindow(0))
 		if there := slots[1] != nil; there != (at < 35) || slots[0] == nil {
 			t.Errorf("at %d, is it there: %v", at, there)
 		}

@@ -22,7 +22,7 @@ type keyedOp struct {
 	onTimer      func(*model.Meta, *KeyedFiring) error
 	onExpiry     func(*model.Meta, *KeyedFiring) error
 	frame        *binding.Frame
-	processBatch func(batch any) // calls processKeyedRows
+	processBatch func(batch any) // calls processKeyedRecords
 
 	watermark, now    model.Timestamp
 	inputEnded        bool          // the watermark has passed the expiry of the global window
@@ -38,8 +38,8 @@ type keyedOp struct {
 
 	call              keyedCall
 	firing            KeyedFiring
-	freeSlots         [][]binding.Slot // free list of cell states, per state cell
-	freeTimersAndTTLs []*timersAndTTLs // free list
+	freeCellStates    [][]binding.CellState // free list of cell states, per state cell
+	freeTimersAndTTLs []*timersAndTTLs      // free list
 
 	prefetchBuf []backend.Entry // keys to prefetch
 	prefetcher  prefetcher
@@ -128,7 +128,7 @@ func (w *keyedWindow) readTimersAndTTLs() *timersAndTTLs {
 type keyedCall struct {
 	k              backend.Entry
 	w              *keyedWindow
-	slots          []binding.Slot // w's cell states, cached to avoid a lookup on each state access
+	slots          []binding.CellState // w's cell states, cached to avoid a lookup on each state access
 	meta           model.Meta
 	at             model.Timestamp // event time
 	windowExpiring bool            // the window is expiring
@@ -136,9 +136,9 @@ type keyedCall struct {
 
 // setCurrentWindow makes w the window of the current callback.
 func (g *keyedOp) setCurrentWindow(w *keyedWindow) {
-	g.call.w, g.call.slots = w, g.windows.cellsOf(w.number)
+	g.call.w, g.call.slots = w, g.windows.cellStatesOf(w.number)
 	if g.windows.journals.isTracking() {
-		g.trackCallChanges(w)
+		g.trackCallbackStateChanges(w)
 	}
 }
 
@@ -284,13 +284,13 @@ func (g *keyedOp) storeOrRemoveWindow(w *keyedWindow) {
 	switch {
 	case g.op.Failed():
 	case !g.call.isEmpty():
-		if !g.isStored(w) {
+		if !g.isInKeyWindowList(w) {
 			g.storeWindow(w)
 		}
 		if g.scheduleWakeups(w); w.extra != nil && w.extra.isEmpty() { // otherwise a key that once had a timer would keep the memory forever
 			g.releaseTimersAndTTLs(w)
 		}
-	case g.isStored(w):
+	case g.isInKeyWindowList(w):
 		g.removeWindow(w)
 	default:
 		g.recycleWindow(w)

@@ -31,7 +31,7 @@ func (g *keyedOp) prefetch(keys []backend.Entry) {
 		}
 	}
 	for _, w := range windows {
-		for _, s := range g.stateSlots(w) {
+		for _, s := range g.cellStates(w) {
 			if s != nil && s.Empty() {
 				seen++
 			}

@@ -98,15 +98,15 @@ func (g *keyedOp) purgeExpiredValues(w *keyedWindow, last bool) {
 		if !g.hasTTL[clock] || !last && w.readTimersAndTTLs().expires[clock] > now {
 			continue
 		}
-		expires, slots := never, g.stateSlots(w)
+		expires, slots := never, g.cellStates(w)
 		for i, spec := range g.layout.Specs {
 			if spec.TTL == 0 || int(spec.Clock) != clock || slots[i] == nil {
 				continue
 			}
 			next := spec.Expire(slots[i], now)
-			g.windows.journals.invalidateColumn(w.number, i)
+			g.windows.journals.markCollectionForRewrite(w.number, i)
 			if slots[i].Empty() {
-				g.recycleSlot(i, slots[i])
+				g.recycleCellState(i, slots[i])
 				slots[i] = nil
 				continue
 			}
@@ -169,21 +169,23 @@ func (g *keyedOp) expireKeyWindows(k backend.Entry) {
 	}
 }
 
-// partialAdvance implements [yieldingReceiver].
-func (g *keyedOp) partialAdvance() (PartialAdvance, bool) {
-	return g.op.partialAdvanceForAllKeyGroups(g.watermark), true
+// watermarkAdvanceProgress implements [interruptibleReceiver].
+func (g *keyedOp) watermarkAdvanceProgress() (PartialWatermarkAdvance, bool) {
+	return g.op.uniformWatermarkProgress(g.watermark), true
 }
 
-func (g *keyedOp) yield(PartialAdvance) { g.justRestored, g.now = false, max(g.now, g.op.task.now) }
+func (g *keyedOp) yield(PartialWatermarkAdvance) {
+	g.justRestored, g.now = false, max(g.now, g.op.task.now)
+}
 
-func (g *keyedOp) receiveYielded(port int, batch any) bool {
+func (g *keyedOp) receiveAheadOfBarrier(port int, batch any) bool {
 	g.now, g.inputEnded = max(g.now, g.op.task.now), g.op.FirstInputWatermark() >= g.strategy.Expiry(model.GlobalWindow)
-	return perKeyAdvancer{g, g.op, g.keys, &g.windows.windowLists, &g.watermark}.receive(port, batch)
+	return perKeyWatermarkAdvancer{g, g.op, g.keys, &g.windows.windowLists, &g.watermark}.receive(port, batch)
 }
 
-// canExtendAdvance reports whether the target of an interrupted watermark advance may be raised from `from` to `to`.
+// canRaiseTargetWatermark reports whether the target of an interrupted watermark advance may be raised from `from` to `to`.
 // The target must not cross the end of the global window, or timers would see the end of the input too early.
-func (g *keyedOp) canExtendAdvance(from, to model.Timestamp) bool {
+func (g *keyedOp) canRaiseTargetWatermark(from, to model.Timestamp) bool {
 	end := g.strategy.Expiry(model.GlobalWindow)
 	return from >= end || to < end
 }

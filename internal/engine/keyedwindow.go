@@ -11,7 +11,7 @@ import (
 // keyedWindows holds the open windows of all keys, with one cell state per window and state cell.
 type keyedWindows struct {
 	windowLists
-	windowChunks[keyedWindow, binding.Slot]
+	windowAllocator[keyedWindow, binding.CellState]
 }
 
 // find returns k's open window w, or nil. The key must be in memory, which is true of all queued keys.
@@ -28,8 +28,10 @@ func (p *keyedWindows) find(k backend.Entry, w model.Window) *keyedWindow {
 	return nil
 }
 
-// stateSlots returns the state of each of w's state cells, which is nil for an empty cell.
-func (g *keyedOp) stateSlots(w *keyedWindow) []binding.Slot { return g.windows.cellsOf(w.number) }
+// cellStates returns the state of each of w's state cells, which is nil for an empty cell.
+func (g *keyedOp) cellStates(w *keyedWindow) []binding.CellState {
+	return g.windows.cellStatesOf(w.number)
+}
 
 // newWindow allocates a window without adding it to its key's window list.
 func (g *keyedOp) newWindow(w model.Window) *keyedWindow {
@@ -40,8 +42,8 @@ func (g *keyedOp) newWindow(w model.Window) *keyedWindow {
 	return o
 }
 
-// isStored reports whether w has been added to its key's window list.
-func (g *keyedOp) isStored(w *keyedWindow) bool { return w.number != g.unstoredWindow }
+// isInKeyWindowList reports whether w has been added to its key's window list.
+func (g *keyedOp) isInKeyWindowList(w *keyedWindow) bool { return w.number != g.unstoredWindow }
 
 // storeWindow adds w to the current key's window list.
 func (g *keyedOp) storeWindow(w *keyedWindow) {
@@ -82,9 +84,9 @@ func (w *keyedWindow) holdCount() (n int) {
 
 // freeWindow frees a window that is no longer stored, including its state.
 func (g *keyedOp) freeWindow(w *keyedWindow) {
-	for i, s := range g.stateSlots(w) {
+	for i, s := range g.cellStates(w) {
 		if s != nil {
-			g.recycleSlot(i, s)
+			g.recycleCellState(i, s)
 		}
 	}
 	g.recycleWindow(w)
@@ -95,7 +97,7 @@ func (g *keyedOp) recycleWindow(w *keyedWindow) {
 	if w.extra != nil {
 		g.releaseTimersAndTTLs(w)
 	}
-	if !g.isStored(w) {
+	if !g.isInKeyWindowList(w) {
 		g.unstoredWindow = 0
 	}
 	g.windows.journals.recordWindowClosed(w.number)
@@ -137,20 +139,20 @@ func (g *keyedOp) scheduleTTLExpiry(w *keyedWindow, clock int, t model.Timestamp
 	}
 }
 
-// newSlot returns an empty cell state for state cell i.
-func (g *keyedOp) newSlot(i int) (s binding.Slot) {
-	n := len(g.freeSlots[i])
+// newCellState returns an empty cell state for state cell i.
+func (g *keyedOp) newCellState(i int) (s binding.CellState) {
+	n := len(g.freeCellStates[i])
 	if n == 0 {
 		return g.layout.Specs[i].New()
 	}
-	s, g.freeSlots[i][n-1] = g.freeSlots[i][n-1], nil
-	g.freeSlots[i] = g.freeSlots[i][:n-1]
+	s, g.freeCellStates[i][n-1] = g.freeCellStates[i][n-1], nil
+	g.freeCellStates[i] = g.freeCellStates[i][:n-1]
 	return s
 }
 
-func (g *keyedOp) recycleSlot(i int, s binding.Slot) {
-	if len(g.freeSlots[i]) < maxFreeListLen && g.layout.Specs[i].Recycle(s) {
-		g.freeSlots[i] = append(g.freeSlots[i], s)
+func (g *keyedOp) recycleCellState(i int, s binding.CellState) {
+	if len(g.freeCellStates[i]) < maxFreeListLen && g.layout.Specs[i].Recycle(s) {
+		g.freeCellStates[i] = append(g.freeCellStates[i], s)
 	}
 }
 
@@ -166,7 +168,7 @@ func (g *keyedOp) findOrMergeWindow(w model.Window) *keyedWindow {
 	if len(g.windows.openWindows(k)) > 0 {
 		g.unstoredWindow = 0
 		g.openWindowCount++
-		g.windows.journals.markMergeableModified(k, i, w)
+		g.windows.journals.markMergeCandidatesModified(k, i, w)
 		i, merged, err := g.windows.insertMerging(k, i, o.number, w)
 		if err != nil {
 			g.op.failCurrentElement(err)
@@ -179,7 +181,7 @@ func (g *keyedOp) findOrMergeWindow(w model.Window) *keyedWindow {
 	switch {
 	case g.strategy.Expiry(o.window) > g.watermark: // perhaps because it was merged with an open window
 		return o
-	case g.isStored(o):
+	case g.isInKeyWindowList(o):
 		g.detachWindow(o)
 	default:
 		g.recycleWindow(o)
@@ -200,10 +202,10 @@ func (g *keyedOp) extendWindow(n backend.Entry, target model.Window) {
 // mergeWindows implements [windowOwner]. There are no timers to merge, since a DoFn with timers has no merging windows.
 func (g *keyedOp) mergeWindows(first, second backend.Entry) backend.Entry {
 	n, o := g.windows.at(first), g.windows.at(second)
-	into, replaces := g.stateSlots(n), g.windows.journals.recordMerge(first, second)
-	for i, s := range g.stateSlots(o) {
+	into, replaces := g.cellStates(n), g.windows.journals.recordMerge(first, second)
+	for i, s := range g.cellStates(o) {
 		if s != nil && !replaces && (into[i] == nil || g.layout.Specs[i].Kind != binding.KindBag) { // a Bag only appends
-			g.windows.journals.invalidateColumn(first, i)
+			g.windows.journals.markCollectionForRewrite(first, i)
 		}
 		switch {
 		case s == nil:
@@ -211,7 +213,7 @@ func (g *keyedOp) mergeWindows(first, second backend.Entry) backend.Entry {
 			into[i] = s
 		default:
 			g.layout.Specs[i].Merge(into[i], s)
-			g.recycleSlot(i, s)
+			g.recycleCellState(i, s)
 		}
 	}
 	n.latestTimestamp = max(n.latestTimestamp, o.latestTimestamp)

@@ -25,19 +25,19 @@ const (
 	recordBig             // a window header; keeps the collections of any window with the same bounds
 	recordMoved           // a window header; takes the collections of the oldest detached window
 	recordClear           // collection index: clears that collection in the window of the last header
-	recordPiece           // collection index, number of values in four bytes, chunk as a []byte
+	recordChunk           // collection index, number of values in four bytes, chunk as a []byte
 )
 
-// A columnOwner is an operator whose windows have collections that can be saved in chunks. Windows are identified by number.
-type columnOwner interface {
+// A chunkedStateOwner is an operator whose windows have collections that can be saved in chunks. Windows are identified by number.
+type chunkedStateOwner interface {
 	windowOwner
 	// appendOpenWindow appends the encoding of window n. If columns is false, its collections are encoded as empty.
 	appendOpenWindow(dst []byte, n backend.Entry, columns bool) ([]byte, error)
-	// appendPiece encodes or measures chunk p of a collection. It leaves p unchanged if the collection is empty.
-	appendPiece(dst []byte, n backend.Entry, column int, p *binding.Piece) ([]byte, error)
-	// moveColumns moves all collections from one window to another, whose collections must be empty.
-	moveColumns(to, from backend.Entry)
-	clearColumn(n backend.Entry, column int)
+	// appendCollectionChunk encodes or measures chunk p of a collection. It leaves p unchanged if the collection is empty.
+	appendCollectionChunk(dst []byte, n backend.Entry, column int, p *binding.ChunkRequest) ([]byte, error)
+	// moveCollections moves all collections from one window to another, whose collections must be empty.
+	moveCollections(to, from backend.Entry)
+	clearCollection(n backend.Entry, column int)
 	// discardWindow releases a window that belongs to no key.
 	discardWindow(n backend.Entry)
 }
@@ -45,14 +45,14 @@ type columnOwner interface {
 // largeKeyJournals checkpoints an operator's large keys incrementally, as journals of changes to their windows. It
 // implements [backend.JournalCodec].
 type largeKeyJournals struct {
-	owner   columnOwner
+	owner   chunkedStateOwner
 	lists   *windowLists
 	columns int // collections per window; some may always be empty
 	// keys holds the keys whose changes are tracked. If there are none, keys, touched and piecewise are nil.
 	keys      map[backend.Entry]*largeKey
-	touched   map[backend.Entry]*modifiedWindow  // by window number
-	piecewise map[backend.Entry]*piecewiseWindow // by window number
-	piece     binding.Piece                      // scratch
+	touched   map[backend.Entry]*modifiedWindow // by window number
+	piecewise map[backend.Entry]*chunkedWindow  // by window number
+	piece     binding.ChunkRequest              // scratch
 }
 
 // A largeKey is the change-tracking state of one key.
@@ -73,16 +73,16 @@ type modifiedWindow struct {
 	savedBounds model.Window
 }
 
-// A piecewiseWindow is a window whose collections are saved in chunks.
-type piecewiseWindow struct {
+// A chunkedWindow is a window whose collections are saved in chunks.
+type chunkedWindow struct {
 	key          *largeKey
 	logs         []binding.ChangeLog // one change log per collection
-	pieces       []pieceTotals
+	pieces       []chunkTotals
 	frame, bytes int // encoded size of the header and of the whole window
 }
 
-// A pieceTotals counts the values and bytes written in a collection's chunks since the collection was last cleared.
-type pieceTotals struct{ values, bytes int }
+// A chunkTotals counts the values and bytes written in a collection's chunks since the collection was last cleared.
+type chunkTotals struct{ values, bytes int }
 
 // isTracking reports whether changes are being tracked for any key.
 func (l *largeKeyJournals) isTracking() bool { return l.keys != nil }
@@ -110,8 +110,8 @@ func (l *largeKeyJournals) trackWindow(k, n backend.Entry, saved bool) {
 	key.touched, l.touched[n] = append(key.touched, t), t
 }
 
-// markMergeableModified marks as modified the windows of key k that may merge with w, whose insertion index is i.
-func (l *largeKeyJournals) markMergeableModified(k backend.Entry, i int, w model.Window) {
+// markMergeCandidatesModified marks as modified the windows of key k that may merge with w, whose insertion index is i.
+func (l *largeKeyJournals) markMergeCandidatesModified(k backend.Entry, i int, w model.Window) {
 	if !l.isTracking() || l.keys[k] == nil {
 		return
 	}
@@ -170,9 +170,9 @@ func (l *largeKeyJournals) changeLogs(n backend.Entry) []binding.ChangeLog {
 	return nil
 }
 
-// invalidateColumn records that a collection of window n must be rewritten in full, because its change log cannot
+// markCollectionForRewrite records that a collection of window n must be rewritten in full, because its change log cannot
 // represent the latest change.
-func (l *largeKeyJournals) invalidateColumn(n backend.Entry, column int) {
+func (l *largeKeyJournals) markCollectionForRewrite(n backend.Entry, column int) {
 	if l.isTracking() && l.piecewise[n] != nil {
 		l.piecewise[n].logs[column].Reset()
 	}
@@ -180,7 +180,7 @@ func (l *largeKeyJournals) invalidateColumn(n backend.Entry, column int) {
 
 func (l *largeKeyJournals) trackKey(k backend.Entry) *largeKey {
 	if l.keys == nil {
-		l.keys, l.touched, l.piecewise = map[backend.Entry]*largeKey{}, map[backend.Entry]*modifiedWindow{}, map[backend.Entry]*piecewiseWindow{}
+		l.keys, l.touched, l.piecewise = map[backend.Entry]*largeKey{}, map[backend.Entry]*modifiedWindow{}, map[backend.Entry]*chunkedWindow{}
 	}
 	l.keys[k] = new(largeKey)
 	return l.keys[k]
@@ -208,8 +208,8 @@ func (l *largeKeyJournals) Count(k backend.Entry) (count int) {
 	return count
 }
 
-// WriteParts implements [backend.JournalCodec]. It writes a key's journal records.
-func (l *largeKeyJournals) WriteParts(w *backend.PartWriter, k backend.Entry) (size int, err error) {
+// WriteJournalChunks implements [backend.JournalCodec]. It writes a key's journal records.
+func (l *largeKeyJournals) WriteJournalChunks(w *backend.JournalChunkWriter, k backend.Entry) (size int, err error) {
 	key, open := l.keys[k], l.lists.openWindows(k)
 	if key != nil {
 		err = l.writeModifiedWindows(w, key, len(open))
@@ -228,7 +228,7 @@ func (key *largeKey) size() int {
 }
 
 // writeModifiedWindows writes the key's modified windows to its journal. The open argument is the key's current window count.
-func (l *largeKeyJournals) writeModifiedWindows(w *backend.PartWriter, key *largeKey, open int) error {
+func (l *largeKeyJournals) writeModifiedWindows(w *backend.JournalChunkWriter, key *largeKey, open int) error {
 	for _, t := range key.touched { // write removals first, because another window may now have the same bounds
 		if !t.saved {
 			open--
@@ -273,7 +273,7 @@ func (l *largeKeyJournals) removalRecord(t *modifiedWindow) (record byte, leaves
 }
 
 // writeWindow writes window n. If the window is saved in chunks, record is the record type of its header.
-func (l *largeKeyJournals) writeWindow(w *backend.PartWriter, key *largeKey, n backend.Entry, record byte) (err error) {
+func (l *largeKeyJournals) writeWindow(w *backend.JournalChunkWriter, key *largeKey, n backend.Entry, record byte) (err error) {
 	b, start := l.piecewise[n], len(w.Records)
 	if b == nil {
 		if values := l.countValues(n); values < max(4, w.Bytes>>10) {
@@ -285,31 +285,31 @@ func (l *largeKeyJournals) writeWindow(w *backend.PartWriter, key *largeKey, n b
 			}
 			w.Records = w.Records[:start]
 		}
-		b = l.trackColumnChanges(key, n)
+		b = l.startChunkingWindow(key, n)
 	}
 	w.Records, err = l.owner.appendOpenWindow(append(w.Records, record), n, false)
 	b.frame = len(w.Records) - start
 	w.Cut()
 	for c := 0; c < l.columns && err == nil; c++ {
-		err = l.writeColumn(w, b, n, c)
+		err = l.writeCollectionChanges(w, b, n, c)
 	}
 	l.estimateSize(b, n)
 	return err
 }
 
-func (l *largeKeyJournals) trackColumnChanges(key *largeKey, n backend.Entry) *piecewiseWindow {
+func (l *largeKeyJournals) startChunkingWindow(key *largeKey, n backend.Entry) *chunkedWindow {
 	key.bigWindows++
-	l.piecewise[n] = &piecewiseWindow{key: key, logs: make([]binding.ChangeLog, l.columns), pieces: make([]pieceTotals, l.columns)}
+	l.piecewise[n] = &chunkedWindow{key: key, logs: make([]binding.ChangeLog, l.columns), pieces: make([]chunkTotals, l.columns)}
 	return l.piecewise[n]
 }
 
-// writeColumn writes the changes to one collection of a chunked window.
-func (l *largeKeyJournals) writeColumn(w *backend.PartWriter, b *piecewiseWindow, n backend.Entry, c int) error {
+// writeCollectionChanges writes the changes to one collection of a chunked window.
+func (l *largeKeyJournals) writeCollectionChanges(w *backend.JournalChunkWriter, b *chunkedWindow, n backend.Entry, c int) error {
 	log, size := &b.logs[c], &b.pieces[c]
-	values, end := l.measureColumn(n, c)
+	values, end := l.measureCollection(n, c)
 	if !log.Kept || values == 0 {
 		w.Records = binary.AppendUvarint(append(w.Records, recordClear), uint64(c))
-		*log, *size = binding.ChangeLog{}, pieceTotals{}
+		*log, *size = binding.ChangeLog{}, chunkTotals{}
 	}
 	if values == 0 {
 		return nil
@@ -320,13 +320,13 @@ func (l *largeKeyJournals) writeColumn(w *backend.PartWriter, b *piecewiseWindow
 			// Aim for an eighth of the size of a journal chunk, based on the average value size so far. Grow gradually
 			// while that estimate has few samples.
 			most := max(1, min(limit, size.values+1, w.Bytes/8*(size.values+1)/(size.bytes+1)))
-			l.piece = binding.Piece{Span: span, MaxValues: most}
+			l.piece = binding.ChunkRequest{Span: span, MaxValues: most}
 			start := len(w.Records)
-			if err := l.writePiece(w, n, c); err != nil {
+			if err := l.writeCollectionChunk(w, n, c); err != nil {
 				return err
 			}
 			bytes := len(w.Records) - start
-			if most > 1 && bytes > maxPieceParts*w.Bytes {
+			if most > 1 && bytes > maxChunkSizeMultiple*w.Bytes {
 				w.Records, limit = w.Records[:start], min(most, l.piece.Count)/(bytes/w.Bytes)
 				continue
 			}
@@ -341,15 +341,15 @@ func (l *largeKeyJournals) writeColumn(w *backend.PartWriter, b *piecewiseWindow
 	return nil
 }
 
-// maxPieceParts limits a collection chunk with several values to this multiple of the journal chunk size. Otherwise large
+// maxChunkSizeMultiple limits a collection chunk with several values to this multiple of the journal chunk size. Otherwise large
 // values that follow many small ones could produce a chunk that the spill store rejects.
-const maxPieceParts = 16
+const maxChunkSizeMultiple = 16
 
-// writePiece writes the journal record for the current chunk (l.piece) of collection c of window n.
-func (l *largeKeyJournals) writePiece(w *backend.PartWriter, n backend.Entry, c int) (err error) {
-	w.Records = append(binary.AppendUvarint(append(w.Records, recordPiece), uint64(c)), 0, 0, 0, 0)
+// writeCollectionChunk writes the journal record for the current chunk (l.piece) of collection c of window n.
+func (l *largeKeyJournals) writeCollectionChunk(w *backend.JournalChunkWriter, n backend.Entry, c int) (err error) {
+	w.Records = append(binary.AppendUvarint(append(w.Records, recordChunk), uint64(c)), 0, 0, 0, 0)
 	at := len(w.Records)
-	if w.Records, err = l.owner.appendPiece(append(w.Records, 0), n, c, &l.piece); err == nil {
+	if w.Records, err = l.owner.appendCollectionChunk(append(w.Records, 0), n, c, &l.piece); err == nil {
 		binary.BigEndian.PutUint32(w.Records[at-4:], uint32(l.piece.Count))
 		w.Records = writeBytesLength(w.Records, at)
 	}
@@ -357,27 +357,27 @@ func (l *largeKeyJournals) writePiece(w *backend.PartWriter, n backend.Entry, c 
 }
 
 // estimateSize recomputes the estimated size of a chunked window.
-func (l *largeKeyJournals) estimateSize(b *piecewiseWindow, n backend.Entry) {
+func (l *largeKeyJournals) estimateSize(b *chunkedWindow, n backend.Entry) {
 	size := b.frame
 	for c, p := range b.pieces {
-		values, _ := l.measureColumn(n, c)
+		values, _ := l.measureCollection(n, c)
 		size += int(float64(values) * float64(p.bytes) / float64(max(1, p.values)))
 	}
 	b.key.bigBytes += size - b.bytes
 	b.bytes = size
 }
 
-// measureColumn returns the number of values in a collection and the position after the last one.
-func (l *largeKeyJournals) measureColumn(n backend.Entry, column int) (values int, end int64) {
-	l.piece = binding.Piece{}
-	_, _ = l.owner.appendPiece(nil, n, column, &l.piece) // cannot fail: measuring encodes nothing
+// measureCollection returns the number of values in a collection and the position after the last one.
+func (l *largeKeyJournals) measureCollection(n backend.Entry, column int) (values int, end int64) {
+	l.piece = binding.ChunkRequest{}
+	_, _ = l.owner.appendCollectionChunk(nil, n, column, &l.piece) // cannot fail: measuring encodes nothing
 	return l.piece.Count, l.piece.To
 }
 
 // countValues returns the number of values in all collections of a window.
 func (l *largeKeyJournals) countValues(n backend.Entry) (sum int) {
 	for c := range l.columns {
-		values, _ := l.measureColumn(n, c)
+		values, _ := l.measureCollection(n, c)
 		sum += values
 	}
 	return sum

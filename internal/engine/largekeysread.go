@@ -22,7 +22,7 @@ type windowDecoder struct {
 
 var errCorruptJournal = errors.New("corrupt journal: record is inconsistent with the preceding records")
 
-// A journalReader rebuilds one key's windows from its journal. It implements [backend.PartReader].
+// A journalReader rebuilds one key's windows from its journal. It implements [backend.JournalChunkReader].
 type journalReader struct {
 	*largeKeyJournals
 	decode   windowDecoder
@@ -33,15 +33,15 @@ type journalReader struct {
 }
 
 // decoder returns a journal decoder that uses d to decode windows.
-func (l *largeKeyJournals) decoder(d windowDecoder) backend.PartsDecoder {
-	return func(k backend.Entry) backend.PartReader {
+func (l *largeKeyJournals) decoder(d windowDecoder) backend.JournalDecoder {
+	return func(k backend.Entry) backend.JournalChunkReader {
 		key := l.trackKey(k)
 		key.reading = true
 		return &journalReader{largeKeyJournals: l, decode: d, k: k, key: key}
 	}
 }
 
-// Read implements [backend.PartReader]. It applies journal records to the key's windows.
+// Read implements [backend.JournalChunkReader]. It applies journal records to the key's windows.
 func (j *journalReader) Read(src []byte) (err error) {
 	for len(src) > 0 && err == nil {
 		switch record := src[0]; record {
@@ -49,8 +49,8 @@ func (j *journalReader) Read(src []byte) (err error) {
 			src, err = j.readRemoval(src[1:], record)
 		case recordSmall, recordBig, recordMoved:
 			src, err = j.readWindow(src[1:], record)
-		case recordClear, recordPiece:
-			src, err = j.readColumn(src[1:], record)
+		case recordClear, recordChunk:
+			src, err = j.readCollectionRecord(src[1:], record)
 		default:
 			err = fmt.Errorf("unknown journal record type %d", record)
 		}
@@ -97,7 +97,7 @@ func (j *journalReader) readWindow(src []byte, record byte) (rest []byte, err er
 	if j.last = 0; record == recordSmall {
 		j.key.smallWindows, j.key.smallBytes = j.key.smallWindows+1, j.key.smallBytes+size
 	} else {
-		j.inheritColumns(n, old).frame, j.last = size, n
+		j.inheritChunkedCollections(n, old).frame, j.last = size, n
 	}
 	if old != 0 {
 		j.owner.discardWindow(old)
@@ -105,19 +105,19 @@ func (j *journalReader) readWindow(src []byte, record byte) (rest []byte, err er
 	return rest, nil
 }
 
-// inheritColumns marks window n as chunked. If the window that it replaces, old, is chunked, n takes over its collections.
-func (j *journalReader) inheritColumns(n, old backend.Entry) *piecewiseWindow {
+// inheritChunkedCollections marks window n as chunked. If the window that it replaces, old, is chunked, n takes over its collections.
+func (j *journalReader) inheritChunkedCollections(n, old backend.Entry) *chunkedWindow {
 	b := j.piecewise[old]
 	if b == nil {
-		return j.trackColumnChanges(j.key, n)
+		return j.startChunkingWindow(j.key, n)
 	}
-	j.owner.moveColumns(n, old)
+	j.owner.moveCollections(n, old)
 	delete(j.piecewise, old)
 	j.piecewise[n] = b
 	return b
 }
 
-func (j *journalReader) readColumn(src []byte, record byte) (rest []byte, err error) {
+func (j *journalReader) readCollectionRecord(src []byte, record byte) (rest []byte, err error) {
 	r := fieldReader{src: src}
 	saved := r.readUint()
 	if r.err != nil || j.last == 0 || saved >= uint64(len(j.decode.columns)) {
@@ -126,8 +126,8 @@ func (j *journalReader) readColumn(src []byte, record byte) (rest []byte, err er
 	c, b := j.decode.columns[saved], j.piecewise[j.last]
 	if record == recordClear {
 		if c >= 0 {
-			j.owner.clearColumn(j.last, c)
-			b.pieces[c] = pieceTotals{}
+			j.owner.clearCollection(j.last, c)
+			b.pieces[c] = chunkTotals{}
 		}
 		return r.rest(), nil
 	}
@@ -143,7 +143,7 @@ func (j *journalReader) readColumn(src []byte, record byte) (rest []byte, err er
 	return r.rest(), err
 }
 
-// Close implements [backend.PartReader].
+// Close implements [backend.JournalChunkReader].
 func (j *journalReader) Close() (size int, err error) {
 	if len(j.detached) > 0 {
 		return 0, errCorruptJournal
@@ -155,7 +155,7 @@ func (j *journalReader) Close() (size int, err error) {
 			continue
 		}
 		for c := range b.logs {
-			values, end := j.measureColumn(n, c)
+			values, end := j.measureCollection(n, c)
 			b.logs[c] = binding.ChangeLog{Kept: values > 0, End: end}
 		}
 		j.estimateSize(b, n)

@@ -166,7 +166,7 @@ func preAggregateBatch[K comparable, V, A any](l *liftedCombiner[K, V, A], w mod
 func preAggregateElement[K comparable, V, A any](l *liftedCombiner[K, V, A], w model.Window, kv *model.KV[K, V]) {
 	hash := l.hash(&kv.Key)
 	if w.End <= l.op.task.lateBefore {
-		r := appendRowForTask(l.out, l.out.writer.taskOf(hash))
+		r := appendRecordForTask(l.out, l.out.writer.taskOf(hash))
 		*r = Record[K, A]{Hash: hash, Key: kv.Key, Window: w, N: 1, Part: l.adder.Add(l.adder.New(), kv.Value)}
 		return
 	}
@@ -226,7 +226,7 @@ func flushLiftedWindows[K comparable, V, A any](l *liftedCombiner[K, V, A], wate
 			if l.accumulatorFromCount != nil {
 				v.acc = l.accumulatorFromCount(v.n)
 			}
-			r := appendRowForTask(l.out, l.out.writer.taskOf(hash))
+			r := appendRecordForTask(l.out, l.out.writer.taskOf(hash))
 			r.Hash, r.Key, r.Window, r.N, r.Part = hash, *o.keys.At(backend.Entry(i)), o.window, v.n, v.acc
 		}
 		l.accumulatorCount -= len(o.accumulators)

@@ -83,7 +83,7 @@ func (m *merging) add(what string, n int64, at model.Timestamp) {
 	}
 	acc := m.accs.Value(o.acc).(*string)
 	change(acc, what, n)
-	if parts := m.windows.partAccs; parts != nil {
+	if parts := m.windows.preMergeAccs; parts != nil {
 		change(parts.Value(parts.selected).(*string), what, n)
 	}
 	m.afterElement(k)

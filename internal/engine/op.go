@@ -28,7 +28,7 @@ type Op struct {
 	flush             func()
 	close             func() error
 	async             AsyncOperator
-	loadChecked       bool // loadChecked and newestInitialCall are used only by hasEmittedInitialCalls
+	loadChecked       bool // loadChecked and newestInitialCall are used only by hasEmittedInitialAsyncResults
 	newestInitialCall uint64
 	// inFlight holds the elements whose results are outstanding, during checkpoint and restore only. It is nil if
 	// every step waits for all results.

@@ -9,7 +9,7 @@ import (
 )
 
 // This file stores the open windows of keys for triggerOp and keyedOp. There may be many millions, so the
-// representation is compact. Windows are identified by number: windowChunks maps numbers to contents, and windowLists
+// representation is compact. Windows are identified by number: windowAllocator maps numbers to contents, and windowLists
 // maps keys to numbers. The number 0 is invalid.
 
 // windowsPerChunk is chosen so that a chunk just fits Go's 8 KiB size class.
@@ -22,9 +22,9 @@ const (
 	maxReusedCap = 16
 )
 
-// windowChunks allocates a W and a fixed number of cell states, of type C, for each open window. Their addresses are
+// windowAllocator allocates a W and a fixed number of cell states, of type C, for each open window. Their addresses are
 // stable while the window is open. W and C are always engine types, never user types.
-type windowChunks[W, C any] struct {
+type windowAllocator[W, C any] struct {
 	cells  int                 // cell states per window
 	chunks []windowChunk[W, C] // indexed by window number / windowsPerChunk
 	// nonFull lists the chunks with unused window numbers. The last one is filled first, so that a few windows cannot each
@@ -41,19 +41,19 @@ type windowChunk[W, C any] struct {
 }
 
 // at returns window n.
-func (p *windowChunks[W, C]) at(n backend.Entry) *W {
+func (p *windowAllocator[W, C]) at(n backend.Entry) *W {
 	return &p.chunks[n/windowsPerChunk].windows[n%windowsPerChunk]
 }
 
-// cellsOf returns the cell states of window n.
-func (p *windowChunks[W, C]) cellsOf(n backend.Entry) []C {
+// cellStatesOf returns the cell states of window n.
+func (p *windowAllocator[W, C]) cellStatesOf(n backend.Entry) []C {
 	from := int(n%windowsPerChunk) * p.cells
 	return p.chunks[n/windowsPerChunk].cells[from : from+p.cells]
 }
 
 // allocate allocates a window with empty cell states. Unused numbers are allocated in ascending order, so they can index a
 // slab.
-func (p *windowChunks[W, C]) allocate() (backend.Entry, *W) {
+func (p *windowAllocator[W, C]) allocate() (backend.Entry, *W) {
 	if len(p.nonFull) == 0 {
 		free := [3]uint64{1<<64 - 1, 1<<64 - 1, 1<<(windowsPerChunk-128) - 1}
 		if len(p.chunks) == 0 {
@@ -87,7 +87,7 @@ func (p *windowChunks[W, C]) allocate() (backend.Entry, *W) {
 }
 
 // deallocate frees a window that no longer belongs to a key, and clears its cell states.
-func (p *windowChunks[W, C]) deallocate(n backend.Entry) {
+func (p *windowAllocator[W, C]) deallocate(n backend.Entry) {
 	i, at := n/windowsPerChunk, n%windowsPerChunk
 	c := &p.chunks[i]
 	if p.cells > 0 {
@@ -104,7 +104,7 @@ func (p *windowChunks[W, C]) deallocate(n backend.Entry) {
 }
 
 // clearChunks releases all memory. No window may be open.
-func (p *windowChunks[W, C]) clearChunks() { *p = windowChunks[W, C]{cells: p.cells} }
+func (p *windowAllocator[W, C]) clearChunks() { *p = windowAllocator[W, C]{cells: p.cells} }
 
 // A windowOwner is the operator that manages the contents of the windows.
 type windowOwner interface {

@@ -21,16 +21,16 @@ func TestAKeyedWindowIsSmall(t *testing.T) {
 // only chunks with open windows have memory.
 func TestChunksAllocateEachWindowOnce(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		p := windowChunks[backend.Entry, backend.Entry]{cells: 2}
+		p := windowAllocator[backend.Entry, backend.Entry]{cells: 2}
 		var out []backend.Entry
 		var last backend.Entry
 		for range rapid.IntRange(1, 20).Draw(t, "steps") {
 			for range rapid.IntRange(0, 3*windowsPerChunk).Draw(t, "take") {
 				n, w := p.allocate()
-				if n == 0 || n > last+1 || slices.Contains(out, n) || !slices.Equal(p.cellsOf(n), []backend.Entry{0, 0}) {
-					t.Fatalf("got %d with cells %v; the highest was %d, and %v are out", n, p.cellsOf(n), last, out)
+				if n == 0 || n > last+1 || slices.Contains(out, n) || !slices.Equal(p.cellStatesOf(n), []backend.Entry{0, 0}) {
+					t.Fatalf("got %d with cells %v; the highest was %d, and %v are out", n, p.cellStatesOf(n), last, out)
 				}
-				*w, p.cellsOf(n)[0], p.cellsOf(n)[1] = n, n, n
+				*w, p.cellStatesOf(n)[0], p.cellStatesOf(n)[1] = n, n, n
 				out, last = append(out, n), max(last, n)
 			}
 			for range rapid.IntRange(0, len(out)).Draw(t, "give") {
@@ -40,8 +40,8 @@ func TestChunksAllocateEachWindowOnce(t *testing.T) {
 			}
 			used := make([]bool, len(p.chunks))
 			for _, n := range out {
-				if used[n/windowsPerChunk] = true; *p.at(n) != n || !slices.Equal(p.cellsOf(n), []backend.Entry{n, n}) {
-					t.Fatalf("window %d has %d and %v", n, *p.at(n), p.cellsOf(n))
+				if used[n/windowsPerChunk] = true; *p.at(n) != n || !slices.Equal(p.cellStatesOf(n), []backend.Entry{n, n}) {
+					t.Fatalf("window %d has %d and %v", n, *p.at(n), p.cellStatesOf(n))
 				}
 			}
 			for i, c := range p.chunks {
@@ -56,7 +56,7 @@ func TestChunksAllocateEachWindowOnce(t *testing.T) {
 // After many windows were removed in random order, a few new ones need only one chunk.
 func TestFewWindowsShareAChunk(t *testing.T) {
 	const many = 10 * windowsPerChunk
-	var p windowChunks[int, int]
+	var p windowAllocator[int, int]
 	for range many {
 		p.allocate()
 	}

@@ -41,10 +41,10 @@ func (t *Task) origin() int {
 	return t.firstKeyGroup
 }
 
-// setOrigin overrides the origin key group of emitted elements until clearOrigin is called.
-func (t *Task) setOrigin(group int) { t.originOverride = group + 1 }
+// setOriginKeyGroup overrides the origin key group of emitted elements until clearOriginKeyGroup is called.
+func (t *Task) setOriginKeyGroup(group int) { t.originOverride = group + 1 }
 
-func (t *Task) clearOrigin() { t.originOverride = 0 }
+func (t *Task) clearOriginKeyGroup() { t.originOverride = 0 }
 
 func (c *Config) firstKeyGroup() int {
 	if first, end := backend.OwnedGroups(c.KeyGroups, c.Index, c.Of); first < end {
@@ -60,7 +60,7 @@ func (o *Op) Origin() int { return o.task.origin() }
 // RestoreOrigin afterwards.
 func (o *Op) SetOrigin(origin int) (before int) {
 	before = o.task.originOverride
-	o.task.setOrigin(origin)
+	o.task.setOriginKeyGroup(origin)
 	return before
 }
 

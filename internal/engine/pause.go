@@ -69,7 +69,7 @@ func (t *Task) Resume() error {
 
 func (t *Task) resume() {
 	defer t.recover()
-	if t.tryYield() {
+	if t.tryInterruptForBarrier() {
 		return
 	}
 	if t.advanceReceiverTime(t.pause.port); t.pause.paused {
@@ -86,7 +86,7 @@ func (t *Task) resume() {
 		t.yieldState.ended = false
 		t.finish()
 	}
-	t.yieldState.mustFinishAdvance = false
+	t.yieldState.mustFinishWatermarkAdvance = false
 	t.replayDeferred()
 }
 
@@ -133,13 +133,13 @@ func (o *Op) shouldPause() bool {
 	t.pause.work++
 	t.pause.paused = t.pause.inResumableCall && (t.mustPause() || t.workLimitReached())
 	if t.yieldState.requested && t.pause.inResumableCall && !t.pause.paused {
-		_, t.pause.paused = t.canYield()
+		_, t.pause.paused = t.canInterruptForBarrier()
 	}
 	return t.pause.paused
 }
 
-// countDueKeys charges n fired keys to the step's work limit, in addition to those that shouldPause counts.
-func (o *Op) countDueKeys(n int) { o.task.pause.work += n }
+// addToStepWork charges n fired keys to the step's work limit, in addition to those that shouldPause counts.
+func (o *Op) addToStepWork(n int) { o.task.pause.work += n }
 
 // workLimitReached reports whether the step has hit a work, output or time limit. It is always false once the input
 // has ended, because the runner may then inject a barrier at any time.

@@ -80,7 +80,7 @@ func (o *Op) withPoisonFilterForPort(port int, emit any) any {
 	if o.QuarantineEnabled() {
 		emit = o.task.cfg.PoisonFilter.Filter(o, emit)
 	}
-	if o.isCoveredByLedger() {
+	if o.canQuarantineRetractions() {
 		emit = o.task.cfg.Ledger.Filter(o, emit)
 	}
 	return emit
@@ -91,9 +91,9 @@ func (o *Op) hasInputRetractions() bool {
 	return len(o.Node.Inputs) > 0 && o.Node.Inputs[0].Windowing.Retractions
 }
 
-// isCoveredByLedger reports whether the [QuarantineLedger] withholds retractions for o. It does not for shuffles and
+// canQuarantineRetractions reports whether the [QuarantineLedger] withholds retractions for o. It does not for shuffles and
 // sinks, because runners buffer their input, so that an element and its retraction may pass different filters.
-func (o *Op) isCoveredByLedger() bool {
+func (o *Op) canQuarantineRetractions() bool {
 	_, writes := o.Node.Spec.(SinkSpec)
 	return o.hasInputRetractions() && o.task.cfg.Ledger != nil && o.Node.Class == model.Fused && !writes
 }
@@ -104,7 +104,7 @@ func (o *Op) Quarantine(m *model.Meta, digest string, note any) {
 	if len(o.Node.Inputs) > 0 && !o.Node.Inputs[0].Windowing.Assigned {
 		a.Window = singleWindowAt(o.Node.Inputs[0].Windowing, m.Timestamp)
 	}
-	if o.isCoveredByLedger() {
+	if o.canQuarantineRetractions() {
 		o.task.cfg.Ledger.Add(o, m, digest)
 	}
 	o.task.poison.quarantined = append(o.task.poison.quarantined, a)
@@ -127,7 +127,7 @@ func (o *Op) recordFailedElement(e *model.UserError, m *model.Meta, v any) {
 		c.Exempt = "the transform has several inputs, and no single element is known to be the cause; handle the case in the function, or validate the elements in a Map upstream, where they can be quarantined"
 	case !element.IsValid():
 		c.Exempt = "the code was processing a timer, a pane or buffered state, so no single input element is known to be the cause; handle the case in the code, or validate the elements in a Map upstream, where they can be quarantined"
-	case o.hasInputRetractions() && !o.isCoveredByLedger():
+	case o.hasInputRetractions() && !o.canQuarantineRetractions():
 		c.Exempt = "the input has retractions, which an aggregation or a sink cannot withhold together with their element; handle the case in the code, or validate the elements in a Map upstream, where they can be quarantined"
 	case o.hasInputRetractions() && m.Pane.Retraction:
 		c.Exempt = "the code failed on the retraction of an element that it processed earlier, so skipping it would leave that result downstream; make the code return the same result as it did for the element"

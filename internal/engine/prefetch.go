@@ -34,9 +34,9 @@ type prefetcher struct {
 	checksum int
 }
 
-// loadRowHashes loads the key hashes of a batch's records, starting at index i. This helps even with few keys, because
+// loadKeyHashes loads the key hashes of a batch's records, starting at index i. This helps even with few keys, because
 // another core wrote the records.
-func (l *prefetcher) loadRowHashes(batch any, i int) {
+func (l *prefetcher) loadKeyHashes(batch any, i int) {
 	rows := reflect.ValueOf(batch).Elem().Field(0)
 	at := slices.IndexFunc(l.fields, func(f *peek.Field) bool { return f.BelongsTo(rows.Type()) })
 	if at < 0 {
@@ -45,7 +45,7 @@ func (l *prefetcher) loadRowHashes(batch any, i int) {
 	l.rows = len(l.fields[at].Copy(l.hashes[:], rows, i))
 }
 
-// prefetchKeys prefetches t's index for the hashes loaded by loadRowHashes and returns the likely table index of each key.
+// prefetchKeys prefetches t's index for the hashes loaded by loadKeyHashes and returns the likely table index of each key.
 // It returns nil if t has few uncompressed keys.
 func (l *prefetcher) prefetchKeys(t *backend.Table) []backend.Entry {
 	if l.checksum = t.PrefetchCompressed(l.hashes[:l.rows]); t.Len() <= cpuCachedKeys/8 {
@@ -61,7 +61,7 @@ func (l *prefetcher) prefetchKeys(t *backend.Table) []backend.Entry {
 // slice.
 func (g *alignedWindowOp) prefetch(batch any, i int) {
 	if t := g.lastTable; t != nil && t.Len() > cpuCachedKeys {
-		g.prefetcher.loadRowHashes(batch, i)
+		g.prefetcher.loadKeyHashes(batch, i)
 		entries := g.prefetcher.prefetchKeys(t)
 		g.prefetcher.checksum = t.Prefetch(entries) + backend.PrefetchSlab(t.Values, entries)
 	}
@@ -70,7 +70,7 @@ func (g *alignedWindowOp) prefetch(batch any, i int) {
 // prefetch loads the keys, windows and accumulators of upcoming records.
 func (g *triggerOp) prefetch(batch any, i int) {
 	l := &g.prefetcher
-	if l.loadRowHashes(batch, i); g.keys.Len() <= cpuCachedKeys && !g.keys.HasCompressedKeys() {
+	if l.loadKeyHashes(batch, i); g.keys.Len() <= cpuCachedKeys && !g.keys.HasCompressedKeys() {
 		return
 	}
 	entries := l.prefetchKeys(g.keys)

@@ -26,7 +26,7 @@ type QueryableTable struct {
 	op          *Op
 	publication *QueryableTableInfo
 	table       *backend.Table
-	order       sortedEntries  // table indexes of the in-memory rows, in key order
+	order       sortedKeyIndex // table indexes of the in-memory rows, in key order
 	spilledRow  backend.Values // scratch space for a row read from the spill store
 	watermark   model.Timestamp
 	prefetcher  prefetcher
@@ -169,7 +169,7 @@ func (*QueryableTable) PagedOut() {}
 // prefetch loads the compressed rows for upcoming elements into the CPU caches.
 func (s *QueryableTable) prefetch(batch any, i int) {
 	if s.table.HasCompressedKeys() {
-		s.prefetcher.loadRowHashes(batch, i)
+		s.prefetcher.loadKeyHashes(batch, i)
 		s.prefetcher.prefetchKeys(s.table)
 	}
 }

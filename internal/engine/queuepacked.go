@@ -28,17 +28,17 @@ type queuedKey = queueEntry[backend.Entry]
 // The earliest entry is always at the top of the heap. Others may be in unpacked or in packs.
 type keyQueue struct {
 	windowHeap[backend.Entry]
-	maxHeap  int                  // maximum heap size; 0 disables packing
-	unpacked []queuedKey          // sorted, and earlier than all packed entries; empty only if there are no packs
-	packs    []packedQueueEntries // min-heap ordered by first entry
-	packed   int                  // number of entries in unpacked and packs
+	maxHeap  int                 // maximum heap size; 0 disables packing
+	unpacked []queuedKey         // sorted, and earlier than all packed entries; empty only if there are no packs
+	packs    []compressedWakeups // min-heap ordered by first entry
+	packed   int                 // number of entries in unpacked and packs
 
 	unpackedBuf []queuedKey // backing array of unpacked
 	bytes       []byte      // scratch
 }
 
-// A packedQueueEntries is a sorted, delta-encoded sequence of queue entries.
-type packedQueueEntries struct {
+// A compressedWakeups is a sorted, delta-encoded sequence of queue entries.
+type compressedWakeups struct {
 	first queuedKey
 	rest  []byte
 }
@@ -48,7 +48,7 @@ func (q *keyQueue) len() int { return len(q.items) + q.packed }
 // add queues a window of key k, and returns the queue entry's sequence number.
 func (q *keyQueue) add(at model.Timestamp, w model.Window, k backend.Entry) uint32 {
 	if q.maxHeap > 0 && len(q.items) >= q.maxHeap {
-		q.packLaterEntries()
+		q.compressLatestWakeups()
 	}
 	return q.windowHeap.add(at, w, k)
 }
@@ -67,14 +67,14 @@ func (q *keyQueue) popDue(t model.Timestamp) (first queuedKey, ok bool) {
 	first, q.items[0] = q.items[0], *next
 	q.packed--
 	if q.unpacked = q.unpacked[1:]; len(q.unpacked) == 0 {
-		q.unpackEarliestEntries()
+		q.decompressEarliestWakeups()
 	}
 	return first, true
 }
 
-// packLaterEntries moves the three quarters of the heap that are due last into a delta-encoded pack.
-func (q *keyQueue) packLaterEntries() {
-	q.addPack(q.unpacked) // the new pack may begin before the unpacked entries
+// compressLatestWakeups moves the three quarters of the heap that are due last into a delta-encoded pack.
+func (q *keyQueue) compressLatestWakeups() {
+	q.addDeltaEncodedRun(q.unpacked) // the new pack may begin before the unpacked entries
 	slices.SortFunc(q.items, func(a, b queuedKey) int {
 		if a.at != b.at {
 			return cmp.Compare(a.at, b.at)
@@ -85,14 +85,14 @@ func (q *keyQueue) packLaterEntries() {
 		return cmp.Compare(a.seq, b.seq)
 	})
 	kept := max(len(q.items)/4, 1)
-	q.addPack(q.items[kept:])
+	q.addDeltaEncodedRun(q.items[kept:])
 	q.packed += len(q.items) - kept
 	q.items = q.items[:kept] // a sorted slice is a valid heap
-	q.unpackEarliestEntries()
+	q.decompressEarliestWakeups()
 }
 
-// addPack delta-encodes the given queue entries, which must be sorted.
-func (q *keyQueue) addPack(entries []queuedKey) {
+// addDeltaEncodedRun delta-encodes the given queue entries, which must be sorted.
+func (q *keyQueue) addDeltaEncodedRun(entries []queuedKey) {
 	if len(entries) == 0 {
 		return
 	}
@@ -106,14 +106,14 @@ func (q *keyQueue) addPack(entries []queuedKey) {
 		b = binary.AppendVarint(b, int64(int32(e.seq-last.seq)))
 	}
 	q.bytes = b
-	q.packs = append(q.packs, packedQueueEntries{entries[0], slices.Clone(b)})
+	q.packs = append(q.packs, compressedWakeups{entries[0], slices.Clone(b)})
 	for h, i := q.packs, len(q.packs)-1; i > 0 && h[i].first.before(&h[(i-1)/2].first); i = (i - 1) / 2 {
 		h[i], h[(i-1)/2] = h[(i-1)/2], h[i]
 	}
 }
 
 // dropFirst drops the first entry of p. It reports whether any entries remain.
-func (p *packedQueueEntries) dropFirst() bool {
+func (p *compressedWakeups) dropFirst() bool {
 	if len(p.rest) == 0 {
 		return false
 	}
@@ -127,14 +127,14 @@ func (p *packedQueueEntries) dropFirst() bool {
 	return true
 }
 
-// unpackEarliestEntries replaces q.unpacked with the first entries of the packs.
-func (q *keyQueue) unpackEarliestEntries() {
+// decompressEarliestWakeups replaces q.unpacked with the first entries of the packs.
+func (q *keyQueue) decompressEarliestWakeups() {
 	q.unpackedBuf = q.unpackedBuf[:0]
 	for len(q.unpackedBuf) < unpackBatchSize && len(q.packs) > 0 {
 		h := q.packs
 		q.unpackedBuf = append(q.unpackedBuf, h[0].first)
 		if last := len(h) - 1; !h[0].dropFirst() {
-			h[0], h[last] = h[last], packedQueueEntries{}
+			h[0], h[last] = h[last], compressedWakeups{}
 			h = h[:last]
 			q.packs = h
 		}
@@ -157,7 +157,7 @@ func (q *keyQueue) retain(keep func(*queuedKey) bool) {
 	if q.packed == 0 {
 		return
 	}
-	q.addPack(q.unpacked)
+	q.addDeltaEncodedRun(q.unpacked)
 	packs := q.packs
 	q.packs, q.packed = nil, 0
 	var kept []queuedKey
@@ -168,17 +168,17 @@ func (q *keyQueue) retain(keep func(*queuedKey) bool) {
 				kept = kept[:len(kept)-1]
 			}
 		}
-		packs[i] = packedQueueEntries{}
-		q.addPack(kept)
+		packs[i] = compressedWakeups{}
+		q.addDeltaEncodedRun(kept)
 		q.packed += len(kept)
 	}
-	if q.unpackEarliestEntries(); q.packed == 0 {
+	if q.decompressEarliestWakeups(); q.packed == 0 {
 		return
 	}
 	q.push(q.unpacked[0]) // it may now be the earliest entry
 	q.packed--
 	if q.unpacked = q.unpacked[1:]; len(q.unpacked) == 0 {
-		q.unpackEarliestEntries()
+		q.decompressEarliestWakeups()
 	}
 }
 

@@ -36,11 +36,11 @@ func NewReshuffleSpec[T any]() *ReshuffleSpec {
 			out := newExchangeOutput[shuffled[T]](op, port)
 			return Emit[T](func(m *model.Meta, v *T) {
 				task := d.taskOf(m, out.batches[d.next] == nil)
-				r := appendRowForTask(out, task)
+				r := appendRecordForTask(out, task)
 				r.meta, r.v = *m, *v
 				if d.byOrigin {
 					b := out.batches[task]
-					d.recordRow(&b.Updates, len(b.Rows))
+					d.noteKeyGroupAndAtomicUpdate(&b.Updates, len(b.Rows))
 				}
 			})
 		},
@@ -48,7 +48,7 @@ func NewReshuffleSpec[T any]() *ReshuffleSpec {
 			next := Tee[T](outs[0])
 			return func(batch any) {
 				b := batch.(*Records[shuffled[T]])
-				op.forEachRow(&b.Updates, len(b.Rows), func(i int) { next(&b.Rows[i].meta, &b.Rows[i].v) })
+				op.forEachRecord(&b.Updates, len(b.Rows), func(i int) { next(&b.Rows[i].meta, &b.Rows[i].v) })
 			}
 		},
 	}
@@ -57,11 +57,11 @@ func NewReshuffleSpec[T any]() *ReshuffleSpec {
 // IsRedistributionOnly reports whether n is an exchange that only redistributes elements, without keeping state or counting
 // them by window.
 func IsRedistributionOnly(n *model.Node) bool {
-	_, ok := n.Spec.(interface{ onlyMoves() })
+	_, ok := n.Spec.(interface{ redistributesOnly() })
 	return ok
 }
 
-func (s *ReshuffleSpec) onlyMoves() {}
+func (s *ReshuffleSpec) redistributesOnly() {}
 
 type shuffled[T any] struct {
 	_    incomparable
@@ -79,7 +79,7 @@ func (s *ReshuffleSpec) Sender(op *Op, port int) any {
 	_, merging := w.Strategy.Windows.(model.MergingWindowFn) // a merged window retracts elements of other windows
 	return s.sender(op, port, &partitioner{
 		op: op, taskCount: of, byOrigin: w.Retractions, byWindow: !merging && !s.Ordered,
-		next: first % of, rowsPerTask: cmp.Or(s.Turn, defaultRowsPerTask),
+		next: first % of, recordsPerTask: cmp.Or(s.Turn, defaultRecordsPerTask),
 	})
 }
 
@@ -92,8 +92,8 @@ type partitioner struct {
 	byWindow bool // the windows of one origin key group may go to different tasks
 	origin   int  // origin key group of the last element
 
-	next                  int // current round-robin destination
-	rowsSent, rowsPerTask int // records sent to the current destination, and the maximum
+	next                        int // current round-robin destination
+	recordsSent, recordsPerTask int // records sent to the current destination, and the maximum
 }
 
 // taskOf returns the destination task for an element. The sent argument is true if the current destination's batch
@@ -102,14 +102,14 @@ func (d *partitioner) taskOf(m *model.Meta, sent bool) int {
 	if d.byOrigin {
 		groups := d.op.task.cfg.KeyGroups
 		if d.origin = d.op.Origin(); d.byWindow {
-			d.origin = windowOrigin(d.origin, m.Window, groups)
+			d.origin = keyGroupForWindow(d.origin, m.Window, groups)
 		}
 		return backend.OwnerOfGroup(d.origin, groups, d.taskCount)
 	}
 	// Send several consecutive records to each task, for locality. Also move on when the batch has been sent, or a slow
 	// stream would never reach the next task.
-	if d.rowsSent++; d.rowsSent > d.rowsPerTask || sent {
-		d.rowsSent = 1
+	if d.recordsSent++; d.recordsSent > d.recordsPerTask || sent {
+		d.recordsSent = 1
 		if d.next++; d.next == d.taskCount {
 			d.next = 0
 		}
@@ -117,21 +117,21 @@ func (d *partitioner) taskOf(m *model.Meta, sent bool) int {
 	return d.next
 }
 
-// recordRow notes the origin key group of the last record in a batch of the given length, and the atomic update that
+// noteKeyGroupAndAtomicUpdate notes the origin key group of the last record in a batch of the given length, and the atomic update that
 // the record belongs to, if any.
 //
 //go:noinline
-func (d *partitioner) recordRow(updates *Updates, rows int) {
-	if updates.recordOrigin(rows, d.origin); d.op.InUpdate() {
+func (d *partitioner) noteKeyGroupAndAtomicUpdate(updates *Updates, rows int) {
+	if updates.noteOriginKeyGroup(rows, d.origin); d.op.InUpdate() {
 		updates.add(rows, d.op)
 	}
 }
 
-// defaultRowsPerTask is the default ReshuffleSpec.Turn.
-const defaultRowsPerTask = 16
+// defaultRecordsPerTask is the default ReshuffleSpec.Turn.
+const defaultRecordsPerTask = 16
 
-// windowOrigin derives a key group from an origin key group and a window, so that windows spread over all key groups.
-func windowOrigin(origin int, w model.Window, groups int) int {
+// keyGroupForWindow derives a key group from an origin key group and a window, so that windows spread over all key groups.
+func keyGroupForWindow(origin int, w model.Window, groups int) int {
 	const odd = 0x9e3779b97f4a7c15 // Fibonacci hashing multiplier
 	return (origin + backend.KeyGroup((uint64(w.Start)*odd+uint64(w.End))*odd, groups)) % groups
 }

@@ -62,7 +62,7 @@ func TestReshuffleSpreadsAFastStream(t *testing.T) {
 		by[task]++
 	}
 	for task := range 3 {
-		if n := by[task]; n < 1000-defaultRowsPerTask || n > 1000+defaultRowsPerTask {
+		if n := by[task]; n < 1000-defaultRecordsPerTask || n > 1000+defaultRecordsPerTask {
 			t.Errorf("task %d got %d of 3000 elements, want a third, give or take a turn", task, n)
 		}
 	}

@@ -20,7 +20,7 @@ type emittedPane struct {
 // replacePanes retracts o's previous panes and emits a new one. If the window is empty, it emits only the retractions.
 func (g *triggerOp) replacePanes(k backend.Entry, o *openWindow, last bool) {
 	var what any
-	at := g.rowTimestamp(o)
+	at := g.replacementPaneTimestamp(o)
 	if o.netCount > 0 {
 		g.meta = model.Meta{Timestamp: at, Window: o.window}
 		g.op.Enter(&g.meta, &g.firing)
@@ -47,10 +47,10 @@ func (g *triggerOp) replacePanes(k backend.Entry, o *openWindow, last bool) {
 	}
 }
 
-// rowTimestamp returns the timestamp of o's next pane. In the global window, each pane replaces the previous one, so
+// replacementPaneTimestamp returns the timestamp of o's next pane. In the global window, each pane replaces the previous one, so
 // its timestamp must not decrease even if its elements are older. Otherwise a table's changelog would move backward
 // in time.
-func (g *triggerOp) rowTimestamp(o *openWindow) model.Timestamp {
+func (g *triggerOp) replacementPaneTimestamp(o *openWindow) model.Timestamp {
 	at := g.paneTimestamp(o)
 	if o.window == model.GlobalWindow && g.strategy.Timestamps == model.Latest && len(o.emitted) == 1 {
 		at = max(at, o.emitted[0].meta.Timestamp)
@@ -70,9 +70,9 @@ func (g *triggerOp) retractPanes(o *openWindow) {
 	o.emitted = o.emitted[:0]
 }
 
-// isTableRow reports whether o represents a table row, which is fully described by its last pane. A pane with unchanged
+// isUpdatingTableWindow reports whether o represents a table row, which is fully described by its last pane. A pane with unchanged
 // content is then redundant whatever its timestamp, and no final pane is needed at the end of the input.
-func (g *triggerOp) isTableRow(o *openWindow) bool {
+func (g *triggerOp) isUpdatingTableWindow(o *openWindow) bool {
 	return g.windowsAreRows && o.window == model.GlobalWindow
 }
 
@@ -101,7 +101,7 @@ func (g *triggerOp) equalsLastPane(o *openWindow, what any) bool {
 		return false
 	}
 	s := &o.emitted[0]
-	if s.meta.Window != o.window || s.meta.Timestamp != g.meta.Timestamp && !g.isTableRow(o) {
+	if s.meta.Window != o.window || s.meta.Timestamp != g.meta.Timestamp && !g.isUpdatingTableWindow(o) {
 		return false
 	}
 	var err, errWas error

@@ -36,27 +36,29 @@ func (o *Op) stateName(cell string) string {
 	return name
 }
 
-// frameCodec is the part of a codec that encodes each accumulator together with a header: a struct of engine metadata,
+// accumulatorWithHeaderCodec is the part of a codec that encodes each accumulator together with a header: a struct of engine metadata,
 // which the schema stores as Frame.
-type frameCodec struct{ value, frame backend.Value }
+type accumulatorWithHeaderCodec struct{ value, frame backend.Value }
 
-func newFrameCodec(acc, frame reflect.Type) (frameCodec, error) {
+func newAccumulatorWithHeaderCodec(acc, frame reflect.Type) (accumulatorWithHeaderCodec, error) {
 	value, err := backend.ValueOf(acc)
 	f, ferr := backend.ValueOf(frame)
-	return frameCodec{value, f}, errors.Join(err, ferr)
+	return accumulatorWithHeaderCodec{value, f}, errors.Join(err, ferr)
 }
 
 // Describe implements [backend.ValueCodec].
-func (f frameCodec) Describe(s *schema.Schema) { s.Value, s.Frame = f.value.Schema(), f.frame.Schema() }
-
-// frameDecoders decodes a window header and its accumulator.
-type frameDecoders struct{ value, frame backend.ValueDecoder }
-
-func (f frameCodec) currentDecoders() frameDecoders {
-	return frameDecoders{f.value.Decode, f.frame.Decode}
+func (f accumulatorWithHeaderCodec) Describe(s *schema.Schema) {
+	s.Value, s.Frame = f.value.Schema(), f.frame.Schema()
 }
 
-func (f frameCodec) decodersForHistory(history []*schema.Schema, u *schema.Upgrade) (r frameDecoders, err error) {
+// accumulatorWithHeaderDecoders decodes a window header and its accumulator.
+type accumulatorWithHeaderDecoders struct{ value, frame backend.ValueDecoder }
+
+func (f accumulatorWithHeaderCodec) currentDecoders() accumulatorWithHeaderDecoders {
+	return accumulatorWithHeaderDecoders{f.value.Decode, f.frame.Decode}
+}
+
+func (f accumulatorWithHeaderCodec) decodersForHistory(history []*schema.Schema, u *schema.Upgrade) (r accumulatorWithHeaderDecoders, err error) {
 	if r.value, err = f.value.From(history, backend.ValueSchemaOf, u, ""); err == nil {
 		r.frame, err = f.frame.From(history, backend.FrameSchemaOf, u, "")
 	}
@@ -66,7 +68,7 @@ func (f frameCodec) decodersForHistory(history []*schema.Schema, u *schema.Upgra
 // firedWindowCodecOf returns the constructor of the codec for firedWindowValues.
 func firedWindowCodecOf(acc reflect.Type) func() (backend.ValueCodec, error) {
 	return func() (backend.ValueCodec, error) {
-		f, err := newFrameCodec(acc, reflect.TypeFor[closedPanes]())
+		f, err := newAccumulatorWithHeaderCodec(acc, reflect.TypeFor[closedPanes]())
 		if err != nil {
 			return nil, err
 		}
@@ -74,7 +76,7 @@ func firedWindowCodecOf(acc reflect.Type) func() (backend.ValueCodec, error) {
 	}
 }
 
-type firedWindowCodec struct{ frameCodec }
+type firedWindowCodec struct{ accumulatorWithHeaderCodec }
 
 func (f firedWindowCodec) Append(dst []byte, values backend.Values, i backend.Entry) ([]byte, error) {
 	c := values.(*firedWindowValues)
@@ -94,7 +96,7 @@ func (f firedWindowCodec) From(history []*schema.Schema, u *schema.Upgrade) (bac
 	return r.decodeFiredWindow, err
 }
 
-func (r frameDecoders) decodeFiredWindow(src []byte, values backend.Values, i backend.Entry) ([]byte, error) {
+func (r accumulatorWithHeaderDecoders) decodeFiredWindow(src []byte, values backend.Values, i backend.Entry) ([]byte, error) {
 	c := values.(*firedWindowValues)
 	src, err := r.frame(src, &c.panes[i])
 	if err != nil || !c.panes[i].Live {
@@ -110,7 +112,7 @@ func (g *alignedWindowOp) rebuildAfterRestore(watermark, _ model.Timestamp) {
 	g.firedWindows.EachCheckpointed(func(w model.Window) { g.expiring.add(g.strategy.Expiry(w), w) })
 }
 
-// savedWindow is the stored form of an openWindow, excluding its accumulator. appendFrame and read must match its
+// savedWindow is the stored form of an openWindow, excluding its accumulator. appendWindowHeader and read must match its
 // fields.
 type savedWindow struct {
 	Window              model.Window
@@ -144,7 +146,7 @@ type savedPane struct {
 // triggerOpCodec encodes a key's windows: their count, then for each window its header, its accumulator if not empty,
 // and the accumulators of its pre-merge windows.
 type triggerOpCodec struct {
-	frameCodec
+	accumulatorWithHeaderCodec
 	*largeKeyJournals
 	g          *triggerOp
 	paneValue  backend.Value // codec for panes retained for retraction
@@ -154,23 +156,23 @@ type triggerOpCodec struct {
 
 // newCodec returns the codec for a key's windows.
 func (g *triggerOp) newCodec() (backend.ValueCodec, error) {
-	framed, err := newFrameCodec(g.acc.value, reflect.TypeFor[savedWindow]())
+	framed, err := newAccumulatorWithHeaderCodec(g.acc.value, reflect.TypeFor[savedWindow]())
 	if err != nil {
 		return nil, err
 	}
-	f := triggerOpCodec{frameCodec: framed, largeKeyJournals: &g.windows.journals, g: g, window: new(savedWindow)}
+	f := triggerOpCodec{accumulatorWithHeaderCodec: framed, largeKeyJournals: &g.windows.journals, g: g, window: new(savedWindow)}
 	if g.strategy.Panes == model.Retracting { // in other modes, pane elements need no coder
 		if f.paneValue, err = backend.ValueOf(g.acc.paneCodec.typ); err != nil {
 			return nil, err
 		}
 		f.decodePane = g.acc.paneCodec.newDecoder(f.paneValue.Decode)
 	}
-	g.windows.journals = largeKeyJournals{owner: &triggerOpColumns{g, f}, lists: &g.windows.windowLists, columns: accumulatorColumnCount(&g.acc)}
+	g.windows.journals = largeKeyJournals{owner: &chunkedAccumulators{g, f}, lists: &g.windows.windowLists, columns: accumulatorValueListCount(&g.acc)}
 	return f, nil
 }
 
 func (f triggerOpCodec) Describe(s *schema.Schema) {
-	f.frameCodec.Describe(s)
+	f.accumulatorWithHeaderCodec.Describe(s)
 	if f.decodePane != nil {
 		s.EmittedPanes = f.paneValue.Schema()
 	}
@@ -188,21 +190,21 @@ func (f triggerOpCodec) Append(dst []byte, _ backend.Values, k backend.Entry) (_
 // appendOpenWindow appends the encoding of window n. The acc argument points to the window's accumulator.
 func (f *triggerOpCodec) appendOpenWindow(dst []byte, n backend.Entry, acc any) (_ []byte, err error) {
 	o := f.g.windows.at(n)
-	var parts []windowPart
+	var parts []preMergeWindow
 	if o.parts != nil {
 		parts = o.parts.list
 	}
-	if dst, err = f.appendFrame(dst, o, parts); err == nil && o.hasAccumulator {
+	if dst, err = f.appendWindowHeader(dst, o, parts); err == nil && o.hasAccumulator {
 		dst, err = f.value.Append(dst, acc)
 	}
 	for i := 0; i < len(parts) && err == nil; i++ {
-		dst, err = f.value.Append(dst, f.g.windows.partAccs.Value(parts[i].acc))
+		dst, err = f.value.Append(dst, f.g.windows.preMergeAccs.Value(parts[i].acc))
 	}
 	return dst, err
 }
 
 func (f triggerOpCodec) Decode(src []byte, _ backend.Values, k backend.Entry) ([]byte, error) {
-	return f.decode(src, k, frameDecoders{f.value.Decode, decodeSavedWindow}, f.decodePane)
+	return f.decode(src, k, accumulatorWithHeaderDecoders{f.value.Decode, decodeSavedWindow}, f.decodePane)
 }
 
 func (f triggerOpCodec) From(history []*schema.Schema, u *schema.Upgrade) (backend.Decoder, error) {
@@ -214,7 +216,7 @@ func (f triggerOpCodec) From(history []*schema.Schema, u *schema.Upgrade) (backe
 }
 
 // decodersFrom returns the decoders for windows saved with the schema history[0].
-func (f triggerOpCodec) decodersFrom(history []*schema.Schema, u *schema.Upgrade) (frameDecoders, paneDecoder, error) {
+func (f triggerOpCodec) decodersFrom(history []*schema.Schema, u *schema.Upgrade) (accumulatorWithHeaderDecoders, paneDecoder, error) {
 	r, err := f.decodersForHistory(history, u)
 	if err != nil || f.decodePane == nil {
 		return r, nil, err
@@ -226,7 +228,7 @@ func (f triggerOpCodec) decodersFrom(history []*schema.Schema, u *schema.Upgrade
 	return r, f.g.acc.paneCodec.newDecoder(read), nil
 }
 
-func (f triggerOpCodec) decode(src []byte, k backend.Entry, r frameDecoders, decodePane paneDecoder) (_ []byte, err error) {
+func (f triggerOpCodec) decode(src []byte, k backend.Entry, r accumulatorWithHeaderDecoders, decodePane paneDecoder) (_ []byte, err error) {
 	count, size := binary.Uvarint(src)
 	if size <= 0 {
 		return src, errors.New("missing window count")
@@ -243,7 +245,7 @@ func (f triggerOpCodec) decode(src []byte, k backend.Entry, r frameDecoders, dec
 
 // decodeWindow decodes a window without adding it to a key. It returns the window's number, or 0 if its header cannot
 // be decoded.
-func (f *triggerOpCodec) decodeWindow(src []byte, r frameDecoders, decodePane paneDecoder) (n backend.Entry, rest []byte, err error) {
+func (f *triggerOpCodec) decodeWindow(src []byte, r accumulatorWithHeaderDecoders, decodePane paneDecoder) (n backend.Entry, rest []byte, err error) {
 	w := f.window
 	if src, err = r.frame(src, w); err != nil {
 		return 0, src, err
@@ -253,7 +255,7 @@ func (f *triggerOpCodec) decodeWindow(src []byte, r frameDecoders, decodePane pa
 		src, err = r.value(src, f.g.accs.Value(o.acc))
 	}
 	if err == nil {
-		src, err = f.g.restoreParts(src, w, o, r.value)
+		src, err = f.g.restorePreMergeWindows(src, w, o, r.value)
 	}
 	if err == nil {
 		err = f.restoreWindow(w, o, decodePane)

@@ -48,13 +48,13 @@ func (g *keyedOp) appendKey(dst []byte, k backend.Entry) (_ []byte, err error) {
 	return dst, err
 }
 
-// appendOpenWindow implements [columnOwner]. It appends a savedKeyedWindow.
+// appendOpenWindow implements [chunkedStateOwner]. It appends a savedKeyedWindow.
 func (g *keyedOp) appendOpenWindow(dst []byte, n backend.Entry, columns bool) (_ []byte, err error) {
-	w, slots := g.windows.at(n), g.windows.cellsOf(n)
+	w, slots := g.windows.at(n), g.windows.cellStatesOf(n)
 	dst = appendLen(appendWindow(dst, w.window), len(slots))
 	for i, slot := range slots {
 		at := len(dst)
-		if dst = append(dst, 0); slot == nil || !columns && g.layout.Specs[i].SupportsPieces() {
+		if dst = append(dst, 0); slot == nil || !columns && g.layout.Specs[i].SupportsChunks() {
 			continue
 		}
 		if dst, err = g.layout.Specs[i].Append(dst, slot); err != nil {
@@ -133,7 +133,7 @@ func (g *keyedOp) restoreWindow(from *cellMapping, s *savedKeyedWindow) (backend
 	for c, at := range s.Expires {
 		g.scheduleTTLExpiry(w, c, at)
 	}
-	if err := g.restoreSlots(from, s.Slots, w); err != nil {
+	if err := g.restoreCellStates(from, s.Slots, w); err != nil {
 		return w.number, err
 	}
 	for c := range s.Timers {
@@ -155,18 +155,18 @@ func (g *keyedOp) restoreWindow(from *cellMapping, s *savedKeyedWindow) (backend
 	return w.number, nil
 }
 
-// restoreSlots decodes w's state cells, reusing recycled cell states such as those of evicted keys.
-func (g *keyedOp) restoreSlots(from *cellMapping, saved [][]byte, w *keyedWindow) error {
+// restoreCellStates decodes w's state cells, reusing recycled cell states such as those of evicted keys.
+func (g *keyedOp) restoreCellStates(from *cellMapping, saved [][]byte, w *keyedWindow) error {
 	if len(saved) > 0 && len(saved) != len(from.cells) {
 		return fmt.Errorf("saved window has %d state cells, but its schema has %d", len(saved), len(from.cells))
 	}
-	slots := g.stateSlots(w)
+	slots := g.cellStates(w)
 	for j, b := range saved {
 		to := &from.cells[j]
 		if b == nil || to.spec == nil {
 			continue
 		}
-		slot := g.newSlot(to.index)
+		slot := g.newCellState(to.index)
 		rest, err := to.spec.DecodeInto(b, slot)
 		if err == nil && len(rest) > 0 {
 			err = errors.New("unexpected trailing bytes")

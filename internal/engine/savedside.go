@@ -19,9 +19,9 @@ type sideProgress struct {
 	Released []model.Timestamp
 }
 
-// mergeProgress keeps the minimum of each field. Tasks can differ at a barrier if a lagging idle channel has become
+// mergeSideInputWatermarks keeps the minimum of each field. Tasks can differ at a barrier if a lagging idle channel has become
 // active again.
-func mergeProgress(a, b any) {
+func mergeSideInputWatermarks(a, b any) {
 	into, from := a.(*sideProgress), b.(*sideProgress)
 	into.Main = min(into.Main, from.Main)
 	for i := range into.Sides {
@@ -69,7 +69,7 @@ func (s *sideInputOp) rebuildAfterRestore(_, _ model.Timestamp) {
 		}
 	}
 	s.waiting.EachCheckpointed(func(c *backend.TaskCell) {
-		g := s.blockedWindowOf(c.Window(), func(t *sideTable, _ int) model.Window { return t.sideWindowFor(c.Window()) })
+		g := s.blockedWindowOf(c.Window(), func(t *sideInputReplica, _ int) model.Window { return t.sideWindowFor(c.Window()) })
 		g.recordArrival(c, s.cellOps.len(c.V))
 		s.hold = min(s.hold, *s.cellOps.earliest(c.V))
 		s.op.Counts.Waiting += int64(s.cellOps.len(c.V))
@@ -77,17 +77,17 @@ func (s *sideInputOp) rebuildAfterRestore(_, _ model.Timestamp) {
 	for _, t := range s.tables {
 		t.dropObsoleteWindows(s.watermark)
 	}
-	s.publishProgress()
+	s.publishReleasedWindows()
 }
 
 // merge appends the elements of one waitingCell to another waitingCell.
-func (k waitingCellOps) merge(into, from any) {
+func (k bufferedElementsOps) merge(into, from any) {
 	elements := func(cell any) reflect.Value { return reflect.ValueOf(cell).Elem().FieldByName("Elements") }
 	elements(into).Set(reflect.AppendSlice(elements(into), elements(from)))
 	*k.earliest(into) = min(*k.earliest(into), *k.earliest(from))
 }
 
-func (t *sideTable) codec() func() (backend.ValueCodec, error) {
+func (t *sideInputReplica) codec() func() (backend.ValueCodec, error) {
 	pack := func(v any) any {
 		if c, ok := v.(*sideWindowState); ok {
 			return c.Pack(0, c.Len())
@@ -104,11 +104,11 @@ func (t *sideTable) codec() func() (backend.ValueCodec, error) {
 }
 
 // currentWatermark returns the watermark of the side input.
-func (t *sideTable) currentWatermark() model.Timestamp { return t.watermark }
+func (t *sideInputReplica) currentWatermark() model.Timestamp { return t.watermark }
 
 // rebuildAfterRestore sets the watermarks of the side input and of the main input to those of the
 // checkpoint. It queues the windows that were loaded.
-func (t *sideTable) rebuildAfterRestore(watermark, main model.Timestamp) {
+func (t *sideInputReplica) rebuildAfterRestore(watermark, main model.Timestamp) {
 	t.watermark, t.mainWatermark = watermark, main
 	t.cells.EachCheckpointed(func(c *backend.TaskCell) { t.expiring.add(c.Window().End.Add(t.lateness), c.Window()) })
 }

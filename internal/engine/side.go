@@ -16,7 +16,7 @@ import (
 // for.
 type sideInputOp struct {
 	op     *Op
-	tables []*sideTable
+	tables []*sideInputReplica
 	// Generic callbacks: rows processes a main input batch, loadView reads the side inputs for the next elements,
 	// and resume processes a range of a waitingCell.
 	rows     func(batch any)
@@ -24,7 +24,7 @@ type sideInputOp struct {
 	resume   func(waiting any, from, to int)
 
 	watermark          model.Timestamp // main input watermark
-	cellOps            waitingCellOps
+	cellOps            bufferedElementsOps
 	waiting            *backend.TaskCells // a waitingCell per main input window
 	progress           *backend.TaskCells // a sideProgress in the global window
 	groups             []*blockedWindow   // windows with buffered elements, ordered by arrival of their first element
@@ -42,7 +42,7 @@ type sideInputOp struct {
 	lastDroppedMeta   model.Meta     // metadata of the last dropped element
 }
 
-func newSideInputOp(op *Op, inputs []*SideInput, kind waitingCellOps) *sideInputOp {
+func newSideInputOp(op *Op, inputs []*SideInput, kind bufferedElementsOps) *sideInputOp {
 	s := &sideInputOp{
 		op:        op,
 		watermark: model.MinTimestamp,
@@ -52,10 +52,10 @@ func newSideInputOp(op *Op, inputs []*SideInput, kind waitingCellOps) *sideInput
 	}
 	s.waiting = openTaskCells(op, "waiting", kind.codec, backend.TaskKind{New: kind.empty, Merge: kind.merge})
 	s.progress = openTaskCells(op, "watermarks", backend.PlainCodec(reflect.TypeFor[sideProgress]()), backend.TaskKind{
-		New: func() any { return new(sideProgress) }, Replicated: true, Merge: mergeProgress,
+		New: func() any { return new(sideProgress) }, Replicated: true, Merge: mergeSideInputWatermarks,
 	})
 	for i, in := range inputs {
-		s.tables = append(s.tables, in.newTable(op, i+1))
+		s.tables = append(s.tables, in.newReplica(op, i+1))
 	}
 	s.windows = make([]model.Window, len(s.tables))
 	return s
@@ -149,7 +149,7 @@ func (s *sideInputOp) droppedMeta(m *model.Meta) *model.Meta {
 // bufferFor returns the waitingCell to which the caller must append an element being buffered.
 func (s *sideInputOp) bufferFor(m *model.Meta) (waiting any) {
 	cell, _ := s.waiting.WindowInGroup(m.Window, s.op.Origin())
-	s.blockedWindowOf(m.Window, func(_ *sideTable, i int) model.Window { return s.windows[i] }).recordArrival(cell, 1)
+	s.blockedWindowOf(m.Window, func(_ *sideInputReplica, i int) model.Window { return s.windows[i] }).recordArrival(cell, 1)
 	if earliest := s.cellOps.earliest(cell.V); m.Timestamp < *earliest {
 		*earliest = m.Timestamp
 		s.hold = min(s.hold, m.Timestamp)
@@ -160,7 +160,7 @@ func (s *sideInputOp) bufferFor(m *model.Meta) (waiting any) {
 
 // blockedWindowOf returns the blockedWindow of w, creating it if necessary. The side function returns the matching window
 // of a side input.
-func (s *sideInputOp) blockedWindowOf(w model.Window, side func(t *sideTable, i int) model.Window) *blockedWindow {
+func (s *sideInputOp) blockedWindowOf(w model.Window, side func(t *sideInputReplica, i int) model.Window) *blockedWindow {
 	g := s.byWindow[w]
 	if g == nil {
 		s.groupsCreated++
@@ -180,7 +180,7 @@ func (s *sideInputOp) releaseReadyElements() {
 	if s.readinessChanged() {
 		s.processReadyWindows()
 	}
-	s.publishProgress()
+	s.publishReleasedWindows()
 	s.evictExcess()
 }
 
@@ -240,7 +240,7 @@ func (s *sideInputOp) processBlockedWindow(g *blockedWindow) {
 	for _, r := range g.order {
 		c, from := g.cells[r.cell], done[r.cell]
 		done[r.cell] += r.n
-		s.op.task.setOrigin(c.Group())
+		s.op.task.setOriginKeyGroup(c.Group())
 		for ; from < done[r.cell]; from += resumeBatchSize {
 			s.resume(c.V, from, min(from+resumeBatchSize, done[r.cell]))
 			s.evictExcess()
@@ -249,7 +249,7 @@ func (s *sideInputOp) processBlockedWindow(g *blockedWindow) {
 	if back && !s.op.Failed() {
 		s.op.task.endUpdate()
 	}
-	s.op.task.clearOrigin()
+	s.op.task.clearOriginKeyGroup()
 	for _, c := range g.cells {
 		s.op.Counts.Waiting -= int64(s.cellOps.len(c.V))
 		s.waiting.Remove(c)
@@ -283,7 +283,7 @@ func (s *sideInputOp) Advance(port int, watermark model.Timestamp) {
 	for _, t := range s.tables {
 		t.dropObsoleteWindows(s.watermark)
 	}
-	s.publishProgress()
+	s.publishReleasedWindows()
 	s.evictExcess() // let other tasks use the memory of the dropped windows
 }
 

@@ -28,9 +28,9 @@ type keyedSideContents interface {
 	track(c *backend.ReplicaTracker)
 }
 
-// An evictedEntry is the index of a key being evicted. It is passed to remove, because a separate method would be
+// An evictedKeyIndex is the index of a key being evicted. It is passed to remove, because a separate method would be
 // instantiated for each type.
-type evictedEntry int
+type evictedKeyIndex int
 
 // newestPane is a pane index that supersedes all earlier panes.
 const newestPane = -1
@@ -236,7 +236,7 @@ func (m *SideMap[K, V]) add(v any, pane int64) {
 }
 
 func (m *SideMap[K, V]) remove(v any) {
-	if i, ok := v.(evictedEntry); ok {
+	if i, ok := v.(evictedKeyIndex); ok {
 		m.keyed.delete(int(i))
 		return
 	}
@@ -342,7 +342,7 @@ func (m *SideMultimap[K, V]) add(v any, pane int64) {
 }
 
 func (m *SideMultimap[K, V]) remove(v any) {
-	if i, ok := v.(evictedEntry); ok {
+	if i, ok := v.(evictedKeyIndex); ok {
 		m.keyed.delete(int(i))
 		return
 	}

@@ -59,15 +59,15 @@ func (in *SideInput) annotateError(w model.Window, err error) error {
 	return fmt.Errorf("side input %s, window %v: %w", in.What, w, err)
 }
 
-// A sideRow carries a side input element to every task, together with the retractions that precede it, so that the
+// A sideInputRecord carries a side input element to every task, together with the retractions that precede it, so that the
 // replacement is atomic.
-type sideRow struct {
-	retractions []sideElement
+type sideInputRecord struct {
+	retractions []sideInputElement
 	hasElement  bool // the record has an element in addition to its retractions
-	sideElement
+	sideInputElement
 }
 
-type sideElement struct {
+type sideInputElement struct {
 	meta model.Meta
 	v    any // a pointer
 }
@@ -75,12 +75,12 @@ type sideElement struct {
 // A sideInputBroadcaster is the upstream side of a side input.
 type sideInputBroadcaster struct {
 	op          *Op
-	out         *exchangeOutput[sideRow]
-	retractions []sideElement
+	out         *exchangeOutput[sideInputRecord]
+	retractions []sideInputElement
 }
 
 func newSideInputBroadcaster(op *Op, port int) *sideInputBroadcaster {
-	b := &sideInputBroadcaster{op: op, out: newExchangeOutput[sideRow](op, port)}
+	b := &sideInputBroadcaster{op: op, out: newExchangeOutput[sideInputRecord](op, port)}
 	op.OnUpdateEnd(b.flushRetractions)
 	b.out.writer.beforeWatermark = func(model.Timestamp) { b.flushRetractions() }
 	return b
@@ -89,33 +89,33 @@ func newSideInputBroadcaster(op *Op, port int) *sideInputBroadcaster {
 // flushRetractions sends the buffered retractions that have no replacement.
 func (b *sideInputBroadcaster) flushRetractions() {
 	if len(b.retractions) > 0 {
-		b.send(sideRow{})
+		b.send(sideInputRecord{})
 	}
 }
 
 // broadcastElement broadcasts the element that v points to, which must not be modified afterwards.
 func (b *sideInputBroadcaster) broadcastElement(m *model.Meta, v any) {
 	if m.Pane.Retraction {
-		b.retractions = append(b.retractions, sideElement{*m, v})
+		b.retractions = append(b.retractions, sideInputElement{*m, v})
 		return
 	}
-	b.send(sideRow{hasElement: true, sideElement: sideElement{*m, v}})
+	b.send(sideInputRecord{hasElement: true, sideInputElement: sideInputElement{*m, v}})
 }
 
-func (b *sideInputBroadcaster) send(r sideRow) {
+func (b *sideInputBroadcaster) send(r sideInputRecord) {
 	r.retractions, b.retractions = b.retractions, nil
 	for task := range b.out.writer.tasks {
-		*appendRowForTask(b.out, task) = r
+		*appendRecordForTask(b.out, task) = r
 		if to := b.out.batches[task]; b.op.InUpdate() {
 			to.Updates.add(len(to.Rows), b.op)
 		}
 	}
 }
 
-// A sideTable is a task's replica of a side input, by window. The contents of a window are
+// A sideInputReplica is a task's replica of a side input, by window. The contents of a window are
 // dropped once the main input has passed all windows that read them, with their allowed
 // lateness, and no element waits for them.
-type sideTable struct {
+type sideInputReplica struct {
 	op        *Op
 	in        *SideInput
 	windowing *model.Windowing
@@ -157,16 +157,16 @@ type sideTable struct {
 // A sideWindowState holds the contents of one side input window.
 type sideWindowState struct {
 	contents SideContents
-	table    *sideTable
+	table    *sideInputReplica
 	tracker  *backend.ReplicaTracker
 	// hasPane is set once any pane has arrived, and early once an early pane has.
 	hasPane, early bool
 }
 
-func (in *SideInput) newTable(op *Op, port int) *sideTable {
+func (in *SideInput) newReplica(op *Op, port int) *sideInputReplica {
 	main, side := op.Node.Inputs[0].Windowing, op.Node.Inputs[port]
 	w := side.Windowing
-	t := &sideTable{
+	t := &sideInputReplica{
 		op:               op,
 		in:               in,
 		windowing:        w,
@@ -193,21 +193,21 @@ func (in *SideInput) newTable(op *Op, port int) *sideTable {
 }
 
 // receive applies the records of a batch.
-func (t *sideTable) receive(batch any) {
-	rows := batch.(*Records[sideRow]).Rows
+func (t *sideInputReplica) receive(batch any) {
+	rows := batch.(*Records[sideInputRecord]).Rows
 	for i := range rows {
 		r := &rows[i]
 		for j := range r.retractions {
 			t.addToWindows(&r.retractions[j])
 		}
 		if r.hasElement {
-			t.addToWindows(&r.sideElement)
+			t.addToWindows(&r.sideInputElement)
 		}
 	}
 }
 
 // addToWindows adds an element to each of its windows.
-func (t *sideTable) addToWindows(e *sideElement) {
+func (t *sideInputReplica) addToWindows(e *sideInputElement) {
 	t.op.Enter(&e.meta, e.v)
 	if t.windowing.Assigned {
 		t.applyElement(&e.meta, e.v)
@@ -220,7 +220,7 @@ func (t *sideTable) addToWindows(e *sideElement) {
 }
 
 // applyElement applies an element or retraction to its window. A whole pane replaces all contents of the window.
-func (t *sideTable) applyElement(m *model.Meta, v any) {
+func (t *sideInputReplica) applyElement(m *model.Meta, v any) {
 	c := t.openWindowState(m)
 	if c == nil {
 		return
@@ -247,7 +247,7 @@ func (t *sideTable) applyElement(m *model.Meta, v any) {
 
 // openWindowState returns the sideWindowState of m's window, or nil if the element is too late or the main input can no
 // longer need it. Only task 0 counts dropped elements.
-func (t *sideTable) openWindowState(m *model.Meta) *sideWindowState {
+func (t *sideInputReplica) openWindowState(m *model.Meta) *sideWindowState {
 	w := m.Window
 	if t.windowing.Strategy.Expiry(w) <= t.watermark {
 		if i, _ := t.op.TaskIndexAndCount(); i == 0 {
@@ -274,7 +274,7 @@ func (t *sideTable) openWindowState(m *model.Meta) *sideWindowState {
 	return c
 }
 
-func (t *sideTable) newContents() SideContents {
+func (t *sideInputReplica) newContents() SideContents {
 	if t.in.Encode == nil {
 		return t.in.newContents(nil)
 	}
@@ -282,14 +282,14 @@ func (t *sideTable) newContents() SideContents {
 }
 
 // contents returns the contents of window w.
-func (t *sideTable) contents(w model.Window) SideContents {
+func (t *sideInputReplica) contents(w model.Window) SideContents {
 	if c := t.windowState(w); c != nil {
 		return c.contents
 	}
 	return t.emptyContents
 }
 
-func (t *sideTable) windowState(w model.Window) *sideWindowState {
+func (t *sideInputReplica) windowState(w model.Window) *sideWindowState {
 	if cell := t.cells.Lookup(w); cell != nil {
 		return cell.V.(*sideWindowState)
 	}
@@ -297,17 +297,17 @@ func (t *sideTable) windowState(w model.Window) *sideWindowState {
 }
 
 // advance raises the watermark of the side input.
-func (t *sideTable) advance(watermark model.Timestamp) {
+func (t *sideInputReplica) advance(watermark model.Timestamp) {
 	t.watermark = max(t.watermark, watermark)
 	t.readinessChanged = t.readinessChanged || t.watermark >= t.nextReadyCheck
 }
 
 // sideWindowFor returns the side input's window for a window of the main input. It is zero if
 // there is none.
-func (t *sideTable) sideWindowFor(main model.Window) model.Window { return t.mapping(main) }
+func (t *sideInputReplica) sideWindowFor(main model.Window) model.Window { return t.mapping(main) }
 
 // isReady reports whether side input window w can be read.
-func (t *sideTable) isReady(w model.Window) bool {
+func (t *sideInputReplica) isReady(w model.Window) bool {
 	switch {
 	case w.IsZero(), t.windowing.Strategy.Expiry(w) <= t.watermark, t.completeAtEnd && w.End <= t.watermark:
 		return true
@@ -319,7 +319,7 @@ func (t *sideTable) isReady(w model.Window) bool {
 }
 
 // markLoaded records that the initial load has finished.
-func (t *sideTable) markLoaded() {
+func (t *sideInputReplica) markLoaded() {
 	t.loaded, t.readyIfEmpty, t.readinessChanged = true, t.in.Empty && t.unbounded, true
 }
 
@@ -331,7 +331,7 @@ func sharesSource(a, b *model.Node) bool {
 }
 
 // nextReadyWatermark is the lowest watermark, after the present one, at which w may become ready.
-func (t *sideTable) nextReadyWatermark(w model.Window) model.Timestamp {
+func (t *sideInputReplica) nextReadyWatermark(w model.Window) model.Timestamp {
 	next := model.MaxTimestamp
 	for _, at := range []model.Timestamp{w.End, t.windowing.Strategy.Expiry(w)} {
 		if at > t.watermark {
@@ -342,25 +342,25 @@ func (t *sideTable) nextReadyWatermark(w model.Window) model.Timestamp {
 }
 
 // isObsolete reports whether no future main input element can need w. Buffered elements may still need it.
-func (t *sideTable) isObsolete(w model.Window) bool {
+func (t *sideInputReplica) isObsolete(w model.Window) bool {
 	return !w.IsZero() && (w.End <= t.releasedUntil || w.End.Add(t.lateness) <= t.mainWatermark)
 }
 
 // pin keeps side input window w from being dropped while buffered elements need it. Each call must be paired with unpin.
-func (t *sideTable) pin(w model.Window) {
+func (t *sideInputReplica) pin(w model.Window) {
 	t.pins[w]++
 	t.scheduleReadinessCheck(w)
 }
 
 // scheduleReadinessCheck records when w may become ready.
-func (t *sideTable) scheduleReadinessCheck(w model.Window) {
+func (t *sideInputReplica) scheduleReadinessCheck(w model.Window) {
 	t.nextReadyCheck = min(t.nextReadyCheck, t.nextReadyWatermark(w))
 	if !w.IsZero() {
 		t.earliestAwaitedEnd = min(t.earliestAwaitedEnd, w.End)
 	}
 }
 
-func (t *sideTable) unpin(w model.Window) {
+func (t *sideInputReplica) unpin(w model.Window) {
 	if t.pins[w]--; t.pins[w] > 0 {
 		return
 	}
@@ -371,7 +371,7 @@ func (t *sideTable) unpin(w model.Window) {
 }
 
 // dropObsoleteWindows advances the main input watermark and drops obsolete windows.
-func (t *sideTable) dropObsoleteWindows(watermark model.Timestamp) {
+func (t *sideInputReplica) dropObsoleteWindows(watermark model.Timestamp) {
 	t.mainWatermark = watermark
 	for {
 		w, ok := t.expiring.popDue(watermark)

@@ -13,9 +13,9 @@ import (
 // memory.
 
 // openState opens the state of the side input at the given port.
-func (t *sideTable) openState(port int) {
+func (t *sideInputReplica) openState(port int) {
 	op, in := t.op, t.in
-	how := backend.SharedKind{Freezes: t.publishProgress, Single: in.Single, RowBytes: int(in.element.Size())}
+	how := backend.SharedKind{Freezes: t.publishReleasedWindows, Single: in.Single, RowBytes: int(in.element.Size())}
 	if t.byKey = in.Keyed && !in.Whole; t.byKey { // a whole pane changes all keys
 		how.Key = in.element.Field(0).Type
 	}
@@ -51,15 +51,15 @@ func (t *Task) checkLookupFailure() {
 	}
 }
 
-func (s *sideInputOp) publishProgress() {
+func (s *sideInputOp) publishReleasedWindows() {
 	for _, t := range s.tables {
-		t.publishProgress()
+		t.publishReleasedWindows()
 	}
 }
 
-// publishProgress notifies the other tasks of the windows that this task no longer needs, and drops windows retained
+// publishReleasedWindows notifies the other tasks of the windows that this task no longer needs, and drops windows retained
 // only for tasks that have since passed them.
-func (t *sideTable) publishProgress() {
+func (t *sideInputReplica) publishReleasedWindows() {
 	end := model.MaxTimestamp
 	if t.mainWatermark < end {
 		end = max(t.releasedUntil, t.mainWatermark.Add(-t.lateness))
@@ -74,7 +74,7 @@ func (t *sideTable) publishProgress() {
 }
 
 // dropWindow drops an obsolete, unpinned window as soon as the other tasks have passed it.
-func (t *sideTable) dropWindow(w model.Window) {
+func (t *sideInputReplica) dropWindow(w model.Window) {
 	if w.End <= t.peerProgress {
 		t.cells.Drop(w)
 	} else {
@@ -82,14 +82,14 @@ func (t *sideTable) dropWindow(w model.Window) {
 	}
 }
 
-// Track implements [backend.PiecewiseValue]. It makes the window report its changes to the given tracker.
+// Track implements [backend.ChunkableValue]. It makes the window report its changes to the given tracker.
 func (c *sideWindowState) Track(to *backend.ReplicaTracker) {
 	if c.tracker = to; c.table.byKey {
 		c.contents.(keyedSideContents).track(to)
 	}
 }
 
-func (c *sideWindowState) Forget(i int) { c.contents.remove(evictedEntry(i)) }
+func (c *sideWindowState) Forget(i int) { c.contents.remove(evictedKeyIndex(i)) }
 
 func (c *sideWindowState) Len() int { return c.contents.each(0, 0, nil) }
 

@@ -63,7 +63,7 @@ func newTableTask(d *backend.Store, index, of int) *sideInputOp {
 	table := &model.Collection{Windowing: &model.Windowing{Grouped: true, Retractions: true, Assigned: true}}
 	n := &model.Node{Name: "with", Class: model.Exchange, Inputs: []*model.Collection{{Windowing: &model.Windowing{}}, table, table, table}}
 	cfg := Config{Context: context.Background(), Stage: &plan.Stage{Head: n}, Index: index, Of: of, KeyGroups: 4, Store: d}
-	return newSideInputOp(&Op{Node: n, task: &Task{cfg: cfg, firstKeyGroup: cfg.firstKeyGroup()}}, threeViews(), waitingCellOpsFor[int]())
+	return newSideInputOp(&Op{Node: n, task: &Task{cfg: cfg, firstKeyGroup: cfg.firstKeyGroup()}}, threeViews(), bufferedElementsOpsFor[int]())
 }
 
 var sideCellNames = []string{"with/waiting", "with/watermarks", "with/side input 1", "with/side input 2", "with/side input 3"}

@@ -55,7 +55,7 @@ func (r *rig) add(at ...model.Timestamp) {
 }
 
 func (r *rig) addSide(at model.Timestamp) {
-	r.Receive(1, &Records[sideRow]{Rows: []sideRow{{hasElement: true, sideElement: sideElement{model.Meta{Timestamp: at}, new(int)}}}})
+	r.Receive(1, &Records[sideInputRecord]{Rows: []sideInputRecord{{hasElement: true, sideInputElement: sideInputElement{model.Meta{Timestamp: at}, new(int)}}}})
 }
 
 // kept returns how many windows of the side input are kept, and how many of the main input wait.

@@ -8,7 +8,7 @@ import (
 )
 
 // This file contains the generic code of side inputs, which is instantiated for each element and view type. The rest
-// is in sideInputOp and sideTable.
+// is in sideInputOp and sideInputReplica.
 
 // A SideSpec describes a transform with side inputs. Port 0 is the main input, whose elements stay in their task.
 // The other ports are the inputs of View, whose elements are broadcast to every task.
@@ -25,7 +25,7 @@ func IsSideInputLookupOnly(n *model.Node) bool { return exchangeOf(n).sides != n
 type SideView[S any] struct {
 	Inputs []*SideInput // in the order of their ports
 	// read reads the view from a task's tables. There is one table and one window for each input.
-	read func(tables []*sideTable, windows []model.Window) (S, error)
+	read func(tables []*sideInputReplica, windows []model.Window) (S, error)
 }
 
 // NewSideView returns the view of one collection of E, or of whole panes of E. The empty function creates empty
@@ -47,7 +47,7 @@ func NewSideView[E any, C SideContents, S any](equal reflect.Type, empty func(Eq
 		}
 	}
 	in.saved = savedSideOf[E]()
-	return SideView[S]{[]*SideInput{in}, func(tables []*sideTable, windows []model.Window) (S, error) {
+	return SideView[S]{[]*SideInput{in}, func(tables []*sideInputReplica, windows []model.Window) (S, error) {
 		s, err := toView(tables[0].contents(windows[0]).(C))
 		return s, in.annotateError(windows[0], err)
 	}}
@@ -56,7 +56,7 @@ func NewSideView[E any, C SideContents, S any](equal reflect.Type, empty func(Eq
 // CombineViews returns a view that combines the views a and b with the function pair.
 func CombineViews[A, B, S any](a SideView[A], b SideView[B], pair func(A, B) S) SideView[S] {
 	n := len(a.Inputs)
-	return SideView[S]{append(a.Inputs[:n:n], b.Inputs...), func(tables []*sideTable, windows []model.Window) (s S, err error) {
+	return SideView[S]{append(a.Inputs[:n:n], b.Inputs...), func(tables []*sideInputReplica, windows []model.Window) (s S, err error) {
 		left, err := a.read(tables[:n], windows[:n])
 		if err != nil {
 			return s, err
@@ -91,24 +91,24 @@ func broadcastSender[P any](op *Op, port, chunk int) any {
 //go:noinline
 func NewSideInputExchange[T, S any](s *SideSpec[T, S]) *Exchange {
 	return &Exchange{
-		sender:   func(op *Op, port int) any { return mainSender[T](op, port) },
+		sender:   func(op *Op, port int) any { return mainInputSender[T](op, port) },
 		receiver: func(op *Op, outs [][]any) Receiver { return sideInputReceiver(s, op, outs) },
 		batches:  [2]any{(*Records[shuffled[T]])(nil)},
 		sides:    s.View.Inputs,
 	}
 }
 
-// mainSender returns the Emit for the main input.
+// mainInputSender returns the Emit for the main input.
 //
 //go:noinline
-func mainSender[T any](op *Op, port int) any {
+func mainInputSender[T any](op *Op, port int) any {
 	out := newExchangeOutput[shuffled[T]](op, port)
 	task, _ := op.TaskIndexAndCount()
 	return Emit[T](func(m *model.Meta, v *T) {
-		r := appendRowForTask(out, task)
+		r := appendRecordForTask(out, task)
 		r.meta, r.v = *m, *v
 		b := out.batches[task]
-		if b.Updates.recordOrigin(len(b.Rows), op.Origin()); op.InUpdate() {
+		if b.Updates.noteOriginKeyGroup(len(b.Rows), op.Origin()); op.InUpdate() {
 			b.Updates.add(len(b.Rows), op)
 		}
 	})
@@ -116,7 +116,7 @@ func mainSender[T any](op *Op, port int) any {
 
 func sideInputReceiver[T, S any](s *SideSpec[T, S], op *Op, outs [][]any) Receiver {
 	op.perPortWatermarks = true
-	g := newSideInputOp(op, s.View.Inputs, waitingCellOpsFor[T]())
+	g := newSideInputOp(op, s.View.Inputs, bufferedElementsOpsFor[T]())
 	process := s.Process(op, outs)
 	var side S
 	var unseen error
@@ -157,7 +157,7 @@ func sideInputReceiver[T, S any](s *SideSpec[T, S], op *Op, outs [][]any) Receiv
 	})
 	g.rows = func(batch any) {
 		b := batch.(*Records[shuffled[T]])
-		op.forEachRow(&b.Updates, len(b.Rows), func(i int) { each(&b.Rows[i].meta, &b.Rows[i].v) })
+		op.forEachRecord(&b.Updates, len(b.Rows), func(i int) { each(&b.Rows[i].meta, &b.Rows[i].v) })
 	}
 	return g
 }
@@ -173,16 +173,16 @@ type waitingElement[T any] struct {
 	Value T
 }
 
-// A waitingCellOps holds type-erased operations on waitingCells, which are passed as pointers.
-type waitingCellOps struct {
+// A bufferedElementsOps holds type-erased operations on waitingCells, which are passed as pointers.
+type bufferedElementsOps struct {
 	codec    func() (backend.ValueCodec, error)
 	empty    func() any
 	earliest func(c any) *model.Timestamp
 	len      func(c any) int
 }
 
-func waitingCellOpsFor[T any]() waitingCellOps {
-	return waitingCellOps{
+func bufferedElementsOpsFor[T any]() bufferedElementsOps {
+	return bufferedElementsOps{
 		codec:    backend.PlainCodec(reflect.TypeFor[waitingCell[T]]()),
 		empty:    func() any { return &waitingCell[T]{Earliest: model.MaxTimestamp} },
 		earliest: func(c any) *model.Timestamp { return &c.(*waitingCell[T]).Earliest },

@@ -23,17 +23,17 @@ type slidingTotal struct {
 
 	table     *backend.Table
 	refCounts []uint32 // per table entry: number of slices that contain the key
-	slices    map[model.Window]*totalSlice
-	order     []*totalSlice // slices of the last window; some may have been removed since
+	slices    map[model.Window]*sliceInRunningTotal
+	order     []*sliceInRunningTotal // slices of the last window; some may have been removed since
 
-	previousOrder  []*totalSlice   // scratch
-	orderedScratch []backend.Entry // scratch
-	spare          []backend.Entry // reusable buffer from the last removed slice
-	seen           []uint64        // scratch: a bit for each entry of table
+	previousOrder  []*sliceInRunningTotal // scratch
+	orderedScratch []backend.Entry        // scratch
+	spare          []backend.Entry        // reusable buffer from the last removed slice
+	seen           []uint64               // scratch: a bit for each entry of table
 }
 
-// A totalSlice is a slice that was merged into a slidingTotal.
-type totalSlice struct {
+// A sliceInRunningTotal is a slice that was merged into a slidingTotal.
+type sliceInRunningTotal struct {
 	window       model.Window
 	table        *backend.Table  // nil after removal
 	entries      []backend.Entry // maps each key's index in table to its index in the total
@@ -55,7 +55,7 @@ func (t *slidingTotal) reset() {
 	*t = slidingTotal{
 		acc:    t.acc,
 		table:  backend.OpenTable(nil, backend.Declaration{}, t.acc.keys.Like(), t.acc.accs.Like()),
-		slices: map[model.Window]*totalSlice{},
+		slices: map[model.Window]*sliceInRunningTotal{},
 	}
 	if !isReferenceFree(t.acc.value) {
 		t.copies = t.acc.accs.Like()
@@ -98,8 +98,8 @@ func (t *slidingTotal) slideTo(parts []model.Window, pending *backend.Windows) (
 	return load
 }
 
-func (t *slidingTotal) addSlice(w model.Window, from *backend.Table) *totalSlice {
-	s := &totalSlice{window: w, table: from, entries: slices.Grow(t.spare[:0], from.Len())[:from.Len()]}
+func (t *slidingTotal) addSlice(w model.Window, from *backend.Table) *sliceInRunningTotal {
+	s := &sliceInRunningTotal{window: w, table: from, entries: slices.Grow(t.spare[:0], from.Len())[:from.Len()]}
 	t.spare = nil
 	t.slices[w] = s
 	t.acc.tables.merge(t.table, from, s.entries)
@@ -117,7 +117,7 @@ func (t *slidingTotal) incrementSliceCount(j backend.Entry) {
 	t.refCounts[j]++
 }
 
-func (t *slidingTotal) removeSlice(s *totalSlice) {
+func (t *slidingTotal) removeSlice(s *sliceInRunningTotal) {
 	accs, from := t.table.Values.(backend.AccumulatorSlab), s.table.Values.(backend.AccumulatorSlab)
 	for i, j := range s.entries {
 		if t.refCounts[j]--; t.refCounts[j] == 0 {
@@ -131,8 +131,8 @@ func (t *slidingTotal) removeSlice(s *totalSlice) {
 	s.table, s.entries = nil, nil
 }
 
-// addLateRow updates the running total after a record was added to the key at index i of slice w.
-func (t *slidingTotal) addLateRow(w model.Window, i backend.Entry, row *slowPathRow) {
+// addLateRecord updates the running total after a record was added to the key at index i of slice w.
+func (t *slidingTotal) addLateRecord(w model.Window, i backend.Entry, row *slowPathRecord) {
 	s := t.slices[w]
 	if s == nil {
 		return
@@ -160,9 +160,9 @@ func (t *slidingTotal) afterWindowFired(ending []model.Window) {
 	}
 }
 
-// paneTable returns the keys and accumulators for a window's panes. Like merged slices, the accumulators may be
+// accumulatorsToFire returns the keys and accumulators for a window's panes. Like merged slices, the accumulators may be
 // modified or retained for late panes.
-func (t *slidingTotal) paneTable() *backend.Table {
+func (t *slidingTotal) accumulatorsToFire() *backend.Table {
 	if t.copies == nil {
 		return t.table
 	}
@@ -176,10 +176,10 @@ func (t *slidingTotal) paneTable() *backend.Table {
 	return backend.OpenTable(nil, backend.Declaration{}, t.table.Keys, t.copies)
 }
 
-// orderedEntries returns the table indexes of the keys, in order of their first occurrence in the window's slices. The result is
+// keyIndexesInFiringOrder returns the table indexes of the keys, in order of their first occurrence in the window's slices. The result is
 // valid until the next call. This matches the order of merged slices, which can be visible downstream, for example in
 // ties of Top.
-func (t *slidingTotal) orderedEntries() []backend.Entry {
+func (t *slidingTotal) keyIndexesInFiringOrder() []backend.Entry {
 	words := (len(t.refCounts) + 63) / 64
 	t.seen = slices.Grow(t.seen[:0], words)[:words]
 	clear(t.seen)

@@ -7,9 +7,9 @@ import (
 	"github.com/millrace/millrace/internal/state/backend"
 )
 
-// sortedEntries keeps table indexes sorted by their keys, in chunks, so an insertion moves at most one chunk and an index takes
+// sortedKeyIndex keeps table indexes sorted by their keys, in chunks, so an insertion moves at most one chunk and an index takes
 // four to eight bytes. Chunks are never empty, and keys are unique.
-type sortedEntries struct {
+type sortedKeyIndex struct {
 	compare func(a, b backend.Entry) int
 	chunks  [][]backend.Entry
 }
@@ -18,19 +18,19 @@ type sortedEntries struct {
 const maxSortedChunkLen = 512
 
 // replaceAll replaces the contents of s with all, taking ownership of the slice.
-func (s *sortedEntries) replaceAll(all []backend.Entry) {
+func (s *sortedKeyIndex) replaceAll(all []backend.Entry) {
 	slices.SortFunc(all, s.compare)
 	s.chunks = slices.Collect(slices.Chunk(all, maxSortedChunkLen/2))
 }
 
 // seek returns the position of the first entry for which before is false, or the position after the last entry.
-func (s *sortedEntries) seek(before func(backend.Entry) bool) (chunk, at int) {
+func (s *sortedKeyIndex) seek(before func(backend.Entry) bool) (chunk, at int) {
 	chunk = sort.Search(len(s.chunks)-1, func(c int) bool { return !before(s.chunks[c][len(s.chunks[c])-1]) })
 	entries := s.chunks[chunk]
 	return chunk, sort.Search(len(entries), func(i int) bool { return !before(entries[i]) })
 }
 
-func (s *sortedEntries) insert(e backend.Entry) {
+func (s *sortedKeyIndex) insert(e backend.Entry) {
 	if len(s.chunks) == 0 {
 		s.chunks = append(s.chunks, []backend.Entry{e})
 		return
@@ -43,7 +43,7 @@ func (s *sortedEntries) insert(e backend.Entry) {
 	}
 }
 
-func (s *sortedEntries) remove(e backend.Entry) {
+func (s *sortedKeyIndex) remove(e backend.Entry) {
 	c, at := s.seek(func(x backend.Entry) bool { return s.compare(x, e) < 0 })
 	if s.chunks[c] = slices.Delete(s.chunks[c], at, at+1); len(s.chunks[c]) == 0 {
 		s.chunks = slices.Delete(s.chunks, c, c+1)
@@ -51,7 +51,7 @@ func (s *sortedEntries) remove(e backend.Entry) {
 }
 
 // visitFrom visits entries in order, starting at the first for which before is false, until visit returns false.
-func (s *sortedEntries) visitFrom(before, visit func(backend.Entry) bool) {
+func (s *sortedKeyIndex) visitFrom(before, visit func(backend.Entry) bool) {
 	if len(s.chunks) == 0 {
 		return
 	}

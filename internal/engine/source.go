@@ -13,10 +13,10 @@ import (
 // A Split is a [source.Split]. The engine does not interpret it.
 type Split = source.Split
 
-// A SourceHead is the first operator of a source stage. It opens the splits assigned to a task.
-type SourceHead func(ctx context.Context, s Split) (*SplitReader, error)
+// A SplitOpener is the first operator of a source stage. It opens the splits assigned to a task.
+type SplitOpener func(ctx context.Context, s Split) (*SplitReader, error)
 
-// A SplitReader is a [source.Reader] whose elements go to the outputs of its SourceHead.
+// A SplitReader is a [source.Reader] whose elements go to the outputs of its SplitOpener.
 type SplitReader struct {
 	untypedReader
 	Poll func(ctx context.Context, max int) (source.Status, error)
@@ -33,7 +33,7 @@ type untypedReader interface {
 // ReadSpec is the SourceSpec of a [source.Source].
 type ReadSpec struct {
 	source untypedSource
-	head   func(op *Op, outs [][]any) SourceHead
+	head   func(op *Op, outs [][]any) SplitOpener
 }
 
 // An untypedSource is the part of a [source.Source] that does not depend on the type of elements.
@@ -46,7 +46,7 @@ type untypedSource interface {
 //
 //go:noinline
 func NewReadSpec[T any](src source.Source[T]) *ReadSpec {
-	return &ReadSpec{src, func(op *Op, outs [][]any) SourceHead { return newSourceHead(src, op, outs) }}
+	return &ReadSpec{src, func(op *Op, outs [][]any) SplitOpener { return newSplitOpener(src, op, outs) }}
 }
 
 // Bounded implements [SourceSpec].
@@ -65,7 +65,7 @@ func (s *ReadSpec) Splits(ctx context.Context, hint int) ([]Split, error) {
 }
 
 // Head implements [SourceSpec]. It returns the operator that opens the splits of one task.
-func (s *ReadSpec) Head(op *Op, outs [][]any) SourceHead { return s.head(op, outs) }
+func (s *ReadSpec) Head(op *Op, outs [][]any) SplitOpener { return s.head(op, outs) }
 
 // checkOpenedReader validates the result of a source's Open. If timed is set, it notifies the reader that the pipeline
 // needs event times.
@@ -83,7 +83,7 @@ func checkOpenedReader(r untypedReader, err error, timed bool) error {
 }
 
 //go:noinline
-func newSourceHead[T any](src source.Source[T], op *Op, outs [][]any) SourceHead {
+func newSplitOpener[T any](src source.Source[T], op *Op, outs [][]any) SplitOpener {
 	next, timed := Tee[T](outs[0]), needsEventTimes(op.Node)
 	var vs []T // values of the batch, shared by the task's readers
 	var run Elements
@@ -109,7 +109,7 @@ func newSourceHead[T any](src source.Source[T], op *Op, outs [][]any) SourceHead
 			return typed.Read(ctx, max, emit)
 		}
 		filler, fills := r.(source.Filler[T]) // not source.As: a wrapper must see each element
-		wrapper, wraps := r.(conditionalFiller[T])
+		wrapper, wraps := r.(conditionalBatchReader[T])
 		if !fills && !wraps {
 			return &SplitReader{r, read}, nil
 		}
@@ -135,14 +135,14 @@ func (o *Op) contextWithQuarantineGate(ctx context.Context) context.Context {
 	return stamping.WithGate(ctx, readerQuarantineGate{o.QuarantineGate()})
 }
 
-// conditionalFiller is implemented by the readers of [source.WithEventTime], which can act as a [source.Filler] only
+// conditionalBatchReader is implemented by the readers of [source.WithEventTime], which can act as a [source.Filler] only
 // while Fills returns true.
-type conditionalFiller[T any] interface {
-	fillReporter
+type conditionalBatchReader[T any] interface {
+	batchReadReporter
 	FillWrapped(ctx context.Context, vs []T, times []model.Timestamp) (int, source.Status, error)
 }
 
-type fillReporter interface{ Fills() bool }
+type batchReadReporter interface{ Fills() bool }
 
 // AddSplit assigns a split to the task. If again is set, a task of this job already read part of the split and
 // returned it with [Task.ReleaseSplitIfAhead], so that part is not counted again as progress.

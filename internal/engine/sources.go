@@ -26,9 +26,9 @@ func SourcesOf(n *model.Node) (sources []*model.Node) {
 	return sources
 }
 
-// AnyNotReplayableReason returns a message that names a source that cannot be replayed from a checkpoint and the reason, or ""
+// ExplainNonReplayableSource returns a message that names a source that cannot be replayed from a checkpoint and the reason, or ""
 // if all are replayable.
-func AnyNotReplayableReason(sources []*model.Node) (why string) {
+func ExplainNonReplayableSource(sources []*model.Node) (why string) {
 	for _, n := range sources {
 		if forgets := NotReplayableReason(n.Spec.(SourceSpec)); forgets != "" {
 			why = fmt.Sprintf("%s cannot be read again from a checkpoint: %s", n.Name, forgets)

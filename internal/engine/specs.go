@@ -69,7 +69,7 @@ func (x *Exchange) Batch(n *model.Node, port int) any {
 	case x.liftedBatch != nil && usesCombinerLifting(n):
 		return x.liftedBatch
 	case x.sides != nil && port > 0:
-		return sideBatch{x.sides[port-1].sentType()}
+		return sideInputBatchType{x.sides[port-1].sentType()}
 	case x.batches[1] != nil && port > 0:
 		return x.batches[1]
 	}
@@ -93,8 +93,8 @@ type SourceSpec interface {
 	// Reads returns the underlying source, for checking optional interfaces.
 	Reads() any
 	Splits(ctx context.Context, hint int) ([]Split, error)
-	// Head returns the SourceHead that opens the splits of one task.
-	Head(op *Op, outs [][]any) SourceHead
+	// Head returns the SplitOpener that opens the splits of one task.
+	Head(op *Op, outs [][]any) SplitOpener
 }
 
 // A Receiver is the first operator of a stage whose input comes from an exchange.

@@ -22,7 +22,7 @@ type Task struct {
 	cfg                Config
 	ops                []*Op
 	receiver           Receiver
-	source             SourceHead
+	source             SplitOpener
 	head               *Op // set only for a source
 	readers            []*openSplit
 	readSinceWatermark int             // elements read from the current split since the last watermark emission
@@ -62,11 +62,11 @@ type Task struct {
 	updates         uint64          // number of atomic updates started
 	updateCallbacks []func()        // callbacks for the end of each atomic update
 	emitter         perKeyEmitter   // the stage's first operator, or nil if it is not keyed
-	originOverride  int             // 1 + the key group passed to setOrigin, or 0
+	originOverride  int             // 1 + the key group passed to setOriginKeyGroup, or 0
 	firstKeyGroup   int             // the first key group that the task owns
 	hasAsync        bool            // the task has an AsyncOperator
 	steps           uint64          // calls of Settle
-	inputWatermark  model.Timestamp // headWatermark as of the last step, if hasAsync is set
+	inputWatermark  model.Timestamp // firstOperatorWatermark as of the last step, if hasAsync is set
 
 	snapshot       *Snapshot
 	droppedSamples []DroppedSample // samples awaiting TakeDroppedSamples
@@ -194,11 +194,11 @@ func (t *Task) receive(m Message) {
 // processMessage applies the fields of m in order: batch, watermark, status, barrier and end of input.
 func (t *Task) processMessage(m Message) {
 	if !m.Idle && !m.End && !t.pause.paused {
-		t.advancePort(t.in.setIdle(m.Channel, false))
+		t.advancePortWatermark(t.in.setIdle(m.Channel, false))
 	}
 	midway := t.yieldState.yielded
 	if midway {
-		t.processWhileYielded(m)
+		t.processBatchAheadOfBarrier(m)
 	}
 	if t.pause.deferIfPaused(m) {
 		return
@@ -219,7 +219,7 @@ func (t *Task) processMessage(m Message) {
 		m.Traced, t.trace.receiving = nil, false
 	}
 	if m.Watermark != model.MinTimestamp && t.err == nil {
-		t.advancePort(t.in.advance(m.Channel, m.Watermark))
+		t.advancePortWatermark(t.in.advance(m.Channel, m.Watermark))
 	}
 	if t.pause.deferIfPaused(m) {
 		return
@@ -228,7 +228,7 @@ func (t *Task) processMessage(m Message) {
 		t.markChannelLoaded(m.Channel)
 	}
 	if m.Idle && t.err == nil {
-		t.advancePort(t.in.setIdle(m.Channel, true))
+		t.advancePortWatermark(t.in.setIdle(m.Channel, true))
 	}
 	if t.pause.deferIfPaused(m) {
 		return
@@ -248,9 +248,9 @@ func (t *Task) processMessage(m Message) {
 	}
 }
 
-// advancePort passes a port's watermark to the receiver if it rose. A task that has interrupted a watermark
+// advancePortWatermark passes a port's watermark to the receiver if it rose. A task that has interrupted a watermark
 // advance for a barrier defers the call.
-func (t *Task) advancePort(port int, rose bool) {
+func (t *Task) advancePortWatermark(port int, rose bool) {
 	if rose && !t.yieldState.yielded {
 		t.advanceReceiverTime(port)
 	}
@@ -275,7 +275,7 @@ func (t *Task) SetAhead(offset time.Duration) { t.clockSkew = offset }
 func (t *Task) advanceProcessingTime(now model.Timestamp) {
 	defer t.recover()
 	if t.hasAsync && t.cfg.Ready != nil {
-		t.advanceWhileAsyncCapacity(now)
+		t.fireTimersWhileAsyncHasCapacity(now)
 	} else {
 		t.now = now
 		t.advanceReceiverTime(processingTimePort)
@@ -356,7 +356,7 @@ func (t *Task) forwardWatermark() {
 // watermark returns a lower bound on the timestamps of the task's future output. It may be conservative but must
 // never be too high, so records are always sent before a watermark that passes them.
 func (t *Task) watermark() model.Timestamp {
-	w := t.headWatermark()
+	w := t.firstOperatorWatermark()
 	if !t.hasAsync {
 		return w
 	}
@@ -364,8 +364,8 @@ func (t *Task) watermark() model.Timestamp {
 	return min(w, t.pendingWatermarkHold())
 }
 
-// headWatermark returns the output watermark of the stage's head operator.
-func (t *Task) headWatermark() model.Timestamp {
+// firstOperatorWatermark returns the output watermark of the stage's head operator.
+func (t *Task) firstOperatorWatermark() model.Timestamp {
 	if t.receiver != nil {
 		return min(t.in.mainWatermarks().min, t.receiver.Hold())
 	}

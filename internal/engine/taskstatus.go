@@ -165,8 +165,8 @@ func (o *Op) RecordDroppedSample(key, value any, at, watermark model.Timestamp) 
 	o.task.droppedSamples = append(o.task.droppedSamples, d)
 }
 
-// recordDroppedRow is RecordDroppedSample for a *Record.
-func (o *Op) recordDroppedRow(row any, watermark model.Timestamp) {
+// reportDroppedRecord is RecordDroppedSample for a *Record.
+func (o *Op) reportDroppedRecord(row any, watermark model.Timestamp) {
 	o.task.traceDropped(row)
 	if !o.NeedsDroppedSample() {
 		return

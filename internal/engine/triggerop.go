@@ -35,7 +35,7 @@ type triggerOp struct {
 	justRestored        bool                    // no batch has arrived since the restore
 	ctx                 *model.TriggerContext
 	wakeups             model.Wakeups
-	partialUpdates      []partialUpdate
+	partialUpdates      []windowInAtomicUpdate
 	targetWindow        *openWindow // window last returned by admitElement; targetIndex is its index
 	targetIndex         int
 	lastWindow          model.Window    // window that accepted or dropped the last element
@@ -45,7 +45,7 @@ type triggerOp struct {
 	meta            model.Meta          // metadata of the pane being fired
 	firing          firingKey
 	sharedUpdate    bool // output of all windows belongs to one atomic update
-	windowsAreRows  bool // global windows are table rows; see isTableRow
+	windowsAreRows  bool // global windows are table rows; see isUpdatingTableWindow
 	triggerResets   bool // the trigger resets after each pane; see isReclaimable
 	sessions        bool // the windows are windowing.Sessions and never split
 	canComparePanes bool // panes can be compared by their encodings
@@ -75,7 +75,7 @@ func newTriggerOp(op *Op, w *model.Windowing, trigger model.Trigger, acc aggrega
 	none := make([]model.TriggerCell, g.tree.Size())
 	g.ctx = g.tree.Root(model.Window{}, 0, 0, none, &g.wakeups)
 	g.windows = triggerOpWindows{windowLists: newWindowLists(g, w, true), statelessCells: none, defaultFiringState: new(windowFiringState)}
-	*g.windows.defaultFiringState = emptyWindowExtra
+	*g.windows.defaultFiringState = emptyFiringState
 	g.keys = backend.OpenSpillable(op.store(), op.declareState("windows", g.newCodec), acc.keys.Like(), g, g, triggerOpEntrySize)
 	_, always := trigger.(triggers.Always)
 	_, repeats := trigger.(triggers.Repeatedly)
@@ -83,9 +83,9 @@ func newTriggerOp(op *Op, w *model.Windowing, trigger model.Trigger, acc aggrega
 	g.windowsAreRows, g.triggerResets = always && changes, repeats && changes
 	_, plain := trigger.(triggers.Default)
 	g.mayHoldWatermark = !plain || w.Strategy.Timestamps != model.EndOfWindow || g.windows.merging != nil && w.Strategy.Panes == model.Retracting
-	g.windows.partAccs = newPartAccumulators(w, acc.accs)
+	g.windows.preMergeAccs = newPreMergeAccumulators(w, acc.accs)
 	_, g.sessions = g.windows.merging.(windowing.Sessions)
-	g.sessions = g.sessions && g.windows.partAccs == nil
+	g.sessions = g.sessions && g.windows.preMergeAccs == nil
 	g.windows.needsFiringState = g.mayHoldWatermark || w.Strategy.Panes == model.Retracting
 	g.usesDefaultTrigger = !g.windows.needsFiringState
 	if !g.needsCompaction() {
@@ -139,7 +139,7 @@ func (g *triggerOp) admitElement(w model.Window, k backend.Entry, known bool, n 
 		}
 		return nil, model.TriggerFinished
 	}
-	if !g.selectWindowPart(o, w, n, at) {
+	if !g.selectPreMergeWindow(o, w, n, at) {
 		g.op.Counts.Dropped += count
 		return nil, model.WindowExpired
 	}
@@ -208,27 +208,27 @@ func (g *triggerOp) afterElement(k backend.Entry) {
 	g.evaluateTrigger(k, g.targetIndex, g.targetWindow)
 }
 
-// A partialUpdate is a window that has received only some elements of an atomic update. Its trigger is evaluated when the
+// A windowInAtomicUpdate is a window that has received only some elements of an atomic update. Its trigger is evaluated when the
 // update is complete.
-type partialUpdate struct {
+type windowInAtomicUpdate struct {
 	k      backend.Entry
 	window model.Window // the window may have been merged since
 }
 
-// afterUpdateElement is afterElement for an element of an atomic update. It defers trigger evaluation to finishUpdate.
-func (g *triggerOp) afterUpdateElement(k backend.Entry) {
+// afterAtomicUpdateElement is afterElement for an element of an atomic update. It defers trigger evaluation to finishAtomicUpdate.
+func (g *triggerOp) afterAtomicUpdateElement(k backend.Entry) {
 	g.ctx.Trigger().OnElement(g.ctx)
 	g.wakeups = model.Wakeups{}
 	g.scheduleWakeups(k, g.targetWindow) // merging treats only queued windows as non-empty
 	if !g.targetWindow.inPartialUpdate {
 		g.windows.ensureMutableFiringState(g.targetWindow)
 		g.targetWindow.inPartialUpdate = true
-		g.partialUpdates = append(g.partialUpdates, partialUpdate{k, g.targetWindow.window})
+		g.partialUpdates = append(g.partialUpdates, windowInAtomicUpdate{k, g.targetWindow.window})
 	}
 }
 
-// finishUpdate evaluates the triggers of the windows changed by an atomic update.
-func (g *triggerOp) finishUpdate() {
+// finishAtomicUpdate evaluates the triggers of the windows changed by an atomic update.
+func (g *triggerOp) finishAtomicUpdate() {
 	for _, a := range g.partialUpdates {
 		lo, hi := g.windows.mergeCandidates(a.k, a.window)
 		for i := lo; i < hi && !g.op.Failed(); i++ {
@@ -292,7 +292,7 @@ func (g *triggerOp) evaluateTrigger(k backend.Entry, i int, o *openWindow) {
 
 // scheduleWakeups schedules o's wakeups for the times requested by its trigger and for its expiry.
 func (g *triggerOp) scheduleWakeups(k backend.Entry, o *openWindow) {
-	if g.isTableRow(o) {
+	if g.isUpdatingTableWindow(o) {
 		return
 	}
 	if w := &g.wakeups; w.HasEvent && w.EventTime <= g.watermark || w.HasProcessing && w.ProcessingTime <= g.now {
@@ -330,7 +330,7 @@ func (g *triggerOp) scheduleWakeup(k backend.Entry, o *openWindow, at model.Time
 
 // needsCompaction reports whether stale entries must be purged from the event-time queues. They normally drain as
 // the watermark advances, but accumulate if windows repeatedly shrink or are removed.
-func (g *triggerOp) needsCompaction() bool { return g.windows.partAccs != nil || g.triggerResets }
+func (g *triggerOp) needsCompaction() bool { return g.windows.preMergeAccs != nil || g.triggerResets }
 
 // compactQueue removes stale entries from q each time it has doubled in size. It keeps the entry with sequence number `last`,
 // whose window may not yet be in its key's list. The at function returns a window's scheduled time in q.

@@ -15,7 +15,7 @@ import (
 //
 // Collections are accessed by reflection, once per chunk, to avoid instantiating generic code for each aggregation.
 
-func accumulatorColumnCount(acc *aggregator) int {
+func accumulatorValueListCount(acc *aggregator) int {
 	switch {
 	case !acc.appends:
 		return 0
@@ -25,8 +25,8 @@ func accumulatorColumnCount(acc *aggregator) int {
 	return 1
 }
 
-// accumulatorColumn returns the c'th list of values in *acc. A GroupByKey has one list, and a CoGroup one per side.
-func accumulatorColumn(acc any, c int) reflect.Value {
+// accumulatorValueList returns the c'th list of values in *acc. A GroupByKey has one list, and a CoGroup one per side.
+func accumulatorValueList(acc any, c int) reflect.Value {
 	v := reflect.ValueOf(acc).Elem()
 	if v.Kind() == reflect.Struct {
 		return v.Field(c)
@@ -45,49 +45,49 @@ func (g *triggerOp) trackPaneInJournal(o *openWindow) {
 // trackElementInJournal updates change tracking before window n of key k gains or loses an element. A window that can
 // split may have its values rebuilt, so its logs are reset.
 func (g *triggerOp) trackElementInJournal(k, n backend.Entry, retraction bool) {
-	if g.windows.journals.markWindowModified(k, n); retraction || g.windows.partAccs != nil {
+	if g.windows.journals.markWindowModified(k, n); retraction || g.windows.preMergeAccs != nil {
 		clear(g.windows.journals.changeLogs(n))
 	}
 }
 
-// triggerOpColumns saves an aggregation's lists of values in chunks. It implements [columnOwner].
-type triggerOpColumns struct {
+// chunkedAccumulators saves an aggregation's lists of values in chunks. It implements [chunkedStateOwner].
+type chunkedAccumulators struct {
 	*triggerOp
 	codec triggerOpCodec
 }
 
-func (g *triggerOpColumns) appendOpenWindow(dst []byte, n backend.Entry, columns bool) ([]byte, error) {
+func (g *chunkedAccumulators) appendOpenWindow(dst []byte, n backend.Entry, columns bool) ([]byte, error) {
 	if columns {
 		return g.codec.appendOpenWindow(dst, n, g.accs.Value(n))
 	}
 	return g.codec.appendOpenWindow(dst, n, reflect.New(g.acc.value).Interface())
 }
 
-func (g *triggerOpColumns) appendPiece(dst []byte, n backend.Entry, c int, p *binding.Piece) ([]byte, error) {
-	values := accumulatorColumn(g.accs.Value(n), c)
+func (g *chunkedAccumulators) appendCollectionChunk(dst []byte, n backend.Entry, c int, p *binding.ChunkRequest) ([]byte, error) {
+	values := accumulatorValueList(g.accs.Value(n), c)
 	if p.ReportSizeIfRequested(values.Len(), int64(values.Len())) {
 		return dst, nil
 	}
 	from, to := p.NextIndexRange(values.Len())
 	piece := reflect.New(g.acc.value).Interface()
-	accumulatorColumn(piece, c).Set(values.Slice(from, to))
+	accumulatorValueList(piece, c).Set(values.Slice(from, to))
 	p.Count = to - from
 	return g.codec.value.Append(dst, piece)
 }
 
-func (g *triggerOpColumns) moveColumns(to, from backend.Entry) {
+func (g *chunkedAccumulators) moveCollections(to, from backend.Entry) {
 	reflect.ValueOf(g.accs.Value(to)).Elem().Set(reflect.ValueOf(g.accs.Value(from)).Elem())
 }
 
-func (g *triggerOpColumns) clearColumn(n backend.Entry, c int) {
-	accumulatorColumn(g.accs.Value(n), c).SetZero()
+func (g *chunkedAccumulators) clearCollection(n backend.Entry, c int) {
+	accumulatorValueList(g.accs.Value(n), c).SetZero()
 }
 
-func (g *triggerOpColumns) discardWindow(n backend.Entry) { g.releaseWindow(g.windows.at(n)) }
+func (g *chunkedAccumulators) discardWindow(n backend.Entry) { g.releaseWindow(g.windows.at(n)) }
 
-// PartsFrom implements [backend.JournalCodec]. It returns the decoder for journals saved with the schema history[0].
-func (f triggerOpCodec) PartsFrom(history []*schema.Schema) (_ backend.PartsDecoder, err error) {
-	r, said := frameDecoders{f.value.Decode, decodeSavedWindow}, f.decodePane
+// JournalDecoderFor implements [backend.JournalCodec]. It returns the decoder for journals saved with the schema history[0].
+func (f triggerOpCodec) JournalDecoderFor(history []*schema.Schema) (_ backend.JournalDecoder, err error) {
+	r, said := accumulatorWithHeaderDecoders{f.value.Decode, decodeSavedWindow}, f.decodePane
 	if history != nil {
 		if r, said, err = f.decodersFrom(history, new(schema.Upgrade)); err != nil { // From has already recorded the schema differences
 			return nil, err

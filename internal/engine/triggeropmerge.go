@@ -13,7 +13,7 @@ import (
 // windowFor returns the index of k's window for n elements assigned to w, opening and merging windows as needed. For
 // the retraction of a dropped element, ok is false.
 func (g *triggerOp) windowFor(k backend.Entry, w model.Window, n int64) (i int, ok bool) {
-	if n < 0 && g.windows.partAccs != nil {
+	if n < 0 && g.windows.preMergeAccs != nil {
 		return g.coveringWindow(k, w)
 	}
 	return g.findOrCreateWindow(k, w), true
@@ -45,7 +45,7 @@ func (g *triggerOp) findOrCreateWindow(k backend.Entry, w model.Window) int {
 		g.windows.insert(k, i, o.acc, w)
 		return i
 	}
-	g.windows.journals.markMergeableModified(k, i, w)
+	g.windows.journals.markMergeCandidatesModified(k, i, w)
 	i, _, err := g.windows.insertMerging(k, i, o.acc, w)
 	if err != nil {
 		g.op.failCurrentElement(err)
@@ -141,7 +141,7 @@ func (g *triggerOp) mergeFiringState(n, o *openWindow) {
 	if o.paneTime < never {
 		g.updatePaneTimestamp(n, o.paneTime)
 	}
-	g.windows.mergeParts(n, o)
+	g.windows.movePreMergeWindows(n, o)
 	n.emitted = append(n.emitted, o.emitted...)
 	n.netCount += o.netCount
 	n.processingWakeup = min(n.processingWakeup, o.processingWakeup)

@@ -9,8 +9,8 @@ import (
 
 // This file writes and reads a savedWindow field by field.
 
-// appendFrame appends the header of window o, including its pre-merge windows, as a savedWindow.
-func (f triggerOpCodec) appendFrame(dst []byte, o *openWindow, parts []windowPart) (_ []byte, err error) {
+// appendWindowHeader appends the header of window o, including its pre-merge windows, as a savedWindow.
+func (f triggerOpCodec) appendWindowHeader(dst []byte, o *openWindow, parts []preMergeWindow) (_ []byte, err error) {
 	dst = appendBool(appendWindow(dst, o.window), o.hasAccumulator)
 	dst = appendBool(binary.AppendVarint(binary.AppendVarint(dst, o.netCount), o.newElements), o.onTime)
 	dst = appendBool(binary.AppendVarint(binary.AppendVarint(dst, o.panes), o.nonEarlyPanes), o.closed)

@@ -80,16 +80,18 @@ func (g *triggerOp) processWakeup(due queueEntry[backend.Entry], processing bool
 	}
 }
 
-// partialAdvance implements [yieldingReceiver].
-func (g *triggerOp) partialAdvance() (PartialAdvance, bool) {
-	return g.op.partialAdvanceForAllKeyGroups(g.watermark), true
+// watermarkAdvanceProgress implements [interruptibleReceiver].
+func (g *triggerOp) watermarkAdvanceProgress() (PartialWatermarkAdvance, bool) {
+	return g.op.uniformWatermarkProgress(g.watermark), true
 }
 
-func (g *triggerOp) yield(PartialAdvance) { g.justRestored, g.now = false, max(g.now, g.op.task.now) }
+func (g *triggerOp) yield(PartialWatermarkAdvance) {
+	g.justRestored, g.now = false, max(g.now, g.op.task.now)
+}
 
-func (g *triggerOp) receiveYielded(port int, batch any) bool {
+func (g *triggerOp) receiveAheadOfBarrier(port int, batch any) bool {
 	g.now = max(g.now, g.op.task.now)
-	return perKeyAdvancer{g, g.op, g.keys, &g.windows.windowLists, &g.watermark}.receive(port, batch)
+	return perKeyWatermarkAdvancer{g, g.op, g.keys, &g.windows.windowLists, &g.watermark}.receive(port, batch)
 }
 
 // wakeupTime implements [wakeupScheduler].

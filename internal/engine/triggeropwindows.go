@@ -75,26 +75,26 @@ type windowFiringState struct {
 	// queuedHold is the time of the window's entry in the hold queue. It may be earlier than watermarkHold, because a hold
 	// that rises with each element is not requeued every time.
 	queuedHold      model.Timestamp
-	otherTime       model.Timestamp // next trigger evaluation, if at neither the window's end nor its expiry
-	emitted         []emittedPane   // panes to retract before the next pane
-	parts           *windowParts    // pre-merge windows; nil if the window cannot split
-	inPartialUpdate bool            // the window has received only some elements of an atomic update
-	closed          bool            // the final pane was emitted
+	otherTime       model.Timestamp  // next trigger evaluation, if at neither the window's end nor its expiry
+	emitted         []emittedPane    // panes to retract before the next pane
+	parts           *preMergeWindows // pre-merge windows; nil if the window cannot split
+	inPartialUpdate bool             // the window has received only some elements of an atomic update
+	closed          bool             // the final pane was emitted
 }
 
-var emptyWindowExtra = windowFiringState{paneTime: never, processingWakeup: never, watermarkHold: model.MaxTimestamp, queuedHold: never}
+var emptyFiringState = windowFiringState{paneTime: never, processingWakeup: never, watermarkHold: model.MaxTimestamp, queuedHold: never}
 
 // triggerOpWindows holds the open windows of all keys. A window's cell states hold its trigger state.
 type triggerOpWindows struct {
 	windowLists
-	windowChunks[openWindow, model.TriggerCell]
+	windowAllocator[openWindow, model.TriggerCell]
 	last backend.Entry // highest window number with an allocated accumulator
 
-	statelessCells     []model.TriggerCell  // placeholder trigger state for stateless triggers
-	defaultFiringState *windowFiringState   // shared default windowFiringState
-	needsFiringState   bool                 // whether each window needs a windowFiringState of its own
-	freeFiringStates   []*windowFiringState // free list
-	partAccs           *partAccumulators    // accumulators of pre-merge windows; nil if windows cannot split
+	statelessCells     []model.TriggerCell   // placeholder trigger state for stateless triggers
+	defaultFiringState *windowFiringState    // shared default windowFiringState
+	needsFiringState   bool                  // whether each window needs a windowFiringState of its own
+	freeFiringStates   []*windowFiringState  // free list
+	preMergeAccs       *preMergeAccumulators // accumulators of pre-merge windows; nil if windows cannot split
 }
 
 // windowAt returns k's i'th open window.
@@ -107,7 +107,7 @@ func (p *triggerOpWindows) triggerState(o *openWindow) []model.TriggerCell {
 	if p.cells == 0 {
 		return p.statelessCells
 	}
-	return p.cellsOf(o.acc)
+	return p.cellStatesOf(o.acc)
 }
 
 // ensureMutableFiringState makes sure that o has a windowFiringState of its own, which may be changed.
@@ -120,7 +120,7 @@ func (p *triggerOpWindows) ensureMutableFiringState(o *openWindow) {
 		return
 	}
 	o.windowFiringState = new(windowFiringState)
-	*o.windowFiringState = emptyWindowExtra
+	*o.windowFiringState = emptyFiringState
 }
 
 // newWindow returns a new open window, with a new accumulator in accs.
@@ -134,8 +134,8 @@ func (p *triggerOpWindows) newWindow(w model.Window, accs backend.AccumulatorSla
 	if p.needsFiringState {
 		p.ensureMutableFiringState(o)
 	}
-	if p.partAccs != nil {
-		o.parts = new(windowParts)
+	if p.preMergeAccs != nil {
+		o.parts = new(preMergeWindows)
 	}
 	return o
 }
@@ -146,12 +146,12 @@ func (p *triggerOpWindows) release(o *openWindow, accs backend.AccumulatorSlab) 
 		clear(p.statelessCells)
 	}
 	if o.parts != nil {
-		p.partAccs.release(o.parts.list...)
+		p.preMergeAccs.release(o.parts.list...)
 	}
 	if x := o.windowFiringState; x != p.defaultFiringState && len(p.freeFiringStates) < maxFreeListLen {
 		clear(x.emitted)
 		said := x.emitted[:0]
-		*x = emptyWindowExtra
+		*x = emptyFiringState
 		x.emitted = said
 		p.freeFiringStates = append(p.freeFiringStates, x)
 	}

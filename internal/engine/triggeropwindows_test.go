@@ -52,7 +52,7 @@ func newManyWindows(size int, extra bool) *manyWindows {
 		statelessCells: make([]model.TriggerCell, max(size, 1)), needsFiringState: extra,
 	}
 	m.byKey, m.cells = make([]backend.Entry, len(m.want)), size
-	*m.defaultFiringState = emptyWindowExtra
+	*m.defaultFiringState = emptyFiringState
 	return m
 }
 
@@ -139,7 +139,7 @@ func (m *manyWindows) check(t *rapid.T) {
 		}
 		open -= c.open
 	}
-	if open != 0 || !reflect.DeepEqual(*m.defaultFiringState, emptyWindowExtra) {
+	if open != 0 || !reflect.DeepEqual(*m.defaultFiringState, emptyFiringState) {
 		t.Fatalf("%d windows are in no chunk, and those of no extra share %+v", open, *m.defaultFiringState)
 	}
 }
@@ -205,7 +205,7 @@ func TestSharedWindowStateIsImmutable(t *testing.T) {
 				m.Advance(0, max(m.watermark, 0)+model.Timestamp(rapid.IntRange(0, 9).Draw(t, "by")))
 			},
 			"": func(t *rapid.T) {
-				if !reflect.DeepEqual(*m.windows.defaultFiringState, emptyWindowExtra) {
+				if !reflect.DeepEqual(*m.windows.defaultFiringState, emptyFiringState) {
 					t.Fatalf("it is %+v", *m.windows.defaultFiringState)
 				}
 			},

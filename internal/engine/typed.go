@@ -138,7 +138,7 @@ type tableOps struct {
 	copyAccumulator func(to *backend.Table, accs backend.AccumulatorSlab, from *backend.Table, i backend.Entry) backend.Entry
 }
 
-// tableOpsFor returns the tableOps for keys K and accumulators A. It is not inlined, for the same reason as alignedRowHandler.
+// tableOpsFor returns the tableOps for keys K and accumulators A. It is not inlined, for the same reason as alignedWindowBatchHandler.
 //
 //go:noinline
 func tableOpsFor[K comparable, A any](fold *backend.AccumulatorOps[A]) tableOps {
@@ -173,14 +173,14 @@ type portHandler struct {
 	triggered func(*triggerOp, any)
 }
 
-// alignedRowHandler returns the alignedWindowOp handler for records with values of type P. The handler accumulates values
+// alignedWindowBatchHandler returns the alignedWindowOp handler for records with values of type P. The handler accumulates values
 // with add, and passes dropped records to drop if that is not nil.
 //
 // It must not be inlined, because the compiler does not inline calls within the resulting copy of the closure.
 //
 //go:noinline
-func alignedRowHandler[K comparable, A, P any](add func(into *A, part *P), drop droppedElementEmitter) func(*alignedWindowOp, any) {
-	late := &slowPathRow{drop: drop, add: func(t *backend.Table, row any, start accumulatorInit) backend.Entry {
+func alignedWindowBatchHandler[K comparable, A, P any](add func(into *A, part *P), drop droppedElementEmitter) func(*alignedWindowOp, any) {
+	late := &slowPathRecord{drop: drop, add: func(t *backend.Table, row any, start accumulatorInit) backend.Entry {
 		r := row.(*Record[K, P])
 		i, fresh := t.Keys.(*backend.Index[K]).FindOrInsert(r.Hash, &r.Key)
 		add(start(t, i, t.PrepareForUpdate(i, fresh)).(*backend.Slab[A]).At(i), &r.Part)
@@ -199,11 +199,11 @@ func alignedRowHandler[K comparable, A, P any](add func(into *A, part *P), drop 
 				g.prefetch(batch, i)
 			}
 			r := &rows[i]
-			g.op.enterRow(r.Window, r)
+			g.op.setCurrentRecord(r.Window, r)
 			t := g.tableForSlice(r.Window, r.N)
 			if t == nil {
 				late.row, last = r, nil
-				g.addSlowPathRow(r.Window, r.N, late)
+				g.addSlowPathRecord(r.Window, r.N, late)
 				continue
 			}
 			if t != last {
@@ -218,22 +218,22 @@ func alignedRowHandler[K comparable, A, P any](add func(into *A, part *P), drop 
 	}
 }
 
-// triggerRowHandler is the triggerOp counterpart of alignedRowHandler. It applies retractions with remove, which is nil
+// triggerOpBatchHandler is the triggerOp counterpart of alignedWindowBatchHandler. It applies retractions with remove, which is nil
 // if the input has none.
 //
 //go:noinline
-func triggerRowHandler[K comparable, A, P any](add, remove func(into *A, part *P), drop droppedElementEmitter) func(*triggerOp, any) {
+func triggerOpBatchHandler[K comparable, A, P any](add, remove func(into *A, part *P), drop droppedElementEmitter) func(*triggerOp, any) {
 	return func(g *triggerOp, batch any) {
 		b := batch.(*Records[Record[K, P]])
 		keys, accs := g.keys.Keys.(*backend.Index[K]), g.accs.(*backend.Slab[A])
-		parts := g.windows.partAccs
+		parts := g.windows.preMergeAccs
 		to, update := 0, false
 		for i := range b.Rows {
 			if i == to {
 				if update {
-					g.finishUpdate()
+					g.finishAtomicUpdate()
 				}
-				to, g.updateAt, update = b.Updates.nextSegment(i, len(b.Rows))
+				to, g.updateAt, update = b.Updates.nextUpdateOrPlainRange(i, len(b.Rows))
 			}
 			if g.op.Failed() {
 				return
@@ -242,14 +242,14 @@ func triggerRowHandler[K comparable, A, P any](add, remove func(into *A, part *P
 				g.prefetch(batch, i)
 			}
 			r := &b.Rows[i]
-			g.op.enterRow(r.Window, r)
+			g.op.setCurrentRecord(r.Window, r)
 			k, fresh := keys.FindOrInsert(r.Hash, &r.Key)
 			known := g.keys.PrepareForUpdate(k, fresh)
 			o, reason := g.admitElement(r.Window, k, known, r.N, r.At)
-			g.op.enterRow(r.Window, r) // repeated because admitElement may have fired a merged window
+			g.op.setCurrentRecord(r.Window, r) // repeated because admitElement may have fired a merged window
 			switch {
 			case o == nil:
-				g.op.recordDroppedRow(r, g.watermark)
+				g.op.reportDroppedRecord(r, g.watermark)
 				if drop != nil {
 					drop(r, g.lastWindow, g.watermark, reason)
 				}
@@ -267,20 +267,20 @@ func triggerRowHandler[K comparable, A, P any](add, remove func(into *A, part *P
 				fold(parts.AccumulatorSlab.(*backend.Slab[A]).At(parts.selected), &r.Part)
 			}
 			if update {
-				g.afterUpdateElement(k)
+				g.afterAtomicUpdateElement(k)
 				continue
 			}
 			g.afterElement(k)
 			g.evictExcess()
 		}
 		if update {
-			g.finishUpdate()
+			g.finishAtomicUpdate()
 		}
 	}
 }
 
-// enterRow notes the record being processed, so that a panic in the combiner can be attributed to it.
-func (o *Op) enterRow(w model.Window, r any) {
+// setCurrentRecord notes the record being processed, so that a panic in the combiner can be attributed to it.
+func (o *Op) setCurrentRecord(w model.Window, r any) {
 	m := &o.task.rowMeta
 	m.Timestamp, m.Window = w.MaxTimestamp(), w
 	o.Enter(m, r)

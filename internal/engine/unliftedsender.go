@@ -14,7 +14,7 @@ func newUnliftedSender[K comparable, V any](op *Op, port int, hashOf func(*K) ui
 			n = -1
 		}
 		if w, ok := assign.singleWindow(m); ok {
-			*appendRowForTask(out, task) = Record[K, V]{Hash: hash, Key: kv.Key, Window: w, N: n, At: m.Timestamp, Part: kv.Value}
+			*appendRecordForTask(out, task) = Record[K, V]{Hash: hash, Key: kv.Key, Window: w, N: n, At: m.Timestamp, Part: kv.Value}
 			if op.InUpdate() {
 				b := out.batches[task]
 				b.Updates.add(len(b.Rows), op)
@@ -28,7 +28,7 @@ func newUnliftedSender[K comparable, V any](op *Op, port int, hashOf func(*K) ui
 			return
 		}
 		for _, w := range ws {
-			*appendRowForTask(out, task) = Record[K, V]{Hash: hash, Key: kv.Key, Window: w, N: n, At: m.Timestamp, Part: kv.Value}
+			*appendRecordForTask(out, task) = Record[K, V]{Hash: hash, Key: kv.Key, Window: w, N: n, At: m.Timestamp, Part: kv.Value}
 			if op.InUpdate() {
 				b := out.batches[task]
 				b.Updates.add(len(b.Rows), op)
@@ -47,7 +47,7 @@ func newUnliftedSender[K comparable, V any](op *Op, port int, hashOf func(*K) ui
 				in.At = i
 				kv := &kvs[i]
 				hash := hashOf(&kv.Key)
-				r := appendRowForTask(out, out.writer.taskOf(hash))
+				r := appendRecordForTask(out, out.writer.taskOf(hash))
 				r.Hash, r.Key, r.Window, r.N, r.At, r.Part = hash, kv.Key, w, 1, in.Times[i], kv.Value
 				if assign.sessionGap > 0 {
 					r.Window.Start, r.Window.End = r.At, r.At+assign.sessionGap

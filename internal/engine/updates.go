@@ -22,11 +22,11 @@ type Updates struct {
 	last uint64 // sending task's sequence number of the last update
 	// Origins holds the origin key group of all records, in order, including those outside updates. It is empty unless the
 	// receiver needs it. It is not encoded, because runners that encode batches use one task per key group.
-	Origins []RowOrigin
+	Origins []OriginKeyGroupRun
 }
 
-// A RowOrigin gives the origin key group of the records from index From up to the next RowOrigin.
-type RowOrigin struct{ From, Group int32 }
+// An OriginKeyGroupRun gives the origin key group of the records from index From up to the next OriginKeyGroupRun.
+type OriginKeyGroupRun struct{ From, Group int32 }
 
 // An UpdateRange is the range [From, To) of records that form one atomic update. At is the update's event time, which a
 // retraction does not carry because it has the original element's timestamp.
@@ -44,18 +44,18 @@ func (u *Updates) add(rows int, op *Op) {
 	u.Runs, u.last = append(u.Runs, UpdateRange{rows - 1, rows, op.task.updateAt}), op.task.update
 }
 
-// recordOrigin notes the origin key group of the last record of a batch of the given length.
-func (u *Updates) recordOrigin(rows, origin int) {
+// noteOriginKeyGroup notes the origin key group of the last record of a batch of the given length.
+func (u *Updates) noteOriginKeyGroup(rows, origin int) {
 	if n := len(u.Origins); n == 0 || u.Origins[n-1].Group != int32(origin) {
-		u.Origins = append(u.Origins, RowOrigin{int32(rows - 1), int32(origin)})
+		u.Origins = append(u.Origins, OriginKeyGroupRun{int32(rows - 1), int32(origin)})
 	}
 }
 
 func (u *Updates) reset() { u.Runs, u.last, u.Origins = u.Runs[:0], 0, u.Origins[:0] }
 
-// nextSegment returns the end of the segment that starts at index `from` of a batch. A segment is either one atomic
+// nextUpdateOrPlainRange returns the end of the segment that starts at index `from` of a batch. A segment is either one atomic
 // update, whose event time is also returned, or a range of records outside updates.
-func (u *Updates) nextSegment(from, rows int) (to int, at model.Timestamp, update bool) {
+func (u *Updates) nextUpdateOrPlainRange(from, rows int) (to int, at model.Timestamp, update bool) {
 	i := sort.Search(len(u.Runs), func(i int) bool { return u.Runs[i].To > from })
 	switch {
 	case i == len(u.Runs):
@@ -134,14 +134,14 @@ func (t *Task) endUpdate() {
 	t.update = 0
 }
 
-// forEachRow calls take for each record of a batch. The output produced from the records of an atomic update forms a new
+// forEachRecord calls take for each record of a batch. The output produced from the records of an atomic update forms a new
 // atomic update.
-func (o *Op) forEachRow(u *Updates, rows int, take func(i int)) {
+func (o *Op) forEachRecord(u *Updates, rows int, take func(i int)) {
 	origins := u.Origins
 	for from, to := 0, 0; from < rows; from = to {
 		var at model.Timestamp
 		var update bool
-		if to, at, update = u.nextSegment(from, rows); update {
+		if to, at, update = u.nextUpdateOrPlainRange(from, rows); update {
 			o.task.beginUpdate(at)
 		}
 		for i := from; i < to; i++ {
@@ -149,7 +149,7 @@ func (o *Op) forEachRow(u *Updates, rows int, take func(i int)) {
 				return
 			}
 			for len(origins) > 0 && int(origins[0].From) <= i {
-				o.task.setOrigin(int(origins[0].Group))
+				o.task.setOriginKeyGroup(int(origins[0].Group))
 				origins = origins[1:]
 			}
 			take(i)
@@ -158,7 +158,7 @@ func (o *Op) forEachRow(u *Updates, rows int, take func(i int)) {
 			o.task.endUpdate()
 		}
 	}
-	o.task.clearOrigin()
+	o.task.clearOriginKeyGroup()
 }
 
 // OnUpdateEnd makes the task call f at the end of each atomic update. Elements that f emits belong to the update.

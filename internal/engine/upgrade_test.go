@@ -90,10 +90,10 @@ func TestCellsOfADoFnAreMatchedByName(t *testing.T) {
 		t.Fatal(err)
 	}
 	b, _ := bag.Append([]byte{1}, &visit{5}) // a bag of one
-	if first.stateSlots(w)[1], _, err = first.layout.Specs[1].Decode(b); err != nil {
+	if first.cellStates(w)[1], _, err = first.layout.Specs[1].Decode(b); err != nil {
 		t.Fatal(err)
 	}
-	if first.stateSlots(w)[0], _, err = first.layout.Specs[0].Decode([]byte{14}); err != nil { // a value of 7
+	if first.cellStates(w)[0], _, err = first.layout.Specs[0].Decode([]byte{14}); err != nil { // a value of 7
 		t.Fatal(err)
 	}
 	first.mutableTimersAndTTLs(w).timers[binding.EventTime].set(timer{cell: 0, at: 10})
@@ -113,7 +113,7 @@ func TestCellsOfADoFnAreMatchedByName(t *testing.T) {
 	}
 	got := second.windows.at(second.windows.singleWindow(0))
 	timers := got.readTimersAndTTLs().timers[binding.EventTime].items
-	if second.stateSlots(got)[0] != nil || len(timers) != 1 || timers[0].cell != 0 || timers[0].at != 20 {
+	if second.cellStates(got)[0] != nil || len(timers) != 1 || timers[0].cell != 0 || timers[0].at != 20 {
 		t.Errorf("%+v", got)
 	}
 	want, err := coder.For[visit2]()
@@ -121,7 +121,7 @@ func TestCellsOfADoFnAreMatchedByName(t *testing.T) {
 		t.Fatal(err)
 	}
 	wantBag, _ := want.Append([]byte{1}, &visit2{At: 5})
-	if b, err := second.layout.Specs[1].Append(nil, second.stateSlots(got)[1]); err != nil || !slices.Equal(b, wantBag) {
+	if b, err := second.layout.Specs[1].Append(nil, second.cellStates(got)[1]); err != nil || !slices.Equal(b, wantBag) {
 		t.Errorf("the bag is %x instead of %x: %v", b, wantBag, err)
 	}
 
@@ -214,7 +214,7 @@ func TestOlderWatermarksOfSideInputs(t *testing.T) {
 	saved := &savedCells{entries: map[string][]byte{}}
 	open := func(d *engcells.Store, progress reflect.Type) *engcells.TaskCells {
 		return engcells.OpenTaskCells(d, engcells.Declaration{Name: "watermarks", Codec: engcells.PlainCodec(progress)}, engcells.TaskKind{
-			New: func() any { return reflect.New(progress).Interface() }, Replicated: true, Merge: mergeProgress,
+			New: func() any { return reflect.New(progress).Interface() }, Replicated: true, Merge: mergeSideInputWatermarks,
 		})
 	}
 	d := saved.open()

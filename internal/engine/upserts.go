@@ -14,7 +14,7 @@ func convertToUpserts[T any](op *Op, key func([]byte, *T) []byte, next Emit[T]) 
 		v    T
 	}
 	var rows []row
-	var keys updateKeys
+	var keys atomicUpdateKeys
 	op.OnUpdateEnd(func() {
 		keys.finish()
 		for i := range rows {
@@ -30,7 +30,7 @@ func convertToUpserts[T any](op *Op, key func([]byte, *T) []byte, next Emit[T]) 
 		clear(rows)
 		rows = rows[:0]
 		if keys.reset(); cap(rows) > maxReusedUpdate {
-			rows, keys = nil, updateKeys{}
+			rows, keys = nil, atomicUpdateKeys{}
 		}
 	})
 	return func(m *model.Meta, v *T) {
@@ -47,8 +47,8 @@ func convertToUpserts[T any](op *Op, key func([]byte, *T) []byte, next Emit[T]) 
 // maxReusedUpdate is the largest update buffer, in elements, that is kept for reuse.
 const maxReusedUpdate = 4096
 
-// updateKeys are the keys of the elements of an atomic update, in order.
-type updateKeys struct {
+// atomicUpdateKeys are the keys of the elements of an atomic update, in order.
+type atomicUpdateKeys struct {
 	bytes []byte // concatenated keys
 	ends  []int  // end offset of each key in bytes
 	// lastInsert maps each key to the index of its last insertion. It is used only for updates of more than two
@@ -58,11 +58,11 @@ type updateKeys struct {
 }
 
 // add adds an element's key. The bytes argument is k.bytes with the key appended.
-func (k *updateKeys) add(bytes []byte, retraction bool) {
+func (k *atomicUpdateKeys) add(bytes []byte, retraction bool) {
 	k.bytes, k.ends, k.isRetraction = bytes, append(k.ends, len(bytes)), append(k.isRetraction, retraction)
 }
 
-func (k *updateKeys) keyAt(i int) []byte {
+func (k *atomicUpdateKeys) keyAt(i int) []byte {
 	from := 0
 	if i > 0 {
 		from = k.ends[i-1]
@@ -71,7 +71,7 @@ func (k *updateKeys) keyAt(i int) []byte {
 }
 
 // finish must be called after the last key is added.
-func (k *updateKeys) finish() {
+func (k *atomicUpdateKeys) finish() {
 	if len(k.ends) <= 2 {
 		return
 	}
@@ -86,7 +86,7 @@ func (k *updateKeys) finish() {
 }
 
 // isReplaced reports whether retraction i is followed by an insertion with the same key.
-func (k *updateKeys) isReplaced(i int) bool {
+func (k *atomicUpdateKeys) isReplaced(i int) bool {
 	switch len(k.ends) {
 	case 1:
 		return false
@@ -97,7 +97,7 @@ func (k *updateKeys) isReplaced(i int) bool {
 	return ok && last > i
 }
 
-func (k *updateKeys) reset() {
+func (k *atomicUpdateKeys) reset() {
 	clear(k.lastInsert)
 	k.bytes, k.ends, k.isRetraction = k.bytes[:0], k.ends[:0], k.isRetraction[:0]
 }

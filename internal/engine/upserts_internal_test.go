@@ -19,7 +19,7 @@ func TestRetractionIsReplacedByALaterElement(t *testing.T) {
 		{[]string{"+a", "-a", "+a", "-a"}, 1, true},
 		{[]string{"+a", "-a", "+a", "-a"}, 3, false},
 	} {
-		var k updateKeys
+		var k atomicUpdateKeys
 		for _, e := range c.update {
 			k.add(append(k.bytes, e[1]), e[0] == '-')
 		}

@@ -50,12 +50,12 @@ func (s *WriteSpec) Spread(tasks int) any {
 		return nil
 	}
 	spread := s.reshuffle()
-	spread.Tasks, spread.Ordered, spread.Turn = tasks, acceptsUpserts(s.sink), sinkRowsPerTask
+	spread.Tasks, spread.Ordered, spread.Turn = tasks, acceptsUpserts(s.sink), sinkRecordsPerTask
 	return spread
 }
 
-// sinkRowsPerTask is large because portable runners have a high per-batch cost.
-const sinkRowsPerTask = 1024
+// sinkRecordsPerTask is large because portable runners have a high per-batch cost.
+const sinkRecordsPerTask = 1024
 
 // Target returns the destination that no other sink may write to, or "". See [sink.Exclusive].
 func (s *WriteSpec) Target() string {
@@ -110,7 +110,7 @@ func newSinkEmit[T any](s sink.Sink[T], out *shardWriter) Emit[T] {
 			return nil, err
 		}
 		if all, ok := to.(sink.AllWriter[T]); ok && !oneByOne {
-			op.writeBatches(func(values any, m *sink.Metas) error {
+			op.enableBatchWrites(func(values any, m *sink.Metas) error {
 				n := len(m.Times)
 				return all.WriteAll(ctx, values.([]T)[:n:n], m)
 			})

@@ -22,15 +22,15 @@ type RecordCollector struct {
 	Bytes int
 }
 
-// Add adds a record. Its Context must come from [WithRoute].
+// Add adds a record. Its Context must come from [NewRouteContext].
 func (o *RecordCollector) Add(r *kgo.Record) {
 	const overhead = 200
 	o.Records = append(o.Records, r)
 	o.Bytes += overhead + len(r.Key) + len(r.Value)
 }
 
-// Take returns the records, and empties o.
-func (o *RecordCollector) Take() []*kgo.Record {
+// TakeRecords returns the records, and empties o.
+func (o *RecordCollector) TakeRecords() []*kgo.Record {
 	records := o.Records
 	o.Records, o.Bytes = nil, 0
 	return records
@@ -61,7 +61,7 @@ type Route struct {
 	Explain func(error) error
 }
 
-// WithRoute returns a record Context that carries a Route with the given functions.
-func WithRoute(partition func(r *kgo.Record, n int) (int, error), explain func(error) error) context.Context {
+// NewRouteContext returns a record Context that carries a Route with the given functions.
+func NewRouteContext(partition func(r *kgo.Record, n int) (int, error), explain func(error) error) context.Context {
 	return &Route{context.Background(), partition, explain}
 }

@@ -60,7 +60,7 @@ func importPositions(f *ast.File) map[string]token.Pos {
 }
 
 // ImportViolations lists the module's imports that table does not allow, and the packages missing from table.
-func ImportViolations(module fs.FS, table []Row) ([]string, error) {
+func ImportViolations(module fs.FS, table []Layer) ([]string, error) {
 	fset := token.NewFileSet()
 	all, err := parseModuleFiles(fset, module, parser.ImportsOnly)
 	if err != nil {

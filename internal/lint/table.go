@@ -5,8 +5,8 @@ import "strings"
 // Module is the path of the module that the table describes.
 const Module = "github.com/millrace/millrace"
 
-// A Row is one layer of the module's import hierarchy. Its packages may import packages in earlier rows, but not each other.
-type Row struct {
+// A Layer is one layer of the module's import hierarchy. Its packages may import packages in earlier rows, but not each other.
+type Layer struct {
 	// Packages lists directories. A trailing "/..." includes all subdirectories.
 	Packages []string
 	// Only, if not nil, lists the earlier rows that may be imported, each identified by one of its packages.
@@ -19,7 +19,7 @@ type Row struct {
 
 // Table lists the module's packages, lowest layer first. The transforms are above the engine because they
 // instantiate its generic operators, which Go allows only where the types are known.
-var Table = []Row{
+var Table = []Layer{
 	{Packages: []string{"internal/util/buildinfo", "internal/util/cgroup", "internal/util/oneline", "internal/util/plural", "internal/testutil/ballast", "internal/testutil/certs", "internal/testutil/thorough", "internal/util/ctxlog", "internal/util/peek", "internal/util/quota", "internal/util/usercode", "internal/util/usermetric"}, Only: []string{}},
 	{Packages: []string{"model"}},
 	{Packages: []string{"internal/util/typename", "internal/util/splitmix"}, Only: []string{}},
@@ -110,7 +110,7 @@ var Table = []Row{
 }
 
 // layerOfPackage returns the row of the package in dir, or -1. If several rows match, the most specific one wins.
-func layerOfPackage(table []Row, dir string) int {
+func layerOfPackage(table []Layer, dir string) int {
 	best, row := -1, -1
 	for i, r := range table {
 		for _, p := range r.Packages {
@@ -131,7 +131,7 @@ func layerOfPackage(table []Row, dir string) int {
 }
 
 // mayImport reports whether a package in row from may import one in row to.
-func mayImport(table []Row, from, to int) bool {
+func mayImport(table []Layer, from, to int) bool {
 	r := table[from]
 	listed := func(packages []string) bool {
 		for _, p := range packages {

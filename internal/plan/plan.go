@@ -106,12 +106,12 @@ func (s *Stage) collectFusedNodes(byHead map[*model.Node]*Stage) {
 	}
 	delete(reached, s.Head)
 	s.Body = sortedNodes(reached)
-	s.addTails(tails)
+	s.addOutputs(tails)
 }
 
-// addTails adds the stage's outputs, once per exchange input: two fused transforms of a stage that
+// addOutputs adds the stage's outputs, once per exchange input: two fused transforms of a stage that
 // feed the same port share its sender.
-func (s *Stage) addTails(tails []StageOutput) {
+func (s *Stage) addOutputs(tails []StageOutput) {
 	seen := map[StageOutput]bool{}
 	for _, t := range tails {
 		if seen[t] {

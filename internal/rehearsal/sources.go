@@ -64,7 +64,7 @@ func (in *boundedSource) spec() engine.SourceSpec {
 	return boundedSourceSpec{engine.NewReadSpec[reflect.Value](in)}
 }
 
-func (s boundedSourceSpec) Head(op *engine.Op, outs [][]any) engine.SourceHead {
+func (s boundedSourceSpec) Head(op *engine.Op, outs [][]any) engine.SplitOpener {
 	forward := engine.Emit[reflect.Value](func(m *model.Meta, v *reflect.Value) {
 		for _, next := range outs[0] {
 			reflect.ValueOf(next).Call([]reflect.Value{reflect.ValueOf(m), *v})

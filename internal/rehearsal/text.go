@@ -110,9 +110,9 @@ func makeAddressable(v reflect.Value) reflect.Value {
 	return c
 }
 
-// leadingField guesses the key of a value: the field Key of a struct, or else its first exported field. For a string, it
+// guessKeyField guesses the key of a value: the field Key of a struct, or else its first exported field. For a string, it
 // returns the text before the first separator. Other values are their own key.
-func leadingField(v reflect.Value) reflect.Value {
+func guessKeyField(v reflect.Value) reflect.Value {
 	for v.Kind() == reflect.Pointer || v.Kind() == reflect.Interface {
 		v = v.Elem()
 	}

@@ -27,7 +27,7 @@ func TestCanonicalText(t *testing.T) {
 		{[]any{math.NaN(), []byte("x"), errors.New("e")}, `[NaN, "x", "e"]`, `[NaN, "x", "e"]`},
 	} {
 		text, err := canonicalText(reflect.ValueOf(c.value))
-		key, _ := canonicalText(leadingField(reflect.ValueOf(c.value)))
+		key, _ := canonicalText(guessKeyField(reflect.ValueOf(c.value)))
 		if text != c.text || key != c.key || err != nil {
 			t.Errorf("got %s with key %s, %v; want %s with key %s", text, key, err, c.text, c.key)
 		}

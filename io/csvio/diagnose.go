@@ -14,9 +14,9 @@ import (
 	"github.com/millrace/millrace/io/internal/filesource"
 )
 
-// sniff implements Sniff of [filesource.Text]. It rejects files that are clearly not CSV and detects CR line
+// inspectFileStart implements Sniff of [filesource.Text]. It rejects files that are clearly not CSV and detects CR line
 // endings.
-func (d dialect) sniff(head []byte) (cr bool, err error) {
+func (d dialect) inspectFileStart(head []byte) (cr bool, err error) {
 	switch text := string(head[:min(len(head), 8)]); {
 	case strings.HasPrefix(text, "PAR1\x15"):
 		return false, errors.New("is a Parquet file, not CSV; read it as Parquet, or export it as CSV")

@@ -50,7 +50,7 @@ func dialectOf(o Options[any]) (dialect, error) {
 		numbers: numberFormat{o.Decimal, o.Thousands}, timeDefaults: timeDefaults{zone: o.Zone, lastDay: o.LastDay},
 		text: filesource.Text{Encoding: o.Encoding, LineEnd: o.LineEnd, CheckUTF8: true},
 	}
-	d.text.Sniff = func(head []byte) (bool, error) { return d.sniff(head) }
+	d.text.Sniff = func(head []byte) (bool, error) { return d.inspectFileStart(head) }
 	errs := []error{err, d.numbers.validate()}
 	refuse := func(is bool, format string, args ...any) {
 		if is {

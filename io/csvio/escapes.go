@@ -2,9 +2,9 @@ package csvio
 
 import "bytes"
 
-// parseEscaped splits a record that may contain escapes or a trailing comment. It inspects every byte and copies
+// parseEscapedRecord splits a record that may contain escapes or a trailing comment. It inspects every byte and copies
 // every field to p.unescaped, so other records use the fast paths in parser.go.
-func (p *parser) parseEscaped() error {
+func (p *parser) parseEscapedRecord() error {
 	p.spans, p.starts, p.unescaped = p.spans[:0], p.starts[:0], p.unescaped[:0]
 	for at := 0; ; at++ { // past the comma
 		if len(p.starts) == p.maxColumns {
@@ -53,7 +53,7 @@ func (p *parser) parseEscapedUnquotedField(at int) (int, error) {
 			for len(p.unescaped) > s.from && p.isSpace(p.unescaped[len(p.unescaped)-1]) {
 				p.unescaped = p.unescaped[:len(p.unescaped)-1]
 			}
-			return p.finishSpan(s, at)
+			return p.finishFieldSpan(s, at)
 		case c == p.escape && c != 0 && at+1 == len(p.record):
 			if p.oneLine || p.in.ExtendRecord() != nil {
 				p.record = p.in.Raw()
@@ -69,7 +69,7 @@ func (p *parser) parseEscapedUnquotedField(at int) (int, error) {
 		}
 		p.unescaped = append(p.unescaped, p.record[at])
 	}
-	return p.finishSpan(s, at)
+	return p.finishFieldSpan(s, at)
 }
 
 // parseEscapedQuotedField reads the field whose opening quote is at offset open and returns its end offset.
@@ -94,25 +94,25 @@ func (p *parser) parseEscapedQuotedField(open int) (int, error) {
 				end = p.skipSpace(end)
 			}
 			if end == len(p.record) || p.record[end] == p.comma || p.isCommentAt(end) {
-				return p.finishSpan(s, end)
+				return p.finishFieldSpan(s, end)
 			}
 			if stray = true; !p.lazyQuotes {
-				return 0, p.strayTextError(open, at+1)
+				return 0, p.textAfterQuoteError(open, at+1)
 			}
 		}
 		p.unescaped = append(p.unescaped, p.record[at])
 	}
 }
 
-// finishSpan ends the field span s at the end of p.unescaped and appends it to p.spans. It returns its second argument,
+// finishFieldSpan ends the field span s at the end of p.unescaped and appends it to p.spans. It returns its second argument,
 // the field's end offset in the record.
-func (p *parser) finishSpan(s fieldSpan, at int) (int, error) {
+func (p *parser) finishFieldSpan(s fieldSpan, at int) (int, error) {
 	s.to = len(p.unescaped)
 	p.spans = append(p.spans, s)
 	return at, nil
 }
 
-// hasEscapes reports whether line needs [parser.parseEscaped].
+// hasEscapes reports whether line needs [parser.parseEscapedRecord].
 func (p *parser) hasEscapes(line []byte) bool {
 	// A quoted record may continue on lines that contain escapes.
 	return !p.noQuotes && bytes.IndexByte(line, p.quote) >= 0 ||

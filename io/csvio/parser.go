@@ -65,15 +65,15 @@ func (p *parser) next() error {
 				continue
 			}
 			if p.hasEscapes(line) {
-				return p.parseEscaped()
+				return p.parseEscapedRecord()
 			}
 		case !p.noQuotes && bytes.IndexByte(line, p.quote) >= 0:
-			return p.parseQuoted()
+			return p.parseQuotedRecord()
 		}
 		if len(line) >= p.maxColumns && bytes.Count(line, []byte{p.comma}) >= p.maxColumns {
 			return p.rowError(0, "", errors.New(p.tooManyFieldsMessage()))
 		}
-		p.parsePlain()
+		p.parseUnquotedRecord()
 		return nil
 	}
 }
@@ -118,8 +118,8 @@ func (p *parser) inputError(err error) error {
 	return err
 }
 
-// parsePlain splits a record without quotes.
-func (p *parser) parsePlain() {
+// parseUnquotedRecord splits a record without quotes.
+func (p *parser) parseUnquotedRecord() {
 	record := p.record
 	starts := append(p.starts[:0], 0)
 	for at := 0; at < len(record); at += 64 {
@@ -190,8 +190,8 @@ func nilIfEmpty(field []byte) []byte {
 	return field
 }
 
-// parseQuoted splits a record with quotes, extending it by further lines while a quote is open.
-func (p *parser) parseQuoted() error {
+// parseQuotedRecord splits a record with quotes, extending it by further lines while a quote is open.
+func (p *parser) parseQuotedRecord() error {
 	p.spans, p.starts, p.unescaped = p.spans[:0], p.starts[:0], p.unescaped[:0]
 	for at := 0; ; at++ { // past the comma
 		if len(p.starts) == p.maxColumns {
@@ -288,7 +288,7 @@ func (p *parser) parseQuotedField(at int) (int, error) {
 			look, strays = i+1, !strays
 			continue
 		} else if stray {
-			return 0, p.strayTextError(at, i+1)
+			return 0, p.textAfterQuoteError(at, i+1)
 		}
 		s := fieldSpan{from: from, to: i, quoted: true}
 		if len(p.unescaped) > unescapedStart {
@@ -329,8 +329,8 @@ func (p *parser) extendRecord(at int, strays bool) error {
 	return err
 }
 
-// strayTextError returns the error for text at offset stray, after the closing quote of the field at offset at.
-func (p *parser) strayTextError(at, stray int) error {
+// textAfterQuoteError returns the error for text at offset stray, after the closing quote of the field at offset at.
+func (p *parser) textAfterQuoteError(at, stray int) error {
 	lines, _ := p.in.CountLineEndings(p.record[at:stray])
 	if lines == 0 {
 		end := p.skipSpace(stray)

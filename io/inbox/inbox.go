@@ -140,7 +140,7 @@ func (in *Inbox) TryAppend(ctx context.Context, batchID string, messages []messa
 		if id := messages[0].ID; batchID == "" && id != "" {
 			e.ID = "m" + id
 		} else {
-			n = countMessagesFittingEntry(messages, batchID != "")
+			n = countMessagesFittingLogEntry(messages, batchID != "")
 			if batchID != "" {
 				e.ID = "b" + strconv.Itoa(len(entries)) + "/" + batchID
 			}
@@ -154,8 +154,8 @@ func (in *Inbox) TryAppend(ctx context.Context, batchID string, messages []messa
 // entryBytes is the size up to which messages share a log entry. It keeps a large batch within Kafka's record limit.
 const entryBytes = 1 << 20
 
-// countMessagesFittingEntry returns how many leading messages fit into one log entry.
-func countMessagesFittingEntry(messages []message.Message, withIDs bool) (n int) {
+// countMessagesFittingLogEntry returns how many leading messages fit into one log entry.
+func countMessagesFittingLogEntry(messages []message.Message, withIDs bool) (n int) {
 	for size := 0; n < len(messages) && (withIDs || messages[n].ID == ""); n++ {
 		m := &messages[n]
 		size += len(m.ID) + len(m.Topic) + len(m.Key) + len(m.Data) + 24

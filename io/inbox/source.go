@@ -185,7 +185,7 @@ func (r *reader) Read(ctx context.Context, limit int, emit func(*message.Message
 	for limit > 0 && len(r.entries) > 0 {
 		e := &r.entries[0]
 		if r.unpacker.rest == nil {
-			if err := r.beginEntry(e); err != nil {
+			if err := r.beginLogEntry(e); err != nil {
 				return source.Status{}, err
 			}
 		}
@@ -209,9 +209,9 @@ func (r *reader) Read(ctx context.Context, limit int, emit func(*message.Message
 	return source.Status{}, nil
 }
 
-// beginEntry prepares to emit the messages of log entry e. None are emitted if e is a duplicate, or is reread only to
+// beginLogEntry prepares to emit the messages of log entry e. None are emitted if e is a duplicate, or is reread only to
 // restore its ID.
-func (r *reader) beginEntry(e *msglog.Entry) error {
+func (r *reader) beginLogEntry(e *msglog.Entry) error {
 	// An entry that was partly emitted before a restart is completed even if DeduplicateFor has changed.
 	if duplicate := r.seen.add(e); e.Offset < r.at.Next || duplicate && r.at.emitted == 0 {
 		return nil

@@ -23,7 +23,7 @@ func (e *encoder) checkEncodable(s *jsondecode.Shape, v reflect.Value, depth int
 		inner, _ := jsondecode.ShapeOf(v.Elem().Type(), true)
 		return e.checkEncodable(inner, v.Elem(), depth+1)
 	case s.Kind == jsondecode.Struct, s.Kind == jsondecode.Map, s.Kind == jsondecode.List:
-		return e.checkEncodableValue(s, v, depth+1)
+		return e.checkEncodableContainer(s, v, depth+1)
 	case s.Kind == jsondecode.Scalar && v.CanFloat() && (math.IsNaN(v.Float()) || math.IsInf(v.Float(), 0)):
 		return fieldErrorf("", "value is %v, which JSON cannot represent; filter out such rows, or use a nil pointer", v.Float())
 	case s.Kind == jsondecode.Scalar && v.Kind() == reflect.String:
@@ -36,7 +36,7 @@ func (e *encoder) checkEncodable(s *jsondecode.Shape, v reflect.Value, depth int
 	return nil
 }
 
-func (e *encoder) checkEncodableValue(s *jsondecode.Shape, v reflect.Value, depth int) *fieldError {
+func (e *encoder) checkEncodableContainer(s *jsondecode.Shape, v reflect.Value, depth int) *fieldError {
 	for _, field := range s.Fields {
 		if part, err := v.FieldByIndexErr(field.Index); err == nil {
 			if f := e.checkEncodable(field.Shape, part, depth); f != nil {

@@ -38,7 +38,7 @@ func (p *readPlan) detectLayout(ctx context.Context, f filesource.File) (Layout,
 		if p.layout != Auto {
 			return p.layout, encoding, nil
 		}
-		layout, sure := detectLayoutFromHead(p.shape, jsondecode.TrimLeft(encoding.AppendUTF8(nil, head[mark:])))
+		layout, sure := detectLayoutFromPrefix(p.shape, jsondecode.TrimLeft(encoding.AppendUTF8(nil, head[mark:])))
 		switch {
 		case !sure && !last:
 		case layout != Auto:
@@ -51,9 +51,9 @@ func (p *readPlan) detectLayout(ctx context.Context, f filesource.File) (Layout,
 	}
 }
 
-// detectLayoutFromHead returns the layout of a file that starts with head, or Auto if it is ambiguous. If sure is false, more
+// detectLayoutFromPrefix returns the layout of a file that starts with head, or Auto if it is ambiguous. If sure is false, more
 // input may change the result.
-func detectLayoutFromHead(s *jsondecode.Shape, head []byte) (_ Layout, sure bool) {
+func detectLayoutFromPrefix(s *jsondecode.Shape, head []byte) (_ Layout, sure bool) {
 	if len(head) == 0 || head[0] != '{' && head[0] != '[' {
 		return Lines, len(head) > 0
 	}

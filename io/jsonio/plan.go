@@ -57,7 +57,7 @@ func (p *readPlan) onFilesListed(ctx context.Context, files []filesource.File) e
 		}
 	}
 	p.mu.Unlock()
-	return p.detectUnsplittable(ctx, files)
+	return p.detectUnsplittableFiles(ctx, files)
 }
 
 // onSplitEnded reports absent fields once the last file of a bounded input has been read.
@@ -75,8 +75,8 @@ func (p *readPlan) onSplitEnded(ctx context.Context, in *filesource.Input) {
 	}
 }
 
-// detectUnsplittable sets p.unsplittable if a file that is large enough to split does not have one row per line.
-func (p *readPlan) detectUnsplittable(ctx context.Context, files []filesource.File) error {
+// detectUnsplittableFiles sets p.unsplittable if a file that is large enough to split does not have one row per line.
+func (p *readPlan) detectUnsplittableFiles(ctx context.Context, files []filesource.File) error {
 	least := cmp.Or(p.files.Options.MinSplitBytes, filesource.DefaultMinSplitBytes)
 	for _, f := range files {
 		if p.layout != Auto || f.Format != compression.None || f.Size/2 < least {

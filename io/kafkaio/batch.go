@@ -133,14 +133,14 @@ func (r *reader) openEnvelopedBatch(envelope *kgo.Record) error {
 func (r *reader) readOpenBatch(to *recordOutput) error {
 	b := &r.opened
 	for to.n < to.limit && b.left > 0 && !r.hasEnded() {
-		rec := to.nextSlot()
+		rec := to.nextRecordBuffer()
 		at, ok := b.next(rec)
 		switch {
 		case !ok:
 			return r.batchError(b, errCorruptRecord)
 		case r.advancePast(rec.Offset, b.epoch):
 			rec.Topic, rec.Partition = r.topic, r.partition
-			to.emitSlot(at)
+			to.emitBufferedRecord(at)
 		}
 	}
 	if b.left == 0 {

@@ -74,7 +74,7 @@ func (f *fetcher) updateEndOffsets(req *kmsg.ListOffsetsRequest) {
 		for _, t := range resp.Topics {
 			for _, p := range t.Partitions {
 				if q := f.queues[partitionKey{t.Topic, p.Partition}]; q != nil && p.ErrorCode == 0 && p.Offset >= 0 {
-					q.advanceEnd(p.Offset)
+					q.advanceEndOffset(p.Offset)
 					q.endPolledAt.Store(&asked)
 				}
 			}
@@ -109,7 +109,7 @@ func (r *reader) MarkBacklog(ctx context.Context) error {
 	if r.backlogEnd, err = lookupListedOffset(b.to, &r.partitionCursor); err != nil {
 		return r.src.withRemedy(err)
 	}
-	r.queue.advanceEnd(r.backlogEnd)
+	r.queue.advanceEndOffset(r.backlogEnd)
 	return nil
 }
 

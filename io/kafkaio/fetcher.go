@@ -70,9 +70,9 @@ type partitionQueue struct {
 	end atomic.Int64
 	// endPolledAt is the time of the last successful end offset request, or nil.
 	endPolledAt atomic.Pointer[time.Time]
-	// tail is a trailing offset range without records that the reader has yet to skip.
-	tail        atomic.Pointer[trailingEmptyOffsets]
-	probingTail bool // a fetch that looks for trailing empty offsets is in flight
+	// emptyOffsets is a trailing offset range without records that the reader has yet to skip.
+	emptyOffsets        atomic.Pointer[trailingEmptyOffsets]
+	probingEmptyOffsets bool // a fetch that looks for trailing empty offsets is in flight
 	// ready holds a token when the queue may have changed.
 	ready chan struct{}
 	// wake, if set, is called whenever ready is signaled.
@@ -166,7 +166,7 @@ func (s *topicSource) removeQueue(f *fetcher, q *partitionQueue) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	f.mu.Lock()
-	f.resume(q)
+	f.resumePartition(q)
 	delete(f.queues, q.key)
 	for _, size := range q.sizes {
 		f.buffered -= size
@@ -271,8 +271,8 @@ func (f *fetcher) pauseNonEmptyQueues() {
 	}
 }
 
-// resume resumes fetching for q if it is paused.
-func (f *fetcher) resume(q *partitionQueue) {
+// resumePartition resumes fetching for q if it is paused.
+func (f *fetcher) resumePartition(q *partitionQueue) {
 	if !q.paused {
 		return
 	}
@@ -336,12 +336,12 @@ func (f *fetcher) enqueue(p kgo.FetchTopicPartition) (wake []func()) {
 	if end < 0 || f.uncommitted {
 		end = p.HighWatermark
 	}
-	q.advanceEnd(end)
+	q.advanceEndOffset(end)
 	return q.signal(wake)
 }
 
-// advanceEnd raises the known end offset to end.
-func (q *partitionQueue) advanceEnd(end int64) {
+// advanceEndOffset raises the known end offset to end.
+func (q *partitionQueue) advanceEndOffset(end int64) {
 	for was := q.end.Load(); end > was && !q.end.CompareAndSwap(was, end); was = q.end.Load() {
 	}
 }
@@ -381,7 +381,7 @@ func (f *fetcher) takeBatch(q *partitionQueue) ([]*kgo.Record, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if len(q.batches) == 0 {
-		f.resume(q)
+		f.resumePartition(q)
 		return nil, q.err
 	}
 	batch := q.batches[0]
@@ -390,12 +390,12 @@ func (f *fetcher) takeBatch(q *partitionQueue) ([]*kgo.Record, error) {
 	q.batches, q.sizes = q.batches[1:], q.sizes[1:]
 	if f.buffered < f.limit/2 && f.paused > 0 {
 		for _, other := range f.queues {
-			f.resume(other)
+			f.resumePartition(other)
 		}
 	}
 	if len(q.batches) == 0 {
 		q.batches, q.sizes = nil, nil
-		f.resume(q)
+		f.resumePartition(q)
 	}
 	f.drained.Broadcast()
 	return batch, nil

@@ -37,9 +37,9 @@ func (ids *transactionalIDs) acquire() (id string) {
 	return id
 }
 
-// recordEnded records that the transaction with an ID was committed or aborted. It ignores IDs from other pools, and
+// recordTransactionEnded records that the transaction with an ID was committed or aborted. It ignores IDs from other pools, and
 // repeated calls.
-func (ids *transactionalIDs) recordEnded(id string, committed bool) {
+func (ids *transactionalIDs) recordTransactionEnded(id string, committed bool) {
 	ids.mu.Lock()
 	defer ids.mu.Unlock()
 	frees, open := ids.freedOnCommit[id]

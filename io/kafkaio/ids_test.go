@@ -34,15 +34,15 @@ func TestUnusedTransactionalIDsAreReleased(t *testing.T) {
 			},
 			"commit": func(t *rapid.T) {
 				id := pick(t, open)
-				ids.recordEnded(id, true)
+				ids.recordTransactionEnded(id, true)
 				maps.DeleteFunc(committed, func(_ string, at int) bool { return at < open[id] })
 				delete(open, id)
 				committed[id] = now
 			},
-			"commit again": func(t *rapid.T) { ids.recordEnded(pick(t, committed), true) },
+			"commit again": func(t *rapid.T) { ids.recordTransactionEnded(pick(t, committed), true) },
 			"abort": func(t *rapid.T) {
 				id := pick(t, open)
-				ids.recordEnded(id, false)
+				ids.recordTransactionEnded(id, false)
 				delete(open, id)
 			},
 			"fence": func(t *rapid.T) {

@@ -13,16 +13,16 @@ type recordOutput struct {
 	times   []model.Timestamp
 }
 
-// nextSlot returns the Record into which the next record is decoded.
-func (t *recordOutput) nextSlot() *Record {
+// nextRecordBuffer returns the Record into which the next record is decoded.
+func (t *recordOutput) nextRecordBuffer() *Record {
 	if t.emit != nil {
 		return t.one
 	}
 	return &t.records[t.n]
 }
 
-// emitSlot emits the Record that nextSlot returned, with the given event time.
-func (t *recordOutput) emitSlot(at model.Timestamp) {
+// emitBufferedRecord emits the Record that nextRecordBuffer returned, with the given event time.
+func (t *recordOutput) emitBufferedRecord(at model.Timestamp) {
 	if t.emit != nil {
 		t.emit(t.one, at)
 	} else {

@@ -78,7 +78,7 @@ func (r *reader) attachQueue(ctx context.Context, end int64, asked time.Time) (e
 	if r.fetcher, r.queue, err = r.src.fetcherFor(ctx, r.partitionCursor); err != nil {
 		return err
 	}
-	r.queue.advanceEnd(end)
+	r.queue.advanceEndOffset(end)
 	r.queue.endPolledAt.CompareAndSwap(nil, &asked)
 	r.fetcher.setWakeCallback(r.queue, r.wake)
 	return nil
@@ -89,7 +89,7 @@ func (r *reader) attachQueue(ctx context.Context, end int64, asked time.Time) (e
 func (r *reader) checkOffsetsAvailable(ctx context.Context) (end int64, asked time.Time, err error) {
 	b, err := r.src.offsetBounds(ctx, r.partitionCursor)
 	if err == nil {
-		b, err = r.awaitEndOffset(ctx, b)
+		b, err = r.awaitFreshEndOffset(ctx, b)
 	}
 	if err != nil {
 		return 0, asked, err
@@ -107,10 +107,10 @@ func (r *reader) checkOffsetsAvailable(ctx context.Context) (end int64, asked ti
 	return to, b.requestedAt, nil
 }
 
-// awaitEndOffset requests the offsets again for a while if the end offset in b is before the reader's position. A former
+// awaitFreshEndOffset requests the offsets again for a while if the end offset in b is before the reader's position. A former
 // leader reports a stale end offset, and treating that as log truncation would fail the job or, with OnGap,
 // duplicate records.
-func (r *reader) awaitEndOffset(ctx context.Context, b topicOffsetRanges) (_ topicOffsetRanges, err error) {
+func (r *reader) awaitFreshEndOffset(ctx context.Context, b topicOffsetRanges) (_ topicOffsetRanges, err error) {
 	for range staleRetries {
 		end, ok := b.to.Lookup(r.topic, r.partition)
 		newLeader := r.epoch >= 0 && end.LeaderEpoch > r.epoch // newer than the leader of the last record read
@@ -291,13 +291,13 @@ func (r *reader) readFirstRecord(to *recordOutput) error {
 			return err
 		}
 	} else if taken = r.advancePast(rec.Offset, rec.LeaderEpoch) && !rec.Attrs.IsControl(); taken {
-		*to.nextSlot() = Record{rec.Topic, rec.Partition, rec.Offset, rec.Key, rec.Value, rec.Headers}
+		*to.nextRecordBuffer() = Record{rec.Topic, rec.Partition, rec.Offset, rec.Key, rec.Value, rec.Headers}
 		at = eventTime(rec.Timestamp)
 	}
 	r.batch[0] = nil
 	r.batch = r.batch[1:]
 	if rec.Recycle(); taken {
-		to.emitSlot(at)
+		to.emitBufferedRecord(at)
 	}
 	return nil
 }
@@ -363,7 +363,7 @@ func (r *reader) handleFetchError(ctx context.Context, err error) error {
 	}
 	b, err := r.src.currentOffsetBounds(ctx, r.partitionCursor)
 	if err == nil && lost == nil {
-		b, err = r.awaitEndOffset(ctx, b)
+		b, err = r.awaitFreshEndOffset(ctx, b)
 	}
 	if isUnknownTopic(err) {
 		return r.reopen(ctx)

@@ -45,7 +45,7 @@ type kafkaRunnerWriter struct {
 func (s *topicSink) newKafkaRunnerWriter(outlet *kafkautil.RecordCollector) *kafkaRunnerWriter {
 	w := &kafkaRunnerWriter{to: s, outlet: outlet, byKey: kgo.StickyKeyPartitioner(s.Partitioner.hashFunc()).ForTopic("")}
 	w.keyless.Store(rand.Uint32())
-	w.route = kafkautil.WithRoute(w.partition, s.withRemedy)
+	w.route = kafkautil.NewRouteContext(w.partition, s.withRemedy)
 	return w
 }
 

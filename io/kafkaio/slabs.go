@@ -11,12 +11,12 @@ import (
 // fields. A kgo.Record is larger than most values, so this avoids much of the garbage of reading.
 //
 // Invariant: only the record structs are reused. Keys, values and headers are not, so users may retain them.
-var slabs slabPool
+var slabs recordSlicePool
 
-// A slabPool recycles slices of kgo.Record, with one sync.Pool per size class.
-type slabPool [numSizeClasses]sync.Pool
+// A recordSlicePool recycles slices of kgo.Record, with one sync.Pool per size class.
+type recordSlicePool [numSizeClasses]sync.Pool
 
-var _ kgo.PoolRecords = (*slabPool)(nil)
+var _ kgo.PoolRecords = (*recordSlicePool)(nil)
 
 // numSizeClasses is enough size classes for any int32 record count.
 const numSizeClasses = 4 * 31
@@ -30,7 +30,7 @@ func sizeClassOf(n int) (class, size int) {
 }
 
 // GetRecords implements kgo.PoolRecords.
-func (p *slabPool) GetRecords(n int) []kgo.Record {
+func (p *recordSlicePool) GetRecords(n int) []kgo.Record {
 	class, size := sizeClassOf(n)
 	if slab, ok := p[class].Get().(*[]kgo.Record); ok {
 		return (*slab)[:n]
@@ -39,7 +39,7 @@ func (p *slabPool) GetRecords(n int) []kgo.Record {
 }
 
 // PutRecords implements kgo.PoolRecords.
-func (p *slabPool) PutRecords(slab []kgo.Record) {
+func (p *recordSlicePool) PutRecords(slab []kgo.Record) {
 	if class, size := sizeClassOf(cap(slab)); size == cap(slab) {
 		p[class].Put(&slab)
 	}

@@ -17,7 +17,7 @@ type trailingEmptyOffsets struct{ from, to int64 }
 // them too, but reveals that only with the next record, which may be blocked by another producer's open transaction. The
 // reader therefore fetches those offsets again, in the background because a broker may throttle the request for a long time.
 func (r *reader) skipTrailingEmptyOffsets() {
-	if t := r.queue.tail.Swap(nil); t != nil && t.from == r.next {
+	if t := r.queue.emptyOffsets.Swap(nil); t != nil && t.from == r.next {
 		r.next = t.to
 		if r.end >= 0 {
 			r.next = min(r.next, r.end)
@@ -30,17 +30,17 @@ func (r *reader) skipTrailingEmptyOffsets() {
 	f, q, from := r.fetcher, r.queue, r.partitionCursor
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if f.closing || q.probingTail {
+	if f.closing || q.probingEmptyOffsets {
 		return
 	}
-	q.probingTail = true
+	q.probingEmptyOffsets = true
 	f.background.Go(func() {
 		to := f.offsetAfterEmptyRange(from, q.end.Load())
 		f.mu.Lock()
 		defer f.mu.Unlock()
-		q.probingTail = false
+		q.probingEmptyOffsets = false
 		if to > from.next {
-			q.tail.Store(&trailingEmptyOffsets{from.next, to})
+			q.emptyOffsets.Store(&trailingEmptyOffsets{from.next, to})
 		}
 	})
 }

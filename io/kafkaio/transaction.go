@@ -216,6 +216,6 @@ func (s *topicSink) recordTransactionEnded(t transaction, committed bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, ids := range s.ids {
-		ids.recordEnded(t.ID, committed)
+		ids.recordTransactionEnded(t.ID, committed)
 	}
 }

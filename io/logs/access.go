@@ -64,7 +64,7 @@ func accessTime(line string) (t time.Time, before, after string, ok bool) {
 // the field would then contain control characters or invalid UTF-8.
 func ParseAccess(_ context.Context, line string) (Access, error) {
 	const format = "in the common or combined format of web servers"
-	if err := checkLine(line); err != nil {
+	if err := rejectBlankOrCRILine(line); err != nil {
 		return Access{}, err
 	}
 	t, before, rest, ok := accessTime(line)

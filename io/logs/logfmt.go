@@ -113,7 +113,7 @@ func (f Logfmt) Parse(_ context.Context, line string) (Record, error) {
 		r.Pairs, s = append(r.Pairs, Pair{unquoteString(key), unquoteString(value)}), rest
 	}
 	if !assigned {
-		return Record{}, cmp.Or(checkLine(line), formatError(format, "it has no key=value"))
+		return Record{}, cmp.Or(rejectBlankOrCRILine(line), formatError(format, "it has no key=value"))
 	}
 	t, unread, ok := f.findTime(line)
 	if !ok && unread != "" {

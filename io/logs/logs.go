@@ -29,8 +29,8 @@ var errBlank = transforms.Permanent(fmt.Errorf("logs: the line is blank: %w", tr
 
 func isBlank(line string) bool { return skipBlanks(line) == "" }
 
-// checkLine returns an error for a blank line, and for a line of a container log, whose prefix would be parsed as fields.
-func checkLine(line string) error {
+// rejectBlankOrCRILine returns an error for a blank line, and for a line of a container log, whose prefix would be parsed as fields.
+func rejectBlankOrCRILine(line string) error {
 	if isBlank(line) {
 		return errBlank
 	}

@@ -157,7 +157,7 @@ func (f Syslog) resolveWallTime(t time.Time, s string) (at time.Time, rest strin
 
 // Parse parses a line.
 func (f Syslog) Parse(_ context.Context, line string) (Message, error) {
-	if err := checkLine(line); err != nil {
+	if err := rejectBlankOrCRILine(line); err != nil {
 		return Message{}, err
 	}
 	h, ok := f.parseHeader(line)
@@ -169,7 +169,7 @@ func (f Syslog) Parse(_ context.Context, line string) (Message, error) {
 		m.Facility, m.Severity = h.priority/8, h.priority%8
 	}
 	if !h.rfc5424 {
-		m.setRFC3164(h.rest)
+		m.parseRFC3164Body(h.rest)
 		return m, nil
 	}
 	s := h.rest
@@ -188,8 +188,8 @@ func (f Syslog) Parse(_ context.Context, line string) (Message, error) {
 	return m, nil
 }
 
-// setRFC3164 parses "host app[process]: text". Local messages lack the host, and some lack the application.
-func (m *Message) setRFC3164(s string) {
+// parseRFC3164Body parses "host app[process]: text". Local messages lack the host, and some lack the application.
+func (m *Message) parseRFC3164Body(s string) {
 	if word, rest, _ := strings.Cut(s, " "); !strings.HasSuffix(word, ":") || isAddress(word) {
 		m.Host, s = dashToEmpty(word), strings.TrimLeft(rest, " ")
 	}

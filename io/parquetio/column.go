@@ -81,7 +81,7 @@ func (c *columnReader) decodeMoreValues() (err error) {
 		return errors.New("a row group begins in the middle of a list")
 	}
 	if c.first = false; c.strings != nil {
-		c.strings.beginBatch(c.values)
+		c.strings.loadBatchIndexes(c.values)
 	}
 	return nil
 }

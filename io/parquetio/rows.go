@@ -56,7 +56,7 @@ func newRowReader(b *columnBinder, fields []boundField) *rowReader {
 	for _, f := range fields {
 		if f.column == nil {
 			r.byRow = append(r.byRow, f)
-		} else if store := numberStoreOf(f.typeShape, f.column.schemaNode); store != nil {
+		} else if store := vectorizedSetterOf(f.typeShape, f.column.schemaNode); store != nil {
 			r.byColumn = append(r.byColumn, vectorizedField{f, store})
 		} else if f.kind == stringShape && f.column.strings != nil && f.column.physical == format.ByteArray {
 			r.byColumn = append(r.byColumn, vectorizedField{f, nil})
@@ -67,9 +67,9 @@ func newRowReader(b *columnBinder, fields []boundField) *rowReader {
 	return r
 }
 
-// numberStoreOf returns a function that stores many numbers of column n in fields of shape s, or nil if the types have no
+// vectorizedSetterOf returns a function that stores many numbers of column n in fields of shape s, or nil if the types have no
 // such function. It is the vectorized version of fieldSetterOf.
-func numberStoreOf(s *typeShape, n *schemaNode) func([]int64, stridedRows) int {
+func vectorizedSetterOf(s *typeShape, n *schemaNode) func([]int64, stridedRows) int {
 	integers := (n.physical == format.Int32 || n.physical == format.Int64) && !n.unsigned
 	switch {
 	case n.class == logicalInteger && integers && s.kind == intShape && intFieldOf(s.typ) == intField{size: 8},

@@ -101,7 +101,7 @@ func shapeOf(t reflect.Type, path string, options fieldTag, within []reflect.Typ
 			err = fmt.Errorf("%s is a %v, which has no exported field to store; use a type with exported fields, or a string", path, t)
 		}
 	case k == reflect.Pointer || k == reflect.Slice || k == reflect.Map:
-		return s, s.addElements(within)
+		return s, s.buildElementShapes(within)
 	default:
 		err = fmt.Errorf(`%s has the unsupported type %v; use another type, or omit the field with the tag parquet:"-"`, path, t)
 	}
@@ -111,7 +111,7 @@ func shapeOf(t reflect.Type, path string, options fieldTag, within []reflect.Typ
 	return s, s.checkTag()
 }
 
-func (s *typeShape) addElements(within []reflect.Type) (err error) {
+func (s *typeShape) buildElementShapes(within []reflect.Type) (err error) {
 	path := s.path + "[]"
 	switch s.typ.Kind() {
 	case reflect.Pointer:

@@ -29,8 +29,8 @@ func (s *dictionaryStringCache) beginPage(page parquet.Page) {
 	s.pending = data.Int32()
 }
 
-// beginBatch finds the dictionary indexes of the page's next values.
-func (s *dictionaryStringCache) beginBatch(values []parquet.Value) {
+// loadBatchIndexes finds the dictionary indexes of the page's next values.
+func (s *dictionaryStringCache) loadBatchIndexes(values []parquet.Value) {
 	for i := 0; s.indexed && i < len(values); i++ {
 		if !values[i].IsNull() {
 			s.batch[i], s.pending = s.pending[0], s.pending[1:]

@@ -23,13 +23,13 @@ const (
 
 // A batch is the unit in which a session passes changes to its reader.
 type batch[T any] struct {
-	items []item[T]
+	items []changeWithPosition[T]
 	keys  []byte    // primary keys of the snapshot rows
 	base  position  // the fields of the position that are the same after each item
 	end   *position // the position after the batch, if it differs from that after the last item
 }
 
-type item[T any] struct {
+type changeWithPosition[T any] struct {
 	Change[T]
 	at       model.Timestamp
 	skip     int64

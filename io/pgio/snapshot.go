@@ -44,8 +44,8 @@ func (r keyRange) seesTransaction(xid uint32) bool {
 	return int32(xid-r.Xmax) < 0 && !slices.Contains(r.Running, xid) // transaction IDs wrap around
 }
 
-// A chunk is one snapshot query, for the primary keys in (after, last]. An empty bound means no limit.
-type chunk[T any] struct {
+// A snapshotChunk is one snapshot query, for the primary keys in (after, last]. An empty bound means no limit.
+type snapshotChunk[T any] struct {
 	after, last string
 	batches     chan *batch[T]
 }
@@ -82,7 +82,7 @@ func (s *session[T]) readSnapshot(ctx context.Context, p position) (position, er
 		// A TRUNCATE since the previous range would apply to only some of the emitted rows, so retract them all.
 		ctxlog.FromContext(ctx).Warn("the table was truncated or rewritten during its snapshot; restarting the snapshot", "table", s.Table)
 		p.Last, p.Ranges = "", nil
-		if err := s.sendBatch(ctx, &batch[T]{base: p, items: []item[T]{{Change: Change[T]{Op: Truncate}}}}); err != nil {
+		if err := s.sendBatch(ctx, &batch[T]{base: p, items: []changeWithPosition[T]{{Change: Change[T]{Op: Truncate}}}}); err != nil {
 			return p, err
 		}
 	}
@@ -93,18 +93,18 @@ func (s *session[T]) readSnapshot(ctx context.Context, p position) (position, er
 	p.Ranges, p.Until, p.File = append(slices.Clip(p.Ranges), current), parseLSN(until[0]), r[2]
 
 	g, running := errgroup.WithContext(ctx)
-	ordered, work := make(chan chunk[T], len(workers)), make(chan chunk[T])
-	g.Go(func() error { return s.planChunks(running, planner, p.Last, ordered, work) })
+	ordered, work := make(chan snapshotChunk[T], len(workers)), make(chan snapshotChunk[T])
+	g.Go(func() error { return s.planSnapshotChunks(running, planner, p.Last, ordered, work) })
 	for _, db := range workers {
 		g.Go(func() error {
 			if err := db.exec(running, fmt.Sprintf(begin, s.table.name)+"; SET TRANSACTION SNAPSHOT "+quoteLiteral(r[0])); err != nil {
 				return err
 			}
-			return s.readChunks(running, db, p, work)
+			return s.readSnapshotChunks(running, db, p, work)
 		})
 	}
 	g.Go(func() error {
-		return receiveEach(running, ordered, func(c chunk[T]) error {
+		return receiveEach(running, ordered, func(c snapshotChunk[T]) error {
 			return receiveEach(running, c.batches, func(b *batch[T]) error { return s.sendBatch(running, b) })
 		})
 	})
@@ -143,14 +143,14 @@ func sendOrCancel[V any](ctx context.Context, c chan<- V, v V) error {
 	}
 }
 
-func (s *session[T]) planChunks(ctx context.Context, db conn, after string, queues ...chan chunk[T]) error {
+func (s *session[T]) planSnapshotChunks(ctx context.Context, db conn, after string, queues ...chan snapshotChunk[T]) error {
 	for {
 		sql, args := s.table.chunkQuery(nil, after, "")
 		last, err := db.queryRow(ctx, fmt.Sprintf("%s OFFSET %d LIMIT 1", sql, chunkRows-1), args...)
 		if err != nil {
 			return err
 		}
-		c := chunk[T]{after: after, batches: make(chan *batch[T], chunkRows/batchRows)}
+		c := snapshotChunk[T]{after: after, batches: make(chan *batch[T], chunkRows/batchRows)}
 		if last != nil {
 			c.last = strings.Join(last, "\x00") + "\x00"
 		}
@@ -168,7 +168,7 @@ func (s *session[T]) planChunks(ctx context.Context, db conn, after string, queu
 	}
 }
 
-func (s *session[T]) readChunks(ctx context.Context, db conn, base position, work <-chan chunk[T]) error {
+func (s *session[T]) readSnapshotChunks(ctx context.Context, db conn, base position, work <-chan snapshotChunk[T]) error {
 	var columns []string
 	for _, f := range s.fields {
 		if i := f.columnIndex(s.table.columns); i >= 0 && !slices.ContainsFunc(s.table.key, func(k keyColumn) bool { return k.name == s.table.columns[i] }) {
@@ -176,7 +176,7 @@ func (s *session[T]) readChunks(ctx context.Context, db conn, base position, wor
 		}
 	}
 	var d *decoder[T]
-	return receiveEach(ctx, work, func(c chunk[T]) (err error) {
+	return receiveEach(ctx, work, func(c snapshotChunk[T]) (err error) {
 		sql, args := s.table.chunkQuery(columns, c.after, c.last)
 		result := db.startQuery(ctx, sql, args...)
 		var b *batch[T]
@@ -192,7 +192,7 @@ func (s *session[T]) readChunks(ctx context.Context, db conn, base position, wor
 				}
 			}
 			if b == nil {
-				b, size = &batch[T]{base: base, items: make([]item[T], 0, batchRows), keys: make([]byte, 0, 12*batchRows)}, 0
+				b, size = &batch[T]{base: base, items: make([]changeWithPosition[T], 0, batchRows), keys: make([]byte, 0, 12*batchRows)}, 0
 			}
 			values, from := result.Values(), len(b.keys)
 			row, _, err := d.decode(values, nil)
@@ -200,7 +200,7 @@ func (s *session[T]) readChunks(ctx context.Context, db conn, base position, wor
 				return err
 			}
 			b.keys = d.appendKey(b.keys, values)
-			b.items = append(b.items, item[T]{Change: Change[T]{Op: Snapshot, Row: row, KeyHash: hashKey(b.keys[from:])}, from: from, to: len(b.keys)})
+			b.items = append(b.items, changeWithPosition[T]{Change: Change[T]{Op: Snapshot, Row: row, KeyHash: hashKey(b.keys[from:])}, from: from, to: len(b.keys)})
 			for _, v := range values {
 				size += len(v)
 			}

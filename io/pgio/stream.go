@@ -34,7 +34,7 @@ type stream[T any] struct {
 
 	pos     position // position after the pending changes
 	sent    position // position after the last batch sent
-	pending []item[T]
+	pending []changeWithPosition[T]
 	size    int
 
 	relation      *pglogrepl.RelationMessage
@@ -195,22 +195,22 @@ func (s *stream[T]) handleMessage(ctx context.Context, data []byte) error {
 	case *pglogrepl.DeleteMessage:
 		return s.handleRowMessage(ctx, Delete, m.RelationID, m.OldTuple, nil, m.OldTupleType == pglogrepl.DeleteMessageTupleTypeOld)
 	case *pglogrepl.TruncateMessage:
-		if slices.Contains(m.RelationIDs, s.pos.Table) && !s.inAllSnapshotRanges() && s.countAndCheckUnread() {
+		if slices.Contains(m.RelationIDs, s.pos.Table) && !s.inAllSnapshotRanges() && s.countChangeAndCheckUnread() {
 			s.addChange(Change[T]{Op: Truncate})
 		}
 	}
 	return nil
 }
 
-// countAndCheckUnread counts a change of the current transaction, and reports whether the change has yet to be emitted.
-func (s *stream[T]) countAndCheckUnread() bool {
+// countChangeAndCheckUnread counts a change of the current transaction, and reports whether the change has yet to be emitted.
+func (s *stream[T]) countChangeAndCheckUnread() bool {
 	s.index++
 	return s.index > s.pos.Skip
 }
 
 func (s *stream[T]) addChange(c Change[T]) {
 	c.LSN, s.pos.Skip = uint64(s.pos.LSN), s.index
-	s.pending = append(s.pending, item[T]{Change: c, at: s.pos.Time, skip: s.index})
+	s.pending = append(s.pending, changeWithPosition[T]{Change: c, at: s.pos.Time, skip: s.index})
 }
 
 // inAllSnapshotRanges reports whether the snapshots of all key ranges include the current transaction.
@@ -236,9 +236,9 @@ type tuple struct {
 	key     []byte
 }
 
-// useRelation prepares the decoder for the latest columns. It is deferred to the first change that is emitted,
+// buildRelationDecoder prepares the decoder for the latest columns. It is deferred to the first change that is emitted,
 // because changes that the snapshot reflects may predate a column.
-func (s *stream[T]) useRelation(ctx context.Context) (err error) {
+func (s *stream[T]) buildRelationDecoder(ctx context.Context) (err error) {
 	var names []string
 	var oids []uint32
 	for _, c := range s.relation.Columns {
@@ -265,7 +265,7 @@ func (s *stream[T]) handleRowMessage(ctx context.Context, op Op, relation uint32
 		return nil
 	}
 	if s.decoder == nil {
-		if err := s.useRelation(ctx); err != nil {
+		if err := s.buildRelationDecoder(ctx); err != nil {
 			return err
 		}
 	}
@@ -304,7 +304,7 @@ func (s *stream[T]) loadTuple(t *tuple, data, old *pglogrepl.TupleData, keyOnly 
 }
 
 func (s *stream[T]) addRowChange(ctx context.Context, op Op, row, before *tuple) error {
-	if !s.countAndCheckUnread() {
+	if !s.countChangeAndCheckUnread() {
 		return nil
 	}
 	reflected, err := s.inSnapshot(ctx, row.key)

@@ -151,8 +151,8 @@ func (r *pollReader[T]) poll(ctx context.Context) error {
 	return nil
 }
 
-// nextReadTime returns when the oldest pending polledUpperBound may be read.
-func (r *pollReader[T]) nextReadTime() model.Timestamp {
+// nextBoundReadableAt returns when the oldest pending polledUpperBound may be read.
+func (r *pollReader[T]) nextBoundReadableAt() model.Timestamp {
 	if len(r.pending) == 0 || r.pending[0].at == model.MaxTimestamp {
 		return model.MaxTimestamp
 	}
@@ -166,7 +166,7 @@ func (r *pollReader[T]) Read(ctx context.Context, limit int, emit func(*T, model
 		}
 	}
 	if r.isExhausted() {
-		for r.nextReadTime() <= r.now {
+		for r.nextBoundReadableAt() <= r.now {
 			r.reading, r.pending = r.pending[0], r.pending[1:]
 		}
 		if r.reading.highest != nil && !r.reading.highest.equal(r.Through) {
@@ -179,10 +179,10 @@ func (r *pollReader[T]) Read(ctx context.Context, limit int, emit func(*T, model
 	if r.read = r.reading; r.highest.equal(r.Through) {
 		r.progress.Total = r.progress.Done // counted rows may have been updated or deleted since
 	}
-	if r.nextReadTime() <= r.now {
+	if r.nextBoundReadableAt() <= r.now {
 		return source.Status{}, nil
 	}
-	wait := min(r.nextPoll, r.nextReadTime()).Sub(r.now)
+	wait := min(r.nextPoll, r.nextBoundReadableAt()).Sub(r.now)
 	if n := len(r.pending); n > 0 && r.pending[n-1].at == model.MaxTimestamp {
 		wait = 0 // the bound's delay starts at the next call
 	}

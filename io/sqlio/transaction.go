@@ -16,24 +16,24 @@ import (
 const maxAttempts = 3
 
 // maxTransactionRows limits the rows per transaction, so that a large batch is eventually committed despite Commit's
-// deadline: the next Commit resumes at the next batchPart. The chunks' tokens depend on this value, so it must not change.
+// deadline: the next Commit resumes at the next batchChunk. The chunks' tokens depend on this value, so it must not change.
 const maxTransactionRows = 100_000
 
-// A batchPart is the portion of a batch that one transaction writes. It has its own commit token.
-type batchPart struct {
+// A batchChunk is the portion of a batch that one transaction writes. It has its own commit token.
+type batchChunk struct {
 	token     string
 	first     int // index of its first row in the batch
 	batchRows int // number of rows in the batch
 	rows      [][]byte
 }
 
-func splitBatch(b commitbuffer.Batch, most int) (parts []batchPart) {
+func splitBatch(b commitbuffer.Batch, most int) (parts []batchChunk) {
 	for from := 0; from < len(b.Elements); from += most {
 		token := b.Token
 		if from > 0 {
 			token = fmt.Sprintf("%s-%d", b.Token, from)
 		}
-		parts = append(parts, batchPart{token, from, len(b.Elements), b.Elements[from:min(from+most, len(b.Elements))]})
+		parts = append(parts, batchChunk{token, from, len(b.Elements), b.Elements[from:min(from+most, len(b.Elements))]})
 	}
 	return parts
 }
@@ -44,7 +44,7 @@ func (d *database[T]) writeBatches(ctx context.Context, batches []commitbuffer.B
 	if d.allOrNothing.Load() {
 		most = math.MaxInt / 2
 	}
-	var parts []batchPart
+	var parts []batchChunk
 	for _, b := range batches {
 		parts = append(parts, splitBatch(b, most)...)
 	}
@@ -72,7 +72,7 @@ func (d *database[T]) writeBatches(ctx context.Context, batches []commitbuffer.B
 
 // tryTransaction writes the chunks in one transaction. On error it has no effect, except that the outcome of a COMMIT may
 // be unknown. It clears *tidies if a token exists already, and otherwise may remove old tokens.
-func (d *database[T]) tryTransaction(ctx context.Context, parts []batchPart, tidies *bool) error {
+func (d *database[T]) tryTransaction(ctx context.Context, parts []batchChunk, tidies *bool) error {
 	tx, end, err := d.server.Load().beginTransaction(ctx, d.db)
 	if err != nil {
 		return fmt.Errorf("beginning a transaction: %w", err)
@@ -89,7 +89,7 @@ func (d *database[T]) tryTransaction(ctx context.Context, parts []batchPart, tid
 			*tidies = false
 			continue
 		}
-		if err := d.writePart(ctx, tx, p); err != nil {
+		if err := d.writeBatchChunk(ctx, tx, p); err != nil {
 			return err
 		}
 		written++
@@ -121,9 +121,9 @@ func (d *database[T]) isCleanupDue(now time.Time) bool {
 	return now.Sub(d.lastCleanup) >= cleanupInterval
 }
 
-// writePart inserts the commit token of a chunk as begun, passes the rows to the user's function, and marks the token as
+// writeBatchChunk inserts the commit token of a chunk as begun, passes the rows to the user's function, and marks the token as
 // committed.
-func (d *database[T]) writePart(ctx context.Context, tx *sql.Tx, p batchPart) error {
+func (d *database[T]) writeBatchChunk(ctx context.Context, tx *sql.Tx, p batchChunk) error {
 	if err := insertCommitToken(ctx, tx, d.name, p.token, commitInProgress); err != nil {
 		return err
 	}

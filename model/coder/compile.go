@@ -154,7 +154,7 @@ func usesOwnMarshaling(t reflect.Type, m codecMode) bool {
 	if m == asValue {
 		return true
 	}
-	if _, bad := checkStructural(t, m); bad {
+	if _, bad := checkStructurallyEncodable(t, m); bad {
 		return true // checkSupported has accepted its methods
 	}
 	probe := codecBuilder{done: map[codecRequest]*codec{}, probe: true}

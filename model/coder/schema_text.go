@@ -35,11 +35,11 @@ import (
 const schemaHeader = "millrace schema 1"
 
 const (
-	rootMark          = "root "
-	structMark        = " struct"
-	equalsMark        = " = "
-	formerNamesSuffix = "#was"
-	indent            = "  "
+	rootPrefix          = "root "
+	structSuffix        = " struct"
+	definitionSeparator = " = "
+	formerNamesSuffix   = "#was"
+	indent              = "  "
 )
 
 // MarshalText returns the schema as text, the same for equal types in every
@@ -49,7 +49,7 @@ func (s *Schema) MarshalText() ([]byte, error) {
 		return nil, errors.New("coder: the schema is empty")
 	}
 	w := schemaWriter{names: map[*schemaNode]string{}, taken: map[string]*schemaNode{}}
-	w.out.WriteString(schemaHeader + "\n" + rootMark + w.typeText(s.root) + "\n")
+	w.out.WriteString(schemaHeader + "\n" + rootPrefix + w.typeText(s.root) + "\n")
 	for len(w.queue) > 0 {
 		n := w.queue[0]
 		w.queue = w.queue[1:]
@@ -69,14 +69,14 @@ type schemaWriter struct {
 func (w *schemaWriter) writeDefinition(n *schemaNode) {
 	w.out.WriteString("\n" + w.names[n])
 	if n.kind != kindStruct {
-		w.out.WriteString(equalsMark + w.structureText(n) + "\n")
+		w.out.WriteString(definitionSeparator + w.structureText(n) + "\n")
 		return
 	}
-	w.out.WriteString(structMark + "\n")
+	w.out.WriteString(structSuffix + "\n")
 	for _, f := range n.fields {
 		w.out.WriteString(indent + f.name + " " + w.typeText(f.node) + "\n")
 	}
-	head := "\n" + w.names[n] + formerNamesSuffix + structMark + "\n"
+	head := "\n" + w.names[n] + formerNamesSuffix + structSuffix + "\n"
 	for _, f := range n.fields {
 		if f.formerNames != nil {
 			w.out.WriteString(head + indent + f.name + " " + w.structureText(&schemaNode{kind: kindBinary, name: strings.Join(f.formerNames, ",")}) + "\n")
@@ -187,7 +187,7 @@ func (r *schemaReader) read(text string) (*schemaNode, error) {
 				return nil, fmt.Errorf("header is %.40q, want %q: unsupported version or not a schema", line, schemaHeader)
 			}
 		case r.line == 2:
-			expr, ok := strings.CutPrefix(line, rootMark)
+			expr, ok := strings.CutPrefix(line, rootPrefix)
 			if !ok {
 				return nil, errors.New("missing root type")
 			}
@@ -236,14 +236,14 @@ func (r *schemaReader) attachFormerNames(name string) error {
 }
 
 func (r *schemaReader) parseDefinition(line string) (*schemaNode, error) {
-	if name, ok := strings.CutSuffix(line, structMark); ok {
+	if name, ok := strings.CutSuffix(line, structSuffix); ok {
 		n, err := r.defineType(name)
 		if err == nil {
 			n.kind = kindStruct
 		}
 		return n, err
 	}
-	name, expr, ok := strings.Cut(line, equalsMark)
+	name, expr, ok := strings.Cut(line, definitionSeparator)
 	if !ok {
 		return nil, fmt.Errorf("invalid definition %q", line)
 	}

@@ -60,13 +60,13 @@ var (
 // checkSupported reports whether t itself is unsupported in mode m, and why. It does not check t's components.
 func checkSupported(t reflect.Type, m codecMode) (r unsupportedReason, bad bool) {
 	if t == timeType || !marshalsItself(t) {
-		return checkStructural(t, m)
+		return checkStructurallyEncodable(t, m)
 	}
 	switch {
 	case m == asValue:
 		return unsupportedReason{}, false
 	case !t.Comparable():
-		return checkStructural(t, m)
+		return checkStructurallyEncodable(t, m)
 	case comparesByAddress(t):
 		return unsupportedReason{
 			fmt.Sprintf("marshals the value it points to (%s), while == compares the address", typename.Of(t)),
@@ -76,8 +76,8 @@ func checkSupported(t reflect.Type, m codecMode) (r unsupportedReason, bad bool)
 	return unsupportedReason{}, false
 }
 
-// checkStructural is like checkSupported for a type that is encoded structurally.
-func checkStructural(t reflect.Type, m codecMode) (unsupportedReason, bool) {
+// checkStructurallyEncodable is like checkSupported for a type that is encoded structurally.
+func checkStructurallyEncodable(t reflect.Type, m codecMode) (unsupportedReason, bool) {
 	if r, bad := checkValueType(t); bad || m == asValue {
 		return r, bad
 	}

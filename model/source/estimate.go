@@ -36,10 +36,10 @@ type watermarkEstimator struct {
 	hasEventTimes     bool            // some element had an event time of its own
 
 	seen   timestats.Range // range of event times seen by this reader
-	part   timestats.InputPart
+	part   timestats.SplitLocation
 	delays timestats.DelayHistogram // element delays observed since the last read
 
-	firstTimeSearch
+	firstEventTimeSearch
 }
 
 // An untypedReader is a [Reader] without Read.
@@ -63,9 +63,9 @@ func (e *watermarkEstimator) restoreFromSplit(s *eventTimeConfig, split *Split) 
 	*e = watermarkEstimator{
 		basis: w.basis, delay: w.delay, maxAhead: w.maxAhead, clockLag: w.clockLag,
 		latest: latest, hasEventTimes: timed, maxTime: model.MaxTimestamp, clock: model.MinTimestamp,
-		seen:            timestats.EmptyRange(),
-		delays:          timestats.DelayHistogram{Allowed: model.Timestamp(w.delay.Microseconds())},
-		firstTimeSearch: firstTimeSearch{source: s, initialSplit: *split},
+		seen:                 timestats.EmptyRange(),
+		delays:               timestats.DelayHistogram{Allowed: model.Timestamp(w.delay.Microseconds())},
+		firstEventTimeSearch: firstEventTimeSearch{source: s, initialSplit: *split},
 	}
 	if w.atEnd { // no element can be late
 		e.delays.Allowed = math.MaxInt64
@@ -75,10 +75,12 @@ func (e *watermarkEstimator) restoreFromSplit(s *eventTimeConfig, split *Split) 
 }
 
 // attachReader binds e to the wrapped reader and its source. It reports whether e needs processing time.
-func (e *watermarkEstimator) attachReader(r untypedReader, s firstTimeScanner) (needsClock bool) {
+func (e *watermarkEstimator) attachReader(r untypedReader, s firstEventTimeScanner) (needsClock bool) {
 	e.reader = r
 	e.splitter, _ = As[Splitter](r)
-	if p, ok := As[interface{ Part() timestats.InputPart }](r); ok && !e.source.watermarks.atEnd {
+	if p, ok := As[interface {
+		Part() timestats.SplitLocation
+	}](r); ok && !e.source.watermarks.atEnd {
 		e.part = p.Part()
 	}
 	if again, ok := As[reopenableSource](e.source.inner); ok && again.Repeats() {

@@ -281,18 +281,18 @@ func (r *eventTimeReaderBase) TrySplit(fraction float64) (Split, bool, error) {
 // wrapped source. The line ends in " timed" if the watermark is based on processing time and some element had its
 // own event time.
 const (
-	eventTimeMagic = "eventtime "
-	timedMark      = " timed"
+	eventTimeMagic      = "eventtime "
+	hasEventTimesSuffix = " timed"
 )
 
 const eventTimeVersion = "1"
 
 func wrapPosition(latest model.Timestamp, timed bool, inner []byte) []byte {
-	p := make([]byte, 0, len(eventTimeMagic)+len(eventTimeVersion)+len(" -9223372036854775808\n")+len(timedMark)+len(inner))
+	p := make([]byte, 0, len(eventTimeMagic)+len(eventTimeVersion)+len(" -9223372036854775808\n")+len(hasEventTimesSuffix)+len(inner))
 	p = append(p, eventTimeMagic+eventTimeVersion+" "...)
 	p = strconv.AppendInt(p, int64(latest), 10)
 	if timed {
-		p = append(p, timedMark...)
+		p = append(p, hasEventTimesSuffix...)
 	}
 	p = append(p, '\n')
 	return append(p, inner...)
@@ -302,7 +302,7 @@ func unwrapPosition(p []byte) (latest model.Timestamp, timed bool, inner []byte,
 	rest, ok := bytes.CutPrefix(p, []byte(eventTimeMagic))
 	head, inner, more := bytes.Cut(rest, []byte{'\n'})
 	version, number, fields := bytes.Cut(head, []byte{' '})
-	number, timed = bytes.CutSuffix(number, []byte(timedMark))
+	number, timed = bytes.CutSuffix(number, []byte(hasEventTimesSuffix))
 	if !ok || !more || !fields {
 		return 0, false, nil, fmt.Errorf("the position %s was not written by source.WithEventTime: was it added since the checkpoint? Use the source that wrote it, or start without the checkpoint", quotePositionPrefix(p))
 	}

@@ -27,20 +27,20 @@ const (
 	maxBuffered = 10_000
 )
 
-// A firstTimeSearch is the state of a reader that has not yet seen its first event time.
-type firstTimeSearch struct {
+// A firstEventTimeSearch is the state of a reader that has not yet seen its first event time.
+type firstEventTimeSearch struct {
 	awaitingFirstTime bool // timestamps are required, and the first event time is unknown
 	bufferedCount     int  // number of buffered elements
 	emitBuffered      func(model.Timestamp)
 	source            *eventTimeConfig
-	initialSplit      Split            // the wrapped source's split when the reader was opened
-	ctx               context.Context  // context of the Read in progress
-	scanner           firstTimeScanner // nil if the source cannot be read again
-	err               error            // error from scanForFirstTime
+	initialSplit      Split                 // the wrapped source's split when the reader was opened
+	ctx               context.Context       // context of the Read in progress
+	scanner           firstEventTimeScanner // nil if the source cannot be read again
+	err               error                 // error from scanForFirstEventTime
 }
 
-// A firstTimeScanner can scan a split for its first event time.
-type firstTimeScanner interface {
+// A firstEventTimeScanner can scan a split for its first event time.
+type firstEventTimeScanner interface {
 	firstEventTimeIn(ctx context.Context, split Split, most model.Timestamp, left *int) (model.Timestamp, error)
 }
 
@@ -55,11 +55,11 @@ func (r *eventTimeReaderBase) NeedTimes() {
 }
 
 // shouldBuffer reports whether an element without an event time must be buffered.
-func (s *firstTimeSearch) shouldBuffer() bool { return s.awaitingFirstTime && s.scanner == nil }
+func (s *firstEventTimeSearch) shouldBuffer() bool { return s.awaitingFirstTime && s.scanner == nil }
 
 // findFirstEventTime looks ahead for the first event time. It returns false after an error.
 func (e *watermarkEstimator) findFirstEventTime() bool {
-	e.latest = e.scanForFirstTime(e.maxTime)
+	e.latest = e.scanForFirstEventTime(e.maxTime)
 	e.awaitingFirstTime = e.err != nil
 	return !e.awaitingFirstTime
 }
@@ -87,9 +87,9 @@ type firstEventTimeCache struct {
 	known bool
 }
 
-// scanForFirstTime returns the split's first event time that does not exceed maxTime. If the split has none, such as a
+// scanForFirstEventTime returns the split's first event time that does not exceed maxTime. If the split has none, such as a
 // file of comments, it returns the source's first event time, or MinTimestamp.
-func (s *firstTimeSearch) scanForFirstTime(maxTime model.Timestamp) (t model.Timestamp) {
+func (s *firstEventTimeSearch) scanForFirstEventTime(maxTime model.Timestamp) (t model.Timestamp) {
 	if s.err != nil {
 		return model.MinTimestamp
 	}

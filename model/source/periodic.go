@@ -77,7 +77,7 @@ type periodicReader struct {
 	Periodic
 	id               string
 	first, next, now model.Timestamp
-	clock            resumedClock
+	clock            rewindTolerantClock
 }
 
 // AdvanceProcessingTime implements [Clocked].

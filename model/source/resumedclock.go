@@ -2,16 +2,16 @@ package source
 
 import "github.com/millrace/millrace/model"
 
-// A resumedClock supplies the time to a reader whose position contains a processing time. If the clock was set back
+// A rewindTolerantClock supplies the time to a reader whose position contains a processing time. If the clock was set back
 // since the checkpoint, it continues from the position's time, so that the reader does not stall.
-type resumedClock struct {
+type rewindTolerantClock struct {
 	started bool
 	offset  model.Timestamp // offset added to the clock
 }
 
 // readerTime converts the clock time now to the reader's time. The argument `passed` is a time that the reader has
 // already reached, and is used only in the first call.
-func (c *resumedClock) readerTime(now, passed model.Timestamp) model.Timestamp {
+func (c *rewindTolerantClock) readerTime(now, passed model.Timestamp) model.Timestamp {
 	if !c.started && passed.Sub(now) > clockSkewTolerance {
 		c.offset = passed - now
 	}

@@ -165,7 +165,7 @@ type sequenceReader struct {
 	sequenceRange
 	id    string
 	now   model.Timestamp
-	clock resumedClock
+	clock rewindTolerantClock
 }
 
 // rateLimitedSequenceReader is the reader of a Sequence with a rate.

@@ -25,7 +25,7 @@ func NewBag[T any](name string, opts ...Option) Bag[T] {
 // Add adds a value.
 func (b Bag[T]) Add(s Scope, v T) {
 	d := binding.DeclarationOfHandle(b.handle)
-	if f, slot := binding.SlotForUpdate[bag[T]](d, s); f != nil {
+	if f, slot := binding.StateForUpdate[bag[T]](d, s); f != nil {
 		slot.add(d, v, d.ExpiryForWrite(f))
 	}
 }
@@ -34,7 +34,7 @@ func (b Bag[T]) Add(s Scope, v T) {
 func (b Bag[T]) All(s Scope) iter.Seq[T] {
 	return func(yield func(T) bool) {
 		d := binding.DeclarationOfHandle(b.handle)
-		if f, slot := binding.SlotForRead[bag[T]](d, s); slot != nil {
+		if f, slot := binding.StateForRead[bag[T]](d, s); slot != nil {
 			d.ChangeLogForRead(f).Reset()
 			slot.forEachUnexpired(d.TTLTime(f), yield)
 		}
@@ -44,7 +44,7 @@ func (b Bag[T]) All(s Scope) iter.Seq[T] {
 // Len returns the number of values. With an expiry, it takes linear time.
 func (b Bag[T]) Len(s Scope) int {
 	d := binding.DeclarationOfHandle(b.handle)
-	if f, slot := binding.SlotForRead[bag[T]](d, s); slot != nil {
+	if f, slot := binding.StateForRead[bag[T]](d, s); slot != nil {
 		return slot.countUnexpired(d.TTLTime(f))
 	}
 	return 0
@@ -59,10 +59,10 @@ type bag[T any] struct {
 	expires []model.Timestamp // by index in values; nil without an expiry
 }
 
-// Empty implements [binding.Slot].
+// Empty implements [binding.CellState].
 func (b *bag[T]) Empty() bool { return len(b.values) == 0 }
 
-// EachExpiry implements [binding.Expiring].
+// EachExpiry implements [binding.ExpiringCellState].
 func (b *bag[T]) EachExpiry(visit func(*model.Timestamp)) {
 	for i := range b.expires {
 		visit(&b.expires[i])
@@ -125,7 +125,7 @@ func (b *bag[T]) merge(from *bag[T]) {
 }
 
 // appendEncoded appends the encoding of b, or of the chunk that p requests, to dst.
-func (b *bag[T]) appendEncoded(d *cellDeclaration, c codec[T], dst []byte, p *binding.Piece) (_ []byte, err error) {
+func (b *bag[T]) appendEncoded(d *cellDeclaration, c codec[T], dst []byte, p *binding.ChunkRequest) (_ []byte, err error) {
 	from, to := 0, len(b.values)
 	if p != nil {
 		if p.ReportSizeIfRequested(to, int64(to)) {
@@ -167,25 +167,25 @@ type bagCell[T any] struct {
 	codec codec[T]
 }
 
-func (c *bagCell[T]) NewSlot() binding.Slot         { return &bag[T]{} }
-func (c *bagCell[T]) RecycleSlot(binding.Slot) bool { return false }
+func (c *bagCell[T]) NewCellState() binding.CellState     { return &bag[T]{} }
+func (c *bagCell[T]) RecycleState(binding.CellState) bool { return false }
 
-func (c *bagCell[T]) AppendSlot(dst []byte, s binding.Slot, p *binding.Piece) ([]byte, error) {
+func (c *bagCell[T]) AppendEncodedState(dst []byte, s binding.CellState, p *binding.ChunkRequest) ([]byte, error) {
 	return s.(*bag[T]).appendEncoded(c.d, c.codec, dst, p)
 }
 
-func (c *bagCell[T]) DecodeSlot(src []byte, s binding.Slot, _ bool) ([]byte, error) {
+func (c *bagCell[T]) DecodeState(src []byte, s binding.CellState, _ bool) ([]byte, error) {
 	return s.(*bag[T]).decode(c.d, c.codec, src)
 }
 
-func (c *bagCell[T]) MergeSlots(into, from binding.Slot) { into.(*bag[T]).merge(from.(*bag[T])) }
+func (c *bagCell[T]) MergeStates(into, from binding.CellState) { into.(*bag[T]).merge(from.(*bag[T])) }
 
-func (c *bagCell[T]) ExpireSlot(s binding.Slot, now model.Timestamp) model.Timestamp {
+func (c *bagCell[T]) RemoveExpiredState(s binding.CellState, now model.Timestamp) model.Timestamp {
 	return s.(*bag[T]).removeExpired(now)
 }
 
-// Migrated implements [binding.SlotType].
-func (c *bagCell[T]) Migrated(h *binding.TypeHistory) binding.SlotType {
+// Migrated implements [binding.CellStateType].
+func (c *bagCell[T]) Migrated(h *binding.TypeHistory) binding.CellStateType {
 	old := *c
 	old.codec = c.codec.withMigration(h, "value")
 	return &old

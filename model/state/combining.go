@@ -44,7 +44,7 @@ func (c Combining[V, A, O]) Get(s Scope) O {
 // Lookup returns the combiner's result, and whether any value was added.
 func (c Combining[V, A, O]) Lookup(s Scope) (o O, ok bool) {
 	d := binding.DeclarationOfHandle(c.handle)
-	f, slot := binding.SlotForRead[combiningSlot[A]](d, s)
+	f, slot := binding.StateForRead[combiningContents[A]](d, s)
 	if slot == nil || slot.expires <= d.TTLTime(f) {
 		return o, false
 	}
@@ -54,7 +54,7 @@ func (c Combining[V, A, O]) Lookup(s Scope) (o O, ok bool) {
 // Add adds a value.
 func (c Combining[V, A, O]) Add(s Scope, v V) {
 	d := binding.DeclarationOfHandle(c.handle)
-	f, slot := binding.SlotForUpdate[combiningSlot[A]](d, s)
+	f, slot := binding.StateForUpdate[combiningContents[A]](d, s)
 	if f == nil {
 		return
 	}
@@ -68,17 +68,17 @@ func (c Combining[V, A, O]) Add(s Scope, v V) {
 // Clear empties the cell.
 func (c Combining[V, A, O]) Clear(s Scope) { binding.DeclarationOfHandle(c.handle).Clear(s) }
 
-type combiningSlot[A any] struct {
+type combiningContents[A any] struct {
 	acc     A
 	live    bool
 	expires model.Timestamp
 }
 
-// Empty implements [binding.Slot].
-func (c *combiningSlot[A]) Empty() bool { return !c.live }
+// Empty implements [binding.CellState].
+func (c *combiningContents[A]) Empty() bool { return !c.live }
 
-// EachExpiry implements [binding.Expiring].
-func (c *combiningSlot[A]) EachExpiry(visit func(*model.Timestamp)) { visit(&c.expires) }
+// EachExpiry implements [binding.ExpiringCellState].
+func (c *combiningContents[A]) EachExpiry(visit func(*model.Timestamp)) { visit(&c.expires) }
 
 type combiningCell[V, A, O any] struct {
 	d        *cellDeclaration
@@ -86,20 +86,22 @@ type combiningCell[V, A, O any] struct {
 	combiner model.Combiner[V, A, O]
 }
 
-func (c *combiningCell[V, A, O]) NewSlot() binding.Slot { return &combiningSlot[A]{expires: never} }
+func (c *combiningCell[V, A, O]) NewCellState() binding.CellState {
+	return &combiningContents[A]{expires: never}
+}
 
-func (c *combiningCell[V, A, O]) RecycleSlot(s binding.Slot) bool {
-	*s.(*combiningSlot[A]) = combiningSlot[A]{expires: never}
+func (c *combiningCell[V, A, O]) RecycleState(s binding.CellState) bool {
+	*s.(*combiningContents[A]) = combiningContents[A]{expires: never}
 	return true
 }
 
-func (c *combiningCell[V, A, O]) AppendSlot(dst []byte, s binding.Slot, _ *binding.Piece) ([]byte, error) {
-	v := s.(*combiningSlot[A])
+func (c *combiningCell[V, A, O]) AppendEncodedState(dst []byte, s binding.CellState, _ *binding.ChunkRequest) ([]byte, error) {
+	v := s.(*combiningContents[A])
 	return c.codec.append(appendExpiry(dst, c.d, v.expires), &v.acc)
 }
 
-func (c *combiningCell[V, A, O]) DecodeSlot(src []byte, s binding.Slot, _ bool) (rest []byte, err error) {
-	v := s.(*combiningSlot[A])
+func (c *combiningCell[V, A, O]) DecodeState(src []byte, s binding.CellState, _ bool) (rest []byte, err error) {
+	v := s.(*combiningContents[A])
 	v.live = true
 	if v.expires, src, err = decodeExpiry(src, c.d); err != nil {
 		return src, err
@@ -107,8 +109,8 @@ func (c *combiningCell[V, A, O]) DecodeSlot(src []byte, s binding.Slot, _ bool) 
 	return c.codec.decode(src, &v.acc)
 }
 
-func (c *combiningCell[V, A, O]) MergeSlots(into, from binding.Slot) {
-	a, b := into.(*combiningSlot[A]), from.(*combiningSlot[A])
+func (c *combiningCell[V, A, O]) MergeStates(into, from binding.CellState) {
+	a, b := into.(*combiningContents[A]), from.(*combiningContents[A])
 	switch {
 	case !b.live:
 	case !a.live:
@@ -122,21 +124,21 @@ func (c *combiningCell[V, A, O]) MergeSlots(into, from binding.Slot) {
 }
 
 // expiredBeforeLastAdd reports whether a had expired when something was last added to b.
-func (c *combiningCell[V, A, O]) expiredBeforeLastAdd(a, b *combiningSlot[A]) bool {
+func (c *combiningCell[V, A, O]) expiredBeforeLastAdd(a, b *combiningContents[A]) bool {
 	return c.d.TTL > 0 && a.expires <= b.expires.Add(-c.d.TTL)
 }
 
-func (c *combiningCell[V, A, O]) ExpireSlot(s binding.Slot, now model.Timestamp) model.Timestamp {
-	v := s.(*combiningSlot[A])
+func (c *combiningCell[V, A, O]) RemoveExpiredState(s binding.CellState, now model.Timestamp) model.Timestamp {
+	v := s.(*combiningContents[A])
 	if v.expires > now {
 		return v.expires
 	}
-	*v = combiningSlot[A]{expires: never}
+	*v = combiningContents[A]{expires: never}
 	return never
 }
 
-// Migrated implements [binding.SlotType].
-func (c *combiningCell[V, A, O]) Migrated(h *binding.TypeHistory) binding.SlotType {
+// Migrated implements [binding.CellStateType].
+func (c *combiningCell[V, A, O]) Migrated(h *binding.TypeHistory) binding.CellStateType {
 	old := *c
 	old.codec = c.codec.withMigration(h, "accumulator")
 	return &old

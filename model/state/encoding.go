@@ -81,5 +81,5 @@ func decodeLen(src []byte) (n uint64, rest []byte, err error) {
 
 var (
 	errTruncated         = errors.New("truncated state encoding")
-	errInconsistentPiece = errors.New("a state chunk is inconsistent with the preceding chunks")
+	errInconsistentChunk = errors.New("a state chunk is inconsistent with the preceding chunks")
 )

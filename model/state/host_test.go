@@ -13,7 +13,7 @@ import (
 type host struct {
 	*binding.Frame
 	layout *binding.Layout
-	slots  []binding.Slot
+	slots  []binding.CellState
 	clocks [2]model.Timestamp
 	wakes  [2]model.Timestamp // by clock, when the next contents expire; 0 is unset
 }
@@ -23,15 +23,15 @@ func newHost(t interface{ Fatal(...any) }, cells ...state.Cell) *host {
 	if err != nil {
 		t.Fatal(err)
 	}
-	h := &host{layout: layout, slots: make([]binding.Slot, len(layout.Specs))}
+	h := &host{layout: layout, slots: make([]binding.CellState, len(layout.Specs))}
 	h.Frame = binding.NewFrame(layout, h)
 	h.Begin()
 	return h
 }
 
-func (h *host) Slot(i int) binding.Slot { return h.slots[i] }
+func (h *host) CellState(i int) binding.CellState { return h.slots[i] }
 
-func (h *host) Change(i int) binding.Slot {
+func (h *host) Change(i int) binding.CellState {
 	if h.slots[i] == nil {
 		h.slots[i] = h.layout.Specs[i].New()
 	}

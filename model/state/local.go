@@ -14,12 +14,12 @@ import (
 // fire automatically: [Local.AdvanceWatermark] and [Local.AdvanceProcessingTime] return the timers that are due.
 type Local struct {
 	scope
-	f      *binding.Frame
-	layout *binding.Layout
-	slots  []binding.Slot
-	timers []LocalTimer
-	clocks [2]model.Timestamp
-	err    error
+	f          *binding.Frame
+	layout     *binding.Layout
+	cellStates []binding.CellState
+	timers     []LocalTimer
+	clocks     [2]model.Timestamp
+	err        error
 }
 
 // A LocalTimer is a timer that is set in a Local.
@@ -42,7 +42,7 @@ func NewLocal(cells ...Cell) *Local {
 		l.err = err
 		layout = &binding.Layout{}
 	}
-	l.layout, l.slots = layout, make([]binding.Slot, len(layout.Specs))
+	l.layout, l.cellStates = layout, make([]binding.CellState, len(layout.Specs))
 	l.f = binding.NewFrame(layout, (*localAccess)(l))
 	l.scope = l.f
 	l.f.Begin()
@@ -77,11 +77,11 @@ func (l *Local) advanceClock(c binding.Clock, t model.Timestamp) (due []LocalTim
 		return true
 	})
 	for i, spec := range l.layout.Specs {
-		if l.slots[i] == nil || spec.Clock != c {
+		if l.cellStates[i] == nil || spec.Clock != c {
 			continue
 		}
-		if spec.Expire(l.slots[i], l.clocks[c]); l.slots[i].Empty() {
-			l.slots[i] = nil
+		if spec.Expire(l.cellStates[i], l.clocks[c]); l.cellStates[i].Empty() {
+			l.cellStates[i] = nil
 		}
 	}
 	return due
@@ -90,16 +90,16 @@ func (l *Local) advanceClock(c binding.Clock, t model.Timestamp) (due []LocalTim
 // localAccess implements the Access of the Local's frame, without exporting its methods.
 type localAccess Local
 
-func (l *localAccess) Slot(i int) binding.Slot { return l.slots[i] }
+func (l *localAccess) CellState(i int) binding.CellState { return l.cellStates[i] }
 
-func (l *localAccess) Change(i int) binding.Slot {
-	if l.slots[i] == nil {
-		l.slots[i] = l.layout.Specs[i].New()
+func (l *localAccess) Change(i int) binding.CellState {
+	if l.cellStates[i] == nil {
+		l.cellStates[i] = l.layout.Specs[i].New()
 	}
-	return l.slots[i]
+	return l.cellStates[i]
 }
 
-func (l *localAccess) Drop(i int)                           { l.slots[i] = nil }
+func (l *localAccess) Drop(i int)                           { l.cellStates[i] = nil }
 func (l *localAccess) Wake(binding.Clock, model.Timestamp)  {}
 func (l *localAccess) Time(c binding.Clock) model.Timestamp { return l.clocks[c] }
 func (l *localAccess) Expiry() model.Timestamp              { return model.EndOfGlobalWindow }

@@ -31,7 +31,7 @@ func (m Map[M, V]) Get(s Scope, k M) V {
 // Lookup returns the value of k, and whether there is one.
 func (m Map[M, V]) Lookup(s Scope, k M) (v V, ok bool) {
 	d := binding.DeclarationOfHandle(m.handle)
-	if f, slot := binding.SlotForRead[orderedMap[M, V]](d, s); slot != nil {
+	if f, slot := binding.StateForRead[orderedMap[M, V]](d, s); slot != nil {
 		if e := slot.get(k, d.TTLTime(f)); e != nil {
 			if log := d.ChangeLogForRead(f); log != nil {
 				log.Record(slot.find(k))
@@ -45,7 +45,7 @@ func (m Map[M, V]) Lookup(s Scope, k M) (v V, ok bool) {
 // Put sets the value of k.
 func (m Map[M, V]) Put(s Scope, k M, v V) {
 	d := binding.DeclarationOfHandle(m.handle)
-	if f, slot := binding.SlotForUpdate[orderedMap[M, V]](d, s); f != nil {
+	if f, slot := binding.StateForUpdate[orderedMap[M, V]](d, s); f != nil {
 		e, _ := slot.put(k, d.TTLTime(f), d.CurrentChangeLog(f))
 		e.value, e.expires = v, d.ExpiryForWrite(f)
 	}
@@ -59,7 +59,7 @@ func (m Map[M, V]) Remove(s Scope, k M) { removeKey[M, V](binding.DeclarationOfH
 func (m Map[M, V]) All(s Scope) iter.Seq2[M, V] {
 	return func(yield func(M, V) bool) {
 		d := binding.DeclarationOfHandle(m.handle)
-		if f, slot := binding.SlotForRead[orderedMap[M, V]](d, s); slot != nil {
+		if f, slot := binding.StateForRead[orderedMap[M, V]](d, s); slot != nil {
 			slot.forEachUnexpired(d.TTLTime(f), d.ChangeLogForRead(f), func(e *entry[M, V]) bool { return yield(e.key, e.value) })
 		}
 	}
@@ -72,7 +72,7 @@ func (m Map[M, V]) Len(s Scope) int { return countKeys[M, V](binding.Declaration
 func (m Map[M, V]) Clear(s Scope) { clearKeys[M, V](binding.DeclarationOfHandle(m.handle), s) }
 
 func removeKey[K comparable, V any](d *cellDeclaration, s Scope, k K) bool {
-	f, slot := binding.SlotForRead[orderedMap[K, V]](d, s)
+	f, slot := binding.StateForRead[orderedMap[K, V]](d, s)
 	if slot == nil || slot.find(k) < 0 {
 		return false
 	}
@@ -86,14 +86,14 @@ func removeKey[K comparable, V any](d *cellDeclaration, s Scope, k K) bool {
 }
 
 func countKeys[K comparable, V any](d *cellDeclaration, s Scope) int {
-	if f, slot := binding.SlotForRead[orderedMap[K, V]](d, s); slot != nil {
+	if f, slot := binding.StateForRead[orderedMap[K, V]](d, s); slot != nil {
 		return slot.countUnexpired(d.TTLTime(f))
 	}
 	return 0
 }
 
 func clearKeys[K comparable, V any](d *cellDeclaration, s Scope) {
-	if f, slot := binding.SlotForRead[orderedMap[K, V]](d, s); slot != nil {
+	if f, slot := binding.StateForRead[orderedMap[K, V]](d, s); slot != nil {
 		slot.reset()
 		d.Drop(f)
 	}
@@ -105,25 +105,25 @@ type mapCell[M comparable, V any] struct {
 	values codec[V]
 }
 
-func (c *mapCell[M, V]) NewSlot() binding.Slot         { return &orderedMap[M, V]{} }
-func (c *mapCell[M, V]) RecycleSlot(binding.Slot) bool { return false }
+func (c *mapCell[M, V]) NewCellState() binding.CellState     { return &orderedMap[M, V]{} }
+func (c *mapCell[M, V]) RecycleState(binding.CellState) bool { return false }
 
-func (c *mapCell[M, V]) AppendSlot(dst []byte, s binding.Slot, p *binding.Piece) ([]byte, error) {
+func (c *mapCell[M, V]) AppendEncodedState(dst []byte, s binding.CellState, p *binding.ChunkRequest) ([]byte, error) {
 	return s.(*orderedMap[M, V]).appendEncoded(c.d, c.keys, dst, p, c.values.append)
 }
 
-func (c *mapCell[M, V]) DecodeSlot(src []byte, s binding.Slot, piece bool) ([]byte, error) {
+func (c *mapCell[M, V]) DecodeState(src []byte, s binding.CellState, piece bool) ([]byte, error) {
 	return s.(*orderedMap[M, V]).decode(c.d, c.keys, src, piece, c.values.decode)
 }
 
-func (c *mapCell[M, V]) MergeSlots(_, _ binding.Slot) { panic("state: a Map cannot be merged") }
+func (c *mapCell[M, V]) MergeStates(_, _ binding.CellState) { panic("state: a Map cannot be merged") }
 
-func (c *mapCell[M, V]) ExpireSlot(s binding.Slot, now model.Timestamp) model.Timestamp {
+func (c *mapCell[M, V]) RemoveExpiredState(s binding.CellState, now model.Timestamp) model.Timestamp {
 	return s.(*orderedMap[M, V]).removeExpired(now)
 }
 
-// Migrated implements [binding.SlotType].
-func (c *mapCell[M, V]) Migrated(h *binding.TypeHistory) binding.SlotType {
+// Migrated implements [binding.CellStateType].
+func (c *mapCell[M, V]) Migrated(h *binding.TypeHistory) binding.CellStateType {
 	old := *c
 	old.keys, old.values = c.keys.withMigration(h, "key"), c.values.withMigration(h, "value")
 	return &old
@@ -145,7 +145,7 @@ func NewSet[T comparable](name string, opts ...Option) Set[T] {
 // Add adds t, and reports whether it is new.
 func (v Set[T]) Add(s Scope, t T) (fresh bool) {
 	d := binding.DeclarationOfHandle(v.handle)
-	f, slot := binding.SlotForUpdate[orderedMap[T, struct{}]](d, s)
+	f, slot := binding.StateForUpdate[orderedMap[T, struct{}]](d, s)
 	if f == nil {
 		return false
 	}
@@ -160,7 +160,7 @@ func (v Set[T]) Add(s Scope, t T) (fresh bool) {
 // Has reports whether the set contains t.
 func (v Set[T]) Has(s Scope, t T) bool {
 	d := binding.DeclarationOfHandle(v.handle)
-	f, slot := binding.SlotForRead[orderedMap[T, struct{}]](d, s)
+	f, slot := binding.StateForRead[orderedMap[T, struct{}]](d, s)
 	return slot != nil && slot.get(t, d.TTLTime(f)) != nil
 }
 
@@ -174,7 +174,7 @@ func (v Set[T]) Remove(s Scope, t T) bool {
 func (v Set[T]) All(s Scope) iter.Seq[T] {
 	return func(yield func(T) bool) {
 		d := binding.DeclarationOfHandle(v.handle)
-		if f, slot := binding.SlotForRead[orderedMap[T, struct{}]](d, s); slot != nil {
+		if f, slot := binding.StateForRead[orderedMap[T, struct{}]](d, s); slot != nil {
 			slot.forEachUnexpired(d.TTLTime(f), nil, func(e *entry[T, struct{}]) bool { return yield(e.key) })
 		}
 	}
@@ -193,18 +193,18 @@ type setCell[T comparable] struct {
 	codec codec[T]
 }
 
-func (c *setCell[T]) NewSlot() binding.Slot         { return &orderedMap[T, struct{}]{} }
-func (c *setCell[T]) RecycleSlot(binding.Slot) bool { return false }
+func (c *setCell[T]) NewCellState() binding.CellState     { return &orderedMap[T, struct{}]{} }
+func (c *setCell[T]) RecycleState(binding.CellState) bool { return false }
 
-func (c *setCell[T]) AppendSlot(dst []byte, s binding.Slot, p *binding.Piece) ([]byte, error) {
+func (c *setCell[T]) AppendEncodedState(dst []byte, s binding.CellState, p *binding.ChunkRequest) ([]byte, error) {
 	return s.(*orderedMap[T, struct{}]).appendEncoded(c.d, c.codec, dst, p, func(dst []byte, _ *struct{}) ([]byte, error) { return dst, nil })
 }
 
-func (c *setCell[T]) DecodeSlot(src []byte, s binding.Slot, piece bool) ([]byte, error) {
+func (c *setCell[T]) DecodeState(src []byte, s binding.CellState, piece bool) ([]byte, error) {
 	return s.(*orderedMap[T, struct{}]).decode(c.d, c.codec, src, piece, func(src []byte, _ *struct{}) ([]byte, error) { return src, nil })
 }
 
-func (c *setCell[T]) MergeSlots(into, from binding.Slot) {
+func (c *setCell[T]) MergeStates(into, from binding.CellState) {
 	a, b := into.(*orderedMap[T, struct{}]), from.(*orderedMap[T, struct{}])
 	b.forEachUnexpired(dead, nil, func(e *entry[T, struct{}]) bool {
 		to, fresh := a.put(e.key, dead, nil)
@@ -216,12 +216,12 @@ func (c *setCell[T]) MergeSlots(into, from binding.Slot) {
 	})
 }
 
-func (c *setCell[T]) ExpireSlot(s binding.Slot, now model.Timestamp) model.Timestamp {
+func (c *setCell[T]) RemoveExpiredState(s binding.CellState, now model.Timestamp) model.Timestamp {
 	return s.(*orderedMap[T, struct{}]).removeExpired(now)
 }
 
-// Migrated implements [binding.SlotType].
-func (c *setCell[T]) Migrated(h *binding.TypeHistory) binding.SlotType {
+// Migrated implements [binding.CellStateType].
+func (c *setCell[T]) Migrated(h *binding.TypeHistory) binding.CellStateType {
 	old := *c
 	old.codec = c.codec.withMigration(h, "value")
 	return &old

@@ -24,7 +24,7 @@ func NewMultimap[M comparable, V any](name string, opts ...Option) Multimap[M, V
 // Add adds v to the values of k.
 func (m Multimap[M, V]) Add(s Scope, k M, v V) {
 	d := binding.DeclarationOfHandle(m.handle)
-	if f, slot := binding.SlotForUpdate[multimap[M, V]](d, s); f != nil {
+	if f, slot := binding.StateForUpdate[multimap[M, V]](d, s); f != nil {
 		e, _ := slot.put(k, dead, d.CurrentChangeLog(f))
 		e.value.add(d, v, d.ExpiryForWrite(f))
 	}
@@ -34,7 +34,7 @@ func (m Multimap[M, V]) Add(s Scope, k M, v V) {
 func (m Multimap[M, V]) Values(s Scope, k M) iter.Seq[V] {
 	return func(yield func(V) bool) {
 		d := binding.DeclarationOfHandle(m.handle)
-		if f, slot := binding.SlotForRead[multimap[M, V]](d, s); slot != nil {
+		if f, slot := binding.StateForRead[multimap[M, V]](d, s); slot != nil {
 			if e := slot.get(k, dead); e != nil {
 				if log := d.ChangeLogForRead(f); log != nil {
 					log.Record(slot.find(k))
@@ -56,7 +56,7 @@ func (m Multimap[M, V]) Has(s Scope, k M) bool {
 // Remove removes k and its values, if there are any.
 func (m Multimap[M, V]) Remove(s Scope, k M) {
 	d := binding.DeclarationOfHandle(m.handle)
-	f, slot := binding.SlotForRead[multimap[M, V]](d, s)
+	f, slot := binding.StateForRead[multimap[M, V]](d, s)
 	if slot == nil || slot.find(k) < 0 {
 		return
 	}
@@ -72,7 +72,7 @@ func (m Multimap[M, V]) Remove(s Scope, k M) {
 func (m Multimap[M, V]) Keys(s Scope) iter.Seq[M] {
 	return func(yield func(M) bool) {
 		d := binding.DeclarationOfHandle(m.handle)
-		if f, slot := binding.SlotForRead[multimap[M, V]](d, s); slot != nil {
+		if f, slot := binding.StateForRead[multimap[M, V]](d, s); slot != nil {
 			now := d.TTLTime(f)
 			slot.forEachUnexpired(dead, nil, func(e *entry[M, bag[V]]) bool { return e.value.countUnexpired(now) == 0 || yield(e.key) })
 		}
@@ -84,7 +84,7 @@ func (m Multimap[M, V]) Keys(s Scope) iter.Seq[M] {
 func (m Multimap[M, V]) All(s Scope) iter.Seq2[M, V] {
 	return func(yield func(M, V) bool) {
 		d := binding.DeclarationOfHandle(m.handle)
-		if f, slot := binding.SlotForRead[multimap[M, V]](d, s); slot != nil {
+		if f, slot := binding.StateForRead[multimap[M, V]](d, s); slot != nil {
 			now := d.TTLTime(f)
 			slot.forEachUnexpired(dead, d.ChangeLogForRead(f), func(e *entry[M, bag[V]]) bool {
 				k := e.key
@@ -97,7 +97,7 @@ func (m Multimap[M, V]) All(s Scope) iter.Seq2[M, V] {
 // Clear empties the cell.
 func (m Multimap[M, V]) Clear(s Scope) {
 	d := binding.DeclarationOfHandle(m.handle)
-	if f, slot := binding.SlotForRead[multimap[M, V]](d, s); slot != nil {
+	if f, slot := binding.StateForRead[multimap[M, V]](d, s); slot != nil {
 		slot.reset()
 		d.Drop(f)
 	}
@@ -106,7 +106,7 @@ func (m Multimap[M, V]) Clear(s Scope) {
 // A multimap is an orderedMap whose values expire individually rather than per entry.
 type multimap[M comparable, V any] struct{ orderedMap[M, bag[V]] }
 
-// EachExpiry implements [binding.Expiring].
+// EachExpiry implements [binding.ExpiringCellState].
 func (m *multimap[M, V]) EachExpiry(visit func(*model.Timestamp)) {
 	for i := range m.entries {
 		m.entries[i].value.EachExpiry(visit)
@@ -119,22 +119,22 @@ type multimapCell[M comparable, V any] struct {
 	values codec[V]
 }
 
-func (c *multimapCell[M, V]) NewSlot() binding.Slot         { return &multimap[M, V]{} }
-func (c *multimapCell[M, V]) RecycleSlot(binding.Slot) bool { return false }
+func (c *multimapCell[M, V]) NewCellState() binding.CellState     { return &multimap[M, V]{} }
+func (c *multimapCell[M, V]) RecycleState(binding.CellState) bool { return false }
 
-func (c *multimapCell[M, V]) AppendSlot(dst []byte, s binding.Slot, p *binding.Piece) ([]byte, error) {
+func (c *multimapCell[M, V]) AppendEncodedState(dst []byte, s binding.CellState, p *binding.ChunkRequest) ([]byte, error) {
 	return s.(*multimap[M, V]).appendEncoded(c.d, c.keys, dst, p, func(dst []byte, b *bag[V]) ([]byte, error) {
 		return b.appendEncoded(c.d, c.values, dst, nil)
 	})
 }
 
-func (c *multimapCell[M, V]) DecodeSlot(src []byte, s binding.Slot, piece bool) ([]byte, error) {
+func (c *multimapCell[M, V]) DecodeState(src []byte, s binding.CellState, piece bool) ([]byte, error) {
 	return s.(*multimap[M, V]).decode(c.d, c.keys, src, piece, func(src []byte, b *bag[V]) ([]byte, error) {
 		return b.decode(c.d, c.values, src)
 	})
 }
 
-func (c *multimapCell[M, V]) MergeSlots(into, from binding.Slot) {
+func (c *multimapCell[M, V]) MergeStates(into, from binding.CellState) {
 	a, b := into.(*multimap[M, V]), from.(*multimap[M, V])
 	b.forEachUnexpired(dead, nil, func(e *entry[M, bag[V]]) bool {
 		to, _ := a.put(e.key, dead, nil)
@@ -143,7 +143,7 @@ func (c *multimapCell[M, V]) MergeSlots(into, from binding.Slot) {
 	})
 }
 
-func (c *multimapCell[M, V]) ExpireSlot(s binding.Slot, now model.Timestamp) model.Timestamp {
+func (c *multimapCell[M, V]) RemoveExpiredState(s binding.CellState, now model.Timestamp) model.Timestamp {
 	m := s.(*multimap[M, V])
 	next := never
 	for i := range m.entries {
@@ -162,8 +162,8 @@ func (c *multimapCell[M, V]) ExpireSlot(s binding.Slot, now model.Timestamp) mod
 	return next
 }
 
-// Migrated implements [binding.SlotType].
-func (c *multimapCell[M, V]) Migrated(h *binding.TypeHistory) binding.SlotType {
+// Migrated implements [binding.CellStateType].
+func (c *multimapCell[M, V]) Migrated(h *binding.TypeHistory) binding.CellStateType {
 	old := *c
 	old.keys, old.values = c.keys.withMigration(h, "key"), c.values.withMigration(h, "value")
 	return &old

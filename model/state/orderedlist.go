@@ -26,7 +26,7 @@ func NewOrderedList[T any](name string, opts ...Option) OrderedList[T] {
 // Add adds v with the timestamp at.
 func (l OrderedList[T]) Add(s Scope, at model.Timestamp, v T) {
 	d := binding.DeclarationOfHandle(l.handle)
-	f, slot := binding.SlotForUpdate[sortedList[T]](d, s)
+	f, slot := binding.StateForUpdate[sortedList[T]](d, s)
 	if f == nil {
 		return
 	}
@@ -52,7 +52,7 @@ func (l OrderedList[T]) All(s Scope) iter.Seq2[model.Timestamp, T] {
 func (l OrderedList[T]) Range(s Scope, from, to model.Timestamp) iter.Seq2[model.Timestamp, T] {
 	return func(yield func(model.Timestamp, T) bool) {
 		d := binding.DeclarationOfHandle(l.handle)
-		if f, slot := binding.SlotForRead[sortedList[T]](d, s); slot != nil {
+		if f, slot := binding.StateForRead[sortedList[T]](d, s); slot != nil {
 			slot.forEachInRange(from, to, d.TTLTime(f), d.ChangeLogForRead(f), yield)
 		}
 	}
@@ -61,7 +61,7 @@ func (l OrderedList[T]) Range(s Scope, from, to model.Timestamp) iter.Seq2[model
 // Len returns the number of values. With an expiry, it takes linear time.
 func (l OrderedList[T]) Len(s Scope) int {
 	d := binding.DeclarationOfHandle(l.handle)
-	f, slot := binding.SlotForRead[sortedList[T]](d, s)
+	f, slot := binding.StateForRead[sortedList[T]](d, s)
 	if slot == nil {
 		return 0
 	}
@@ -84,7 +84,7 @@ func (l OrderedList[T]) Len(s Scope) int {
 // ClearRange removes the values with timestamps in [from, to).
 func (l OrderedList[T]) ClearRange(s Scope, from, to model.Timestamp) {
 	d := binding.DeclarationOfHandle(l.handle)
-	f, slot := binding.SlotForRead[sortedList[T]](d, s)
+	f, slot := binding.StateForRead[sortedList[T]](d, s)
 	if slot == nil {
 		return
 	}
@@ -108,11 +108,11 @@ type listCell[T any] struct {
 	codec codec[T]
 }
 
-func (c *listCell[T]) NewSlot() binding.Slot { return &sortedList[T]{} }
+func (c *listCell[T]) NewCellState() binding.CellState { return &sortedList[T]{} }
 
-// RecycleSlot reuses emptied lists, which are common when a list buffers values. It keeps the version, so that
+// RecycleState reuses emptied lists, which are common when a list buffers values. It keeps the version, so that
 // iterators over older copies still detect that they are stale.
-func (c *listCell[T]) RecycleSlot(s binding.Slot) bool {
+func (c *listCell[T]) RecycleState(s binding.CellState) bool {
 	l := s.(*sortedList[T])
 	if len(l.runs) > 0 || cap(l.runs) > maxRetainedItems || l.iterators > 0 {
 		return false
@@ -121,9 +121,9 @@ func (c *listCell[T]) RecycleSlot(s binding.Slot) bool {
 	return true
 }
 
-// AppendSlot implements [binding.SlotType]. A chunk (an incrementally saved range of the list) begins with the time span
+// AppendEncodedState implements [binding.CellStateType]. A chunk (an incrementally saved range of the list) begins with the time span
 // that it replaces, and never splits the values of one timestamp.
-func (c *listCell[T]) AppendSlot(dst []byte, s binding.Slot, p *binding.Piece) (_ []byte, err error) {
+func (c *listCell[T]) AppendEncodedState(dst []byte, s binding.CellState, p *binding.ChunkRequest) (_ []byte, err error) {
 	l := s.(*sortedList[T])
 	first, n := listPosition{}, 0
 	if p == nil || p.MaxValues == 0 {
@@ -185,7 +185,7 @@ func decodeTimeSpan(src []byte) (from, to model.Timestamp, rest []byte, err erro
 	return model.Timestamp(a), model.Timestamp(b), src[n+m:], nil
 }
 
-func (c *listCell[T]) DecodeSlot(src []byte, s binding.Slot, piece bool) (rest []byte, err error) {
+func (c *listCell[T]) DecodeState(src []byte, s binding.CellState, piece bool) (rest []byte, err error) {
 	l := s.(*sortedList[T])
 	if piece {
 		var from, to model.Timestamp
@@ -214,7 +214,7 @@ func (c *listCell[T]) DecodeSlot(src []byte, s binding.Slot, piece bool) (rest [
 	return src, err
 }
 
-func (c *listCell[T]) MergeSlots(into, from binding.Slot) {
+func (c *listCell[T]) MergeStates(into, from binding.CellState) {
 	l := into.(*sortedList[T])
 	l.mixedTTLs = l.mixedTTLs || from.(*sortedList[T]).mixedTTLs
 	for _, r := range from.(*sortedList[T]).runs {
@@ -224,7 +224,7 @@ func (c *listCell[T]) MergeSlots(into, from binding.Slot) {
 	}
 }
 
-func (c *listCell[T]) ExpireSlot(s binding.Slot, now model.Timestamp) model.Timestamp {
+func (c *listCell[T]) RemoveExpiredState(s binding.CellState, now model.Timestamp) model.Timestamp {
 	l := s.(*sortedList[T])
 	if c.d.Clock != binding.EventTime {
 		return l.removeExpired(now)
@@ -245,8 +245,8 @@ func (c *listCell[T]) ExpireSlot(s binding.Slot, now model.Timestamp) model.Time
 	return never
 }
 
-// Migrated implements [binding.SlotType].
-func (c *listCell[T]) Migrated(h *binding.TypeHistory) binding.SlotType {
+// Migrated implements [binding.CellStateType].
+func (c *listCell[T]) Migrated(h *binding.TypeHistory) binding.CellStateType {
 	old := *c
 	old.codec = c.codec.withMigration(h, "value")
 	return &old

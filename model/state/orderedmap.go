@@ -26,10 +26,10 @@ type entry[K comparable, V any] struct {
 // maxEntriesWithoutIndex is the largest number of entries that an orderedMap searches without an index.
 const maxEntriesWithoutIndex = 8
 
-// Empty implements [binding.Slot].
+// Empty implements [binding.CellState].
 func (t *orderedMap[K, V]) Empty() bool { return len(t.entries) == t.removed }
 
-// EachExpiry implements [binding.Expiring].
+// EachExpiry implements [binding.ExpiringCellState].
 func (t *orderedMap[K, V]) EachExpiry(visit func(*model.Timestamp)) {
 	for i := range t.entries {
 		visit(&t.entries[i].expires)
@@ -172,7 +172,7 @@ func (t *orderedMap[K, V]) removeExpired(now model.Timestamp) (next model.Timest
 //
 // A chunk begins with its first position and has a presence flag per position. Entries therefore keep their
 // positions when decoded, so later chunks can refer to them.
-func (t *orderedMap[K, V]) appendEncoded(d *cellDeclaration, c codec[K], dst []byte, p *binding.Piece, value func([]byte, *V) ([]byte, error)) (_ []byte, err error) {
+func (t *orderedMap[K, V]) appendEncoded(d *cellDeclaration, c codec[K], dst []byte, p *binding.ChunkRequest, value func([]byte, *V) ([]byte, error)) (_ []byte, err error) {
 	from, to := 0, len(t.entries)
 	switch {
 	case p == nil:
@@ -204,7 +204,7 @@ func (t *orderedMap[K, V]) appendEncoded(d *cellDeclaration, c codec[K], dst []b
 	return dst, nil
 }
 
-func appendPresenceFlag(dst []byte, p *binding.Piece, present bool) []byte {
+func appendPresenceFlag(dst []byte, p *binding.ChunkRequest, present bool) []byte {
 	if !present {
 		return append(dst, 0)
 	}
@@ -214,7 +214,7 @@ func appendPresenceFlag(dst []byte, p *binding.Piece, present bool) []byte {
 
 // decode reads the encoding that appendEncoded wrote. Unless it encodes only a chunk of the map, t must be empty.
 func (t *orderedMap[K, V]) decode(d *cellDeclaration, c codec[K], src []byte, piece bool, value func([]byte, *V) ([]byte, error)) (rest []byte, err error) {
-	i, n, src, err := decodePieceBounds(src, piece, len(t.entries))
+	i, n, src, err := decodeChunkBounds(src, piece, len(t.entries))
 	t.iterators++ // prevent put from compacting
 	for ; n > 0 && err == nil; n, i = n-1, i+1 {
 		present, known := uint64(1), piece && i < len(t.entries)
@@ -250,22 +250,22 @@ func (t *orderedMap[K, V]) decode(d *cellDeclaration, c codec[K], src []byte, pi
 		}
 		e.expires = at
 		if src, err = value(src, &e.value); piece && !fits {
-			err = errInconsistentPiece
+			err = errInconsistentChunk
 		}
 	}
 	t.iterators--
 	return src, err
 }
 
-// decodePieceBounds reads the index of the first encoded map entry and the number of entries. length is the map's
+// decodeChunkBounds reads the index of the first encoded map entry and the number of entries. length is the map's
 // current size.
-func decodePieceBounds(src []byte, piece bool, length int) (first int, n uint64, rest []byte, err error) {
+func decodeChunkBounds(src []byte, piece bool, length int) (first int, n uint64, rest []byte, err error) {
 	if piece {
 		if n, src, err = decodeLen(src); err != nil {
 			return 0, 0, src, err
 		}
 		if first = int(n); n > uint64(length) {
-			return 0, 0, src, errInconsistentPiece
+			return 0, 0, src, errInconsistentChunk
 		}
 	}
 	n, src, err = decodeLen(src)

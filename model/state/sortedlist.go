@@ -57,11 +57,11 @@ func runItemRangeBetween(run, length int, from, to listPosition) (lo, hi int) {
 	return lo, hi
 }
 
-// Empty implements [binding.Slot]. It reads the first run, although runs are never empty, so that a prefetching
+// Empty implements [binding.CellState]. It reads the first run, although runs are never empty, so that a prefetching
 // runner loads it into the CPU cache.
 func (l *sortedList[T]) Empty() bool { return len(l.runs) == 0 || len(l.runs[0].items) == 0 }
 
-// EachExpiry implements [binding.Expiring].
+// EachExpiry implements [binding.ExpiringCellState].
 func (l *sortedList[T]) EachExpiry(visit func(*model.Timestamp)) {
 	l.copyRunsIfShared()
 	for r := range l.runs {

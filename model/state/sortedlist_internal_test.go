@@ -70,11 +70,11 @@ func TestAnEmptiedListIsUsedAgain(t *testing.T) {
 		for at := range model.Timestamp(maxRetainedItems / 2) {
 			l.add(item[string]{at: -at, expires: never, v: "v"})
 		}
-		if cell.RecycleSlot(&l) {
+		if cell.RecycleState(&l) {
 			t.Error("a list with items is recycled")
 		}
 		l.removeRange(listPosition{}, listPosition{0, 1})
-		if l.removeRange(listPosition{}, l.seek(never)); !cell.RecycleSlot(&l) || !l.Empty() {
+		if l.removeRange(listPosition{}, l.seek(never)); !cell.RecycleState(&l) || !l.Empty() {
 			t.Errorf("%+v is not recycled", l)
 		}
 	})
@@ -94,7 +94,7 @@ func TestIterationSurvivesListReuse(t *testing.T) {
 	l.forEachInRange(dead, never, dead, nil, func(_ model.Timestamp, v int) bool {
 		seen = append(seen, v)
 		l.removeRange(listPosition{}, l.seek(never))
-		cell.RecycleSlot(&l)
+		cell.RecycleState(&l)
 		for range 3 {
 			l.add(item[int]{expires: never, v: -1})
 		}

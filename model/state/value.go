@@ -28,7 +28,7 @@ func (v Value[T]) Get(s Scope) T {
 // Lookup returns the value, and whether one is set.
 func (v Value[T]) Lookup(s Scope) (t T, ok bool) {
 	d := binding.DeclarationOfHandle(v.handle)
-	f, slot := binding.SlotForRead[valueSlot[T]](d, s)
+	f, slot := binding.StateForRead[valueContents[T]](d, s)
 	if slot == nil || slot.expires <= d.TTLTime(f) {
 		return t, false
 	}
@@ -38,7 +38,7 @@ func (v Value[T]) Lookup(s Scope) (t T, ok bool) {
 // Set sets the value. It allocates memory if none was set before.
 func (v Value[T]) Set(s Scope, t T) {
 	d := binding.DeclarationOfHandle(v.handle)
-	if f, slot := binding.SlotForUpdate[valueSlot[T]](d, s); f != nil {
+	if f, slot := binding.StateForUpdate[valueContents[T]](d, s); f != nil {
 		slot.v, slot.expires = t, d.ExpiryForWrite(f)
 	}
 }
@@ -46,55 +46,55 @@ func (v Value[T]) Set(s Scope, t T) {
 // Clear empties the cell.
 func (v Value[T]) Clear(s Scope) { binding.DeclarationOfHandle(v.handle).Clear(s) }
 
-type valueSlot[T any] struct {
+type valueContents[T any] struct {
 	v       T
 	expires model.Timestamp
 }
 
-// Empty implements [binding.Slot]. It is true only after expiry, because Clear removes the cell state itself.
-func (v *valueSlot[T]) Empty() bool { return v.expires == dead }
+// Empty implements [binding.CellState]. It is true only after expiry, because Clear removes the cell state itself.
+func (v *valueContents[T]) Empty() bool { return v.expires == dead }
 
-// EachExpiry implements [binding.Expiring].
-func (v *valueSlot[T]) EachExpiry(visit func(*model.Timestamp)) { visit(&v.expires) }
+// EachExpiry implements [binding.ExpiringCellState].
+func (v *valueContents[T]) EachExpiry(visit func(*model.Timestamp)) { visit(&v.expires) }
 
 type valueCell[T any] struct {
 	d     *cellDeclaration
 	codec codec[T]
 }
 
-func (c *valueCell[T]) NewSlot() binding.Slot { return &valueSlot[T]{expires: never} }
+func (c *valueCell[T]) NewCellState() binding.CellState { return &valueContents[T]{expires: never} }
 
-func (c *valueCell[T]) RecycleSlot(s binding.Slot) bool {
-	*s.(*valueSlot[T]) = valueSlot[T]{expires: never}
+func (c *valueCell[T]) RecycleState(s binding.CellState) bool {
+	*s.(*valueContents[T]) = valueContents[T]{expires: never}
 	return true
 }
 
-func (c *valueCell[T]) AppendSlot(dst []byte, s binding.Slot, _ *binding.Piece) ([]byte, error) {
-	v := s.(*valueSlot[T])
+func (c *valueCell[T]) AppendEncodedState(dst []byte, s binding.CellState, _ *binding.ChunkRequest) ([]byte, error) {
+	v := s.(*valueContents[T])
 	return c.codec.append(appendExpiry(dst, c.d, v.expires), &v.v)
 }
 
-func (c *valueCell[T]) DecodeSlot(src []byte, s binding.Slot, _ bool) (rest []byte, err error) {
-	v := s.(*valueSlot[T])
+func (c *valueCell[T]) DecodeState(src []byte, s binding.CellState, _ bool) (rest []byte, err error) {
+	v := s.(*valueContents[T])
 	if v.expires, src, err = decodeExpiry(src, c.d); err != nil {
 		return src, err
 	}
 	return c.codec.decode(src, &v.v)
 }
 
-func (c *valueCell[T]) MergeSlots(_, _ binding.Slot) { panic("state: a Value cannot be merged") }
+func (c *valueCell[T]) MergeStates(_, _ binding.CellState) { panic("state: a Value cannot be merged") }
 
-func (c *valueCell[T]) ExpireSlot(s binding.Slot, now model.Timestamp) model.Timestamp {
-	v := s.(*valueSlot[T])
+func (c *valueCell[T]) RemoveExpiredState(s binding.CellState, now model.Timestamp) model.Timestamp {
+	v := s.(*valueContents[T])
 	if v.expires > now {
 		return v.expires
 	}
-	*v = valueSlot[T]{expires: dead}
+	*v = valueContents[T]{expires: dead}
 	return never
 }
 
-// Migrated implements [binding.SlotType].
-func (c *valueCell[T]) Migrated(h *binding.TypeHistory) binding.SlotType {
+// Migrated implements [binding.CellStateType].
+func (c *valueCell[T]) Migrated(h *binding.TypeHistory) binding.CellStateType {
 	old := *c
 	old.codec = c.codec.withMigration(h, "value")
 	return &old

@@ -145,7 +145,7 @@ func (b *committerBundle) finish() error {
 func (b *committerBundle) appendCommittables(bag fnapi.Bag, entries [][]byte) {
 	var data []byte
 	for _, e := range entries {
-		data = fnapi.AppendBytes(data, b.encodeCommittableEntry(e))
+		data = fnapi.AppendBytes(data, b.encodeStoredCommittable(e))
 	}
 	if len(data) > 0 {
 		b.bundle.AppendToBag(bag, data)
@@ -242,7 +242,7 @@ func (b *committerBundle) scheduleCommitWhenDurable(bag fnapi.Bag) error {
 	if err != nil {
 		return err
 	}
-	if b.forgetRemovedEntries(entries) {
+	if b.forgetRemovedCommittables(entries) {
 		b.bundle.Clear(bag)
 		b.appendCommittables(bag, selectByIndex(entries, b.uncommittedIndexes(entries)))
 		return nil
@@ -255,14 +255,14 @@ func (b *committerBundle) scheduleCommitWhenDurable(bag fnapi.Bag) error {
 		return nil
 	}
 	b.bundle.OnFinalize(time.Now().Add(finalizeExpiry), func() error {
-		b.commitFinalizedEntries(question, entries, list)
+		b.commitCheckpointedCommittables(question, entries, list)
 		return nil // some runners ignore an error here, and others fail the job
 	})
 	return nil
 }
 
-// encodeCommittableEntry returns the stored form of a committable, with missingOutputPrefix if its output was missing.
-func (s *sinkCommitter) encodeCommittableEntry(entry []byte) []byte {
+// encodeStoredCommittable returns the stored form of a committable, with missingOutputPrefix if its output was missing.
+func (s *sinkCommitter) encodeStoredCommittable(entry []byte) []byte {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.outputMissing[string(entry)] {
@@ -271,9 +271,9 @@ func (s *sinkCommitter) encodeCommittableEntry(entry []byte) []byte {
 	return entry
 }
 
-// forgetRemovedEntries drops the bookkeeping for committables that are no longer in the state. It reports whether the
+// forgetRemovedCommittables drops the bookkeeping for committables that are no longer in the state. It reports whether the
 // state must be rewritten, to remove committed ones or to mark those with missing output.
-func (s *sinkCommitter) forgetRemovedEntries(entries [][]byte) bool {
+func (s *sinkCommitter) forgetRemovedCommittables(entries [][]byte) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	kept := func(of map[string]bool) map[string]bool {
@@ -314,14 +314,14 @@ func (s *sinkCommitter) shouldRequestFinalization() (question int, ok bool) {
 	return s.finalizations, true
 }
 
-// commitFinalizedEntries commits the pending committables that two bundle finalizations have covered, and that are
+// commitCheckpointedCommittables commits the pending committables that two bundle finalizations have covered, and that are
 // therefore in a completed checkpoint. The finalization counts even if the commit fails, so that later committables are
 // not delayed. The question argument is the sequence number from shouldRequestFinalization.
-func (b *committerBundle) commitFinalizedEntries(question int, entries [][]byte, list []sink.Committable) {
+func (b *committerBundle) commitCheckpointedCommittables(question int, entries [][]byte, list []sink.Committable) {
 	b.finalizeMu.Lock()
 	defer b.finalizeMu.Unlock()
 	began := b.w.now()
-	due, ok := b.committableIndexes(question, entries)
+	due, ok := b.indexesSafeToCommit(question, entries)
 	if !ok {
 		return
 	}
@@ -400,10 +400,10 @@ func (b *committerBundle) recordCommitResult(began model.Timestamp, waiting int,
 	}
 }
 
-// committableIndexes returns the indexes of the committables that are safe to commit, because the previous bundle
+// indexesSafeToCommit returns the indexes of the committables that are safe to commit, because the previous bundle
 // finalization covered them too. It returns false if another finalization callback has run since this one was requested,
 // because both may belong to the same checkpoint. The caller holds finalizeMu, as for recordFinalization.
-func (s *sinkCommitter) committableIndexes(question int, entries [][]byte) (numbers []int, ok bool) {
+func (s *sinkCommitter) indexesSafeToCommit(question int, entries [][]byte) (numbers []int, ok bool) {
 	if question != s.finalizations {
 		return nil, false
 	}

@@ -20,22 +20,22 @@ func listingConfirmationSplit(began model.Timestamp) source.Split {
 	return source.Split{ID: confirmationID, Position: binary.AppendVarint(nil, int64(began))}
 }
 
-// A watermarkHold buffers the watermarks of a split group until the enumerator confirms a later split listing. It is
+// A unconfirmedWatermarks buffers the watermarks of a split group until the enumerator confirms a later split listing. It is
 // only in memory: after a restart, the watermark waits for one more listing.
-type watermarkHold struct {
+type unconfirmedWatermarks struct {
 	listingStartedAt model.Timestamp  // when the last confirmed split listing began
 	waiting          []timedWatermark // oldest first
 }
 
 type timedWatermark struct{ watermark, at model.Timestamp }
 
-// maxUnconfirmed limits the watermarks that a watermarkHold buffers while split listings fail.
+// maxUnconfirmed limits the watermarks that a unconfirmedWatermarks buffers while split listings fail.
 const maxUnconfirmed = 64
 
-// watermarkHoldOf returns the watermarkHold of split group g. The caller holds s.mu.
-func (s *unboundedReadStep) watermarkHoldOf(g int) *watermarkHold {
+// unconfirmedWatermarksOf returns the unconfirmedWatermarks of split group g. The caller holds s.mu.
+func (s *unboundedReadStep) unconfirmedWatermarksOf(g int) *unconfirmedWatermarks {
 	if s.holds[g] == nil {
-		s.holds[g] = &watermarkHold{listingStartedAt: model.MinTimestamp}
+		s.holds[g] = &unconfirmedWatermarks{listingStartedAt: model.MinTimestamp}
 	}
 	return s.holds[g]
 }
@@ -49,7 +49,7 @@ func (s *unboundedReadStep) recordIfListingConfirmation(g int, split source.Spli
 	began, _ := binary.Varint(split.Position)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.watermarkHoldOf(g).listingStartedAt = model.Timestamp(began)
+	s.unconfirmedWatermarksOf(g).listingStartedAt = model.Timestamp(began)
 	return true
 }
 
@@ -58,7 +58,7 @@ func (s *unboundedReadStep) recordIfListingConfirmation(g int, split source.Spli
 func (s *unboundedReadStep) confirmedWatermark(g int, watermark model.Timestamp) model.Timestamp {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	h, released := s.watermarkHoldOf(g), model.MinTimestamp
+	h, released := s.unconfirmedWatermarksOf(g), model.MinTimestamp
 	for ; len(h.waiting) > 0 && h.waiting[0].at < h.listingStartedAt; h.waiting = h.waiting[1:] {
 		released = h.waiting[0].watermark
 	}

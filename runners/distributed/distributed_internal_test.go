@@ -122,7 +122,7 @@ func TestEntriesAreCommittedAfterTwoAnswers(t *testing.T) {
 	first, second := []byte("first"), []byte("second")
 	answer := func(question int, entries [][]byte, want ...int) {
 		t.Helper()
-		due, ok := s.committableIndexes(question, entries)
+		due, ok := s.indexesSafeToCommit(question, entries)
 		if !slices.Equal(due, want) {
 			t.Errorf("entries %d are due, want %d", due, want)
 		}

@@ -73,7 +73,7 @@ func TestLostOutputIsLostAfterARestart(t *testing.T) {
 	s := &sinkCommitter{committed: map[string]bool{}, unattempted: map[string]bool{"a": true, "b": true}, outputMissing: map[string]bool{}}
 	s.recordFirstCommitAttempt([][]byte{[]byte("a"), []byte("b")}, []int{0}, lostOutputError{errors.New("it is gone")})
 	s.recordFirstCommitAttempt([][]byte{[]byte("a"), []byte("b")}, []int{1}, errors.New("no answer"))
-	state := [][]byte{s.encodeCommittableEntry([]byte("a")), s.encodeCommittableEntry([]byte("b"))}
+	state := [][]byte{s.encodeStoredCommittable([]byte("a")), s.encodeStoredCommittable([]byte("b"))}
 	fresh, missed, others := new(sinkCommitter).classifyByCommitAttempt(state, []int{0, 1})
 	if len(fresh) > 0 || !slices.Equal(missed, []int{0}) || !slices.Equal(others, []int{1}) {
 		t.Errorf("got %d, %d, %d", fresh, missed, others)

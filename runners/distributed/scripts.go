@@ -25,12 +25,12 @@ import (
 
 const (
 	urnScriptDriver    = "millrace:conduct:v1"
-	urnScriptPlayer    = "millrace:play:v1"
+	urnScriptEmitter   = "millrace:play:v1"
 	urnPrismWorkaround = "millrace:stir:v1"
-	// testStreamWatermark is the watermark of the TestStream, and playerTimerTime the firing time of the timers that
+	// testStreamWatermark is the watermark of the TestStream, and emitterHoldTimerTime the firing time of the timers that
 	// hold the watermark of a scriptedSourceEmitter.
-	testStreamWatermark = fnapi.EndOfGlobalWindow + 3600_000
-	playerTimerTime     = testStreamWatermark + 3600_000
+	testStreamWatermark  = fnapi.EndOfGlobalWindow + 3600_000
+	emitterHoldTimerTime = testStreamWatermark + 3600_000
 )
 
 func isLockstepSource(job *blocks.Job, stage int) bool {
@@ -97,13 +97,13 @@ func (t *translator) addScriptedSources(stages []int) {
 		if s.Head.Class == model.Exchange {
 			name := stageOutputName(t.job, s.ID, 0)
 			outs[name] = t.addCollection("clock."+name, "block", true)
-			t.collectionsByOutlet[name] = append(t.collectionsByOutlet[name], outs[name])
+			t.collectionsByStageInput[name] = append(t.collectionsByStageInput[name], outs[name])
 		}
 	}
 	for _, s := range stages {
 		name := scriptedSourceEmitterName(s)
 		outs[name] = t.addCollection(name, "block", true)
-		t.addParDo(name, urnScriptPlayer, transformPayload{Stage: s}, outs[name], t.addOutputCollections(s), makeStateful)
+		t.addParDo(name, urnScriptEmitter, transformPayload{Stage: s}, outs[name], t.addOutputCollections(s), makeStateful)
 	}
 	t.addParDo("conduct", urnScriptDriver, transformPayload{}, sent, outs, nil)
 	t.addParDo("stir", urnPrismWorkaround, transformPayload{}, t.addImpulse("stir"), nil, func(f *pipepb.ParDoPayload) { f.RestrictionCoderId = "bytes" })
@@ -139,13 +139,13 @@ const processingTimeMarker = 0xfe
 
 // A scriptedSourceDriver reads the scripted test sources, one script step at a time.
 type scriptedSourceDriver struct {
-	w     *worker
-	id    string // transform ID
-	outs  outputCollections
-	began bool
-	parts []*scriptedSource
-	now   model.Timestamp
-	next  func(*bundleContext) error // work deferred to the next tick
+	w       *worker
+	id      string // transform ID
+	outs    outputCollections
+	began   bool
+	sources []*scriptedSource
+	now     model.Timestamp
+	next    func(*bundleContext) error // work deferred to the next tick
 }
 
 // A scriptedSource is a source that the scriptedSourceDriver reads.
@@ -165,7 +165,7 @@ func (c *scriptedSourceDriver) processElement(r *bundleContext, _ int64, _ []byt
 	if !c.began {
 		return c.open(r)
 	}
-	for _, s := range c.parts {
+	for _, s := range c.sources {
 		if s.done {
 			continue
 		}
@@ -201,7 +201,7 @@ func (c *scriptedSourceDriver) open(r *bundleContext) error {
 			return err
 		}
 		s := &scriptedSource{Task: t, stage: stage, reportedCounts: map[*model.Node]engine.Counts{}}
-		c.parts = append(c.parts, s)
+		c.sources = append(c.sources, s)
 		splits, err := c.w.listSplits(r, stage)
 		if err != nil {
 			return err
@@ -267,7 +267,7 @@ func (c *scriptedSourceDriver) sendBlocksAndWatermark(r *bundleContext, stage in
 // Close closes the sources. It returns an error if a script has not finished.
 func (c *scriptedSourceDriver) Close() error {
 	var errs []error
-	for _, s := range c.parts {
+	for _, s := range c.sources {
 		errs = append(errs, s.Close())
 	}
 	return errors.Join(errs...)
@@ -299,9 +299,9 @@ func (p scriptedSourceEmitterBundle) processElement(_ int64, value []byte) error
 		return err
 	}
 	watermark, n := binary.Varint(data)
-	timer := &fnapi.Timer{Key: p.bundle.encodedKey(0), Tag: []byte("hold"), Fire: playerTimerTime + p.w.endTimerCount.Add(1), Hold: min(max(watermark/1000, fnapi.MinTime), playerTimerTime)}
+	timer := &fnapi.Timer{Key: p.bundle.encodedKey(0), Tag: []byte("hold"), Fire: emitterHoldTimerTime + p.w.endTimerCount.Add(1), Hold: min(max(watermark/1000, fnapi.MinTime), emitterHoldTimerTime)}
 	if model.Timestamp(watermark) == model.MaxTimestamp {
-		timer.Hold = playerTimerTime
+		timer.Hold = emitterHoldTimerTime
 	}
 	p.bundle.Set(p.id, eventTimeFamily, timer)
 	var list []blocks.Block

@@ -31,10 +31,10 @@ func decodeWatermark(b []byte) (port int, watermark model.Timestamp, err error) 
 //
 // Blocks and watermarks share one path, so a watermark never overtakes a block.
 type sideInputStep struct {
-	w    *worker
-	part transformPayload
-	id   string // transform ID
-	outs outputCollections
+	w       *worker
+	payload transformPayload
+	id      string // transform ID
+	outs    outputCollections
 }
 
 func (s *sideInputStep) processElement(r *bundleContext, at int64, value []byte) error {
@@ -80,7 +80,7 @@ func (b *sideInputBundle) onTimer(timer *fnapi.Timer, _ string) error {
 	if !ok {
 		f.watermark = fnapi.MinTime
 	}
-	f.watermark = max(f.watermark, b.part.watermarkImpliedBy(timer))
+	f.watermark = max(f.watermark, b.payload.watermarkImpliedBy(timer))
 	f.tags = append(f.tags, string(timer.Tag))
 	b.firedTimers[g] = f
 	return nil
@@ -101,7 +101,7 @@ func (b *sideInputBundle) finish() error {
 		for _, tag := range f.tags {
 			l.rescheduleTimer(tag, f.watermark, b.timerSetter(g))
 		}
-		if err := b.bundle.send(b.outs.soleCollection(), g, appendWatermark(nil, b.part.Port, watermark)); err != nil {
+		if err := b.bundle.send(b.outs.soleCollection(), g, appendWatermark(nil, b.payload.Port, watermark)); err != nil {
 			return err
 		}
 	}
@@ -112,6 +112,6 @@ func (b *sideInputBundle) finish() error {
 func (b *sideInputBundle) timerSetter(g int) func(tag string, fire int64) {
 	key := b.bundle.encodedKey(g)
 	return func(tag string, watermark int64) {
-		b.bundle.Set(b.id, eventTimeFamily, b.part.watermarkTimer(key, tag, watermark))
+		b.bundle.Set(b.id, eventTimeFamily, b.payload.watermarkTimer(key, tag, watermark))
 	}
 }

@@ -44,10 +44,10 @@ func isSinkStage(s *plan.Stage) bool {
 
 // A sinkWriterStep buffers blocks (batches of encoded elements) and periodically writes their elements to a sink.
 type sinkWriterStep struct {
-	w    *worker
-	part transformPayload
-	id   string // transform ID
-	outs outputCollections
+	w       *worker
+	payload transformPayload
+	id      string // transform ID
+	outs    outputCollections
 }
 
 func (s *sinkWriterStep) processElement(r *bundleContext, at int64, value []byte) error {
@@ -127,7 +127,7 @@ func (b *sinkWriterBundle) finishGroup(g int, w *keyGroupSinkInput) error {
 	}
 	follows := b.w.unbounded && (w.isFirstBundle || w.clockFired)
 	if follows {
-		b.bundle.Set(b.id, processingTimeFamily, b.w.processingTimeTimer(key, b.part.Every))
+		b.bundle.Set(b.id, processingTimeFamily, b.w.processingTimeTimer(key, b.payload.Every))
 	}
 	if !follows && !w.inputEnded {
 		if len(w.blocks) > 0 {
@@ -151,8 +151,8 @@ func (b *sinkWriterBundle) finishGroup(g int, w *keyGroupSinkInput) error {
 
 // write writes blocks to the sink and sends the committables to the committer.
 func (b *sinkWriterBundle) write(g int, list []byte, resumed bool) (err error) {
-	t, err := b.w.job.NewSinkTask(b.w.ctx, b.part.Stage, g, blocks.Attempt{
-		Resumed: resumed, FirstPrepare: uint64(b.w.now()) / 1000, Owner: b.part.Owner,
+	t, err := b.w.job.NewSinkTask(b.w.ctx, b.payload.Stage, g, blocks.Attempt{
+		Resumed: resumed, FirstPrepare: uint64(b.w.now()) / 1000, Owner: b.payload.Owner,
 	})
 	if err != nil {
 		return err
@@ -186,7 +186,7 @@ func (b *sinkWriterBundle) write(g int, list []byte, resumed bool) (err error) {
 	return nil
 }
 
-func (s *sinkWriterStep) sinkNode() *model.Node { return s.w.job.Plan.Stages[s.part.Stage].Body[0] }
+func (s *sinkWriterStep) sinkNode() *model.Node { return s.w.job.Plan.Stages[s.payload.Stage].Body[0] }
 
 // sinkNameMarker is the first byte of a buffered block that holds the name of the sink for the following blocks. The
 // name exposes a savepoint from another pipeline, whose buffered elements would otherwise look the same.

@@ -191,7 +191,7 @@ func (w *worker) newStep(d *fnapi.Descriptor, id string, t *pipepb.PTransform) (
 		return &scriptedSourceDriver{w: w, id: id, outs: outs}, nil
 	case urnPrismWorkaround:
 		return newPrismFlushWorkaroundStep(id, t), nil
-	case urnScriptPlayer:
+	case urnScriptEmitter:
 		return &scriptedSourceEmitter{w, id, outs}, nil
 	case urnWrite:
 		return &sinkWriterStep{w, p, id, outs}, nil

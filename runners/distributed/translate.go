@@ -82,8 +82,8 @@ type translator struct {
 	ticks     int              // number of TestStream ticks for scripted sources
 	common    transformPayload // payload fields shared by all transforms
 	out       *pipepb.Pipeline
-	// collectionsByOutlet maps each stage input, named by stageOutputName, to the collections that feed it.
-	collectionsByOutlet map[string][]string
+	// collectionsByStageInput maps each stage input, named by stageOutputName, to the collections that feed it.
+	collectionsByStageInput map[string][]string
 }
 
 const environment = "go"
@@ -93,7 +93,7 @@ const environment = "go"
 // all transforms.
 func translate(job *blocks.Job, env *pipepb.Environment, every time.Duration, ticks int, common transformPayload) *pipepb.Pipeline {
 	common.Plan = planFingerprint(job)
-	t := &translator{job: job, unbounded: hasUnboundedSource(job), every: every, ticks: ticks, common: common, collectionsByOutlet: map[string][]string{}, out: &pipepb.Pipeline{
+	t := &translator{job: job, unbounded: hasUnboundedSource(job), every: every, ticks: ticks, common: common, collectionsByStageInput: map[string][]string{}, out: &pipepb.Pipeline{
 		Components:   commonComponents(env),
 		Requirements: []string{"beam:requirement:pardo:stateful:v1"},
 	}}
@@ -209,7 +209,7 @@ func (t *translator) addOutputCollections(stage int) map[string]string {
 		name := stageOutputName(t.job, tail.To.ID, tail.Port)
 		if outs[name] == "" {
 			outs[name] = t.addCollection(fmt.Sprintf("stage%d.%s", stage, name), "block", !t.unbounded)
-			t.collectionsByOutlet[name] = append(t.collectionsByOutlet[name], outs[name])
+			t.collectionsByStageInput[name] = append(t.collectionsByStageInput[name], outs[name])
 		}
 	}
 	return outs
@@ -223,14 +223,14 @@ func (t *translator) addKeyGroupInit() {
 		for port := range t.job.InputWatermarkCount(s.ID) {
 			name := stageOutputName(t.job, s.ID, port)
 			outs[name] = t.addCollection("begin."+name, "block", !t.unbounded)
-			t.collectionsByOutlet[name] = append(t.collectionsByOutlet[name], outs[name])
+			t.collectionsByStageInput[name] = append(t.collectionsByStageInput[name], outs[name])
 		}
 	}
 	for _, s := range t.job.Plan.Stages {
 		if isSinkStage(s) {
 			name := committerOutputName(s.ID)
 			outs[name] = t.addCollection("begin."+name, "block", !t.unbounded)
-			t.collectionsByOutlet[name] = append(t.collectionsByOutlet[name], outs[name])
+			t.collectionsByStageInput[name] = append(t.collectionsByStageInput[name], outs[name])
 		}
 	}
 	if len(outs) > 0 {
@@ -279,7 +279,7 @@ func (t *translator) addStage(stage int) {
 		id := fmt.Sprintf("side%d.%d", stage, port)
 		side := t.addCollection(id, "block", !t.unbounded)
 		t.addParDo(id, urnSideInput, transformPayload{Stage: stage, Port: port}, t.flattenInputs(name), map[string]string{"out": side}, makeStateful)
-		t.collectionsByOutlet[main] = append(t.collectionsByOutlet[main], side)
+		t.collectionsByStageInput[main] = append(t.collectionsByStageInput[main], side)
 	}
 	t.addParDo(fmt.Sprint("stage", stage), urnStage, transformPayload{Stage: stage}, t.flattenInputs(main), t.addOutputCollections(stage), makeStateful)
 }
@@ -292,7 +292,7 @@ func (t *translator) addSink(stage int) {
 	rand.Read(owner[:])
 	p := transformPayload{Stage: stage, Owner: hex.EncodeToString(owner[:]), Every: t.every}
 	prepared := t.addCollection(fmt.Sprint("prepared", stage), "block", !t.unbounded)
-	t.collectionsByOutlet[committerOutputName(stage)] = append(t.collectionsByOutlet[committerOutputName(stage)], prepared)
+	t.collectionsByStageInput[committerOutputName(stage)] = append(t.collectionsByStageInput[committerOutputName(stage)], prepared)
 	t.addParDo(fmt.Sprint("write", stage), urnWrite, p, t.flattenInputs(stageOutputName(t.job, stage, 0)), map[string]string{"out": prepared}, makeStateful)
 	t.addParDo(committerOutputName(stage), urnCommit, p, t.flattenInputs(committerOutputName(stage)), nil, func(f *pipepb.ParDoPayload) {
 		makeStateful(f)
@@ -326,7 +326,7 @@ func makeStateful(f *pipepb.ParDoPayload) {
 
 // flattenInputs returns the union of the collections that feed the named stage input.
 func (t *translator) flattenInputs(name string) string {
-	in := t.collectionsByOutlet[name]
+	in := t.collectionsByStageInput[name]
 	if len(in) == 1 {
 		return in[0]
 	}

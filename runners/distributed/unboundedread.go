@@ -22,12 +22,12 @@ type unboundedReadStep struct {
 	mu sync.Mutex
 	// busy records, for each split group that this worker has read, whether input remained after the last read.
 	busy        map[int]bool
-	holds       map[int]*watermarkHold // by group, if the source is source.Partitioned
-	lateBundles int                    // consecutive bundles that started at least a second late
+	holds       map[int]*unconfirmedWatermarks // by group, if the source is source.Partitioned
+	lateBundles int                            // consecutive bundles that started at least a second late
 }
 
 func newUnboundedReadStep(w *worker, p transformPayload, id string, outs outputCollections) *unboundedReadStep {
-	return &unboundedReadStep{splitReaderCache: newSplitReaderCache(w, p, id, outs), busy: map[int]bool{}, holds: map[int]*watermarkHold{}}
+	return &unboundedReadStep{splitReaderCache: newSplitReaderCache(w, p, id, outs), busy: map[int]bool{}, holds: map[int]*unconfirmedWatermarks{}}
 }
 
 func (s *unboundedReadStep) processElement(r *bundleContext, at int64, value []byte) error {

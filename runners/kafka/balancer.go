@@ -36,7 +36,7 @@ func (b keyGroupBalancer) JoinGroupMetadata(topics []string, owned map[string][]
 	if b.s.local == nil || meta.ReadFrom(sticky) != nil {
 		return sticky
 	}
-	own, _ := json.Marshal(b.s.describeLocalCopies()) // cannot fail
+	own, _ := json.Marshal(b.s.describeLocalStores()) // cannot fail
 	meta.UserData = slices.Concat(meta.UserData, userDataSeparator, own)
 	return meta.AppendTo(nil)
 }

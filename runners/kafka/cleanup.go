@@ -33,7 +33,7 @@ func (s *session) runCleanupLoop() error {
 			if err == nil {
 				err = errors.Join(s.deleteObsoleteRecords(purged), s.deleteObsoleteSnapshots(collected))
 			}
-			s.local.RemoveExpiredCopies(time.Now(), localCopyRetention, s.needsLocalCopy)
+			s.local.RemoveExpiredStores(time.Now(), localStoreRetention, s.needsLocalStore)
 		}
 		if err = s.addRemedyToError(err); restart.IsPermanent(err) {
 			return err
@@ -43,11 +43,11 @@ func (s *session) runCleanupLoop() error {
 	}
 }
 
-// localCopyRetention is how long a local store is kept after its key group has left. The key group may return when a worker
+// localStoreRetention is how long a local store is kept after its key group has left. The key group may return when a worker
 // restarts.
-const localCopyRetention = 10 * time.Minute
+const localStoreRetention = 10 * time.Minute
 
-func (s *session) needsLocalCopy(group int) bool {
+func (s *session) needsLocalStore(group int) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.workers[group] != nil || s.standbys[group] != nil

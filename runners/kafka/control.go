@@ -19,9 +19,9 @@ import (
 type controlOp string
 
 const (
-	opReport controlOp = "report" // the response is a workerReport
-	opPause  controlOp = "pause"  // has no response
-	opSaver  controlOp = "saver"  // a savepointWorkerAnnouncement, addressed to no worker
+	opReport                  controlOp = "report" // the response is a workerReport
+	opPause                   controlOp = "pause"  // has no response
+	opAnnounceSavepointWorker controlOp = "saver"  // a savepointWorkerAnnouncement, addressed to no worker
 )
 
 // controlTimeout is how long a request waits for workers. It covers the time in which they discover a new topic.
@@ -83,9 +83,9 @@ func (c *controlClient) receive(ctx context.Context, take func(queryRecordKey, [
 	return nil
 }
 
-// requestFromAllWorkers repeats a request until all workers have responded or controlTimeout has passed. It returns the
+// collectWorkerResponses repeats a request until all workers have responded or controlTimeout has passed. It returns the
 // responses by worker.
-func (c *controlClient) requestFromAllWorkers(ctx context.Context, op controlOp, workers []string) (map[string]queryResponse, error) {
+func (c *controlClient) collectWorkerResponses(ctx context.Context, op controlOp, workers []string) (map[string]queryResponse, error) {
 	c.requestID++
 	responses, parts := map[string]queryResponse{}, map[string][]byte{}
 	for began := time.Now(); len(responses) < len(workers) && time.Since(began) < controlTimeout; {

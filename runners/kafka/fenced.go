@@ -58,7 +58,7 @@ func (s *session) retryIfFenced(err error) error {
 	case errors.As(err, &missing):
 		// Only the key group's changelog shows whether another owner has processed those blocks, and the next
 		// session reads it.
-		if !s.job.gaps[missing.missingBlocks] && s.mayOutOfRangeBeTransient(ctx, missing.missingBlocks) {
+		if !s.job.gaps[missing.missingBlocks] && s.isOutOfRangePossiblyTransient(ctx, missing.missingBlocks) {
 			s.job.gaps[missing.missingBlocks] = true
 			return fmt.Errorf("another worker may have processed the blocks that this one is missing (consumer group response: %v): %v", cmp.Or(answer, errMemberKnown), err)
 		}
@@ -84,10 +84,10 @@ func (s *session) sendHeartbeat(ctx context.Context, member string) error {
 	})
 }
 
-// mayOutOfRangeBeTransient reports whether an out-of-range error for g may be transient: the next owner may have deleted
+// isOutOfRangePossiblyTransient reports whether an out-of-range error for g may be transient: the next owner may have deleted
 // the first records, or a former leader may have rejected a valid offset. It returns false if the partition was truncated
 // below the committed offset, because new records would hide that loss from the next session.
-func (s *session) mayOutOfRangeBeTransient(ctx context.Context, g missingBlocks) bool {
+func (s *session) isOutOfRangePossiblyTransient(ctx context.Context, g missingBlocks) bool {
 	ends, err := s.admin.ListEndOffsets(ctx, s.blocksTopic())
 	end, ok := ends.Lookup(s.blocksTopic(), g.partition)
 	return err != nil || !ok || end.Err != nil || end.Offset >= g.committed

@@ -65,7 +65,7 @@ func (f *flowController) canRead() bool { return !f.paused.Load() }
 
 // bytesPerKeyGroup returns how many bytes the sources of a key group may produce per transaction.
 func (f *flowController) bytesPerKeyGroup() int {
-	return int(min(f.largestWindow.Load(), maxPartBytes))
+	return int(min(f.largestWindow.Load(), maxCommitBatchBytes))
 }
 
 // wouldPauseSources reports whether sending these additional bytes would pause the sources.

@@ -29,8 +29,8 @@ type groupWorker struct {
 
 	// Communication with other goroutines.
 	log          chan *changelog.Reader
-	copy         *localstate.Copy // may be nil; set before log is sent
-	minPosition  keyGroupPosition // set before log is sent; the changelog must reach this position
+	localStore   *localstate.KeyGroupStore // may be nil; set before log is sent
+	minPosition  keyGroupPosition          // set before log is sent; the changelog must reach this position
 	inbox        fetchedRecordQueue
 	wake         wakeSignal
 	pendingCalls chan func()
@@ -38,22 +38,22 @@ type groupWorker struct {
 	leave        func(last bool)
 	// The flags mean, in order: a transaction is waiting for the key group's commit batch; that batch is committed; a
 	// reader has new input; the worker is stopping.
-	partRequested, partCommitted, woken, workerStopping atomic.Bool
-	hasUnapplied                                        atomic.Bool
-	restoredBytes, localBytes                           atomic.Int64 // bytes
-	meter                                               stageTimeMeter
+	batchRequested, batchCommitted, woken, workerStopping atomic.Bool
+	hasUnapplied                                          atomic.Bool
+	restoredBytes, localBytes                             atomic.Int64 // bytes
+	meter                                                 stageTimeMeter
 
 	// Guarded by the session's lock.
-	open         bool
-	announced    bool             // a transaction has announced the new owner to the other key groups
-	part         *keyGroupWrites  // for the next transaction
-	snapshot     *pendingSnapshot // in progress, or nil
-	committed    keyGroupPosition
-	unapplied    []*kgo.Record // committed changelog records that the local store lacks
-	logBegin     int64         // offset of the first changelog record still needed
-	snapshotStep uint64        // transaction number of the last committed snapshot
-	stats        []keygroup.StageStatus
-	logBytes     int64
+	open                bool
+	announced           bool                 // a transaction has announced the new owner to the other key groups
+	commitBatch         *keyGroupCommitBatch // for the next transaction
+	snapshot            *pendingSnapshot     // in progress, or nil
+	committed           keyGroupPosition
+	unapplied           []*kgo.Record // committed changelog records that the local store lacks
+	logBegin            int64         // offset of the first changelog record still needed
+	snapshotTransaction uint64        // transaction number of the last committed snapshot
+	stats               []keygroup.StageStatus
+	logBytes            int64
 
 	// Owned by the key group's goroutine.
 	assignedAt, replayedAt time.Time // when the key group was assigned, and when its changelog was replayed
@@ -61,17 +61,17 @@ type groupWorker struct {
 	workedAt               model.Timestamp // when the key group last did work; set only if state spills
 	outlet                 kafkautil.RecordCollector
 	commitPending          bool         // the key group's last commit batch is not committed yet
-	claim                  *atomic.Bool // keyGroupWrites.claim of the uncommitted batch
+	claim                  *atomic.Bool // keyGroupCommitBatch.claim of the uncommitted batch
 	commitRequested        bool
 	firstBlockAt           time.Time // when the first block of the next commit batch was produced, or zero
 	releasing              bool      // the key group is about to be released, so no snapshot is started
 	minLogForSnapshot      int64     // see snapshotWouldShrinkLog
-	partsSinceLeave        int       // commit batches taken since the key group's release began
+	batchesSinceLeave      int       // commit batches taken since the key group's release began
 }
 
-// A keyGroupWrites is a key group's commit batch (its writes for one transaction), together with its records for user topics.
-type keyGroupWrites struct {
-	*keygroup.Part
+// A keyGroupCommitBatch is a key group's commit batch (its writes for one transaction), together with its records for user topics.
+type keyGroupCommitBatch struct {
+	*keygroup.CommitBatch
 	worker       *groupWorker
 	records      []*kgo.Record
 	urgent       bool
@@ -118,7 +118,7 @@ func (u *groupWorker) run() {
 	}
 	var element *engine.FailedElement
 	err = u.openKeyGroup(saved)
-	readsCopy := u.copy != nil && (err != nil || u.s.memory != nil)
+	readsCopy := u.localStore != nil && (err != nil || u.s.memory != nil)
 	if saved = (changelog.RecoveredState{}); err == nil { // release the changelog's memory
 		defer u.discardPreparedOutput() // runs after the key group's error has ended the session
 		err = u.runLoop()
@@ -127,7 +127,7 @@ func (u *groupWorker) run() {
 	}
 	switch {
 	case err == nil || u.ctx.Err() != nil:
-	case readsCopy && !u.copy.IsHeld(): // the pipeline is not at fault
+	case readsCopy && !u.localStore.IsHeld(): // the pipeline is not at fault
 		u.s.end(fmt.Errorf("key group %d has lost its local store: %v", u.index, err))
 	default:
 		u.s.end(pipelineError{err, element})
@@ -150,8 +150,8 @@ func (u *groupWorker) discardPreparedOutput() {
 func (u *groupWorker) openKeyGroup(saved changelog.RecoveredState) (err error) {
 	s := u.s
 	host := keygroup.Host{Context: kafkautil.WithRecordCollector(u.ctx, &u.outlet), Owner: randomHex(8), Taken: s.onAcknowledged, Enter: u.meter.enterStage, Shares: s.shares, Wake: func() { u.woken.Store(true); u.wake.send() }}
-	if u.copy != nil {
-		host.Table, host.Memory = u.copy.Table, s.memory
+	if u.localStore != nil {
+		host.Table, host.Memory = u.localStore.Table, s.memory
 	}
 	if u.group, err = keygroup.Open(s.plan, host, u.index, saved); err != nil {
 		return err
@@ -163,7 +163,7 @@ func (u *groupWorker) openKeyGroup(saved changelog.RecoveredState) (err error) {
 	u.updateStats()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	u.open, u.committed, u.logBegin, u.snapshotStep = true, keyGroupPosition{next: u.group.Next(), step: saved.Step, logEnd: u.minPosition.logEnd}, saved.Begin, saved.SnapshotStep
+	u.open, u.committed, u.logBegin, u.snapshotTransaction = true, keyGroupPosition{next: u.group.Next(), step: saved.Step, logEnd: u.minPosition.logEnd}, saved.Begin, saved.SnapshotStep
 	s.fetchesChanged.send()
 	return nil
 }
@@ -177,19 +177,19 @@ func (u *groupWorker) isBeingReleased() bool {
 	}
 }
 
-// finalPartCount is the number of commit batches that a leaving key group commits: enough for a sink to write after the
+// finalCommitBatchCount is the number of commit batches that a leaving key group commits: enough for a sink to write after the
 // first, and for the changelog to record its commit.
-const finalPartCount = 3
+const finalCommitBatchCount = 3
 
 // runLoop is the key group's main loop. It returns nil when the key group has been released.
 func (u *groupWorker) runLoop() error {
 	timer := time.NewTimer(0)
 	defer timer.Stop()
 	for u.ctx.Err() == nil {
-		if err := u.syncWithTransaction(); err != nil {
+		if err := u.handleCommitAndBatchRequest(); err != nil {
 			return err
 		}
-		if u.partsSinceLeave >= finalPartCount && !u.commitPending {
+		if u.batchesSinceLeave >= finalCommitBatchCount && !u.commitPending {
 			return nil
 		}
 		due, err := u.doBoundedWork()
@@ -200,7 +200,7 @@ func (u *groupWorker) runLoop() error {
 			u.firstBlockAt = time.Now()
 		}
 		dirty, urgent := u.group.HasUncommittedChanges()
-		if !u.commitPending && !u.commitRequested && (urgent || u.isBeingReleased() || u.isPartFull(u.s.flow.bytesPerKeyGroup()) || dirty && u.s.script != nil) {
+		if !u.commitPending && !u.commitRequested && (urgent || u.isBeingReleased() || u.isCommitBatchFull(u.s.flow.bytesPerKeyGroup()) || dirty && u.s.script != nil) {
 			u.commitRequested = true
 			u.s.commitNow.send()
 		}
@@ -213,11 +213,11 @@ func (u *groupWorker) runLoop() error {
 	return nil
 }
 
-// maxPartBytes limits the bytes that a key group sends in one transaction, unless a single record produces more.
-const maxPartBytes = 4 << 20
+// maxCommitBatchBytes limits the bytes that a key group sends in one transaction, unless a single record produces more.
+const maxCommitBatchBytes = 4 << 20
 
-func (u *groupWorker) isPartFull(most int) bool {
-	return u.group.PendingBytes() >= most || u.outlet.Bytes >= maxPartBytes || u.group.NeedsCommit()
+func (u *groupWorker) isCommitBatchFull(most int) bool {
+	return u.group.PendingBytes() >= most || u.outlet.Bytes >= maxCommitBatchBytes || u.group.NeedsCommit()
 }
 
 // maxCongestionWait limits how long a key group waits for other key groups to commit their evicted state. One of them may
@@ -228,7 +228,7 @@ const maxCongestionWait = 5 * time.Second
 // immediately.
 func (u *groupWorker) doBoundedWork() (due model.Timestamp, err error) {
 	g, now := u.group, u.s.now()
-	if u.isBeingReleased() || u.isPartFull(maxPartBytes) {
+	if u.isBeingReleased() || u.isCommitBatchFull(maxCommitBatchBytes) {
 		return model.MaxTimestamp, nil
 	}
 	if m := u.s.memory; m != nil && u.s.script == nil {
@@ -254,7 +254,7 @@ func (u *groupWorker) doBoundedWork() (due model.Timestamp, err error) {
 	if err == nil {
 		err = g.FireTimers(now)
 	}
-	reads := !u.isPartFull(u.s.flow.bytesPerKeyGroup()) && u.s.flow.canRead() && !u.s.isFinishingInFlightOnly() && (r == nil || !g.ShouldProcessBlocksFirst(now))
+	reads := !u.isCommitBatchFull(u.s.flow.bytesPerKeyGroup()) && u.s.flow.canRead() && !u.s.isFinishingInFlightOnly() && (r == nil || !g.ShouldProcessBlocksFirst(now))
 	if err == nil && reads {
 		began := time.Now()
 		if err = g.Read(now); u.s.script == nil { // scripted jobs must be deterministic
@@ -310,33 +310,33 @@ func (u *groupWorker) runOnGroupGoroutine(ctx context.Context, f func()) bool {
 // maxDeferredTransactions is how many transactions a nearly idle key group may skip.
 const maxDeferredTransactions = 20
 
-// syncWithTransaction handles the commit of the last commit batch, and takes the next one if a transaction has requested it.
-func (u *groupWorker) syncWithTransaction() (err error) {
-	s, asked := u.s, u.partRequested.Load() // load before partCommitted, which the previous transaction set earlier
-	if u.partCommitted.Load() || u.hasUnapplied.Load() {
+// handleCommitAndBatchRequest handles the commit of the last commit batch, and takes the next one if a transaction has requested it.
+func (u *groupWorker) handleCommitAndBatchRequest() (err error) {
+	s, asked := u.s, u.batchRequested.Load() // load before batchCommitted, which the previous transaction set earlier
+	if u.batchCommitted.Load() || u.hasUnapplied.Load() {
 		err = u.handleCommit()
 	}
 	if err != nil || !asked {
 		return err
 	}
-	p := &keyGroupWrites{worker: u}
+	p := &keyGroupCommitBatch{worker: u}
 	if !u.commitPending {
 		s.mu.Lock()
-		cut := keygroup.CutOptions{Now: s.now(), Last: u.workerStopping.Load() || s.isFinishingInFlightOnly(), MaySnapshot: u.snapshot == nil && u.unapplied == nil && !u.releasing && !u.isBeingReleased() && !s.isFinishingInFlightOnly()}
+		cut := keygroup.CommitBatchOptions{Now: s.now(), Last: u.workerStopping.Load() || s.isFinishingInFlightOnly(), MaySnapshot: u.snapshot == nil && u.unapplied == nil && !u.releasing && !u.isBeingReleased() && !s.isFinishingInFlightOnly()}
 		s.mu.Unlock()
 		cut.MaySnapshot = cut.MaySnapshot && u.snapshotWouldShrinkLog()
 		if !u.commitRequested && !u.releasing && !u.isBeingReleased() && u.outlet.Bytes == 0 && s.script == nil && s.maintenance == nil {
 			cut.DeferFor = min(s.CommitEvery, maxDeferredTransactions*s.TransactionEvery)
 		}
 		if p.urgent, u.commitRequested = u.commitRequested, false; u.isBeingReleased() {
-			u.partsSinceLeave++
+			u.batchesSinceLeave++
 		}
-		if p.Part, err = u.group.TakeTransactionPart(cut); err != nil {
+		if p.CommitBatch, err = u.group.TakeCommitBatch(cut); err != nil {
 			return err
 		}
-		if u.commitPending = p.Part != nil; u.commitPending {
+		if u.commitPending = p.CommitBatch != nil; u.commitPending {
 			u.claim, p.firstBlockAt, u.firstBlockAt = new(atomic.Bool), u.firstBlockAt, time.Time{}
-			p.records, p.claim = append(u.outlet.Take(), s.quarantineRecords(p.Quarantined)...), u.claim
+			p.records, p.claim = append(u.outlet.TakeRecords(), s.quarantineRecords(p.Quarantined)...), u.claim
 		} else {
 			u.firstBlockAt = time.Time{} // time spent deferring a commit does not count as lag
 		}
@@ -344,13 +344,13 @@ func (u *groupWorker) syncWithTransaction() (err error) {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if p.Part != nil {
-		if u.part = p; !s.collectingParts && p.urgent {
+	if p.CommitBatch != nil {
+		if u.commitBatch = p; !s.collectingBatches && p.urgent {
 			s.commitNow.send()
 		}
 	}
-	u.partRequested.Store(false)
-	s.partReady.send()
+	u.batchRequested.Store(false)
+	s.commitBatchReady.send()
 	return nil
 }
 
@@ -360,7 +360,7 @@ func (u *groupWorker) syncWithTransaction() (err error) {
 func (u *groupWorker) takeCommittedRecords() (records []*kgo.Record, part bool, started *pendingSnapshot) {
 	u.s.mu.Lock()
 	defer u.s.mu.Unlock()
-	records, u.unapplied, part = u.unapplied, nil, u.partCommitted.Swap(false)
+	records, u.unapplied, part = u.unapplied, nil, u.batchCommitted.Swap(false)
 	u.hasUnapplied.Store(false)
 	if x := u.snapshot; part && x != nil && x.hasMore && !x.started {
 		x.started, started = true, x
@@ -372,11 +372,11 @@ func (u *groupWorker) takeCommittedRecords() (records []*kgo.Record, part bool, 
 // change while it reads.
 func (u *groupWorker) handleCommit() error {
 	records, part, snapshot := u.takeCommittedRecords()
-	if err := u.updateLocalCopy(records); u.s.memory != nil { // otherwise the key group does not need the local store
+	if err := u.applyToLocalStore(records); u.s.memory != nil { // otherwise the key group does not need the local store
 		if err != nil {
 			return err
 		}
-		at, _ := u.copy.Progress()
+		at, _ := u.localStore.Progress()
 		u.group.SetChangelogSize(at.SnapshotBytes, at.Since)
 	}
 	if snapshot != nil {
@@ -399,9 +399,9 @@ func (u *groupWorker) handleCommit() error {
 	return err
 }
 
-func (u *groupWorker) updateLocalCopy(records []*kgo.Record) error {
+func (u *groupWorker) applyToLocalStore(records []*kgo.Record) error {
 	for _, r := range records {
-		if err := u.copy.Append(r.Offset, changelog.Record{Key: r.Key, Value: r.Value}); err != nil {
+		if err := u.localStore.Append(r.Offset, changelog.Record{Key: r.Key, Value: r.Value}); err != nil {
 			return err
 		}
 	}

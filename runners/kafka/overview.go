@@ -62,7 +62,7 @@ func (r Runner) ReportApplication(ctx context.Context) (runners.ApplicationRepor
 			return runners.ApplicationReport{}, err
 		}
 		defer c.close()
-		if responses, err = c.requestFromAllWorkers(ctx, opReport, memberNames(group)); err != nil {
+		if responses, err = c.collectWorkerResponses(ctx, opReport, memberNames(group)); err != nil {
 			return runners.ApplicationReport{}, err
 		}
 	}

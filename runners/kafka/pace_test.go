@@ -35,7 +35,7 @@ func TestSlowCodeGetsSmallerBatches(t *testing.T) {
 	if g.RecordReadDuration(time.Minute); !g.ShouldProcessBlocksFirst(model.Timestamp(0).Add(119*time.Second)) || g.ShouldProcessBlocksFirst(model.Timestamp(0).Add(2*time.Minute)) {
 		t.Error("after a read of a minute, blocks do not go first for a minute")
 	}
-	part, err := g.TakeTransactionPart(keygroup.CutOptions{})
+	part, err := g.TakeCommitBatch(keygroup.CommitBatchOptions{})
 	must(err)
 	must(g.NotifyCommitted(false))
 	for _, r := range part.Sent[0] {

@@ -76,7 +76,7 @@ func (r Runner) SaveWhileRunning(ctx context.Context, dir string, save func(cont
 func (c *controlClient) pauseWorkersForSavepoint(ctx context.Context, dir string) error {
 	var saver savepointWorkerAnnouncement
 	if err := c.receive(ctx, func(k queryRecordKey, value []byte) bool {
-		return k.Op == opSaver && json.Unmarshal(value, &saver) == nil && saver.To == dir
+		return k.Op == opAnnounceSavepointWorker && json.Unmarshal(value, &saver) == nil && saver.To == dir
 	}); err != nil {
 		return err
 	}
@@ -125,7 +125,7 @@ func (c *controlClient) pauseWorkersForSavepoint(ctx context.Context, dir string
 // checkAllWorkersRespond checks that all workers respond before they are paused, because a worker that does not pause would take
 // over all key groups.
 func (c *controlClient) checkAllWorkersRespond(ctx context.Context, workers []string) error {
-	responses, err := c.requestFromAllWorkers(ctx, opReport, workers)
+	responses, err := c.collectWorkerResponses(ctx, opReport, workers)
 	for _, name := range workers {
 		if _, ok := responses[name]; !ok && err == nil {
 			err = fmt.Errorf("worker %s: %s; try again, or stop all workers first", name, c.app.noResponseAdvice())
@@ -158,7 +158,7 @@ func (a *application) announceSavepointWorker(ctx context.Context) error {
 	exists, err := a.hasQueryTopic(ctx)
 	if exists {
 		value, _ := json.Marshal(savepointWorkerAnnouncement{a.SaveTo, "millrace-" + versions.CompatibilityKey(all)}) // cannot fail
-		err = a.client.ProduceSync(ctx, a.queryRecord(queryRecordKey{Op: opSaver}, value)).FirstErr()
+		err = a.client.ProduceSync(ctx, a.queryRecord(queryRecordKey{Op: opAnnounceSavepointWorker}, value)).FirstErr()
 	}
 	if err != nil {
 		a.Logger.Warn("running workers cannot be paused for the savepoint", "error", a.addRemedyToError(err), "to do", "stop them")

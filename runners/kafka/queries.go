@@ -58,9 +58,9 @@ type pendingQueries struct {
 }
 
 type pendingQuery struct {
-	ready    wakeSignal
-	parts    map[string][]byte // incomplete responses
-	complete []queryResponse
+	ready            wakeSignal
+	partialResponses map[string][]byte // incomplete responses
+	complete         []queryResponse
 }
 
 type queryResponse struct {
@@ -160,7 +160,7 @@ func (s *session) serveQueries() error {
 				s.workerGoroutines.Go(func() { s.handleControlRequest(k); <-room })
 			case k.Version != s.fingerprint:
 			case k.Answer != "" && k.Asker == s.name:
-				s.queries.receiveResponsePart(k, r.Value)
+				s.queries.receiveResponseChunk(k, r.Value)
 			case k.Answer == "" && k.Asker != s.name && len(room) < cap(room):
 				room <- struct{}{}
 				s.workerGoroutines.Go(func() { s.answerQuery(k, r.Value); <-room })
@@ -170,18 +170,18 @@ func (s *session) serveQueries() error {
 	return nil
 }
 
-// receiveResponsePart receives one chunk of a response. A response whose chunks arrive out of order is dropped, and the
+// receiveResponseChunk receives one chunk of a response. A response whose chunks arrive out of order is dropped, and the
 // request is retried.
-func (d *pendingQueries) receiveResponsePart(k queryRecordKey, value []byte) {
+func (d *pendingQueries) receiveResponseChunk(k queryRecordKey, value []byte) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	q := d.open[k.Question]
-	if q == nil || len(q.parts[k.Answer]) != k.Part*changelog.MaxRecordBytes {
+	if q == nil || len(q.partialResponses[k.Answer]) != k.Part*changelog.MaxRecordBytes {
 		return
 	}
-	if q.parts[k.Answer] = append(q.parts[k.Answer], value...); k.Part == k.Of-1 {
-		q.complete = append(q.complete, queryResponse{k, q.parts[k.Answer]})
-		delete(q.parts, k.Answer)
+	if q.partialResponses[k.Answer] = append(q.partialResponses[k.Answer], value...); k.Part == k.Of-1 {
+		q.complete = append(q.complete, queryResponse{k, q.partialResponses[k.Answer]})
+		delete(q.partialResponses, k.Answer)
 		q.ready.send()
 	}
 }
@@ -306,7 +306,7 @@ func (s *session) sendQueryRequest(ctx context.Context, l *query.Lookup, k query
 		case <-ctx.Done():
 			return missing, nil
 		}
-		for _, a := range s.queries.responsesFor(q) {
+		for _, a := range s.queries.takeCompleteResponses(q) {
 			if a.Failed {
 				return nil, fmt.Errorf("in another worker: %s", a.value)
 			}
@@ -332,7 +332,7 @@ func (d *pendingQueries) register() (uint64, *pendingQuery) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.last++
-	d.open[d.last] = &pendingQuery{ready: newWakeSignal(), parts: map[string][]byte{}}
+	d.open[d.last] = &pendingQuery{ready: newWakeSignal(), partialResponses: map[string][]byte{}}
 	return d.last, d.open[d.last]
 }
 
@@ -342,7 +342,7 @@ func (d *pendingQueries) unregister(number uint64) {
 	delete(d.open, number)
 }
 
-func (d *pendingQueries) responsesFor(q *pendingQuery) (list []queryResponse) {
+func (d *pendingQueries) takeCompleteResponses(q *pendingQuery) (list []queryResponse) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	list, q.complete = q.complete, nil

@@ -47,7 +47,7 @@ func (s *session) readChangelogs(units []*groupWorker) error {
 		return err
 	}
 	for g, u := range all {
-		if spans[g], err = u.acquireLocalCopy(spans[g]); err != nil {
+		if spans[g], err = u.acquireLocalStore(spans[g]); err != nil {
 			return err
 		}
 	}
@@ -70,8 +70,8 @@ func (s *session) readRemainingChangelogs(all map[int32]restoringKeyGroup, spans
 		}
 		u.restoredBytes.Add(int64(len(r.Value)))
 		take := u.reader.ReplayRecord
-		if u.copy != nil {
-			take = u.copy.Append
+		if u.localStore != nil {
+			take = u.localStore.Append
 		}
 		switch err := take(r.Offset, record); {
 		case u.ctx.Err() != nil: // the next holder may have taken the local store
@@ -83,35 +83,35 @@ func (s *session) readRemainingChangelogs(all map[int32]restoringKeyGroup, spans
 	}, func(g int32) { all[g].log <- all[g].reader })
 }
 
-// acquireLocalCopy acquires the key group's local store, and returns the offset range that remains to be read.
-func (u *groupWorker) acquireLocalCopy(log offsetRange) (left offsetRange, err error) {
+// acquireLocalStore acquires the key group's local store, and returns the offset range that remains to be read.
+func (u *groupWorker) acquireLocalStore(log offsetRange) (left offsetRange, err error) {
 	s := u.s
 	if s.local == nil {
 		return log, nil
 	}
-	s.copyMu.Lock()
-	defer s.copyMu.Unlock()
+	s.localStoreMu.Lock()
+	defer s.localStoreMu.Unlock()
 	if u.ctx.Err() != nil {
 		return offsetRange{}, nil
 	}
-	if u.copy, err = s.local.Acquire(u.index, s.snapshotOpener(u.ctx, &u.restoredBytes)); err != nil && s.memory != nil {
+	if u.localStore, err = s.local.Acquire(u.index, s.snapshotOpener(u.ctx, &u.restoredBytes)); err != nil && s.memory != nil {
 		return left, fmt.Errorf("key group %d: %w; check the disk of -local-dir", u.index, err)
 	} else if err != nil {
 		return log, nil
 	}
-	at, _ := u.copy.Progress()
+	at, _ := u.localStore.Progress()
 	u.localBytes.Store(int64(at.SnapshotBytes + at.Since))
-	if next := u.copy.Next(); next > log.end {
+	if next := u.localStore.Next(); next > log.end {
 		return left, keygroup.MarkPermanent(fmt.Errorf("partition %d of topic %s ends at offset %d, but this worker has seen committed records up to %d; the cluster has lost records, as after an unclean leader election, "+
 			"and results may be lost or duplicated. To continue anyway, remove the directory %s; to start from scratch, %s", u.index, s.stateTopic(), log.end, next, s.local.Path, s.resetAdvice()))
 	}
-	return offsetRange{max(u.copy.Next(), log.begin), log.end}, nil
+	return offsetRange{max(u.localStore.Next(), log.begin), log.end}, nil
 }
 
 // recoverState returns the values of the restored changelog.
 func (u *groupWorker) recoverState(log *changelog.Reader) (changelog.RecoveredState, error) {
-	if u.copy != nil {
-		return u.copy.RecoverValues()
+	if u.localStore != nil {
+		return u.localStore.RecoverValues()
 	}
 	return log.TakeRecoveredState(func(stored changelog.SnapshotRef) (changelog.Entry, error) {
 		return u.s.readStoredSnapshot(u.ctx, stored, &u.restoredBytes)
@@ -125,7 +125,7 @@ func (u *groupWorker) corruptionError(err error) error {
 		return err
 	}
 	if u.localBytes.Load() > 0 {
-		u.copy.Clear()
+		u.localStore.Clear()
 		return fmt.Errorf("the local store of key group %d does not match its changelog, and is removed: %v", u.index, err)
 	}
 	return keygroup.MarkPermanent(fmt.Errorf("partition %d of topic %s: %w; to start from scratch, %s", u.index, u.s.stateTopic(), err, u.s.resetAdvice()))

@@ -53,7 +53,7 @@ func TestAKeyGroupWhoseSinkWaitsIsNotReadyForASave(t *testing.T) {
 		for range 5 {
 			for _, u := range units {
 				must(u.group.Read(s.now()))
-				part, err := u.group.TakeTransactionPart(keygroup.CutOptions{Now: s.now(), Last: true})
+				part, err := u.group.TakeCommitBatch(keygroup.CommitBatchOptions{Now: s.now(), Last: true})
 				if must(err); part == nil {
 					continue
 				}
@@ -61,7 +61,7 @@ func TestAKeyGroupWhoseSinkWaitsIsNotReadyForASave(t *testing.T) {
 				for to, records := range part.Sent {
 					send(to, records)
 				}
-				news = slices.Concat(news, s.plan.Broadcasts(nil, []*keygroup.Part{part}, false))
+				news = slices.Concat(news, s.plan.Broadcasts(nil, []*keygroup.CommitBatch{part}, false))
 			}
 		}
 	}

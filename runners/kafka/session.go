@@ -43,27 +43,27 @@ type session struct {
 	script      *scriptedInput // nil unless the pipeline has a lockstep source, or the session saves the application
 	maintenance *maintenanceOp // nil in a normal session
 
-	commitNow       wakeSignal // start a transaction now
-	partReady       wakeSignal // a groupWorker has responded to the request for its commit batch
-	fetchesChanged  wakeSignal // the partitions to fetch have changed
-	standbysChanged wakeSignal // the standbys have changed
-	membersLost     wakeSignal // members may have died
-	ended           wakeSignal // the job has finished
+	commitNow        wakeSignal // start a transaction now
+	commitBatchReady wakeSignal // a groupWorker has responded to the request for its commit batch
+	fetchesChanged   wakeSignal // the partitions to fetch have changed
+	standbysChanged  wakeSignal // the standbys have changed
+	membersLost      wakeSignal // members may have died
+	ended            wakeSignal // the job has finished
 	// transaction is held from collecting a transaction's commit batches until they are committed.
 	transaction      sync.Mutex
 	transactionCount atomic.Int64
-	// copyMu is held while acquiring a local store, so that a standby cannot take a groupWorker's local store.
-	copyMu sync.Mutex
+	// localStoreMu is held while acquiring a local store, so that a standby cannot take a groupWorker's local store.
+	localStoreMu sync.Mutex
 	// snapshotSlots limits how many snapshots are read from the local stores at once.
 	snapshotSlots chan struct{}
 
-	mu              sync.Mutex
-	plan            *keygroup.Plan // nil until the first assignment
-	workers         map[int]*groupWorker
-	standbys        map[int]*standbyReplica
-	collectingParts bool // a transaction is waiting for commit batches
-	closing         bool // the session opens no more key groups
-	stats           sessionStats
+	mu                sync.Mutex
+	plan              *keygroup.Plan // nil until the first assignment
+	workers           map[int]*groupWorker
+	standbys          map[int]*standbyReplica
+	collectingBatches bool // a transaction is waiting for commit batches
+	closing           bool // the session opens no more key groups
+	stats             sessionStats
 }
 
 // A pipelineVersion identifies a worker's pipeline. All members of the group have the same compatibility key.
@@ -96,7 +96,7 @@ func (a *application) namePrefix() string { return a.App + "-" + a.id + "-" }
 func newSession(ctx context.Context, j *job, a *application, v pipelineVersion, e *maintenanceOp) *session {
 	s := &session{
 		application: a, job: j, jobCtx: ctx, maintenance: e, name: a.namePrefix() + randomHex(6), pipelineVersion: v, began: time.Now(), workers: map[int]*groupWorker{},
-		commitNow: newWakeSignal(), partReady: newWakeSignal(), fetchesChanged: newWakeSignal(), standbysChanged: newWakeSignal(), membersLost: newWakeSignal(), ended: newWakeSignal(),
+		commitNow: newWakeSignal(), commitBatchReady: newWakeSignal(), fetchesChanged: newWakeSignal(), standbysChanged: newWakeSignal(), membersLost: newWakeSignal(), ended: newWakeSignal(),
 	}
 	s.ctx, s.end = context.WithCancelCause(ctx)
 	s.snapshotSlots = make(chan struct{}, 2)
@@ -288,7 +288,7 @@ func (s *session) releaseKeyGroups(units []*groupWorker, last bool) {
 		select {
 		case <-u.done: // the local store may lack the last records of a snapshot
 			records, _, _ := u.takeCommittedRecords()
-			_ = u.updateLocalCopy(records) // otherwise the next restore fetches them
+			_ = u.applyToLocalStore(records) // otherwise the next restore fetches them
 		default:
 		}
 	}

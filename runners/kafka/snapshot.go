@@ -65,7 +65,7 @@ func (u *groupWorker) snapshotWouldShrinkLog() bool {
 		return true
 	}
 	if u.group.ChangelogBytes() > u.minLogForSnapshot {
-		u.minLogForSnapshot = 2 * u.copy.DiskBytes()
+		u.minLogForSnapshot = 2 * u.localStore.DiskBytes()
 	}
 	return u.group.ChangelogBytes() > u.minLogForSnapshot
 }
@@ -74,7 +74,7 @@ func (u *groupWorker) snapshotWouldShrinkLog() bool {
 func (u *groupWorker) startSnapshotWriter(x *pendingSnapshot) (err error) {
 	var tables *localstate.Snapshot
 	if x.Tables != nil {
-		if tables, err = u.copy.Snapshot(); err != nil {
+		if tables, err = u.localStore.Snapshot(); err != nil {
 			return err
 		}
 	}

@@ -145,7 +145,7 @@ func (s *session) deleteObsoleteSnapshots(collected map[int]uint64) error {
 	defer cancel()
 	for _, u := range s.ownedGroupWorkers() {
 		s.mu.Lock()
-		needed := u.snapshotStep
+		needed := u.snapshotTransaction
 		s.mu.Unlock()
 		if needed <= collected[u.index] {
 			continue

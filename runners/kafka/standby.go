@@ -23,9 +23,9 @@ type standbyReplica struct {
 	awaited bool // the key group moves to this worker once the replica is current
 	lag     int64
 
-	copy      *localstate.Copy // nil until fetching of the changelog starts
-	next, end int64
-	err       error // the local store must be acquired again
+	localStore *localstate.KeyGroupStore // nil until fetching of the changelog starts
+	next, end  int64
+	err        error // the local store must be acquired again
 }
 
 // setStandbys applies the worker's standby assignment.
@@ -43,8 +43,8 @@ func (s *session) setStandbys(share assign.Assignment) {
 	s.standbysChanged.send()
 }
 
-// describeLocalCopies describes the worker's local stores for the balancer.
-func (s *session) describeLocalCopies() assign.Member {
+// describeLocalStores describes the worker's local stores for the balancer.
+func (s *session) describeLocalStores() assign.Member {
 	m := assign.Member{Standbys: s.Standbys}
 	for g := range s.KeyGroups {
 		if s.local.ChangelogBytes(g) > 0 {
@@ -97,7 +97,7 @@ func (s *session) replicateStandbys() error {
 func (b *standbyReplica) appendRecords(records []*kgo.Record) {
 	for _, r := range records {
 		if b.next = r.Offset + 1; !r.Attrs.IsControl() && b.err == nil {
-			b.err = b.copy.Append(r.Offset, changelog.Record{Key: r.Key, Value: r.Value})
+			b.err = b.localStore.Append(r.Offset, changelog.Record{Key: r.Key, Value: r.Value})
 		}
 	}
 }
@@ -128,24 +128,24 @@ func (s *session) updateStandbyFetches(cl *consumer, followed map[int32]*standby
 		return err
 	}
 	for g := range added {
-		b, err := s.acquireStandbyCopy(int(g))
+		b, err := s.acquireStandbyStore(int(g))
 		if err != nil {
 			return err
 		} else if b == nil {
 			continue
 		}
-		b.next, b.end = max(b.copy.Next(), spans[g].begin), spans[g].end
+		b.next, b.end = max(b.localStore.Next(), spans[g].begin), spans[g].end
 		followed[g] = b
 		cl.add(map[int32]kgo.Offset{g: kgo.NewOffset().At(b.next)})
 	}
 	return nil
 }
 
-// acquireStandbyCopy acquires the local store for a key group's standby. It returns nil if the key group is no longer a
+// acquireStandbyStore acquires the local store for a key group's standby. It returns nil if the key group is no longer a
 // standby.
-func (s *session) acquireStandbyCopy(g int) (_ *standbyReplica, err error) {
-	s.copyMu.Lock()
-	defer s.copyMu.Unlock()
+func (s *session) acquireStandbyStore(g int) (_ *standbyReplica, err error) {
+	s.localStoreMu.Lock()
+	defer s.localStoreMu.Unlock()
 	s.mu.Lock()
 	b, owned := s.standbys[g], s.workers[g] != nil
 	s.mu.Unlock()
@@ -153,7 +153,7 @@ func (s *session) acquireStandbyCopy(g int) (_ *standbyReplica, err error) {
 		return nil, nil
 	}
 	b.err = nil
-	b.copy, err = s.local.Acquire(g, s.snapshotOpener(s.ctx, new(atomic.Int64)))
+	b.localStore, err = s.local.Acquire(g, s.snapshotOpener(s.ctx, new(atomic.Int64)))
 	return b, err
 }
 
@@ -162,7 +162,7 @@ func (s *session) acquireStandbyCopy(g int) (_ *standbyReplica, err error) {
 func (s *session) catchUpStandbys(cl *consumer, followed map[int32]*standbyReplica) (all error) {
 	for g, b := range followed {
 		if b.err == nil && b.next >= b.end { // before the end, a later snapshot may still fill a gap
-			_, b.err = b.copy.Progress()
+			_, b.err = b.localStore.Progress()
 		}
 		if b.err == nil {
 			continue

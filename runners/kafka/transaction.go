@@ -24,9 +24,9 @@ import (
 
 const (
 	transactionTimeout = time.Minute
-	// partWaitTimeout is how long a transaction waits for a key group's commit batch. A batch that arrives later goes
+	// commitBatchWaitTimeout is how long a transaction waits for a key group's commit batch. A batch that arrives later goes
 	// into the next transaction.
-	partWaitTimeout = 100 * time.Millisecond
+	commitBatchWaitTimeout = 100 * time.Millisecond
 )
 
 // commitLoop commits transactions until the session ends.
@@ -41,30 +41,30 @@ func (s *session) commitLoop() error {
 		case <-s.commitNow:
 		}
 		timer.Reset(s.TransactionEvery)
-		s.requestKeyGroupParts()
+		s.requestCommitBatches()
 		if err := s.commit(); err != nil {
 			return err
 		}
 	}
 }
 
-// requestKeyGroupParts asks the key groups for their commit batches.
-func (s *session) requestKeyGroupParts() {
+// requestCommitBatches asks the key groups for their commit batches.
+func (s *session) requestCommitBatches() {
 	var units []*groupWorker
 	s.mu.Lock()
-	s.collectingParts = true
+	s.collectingBatches = true
 	for _, u := range s.workers {
-		if u.open && u.part == nil && !u.partRequested.Swap(true) { // do not wait again for a key group that has not answered the last request
+		if u.open && u.commitBatch == nil && !u.batchRequested.Swap(true) { // do not wait again for a key group that has not answered the last request
 			units = append(units, u)
 			u.wake.send()
 		}
 	}
 	s.mu.Unlock()
-	limit := time.NewTimer(partWaitTimeout)
+	limit := time.NewTimer(commitBatchWaitTimeout)
 	defer limit.Stop()
-	for slices.ContainsFunc(units, func(u *groupWorker) bool { return u.partRequested.Load() }) {
+	for slices.ContainsFunc(units, func(u *groupWorker) bool { return u.batchRequested.Load() }) {
 		select {
-		case <-s.partReady:
+		case <-s.commitBatchReady:
 		case <-limit.C:
 			return
 		case <-s.ctx.Done():
@@ -76,7 +76,7 @@ func (s *session) requestKeyGroupParts() {
 // A transaction holds the writes of one Kafka transaction.
 type transaction struct {
 	*session
-	parts           []*keyGroupWrites
+	commitBatches   []*keyGroupCommitBatch
 	arrivals        []int // newly opened key groups that have not been announced yet
 	snapshots       map[*groupWorker][]changelog.Record
 	offsets         map[int32]keyGroupPosition // by key group
@@ -109,7 +109,7 @@ func (s *session) commit() error {
 	if err := t.run(); err != nil {
 		return err
 	}
-	for _, p := range t.parts {
+	for _, p := range t.commitBatches {
 		s.logQuarantined(p.Quarantined)
 	}
 	s.flow.recordSent(t.lastBlock, t.bytes, time.Now())
@@ -123,14 +123,14 @@ func (s *session) commit() error {
 		}
 	}
 	for _, r := range t.changelogWrites {
-		if r.worker.committed = t.offsets[r.Partition]; r.worker.copy != nil {
+		if r.worker.committed = t.offsets[r.Partition]; r.worker.localStore != nil {
 			r.worker.unapplied = append(r.worker.unapplied, r.Record)
 			r.worker.hasUnapplied.Store(true)
 			r.worker.wake.send()
 		}
 	}
-	for _, p := range t.parts {
-		p.worker.partCommitted.Store(true)
+	for _, p := range t.commitBatches {
+		p.worker.batchCommitted.Store(true)
 		p.worker.wake.send()
 	}
 	for u, written := range t.snapshots {
@@ -141,7 +141,7 @@ func (s *session) commit() error {
 		}
 		x.records = nil
 		if x.written.send(); !x.hasMore {
-			u.snapshot, u.logBegin, u.snapshotStep = nil, x.first.Offset, x.Step
+			u.snapshot, u.logBegin, u.snapshotTransaction = nil, x.first.Offset, x.Step
 		}
 	}
 	return nil
@@ -171,18 +171,18 @@ func (s *session) buildTransaction() *transaction {
 	t := s.newTransaction()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.collectingParts = false
+	s.collectingBatches = false
 	for g := range s.KeyGroups {
 		u := s.workers[g]
 		if u != nil && u.isBeingReleased() && u.snapshot != nil && (len(u.snapshot.records) > maxSnapshotRecordsPerTransaction || u.snapshot.hasMore && !u.snapshot.stored) {
 			u.snapshot = nil // the snapshot would only delay the final transactions of the handover
 		}
-		if u == nil || u.part == nil && (u.snapshot == nil || u.snapshot.records == nil) {
+		if u == nil || u.commitBatch == nil && (u.snapshot == nil || u.snapshot.records == nil) {
 			continue
 		}
 		t.offsets[int32(g)] = u.committed
-		if p := u.part; p != nil {
-			t.parts, t.offsets[int32(g)], u.part = append(t.parts, p), keyGroupPosition{next: p.Next, step: p.Step}, nil
+		if p := u.commitBatch; p != nil {
+			t.commitBatches, t.offsets[int32(g)], u.commitBatch = append(t.commitBatches, p), keyGroupPosition{next: p.Next, step: p.Step}, nil
 			if p.Snapshot != nil {
 				u.snapshot = s.newSnapshot(p.Snapshot)
 			}
@@ -223,7 +223,7 @@ func (t *transaction) commit(ctx context.Context) error {
 	if err := ctx.Err(); err != nil {
 		return fmt.Errorf("committing a transaction: %w", err)
 	}
-	for _, p := range t.parts {
+	for _, p := range t.commitBatches {
 		if p.claim.Swap(true) {
 			return fmt.Errorf("key group %d has ended in the middle of a transaction", p.worker.index)
 		}
@@ -244,7 +244,7 @@ func (t *transaction) requestCommit() error {
 		}
 	})()
 	if err := t.producer.EndTransaction(ctx, kgo.TryCommit); err != nil {
-		for _, p := range t.parts {
+		for _, p := range t.commitBatches {
 			t.logQuarantineInDoubt(p.Quarantined)
 		}
 		return fmt.Errorf("committing a transaction: %w", err)
@@ -268,9 +268,9 @@ func (t *transaction) produceRecords(ctx context.Context) {
 		}
 		return r
 	}
-	var parts []*keygroup.Part
-	for _, p := range t.parts {
-		parts = append(parts, p.Part)
+	var parts []*keygroup.CommitBatch
+	for _, p := range t.commitBatches {
+		parts = append(parts, p.CommitBatch)
 		for _, r := range p.Log {
 			t.changelogWrites = append(t.changelogWrites, changelogWrite{put(state, p.worker.index, r.Key, r.Value), p.worker})
 		}

@@ -15,7 +15,7 @@ var workerDiagnosticKinds = slices.DeleteFunc(runners.DiagnosticKinds(), func(ki
 	return kind == runners.CheckpointsFail || kind == runners.UploadFails || kind == runners.CommitHangs || kind == runners.HotKeyFound
 })
 
-func (s sampleWriter) exportWorker(r runners.Report, l *splitSlots) {
+func (s sampleWriter) exportWorker(r runners.Report, l *splitSeriesLimiter) {
 	m := r.Member
 	s.exportDiagnostics(r.Findings, workerDiagnosticKinds)
 	s.add(quarantined, float64(r.SetAside))

@@ -31,7 +31,7 @@ import (
 // Per-attempt counters reset to zero after a restart, as Prometheus expects. Restarts, quarantined elements and
 // latencies accumulate across attempts.
 func Collector(report func() runners.Report) prometheus.Collector {
-	return collector{report, &splitSlots{}}
+	return collector{report, &splitSeriesLimiter{}}
 }
 
 // Handler serves the metrics of a job, the Go runtime and the process.
@@ -56,8 +56,8 @@ func Handler(report func() runners.Report) http.Handler {
 }
 
 type collector struct {
-	report func() runners.Report
-	slots  *splitSlots
+	report       func() runners.Report
+	splitLimiter *splitSeriesLimiter
 }
 
 // Describe implements [prometheus.Collector].
@@ -91,7 +91,7 @@ func (c collector) Collect(to chan<- prometheus.Metric) {
 	}
 	s.add(restarts, float64(r.Restart.Restarts))
 	if r.Member != nil {
-		s.exportWorker(r, c.slots)
+		s.exportWorker(r, c.splitLimiter)
 		return
 	}
 	for _, x := range r.Stages {
@@ -105,7 +105,7 @@ func (c collector) Collect(to chan<- prometheus.Metric) {
 		s.exportCommits(r)
 		s.exportSpilling(r.Checkpoints.Paging)
 		for _, x := range r.Sources {
-			s.exportSplits(x, c.slots, r.Now)
+			s.exportSplits(x, c.splitLimiter, r.Now)
 		}
 	}
 }

@@ -12,21 +12,21 @@ import (
 // of short-lived splits, so cardinality is limited over time and not just per scrape.
 
 const (
-	// At most maxSplitSlots splits of a source have their own series. Up to extraSilentSlots more are allowed for silent
+	// At most maxSplitsWithSeries splits of a source have their own series. Up to maxExtraSilentSplits more are allowed for silent
 	// splits (without recent elements, but holding back the watermark), so that alerts can name them.
-	maxSplitSlots, extraSilentSlots = 200, 50
-	// slotTTL is how long a split counts toward the series limit after it was last reported.
-	slotTTL = time.Hour
+	maxSplitsWithSeries, maxExtraSilentSplits = 200, 50
+	// splitSeriesTTL is how long a split counts toward the series limit after it was last reported.
+	splitSeriesTTL = time.Hour
 )
 
-// A splitSlots limits the number of splits that have their own series. It is safe for concurrent scrapes.
-type splitSlots struct {
+// A splitSeriesLimiter limits the number of splits that have their own series. It is safe for concurrent scrapes.
+type splitSeriesLimiter struct {
 	mu   sync.Mutex
 	seen map[string]map[string]time.Time // by source and split
 }
 
 // selectSplits returns the splits that get their own series. It admits new splits while the source is below its limit.
-func (l *splitSlots) selectSplits(source string, splits []runners.SplitReport, now time.Time) (listed []runners.SplitReport) {
+func (l *splitSeriesLimiter) selectSplits(source string, splits []runners.SplitReport, now time.Time) (listed []runners.SplitReport) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.seen == nil {
@@ -42,9 +42,9 @@ func (l *splitSlots) selectSplits(source string, splits []runners.SplitReport, n
 			seen[x.ID] = now
 		}
 	}
-	maps.DeleteFunc(seen, func(_ string, at time.Time) bool { return now.Sub(at) > slotTTL })
+	maps.DeleteFunc(seen, func(_ string, at time.Time) bool { return now.Sub(at) > splitSeriesTTL })
 	for _, x := range splits {
-		if _, has := seen[x.ID]; has || len(seen) < maxSplitSlots || x.Silent && len(seen) < maxSplitSlots+extraSilentSlots {
+		if _, has := seen[x.ID]; has || len(seen) < maxSplitsWithSeries || x.Silent && len(seen) < maxSplitsWithSeries+maxExtraSilentSplits {
 			seen[x.ID] = now
 			listed = append(listed, x)
 		}
@@ -73,7 +73,7 @@ func mergeDuplicateSplits(splits []runners.SplitReport) (list []runners.SplitRep
 }
 
 // exportSplitPositions exports progress metrics for the splits within the series limit, and returns those splits.
-func (s sampleWriter) exportSplitPositions(src runners.SourceReport, l *splitSlots, now time.Time) []runners.SplitReport {
+func (s sampleWriter) exportSplitPositions(src runners.SourceReport, l *splitSeriesLimiter, now time.Time) []runners.SplitReport {
 	splits := mergeDuplicateSplits(src.Splits)
 	listed := l.selectSplits(src.Name, splits, now)
 	for _, x := range listed {
@@ -87,7 +87,7 @@ func (s sampleWriter) exportSplitPositions(src runners.SourceReport, l *splitSlo
 	return listed
 }
 
-func (s sampleWriter) exportSplits(src runners.SourceReport, l *splitSlots, now time.Time) {
+func (s sampleWriter) exportSplits(src runners.SourceReport, l *splitSeriesLimiter, now time.Time) {
 	for _, x := range s.exportSplitPositions(src, l, now) {
 		s.addBool(splitSilent, x.Silent, src.Name, x.ID)
 		s.addTime(splitLast, x.Last, src.Name, x.ID)

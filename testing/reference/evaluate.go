@@ -210,7 +210,7 @@ func (k *keyState) windowFor(w model.Window, merging bool) *openWindow {
 		l.history = append(parts[0].history, k.newEvent(eventGrew, l))
 	default:
 		for _, p := range parts {
-			h.parts = append(h.parts, p.history)
+			h.preMergeHistories = append(h.preMergeHistories, p.history)
 		}
 		l.history = history{h}
 	}
@@ -231,7 +231,7 @@ func (k *keyState) evaluateWindow(l *openWindow) {
 		}
 	}
 	if !expired {
-		if k.isDisposable(l) {
+		if k.canDiscardWindow(l) {
 			k.closeWindow(l)
 		}
 		return
@@ -248,10 +248,10 @@ func (k *keyState) closeWindow(l *openWindow) {
 	k.open = slices.DeleteFunc(k.open, func(o *openWindow) bool { return o == l })
 }
 
-// isDisposable reports whether l is a global window that is indistinguishable from a new one: it is empty and has no
+// canDiscardWindow reports whether l is a global window that is indistinguishable from a new one: it is empty and has no
 // pane to retract. Its trigger must reset after each pane; it may have counted elements that canceled out, but must
 // not be waiting for a timer.
-func (k *keyState) isDisposable(l *openWindow) bool {
+func (k *keyState) canDiscardWindow(l *openWindow) bool {
 	_, renews := k.strategy.Trigger.(triggers.Repeatedly)
 	renews = renews && l.Window == model.GlobalWindow && k.strategy.Panes == model.Retracting && !k.mustFireUnchangedPane()
 	return len(l.history.paneContents(k.strategy.Panes)) == 0 && (k.isTableRow(l) || renews && len(l.history.unretractedPanes()) == 0 && (len(l.history.unemittedElements()) == 0 || !k.awaitsProcessingTime(l)))

@@ -12,14 +12,14 @@ type history []event
 
 // An event is an entry in a history, with the watermark and processing time at which it occurred.
 type event struct {
-	kind       eventKind
-	wm, now    model.Timestamp
-	end        model.Timestamp // end of the window
-	value      int             // for eventArrived: the element's value
-	at         model.Timestamp // for eventArrived: the element's timestamp
-	retraction bool            // for eventArrived: the element is a retraction
-	pane       Pane            // for eventEmitted: the pane
-	parts      []history       // for eventMerged: the pre-merge windows' histories
+	kind              eventKind
+	wm, now           model.Timestamp
+	end               model.Timestamp // end of the window
+	value             int             // for eventArrived: the element's value
+	at                model.Timestamp // for eventArrived: the element's timestamp
+	retraction        bool            // for eventArrived: the element is a retraction
+	pane              Pane            // for eventEmitted: the pane
+	preMergeHistories []history       // for eventMerged: the pre-merge windows' histories
 }
 
 type eventKind uint8
@@ -47,7 +47,7 @@ func (s history) paneContents(mode model.PaneMode) (values []int) {
 	for _, h := range s {
 		switch {
 		case h.kind == eventMerged:
-			for _, p := range h.parts {
+			for _, p := range h.preMergeHistories {
 				values = append(values, p.paneContents(mode)...)
 			}
 		case h.kind == eventArrived && h.retraction:
@@ -68,7 +68,7 @@ func (s history) unemittedElements() (list []event) {
 	for _, h := range s {
 		switch h.kind {
 		case eventMerged:
-			for _, p := range h.parts {
+			for _, p := range h.preMergeHistories {
 				list = append(list, p.unemittedElements()...)
 			}
 		case eventArrived:
@@ -85,7 +85,7 @@ func (s history) unretractedPanes() (list []Pane) {
 	for _, h := range s {
 		switch h.kind {
 		case eventMerged:
-			for _, p := range h.parts {
+			for _, p := range h.preMergeHistories {
 				list = append(list, p.unretractedPanes()...)
 			}
 		case eventEmitted:
@@ -104,7 +104,7 @@ func (s history) hasOnTimeElement() (yes bool) {
 	for i, h := range s {
 		switch h.kind {
 		case eventMerged:
-			for _, p := range h.parts {
+			for _, p := range h.preMergeHistories {
 				yes = yes || p.hasOnTimeElement() || h.isOnTime() && len(p.unemittedElements()) > 0
 			}
 		case eventGrew:

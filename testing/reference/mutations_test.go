@@ -14,7 +14,7 @@ const (
 	paned      = "internal/engine/triggerop.go"
 	panedMerge = "internal/engine/triggeropmerge.go"
 	panedTime  = "internal/engine/triggeroptime.go"
-	parts      = "internal/engine/windowparts.go"
+	parts      = "internal/engine/premergewindows.go"
 	retracting = "internal/engine/retracting.go"
 	task       = "internal/engine/task.go"
 	totals     = "internal/engine/slidingtotal.go"
@@ -31,7 +31,7 @@ var totalMutations = []mutation{
 	{"total: a key goes with its oldest slice", []change{{totals, "if t.refCounts[j]--; t.refCounts[j] == 0 {", "if t.refCounts[j]--; t.table.Has(j) {"}}},
 	{"total: a key that has left keeps its accumulator", []change{{totals, "			t.table.Remove(j)\n", ""}}},
 	{"total: a slice is taken out after it was dropped", []change{{byWindow, "g.total.afterWindowFired(g.slicesToDrop[w])", "g.total.afterWindowFired(nil)"}}},
-	{"total: a late element is only in its slice", []change{{byWindow, "g.total.addLateRow(s, i, row)", "_ = i"}}},
+	{"total: a late element is only in its slice", []change{{byWindow, "g.total.addLateRecord(s, i, row)", "_ = i"}}},
 	{"total: a late key is not counted", []change{{totals, "if int(i) == len(s.entries) {", "if false {"}}},
 	{"total: late panes share its accumulators", []change{{totals, "if t.copies == nil {", "if true {"}}},
 	{"total: a key fires once for each slice", []change{{totals, "			seen[j/64] |= bit\n", ""}}},
@@ -54,14 +54,14 @@ var blockMutations = []mutation{
 
 // partMutations are bugs in the splitting of sessions, which TestRetractionsEndAsBatch must detect.
 var partMutations = []mutation{
-	{"a session keeps its bounds when elements are taken back", []change{{parts, "	p.boundsExceedParts = true\n", ""}}},
+	{"a session keeps its bounds when elements are taken back", []change{{parts, "	p.boundsNeedShrinking = true\n", ""}}},
 	{"a session holds together over a gap", []change{{parts, "last >= 0 && w.Start < spans[last].End", "last >= 0"}}},
 	{"a session that comes apart forgets what it said", []change{{parts, "\t\t\to.emitted = append(o.emitted, s)\n", ""}}},
 	{"the parts of a session take back each other's panes", []change{{parts, "\t\t\tif containsWindow(span, s.meta.Window) {\n", "			if j == 0 && len(spans) > 1 {\n"}}},
 	{"a session that comes apart has all its elements in each part", []change{{parts, "	g.accs.Start(n.acc)\n", ""}}},
-	{"a session forgets its parts when it joins another", []change{{panedMerge, "\tg.windows.mergeParts(n, o)\n", ""}}},
+	{"a session forgets its parts when it joins another", []change{{panedMerge, "\tg.windows.movePreMergeWindows(n, o)\n", ""}}},
 	{"a session without elements keeps its bounds for those to come", []change{{parts,
-		"!p.boundsExceedParts || len(p.list) == 0 {\n", "!p.boundsExceedParts || len(p.list) == 0 {\n		p.boundsExceedParts = false\n"}}},
+		"!p.boundsNeedShrinking || len(p.list) == 0 {\n", "!p.boundsNeedShrinking || len(p.list) == 0 {\n		p.boundsNeedShrinking = false\n"}}},
 	{"a session that was saved does not come apart", []change{{"internal/engine/saved.go", "	if o.parts != nil {\n", "	if o.parts != nil && o.netCount == 0 {\n"}}},
 	{"a session that shrinks loses its wakeups", []change{{parts, "	o.eventWakeup, o.processingWakeup = never, never\n", ""}}},
 }
@@ -72,7 +72,7 @@ var mutations = []mutation{
 	// Bugs in messages between tasks.
 	{"the watermark overtakes the batch that it comes with", []change{{task,
 		"	if m.Batch != nil {\n		if !midway",
-		"	if m.Watermark > model.MinTimestamp {\n		t.advancePort(t.in.advance(m.Channel, m.Watermark))\n	}\n	if m.Batch != nil {\n		if !midway"}}},
+		"	if m.Watermark > model.MinTimestamp {\n		t.advancePortWatermark(t.in.advance(m.Channel, m.Watermark))\n	}\n	if m.Batch != nil {\n		if !midway"}}},
 	{"a watermark goes without the batch that is not full yet", []change{{exchange,
 		"	for task := range l.tasks {\n		l.send(task, watermark, false)",
 		"	for task := range l.tasks {\n		l.sendMessage(task, Message{Watermark: watermark})"}}},
@@ -83,7 +83,7 @@ var mutations = []mutation{
 		"	task = (task + len(o.writer.task.outbox)) % o.writer.tasks\n	b := o.batches[task]\n	if b == nil || len(b.Rows) == cap(b.Rows) {"}}},
 	{"a full batch is not sent", []change{{exchange,
 		"		l.send(task, model.MinTimestamp, false)\n		return false\n", "		return false\n"}}},
-	{"a result is emitted between a retraction and what replaces it", []change{{edge, "if update {\n\t\t\t\tg.afterUpdateElement(k)", "if false {\n\t\t\t\tg.afterUpdateElement(k)"}}},
+	{"a result is emitted between a retraction and what replaces it", []change{{edge, "if update {\n\t\t\t\tg.afterAtomicUpdateElement(k)", "if false {\n\t\t\t\tg.afterAtomicUpdateElement(k)"}}},
 	{"an update is cut where a batch is full", []change{{exchange, "limit = 2 * n", "limit = l.batchLimit()"}}},
 	{"a retraction counts as an element", []change{{"internal/engine/unliftedsender.go", "n = -1", "n = 1"}}},
 
@@ -179,7 +179,7 @@ var mutations = []mutation{
 	{"keys that are not in memory do not hold the watermark", []change{{holds,
 		"return min(g.queuedHold(), g.keys.NextDue(backend.Held))", "return g.queuedHold()"}}},
 	{"a key that changed is evicted without being written", []change{{evict,
-		"	if p.marks[i]&^savedMark != 0 {\n", "	if p.marks[i]&^savedMark != 0 && p.marks[i]&savedMark == 0 {\n"}}},
+		"	if p.marks[i]&^entrySavedBit != 0 {\n", "	if p.marks[i]&^entrySavedBit != 0 && p.marks[i]&entrySavedBit == 0 {\n"}}},
 	{"what a key was due at stays in the index", []change{{"internal/state/backend/dueindex.go",
 		"\t\tif was[what] < Never {\n\t\t\ts := p.appendDueIndexKey(c, what, was[what], group, key)\n\t\t\tc.deletes = append(c.deletes, s)\n\t\t}\n", ""}}},
 	{"a key that was deleted is read again", []change{{"internal/state/backend/spill.go",
@@ -226,7 +226,7 @@ var mutations = []mutation{
 	{"of merged windows, the one that is furthest on counts", []change{{composite,
 		"		if !was[0].Finished {\n			s.Reset()\n		}\n", "		if !was[0].Finished && cell.Count > max(from[0].Count, 1) {\n			return\n		}\n"}}},
 	{"a composite that finished by the end of a window stays so in one that grows", []change{{joining,
-		"was.At&byEnd != 0 && c.Watermark < c.Window.End {", "false {"}}},
+		"was.At&finishedByWindowEnd != 0 && c.Watermark < c.Window.End {", "false {"}}},
 	{"a composite that finished before the end of a window goes on in one that grows", []change{{joining,
 		"	if !c.FiresBeforeEnd() {", "	{"}}},
 	{"a part whose turn is over has it no more in a window that grows", []change{{composite,

@@ -39,7 +39,7 @@ func isTriggerReady(t model.Trigger, s history, h event) bool {
 		}
 		return !past && !h.isOnTime() || part != nil && isTriggerReady(part, active, h)
 	case triggers.AfterEach:
-		turn, own := sequenceState(t, s)
+		turn, own := afterEachState(t, s)
 		return turn < len(t) && isTriggerReady(t[turn], own[turn], h)
 	case triggers.AfterAll, triggers.AfterAny, triggers.OrFinally:
 		own, yes, _ := compositeState(t, s)
@@ -64,7 +64,7 @@ func triggerFinishState(t model.Trigger, s history) (yes, byEnd bool) {
 		past, _ := watermarkTriggerPhase(t, s)
 		return past && t.Late == nil, true
 	case triggers.AfterEach:
-		turn, own := sequenceState(t, s)
+		turn, own := afterEachState(t, s)
 		for i := range turn {
 			_, by := triggerFinishState(t[i], own[i])
 			byEnd = byEnd || by
@@ -77,8 +77,8 @@ func triggerFinishState(t model.Trigger, s history) (yes, byEnd bool) {
 	for _, h := range s {
 		switch h.kind {
 		case eventMerged:
-			yes = len(h.parts) > 0
-			for _, p := range h.parts {
+			yes = len(h.preMergeHistories) > 0
+			for _, p := range h.preMergeHistories {
 				yes = yes && isTriggerFinished(t, p)
 			}
 		case eventFired:
@@ -150,7 +150,7 @@ func compositeState(t model.Trigger, s history) (own []history, yes, byEnd bool)
 // finished at the end of the window, because the new window may still grow.
 func compositeAfterMerge(t model.Trigger, h event) (own []history, yes, byEnd bool) {
 	var going, ended [][]history
-	for _, p := range h.parts {
+	for _, p := range h.preMergeHistories {
 		switch was, over, by := compositeState(t, p); {
 		case !over || by && h.isOnTime():
 			going = append(going, was)
@@ -158,14 +158,14 @@ func compositeAfterMerge(t model.Trigger, h event) (own []history, yes, byEnd bo
 			ended = append(ended, was)
 		}
 	}
-	if yes = len(h.parts) > 0 && going == nil; yes {
+	if yes = len(h.preMergeHistories) > 0 && going == nil; yes {
 		going, byEnd = ended, ended != nil
 	}
 	for i := range subtriggers(t) {
 		all := h
-		all.parts = nil
+		all.preMergeHistories = nil
 		for _, was := range going {
-			all.parts = append(all.parts, was[i])
+			all.preMergeHistories = append(all.preMergeHistories, was[i])
 		}
 		own = append(own, history{all})
 	}
@@ -201,21 +201,21 @@ func compositeAfterFiring(t model.Trigger, own []history, h event) (left []histo
 
 // withoutFinishedWindows returns history s without the pre-merge windows in which the leaf trigger t had finished.
 func withoutFinishedWindows(t model.Trigger, s history) history {
-	return mapMergedHistories(s, func(p history) (history, bool) { return withoutFinishedWindows(t, p), !isTriggerFinished(t, p) })
+	return mapPreMergeHistories(s, func(p history) (history, bool) { return withoutFinishedWindows(t, p), !isTriggerFinished(t, p) })
 }
 
-// mapMergedHistories returns s with f applied to the history of each pre-merge window. It omits the windows for which f
+// mapPreMergeHistories returns s with f applied to the history of each pre-merge window. It omits the windows for which f
 // returns false.
-func mapMergedHistories(s history, f func(history) (history, bool)) (out history) {
+func mapPreMergeHistories(s history, f func(history) (history, bool)) (out history) {
 	for _, h := range s {
 		if h.kind == eventMerged {
 			var parts []history
-			for _, p := range h.parts {
+			for _, p := range h.preMergeHistories {
 				if q, keep := f(p); keep {
 					parts = append(parts, q)
 				}
 			}
-			h.parts = parts
+			h.preMergeHistories = parts
 		}
 		out = append(out, h)
 	}
@@ -227,7 +227,7 @@ func countedArrivals(t model.Trigger, s history) (list []event) {
 	for _, h := range withoutFinishedWindows(t, s) {
 		switch h.kind {
 		case eventMerged:
-			for _, p := range h.parts {
+			for _, p := range h.preMergeHistories {
 				list = append(list, countedArrivals(t, p)...)
 			}
 		case eventArrived:
@@ -252,7 +252,7 @@ func firingDeadline(t model.Trigger, now model.Timestamp) model.Timestamp {
 
 // eventsSinceReset returns the events since t was last reset. The trigger is reset whenever it finishes.
 func eventsSinceReset(t model.Trigger, s history) (out history) {
-	for _, h := range mapMergedHistories(s, func(p history) (history, bool) { return eventsSinceReset(t, p), true }) {
+	for _, h := range mapPreMergeHistories(s, func(p history) (history, bool) { return eventsSinceReset(t, p), true }) {
 		out = append(out, h)
 		if h.kind == eventFired && wasFinalFiring(t, out) {
 			out = nil
@@ -268,7 +268,7 @@ func watermarkTriggerPhase(t triggers.AfterWatermark, s history) (past bool, act
 		switch {
 		case h.kind == eventMerged:
 			var early, late []history
-			for _, p := range h.parts {
+			for _, p := range h.preMergeHistories {
 				if past, own := watermarkTriggerPhase(t, p); past {
 					late = append(late, own)
 				} else {
@@ -276,8 +276,8 @@ func watermarkTriggerPhase(t triggers.AfterWatermark, s history) (past bool, act
 				}
 			}
 			past = len(late) > 0 && !h.isOnTime()
-			if h.parts = early; past {
-				h.parts = late
+			if h.preMergeHistories = early; past {
+				h.preMergeHistories = late
 			}
 			active = append(active, h)
 		case h.kind == eventGrew && past && h.isOnTime(): // the window now ends after the watermark, so t is early again
@@ -299,15 +299,15 @@ func watermarkTriggerPhase(t triggers.AfterWatermark, s history) (past bool, act
 	return past, active
 }
 
-// sequenceState returns the index of t's active subtrigger, and the histories of that subtrigger and its
+// afterEachState returns the index of t's active subtrigger, and the histories of that subtrigger and its
 // predecessors. After a merge, the lowest index applies. After a window grows, an earlier subtrigger that is no
 // longer finished becomes active again.
-func sequenceState(t triggers.AfterEach, s history) (turn int, own []history) {
+func afterEachState(t triggers.AfterEach, s history) (turn int, own []history) {
 	own = []history{nil}
 	for _, h := range s {
 		switch {
-		case h.kind == eventMerged && len(h.parts) > 0:
-			turn, own = sequenceAfterMerge(t, h)
+		case h.kind == eventMerged && len(h.preMergeHistories) > 0:
+			turn, own = afterEachStateAfterMerge(t, h)
 		case h.kind == eventMerged || h.kind == eventGrew:
 			for i := range own {
 				own[i] = append(own[i], h)
@@ -332,12 +332,12 @@ func sequenceState(t triggers.AfterEach, s history) (turn int, own []history) {
 	return turn, own
 }
 
-// sequenceAfterMerge returns the sequenceState after the merge event h.
-func sequenceAfterMerge(t triggers.AfterEach, h event) (turn int, own []history) {
+// afterEachStateAfterMerge returns the afterEachState after the merge event h.
+func afterEachStateAfterMerge(t triggers.AfterEach, h event) (turn int, own []history) {
 	for i := range t {
 		var past, back []history
-		for _, p := range h.parts {
-			at, stories := sequenceState(t, p)
+		for _, p := range h.preMergeHistories {
+			at, stories := afterEachState(t, p)
 			if i >= len(stories) {
 				continue
 			}
@@ -347,8 +347,8 @@ func sequenceAfterMerge(t triggers.AfterEach, h event) (turn int, own []history)
 			}
 		}
 		all := h
-		if all.parts = past; len(back) > 0 {
-			all.parts = back
+		if all.preMergeHistories = past; len(back) > 0 {
+			all.preMergeHistories = back
 		}
 		if own = append(own, history{all}); len(back) > 0 {
 			return i, own
@@ -379,7 +379,7 @@ func processingTimers(t model.Trigger, s history, h event) (at []model.Timestamp
 			return processingTimers(t.Early, active, h)
 		}
 	case triggers.AfterEach:
-		if turn, own := sequenceState(t, s); turn < len(t) {
+		if turn, own := afterEachState(t, s); turn < len(t) {
 			return processingTimers(t[turn], own[turn], h)
 		}
 	}

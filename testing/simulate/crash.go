@@ -9,23 +9,23 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// afterCrash returns the file system as it would be after a crash. Synced changes survive, and each unsynced change
+// storageAfterCrash returns the file system as it would be after a crash. Synced changes survive, and each unsynced change
 // survives with a probability of keep percent. A change is an added or removed directory entry, or data written to a
 // file, of which only a prefix may survive. A renamed file keeps at least one of its names.
 //
 // [vfs.MemFS.CrashClone] is similar, but its random choices depend on map iteration order.
-func afterCrash(from persistentStorage, keep int, rng *rand.Rand) persistentStorage {
+func storageAfterCrash(from persistentStorage, keep int, rng *rand.Rand) persistentStorage {
 	left := persistentStorageOf(from.mem.CrashClone(vfs.CrashCloneCfg{}))
 	if keep > 0 {
-		m := crashMerger{current: from, surviving: left.mem, keepPercent: keep, rng: rng}
+		m := unsyncedChangeApplier{current: from, surviving: left.mem, keepPercent: keep, rng: rng}
 		m.mergeDir("/")
 		m.applyRemovals()
 	}
 	return left
 }
 
-// A crashMerger applies a random subset of a file system's unsynced changes to its synced state.
-type crashMerger struct {
+// A unsyncedChangeApplier applies a random subset of a file system's unsynced changes to its synced state.
+type unsyncedChangeApplier struct {
 	current     persistentStorage
 	surviving   *vfs.MemFS
 	keepPercent int
@@ -33,10 +33,10 @@ type crashMerger struct {
 	removed     []string // paths whose removal was not synced
 }
 
-func (m *crashMerger) keepsChange() bool { return m.rng.IntN(100) < m.keepPercent }
+func (m *unsyncedChangeApplier) changeSurvivesCrash() bool { return m.rng.IntN(100) < m.keepPercent }
 
 // mergeDir merges the directory at path, which exists in both file systems.
-func (m *crashMerger) mergeDir(path string) {
+func (m *unsyncedChangeApplier) mergeDir(path string) {
 	if path+"/" == pebbleDir {
 		return
 	}
@@ -48,12 +48,12 @@ func (m *crashMerger) mergeDir(path string) {
 			m.removed = append(m.removed, at)
 		case !slices.Contains(left, name):
 			// Any entry of a directory that was never synced may be lost.
-			if m.keepsChange() || slices.Contains(m.current.names[path], name) {
+			if m.changeSurvivesCrash() || slices.Contains(m.current.names[path], name) {
 				m.addUnsyncedEntry(at)
 			}
 		case isDir(m.current.mem, at):
 			m.mergeDir(at)
-		case m.keepsChange():
+		case m.changeSurvivesCrash():
 			m.copyFilePrefix(at)
 		}
 	}
@@ -61,7 +61,7 @@ func (m *crashMerger) mergeDir(path string) {
 }
 
 // addUnsyncedEntry adds a file or directory whose directory entry was not synced.
-func (m *crashMerger) addUnsyncedEntry(path string) {
+func (m *unsyncedChangeApplier) addUnsyncedEntry(path string) {
 	if isDir(m.current.mem, path) {
 		must(m.surviving.MkdirAll(path, 0o755))
 		m.mergeDir(path)
@@ -71,14 +71,14 @@ func (m *crashMerger) addUnsyncedEntry(path string) {
 }
 
 // copyFilePrefix copies a prefix of a file that includes all synced data.
-func (m *crashMerger) copyFilePrefix(path string) {
+func (m *unsyncedChangeApplier) copyFilePrefix(path string) {
 	now := readFile(m.current.mem, path)
 	synced := len(now)
 	if f, ok := m.current.files[path]; ok {
 		synced = f.synced
 	}
 	switch {
-	case !m.keepsChange():
+	case !m.changeSurvivesCrash():
 		now = now[:synced]
 	case m.rng.IntN(3) == 0:
 		now = now[:synced+m.rng.IntN(len(now)-synced+1)]
@@ -87,7 +87,7 @@ func (m *crashMerger) copyFilePrefix(path string) {
 }
 
 // applyRemovals applies a random subset of the unsynced removals.
-func (m *crashMerger) applyRemovals() {
+func (m *unsyncedChangeApplier) applyRemovals() {
 	for _, path := range m.removed {
 		to, moved := path, false
 		for next, ok := m.current.moves[to]; ok && next != path; next, ok = m.current.moves[to] {
@@ -98,7 +98,7 @@ func (m *crashMerger) applyRemovals() {
 				continue
 			}
 		}
-		if m.keepsChange() {
+		if m.changeSurvivesCrash() {
 			must(m.surviving.RemoveAll(path))
 			syncPath(m.surviving, m.surviving.PathDir(path))
 		}

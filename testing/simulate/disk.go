@@ -125,7 +125,7 @@ func (d *simulatedDisk) afterOperation() {
 // percent.
 func (d *simulatedDisk) crash(keep, seed int) {
 	d.dead = true
-	d.surviving = afterCrash(d.persistentStorage, keep, rand.New(rand.NewPCG(uint64(seed), 1)))
+	d.surviving = storageAfterCrash(d.persistentStorage, keep, rand.New(rand.NewPCG(uint64(seed), 1)))
 }
 
 // kill terminates the process without losing unsynced changes.

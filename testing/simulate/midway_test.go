@@ -163,10 +163,10 @@ func (d flusher) OnWindowExpiration(ctx context.Context, f *transforms.Firing[in
 var midwayMutations = []mutant.Bug{
 	bug("a checkpoint does not say that a step is half done", finishes, "		if p.PartialAdvance != nil {\n", "		if false {\n"),
 	bug("a task that has yielded sends its watermark", "internal/engine/task.go", "	if t.pause.paused || t.yieldState.yielded {\n", "	if t.pause.paused {\n"),
-	bug("elements meet keys that are half way", catchUps, "if known && !c.advanceKey(k, backend.EventTime, target) {", "if false {"),
-	bug("elements come before timers that are due", catchUps, "known && !c.advanceKey(k, backend.ProcessingTime, c.op.task.now) {", "false {"),
-	bug("a restored window fires again for all key groups", midways, "		g.setGroupWatermarks(groups...)\n", "		_ = g\n"),
-	bug("a window fires again for all key groups after a barrier", byWindowMidway, "		g.setGroupWatermarks(m)\n", ""),
-	bug("a late pane comes before the one that is on time", "internal/engine/alignedwindowop.go", " || g.isPendingForKey(w, row):", ":"),
+	bug("elements meet keys that are half way", catchUps, "if known && !c.fireDueWorkForKey(k, backend.EventTime, target) {", "if false {"),
+	bug("elements come before timers that are due", catchUps, "known && !c.fireDueWorkForKey(k, backend.ProcessingTime, c.op.task.now) {", "false {"),
+	bug("a restored window fires again for all key groups", midways, "		g.setKeyGroupWatermarks(groups...)\n", "		_ = g\n"),
+	bug("a window fires again for all key groups after a barrier", byWindowMidway, "		g.setKeyGroupWatermarks(m)\n", ""),
+	bug("a late pane comes before the one that is on time", "internal/engine/alignedwindowop.go", " || g.isUnfiredForKey(w, row):", ":"),
 	bug("a window yields within a key group", walks, "k.nextGroup(), k.nextGroup() > k.group", "k.nextGroup(), true"),
 }

@@ -35,7 +35,7 @@ const (
 	byWindows  = "internal/state/backend/spillwindows.go"
 	tenants    = "internal/state/backend/sharedpages.go"
 	lists      = "internal/state/backend/lists.go"
-	parts      = "internal/state/backend/parts.go"
+	parts      = "internal/state/backend/valuechunks.go"
 	walks      = "internal/state/backend/windowmerger.go"
 	rooms      = "internal/state/backend/budget.go"
 
@@ -66,10 +66,10 @@ func likeliest(bug string) string {
 var publishedMutations = []mutant.Bug{
 	bug("a row that is taken back keeps its rank", ordered, "\t\tc.deletes = append(c.deletes, s)\n", "		_ = s\n"),
 	bug("a restored table forgets its rows on the disk", ordered, "p.order.counts, p.mayHaveSpilled = found, true", "p.order.counts, p.mayHaveSpilled = found, false"),
-	bug("rows that were saved before the first one left get no rank", ordered, "p.addKeyCount(p.hash(i), 1); p.marks[i]&savedMark != 0 {", "p.addKeyCount(p.hash(i), 1); false {"),
+	bug("rows that were saved before the first one left get no rank", ordered, "p.addKeyCount(p.hash(i), 1); p.entryEpochs[i]&entrySavedBit != 0 {", "p.addKeyCount(p.hash(i), 1); false {"),
 	bug("a query finds a deleted row on the disk", ordered, "err != nil || t.spill.isDeleted(hash, b[head:])", "err != nil || false && t.spill.isDeleted(hash, b[head:])"),
 	bug("rows that a restart leaves on the disk get no rank", ordered, "		p.putSortIndexEntry(l.ranks, hash, p.Keys.scratch())\n", ""),
-	bug("a row is compressed without its rank", compresses, "	if p.order != nil && p.marks[i]&savedMark == 0 {", "	if false {"),
+	bug("a row is compressed without its rank", compresses, "	if p.order != nil && p.marks[i]&entrySavedBit == 0 {", "	if false {"),
 	bug("a row that is taken back is still counted", ordered, "\tif p.addKeyCount(p.hash(i), -1); p.hasSortIndex()", "\tif p.hasSortIndex()"),
 	bug("a range has a row from memory and from the disk", "internal/engine/queryable.go", "if _, here := s.find(key); !here {", "if _, here := s.find(key); !here || true {"),
 }
@@ -121,7 +121,7 @@ var commonMutations = []mutant.Bug{
 
 	// Bugs in cells.
 	bug("what changes while it is saved is saved as it became", tables,
-		"\t\tt.saveEntry(i)\n\t\tt.marks[i] = t.state.currentMark", "\t\tt.marks[i] = t.state.currentMark"),
+		"\t\tt.saveEntry(i)\n\t\tt.entryEpochs[i] = t.state.currentEntryEpoch", "\t\tt.entryEpochs[i] = t.state.currentEntryEpoch"),
 	bug("keys that are let go of stay in the checkpoint", tables,
 		"\t\tnext.deletes = append(next.deletes, s)\n", ""),
 	bug("a window that is let go of before it is saved is not", windows,
@@ -156,9 +156,9 @@ var commonMutations = []mutant.Bug{
 		"d.takingStore != nil && changes && !d.commitPending {", "d.takingStore != nil && changes {"),
 	bug("a checkpoint lacks the cells that only the logs have", commits,
 		"	if err := s.flushSpillBuffer(); err != nil {\n		return nil, err\n	}\n", "	s.spill.markClean()\n"),
-	bug("what has changed leaves memory unwritten", evicts, "	if p.marks[i]&^savedMark != 0 {\n", "	if p.marks[i] == 0 {\n"),
+	bug("what has changed leaves memory unwritten", evicts, "	if p.marks[i]&^entrySavedBit != 0 {\n", "	if p.marks[i] == 0 {\n"),
 	bug("keys that are not in memory are due at the times of before", evicts, "	p.reindex(i, c)\n", ""),
-	bug("a compressed entry that has changed leaves memory unwritten", compresses, "\tif r.epoch()&^savedMark != 0 {\n", "\tif r.epoch() == 0 {\n"),
+	bug("a compressed entry that has changed leaves memory unwritten", compresses, "\tif r.epoch()&^entrySavedBit != 0 {\n", "\tif r.epoch() == 0 {\n"),
 	bug("a checkpoint lacks the compressed entries", "internal/state/backend/frozenwriter.go", "if !p.isEmpty() {", "if false {"),
 }
 
@@ -168,7 +168,7 @@ var sideMutations = []mutant.Bug{
 	bug("a side input is not kept for other tasks", "internal/state/backend/shared.go", "	return others\n", "	return max(others, model.MaxTimestamp)\n"),
 	bug("a task does not tell for which side window it waits", "internal/engine/sideshared.go", "		end = min(end, t.earliestAwaitedEnd-1)\n", ""),
 	bug("a deleted key of a side input stays in the checkpoint", "internal/state/backend/shared.go", "\t\tto.deletes = append(to.deletes, byteSpan{start, len(to.bytes)})\n", "		_ = start\n"),
-	bug("a key of a side input leaves memory before its checkpoint is durable", "internal/state/backend/sharedspill.go", "\tif e.stamp&^savedStamp > d.lastCommittedEpoch() || s.Single", "	if e.stamp&^savedStamp == d.currentEpoch() || s.Single"),
+	bug("a key of a side input leaves memory before its checkpoint is durable", "internal/state/backend/sharedspill.go", "\tif e.stamp&^epochSavedBit > d.lastCommittedEpoch() || s.Single", "	if e.stamp&^epochSavedBit == d.currentEpoch() || s.Single"),
 	bug("a deleted key of a side input comes back from the disk", "internal/state/backend/sharedspill.go", "	return c.deleted[string(key)]\n", "	return false\n"),
 	bug("a key of a side input changes without being read", "internal/state/backend/sharedspill.go", "	if c.loading {\n		return false\n", "	if c.stored {\n		return false\n"),
 	bug("keys of a side input keep their old encoding", "internal/state/backend/sharedload.go", "\tkept := c != nil && l.layout == t.shared.layout\n", "	kept := c != nil\n"),
@@ -182,26 +182,26 @@ var journalMutations = []mutant.Bug{
 
 // Bugs in windows that leave memory.
 var windowMutations = []mutant.Bug{
-	bug("a part is not counted", parts, "		t.setParts(i, n+1)\n", "		t.setParts(i, n)\n"),
+	bug("a part is not counted", parts, "		t.setValueChunkCount(i, n+1)\n", "		t.setValueChunkCount(i, n)\n"),
 	bug("a value that has become a part stays in its entry, too", parts, "		t.Values.(AccumulatorSlab).Start(i)\n", ""),
-	bug("an entry that comes back forgets its parts", byWindows, "	t.setParts(i, parts)\n", "	_ = parts\n"),
+	bug("an entry that comes back forgets its parts", byWindows, "	t.setValueChunkCount(i, parts)\n", "	_ = parts\n"),
 	bug("a walk prefers the value on the disk to that in memory", walks,
 		"		if in.disk.at++; !here {\n", "		if in.disk.at++; here {\n			in.memory.at++\n			here = false\n		}\n		{\n"),
 	bug("a table that has evicted is taken for whole", byWindows, "	t.setHasSpilledEntries(true)\n", ""),
 	bug("a restored table has an empty filter", warms, "\t\t\tt.evictedFilter.disabled = true\n", ""),
 	bug("a checkpoint lacks the compressed entries of slices", "internal/state/backend/store.go", "d.budget.frozenWriter.freeze(d, &d.budget.pages)", "_ = d"),
-	bug("a compressed entry of a slice leaves memory unwritten", tenants, "\tif rec.epoch()&^savedMark != 0 {", "	if false {"),
+	bug("a compressed entry of a slice leaves memory unwritten", tenants, "\tif rec.epoch()&^entrySavedBit != 0 {", "	if false {"),
 	bug("a table evicts while it is walked", rooms, "if !t.beingMerged && t.Len() > 0 {", "if t.Len() > 0 {"),
 	bug("windows leave memory while a checkpoint is under way", rooms, "r.raisedThreshold) || d.commitPending:", "r.raisedThreshold):"),
-	bug("values become parts while a checkpoint is under way", rooms, "if !d.commitPending && !r.walking {", "if !r.walking {"),
+	bug("values become parts while a checkpoint is under way", rooms, "if !d.commitPending && !r.mergeInProgress {", "if !r.mergeInProgress {"),
 	bug("a window is read only as far as the first read ahead", warms,
 		"			r.from = append(bytes.Clone(key), 0)\n", "			_ = bytes.Clone(key)\n"),
 	bug("JoinWithin looks only at keys in memory", "internal/engine/intervaljoin.go", "if !found && t.HasSpilledKeys() {", "if false {"),
 	bug("JoinWithin does not look at parts", "internal/engine/intervaljoin.go", "earlier != nil {", "earlier != nil && false {"),
-	bug("a look at a list passes over its chunks", lists, "\tif t.chunksOf(i) != nil {\n\t\tt.state.fail", "\tif false {\n\t\tt.state.fail"),
+	bug("a look at a list passes over its chunks", lists, "\tif t.inlineChunksOf(i) != nil {\n\t\tt.state.fail", "\tif false {\n\t\tt.state.fail"),
 	bug("a list that has become a part is not saved again", parts, "			t.MarkDirty(i)\n", ""),
-	bug("chunks that have become a part stay in their entry, too", parts, "\t\t\tt.clearChunks(i)\n", ""),
-	bug("another key gets the copy of an evicted one", byWindows, "\t\tt.removePartsCache(i)\n", ""),
+	bug("chunks that have become a part stay in their entry, too", parts, "\t\t\tt.clearInlineChunks(i)\n", ""),
+	bug("another key gets the copy of an evicted one", byWindows, "\t\tt.removeValueChunkCache(i)\n", ""),
 	bug("a key that goes into a segment keeps its own value, too", segments, "\t\tt.deleteStoredValue(n - 1)\n", ""),
 	bug("the values of a key come from the newest segment on", compacts, "cmp.Compare(a.number, b.number)", "cmp.Compare(b.number, a.number)"),
 	bug("merged segments stay in their list", compacts, "	w.finish(list[:from])\n", "	w.finish(list[:from+1])\n"),

@@ -82,7 +82,7 @@ func Isolate(t testing.TB, p *model.Pipeline, transform, key string) *Isolated {
 // Add processes an element.
 func (s *Isolated) Add(e Traced) {
 	s.t.Helper()
-	s.beginStep("Add(%v)", e)
+	s.resetForJob("Add(%v)", e)
 	s.add(e)
 }
 
@@ -90,7 +90,7 @@ func (s *Isolated) Add(e Traced) {
 // atomically. The argument at is the update's event time.
 func (s *Isolated) Update(at string, elements ...Traced) {
 	s.t.Helper()
-	s.beginStep("Update(%q, %v)", at, elements)
+	s.resetForJob("Update(%q, %v)", at, elements)
 	s.run.BeginUpdate(s.parseTime(at))
 	for _, e := range elements {
 		s.add(e)
@@ -101,14 +101,14 @@ func (s *Isolated) Update(at string, elements ...Traced) {
 // Watermark advances the input watermark. The end of the input is "+inf".
 func (s *Isolated) Watermark(to string) {
 	s.t.Helper()
-	s.beginStep("Watermark(%q)", to)
+	s.resetForJob("Watermark(%q)", to)
 	s.failOnError(s.run.AdvanceWatermark(s.advanceClock(&s.watermark, to)))
 }
 
 // Clock advances processing time.
 func (s *Isolated) Clock(to string) {
 	s.t.Helper()
-	s.beginStep("Clock(%q)", to)
+	s.resetForJob("Clock(%q)", to)
 	s.failOnError(s.run.AdvanceProcessingTime(s.advanceClock(&s.now, to)))
 }
 
@@ -130,8 +130,8 @@ func sortedLines(panes []Traced) string {
 	return cmp.Or(strings.Join(lines, "\n\t"), "none")
 }
 
-// beginStep starts a step. All panes of the previous step must have been checked with Want.
-func (s *Isolated) beginStep(format string, args ...any) {
+// resetForJob starts a step. All panes of the previous step must have been checked with Want.
+func (s *Isolated) resetForJob(format string, args ...any) {
 	s.t.Helper()
 	s.Want()
 	s.step = fmt.Sprintf(format, args...)

@@ -16,8 +16,8 @@ const processingStart model.Timestamp = 0
 // A playback interleaves the scripts of a pipeline and tracks their progress. The next step is derived from the
 // positions of the inputs, so a reader can be reopened at any position.
 type playback struct {
-	scripts []*Script     // in the order of their End calls
-	tracks  []*inputTrack // the inputs of these scripts
+	scripts []*Script      // in the order of their End calls
+	tracks  []*scriptInput // the inputs of these scripts
 
 	mu        sync.Mutex
 	step      int    // the current or latest step; 0 before the first
@@ -111,7 +111,7 @@ func (p *playback) start(waits bool, over func()) {
 const stepDelay = time.Nanosecond
 
 // seek records that a reader of input t resumes after the first n script events.
-func (p *playback) seek(t *inputTrack, n int) {
+func (p *playback) seek(t *scriptInput, n int) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	t.played = n
@@ -121,7 +121,7 @@ func (p *playback) seek(t *inputTrack, n int) {
 }
 
 // finishEvent marks t's next event as played.
-func (p *playback) finishEvent(t *inputTrack) {
+func (p *playback) finishEvent(t *scriptInput) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.wallClock {
@@ -138,9 +138,9 @@ func (p *playback) finishEvent(t *inputTrack) {
 	}
 }
 
-// beginStep starts the next script step of input t if all earlier steps have been played and its time has come.
+// resetForJob starts the next script step of input t if all earlier steps have been played and its time has come.
 // Otherwise it returns false, and the delay before the caller should retry, which may be zero.
-func (p *playback) beginStep(t *inputTrack) (later time.Duration, begun bool) {
+func (p *playback) resetForJob(t *scriptInput) (later time.Duration, begun bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	next := t.events[t.played].step.number

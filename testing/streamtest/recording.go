@@ -42,8 +42,8 @@ func (k *recording) addToPipeline(spec any) {
 
 func (k *recording) name() string { return k.input.Collection().Producer.Name }
 
-// beginStep discards the elements recorded by an earlier job.
-func (k *recording) beginStep(o *jobResult) {
+// resetForJob discards the elements recorded by an earlier job.
+func (k *recording) resetForJob(o *jobResult) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	k.fired, k.run = nil, o

@@ -75,8 +75,8 @@ func runPipeline(t testing.TB, p *model.Pipeline, opts []Option) (*jobResult, er
 		t.Fatal("BubbleClock used outside a synctest bubble; wrap the test in synctest.Test")
 	}
 	for _, n := range p.Nodes() {
-		if c, ok := n.Spec.(interface{ beginStep(*jobResult) }); ok {
-			c.beginStep(out)
+		if c, ok := n.Spec.(interface{ resetForJob(*jobResult) }); ok {
+			c.resetForJob(out)
 		}
 	}
 	for _, m := range p.Metrics() {

@@ -13,8 +13,8 @@ import (
 // construction error at the caller's line.
 type Script struct {
 	p      *model.Pipeline
-	site   model.Site    // where the script was created
-	tracks []*inputTrack // the script's inputs
+	site   model.Site     // where the script was created
+	tracks []*scriptInput // the script's inputs
 	steps  []*step
 	single bool      // the script was created by NewStream, and has a single input
 	play   *playback // set when the first input is added to the pipeline
@@ -26,14 +26,14 @@ type Script struct {
 
 // A step is a line of a script.
 type step struct {
-	number int         // among the steps of all scripts, from 1; set when the script ends
-	owner  *inputTrack // nil if the step applies to the whole script
+	number int          // among the steps of all scripts, from 1; set when the script ends
+	owner  *scriptInput // nil if the step applies to the whole script
 	text   string
 	name   string // set by Named
 }
 
-// An inputTrack is the event sequence of one script input.
-type inputTrack struct {
+// A scriptInput is the event sequence of one script input.
+type scriptInput struct {
 	name   string
 	events []event
 	// elapsed[i] is the processing time that passes in the first i events.
@@ -59,13 +59,13 @@ type eventKind uint8
 
 const (
 	addition eventKind = iota
-	advance
+	watermarkEvent
 	elapse
 	end
 )
 
-func newInputTrack(name string, join func()) *inputTrack {
-	return &inputTrack{name: name, elapsed: []time.Duration{0}, watermark: model.MinTimestamp, addToPipeline: join}
+func newScriptInput(name string, join func()) *scriptInput {
+	return &scriptInput{name: name, elapsed: []time.Duration{0}, watermark: model.MinTimestamp, addToPipeline: join}
 }
 
 // NewScript returns an empty script for p. Declare its inputs with [Input].
@@ -77,7 +77,7 @@ func NewScript(p *model.Pipeline) *Script {
 // transform and in failure messages.
 func Input[T any](s *Script, name string) *Stream[T] {
 	in := &Stream[T]{script: s, opts: []model.Option{model.Name(name)}}
-	in.track = newInputTrack(name, in.addToPipeline)
+	in.track = newScriptInput(name, in.addToPipeline)
 	switch {
 	case name == "":
 		s.fail("Input", `Input("") has no name; failure messages need one to identify the input`)
@@ -105,16 +105,16 @@ func (s *Script) hasInputNamed(name string) bool {
 
 // Watermark advances the watermarks of all open inputs in one step.
 func (s *Script) Watermark(at model.Timestamp) *Script {
-	if open := s.openTracks(scriptName, "Watermark"); s.canAdvanceWatermark(scriptName, at, open) {
+	if open := s.openInputs(scriptName, "Watermark"); s.canAdvanceWatermark(scriptName, at, open) {
 		s.advancedAllWatermarks = true
-		s.addStep(nil, "watermark "+formatTime(at), event{kind: advance, at: at}, open...)
+		s.addStep(nil, "watermark "+formatTime(at), event{kind: watermarkEvent, at: at}, open...)
 	}
 	return s
 }
 
 // Elapse advances processing time by d. Event time is unaffected, so the default trigger does not fire.
 func (s *Script) Elapse(d time.Duration) *Script {
-	if open := s.openTracks(scriptName, "Elapse"); len(open) > 0 {
+	if open := s.openInputs(scriptName, "Elapse"); len(open) > 0 {
 		s.advanceProcessingTime(scriptName, nil, open[0], d)
 	}
 	return s
@@ -126,9 +126,9 @@ func (s *Script) End() { s.end(nil) }
 
 const scriptName = "Script"
 
-// openTracks returns the inputs that have not ended. If there are none, it records a construction error that names
+// openInputs returns the inputs that have not ended. If there are none, it records a construction error that names
 // the calling method.
-func (s *Script) openTracks(transform, method string) (open []*inputTrack) {
+func (s *Script) openInputs(transform, method string) (open []*scriptInput) {
 	for _, t := range s.tracks {
 		if !t.ended {
 			open = append(open, t)
@@ -148,7 +148,7 @@ func (s *Script) openTracks(transform, method string) (open []*inputTrack) {
 
 // canAdvanceWatermark reports whether the watermarks of the given inputs may advance to at. If a watermark would move
 // backward or out of range, it records a construction error.
-func (s *Script) canAdvanceWatermark(transform string, at model.Timestamp, tracks []*inputTrack) bool {
+func (s *Script) canAdvanceWatermark(transform string, at model.Timestamp, tracks []*scriptInput) bool {
 	switch {
 	case len(tracks) == 0:
 		return false
@@ -169,7 +169,7 @@ func (s *Script) canAdvanceWatermark(transform string, at model.Timestamp, track
 	return true
 }
 
-func (s *Script) advanceProcessingTime(transform string, owner, by *inputTrack, d time.Duration) {
+func (s *Script) advanceProcessingTime(transform string, owner, by *scriptInput, d time.Duration) {
 	if d < time.Microsecond || d%time.Microsecond != 0 {
 		s.fail(transform, "Elapse(%v) must be at least 1µs and whole microseconds, the resolution of a timestamp", d)
 		return
@@ -178,7 +178,7 @@ func (s *Script) advanceProcessingTime(transform string, owner, by *inputTrack, 
 }
 
 // end ends the script. The owner is the input that the final step belongs to, or nil.
-func (s *Script) end(owner *inputTrack) {
+func (s *Script) end(owner *scriptInput) {
 	switch {
 	case s.ended:
 		s.fail(scriptName, "End after End: the script has ended; call End only once")
@@ -186,7 +186,7 @@ func (s *Script) end(owner *inputTrack) {
 	case len(s.tracks) == 0:
 		s.fail(scriptName, "End of a script without inputs; declare them first, with streamtest.Input")
 	}
-	var open []*inputTrack
+	var open []*scriptInput
 	for _, t := range s.tracks {
 		if !t.ended {
 			open = append(open, t)
@@ -205,14 +205,14 @@ func (s *Script) end(owner *inputTrack) {
 }
 
 // addStep appends a step to the script, and appends the event e to each of the given inputs.
-func (s *Script) addStep(owner *inputTrack, text string, e event, tracks ...*inputTrack) {
+func (s *Script) addStep(owner *scriptInput, text string, e event, tracks ...*scriptInput) {
 	e.step = &step{owner: owner, text: text}
 	s.steps = append(s.steps, e.step)
 	for _, t := range tracks {
 		t.events = append(t.events, e)
 		t.elapsed = append(t.elapsed, t.elapsed[len(t.elapsed)-1]+e.elapse)
 		switch e.kind {
-		case advance:
+		case watermarkEvent:
 			t.watermark = e.at
 		case end:
 			t.watermark, t.ended = model.MaxTimestamp, true

@@ -30,7 +30,7 @@ func (s *scriptSource[T]) Bounded() bool { return s.bounded }
 
 // Splits implements [source.Source]. It rewinds the script.
 func (s *scriptSource[T]) Splits(context.Context, int) ([]source.Split, error) {
-	return rewindTrack(s.stream.script, s.stream.track)
+	return rewindScriptInput(s.stream.script, s.stream.track)
 }
 
 // Open implements [source.Source].
@@ -76,14 +76,14 @@ func (r *scriptReader[T]) Close() error { return nil }
 // A scriptCursor is the non-generic part of a scriptReader.
 type scriptCursor struct {
 	play      *playback
-	track     *inputTrack
+	track     *scriptInput
 	next      int // the step to play
 	offset    int // number of that step's elements already read
 	watermark model.Timestamp
 }
 
-// rewindTrack rewinds input t of script s to its first step, and returns its initial split.
-func rewindTrack(s *Script, t *inputTrack) ([]source.Split, error) {
+// rewindScriptInput rewinds input t of script s to its first step, and returns its initial split.
+func rewindScriptInput(s *Script, t *scriptInput) ([]source.Split, error) {
 	if err := s.checkEnded(); err != nil {
 		return nil, err
 	}
@@ -92,7 +92,7 @@ func rewindTrack(s *Script, t *inputTrack) ([]source.Split, error) {
 }
 
 // scriptCursorAt returns a scriptCursor at the position of split.
-func scriptCursorAt(p *playback, t *inputTrack, split source.Split) (*scriptCursor, error) {
+func scriptCursorAt(p *playback, t *scriptInput, split source.Split) (*scriptCursor, error) {
 	h := &scriptCursor{play: p, track: t, watermark: model.MinTimestamp}
 	if _, err := fmt.Sscanf(string(split.Position), "%d %d", &h.next, &h.offset); err != nil || !t.isValidPosition(h.next, h.offset) {
 		return nil, fmt.Errorf("the position %q is not in this script of %s", split.Position, plural.Format(len(t.events), "step"))
@@ -105,7 +105,7 @@ func scriptCursorAt(p *playback, t *inputTrack, split source.Split) (*scriptCurs
 }
 
 // isValidPosition reports whether step and offset are a valid reader position.
-func (t *inputTrack) isValidPosition(step, offset int) bool {
+func (t *scriptInput) isValidPosition(step, offset int) bool {
 	switch {
 	case step < 0 || offset < 0 || step > len(t.events):
 		return false
@@ -127,7 +127,7 @@ func (h *scriptCursor) read(most int, emit func(e *event, i int)) source.Status 
 	if h.next == len(h.track.events) {
 		return source.Status{Done: true}
 	}
-	if later, begun := h.play.beginStep(h.track); !begun {
+	if later, begun := h.play.resetForJob(h.track); !begun {
 		return source.Status{ResumeAfter: later}
 	}
 	e := &h.track.events[h.next]
@@ -149,7 +149,7 @@ func (h *scriptCursor) read(most int, emit func(e *event, i int)) source.Status 
 // advanceWatermark updates the cursor's watermark if the script event e advances it.
 func (h *scriptCursor) advanceWatermark(e event) {
 	switch e.kind {
-	case advance:
+	case watermarkEvent:
 		h.watermark = e.at
 	case end:
 		h.watermark = model.MaxTimestamp

@@ -18,7 +18,7 @@ import (
 // never emit. Use [Stream.Bounded] to model a bounded input such as a file.
 type Stream[T any] struct {
 	script  *Script
-	track   *inputTrack
+	track   *scriptInput
 	opts    []model.Option
 	bounded bool
 	values  [][]T // one slice per Add
@@ -35,8 +35,8 @@ func NewStream[T any](p *model.Pipeline, opts ...model.Option) *Stream[T] {
 	for _, o := range opts {
 		o(&d)
 	}
-	s.track = newInputTrack(d.Name, s.addToPipeline)
-	s.script.tracks = []*inputTrack{s.track}
+	s.track = newScriptInput(d.Name, s.addToPipeline)
+	s.script.tracks = []*scriptInput{s.track}
 	return s
 }
 
@@ -73,8 +73,8 @@ func (s *Stream[T]) Add(at model.Timestamp, values ...T) *Stream[T] {
 
 // Watermark advances the stream's watermark. Windows that end at or before the new watermark fire.
 func (s *Stream[T]) Watermark(at model.Timestamp) *Stream[T] {
-	if s.acceptsSteps("Watermark") && s.script.canAdvanceWatermark(s.track.name, at, []*inputTrack{s.track}) {
-		s.script.addStep(s.track, "watermark "+formatTime(at), event{kind: advance, at: at}, s.track)
+	if s.acceptsSteps("Watermark") && s.script.canAdvanceWatermark(s.track.name, at, []*scriptInput{s.track}) {
+		s.script.addStep(s.track, "watermark "+formatTime(at), event{kind: watermarkEvent, at: at}, s.track)
 	}
 	return s
 }

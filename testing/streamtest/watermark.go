@@ -149,7 +149,7 @@ type watermarkSpec struct {
 	captured *CapturedWatermark
 }
 
-func (s *watermarkSpec) beginStep(o *jobResult) {
+func (s *watermarkSpec) resetForJob(o *jobResult) {
 	k := s.captured
 	k.mu.Lock()
 	defer k.mu.Unlock()

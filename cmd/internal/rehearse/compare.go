@@ -55,13 +55,13 @@ type outputComparer struct {
 	written bool
 }
 
-func (c *outputComparer) addEntry(id keyWindowID, value string, e recordMetadata) {
+func (c *outputComparer) addRecord(id keyWindowID, value string, e recordMetadata) {
 	switch {
 	case c.group == nil || c.group.keyWindowID != id:
-		c.endGroup()
+		c.finishKeyWindow()
 		c.group = &keyWindowDiff{keyWindowID: id}
 	case c.value != value:
-		c.endValue()
+		c.finishValue()
 	}
 	c.value = value
 	c.group.speculative = c.group.speculative || e&speculative != 0
@@ -72,7 +72,7 @@ func (c *outputComparer) addEntry(id keyWindowID, value string, e recordMetadata
 	}
 }
 
-func (c *outputComparer) endValue() {
+func (c *outputComparer) finishValue() {
 	g, counts := c.group, c.counts
 	c.counts = [numRuns]int64{}
 	c.written = c.written || counts[oldRun] != 0 || counts[newRun] != 0
@@ -92,12 +92,12 @@ func (c *outputComparer) endValue() {
 	}
 }
 
-func (c *outputComparer) endGroup() {
+func (c *outputComparer) finishKeyWindow() {
 	g := c.group
 	if g == nil {
 		return
 	}
-	c.endValue()
+	c.finishValue()
 	d := c.sinks[g.sink]
 	if d == nil {
 		d = new(sinkDiff)

@@ -19,7 +19,7 @@ import (
 
 // A recordStore sorts the records of all runs on disk, so that they are compared in bounded memory.
 //
-// A record's database key is entryPrefix followed by its result group (sink, key and window), its value and a sequence
+// A record's database key is recordKeyPrefix followed by its result group (sink, key and window), its value and a sequence
 // number, separated by zero bytes. The database value is a [recordMetadata]. For accumulating panes, an index key with
 // panePrefix points to the record of the latest pane of each run and result group.
 type recordStore struct {
@@ -27,7 +27,7 @@ type recordStore struct {
 	next uint64 // sequence number
 }
 
-const entryPrefix, panePrefix, separator = "e", "p", "\x00"
+const recordKeyPrefix, panePrefix, separator = "e", "p", "\x00"
 
 // A recordMetadata is the stored value of a record: the run that wrote it, and its flags.
 type recordMetadata byte
@@ -73,7 +73,7 @@ func (s *recordStore) loadRecordFile(ctx context.Context, run int, path string) 
 func (s *recordStore) add(run int, r protocol.Record) error {
 	group := strings.Join([]string{strconv.Quote(r.Sink), r.Key, windowText(r.Window)}, separator)
 	s.next++
-	key := fmt.Appendf(nil, "%s%s%s%s%s%x", entryPrefix, group, separator, r.Value, separator, s.next)
+	key := fmt.Appendf(nil, "%s%s%s%s%s%x", recordKeyPrefix, group, separator, r.Value, separator, s.next)
 	if r.Replaces {
 		if latest, err := s.replacePane(fmt.Appendf(nil, "%s%d%s", panePrefix, run, group), r.Pane, key); !latest || err != nil {
 			return err
@@ -117,16 +117,16 @@ func (s *recordStore) replacePane(slot []byte, pane int64, key []byte) (latest b
 
 // compareRuns returns the differences by sink name, with up to show examples of each kind.
 func (s *recordStore) compareRuns(ctx context.Context, hasControl bool, show int) (map[string]*sinkDiff, error) {
-	it, err := s.db.NewIter(&pebble.IterOptions{LowerBound: []byte(entryPrefix), UpperBound: []byte(panePrefix)})
+	it, err := s.db.NewIter(&pebble.IterOptions{LowerBound: []byte(recordKeyPrefix), UpperBound: []byte(panePrefix)})
 	if err != nil {
 		return nil, err
 	}
 	c := outputComparer{sinks: map[string]*sinkDiff{}, hasControl: hasControl, show: show}
 	for it.First(); it.Valid() && ctx.Err() == nil; it.Next() {
-		parts := strings.Split(string(it.Key()[len(entryPrefix):]), separator)
+		parts := strings.Split(string(it.Key()[len(recordKeyPrefix):]), separator)
 		sink, _ := strconv.Unquote(parts[0]) // quoted by add
-		c.addEntry(keyWindowID{sink, parts[1], parts[2]}, parts[3], recordMetadata(it.Value()[0]))
+		c.addRecord(keyWindowID{sink, parts[1], parts[2]}, parts[3], recordMetadata(it.Value()[0]))
 	}
-	c.endGroup()
+	c.finishKeyWindow()
 	return c.sinks, errors.Join(ctx.Err(), it.Close())
 }

@@ -13,15 +13,15 @@ const zone = "America/New_York"
 // Zone returns the time zone of the airports. Times on the page are in this zone.
 func Zone() (*time.Location, error) { return time.LoadLocation(zone) }
 
-// cell summarizes the delays of a set of flights, such as those of one airport in one hour.
-type cell struct {
+// delaySummary summarizes the delays of a set of flights, such as those of one airport in one hour.
+type delaySummary struct {
 	flights int
 	sum     float64 // total delay in minutes
 	worst   int
 }
 
 // add adds the flights and delays of o to c.
-func (c *cell) add(o cell) {
+func (c *delaySummary) add(o delaySummary) {
 	if o.flights == 0 {
 		return
 	}
@@ -33,7 +33,7 @@ func (c *cell) add(o cell) {
 }
 
 // mean returns the mean delay in minutes, or zero if there are no flights.
-func (c cell) mean() float64 {
+func (c delaySummary) mean() float64 {
 	if c.flights == 0 {
 		return 0
 	}
@@ -43,17 +43,17 @@ func (c cell) mean() float64 {
 // grid holds the delays by airport, local day and local hour.
 type grid struct {
 	origins []string
-	first   time.Time  // the first day, as midnight UTC of the same date
-	days    int        // number of days from the first to the last
-	from    int        // earliest hour of the day
-	rows    int        // number of hours of the day, from the earliest to the latest
-	cells   [][]cell   // by origin, then day*24 + hour
-	year    []cell     // by origin
-	daily   [][]cell   // by origin, then day
-	hourly  [][24]cell // by origin, then hour of the day
-	byDay   []cell     // all airports, by day
-	byHour  [24]cell   // all airports, by hour of the day
-	all     cell
+	first   time.Time          // the first day, as midnight UTC of the same date
+	days    int                // number of days from the first to the last
+	from    int                // earliest hour of the day
+	rows    int                // number of hours of the day, from the earliest to the latest
+	cells   [][]delaySummary   // by origin, then day*24 + hour
+	year    []delaySummary     // by origin
+	daily   [][]delaySummary   // by origin, then day
+	hourly  [][24]delaySummary // by origin, then hour of the day
+	byDay   []delaySummary     // all airports, by day
+	byHour  [24]delaySummary   // all airports, by hour of the day
+	all     delaySummary
 }
 
 // newGrid groups the hours by local time. Hours must be sorted.
@@ -83,28 +83,28 @@ func newGrid(hours []Hour) (*grid, error) {
 	}
 	g.from, g.rows = earliest, latest-earliest+1
 	g.days = g.dayIndex(last) + 1
-	g.computeSums(hours, loc)
+	g.aggregateDelays(hours, loc)
 	return g, nil
 }
 
-// computeSums aggregates the delays by airport, by day and by hour of the day.
-func (g *grid) computeSums(hours []Hour, loc *time.Location) {
+// aggregateDelays aggregates the delays by airport, by day and by hour of the day.
+func (g *grid) aggregateDelays(hours []Hour, loc *time.Location) {
 	n := len(g.origins)
-	g.cells = make([][]cell, n)
-	g.daily = make([][]cell, n)
+	g.cells = make([][]delaySummary, n)
+	g.daily = make([][]delaySummary, n)
 	for i := range g.origins {
-		g.cells[i] = make([]cell, g.days*24)
-		g.daily[i] = make([]cell, g.days)
+		g.cells[i] = make([]delaySummary, g.days*24)
+		g.daily[i] = make([]delaySummary, g.days)
 	}
-	g.year = make([]cell, n)
-	g.hourly = make([][24]cell, n)
-	g.byDay = make([]cell, g.days)
+	g.year = make([]delaySummary, n)
+	g.hourly = make([][24]delaySummary, n)
+	g.byDay = make([]delaySummary, g.days)
 	for _, h := range hours {
 		o, _ := slices.BinarySearch(g.origins, h.Origin)
 		date, hour := localDateAndHour(h.Start, loc)
 		day := g.dayIndex(date)
-		c := cell{flights: h.Flights, sum: h.Mean * float64(h.Flights), worst: h.Worst}
-		for _, to := range []*cell{
+		c := delaySummary{flights: h.Flights, sum: h.Mean * float64(h.Flights), worst: h.Worst}
+		for _, to := range []*delaySummary{
 			&g.cells[o][day*24+hour], &g.year[o], &g.daily[o][day], &g.hourly[o][hour],
 			&g.byDay[day], &g.byHour[hour], &g.all,
 		} {
@@ -126,13 +126,13 @@ func (g *grid) dayIndex(day time.Time) int { return int(day.Sub(g.first) / (24 *
 // date returns the day with this number.
 func (g *grid) date(day int) time.Time { return g.first.AddDate(0, 0, day) }
 
-// cellAt returns the delays of an airport in one hour of one day. The row argument is that hour's row in the
+// delaysAt returns the delays of an airport in one hour of one day. The row argument is that hour's row in the
 // heat map, where row 0 is the earliest hour with flights.
-func (g *grid) cellAt(origin, day, row int) cell { return g.cells[origin][day*24+g.from+row] }
+func (g *grid) delaysAt(origin, day, row int) delaySummary { return g.cells[origin][day*24+g.from+row] }
 
 // daysByMeanDelay returns the numbers of the days that have at least minFlights flights, ordered
 // by mean delay, largest first.
-func daysByMeanDelay(days []cell, minFlights int) []int {
+func daysByMeanDelay(days []delaySummary, minFlights int) []int {
 	var order []int
 	for i, c := range days {
 		if c.flights >= max(minFlights, 1) {

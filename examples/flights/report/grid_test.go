@@ -46,10 +46,10 @@ func TestGrid(t *testing.T) {
 	if g.days != 3 || g.from != 1 || g.rows != 18 {
 		t.Fatalf("%d days of %d hours from %d, want 3 of 18 from 1", g.days, g.rows, g.from)
 	}
-	if c := g.cellAt(0, 0, 0); c.flights != 4 || c.mean() != 15 || c.worst != 30 {
+	if c := g.delaysAt(0, 0, 0); c.flights != 4 || c.mean() != 15 || c.worst != 30 {
 		t.Errorf("first hour of JFK: %+v", c)
 	}
-	if c := g.cellAt(1, 2, 17); c.flights != 1 || c.mean() != -5 || c.worst != -5 {
+	if c := g.delaysAt(1, 2, 17); c.flights != 1 || c.mean() != -5 || c.worst != -5 {
 		t.Errorf("last hour of LGA: %+v", c)
 	}
 	if c := g.byDay[1]; c.flights != 0 || c.mean() != 0 {
@@ -70,7 +70,7 @@ func TestSprites(t *testing.T) {
 		t.Fatal(err)
 	}
 	drawn := 0
-	for _, m := range stroke.FindAllStringSubmatch(g.drawCellSprites(), -1) {
+	for _, m := range stroke.FindAllStringSubmatch(g.drawHeatMaps(), -1) {
 		n, err := strconv.Atoi(m[3])
 		if err != nil {
 			t.Fatal(err)
@@ -126,8 +126,8 @@ func TestWords(t *testing.T) {
 		{formatMinutes(-1.25, 1), "−1.2"}, {formatMinutes(-0.01, 1), "0.0"},
 		{formatLongDelay(119), "119 min"}, {formatLongDelay(1301), "21 h 41 min"}, {formatLongDelay(-3), "−3 min"},
 		{describeDelay(0.04), "on schedule"}, {describeDelay(-2), "2.0 minutes early"}, {describeDelay(3.14), "3.1 minutes late"},
-		{clockRange(at(16, 0), at(17, 0)), "4–5 pm"}, {clockRange(at(11, 0), at(12, 0)), "11 am–12 pm"},
-		{clockRange(at(16, 0), at(16, 30)), "4:00–4:30 pm"},
+		{formatTimeRange(at(16, 0), at(17, 0)), "4–5 pm"}, {formatTimeRange(at(11, 0), at(12, 0)), "11 am–12 pm"},
+		{formatTimeRange(at(16, 0), at(16, 30)), "4:00–4:30 pm"},
 		{formatDuration(time.Hour), "1 hour"}, {formatDuration(90 * time.Minute), "90 minutes"},
 		{formatDuration(0), "0s"}, {formatDuration(time.Second / 2), "500ms"},
 		{formatPercent(1, 0), "0"}, {formatPercent(1, 3), "33.33"}, {formatPercent(-1, 3), "0"},

@@ -64,7 +64,7 @@ func Page(w io.Writer, in Input) error {
 		Story:    story,
 		Missing:  formatCount(max(in.Dropped, 0)),
 		Classes:  classes,
-		Airports: g.drawAirports(hours),
+		Airports: g.drawAirportCharts(hours),
 		Hours:    worstHours(hours, loc),
 		Days:     g.worstDays(),
 		Origins:  g.origins,
@@ -74,9 +74,9 @@ func Page(w io.Writer, in Input) error {
 	}
 	v.Partial = in.Dropped > 0 && g.all.flights == in.OnTime+in.Late
 	if g.days > 0 {
-		v.Sprites = template.HTML(g.drawCellSprites())
+		v.Sprites = template.HTML(g.drawHeatMaps())
 		v.Hero = template.HTML(g.drawHeaderChart(best, worst))
-		v.Tall = template.HTML(g.drawTallChart())
+		v.Tall = template.HTML(g.drawPortraitChart())
 	}
 	return page.Execute(w, v)
 }
@@ -201,8 +201,8 @@ type airportChart struct {
 	Picture                template.HTML
 }
 
-// drawAirports draws the wide-screen delay chart of each airport.
-func (g *grid) drawAirports(hours []Hour) []airportChart {
+// drawAirportCharts draws the wide-screen delay chart of each airport.
+func (g *grid) drawAirportCharts(hours []Hour) []airportChart {
 	var list []airportChart
 	for i, t := range Totals(hours) {
 		list = append(list, airportChart{
@@ -211,7 +211,7 @@ func (g *grid) drawAirports(hours []Hour) []airportChart {
 			Flights: formatCount(t.Flights),
 			Mean:    formatMinutes(t.Mean, 1),
 			Longest: formatLongDelay(t.Worst),
-			Picture: template.HTML(g.drawWideChart(i)),
+			Picture: template.HTML(g.drawLandscapeChart(i)),
 		})
 	}
 	return list
@@ -248,7 +248,7 @@ func (g *grid) scriptData() scriptData {
 		for day := range g.days {
 			for row := range g.rows {
 				text := ""
-				if c := g.cellAt(o, day, row); c.flights > 0 {
+				if c := g.delaysAt(o, day, row); c.flights > 0 {
 					text = strings.Join([]string{
 						formatDecimal(float64(c.flights), 0), formatDecimal(c.mean()*10, 0), formatDecimal(float64(c.worst), 0),
 					}, " ")

@@ -29,16 +29,16 @@ func formatCoordinate(x float64) string {
 	return strconv.FormatFloat(x, 'f', -1, 64)
 }
 
-// drawCellSprites draws each airport's heat map once, for reuse by the charts. A cell is one day wide and one hour high.
+// drawHeatMaps draws each airport's heat map once, for reuse by the charts. A cell is one day wide and one hour high.
 // The cells of one colour form one path of horizontal strokes, and adjacent cells share a stroke.
-func (g *grid) drawCellSprites() string {
+func (g *grid) drawHeatMaps() string {
 	var c canvas
 	for o := range g.origins {
 		paths := make([]strings.Builder, len(classes))
 		for row := range g.rows {
 			for day := 0; day < g.days; {
-				run := g.sameClassRunLength(o, day, row)
-				if at := g.cellAt(o, day, row); at.flights > 0 {
+				run := g.countDaysWithSameDelayClass(o, day, row)
+				if at := g.delaysAt(o, day, row); at.flights > 0 {
 					fmt.Fprintf(&paths[delayClassOf(at.mean())], "M%d %dh%d", day, row, run)
 				}
 				day += run
@@ -55,10 +55,10 @@ func (g *grid) drawCellSprites() string {
 	return c.String()
 }
 
-// sameClassRunLength returns the number of consecutive days, starting at day, with the same colour in a heat map row.
-func (g *grid) sameClassRunLength(origin, day, row int) int {
+// countDaysWithSameDelayClass returns the number of consecutive days, starting at day, with the same colour in a heat map row.
+func (g *grid) countDaysWithSameDelayClass(origin, day, row int) int {
 	look := func(day int) int {
-		if at := g.cellAt(origin, day, row); at.flights > 0 {
+		if at := g.delaysAt(origin, day, row); at.flights > 0 {
 			return delayClassOf(at.mean())
 		}
 		return -1
@@ -82,7 +82,7 @@ func axisLimit(x float64) (end, step float64) {
 }
 
 // maxMeanDelay returns the largest mean of the cells, but at least zero.
-func maxMeanDelay(cells []cell) float64 {
+func maxMeanDelay(cells []delaySummary) float64 {
 	high := 0.0
 	for _, c := range cells {
 		high = math.Max(high, c.mean())

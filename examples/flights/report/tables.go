@@ -20,7 +20,7 @@ func worstHours(hours []Hour, loc *time.Location) []hourRow {
 		at := h.Start.In(loc)
 		rows = append(rows, hourRow{
 			Day:     at.Format("Mon, Jan 2"),
-			Clock:   clockRange(at, h.End.In(loc)),
+			Clock:   formatTimeRange(at, h.End.In(loc)),
 			Origin:  h.Origin,
 			Flights: formatCount(h.Flights),
 			Mean:    formatMinutes(h.Mean, 1),
@@ -32,8 +32,8 @@ func worstHours(hours []Hour, loc *time.Location) []hourRow {
 	return rows
 }
 
-// clockRange formats the time of day from start to end.
-func clockRange(start, end time.Time) string {
+// formatTimeRange formats the time of day from start to end.
+func formatTimeRange(start, end time.Time) string {
 	from, to := start.Format("3:04"), end.Format("3:04 pm")
 	if start.Minute() == 0 && end.Minute() == 0 {
 		from, to = start.Format("3"), end.Format("3 pm")

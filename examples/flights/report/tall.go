@@ -15,8 +15,8 @@ const (
 	tallTop   = 20 + tallBars + 20
 )
 
-// drawTallChart draws the delay charts of all airports side by side, for narrow screens. Days run from top to bottom.
-func (g *grid) drawTallChart() string {
+// drawPortraitChart draws the delay charts of all airports side by side, for narrow screens. Days run from top to bottom.
+func (g *grid) drawPortraitChart() string {
 	var c canvas
 	n := float64(len(g.origins))
 	width := (tallWidth - tallLeft - tallGap*(n-1)) / n
@@ -32,7 +32,7 @@ func (g *grid) drawTallChart() string {
 	}
 	for o := range g.origins {
 		left := tallLeft + (width+tallGap)*float64(o)
-		g.drawTallAirport(&c, o, left, width)
+		g.drawAirportPortraitChart(&c, o, left, width)
 	}
 	for _, m := range g.months()[1:] {
 		y := formatCoordinate(tallTop + day*float64(m.from))
@@ -42,8 +42,8 @@ func (g *grid) drawTallChart() string {
 	return c.String()
 }
 
-// drawTallAirport draws one airport's column of the narrow-screen chart, starting at the x coordinate left.
-func (g *grid) drawTallAirport(c *canvas, origin int, left, width float64) {
+// drawAirportPortraitChart draws one airport's column of the narrow-screen chart, starting at the x coordinate left.
+func (g *grid) drawAirportPortraitChart(c *canvas, origin int, left, width float64) {
 	hour := width / float64(g.rows)
 	high := 0.0
 	for i := range g.hourly {

@@ -20,10 +20,10 @@ const (
 	wideTop   = wideHead + wideDaily + 8
 )
 
-// drawWideChart draws one airport's delay chart for wide screens. A line at the top shows the daily mean delay.
+// drawLandscapeChart draws one airport's delay chart for wide screens. A line at the top shows the daily mean delay.
 // Below the line is a heat map with a cell for every hour. Bars to the right show the mean delay by hour of
 // the day.
-func (g *grid) drawWideChart(origin int) string {
+func (g *grid) drawLandscapeChart(origin int) string {
 	var c canvas
 	bottom := wideTop + wideRow*float64(g.rows)
 	c.printf(`<svg viewBox="0 0 %s %s" role="img" aria-label="%s">`,

@@ -91,7 +91,7 @@ func replayLog(pieces ...[]byte) (*logState, error) {
 	known := map[string]bool{}
 	var dropped keyRanges
 	for i, b := range slices.Backward(all) {
-		times, changes, err := cutLogEntry(b)
+		times, changes, err := parseLogEntry(b)
 		if err != nil {
 			return nil, err
 		}
@@ -135,7 +135,7 @@ type logMutation struct {
 	key, value []byte
 }
 
-func cutLogEntry(b []byte) (at TaskTimes, changes []logMutation, err error) {
+func parseLogEntry(b []byte) (at TaskTimes, changes []logMutation, err error) {
 	at, err = visitLogEntry(b, func(c logMutation) error {
 		changes = append(changes, c)
 		return nil

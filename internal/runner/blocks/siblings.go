@@ -21,7 +21,7 @@ type siblingSignature struct {
 // siblingsByStage returns the siblingSignature of each stage.
 func siblingsByStage(pl *plan.Plan) map[*plan.Stage]siblingSignature {
 	p := pl.Pipeline
-	steps := lineage.StepsOf(p, engine.Describe)
+	steps := lineage.TransformNodesOf(p, engine.Describe)
 	marks := map[*model.Node]lineage.Signature{}
 	for i, n := range p.Nodes() {
 		if n.Class == model.Exchange {
@@ -41,7 +41,7 @@ func siblingsByStage(pl *plan.Plan) map[*plan.Stage]siblingSignature {
 		}
 		a := siblingSignature{headSignature: marks[s.Head]}
 		if len(all) > 0 {
-			a.featuresByName = lineage.DistinguishingMarks(all)
+			a.featuresByName = lineage.DistinguishingFeatures(all)
 		}
 		out[s] = a
 	}

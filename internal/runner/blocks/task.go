@@ -330,7 +330,7 @@ func (t *Task) FullSnapshot() ([]byte, error) {
 	defer func(unsaid []byte) { t.pendingHeader = unsaid }(t.pendingHeader)
 	t.RequestFullSnapshot()
 	t.store.Freeze()
-	return t.unloggedChanges(t.loggedTimes)
+	return t.nextLogEntry(t.loggedTimes)
 }
 
 // Finish ends a bundle and returns its result.
@@ -344,7 +344,7 @@ func (t *Task) Finish() (r BundleResult, err error) {
 			return r, err
 		}
 	}
-	if t.spill != nil && t.store.ScheduleAppendedDataAsParts() {
+	if t.spill != nil && t.store.ScheduleAppendedDataAsValueChunks() {
 		if err := t.task.EvictExcess(); err != nil {
 			return r, err
 		}
@@ -365,7 +365,7 @@ func (t *Task) Finish() (r BundleResult, err error) {
 	if now := (TaskTimes{s.Watermark, s.Out, s.Now}); t.store == nil {
 		r.Log = t.inMemoryLogHeader(now)
 	} else {
-		r.Log, err = t.unloggedChanges(now)
+		r.Log, err = t.nextLogEntry(now)
 	}
 	if t.spill != nil {
 		r.Evictions = t.spill.finishBundle(r.Log)
@@ -373,8 +373,8 @@ func (t *Task) Finish() (r BundleResult, err error) {
 	return r, err
 }
 
-// unloggedChanges returns a log entry for the changes that have not been logged, or nil.
-func (t *Task) unloggedChanges(now TaskTimes) ([]byte, error) {
+// nextLogEntry returns a log entry for the changes that have not been logged, or nil.
+func (t *Task) nextLogEntry(now TaskTimes) ([]byte, error) {
 	for done := false; !done; {
 		var err error
 		if done, err = t.store.Save(1 << 20); err != nil {

@@ -40,7 +40,7 @@ func (t *analysisPass) diagnostics() []runners.Diagnostic {
 	return list
 }
 
-func (t *analysisPass) describeCheckpoint() string {
+func (t *analysisPass) describeRestorePoint() string {
 	if t.Report.Member != nil {
 		return "its last transaction"
 	}
@@ -90,7 +90,7 @@ func (t *analysisPass) jobFailureDiagnostics() []runners.Diagnostic {
 	if f.What = "The job has failed" + in; last.Times > 1 {
 		f.What = "The job fails repeatedly" + in
 	}
-	f.Why += " The job rolls back to " + t.describeCheckpoint() + ". Nothing is lost."
+	f.Why += " The job rolls back to " + t.describeRestorePoint() + ". Nothing is lost."
 	if f.ToDo = diskFullRemedy(last.Error); r.State == runners.Restarting {
 		f.ToDo = append(f.ToDo, t.describeNextRestart()+" It recovers automatically if the cause was transient.")
 	}
@@ -117,7 +117,7 @@ func (t *analysisPass) hungCommitDiagnostics() (list []runners.Diagnostic) {
 			list = append(list, runners.Diagnostic{
 				Kind: runners.CommitHangs, Severity: runners.SeverityError, Subject: c.Sink, Stage: t.stageOf(c.Sink), Since: c.Committing, Stuck: age >= stuckThreshold,
 				What: "Nothing is committed: the sink " + c.Sink + " does not respond",
-				Why:  fmt.Sprintf("Its commit of %s has hung since %s, and no other checkpoint starts until it returns. No new results become visible. Nothing is lost.", t.describeCheckpoint(), t.formatClockTime(c.Committing)),
+				Why:  fmt.Sprintf("Its commit of %s has hung since %s, and no other checkpoint starts until it returns. No new results become visible. Nothing is lost.", t.describeRestorePoint(), t.formatClockTime(c.Committing)),
 				ToDo: []string{
 					"Check the system that " + t.nameWithLocation(c.Sink) + " writes to. Once it responds, all pending output is committed automatically.",
 					"To let other sinks continue during such an outage: `-checkpoint-timeout 1m -checkpoint-failures 30`",
@@ -137,7 +137,7 @@ func (t *analysisPass) checkpointFailureDiagnostics() []runners.Diagnostic {
 		Kind: runners.CheckpointsFail, Severity: runners.SeverityError, Stage: -1,
 		What: "Results are not committed: checkpoints fail",
 		Why:  fmt.Sprintf("%s failed in a row, the last with %s. The next checkpoint includes their data. Nothing is lost.", plural.Format(c.InARow, "checkpoint"), quoteFirstLine(c.LastFailure)),
-		ToDo: append(diskFullRemedy(c.LastFailure), "The job recovers automatically when a checkpoint succeeds. After more failures than `-checkpoint-failures`, it restarts from "+t.describeCheckpoint()+"."),
+		ToDo: append(diskFullRemedy(c.LastFailure), "The job recovers automatically when a checkpoint succeeds. After more failures than `-checkpoint-failures`, it restarts from "+t.describeRestorePoint()+"."),
 	}}
 }
 
@@ -199,7 +199,7 @@ func (t *analysisPass) hungTaskDiagnostic(stage int) runners.Diagnostic {
 		Why:  fmt.Sprintf("A task has been in one scheduling step since %s: in your code, a source or a sink of %s. %s Nothing is lost.", t.formatClockTime(t.now.Add(-age)), strings.Join(names, ", "), harm),
 		ToDo: []string{
 			"Check the services, databases and disks that this code uses. Once they respond, the job continues automatically.",
-			"`kill -QUIT PID` prints stack traces and ends the process. The next start resumes from " + t.describeCheckpoint() + ".",
+			"`kill -QUIT PID` prints stack traces and ends the process. The next start resumes from " + t.describeRestorePoint() + ".",
 		},
 	}
 }

@@ -59,7 +59,7 @@ func Guarantees(p *model.Pipeline, guaranteeOf func(Output) (runners.Level, stri
 // argument is the reason why duplicates are possible, or "". The otherwise argument is the explanation to return if the
 // output is exactly-once.
 func GuaranteeWithRestore(o Output, again, otherwise string) (runners.Level, string) {
-	forgets := engine.AnyNotReplayableReason(o.Sources)
+	forgets := engine.ExplainNonReplayableSource(o.Sources)
 	for _, n := range o.Sources {
 		if d, ok := source.As[source.Duplicating](n.Spec.(engine.SourceSpec).Reads()); ok && d.Duplicates() != "" {
 			again = strings.TrimSuffix(n.Name+": "+d.Duplicates()+"; "+again, "; ")

@@ -108,7 +108,7 @@ func (t *analysisPass) nonWatermarkHoldLinks(s *plan.Stage, name string) (links 
 		return nil, since
 	}
 	f := r.Failures[0]
-	first.Text = "It resumes from " + t.describeCheckpoint() + "."
+	first.Text = "It resumes from " + t.describeRestorePoint() + "."
 	links = []runners.Link{first, {Kind: runners.RunLink, Name: fmt.Sprint("Restart ", r.Restart.Restarts), Stage: -1, Watermark: at, Text: t.describeNextRestart()}}
 	if f.Transform == "" {
 		links[1].Text += " It failed with " + quoteFirstLine(f.Error) + "."

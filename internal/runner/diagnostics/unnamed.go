@@ -14,7 +14,7 @@ import (
 // WarnUnnamedTransforms logs each group of unnamed stateful transforms that the upgrade check cannot distinguish by their
 // upstream transforms. Runners that persist state call it at startup, while adding names is still harmless.
 func WarnUnnamedTransforms(p *model.Pipeline, log *slog.Logger) {
-	steps, listed := lineage.StepsOf(p, engine.Describe), map[*model.Node]bool{}
+	steps, listed := lineage.TransformNodesOf(p, engine.Describe), map[*model.Node]bool{}
 	marks := func(n *model.Node) lineage.Signature {
 		return lineage.UpstreamSignature(steps, slices.Index(p.Nodes(), n))
 	}

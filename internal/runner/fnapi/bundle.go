@@ -117,7 +117,7 @@ func (b *Bundle) CacheToken() (token []byte, ok bool) { return b.token, len(b.to
 // Next waits for the next element or timer, and returns it. It is valid until the next
 // call. The error is io.EOF after the last one.
 func (b *Bundle) Next() (*Input, error) {
-	b.readPos.stop()
+	b.readPos.finishElement()
 	for {
 		for len(b.unread) > 0 {
 			ok, err := b.readInput()
@@ -162,7 +162,7 @@ func (b *Bundle) readInput() (bool, error) {
 		b.input = Input{Transform: b.family.Transform, Family: b.family.Family}
 		n, err := readTimer(b.unread, b.family.keyLen, &b.input.Timer)
 		if err == nil && n == 0 {
-			err = errShort
+			err = errTruncated
 		}
 		if err != nil {
 			return false, &wireError{"a timer of " + b.family.Transform, b.blockOffset, err}

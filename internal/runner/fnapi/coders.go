@@ -24,7 +24,7 @@ var leafCoderLenFuncs = map[string]encodedLenFunc{
 func fixedLenFunc(n int) encodedLenFunc {
 	return func(b []byte) (int, error) {
 		if len(b) < n {
-			return 0, errShort
+			return 0, errTruncated
 		}
 		return n, nil
 	}

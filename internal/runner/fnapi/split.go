@@ -62,7 +62,7 @@ func (r *readPosition) nextIndex() int64 {
 	return r.index + 1
 }
 
-func (r *readPosition) stop() {
+func (r *readPosition) finishElement() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.splitter, r.stopped = nil, true

@@ -19,7 +19,7 @@ const (
 // last, with unknown timing.
 const noFiringPane = 0x0f
 
-var errShort = errors.New("unexpected end of data")
+var errTruncated = errors.New("unexpected end of data")
 
 // A wireError reports an element or timer in a data message that could not be decoded, and its byte offset.
 type wireError struct {
@@ -84,7 +84,7 @@ func appendTimer(b []byte, t *Timer) []byte {
 
 func readTime(b []byte) (ms int64, n int, err error) {
 	if len(b) < 8 {
-		return 0, 0, errShort
+		return 0, 0, errTruncated
 	}
 	return int64(binary.BigEndian.Uint64(b) ^ 1<<63), 8, nil
 }
@@ -92,7 +92,7 @@ func readTime(b []byte) (ms int64, n int, err error) {
 // skipGlobalWindows skips an encoded window list, which must contain only the global window. That window encodes to no bytes.
 func skipGlobalWindows(b []byte) (int, error) {
 	if len(b) < 4 {
-		return 0, errShort
+		return 0, errTruncated
 	}
 	if n := binary.BigEndian.Uint32(b); n != 1 {
 		return 0, fmt.Errorf("found %d windows, but expected only the global window", n)
@@ -103,7 +103,7 @@ func skipGlobalWindows(b []byte) (int, error) {
 // skipPane skips a pane. The high four bits of its first byte are the number of varints that follow.
 func skipPane(b []byte) (int, error) {
 	if len(b) == 0 {
-		return 0, errShort
+		return 0, errTruncated
 	}
 	numbers := b[0] >> 4
 	if numbers > 2 {
@@ -172,7 +172,7 @@ func skipVarint(b []byte) (int, error) {
 	_, k := binary.Uvarint(b)
 	switch {
 	case k == 0:
-		return 0, errShort
+		return 0, errTruncated
 	case k < 0:
 		return 0, errors.New("a number has more than 64 bits")
 	}
@@ -185,7 +185,7 @@ func skipBytes(b []byte) (int, error) {
 		return skipVarint(b)
 	}
 	if n > uint64(len(b)-k) {
-		return 0, errShort
+		return 0, errTruncated
 	}
 	return k + int(n), nil
 }

@@ -120,10 +120,10 @@ func (p *FailureCounts) countFailure(c *engine.FailedElement, checkpoints int) *
 	return s
 }
 
-// HasOtherWithEqualFailures reports whether another element has failed as often as s since the same checkpoint. Each
+// HasOtherElementFailedAsOften reports whether another element has failed as often as s since the same checkpoint. Each
 // task may have a poison element, and any may fail first. Together they must not use up more restarts than a single
 // poison element.
-func (p *FailureCounts) HasOtherWithEqualFailures(s *FailureHistory, tasks int) bool {
+func (p *FailureCounts) HasOtherElementFailedAsOften(s *FailureHistory, tasks int) bool {
 	others, asOften := 0, false
 	for _, other := range p.byElement {
 		if other != s && other.checkpoints == s.checkpoints {

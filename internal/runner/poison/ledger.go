@@ -73,12 +73,12 @@ func (l *Ledger) Filter(op *engine.Op, emit any) any {
 		return emit
 	}
 	return filterEmit(emit, func(m *model.Meta, element reflect.Value) bool {
-		return m.Pane.Retraction && l.size.Load() > 0 && l.removeMatchingEntry(op, m, element)
+		return m.Pane.Retraction && l.size.Load() > 0 && l.removeRetractedElement(op, m, element)
 	})
 }
 
-// removeMatchingEntry removes the quarantined element that a retraction refers to, and reports whether there was one.
-func (l *Ledger) removeMatchingEntry(op *engine.Op, m *model.Meta, element reflect.Value) bool {
+// removeRetractedElement removes the quarantined element that a retraction refers to, and reports whether there was one.
+func (l *Ledger) removeRetractedElement(op *engine.Op, m *model.Meta, element reflect.Value) bool {
 	s := timestampBucket{op.Node.Name, m.Timestamp}
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -36,6 +36,6 @@ func (t *Tracker) RecordFailure(err error, find func(*model.UserError) *engine.F
 	}
 	var s *FailureHistory
 	s, a.Armed, a.Exempt = t.counts.RecordFailure(a.Element, rules, times, tasks)
-	a.Tied = !a.Armed && a.Exempt == "" && t.counts.HasOtherWithEqualFailures(s, tasks)
+	a.Tied = !a.Armed && a.Exempt == "" && t.counts.HasOtherElementFailedAsOften(s, tasks)
 	return a
 }

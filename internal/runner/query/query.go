@@ -119,7 +119,7 @@ func EmptyResult() PartialResult { return PartialResult{watermark: model.MaxTime
 func (l *Lookup) Read(s *engine.QueryableTable) (PartialResult, error) {
 	found := PartialResult{watermark: s.Watermark()}
 	if err := engine.CallWithRecover(func() (err error) { // decoding may run user code
-		found.rows, err = l.rowsOf(s)
+		found.rows, err = l.readMatchingRows(s)
 		return err
 	}); err != nil {
 		return found, fmt.Errorf("reading the table %s: %w", l.table.Table, err)
@@ -145,8 +145,8 @@ func (l *Lookup) Finish(all PartialResult) (runners.Answer, error) {
 	return a, nil
 }
 
-// rowsOf returns one task's matching rows: up to limit+1, so that the extra row gives the key of the next page.
-func (l *Lookup) rowsOf(s *engine.QueryableTable) ([]engine.Row, error) {
+// readMatchingRows returns one task's matching rows: up to limit+1, so that the extra row gives the key of the next page.
+func (l *Lookup) readMatchingRows(s *engine.QueryableTable) ([]engine.Row, error) {
 	if l.key == nil {
 		return s.Scan(engine.KeyRange{Before: l.isBeforeRange, Within: l.isWithinRange, From: l.startSortKey()}, l.limit+1)
 	}

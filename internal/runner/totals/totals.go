@@ -51,8 +51,8 @@ func (all ByTransform) AddAll(more ByTransform) {
 	}
 }
 
-// AddTallies adds the operator counters of one task to the totals.
-func (all ByTransform) AddTallies(tallies []engine.OperatorCounters) {
+// AddOperatorCounters adds the operator counters of one task to the totals.
+func (all ByTransform) AddOperatorCounters(tallies []engine.OperatorCounters) {
 	for _, t := range tallies {
 		withheld := map[string]int64{}
 		for _, w := range t.Withheld {

@@ -15,7 +15,7 @@ type memoryBudget struct {
 	// pagesBudget is the memory limit of the compressed pages. The limit is not raised until the number of
 	// compressed and evicted entries reaches noRaiseUntil.
 	pagesBudget, noRaiseUntil int64
-	walking                   bool
+	mergeInProgress           bool
 	hasEvicted                bool // an eviction has occurred
 	// raisedThreshold is the eviction threshold in bytes, if it was raised above the budget.
 	raisedThreshold int64
@@ -87,7 +87,7 @@ func (r *memoryBudget) forEachEvictableTable(visit func(t *Table)) {
 // an entry is in use. It reports whether anything was evicted, in which case tables may have new Keys and Values.
 func (d *Store) EvictExcessWindows() (lost bool) {
 	r := &d.budget
-	if !d.commitPending && !r.walking {
+	if !d.commitPending && !r.mergeInProgress {
 		for _, p := range r.all {
 			lost = p.flushLargeEntries() || lost
 		}
@@ -127,7 +127,7 @@ func (d *Store) evictWindows(most int64) {
 	r := &d.budget
 	d.shrinkBloomFilters()
 	if r.all[0].hasListValues() {
-		r.forEachEvictableTable((*Table).convertLongListsToParts)
+		r.forEachEvictableTable((*Table).convertLongListsToValueChunks)
 	}
 	d.shrinkCompressedPages()
 	busy := int64(0)

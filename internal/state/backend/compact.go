@@ -76,7 +76,7 @@ type segmentMerger struct {
 }
 
 type segmentCursor struct {
-	head             uint64 // first 8 bytes of the key
+	keyPrefix        uint64 // first 8 bytes of the key
 	key, value, rest []byte // the current key and value, and the unread bytes; all point into block
 	block            []byte
 	next             uint64 // the number of the next block
@@ -84,8 +84,8 @@ type segmentCursor struct {
 }
 
 func (a *segmentCursor) sortsBefore(b *segmentCursor) bool {
-	if a.head != b.head {
-		return a.head < b.head
+	if a.keyPrefix != b.keyPrefix {
+		return a.keyPrefix < b.keyPrefix
 	}
 	return cmp.Or(bytes.Compare(a.key, b.key), cmp.Compare(a.number, b.number)) < 0
 }
@@ -147,7 +147,7 @@ func (m *segmentMerger) advanceCursor(at *segmentCursor) bool {
 		t.state.fail(t.state.segmentReadError(t, err))
 		return false
 	}
-	at.head = keyPrefixUint64(at.key)
+	at.keyPrefix = keyPrefixUint64(at.key)
 	return true
 }
 

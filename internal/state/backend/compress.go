@@ -47,9 +47,9 @@ func (p *spillableTable) tryCompress(i Entry) (taken bool) {
 	if !p.mayFitInPage(i) {
 		return false
 	}
-	if p.order != nil && p.marks[i]&savedMark == 0 { // queries can find a compressed key only through the sort index
+	if p.order != nil && p.entryEpochs[i]&entrySavedBit == 0 { // queries can find a compressed key only through the sort index
 		p.write(i, &d.next)
-		p.marks[i] = savedMark
+		p.entryEpochs[i] = entrySavedBit
 	}
 	var err error
 	if p.key, err = p.state.keys.Append(p.key[:0], p.Keys.Key(i)); err == nil {
@@ -59,7 +59,7 @@ func (p *spillableTable) tryCompress(i Entry) (taken bool) {
 		return false
 	}
 	p.recordEncodedSize(i, len(p.value))
-	r := p.pages.appendRecord(p.record[:0], p.key, p.value, p.marks[i], p.pager.DueAt(i), p.indexed.of(i))
+	r := p.pages.appendRecord(p.record[:0], p.key, p.value, p.entryEpochs[i], p.pager.DueAt(i), p.indexed.of(i))
 	switch {
 	case r == nil:
 		return false
@@ -84,7 +84,7 @@ func (p *spillableTable) decompress(i Entry, at recordLocation, r compressedReco
 	p.indexed.set(i, indexed)
 	p.recordEncodedSize(i, len(p.value))
 	p.pager.PageIn(i)
-	if p.marks[i] = r.epoch(); p.marks[i]|savedMark == p.state.currentMark {
+	if p.entryEpochs[i] = r.epoch(); p.entryEpochs[i]|entrySavedBit == p.state.currentEntryEpoch {
 		p.addDirty(i)
 	}
 	p.saveEntry(i) // the checkpoint in progress may have skipped the entry while it was still compressed
@@ -138,7 +138,7 @@ func (p *spillableTable) spill(r compressedRecord) {
 	if d.failed != nil {
 		return
 	}
-	if r.epoch()&^savedMark != 0 {
+	if r.epoch()&^entrySavedBit != 0 {
 		p.writeRecord(r, group, &d.next)
 	}
 	_, indexed, _ := r.decodeFields(p.pages.base)

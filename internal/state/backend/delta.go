@@ -11,7 +11,7 @@ import (
 //
 // A delta is a list of one-byte steps, each holding a kind and the number of pattern bytes to copy first. After the
 // last step, the rest of the pattern is copied. The steps' operands come first, followed by the steps as encoded by
-// [deltaShapeCache]. Deltas are never persisted, so the format may change freely.
+// [deltaStepListCache]. Deltas are never persisted, so the format may change freely.
 type deltaBase []byte
 
 // A step's kind determines what replaces the pattern's next varint. The shift is the varint-encoded offset of the
@@ -36,7 +36,7 @@ const (
 )
 
 // appendDelta appends the delta encoding of value against p.
-func (p deltaBase) appendDelta(dst, value []byte, shift uint64, known *deltaShapeCache) []byte {
+func (p deltaBase) appendDelta(dst, value []byte, shift uint64, known *deltaStepListCache) []byte {
 	type point struct {
 		dst, steps, saved int
 		value, p          []byte
@@ -91,7 +91,7 @@ func (p deltaBase) appendDelta(dst, value []byte, shift uint64, known *deltaShap
 }
 
 // appendValue decodes the output of appendDelta.
-func (p deltaBase) appendValue(dst, difference []byte, shift uint64, known *deltaShapeCache) []byte {
+func (p deltaBase) appendValue(dst, difference []byte, shift uint64, known *deltaStepListCache) []byte {
 	var near int64
 	own, steps := known.cutSteps(difference)
 	for _, step := range steps {

@@ -28,8 +28,8 @@ func savedValue(t *rapid.T, label string) (b []byte) {
 
 func TestDeltaEncodingRoundTrip(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		var known deltaShapeCache
-		for n := range rapid.SampledFrom([]byte{0, cachedShapeBase - 3}).Draw(t, "shapes") {
+		var known deltaStepListCache
+		for n := range rapid.SampledFrom([]byte{0, cachedStepListBase - 3}).Draw(t, "shapes") {
 			known.appendSteps(nil, []byte{n, 1})
 		}
 		for range 20 {
@@ -53,7 +53,7 @@ func TestTimesRelativeToTheDueTimeTakeOneByte(t *testing.T) {
 		return b
 	}
 	const start, later = 1_800_000_000_000_000, 3_600_000_000
-	if difference := deltaBase(session(start)).appendDelta(nil, session(start+later), 2*later, new(deltaShapeCache)); len(difference) != 1 {
+	if difference := deltaBase(session(start)).appendDelta(nil, session(start+later), 2*later, new(deltaStepListCache)); len(difference) != 1 {
 		t.Errorf("three times differ, and take %d bytes", len(difference))
 	}
 }

@@ -1,24 +1,24 @@
 package backend
 
-// deltaShapeCache interns the step lists of deltas against a [deltaBase]. Most deltas share a few lists, so the first
+// deltaStepListCache interns the step lists of deltas against a [deltaBase]. Most deltas share a few lists, so the first
 // ones seen are encoded in one byte.
 //
-// A delta ends with the list's number plus cachedShapeBase, or else with the steps and their count. A delta without steps
+// A delta ends with the list's number plus cachedStepListBase, or else with the steps and their count. A delta without steps
 // is empty.
-type deltaShapeCache struct {
+type deltaStepListCache struct {
 	steps [][]byte
 	// slots is a hash table of list number+1, with 0 for empty slots. It is at most half full.
-	slots [2 * cachedShapeBase]uint8
+	slots [2 * cachedStepListBase]uint8
 }
 
 const (
-	cachedShapeBase = 128
+	cachedStepListBase = 128
 	// maxSteps is the maximum number of steps in a delta. The rest of the value is stored literally.
 	maxSteps = 48
 )
 
 // appendSteps appends the trailer of a delta-encoded value: its list of edit steps, or that list's cache number.
-func (s *deltaShapeCache) appendSteps(dst, steps []byte) []byte {
+func (s *deltaStepListCache) appendSteps(dst, steps []byte) []byte {
 	if len(steps) == 0 {
 		return dst
 	}
@@ -28,26 +28,26 @@ func (s *deltaShapeCache) appendSteps(dst, steps []byte) []byte {
 	}
 	for ; s.slots[at] != 0; at++ {
 		if number := s.slots[at] - 1; string(s.steps[number]) == string(steps) {
-			return append(dst, cachedShapeBase+number)
+			return append(dst, cachedStepListBase+number)
 		}
 	}
-	if len(s.steps) == cachedShapeBase {
+	if len(s.steps) == cachedStepListBase {
 		return append(append(dst, steps...), byte(len(steps)))
 	}
 	s.steps = append(s.steps, append([]byte(nil), steps...))
 	s.slots[at] = uint8(len(s.steps))
-	return append(dst, cachedShapeBase+s.slots[at]-1)
+	return append(dst, cachedStepListBase+s.slots[at]-1)
 }
 
 // cutSteps decodes the trailer written by appendSteps.
-func (s *deltaShapeCache) cutSteps(difference []byte) (own, steps []byte) {
+func (s *deltaStepListCache) cutSteps(difference []byte) (own, steps []byte) {
 	if len(difference) == 0 {
 		return nil, nil
 	}
 	end := len(difference) - 1
 	n := int(difference[end])
-	if n >= cachedShapeBase {
-		return difference[:end], s.steps[n-cachedShapeBase]
+	if n >= cachedStepListBase {
+		return difference[:end], s.steps[n-cachedStepListBase]
 	}
 	return difference[:end-n], difference[end-n : end]
 }

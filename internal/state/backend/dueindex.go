@@ -55,12 +55,12 @@ type dueIndexEntry struct {
 
 // indexedTimes holds each entry's DueTimes as recorded in the index. It has a separate slice for each kind of due
 // time, because most operators use at most one of the three kinds.
-type indexedTimes [3]timeColumn
+type indexedTimes [3]timesByEntry
 
-// A timeColumn holds one time per entry. Entries beyond its length have the time Never.
-type timeColumn []model.Timestamp
+// A timesByEntry holds one time per entry. Entries beyond its length have the time Never.
+type timesByEntry []model.Timestamp
 
-func (c timeColumn) at(i Entry) model.Timestamp {
+func (c timesByEntry) at(i Entry) model.Timestamp {
 	if int(i) < len(c) {
 		return c[i]
 	}
@@ -107,11 +107,13 @@ func (p *spillableTable) appendDueIndexPrefix(dst []byte, timeKind, group int) [
 	return binary.BigEndian.AppendUint16(dst, uint16(group))
 }
 
-// reindex updates an entry's due times in the index. The changes c must already contain the entry's value.
-func (p *spillableTable) reindex(i Entry, c *Changes) { p.setIndexedTimes(i, p.pager.DueAt(i), c) }
+// updateDueTimeIndex updates an entry's due times in the index. The changes c must already contain the entry's value.
+func (p *spillableTable) updateDueTimeIndex(i Entry, c *Changes) {
+	p.setIndexedTimes(i, p.pager.DueAt(i), c)
+}
 
-// unindex removes an entry from the due-time index.
-func (p *spillableTable) unindex(i Entry, c *Changes) { p.setIndexedTimes(i, NotDue, c) }
+// removeFromDueTimeIndex removes an entry from the due-time index.
+func (p *spillableTable) removeFromDueTimeIndex(i Entry, c *Changes) { p.setIndexedTimes(i, NotDue, c) }
 
 func (p *spillableTable) setIndexedTimes(i Entry, now DueTimes, c *Changes) {
 	was := p.indexed.of(i)

@@ -39,7 +39,7 @@ func (p *spillableTable) recordEncodedSize(i Entry, n int) {
 // recordWritten updates the size estimate and indexes of an entry whose value was just written to the changes c.
 func (p *spillableTable) recordWritten(i Entry, size int, c *Changes) {
 	p.recordEncodedSize(i, size)
-	p.reindex(i, c)
+	p.updateDueTimeIndex(i, c)
 	p.addToSortIndex(i, c)
 }
 
@@ -49,10 +49,10 @@ func (p *spillableTable) sampleEntrySize() {
 	if p.untilSample = sampleEvery; p.samples < initialSamples {
 		p.untilSample = 1
 	}
-	if len(p.marks) == 0 {
+	if len(p.entryEpochs) == 0 {
 		return
 	}
-	p.sampled = (p.sampled + 1) % len(p.marks)
+	p.sampled = (p.sampled + 1) % len(p.entryEpochs)
 	i := Entry(p.sampled)
 	if !p.Has(i) || p.sampleLargeEntrySize(i) {
 		return
@@ -141,7 +141,7 @@ func (p *spillableTable) evictColdEntries() {
 		p.invalidateReadAhead(true)
 	}
 	if p.notifyEvicted(); rebuild {
-		p.release()
+		p.releaseMemory()
 	}
 }
 
@@ -191,16 +191,16 @@ func (p *spillableTable) notifyEvicted() {
 // returns false. It skips the most recently used entry, which would be reloaded immediately.
 func (p *spillableTable) evictByClockAlgorithm(evict func(i Entry) bool) {
 	d := p.state.Store
-	if len(p.marks) > 0 {
+	if len(p.entryEpochs) > 0 {
 		// Jump the clock hand. With a cyclic access pattern, continuing from its position would evict keys just
 		// before they are needed.
-		p.clockHand = (p.clockHand + len(p.marks)*618/1000) % len(p.marks)
+		p.clockHand = (p.clockHand + len(p.entryEpochs)*618/1000) % len(p.entryEpochs)
 	}
-	for n := range (maxHeat + 1) * len(p.marks) {
+	for n := range (maxHeat + 1) * len(p.entryEpochs) {
 		if room := p.uncompressedBudget(); p.uncompressedBytes() <= room-max(room/8, d.spillConfig.Bytes/32) || d.err != nil {
 			break
 		}
-		if p.clockHand >= len(p.marks) {
+		if p.clockHand >= len(p.entryEpochs) {
 			p.clockHand = 0
 		}
 		if n%pagePrefetchLen == 0 && !p.pages.isEmpty() {
@@ -223,7 +223,7 @@ const pagePrefetchLen = 32
 
 func (p *spillableTable) prefetchAtClockHand() {
 	hashes := make([]uint64, 0, pagePrefetchLen)
-	for i := p.clockHand; i < min(p.clockHand+pagePrefetchLen, len(p.marks)); i++ {
+	for i := p.clockHand; i < min(p.clockHand+pagePrefetchLen, len(p.entryEpochs)); i++ {
 		if p.heat[i] == 0 && p.Has(Entry(i)) {
 			hashes = append(hashes, p.hash(Entry(i)))
 		}
@@ -235,7 +235,7 @@ func (p *spillableTable) prefetchAtClockHand() {
 // is dirty.
 func (p *spillableTable) evict(i Entry) (more bool) {
 	d := p.state.Store
-	if later, ok := p.pager.(WakeupPostponer); ok && p.marks[i]&^savedMark != 0 {
+	if later, ok := p.pager.(WakeupPostponer); ok && p.entryEpochs[i]&^entrySavedBit != 0 {
 		// Postponing costs two index writes, so do it only if the index must be updated anyway.
 		if was := p.indexed[EventTime].at(i); p.journals[i] == nil && (was == Never || was != p.pager.DueAt(i)[EventTime]) {
 			later.Postpone(i)
@@ -246,7 +246,7 @@ func (p *spillableTable) evict(i Entry) (more bool) {
 		p.unload(i)
 		return d.failed == nil
 	}
-	if p.marks[i]&^savedMark != 0 {
+	if p.entryEpochs[i]&^entrySavedBit != 0 {
 		p.write(i, &d.next)
 	}
 	p.recordEvicted(KeyGroup(p.hash(i), d.groups), p.indexed.of(i))
@@ -257,7 +257,7 @@ func (p *spillableTable) evict(i Entry) (more bool) {
 // unload removes an entry that has been compressed or spilled.
 func (p *spillableTable) unload(i Entry) {
 	p.pager.PageOut(i)
-	p.marks[i] = 0
+	p.entryEpochs[i] = 0
 	p.untrack(i)
 	p.Values.Free(i)
 	p.Keys.remove(i)
@@ -266,17 +266,17 @@ func (p *spillableTable) unload(i Entry) {
 // shouldRebuild reports whether the table is mostly empty and should be reallocated. Tables never shrink, and the
 // compressed pages need the memory. Tables with large entries are excluded, because those are slow to reload.
 func (p *spillableTable) shouldRebuild() bool {
-	free, room := len(p.marks)-p.Len(), p.state.spillConfig.Bytes
+	free, room := len(p.entryEpochs)-p.Len(), p.state.spillConfig.Bytes
 	return free >= p.Len() && int64(free)*p.entryBytes() > room/4 && p.pages.bytes > room/16 && p.journals == nil && p.uncompressedBytes() <= room
 }
 
-// release frees the memory of an empty table.
-func (p *spillableTable) release() {
+// releaseMemory frees the memory of an empty table.
+func (p *spillableTable) releaseMemory() {
 	s := p.Keys.slots()
 	s.hashes = s.hashes[:0] // makes Clear release the memory
 	p.Keys.Clear()
 	p.Values.Clear(false)
-	p.marks, p.changed, p.frozen, p.saveCursor = nil, nil, nil, 0
+	p.entryEpochs, p.changed, p.frozen, p.saveCursor = nil, nil, nil, 0
 	p.heat, p.sizes, p.indexed = nil, nil, indexedTimes{}
 }
 
@@ -312,7 +312,7 @@ func (p *spillableTable) loadNextSpilledBatch() bool {
 	n, most := 0, p.readAheadLimit()
 	for key, value := range seq {
 		p.loadCursor = append(append(p.loadCursor[:0], key...), 0)
-		if isJournalPart(value) {
+		if isJournalChunk(value) {
 			continue
 		}
 		hash, own, err := p.state.decodeStoredKey(key[len(p.state.prefix):], p.Keys)

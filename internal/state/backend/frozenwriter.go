@@ -28,7 +28,7 @@ func (e *frozenRecordWriter) save(d *Store, p *compressedPages, budget int, writ
 			return spent
 		}
 		some := min(budget-spent, recordsPerSizeCheck)
-		n := p.save(d.currentMark&^savedMark^3, some, func(r compressedRecord) { write(r, c) })
+		n := p.save(d.currentEntryEpoch&^entrySavedBit^3, some, func(r compressedRecord) { write(r, c) })
 		if spent, done = spent+n, n < some; d.failed != nil {
 			d.recordSaveError(fmt.Errorf("saving compressed entries: %w", d.failed))
 			return spent

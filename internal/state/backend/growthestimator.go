@@ -5,11 +5,11 @@ import "math"
 // A growthEstimator estimates how fast the values of spillable windows grow, by occasionally encoding a value before
 // and after an element is added. It samples elements because sampling entries would miss hot keys.
 type growthEstimator struct {
-	fixedSize   bool  // values have a fixed size
-	rows        int64 // elements between the previous sample and the next
-	untilSample int64 // elements until the next sample
-	sinceSample int64
-	samples     int64 // number of samples taken
+	fixedSize              bool  // values have a fixed size
+	elementsPerMeasurement int64 // elements between the previous sample and the next
+	untilSample            int64 // elements until the next sample
+	sinceSample            int64
+	samples                int64 // number of samples taken
 	// growth is the moving average of encoded bytes added per element. Between samples, each element is charged
 	// chargePerElement, a deliberately low estimate, because overcharging would trigger evictions.
 	growth, chargePerElement float64
@@ -45,25 +45,27 @@ func (t *Table) MeasureBeforeAdd(i Entry, known bool) {
 func (t *Table) MeasureAfterAdd(i Entry) {
 	p := t.owner
 	m := &p.sizeEstimator
-	grown := m.chargePerElement * float64(m.rows)
-	if m.sinceSample += m.rows; m.isSampling() {
+	grown := m.chargePerElement * float64(m.elementsPerMeasurement)
+	if m.sinceSample += m.elementsPerMeasurement; m.isSampling() {
 		size := t.encodedSize(i)
 		grown += m.recordSample(size)
 		p.recordSampledSize(t, i, size)
 	} else {
-		m.untilSample -= m.rows
+		m.untilSample -= m.elementsPerMeasurement
 	}
 	t.accountBytes(int64(math.Round(grown)))
-	p.state.budget.elementsSinceEviction += m.rows
-	m.rows = min(maxSampleInterval, p.state.spillConfig.Bytes/32/p.estimateBytes(1, max(0, int64(m.growth))))
+	p.state.budget.elementsSinceEviction += m.elementsPerMeasurement
+	m.elementsPerMeasurement = min(maxSampleInterval, p.state.spillConfig.Bytes/32/p.estimateBytes(1, max(0, int64(m.growth))))
 	if !m.fixedSize {
-		m.rows = min(m.rows-m.samples%7, m.untilSample) // vary the interval, in case the input is periodic
+		m.elementsPerMeasurement = min(m.elementsPerMeasurement-m.samples%7, m.untilSample) // vary the interval, in case the input is periodic
 	}
-	m.rows = max(1, m.rows)
-	p.untilSample = m.rows - 1
+	m.elementsPerMeasurement = max(1, m.elementsPerMeasurement)
+	p.untilSample = m.elementsPerMeasurement - 1
 }
 
-func (m *growthEstimator) isSampling() bool { return !m.fixedSize && m.untilSample <= m.rows }
+func (m *growthEstimator) isSampling() bool {
+	return !m.fixedSize && m.untilSample <= m.elementsPerMeasurement
+}
 
 // recordSample records a value's encoded size after an element was added. The sample represents all elements since the
 // previous sample. The result is the number of bytes by which their growth was underestimated.
@@ -79,8 +81,8 @@ func (m *growthEstimator) recordSample(after int) (missed float64) {
 
 // encodedSize returns the encoded size of an entry. Errors are ignored here and surface at the next checkpoint.
 func (t *Table) encodedSize(i Entry) int {
-	b, _ := t.appendValueWithoutParts(t.owner.value[:0], i)
-	if cap(b) <= batchBytes || t.owner.kind.Appends && cap(b) <= 3*t.state.immediatePartBytes() { // keep the buffer, because such a value is measured repeatedly
+	b, _ := t.appendValueWithoutValueChunks(t.owner.value[:0], i)
+	if cap(b) <= batchBytes || t.owner.kind.Appends && cap(b) <= 3*t.state.immediateValueChunkThreshold() { // keep the buffer, because such a value is measured repeatedly
 		t.owner.value = b
 	}
 	return len(b)

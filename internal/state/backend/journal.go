@@ -12,69 +12,69 @@ import (
 // A large entry of keyed state is saved as a journal, so that checkpoints write only its changes.
 //
 // A journal is stored in journal chunks. A chunk's key is the entry's key followed by a 4-byte sequence number starting at 0.
-// Its value is the byte journalPartMarker followed by codec-defined records, which rebuild the entry when replayed in
-// order. The entry's own value is the byte partsMarker, the journal chunk count as a uvarint, and the schema version of the
+// Its value is the byte journalChunkMarker followed by codec-defined records, which rebuild the entry when replayed in
+// order. The entry's own value is the byte chunkCountMarker, the journal chunk count as a uvarint, and the schema version of the
 // journal chunks.
 //
 // A journal is rewritten once half of it is obsolete. Only spillable state writes journals.
 
-// journalPartMarker is not a valid schema version. It distinguishes chunks from entries, even if the entry itself was taken
+// journalChunkMarker is not a valid schema version. It distinguishes chunks from entries, even if the entry itself was taken
 // ([TakingSpillStore]).
-const journalPartMarker = 254
+const journalChunkMarker = 254
 
 // maxValueBytes is the maximum size of a value in the spill store, whose tables use 31-bit offsets.
 var maxValueBytes = 1 << 30
 
 // A JournalCodec is a [ValueCodec] that can save entries as journals. It tracks an entry's changes from the first
-// WriteParts or journal read until Unwatch.
+// WriteJournalChunks or journal read until Unwatch.
 type JournalCodec interface {
 	// Count returns the number of separately savable items in an entry. It may take time linear in that number.
 	Count(i Entry) int
-	// WriteParts writes records for the changes since the entry was last written or read, or for the whole entry if
+	// WriteJournalChunks writes records for the changes since the entry was last written or read, or for the whole entry if
 	// it is not tracked. It returns the estimated size of the whole entry. It may fail with [ErrTrackingInconsistent].
-	WriteParts(w *PartWriter, i Entry) (size int, err error)
+	WriteJournalChunks(w *JournalChunkWriter, i Entry) (size int, err error)
 	Unwatch(i Entry)
-	// PartsFrom is like [ValueCodec.From], but returns a decoder for journals. A nil history selects the current schema.
-	PartsFrom(history []*schema.Schema) (PartsDecoder, error)
+	// JournalDecoderFor is like [ValueCodec.From], but returns a decoder for journals. A nil history selects the current schema.
+	JournalDecoderFor(history []*schema.Schema) (JournalDecoder, error)
 }
 
 // ErrTrackingInconsistent is returned by a [JournalCodec] that cannot determine an entry's changes. The entry is then rewritten in
 // full.
 var ErrTrackingInconsistent = errors.New("change tracking is inconsistent with the entry")
 
-// A PartsDecoder starts replaying a journal into the empty entry i.
-type PartsDecoder func(i Entry) PartReader
+// A JournalDecoder starts replaying a journal into the empty entry i.
+type JournalDecoder func(i Entry) JournalChunkReader
 
-// A PartReader replays the chunks of one journal, in order.
-type PartReader interface {
+// A JournalChunkReader replays the chunks of one journal, in order.
+type JournalChunkReader interface {
 	// Read replays the records of the next journal chunk. It must not retain the slice.
 	Read(records []byte) error
-	// Close ends the replay and returns the estimated size of the whole entry, as WriteParts would.
+	// Close ends the replay and returns the estimated size of the whole entry, as WriteJournalChunks would.
 	Close() (size int, err error)
 }
 
-// A PartWriter splits journal records into chunks.
-type PartWriter struct {
+// A JournalChunkWriter splits journal records into chunks.
+type JournalChunkWriter struct {
 	// Records is the current journal chunk. The codec appends complete records to it and calls Cut.
 	Records []byte
 	// Bytes is the target size of a journal chunk.
 	Bytes int
 
 	key     []byte   // stored key of the entry
-	parts   [][]byte // completed chunks; each starts with its stored key, whose sequence number is filled in later
+	chunks  [][]byte // completed chunks; each starts with its stored key, whose sequence number is filled in later
 	size    int
 	discard bool // only compute the total size, without keeping the chunks
 }
 
 // headerLen is how many bytes of a journal chunk come before its records.
-func (w *PartWriter) headerLen() int { return len(w.key) + partNumberBytes + 1 }
+func (w *JournalChunkWriter) headerLen() int { return len(w.key) + chunkNumberBytes + 1 }
 
-func (w *PartWriter) begin(buf []byte) {
-	w.Records = append(append(buf[:0], w.key...), 0, 0, 0, 0, journalPartMarker)
+func (w *JournalChunkWriter) begin(buf []byte) {
+	w.Records = append(append(buf[:0], w.key...), 0, 0, 0, 0, journalChunkMarker)
 }
 
 // Cut ends the current journal chunk if it has reached the target size.
-func (w *PartWriter) Cut() {
+func (w *JournalChunkWriter) Cut() {
 	if len(w.Records)-w.headerLen() < w.Bytes {
 		return
 	}
@@ -85,21 +85,21 @@ func (w *PartWriter) Cut() {
 		part = slices.Clone(part) // drop the excess capacity
 	}
 	if !w.discard {
-		w.parts = append(w.parts, part)
+		w.chunks = append(w.chunks, part)
 	}
 	w.begin(w.Records)
 }
 
 // close ends the last journal chunk.
-func (w *PartWriter) close() {
+func (w *JournalChunkWriter) close() {
 	if n := len(w.Records) - w.headerLen(); n > 0 {
-		w.parts, w.size = append(w.parts, w.Records), w.size+n
+		w.chunks, w.size = append(w.chunks, w.Records), w.size+n
 	}
 }
 
 // A journal describes an entry's stored chunks, including pending writes.
 type journal struct {
-	parts        uint32
+	chunkCount   uint32
 	stored       int     // bytes in the journal chunks
 	bytesPerItem float64 // bytes per item counted by Count, as last measured
 	outdated     bool    // the journal must be rewritten
@@ -107,7 +107,9 @@ type journal struct {
 
 // journalThresholdBytes is the size from which an entry is saved as a journal, and the target size of chunks. It is
 // lower for small budgets, so that simulations exercise both representations.
-func (p *spillableTable) journalThresholdBytes() int { return max(128, p.state.residentPartBytes()) }
+func (p *spillableTable) journalThresholdBytes() int {
+	return max(128, p.state.residentValueChunkThreshold())
+}
 
 // hasManyItems reports whether an entry with the given Count needs a journal regardless of its size, which avoids
 // encoding it just to measure it.
@@ -130,8 +132,8 @@ func (e *versionedCodec) addJournalDecoder(history []*schema.Schema) error {
 	if !ok {
 		return nil
 	}
-	read, err := parted.PartsFrom(history)
-	e.parts = append(e.parts, read)
+	read, err := parted.JournalDecoderFor(history)
+	e.journalDecoders = append(e.journalDecoders, read)
 	return err
 }
 
@@ -157,15 +159,15 @@ func (p *spillableTable) appendToJournal(i Entry, j *journal, to *Changes) (size
 	if j.outdated {
 		return 0, false, nil
 	}
-	w, size, err := p.encodeJournalParts(i, false)
+	w, size, err := p.encodeJournalChunks(i, false)
 	if errors.Is(err, ErrTrackingInconsistent) {
 		return 0, false, nil
 	}
-	toRead := (int(j.parts) + len(w.parts)) * (p.journalThresholdBytes() / 256) // account for the lookup cost of each journal chunk
+	toRead := (int(j.chunkCount) + len(w.chunks)) * (p.journalThresholdBytes() / 256) // account for the lookup cost of each journal chunk
 	if err != nil || j.stored+w.size+toRead > 2*size {
 		return size, false, err
 	}
-	return size, true, p.putParts(w, j, to)
+	return size, true, p.putJournalChunks(w, j, to)
 }
 
 // writeWholeEntry writes an entire entry. The expected argument is its estimated size, or 0.
@@ -179,21 +181,21 @@ func (p *spillableTable) writeWholeEntry(i Entry, expected int, to *Changes) (si
 			return 0, err
 		}
 		if count < 2 || size < p.journalThresholdBytes() {
-			p.dropParts(i, 0, to)
+			p.deleteJournalChunks(i, 0, to)
 			p.untrackJournal(i)
 			return size, checkValueSize(size)
 		}
 		last := len(to.puts) - 1
 		to.bytes, to.puts = to.bytes[:to.puts[last].key.start], to.puts[:last]
 	}
-	w, size, err := p.encodeJournalParts(i, false)
+	w, size, err := p.encodeJournalChunks(i, false)
 	if err != nil {
 		return 0, err
 	}
-	p.dropParts(i, uint32(len(w.parts)), to)
+	p.deleteJournalChunks(i, uint32(len(w.chunks)), to)
 	j := &journal{bytesPerItem: float64(size) / float64(count)}
 	p.setJournal(i, j)
-	return size, p.putParts(w, j, to)
+	return size, p.putJournalChunks(w, j, to)
 }
 
 func checkValueSize(size int) error {
@@ -208,27 +210,27 @@ func (p *spillableTable) entryKey(dst []byte, i Entry) ([]byte, error) {
 	return p.state.keys.Append(p.state.appendGroupPrefix(dst, p.window, KeyGroup(p.hash(i), p.state.groups)), p.Keys.Key(i))
 }
 
-// encodeJournalParts encodes an entry's journal records with the codec.
-func (p *spillableTable) encodeJournalParts(i Entry, discard bool) (w *PartWriter, size int, err error) {
-	w = &PartWriter{Bytes: p.journalThresholdBytes(), discard: discard}
+// encodeJournalChunks encodes an entry's journal records with the codec.
+func (p *spillableTable) encodeJournalChunks(i Entry, discard bool) (w *JournalChunkWriter, size int, err error) {
+	w = &JournalChunkWriter{Bytes: p.journalThresholdBytes(), discard: discard}
 	if w.key, err = p.entryKey(nil, i); err != nil {
 		return w, 0, err
 	}
 	w.begin(nil)
-	size, err = p.journalCodec.WriteParts(w, i)
+	size, err = p.journalCodec.WriteJournalChunks(w, i)
 	w.close()
 	return w, size, err
 }
 
-// putParts adds chunks to a journal, and writes the entry's own value.
-func (p *spillableTable) putParts(w *PartWriter, j *journal, to *Changes) error {
+// putJournalChunks adds chunks to a journal, and writes the entry's own value.
+func (p *spillableTable) putJournalChunks(w *JournalChunkWriter, j *journal, to *Changes) error {
 	keyEnd := w.headerLen() - 1
-	for _, part := range w.parts {
+	for _, part := range w.chunks {
 		if err := checkValueSize(len(part) - keyEnd); err != nil {
 			return err
 		}
-		binary.BigEndian.PutUint32(part[len(w.key):], j.parts)
-		j.parts++
+		binary.BigEndian.PutUint32(part[len(w.key):], j.chunkCount)
+		j.chunkCount++
 		to.full = append(to.full, changeBatch{puts: []putSpan{{byteSpan{0, keyEnd}, byteSpan{keyEnd, len(part)}}}, bytes: part}) // use the journal chunk as its own batch to avoid a copy
 	}
 	j.stored += w.size
@@ -236,19 +238,19 @@ func (p *spillableTable) putParts(w *PartWriter, j *journal, to *Changes) error 
 	start := to.beginKey()
 	to.bytes = append(to.bytes, w.key...)
 	return to.put(byteSpan{start, len(to.bytes)}, func(dst []byte) ([]byte, error) {
-		return append(appendPartCount(dst, j.parts), p.state.codec.(*versionedCodec).version), nil
+		return append(appendChunkCount(dst, j.chunkCount), p.state.codec.(*versionedCodec).version), nil
 	})
 }
 
-// dropParts deletes an entry's journal chunks, if it has any, starting at the given chunk number.
-func (p *spillableTable) dropParts(i Entry, from uint32, to *Changes) {
+// deleteJournalChunks deletes an entry's journal chunks, if it has any, starting at the given chunk number.
+func (p *spillableTable) deleteJournalChunks(i Entry, from uint32, to *Changes) {
 	j := p.journals[i]
 	if j == nil {
 		return
 	}
 	key, err := p.entryKey(nil, i)
 	p.state.recordSaveError(err)
-	for n := from; n < j.parts; n++ {
+	for n := from; n < j.chunkCount; n++ {
 		start := to.beginKey()
 		to.bytes = binary.BigEndian.AppendUint32(append(to.bytes, key...), n)
 		to.deletes = append(to.deletes, byteSpan{start, len(to.bytes)})
@@ -291,7 +293,7 @@ func (p *spillableTable) sampleLargeEntrySize(i Entry) bool {
 	case j != nil:
 		size = int(j.bytesPerItem * float64(count))
 	case p.hasManyItems(count):
-		_, size, _ = p.encodeJournalParts(i, true) // any error recurs when the entry is saved
+		_, size, _ = p.encodeJournalChunks(i, true) // any error recurs when the entry is saved
 		p.journalCodec.Unwatch(i)
 	default:
 		return false

@@ -9,42 +9,42 @@ import (
 
 // This file reads entries that were saved as journals.
 
-func hasJournal(value []byte) bool    { return len(value) > 0 && value[0] == partsMarker }
-func isJournalPart(value []byte) bool { return len(value) > 0 && value[0] == journalPartMarker }
+func hasJournal(value []byte) bool     { return len(value) > 0 && value[0] == chunkCountMarker }
+func isJournalChunk(value []byte) bool { return len(value) > 0 && value[0] == journalChunkMarker }
 
 // A journalReplay is the state of an entry whose journal is being read.
 type journalReplay struct {
 	journal
 	i      Entry
-	reader PartReader
+	reader JournalChunkReader
 	next   uint32
 	key    []byte // stored key without the state ID; set only by Load
 }
 
 // openJournal starts replaying a journal into the empty entry i, given the entry's own stored value.
 func (t *Table) openJournal(i Entry, value []byte) (*journalReplay, error) {
-	version, parts := cutPartCount(value)
+	version, parts := cutChunkCount(value)
 	e, ok := t.state.codec.(*versionedCodec)
-	if !ok || parts == 0 || len(version) != 1 || int(version[0]) >= len(e.parts) {
+	if !ok || parts == 0 || len(version) != 1 || int(version[0]) >= len(e.journalDecoders) {
 		return nil, errors.New("invalid journal header or unknown schema version")
 	}
-	j := journal{parts: parts, outdated: version[0] != e.version}
-	return &journalReplay{journal: j, i: i, reader: e.parts[version[0]](i)}, nil
+	j := journal{chunkCount: parts, outdated: version[0] != e.version}
+	return &journalReplay{journal: j, i: i, reader: e.journalDecoders[version[0]](i)}, nil
 }
 
-func (r *journalReplay) missingPartError() error {
-	return fmt.Errorf("journal chunk %d of %d is missing", r.next+1, r.parts)
+func (r *journalReplay) missingChunkError() error {
+	return fmt.Errorf("journal chunk %d of %d is missing", r.next+1, r.chunkCount)
 }
 
-// read reads the next journal chunk.
-func (r *journalReplay) read(value []byte) error {
-	if !isJournalPart(value) {
-		return r.missingPartError()
+// readNextChunk reads the next journal chunk.
+func (r *journalReplay) readNextChunk(value []byte) error {
+	if !isJournalChunk(value) {
+		return r.missingChunkError()
 	}
 	r.next++
 	r.stored += len(value) - 1
 	if err := r.reader.Read(value[1:]); err != nil {
-		return fmt.Errorf("journal chunk %d of %d: %w", r.next, r.parts, err)
+		return fmt.Errorf("journal chunk %d of %d: %w", r.next, r.chunkCount, err)
 	}
 	return nil
 }
@@ -64,14 +64,14 @@ func (p *spillableTable) readJournal(i Entry, value []byte) (size int, err error
 	if err != nil {
 		return 0, err
 	}
-	j := &journal{parts: r.parts, outdated: true} // outdated until fully read
+	j := &journal{chunkCount: r.chunkCount, outdated: true} // outdated until fully read
 	p.setJournal(i, j)
 	key, err := p.entryKey(nil, i)
 	var part []byte
-	for err == nil && r.next < r.parts {
+	for err == nil && r.next < r.chunkCount {
 		// Use Get, not Take, because journal chunks are not rewritten. A missing chunk reads as empty.
 		if part, _, err = p.state.spillConfig.Store.Get(binary.BigEndian.AppendUint32(key, r.next), part[:0]); err == nil {
-			err = r.read(part)
+			err = r.readNextChunk(part)
 		}
 	}
 	if err == nil {
@@ -84,9 +84,9 @@ func (p *spillableTable) readJournal(i Entry, value []byte) (size int, err error
 	return size, err
 }
 
-// beginLoad starts loading a journaled entry for the scratch key into a non-spillable table. The journal chunks follow
+// beginJournalLoad starts loading a journaled entry for the scratch key into a non-spillable table. The journal chunks follow
 // in the next stored entries.
-func (t *Table) beginLoad(hash uint64, key, value []byte) error {
+func (t *Table) beginJournalLoad(hash uint64, key, value []byte) error {
 	i, err := t.addEmpty(hash)
 	if err != nil {
 		return err
@@ -97,20 +97,20 @@ func (t *Table) beginLoad(hash uint64, key, value []byte) error {
 	return t.wrapReadError(i, err)
 }
 
-// loadPart replays the next journal chunk. After the last chunk, the entry is marked dirty, so that the next checkpoint
+// loadJournalChunk replays the next journal chunk. After the last chunk, the entry is marked dirty, so that the next checkpoint
 // saves it as a single value.
-func (t *Table) loadPart(key, value []byte) error {
+func (t *Table) loadJournalChunk(key, value []byte) error {
 	r, d := t.reading, t.state.Store
-	if !isPartKey(key, r.key, r.next) {
-		return t.wrapReadError(r.i, r.missingPartError())
+	if !isChunkKey(key, r.key, r.next) {
+		return t.wrapReadError(r.i, r.missingChunkError())
 	}
 	if d.sourceKeyGroups == 0 { // a conversion writes to a new store, so there is nothing to delete
 		start := d.next.beginKey()
 		d.next.bytes = append(append(d.next.bytes, t.state.prefix...), key...)
 		d.next.deletes = append(d.next.deletes, byteSpan{start, len(d.next.bytes)})
 	}
-	err := r.read(value)
-	if err == nil && r.next == r.parts {
+	err := r.readNextChunk(value)
+	if err == nil && r.next == r.chunkCount {
 		_, err = r.reader.Close()
 		t.reading = nil
 		asJournalCodec(t.state.codec).Unwatch(r.i)

@@ -15,11 +15,11 @@ import (
 // listState is a table's bookkeeping for list values. It is allocated separately, because there may be a million
 // tables without lists.
 type listState struct {
-	// partsCaches holds the cached value chunks of lists that were read. filledCaches lists the caches that hold elements.
-	partsCaches  map[Entry]*partsCache
-	filledCaches []*partsCache
-	cacheBytes   int64    // size of the caches; included in spillableWindows.values
-	chunks       [][]byte // undecoded inline chunks per entry, grown on demand (inlinechunks.go)
+	// valueChunkCaches holds the cached value chunks of lists that were read. filledCaches lists the caches that hold elements.
+	valueChunkCaches map[Entry]*valueChunkCache
+	filledCaches     []*valueChunkCache
+	cacheBytes       int64    // size of the caches; included in spillableWindows.values
+	inlineChunks     [][]byte // undecoded inline chunks per entry, grown on demand (inlinechunks.go)
 }
 
 // newSpillState returns the spill state for a new table. p may be nil.
@@ -33,10 +33,10 @@ func (p *spillableWindows) newSpillState() spillState {
 	return spillState{owner: p, listState: &p.noLists}
 }
 
-// A partsCache caches the elements of an entry's leading value chunks.
-type partsCache struct {
+// A valueChunkCache caches the elements of an entry's leading value chunks.
+type valueChunkCache struct {
 	valueMerger        // holds the cached elements in a one-entry table, which is nil after an eviction
-	parts       uint32 // number of value chunks cached
+	chunkCount  uint32 // number of value chunks cached
 	bytes       int64  // encoded size of the cached chunks
 	// idle counts the evictions since the last read, and the cache is dropped after maxIdle evictions. maxIdle doubles
 	// with each drop, so a frequently read list is reloaded only a few times while its entry stays in memory.
@@ -51,39 +51,39 @@ func (p *spillableWindows) elementBytes() int { return max(4, int(p.sizeEstimato
 
 // listBytes estimates the encoded size of an entry's list, excluding its value chunks.
 func (t *Table) listBytes(i Entry) int {
-	return len(t.chunksOf(i)) + t.owner.kind.Len(t.Values, i)*t.owner.elementBytes()
+	return len(t.inlineChunksOf(i)) + t.owner.kind.Len(t.Values, i)*t.owner.elementBytes()
 }
 
-// LoadEarlierParts must be called before reading a list, with the results of Find or [Table.Fetch]. It returns the elements
+// LoadValueChunks must be called before reading a list, with the results of Find or [Table.Fetch]. It returns the elements
 // stored in the key's value chunks as entry 0, or nil if there are none. The result must not be modified and is valid until
 // the next eviction.
-func (t *Table) LoadEarlierParts(in Values, i Entry) Values {
-	if !t.hasPartsOrChunks() {
+func (t *Table) LoadValueChunks(in Values, i Entry) Values {
+	if !t.hasValueOrInlineChunks() {
 		return nil
 	}
-	return t.loadEarlierParts(in, i)
+	return t.loadValueChunks(in, i)
 }
 
-func (t *Table) loadEarlierParts(in Values, i Entry) Values {
+func (t *Table) loadValueChunks(in Values, i Entry) Values {
 	if in != t.Values || t.state.failed != nil {
 		return nil
 	}
-	if t.chunksOf(i) != nil {
-		t.state.fail(t.decodeChunks(i))
+	if t.inlineChunksOf(i) != nil {
+		t.state.fail(t.decodeInlineChunks(i))
 	}
-	parts := t.parts[i]
+	parts := t.valueChunkCounts[i]
 	if parts == 0 {
 		return nil
 	}
-	c := t.partsCaches[i]
+	c := t.valueChunkCaches[i]
 	if c == nil {
-		if c = new(partsCache); t.partsCaches == nil {
-			t.partsCaches = map[Entry]*partsCache{}
+		if c = new(valueChunkCache); t.valueChunkCaches == nil {
+			t.valueChunkCaches = map[Entry]*valueChunkCache{}
 		}
-		t.partsCaches[i] = c
+		t.valueChunkCaches[i] = c
 	}
-	if c.idle = 0; c.parts < parts {
-		if err := t.readParts(i, c, parts); err != nil {
+	if c.idle = 0; c.chunkCount < parts {
+		if err := t.readValueChunksIntoCache(i, c, parts); err != nil {
 			t.state.fail(err)
 			return nil
 		}
@@ -91,8 +91,8 @@ func (t *Table) loadEarlierParts(in Values, i Entry) Values {
 	return c.into.Values
 }
 
-// readParts loads the value chunks that are missing from a cache.
-func (t *Table) readParts(i Entry, c *partsCache, parts uint32) (err error) {
+// readValueChunksIntoCache loads the value chunks that are missing from a cache.
+func (t *Table) readValueChunksIntoCache(i Entry, c *valueChunkCache, parts uint32) (err error) {
 	p, cell := t.owner, t.state
 	if c.into == nil {
 		c.valueMerger = valueMerger{state: cell, keyTable: t, keyEntry: i}
@@ -100,13 +100,13 @@ func (t *Table) readParts(i Entry, c *partsCache, parts uint32) (err error) {
 		t.filledCaches = append(t.filledCaches, c)
 	}
 	p.key, err = cell.keys.Append(cell.appendGroupPrefix(p.key[:0], t.window, KeyGroup(t.hash(i), cell.groups)), t.Keys.Key(i))
-	for size, found := len(p.key), false; c.parts < parts && err == nil; c.parts++ {
-		p.key = binary.BigEndian.AppendUint32(p.key[:size], c.parts)
+	for size, found := len(p.key), false; c.chunkCount < parts && err == nil; c.chunkCount++ {
+		p.key = binary.BigEndian.AppendUint32(p.key[:size], c.chunkCount)
 		if p.value, found, err = cell.get(p.key, p.value[:0], false); err != nil {
 			break
 		}
 		if !found {
-			return c.missingPartError(c.parts, parts)
+			return c.missingChunkError(c.chunkCount, parts)
 		}
 		if err := c.mergeStoredValue(p.value); err != nil {
 			return err
@@ -125,52 +125,52 @@ func (t *Table) readParts(i Entry, c *partsCache, parts uint32) (err error) {
 }
 
 // accountCacheBytes adds n bytes to the recorded size of a list's chunk cache and to the table's memory use.
-func (t *Table) accountCacheBytes(c *partsCache, n int64) {
+func (t *Table) accountCacheBytes(c *valueChunkCache, n int64) {
 	c.bytes += n
 	t.cacheBytes += n
 	t.owner.values += n
 }
 
-// evictPartsCache drops the elements of a cache.
-func (t *Table) evictPartsCache(c *partsCache) {
+// evictValueChunkCache drops the elements of a cache.
+func (t *Table) evictValueChunkCache(c *valueChunkCache) {
 	t.accountCacheBytes(c, -c.bytes)
-	*c = partsCache{maxIdle: min(2*c.maxIdle+1, math.MaxInt32)}
+	*c = valueChunkCache{maxIdle: min(2*c.maxIdle+1, math.MaxInt32)}
 }
 
-// removePartsCache removes the cache of an entry that is leaving memory.
-func (t *Table) removePartsCache(i Entry) {
-	if c := t.partsCaches[i]; c != nil {
-		t.evictPartsCache(c)
-		delete(t.partsCaches, i)
+// removeValueChunkCache removes the cache of an entry that is leaving memory.
+func (t *Table) removeValueChunkCache(i Entry) {
+	if c := t.valueChunkCaches[i]; c != nil {
+		t.evictValueChunkCache(c)
+		delete(t.valueChunkCaches, i)
 	}
 }
 
-// minListPartBytes returns the size from which an evicted list is saved as a value chunk, because it is too long for
+// listValueChunkThreshold returns the size from which an evicted list is saved as a value chunk, because it is too long for
 // a page. A list with a single element never is, because most such keys receive no further elements.
-func (t *Table) minListPartBytes(i Entry) int {
-	if t.parts[i] == 0 && t.chunksOf(i) == nil && t.owner.kind.Len(t.Values, i) == 1 {
+func (t *Table) listValueChunkThreshold(i Entry) int {
+	if t.valueChunkCounts[i] == 0 && t.inlineChunksOf(i) == nil && t.owner.kind.Len(t.Values, i) == 1 {
 		return math.MaxInt
 	}
-	return min(t.state.evictedPartBytes(), maxRecordBytes/4*3)
+	return min(t.state.evictedValueChunkThreshold(), maxRecordBytes/4*3)
 }
 
-// convertLongListsToParts drops idle caches and converts long lists to value chunks, which frees memory far more cheaply than
+// convertLongListsToValueChunks drops idle caches and converts long lists to value chunks, which frees memory far more cheaply than
 // evicting keys.
-func (t *Table) convertLongListsToParts() {
-	t.filledCaches = slices.DeleteFunc(t.filledCaches, func(c *partsCache) bool {
+func (t *Table) convertLongListsToValueChunks() {
+	t.filledCaches = slices.DeleteFunc(t.filledCaches, func(c *valueChunkCache) bool {
 		if c.idle++; c.into != nil && c.idle > c.maxIdle {
-			t.evictPartsCache(c)
+			t.evictValueChunkCache(c)
 		}
 		t.state.budget.survivingCacheBytes += c.bytes
 		return c.into == nil
 	})
 	p, d := t.owner, t.state.Store
-	long := max(d.evictedPartBytes(), 2*p.elementBytes())
+	long := max(d.evictedValueChunkThreshold(), 2*p.elementBytes())
 	for i := range Entry(t.Len()) {
-		if t.marks[i]&^savedMark == 0 || t.listBytes(i) < long || d.failed != nil {
+		if t.entryEpochs[i]&^entrySavedBit == 0 || t.listBytes(i) < long || d.failed != nil {
 			continue
 		}
-		if c := t.partsCaches[i]; c == nil || c.into == nil { // skip cached lists, because the next read would reload the new chunk
+		if c := t.valueChunkCaches[i]; c == nil || c.into == nil { // skip cached lists, because the next read would reload the new chunk
 			if t.accountBytes(-t.spillEntry(i, 1)); len(d.next.full) > 0 {
 				d.writePendingChanges(t.state.name)
 			}

@@ -49,7 +49,7 @@ func (d *Store) Load(open func(start, end []byte) Entries, checkCanceled func() 
 			err = d.load(c, open(start, end), checkCanceled)
 		}
 		if t, ok := c.(*Table); ok && err == nil && t.reading != nil {
-			err = t.wrapReadError(t.reading.i, t.reading.missingPartError())
+			err = t.wrapReadError(t.reading.i, t.reading.missingChunkError())
 		}
 		if err != nil {
 			return err
@@ -70,8 +70,8 @@ func (ws *Windows) loadAll(entries Entries, checkCanceled func() error) error {
 		return ws.spill.openStoredWindows(entries, checkCanceled)
 	}
 	err := ws.state.Store.load(ws, &segmentLoader{Entries: entries, ws: ws}, checkCanceled)
-	if j := ws.partsLoad; err == nil && j != nil {
-		return j.missingPartError(j.next, j.parts)
+	if j := ws.chunkedLoad; err == nil && j != nil {
+		return j.missingChunkError(j.next, j.chunkCount)
 	}
 	return err
 }

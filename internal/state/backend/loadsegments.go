@@ -45,7 +45,7 @@ func (l *segmentLoader) consumeSegments(positioned bool) bool {
 		}
 		l.consumeEntry(group-segmentsBit, key, l.Value())
 	}
-	l.finish()
+	l.mergeLoadedSegments()
 	return positioned && l.err == nil
 }
 
@@ -56,7 +56,7 @@ func (l *segmentLoader) consumeEntry(group int, key, value []byte) {
 		return
 	}
 	if w := decodeWindowPrefix(key[idBytes:]); l.table == nil || l.table.window != w {
-		l.finish()
+		l.mergeLoadedSegments()
 		l.table, _ = l.ws.Window(w)
 		keys, values := l.ws.newTable()
 		l.older, l.merger.state = OpenTable(nil, Declaration{}, keys, values), c
@@ -104,9 +104,9 @@ func (l *segmentLoader) loadBlock(rest []byte) (err error) {
 	return nil
 }
 
-// finish merges the values from a window's segments with the window's newer in-memory values. The next checkpoint saves
+// mergeLoadedSegments merges the values from a window's segments with the window's newer in-memory values. The next checkpoint saves
 // the results as regular entries.
-func (l *segmentLoader) finish() {
+func (l *segmentLoader) mergeLoadedSegments() {
 	t := l.table
 	if l.table = nil; t == nil || l.err != nil {
 		return

@@ -89,14 +89,14 @@ func (p *spillableTable) putSortIndexEntry(c *Changes, hash uint64, key any) {
 
 // addToSortIndex adds an entry to the sort index when it is first written.
 func (p *spillableTable) addToSortIndex(i Entry, c *Changes) {
-	if p.hasSortIndex() && p.marks[i]&savedMark == 0 {
+	if p.hasSortIndex() && p.entryEpochs[i]&entrySavedBit == 0 {
 		p.putSortIndexEntry(c, p.hash(i), p.Keys.Key(i))
 	}
 }
 
 // removeFromSortIndex removes a deleted entry from the sort index.
 func (p *spillableTable) removeFromSortIndex(i Entry, c *Changes) {
-	if p.addKeyCount(p.hash(i), -1); p.hasSortIndex() && p.marks[i]&savedMark != 0 {
+	if p.addKeyCount(p.hash(i), -1); p.hasSortIndex() && p.entryEpochs[i]&entrySavedBit != 0 {
 		s := p.appendSortIndexKey(c, p.hash(i), p.Keys.Key(i))
 		c.deletes = append(c.deletes, s)
 	}
@@ -110,7 +110,7 @@ func (p *spillableTable) buildSortIndex() (err error) {
 	p.order.counts, p.order.changed = make([]int64, p.state.hi-p.state.lo), true
 	c := &Changes{}
 	p.Each(func(i Entry) bool {
-		if p.addKeyCount(p.hash(i), 1); p.marks[i]&savedMark != 0 { // unsaved entries are indexed when they are written
+		if p.addKeyCount(p.hash(i), 1); p.entryEpochs[i]&entrySavedBit != 0 { // unsaved entries are indexed when they are written
 			p.putSortIndexEntry(c, p.hash(i), p.Keys.Key(i))
 		}
 		err = p.flushSortIndex(c, batchBytes)

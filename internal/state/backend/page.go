@@ -116,7 +116,7 @@ func (p slottedPage) add(tag byte, r compressedRecord) {
 type compressedRecord []byte
 
 const (
-	markBits = byte(savedMark) | 3
+	entryEpochMask = byte(entrySavedBit) | 3
 	// hasDue<<i is set if the record contains DueTimes[i].
 	hasDue = 1 << 2
 	// indexedAsDue is set if the stored index has the record's due times. Otherwise, if hasIndexed is set, the
@@ -128,11 +128,11 @@ const (
 
 func (r compressedRecord) key() []byte       { return r[1 : 1+int(r[0])] }
 func (r compressedRecord) flags() *byte      { return &r[1+int(r[0])] }
-func (r compressedRecord) epoch() entryEpoch { return entryEpoch(*r.flags() & markBits) }
+func (r compressedRecord) epoch() entryEpoch { return entryEpoch(*r.flags() & entryEpochMask) }
 
 // markWritten marks the record as clean and indexed.
 func (r compressedRecord) markWritten() {
-	*r.flags() = *r.flags()&^markBits | byte(savedMark) | indexedAsDue
+	*r.flags() = *r.flags()&^entryEpochMask | byte(entrySavedBit) | indexedAsDue
 }
 
 // beginRecord appends the header of a compressed record: everything except its value. The key length must fit in a byte.

@@ -20,7 +20,7 @@ type compressedPages struct {
 	usedBytes int64 // total size of all records, including tags and sizes
 
 	pattern deltaBase
-	shapes  deltaShapeCache
+	shapes  deltaStepListCache
 	// base is the due time of the delta encoding's reference value (pattern), or 0. Records store due times relative to it.
 	base model.Timestamp
 
@@ -44,11 +44,11 @@ type pagesOwner interface {
 type pageShard struct {
 	memory []byte
 	free   func()
-	// marks holds, per page, the checkpoint intervals in which its records may have changed.
-	marks     []entryEpoch
-	due       [3]minTree // earliest due time per page
-	usedBytes int
-	added     int // records added since makeSpace last freed space in all pages of the shard
+	// dirtyEpochs holds, per page, the checkpoint intervals in which its records may have changed.
+	dirtyEpochs []entryEpoch
+	due         [3]minTree // earliest due time per page
+	usedBytes   int
+	added       int // records added since makeSpace last freed space in all pages of the shard
 }
 
 // A recordLocation identifies a record. It is valid until the next put or shrinkTo.
@@ -87,7 +87,7 @@ func remixHash(hash uint64) uint64 {
 func (p *compressedPages) locate(hash uint64) (at recordLocation, tag byte) {
 	hash = remixHash(hash)
 	s, rest := bits.Mul64(hash, uint64(len(p.shards)))
-	n, _ := bits.Mul64(rest, uint64(len(p.shards[s].marks)))
+	n, _ := bits.Mul64(rest, uint64(len(p.shards[s].dirtyEpochs)))
 	return recordLocation{shard: int(s), page: int(n)}, max(1, byte(hash>>24))
 }
 
@@ -186,7 +186,7 @@ func (p *compressedPages) put(hash uint64, r compressedRecord, most int64) bool 
 	for !p.addIfFits(hash, r) {
 		at, _ := p.locate(hash)
 		s := &p.shards[at.shard]
-		have := len(s.marks)
+		have := len(s.dirtyEpochs)
 		want := min(max(p.minPages, have+have/2+1), p.maxShardPages(most))
 		switch {
 		case want > have+have/16 && 4*s.usedBytes >= len(s.memory): // otherwise rehashing all records is not worthwhile
@@ -208,7 +208,7 @@ func (p *compressedPages) maxShardPages(bytes int64) int {
 func (p *compressedPages) add(at recordLocation, tag byte, r compressedRecord) {
 	s := &p.shards[at.shard]
 	p.page(at).add(tag, r)
-	s.marks[at.page] |= r.epoch() &^ savedMark
+	s.dirtyEpochs[at.page] |= r.epoch() &^ entrySavedBit
 	s.usedBytes, s.added = s.usedBytes+len(r)+2, s.added+1
 	p.usedBytes += int64(len(r) + 2)
 	p.recordDueTimes(at, r)
@@ -217,9 +217,9 @@ func (p *compressedPages) add(at recordLocation, tag byte, r compressedRecord) {
 // makeSpace frees space for a record in a page. It usually frees an eighth of every page in the shard, because the
 // spill store handles large batches much more efficiently.
 func (p *compressedPages) makeSpace(at recordLocation, size int) {
-	if s := &p.shards[at.shard]; s.added > len(s.marks) {
+	if s := &p.shards[at.shard]; s.added > len(s.dirtyEpochs) {
 		s.added = 0
-		for n := range s.marks {
+		for n := range s.dirtyEpochs {
 			p.spillOldest(recordLocation{shard: at.shard, page: n}, p.pageSize/slotBytes/8, p.pageSize/8*7/8)
 		}
 	}
@@ -243,7 +243,7 @@ func (p *compressedPages) spillOldest(at recordLocation, slots, size int) {
 
 // removeRecordsIf removes the records of a shard for which the callback returns true.
 func (p *compressedPages) removeRecordsIf(shard int, shouldRemove func(r compressedRecord) bool) {
-	for n := range p.shards[shard].marks {
+	for n := range p.shards[shard].dirtyEpochs {
 		p.page(recordLocation{shard: shard, page: n}).forEachRecord(func(slot int, r compressedRecord) {
 			if shouldRemove(r) {
 				p.remove(recordLocation{shard, n, slot}, r)
@@ -256,7 +256,7 @@ func (p *compressedPages) removeRecordsIf(shard int, shouldRemove func(r compres
 func (p *compressedPages) resize(n, pages int) {
 	s := &p.shards[n]
 	old := *s
-	*s = pageShard{marks: make([]entryEpoch, pages)}
+	*s = pageShard{dirtyEpochs: make([]entryEpoch, pages)}
 	switch {
 	case pages == 0:
 	case p.allocate != nil:
@@ -292,7 +292,7 @@ func (p *compressedPages) shrinkTo(maxBytes int64) {
 		return
 	}
 	for n := range p.shards {
-		if pages := p.maxShardPages(maxBytes); len(p.shards[n].marks) > pages {
+		if pages := p.maxShardPages(maxBytes); len(p.shards[n].dirtyEpochs) > pages {
 			p.resize(n, pages)
 		}
 	}
@@ -312,7 +312,7 @@ func (p *compressedPages) clear() {
 func (p *compressedPages) anyRecordLocation() recordLocation {
 	p.draining = true
 	for at := &p.next; ; at.page++ {
-		if at.page >= len(p.shards[at.shard].marks) {
+		if at.page >= len(p.shards[at.shard].dirtyEpochs) {
 			*at = recordLocation{shard: (at.shard + 1) % len(p.shards), page: -1}
 			continue
 		}
@@ -330,7 +330,7 @@ func (p *compressedPages) anyRecordLocation() recordLocation {
 // to that checkpoint interval.
 func (p *compressedPages) save(interval entryEpoch, budget int, visit func(r compressedRecord)) (spent int) {
 	for at := &p.saving; at.shard < len(p.shards); *at = (recordLocation{shard: at.shard + 1}) {
-		for marks := p.shards[at.shard].marks; at.page < len(marks); at.page++ {
+		for marks := p.shards[at.shard].dirtyEpochs; at.page < len(marks); at.page++ {
 			if spent >= budget {
 				return spent
 			}
@@ -342,7 +342,7 @@ func (p *compressedPages) save(interval entryEpoch, budget int, visit func(r com
 			}
 			marks[at.page] &^= interval
 			p.page(*at).forEachRecord(func(_ int, r compressedRecord) {
-				if r.epoch()&^savedMark == interval {
+				if r.epoch()&^entrySavedBit == interval {
 					visit(r)
 					spent++
 				}
@@ -358,7 +358,7 @@ func (p *compressedPages) appendRecord(dst, key, value []byte, m entryEpoch, due
 		return nil
 	}
 	if p.isEmpty() {
-		p.pattern, p.base, p.shapes = append(p.pattern[:0], value...), due.firstTimeOr(0), deltaShapeCache{}
+		p.pattern, p.base, p.shapes = append(p.pattern[:0], value...), due.firstTimeOr(0), deltaStepListCache{}
 	}
 	dst = p.pattern.appendDelta(beginRecord(dst, key, m, due, indexed, p.base), value, p.dueTimeOffset(due), &p.shapes)
 	if len(dst) > p.maxRecordLen() {

@@ -61,7 +61,7 @@ func (p *compressedPages) recordDueTimes(at recordLocation, r compressedRecord) 
 	for what := range p.due {
 		if r.hasDueTime(what) {
 			t := r.dueTime(what, p.base)
-			s.due[what].lowerTo(at.page, len(s.marks), t)
+			s.due[what].lowerTo(at.page, len(s.dirtyEpochs), t)
 			p.due[what].lowerTo(at.shard, len(p.shards), t)
 		}
 	}

@@ -51,7 +51,7 @@ func (t *Table) Prefetch(entries []Entry) (seen int) {
 	}
 	if p := t.spill; p != nil {
 		for _, i := range entries {
-			seen += int(t.marks[i]) + int(p.indexed[EventTime].at(i)) + int(p.sizes[i])
+			seen += int(t.entryEpochs[i]) + int(p.indexed[EventTime].at(i)) + int(p.sizes[i])
 		}
 	}
 	return seen

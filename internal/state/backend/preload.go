@@ -61,7 +61,7 @@ func (p *spillableWindows) openStoredWindows(entries Entries, checkCanceled func
 // and must not be called while an entry is in use.
 func (d *Store) PreloadSpilled() {
 	r, budget := &d.budget, preloadStepBytes
-	if d.commitPending || r.walking { // a scan would block until the commit
+	if d.commitPending || r.mergeInProgress { // a scan would block until the commit
 		return
 	}
 	most := d.spillConfig.Bytes / 4 * 3
@@ -107,7 +107,7 @@ func (p *spillableWindows) preloadNextEntry() (read int) {
 	r.at++
 	k := t.Keys.scratch()
 	rest, err := p.state.keys.Decode(key[groupBytes:], k)
-	if err == nil && len(rest) == partNumberBytes {
+	if err == nil && len(rest) == chunkNumberBytes {
 		return len(key) + len(value)
 	}
 	if err = checkConsumed(rest, err); err != nil {

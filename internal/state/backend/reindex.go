@@ -25,9 +25,9 @@ func IndexedStateName(name string, schemas []string) (cell string, ok bool) {
 	return cell, ok && slices.Equal(schemas, []string{indexSchema})
 }
 
-// isIndexOutdated reports whether the most recently opened state needs its index rebuilt: the index is missing, has
+// isDueTimeIndexOutdated reports whether the most recently opened state needs its index rebuilt: the index is missing, has
 // entries for timers that the pipeline removed, or has due times that changed.
-func (d *Store) isIndexOutdated(cell string) bool {
+func (d *Store) isDueTimeIndexOutdated(cell string) bool {
 	last := len(d.upgrades) - 1
 	u := d.upgrades[last]
 	if d.stored == nil || u.Fresh || u.Incompatible != nil {
@@ -104,7 +104,7 @@ func (p *spillableTable) rebuildIndex(change func(i Entry)) error {
 
 // indexStoredEntry adds a stored entry to the index. The entry is in the table only during the call.
 func (p *spillableTable) indexStoredEntry(c *Changes, key, value []byte, change func(i Entry)) error {
-	if isJournalPart(value) {
+	if isJournalChunk(value) {
 		return nil
 	}
 	hash, own, err := p.state.decodeStoredKey(key[len(p.state.prefix):], p.Keys)
@@ -120,9 +120,9 @@ func (p *spillableTable) indexStoredEntry(c *Changes, key, value []byte, change 
 		p.invalidateJournal(i)
 		p.write(i, c)
 	default:
-		p.reindex(i, c)
+		p.updateDueTimeIndex(i, c)
 	}
-	p.marks[i] = 0
+	p.entryEpochs[i] = 0
 	p.untrack(i)
 	p.Values.Free(i)
 	p.Keys.remove(i)

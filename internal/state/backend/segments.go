@@ -177,7 +177,7 @@ func (w *segmentWriter) finish(older []segment) []segment {
 // the earliest entries turn out to be the large ones, it evicts everything.
 func (t *Table) shrinkToSegments(maxBytes int64) {
 	keep := min(t.Len()-1, int(float64(t.Len())*float64(maxBytes)/float64(t.bytes())))
-	if keep >= max(1, len(t.marks)/2) {
+	if keep >= max(1, len(t.entryEpochs)/2) {
 		t.evictToSegments(Entry(keep))
 	}
 	if t.Len() > keep || t.bytes() > maxBytes+maxBytes/8 {
@@ -195,8 +195,8 @@ func (t *Table) evictToSegments(from Entry) {
 		}
 	}
 	for n := Entry(t.Len()); n > from && c.failed == nil; n-- {
-		if c.spillConfig.Evicted++; t.parts != nil && t.parts[n-1] > 0 { // segment values would be merged before its value chunks
-			t.spillWithParts(n - 1)
+		if c.spillConfig.Evicted++; t.valueChunkCounts != nil && t.valueChunkCounts[n-1] > 0 { // segment values would be merged before its value chunks
+			t.spillEntryWithValueChunks(n - 1)
 			continue
 		}
 		t.deleteStoredValue(n - 1)
@@ -212,12 +212,12 @@ func (t *Table) evictToSegments(from Entry) {
 	}
 }
 
-// spillWithParts evicts an entry under its own key instead of into a segment.
-func (t *Table) spillWithParts(i Entry) {
-	if t.spilledWithParts == nil {
-		t.spilledWithParts = map[uint64]bool{}
+// spillEntryWithValueChunks evicts an entry under its own key instead of into a segment.
+func (t *Table) spillEntryWithValueChunks(i Entry) {
+	if t.spilledWithValueChunks == nil {
+		t.spilledWithValueChunks = map[uint64]bool{}
 	}
-	t.spilledWithParts[t.hash(i)] = true
+	t.spilledWithValueChunks[t.hash(i)] = true
 	t.releaseEntry(i, t.writeIfChanged(i))
 }
 
@@ -231,7 +231,7 @@ func (t *Table) writeSegment(group int, s *sortedIterator) []segment {
 	c, list := t.state, t.segments(group)
 	w, evicted := t.newSegment(group, list), 0
 	for _, k := range s.keys {
-		if t.parts != nil && t.parts[k.i] > 0 {
+		if t.valueChunkCounts != nil && t.valueChunkCounts[k.i] > 0 {
 			continue
 		}
 		size, err := w.add(s.bytes[k.key.start+groupBytes:k.key.end], func(dst []byte) ([]byte, error) { return c.codec.Append(dst, t.Values, k.i) })

@@ -18,16 +18,16 @@ import (
 //
 // A window's stored keys have the prefix of key group 0:
 //
-//	headTag              pieceMarker, layout, chunk count, row count, and the value without rows
-//	pieceTag, the key    pieceMarker, position, and the value with that key's rows
-//	pieceTag, a number   pieceMarker, position, and the value with the rows from that position (unkeyed rows)
+//	headerTag              broadcastChunkMarker, layout, chunk count, row count, and the value without rows
+//	chunkTag, the key    broadcastChunkMarker, position, and the value with that key's rows
+//	chunkTag, a number   broadcastChunkMarker, position, and the value with the rows from that position (unkeyed rows)
 //
 // Numbers in values are uvarints. The layout identifies the key encoding, and positions give the order of the
 // chunks. Every value uses the schema of a whole value, so upgrades treat them alike.
 const (
-	headTag     = 0
-	pieceTag    = 1
-	pieceMarker = 254 // not a valid schema version
+	headerTag            = 0
+	chunkTag             = 1
+	broadcastChunkMarker = 254 // not a valid schema version
 )
 
 // Peers represents the other tasks of a stage, if all tasks save to the same store.
@@ -51,7 +51,7 @@ func (d *Store) SetPeers(p Peers) {
 	}
 }
 
-// A SharedKind describes how the values of shared state, which implement [PiecewiseValue], are divided.
+// A SharedKind describes how the values of shared state, which implement [ChunkableValue], are divided.
 type SharedKind struct {
 	// Key is the key type of the rows (the elements of the side input). If it is nil, rows are append-only unless
 	// [ReplicaTracker.RequireFullRewrite] is called.
@@ -65,11 +65,11 @@ type SharedKind struct {
 	RowBytes int
 }
 
-// PiecewiseValue is a value made of separately savable entries: keys with their rows, or single rows.
+// ChunkableValue is a value made of separately savable entries: keys with their rows, or single rows.
 //
 // The state's codec must also encode the results of Pack, and must decode into a *any by storing such a result
 // there.
-type PiecewiseValue interface {
+type ChunkableValue interface {
 	// Track makes the value report its changes to c.
 	Track(c *ReplicaTracker)
 	// Len is the number of entries.
@@ -140,7 +140,7 @@ func (t *TaskCells) AdvanceExpiredUntil(end model.Timestamp) model.Timestamp {
 }
 
 // currentEpoch returns the number of the current checkpoint interval, which began at the last Freeze.
-func (d *Store) currentEpoch() checkpointEpoch { return d.epoch &^ savedStamp }
+func (d *Store) currentEpoch() checkpointEpoch { return d.epoch &^ epochSavedBit }
 
 // A ReplicaTracker tracks how one task's value for a window differs from the saved value. A nil ReplicaTracker ignores changes.
 //
@@ -148,8 +148,8 @@ func (d *Store) currentEpoch() checkpointEpoch { return d.epoch &^ savedStamp }
 type ReplicaTracker struct {
 	cells          *TaskCells
 	window         model.Window
-	value          PiecewiseValue
-	hasStalePieces bool // the stored state has chunks that the next save will not overwrite
+	value          ChunkableValue
+	hasStaleChunks bool // the stored state has chunks that the next save will not overwrite
 	loading        bool // entries being added come from the stored state
 
 	// For keyed rows:
@@ -172,7 +172,7 @@ type ReplicaTracker struct {
 	lastResyncEpoch          checkpointEpoch // interval in which savedKeys was last compared with the stored copy
 
 	// For unkeyed rows, the number of rows and chunks saved:
-	savedRows, pieces int
+	savedRows, savedChunks int
 }
 
 type replicaEntry struct {
@@ -197,7 +197,7 @@ func (c *ReplicaTracker) RecordChange(i, rows int) {
 	c.rows += rows - int(e.rows)
 	size.rows += int64(rows) - int64(e.rows)
 	if e.rows = uint32(rows); c.loading {
-		e.stamp = savedStamp
+		e.stamp = epochSavedBit
 		return
 	}
 	c.cells.state.sharedBudget.changedRows++
@@ -239,7 +239,7 @@ func (c *ReplicaTracker) remove(i int) {
 // RequireFullRewrite records that unkeyed rows changed other than by appending.
 func (c *ReplicaTracker) RequireFullRewrite() {
 	if c != nil {
-		c.hasStalePieces, c.savedRows, c.pieces = c.hasStalePieces || c.pieces > 1, 0, 0
+		c.hasStaleChunks, c.savedRows, c.savedChunks = c.hasStaleChunks || c.savedChunks > 1, 0, 0
 	}
 }
 
@@ -262,7 +262,7 @@ func (c *ReplicaTracker) save() {
 	if c.trimTombstones(); d.savesSharedState() {
 		c.write(&d.saving)
 	}
-	c.hasStalePieces, c.tombstonesSaved, c.tombstonesAt, c.savedKeys = false, len(c.tombstones), d.frozen, len(c.entries)+c.spilledKeys
+	c.hasStaleChunks, c.tombstonesSaved, c.tombstonesAt, c.savedKeys = false, len(c.tombstones), d.frozen, len(c.entries)+c.spilledKeys
 }
 
 // untrack removes a dropped window from the memory accounting.
@@ -274,12 +274,12 @@ func (c *ReplicaTracker) untrack() {
 }
 
 func (c *ReplicaTracker) write(to *Changes) {
-	if c.hasStalePieces {
+	if c.hasStaleChunks {
 		c.deleteStoredWindow(to)
 	}
 	if c.cells.shared.keys == nil {
 		c.writeRows(to)
-		c.writeHeader(to, c.pieces, c.savedRows)
+		c.writeHeader(to, c.savedChunks, c.savedRows)
 		return
 	}
 	c.writeKeys(to)
@@ -288,42 +288,42 @@ func (c *ReplicaTracker) write(to *Changes) {
 
 func (c *ReplicaTracker) writeHeader(to *Changes, pieces, rows int) {
 	start := to.beginKey()
-	to.bytes = c.appendKeyPrefix(to.bytes, headTag)
-	c.put(to, start, c.value.Pack(0, 0), c.cells.shared.layout, uint64(pieces), uint64(rows))
+	to.bytes = c.appendKeyPrefix(to.bytes, headerTag)
+	c.putChunk(to, start, c.value.Pack(0, 0), c.cells.shared.layout, uint64(pieces), uint64(rows))
 }
 
 func (c *ReplicaTracker) writeRows(to *Changes) {
 	n := c.value.Len()
-	if c.pieces > 0 && n == c.savedRows {
+	if c.savedChunks > 0 && n == c.savedRows {
 		return
 	}
 	start := to.beginKey()
-	to.bytes = binary.BigEndian.AppendUint64(c.appendKeyPrefix(to.bytes, pieceTag), uint64(c.pieces))
-	c.put(to, start, c.value.Pack(c.savedRows, n), uint64(c.savedRows))
-	c.savedRows, c.pieces = n, c.pieces+1
+	to.bytes = binary.BigEndian.AppendUint64(c.appendKeyPrefix(to.bytes, chunkTag), uint64(c.savedChunks))
+	c.putChunk(to, start, c.value.Pack(c.savedRows, n), uint64(c.savedRows))
+	c.savedRows, c.savedChunks = n, c.savedChunks+1
 }
 
 func (c *ReplicaTracker) writeKeys(to *Changes) {
 	for _, key := range c.tombstones[c.tombstonesSaved:] {
 		start := to.beginKey()
-		to.bytes = append(c.appendKeyPrefix(to.bytes, pieceTag), c.bytes[key.start:key.end]...)
+		to.bytes = append(c.appendKeyPrefix(to.bytes, chunkTag), c.bytes[key.start:key.end]...)
 		to.deletes = append(to.deletes, byteSpan{start, len(to.bytes)})
 	}
 	d := c.cells.state.Store
 	for i, e := range c.entries {
-		if e.stamp&^savedStamp == d.frozen && d.err == nil {
+		if e.stamp&^epochSavedBit == d.frozen && d.err == nil {
 			packed, start := c.value.Pack(i, i+1), to.beginKey()
-			to.bytes = c.appendKey(c.appendKeyPrefix(to.bytes, pieceTag), c.value.Key(packed))
-			c.put(to, start, packed, uint64(i))
+			to.bytes = c.appendKey(c.appendKeyPrefix(to.bytes, chunkTag), c.value.Key(packed))
+			c.putChunk(to, start, packed, uint64(i))
 		}
 	}
 }
 
-// put adds a chunk to the changes. Its key is already in to.bytes[start:].
-func (c *ReplicaTracker) put(to *Changes, start int, packed any, numbers ...uint64) {
+// putChunk adds a chunk to the changes. Its key is already in to.bytes[start:].
+func (c *ReplicaTracker) putChunk(to *Changes, start int, packed any, numbers ...uint64) {
 	to.requireFormat(cellsFormat)
 	err := to.put(byteSpan{start, len(to.bytes)}, func(dst []byte) ([]byte, error) {
-		dst = append(dst, pieceMarker)
+		dst = append(dst, broadcastChunkMarker)
 		for _, n := range numbers {
 			dst = binary.AppendUvarint(dst, n)
 		}

@@ -13,37 +13,37 @@ import (
 // This file loads shared state. Every task can read both representations: chunks and whole values.
 
 // A sharedHeader is the decoded header of a stored window.
-type sharedHeader struct{ layout, pieces, rows uint64 }
+type sharedHeader struct{ layout, chunks, rows uint64 }
 
 // A loadingReplica buffers the chunks of a window until all have been read, so that they can be added in position
 // order.
 type loadingReplica struct {
 	sharedHeader
 	state  *TaskCell
-	read   []loadedPiece
+	read   []loadedBroadcastChunk
 	values []byte
 }
 
-type loadedPiece struct {
+type loadedBroadcastChunk struct {
 	position uint64
 	value    byteSpan
 }
 
 // loadAll loads shared state from entries and closes the iterator.
 func (t *TaskCells) loadAll(entries Entries, checkCanceled func() error) error {
-	if err := t.state.Store.load(t, pieceSkippingIterator{entries, t.shared}, checkCanceled); err != nil {
+	if err := t.state.Store.load(t, chunkSkippingIterator{entries, t.shared}, checkCanceled); err != nil {
 		return err
 	}
-	return t.wrapReadError(t.shared.loading.missingPiecesError())
+	return t.wrapReadError(t.shared.loading.missingChunksError())
 }
 
-// pieceSkippingIterator is an iterator that skips the chunks of windows too large to load.
-type pieceSkippingIterator struct {
+// chunkSkippingIterator is an iterator that skips the chunks of windows too large to load.
+type chunkSkippingIterator struct {
 	Entries
 	of *replicatedState
 }
 
-func (s pieceSkippingIterator) Next() bool {
+func (s chunkSkippingIterator) Next() bool {
 	if to := s.of.seekKey; to != nil {
 		s.of.seekKey = nil
 		return s.Seek(to)
@@ -58,11 +58,11 @@ func (t *TaskCells) wrapReadError(err error) error {
 	return nil
 }
 
-func (l *loadingReplica) missingPiecesError() error {
+func (l *loadingReplica) missingChunksError() error {
 	if l == nil {
 		return nil
 	}
-	return fmt.Errorf("window %v has only %d of its %d chunks", l.state.window, len(l.read), l.pieces)
+	return fmt.Errorf("window %v has only %d of its %d chunks", l.state.window, len(l.read), l.chunks)
 }
 
 // loadWholeValue loads a whole value that a task without peers saved for itself. The next checkpoint saves it in chunks.
@@ -71,24 +71,24 @@ func (t *TaskCells) loadWholeValue(w model.Window, value []byte) error {
 	if !fresh {
 		return nil
 	}
-	c.saved, c.tracker.hasStalePieces = true, true
+	c.saved, c.tracker.hasStaleChunks = true, true
 	return checkConsumed(t.state.codec.Decode(value, c, 0))
 }
 
-// loadPiece loads the header or one chunk of a window's broadcast state.
-func (t *TaskCells) loadPiece(w model.Window, tag byte, value []byte) (err error) {
+// loadBroadcastChunk loads the header or one chunk of a window's broadcast state.
+func (t *TaskCells) loadBroadcastChunk(w model.Window, tag byte, value []byte) (err error) {
 	s := t.shared
 	switch l := s.loading; {
-	case tag == headTag && l != nil:
-		return l.missingPiecesError()
-	case tag == headTag:
+	case tag == headerTag && l != nil:
+		return l.missingChunksError()
+	case tag == headerTag:
 		err = t.loadHeader(w, value)
 	case l == nil || l.state.window != w:
 		return fmt.Errorf("window %v has more chunks than its header declares", w)
 	default:
 		var place uint64
-		value, err = decodeUvarints(value, &place)
-		l.read = append(l.read, loadedPiece{place, byteSpan{len(l.values), len(l.values) + len(value)}})
+		value, err = decodeChunkHeader(value, &place)
+		l.read = append(l.read, loadedBroadcastChunk{place, byteSpan{len(l.values), len(l.values) + len(value)}})
 		l.values = append(l.values, value...)
 	}
 	switch l := s.loading; {
@@ -96,12 +96,12 @@ func (t *TaskCells) loadPiece(w model.Window, tag byte, value []byte) (err error
 		return err
 	case t.exceedsBudget(l):
 		c := l.state.tracker
-		c.stored, c.spilledKeys, c.spilledRows, c.savedKeys = true, int(l.pieces), int(l.rows), int(l.pieces)
+		c.stored, c.spilledKeys, c.spilledRows, c.savedKeys = true, int(l.chunks), int(l.rows), int(l.chunks)
 		c.cells.state.sharedBudget.hasEvicted = true
 		s.loading, s.seekKey = nil, t.state.appendGroupPrefix(nil, w, lastGroup)
-	case uint64(len(l.read)) == l.pieces:
+	case uint64(len(l.read)) == l.chunks:
 		s.loading = nil
-		return t.assemblePieces(l)
+		return t.assembleBroadcastChunks(l)
 	}
 	return nil
 }
@@ -109,16 +109,16 @@ func (t *TaskCells) loadPiece(w model.Window, tag byte, value []byte) (err error
 // exceedsBudget reports whether a window is spillable and, judging by the data read so far, exceeds the memory budget.
 func (t *TaskCells) exceedsBudget(l *loadingReplica) bool {
 	s := t.shared
-	if !t.canSpill() || l.layout != s.layout || l.pieces == 0 || s.Single && l.rows > l.pieces || l.rows > l.pieces*maxSpilledRows {
+	if !t.canSpill() || l.layout != s.layout || l.chunks == 0 || s.Single && l.rows > l.chunks || l.rows > l.chunks*maxSpilledRows {
 		return false
 	}
 	rows := max(int64(l.rows)*int64(s.RowBytes), decodedSizeFactor*int64(len(l.values)))
-	return t.state.sharedStateBytes()+s.bytesOf(int64(l.pieces), 0)+gcOverheadFactor*rows > t.state.spillConfig.Bytes
+	return t.state.sharedStateBytes()+s.bytesOf(int64(l.chunks), 0)+gcOverheadFactor*rows > t.state.spillConfig.Bytes
 }
 
 func (t *TaskCells) loadHeader(w model.Window, value []byte) error {
 	l := new(loadingReplica)
-	value, err := decodeUvarints(value, &l.layout, &l.pieces, &l.rows)
+	value, err := decodeChunkHeader(value, &l.layout, &l.chunks, &l.rows)
 	if err != nil {
 		return err
 	}
@@ -127,14 +127,14 @@ func (t *TaskCells) loadHeader(w model.Window, value []byte) error {
 	return checkConsumed(t.state.codec.Decode(value, l.state, 0))
 }
 
-// assemblePieces adds the loaded chunks to their value. If the key encoding has changed, the next checkpoint rewrites
+// assembleBroadcastChunks adds the loaded chunks to their value. If the key encoding has changed, the next checkpoint rewrites
 // all chunks.
-func (t *TaskCells) assemblePieces(l *loadingReplica) error {
-	slices.SortStableFunc(l.read, func(a, b loadedPiece) int { return cmp.Compare(a.position, b.position) })
+func (t *TaskCells) assembleBroadcastChunks(l *loadingReplica) error {
+	slices.SortStableFunc(l.read, func(a, b loadedBroadcastChunk) int { return cmp.Compare(a.position, b.position) })
 	c := l.state.tracker
 	kept := c != nil && l.layout == t.shared.layout
 	if c != nil {
-		c.hasStalePieces, c.loading = !kept, kept
+		c.hasStaleChunks, c.loading = !kept, kept
 		defer func() { c.loading = false }()
 	}
 	for i, p := range l.read {
@@ -149,25 +149,25 @@ func (t *TaskCells) assemblePieces(l *loadingReplica) error {
 		c.savedKeys = len(c.entries)
 	}
 	if kept && t.shared.keys == nil {
-		c.savedRows, c.pieces = c.value.Len(), len(l.read)
+		c.savedRows, c.savedChunks = c.value.Len(), len(l.read)
 	}
 	return nil
 }
 
-// decodeUvarints decodes the uvarint header of a chunk's value.
-func decodeUvarints(value []byte, numbers ...*uint64) (rest []byte, err error) {
-	if len(value) == 0 || value[0] != pieceMarker {
-		return nil, errInvalidPieceHeader
+// decodeChunkHeader decodes the uvarint header of a chunk's value.
+func decodeChunkHeader(value []byte, numbers ...*uint64) (rest []byte, err error) {
+	if len(value) == 0 || value[0] != broadcastChunkMarker {
+		return nil, errInvalidChunkHeader
 	}
 	value = value[1:]
 	for _, to := range numbers {
 		n, size := binary.Uvarint(value)
 		if size <= 0 {
-			return nil, errInvalidPieceHeader
+			return nil, errInvalidChunkHeader
 		}
 		*to, value = n, value[size:]
 	}
 	return value, nil
 }
 
-var errInvalidPieceHeader = errors.New("invalid chunk header")
+var errInvalidChunkHeader = errors.New("invalid chunk header")

@@ -84,11 +84,11 @@ func (t *Table) tryCompress(i Entry) (size int64, stored bool) {
 	if !p.hasListValues() || d.budget.pagesBudget == 0 || t.values > 4*maxRecordBytes*int64(t.Len()) || t.listBytes(i) > 2*maxRecordBytes {
 		return 0, false
 	}
-	if t.pageRef == nil && t.parts[i] > 0 { // this value would be a poor delta base for the others
+	if t.pageRef == nil && t.valueChunkCounts[i] > 0 { // this value would be a poor delta base for the others
 		return 0, false
 	}
 	r := &d.budget.sharedPages
-	value, err := t.appendValueWithoutParts(p.value[:0], i)
+	value, err := t.appendValueWithoutValueChunks(p.value[:0], i)
 	if err != nil || len(value) > 4*maxRecordBytes {
 		return 0, false
 	}
@@ -102,7 +102,7 @@ func (t *Table) tryCompress(i Entry) (size int64, stored bool) {
 	if t.recordKey(t.Keys.Key(i)) != nil || len(p.key) >= r.pages.maxRecordLen() {
 		return 0, false
 	}
-	r.record = t.pageRef.pattern.appendDelta(beginRecord(r.record[:0], p.key, t.marks[i], NotDue, NotDue, 0), value, 0, &r.pages.shapes)
+	r.record = t.pageRef.pattern.appendDelta(beginRecord(r.record[:0], p.key, t.entryEpochs[i], NotDue, NotDue, 0), value, 0, &r.pages.shapes)
 	if len(r.record) > r.pages.maxRecordLen() || !r.pages.put(t.pageRef.hash(t.hash(i)), r.record, d.budget.pagesBudget) {
 		return 0, false
 	}
@@ -152,7 +152,7 @@ func (t *Table) decompress(i Entry, grows bool) (found bool) {
 	if !t.decodeIntoEntry(i, t.owner.value, grows) {
 		return false
 	}
-	if t.marks[i] = m; m|savedMark == t.state.currentMark {
+	if t.entryEpochs[i] = m; m|entrySavedBit == t.state.currentEntryEpoch {
 		t.addDirty(i)
 	}
 	return true
@@ -231,7 +231,7 @@ func (r *sharedPages) spill(rec compressedRecord) {
 	if d.failed != nil {
 		return
 	}
-	if rec.epoch()&^savedMark != 0 {
+	if rec.epoch()&^entrySavedBit != 0 {
 		o.write(rec, key, hash, &d.next)
 	}
 	o.table.recordEvicted(hash)

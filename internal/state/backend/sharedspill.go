@@ -152,7 +152,7 @@ func (d *Store) shouldCheckpointToEvict(bytes int64) bool {
 	d.forEachReplica(func(c *ReplicaTracker) {
 		changed += int64(len(c.tombstones)) * tombstoneBytes
 		for _, e := range c.entries {
-			if size := c.cells.shared.bytesOf(1, int64(e.rows)); e.stamp&^savedStamp > d.lastCommittedEpoch() {
+			if size := c.cells.shared.bytesOf(1, int64(e.rows)); e.stamp&^epochSavedBit > d.lastCommittedEpoch() {
 				if rows += int64(e.rows); e.rows <= maxSpilledRows {
 					changed, largest = changed+size, max(largest, size)
 				}
@@ -176,7 +176,7 @@ func (c *ReplicaTracker) evict(n int64) {
 
 func (c *ReplicaTracker) evictEntry(i int) (freed int64) {
 	s, d, e := c.cells.shared, c.cells.state.Store, c.entries[i]
-	if e.stamp&^savedStamp > d.lastCommittedEpoch() || s.Single && e.rows > 1 || e.rows > maxSpilledRows {
+	if e.stamp&^epochSavedBit > d.lastCommittedEpoch() || s.Single && e.rows > 1 || e.rows > maxSpilledRows {
 		return 0
 	}
 	c.value.Forget(i)
@@ -236,11 +236,11 @@ func (c *ReplicaTracker) resyncKeyCount() {
 	}
 	c.lastResyncEpoch = d.currentEpoch()
 	var head sharedHeader
-	value, found, err := d.spillConfig.Store.Get(c.appendKeyPrefix(nil, headTag), nil)
+	value, found, err := d.spillConfig.Store.Get(c.appendKeyPrefix(nil, headerTag), nil)
 	if err == nil && found {
-		_, err = decodeUvarints(value, &head.layout, &head.pieces)
+		_, err = decodeChunkHeader(value, &head.layout, &head.chunks)
 	}
-	if c.recordIfError(err) || int(head.pieces) == c.savedKeys {
+	if c.recordIfError(err) || int(head.chunks) == c.savedKeys {
 		return
 	}
 	c.evict(unlimitedBudget)
@@ -248,7 +248,7 @@ func (c *ReplicaTracker) resyncKeyCount() {
 	for i := range c.entries {
 		here[string(c.appendKey(nil, c.value.Key(c.value.Pack(i, i+1))))] = true
 	}
-	c.spilledKeys, c.savedKeys = 0, int(head.pieces)
+	c.spilledKeys, c.savedKeys = 0, int(head.chunks)
 	for s := c.Scan(); s.Next(); {
 		if !here[string(c.appendKey(nil, c.value.Key(s.Packed)))] {
 			c.spilledKeys++
@@ -324,18 +324,18 @@ func (c *ReplicaTracker) Fetch(key any) (packed any) {
 	return packed
 }
 
-// pieceKeyBytes is the offset of the encoded key within a chunk's stored key.
-const pieceKeyBytes = idBytes + windowBytes + groupBytes + 1
+// chunkKeyOffset is the offset of the encoded key within a chunk's stored key.
+const chunkKeyOffset = idBytes + windowBytes + groupBytes + 1
 
 // encodeKey builds a key's stored key in the scratch buffer and returns the suffix that encodes the key itself.
 func (c *ReplicaTracker) encodeKey(key any) []byte {
 	s := c.cells.shared
 	var err error
-	s.key, err = s.keys.Append(c.appendKeyPrefix(s.key[:0], pieceTag), key)
+	s.key, err = s.keys.Append(c.appendKeyPrefix(s.key[:0], chunkTag), key)
 	if c.recordIfError(err) {
 		return nil
 	}
-	return s.key[pieceKeyBytes:]
+	return s.key[chunkKeyOffset:]
 }
 
 func (c *ReplicaTracker) read(encoded []byte) (packed any, size int) {
@@ -362,7 +362,7 @@ func (c *ReplicaTracker) decode(value []byte) (packed any) {
 		}
 	}()
 	s := c.cells.shared
-	value, err := decodeUvarints(value, new(uint64))
+	value, err := decodeChunkHeader(value, new(uint64))
 	if err == nil {
 		s.scratchCell.V = &s.packed
 		err = checkConsumed(c.cells.state.codec.Decode(value, &s.scratchCell, 0))
@@ -391,7 +391,7 @@ func (c *ReplicaTracker) Scan() *Scan {
 	if !c.HasSpilledKeys() {
 		return nil
 	}
-	return &Scan{tracker: c, from: c.appendKeyPrefix(nil, pieceTag)}
+	return &Scan{tracker: c, from: c.appendKeyPrefix(nil, chunkTag)}
 }
 
 // Next advances to the next entry and reports whether there is one.
@@ -413,7 +413,7 @@ func (s *Scan) readAhead() {
 	c, d := s.tracker, s.tracker.cells.state.Store
 	d.peers.Lock()
 	defer d.peers.Unlock()
-	entries, failed := d.spillConfig.Store.Scan(s.from, c.appendKeyPrefix(nil, pieceTag+1))
+	entries, failed := d.spillConfig.Store.Scan(s.from, c.appendKeyPrefix(nil, chunkTag+1))
 	s.from = nil
 	size := int64(0)
 	for key, value := range entries {
@@ -421,7 +421,7 @@ func (s *Scan) readAhead() {
 			s.from = bytes.Clone(key)
 			break
 		}
-		if !c.isDeleted(key[pieceKeyBytes:]) {
+		if !c.isDeleted(key[chunkKeyOffset:]) {
 			s.ahead, size = append(s.ahead, c.decode(value)), size+int64(len(value))
 		}
 	}

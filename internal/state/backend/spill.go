@@ -169,7 +169,7 @@ func OpenSpillable(d *Store, decl Declaration, keys Keys, values Values, pager S
 	index := d.id(indexStateName(decl.Name))
 	d.indexes = append(d.indexes, index)
 	p.openIndex(index)
-	p.indexOutdated = d.isIndexOutdated(decl.Name)
+	p.indexOutdated = d.isDueTimeIndexOutdated(decl.Name)
 	p.journalCodec = asJournalCodec(t.state.codec)
 	p.pages = compressedPages{owner: p, allocate: d.spillConfig.Allocate}
 	t.spill = p
@@ -287,7 +287,7 @@ func (p *spillableTable) decodeIntoEntry(i Entry, value []byte) bool {
 		p.state.fail(err)
 		return false
 	}
-	p.marks[i] = savedMark
+	p.entryEpochs[i] = entrySavedBit
 	p.saved = true
 	p.indexed.set(i, p.pager.DueAt(i))
 	p.recordEncodedSize(i, size)
@@ -300,6 +300,6 @@ func (p *spillableTable) decodeIntoEntry(i Entry, value []byte) bool {
 func (p *spillableTable) insertScratch(hash uint64) Entry {
 	i, _ := p.Keys.placeScratch(hash)
 	p.Values.New(i)
-	p.setEntryEpoch(i, p.state.currentMark&^savedMark)
+	p.setEntryEpoch(i, p.state.currentEntryEpoch&^entrySavedBit)
 	return i
 }

@@ -31,7 +31,7 @@ type ValueKind struct {
 // numbers dense.
 //
 // Invariant: unless a table's stored field is set, all its entries are in memory, compressed, or listed in
-// spilledWithParts. If the field is set, the remaining entries are in the spill store. In both cases, segments may
+// spilledWithValueChunks. If the field is set, the remaining entries are in the spill store. In both cases, segments may
 // hold additional values.
 type spillableWindows struct {
 	*Windows
@@ -74,13 +74,13 @@ type spillState struct {
 	beingMerged       bool             // a WindowMerger is reading the table, so it must not change
 	segmented         bool             // the spill store may hold segments
 	values            int64            // the table's share of spillableWindows.values
-	parts             map[Entry]uint32 // value chunk count per entry; nil if no key is known to have chunks
-	// spilledWithParts holds the hashes of entries with value chunks that a segmented table has evicted, so that other keys
+	valueChunkCounts  map[Entry]uint32 // value chunk count per entry; nil if no key is known to have chunks
+	// spilledWithValueChunks holds the hashes of entries with value chunks that a segmented table has evicted, so that other keys
 	// need no read.
-	spilledWithParts map[uint64]bool
-	evictedFilter    bloomFilter   // evicted keys; valid while stored is set
-	pageRef          *pageTableRef // nil until the table compresses an entry
-	*listState                     // nil unless the table is spillable
+	spilledWithValueChunks map[uint64]bool
+	evictedFilter          bloomFilter   // evicted keys; valid while stored is set
+	pageRef                *pageTableRef // nil until the table compresses an entry
+	*listState                           // nil unless the table is spillable
 }
 
 // windowEntryOverheadBytes is the per-entry overhead of a window table's hash index and metadata.
@@ -95,7 +95,7 @@ func OpenSpillableWindows(d *Store, decl Declaration, make func() (Keys, Values)
 	}
 	keys, values := make()
 	if kind.Len != nil {
-		ws.state.codec = &chunkedListCodec{ws.state.codec, values.(AccumulatorSlab).Like()}
+		ws.state.codec = &inlineChunkListCodec{ws.state.codec, values.(AccumulatorSlab).Like()}
 	}
 	if d.spillConfig == nil {
 		return ws
@@ -106,7 +106,7 @@ func OpenSpillableWindows(d *Store, decl Declaration, make func() (Keys, Values)
 		size += assumedKeyDataBytes
 	}
 	ws.spill = &spillableWindows{Windows: ws, kind: kind, entryBytes: gcOverheadFactor * int64(size), isDropped: map[model.Window]bool{}}
-	ws.spill.sizeEstimator, ws.untilSample = growthEstimator{fixedSize: isPointerFree(kind.Type), rows: 1}, 0
+	ws.spill.sizeEstimator, ws.untilSample = growthEstimator{fixedSize: isPointerFree(kind.Type), elementsPerMeasurement: 1}, 0
 	ws.spill.scratchTable = Table{Keys: keys, Values: values, state: ws.state}
 	d.budget.all = append(d.budget.all, ws.spill)
 	return ws
@@ -143,7 +143,9 @@ func (d *Store) SpillableWindows() (ids []uint32) {
 func (t *Table) HasSpilledKeys() bool { return t.stored || t.hasCompressedEntries() }
 
 // FullyInMemory reports whether the table is entirely in memory. If it is not, iterate over it with a [WindowMerger].
-func (t *Table) FullyInMemory() bool { return !t.HasSpilledKeys() && t.parts == nil && !t.segmented }
+func (t *Table) FullyInMemory() bool {
+	return !t.HasSpilledKeys() && t.valueChunkCounts == nil && !t.segmented
+}
 
 func (t *Table) setHasSpilledEntries(stored bool) {
 	switch {
@@ -203,18 +205,18 @@ func (t *Table) accountBytes(n int64) {
 	}
 }
 
-// admitEntry accounts for a new entry that is about to be modified, and loads its stored value if there is one.
-func (t *Table) admitEntry(i Entry) (found bool) {
+// accountAndLoadNewEntry accounts for a new entry that is about to be modified, and loads its stored value if there is one.
+func (t *Table) accountAndLoadNewEntry(i Entry) (found bool) {
 	t.owner.entries++
 	t.grewSinceEviction = true
-	if !t.HasSpilledKeys() && t.spilledWithParts == nil {
+	if !t.HasSpilledKeys() && t.spilledWithValueChunks == nil {
 		return false
 	}
 	if t.hasCompressedEntries() && t.decompress(i, true) {
 		return true
 	}
 	hash := t.hash(i)
-	if !t.evictedFilter.mayContain(hash) && !t.spilledWithParts[hash] || !t.readStoredValue(hash, t.Keys.Key(i), true) {
+	if !t.evictedFilter.mayContain(hash) && !t.spilledWithValueChunks[hash] || !t.readStoredValue(hash, t.Keys.Key(i), true) {
 		return false
 	}
 	return t.decodeIntoEntry(i, t.owner.value, true)
@@ -224,7 +226,7 @@ func (t *Table) admitEntry(i Entry) (found bool) {
 // be true. The result is valid until the next use of any table in the store.
 func (t *Table) Fetch(hash uint64, key any) (in Values, i Entry, found bool) {
 	if p := t.owner; t.hasCompressedRecord(hash, key) {
-		if _, parts := cutPartCount(p.value); parts > 0 { // the cache of value chunks needs a real entry
+		if _, parts := cutChunkCount(p.value); parts > 0 { // the cache of value chunks needs a real entry
 			return t.fetchCompressedRecord(hash, key)
 		}
 		p.scratchTable.Values.New(0)
@@ -289,27 +291,27 @@ func (t *Table) insertScratch(hash uint64, value []byte) (i Entry, ok bool) {
 func (t *Table) addEmptyEntry(hash uint64) Entry {
 	i, _ := t.Keys.placeScratch(hash)
 	t.Values.New(i)
-	t.setEntryEpoch(i, savedMark)
+	t.setEntryEpoch(i, entrySavedBit)
 	t.owner.entries++
 	return i
 }
 
 // decodeIntoEntry fills a new entry with a loaded value. If grows is set, the value was loaded only to append to it.
 func (t *Table) decodeIntoEntry(i Entry, value []byte, grows bool) bool {
-	own, parts := cutPartCount(value)
+	own, parts := cutChunkCount(value)
 	switch {
 	case t.owner.hasListValues() && parts > 0 && len(own) == 0:
 		t.Values.(AccumulatorSlab).Start(i)
-	case t.owner.hasListValues() && grows && t.state.budget.hasEvicted && len(own) >= t.state.minChunkBytes(): // state that has never spilled keeps the older format
-		t.attachEncodedChunks(i, own)
+	case t.owner.hasListValues() && grows && t.state.budget.hasEvicted && len(own) >= t.state.minInlineChunkBytes(): // state that has never spilled keeps the older format
+		t.attachInlineChunks(i, own)
 	default:
 		if err := t.decodeValue(i, own); err != nil {
 			t.state.fail(err)
 			return false
 		}
 	}
-	t.setParts(i, parts)
-	t.marks[i] = savedMark
+	t.setValueChunkCount(i, parts)
+	t.entryEpochs[i] = entrySavedBit
 	t.accountBytes(int64(len(own)))
 	return true
 }
@@ -321,7 +323,7 @@ func (t *Table) shrink(bytes int64) {
 	if t.segmented || t.owner.kind.Merges && t.Len() >= d.minSegmentedEntries() {
 		t.shrinkToSegments(most)
 	} else {
-		for n := t.Len(); n > 0 && (t.bytes() > most || n < len(t.marks)/2) && d.failed == nil; n-- {
+		for n := t.Len(); n > 0 && (t.bytes() > most || n < len(t.entryEpochs)/2) && d.failed == nil; n-- {
 			if n%pagePrefetchLen == 0 && t.hasCompressedEntries() {
 				t.prefetchPagesForEviction()
 			}
@@ -331,8 +333,8 @@ func (t *Table) shrink(bytes int64) {
 	if t.Len() == 0 {
 		t.accountBytes(-t.values)
 		t.Keys, t.Values = t.owner.newTable()
-		t.marks, t.changed, t.frozen, t.saveCursor = nil, nil, nil, 0
-		t.filledCaches, t.chunks = nil, nil
+		t.entryEpochs, t.changed, t.frozen, t.saveCursor = nil, nil, nil, 0
+		t.filledCaches, t.inlineChunks = nil, nil
 	}
 }
 
@@ -340,8 +342,8 @@ func (t *Table) shrink(bytes int64) {
 func (t *Table) evictLast(i Entry) {
 	size, taken := t.tryCompress(i)
 	if !taken {
-		parts := t.parts[i]
-		if size = t.writeIfChanged(i); t.parts[i] > parts { // the remainder is small enough to compress
+		parts := t.valueChunkCounts[i]
+		if size = t.writeIfChanged(i); t.valueChunkCounts[i] > parts { // the remainder is small enough to compress
 			if _, taken = t.tryCompress(i); !taken {
 				t.writeIfChanged(i)
 			}
@@ -359,21 +361,21 @@ func (t *Table) evictLast(i Entry) {
 // its value.
 func (t *Table) writeIfChanged(i Entry) (size int64) {
 	switch {
-	case t.marks[i]&^savedMark == 0:
+	case t.entryEpochs[i]&^entrySavedBit == 0:
 		return t.values / int64(i+1)
 	case t.owner.hasListValues():
-		return t.spillEntry(i, t.minListPartBytes(i))
+		return t.spillEntry(i, t.listValueChunkThreshold(i))
 	}
-	return t.spillEntry(i, t.state.evictedPartBytes())
+	return t.spillEntry(i, t.state.evictedValueChunkThreshold())
 }
 
 // releaseEntry removes a compressed or spilled entry from memory, and subtracts its value size from the memory use.
 func (t *Table) releaseEntry(i Entry, size int64) {
-	if t.accountBytes(-size); t.parts[i] > 0 {
-		t.removePartsCache(i)
-		delete(t.parts, i)
+	if t.accountBytes(-size); t.valueChunkCounts[i] > 0 {
+		t.removeValueChunkCache(i)
+		delete(t.valueChunkCounts, i)
 	}
-	t.clearChunks(i)
+	t.clearInlineChunks(i)
 	t.unload(i)
 	if d := t.state.Store; len(d.next.full) > 0 {
 		d.writePendingChanges(t.state.name)
@@ -382,7 +384,7 @@ func (t *Table) releaseEntry(i Entry, size int64) {
 
 // unload removes an entry from memory.
 func (t *Table) unload(i Entry) {
-	t.marks[i] = 0
+	t.entryEpochs[i] = 0
 	t.Values.Free(i)
 	t.Keys.remove(i)
 	t.owner.entries--

@@ -92,7 +92,7 @@ func lookAt(t *backend.Table, k int) []int {
 		return nil
 	}
 	var all []int
-	if earlier := t.LoadEarlierParts(in, i); earlier != nil {
+	if earlier := t.LoadValueChunks(in, i); earlier != nil {
 		all = *earlier.(*backend.Slab[[]int]).At(0)
 	}
 	return slices.Concat(all, *in.(*backend.Slab[[]int]).At(i))

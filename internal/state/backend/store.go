@@ -16,19 +16,19 @@ type Store struct {
 	lo, hi          int // the task's key group range
 	sourceKeyGroups int // key group count of the state being converted, or 0
 
-	epoch           checkpointEpoch // current checkpoint interval, with savedStamp set
-	currentMark     entryEpoch      // entryEpoch of the current interval, with savedMark set
-	frozen          checkpointEpoch // interval being saved; 0 if none
-	states          []storedState
-	ids             []uint32   // state ID of each element of states
-	schemas         [][]string // schema history of each state, oldest first
-	stored          func(cell string) []string
-	dueTimesChanged func(cell string) bool // set by SetDueTimesChanged
-	upgrades        []schema.Upgrade
-	saveCursor      int     // index in states at which Save resumes
-	saving          Changes // changes of the frozen interval
-	next            Changes // pending changes of the current interval, such as deletions
-	err             error
+	epoch             checkpointEpoch // current checkpoint interval, with epochSavedBit set
+	currentEntryEpoch entryEpoch      // entryEpoch of the current interval, with entrySavedBit set
+	frozen            checkpointEpoch // interval being saved; 0 if none
+	states            []storedState
+	ids               []uint32   // state ID of each element of states
+	schemas           [][]string // schema history of each state, oldest first
+	stored            func(cell string) []string
+	dueTimesChanged   func(cell string) bool // set by SetDueTimesChanged
+	upgrades          []schema.Upgrade
+	saveCursor        int     // index in states at which Save resumes
+	saving            Changes // changes of the frozen interval
+	next              Changes // pending changes of the current interval, such as deletions
+	err               error
 
 	peers           Peers        // nil if the task saves its shared state itself
 	shared          []*TaskCells // the shared states
@@ -44,17 +44,17 @@ type Store struct {
 	budget        memoryBudget     // memory accounting for spillable windows
 }
 
-// A checkpointEpoch is the checkpoint interval in which a value last changed, or 0 if it is clean. The savedStamp bit
+// A checkpointEpoch is the checkpoint interval in which a value last changed, or 0 if it is clean. The epochSavedBit bit
 // is set if the stored state contains its key.
 type checkpointEpoch uint32
 
-const savedStamp checkpointEpoch = 1 << 31
+const epochSavedBit checkpointEpoch = 1 << 31
 
 // An entryEpoch is a one-byte checkpointEpoch for table entries, which may number millions. Intervals alternate between 1
 // and 2, which suffices because Freeze finishes saving the previous interval.
 type entryEpoch uint8
 
-const savedMark entryEpoch = 1 << 7
+const entrySavedBit entryEpoch = 1 << 7
 
 // storedState is implemented by every kind of declared state.
 type storedState interface {
@@ -72,7 +72,7 @@ type storedState interface {
 // NewStore returns the store for the task with the given index, of n tasks. The id function maps state names to key prefixes and must be
 // stable across restarts.
 func NewStore(id func(cell string) uint32, groups, index, n int) *Store {
-	d := &Store{id: id, groups: groups, epoch: 1 | savedStamp, currentMark: 1 | savedMark}
+	d := &Store{id: id, groups: groups, epoch: 1 | epochSavedBit, currentEntryEpoch: 1 | entrySavedBit}
 	d.lo, d.hi = OwnedGroups(groups, index, n)
 	return d
 }
@@ -134,8 +134,8 @@ func (d *Store) Freeze() {
 		t.shared.Freezes()
 	}
 	d.committedEpoch, d.sharedBudget.needsCheckpoint, d.sharedBudget.changedRows = d.lastCommittedEpoch(), false, 0
-	d.frozen = d.epoch &^ savedStamp
-	d.epoch, d.currentMark = (d.frozen+1)|savedStamp, d.currentMark^3
+	d.frozen = d.epoch &^ epochSavedBit
+	d.epoch, d.currentEntryEpoch = (d.frozen+1)|epochSavedBit, d.currentEntryEpoch^3
 	d.saving, d.next = d.next, Changes{}
 	d.saveCursor, d.commitPending = 0, true
 	d.budget.frozenWriter.freeze(d, &d.budget.pages) // before windows add their range deletions, which are cheapest as part of the commit

@@ -211,7 +211,7 @@ func (r *storedReader) consumeEntry(e *StoredEntry) (err error) {
 	if r.Layout == ByTask {
 		return r.consumeTaskCell(e)
 	}
-	own, parts := cutPartCount(r.entries.Value())
+	own, parts := cutChunkCount(r.entries.Value())
 	journal := parts > 0 && r.Layout == ByKey
 	if journal {
 		if len(own) != 1 {
@@ -222,11 +222,11 @@ func (r *storedReader) consumeEntry(e *StoredEntry) (err error) {
 	var last [][]byte
 	r.collectValue(&last, own)
 	for n := range parts {
-		if !r.entries.Next() || !isPartKey(r.entries.Key(), r.key, n) || journal != isJournalPart(r.entries.Value()) {
+		if !r.entries.Next() || !isChunkKey(r.entries.Key(), r.key, n) || journal != isJournalChunk(r.entries.Value()) {
 			return fmt.Errorf("chunk %d of %d is missing", n+1, parts)
 		}
 		value := r.entries.Value()
-		if e.Bytes += int64(len(r.key) + partNumberBytes + len(value)); journal {
+		if e.Bytes += int64(len(r.key) + chunkNumberBytes + len(value)); journal {
 			r.collectValue(&e.Journal, value[1:])
 		} else {
 			r.collectValue(&e.Values, value)
@@ -241,11 +241,11 @@ func (r *storedReader) consumeTaskCell(e *StoredEntry) (err error) {
 	value := r.entries.Value()
 	switch {
 	case len(e.Key) == 0:
-	case e.Key[0] == headTag:
+	case e.Key[0] == headerTag:
 		e.Bytes = 0
 	default:
 		var position uint64
-		value, err = decodeUvarints(value, &position)
+		value, err = decodeChunkHeader(value, &position)
 		e.Position = int64(position)
 	}
 	r.collectValue(&e.Values, value)

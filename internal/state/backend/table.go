@@ -15,13 +15,13 @@ type Table struct {
 	// BeforeSave, if set, receives the next entries to be saved, for prefetching. Some may have been removed.
 	BeforeSave func(next []Entry)
 
-	window     model.Window
-	state      *declaredState  // nil if the state is not checkpointed
-	marks      []entryEpoch    // per entry, the checkpoint interval in which it last changed
-	saved      bool            // the stored state may contain some of the entries
-	spill      *spillableTable // for keyed state; nil if it cannot spill
-	reading    *journalReplay  // journal being loaded into a non-spillable table
-	spillState                 // spill bookkeeping, used only for per-window state
+	window      model.Window
+	state       *declaredState  // nil if the state is not checkpointed
+	entryEpochs []entryEpoch    // per entry, the checkpoint interval in which it last changed
+	saved       bool            // the stored state may contain some of the entries
+	spill       *spillableTable // for keyed state; nil if it cannot spill
+	reading     *journalReplay  // journal being loaded into a non-spillable table
+	spillState                  // spill bookkeeping, used only for per-window state
 
 	// changed lists the dirty entries of the current interval. frozen lists those of the interval being saved, of
 	// which frozen[:saveCursor] are done. Both may contain duplicates and removed entries.
@@ -87,9 +87,9 @@ func (t *Table) prepareEntry(i Entry, fresh bool) (known bool) {
 	if t.state == nil {
 		return false
 	}
-	t.setEntryEpoch(i, t.state.currentMark&^savedMark)
+	t.setEntryEpoch(i, t.state.currentEntryEpoch&^entrySavedBit)
 	p := t.spill
-	if known = p != nil && p.loadValue(i) || t.owner != nil && t.admitEntry(i); known {
+	if known = p != nil && p.loadValue(i) || t.owner != nil && t.accountAndLoadNewEntry(i); known {
 		t.MarkDirty(i)
 	} else if t.addDirty(i); p != nil {
 		p.addKeyCount(t.hash(i), 1)
@@ -112,10 +112,10 @@ func (t *Table) Open(hash uint64, key reflect.Value) (i Entry, known bool) {
 }
 
 func (t *Table) setEntryEpoch(i Entry, m entryEpoch) {
-	if int(i) == len(t.marks) {
-		t.marks = append(t.marks, m)
+	if int(i) == len(t.entryEpochs) {
+		t.entryEpochs = append(t.entryEpochs, m)
 	} else {
-		t.marks[i] = m
+		t.entryEpochs[i] = m
 	}
 	if t.spill != nil {
 		t.spill.initEntry(i)
@@ -128,9 +128,9 @@ func (t *Table) MarkDirty(i Entry) {
 	if t.state == nil {
 		return
 	}
-	if m := t.marks[i]; m|savedMark != t.state.currentMark {
+	if m := t.entryEpochs[i]; m|entrySavedBit != t.state.currentEntryEpoch {
 		t.saveEntry(i)
-		t.marks[i] = t.state.currentMark&^savedMark | t.marks[i]&savedMark
+		t.entryEpochs[i] = t.state.currentEntryEpoch&^entrySavedBit | t.entryEpochs[i]&entrySavedBit
 		t.addDirty(i)
 	}
 	if p := t.spill; p != nil {
@@ -141,12 +141,12 @@ func (t *Table) MarkDirty(i Entry) {
 // addDirty appends an entry to changed. Repeatedly adding and removing the same keys creates duplicates, so the list
 // is rebuilt when it far exceeds the table size.
 func (t *Table) addDirty(i Entry) {
-	if t.changed = append(t.changed, i); len(t.changed) <= 2*len(t.marks)+64 {
+	if t.changed = append(t.changed, i); len(t.changed) <= 2*len(t.entryEpochs)+64 {
 		return
 	}
 	t.changed = t.changed[:0]
-	for i, m := range t.marks {
-		if m != 0 && m|savedMark == t.state.currentMark {
+	for i, m := range t.entryEpochs {
+		if m != 0 && m|entrySavedBit == t.state.currentEntryEpoch {
 			t.changed = append(t.changed, Entry(i))
 		}
 	}
@@ -164,7 +164,7 @@ func (t *Table) Remove(i Entry) {
 func (t *Table) deleteStored(i Entry) {
 	t.saveEntry(i)
 	next := &t.state.next
-	if t.marks[i]&savedMark != 0 {
+	if t.entryEpochs[i]&entrySavedBit != 0 {
 		s, err := t.state.appendStoredKey(next, t.window, t.Keys, i)
 		if err != nil {
 			t.state.recordSaveError(fmt.Errorf("deleting %s of key %s: %w", t.state.name, t.keyText(i), err))
@@ -175,24 +175,24 @@ func (t *Table) deleteStored(i Entry) {
 		}
 	}
 	if t.spill != nil {
-		t.spill.dropParts(i, 0, next)
-		t.spill.unindex(i, next)
+		t.spill.deleteJournalChunks(i, 0, next)
+		t.spill.removeFromDueTimeIndex(i, next)
 		t.spill.removeFromSortIndex(i, next)
 		t.spill.untrack(i)
 	}
-	t.marks[i] = 0
+	t.entryEpochs[i] = 0
 }
 
 func (t *Table) saveEntry(i Entry) {
 	c := t.state
-	m := t.marks[i] &^ savedMark
-	if m == 0 || c.frozen == 0 || m == c.currentMark&^savedMark {
+	m := t.entryEpochs[i] &^ entrySavedBit
+	if m == 0 || c.frozen == 0 || m == c.currentEntryEpoch&^entrySavedBit {
 		return
 	}
 	if t.write(i, &c.saving); t.owner != nil && c.err == nil {
 		t.owner.recordSavedEntry(t, i, &c.saving)
 	}
-	t.marks[i] = savedMark
+	t.entryEpochs[i] = entrySavedBit
 	t.saved = true
 }
 
@@ -215,7 +215,7 @@ func (t *Table) write(i Entry, to *Changes) {
 func (t *Table) writeWhole(i Entry, to *Changes) (size int, err error) {
 	key, err := t.state.appendStoredKey(to, t.window, t.Keys, i)
 	if err == nil {
-		err = to.put(key, func(dst []byte) ([]byte, error) { return t.appendValueWithoutParts(dst, i) })
+		err = to.put(key, func(dst []byte) ([]byte, error) { return t.appendValueWithoutValueChunks(dst, i) })
 	}
 	return len(to.bytes) - key.end, err
 }
@@ -277,14 +277,14 @@ func (t *Table) keyLayout() (windowed, everyGroup bool) { return false, false }
 
 func (t *Table) load(key, value []byte) error {
 	if t.reading != nil {
-		return t.loadPart(key, value)
+		return t.loadJournalChunk(key, value)
 	}
 	hash, own, err := t.state.decodeStoredKey(key, t.Keys)
 	if err != nil || !own {
 		return err
 	}
 	if hasJournal(value) {
-		return t.beginLoad(hash, key, value)
+		return t.beginJournalLoad(hash, key, value)
 	}
 	return t.add(hash, value)
 }
@@ -305,7 +305,7 @@ func (t *Table) addEmpty(hash uint64) (Entry, error) {
 		return i, fmt.Errorf("duplicate stored entry in %s for key %s", t.state.name, t.keyText(i))
 	}
 	t.Values.New(i)
-	t.setEntryEpoch(i, savedMark)
+	t.setEntryEpoch(i, entrySavedBit)
 	t.saved = true
 	return i, nil
 }

@@ -102,11 +102,11 @@ func (t *TaskCells) newCell(id taskCellID) *TaskCell {
 	c := &TaskCell{V: t.kind.New(), taskCellID: id}
 	t.open[id] = c
 	if t.state != nil {
-		c.stamp = t.state.epoch &^ savedStamp
+		c.stamp = t.state.epoch &^ epochSavedBit
 		t.link(c)
 	}
 	if t.isSavedByOneTask() {
-		c.tracker = &ReplicaTracker{cells: t, window: id.window, value: c.V.(PiecewiseValue)}
+		c.tracker = &ReplicaTracker{cells: t, window: id.window, value: c.V.(ChunkableValue)}
 		c.tracker.value.Track(c.tracker)
 	}
 	return c
@@ -149,9 +149,9 @@ func (c *TaskCell) Window() model.Window { return c.window }
 func (c *TaskCell) Group() int { return c.group }
 
 func (t *TaskCells) markDirty(c *TaskCell) {
-	if t.state != nil && c.stamp|savedStamp != t.state.epoch {
+	if t.state != nil && c.stamp|epochSavedBit != t.state.epoch {
 		t.saveCell(c)
-		c.stamp = t.state.epoch &^ savedStamp
+		c.stamp = t.state.epoch &^ epochSavedBit
 	}
 }
 
@@ -251,7 +251,7 @@ func (t *TaskCells) load(key, value []byte) error {
 	w, group := decodeWindowPrefix(key), int(binary.BigEndian.Uint16(key[windowBytes:]))
 	switch tag := key[windowBytes+groupBytes:]; {
 	case t.shared != nil && len(tag) > 0:
-		return t.wrapReadError(t.loadPiece(w, tag[0], value))
+		return t.wrapReadError(t.loadBroadcastChunk(w, tag[0], value))
 	case t.isSavedByOneTask():
 		return t.wrapReadError(t.loadWholeValue(w, value))
 	}

@@ -32,9 +32,9 @@ type Decoder func(src []byte, values Values, i Entry) (rest []byte, err error)
 // current schema when it next changes.
 type versionedCodec struct {
 	ValueCodec
-	version  byte           // version of newly written values
-	decoders []Decoder      // by version
-	parts    []PartsDecoder // by version, if the codec is a JournalCodec
+	version         byte             // version of newly written values
+	decoders        []Decoder        // by version
+	journalDecoders []JournalDecoder // by version, if the codec is a JournalCodec
 }
 
 // maxVersions is the maximum length of a state's schema history.

@@ -25,11 +25,11 @@ type WindowMerger struct {
 	group     int // key group of the current keys; -1 before the first
 }
 
-// maxWalkKeys is the number of keys that a WindowMerger merges at a time, and maxWalkReadAhead is its read-ahead per table
+// maxMergeBatchKeys is the number of keys that a WindowMerger merges at a time, and maxMergeReadAhead is its read-ahead per table
 // in bytes.
 const (
-	maxWalkKeys      = 1024
-	maxWalkReadAhead = 256 << 10
+	maxMergeBatchKeys = 1024
+	maxMergeReadAhead = 256 << 10
 )
 
 // NewMerger starts merging the tables of the given windows, in that order, at key group from. It returns nil if all of
@@ -39,8 +39,8 @@ func (ws *Windows) NewMerger(windows []model.Window, from int) *WindowMerger {
 		return nil
 	}
 	k := &WindowMerger{windows: ws.spill, merger: valueMerger{state: ws.state}, group: -1}
-	ws.state.budget.walking, from = true, max(from, ws.state.lo)
-	ahead := int(min(maxWalkReadAhead, ws.state.spillConfig.Bytes/16/int64(len(windows))))
+	ws.state.budget.mergeInProgress, from = true, max(from, ws.state.lo)
+	ahead := int(min(maxMergeReadAhead, ws.state.spillConfig.Bytes/16/int64(len(windows))))
 	for order, w := range windows {
 		t := ws.tables[w]
 		if t == nil {
@@ -49,7 +49,7 @@ func (ws *Windows) NewMerger(windows []model.Window, from int) *WindowMerger {
 		t.beingMerged, k.tables = true, append(k.tables, t)
 		in := &tableCursor{order: order, memory: newSortedIterator(t, 0), disk: newStoredEntryReader(t, ahead), segments: newSegmentReader(t, from)}
 		in.memory.skipTo(from)
-		if in.disk.from = t.state.appendGroupPrefix(nil, t.window, from); !t.stored && t.parts == nil || from >= t.state.hi {
+		if in.disk.from = t.state.appendGroupPrefix(nil, t.window, from); !t.stored && t.valueChunkCounts == nil || from >= t.state.hi {
 			in.disk.from = nil
 		}
 		if in.findNextKey() {
@@ -64,7 +64,7 @@ func (ws *Windows) NewMerger(windows []model.Window, from int) *WindowMerger {
 // false if the merge has ended or the store has failed.
 func (k *WindowMerger) Next(into *Table) bool {
 	d := k.windows.state.Store
-	most := min(maxWalkKeys, d.spillConfig.Bytes/16/k.windows.entryBytes)
+	most := min(maxMergeBatchKeys, d.spillConfig.Bytes/16/k.windows.entryBytes)
 	k.group, _ = k.AtGroupBoundary()
 	for k.bytesRead = 0; len(k.next) > 0 && k.nextGroup() == k.group && d.failed == nil; {
 		if err := k.mergeNextKey(into); err != nil {
@@ -97,7 +97,7 @@ func (k *WindowMerger) Stop() {
 	for _, t := range k.tables {
 		t.beingMerged = false
 	}
-	k.windows.state.budget.walking = false
+	k.windows.state.budget.mergeInProgress = false
 }
 
 // mergeNextKey merges the values of the next key.
@@ -139,30 +139,30 @@ func (k *WindowMerger) mergeTableValues(in *tableCursor) error {
 			return nil
 		}
 	}
-	return k.mergePartsAndValue(in)
+	return k.mergeValueChunksAndValue(in)
 }
 
-// mergePartsAndValue merges the current key's value chunks and then its own value. An in-memory value supersedes the
+// mergeValueChunksAndValue merges the current key's value chunks and then its own value. An in-memory value supersedes the
 // stored one.
-func (k *WindowMerger) mergePartsAndValue(in *tableCursor) error {
+func (k *WindowMerger) mergeValueChunksAndValue(in *tableCursor) error {
 	var parts uint32
 	t := in.disk.table
 	key, i := in.memory.peek()
 	here := bytes.Equal(key, k.key)
 	if key, value := in.disk.peek(); bytes.Equal(key, k.key) {
 		if in.disk.at++; !here {
-			value, parts = cutPartCount(value)
+			value, parts = cutChunkCount(value)
 			k.value = append(k.value[:0], value...)
 		}
 	}
 	if here {
 		in.memory.at++
-		parts = t.parts[i]
+		parts = t.valueChunkCounts[i]
 	}
 	for n := range parts {
 		key, value := in.disk.peek()
-		if !isPartKey(key, k.key, n) {
-			return k.merger.missingPartError(n, parts)
+		if !isChunkKey(key, k.key, n) {
+			return k.merger.missingChunkError(n, parts)
 		}
 		in.disk.at++
 		k.bytesRead += len(value)
@@ -238,9 +238,9 @@ type sortedIterator struct {
 }
 
 type sortedKey struct {
-	head uint64 // first 8 bytes after the key group
-	key  byteSpan
-	i    Entry
+	keyPrefix uint64 // first 8 bytes after the key group
+	key       byteSpan
+	i         Entry
 }
 
 // newSortedIterator returns an iterator over the entries from the given entry number onward.
@@ -298,8 +298,8 @@ func (s *sortedIterator) sortNextKeyGroup() bool {
 		s.bytes, s.keys = b, append(s.keys, sortedKey{keyPrefixUint64(b[start+groupBytes:]), byteSpan{start, len(b)}, i})
 	}
 	slices.SortFunc(s.keys, func(a, b sortedKey) int {
-		if a.head != b.head {
-			return cmp.Compare(a.head, b.head)
+		if a.keyPrefix != b.keyPrefix {
+			return cmp.Compare(a.keyPrefix, b.keyPrefix)
 		}
 		return bytes.Compare(s.bytes[a.key.start:a.key.end], s.bytes[b.key.start:b.key.end])
 	})

@@ -23,7 +23,7 @@ type Windows struct {
 
 	spill       *spillableWindows // nil if the state cannot spill
 	untilSample int64             // elements until ShouldSampleSize next returns true
-	partsLoad   *partsLoadState   // the entry whose value chunks Load is reading, or nil
+	chunkedLoad *chunkedValueLoad // the entry whose value chunks Load is reading, or nil
 
 	// Checkpointed tables are linked in the order they were opened. nextToSave is the next one to save.
 	oldest, newest, nextToSave *Table
@@ -135,7 +135,7 @@ func (ws *Windows) Drop(w model.Window) {
 		} else {
 			t.Clear()
 		}
-		t.marks, t.changed, t.frozen, t.saveCursor, t.saved = t.marks[:0], t.changed[:0], t.frozen[:0], 0, false
+		t.entryEpochs, t.changed, t.frozen, t.saveCursor, t.saved = t.entryEpochs[:0], t.changed[:0], t.frozen[:0], 0, false
 		ws.free = append(ws.free, t)
 	}
 }
@@ -178,7 +178,7 @@ func (t *Table) deleteAllStoredEntries() {
 
 // deleteStoredValue deletes an entry's value from the checkpoint store, if it may be there.
 func (t *Table) deleteStoredValue(i Entry) {
-	if t.marks[i]&savedMark == 0 {
+	if t.entryEpochs[i]&entrySavedBit == 0 {
 		return
 	}
 	next := &t.state.next
@@ -238,11 +238,11 @@ func (ws *Windows) load(key, value []byte) error {
 	if own, err := ws.state.ownsKey(key[windowBytes:]); err != nil || !own {
 		return err
 	}
-	if ws.partsLoad != nil {
-		return ws.loadPart(key, value)
+	if ws.chunkedLoad != nil {
+		return ws.loadValueChunk(key, value)
 	}
 	t, _ := ws.Window(decodeWindowPrefix(key))
-	value, parts := cutPartCount(value)
+	value, parts := cutChunkCount(value)
 	if parts == 0 {
 		return t.load(key[windowBytes:], value)
 	}
@@ -251,8 +251,8 @@ func (ws *Windows) load(key, value []byte) error {
 		return err
 	}
 	i, err := t.addEmpty(hash)
-	ws.partsLoad = &partsLoadState{valueMerger: valueMerger{state: ws.state}, key: bytes.Clone(key), value: bytes.Clone(value), parts: parts}
-	ws.partsLoad.begin(t, i)
+	ws.chunkedLoad = &chunkedValueLoad{valueMerger: valueMerger{state: ws.state}, key: bytes.Clone(key), value: bytes.Clone(value), chunkCount: parts}
+	ws.chunkedLoad.begin(t, i)
 	return err
 }
 

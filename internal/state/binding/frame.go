@@ -11,10 +11,10 @@ import (
 // window of the current DoFn call. It is used only during calls, from one goroutine. Cells are identified by their
 // index in [Layout.Specs] or [Layout.Timers].
 type Access interface {
-	// Slot returns the state of a cell, or nil if the cell is empty.
-	Slot(i int) Slot
+	// CellState returns the state of a cell, or nil if the cell is empty.
+	CellState(i int) CellState
 	// Change returns a cell's state for modification, creating it if the cell is empty.
-	Change(i int) Slot
+	Change(i int) CellState
 	// Drop empties a cell.
 	Drop(i int)
 	// Wake asks the host to schedule a cleanup at t, when some of a cell's contents expire.

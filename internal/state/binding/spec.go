@@ -8,15 +8,15 @@ import (
 	"github.com/millrace/millrace/model/coder"
 )
 
-// A Slot holds the contents of a state cell for one key and window. Each kind of cell has its own implementation.
-type Slot interface {
+// A CellState holds the contents of a state cell for one key and window. Each kind of cell has its own implementation.
+type CellState interface {
 	// Empty reports whether the cell state has no contents.
 	Empty() bool
 }
 
-// An Expiring is a cell state with contents that may expire.
-type Expiring interface {
-	Slot
+// An ExpiringCellState is a cell state with contents that may expire.
+type ExpiringCellState interface {
+	CellState
 	// EachExpiry visits the times at which contents expire, and may change them. Some are [Never] or [Dead].
 	EachExpiry(visit func(*model.Timestamp))
 }
@@ -35,7 +35,7 @@ type Spec struct {
 	// Lends is set if code that reads the contents can modify them in place, for example through a pointer.
 	Lends bool
 	// Slots implements the operations on the state of this kind of cell. It is nil for a timer.
-	Slots SlotType
+	Slots CellStateType
 
 	embedded []EmbeddedType // embedded and recode are set by DeclareEmbeddedTypes
 	recode   func(v any, by []*Recoder) error
@@ -55,36 +55,36 @@ type TimerSpec struct {
 	Family bool
 }
 
-// A SlotType implements the operations on cell states for one kind of cell. The engine calls them through the methods
+// A CellStateType implements the operations on cell states for one kind of cell. The engine calls them through the methods
 // of [Spec].
-type SlotType interface {
-	NewSlot() Slot
-	RecycleSlot(Slot) bool
-	// AppendSlot appends a chunk of a cell state, or the whole cell state if p is nil. There is no separate method for
+type CellStateType interface {
+	NewCellState() CellState
+	RecycleState(CellState) bool
+	// AppendEncodedState appends a chunk of a cell state, or the whole cell state if p is nil. There is no separate method for
 	// chunks, because Go would instantiate it for each content type.
-	AppendSlot(dst []byte, s Slot, p *Piece) ([]byte, error)
-	// DecodeSlot decodes a whole encoding into a new or recycled cell state, or one chunk into any cell state.
-	DecodeSlot(src []byte, s Slot, piece bool) (rest []byte, err error)
-	MergeSlots(into, from Slot)
-	ExpireSlot(s Slot, now model.Timestamp) (next model.Timestamp)
-	// Migrated returns a SlotType that reads cell states that were saved with other types.
-	Migrated(h *TypeHistory) SlotType
+	AppendEncodedState(dst []byte, s CellState, p *ChunkRequest) ([]byte, error)
+	// DecodeState decodes a whole encoding into a new or recycled cell state, or one chunk into any cell state.
+	DecodeState(src []byte, s CellState, piece bool) (rest []byte, err error)
+	MergeStates(into, from CellState)
+	RemoveExpiredState(s CellState, now model.Timestamp) (next model.Timestamp)
+	// Migrated returns a CellStateType that reads cell states that were saved with other types.
+	Migrated(h *TypeHistory) CellStateType
 }
 
 // New makes an empty cell state.
-func (s *Spec) New() Slot { return s.Slots.NewSlot() }
+func (s *Spec) New() CellState { return s.Slots.NewCellState() }
 
 // Recycle empties a dropped cell state for reuse and reports whether it could. A cell state that an iterator may still read
 // cannot be reused.
-func (s *Spec) Recycle(slot Slot) bool { return s.Slots.RecycleSlot(slot) }
+func (s *Spec) Recycle(slot CellState) bool { return s.Slots.RecycleState(slot) }
 
 // Append appends the encoding of a cell state to dst.
-func (s *Spec) Append(dst []byte, slot Slot) ([]byte, error) {
-	return s.Slots.AppendSlot(dst, slot, nil)
+func (s *Spec) Append(dst []byte, slot CellState) ([]byte, error) {
+	return s.Slots.AppendEncodedState(dst, slot, nil)
 }
 
 // Decode reads a cell state from the start of src, and returns the rest of src.
-func (s *Spec) Decode(src []byte) (slot Slot, rest []byte, err error) {
+func (s *Spec) Decode(src []byte) (slot CellState, rest []byte, err error) {
 	slot = s.New()
 	if rest, err = s.DecodeInto(src, slot); err != nil {
 		return nil, src, err
@@ -93,24 +93,24 @@ func (s *Spec) Decode(src []byte) (slot Slot, rest []byte, err error) {
 }
 
 // DecodeInto is Decode for a cell state that is new or recycled.
-func (s *Spec) DecodeInto(src []byte, slot Slot) (rest []byte, err error) {
+func (s *Spec) DecodeInto(src []byte, slot CellState) (rest []byte, err error) {
 	return s.decode(src, slot, false)
 }
 
-func (s *Spec) decode(src []byte, slot Slot, piece bool) (rest []byte, err error) {
-	if rest, err = s.Slots.DecodeSlot(src, slot, piece); err != nil {
+func (s *Spec) decode(src []byte, slot CellState, piece bool) (rest []byte, err error) {
+	if rest, err = s.Slots.DecodeState(src, slot, piece); err != nil {
 		return src, fmt.Errorf("the %v %q: %w", s.Kind, s.Name, err)
 	}
 	return rest, nil
 }
 
 // Merge moves the contents of one cell state (from) to another (into). It panics if cells of this kind do not merge.
-func (s *Spec) Merge(into, from Slot) { s.Slots.MergeSlots(into, from) }
+func (s *Spec) Merge(into, from CellState) { s.Slots.MergeStates(into, from) }
 
 // Expire removes the contents of a cell state that have expired at now, by the spec's clock. It
 // returns when the next ones expire, or a time after [model.MaxTimestamp] if none will.
-func (s *Spec) Expire(slot Slot, now model.Timestamp) (next model.Timestamp) {
-	return s.Slots.ExpireSlot(slot, now)
+func (s *Spec) Expire(slot CellState, now model.Timestamp) (next model.Timestamp) {
+	return s.Slots.RemoveExpiredState(slot, now)
 }
 
 // Expires reports whether contents are saved with their expiry.

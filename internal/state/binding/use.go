@@ -7,8 +7,8 @@ import (
 	"github.com/millrace/millrace/model"
 )
 
-// The functions in this file are called by the methods of state cells. Each method starts with SlotForRead or
-// SlotForUpdate, which returns the call's frame, or nil if the cell may not be used there.
+// The functions in this file are called by the methods of state cells. Each method starts with StateForRead or
+// StateForUpdate, which returns the call's frame, or nil if the cell may not be used there.
 
 const (
 	// Never is the expiry of contents that do not expire. It is after the end of time.
@@ -17,20 +17,20 @@ const (
 	Dead model.Timestamp = math.MinInt64
 )
 
-// SlotForRead returns the Frame of scope s, and the state of the cell d for the current key and window. The state is
+// StateForRead returns the Frame of scope s, and the state of the cell d for the current key and window. The state is
 // nil if the cell is empty.
-func SlotForRead[S any](d *Declaration, s Scope) (*Frame, *S) {
+func StateForRead[S any](d *Declaration, s Scope) (*Frame, *S) {
 	f := d.frameOf(s)
 	if f == nil {
 		return nil, nil
 	}
-	slot, _ := any(f.access.Slot(d.index)).(*S)
+	slot, _ := any(f.access.CellState(d.index)).(*S)
 	return f, slot
 }
 
-// SlotForUpdate is like SlotForRead, but for a cell that is about to change. It creates the state of an empty cell, so
+// StateForUpdate is like StateForRead, but for a cell that is about to change. It creates the state of an empty cell, so
 // the state is nil only if the Frame is nil.
-func SlotForUpdate[S any](d *Declaration, s Scope) (*Frame, *S) {
+func StateForUpdate[S any](d *Declaration, s Scope) (*Frame, *S) {
 	f := d.frameOf(s)
 	if f == nil {
 		return nil, nil
@@ -45,10 +45,10 @@ func (d *Declaration) Clear(s Scope) {
 	}
 }
 
-// MarkModified notifies the engine that the cell state returned by SlotForRead is about to be modified.
+// MarkModified notifies the engine that the cell state returned by StateForRead is about to be modified.
 func (d *Declaration) MarkModified(f *Frame) { f.access.Change(d.index) }
 
-// Drop empties the cell, given the Frame that SlotForRead returned.
+// Drop empties the cell, given the Frame that StateForRead returned.
 func (d *Declaration) Drop(f *Frame) { f.access.Drop(d.index) }
 
 // ExpiryForWrite returns the expiry of contents written now, or Never if the cell has no TTL. It also schedules the removal

@@ -20,8 +20,8 @@ type database interface {
 	iterate(start, end []byte) (iterator, error)
 	// sublevels returns the number of L0 sublevels.
 	sublevels() int
-	// reserve reduces the block cache by the given number of bytes, to leave memory for the index of spilled state.
-	reserve(bytes int)
+	// reserveCacheMemory reduces the block cache by the given number of bytes, to leave memory for the index of spilled state.
+	reserveCacheMemory(bytes int)
 }
 
 // An iterator is a [pebble.Iterator].
@@ -62,4 +62,4 @@ func (p *pebbleDB) iterate(start, end []byte) (iterator, error) {
 
 func (p *pebbleDB) sublevels() int { return int(p.Metrics().Levels[0].Sublevels) }
 
-func (p *pebbleDB) reserve(bytes int) { p.cache.Reserve(bytes) }
+func (p *pebbleDB) reserveCacheMemory(bytes int) { p.cache.Reserve(bytes) }

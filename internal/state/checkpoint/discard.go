@@ -12,8 +12,8 @@ import (
 // minFreeBytes is the free disk space below which Open deletes leftovers synchronously.
 const minFreeBytes = 1 << 30
 
-// discard removes the paths or moves them aside for background deletion. They need not exist.
-func (s *Store) discard(paths ...string) error {
+// removeLeftovers removes the paths or moves them aside for background deletion. They need not exist.
+func (s *Store) removeLeftovers(paths ...string) error {
 	later := false
 	if !s.o.Synchronous {
 		disk, err := s.fs.GetDiskUsage(s.path)

@@ -89,7 +89,7 @@ func (c *KeyCache) change(key, value []byte, deleted bool) error {
 	l.flushedOffset = l.size() // any record may lose its slot
 	_, err := l.appendChange(key, value, deleted, &c.buf)
 	if err == nil && l.size() > 4*l.compactedSize+minCompactBytes {
-		if err = l.writeTail(); err == nil {
+		if err = l.flushWriteBuffer(); err == nil {
 			err = l.compact(new([]byte))
 		}
 	}

@@ -26,11 +26,11 @@ type keyLog struct {
 	// number is incremented each time the file is rewritten.
 	number int
 	// flushedOffset is the offset before which all records are also in the database, unless their range is being deleted.
-	flushedOffset    int64
-	compactedSize    int64  // size after the last compaction
-	tailBytesWritten int    // bytes of the write buffer (tail) already in the file after a partial write
-	out              []byte // copy of tail, because a vfs.File may modify the buffer
-	cache            readCache
+	flushedOffset      int64
+	compactedSize      int64  // size after the last compaction
+	bufferBytesWritten int    // bytes of the write buffer (tail) already in the file after a partial write
+	out                []byte // copy of tail, because a vfs.File may modify the buffer
+	cache              readCache
 
 	mu    sync.Mutex // guards slots, and writes to the fields below
 	slots hashIndex
@@ -38,7 +38,7 @@ type keyLog struct {
 	fullyIndexed []uint64
 	file         vfs.File // nil until something is written
 	written      int64    // size of the file
-	tail         []byte   // write buffer: records not yet appended to the file
+	writeBuffer  []byte   // write buffer: records not yet appended to the file
 	// lastReadBytes is the size of the record that was read last. The next one is probably similar, and can then be read
 	// with one call.
 	lastReadBytes int
@@ -63,8 +63,8 @@ const (
 	typicalRecordBytes = 256
 	// readCacheBytes is the size of a readCache.
 	readCacheBytes = 2 << 10
-	// maxTailBytes is the size at which the write buffer is flushed to the file.
-	maxTailBytes = 32 << 10
+	// maxWriteBufferBytes is the size at which the write buffer is flushed to the file.
+	maxWriteBufferBytes = 32 << 10
 	// maxLogBytes is the maximum size of a log, whose offsets are 32 bits.
 	maxLogBytes = 1 << 30
 )
@@ -96,7 +96,7 @@ func parseRecord(b []byte) logRecord {
 	return b
 }
 
-func (l *keyLog) size() int64 { return l.written + int64(len(l.tail)) }
+func (l *keyLog) size() int64 { return l.written + int64(len(l.writeBuffer)) }
 
 func (l *keyLog) path(number int) string { return fmt.Sprintf("%s-%d.keys", l.name, number) }
 
@@ -122,7 +122,7 @@ func (l *keyLog) firstReadBytes() int {
 // read returns the record at an offset, reusing buf if it is large enough.
 func (l *keyLog) read(buf []byte, at int64) (logRecord, error) {
 	if at >= l.written {
-		r := logRecord(l.tail[at-l.written:])
+		r := logRecord(l.writeBuffer[at-l.written:])
 		return append(buf[:0], r[:r.size()]...), nil
 	}
 	buf, err := l.readAt(buf, at, l.firstReadBytes())
@@ -214,8 +214,8 @@ func (l *keyLog) markFullyIndexed(cell uint64) {
 // appendChange appends a key's latest change and reports whether the log accepted it. Deletions and empty values are
 // never accepted. A rejected change removes the key from the index. buf is scratch space.
 func (l *keyLog) appendChange(key, value []byte, gone bool, buf *[]byte) (taken bool, err error) {
-	if len(l.tail) >= maxTailBytes {
-		if err := l.writeTail(); err != nil {
+	if len(l.writeBuffer) >= maxWriteBufferBytes {
+		if err := l.flushWriteBuffer(); err != nil {
 			return false, err
 		}
 	}
@@ -242,13 +242,13 @@ func (l *keyLog) appendChange(key, value []byte, gone bool, buf *[]byte) (taken 
 		return false, nil
 	}
 	b.set(i, tag, l.size())
-	l.tail = appendRecord(l.tail, key, value)
+	l.writeBuffer = appendRecord(l.writeBuffer, key, value)
 	return true, nil
 }
 
-// writeTail flushes the buffered records to the file. It may be retried after a failure.
-func (l *keyLog) writeTail() (err error) {
-	if len(l.tail) == 0 {
+// flushWriteBuffer flushes the buffered records to the file. It may be retried after a failure.
+func (l *keyLog) flushWriteBuffer() (err error) {
+	if len(l.writeBuffer) == 0 {
 		return nil
 	}
 	f := l.file
@@ -257,13 +257,13 @@ func (l *keyLog) writeTail() (err error) {
 			return err
 		}
 	}
-	l.out = append(l.out[:0], l.tail[l.tailBytesWritten:]...)
+	l.out = append(l.out[:0], l.writeBuffer[l.bufferBytesWritten:]...)
 	n, err := f.Write(l.out)
-	l.tailBytesWritten += n
+	l.bufferBytesWritten += n
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.file = f; err == nil {
-		l.written, l.tail, l.tailBytesWritten = l.size(), l.tail[:0], 0
+		l.written, l.writeBuffer, l.bufferBytesWritten = l.size(), l.writeBuffer[:0], 0
 	}
 	return err
 }
@@ -306,7 +306,7 @@ func anyKey([]byte) bool { return true }
 
 // removeKeys frees the slots of dropped keys by scanning the whole log. buf is scratch space.
 func (l *keyLog) removeKeys(dropped func(key []byte) bool, buf *[]byte) error {
-	err := l.writeTail()
+	err := l.flushWriteBuffer()
 	for at := int64(0); at < l.written && err == nil; {
 		l.mu.Lock()
 		at, err = l.visitLiveRecords(at, buf, dropped, func(r logRecord, b *hashBucket, i int) {
@@ -334,12 +334,12 @@ func (l *keyLog) compact(buf *[]byte) (err error) {
 	for at := int64(0); at < l.written; {
 		at, err = l.visitLiveRecords(at, buf, anyKey, func(r logRecord, b *hashBucket, i int) {
 			moves = append(moves, move{b, uint8(i), uint32(to.size())})
-			if to.tail = append(to.tail, r...); b.offset(i) < l.flushedOffset {
+			if to.writeBuffer = append(to.writeBuffer, r...); b.offset(i) < l.flushedOffset {
 				to.flushedOffset = to.size()
 			}
 		})
 		if err == nil {
-			err = to.writeTail()
+			err = to.flushWriteBuffer()
 		}
 		if err != nil {
 			return err
@@ -361,7 +361,7 @@ func (l *keyLog) reset() {
 	clear(l.slots)
 	l.fullyIndexed = nil
 	l.removeFile()
-	l.written, l.compactedSize, l.flushedOffset, l.tail, l.tailBytesWritten, l.cache = 0, 0, 0, nil, 0, readCache{}
+	l.written, l.compactedSize, l.flushedOffset, l.writeBuffer, l.bufferBytesWritten, l.cache = 0, 0, 0, nil, 0, readCache{}
 }
 
 // removeFile deletes the log's file. Errors are ignored, because the next Open removes it.

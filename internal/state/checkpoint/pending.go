@@ -30,7 +30,7 @@ func (s *Store) requireFormat(c Changes) {
 
 // pendingChanges buffers changes until they are written as one table. Later changes override earlier ones.
 type pendingChanges struct {
-	chunk   []byte // arena for keys and values
+	arena   []byte // arena for keys and values
 	entries []pendingEntry
 	drops   []rangeDeletion
 	order   uint32
@@ -49,8 +49,8 @@ type rangeDeletion struct {
 }
 
 const (
-	entrySize = 64
-	chunkSize = 1 << 20
+	entrySize       = 64
+	arenaBlockBytes = 1 << 20
 	// maxPendingBytes is the size at which the pending changes are written as a table, which bounds their memory use.
 	maxPendingBytes = 64 << 20
 )
@@ -59,9 +59,9 @@ func (p *pendingChanges) isEmpty() bool { return len(p.entries) == 0 && len(p.dr
 
 func (p *pendingChanges) reset() {
 	clear(p.entries)
-	*p = pendingChanges{chunk: p.chunk[:0], entries: p.entries[:0]}
-	if cap(p.chunk) > chunkSize {
-		p.chunk = nil
+	*p = pendingChanges{arena: p.arena[:0], entries: p.entries[:0]}
+	if cap(p.arena) > arenaBlockBytes {
+		p.arena = nil
 	}
 }
 
@@ -72,13 +72,13 @@ func (p *pendingChanges) nextSequenceNumber() uint32 {
 
 // copyToArena copies b into the arena.
 func (p *pendingChanges) copyToArena(b []byte) []byte {
-	if cap(p.chunk)-len(p.chunk) < len(b) {
-		p.chunk = make([]byte, 0, max(chunkSize, len(b)))
+	if cap(p.arena)-len(p.arena) < len(b) {
+		p.arena = make([]byte, 0, max(arenaBlockBytes, len(b)))
 	}
-	start := len(p.chunk)
-	p.chunk = append(p.chunk, b...)
+	start := len(p.arena)
+	p.arena = append(p.arena, b...)
 	p.size += len(b)
-	return p.chunk[start:len(p.chunk):len(p.chunk)]
+	return p.arena[start:len(p.arena):len(p.arena)]
 }
 
 func (p *pendingChanges) deleteRange(start, end []byte) {

@@ -107,17 +107,17 @@ type runIterator struct {
 	deleted    bool
 
 	end []byte
-	// heads holds a cursor for each unexhausted run, ordered by their next keys and then newest first.
-	heads []runHead
+	// cursors holds a cursor for each unexhausted run, ordered by their next keys and then newest first.
+	cursors []runCursor
 }
 
-type runHead struct {
+type runCursor struct {
 	*sortedRun
 	at, age int
 	next    []byte
 }
 
-func (h *runHead) compare(o *runHead) int {
+func (h *runCursor) compare(o *runCursor) int {
 	if c := bytes.Compare(h.next, o.next); c != 0 {
 		return c
 	}
@@ -126,39 +126,39 @@ func (h *runHead) compare(o *runHead) int {
 
 // iterateRange returns a cursor over the keys in [start, end). A nil end means no limit.
 func (rs sortedRuns) iterateRange(start, end []byte) *runIterator {
-	c := &runIterator{end: end, heads: make([]runHead, 0, len(rs))}
+	c := &runIterator{end: end, cursors: make([]runCursor, 0, len(rs))}
 	for i, r := range rs {
 		if at := r.search(start); at < len(r.ends) {
-			c.heads = append(c.heads, runHead{r, at, len(rs) - i, r.key(at)})
+			c.cursors = append(c.cursors, runCursor{r, at, len(rs) - i, r.key(at)})
 		}
 	}
-	slices.SortFunc(c.heads, func(a, b runHead) int { return a.compare(&b) })
+	slices.SortFunc(c.cursors, func(a, b runCursor) int { return a.compare(&b) })
 	c.next()
 	return c
 }
 
 func (c *runIterator) next() {
-	if len(c.heads) == 0 || c.end != nil && bytes.Compare(c.heads[0].next, c.end) >= 0 {
+	if len(c.cursors) == 0 || c.end != nil && bytes.Compare(c.cursors[0].next, c.end) >= 0 {
 		c.key = nil
 		return
 	}
-	h := &c.heads[0]
+	h := &c.cursors[0]
 	c.key = h.next
 	c.value, c.deleted = h.value(h.at)
-	for c.advanceFirstRun(); len(c.heads) > 0 && bytes.Equal(c.heads[0].next, c.key); {
+	for c.advanceFirstRun(); len(c.cursors) > 0 && bytes.Equal(c.cursors[0].next, c.key); {
 		c.advanceFirstRun()
 	}
 }
 
 // advanceFirstRun advances the cursor of the run with the lowest key, and restores the order of the cursors.
 func (c *runIterator) advanceFirstRun() {
-	h := &c.heads[0]
+	h := &c.cursors[0]
 	if h.at++; h.at == len(h.ends) {
-		c.heads = c.heads[1:]
+		c.cursors = c.cursors[1:]
 		return
 	}
 	h.next = h.key(h.at)
-	for i := 1; i < len(c.heads) && c.heads[i].compare(&c.heads[i-1]) < 0; i++ {
-		c.heads[i], c.heads[i-1] = c.heads[i-1], c.heads[i]
+	for i := 1; i < len(c.cursors) && c.cursors[i].compare(&c.cursors[i-1]) < 0; i++ {
+		c.cursors[i], c.cursors[i-1] = c.cursors[i-1], c.cursors[i]
 	}
 }

@@ -116,7 +116,7 @@ const minBlockCacheBytes = 16 << 20
 func (s *Store) openSpillLogs() {
 	all, free := Allocate(s.hashIndexBytes())
 	s.spill.free = free
-	s.live.db.reserve(len(all))
+	s.live.db.reserveCacheMemory(len(all))
 	for i := range s.spill.logs {
 		l, n := &s.spill.logs[i], len(all)/logCount
 		l.mu.Lock()
@@ -233,7 +233,7 @@ func (s *Store) enforceSpillLimits() error {
 	p := &s.spill
 	for i := range p.logs {
 		l := &p.logs[i]
-		err := l.writeTail()
+		err := l.flushWriteBuffer()
 		switch {
 		case err != nil:
 		case l.size() >= p.maxLogBytes:

@@ -237,7 +237,7 @@ func TestRepeatedlyEvictedKeysDoNotFillTheDisk(t *testing.T) {
 	small := func(after string) {
 		var size int64
 		for i := range s.spill.logs {
-			size += int64(len(s.spill.logs[i].tail))
+			size += int64(len(s.spill.logs[i].writeBuffer))
 		}
 		for _, name := range logFiles(t, fs) {
 			info, err := fs.Stat(name)

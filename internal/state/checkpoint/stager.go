@@ -52,7 +52,7 @@ func (w *tableStager) shouldSplitAtWindow(next []byte) bool {
 // remains buffered in sortBuffer.
 func (w *tableStager) addSpillLogEntries(l *keyLog, cell uint64, pendingDeletes, sortBuffer *pendingChanges) error {
 	wanted := func(key []byte) bool { return stateIDOf(key) == cell && !pendingDeletes.isRangeDeleted(key) }
-	err := l.writeTail()
+	err := l.flushWriteBuffer()
 	for at := l.flushedOffset; at < l.written && err == nil; {
 		l.mu.Lock()
 		at, err = l.visitLiveRecords(at, &w.store.spill.buf, wanted, func(r logRecord, _ *hashBucket, _ int) { sortBuffer.addChange(r.key(), r.value(), false) })

@@ -202,7 +202,7 @@ func (s *Store) prepareDirectory(used bool, leftovers []string) error {
 	for _, n := range leftovers {
 		needless = append(needless, s.join(checkpointsName, n))
 	}
-	if err := s.discard(needless...); err != nil {
+	if err := s.removeLeftovers(needless...); err != nil {
 		return err
 	}
 	return s.fs.MkdirAll(s.join(stagedName), 0o755)
@@ -337,7 +337,7 @@ func (s *Store) rebuildWorkingDB() error {
 		l.tables = s.base.tables
 	}
 	if s.spill.free != nil {
-		l.db.reserve(s.hashIndexBytes())
+		l.db.reserveCacheMemory(s.hashIndexBytes())
 	}
 	s.live, s.applied = l, 0
 	if s.mayCompact {

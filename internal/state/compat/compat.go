@@ -130,7 +130,7 @@ func findTransform(list []checkpoint.Transform, name string) *checkpoint.Transfo
 
 // transformsOf returns the checkpoint descriptions of a pipeline's transforms.
 func transformsOf(p *model.Pipeline) (list []checkpoint.Transform) {
-	steps := lineage.StepsOf(p, engine.Describe)
+	steps := lineage.TransformNodesOf(p, engine.Describe)
 	for i, n := range p.Nodes() {
 		t := checkpoint.Transform{
 			Name: n.Name, Kind: n.Kind, Windows: describeWindows(n), ExpiredUntil: model.MinTimestamp, Site: n.Site.String(),

@@ -46,12 +46,12 @@ func (p StageProgress) WatermarkRange(index, tasks int) (lowest, highest model.T
 
 // PartialAdvanceOf returns the progress of each of a task's key groups in an unfinished watermark advance, or nil if all had
 // finished.
-func (p StageProgress) PartialAdvanceOf(index, tasks int) []engine.PartialAdvance {
-	var groups []engine.PartialAdvance
+func (p StageProgress) PartialAdvanceOf(index, tasks int) []engine.PartialWatermarkAdvance {
+	var groups []engine.PartialWatermarkAdvance
 	first, end := backend.OwnedGroups(backend.DefaultKeyGroups, index, tasks)
 	some := false
 	for g := first; g < end; g++ {
-		at := engine.PartialAdvance{First: g, Fired: g + 1, End: g + 1, At: p.GroupWatermark(g)}
+		at := engine.PartialWatermarkAdvance{First: g, Fired: g + 1, End: g + 1, At: p.GroupWatermark(g)}
 		for _, m := range p.Midway {
 			if m.First <= g && g < m.End {
 				at.Fired, at.At, some = m.Fired, m.At, true

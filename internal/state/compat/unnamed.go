@@ -95,7 +95,7 @@ func (m *planComparison) matchByUpstream(n *model.Node, u model.Numbered, part s
 		return was, false
 	}
 	p := m.plan.Pipeline
-	now, before := lineage.UpstreamSignature(lineage.StepsOf(p, engine.Describe), slices.Index(p.Nodes(), n)), lineage.UpstreamSignature(steps, same)
+	now, before := lineage.UpstreamSignature(lineage.TransformNodesOf(p, engine.Describe), slices.Index(p.Nodes(), n)), lineage.UpstreamSignature(steps, same)
 	for i, t := range all {
 		if i != same && couldHaveSavedState(t, n, u, part) && lineage.MatchesOtherTransform(now, before, lineage.UpstreamSignature(steps, i)) {
 			return t, true
@@ -112,12 +112,12 @@ func (m *planComparison) matchByDownstream(n *model.Node, u model.Numbered, part
 	if same < 0 || len(all[same].Marks) == 0 {
 		return was, false
 	}
-	before := stepsWithSinks(all)
+	before := transformNodesWithSinks(all)
 	for i, t := range all {
 		if i == same || !couldHaveSavedState(t, n, u, part) || !lineage.UpstreamSignature(before, i).Equal(lineage.UpstreamSignature(before, same)) {
 			continue
 		}
-		now := lineage.DownstreamSignature(stepsWithSinks(transformsOf(p)), slices.Index(p.Nodes(), n))
+		now := lineage.DownstreamSignature(transformNodesWithSinks(transformsOf(p)), slices.Index(p.Nodes(), n))
 		if lineage.MatchesOtherTransform(now, lineage.DownstreamSignature(before, same), lineage.DownstreamSignature(before, i)) {
 			return t, true
 		}
@@ -125,9 +125,9 @@ func (m *planComparison) matchByDownstream(n *model.Node, u model.Numbered, part
 	return was, false
 }
 
-// stepsWithSinks returns the lineage graph of a checkpoint's transforms, with each sink's destination as an additional
+// transformNodesWithSinks returns the lineage graph of a checkpoint's transforms, with each sink's destination as an additional
 // identifying feature.
-func stepsWithSinks(all []checkpoint.Transform) []lineage.TransformNode {
+func transformNodesWithSinks(all []checkpoint.Transform) []lineage.TransformNode {
 	steps := make([]lineage.TransformNode, len(all))
 	for i, t := range all {
 		steps[i] = lineage.TransformNode{Marks: append(slices.Clip(t.Marks), "at "+t.Description), Inputs: t.Inputs}

@@ -74,7 +74,7 @@ func (d *cellDecoder) decode(r *reader, piece bool) {
 	case d.hasKind(binding.KindOrderedList):
 		d.readOrderedList(r, piece)
 	case d.hasKind(binding.KindMap), d.hasKind(binding.KindSet), d.hasKind(binding.KindMultimap):
-		d.readEntries(r, piece)
+		d.readMapEntries(r, piece)
 	default:
 		r.fail(errors.New("unknown kind of state cell"))
 	}
@@ -125,8 +125,8 @@ func (d *cellDecoder) readOrderedList(r *reader, piece bool) {
 	d.items = slices.Replace(d.items, from, to, items...)
 }
 
-// readEntries reads a map, set or multimap, or a chunk that replaces a range of positions.
-func (d *cellDecoder) readEntries(r *reader, piece bool) {
+// readMapEntries reads a map, set or multimap, or a chunk that replaces a range of positions.
+func (d *cellDecoder) readMapEntries(r *reader, piece bool) {
 	var at uint64
 	if piece {
 		if at = r.uint(); at > uint64(len(d.items)) {

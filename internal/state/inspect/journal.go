@@ -17,7 +17,7 @@ const (
 	recordBig
 	recordMoved
 	recordClear
-	recordPiece
+	recordChunk
 )
 
 var errCorruptJournal = errors.New("corrupt journal: a record is inconsistent with the preceding records")
@@ -25,25 +25,25 @@ var errCorruptJournal = errors.New("corrupt journal: a record is inconsistent wi
 // A journalWindow holds a window's latest metadata record, and the chunks of its state cells or accumulator lists.
 type journalWindow struct {
 	Window
-	pieces map[int][][]byte // chunks by index of the state cell or accumulator list; nil for a window saved whole
+	chunks map[int][][]byte // chunks by index of the state cell or accumulator list; nil for a window saved whole
 }
 
 // A journalReplay holds the windows of a key while its journal is read.
 type journalReplay struct {
-	decode   windowDecoder
-	columns  int
-	open     map[model.Window]*journalWindow
-	detached []*journalWindow
-	last     *journalWindow // the chunked window whose metadata was read last, or nil
+	decode          windowDecoder
+	cellOrListCount int
+	open            map[model.Window]*journalWindow
+	detached        []*journalWindow
+	last            *journalWindow // the chunked window whose metadata was read last, or nil
 }
 
 func (s *State) replayJournal(version int, parts [][]byte) (windows []Window, err error) {
 	if err := s.checkVersion(version); err != nil {
 		return nil, err
 	}
-	j := journalReplay{decode: s.decoders[version], columns: len(s.Schemas[version].Cells), open: map[model.Window]*journalWindow{}}
+	j := journalReplay{decode: s.decoders[version], cellOrListCount: len(s.Schemas[version].Cells), open: map[model.Window]*journalWindow{}}
 	if s.Name == WindowsState {
-		j.columns = maxAccumulatorColumns
+		j.cellOrListCount = maxAccumulatorLists
 	}
 	for i, part := range parts {
 		r := reader{src: part}
@@ -59,7 +59,7 @@ func (s *State) replayJournal(version int, parts [][]byte) (windows []Window, er
 	}
 	for _, bounds := range slices.SortedFunc(maps.Keys(j.open), model.Window.Compare) {
 		w := j.open[bounds]
-		if err := s.addColumns(&w.Window, version, w.pieces); err != nil {
+		if err := s.addCellsOrAccumulators(&w.Window, version, w.chunks); err != nil {
 			return nil, err
 		}
 		windows = append(windows, w.Window)
@@ -80,15 +80,15 @@ func (j *journalReplay) readRecord(r *reader) {
 		j.last = nil
 	case recordSmall, recordBig, recordMoved:
 		j.readWindow(r, record)
-	case recordClear, recordPiece:
+	case recordClear, recordChunk:
 		column := r.uint()
-		if j.last == nil || column >= uint64(j.columns) {
+		if j.last == nil || column >= uint64(j.cellOrListCount) {
 			r.fail(errCorruptJournal)
 		} else if record == recordClear {
-			delete(j.last.pieces, int(column))
+			delete(j.last.chunks, int(column))
 		} else {
 			r.readBytes(4) // the number of values
-			j.last.pieces[int(column)] = append(j.last.pieces[int(column)], r.readBytes(max(r.uint(), 1)-1))
+			j.last.chunks[int(column)] = append(j.last.chunks[int(column)], r.readBytes(max(r.uint(), 1)-1))
 		}
 	default:
 		r.fail(fmt.Errorf("unknown journal record type %d", record))
@@ -109,7 +109,7 @@ func (j *journalReplay) readWindow(r *reader, record byte) {
 	if j.open[w.Bounds], j.last = w, nil; record == recordSmall {
 		return
 	}
-	if j.last, w.pieces = w, map[int][][]byte{}; old != nil && old.pieces != nil {
-		w.pieces = old.pieces
+	if j.last, w.chunks = w, map[int][][]byte{}; old != nil && old.chunks != nil {
+		w.chunks = old.chunks
 	}
 }

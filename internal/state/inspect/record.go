@@ -25,7 +25,7 @@ type Record struct {
 	PartialValues []json.RawMessage          `json:"partialValues,omitempty"`
 	Panes         int64                      `json:"panes,omitempty"`
 	Emitted       []json.RawMessage          `json:"emitted,omitempty"`
-	Parts         []partRecord               `json:"parts,omitempty"`
+	Parts         []preMergeWindowRecord     `json:"parts,omitempty"`
 	Cells         map[string]json.RawMessage `json:"cells,omitempty"`
 	Timers        []timerRecord              `json:"timers,omitempty"`
 	Notes         []string                   `json:"notes,omitempty"`
@@ -37,7 +37,7 @@ type Bounds struct {
 	End   model.Timestamp `json:"end"`
 }
 
-type partRecord struct {
+type preMergeWindowRecord struct {
 	Window Bounds          `json:"window"`
 	Value  json.RawMessage `json:"value"`
 }
@@ -139,7 +139,7 @@ func (s *State) fillRecord(r *Record, w *Window) (err error) {
 		r.Emitted = append(r.Emitted, v.JSON)
 	}
 	for _, p := range w.Parts {
-		r.Parts = append(r.Parts, partRecord{Bounds(p.Bounds), p.Value.JSON})
+		r.Parts = append(r.Parts, preMergeWindowRecord{Bounds(p.Bounds), p.Value.JSON})
 	}
 	for _, t := range w.Timers {
 		timer := timerRecord{Name: Text(t.Name), Tag: Text(t.Tag), Clock: t.Clock, At: t.At}

@@ -25,12 +25,12 @@ type Window struct {
 	// Emitted holds the panes that are retained for retraction.
 	Emitted []Encoded
 	// Parts holds the accumulators of a session's pre-merge windows, from which the session is rebuilt after a retraction.
-	Parts []SessionPart
+	Parts []PreMergeWindow
 	// Cells and Timers belong to a DoFn. They omit those that an upgrade has dropped, and empty cells.
 	Cells  []Cell
 	Timers []Timer
 
-	slots [][]byte // encoded state of each cell, in schema order
+	cellStates [][]byte // encoded state of each cell, in schema order
 }
 
 // An Encoded is a stored user value, in binary and JSON form, with the version of its schema.
@@ -39,8 +39,8 @@ type Encoded struct {
 	Bytes, JSON []byte
 }
 
-// A SessionPart is the accumulator of one pre-merge window of a session.
-type SessionPart struct {
+// A PreMergeWindow is the accumulator of one pre-merge window of a session.
+type PreMergeWindow struct {
 	Bounds model.Window
 	Value  Encoded
 }
@@ -126,7 +126,7 @@ func (s *State) newDecoder(version int) (windowDecoder, error) {
 				value(r, w)
 			}
 			for _, p := range f.Parts {
-				w.Parts = append(w.Parts, SessionPart{p.Window, r.readEncodedValue(stored.Value, version)})
+				w.Parts = append(w.Parts, PreMergeWindow{p.Window, r.readEncodedValue(stored.Value, version)})
 			}
 			for _, p := range f.Said {
 				r.readNested(p.What, func(r *reader) { w.Emitted = append(w.Emitted, r.readEncodedValue(stored.EmittedPanes, version)) })
@@ -147,7 +147,7 @@ func (s *State) newCellsDecoder(version int) (windowDecoder, error) {
 	return func(r *reader, w *Window) {
 		var f cellsFrame
 		r.advance(frame.Decode(r.src, &f))
-		if w.Bounds, w.slots = f.Window, f.Slots; len(f.Slots) > 0 && len(f.Slots) != len(stored.Cells) {
+		if w.Bounds, w.cellStates = f.Window, f.Slots; len(f.Slots) > 0 && len(f.Slots) != len(stored.Cells) {
 			r.fail(fmt.Errorf("the window has %d state cells, but its schema has %d", len(f.Slots), len(stored.Cells)))
 		}
 		for _, t := range slices.Concat(f.Timers[:]...) {
@@ -178,7 +178,7 @@ func (s *State) Windows(e *backend.StoredEntry) (windows []Window, err error) {
 	case s.Name == CellsState || s.Name == WindowsState:
 		windows, err = s.decodeWindowList(e.Values)
 	default:
-		windows, err = s.decodeChunks(e)
+		windows, err = s.decodeInlineChunks(e)
 	}
 	if err != nil {
 		key, _ := s.KeyJSON(e.Key)
@@ -202,7 +202,7 @@ func (s *State) readVersion(r *reader) int {
 	return version
 }
 
-func (s *State) decodeChunks(e *backend.StoredEntry) ([]Window, error) {
+func (s *State) decodeInlineChunks(e *backend.StoredEntry) ([]Window, error) {
 	w := Window{Bounds: e.Window}
 	for _, value := range e.Values {
 		r := reader{src: value}
@@ -228,18 +228,18 @@ func (s *State) decodeWindowList(values [][]byte) (windows []Window, err error) 
 	for ; n > 0 && r.err == nil; n-- {
 		var w Window
 		s.decoders[version](&r, &w)
-		r.fail(s.addColumns(&w, version, nil))
+		r.fail(s.addCellsOrAccumulators(&w, version, nil))
 		windows = append(windows, w)
 	}
 	return windows, r.end()
 }
 
-// addColumns adds the state cells or accumulator values to a window, including those saved in chunks.
-func (s *State) addColumns(w *Window, version int, pieces map[int][][]byte) error {
+// addCellsOrAccumulators adds the state cells or accumulator values to a window, including those saved in chunks.
+func (s *State) addCellsOrAccumulators(w *Window, version int, pieces map[int][][]byte) error {
 	stored := s.Schemas[version]
 	if s.Name == WindowsState {
 		var r reader
-		for column := range maxAccumulatorColumns {
+		for column := range maxAccumulatorLists {
 			for _, piece := range pieces[column] {
 				r.readNested(piece, func(r *reader) { w.Values = append(w.Values, r.readEncodedValue(stored.Value, version)) })
 			}
@@ -248,8 +248,8 @@ func (s *State) addColumns(w *Window, version int, pieces map[int][][]byte) erro
 	}
 	for i, part := range stored.Cells {
 		c := Cell{StateCellSchema: part, Version: version, Pieces: pieces[i]}
-		if i < len(w.slots) {
-			c.Whole = w.slots[i]
+		if i < len(w.cellStates) {
+			c.Whole = w.cellStates[i]
 		}
 		if (c.Whole != nil || c.Pieces != nil) && s.allLaterSchemasSatisfy(version, func(later *schema.Schema) bool {
 			return slices.ContainsFunc(later.Cells, func(p schema.StateCellSchema) bool { return p.Name == part.Name })
@@ -260,5 +260,5 @@ func (s *State) addColumns(w *Window, version int, pieces map[int][][]byte) erro
 	return nil
 }
 
-// maxAccumulatorColumns is the largest number of lists in a chunked accumulator: one for each input of a CoGroup.
-const maxAccumulatorColumns = 2
+// maxAccumulatorLists is the largest number of lists in a chunked accumulator: one for each input of a CoGroup.
+const maxAccumulatorLists = 2

@@ -29,8 +29,8 @@ type TransformNode struct {
 	Inputs []int
 }
 
-// StepsOf returns the transforms of p in node order. The describe function returns the description of a source's input.
-func StepsOf(p *model.Pipeline, describe func(*model.Node) string) []TransformNode {
+// TransformNodesOf returns the transforms of p in node order. The describe function returns the description of a source's input.
+func TransformNodesOf(p *model.Pipeline, describe func(*model.Node) string) []TransformNode {
 	steps := make([]TransformNode, len(p.Nodes()))
 	index := map[*model.Node]int{}
 	for i, n := range p.Nodes() {
@@ -48,7 +48,7 @@ func StepsOf(p *model.Pipeline, describe func(*model.Node) string) []TransformNo
 			}
 		}
 		for _, fn := range n.Functions {
-			s.Marks = append(s.Marks, identifyingMarksOf(fn)...)
+			s.Marks = append(s.Marks, identifyingFeaturesOf(fn)...)
 		}
 	}
 	return steps
@@ -62,11 +62,11 @@ func stripNameNumbers(name string) string { return nameNumberPattern.ReplaceAllS
 // funcLiteralPattern matches the numbers of function literals in a function name, as in main.main.func2.1.
 var funcLiteralPattern = regexp.MustCompile(`\.(func|gowrap)?[0-9]+\b`)
 
-// codeMark is the prefix of a feature that is a machine code hash, which may differ from build to build.
-const codeMark = "code "
+// codeFeaturePrefix is the prefix of a feature that is a machine code hash, which may differ from build to build.
+const codeFeaturePrefix = "code "
 
-// identifyingMarksOf returns the identifying features of a function, or of an object with methods.
-func identifyingMarksOf(fn any) []string {
+// identifyingFeaturesOf returns the identifying features of a function, or of an object with methods.
+func identifyingFeaturesOf(fn any) []string {
 	v := reflect.ValueOf(fn)
 	switch {
 	case !v.IsValid():
@@ -86,7 +86,7 @@ func identifyingMarksOf(fn any) []string {
 	}
 	marks := []string{"function literal in " + name}
 	if code := machineCodeHash(f.Entry()); code != "" {
-		marks = append(marks, codeMark+code)
+		marks = append(marks, codeFeaturePrefix+code)
 	}
 	return marks
 }
@@ -141,7 +141,7 @@ func MatchesOtherTransform(now, was, other Signature) bool {
 		case was[m]:
 		case now[m]:
 			found = true
-		case !strings.HasPrefix(m, codeMark):
+		case !strings.HasPrefix(m, codeFeaturePrefix):
 			return false
 		}
 	}

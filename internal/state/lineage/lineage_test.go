@@ -24,7 +24,7 @@ func code(t *testing.T, fn func(sale) string) string {
 	t.Helper()
 	var p model.Pipeline
 	transforms.Map(transforms.Create(&p, sale{}), fn)
-	marks := lineage.StepsOf(&p, none)[1].Marks
+	marks := lineage.TransformNodesOf(&p, none)[1].Marks
 	i := slices.IndexFunc(marks, func(m string) bool { return strings.HasPrefix(m, "code ") })
 	if i < 0 {
 		t.Skip("this system does not let a program read its code")

@@ -29,9 +29,9 @@ func SwappableTransforms(p *model.Pipeline, n *model.Node) (alike []*model.Node)
 	return alike
 }
 
-// DistinguishingMarks returns, for each transform in all, the sorted identifying features that at least one other
+// DistinguishingFeatures returns, for each transform in all, the sorted identifying features that at least one other
 // transform lacks. These features are sufficient for MatchesOtherTransform.
-func DistinguishingMarks(all map[string]Signature) map[string][]string {
+func DistinguishingFeatures(all map[string]Signature) map[string][]string {
 	out := map[string][]string{}
 	for name, marks := range all {
 		out[name] = []string{}
@@ -47,7 +47,7 @@ func DistinguishingMarks(all map[string]Signature) map[string][]string {
 	return out
 }
 
-// SignatureOf converts a list returned by DistinguishingMarks to a Signature.
+// SignatureOf converts a list returned by DistinguishingFeatures to a Signature.
 func SignatureOf(list []string) Signature {
 	out := Signature{}
 	for _, m := range list {

@@ -29,7 +29,7 @@ const (
 	frameLine        = "frame"
 	emittedPanesLine = "said"
 	cellLine         = "cell %q %q expires=%t"
-	clockPart        = " clock=%q"
+	clockSuffix      = " clock=%q"
 	typeLine         = "type %q"
 	timerLine        = "timer %q %q family=%t"
 )
@@ -56,7 +56,7 @@ func (s *Schema) Text() string {
 	for _, c := range s.Cells {
 		line := fmt.Sprintf(cellLine, c.Name, c.Kind, c.Expires)
 		if c.Clock != "" {
-			line += fmt.Sprintf(clockPart, c.Clock)
+			line += fmt.Sprintf(clockSuffix, c.Clock)
 		}
 		part(nil, "%s", line)
 		for _, t := range c.Types {
@@ -84,7 +84,7 @@ func Parse(text string) (*Schema, error) {
 			body.WriteString(inner + "\n")
 		}
 		text = rest
-		if err := s.parsePart(line, body.String()); err != nil {
+		if err := s.parseComponent(line, body.String()); err != nil {
 			return nil, fmt.Errorf("cannot parse the stored schema: %q: %w", line, err)
 		}
 	}
@@ -94,8 +94,8 @@ func Parse(text string) (*Schema, error) {
 	return s, nil
 }
 
-// parsePart parses one component of a schema's text: its header line and the indented body.
-func (s *Schema) parsePart(line, body string) error {
+// parseComponent parses one component of a schema's text: its header line and the indented body.
+func (s *Schema) parseComponent(line, body string) error {
 	schema := func() (*coder.Schema, error) {
 		parsed := new(coder.Schema)
 		return parsed, parsed.UnmarshalText([]byte(body))
@@ -114,7 +114,7 @@ func (s *Schema) parsePart(line, body string) error {
 	case "cell":
 		var c StateCellSchema
 		_, err = fmt.Sscanf(line, cellLine, &c.Name, &c.Kind, &c.Expires)
-		_, _ = fmt.Sscanf(line, cellLine+clockPart, &c.Name, &c.Kind, &c.Expires, &c.Clock) // older versions have no clock
+		_, _ = fmt.Sscanf(line, cellLine+clockSuffix, &c.Name, &c.Kind, &c.Expires, &c.Clock) // older versions have no clock
 		s.Cells = append(s.Cells, c)
 	case "type":
 		var t binding.TypeSpec

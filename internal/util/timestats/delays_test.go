@@ -21,7 +21,7 @@ func TestCostsEqualANaiveCount(t *testing.T) {
 			delays.Add(seen.Latest - at)
 			all = append(all, seen.Latest-at)
 			if i%7 == 2 {
-				source.Report(InputPart{}, seen, &delays)
+				source.Report(SplitLocation{}, seen, &delays)
 			}
 		}
 		costs := source.Bound("", allowed).LateElementCounts()

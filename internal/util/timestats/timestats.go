@@ -41,9 +41,9 @@ func (r Range) followedBy(next Range) Range {
 	return Range{min(r.Earliest, next.Earliest), max(r.Latest, next.Latest), disorder}
 }
 
-// An InputPart identifies where a split starts in an ordered input that several readers share, such as a file. The zero
+// A SplitLocation identifies where a split starts in an ordered input that several readers share, such as a file. The zero
 // value stands for an input that one reader has to itself.
-type InputPart struct {
+type SplitLocation struct {
 	Input  string
 	Offset int64
 }
@@ -54,23 +54,23 @@ type Source struct {
 
 	mu       sync.Mutex
 	disorder model.Timestamp
-	parts    map[InputPart]Range
+	parts    map[SplitLocation]Range
 	delays   DelayHistogram
 }
 
-// maxParts bounds the memory of a Source. Further splits are treated as separate inputs.
-const maxParts = 100_000
+// maxTrackedSplits bounds the memory of a Source. Further splits are treated as separate inputs.
+const maxTrackedSplits = 100_000
 
 // Report records the range of event times that a reader has seen so far, and moves the counts of the reader's Delays into
 // the Source.
-func (s *Source) Report(p InputPart, r Range, delays *DelayHistogram) {
+func (s *Source) Report(p SplitLocation, r Range, delays *DelayHistogram) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	delays.drainInto(&s.delays)
 	s.disorder = max(s.disorder, r.Disorder)
-	if _, known := s.parts[p]; known || p != (InputPart{}) && len(s.parts) < maxParts {
+	if _, known := s.parts[p]; known || p != (SplitLocation{}) && len(s.parts) < maxTrackedSplits {
 		if s.parts == nil {
-			s.parts = map[InputPart]Range{}
+			s.parts = map[SplitLocation]Range{}
 		}
 		s.parts[p] = r
 	}
@@ -80,11 +80,11 @@ func (s *Source) Report(p InputPart, r Range, delays *DelayHistogram) {
 func (s *Source) MaxOutOfOrderness() time.Duration {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	parts := make([]InputPart, 0, len(s.parts))
+	parts := make([]SplitLocation, 0, len(s.parts))
 	for p := range s.parts {
 		parts = append(parts, p)
 	}
-	slices.SortFunc(parts, func(a, b InputPart) int {
+	slices.SortFunc(parts, func(a, b SplitLocation) int {
 		return cmp.Or(cmp.Compare(a.Input, b.Input), cmp.Compare(a.Offset, b.Offset))
 	})
 	disorder, input := s.disorder, EmptyRange()

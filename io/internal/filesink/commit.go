@@ -132,7 +132,7 @@ func (s *Files) Sweep(ctx context.Context, owner string) (removed int, err error
 		}
 	})
 	if err == nil {
-		err = left.removeTemporary(ctx, names)
+		err = left.removeTemporaryFiles(ctx, names)
 	}
 	if err != nil {
 		return 0, fmt.Errorf("%s: %w", s.Name, err)
@@ -144,7 +144,7 @@ func (s *Files) Sweep(ctx context.Context, owner string) (removed int, err error
 func (s *Files) Abort(ctx context.Context, prepared []sink.Committable) error {
 	b, err := s.decodeCommittables(ctx, prepared)
 	for _, c := range slices.Concat(b.all, b.unlisted) {
-		err = errors.Join(err, c.removeTemporary(ctx, b.names))
+		err = errors.Join(err, c.removeTemporaryFiles(ctx, b.names))
 	}
 	err = errors.Join(err, b.removeListFiles(ctx))
 	if len(b.foreign) > 0 {

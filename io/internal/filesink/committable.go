@@ -130,6 +130,6 @@ func (l *listFileRef) read(ctx context.Context, n *fileNaming) (c committable, t
 	return c, true, stored.Decode("list of files", content, committableVersion, &c)
 }
 
-func (c committable) removeTemporary(ctx context.Context, n *fileNaming) error {
+func (c committable) removeTemporaryFiles(ctx context.Context, n *fileNaming) error {
 	return forEachParallel(len(c.Files), ioConcurrency, func(i int) error { return n.dest.remove(ctx, string(c.Files[i].Temporary)) })
 }

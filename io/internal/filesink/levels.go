@@ -33,23 +33,23 @@ type directoryLevel struct {
 func (s *Sink[T]) By(by folders.By[T]) *Sink[T] {
 	for _, l := range by {
 		s.keys = append(s.keys, l.Key)
-		s.Files.addLevel(directoryLevel{l.Name, l.Window, l.Time, l.Zone, l.Key != nil, l.KeepCase})
+		s.Files.addDirectoryLevel(directoryLevel{l.Name, l.Window, l.Time, l.Zone, l.Key != nil, l.KeepCase})
 	}
-	s.Files.validateLevels()
+	s.Files.validateDirectoryLevels()
 	return s
 }
 
 // These two methods are not inlined, to avoid compiling them into By for each element type.
 
 //go:noinline
-func (s *Files) addLevel(l directoryLevel) { s.levels = append(s.levels, l) }
+func (s *Files) addDirectoryLevel(l directoryLevel) { s.levels = append(s.levels, l) }
 
 //go:noinline
-func (s *Files) validateLevels() { s.Err = errors.Join(s.Err, checkLevels(s.levels)) }
+func (s *Files) validateDirectoryLevels() { s.Err = errors.Join(s.Err, checkDirectoryLevels(s.levels)) }
 
 var levelName = regexp.MustCompile(`^([A-Za-z]\w{0,31})?$`)
 
-func checkLevels(levels []directoryLevel) error {
+func checkDirectoryLevels(levels []directoryLevel) error {
 	if len(levels) == 0 || len(levels) > maxLevels {
 		return fmt.Errorf("folders.By has %d levels; give it 1 to %d", len(levels), maxLevels)
 	}

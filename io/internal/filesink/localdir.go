@@ -57,7 +57,7 @@ func (d localDir) walk(ctx context.Context, in string, labels []string, found fu
 	for _, e := range entries {
 		if len(labels) == 0 {
 			found(in + e.Name())
-		} else if !e.Type().IsRegular() && isLevelDir(e.Name(), labels[0]) {
+		} else if !e.Type().IsRegular() && isPartitionDir(e.Name(), labels[0]) {
 			if err := d.walk(ctx, in+e.Name()+"/", labels[1:], found); err != nil {
 				return err
 			}

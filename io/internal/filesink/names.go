@@ -95,14 +95,14 @@ func (n *fileNaming) parse(name string) (o parsedFileName, ok bool) {
 func (n *fileNaming) isKeyDir(in string) bool {
 	for _, label := range n.labels {
 		name, rest, _ := strings.Cut(in, "/")
-		if in = rest; !isLevelDir(name, label) {
+		if in = rest; !isPartitionDir(name, label) {
 			return false
 		}
 	}
 	return in == ""
 }
 
-func isLevelDir(folder, label string) bool {
+func isPartitionDir(folder, label string) bool {
 	return isPlainName(folder) && folder[0] != '.' && strings.HasPrefix(folder, label)
 }
 
@@ -122,16 +122,16 @@ func (n *fileNaming) list(ctx context.Context, hidden bool, found func(parsedFil
 	})
 }
 
-// A partTracker tracks the highest part file number per shard. It lists the directory, which may hold millions of files,
+// A partNumberTracker tracks the highest part file number per shard. It lists the directory, which may hold millions of files,
 // only once, when the process opens its first restored writer, and then records the part files that the process writes.
 // It is safe for concurrent use.
-type partTracker struct {
+type partNumberTracker struct {
 	mu   sync.Mutex
 	next map[string]int // by shard; nil before the first call
 }
 
 // nextPartNumber returns the shard's next unused part file number.
-func (p *partTracker) nextPartNumber(ctx context.Context, n *fileNaming, shard, of int) (int, error) {
+func (p *partNumberTracker) nextPartNumber(ctx context.Context, n *fileNaming, shard, of int) (int, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.next == nil {
@@ -146,8 +146,8 @@ func (p *partTracker) nextPartNumber(ctx context.Context, n *fileNaming, shard, 
 	return p.next[n.shardComponent(shard, of)], nil
 }
 
-// recordPart records that the shard has written the part file with the given number.
-func (p *partTracker) recordPart(n *fileNaming, shard, of, part int) {
+// recordPartNumber records that the shard has written the part file with the given number.
+func (p *partNumberTracker) recordPartNumber(n *fileNaming, shard, of, part int) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.next != nil {

@@ -68,7 +68,7 @@ type Files struct {
 	// windowZone is the default zone of the directory levels; nil means UTC. It is not part of Describe, so that checkpoints
 	// taken before this field existed still resume.
 	windowZone *time.Location
-	parts      partTracker
+	parts      partNumberTracker
 	// The destination is created once, so that a bucket reuses its connections.
 	destOnce sync.Once
 	dest     destination

@@ -96,7 +96,7 @@ func (w *shardSet) makeCommittable(ctx context.Context, files []*shardWriter) (d
 	for _, f := range files {
 		if len(f.finishedFiles) > 0 {
 			c.Files, f.finishedFiles = append(c.Files, f.finishedFiles...), nil
-			f.sink.parts.recordPart(f.names, f.shard, f.shardCount, f.part)
+			f.sink.parts.recordPartNumber(f.names, f.shard, f.shardCount, f.part)
 			f.part++
 		}
 	}
@@ -109,7 +109,7 @@ func (w *shardSet) makeCommittable(ctx context.Context, files []*shardWriter) (d
 		}
 	}
 	if w.err != nil { // these files will never be committed
-		return nil, errors.Join(w.err, c.removeTemporary(ctx, w.names))
+		return nil, errors.Join(w.err, c.removeTemporaryFiles(ctx, w.names))
 	}
 	w.replaced = nil
 	return data, nil
@@ -134,7 +134,7 @@ func (w *shardSet) close(files []*shardWriter) error {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), closeTimeout)
 	defer cancel()
-	if err := unwanted.removeTemporary(ctx, w.names); err != nil {
+	if err := unwanted.removeTemporaryFiles(ctx, w.names); err != nil {
 		return fmt.Errorf("%s: removing unprepared files: %w", w.name, err)
 	}
 	return nil

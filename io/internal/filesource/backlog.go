@@ -30,7 +30,7 @@ func (f *fileFollower) isBacklogRead() bool {
 			e.backlogEnd = e.Size
 		}
 	}
-	return !slices.ContainsFunc(f.Files, func(e *entry) bool {
+	return !slices.ContainsFunc(f.Files, func(e *trackedFile) bool {
 		return e.backlogEnd > 0 && !e.Done && (e.Offset < e.backlogEnd || e.isCompressed() || f.files.Options.Rows)
 	})
 }

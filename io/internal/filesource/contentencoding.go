@@ -21,7 +21,7 @@ import (
 func (o *objectHandle) checkEncoding(ctx context.Context, head []byte) error {
 	head = head[:min(len(head), sampleBytes)]
 	format, decompresses := compression.OfHead(head), o.in.compression != compression.None
-	twice := format == compression.Gzip && compression.OfHead(gunzipHead(head)) != compression.None
+	twice := format == compression.Gzip && compression.OfHead(gunzipPrefix(head)) != compression.None
 	switch {
 	case format != compression.None && decompresses && !twice:
 		return nil
@@ -44,8 +44,8 @@ func (o *objectHandle) checkEncoding(ctx context.Context, head []byte) error {
 	return nil
 }
 
-// gunzipHead returns the first bytes of the content of a gzip file.
-func gunzipHead(head []byte) []byte {
+// gunzipPrefix returns the first bytes of the content of a gzip file.
+func gunzipPrefix(head []byte) []byte {
 	z, err := gzip.NewReader(bytes.NewReader(head))
 	if err != nil {
 		return nil

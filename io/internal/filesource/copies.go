@@ -25,8 +25,8 @@ type copySourceIndex struct {
 	byName        map[string][]*scannedFile // by base name
 	byStem        map[string][]*scannedFile
 	newByHead     map[uint32][]*scannedFile // new uncompressed files, by head checksum
-	missingByHead map[uint32][]*entry       // tracked files that the scan did not find, by head checksum
-	stale         []*entry                  // tracked files that moved or vanished between the listing and the opening
+	missingByHead map[uint32][]*trackedFile // tracked files that the scan did not find, by head checksum
+	stale         []*trackedFile            // tracked files that moved or vanished between the listing and the opening
 }
 
 func (l *directoryScan) indexCopySources() {
@@ -36,20 +36,20 @@ func (l *directoryScan) indexCopySources() {
 	}
 	o := copySourceIndex{
 		byHead: map[uint32][]*scannedFile{}, byName: map[string][]*scannedFile{}, byStem: map[string][]*scannedFile{},
-		newByHead: map[uint32][]*scannedFile{}, missingByHead: map[uint32][]*entry{},
+		newByHead: map[uint32][]*scannedFile{}, missingByHead: map[uint32][]*trackedFile{},
 	}
 	for _, s := range l.all {
 		if e := s.entry; e != nil {
 			name, stem := filepath.Base(s.Path), pathStem(s.Path)
 			o.byHead[e.Mark.Head] = append(o.byHead[e.Mark.Head], s)
 			o.byName[name], o.byStem[stem] = append(o.byName[name], s), append(o.byStem[stem], s)
-		} else if isNew(s) && l.ensureExamined(s) && s.format == compression.None {
+		} else if isNew(s) && l.ensureFormatDetected(s) && s.format == compression.None {
 			sum := checksum(s.head)
 			o.newByHead[sum] = append(o.newByHead[sum], s)
 		}
 	}
 	for _, e := range l.Files {
-		if l.hasFile(e) || l.denied[e] {
+		if l.foundTrackedFile(e) || l.denied[e] {
 			continue
 		}
 		o.missingByHead[e.Mark.Head] = append(o.missingByHead[e.Mark.Head], e)
@@ -77,13 +77,13 @@ func (l *directoryScan) candidateCopySources(s *scannedFile) (found []*scannedFi
 	if s.format != compression.None {
 		others = append(others, newest(index.newByHead[sum])...)
 	}
-	begins := prefixChecksumsOf(s.writtenHead())
+	begins := prefixChecksumsOf(s.writtenPrefix())
 	for _, o := range others {
 		e := o.entry
 		if e == nil {
-			e = &entry{Path: stored.Path(o.Path), Mark: fingerprint{Bytes: o.Size, Head: sum}}
+			e = &trackedFile{Path: stored.Path(o.Path), Mark: fingerprint{Bytes: o.Size, Head: sum}}
 		}
-		large := len(s.writtenHead()) == sampleBytes && e.Mark.Head == sum
+		large := len(s.writtenPrefix()) == sampleBytes && e.Mark.Head == sum
 		if (large || (bytes.HasPrefix(e.Start, begins) || e.Mark.matchesHead(s.head)) && l.haveRelatedNames(e, s)) && !slices.Contains(found, o) {
 			found = append(found, o)
 		}
@@ -93,20 +93,20 @@ func (l *directoryScan) candidateCopySources(s *scannedFile) (found []*scannedFi
 
 // mayBeUnfinishedArchive reports whether s is an unfinished archive that begins like a known file, but is too short to compare.
 func (l *directoryScan) mayBeUnfinishedArchive(s *scannedFile) bool {
-	return s.partial && slices.ContainsFunc(l.Files, func(e *entry) bool { return !e.isCompressed() && e.Start.mayMatch(s.head) })
+	return s.partial && slices.ContainsFunc(l.Files, func(e *trackedFile) bool { return !e.isCompressed() && e.Start.mayMatch(s.head) })
 }
 
 // findCopySource returns the file of which s seems to be a copy, or nil. The copy may be shorter because it is
 // unfinished, or longer because the original is an outdated mirror.
 func (l *directoryScan) findCopySource(s *scannedFile) (original *scannedFile, sure bool) {
-	if slices.ContainsFunc(l.originals.stale, func(e *entry) bool { return e.Start.mayMatch(s.writtenHead()) }) {
+	if slices.ContainsFunc(l.originals.stale, func(e *trackedFile) bool { return e.Start.mayMatch(s.writtenPrefix()) }) {
 		return nil, false
 	}
 	for _, o := range l.candidateCopySources(s) {
-		if !l.ensureExamined(o) && !l.hasUnclassifiedFiles() { // no permission to open it
+		if !l.ensureFormatDetected(o) && !l.hasUnclassifiedFiles() { // no permission to open it
 			continue
 		}
-		n := min(len(o.writtenHead()), len(s.writtenHead()))
+		n := min(len(o.writtenPrefix()), len(s.writtenPrefix()))
 		copied := n > 0 && bytes.Equal(o.head[:n], s.head[:n])
 		var shared fingerprint
 		if copied && n == sampleBytes {

@@ -76,7 +76,7 @@ func (c *Cursor) NextLine() ([]byte, error) {
 		return nil, io.EOF
 	}
 	if c.customFormat {
-		return c.convertedLine()
+		return c.nextConvertedLine()
 	}
 	if i := bytes.IndexByte(c.buf[c.pos:c.end], '\n'); i >= 0 && i <= c.limit {
 		c.pos += i + 1

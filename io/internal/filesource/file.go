@@ -44,24 +44,24 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // Examine returns the File at path. The argument as is its compression format; Auto detects it.
 func Examine(path string, as compression.Format) (File, error) {
-	return examineInStore(diskStore{}, path, as)
+	return readFileIdentity(diskStore{}, path, as)
 }
 
-func examineInStore(from store, path string, as compression.Format) (File, error) {
+func readFileIdentity(from store, path string, as compression.Format) (File, error) {
 	f, err := from.open(path)
 	if err != nil {
 		return File{}, err
 	}
 	defer f.Close()
-	file, err := examineHandle(f, as)
+	file, err := identityOfHandle(f, as)
 	if from.isRemote() {
 		file.from = from
 	}
 	return file, err
 }
 
-// examineAll examines the listed files concurrently, because each may block on a server or disk.
-func (s *Files) examineAll(ctx context.Context, found []Info) ([]File, error) {
+// readFileIdentities examines the listed files concurrently, because each may block on a server or disk.
+func (s *Files) readFileIdentities(ctx context.Context, found []Info) ([]File, error) {
 	files, errs := make([]File, len(found)), make([]error, len(found))
 	lookers, failed := errgroup.WithContext(ctx)
 	atOnce, each := 8, 256 // a cached local file is too cheap for its own goroutine
@@ -72,7 +72,7 @@ func (s *Files) examineAll(ctx context.Context, found []Info) ([]File, error) {
 	for from := 0; from < len(found) && failed.Err() == nil; from += each {
 		look := func() error {
 			for i := from; i < min(from+each, len(found)); i++ {
-				if files[i], errs[i] = examineInStore(s.store(), found[i].Path, s.Options.Compression); errs[i] != nil {
+				if files[i], errs[i] = readFileIdentity(s.store(), found[i].Path, s.Options.Compression); errs[i] != nil {
 					return errs[i]
 				}
 			}
@@ -88,16 +88,16 @@ func (s *Files) examineAll(ctx context.Context, found []Info) ([]File, error) {
 	return files, cmp.Or(cmp.Or(errs...), ctx.Err())
 }
 
-func examineHandle(f Handle, as compression.Format) (File, error) {
+func identityOfHandle(f Handle, as compression.Format) (File, error) {
 	info, err := f.Info()
 	if err != nil {
 		return File{}, err
 	}
-	return examineHandleWithInfo(f, info, as)
+	return identityOfHandleWithInfo(f, info, as)
 }
 
-// examineHandleWithInfo is like examineHandle for a caller that already has the Info of f.
-func examineHandleWithInfo(f Handle, info Info, as compression.Format) (_ File, err error) {
+// identityOfHandleWithInfo is like identityOfHandle for a caller that already has the Info of f.
+func identityOfHandleWithInfo(f Handle, info Info, as compression.Format) (_ File, err error) {
 	file := File{Path: f.Name(), Size: info.Size, Modified: info.Modified, Format: as}
 	head := make([]byte, min(file.Size, sampleBytes))
 	if err := readAt(f, head, 0); err != nil {
@@ -202,7 +202,7 @@ func (f File) reopen() (Handle, int64, error) {
 	info, err := file.Info()
 	if err == nil {
 		var now File
-		if now, err = examineHandleWithInfo(file, info, f.Format); err == nil {
+		if now, err = identityOfHandleWithInfo(file, info, f.Format); err == nil {
 			err = f.checkSameIdentity(now)
 		}
 	}
@@ -226,7 +226,7 @@ func (f File) checkUnchanged(file Handle, written int64) error {
 	if info.Size != f.Size {
 		return f.checkSameIdentity(File{Size: info.Size})
 	}
-	now, err := examineHandleWithInfo(file, info, compression.None)
+	now, err := identityOfHandleWithInfo(file, info, compression.None)
 	if err == nil {
 		now.Modified = f.Modified // a change since opening is reported below
 		err = f.checkSameIdentity(now)
@@ -247,9 +247,9 @@ func (f File) checkSameIdentity(now File) error {
 		return changedErrorf("%s has changed: its first bytes differ from when splits were planned; %s", f.Path, changedFileAdvice)
 	case f.Tail != now.Tail:
 		return changedErrorf("%s has changed: its last bytes differ from when splits were planned; %s", f.Path, changedFileAdvice)
-	case f.from != nil && f.Size > 2*sampleBytes && !sameTime(f.Modified, now.Modified):
+	case f.from != nil && f.Size > 2*sampleBytes && !sameModificationTime(f.Modified, now.Modified):
 		return changedErrorf("%s was replaced at %s, after splits were planned; %s", f.Path, formatNanos(now.Modified), changedFileAdvice)
-	case f.Size > 2*sampleBytes && !sameTime(f.Modified, now.Modified): // otherwise the samples cover the whole file
+	case f.Size > 2*sampleBytes && !sameModificationTime(f.Modified, now.Modified): // otherwise the samples cover the whole file
 		return changedErrorf("%s has changed: its modification time was %s when splits were planned and is %s now, at the same size; %s; if the content is unchanged, as in a copy, restore the time: touch -d %s '%s'",
 			f.Path, formatNanos(f.Modified), formatNanos(now.Modified), changedFileAdvice, formatNanos(f.Modified), strings.ReplaceAll(f.Path, "'", `'\''`))
 	}
@@ -268,9 +268,9 @@ func (e changedError) Error() string { return e.text }
 // Is is called by [errors.Is].
 func (changedError) Is(target error) bool { return target == source.ErrChanged }
 
-// sameTime reports whether the modification times a and b, in nanoseconds, match or either is unknown. Many archives
+// sameModificationTime reports whether the modification times a and b, in nanoseconds, match or either is unknown. Many archives
 // and file systems store only whole seconds.
-func sameTime(a, b int64) bool {
+func sameModificationTime(a, b int64) bool {
 	const second = int64(time.Second)
 	whole := a%second == 0 || b%second == 0
 	return a == b || a == 0 || b == 0 || whole && time.Unix(0, a).Unix() == time.Unix(0, b).Unix()

@@ -19,7 +19,7 @@ func TestManyFilesAreExaminedInTheirOrder(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	files, err := new(Files).examineAll(t.Context(), found)
+	files, err := new(Files).readFileIdentities(t.Context(), found)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -33,7 +33,7 @@ func TestManyFilesAreExaminedInTheirOrder(t *testing.T) {
 	// The second is met sooner: it begins a share of the work, and the first ends one.
 	os.Remove(found[255].Path)
 	os.Remove(found[256].Path)
-	if _, err := new(Files).examineAll(t.Context(), found); err == nil || !strings.Contains(err.Error(), "255.txt") {
+	if _, err := new(Files).readFileIdentities(t.Context(), found); err == nil || !strings.Contains(err.Error(), "255.txt") {
 		t.Errorf("got %v, want the error of the first file that is gone", err)
 	}
 }

@@ -15,16 +15,16 @@ import (
 )
 
 const (
-	foldVersion = 1
-	// minFoldedFiles is the smallest number of files that are worth replacing with a split range.
-	minFoldedFiles = 8
+	splitRangeVersion = 1
+	// minFilesPerSplitRange is the smallest number of files that are worth replacing with a split range.
+	minFilesPerSplitRange = 8
 )
 
-var foldPrefix = []byte(`{"folded":`)
+var splitRangePrefix = []byte(`{"folded":`)
 
-// A foldedFileRange is the position of a split that represents all files in a range of names, none of which has been started.
+// A fileSplitRange is the position of a split that represents all files in a range of names, none of which has been started.
 // It keeps the file list out of the checkpoint; the pattern finds the files again on restore.
-type foldedFileRange struct {
+type fileSplitRange struct {
 	Files   int         `json:"folded"`
 	Version int         `json:"v"`
 	Pattern stored.Path `json:"pattern"`
@@ -90,7 +90,7 @@ func (s *Files) Fold(splits []source.Split) (folded []source.Split) {
 	}
 	_, _, prefix := splitPattern(s.pattern())
 	for len(splits) > 0 {
-		f := foldedFileRange{Version: foldVersion, Pattern: stored.Path(s.pattern()), Placed: listed.placed}
+		f := fileSplitRange{Version: splitRangeVersion, Pattern: stored.Path(s.pattern()), Placed: listed.placed}
 		var size int64
 		at, _ := slices.BinarySearch(listed.paths, splits[0].ID)
 		for i, split := range splits {
@@ -107,7 +107,7 @@ func (s *Files) Fold(splits []source.Split) (folded []source.Split) {
 			f.Files, f.Sum, f.Modified, size = f.Files+1, f.Sum+fileDigest(name, file), max(f.Modified, p.Modified), size+p.Size
 		}
 		n := max(f.Files, 1)
-		if n < minFoldedFiles {
+		if n < minFilesPerSplitRange {
 			folded = append(folded, splits[:n]...)
 		} else {
 			folded = append(folded, source.Split{ID: fmt.Sprintf("%s ... %s", splits[0].ID, f.Last), Position: stored.Encode(f), Size: size})
@@ -121,11 +121,11 @@ func (s *Files) Fold(splits []source.Split) (folded []source.Split) {
 func (s *Files) Unfold(ctx context.Context, splits []source.Split) ([][]source.Split, error) {
 	unfolded, listings := make([][]source.Split, len(splits)), map[string][]Info{}
 	for i, split := range splits {
-		if !bytes.HasPrefix(split.Position, foldPrefix) {
+		if !bytes.HasPrefix(split.Position, splitRangePrefix) {
 			continue
 		}
-		var f foldedFileRange
-		err := stored.Decode("position", split.Position, foldVersion, &f)
+		var f fileSplitRange
+		err := stored.Decode("position", split.Position, splitRangeVersion, &f)
 		if err == nil {
 			unfolded[i], err = s.expandFileRange(ctx, f, listings)
 		}
@@ -137,7 +137,7 @@ func (s *Files) Unfold(ctx context.Context, splits []source.Split) ([][]source.S
 }
 
 // expandFileRange returns the splits that f represents. listings caches the files of each pattern listed so far.
-func (s *Files) expandFileRange(ctx context.Context, f foldedFileRange, listings map[string][]Info) (splits []source.Split, err error) {
+func (s *Files) expandFileRange(ctx context.Context, f fileSplitRange, listings map[string][]Info) (splits []source.Split, err error) {
 	folder, rest, prefix := splitPattern(string(f.Pattern))
 	if !matchesPattern(s.pattern(), prefix+string(f.First)) { // the files have moved
 		folder, _, prefix = splitPattern(s.pattern())
@@ -168,7 +168,7 @@ func (s *Files) expandFileRange(ctx context.Context, f foldedFileRange, listings
 		}
 		sum := uint64(0)
 		splits = splits[:0]
-		files, err := s.examineAll(ctx, left)
+		files, err := s.readFileIdentities(ctx, left)
 		if err != nil {
 			return nil, err
 		}

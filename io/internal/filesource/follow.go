@@ -213,7 +213,7 @@ func (f *fileFollower) rebuildQueue() {
 }
 
 // holdWatermark holds back the watermark for the unread data of e.
-func (f *fileFollower) holdWatermark(e *entry) {
+func (f *fileFollower) holdWatermark(e *trackedFile) {
 	at := e.Latest
 	if at == model.MinTimestamp && e.before != nil {
 		at = e.before.event

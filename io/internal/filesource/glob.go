@@ -70,11 +70,11 @@ func (g *globber) expand(pattern string) ([]Info, error) {
 	if len(g.linked) == 0 || g.toleratesRemovals {
 		return g.found, nil
 	}
-	return g.withoutLinks(), nil
+	return g.matchesWithoutDuplicateLinks(), nil
 }
 
-// withoutLinks returns the matches, omitting symbolic links to files that also match directly.
-func (g *globber) withoutLinks() []Info {
+// matchesWithoutDuplicateLinks returns the matches, omitting symbolic links to files that also match directly.
+func (g *globber) matchesWithoutDuplicateLinks() []Info {
 	folders := map[string]string{} // resolved directory paths
 	place := func(path string) string {
 		dir := filepath.Dir(path)
@@ -134,8 +134,8 @@ func segmentsOf(pattern string) (root string, segments []string) {
 	return root, strings.Split(rest, separator)
 }
 
-// listedPath returns path with the separators that a listing would give it.
-func listedPath(path string) string {
+// normalizeSeparators returns path with the separators that a listing would give it.
+func normalizeSeparators(path string) string {
 	listed, names := segmentsOf(path)
 	for _, name := range names {
 		listed = joinPath(listed, name)

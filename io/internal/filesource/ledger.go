@@ -17,7 +17,7 @@ type ledger struct {
 	Version int `json:"v"`
 	// Files lists the tracked files in discovery order. The slice is never nil, because its JSON key distinguishes a ledger
 	// from other positions.
-	Files []*entry `json:"followed"`
+	Files []*trackedFile `json:"followed"`
 	// Current is the 1-based index of the file being read, or 0. Turn is the number of elements emitted since the
 	// reader switched to that file.
 	Current int `json:"current,omitempty"`
@@ -36,8 +36,8 @@ type ledger struct {
 	Read int64 `json:"read,omitempty"`
 }
 
-// An entry is the state of a followed file as of the last scan.
-type entry struct {
+// A trackedFile is the state of a followed file as of the last scan.
+type trackedFile struct {
 	Path stored.Path `json:"file"`
 	// Link is the symbolic link through which the pattern matched the file, if any. Elements carry it as their file name.
 	Link stored.Path `json:"link,omitempty"`
@@ -80,22 +80,22 @@ type entry struct {
 	awaited        model.Timestamp // time of the last scan that saw the content being rewritten
 }
 
-func (e *entry) originalPath() string {
+func (e *trackedFile) originalPath() string {
 	if e.Origin != "" {
 		return string(e.Origin)
 	}
 	return string(e.Path)
 }
 
-func (e *entry) isCompressed() bool { return e.Format != compression.None }
+func (e *trackedFile) isCompressed() bool { return e.Format != compression.None }
 
 // isUnchanged reports whether file is the tracked file e and is unmodified.
-func (e *entry) isUnchanged(file Info) bool {
+func (e *trackedFile) isUnchanged(file Info) bool {
 	return file.ID == string(e.ID) && file.Size == e.Size && file.Modified == e.Modified
 }
 
 // unreadBytes returns the number of known unread bytes. For a compressed file it is an estimate.
-func (e *entry) unreadBytes() int64 {
+func (e *trackedFile) unreadBytes() int64 {
 	if e.Done {
 		return 0
 	}
@@ -103,14 +103,14 @@ func (e *entry) unreadBytes() int64 {
 }
 
 func newLedger() ledger {
-	return ledger{Version: ledgerVersion, Files: []*entry{}, Latest: model.MinTimestamp, Watermark: model.MinTimestamp}
+	return ledger{Version: ledgerVersion, Files: []*trackedFile{}, Latest: model.MinTimestamp, Watermark: model.MinTimestamp}
 }
 
 func decodeLedger(b []byte) (l ledger, err error) {
 	if err := stored.Decode("position", b, ledgerVersion, &l); err != nil {
 		return ledger{}, fmt.Errorf("%w; if Follow was enabled after the checkpoint was taken, use a new state directory", err)
 	}
-	impossible := func(e *entry) bool {
+	impossible := func(e *trackedFile) bool {
 		return e == nil || e.Path == "" || e.Offset < 0 || e.Line < 0 || e.Size < 0 || e.Mark.Bytes < 0 || e.NULs < 0 || e.NULs > e.Size || !e.Format.Valid()
 	}
 	if l.Files == nil || l.Current < 0 || l.Current > len(l.Files) || slices.ContainsFunc(l.Files, impossible) {
@@ -120,7 +120,7 @@ func decodeLedger(b []byte) (l ledger, err error) {
 }
 
 // A fileQueue is a min-heap, by event time, of the files with unread data.
-type fileQueue []*entry
+type fileQueue []*trackedFile
 
 func (q fileQueue) Len() int { return len(q) }
 func (q fileQueue) Less(i, j int) bool {
@@ -130,7 +130,7 @@ func (q fileQueue) Less(i, j int) bool {
 	return q[i].order < q[j].order
 }
 func (q fileQueue) Swap(i, j int) { q[i], q[j] = q[j], q[i] }
-func (q *fileQueue) Push(e any)   { *q = append(*q, e.(*entry)) }
+func (q *fileQueue) Push(e any)   { *q = append(*q, e.(*trackedFile)) }
 func (q *fileQueue) Pop() any {
 	last := (*q)[len(*q)-1]
 	*q = (*q)[:len(*q)-1]

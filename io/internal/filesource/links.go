@@ -62,7 +62,7 @@ func (l *directoryScan) followRetargetedLinks() {
 	if len(l.links) == 0 {
 		return
 	}
-	previous := map[string]*entry{}
+	previous := map[string]*trackedFile{}
 	for _, e := range l.Files {
 		if e.Link != "" && e.Mark.Bytes > 0 && e.originalPath() == string(e.Path) {
 			previous[string(e.Link)] = e
@@ -74,7 +74,7 @@ func (l *directoryScan) followRetargetedLinks() {
 			continue
 		}
 		old := l.byID[string(e.ID)]
-		if old != nil && old.entry == e && old.matches || !l.assignIfSameContent(e, s) {
+		if old != nil && old.entry == e && old.matches || !l.linkIfSameContent(e, s) {
 			continue
 		}
 		if e.Origin = ""; old != nil && old != s && old.entry == e {

@@ -42,7 +42,7 @@ func (f *fileFollower) codeUnitSize(head []byte) int64 {
 }
 
 // hideTrailingNULs hides the open file's trailing NULs until the file stops changing, after which they count as content.
-func (f *fileFollower) hideTrailingNULs(e *entry, head []byte) (fileContent, error) {
+func (f *fileFollower) hideTrailingNULs(e *trackedFile, head []byte) (fileContent, error) {
 	file := f.currentTurn.file
 	c := file.fileContent
 	if e.NULs == 0 {

@@ -47,7 +47,7 @@ func NewParallel[T any](files *Files, parallel bool, decoder func(context.Contex
 			return decode, nil, err
 		}
 		var records [maxChunks][]T
-		s := newSpeculativeDecoder(ctx, files, in, readers, func(slot int, c *chunk) (func(), error) {
+		s := newSpeculativeDecoder(ctx, files, in, readers, func(slot int, c *chunkDecoder) (func(), error) {
 			decode, err := decoder(ctx, c.in)
 			return func() {
 				clear(records[slot])
@@ -89,16 +89,16 @@ type speculativeDecoder struct {
 	end     int64         // the end offset of the file
 	readers *atomic.Int32 // the source's open readers that could speculate
 	// newDecode returns a function that decodes the current range of a chunk.
-	newDecode func(slot int, c *chunk) (func(), error)
+	newDecode func(slot int, c *chunkDecoder) (func(), error)
 
-	startAt int64    // the offset from which chunks may be started
-	chunks  []*chunk // a ring buffer; empty until start is called
-	head    int      // index of the earliest chunk
-	next    int64    // the start of the next range to assign
+	startAt int64           // the offset from which chunks may be started
+	chunks  []*chunkDecoder // a ring buffer; empty until start is called
+	head    int             // index of the earliest chunk
+	next    int64           // the start of the next range to assign
 }
 
-// A chunk decodes one range of the file at a time. Only its goroutine may access the chunk until running.Wait returns.
-type chunk struct {
+// A chunkDecoder decodes one range of the file at a time. Only its goroutine may access the chunk until running.Wait returns.
+type chunkDecoder struct {
 	in      *Input
 	decode  func()
 	running sync.WaitGroup
@@ -109,7 +109,7 @@ type chunk struct {
 }
 
 //go:noinline
-func newSpeculativeDecoder(ctx context.Context, files *Files, in *Input, readers *atomic.Int32, newDecode func(int, *chunk) (func(), error)) *speculativeDecoder {
+func newSpeculativeDecoder(ctx context.Context, files *Files, in *Input, readers *atomic.Int32, newDecode func(int, *chunkDecoder) (func(), error)) *speculativeDecoder {
 	s := &speculativeDecoder{ctx: ctx, files: files, in: in, end: in.stop, readers: readers, newDecode: newDecode, startAt: in.Offset() + SequentialBytes}
 	readers.Add(1)
 	in.onClose = func() {
@@ -136,7 +136,7 @@ func (s *speculativeDecoder) start() {
 		if err != nil {
 			return
 		}
-		c := &chunk{in: in}
+		c := &chunkDecoder{in: in}
 		in.counts = s.in.counts
 		if c.decode, err = s.newDecode(slot, c); err != nil {
 			in.Close()
@@ -148,7 +148,7 @@ func (s *speculativeDecoder) start() {
 }
 
 // startNextRange starts decoding the next range in c.
-func (s *speculativeDecoder) startNextRange(c *chunk) {
+func (s *speculativeDecoder) startNextRange(c *chunkDecoder) {
 	c.from, c.boundaries = max(s.next, s.in.Offset()), c.boundaries[:0]
 	if s.next = c.from + ChunkBytes; c.from < s.end {
 		c.in.stop = min(s.next, s.end)
@@ -156,7 +156,7 @@ func (s *speculativeDecoder) startNextRange(c *chunk) {
 	}
 }
 
-func (c *chunk) run() {
+func (c *chunkDecoder) run() {
 	defer func() { _ = recover() }() // if the cause is real, it recurs in the reader's task, which reports it
 	in := c.in
 	if in.seek(c.from - 1); in.Discard() != nil {
@@ -171,7 +171,7 @@ func (c *chunk) run() {
 	c.decode()
 }
 
-func (c *chunk) markBoundary() {
+func (c *chunkDecoder) markBoundary() {
 	c.boundaries = append(c.boundaries, lineOffset{c.in.Offset(), c.in.lines})
 }
 

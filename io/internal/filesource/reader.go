@@ -80,9 +80,9 @@ func (r *splitReaderCore) Position() source.Split {
 // Part returns the reader's file and offset, so that the out-of-orderness of a whole file can be measured.
 //
 //go:noinline
-func (r *splitReaderCore) Part() timestats.InputPart {
+func (r *splitReaderCore) Part() timestats.SplitLocation {
 	p := r.in.currentPosition()
-	return timestats.InputPart{Input: string(p.Path), Offset: p.Offset}
+	return timestats.SplitLocation{Input: string(p.Path), Offset: p.Offset}
 }
 
 func (r *splitReaderCore) Watermark() model.Timestamp { return model.MinTimestamp }

@@ -16,29 +16,29 @@ import (
 
 // findRotatedCopies finds the files that now hold the content of the lost files. It returns the lost files that have no
 // copy, by path stem.
-func (l *directoryScan) findRotatedCopies(lost []*entry) map[string][]*entry {
-	byHead := map[int]map[uint32][]*entry{} // by head length, then checksum
-	stems := map[string][]*entry{}
+func (l *directoryScan) findRotatedCopies(lost []*trackedFile) map[string][]*trackedFile {
+	byHead := map[int]map[uint32][]*trackedFile{} // by head length, then checksum
+	stems := map[string][]*trackedFile{}
 	for _, e := range lost {
 		n := e.Mark.headLength()
 		if s := l.byID[string(e.ID)]; n == 0 || s != nil && s.failed {
 			continue
 		}
 		if byHead[n] == nil {
-			byHead[n] = map[uint32][]*entry{}
+			byHead[n] = map[uint32][]*trackedFile{}
 		}
 		byHead[n][e.Mark.Head] = append(byHead[n][e.Mark.Head], e)
 		stems[pathStem(string(e.Path))] = append(stems[pathStem(string(e.Path))], e)
 	}
 	lengths := slices.Sorted(maps.Keys(byHead))
-	found := map[*entry]bool{}
+	found := map[*trackedFile]bool{}
 	// Prefer a copy over the new file at the old path, which may start with the same header.
 	for _, samePath := range []bool{false, true} {
 		for _, s := range l.all {
-			if len(lengths) == 0 || s.entry != nil || s.Modified < l.Forgotten || !s.matches && stems[pathStem(s.Path)] == nil || !l.ensureExamined(s) {
+			if len(lengths) == 0 || s.entry != nil || s.Modified < l.Forgotten || !s.matches && stems[pathStem(s.Path)] == nil || !l.ensureFormatDetected(s) {
 				continue
 			}
-			for _, e := range entriesWithHead(s.head, lengths, byHead) {
+			for _, e := range trackedFilesWithPrefix(s.head, lengths, byHead) {
 				if !found[e] && samePath == (s.Path == string(e.Path)) && l.canBeRotatedCopy(e, s) && l.resumeInRotatedCopy(e, s) {
 					found[e] = true
 					break
@@ -47,13 +47,13 @@ func (l *directoryScan) findRotatedCopies(lost []*entry) map[string][]*entry {
 		}
 	}
 	for key, entries := range stems {
-		stems[key] = slices.DeleteFunc(entries, func(e *entry) bool { return found[e] })
+		stems[key] = slices.DeleteFunc(entries, func(e *trackedFile) bool { return found[e] })
 	}
 	return stems
 }
 
-// entriesWithHead returns the tracked files whose content starts like head, longest matching prefix first.
-func entriesWithHead(head []byte, lengths []int, byHead map[int]map[uint32][]*entry) (entries []*entry) {
+// trackedFilesWithPrefix returns the tracked files whose content starts like head, longest matching prefix first.
+func trackedFilesWithPrefix(head []byte, lengths []int, byHead map[int]map[uint32][]*trackedFile) (entries []*trackedFile) {
 	sum, from := uint32(0), 0
 	for _, n := range lengths {
 		if n > len(head) {
@@ -68,7 +68,7 @@ func entriesWithHead(head []byte, lengths []int, byHead map[int]map[uint32][]*en
 
 // canBeRotatedCopy reports whether s, judging by its name and modification time, can be a rotated copy of e's file. Small
 // files can be equal by chance, so their names must be related.
-func (l *directoryScan) canBeRotatedCopy(e *entry, s *scannedFile) bool {
+func (l *directoryScan) canBeRotatedCopy(e *trackedFile, s *scannedFile) bool {
 	if s.Path == string(e.Path) {
 		return true
 	}
@@ -84,19 +84,19 @@ func (l *directoryScan) canBeRotatedCopy(e *entry, s *scannedFile) bool {
 
 // wasRotated reports whether file names indicate that e's file was rotated rather than deleted: a new file exists at
 // its path, or s is its name plus a number or date. A mirror such as rsync delivers rotated files in any order.
-func (l *directoryScan) wasRotated(e *entry, s *scannedFile) bool {
+func (l *directoryScan) wasRotated(e *trackedFile, s *scannedFile) bool {
 	return l.byPath[string(e.Path)] != nil || slices.Contains(rotationBasePaths(s.Path), e.originalPath())
 }
 
 // appearedAfterFileWentMissing reports whether s appeared after e was confirmed missing. Rotation creates the copy first, but the scan
 // that first misses a file may have listed the directory just before the copy was created.
-func (l *directoryScan) appearedAfterFileWentMissing(e *entry, s *scannedFile) bool {
+func (l *directoryScan) appearedAfterFileWentMissing(e *trackedFile, s *scannedFile) bool {
 	was, known := l.untracked[s.ID]
 	return e.missedScans >= 2 && (!known || was.firstSeen > e.secondMissedAt)
 }
 
 // haveRelatedNames reports whether rotation could derive the name of s from that of e.
-func (l *directoryScan) haveRelatedNames(e *entry, s *scannedFile) bool {
+func (l *directoryScan) haveRelatedNames(e *trackedFile, s *scannedFile) bool {
 	path := string(e.Path)
 	if trimCompressionSuffix(s.Path) == trimCompressionSuffix(path) {
 		return true
@@ -120,7 +120,7 @@ func (l *directoryScan) haveRelatedNames(e *entry, s *scannedFile) bool {
 	return len(a) > 0 && len(b) > 0 && a[0] == b[0] && (l.activeLogs[a[0]] || s.format != e.Format)
 }
 
-func (l *directoryScan) resumeInRotatedCopy(e *entry, s *scannedFile) bool {
+func (l *directoryScan) resumeInRotatedCopy(e *trackedFile, s *scannedFile) bool {
 	was, level := string(e.Path), slog.LevelInfo
 	// Rotation does not make an identical copy of a file and then delete the original.
 	odd := e.Mark.Bytes < sampleBytes && !l.wasRotated(e, s) && (e.missedScans >= 2 || s.format == compression.None && l.byPath[was] == nil)
@@ -128,7 +128,7 @@ func (l *directoryScan) resumeInRotatedCopy(e *entry, s *scannedFile) bool {
 		level = slog.LevelWarn
 	}
 	doubtful := s.Path == was && s.Size == e.Size && e.Offset > 0 && !e.Aside
-	if !l.assignIfSameContent(e, s) {
+	if !l.linkIfSameContent(e, s) {
 		return false
 	}
 	if doubtful {
@@ -140,10 +140,10 @@ func (l *directoryScan) resumeInRotatedCopy(e *entry, s *scannedFile) bool {
 }
 
 // truncatedCopyOf returns the lost file whose content appears to start with all of s, or nil.
-func (l *directoryScan) truncatedCopyOf(s *scannedFile, lost []*entry) *entry {
+func (l *directoryScan) truncatedCopyOf(s *scannedFile, lost []*trackedFile) *trackedFile {
 	for _, e := range lost {
 		switch {
-		case l.hasFile(e) || len(s.writtenHead()) < sampleBytes || e.Mark.Bytes <= sampleBytes || !e.Mark.matchesHead(s.head):
+		case l.foundTrackedFile(e) || len(s.writtenPrefix()) < sampleBytes || e.Mark.Bytes <= sampleBytes || !e.Mark.matchesHead(s.head):
 		case s.format != compression.None:
 			// All rotated files that begin with NULs have the same head, so compare the full fingerprint.
 			var m fingerprint
@@ -157,11 +157,11 @@ func (l *directoryScan) truncatedCopyOf(s *scannedFile, lost []*entry) *entry {
 	return nil
 }
 
-// entryBeingRewritten returns the lost file of which s may be an unfinished in-place rewrite, or nil. It applies only
+// trackedFileBeingRewritten returns the lost file of which s may be an unfinished in-place rewrite, or nil. It applies only
 // while s is too short to compare with the lost file's fingerprint.
-func (l *directoryScan) entryBeingRewritten(s *scannedFile, lost []*entry) *entry {
+func (l *directoryScan) trackedFileBeingRewritten(s *scannedFile, lost []*trackedFile) *trackedFile {
 	for _, e := range lost {
-		if !l.hasFile(e) && s.Path == string(e.Path) && len(s.writtenHead()) < e.Mark.headLength() && e.Start.mayMatch(s.writtenHead()) {
+		if !l.foundTrackedFile(e) && s.Path == string(e.Path) && len(s.writtenPrefix()) < e.Mark.headLength() && e.Start.mayMatch(s.writtenPrefix()) {
 			return e
 		}
 	}
@@ -170,7 +170,7 @@ func (l *directoryScan) entryBeingRewritten(s *scannedFile, lost []*entry) *entr
 
 // deferClassification postpones classifying s until a later scan. If s has the path of the tracked file e, then e
 // stays in the ledger until s is completely written.
-func (l *directoryScan) deferClassification(e *entry, s *scannedFile) {
+func (l *directoryScan) deferClassification(e *trackedFile, s *scannedFile) {
 	if l.markUnclassified(s.ID); s.Path == string(e.Path) {
 		e.awaited = l.now
 	}
@@ -178,7 +178,7 @@ func (l *directoryScan) deferClassification(e *entry, s *scannedFile) {
 
 // resumeInTruncatedCopy resumes reading e in s, a copy of e's file that lacks its end. This happens if lines were appended
 // between the copy and the truncation.
-func (l *directoryScan) resumeInTruncatedCopy(e *entry, s *scannedFile) {
+func (l *directoryScan) resumeInTruncatedCopy(e *trackedFile, s *scannedFile) {
 	l.withContent(s, func(c fileContent) error {
 		m, err := c.fingerprintPrefix(e.Mark.Bytes)
 		if err != nil || !e.Mark.matchesHead(s.head) {
@@ -186,6 +186,6 @@ func (l *directoryScan) resumeInTruncatedCopy(e *entry, s *scannedFile) {
 		}
 		l.log.Warn("a file is a truncated copy of a missing file; treating them as the same file, so unread lines absent from the copy are lost", "file", s.Path, "was", string(e.Path), "lines read", e.Line)
 		e.Mark, e.Offset = m, min(e.Offset, m.Bytes)
-		return l.assignFile(e, s, c)
+		return l.linkToTrackedFile(e, s, c)
 	})
 }

@@ -48,7 +48,7 @@ func maskNumbers(s string) string {
 }
 
 // recordRotationScheme records the scheme by which the file of e was rotated, if it was.
-func (l *directoryScan) recordRotationScheme(e *entry) {
+func (l *directoryScan) recordRotationScheme(e *trackedFile) {
 	if e.Origin == "" {
 		return
 	}

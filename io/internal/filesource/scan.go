@@ -34,7 +34,7 @@ type directoryScan struct {
 	byPath       map[string]*scannedFile
 	all          []*scannedFile
 	links        map[string]string       // the symbolic links that match the pattern, by their targets
-	denied       map[*entry]bool         // tracked files that cannot be accessed, and so may not be missing
+	denied       map[*trackedFile]bool   // tracked files that cannot be accessed, and so may not be missing
 	schemes      map[rotationScheme]bool // rotation naming schemes observed so far
 	originals    copySourceIndex
 	newUndecided map[string]scanProgress // files left undecided by this scan
@@ -44,9 +44,9 @@ type directoryScan struct {
 // A scannedFile is a file found by a scan.
 type scannedFile struct {
 	Info
-	matches bool   // matches the pattern
-	link    string // the symbolic link through which the file matches, if any
-	entry   *entry // the file's state in the ledger, if any
+	matches bool         // matches the pattern
+	link    string       // the symbolic link through which the file matches, if any
+	entry   *trackedFile // the file's state in the ledger, if any
 	// Set once the file has been opened.
 	opened, failed bool
 	format         compression.Format
@@ -65,17 +65,17 @@ type untrackedFile struct {
 
 func (f *fileFollower) scanFiles(ctx context.Context) error {
 	l := &directoryScan{fileFollower: f, ctx: ctx, byID: map[string]*scannedFile{}, byPath: map[string]*scannedFile{}, newUndecided: map[string]scanProgress{}}
-	l.links, l.denied, l.schemes = map[string]string{}, map[*entry]bool{}, map[rotationScheme]bool{}
+	l.links, l.denied, l.schemes = map[string]string{}, map[*trackedFile]bool{}, map[rotationScheme]bool{}
 	f.lastScan, f.lastScanWall = f.now, f.now.Add(-f.clockLead)
 	if err := l.listFiles(); err != nil {
 		return err
 	}
-	var lost []*entry
+	var lost []*trackedFile
 	// Match the files that the previous scan found first, so that a missing file cannot be matched to one of them.
-	for _, e := range slices.SortedStableFunc(slices.Values(f.Files), func(a, b *entry) int { return min(a.missedScans, 1) - min(b.missedScans, 1) }) {
+	for _, e := range slices.SortedStableFunc(slices.Values(f.Files), func(a, b *trackedFile) int { return min(a.missedScans, 1) - min(b.missedScans, 1) }) {
 		if l.denied[e] {
 			e.missedScans = 0
-		} else if s := l.byID[string(e.ID)]; s == nil || s.entry != nil || !l.assignIfSameContent(e, s) {
+		} else if s := l.byID[string(e.ID)]; s == nil || s.entry != nil || !l.linkIfSameContent(e, s) {
 			lost = append(lost, e)
 		}
 	}
@@ -83,7 +83,7 @@ func (f *fileFollower) scanFiles(ctx context.Context) error {
 	if err := cmp.Or(l.err, ctx.Err()); err != nil {
 		return err
 	}
-	l.dropMissingEntries(lost)
+	l.dropMissingFiles(lost)
 	f.Began, f.Looked = cmp.Or(f.Began, unixNanos(f.lastScanWall)), unixNanos(f.lastScanWall)
 	f.nextScan = f.now.Add(max(f.options.Every, scanIntervalPerFile*time.Duration(len(l.all))))
 	f.undecided, f.decidedUpTo, f.lastProgress.wall = l.newUndecided, minScanProgress(l.newUndecided), f.lastScanWall
@@ -136,12 +136,12 @@ func (l *directoryScan) listFiles() error {
 
 // upgradePathID updates a tracked file from an older Windows checkpoint, which has the path as the ID and may have forward
 // slashes. An unchanged file is identified here; any other is matched by content, like a rotated copy.
-func (l *directoryScan) upgradePathID(e *entry) {
+func (l *directoryScan) upgradePathID(e *trackedFile) {
 	if e.ID != e.Path || l.store.isRemote() || l.byID[string(e.ID)] != nil {
 		return
 	}
 	for _, path := range []*stored.Path{&e.Path, &e.Origin, &e.Link} {
-		*path = stored.Path(listedPath(string(*path)))
+		*path = stored.Path(normalizeSeparators(string(*path)))
 	}
 	if file, err := l.store.stat(string(e.Path)); err == nil && file.Size == e.Size && file.Modified == e.Modified {
 		e.ID = stored.Path(file.ID)
@@ -198,7 +198,7 @@ func (l *directoryScan) withContent(s *scannedFile, use func(fileContent) error)
 	h, err := l.openWithID(s.Path, s.ID)
 	if err == nil {
 		defer h.Close()
-		if err = s.readFormatAndHead(h, l.files.Options.Compression, l.store.isRemote()); err == nil {
+		if err = s.readFormatAndFirstBytes(h, l.files.Options.Compression, l.store.isRemote()); err == nil {
 			err = use(fileContent{h, s.Size, s.format})
 		}
 	}
@@ -214,8 +214,8 @@ func (l *directoryScan) withContent(s *scannedFile, use func(fileContent) error)
 	return !s.failed
 }
 
-// readFormatAndHead determines the compression format of s and reads its first bytes.
-func (s *scannedFile) readFormatAndHead(h Handle, as compression.Format, complete bool) (err error) {
+// readFormatAndFirstBytes determines the compression format of s and reads its first bytes.
+func (s *scannedFile) readFormatAndFirstBytes(h Handle, as compression.Format, complete bool) (err error) {
 	if s.opened {
 		return nil
 	}
@@ -242,20 +242,20 @@ func (s *scannedFile) readFormatAndHead(h Handle, as compression.Format, complet
 	return err
 }
 
-// writtenHead returns the file's first bytes, without trailing NULs that may not have been written yet.
-func (s *scannedFile) writtenHead() []byte {
+// writtenPrefix returns the file's first bytes, without trailing NULs that may not have been written yet.
+func (s *scannedFile) writtenPrefix() []byte {
 	if s.format != compression.None {
 		return s.head
 	}
 	return s.head[:min(int64(len(s.head)), s.written)]
 }
 
-func (l *directoryScan) ensureExamined(s *scannedFile) bool {
+func (l *directoryScan) ensureFormatDetected(s *scannedFile) bool {
 	return s.opened && !s.failed || l.withContent(s, func(fileContent) error { return nil })
 }
 
-// assignIfSameContent matches the scanned file s to the tracked file e if s has e's content.
-func (l *directoryScan) assignIfSameContent(e *entry, s *scannedFile) bool {
+// linkIfSameContent matches the scanned file s to the tracked file e if s has e's content.
+func (l *directoryScan) linkIfSameContent(e *trackedFile, s *scannedFile) bool {
 	if e.isUnchanged(s.Info) && s.Path == string(e.Path) {
 		s.entry, e.missedScans = e, 0
 		return true
@@ -266,15 +266,15 @@ func (l *directoryScan) assignIfSameContent(e *entry, s *scannedFile) bool {
 			same, err = c.matchesFingerprint(e.Mark)
 		}
 		if same && err == nil {
-			return l.assignFile(e, s, c)
+			return l.linkToTrackedFile(e, s, c)
 		}
 		return err
 	})
 	return s.entry == e
 }
 
-// assignFile records that the scanned file s is the tracked file e, and updates e's path, size and fingerprint.
-func (l *directoryScan) assignFile(e *entry, s *scannedFile, c fileContent) error {
+// linkToTrackedFile records that the scanned file s is the tracked file e, and updates e's path, size and fingerprint.
+func (l *directoryScan) linkToTrackedFile(e *trackedFile, s *scannedFile, c fileContent) error {
 	if !e.isUnchanged(s.Info) {
 		// The new fingerprint is valid only if the old one still matches afterwards, because the file may be
 		// truncated concurrently.
@@ -295,7 +295,7 @@ func (l *directoryScan) assignFile(e *entry, s *scannedFile, c fileContent) erro
 		if e.quiet.started {
 			e.quiet = unchangedPeriod{started: true, sawChange: s.ID == string(e.ID), since: l.now}
 		}
-		e.Start, e.NULs = prefixChecksumsOf(s.writtenHead()), nuls
+		e.Start, e.NULs = prefixChecksumsOf(s.writtenPrefix()), nuls
 		e.Mark, e.Format, e.Done, e.sampled = m, s.format, false, false
 		// Compressed data is always read from the start, so wait until the file stops changing.
 		e.waiting = e.waiting && s.format != compression.None
@@ -314,7 +314,7 @@ func (l *directoryScan) assignFile(e *entry, s *scannedFile, c fileContent) erro
 }
 
 // addNewFiles adds new files to the ledger. The argument lost holds the tracked files that were not found, by path stem.
-func (l *directoryScan) addNewFiles(lost map[string][]*entry) {
+func (l *directoryScan) addNewFiles(lost map[string][]*trackedFile) {
 	before := l.untracked
 	l.untracked = map[string]untrackedFile{}
 	l.followRetargetedLinks()
@@ -330,7 +330,7 @@ func (l *directoryScan) addNewFiles(lost map[string][]*entry) {
 		if !known || was.Size != s.Size || was.Modified != s.Modified {
 			was = untrackedFile{s.Info, unchangedPeriod{started: true, sawChange: known, since: l.now}, was.firstSeen}
 		}
-		if !l.ensureExamined(s) {
+		if !l.ensureFormatDetected(s) {
 			continue
 		}
 		if !l.isNewFile(s, lost, was.quiet) {
@@ -338,12 +338,12 @@ func (l *directoryScan) addNewFiles(lost map[string][]*entry) {
 			continue
 		}
 		came := l.progressBeforeUnclassified(s.ID)
-		e := &entry{Latest: model.MinTimestamp, before: &came}
+		e := &trackedFile{Latest: model.MinTimestamp, before: &came}
 		if !s.matches {
 			log := l.activeLogOf(s.Path)
 			e.Origin, e.Link = stored.Path(log), stored.Path(l.links[log])
 		}
-		if !l.withContent(s, func(c fileContent) error { return l.assignFile(e, s, c) }) {
+		if !l.withContent(s, func(c fileContent) error { return l.linkToTrackedFile(e, s, c) }) {
 			continue
 		}
 		e.quiet, l.Files = was.quiet, append(l.Files, e)
@@ -368,12 +368,12 @@ func (l *directoryScan) shouldRead(s *scannedFile) bool {
 }
 
 // isNewFile reports whether s should now be read from the beginning.
-func (l *directoryScan) isNewFile(s *scannedFile, lostByStem map[string][]*entry, still unchangedPeriod) bool {
+func (l *directoryScan) isNewFile(s *scannedFile, lostByStem map[string][]*trackedFile, still unchangedPeriod) bool {
 	settled, lost := l.hasSettled(&still, s.Modified), lostByStem[pathStem(s.Path)]
 	// Fast rotation deletes archives within Settle, so an archive with a known naming scheme is read once
 	// a scan finds it unchanged.
 	expected := s.matches || still.since < l.now && l.matchesKnownRotationScheme(s.Path)
-	if !settled && (len(s.writtenHead()) == 0 || !expected || l.mayBeUnfinishedArchive(s)) {
+	if !settled && (len(s.writtenPrefix()) == 0 || !expected || l.mayBeUnfinishedArchive(s)) {
 		// A changing file outside the pattern may be an unrelated log, which must not hold the watermark.
 		if s.matches || !still.sawChange {
 			l.markUnclassified(s.ID)
@@ -393,7 +393,7 @@ func (l *directoryScan) isNewFile(s *scannedFile, lostByStem map[string][]*entry
 		}
 		return false
 	}
-	if e := l.entryBeingRewritten(s, lost); e != nil && !watched && !l.store.isRemote() {
+	if e := l.trackedFileBeingRewritten(s, lost); e != nil && !watched && !l.store.isRemote() {
 		l.deferClassification(e, s)
 		return false
 	}
@@ -409,16 +409,16 @@ func (l *directoryScan) isNewFile(s *scannedFile, lostByStem map[string][]*entry
 	return original == nil
 }
 
-func (l *directoryScan) hasFile(e *entry) bool {
+func (l *directoryScan) foundTrackedFile(e *trackedFile) bool {
 	s := l.byID[string(e.ID)]
 	return s != nil && s.entry == e
 }
 
-// dropMissingEntries removes missing and expired files from the ledger. A missing file is kept for a while, because a
+// dropMissingFiles removes missing and expired files from the ledger. A missing file is kept for a while, because a
 // listing may miss a file that is being renamed.
-func (l *directoryScan) dropMissingEntries(lost []*entry) {
+func (l *directoryScan) dropMissingFiles(lost []*trackedFile) {
 	for _, e := range lost {
-		if l.hasFile(e) {
+		if l.foundTrackedFile(e) {
 			continue
 		}
 		switch e.missedScans++; e.missedScans {
@@ -434,7 +434,7 @@ func (l *directoryScan) dropMissingEntries(lost []*entry) {
 	if sure := min(l.lastScanWall, minScanProgress(l.newUndecided).wall); l.options.Forget > 0 && sure > model.MinTimestamp {
 		l.Forgotten = max(l.Forgotten, unixNanos(sure.Add(-l.options.Forget)))
 	}
-	l.Files = slices.DeleteFunc(l.Files, func(e *entry) bool {
+	l.Files = slices.DeleteFunc(l.Files, func(e *trackedFile) bool {
 		if e.missedScans < 3 || l.now.Sub(e.firstMissedAt) < l.options.Settle {
 			return e.Done && l.Forgotten != 0 && e.Modified < l.Forgotten
 		}

@@ -269,7 +269,7 @@ func (s *Files) listFiles(ctx context.Context) ([]File, error) {
 		return nil, fmt.Errorf("no file matches %q; correct the pattern, or set AllowNoFiles if this is expected", s.pattern())
 	}
 	s.listed.Store(summarizeListing(found))
-	return s.examineAll(ctx, found)
+	return s.readFileIdentities(ctx, found)
 }
 
 // splitFile divides f into roughly equal ranges; share is their minimum size in bytes.

@@ -186,8 +186,8 @@ func (s *contentStream) peekHead(n int) []byte {
 	return s.peeked
 }
 
-// convertedLine is NextLine for a non-default lineFormat.
-func (c *Cursor) convertedLine() ([]byte, error) {
+// nextConvertedLine is NextLine for a non-default lineFormat.
+func (c *Cursor) nextConvertedLine() ([]byte, error) {
 	c.text, c.converted, c.linesBefore = c.text[:0], 0, c.lines
 	if err := c.advanceLine(); err != nil {
 		return nil, err

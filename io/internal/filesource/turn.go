@@ -29,7 +29,7 @@ const (
 
 // A readTurn is one uninterrupted period of reading a followed file.
 type readTurn struct {
-	entry    *entry
+	entry    *trackedFile
 	file     *liveFile
 	in       *Input
 	elements int
@@ -105,7 +105,7 @@ func (f *fileFollower) read(ctx context.Context, limit int) (source.Status, erro
 	}
 	defer func() {
 		f.advanceWatermark()
-		f.files.stats.Report(timestats.InputPart{}, f.eventTimeStats, &f.delays)
+		f.files.stats.Report(timestats.SplitLocation{}, f.eventTimeStats, &f.delays)
 		f.files.stats.Check(ctx, f.eventTimeStats, "pattern", f.files.Pattern)
 	}()
 	for steps := 0; limit > 0 && steps < stepsPerRead; steps++ {
@@ -133,8 +133,8 @@ func (f *fileFollower) read(ctx context.Context, limit int) (source.Status, erro
 
 // nextFile returns the file to read, or nil, and the number of elements already emitted in that file's readTurn. It
 // scans the files first if a scan is due.
-func (f *fileFollower) nextFile(ctx context.Context) (*entry, int, error) {
-	var current *entry // restored from the position
+func (f *fileFollower) nextFile(ctx context.Context) (*trackedFile, int, error) {
+	var current *trackedFile // restored from the position
 	if f.Current > 0 {
 		current = f.Files[f.Current-1]
 	}
@@ -148,17 +148,17 @@ func (f *fileFollower) nextFile(ctx context.Context) (*entry, int, error) {
 	for i := 0; current != nil && i < len(f.queue); i++ {
 		if f.queue[i] == current {
 			current.sampled = true
-			return heap.Remove(&f.queue, i).(*entry), elements, nil
+			return heap.Remove(&f.queue, i).(*trackedFile), elements, nil
 		}
 	}
 	if len(f.queue) == 0 {
 		return nil, 0, nil
 	}
-	return heap.Pop(&f.queue).(*entry), 0, nil
+	return heap.Pop(&f.queue).(*trackedFile), 0, nil
 }
 
 // startReadTurn opens the file e for reading. If the file's first event time is unknown, the turn only samples that time.
-func (f *fileFollower) startReadTurn(ctx context.Context, e *entry, elements int) error {
+func (f *fileFollower) startReadTurn(ctx context.Context, e *trackedFile, elements int) error {
 	f.currentTurn = readTurn{entry: e, elements: elements}
 	err := f.openFileToRead(ctx)
 	if err == nil {
@@ -184,7 +184,7 @@ func (f *fileFollower) recordSampledTime(t model.Timestamp) {
 }
 
 // normalizeEventTime clamps t, the event time of an element of e, and supplies a missing year.
-func (f *fileFollower) normalizeEventTime(t model.Timestamp, e *entry) model.Timestamp {
+func (f *fileFollower) normalizeEventTime(t model.Timestamp, e *trackedFile) model.Timestamp {
 	t = min(t, model.MaxTimestamp)
 	if f.files.DatesByFile && InYearZero(t) {
 		return f.inferYear(e, t)
@@ -275,7 +275,7 @@ func (f *fileFollower) readableEndOffset() (end int64, err error) {
 }
 
 // resumeAfterPartialLine handles data appended after a line that was emitted without a line ending.
-func (f *fileFollower) resumeAfterPartialLine(e *entry, c fileContent) error {
+func (f *fileFollower) resumeAfterPartialLine(e *trackedFile, c fileContent) error {
 	if !e.Cut {
 		return nil
 	}
@@ -352,7 +352,7 @@ func (f *fileFollower) endReadTurn(ctx context.Context, cause error) (err error)
 	return nil
 }
 
-func (f *fileFollower) quarantine(e *entry, cause error) {
+func (f *fileFollower) quarantine(e *trackedFile, cause error) {
 	if !e.Aside || e.retried {
 		f.log.Warn("quarantined a file; if it is repaired, reading resumes after the lines already read", "file", string(e.Path), "lines read", e.Line, "error", cause)
 	}

@@ -17,7 +17,7 @@ var (
 func InYearZero(t model.Timestamp) bool { return t >= yearZero && t < yearOne }
 
 // inferYear assigns t the latest year in which t is no more than a day after the modification time of the file e.
-func (f *fileFollower) inferYear(e *entry, t model.Timestamp) model.Timestamp {
+func (f *fileFollower) inferYear(e *trackedFile, t model.Timestamp) model.Timestamp {
 	const day = 24 * time.Hour
 	read, limit := t.Time().UTC(), time.Unix(0, e.Modified).UTC().Add(day)
 	at := WithYear(read, limit)

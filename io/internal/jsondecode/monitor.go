@@ -106,10 +106,10 @@ func (m *FieldMonitor) observe(ctx context.Context, b []byte) {
 			}
 		}
 	}
-	m.setMode()
+	m.updateSamplingMode()
 }
 
-func (m *FieldMonitor) setMode() {
+func (m *FieldMonitor) updateSamplingMode() {
 	if m.absent == 0 && m.cancelTimer != nil {
 		m.cancelTimer()
 		m.cancelTimer = nil
@@ -176,7 +176,7 @@ func (m *FieldMonitor) Report(ctx context.Context) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.warnAbsentFields(ctx)
-	m.setMode()
+	m.updateSamplingMode()
 }
 
 func (m *FieldMonitor) warnAbsentFields(ctx context.Context) {

@@ -105,7 +105,7 @@ func DebeziumTable[T any](rows model.PCollection[model.KV[string, *T]], lateness
 	columns := placeholderColumnsOf(reflect.TypeFor[T]())
 	var warn sync.Once
 	return transforms.MergeTable(rows, lateness, func(stored, update *T) {
-		if column := columns.fillFromStored(reflect.ValueOf(update), reflect.ValueOf(stored)); column != "" {
+		if column := columns.fillFromStoredRow(reflect.ValueOf(update), reflect.ValueOf(stored)); column != "" {
 			warn.Do(func() {
 				slog.Warn("Debezium omitted an unchanged column of a row that the table does not have, so the column holds the placeholder; set REPLICA IDENTITY FULL on the source table and take a new snapshot",
 					"row_type", reflect.TypeFor[T]().String(), "column", column, "placeholder", placeholder)
@@ -129,7 +129,7 @@ func debeziumRow[T any](f Format[Envelope[T]], partial bool) func(context.Contex
 		if change.Value == nil {
 			return row, err
 		}
-		if err := checkOp(change.Value.Op, change.Value.After == nil); err != nil {
+		if err := checkDebeziumOp(change.Value.Op, change.Value.After == nil); err != nil {
 			return row, recordError(&r, "value", err)
 		}
 		if err != nil {
@@ -139,7 +139,7 @@ func debeziumRow[T any](f Format[Envelope[T]], partial bool) func(context.Contex
 			return row, nil
 		}
 		before := change.Value.Before
-		if column := columns.fillFromBefore(reflect.ValueOf(change.Value.After), reflect.ValueOf(before)); column != "" && !partial {
+		if column := columns.fillFromBeforeImage(reflect.ValueOf(change.Value.After), reflect.ValueOf(before)); column != "" && !partial {
 			return row, recordError(&r, "value", fmt.Errorf("column %s has the placeholder %s for an unchanged TOAST or LOB value, which would overwrite the stored value; use payload.DebeziumPartialRow and payload.DebeziumTable instead of DebeziumRow and UpsertTable", column, placeholder))
 		}
 		row.Value = change.Value.After
@@ -147,8 +147,8 @@ func debeziumRow[T any](f Format[Envelope[T]], partial bool) func(context.Contex
 	}
 }
 
-// checkOp returns an error unless an envelope with this op describes a change to a single row.
-func checkOp(op string, missing bool) error {
+// checkDebeziumOp returns an error unless an envelope with this op describes a change to a single row.
+func checkDebeziumOp(op string, missing bool) error {
 	switch op {
 	case "d":
 		return nil

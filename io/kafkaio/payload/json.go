@@ -29,7 +29,7 @@ func JSONWith[T any](opts JSONOptions) Format[T] {
 		target = e.jsonType()
 	}
 	d, nullable := decoderFor(target, opts), jsondecode.IsNullable(reflect.TypeFor[T]())
-	l := layout[T]{
+	l := schemaCodec[T]{
 		func(b []byte) (v T, err error) {
 			switch {
 			case !nullable && jsondecode.IsNull(b):
@@ -54,7 +54,7 @@ func JSONWith[T any](opts JSONOptions) Format[T] {
 	}
 	return Format[T]{
 		kind: sr.TypeJSON, plain: l, keys: new(keyCanonicalizer), fieldMonitor: d.NewFieldMonitor("", false),
-		bind: func([]string) (layout[T], error) { return l, d.Err() },
+		bind: func([]string) (schemaCodec[T], error) { return l, d.Err() },
 	}
 }
 

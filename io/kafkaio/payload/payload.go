@@ -29,14 +29,14 @@ import (
 // one with [JSON], [Avro] or [Protobuf].
 type Format[T any] struct {
 	kind         sr.SchemaType
-	plain        layout[T]
-	bind         func(schemas []string) (layout[T], error)
+	plain        schemaCodec[T]
+	bind         func(schemas []string) (schemaCodec[T], error)
 	registry     *registry[T]             // nil without a schema registry
 	fieldMonitor *jsondecode.FieldMonitor // for JSON
 	keys         *keyCanonicalizer
 }
 
-type layout[T any] struct {
+type schemaCodec[T any] struct {
 	decode func(b []byte) (T, error)
 	// encode appends v to b.
 	encode func(b []byte, v T) ([]byte, error)
@@ -57,9 +57,9 @@ func Avro[T any](schema *avro.Schema) Format[T] {
 	if _, ok := envelopeOf[T](); ok {
 		reader, invalid = projectSchema(schema, reflect.TypeFor[T]())
 	}
-	resolve := func(written *avro.Schema) (layout[T], error) {
+	resolve := func(written *avro.Schema) (schemaCodec[T], error) {
 		if invalid != nil {
-			return layout[T]{}, invalid
+			return schemaCodec[T]{}, invalid
 		}
 		resolved, err := avro.Resolve(written, reader)
 		return avroSchemaCodec[T](resolved, written), err
@@ -71,10 +71,10 @@ func Avro[T any](schema *avro.Schema) Format[T] {
 			plain.decode = func([]byte) (v T, _ error) { return v, err }
 		}
 	}
-	return Format[T]{kind: sr.TypeAvro, plain: plain, keys: new(keyCanonicalizer), bind: func(schemas []string) (layout[T], error) {
+	return Format[T]{kind: sr.TypeAvro, plain: plain, keys: new(keyCanonicalizer), bind: func(schemas []string) (schemaCodec[T], error) {
 		written, err := parseAvro(schemas)
 		if err != nil {
-			return layout[T]{}, err
+			return schemaCodec[T]{}, err
 		}
 		return resolve(written)
 	}}
@@ -91,12 +91,12 @@ func parseAvro(schemas []string) (last *avro.Schema, err error) {
 	return last, nil
 }
 
-func avroSchemaCodec[T any](read, write *avro.Schema) layout[T] {
+func avroSchemaCodec[T any](read, write *avro.Schema) schemaCodec[T] {
 	return schemaCodecOf(avrocodec.New[T](read), avrocodec.New[T](write))
 }
 
-func schemaCodecOf[T any](read, write message.Codec[T]) layout[T] {
-	return layout[T]{
+func schemaCodecOf[T any](read, write message.Codec[T]) schemaCodec[T] {
+	return schemaCodec[T]{
 		func(b []byte) (v T, err error) {
 			err = read.Unmarshal(context.Background(), b, &v)
 			return v, err
@@ -128,7 +128,7 @@ func Protobuf[M any, P interface {
 		m := P(new(M))
 		return m, proto.Unmarshal(b, m)
 	}
-	return Format[P]{kind: sr.TypeProtobuf, plain: l, keys: new(keyCanonicalizer), bind: func(schemas []string) (layout[P], error) {
+	return Format[P]{kind: sr.TypeProtobuf, plain: l, keys: new(keyCanonicalizer), bind: func(schemas []string) (schemaCodec[P], error) {
 		return l.forProtoMessage(schemas[len(schemas)-1], P(nil).ProtoReflect().Descriptor().FullName())
 	}}
 }

@@ -54,15 +54,15 @@ func placeholderColumnsOf(row reflect.Type) (c placeholderColumns) {
 	return c
 }
 
-// fillFromStored replaces the placeholders in row with the columns of stored, which may be a nil pointer.
+// fillFromStoredRow replaces the placeholders in row with the columns of stored, which may be a nil pointer.
 // It returns the name of a column that still has a placeholder, or "".
-func (c placeholderColumns) fillFromStored(row, stored reflect.Value) string {
+func (c placeholderColumns) fillFromStoredRow(row, stored reflect.Value) string {
 	return c.replacePlaceholders(row, stored, true)
 }
 
-// fillFromBefore is like fillFromStored for the row before a change. That row may have only the key columns,
+// fillFromBeforeImage is like fillFromStoredRow for the row before a change. That row may have only the key columns,
 // and an empty value is never TOASTed, so an empty column counts as unknown.
-func (c placeholderColumns) fillFromBefore(row, before reflect.Value) string {
+func (c placeholderColumns) fillFromBeforeImage(row, before reflect.Value) string {
 	return c.replacePlaceholders(row, before, false)
 }
 

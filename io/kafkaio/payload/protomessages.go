@@ -19,14 +19,14 @@ type protoMessage struct {
 
 // forProtoMessage returns the codec for the named message in the .proto text schema. Each encoded message is prefixed with
 // its index path.
-func (l layout[T]) forProtoMessage(schema string, name protoreflect.FullName) (layout[T], error) {
+func (l schemaCodec[T]) forProtoMessage(schema string, name protoreflect.FullName) (schemaCodec[T], error) {
 	all := messagesOf(schema)
 	i := slices.IndexFunc(all, func(m protoMessage) bool { return m.name == string(name) })
 	if i < 0 {
 		return l, fmt.Errorf("the schema has no message %s", name)
 	}
 	own := all[i].position
-	return layout[T]{
+	return schemaCodec[T]{
 		func(b []byte) (v T, err error) {
 			rest, same, err := cutMessageIndexes(b, own)
 			if err != nil {

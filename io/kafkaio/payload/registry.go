@@ -37,7 +37,7 @@ func (f Format[T]) Registered(ctx context.Context, client *sr.Client, subject st
 	if err != nil {
 		return f, err
 	}
-	r.known.Store(&map[int]layout[T]{r.id: r.latest})
+	r.known.Store(&map[int]schemaCodec[T]{r.id: r.latest})
 	f.registry = r
 	f.keys = &keyCanonicalizer{server: &registryClient{client: client}, valueSubject: subject, options: f.keys.options}
 	return f, nil
@@ -67,13 +67,13 @@ func (m schemaMismatchError) Unwrap() error { return m.error }
 // A registry caches the codec of each schema seen.
 type registry[T any] struct {
 	server *registryClient
-	bind   func(schemas []string) (layout[T], error)
+	bind   func(schemas []string) (schemaCodec[T], error)
 
 	id     int // ID of latest
-	latest layout[T]
+	latest schemaCodec[T]
 
-	mu    sync.Mutex                        // held while updating known or querying server
-	known atomic.Pointer[map[int]layout[T]] // by schema ID; copy-on-write
+	mu    sync.Mutex                             // held while updating known or querying server
+	known atomic.Pointer[map[int]schemaCodec[T]] // by schema ID; copy-on-write
 }
 
 // A registryClient fetches schemas from a registry. It is not generic, so it is compiled only once.
@@ -127,14 +127,14 @@ func (r *registry[T]) decode(ctx context.Context, b []byte) (v T, err error) {
 }
 
 // fetchSchemaCodec fetches the schema with the given ID, unless another task has just cached it.
-func (r *registry[T]) fetchSchemaCodec(ctx context.Context, id int) (layout[T], error) {
+func (r *registry[T]) fetchSchemaCodec(ctx context.Context, id int) (schemaCodec[T], error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	known := *r.known.Load()
 	if l, ok := known[id]; ok {
 		return l, nil
 	}
-	var l layout[T]
+	var l schemaCodec[T]
 	misfit, err := r.server.bindSchemaByID(ctx, id, func(schemas []string) (err error) {
 		l, err = r.bind(schemas)
 		return err

@@ -15,27 +15,29 @@ const shuffleBatch = 1024
 // shuffleEnd is the watermark of a finished producer.
 const shuffleEnd = math.MaxInt64
 
-// timedKey holds the bid fields that Q5 uses.
-type timedKey struct{ time, auction int64 }
+// timedAuctionID holds the bid fields that Q5 uses.
+type timedAuctionID struct{ time, auction int64 }
 
 // bidBatch carries bids from one producer to one key owner.
 type bidBatch struct {
 	from      int
 	watermark int64 // the producer has sent all its bids up to this time
-	bids      []timedKey
+	bids      []timedAuctionID
 }
 
 // batchPool recycles batch buffers.
 type batchPool struct{ pool sync.Pool }
 
-func (p *batchPool) get() []timedKey {
-	if b, ok := p.pool.Get().(*[shuffleBatch]timedKey); ok {
+func (p *batchPool) get() []timedAuctionID {
+	if b, ok := p.pool.Get().(*[shuffleBatch]timedAuctionID); ok {
 		return b[:0]
 	}
-	return make([]timedKey, 0, shuffleBatch)
+	return make([]timedAuctionID, 0, shuffleBatch)
 }
 
-func (p *batchPool) put(b []timedKey) { p.pool.Put((*[shuffleBatch]timedKey)(b[:shuffleBatch])) }
+func (p *batchPool) put(b []timedAuctionID) {
+	p.pool.Put((*[shuffleBatch]timedAuctionID)(b[:shuffleBatch]))
+}
 
 // q5Shuffle sends each bid to the owner of its auction. Each owner finds its best auction per window, and the
 // results are merged at the end.
@@ -70,7 +72,7 @@ func q5Shuffle(ctx context.Context, n int64, p int) nexmark.Result {
 // that the owners terminate.
 func sendBidsToOwners(ctx context.Context, n int64, k int, inboxes []chan bidBatch, pool *batchPool) {
 	p := len(inboxes)
-	buffers := make([][]timedKey, p)
+	buffers := make([][]timedAuctionID, p)
 	for j := range buffers {
 		buffers[j] = pool.get()
 	}
@@ -81,7 +83,7 @@ func sendBidsToOwners(ctx context.Context, n int64, k int, inboxes []chan bidBat
 			continue
 		}
 		j := ownerOfAuction(e.ID, p)
-		buffers[j] = append(buffers[j], timedKey{e.Time, e.ID})
+		buffers[j] = append(buffers[j], timedAuctionID{e.Time, e.ID})
 		if len(buffers[j]) == shuffleBatch {
 			if ctx.Err() != nil {
 				break

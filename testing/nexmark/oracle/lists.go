@@ -48,7 +48,7 @@ func compareBidsHighestFirst(a, b bid) int {
 	return cmp.Or(cmp.Compare(b.price, a.price), cmp.Compare(a.auction, b.auction), cmp.Compare(a.bidder, b.bidder))
 }
 
-func bidColumn(bids []bid, of func(bid) int64) []int64 {
+func bidFieldValues(bids []bid, of func(bid) int64) []int64 {
 	list := make([]int64, len(bids))
 	for i, b := range bids {
 		list[i] = of(b)

@@ -30,7 +30,7 @@ func ComputeOver(q nexmark.Query, events []nexmark.Event) (nexmark.Result, error
 
 func compute(q nexmark.Query, s eventStream) (nexmark.Result, error) {
 	if suite[q] != nil {
-		return sumRows(q, s), nil
+		return checksumResultRows(q, s), nil
 	}
 	switch q {
 	case nexmark.Q1:

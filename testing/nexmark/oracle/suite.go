@@ -22,7 +22,7 @@ var suite = map[nexmark.Query]func(eventStream, emitRowFunc){
 	nexmark.Q18: q18, nexmark.Q19: q19, nexmark.Q20: q20, nexmark.Q21: q21, nexmark.Q22: q22,
 }
 
-func sumRows(q nexmark.Query, s eventStream) nexmark.Result {
+func checksumResultRows(q nexmark.Query, s eventStream) nexmark.Result {
 	result := nexmark.Result{Query: q}
 	suite[q](s, func(columns ...any) {
 		var row nexmark.Row
@@ -152,8 +152,8 @@ func q14(s eventStream, emit emitRowFunc) {
 	}
 }
 
-// countByRank applies count to all bids and to the bids in each price range: low, medium and high.
-func countByRank(bids []bid, count func([]bid) int64) []any {
+// countByPriceRange applies count to all bids and to the bids in each price range: low, medium and high.
+func countByPriceRange(bids []bid, count func([]bid) int64) []any {
 	between := func(from, to int64) []bid {
 		return slices.DeleteFunc(slices.Clone(bids), func(b bid) bool { return b.price < from || b.price >= to })
 	}
@@ -162,9 +162,13 @@ func countByRank(bids []bid, count func([]bid) int64) []any {
 
 // dailyBidStats returns the columns of Q15 for the bids of one day.
 func dailyBidStats(bids []bid) []any {
-	bidders := func(bids []bid) int64 { return countDistinct(bidColumn(bids, func(b bid) int64 { return b.bidder })) }
-	auctions := func(bids []bid) int64 { return countDistinct(bidColumn(bids, func(b bid) int64 { return b.auction })) }
-	return slices.Concat([]any{bids[0].time / day * day}, countByRank(bids, length), countByRank(bids, bidders), countByRank(bids, auctions))
+	bidders := func(bids []bid) int64 {
+		return countDistinct(bidFieldValues(bids, func(b bid) int64 { return b.bidder }))
+	}
+	auctions := func(bids []bid) int64 {
+		return countDistinct(bidFieldValues(bids, func(b bid) int64 { return b.auction }))
+	}
+	return slices.Concat([]any{bids[0].time / day * day}, countByPriceRange(bids, length), countByPriceRange(bids, bidders), countByPriceRange(bids, auctions))
 }
 
 func q15(s eventStream, emit emitRowFunc) {
@@ -188,8 +192,8 @@ func q16(s eventStream, emit emitRowFunc) {
 
 func q17(s eventStream, emit emitRowFunc) {
 	for k, bids := range bidsBy(s, func(b nexmark.Event) [2]int64 { return [2]int64{b.ID, b.Time / day * day} }) {
-		prices := bidColumn(bids, func(b bid) int64 { return b.price })
-		emit(slices.Concat([]any{k[0], k[1]}, countByRank(bids, length),
+		prices := bidFieldValues(bids, func(b bid) int64 { return b.price })
+		emit(slices.Concat([]any{k[0], k[1]}, countByPriceRange(bids, length),
 			[]any{slices.Min(prices), slices.Max(prices), sum(prices) / length(prices), sum(prices)})...)
 	}
 }

@@ -86,7 +86,7 @@ func (r *pacedReader) Read(ctx context.Context, limit int, emit func(*nexmark.Ev
 	due := r.dueEventCount()
 	n := min(due, limit)
 	status, err := r.Reader.Read(ctx, n, emit)
-	return r.advance(n, due, status), err
+	return r.recordEventsRead(n, due, status), err
 }
 
 // Fill reads the due events into a buffer. It implements [source.Filler], as the reader of [Events] does.
@@ -94,7 +94,7 @@ func (r *pacedReader) Fill(ctx context.Context, vs []nexmark.Event, times []mode
 	due := r.dueEventCount()
 	room := min(due, len(vs))
 	n, status, err := r.Reader.(source.Filler[nexmark.Event]).Fill(ctx, vs[:room], times[:room])
-	return n, r.advance(n, due, status), err
+	return n, r.recordEventsRead(n, due, status), err
 }
 
 func (r *pacedReader) dueEventCount() int {
@@ -103,8 +103,8 @@ func (r *pacedReader) dueEventCount() int {
 	return int(max(0, (end-r.next+r.step-1)/r.step))
 }
 
-// advance records that n of the due events were read. It returns status, with a delay if no more events are due.
-func (r *pacedReader) advance(n, due int, status source.Status) source.Status {
+// recordEventsRead records that n of the due events were read. It returns status, with a delay if no more events are due.
+func (r *pacedReader) recordEventsRead(n, due int, status source.Status) source.Status {
 	if r.next += int64(n) * r.step; n == due && !status.Done {
 		status.ResumeAfter = pollEvery
 	}

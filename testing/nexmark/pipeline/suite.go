@@ -33,7 +33,7 @@ var suite = map[nexmark.Query]func(auctions.Events, *totals){
 	nexmark.Q10: func(e auctions.Events, t *totals) { auctions.Archive(e, t.folder) },
 	nexmark.Q11: func(e auctions.Events, t *totals) { addRowsToTotals(t, auctions.BidsPerSession(e), sessionRows) },
 	nexmark.Q12: func(e auctions.Events, t *totals) {
-		addRowsToTotals(t, auctions.BidsSince(e, q12Windows), rowPerCountedBid)
+		addRowsToTotals(t, auctions.BidsSince(e, q12Windows), bidCountRows)
 	},
 	nexmark.Q13: func(e auctions.Events, t *totals) { addRowsToTotals(t, lookUpAuctionNames(e), namePriceRows) },
 	nexmark.Q14: func(e auctions.Events, t *totals) { addRowsToTotals(t, auctions.LargeBids(e), largeBidRows) },

@@ -31,7 +31,7 @@ func (d *directorySaver) persistAndCommit(x *scheduler.PendingCheckpoint, why ch
 		return err
 	}
 	if why.stop {
-		d.inboxes.setSealed(true)
+		d.inboxes.setRejectMessages(true)
 	}
 	if err := d.inboxes.snapshot(d.store); err != nil {
 		return err
@@ -146,7 +146,7 @@ func (d *directorySaver) buildManifest(x *scheduler.PendingCheckpoint, why check
 	totals := d.restorePlan.Totals()
 	for _, parts := range x.Stages {
 		for _, p := range parts.Tasks {
-			totals.AddTallies(p.Tallies)
+			totals.AddOperatorCounters(p.Tallies)
 		}
 	}
 	m := &checkpoint.Manifest{

@@ -68,9 +68,9 @@ func (list inboxLogs) beginCheckpoint() {
 	}
 }
 
-// setSealed makes the inboxes reject or accept messages. They are sealed before a job's last checkpoint, so that it
+// setRejectMessages makes the inboxes reject or accept messages. They are sealed before a job's last checkpoint, so that it
 // contains every acknowledged message.
-func (list inboxLogs) setSealed(sealed bool) {
+func (list inboxLogs) setRejectMessages(sealed bool) {
 	for _, in := range list {
 		in.SetRejectAppends(sealed)
 	}
@@ -86,7 +86,7 @@ func (list inboxLogs) snapshot(store *checkpoint.Store) error {
 }
 
 func (list inboxLogs) close() (err error) {
-	list.setSealed(true)
+	list.setRejectMessages(true)
 	for _, in := range list {
 		in.detach()
 		err = errors.Join(err, in.Close())

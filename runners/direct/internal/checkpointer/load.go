@@ -39,7 +39,7 @@ func (d *directorySaver) Splits(s *plan.Stage) (*splits.Assigner, error) {
 		}
 		return assigner, assigner.CompactUnreadSplits()
 	}
-	left, folds, err := splits.ExpandCompactSplits(d.Context, n, src.Splits)
+	left, folds, err := splits.ExpandSplitRanges(d.Context, n, src.Splits)
 	if err == nil {
 		left, err = relocateSplits(n, left)
 	}
@@ -190,7 +190,7 @@ func (d *directorySaver) loadTaskState(t unloadedTask) (err error) {
 	at := d.restorePlan.Progress(stage)
 	least, most := at.WatermarkRange(t.index, d.Parallelism)
 	if groups := at.PartialAdvanceOf(t.index, d.Parallelism); groups != nil {
-		t.RestorePartialAdvance(groups, most, at.Out, at.Now)
+		t.RestoreMidWatermarkAdvance(groups, most, at.Out, at.Now)
 	} else {
 		t.Restore(least, at.Out, at.Now)
 	}

@@ -281,7 +281,7 @@ func (d *directorySaver) handleControlRequest(q controlRequest, done <-chan stru
 	}
 	if q.Drain { // End sends the response
 		d.drainRequest = &q
-		d.inboxes.setSealed(true)
+		d.inboxes.setRejectMessages(true)
 		if q.SkipBacklog || d.draining {
 			d.Log.Info("draining: ending the input as requested")
 			d.drain()
@@ -291,7 +291,7 @@ func (d *directorySaver) handleControlRequest(q controlRequest, done <-chan stru
 		var err error
 		if d.backlogRead, err = d.Steps.ReadBacklog(); err != nil {
 			d.drainRequest = nil
-			d.inboxes.setSealed(false)
+			d.inboxes.setRejectMessages(false)
 			q.response <- controlResponse{err: fmt.Errorf("the job was not drained: %w", err)}
 		}
 		return nil
@@ -299,7 +299,7 @@ func (d *directorySaver) handleControlRequest(q controlRequest, done <-chan stru
 	before := d.newest
 	switch err := d.takeCheckpoint(checkpointPurpose{savepoint: q.Savepoint, stop: q.Stop}, done); {
 	case err != nil:
-		d.inboxes.setSealed(false)
+		d.inboxes.setRejectMessages(false)
 		q.response <- controlResponse{err: err}
 		return d.recordCheckpointResult(err)
 	case d.newest == before:

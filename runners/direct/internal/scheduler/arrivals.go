@@ -39,9 +39,9 @@ func (a *Arrivals) Add(x ReadBatchTime) {
 	*a = append(list, x)
 }
 
-// recordArrival records the elements that t read in its step. They belong to the pending checkpoint if t has not
+// recordElementReadTime records the elements that t read in its step. They belong to the pending checkpoint if t has not
 // processed its barrier yet.
-func (s *Scheduler) recordArrival(t *taskState, r *stepResult) {
+func (s *Scheduler) recordElementReadTime(t *taskState, r *stepResult) {
 	if !s.timeBounded || t.stage.splits == nil || r.measured.rows == 0 {
 		return
 	}

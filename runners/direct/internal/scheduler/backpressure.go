@@ -55,7 +55,7 @@ func (p *memoryPool) recordUsage(r *taskLoad, resident int64) {
 
 func (s *Scheduler) takeMessages(t *taskState) []engine.Message {
 	n := min(t.mailbox.len(), s.cfg.Host.Limits.Messages)
-	if n == 0 || s.isWaitingForCheckpoint(t) || s.isRejectingInput(t) || s.canOnlySaveState(t) {
+	if n == 0 || s.isWaitingForCheckpoint(t) || s.isRejectingInput(t) || s.isLimitedToSavingState(t) {
 		return nil
 	}
 	if t.load.saturated && !t.load.overloaded {
@@ -93,10 +93,10 @@ func (s *Scheduler) isBackpressured(t *taskState) bool {
 	return s.hasOverloadedDownstream(t)
 }
 
-// canOnlySaveState reports whether a step of t may only save state, because t is backpressured. The backpressure may last
+// isLimitedToSavingState reports whether a step of t may only save state, because t is backpressured. The backpressure may last
 // until the checkpoint is durable, so saving cannot wait for it. Only results of asynchronous calls are still
 // emitted.
-func (s *Scheduler) canOnlySaveState(t *taskState) bool {
+func (s *Scheduler) isLimitedToSavingState(t *taskState) bool {
 	return t.barrier.saving && s.isBackpressured(t)
 }
 

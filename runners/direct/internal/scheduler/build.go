@@ -58,7 +58,7 @@ func New(cfg Config) *Scheduler {
 			st.priority = sourcePriority
 			st.bounded, st.lockstep = spec.Bounded(), spec.Lockstep()
 		}
-		st.rowCost.initEstimate()
+		st.elementCost.initEstimate()
 		s.scripted = s.scripted || st.lockstep
 		s.stages = append(s.stages, st)
 	}
@@ -115,7 +115,7 @@ func (s *Scheduler) taskConfig(t *taskState) engine.Config {
 	}
 	cfg.After, cfg.Random = s.cfg.Host.SimulatedFuncs(t.stage.ID, t.index)
 	if s.timeBounded {
-		cfg.BatchLimit = func(stage int) int { return int(s.stages[stage].rowCost.batchLimit.Load()) }
+		cfg.BatchLimit = func(stage int) int { return int(s.stages[stage].elementCost.batchLimit.Load()) }
 		cfg.StepTooLong = func() bool { return time.Since(t.task.began) >= longStep }
 	}
 	if !s.scripted {

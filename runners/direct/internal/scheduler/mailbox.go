@@ -17,7 +17,7 @@ type mailbox struct {
 
 func (m *mailbox) len() int { return len(m.messages) - m.head }
 
-func (m *mailbox) rowCount() (n int64) {
+func (m *mailbox) elementCount() (n int64) {
 	for _, x := range m.messages[m.head:] {
 		n += int64(x.Rows)
 	}

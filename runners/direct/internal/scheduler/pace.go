@@ -55,22 +55,22 @@ func DefaultStepLimits() env.Limits {
 	return env.Limits{Batch: BatchSize, Mailbox: MailboxLimit, Messages: StepMessages, Cells: saveEntriesPerStep, OvertakeAfter: barrierOvertakeAfter}
 }
 
-// A rowCostEstimator estimates a stage's cost per element, including the work that the element causes downstream. Except
+// An elementCostEstimator estimates a stage's cost per element, including the work that the element causes downstream. Except
 // for batchLimit, it is owned by the scheduler.
-type rowCostEstimator struct {
+type elementCostEstimator struct {
 	rows, time float64 // exponentially decayed sums over past steps
 	cost       float64 // estimated nanoseconds per element
 	// batchLimit is the maximum number of elements in a batch. Upstream tasks read it during their steps.
 	batchLimit atomic.Int64
 }
 
-func (p *rowCostEstimator) initEstimate() {
+func (p *elementCostEstimator) initEstimate() {
 	p.cost = float64(targetStepTime) / stepBatches / initialBatchLimit
 	p.batchLimit.Store(initialBatchLimit)
 }
 
 // recordStep adds a step's element count and its duration in nanoseconds.
-func (p *rowCostEstimator) recordStep(rows int64, time float64) {
+func (p *elementCostEstimator) recordStep(rows int64, time float64) {
 	const kept = 7.0 / 8
 	p.rows = p.rows*kept + float64(rows)
 	p.time = p.time*kept + time
@@ -79,18 +79,18 @@ func (p *rowCostEstimator) recordStep(rows int64, time float64) {
 }
 
 // maxElementsPerStep returns how many elements a source may read in a step.
-func (p *rowCostEstimator) maxElementsPerStep() int {
+func (p *elementCostEstimator) maxElementsPerStep() int {
 	if p.rows == 0 {
 		return initialElements
 	}
 	return max(1, int(float64(targetStepTime)/p.cost))
 }
 
-// updateRowCost updates the element cost of t's stage with a step's measurements. The caused argument is the estimated
+// updateElementCost updates the element cost of t's stage with a step's measurements. The caused argument is the estimated
 // downstream time for the step's output.
-func (s *Scheduler) updateRowCost(t *taskState, w stepMeasurements, caused float64) {
+func (s *Scheduler) updateElementCost(t *taskState, w stepMeasurements, caused float64) {
 	if s.timeBounded && w.rows > 0 {
-		t.stage.rowCost.recordStep(w.rows, float64(w.time+t.load.blockedTime)+caused)
+		t.stage.elementCost.recordStep(w.rows, float64(w.time+t.load.blockedTime)+caused)
 		t.load.blockedTime = 0
 	}
 }
@@ -100,7 +100,7 @@ func (s *Scheduler) maxElementsPerStep(t *taskState) int {
 	if !s.timeBounded {
 		return s.cfg.SourceBatch
 	}
-	n := min(s.cfg.SourceBatch, t.stage.rowCost.maxElementsPerStep())
+	n := min(s.cfg.SourceBatch, t.stage.elementCost.maxElementsPerStep())
 	if t.progress.throttled {
 		return max(1, n/throttleFactor)
 	}

@@ -52,7 +52,7 @@ func (t *task) reportSplitProgress(status source.Status) (resumeAfter time.Durat
 		return status.ResumeAfter, nil
 	}
 	if t.probing {
-		verdict, err := t.splits.EvaluateProbe(t.Task, t.index)
+		verdict, err := t.splits.KeepOrReturnProbedSplit(t.Task, t.index)
 		t.probing = verdict == splits.ProbeInconclusive
 		switch {
 		case err != nil || verdict == splits.ProbeSplitReturned: // the resume delay applied only to the returned split

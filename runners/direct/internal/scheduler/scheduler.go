@@ -59,11 +59,11 @@ type Scheduler struct {
 // A stage is a plan stage with the scheduling state of its tasks.
 type stage struct {
 	*plan.Stage
-	tasks    []*taskState
-	paddings []cacheLinePadding // padding between the stage's tasks
-	priority int                // scheduling priority, highest first
-	rowCost  rowCostEstimator
-	labels   context.Context // pprof labels
+	tasks       []*taskState
+	paddings    []cacheLinePadding // padding between the stage's tasks
+	priority    int                // scheduling priority, highest first
+	elementCost elementCostEstimator
+	labels      context.Context // pprof labels
 
 	upstream, downstream []*stage
 	descendants          []*stage // all stages transitively downstream
@@ -265,10 +265,10 @@ func (s *Scheduler) runStep(t *taskState) {
 	}
 	s.runningSteps--
 	t.state = idle
-	s.updateRowCost(t, r.measured, caused)
+	s.updateElementCost(t, r.measured, caused)
 	t.stats.recordStep(&r)
 	t.stage.dropped = diagnostics.RecordDroppedElements(t.stage.dropped, t.stage.Head, r.measured.dropped)
-	s.recordArrival(t, &r)
+	s.recordElementReadTime(t, &r)
 	if r.err != nil {
 		s.fail(r.err)
 		return
@@ -287,7 +287,7 @@ func (s *Scheduler) stepInput(t *taskState) stepInput {
 	if t.finished {
 		return stepInput{barrier: t.barrier.injected, saveEntries: s.cfg.Host.Limits.Cells, stats: t.stats.nextStepStats()}
 	}
-	o := stepInput{messages: s.takeMessages(t), now: s.processingTime(), saveOnly: s.canOnlySaveState(t), barrier: t.barrier.injected}
+	o := stepInput{messages: s.takeMessages(t), now: s.processingTime(), saveOnly: s.isLimitedToSavingState(t), barrier: t.barrier.injected}
 	o.read = o.barrier == 0 && !o.saveOnly && (s.canReadSource(t) || t.stage.splits != nil && t.wakeAt <= o.now && !s.mustWaitToRead(t))
 	t.progress.throttled = o.read && s.isAheadOfJoinedSource(t)
 	o.elements, o.saveEntries, o.clockOffset = s.maxElementsPerStep(t), s.cfg.Host.Limits.Cells, s.cfg.Clock.WallClockOffset()
@@ -348,7 +348,7 @@ func (s *Scheduler) applyStepResult(t *taskState, r *stepResult) {
 	s.updateCallSaturation(t, r.saturated)
 	s.updateWaitingElementCount(t)
 	s.enqueueIfRunnable(t)
-	s.wakeSplitWaiters(t)
+	s.wakeTasksWaitingForSplits(t)
 	if s.runningSteps == 0 && len(s.lockstep) > 0 {
 		s.cond.Signal()
 	}
@@ -359,7 +359,7 @@ func (s *Scheduler) deliverOutbox(t *taskState, outbox []engine.Envelope) (cause
 	for _, e := range outbox {
 		to := s.stages[e.Stage].tasks[e.Task]
 		t.stage.sent[e.Stage] += int64(e.Message.Rows)
-		caused += float64(e.Message.Rows) * to.stage.rowCost.cost
+		caused += float64(e.Message.Rows) * to.stage.elementCost.cost
 		to.mailbox.put(e.Message)
 		if to.mailbox.len() == s.cfg.Host.Limits.Mailbox {
 			to.stage.fullMailboxes++
@@ -427,8 +427,8 @@ func (s *Scheduler) canReadSource(t *taskState) bool {
 	return t.stage.splits != nil && (!t.parked || s.stopping) && !s.mustWaitToRead(t)
 }
 
-// wakeSplitWaiters wakes the tasks of t's source that wait for splits, if t's step has unblocked them.
-func (s *Scheduler) wakeSplitWaiters(t *taskState) {
+// wakeTasksWaitingForSplits wakes the tasks of t's source that wait for splits, if t's step has unblocked them.
+func (s *Scheduler) wakeTasksWaitingForSplits(t *taskState) {
 	if d := t.stage.splits; d == nil || !d.CanShareSplits() || !d.CanWaitingTaskProceed(t.index) {
 		return
 	}

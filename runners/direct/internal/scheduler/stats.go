@@ -164,7 +164,7 @@ func (s *Scheduler) stageReport(st *stage) runners.StageReport {
 		case t.state == idle && (s.hasWork(t) && s.isBackpressured(t) || !t.parked && s.isPausedForSideInputs(t)):
 			rep.Blocked++
 		}
-		rep.Queued += t.mailbox.rowCount()
+		rep.Queued += t.mailbox.elementCount()
 		rep.Busy += t.stats.busy
 		rep.Elements += t.stats.rows
 		switch a := t.stats.last; {

@@ -68,7 +68,7 @@ func (s *Scheduler) throttleSourceIfAhead(t *taskState) {
 	}
 	if t.progress.throttled {
 		t.parked = true
-		s.parkSourceTask(t, time.Duration(float64(s.maxElementsPerStep(t)*throttleFactor)*t.stage.rowCost.cost))
+		s.scheduleSourceUnpark(t, time.Duration(float64(s.maxElementsPerStep(t)*throttleFactor)*t.stage.elementCost.cost))
 	}
 	for _, st := range t.stage.joinedSources {
 		for _, other := range st.tasks {

@@ -36,7 +36,7 @@ func (s *Scheduler) scheduleTaskWakeup(t *taskState, r *stepResult) {
 	if r.resumeAfter > 0 {
 		t.parked = !t.stage.splits.HasNewSplits(t.index) && !t.woken
 		if s.scripted || t.wakeAt > s.now.Add(r.resumeAfter) { // otherwise the processing-time timer wakes it
-			s.parkSourceTask(t, r.resumeAfter)
+			s.scheduleSourceUnpark(t, r.resumeAfter)
 		}
 	}
 	if t.wakeAt < s.timerAt && !s.scripted {
@@ -92,8 +92,8 @@ func (s *Scheduler) isStopRequested() bool {
 	}
 }
 
-// parkSourceTask sets the timer that unparks a parked source task after d of real time.
-func (s *Scheduler) parkSourceTask(t *taskState, d time.Duration) {
+// scheduleSourceUnpark sets the timer that unparks a parked source task after d of real time.
+func (s *Scheduler) scheduleSourceUnpark(t *taskState, d time.Duration) {
 	if t.timer != nil {
 		t.timer.Stop()
 	}

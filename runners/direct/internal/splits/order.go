@@ -97,8 +97,8 @@ const (
 	ProbeSplitReturned
 )
 
-// EvaluateProbe decides whether t, the task with the given index, keeps the split that it has just probed.
-func (d *Assigner) EvaluateProbe(t *engine.Task, task int) (ProbeResult, error) {
+// KeepOrReturnProbedSplit decides whether t, the task with the given index, keeps the split that it has just probed.
+func (d *Assigner) KeepOrReturnProbedSplit(t *engine.Task, task int) (ProbeResult, error) {
 	d.mu.Lock()
 	lowest, others := d.minUnassignedWatermark(), d.unassignedCount() > 0
 	d.mu.Unlock()

@@ -37,7 +37,7 @@ func (d *Assigner) canAnyTaskShareSplit() bool {
 
 // starvedTaskCount returns the number of waiting tasks for which no split is available or requested.
 func (d *Assigner) starvedTaskCount() int {
-	n := -d.unassignedCount() - d.requestedPieces
+	n := -d.unassignedCount() - d.requestedResiduals
 	for i := range d.readers {
 		if d.readers[i].needsWork {
 			n++
@@ -74,7 +74,7 @@ func (d *Assigner) RebalanceSplit(t *engine.Task, task, batch int) error {
 	given, err := t.SplitOffResiduals(pieces, turn)
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.requestedPieces -= pieces
+	d.requestedResiduals -= pieces
 	r := &d.readers[task]
 	for _, x := range slices.Backward(given.Residuals) { // queue the first residual last
 		d.requeueSplit(x, max(r.initialWatermark, given.Watermark), false)
@@ -98,7 +98,7 @@ func (d *Assigner) recordProgressAndRequestResiduals(task int, read int64, water
 	// A started split's lower bound may be tighter than the watermark from the first elements of a batch.
 	r.watermark = max(r.initialWatermark, watermark)
 	pieces = d.starvedTaskCount()
-	d.requestedPieces += pieces
+	d.requestedResiduals += pieces
 	return pieces, read >= r.turnEndsAt && (len(d.readers) > 1 || d.unassignedCount() > 0)
 }
 

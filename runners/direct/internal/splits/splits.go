@@ -36,13 +36,13 @@ type Assigner struct {
 
 	mu sync.Mutex
 	// Used if tasks take one split at a time.
-	unstarted       []source.Split   // not read by any task so far
-	folds           []Fold           // the unstarted splits as compact split ranges, in order
-	size            int64            // total size of unstarted and started
-	started         startedSplitHeap // other unassigned splits
-	seq             int              // sequence number of the last started split
-	readers         []readerState    // by task
-	requestedPieces int              // residual splits requested from tasks
+	unstarted          []source.Split   // not read by any task so far
+	splitRanges        []SplitRange     // the unstarted splits as compact split ranges, in order
+	size               int64            // total size of unstarted and started
+	started            startedSplitHeap // other unassigned splits
+	seq                int              // sequence number of the last started split
+	readers            []readerState    // by task
+	requestedResiduals int              // residual splits requested from tasks
 	// Used if splits stay with their tasks.
 	assigned [][]source.Split // by task, until the task takes them
 	count    int              // total splits assigned
@@ -76,8 +76,8 @@ func NewAssignerFromListing(ctx context.Context, n *model.Node, tasks int, now t
 // CheckpointedSplits is the checkpointed state of a source's splits.
 type CheckpointedSplits struct {
 	Splits []source.Split
-	// Folds are the split ranges that [ExpandCompactSplits] returned with Splits.
-	Folds []Fold
+	// Folds are the split ranges that [ExpandSplitRanges] returned with Splits.
+	Folds []SplitRange
 	// Tasks holds the task index of each split, and Of is the number of tasks. Tasks is empty if splits do not stay
 	// with their tasks.
 	Tasks []int
@@ -91,7 +91,7 @@ type CheckpointedSplits struct {
 // NewAssignerFromCheckpoint assigns the checkpointed splits of the source n.
 func NewAssignerFromCheckpoint(n *model.Node, tasks int, from CheckpointedSplits) *Assigner {
 	d := newAssigner(n, tasks, from.Listed)
-	d.folds = from.Folds
+	d.splitRanges = from.Folds
 	if !d.restoreAssignments(from) {
 		d.assignAll(from.Splits)
 	}

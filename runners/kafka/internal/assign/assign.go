@@ -39,32 +39,32 @@ type Assignment struct {
 
 // How current a member's local store is: the higher the level, the less changelog the member must read to open a key group.
 const (
-	noCopy = iota
-	staleCopy
-	currentCopy
+	noLocalStore = iota
+	staleLocalStore
+	currentLocalStore
 )
 
 const unowned = -1
 
 type assignmentTable struct {
-	members   []Member
-	copyLevel [][]int // by member and key group
-	owner     []int
+	members         []Member
+	localStoreLevel [][]int // by member and key group
+	owner           []int
 }
 
 // Assign returns the assignment of each member.
 func Assign(members []Member, groups int) []Assignment {
 	t := assignmentTable{members: members, owner: slices.Repeat([]int{unowned}, groups)}
 	for i, m := range members {
-		t.copyLevel = append(t.copyLevel, make([]int, groups))
+		t.localStoreLevel = append(t.localStoreLevel, make([]int, groups))
 		for g := range groups {
 			switch {
 			case slices.Contains(m.Owned, g):
-				t.owner[g], t.copyLevel[i][g] = i, currentCopy
+				t.owner[g], t.localStoreLevel[i][g] = i, currentLocalStore
 			case slices.Contains(m.Current, g):
-				t.copyLevel[i][g] = currentCopy
+				t.localStoreLevel[i][g] = currentLocalStore
 			case slices.Contains(m.Copies, g):
-				t.copyLevel[i][g] = staleCopy
+				t.localStoreLevel[i][g] = staleLocalStore
 			}
 		}
 	}
@@ -72,9 +72,9 @@ func Assign(members []Member, groups int) []Assignment {
 	for g, to := range t.targetOwners() {
 		ready := t.owner[g]
 		if ready == unowned {
-			ready = slices.IndexFunc(t.copyLevel, func(w []int) bool { return w[g] == currentCopy })
+			ready = slices.IndexFunc(t.localStoreLevel, func(w []int) bool { return w[g] == currentLocalStore })
 		}
-		if members[to].Standbys > 0 && t.copyLevel[to][g] < currentCopy && ready != unowned {
+		if members[to].Standbys > 0 && t.localStoreLevel[to][g] < currentLocalStore && ready != unowned {
 			shares[to].Follows, shares[to].Awaits, to = append(shares[to].Follows, g), append(shares[to].Awaits, g), ready
 		}
 		shares[to].Owns = append(shares[to].Owns, g)
@@ -104,7 +104,7 @@ func (t assignmentTable) keyGroupDeltas(band []int, first int, total []int) []in
 		for i := range room {
 			if i == owner {
 				room[i]--
-			} else if t.copyLevel[i][first+n] > noCopy {
+			} else if t.localStoreLevel[i][first+n] > noLocalStore {
 				warm[i]++
 			}
 		}
@@ -137,7 +137,7 @@ func (t assignmentTable) rebalance(band []int, first int, room []int) {
 		inTurn[n] = n
 	}
 	slices.SortFunc(inTurn, func(a, b int) int { return cmp.Compare(bits.Reverse(uint(a)), bits.Reverse(uint(b))) })
-	for warmth := currentCopy; warmth >= noCopy; warmth-- {
+	for warmth := currentLocalStore; warmth >= noLocalStore; warmth-- {
 		for _, orphans := range []bool{true, false} {
 			for _, n := range inTurn {
 				from, best := band[n], unowned
@@ -145,7 +145,7 @@ func (t assignmentTable) rebalance(band []int, first int, room []int) {
 					continue
 				}
 				for i := range room {
-					if room[i] > 0 && t.copyLevel[i][first+n] >= warmth && (best == unowned || room[i] > room[best]) {
+					if room[i] > 0 && t.localStoreLevel[i][first+n] >= warmth && (best == unowned || room[i] > room[best]) {
 						best = i
 					}
 				}
@@ -175,11 +175,11 @@ func (t assignmentTable) assignStandbys(owner int, shares []Assignment) {
 	}
 	groups, load := shares[owner].Owns, make([]int, len(shares))
 	most, found := (len(groups)*wanted+len(others)-1)/len(others), map[int][]int{}
-	for warmth := currentCopy; warmth >= noCopy; warmth-- {
+	for warmth := currentLocalStore; warmth >= noLocalStore; warmth-- {
 		for _, g := range groups {
 			slices.SortStableFunc(others, func(a, b int) int { return cmp.Compare(load[a], load[b]) })
 			for _, i := range others {
-				fits := warmth == noCopy || t.copyLevel[i][g] == warmth && load[i] < most
+				fits := warmth == noLocalStore || t.localStoreLevel[i][g] == warmth && load[i] < most
 				if fits && len(found[g]) < wanted && !slices.Contains(found[g], i) {
 					found[g], load[i] = append(found[g], i), load[i]+1
 				}

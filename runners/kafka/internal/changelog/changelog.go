@@ -155,13 +155,15 @@ type Record struct{ Key, Value []byte }
 
 // Kinds of records.
 const (
-	kindStep byte = iota
+	kindTransaction byte = iota
 	kindSnapshot
-	kindStored
+	kindStoredSnapshot
 )
 
 // TransactionRecords returns the Kafka records for the changelog entry of a transaction.
-func TransactionRecords(step uint64, e Entry) []Record { return splitIntoRecords(kindStep, step, e) }
+func TransactionRecords(step uint64, e Entry) []Record {
+	return splitIntoRecords(kindTransaction, step, e)
+}
 
 // SnapshotRecords returns the records of a snapshot, where e builds all values from empty. The first record must directly
 // follow those of its transaction.

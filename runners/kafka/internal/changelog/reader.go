@@ -47,7 +47,7 @@ func (r Record) Header() (Header, error) {
 	return k.header(), err
 }
 
-func (k recordKey) header() Header { return Header{k.kind != kindStep, k.step, k.part, k.of} }
+func (k recordKey) header() Header { return Header{k.kind != kindTransaction, k.step, k.part, k.of} }
 
 // An EntryAssembler reassembles a changelog entry that was split across Kafka records.
 type EntryAssembler struct {
@@ -69,7 +69,7 @@ func (k recordKey) encode() []byte {
 }
 
 func (k recordKey) format() byte {
-	if k.kind == kindStored {
+	if k.kind == kindStoredSnapshot {
 		return storedFormat
 	}
 	return Format
@@ -79,7 +79,7 @@ func parseRecordKey(b []byte) (k recordKey, err error) {
 	switch {
 	case len(b) > 0 && b[0] > storedFormat && b[0] < ' ': // a printable byte indicates a foreign record
 		return k, ErrNewer
-	case len(b) < 2 || b[1] > kindStored || b[0] != recordKey{kind: b[1]}.format():
+	case len(b) < 2 || b[1] > kindStoredSnapshot || b[0] != recordKey{kind: b[1]}.format():
 		return k, fmt.Errorf("%w: another producer has written to it", ErrCorrupt)
 	}
 	k.kind, b = b[1], b[2:]
@@ -119,7 +119,7 @@ func (r *Reader) ReplayRecord(offset int64, rec Record) error {
 	if err != nil {
 		return fmt.Errorf("at offset %d: %w", offset, err)
 	}
-	if k.kind != kindStep {
+	if k.kind != kindTransaction {
 		return r.readSnapshotRecord(offset, k, rec.Value)
 	}
 	e, whole := r.step.Add(k.header(), rec.Value)

@@ -22,13 +22,13 @@ func (s *SnapshotRef) Write(p []byte) (int, error) {
 
 // SnapshotStartRecord returns the first record of a stored snapshot. It must directly follow the records of its transaction.
 func SnapshotStartRecord(step uint64) Record {
-	return Record{Key: recordKey{kindStored, step, 0, 2}.encode()}
+	return Record{Key: recordKey{kindStoredSnapshot, step, 0, 2}.encode()}
 }
 
 // Record returns the last record of the snapshot. The snapshot must already be durable.
 func (s SnapshotRef) Record(step uint64) Record {
 	value, _ := json.Marshal(s) // cannot fail
-	return Record{recordKey{kindStored, step, 1, 2}.encode(), value}
+	return Record{recordKey{kindStoredSnapshot, step, 1, 2}.encode(), value}
 }
 
 func decodeSnapshotRef(b []byte) (s *SnapshotRef, ok bool) {
@@ -44,7 +44,7 @@ func (r Record) MaxEntrySize() int64 {
 
 // SnapshotRef returns the snapshot reference in r, if there is one.
 func (r Record) SnapshotRef() (*SnapshotRef, bool) {
-	if k, err := parseRecordKey(r.Key); err != nil || k.kind != kindStored {
+	if k, err := parseRecordKey(r.Key); err != nil || k.kind != kindStoredSnapshot {
 		return nil, false
 	}
 	return decodeSnapshotRef(r.Value)

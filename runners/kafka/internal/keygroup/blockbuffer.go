@@ -5,12 +5,12 @@ import "encoding/binary"
 // A blockBuffer holds the blocks of a sinkBuffer, each prefixed with its length, version fingerprint and stage. It grows
 // in chunks, so that appending never copies. A block never spans chunks.
 type blockBuffer struct {
-	pieces       [][]byte
+	chunks       [][]byte
 	size, logged int // total bytes, and bytes already in the changelog
 }
 
-// maxPieceBytes bounds the spare capacity of a chunk.
-const maxPieceBytes = 256 << 10
+// maxBufferChunkBytes bounds the spare capacity of a chunk.
+const maxBufferChunkBytes = 256 << 10
 
 // restoreBlockBuffer returns a buffer with the blocks from a changelog.
 func restoreBlockBuffer(saved []byte) blockBuffer {
@@ -19,10 +19,10 @@ func restoreBlockBuffer(saved []byte) blockBuffer {
 
 func (w *blockBuffer) add(fingerprint uint64, f frame) {
 	most := binary.MaxVarintLen64 + 8 + 2 + len(f.body)
-	if n := len(w.pieces); n == 0 || cap(w.pieces[n-1])-len(w.pieces[n-1]) < most {
-		w.pieces = append(w.pieces, make([]byte, 0, max(most, min(w.size, maxPieceBytes))))
+	if n := len(w.chunks); n == 0 || cap(w.chunks[n-1])-len(w.chunks[n-1]) < most {
+		w.chunks = append(w.chunks, make([]byte, 0, max(most, min(w.size, maxBufferChunkBytes))))
 	}
-	last := &w.pieces[len(w.pieces)-1]
+	last := &w.chunks[len(w.chunks)-1]
 	b := binary.BigEndian.AppendUint64(binary.AppendUvarint(*last, uint64(8+2+len(f.body))), fingerprint)
 	b = append(binary.BigEndian.AppendUint16(b, uint16(f.stage)), f.body...)
 	w.size, *last = w.size+len(b)-len(*last), b
@@ -31,7 +31,7 @@ func (w *blockBuffer) add(fingerprint uint64, f frame) {
 // takeUnloggedBytes returns the bytes not yet in the changelog, and marks them as logged.
 func (w *blockBuffer) takeUnloggedBytes() (pieces [][]byte) {
 	skip := w.logged
-	for _, p := range w.pieces {
+	for _, p := range w.chunks {
 		if skip < len(p) {
 			pieces = append(pieces, p[skip:])
 		}

@@ -15,10 +15,10 @@ import (
 	"github.com/millrace/millrace/runners/kafka/internal/changelog"
 )
 
-// A Part is a commit batch: a key group's writes between two calls of [Group.TakeTransactionPart]. It must be committed
+// A CommitBatch is a commit batch: a key group's writes between two calls of [Group.TakeCommitBatch]. It must be committed
 // in a single transaction, except for the snapshot. [Group.NotifyCommitted] must be called before the next commit batch
 // is taken.
-type Part struct {
+type CommitBatch struct {
 	// Next is the offset of the next record to process.
 	Next int64
 	// Step is the transaction number of the batch's changelog entry.
@@ -44,8 +44,8 @@ type Snapshot struct {
 	MaxTableBytes int
 }
 
-// CutOptions holds the options for taking a commit batch.
-type CutOptions struct {
+// CommitBatchOptions holds the options for taking a commit batch.
+type CommitBatchOptions struct {
 	Now model.Timestamp
 	// Last makes sinks commit their buffered elements, because the worker is stopping.
 	Last bool
@@ -58,8 +58,8 @@ type CutOptions struct {
 // minLogGrowth is the minimum growth of a changelog between snapshots.
 const minLogGrowth = 1 << 20
 
-// TakeTransactionPart returns the key group's work since the last commit batch, or nil if there is none or it is deferred.
-func (g *Group) TakeTransactionPart(c CutOptions) (p *Part, err error) {
+// TakeCommitBatch returns the key group's work since the last commit batch, or nil if there is none or it is deferred.
+func (g *Group) TakeCommitBatch(c CommitBatchOptions) (p *CommitBatch, err error) {
 	g.now = max(g.now, c.Now)
 	if err := g.evictOverBudgetState(); err != nil {
 		return nil, err
@@ -68,11 +68,11 @@ func (g *Group) TakeTransactionPart(c CutOptions) (p *Part, err error) {
 	if err := engine.CallWithRecover(func() (err error) { deferred, err = g.canSkipTransaction(c); return err }); deferred || err != nil {
 		return nil, err
 	}
-	p = &Part{Next: g.next}
+	p = &CommitBatch{Next: g.next}
 	if err := engine.CallWithRecover(func() error { return g.finishBundles(p, c.Last) }); err != nil {
 		return nil, err
 	}
-	g.restartDeferral()
+	g.resetTransactionDeferral()
 	if g.needsAck {
 		p.broadcasts = append(p.broadcasts, frame{kind: ackFrame, number: g.index, body: binary.BigEndian.AppendUint64(nil, uint64(g.next))})
 	}
@@ -98,31 +98,31 @@ func (g *Group) TakeTransactionPart(c CutOptions) (p *Part, err error) {
 }
 
 // finishBundles ends the bundles of all stages, in topological order.
-func (g *Group) finishBundles(p *Part, last bool) (err error) {
+func (g *Group) finishBundles(p *CommitBatch, last bool) (err error) {
 	for _, s := range g.stages {
 		switch g.host.Enter(s.ID); {
 		case s.sinkBuf != nil:
 			err = g.flushSinkBuffer(s, last)
-		case s.ranSinceCut:
+		case s.ranSinceCommitBatch:
 			err = g.finishTaskBundle(s)
 		}
 		if err != nil {
 			return err
 		}
 		if s.marksChanged {
-			g.log.entry.Set(s.valueName("marks"), appendMarks(nil, s.marks...))
+			g.log.entry.Set(s.valueName("marks"), appendWatermarkStatuses(nil, s.marks...))
 		}
 		// The receiver of a block marks its sender as active, so idleness must be announced again.
 		changed := s.out != s.announced || s.reader != nil && s.reader.opened != s.reader.announcedOpened
-		reweighs := s.out.Idle != s.announced.Idle && g.elementsToReachLimits(s) > 0 // see limits.go
+		reweighs := s.out.Idle != s.announced.Idle && g.batchSizeForRateLimits(s) > 0 // see limits.go
 		if changed && (s.out.hasEnded() || s.out.begun || reweighs || g.hasRemoteConsumers(s)) || s.sent && s.out.Idle {
-			body := appendMarks(nil, s.out)
+			body := appendWatermarkStatuses(nil, s.out)
 			if s.reader != nil {
 				body = s.reader.appendSplitCount(body)
 			}
-			p.broadcasts, s.announced = append(p.broadcasts, frame{markFrame, s.ID, g.index, body}), s.out
+			p.broadcasts, s.announced = append(p.broadcasts, frame{watermarkFrame, s.ID, g.index, body}), s.out
 		}
-		s.marksChanged, s.ranSinceCut, s.sent = false, false, false
+		s.marksChanged, s.ranSinceCommitBatch, s.sent = false, false, false
 	}
 	return nil
 }
@@ -146,9 +146,9 @@ func (g *Group) finishTaskBundle(s *stage) error {
 	g.sendBlocks(s, result.Blocks)
 	g.quarantined = append(g.quarantined, result.Quarantined...)
 	if s.reader == nil {
-		s.out = s.out.merge(mark{Mark: s.task.Mark()})
+		s.out = s.out.merge(watermarkStatus{Mark: s.task.Mark()})
 	} else {
-		s.out = s.out.merge(mark{Mark: g.sourceMarkWithHold(s, s.task.Mark())})
+		s.out = s.out.merge(watermarkStatus{Mark: g.sourceWatermarkWithHold(s, s.task.Mark())})
 		g.saveReader(s, result)
 	}
 	g.log.entry.Append(s.valueName("state"), append(result.Evictions, result.Log)...)
@@ -163,10 +163,10 @@ func (g *Group) snapshot() (*Snapshot, error) {
 		e.Set(name, g.log.logged[name])
 	}
 	for _, s := range g.stages {
-		e.Set(s.valueName("marks"), appendMarks(nil, s.marks...))
+		e.Set(s.valueName("marks"), appendWatermarkStatuses(nil, s.marks...))
 		switch {
 		case s.sinkBuf != nil:
-			e.Set(s.valueName("spool"), s.sinkBuf.blocks.pieces...)
+			e.Set(s.valueName("spool"), s.sinkBuf.blocks.chunks...)
 		case s.reader != nil:
 			e.Set(s.valueName("splits"), s.reader.encodedSplits)
 		case g.host.Memory != nil:
@@ -236,10 +236,10 @@ func newChangelogState(s changelog.RecoveredState) changelogState {
 
 // takeRestoredValue removes a restored value and returns a copy, so that a small value does not pin a whole snapshot in memory.
 func (b *changelogState) takeRestoredValue(name string) []byte {
-	return slices.Concat(b.takeRestoredPieces(name)...)
+	return slices.Concat(b.takeRestoredChunks(name)...)
 }
 
-func (b *changelogState) takeRestoredPieces(name string) [][]byte {
+func (b *changelogState) takeRestoredChunks(name string) [][]byte {
 	v := b.saved[name]
 	delete(b.saved, name)
 	return v

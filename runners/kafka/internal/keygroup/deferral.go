@@ -8,7 +8,7 @@ import (
 	"github.com/millrace/millrace/model"
 )
 
-// This file lets a key group with little input skip transactions, by deferring [Group.TakeTransactionPart].
+// This file lets a key group with little input skip transactions, by deferring [Group.TakeCommitBatch].
 //
 // A watermark goes to every key group, and each then logs it, so a transaction costs kilobytes even for one element.
 // If a pipeline emits results only at the ends of windows, its key groups can accumulate their work until a watermark
@@ -23,7 +23,7 @@ const maxDeferredElements, maxDeferredBytes = 1000, 16 << 10
 // A transactionDeferral tracks a key group's work since its last commit batch.
 type transactionDeferral struct {
 	windows         []model.WindowFn // nil if the pipeline cannot defer
-	cutAt           model.Timestamp
+	lastBatchAt     model.Timestamp
 	elements, bytes int // read from sources, and received from key groups
 }
 
@@ -71,11 +71,11 @@ func (d *transactionDeferral) reachesWindowEnd(from, to model.Timestamp) bool {
 }
 
 // canSkipTransaction reports whether the key group's work can wait for a later transaction.
-func (g *Group) canSkipTransaction(c CutOptions) (bool, error) {
+func (g *Group) canSkipTransaction(c CommitBatchOptions) (bool, error) {
 	d, period := &g.deferral, model.Timestamp(0).Add(c.DeferFor)
 	if d.windows == nil || period <= 0 || c.Last || g.urgent || !g.ownershipConfirmed || g.quarantined != nil ||
 		d.elements >= maxDeferredElements || d.bytes+g.bytes >= maxDeferredBytes ||
-		g.now/period != d.cutAt/period { // all key groups take commit batches at the same times, and so share their broadcasts
+		g.now/period != d.lastBatchAt/period { // all key groups take commit batches at the same times, and so share their broadcasts
 		return false, nil
 	}
 	for _, s := range g.stages {
@@ -88,17 +88,17 @@ func (g *Group) canSkipTransaction(c CutOptions) (bool, error) {
 		now := s.out.Mark
 		if s.reader == nil {
 			now = s.task.Mark()
-			if d.reachesWindowEnd(s.inputAtCut, s.task.EngineTask().Status().In) {
+			if d.reachesWindowEnd(s.inputAtCommitBatch, s.task.EngineTask().Status().In) {
 				return false, nil
 			}
-		} else if s.ranSinceCut { // the watermark of a source advances only at the end of a bundle
+		} else if s.ranSinceCommitBatch { // the watermark of a source advances only at the end of a bundle
 			g.host.Enter(s.ID)
 			if err := g.finishTaskBundle(s); err != nil || s.reader.opened != s.reader.announcedOpened && g.hasRemoteConsumers(s) {
 				return false, err
 			}
 			now = s.out.Mark
 		}
-		if was := s.outAtCut; now.Idle != was.Idle || now.Loaded && !was.Loaded || d.reachesWindowEnd(was.Watermark, now.Watermark) {
+		if was := s.outAtCommitBatch; now.Idle != was.Idle || now.Loaded && !was.Loaded || d.reachesWindowEnd(was.Watermark, now.Watermark) {
 			return false, nil
 		}
 	}
@@ -113,14 +113,14 @@ func (g *Group) sinkHasWork(s *stage) bool {
 		g.sinkInputWatermark(s) == model.MaxTimestamp && !s.out.hasEnded()
 }
 
-// restartDeferral resets the tracking of deferred work after a commit batch is taken.
-func (g *Group) restartDeferral() {
-	if g.deferral = (transactionDeferral{windows: g.deferral.windows, cutAt: g.now}); g.deferral.windows == nil {
+// resetTransactionDeferral resets the tracking of deferred work after a commit batch is taken.
+func (g *Group) resetTransactionDeferral() {
+	if g.deferral = (transactionDeferral{windows: g.deferral.windows, lastBatchAt: g.now}); g.deferral.windows == nil {
 		return
 	}
 	for _, s := range g.stages {
-		if s.outAtCut = s.out.Mark; s.reader == nil && s.task != nil {
-			s.inputAtCut = s.task.EngineTask().Status().In
+		if s.outAtCommitBatch = s.out.Mark; s.reader == nil && s.task != nil {
+			s.inputAtCommitBatch = s.task.EngineTask().Status().In
 		}
 	}
 }

@@ -19,9 +19,9 @@ func (g *Group) holdsSourceWatermark(s *stage) bool {
 	return s.reader.listEvery > 0 && g.hasRemoteConsumers(s)
 }
 
-// combinedMark returns the source's watermark status over all key groups, without the hold. Idle key groups count only if
+// combinedWatermarkStatus returns the source's watermark status over all key groups, without the hold. Idle key groups count only if
 // all are idle.
-func (s *stage) combinedMark() blocks.Mark {
+func (s *stage) combinedWatermarkStatus() blocks.Mark {
 	lowest, highest, idle := model.MaxTimestamp, model.MinTimestamp, true
 	for group, m := range s.marks {
 		if group == 0 {
@@ -42,7 +42,7 @@ func (s *stage) combinedMark() blocks.Mark {
 func (g *Group) nextListingTime(s *stage) model.Timestamp {
 	r := s.reader
 	if g.holdsSourceWatermark(s) {
-		if m := s.combinedMark(); m.Idle || r.confirmed.Idle || m.Watermark > r.confirmed.Watermark {
+		if m := s.combinedWatermarkStatus(); m.Idle || r.confirmed.Idle || m.Watermark > r.confirmed.Watermark {
 			return r.listedAt.Add(r.listEvery)
 		}
 	}
@@ -56,15 +56,15 @@ func (g *Group) confirmWatermark(s *stage) {
 	if !g.holdsSourceWatermark(s) || len(r.saved.Unopened) > 0 {
 		return
 	}
-	m := s.combinedMark()
+	m := s.combinedWatermarkStatus()
 	if m.Watermark = max(m.Watermark, r.confirmed.Watermark); m != r.confirmed {
-		r.confirmed, s.ranSinceCut, g.dirty = m, true, true
+		r.confirmed, s.ranSinceCommitBatch, g.dirty = m, true, true
 	}
 }
 
-// sourceMarkWithHold returns the watermark status that a key group reports for a source, given the watermark status of
+// sourceWatermarkWithHold returns the watermark status that a key group reports for a source, given the watermark status of
 // the source's task.
-func (g *Group) sourceMarkWithHold(s *stage, own blocks.Mark) blocks.Mark {
+func (g *Group) sourceWatermarkWithHold(s *stage, own blocks.Mark) blocks.Mark {
 	r := s.reader
 	// A watermark never decreases, so it covers a new split only after that split has caught up with it.
 	if s.task.EngineTask().ReadersWatermark() >= own.Watermark {
@@ -84,11 +84,11 @@ func (r *sourceReader) appendSplitCount(b []byte) []byte {
 }
 
 // receiveSplitCount decodes the split count after a key group's watermark status m. Workers of earlier versions send no
-// count, so any watermark status other than noMark from them confirms the split.
-func (s *stage) receiveSplitCount(group int, m mark, rest []byte) {
+// count, so any watermark status other than initialWatermarkStatus from them confirms the split.
+func (s *stage) receiveSplitCount(group int, m watermarkStatus, rest []byte) {
 	opened, n := binary.Uvarint(rest)
-	if want, waits := s.reader.saved.Unopened[group]; waits && (n > 0 && int(opened) >= want || n == 0 && m != noMark) {
+	if want, waits := s.reader.saved.Unopened[group]; waits && (n > 0 && int(opened) >= want || n == 0 && m != initialWatermarkStatus) {
 		delete(s.reader.saved.Unopened, group)
-		s.ranSinceCut = true
+		s.ranSinceCommitBatch = true
 	}
 }

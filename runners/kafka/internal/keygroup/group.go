@@ -81,15 +81,15 @@ type stage struct {
 	reader  *sourceReader
 	sinkBuf *sinkBuffer
 
-	marks        []mark // the last watermark status received from each key group
-	out          mark   // this key group's watermark status at the last commit batch
-	announced    mark
-	propagated   blocks.Mark // last watermark status passed downstream, except for sources
-	outAtCut     blocks.Mark // with inputAtCut, the progress at the last commit batch; see deferral.go
-	inputAtCut   model.Timestamp
-	marksChanged bool // a received watermark status has changed since the last commit batch
-	ranSinceCut  bool // the task has run since the last commit batch
-	sent         bool // the task has sent blocks since the last commit batch
+	marks               []watermarkStatus // the last watermark status received from each key group
+	out                 watermarkStatus   // this key group's watermark status at the last commit batch
+	announced           watermarkStatus
+	propagated          blocks.Mark // last watermark status passed downstream, except for sources
+	outAtCommitBatch    blocks.Mark // with inputAtCommitBatch, the progress at the last commit batch; see deferral.go
+	inputAtCommitBatch  model.Timestamp
+	marksChanged        bool // a received watermark status has changed since the last commit batch
+	ranSinceCommitBatch bool // the task has run since the last commit batch
+	sent                bool // the task has sent blocks since the last commit batch
 }
 
 // Open restores a key group from saved, and takes ownership of its values.
@@ -121,10 +121,10 @@ func (g *Group) open() error {
 	job := g.plan.WithPendingCalls(calls)
 	job.Ledger = poison.NewLedger(g.restored)
 	for _, s := range g.plan.Plan.Stages {
-		st := &stage{Stage: s, marks: slices.Repeat([]mark{noMark}, g.plan.Groups), out: noMark, announced: noMark, propagated: noMark.Mark, ranSinceCut: true}
+		st := &stage{Stage: s, marks: slices.Repeat([]watermarkStatus{initialWatermarkStatus}, g.plan.Groups), out: initialWatermarkStatus, announced: initialWatermarkStatus, propagated: initialWatermarkStatus.Mark, ranSinceCommitBatch: true}
 		g.stages = append(g.stages, st)
 		if b := g.log.takeRestoredValue(st.valueName("marks")); b != nil {
-			if err := readMarks(b, st.marks); err != nil {
+			if err := decodeWatermarkStatuses(b, st.marks); err != nil {
 				return err
 			}
 		}
@@ -132,7 +132,7 @@ func (g *Group) open() error {
 		if err := g.openStage(job, st); err != nil {
 			return err
 		}
-		if st.reader != nil && g.elementsToReachLimits(st) > 0 {
+		if st.reader != nil && g.batchSizeForRateLimits(st) > 0 {
 			g.readSize.startSlowly()
 		}
 	}
@@ -141,10 +141,10 @@ func (g *Group) open() error {
 	}
 	for _, from := range g.stages {
 		for group, m := range from.marks {
-			if m == noMark {
+			if m == initialWatermarkStatus {
 				continue
 			}
-			if err := g.propagateMark(from, group); err != nil {
+			if err := g.propagateWatermarkStatus(from, group); err != nil {
 				return err
 			}
 		}
@@ -265,15 +265,15 @@ func (g *Group) processFrame(fingerprint uint64, version stageTranslation, sende
 	}
 	s := g.stages[version[f.stage].stage]
 	switch {
-	case f.kind == markFrame && f.number < g.plan.Groups:
-		var m [1]mark
-		if readMarks(f.body, m[:]) != nil {
+	case f.kind == watermarkFrame && f.number < g.plan.Groups:
+		var m [1]watermarkStatus
+		if decodeWatermarkStatuses(f.body, m[:]) != nil {
 			return errUnreadableRecord
 		}
 		if s.reader != nil {
-			s.receiveSplitCount(f.number, m[0], f.body[len(appendMarks(nil, m[0])):])
+			s.receiveSplitCount(f.number, m[0], f.body[len(appendWatermarkStatuses(nil, m[0])):])
 		}
-		return g.receiveMark(s, f.number, m[0])
+		return g.receiveWatermarkStatus(s, f.number, m[0])
 	case sender == broadcastSender:
 	case f.kind == splitsFrame && s.reader != nil:
 		return g.receiveSplits(s, f.body)
@@ -293,15 +293,15 @@ func (g *Group) processBlock(s *stage, as translatedStage, from, sender int, dat
 		return as.err
 	}
 	if from >= 0 && g.stages[from].marks[sender].Idle {
-		if err := g.receiveMark(g.stages[from], sender, noMark); err != nil {
+		if err := g.receiveWatermarkStatus(g.stages[from], sender, initialWatermarkStatus); err != nil {
 			return err
 		}
 	}
 	return g.runTask(s, func(t *blocks.Task) error { return t.ProcessBlockWithCoders(data, as.coders) })
 }
 
-// receiveMark applies the watermark status of a stage in another key group.
-func (g *Group) receiveMark(from *stage, group int, m mark) error {
+// receiveWatermarkStatus applies the watermark status of a stage in another key group.
+func (g *Group) receiveWatermarkStatus(from *stage, group int, m watermarkStatus) error {
 	was := from.marks[group]
 	if m = was.merge(m); m == was {
 		return nil
@@ -311,17 +311,17 @@ func (g *Group) receiveMark(from *stage, group int, m mark) error {
 		g.updateRateLimitWeight(from)
 	}
 	g.urgent = g.urgent || m.hasEnded() != was.hasEnded() || m.begun != was.begun // do not delay the end of the job by the transaction interval
-	return g.propagateMark(from, group)
+	return g.propagateWatermarkStatus(from, group)
 }
 
-// propagateMark notifies the downstream tasks that one of a stage's watermark statuses has changed.
+// propagateWatermarkStatus notifies the downstream tasks that one of a stage's watermark statuses has changed.
 //
 // Only source stages are idle per key group. The key groups of a later stage all become active for the same reason,
 // but in different transactions. They are therefore treated as one; otherwise the watermarks of the first would
 // overtake the results of the last.
-func (g *Group) propagateMark(from *stage, group int) error {
+func (g *Group) propagateWatermarkStatus(from *stage, group int) error {
 	if from.reader != nil {
-		return g.deliverMark(from, group, from.marks[group].Mark)
+		return g.deliverWatermarkStatus(from, group, from.marks[group].Mark)
 	}
 	all := blocks.Mark{Watermark: model.MaxTimestamp, Idle: !from.hasEnded(), Loaded: true}
 	for _, m := range from.marks {
@@ -332,14 +332,14 @@ func (g *Group) propagateMark(from *stage, group int) error {
 	}
 	from.propagated = all
 	for group := range from.marks {
-		if err := g.deliverMark(from, group, all); err != nil {
+		if err := g.deliverWatermarkStatus(from, group, all); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func (g *Group) deliverMark(from *stage, group int, m blocks.Mark) error {
+func (g *Group) deliverWatermarkStatus(from *stage, group int, m blocks.Mark) error {
 	for _, s := range g.stages[from.ID+1:] {
 		for feed, f := range slices.Backward(s.Feeds) { // side inputs first, since the main input may need them
 			if f.From != from.Stage || s.task == nil {
@@ -355,7 +355,7 @@ func (g *Group) deliverMark(from *stage, group int, m blocks.Mark) error {
 
 // runTask advances a task's processing time, calls f, and sends the resulting blocks.
 func (g *Group) runTask(s *stage, f func(*blocks.Task) error) error {
-	s.ranSinceCut, g.dirty = true, true
+	s.ranSinceCommitBatch, g.dirty = true, true
 	g.host.Enter(s.ID)
 	err := s.task.EvictExcess()
 	if err == nil {
@@ -428,7 +428,7 @@ func (g *Group) HasEnded() bool {
 }
 
 func (s *stage) hasEnded() bool {
-	return !slices.ContainsFunc(s.marks, func(m mark) bool { return !m.hasEnded() })
+	return !slices.ContainsFunc(s.marks, func(m watermarkStatus) bool { return !m.hasEnded() })
 }
 
 // Close releases the resources of user code.

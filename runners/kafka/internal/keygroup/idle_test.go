@@ -39,7 +39,7 @@ func TestTheFirstKeyGroupThatWakesDoesNotOvertakeTheOthers(t *testing.T) {
 		{0, blocks.Mark{Watermark: 50}, 10},
 		{1, blocks.Mark{Watermark: 40}, 40},
 	} {
-		news := plan.packFrame(nil, broadcastSender, frame{markFrame, first, c.group, appendMarks(nil, mark{Mark: c.says})})
+		news := plan.packFrame(nil, broadcastSender, frame{watermarkFrame, first, c.group, appendWatermarkStatuses(nil, watermarkStatus{Mark: c.says})})
 		if err := g.ProcessRecordAt(int64(i), news[0], 0); err != nil {
 			t.Fatal(err)
 		}

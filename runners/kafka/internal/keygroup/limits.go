@@ -24,10 +24,10 @@ func (g *Group) stageContext(s *stage) context.Context {
 	return quota.WithShare(g.host.Context, g.host.Shares[s.ID])
 }
 
-// elementsToReachLimits returns how many elements a stage needs at once to reach its limits, or 0 if it has none.
-func (g *Group) elementsToReachLimits(s *stage) int { return g.host.Shares[s.ID].DesiredBatchSize() }
+// batchSizeForRateLimits returns how many elements a stage needs at once to reach its limits, or 0 if it has none.
+func (g *Group) batchSizeForRateLimits(s *stage) int { return g.host.Shares[s.ID].DesiredBatchSize() }
 
-func (m mark) isActive() bool { return !m.Idle && !m.hasEnded() }
+func (m watermarkStatus) isActive() bool { return !m.Idle && !m.hasEnded() }
 
 // updateRateLimitWeight recomputes the key group's share of a stage's limits after the stage's watermark statuses have changed.
 func (g *Group) updateRateLimitWeight(s *stage) {

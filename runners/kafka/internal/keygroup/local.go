@@ -31,7 +31,7 @@ func (g *Group) openTask(job *blocks.Job, s *stage) (*blocks.Task, error) {
 
 // takeStateLog removes a restored state log, and returns it in memory.
 func (g *Group) takeStateLog(name string) (log [][]byte, err error) {
-	if log = g.log.takeRestoredPieces(name); log == nil {
+	if log = g.log.takeRestoredChunks(name); log == nil {
 		err = blocks.SnapshotTable(g.host.Table(name), func(entry []byte) error {
 			log = append(log, slices.Clone(entry))
 			return nil
@@ -56,7 +56,7 @@ func (g *Group) evictOverBudgetState() error {
 		if err := s.task.EvictExcess(); err != nil {
 			return err
 		}
-		s.ranSinceCut = s.ranSinceCut || s.task.HasUnloggedEvictions() || s.task.NeedsCommit()
+		s.ranSinceCommitBatch = s.ranSinceCommitBatch || s.task.HasUnloggedEvictions() || s.task.NeedsCommit()
 	}
 	return nil
 }

@@ -34,7 +34,7 @@ type readSizeController struct {
 func (p *readSizeController) startSlowly() { p.limit, p.gradual = 1, true }
 
 // elementsToRead returns the number of elements to read for a stage that needs demand elements at once; see
-// [Group.elementsToReachLimits].
+// [Group.batchSizeForRateLimits].
 func (p *readSizeController) elementsToRead(demand int) int {
 	return max(p.limit, min(cmp.Or(demand, minElements), 8*pollElements)) // the demand of a batching stage may be unlimited
 }

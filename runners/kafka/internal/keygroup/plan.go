@@ -1,5 +1,5 @@
 // Package keygroup implements a key group with its tasks for all stages. It processes the records of its partition,
-// reads its splits, and periodically produces a commit batch ([Part]): all its writes since the previous batch.
+// reads its splits, and periodically produces a commit batch ([CommitBatch]): all its writes since the previous batch.
 //
 // It has no goroutines, clock or client. Key groups communicate only through committed records, so a transaction may
 // contain the commit batches of any subset, and a slow key group does not keep the others from committing.

@@ -139,7 +139,7 @@ func (g *Group) receiveSplits(s *stage, list []byte) error {
 		return nil
 	}
 	g.log.entry.Append(s.valueName("splits"), list)
-	s.reader.saved.Dealt, s.reader.resumeAt, s.ranSinceCut = true, model.MinTimestamp, true
+	s.reader.saved.Dealt, s.reader.resumeAt, s.ranSinceCommitBatch = true, model.MinTimestamp, true
 	if err := s.reader.addSplits(list); err != nil {
 		return err
 	}
@@ -222,7 +222,7 @@ func (g *Group) pollSource(s *stage) error {
 			r.saved.Begun++
 		}
 		before := t.EngineTask().ReadCount()
-		status, err := t.Poll(g.readSize.elementsToRead(g.elementsToReachLimits(s)))
+		status, err := t.Poll(g.readSize.elementsToRead(g.batchSizeForRateLimits(s)))
 		polled := t.EngineTask().ReadCount() - before
 		r.saved.Elements, g.readSize.polled = r.saved.Elements+polled, max(g.readSize.polled, int(polled))
 		g.deferral.elements += int(polled)
@@ -267,7 +267,7 @@ func (g *Group) assignSplits(s *stage) error {
 	for to, hand := range hands {
 		if first || hand != nil {
 			g.sendFrame(to, frame{kind: splitsFrame, stage: s.ID, body: append(mustEncodeJSON(toStoredSplits(hand)), '\n')})
-			r.saved.Listed, s.ranSinceCut, g.dirty, g.urgent = true, true, true, true
+			r.saved.Listed, s.ranSinceCommitBatch, g.dirty, g.urgent = true, true, true, true
 		}
 	}
 	return nil

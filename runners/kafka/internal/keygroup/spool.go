@@ -109,7 +109,7 @@ func (g *Group) flushSinkBuffer(s *stage, last bool) error {
 	g.log.writeValue(s.valueName("sink"), sp.saved)
 	settled := sp.saved.Written && sp.saved.Prepared == nil
 	if settled && over && sp.blocks.size == 0 {
-		s.out = s.out.merge(endMark)
+		s.out = s.out.merge(finalWatermarkStatus)
 	}
 	s.out.begun = s.out.begun || settled && g.index == 0
 	return nil
@@ -127,8 +127,8 @@ func (g *Group) writeToSink(s *stage) (err error) {
 		return err
 	}
 	defer func() { g.failedElement, err = t.EngineTask().FailedElement(), errors.Join(err, t.Close()) }()
-	for _, piece := range sp.blocks.pieces {
-		if err := g.writeBufferPieceToSink(sp, t, piece); err != nil {
+	for _, piece := range sp.blocks.chunks {
+		if err := g.writeBufferChunkToSink(sp, t, piece); err != nil {
 			return err
 		}
 	}
@@ -141,8 +141,8 @@ func (g *Group) writeToSink(s *stage) (err error) {
 	return err
 }
 
-// writeBufferPieceToSink passes the blocks in a chunk to a writer.
-func (g *Group) writeBufferPieceToSink(sp *sinkBuffer, t *blocks.Task, piece []byte) error {
+// writeBufferChunkToSink passes the blocks in a chunk to a writer.
+func (g *Group) writeBufferChunkToSink(sp *sinkBuffer, t *blocks.Task, piece []byte) error {
 	for len(piece) > 0 {
 		var b []byte
 		if b, piece, _ = changelog.DecodeLengthPrefixed(piece); len(b) < 8+2 {

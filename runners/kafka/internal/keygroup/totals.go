@@ -53,7 +53,7 @@ func (g *Group) totals() totals.ByTransform {
 	all.AddAll(g.restored)
 	for _, s := range g.stages {
 		if s.task != nil {
-			all.AddTallies(s.task.EngineTask().CheckpointedCounters())
+			all.AddOperatorCounters(s.task.EngineTask().CheckpointedCounters())
 		}
 		if s.sinkBuf != nil { // a sink's tasks exist for only one commit, so the buffer keeps their counts
 			for n, c := range s.sinkBuf.counts {

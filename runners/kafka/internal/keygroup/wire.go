@@ -32,7 +32,7 @@ const (
 const (
 	blockFrame      byte = iota // a block for stage, from the stage given by number
 	splitsFrame                 // splits assigned for a source stage
-	markFrame                   // the watermark status of the frame's stage in the key group given by number
+	watermarkFrame              // the watermark status of the frame's stage in the key group given by number
 	ackFrame                    // the key group given by number has processed the records before an offset
 	ackRequestFrame             // a worker's sources are paused until its records are acknowledged
 )
@@ -105,10 +105,10 @@ func (p *Plan) packFrame(records [][]byte, sender int, f frame) [][]byte {
 //
 // Arrived lists the key groups assigned to the worker since its last transaction. They are marked active: their
 // splits may have received elements while unowned, and the watermark must not pass those elements during the restore.
-func (p *Plan) Broadcasts(arrived []int, parts []*Part, waits bool) (records [][]byte) {
+func (p *Plan) Broadcasts(arrived []int, parts []*CommitBatch, waits bool) (records [][]byte) {
 	for _, group := range arrived {
 		for _, s := range p.Plan.Stages {
-			records = p.packFrame(records, broadcastSender, frame{markFrame, s.ID, group, appendMarks(nil, noMark)})
+			records = p.packFrame(records, broadcastSender, frame{watermarkFrame, s.ID, group, appendWatermarkStatuses(nil, initialWatermarkStatus)})
 		}
 	}
 	for _, part := range parts {
@@ -122,29 +122,29 @@ func (p *Plan) Broadcasts(arrived []int, parts []*Part, waits bool) (records [][
 	return records
 }
 
-// A mark is the watermark status (watermark, idleness and progress flags) of a stage in one key group.
-type mark struct {
+// A watermarkStatus is the watermark status (watermark, idleness and progress flags) of a stage in one key group.
+type watermarkStatus struct {
 	blocks.Mark
 	// begun reports that a sink has committed at least once.
 	begun bool
 }
 
 var (
-	noMark  = mark{Mark: blocks.Mark{Watermark: model.MinTimestamp}}
-	endMark = mark{Mark: blocks.Mark{Watermark: model.MaxTimestamp, Loaded: true}}
+	initialWatermarkStatus = watermarkStatus{Mark: blocks.Mark{Watermark: model.MinTimestamp}}
+	finalWatermarkStatus   = watermarkStatus{Mark: blocks.Mark{Watermark: model.MaxTimestamp, Loaded: true}}
 )
 
-func (m mark) hasEnded() bool { return m.Watermark == model.MaxTimestamp }
+func (m watermarkStatus) hasEnded() bool { return m.Watermark == model.MaxTimestamp }
 
 // merge combines m with a later status, whose watermark may be lower if the task was reopened.
-func (m mark) merge(later mark) mark {
+func (m watermarkStatus) merge(later watermarkStatus) watermarkStatus {
 	later.Watermark, later.Loaded, later.begun = max(m.Watermark, later.Watermark), m.Loaded || later.Loaded, m.begun || later.begun
 	later.Idle = later.Idle && !later.hasEnded()
 	return later
 }
 
-// appendMarks encodes each watermark as a delta from the previous one, which is usually small.
-func appendMarks(b []byte, marks ...mark) []byte {
+// appendWatermarkStatuses encodes each watermark as a delta from the previous one, which is usually small.
+func appendWatermarkStatuses(b []byte, marks ...watermarkStatus) []byte {
 	var last model.Timestamp
 	for _, m := range marks {
 		var flags byte
@@ -158,7 +158,7 @@ func appendMarks(b []byte, marks ...mark) []byte {
 	return b
 }
 
-func readMarks(b []byte, into []mark) error {
+func decodeWatermarkStatuses(b []byte, into []watermarkStatus) error {
 	var last model.Timestamp
 	for i := range into {
 		by, n := binary.Varint(b[min(1, len(b)):])
@@ -166,7 +166,7 @@ func readMarks(b []byte, into []mark) error {
 			return MarkPermanent(fmt.Errorf("%w: only %d of %d watermarks are present", changelog.ErrCorrupt, i, len(into)))
 		}
 		last += model.Timestamp(by)
-		into[i], b = mark{blocks.Mark{Watermark: last, Idle: b[0]&1 != 0, Loaded: b[0]&2 != 0}, b[0]&4 != 0}, b[1+n:]
+		into[i], b = watermarkStatus{blocks.Mark{Watermark: last, Idle: b[0]&1 != 0, Loaded: b[0]&2 != 0}, b[0]&4 != 0}, b[1+n:]
 	}
 	return nil
 }

@@ -21,11 +21,11 @@ var ErrLost = errors.New("the local state store is not available")
 
 // A key consists of the key group, one of these kinds, and a name.
 const (
-	positionKind byte = iota
-	valueKind         // the first chunk of a value
-	pieceKind         // an appended chunk; the hash of the name is followed by a sequence number
-	tableKind         // a key of a task's state table, after the hash of the table's name
-	stepKind          // a transaction's changelog entry, buffered until a snapshot is loaded
+	positionKind           byte = iota
+	valueKind                   // the first chunk of a value
+	appendedChunkKind           // an appended chunk; the hash of the name is followed by a sequence number
+	tableKind                   // a key of a task's state table, after the hash of the table's name
+	pendingTransactionKind      // a transaction's changelog entry, buffered until a snapshot is loaded
 	endKind
 )
 

@@ -56,7 +56,7 @@ type Dir struct {
 // A keyGroupLease holds the lease on a key group's local store. Its lock is held during each write.
 type keyGroupLease struct {
 	mu       sync.Mutex
-	holder   *Copy
+	holder   *KeyGroupStore
 	lastUsed time.Time
 }
 
@@ -170,8 +170,8 @@ func readPosition(db *database, group int) (p changelogPosition, err error) {
 	return p, err
 }
 
-// RemoveExpiredCopies removes the local stores that have not been needed for longer than the given duration.
-func (d *Dir) RemoveExpiredCopies(now time.Time, after time.Duration, needed func(group int) bool) {
+// RemoveExpiredStores removes the local stores that have not been needed for longer than the given duration.
+func (d *Dir) RemoveExpiredStores(now time.Time, after time.Duration, needed func(group int) bool) {
 	if d == nil {
 		return
 	}

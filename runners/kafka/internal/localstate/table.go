@@ -35,15 +35,15 @@ func (w *batchWriter) DeleteRange(start, end []byte) error {
 
 // A table implements [blocks.SpillTable]. Its overlay is an indexed batch that is never committed.
 type table struct {
-	copy    *Copy
+	copy    *KeyGroupStore
 	base    reader
 	overlay batchWriter // the batch is nil while the overlay is empty
 }
 
 // Table returns the table with the given name, which is empty if the local store has none.
-func (c *Copy) Table(name string) blocks.SpillTable { return c.tableOverReader(c.db.DB, name) }
+func (c *KeyGroupStore) Table(name string) blocks.SpillTable { return c.tableOverReader(c.db.DB, name) }
 
-func (c *Copy) tableOverReader(base reader, name string) *table {
+func (c *KeyGroupStore) tableOverReader(base reader, name string) *table {
 	prefix, _ := keyRangeOfName(c.group, tableKind, name)
 	return &table{c, base, batchWriter{key: prefix, prefix: len(prefix)}}
 }
@@ -95,12 +95,12 @@ func (t *table) DiscardOverlay() { t.overlay.batch = nil }
 
 // A Snapshot holds a local store's tables as of one transaction, while the local store keeps changing.
 type Snapshot struct {
-	copy     *Copy
+	copy     *KeyGroupStore
 	snapshot *pebble.Snapshot
 }
 
 // Snapshot returns the current tables. The caller must close it.
-func (c *Copy) Snapshot() (*Snapshot, error) {
+func (c *KeyGroupStore) Snapshot() (*Snapshot, error) {
 	if c.revoked.Load() || !c.db.acquire() {
 		return nil, ErrLost
 	}

@@ -116,7 +116,7 @@ func TestStoredNamesDoNotChange(t *testing.T) {
 			}
 			fmt.Fprintf(&b, "  stage %s\n", text)
 		}
-		for _, step := range lineage.StepsOf(&p, engine.Describe)[inputs:] {
+		for _, step := range lineage.TransformNodesOf(&p, engine.Describe)[inputs:] {
 			// Hashes of machine code vary between builds, and the names of this test's own functions are not at issue.
 			marks := slices.DeleteFunc(step.Marks, func(m string) bool { return strings.HasPrefix(m, "code ") || strings.Contains(m, "versions_test") })
 			fmt.Fprintf(&b, "  signature %q\n", marks)

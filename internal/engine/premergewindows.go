@@ -15,44 +15,44 @@ import (
 // Each pre-merge window therefore has its own accumulator, in addition to the merged window's. The merged accumulator is
 // rebuilt from them only when the window splits.
 
-// partAccumulators holds the accumulators of all pre-merge windows. The index 0 is invalid.
-type partAccumulators struct {
+// preMergeAccumulators holds the accumulators of all pre-merge windows. The index 0 is invalid.
+type preMergeAccumulators struct {
 	backend.AccumulatorSlab
 	free     []backend.Entry // stack of free indexes
 	last     backend.Entry   // highest index allocated
 	selected backend.Entry   // accumulator of the current element's pre-merge window; 0 if there is none
 }
 
-// newPartAccumulators returns the accumulators for the pre-merge windows of w, or nil if its windows cannot split.
-func newPartAccumulators(w *model.Windowing, accs backend.AccumulatorSlab) *partAccumulators {
+// newPreMergeAccumulators returns the accumulators for the pre-merge windows of w, or nil if its windows cannot split.
+func newPreMergeAccumulators(w *model.Windowing, accs backend.AccumulatorSlab) *preMergeAccumulators {
 	if _, overlapping := w.Strategy.Windows.(model.OverlapMerging); !overlapping || w.Grouped || !w.Retractions {
 		return nil
 	}
-	a := &partAccumulators{AccumulatorSlab: accs.Like()}
+	a := &preMergeAccumulators{AccumulatorSlab: accs.Like()}
 	a.New(0)
 	return a
 }
 
-// windowParts holds the pre-merge windows of an open window. A window restored without them never splits.
-type windowParts struct {
-	list []windowPart // sorted by start and end
+// preMergeWindows holds the pre-merge windows of an open window. A window restored without them never splits.
+type preMergeWindows struct {
+	list []preMergeWindow // sorted by start and end
 	// emptied lists the pre-merge windows that became empty since the last resize. They may have received elements since.
 	emptied []model.Window
-	// boundsExceedParts is set if the window's bounds exceed those of its pre-merge windows. It stays set while there
+	// boundsNeedShrinking is set if the window's bounds exceed those of its pre-merge windows. It stays set while there
 	// are none.
-	boundsExceedParts bool
+	boundsNeedShrinking bool
 }
 
-// A windowPart is a window that elements were assigned to before merging.
-type windowPart struct {
+// A preMergeWindow is a window that elements were assigned to before merging.
+type preMergeWindow struct {
 	window   model.Window
 	netCount int64           // elements minus retractions
 	at       model.Timestamp // this window's contribution to the pane timestamp; never if none
-	acc      backend.Entry   // index in partAccumulators
+	acc      backend.Entry   // index in preMergeAccumulators
 }
 
 // add inserts a pre-merge window at index i, with an uninitialized accumulator.
-func (a *partAccumulators) add(p *windowParts, i int, w model.Window) *windowPart {
+func (a *preMergeAccumulators) add(p *preMergeWindows, i int, w model.Window) *preMergeWindow {
 	n := a.last + 1
 	if last := len(a.free) - 1; last >= 0 {
 		n, a.free = a.free[last], a.free[:last]
@@ -60,31 +60,31 @@ func (a *partAccumulators) add(p *windowParts, i int, w model.Window) *windowPar
 		a.last = n
 		a.New(n)
 	}
-	p.list = slices.Insert(p.list, i, windowPart{window: w, at: never, acc: n})
+	p.list = slices.Insert(p.list, i, preMergeWindow{window: w, at: never, acc: n})
 	return &p.list[i]
 }
 
 // release frees the accumulators of the given pre-merge windows.
-func (a *partAccumulators) release(list ...windowPart) {
+func (a *preMergeAccumulators) release(list ...preMergeWindow) {
 	for i := range list {
 		a.Free(list[i].acc)
 		a.free = append(a.free, list[i].acc)
 	}
 }
 
-func (p *windowParts) search(w model.Window) (int, bool) {
-	return slices.BinarySearchFunc(p.list, w, func(p windowPart, w model.Window) int { return compareWindowStarts(p.window, w) })
+func (p *preMergeWindows) search(w model.Window) (int, bool) {
+	return slices.BinarySearchFunc(p.list, w, func(p preMergeWindow, w model.Window) int { return compareWindowStarts(p.window, w) })
 }
 
-// mergeParts moves the pre-merge windows of o to n, into which o is being merged.
-func (p *triggerOpWindows) mergeParts(n, o *openWindow) {
+// movePreMergeWindows moves the pre-merge windows of o to n, into which o is being merged.
+func (p *triggerOpWindows) movePreMergeWindows(n, o *openWindow) {
 	switch {
 	case n.parts == nil && o.parts == nil:
 		return
 	case n.parts == nil:
-		p.partAccs.release(o.parts.list...)
+		p.preMergeAccs.release(o.parts.list...)
 	case o.parts == nil:
-		p.partAccs.release(n.parts.list...)
+		p.preMergeAccs.release(n.parts.list...)
 		n.parts = nil
 	default:
 		if len(o.parts.list) > 0 {
@@ -92,7 +92,7 @@ func (p *triggerOpWindows) mergeParts(n, o *openWindow) {
 			n.parts.list = slices.Insert(n.parts.list, at, o.parts.list...) // the windows did not overlap
 		}
 		n.parts.emptied = append(n.parts.emptied, o.parts.emptied...)
-		n.parts.boundsExceedParts = n.parts.boundsExceedParts || o.parts.boundsExceedParts
+		n.parts.boundsNeedShrinking = n.parts.boundsNeedShrinking || o.parts.boundsNeedShrinking
 	}
 	o.parts = nil
 }
@@ -108,11 +108,11 @@ func (g *triggerOp) coveringWindow(k backend.Entry, w model.Window) (int, bool) 
 	return 0, false
 }
 
-// selectWindowPart finds or adds the pre-merge window w within o, counts n elements in it and selects its accumulator.
+// selectPreMergeWindow finds or adds the pre-merge window w within o, counts n elements in it and selects its accumulator.
 // It returns false for the retraction of a dropped
 // element.
-func (g *triggerOp) selectWindowPart(o *openWindow, w model.Window, n int64, at model.Timestamp) bool {
-	accs, p := g.windows.partAccs, o.parts
+func (g *triggerOp) selectPreMergeWindow(o *openWindow, w model.Window, n int64, at model.Timestamp) bool {
+	accs, p := g.windows.preMergeAccs, o.parts
 	if accs == nil {
 		return true
 	}
@@ -139,13 +139,13 @@ func (g *triggerOp) selectWindowPart(o *openWindow, w model.Window, n int64, at 
 
 // needsResize reports whether o's bounds may no longer match its pre-merge windows.
 func (o *openWindow) needsResize() bool {
-	return o.parts != nil && (o.parts.boundsExceedParts || len(o.parts.emptied) > 0)
+	return o.parts != nil && (o.parts.boundsNeedShrinking || len(o.parts.emptied) > 0)
 }
 
 // recomputeBounds recomputes the bounds of k's i'th window from its pre-merge windows, splitting it if necessary, and
 // evaluates the resulting triggers. Their output forms one atomic update.
 func (g *triggerOp) recomputeBounds(k backend.Entry, i int) {
-	spans := g.mergedPartBounds(g.windows.windowAt(k, i))
+	spans := g.boundsAfterRetractions(g.windows.windowAt(k, i))
 	if spans == nil {
 		g.reevaluateTrigger(k, i)
 		return
@@ -163,18 +163,18 @@ func (g *triggerOp) recomputeBounds(k backend.Entry, i int) {
 	g.op.task.endUpdate()
 }
 
-// mergedPartBounds removes o's empty pre-merge windows and returns the sorted windows that the rest merge into. It
+// boundsAfterRetractions removes o's empty pre-merge windows and returns the sorted windows that the rest merge into. It
 // returns nil if o is unchanged, or if any resulting window would already have expired, since its output would be
 // dropped downstream.
-func (g *triggerOp) mergedPartBounds(o *openWindow) (spans []model.Window) {
+func (g *triggerOp) boundsAfterRetractions(o *openWindow) (spans []model.Window) {
 	if !o.needsResize() {
 		return nil
 	}
 	p := o.parts
-	if p.dropEmpty(g.windows.partAccs); !p.boundsExceedParts || len(p.list) == 0 {
+	if p.dropEmpty(g.windows.preMergeAccs); !p.boundsNeedShrinking || len(p.list) == 0 {
 		return nil
 	}
-	p.boundsExceedParts = false
+	p.boundsNeedShrinking = false
 	for i := range p.list {
 		w := p.list[i].window
 		if last := len(spans) - 1; last >= 0 && w.Start < spans[last].End {
@@ -189,7 +189,7 @@ func (g *triggerOp) mergedPartBounds(o *openWindow) (spans []model.Window) {
 	return spans
 }
 
-func (p *windowParts) dropEmpty(accs *partAccumulators) {
+func (p *preMergeWindows) dropEmpty(accs *preMergeAccumulators) {
 	empty := false
 	for _, w := range p.emptied {
 		i, _ := p.search(w)
@@ -199,8 +199,8 @@ func (p *windowParts) dropEmpty(accs *partAccumulators) {
 	if !empty {
 		return
 	}
-	p.boundsExceedParts = true
-	p.list = slices.DeleteFunc(p.list, func(q windowPart) bool {
+	p.boundsNeedShrinking = true
+	p.list = slices.DeleteFunc(p.list, func(q preMergeWindow) bool {
 		if q.netCount == 0 {
 			accs.release(q)
 		}
@@ -233,7 +233,7 @@ func (g *triggerOp) splitWindow(k backend.Entry, i int, spans []model.Window) (t
 			g.windows.insert(k, i+j, n.acc, span)
 		}
 		if len(spans) > 1 {
-			left = g.assignParts(n, left)
+			left = g.assignPreMergeWindows(n, left)
 		}
 		for _, s := range extra.emitted {
 			if containsWindow(span, s.meta.Window) {
@@ -251,14 +251,14 @@ func (g *triggerOp) splitWindow(k backend.Entry, i int, spans []model.Window) (t
 	return torn
 }
 
-// assignParts moves the leading pre-merge windows that lie within n's bounds, and their elements, to n. It returns the
+// assignPreMergeWindows moves the leading pre-merge windows that lie within n's bounds, and their elements, to n. It returns the
 // remaining pre-merge windows.
-func (g *triggerOp) assignParts(n *openWindow, from []windowPart) []windowPart {
+func (g *triggerOp) assignPreMergeWindows(n *openWindow, from []preMergeWindow) []preMergeWindow {
 	to := 0
 	n.newElements, n.netCount, n.hasAccumulator = 0, 0, true
 	g.accs.Start(n.acc)
 	for ; to < len(from) && containsWindow(n.window, from[to].window); to++ {
-		g.accs.Merge(n.acc, g.windows.partAccs.AccumulatorSlab, from[to].acc)
+		g.accs.Merge(n.acc, g.windows.preMergeAccs.AccumulatorSlab, from[to].acc)
 		n.netCount += from[to].netCount
 	}
 	n.newElements = n.netCount
@@ -291,17 +291,17 @@ func (g *triggerOp) resetWindow(o, was *openWindow, remembered []model.TriggerCe
 	}
 }
 
-// restoreParts reads the pre-merge windows of a saved window.
-func (g *triggerOp) restoreParts(src []byte, w *savedWindow, o *openWindow, read backend.ValueDecoder) (rest []byte, err error) {
-	accs := g.windows.partAccs
+// restorePreMergeWindows reads the pre-merge windows of a saved window.
+func (g *triggerOp) restorePreMergeWindows(src []byte, w *savedWindow, o *openWindow, read backend.ValueDecoder) (rest []byte, err error) {
+	accs := g.windows.preMergeAccs
 	if accs == nil && len(w.Parts) == 0 {
 		return src, nil
 	}
 	if accs == nil {
-		accs = &partAccumulators{AccumulatorSlab: g.accs.Like()} // windows can no longer split, but the saved data must still be consumed
+		accs = &preMergeAccumulators{AccumulatorSlab: g.accs.Like()} // windows can no longer split, but the saved data must still be consumed
 		accs.New(0)
 	}
-	p := new(windowParts)
+	p := new(preMergeWindows)
 	for i, s := range w.Parts {
 		n := accs.add(p, i, s.Window)
 		n.netCount, n.at = s.Net, s.At
@@ -309,9 +309,9 @@ func (g *triggerOp) restoreParts(src []byte, w *savedWindow, o *openWindow, read
 			return src, err
 		}
 	}
-	if g.windows.partAccs != nil {
-		p.boundsExceedParts = len(p.list) == 0
-		if o.parts = p; p.boundsExceedParts && w.Net != 0 { // the window was saved without pre-merge windows
+	if g.windows.preMergeAccs != nil {
+		p.boundsNeedShrinking = len(p.list) == 0
+		if o.parts = p; p.boundsNeedShrinking && w.Net != 0 { // the window was saved without pre-merge windows
 			o.parts = nil
 		}
 	}

@@ -112,7 +112,7 @@ func must(t testingT, err error) {
 }
 
 // contents returns a copy's values and the keys of its table.
-func contents(t testingT, c *Copy) map[string]string {
+func contents(t testingT, c *KeyGroupStore) map[string]string {
 	saved, err := c.RecoverValues()
 	must(t, err)
 	got := map[string]string{}
@@ -134,7 +134,7 @@ func TestCopyHasTheValuesOfItsChangelog(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		h := drawHistory(t)
 		options := Options{Groups: 2, FS: vfs.NewMem(), OnFailure: func(err error) { t.Error(err) }}
-		var c *Copy
+		var c *KeyGroupStore
 		// Each worker reads up to some offset. Meanwhile, the cluster may have deleted records.
 		for ends, begin := append(slices.Sorted(slices.Values(rapid.SliceOfN(rapid.IntRange(0, len(h.records)), 0, 3).Draw(t, "ends"))), len(h.records)), 0; len(ends) > 0; ends = ends[1:] {
 			d, err := Open(path, options)
@@ -164,7 +164,7 @@ func TestCopyHasTheValuesOfItsChangelog(t *testing.T) {
 	})
 }
 
-func openCopy(t *testing.T, o Options) (*Dir, *Copy) {
+func openCopy(t *testing.T, o Options) (*Dir, *KeyGroupStore) {
 	o.Groups = 1
 	if o.OnFailure == nil {
 		o.OnFailure = func(err error) { t.Error(err) }
@@ -177,7 +177,7 @@ func openCopy(t *testing.T, o Options) (*Dir, *Copy) {
 	return d, c
 }
 
-func put(c *Copy, step uint64, key, value string) error {
+func put(c *KeyGroupStore, step uint64, key, value string) error {
 	var e changelog.Entry
 	e.Append(tableName, putEntry(key, value))
 	return c.Append(int64(step), changelog.TransactionRecords(step, e)[0])
@@ -218,10 +218,10 @@ func TestUnneededCopyExpires(t *testing.T) {
 	d, c := openCopy(t, Options{})
 	must(t, put(c, 1, "key", "1"))
 	later := time.Now().Add(time.Hour)
-	if d.RemoveExpiredCopies(later, time.Minute, func(int) bool { return true }); d.ChangelogBytes(0) == 0 {
+	if d.RemoveExpiredStores(later, time.Minute, func(int) bool { return true }); d.ChangelogBytes(0) == 0 {
 		t.Error("a needed copy has expired")
 	}
-	if d.RemoveExpiredCopies(later.Add(time.Hour), time.Minute, func(int) bool { return false }); d.ChangelogBytes(0) > 0 || c.IsHeld() {
+	if d.RemoveExpiredStores(later.Add(time.Hour), time.Minute, func(int) bool { return false }); d.ChangelogBytes(0) > 0 || c.IsHeld() {
 		t.Error("an unneeded copy remains")
 	}
 }

@@ -16,14 +16,14 @@ import (
 // minSplitsToCompact is the minimum number of splits for which checkpoints use split ranges. Shorter lists stay human-readable.
 const minSplitsToCompact = 1000
 
-// A Fold is a split range: consecutive unread splits in their compact checkpoint encoding.
-type Fold struct {
+// A SplitRange is a split range: consecutive unread splits in their compact checkpoint encoding.
+type SplitRange struct {
 	folded []source.Split
 	// The range starts when remainingAtStart splits remain, and has n splits.
 	remainingAtStart, n int
 }
 
-func foldingSource(n *model.Node) (source.Folding, bool) {
+func asRangeEncodingSource(n *model.Node) (source.Folding, bool) {
 	spec := n.Spec.(engine.SourceSpec)
 	f, ok := source.As[source.Folding](spec.Reads())
 	return f, ok && !engine.ReadsSplitsConcurrently(spec)
@@ -32,14 +32,14 @@ func foldingSource(n *model.Node) (source.Folding, bool) {
 // CompactUnreadSplits precomputes the compact checkpoint form of the splits that [NewAssignerFromListing] has found. It
 // must be called before any task reads.
 func (d *Assigner) CompactUnreadSplits() error {
-	f, ok := foldingSource(d.source)
+	f, ok := asRangeEncodingSource(d.source)
 	left := len(d.unstarted)
 	if !ok || left < minSplitsToCompact {
 		return nil
 	}
 	err := engine.CallWithRecover(func() error {
 		for row := range slices.Chunk(d.unstarted, int(math.Sqrt(float64(left)))) {
-			d.folds = append(d.folds, Fold{f.Fold(row), left, len(row)})
+			d.splitRanges = append(d.splitRanges, SplitRange{f.Fold(row), left, len(row)})
 			left -= len(row)
 		}
 		return nil
@@ -50,10 +50,10 @@ func (d *Assigner) CompactUnreadSplits() error {
 	return nil
 }
 
-// ExpandCompactSplits expands the compactly encoded split ranges of a checkpoint into individual splits. It also returns
+// ExpandSplitRanges expands the compactly encoded split ranges of a checkpoint into individual splits. It also returns
 // the ranges, for [CheckpointedSplits].
-func ExpandCompactSplits(ctx context.Context, n *model.Node, saved []source.Split) (all []source.Split, folds []Fold, err error) {
-	f, ok := foldingSource(n)
+func ExpandSplitRanges(ctx context.Context, n *model.Node, saved []source.Split) (all []source.Split, folds []SplitRange, err error) {
+	f, ok := asRangeEncodingSource(n)
 	if !ok {
 		return saved, nil, nil
 	}
@@ -69,7 +69,7 @@ func ExpandCompactSplits(ctx context.Context, n *model.Node, saved []source.Spli
 			all = append(all, split)
 			continue
 		}
-		folds = append(folds, Fold{saved[i : i+1], -len(all), len(unfolded[i])})
+		folds = append(folds, SplitRange{saved[i : i+1], -len(all), len(unfolded[i])})
 		all = append(all, unfolded[i]...)
 	}
 	for i := range folds {
@@ -81,7 +81,7 @@ func ExpandCompactSplits(ctx context.Context, n *model.Node, saved []source.Spli
 // compactedUnreadSplits returns the unread splits in checkpoint form.
 func (d *Assigner) compactedUnreadSplits() (list []source.Split) {
 	left := d.unstarted
-	for _, f := range d.folds {
+	for _, f := range d.splitRanges {
 		if before := len(left) - f.remainingAtStart; before >= 0 {
 			list = append(append(list, left[:before]...), f.folded...)
 			left = left[before+f.n:]

@@ -11,38 +11,42 @@ import (
 // A large append-only value is saved in value chunks, so that appending an element neither reads nor rewrites it.
 //
 // A value chunk is immutable. Its key is the entry's key followed by a 4-byte sequence number starting at 0. The entry's
-// own value starts with the byte partsMarker and the value chunk count as a uvarint, followed by the data appended since the
+// own value starts with the byte chunkCountMarker and the value chunk count as a uvarint, followed by the data appended since the
 // last value chunk. Key encodings are prefix-free, so a key's chunks sort directly after it.
 
 const (
-	partsMarker     = 255 // not a valid schema version
-	partNumberBytes = 4
+	chunkCountMarker = 255 // not a valid schema version
+	chunkNumberBytes = 4
 )
 
-// evictedPartBytes is the size from which an evicted value is saved as a value chunk. It is lower for small budgets, so that
+// evictedValueChunkThreshold is the size from which an evicted value is saved as a value chunk. It is lower for small budgets, so that
 // simulations exercise this path.
-func (d *Store) evictedPartBytes() int { return int(max(8, min(512, d.spillConfig.Bytes/256))) }
+func (d *Store) evictedValueChunkThreshold() int {
+	return int(max(8, min(512, d.spillConfig.Bytes/256)))
+}
 
-// residentPartBytes is the size from which a value is saved as a value chunk even if it fits in memory, because every
+// residentValueChunkThreshold is the size from which a value is saved as a value chunk even if it fits in memory, because every
 // checkpoint would otherwise rewrite it.
-func (d *Store) residentPartBytes() int { return int(max(16, min(256<<10, d.spillConfig.Bytes/64))) }
+func (d *Store) residentValueChunkThreshold() int {
+	return int(max(16, min(256<<10, d.spillConfig.Bytes/64)))
+}
 
-// immediatePartBytes is the size from which a value is saved as a value chunk without waiting for a checkpoint. Value
+// immediateValueChunkThreshold is the size from which a value is saved as a value chunk without waiting for a checkpoint. Value
 // chunks must stay small, because the spill store copies a value several times on each write and read.
-func (d *Store) immediatePartBytes() int { return 16 * d.residentPartBytes() }
+func (d *Store) immediateValueChunkThreshold() int { return 16 * d.residentValueChunkThreshold() }
 
-// appendPartCount appends the value chunk count header of an entry's value, if it has chunks.
-func appendPartCount(dst []byte, n uint32) []byte {
+// appendChunkCount appends the value chunk count header of an entry's value, if it has chunks.
+func appendChunkCount(dst []byte, n uint32) []byte {
 	if n == 0 {
 		return dst
 	}
-	return binary.AppendUvarint(append(dst, partsMarker), uint64(n))
+	return binary.AppendUvarint(append(dst, chunkCountMarker), uint64(n))
 }
 
-// cutPartCount decodes the header written by appendPartCount. A malformed value is returned unchanged, for the codec to
+// cutChunkCount decodes the header written by appendChunkCount. A malformed value is returned unchanged, for the codec to
 // reject.
-func cutPartCount(value []byte) (rest []byte, n uint32) {
-	if len(value) > 0 && value[0] == partsMarker {
+func cutChunkCount(value []byte) (rest []byte, n uint32) {
+	if len(value) > 0 && value[0] == chunkCountMarker {
 		if n, size := binary.Uvarint(value[1:]); size > 0 {
 			return value[1+size:], uint32(n)
 		}
@@ -50,33 +54,35 @@ func cutPartCount(value []byte) (rest []byte, n uint32) {
 	return value, 0
 }
 
-// isPartKey reports whether key identifies value chunk n of the entry whose key is entryKey.
-func isPartKey(key, entryKey []byte, n uint32) bool {
+// isChunkKey reports whether key identifies value chunk n of the entry whose key is entryKey.
+func isChunkKey(key, entryKey []byte, n uint32) bool {
 	number, ok := bytes.CutPrefix(key, entryKey)
-	return ok && len(number) == partNumberBytes && binary.BigEndian.Uint32(number) == n
+	return ok && len(number) == chunkNumberBytes && binary.BigEndian.Uint32(number) == n
 }
 
-// appendValueWithoutParts appends the saved value of an entry, without its value chunks.
-func (t *Table) appendValueWithoutParts(dst []byte, i Entry) ([]byte, error) {
-	if t.hasPartsOrChunks() {
-		if dst = append(appendPartCount(dst, t.parts[i]), t.chunksOf(i)...); t.owner.hasListValues() && t.owner.kind.Len(t.Values, i) == 0 {
+// appendValueWithoutValueChunks appends the saved value of an entry, without its value chunks.
+func (t *Table) appendValueWithoutValueChunks(dst []byte, i Entry) ([]byte, error) {
+	if t.hasValueOrInlineChunks() {
+		if dst = append(appendChunkCount(dst, t.valueChunkCounts[i]), t.inlineChunksOf(i)...); t.owner.hasListValues() && t.owner.kind.Len(t.Values, i) == 0 {
 			return dst, nil
 		}
 	}
 	return t.state.codec.Append(dst, t.Values, i)
 }
 
-// hasPartsOrChunks reports whether some entries may have value chunks or inline chunks.
-func (t *Table) hasPartsOrChunks() bool { return t.parts != nil || t.owner != nil && t.chunks != nil }
+// hasValueOrInlineChunks reports whether some entries may have value chunks or inline chunks.
+func (t *Table) hasValueOrInlineChunks() bool {
+	return t.valueChunkCounts != nil || t.owner != nil && t.inlineChunks != nil
+}
 
-func (t *Table) setParts(i Entry, n uint32) {
+func (t *Table) setValueChunkCount(i Entry, n uint32) {
 	if n == 0 {
 		return
 	}
-	if t.parts == nil {
-		t.parts = map[Entry]uint32{}
+	if t.valueChunkCounts == nil {
+		t.valueChunkCounts = map[Entry]uint32{}
 	}
-	t.parts[i] = n
+	t.valueChunkCounts[i] = n
 }
 
 // spillEntry adds an entry to the pending spill writes and returns the size of its value. An append-only value that
@@ -86,18 +92,18 @@ func (t *Table) spillEntry(i Entry, least int) (size int64) {
 	if t.write(i, to); t.state.err != nil {
 		return 0
 	}
-	t.marks[i], t.saved = savedMark, true
+	t.entryEpochs[i], t.saved = entrySavedBit, true
 	put := &to.puts[len(to.puts)-1]
-	value, n := cutPartCount(to.at(put.value))
+	value, n := cutChunkCount(to.at(put.value))
 	if t.owner.kind.Appends && len(value) >= least {
 		start := len(to.bytes)
 		to.bytes = binary.BigEndian.AppendUint32(append(to.bytes, to.at(put.key)...), n)
 		put.key, put.value.start = byteSpan{start, len(to.bytes)}, put.value.end-len(value)
-		t.setParts(i, n+1)
+		t.setValueChunkCount(i, n+1)
 		t.Values.(AccumulatorSlab).Start(i)
 		if to.requireFormat(cellsFormat); t.owner.hasListValues() { // defer writing the entry, because many more value chunks may follow
 			to.requireFormat(listsFormat)
-			t.clearChunks(i)
+			t.clearInlineChunks(i)
 			t.MarkDirty(i)
 		} else {
 			t.write(i, to)
@@ -115,30 +121,30 @@ type largeEntry struct {
 // recordSavedEntry is called right after a checkpoint has written an entry to the changes c. If the entry's value is
 // large, it is scheduled to be stored separately, as a value chunk.
 func (p *spillableWindows) recordSavedEntry(t *Table, i Entry, c *Changes) {
-	if v := c.puts[len(c.puts)-1].value; p.kind.Appends && v.end-v.start >= min(p.state.residentPartBytes(), cmp.Or(p.state.spillConfig.MaxRewriteBytes, math.MaxInt)) {
+	if v := c.puts[len(c.puts)-1].value; p.kind.Appends && v.end-v.start >= min(p.state.residentValueChunkThreshold(), cmp.Or(p.state.spillConfig.MaxRewriteBytes, math.MaxInt)) {
 		p.large = append(p.large, largeEntry{t, i})
 	}
 }
 
 // recordSampledSize records the sampled size of an entry. It schedules the next sample before values can grow by
-// immediatePartBytes at the current rate.
+// immediateValueChunkThreshold at the current rate.
 func (p *spillableWindows) recordSampledSize(t *Table, i Entry, size int) {
 	if !p.kind.Appends {
 		return
 	}
 	d, m := p.state.Store, &p.sizeEstimator
-	m.untilSample = min(m.untilSample, int64(float64(d.immediatePartBytes())/max(1, m.growth)))
-	if size >= d.immediatePartBytes() {
+	m.untilSample = min(m.untilSample, int64(float64(d.immediateValueChunkThreshold())/max(1, m.growth)))
+	if size >= d.immediateValueChunkThreshold() {
 		p.large, p.hasOversizedEntry = append(p.large, largeEntry{t, i}), true
 	}
 }
 
-// ScheduleAppendedDataAsParts makes the next eviction save newly appended data as value chunks, for values that already
+// ScheduleAppendedDataAsValueChunks makes the next eviction save newly appended data as value chunks, for values that already
 // have chunks. It reports whether there is such data. Calling it before a checkpoint avoids writing that data twice.
-func (d *Store) ScheduleAppendedDataAsParts() (scheduled bool) {
+func (d *Store) ScheduleAppendedDataAsValueChunks() (scheduled bool) {
 	d.budget.forEachEvictableTable(func(t *Table) {
-		for k := 0; t.parts != nil && k < len(t.changed); k++ {
-			if i := t.changed[k]; t.parts[i] > 0 && t.marks[i]&^savedMark != 0 {
+		for k := 0; t.valueChunkCounts != nil && k < len(t.changed); k++ {
+			if i := t.changed[k]; t.valueChunkCounts[i] > 0 && t.entryEpochs[i]&^entrySavedBit != 0 {
 				t.owner.large, scheduled = append(t.owner.large, largeEntry{t, i}), true
 			}
 		}
@@ -155,7 +161,7 @@ func (p *spillableWindows) flushLargeEntries() bool {
 	d := p.state.Store
 	for _, e := range p.large {
 		if t := e.table; t.owner != nil && int(e.i) < t.Len() {
-			if size := t.spillEntry(e.i, d.evictedPartBytes()); size >= int64(d.evictedPartBytes()) {
+			if size := t.spillEntry(e.i, d.evictedValueChunkThreshold()); size >= int64(d.evictedValueChunkThreshold()) {
 				t.accountBytes(-size)
 			}
 			if len(d.next.full) > 0 {
@@ -224,23 +230,23 @@ func (j *valueMerger) mergeEntry(t *Table, i Entry) {
 	into.Merge(j.i, t.Values.(AccumulatorSlab), i)
 }
 
-func (j *valueMerger) missingPartError(part, total uint32) error {
+func (j *valueMerger) missingChunkError(part, total uint32) error {
 	return fmt.Errorf("reading %s of key %s: value chunk %d of %d is missing", j.state.name, j.keyText(), part+1, total)
 }
 
-// A partsLoadState is the state of an entry with value chunks that is being loaded into non-spillable windows.
-type partsLoadState struct {
+// A chunkedValueLoad is the state of an entry with value chunks that is being loaded into non-spillable windows.
+type chunkedValueLoad struct {
 	valueMerger
-	key, value  []byte // the entry's own key and value
-	next, parts uint32
+	key, value       []byte // the entry's own key and value
+	next, chunkCount uint32
 }
 
-// loadPart merges the next value chunk. After the last chunk, the entry is marked dirty, so that the next checkpoint
+// loadValueChunk merges the next value chunk. After the last chunk, the entry is marked dirty, so that the next checkpoint
 // saves it as a single value.
-func (ws *Windows) loadPart(key, value []byte) error {
-	j, d := ws.partsLoad, ws.state.Store
-	if !isPartKey(key, j.key, j.next) {
-		return j.missingPartError(j.next, j.parts)
+func (ws *Windows) loadValueChunk(key, value []byte) error {
+	j, d := ws.chunkedLoad, ws.state.Store
+	if !isChunkKey(key, j.key, j.next) {
+		return j.missingChunkError(j.next, j.chunkCount)
 	}
 	if d.sourceKeyGroups == 0 { // a conversion writes to a new store, so there is nothing to delete
 		start := d.next.beginKey()
@@ -248,10 +254,10 @@ func (ws *Windows) loadPart(key, value []byte) error {
 		d.next.deletes = append(d.next.deletes, byteSpan{start, len(d.next.bytes)})
 	}
 	err := j.mergeStoredValue(value)
-	if j.next++; j.next < j.parts || err != nil {
+	if j.next++; j.next < j.chunkCount || err != nil {
 		return err
 	}
-	ws.partsLoad = nil
+	ws.chunkedLoad = nil
 	if j.into.MarkDirty(j.i); len(j.value) == 0 {
 		return nil
 	}

@@ -31,11 +31,11 @@ func (p changelogPosition) changelogBytes() int64 { return int64(p.SnapshotBytes
 // A SnapshotOpener opens a snapshot in the object store, and passes its contents to the read callback.
 type SnapshotOpener func(ref changelog.SnapshotRef, read func(io.Reader) error) error
 
-// A Copy is an exclusive lease on the local store of a key group. The lease ends when another caller acquires it or the
+// A KeyGroupStore is an exclusive lease on the local store of a key group. The lease ends when another caller acquires it or the
 // database fails; its methods then return [ErrLost]. One goroutine at a time may use it.
-type Copy struct {
+type KeyGroupStore struct {
 	db      *database
-	slot    *keyGroupLease
+	lease   *keyGroupLease
 	group   int
 	open    SnapshotOpener
 	revoked atomic.Bool
@@ -43,10 +43,10 @@ type Copy struct {
 	position changelogPosition
 	step     changelog.EntryAssembler
 	err      error // the error with which Append failed
-	// gap is the error that left the local store incomplete, or nil. An incomplete store has no saved changelog position,
+	// incompleteErr is the error that left the local store incomplete, or nil. An incomplete store has no saved changelog position,
 	// and waits for a snapshot.
-	gap     error
-	loading *snapshotLoadProgress // nil unless the store is incomplete and is loading a snapshot
+	incompleteErr error
+	loading       *snapshotLoadProgress // nil unless the store is incomplete and is loading a snapshot
 }
 
 // A snapshotLoadProgress tracks the loading of a snapshot into a local store that has missed changelog records.
@@ -57,14 +57,14 @@ type snapshotLoadProgress struct {
 }
 
 // Acquire acquires the lease on a key group's local store, and revokes any previous one.
-func (d *Dir) Acquire(group int, open SnapshotOpener) (*Copy, error) {
+func (d *Dir) Acquire(group int, open SnapshotOpener) (*KeyGroupStore, error) {
 	slot := &d.groups[group]
 	slot.mu.Lock()
 	defer slot.mu.Unlock()
 	return d.acquireLocked(group, open)
 }
 
-func (d *Dir) acquireLocked(group int, open SnapshotOpener) (*Copy, error) {
+func (d *Dir) acquireLocked(group int, open SnapshotOpener) (*KeyGroupStore, error) {
 	slot := &d.groups[group]
 	if slot.holder != nil {
 		slot.holder.revoked.Store(true)
@@ -74,7 +74,7 @@ func (d *Dir) acquireLocked(group int, open SnapshotOpener) (*Copy, error) {
 		return nil, err
 	}
 	defer db.release()
-	c := &Copy{db: db, slot: slot, group: group, open: open}
+	c := &KeyGroupStore{db: db, lease: slot, group: group, open: open}
 	if c.position, err = readPosition(db, group); err == nil && c.position.Next == 0 && c.hasKeys() {
 		err = c.clear() // an earlier holder was reading a snapshot
 	}
@@ -85,14 +85,14 @@ func (d *Dir) acquireLocked(group int, open SnapshotOpener) (*Copy, error) {
 	return c, nil
 }
 
-func (c *Copy) hasKeys() bool {
+func (c *KeyGroupStore) hasKeys() bool {
 	all := c.db.iterate(c.db.DB, databaseKey(c.group, positionKind, ""), databaseKey(c.group, endKind, ""), 0)
 	defer all.Close()
 	return all.Next()
 }
 
 // withDatabase calls f while the database is open, if the lease is held.
-func (c *Copy) withDatabase(f func() error) error {
+func (c *KeyGroupStore) withDatabase(f func() error) error {
 	if c.revoked.Load() || !c.db.acquire() {
 		return ErrLost
 	}
@@ -101,10 +101,10 @@ func (c *Copy) withDatabase(f func() error) error {
 }
 
 // IsHeld reports whether c still holds the lease.
-func (c *Copy) IsHeld() bool { return c.withDatabase(func() error { return nil }) == nil }
+func (c *KeyGroupStore) IsHeld() bool { return c.withDatabase(func() error { return nil }) == nil }
 
 // write applies the changes that f makes, atomically.
-func (c *Copy) write(f func(b *pebble.Batch) error) error {
+func (c *KeyGroupStore) write(f func(b *pebble.Batch) error) error {
 	return c.withDatabase(func() error {
 		c.db.writeSlots <- struct{}{}
 		defer func() { <-c.db.writeSlots }()
@@ -113,8 +113,8 @@ func (c *Copy) write(f func(b *pebble.Batch) error) error {
 		if err := f(b); err != nil {
 			return err
 		}
-		c.slot.mu.Lock()
-		defer c.slot.mu.Unlock()
+		c.lease.mu.Lock()
+		defer c.lease.mu.Unlock()
 		if c.revoked.Load() {
 			return ErrLost
 		}
@@ -123,24 +123,24 @@ func (c *Copy) write(f func(b *pebble.Batch) error) error {
 }
 
 // Clear removes all values, and ends the lease.
-func (c *Copy) Clear() {
+func (c *KeyGroupStore) Clear() {
 	_ = c.write(c.deleteAll) // after an error, the values belong to another holder or are discarded anyway
 	c.revoked.Store(true)
 }
 
 // clear removes all values. The caller holds the lock of the keyGroupLease.
-func (c *Copy) clear() error {
+func (c *KeyGroupStore) clear() error {
 	return c.db.failOnError(c.db.DeleteRange(databaseKey(c.group, positionKind, ""), databaseKey(c.group, endKind, ""), pebble.NoSync))
 }
 
-func (c *Copy) deleteAll(b *pebble.Batch) error {
+func (c *KeyGroupStore) deleteAll(b *pebble.Batch) error {
 	c.position.Pieces = nil
 	return b.DeleteRange(databaseKey(c.group, positionKind, ""), databaseKey(c.group, endKind, ""), nil)
 }
 
 // DiskBytes estimates the disk space of the local store, which is compressed and includes some overwritten values. It returns 0
 // after an error.
-func (c *Copy) DiskBytes() int64 {
+func (c *KeyGroupStore) DiskBytes() int64 {
 	var n uint64
 	_ = c.withDatabase(func() (err error) {
 		n, err = c.db.EstimateDiskUsage(databaseKey(c.group, positionKind, ""), databaseKey(c.group, endKind, ""))
@@ -150,15 +150,17 @@ func (c *Copy) DiskBytes() int64 {
 }
 
 // Next returns the offset of the next record that the local store needs.
-func (c *Copy) Next() int64 { return c.position.Next }
+func (c *KeyGroupStore) Next() int64 { return c.position.Next }
 
 // Progress returns the local store's position in the changelog. The error is the reason why the records so far are not enough to
 // build the values.
-func (c *Copy) Progress() (changelog.Progress, error) { return c.position.Progress, c.gap }
+func (c *KeyGroupStore) Progress() (changelog.Progress, error) {
+	return c.position.Progress, c.incompleteErr
+}
 
 // Append applies a committed record. It must follow the last one, unless the cluster has deleted those in between.
 // After an error, the local store accepts no more records.
-func (c *Copy) Append(offset int64, r changelog.Record) error {
+func (c *KeyGroupStore) Append(offset int64, r changelog.Record) error {
 	if c.err != nil || offset < c.position.Next {
 		return c.err
 	}
@@ -176,7 +178,7 @@ func (c *Copy) Append(offset int64, r changelog.Record) error {
 	return c.err
 }
 
-func (c *Copy) appendTransactionRecord(offset int64, h changelog.Header, value []byte) error {
+func (c *KeyGroupStore) appendTransactionRecord(offset int64, h changelog.Header, value []byte) error {
 	e, whole := changelog.Entry(value), true
 	if h.Of > 1 { // the assembler copies the value
 		e, whole = c.step.Add(h, value)
@@ -189,7 +191,7 @@ func (c *Copy) appendTransactionRecord(offset int64, h changelog.Header, value [
 	switch l := c.loading; {
 	case h.Step <= p.Step:
 		return changelog.DuplicateTransactionError(h.Step)
-	case c.gap == nil && h.Step == p.Step+1:
+	case c.incompleteErr == nil && h.Step == p.Step+1:
 		p.Step, p.Since = h.Step, p.Since+len(e)
 		return c.write(func(b *pebble.Batch) error {
 			if _, err := c.apply(b, e, true); err != nil {
@@ -201,32 +203,32 @@ func (c *Copy) appendTransactionRecord(offset int64, h changelog.Header, value [
 		l.lastStep = h.Step
 		return c.write(func(b *pebble.Batch) error { return b.Set(c.pendingTransactionKey(h.Step), e, nil) })
 	}
-	c.recordGap()
+	c.recordChangelogGap()
 	return nil
 }
 
-func (c *Copy) recordGap() {
-	if c.loading = nil; c.gap == nil {
-		c.gap = changelog.MissingTransactionError(c.position.Step + 1)
+func (c *KeyGroupStore) recordChangelogGap() {
+	if c.loading = nil; c.incompleteErr == nil {
+		c.incompleteErr = changelog.MissingTransactionError(c.position.Step + 1)
 	}
 }
 
-func (c *Copy) pendingTransactionKey(step uint64) []byte {
-	return binary.BigEndian.AppendUint64(databaseKey(c.group, stepKind, ""), step)
+func (c *KeyGroupStore) pendingTransactionKey(step uint64) []byte {
+	return binary.BigEndian.AppendUint64(databaseKey(c.group, pendingTransactionKind, ""), step)
 }
 
-func (c *Copy) savePosition(b *pebble.Batch) error {
+func (c *KeyGroupStore) savePosition(b *pebble.Batch) error {
 	encoded, _ := json.Marshal(c.position) // cannot fail
 	return b.Set(databaseKey(c.group, positionKind, ""), encoded, nil)
 }
 
 // appendSnapshotRecord applies a snapshot record. It reads the contents only if the local store has missed changelog records.
-func (c *Copy) appendSnapshotRecord(offset int64, h changelog.Header, r changelog.Record) error {
+func (c *KeyGroupStore) appendSnapshotRecord(offset int64, h changelog.Header, r changelog.Record) error {
 	p := &c.position
 	if p.Next = offset + 1; h.Part == 0 { // an earlier snapshot may have been abandoned
 		p.Pending = changelog.Progress{SnapshotStep: h.Step, Begin: offset}
-		if h.Step > p.Step || h.Step == p.SnapshotStep || c.gap != nil { // an interrupted import repeats its snapshots
-			c.recordGap()
+		if h.Step > p.Step || h.Step == p.SnapshotStep || c.incompleteErr != nil { // an interrupted import repeats its snapshots
+			c.recordChangelogGap()
 			c.loading = &snapshotLoadProgress{lastStep: h.Step}
 			if err := c.write(c.deleteAll); err != nil {
 				return err
@@ -238,8 +240,8 @@ func (c *Copy) appendSnapshotRecord(offset int64, h changelog.Header, r changelo
 		p.Pending.SnapshotBytes = ref.Size
 	}
 	last := h.Part+1 == h.Of && h.Step == p.Pending.SnapshotStep
-	if c.gap != nil {
-		if err := c.loadSnapshotPart(h, r.Value, ref, last); err != nil || c.gap != nil {
+	if c.incompleteErr != nil {
+		if err := c.loadSnapshotRecord(h, r.Value, ref, last); err != nil || c.incompleteErr != nil {
 			return err
 		}
 	}
@@ -254,9 +256,9 @@ func (c *Copy) appendSnapshotRecord(offset int64, h changelog.Header, r changelo
 	return c.withDatabase(func() error { _, err := c.db.AsyncFlush(); return c.db.failOnError(err) })
 }
 
-// loadSnapshotPart applies a record of the snapshot that is being loaded. After the last record, the local store is
+// loadSnapshotRecord applies a record of the snapshot that is being loaded. After the last record, the local store is
 // complete again.
-func (c *Copy) loadSnapshotPart(h changelog.Header, value []byte, ref *changelog.SnapshotRef, last bool) error {
+func (c *KeyGroupStore) loadSnapshotRecord(h changelog.Header, value []byte, ref *changelog.SnapshotRef, last bool) error {
 	l := c.loading
 	if l == nil || h.Step != c.position.Pending.SnapshotStep || h.Part != l.nextPart {
 		c.loading = nil
@@ -267,7 +269,7 @@ func (c *Copy) loadSnapshotPart(h changelog.Header, value []byte, ref *changelog
 			return err
 		}
 	} else if err := c.open(*ref, func(r io.Reader) error { _, err := io.Copy(snapshotWriter{c}, r); return err }); err != nil {
-		if c.gap, c.loading = err, nil; c.IsHeld() {
+		if c.incompleteErr, c.loading = err, nil; c.IsHeld() {
 			return nil // a later snapshot may have replaced the object
 		}
 		return ErrLost
@@ -289,12 +291,12 @@ func (c *Copy) loadSnapshotPart(h changelog.Header, value []byte, ref *changelog
 			return err
 		}
 	}
-	c.position.Step, c.gap, c.loading = l.lastStep, nil, nil
+	c.position.Step, c.incompleteErr, c.loading = l.lastStep, nil, nil
 	return nil
 }
 
 // A snapshotWriter applies the changes of the snapshot that is being loaded, as soon as each is complete.
-type snapshotWriter struct{ *Copy }
+type snapshotWriter struct{ *KeyGroupStore }
 
 func (w snapshotWriter) Write(p []byte) (int, error) {
 	l := w.loading
@@ -309,7 +311,7 @@ func (w snapshotWriter) Write(p []byte) (int, error) {
 }
 
 // apply adds the changes in e to b. Unless whole is set, e may end with an incomplete change, which is returned.
-func (c *Copy) apply(b *pebble.Batch, e changelog.Entry, whole bool) (rest changelog.Entry, err error) {
+func (c *KeyGroupStore) apply(b *pebble.Batch, e changelog.Entry, whole bool) (rest changelog.Entry, err error) {
 	return e.VisitChanges(whole, func(name string, value []byte, appends bool) error {
 		key, pieces := databaseKey(c.group, valueKind, name), c.position.Pieces[name]
 		if changelog.IsTaskStateLog(name) {
@@ -329,12 +331,12 @@ func (c *Copy) apply(b *pebble.Batch, e changelog.Entry, whole bool) (rest chang
 			if c.position.Pieces == nil {
 				c.position.Pieces = map[string]uint64{}
 			}
-			start, _ := keyRangeOfName(c.group, pieceKind, name)
+			start, _ := keyRangeOfName(c.group, appendedChunkKind, name)
 			c.position.Pieces[name]++
 			return b.Set(binary.BigEndian.AppendUint64(start, pieces), value, nil)
 		}
 		if delete(c.position.Pieces, name); pieces > 0 {
-			start, end := keyRangeOfName(c.group, pieceKind, name)
+			start, end := keyRangeOfName(c.group, appendedChunkKind, name)
 			_ = b.DeleteRange(start, end, nil)
 		}
 		if len(value) == 0 {
@@ -344,11 +346,11 @@ func (c *Copy) apply(b *pebble.Batch, e changelog.Entry, whole bool) (rest chang
 	})
 }
 
-// RecoverValues returns the local store's values. The value of a table is present but empty; see [Copy.Table].
-func (c *Copy) RecoverValues() (changelog.RecoveredState, error) {
+// RecoverValues returns the local store's values. The value of a table is present but empty; see [KeyGroupStore.Table].
+func (c *KeyGroupStore) RecoverValues() (changelog.RecoveredState, error) {
 	s := changelog.RecoveredState{Progress: c.position.Progress, Values: changelog.Values{}}
-	if c.gap != nil {
-		return s, c.gap
+	if c.incompleteErr != nil {
+		return s, c.incompleteErr
 	}
 	return s, c.withDatabase(func() error {
 		prefix := databaseKey(c.group, valueKind, "")
@@ -364,7 +366,7 @@ func (c *Copy) RecoverValues() (changelog.RecoveredState, error) {
 			return err
 		}
 		for name := range c.position.Pieces {
-			start, end := keyRangeOfName(c.group, pieceKind, name)
+			start, end := keyRangeOfName(c.group, appendedChunkKind, name)
 			pieces := c.db.iterate(c.db.DB, start, end, 0)
 			for pieces.Next() {
 				s.Values[name] = append(s.Values[name], slices.Clone(pieces.Value()))

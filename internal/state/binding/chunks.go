@@ -19,12 +19,12 @@ type Span struct{ From, To int64 }
 // AllPositions is the span of all positions.
 var AllPositions = Span{math.MinInt64, math.MaxInt64}
 
-// A Piece is a request to encode one chunk of a cell state: the first values in Span. Encoding advances From past those
+// A ChunkRequest is a request to encode one chunk of a cell state: the first values in Span. Encoding advances From past those
 // values, or sets From to To if no values remain.
-type Piece struct {
+type ChunkRequest struct {
 	Span
 	// MaxValues is the approximate maximum number of values in the chunk. If it is 0, only the size is requested
-	// ([Piece.ReportSizeIfRequested]).
+	// ([ChunkRequest.ReportSizeIfRequested]).
 	MaxValues int
 	// Count is the number of values that were written to the chunk.
 	Count int
@@ -32,7 +32,7 @@ type Piece struct {
 
 // ReportSizeIfRequested reports whether p requests only the cell state's size. If so, it stores the value count and the
 // end position in p.
-func (p *Piece) ReportSizeIfRequested(values int, end int64) bool {
+func (p *ChunkRequest) ReportSizeIfRequested(values int, end int64) bool {
 	if p.MaxValues == 0 {
 		p.Count, p.To = values, end
 	}
@@ -40,7 +40,7 @@ func (p *Piece) ReportSizeIfRequested(values int, end int64) bool {
 }
 
 // NextIndexRange returns the indexes of the values in the next chunk, given n positions in total, and advances From.
-func (p *Piece) NextIndexRange(n int) (from, to int) {
+func (p *ChunkRequest) NextIndexRange(n int) (from, to int) {
 	end := int(max(0, min(p.To, int64(n))))
 	from = int(max(0, min(p.From, int64(end))))
 	to = min(end, from+p.MaxValues)
@@ -50,17 +50,17 @@ func (p *Piece) NextIndexRange(n int) (from, to int) {
 	return from, to
 }
 
-// SupportsPieces reports whether the cell's state can be saved in chunks.
-func (s *Spec) SupportsPieces() bool { return s.Kind != KindValue && s.Kind != KindCombining }
+// SupportsChunks reports whether the cell's state can be saved in chunks.
+func (s *Spec) SupportsChunks() bool { return s.Kind != KindValue && s.Kind != KindCombining }
 
-// AppendPiece appends the encoding of a chunk of a cell state to dst.
-func (s *Spec) AppendPiece(dst []byte, slot Slot, p *Piece) ([]byte, error) {
-	return s.Slots.AppendSlot(dst, slot, p)
+// AppendChunk appends the encoding of a chunk of a cell state to dst.
+func (s *Spec) AppendChunk(dst []byte, slot CellState, p *ChunkRequest) ([]byte, error) {
+	return s.Slots.AppendEncodedState(dst, slot, p)
 }
 
-// DecodePiece decodes one chunk into an existing cell state. A Bag appends the chunk's values. Other kinds of cells
+// DecodeChunk decodes one chunk into an existing cell state. A Bag appends the chunk's values. Other kinds of cells
 // overwrite the values in the range that the chunk covers.
-func (s *Spec) DecodePiece(src []byte, slot Slot) (rest []byte, err error) {
+func (s *Spec) DecodeChunk(src []byte, slot CellState) (rest []byte, err error) {
 	return s.decode(src, slot, true)
 }
 
@@ -132,9 +132,9 @@ func (l *ChangeLog) DrainSpans(end int64) []Span {
 	return spans
 }
 
-// Watch makes the state cells record their changes in logs, which is indexed like [Layout.Specs]. A nil slice disables
+// TrackChanges makes the state cells record their changes in logs, which is indexed like [Layout.Specs]. A nil slice disables
 // change tracking.
-func (f *Frame) Watch(logs []ChangeLog) { f.logs = logs }
+func (f *Frame) TrackChanges(logs []ChangeLog) { f.logs = logs }
 
 // CurrentChangeLog returns the change log of the cell d in the current call, or nil.
 func (d *Declaration) CurrentChangeLog(f *Frame) *ChangeLog {

@@ -1,0 +1,74 @@
+package backend
+
+import "bytes"
+
+// A spilled list that is reloaded only to append an element is not decoded. Its entry keeps the encoded bytes and
+// starts an empty list. One stored value may therefore consist of several concatenated list encodings, oldest first.
+// These are called inline chunks, to distinguish them from value chunks, which have their own stored keys. Inline
+// chunks are decoded when the list is read.
+
+// inlineChunkListCodec is the codec for lists that may consist of several inline chunks.
+type inlineChunkListCodec struct {
+	ValueCodec
+	scratch AccumulatorSlab
+}
+
+// Decode decodes and merges all inline chunks in src.
+func (c *inlineChunkListCodec) Decode(src []byte, values Values, i Entry) (rest []byte, err error) {
+	if rest, err = c.ValueCodec.Decode(src, values, i); len(rest) == 0 || err != nil {
+		return rest, err
+	}
+	c.scratch.New(0)
+	for len(rest) > 0 && err == nil {
+		if rest, err = c.ValueCodec.Decode(rest, c.scratch, 0); err == nil {
+			values.(AccumulatorSlab).Merge(i, c.scratch, 0)
+		}
+	}
+	c.scratch.Free(0)
+	return rest, err
+}
+
+// minInlineChunkBytes is the size from which a reloaded list stays encoded, as an inline chunk. The size is lower for small
+// memory budgets, so that simulations exercise this path.
+func (d *Store) minInlineChunkBytes() int { return min(24, d.evictedValueChunkThreshold()/2) }
+
+// inlineChunksOf returns the undecoded inline chunks that precede an entry's in-memory list.
+func (t *Table) inlineChunksOf(i Entry) []byte {
+	if int(i) < len(t.inlineChunks) {
+		return t.inlineChunks[i]
+	}
+	return nil
+}
+
+// attachInlineChunks attaches a stored value to a new entry without decoding it.
+func (t *Table) attachInlineChunks(i Entry, value []byte) {
+	if missing := int(i) + 1 - len(t.inlineChunks); missing > 0 {
+		t.inlineChunks = append(t.inlineChunks, make([][]byte, missing)...)
+	}
+	t.inlineChunks[i] = bytes.Clone(value)
+	t.Values.(AccumulatorSlab).Start(i)
+	t.state.next.requireFormat(listsFormat)
+}
+
+func (t *Table) clearInlineChunks(i Entry) {
+	if int(i) < len(t.inlineChunks) {
+		t.inlineChunks[i] = nil
+	}
+}
+
+// decodeInlineChunks merges an entry's inline chunks into its in-memory list. This does not make the entry dirty.
+func (t *Table) decodeInlineChunks(i Entry) error {
+	own, all := t.Values.(AccumulatorSlab), t.owner.scratchTable.Values.(AccumulatorSlab)
+	all.New(0)
+	if err := t.wrapReadError(i, checkConsumed(t.state.codec.Decode(t.inlineChunks[i], all, 0))); err != nil {
+		return err
+	}
+	if t.owner.kind.Len(own, i) > 0 {
+		all.Merge(0, own, i)
+	}
+	own.Start(i)
+	own.Merge(i, all, 0)
+	all.Free(0)
+	t.inlineChunks[i] = nil
+	return nil
+}

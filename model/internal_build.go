@@ -282,8 +282,8 @@ func GiveLate[T any](p *Pipeline, late []Option, dropped func() PCollection[Late
 	return err == nil
 }
 
-// unboundLateOutputs returns the unbound LateData in late, and an error for those that are already bound or not for
-// elements of type t.
+// unboundLateOutputs returns the LateData options that are not yet attached to a transform. It returns an error if one is
+// already attached, or if its element type is not t.
 func unboundLateOutputs(late []Option, t reflect.Type) (to []lateOutput, err error) {
 	var d Definition
 	for _, o := range late {

@@ -42,7 +42,7 @@ func (tree *TriggerTree) addSubtree(t Trigger) int {
 	return i
 }
 
-// Size returns the number of cells that each key and window needs.
+// Size returns the number of trigger nodes, each of which has state per key and window.
 func (tree *TriggerTree) Size() int { return len(tree.nodes) }
 
 // Root returns the context of the whole tree for one window. Cells must have length Size. The triggers write the

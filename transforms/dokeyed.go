@@ -109,7 +109,7 @@ type keyedFunc[K comparable, V, U any] struct {
 func (f keyedFunc[K, V, U]) Cells() []state.Cell { return f.cells }
 
 // plain is a marker method that distinguishes keyedFunc from a user-defined KeyedDoFn.
-func (f keyedFunc[K, V, U]) plain() {}
+func (f keyedFunc[K, V, U]) wrapsPlainFunction() {}
 
 func (f keyedFunc[K, V, U]) Process(ctx context.Context, e *Keyed[K, V], out Output[U]) error {
 	return f.fn(ctx, e, out)

@@ -54,7 +54,7 @@ func checkDoFn(c model.Input, fn interface{ Cells() []state.Cell }, types keyedD
 
 // bindCells returns the layout of the cells of fn.
 func bindCells(fn any, cells []state.Cell) (*binding.Layout, error) {
-	if _, ok := fn.(interface{ plain() }); ok {
+	if _, ok := fn.(interface{ wrapsPlainFunction() }); ok {
 		return binding.BindFunc(reflect.TypeOf(fn), cells)
 	}
 	return binding.Bind(reflect.TypeOf(fn), cells)

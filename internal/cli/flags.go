@@ -108,8 +108,8 @@ func DefineFlagAlias(fs, from *flag.FlagSet, old string) {
 // parseFlags parses args into fs, which holds the program's own flags. It returns the current names of Millrace's flags
 // that args set, and a function that reports whether a flag of fs is a yielding flag (one whose name programs may reuse).
 //
-// Before parsing, it defines only the Millrace flags in args, so that the usage of fs lists the program's flags and
-// printUsage can group the others. Yielding flags stay undefined, because the program may define flags in Build.
+// Before parsing, it defines only those Millrace flags that appear in args. The usage of fs then lists just the program's
+// flags, and printUsage groups Millrace's. Flags that a program may override stay undefined, because Build may define them.
 func parseFlags(fs, fixed, yielding *flag.FlagSet, args []string, runner string) (given map[string]bool, yields func(name string) bool, err error) {
 	named := func(name string) bool {
 		return slices.ContainsFunc(args, func(arg string) bool { return flagName(arg) == name })

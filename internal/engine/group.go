@@ -72,14 +72,14 @@ func windowingOf(n *model.Node) *model.Windowing {
 func NewCombine[K comparable, V, A, O any](s *CombineSpec[K, V, A, O]) *Exchange {
 	return &Exchange{
 		sender:      func(op *Op, port int) any { return combineSender(s, op, port) },
-		receiver:    func(op *Op, outs [][]any) Receiver { return combineReceiver(s, op, outs) },
+		receiver:    func(op *Op, outs [][]any) Receiver { return newCombineReceiver(s, op, outs) },
 		batches:     [2]any{(*Records[Record[K, V]])(nil)},
 		liftedBatch: (*Records[Record[K, A]])(nil),
 		hash:        s.Hash,
 	}
 }
 
-func combineReceiver[K comparable, V, A, O any](s *CombineSpec[K, V, A, O], op *Op, outs [][]any) Receiver {
+func newCombineReceiver[K comparable, V, A, O any](s *CombineSpec[K, V, A, O], op *Op, outs [][]any) Receiver {
 	c := s.Combiner
 	next := Tee[model.KV[K, O]](outs[0])
 	inverse, invertible := c.(model.Inverter[V, A])

@@ -42,8 +42,8 @@ type interruptibleReceiver interface {
 	receiveAheadOfBarrier(port int, batch any) (taken bool)
 }
 
-// barrierYieldState is the state of a task that interrupts a watermark or processing-time advance to process a barrier.
-type barrierYieldState struct {
+// interruptedWatermarkAdvance is the state of a task that interrupts a watermark or processing-time advance to process a barrier.
+type interruptedWatermarkAdvance struct {
 	requested                  bool // the runner called YieldToBarrier
 	yielded                    bool // the task has yielded but not yet processed the barrier
 	progress                   PartialWatermarkAdvance

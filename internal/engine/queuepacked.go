@@ -16,7 +16,7 @@ import (
 const (
 	// maxHeapLen is the heap size at which entries are packed.
 	maxHeapLen = 1 << 14
-	// unpackBatchSize is the number of entries decoded from packs at a time.
+	// unpackBatchSize is the number of packed queue entries that are decoded at a time.
 	unpackBatchSize = 32
 )
 

@@ -55,7 +55,7 @@ type Task struct {
 	aligner           barrierAligner
 	pause             pauseState
 
-	yieldState barrierYieldState
+	yieldState interruptedWatermarkAdvance
 
 	update          uint64          // sequence number of the atomic update being emitted; 0 if none
 	updateAt        model.Timestamp // event time of that atomic update

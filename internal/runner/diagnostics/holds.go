@@ -65,7 +65,7 @@ func (t *analysisPass) watermarkHold(s *plan.Stage, name string) runners.Hold {
 	if t.Tasks == nil || t.Report.Stages[s.ID].Ended == t.Report.Stages[s.ID].Tasks {
 		return h
 	}
-	first, waits := t.firstHoldLink(s, name)
+	first, waits := t.firstLinkOfWatermarkChain(s, name)
 	h.Stands = waits && t.now.Sub(h.Since) >= stallThreshold
 	h.Links = append([]runners.Link{first}, t.traceHoldToCause(s, true, h.Stands)...)
 	cause := h.Links[len(h.Links)-1]
@@ -117,8 +117,8 @@ func (t *analysisPass) nonWatermarkHoldLinks(s *plan.Stage, name string) (links 
 	return append(links, runners.Link{Kind: runners.TransformLink, Name: f.Transform, Stage: t.stageOf(f.Transform), Watermark: at, Text: fmt.Sprintf("It failed at `%s` with %s.", f.Line, quoteFirstLine(f.Error))}), f.At
 }
 
-// firstHoldLink returns the first link of a hold chain, and whether results depend on a watermark that can stall.
-func (t *analysisPass) firstHoldLink(s *plan.Stage, name string) (l runners.Link, waits bool) {
+// firstLinkOfWatermarkChain returns the first link of a hold chain, and whether results depend on a watermark that can stall.
+func (t *analysisPass) firstLinkOfWatermarkChain(s *plan.Stage, name string) (l runners.Link, waits bool) {
 	l = runners.Link{Kind: runners.ResultLink, Name: name, Stage: s.ID, Watermark: t.stageWatermarks[s.ID].at}
 	next := slices.MinFunc(t.Tasks[s.ID], func(a, b TaskSnapshot) int { return cmp.Compare(a.Due, b.Due) })
 	inputs := watermarkInputs(s.Head)

@@ -54,9 +54,9 @@ func (t *Table) listBytes(i Entry) int {
 	return len(t.inlineChunksOf(i)) + t.owner.kind.Len(t.Values, i)*t.owner.elementBytes()
 }
 
-// LoadValueChunks must be called before reading a list, with the results of Find or [Table.Fetch]. It returns the elements
-// stored in the key's value chunks as entry 0, or nil if there are none. The result must not be modified and is valid until
-// the next eviction.
+// LoadValueChunks returns the list elements that are stored in a key's value chunks, or nil if there are none. They are
+// entry 0 of the result, which is read-only and valid until the next eviction. Call it before reading a list, with the results
+// of Find or [Table.Fetch].
 func (t *Table) LoadValueChunks(in Values, i Entry) Values {
 	if !t.hasValueOrInlineChunks() {
 		return nil

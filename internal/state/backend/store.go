@@ -107,8 +107,8 @@ func (d *Store) EnableSchemaMigration(stored func(cell string) (schemas []string
 // called before any state is opened.
 func (d *Store) EnableKeyGroupConversion(groups int) { d.sourceKeyGroups = groups }
 
-// SetDueTimesChanged sets a predicate for the states whose due times may have changed since they were saved. Their indexes are
-// rebuilt.
+// SetDueTimesChanged sets a predicate that selects the states whose timer or expiry times may differ from those in the
+// checkpoint. The store rebuilds the time index of each selected state.
 func (d *Store) SetDueTimesChanged(changed func(cell string) bool) { d.dueTimesChanged = changed }
 
 // Upgrades returns the migration outcome of each declared state. State whose Incompatible field is set cannot be loaded.

@@ -59,7 +59,7 @@ func (t *Table) Has(i Entry) bool { return t.Keys.slots().has(i) }
 // entry.
 func (t *Table) Each(visit func(i Entry) bool) { t.EachFrom(0, visit) }
 
-// EachFrom is like Each but starts at entry first.
+// EachFrom is like Each, but skips the entries whose number is less than first.
 func (t *Table) EachFrom(first Entry, visit func(i Entry) bool) {
 	s := t.Keys.slots()
 	for i := int(first); i < len(s.hashes); i++ {

@@ -19,8 +19,8 @@ func CurrentNames(names []string, p *model.Pipeline) map[string]string {
 	return now
 }
 
-// applyRenaming renames the transform saved under the newest of r's former names that exists, along with its subtransforms.
-// A saved transform that already has the new name is displaced, so that nothing in the pipeline claims its state.
+// applyRenaming finds the newest of r's former names in the checkpoint, and renames that transform and its subtransforms.
+// If another saved transform already has the new name, no transform of the pipeline gets its state.
 func applyRenaming(now map[string]string, r model.Renaming) {
 	under := func(name, transform string) bool {
 		return name == transform || r.Composite && isSubtransform(name, transform)

@@ -77,8 +77,8 @@ func (c committable) matchesNaming(n *fileNaming) bool {
 // number of keys.
 const maxInlineFiles = 64
 
-// A listFileRef refers to a hidden file that holds the rest of a large committable. Commit removes that file last. If it is
-// missing, the one prepared file named in the committable itself shows whether the commit completed.
+// A listFileRef refers to a hidden list of prepared files. A large committable names one prepared file itself, and the others
+// in that list. Commit removes the list last. If the list is missing, the first file shows whether the commit completed.
 type listFileRef struct {
 	Name     stored.Path `json:"name"`
 	Files    int         `json:"files"`

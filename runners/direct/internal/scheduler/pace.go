@@ -19,7 +19,7 @@ import (
 //
 // Time that a task is blocked on asynchronous calls counts as well (backpressure.go).
 //
-// Simulated and scripted jobs measure nothing, because they must be deterministic.
+// Simulations and jobs with test sources do not measure elapsed time, because they must be deterministic.
 
 const (
 	// targetStepTime is the target duration of a step.

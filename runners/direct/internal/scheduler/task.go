@@ -152,7 +152,7 @@ func (t *task) step(o stepInput) (r stepResult) {
 	return r
 }
 
-// execute does the work of a step. It reports whether the task's snapshot is complete.
+// execute runs one scheduling step of the task. It reports whether the step has completed the task's checkpoint snapshot.
 func (t *task) execute(o stepInput, r *stepResult) (saved bool, err error) {
 	if t.Done() { // no timer may run any more
 		if r.barrierProcessed = o.barrier != 0; r.barrierProcessed {

@@ -179,7 +179,7 @@ func (g *Group) WakeReaders() {
 	}
 }
 
-// Read reads some elements from each due source, except the lockstep sources that [Group.ReadScriptedTestSource] reads.
+// Read reads a batch from each source that is ready to be polled. It skips test sources; see [Group.ReadScriptedTestSource].
 func (g *Group) Read(now model.Timestamp) error {
 	g.now, g.readSize.polled = max(g.now, now), 0
 	for _, s := range g.stages {

@@ -76,7 +76,9 @@ func (a *application) openStorage(ctx context.Context) (err error) {
 	}
 	// The rest of the budget is for the database, the indexes of the caches, and changes on their way to the cluster.
 	if a.StateMemory > 0 {
-		a.memory = &blocks.MemoryPool{Bytes: a.StateMemory / 8 * 3, Allocate: checkpoint.Allocate, NewCache: a.local.NewCache}
+		a.memory = &blocks.MemoryPool{Bytes: a.StateMemory / 8 * 3, Allocate: checkpoint.Allocate, NewCache: func(indexBytes int) blocks.KeyCache {
+			return checkpoint.NewKeyCache(a.local.NewCachePath(), indexBytes)
+		}}
 		a.blocks.BatchSize = int(min(max(a.StateMemory/int64(a.KeyGroups*a.KeyGroups)>>12, 32), int64(a.blocks.BatchSize))) // each pair of key groups has a batch
 	}
 	return a.openBucket(ctx)

@@ -19,8 +19,8 @@ import (
 type SpillTable interface {
 	TableReader
 	TableWriter
-	// IterateKeys is Iterate without reading the values.
-	IterateKeys(start, end []byte) backend.Entries
+	// ScanKeys visits the keys in [start, end) until visit returns false. It does not read their values.
+	ScanKeys(start, end []byte, visit func(key []byte) bool) error
 	DiscardOverlay()
 }
 
@@ -28,7 +28,7 @@ type SpillTable interface {
 type KeyCache interface {
 	TableWriter
 	IsNewState(key []byte) bool
-	Enable(key []byte, keys func(start, end []byte) backend.Entries) error
+	Enable(key []byte, scanKeys func(start, end []byte, visit func(key []byte) bool) error) error
 	Get(key, dst []byte, take bool) (value []byte, found, definitive bool)
 	Close()
 }
@@ -89,7 +89,7 @@ func (s *spiller) Take(key, dst []byte) ([]byte, bool, error) {
 		s.cache = s.pool.NewCache(int(s.pool.Bytes / 4 / max(1, s.pool.tasks.Load())))
 	}
 	if s.cache.IsNewState(key) {
-		if err := cmp.Or(s.updateOverlay(), s.cache.Enable(key, s.table.IterateKeys)); err != nil {
+		if err := cmp.Or(s.updateOverlay(), s.cache.Enable(key, s.table.ScanKeys)); err != nil {
 			return dst, false, err
 		}
 	}

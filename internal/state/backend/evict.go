@@ -46,9 +46,7 @@ func (p *spillableTable) recordWritten(i Entry, size int, c *Changes) {
 // sampleEntrySize measures one in-memory entry, because entries also grow between saves. The interval to the next
 // sample is proportional to the encoded size.
 func (p *spillableTable) sampleEntrySize() {
-	if p.untilSample = sampleEvery; p.samples < initialSamples {
-		p.untilSample = 1
-	}
+	p.untilSample = sampleEvery
 	if len(p.entryEpochs) == 0 {
 		return
 	}
@@ -61,9 +59,8 @@ func (p *spillableTable) sampleEntrySize() {
 	if p.value, err = p.state.codec.Append(p.value[:0], p.Values, i); err == nil {
 		p.recordEncodedSize(i, len(p.value))
 		p.untilSample = max(sampleEvery, len(p.value)/8)
-		if p.samples < initialSamples { // the initial estimate may be a thousand times too low
-			p.samples++
-			p.medianSize, p.untilSample = (p.medianSize+int64(p.sizes[i]))/2, p.samples
+		if p.samples++; p.samples <= initialSamples && int64(p.sizes[i]) > 2*p.medianSize { // the initial estimate may be far too low
+			p.medianSize, p.untilSample = (p.medianSize+int64(p.sizes[i]))/2, 1
 		}
 	}
 	if cap(p.value) > batchBytes {

@@ -4,8 +4,6 @@ import (
 	"slices"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
-
-	"github.com/millrace/millrace/internal/state/backend"
 )
 
 // A KeyCache is a write-through cache of a database on the local disk, for runners that spill without a [Store]. It uses
@@ -36,17 +34,17 @@ func (c *KeyCache) IsNewState(key []byte) bool {
 	return c.free != nil && !slices.Contains(c.known, stateIDOf(key))
 }
 
-// Enable starts to cache the state that key belongs to, which must never have been cached. The keys function iterates over a
-// range of the database. If the state has few keys so far, later lookups of missing keys are definitive.
-func (c *KeyCache) Enable(key []byte, keys func(start, end []byte) backend.Entries) error {
+// Enable starts to cache the state that key belongs to, which must be new. The scanKeys function visits the keys in a range
+// of the database until visit returns false. If the state has few keys so far, later lookups of missing keys are definitive.
+func (c *KeyCache) Enable(key []byte, scanKeys func(start, end []byte, visit func(key []byte) bool) error) error {
 	state := stateIDOf(key)
 	c.known, c.cached = insertSorted(c.known, state), insertSorted(c.cached, state)
 	few := min(len(c.log.slots)/bucketBytes*bucketSlots/2, maxScannedKeys) // more would saturate the filters
-	existing := keys(firstKeyOfState(state), firstKeyOfState(state+1))
-	for ; few >= 0 && existing.Next(); few-- {
-		c.log.markInDatabase(existing.Key())
-	}
-	err := existing.Close()
+	err := scanKeys(firstKeyOfState(state), firstKeyOfState(state+1), func(key []byte) bool {
+		c.log.markInDatabase(key)
+		few--
+		return few >= 0
+	})
 	if err == nil && few >= 0 {
 		c.log.markFullyIndexed(state)
 	}

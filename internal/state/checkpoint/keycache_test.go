@@ -9,8 +9,6 @@ import (
 	"path/filepath"
 	"slices"
 	"testing"
-
-	"github.com/millrace/millrace/internal/state/backend"
 )
 
 // A cachedMap is a database with a KeyCache.
@@ -50,26 +48,14 @@ func (m *cachedMap) get(key []byte, take bool) (definitive bool) {
 	return definitive
 }
 
-func (m *cachedMap) keys(start, end []byte) backend.Entries {
-	return &keyList{rest: slices.DeleteFunc(slices.Sorted(maps.Keys(m.values)), func(k string) bool { return k < string(start) || k >= string(end) })}
-}
-
-type keyList struct {
-	backend.Entries
-	key  string
-	rest []string
-}
-
-func (l *keyList) Next() bool {
-	if len(l.rest) == 0 {
-		return false
+func (m *cachedMap) keys(start, end []byte, visit func([]byte) bool) error {
+	for _, k := range slices.Sorted(maps.Keys(m.values)) {
+		if k >= string(start) && k < string(end) && !visit([]byte(k)) {
+			break
+		}
 	}
-	l.key, l.rest = l.rest[0], l.rest[1:]
-	return true
+	return nil
 }
-
-func (l *keyList) Key() []byte  { return []byte(l.key) }
-func (l *keyList) Close() error { return nil }
 
 func TestKeyCacheAgreesWithItsDatabase(t *testing.T) {
 	for seed := range uint64(12) {

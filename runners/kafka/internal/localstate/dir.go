@@ -22,9 +22,6 @@ import (
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
-
-	"github.com/millrace/millrace/internal/runner/blocks"
-	"github.com/millrace/millrace/internal/state/checkpoint"
 )
 
 // Options configure a Dir.
@@ -108,11 +105,9 @@ func (d *Dir) open() (err error) {
 	return err
 }
 
-// NewCache returns a cache for the table of a spilling task. Its file name is random, because a task that is stuck in user
-// code may outlive the lock.
-func (d *Dir) NewCache(indexBytes int) blocks.KeyCache {
-	return checkpoint.NewKeyCache(filepath.Join(d.Path, cachesName, rand.Text()), indexBytes)
-}
+// NewCachePath returns a path for the key cache of a spilling task. It is random, because a task that is stuck in user code
+// may outlive the directory's lock.
+func (d *Dir) NewCachePath() string { return filepath.Join(d.Path, cachesName, rand.Text()) }
 
 // acquireDatabase returns the database with a reference that the caller must release. It replaces one that has failed.
 func (d *Dir) acquireDatabase() (*database, error) {

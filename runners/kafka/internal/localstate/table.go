@@ -66,10 +66,12 @@ func (t *table) Get(key, dst []byte) (value []byte, found bool, err error) {
 
 func (t *table) Iterate(start, end []byte) backend.Entries { return t.iterate(start, end) }
 
-func (t *table) IterateKeys(start, end []byte) backend.Entries {
+func (t *table) ScanKeys(start, end []byte, visit func(key []byte) bool) error {
 	keys := t.iterate(start, end)
 	keys.keysOnly = true
-	return keys
+	for keys.Next() && visit(keys.Key()) {
+	}
+	return keys.Close()
 }
 
 func (t *table) iterate(start, end []byte) *prefixIterator {

@@ -63,9 +63,11 @@ func TestWorkerFailsOnTheSecondCheckIfBlocksWereDeleted(t *testing.T) {
 	w.reads(500)
 	a.hold(kmsg.Fetch)
 	a.waitsWith(kmsg.Fetch)
-	end := w.cluster.PartitionInfo("app-blocks", 0).HighWatermark
-	w.feed.release(1000)
-	w.until("more blocks are sent", func() bool { return w.cluster.PartitionInfo("app-blocks", 0).LastStableOffset > end })
+	for _, n := range []int64{750, 1000} { // a fetch that had already reached the broker may still get the first blocks
+		end := w.cluster.PartitionInfo("app-blocks", 0).HighWatermark
+		w.feed.release(n)
+		w.until("more blocks are sent", func() bool { return w.cluster.PartitionInfo("app-blocks", 0).LastStableOffset > end })
+	}
 	w.must(w.cluster.DeleteRecords("app-blocks", 0, w.cluster.PartitionInfo("app-blocks", 0).LastStableOffset))
 	a.release()
 	a.fails("elements are lost")

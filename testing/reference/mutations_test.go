@@ -179,7 +179,7 @@ var mutations = []mutation{
 	{"keys that are not in memory do not hold the watermark", []change{{holds,
 		"return min(g.queuedHold(), g.keys.NextDue(backend.Held))", "return g.queuedHold()"}}},
 	{"a key that changed is evicted without being written", []change{{evict,
-		"	if p.marks[i]&^entrySavedBit != 0 {\n", "	if p.marks[i]&^entrySavedBit != 0 && p.marks[i]&entrySavedBit == 0 {\n"}}},
+		"	if p.entryEpochs[i]&^entrySavedBit != 0 {\n", "	if p.entryEpochs[i]&^entrySavedBit != 0 && p.entryEpochs[i]&entrySavedBit == 0 {\n"}}},
 	{"what a key was due at stays in the index", []change{{"internal/state/backend/dueindex.go",
 		"\t\tif was[what] < Never {\n\t\t\ts := p.appendDueIndexKey(c, what, was[what], group, key)\n\t\t\tc.deletes = append(c.deletes, s)\n\t\t}\n", ""}}},
 	{"a key that was deleted is read again", []change{{"internal/state/backend/spill.go",

@@ -69,7 +69,7 @@ var publishedMutations = []mutant.Bug{
 	bug("rows that were saved before the first one left get no rank", ordered, "p.addKeyCount(p.hash(i), 1); p.entryEpochs[i]&entrySavedBit != 0 {", "p.addKeyCount(p.hash(i), 1); false {"),
 	bug("a query finds a deleted row on the disk", ordered, "err != nil || t.spill.isDeleted(hash, b[head:])", "err != nil || false && t.spill.isDeleted(hash, b[head:])"),
 	bug("rows that a restart leaves on the disk get no rank", ordered, "		p.putSortIndexEntry(l.ranks, hash, p.Keys.scratch())\n", ""),
-	bug("a row is compressed without its rank", compresses, "	if p.order != nil && p.marks[i]&entrySavedBit == 0 {", "	if false {"),
+	bug("a row is compressed without its rank", compresses, "	if p.order != nil && p.entryEpochs[i]&entrySavedBit == 0 {", "	if false {"),
 	bug("a row that is taken back is still counted", ordered, "\tif p.addKeyCount(p.hash(i), -1); p.hasSortIndex()", "\tif p.hasSortIndex()"),
 	bug("a range has a row from memory and from the disk", "internal/engine/queryable.go", "if _, here := s.find(key); !here {", "if _, here := s.find(key); !here || true {"),
 }
@@ -156,8 +156,8 @@ var commonMutations = []mutant.Bug{
 		"d.takingStore != nil && changes && !d.commitPending {", "d.takingStore != nil && changes {"),
 	bug("a checkpoint lacks the cells that only the logs have", commits,
 		"	if err := s.flushSpillBuffer(); err != nil {\n		return nil, err\n	}\n", "	s.spill.markClean()\n"),
-	bug("what has changed leaves memory unwritten", evicts, "	if p.marks[i]&^entrySavedBit != 0 {\n", "	if p.marks[i] == 0 {\n"),
-	bug("keys that are not in memory are due at the times of before", evicts, "	p.reindex(i, c)\n", ""),
+	bug("what has changed leaves memory unwritten", evicts, "	if p.entryEpochs[i]&^entrySavedBit != 0 {\n", "	if p.entryEpochs[i] == 0 {\n"),
+	bug("keys that are not in memory are due at the times of before", evicts, "	p.updateDueTimeIndex(i, c)\n", ""),
 	bug("a compressed entry that has changed leaves memory unwritten", compresses, "\tif r.epoch()&^entrySavedBit != 0 {\n", "\tif r.epoch() == 0 {\n"),
 	bug("a checkpoint lacks the compressed entries", "internal/state/backend/frozenwriter.go", "if !p.isEmpty() {", "if false {"),
 }

@@ -22,7 +22,7 @@ var cellMutations = []mutant.Bug{
 	bug("a dropped window leaves its segments", byWindows, "w.Window); w.segmented {", "w.Window); false {"),
 	bug("a key that is only looked at is taken from the disk", byWindows, "!t.readStoredValue(hash, key, false) {", "!t.readStoredValue(hash, key, true) {"),
 	bug("a key that is aside is not read", byWindows, " && !t.spilledWithValueChunks[hash]", ""),
-	bug("a key with parts goes into a segment", segments, "		if t.parts != nil && t.parts[k.i] > 0 {\n", "		if false {\n"),
+	bug("a key with parts goes into a segment", segments, "		if t.valueChunkCounts != nil && t.valueChunkCounts[k.i] > 0 {\n", "		if false {\n"),
 	bug("what was read ahead stays when keys go into a segment", rooms, "\t\t\tp.preloader.discardReadAhead()", "			_ = p"),
 	bug("a restart misses segments behind single keys", warms, "disabled = true\n\t\t\tnext = segmentsBit + lo\n", "disabled = true\n"),
 	bug("a checkpoint lacks the compressed entries of a window that is dropped meanwhile", tenants, " || o.droppedIn == d.epoch", ""),

@@ -65,7 +65,7 @@ func (a *application) bufferSizePerKeyGroup(usual int) int {
 func (a *application) openStorage(ctx context.Context) (err error) {
 	if a.LocalDir != "" {
 		a.local, err = localstate.Open(filepath.Join(a.LocalDir, a.App+"-"+a.id), localstate.Options{
-			Groups: a.KeyGroups, MemoryBytes: cmp.Or(a.StateMemory/6, defaultDatabaseMemory),
+			Groups: a.KeyGroups, MemoryBytes: cmp.Or(a.StateMemory/8, defaultDatabaseMemory),
 			OnFailure: func(err error) {
 				a.Logger.Warn("discarding the local state stores; the next restores read whole changelogs", "error", err, "to do", "check the disk of -local-dir")
 			},
@@ -76,7 +76,7 @@ func (a *application) openStorage(ctx context.Context) (err error) {
 	}
 	// The rest of the budget is for the database, the indexes of the caches, and changes on their way to the cluster.
 	if a.StateMemory > 0 {
-		a.memory = &blocks.MemoryPool{Bytes: a.StateMemory / 8 * 3, Allocate: checkpoint.Allocate, NewCache: func(indexBytes int) blocks.KeyCache {
+		a.memory = &blocks.MemoryPool{Bytes: a.StateMemory / 16 * 5, Allocate: checkpoint.Allocate, NewCache: func(indexBytes int) blocks.KeyCache {
 			return checkpoint.NewKeyCache(a.local.NewCachePath(), indexBytes)
 		}}
 		a.blocks.BatchSize = int(min(max(a.StateMemory/int64(a.KeyGroups*a.KeyGroups)>>12, 32), int64(a.blocks.BatchSize))) // each pair of key groups has a batch

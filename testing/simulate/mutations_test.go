@@ -104,7 +104,7 @@ var commonMutations = []mutant.Bug{
 		"r.stream.splitAt(r.split, r.next) }", "r.stream.splitAt(r.split, max(0, r.next-1)) }"),
 	bug("the position is that of the element behind", "testing/simulate/stream.go",
 		"r.stream.splitAt(r.split, r.next) }", "r.stream.splitAt(r.split, min(len(r.events), r.next+1)) }"),
-	bug("splits that nobody reads yet are not in the checkpoint", finishes, "unread := parts.Unread", "unread := splits.Unread{}"),
+	bug("splits that nobody reads yet are not in the checkpoint", finishes, "unread := parts.Unread", "unread := splits.UnreadSplits{}"),
 	bug("what comes behind a barrier is taken before the others have sent theirs", barrier,
 		"	a.buffered = append(a.buffered, m)\n	return true\n", "	return false\n"),
 	bug("what is folded before an exchange stays behind when the barrier goes", exchange,

@@ -14,8 +14,9 @@ import (
 	"github.com/millrace/millrace/runners"
 )
 
-// commonOptions returns the options that packages millrace and local share. If an option also has a deprecated field,
-// its value moves to that field, because programs read it after [Options.AddFlags] has set it.
+// commonOptions returns the options that packages millrace and local share. If an option has both a current and a
+// deprecated field, commonOptions moves the value to the deprecated field and binds the flag there, because existing
+// programs read that field after flag parsing (see [Options.AddFlags]).
 func (o *Options) commonOptions() cli.Options {
 	o.CheckpointShip, o.CheckpointStorage = cmp.Or(o.CheckpointStorage, o.CheckpointShip), ""
 	o.CommitShipped, o.CommitAfterUpload = o.CommitAfterUpload || o.CommitShipped, false
@@ -66,8 +67,8 @@ func (b backend) AddFlags(fixed, yielding *flag.FlagSet) {
 	cli.DefineFlagAlias(yielding, yielding, "step-every")
 }
 
-// Configure drops the program's defaults that the selected runner does not support. Setting such an option on the
-// command line is an error.
+// Configure clears the options that the program set as defaults but that the selected runner does not support. It
+// returns an error if such an option was set on the command line.
 func (b backend) Configure(given map[string]bool, args []string) error {
 	b.Engine.Arguments = args
 	if !b.isDirect() {
@@ -135,7 +136,8 @@ func (b backend) Start(ctx context.Context, p *model.Pipeline) (runners.Job, err
 	return b.start(ctx, p, true)
 }
 
-// start starts a job. With finalReport, Progress gets the job's last report before the job is reported as done.
+// start starts a job. If finalReport is true, the Progress callback receives a final report before the job is marked as
+// done.
 func (b backend) start(ctx context.Context, p *model.Pipeline, finalReport bool) (runners.Job, error) {
 	switch err := b.check(p); {
 	case err != nil:

@@ -47,7 +47,8 @@ func newBrokerCPUMeter(cpu func() (time.Duration, error), sleep func(time.Durati
 	return m, nil
 }
 
-// addJobCPUTime adds the broker's CPU time for the job that has just ended to used, and returns that time in seconds.
+// addJobCPUTime measures the CPU time that the broker spent on the job that has just ended. It adds the time to
+// used.cpu and also returns it in seconds.
 func (m *brokerCPUMeter) addJobCPUTime(used *resourceUsage, wall time.Duration) (*float64, error) {
 	if m == nil {
 		return nil, nil

@@ -147,7 +147,8 @@ func drawText(svg *bytes.Buffer, x float64, y int, text string) {
 	svg.WriteString("</text>\n")
 }
 
-// formatThreeDigits rounds to three significant digits, without an exponent. Runners differ by factors of a thousand.
+// formatThreeDigits formats v with at least three significant digits and no exponent. A fixed number of decimals would
+// not work, because the results of different runners can differ by a factor of a thousand.
 func formatThreeDigits(v float64) string {
 	if v <= 0 {
 		return "0"

@@ -22,7 +22,8 @@ type latencyReport struct {
 	MaxMs         float64 `json:"max_ms"`
 }
 
-// checkLatency validates -latency and related flags. The given set holds the flags on the command line.
+// checkLatency validates -latency and related flags. The map argument holds the names of the flags that were set on the
+// command line.
 func (o options) checkLatency(given map[string]bool) error {
 	if !o.latency {
 		if given["rate"] || given["warmup"] {

@@ -83,8 +83,8 @@ func measure(ctx context.Context, o options) (report, error) {
 	}, nil
 }
 
-// fillTopic populates the input topic in a subprocess, because this process's resource usage is measured from its
-// start.
+// fillTopic populates the input topic. It does so in a subprocess, because the measurement includes all resources that
+// this process has used since it started.
 func (o options) fillTopic(ctx context.Context) error {
 	if o.brokers == nil {
 		return nil
@@ -96,7 +96,8 @@ func (o options) fillTopic(ctx context.Context) error {
 	return err
 }
 
-// usageSince returns this process's resource usage, plus that of external engines since before.
+// usageSince returns this process's resource usage plus the usage of its child processes, such as external engines. The
+// argument is an earlier reading of the child processes' usage, which is excluded.
 func usageSince(before resourceUsage) (resourceUsage, error) {
 	used, err := processUsage()
 	engine, engineErr := childProcessUsage()
@@ -164,7 +165,7 @@ func startCPUProfile(name string) (stop func() error, err error) {
 	}, nil
 }
 
-// writeMemProfile writes a profile of all allocations so far if a file is named.
+// writeMemProfile writes a profile of all allocations so far to the named file. It does nothing if name is empty.
 func writeMemProfile(name string) error {
 	if name == "" {
 		return nil

@@ -32,7 +32,7 @@ func runnerSupportsQuery(runner string, q nexmark.Query) bool {
 // runnerSetups holds the setup functions of the runners that need one, by name.
 var runnerSetups = map[string]func(context.Context) error{}
 
-// runnersForInput returns the Millrace runners, by name, for pipelines that read the events from in.
+// runnersForInput returns the Millrace runners, keyed by name. Each one reads its events from the given input.
 func runnersForInput(in pipeline.Input) map[string]Runner {
 	return map[string]Runner{
 		"direct":           in.Run,
@@ -55,7 +55,8 @@ func (o options) supportedRunners() map[string]Runner {
 	return all
 }
 
-// topicReaders holds the other engines that can read the events from a topic, by name.
+// topicReaders holds the stream processors other than Millrace that can read the events from a Kafka topic, keyed by
+// name.
 var topicReaders = map[string]func(topic.Place) Runner{}
 
 func (o options) inputTopicLocation() topic.Place {

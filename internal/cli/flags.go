@@ -14,17 +14,18 @@ import (
 	"github.com/millrace/millrace/runners/restart"
 )
 
-// A flag that the program defines takes precedence, and Millrace's flag of that name is prefixed with YieldPrefix.
+// If the program and Millrace both define a flag with the same name, the program's flag keeps the name, and Millrace's
+// flag is renamed with YieldPrefix.
 //
 // Millrace has two kinds of flags. Fixed flags are added to the program's flag set after parsing, because programs look
-// them up there. Yielding flags are not added, so that programs may reuse their names in Build. Every new flag must be a
-// yielding flag.
+// them up there. Overridable flags (called "yielding" in the code) are not added, so a program may define flags with
+// the same names in its Build function. Every new flag must be overridable.
 
 // YieldPrefix is prepended to the name of a Millrace flag if the program defines a flag with the same name.
 const YieldPrefix = "millrace-"
 
-// AddFixedFlags defines the fixed flags, whose names a program must not reuse in Build. They set the fields of o, and
-// default to the current values.
+// AddFixedFlags defines the flags whose names a program must not reuse in its Build function. The flags set the fields
+// of o, and their defaults are the current values of those fields.
 func (o Options) AddFixedFlags(fs *flag.FlagSet) {
 	CountFlag(fs, o.Parallelism, "parallelism", "`number` of tasks per stage (default one per core; on a portable runner, its own default)", 1)
 	batch := "a few thousand"
@@ -49,7 +50,8 @@ func (o Options) AddFixedFlags(fs *flag.FlagSet) {
 	})
 }
 
-// AddOverridableFlags defines the yielding flags, whose names a program may reuse for its own flags. They set the fields of o.
+// AddOverridableFlags defines the flags whose names a program may reuse for its own flags. The flags set the fields of
+// o.
 func (o Options) AddOverridableFlags(fs *flag.FlagSet) {
 	DurationFlag(fs, o.StopTimeout, "stop-timeout", "`duration` after which a graceful stop is aborted; the next start resumes from the last checkpoint (default none)", 0)
 	fs.StringVar(o.CheckpointStorage, "checkpoint-storage", *o.CheckpointStorage, "`URL` of an object store to which checkpoints are uploaded, so that they survive the loss of this machine (default none)")
@@ -63,9 +65,9 @@ func (o Options) AddOverridableFlags(fs *flag.FlagSet) {
 	fs.StringVar(&o.Debug.TraceFile, "trace-file", o.Debug.TraceFile, "write the trace to this `file` when the job ends, for millrace explain")
 }
 
-// addStatusAccessFlags defines the flags that name the status server's token and certificate files. The files are not
-// read if launched is set: a worker that a portable runner has launched gets the same flags on another machine, where
-// the files do not exist and are not needed.
+// addStatusAccessFlags defines the flags that name the status server's token and certificate files. The launched
+// argument is true in a worker that a portable runner has started. Such a worker does not read the files: it receives
+// the same flags as the submitting process, but runs on a machine where the files do not exist and are not needed.
 func (o Options) addStatusAccessFlags(fs *flag.FlagSet, launched bool) {
 	access := o.StatusAccess
 	encrypted := func() *tls.Config {
@@ -99,17 +101,20 @@ func FileFlag(fs *flag.FlagSet, ignored bool, name, usage string, read func(path
 	})
 }
 
-// DefineFlagAlias defines the deprecated flag named old in fs, as an alias of its replacement in the flag set from.
+// DefineFlagAlias defines a deprecated flag in fs as an alias of the flag that replaced it. The old argument is the
+// deprecated name. The replacement is looked up in the second flag set.
 func DefineFlagAlias(fs, from *flag.FlagSet, old string) {
 	f := from.Lookup(Renamed[old])
 	fs.Var(f.Value, old, f.Usage)
 }
 
-// parseFlags parses args into fs, which holds the program's own flags. It returns the current names of Millrace's flags
-// that args set, and a function that reports whether a flag of fs is a yielding flag (one whose name programs may reuse).
+// parseFlags parses args into fs, which holds the program's own flags. The first result holds the names of the Millrace
+// flags that were set, with deprecated names replaced by current ones. The second result reports whether a flag in fs
+// is an overridable Millrace flag, that is, one whose name programs may reuse.
 //
-// Before parsing, it defines only those Millrace flags that appear in args. The usage of fs then lists just the program's
-// flags, and printUsage groups Millrace's. Flags that a program may override stay undefined, because Build may define them.
+// Before parsing, parseFlags adds to fs only the Millrace flags that appear in args. The usage message of fs therefore
+// lists just the program's flags, and printUsage lists Millrace's flags by topic. Overridable flags that do not appear
+// in args are never added, because the program's Build function may define flags with the same names.
 func parseFlags(fs, fixed, yielding *flag.FlagSet, args []string, runner string) (given map[string]bool, yields func(name string) bool, err error) {
 	named := func(name string) bool {
 		return slices.ContainsFunc(args, func(arg string) bool { return flagName(arg) == name })
@@ -161,9 +166,9 @@ func checkReservedFlag(fs *flag.FlagSet) error {
 	return nil
 }
 
-// checkMisplacedFlags returns an error if a flag follows a positional argument, where package flag stops parsing: in
-// "-verbose true -state-dir s", -state-dir would be ignored. The function counts selects the flag names to check.
-// Arguments after "--" are not flags.
+// checkMisplacedFlags returns an error if a flag follows a positional argument, because package flag stops parsing
+// there. For example, in "-verbose true -state-dir s", -state-dir would be ignored. Only flags for which counts(name)
+// is true are checked. Arguments after "--" are not treated as flags.
 func checkMisplacedFlags(fs *flag.FlagSet, args []string, counts func(name string) bool) error {
 	const end = "--"
 	if n := len(args) - fs.NArg(); n > 0 && args[n-1] == end {

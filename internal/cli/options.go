@@ -22,10 +22,11 @@ import (
 
 // A Backend runs pipelines according to the options that a [Program] has parsed.
 type Backend interface {
-	// AddFlags defines the backend's own flags. A program may reuse the names of the flags in yielding, but not of those
-	// in fixed.
+	// AddFlags defines the backend's own flags. Flags whose names a program must not reuse go in the first flag set, and
+	// flags that a program may override go in the second.
 	AddFlags(fixed, yielding *flag.FlagSet)
-	// Configure is called after parsing. The given set has the current names of Millrace's flags that the command line sets.
+	// Configure is called after flag parsing. The map holds the names of the Millrace flags that were set on the command
+	// line, with deprecated names replaced by current ones.
 	Configure(given map[string]bool, args []string) error
 	// Role returns the selected runner, and the part that this process plays.
 	Role() Role
@@ -48,12 +49,14 @@ type Role struct {
 	Runner string
 	// Worker is set if the process executes jobs that other processes submit.
 	Worker bool
-	// NoResults is set if the process does not produce the pipeline's results, so Program.Then is skipped.
+	// NoResults is set if this process does not produce the pipeline's results. The Program.Then callback is not called
+	// in such a process.
 	NoResults bool
 }
 
-// Options points to the fields that millrace.Options and local.Options have in common; local.Options documents them.
-// Pointers let flags set the caller's own struct. Options is the [Backend] of the direct runner.
+// Options holds pointers to the fields that millrace.Options and local.Options have in common, so that flags can set
+// the fields of the caller's own struct. See local.Options for their documentation. Options also implements [Backend]
+// for the direct runner.
 type Options struct {
 	Parallelism, SourceBatch, CheckpointFailures, CheckpointRetain, QuarantineAfter *int
 	ProgressEvery, StopTimeout, CheckpointEvery, CheckpointPause, CheckpointTimeout *time.Duration
@@ -183,7 +186,8 @@ func (o Options) DebugSettings() []Setting {
 	return []Setting{SettingOf("sample", &d.Sample), SettingOf("trace", &d.Trace), SettingOf("trace-key", &d.TraceKey), SettingOf("trace-file", &d.TraceFile)}
 }
 
-// A Setting is an option that some runners do not use.
+// A Setting describes an option that only some runners support, so that the option can be cleared or rejected for the
+// other runners.
 type Setting struct {
 	Flag  string // without the dash
 	IsSet bool

@@ -46,8 +46,8 @@ type Program struct {
 	metrics, rehearse                  string
 }
 
-// DefineFlags returns all of Millrace's flags, in two sets. A program's Build may reuse the names of the flags in
-// yielding, but not of those in fixed.
+// DefineFlags returns all of Millrace's flags, in two flag sets. A program's Build function must not reuse the flag
+// names in the first set, but may reuse the names in the second.
 func (p *Program) DefineFlags() (fixed, yielding *flag.FlagSet) {
 	fixed, yielding = flag.NewFlagSet("", flag.ContinueOnError), flag.NewFlagSet("", flag.ContinueOnError)
 	p.Options.AddFixedFlags(fixed)
@@ -142,8 +142,8 @@ func (p *Program) logger(w io.Writer, level slog.Level) *slog.Logger {
 	return slog.New(slog.NewTextHandler(w, &slog.HandlerOptions{Level: level}))
 }
 
-// buildPipeline calls Build. Package flag panics if Build redefines one of Millrace's flags in fixed;
-// buildPipeline converts that panic to an error.
+// buildPipeline calls the program's Build function. Package flag panics if Build redefines one of Millrace's reserved
+// flags, which are passed in the flag set argument. buildPipeline converts that panic to an error.
 func (p *Program) buildPipeline(pipeline *model.Pipeline, fixed *flag.FlagSet) (err error) {
 	defer func() {
 		v := recover()

@@ -10,7 +10,8 @@ import (
 	"github.com/millrace/millrace/model"
 )
 
-// prepareRehearsal checks the flags that accompany -rehearse, and replaces the state directory with the private copy.
+// prepareRehearsal checks the flags that accompany -rehearse, and redirects the state directory to the checkpoint copy
+// that "millrace rehearse" made for this run.
 func (p *Program) prepareRehearsal() error {
 	if p.explain || p.planDiff {
 		return errors.New("a rehearsal runs the pipeline, so it cannot be combined with -explain or -plan-diff")

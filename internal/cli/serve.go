@@ -13,7 +13,8 @@ type StatusAddressError struct{ Err error }
 func (e StatusAddressError) Error() string { return e.Err.Error() }
 func (e StatusAddressError) Unwrap() error { return e.Err }
 
-// StartWithStatusServer calls start. If Status is set, it binds that address first, and serves the job there until it ends.
+// StartWithStatusServer starts a job by calling start. If o.Status is set, it first listens on that address, and then
+// serves the job's status there until the job ends.
 func (o Options) StartWithStatusServer(start func() (runners.Job, error)) (runners.Job, error) {
 	if *o.Status == "" {
 		return start()

@@ -11,7 +11,7 @@ import (
 	"time"
 )
 
-// A SignalNotifier subscribes to the process's signals until restore is called.
+// A SignalNotifier subscribes to the process's signals. Calling the returned restore function ends the subscription.
 type SignalNotifier func() (signals <-chan os.Signal, restore func())
 
 // NotifyShutdownSignals is the SignalNotifier for SIGINT and SIGTERM. Before the call and after restore, these signals
@@ -26,8 +26,8 @@ func NotifyShutdownSignals() (signals <-chan os.Signal, restore func()) {
 // the process and its group.
 const signalWindow = 100 * time.Millisecond
 
-// signalHandler implements a two-stage shutdown: the first signal closes stop, for a graceful stop, and the second
-// cancels ctx.
+// signalHandler implements a two-stage shutdown. The first signal closes the stop channel to request a graceful stop,
+// and the second signal cancels ctx.
 type signalHandler struct {
 	ctx    context.Context
 	stop   <-chan struct{}
@@ -71,8 +71,9 @@ func watchSignals(ctx context.Context, logger *slog.Logger, incoming <-chan os.S
 	return s
 }
 
-// restoreAfterSecondSignal calls restore, which reinstates default signal handling, one signalWindow after the second
-// signal. Calling stop before that signal cancels the call.
+// restoreAfterSecondSignal arranges for default signal handling to be reinstated, by a call to restore, once
+// signalWindow has elapsed after the second signal. Calling the returned function before the second signal cancels
+// this.
 func (s *signalHandler) restoreAfterSecondSignal(restore func()) (stop func() bool) {
 	return context.AfterFunc(s.ctx, func() { time.AfterFunc(signalWindow, restore) })
 }

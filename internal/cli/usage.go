@@ -34,8 +34,9 @@ var Renamed = map[string]string{
 	"step-every":      "transaction-every",
 }
 
-// printUsage prints Millrace's flags by topic. The map is keyed by their original names, without
-// YieldPrefix. Flags of other runners and deprecated flags are only named, so that programs can avoid their names.
+// printUsage prints Millrace's flags by topic. The flags map is keyed by the original flag names, without YieldPrefix.
+// For deprecated flags and the flags of other runners, it prints only the names, so that users can avoid those names in
+// their own programs.
 func printUsage(fs *flag.FlagSet, flags map[string]flag.Flag, runner string) {
 	w := fs.Output()
 	for _, topic := range usageSections {

@@ -15,7 +15,8 @@ import (
 // slicing WindowFn shares between several windows; it is dropped after its last window fires. A fired window stays
 // in firedWindows until its allowed lateness ends.
 //
-// To fire, a window either merges its slices or updates a slidingTotal incrementally.
+// When a window fires, the operator computes its result either by merging the window's slices or by incrementally
+// updating a running total (slidingTotal).
 type alignedWindowOp struct {
 	op       *Op
 	strategy windowLifetime
@@ -50,8 +51,8 @@ type alignedWindowOp struct {
 	prefetcher      prefetcher
 }
 
-// A slowPathRecord is an input record that needs special handling: it arrived after the end of its window slice, or its
-// memory size is being sampled.
+// A slowPathRecord is an input record that needs special handling, either because it arrived after the end of its
+// window slice or because it was chosen for sampling the memory size of accumulators.
 type slowPathRecord struct {
 	row any // a *Record
 	// add adds the record's value to its key's accumulator in t and returns the key's index in t.
@@ -162,13 +163,13 @@ func (g *alignedWindowOp) NextWatermark() model.Timestamp {
 	return min(g.due.earliestTime(), g.expiring.earliestTime())
 }
 
-// Hold implements [Receiver]. No hold is needed: a pane has the timestamp of the last instant
-// of its window, and the watermark does not pass that before the pane has fired.
+// Hold implements [Receiver]. This operator needs no watermark hold, because a pane's timestamp is the last instant of
+// its window, and the pane fires before the output watermark passes that instant.
 func (*alignedWindowOp) Hold() model.Timestamp { return model.MaxTimestamp }
 
-// tableForSlice returns the table that accumulates n elements of slice s. It returns nil if the watermark has reached
-// the end of s, so that some of its windows may have fired, or if a memory size sample is due. The caller must
-// then use addSlowPathRecord.
+// tableForSlice returns the accumulator table of window slice s, and counts n elements as on time. It returns nil if
+// the watermark has reached the end of s, in which case some windows that contain s may have fired, or if it is time to
+// sample an accumulator's memory size. After a nil result, the caller must use addSlowPathRecord.
 func (g *alignedWindowOp) tableForSlice(s model.Window, n int64) *backend.Table {
 	if s.End <= g.watermark || g.unfiredSlices.ShouldSampleSize() {
 		return nil
@@ -228,8 +229,9 @@ func (g *alignedWindowOp) slicesOf(w model.Window) []model.Window {
 	return g.slices
 }
 
-// addLateElements handles n elements of a slice whose end the watermark has reached. They are added to the slice if any
-// of its windows has not fired. Each fired window emits a late pane for them, and each expired window drops them.
+// addLateElements handles n elements that arrived after the watermark reached the end of their window slice, s. The
+// elements are added to s if any window that contains s has not fired yet. In addition, each window that has fired
+// emits a late pane, and each expired window drops the elements.
 func (g *alignedWindowOp) addLateElements(s model.Window, n int64, row *slowPathRecord) {
 	kept, dropped := false, g.op.Counts.Dropped
 	for _, w := range g.windowsOf(s) {
@@ -376,9 +378,9 @@ func (g *alignedWindowOp) setCurrentWindow(w model.Window) {
 	g.op.Enter(&g.meta, nil)
 }
 
-// selectRunningTotal reports whether the window with the given slices should use the running total, and resets the
-// total if not. It decides from the previous window's accumulator count, so a task that fires only one window never
-// builds a total.
+// selectRunningTotal reports whether the window with the given slices should be computed from the running total. If
+// not, it resets the total. The decision is based on the number of accumulators in the previously fired window, so a
+// task that fires only one window never builds a total.
 func (g *alignedWindowOp) selectRunningTotal(parts []model.Window) bool {
 	if g.total == nil {
 		return false
@@ -418,8 +420,9 @@ func (g *alignedWindowOp) mergeSlices(parts []model.Window) *backend.Table {
 	return g.merged
 }
 
-// fireOnTimePanes emits the on-time panes of w and retains the state needed for late panes. The order argument is the
-// running total that produced t, which determines the order of the keys, or nil if no running total was used.
+// fireOnTimePanes emits the on-time panes of w and retains the state needed for late panes. If table t was computed
+// from a running total, that total is passed as the last argument and determines the order in which keys fire.
+// Otherwise the last argument is nil.
 func (g *alignedWindowOp) fireOnTimePanes(w model.Window, t *backend.Table, order *slidingTotal) {
 	expiry := g.strategy.Expiry(w)
 	var keep *backend.Table

@@ -19,9 +19,10 @@ type paneBatch struct {
 	entries []backend.Entry
 }
 
-// canFireBatched reports whether the panes of t may be emitted in batches. Every later operator in the stage must
-// accept batches, because a per-element operator may ask for an element's origin key group, which is known only while a single
-// key fires. For the same reason, the results of a join are not batched while one of its keys is traced.
+// canFireBatched reports whether the panes of table t may be emitted in batches. The key that produced a pane is known
+// only when keys fire one at a time, and an operator that processes single elements may ask for that key's key group
+// ([Op.Origin]). Every later operator in the stage must therefore accept batches. Tracing also needs the key, so the
+// results of a join are not batched while one of its keys is traced.
 func (g *alignedWindowOp) canFireBatched(t *backend.Table) bool {
 	if g.op.Node.Traits.Pairs && g.op.task.isTracing() {
 		return false
@@ -29,8 +30,8 @@ func (g *alignedWindowOp) canFireBatched(t *backend.Table) bool {
 	return g.acc.out.fireBatch != nil && t.Len() >= minBatchedPanes && g.groupWatermarks == nil && g.op.isBatchedToEndOfStage()
 }
 
-// fireBatched emits a pane for each key of t. The order argument is the running total that produced t, which
-// determines the order of the keys, or nil if no running total was used.
+// fireBatched emits a pane for each key of table t. If t was computed from a running total, that total is passed as the
+// last argument and determines the order in which keys fire. Otherwise the last argument is nil.
 func (g *alignedWindowOp) fireBatched(w model.Window, pane model.Pane, t *backend.Table, order *slidingTotal) {
 	if g.batch == nil {
 		g.batch = &paneBatch{Elements{Times: make([]model.Timestamp, MaxBatchLen)}, make([]backend.Entry, 0, MaxBatchLen)}
@@ -78,8 +79,8 @@ type joinResultBatch struct {
 	n          int
 }
 
-// withBatchEmission adds fireBatch to f if the operator is a join. A CoGroup cannot batch, because its function calls
-// emit directly and may reuse a result's memory afterwards.
+// withBatchEmission sets f.fireBatch if the operator is a join. The results of a CoGroup cannot be batched, because the
+// user's function emits them itself and may reuse their memory afterwards.
 //
 //go:noinline
 func (r *joinResultBatch) withBatchEmission(f paneEmitter) paneEmitter {

@@ -8,11 +8,12 @@ import (
 	"github.com/millrace/millrace/model"
 )
 
-// This file lets alignedWindowOp's key groups be at different watermarks, which happens while the task yields to a
-// barrier (partialadvance.go) and after a restore.
+// This file lets the key groups of an alignedWindowOp be at different watermarks. That happens when the task interrupts
+// window firing to process a checkpoint barrier (partialadvance.go), and after a restore.
 
-// watermarkAdvanceProgress implements [interruptibleReceiver]. A PartialWatermarkAdvance identifies a window only by its end, so ok is false
-// between two windows with the same end.
+// watermarkAdvanceProgress implements [interruptibleReceiver]. It returns false if some but not all of the windows with
+// the same end time have fired. A PartialWatermarkAdvance cannot represent that state, because it identifies a window
+// only by its end time.
 func (g *alignedWindowOp) watermarkAdvanceProgress() (PartialWatermarkAdvance, bool) {
 	m := g.op.uniformWatermarkProgress(g.watermark)
 	if g.due.earliestTime() <= g.watermark || g.maxGroupWatermark > g.watermark {
@@ -28,8 +29,8 @@ func (g *alignedWindowOp) watermarkAdvanceProgress() (PartialWatermarkAdvance, b
 	return m, between && !ahead && g.lastFiredEnd < g.watermark
 }
 
-// yield suspends the firing of a spilled window, because new elements will modify its tables. The window is requeued
-// and later fires for the remaining key groups.
+// yield suspends the firing of a window that is spilled to disk, because incoming elements will modify the window's
+// accumulator tables. The window is requeued and later fires for the remaining key groups.
 func (g *alignedWindowOp) yield(m PartialWatermarkAdvance) {
 	g.groupWatermarks = nil
 	if g.spilledFiring.WindowMerger != nil {

@@ -14,8 +14,8 @@ type spilledWindowIterator struct {
 	window model.Window
 }
 
-// sliceValueKind describes the accumulators of window slices to the state backend. Sliding windows also need memory for a
-// running total or merged slices.
+// sliceValueKind describes the accumulators of window slices to the state backend. For sliding windows, it adds the
+// per-key memory overhead of keeping a running total or merging slices.
 func sliceValueKind(acc *aggregator, slides bool) backend.ValueKind {
 	kind := backend.ValueKind{Type: acc.value, Merges: true, Appends: acc.appends}
 	if slides {
@@ -36,7 +36,8 @@ func (g *alignedWindowOp) addSlowPathRecord(s model.Window, n int64, row *slowPa
 	g.evictExcess()
 }
 
-// addRecordToTable adds a record to table t of ws, and samples the accumulator's memory size if a sample is due.
+// addRecordToTable adds a record to t, which is one of the per-window tables in ws. It periodically samples the memory
+// size of the updated accumulator.
 func addRecordToTable(ws *backend.Windows, t *backend.Table, row *slowPathRecord, start accumulatorInit) backend.Entry {
 	if !ws.ShouldSampleSize() {
 		return row.add(t, row.row, start)

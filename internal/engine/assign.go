@@ -7,8 +7,9 @@ import (
 	"github.com/millrace/millrace/windowing"
 )
 
-// A windowAssigner assigns windows to elements on the sending side of an aggregation. It returns the window that the
-// element already carries, the window slice containing its timestamp, or all windows returned by the WindowFn.
+// A windowAssigner assigns windows to elements before they are shuffled for an aggregation. Depending on the windowing,
+// it returns the window that the element already carries, the window slice that contains the element's timestamp, or
+// all windows that the WindowFn assigns.
 type windowAssigner struct {
 	preassigned bool
 	slicing     model.SlicingWindowFn // nil if windows are not sliced
@@ -20,7 +21,8 @@ type windowAssigner struct {
 	scratch     []model.Window
 }
 
-// A windowSlice is a window slice, with a flag that is set if it belongs to no window.
+// A windowSlice is a time interval that overlapping windows share. inNoWindow is set if the interval lies in a gap
+// between windows.
 type windowSlice struct {
 	model.Window
 	inNoWindow bool
@@ -89,8 +91,10 @@ func (a *windowAssigner) isInTimeRange(t model.Timestamp) bool {
 	return model.MinTimestamp < t && t < model.MaxTimestamp-a.sessionGap
 }
 
-// windowSpan is the batch form of singleWindow. The elements in [i, end) share one window or slice, or all get a
-// window of the session gap. If element i has no single window, end is i. It also calls op.EnterAt.
+// windowSpan is the batch form of singleWindow. It returns the window or window slice of element i, and an index end
+// such that all elements in [i, end) share it. For session windows, the elements in that range each get their own
+// window, whose length is the session gap. If element i does not have exactly one window, end equals i. windowSpan also
+// calls op.EnterAt for element i.
 func (a *windowAssigner) windowSpan(op *Op, e *Elements, i int) (w model.Window, end int) {
 	w, ok := a.singleWindow(op.EnterAt(e, i))
 	switch {
@@ -127,9 +131,9 @@ func (a *windowAssigner) assignWindows(op *Op, m *model.Meta) ([]model.Window, e
 	return a.scratch, validateAssignment(a.windowing, a.scratch, m.Timestamp)
 }
 
-// validateMerge checks the result of fn, which merged open[lo+i] into targets[i]. Elements would be lost if a target
-// did not cover its source window, or if open windows still overlapped although fn declares that it merges all
-// overlapping windows.
+// validateMerge checks the result of a merging WindowFn, which merged open[lo+i] into targets[i]. Each target must
+// cover the window that was merged into it. If fn declares that it merges all overlapping windows, no overlapping
+// windows may remain. Violating either rule would lose elements.
 func validateMerge(w *model.Windowing, fn model.MergingWindowFn, open []model.Window, lo int, targets []model.Window) error {
 	for i, target := range targets {
 		wrong := ""

@@ -9,11 +9,12 @@ import (
 	"github.com/millrace/millrace/model"
 )
 
-// An AsyncOperator is an asynchronous operator: it calls an external system and emits results in a later step. Like any
-// operator, it is owned by its task, which collects the available results before forwarding a watermark.
+// An AsyncOperator calls an external system and emits the results later, in another scheduling step of its task. Like
+// any operator, it is owned by its task. The task collects the available results before forwarding a watermark.
 //
-// Barriers do not wait for results. In-flight elements are checkpointed as task state and resubmitted after a
-// restore. If Config.Ready is nil, every step waits for all results, so no elements are in flight at a barrier.
+// Barriers do not wait for results. In-flight elements are checkpointed as task state and resubmitted after a restore.
+// If Config.Ready is nil, the task waits for all results in every scheduling step, so no elements are in flight at a
+// barrier.
 type AsyncOperator interface {
 	// Settle emits the available results. If all is set, it waits for the outstanding ones too.
 	Settle(all bool)
@@ -29,8 +30,8 @@ type AsyncOperator interface {
 	Room() int
 	// Hold returns a lower bound on the timestamps of outstanding results, or MaxTimestamp if there are none.
 	Hold() model.Timestamp
-	// Save appends the in-flight elements, in order, to one slice per origin key group ([Op.Origin]). The into
-	// function returns a pointer to the slice of a key group.
+	// Save appends the in-flight elements, in order, to one slice per key group. An element belongs to the key group that
+	// produced it ([Op.Origin]). The callback returns a pointer to the slice for a given key group.
 	Save(into func(origin int) any)
 	// Resume resubmits the elements of one key group. The from argument points to a slice written by Save. Resume is called
 	// before the task begins.
@@ -40,8 +41,9 @@ type AsyncOperator interface {
 // inFlightStateName is the state name for an AsyncOperator's in-flight elements.
 const inFlightStateName = "waiting"
 
-// RegisterAsync registers p as o's asynchronous operator. In-flight elements are saved as slices of type elements. When a
-// result arrives that Settle is not waiting for, p must call ready, from any goroutine.
+// RegisterAsync registers p as o's asynchronous operator. The second argument is the slice type in which in-flight
+// elements are checkpointed. When a result arrives and no Settle call is waiting for it, p must call the returned
+// function, which is safe to call from any goroutine.
 func (o *Op) RegisterAsync(p AsyncOperator, elements reflect.Type) (ready func()) {
 	o.async, o.task.hasAsync = p, true
 	kind := backend.TaskKind{First: o.task.firstKeyGroup, New: func() any { return reflect.New(elements).Interface() }, Merge: func(into, from any) {
@@ -63,7 +65,8 @@ func (o *Op) AsyncEnv() (after func(time.Duration, func()) (stop func() bool), r
 	return o.task.cfg.After, o.task.cfg.Random
 }
 
-// Settle emits the asynchronous results that arrived since the previous step. The runner calls it once per step.
+// Settle emits the asynchronous results that have arrived since the previous call. The runner calls it once each time
+// it schedules the task.
 func (t *Task) Settle() error {
 	t.steps++
 	if t.err == nil && t.hasAsync && !t.done {
@@ -95,9 +98,9 @@ func (t *Task) Waits() bool {
 	return false
 }
 
-// IsAwaitingFinalResults reports whether the task's input has ended but it still awaits asynchronous results, or has
-// interrupted a watermark advance to let a barrier through.
-// Barriers no longer reach such a task, so the runner must call [Task.InjectBarrier].
+// IsAwaitingFinalResults reports whether the task's input has ended while the task still has work to finish: either
+// asynchronous results are outstanding, or the task interrupted the firing of windows and timers to process a barrier.
+// No more barriers arrive on the input of such a task, so the runner must call [Task.InjectBarrier].
 func (t *Task) IsAwaitingFinalResults() bool {
 	return t.awaitingAsync || t.yieldState.yielded && t.yieldState.ended
 }
@@ -120,15 +123,16 @@ func (t *Task) AsyncCapacity() int {
 	return room
 }
 
-// InputWatermark returns the task's input watermark as of its last step. The watermark hold for a late
-// element's pending result is never earlier than this value.
+// InputWatermark returns the task's input watermark as of its last scheduling step. While the asynchronous result for a
+// late element is outstanding, its watermark hold is never earlier than this value.
 func (o *Op) InputWatermark() model.Timestamp { return o.task.inputWatermark }
 
 // StepCount returns the number of steps the task has started. It is valid only if Config.Ready is set.
 func (o *Op) StepCount() uint64 { return o.task.steps }
 
-// fireTimersWhileAsyncHasCapacity advances processing time one timer at a time while the asynchronous operators have
-// capacity. This keeps a repeating timer from catching up on a long interval in a single step.
+// fireTimersWhileAsyncHasCapacity advances processing time one timer at a time, and stops when the asynchronous
+// operators have no capacity left. Otherwise, after a long delay, a repeating timer would emit all of its overdue
+// firings at once.
 func (t *Task) fireTimersWhileAsyncHasCapacity(now model.Timestamp) {
 	for t.now < now && t.err == nil && t.AsyncCapacity() > 0 {
 		t.now = min(now, max(t.receiver.NextProcessingTime(), t.now+1))
@@ -162,8 +166,9 @@ func (t *Task) pendingWatermarkHold() model.Timestamp {
 	return w
 }
 
-// freezeState fixes which state of store d belongs to the checkpoint, and returns Snapshot.Waiting. In-flight elements
-// are copied into state only for this moment, and are encoded immediately because downstream operators may modify them.
+// freezeState marks the current contents of store d as the state to checkpoint, and returns the value for
+// Snapshot.Waiting. In-flight asynchronous elements are copied into the store only for the duration of this call. They
+// are encoded immediately, because downstream operators may modify them.
 func (t *Task) freezeState(d *backend.Store) (waiting map[string]bool) {
 	for _, o := range t.ops {
 		if o.inFlight == nil {

@@ -14,8 +14,9 @@ type drainBacklog struct {
 	ranOutOfData bool              // the reader has run out of data since the end of the backlog was recorded
 }
 
-// HasReadBacklog reports whether the task has read all data that its splits held when this method first saw them.
-// Bounded splits must be read completely, unless their reader asks the task to wait.
+// HasReadBacklog reports whether the task has read its backlog. The backlog of a split is the data that the split
+// contained at the first call of this method after it was opened. A bounded split must be read to its end, unless its
+// reader reports that no data is currently available.
 func (t *Task) HasReadBacklog() (all bool, err error) {
 	bounded := t.cfg.Stage.Head.Spec.(SourceSpec).Bounded()
 	all = true

@@ -120,8 +120,8 @@ type Snapshot struct {
 	Barrier uint64
 	// Watermark is the task's input watermark, Out its output watermark, and Now its processing time.
 	Watermark, Out, Now model.Timestamp
-	// PartialWatermarkAdvance records how far the task got in firing the windows and timers due by Watermark. It is nil if all
-	// of them have fired.
+	// PartialAdvance records the task's progress in firing the windows and timers that are due at or before Watermark. It
+	// is nil if all of them have fired.
 	PartialAdvance *PartialWatermarkAdvance
 	// Splits are the unread parts of the splits that the task reads.
 	Splits []Split
@@ -189,8 +189,9 @@ type restorableReceiver interface {
 // Restore resumes the task from a checkpoint, given the times in its [Snapshot]. It must be called after the state
 // is loaded and before the first step.
 //
-// Restore resends the output watermark out, because downstream tasks checkpoint only the minimum over all their inputs. It then sends the
-// current watermark, which may exceed out if rescaling moved a watermark hold to another task.
+// Restore resends the checkpointed output watermark (the out argument), because downstream tasks checkpoint only the
+// minimum watermark over all their inputs. It then sends the current output watermark, which may be higher if rescaling
+// moved a watermark hold to another task.
 func (t *Task) Restore(watermark, out, now model.Timestamp) {
 	defer t.recover()
 	t.sentWatermark, t.lateBefore, t.now = out, out, now
@@ -212,9 +213,9 @@ func (t *Task) Restore(watermark, out, now model.Timestamp) {
 	}
 }
 
-// AlignWatermark raises the watermark of a rescaled task to the highest watermark among the tasks whose key groups it
-// inherited. The reached function returns the checkpointed watermark of a key group. AlignWatermark must be called after
-// Restore, once the task may emit elements.
+// AlignWatermark raises the watermark of a rescaled task to the highest watermark among the old tasks whose key groups
+// it inherited. The callback returns the checkpointed watermark of a key group. AlignWatermark must be called after
+// Restore, at a point where the task is allowed to emit elements.
 func (t *Task) AlignWatermark(watermark model.Timestamp, reached func(group int) model.Timestamp) error {
 	if g, ok := t.receiver.(*alignedWindowOp); ok && g.sharesSlices() { // otherwise fired windows leave no state that could fire again
 		g.groupWatermarks = make([]model.Timestamp, t.cfg.KeyGroups)
@@ -225,8 +226,9 @@ func (t *Task) AlignWatermark(watermark model.Timestamp, reached func(group int)
 	return t.Advance(0, watermark)
 }
 
-// SetDownstreamWatermark records that some downstream tasks had already reached watermark, so earlier elements
-// are late in those tasks. The other tasks still receive the intermediate watermarks.
+// SetDownstreamWatermark records that some downstream tasks had reached the given watermark before the restore, so
+// elements with earlier timestamps are late for those tasks. This task still sends lower watermarks, for the downstream
+// tasks that were not as far ahead.
 func (t *Task) SetDownstreamWatermark(watermark model.Timestamp) {
 	t.lateBefore = max(t.lateBefore, watermark)
 }

@@ -17,7 +17,8 @@ type BatchCoder interface {
 	Decode(src []byte, spare any) (batch any, rows int, err error)
 	// Schema describes the encoding of the batch's records.
 	Schema() *coder.Schema
-	// From returns a coder that decodes batches written with the stored schema by another pipeline version.
+	// From returns a coder that decodes batches written by another version of the pipeline. The argument is the schema
+	// that the other version used.
 	From(stored *coder.Schema) (BatchCoder, error)
 }
 
@@ -93,8 +94,8 @@ func (c *recordBatchCoder) Decode(src []byte, spare any) (batch any, rows int, e
 	return v.Interface(), list.Len(), nil
 }
 
-// A sideInputBatchType describes the batches of a side input port, whose records point to values of type element.
-// [ExchangeSpec.Batch] returns it for such ports.
+// A sideInputBatchType describes the batches of a side input. Their records hold pointers to the side input's elements.
+// [ExchangeSpec.Batch] returns a sideInputBatchType for each input port that is a side input.
 type sideInputBatchType struct{ element reflect.Type }
 
 // A sideInputBatchCoder encodes the Records of a side input.

@@ -12,8 +12,9 @@ import (
 // This file migrates pre-encoded values ([binding.EmbeddedType]) in elements sent by an earlier pipeline version. The
 // batch schema does not describe these values; the schema of the destination state cell does.
 
-// NewMigratingCoder wraps c, which decodes batches that an earlier version sent to exchange n, so that it also migrates
-// embedded values. The stored function returns a state's schema history up to that version, oldest first.
+// NewMigratingCoder wraps c so that it also migrates pre-encoded values embedded in the elements. The coder c decodes
+// batches that an earlier pipeline version sent to exchange n. The callback returns the schemas that the named state
+// had up to that version, oldest first.
 func NewMigratingCoder(n *model.Node, c BatchCoder, stored func(cell string) []string) (BatchCoder, error) {
 	layout, schemas := exchangeOf(n).layout, stored(n.Name+"/cells")
 	if layout == nil || len(schemas) == 0 {

@@ -33,7 +33,8 @@ func GrowingSourceOf(s SourceSpec) source.Growing {
 	return nil
 }
 
-// DiscoveryInterval returns the interval of the partition discovery that s's watermark waits for, or 0 if it does not wait.
+// DiscoveryInterval returns the interval at which s checks for new partitions, if the watermark of s waits for those
+// checks. Otherwise it returns 0.
 func DiscoveryInterval(s SourceSpec) time.Duration {
 	p, ok := source.As[source.Partitioned](s.Reads())
 	if g := GrowingSourceOf(s); ok && g != nil {

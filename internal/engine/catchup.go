@@ -7,23 +7,24 @@ import (
 	"github.com/millrace/millrace/model"
 )
 
-// This file lets keyedOp and triggerOp process elements during an unfinished watermark advance (partialadvance.go).
-// Keys are independent, so the operator first completes the watermark advance for the keys in the batch. Each key
-// then observes the same event times as if the batch had waited for the whole watermark advance. Processing time jumps to
-// the present.
+// This file lets keyedOp and triggerOp process elements while they are still firing the windows and timers for a new
+// watermark (partialadvance.go). Keys are independent, so the operator first fires everything that is due for just the
+// keys in the incoming batch. Each of those keys then observes the same event times as if the batch had waited until
+// all keys had fired. Their processing time advances straight to the task's current processing time.
 
 // A wakeupScheduler is a Receiver that schedules wakeups (timer firings, trigger evaluations and expiry) per key and
 // window.
 type wakeupScheduler interface {
 	Receiver
-	// wakeupTime returns when a key's window is next due on the given clock, or the constant never if the window no
-	// longer exists.
+	// wakeupTime returns the next time, on the given clock, at which window w of key k has work to do. It returns the
+	// sentinel value `never` if the window no longer exists.
 	wakeupTime(k backend.Entry, w model.Window, clock int) model.Timestamp
 	// runWakeup runs the work that is due in a key's window.
 	runWakeup(due queueEntry[backend.Entry], clock int)
 }
 
-// A perKeyWatermarkAdvancer completes an interrupted watermark advance for individual keys, so that they can accept elements.
+// A perKeyWatermarkAdvancer brings individual keys up to the input watermark, by firing their due windows and timers
+// ahead of other keys. Those keys can then accept elements while firing is interrupted.
 type perKeyWatermarkAdvancer struct {
 	wakeupScheduler
 	op        *Op
@@ -33,8 +34,8 @@ type perKeyWatermarkAdvancer struct {
 }
 
 // receive advances the keys of a batch to the input watermark, and then processes the batch. It returns false if the
-// task must pause first; the task then repeats the call. It uses reflection because calls are rare and generic code would be
-// instantiated for each type.
+// task must pause first, in which case the task repeats the call later. It uses reflection to avoid instantiating
+// generic code for each record type; calls are too rare for the cost to matter.
 func (c perKeyWatermarkAdvancer) receive(port int, batch any) (taken bool) {
 	step, target := *c.watermark, c.op.FirstInputWatermark()
 	defer func() { *c.watermark = step }()
@@ -61,8 +62,8 @@ func (c perKeyWatermarkAdvancer) receive(port int, batch any) (taken bool) {
 	return true
 }
 
-// fireDueWorkForKey runs a key's wakeups up to the given time, in order. It returns false if the step's work limit is
-// reached.
+// fireDueWorkForKey runs the timers, trigger evaluations and expirations of key k that are due by the given time, in
+// order. It returns false if it stops early because the task has reached the work limit of its scheduling step.
 func (c perKeyWatermarkAdvancer) fireDueWorkForKey(k backend.Entry, clock int, to model.Timestamp) bool {
 	var q windowHeap[backend.Entry]
 	note := func(w model.Window) {
@@ -74,8 +75,8 @@ func (c perKeyWatermarkAdvancer) fireDueWorkForKey(k backend.Entry, clock int, t
 	for _, n := range open {
 		note(c.lists.owner.boundsOf(n))
 	}
-	// The loop above repeats after every pause and can exhaust the step's time on its own. Always process a fraction
-	// of the windows to guarantee progress.
+	// The loop above runs again after every pause, and can by itself use up the time limit of the scheduling step. To
+	// guarantee progress, postpone the next time check until a fraction of the windows have been processed.
 	p := &c.op.task.pause
 	p.workAtLastTimeCheck = max(p.workAtLastTimeCheck, p.work+len(open)/16)
 	for due, ok := q.popDue(to); ok && !c.op.Failed(); due, ok = q.popDue(to) {

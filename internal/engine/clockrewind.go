@@ -98,8 +98,9 @@ func (g *triggerOp) rewindTriggers(c *model.TriggerContext, offset time.Duration
 	}
 }
 
-// hasDeadlineAt reports whether at is the trigger's processing-time deadline. Trigger state is opaque, so it evaluates
-// the trigger at the minimum processing time and checks which wakeup it requests.
+// hasDeadlineAt reports whether the trigger has a processing-time deadline at the given time. Because trigger state is
+// opaque, hasDeadlineAt evaluates the trigger at the minimum processing time and checks the time at which the trigger
+// asks to be evaluated again.
 func (g *triggerOp) hasDeadlineAt(c *model.TriggerContext, at model.Timestamp) bool {
 	if at == 0 {
 		return false

@@ -34,8 +34,8 @@ func AcceptBatches[T any](o *Op, emit Emit[T]) Emit[T] {
 	return emit
 }
 
-// CollectOutput wraps next, the Emit for o's first output. While o processes a batch, the returned Emit collects the
-// output elements into batches. All results of one batch must have the same window and pane.
+// CollectOutput wraps the Emit of o's first output. While o is processing a batch, the returned Emit collects the
+// output elements into batches. All output elements for one input batch must have the same window and pane.
 //
 // User code may reuse the memory that an element refers to as soon as it is emitted, so only elements that cannot
 // change are collected. For other types, CollectOutput returns next.

@@ -10,7 +10,8 @@ type OperatorCounters struct {
 	Withheld            []WithheldDelta
 }
 
-// WithheldDelta is a change in the number of quarantined elements that await their retraction. Key comes from the [QuarantineLedger].
+// WithheldDelta is a change in the number of quarantined elements whose retractions have not arrived yet. Key is
+// assigned by the [QuarantineLedger].
 type WithheldDelta struct {
 	Key string
 	By  int64

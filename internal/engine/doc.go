@@ -1,6 +1,6 @@
-// Package engine executes the stages of a plan: it processes elements, watermarks and processing time. It is driven
-// by runners/direct and, for Kafka and portable runners, by package blocks. These drivers differ only in how they store
-// state, deliver messages and supply the time.
+// Package engine executes the stages of a plan: it processes elements, watermarks and processing time. It has two
+// drivers: runners/direct, and the "blocks" package, which the Kafka and portable runners use. The drivers differ only
+// in how they store state, deliver messages and supply the time.
 //
 // Invariant: the engine is a deterministic state machine. It starts no goroutines, reads no clock, performs no I/O
 // and never depends on Go map order; tables are iterated in the order of their key indexes. The same calls produce the
@@ -44,8 +44,8 @@
 //   - intervalJoin (intervaljoin.go) joins elements that are close in event time.
 //   - [QueryableTable] serves interactive queries.
 //
-// The aggregations refer to keys and accumulators by table index ([backend.Entry]); their generic code is confined to typed.go.
-// triggerOp and keyedOp share windowAllocator and windowLists for per-key windows. All state lives in package backend. The
-// operators form one package because they depend on task internals, such as the cursor and exchange outputs, that should not be
-// exported.
+// The aggregation operators refer to keys and accumulators by table index ([backend.Entry]), and their generic code is
+// confined to typed.go. triggerOp and keyedOp both use windowAllocator and windowLists for per-key windows. All state
+// lives in package backend. The operators share one package because they depend on task internals that should not be
+// exported, such as userCodeCursor and exchangeOutput.
 package engine

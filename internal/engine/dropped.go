@@ -6,8 +6,9 @@ import (
 	"github.com/millrace/millrace/model"
 )
 
-// A droppedElementEmitter emits a dropped element to the late-data output; row is the *Record that window w rejected. The
-// output timestamp is at least the watermark, so that the element is not dropped again downstream.
+// A droppedElementEmitter emits a dropped element to the late-data output. The row argument is the *Record that arrived
+// too late for window w. The output timestamp is at least the watermark, so that the element is not dropped again
+// downstream.
 type droppedElementEmitter func(row any, w model.Window, watermark model.Timestamp, reason model.DropReason)
 
 // newDroppedEmitter returns the emitter for the KV[K, V] elements that op drops, or nil if the pipeline does not

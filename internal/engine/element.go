@@ -13,7 +13,8 @@ import (
 // transforms only read them.
 type Emit[T any] func(m *model.Meta, v *T)
 
-// Tee returns an Emit that forwards to each of outs, which must be of type Emit[T] or probe.
+// Tee returns an Emit that forwards each element to every function in outs. Each function must have type Emit[T] or the
+// untyped observer type, probe.
 //
 //go:noinline
 func Tee[T any](outs []any) Emit[T] {

@@ -10,15 +10,16 @@ import (
 	"github.com/millrace/millrace/model/source"
 )
 
-// This file passes element batches between the operators of a stage. Every operator has an Emit and may also accept
-// batches. A batch starts at the first operator of the stage and completes within one step, so watermarks and barriers never
-// split it.
+// This file passes element batches between the operators of a stage. Every operator has an Emit for single elements and
+// may also accept batches. The first operator of the stage creates a batch, and the stage processes the whole batch
+// before doing anything else, so watermarks and barriers never split a batch.
 //
-// None of this code is generic; an operator that accepts batches adds one closure per type, for its loop. Functions
-// that create closures are marked noinline, because Go would otherwise copy the closures into their generic callers.
+// None of this code is generic. An operator that accepts batches adds only one closure per element type, which loops
+// over the batch. Functions that create closures are marked noinline, because Go would otherwise copy the closures into
+// their generic callers.
 
-// MaxBatchLen is the maximum size of an element batch. Two batches of large structs fit in the L1 cache, and an index
-// fits in a byte.
+// MaxBatchLen is the maximum number of elements in a batch. It is small enough that two batches of large structs fit in
+// the L1 cache, and that an element index fits in a byte.
 const MaxBatchLen = 128
 
 // Elements is a non-empty batch of elements with the same window and pane. The emitting operator owns it; a consumer
@@ -50,8 +51,9 @@ func (o *Op) ForwardBatches() { o.forwardsBatches = true }
 // EnterBatch is [Op.Enter] for a batch. The caller must set e.At before passing each element to user code.
 func (o *Op) EnterBatch(e *Elements) { o.Enter(&e.Meta, e) }
 
-// EnterAt is [Op.Enter] for element i of e, and returns that element's Meta. Call it before emitting a single
-// result: senders hash keys without calling Enter, so a panic there is attributed to this element.
+// EnterAt is like [Op.Enter] for element i of e, and returns that element's Meta. Call it before emitting an individual
+// result. The code that hashes keys for a shuffle does not call Enter, so a panic during hashing is attributed to the
+// element recorded here.
 func (o *Op) EnterAt(e *Elements, i int) *model.Meta {
 	e.At = i
 	o.EnterBatch(e)
@@ -118,14 +120,14 @@ type pollFunc = func(ctx context.Context, max int) (source.Status, error)
 // A fillFunc is the Fill method of a [source.Filler], bound to the Values of a batch.
 type fillFunc func(ctx context.Context, times []model.Timestamp) (int, source.Status, error)
 
-// batchPollFunc returns a poll function that reads batches into e using f. That function falls back to read if the stage
-// does not accept batches or r cannot currently produce them.
+// batchPollFunc returns a poll function that uses f to read batches into e. If the stage does not accept batches, or
+// reader r cannot currently produce them, the poll function calls the read argument instead.
 //
 //go:noinline
 func (o *Op) batchPollFunc(r untypedReader, e *Elements, f fillFunc, read pollFunc) pollFunc {
 	wrapper, wraps := r.(batchReadReporter)
-	// A bounded source does not run out of data, so a short batch must not end the poll. That would emit a watermark, and
-	// make lateness depend on the reader's buffers.
+	// For a bounded source, a short batch does not mean that data is unavailable, so the poll must continue. Ending the
+	// poll would emit a watermark, and which elements are late would then depend on the reader's buffer sizes.
 	bounded := o.Node.Spec.(SourceSpec).Bounded()
 	return func(ctx context.Context, max int) (source.Status, error) {
 		if max < 1 || wraps && !wrapper.Fills() || !o.emitsBatches() {

@@ -70,7 +70,8 @@ func newExchangeOutput[R any](op *Op, port int) *exchangeOutput[R] {
 	return o
 }
 
-// appendRecordForTask appends a record to the batch for a downstream task. The caller must fill the record before the next call.
+// appendRecordForTask appends a record to the batch for a downstream task and returns a pointer to it. The caller must
+// set the record's fields before the next call.
 func appendRecordForTask[R any](o *exchangeOutput[R], task int) *R {
 	b := o.batches[task]
 	if b == nil || len(b.Rows) == cap(b.Rows) {
@@ -95,8 +96,8 @@ func batchWithCapacity[R any](o *exchangeOutput[R], task int, b *Records[R]) *Re
 	return b
 }
 
-// growOrSend grows the full batch for task, or sends it and returns false. The rows argument points to the batch's
-// slice of n records.
+// growOrSend makes room in the full batch for a downstream task. It either grows the batch and returns true, or sends
+// the batch and returns false. The rows argument points to the batch's slice of n records.
 func (l *exchangeWriter) growOrSend(task int, rows any, n int, updates *Updates) bool {
 	limit := l.batchLimit()
 	if l.task.update != 0 && updates.last == l.task.update || l.traced {
@@ -111,8 +112,8 @@ func (l *exchangeWriter) growOrSend(task int, rows any, n int, updates *Updates)
 	return true
 }
 
-// resizeBatch adjusts an empty batch to the current size limit. The rows argument points to the batch's slice, whose
-// current capacity is passed in capacity.
+// resizeBatch adjusts the capacity of an empty batch to the current size limit. Its arguments are a pointer to the
+// batch's slice of records and the current capacity of that slice.
 func (l *exchangeWriter) resizeBatch(rows any, capacity int) {
 	switch limit := l.batchLimit(); {
 	case capacity == 0:
@@ -132,8 +133,8 @@ func reallocate(rows any, n int) {
 	old.Set(moved)
 }
 
-// An exchangeWriter is the non-generic part of an exchangeOutput. It implements sender. The beforeWatermark hook
-// flushes an operator that feeds the exchangeOutput, such as a liftedCombiner.
+// An exchangeWriter is the non-generic part of an exchangeOutput. It implements the sender interface. If the upstream
+// operator buffers output, as a liftedCombiner does, the beforeWatermark hook flushes that operator.
 type exchangeWriter struct {
 	task *Task
 	// takeBatch removes and returns the batch for a task and its record count. The batch is nil if it is empty.
@@ -235,8 +236,8 @@ func (l *exchangeWriter) announceStatus() {
 	}
 }
 
-// flushIfIdle flushes the operator that feeds the exchangeOutput if the task is idle, because downstream watermarks do
-// not wait for idle tasks.
+// flushIfIdle flushes the output buffered by the upstream operator, such as a liftedCombiner, if the task is idle. An
+// idle task does not hold back downstream watermarks, so its buffered output could otherwise become late.
 func (l *exchangeWriter) flushIfIdle() {
 	if l.beforeWatermark != nil && l.task.idle {
 		l.beforeWatermark(model.MaxTimestamp)

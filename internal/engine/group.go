@@ -121,8 +121,9 @@ func newCombineReceiver[K comparable, V, A, O any](s *CombineSpec[K, V, A, O], o
 	return newAggregationReceiver(op, acc, portHandler{alignedWindowBatchHandler[K](add, drop), triggerOpBatchHandler[K](add, remove, drop)})
 }
 
-// newRecomputingReceiver returns a Receiver for combiners that cannot subtract a value. It retains all values and
-// recomputes the result without the retracted ones. With a Retractor, it retains fewer values.
+// newRecomputingReceiver returns a Receiver that handles retractions for a combiner that cannot subtract a value. The
+// Receiver retains all input values and recomputes the result without the retracted ones. If the combiner implements
+// Retractor, fewer values are retained.
 func newRecomputingReceiver[K comparable, V, A, O any](s *CombineSpec[K, V, A, O], op *Op, outs [][]any, next Emit[model.KV[K, O]]) Receiver {
 	c := s.Combiner
 	fold, add, remove := listAccumulatorOps[V](), appendToListAccumulator[V], valueRemover[V](op, s.Encode, false)
@@ -143,9 +144,9 @@ func newRecomputingReceiver[K comparable, V, A, O any](s *CombineSpec[K, V, A, O
 // A Retractor is a [model.Combiner] with an alternative accumulator for inputs that have retractions.
 type Retractor[V, O any] interface{ Retracting() Retracting[V, O] }
 
-// A Retracting holds the operations on a retractable accumulator: a short list of values, which is nil when empty. Read
-// returns the result for the remaining values. The fields are functions because methods would be instantiated for every
-// transform.
+// A Retracting holds the operations of an accumulator that supports retractions. The accumulator is a short list of
+// values, and is nil when empty. Read returns the result for the values that have not been retracted. The operations
+// are function fields because generic methods would be instantiated for every transform.
 type Retracting[V, O any] struct {
 	Put  func(into *[]V, v *V)
 	Take func(into *[]V, v *V) // retracts a value; may be called before the matching Put
@@ -165,9 +166,10 @@ func listAccumulatorOps[V any]() *backend.AccumulatorOps[[]V] {
 
 func appendToListAccumulator[V any](into *[]V, part *V) { *into = append(*into, *part) }
 
-// valueRemover returns a function that removes one value whose encoding equals the retracted value's. It searches
-// linearly from the end, because recently changed values are the most likely to change again. If lent is set,
-// emitted panes may still alias the list, so the function copies the list before changing it.
+// valueRemover returns a function that removes a retracted value from a list, comparing values by their encoding. The
+// function searches linearly from the end, because recently changed values are the most likely to change again. The
+// lent argument is true if emitted panes may still alias the list; the function then copies the list before changing
+// it.
 //
 //go:noinline
 func valueRemover[V any](op *Op, encode *coder.Untyped, lent bool) func(into *[]V, part *V) {
@@ -266,7 +268,7 @@ func groupReceiver[K comparable, V any](s *GroupSpec[K, V], op *Op, outs [][]any
 	fold := listAccumulatorOps[V]()
 	acc := newAggregator[K](fold, out)
 	acc.tables, acc.appends = tableOpsFor[K](fold), true
-	// A sequence is saved as a slice of its values.
+	// An emitted pane holds an iter.Seq, which is checkpointed as a slice of its values.
 	acc.paneCodec = paneCodec{
 		typ: reflect.TypeFor[model.KV[K, []V]](),
 		unpack: func(saved any) any {

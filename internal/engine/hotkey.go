@@ -5,8 +5,8 @@ import "reflect"
 // hotKeySampleSize is the approximate number of records that a HotKeySampler samples.
 const hotKeySampleSize = 256
 
-// A HotKeySampler finds the most frequent key in a sample of records. It formats keys, which costs as much as processing
-// thousands of elements, so use it only occasionally. The zero value is empty.
+// A HotKeySampler finds the most frequent key in a sample of records. Use it only occasionally, because formatting the
+// sampled keys costs as much as processing thousands of elements. The zero value is ready to use.
 type HotKeySampler struct {
 	counts       map[string]int
 	samples      int

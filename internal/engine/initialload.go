@@ -6,9 +6,10 @@ import (
 	"github.com/millrace/millrace/model"
 )
 
-// This file tracks the initial load: the data that the sources held when the job started. An unbounded source, such
-// as a changelog topic, never completes, but it can report when its initial contents have been read. Each task
-// forwards that signal once, after all output derived from those contents. Side inputs wait for it.
+// This file tracks the initial load: the data that the sources contained when the job started. An unbounded source,
+// such as a changelog topic, never completes, but it can signal that its initial contents have been read. Each task
+// forwards that signal once, after all output derived from those contents. A side input does not become ready until the
+// signal arrives.
 //
 // After a restart, the initial load also includes the data that arrived in the meantime.
 
@@ -80,8 +81,9 @@ func (t *Task) hasEmittedInitialAsyncResults() bool {
 // loadPollInterval is how often a split with no available data is asked whether it has caught up.
 const loadPollInterval = 100 * time.Millisecond
 
-// updateLoaded updates whether r has finished its initial load, after a Poll that returned n elements. A source that
-// does not report its size counts as loaded once it returns any element.
+// updateLoaded records whether split r has read the data that it contained when the job started. It is called after a
+// Poll that returned n elements. If the source does not report its size, the split counts as loaded once it returns any
+// element.
 func (r *openSplit) updateLoaded(n int64, waits, done bool) {
 	if r.loaded {
 		return

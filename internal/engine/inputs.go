@@ -7,8 +7,9 @@ import (
 	"github.com/millrace/millrace/model"
 )
 
-// inputChannels tracks the input channels and watermarks of a task whose stage begins with an exchange. All ports share
-// one watermark unless the Receiver requests one per port.
+// inputChannels tracks the input channels and watermarks of a task whose stage begins with an exchange. A channel
+// connects one upstream task to one input (port) of the transform. All ports share one watermark unless the Receiver
+// requests one per port.
 type inputChannels struct {
 	ports           []*watermarkTracker // the main input first
 	port            []int               // per channel: index into ports
@@ -67,8 +68,8 @@ func (in *inputChannels) setIdle(channel int, idle bool) (port int, rose bool) {
 	return port, in.ports[port].setIdle(in.index[channel], idle)
 }
 
-// markLoaded records that a channel has finished its initial load. It returns the channel's port and whether the whole
-// port is now loaded.
+// markLoaded records that a channel has delivered all data that its sources contained when the job started. It returns
+// the channel's input port, and whether this was the last channel of that port to do so.
 func (in *inputChannels) markLoaded(channel int) (port int, loaded bool) {
 	port = in.port[channel]
 	if in.loaded[channel] {

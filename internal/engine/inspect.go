@@ -29,14 +29,16 @@ type Sampler interface {
 	Sample(key *SelectedKey, m *model.Meta, element reflect.Value)
 }
 
-// A SelectedKey is an immutable key to look for among [model.KV] elements. Each selection has its own pointer.
+// A SelectedKey is a key that was selected for sampling or tracing among [model.KV] elements. It is immutable. Each
+// selection allocates a new SelectedKey, so selections can be compared by pointer.
 type SelectedKey struct {
 	key             reflect.Value // addressable
 	integerKeyField *peek.Field   // set if batches can be searched without reflection
 	integerKey      uint64
 }
 
-// SelectKey selects the key that p points to among elements of type kv, a [model.KV].
+// SelectKey returns a SelectedKey for the key that p points to. The kv argument is the type of the elements to search,
+// and must be a [model.KV].
 func SelectKey(kv reflect.Type, p reflect.Value) *SelectedKey {
 	k := &SelectedKey{key: p.Elem(), integerKeyField: peek.FieldOf(reflect.SliceOf(kv), "Key")}
 	if k.key.CanInt() {
@@ -55,10 +57,11 @@ func KeyTypeOf(t reflect.Type) reflect.Type {
 	return t.Field(0).Type
 }
 
-// Matches reports whether kv, a [model.KV], has the key.
+// Matches reports whether the key of kv, a [model.KV] value, equals k.
 func (k *SelectedKey) Matches(kv reflect.Value) bool { return kv.Field(0).Equal(k.key) }
 
-// nextMatchIndex returns the index of the next element of e that has the key, starting at from, or -1.
+// nextMatchIndex returns the index of the first element of e, at or after the given index, whose key equals k. It
+// returns -1 if there is none.
 func (k *SelectedKey) nextMatchIndex(e *Elements, from int) int {
 	values := reflect.ValueOf(e.Values)
 	if k.integerKeyField.BelongsTo(values.Type()) {
@@ -75,8 +78,8 @@ func (k *SelectedKey) nextMatchIndex(e *Elements, from int) int {
 // A probe is an Emit for elements of any type; v points to the element. [Tee] accepts it in place of an Emit.
 type probe func(m *model.Meta, v any)
 
-// A task samples at most sampleBurst elements of an input per sampleInterval of processing time, plus as many with
-// the selected key.
+// In each sampleInterval of processing time, a task samples at most sampleBurst elements per input, plus up to
+// sampleBurst more that have the selected key.
 const (
 	sampleBurst    = 10
 	sampleInterval = 100 * time.Millisecond
@@ -94,8 +97,8 @@ type sampleProbe struct {
 // transforms keep calling each other directly.
 func IsSampled(n *model.Node) bool { return n.Class == model.Exchange || len(n.Outputs) == 0 }
 
-// addSampleProbe adds a probe to emits, if the Inspector wants one. The probe samples the elements that operator
-// `from` sends to the downstream input `use`.
+// addSampleProbe appends a sampling callback to the list of Emits, if the Inspector has a Sampler for the given
+// consumer. The callback samples the elements that the operator sends to that consumer.
 func (t *Task) addSampleProbe(from *Op, port int, use model.Consumer, emits []any) []any {
 	to := t.cfg.Inspector.Sampler(use.Node, use.Port)
 	if to == nil {
@@ -108,7 +111,8 @@ func (t *Task) addSampleProbe(from *Op, port int, use model.Consumer, emits []an
 	return append(emits, probe(p.sampleElement))
 }
 
-// refillSampleBudget starts a new interval if one is due, and returns the key to look for, or nil.
+// refillSampleBudget resets the sample counts if the current sampling interval has ended. It returns the key selected
+// for sampling, or nil if there is none or its sample budget is used up.
 func (p *sampleProbe) refillSampleBudget() *SelectedKey {
 	if now := p.task.now; now >= p.refillAt {
 		p.samplesLeft, p.keySamplesLeft, p.refillAt = sampleBurst, sampleBurst, now.Add(sampleInterval)

@@ -9,8 +9,8 @@ import (
 	"github.com/millrace/millrace/model"
 )
 
-// An IntervalJoinSpec describes an interval join: it pairs elements a and b with the same key when b's timestamp is between
-// a's minus Before and a's plus After.
+// An IntervalJoinSpec describes an interval join. The join pairs elements a and b that have the same key if b's
+// timestamp lies in [t-Before, t+After], where t is a's timestamp.
 type IntervalJoinSpec[K comparable, A, B, O any] struct {
 	Hash          func(*K) uint64
 	Before, After time.Duration
@@ -42,16 +42,17 @@ func intervalJoinReceiver[K comparable, A, B, O any](s *IntervalJoinSpec[K, A, B
 	return j
 }
 
-// sliceLength returns the length of new time slices: half the join interval, so that few scanned elements fall
-// outside it. The lower bounds keep the slice count small if the interval is short but offset far from the element's
-// timestamp.
+// sliceLength returns the length of new time slices. The length is normally half the join interval, so that a lookup
+// scans few elements outside the interval. A greater length is used if the interval is short but lies far from the
+// element's timestamp, to keep the number of slices small.
 func sliceLength(before, after time.Duration) time.Duration {
 	return max(before/2+after/2, before/64, after/64, minSliceLength)
 }
 
-// A stampedList holds a key's elements in one time slice, sorted by timestamp. Most keys have one element, which is
-// stored inline. The rest are kept in chunks (Runs), so that an out-of-order insertion moves few elements. After its
-// elements are spilled as a value chunk, the list is empty and First.At is [backend.Never].
+// A stampedList holds a key's elements in one time slice, sorted by timestamp. Most keys have only one element, so the
+// first element is stored inline. Further elements are stored in chunks in the Runs field, so that an out-of-order
+// insertion moves few elements. After the elements are spilled to disk, the list is empty and First.At is
+// [backend.Never].
 type stampedList[T any] struct {
 	First stamped[T]
 	Runs  [][]stamped[T]
@@ -112,7 +113,7 @@ func (l *stampedList[T]) insert(r, i int, e stamped[T]) {
 	l.Runs[r] = slices.Insert(l.Runs[r], i, e)
 }
 
-// searchChunk returns the index of the first chunk that starts at or after from.
+// searchChunk returns the index of the first chunk that starts at or after the given timestamp.
 func (l *stampedList[T]) searchChunk(from model.Timestamp) int {
 	lo, hi := 0, len(l.Runs)
 	for lo < hi {
@@ -125,7 +126,7 @@ func (l *stampedList[T]) searchChunk(from model.Timestamp) int {
 	return lo
 }
 
-// forEachInRange calls near for the elements with timestamps in [from, to].
+// forEachInRange calls the given function for each element whose timestamp lies in [from, to].
 func (l *stampedList[T]) forEachInRange(from, to model.Timestamp, near func(*stamped[T])) {
 	if from <= l.First.At && l.First.At <= to {
 		near(&l.First)
@@ -171,7 +172,7 @@ func newSliceTable[K comparable, T any]() (backend.Keys, backend.Values) {
 // intervalJoinBatchHandler returns the function that processes one side's batches. It calls pair for each element of the
 // other side that lies within the join interval.
 //
-// It is not inlined, for the same reason as alignedWindowBatchHandler.
+// It must not be inlined, because the compiler does not inline calls within the resulting copy of the closure.
 //
 //go:noinline
 func intervalJoinBatchHandler[K comparable, T, U any](j *intervalJoin, side int, drop droppedElementEmitter, pair func(at model.Timestamp, k *K, v *T, u *U)) func(batch any) {
@@ -256,13 +257,13 @@ type intervalJoin struct {
 const minSliceLength = time.Second
 
 type intervalJoinSide struct {
-	// maxMatchOffset is how far after an element's timestamp that of a matching element may lie. It is negative if all
-	// matches precede the element.
+	// maxMatchOffset is the maximum amount by which the timestamp of a match may exceed the timestamp of an element on
+	// this side. It is negative if all matches precede the element.
 	maxMatchOffset time.Duration
 	size           time.Duration // length of new time slices, until there are maxSlices of them
 	slices         *backend.Windows
-	// lengths groups the slices by length. Slices longer than size exist if the watermark lags far behind the
-	// elements, as when reading a file, or if an earlier pipeline version created them.
+	// lengths groups the time slices by length. A slice can be longer than the size field if the watermark lags far
+	// behind the elements, as when reading a file, or if an earlier pipeline version created the slice.
 	lengths []equalLengthSlices
 	last    *backend.Table // the slice that was used last, or nil
 	// prefetchChunks prefetches the first chunk of each of the given lists.
@@ -278,7 +279,8 @@ const (
 	// maxSlices is the maximum number of slices of one length. Once it is reached, new slices are longer.
 	maxSlices         = 256
 	sliceGrowthFactor = 8
-	// maxSliceLength is the length at which maxSlices no longer applies.
+	// maxSliceLength is the length at which time slices stop growing. There may be more than maxSlices slices of this
+	// length.
 	maxSliceLength = 100 * 365 * 24 * time.Hour
 )
 
@@ -289,7 +291,7 @@ func newIntervalJoinSide(op *Op, name string, reach, size time.Duration, kind ba
 	}
 }
 
-// slicesFrom returns the time slices that may hold elements with timestamps at or after from.
+// slicesFrom returns the time slices that may hold elements at or after the given timestamp.
 func (s *equalLengthSlices) slicesFrom(from model.Timestamp) []*backend.Table {
 	lo, hi := 0, len(s.open)
 	for lo < hi {
@@ -323,7 +325,7 @@ func (s *intervalJoinSide) sliceFor(at, watermark model.Timestamp) *backend.Tabl
 	}
 }
 
-// sliceAt returns the slice of the given length that contains at.
+// sliceAt returns the time slice of the given length that contains the given timestamp.
 func sliceAt(at model.Timestamp, length time.Duration) model.Window {
 	start, size := model.MinTimestamp, model.Timestamp(length/time.Microsecond)
 	if at >= start+size {

@@ -9,8 +9,8 @@ import (
 	"github.com/millrace/millrace/model"
 )
 
-// An IsolatedTransform runs one keyed transform without the rest of its pipeline, on elements and time advances from its
-// caller. It replays the events that a key trace recorded (trace.go).
+// An IsolatedTransform runs one keyed transform without the rest of its pipeline. The caller supplies the elements and
+// advances the watermark and processing time. It is used to replay the events recorded by tracing a key (trace.go).
 type IsolatedTransform struct {
 	sender, receiver *Task
 	inputs           []isolatedInput // by port
@@ -21,8 +21,8 @@ type isolatedInput struct {
 	emit  reflect.Value
 }
 
-// IsolateTransform builds n, for which [KeyedTransformOf] must succeed. The tracer must select the key of all elements, and
-// receives the output. The caller must call Close.
+// IsolateTransform builds the transform of node n, for which [KeyedTransformOf] must succeed. The tracer receives the
+// output. All input elements must have the key that the tracer selects. The caller must call Close.
 func IsolateTransform(ctx context.Context, n *model.Node, tracer Tracer) (*IsolatedTransform, error) {
 	head := *n
 	head.Outputs = nil

@@ -12,8 +12,8 @@ import (
 type KeyedSpec[K comparable, V any] struct {
 	Hash   func(*K) uint64
 	Layout *binding.Layout
-	// Calls returns the functions that invoke the user's code in one task. The code emits to outs and accesses its
-	// state cells through s.
+	// Calls returns the functions that invoke the user's code in one task. The outs argument lists the consumers of each
+	// output, and s gives the user's code access to its state cells.
 	Calls func(op *Op, outs [][]any, s binding.Scope) KeyedCalls[K, V]
 }
 

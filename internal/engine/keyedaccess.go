@@ -35,9 +35,9 @@ func (a *keyedAccess) Drop(i int) {
 
 // Wake implements [binding.Access]. It schedules the removal of expired state values at time t on clock c.
 func (a *keyedAccess) Wake(c binding.Clock, t model.Timestamp) {
-	// An OrderedList may receive an already expired value. If this key completed the watermark advance early
-	// (catchup.go), the rest of the watermark advance must not revisit it, or its timers would see the watermark move
-	// backward.
+	// A value added to an OrderedList may already be expired. If this key was advanced to the input watermark ahead of
+	// the other keys (catchup.go), schedule the removal just after that watermark. Otherwise the key would be visited
+	// again while the other keys catch up, and its timers would see the watermark move backward.
 	if t <= a.watermark && c == binding.EventTime && a.op.task.yieldState.yielded && a.watermark == a.op.FirstInputWatermark() {
 		t = min(a.watermark, never-1) + 1
 	}

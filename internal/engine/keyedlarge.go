@@ -6,10 +6,12 @@ import (
 	"github.com/millrace/millrace/internal/state/schema"
 )
 
-// This file lets largeKeyJournals checkpoint a DoFn's keys incrementally. Each state cell is one collection of
-// the window. Value and Combining cells are saved in the window header instead, so their collections are always empty.
+// This file lets largeKeyJournals checkpoint the state of a DoFn's large keys incrementally. largeKeyJournals saves a
+// window as a header plus collections of values, and each state cell maps to one collection. Value and Combining cells
+// are saved in the header instead, so their collections are always empty.
 
-// trackCallbackStateChanges enables change tracking for a callback in window w. It is needed only while some keys are large.
+// trackCallbackStateChanges records the state changes that the next user callback makes in window w. It is needed only
+// while some keys are large enough to be checkpointed incrementally.
 func (g *keyedOp) trackCallbackStateChanges(w *keyedWindow) {
 	if g.isInKeyWindowList(w) {
 		g.windows.journals.markWindowModified(g.call.k, w.number)
@@ -50,7 +52,8 @@ func (g *keyedOp) clearCollection(n backend.Entry, column int) {
 
 func (g *keyedOp) discardWindow(n backend.Entry) { g.freeWindow(g.windows.at(n)) }
 
-// JournalDecoderFor implements [backend.JournalCodec]. It returns the decoder for journals saved with the schema history[0].
+// JournalDecoderFor implements [backend.JournalCodec]. It returns the decoder for change journals that were written
+// with the first schema in history.
 func (e keyedCodec) JournalDecoderFor(history []*schema.Schema) (_ backend.JournalDecoder, err error) {
 	g, places := e.g, e.currentMapping
 	if history != nil {

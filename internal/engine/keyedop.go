@@ -11,9 +11,10 @@ import (
 // keyedOp is the Receiver for a stateful DoFn. Each key has a list of open windows, each holding the DoFn's state
 // cells and timers. A window stays open as long as it has state or timers.
 //
-// A window has at most one live entry in each wakeup queue, at the earliest time when a timer fires, a value expires or the
-// window expires. The clock stays at an entry's time until all work due then is done, so timers that user code sets
-// in the meantime fire in order.
+// There is one wakeup queue for event time and one for processing time. A window has at most one valid entry in each
+// queue, scheduled for the earliest time at which a timer fires, a state value expires or the window expires. The
+// operator's clock does not move past an entry's time until all work due at that time is done, so timers that user code
+// sets in the meantime fire in order.
 type keyedOp struct {
 	op           *Op
 	layout       *binding.Layout
@@ -51,9 +52,10 @@ type keyedWindow struct {
 	window model.Window
 	// latestTimestamp is the highest element timestamp seen.
 	latestTimestamp model.Timestamp
-	// eventWakeup is the window's next event-time wakeup, or never, and eventQueueSeq is the sequence number of that queue entry.
-	// Stale entries remain in the queue for a while and have other sequence numbers. If the number wraps around after 4
-	// billion entries and collides, the window wakes early, finds nothing due and is requeued.
+	// eventWakeup is the next event time at which the window has work to do, or the sentinel `never`. eventQueueSeq is
+	// the sequence number of the matching queue entry, and distinguishes it from stale entries that are still in the
+	// queue. Sequence numbers wrap around after 4 billion entries. A collision is harmless: the window is visited early,
+	// has nothing to do and is requeued.
 	eventWakeup   model.Timestamp
 	eventQueueSeq uint32
 	number        backend.Entry
@@ -78,8 +80,8 @@ func (w *keyedWindow) isLiveQueueEntry(clock int, number uint32) bool {
 	return r.processingWakeup < never && r.processingQueueSeq == number
 }
 
-// setWakeup records the time and sequence number of w's entry in the wakeup queue of the given clock. The time never
-// means that w is not queued.
+// setWakeup records the time and sequence number of w's entry in the wakeup queue of the given clock. If the time is
+// the sentinel value `never`, w is not queued.
 func (g *keyedOp) setWakeup(w *keyedWindow, clock int, at model.Timestamp, number uint32) {
 	switch {
 	case clock == backend.EventTime:
@@ -95,8 +97,8 @@ type timersAndTTLs struct {
 	timers [2]timerHeap // by clock
 	// expires is the next TTL expiry in any state cell, per clock.
 	expires [2]model.Timestamp
-	// horizon is the effective end of an unbounded window. It has the value never until the input ends.
-	// firingsPastHorizon counts the timers that have fired past the horizon.
+	// horizon is the effective end of an unbounded window, which is determined when the input ends. Until then it holds
+	// the sentinel value `never`. firingsPastHorizon counts the timer firings at or after that end.
 	horizon            model.Timestamp
 	firingsPastHorizon int32
 	// processingQueueSeq and processingWakeup are the processing-time equivalents of eventQueueSeq and eventWakeup.
@@ -202,9 +204,9 @@ func (g *keyedOp) findOrCreateWindow(w model.Window) *keyedWindow {
 	return g.newWindow(w)
 }
 
-// These limits detect infinite timer loops. A key's timers may fire about maxTimerFirings times without time
-// advancing. After the input ends, they may fire maxKeyTimerFirings times, or more while the total over all keys is
-// at most maxTimerFirings.
+// These limits detect infinite timer loops. A key's timers may fire about maxTimerFirings times without time advancing.
+// After the input ends, the task fails if one key's timers have fired more than maxKeyTimerFirings times and the timers
+// of all keys together have fired more than maxTimerFirings times.
 const (
 	maxTimerFirings    = 1 << 20
 	maxKeyTimerFirings = 1 << 10

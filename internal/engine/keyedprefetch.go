@@ -40,8 +40,8 @@ func (g *keyedOp) prefetch(keys []backend.Entry) {
 	g.prefetcher.checksum = seen
 }
 
-// prefetchDueKeys prefetches the keys that are due next. Most are near the top of the heap, or among the queue
-// entries that were decompressed last.
+// prefetchDueKeys loads the keys whose timers or expirations come next into the CPU caches. It looks only near the top
+// of the heap and among the most recently decompressed queue entries, where most such keys are.
 func (g *keyedOp) prefetchDueKeys(q *keyQueue, now model.Timestamp) {
 	g.prefetchBuf = g.prefetchBuf[:0]
 	for _, next := range [][]queuedKey{q.unpacked, q.items} {

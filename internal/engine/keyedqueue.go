@@ -25,7 +25,8 @@ func (h *timerHoldQueue) add(k backend.Entry, w model.Window, clock int, t *time
 	t.hold = h.windowHeap.add(t.output, w, holdingTimer{k, clock, t.cell, t.tag})
 }
 
-// isMostlyStale reports whether a queue of n entries with the given number of live ones is worth compacting.
+// isMostlyStale reports whether a queue has enough stale entries to be worth compacting, given its total and non-stale
+// entry counts.
 func isMostlyStale(n, live int) bool { return n > 2*live+64 }
 
 // scheduleWakeups queues w's next wakeup on each clock.

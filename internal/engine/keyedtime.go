@@ -82,16 +82,16 @@ func (g *keyedOp) processDueWindow(due *queueEntry[backend.Entry], clock binding
 	g.storeOrRemoveWindow(w)
 }
 
-// setEffectiveWindowEnd gives an unbounded window a finite end (its horizon) once the input has ended: just after its
-// latest element or timer.
+// setEffectiveWindowEnd gives an unbounded window a finite end once the input has ended. The end is just after the
+// window's latest element or event-time timer, and is stored in the horizon field.
 func (g *keyedOp) setEffectiveWindowEnd(w *keyedWindow) {
 	if r := w.readTimersAndTTLs(); g.inputEnded && r.horizon == never && isUnboundedWindow(w.window) {
 		g.mutableTimersAndTTLs(w).horizon = max(w.latestTimestamp, r.timers[binding.EventTime].latestTime()) + 1
 	}
 }
 
-// purgeExpiredValues removes expired values from w's state cells. Callbacks cannot see expired values, so removal may be
-// delayed by up to an eighth of the TTL. If last is set, all cells are purged immediately.
+// purgeExpiredValues removes expired values from w's state cells. Callbacks cannot see expired values, so removal may
+// be delayed by up to an eighth of the TTL. If the argument `last` is true, all cells are purged without that delay.
 func (g *keyedOp) purgeExpiredValues(w *keyedWindow, last bool) {
 	times := [2]model.Timestamp{g.watermark, g.now}
 	for clock, now := range times {
@@ -183,8 +183,9 @@ func (g *keyedOp) receiveAheadOfBarrier(port int, batch any) bool {
 	return perKeyWatermarkAdvancer{g, g.op, g.keys, &g.windows.windowLists, &g.watermark}.receive(port, batch)
 }
 
-// canRaiseTargetWatermark reports whether the target of an interrupted watermark advance may be raised from `from` to `to`.
-// The target must not cross the end of the global window, or timers would see the end of the input too early.
+// canRaiseTargetWatermark reports whether the operator, while interrupted in advancing to one watermark (from), may
+// switch to a higher one (to). The switch must not cross the end of the global window, because timers would then see
+// the end of the input too early.
 func (g *keyedOp) canRaiseTargetWatermark(from, to model.Timestamp) bool {
 	end := g.strategy.Expiry(model.GlobalWindow)
 	return from >= end || to < end

@@ -58,7 +58,7 @@ func (h *timerHeap) earliestTime() model.Timestamp {
 	return h.items[0].at
 }
 
-// popDue removes and returns the first timer, if it is due at now.
+// popDue removes and returns the earliest timer, if it fires at or before the given time.
 func (h *timerHeap) popDue(now model.Timestamp) (timer, bool) {
 	if h.earliestTime() > now {
 		return timer{}, false

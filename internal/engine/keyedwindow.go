@@ -8,13 +8,15 @@ import (
 
 // This file finds, opens and removes the windows of a keyedOp's keys.
 
-// keyedWindows holds the open windows of all keys, with one cell state per window and state cell.
+// keyedWindows holds the open windows of all keys. Each window has one [binding.CellState] for every state cell that
+// the DoFn declares.
 type keyedWindows struct {
 	windowLists
 	windowAllocator[keyedWindow, binding.CellState]
 }
 
-// find returns k's open window w, or nil. The key must be in memory, which is true of all queued keys.
+// find returns the open window of key k with bounds w, or nil. The key must be in memory. Keys that have an entry in a
+// wakeup queue always are.
 func (p *keyedWindows) find(k backend.Entry, w model.Window) *keyedWindow {
 	if l := p.listOf(k); l != nil {
 		if i, found := p.search(k, w); found {

@@ -31,9 +31,11 @@ const (
 // A chunkedStateOwner is an operator whose windows have collections that can be saved in chunks. Windows are identified by number.
 type chunkedStateOwner interface {
 	windowOwner
-	// appendOpenWindow appends the encoding of window n. If columns is false, its collections are encoded as empty.
+	// appendOpenWindow appends the encoding of window n. If the columns argument is false, the window's collections (such
+	// as Bag contents) are encoded as empty.
 	appendOpenWindow(dst []byte, n backend.Entry, columns bool) ([]byte, error)
-	// appendCollectionChunk encodes or measures chunk p of a collection. It leaves p unchanged if the collection is empty.
+	// appendCollectionChunk appends the chunk that p requests from one collection of window n, or only reports the
+	// collection's size if p asks for that. It leaves p unchanged if the collection is empty.
 	appendCollectionChunk(dst []byte, n backend.Entry, column int, p *binding.ChunkRequest) ([]byte, error)
 	// moveCollections moves all collections from one window to another, whose collections must be empty.
 	moveCollections(to, from backend.Entry)
@@ -48,7 +50,7 @@ type largeKeyJournals struct {
 	owner   chunkedStateOwner
 	lists   *windowLists
 	columns int // collections per window; some may always be empty
-	// keys holds the keys whose changes are tracked. If there are none, keys, touched and piecewise are nil.
+	// keys holds the keys whose changes are tracked. If no key is tracked, this map and the two below are nil.
 	keys      map[backend.Entry]*largeKey
 	touched   map[backend.Entry]*modifiedWindow // by window number
 	piecewise map[backend.Entry]*chunkedWindow  // by window number
@@ -60,7 +62,8 @@ type largeKey struct {
 	touched []*modifiedWindow // windows modified since the last journal write
 	windows int               // window count at the last journal write
 	reading bool
-	// The key's size is estimated as the size of its chunked windows plus the average size for each small one.
+	// These totals estimate the key's size: the total size of the windows that are saved in chunks, plus the average size
+	// of a small window times the number of small windows.
 	bigWindows, bigBytes     int
 	smallWindows, smallBytes int // totals over all small windows ever written
 }
@@ -122,8 +125,9 @@ func (l *largeKeyJournals) markMergeCandidatesModified(k backend.Entry, i int, w
 	}
 }
 
-// recordMerge records that window `from` is about to be merged into window `into`. If `into` is an element's new, empty
-// window, it inherits the tracking state of `from` and the result is true.
+// recordMerge records that one window (from) is about to be merged into another (into). If the destination is the new,
+// empty window of an incoming element, it inherits the source window's change-tracking state, and recordMerge returns
+// true.
 func (l *largeKeyJournals) recordMerge(into, from backend.Entry) (replaces bool) {
 	if !l.isTracking() || l.touched[from] == nil || l.touched[into] != nil {
 		return false
@@ -260,8 +264,8 @@ func (l *largeKeyJournals) writeModifiedWindows(w *backend.JournalChunkWriter, k
 	return nil
 }
 
-// removalRecord reports whether window t was removed or got new bounds since it was written to the journal. If so, it
-// returns the type of the record that removes the old bounds.
+// removalRecord reports whether the window that t tracks was removed, or had its bounds changed, since it was last
+// written to the journal. If so, it also returns the type of journal record that invalidates the old bounds.
 func (l *largeKeyJournals) removalRecord(t *modifiedWindow) (record byte, leaves bool) {
 	switch {
 	case !t.saved || t.n != 0 && l.owner.boundsOf(t.n) == t.savedBounds:
@@ -317,8 +321,8 @@ func (l *largeKeyJournals) writeCollectionChanges(w *backend.JournalChunkWriter,
 	limit := values // reduced after an oversized chunk
 	for _, span := range log.DrainSpans(end) {
 		for span.From < span.To {
-			// Aim for an eighth of the size of a journal chunk, based on the average value size so far. Grow gradually
-			// while that estimate has few samples.
+			// Limit the number of values so that this part of the collection fills about an eighth of a journal chunk,
+			// judging by the average value size so far. Raise the limit gradually while that average is based on few values.
 			most := max(1, min(limit, size.values+1, w.Bytes/8*(size.values+1)/(size.bytes+1)))
 			l.piece = binding.ChunkRequest{Span: span, MaxValues: most}
 			start := len(w.Records)

@@ -13,7 +13,7 @@ import (
 
 // A windowDecoder decodes windows and collection chunks saved with one particular schema.
 type windowDecoder struct {
-	// window decodes a window without adding it to a key.
+	// window decodes a window without adding it to any key's window list.
 	window func(src []byte) (n backend.Entry, rest []byte, err error)
 	piece  func(src []byte, n backend.Entry, column int) (rest []byte, err error)
 	// columns maps each saved collection to its current index, or to -1 if an upgrade removed the collection.
@@ -105,7 +105,8 @@ func (j *journalReader) readWindow(src []byte, record byte) (rest []byte, err er
 	return rest, nil
 }
 
-// inheritChunkedCollections marks window n as chunked. If the window that it replaces, old, is chunked, n takes over its collections.
+// inheritChunkedCollections marks window n as saved in chunks. Window n replaces the window numbered old. If the
+// replaced window was also saved in chunks, its collections are moved to n.
 func (j *journalReader) inheritChunkedCollections(n, old backend.Entry) *chunkedWindow {
 	b := j.piecewise[old]
 	if b == nil {

@@ -6,7 +6,8 @@ import "github.com/millrace/millrace/model"
 type LateRule uint8
 
 const (
-	// DropsAfterLateness is the rule of windows: the element's window has expired.
+	// DropsAfterLateness applies to windowed transforms: an element is dropped if the allowed lateness of its window has
+	// passed.
 	DropsAfterLateness LateRule = iota
 	// DropsAfterHistory is the rule of a temporal join: the element is older than the history retention.
 	DropsAfterHistory

@@ -26,8 +26,8 @@ type liftedCombiner[K comparable, V, A any] struct {
 	accumulatorCount int
 	free             []*liftedWindow[K, A]
 
-	// accumulatorFromCount builds the accumulator for n values. It is set if the combiner only counts, so that batches can skip
-	// Add.
+	// accumulatorFromCount returns the accumulator that results from adding n values. It is set only if the combiner just
+	// counts its inputs, in which case a batch can be combined without calling Add.
 	accumulatorFromCount func(n int64) A
 	integerKeyField      *peek.Field // accessor for a batch's keys, if hashIntegers supports them
 	oneKey               bool        // all keys are equal, as in a global combine
@@ -57,8 +57,8 @@ type liftedAccumulator[A any] struct {
 // maxLiftedAccumulators is the maximum number of accumulators that a liftedCombiner buffers.
 const maxLiftedAccumulators = 1 << 16
 
-// combineSender returns the sending Emit of a combine. A liftedCombiner uses functions instead of methods, to reduce
-// generic instantiations; see [Exchange].
+// combineSender returns the Emit for the upstream side of a combine's shuffle. The operations on a liftedCombiner are
+// functions instead of methods, to reduce generic instantiations; see [Exchange].
 func combineSender[K comparable, V, A, O any](s *CombineSpec[K, V, A, O], op *Op, port int) any {
 	if !usesCombinerLifting(op.Node) {
 		return newUnliftedSender[K, V](op, port, s.Hash)
@@ -213,7 +213,8 @@ func liftedWindowOf[K comparable, V, A any](l *liftedCombiner[K, V, A], w model.
 // element's window.
 const maxLiftedWindows = 64
 
-// flushLiftedWindows sends the windows that end at or before watermark.
+// flushLiftedWindows sends downstream the pre-aggregated accumulators of the windows that end at or before the given
+// watermark.
 func flushLiftedWindows[K comparable, V, A any](l *liftedCombiner[K, V, A], watermark model.Timestamp) {
 	kept := l.open[:0]
 	for _, o := range l.open {

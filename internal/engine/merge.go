@@ -16,9 +16,9 @@ type mergedWindow struct {
 	n      backend.Entry
 }
 
-// insertMerging adds window n, with bounds w, at index i of k's open windows, and merges it as the WindowFn requires.
-// It returns the index of the window that now contains the new one, and the merge results, which are valid until the next
-// call. If the WindowFn returns an invalid result, nothing is merged.
+// insertMerging inserts window number n, with bounds w, at index i of key k's open windows, and merges windows as the
+// WindowFn requires. It returns the index of the window that now contains w, and the list of merged windows, which is
+// valid until the next call. If the WindowFn returns an invalid result, the window is inserted without merging.
 //
 // The new window is inserted only after merging, so a key with a single growing session never allocates a list.
 func (p *windowLists) insertMerging(k backend.Entry, i int, n backend.Entry, w model.Window) (int, []mergedWindow, error) {
@@ -74,8 +74,8 @@ func (p *windowLists) mergeableRange(l *windowList, i int, w model.Window) (lo, 
 	return lo, hi
 }
 
-// callMergeWindows calls the WindowFn on the windows in [lo, hi), with w inserted at i. It returns their original
-// bounds and stores each window's merge target in p.targets.
+// callMergeWindows calls the WindowFn's MergeWindows on the windows of l in [lo, hi), with w inserted at index i. It
+// returns the bounds of those windows before merging, and stores each window's merge target in p.targets.
 func (p *windowLists) callMergeWindows(l *windowList, lo, hi, i int, w model.Window) ([]model.Window, error) {
 	from := max(lo-1, 0) // include one neighbor on each side for validation
 	near := p.neighbors[:0]
@@ -107,8 +107,8 @@ func (p *windowLists) replace(k backend.Entry, lo, hi int, merged []mergedWindow
 	}
 }
 
-// mergeCandidates returns a range of k's open windows that includes w, or the window that w was merged into, if
-// either exists. The range may include other windows, so callers must check with containsWindow.
+// mergeCandidates returns the index range of key k's open windows in which to look for w or for the window that w was
+// merged into. The range may include unrelated windows, so callers must check each one with containsWindow.
 func (p *windowLists) mergeCandidates(k backend.Entry, w model.Window) (lo, hi int) {
 	if p.merging != nil && (!p.overlapping || p.singleWindow(k) != 0) {
 		return 0, len(p.openWindows(k))

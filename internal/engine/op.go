@@ -19,7 +19,8 @@ type Op struct {
 	Node *model.Node
 	// Counts is updated by the operator's implementation.
 	Counts Counts
-	// replacedMeta is set while the op emits a changelog entry that replaces or deletes an element.
+	// replacedMeta is the Meta of the element being replaced or deleted. It is set only while the operator emits the
+	// changelog entry for that change.
 	replacedMeta *model.Meta
 
 	isSender          bool // the op is the sending side of an exchange
@@ -46,8 +47,9 @@ type Op struct {
 	withheld []WithheldDelta // changes in the number of quarantined elements that await a retraction
 }
 
-// Counts holds an operator's element counters. An element in several windows is on time if any of them has not
-// fired, and also counts as late or dropped once for each window that has fired.
+// Counts holds an operator's element counters. An element that belongs to several windows counts as on time if at least
+// one of those windows has not fired. In addition, it counts as late or dropped once for each of its windows that has
+// fired.
 type Counts struct {
 	// Read counts the elements that a source read, Written those that a sink wrote.
 	Read, Written int64
@@ -59,7 +61,8 @@ type Counts struct {
 	Windowless int64
 	// Skipped counts the elements that a user function discarded with transforms.ErrSkip.
 	Skipped int64
-	// DroppedRestored and WindowlessRestored are the totals of earlier attempts. Only runners set them.
+	// DroppedRestored and WindowlessRestored are the Dropped and Windowless counts from before the job was last
+	// restarted. Only runners set them.
 	DroppedRestored, WindowlessRestored int64
 	// Panes counts the panes that were fired.
 	Panes int64
@@ -97,8 +100,9 @@ func (o *Op) OwnerTaskOf(hash uint64) int {
 	return backend.OwnerOfGroup(backend.KeyGroup(hash, groups), groups, o.task.cfg.Of)
 }
 
-// Watermark returns the task's output watermark, or a later one that a downstream task reached before a restart.
-// Elements emitted now arrive downstream before any later watermark.
+// Watermark returns the task's output watermark. After a restart, it returns the watermark that a downstream task had
+// already reached, if that is higher. Elements emitted now arrive downstream before any watermark higher than the
+// result.
 func (o *Op) Watermark() model.Timestamp { return o.task.lateBefore }
 
 // FlushBatches flushes partially filled batches, so that elements emitted later cannot overtake them on any input.
@@ -227,7 +231,8 @@ func (o *Op) userError(m *model.Meta, v any, err error) *model.UserError {
 	return e
 }
 
-// dereference returns the value that p points to, or p itself if p exposes a key.
+// dereference returns the value that p points to. If p implements AnyKey or keyedElement, it returns p itself, so that
+// error messages can still obtain the key.
 func dereference(p any) any {
 	switch p.(type) {
 	case interface{ AnyKey() any }, keyedElement:

@@ -22,8 +22,9 @@ const (
 	maxReusedCap = 16
 )
 
-// windowAllocator allocates a W and a fixed number of cell states, of type C, for each open window. Their addresses are
-// stable while the window is open. W and C are always engine types, never user types.
+// windowAllocator allocates the memory of open windows. Each window has one W and a fixed number of per-window state
+// values of type C (its cell states). These values do not move while the window is open. W and C are always engine
+// types, never user types.
 type windowAllocator[W, C any] struct {
 	cells  int                 // cell states per window
 	chunks []windowChunk[W, C] // indexed by window number / windowsPerChunk
@@ -51,8 +52,8 @@ func (p *windowAllocator[W, C]) cellStatesOf(n backend.Entry) []C {
 	return p.chunks[n/windowsPerChunk].cells[from : from+p.cells]
 }
 
-// allocate allocates a window with empty cell states. Unused numbers are allocated in ascending order, so they can index a
-// slab.
+// allocate allocates a window with empty state, and returns its number. Numbers that have never been used are handed
+// out in ascending order, so that they can serve as indexes into a densely packed array.
 func (p *windowAllocator[W, C]) allocate() (backend.Entry, *W) {
 	if len(p.nonFull) == 0 {
 		free := [3]uint64{1<<64 - 1, 1<<64 - 1, 1<<(windowsPerChunk-128) - 1}

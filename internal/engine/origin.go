@@ -5,13 +5,14 @@ import "github.com/millrace/millrace/internal/state/backend"
 // The origin of an element is the key group of the key that produced it. Elements with the same origin stay in one
 // task and in order.
 //
-// Elements that wait in a task for a side input or an asynchronous call are checkpointed under their origin key group.
-// After rescaling, the task that restores them therefore also receives later elements from the same keys. Otherwise a
-// retraction could overtake its element.
+// Elements that wait in a task for a side input or an asynchronous call are checkpointed under the key group that
+// produced them. After rescaling, the task that restores such an element is therefore the same task that receives later
+// elements from that key group. Otherwise a retraction could overtake the element that it retracts.
 
 // A perKeyEmitter is a Receiver that emits output for one key at a time.
 type perKeyEmitter interface {
-	// currentOutputKey returns the key for which output is being emitted. The keys result is nil before the first output.
+	// currentOutputKey returns the key for which output is being emitted, as a key table and an index into it. The table
+	// is nil before the first output.
 	currentOutputKey() (keys backend.Keys, k backend.Entry)
 }
 

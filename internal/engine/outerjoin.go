@@ -7,13 +7,14 @@ import (
 
 // This file keeps the early panes of outer joins from emitting unmatched values whose match may still arrive.
 
-// hasUnmatchedJoinValues reports whether an early pane of o would contain outer join values without a match. If so, they
-// are deferred to the next pane. The global window is exempt, because it represents the current row of a table.
+// hasUnmatchedJoinValues reports whether an early pane of window o would contain outer join values that have no match
+// yet. Such values are deferred to the next pane. The result is always false for the global window, whose panes
+// represent the current row of a table.
 func (g *triggerOp) hasUnmatchedJoinValues(o *openWindow) bool {
 	return g.acc.hasUnmatched != nil && o.hasAccumulator && o.window.End > g.watermark && o.window != model.GlobalWindow && g.acc.hasUnmatched(g.accs, o.acc)
 }
 
-// retractWithoutReplacement retracts o's emitted panes without emitting a new one.
+// retractWithoutReplacement retracts the panes that window o has emitted, without emitting a new pane.
 func (g *triggerOp) retractWithoutReplacement(k backend.Entry, o *openWindow) {
 	if len(o.emitted) == 0 {
 		return

@@ -5,17 +5,18 @@ import (
 	"github.com/millrace/millrace/model"
 )
 
-// This file lets a checkpoint barrier interrupt a task that has paused while firing many due windows or timers
-// (pause.go). The barrier is queued after elements, so the task yields: it processes those elements and the barrier,
-// then resumes firing.
+// This file lets a checkpoint barrier interrupt a task that has paused while firing many windows or timers (pause.go).
+// Other elements may be queued ahead of the barrier, so the task suspends firing, processes those elements and the
+// barrier, and then resumes firing. The code calls this yielding to the barrier.
 //
-// Invariant: an element never reaches a key that has fired only some of its due work. Receivers with per-key queues first
-// complete the watermark advance for the keys in the batch (catchup.go). alignedWindowOp stops between two key groups and
-// processes elements as if the new watermark had not yet arrived (alignedwindowoppartial.go).
+// Invariant: an element is never processed for a key that has fired only some of its due windows and timers. Receivers
+// with per-key queues first finish firing the keys that occur in the batch (catchup.go). alignedWindowOp stops between
+// two key groups, and processes elements as if the new watermark had not yet arrived (alignedwindowoppartial.go).
 
-// A PartialWatermarkAdvance records the progress of an unfinished watermark advance. Key groups in [First, End) have
-// completed all work due before At, and those before Fired also the work due at At. Individual keys may have
-// completed the whole watermark advance (catchup.go).
+// A PartialWatermarkAdvance records a task's progress in firing the windows and timers for a new watermark. The key
+// groups in [First, End) have fired everything scheduled before the time At. The key groups in [First, Fired) have also
+// fired everything scheduled exactly at that time. Individual keys may already have caught up with the new watermark
+// (catchup.go).
 type PartialWatermarkAdvance struct {
 	First, Fired, End int
 	At                model.Timestamp
@@ -29,16 +30,16 @@ func (m PartialWatermarkAdvance) keyGroupWatermark(group int) model.Timestamp {
 	return max(m.At-1, model.MinTimestamp)
 }
 
-// A interruptibleReceiver is a Receiver that can process elements during an unfinished watermark or processing-time
-// advance.
+// An interruptibleReceiver is a Receiver that can process elements before it has finished firing the windows and timers
+// for a new watermark or processing time.
 type interruptibleReceiver interface {
 	// watermarkAdvanceProgress returns the progress of the watermark advance, and whether the receiver can accept elements at this
 	// point.
 	watermarkAdvanceProgress() (m PartialWatermarkAdvance, ok bool)
-	// yield prepares the receiver for elements. m is the latest result of watermarkAdvanceProgress.
+	// yield suspends firing so that the receiver can accept elements. m is the latest result of watermarkAdvanceProgress.
 	yield(m PartialWatermarkAdvance)
-	// receiveAheadOfBarrier replaces Receive until the interrupted watermark advance resumes. It returns false if the task must
-	// pause first.
+	// receiveAheadOfBarrier is called instead of Receive while firing is suspended for a barrier. It returns false,
+	// without having processed the batch, if the task must pause first.
 	receiveAheadOfBarrier(port int, batch any) (taken bool)
 }
 
@@ -56,9 +57,9 @@ type interruptedWatermarkAdvance struct {
 // approaching barrier can be processed. The runner calls YieldToBarrier after [Task.AllowPauses].
 func (t *Task) YieldToBarrier() { t.yieldState.requested = true }
 
-// canInterruptForBarrier reports whether the task was asked to stop firing windows and timers for a barrier, and can do so. A task with
-// asynchronous operators cannot yield, because it would have to wait for their results. Neither can one that traces a
-// key, whose events would be out of order.
+// canInterruptForBarrier reports whether the task was asked to suspend firing windows and timers for a barrier, and is
+// able to. A task with asynchronous operators is not, because it would have to wait for their results. Nor is a task
+// that is tracing a key, because the traced events would be out of order.
 func (t *Task) canInterruptForBarrier() (m PartialWatermarkAdvance, ok bool) {
 	if !t.yieldState.requested || t.yieldState.mustFinishWatermarkAdvance || t.hasAsync || t.isTracing() {
 		return m, false
@@ -101,9 +102,10 @@ func (t *Task) pauseAgainAfterBarrier() {
 	}
 }
 
-// RestoreMidWatermarkAdvance is [Task.Restore] for a task in which some key groups were checkpointed during a watermark advance.
-// The groups argument must cover all of the task's key groups; for those that had no work left, At is their watermark and
-// Fired equals End. The task starts paused and advances to watermark when the runner resumes it.
+// RestoreMidWatermarkAdvance is like [Task.Restore], for a checkpoint taken while some key groups were still firing
+// windows and timers for a new watermark. The groups argument must cover all of the task's key groups. For key groups
+// that had finished firing, At must be their watermark and Fired must equal End. The task starts paused, and advances
+// to the given watermark when the runner resumes it.
 func (t *Task) RestoreMidWatermarkAdvance(groups []PartialWatermarkAdvance, watermark, out, now model.Timestamp) {
 	if _, yields := t.receiver.(interruptibleReceiver); !yields { // an upgrade gave the name to a different transform
 		t.Restore(watermark, out, now)

@@ -1,12 +1,12 @@
 package engine
 
-// This file lets a task pause during a watermark or processing-time advance. A single one can make every key due and
-// load all of them into memory. Nothing can be evicted until the checkpoint in progress is durable, so a task over its memory
-// budget waits for that checkpoint. A task also pauses after much work or output, so that downstream stages can consume
-// the output and the task can save its state.
+// This file lets a task pause while it fires the windows and timers for a new watermark or processing time. A single
+// advance of either can fire every key, and so load all keys into memory. No state can be evicted until the checkpoint
+// in progress is durable, so a task that exceeds its memory budget pauses until then. A task also pauses after a large
+// amount of work or output, so that downstream stages can consume the output and the task can save its state.
 //
-// Invariant: a paused task sends no watermark, so downstream stages never observe a partial watermark advance. It processes a
-// barrier only if the runner asks it to yield (partialadvance.go).
+// Invariant: a paused task sends no watermark, so downstream stages never see a watermark whose windows and timers have
+// only partly fired. A paused task processes a barrier only if the runner calls [Task.YieldToBarrier].
 
 // pauseState records whether a task may pause and, if it has paused, its remaining work.
 type pauseState struct {
@@ -21,7 +21,7 @@ type pauseState struct {
 	messages []Message // messages not yet fully processed
 }
 
-// maxStepWork is the maximum number of due keys processed in one step.
+// maxStepWork is the maximum number of keys whose windows or timers a task fires in one scheduling step.
 const maxStepWork = 1 << 14
 
 // timeLimitCheckInterval is the number of keys between calls of Config.StepTooLong, which reads a clock.
@@ -30,9 +30,10 @@ const timeLimitCheckInterval = 32
 // processingTimePort stands in for a port number when processing time advances instead of a watermark.
 const processingTimePort = -1
 
-// AllowPauses lets the task pause. The runner calls it before each step. If barrierPending is set, the task does not
-// pause for memory ([backend.Store.OverBudget]) until it has processed the barrier, because no checkpoint could
-// complete and end the pause.
+// AllowPauses lets the task pause. The runner calls it before each scheduling step. If barrierPending is true,
+// exceeding the memory budget ([backend.Store.OverBudget]) does not pause the task until it has processed the barrier.
+// Such a pause ends only when a checkpoint completes, and the checkpoint cannot complete before the task processes the
+// barrier.
 func (t *Task) AllowPauses(barrierPending bool) {
 	t.pause.allowed, t.pause.barrierPending, t.pause.work, t.pause.workAtLastTimeCheck = true, barrierPending, 0, 0
 	t.yieldState.requested = false
@@ -59,7 +60,8 @@ func (t *Task) Paused() bool { return t.pause.paused }
 // PausedInTimers reports whether the task paused during a processing-time advance.
 func (t *Task) PausedInTimers() bool { return t.pause.paused && t.pause.port == processingTimePort }
 
-// Resume continues a paused task, unless it is still over its memory budget. The task may pause again or yield.
+// Resume continues a paused task, unless the task is still over its memory budget. The task may pause again, or suspend
+// firing to process a barrier (see [Task.YieldToBarrier]).
 func (t *Task) Resume() error {
 	if t.err == nil && t.pause.paused && !t.mustPause() {
 		t.resume()
@@ -112,8 +114,8 @@ func (t *Task) advanceReceiverTime(port int) {
 	t.pause.inResumableCall = false
 }
 
-// deferIfPaused buffers m and returns true if the task is paused. Some fields of m may already have been
-// applied; applying them again is harmless, except for the batch.
+// deferIfPaused buffers m for later replay and returns true if the task is paused. The task may already have applied
+// some fields of m. Applying a field twice is harmless, except that the batch must be applied only once.
 func (p *pauseState) deferIfPaused(m Message) bool {
 	if p.paused {
 		p.messages = append(p.messages, m)
@@ -138,7 +140,8 @@ func (o *Op) shouldPause() bool {
 	return t.pause.paused
 }
 
-// addToStepWork charges n fired keys to the step's work limit, in addition to those that shouldPause counts.
+// addToStepWork counts n more fired keys toward the work limit of the current scheduling step, in addition to the keys
+// that shouldPause counts.
 func (o *Op) addToStepWork(n int) { o.task.pause.work += n }
 
 // workLimitReached reports whether the step has hit a work, output or time limit. It is always false once the input

@@ -7,8 +7,9 @@ import (
 	"github.com/millrace/millrace/model/source"
 )
 
-// This file implements the task's side of poison-element quarantine. The task reports the element on which it
-// failed. The runner decides whether to quarantine it, and gives the tasks of the next attempt a filter.
+// This file implements the task's part in quarantining poison elements, which are elements that make user code fail.
+// The task reports the element on which it failed. The runner decides whether to quarantine the element, and passes a
+// PoisonFilter to the tasks when it restarts them.
 
 // A PoisonFilter recognizes poison elements and withholds them from user code. Each task has its own.
 type PoisonFilter interface {
@@ -17,16 +18,16 @@ type PoisonFilter interface {
 	// Filter wraps emit, which processes op's input. The wrapper calls [Op.Quarantine] for the elements that it
 	// withholds.
 	Filter(op *Op, emit any) any
-	// Sieve is like Filter, but returns a predicate for elements that are passed by reflection. It returns nil if no
-	// quarantine rule applies to op.
+	// Sieve is like Filter, but returns a predicate that takes an element as a [reflect.Value] and reports whether it was
+	// quarantined. Sieve returns nil if no quarantine rule applies to op.
 	Sieve(op *Op) (quarantines func(m *model.Meta, element reflect.Value) bool)
 	// Armed reports whether any of the task's filters is still waiting to match an element.
 	Armed() bool
 }
 
-// A QuarantineLedger remembers quarantined elements until their retractions arrive, and withholds the retractions too.
-// Otherwise downstream transforms would retract a result that they never received. It applies without a [PoisonFilter] as
-// well, because a retraction may arrive long after the code was fixed.
+// A QuarantineLedger tracks quarantined elements until their retractions arrive, and filters out those retractions too.
+// Otherwise downstream transforms would retract a result that they never received. The ledger is used even when there
+// is no [PoisonFilter], because a retraction may arrive long after the failing user code was fixed.
 type QuarantineLedger interface {
 	// Add records that op has quarantined the element with this digest.
 	Add(op *Op, m *model.Meta, digest string)
@@ -51,8 +52,9 @@ type QuarantinedElement struct {
 	Note      any
 	Timestamp model.Timestamp
 	Window    model.Window // zero if the element has several windows
-	// Source and Split are "" unless the element came directly from a reader. Position is the split's progress
-	// before the element, or -1 if unknown. Next is the reader's position after the element.
+	// Source and Split are "" unless the element came directly from a source's reader. Position is the amount of the
+	// split that had been read before the element, or -1 if unknown. Next is the reader's encoded position after the
+	// element.
 	Source, Split string
 	Position      int64
 	Next          []byte
@@ -91,8 +93,9 @@ func (o *Op) hasInputRetractions() bool {
 	return len(o.Node.Inputs) > 0 && o.Node.Inputs[0].Windowing.Retractions
 }
 
-// canQuarantineRetractions reports whether the [QuarantineLedger] withholds retractions for o. It does not for shuffles and
-// sinks, because runners buffer their input, so that an element and its retraction may pass different filters.
+// canQuarantineRetractions reports whether the [QuarantineLedger] filters out the retractions of elements that o has
+// quarantined. The result is false for shuffles and sinks. Runners buffer the input of those operators, so an element
+// and its retraction might be checked against different filters.
 func (o *Op) canQuarantineRetractions() bool {
 	_, writes := o.Node.Spec.(SinkSpec)
 	return o.hasInputRetractions() && o.task.cfg.Ledger != nil && o.Node.Class == model.Fused && !writes
@@ -139,8 +142,9 @@ func (o *Op) recordFailedElement(e *model.UserError, m *model.Meta, v any) {
 	}
 }
 
-// inputElement returns a pointer to the element of o's first input that v represents, or the zero Value. If v is an
-// exchange record, it sets *at to the element's timestamp.
+// inputElement converts v, a value that was passed to user code, to a pointer to the corresponding element of o's first
+// input. It returns the zero Value if there is no such element. If v is a record received through an exchange,
+// inputElement also stores the element's timestamp in *at.
 func (o *Op) inputElement(v any, at *model.Timestamp) (none reflect.Value) {
 	if v == nil || len(o.Node.Inputs) == 0 || o.Node.Inputs[0].Type == nil {
 		return none

@@ -7,8 +7,9 @@ import (
 	"github.com/millrace/millrace/model"
 )
 
-// FilterPoison removes and quarantines the records of a batch that match the poison filter. Senders also filter their elements,
-// but a runner that does not re-execute the sender after a failure must call FilterPoison before delivering a batch.
+// FilterPoison removes the records that match the poison filter from a batch, and quarantines them. The upstream task
+// normally filters elements before sending them. A runner that redelivers a batch after a failure, without re-executing
+// the upstream task, must call FilterPoison first.
 func (t *Task) FilterPoison(port int, batch any) {
 	if t.cfg.PoisonFilter == nil || port > 0 {
 		return

@@ -34,8 +34,8 @@ type prefetcher struct {
 	checksum int
 }
 
-// loadKeyHashes loads the key hashes of a batch's records, starting at index i. This helps even with few keys, because
-// another core wrote the records.
+// loadKeyHashes loads the key hashes of a batch's records, starting at index i. This helps even if there are few keys,
+// because the records were written by another core and are not yet in this core's cache.
 func (l *prefetcher) loadKeyHashes(batch any, i int) {
 	rows := reflect.ValueOf(batch).Elem().Field(0)
 	at := slices.IndexFunc(l.fields, func(f *peek.Field) bool { return f.BelongsTo(rows.Type()) })
@@ -45,8 +45,8 @@ func (l *prefetcher) loadKeyHashes(batch any, i int) {
 	l.rows = len(l.fields[at].Copy(l.hashes[:], rows, i))
 }
 
-// prefetchKeys prefetches t's index for the hashes loaded by loadKeyHashes and returns the likely table index of each key.
-// It returns nil if t has few uncompressed keys.
+// prefetchKeys prefetches the hash slots of table t for the hashes that loadKeyHashes loaded, and returns the likely
+// table index of each key. It returns nil if t has too few uncompressed keys for prefetching to help.
 func (l *prefetcher) prefetchKeys(t *backend.Table) []backend.Entry {
 	if l.checksum = t.PrefetchCompressed(l.hashes[:l.rows]); t.Len() <= cpuCachedKeys/8 {
 		return nil
@@ -87,8 +87,9 @@ func (g *triggerOp) prefetch(batch any, i int) {
 	l.checksum = seen + backend.PrefetchSlab(g.accs, entries)
 }
 
-// collectNonResidentKeys collects the hashes of keys that are not resident and uncompressed in t. Resident keys are
-// hot, so their page and filter slots are already in the CPU caches. t may be nil.
+// collectNonResidentKeys collects the hashes of the upcoming keys that are compressed, spilled or absent from table t,
+// which may be nil. The other keys need no prefetching: they were used recently, so the data needed to look them up is
+// already in the CPU caches.
 func (l *prefetcher) collectNonResidentKeys(t *backend.Table) {
 	if l.nonResident = append(l.nonResident[:0], l.hashes[:l.rows]...); t == nil || !t.HasSpilledKeys() {
 		return
@@ -103,7 +104,8 @@ func (l *prefetcher) collectNonResidentKeys(t *backend.Table) {
 	l.nonResident = l.nonResident[:n]
 }
 
-// prefetch loads the keys and element lists for the key hashes in l, in the time slices that overlap [from, to].
+// prefetch loads upcoming keys and their element lists into the CPU caches, for the time slices that overlap [from,
+// to]. The prefetcher l holds the hashes of the keys.
 func (s *intervalJoinSide) prefetch(l *prefetcher, from, to model.Timestamp) {
 	for i := range s.lengths {
 		for _, t := range s.lengths[i].slicesFrom(from) {

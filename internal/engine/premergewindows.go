@@ -7,10 +7,11 @@ import (
 	"github.com/millrace/millrace/model"
 )
 
-// This file lets merged windows shrink and split when the elements that caused a merge are retracted. If the input
-// has retractions, a window records its pre-merge windows: those that its elements were originally assigned to. When one
-// of them becomes empty, the bounds are recomputed from the rest. If the rest form several windows, each receives the
-// elements of its pre-merge windows.
+// This file lets merged windows shrink and split when the elements that caused a merge are retracted. If the input has
+// retractions, each window records its pre-merge windows: the windows that its elements were originally assigned to.
+// When a pre-merge window becomes empty, the bounds are recomputed from the remaining ones. If they no longer merge
+// into a single window, the window splits, and each new window receives the elements of the pre-merge windows that it
+// covers.
 //
 // Each pre-merge window therefore has its own accumulator, in addition to the merged window's. The merged accumulator is
 // rebuilt from them only when the window splits.
@@ -38,8 +39,8 @@ type preMergeWindows struct {
 	list []preMergeWindow // sorted by start and end
 	// emptied lists the pre-merge windows that became empty since the last resize. They may have received elements since.
 	emptied []model.Window
-	// boundsNeedShrinking is set if the window's bounds exceed those of its pre-merge windows. It stays set while there
-	// are none.
+	// boundsNeedShrinking is set if the window is larger than the union of its pre-merge windows. The flag stays set for
+	// as long as the window has no pre-merge windows.
 	boundsNeedShrinking bool
 }
 
@@ -76,7 +77,7 @@ func (p *preMergeWindows) search(w model.Window) (int, bool) {
 	return slices.BinarySearchFunc(p.list, w, func(p preMergeWindow, w model.Window) int { return compareWindowStarts(p.window, w) })
 }
 
-// movePreMergeWindows moves the pre-merge windows of o to n, into which o is being merged.
+// movePreMergeWindows moves the pre-merge windows of window o to window n. It is called when o is merged into n.
 func (p *triggerOpWindows) movePreMergeWindows(n, o *openWindow) {
 	switch {
 	case n.parts == nil && o.parts == nil:
@@ -108,9 +109,9 @@ func (g *triggerOp) coveringWindow(k backend.Entry, w model.Window) (int, bool) 
 	return 0, false
 }
 
-// selectPreMergeWindow finds or adds the pre-merge window w within o, counts n elements in it and selects its accumulator.
-// It returns false for the retraction of a dropped
-// element.
+// selectPreMergeWindow finds or adds w among the pre-merge windows of o, adds n to its element count, and selects its
+// accumulator for the next update. It returns false if n is negative and w does not exist, which means that the
+// retracted element had been dropped.
 func (g *triggerOp) selectPreMergeWindow(o *openWindow, w model.Window, n int64, at model.Timestamp) bool {
 	accs, p := g.windows.preMergeAccs, o.parts
 	if accs == nil {
@@ -163,9 +164,9 @@ func (g *triggerOp) recomputeBounds(k backend.Entry, i int) {
 	g.op.task.endUpdate()
 }
 
-// boundsAfterRetractions removes o's empty pre-merge windows and returns the sorted windows that the rest merge into. It
-// returns nil if o is unchanged, or if any resulting window would already have expired, since its output would be
-// dropped downstream.
+// boundsAfterRetractions removes o's empty pre-merge windows, merges the remaining ones, and returns the resulting
+// bounds in sorted order. It returns nil if o's bounds are unchanged. It also returns nil if any resulting window would
+// already have expired, because that window's output would be dropped downstream.
 func (g *triggerOp) boundsAfterRetractions(o *openWindow) (spans []model.Window) {
 	if !o.needsResize() {
 		return nil
@@ -208,10 +209,11 @@ func (p *preMergeWindows) dropEmpty(accs *preMergeAccumulators) {
 	})
 }
 
-// splitWindow replaces k's i'th window with windows of the given bounds. Each new window retracts the earlier panes
-// that it covers, and the first also retracts the rest. The result is true if the windows must fire immediately.
-// That is the case if an uncovered pane spans several of them, or lies outside all of them, where a new window with
-// the same bounds could open and duplicate it.
+// splitWindow replaces the i'th window of key k with windows that have the given bounds. Each new window becomes
+// responsible for retracting the previously emitted panes that lie within its bounds. Panes that lie within no new
+// window go to the first one. splitWindow reports whether the new windows must fire immediately, which is the case if
+// such a pane spans several new windows or lies outside all of them. Otherwise a window with the same bounds as the
+// pane could open later and duplicate it.
 func (g *triggerOp) splitWindow(k backend.Entry, i int, spans []model.Window) (torn bool) {
 	o := g.windows.windowAt(k, i)
 	was := *o
@@ -251,8 +253,8 @@ func (g *triggerOp) splitWindow(k backend.Entry, i int, spans []model.Window) (t
 	return torn
 }
 
-// assignPreMergeWindows moves the leading pre-merge windows that lie within n's bounds, and their elements, to n. It returns the
-// remaining pre-merge windows.
+// assignPreMergeWindows takes pre-merge windows from the front of the given list for as long as they lie within the
+// bounds of window n, and moves them and their elements to n. It returns the remainder of the list.
 func (g *triggerOp) assignPreMergeWindows(n *openWindow, from []preMergeWindow) []preMergeWindow {
 	to := 0
 	n.newElements, n.netCount, n.hasAccumulator = 0, 0, true
@@ -273,7 +275,8 @@ func (g *triggerOp) resetWindow(o, was *openWindow, remembered []model.TriggerCe
 	o.panes, o.nonEarlyPanes, o.pastWakeups = 0, 0, 0
 	o.eventWakeup, o.processingWakeup = never, never
 	o.watermarkHold, o.queuedHold = model.MaxTimestamp, model.MaxTimestamp
-	// The output watermark has not passed the earlier of these two times, so a pane at or after it is not late.
+	// Take the earlier of the input watermark and the timestamp of the original window's pending on-time pane. The output
+	// watermark has not passed that time, so a pane at or after it is not late.
 	since := g.watermark
 	if was.onTime {
 		since = min(since, was.paneTime)

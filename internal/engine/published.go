@@ -96,8 +96,9 @@ func publishReceiver[K comparable, V any](op *Op, s *QueryableTableInfo, hash fu
 	return table
 }
 
-// addResult adds a result. A later window supersedes an earlier one. Within a window, a pane always supersedes the
-// previous result, and any other element does so unless its timestamp is earlier.
+// addResult adds a result to the row. A result for a later window supersedes the result for an earlier window. Within
+// one window, a pane always supersedes the previous result. An element that is not a pane supersedes the previous
+// result unless the element has an earlier timestamp.
 func (r *publishedRow[V]) addResult(result *publishedResult[V], pane, retractions bool) {
 	switch end := r.Latest.Window.End; {
 	case result.Window.End < end:
@@ -111,8 +112,8 @@ func (r *publishedRow[V]) addResult(result *publishedResult[V], pane, retraction
 	}
 }
 
-// retract removes the retracted result, whose value must be the target of the comparer values, and reports whether any
-// result remains.
+// retract removes a retracted result from the row, and reports whether any result remains. The caller must first set
+// the comparer's target to the retracted value.
 func (r *publishedRow[V]) retract(m *model.Meta, values *encodingComparer) (left bool) {
 	last := len(r.Others) - 1
 	switch i := r.findRetracted(m, values); {
@@ -128,8 +129,9 @@ func (r *publishedRow[V]) retract(m *model.Meta, values *encodingComparer) (left
 	return true
 }
 
-// findRetracted returns the index in Others of the result that a retraction refers to, len(Others) for Latest, or -1.
-// It matches by timestamp before value, because an upgraded upstream function may compute the value differently.
+// findRetracted returns the index in r.Others of the result that a retraction refers to. It returns len(r.Others) if
+// that result is r.Latest, and -1 if there is no match. A matching timestamp takes precedence over a matching value,
+// because after an upgrade the upstream function may compute the value differently.
 func (r *publishedRow[V]) findRetracted(m *model.Meta, values *encodingComparer) int {
 	best, most := -1, -1
 	for _, byTimestamp := range [2]bool{true, false} {

@@ -76,7 +76,8 @@ func (s *QueryableTable) get(key any) (row Row, found bool, err error) {
 	return row, found, err
 }
 
-// A KeyRange starts after the keys for which Before is true and ends at the first key for which Within is false.
+// A KeyRange is a range of keys in sort order, defined by two predicates. It starts at the first key for which Before
+// returns false, and ends just before the first key for which Within returns false.
 type KeyRange struct {
 	Before, Within func(key any) bool
 	// From is the start of the range as an encoded sort key ([QueryableTableInfo.Rank]). Exactly the keys for which
@@ -104,7 +105,8 @@ func (s *QueryableTable) Scan(r KeyRange, n int) (rows []Row, err error) {
 	}
 }
 
-// minRescan is the least number of rows that Scan reads at a time to replace expired ones.
+// minRescan is the minimum number of additional rows that Scan reads at a time when it has skipped expired rows and
+// needs more.
 const minRescan = 256
 
 // scan is Scan including expired rows.

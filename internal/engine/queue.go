@@ -121,7 +121,8 @@ func (q *windowHeap[T]) retain(keep func(*queueEntry[T]) bool) {
 	}
 }
 
-// loadDueKeys loads spilled keys that are due by now, so that the first entry of q is the earliest due entry overall.
+// loadDueKeys reloads the spilled keys that have work scheduled at or before the given time, so that the head of queue
+// q is the earliest such work among all keys, spilled or not.
 func loadDueKeys(q *keyQueue, keys *backend.Table, clock int, now model.Timestamp) {
 	if !keys.IsSpillable() {
 		return

@@ -9,14 +9,14 @@ import (
 	"github.com/millrace/millrace/model"
 )
 
-// This file keeps wakeup queues with millions of keys compact. When the heap is full, its later entries are sorted
-// and delta-encoded into a pack, at about 7 bytes each instead of 32. Packs are read sequentially, which avoids the
-// cache misses of a large heap.
+// This file reduces the memory use of timer queues with millions of keys. When the heap is full, its latest entries are
+// sorted and delta-encoded into a compressed block, called a pack, where each entry takes about 7 bytes instead of 32.
+// Packs are read sequentially, which avoids the cache misses of a large heap.
 
 const (
-	// maxHeapLen is the heap size at which entries are packed.
+	// maxHeapLen is the heap size at which the latest entries are moved into a compressed block.
 	maxHeapLen = 1 << 14
-	// unpackBatchSize is the number of packed queue entries that are decoded at a time.
+	// unpackBatchSize is the number of queue entries that are decoded at a time from the compressed blocks.
 	unpackBatchSize = 32
 )
 
@@ -25,7 +25,8 @@ type queuedKey = queueEntry[backend.Entry]
 // A keyQueue is a queue of per-key windows. Entries may refer to keys that were removed or whose numbers were
 // reused, so consumers must check each entry against its window.
 //
-// The earliest entry is always at the top of the heap. Others may be in unpacked or in packs.
+// The earliest entry is always at the top of the heap. Later entries may be in the heap, in compressed blocks (the
+// packs field), or in the buffer of entries decoded from those blocks (the unpacked field).
 type keyQueue struct {
 	windowHeap[backend.Entry]
 	maxHeap  int                 // maximum heap size; 0 disables packing
@@ -72,7 +73,7 @@ func (q *keyQueue) popDue(t model.Timestamp) (first queuedKey, ok bool) {
 	return first, true
 }
 
-// compressLatestWakeups moves the three quarters of the heap that are due last into a delta-encoded pack.
+// compressLatestWakeups moves the latest three quarters of the heap's entries into a delta-encoded block.
 func (q *keyQueue) compressLatestWakeups() {
 	q.addDeltaEncodedRun(q.unpacked) // the new pack may begin before the unpacked entries
 	slices.SortFunc(q.items, func(a, b queuedKey) int {
@@ -127,7 +128,7 @@ func (p *compressedWakeups) dropFirst() bool {
 	return true
 }
 
-// decompressEarliestWakeups replaces q.unpacked with the first entries of the packs.
+// decompressEarliestWakeups refills q.unpacked by decoding the earliest entries of the compressed blocks.
 func (q *keyQueue) decompressEarliestWakeups() {
 	q.unpackedBuf = q.unpackedBuf[:0]
 	for len(q.unpackedBuf) < unpackBatchSize && len(q.packs) > 0 {
@@ -182,8 +183,8 @@ func (q *keyQueue) retain(keep func(*queuedKey) bool) {
 	}
 }
 
-// retainResidentKeys keeps only the entries of keys in memory. It also disables delta encoding, because all
-// packs would otherwise be rebuilt after every eviction.
+// retainResidentKeys removes the queue entries of keys that are not in memory. It also disables compression of the
+// queue, because all compressed blocks would otherwise be rebuilt after every eviction.
 func (q *keyQueue) retainResidentKeys(keys *backend.Table) {
 	q.maxHeap = 0
 	q.retain(func(e *queuedKey) bool { return keys.Has(e.payload) })

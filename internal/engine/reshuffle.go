@@ -10,13 +10,13 @@ import (
 // A ReshuffleSpec is the ExchangeSpec that spreads elements evenly over the tasks of the
 // next stage. Elements keep their timestamp, window and pane.
 //
-// If elements may be retracted, the elements of a window that have the same origin key group all go to
-// the same task, so that no retraction overtakes its element.
+// If the input has retractions, elements that are in the same window and were produced by the same key group all go to
+// the same task, so that a retraction never overtakes the element that it retracts.
 type ReshuffleSpec struct {
 	// Tasks is the number of tasks that receive elements; 0 means all.
 	Tasks int
-	// Ordered is for elements that replace others across windows. If the input has retractions, all elements with
-	// the same origin key group then go to the same task.
+	// Ordered is set if an element may replace an element of another window. If the input has retractions, all elements
+	// produced by the same key group then go to the same task, regardless of their window.
 	Ordered bool
 	// Turn is the number of consecutive records sent to each task in round-robin order; 0 selects a small default.
 	Turn int
@@ -96,8 +96,8 @@ type partitioner struct {
 	recordsSent, recordsPerTask int // records sent to the current destination, and the maximum
 }
 
-// taskOf returns the destination task for an element. The sent argument is true if the current destination's batch
-// has been sent.
+// taskOf returns the destination task for an element. The boolean argument is true if the batch for the current
+// destination has already been sent, in which case round-robin distribution moves on to the next task.
 func (d *partitioner) taskOf(m *model.Meta, sent bool) int {
 	if d.byOrigin {
 		groups := d.op.task.cfg.KeyGroups
@@ -117,8 +117,8 @@ func (d *partitioner) taskOf(m *model.Meta, sent bool) int {
 	return d.next
 }
 
-// noteKeyGroupAndAtomicUpdate notes the origin key group of the last record in a batch of the given length, and the atomic update that
-// the record belongs to, if any.
+// noteKeyGroupAndAtomicUpdate annotates the record that was just appended to a batch, whose length is now rows. It
+// records the key group that produced the record and, if the record is part of an atomic update, that update.
 //
 //go:noinline
 func (d *partitioner) noteKeyGroupAndAtomicUpdate(updates *Updates, rows int) {

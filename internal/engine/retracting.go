@@ -47,9 +47,9 @@ func (g *triggerOp) replacePanes(k backend.Entry, o *openWindow, last bool) {
 	}
 }
 
-// replacementPaneTimestamp returns the timestamp of o's next pane. In the global window, each pane replaces the previous one, so
-// its timestamp must not decrease even if its elements are older. Otherwise a table's changelog would move backward
-// in time.
+// replacementPaneTimestamp returns the timestamp of the next pane of window o. In the global window, each pane replaces
+// the previous one, so pane timestamps must not decrease even if the new pane's elements are older. Otherwise a table's
+// changelog would move backward in time.
 func (g *triggerOp) replacementPaneTimestamp(o *openWindow) model.Timestamp {
 	at := g.paneTimestamp(o)
 	if o.window == model.GlobalWindow && g.strategy.Timestamps == model.Latest && len(o.emitted) == 1 {
@@ -76,9 +76,10 @@ func (g *triggerOp) isUpdatingTableWindow(o *openWindow) bool {
 	return g.windowsAreRows && o.window == model.GlobalWindow
 }
 
-// isReclaimable reports whether o is a global window that is equivalent to a new one and can be removed: it is
-// empty, has no panes to retract, and its trigger resets. Elements cancelled by retractions count as empty unless
-// the trigger, which must just have been evaluated, has a wakeup scheduled for them.
+// isReclaimable reports whether o is a global window that can be removed because it is equivalent to a newly created
+// window. That is the case if the window is empty, has no panes to retract, and has a trigger that resets after firing.
+// A window whose elements were all retracted counts as empty, unless the trigger is still scheduled to fire for those
+// elements. The caller must have just evaluated the trigger.
 func (g *triggerOp) isReclaimable(o *openWindow) bool {
 	return o.window == model.GlobalWindow && o.netCount == 0 && len(o.emitted) == 0 && (g.windowsAreRows || g.triggerResets && (o.newElements == 0 || !g.hasWakeupBeforeEnd(o)))
 }

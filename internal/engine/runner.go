@@ -30,7 +30,8 @@ type Message struct {
 	// barrier, including this message's batch and watermark.
 	Barrier uint64
 	End     bool
-	// Traced describes the batch's elements of the traced key. It is nil unless Config.Inspector is set.
+	// Traced describes the elements in the batch that have the key being traced. It is nil unless Config.Inspector is
+	// set.
 	Traced *TracedElements
 }
 
@@ -69,8 +70,8 @@ type Config struct {
 	// Ready, if set, signals that an [AsyncOperator] has results and the runner should call [Task.Settle]. It may
 	// be called from any goroutine. If Ready is nil, every step waits for all results.
 	Ready func()
-	// Resumes is a store that lets a runner without Ready restore in-flight elements that another runner checkpointed.
-	// It is loaded like Store.
+	// Resumes is a state store that holds in-flight asynchronous elements from a checkpoint written by another runner. It
+	// lets a runner that does not set Ready restore those elements. The runner loads it in the same way as Store.
 	Resumes *backend.Store
 	// After and Random replace time.AfterFunc and rand.Int64N in each [AsyncOperator]. After returns the equivalent
 	// of [time.Timer.Stop]. Only simulations set them.
@@ -86,14 +87,14 @@ type Config struct {
 	Outbox int
 	// StepTooLong reports whether the current step has taken so long that the task should pause. It may be nil.
 	StepTooLong func() bool
-	// Resumed reports whether the job was restored from a checkpoint that includes the given sink. If it is nil, no
-	// sink is resumed.
+	// Resumed reports whether the job was restored from a checkpoint that includes the given sink. If Resumed is nil, all
+	// sinks are treated as new.
 	Resumed func(*model.Node) bool
 	// ExpiredUntil returns the end of the last window that an aggregation expired before its allowed lateness was increased.
 	// It is nil if no lateness was increased.
 	ExpiredUntil func(*model.Node) model.Timestamp
-	// FirstPrepare and Owner are fields of [sink.Shard]. Only resumed sinks get
-	// FirstPrepare; all sinks get Owner.
+	// FirstPrepare and Owner are copied to the fields of the same names in [sink.Shard]. Owner is passed to every sink,
+	// but FirstPrepare only to sinks for which Resumed returns true.
 	FirstPrepare uint64
 	Owner        string
 	// Pool returns the pool of the batches that arrive at an exchange's port.

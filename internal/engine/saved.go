@@ -36,8 +36,8 @@ func (o *Op) stateName(cell string) string {
 	return name
 }
 
-// accumulatorWithHeaderCodec is the part of a codec that encodes each accumulator together with a header: a struct of engine metadata,
-// which the schema stores as Frame.
+// accumulatorWithHeaderCodec is the shared part of the codecs that encode each accumulator together with a header. The
+// header is a struct of engine metadata, and is described by the Frame field of the schema.
 type accumulatorWithHeaderCodec struct{ value, frame backend.Value }
 
 func newAccumulatorWithHeaderCodec(acc, frame reflect.Type) (accumulatorWithHeaderCodec, error) {
@@ -112,8 +112,8 @@ func (g *alignedWindowOp) rebuildAfterRestore(watermark, _ model.Timestamp) {
 	g.firedWindows.EachCheckpointed(func(w model.Window) { g.expiring.add(g.strategy.Expiry(w), w) })
 }
 
-// savedWindow is the stored form of an openWindow, excluding its accumulator. appendWindowHeader and read must match its
-// fields.
+// savedWindow is the stored form of an openWindow, excluding its accumulator. Its fields are encoded and decoded by
+// hand, so appendWindowHeader and the matching decoder must be kept in sync with this struct.
 type savedWindow struct {
 	Window              model.Window
 	Live                bool
@@ -330,8 +330,8 @@ func (g *triggerOp) rebuildAfterRestore(watermark, now model.Timestamp) {
 
 // A paneCodec describes how to save panes that are retained for retraction.
 type paneCodec struct {
-	// typ is the type that is checkpointed. The paneEmitter's buildPane returns a pointer to it, unless pack and unpack are set
-	// to convert between the two.
+	// typ is the type in which a pane is checkpointed. Normally paneEmitter.buildPane returns a pointer to this type. If
+	// it returns another type, the pack and unpack functions convert to and from typ.
 	typ          reflect.Type
 	pack, unpack func(any) any
 }

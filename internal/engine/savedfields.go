@@ -12,7 +12,8 @@ import (
 // triggerOp and keyedOp use these functions directly for speed. Their saved structs still define the schemas, and a
 // test checks that the bytes match.
 
-// neverEncoded is the encoding of never, which is the most frequent time, and the longest.
+// neverEncoded is the precomputed encoding of the sentinel timestamp `never`, which is the most common timestamp in
+// saved state and has the longest encoding.
 const neverEncoded = "\xfe\xff\xff\xff\xff\xff\xff\xff\xff\x01"
 
 func appendTime(dst []byte, t model.Timestamp) []byte {
@@ -44,8 +45,8 @@ func appendLenOrNil(dst []byte, n int) []byte {
 	return appendLen(dst, n)
 }
 
-// writeBytesLength completes the encoding of dst[at+1:] as a []byte by writing its length at dst[at], which the caller
-// reserved.
+// writeBytesLength writes the length prefix of an encoded []byte whose contents, dst[at+1:], have already been
+// appended. The caller must have reserved the byte dst[at] for the prefix. A longer prefix shifts the contents.
 func writeBytesLength(dst []byte, at int) []byte {
 	var room [binary.MaxVarintLen64]byte
 	length := appendLen(room[:0], len(dst)-at-1)

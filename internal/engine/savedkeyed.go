@@ -12,8 +12,8 @@ import (
 
 // This file encodes the state cells and timers of a DoFn.
 
-// savedKeyedWindow is the saved form of a keyedWindow. Each cell state is encoded by its own state cell.
-// appendKey and read must encode and decode its fields in declaration order.
+// savedKeyedWindow is the saved form of a keyedWindow. Each state cell encodes its own contents, which are stored in
+// Slots. The appendKey and read methods must encode and decode the struct's fields in declaration order.
 type savedKeyedWindow struct {
 	Window  model.Window
 	Slots   [][]byte // nil for an empty cell

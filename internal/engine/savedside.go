@@ -14,13 +14,13 @@ import (
 type sideProgress struct {
 	Main  model.Timestamp
 	Sides []model.Timestamp
-	// Released is, per side input, the end of the last window that the main input can no longer need. It is absent
-	// in older checkpoints.
+	// Released holds one timestamp per side input. The main input no longer needs the side input windows that end at or
+	// before that timestamp. Older checkpoints do not have this field.
 	Released []model.Timestamp
 }
 
-// mergeSideInputWatermarks keeps the minimum of each field. Tasks can differ at a barrier if a lagging idle channel has become
-// active again.
+// mergeSideInputWatermarks merges the saved watermarks of two tasks by taking the minimum of each field. Two tasks can
+// have different watermarks at the same barrier if an idle channel with a lagging watermark has become active again.
 func mergeSideInputWatermarks(a, b any) {
 	into, from := a.(*sideProgress), b.(*sideProgress)
 	into.Main = min(into.Main, from.Main)
@@ -80,7 +80,7 @@ func (s *sideInputOp) rebuildAfterRestore(_, _ model.Timestamp) {
 	s.publishReleasedWindows()
 }
 
-// merge appends the elements of one waitingCell to another waitingCell.
+// merge appends the elements of one buffer to another. Both arguments point to a waitingCell.
 func (k bufferedElementsOps) merge(into, from any) {
 	elements := func(cell any) reflect.Value { return reflect.ValueOf(cell).Elem().FieldByName("Elements") }
 	elements(into).Set(reflect.AppendSlice(elements(into), elements(from)))

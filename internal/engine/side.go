@@ -17,8 +17,9 @@ import (
 type sideInputOp struct {
 	op     *Op
 	tables []*sideInputReplica
-	// Generic callbacks: rows processes a main input batch, loadView reads the side inputs for the next elements,
-	// and resume processes a range of a waitingCell.
+	// These callbacks contain the operator's generic code. The rows callback processes a batch of the main input,
+	// loadView reads the side inputs for the next elements, and the resume callback processes a range of the buffered
+	// elements in a waitingCell.
 	rows     func(batch any)
 	loadView func(windows []model.Window)
 	resume   func(waiting any, from, to int)
@@ -34,7 +35,8 @@ type sideInputOp struct {
 	loadChecked        bool            // loadChecked and newestInitialGroup are used only by initialWindowsProcessed
 	newestInitialGroup uint64
 
-	// Whether elements of the most recent window are processed, buffered or dropped; valid if dispositionCached is set.
+	// These fields cache the decision to process, buffer or drop the elements of the most recent main input window. They
+	// are valid only if dispositionCached is set.
 	cachedWindow      model.Window
 	dispositionCached bool
 	disposition       elementDisposition
@@ -76,7 +78,7 @@ type blockedWindow struct {
 	number uint64 // increases with creation order
 	sides  []model.Window
 	cells  []*backend.TaskCell // buffered elements, one waitingCell per origin key group
-	// order is the run-length encoded arrival order of the elements across cells.
+	// order records, in run-length encoded form, the order in which elements arrived in the per-key-group buffers above.
 	order []arrivalSpan
 }
 
@@ -146,7 +148,8 @@ func (s *sideInputOp) droppedMeta(m *model.Meta) *model.Meta {
 	return &s.lastDroppedMeta
 }
 
-// bufferFor returns the waitingCell to which the caller must append an element being buffered.
+// bufferFor returns the buffer, a *waitingCell, for an element that must wait for its side inputs. The caller must
+// append the element to the buffer.
 func (s *sideInputOp) bufferFor(m *model.Meta) (waiting any) {
 	cell, _ := s.waiting.WindowInGroup(m.Window, s.op.Origin())
 	s.blockedWindowOf(m.Window, func(_ *sideInputReplica, i int) model.Window { return s.windows[i] }).recordArrival(cell, 1)
@@ -158,8 +161,8 @@ func (s *sideInputOp) bufferFor(m *model.Meta) (waiting any) {
 	return cell.V
 }
 
-// blockedWindowOf returns the blockedWindow of w, creating it if necessary. The side function returns the matching window
-// of a side input.
+// blockedWindowOf returns the blockedWindow for main input window w, creating it if necessary. The callback returns the
+// window of the i'th side input that corresponds to w.
 func (s *sideInputOp) blockedWindowOf(w model.Window, side func(t *sideInputReplica, i int) model.Window) *blockedWindow {
 	g := s.byWindow[w]
 	if g == nil {

@@ -13,12 +13,13 @@ import (
 //
 // Elements are passed as pointers, which are not retained.
 type SideContents interface {
-	// add adds an element from the given pane, which may be newestPane. It replaces the corresponding elements of
-	// earlier panes, such as those with the same key.
+	// add adds an element that belongs to the pane with the given index, which may be newestPane. The element replaces
+	// the corresponding elements of earlier panes, for example those with the same key.
 	add(v any, pane int64)
 	remove(v any)
-	// each visits the elements of the entries in [from, to) and returns the total number of entries. An entry is a
-	// key in keyed contents and an element otherwise. Adding the elements in this order reproduces the contents.
+	// each calls visit for the elements of the entries with indexes in [from, to), and returns the total number of
+	// entries. In a map or multimap, an entry is one key with its values; otherwise it is one element. Adding the
+	// elements in the order visited reproduces the contents.
 	each(from, to int, visit func(v any, pane int64)) (entries int)
 }
 
@@ -28,8 +29,8 @@ type keyedSideContents interface {
 	track(c *backend.ReplicaTracker)
 }
 
-// An evictedKeyIndex is the index of a key being evicted. It is passed to remove, because a separate method would be
-// instantiated for each type.
+// An evictedKeyIndex is the index of a key to evict. Eviction passes it to the remove method in place of an element,
+// because a separate eviction method would be instantiated for each type.
 type evictedKeyIndex int
 
 // newestPane is a pane index that supersedes all earlier panes.

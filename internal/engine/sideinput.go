@@ -18,16 +18,17 @@ type SideInput struct {
 	What string
 	// Whole is set if each element is a slice holding an entire pane, which replaces the previous pane.
 	Whole bool
-	// Log is set if the collection is a table's changelog, in which an element without a pane supersedes all earlier
-	// ones. If Newest is set, every element does so, regardless of its pane index.
+	// Log is set if the collection is a table's changelog. In a changelog, an element that is not part of a pane
+	// supersedes all earlier elements. If Newest is set, every element supersedes earlier elements, regardless of its
+	// pane index.
 	Log, Newest bool
 	// Empty is set if the collection is a table that may have no rows. It then becomes ready after its initial load,
 	// even if empty.
 	Empty bool
 	// Keyed is set for a map or multimap, Single for a map, and Appends for a list.
 	Keyed, Single, Appends bool
-	// Equal is the type of the values that are compared with an [EqualFunc], and Encode is their encoder. It is set if the
-	// collection has retractions.
+	// Equal is the type of the values that an [EqualFunc] compares to find a retracted element. Encode is the encoder for
+	// that type, and is set if the collection has retractions.
 	Equal  reflect.Type
 	Encode *coder.Untyped
 
@@ -112,9 +113,9 @@ func (b *sideInputBroadcaster) send(r sideInputRecord) {
 	}
 }
 
-// A sideInputReplica is a task's replica of a side input, by window. The contents of a window are
-// dropped once the main input has passed all windows that read them, with their allowed
-// lateness, and no element waits for them.
+// A sideInputReplica is a task's local copy of a side input, organized by window. A side input window is dropped once
+// all main input windows that read it have expired, including their allowed lateness, and no buffered element is
+// waiting for it.
 type sideInputReplica struct {
 	op        *Op
 	in        *SideInput
@@ -126,8 +127,8 @@ type sideInputReplica struct {
 	panesReplace bool
 	// completeAtEnd is set if a window is complete when the watermark reaches its end.
 	completeAtEnd bool
-	// unbounded is set for an unbounded input in the global window. An element without a pane then makes the window
-	// ready, like an early pane, because otherwise it might never become ready.
+	// unbounded is set if the side input is unbounded and in the global window. That window might otherwise never become
+	// ready, so an element that is not part of a pane makes it ready, as an early pane would.
 	unbounded bool
 	// loaded is set once the side input has finished its initial load.
 	loaded bool
@@ -147,9 +148,9 @@ type sideInputReplica struct {
 	nextReadyCheck   model.Timestamp
 
 	byKey bool // the contents are saved key by key
-	// earliestAwaitedEnd is the earliest end of a window that buffered elements wait for. No other task needs side input
-	// windows that end at or before peerProgress. retainedForPeers queues, by window end, the windows retained only for
-	// other tasks.
+	// earliestAwaitedEnd is the earliest end time among the side input windows that buffered elements are waiting for.
+	// peerProgress is the time up to which all other tasks have finished with side input windows, by window end.
+	// retainedForPeers holds the windows that are kept only because other tasks may still need them, ordered by end time.
 	earliestAwaitedEnd, peerProgress model.Timestamp
 	retainedForPeers                 windowQueue
 }
@@ -159,7 +160,7 @@ type sideWindowState struct {
 	contents SideContents
 	table    *sideInputReplica
 	tracker  *backend.ReplicaTracker
-	// hasPane is set once any pane has arrived, and early once an early pane has.
+	// hasPane is set once any pane has arrived. The early field is set once an early pane has arrived.
 	hasPane, early bool
 }
 
@@ -323,8 +324,9 @@ func (t *sideInputReplica) markLoaded() {
 	t.loaded, t.readyIfEmpty, t.readinessChanged = true, t.in.Empty && t.unbounded, true
 }
 
-// sharesSource reports whether a and b have a common upstream source. If so, waiting for the side input to finish
-// its initial load would buffer all main input read in the meantime.
+// sharesSource reports whether nodes a and b have a common upstream source. If a main input and a side input share a
+// source, then waiting for the side input to read its initial data would buffer all main input elements read in the
+// meantime.
 func sharesSource(a, b *model.Node) bool {
 	of := SourcesOf(a)
 	return slices.ContainsFunc(SourcesOf(b), func(n *model.Node) bool { return slices.Contains(of, n) })
@@ -384,10 +386,9 @@ func (t *sideInputReplica) dropObsoleteWindows(watermark model.Timestamp) {
 	}
 }
 
-// sideWindowMapping returns the function that maps windows of the main input to those of a side
-// input. If both inputs have the same WindowFn, each window maps to itself. Otherwise it
-// maps to the window that holds its last instant. If there are several, it maps to the one
-// that ends first.
+// sideWindowMapping returns the function that maps each main input window to a side input window. If both inputs have
+// the same WindowFn, each window maps to itself. Otherwise a main input window maps to the side input window that
+// contains its last instant. If several side input windows do, the one that ends first is chosen.
 func sideWindowMapping(main, side *model.Windowing) func(model.Window) model.Window {
 	fn := side.Strategy.Windows
 	switch {

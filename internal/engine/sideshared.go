@@ -8,9 +8,9 @@ import (
 	"github.com/millrace/millrace/model"
 )
 
-// This file lets one task save a side input on behalf of all tasks. That task retains a window until no task needs
-// it, because other tasks may lag or have buffered elements. Saved maps and multimaps can spill and so exceed
-// memory.
+// This file lets one task checkpoint a side input on behalf of all tasks. That task retains each window until no task
+// needs it, because other tasks may lag behind or have buffered elements. Map and multimap side inputs that are
+// checkpointed can spill to disk, so they may be larger than memory.
 
 // openState opens the state of the side input at the given port.
 func (t *sideInputReplica) openState(port int) {
@@ -57,8 +57,8 @@ func (s *sideInputOp) publishReleasedWindows() {
 	}
 }
 
-// publishReleasedWindows notifies the other tasks of the windows that this task no longer needs, and drops windows retained
-// only for tasks that have since passed them.
+// publishReleasedWindows notifies the other tasks of the side input windows that this task no longer needs. It then
+// drops the windows that it kept only for other tasks, if those tasks no longer need them either.
 func (t *sideInputReplica) publishReleasedWindows() {
 	end := model.MaxTimestamp
 	if t.mainWatermark < end {
@@ -73,7 +73,8 @@ func (t *sideInputReplica) publishReleasedWindows() {
 	}
 }
 
-// dropWindow drops an obsolete, unpinned window as soon as the other tasks have passed it.
+// dropWindow drops a side input window that this task no longer needs. If other tasks may still need the window, it is
+// queued and dropped later.
 func (t *sideInputReplica) dropWindow(w model.Window) {
 	if w.End <= t.peerProgress {
 		t.cells.Drop(w)
@@ -99,7 +100,8 @@ func (c *sideWindowState) Unpack(packed any) { c.table.in.saved.load(packed, c) 
 
 func (*sideWindowState) Rows(packed any) int { return reflect.ValueOf(packed).Elem().Field(0).Len() }
 
-// Key returns a pointer to the key of the first element in packed, a *savedSide: &packed.Rows[0].Value.Key.
+// Key returns a pointer to the key of the first element in its argument, which must be a *savedSide. It is the
+// reflective equivalent of &packed.Rows[0].Value.Key.
 func (*sideWindowState) Key(packed any) any {
 	return reflect.ValueOf(packed).Elem().Field(0).Index(0).Field(1).Field(0).Addr().Interface()
 }

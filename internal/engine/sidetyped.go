@@ -24,13 +24,15 @@ func IsSideInputLookupOnly(n *model.Node) bool { return exchangeOf(n).sides != n
 // A SideView is a transform's view of one or more side inputs.
 type SideView[S any] struct {
 	Inputs []*SideInput // in the order of their ports
-	// read reads the view from a task's tables. There is one table and one window for each input.
+	// read builds the view from a task's local copies of the side inputs. Both arguments have one entry per side input:
+	// its local copy, and the window to read.
 	read func(tables []*sideInputReplica, windows []model.Window) (S, error)
 }
 
-// NewSideView returns the view of one collection of E, or of whole panes of E. The empty function creates empty
-// contents, and toView builds the view from contents. The equal argument is the type compared to find a retracted
-// element: the whole element or a part of it.
+// NewSideView returns the view of one side input, whose elements are either values of type E or whole panes of such
+// values. The first argument is the type that is compared to find a retracted element, which is either the whole
+// element or a part of it. The second argument creates the empty contents of a window, and toView builds the view from
+// those contents.
 func NewSideView[E any, C SideContents, S any](equal reflect.Type, empty func(EqualFunc) C, toView func(C) (S, error)) SideView[S] {
 	in := &SideInput{Equal: equal, element: reflect.TypeFor[E]()}
 	in.newContents = func(same EqualFunc) SideContents { return empty(same) }
@@ -53,7 +55,7 @@ func NewSideView[E any, C SideContents, S any](equal reflect.Type, empty func(Eq
 	}}
 }
 
-// CombineViews returns a view that combines the views a and b with the function pair.
+// CombineViews returns a view that reads both a and b, and combines their values by calling the given function.
 func CombineViews[A, B, S any](a SideView[A], b SideView[B], pair func(A, B) S) SideView[S] {
 	n := len(a.Inputs)
 	return SideView[S]{append(a.Inputs[:n:n], b.Inputs...), func(tables []*sideInputReplica, windows []model.Window) (s S, err error) {

@@ -14,8 +14,8 @@ const slidingTotalOverhead = 32
 // It holds the merged accumulators of a set of slices, and moves to the next window by merging and unmerging the slices
 // that differ.
 //
-// The total contains a key exactly when one of its slices does, so the operator must report every change to those
-// slices. The total is derived state: it is never checkpointed and may be reset at any time.
+// The total contains a key if and only if one of its slices contains that key, so the operator must notify the total of
+// every change to those slices. The total is derived state: it is never checkpointed and may be reset at any time.
 type slidingTotal struct {
 	acc *aggregator
 	// copies holds the accumulator copies passed to panes. It is nil if the accumulator type contains no references.
@@ -62,8 +62,9 @@ func (t *slidingTotal) reset() {
 	}
 }
 
-// isCheaperThanMerging reports whether the total is cheaper than merging each window's slices, given the number of
-// accumulators per window (load) and of windows per slice. The total handles each slice twice instead of once per window.
+// isCheaperThanMerging reports whether maintaining the running total costs less than merging the slices of each window.
+// The arguments are the number of accumulators per window and the number of windows that share a slice. The running
+// total processes each slice twice, to add and to remove it, whereas merging processes it once per window.
 func (t *slidingTotal) isCheaperThanMerging(load, windows int) bool {
 	saved := load - 2*load/windows
 	return saved >= slidingTotalOverhead || t.inUse() && saved >= slidingTotalOverhead/2 // hysteresis avoids repeated rebuilds
@@ -160,8 +161,8 @@ func (t *slidingTotal) afterWindowFired(ending []model.Window) {
 	}
 }
 
-// accumulatorsToFire returns the keys and accumulators for a window's panes. Like merged slices, the accumulators may be
-// modified or retained for late panes.
+// accumulatorsToFire returns the keys and accumulators for a window's panes. The caller may modify the accumulators or
+// retain them for late panes, as it may with the result of merging slices.
 func (t *slidingTotal) accumulatorsToFire() *backend.Table {
 	if t.copies == nil {
 		return t.table
@@ -176,9 +177,9 @@ func (t *slidingTotal) accumulatorsToFire() *backend.Table {
 	return backend.OpenTable(nil, backend.Declaration{}, t.table.Keys, t.copies)
 }
 
-// keyIndexesInFiringOrder returns the table indexes of the keys, in order of their first occurrence in the window's slices. The result is
-// valid until the next call. This matches the order of merged slices, which can be visible downstream, for example in
-// ties of Top.
+// keyIndexesInFiringOrder returns the table indexes of the keys, ordered by their first occurrence in the window's
+// slices. Merging the slices would produce the same order. The two must agree because the order can be visible
+// downstream, for example in how Top breaks ties. The result is valid until the next call.
 func (t *slidingTotal) keyIndexesInFiringOrder() []backend.Entry {
 	words := (len(t.refCounts) + 63) / 64
 	t.seen = slices.Grow(t.seen[:0], words)[:words]

@@ -17,13 +17,14 @@ type sortedKeyIndex struct {
 // maxSortedChunkLen is the size at which a chunk is split.
 const maxSortedChunkLen = 512
 
-// replaceAll replaces the contents of s with all, taking ownership of the slice.
+// replaceAll replaces the contents of s with the given table indexes. It takes ownership of the slice.
 func (s *sortedKeyIndex) replaceAll(all []backend.Entry) {
 	slices.SortFunc(all, s.compare)
 	s.chunks = slices.Collect(slices.Chunk(all, maxSortedChunkLen/2))
 }
 
-// seek returns the position of the first entry for which before is false, or the position after the last entry.
+// seek returns the position of the first entry for which the predicate returns false. If there is none, it returns the
+// position after the last entry.
 func (s *sortedKeyIndex) seek(before func(backend.Entry) bool) (chunk, at int) {
 	chunk = sort.Search(len(s.chunks)-1, func(c int) bool { return !before(s.chunks[c][len(s.chunks[c])-1]) })
 	entries := s.chunks[chunk]
@@ -50,7 +51,8 @@ func (s *sortedKeyIndex) remove(e backend.Entry) {
 	}
 }
 
-// visitFrom visits entries in order, starting at the first for which before is false, until visit returns false.
+// visitFrom skips the leading entries for which before(entry) is true, and then calls visit for each remaining entry,
+// in order, until visit returns false.
 func (s *sortedKeyIndex) visitFrom(before, visit func(backend.Entry) bool) {
 	if len(s.chunks) == 0 {
 		return

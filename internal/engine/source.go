@@ -67,8 +67,8 @@ func (s *ReadSpec) Splits(ctx context.Context, hint int) ([]Split, error) {
 // Head implements [SourceSpec]. It returns the operator that opens the splits of one task.
 func (s *ReadSpec) Head(op *Op, outs [][]any) SplitOpener { return s.head(op, outs) }
 
-// checkOpenedReader validates the result of a source's Open. If timed is set, it notifies the reader that the pipeline
-// needs event times.
+// checkOpenedReader validates the result of a source's Open method. If the timed argument is true, it also notifies the
+// reader that the pipeline needs event times.
 func checkOpenedReader(r untypedReader, err error, timed bool) error {
 	if err != nil {
 		return err
@@ -135,8 +135,8 @@ func (o *Op) contextWithQuarantineGate(ctx context.Context) context.Context {
 	return stamping.WithGate(ctx, readerQuarantineGate{o.QuarantineGate()})
 }
 
-// conditionalBatchReader is implemented by the readers of [source.WithEventTime], which can act as a [source.Filler] only
-// while Fills returns true.
+// conditionalBatchReader is implemented by the readers of [source.WithEventTime]. Such a reader can read whole batches,
+// like a [source.Filler], but only while its Fills method returns true.
 type conditionalBatchReader[T any] interface {
 	batchReadReporter
 	FillWrapped(ctx context.Context, vs []T, times []model.Timestamp) (int, source.Status, error)
@@ -144,8 +144,8 @@ type conditionalBatchReader[T any] interface {
 
 type batchReadReporter interface{ Fills() bool }
 
-// AddSplit assigns a split to the task. If again is set, a task of this job already read part of the split and
-// returned it with [Task.ReleaseSplitIfAhead], so that part is not counted again as progress.
+// AddSplit assigns a split to the task. The boolean argument is true if a task of this job has already read part of the
+// split and then released it with [Task.ReleaseSplitIfAhead]. That part is not counted as progress a second time.
 func (t *Task) AddSplit(s Split, again bool) error {
 	if t.err == nil {
 		t.addSplit(s, again)
@@ -179,9 +179,9 @@ func (t *Task) addSplit(s Split, again bool) {
 // OpenSplitCount is how many splits the task is reading.
 func (t *Task) OpenSplitCount() int { return len(t.readers) }
 
-// SetUnassignedSplitsWatermark caps the task's watermark at the lowest watermark of the splits it may be assigned later, including residuals
-// of other tasks' splits, whose elements would otherwise be late. MaxTimestamp removes the limit. A value below the
-// current watermark stalls the watermark.
+// SetUnassignedSplitsWatermark sets an upper limit on the task's watermark. The limit should be the lowest watermark of
+// the splits that the task may be assigned later, including residuals of other tasks' splits, so that the elements of
+// those splits are not late. MaxTimestamp removes the limit. A limit below the current watermark stalls the watermark.
 func (t *Task) SetUnassignedSplitsWatermark(floor model.Timestamp) { t.floor = floor }
 
 // SetWatermarkCap limits the watermark of a source's task until the input ends. Unlike
@@ -205,9 +205,10 @@ func (t *Task) ReadersWatermark() model.Timestamp {
 // Poll reads up to limit elements from the first split with available data, and closes exhausted splits. The status
 // is Done when no splits remain.
 //
-// The watermark is emitted once `batch` elements have been read from a split, or when the split has no more data
-// available. Until then, each call continues with the same split. Lateness therefore depends on `batch` and not on the
-// number of calls, unless [Task.SendWatermark] is called in between.
+// The second argument is the number of elements to read from a split between two watermarks. The watermark is also
+// emitted when the split has no more data available. Until the watermark is emitted, each call continues with the same
+// split. Which elements are late therefore depends on that argument and not on the number of calls, unless
+// [Task.SendWatermark] is called in between.
 func (t *Task) Poll(limit, batch int) (source.Status, error) {
 	if t.err != nil {
 		return source.Status{}, t.err
@@ -328,7 +329,8 @@ func (t *Task) StopExpectingSplits() { t.expectsMoreSplits = false }
 // ReadCount is how many elements the task has read.
 func (t *Task) ReadCount() int64 { return t.head.Counts.Read }
 
-// Now returns the processing time reported by the task's scripted readers, and whether it has any.
+// Now returns the processing time set by the task's readers that implement [source.Timekeeper], as test sources do. The
+// second result is false if the task has no such reader.
 func (t *Task) Now() (now model.Timestamp, scripted bool) {
 	now = model.MinTimestamp
 	for _, r := range t.readers {

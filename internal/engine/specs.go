@@ -16,8 +16,8 @@ type FusedSpec interface {
 	Fuse(op *Op, outs [][]any) any
 }
 
-// FuseFunc adapts a function to [FusedSpec]. It reduces code size: Go instantiates one function per type for a
-// generic closure, but three for a method of a generic type.
+// FuseFunc adapts a function to [FusedSpec]. Using it reduces code size, because for each type argument Go generates
+// one function for a generic closure but three for a method of a generic type.
 type FuseFunc func(op *Op, outs [][]any) any
 
 // Fuse implements [FusedSpec].
@@ -34,8 +34,9 @@ type ExchangeSpec interface {
 	Batch(n *model.Node, port int) any
 }
 
-// An Exchange is an [ExchangeSpec] whose generic parts are closures. With methods on a generic type, Go would
-// instantiate them and their callees twice for transforms with derived type arguments.
+// An Exchange is an [ExchangeSpec] that holds its generic code in closures, to reduce code size. If it were a generic
+// type with methods, Go would instantiate the methods and their callees twice for transforms whose type arguments are
+// derived from other type parameters.
 type Exchange struct {
 	sender   func(op *Op, port int) any
 	receiver func(op *Op, outs [][]any) Receiver
@@ -78,7 +79,8 @@ func (x *Exchange) Batch(n *model.Node, port int) any {
 
 func (x *Exchange) exchange() *Exchange { return x }
 
-// exchangeOf returns the Exchange that n's spec is or embeds, or else an empty one.
+// exchangeOf returns n's spec if the spec is an Exchange, or the Exchange embedded in the spec. Otherwise it returns an
+// empty Exchange.
 func exchangeOf(n *model.Node) *Exchange {
 	if s, ok := n.Spec.(interface{ exchange() *Exchange }); ok {
 		return s.exchange()

@@ -20,7 +20,8 @@ type openSplit struct {
 	// emptySince is the processing time since which the split has returned no elements, or MaxTimestamp if the last
 	// read returned some.
 	emptySince model.Timestamp
-	// resumeAt is the processing time at which a clocked reader has elements again.
+	// resumeAt is the processing time at which a reader that implements [source.Clocked] will have elements again, or
+	// MaxTimestamp if the reader is not waiting.
 	resumeAt        model.Timestamp
 	idle            bool
 	caughtUp        source.CaughtUp // optional interface, or nil
@@ -69,8 +70,8 @@ func (t *Task) pollSplit(r *openSplit, limit int) (source.Status, error) {
 	return st, err
 }
 
-// hasOnlyIdleSplits reports whether all of the task's splits are idle and no splits are unassigned. A task without
-// splits is idle if its source may discover more; otherwise it ends.
+// hasOnlyIdleSplits reports whether all of the task's splits are idle and no splits are waiting to be assigned. A task
+// without splits counts as idle only if its source may discover more splits; otherwise the task finishes instead.
 func (t *Task) hasOnlyIdleSplits() bool {
 	for _, r := range t.readers {
 		if !r.idle {
@@ -99,15 +100,16 @@ type SplitResult struct {
 	Watermark model.Timestamp
 	// More reports whether a later call might split off more.
 	More bool
-	// Short is set if the retained part has at most about as many elements as the argument `turn` of [Task.SplitOffResiduals].
+	// Short is set if the part that the task retains has, by estimate, no more elements than the per-part limit passed to
+	// [Task.SplitOffResiduals].
 	Short bool
 }
 
 // SplitOffResiduals splits off the end of the task's split as up to n residuals, each about as large as the part that the task
 // retains.
 //
-// If elements have event times and `turn` is not 0, each part is limited to about `turn` elements, and the remainder
-// becomes one additional residual.
+// The second argument is an approximate limit on the number of elements per part, or 0 for no limit. The limit applies
+// only if the elements have event times. The data beyond the limited parts becomes one additional residual.
 func (t *Task) SplitOffResiduals(n, turn int) (SplitResult, error) {
 	s := SplitResult{Watermark: model.MinTimestamp}
 	if t.err == nil {
@@ -172,8 +174,8 @@ func (t *Task) EventTimesKnown(enough int64) (known bool) {
 	return r.read >= enough || r.Watermark() > model.MinTimestamp
 }
 
-// ReleaseSplitIfAhead releases the task's split if the split's watermark exceeds the limit `ahead`. It returns the unread
-// part of the split and its watermark.
+// ReleaseSplitIfAhead releases the task's split if the split's watermark exceeds the given timestamp. It returns the
+// unread part of the split and the split's watermark.
 func (t *Task) ReleaseSplitIfAhead(ahead model.Timestamp) (s Split, watermark model.Timestamp, ok bool, err error) {
 	if t.err == nil {
 		s, watermark, ok = t.releaseSplitIfAhead(ahead)

@@ -79,7 +79,7 @@ type sender interface {
 	// flush sends everything that must arrive before watermark. Then it sends the watermark
 	// to every downstream task.
 	flush(watermark model.Timestamp)
-	// flushIdle sends the batches that are not full yet.
+	// flushIdle sends the partially filled batches. It is used when the task has nothing else to do.
 	flushIdle()
 	// announceStatus sends the task's idleness downstream. An idle task first flushes all buffered output, because
 	// downstream watermarks do not wait for it.
@@ -384,8 +384,8 @@ func (t *Task) firstOperatorWatermark() model.Timestamp {
 	return min(w, t.ceiling)
 }
 
-// isIdle reports whether the task will emit nothing until an idle split becomes active. It is false while the
-// receiver holds back the watermark.
+// isIdle reports whether the task will emit nothing until an idle split, in this task or upstream, becomes active. The
+// result is false while the stage's first operator holds back the watermark.
 func (t *Task) isIdle() bool {
 	if t.Waits() {
 		return false
@@ -407,8 +407,8 @@ func (t *Task) flushOps() {
 	}
 }
 
-// finish ends the task's operators and then its senders. If asynchronous results are outstanding, Settle completes
-// this later.
+// finish flushes the task's operators and then signals the end of input downstream. If asynchronous results are
+// outstanding, the signal is sent by a later call to Settle, once they have arrived.
 func (t *Task) finish() {
 	t.flushOps()
 	if t.hasAsync { // release the watermark held by asynchronous operators

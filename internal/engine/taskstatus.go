@@ -15,8 +15,8 @@ type TaskStatus struct {
 	// In is the main input watermark. Held is the head operator's watermark hold, or MaxTimestamp. Both are
 	// MaxTimestamp for a source.
 	In, Held model.Timestamp
-	// Due is the watermark at which the head operator next has work, or MaxTimestamp. Window is the window due then,
-	// or zero if unknown.
+	// Due is the watermark at which the stage's first operator next has work to do, or MaxTimestamp. Window is the window
+	// that the work belongs to, or zero if unknown.
 	Due    model.Timestamp
 	Window model.Window
 	// Idle is set if the task does not hold back downstream watermarks. Loaded is set once it has finished its
@@ -27,8 +27,8 @@ type TaskStatus struct {
 
 // PendingCallStats summarizes a task's outstanding asynchronous calls.
 type PendingCallStats struct {
-	// Of is the most downstream transform with outstanding calls, or nil. Oldest is the sequence number of its
-	// oldest call.
+	// Of is the transform furthest downstream that has outstanding calls, or nil if there are none. Oldest is the
+	// sequence number of that transform's oldest outstanding call.
 	Of     *model.Node
 	Oldest uint64
 	// Waiting is the approximate number of outstanding calls in all transforms.
@@ -104,7 +104,8 @@ type HoldCause struct {
 	Key      string
 	KeyGroup int
 	Window   model.Window
-	// Timer is the timer's name and Due its firing time, which is in processing time if ByClock is set.
+	// Timer is the name of the timer that holds the watermark, and Due is its firing time. ByClock is true if Due is a
+	// processing time rather than an event time.
 	Timer   string
 	Due     model.Timestamp
 	ByClock bool
@@ -144,7 +145,8 @@ func (t *Task) HoldCause() (h HoldCause) {
 
 // A DroppedSample describes an element that was dropped as late.
 type DroppedSample struct {
-	// Element is "" if the elements were pre-aggregated. In that case, At is the end of their window.
+	// Element is "" if the dropped record was an accumulator of pre-aggregated elements. In that case, the At field is
+	// the end of the accumulator's window.
 	Key, Element  string
 	At, Watermark model.Timestamp
 }
@@ -153,7 +155,7 @@ type DroppedSample struct {
 // keeps the cost low when many are dropped.
 const maxDroppedSamples = 3
 
-// NeedsDroppedSample reports whether the task needs more samples from RecordDroppedSample.
+// NeedsDroppedSample reports whether the task has room to record another dropped element with RecordDroppedSample.
 func (o *Op) NeedsDroppedSample() bool { return len(o.task.droppedSamples) < maxDroppedSamples }
 
 // RecordDroppedSample records, for diagnostics, an element that the stage's first operator dropped as late.

@@ -1,5 +1,6 @@
-// Package command implements the millrace command without the cloud object store drivers, which are slow to compile
-// and are imported only by cmd/millrace. See that package for the usage and the invariant.
+// Package command implements the millrace command without the cloud object store drivers, which are slow to compile and
+// are imported only by cmd/millrace. The documentation of cmd/millrace describes the usage and the rule that existing
+// state is never overwritten.
 package command
 
 import (
@@ -131,8 +132,8 @@ func parseFlags(name string, args []string, stderr io.Writer, define func(*flag.
 	return dir, err
 }
 
-// parseFlagsAndArgs is like parseFlags for a command that takes arguments. It also returns the arguments if -state-dir is
-// missing.
+// parseFlagsAndArgs is like parseFlags, but for a command that takes positional arguments. If -state-dir is missing, it
+// returns the positional arguments along with the error.
 func parseFlagsAndArgs(name string, args []string, stderr io.Writer, define func(*flag.FlagSet)) (dir string, words []string, err error) {
 	fs := flag.NewFlagSet("millrace "+name, flag.ContinueOnError)
 	fs.SetOutput(stderr)

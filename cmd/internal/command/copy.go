@@ -26,8 +26,8 @@ func runCopy(args []string, _, _ io.Writer) error {
 	return copyCheckpoint(args[0], args[1])
 }
 
-// copyCheckpoint copies a checkpoint. Each of from and to is a directory or an object store URL, but at most one may
-// be a URL.
+// copyCheckpoint copies a checkpoint. The source and the destination may each be a directory or an object store URL,
+// but they cannot both be URLs.
 func copyCheckpoint(from, to string) error {
 	switch {
 	case objectstore.IsURL(from) && objectstore.IsURL(to):

@@ -172,7 +172,8 @@ func readTrace(dir, file, key string) (*trace.Trace, error) {
 	return &t, nil
 }
 
-// createNewFile refuses to overwrite a file, which may be a test that has been edited.
+// createNewFile writes content to a new file. It fails if the file exists, because the file may be an exported test
+// that the user has since edited.
 func createNewFile(name string, content []byte) error {
 	f, err := os.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o666)
 	if err != nil {

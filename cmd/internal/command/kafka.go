@@ -32,7 +32,8 @@ var stdin io.Reader = os.Stdin
 
 type commandFunc = func(args []string, stdout, stderr io.Writer) error
 
-// dispatchByRunner returns a command that runs onKafka if the arguments include -brokers or -app, and direct otherwise.
+// dispatchByRunner returns a command that calls the onKafka function if the arguments include -brokers or -app.
+// Otherwise the command calls the function for the direct runner.
 func dispatchByRunner(direct, onKafka commandFunc) commandFunc {
 	return func(args []string, stdout, stderr io.Writer) error {
 		if slices.ContainsFunc(args, func(arg string) bool {
@@ -179,7 +180,8 @@ func runKafkaSavepoint(args []string, stdout, stderr io.Writer) error {
 			own := []string{"-runner=kafka", "-brokers=" + strings.Join(r.Brokers, ","), "-app=" + r.App, "-save-to=" + *to}
 			program := exec.CommandContext(ctx, f.Arg(0), append(own, f.Args()[1:]...)...)
 			program.Stdout, program.Stderr = stderr, stderr
-			// A killed program would keep the workers out of the consumer group until its session timeout.
+			// Cancel with SIGTERM so that the program can leave the consumer group. If it were killed, the workers could not
+			// rejoin the group until its session timed out.
 			program.Cancel, program.WaitDelay = func() error { return program.Process.Signal(syscall.SIGTERM) }, 30*time.Second
 			return program.Run()
 		}); err != nil {

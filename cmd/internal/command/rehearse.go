@@ -18,7 +18,7 @@ type exitCodeError int
 
 func (c exitCodeError) Error() string { return fmt.Sprintf("exit code %d", int(c)) }
 
-// The exit codes of a rehearsal, in addition to those of all commands.
+// Additional exit codes of "millrace rehearse", which compares the output of two versions of a program.
 const (
 	exitDifferent    exitCodeError = 3
 	exitInconclusive exitCodeError = 4

@@ -18,7 +18,8 @@ type sinkDiff struct {
 	groups   int
 	counts   [numKinds]int
 	examples [numKinds][]keyWindowDiff
-	// unrepeatable counts the result groups without early or late panes that differ between two runs of the old program.
+	// unrepeatable counts the (key, window) pairs whose output differs between two runs of the old program. Pairs with
+	// early or late panes are not counted.
 	unrepeatable int
 }
 
@@ -28,7 +29,8 @@ const maxValues = 5
 // A keyWindowDiff holds the differences between the old and the new program's output for one key and window.
 type keyWindowDiff struct {
 	keyWindowID
-	// values lists the first values whose counts differ between the old and the new run; omitted counts the rest.
+	// values lists, for the old and the new run, up to maxValues values that the two runs wrote a different number of
+	// times. omitted counts the differing values that are not listed.
 	values  [2][]countedValue
 	omitted [2]int
 
@@ -51,7 +53,7 @@ type outputComparer struct {
 	group  *keyWindowDiff // the current result group; nil before its first record
 	value  string
 	counts [numRuns]int64
-	// written is set if the current result group has a value that retractions did not cancel, in the old or new run.
+	// written is set if the old or the new run wrote a value for the current sink, key and window and did not retract it.
 	written bool
 }
 

@@ -1,5 +1,6 @@
-// Package rehearse is the command's side of "millrace rehearse". It runs two programs from copies of one checkpoint,
-// and compares what they have recorded. Package internal/rehearsal is the programs' side.
+// Package rehearse implements the "millrace rehearse" command. It runs the old and the new version of a program from
+// copies of one checkpoint, and compares the output that they record. Package internal/rehearsal contains the code that
+// runs inside those programs.
 //
 // Invariant: the checkpoint is only read, and everything that is written goes to one temporary directory.
 package rehearse
@@ -44,7 +45,8 @@ const (
 	Inconclusive
 )
 
-// The runs of a rehearsal. The control run repeats the old one, to detect nondeterministic output.
+// The program runs that make up a rehearsal. The control run executes the old program a second time, to detect
+// nondeterministic output.
 const (
 	oldRun = iota
 	newRun
@@ -100,9 +102,9 @@ func (r Rehearsal) Run(ctx context.Context, stdout, stderr io.Writer) (outcome O
 	return rep.outcome(), err
 }
 
-// findProgram returns the path of an executable that supports rehearsals. It checks the executable's content, because
-// a script or a program without flags would ignore the rehearsal flag and write to its real sinks. Only a program that
-// parses flags, as millrace.Main does, exits on an unknown one.
+// findProgram returns the path of the named executable, or an error if the executable does not support rehearsals. It
+// searches the file for the usage text of the rehearsal flag instead of running it. Unlike a program that uses
+// millrace.Main, a script or a program that parses no flags would ignore an unknown flag and write to its real sinks.
 func findProgram(name string) (string, error) {
 	path, err := exec.LookPath(name)
 	if err != nil {
@@ -146,8 +148,8 @@ func (r Rehearsal) runProgram(ctx context.Context, program string, base *checkpo
 	if err := q.Write(dir); err != nil {
 		return nil, err
 	}
-	// The flag comes first, so that no argument can end flag parsing before it. It has the "millrace-"
-	// prefix, because the program may have its own -rehearse.
+	// The rehearsal flag comes first, because flag parsing stops at the first positional argument. The flag has the
+	// "millrace-" prefix, because the program may define its own -rehearse flag.
 	cmd := exec.CommandContext(ctx, program, append([]string{"-millrace-" + protocol.Flag + "=" + dir, "-log-level=warn"}, r.Args...)...)
 	cmd.Stdout, cmd.Stderr = log, log
 	if err := cmd.Run(); err != nil {

@@ -29,7 +29,8 @@ func (r *report) countDiffs(k diffKind) (n int) {
 	return n
 }
 
-// inputMismatches describes each source for which a later run read different elements from the old run.
+// inputMismatches returns a message for each source whose input in the new run or the control run differed from its
+// input in the old run.
 func (r *report) inputMismatches() (list []string) {
 	for run := newRun; run < numRuns && r.results[run] != nil; run++ {
 		for _, name := range slices.Sorted(maps.Keys(r.results[oldRun].Inputs)) {

@@ -19,9 +19,10 @@ import (
 
 // A recordStore sorts the records of all runs on disk, so that they are compared in bounded memory.
 //
-// A record's database key is recordKeyPrefix followed by its result group (sink, key and window), its value and a sequence
-// number, separated by zero bytes. The database value is a [recordMetadata]. For accumulating panes, an index key with
-// panePrefix points to the record of the latest pane of each run and result group.
+// A record's database key consists of recordKeyPrefix, the record's sink, key, window and value, and a sequence number,
+// separated by zero bytes. The database value is a [recordMetadata]. For accumulating panes, the store also keeps one
+// index entry per run, sink, key and window. The index entry's key starts with panePrefix, and its value points to the
+// record of the latest pane.
 type recordStore struct {
 	db   *pebble.DB
 	next uint64 // sequence number
@@ -96,8 +97,9 @@ func windowText(w model.Window) string {
 	return w.String()
 }
 
-// replacePane points the index key slot at the record stored under key, and deletes the record of an earlier pane that
-// the index pointed at. If the index already has a later pane, it changes nothing and returns false.
+// replacePane updates an index entry to point to the record with the given database key. The slot argument is the
+// database key of the index entry. If the entry pointed to the record of an earlier pane, that record is deleted. If it
+// points to a later pane, replacePane changes nothing and returns false.
 func (s *recordStore) replacePane(slot []byte, pane int64, key []byte) (latest bool, err error) {
 	if previous, closer, err := s.db.Get(slot); err == nil {
 		defer closer.Close()

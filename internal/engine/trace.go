@@ -11,16 +11,18 @@ import (
 
 // This file records what happens to one key in a keyed transform.
 //
-// Invariant: the events are in the order in which the key's task processed them, so that replaying its elements and
-// time advances (isolate.go) gives the same panes. Shuffled records lack the information for a replay, and a lifted
-// combine sends no elements at all. A sender therefore sends each element of the traced key at once, without
-// pre-aggregation, and attaches a description to the message. All other keys keep combiner lifting.
+// Invariant: the events are in the order in which the key's task processed them, so that replaying the key's elements
+// and time advances (isolate.go) gives the same panes. A replay needs the original elements, but shuffled records omit
+// some of their data, and a lifted combine sends only accumulators. The upstream task therefore sends each element of
+// the traced key immediately, without pre-aggregation, and attaches the Tracer's description of the element to the
+// message. All other keys keep combiner lifting.
 
 // A Tracer records the events of the selected key in one transform.
 type Tracer interface {
 	// Key returns the key to trace, or nil. It must be cheap.
 	Key() *SelectedKey
-	// Input describes an element, a [model.KV] that is valid during the call. Record later receives the result.
+	// Input returns a description of an input element, which is a [model.KV] that is valid only during the call. The
+	// engine later passes the description to Record, as part of an event.
 	Input(element reflect.Value) TracedValue
 	// Output describes an output for key.
 	Output(key *SelectedKey, element reflect.Value) TracedValue
@@ -52,12 +54,14 @@ type TraceEvent struct {
 	Meta           model.Meta
 	Port           int
 	Value          TracedValue
-	// Update is an element's position in an atomic update, from 1, or 0. UpdateAt is the update's event time.
+	// Update is the element's 1-based position in an atomic update, or 0 if the element is not part of one. UpdateAt is
+	// the event time of that update.
 	Update   int
 	UpdateAt model.Timestamp
 }
 
-// TracedElements describes the elements of the traced key in a message.
+// TracedElements accompanies a message between tasks, and describes the elements in the message that have the traced
+// key.
 type TracedElements struct {
 	key    *SelectedKey
 	events []TraceEvent
@@ -67,7 +71,7 @@ type TracedElements struct {
 type KeyedTransform struct {
 	// UsesClock is set if processing time can affect the output.
 	UsesClock bool
-	// Groups is set if the output's values are sequences that may be read repeatedly.
+	// Groups is set if each output value is a sequence of grouped values that can be iterated more than once.
 	Groups bool
 }
 
@@ -106,8 +110,8 @@ type senderTrace struct {
 	lateBefore model.Timestamp
 }
 
-// newSenderTrace returns the trace of a sender, or nil if the input `use` is not traced. The argument `to` must be the
-// task's newest sender.
+// newSenderTrace returns the senderTrace for the operator that sends elements to the given consumer, or nil if the
+// consumer's transform is not traced. That operator must be the sender most recently added to the task.
 func (t *Task) newSenderTrace(use model.Consumer, to fusedOp) *senderTrace {
 	tracer := t.tracerOf(use.Node)
 	if tracer == nil {
@@ -170,7 +174,8 @@ func (s *senderTrace) beforeElement(m *model.Meta, v any) {
 		e.Update, e.UpdateAt = len(s.open.events)+1, t.updateAt
 	}
 	s.open.events = append(s.open.events, e)
-	// A lifted combine sends an element on its own if the element may be late.
+	// A lifted combine does not pre-aggregate elements that may be late. Raising lateBefore makes it treat the traced
+	// element that way.
 	s.sending, s.out.traced, s.lateBefore, t.lateBefore = true, true, t.lateBefore, model.MaxTimestamp
 }
 
@@ -184,7 +189,7 @@ func (s *senderTrace) afterElement(*model.Meta, any) {
 	}
 }
 
-// send sends the descriptions in s.open together with their records.
+// send sends the pending records of the traced key, together with their descriptions, which are in s.open.
 func (s *senderTrace) send() {
 	if s.open == nil {
 		return
@@ -276,7 +281,7 @@ func (t *Task) traceTime() {
 	}
 }
 
-// traceRestore records that the key may have state from before the trace.
+// traceRestore records an event that warns that the traced key may have restored state, which predates the trace.
 func (t *Task) traceRestore() {
 	if r := t.trace; r != nil && r.refreshSelectedKey() {
 		r.record(TraceEvent{Kind: TraceRestored})

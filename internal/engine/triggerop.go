@@ -9,9 +9,10 @@ import (
 	"github.com/millrace/millrace/windowing"
 )
 
-// triggerOp is the general aggregation operator. It supports what alignedWindowOp does not: merging windows,
-// non-default triggers and retractions. Each key has a sorted list of open windows, each with its own accumulator, pane
-// counters and trigger state. A window has at most one live entry per wakeup queue, at its earliest wakeup.
+// triggerOp is the general aggregation operator. Unlike alignedWindowOp, it supports merging windows, non-default
+// triggers and retractions. Each key has a sorted list of open windows, each with its own accumulator, pane counters
+// and trigger state. A wakeup is an internal timer at which a window's trigger or expiry is checked. In each wakeup
+// queue, a window has at most one valid entry, which is for its earliest wakeup.
 //
 // Windows are merged before the lateness check, so an element that falls into an open window is accepted however
 // late it is.
@@ -107,9 +108,9 @@ func (g *triggerOp) Receive(port int, batch any) {
 	g.ports[port].triggered(g, batch)
 }
 
-// admitElement finds the open window for an element of key k that was assigned to w. A negative n indicates a
-// retraction, and known is true if k already has state. The caller must then add the element and call afterElement. If
-// the element is dropped, admitElement returns nil and the reason.
+// admitElement returns the open window for an element of key k that was assigned to window w. A negative n indicates a
+// retraction, and the known argument reports whether k already has state. The caller must then add the element and call
+// afterElement. If the element is dropped, admitElement returns nil and the reason.
 func (g *triggerOp) admitElement(w model.Window, k backend.Entry, known bool, n int64, at model.Timestamp) (*openWindow, model.DropReason) {
 	count := max(n, -n)
 	i, open := g.windowFor(k, w, n)
@@ -173,7 +174,8 @@ func (g *triggerOp) updateFiringState(o *openWindow, n int64, at model.Timestamp
 	o.pastWakeups = 0
 }
 
-// updatePaneTimestamp updates the timestamp of o's next pane for an element whose timestamp, at, is not before the watermark.
+// updatePaneTimestamp combines an element's timestamp into the timestamp of window o's next pane. The element's
+// timestamp must not be before the watermark.
 func (g *triggerOp) updatePaneTimestamp(o *openWindow, at model.Timestamp) {
 	o.paneTime = g.combineTimestamps(o.paneTime, at)
 }
@@ -249,9 +251,9 @@ func (g *triggerOp) triggerContext(o *openWindow) *model.TriggerContext {
 	return g.ctx
 }
 
-// reevaluateTrigger evaluates the trigger of k's i'th window without a new element. A trigger that was reset by
-// restoreTriggerState is first notified of the buffered elements, which might otherwise wait until another element
-// arrives.
+// reevaluateTrigger evaluates the trigger of key k's i'th window without a new element. If restoreTriggerState has
+// reset the trigger, the trigger is first notified of the window's buffered elements. Otherwise those elements might
+// not be emitted until another element arrives.
 func (g *triggerOp) reevaluateTrigger(k backend.Entry, i int) {
 	o := g.windows.windowAt(k, i)
 	ctx := g.triggerContext(o)
@@ -328,12 +330,13 @@ func (g *triggerOp) scheduleWakeup(k backend.Entry, o *openWindow, at model.Time
 	}
 }
 
-// needsCompaction reports whether stale entries must be purged from the event-time queues. They normally drain as
-// the watermark advances, but accumulate if windows repeatedly shrink or are removed.
+// needsCompaction reports whether stale entries must be purged from the event-time queues. Such entries normally leave
+// the queues as the watermark advances, but they accumulate if windows repeatedly shrink or are removed.
 func (g *triggerOp) needsCompaction() bool { return g.windows.preMergeAccs != nil || g.triggerResets }
 
-// compactQueue removes stale entries from q each time it has doubled in size. It keeps the entry with sequence number `last`,
-// whose window may not yet be in its key's list. The at function returns a window's scheduled time in q.
+// compactQueue removes stale entries from q each time q has doubled in size. It always keeps the entry with the given
+// sequence number, because that entry's window may not be in its key's window list yet. The function argument returns
+// the time at which a window is scheduled in q.
 func (g *triggerOp) compactQueue(q *keyQueue, last uint32, at func(*openWindow) model.Timestamp) {
 	if q != &g.processingTimeQueue && !g.needsCompaction() || !isMostlyStale(q.len(), q.lenAfterCompaction) {
 		return
@@ -445,8 +448,8 @@ func (g *triggerOp) nextPane(o *openWindow, last bool) model.Pane {
 	return pane
 }
 
-// paneTimestamp returns the timestamp that a pane of o would have if it fired now. If all its elements arrived after
-// the watermark passed them, this is the current watermark, so that the pane is not late downstream.
+// paneTimestamp returns the timestamp that a pane of window o would have if it fired now. If every element of the pane
+// was behind the watermark on arrival, the result is the current watermark, so that the pane is not late downstream.
 func (g *triggerOp) paneTimestamp(o *openWindow) model.Timestamp {
 	if g.strategy.Timestamps != model.EndOfWindow && o.paneTime == never {
 		return min(max(g.watermark, o.window.Start), o.window.MaxTimestamp())
@@ -454,8 +457,8 @@ func (g *triggerOp) paneTimestamp(o *openWindow) model.Timestamp {
 	return g.heldTimestamp(o)
 }
 
-// heldTimestamp returns the timestamp that o's next pane has if it fires at or after the window end. The watermark
-// may be held at this timestamp until the pane fires.
+// heldTimestamp returns the timestamp that window o's next pane will have if the pane fires at or after the end of the
+// window. The operator may set a watermark hold at this timestamp until the pane fires.
 func (g *triggerOp) heldTimestamp(o *openWindow) model.Timestamp {
 	if g.strategy.Timestamps == model.EndOfWindow || o.paneTime == never {
 		return o.window.MaxTimestamp()

@@ -7,17 +7,17 @@ import (
 	"github.com/millrace/millrace/model"
 )
 
-// This file implements triggerOp's watermark holds: at the timestamp of an upcoming pane, and before the expiry of
-// panes that have yet to be retracted.
+// This file implements triggerOp's watermark holds. A window holds the watermark at the timestamp of its next pane. If
+// panes of merged windows have yet to be retracted, it also holds the watermark just before those windows expire.
 
 // Hold implements [Receiver]. It returns the earliest watermark hold of any open window.
 func (g *triggerOp) Hold() model.Timestamp {
 	return min(g.queuedHold(), g.keys.NextDue(backend.Held))
 }
 
-// updateHold holds the watermark at the timestamp of o's next pane if that pane contains an on-time element. If
-// windows with emitted panes were merged into o, those panes must still be retracted downstream, so it also holds
-// the watermark before those windows expire.
+// updateHold sets window o's watermark hold to the timestamp of its next pane, if that pane contains an on-time
+// element. If windows that had already emitted panes were merged into o, those panes must still be retracted
+// downstream. The hold is then also kept before the expiry of the original windows.
 func (g *triggerOp) updateHold(k backend.Entry, o *openWindow) {
 	at := model.MaxTimestamp
 	if o.onTime {
@@ -55,7 +55,8 @@ func (g *triggerOp) queuedHold() model.Timestamp {
 	}
 }
 
-// requeueHold requeues the windows whose entry in the hold queue was h, if they now hold the watermark at a later time.
+// requeueHold handles an outdated entry h of the watermark hold queue. Each window that h stood for is queued again at
+// the time of its current, later hold.
 func (g *triggerOp) requeueHold(h queueEntry[backend.Entry]) {
 	lo, hi := g.windows.mergeCandidates(h.payload, h.window)
 	for _, n := range g.windows.openWindows(h.payload)[lo:hi] {

@@ -9,9 +9,10 @@ import (
 	"github.com/millrace/millrace/model"
 )
 
-// This file lets largeKeyJournals checkpoint an aggregation's keys incrementally. The values of a GroupByKey form one
-// collection, as does each side of a CoGroup. A chunk is encoded as an accumulator with a subset of the values. Other
-// accumulators are saved in the window header.
+// This file lets largeKeyJournals checkpoint the state of an aggregation's keys incrementally. The values of a
+// GroupByKey are saved as one collection, and so are the values of each side of a CoGroup. A collection is saved in
+// chunks, each encoded as an accumulator with a subset of the values. The accumulators of other aggregations are saved
+// whole, in the window header.
 //
 // Collections are accessed by reflection, once per chunk, to avoid instantiating generic code for each aggregation.
 
@@ -34,16 +35,18 @@ func accumulatorValueList(acc any, c int) reflect.Value {
 	return v
 }
 
-// trackPaneInJournal updates change tracking when o emits a pane. The change logs stay valid only for a GroupByKey that
-// retains its values; a CoGroup function receives slices and may sort them.
+// trackPaneInJournal updates change tracking when window o emits a pane. The window's change logs stay valid only for a
+// GroupByKey that retains its values after a pane. They are reset for a CoGroup, because its function receives the
+// values as slices and may sort them.
 func (g *triggerOp) trackPaneInJournal(o *openWindow) {
 	if g.strategy.Panes != model.Accumulating && g.strategy.Panes != model.Retracting || g.acc.value.Kind() == reflect.Struct {
 		clear(g.windows.journals.changeLogs(o.acc))
 	}
 }
 
-// trackElementInJournal updates change tracking before window n of key k gains or loses an element. A window that can
-// split may have its values rebuilt, so its logs are reset.
+// trackElementInJournal updates change tracking before an element is added to or retracted from window n of key k. The
+// window's change logs are reset for a retraction. They are also reset if a retraction could split the merged window,
+// because a split rebuilds its values.
 func (g *triggerOp) trackElementInJournal(k, n backend.Entry, retraction bool) {
 	if g.windows.journals.markWindowModified(k, n); retraction || g.windows.preMergeAccs != nil {
 		clear(g.windows.journals.changeLogs(n))

@@ -10,8 +10,8 @@ import (
 // its first pane retracts the panes of its source windows. That pane fires no later than the window's expiry, even
 // without new elements.
 
-// windowFor returns the index of k's window for n elements assigned to w, opening and merging windows as needed. For
-// the retraction of a dropped element, ok is false.
+// windowFor returns the index, in key k's window list, of the window that receives elements assigned to w. It opens and
+// merges windows as needed. A negative n indicates a retraction; ok is false if the retracted element had been dropped.
 func (g *triggerOp) windowFor(k backend.Entry, w model.Window, n int64) (i int, ok bool) {
 	if n < 0 && g.windows.preMergeAccs != nil {
 		return g.coveringWindow(k, w)
@@ -56,8 +56,8 @@ func (g *triggerOp) findOrCreateWindow(k backend.Entry, w model.Window) int {
 	return i
 }
 
-// reevaluateMergedWindows evaluates the triggers of k's windows that a merge changed, except for the i'th, which receives
-// the element.
+// reevaluateMergedWindows evaluates the trigger of each window of key k that a merge has changed. It skips the i'th
+// window, which is about to receive the current element.
 func (g *triggerOp) reevaluateMergedWindows(k backend.Entry, i int) {
 	for j := 0; j < len(g.windows.openWindows(k)); j++ { // reevaluateTrigger may remove a window
 		o := g.windows.windowAt(k, j)

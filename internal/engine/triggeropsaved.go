@@ -82,7 +82,8 @@ func (w *savedWindow) read(r *fieldReader) {
 	}
 }
 
-// releaseBuffers drops w's references to the decoded input, and its slices if they are large.
+// releaseBuffers drops w's references to the bytes that it was decoded from. It also releases w's slices if they are
+// too large to reuse.
 func (w *savedWindow) releaseBuffers() {
 	if clear(w.Said); cap(w.Said)+cap(w.Parts) > maxReusedCap {
 		w.Said, w.Parts = nil, nil

@@ -28,8 +28,9 @@ func (g *triggerOp) Clear(bool) {
 	g.eventTimeQueue, g.processingTimeQueue, g.holds = keyQueue{}, keyQueue{}, keyQueue{}
 }
 
-// Postpone implements [backend.WakeupPostponer]. It moves each window's wakeup to its next trigger evaluation.
-// Otherwise a spilled session that has grown would be reloaded only to be requeued.
+// Postpone implements [backend.WakeupPostponer]. It moves the event-time wakeup of each of the key's windows to the
+// time at which the window's trigger must next be evaluated. Without this, a session that was extended and then spilled
+// would be reloaded at its old end, only to be rescheduled.
 func (g *triggerOp) Postpone(k backend.Entry) {
 	for _, n := range g.windows.openWindows(k) {
 		o := g.windows.at(n)
@@ -37,7 +38,8 @@ func (g *triggerOp) Postpone(k backend.Entry) {
 	}
 }
 
-// DueAt implements [backend.SpillListener]. It returns when a key next has work due, and so must be reloaded.
+// DueAt implements [backend.SpillListener]. It returns the key's earliest wakeups and watermark hold, which determine
+// when the key must be reloaded after it is spilled.
 func (g *triggerOp) DueAt(k backend.Entry) backend.DueTimes {
 	t := backend.NotDue
 	for _, n := range g.windows.openWindows(k) {

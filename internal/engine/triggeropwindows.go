@@ -24,8 +24,8 @@ type openWindow struct {
 	nextWakeup     wakeupKind
 }
 
-// A wakeupKind encodes when a window's trigger must next be evaluated. This may be later than eventWakeup, because a
-// growing window is not requeued on every change.
+// A wakeupKind encodes when a window's trigger must next be evaluated. That time may be later than the window's
+// eventWakeup, because the queue entry is not updated each time a merge extends the window.
 type wakeupKind uint8
 
 const (
@@ -67,8 +67,8 @@ type windowFiringState struct {
 	nonEarlyPanes int64
 	// pastWakeups counts the trigger's requests for a wakeup in the past since the last element.
 	pastWakeups int
-	// paneTime is the timestamp of the next pane, if it depends on element timestamps. It has the value never if the
-	// watermark had passed all of the elements on arrival.
+	// paneTime is the timestamp of the next pane, if that depends on element timestamps. It equals the constant never if
+	// every element was behind the watermark on arrival.
 	paneTime model.Timestamp
 	// processingWakeup is the window's processing-time wakeup, or never. watermarkHold is its watermark hold, or MaxTimestamp.
 	processingWakeup, watermarkHold model.Timestamp
@@ -84,7 +84,8 @@ type windowFiringState struct {
 
 var emptyFiringState = windowFiringState{paneTime: never, processingWakeup: never, watermarkHold: model.MaxTimestamp, queuedHold: never}
 
-// triggerOpWindows holds the open windows of all keys. A window's cell states hold its trigger state.
+// triggerOpWindows holds the open windows of all keys. The trigger state of each window is stored as
+// [model.TriggerCell] values.
 type triggerOpWindows struct {
 	windowLists
 	windowAllocator[openWindow, model.TriggerCell]

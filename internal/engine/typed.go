@@ -15,8 +15,8 @@ import (
 // TestFunctions in package transforms checks the number of functions instantiated per transform; add a line to its
 // table for each new transform.
 
-// This file uses plain functions instead of methods behind interfaces, since Go compiles two of
-// each such method.
+// This file uses plain functions instead of interface methods, because Go compiles two copies of each generic method
+// that is called through an interface.
 
 // An aggregator is the type-erased interface through which an aggregation handles keys and accumulators.
 type aggregator struct {
@@ -52,8 +52,9 @@ func newAggregator[K comparable, A any](fold *backend.AccumulatorOps[A], out pan
 type paneEmitter struct {
 	// fire emits the pane for the key at index k and the accumulator at index a.
 	fire func(m *model.Meta, keys backend.Keys, k backend.Entry, accs backend.AccumulatorSlab, a backend.Entry)
-	// fireBatch emits the panes at the given indexes of f.keys and accs, all with the Meta of out. It sets f.k
-	// before calling user code. It is nil if panes must be fired one at a time.
+	// fireBatch emits one pane for each of the given entries, which index both f.keys and accs. All panes share the Meta
+	// of the out argument. It sets f.k to the current key before calling user code. The field is nil if panes must be
+	// fired one at a time.
 	fireBatch func(out *Elements, f *firingKey, accs backend.AccumulatorSlab, entries []backend.Entry)
 	// buildPane builds a pane that may later be retracted, and emitPane emits the pane or its retraction.
 	buildPane func(keys backend.Keys, k backend.Entry, accs backend.AccumulatorSlab, a backend.Entry) (pane any)
@@ -127,14 +128,14 @@ func multiResultEmitter[K comparable, A, O any](op *Op, next Emit[O], call func(
 // tableOps holds the bulk operations on keys and accumulators. They are generic because interface calls would be too
 // slow.
 type tableOps struct {
-	// merge merges each accumulator of the source table into that of the same key in the destination table. If placed
-	// is not nil, placed[i] is set to the destination index of the key at source index i.
+	// merge merges each accumulator of the source table into the destination table's accumulator for the same key. If the
+	// placed slice is not nil, placed[i] is set to the destination index of the key at source index i.
 	merge func(into, from *backend.Table, placed []backend.Entry)
 	// unmerge subtracts accumulator from[i] from accumulator into[j]. It is nil if the combiner does not support
 	// this.
 	unmerge func(into backend.AccumulatorSlab, j backend.Entry, from backend.AccumulatorSlab, i backend.Entry)
-	// copyAccumulator copies the accumulator at index i of the source table into accs. It returns the key's index in the
-	// destination table, which also indexes accs.
+	// copyAccumulator copies the accumulator at index i of the source table into accs. It returns the index of the
+	// accumulator's key in the destination table. The copy has the same index in accs.
 	copyAccumulator func(to *backend.Table, accs backend.AccumulatorSlab, from *backend.Table, i backend.Entry) backend.Entry
 }
 
@@ -176,7 +177,8 @@ type portHandler struct {
 // alignedWindowBatchHandler returns the alignedWindowOp handler for records with values of type P. The handler accumulates values
 // with add, and passes dropped records to drop if that is not nil.
 //
-// It must not be inlined, because the compiler does not inline calls within the resulting copy of the closure.
+// This function must not be inlined. Inlining would copy the returned closure, and the compiler does not inline the
+// calls within such a copy.
 //
 //go:noinline
 func alignedWindowBatchHandler[K comparable, A, P any](add func(into *A, part *P), drop droppedElementEmitter) func(*alignedWindowOp, any) {

@@ -20,12 +20,14 @@ type Updates struct {
 	// Runs holds the record range of each update. The ranges are in order, and do not overlap.
 	Runs []UpdateRange
 	last uint64 // sending task's sequence number of the last update
-	// Origins holds the origin key group of all records, in order, including those outside updates. It is empty unless the
-	// receiver needs it. It is not encoded, because runners that encode batches use one task per key group.
+	// Origins holds the origin key group of every record in the batch, in order: the key group of the upstream key that
+	// produced the record. It is empty unless the receiving task needs it. It is not encoded, because runners that encode
+	// batches use one task per key group.
 	Origins []OriginKeyGroupRun
 }
 
-// An OriginKeyGroupRun gives the origin key group of the records from index From up to the next OriginKeyGroupRun.
+// An OriginKeyGroupRun gives the key group that produced a range of consecutive records. The range starts at index
+// From, and ends where the next OriginKeyGroupRun starts.
 type OriginKeyGroupRun struct{ From, Group int32 }
 
 // An UpdateRange is the range [From, To) of records that form one atomic update. At is the update's event time, which a
@@ -35,7 +37,8 @@ type UpdateRange struct {
 	At       model.Timestamp
 }
 
-// add adds the last record of a batch of the given length to the task's current atomic update.
+// add marks the record that was just appended to the batch as part of the task's current atomic update. The rows
+// argument is the new length of the batch.
 func (u *Updates) add(rows int, op *Op) {
 	if n := len(u.Runs); n > 0 && u.last == op.task.update {
 		u.Runs[n-1].To = rows
@@ -44,7 +47,8 @@ func (u *Updates) add(rows int, op *Op) {
 	u.Runs, u.last = append(u.Runs, UpdateRange{rows - 1, rows, op.task.updateAt}), op.task.update
 }
 
-// noteOriginKeyGroup notes the origin key group of the last record of a batch of the given length.
+// noteOriginKeyGroup stores the key group that produced the record that was just appended to the batch. The rows
+// argument is the new length of the batch.
 func (u *Updates) noteOriginKeyGroup(rows, origin int) {
 	if n := len(u.Origins); n == 0 || u.Origins[n-1].Group != int32(origin) {
 		u.Origins = append(u.Origins, OriginKeyGroupRun{int32(rows - 1), int32(origin)})
@@ -53,8 +57,8 @@ func (u *Updates) noteOriginKeyGroup(rows, origin int) {
 
 func (u *Updates) reset() { u.Runs, u.last, u.Origins = u.Runs[:0], 0, u.Origins[:0] }
 
-// nextUpdateOrPlainRange returns the end of the segment that starts at index `from` of a batch. A segment is either one atomic
-// update, whose event time is also returned, or a range of records outside updates.
+// nextUpdateOrPlainRange returns the end of the range of records that starts at the given index of a batch. The range
+// is either one atomic update, whose event time is also returned, or consecutive records that belong to no update.
 func (u *Updates) nextUpdateOrPlainRange(from, rows int) (to int, at model.Timestamp, update bool) {
 	i := sort.Search(len(u.Runs), func(i int) bool { return u.Runs[i].To > from })
 	switch {
@@ -66,8 +70,9 @@ func (u *Updates) nextUpdateOrPlainRange(from, rows int) (to int, at model.Times
 	return u.Runs[i].From, model.MinTimestamp, false
 }
 
-// encode appends each update as the number of records before it and the number of records in it. If its time is known, a
-// zero and the time are written in between; older versions omit both.
+// encode appends two numbers for each atomic update: the count of records since the previous update, and the count of
+// records in the update. If the update's event time is known, a zero and that time are written between the two numbers.
+// Older versions write neither the zero nor the time.
 func (u *Updates) encode(dst []byte) []byte {
 	at := 0
 	for _, r := range u.Runs {
@@ -134,8 +139,8 @@ func (t *Task) endUpdate() {
 	t.update = 0
 }
 
-// forEachRecord calls take for each record of a batch. The output produced from the records of an atomic update forms a new
-// atomic update.
+// forEachRecord calls the given function with the index of each record of a batch. The output produced from the records
+// of an atomic update forms a new atomic update.
 func (o *Op) forEachRecord(u *Updates, rows int, take func(i int)) {
 	origins := u.Origins
 	for from, to := 0, 0; from < rows; from = to {
@@ -164,15 +169,16 @@ func (o *Op) forEachRecord(u *Updates, rows int, take func(i int)) {
 // OnUpdateEnd makes the task call f at the end of each atomic update. Elements that f emits belong to the update.
 func (o *Op) OnUpdateEnd(f func()) { o.task.updateCallbacks = append(o.task.updateCallbacks, f) }
 
-// BeginUpdate starts an atomic update, with the given event time, that includes all of o's output until EndUpdate. A head
-// operator calls it when it retracts and replaces its own output.
+// BeginUpdate starts an atomic update, with the given event time, that includes all of o's output until EndUpdate. The
+// first operator of a stage calls it before retracting and replacing its own earlier output.
 func (o *Op) BeginUpdate(at model.Timestamp) { o.task.beginUpdate(at) }
 
 // EndUpdate completes the current atomic update. It must not be called after a panic, which leaves the update incomplete.
 func (o *Op) EndUpdate() { o.task.endUpdate() }
 
-// SetReplacedMeta records the Meta of the element that the next changelog entry of o replaces or deletes. The entry itself has
-// the timestamp of the change. The caller passes nil after emitting the entry.
+// SetReplacedMeta records the Meta of the element that o's next changelog entry replaces or deletes. The changelog
+// entry cannot carry that Meta, because its own timestamp is the time of the change. After emitting the entry, the
+// caller calls SetReplacedMeta(nil).
 func (o *Op) SetReplacedMeta(m *model.Meta) { o.replacedMeta = m }
 
 // ReplacedMeta returns the Meta that an upstream operator of the task has passed to SetReplacedMeta, or nil.

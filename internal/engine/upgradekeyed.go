@@ -121,8 +121,8 @@ func (e keyedCodec) mappingFrom(history []*schema.Schema, u *schema.Upgrade) (*c
 	return places, nil
 }
 
-// mapSavedCell returns the current state cell for a saved cell's schema. A cell that any intermediate version lacked stays
-// dropped.
+// mapSavedCell returns the current state cell that corresponds to a saved state cell. If any version between the saved
+// and the current one did not declare the state cell, its saved values are not restored.
 func (e keyedCodec) mapSavedCell(part schema.StateCellSchema, history []*schema.Schema, u *schema.Upgrade) (mappedCell, error) {
 	var later [][]binding.TypeSpec
 	for _, h := range history[1:] {

@@ -2,9 +2,9 @@ package engine
 
 import "github.com/millrace/millrace/model"
 
-// convertToUpserts converts the atomic updates in a sink's input into upserts by dropping each retraction whose key has a later
-// insertion in the same update. The remaining retractions are deletions and get the update's timestamp. The key
-// function appends an element's key.
+// convertToUpserts converts the atomic updates in a sink's input into upserts. It drops a retraction if the same update
+// later inserts an element with the same key. The remaining retractions are deletions and get the update's timestamp.
+// The key function appends an element's key to a byte slice.
 //
 //go:noinline
 func convertToUpserts[T any](op *Op, key func([]byte, *T) []byte, next Emit[T]) Emit[T] {
@@ -57,7 +57,7 @@ type atomicUpdateKeys struct {
 	isRetraction []bool // whether the element is a retraction
 }
 
-// add adds an element's key. The bytes argument is k.bytes with the key appended.
+// add records the key of the next element. The caller appends the key to k.bytes and passes the resulting slice.
 func (k *atomicUpdateKeys) add(bytes []byte, retraction bool) {
 	k.bytes, k.ends, k.isRetraction = bytes, append(k.ends, len(bytes)), append(k.isRetraction, retraction)
 }

@@ -110,7 +110,8 @@ func (w *watermarkTracker) maxIdle() model.Timestamp {
 	return hi
 }
 
-// isIdle reports whether only idle channels can still raise the minimum.
+// isIdle reports whether the input port is idle: at least one channel is idle, and all other channels have reached
+// MaxTimestamp.
 func (w *watermarkTracker) isIdle() bool {
 	return w.idleCount > 0 && w.minActive() == model.MaxTimestamp
 }

@@ -43,8 +43,8 @@ func NewWriteSpec[T any](s sink.Sink[T]) *WriteSpec {
 	}
 }
 
-// Spread returns the spec of a reshuffle that moves the sink into its own stage, or nil if the sink already has one.
-// The tasks argument is the number of tasks that receive elements; 0 means all.
+// Spread returns the spec of a reshuffle that moves the sink into its own stage, or nil if the sink is already in its
+// own stage. The tasks argument is the number of sink tasks that receive elements; 0 means all.
 func (s *WriteSpec) Spread(tasks int) any {
 	if s.Shards > 0 {
 		return nil
@@ -54,7 +54,8 @@ func (s *WriteSpec) Spread(tasks int) any {
 	return spread
 }
 
-// sinkRecordsPerTask is large because portable runners have a high per-batch cost.
+// sinkRecordsPerTask is the number of consecutive records that the round-robin reshuffle before a sink sends to each
+// task. It is large because portable runners have a high per-batch cost.
 const sinkRecordsPerTask = 1024
 
 // Target returns the destination that no other sink may write to, or "". See [sink.Exclusive].
@@ -75,8 +76,8 @@ func (s *WriteSpec) Abort(ctx context.Context, prepared []sink.Committable) erro
 	return s.sink.Abort(ctx, prepared)
 }
 
-// Sweep removes the uncommitted output of owner's earlier attempts, if the sink supports it, and returns the number of items
-// removed.
+// Sweep removes the uncommitted output of earlier writers with the given [sink.Shard.Owner], and returns the number of
+// items removed. It does nothing unless the sink is a [sink.Sweeper].
 func (s *WriteSpec) Sweep(ctx context.Context, owner string) (int, error) {
 	if sweeper, ok := s.sink.(sink.Sweeper); ok {
 		return sweeper.Sweep(ctx, owner)
@@ -170,8 +171,8 @@ func (o *Op) sinkShard() sink.Shard {
 	return shard
 }
 
-// begin opens the writer before the first element, so that an unwritable destination fails early and an empty result
-// is still written.
+// begin opens the writer before the first element arrives. An unwritable destination therefore fails the job early, and
+// the sink produces output even if it receives no elements.
 func (w *shardWriter) begin() error {
 	if w.shard.Index >= w.shard.Of {
 		return nil
@@ -210,7 +211,7 @@ func (w *shardWriter) close() error {
 	return nil
 }
 
-// Begin runs the callbacks registered with [Op.OnBegin]. The runner calls it before the first step.
+// Begin runs the callbacks registered with [Op.OnBegin]. The runner calls it before the task processes any input.
 func (t *Task) Begin() error {
 	for _, op := range t.ops {
 		if op.begin == nil {
@@ -251,9 +252,9 @@ func (t *Task) Prepare() (prepared []PreparedOutput, err error) {
 	return prepared, nil
 }
 
-// Counts calls visit with the current counts of sources, aggregations and sinks, and of any node that received
-// elements without a window. An exchange counts windowless elements at its sender and everything else at its
-// receiver.
+// Counts calls visit with the current counters of sources, aggregations and sinks, and of any node that received
+// elements without a window. For a shuffle, the sending operator counts the elements without a window, and the
+// receiving operator keeps all other counters.
 func (t *Task) Counts(visit func(*model.Node, Counts)) {
 	for _, op := range t.ops {
 		if op.Counts.Windowless > 0 {

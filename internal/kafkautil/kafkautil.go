@@ -16,8 +16,8 @@ import (
 // RequestTimeout is the timeout for metadata and admin requests.
 const RequestTimeout = 10 * time.Second
 
-// Retry calls ask until it returns a result other than a transient error, such as an unreachable broker or an
-// unavailable coordinator, or until ctx is done.
+// Retry calls the given function repeatedly while it returns a transient error, such as an unreachable broker or an
+// unavailable coordinator. It stops when ctx is done, and returns the result of the last call.
 func Retry(ctx context.Context, ask func() error) error {
 	const every = 50 * time.Millisecond
 	for {

@@ -88,8 +88,8 @@ func (e *tokenEndpoint) validate() error {
 	return nil
 }
 
-// token returns a cached token for half of its lifetime, because a broker ends a session when its token expires. If
-// the endpoint is unavailable, the token remains usable for the other half.
+// token returns an access token. A token is cached for only half of its lifetime, because a broker ends a session when
+// the session's token expires. If renewal fails, the cached token is used until it expires.
 func (e *tokenEndpoint) token(ctx context.Context) (string, error) {
 	e.mu.Lock()
 	defer e.mu.Unlock()

@@ -7,8 +7,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// A PermissionError is an authorization failure with the permission that the request needed. Brokers report only the
-// type of the resource.
+// A PermissionError is an authorization failure, annotated with the permission that the request needed. The broker's
+// own error names only the type of the resource.
 type PermissionError struct {
 	Err error
 	// Operation is an ACL operation, such as READ. Resource is a phrase, such as "the topic orders".
@@ -24,7 +24,8 @@ func (e *PermissionError) Unwrap() error { return e.Err }
 // IsPermissionError reports whether err is or wraps a [PermissionError].
 func IsPermissionError(err error) bool { return errors.As(err, new(*PermissionError)) }
 
-// WithPermission wraps err in a [PermissionError] if it matches denied and does not name a permission yet.
+// WithPermission wraps err in a [PermissionError] if err matches the given Kafka error and is not already a
+// PermissionError. Otherwise it returns err.
 func WithPermission(err error, denied *kerr.Error, operation, resource string) error {
 	if !errors.Is(err, denied) || IsPermissionError(err) {
 		return err

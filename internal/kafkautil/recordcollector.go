@@ -29,7 +29,7 @@ func (o *RecordCollector) Add(r *kgo.Record) {
 	o.Bytes += overhead + len(r.Key) + len(r.Value)
 }
 
-// TakeRecords returns the records, and empties o.
+// TakeRecords returns the collected records and empties the collector.
 func (o *RecordCollector) TakeRecords() []*kgo.Record {
 	records := o.Records
 	o.Records, o.Bytes = nil, 0

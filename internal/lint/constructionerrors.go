@@ -21,9 +21,9 @@ type ErrorText struct {
 	Format string
 }
 
-// ConstructionErrorTexts lists the texts of all possible construction errors. It searches the exported functions and Validate
-// methods of the given packages, and the functions reachable from them. Function literals count only if they run
-// during construction.
+// ConstructionErrorTexts lists the texts of all errors that pipeline construction can produce. It searches the exported
+// functions and Validate methods of the given packages, and every function that they call directly or indirectly. A
+// function literal is searched only if it runs during construction.
 func ConstructionErrorTexts(module fs.FS, dirs []string) ([]ErrorText, error) {
 	fset := token.NewFileSet()
 	all, err := parseModuleFiles(fset, module, parser.SkipObjectResolution)
@@ -137,8 +137,8 @@ func errorTextOf(e ast.Expr) (string, bool) {
 	return text, err == nil
 }
 
-// recordDeclaration records a function or package-level error variables. The building result reports whether d is a
-// function that programs call during construction.
+// recordDeclaration records the function or the package-level error variables that d declares. The boolean result
+// reports whether d is a function that programs call during pipeline construction.
 func (r *reachability) recordDeclaration(dir string, d ast.Decl) (name string, building bool) {
 	switch d := d.(type) {
 	case *ast.FuncDecl:

@@ -21,7 +21,8 @@ func KindStringComparisons(module fs.FS) ([]string, error) {
 	}
 	var problems []string
 	for _, f := range all {
-		// Package inspect reads manifests, which store kinds but no traits.
+		// Package inspect is exempt, because it reads checkpoint manifests, which store a transform's Kind but not its
+		// Traits.
 		if dir := path.Clean(f.dir); strings.HasPrefix(dir, "testing") || dir == "internal/state/inspect" {
 			continue
 		}

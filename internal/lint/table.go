@@ -5,20 +5,21 @@ import "strings"
 // Module is the path of the module that the table describes.
 const Module = "github.com/millrace/millrace"
 
-// A Layer is one layer of the module's import hierarchy. Its packages may import packages in earlier rows, but not each other.
+// A Layer is one layer of the module's import hierarchy. By default, its packages may import packages in lower layers,
+// which come earlier in [Table], but not each other.
 type Layer struct {
 	// Packages lists directories. A trailing "/..." includes all subdirectories.
 	Packages []string
-	// Only, if not nil, lists the earlier rows that may be imported, each identified by one of its packages.
+	// Only, if not nil, lists the lower layers that may be imported. Each layer is identified by one of its packages.
 	Only []string
-	// Except lists the earlier rows that may not be imported.
+	// Except lists the lower layers that may not be imported.
 	Except []string
-	// Together lets packages of the row import each other.
+	// Together lets the packages of this layer import each other.
 	Together bool
 }
 
-// Table lists the module's packages, lowest layer first. The transforms are above the engine because they
-// instantiate its generic operators, which Go allows only where the types are known.
+// Table lists the module's packages, lowest layer first. The transforms are above the engine because they instantiate
+// the engine's generic operators, and Go can instantiate generic code only where the element types are known.
 var Table = []Layer{
 	{Packages: []string{"internal/util/buildinfo", "internal/util/cgroup", "internal/util/oneline", "internal/util/plural", "internal/testutil/ballast", "internal/testutil/certs", "internal/testutil/thorough", "internal/util/ctxlog", "internal/util/peek", "internal/util/quota", "internal/util/usercode", "internal/util/usermetric"}, Only: []string{}},
 	{Packages: []string{"model"}},
@@ -91,7 +92,7 @@ var Table = []Layer{
 	{Packages: []string{"io/..."}, Except: []string{"runners/direct"}},
 	{Packages: []string{"io/kafkaio/payload"}, Only: []string{"model", "transforms", "io/kafkaio", "io/internal/jsondecode", "io/message", "io/message/avrocodec", "internal/util/ctxlog"}}, // separate because most programs need none of its formats
 	{Packages: []string{"io/kafkaio/awsiam"}, Only: []string{"internal/kafkautil"}},                                                                                                         // separate because it links the AWS SDK
-	// The packages that check results share no code with the ones that compute them.
+	// The test oracles share no code with the packages whose results they check.
 	{Packages: []string{"testing/nexmark"}, Only: []string{}},
 	{Packages: []string{"testing/nexmark/loop", "testing/nexmark/oracle"}, Only: []string{"testing/nexmark"}},
 	{Packages: []string{"examples/auctions"}, Except: []string{"testing/nexmark/oracle"}}, // the benchmark runs these pipelines
@@ -109,7 +110,8 @@ var Table = []Layer{
 	{Packages: []string{"internal/lint"}, Only: []string{}},
 }
 
-// layerOfPackage returns the row of the package in dir, or -1. If several rows match, the most specific one wins.
+// layerOfPackage returns the index in table of the layer that contains the package in dir, or -1. If several layers
+// match, the most specific pattern is used.
 func layerOfPackage(table []Layer, dir string) int {
 	best, row := -1, -1
 	for i, r := range table {
@@ -130,7 +132,7 @@ func layerOfPackage(table []Layer, dir string) int {
 	return row
 }
 
-// mayImport reports whether a package in row from may import one in row to.
+// mayImport reports whether a package in the layer table[from] may import a package in the layer table[to].
 func mayImport(table []Layer, from, to int) bool {
 	r := table[from]
 	listed := func(packages []string) bool {

@@ -12,9 +12,8 @@ func sortByID(nodes []*model.Node) {
 	slices.SortFunc(nodes, func(a, b *model.Node) int { return a.ID - b.ID })
 }
 
-// Explain prints the plan for a user to read. Each stage lists its transforms in the order
-// in which elements pass through them, the types that they produce, and the windows that
-// they change. It also shows where elements leave for another stage:
+// Explain formats the plan for a user to read. For each stage, it lists the transforms in processing order, each with
+// its output type and any change of windowing. It also shows where elements leave for another stage:
 //
 //	stage 0
 //	  clicks (unbounded): string
@@ -26,9 +25,9 @@ func sortByID(nodes []*model.Node) {
 //	  Count/CombinePerKey (lifted: folded before the exchange): KV[string, int64]
 //	  Write (gs://counts)
 //
-// A transform reads from the one above it. If it has other inputs, "of" lists them. If a
-// transform has several outputs, each has its index: Partition[1]. A transform that reads
-// from several stages is in each of them.
+// By default, a transform reads from the transform on the previous line. Otherwise its inputs are listed after the word
+// "of". If a transform has several outputs, they are distinguished by index, as in Partition[1]. A fused transform with
+// inputs in several stages is listed in each of those stages.
 func (pl *Plan) Explain() string {
 	stages := map[*model.Node][]*Stage{}
 	for _, s := range pl.Stages {

@@ -15,9 +15,9 @@ type Plan struct {
 	Stages   []*Stage
 }
 
-// A Stage begins at its Head, a source or the receiving side of an exchange, and
-// contains every fused transform that the head's elements reach. A fused
-// transform that several heads reach is in the stage of each.
+// A Stage is a group of fused transforms. It begins at its Head, which is a source or the receiving side of an exchange
+// (a shuffle), and contains every fused transform that the Head's elements reach. A fused transform that is reachable
+// from the heads of several stages belongs to all of those stages.
 type Stage struct {
 	ID   int
 	Head *model.Node
@@ -25,8 +25,8 @@ type Stage struct {
 	Body []*model.Node
 	// Tails are the exchange inputs through which the stage's elements leave.
 	Tails []StageOutput
-	// Copies holds, for each transform of the body, the number of stages that contain it and this stage's index
-	// among them.
+	// Copies holds, for each transform in Body, the number of stages that contain the transform and this stage's index
+	// among those stages.
 	Copies map[*model.Node]TransformCopy
 	// Feeds are the upstream stages' outputs to this stage, if its head is an exchange.
 	Feeds []StageInput

@@ -1,8 +1,8 @@
 // Package rehearsal is the program's side of "millrace rehearse". It rewrites a pipeline so that it has no external
 // effects, and runs it on the direct runner from a private copy of a checkpoint.
 //
-// Invariant: the runner receives no real sink, no ForEach function and no source that it could acknowledge. The runner
-// needs no rehearsal mode, because the rewritten graph gives it nothing to write to.
+// Invariant: the rewritten pipeline contains no real sink, no ForEach function and no source that acknowledges its
+// input. The runner therefore needs no special rehearsal mode to avoid external effects.
 //
 // Elements pass through reflection here, so that programs compile no code per element type for rehearsals.
 package rehearsal
@@ -20,8 +20,9 @@ import (
 	"github.com/millrace/millrace/runners/direct"
 )
 
-// Run executes the request in dir, and writes the records and the result there. It modifies p, which must be valid,
-// and must not be used afterwards. The program's runner supplies only the options that have no external effect.
+// Run executes the rehearsal request in dir, and writes the records and the result to dir. The pipeline p must be
+// valid. Run modifies p, so the caller must not use p afterwards. Of the options of the program's own runner, Run uses
+// only those that have no external effect.
 func Run(ctx context.Context, p *model.Pipeline, program direct.Runner, dir string) (err error) {
 	q, err := protocol.ReadRequest(dir)
 	if err != nil {
@@ -45,8 +46,9 @@ func Run(ctx context.Context, p *model.Pipeline, program direct.Runner, dir stri
 	return result.Write(dir)
 }
 
-// replaceSourcesAndSinks replaces the sources and sinks of p, and returns them under the names by which the runs are
-// compared. Transform kinds and names stay unchanged, so that p remains compatible with the same checkpoints.
+// replaceSourcesAndSinks replaces the sources and sinks of p with versions that have no external effects. It returns
+// the new sources and the sink names, using the names from the earlier rehearsal, if any, so that the results can be
+// compared. Transform kinds and names in p stay unchanged, so that p remains compatible with the same checkpoints.
 func replaceSourcesAndSinks(p *model.Pipeline, q protocol.Request, out *recordFile) (inputs map[string]*boundedSource, sinks []string, err error) {
 	inputs = map[string]*boundedSource{}
 	var errs []error
@@ -115,8 +117,9 @@ func runToEnd(ctx context.Context, p *model.Pipeline, program direct.Runner, dir
 		},
 	}
 	job := runner.Start(ctx, p)
-	// Each split ends by itself, but a source that discovers splits ends only with a drain. The drain request fails if
-	// the job ends first, and otherwise only for a reason that ends the job.
+	// Each split ends by itself, but a source that discovers new splits ends only when the job is drained. The error of
+	// the drain request can be ignored: either the job has already ended, or the same error ends the job and Wait returns
+	// it.
 	_, _ = job.StopWithSavepoint(ctx, "", true)
 	_, err := job.Wait()
 	return err

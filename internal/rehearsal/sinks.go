@@ -34,8 +34,8 @@ type recorder struct {
 	replaces bool
 }
 
-// A sinkRecorder replaces a real sink. It has the sink's identity for the upgrade check, and discards the output that
-// is pending in the checkpoint.
+// A sinkRecorder replaces a real sink. It reports the real sink's description and target, so that the checkpoint passes
+// the compatibility check. It discards any output that is pending commit in the checkpoint.
 type sinkRecorder struct {
 	*recorder
 	description, target string
@@ -79,8 +79,8 @@ func takesUpserts(s any) bool {
 	return takes == sink.Upserts
 }
 
-// hasAccumulatingPanes reports whether c has exactly one element for each accumulating pane of an aggregation, with
-// the aggregation's key and window.
+// hasAccumulatingPanes reports whether collection c derives from an aggregation in accumulating mode, such that each
+// pane yields exactly one element with the pane's key and window.
 func hasAccumulatingPanes(c *model.Collection) bool {
 	for {
 		n := c.Producer
@@ -97,7 +97,8 @@ func hasAccumulatingPanes(c *model.Collection) bool {
 func (r *recorder) Fuse(op *engine.Op, _ [][]any) any {
 	windowing := op.Node.Inputs[0].Windowing
 	_, merging := windowing.Strategy.Windows.(model.MergingWindowFn)
-	// Firing times do not matter if each pane is retracted or replaced by the next, unless windows merge in between.
+	// The final result does not depend on firing times if each pane is retracted by the next pane, or if it is replaced
+	// by the next pane and windows do not merge.
 	settles := windowing.TakenBack != nil || r.replaces && !merging
 	record := engine.ExplodeWindows(op, windowing, func(m *model.Meta, v *reflect.Value) {
 		if op.Failed() {

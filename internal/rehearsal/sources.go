@@ -32,8 +32,9 @@ func readSideEffects(spec engine.SourceSpec) string {
 	return ""
 }
 
-// A boundedSource wraps a real source. It hides acknowledgements, ends each split, and summarizes what was read. The first
-// run ends a split at the end of its backlog, and later runs end it after as many elements as the first run read.
+// A boundedSource wraps a real source for a rehearsal. It disables acknowledgements, makes each split finite, and
+// summarizes the elements read. The first rehearsal ends a split at the end of its backlog. Later rehearsals end the
+// split after the same number of elements as the first.
 type boundedSource struct {
 	real    engine.SourceSpec
 	request protocol.Request
@@ -57,7 +58,8 @@ func newBoundedSource(n *model.Node, name string, q protocol.Request) *boundedSo
 // splitKey returns a form of a split ID that JSON preserves, even if the ID is not valid UTF-8.
 func splitKey(id string) string { return strconv.Quote(id) }
 
-// A boundedSourceSpec reads a boundedSource, and passes its elements to the typed consumers of the real source.
+// A boundedSourceSpec is the spec of a transform that reads a boundedSource. It passes the elements to the transforms
+// downstream of the real source, which expect the original element type.
 type boundedSourceSpec struct{ *engine.ReadSpec }
 
 func (in *boundedSource) spec() engine.SourceSpec {
@@ -87,7 +89,8 @@ func (in *boundedSource) Unwrap() any {
 	return in.real.Reads()
 }
 
-// Acknowledges implements [source.Acknowledging], and hides the real source's implementation.
+// Acknowledges implements [source.Acknowledging]. It returns false, so that the real source never acknowledges its
+// input.
 func (*boundedSource) Acknowledges() bool { return false }
 
 // Acknowledge implements [source.Acknowledging].
@@ -120,8 +123,8 @@ func (in *boundedSource) NewSplits(ctx context.Context, known func(id string) bo
 	}), err
 }
 
-// A nonReceivingInbox attaches an inbox to its log without starting its receiver, so that it neither listens on a port nor
-// consumes a queue. The log is the copy in the checkpoint.
+// A nonReceivingInbox wraps an inbox, a source that stores received messages in a log. It reads the checkpoint's copy
+// of that log, but does not start receiving, so the rehearsal neither listens on a port nor consumes a queue.
 type nonReceivingInbox struct {
 	msglog.Source
 	real any
@@ -242,8 +245,9 @@ func (in *boundedSource) addToSummary(split string, count int64, digest uint64) 
 	s.Limited = s.Limited || s.Splits[split] >= in.request.Limit
 }
 
-// Watermark stays at the checkpoint's watermark, unless the rehearsal request asks to advance it. Otherwise, which
-// elements are late would depend on how the splits are interleaved, and on the clock.
+// Watermark does not advance beyond the checkpoint's watermark, unless the rehearsal request sets AdvanceWatermarks.
+// With an advancing watermark, the set of late elements would depend on the clock and on the order in which splits are
+// read.
 func (r *reader) Watermark() model.Timestamp {
 	if r.in.request.AdvanceWatermarks {
 		return r.untypedReader.Watermark()
@@ -260,5 +264,6 @@ func (*reader) TrySplit(float64) (source.Split, bool, error) { return source.Spl
 // MarkBacklog implements [source.Backlogged].
 func (*reader) MarkBacklog(context.Context) error { return nil }
 
-// BacklogRead implements [source.Backlogged]. A drain waits until Read has ended the split.
+// BacklogRead implements [source.Backlogged]. It always returns false, so that a drain waits until Read has ended the
+// split.
 func (*reader) BacklogRead() bool { return false }

@@ -41,7 +41,8 @@ func (w *textWriter) text(v reflect.Value, depth int) string {
 	v = makeAddressable(v)
 	switch m := v.Addr().Interface().(type) {
 	case encoding.TextMarshaler:
-		// A struct that embeds a time.Time inherits a method that omits its other fields.
+		// Ignore MarshalText for a struct with exported fields. The method may be promoted from an embedded field, such as
+		// a time.Time, and would then omit the other fields.
 		if v.Kind() != reflect.Struct || !slices.ContainsFunc(reflect.VisibleFields(v.Type()), func(f reflect.StructField) bool { return f.IsExported() }) {
 			if text, err := m.MarshalText(); err == nil {
 				return strconv.Quote(string(text))

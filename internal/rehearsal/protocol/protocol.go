@@ -21,8 +21,8 @@ const Version = 1
 // Flag is the program's flag that names the directory.
 const Flag = "rehearse"
 
-// FlagUsage describes Flag. The command refuses to start an executable that does not contain this text, because a
-// program that ignores its flags would run as a real job. The text must therefore never change.
+// FlagUsage is the usage text of Flag. The rehearse command refuses to start an executable that does not contain this
+// text, because a program that ignores Flag would run as a real job. The text must therefore never change.
 const FlagUsage = "set by \"millrace rehearse\": run from the checkpoint copy in this `directory`, and record the output there instead of writing it"
 
 // StateDir returns the path of the private state directory in dir.
@@ -38,10 +38,11 @@ type Request struct {
 	Limit int64
 	// AllowAsync permits the calls of Async transforms.
 	AllowAsync bool
-	// AdvanceWatermarks passes on the sources' watermarks. Otherwise they are held until the input ends.
+	// AdvanceWatermarks lets the sources' watermarks advance while input is read. Otherwise the watermarks do not advance
+	// until the input ends.
 	AdvanceWatermarks bool
-	// Repeat, if not nil, is the result of an earlier run. This run reads the same input, and reports renamed sources
-	// and sinks under the names that they had in the earlier run.
+	// Repeat, if not nil, is the result of an earlier rehearsal. The requested rehearsal then reads the same input, and
+	// reports any renamed sources and sinks under their earlier names.
 	Repeat *Result
 }
 
@@ -76,7 +77,7 @@ type Record struct {
 	Sink, Key, Value string
 	Window           model.Window
 	Retraction       bool `json:",omitempty"`
-	// Speculative is set if the value depends on when a trigger has fired, as for an early or late pane.
+	// Speculative is set if the value depends on the time at which a trigger fired, as in an early or late pane.
 	Speculative bool `json:",omitempty"`
 	// Replaces is set if the record replaces earlier records with the same sink, key and window, and a lower Pane index.
 	Replaces bool  `json:",omitempty"`

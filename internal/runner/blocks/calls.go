@@ -11,8 +11,9 @@ import (
 	"github.com/millrace/millrace/internal/state/backend"
 )
 
-// PendingCalls holds a key group's elements that had pending asynchronous calls in imported state. A bundle waits for all
-// of its calls, so a state log never contains pending calls. The task's first bundle repeats the calls.
+// PendingCalls holds the elements of a key group whose asynchronous calls were still pending in state imported from
+// another runner. They are kept outside the state log, which never contains pending calls because a bundle waits for
+// all of its calls. The task's first bundle issues the calls again.
 type PendingCalls struct {
 	Groups int    `json:"groups"`
 	Cells  []Cell `json:"cells"`
@@ -50,7 +51,7 @@ func (j *Job) WithPendingCalls(c *PendingCalls) *Job {
 	return &with
 }
 
-// Err returns an error if no task has restored some of the pending elements. The receiver may be nil.
+// Err returns an error if any of the pending elements were not restored by a task. It may be called on a nil c.
 func (c *PendingCalls) Err() error {
 	if c == nil {
 		return nil

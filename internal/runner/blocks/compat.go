@@ -13,7 +13,8 @@ import (
 
 // A Compatibility is the result of checking a stage's compatibility with its saved state.
 type Compatibility struct {
-	// Identity is the encoded logIdentity (transform, windows and schemas) that the state has once this pipeline restores it.
+	// Identity is the encoded logIdentity (transform, windowing and schemas) that describes the state after this pipeline
+	// has restored it.
 	Identity []byte
 	// Rejected is the reason why the state cannot be restored, or "". Individual Upgrades may also be rejected.
 	Rejected string

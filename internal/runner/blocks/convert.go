@@ -11,8 +11,8 @@ import (
 	"github.com/millrace/millrace/internal/state/backend"
 )
 
-// This file converts the state of a stage to and from a runner with a different number of key groups. A task that is
-// never started loads the state and saves it again.
+// This file converts the state of a stage to and from the format of a runner with a different number of key groups. To
+// convert the state, it creates a task, loads the state into the task and saves it again, without starting the task.
 
 // A Cell describes a state cell as saved by a runner. The cell's storage keys start with ID.
 type Cell struct {
@@ -31,8 +31,8 @@ type ImportedState struct {
 	Times TaskTimes
 }
 
-// ImportState returns a state log with a key group's share of the imported state. The number of key groups in from must
-// be a multiple of the job's.
+// ImportState returns a state log that contains one key group's share of the imported state. The imported state's
+// number of key groups must be a multiple of j.Groups.
 func (j *Job) ImportState(stage, group int, from ImportedState) (log []byte, err error) {
 	s := j.Plan.Stages[stage]
 	store, names, err := j.importIntoStore(s, from, j.Groups, group, j.Groups)
@@ -50,8 +50,8 @@ type ExportedState struct {
 	Times   TaskTimes
 }
 
-// ExportState returns the task's state for a runner with the given number of key groups, which must be at least the
-// job's. It must be called directly after Finish.
+// ExportState returns the task's state, converted for a runner with the given number of key groups. That number must be
+// at least [Job.Groups]. ExportState must be called directly after Finish.
 func (t *Task) ExportState(groups int) (e ExportedState, err error) {
 	saved, err := t.currentState()
 	if err != nil {
@@ -94,8 +94,8 @@ func (t *Task) currentState() (savedState, error) {
 	return savedState{saved.savedIdentity, saved.times, true, saved.iterate}, nil
 }
 
-// importIntoStore loads one task's share of the imported state into a new store, and saves it. It also
-// returns the state cell names by ID.
+// importIntoStore loads one task's share of the imported state into a new store, and takes a snapshot of the store. It
+// also returns a map from state cell IDs to names.
 func (j *Job) importIntoStore(s *plan.Stage, from ImportedState, groups, index, n int) (store *backend.Store, names map[uint32]string, err error) {
 	names, foreign := map[uint32]string{}, map[string]Cell{}
 	for _, c := range from.Cells {

@@ -28,8 +28,9 @@ type logIdentity struct {
 	Cells map[string][]string `json:"cells,omitempty"`
 	// Unsaved is set if the state was kept only in memory; see [Job.OpenInMemory].
 	Unsaved bool `json:"unsaved,omitempty"`
-	// Alike maps each unnamed transform that could get this one's default name to its distinguishing features. It is
-	// nil if the user named this transform.
+	// Alike is used to detect that unnamed transforms have swapped their default names. It maps each transform that could
+	// be assigned this transform's default name to the features that distinguish it. It is nil if the user named this
+	// transform.
 	Alike map[string][]string `json:"alike,omitempty"`
 
 	marks lineage.Signature // signature of the transform; not saved
@@ -79,9 +80,10 @@ func (of *logIdentity) cellsMissingFrom(current *logIdentity) (removedCells []st
 	return removedCells
 }
 
-// checkCompatible returns an error if a task with the current identity cannot restore this state, given the upgrades of
-// its state cells. With allowDropped, state may be discarded. Allowed lateness and trigger must also be unchanged,
-// because the task cannot determine which windows had expired.
+// checkCompatible returns an error if a task of the current pipeline cannot restore the saved state that this identity
+// describes. The upgrades argument lists the schema changes of the state cells. If allowDropped is set, state that the
+// pipeline no longer declares is not an error. The whole windowing strategy must be unchanged, including allowed
+// lateness and trigger, because the task cannot determine which windows had expired.
 func (of *logIdentity) checkCompatible(current *logIdentity, upgrades []schema.Upgrade, allowDropped bool) error {
 	switch {
 	case of.Unsaved:

@@ -20,11 +20,12 @@ type Job struct {
 	Plan *plan.Plan
 	// Groups is the number of key groups. It is fixed for the life of the state.
 	Groups int
-	// BatchSize is the maximum number of records in a block.
+	// BatchSize is the maximum number of records in a [Block].
 	BatchSize int
 	// AllowDropped lets tasks restore a savepoint with state that the pipeline no longer declares.
 	AllowDropped bool
-	// Loads is set if the runner notifies downstream tasks when a task has emitted its initial backlog ([Mark.Loaded]).
+	// Loads is set if the runner notifies downstream tasks once a task has emitted all input that existed at startup; see
+	// [Mark.Loaded].
 	Loads bool
 	// OriginalNames maps the runner-assigned names of some stages to their original names in the pipeline.
 	OriginalNames map[string]string
@@ -66,7 +67,8 @@ func (p *exchangePort) encode(number int, batch any) (_ []byte, err error) {
 	return bytes.Clone(*b), err
 }
 
-// largeBlock is the size above which a block keeps the buffer that it was encoded into, instead of being copied out.
+// largeBlock is the size in bytes above which a [Block] takes over its encoding buffer. The data of a smaller Block is
+// copied, and the buffer is reused.
 const largeBlock = 1 << 20
 
 // Get returns an empty batch from the pool. It implements [engine.Pool].
@@ -148,7 +150,7 @@ func cellID(cell string) uint32 {
 
 const defaultBatchSize = 1024
 
-// An Attempt identifies a writer to a sink; see [sink.Shard].
+// An Attempt identifies the job attempt that writes to a sink. Its fields have the same meaning as in [sink.Shard].
 type Attempt struct {
 	Resumed      bool
 	FirstPrepare uint64

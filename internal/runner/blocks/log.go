@@ -10,13 +10,13 @@ import (
 	"github.com/millrace/millrace/model"
 )
 
-// A state log has one entry per bundle that changed state. An entry consists of its length, the [TaskTimes], and
-// the state changes: range deletions, then key deletions, then puts. The first entry starts with the state's
-// identity.
+// A state log has one entry per bundle that changed state. An entry consists of its length, the [TaskTimes], and the
+// state changes: range deletions, then key deletions, then puts. In the first entry, a logIdentity, which describes the
+// transform and its schemas, precedes the changes.
 
-// appendIdentity appends the state's identity to a log entry, with a range deletion for each of removedCells. Without the
-// deletions, a later pipeline
-// version that declares those state cells again would see their old values.
+// appendIdentity appends an encoded logIdentity to a log entry, followed by a range deletion for each state cell in
+// removedCells. Without the deletions, a later pipeline version that declares those state cells again would see their
+// old values.
 func appendIdentity(b []byte, encodedIdentity []byte, removedCells []string) []byte {
 	b = appendLengthPrefixed(append(b, opIdentity), encodedIdentity)
 	for _, cell := range removedCells {

@@ -5,8 +5,9 @@ import (
 	"github.com/millrace/millrace/model"
 )
 
-// This file supports runners without built-in watermarks. Each task publishes its watermark, as a Mark, after a bundle, and
-// downstream tasks take the minimum, as in the direct runner. Such a runner never calls [Task.AdvanceWatermark].
+// This file supports runners that do not track watermarks themselves. After a bundle, each task publishes its output
+// watermark as a Mark, and each downstream task takes the minimum of its inputs, as in the direct runner. A runner that
+// uses Marks never calls [Task.AdvanceWatermark].
 
 // A Mark is a task's output watermark, with its idle and loaded status.
 type Mark struct {
@@ -17,8 +18,8 @@ type Mark struct {
 	Idle, Loaded bool
 }
 
-// Mark returns the task's output watermark and status. The runner must deliver it downstream after the blocks that the
-// last Finish returned.
+// Mark returns the task's output watermark and status. The runner must deliver the result to downstream tasks only
+// after the record batches ([Block]) that the last Finish returned.
 func (t *Task) Mark() Mark {
 	s, watermark := t.task.Status(), t.task.Watermark()
 	if watermark == model.MaxTimestamp {
@@ -27,9 +28,9 @@ func (t *Task) Mark() Mark {
 	return Mark{watermark, s.Idle, s.Loaded}
 }
 
-// ReceiveMark processes the watermark and status of one key group of an upstream stage; feed is the index of that stage
-// among this stage's inputs. Before delivering a block from an
-// idle sender, the runner must deliver a Mark whose Idle is false.
+// ReceiveMark processes the watermark and status of one key group of an upstream stage. The feed argument is the index
+// of that stage among this stage's inputs. If an upstream task was idle, the runner must deliver a Mark whose Idle is
+// false before delivering that task's next [Block].
 func (t *Task) ReceiveMark(feed, group int, m Mark) error {
 	channel, out := feed*t.job.Groups+group, t.task.Watermark()
 	if channel == 0 { // all blocks are attributed to channel 0

@@ -2,8 +2,9 @@ package blocks
 
 import "github.com/millrace/millrace/internal/engine"
 
-// RecodingCoder returns a coder that migrates blocks written by an earlier pipeline version ([engine.NewMigratingCoder]).
-// savedIdentity is the stage's [Compatibility] Identity in that version.
+// RecodingCoder returns a coder that decodes record batches written by an earlier pipeline version and migrates them to
+// the current types; see [engine.NewMigratingCoder]. The savedIdentity argument is the stage's [Compatibility.Identity]
+// in the earlier version.
 func (j *Job) RecodingCoder(stage int, c engine.BatchCoder, savedIdentity []byte) (engine.BatchCoder, error) {
 	was, err := decodeIdentity(savedIdentity)
 	if err != nil {

@@ -13,8 +13,8 @@ import (
 // assigned its default name.
 type siblingSignature struct {
 	headSignature lineage.Signature // signature of the head
-	// featuresByName maps the name of each such transform, including the head, to its distinguishing features. It is nil if
-	// the user named the head.
+	// featuresByName maps the name of each of these transforms, including the stage's first transform, to its
+	// distinguishing features. It is nil if the user named the first transform.
 	featuresByName map[string][]string
 }
 

@@ -10,10 +10,10 @@ import (
 	"github.com/millrace/millrace/internal/state/backend"
 )
 
-// This file lets a task spill state to its on-disk table (table.go). An eviction is a log entry like any other, so the
-// log stays complete, and the table is still only a cache. The runner applies log entries to the table once they are
-// durable. Until then, the task reads its evictions from an overlay. A cache in front of the table answers most point
-// lookups of keyed state.
+// This file lets a task spill state to its on-disk table (table.go). Evicted state is written to the state log as an
+// ordinary entry, so the log stays complete and the table can always be rebuilt from the log. The runner applies log
+// entries to the table once they are durable. Until then, the task reads the evicted state from an overlay of
+// uncommitted writes. An in-memory cache answers most point lookups of keyed state without reading the table.
 
 // A SpillTable is an on-disk state table with an overlay of uncommitted writes. Writes go to the overlay, and reads see both.
 type SpillTable interface {
@@ -39,15 +39,17 @@ type MemoryPool struct {
 	Bytes int64
 	// Allocate allocates memory for compressed entries; see [backend.SpillConfig].
 	Allocate func(n int) (b []byte, free func())
-	// NewCache returns a cache with an index of the given size. The indexes take a quarter of Bytes in addition.
+	// NewCache returns a key cache whose index has the given size. Together, the indexes of all tasks use Bytes/4 of
+	// memory, in addition to the budget.
 	NewCache func(indexBytes int) KeyCache
 
 	tasks, resident atomic.Int64
 	uncommitted     atomic.Int64 // bytes in the tasks' uncommitted log entries, from evictions and finished bundles
 }
 
-// MustWaitForCommit reports whether the tasks should wait until their logs are committed. A log is copied several times on
-// its way to durable storage, so it may take only a small part of the budget.
+// MustWaitForCommit reports whether the tasks should pause until their state log entries are committed. Uncommitted
+// entries may use only a small part of the memory budget, because they are copied several times on their way to durable
+// storage.
 func (p *MemoryPool) MustWaitForCommit() bool { return p.uncommitted.Load() > max(p.Bytes/8, 1<<20) }
 
 // A spiller is the spill store of a task.
@@ -59,8 +61,8 @@ type spiller struct {
 	joined bool     // the task is counted as a member of the pool
 	share  int64    // the task's share of the pool's resident bytes
 	cache  KeyCache // nil until the first call of Take
-	// evicted holds a log entry for each eviction since the last Finish. unapplied holds the uncommitted evictions
-	// that are not in the overlay yet; they are applied before the next read from the table.
+	// evicted holds a log entry for each eviction since the last Finish. unapplied holds the uncommitted eviction entries
+	// that have not been written to the table's overlay yet; they are written before the next read from the table.
 	evicted, unapplied [][]byte
 	// finished is the log entry of the last finished bundle, until that bundle is committed.
 	finished     []byte
@@ -68,8 +70,9 @@ type spiller struct {
 	uncommitted  int // bytes in uncommitted log entries
 }
 
-// OpenSpilling is [Job.OpenTable] for a task that keeps only part of its state in memory. After each Finish, the caller
-// must apply the result's evictions and log to the table, and call [Task.NotifyCommitted] before the next Finish.
+// OpenSpilling is like [Job.OpenTable], but the task keeps only part of its state in memory. After each Finish, the
+// caller must apply the Evictions and Log of the [BundleResult] to the table, and then call [Task.NotifyCommitted]
+// before the next Finish.
 func (j *Job) OpenSpilling(ctx context.Context, stage, group int, table SpillTable, pool *MemoryPool) (*Task, error) {
 	saved, err := readTableHeader(table)
 	if err != nil {
@@ -82,8 +85,8 @@ func (j *Job) OpenSpilling(ctx context.Context, stage, group int, table SpillTab
 
 func (s *spiller) Get(key, dst []byte) ([]byte, bool, error) { return s.get(key, dst, false) }
 
-// Take implements [backend.TakingSpillStore]. It enables the key cache for the state cell of key, because only
-// state that is read through Take is worth caching.
+// Take implements [backend.TakingSpillStore]. It also enables the key cache for the state cell that the key belongs to,
+// because only state that is read through Take is worth caching.
 func (s *spiller) Take(key, dst []byte) ([]byte, bool, error) {
 	if s.cache == nil {
 		s.cache = s.pool.NewCache(int(s.pool.Bytes / 4 / max(1, s.pool.tasks.Load())))
@@ -149,8 +152,8 @@ func (s *spiller) addUncommittedBytes(n int) {
 	s.uncommitted += n
 }
 
-// finishBundle returns the log entries of the evictions since the previous bundle. The entry argument is the
-// bundle's own log entry, or nil; it follows the evictions in the log.
+// finishBundle returns the log entries for the state evicted since the previous bundle. The entry argument is the
+// bundle's own log entry, or nil. In the log, that entry follows the returned entries.
 func (s *spiller) finishBundle(entry []byte) (evicted [][]byte) {
 	evicted, s.evicted, s.finished, s.awaitsCommit = s.evicted, nil, entry, true
 	s.addUncommittedBytes(len(entry))
@@ -195,8 +198,8 @@ func (t *Task) EvictExcess() error {
 // HasUnloggedEvictions reports whether the next Finish has evictions to log.
 func (t *Task) HasUnloggedEvictions() bool { return t.spill != nil && len(t.spill.evicted) > 0 }
 
-// NeedsCommit reports whether the task should receive no more input until a bundle is committed, because it cannot release
-// memory before that.
+// NeedsCommit reports whether the runner should stop passing input to the task until a bundle is committed. This is the
+// case if the task must release memory, and can do so only after a commit.
 func (t *Task) NeedsCommit() bool {
 	return t.spill != nil && (t.store.OverBudget() || t.store.NeedsCheckpointToEvict() || t.HasUnloggedEvictions() && t.spill.pool.MustWaitForCommit())
 }

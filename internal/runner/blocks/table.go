@@ -11,8 +11,8 @@ import (
 // This file keeps a log in replayed form, as an ordered table of its live keys. A task opens a table without reading
 // the log, and a spilling task (spill.go) reads only the keys that it needs.
 
-// These table keys hold the log's latest TaskTimes and identity. They cannot collide with state keys, which begin with a
-// byte below 0x80.
+// These table keys hold the latest TaskTimes and logIdentity of the state log. They cannot collide with state keys,
+// which begin with a byte below 0x80.
 var timesKey, identityKey = []byte{0xff, 't'}, []byte{0xff, 'i'}
 
 // A TableWriter modifies a state table, the replayed form of a state log. It must not retain its arguments.

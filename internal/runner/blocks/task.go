@@ -15,7 +15,7 @@ import (
 	"github.com/millrace/millrace/model/source"
 )
 
-// A Block is a batch of records for a key group of a stage.
+// A Block is an encoded batch of records, addressed to one key group of a stage.
 type Block struct {
 	Stage, Group int
 	// At is a lower bound on the event times of the records, except for late ones.
@@ -23,8 +23,9 @@ type Block struct {
 	Data []byte
 }
 
-// A Task is a key group of a stage, or a reader of a source. It consumes blocks and time updates, and [Task.Finish]
-// ends a bundle and returns its result. It is not safe for concurrent use. After an error, it can only be closed.
+// A Task executes one key group of a stage, or one reader of a source. It consumes record batches ([Block]) and
+// advances of the watermark and processing time. [Task.Finish] ends a bundle and returns its result. A Task is not safe
+// for concurrent use. After an error, it can only be closed.
 type Task struct {
 	job          *Job
 	task         *engine.Task
@@ -40,8 +41,8 @@ type Task struct {
 	Taken int64
 	// Live is the size in bytes of the live state when the task was opened, without the log's overwritten and deleted values.
 	Live int
-	// snapshotHeader is the encoded identity that starts a full snapshot. pendingHeader is an identity that has yet to be
-	// logged.
+	// snapshotHeader is the encoded logIdentity with which a full snapshot starts. pendingHeader is an encoded
+	// logIdentity that must be written with the next log entry.
 	snapshotHeader, pendingHeader []byte
 	out                           []Block
 	watermarkCap                  model.Timestamp // caps a source task's watermark during Finish
@@ -58,8 +59,9 @@ type BundleResult struct {
 	// Log is to be appended to the task's log. It may be empty. If the task spills, the entries in Evictions precede it.
 	Log       []byte
 	Evictions [][]byte
-	// Next and NextNow are the earliest watermark and processing time at which the task has work if no more blocks
-	// arrive. Hold is a lower bound on the event times of that work's output. MaxTimestamp means never.
+	// Next is the watermark, and NextNow the processing time, at which the task next has work to do if no more input
+	// arrives. Hold is the task's watermark hold: a lower bound on the event times of the output of that work. Each is
+	// MaxTimestamp if there is no such work.
 	Next, NextNow, Hold model.Timestamp
 	// Reached is the watermark of the task's input. With side inputs, it is MinTimestamp.
 	Reached model.Timestamp
@@ -67,7 +69,7 @@ type BundleResult struct {
 	// elements.
 	Splits    []source.Split
 	Watermark model.Timestamp
-	// Ended lists the finished splits, if their source needs to be notified.
+	// Ended lists the splits that have been read to the end, if the source must be notified of finished splits.
 	Ended []source.Split
 	// Prepared holds the sinks' committables. They must be committed once the bundle is durable.
 	Prepared []engine.PreparedOutput
@@ -115,8 +117,8 @@ func (j *Job) open(ctx context.Context, stage, group int, saved savedState, spil
 	return t, nil
 }
 
-// newRestorableTask creates a task that can read state with savedIdentity. It also returns the new task's identity. The
-// last two arguments may be nil.
+// newRestorableTask creates a task that can read the saved state that savedIdentity describes. It also returns the
+// logIdentity of the new task. Both savedIdentity and spill may be nil.
 func (j *Job) newRestorableTask(ctx context.Context, s *plan.Stage, group int, savedIdentity *logIdentity, spill *spiller) (*Task, *logIdentity, error) {
 	names := map[uint32]string{}
 	t := &Task{job: j, spill: spill, loggedTimes: noTimes, store: backend.NewStore(func(cell string) uint32 {
@@ -155,8 +157,9 @@ func (j *Job) NewSinkTask(ctx context.Context, stage, group int, a Attempt) (*Ta
 
 var noTimes = TaskTimes{model.MinTimestamp, model.MinTimestamp, model.MinTimestamp}
 
-// Read creates a task that reads splits of a source; index distinguishes the readers of a stage. The task's
-// watermark advances only in Finish, because advancing it in each Poll would flush nearly empty blocks.
+// Read creates a task that reads splits of a source. The index argument distinguishes the readers of a stage. The
+// task's watermark advances only in Finish, because each advance flushes the output, and advancing in each Poll would
+// produce nearly empty batches.
 func (j *Job) Read(ctx context.Context, stage, index int) (*Task, error) {
 	return j.ResumeSourceTask(ctx, stage, index, model.MinTimestamp, nil)
 }
@@ -201,11 +204,11 @@ func (t *Task) loadState(s *plan.Stage, saved savedState) error {
 	return t.task.Begin()
 }
 
-// ProcessBlock processes the data of a block.
+// ProcessBlock decodes and processes the records in the Data of a [Block].
 func (t *Task) ProcessBlock(data []byte) error { return t.ProcessBlockWithCoders(data, nil) }
 
-// ProcessBlockWithCoders processes a block that may come from another pipeline version. If so, coders has a coder for
-// each port.
+// ProcessBlockWithCoders is like ProcessBlock, but also accepts data written by another pipeline version. In that case,
+// the coders argument must have a coder for each input port; otherwise it is nil.
 func (t *Task) ProcessBlockWithCoders(data []byte, coders []engine.BatchCoder) error {
 	if len(data) == 0 {
 		return errors.New("blocks: an empty block")
@@ -287,10 +290,12 @@ func (t *Task) Idle() bool {
 // VisitCounts calls visit with the current counters of each transform.
 func (t *Task) VisitCounts(visit func(*model.Node, engine.Counts)) { t.task.Counts(visit) }
 
-// ScriptedProcessingTime returns the processing time of scripted sources, or false if there are none.
+// ScriptedProcessingTime returns the processing time set by the task's scripted test sources. It returns false if the
+// task has no such source.
 func (t *Task) ScriptedProcessingTime() (now model.Timestamp, scripted bool) { return t.task.Now() }
 
-// encodeOutputBlocks encodes the task's output batches as blocks. The at argument is a lower bound on their event times.
+// encodeOutputBlocks encodes each of the task's output batches as a [Block]. The given timestamp is a lower bound on
+// the event times of the records.
 func (t *Task) encodeOutputBlocks(at model.Timestamp) error {
 	for _, e := range t.task.Outbox() {
 		m := e.Message

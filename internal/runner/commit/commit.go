@@ -11,11 +11,12 @@ import (
 
 // An Attempt describes a call of Commit.
 type Attempt struct {
-	// First is set if no earlier Commit call can have committed the same output.
+	// First is set if it is certain that no earlier Commit call has committed the same output.
 	First bool
 	// AllowLoss is set by -allow-dropped-state.
 	AllowLoss bool
-	// Relocated is set if the output was prepared for another location, so this sink cannot find it later.
+	// Relocated is set if the output was prepared when the sink had a different destination, so that the current sink
+	// will never find the output.
 	Relocated bool
 }
 
@@ -31,7 +32,8 @@ const (
 	Lost
 	// Discarded means that output was lost, and the user has allowed the loss.
 	Discarded
-	// Consumed means that missing output is assumed to have been committed earlier, and removed by its readers.
+	// Consumed means that the output is missing, but is assumed to have been committed earlier and then deleted by its
+	// consumers.
 	Consumed
 )
 

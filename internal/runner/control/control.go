@@ -1,5 +1,5 @@
-// Package control sends requests to the process that runs a pipeline on a state directory: for a checkpoint, a
-// savepoint, a stop, a report, rows of a table, samples or a trace.
+// Package control sends requests to the running job that owns a state directory. A request can take a checkpoint or
+// savepoint, stop the job, or fetch a report, rows of a queryable table, element samples or a key trace.
 //
 // The server listens on a Unix socket in a directory that only its user can access, and writes the socket's path to
 // the file CONTROL in the state directory. The socket is elsewhere because the state directory's path may be too
@@ -27,7 +27,8 @@ const fileName = "CONTROL"
 
 // A Request is a request to a running process.
 type Request struct {
-	// Savepoint is the name of the checkpoint. "" requests an ordinary checkpoint, which newer ones replace.
+	// Savepoint is the name of the savepoint to take. If it is empty, the job takes an ordinary checkpoint, which later
+	// checkpoints replace.
 	Savepoint string
 	// Stop ends the process after the checkpoint. Drain ends the input before the checkpoint, so that all windows
 	// and event-time timers fire first.
@@ -36,13 +37,15 @@ type Request struct {
 	SkipBacklog bool
 	// Report requests only the job's report.
 	Report bool
-	// Query, if set, requests only rows of a table. Set Report too, or an older program would take a checkpoint.
+	// Query, if set, requests rows of a queryable table instead of a checkpoint. Set Report too, because an older program
+	// ignores Query and would otherwise take a checkpoint.
 	Query *Query
 	// Inspect, if set, is a trace.Request for samples or a key's trace. Set Report too, as for Query.
 	Inspect json.RawMessage `json:",omitempty"`
 }
 
-// A Query is a runners.Query whose keys are text. The keys are byte slices here, because strings in JSON must be UTF-8.
+// A Query is the wire form of a runners.Query, with keys given as text. The keys are byte slices, because they may be
+// invalid UTF-8, which JSON strings cannot hold.
 type Query struct {
 	Table         string
 	Key, From, To *[]byte
@@ -71,9 +74,9 @@ type Server struct {
 	conns           sync.WaitGroup
 }
 
-// Listen serves requests for the state directory dir, which the process must have locked. It first removes the files
-// left by a killed process. The answer function is called concurrently, and must return promptly once the server is
-// closing.
+// Listen serves requests for the state directory dir, which the process must have locked. It first removes any files
+// left by a killed process. The handler function may be called concurrently, and must return promptly once the server
+// is closing.
 func Listen(dir string, answer func(Request) Response) (*Server, error) {
 	removeStaleSocket(dir)
 	folder, err := os.MkdirTemp("", socketDirPrefix)

@@ -20,7 +20,7 @@ import (
 const (
 	// hangThreshold applies to a scheduling step, a call or a commit, which normally take milliseconds.
 	hangThreshold = 10 * time.Second
-	// stallThreshold applies to a stalled watermark and to a silent split.
+	// stallThreshold applies to a stalled watermark and to a split that produces no elements.
 	stallThreshold = 30 * time.Second
 	// stuckThreshold is how long a hang may last before the health check fails.
 	stuckThreshold = 5 * time.Minute
@@ -43,7 +43,7 @@ type Observation struct {
 	Report runners.Report
 	// Tasks is indexed by stage ID. It is nil between attempts.
 	Tasks [][]TaskSnapshot
-	// Holder returns the cause of a task's watermark hold.
+	// Holder returns the timer, pane or side input that is responsible for a task's watermark hold.
 	Holder func(stage, task int) engine.HoldCause
 	// Quarantines reports that quarantine is enabled.
 	Quarantines bool
@@ -81,8 +81,8 @@ type counterSample struct {
 	read            map[string]source.Progress
 }
 
-// A watermarkObservation is a stage's input watermark, or the output watermark of a source or side-input lookup,
-// with the time at which it last changed.
+// A watermarkObservation is a stage's watermark and the time at which it last changed. For a source or a side-input
+// lookup, it is the output watermark. For other stages, it is the input watermark.
 type watermarkObservation struct {
 	at    model.Timestamp
 	since time.Time
@@ -152,8 +152,9 @@ func (j *Analyzer) Analyze(s Observation) *Analysis {
 	return &Analysis{t.Report}
 }
 
-// Add copies the analysis into a newer report of the same job. The receiver may be nil. Only if working is set does it also
-// copy the rates, which modifies the slices of r.
+// Add copies the analysis into r, a newer report of the same job. If the working argument is true, meaning that the
+// job's tasks are running, Add also copies the throughput rates, which modifies the slices of r in place. Add does
+// nothing if v is nil.
 func (v *Analysis) Add(r *runners.Report, working bool) {
 	if v == nil {
 		return
@@ -328,7 +329,8 @@ func (t *analysisPass) trackSplits() {
 	watched := map[splitID]*splitThroughput{}
 	for _, src := range t.Report.Sources {
 		stage := t.stageOf(src.Name)
-		// A bounded or blocked source is not considered silent.
+		// A split is not reported as silent (producing no elements) if its source is bounded or cannot read because of
+		// backpressure or a hang.
 		reads := isUnbounded(t.plan.Stages[stage].Head) && t.Report.Stages[stage].Blocked == 0 && t.hungTaskHoldLink(stage) == nil &&
 			(t.Report.Member == nil || t.lastHungTaskHoldLink() == nil) // all stages of a key group share one goroutine
 		for i := range src.Splits {
@@ -413,7 +415,8 @@ type lastLogMessage struct {
 // once a minute would flood the log.
 const relogAfter = 10 * time.Minute
 
-// logDiagnostics logs the diagnostics that are not logged elsewhere, and their resolution.
+// logDiagnostics logs a message when a diagnostic appears and when it is resolved. It skips the kinds of diagnostics
+// that are logged elsewhere.
 func (j *Analyzer) logDiagnostics(findings []runners.Diagnostic, now time.Time) {
 	found := map[diagnosticKey]bool{}
 	for _, f := range findings {
@@ -438,7 +441,8 @@ func (j *Analyzer) logDiagnostics(findings []runners.Diagnostic, now time.Time) 
 	}
 }
 
-// isNeverAdvancedWatermark reports whether f concerns a watermark that never advanced, which [WarningLogger] logs.
+// isNeverAdvancedWatermark reports whether diagnostic f concerns a source watermark that has never advanced.
+// [WarningLogger] already logs that problem.
 func (j *Analyzer) isNeverAdvancedWatermark(f runners.Diagnostic) bool {
 	return f.Kind == runners.WatermarkStalled && j.stageWatermarks[f.Stage].at == model.MinTimestamp && j.plan.Stages[f.Stage].Head.Class == model.Source
 }

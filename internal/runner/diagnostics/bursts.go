@@ -10,8 +10,9 @@ type burstRateEstimator struct {
 	last        counterValue // the latest increase
 }
 
-// update records the counter's value. If the counter increases in bursts, it returns the size of the latest burst
-// divided by the time between bursts, which decays once the next burst is overdue. Otherwise it returns steady, the plain rate.
+// update records the counter's value and returns its rate. If the counter increases in bursts, the rate is the size of
+// the latest burst divided by the time between bursts, and decays once the next burst is overdue. Otherwise update
+// returns the steady argument, which is the ordinary ten-second rate.
 func (b *burstRateEstimator) update(now time.Time, n int64, steady float64) float64 {
 	switch {
 	case b.last.at.IsZero() || n < b.last.n:

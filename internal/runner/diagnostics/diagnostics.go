@@ -172,7 +172,8 @@ func (t *analysisPass) hungStageDiagnostics() (list []runners.Diagnostic) {
 
 func (t *analysisPass) hungCallDiagnostic(l *runners.Link) runners.Diagnostic {
 	age, limits := t.Report.Stages[l.Stage].Calls.Oldest, t.oldestCallLimits(l.Stage)
-	// The call may still end through its own retries. The backoff between attempts is at most a minute.
+	// The call does not count as stuck until it has had time for all of its retries. The backoff between attempts is at
+	// most a minute.
 	allowed := float64(limits.Attempts)*limits.Timeout.Seconds() + float64(limits.Attempts-1)*time.Minute.Seconds()
 	f := runners.Diagnostic{
 		Kind: runners.CallHangs, Severity: runners.SeverityError, Subject: l.Name, Stage: l.Stage, Since: t.now.Add(-age), Stuck: (age - stuckThreshold).Seconds() >= allowed,
@@ -204,8 +205,8 @@ func (t *analysisPass) hungTaskDiagnostic(stage int) runners.Diagnostic {
 	}
 }
 
-// stalledWatermarkDiagnostics returns one diagnostic per cause of a stalled watermark. Each names the first aggregation
-// that the cause holds back.
+// stalledWatermarkDiagnostics returns one diagnostic per root cause of a stalled watermark. Each diagnostic names the
+// first aggregation that is blocked by that cause.
 func (t *analysisPass) stalledWatermarkDiagnostics() (list []runners.Diagnostic) {
 	for _, c := range t.holdChains() {
 		cause := c.cause()
@@ -391,7 +392,8 @@ func (t *analysisPass) watermarkLagGrowth(stage int) time.Duration {
 	return passed - min(passed, s.Watermark.Sub(was.watermarks[stage]))
 }
 
-// addBottleneck adds the bottleneck to diagnostic f: the last stage that waits for async calls, or else the busiest stage.
+// addBottleneck names the job's bottleneck in diagnostic f. If no stage is busy at least half of the time, the
+// bottleneck is the most downstream stage that makes async calls, if there is one. Otherwise it is the busiest stage.
 func (t *analysisPass) addBottleneck(f *runners.Diagnostic, busiest int) {
 	s := t.Report.Stages[busiest]
 	for id, x := range t.Report.Stages {

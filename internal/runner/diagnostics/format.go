@@ -8,7 +8,7 @@ import (
 	"github.com/millrace/millrace/model"
 )
 
-// This file formats times and numbers for diagnostics and holds. Times are UTC.
+// This file formats times and numbers for diagnostics and for explanations of delayed results. Times are UTC.
 
 // formatClockTime formats at, omitting the date if it is the date of now.
 func formatClockTime(at, now time.Time) string {

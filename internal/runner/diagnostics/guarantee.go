@@ -18,7 +18,8 @@ type Output struct {
 	Sources []*model.Node   // the upstream sources
 }
 
-// Repeats returns the reason why the sink may duplicate an element that was committed once, or "" if it cannot.
+// Repeats returns the reason why the sink may write an element more than once even if the runner commits it only once.
+// It returns "" if the sink never does.
 func (o Output) Repeats() string {
 	if s, ok := o.Sink.(interface{ Repeats() string }); ok {
 		return s.Repeats()
@@ -55,9 +56,9 @@ func Guarantees(p *model.Pipeline, guaranteeOf func(Output) (runners.Level, stri
 	return list
 }
 
-// GuaranteeWithRestore returns the guarantee of an output in a job that restores its state after a failure. The again
-// argument is the reason why duplicates are possible, or "". The otherwise argument is the explanation to return if the
-// output is exactly-once.
+// GuaranteeWithRestore returns the delivery guarantee of an output in a job that restores its state after a failure,
+// and an explanation. The first string argument is the reason why the output may contain duplicates, or "". The second
+// is the explanation to return if the output is exactly-once.
 func GuaranteeWithRestore(o Output, again, otherwise string) (runners.Level, string) {
 	forgets := engine.ExplainNonReplayableSource(o.Sources)
 	for _, n := range o.Sources {

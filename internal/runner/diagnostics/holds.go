@@ -17,7 +17,8 @@ import (
 // This file determines what holds results back. It follows the lowest watermark upstream, from the waiting window to
 // the responsible split, timer, call or task.
 
-// A holdChain explains why results are held back, as a chain of links that ends at the root cause.
+// A holdChain explains why a stage's results are delayed. Each link of the chain names something that the previous link
+// waits for, and the last link is the root cause.
 type holdChain struct {
 	runners.Hold
 	stage *plan.Stage
@@ -80,8 +81,8 @@ func (t *analysisPass) watermarkHold(s *plan.Stage, name string) runners.Hold {
 	return h
 }
 
-// nonWatermarkHoldLinks returns the hold chain's links if results wait for a commit, a checkpoint or a restart rather
-// than a watermark.
+// nonWatermarkHoldLinks explains why the results of stage s are delayed, as the links of a holdChain, if they wait for
+// a commit, a checkpoint or a restart rather than for a watermark.
 func (t *analysisPass) nonWatermarkHoldLinks(s *plan.Stage, name string) (links []runners.Link, since time.Time) {
 	r, at := &t.Report, model.MinTimestamp
 	if s.ID < len(r.Stages) {
@@ -117,7 +118,8 @@ func (t *analysisPass) nonWatermarkHoldLinks(s *plan.Stage, name string) (links 
 	return append(links, runners.Link{Kind: runners.TransformLink, Name: f.Transform, Stage: t.stageOf(f.Transform), Watermark: at, Text: fmt.Sprintf("It failed at `%s` with %s.", f.Line, quoteFirstLine(f.Error))}), f.At
 }
 
-// firstLinkOfWatermarkChain returns the first link of a hold chain, and whether results depend on a watermark that can stall.
+// firstLinkOfWatermarkChain returns the first link of a holdChain, which describes the waiting results of stage s. It
+// also reports whether those results depend on a watermark that can stall.
 func (t *analysisPass) firstLinkOfWatermarkChain(s *plan.Stage, name string) (l runners.Link, waits bool) {
 	l = runners.Link{Kind: runners.ResultLink, Name: name, Stage: s.ID, Watermark: t.stageWatermarks[s.ID].at}
 	next := slices.MinFunc(t.Tasks[s.ID], func(a, b TaskSnapshot) int { return cmp.Compare(a.Due, b.Due) })
@@ -143,9 +145,9 @@ func (t *analysisPass) firstLinkOfWatermarkChain(s *plan.Stage, name string) (l 
 	return l, len(unboundedSources(inputs)) > 0
 }
 
-// traceHoldToCause returns the hold chain's links from stage s upstream to the root cause. If first is set, s starts the
-// chain, and the links explain the input watermark of s instead
-// of its output watermark.
+// traceHoldToCause follows the lowest watermark upstream from stage s to the root cause of the delay, and returns the
+// path as the links of a holdChain. The links explain the output watermark of s. If the argument named first is true, s
+// starts the chain, and they explain its input watermark instead.
 func (t *analysisPass) traceHoldToCause(s *plan.Stage, first, stalled bool) []runners.Link {
 	if l := t.hungTaskHoldLink(s.ID); l != nil && (!first || l.Kind == runners.TaskLink || len(s.Feeds) == 0) {
 		return []runners.Link{*l}
@@ -170,7 +172,8 @@ func (t *analysisPass) traceHoldToCause(s *plan.Stage, first, stalled bool) []ru
 	}
 	link := runners.Link{Kind: runners.TransformLink, Name: s.Head.Name, Stage: s.ID, Watermark: task.Out}
 	if s.Head.Traits.LooksUp {
-		// While elements are buffered, a side input is the cause. Otherwise only the main input matters.
+		// If elements are buffered waiting for a side input, follow the side inputs upstream. Otherwise follow only the
+		// main input.
 		waits := task.Held < model.MaxTimestamp && (first || task.Held < task.In)
 		feeds = slices.DeleteFunc(slices.Clone(feeds), func(f plan.StageInput) bool { return (f.Port > 0) != waits })
 		if waits {
@@ -219,7 +222,7 @@ func (t *analysisPass) describeInputWatermarks(feeds []plan.StageInput, lowest *
 	return fmt.Sprintf("%s has reached %s, but %s only %s.", displayName(ahead.Head), t.formatEventTime(t.outputWatermark(ahead.ID)), displayName(lowest.Head), t.formatEventTime(t.outputWatermark(lowest.ID)))
 }
 
-// taskHoldLink returns the hold chain link for a task whose first transform holds the watermark with a timer or pane.
+// taskHoldLink returns the holdChain link that describes the timer or pane responsible for a task's watermark hold.
 func (t *analysisPass) taskHoldLink(s *plan.Stage, task int) runners.Link {
 	at := [2]int{s.ID, task}
 	h, asked := t.holders[at]
@@ -250,7 +253,7 @@ func (t *analysisPass) taskHoldLink(s *plan.Stage, task int) runners.Link {
 	return l
 }
 
-// sourceHoldLinks returns the final links of a hold chain that ends at a source.
+// sourceHoldLinks explains why the watermark of source stage s does not advance, as the final links of a holdChain.
 func (t *analysisPass) sourceHoldLinks(s *plan.Stage, stalled bool) (links []runners.Link) {
 	src := t.Report.Sources[slices.IndexFunc(t.Report.Sources, func(x runners.SourceReport) bool { return x.Name == s.Head.Name })]
 	l := runners.Link{Kind: runners.SourceLink, Name: src.Name, Stage: s.ID, Watermark: t.outputWatermark(s.ID)}
@@ -310,7 +313,8 @@ func (t *analysisPass) splitHoldLink(s *plan.Stage, x runners.SplitReport) runne
 	return l
 }
 
-// hungTaskHoldLink returns the hold chain link for a stage's hung task or async call, or nil.
+// hungTaskHoldLink returns a holdChain link that describes a hung task or async call in the given stage, or nil if
+// there is none.
 func (t *analysisPass) hungTaskHoldLink(stage int) *runners.Link {
 	for i, task := range t.Tasks[stage] {
 		if task.InStep >= hangThreshold {
@@ -336,8 +340,8 @@ func (t *analysisPass) describeTask(i int) string {
 	return fmt.Sprint("task ", i)
 }
 
-// lastHungTaskHoldLink returns the hold chain link for the most downstream hung task or async call, or nil. Its
-// backpressure may be the cause of hangs upstream.
+// lastHungTaskHoldLink returns a holdChain link that describes the most downstream hung task or async call, or nil if
+// there is none. Upstream tasks may appear hung only because of the backpressure that it causes.
 func (t *analysisPass) lastHungTaskHoldLink() *runners.Link {
 	for stage := len(t.Tasks) - 1; stage >= 0; stage-- {
 		if l := t.hungTaskHoldLink(stage); l != nil {

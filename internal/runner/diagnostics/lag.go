@@ -9,13 +9,15 @@ import (
 	"github.com/millrace/millrace/runners"
 )
 
-// This file finds delays in a job that still makes progress. It never compares event time with the clock alone, because
-// historical data and a large out-of-orderness bound are behind the clock without any fault.
+// This file finds delays in a job that still makes progress. The gap between event time and the wall clock is never
+// enough to report a delay, because a healthy job also has such a gap if it reads historical data or has a large
+// out-of-orderness bound.
 
 const (
 	// minReportedLag is the smallest delay that is reported. Estimated delays must also persist for that long.
 	minReportedLag = 30 * time.Second
-	// maxLiveLag is how close to the clock a watermark must have been for its source to count as live.
+	// maxLiveLag distinguishes live data from historical data. A source counts as live if its watermark has at some point
+	// been within maxLiveLag of the wall clock.
 	maxLiveLag = time.Hour
 )
 
@@ -82,8 +84,8 @@ func (t *analysisPass) capacityAdvice() string {
 	return "Speed up the busiest stage or the service that it calls, or raise `-parallelism`."
 }
 
-// steadyBacklogDiagnostic reports a source backlog that does not shrink, unlike that of a backfill, but grows too slowly
-// for laggingSourceDiagnostics to report it.
+// steadyBacklogDiagnostic reports a source whose backlog does not shrink, but grows too slowly for
+// laggingSourceDiagnostics to report it. A backfill is not reported, because its backlog shrinks.
 func (t *analysisPass) steadyBacklogDiagnostic(stage int) *runners.Diagnostic {
 	name, was := t.plan.Stages[stage].Head.Name, t.sampleOlderThan(minReportedLag)
 	first, known := was.read[name]
@@ -100,8 +102,8 @@ func (t *analysisPass) steadyBacklogDiagnostic(stage int) *runners.Diagnostic {
 		fmt.Sprintf("New input waits about %s before it is read.", formatDuration(wait)), t.capacityAdvice())
 }
 
-// estimateQueueDelay returns the waiting time in a queue of the given length (Little's law). The observed throughput is
-// done elements in the duration in.
+// estimateQueueDelay returns the waiting time in a queue of the given length (Little's law). The last two arguments
+// give the observed throughput: a number of elements and the time it took to process them.
 func estimateQueueDelay(length, done int64, in time.Duration) time.Duration {
 	return time.Duration(float64(in) * min(float64(length)/float64(done), 1e6))
 }
@@ -124,8 +126,8 @@ func (t *analysisPass) slowWatermarkDiagnostic(stage int) *runners.Diagnostic {
 		t.lags.sources = map[int]sourceLag{}
 	}
 	t.lags.sources[stage] = w
-	// The time since the last watermark advance does not count: a stalled watermark has its own diagnostic, and a quiet source
-	// is not a fault.
+	// Exclude the time since the watermark last advanced from the lag. A stalled watermark has its own diagnostic, and a
+	// source without new elements is not a fault.
 	still := t.now.Sub(w.since)
 	if w.minLag > maxLiveLag || still >= stallThreshold || lag-still-w.minLag < minReportedLag {
 		return nil

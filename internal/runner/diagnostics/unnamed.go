@@ -11,8 +11,9 @@ import (
 	"github.com/millrace/millrace/model"
 )
 
-// WarnUnnamedTransforms logs each group of unnamed stateful transforms that the upgrade check cannot distinguish by their
-// upstream transforms. Runners that persist state call it at startup, while adding names is still harmless.
+// WarnUnnamedTransforms logs each group of unnamed stateful transforms whose state could be swapped undetected in an
+// upgrade, because their upstream transforms do not distinguish them. Runners that persist state call it at startup, so
+// that the user can add names before any state is saved under the default names.
 func WarnUnnamedTransforms(p *model.Pipeline, log *slog.Logger) {
 	steps, listed := lineage.TransformNodesOf(p, engine.Describe), map[*model.Node]bool{}
 	marks := func(n *model.Node) lineage.Signature {

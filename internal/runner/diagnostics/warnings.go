@@ -27,8 +27,8 @@ func NewWarningLogger(p *model.Pipeline, log *slog.Logger) *WarningLogger {
 	return &WarningLogger{log: log, p: p, dropped: map[string]int64{}, stalls: newStallDetectors(p)}
 }
 
-// Check logs the warnings for a report of an unbounded job. Call it every few seconds, so that a watermark has time
-// to follow the first elements.
+// Check logs the warnings for a report of an unbounded job. Calls should be a few seconds apart, so that a source's
+// watermark has time to advance after its first elements before it is reported as stalled.
 func (w *WarningLogger) Check(report runners.Report) {
 	w.CheckDroppedElements(report)
 	for _, s := range w.stalls {
@@ -63,8 +63,9 @@ func (w *WarningLogger) End(report runners.Report) {
 	}
 }
 
-// logDroppedElements logs how many elements each transform dropped. It logs a transform again only when the count has
-// grown by the given factor. It omits elements sent to a LateData, which the program receives.
+// logDroppedElements logs how many elements each transform dropped. It logs the same transform again only when the
+// count has grown by the given factor. It omits late elements that the program receives through a [model.LateData]
+// output.
 func (w *WarningLogger) logDroppedElements(report runners.Report, times int64) {
 	news := func(n *model.Node, what string, dropped int64) bool {
 		of := what + " " + n.Name
@@ -160,8 +161,8 @@ func unboundedSources(cs []*model.Collection) []*model.Node {
 	return slices.DeleteFunc(upstreamSources(cs), func(n *model.Node) bool { return !isUnbounded(n) })
 }
 
-// watermarkInputs returns the inputs of n whose watermark n waits for. Aggregations and side inputs wait for windows,
-// unless a trigger fires them earlier.
+// watermarkInputs returns the inputs whose watermarks must advance before transform n can produce results. The inputs
+// of an aggregation and side inputs are included, unless their trigger can fire before the end of the window.
 func watermarkInputs(n *model.Node) (inputs []*model.Collection) {
 	switch {
 	case n.Traits.AwaitsTime:

@@ -27,7 +27,7 @@ type Clock struct {
 // MinLoggedAdjustment is the smallest clock adjustment that is logged. Smaller ones are routine.
 const MinLoggedAdjustment = 100 * time.Millisecond
 
-// NewClock returns a clock that reads h's time, or calls read if that is not nil.
+// NewClock returns a clock that gets the time from the given function or, if the function is nil, from h.
 func NewClock(h Host, read func() (time.Time, time.Duration), log *slog.Logger) *Clock {
 	if read == nil {
 		start := h.Now()

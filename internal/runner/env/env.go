@@ -20,10 +20,11 @@ type Driver interface {
 	FS() vfs.FS
 	// Now is the time of the wall clock.
 	Now() time.Time
-	// AfterFunc makes Next call f once d has passed. Stopping the returned Timer cancels the call.
+	// AfterFunc schedules f to run once d has passed. The driver runs f during a call to Next. Stopping the returned
+	// Timer cancels the call to f.
 	AfterFunc(d time.Duration, f func()) Timer
 	Limits() Limits
-	// Next chooses one of the actions that m allows. An error fails the job, which may then restart.
+	// Next chooses the job's next action from the given choices. An error fails the job, which may then restart.
 	Next(m SchedulingChoices) (Action, error)
 	// Dead reports whether the simulated process has crashed. The job then skips its cleanup.
 	Dead() bool
@@ -66,8 +67,8 @@ const (
 	BarrierInFlight
 	// BarrierComplete means that all tasks have finished the checkpoint, so it can be committed.
 	BarrierComplete
-	// Committing means that the checkpoint's commit is paused between two of its external effects. The Wait action
-	// resumes the commit.
+	// Committing means that the checkpoint is partly committed: the commit has performed some of its external operations,
+	// and is paused before the next one. The Wait action resumes the commit.
 	Committing
 	// Failed means that the job is waiting to restart. The driver can only advance time.
 	Failed

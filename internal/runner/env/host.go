@@ -31,8 +31,8 @@ func (h Host) Now() time.Time {
 	return time.Now()
 }
 
-// PollInterval returns the maximum interval between clock reads while a processing-time timer is pending. A driver
-// needs no polling, because its timers follow its own clock.
+// PollInterval returns the maximum interval between clock reads while a processing-time timer is pending. A simulation
+// needs no polling, because the driver's timers and its wall clock always agree.
 func (h Host) PollInterval() time.Duration {
 	if h.Driver != nil {
 		return math.MaxInt64

@@ -114,8 +114,8 @@ func (b *Bundle) Descriptor() *Descriptor { return b.desc }
 // bundles.
 func (b *Bundle) CacheToken() (token []byte, ok bool) { return b.token, len(b.token) > 0 }
 
-// Next waits for the next element or timer, and returns it. It is valid until the next
-// call. The error is io.EOF after the last one.
+// Next waits for the next element or timer, and returns it. The result is valid until the next call. At the end of the
+// bundle's input, Next returns io.EOF.
 func (b *Bundle) Next() (*Input, error) {
 	b.readPos.finishElement()
 	for {
@@ -155,8 +155,8 @@ func (b *Bundle) nextBlock() error {
 	return nil
 }
 
-// readInput decodes the next element or timer of the current block. It returns false for an element that was split off, or
-// a cleared timer.
+// readInput decodes the next element or timer from the current dataBlock. It returns false if the input must be
+// skipped: a cleared timer, or an element that a split has moved out of the bundle.
 func (b *Bundle) readInput() (bool, error) {
 	if b.family != nil {
 		b.input = Input{Transform: b.family.Transform, Family: b.family.Family}

@@ -7,8 +7,8 @@ import (
 	"google.golang.org/grpc/peer"
 )
 
-// Flink's TaskManagers advertise localhost even to workers on other machines, although they listen on all
-// interfaces. The worker therefore replaces localhost with the caller's address.
+// Flink's TaskManagers listen on all interfaces, but advertise their endpoints as localhost, even to workers on other
+// machines. A worker therefore replaces localhost with the address of the gRPC caller that started it.
 
 // callerHost returns the host of the gRPC caller, or "" if it is on this machine.
 func callerHost(ctx context.Context) string {

@@ -6,8 +6,8 @@ import (
 	pipepb "github.com/apache/beam/sdks/v2/go/pkg/beam/model/pipeline_v1"
 )
 
-// An encodedLenFunc returns the length of the encoded value at the beginning of b. It is compiled
-// from a coder of a descriptor.
+// An encodedLenFunc returns the length of the encoded value at the beginning of b. It is built from the definition of a
+// coder in a ProcessBundleDescriptor.
 type encodedLenFunc func(b []byte) (int, error)
 
 // leafCoderLenFuncs holds the length functions of the leaf coders, for their nested encoding.

@@ -107,8 +107,8 @@ func (w *worker) withBundle(id string, f func(*Bundle)) error {
 	return callWithRecover(func() error { f(b); return nil })
 }
 
-// stageFor returns the stage with this ID, creating it if necessary. The sent argument is the descriptor that the
-// runner registered, or nil.
+// stageFor returns the stage with this ID, creating it if necessary. The last argument is the stage's descriptor if the
+// runner has registered one, and otherwise nil.
 func (w *worker) stageFor(id string, sent *fnpb.ProcessBundleDescriptor) *stage {
 	w.mu.Lock()
 	defer w.mu.Unlock()

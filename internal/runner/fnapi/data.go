@@ -34,8 +34,8 @@ func (w *worker) dataStreamFor(url string) (*dataStream, error) {
 	return s, nil
 }
 
-// receiveData puts the received blocks into the inboxes until the channel ends. The next
-// bundle opens a new channel.
+// receiveData passes the data received on s to the inboxes of the bundles, until the stream ends. It then removes s
+// from the worker, so that the next bundle opens a new stream.
 func (w *worker) receiveData(s *dataStream) {
 	for {
 		m, err := s.stream.Recv()

@@ -33,9 +33,9 @@ type TimerFamily struct {
 
 // A Descriptor is a parsed ProcessBundleDescriptor: one fused stage for a worker to execute. It is immutable.
 type Descriptor struct {
-	// Proto has the transforms, collections and coders.
+	// Proto is the original descriptor, with the definitions of the transforms, collections and coders.
 	Proto *fnpb.ProcessBundleDescriptor
-	// In and Out are the ports of the stage, by transform.
+	// In and Out are the input and output ports of the stage, keyed by transform ID.
 	In, Out map[string]*Port
 	// Timers are the families that the stage's transforms declare.
 	Timers []*TimerFamily

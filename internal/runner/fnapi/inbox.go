@@ -22,8 +22,9 @@ func (b *dataBlock) memorySize() int { return len(b.data) + blockOverhead }
 // An inputBuffer buffers the blocks from a worker's data channels until their bundles read them. Data and instructions
 // use different streams, so either may arrive first. The mutex mu guards the inputBuffer and its inboxes.
 //
-// Above limit bytes, it stops reading the streams, which applies backpressure to the runner. While a bundle is
-// waiting for input, the limit is ignored, because that input may be queued after blocks for other bundles.
+// When the buffered bytes exceed the limit, the inputBuffer stops reading the streams, which applies backpressure to
+// the runner. While any bundle is waiting for input, the limit is ignored, because that input may be queued behind data
+// for other bundles.
 type inputBuffer struct {
 	mu            sync.Mutex
 	limit         int
@@ -173,7 +174,7 @@ func (in *inputBuffer) removeInbox(box *bundleInbox) {
 	in.drained.Broadcast()
 }
 
-// streamEnded fails the inboxes that depend on the stream from url.
+// streamEnded reports err to every bundle inbox that expects input from the data endpoint url.
 func (in *inputBuffer) streamEnded(url string, err error) {
 	in.mu.Lock()
 	defer in.mu.Unlock()

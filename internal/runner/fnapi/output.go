@@ -10,8 +10,9 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 )
 
-// A bundle sends its output in messages of about minMessageBytes bytes. Flink accepts at most a hundred messages during
-// a bundle and then blocks it forever, so after messagesBeforeGrowth messages the size grows, up to maxMessageBytes bytes.
+// A bundle sends its output in messages of about minMessageBytes bytes. Flink accepts at most a hundred messages per
+// bundle, and a bundle that sends more blocks forever. After messagesBeforeGrowth messages, the message size therefore
+// grows, up to maxMessageBytes bytes.
 const (
 	minMessageBytes      = 512 << 10
 	maxMessageBytes      = 64 << 20

@@ -80,9 +80,9 @@ func (p *Pool) StartWorker(ctx context.Context, r *fnpb.StartWorkerRequest) (*fn
 	return &fnpb.StartWorkerResponse{}, nil
 }
 
-// StopWorker stops a worker on a runner's request, and waits for it to exit. The request carries only an ID, so if
-// several runner processes have used that ID, StopWorker does nothing: the worker exits when its control stream
-// closes.
+// StopWorker stops a worker on a runner's request, and waits for it to exit. The request carries only a worker ID,
+// which is ambiguous if several runner processes have used that ID. In that case StopWorker does nothing, and the
+// worker exits when its control stream closes.
 func (p *Pool) StopWorker(ctx context.Context, r *fnpb.StopWorkerRequest) (*fnpb.StopWorkerResponse, error) {
 	p.mu.Lock()
 	w := p.workers[workerKey{r.GetWorkerId(), p.control[r.GetWorkerId()]}]

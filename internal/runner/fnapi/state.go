@@ -12,8 +12,7 @@ import (
 // A Bag identifies a bag of user state.
 type Bag struct {
 	Transform, Cell string
-	// Key is the encoded key, as it is in an element. If its coder is "bytes", it begins
-	// with its length.
+	// Key is the key, encoded as in an element. With Beam's bytes coder, the encoding includes a length prefix.
 	Key []byte
 }
 
@@ -76,13 +75,13 @@ func (r *BagRead) Bytes() ([]byte, error) {
 	}
 }
 
-// AppendToBag adds encoded values to a bag. It does not wait. If it fails, the bundle fails.
-// The caller must not change data afterwards.
+// AppendToBag adds encoded values to a bag, without waiting for the runner's response. If the write fails, the bundle
+// fails. The caller must not modify the data slice afterwards.
 func (b *Bundle) AppendToBag(bag Bag, data []byte) {
 	b.writeState("appending to", bag, &fnpb.StateRequest{Request: &fnpb.StateRequest_Append{Append: &fnpb.StateAppendRequest{Data: data}}})
 }
 
-// Clear empties a bag. It does not wait. If it fails, the bundle fails.
+// Clear empties a bag, without waiting for the runner's response. If the write fails, the bundle fails.
 func (b *Bundle) Clear(bag Bag) {
 	b.writeState("clearing", bag, &fnpb.StateRequest{Request: &fnpb.StateRequest_Clear{Clear: &fnpb.StateClearRequest{}}})
 }

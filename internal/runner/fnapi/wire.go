@@ -61,7 +61,7 @@ func AppendElementHeader(b []byte, ms int64) []byte {
 
 // A Timer is a timer that a bundle sets, or one that has fired.
 type Timer struct {
-	// Key is the encoded key. If its coder is "bytes", it begins with its length.
+	// Key is the encoded key. With Beam's bytes coder, the encoding includes a length prefix.
 	Key []byte
 	// Tag distinguishes timers of the same key and family.
 	Tag []byte
@@ -135,7 +135,8 @@ func readElementHeader(b []byte) (ms int64, n int, err error) {
 	return ms, n, nil
 }
 
-// readTimer decodes a timer, using key to find the length of its key. The timer's slices alias b.
+// readTimer decodes a timer from b into t. The function argument returns the length of the timer's encoded key. The
+// slices in t alias b.
 func readTimer(b []byte, key encodedLenFunc, t *Timer) (n int, err error) {
 	*t = Timer{}
 	if n, err = key(b); err != nil {

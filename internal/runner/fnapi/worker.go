@@ -49,7 +49,8 @@ type Options struct {
 	InputLimit int
 	// Now returns the time; nil uses the machine's clock.
 	Now func() time.Time
-	// caller, if not "", replaces localhost in the runner's endpoints.
+	// caller is the host of the runner process that requested this worker. If it is not "", it replaces localhost in the
+	// runner's endpoints.
 	caller string
 }
 

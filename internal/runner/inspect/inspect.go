@@ -45,8 +45,8 @@ func New(p *model.Pipeline, sampling, tracing bool, key string) (*Recorder, erro
 	return r, r.selectTraceKey(key, false)
 }
 
-// BeginAttempt resets the trace, because a restarted job repeats its input since the last checkpoint. It returns
-// the Inspector for the attempt's tasks, which is nil if r is.
+// BeginAttempt resets the trace, because a restarted job replays its input from the last checkpoint. It returns the
+// Inspector for the tasks of the new attempt, or nil if r is nil.
 func (r *Recorder) BeginAttempt() engine.Inspector {
 	if r == nil {
 		return nil

@@ -14,8 +14,8 @@ import (
 	"github.com/millrace/millrace/model"
 )
 
-// maxSamples is the number of samples that are kept per transform. The same number is kept for the
-// transform's selected key.
+// maxSamples is the number of samples that are kept per transform. If the user has selected a key, the transform keeps
+// another maxSamples samples of that key.
 const maxSamples = 100
 
 // A sampler keeps the latest samples of a transform's inputs.
@@ -61,7 +61,8 @@ func (in *inputSampler) Sample(key *engine.SelectedKey, m *model.Meta, v reflect
 	}
 }
 
-// windowsOf describes the windows of an element, which are often assigned only by a later transform.
+// windowsOf describes the windows of an element. Window assignment is often deferred to a later transform, in which
+// case windowsOf computes the windows itself.
 func windowsOf(w *model.Windowing, m *model.Meta) string {
 	windows := []model.Window{m.Window}
 	switch {
@@ -82,7 +83,8 @@ func windowsOf(w *model.Windowing, m *model.Meta) string {
 	return cmp.Or(strings.Join(names, " "), "no window")
 }
 
-// read returns the samples of a key, or of all keys if it is "". If selects is set, it first starts sampling that key.
+// read returns the samples of the given key, or of all keys if the key is "". If the boolean argument is true, read
+// first makes that key the one being sampled.
 func (s *sampler) read(key string, selects bool) (*trace.Samples, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -11,7 +11,8 @@ import (
 	"github.com/millrace/millrace/model"
 )
 
-// A transform's trace ends at the first of these limits. The earliest events are kept, because a replay needs them.
+// Recording of a transform's trace stops when either of these limits is reached. The earliest events are kept, because
+// a replay must start from the beginning.
 const (
 	maxEvents     = 10_000
 	maxValueBytes = 8 << 20
@@ -29,8 +30,8 @@ type tracer struct {
 	partial, truncated bool
 	events             []trace.Event
 	bytes              int
-	// advances holds the watermark and processing-time advances since the last event. Most have no effect on the key,
-	// and only the latest of each kind is kept, so that a quiet key can be traced indefinitely.
+	// advances holds the watermark and processing-time advances since the last recorded event. Most advances have no
+	// effect on the key, so only the latest of each kind is kept. An inactive key can therefore be traced indefinitely.
 	advances []trace.Event
 }
 
@@ -90,8 +91,8 @@ func dropSupersededAdvance(advances []trace.Event) []trace.Event {
 	return advances
 }
 
-// truncate ends the trace before its last cause (an element or a time advance), whose recorded effects may be
-// incomplete.
+// truncate stops the trace. It removes the last input element or time advance and the events that it caused, because
+// some of those events may not have been recorded.
 func (t *tracer) truncate() {
 	n := len(t.events) - 1
 	for n > 0 && !t.events[n].IsCause() {

@@ -16,13 +16,14 @@ import (
 	"github.com/millrace/millrace/model/coder"
 )
 
-// This file converts values to text and to literals. A literal is JSON if that decodes to the same value, so that it
-// can be read and edited. Otherwise, as for unexported fields and NaN, it is the value's encoding by package coder.
+// This file converts values to display text and to literals, which are exact encodings. A literal is JSON, which users
+// can read and edit, provided that the JSON decodes to the same value. Otherwise, as for unexported fields and NaN, the
+// literal is the value's binary encoding by package coder.
 
 const binaryPrefix = "base64:"
 
-// Values converts the elements of one keyed transform to and from trace text. Keys are omitted, because a trace covers
-// only one key.
+// Values converts the elements of one keyed transform to and from the text that is stored in a trace. Keys are omitted,
+// because a trace covers only one key.
 type Values struct {
 	node   *model.Node
 	groups bool
@@ -159,7 +160,8 @@ func displayText(v reflect.Value) string {
 	return s
 }
 
-// keyText returns the text with which a user can select the key for sampling or tracing, or else its display text.
+// keyText returns the text that a user can enter to select the key for sampling or tracing. If the key has no such
+// text, keyText returns its display text.
 func keyText(key reflect.Value) string {
 	text := displayText(key)
 	if key.Kind() == reflect.String {

@@ -17,7 +17,8 @@ import (
 // This file formats a value as canonical text. The text covers the whole value and contains no addresses, so it is
 // the same in every attempt.
 
-// Limits on text size and recursion depth, because pointers may reach all of a program's memory.
+// The size of the text and the recursion depth are limited, because following a value's pointers could visit all of the
+// program's memory.
 const (
 	maxTextBytes = 64 << 20
 	maxDepth     = 10_000

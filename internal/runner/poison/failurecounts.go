@@ -15,8 +15,8 @@ import (
 // use.
 type FailureCounts struct {
 	byElement map[Identity]*FailureHistory
-	// unmatched counts the quarantine rules armed since a rule last matched an element. matches is the last seen value of
-	// Rules.MatchCount.
+	// unmatched counts the quarantine rules that were activated since any rule last matched an element. matches is the
+	// last seen value of Rules.MatchCount.
 	unmatched int
 	matches   int64
 }
@@ -39,8 +39,8 @@ type FailureHistory struct {
 	checkpoints   int             // the job's checkpoint count at the last failure
 }
 
-// FailedElementOf returns the element that caused err, or nil. If it cannot be quarantined, exempt is the reason.
-// The find function looks up the element in the tasks.
+// FailedElementOf returns the element that caused err, or nil. If the failure cannot be handled by quarantining an
+// element, the string result gives the reason. The find function looks up the element in the job's tasks.
 func FailedElementOf(err error, find func(*model.UserError) *engine.FailedElement) (c *engine.FailedElement, exempt string) {
 	var user *model.UserError
 	if errors.As(err, &user) {
@@ -66,9 +66,8 @@ func isPermanentError(err error) bool {
 	return errors.As(err, &p) && p.Permanent()
 }
 
-// RecordFailure counts a failure of c, and arms a quarantine rule once element c has failed the given number
-// of times. If c cannot be quarantined,
-// exempt is the reason. The tasks argument is the parallelism.
+// RecordFailure counts a failure of element c, and activates a quarantine rule once c has failed the given number of
+// times. If c cannot be quarantined, the string result gives the reason. The tasks argument is the job's parallelism.
 func (p *FailureCounts) RecordFailure(c *engine.FailedElement, rules *Rules, times, tasks int) (s *FailureHistory, armed bool, exempt string) {
 	s = p.countFailure(c, rules.CheckpointCount())
 	for _, r := range rules.RulesFor(c.Node) {
@@ -89,18 +88,21 @@ func (p *FailureCounts) RecordFailure(c *engine.FailedElement, rules *Rules, tim
 	if matches := rules.MatchCount(); matches != p.matches {
 		p.matches, p.unmatched = matches, 0
 	}
-	// Another task may fail before a rule matches its element, but without a limit the job could restart forever.
+	// A rule may go unmatched because another task fails before the rule's element is replayed. Allow a limited number of
+	// unmatched rules, because without a limit the job could restart forever.
 	if p.unmatched++; p.unmatched > 16+4*tasks {
 		return nil, false, "the elements that fail are different in each attempt; maybe they contain the time or a random number; add those downstream of the code that fails"
 	}
 	return s, true, ""
 }
 
-// countFailure counts a failure of c. Checkpoints is the job's checkpoint count.
+// countFailure counts a failure of element c. The checkpoints argument is the number of checkpoints that the job has
+// completed.
 func (p *FailureCounts) countFailure(c *engine.FailedElement, checkpoints int) *FailureHistory {
 	id := Identity{c.Node, c.Digest}
-	// After a checkpoint, a failed element may have succeeded, and an equal value may be a different element. Only the
-	// timestamp distinguishes them.
+	// Forget failures that may be outdated. If a checkpoint has completed since an element failed, the element may have
+	// succeeded on a retry. A new failure with an equal value then counts as the same element only if the timestamp is
+	// also equal.
 	maps.DeleteFunc(p.byElement, func(other Identity, s *FailureHistory) bool {
 		since := checkpoints - s.checkpoints
 		if other == id {
@@ -120,9 +122,9 @@ func (p *FailureCounts) countFailure(c *engine.FailedElement, checkpoints int) *
 	return s
 }
 
-// HasOtherElementFailedAsOften reports whether another element has failed as often as s since the same checkpoint. Each
-// task may have a poison element, and any may fail first. Together they must not use up more restarts than a single
-// poison element.
+// HasOtherElementFailedAsOften reports whether, since the same checkpoint, another element has failed at least as often
+// as the element that s tracks. Several tasks may each have a poison element, and any of them may cause a given
+// restart. Such elements together must not count as more restarts than a single poison element would.
 func (p *FailureCounts) HasOtherElementFailedAsOften(s *FailureHistory, tasks int) bool {
 	others, asOften := 0, false
 	for _, other := range p.byElement {

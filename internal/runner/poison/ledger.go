@@ -12,8 +12,9 @@ import (
 	"github.com/millrace/millrace/model"
 )
 
-// A Ledger records quarantined elements, so that their retractions can be withheld too. It implements [engine.QuarantineLedger]
-// for all tasks that are restored from the same saved counters (package totals), and is safe for concurrent use.
+// A Ledger records quarantined elements, so that their retractions can be dropped too. It implements
+// [engine.QuarantineLedger], and is safe for concurrent use. All tasks that are restored from the same saved counters
+// (package totals) share one Ledger.
 //
 // Invariant: a retraction is withheld only if an equal element, with the same timestamp and window, was quarantined and
 // has not been retracted since.

@@ -73,8 +73,8 @@ func (t *QuarantineCounter) Read() (count int64, transform string, at time.Time)
 	return t.count, t.transform, t.lastAt
 }
 
-// Record counts and logs an element whose record is committed, and disarms its rule. The where attribute is added to the log
-// message.
+// Record counts and logs a quarantined element, and deactivates the rule that matched it. Call it once the element's
+// quarantine record is committed. The given slog.Attr is added to the log message.
 func (t *QuarantineCounter) Record(a engine.QuarantinedElement, rules *Rules, now time.Time, log *slog.Logger, where slog.Attr) {
 	rule := a.Note.(ElementDescription).Rule
 	rules.Disarm(rule)

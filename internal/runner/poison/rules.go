@@ -22,7 +22,7 @@ import (
 // A Rule selects the elements to quarantine. Its exported fields are immutable once it is armed (activated by [Rules.Arm]).
 type Rule struct {
 	engine.FailedElement
-	// AnyTime makes the rule match any timestamp, because the failures had different ones.
+	// AnyTime makes the rule match any timestamp. It is set if the element's timestamp differed between failures.
 	AnyTime  bool
 	Failures int
 
@@ -36,12 +36,12 @@ func (r *Rule) Matched() bool { return r.matched.Load() }
 // CoversTimestamp reports whether the rule applies to timestamp t.
 func (r *Rule) CoversTimestamp(t model.Timestamp) bool { return r.AnyTime || r.Timestamp == t }
 
-// RuleLifetime is the number of checkpoints for which a rule stays armed. An element that has not recurred by then is
-// unlikely to, and matching is slow.
+// RuleLifetime is the number of checkpoints for which a quarantine rule stays active. Rules expire because checking
+// elements against them is slow, and an element that has not been replayed by then is unlikely to appear again.
 const RuleLifetime = 10
 
-// Rules holds the armed rules of a job. It is safe for concurrent use. An attempt has filters only for the
-// transforms that had a rule when its tasks were built.
+// Rules holds the active quarantine rules of a job. It is safe for concurrent use. In each job attempt, a transform's
+// input is filtered only if the transform already had a rule when the attempt's tasks were built.
 type Rules struct {
 	mu           sync.Mutex
 	lists        map[*model.Node]*ruleList
@@ -55,9 +55,9 @@ func NewRules() *Rules {
 	return &Rules{lists: map[*model.Node]*ruleList{}, firstMatchCh: make(chan struct{}, 1)}
 }
 
-// FirstMatch returns a channel that receives a value when a rule first matches an element. A checkpoint is then due;
-// otherwise a job that fails more often than it checkpoints would never commit, and would replay ever more input. The
-// receiver may be nil.
+// FirstMatch returns a channel that receives a value when a rule first matches an element. The runner should then take
+// a checkpoint. Otherwise a job that fails more often than it checkpoints would never commit, and would replay more
+// input after each restart. FirstMatch returns nil if rs is nil.
 func (rs *Rules) FirstMatch() <-chan struct{} {
 	if rs == nil {
 		return nil
@@ -175,9 +175,9 @@ func (s *taskFilter) Filter(op *engine.Op, emit any) any {
 	return emit
 }
 
-// filterEmit wraps an Emit[T], without knowing T, to drop the elements for which rejects returns true. All pointers
-// share a calling convention, so a function that takes an unsafe.Pointer can stand in for it. A reflect.MakeFunc
-// wrapper would allocate for each element, even after the rule is disarmed.
+// filterEmit wraps an Emit[T], without knowing T, so that it drops the elements for which the predicate returns true.
+// All pointer types share a calling convention, so a function that takes an unsafe.Pointer can stand in for one that
+// takes a *T. A reflect.MakeFunc wrapper would allocate for each element, even after the quarantine rule is removed.
 func filterEmit(emit any, rejects func(*model.Meta, reflect.Value) bool) any {
 	typed := reflect.New(reflect.TypeOf(emit))
 	typed.Elem().Set(reflect.ValueOf(emit))

@@ -9,8 +9,8 @@ import (
 	"github.com/millrace/millrace/runners"
 )
 
-// A cursor represents a key whose text would not survive JSON, such as invalid UTF-8. It is cursorPrefix followed by
-// the key's encoding in base64.
+// A cursor is a textual form for a key that JSON cannot represent exactly, such as a string with invalid UTF-8. It
+// consists of cursorPrefix followed by the key's encoding in base64.
 const cursorPrefix = "key64:"
 
 // formatRangeBound returns a valid UTF-8 text that resolveRangeBound resolves to the same key.

@@ -29,7 +29,7 @@ var scalarCompareFuncs = map[reflect.Kind]compareFunc{
 	reflect.Uint: compareOrdered[uint], reflect.Uint8: compareOrdered[uint8], reflect.Uint16: compareOrdered[uint16], reflect.Uint32: compareOrdered[uint32], reflect.Uint64: compareOrdered[uint64],
 }
 
-// compareFuncFor returns nil if t is not a valid key type.
+// compareFuncFor returns the comparison function for keys of type t, or nil if t is not a valid key type.
 func compareFuncFor(t reflect.Type) compareFunc {
 	if o, ok := scalarCompareFuncs[t.Kind()]; ok {
 		return o

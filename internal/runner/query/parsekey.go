@@ -2,7 +2,7 @@ package query
 
 import "reflect"
 
-// ParseKey returns a pointer to the key of type t that text denotes, as a runners.KeyText would.
+// ParseKey parses text as a key of type t, in the format of a runners.KeyText, and returns a pointer to the key.
 func ParseKey(text string, t reflect.Type) (reflect.Value, error) {
 	p := reflect.New(t)
 	return p, parseKeyText(text, p)

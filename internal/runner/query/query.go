@@ -78,7 +78,7 @@ func (l *Lookup) parseQuery(q runners.Query) (err error) {
 	})
 }
 
-// A TaskVisitor calls f with the rows of one task, while that task is paused.
+// A TaskVisitor pauses the task with the given index, and calls f with that task's queryable table.
 type TaskVisitor func(task int, f func(*engine.QueryableTable)) error
 
 // Answer reads the rows from the tasks of the stage, one after another.
@@ -127,7 +127,7 @@ func (l *Lookup) Read(s *engine.QueryableTable) (PartialResult, error) {
 	return found, nil
 }
 
-// Merge adds another partial result to into.
+// Merge merges the second partial result into the first.
 func (l *Lookup) Merge(into *PartialResult, more PartialResult) {
 	into.watermark, into.rows = min(into.watermark, more.watermark), append(into.rows, more.rows...)
 	slices.SortFunc(into.rows, func(x, y engine.Row) int { return l.table.Compare(x.Key, y.Key) })
@@ -173,8 +173,8 @@ func (l *Lookup) isWithinRange(key any) bool {
 	return (l.to == nil || l.table.Compare(key, l.to) < 0) && (l.prefix == "" || strings.HasPrefix(l.leadingString(key), l.prefix))
 }
 
-// fillAnswer puts deep copies of the rows into a. The tasks need not be paused, because values are immutable after
-// an exchange.
+// fillAnswer stores deep copies of the rows in the answer. The tasks need not be paused during the copy, because values
+// are never modified after they have been shuffled.
 func (l *Lookup) fillAnswer(a *runners.Answer, rows []engine.Row) error {
 	if len(rows) > l.limit {
 		next, err := l.formatRangeBound(rows[l.limit].Key)

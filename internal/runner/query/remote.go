@@ -17,7 +17,8 @@ type wireLookup struct {
 	Table  string
 	Prefix []byte // may be invalid UTF-8
 	Limit  int
-	// Keys holds key, from and to. Each has a leading marker byte, because an encoded key may be empty.
+	// Keys holds the query's encoded Key, From and To, in that order. Each one that is set starts with a marker byte,
+	// because an encoded key may be empty.
 	Keys [3][]byte
 }
 
@@ -99,7 +100,8 @@ func (l *Lookup) DecodePartialResult(b []byte) (f PartialResult, err error) {
 	return f, err
 }
 
-// encode calls fill, which may run user coders, and then encodes v.
+// encode calls the given function to populate v, and returns v as JSON. The function may run user coders, so a panic in
+// it is returned as an error.
 func encode(v any, fill func() error) ([]byte, error) {
 	if err := engine.CallWithRecover(fill); err != nil {
 		return nil, err

@@ -44,7 +44,7 @@ func (all ByTransform) Add(name string, t Total) {
 	}
 }
 
-// AddAll adds each total in more to the total of the same transform.
+// AddAll adds each of the given totals to the existing total of the same transform.
 func (all ByTransform) AddAll(more ByTransform) {
 	for name, t := range more {
 		all.Add(name, t)

@@ -15,7 +15,7 @@ import (
 // A TestFile describes the Go file to which a trace is exported.
 type TestFile struct {
 	Package string
-	// Build is an expression of type func(*model.Pipeline) error in that package.
+	// Build is a Go expression of type func(*model.Pipeline) error that builds the pipeline. It must be valid in Package.
 	Build string
 }
 

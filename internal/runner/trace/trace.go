@@ -26,7 +26,8 @@ type Request struct {
 	// Samples names the transform whose input is requested.
 	Samples string
 	Trace   bool
-	// Key restricts samples to one key. With Select, the job starts to sample or trace Key instead of the previous key.
+	// Key restricts the returned samples to one key. If Select is set, the job starts to sample or trace Key instead of
+	// the previously selected key.
 	Key    string
 	Select bool
 }
@@ -85,7 +86,8 @@ type TransformTrace struct {
 // A Kind is the kind of an Event.
 type Kind string
 
-// Elements and advances of the watermark or the clock are causes. The other events are effects of the preceding cause.
+// The kinds of events. Element, Watermark and Clock events are inputs of the transform, called causes. Every other
+// event is an effect of the most recent cause.
 const (
 	Element   Kind = "element"
 	Watermark Kind = "watermark"
@@ -116,7 +118,8 @@ type Event struct {
 	UpdateAt model.Timestamp `json:"updateAt,omitempty"`
 }
 
-// IsCause reports whether e starts a step: it is a time advance, or an element that does not continue an update.
+// IsCause reports whether e is an input whose effects follow it in the trace: a time advance or an element. In an
+// atomic update, only the first element counts.
 func (e *Event) IsCause() bool {
 	return e.Kind == Watermark || e.Kind == Clock || e.Kind == Element && e.Update <= 1
 }

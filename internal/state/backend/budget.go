@@ -10,10 +10,11 @@ type memoryBudget struct {
 	all []*spillableWindows
 	sharedPages
 	filters int64 // total size of all tables' Bloom filters
-	// survivingCacheBytes is the size of the cached value chunks of lists that the current eviction kept in memory.
+	// survivingCacheBytes is the total size of the cached list chunks (see valueChunkCache) that remain in memory after
+	// the current eviction.
 	survivingCacheBytes int64
-	// pagesBudget is the memory limit of the compressed pages. The limit is not raised until the number of
-	// compressed and evicted entries reaches noRaiseUntil.
+	// pagesBudget is the memory limit for the pages that hold compressed entries. The limit is not raised until the total
+	// number of entries compressed or evicted so far reaches noRaiseUntil.
 	pagesBudget, noRaiseUntil int64
 	mergeInProgress           bool
 	hasEvicted                bool // an eviction has occurred
@@ -24,9 +25,9 @@ type memoryBudget struct {
 	elementsSinceEviction, fetchedBytes int64
 }
 
-// thrashBytes is the average read size per element above which the budget is raised. Large values that are read
-// whole would otherwise be spilled and reloaded for every element, which is a thousand times slower than keeping
-// them.
+// thrashBytes is the threshold for detecting thrashing. If more bytes than this are read from the spill store per
+// element on average, the memory budget is raised. Otherwise a large value that is read in full would be spilled and
+// reloaded for every element, which is a thousand times slower than keeping it in memory.
 const thrashBytes = 32 << 10
 
 func (r *memoryBudget) bytes() (n int64) {
@@ -36,7 +37,8 @@ func (r *memoryBudget) bytes() (n int64) {
 	return n + r.pages.bytes + r.filters
 }
 
-// shrinkBloomFilters drops Bloom filters if the task's budget has fallen far below its value when they were created.
+// shrinkBloomFilters drops Bloom filters until they use at most a third of the task's memory budget. They can exceed
+// that share if the budget has been reduced since they were created.
 func (d *Store) shrinkBloomFilters() {
 	r := &d.budget
 	for _, p := range r.all {
@@ -47,9 +49,9 @@ func (d *Store) shrinkBloomFilters() {
 	}
 }
 
-// shrinkCompressedPages limits the compressed pages to the memory left by Bloom filters and cached value chunks. The
-// chunks are much more expensive to reload than small entries. Resizing rehashes all records, so the limit is raised
-// only occasionally.
+// shrinkCompressedPages limits the pages of compressed entries to the memory not used by Bloom filters and cached list
+// chunks. The chunks take priority, because they are much more expensive to reload than small entries. The limit is
+// raised only occasionally, because resizing the pages rehashes all compressed entries.
 func (d *Store) shrinkCompressedPages() {
 	r, paging := &d.budget, d.spillConfig
 	most := compressedBudget(max(0, paging.Bytes-r.filters))
@@ -66,8 +68,9 @@ func (r *memoryBudget) hasSpilledEntries() bool {
 	return slices.ContainsFunc(r.all, func(p *spillableWindows) bool { return p.spilledTables > 0 })
 }
 
-// HasOversizedValue reports whether a value must be saved in value chunks before it grows further.
-// [Store.EvictExcessWindows] converts the value once the checkpoint in progress has been committed.
+// HasOversizedValue reports whether a value has become so large that it must be split into separately stored chunks
+// before it grows further. [Store.EvictExcessWindows] splits the value once the checkpoint in progress has been
+// committed.
 func (d *Store) HasOversizedValue() bool {
 	return slices.ContainsFunc(d.budget.all, func(p *spillableWindows) bool { return p.hasOversizedEntry })
 }
@@ -121,8 +124,9 @@ func (d *Store) EvictExcessWindows() (lost bool) {
 	return lost
 }
 
-// evictWindows evicts down to maxBytes, starting with tables that gained no entries since the last eviction. The
-// others shrink proportionally.
+// evictWindows evicts entries until memory use is at most the given number of bytes. It starts with the tables that
+// gained no entries since the last eviction. If that is not enough, the remaining tables shrink in proportion to their
+// size.
 func (d *Store) evictWindows(most int64) {
 	r := &d.budget
 	d.shrinkBloomFilters()

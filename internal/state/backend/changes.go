@@ -24,7 +24,8 @@ func (c *Changes) Format() int { return c.format }
 
 func (c *Changes) requireFormat(format int) { c.format = max(c.format, format) }
 
-// A changeBatch is a set of changes whose spans refer to its own byte buffer.
+// A changeBatch is a set of puts and deletions. Their keys and values are stored as offsets into the batch's bytes
+// field.
 type changeBatch struct {
 	rangeDeletes []keyRange
 	deletes      []byteSpan
@@ -108,8 +109,8 @@ func (c *Changes) Puts() iter.Seq2[[]byte, []byte] {
 
 func (b *changeBatch) at(s byteSpan) []byte { return b.bytes[s.start:s.end:s.end] }
 
-// beginKey starts a key and returns its offset in c.bytes. The caller must append the key and record the change in the
-// current batch before starting another key.
+// beginKey returns the offset in c.bytes at which the next key starts. It starts a new changeBatch if the current one
+// is full, so the caller must append the key and record its put or deletion before calling beginKey again.
 func (c *Changes) beginKey() int {
 	if len(c.bytes) >= batchBytes {
 		c.full = append(c.full, c.changeBatch)

@@ -7,16 +7,16 @@ import (
 	"fmt"
 )
 
-// This file reads and compacts segments. Compaction limits the number of segments that a WindowMerger reads at once, and the
-// disk space used by repeatedly evicted keys.
+// This file reads and compacts segments, which are immutable sorted runs of evicted entries (segments.go). Compaction
+// limits the number of segments that a WindowMerger reads at once, and the disk space used by repeatedly evicted keys.
 
-// compactionRate is the number of bytes that may be compacted per byte evicted. All key groups become eligible
-// together, and compacting them at once would stall the task.
+// compactionRate is the number of bytes that may be compacted per byte evicted. The rate is limited because all key
+// groups tend to need compaction at the same time, and compacting them all at once would stall the task.
 const compactionRate = 8
 
-// compactionStart returns the index of the first segment to compact, or -1. Only a suffix of the list is compacted, to
-// preserve value order. The total size of the suffix must be compactionFanIn times that of its largest segment, which
-// limits write amplification.
+// compactionStart returns the index in the list of the first segment to compact, or -1. Only the newest segments, a
+// suffix of the list, are compacted, so that the values of a key stay in order. To limit write amplification, their
+// total size must be at least compactionFanIn times the size of the largest one, unless the list is very long.
 func (d *Store) compactionStart(list []segment) int {
 	from, best := -1, 0.0
 	var sum, largest uint64
@@ -167,8 +167,9 @@ func (m *segmentMerger) isAtKey(key []byte) bool {
 	return len(m.heap) > 0 && bytes.Equal(m.heap[0].key, key)
 }
 
-// appendMerged merges the next values of key and appends the result. If values are append-only, it copies just one,
-// so the key repeats in the segment and no value grows beyond its size in memory.
+// appendMerged merges the next values of the given key and appends the result to dst. If the accumulators are
+// append-only, it copies a single value without merging. The key then occurs several times in the new segment, and no
+// stored value is larger than it was in memory.
 func (m *segmentMerger) appendMerged(dst, key []byte) (_ []byte, err error) {
 	start, form := len(dst), m.table.state.codec
 	dst = append(dst, m.heap[0].value...)

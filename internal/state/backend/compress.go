@@ -2,17 +2,17 @@ package backend
 
 import "github.com/millrace/millrace/model"
 
-// Small entries of a spillable table are compressed into in-memory pages before they are evicted. They then use a
-// tenth of the memory or less and can be reloaded without a system call. The pages may use up to seven eighths of
-// the table's budget.
+// Before small entries of a spillable table are evicted, they are compressed and kept in memory, in buffers called
+// pages. A compressed entry uses a tenth of the memory or less, and can be reloaded without a system call. The pages
+// may use up to seven eighths of the table's memory budget.
 //
-// Invariant: a key is in the table or in its pages, never both. A key in either place counts as in memory, not
-// as spilled, for the spill store and the due-time index.
+// Invariant: a key is never both in the table and in the table's compressed pages. The spill store and the index of
+// timers and watermark holds (dueTimeIndex) treat a key in either place as in memory, not as spilled.
 
 // A WakeupPostponer is a [SpillListener] whose keys may have a wakeup (timer) scheduled earlier than necessary.
 type WakeupPostponer interface {
-	// Postpone moves an entry's wakeup to its actual due time. It is called for dirty entries that are about to be
-	// evicted.
+	// Postpone moves an entry's wakeup to the time at which the entry actually has work to do. It is called for dirty
+	// entries that are about to be evicted.
 	Postpone(i Entry)
 }
 
@@ -24,7 +24,7 @@ func compressedBudget(budget int64) int64 {
 	return budget - budget/8
 }
 
-// PrefetchCompressed is [Table.Prefetch] for any compressed entries with the given key hashes.
+// PrefetchCompressed is like [Table.Prefetch], but prefetches the compressed entries with the given key hashes.
 func (t *Table) PrefetchCompressed(hashes []uint64) (seen int) {
 	if !t.HasCompressedKeys() {
 		return 0
@@ -35,7 +35,8 @@ func (t *Table) PrefetchCompressed(hashes []uint64) (seen int) {
 // HasCompressedKeys reports whether any entries are currently compressed.
 func (t *Table) HasCompressedKeys() bool { return t.spill != nil && !t.spill.pages.isEmpty() }
 
-// mayFitInPage reports whether an entry is likely enough to fit in a page to be worth encoding.
+// mayFitInPage reports whether entry i is probably small enough for a compressed page. It avoids the cost of encoding
+// entries that are too large.
 func (p *spillableTable) mayFitInPage(i Entry) bool {
 	return p.sizes[i] < maxRecordBytes && p.journals[i] == nil && (p.journalCodec == nil || !p.hasManyItems(p.journalCodec.Count(i)))
 }
@@ -72,7 +73,7 @@ func (p *spillableTable) tryCompress(i Entry) (taken bool) {
 	return taken
 }
 
-// decompress decompresses record r into the new entry i and removes the record.
+// decompress decodes the compressed record r into the newly created table entry i, and removes r from its page.
 func (p *spillableTable) decompress(i Entry, at recordLocation, r compressedRecord) bool {
 	var indexed DueTimes
 	p.value, _, indexed = p.pages.appendValue(p.value[:0], r)
@@ -102,7 +103,8 @@ func (p *spillableTable) decompressAt(at recordLocation) (i Entry, ok bool) {
 	return i, p.decompress(i, at, r)
 }
 
-// loadDueCompressed is [Table.LoadDueKeys] for compressed entries that are due by now.
+// loadDueCompressed is the part of [Table.LoadDueKeys] that loads compressed entries. It loads entries with a timer or
+// watermark hold at or before the given time.
 func (p *spillableTable) loadDueCompressed(what int, now model.Timestamp) (read bool) {
 	if p.pages.due[what].minTime() > now {
 		return false
@@ -122,7 +124,8 @@ func (p *spillableTable) loadDueCompressed(what int, now model.Timestamp) (read 
 	return read
 }
 
-// hashOf hashes an encoded key, for [pagesOwner]. It leaves the decoded key in the scratch key.
+// hashOf returns the hash of an encoded key. It implements [pagesOwner]. As a side effect, it decodes the key into the
+// scratch key of p.Keys.
 func (p *spillableTable) hashOf(key []byte) uint64 {
 	hash, err := p.state.decodeKey(key, p.Keys)
 	if err != nil {
@@ -148,7 +151,7 @@ func (p *spillableTable) spill(r compressedRecord) {
 	}
 }
 
-// writeRecord adds a record to c and updates its due times in the index.
+// writeRecord adds a put for the compressed record r to c, along with the changes to r's entries in the dueTimeIndex.
 func (p *spillableTable) writeRecord(r compressedRecord, group int, c *Changes) {
 	start := c.beginKey()
 	c.bytes = append(p.state.appendGroupPrefix(c.bytes, model.Window{}, group), r.key()...)
@@ -160,7 +163,8 @@ func (p *spillableTable) writeRecord(r compressedRecord, group int, c *Changes) 
 	r.markWritten()
 }
 
-// saveCompressed saves about budget compressed records for the checkpoint in progress.
+// saveCompressed saves compressed records for the checkpoint in progress. The budget argument is the approximate number
+// of records to save.
 func (p *spillableTable) saveCompressed(budget int) (spent int) {
 	d := p.state.Store
 	return p.frozenWriter.save(d, &p.pages, budget, func(r compressedRecord, c *Changes) {

@@ -60,7 +60,8 @@ func (c *declaredState) appendGroupPrefix(dst []byte, w model.Window, group int)
 	return binary.BigEndian.AppendUint16(dst, uint16(group))
 }
 
-// appendStoredKey appends the stored key of an entry to to.bytes.
+// appendStoredKey appends the storage key of entry i to the byte buffer of the given Changes, and returns the key's
+// position.
 func (c *declaredState) appendStoredKey(to *Changes, w model.Window, keys Keys, i Entry) (byteSpan, error) {
 	start := to.beginKey()
 	to.bytes = c.appendGroupPrefix(to.bytes, w, KeyGroup(keys.slots().hashes[i], c.groups))
@@ -82,8 +83,8 @@ func (c *declaredState) ownsKey(src []byte) (bool, error) {
 	return g >= c.lo && g < c.hi, nil
 }
 
-// decodeStoredKey decodes a stored key into the scratch key of keys. The src argument starts after the state ID and the
-// window. If another task owns the key group, own is false.
+// decodeStoredKey decodes a stored key into keys.scratch(). The src argument starts after the state ID and the window.
+// The boolean result reports whether this task owns the key's key group; if not, the key is not decoded.
 func (c *declaredState) decodeStoredKey(src []byte, keys Keys) (hash uint64, own bool, err error) {
 	if own, err = c.ownsKey(src); err != nil || !own {
 		return 0, false, err
@@ -92,7 +93,7 @@ func (c *declaredState) decodeStoredKey(src []byte, keys Keys) (hash uint64, own
 	return hash, true, err
 }
 
-// decodeKey decodes an encoded key into the scratch key of keys and returns its hash.
+// decodeKey decodes an encoded key into keys.scratch() and returns the key's hash.
 func (c *declaredState) decodeKey(src []byte, keys Keys) (hash uint64, err error) {
 	k := keys.scratch()
 	if err = checkConsumed(c.keys.Decode(src, k)); err != nil {

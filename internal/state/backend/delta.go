@@ -5,17 +5,19 @@ import (
 	"math/bits"
 )
 
-// A deltaBase is a reference value, the pattern, against which a table's other values are delta-encoded. Values consist
-// mostly of similar varints (flags, counts, and unset or nearby times), so the delta works varint by varint. Arbitrary bytes
-// are still encoded correctly, with at most three bytes of overhead.
+// A deltaBase is a reference value, called the pattern, against which a table's other values are delta-encoded. Encoded
+// values consist mostly of similar varints (flags, counts, and unset or nearby times), so a value is compared with the
+// pattern one varint at a time. Arbitrary bytes are still encoded correctly, with at most three bytes of overhead.
 //
-// A delta is a list of one-byte steps, each holding a kind and the number of pattern bytes to copy first. After the
-// last step, the rest of the pattern is copied. The steps' operands come first, followed by the steps as encoded by
+// A delta is a list of edit instructions, called steps, that turn the pattern into the value. Each step is one byte,
+// which holds the step's kind and the number of pattern bytes to copy before the edit. After the last step, the rest of
+// the pattern is copied. An encoded delta holds the operands of all steps, followed by the steps as encoded by
 // [deltaStepListCache]. Deltas are never persisted, so the format may change freely.
 type deltaBase []byte
 
-// A step's kind determines what replaces the pattern's next varint. The shift is the varint-encoded offset of the
-// value's due time from the pattern's.
+// The kinds of edit steps in a delta. The kind determines what replaces the next varint of the pattern (the
+// [deltaBase]). The "shift" is the varint-encoded difference between the timer time of the value and that of the
+// pattern.
 const (
 	stepLiteral     = iota << 6 // replaced by the next operand
 	stepShifted                 // the pattern's varint plus the shift
@@ -25,13 +27,14 @@ const (
 
 const (
 	maxCopyLen = 1<<6 - 1
-	// stepCopy copies maxCopyLen bytes of the pattern.
+	// stepCopy copies maxCopyLen bytes of the [deltaBase] unchanged.
 	stepCopy = stepLiteral | maxCopyLen
-	// stepRest is always the last step. Its operand is one byte, the length of the suffix that the value shares with
-	// the pattern, followed by the value's literal bytes.
+	// stepRest stores the remainder of the value literally, and is always the last step. Its operand starts with one
+	// byte, the length of the suffix that the value shares with the [deltaBase]. The literal bytes that precede this
+	// suffix follow.
 	stepRest = stepShifted | maxCopyLen
-	// maxWastedBytes is the overhead at which the encoder gives up and stores the rest literally. Text would
-	// otherwise cost an extra byte per character.
+	// maxWastedBytes is the overhead at which the delta encoder stops and stores the remainder of the value literally.
+	// Without this limit, text would cost an extra byte per character.
 	maxWastedBytes = 3
 )
 

@@ -1,13 +1,14 @@
 package backend
 
-// deltaStepListCache interns the step lists of deltas against a [deltaBase]. Most deltas share a few lists, so the first
-// ones seen are encoded in one byte.
+// deltaStepListCache interns the lists of edit steps that occur in deltas against a [deltaBase]. Most deltas use one of
+// a few lists, so the first lists seen are numbered, and are then encoded in one byte.
 //
-// A delta ends with the list's number plus cachedStepListBase, or else with the steps and their count. A delta without steps
-// is empty.
+// If a delta's step list is cached, the delta ends with the list's number plus cachedStepListBase. Otherwise it ends
+// with the steps and their count. A delta without steps is empty.
 type deltaStepListCache struct {
 	steps [][]byte
-	// slots is a hash table of list number+1, with 0 for empty slots. It is at most half full.
+	// slots is a hash table of the cached step lists. Each slot holds a list's number plus 1, or 0 if it is empty. The
+	// table is at most half full.
 	slots [2 * cachedStepListBase]uint8
 }
 

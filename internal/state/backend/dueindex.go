@@ -7,9 +7,10 @@ import (
 	"github.com/millrace/millrace/model"
 )
 
-// A dueTimeIndex finds the spilled keys with the earliest timer or watermark hold, for one of the [DueTimes]. It is
-// kept in the spill store as keys without values: (state, time kind, key group, time, key). It also contains keys that
-// are in memory; those are skipped, because their times may be stale.
+// A dueTimeIndex finds the spilled keys with the earliest timer or watermark hold. There is one index for each kind of
+// time in [DueTimes]. The index is kept in the spill store, as keys of the form (state, time kind, key group, time,
+// key) without values. It also has entries for keys that are in memory; readers skip those entries, because their times
+// may be stale.
 type dueTimeIndex struct {
 	groups []dueIndexCursor // one per key group of the task
 	from   model.Timestamp  // lower bound on the times in all groups
@@ -19,14 +20,15 @@ type dueTimeIndex struct {
 type dueIndexCursor struct {
 	readAheadBuf []dueIndexEntry // read-ahead buffer
 	at           int             // index of the next unused entry in readAheadBuf
-	// next is a lower bound on the due times after the read-ahead buffer. resumeKey is the key at which to resume
-	// reading, or nil to start at next.
+	// next is a lower bound on the times of the index entries that follow readAheadBuf. resumeKey is the index key at
+	// which to resume reading. If it is nil, reading resumes at the time in the next field.
 	next      model.Timestamp
 	resumeKey []byte
-	// earliestPendingChange is the earliest unread time with an index update that may not have reached the spill store yet.
+	// earliestPendingChange is the earliest time, in the unread part of the index, of an index update that may not have
+	// been written to the spill store yet.
 	earliestPendingChange model.Timestamp
-	// last is an upper bound on the due times of spilled keys. Reading stops there, to avoid scanning the entries of
-	// in-memory keys.
+	// last is an upper bound on the indexed times of spilled keys. Reading stops at this time, because later index
+	// entries belong only to keys that are in memory.
 	last model.Timestamp
 }
 
@@ -53,8 +55,8 @@ type dueIndexEntry struct {
 	key []byte
 }
 
-// indexedTimes holds each entry's DueTimes as recorded in the index. It has a separate slice for each kind of due
-// time, because most operators use at most one of the three kinds.
+// indexedTimes holds the [DueTimes] of each table entry, as last written to the dueTimeIndex. It has a separate slice
+// for each of the three kinds of time, because most operators use at most one kind.
 type indexedTimes [3]timesByEntry
 
 // A timesByEntry holds one time per entry. Entries beyond its length have the time Never.
@@ -107,7 +109,8 @@ func (p *spillableTable) appendDueIndexPrefix(dst []byte, timeKind, group int) [
 	return binary.BigEndian.AppendUint16(dst, uint16(group))
 }
 
-// updateDueTimeIndex updates an entry's due times in the index. The changes c must already contain the entry's value.
+// updateDueTimeIndex adds to c the changes that update entry i's timer and watermark hold times in the dueTimeIndex.
+// The entry's value must already have been added to c.
 func (p *spillableTable) updateDueTimeIndex(i Entry, c *Changes) {
 	p.setIndexedTimes(i, p.pager.DueAt(i), c)
 }
@@ -165,8 +168,8 @@ func (p *spillableTable) recordEvicted(group int, at DueTimes) {
 	}
 }
 
-// invalidateReadAhead discards read-ahead entries that writes to the spill store have invalidated. If all is set, no
-// writes remain pending.
+// invalidateReadAhead discards the buffered index entries that writes to the spill store have made stale. The argument
+// reports whether all pending changes have now been written.
 func (p *spillableTable) invalidateReadAhead(all bool) {
 	for what := range p.index {
 		for i := range p.index[what].groups {
@@ -197,8 +200,9 @@ func (g *dueIndexCursor) earliestTime() model.Timestamp {
 	return g.next
 }
 
-// earliestSpilledKey returns the earliest spilled key for the given time kind, or nil. The result is valid until the
-// next call. The decoded key is left in the scratch key, and hash is its hash.
+// earliestSpilledKey returns the index entry of the spilled key with the earliest time of the given kind, and the key's
+// hash. It returns nil if there is no such key. The entry is valid until the next call. The key is also decoded into
+// the scratch key of p.Keys.
 func (p *spillableTable) earliestSpilledKey(timeKind int) (d *dueIndexEntry, hash uint64) {
 	if !p.mayHaveSpilled {
 		return nil, 0
@@ -290,9 +294,10 @@ func (t *Table) NextDue(what int) model.Timestamp {
 	return min(compressed, d.at)
 }
 
-// LoadDueKeys loads compressed and spilled keys that are due by now and before queued, which is the earliest due time in memory.
-// It reports whether it loaded any. It loads a limited number at a time, so call it again before processing each due
-// key.
+// LoadDueKeys loads the compressed and spilled keys whose timer or watermark hold is at or before the now argument and
+// before the queued argument. The queued argument is the earliest such time among the keys in memory. LoadDueKeys
+// reports whether it loaded any key. It loads a limited number at a time, so call it again before processing each key's
+// timer.
 func (t *Table) LoadDueKeys(what int, queued, now model.Timestamp) bool {
 	p := t.spill
 	if p == nil {

@@ -36,7 +36,8 @@ func (p *spillableTable) recordEncodedSize(i Entry, n int) {
 	}
 }
 
-// recordWritten updates the size estimate and indexes of an entry whose value was just written to the changes c.
+// recordWritten updates the size estimate, the dueTimeIndex and the sort index for entry i, whose value was just added
+// to c.
 func (p *spillableTable) recordWritten(i Entry, size int, c *Changes) {
 	p.recordEncodedSize(i, size)
 	p.updateDueTimeIndex(i, c)
@@ -68,7 +69,8 @@ func (p *spillableTable) sampleEntrySize() {
 	}
 }
 
-// sampleEvery is the minimum number of EvictExcess calls between samples, after the first initialSamples.
+// sampleEvery is the minimum number of EvictExcess calls between two samples of the entry size. It does not apply to
+// the first initialSamples samples.
 const sampleEvery, initialSamples = 512, 8
 
 // entryBytes estimates the in-memory size of an entry, excluding user values.
@@ -155,8 +157,8 @@ func (p *spillableTable) writePendingChanges() bool {
 	return true
 }
 
-// compressColdEntries is called instead of evictColdEntries during a checkpoint. Nothing may be spilled during a
-// checkpoint, so entries whose page is full stay uncompressed.
+// compressColdEntries is called instead of evictColdEntries during a checkpoint. Compressing an entry into a full page
+// would spill other entries, which is not allowed during a checkpoint, so such an entry stays uncompressed.
 func (p *spillableTable) compressColdEntries() {
 	triesLeft := 16
 	p.evictByClockAlgorithm(func(i Entry) bool {
@@ -233,7 +235,7 @@ func (p *spillableTable) prefetchAtClockHand() {
 func (p *spillableTable) evict(i Entry) (more bool) {
 	d := p.state.Store
 	if later, ok := p.pager.(WakeupPostponer); ok && p.entryEpochs[i]&^entrySavedBit != 0 {
-		// Postponing costs two index writes, so do it only if the index must be updated anyway.
+		// Postponing the wakeup costs two writes to the dueTimeIndex, so do it only if that index must be updated anyway.
 		if was := p.indexed[EventTime].at(i); p.journals[i] == nil && (was == Never || was != p.pager.DueAt(i)[EventTime]) {
 			later.Postpone(i)
 		}
@@ -260,8 +262,9 @@ func (p *spillableTable) unload(i Entry) {
 	p.Keys.remove(i)
 }
 
-// shouldRebuild reports whether the table is mostly empty and should be reallocated. Tables never shrink, and the
-// compressed pages need the memory. Tables with large entries are excluded, because those are slow to reload.
+// shouldRebuild reports whether the table is mostly empty and should be reallocated. A table does not otherwise release
+// its unused capacity, which the compressed pages could use. Tables with entries large enough to be saved as journals
+// are not rebuilt, because such entries are slow to reload.
 func (p *spillableTable) shouldRebuild() bool {
 	free, room := len(p.entryEpochs)-p.Len(), p.state.spillConfig.Bytes
 	return free >= p.Len() && int64(free)*p.entryBytes() > room/4 && p.pages.bytes > room/16 && p.journals == nil && p.uncompressedBytes() <= room

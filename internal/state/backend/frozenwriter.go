@@ -2,8 +2,9 @@ package backend
 
 import "fmt"
 
-// A frozenRecordWriter writes a checkpoint's compressed entries to the spill store in small batches, after the
-// interval's deletions. Decompressed all at once, they could take several times the task's memory budget.
+// A frozenRecordWriter writes the compressed entries of the checkpoint in progress to the spill store, after the
+// deletions made since the previous checkpoint. It writes small batches, because decompressing all entries at once
+// could take several times the task's memory budget.
 type frozenRecordWriter struct {
 	changes     *Changes // nil if no entries remain to be saved
 	writeFailed bool     // the spill store rejected a write
@@ -17,7 +18,8 @@ func (e *frozenRecordWriter) freeze(d *Store, p *compressedPages) {
 	}
 }
 
-// save calls write for about budget compressed records that belong to the checkpoint in progress.
+// save calls the write function for the compressed records that belong to the checkpoint in progress. The budget
+// argument is the approximate number of records to save.
 func (e *frozenRecordWriter) save(d *Store, p *compressedPages, budget int, write func(r compressedRecord, c *Changes)) (spent int) {
 	c := e.changes
 	if c == nil {
@@ -33,8 +35,8 @@ func (e *frozenRecordWriter) save(d *Store, p *compressedPages, budget int, writ
 			d.recordSaveError(fmt.Errorf("saving compressed entries: %w", d.failed))
 			return spent
 		}
-		// A write error does not fail the task. The changes then go through the regular checkpoint path, which may
-		// fail instead.
+		// A write error does not fail the task. The unwritten changes are instead saved with the rest of the checkpoint, so
+		// a persistent error fails only the checkpoint.
 		if !e.writeFailed && (c.Size() >= d.frozenBatchBytes() || done && c.Len() > 0) {
 			if e.writeFailed = d.spillConfig.Store.Write(c) != nil; !e.writeFailed {
 				c.clear()

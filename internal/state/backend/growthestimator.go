@@ -3,15 +3,16 @@ package backend
 import "math"
 
 // A growthEstimator estimates how fast the values of spillable windows grow, by occasionally encoding a value before
-// and after an element is added. It samples elements because sampling entries would miss hot keys.
+// and after an element is added. It samples input elements rather than table entries, because a sample of entries would
+// probably miss the few hot keys.
 type growthEstimator struct {
 	fixedSize              bool  // values have a fixed size
 	elementsPerMeasurement int64 // elements between the previous sample and the next
 	untilSample            int64 // elements until the next sample
 	sinceSample            int64
 	samples                int64 // number of samples taken
-	// growth is the moving average of encoded bytes added per element. Between samples, each element is charged
-	// chargePerElement, a deliberately low estimate, because overcharging would trigger evictions.
+	// growth is the moving average of encoded bytes added per element. Between samples, each element is assumed to add
+	// chargePerElement bytes. That estimate is deliberately low, because an overestimate would cause needless evictions.
 	growth, chargePerElement float64
 	sizeBeforeAdd            int
 }
@@ -21,7 +22,8 @@ const (
 	maxSampleInterval = 256
 	// movingAverageSamples is the approximate number of samples in the moving average.
 	movingAverageSamples = 32
-	// sampleCost is the approximate growth, in bytes, required per byte encoded for sampling.
+	// sampleCost bounds the cost of sampling. After a value of n bytes is encoded for a sample, the next sample waits
+	// until the values have grown by about sampleCost*n bytes.
 	sampleCost = 16
 )
 

@@ -12,12 +12,14 @@ type Keys interface {
 	// Key returns a pointer to the key of an entry. The key must not be changed.
 	Key(i Entry) any
 
-	// scratch returns a pointer to the scratch key, on which findScratch and placeScratch operate.
+	// scratch returns a pointer to the scratch key, a reusable variable of the key type. Non-generic code decodes a key
+	// into it, and then looks the key up with findScratch or inserts it with placeScratch.
 	scratch() any
 	findScratch(hash uint64) (i Entry, found bool)
 	placeScratch(hash uint64) (i Entry, fresh bool)
 	remove(i Entry)
-	// Clear removes all keys. If their memory was mostly unused, it releases the memory and returns false.
+	// Clear removes all keys, and reports whether it kept the allocated memory for reuse. It releases the memory if most
+	// of it was unused.
 	Clear() (kept bool)
 	slots() *hashSlots
 }
@@ -81,7 +83,7 @@ func (x *Index[K]) findByLinearScan(hash uint64, k *K) (i Entry, found bool) {
 	return 0, false
 }
 
-// add creates an entry for a key, at slot at of the hash table.
+// add creates an entry for a key, and stores the entry in the given slot of the hash table.
 func (x *Index[K]) add(hash, at uint64, k *K) Entry {
 	i := x.s.allocateEntry(hash, at)
 	if int(i) == len(x.keys) {
@@ -155,8 +157,9 @@ func HashOf(keys Keys, i Entry) uint64 {
 // hashSlots is the part of an Index that does not depend on the type of keys.
 type hashSlots struct {
 	hashes []uint64 // per entry; 0 marks a free entry, so hash 0 is stored as 1
-	// table is an open-addressing hash table of entry+1, with 0 for empty slots. It is nil or has a power-of-two
-	// length. The unused high bits hold a tag from the hash, so a lookup rarely compares a wrong key.
+	// table is an open-addressing hash table, which is nil or has a power-of-two length. Each slot holds an entry number
+	// plus 1, or 0 if it is empty. The slot's unused high bits hold some bits of the key's hash, so that a lookup rarely
+	// has to compare a different key.
 	table []uint32
 	free  []Entry
 }
@@ -178,7 +181,7 @@ func (s *hashSlots) len() int { return len(s.hashes) - len(s.free) }
 // has reports whether entry i is in use.
 func (s *hashSlots) has(i Entry) bool { return s.hashes[i] != 0 }
 
-// allocateEntry allocates an entry for a hash, at slot at of the hash table.
+// allocateEntry allocates an entry for a hash, and stores the entry in the given slot of the hash table.
 func (s *hashSlots) allocateEntry(hash, at uint64) Entry {
 	var i Entry
 	if n := len(s.free); n > 0 {
@@ -239,7 +242,8 @@ func (s *hashSlots) clearSlot(at uint64) {
 	s.table[at] = 0
 }
 
-// clear removes all entries. If their memory was mostly unused, it releases the memory and returns false.
+// clear removes all entries, and reports whether it kept the allocated memory for reuse. It releases the memory if most
+// of it was unused.
 func (s *hashSlots) clear() (kept bool) {
 	if cap(s.hashes) > 64 && len(s.hashes) < cap(s.hashes)/16 {
 		*s = hashSlots{}

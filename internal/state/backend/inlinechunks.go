@@ -2,10 +2,10 @@ package backend
 
 import "bytes"
 
-// A spilled list that is reloaded only to append an element is not decoded. Its entry keeps the encoded bytes and
-// starts an empty list. One stored value may therefore consist of several concatenated list encodings, oldest first.
-// These are called inline chunks, to distinguish them from value chunks, which have their own stored keys. Inline
-// chunks are decoded when the list is read.
+// A spilled list that is reloaded only to append an element is not decoded. The table entry keeps the encoded bytes,
+// and collects the new elements in a separate list. One stored value may therefore consist of several concatenated list
+// encodings, oldest first. These encodings are called inline chunks, to distinguish them from value chunks, which are
+// stored under separate keys. Inline chunks are decoded when the list is read.
 
 // inlineChunkListCodec is the codec for lists that may consist of several inline chunks.
 type inlineChunkListCodec struct {
@@ -28,8 +28,8 @@ func (c *inlineChunkListCodec) Decode(src []byte, values Values, i Entry) (rest 
 	return rest, err
 }
 
-// minInlineChunkBytes is the size from which a reloaded list stays encoded, as an inline chunk. The size is lower for small
-// memory budgets, so that simulations exercise this path.
+// minInlineChunkBytes returns the minimum size at which a reloaded list is left encoded, as an inline chunk. The
+// minimum is lower for small memory budgets, so that simulations exercise this path.
 func (d *Store) minInlineChunkBytes() int { return min(24, d.evictedValueChunkThreshold()/2) }
 
 // inlineChunksOf returns the undecoded inline chunks that precede an entry's in-memory list.

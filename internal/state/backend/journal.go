@@ -11,22 +11,24 @@ import (
 
 // A large entry of keyed state is saved as a journal, so that checkpoints write only its changes.
 //
-// A journal is stored in journal chunks. A chunk's key is the entry's key followed by a 4-byte sequence number starting at 0.
-// Its value is the byte journalChunkMarker followed by codec-defined records, which rebuild the entry when replayed in
-// order. The entry's own value is the byte chunkCountMarker, the journal chunk count as a uvarint, and the schema version of the
-// journal chunks.
+// A journal is stored in numbered chunks. A chunk's key is the entry's key followed by a 4-byte sequence number
+// starting at 0. A chunk's value is the byte journalChunkMarker followed by codec-defined records, which rebuild the
+// entry when replayed in order. The value stored under the entry's own key consists of the byte chunkCountMarker, the
+// number of chunks as a uvarint, and the schema version of the chunks.
 //
 // A journal is rewritten once half of it is obsolete. Only spillable state writes journals.
 
-// journalChunkMarker is not a valid schema version. It distinguishes chunks from entries, even if the entry itself was taken
-// ([TakingSpillStore]).
+// journalChunkMarker is the first byte of a journal chunk. It is not a valid schema version, so it distinguishes chunks
+// from ordinary values. This works even if the entry that owns the chunk is missing from the store after a call to
+// [TakingSpillStore.Take].
 const journalChunkMarker = 254
 
 // maxValueBytes is the maximum size of a value in the spill store, whose tables use 31-bit offsets.
 var maxValueBytes = 1 << 30
 
-// A JournalCodec is a [ValueCodec] that can save entries as journals. It tracks an entry's changes from the first
-// WriteJournalChunks or journal read until Unwatch.
+// A JournalCodec is a [ValueCodec] that can save a large entry as a journal, which is a log of the entry's changes. It
+// starts tracking an entry's changes when the entry's journal is first written or read, and stops when Unwatch is
+// called.
 type JournalCodec interface {
 	// Count returns the number of separately savable items in an entry. It may take time linear in that number.
 	Count(i Entry) int
@@ -105,14 +107,15 @@ type journal struct {
 	outdated     bool    // the journal must be rewritten
 }
 
-// journalThresholdBytes is the size from which an entry is saved as a journal, and the target size of chunks. It is
-// lower for small budgets, so that simulations exercise both representations.
+// journalThresholdBytes returns the minimum size at which an entry is saved as a journal. This is also the target size
+// of journal chunks. It is lower for small memory budgets, so that simulations exercise both journals and ordinary
+// values.
 func (p *spillableTable) journalThresholdBytes() int {
 	return max(128, p.state.residentValueChunkThreshold())
 }
 
-// hasManyItems reports whether an entry with the given Count needs a journal regardless of its size, which avoids
-// encoding it just to measure it.
+// hasManyItems reports whether an entry with the given number of items ([JournalCodec.Count]) must be saved as a
+// journal regardless of its size. Such an entry need not be encoded just to measure its size.
 func (p *spillableTable) hasManyItems(count int) bool {
 	return count >= max(8, p.journalThresholdBytes()/32)
 }
@@ -137,7 +140,8 @@ func (e *versionedCodec) addJournalDecoder(history []*schema.Schema) error {
 	return err
 }
 
-// writeEntry adds an entry, or its changes, as puts to the given Changes.
+// writeEntry adds the puts that save entry i to the given Changes. If the entry has a journal that can be extended,
+// only the entry's changes are written.
 func (p *spillableTable) writeEntry(i Entry, to *Changes) (err error) {
 	size, done := 0, false
 	if j := p.journals[i]; j != nil {
@@ -222,7 +226,8 @@ func (p *spillableTable) encodeJournalChunks(i Entry, discard bool) (w *JournalC
 	return w, size, err
 }
 
-// putJournalChunks adds chunks to a journal, and writes the entry's own value.
+// putJournalChunks appends the chunks in w to journal j. It also writes the value under the entry's own key, which
+// holds the new chunk count.
 func (p *spillableTable) putJournalChunks(w *JournalChunkWriter, j *journal, to *Changes) error {
 	keyEnd := w.headerLen() - 1
 	for _, part := range w.chunks {
@@ -275,7 +280,8 @@ func (p *spillableTable) untrackJournal(i Entry) {
 	}
 }
 
-// invalidateJournal forces a rewrite of the journal of an entry that changed without the codec's knowledge.
+// invalidateJournal forces the journal of entry i to be rewritten in full. It is needed after a change to the entry
+// that the [JournalCodec] did not track.
 func (p *spillableTable) invalidateJournal(i Entry) {
 	if j := p.journals[i]; j != nil {
 		j.outdated = true

@@ -69,7 +69,8 @@ func (p *spillableTable) readJournal(i Entry, value []byte) (size int, err error
 	key, err := p.entryKey(nil, i)
 	var part []byte
 	for err == nil && r.next < r.chunkCount {
-		// Use Get, not Take, because journal chunks are not rewritten. A missing chunk reads as empty.
+		// Use Get, because Take requires the key to be written again, and journal chunks are not rewritten. A missing chunk
+		// is read as empty.
 		if part, _, err = p.state.spillConfig.Store.Get(binary.BigEndian.AppendUint32(key, r.next), part[:0]); err == nil {
 			err = r.readNextChunk(part)
 		}
@@ -84,8 +85,9 @@ func (p *spillableTable) readJournal(i Entry, value []byte) (size int, err error
 	return size, err
 }
 
-// beginJournalLoad starts loading a journaled entry for the scratch key into a non-spillable table. The journal chunks follow
-// in the next stored entries.
+// beginJournalLoad starts loading an entry that was saved as a journal into a non-spillable table. The entry's key must
+// already be decoded into the table's scratch key. The journal's chunks are the next key-value pairs in the stored
+// state.
 func (t *Table) beginJournalLoad(hash uint64, key, value []byte) error {
 	i, err := t.addEmpty(hash)
 	if err != nil {

@@ -7,8 +7,9 @@ import (
 	"slices"
 )
 
-// A long list that is read by key is saved in value chunks (valuechunks.go), so that appending does not load the existing
-// elements. Reading the list loads its value chunks into a cached copy, which can be evicted without a write.
+// A long list that is read by key is saved in value chunks, which are parts of the list stored under separate keys
+// (valuechunks.go). Appending to the list therefore does not load the existing elements. Reading the list loads the
+// chunks into a cache, which can be evicted without a write.
 //
 // An entry with no elements outside its value chunks is stored as just the chunk count.
 
@@ -22,7 +23,7 @@ type listState struct {
 	inlineChunks     [][]byte // undecoded inline chunks per entry, grown on demand (inlinechunks.go)
 }
 
-// newSpillState returns the spill state for a new table. p may be nil.
+// newSpillState returns the spill state for a new table. It returns the zero value if p is nil.
 func (p *spillableWindows) newSpillState() spillState {
 	switch {
 	case p == nil:
@@ -38,8 +39,9 @@ type valueChunkCache struct {
 	valueMerger        // holds the cached elements in a one-entry table, which is nil after an eviction
 	chunkCount  uint32 // number of value chunks cached
 	bytes       int64  // encoded size of the cached chunks
-	// idle counts the evictions since the last read, and the cache is dropped after maxIdle evictions. maxIdle doubles
-	// with each drop, so a frequently read list is reloaded only a few times while its entry stays in memory.
+	// idle counts the eviction passes since the list was last read. The cache is dropped when the count reaches maxIdle.
+	// Each drop doubles maxIdle, so that a frequently read list is reloaded only a few times while its table entry stays
+	// in memory.
 	idle, maxIdle int
 }
 
@@ -54,9 +56,9 @@ func (t *Table) listBytes(i Entry) int {
 	return len(t.inlineChunksOf(i)) + t.owner.kind.Len(t.Values, i)*t.owner.elementBytes()
 }
 
-// LoadValueChunks returns the list elements that are stored in a key's value chunks, or nil if there are none. They are
-// entry 0 of the result, which is read-only and valid until the next eviction. Call it before reading a list, with the results
-// of Find or [Table.Fetch].
+// LoadValueChunks returns the elements of a key's list that are stored in separate value chunks, or nil if there are
+// none. The result holds those elements as a single list at index 0. It is read-only and valid until the next eviction.
+// Before reading a list, call LoadValueChunks with the results of Find or [Table.Fetch].
 func (t *Table) LoadValueChunks(in Values, i Entry) Values {
 	if !t.hasValueOrInlineChunks() {
 		return nil
@@ -145,8 +147,9 @@ func (t *Table) removeValueChunkCache(i Entry) {
 	}
 }
 
-// listValueChunkThreshold returns the size from which an evicted list is saved as a value chunk, because it is too long for
-// a page. A list with a single element never is, because most such keys receive no further elements.
+// listValueChunkThreshold returns the minimum size at which the list of entry i is evicted as a value chunk, because it
+// is too long for a compressed page. A list with a single element is never saved as a chunk, because most keys with one
+// element receive no more.
 func (t *Table) listValueChunkThreshold(i Entry) int {
 	if t.valueChunkCounts[i] == 0 && t.inlineChunksOf(i) == nil && t.owner.kind.Len(t.Values, i) == 1 {
 		return math.MaxInt

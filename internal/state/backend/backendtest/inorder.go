@@ -7,7 +7,8 @@ import (
 	"github.com/millrace/millrace/internal/state/backend"
 )
 
-// SortedEntries presents a map as stored state for Load. If steps is not nil, it counts the entries visited.
+// SortedEntries returns a function that iterates over key ranges of m in order, as Load requires. If the counter
+// argument is not nil, it is incremented for each entry visited.
 func SortedEntries(m map[string][]byte, steps *int) func(start, end []byte) backend.Entries {
 	keys := slices.Sorted(maps.Keys(m))
 	return func(start, end []byte) backend.Entries {

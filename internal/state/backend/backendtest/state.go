@@ -59,8 +59,8 @@ func (s *State) Get(key, dst []byte) ([]byte, bool, error) {
 	return append(dst, v...), ok, s.Fails
 }
 
-// Take implements [backend.TakingSpillStore]. It corrupts the stored value, so a store that does not rewrite the key fails
-// later.
+// Take implements [backend.TakingSpillStore]. It corrupts the stored value after reading it, so that a test fails later
+// if the caller does not write or delete the key as required.
 func (s *State) Take(key, dst []byte) ([]byte, bool, error) {
 	if s.uncommitted {
 		return dst, false, errors.New("a key was taken before the last checkpoint was committed")
@@ -125,8 +125,9 @@ func (s *State) Freeze() {
 	s.Frozen, s.uncommitted = true, true
 }
 
-// Save saves some of the frozen entries and commits the checkpoint once all are saved. If fails is set, the commit
-// is skipped and the next checkpoint includes the changes.
+// Save saves some of the entries of the checkpoint that Freeze began, and commits the checkpoint once all are saved. If
+// the last argument is true, Save simulates a failed checkpoint: it skips the commit, and the next checkpoint includes
+// the changes.
 func (s *State) Save(t fatalReporter, budget int, fails bool) (committed bool) {
 	s.saving = true
 	done, err := s.store.Save(budget)

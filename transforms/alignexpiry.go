@@ -16,9 +16,9 @@ import (
 // This file keeps the rows of an [ExpiringTable] alive for a join until the watermarks of all the join's inputs
 // reach their expiry.
 //
-// Each table deletes rows by its own input watermark, so the rows of a faster input could be deleted before their
-// join partners arrive. An exchange upstream of the join therefore receives the changes of all inputs and delays
-// deletions until the slowest watermark reaches them.
+// Each table deletes rows according to its own input watermark, so the rows of a faster input could be deleted before
+// the matching rows of a slower input arrive. To prevent this, a shuffle upstream of the join receives the changes of
+// all inputs, and delays each deletion until the slowest watermark reaches the deletion's timestamp.
 
 // hasRowTTL reports whether the rows of c have a time to live.
 func hasRowTTL(c model.Input) bool {
@@ -38,8 +38,9 @@ func collectionHasTTL(c *model.Collection) bool {
 	return n.Traits.Expires || slices.ContainsFunc(inputs, collectionHasTTL)
 }
 
-// alignExpiry prepares tables a and b for a join. If the rows of both expire, it delays each deletion until the other
-// input's watermark catches up. The kind and opts are those of the join.
+// alignExpiry prepares tables a and b for a join. If the rows of both tables expire, it delays each deletion until the
+// other table's watermark reaches the deletion's timestamp. The kind and opts arguments are the join's kind and
+// options.
 func alignExpiry[A, B any](a model.PCollection[A], b model.PCollection[B], kind string, opts []model.Option) (model.PCollection[A], model.PCollection[B]) {
 	if !hasRowTTL(a) || !hasRowTTL(b) {
 		return a, b
@@ -76,8 +77,8 @@ func alignAllExpiry[T any](cs []model.PCollection[T]) []model.PCollection[T] {
 	return out
 }
 
-// addExpiryAlignment adds the exchange that delays deletions, and returns the node that produces the rows of each
-// table. The join has already checked that the rows are keyed and encodable.
+// addExpiryAlignment adds the shuffle that delays deletions. For each input table, it returns the node that outputs
+// that table's rows after the shuffle. The join has already checked that the rows are keyed and encodable.
 func addExpiryAlignment(cs []model.Input, edges []rowAdapter) (rows []*model.Node) {
 	p := cs[0].Pipeline()
 	encode := make([]*coder.Untyped, len(cs))
@@ -114,8 +115,9 @@ func addExpiryAlignment(cs []model.Input, edges []rowAdapter) (rows []*model.Nod
 	return rows
 }
 
-// expiryAligner delays deletions until the watermark reaches them. Later changes of the same row queue after the
-// deletion, so that a new row is not joined with the old row's partners. Other inserts are not delayed.
+// expiryAligner delays each deletion until the watermark reaches its timestamp. Later changes to the same row are
+// queued behind the deletion, so that a new row is not joined with the rows that matched the deleted row. Other inserts
+// are not delayed.
 //
 // Invariant: the queue of a key is in time order, and the timer is set for the first queued change.
 type expiryAligner struct {

@@ -15,8 +15,9 @@ import (
 
 // Calls configures the concurrency, timeout and retries of [Async] and [AsyncBatches].
 type Calls struct {
-	// AtOnce is the maximum number of concurrent calls across all tasks. Each task gets an equal share, and at least
-	// one, so a single busy task cannot use the whole limit. On the Kafka runner, the shares are per worker.
+	// AtOnce is the maximum number of concurrent calls across all tasks. The limit is divided equally among the tasks,
+	// with a minimum of one call each, so a single busy task cannot use the whole limit. On the Kafka runner, it is
+	// divided among the workers instead.
 	AtOnce int
 	// Timeout is the context timeout of each attempt; 0 means none.
 	Timeout time.Duration
@@ -56,10 +57,11 @@ func (c Calls) validate() error {
 // A result has the timestamp, window and pane of its element. Pending elements hold the watermark, so a slow call
 // never makes a result late.
 //
-// Checkpoints store pending elements instead of waiting for their calls, so sinks keep committing while the service
-// is unresponsive. After a restart, fn is called again for the stored elements and for those read since the
-// checkpoint; each still yields one result. Unless Unordered is set, each task emits results in input order. Across
-// a restart, order is preserved only among elements from the same key of an aggregation or table.
+// Checkpoints store pending elements instead of waiting for their calls, so sinks keep committing while the service is
+// unresponsive. After a restart, fn is called again for the stored elements and for the elements read since the
+// checkpoint; each element still yields one result. Unless Unordered is set, each task emits results in input order.
+// Across a restart, order is preserved only among elements that an upstream aggregation or table emitted for the same
+// key.
 //
 // An input with retractions is a construction error, because a second call might return a different result. With a
 // state directory, T must have a coder (package model/coder), or the job does not start.

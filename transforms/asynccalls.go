@@ -18,7 +18,8 @@ import (
 // asyncCalls is the operator of [Async] and related transforms. It tracks calls independently of their element
 // types. Only runAttempt and invokeWithRecover run outside the task's goroutine.
 //
-// It queues elements until a call slot is free, and blocks the task only if the runner requests it.
+// The operator queues elements while the maximum number of calls is in progress. It blocks the task only when the
+// runner asks it to wait for the pending calls.
 type asyncCalls struct {
 	op             *engine.Op
 	calls          Calls
@@ -29,7 +30,8 @@ type asyncCalls struct {
 	after          func(time.Duration, func()) (stop func() bool)
 	random         func(int64) int64
 	started        bool // the task has started
-	// save appends element i of a call to a checkpoint's list of pending elements; take resubmits such a list on restore.
+	// save appends element i of a call to a checkpoint's list of pending elements. The take function resubmits the
+	// elements of such a list when the checkpoint is restored.
 	save func(elements asyncElements, i int, m *model.Meta, into any)
 	take func(from any)
 	// waiting holds the calls that have not started, in input order. The last call may still receive elements.
@@ -37,15 +39,16 @@ type asyncCalls struct {
 	minHolds      []*asyncCall // waiting calls with a lower watermark hold than every later call, in order
 	queued        int          // number of elements in the waiting calls
 	lastInputStep uint64       // scheduling step in which the last element arrived
-	// unemitted holds the started calls whose results have not been emitted, in input order. retries holds the subset
-	// of single-element calls, split from a failed batch, that await a free slot.
+	// unemitted holds the started calls whose results have not been emitted, in input order. A failed batch may be split
+	// into single-element calls; retries holds the calls in unemitted that were created this way and are waiting for the
+	// concurrency limit to let them run.
 	unemitted, retries  []*asyncCall
 	number              uint64          // sequence number of the last call
 	open                int             // calls in progress or in backoff
 	maxCalls, batchSize int             // limits on concurrent calls and on elements per call
 	finished            chan *asyncCall // finished attempts; buffered so that sends never block
-	// pool, if not nil, limits the calls of all tasks in this process. It is set on runners that have many more tasks
-	// than processes, where an equal share per task would leave most of the limit unused.
+	// pool, if not nil, limits the concurrent calls of all tasks in this process. It is set on runners that have many
+	// more tasks than processes, because dividing the limit equally among so many tasks would leave most of it unused.
 	pool *quota.Pool
 	busy bool // the pool counts this task as busy
 }
@@ -69,7 +72,8 @@ type asyncCall struct {
 type asyncElements interface {
 	// invoke calls the user's function.
 	invoke(ctx context.Context) error
-	// emit emits the results with the metadata and origins of their elements.
+	// emit emits each result with the metadata of its input element and that element's origin, the key group that
+	// produced it.
 	emit(metas []model.Meta, origins []int)
 	// emitDeadLetter emits the call's only element as a dead letter.
 	emitDeadLetter(m *model.Meta, cause string, attempts int)
@@ -178,8 +182,9 @@ func (a *asyncCalls) recordElementMeta(q *asyncCall, m *model.Meta) {
 	a.minHolds = append(a.minHolds, q)
 	if len(q.metas) == a.batchSize { // start only full batches; a partial one waits for more input
 		if a.pool != nil && len(a.finished) > 0 {
-			// The task may be waiting in an upstream LimitRate. Unless call slots are freed here, rate-limited elements would
-			// queue up, and then start in a burst.
+			// The task may be blocked in an upstream LimitRate, and then does not collect finished calls. Collect them here
+			// to free their concurrency slots. Otherwise rate-limited elements would queue up, and their calls would start in
+			// a burst.
 			a.collectFinished()
 		}
 		a.startCalls(false)
@@ -231,8 +236,9 @@ func (a *asyncCalls) Settle(all bool) {
 	}
 }
 
-// shouldWaitForInput reports whether the next batch should wait for more input. While other calls are in progress, it
-// waits until a whole scheduling step adds no element, which keeps batches large under load.
+// shouldWaitForInput reports whether the next batch should wait for more input. While other calls are in progress, the
+// batch waits until the task completes a scheduling step without receiving an element. This keeps batches large under
+// load.
 func (a *asyncCalls) shouldWaitForInput() bool {
 	return len(a.waiting) > 0 && a.open > 0 && len(a.unemitted) < a.maxCalls && a.op.StepCount() < a.lastInputStep+2
 }

@@ -17,18 +17,20 @@ import (
 //
 //	orders := transforms.Flatten(transforms.Backfill(p, archive, stream, cutover))
 //
-// An element of history is kept if its event time is before cutover, and an element of live if its event time is at
-// or after cutover. The inputs may therefore overlap. There is no gap if history has all events before cutover and
-// live has all others. Cutover must be a fixed time: a checkpoint taken with a different cut-over time is rejected. A
-// live element without an event time is an error.
+// An element of the history source is kept if its event time is before the cut-over time, and an element of the live
+// source is kept if its event time is at or after the cut-over time. The sources may therefore overlap. No event is
+// lost if the history source has all events before the cut-over time and the live source has all remaining events. The
+// cut-over time must be fixed: a checkpoint taken with a different cut-over time is rejected. A live element without an
+// event time is an error.
 //
-// The merged watermark is that of history, capped at cutover, until history is exhausted. It then advances to cutover,
-// even if live has no elements, and follows live from there. The switch makes no element late.
+// Until the history source is exhausted, the merged watermark is that source's watermark, capped at the cut-over time.
+// The merged watermark then advances to the cut-over time, even if the live source has no elements, and follows the
+// live source's watermark from there. No element becomes late because of the switch.
 //
-// The switch happens in event time, not in arrival order. Both sources are read from the start of the job, so that
-// history is read like any bounded source and live does not outgrow its retention. Live elements may therefore arrive
-// before history elements, and their windows stay open until history is exhausted. Use [OrderByTime] upstream of a
-// transform that depends on arrival order.
+// The switch happens in event time, not in arrival order. Both sources are read from the start of the job, so that the
+// history source is read like any bounded source, and the live source's retention limit does not delete unread records.
+// Live elements may therefore arrive before historical elements, and their windows stay open until the history source
+// is exhausted. Use [OrderByTime] upstream of a transform that depends on arrival order.
 //
 // State: the read position of each split.
 func Backfill[H, L any](p *model.Pipeline, history source.Source[H], live source.Source[L], cutover time.Time, opts ...model.Option) (before model.PCollection[H], since model.PCollection[L]) {
@@ -39,8 +41,8 @@ func Backfill[H, L any](p *model.Pipeline, history source.Source[H], live source
 	return before, since
 }
 
-// readPeriod reads one source of a Backfill. The filter is a transform of its own, so that its metrics count the
-// discarded elements.
+// readPeriod reads one source of a Backfill, and discards the elements on the wrong side of the cut-over time. The
+// filter is a separate transform, so that its metrics show how many elements were discarded.
 func readPeriod[T any](p *model.Pipeline, src source.Source[T], span period) model.PCollection[T] {
 	name, filter := "History", "BeforeCutover"
 	if span.live {
@@ -59,9 +61,9 @@ func readPeriod[T any](p *model.Pipeline, src source.Source[T], span period) mod
 	}, model.Name(filter))
 }
 
-// A period is one source of a [Backfill] with its side of the cut-over time. It is the non-generic part of a
-// periodSource. Splits and positions pass through unchanged, so runners use all
-// optional interfaces of the wrapped source directly.
+// A period wraps one source of a [Backfill], and records whether that source supplies the events before or after the
+// cut-over time. It is the non-generic part of a periodSource. Splits and read positions are not modified, so runners
+// can use all optional interfaces of the wrapped source directly.
 type period struct {
 	inner interface {
 		Bounded() bool
@@ -123,7 +125,8 @@ func (s *period) Describe() string {
 	return s.describeCutover()
 }
 
-// Continues reports whether read positions saved under the earlier source description, was, remain valid.
+// Continues reports whether the read positions in a checkpoint remain valid. Its argument is the source description
+// that was saved in that checkpoint.
 func (s *period) Continues(was string) (bool, error) {
 	bound, inner, _ := strings.Cut(was, ": ")
 	if bound != s.describeCutover() {
@@ -135,7 +138,8 @@ func (s *period) Continues(was string) (bool, error) {
 	return false, nil
 }
 
-// IdleAfter implements [source.Idling]. History is never idle, because the watermark would pass its unread elements.
+// IdleAfter implements [source.Idling]. The history source is never marked idle, because the watermark could then
+// advance past its unread elements.
 func (s *period) IdleAfter() time.Duration {
 	if i, ok := source.As[source.Idling](s.inner); ok && s.live {
 		return i.IdleAfter()

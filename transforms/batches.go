@@ -47,16 +47,16 @@ func (b Batches) validate() error {
 // If Bytes is a request size limit, encode the values in an upstream [Map]. A []byte or string counts as its length
 // plus a few bytes.
 //
-// A batch has the timestamp of its latest value, or the watermark if that is later, so buffering never makes it
-// late. A value that overflowed the batch also counts toward that timestamp. The last batch of a window has the
-// window's maximum timestamp. Late values within the allowed lateness are emitted immediately, each in its own
-// batch.
+// A batch has the timestamp of its latest value, or the watermark if that is later, so buffering never makes a batch
+// late. A value that did not fit, and so starts the next batch, is also considered when that timestamp is chosen. The
+// last batch of a window has the window's maximum timestamp. Late values within the allowed lateness are emitted
+// immediately, each in its own batch.
 //
 // Merging windows and inputs with retractions are construction errors. If the values need no key, [AsyncBatches] is
 // simpler.
 //
-// State: the buffered values, plus a few hundred bytes per key and window that has any. Setting Bytes costs one
-// extra encoding per value.
+// State: the buffered values, plus a few hundred bytes for each key and window that has buffered values. If Bytes is
+// set, each value is encoded one extra time to measure its size.
 func GroupIntoBatches[K comparable, V any](c model.PCollection[model.KV[K, V]], most Batches, opts ...model.Option) model.PCollection[model.KV[K, []V]] {
 	encode, err := coderForType(reflect.TypeFor[V](), "value")
 	if err = errors.Join(requireNonMerging(c), most.validate(), err); err != nil {
@@ -144,7 +144,8 @@ type batchLimiter struct {
 type batchSize struct {
 	Bytes int
 	Waits bool // the due timer is set
-	// Over reports that the last value overflowed the batch. At is that value's timestamp, and Last is its size.
+	// Over reports that the last value added does not fit in the batch. The At field is that value's timestamp, and the
+	// Last field is its encoded size.
 	Over bool
 	At   model.Timestamp
 	Last int
@@ -209,8 +210,9 @@ func (b *batchLimiter) recordValue(s state.Scope, w model.Window, at model.Times
 		b.end.Set(s, w.End)
 	}
 	if b.limits.Values > 0 && n >= b.limits.Values || b.limits.Bytes > 0 && size.Bytes >= b.limits.Bytes {
-		// The timer fires as soon as this call returns, and emits at the watermark. Emitting here for a late value
-		// would make the on-time values of the batch late.
+		// The batch is full. Emit it from a timer, which fires as soon as this call returns and uses the watermark as its
+		// output timestamp. If the current value is late, emitting directly from here would also make the batch's on-time
+		// values late.
 		b.due.Set(s, state.Now(s))
 	}
 }

@@ -7,7 +7,7 @@ import (
 )
 
 // withRecordedFunction appends an option that records fn, a user function or object, in the transform's definition.
-// Upgrades use it to distinguish unnamed transforms.
+// When a changed pipeline is restored from a checkpoint, the recorded function helps to distinguish unnamed transforms.
 //
 //go:noinline
 func withRecordedFunction(fn any, opts []model.Option) []model.Option {

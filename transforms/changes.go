@@ -67,24 +67,26 @@ func (k *ChangeKind) UnmarshalText(text []byte) error {
 //
 //	changes := transforms.Changes(transforms.Count(words)) // in windows with Retracting panes
 //
-// The input must have Retracting panes, or one pane per window. A retraction and its replacement become one Update
-// if they have the same window and, for a [model.KV], the same key; otherwise they become a Delete and an Insert.
-// Equal elements produce no change. If an intervening [Filter] drops one of the two, the other becomes an Insert or
-// a Delete. If a pane has several elements, as for a [Join], those present in both panes produce no change and the
-// rest are paired in order.
+// The input must have Retracting panes, or one pane per window. A retraction and its replacement become one Update if
+// they have the same window and, for a [model.KV], the same key; otherwise they become a Delete and an Insert. If the
+// two are equal, no change is emitted. If an upstream [Filter] drops the retraction, the replacement becomes an Insert;
+// if it drops the replacement, the retraction becomes a Delete. A pane may have several elements, as for a [Join].
+// Elements that are in both the retracted pane and the new pane then produce no change, and the remaining old and new
+// elements are paired in order.
 //
 // A change has the timestamp, window and pane of its new element. A Delete has the window and pane of the old
 // element, and the time of the deletion. Downstream transforms treat changes as ordinary elements. In the changelog
 // of a table, the timestamps of a row never decrease, except that a deleted row may be reinserted with an older
 // timestamp.
 //
-// If a [Map] or [Join] has rekeyed the rows, several rows may share a key and window, and the changelog covers each
-// of them. After a Delete, the latest remaining row of the key is repeated as an Update whose Old equals its New, so
-// a consumer that applies the changes by key keeps that row. Changes are then ordered per new key, but not across
-// keys. For a changelog that never deletes a key while it has a row, put [LatestRow] upstream.
+// If a [Map] or [Join] has rekeyed the rows, several rows may share a key and window, and the changelog has changes for
+// each of those rows. A consumer that applies changes by key would remove them all on a Delete. Each Delete is
+// therefore followed by an Update that repeats the key's latest remaining row as both Old and New. After rekeying,
+// changes are ordered per new key, but not across keys. For a changelog that never deletes a key while the key has a
+// row, put [LatestRow] upstream.
 //
-// State: none, unless the elements are of a [model.KV] type and may have been rekeyed, in which case the current
-// rows of each key are kept. [KeepsKeys] on the Map avoids that.
+// State: none, unless the elements are of a [model.KV] type and may have been rekeyed, in which case the current rows
+// of each key are stored. To avoid this state, pass [KeepsKeys] to an upstream Map that maps keys one-to-one.
 func Changes[T any](c model.PCollection[T], opts ...model.Option) model.PCollection[Change[T]] {
 	if unique, _ := hasUniqueKeys(c); unique || c.Collection().Windowing.TakenBack == nil || keyAppenderFor(reflect.TypeFor[T]()) == nil {
 		return changelog(c, opts)
@@ -167,7 +169,8 @@ func newChangeBuffer[T any](op *engine.Op, encode *coder.Untyped, next engine.Em
 	}
 }
 
-// emit emits the change from the element at index old to the one at index now. An index of -1 means no element.
+// emit emits the change from the retracted element c.old[old] to the new element c.now[now]. An index of -1 means that
+// there is no such element, so the change is an Insert or a Delete.
 func (c *changeBuffer[T]) emit(old, now int) {
 	var m model.Meta
 	var origin int
@@ -196,7 +199,8 @@ func (c *changeBuffer[T]) emit(old, now int) {
 }
 
 // changeMatcher matches the retractions of an update with their replacements. To avoid generic instantiation, it
-// accesses elements by index through old and now, which return pointers.
+// accesses elements by index through two functions: the old field returns a pointer to a retracted element, and the now
+// field returns a pointer to a new element.
 type changeMatcher struct {
 	op       *engine.Op
 	encode   *coder.Untyped
@@ -205,7 +209,7 @@ type changeMatcher struct {
 	a, b     []byte
 }
 
-// A changedRowID identifies the row that an update replaces by key and window.
+// A changedRowID is the key and window that identify the row replaced by an update.
 type changedRowID struct {
 	key    any // nil for unkeyed elements
 	window model.Window

@@ -33,8 +33,9 @@ func requireSameWindows(cs ...model.Input) error {
 	return nil
 }
 
-// rejectSeparatelyMerged returns an error if the first input and another one had their windows merged by aggregations
-// of unrelated streams. A key would have different windows in each, so its elements would never be joined.
+// rejectSeparatelyMerged returns an error if the windows of the first input and of another input were merged
+// separately, by aggregations with no common upstream transform. The same key would have different windows in the two
+// inputs, so the key's elements would never be joined.
 func rejectSeparatelyMerged(cs ...model.Input) error {
 	var first map[*model.Node]bool // transforms upstream of the first input
 	for _, c := range cs {
@@ -87,8 +88,9 @@ func normalizeStrategy(s model.WindowingStrategy) model.WindowingStrategy {
 	return s
 }
 
-// commonWindowing returns a windowing that all of cs can be converted to. Its windows count as assigned if any input's
-// windows are assigned, and as merged only if the windows of all inputs are merged.
+// commonWindowing returns a windowing to which all the given collections can be converted. The result is marked as
+// assigned if any collection's windows have been assigned, and as merged only if every collection's windows have been
+// merged.
 func commonWindowing(cs ...model.Input) *model.Windowing {
 	var w *model.Windowing
 	for _, c := range cs {

@@ -13,10 +13,10 @@ import (
 //
 //	transforms.CoGroup3(customers, orders, payments, func(id string, cs []Customer, os []Order, ps []Payment, emit func(Account)) {
 //
-// A slice is empty if its input lacks the key, so fn can implement an inner or outer join. Fn must be deterministic,
-// because it is called again to retract its results. CoGroup3 does not accept a [model.LateData]. As for [Join],
-// panes must not be Discarding if a window can fire more than once. In an early pane, a slice may be empty only
-// because its values have not arrived yet.
+// A slice is empty if the corresponding input has no values for the key, so fn can implement an inner or outer join. Fn
+// must be deterministic, because it is called again to compute the retractions of its results. CoGroup3 does not accept
+// a [model.LateData]. As for [Join], panes must not be Discarding if a window can fire more than once. In an early
+// pane, an empty slice may just mean that the input's values have not arrived yet.
 //
 // State: every value of all inputs, until the window expires.
 func CoGroup3[K comparable, A, B, C, R any](a model.PCollection[model.KV[K, A]], b model.PCollection[model.KV[K, B]], c model.PCollection[model.KV[K, C]],
@@ -115,7 +115,8 @@ type multiCoGroupConfig struct {
 	opts    []model.Option
 }
 
-// validate reports construction errors early, so that they do not mention this file's internal types.
+// validate checks for construction errors before the inner transforms are added, so that the error messages do not
+// mention this file's internal types.
 func (g multiCoGroupConfig) validate() error {
 	err := errors.Join(checkJoin(g.inputs[0], g.missing), rejectSeparatelyMerged(g.inputs...))
 	for _, t := range g.values {
@@ -127,8 +128,8 @@ func (g multiCoGroupConfig) validate() error {
 	return err
 }
 
-// addMultiCoGroup flattens the inputs and groups them by key. It calls the inputs function inside the composite
-// transform's name scope.
+// addMultiCoGroup flattens the inputs and groups them by key. It calls the function that builds the inputs within the
+// composite transform, so that the transforms added by that function get the composite's name as a prefix.
 func addMultiCoGroup[K comparable, A, B, C, D, E, R any](g multiCoGroupConfig, inputs func() []model.PCollection[model.KV[K, oneOf[A, B, C, D, E]]], fn func(K, *valuesByInput[A, B, C, D, E], func(R))) (out model.PCollection[R]) {
 	if err := g.validate(); err != nil {
 		return model.Add1[R](g.inputs[0].Pipeline(), model.Definition{Kind: g.kind, Inputs: inputList(g.inputs[0]), Err: err, Options: g.opts})

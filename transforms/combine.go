@@ -25,12 +25,13 @@ import (
 // has the window's maximum timestamp, unless Timestamps in the [model.WindowingStrategy] overrides that. An
 // unbounded input needs an upstream [Window].
 //
-// State: one accumulator per key and window, until the window expires. Sliding windows share one accumulator per
-// slice. With the default trigger and non-merging windows, each task pre-aggregates before the shuffle (combiner
-// lifting), so a hot key costs little more than any other.
+// State: one accumulator per key and window, until the window expires. Sliding windows are divided into non-overlapping
+// time slices, and share one accumulator per slice. With the default trigger and non-merging windows, each task
+// pre-aggregates before the shuffle (combiner lifting), so a hot key costs little more than any other key.
 //
-// A sliding window merges all its slices when it fires. A [model.Unmerger], such as [Counting] or an integer [Sum],
-// avoids most of that work, but not when wrapped in [Field] or [Combine2].
+// When a sliding window fires, the accumulators of all its time slices are merged. A combiner that is a
+// [model.Unmerger], such as [Counting] or an integer [Sum], avoids most of that work, unless it is wrapped in [Field]
+// or [Combine2].
 func CombinePerKey[K comparable, V, A, O any](c model.PCollection[model.KV[K, V]], by func() model.Combiner[V, A, O], opts ...model.Option) model.PCollection[model.KV[K, O]] {
 	return combine(c, "CombinePerKey", by, opts)
 }
@@ -126,8 +127,8 @@ func addCombineGlobally[T, A, O any](c model.PCollection[T], kind string, by fun
 	return out
 }
 
-// lateDataOptions returns the option that sends dropped elements to l. It returns no options if late, the user's
-// LateData options, is empty.
+// lateDataOptions returns the option that sends dropped elements to l. The late argument holds the user's LateData
+// options; if there are none, the result is nil.
 //
 //go:noinline
 func lateDataOptions[T any](l *model.LateData[T], late []model.Option) []model.Option {
@@ -137,8 +138,9 @@ func lateDataOptions[T any](l *model.LateData[T], late []model.Option) []model.O
 	return []model.Option{l.To()}
 }
 
-// forwardLateElements passes the late elements that an inner transform dropped to the user's LateData options, late. It converts
-// each element back to the type of c with the value function. It returns false after a construction error.
+// forwardLateElements sends the late elements that an inner transform dropped to the user's LateData outputs, whose
+// options are in the late argument. The given function converts each element back to the element type of c. The result
+// is false after a construction error.
 //
 //go:noinline
 func forwardLateElements[T, G any](c model.PCollection[T], dropped *model.LateData[G], late []model.Option, value func(G) T) bool {
@@ -146,7 +148,8 @@ func forwardLateElements[T, G any](c model.PCollection[T], dropped *model.LateDa
 		return true
 	}
 	return model.GiveLate(c.Pipeline(), late, func() model.PCollection[model.LateElement[T]] {
-		// Avoid Map: late elements are rare, and its batch path would be instantiated for every caller.
+		// Do not use Map here. Late elements are rare, and Map's batch-processing code would be instantiated for every
+		// caller's types.
 		return addElementwise(dropped.Collection(), "Dropped", model.Traits{KeepsAll: true}, false, func(_ *engine.Op, next engine.Emit[model.LateElement[T]]) engine.Emit[model.LateElement[G]] {
 			var out model.LateElement[T]
 			return func(m *model.Meta, l *model.LateElement[G]) {
@@ -158,7 +161,8 @@ func forwardLateElements[T, G any](c model.PCollection[T], dropped *model.LateDa
 	})
 }
 
-// inCompositeScope builds a composite transform, whose name prefixes the names of the transforms that build adds.
+// inCompositeScope calls the build function to add the parts of a composite transform. The name of each part is
+// prefixed with the composite's name.
 //
 //go:noinline
 func inCompositeScope(c model.Input, kind string, opts []model.Option, build func()) {
@@ -277,12 +281,12 @@ func combineEqualElements[T comparable, A, O any](c model.PCollection[T], by fun
 	return out
 }
 
-// anything is the combiner of Distinct. It is a [model.Inverter], so equal rows of a table share one counter instead
-// of being stored individually.
+// The anything type is the combiner of Distinct. It is a [model.Inverter], so equal rows of a table share one counter
+// instead of being stored individually.
 type anything struct{}
 
-// occurrences counts the duplicates of an element. It is a struct for compatibility with checkpoints that store an
-// empty struct.
+// occurrences counts the duplicates of an element. It is a struct, not an integer, so that it can be restored from
+// older checkpoints in which this accumulator was an empty struct.
 type occurrences struct{ N int64 }
 
 func (anything) New() occurrences                               { return occurrences{} }

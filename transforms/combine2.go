@@ -10,8 +10,9 @@ import (
 //
 //	slowest := transforms.CombinePerKey(requests, transforms.Field(Request.Millis, transforms.Max[int]))
 //
-// The result is a [model.Inverter] if by's combiner is. On an input with retractions, any other combiner stores all
-// elements, including a floating-point [Sum] or [Mean] wrapped in Field or [Combine2].
+// The returned combiner is a [model.Inverter] if the wrapped combiner is one. On an input with retractions, a combiner
+// that is not an Inverter must store all elements. This also applies to a floating-point [Sum] or [Mean] wrapped in
+// Field or [Combine2].
 func Field[T, V, A, O any](value func(T) V, by func() model.Combiner[V, A, O]) func() model.Combiner[T, A, O] {
 	return func() model.Combiner[T, A, O] {
 		o := field[T, V, A, O]{value: value}

@@ -26,18 +26,20 @@ import (
 // A result is emitted when the watermark passes its element, with the element's timestamp. Elements may therefore
 // arrive out of order, and the results of a key are in timestamp order.
 //
-// A late element is dropped and counted, or sent to a [model.LateData]. If it is within Lateness, it instead gets
-// its own result and atomically corrects the results of later elements. The output then has retractions, like a
-// [Table], and downstream windows need at least the same Lateness.
+// A late element is dropped and counted, or sent to a [model.LateData]. However, an element that is late by no more
+// than Lateness gets its own result, and the results of later elements are corrected atomically. With a Lateness, the
+// output therefore has retractions, like a [Table], and downstream windows need at least the same Lateness.
 //
 // The input must be in the global window, without retractions. Apply windows downstream.
 //
-// State: per key, the elements within the last Time plus Lateness, and those ahead of the watermark. With a Window
-// and no Lateness, one accumulator replaces the past elements. With a Lateness, each element is stored with its
-// result. Extending the frame in an upgrade does not recover discarded elements.
+// State: per key, the elements that the watermark has not reached, and the elements that are at most Time plus Lateness
+// behind it. If Window is set and Lateness is not, one accumulator replaces the elements that the watermark has passed.
+// If Lateness is set, each element is stored with its result. Extending the frame in an upgrade does not recover
+// discarded elements.
 //
-// A [model.Inverter], or any [Sum] or [Mean], is incremental: it adds and subtracts each element once. With a Time,
-// other combiners such as [Max] recompute the frame whenever the watermark passes elements of the key.
+// A [model.Inverter], or any [Sum] or [Mean], is incremental: it adds and subtracts each element once. If the frame is
+// defined by Time, other combiners, such as [Max], aggregate the whole frame again whenever the watermark passes
+// elements of the key.
 func CombineOver[K comparable, V, A, O any](c model.PCollection[model.KV[K, V]], over Preceding, by func() model.Combiner[V, A, O], opts ...model.Option) (out model.PCollection[model.KV[K, Pair[V, O]]]) {
 	var combiner model.Combiner[V, A, O]
 	if by != nil {
@@ -72,8 +74,8 @@ type combineOver[K comparable, V, A, O any] struct {
 	over    Preceding
 	results *encodingComparer
 	by      model.Combiner[V, A, O]
-	// keys stores a pointer to each key's state, so that a callback needs one lookup and no copy. Go also instantiates a cell of
-	// pointers only once for all types.
+	// keys stores a pointer to each key's state, so that a callback needs one lookup and no copy. A pointer also reduces
+	// code size, because Go shares one instantiation of state.Value among all pointer types.
 	keys state.Value[*overKey[V, A, O]]
 	due  state.EventTimer // fires when the watermark passes the earliest waiting element, or when the state can be released
 }

@@ -33,8 +33,8 @@ func (t *combineOverTask[K, V, A, O]) applyLateElement(k *overKey[V, A, O], at, 
 	}
 }
 
-// recomputeResults computes the results of the elements from index first to index end, and stores them in t.now. Only
-// the new element, at index own, can be quarantined.
+// recomputeResults computes the results of k.Elements[first:end], and stores them in t.now. If the combiner fails, only
+// the newly arrived element, k.Elements[own], can be quarantined.
 func (t *combineOverTask[K, V, A, O]) recomputeResults(k *overKey[V, A, O], first, end, own int) {
 	t.op.Enter(&t.meta, &t.element)
 	t.initFrame(k, k.Elements[first].At, first)

@@ -38,13 +38,15 @@ func (t *combineOverTask[K, V, A, O]) bufferElement(k *overKey[V, A, O], at mode
 	}
 }
 
-// setTimer sets the due timer for the earliest waiting element and holds the watermark there. The timer is capped at
-// the end of the global window, after which no element can arrive.
+// setTimer sets t.due to fire when the watermark passes the given timestamp of the earliest waiting element, and holds
+// the output watermark at that timestamp. The firing time is capped at the end of the global window, after which no
+// element can arrive.
 func (t *combineOverTask[K, V, A, O]) setTimer(first model.Timestamp) {
 	t.due.SetWithOutput(t.s, min(first+1, model.GlobalWindow.MaxTimestamp()), first)
 }
 
-// initFrame initializes the aggregator with the elements before index end that are in the frame of timestamp at.
+// initFrame initializes the aggregator with the elements of k.Elements[:end] that are in the OVER frame of an element
+// with the given timestamp.
 func (t *combineOverTask[K, V, A, O]) initFrame(k *overKey[V, A, O], at model.Timestamp, end int) {
 	since := t.over.frameStart(at)
 	first := min(k.indexAtOrAfter(since), end)
@@ -86,8 +88,9 @@ func (t *combineOverTask[K, V, A, O]) emitReadyResults(k *overKey[V, A, O]) bool
 	return true
 }
 
-// removePoisonElements removes poison elements from the waiting elements with the earliest timestamp. It reports
-// whether it removed any. A checkpoint may already contain poison elements, so filtering the input is not enough.
+// removePoisonElements removes any poison elements among the waiting elements that have the earliest timestamp, and
+// reports whether it found any. Filtering the input is not enough, because state restored from a checkpoint may already
+// contain poison elements.
 func (t *combineOverTask[K, V, A, O]) removePoisonElements(k *overKey[V, A, O]) (removed bool) {
 	at := k.Elements[k.Passed].At
 	for i := k.Passed; i < len(k.Elements) && k.Elements[i].At == at; {
@@ -150,7 +153,8 @@ func (t *combineOverTask[K, V, A, O]) discardBefore(k *overKey[V, A, O], before 
 	k.removeFirst(n)
 }
 
-// scheduleCleanup sets the due timer to the time at which no future frame includes the element with timestamp last.
+// scheduleCleanup sets the timer t.due to fire once an element with the given timestamp can no longer be in the OVER
+// frame of any future element.
 func (t *combineOverTask[K, V, A, O]) scheduleCleanup(last model.Timestamp) {
 	setOrClearTimer(t.due, t.s, t.over.lastIncludingTime(last).Add(t.over.Lateness)+1)
 }

@@ -35,8 +35,8 @@ func (counting[V]) Subtract(a int64, _ V) int64 { return a - 1 }
 // Unmerge implements [model.Unmerger].
 func (counting[V]) Unmerge(a, b int64) int64 { return a - b }
 
-// Sum returns a [model.Combiner] that adds values. Integers wrap on overflow. A floating-point sum depends on the
-// order of the values in its last bits, so only an integer sum is a [model.Unmerger].
+// Sum returns a [model.Combiner] that adds values. Integers wrap on overflow. The last bits of a floating-point sum
+// depend on the order of the values, so only an integer sum is a [model.Unmerger].
 //
 // On an input with retractions, a floating-point sum is kept exactly and rounded once per pane, so retracted values
 // leave no rounding error. This costs about 100 bytes per key and window.

@@ -109,7 +109,7 @@ func (c *created[T]) Splits(_ context.Context, hint int) ([]source.Split, error)
 	return indexSplits(len(*c), hint), nil
 }
 
-// indexSplits divides the given number of values into at most hint splits.
+// indexSplits divides the given number of values into splits. The hint argument is the maximum number of splits.
 //
 //go:noinline
 func indexSplits(values, hint int) []source.Split {

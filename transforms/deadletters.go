@@ -27,9 +27,10 @@ type DeadLetter[T any] struct {
 //	orders := transforms.TryMap(lines, parse, bad.To())
 //	transforms.Write(bad.Collection(), quarantine)
 //
-// T is the transform's input type. An element becomes a dead letter, with its timestamp and window, if its last
-// attempt fails or panics. Errors marked with [NoDeadLetter] and errors after the job is cancelled produce no dead
-// letter. Attempt counts are not checkpointed, so replayed elements get all their attempts again.
+// T is the transform's input type. An element becomes a dead letter, with its timestamp and window, if the last attempt
+// to process it fails or panics. No dead letter is produced for an error marked with [NoDeadLetter], or for an error
+// that occurs after the job is cancelled. Attempt counts are not checkpointed, so the count restarts at zero for an
+// element that is replayed.
 //
 // The option changes the transform's kind, and thus its default name (see [model.Name]), to TryMapWithDeadLetters,
 // AsyncWithDeadLetters or AsyncBatchesWithDeadLetters.
@@ -43,8 +44,8 @@ func (l *DeadLetters[T]) To() model.Option {
 	return model.Requesting(deadLetterRequest{to: &l.to, element: reflect.TypeFor[T](), attempts: 1})
 }
 
-// AfterAttempts is like [DeadLetters.To], but makes [TryMap] attempt each element up to n times. There is no backoff
-// between attempts; add any in the function.
+// AfterAttempts is like [DeadLetters.To], but makes [TryMap] call its function up to n times for each element. There is
+// no backoff between attempts; if a delay is needed, the function itself must wait.
 func (l *DeadLetters[T]) AfterAttempts(n int) model.Option {
 	return model.Requesting(deadLetterRequest{to: &l.to, element: reflect.TypeFor[T](), attempts: n})
 }
@@ -64,7 +65,7 @@ type deadLetterOutput struct {
 	node     *model.Node
 }
 
-// A deadLetterRequest is the non-generic form of a DeadLetters option.
+// A deadLetterRequest holds the settings of a DeadLetters option in non-generic form.
 type deadLetterRequest struct {
 	to       *deadLetterOutput
 	element  reflect.Type
@@ -85,7 +86,8 @@ func (r deadLetterRequest) attach(p *model.Pipeline, n *model.Node) {
 	}
 }
 
-// addWithDeadLetters adds d and binds its second output to the requested DeadLetters, if any.
+// addWithDeadLetters adds the transform defined by d. If the user passed a DeadLetters option, it attaches the
+// transform's second output to that DeadLetters.
 func addWithDeadLetters(p *model.Pipeline, d model.Definition, element reflect.Type, requests []deadLetterRequest) *model.Node {
 	if len(requests) > 1 {
 		d.Err = errors.Join(d.Err, errors.New("more than one DeadLetters option; pass only one"))

@@ -15,25 +15,27 @@ import (
 //
 //	once := transforms.Deduplicate(orders, func(o Order) string { return o.ID }, 24*time.Hour)
 //
-// The period, given by within, is in event time. It starts at the emitted element's timestamp or, for a late element,
-// at the watermark on arrival. Out-of-order duplicates are dropped too. Once the watermark passes the end of the period,
-// the next element of the key is emitted however old it is, so the period must cover the lateness of duplicates.
+// The within argument is the length of the period, in event time. The period starts at the emitted element's timestamp
+// or, for a late element, at the watermark when the element arrives. Out-of-order duplicates are dropped too. Once the
+// watermark passes the end of the period, the key's next element is emitted regardless of its timestamp, so the period
+// must be longer than the lateness of any duplicate.
 //
 // Deduplication is per window; to deduplicate across windows, apply it upstream of [Window]. Merging windows and
 // inputs with retractions are construction errors.
 //
-// The report's count of dropped elements includes late data only, not duplicates.
+// In the job's report, the count of dropped elements includes only late data, not duplicates.
 //
 // To deduplicate for the lifetime of a window, use [Distinct]. If the timestamps are not meaningful, use
 // [DeduplicateByProcessingTime].
 //
 // State: about 200 bytes per key, for the period plus up to an eighth of it, or until the window expires.
 func Deduplicate[T any, K comparable](c model.PCollection[T], key func(T) K, within time.Duration, opts ...model.Option) model.PCollection[T] {
-	// A timer at the element's timestamp plus within would expire a late element immediately.
+	// Use state expiry instead of a timer. For a late element, a timer set relative to the element's timestamp would fire
+	// immediately and end the deduplication period.
 	return deduplicate(c, "Deduplicate", key, within, state.ExpireAfterEventTime, opts)
 }
 
-// DeduplicateByProcessingTime is like [Deduplicate], but measures within in processing time from the arrival of the
+// DeduplicateByProcessingTime is like [Deduplicate], but measures the period in processing time from the arrival of the
 // first element: PCollection[T] -> PCollection[T].
 //
 //	alerts = transforms.DeduplicateByProcessingTime(alerts, func(a Alert) string { return a.Host }, time.Hour)

@@ -6,9 +6,10 @@ import (
 	"github.com/millrace/millrace/model/state"
 )
 
-// A deletionDelayer delays deletions in a keyed operator until the watermark of all its inputs has reached them.
-// Without it, an expiring table that is read faster would delete rows before their join partners arrive. Later changes
-// of the same row queue up after a delayed deletion; all other changes take effect at once.
+// A deletionDelayer delays each deletion in a keyed operator until the watermarks of all the operator's inputs have
+// reached the deletion's timestamp. Otherwise, if one of two joined expiring tables were read faster, its rows would be
+// deleted before the other table's matching rows arrive. Later changes to the same row are queued behind a delayed
+// deletion; all other changes take effect immediately.
 //
 // A nil deletionDelayer delays nothing and has no state.
 type deletionDelayer[K comparable, V any] struct {
@@ -22,7 +23,7 @@ type deletionDelayer[K comparable, V any] struct {
 	due   state.EventTimer
 }
 
-// cells appends the delayer's state cells to others, the state cells of its operator.
+// cells returns the given state cells of the operator, followed by the delayer's own state cells.
 func (h *deletionDelayer[K, V]) cells(others ...state.Cell) []state.Cell {
 	if h == nil {
 		return others
@@ -31,7 +32,8 @@ func (h *deletionDelayer[K, V]) cells(others ...state.Cell) []state.Cell {
 	return append(others, h.queue, h.due)
 }
 
-// calls returns the callbacks of an operator that applies each change with process.
+// calls returns operator callbacks that pass each change to the process function, either immediately or when the
+// change's delay ends.
 func (h *deletionDelayer[K, V]) calls(s state.Scope, process func(*model.Meta, *engine.KeyedElement[K, V])) engine.KeyedCalls[K, V] {
 	calls := engine.KeyedCalls[K, V]{Process: func(m *model.Meta, e *engine.KeyedElement[K, V]) error {
 		if h == nil || !h.delayIfNeeded(s, m.Timestamp, &e.Value) {

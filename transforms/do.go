@@ -26,8 +26,9 @@ type currentElement struct {
 	meta *model.Meta // nil when emitting is not allowed
 	v    any         // points to the element's value
 	err  error       // error from Emit or EmitAt
-	// flushed is set if the DoFn is a Flusher. In that case last holds a copy of the latest element's metadata, because
-	// meta is valid only during the call. given reports whether last is set.
+	// The flushed field is true if the DoFn is a Flusher. In that case the last field holds a copy of the latest
+	// element's metadata, because the meta field is valid only during the call. The given field reports whether such a
+	// copy has been stored.
 	flushed, given bool
 	last           model.Meta
 }
@@ -40,7 +41,7 @@ func (in *currentElement) set(m *model.Meta, v any) {
 	}
 }
 
-// flush calls f.Flush, which may emit only if the last element was in the global window.
+// flush calls f.Flush. Flush may emit elements only if the last element processed was in the global window.
 func (in *currentElement) flush(ctx context.Context, f Flusher) error {
 	in.meta, in.v, in.err = nil, nil, nil
 	if in.given && in.last.Window == model.GlobalWindow {
@@ -232,7 +233,8 @@ func newOutput[U any](op *engine.Op, in *currentElement, outs []any) Output[U] {
 	return Output[U]{&outputState[U]{op: op, in: in, next: engine.Tee[U](outs)}}
 }
 
-// newFirstOutput is newOutput for the first output of a [doSpec], which may be batched.
+// newFirstOutput is like newOutput, but for the first output of a transform built by [doSpec]. Where possible, this
+// output passes its elements downstream in batches.
 //
 //go:noinline
 func newFirstOutput[U any](op *engine.Op, in *currentElement, outs []any) Output[U] {
@@ -243,7 +245,8 @@ func newFirstOutput[U any](op *engine.Op, in *currentElement, outs []any) Output
 	return out
 }
 
-// canBatchOutput reports whether op can emit in batches, because all outputs for one input batch have the same window.
+// canBatchOutput reports whether op can emit in batches. This requires that all elements emitted for one input batch
+// have the same window.
 //
 //go:noinline
 func canBatchOutput(op *engine.Op) bool {

@@ -121,7 +121,8 @@ func checkGroupable(cs ...model.Input) error {
 	return errors.Join(errs...)
 }
 
-// rejectDoubleCounting returns an error if an aggregation over w would count a result once per pane.
+// rejectDoubleCounting returns an error if an input with windowing w may repeat a result in several panes, because an
+// aggregation would count that result more than once.
 func rejectDoubleCounting(w *model.Windowing) error {
 	if w.Several == nil {
 		return nil
@@ -145,8 +146,9 @@ func mayHaveMultiplePanes(s model.WindowingStrategy) bool {
 	return true
 }
 
-// rejectDiscarding returns an error if c may have several Discarding panes per window. It is for transforms that
-// need all elements of a window together. The what argument describes the consequence in the error message.
+// rejectDiscarding returns an error if c may have several Discarding panes per window. It is for transforms that need
+// all elements of a window together. The second argument completes the phrase "the transform would ..." in the error
+// message.
 func rejectDiscarding(c model.Input, what string) error {
 	w := windowingOf(c)
 	if w == nil || normalizeStrategy(w.Strategy).Panes != 0 || !mayHaveMultiplePanes(w.Strategy) {
@@ -155,8 +157,8 @@ func rejectDiscarding(c model.Input, what string) error {
 	return fmt.Errorf("windows may have several panes (%v, set at %v), and with Discarding panes the transform would %s; set Panes to model.Retracting there, or to model.Accumulating if each pane should repeat all results", w.Strategy, w.Site, what)
 }
 
-// neverFiringSources names the unbounded sources of those inputs that are in the global window with the default
-// trigger, and so never fire.
+// neverFiringSources finds the unbounded inputs whose windows never fire, because they are in the global window with
+// the default trigger. It returns the names of the sources of those inputs.
 func neverFiringSources(cs ...model.Input) string {
 	var from []string
 	for _, c := range cs {

@@ -29,8 +29,8 @@ type Firing[K comparable] struct {
 	Timer, Tag string
 	// At is the time for which the timer was set, or at which the window expires.
 	At model.Timestamp
-	// Meta holds the window and the timestamp of emitted elements, which is the timer's output timestamp or is
-	// derived from At.
+	// Meta holds the window and the timestamp given to emitted elements. That timestamp is the timer's output timestamp,
+	// or is derived from the At field.
 	model.Meta
 }
 
@@ -53,8 +53,8 @@ type Firing[K comparable] struct {
 // [KeyedInstancer] to give each task its own instance. Like a [DoFn], it may also implement [Opener], [Flusher] and
 // [io.Closer].
 type KeyedDoFn[K comparable, V, U any] interface {
-	// Cells returns the state cells and timers that the methods use, not newly created ones. It is called at
-	// pipeline construction.
+	// Cells returns the state cells and timers that the other methods use. It must not create new cells on each call. It
+	// is called at pipeline construction.
 	Cells() []state.Cell
 	Process(ctx context.Context, e *Keyed[K, V], out Output[U]) error
 }
@@ -74,7 +74,7 @@ type expiryDoFn[K comparable, U any] interface {
 }
 
 // DoKeyed calls fn for each element, with state per key and window: PCollection[KV[K, V]] -> PCollection[U]. Declare
-// the state cells first and pass them in cells:
+// the state cells first, and pass them as the second argument:
 //
 //	seen := state.NewValue[bool]("seen")
 //	firsts := transforms.DoKeyed(byID, []state.Cell{seen}, func(_ context.Context, e *transforms.Keyed[string, Order], out transforms.Output[Order]) error {
@@ -108,7 +108,7 @@ type keyedFunc[K comparable, V, U any] struct {
 
 func (f keyedFunc[K, V, U]) Cells() []state.Cell { return f.cells }
 
-// plain is a marker method that distinguishes keyedFunc from a user-defined KeyedDoFn.
+// wrapsPlainFunction is a marker method that distinguishes keyedFunc from a user-defined KeyedDoFn.
 func (f keyedFunc[K, V, U]) wrapsPlainFunction() {}
 
 func (f keyedFunc[K, V, U]) Process(ctx context.Context, e *Keyed[K, V], out Output[U]) error {
@@ -130,9 +130,9 @@ func (f keyedFunc[K, V, U]) Process(ctx context.Context, e *Keyed[K, V], out Out
 //
 //	var _ transforms.KeyedDoFn[string, Order, Alert] = &overdue{}
 //
-// State: the contents of the cells, plus about 200 bytes per key and window that has any, until the watermark
-// reaches the end of the window plus the allowed lateness. In the global window, state is kept until the input ends,
-// unless it is cleared or expires earlier.
+// State: the contents of the state cells, plus about 200 bytes for each key and window that has state, until the
+// watermark reaches the end of the window plus the allowed lateness. In the global window, state is kept until the
+// input ends, unless it is cleared or expires earlier.
 func ParDoKeyed[K comparable, V, U any](c model.PCollection[model.KV[K, V]], fn KeyedDoFn[K, V, U], opts ...model.Option) model.PCollection[U] {
 	return parDoKeyed(c, "ParDoKeyed", model.Traits{}, fn, withRecordedFunction(fn, opts))
 }
@@ -209,7 +209,8 @@ func firstError(err error, in *currentElement) error {
 	return in.err
 }
 
-// checkSameCells returns an error if fn, the result of of.Instance, has a different type or different state cells.
+// checkSameCells returns an error if fn, which was returned by a KeyedDoFn's Instance method, differs from that
+// KeyedDoFn in its type or its state cells.
 func checkSameCells[K comparable, V, U any](layout *binding.Layout, of, fn KeyedDoFn[K, V, U]) error {
 	if reflect.TypeOf(of) != reflect.TypeOf(fn) {
 		return fmt.Errorf("method Instance returned a %[2]T for a %[1]T; it must return the same type", of, fn)

@@ -13,7 +13,7 @@ import (
 	"github.com/millrace/millrace/model/state"
 )
 
-// checkKeyed returns the layout of fn's cells, or an error if fn cannot run on c.
+// checkKeyed returns the layout of fn's state cells, or an error if fn cannot be applied to collection c.
 func checkKeyed[K comparable, V, U any](c model.PCollection[model.KV[K, V]], fn KeyedDoFn[K, V, U]) (*binding.Layout, error) {
 	return checkDoFn(c, fn, keyedDoFnTypes{
 		key: reflect.TypeFor[K](), value: reflect.TypeFor[V](), firing: reflect.TypeFor[Firing[K]](), output: reflect.TypeFor[Output[U]](),
@@ -52,7 +52,7 @@ func checkDoFn(c model.Input, fn interface{ Cells() []state.Cell }, types keyedD
 	return layout, err
 }
 
-// bindCells returns the layout of the cells of fn.
+// bindCells binds the state cells declared by fn, and returns their layout.
 func bindCells(fn any, cells []state.Cell) (*binding.Layout, error) {
 	if _, ok := fn.(interface{ wrapsPlainFunction() }); ok {
 		return binding.BindFunc(reflect.TypeOf(fn), cells)

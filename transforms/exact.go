@@ -11,10 +11,10 @@ import (
 // Sums and means over an input with retractions are exact, so that a retracted value leaves no rounding error,
 // infinity or NaN. The accumulator is a slice of the value type. See engine.Retractor.
 
-// The accumulator of a floating-point sum begins with four counts, each stored as a high and a low word: NaNs, positive
-// infinities, negative infinities and all values. They are followed by the place of the first digit and the digits
-// of the sum of the finite values, least significant first. A digit d at place p represents d*2^(12p-1074) and is
-// between -4096 and 4096.
+// The accumulator of a floating-point sum begins with four counts: of NaNs, positive infinities, negative infinities
+// and all values. Each count is stored as a high and a low word. The rest of the accumulator is the sum of the finite
+// values in base 4096: first the position of the least significant digit, then the digits, least significant first. A
+// digit d at position p represents d*2^(12p-1074) and is between -4096 and 4096.
 const (
 	exactNaNs = 2 * iota
 	exactPositiveInfs
@@ -125,7 +125,7 @@ func exactCountCarry[N Number](n N) N {
 	return 0
 }
 
-// exactAddToDigit adds d to the digit at place, and propagates the carry to higher digits.
+// exactAddToDigit adds d to the digit at the given position, and propagates the carry to higher digits.
 func exactAddToDigit[N Number](acc *[]N, place int, d float64) {
 	for d != 0 {
 		i := exactDigitIndex(acc, place)
@@ -142,7 +142,7 @@ func exactAddToDigit[N Number](acc *[]N, place int, d float64) {
 	}
 }
 
-// exactDigitIndex returns the index in acc of the digit at place, growing acc if needed.
+// exactDigitIndex returns the index in acc of the digit at the given position, growing acc if needed.
 func exactDigitIndex[N Number](acc *[]N, place int) int {
 	a := *acc
 	if len(a) == exactDigits {
@@ -184,7 +184,7 @@ func exactTrimZeros[N Number](acc *[]N) {
 	*acc = a
 }
 
-// exactMerge merges two exact accumulators, adding other to into.
+// exactMerge merges two exact accumulators by adding the second to the first.
 func exactMerge[N Number](into, other *[]N) {
 	from := *other
 	if from == nil {

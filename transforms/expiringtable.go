@@ -15,10 +15,11 @@ import (
 //
 //	online := transforms.ExpiringTable(heartbeats, 5*time.Minute)
 //
-// A row is deleted when the watermark reaches its timestamp plus the time to live (after). The deletion is a
-// retraction without a replacement, which removes the row from downstream aggregations and joins; [Changes] reports
-// it as a Delete. A later value for the key creates a new row. A value equal to the current one only extends the
-// row's lifetime. If a row has expired by the timestamp of the next value, it is deleted regardless of the watermark.
+// The after argument is the time to live. A row is deleted when the watermark reaches the row's timestamp plus the time
+// to live. The deletion is a retraction without a replacement, which removes the row from downstream aggregations and
+// joins; [Changes] reports it as a Delete. A later value for the key creates a new row. A value equal to the current
+// one only extends the row's lifetime. If the key's next value has a timestamp at which the row has already expired,
+// the row is deleted without waiting for the watermark.
 //
 // A value that has already expired on arrival is dropped and counted, or sent to a [model.LateData]. The end of the
 // input deletes nothing: unexpired rows remain in the result.

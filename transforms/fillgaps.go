@@ -30,11 +30,12 @@ func (g Grid) validate(c model.Input) error {
 //
 //	eachMinute := transforms.FillGaps(temperatures, transforms.Grid{Every: time.Minute, MaxGap: time.Hour}, nil)
 //
-// If between is nil, each point gets the latest value at or before it, unless that value is older than MaxGap.
+// If the between function is nil, each grid point gets the latest value at or before that point, unless the value is
+// more than MaxGap older than the point.
 //
-// Otherwise between, such as [Linear], interpolates: a point between two values gets between(before, after, part),
-// where part is its relative position, strictly between 0 and 1. A point that coincides with a value gets that
-// value. No points are emitted between values more than MaxGap apart.
+// Otherwise the function, such as [Linear], interpolates. A grid point that lies between two values gets the result of
+// between(before, after, part), where the part argument is the point's relative position, strictly between 0 and 1. A
+// point that coincides with a value gets that value. No points are emitted between values more than MaxGap apart.
 //
 // Values may arrive out of order, because a point waits for the watermark. An interpolated point also waits, for up
 // to MaxGap, for the next value, and holds the watermark meanwhile. Among values with equal timestamps, the last to
@@ -44,8 +45,8 @@ func (g Grid) validate(c model.Input) error {
 //
 // The input must be in the global window, without retractions. Apply windows downstream.
 //
-// State: per key, the last value that the watermark has passed, while a point may need it, and at most two values
-// per interval ahead of the watermark.
+// State: per key, at most two values for each grid interval that the watermark has not reached. The last value that the
+// watermark has passed is also kept for as long as a grid point may need it.
 func FillGaps[K comparable, V any](c model.PCollection[model.KV[K, V]], grid Grid, between func(before, after V, part float64) V, opts ...model.Option) model.PCollection[model.KV[K, V]] {
 	_, err := coderForType(reflect.TypeFor[V](), "value")
 	err = errors.Join(err, grid.validate(c))
@@ -59,7 +60,7 @@ func FillGaps[K comparable, V any](c model.PCollection[model.KV[K, V]], grid Gri
 	}, model.Definition{Kind: "FillGaps", Windowing: preservedWindowing(c), Traits: model.Traits{KeepsAll: true, KeepsKeys: true, AwaitsTime: true}, Err: err, Options: opts})
 }
 
-// nextGridPoint returns the first multiple of every at or after t.
+// nextGridPoint returns the first multiple of the given grid interval that is at or after t.
 func nextGridPoint(every, t model.Timestamp) model.Timestamp {
 	past := t % every
 	if past > 0 {
@@ -88,13 +89,14 @@ type fillGaps[K comparable, V any] struct {
 	between       func(before, after V, part float64) V
 	ahead         timeOrderedBuffer[V]
 	last          state.Value[stamped[V]] // the last value that the watermark passed, if a grid point may need it
-	// The point timer holds the watermark at the next grid point that may need the last value. It fires when the watermark has
-	// passed that grid point or, when interpolating, once no next value can arrive within MaxGap.
+	// point is a timer that holds the output watermark at the next grid point that may need the last value. It fires when
+	// the watermark has passed that grid point. When interpolating, it fires instead when the watermark is more than
+	// MaxGap past the last value, so that no further value can arrive in time.
 	point state.EventTimer
 }
 
-// Cells lists the buffer's timer before the point timer, so that a value is applied before a grid point with the same
-// timestamp.
+// Cells lists the buffer's timer before the grid point timer, because timers set for the same time fire in the listed
+// order. A value is thus applied before a grid point with the same timestamp is emitted.
 func (g *fillGaps[K, V]) Cells() []state.Cell {
 	return []state.Cell{g.last, g.ahead.values, g.ahead.passed, g.point}
 }
@@ -150,7 +152,8 @@ func (g *fillGaps[K, V]) dropUnneededValue(s state.Scope, at model.Timestamp) {
 	}
 }
 
-// emitPointsBetween calls emit for each grid point between the last value and the next one, whose timestamp is to.
+// emitPointsBetween calls emit for each grid point between the key's last value and its next value, v, which has the
+// given timestamp.
 func (g *fillGaps[K, V]) emitPointsBetween(s state.Scope, to model.Timestamp, v V, emit func(at model.Timestamp, before V, part float64)) {
 	last, some := g.last.Lookup(s)
 	if !some || to-last.At > g.maxGap {
@@ -170,7 +173,8 @@ func (g *fillGaps[K, V]) processReadyValue(s state.Scope, at model.Timestamp, v 
 	g.scheduleNextPoint(s, at, at)
 }
 
-// scheduleNextPoint sets the timer for the next grid point, or clears the last value if no further point needs it.
+// scheduleNextPoint sets the timer for the next grid point. If no further grid point needs the key's last value, it
+// clears that value instead.
 func (g *fillGaps[K, V]) scheduleNextPoint(s state.Scope, last, after model.Timestamp) {
 	at := nextGridPoint(g.every, after+1)
 	fires, until := at+1, last+g.maxGap

@@ -5,12 +5,12 @@ import (
 	"github.com/millrace/millrace/model"
 )
 
-// FilterMap is [Filter] and [Map] in one, without copies: PCollection[T] -> PCollection[U].
-// Fn reads *v, writes its result to *out, and reports whether to keep it. Use it for large
-// structs: a Filter copies each element into its function, and a Map copies the result, too.
+// FilterMap combines [Filter] and [Map] without copying elements: PCollection[T] -> PCollection[U]. Fn reads *v, writes
+// its result to *out, and reports whether to keep the result. Use FilterMap for large structs, because Filter and Map
+// copy each element when they call their function, and Map also copies the result.
 //
-// *out holds an earlier result, not always the last one, until fn overwrites it. Fn must not
-// change *v, and must not keep v or out after the call.
+// When fn is called, *out is not zeroed: it may hold the result of any earlier call. Fn must not change *v, and must
+// not retain either pointer after the call.
 //
 // State: none.
 func FilterMap[T, U any](c model.PCollection[T], fn func(v *T, out *U) (keep bool), opts ...model.Option) model.PCollection[U] {

@@ -18,26 +18,27 @@ import (
 //		func(number int, o Order) string { return o.Customer },
 //		func(number int, o Order, c Customer) string { return o.What + " for " + c.Name })
 //
-// The foreignKey function returns the right key that a left row references. The output is a table keyed like left,
-// whose rows are updated when either input row changes. When a foreign key changes, the result is replaced
-// atomically: the old one remains until the new one is known. A left row without a match has no result; see
-// [LeftJoinByForeignKey].
+// The foreignKey function returns the key of the right-table row that a left-table row references. The output is a
+// table with the keys of the left table, and an output row is updated when either of its input rows changes. When a
+// foreign key changes, the result is replaced atomically: the old result remains until the new one is known. A left row
+// without a match has no result; see [LeftJoinByForeignKey].
 //
 // Both inputs must be tables, such as a [Table], an [UpsertTable] or a [Join] of those. An unbounded stream is a
 // construction error, because it would be stored forever. If several rows share a key, each produces results. Input
 // windows are ignored; the output is in the global window.
 //
-// If the rows of both inputs expire, as in an [ExpiringTable], a deletion waits for both watermarks, so no pair is
-// lost when one input is read faster. Rows whose lifetimes almost overlap may be paired briefly.
+// If the rows of both inputs expire, as in an [ExpiringTable], a deletion waits for the watermarks of both inputs, so
+// no pair is lost when one input is read faster. Two rows may be joined briefly even if one expired shortly before the
+// other was created.
 //
 // To join two tables on their primary keys, use [Join].
 //
 // State: each left row, with its result and a copy of the right row; each right row, with the left keys that
 // reference it. State is released when the rows are deleted.
 //
-// On Kafka and Flink, the keys that reference one right row are saved as a whole: if a million orders reference one
-// country, adding an order makes the next checkpoint write a million keys. The same applies to multiple rows under
-// one left key.
+// On the Kafka and Flink runners, all left keys that reference one right row are saved as a single value: if a million
+// orders reference one country, adding an order makes the next checkpoint write a million keys. Likewise, all rows that
+// share a left key are saved as a single value.
 func JoinByForeignKey[K, F comparable, A, B, R any](left model.PCollection[model.KV[K, A]], right model.PCollection[model.KV[F, B]], foreignKey func(k K, a A) F, fn func(k K, a A, b B) R, opts ...model.Option) model.PCollection[model.KV[K, R]] {
 	return joinByForeignKey(left, right, "JoinByForeignKey", checkFunctionNotNil(fn == nil), foreignKey, func(to []R, k K, a A, bs []B) []R {
 		for _, b := range bs {
@@ -67,10 +68,11 @@ func LeftJoinByForeignKey[K, F comparable, A, B, R any](left model.PCollection[m
 // joinByForeignKey joins two tables. The join function appends the results for a left row and its matching right
 // rows.
 //
-// There are two shuffles. The first, by right key, stores the right rows and the left keys that subscribe to them,
-// and sends the rows to each subscriber initially and on every change. The second, by left key, receives the left
-// rows and those responses. It replaces the results of a left row only once it has the right rows for the current
-// foreign key, so stale responses are harmless.
+// There are two shuffles. The first is partitioned by right key. Its operator stores the right rows and the left keys
+// that subscribe to them, and sends the rows to each subscriber initially and on every change. The second is
+// partitioned by left key. Its operator receives the left rows and the first operator's responses. It replaces the
+// results of a left row only when it has the right rows for that row's current foreign key, so stale responses are
+// harmless.
 func joinByForeignKey[K, F comparable, A, B, R any](left model.PCollection[model.KV[K, A]], right model.PCollection[model.KV[F, B]], kind string, err error, foreignKey func(K, A) F, join func(to []R, k K, a A, bs []B) []R, opts []model.Option) (out model.PCollection[model.KV[K, R]]) {
 	hashK, errK := hashOf[K]()
 	hashF, errF := hashOf[F]()
@@ -126,8 +128,8 @@ type twoInputSpec struct {
 	side func(port int, next any) any
 }
 
-// newTwoInputSpec returns a twoInputSpec. The sides argument has one adapter per input, which converts that
-// input's elements to the common type and forwards them to next.
+// newTwoInputSpec returns a twoInputSpec. The sides argument has one adapter per input. Each adapter converts its
+// input's elements to the common type, and forwards them to the given emit function.
 func newTwoInputSpec[K comparable, V any](spec *engine.KeyedSpec[K, V], sides [2]func(next engine.Emit[model.KV[K, V]]) any) *twoInputSpec {
 	return &twoInputSpec{engine.NewKeyedExchange(spec), func(port int, next any) any { return sides[port](next.(engine.Emit[model.KV[K, V]])) }}
 }
@@ -137,7 +139,8 @@ func (s *twoInputSpec) Sender(op *engine.Op, port int) any {
 	return s.side(port, s.Exchange.Sender(op, port))
 }
 
-// addTwoInputExchange adds an exchange with two inputs. Errors about the state cells name the type of owner.
+// addTwoInputExchange adds a shuffle with two inputs. The owner argument is used only for its type name, which appears
+// in errors about the state cells.
 func addTwoInputExchange[U any, K comparable, V any](inputs []model.Input, kind string, traits model.Traits, w *model.Windowing, owner any, cells []state.Cell, spec engine.KeyedSpec[K, V], sides [2]func(engine.Emit[model.KV[K, V]]) any) model.PCollection[U] {
 	layout, err := binding.Bind(reflect.TypeOf(owner), cells)
 	spec.Layout = layout

@@ -15,24 +15,24 @@ type reference[F comparable, A any] struct {
 	Row A
 }
 
-// A referral is an input of the operator that is partitioned by right key: a change to the right rows or, if Right.Kind
-// is zero, a subscription change from a left key.
+// A referral is an input element of foreignKeyRightOperator. It is a change to the right table or, if Right.Kind is
+// zero, a request from a left key to subscribe to or unsubscribe from a right key.
 type referral[K comparable, B any] struct {
 	Right Change[B]
 	From  K
 	Refer int // +1 if a row of From subscribes, -1 if one unsubscribes
 }
 
-// rightRows is the response sent to a subscribing left key. Refers is false in the final response, after the key has
-// unsubscribed.
+// rightRows holds the current rows of a right-table key. It is sent to each left-table key that subscribes to that key.
+// The Refers field is false in the final response, which acknowledges that the left key has unsubscribed.
 type rightRows[F comparable, B any] struct {
 	Key    F
 	Refers bool
 	Rows   []B
 }
 
-// leftNews is an input of the operator that is partitioned by left key: a change to the left rows or, if Left.Kind is
-// zero, a response with right rows.
+// leftNews is an input element of foreignKeyLeftOperator. It is a change to the left table or, if Left.Kind is zero, a
+// response that carries the rows of a referenced right key.
 type leftNews[F comparable, A, B any] struct {
 	Left  Change[reference[F, A]]
 	Right rightRows[F, B]
@@ -47,8 +47,8 @@ type foreignKeyRightOperator[K, F comparable, A, B any] struct {
 	delayed   *deletionDelayer[F, referral[K, B]] // nil unless both inputs expire
 }
 
-// newDeletionDelayer returns a delayer for deletions of right rows and of references. References are only counted, so
-// their order is irrelevant.
+// newDeletionDelayer returns a delayer for deletions of right rows and for requests to unsubscribe. Subscriptions are
+// only counted, so requests to subscribe and unsubscribe need not stay in order.
 func (foreignKeyRightOperator[K, F, A, B]) newDeletionDelayer() *deletionDelayer[F, referral[K, B]] {
 	return &deletionDelayer[F, referral[K, B]]{
 		deletes: func(_ state.Scope, c *referral[K, B]) bool {
@@ -130,14 +130,15 @@ func (r foreignKeyRightOperator[K, F, A, B]) calls(_ *engine.Op, outs [][]any, s
 // A referrer is the state of one key of a foreign-key join's left table.
 type referrer[F comparable, A, B, R any] struct {
 	Rows []referringRow[F, A, R]
-	// Right caches the right rows of current subscriptions, and of subscriptions whose cancellation is unacknowledged.
+	// Right caches the right-table rows to which this key subscribes. After the key unsubscribes, the rows stay cached
+	// until the right operator acknowledges the request.
 	Right []rightRows[F, B]
 	Heard model.Timestamp // time of the latest input
 	Panes int64           // number of panes emitted
 }
 
-// A referringRow is a left row with its emitted results. Until its right rows arrive, it keeps the results of the
-// row that it replaced.
+// A referringRow is a left-table row with its emitted join results. When a row is replaced, the new row keeps the old
+// row's results until the right-table rows that it references arrive.
 type referringRow[F comparable, A, R any] struct {
 	Now  reference[F, A]
 	Said resultPane[R]
@@ -152,8 +153,9 @@ type foreignKeyLeftOperator[K, F comparable, A, B, R any] struct {
 	delayed                     *deletionDelayer[K, leftNews[F, A, B]] // nil unless both inputs expire
 }
 
-// newDeletionDelayer returns a delayer for deletions of left rows and for responses that remove right rows. The two
-// arrive on different inputs, so either could overtake a join partner that is still in transit.
+// newDeletionDelayer returns a delayer for deletions of left rows and for responses that remove right rows. Left rows
+// and responses arrive on different inputs, so without the delay a deletion on one input could overtake a matching row
+// that is still in transit on the other.
 func (r foreignKeyLeftOperator[K, F, A, B, R]) newDeletionDelayer() *deletionDelayer[K, leftNews[F, A, B]] {
 	return &deletionDelayer[K, leftNews[F, A, B]]{
 		deletes: func(s state.Scope, c *leftNews[F, A, B]) bool {
@@ -238,8 +240,8 @@ func (r foreignKeyLeftOperator[K, F, A, B, R]) calls(op *engine.Op, outs [][]any
 	})
 }
 
-// resultUpdaters returns two functions: replace retracts old results and emits new ones, and renew recomputes a row of
-// *of if its right rows are known.
+// resultUpdaters returns two functions. The first retracts old results and emits new ones. The second recomputes the
+// results of a left row, provided that the given key state has cached the right rows that the row references.
 func (r foreignKeyLeftOperator[K, F, A, B, R]) resultUpdaters(op *engine.Op, outs [][]any, of *referrer[F, A, B, R]) (replace func(k K, old, now *resultPane[R]), renew func(m *model.Meta, k K, row *referringRow[F, A, R])) {
 	replace = newResultReplacer[K, R](op, outs)
 	var user model.KV[K, A] // input of the user function, for error messages
@@ -306,7 +308,7 @@ func newResultReplacer[K comparable, R any](op *engine.Op, outs [][]any) func(k 
 	}
 }
 
-// splitKeyAndChange returns the key of a change, and the change of its value.
+// splitKeyAndChange splits a change of a key-value pair into the key and a change of the value alone.
 func splitKeyAndChange[K comparable, V any](c *Change[model.KV[K, V]]) (K, Change[V]) {
 	k := c.New.Key
 	if c.Kind == Delete {
@@ -338,9 +340,9 @@ func findReplacedRow[T any](c *Change[T], n int, row func(i int) *T, alike *enco
 	return -1
 }
 
-// replaceOrAppendRow returns rows with the element at index at replaced by row, or with row appended if at is -1. It does not
-// modify existing elements, which are stored in state. Appending in place is safe because only a key's latest slice
-// is extended.
+// replaceOrAppendRow returns the rows with the one at the given index replaced by the new row, or with the new row
+// appended if the index is -1. It does not modify existing slice elements, because they are stored in state. Appending
+// in place is safe because only a key's latest slice is ever extended.
 func replaceOrAppendRow[T any](rows []T, at int, row T) []T {
 	if at < 0 {
 		return append(rows, row)

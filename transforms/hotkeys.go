@@ -8,9 +8,9 @@ import (
 	"github.com/millrace/millrace/model"
 )
 
-// spreadSpec is the FusedSpec of SpreadHotKeys. It salts hot keys: each [KeyPart] is a key plus a salt, called its
-// part. The first output has the elements, keyed by KeyPart. The second
-// output announces each nonzero salt when it is first used for a key and window.
+// spreadSpec is the FusedSpec of SpreadHotKeys. It salts hot keys: a [KeyPart] is a key plus a salt, which is stored in
+// the Part field. The first output has the elements, keyed by KeyPart. The second output has a record for each nonzero
+// salt when that salt is first used for a key and window, so that the join's other input can be replicated for it.
 //
 // The choice of hot keys does not affect results, so it is not checkpointed. After a restart, a task detects hot
 // keys and announces their salts again.
@@ -31,7 +31,8 @@ func (s spreadSpec[K, A]) Fuse(op *engine.Op, outs [][]any) any {
 	var told model.KV[K, partNumber]
 	return engine.Emit[model.KV[K, A]](func(m *model.Meta, kv *model.KV[K, A]) {
 		out.Key.Key, out.Key.Part, out.Value = kv.Key, 0, kv.Value
-		// Possibly late elements keep salt 0, because the other input's values for their window may have expired.
+		// An element that may be late keeps salt 0. The other join input's values for its window may have expired, so they
+		// could not be replicated for a new salt.
 		if finder.parts > 1 && finder.countAndCheckHot(s.hash(&kv.Key)) && m.Window.End > op.Watermark() {
 			h := keys[kv.Key]
 			if h == nil {
@@ -60,8 +61,8 @@ const (
 	consecutivePerSalt = 16
 )
 
-// A hotKeyFinder detects keys whose share of the recent elements exceeds a quarter of one task's fair share. It
-// counts by hash bucket, so false positives are possible.
+// A hotKeyFinder detects keys that account for more than 1/(4n) of the recent elements, where n is the number of tasks,
+// capped at maxSalts. It counts by hash bucket, so false positives are possible.
 type hotKeyFinder struct {
 	op     *engine.Op
 	counts [1024]uint32
@@ -114,7 +115,7 @@ func (f *hotKeyFinder) chooseSalts(hash func(part uint32) uint64) []uint32 {
 
 // A hotKey is a task's routing state for a currently or recently hot key.
 //
-// The first element of each window gets salt 0, so salt 0 has elements whenever any salt does.
+// The first element of each window gets salt 0, so salt 0 is in use in every window in which another salt is.
 type hotKey struct {
 	parts []uint32
 	turn  uint32

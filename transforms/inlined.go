@@ -8,8 +8,9 @@ import (
 
 // inlined is never called. It exists to speed up the hot path of every pipeline.
 //
-// Go instantiates generic functions in the importing package, and inlines the engine's small per-element functions
-// there only if this package has inlined them too. This function therefore uses one transform of each kind.
+// Go instantiates generic functions in the user's package. The compiler can inline the engine's small per-element
+// functions there only if it has also inlined them somewhere in this package. This function therefore uses one
+// transform of each kind.
 func inlined(p *model.Pipeline, from source.Source[int], to sink.Sink[int64]) {
 	numbers := FilterMap(Read(p, from), func(in, out *int) bool { return false })
 	counts := Count(numbers)

@@ -68,9 +68,9 @@ func addTableStreamHint(a, b model.Input, err error) error {
 // Both collections must have the same windowing strategy. Pairs are emitted when the window has ended in both. For
 // lookups in a small table without waiting, use [MapWith].
 //
-// With a Trigger or Lateness, a window may fire several panes. They must then be Accumulating, so that each pane
+// With a Trigger or Lateness, a window may fire several panes. The panes must then be Accumulating, so that each pane
 // repeats all pairs, or Retracting. Discarding panes are a construction error, because a pair whose values arrive in
-// different panes would be lost. So is a trigger that may finish before the window ends.
+// different panes would be lost. A trigger that may finish before the window ends is a construction error too.
 //
 // See docs/guide/joins.md for choosing a join and for the handling of late data.
 //
@@ -91,8 +91,9 @@ func checkJoin(c model.Input, missing bool) error {
 	return errors.Join(checkFunctionNotNil(missing), rejectDiscarding(c, "lose pairs whose values arrive in different panes"), rejectFinishingTrigger(c))
 }
 
-// rejectFinishingTrigger returns an error if the trigger of c's windows may finish between the two values of a pair. A
-// trigger that finishes at the end of the window only loses late values, and those are counted.
+// rejectFinishingTrigger returns an error if the trigger of c's windows may finish before the window ends, because a
+// pair whose second value arrives afterwards would be lost. A trigger that finishes at the end of the window is
+// allowed: it loses only late values, which are counted as dropped.
 func rejectFinishingTrigger(c model.Input) error {
 	w := windowingOf(c)
 	if w == nil || !w.Strategy.MayFinish || w.Strategy.Trigger == nil || !w.Strategy.Trigger.Finishes(0) {
@@ -102,9 +103,9 @@ func rejectFinishingTrigger(c model.Input) error {
 }
 
 // LeftJoin is the left outer form of [Join]: PCollection[KV[K, A]], PCollection[KV[K, B]] -> PCollection[R]. For an
-// unmatched a, fn is called with found set to false. That result is emitted when the window ends, never in an early
-// pane, and a late pane with a matching b contains the pair instead. In the global window, as for a [Table], each
-// pane reflects the values received so far.
+// unmatched left value, fn is called with its found argument set to false. That result is emitted when the window ends,
+// never in an early pane. If a matching right value arrives late, the late pane contains the pair instead. In the
+// global window, as for a [Table], each pane reflects the values received so far.
 //
 // State: every value of both inputs, until the window expires.
 func LeftJoin[K comparable, A, B, R any](a model.PCollection[model.KV[K, A]], b model.PCollection[model.KV[K, B]], fn func(k K, a A, b B, found bool) R, opts ...model.Option) model.PCollection[R] {

@@ -11,10 +11,10 @@ import (
 	"github.com/millrace/millrace/model/state"
 )
 
-// JoinAsOf is a temporal join: it pairs each element with the version of its key that was valid at the element's
-// timestamp: PCollection[KV[K, A]], PCollection[KV[K, B]] -> PCollection[R]. Each element of table is a version,
-// valid from its timestamp until that of the key's next version. If there is none, fn is called with found set to
-// false.
+// JoinAsOf is a temporal join, which pairs each element with the version of its key that was valid at the element's
+// timestamp: PCollection[KV[K, A]], PCollection[KV[K, B]] -> PCollection[R]. Each element of the table argument is a
+// version, valid from its timestamp until the timestamp of the key's next version. If no version was valid, fn is
+// called with its found argument set to false.
 //
 // The table argument is the stream of updates from which a [Table] would be built; passing a Table is a construction
 // error. To support deletions, make B a pointer, as for [UpsertTable]: nil deletes the key. With [ValidFor],
@@ -23,15 +23,16 @@ import (
 // Elements and versions may arrive out of order, because an element waits until the watermark passes its timestamp.
 // The result has the element's timestamp. A version replaces another with the same key and timestamp.
 //
-// Replaced, deleted and expired versions are kept for the history retention: [HistoryRetention] if given, otherwise
-// the larger Lateness of the two inputs. A late element is joined immediately, and its result is late too. If it is
-// later than the history retention and its version is no longer kept, it is dropped and counted. A late version
-// applies only to elements joined after it arrives, and is dropped and counted if it is older than the retained
-// history.
+// Replaced, deleted and expired versions are kept for a period called the history retention, which is
+// [HistoryRetention] if given, and otherwise the larger Lateness of the two inputs. A late element is joined
+// immediately, and its result is late too. If an element is late by more than the history retention and its version is
+// no longer kept, the element is dropped and counted. A late version applies only to elements that are joined after it
+// arrives. A version older than the retained history is dropped and counted.
 //
-// If B is a pointer or ValidFor is set, an element later than the history retention is also dropped and counted if
-// no version is found, because one may have existed. The versions of a key should arrive in order, as they do from a
-// topic or database: a late version that predates a discarded deletion is treated as a new row.
+// If B is a pointer or ValidFor is set, a key's versions may all have been discarded. An element that is late by more
+// than the history retention is then also dropped and counted if no version is found. The versions of a key should
+// arrive in order, as they do from a topic or database: once a deletion has been discarded, a late version older than
+// that deletion is treated as a new row.
 //
 // Both collections must be in the global window. Apply windows downstream.
 //
@@ -56,9 +57,10 @@ func JoinAsOf[K comparable, A, B, R any](c model.PCollection[model.KV[K, A]], ta
 		func(k K, a A, b B, _, found bool) R { return fn(k, a, b, found) }, opts)
 }
 
-// HistoryRetention is an option of [JoinAsOf]: old versions are kept until the watermark is d past their end, so an element
-// that is up to d late is still joined with the version of its time. It corresponds to the history retention of a versioned
-// store in Kafka Streams, and overrides the Lateness of the inputs.
+// HistoryRetention is an option of [JoinAsOf] that keeps each old version for a duration d of event time after the
+// version stops being valid. An element that is late by at most d is therefore still joined with the version that was
+// valid at its timestamp. The option corresponds to the history retention of a versioned store in Kafka Streams, and
+// overrides the Lateness of the inputs.
 //
 //	transforms.JoinAsOf(usage, prices, fn, transforms.HistoryRetention(time.Hour))
 //
@@ -74,8 +76,8 @@ func (historyRetentionOption) Refuse(*model.Pipeline) error {
 	return errors.New("HistoryRetention is an option of transforms.JoinAsOf only")
 }
 
-// ValidFor is an option of [JoinAsOf] that expires a version after d, even if no other version follows. Found is
-// then false until the key's next version.
+// ValidFor is an option of [JoinAsOf] that makes a version expire after duration d, even if no other version follows.
+// From then until the key's next version, the join function is called with its found argument set to false.
 //
 //	transforms.JoinAsOf(flights, weather, fn, transforms.ValidFor(2*time.Hour))
 //
@@ -115,14 +117,16 @@ func extractValidFor(opts []model.Option) (limit time.Duration, others []model.O
 	return limit, others
 }
 
-// asOf is the timeJoin of JoinAsOf. Its timers fire in time order, as if the watermark stopped at each, so an
-// element finds its version however far the watermark jumps.
+// asOf is the timeJoin that implements JoinAsOf. Its join and cleanup timers fire in time order, even when the
+// watermark jumps past several of them, so a version is never discarded before the waiting elements that need it are
+// joined.
 type asOf[A, B any] struct {
 	waiting state.OrderedList[A]
 	// versions holds the key's versions by timestamp. Only the oldest may precede the history retention.
 	versions state.OrderedList[B]
-	// complete is the time from which no version has been discarded, which matters after an upgrade to a longer retention. It is
-	// declared only with a history retention. It is unset for keys stored by a job without one.
+	// complete is the time from which the key's version history is complete, that is, no version has been discarded. It
+	// is needed after an upgrade lengthens the history retention. This state is declared only if the job has a history
+	// retention, so it is unset for keys restored from a job that had none.
 	complete state.Value[model.Timestamp]
 	history  time.Duration    // how long a version is kept after its end
 	due      state.EventTimer // fires when the watermark passes the earliest waiting element
@@ -140,7 +144,8 @@ func newAsOf[A, B any](valid, history time.Duration) *asOf[A, B] {
 	}
 }
 
-// Cells lists the due timer before the replaced timer, so that due fires first when both are set for the same time.
+// Cells lists the join timer, j.due, before the cleanup timer, j.replaced, so that the join timer fires first when both
+// are set for the same time.
 func (j *asOf[A, B]) Cells() []state.Cell {
 	cells := []state.Cell{j.waiting, j.versions, j.due, j.replaced}
 	if j.history > 0 {
@@ -191,9 +196,9 @@ func (j *asOf[A, B]) isBeforeHistory(s state.Scope, at, watermark model.Timestam
 	return !known || at < since
 }
 
-// setJoinTimer sets the due timer to just after first, the earliest waiting element's timestamp, because a version with
-// the same timestamp may arrive until the watermark passes it. Elements at the end of the global window are handled by
-// onInputEnd.
+// setJoinTimer sets j.due to fire just after the given timestamp of the earliest waiting element, because a version
+// with the same timestamp may arrive until the watermark passes that timestamp. Elements at the end of the global
+// window are handled by onInputEnd.
 func (j *asOf[A, B]) setJoinTimer(s state.Scope, first model.Timestamp) {
 	if first < model.GlobalWindow.MaxTimestamp() {
 		j.due.Set(s, first+1)
@@ -221,7 +226,8 @@ func (j *asOf[A, B]) versionExpiry(at model.Timestamp, b B) model.Timestamp {
 	return model.MaxTimestamp + 1
 }
 
-// scheduleVersionCleanup sets the replaced timer to the end of the first version plus the history retention.
+// scheduleVersionCleanup sets the cleanup timer, j.replaced, to the time at which the oldest version stops being valid,
+// plus the history retention.
 func (j *asOf[A, B]) scheduleVersionCleanup(s state.Scope) {
 	ends := model.EndOfGlobalWindow
 	n := 0

@@ -10,9 +10,9 @@ import (
 	"github.com/millrace/millrace/model/state"
 )
 
-// Within is the interval of an interval join: a and b match if b's timestamp is in [a-Before, a+After]. The zero
-// value requires equal timestamps. One bound may be negative: {Before: -time.Minute, After: time.Hour} requires b to
-// be at least a minute after a.
+// Within is the interval of an interval join. A left element with timestamp t matches a right element whose timestamp
+// is in [t-Before, t+After]. The zero value requires equal timestamps. One bound may be negative: {Before:
+// -time.Minute, After: time.Hour} requires the right element to be at least a minute after the left element.
 type Within struct {
 	Before, After time.Duration
 }
@@ -24,17 +24,18 @@ func (w Within) check() error {
 	return nil
 }
 
-// JoinWithin is an interval join: PCollection[KV[K, A]], PCollection[KV[K, B]] -> PCollection[R]. Fn is called for
-// each pair of values with the same key whose timestamps satisfy within, and returns the result.
+// JoinWithin is an interval join: PCollection[KV[K, A]], PCollection[KV[K, B]] -> PCollection[R]. Fn is called for each
+// pair of values that have the same key and whose timestamps satisfy the given [Within] interval, and returns the
+// result.
 //
 // A pair is emitted as soon as both elements have arrived, with the later of their timestamps. Elements may arrive
 // out of order. Late elements are dropped and counted.
 //
 // Both collections must be in the global window. Apply windows downstream.
 //
-// State: each a until the watermark is After past it, and each b until it is Before past it. Cleanup may lag by
-// (Before+After)/2, or by a second, and by more if the watermark was lagging. With a state directory, the state
-// may exceed memory.
+// State: each left element until the watermark passes its timestamp plus After, and each right element until the
+// watermark passes its timestamp plus Before. Cleanup may lag by (Before+After)/2 or one second, whichever is longer,
+// and by more if the watermark was lagging. With a state directory, the state may exceed memory.
 func JoinWithin[K comparable, A, B, R any](a model.PCollection[model.KV[K, A]], b model.PCollection[model.KV[K, B]], within Within, fn func(K, A, B) R, opts ...model.Option) model.PCollection[R] {
 	hash, err := hashOf[K]()
 	d := timeJoinDefinition[K, A, B](a, b, "JoinWithin", errors.Join(checkFunctionNotNil(fn == nil), within.check(), err), opts)
@@ -46,11 +47,12 @@ func JoinWithin[K comparable, A, B, R any](a model.PCollection[model.KV[K, A]], 
 // LeftJoinWithin is the left outer form of [JoinWithin]: PCollection[KV[K, A]], PCollection[KV[K, B]] ->
 // PCollection[R].
 //
-// For an unmatched a, fn is called with found set to false once the watermark passes the end of a's interval. The
-// result has that timestamp, or a's timestamp if that is later.
+// For an unmatched left element, fn is called with its found argument set to false once the watermark passes the end of
+// the element's interval. The result's timestamp is the end of that interval, or the element's timestamp if that is
+// later.
 //
-// State: each a until the watermark is After past it, and each b until it is Before past it. With a state directory,
-// idle keys may spill to disk.
+// State: each left element until the watermark passes its timestamp plus After, and each right element until the
+// watermark passes its timestamp plus Before. With a state directory, idle keys may spill to disk.
 func LeftJoinWithin[K comparable, A, B, R any](a model.PCollection[model.KV[K, A]], b model.PCollection[model.KV[K, B]], within Within, fn func(k K, a A, b B, found bool) R, opts ...model.Option) model.PCollection[R] {
 	return joinByTime(a, b, "LeftJoinWithin", errors.Join(checkFunctionNotNil(fn == nil), within.check()), newJoinWithin[A, B](within, false),
 		func(k K, a A, b B, _, found bool) R { return fn(k, a, b, found) }, opts)
@@ -59,10 +61,12 @@ func LeftJoinWithin[K comparable, A, B, R any](a model.PCollection[model.KV[K, A
 // FullJoinWithin is the full outer form of [JoinWithin]: PCollection[KV[K, A]], PCollection[KV[K, B]] ->
 // PCollection[R]. The inA and inB arguments of fn report which values are present.
 //
-// An unmatched element is emitted once the watermark passes the end of its interval: After past an a, or Before past
-// a b. The result has that timestamp, or the element's timestamp if that is later.
+// An unmatched element is emitted once the watermark passes the end of its interval, which is its timestamp plus After
+// for a left element, and its timestamp plus Before for a right element. The result's timestamp is the end of that
+// interval, or the element's timestamp if that is later.
 //
-// State: each a until the watermark is After past it, and each b until it is Before past it.
+// State: each left element until the watermark passes its timestamp plus After, and each right element until the
+// watermark passes its timestamp plus Before.
 func FullJoinWithin[K comparable, A, B, R any](a model.PCollection[model.KV[K, A]], b model.PCollection[model.KV[K, B]], within Within, fn func(k K, a A, b B, inA, inB bool) R, opts ...model.Option) model.PCollection[R] {
 	return joinByTime(a, b, "FullJoinWithin", errors.Join(checkFunctionNotNil(fn == nil), within.check()), newJoinWithin[A, B](within, true), fn, opts)
 }
@@ -126,8 +130,8 @@ func (j *joinWithin[A, B]) onTimer(s state.Scope, timer string, at model.Timesta
 	}
 }
 
-// releaseLeftElements removes the left elements whose timestamps precede the before argument, and emits the unmatched ones.
-// The now argument is the time of the timer that fired.
+// releaseLeftElements removes the left elements that are older than the first timestamp argument, and emits any of them
+// that are unmatched. The second timestamp argument is the time of the timer that fired.
 func (j *joinWithin[A, B]) releaseLeftElements(s state.Scope, before, now model.Timestamp, emit emitJoined[A, B]) {
 	var none B
 	for at, a := range j.lefts.unmatched.Range(s, model.MinTimestamp, before) {

@@ -9,8 +9,9 @@ import (
 
 // An intervalJoinSide stores the elements of one input of a joinWithin until they can no longer match.
 //
-// An outer side, which emits unmatched elements, stores them separately from matched ones. It can then identify them without
-// consulting the other side, whose elements may already have been released.
+// For an input of an outer join whose unmatched elements must be emitted, unmatched and matched elements are stored
+// separately. Unmatched elements can then be identified without reading the other input's elements, which may already
+// have been released.
 type intervalJoinSide[T any] struct {
 	outer bool
 	// reach is the maximum time from an element to its match. It is negative if all matches precede the element.
@@ -47,7 +48,7 @@ func (w *intervalJoinSide[T]) add(s state.Scope, at model.Timestamp, v T, matche
 	}
 }
 
-// markMatched marks the elements in [from, to) as matched by moving them to the kept list.
+// markMatched marks the elements with timestamps in [from, to) as matched, by moving them from w.unmatched to w.kept.
 func (w *intervalJoinSide[T]) markMatched(s state.Scope, from, to model.Timestamp) {
 	if !w.outer {
 		return
@@ -76,7 +77,7 @@ func (w *intervalJoinSide[T]) earliestTimestamp(s state.Scope) (at model.Timesta
 	return at, ok
 }
 
-// resetTimer sets the cleanup timer (done) for the earliest element.
+// resetTimer sets the cleanup timer, w.done, for the earliest stored element.
 func (w *intervalJoinSide[T]) resetTimer(s state.Scope) {
 	if first, ok := w.earliestTimestamp(s); ok {
 		w.setTimerFor(s, first)
@@ -91,9 +92,9 @@ func (w *intervalJoinSide[T]) setTimerFor(s state.Scope, at model.Timestamp) {
 	}
 }
 
-// unmatchedTime returns the output timestamp of an unmatched element with timestamp at; now is the time of the timer
-// that fired. The result is at least
-// now-1, because an upgrade may have shortened reach, and the watermark may have passed earlier times.
+// unmatchedTime returns the output timestamp of an unmatched element, given the element's timestamp and the time of the
+// timer that fired. The result is never earlier than the instant before the timer's time. This matters if an upgrade
+// shortened the join interval, because the watermark may already have passed the end of the shorter interval.
 func (w *intervalJoinSide[T]) unmatchedTime(at, now model.Timestamp) model.Timestamp {
 	return min(max(at, at.Add(w.reach), now-1), model.GlobalWindow.MaxTimestamp())
 }

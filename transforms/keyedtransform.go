@@ -12,11 +12,12 @@ import (
 	"github.com/millrace/millrace/model/state"
 )
 
-// A keyedTransform is a built-in stateful transform. Unlike a [KeyedDoFn], it may emit retractions, emit at any
-// timestamp held by one of its timers, and drop elements as late. All tasks share it.
+// A keyedTransform is a built-in stateful transform. Unlike a [KeyedDoFn], it may emit retractions, drop elements as
+// late, and emit at any timestamp at which one of its timers holds the watermark. All tasks share one instance.
 type keyedTransform[K comparable, V, U any] interface {
 	Cells() []state.Cell
-	// calls returns the callbacks of one task. They emit to next and pass late elements to drop.
+	// calls returns the callbacks of one task. The callbacks emit their results by calling the next function, and discard
+	// late elements by calling the drop function.
 	calls(op *engine.Op, s state.Scope, next engine.Emit[U], drop func(at model.Timestamp, kv model.KV[K, V])) engine.KeyedCalls[K, V]
 }
 

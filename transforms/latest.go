@@ -42,15 +42,16 @@ func addLatestPerKey[K comparable, V any](c model.PCollection[model.KV[K, V]], o
 	return out
 }
 
-// A stamped is a value with its timestamp. As an accumulator, it is empty unless Some is set.
+// A stamped is a value with its timestamp. When it is used as an accumulator, the Some field reports whether it holds a
+// value.
 type stamped[V any] struct {
 	Some  bool
 	At    model.Timestamp
 	Value V
 }
 
-// attachTimestamps attaches each element's timestamp to its value. Unlike MapElement it does not explode windows, so
-// sliding windows can still share slices.
+// attachTimestamps attaches each element's timestamp to its value. Unlike MapElement, it does not copy an element once
+// per window, so overlapping sliding windows can still share the accumulators of their common time slices.
 func attachTimestamps[K comparable, V any](c model.PCollection[model.KV[K, V]]) model.PCollection[model.KV[K, stamped[V]]] {
 	return addElementwise(c, "WithTimes", model.Traits{KeepsAll: true, KeepsKeys: true}, false, func(_ *engine.Op, next engine.Emit[model.KV[K, stamped[V]]]) engine.Emit[model.KV[K, V]] {
 		var out model.KV[K, stamped[V]]

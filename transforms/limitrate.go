@@ -27,8 +27,9 @@ import (
 // An input with retractions is a construction error. With a state directory, T must have a coder (package
 // model/coder), or the job does not start.
 //
-// State: the waiting elements: 200 ms worth, plus those in flight to the task when a checkpoint begins. Downstream
-// of an aggregation, this includes all results of windows that fire together, as for [Async].
+// State: the waiting elements. These are as many as the limit admits in 200 ms, plus the elements in flight to the task
+// when a checkpoint begins. Downstream of an aggregation, they include all results of windows that fire together, as
+// for [Async].
 func LimitRate[T any](c model.PCollection[T], n int, per time.Duration, opts ...model.Option) model.PCollection[T] {
 	d := model.Definition{Kind: "LimitRate", Class: model.Fused, Inputs: inputList(c), Traits: model.Traits{KeepsAll: true, KeepsKeys: true}, Options: opts}
 	if n < 1 || per <= 0 {

@@ -23,8 +23,8 @@ func addMap[T, U any](c model.PCollection[T], kind string, fn func(T) U, opts []
 	return addMapWithBatchFunc(c, kind, fn, nil, opts)
 }
 
-// addMapWithBatchFunc is addMap with an optional batch function: all, if not nil, applies fn to a whole batch without a call
-// per element. It must not panic.
+// addMapWithBatchFunc is like addMap, but also takes an optional batch function. The batch function applies fn to a
+// whole batch without a call per element, and must not panic.
 //
 //go:noinline
 func addMapWithBatchFunc[T, U any](c model.PCollection[T], kind string, fn func(T) U, all func([]T, []U), opts []model.Option) model.PCollection[U] {
@@ -71,9 +71,10 @@ var ErrSkip = errors.New("element skipped")
 // is reported with the transform and the element's value, key, timestamp and window. To continue without the
 // element, pass a [DeadLetters] or return [ErrSkip].
 //
-// Fn is called again for a retraction. With a DeadLetters it must succeed or fail as it did for the original
-// element, or results are never retracted, or retracted without having been emitted. An input with retractions is
-// then a construction error without the option [model.WithRetractions].
+// Fn is called again for a retraction. If the transform has a DeadLetters, fn must succeed for a retraction exactly
+// when it succeeded for the original element. Otherwise a result is never retracted, or is retracted without having
+// been emitted. Using a DeadLetters on an input with retractions is therefore a construction error without the option
+// [model.WithRetractions].
 //
 // State: none.
 func TryMap[T, U any](c model.PCollection[T], fn func(context.Context, T) (U, error), opts ...model.Option) model.PCollection[U] {

@@ -38,8 +38,9 @@ type Step[V any] struct {
 	// Min and Max bound the number of values that the step matches, greedily. If Max is 0, it matches exactly Min.
 	// {Max: 1} is an optional step, and {Min: 1, Max: Unlimited} matches one or more.
 	Min, Max int
-	// Not negates the step: no value that satisfies it may occur between the surrounding steps or, if no value
-	// follows, before Within has elapsed.
+	// Not negates the step: the match fails if a value that satisfies this step occurs between the values matched by the
+	// surrounding steps. If no later step matches a value, the restriction lasts until the pattern's Within duration has
+	// elapsed.
 	Not bool
 }
 
@@ -114,13 +115,14 @@ func (m Match[V]) End() model.Timestamp {
 //		return Alert{card, m.Last("large")}
 //	})
 //
-// A match starts at a value that satisfies the first step. Each later value is added if it satisfies the current
-// step again or the next step, and is skipped otherwise. A value that satisfies several steps goes to the earliest
-// one with which the pattern can still complete. See docs/guide/sequences.md for diagrams.
+// A match starts at a value that satisfies the pattern's first step. Each later value is added to the match if it
+// repeats the current step or satisfies the next step, and is skipped otherwise. A value that satisfies several steps
+// is assigned to the earliest of those steps that still allows the pattern to complete. See docs/guide/sequences.md for
+// diagrams.
 //
-// A result is emitted as soon as it is final, with the event time at which it became final. That is the timestamp of
-// the last value if nothing may follow it. A pattern that ends in a Not or a repeated step is final when the
-// watermark passes Within.
+// A result is emitted as soon as it is final, with the event time at which it became final. If the pattern accepts no
+// further values, that time is the timestamp of the match's last value. If the pattern ends in a negated or repeated
+// step, the match is final when the watermark passes the timestamp of its first value plus Within.
 //
 // Values may arrive out of order, because each waits for the watermark. A late value is dropped and counted, or sent
 // to a [model.LateData].

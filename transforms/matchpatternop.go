@@ -20,8 +20,8 @@ type matchPattern[K comparable, V, R any] struct {
 	waiting  state.OrderedList[V] // values ahead of the watermark
 	kept     state.OrderedList[V] // values the watermark has passed, indexed by sequence number
 	progress state.Value[patternState]
-	// due fires when the watermark passes the earliest waiting value or the deadline of the oldest partial match. It
-	// holds the watermark at that time.
+	// due is a timer that fires when the watermark passes the earliest waiting value's timestamp or the oldest partial
+	// match's deadline, whichever is earlier. It holds the output watermark at that time.
 	due state.EventTimer
 }
 
@@ -35,7 +35,8 @@ type patternValues[V any] struct {
 	scope state.Scope
 	kept  state.OrderedList[V]
 	state patternState
-	// passed holds the values that the watermark has just passed. first is the sequence number of passed[0].
+	// The passed field holds the values that the watermark has just passed, and the first field is the sequence number of
+	// passed[0].
 	passed []V
 	first  int64
 }
@@ -112,8 +113,8 @@ func (v *matchPattern[K, V, R]) feedReadyValues(values *patternValues[V], at mod
 		v.sortTies(values.passed)
 	}
 
-	// The matcher modifies this state in place. That is safe because a checkpoint in progress has already captured
-	// the state.
+	// The matcher modifies this state in place. That is safe because any checkpoint in progress has already taken its
+	// snapshot of the state.
 	values.state = v.progress.Get(s)
 	before := values.state.First
 	values.first = values.state.nextSequenceNumber()
@@ -148,8 +149,9 @@ func (m *patternMatcher) saveState(s state.Scope, progress state.Value[patternSt
 	progress.Set(s, *st)
 }
 
-// setTimer sets the due timer for a waiting value, unless the timer is already set earlier. If the state was written
-// for a different pattern, the timer's time is unknown, so the timer is always set.
+// setTimer sets the given timer for a waiting value's timestamp, unless the timer is already set for an earlier time.
+// If the key's state was written for a different pattern, the timer's current time is unknown, so setTimer sets the
+// timer unconditionally.
 func (p *patternSteps) setTimer(s state.Scope, progress state.Value[patternState], due state.EventTimer, at model.Timestamp) {
 	if st, some := progress.Lookup(s); some {
 		if st.Pattern == p.id && p.deadline(&st) <= at {

@@ -13,9 +13,10 @@ import (
 
 // MergeTable is an [UpsertTable] for partial updates: PCollection[KV[K, *V]] -> PCollection[KV[K, V]].
 //
-// Before a value is stored, merge completes it from the current row of its key. Stored is nil if the key has
-// no row, and must not be modified. Update points to a shallow copy of the value. Merge is not called for a
-// deletion, nor for a value that is older than the row, so the updates of a key must arrive in order.
+// Before a value is stored, the merge function fills in its missing parts from the current row of its key. The
+// function's first argument is the current row, or nil if the key has no row, and must not be modified. Its second
+// argument points to a shallow copy of the new value. The function is not called for a deletion, nor for a value that
+// is older than the row, so the updates of a key must arrive in order.
 //
 // Deletions, lateness and state are those of UpsertTable. The default name is the same too, so that either
 // transform restores the state of the other.

@@ -34,8 +34,9 @@ type remainingRowConfig struct {
 	perWindow bool // rows of different windows are independent, as in the output of Changes
 }
 
-// remainingRowSpec is the spec of the last transform that [Changes] adds for a rekeyed table. It lets a mirroring sink, which
-// re-emits remaining rows itself and may need the order across keys, bypass that transform and read the plain changelog.
+// remainingRowSpec is the spec of the last transform that [Changes] adds for a rekeyed table, which re-emits a key's
+// remaining row after a deletion. It lets a [sink.Mirroring] bypass that transform and read the unmodified changelog.
+// Such a sink re-emits remaining rows itself, and may need the changes in order across keys.
 type remainingRowSpec struct {
 	rowFusedSpec
 	plain *model.Node
@@ -79,7 +80,8 @@ func addRemainingRowEmitter(c model.Input, edge rowAdapter, config remainingRowC
 	return last
 }
 
-// A singleTaskRouter routes all keys to one task, by prefixing each with a number that hashes it into key group 0.
+// A singleTaskRouter routes all keys to one task. It prefixes each key with a number chosen so that the prefixed key
+// hashes to key group 0.
 type singleTaskRouter struct {
 	hash func(*string) uint64
 	with []byte
@@ -97,7 +99,7 @@ func (g *singleTaskRouter) key(key []byte) string {
 
 // An untypedChange is a pointer to a [Change] of any type.
 type untypedChange interface {
-	// rows returns pointers to the kind, the old and the new row.
+	// rows returns pointers to the change's Kind, Old and New fields.
 	rows() (kind *ChangeKind, old, now any)
 }
 
@@ -174,15 +176,18 @@ func (l *changeEncoder) encodeChange(m *model.Meta, v any) {
 
 // remainingRowEmitter is the keyedTransform that forwards changes and, after a deletion, re-emits the key's remaining row.
 //
-// Invariant: if a key has any rows, the rows cell is not empty.
+// Invariant: if a key has any rows, at least one is in the ordered list, r.rows, rather than in the overflow map,
+// r.more.
 type remainingRowEmitter struct {
 	latestRowSelector
 	more state.Map[string, moreRows] // overflow rows: those beyond maxOrderedRows, keyed by their encoding
-	// perWindow is set if all rows of a key have the same window. Otherwise only rows of the global window may overflow.
+	// perWindow is set if all rows of a key have the same window. If it is not set, only rows in the global window may be
+	// moved to the overflow map.
 	perWindow bool
 }
 
-// moreRows counts the overflow rows of one window that differ only in their timestamps.
+// moreRows is an entry of the map that holds a key's rows in excess of maxOrderedRows. It counts rows of one window
+// that differ only in their timestamps.
 type moreRows struct {
 	N    int
 	Last writtenRow // metadata of the last such row; its Row field is empty
@@ -225,7 +230,8 @@ func (r remainingRowEmitter) calls(op *engine.Op, s state.Scope, next engine.Emi
 	}
 }
 
-// applyChange applies a change and returns a current row of the key: the latest one, unless rows have overflowed.
+// applyChange applies a change and returns one of the key's current rows. This is the latest row, unless the key has
+// had more than maxOrderedRows rows, whose order is not fully tracked.
 func (r remainingRowEmitter) applyChange(s state.Scope, c *loggedChange) (latest writtenRow) {
 	rows := r.rows.Get(s)
 	change := rowChange{At: model.MinTimestamp}
@@ -252,12 +258,14 @@ func (r remainingRowEmitter) applyChange(s state.Scope, c *loggedChange) (latest
 	return latest
 }
 
-// maxSearchedRows limits the overflow rows that are searched for a row whose value has changed in an upgrade. Rows
-// written before this state existed trigger the same search, so the search must stay cheap.
+// maxSearchedRows is the largest overflow map that is scanned when a change refers to a row that has no exact match, as
+// happens if an upgrade changed the row's value. The scan must stay cheap, because it also runs for every row that was
+// written before the job had this state.
 const maxSearchedRows = 1024
 
-// findReplacedRow returns the index in rows of the row that old refers to. If that is an overflow row, it removes
-// the row from state. The result is -1 for an overflow row or an unknown row.
+// findReplacedRow finds the stored row that a change replaces, and returns its index in the rows argument. If the row
+// is in the overflow map instead, findReplacedRow removes it from that map and returns -1. The result is also -1 if the
+// row is not found.
 func (r remainingRowEmitter) findReplacedRow(s state.Scope, rows []writtenRow, old *writtenRow) int {
 	if i := findEqualRow(rows, old); i >= 0 || r.removeOverflowRow(s, old) {
 		return i

@@ -6,9 +6,9 @@ import (
 	"github.com/millrace/millrace/internal/engine"
 )
 
-// An outputTransformMarker marks the spec of a transform that passes elements out of the pipeline. A rehearsal (dry
-// run) replaces such a spec with a recorder, which it builds by reflection, so that the recorder is not instantiated
-// for each element type.
+// An outputTransformMarker marks the spec of a transform that passes elements out of the pipeline. A dry run replaces
+// such a transform with one that only records its input. The dry run builds the replacement by reflection, which avoids
+// a generic instantiation for each element type.
 type outputTransformMarker struct{ emit reflect.Type }
 
 // EmitType returns the type engine.Emit[T] of the transform's input.

@@ -23,8 +23,8 @@ type overElement[V any] struct {
 	Value V
 }
 
-// An overResult is the result of an element. Said counts its emitted panes, and is 0 without a Lateness, where
-// results are never corrected.
+// An overResult is the CombineOver result of one element. The Said field is the number of panes emitted for the
+// element. It stays 0 if there is no Lateness, because results are then never corrected.
 type overResult[O any] struct {
 	Said   int64
 	Result O
@@ -65,8 +65,8 @@ func (k *overKey[V, A, O]) removeFirst(n int) {
 	k.Fold.First = max(0, k.Fold.First-n)
 }
 
-// dropFirstN removes the first n elements of s. It copies the remaining elements only if they are no more than the elements
-// removed, or would otherwise retain much more memory than they need.
+// dropFirstN removes the first n elements of s. It normally reslices s. It copies the remaining elements only if there
+// are at most n of them, or if reslicing would retain much more memory than they need.
 func dropFirstN[T any](s []T, n int) []T {
 	rest := s[n:]
 	most := 4*len(rest) + 1024

@@ -9,9 +9,10 @@ import (
 // A patternMatcher finds the matches of a pattern for one task. It refers to values by sequence number, so it is not
 // generic.
 //
-// Each partial match (patternRun) starts at a value that satisfies the first step and yields at most one match.
-// Without overlapping, only one is active at a time. When it ends, the values after its match, or after its first
-// value if it failed, are fed to the matcher again, so they are retained until then.
+// Each partial match (patternRun) starts at a value that satisfies the first step, and yields at most one match. Unless
+// the pattern is Overlapping, only one partial match is active at a time. When it ends, matching restarts after its
+// last value if it succeeded, or after its first value if it failed. The matcher therefore retains the values that it
+// may have to process again.
 type patternMatcher struct {
 	*patternSteps
 	// accepts calls the user's predicate for a step on the value with sequence number n; p is the partial match so far.
@@ -88,8 +89,9 @@ func (m *patternMatcher) feedNextValue(s *patternState) {
 	}
 }
 
-// extendPaths offers value number n to each alternative (path) of a partial match. It prunes the paths that follow a
-// complete path, because they have lower priority.
+// extendPaths offers the value with sequence number n to each path of a partial match. A path is one possible
+// assignment of values to steps. Paths are in order of preference, so once a path is complete, the paths after it are
+// discarded.
 func (m *patternMatcher) extendPaths(paths []patternPath, n int64) []patternPath {
 	m.paths = m.paths[:0]
 	for i := range paths {
@@ -190,8 +192,8 @@ func (m *patternMatcher) findCandidateSteps(p *patternPath) (complete bool) {
 	return true
 }
 
-// finishDecidedMatches ends the partial matches whose outcome is final, given that all values with timestamps up to
-// until have been fed to the matcher. It reports whether some values must be fed again.
+// finishDecidedMatches ends the partial matches whose outcome is final. The until argument is the timestamp up to which
+// the matcher has received all values. The result reports whether the matcher must process some values again.
 func (m *patternMatcher) finishDecidedMatches(s *patternState, until, now model.Timestamp) (again bool) {
 	open := s.Runs[:0]
 	for _, r := range s.Runs {
@@ -216,8 +218,8 @@ func (m *patternMatcher) finishDecidedMatches(s *patternState, until, now model.
 	return again
 }
 
-// preferredMatch returns the preferred match among paths, or nil, and whether that outcome is final. It is always final
-// if the deadline has passed (over).
+// preferredMatch returns the preferred match among the given paths, or nil, and reports whether that outcome is final.
+// The over argument reports that the partial match's deadline has passed, in which case the outcome is always final.
 func (m *patternMatcher) preferredMatch(paths []patternPath, over bool) (match *patternPath, certain bool) {
 	for i := range paths {
 		p := &paths[i]
@@ -241,8 +243,8 @@ func (p *patternSteps) deadline(s *patternState) model.Timestamp {
 	return p.lastMatchTime(s, &s.Runs[0])
 }
 
-// nextWakeup returns the next time that the watermark must pass: the earlier of the first waiting value and the oldest
-// partial match's deadline.
+// nextWakeup returns the event time at which the key next needs processing: the timestamp of the first waiting value or
+// the deadline of the oldest partial match, whichever is earlier.
 func (p *patternSteps) nextWakeup(s *patternState, first model.Timestamp, waits bool) (at model.Timestamp, ok bool) {
 	if len(s.Runs) == 0 {
 		return first, waits

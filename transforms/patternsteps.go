@@ -18,7 +18,7 @@ type patternSteps struct {
 	id          uint64
 }
 
-// A patternStep is a [Step] with the defaults of min and max applied.
+// A patternStep is a [Step] in which unset Min and Max fields have been replaced by their defaults.
 type patternStep struct {
 	name      string
 	min, max  int
@@ -82,7 +82,7 @@ func (p *patternSteps) indexOfStep(name string) int {
 
 // A patternState is the per-key state of a patternMatcher. Values are numbered in timestamp order.
 type patternState struct {
-	// Pattern is the id of the patternSteps that produced Runs.
+	// Pattern is the id of the pattern for which the partial matches in Runs were computed.
 	Pattern uint64
 	// First is the sequence number of the first value that is kept. Times holds the timestamps of the kept values.
 	First int64
@@ -108,8 +108,9 @@ type patternPath struct {
 	Taken []patternRange
 	// Step is the step that matched the last value, and Count the number of values it has matched.
 	Step, Count int
-	// Skipped reports that a value was skipped since the last match. Barred is the first Not step that a skipped
-	// value satisfied, or 0. Whole reports that the path is complete and accepts no more values.
+	// The Skipped field reports that a value was skipped since the last matched value. The Barred field is the index of
+	// the first negated step that a skipped value satisfied, or 0. The Whole field reports that the path is a complete
+	// match and accepts no more values.
 	Skipped bool
 	Barred  int
 	Whole   bool
@@ -121,7 +122,8 @@ type patternRange struct {
 	From, To int64
 }
 
-// assignValue assigns value n to step. It may modify the backing array of Taken.
+// assignValue assigns the value with sequence number n to the given pattern step. It may modify the backing array of
+// p.Taken.
 func (p *patternPath) assignValue(step int, n int64) {
 	if step != p.Step {
 		p.Count = 0

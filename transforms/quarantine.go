@@ -1,6 +1,6 @@
 package transforms
 
-// A runner that quarantines poison elements classifies errors by these methods.
+// A runner that quarantines poison elements uses the marker methods in this file to classify errors.
 
 // NotCausedByElement prevents the runner from quarantining the element, which did not cause the error.
 func (noDeadLetterError) NotCausedByElement() {}

@@ -11,8 +11,9 @@ import (
 // Reshuffle redistributes elements evenly across all tasks: PCollection[T] -> PCollection[T]. Use it before
 // expensive per-element work if the source cannot be split or the keys are skewed.
 //
-// Timestamps, windows and panes are preserved, but panes may be reordered. If the input has retractions, elements
-// from the same keys and window go to the same task, so a retraction never overtakes its element.
+// Timestamps, windows and panes are preserved, but panes may be reordered. If the input has retractions, elements that
+// were produced for the same upstream key and window go to the same task, so a retraction never overtakes the element
+// that it retracts.
 //
 // State: none.
 func Reshuffle[T any](c model.PCollection[T], opts ...model.Option) model.PCollection[T] {

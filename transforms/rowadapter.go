@@ -14,7 +14,8 @@ type rowAdapter struct {
 	typ reflect.Type
 	// take returns a typed engine.Emit that passes a pointer to each row to f.
 	take func(f func(m *model.Meta, v any)) any
-	// give returns a function that passes row pointers to next, the typed engine.Emit functions of an output.
+	// give returns a function that takes a pointer to a row and passes it to the given typed engine.Emit functions of an
+	// output.
 	give func(next []any) func(m *model.Meta, v any)
 }
 
@@ -51,8 +52,8 @@ type rowFusedSpec func(op *engine.Op, outs [][]any) any
 // Fuse returns a task's function that processes the rows. It implements engine.FusedSpec.
 func (f rowFusedSpec) Fuse(op *engine.Op, outs [][]any) any { return f(op, outs) }
 
-// rowWindows is the windowing of encoded rows. Each row carries its original window, because it may replace a row of
-// another window.
+// rowWindows is the windowing strategy of encoded rows. They are all in the global window, because a row may replace a
+// row of another window. Each encoded row records its original window.
 var rowWindows = model.WindowingStrategy{Windows: windowing.Global{}}
 
 // addRowEncodingTransform adds a transform that converts the elements of c to keyed values of type V. The make argument returns a task's

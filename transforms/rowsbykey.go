@@ -13,12 +13,12 @@ import (
 
 // This file orders the rows of a table by the key under which they are written.
 //
-// After a [Map] rekeys rows, one row may vacate a key that another takes over. The two changes come from different
-// tasks in any order, so an upsert sink could delete the new row along with the old one. An exchange on the new key
-// therefore stores the current rows and exposes only the latest.
+// After a [Map] rekeys rows, one row may move away from a key while another row moves to that key. The two changes come
+// from different tasks in any order, so an upsert sink could delete the new row along with the old one. An operator
+// partitioned by the new key therefore stores the current rows of each key, and emits only the latest row.
 
-// hasOneRowPerKey reports whether a deletion in c always leaves its key without rows. Rows of the same key in different
-// windows matter only if one of those rows may be deleted.
+// hasOneRowPerKey reports whether deleting a row of c always leaves that row's key with no rows. A key may still have
+// rows in several windows, provided that none of those rows can be deleted.
 func hasOneRowPerKey(c model.Input) bool {
 	_, overall := hasUniqueKeys(c)
 	return overall
@@ -79,8 +79,9 @@ func LatestRow[K comparable, V any](table model.PCollection[model.KV[K, V]], opt
 	return model.OutputOf[model.KV[K, V]](table.Pipeline(), addLatestRowByKey(table, edge, "LatestRow", opts, keyAppenderFor(edge.typ)), 0)
 }
 
-// A writtenRow is an encoded row with its metadata; Some is false for no row. At is the row's own timestamp. Said is
-// its output timestamp, which is later if the row reappeared after being hidden.
+// A writtenRow is an encoded row with its metadata. The Some field is false if there is no row. The At field is the
+// row's own timestamp. The Said field is the timestamp with which the row was emitted, which is later if the row was
+// re-emitted after a newer row of its key was deleted.
 type writtenRow struct {
 	Some   bool
 	At     model.Timestamp
@@ -257,8 +258,8 @@ func (p latestRowSelector) expiryCallback(s state.Scope) func(*model.Meta, *engi
 	}
 }
 
-// resetTimer sets the timer for the earliest window expiry. The visible row is retained as long as other rows
-// remain.
+// resetTimer sets the timer for the earliest expiry among the windows of the rows. The latest row, which is the one
+// emitted downstream, is not released while the key has other rows.
 func (p latestRowSelector) resetTimer(s state.Scope, rows []writtenRow) {
 	if len(rows) > 1 {
 		rows = rows[:len(rows)-1]
@@ -272,11 +273,11 @@ func (p latestRowSelector) resetTimer(s state.Scope, rows []writtenRow) {
 	setOrClearTimer(p.forgets, s, first)
 }
 
-// applyRowChange returns the rows of a key after a change, and the previously visible row. It does not modify rows,
-// which is stored in state.
+// applyRowChange returns the rows of a key after a change, and the row that was the latest, and thus visible
+// downstream, before the change. It does not modify the rows argument, which is stored in state.
 //
-// If no rows are stored, an upgrade may have just added this transform, so the retracted row is assumed to have been
-// visible.
+// If no rows are stored, an upgrade may have just added this transform to the pipeline. The retracted row is then
+// assumed to have been visible downstream.
 func applyRowChange(rows []writtenRow, c *rowChange) (after []writtenRow, before writtenRow) {
 	if known := slices.Concat(c.Old, rows); len(known) > 0 {
 		before = known[len(known)-1]
@@ -304,8 +305,8 @@ func applyRowChange(rows []writtenRow, c *rowChange) (after []writtenRow, before
 	return after, before
 }
 
-// findRetractedRow returns the index of the row that old retracts, or -1. After an upgrade of an upstream function, the
-// retraction may have another value than the row, but it still has the row's window, timestamp and pane.
+// findRetractedRow returns the index of the row to which the given retraction refers, or -1. After an upgrade of an
+// upstream function, the retraction's value may differ from the row's, but its window, timestamp and pane still match.
 func findRetractedRow(rows []writtenRow, old *writtenRow) int {
 	equal := findEqualRow(rows, old)
 	if equal < 0 || rows[equal].At != old.At {
@@ -318,8 +319,8 @@ func findRetractedRow(rows []writtenRow, old *writtenRow) int {
 
 func samePane(row, old *writtenRow) bool { return row.At == old.At && row.Pane.Index == old.Pane.Index }
 
-// findMostSimilarRow returns the index of the row whose encoding is most similar to old's, or -1. It considers only rows
-// that are in old's window and satisfy the candidate predicate.
+// findMostSimilarRow returns the index of the row whose encoding is most similar to that of the given retraction, or
+// -1. It considers only rows that are in the retraction's window and satisfy the predicate.
 func findMostSimilarRow(rows []writtenRow, old *writtenRow, candidate func(row, old *writtenRow) bool) int {
 	best, most := -1, -1
 	for i := range rows {
@@ -332,7 +333,8 @@ func findMostSimilarRow(rows []writtenRow, old *writtenRow, candidate func(row, 
 	return best
 }
 
-// findEqualRow returns the index of a row with the value and window of old, preferring one with the same timestamp, or -1.
+// findEqualRow returns the index of a row that has the same value and window as the given retraction, or -1 if there is
+// none. It prefers a row that also has the same timestamp.
 func findEqualRow(rows []writtenRow, old *writtenRow) int {
 	found := -1
 	for i := range rows {

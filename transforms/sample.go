@@ -20,12 +20,13 @@ import (
 // Sampling is uniform and without replacement. If there are at most n values, all are returned. They are in random
 // order, so the first m form a sample of size m.
 //
-// Each element gets a pseudorandom rank, and the n highest are kept. The rank is a hash of the element and all
-// earlier input of its task, so the same input and parallelism give the same samples. Checkpointed values keep their
-// ranks after a restart.
+// Each element gets a pseudorandom rank, and the n elements with the highest ranks are kept. The rank is a hash of the
+// element and of all elements that the same task processed earlier, so the same input and parallelism give the same
+// samples. Checkpointed values keep their ranks after a restart.
 //
-// If the input has retractions, the rank depends on the element alone, so a sample of a [Table] changes as little as
-// possible. Equal elements with equal timestamps are then selected together.
+// If the input has retractions, the rank depends only on the element, so a sample of a [Table] changes as little as
+// possible when the table is updated. Equal elements with equal timestamps then have the same rank, and are selected
+// together.
 //
 // Results are emitted and timestamped as for [CombinePerKey].
 //
@@ -83,15 +84,17 @@ func checkSample[K comparable, V any](n int) (*coder.Untyped, error) {
 	return coderForType(reflect.TypeFor[model.KV[K, V]](), "element")
 }
 
-// A ranked is a value with its random rank. If the input has retractions, Rank holds the timestamp and the rank is
-// computed on demand, because a schema change alters the hash of stored values.
+// A ranked is a value with its random rank. If the input has retractions, the Rank field holds the element's timestamp
+// instead, and the rank is computed on demand from the timestamp and the value. A stored rank would not match a later
+// retraction, because a schema change alters the value's hash.
 type ranked[V any] struct {
 	Rank  uint64
 	Value V
 }
 
-// attachRandomRanks assigns each value a rank. The rank depends on earlier input, so that equal elements are sampled
-// independently, except with retractions, which must get the rank of their element.
+// attachRandomRanks assigns each value a rank. The rank normally depends on earlier input too, so that equal elements
+// are sampled independently. If the input has retractions, the rank depends only on the element, because a retraction
+// must get the same rank as the element that it retracts.
 func attachRandomRanks[K comparable, V any](c model.PCollection[model.KV[K, V]], encode *coder.Untyped) model.PCollection[model.KV[K, ranked[V]]] {
 	w := windowingOf(c)
 	return addElementwise(c, "Rank", model.Traits{KeepsAll: true, KeepsKeys: true}, false, func(op *engine.Op, next engine.Emit[model.KV[K, ranked[V]]]) engine.Emit[model.KV[K, V]] {

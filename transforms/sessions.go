@@ -21,15 +21,17 @@ type Session[V any] struct {
 //
 //	visits := transforms.GroupIntoSessions(clicks, 30*time.Minute, func(c Click) bool { return c.Page == "/logout" })
 //
-// A session ends after gap without a value, or at a value for which ends returns true. Other values with the
-// timestamp of that closing value belong to the same session. If ends is nil, only gaps end a session.
+// A session ends when no value occurs for the gap duration, or at a closing value, which is a value for which the ends
+// function returns true. Other values with the same timestamp as the closing value belong to the same session. If the
+// function is nil, only gaps end a session.
 //
-// Values may arrive out of order, because a session is emitted when the watermark passes its end. It has the
-// timestamp of its closing value, or else the last instant of the gap, and holds the watermark there until then.
+// Values may arrive out of order, because a session is emitted only when the watermark passes its end. A session's
+// timestamp is that of its closing value, or else the last instant of the gap. The output watermark is held at that
+// timestamp until the session is emitted.
 //
-// A late value is still included if it falls into a session that has not been emitted, or if it is less than gap
-// late and its session has not been closed by a value. Other late values are dropped and counted, or sent to a
-// [model.LateData]. A late closing value emits its session immediately.
+// A late value is still included if it falls into a session that has not been emitted. It is also included if it is
+// late by less than the gap duration and no closing value has ended its session. Other late values are dropped and
+// counted, or sent to a [model.LateData]. When a closing value arrives late, its session is emitted immediately.
 //
 // To count or sum sessions that end only at gaps, an aggregation in [windowing.Sessions] needs less state. For more
 // complex conditions, use [MatchPattern] or [DoKeyed].
@@ -51,16 +53,17 @@ func GroupIntoSessions[K comparable, V any](c model.PCollection[model.KV[K, V]],
 	}, model.Definition{Kind: "GroupIntoSessions", Windowing: preservedWindowing(c), Traits: model.Traits{KeepsAll: true, KeepsKeys: true, AwaitsTime: true}, Err: errors.Join(checkDuration("the gap", gap), requireUnwindowed(c, "a session")), Options: opts})
 }
 
-// sessions is the keyedTransform of GroupIntoSessions. Per key, it tracks the end of the first pending session only,
-// and finds the next one's end after emitting it.
+// sessions is the keyedTransform of GroupIntoSessions. For each key, it tracks only the end of the earliest pending
+// session. After emitting that session, it scans the buffered values to find the end of the next session.
 type sessions[K comparable, V any] struct {
 	gap    time.Duration
 	ends   func(V) bool
 	values state.OrderedList[V]
 	first  state.Value[sessionEnd]
 	over   state.EventTimer // fires when the watermark passes the end of the first session
-	// ended is the timestamp of the last emitted closing value. Values up to that time must not start a session. It
-	// expires after one gap, when such values are too late anyway.
+	// ended is the timestamp of the last emitted value that closed a session. Values at or before that time must not
+	// start a new session. This state expires after the gap duration, because such values are then dropped as late
+	// anyway.
 	ended state.Value[model.Timestamp]
 }
 
@@ -78,7 +81,8 @@ func (g *sessions[K, V]) Cells() []state.Cell {
 func (g *sessions[K, V]) calls(_ *engine.Op, s state.Scope, next engine.Emit[model.KV[K, Session[V]]], drop func(model.Timestamp, model.KV[K, V])) engine.KeyedCalls[K, V] {
 	meta := model.Meta{Window: model.GlobalWindow, Pane: model.NoPane}
 	var out model.KV[K, Session[V]]
-	// emit emits the first session with output timestamp at. The session has the values with timestamps up to last.
+	// emit emits the earliest pending session. Its arguments are the output timestamp and the timestamp of the session's
+	// last value.
 	emit := func(at, last model.Timestamp) {
 		out.Value = Session[V]{Last: last}
 		for t, v := range g.values.Range(s, model.MinTimestamp, last+1) {
@@ -131,8 +135,8 @@ func (g *sessions[K, V]) calls(_ *engine.Op, s state.Scope, next engine.Emit[mod
 	}
 }
 
-// recordValue updates the end of the first session after a value was buffered. start is the earliest timestamp
-// buffered before it.
+// recordValue updates the end of the earliest pending session after a new value was buffered. The start argument is the
+// earliest timestamp among the values that were already buffered.
 func (g *sessions[K, V]) recordValue(s state.Scope, reached, start, at model.Timestamp, ends bool) {
 	switch first := g.first.Get(s); {
 	case at > first.At && (first.Final || at >= first.At.Add(g.gap)): // in a later session
@@ -143,7 +147,8 @@ func (g *sessions[K, V]) recordValue(s state.Scope, reached, start, at model.Tim
 	}
 }
 
-// findSessionEnd returns the end of the session that contains a value at from, scanning forward from there.
+// findSessionEnd scans forward from the value with the given timestamp, and returns the end of the session that
+// contains that value.
 func (g *sessions[K, V]) findSessionEnd(s state.Scope, from model.Timestamp) sessionEnd {
 	end := sessionEnd{At: from}
 	for at, v := range g.values.Range(s, from, model.MaxTimestamp) {
@@ -155,9 +160,9 @@ func (g *sessions[K, V]) findSessionEnd(s state.Scope, from model.Timestamp) ses
 	return end
 }
 
-// scheduleSessionEnd records the end of the first session and sets its timer. The output timestamp is at least
-// reached, the current event time,
-// because an upgrade may have shortened the gap.
+// scheduleSessionEnd records the end of the earliest pending session and sets its timer. The reached argument is the
+// current event time. The output timestamp is never earlier than that time, even if an upgrade has shortened the gap
+// and the session's end is now in the past.
 func (g *sessions[K, V]) scheduleSessionEnd(s state.Scope, reached model.Timestamp, end sessionEnd) {
 	over := end.At.Add(g.gap)
 	if end.Final {

@@ -19,9 +19,10 @@ import (
 //
 // # Window mapping
 //
-// A main element sees one window of the side input. If both collections have the same windows, that is the element's
-// own window. Otherwise it is the earliest-ending side window that contains the last instant of the element's
-// window. A side input in the global window is visible to all elements.
+// For each main element, the function sees one window of the side input. If both collections have the same windows,
+// that is the element's own window. Otherwise it is the side-input window that contains the last instant of the
+// element's window; if several do, the one that ends first is used. A side input in the global window is visible to all
+// elements.
 //
 // # Readiness
 //
@@ -29,14 +30,16 @@ import (
 // when an early pane arrives. With a trigger that ignores the end of the window, the window is ready at its first
 // pane, or at the latest when it expires.
 //
-// In the global window, a triggered side input is not ready until its sources have read the backlog that existed
-// when the job started, so a [Table] is loaded before the first lookup. This does not apply if the side input shares
-// a source with the main input, which would have to be buffered entirely. A Table that is still empty at that point
-// is ready too, unless the view is AsSingleton or triggers or timers may be delaying its rows.
+// In the global window, a triggered side input is not ready until its sources have read the backlog that existed when
+// the job started, so a [Table] is loaded before the first lookup. This rule does not apply if the side input shares a
+// source with the main input, because the main input's whole backlog would have to be buffered. A Table that is still
+// empty after the backlog is read is also ready, unless it is read with AsSingleton, or upstream triggers or timers may
+// be delaying its rows.
 //
-// Waiting elements hold the watermark and keep their order. Elements whose window is ready are processed however far
-// the side input lags. Across a restart, order is preserved only among elements from the same key of an aggregation
-// or table. After rescaling, new elements from a source may overtake restored ones.
+// Waiting elements hold the watermark and keep their order. Once a side-input window is ready, the main elements that
+// map to it are processed no matter how far the side input lags. Across a restart, order is preserved only among
+// elements that an upstream aggregation or table emitted for the same key. After rescaling, new elements from a source
+// may overtake restored elements.
 //
 // # Contents
 //
@@ -64,10 +67,11 @@ import (
 // expired. A main element that arrives after that is dropped and counted, or sent to a [model.LateData]; a side
 // element is dropped without being counted.
 //
-// With the direct runner's state directory, one task checkpoints the side input for all. A map or multimap is stored
-// by key and may exceed the state memory, unless it has a trigger and does not come from an aggregation, in which
-// case each pane replaces all keys. A view may be read concurrently during the call. If a key cannot be read from
-// disk, the lookup misses, the function's output is discarded, and the job fails.
+// When the direct runner has a state directory, one task checkpoints the side input on behalf of all tasks. A map or
+// multimap is stored by key, and may be larger than the state memory. The exception is a map or multimap that has a
+// trigger and does not come from an aggregation, because each of its panes replaces all keys. A view may be read
+// concurrently during the call. If a key cannot be read from disk, the lookup reports the key as absent, the function's
+// output is discarded, and the job fails.
 //
 // Waiting elements are buffered in memory, in some cases without limit (see docs/guide/side-inputs.md). The job's
 // report includes their number.
@@ -98,8 +102,8 @@ func AsSingleton[T any](c model.PCollection[T]) Side[T] {
 	})
 }
 
-// AsSingletonOr is like [AsSingleton], but yields the default value none for an empty window:
-// PCollection[T], T -> Side[T].
+// AsSingletonOr is like [AsSingleton], but yields the given default value for an empty window: PCollection[T], T ->
+// Side[T].
 //
 // State: as for AsSingleton.
 func AsSingletonOr[T any](c model.PCollection[T], none T) Side[T] {
@@ -176,8 +180,9 @@ func Both[A, B any](a Side[A], b Side[B]) Side[Pair[A, B]] {
 	return both
 }
 
-// newSide returns the Side for c; err is a construction error from the caller. empty creates the contents of a
-// window, given an equality function for values of type Q. toView converts those contents to the view of type S.
+// newSide returns the Side for c. The err argument is any construction error that the caller found. The empty function
+// creates the initial contents of a side-input window, given an equality function for values of type Q. The toView
+// function converts those contents to the view of type S.
 func newSide[E, Q any, C engine.SideContents, S any](c model.PCollection[E], kind string, err error, empty func(engine.EqualFunc) C, toView func(C) (S, error)) Side[S] {
 	view := engine.NewSideView[E](reflect.TypeFor[Q](), empty, toView)
 	leaf := newSideCollection(c, kind, err, reflect.TypeFor[E](), view.Inputs[0], model.OutputOf[E](c.Pipeline(), nil, 0))
@@ -187,8 +192,8 @@ func newSide[E, Q any, C engine.SideContents, S any](c model.PCollection[E], kin
 	return Side[S]{sideCollections{leaf}, view}
 }
 
-// newSideCollection validates c as a side input and configures its storage in the in argument. After a construction
-// error, the result's input is the placeholder argument none.
+// newSideCollection validates c as a side input, and records how it is stored in the given engine.SideInput. After a
+// construction error, the result refers to the last argument, a placeholder collection, instead of c.
 //
 //go:noinline
 func newSideCollection(c model.Input, kind string, err error, element reflect.Type, in *engine.SideInput, none model.Input) sideCollection {
@@ -223,8 +228,8 @@ func newSideCollection(c model.Input, kind string, err error, element reflect.Ty
 	return leaf
 }
 
-// emitsImmediately reports whether input reaches c without being delayed by triggers or timers. Only then is a table
-// without rows known to be empty.
+// emitsImmediately reports whether source elements reach collection c without being delayed by triggers or timers. If
+// they may be delayed, a table that has emitted no rows yet cannot be assumed to be empty.
 func emitsImmediately(c *model.Collection) bool {
 	seen := map[*model.Node]bool{}
 	var all func(*model.Collection) bool

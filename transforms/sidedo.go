@@ -10,7 +10,7 @@ import (
 )
 
 // DoWith is like [Do] with a side input: PCollection[T], Side[S] -> PCollection[U]. Fn also receives the contents of
-// side for the element's window. An element waits until they are ready; see [Side] for readiness and contents.
+// the side input for the element's window. An element waits until those contents are ready; see [Side] for details.
 //
 // An element in several windows is processed once in each. Outputs have its timestamp, window and pane. An error
 // fails the job.
@@ -41,8 +41,8 @@ func DoWith[T, S, U any](c model.PCollection[T], side Side[S], fn func(ctx conte
 	})
 }
 
-// MapWith is like [Map] with a side input: PCollection[T], Side[S] -> PCollection[U]. Fn also receives the contents
-// of side for the element's window. See [DoWith].
+// MapWith is like [Map] with a side input: PCollection[T], Side[S] -> PCollection[U]. Fn also receives the contents of
+// the side input for the element's window. See [DoWith].
 //
 // State: the side input, and the elements waiting for it; see [Side].
 func MapWith[T, S, U any](c model.PCollection[T], side Side[S], fn func(T, S) U, opts ...model.Option) model.PCollection[U] {
@@ -58,8 +58,8 @@ func MapWith[T, S, U any](c model.PCollection[T], side Side[S], fn func(T, S) U,
 	})
 }
 
-// FilterWith is like [Filter] with a side input: PCollection[T], Side[S] -> PCollection[T]. Keep also receives the
-// contents of side for the element's window. See [DoWith].
+// FilterWith is like [Filter] with a side input: PCollection[T], Side[S] -> PCollection[T]. The predicate also receives
+// the contents of the side input for the element's window. See [DoWith].
 //
 // State: the side input, and the elements waiting for it; see [Side].
 func FilterWith[T, S any](c model.PCollection[T], side Side[S], keep func(T, S) bool, opts ...model.Option) model.PCollection[T] {

@@ -8,9 +8,9 @@ import (
 // A slidingAggregator aggregates a sliding range of elements, for one key at a time. With a [model.Inverter] or
 // engine.Retractor, it subtracts the elements that leave the range and stores the accumulator with the key.
 //
-// Other combiners use the two-stack algorithm. foldedKey.Sum aggregates the newer elements, and older[i] the last i+1 older
-// ones. When the older elements run out, the newer ones take their place, so the amortized cost per element is
-// constant.
+// Other combiners use the two-stack algorithm, which splits the range into an older and a newer part. foldedKey.Sum
+// aggregates the newer part, and older[i] aggregates the last i+1 elements of the older part. When the older part is
+// empty, the newer part becomes the older part, so the amortized cost per element is constant.
 //
 // One type handles all combiners, because an interface would make Go instantiate each method several times.
 type slidingAggregator[V, A, O any] struct {
@@ -33,8 +33,8 @@ type foldedKey[V, A any] struct {
 	Exact []V // the accumulator of an engine.Retractor
 }
 
-// An accumulatorMode is the kind of range that an accumulator covers. After an upgrade, an accumulator of another mode
-// cannot be reused.
+// An accumulatorMode is the kind of range that a stored accumulator covers. If an upgrade changes the mode, the stored
+// accumulator cannot be reused.
 type accumulatorMode uint8
 
 const (
@@ -58,7 +58,7 @@ func newSlidingAggregator[V, A, O any](by model.Combiner[V, A, O], over Precedin
 	return f
 }
 
-// resetRange empties the aggregated range, which then starts at time since and at element index first.
+// resetRange empties the aggregated range, and restarts it at the given time and element index.
 func (f *slidingAggregator[V, A, O]) resetRange(k *foldedKey[V, A], since model.Timestamp, first int) {
 	clear(f.older)
 	f.older = f.older[:0]
@@ -95,7 +95,8 @@ func (f *slidingAggregator[V, A, O]) removeFirst(k *foldedKey[V, A], elements []
 	k.First++
 }
 
-// rebuildSuffixAggregates computes the suffix aggregates of elements into older.
+// rebuildSuffixAggregates computes the aggregate of each suffix of the given elements, and appends the results to
+// f.older, shortest suffix first.
 func (f *slidingAggregator[V, A, O]) rebuildSuffixAggregates(elements []overElement[V]) {
 	for i := len(elements) - 1; i >= 0; i-- {
 		*f.now = elements[i].Value
@@ -107,7 +108,7 @@ func (f *slidingAggregator[V, A, O]) rebuildSuffixAggregates(elements []overElem
 	}
 }
 
-// removeBefore removes the elements earlier than since from the range.
+// removeBefore removes the elements earlier than the given time from the aggregated range.
 func (f *slidingAggregator[V, A, O]) removeBefore(k *foldedKey[V, A], since model.Timestamp, elements []overElement[V]) {
 	switch {
 	case since <= k.Since:

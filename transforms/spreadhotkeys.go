@@ -24,22 +24,23 @@ type KeyPart[K comparable] struct {
 //		return page.Key + ": " + p.Title
 //	})
 //
-// It detects the hot keys of a and splits each into parts. An element of a goes to one part, and an element of b is
-// replicated to every part that has an a, so the results of [Join], [LeftJoin] and [FullJoin] are unchanged. Each
-// call of a [CoGroup] sees the a values of one part only. Combines do not need it, because they pre-aggregate before
-// the shuffle.
+// SpreadHotKeys detects the hot keys of the first input and splits each into parts, that is, salted keys. An element of
+// the first input goes to one part. An element of the second input is replicated to every part that has an element of
+// the first, so the results of [Join], [LeftJoin] and [FullJoin] are unchanged. Each call of a [CoGroup] function sees
+// the first input's values for one part only. Combines do not need SpreadHotKeys, because they pre-aggregate before the
+// shuffle.
 //
-// Pass the skewed collection first. The elements of b are emitted at the end of their window, with its maximum
-// timestamp.
+// Pass the skewed collection first. The elements of the second input are emitted at the end of their window, with the
+// window's maximum timestamp.
 //
 // Both collections must have the same single-pane windows. A Trigger, Lateness, retractions and merging windows are
 // construction errors, as is [JoinWithin] or [JoinAsOf] on the result. Apply any [Filter] upstream.
 //
-// A late b is dropped here and sent to this transform's [model.LateData]; a late a is dropped by the join. After a
-// source has been idle, an a read just before its window ends may miss its b, which is counted as a dropped element
-// here.
+// A late element of the second input is dropped by this transform and sent to its [model.LateData]. A late element of
+// the first input is dropped by the join. After a source has been idle, an element of the first input that is read just
+// before its window ends may fail to be joined with its match; this transform counts that as a dropped element.
 //
-// State: every b until its window ends, plus a few bytes per part.
+// State: every element of the second input until its window ends, plus a few bytes per salted key.
 func SpreadHotKeys[K comparable, A, B any](a model.PCollection[model.KV[K, A]], b model.PCollection[model.KV[K, B]], opts ...model.Option) (as model.PCollection[model.KV[KeyPart[K], A]], bs model.PCollection[model.KV[KeyPart[K], B]]) {
 	hash, err := hashOf[K]()
 	err = errors.Join(err, checkEncodable(reflect.TypeFor[A](), "left value"), checkEncodable(reflect.TypeFor[B](), "right value"),
@@ -95,9 +96,11 @@ func rejectSaltedKeys(key any) error {
 	return errors.New("this join matches by timestamp, but its keys come from SpreadHotKeys, which moves the second collection's timestamps to the end of the window; join the inputs of SpreadHotKeys instead")
 }
 
-// checkTransformsAfterSpread returns an error if a transform between SpreadHotKeys and a join of c removes elements from their
-// announced salted keys. The join would lose pairs or, if it is an outer join, report a b as unmatched although its a is
-// under another salt. It returns nil unless key, any key of the join, is a KeyPart.
+// checkTransformsAfterSpread returns an error if a transform between SpreadHotKeys and a join of c changes the windows
+// of elements, or drops elements before an outer join. Salts are assigned per window, so changing windows would lose
+// pairs. Dropping all left elements of one salted key would make an outer join report a right element as unmatched
+// although it has a match under another salt. The key argument is any value of the join's key type; if it is not a
+// KeyPart, the result is nil.
 //
 // WithTimestamps is allowed, because it keeps the windows that SpreadHotKeys assigned.
 func checkTransformsAfterSpread(key any, c model.Input, reportsUnmatched bool) error {
@@ -130,8 +133,9 @@ func (KeyPart[K]) part() {}
 // A partNumber is a salt that is in use for a hot key. It is sent to the task that holds the key's values of input b.
 type partNumber uint32
 
-// replicateForSalts replicates a key's values of input b for salt 0 and for every other salt that input a uses. Input a uses
-// salt 0 whenever it uses any (see hotKey), so a b value is unmatched under salt 0 only if it has no match at all.
+// replicateForSalts emits a key's values from the second input once for salt 0, and once for every other salt that the
+// first input uses. The first input always uses salt 0 if it has any elements (see hotKey), so a value that is
+// unmatched under salt 0 has no match at all.
 func replicateForSalts[K comparable, B any](k K, bs []B, parts []partNumber, emit func(model.KV[KeyPart[K], B])) {
 	if len(bs) == 0 {
 		return

@@ -14,9 +14,10 @@ import (
 //
 //	board := transforms.Suppress(prices, triggers.AfterProcessingTime{Delay: time.Minute})
 //
-// Changes to a row are buffered until the trigger fires for its key. The latest row then atomically replaces the one
-// last emitted, and intermediate values are never emitted, nor is a row deleted before its first firing. The trigger
-// resets after each firing. Buffered changes are emitted at the end of the input.
+// Changes to a row are buffered until the trigger fires for the row's key. The latest row then atomically replaces the
+// row that was last emitted. Intermediate values are never emitted, and neither is a row that is deleted before the
+// trigger first fires for it. The trigger resets after each firing. Buffered changes are emitted at the end of the
+// input.
 //
 // With [triggers.AfterCount], an update counts twice, as a retraction and an insert. Deleting a row that was never
 // emitted resets the count.

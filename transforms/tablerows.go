@@ -28,15 +28,15 @@ func isTable(s model.WindowingStrategy) bool {
 	return reflect.DeepEqual(normalizeStrategy(s), normalizeStrategy(tableWindows))
 }
 
-// tableInputError returns the error of a transform that does not accept a table. The cannot argument gives the reason,
-// and the instead argument is an optional further remedy.
+// tableInputError returns the error for a transform that does not accept a table. The first string is the reason, and
+// the second is an optional additional remedy.
 func tableInputError(table *model.Windowing, cannot, instead string) error {
 	return fmt.Errorf("input is a table (created at %v), whose updates retract old rows, and %s; pass the table's input stream, or its changelog from transforms.Changes%s", table.Site, cannot, instead)
 }
 
-// A tableRow is the stored row of a key. Said and Pane are the timestamp and pane index with which it was emitted,
-// which its retraction must repeat. If Pane is noRow, the key has had no row since At, and Said is the time of the
-// retraction.
+// A tableRow is the stored row of a key. The Said and Pane fields are the timestamp and pane index with which the row
+// was emitted; its retraction must have the same values. If Pane is noRow, the key has no row: the At field is then the
+// time of the deletion, and the Said field is the time of the retraction.
 type tableRow[V any] struct {
 	At, Said model.Timestamp
 	Pane     int64
@@ -69,7 +69,8 @@ func newRowReplacer[K comparable, V any](op *engine.Op, next engine.Emit[model.K
 	}
 }
 
-// setOrClearTimer sets t to at, or clears it if at is not before the end of the global window.
+// setOrClearTimer sets timer t to the given time, or clears the timer if that time is at or after the end of the global
+// window.
 func setOrClearTimer(t state.EventTimer, s state.Scope, at model.Timestamp) {
 	if at < model.EndOfGlobalWindow {
 		t.Set(s, at)

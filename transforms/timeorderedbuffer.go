@@ -52,8 +52,8 @@ func (a *timeOrderedBuffer[V]) popEarliest(s state.Scope) (at model.Timestamp, v
 	return at, v
 }
 
-// requireEventTime returns an error if at is not an event time. The what argument names the operation that needs
-// one.
+// requireEventTime returns an error if the given timestamp shows that the element has no event time. The string names
+// the operation that needs an event time, for the error message.
 func requireEventTime(at model.Timestamp, what string) error {
 	if at > model.MinTimestamp {
 		return nil

@@ -44,7 +44,8 @@ func WithTimestamps[T any](c model.PCollection[T], fn func(T) model.Timestamp, o
 	return model.Add1[T](c.Pipeline(), d)
 }
 
-// newTimeUnitChecker returns a function that warns if the implausible event times passed to it look like a wrong unit.
+// newTimeUnitChecker returns a function to be called with implausible event times. The function logs a warning if those
+// times appear to have been computed in the wrong unit, such as seconds instead of milliseconds.
 //
 //go:noinline
 func newTimeUnitChecker(op *engine.Op, units *timestats.UnitChecker) func(model.Timestamp) {

@@ -47,15 +47,16 @@ type timeWeighted[K comparable, N Number] struct {
 	step          state.EventTimer // fires when the watermark passes the current interval
 }
 
-// A lasting is the time-weighted sum of a key's values in one grid interval, up to time At. Value is in effect until
-// Until, or until the next value.
+// A lasting accumulates the time-weighted sum of a key's values in one grid interval. The At field is the time up to
+// which the sum has been computed. The Value field is the current value, which is in effect until the next value or the
+// time in the Until field, whichever comes first.
 type lasting struct {
 	At, Until model.Timestamp
 	Value     float64
 	Sum, Time float64 // integral of the values, and the time covered, in microseconds
 }
 
-// integrateUntil integrates the current value up to time to.
+// integrateUntil adds the current value, weighted by its duration up to the given time, to the sum.
 func (l *lasting) integrateUntil(to model.Timestamp) {
 	if d := float64(min(to, l.Until) - l.At); d > 0 {
 		l.Sum += l.Value * d
@@ -64,7 +65,8 @@ func (l *lasting) integrateUntil(to model.Timestamp) {
 	l.At = to
 }
 
-// Cells lists the buffer's timer before the step timer, so that an interval includes a value at its last instant.
+// Cells lists the buffer's timer before the end-of-interval timer, w.step, so that the buffer's timer fires first. An
+// interval thus includes a value whose timestamp is the interval's last instant.
 func (w *timeWeighted[K, N]) Cells() []state.Cell {
 	return []state.Cell{w.ahead.values, w.sum, w.ahead.passed, w.step}
 }
@@ -105,7 +107,8 @@ func (w *timeWeighted[K, N]) calls(_ *engine.Op, s state.Scope, next engine.Emit
 	}
 }
 
-// scheduleIntervalEnd sets the timer for the interval that ends at end, and holds the watermark at its last timestamp.
+// scheduleIntervalEnd sets the timer for the given end of an interval, and holds the output watermark at the interval's
+// last timestamp.
 func (w *timeWeighted[K, N]) scheduleIntervalEnd(s state.Scope, end model.Timestamp) {
 	if end < model.EndOfGlobalWindow {
 		w.step.SetWithOutput(s, end, end-1)

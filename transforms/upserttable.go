@@ -21,14 +21,16 @@ import (
 // and joins; [Changes] reports it as a Delete. See docs/guide/tables.md for reading a topic or a database's changes.
 //
 // The value or tombstone with the latest timestamp wins, whatever the arrival order. To ensure this, a tombstone is
-// retained until the watermark is lateness past it. A value later than that, for a key without a row, may predate a
-// discarded tombstone, so it is dropped and counted, or sent to a [model.LateData]. A value for a key that has a row
-// is never too late. Raising lateness in an upgrade does not recover discarded tombstones.
+// retained until the watermark reaches its timestamp plus the lateness argument. If a key has no row, a value that is
+// late by more than that duration may be older than a discarded tombstone, so the value is dropped and counted, or sent
+// to a [model.LateData]. A value for a key that has a row is never too late. Raising the lateness in an upgrade does
+// not recover discarded tombstones.
 //
 // The windows of c are ignored; the table is in the global window. The input must not have retractions.
 //
-// State: one value per row. A tombstone takes a few hundred bytes until the watermark is lateness past it; without
-// watermarks, until the end of the input. Downstream aggregations and joins also release deleted rows.
+// State: one value per row. A tombstone takes a few hundred bytes until the watermark reaches its timestamp plus the
+// lateness or, if the input has no watermarks, until the end of the input. Downstream aggregations and joins also
+// release deleted rows.
 func UpsertTable[K comparable, V any](c model.PCollection[model.KV[K, *V]], lateness time.Duration, opts ...model.Option) (out model.PCollection[model.KV[K, V]]) {
 	encode, err := coderForType(reflect.TypeFor[V](), "value")
 	if lateness < 0 {
@@ -48,8 +50,8 @@ func UpsertTable[K comparable, V any](c model.PCollection[model.KV[K, *V]], late
 
 // upsertTable is the keyedTransform of UpsertTable.
 //
-// Invariant: no discarded tombstone is newer than a row. A tombstone is discarded only when all older values are too
-// late to create a row.
+// Invariant: a key's row is never older than a discarded tombstone of that key. This holds because a tombstone is
+// discarded only when any older value would be dropped as late.
 type upsertTable[K comparable, V any] struct {
 	lateness time.Duration
 	values   *encodingComparer

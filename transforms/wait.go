@@ -13,8 +13,9 @@ import (
 //
 //	orders = transforms.Wait(orders, customers) // so that each order finds its customer in the database
 //
-// Windows are mapped as for a [Side]: if both collections have the same windows, an element waits for its own. A
-// window is complete when the awaited collection's watermark reaches its end, regardless of late data and triggers.
+// Windows are mapped as for a [Side]: if both collections have the same windows, an element waits for its own window to
+// be complete in the awaited collection. A window is complete when the awaited collection's watermark reaches the
+// window's end, regardless of late data and triggers.
 //
 // To wait for a write, await the output of the writing transform, such as a [ParDo] or [Async].
 //
@@ -25,7 +26,8 @@ func Wait[T, S any](c model.PCollection[T], on model.PCollection[S], opts ...mod
 	}
 	late, opts := model.PartLate(opts)
 	inCompositeScope(c, "Wait", opts, func() {
-		// A side input without elements is ready when its window has ended.
+		// Wait on a side input that discards all elements of the awaited collection. An empty side input becomes ready
+		// exactly when its window ends.
 		d := model.Definition{Kind: "Nothing", Class: model.Fused, Inputs: inputList(on)}
 		d.Spec = singleOutputFusedSpec[S, struct{}](func(*engine.Op, engine.Emit[struct{}]) engine.Emit[S] { return func(*model.Meta, *S) {} })
 		if w := windowingOf(on); w != nil {

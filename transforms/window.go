@@ -23,8 +23,9 @@ import (
 // If no results appear, the watermark has probably stalled; see docs/connectors/sources.md. For triggers and late data, see
 // docs/guide/triggers.md.
 //
-// The timestamp of a [Table] row changes with each update, and a closed window would keep the stale row. Windowing a
-// table therefore requires a Lateness, or stable row timestamps from [WithTimestamps].
+// The timestamp of a [Table] row changes with each update, so an update may retract a row from a window that has
+// already closed, and that window's result would keep the stale row. Windowing a table therefore requires a Lateness,
+// or stable row timestamps from [WithTimestamps].
 //
 // State: none. Downstream aggregations keep each window until the watermark passes its end plus s.Lateness.
 //
@@ -63,8 +64,8 @@ func addWindow(c model.Input, s model.WindowingStrategy, t reflect.Type, usesEle
 	return addSingleOutput(c.Pipeline(), t, d)
 }
 
-// windowingToAssign returns the windowing that a Window's operator applies. It assigns only the global window; other
-// windows are assigned by the aggregation.
+// windowingToAssign returns the windowing that the operator of a Window transform applies. The operator assigns only
+// the global window; other windows are assigned later, by the downstream aggregation.
 //
 //go:noinline
 func windowingToAssign(op *engine.Op) *model.Windowing {

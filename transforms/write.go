@@ -53,7 +53,8 @@ func writeDefinition(c model.Input, s any, keyed bool, opts []model.Option) (d *
 	if d.Err = errors.Join(checkSink(s, keyed), checkSinkTarget(c, s), checkSinkAcceptsPanes(s, c, d)); d.Err != nil {
 		return d, 0
 	}
-	// File sinks name their directories in the time zone of calendar windows.
+	// Pass the window function to the sink, because a file sink formats the directory names of calendar windows in the
+	// windows' time zone.
 	if w, ok := s.(interface{ WindowedBy(model.WindowFn) }); ok && c.Collection() != nil {
 		w.WindowedBy(c.Collection().Windowing.Strategy.Windows)
 	}

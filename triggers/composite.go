@@ -40,8 +40,8 @@ func (t Repeatedly) OnFire(c *model.TriggerContext) {
 	}
 }
 
-// AfterAll fires once, when all of its subtriggers are ready, and then finishes. If a session grows past the
-// watermark, it waits again for the subtriggers that depend on the end of the window.
+// AfterAll fires once, when all of its subtriggers are ready, and then finishes. If a merge extends a session window
+// past the watermark, AfterAll waits again for the subtriggers that depend on the end of the window.
 type AfterAll []model.Trigger
 
 func (t AfterAll) String() string { return formatCompositeTrigger("all", t...) }
@@ -80,8 +80,8 @@ func (t AfterAll) OnFire(c *model.TriggerContext) {
 	forEachUnfinishedSubtrigger(c, func(i int, s *model.TriggerContext) { t[i].OnFire(s) })
 }
 
-// AfterAny fires once, when any of its subtriggers is ready, and then finishes. If it fired only because the window
-// ended, it is reactivated in a session that grows past the watermark.
+// AfterAny fires once, when any of its subtriggers is ready, and then finishes. If it fired only because a session
+// window ended, it is reactivated when a merge extends that window past the watermark.
 type AfterAny []model.Trigger
 
 func (t AfterAny) String() string { return formatCompositeTrigger("any", t...) }
@@ -164,8 +164,9 @@ func (t AfterEach) OnElement(c *model.TriggerContext) {
 	}
 }
 
-// OnMerge implements [model.Trigger]. The least advanced pre-merge windows determine the current subtrigger, and the
-// trigger state of the other windows is discarded. A finished subtrigger that the merge reactivates becomes current again.
+// OnMerge implements [model.Trigger]. The merged window continues with the earliest subtrigger that is current in any
+// of the windows being merged. The trigger state of windows that had advanced further is discarded. If the merge
+// reactivates a finished subtrigger, that subtrigger becomes current again.
 func (t AfterEach) OnMerge(c *model.TriggerContext, from []model.TriggerCell) {
 	cell, current := c.Cell(), len(t)
 	if cell.Count > 0 {
@@ -206,9 +207,10 @@ func (t AfterEach) OnFire(c *model.TriggerContext) {
 	c.Cell().Finished = t.firstUnfinished(c) == len(t)
 }
 
-// OrFinally fires as Main does until Until is ready, then fires once more and finishes. It also finishes when Main
-// does. A session that grows past the watermark can reactivate it: it restarts if Until fired only because the
-// window ended, and resumes with Main if it finished with Main.
+// OrFinally fires whenever its Main trigger does, until its Until trigger is ready; it then fires once more and
+// finishes. It also finishes when Main finishes. A merge that extends a session window past the watermark can
+// reactivate OrFinally. It restarts if Until fired only because the window ended, and continues with Main if it had
+// finished because Main finished.
 type OrFinally struct{ Main, Until model.Trigger }
 
 func (t OrFinally) String() string { return formatCompositeTrigger("or-finally", t.Main, t.Until) }
@@ -242,7 +244,8 @@ func (t OrFinally) OnMerge(c *model.TriggerContext, from []model.TriggerCell) {
 			cell.Count = max(cell.Count, 1)
 		}
 	}
-	// If the merged trigger is still active, Main must be too: Main finished only in another pre-merge window.
+	// If the merged trigger is still active, its Main subtrigger must be active too. Main can be marked as finished here
+	// only because it finished in one of the other windows being merged.
 	if !cell.Finished && main.Cell().Finished {
 		main.Reset()
 	}

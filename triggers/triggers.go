@@ -29,7 +29,7 @@ func (triggerDefaults) OnElement(*model.TriggerContext)                    {}
 func (triggerDefaults) OnMerge(*model.TriggerContext, []model.TriggerCell) {}
 func (triggerDefaults) OnFire(*model.TriggerContext)                       {}
 
-// formatCompositeTrigger formats ts as the arguments of name.
+// formatCompositeTrigger formats a composite trigger like a function call, with the subtriggers as arguments.
 func formatCompositeTrigger(name string, ts ...model.Trigger) string {
 	var b strings.Builder
 	b.WriteString(name)
@@ -75,11 +75,12 @@ func forEachUnfinishedSubtrigger(c *model.TriggerContext, f func(i int, s *model
 	}
 }
 
-// A trigger that may finish counts the elements that it has seen in the Count field of its state cell.
+// Each trigger that can finish uses the Count field of its model.TriggerCell to count the elements that it has
+// received.
 
-// mergeLeafTrigger merges the finished flag of a pre-merge window into a trigger without subtriggers. It reports whether
-// that window's trigger was unfinished, so that its state must be merged too. The merged trigger is finished only if it
-// was finished in all pre-merge windows.
+// mergeLeafTrigger merges the finished flag of a trigger without subtriggers from one of the windows being merged. It
+// reports whether the trigger was unfinished in that window, in which case the caller must also merge the rest of the
+// trigger's state. The merged trigger is finished only if it was finished in all the windows being merged.
 func mergeLeafTrigger(c *model.TriggerContext, from []model.TriggerCell) bool {
 	cell := c.Cell()
 	switch {
@@ -92,7 +93,8 @@ func mergeLeafTrigger(c *model.TriggerContext, from []model.TriggerCell) bool {
 	return true
 }
 
-// A finished composite trigger records why it finished, as these flags in the At field of its state cell.
+// These flags record why a composite trigger finished. They are stored in the At field of the trigger's
+// model.TriggerCell.
 const (
 	// finishedByWindowEnd means that the composite fired only because the watermark reached the end of the window. Merging into a
 	// window that has not ended reactivates it.
@@ -101,7 +103,8 @@ const (
 	finishedByMain
 )
 
-// markFinished marks a firing composite as finished. Call it before the subtriggers' OnFire.
+// markFinished marks a composite trigger as finished when it fires. It must be called before the OnFire methods of the
+// subtriggers.
 func markFinished(c *model.TriggerContext) {
 	cell := c.Cell()
 	cell.Finished = true
@@ -134,7 +137,8 @@ func mergeCompositeTrigger(c *model.TriggerContext, from []model.TriggerCell) {
 	mergeSubtriggers(c, from) // needed if a later merge reactivates the trigger
 }
 
-// mergeSubtriggers merges a pre-merge window's trigger state, given in from, into each subtrigger.
+// mergeSubtriggers merges the given trigger state, which belongs to one of the windows being merged, into each
+// subtrigger.
 func mergeSubtriggers(c *model.TriggerContext, from []model.TriggerCell) {
 	for i := range c.Trigger().Subtriggers() {
 		s := c.Sub(i)

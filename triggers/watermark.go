@@ -6,16 +6,16 @@ import (
 	"github.com/millrace/millrace/model"
 )
 
-// AfterWatermark fires when the watermark passes the end of the window. It also fires whenever Early does before
-// that, and whenever Late does afterwards; both are reset when they finish. Without Early there are no early panes.
-// Without Late, the trigger finishes after the on-time pane.
+// AfterWatermark fires when the watermark passes the end of the window. Before that time, it also fires whenever its
+// Early trigger does, and afterwards whenever its Late trigger does. Each of those triggers is reset when it finishes.
+// If Early is nil, there are no early panes. If Late is nil, AfterWatermark finishes after the on-time pane.
 //
 // If early panes have emitted all elements of a key, there is no on-time pane, unless OnTime in the
 // [model.WindowingStrategy] is [model.FireAlways].
 type AfterWatermark struct{ Early, Late model.Trigger }
 
-// An AfterWatermark has its own state cell, followed by the cells of Early and Late, if set. Its Count is 1 once the on-time
-// pane has fired.
+// The state of an AfterWatermark is its own model.TriggerCell, followed by the state of the Early and Late triggers, if
+// set. The Count field of its own TriggerCell is 1 once the on-time pane has fired.
 
 func (t AfterWatermark) String() string {
 	s := "watermark("

@@ -58,17 +58,17 @@ func (m Months) AssignWindows(dst []model.Window, t model.Timestamp) []model.Win
 	return append(dst, m.Slice(t))
 }
 
-// Slice implements [model.SlicingWindowFn]: a day is one slice.
+// Slice returns the day that contains t, because days do not overlap. It implements [model.SlicingWindowFn].
 func (d Days) Slice(t model.Timestamp) model.Window {
 	return windowCacheFor(d.Zone, day, d.Offset).windowContaining(t)
 }
 
-// Slice implements [model.SlicingWindowFn]: a week is one slice.
+// Slice returns the week that contains t, because weeks do not overlap. It implements [model.SlicingWindowFn].
 func (w Weeks) Slice(t model.Timestamp) model.Window {
 	return windowCacheFor(w.Zone, week, w.Offset).windowContaining(t)
 }
 
-// Slice implements [model.SlicingWindowFn]: a month is one slice.
+// Slice returns the month that contains t, because months do not overlap. It implements [model.SlicingWindowFn].
 func (m Months) Slice(t model.Timestamp) model.Window {
 	return windowCacheFor(m.Zone, month, m.Offset).windowContaining(t)
 }
@@ -91,13 +91,13 @@ func (Weeks) WindowSlices(dst []model.Window, w model.Window) []model.Window { r
 // WindowSlices implements [model.SlicingWindowFn].
 func (Months) WindowSlices(dst []model.Window, w model.Window) []model.Window { return append(dst, w) }
 
-// TimeZone returns Zone. File sinks name the directories of these windows in it.
+// TimeZone returns the Zone field. File sinks use this time zone to format the directory names of the windows.
 func (d Days) TimeZone() *time.Location { return d.Zone }
 
-// TimeZone returns Zone. File sinks name the directories of these windows in it.
+// TimeZone returns the Zone field. File sinks use this time zone to format the directory names of the windows.
 func (w Weeks) TimeZone() *time.Location { return w.Zone }
 
-// TimeZone returns Zone. File sinks name the directories of these windows in it.
+// TimeZone returns the Zone field. File sinks use this time zone to format the directory names of the windows.
 func (m Months) TimeZone() *time.Location { return m.Zone }
 
 // Validate implements [model.WindowFn].
@@ -195,7 +195,7 @@ func (c *calendarWindowCache) computeWindow(t model.Timestamp) model.Window {
 	case month:
 		d = 1
 	}
-	// The window that begins on this date may begin after t, or may have ended before it.
+	// The window that begins on this date may not contain t, so move backward or forward until one does.
 	w := c.windowStartingOn(y, m, d)
 	for t < w.Start {
 		y, m, d = c.addWindowsToDate(y, m, d, -1)

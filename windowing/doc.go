@@ -1,8 +1,8 @@
 // Package windowing provides the standard window functions. Its types are plain data that can be printed, compared
 // and sent to workers. To write another, see [model.WindowFn], [model.MergingWindowFn] and the examples.
 //
-// Windows are clamped to the range of timestamps. No half-open window contains [model.MaxTimestamp], so it gets the
-// windows of the preceding instant.
+// Windows are clamped to the range of valid timestamps. Because windows are half-open, none can contain
+// [model.MaxTimestamp], so an element with that timestamp is assigned to the windows of the preceding instant.
 //
 // Invariant: windows depend only on timestamps and elements, so the same input is windowed identically in every job
 // and on every machine.
@@ -32,7 +32,8 @@ func clampTimestamp(t model.Timestamp) model.Timestamp {
 	return min(max(t, model.MinTimestamp), model.MaxTimestamp-1)
 }
 
-// timeSinceBoundary returns the time elapsed at t since the last multiple of every, counted from offset.
+// timeSinceBoundary returns the time from the last window boundary to t. Boundaries are at the given offset plus each
+// multiple of the given period.
 func timeSinceBoundary(t, every, offset model.Timestamp) model.Timestamp {
 	r := (t%every - offset%every) % every // neither of the two differences overflows
 	if r < 0 {
@@ -41,7 +42,8 @@ func timeSinceBoundary(t, every, offset model.Timestamp) model.Timestamp {
 	return r
 }
 
-// windowAround returns the window of the given size that starts at t-before, clamped to the range of timestamps.
+// windowAround returns the window of the given size that starts the given duration before t. The window is clamped to
+// the range of valid timestamps.
 func windowAround(t, before, size model.Timestamp) model.Window {
 	w := model.Window{Start: model.MinTimestamp, End: model.MaxTimestamp}
 	if t >= model.MinTimestamp+before {

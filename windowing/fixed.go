@@ -44,7 +44,8 @@ func (f Fixed) String() string {
 	return fmt.Sprintf("fixed(%v)", f.Size)
 }
 
-// Slice implements [model.SlicingWindowFn]: a fixed window is one slice.
+// Slice returns the window that contains t, because fixed windows do not overlap. It implements
+// [model.SlicingWindowFn].
 func (f Fixed) Slice(t model.Timestamp) model.Window {
 	t, size := clampTimestamp(t), durationToMicros(f.Size)
 	return windowAround(t, timeSinceBoundary(t, size, durationToMicros(f.Offset)), size)

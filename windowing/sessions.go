@@ -10,9 +10,10 @@ import (
 // Sessions groups the elements of a key that are less than Gap apart. Each element opens a window of length Gap at
 // its timestamp, and overlapping windows merge. Windows that only touch do not merge.
 //
-// Out-of-order elements can produce overlapping sessions. Without allowed lateness, a session is released when the
-// watermark passes its end. An element from before that end may still be on time, because its own window ends later,
-// and then starts a new session. With a lateness of at least Gap, it joins the old one.
+// Out-of-order elements can produce overlapping sessions. Without allowed lateness, a session's state is released when
+// the watermark passes the session's end. An element with a timestamp before that end may still be on time, because the
+// window that the element opens ends later. Such an element starts a new session. With an allowed lateness of at least
+// Gap, it is merged into the old session instead.
 //
 // Retractions can shrink or split a session.
 //

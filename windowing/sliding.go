@@ -11,9 +11,9 @@ import (
 // Offset. An element belongs to Size/Every windows. If Every exceeds Size, elements that fall between windows are
 // dropped and counted.
 //
-// State: with the default trigger, an aggregation stores each element once, in one entry per key and slice, and
-// merges slices when a window fires. The slice length is the greatest common divisor of Size and Every. With another
-// trigger, there is one entry per key and window.
+// State: with the default trigger, an aggregation divides time into non-overlapping slices, and stores each element
+// once, in one state entry per key and slice. A window's slices are merged when the window fires. The slice length is
+// the greatest common divisor of Size and Every. With another trigger, there is one state entry per key and window.
 type Sliding struct{ Size, Every, Offset time.Duration }
 
 // AssignWindows implements [model.WindowFn].

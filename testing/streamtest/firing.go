@@ -8,8 +8,8 @@ import (
 	"github.com/millrace/millrace/model"
 )
 
-// An emittedPane holds the emitted elements with the same script step, window and timing. Either all of them are
-// retractions or none is.
+// An emittedPane holds emitted elements that share a script step, window and pane timing. Retractions and ordinary
+// elements are never in the same emittedPane.
 type emittedPane []Fired[any]
 
 // groupIntoPanes groups elements into panes, in order.
@@ -57,7 +57,7 @@ func (f emittedPane) values() []any {
 	return values
 }
 
-// matchesPane reports whether f matches the expected pane p.
+// matchesPane reports whether the emitted pane f matches the expected pane p.
 func (k *recording) matchesPane(p expectedPane, f emittedPane) bool {
 	e := f[0]
 	if p.window != e.Window || p.timing != e.Pane.Timing || p.retracted != e.Pane.Retraction || p.step != nil && *p.step != e.Step {

@@ -14,10 +14,12 @@ import (
 	"github.com/millrace/millrace/model"
 )
 
-// An Isolated is one keyed transform of a pipeline, running alone for one key. Each of its steps is processed at once,
-// and must be followed by [Isolated.Want] if it emits anything. The command millrace explain -test writes such tests.
+// An Isolated is a test harness that runs one keyed transform of a pipeline by itself, for one key. Each call to Add,
+// Update, Watermark or Clock is a step. A step is processed immediately, and must be followed by [Isolated.Want] if the
+// transform emits anything. The command "millrace explain -test" generates tests that use an Isolated.
 //
-// Times, windows and values are text, so a test can run a transform whose types it cannot name.
+// Times, windows and values are given as text, so a test can run a transform even if the transform's types are
+// unexported.
 type Isolated struct {
 	t      testing.TB
 	run    *engine.IsolatedTransform
@@ -28,23 +30,26 @@ type Isolated struct {
 	step           string // describes the last step
 }
 
-// A Traced is an input element or an emitted pane of an [Isolated] transform.
+// A Traced is the text form of an input element or an emitted pane of an [Isolated] transform.
 type Traced struct {
 	// Port is the index of the input or output, for transforms that have several.
 	Port int
 	// At is the timestamp in RFC 3339 format, or "" for none.
 	At string
-	// Window is "[start, end)", or "" for the global window. An input needs one only if an upstream transform assigned it.
+	// Window is "[start, end)", or "" for the global window. An input element needs a Window only if an upstream
+	// transform has already assigned the element's window.
 	Window string
 	// Pane is text such as "early #0" or "late #2 non-speculative=1 last retraction", or "" if no trigger has fired.
 	Pane string
-	// Value is compact JSON, or "base64:" and the value's encoding by package coder if JSON cannot represent it. For a
-	// [model.KV] with the isolated key, it is only the value. The values of a GroupByKey are a list.
+	// Value is the value as compact JSON. If JSON cannot represent the value, Value is "base64:" followed by its encoding
+	// from package coder. For a [model.KV] whose key is the one passed to [Isolate], the key is omitted. The values of a
+	// GroupByKey are a JSON list.
 	Value string
 }
 
 // Isolate starts the named aggregation, join or stateful DoFn of p. No other transform of p runs, so nothing is read or
-// written. A string key is written as it is, and other keys as JSON or as their type's own text.
+// written. The key is given as text: in the format of its UnmarshalText method if its type has one, verbatim if it is a
+// string, and as JSON otherwise.
 func Isolate(t testing.TB, p *model.Pipeline, transform, key string) *Isolated {
 	t.Helper()
 	if err := p.Err(); err != nil {
@@ -86,8 +91,8 @@ func (s *Isolated) Add(e Traced) {
 	s.add(e)
 }
 
-// Update processes the retractions and elements that an upstream aggregation emitted for one pane. They are applied
-// atomically. The argument at is the update's event time.
+// Update atomically processes the retractions and elements that an upstream aggregation emitted for one pane. The at
+// argument is the event time of the update.
 func (s *Isolated) Update(at string, elements ...Traced) {
 	s.t.Helper()
 	s.resetForJob("Update(%q, %v)", at, elements)
@@ -130,7 +135,8 @@ func sortedLines(panes []Traced) string {
 	return cmp.Or(strings.Join(lines, "\n\t"), "none")
 }
 
-// resetForJob starts a step. All panes of the previous step must have been checked with Want.
+// resetForJob starts the next test step and records its description. It fails the test if the previous step emitted
+// panes that were not checked with Want.
 func (s *Isolated) resetForJob(format string, args ...any) {
 	s.t.Helper()
 	s.Want()

@@ -5,8 +5,8 @@ import (
 	"testing"
 )
 
-// WantPanesOfKey asserts that a [model.KV] collection emitted exactly these panes for key, in this order. Other keys
-// are ignored, so each pane is the firing of a single key.
+// WantPanesOfKey asserts that a [model.KV] collection emitted exactly these panes for the given key, in this order.
+// Elements with other keys are ignored, so each expected pane describes one trigger firing for that key.
 func (k *Captured[T]) WantPanesOfKey(t testing.TB, key any, want ...Pane[T]) {
 	t.Helper()
 	k.recording.wantPanesOfKey(t, key, untypedPanes(want))

@@ -29,8 +29,8 @@ func Late[T any](w model.Window, values ...T) Pane[T] {
 	return Pane[T]{Window: w, Timing: model.Late, Values: values}
 }
 
-// Unfired expects elements of w that no trigger has fired, because there is no upstream aggregation. They are
-// emitted in the step that adds them.
+// Unfired expects elements in window w that belong to no trigger firing, because there is no upstream aggregation. Such
+// elements are emitted in the script step that adds them.
 func Unfired[T any](w model.Window, values ...T) Pane[T] {
 	return Pane[T]{Window: w, Timing: model.Unknown, Values: values}
 }

@@ -13,8 +13,8 @@ import (
 // processingStart is the processing time at which scripts begin.
 const processingStart model.Timestamp = 0
 
-// A playback interleaves the scripts of a pipeline and tracks their progress. The next step is derived from the
-// positions of the inputs, so a reader can be reopened at any position.
+// A playback interleaves the test scripts of a pipeline and tracks their progress. It computes the next script step
+// from the read positions of the inputs, so a reader can be reopened at any position.
 type playback struct {
 	scripts []*Script      // in the order of their End calls
 	tracks  []*scriptInput // the inputs of these scripts
@@ -23,11 +23,12 @@ type playback struct {
 	step      int    // the current or latest step; 0 before the first
 	onEnd     func() // called after the last step; may be nil
 	wallClock bool   // use the clock of package time
-	// notBefore is the earliest start of the next step, if wallClock is set.
+	// notBefore is the earliest time at which the next script step may start. It applies only if wallClock is set.
 	notBefore time.Time
 }
 
-// A streamSpec is the spec of a stream's node. It links the node to its script and playback.
+// A streamSpec is the spec of the pipeline node that reads a [Stream]. It links the node to the stream's script and,
+// through the script, to the playback.
 type streamSpec struct {
 	*engine.ReadSpec
 	script *Script
@@ -35,7 +36,8 @@ type streamSpec struct {
 
 func (s *streamSpec) scriptOfStream() *Script { return s.script }
 
-// Lockstep implements engine.SourceSpec. With [BubbleClock], other sources keep running while the script waits.
+// Lockstep reports whether the pipeline must fully process each read before the next. It returns false with
+// [BubbleClock], so that other sources keep running while the script waits. It implements engine.SourceSpec.
 func (s *streamSpec) Lockstep() bool { return !s.script.play.wallClock }
 
 // playbackOf returns the playback of p's scripts, or a new one if p has none.
@@ -96,9 +98,9 @@ func (p *playback) describeSteps() (lines []string) {
 	return lines
 }
 
-// start prepares the playback for a job. If waits is set, the playback uses the clock of package time, and each step
-// begins stepDelay after the previous step or the end of its Elapse. The callback over is called after the last
-// step.
+// start prepares the playback for a job. If the waits argument is true, the playback uses the clock of package time:
+// each script step begins stepDelay after the previous step ends, including any time that an Elapse step sleeps. The
+// callback is called after the last step.
 func (p *playback) start(waits bool, over func()) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -110,7 +112,7 @@ func (p *playback) start(waits bool, over func()) {
 // bubble advances only when all goroutines are blocked.
 const stepDelay = time.Nanosecond
 
-// seek records that a reader of input t resumes after the first n script events.
+// seek records that a reader of input t resumes after the first n events of that input.
 func (p *playback) seek(t *scriptInput, n int) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -138,8 +140,9 @@ func (p *playback) finishEvent(t *scriptInput) {
 	}
 }
 
-// resetForJob starts the next script step of input t if all earlier steps have been played and its time has come.
-// Otherwise it returns false, and the delay before the caller should retry, which may be zero.
+// resetForJob starts the next script step of input t, provided that all earlier steps have been played and the step's
+// start time has been reached. Otherwise it returns false and a delay, possibly zero, after which the caller should
+// retry.
 func (p *playback) resetForJob(t *scriptInput) (later time.Duration, begun bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -101,7 +101,8 @@ func (k *recording) panes() (panes []expectedPane) {
 	return panes
 }
 
-// commonValue returns a property's value if it is the same for all elements of f, and nil otherwise.
+// commonValue applies the given function to each element of pane f. It returns the result if all results are equal, and
+// nil otherwise.
 func commonValue[V comparable](f emittedPane, of func(Fired[any]) V) *V {
 	v := of(f[0])
 	if slices.ContainsFunc(f, func(e Fired[any]) bool { return of(e) != v }) {

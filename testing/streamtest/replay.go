@@ -13,10 +13,10 @@ import (
 // are unaffected. The watermarks of other sources may advance sooner, which can make out-of-order elements late.
 func SourceBatch(n int) Option { return func(o *options) { o.sourceBatch = n } }
 
-// Replay runs p several times and calls want after each job to check the captured elements. It uses one, two and
-// five tasks per stage, each with a source batch size of one and with the default size. A result that depends on
-// these settings indicates a bug in the pipeline, such as an incorrect combiner Merge, which a single task rarely
-// calls.
+// Replay runs p several times, and calls the want function after each job to check the captured elements. It uses one,
+// two and five tasks per stage, each with a source batch size of one and with the default size. A result that depends
+// on these settings indicates a bug in the pipeline. For example, an incorrect Merge method of a combiner can go
+// unnoticed with a single task, which rarely merges accumulators.
 //
 //	counts := streamtest.Capture(perMinute)
 //	streamtest.Replay(t, &p, func(t testing.TB) {

@@ -24,7 +24,7 @@ type Script struct {
 	ended                 bool
 }
 
-// A step is a line of a script.
+// A step is one action of a test script, such as adding elements or advancing a watermark.
 type step struct {
 	number int          // among the steps of all scripts, from 1; set when the script ends
 	owner  *scriptInput // nil if the step applies to the whole script
@@ -177,7 +177,8 @@ func (s *Script) advanceProcessingTime(transform string, owner, by *scriptInput,
 	s.addStep(owner, "elapse "+d.String(), event{kind: elapse, elapse: d}, by)
 }
 
-// end ends the script. The owner is the input that the final step belongs to, or nil.
+// end ends the script. The owner argument is the input to which the final step belongs, or nil if that step applies to
+// the whole script.
 func (s *Script) end(owner *scriptInput) {
 	switch {
 	case s.ended:

@@ -115,14 +115,15 @@ func (t *scriptInput) isValidPosition(step, offset int) bool {
 	return offset == 0 || offset < t.events[step].count
 }
 
-// splitAt returns the split that begins with the given element of the given step.
+// splitAt returns a split whose read position is the element at the given offset in the given script step.
 //
 //go:noinline
 func splitAt(step, offset int) source.Split {
 	return source.Split{ID: "script", Position: fmt.Appendf(nil, "%d %d", step, offset)}
 }
 
-// read plays the next step and calls emit with the index of each added element, at most the given number of times.
+// read plays the next script step, and calls emit with the index of each element that the step adds. The first argument
+// limits the number of elements emitted by this call.
 func (h *scriptCursor) read(most int, emit func(e *event, i int)) source.Status {
 	if h.next == len(h.track.events) {
 		return source.Status{Done: true}

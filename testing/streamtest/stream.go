@@ -143,7 +143,8 @@ func (s *Stream[T]) addToPipeline() {
 	s.addExplainDetail()
 }
 
-// addExplainDetail adds the number of steps to the output of Explain, once it is known.
+// addExplainDetail adds the stream's number of script steps to the output of Explain. It does nothing until the stream
+// has ended and has been added to the pipeline.
 func (s *Stream[T]) addExplainDetail() {
 	if s.node != nil && s.track.ended {
 		s.node.Detail = fmt.Sprintf("%d steps", len(s.track.events))

@@ -32,7 +32,8 @@ func (p expectedPane) title() string {
 	return s
 }
 
-// title returns the heading of f in failure messages, with the properties that the expected pane constrains.
+// title returns the heading of the emitted pane f in failure messages. The heading shows f's value for each property
+// that the given expected pane constrains.
 func (f emittedPane) title(like expectedPane) string {
 	e := f[0]
 	s := paneHeading(e.Pane.Timing, e.Window, e.Pane.Retraction)
@@ -57,7 +58,8 @@ func (f emittedPane) title(like expectedPane) string {
 	return s
 }
 
-// formatDistinctValues formats f's elements and joins the first few distinct results.
+// formatDistinctValues formats each element of f with the given function, and joins the first few distinct strings with
+// "and".
 func (f emittedPane) formatDistinctValues(text func(Fired[any]) string) string {
 	const most = 3
 	var texts []string

@@ -46,8 +46,9 @@ func (k *Captured[T]) WantLate(t testing.TB, w model.Window, want ...T) {
 	k.recording.wantTiming(t, model.Late, w, want)
 }
 
-// WantSame asserts that k and other contain the same values, regardless of order, window and pane. They may come
-// from different jobs. Retracted values are excluded. Values are compared with the options of k's Capture.
+// WantSame asserts that two captured collections contain the same values, regardless of order, window and pane. The
+// collections may come from different jobs. Retracted values are excluded. Values are compared using the options passed
+// to the Capture call that created k.
 func (k *Captured[T]) WantSame(t testing.TB, other *Captured[T]) {
 	t.Helper()
 	k.recording.wantSameValues(t, other.recording)

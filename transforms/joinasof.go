@@ -3,6 +3,7 @@ package transforms
 import (
 	"errors"
 	"fmt"
+	"math"
 	"reflect"
 	"time"
 
@@ -260,17 +261,21 @@ func (j *asOf[A, B]) removeExpiredVersions(s state.Scope, now model.Timestamp) {
 	}
 }
 
-func (j *asOf[A, B]) onTimer(s state.Scope, timer string, at model.Timestamp, emit emitJoined[A, B]) {
+func (j *asOf[A, B]) onTimer(s state.Scope, timer string, at, watermark model.Timestamp, emit emitJoined[A, B]) {
 	if timer == j.replaced.Name() {
 		j.removeExpiredVersions(s, at.Add(-j.history))
 		j.scheduleVersionCleanup(s)
 		return
 	}
-	j.joinWaitingBefore(s, at, emit)
+	j.joinWaitingBefore(s, max(at, watermark), maxJoinedPerTimer, emit)
 	if first, ok := earliestTimestamp(j.waiting, s); ok {
 		j.setJoinTimer(s, first)
 	}
 }
+
+// maxJoinedPerTimer is the number of elements after which a firing of the due timer stops. A task can pause only between
+// firings, so this bounds the output of a hot key between two checks for backpressure and checkpoints.
+const maxJoinedPerTimer = 256
 
 // versionSearchStart returns a time at or shortly before the version that is valid at the given time, so that a
 // lookup does not scan the whole history.
@@ -284,12 +289,17 @@ func (j *asOf[A, B]) versionSearchStart(s state.Scope, at model.Timestamp) model
 }
 
 // joinWaitingBefore joins and removes the waiting elements whose timestamps precede the given time.
-func (j *asOf[A, B]) joinWaitingBefore(s state.Scope, before model.Timestamp, emit emitJoined[A, B]) {
+func (j *asOf[A, B]) joinWaitingBefore(s state.Scope, before model.Timestamp, limit int, emit emitJoined[A, B]) {
+	last := model.MinTimestamp
 	var valid B
 	found := false
 	changes := model.MinTimestamp // earlier elements reuse the previous element's version
 	for at, a := range j.waiting.Range(s, model.MinTimestamp, before) {
-		if at >= changes {
+		if limit--; limit < 0 && at > last {
+			before = at
+			break
+		}
+		if last = at; at >= changes {
 			found, changes = false, before
 			for from, b := range j.versions.Range(s, j.versionSearchStart(s, at), model.MaxTimestamp+1) {
 				if from > at {
@@ -311,5 +321,5 @@ func (j *asOf[A, B]) joinWaitingBefore(s state.Scope, before model.Timestamp, em
 }
 
 func (j *asOf[A, B]) onInputEnd(s state.Scope, _ model.Timestamp, emit emitJoined[A, B]) {
-	j.joinWaitingBefore(s, model.MaxTimestamp+1, emit) // timestamps may exceed the end of the global window
+	j.joinWaitingBefore(s, model.MaxTimestamp+1, math.MaxInt, emit) // timestamps may exceed the end of the global window
 }

@@ -20,7 +20,7 @@ type timeJoin[A, B any] interface {
 	// dropped.
 	processLeft(s state.Scope, at, watermark model.Timestamp, a A, emit emitJoined[A, B]) bool
 	processRight(s state.Scope, at, watermark model.Timestamp, b B, emit emitJoined[A, B]) bool
-	onTimer(s state.Scope, timer string, at model.Timestamp, emit emitJoined[A, B])
+	onTimer(s state.Scope, timer string, at, watermark model.Timestamp, emit emitJoined[A, B])
 	// onInputEnd is called at the end of the input for each key that still has state.
 	onInputEnd(s state.Scope, at model.Timestamp, emit emitJoined[A, B])
 }
@@ -153,7 +153,7 @@ func timeJoinCallbacks[K comparable, A, B, R any](op *engine.Op, outs [][]any, s
 		},
 		OnTimer: func(_ *model.Meta, f *engine.KeyedFiring) error {
 			row.Key = engine.FiringKey[K](f)
-			by.onTimer(s, f.Timer, f.At, emit)
+			by.onTimer(s, f.Timer, f.At, op.FirstInputWatermark(), emit)
 			return nil
 		},
 		OnExpiry: func(_ *model.Meta, f *engine.KeyedFiring) error {

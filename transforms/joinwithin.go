@@ -117,7 +117,7 @@ func (j *joinWithin[A, B]) processRight(s state.Scope, at, watermark model.Times
 	return true
 }
 
-func (j *joinWithin[A, B]) onTimer(s state.Scope, timer string, at model.Timestamp, emit emitJoined[A, B]) {
+func (j *joinWithin[A, B]) onTimer(s state.Scope, timer string, at, _ model.Timestamp, emit emitJoined[A, B]) {
 	switch {
 	case state.Expiry(s) < model.EndOfGlobalWindow: // the input has ended: nothing more can match
 		j.onInputEnd(s, at, emit)

@@ -198,15 +198,21 @@ func (g *alignedWindowOp) scheduleWindowsOf(s model.Window) {
 			g.enqueueWindow(w)
 		}
 	}
-	last := g.lastWindowOf(s)
-	g.slicesToDrop[last] = append(g.slicesToDrop[last], s)
+	if g.slicing != nil {
+		last := g.lastWindowOf(s)
+		g.slicesToDrop[last] = append(g.slicesToDrop[last], s)
+	}
 }
 
+// enqueueWindow schedules w to fire. A window with several slices is queued only for the first one.
 func (g *alignedWindowOp) enqueueWindow(w model.Window) {
-	if _, ok := g.queued[w]; !ok {
+	if g.slicing != nil {
+		if _, ok := g.queued[w]; ok {
+			return
+		}
 		g.queued[w] = struct{}{}
-		g.due.add(w.End, w)
 	}
+	g.due.add(w.End, w)
 }
 
 func (g *alignedWindowOp) windowsOf(s model.Window) []model.Window {
@@ -357,6 +363,9 @@ func (g *alignedWindowOp) dropFinishedSlices(w model.Window) {
 		g.firing = firingKey{} // release the reference to the running total's keys
 		g.total.afterWindowFired(g.slicesToDrop[w])
 	}
+	if g.slicing == nil {
+		g.dropSlice(w)
+	}
 	for _, s := range g.slicesToDrop[w] {
 		g.dropSlice(s)
 	}
@@ -394,7 +403,7 @@ func (g *alignedWindowOp) selectRunningTotal(parts []model.Window) bool {
 
 // hasSharedSlices reports whether w shares any slice with another window.
 func (g *alignedWindowOp) hasSharedSlices(w model.Window, slices []model.Window) bool {
-	return len(slices) > 1 || g.lastWindowOf(slices[0]) != w
+	return len(slices) > 1 || g.slicing != nil && g.lastWindowOf(slices[0]) != w
 }
 
 // lastWindowOf returns the window of slice s that fires last.

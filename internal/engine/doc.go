@@ -15,7 +15,7 @@
 //     [Snapshot]. If the clock was ahead when the snapshot was taken, also call [Task.RewindClock].
 //  3. [Task.Begin].
 //  4. Any number of steps. An exchange task gets batches through [Task.Receive], and watermarks either in the
-//     messages or through [Task.AdvanceWatermark]. A source task gets splits through [Task.AddSplit] and reads them in
+//     messages or through [Task.Advance]. A source task gets splits through [Task.AddSplit] and reads them in
 //     [Task.Poll]. Both get the processing time through [Task.AdvanceProcessingTime], no later than
 //     [Task.NextProcessingTime]. If Config.Ready is set, the runner calls [Task.Settle] in every step, schedules a
 //     step when an [AsyncOperator] calls Ready, and applies backpressure according to [Task.AsyncCapacity]. Otherwise

@@ -84,9 +84,22 @@ func (l *stampedList[T]) add(e stamped[T], known bool) {
 
 // insertPosition returns the chunk and index at which to insert an element with the given timestamp.
 func (l *stampedList[T]) insertPosition(at model.Timestamp) (r, i int) {
-	r = max(l.searchChunk(at+1)-1, 0)
-	if len(l.Runs) > 0 {
-		for i = len(l.Runs[r]); i > 0 && l.Runs[r][i-1].At > at; i-- {
+	if r = len(l.Runs) - 1; r < 0 {
+		return 0, 0
+	}
+	if l.Runs[r][0].At > at {
+		r = max(l.searchChunk(at+1)-1, 0)
+	}
+	run := l.Runs[r]
+	end := len(run)
+	if run[end-1].At <= at {
+		return r, end
+	}
+	for i < end {
+		if mid := (i + end) >> 1; run[mid].At <= at {
+			i = mid + 1
+		} else {
+			end = mid
 		}
 	}
 	return r, i
@@ -95,7 +108,7 @@ func (l *stampedList[T]) insertPosition(at model.Timestamp) (r, i int) {
 // insert inserts an element into chunk r, splitting the chunk if it is full.
 func (l *stampedList[T]) insert(r, i int, e stamped[T]) {
 	if r == len(l.Runs) {
-		l.Runs = append(l.Runs, nil)
+		l.Runs = append(l.Runs, make([]stamped[T], 0, 1))
 	}
 	if run := l.Runs[r]; len(run) >= maxChunkLen {
 		half := maxChunkLen / 2
@@ -107,10 +120,14 @@ func (l *stampedList[T]) insert(r, i int, e stamped[T]) {
 		if l.Runs[r] = run[:half]; i >= half {
 			r, i = r+1, i-half
 		}
-	} else if n := len(run); n == cap(run) && n > 0 { // grow quickly: a key with several elements tends to get many more
-		l.Runs[r] = append(make([]stamped[T], 0, min(4*n, maxChunkLen)), run...)
+	} else if n := len(run); n == cap(run) { // grow quickly: a key with several elements tends to get many more
+		l.Runs[r] = append(make([]stamped[T], 0, min(8*n, maxChunkLen)), run...)
 	}
-	l.Runs[r] = slices.Insert(l.Runs[r], i, e)
+	run := &l.Runs[r]
+	if *run = append(*run, e); i < len(*run)-1 {
+		copy((*run)[i+1:], (*run)[i:])
+		(*run)[i] = e
+	}
 }
 
 // searchChunk returns the index of the first chunk that starts at or after the given timestamp.

@@ -23,6 +23,7 @@ type liftedCombiner[K comparable, V, A any] struct {
 
 	open             []*liftedWindow[K, A] // buffered windows, in order of creation
 	current          *liftedWindow[K, A]
+	recent           [256]*liftedWindow[K, A] // direct-mapped cache of open, indexed by windowHash
 	accumulatorCount int
 	free             []*liftedWindow[K, A]
 
@@ -187,10 +188,17 @@ func preAggregateElement[K comparable, V, A any](l *liftedCombiner[K, V, A], w m
 	}
 }
 
+// liftedWindowOf returns the buffer for w. If there are many windows, the search may miss an older buffer for w and
+// create a second one. That is harmless, because buffers are sent in order of creation and the receiver merges them.
 func liftedWindowOf[K comparable, V, A any](l *liftedCombiner[K, V, A], w model.Window) *liftedWindow[K, A] {
-	for _, o := range l.open {
-		if o.window == w {
-			l.current = o
+	cached := &l.recent[windowHash(w)]
+	if o := *cached; o != nil && o.window == w {
+		l.current = o
+		return o
+	}
+	for i := len(l.open) - 1; i >= max(0, len(l.open)-searchedLiftedWindows); i-- {
+		if o := l.open[i]; o.window == w {
+			l.current, *cached = o, o
 			return o
 		}
 	}
@@ -205,13 +213,20 @@ func liftedWindowOf[K comparable, V, A any](l *liftedCombiner[K, V, A], w model.
 	}
 	o.window = w
 	l.open = append(l.open, o)
-	l.current = o
+	l.current, *cached = o, o
 	return o
 }
 
-// maxLiftedWindows is the maximum number of windows that a liftedCombiner buffers. It also bounds the linear search for an
-// element's window.
-const maxLiftedWindows = 64
+func windowHash(w model.Window) uint8 {
+	return uint8(uint64(3*w.Start+w.End) * 0x9e3779b97f4a7c15 >> 56)
+}
+
+const (
+	// maxLiftedWindows is the maximum number of windows that a liftedCombiner buffers.
+	maxLiftedWindows = 1024
+	// searchedLiftedWindows is how many of the newest windows are searched after a cache miss.
+	searchedLiftedWindows = 16
+)
 
 // flushLiftedWindows sends downstream the pre-aggregated accumulators of the windows that end at or before the given
 // watermark.
@@ -236,6 +251,7 @@ func flushLiftedWindows[K comparable, V, A any](l *liftedCombiner[K, V, A], wate
 		if !o.keys.Clear() {
 			o.accumulators = nil
 		}
+		o.window = model.Window{} // invalidates the entry in l.recent
 		l.free = append(l.free, o)
 	}
 	clear(l.open[len(kept):])

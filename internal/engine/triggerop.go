@@ -162,6 +162,24 @@ func (g *triggerOp) admitElement(w model.Window, k backend.Entry, known bool, n 
 	return o, 0
 }
 
+// admitToOnlyWindow is the common case of admitElement and afterElement together. It applies if the trigger is the
+// default one, and the key has one window that has not fired and that equals w or is a session that overlaps w. The
+// window's wakeup is then already queued. Otherwise admitToOnlyWindow changes nothing and returns nil.
+func (g *triggerOp) admitToOnlyWindow(w model.Window, k backend.Entry, n int64) *openWindow {
+	number := g.windows.singleWindow(k)
+	if number == 0 || n < 0 || !g.usesDefaultTrigger || g.windows.journals.isTracking() {
+		return nil
+	}
+	o := g.windows.at(number)
+	if !g.sessions || !o.window.Overlaps(w) || o.window.End <= g.watermark || o.eventWakeup > o.window.End || !o.hasAccumulator || o.panes > 0 {
+		return nil
+	}
+	o.window, o.onTime, o.nextWakeup = o.window.Span(w), true, wakeAtWindowEnd
+	o.newElements += n
+	g.op.Counts.OnTime += n
+	return o
+}
+
 // updateFiringState updates the windowFiringState of o for an element.
 func (g *triggerOp) updateFiringState(o *openWindow, n int64, at model.Timestamp) {
 	if n < 0 && o.window == model.GlobalWindow && g.strategy.Timestamps == model.Latest {

@@ -29,7 +29,7 @@ type aggregator struct {
 	// appends is set if an accumulator retains all of its values.
 	appends bool
 	reuses  bool // see backend.AccumulatorOps
-	// hasUnmatchedJoinValues reports whether an outer join would emit unmatched values from this accumulator. It is nil for
+	// hasUnmatched reports whether an outer join would emit unmatched values from this accumulator. It is nil for
 	// other aggregations.
 	hasUnmatched func(accs backend.AccumulatorSlab, a backend.Entry) bool
 }
@@ -247,6 +247,13 @@ func triggerOpBatchHandler[K comparable, A, P any](add, remove func(into *A, par
 			g.op.setCurrentRecord(r.Window, r)
 			k, fresh := keys.FindOrInsert(r.Hash, &r.Key)
 			known := g.keys.PrepareForUpdate(k, fresh)
+			if !update {
+				if o := g.admitToOnlyWindow(r.Window, k, r.N); o != nil {
+					add(accs.At(o.acc), &r.Part)
+					g.evictExcess()
+					continue
+				}
+			}
 			o, reason := g.admitElement(r.Window, k, known, r.N, r.At)
 			g.op.setCurrentRecord(r.Window, r) // repeated because admitElement may have fired a merged window
 			switch {

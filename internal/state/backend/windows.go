@@ -37,6 +37,10 @@ const (
 	smallTableMaxLen = 4096
 )
 
+// maxFreeTinyTables replaces maxFreeTables for tables of a few keys. If each key has its own windows, one watermark
+// advance drops hundreds of such tables.
+const maxFreeTinyTables = 1024
+
 // OpenWindows opens per-window state. The make function creates the keys and values of a window.
 func OpenWindows(d *Store, decl Declaration, make func() (Keys, Values)) *Windows {
 	ws := &Windows{newTable: make, tables: map[model.Window]*Table{}, untilSample: neverSample}
@@ -129,7 +133,8 @@ func (ws *Windows) Drop(w model.Window) {
 	if ws.state != nil {
 		ws.dropSaved(t)
 	}
-	if len(ws.free) < maxFreeTables && (t.Len() <= smallTableMaxLen || ws.state == nil && len(ws.free) <= len(ws.tables)) {
+	hasRoom := len(ws.free) < maxFreeTables || len(ws.free) < maxFreeTinyTables && t.Len() <= maxKeysWithoutTable
+	if hasRoom && (t.Len() <= smallTableMaxLen || ws.state == nil && len(ws.free) <= len(ws.tables)) {
 		if ws.Reuses {
 			t.ClearForReuse()
 		} else {

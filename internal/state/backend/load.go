@@ -20,8 +20,8 @@ type Entries interface {
 
 const (
 	idBytes = 4 // size of the state ID at the start of a key
-	// maxSkipsBeforeSeek is the number of other tasks' entries to step over before seeking. A seek costs about as
-	// much as a few steps.
+	// maxSkipsBeforeSeek is the number of other tasks' entries that a load skips with Next before it calls Seek instead.
+	// One Seek costs about as much as a few calls to Next.
 	maxSkipsBeforeSeek = 8
 	// loadBatchSize is the number of entries loaded between cancellation checks.
 	loadBatchSize = 1024

@@ -7,8 +7,9 @@ import (
 	"fmt"
 )
 
-// A segmentLoader loads segments into non-spillable windows. It wraps an iterator, consuming the segments and
-// exposing only the other entries. A window's segments sort after its other entries but hold older values.
+// A segmentLoader loads segments (sorted batches of evicted entries; see segments.go) into windows that cannot spill.
+// It wraps an iterator, consumes the segments itself, and returns only the regular entries. A window's segments sort
+// after its regular entries but hold older values.
 type segmentLoader struct {
 	Entries
 	ws  *Windows
@@ -34,8 +35,8 @@ func (l *segmentLoader) Seek(key []byte) bool {
 // Close returns the error that ended the reading.
 func (l *segmentLoader) Close() error { return errors.Join(l.err, l.Entries.Close()) }
 
-// consumeSegments consumes the segments at the iterator's position. The argument and result report whether the
-// iterator is at an entry.
+// consumeSegments loads and moves past any segment data at the iterator's position. The argument reports whether the
+// iterator is at an entry before the call, and the result whether it is at one afterwards.
 func (l *segmentLoader) consumeSegments(positioned bool) bool {
 	for ; positioned && l.err == nil; positioned = l.Entries.Next() {
 		key := l.Key()
@@ -49,7 +50,7 @@ func (l *segmentLoader) consumeSegments(positioned bool) bool {
 	return positioned && l.err == nil
 }
 
-// consumeEntry consumes a segment list or a block.
+// consumeEntry loads one stored entry that holds either a key group's list of segments or one block of a segment.
 func (l *segmentLoader) consumeEntry(group int, key, value []byte) {
 	c := l.ws.state
 	if group = group * c.groups / cmp.Or(c.sourceKeyGroups, c.groups); group < c.lo || group >= c.hi {

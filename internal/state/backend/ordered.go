@@ -17,8 +17,8 @@ import (
 //   - (index, rankKind, key group, sort key, key, key size), without a value, for each stored key (the sort index);
 //   - (index, countKind, key group), holding the number of keys.
 //
-// A table writes these from its first eviction onward. The counts are committed in the same checkpoint as the sort index,
-// so their presence also shows that a key group's sort index is complete.
+// A table writes both kinds of entries from its first eviction onward. A key group's count is committed in the same
+// checkpoint as its sort index, so a stored count also shows that the sort index is complete.
 
 // Index entry kinds, numbered after those of [DueTimes].
 const (
@@ -29,7 +29,7 @@ const (
 // A SortKeyEncoder appends an order-preserving, prefix-free encoding of the key that key points to.
 type SortKeyEncoder func(dst []byte, key any) []byte
 
-// A sortIndexState holds the ordering state of a spillable table.
+// A sortIndexState holds the sort key encoder and the key counts of a spillable table that can be scanned in key order.
 type sortIndexState struct {
 	rank    SortKeyEncoder
 	counts  []int64 // keys per key group of the task; nil until the sort index is stored
@@ -61,7 +61,7 @@ func (t *Table) Count() (n int64) {
 	return n
 }
 
-// addKeyCount adds n to the key count of the hash's key group.
+// addKeyCount adds n to the key count of the key group to which the given key hash belongs.
 func (p *spillableTable) addKeyCount(hash uint64, n int64) {
 	if o := p.order; p.hasSortIndex() {
 		o.counts[KeyGroup(hash, p.state.groups)-p.state.lo] += n
@@ -122,7 +122,7 @@ func (p *spillableTable) buildSortIndex() (err error) {
 	return p.flushSortIndex(c, 1)
 }
 
-// flushSortIndex writes c to the spill store if it has reached the given minimum size.
+// flushSortIndex writes the buffered sort index changes c to the spill store if their size has reached minBytes.
 func (p *spillableTable) flushSortIndex(c *Changes, minBytes int) error {
 	if err := p.state.err; err != nil || len(c.full) == 0 && len(c.bytes) < minBytes {
 		return err
@@ -149,8 +149,8 @@ func (p *spillableTable) freezeKeyCounts() {
 	}
 }
 
-// loadOrdered loads only the key counts if every key group has one. Otherwise it loads entries up to the memory
-// budget and adds the rest to the sort index.
+// loadOrdered restores an ordered table. If every key group has a stored key count, it loads only the counts. Otherwise
+// it loads entries until the memory budget is used up, and adds the remaining keys to the sort index.
 func (p *spillableTable) loadOrdered(open func(start, end []byte) Entries, checkCanceled func() error) error {
 	d := p.state.Store
 	found, err := p.readKeyCounts(open(p.appendDueIndexPrefix(nil, countKind, d.lo), p.appendDueIndexPrefix(nil, countKind, d.hi)))
@@ -217,8 +217,8 @@ func (l orderedLoader) load(key, value []byte) error {
 	return p.decodeValue(i, value)
 }
 
-// ReadStored reads the value of a compressed or spilled key into entry 0 of into. Like [Table.StoredKeys], it is
-// read-only, so an error does not fail the task.
+// ReadStored decodes the value of a compressed or spilled key into entry 0 of the given Values. Like
+// [Table.StoredKeys], it does not modify the table, so an error does not fail the task.
 func (t *Table) ReadStored(key any, into Values) (found bool, err error) {
 	if t.spill == nil || !t.spill.mayHaveSpilled {
 		return false, nil
@@ -245,14 +245,16 @@ func (t *Table) ReadStored(key any, into Values) (found bool, err error) {
 	return found, nil
 }
 
-// A sortIndexEntry is a decoded key (as a pointer) and the bytes of its sort index entry, from the sort key onward.
+// A sortIndexEntry is an entry read from the sort index. It holds the entry's bytes, starting at the sort key, and a
+// pointer to the decoded key.
 type sortIndexEntry struct {
 	rank []byte
 	key  any
 }
 
-// StoredKeys returns pointers to the first n stored keys in order, starting at the sort key from and stopping at the first
-// key for which within is false. Some of them may also be in memory, and memory may hold other keys.
+// StoredKeys returns pointers to up to n stored keys, in order. The from argument is the sort key at which to start.
+// The scan stops at the first key that the within function rejects. Returned keys may also be in memory, and memory may
+// hold keys that are not stored.
 func (t *Table) StoredKeys(from []byte, within func(key any) bool, n int) (keys []any, err error) {
 	if t.spill == nil || !t.spill.mayHaveSpilled {
 		return nil, nil
@@ -269,7 +271,7 @@ func (t *Table) StoredKeys(from []byte, within func(key any) bool, n int) (keys 
 	return keys, nil
 }
 
-// mergeLowestKeys merges the stored keys of one key group into the sorted list first, keeping the n lowest.
+// mergeLowestKeys merges the stored keys of one key group into the given sorted list, and returns the n lowest keys.
 func (p *spillableTable) mergeLowestKeys(first []sortIndexEntry, group int, from []byte, within func(key any) bool, n int) (_ []sortIndexEntry, err error) {
 	start := p.appendDueIndexPrefix(nil, rankKind, group)
 	head, end := len(start), p.appendDueIndexPrefix(nil, rankKind, group+1)

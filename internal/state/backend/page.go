@@ -111,17 +111,18 @@ func (p slottedPage) add(tag byte, r compressedRecord) {
 	binary.LittleEndian.PutUint16(p[2:], uint16(at+copy(p.data()[at:], r)))
 }
 
-// A compressedRecord is a compressed entry: the key length, the encoded key, a byte with the entry's entryEpoch and the flags
-// below, the due times as varint deltas from a base, and the value as a delta from a [deltaBase].
+// A compressedRecord is a table entry in compressed form. It holds, in order: the key length; the encoded key; one byte
+// with the entry's entryEpoch and the flags below; the [DueTimes], as varint deltas from a base time; and the value, as
+// a delta from a [deltaBase].
 type compressedRecord []byte
 
 const (
 	entryEpochMask = byte(entrySavedBit) | 3
 	// hasDue<<i is set if the record contains DueTimes[i].
 	hasDue = 1 << 2
-	// indexedAsDue is set if the stored index has the record's due times. Otherwise, if hasIndexed is set, the
-	// indexed times follow the due times: a byte of hasDue flags, then deltas from one of the due times. If neither
-	// is set, the entry is not indexed.
+	// indexedAsDue is set if the spill store's time index lists the entry under the same [DueTimes] as the record holds.
+	// If hasIndexed is set instead, the index has other times, which the record stores after its own: a byte of hasDue
+	// flags, then deltas from one of the record's times. If neither flag is set, the entry is not in the index.
 	indexedAsDue = 1 << 5
 	hasIndexed   = 1 << 6
 )

@@ -21,7 +21,8 @@ type compressedPages struct {
 
 	pattern deltaBase
 	shapes  deltaStepListCache
-	// base is the due time of the delta encoding's reference value (pattern), or 0. Records store due times relative to it.
+	// base is the reference time: records store their [DueTimes] as deltas from it. It is taken from the entry whose
+	// value became the pattern field, and is 0 if that entry had no such time.
 	base model.Timestamp
 
 	due      [3]minTree // earliest due time per shard
@@ -77,7 +78,8 @@ func (p *compressedPages) isEmpty() bool { return p.usedBytes == 0 }
 // maxRecordLen returns the maximum size of a record.
 func (p *compressedPages) maxRecordLen() int { return min(maxRecordBytes, p.pageSize/8*7) }
 
-// remixHash remixes a hash so that the result is independent of the key group and of the slot in an [Index].
+// remixHash scrambles a key's hash, so that the result is not correlated with the key's group or with its slot in an
+// [Index].
 func remixHash(hash uint64) uint64 {
 	hash = nonzeroHash(hash)
 	return (hash ^ hash>>32) * 0x9E3779B97F4A7C15
@@ -135,7 +137,8 @@ func (p *compressedPages) prefetch(hashes []uint64) (seen int) {
 	return seen
 }
 
-// prefetchHeaders finds the pages and tags of the leading hashes and prefetches the page headers.
+// prefetchHeaders looks up the page and tag of up to pagePrefetchLen hashes, and loads the page headers into the CPU
+// caches.
 func (p *compressedPages) prefetchHeaders(hashes []uint64, pages *[pagePrefetchLen]slottedPage, tags *[pagePrefetchLen]byte) (n, seen int) {
 	for _, hash := range hashes[:min(len(hashes), pagePrefetchLen)] {
 		at, tag := p.locate(hash)
@@ -169,7 +172,8 @@ func (p *compressedPages) remove(at recordLocation, r compressedRecord) {
 	p.recordRemoved(at)
 }
 
-// addIfFits adds the record of a key that has none, if it fits in its page.
+// addIfFits adds a record if it fits in its page, and reports whether it did. The pages must not already have a record
+// for the same key.
 func (p *compressedPages) addIfFits(hash uint64, r compressedRecord) bool {
 	p.first, p.draining = [3]earliestDueCache{}, false
 	at, tag := p.locate(hash)
@@ -200,7 +204,8 @@ func (p *compressedPages) put(hash uint64, r compressedRecord, most int64) bool 
 	return true
 }
 
-// maxShardPages returns the number of pages per shard at which all shards together have the given size.
+// maxShardPages returns the number of pages that each shard may have if the total size of all shards is limited to the
+// given number of bytes.
 func (p *compressedPages) maxShardPages(bytes int64) int {
 	return int(bytes / int64(len(p.shards)*p.pageSize))
 }
@@ -278,8 +283,8 @@ func (p *compressedPages) resize(n, pages int) {
 	}
 }
 
-// isSparse reports whether the pages are mostly empty, so that shrinkTo would release memory. It is false while anyRecordLocation is
-// draining them, because the remaining pages are still full.
+// isSparse reports whether the pages are mostly empty, so that shrinkTo would release memory. It returns false while a
+// caller is emptying the pages one by one with anyRecordLocation, because the pages not yet reached are still full.
 func (p *compressedPages) isSparse() bool {
 	return p.bytes > 16*p.usedBytes && p.bytes > int64(2*p.minPages*len(p.shards)*p.pageSize) && (!p.draining || p.isEmpty())
 }
@@ -325,9 +330,10 @@ func (p *compressedPages) anyRecordLocation() recordLocation {
 	}
 }
 
-// save visits records that last changed in the given interval, up to about budget, and returns the budget spent. A result
-// below budget means that none remain. Until none remain, records may be added only by addIfFits, and must not belong
-// to that checkpoint interval.
+// save visits the records that last changed in the given checkpoint interval. The budget argument is the approximate
+// number of records to visit, and the result is the amount used. If the result is less than the budget, all such
+// records have been visited. Until then, new records may be added only by addIfFits, and must not belong to that
+// interval.
 func (p *compressedPages) save(interval entryEpoch, budget int, visit func(r compressedRecord)) (spent int) {
 	for at := &p.saving; at.shard < len(p.shards); *at = (recordLocation{shard: at.shard + 1}) {
 		for marks := p.shards[at.shard].dirtyEpochs; at.page < len(marks); at.page++ {
@@ -374,7 +380,8 @@ func (p *compressedPages) appendValue(dst []byte, r compressedRecord) (value []b
 	return p.pattern.appendValue(dst, difference, p.dueTimeOffset(due), &p.shapes), due, indexed
 }
 
-// dueTimeOffset returns the offset of a value's due time from the pattern's, doubled to match the zigzag varint encoding.
+// dueTimeOffset returns the difference between an entry's first applicable [DueTimes] value and p.base. The difference
+// is doubled to match the zigzag varint encoding.
 func (p *compressedPages) dueTimeOffset(due DueTimes) uint64 {
 	return 2 * uint64(due.firstTimeOr(p.base)-p.base)
 }

@@ -2,8 +2,9 @@ package backend
 
 import "github.com/millrace/millrace/model"
 
-// This file finds the compressed entry that is due first. Each page has a lower bound on its records' due times and
-// is searched when that time is reached, so entries need no queue memory.
+// This file finds the compressed entry with the earliest timer or watermark hold ([DueTimes]). Each page has a lower
+// bound on the times of its records, and is searched only when that bound is reached. Compressed entries therefore need
+// no memory in a priority queue.
 
 // A minTree is a tournament tree of times. The leaves are in the second half of the slice, and each inner node holds
 // the minimum of its children. It is nil while all times are Never.
@@ -48,7 +49,8 @@ func (e minTree) set(i int, t model.Timestamp) {
 	}
 }
 
-// An earliestDueCache caches the location of the earliest due record. second is the next due time in the same page.
+// An earliestDueCache caches the location of the record with the earliest time, for one of the [DueTimes]. The field
+// named second holds the second-earliest time in that record's page.
 type earliestDueCache struct {
 	known bool
 	recordLocation
@@ -93,8 +95,9 @@ func (p *compressedPages) clearDueTimes(shard int) {
 	}
 }
 
-// earliestDueRecord returns the earliest due record and its time. If no record is due by limit, the location is
-// meaningless and the time is only a lower bound that is after limit.
+// earliestDueRecord returns the location and time of the record whose [DueTimes] value of the given kind is earliest.
+// If all such times are after limit, the location is meaningless, and the returned time is only a lower bound, which is
+// also after limit.
 func (p *compressedPages) earliestDueRecord(timeKind int, limit model.Timestamp) (recordLocation, model.Timestamp) {
 	f := &p.first[timeKind]
 	for {

@@ -6,12 +6,13 @@ import (
 	"fmt"
 )
 
-// A restore only lists the spillable windows; their entries are loaded on demand. They are also loaded gradually
-// while memory is available, because a table that is entirely in memory is much faster.
+// A restore finds out which spillable windows exist, but leaves their entries to be loaded on demand. While memory is
+// available, the entries are also loaded gradually ahead of use, because a table that is entirely in memory is much
+// faster.
 
 const (
-	// initialPreloadBytes is the approximate number of bytes that a restore loads eagerly, and preloadStepBytes the number
-	// loaded per step.
+	// initialPreloadBytes is the approximate number of bytes that a restore loads eagerly. preloadStepBytes is the number
+	// that each call to PreloadSpilled loads.
 	initialPreloadBytes = 2 << 20
 	preloadStepBytes    = 128 << 10
 	// scanStartCostBytes is the cost of starting a table scan, in equivalent bytes read.
@@ -75,8 +76,9 @@ func (d *Store) PreloadSpilled() {
 		for p.spilledTables > 0 && budget > 0 && r.bytes() < most && d.failed == nil {
 			budget -= p.preloadNextEntry()
 		}
-		// While a table has spilled entries, every new key needs a read. A table that evicts into segments is
-		// therefore reloaded whenever the memory budget allows it.
+		// While a table has individually spilled entries, every new key requires a spill store read. If the table evicts
+		// into segments, which need no such reads, its spilled entries are therefore reloaded whenever the memory budget
+		// allows.
 		for p.drainingTable != nil && budget > 0 && r.bytes() <= d.spillConfig.Bytes && d.failed == nil {
 			if p.preloader == nil || p.preloader.table != p.drainingTable {
 				p.preloader = newStoredEntryReader(p.drainingTable, preloadStepBytes)

@@ -25,8 +25,9 @@ func IndexedStateName(name string, schemas []string) (cell string, ok bool) {
 	return cell, ok && slices.Equal(schemas, []string{indexSchema})
 }
 
-// isDueTimeIndexOutdated reports whether the most recently opened state needs its index rebuilt: the index is missing, has
-// entries for timers that the pipeline removed, or has due times that changed.
+// isDueTimeIndexOutdated reports whether the time index ([DueTimes]) of the most recently opened state must be rebuilt.
+// That is the case if the index is missing, if it lists timers that the pipeline no longer declares, or if the indexed
+// times have changed.
 func (d *Store) isDueTimeIndexOutdated(cell string) bool {
 	last := len(d.upgrades) - 1
 	u := d.upgrades[last]

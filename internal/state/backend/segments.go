@@ -9,8 +9,9 @@ import (
 	"github.com/millrace/millrace/model"
 )
 
-// Accumulators that are read only by a [WindowMerger] need not be reloaded for a new element. A large table evicts them into
-// segments and starts empty accumulators for their keys, which avoids point reads and writes.
+// If accumulators are read only by a [WindowMerger], a new element does not require reloading its key's evicted
+// accumulator. A large table evicts such accumulators in batches, called segments, and starts an empty accumulator when
+// a key appears again. This avoids point reads and writes.
 //
 // A segment is an immutable set of entries from one window and key group, sorted by encoded key. A key's value is
 // the merge of its segment values (oldest first), its value chunks and its own value.
@@ -19,7 +20,7 @@ import (
 // uvarints per segment: its number, block count and size. A block's key is the list's key followed by the segment
 // and block numbers, four bytes each. A block holds alternating length-prefixed keys and values.
 
-// segmentsBit is above all key groups.
+// segmentsBit is added to the key group number in the stored keys of segments. It is greater than any key group number.
 const segmentsBit = 1 << 15
 
 type segment struct{ number, blocks, bytes uint64 }
@@ -158,7 +159,8 @@ func (w *segmentWriter) closeBlock() {
 	}
 }
 
-// finish appends the new segment to older, writes the result as the key group's segment list and returns it.
+// finish appends the new segment to the given list of older segments. It writes the result as the key group's segment
+// list and returns it.
 func (w *segmentWriter) finish(older []segment) []segment {
 	w.closeBlock()
 	list, to := append(older, w.segment), &w.table.state.next
@@ -173,8 +175,8 @@ func (w *segmentWriter) finish(older []segment) []segment {
 	return list
 }
 
-// shrinkToSegments evicts entries until t uses at most the given number of bytes, assuming average entry sizes. If
-// the earliest entries turn out to be the large ones, it evicts everything.
+// shrinkToSegments evicts the newest entries into segments until t uses at most maxBytes, assuming that all entries
+// have the average size. If the remaining entries turn out to be too large, it evicts them too.
 func (t *Table) shrinkToSegments(maxBytes int64) {
 	keep := min(t.Len()-1, int(float64(t.Len())*float64(maxBytes)/float64(t.bytes())))
 	if keep >= max(1, len(t.entryEpochs)/2) {
@@ -212,7 +214,8 @@ func (t *Table) evictToSegments(from Entry) {
 	}
 }
 
-// spillEntryWithValueChunks evicts an entry under its own key instead of into a segment.
+// spillEntryWithValueChunks evicts an entry that has value chunks. The entry is stored under its own key, not in a
+// segment.
 func (t *Table) spillEntryWithValueChunks(i Entry) {
 	if t.spilledWithValueChunks == nil {
 		t.spilledWithValueChunks = map[uint64]bool{}
@@ -226,7 +229,7 @@ func (c *declaredState) dropSegments(to *Changes, w model.Window) {
 	to.deleteKeyGroups(func(dst []byte, group int) []byte { return c.appendGroupPrefix(dst, w, segmentsBit+group) }, c.lo, c.hi)
 }
 
-// writeSegment writes the entries that s has sorted as a new segment, and returns the key group's segment list.
+// writeSegment writes the sorted entries of s as a new segment, and returns the key group's updated segment list.
 func (t *Table) writeSegment(group int, s *sortedIterator) []segment {
 	c, list := t.state, t.segments(group)
 	w, evicted := t.newSegment(group, list), 0

@@ -22,8 +22,9 @@ import (
 //	chunkTag, the key    broadcastChunkMarker, position, and the value with that key's rows
 //	chunkTag, a number   broadcastChunkMarker, position, and the value with the rows from that position (unkeyed rows)
 //
-// Numbers in values are uvarints. The layout identifies the key encoding, and positions give the order of the
-// chunks. Every value uses the schema of a whole value, so upgrades treat them alike.
+// The numbers in stored values are uvarints. The layout field identifies the key encoding, and the position fields give
+// the order of the chunks. Headers and chunks use the same schema as an unchunked value, so a schema upgrade handles
+// all three in the same way.
 const (
 	headerTag            = 0
 	chunkTag             = 1
@@ -32,9 +33,9 @@ const (
 
 // Peers represents the other tasks of a stage, if all tasks save to the same store.
 type Peers interface {
-	// Passed records that the task no longer needs windows of the state with ID cells that end at or before end. The
-	// interval is the number of checkpoint barriers that the task has processed. Passed returns the lowest end that the
-	// other tasks recorded up to the same interval.
+	// Passed records that this task no longer needs the windows that end at or before the given time. The cells argument
+	// is the ID of the state, and interval is the number of checkpoint barriers that the task has processed. Passed
+	// returns the earliest such time that the other tasks have recorded up to the same interval.
 	Passed(cells uint32, interval int, end model.Timestamp) model.Timestamp
 	// Lock and Unlock guard this task's shared state, which user code may read from several goroutines.
 	Lock()
@@ -51,12 +52,14 @@ func (d *Store) SetPeers(p Peers) {
 	}
 }
 
-// A SharedKind describes how the values of shared state, which implement [ChunkableValue], are divided.
+// A SharedKind describes how the values of broadcast state are divided into chunks. The values implement
+// [ChunkableValue].
 type SharedKind struct {
 	// Key is the key type of the rows (the elements of the side input). If it is nil, rows are append-only unless
 	// [ReplicaTracker.RequireFullRewrite] is called.
 	Key reflect.Type
-	// Freezes is called just before the state is frozen, as the last chance to drop windows.
+	// Freezes is called just before the state is frozen for a checkpoint. It is the operator's last chance to drop
+	// windows from that checkpoint.
 	Freezes func()
 
 	// Single is set if each key should have one row. A key with several rows is then never evicted.
@@ -67,21 +70,23 @@ type SharedKind struct {
 
 // ChunkableValue is a value made of separately savable entries: keys with their rows, or single rows.
 //
-// The state's codec must also encode the results of Pack, and must decode into a *any by storing such a result
-// there.
+// The state's codec must also be able to encode a result of Pack. When given a *any to decode into, the codec must
+// store a value of the same type as Pack returns.
 type ChunkableValue interface {
 	// Track makes the value report its changes to c.
 	Track(c *ReplicaTracker)
 	// Len is the number of entries.
 	Len() int
-	// Pack returns a value with the entries in [from, to). Unpack adds the entries of such a value.
+	// Pack returns a "packed" value, which holds only the entries with indexes in [from, to). Unpack adds the entries of
+	// a packed value to the receiver.
 	Pack(from, to int) (packed any)
 	Unpack(packed any)
-	// Key returns a pointer to the key of a packed entry.
+	// Key returns a pointer to the key of a single-entry value that Pack returned.
 	Key(packed any) any
 	// Rows returns the number of rows in a packed value.
 	Rows(packed any) int
-	// Forget evicts entry i without notifying the ReplicaTracker. The last entry moves to index i.
+	// Forget removes entry i from memory without reporting a deletion to the [ReplicaTracker]. The last entry moves to
+	// index i.
 	Forget(i int)
 }
 
@@ -125,8 +130,9 @@ func (t *TaskCells) isSavedByOneTask() bool { return t.shared != nil && t.state.
 
 func (d *Store) savesSharedState() bool { return d.lo == 0 }
 
-// AdvanceExpiredUntil records that the task no longer needs windows that end at or before end, and returns the end up to which it
-// may drop them. It must keep later windows up to date, because it saves them for its peers.
+// AdvanceExpiredUntil records that the task no longer needs the windows that end at or before the given time. It
+// returns a limit: the task may drop only windows that end at or before it. The task must keep all later windows up to
+// date, because it saves them on behalf of the stage's other tasks.
 func (t *TaskCells) AdvanceExpiredUntil(end model.Timestamp) model.Timestamp {
 	if !t.isSavedByOneTask() {
 		return model.MaxTimestamp
@@ -157,8 +163,8 @@ type ReplicaTracker struct {
 	rows       int            // total rows in entries
 	tombstones []byteSpan     // encoded saved keys that were deleted
 	bytes      []byte         // backing buffer of tombstones
-	// tombstonesSaved is the number of leading tombstones that the checkpoints up to interval tombstonesAt include.
-	// indexed is the number of leading tombstones that have been added to the deleted map.
+	// The checkpoints up to interval tombstonesAt include tombstones[:tombstonesSaved]. The deleted map contains the keys
+	// in tombstones[:indexed].
 	tombstonesSaved, indexed int
 	tombstonesAt             checkpointEpoch
 	deleted                  map[string]bool
@@ -204,7 +210,8 @@ func (c *ReplicaTracker) RecordChange(i, rows int) {
 	c.markDirty(e)
 }
 
-// markDirty includes an entry in the next checkpoint. An entry from an earlier interval will have been saved by then.
+// markDirty includes an entry in the next checkpoint. If the entry also changed in an earlier checkpoint interval, that
+// change will already have been saved when the next checkpoint is taken.
 func (c *ReplicaTracker) markDirty(e *replicaEntry) {
 	if d := c.cells.state.Store; e.stamp != d.currentEpoch() {
 		e.stamp = d.epoch

@@ -8,14 +8,14 @@ import (
 	"github.com/millrace/millrace/model"
 )
 
-// Spillable windows that are read only by key compress their small entries before evicting them, like a spillable
-// keyed table (compress.go). All tables of a task share one set of pages, which therefore stays full and stable in
-// size as windows open and close.
+// If spillable windows are read only by key, their small entries are compressed in memory before being evicted, as in a
+// spillable keyed table (compress.go). All window tables of a task share one set of pages for these entries, so the
+// pages stay full and their total size stays stable as windows open and close.
 //
 // Invariant: a key is in its table or in the pages, never both. A key in either place counts as in memory, not as spilled.
 
-// A pageTableRef represents a table with records in the shared pages. The keys of those records start with its
-// number. It is kept after the table is dropped, until the records are purged.
+// A pageTableRef identifies a table that has records in the shared pages. The key of each such record starts with the
+// number field. A pageTableRef outlives its dropped table until the table's records are purged.
 type pageTableRef struct {
 	number    int
 	owner     *spillableWindows
@@ -80,7 +80,8 @@ func (t *Table) recordKey(key any) (err error) {
 // errors are ignored here and surface at the next write.
 func (t *Table) tryCompress(i Entry) (size int64, stored bool) {
 	p, d := t.owner, t.state.Store
-	// Values that are mostly large are not worth encoding twice.
+	// Do not try to compress if the table's values are mostly large. A value that proves too large is encoded twice:
+	// here, and again when it is spilled.
 	if !p.hasListValues() || d.budget.pagesBudget == 0 || t.values > 4*maxRecordBytes*int64(t.Len()) || t.listBytes(i) > 2*maxRecordBytes {
 		return 0, false
 	}
@@ -140,7 +141,8 @@ func (o *pageTableRef) appendValue(dst []byte, r compressedRecord) []byte {
 	return o.pattern.appendValue(dst, r[len(r.key())+2:], 0, &o.owner.state.budget.pages.shapes)
 }
 
-// decompress decompresses a new entry's record, if it has one, and removes the record. See decodeIntoEntry for the grows argument.
+// decompress moves the value of the new entry i out of the compressed pages, and reports whether the key had a record
+// there. See decodeIntoEntry for the grows argument.
 func (t *Table) decompress(i Entry, grows bool) (found bool) {
 	at, rec := t.findCompressedRecord(t.hash(i), t.Keys.Key(i))
 	if rec == nil {
@@ -252,7 +254,8 @@ func (o *pageTableRef) write(rec compressedRecord, key []byte, hash uint64, c *C
 	}
 }
 
-// save saves frozen records, up to about budget, including those of tables dropped since the checkpoint began.
+// save saves the records that belong to the checkpoint in progress, including those of tables dropped since the
+// checkpoint began. The budget argument is the approximate number of records to save.
 func (r *sharedPages) save(d *Store, budget int) (spent int) {
 	return r.frozenWriter.save(d, &r.pages, budget, func(rec compressedRecord, c *Changes) {
 		if o, key := r.splitRecordKey(rec.key()); o.table != nil || o.droppedIn == d.epoch {

@@ -5,9 +5,9 @@ import (
 	"fmt"
 )
 
-// This file implements spilling for shared state. All tasks read evicted keys from the single stored copy, which is
-// not written between checkpoints. A checkpoint reaches the spill store only after all tasks have processed its
-// barrier, at which point they have all received the same rows.
+// This file implements spilling for broadcast state. All tasks of a stage read evicted keys from one stored copy, which
+// only checkpoints write. A checkpoint reaches the spill store only after all tasks have processed its barrier, and by
+// then they have all received the same rows.
 //
 // Invariant: a key that changed since the last committed checkpoint is in memory or has a tombstone. The spill store
 // therefore holds the current value of every other key, even if a later checkpoint is partly written.
@@ -52,7 +52,7 @@ const (
 	scanBatchSize = 256
 )
 
-// lastCommittedEpoch is the last interval whose checkpoint has been committed.
+// lastCommittedEpoch returns the latest checkpoint interval whose changes have been committed.
 func (d *Store) lastCommittedEpoch() checkpointEpoch {
 	if d.commitPending {
 		return d.committedEpoch
@@ -96,8 +96,9 @@ func (d *Store) NeedsCheckpointToEvict() bool {
 	return d.sharedBudget.needsCheckpoint && !d.commitPending
 }
 
-// EvictExcessShared caches the fetched keys and evicts others if shared state exceeds the memory budget. Call it after
-// user code has read values and before they change, never while they are in use.
+// EvictExcessShared adds the keys read by [ReplicaTracker.Fetch] to memory, and then evicts keys if the broadcast state
+// exceeds the memory budget. Call it after user code has read the state and before the state changes, never while user
+// code is using it.
 func (d *Store) EvictExcessShared() {
 	if len(d.spillableShared) == 0 || !d.IsSpillable() || d.failed != nil {
 		return
@@ -131,7 +132,8 @@ func (d *Store) forEachReplica(visit func(c *ReplicaTracker)) {
 	}
 }
 
-// evictSharedState evicts from n bytes down to maxBytes, proportionally from all windows as far as possible.
+// evictSharedState evicts keys to reduce the broadcast state from its current size of n bytes to maxBytes. As far as
+// possible, every window gives up the same fraction of its size.
 func (d *Store) evictSharedState(n, maxBytes int64) {
 	share := float64(n-maxBytes) / float64(n)
 	d.forEachReplica(func(c *ReplicaTracker) {
@@ -145,8 +147,8 @@ func (d *Store) evictSharedState(n, maxBytes int64) {
 }
 
 // shouldCheckpointToEvict reports whether a checkpoint would make more than the given number of bytes evictable at an
-// acceptable write cost. Otherwise one large hot key, or round-robin updates to keys with many rows, would trigger
-// continuous checkpoints.
+// acceptable write cost. Without this check, one large hot key, or round-robin updates to keys with many rows, would
+// trigger checkpoints continuously.
 func (d *Store) shouldCheckpointToEvict(bytes int64) bool {
 	var changed, largest, rows int64
 	d.forEachReplica(func(c *ReplicaTracker) {
@@ -162,8 +164,9 @@ func (d *Store) shouldCheckpointToEvict(bytes int64) bool {
 	return changed-largest > max(bytes, minCheckpointRequestBytes) && rows <= maxWriteAmplification*d.sharedBudget.changedRows
 }
 
-// evict evicts about n bytes of clean keys in round-robin order. Lookups may run concurrently and so do not record
-// recency. The newest entry moves into the freed position and survives for one round.
+// evict evicts about n bytes of clean keys in round-robin order. It cannot use LRU order, because lookups may run
+// concurrently and therefore do not record when a key was used. The newest entry moves into each freed position, so it
+// is not considered until the next pass.
 func (c *ReplicaTracker) evict(n int64) {
 	for left := len(c.entries); left > 0 && n > 0; left-- {
 		c.evictCursor = (c.evictCursor + 1) % len(c.entries)
@@ -227,8 +230,8 @@ func (c *ReplicaTracker) isDeleted(key []byte) bool {
 	return c.deleted[string(key)]
 }
 
-// resyncKeyCount recounts the keys if the stored state has a different key count than this task's replica. The counts
-// can differ because a row may be late for one task but on time for another.
+// resyncKeyCount recounts the keys if the stored copy of the broadcast state has a different number of keys than this
+// task's copy. The counts can differ because a row may be late for one task but on time for another.
 func (c *ReplicaTracker) resyncKeyCount() {
 	d := c.cells.state.Store
 	if !c.stored || d.savesSharedState() || d.commitPending || c.lastResyncEpoch == d.currentEpoch() {
@@ -290,7 +293,8 @@ func (c *ReplicaTracker) SpilledKeys() int {
 	return max(0, c.spilledKeys)
 }
 
-// LoadKey loads a spilled key into the value before it is modified, and reports whether the key was found.
+// LoadKey loads a spilled key and its rows into the in-memory value, so that they can be modified. It reports whether
+// the key was found.
 func (c *ReplicaTracker) LoadKey(key any) (found bool) {
 	if c.loading {
 		return false
@@ -302,8 +306,8 @@ func (c *ReplicaTracker) LoadKey(key any) (found bool) {
 	return packed != nil
 }
 
-// Fetch returns the packed entry of a spilled key, or nil. It does not modify the value and is safe for concurrent
-// use.
+// Fetch reads a spilled key and its rows, in the form that [ChunkableValue.Pack] returns, or returns nil if the key is
+// not stored. It does not modify the in-memory value and is safe for concurrent use.
 func (c *ReplicaTracker) Fetch(key any) (packed any) {
 	d := c.cells.state.Store
 	d.peers.Lock()
@@ -378,7 +382,7 @@ func (c *ReplicaTracker) decode(value []byte) (packed any) {
 // A Scan iterates over the stored keys that were not deleted. If a key is also in memory, the in-memory value takes
 // precedence. A Scan holds no spill store resources between calls and need not be closed.
 type Scan struct {
-	// Packed is the current entry.
+	// Packed is the current key and its rows, in the form that [ChunkableValue.Pack] returns.
 	Packed any
 
 	tracker *ReplicaTracker

@@ -22,10 +22,11 @@ type AccumulatorOps[A any] struct {
 	// Init resets *into to an empty accumulator.
 	Init func(into *A)
 	// Merge adds the accumulator *from to *into without modifying *from. A combiner may modify its first argument, so an
-	// accumulator that must be preserved can only be passed as from.
+	// accumulator that must be preserved can only be passed as the second argument.
 	Merge func(into, from *A)
-	// Reuses is set if Init may reuse an accumulator's memory, which nothing else may reference once the slab is
-	// cleared. Clear then does not zero the accumulators, so the caller must reset them first ([Table.ClearForReuse]).
+	// Reuses is set if Init may reuse the memory of an old accumulator. Nothing else may refer to that memory once the
+	// slab is cleared. If Reuses is set, Clear does not zero the accumulators, so the caller must reset them first
+	// ([Table.ClearForReuse]).
 	Reuses bool
 }
 
@@ -38,7 +39,8 @@ type AccumulatorSlab interface {
 	Value(i Entry) any
 	// Start resets accumulator i to empty.
 	Start(i Entry)
-	// Merge adds the accumulator at index from in other to this slab's accumulator at index into.
+	// Merge adds an accumulator of another slab to an accumulator of this slab. The from argument is the index in the
+	// other slab, and the into argument is the index in this slab.
 	Merge(into Entry, other AccumulatorSlab, from Entry)
 }
 

@@ -23,8 +23,8 @@ type SpillStore interface {
 
 // A TakingSpillStore is a [SpillStore] with a cheaper read for entries that are about to be overwritten.
 type TakingSpillStore interface {
-	// Take is Get for a key that a later Write or the next checkpoint will put or delete. Until then, the store may
-	// return an older value for the key, or none.
+	// Take is like Get, for a key that a later Write or the next checkpoint will overwrite or delete. Until that happens,
+	// reads of the key may return an older value, or none.
 	Take(key, dst []byte) (value []byte, found bool, err error)
 }
 
@@ -34,12 +34,12 @@ type SpillConfig struct {
 	Store SpillStore
 	// Bytes is the approximate memory budget, including garbage collector overhead.
 	Bytes int64
-	// MaxRewriteBytes, if not 0, lowers the size from which a growing value is saved in value chunks instead of being
-	// rewritten by each checkpoint. It suits frequent checkpoints.
+	// MaxRewriteBytes, if not 0, lowers the size limit for append-only values that each checkpoint rewrites in full.
+	// Larger values are saved incrementally, in chunks. A low limit is useful when checkpoints are frequent.
 	MaxRewriteBytes int
 
-	// Allocate, if set, returns n zeroed bytes for compressed entries. They must stay valid until free is called or
-	// becomes unreachable.
+	// Allocate, if set, returns n zeroed bytes to hold compressed entries. The bytes must stay valid until the returned
+	// free function is called or becomes unreachable.
 	Allocate func(n int) (b []byte, free func())
 
 	// Compressed, Evicted and Loaded count entries. Resident is the estimated memory use in bytes.
@@ -77,8 +77,9 @@ func (d *Store) NotifyCommitted() {
 	}
 }
 
-// OverBudget reports whether, during a checkpoint, the state exceeds its memory budget by 50% or a value is too
-// large for one value chunk. The task should then receive no more work until NotifyCommitted.
+// OverBudget reports whether a checkpoint is in progress and either the state exceeds its memory budget by 50% or a
+// value has outgrown the maximum size of a chunk (valuechunks.go). If so, the task should receive no more work until
+// NotifyCommitted.
 func (d *Store) OverBudget() bool {
 	return d.spillConfig != nil && d.commitPending && (d.spillConfig.Resident > d.spillConfig.Bytes+d.spillConfig.Bytes/2 || d.HasOversizedValue())
 }
@@ -94,28 +95,30 @@ const (
 	Held           = 2
 )
 
-// Never is later than MaxTimestamp, at which work can still be due.
+// Never stands for a time that is never reached. It is later than MaxTimestamp, because work can still be scheduled at
+// MaxTimestamp.
 const Never model.Timestamp = math.MaxInt64
 
 // NotDue is the DueTimes of a key that is never due.
 var NotDue = DueTimes{Never, Never, Never}
 
-// A SpillListener is the operator that owns a spillable table. Its queues contain only in-memory keys; the table indexes the
-// due times of the others.
+// A SpillListener is the operator that owns a spillable table. The operator's timer and watermark hold queues contain
+// only the keys in memory. The table indexes the [DueTimes] of all other keys.
 type SpillListener interface {
 	// DueAt returns an entry's due times. The result must be the same after the entry is saved and reloaded.
 	DueAt(i Entry) DueTimes
-	// PageIn queues a reloaded entry. PageOut is called for an entry that is being evicted.
+	// PageIn is called for a reloaded entry, which the operator must add to its queues. PageOut is called for an entry
+	// that is being evicted.
 	PageIn(i Entry)
 	PageOut(i Entry)
-	// PagedOut purges evicted entries from the queues. If no entries remain, the table may then call Clear on its
-	// [Values].
+	// PagedOut removes the evicted entries from the operator's queues. If the table has no entries left in memory, it may
+	// then call Clear on its [Values].
 	PagedOut()
 }
 
-// spillableTable is the part of a Table that keeps only some entries in memory. It uses CLOCK replacement to compress
-// (compress.go) or evict cold entries. A key loaded for an element starts cold, so rare keys do not displace hot
-// ones.
+// spillableTable holds the fields that let a Table keep only some entries in memory. It uses the CLOCK replacement
+// algorithm to choose cold entries to compress (compress.go) or evict. A key that is loaded to process an element
+// starts out cold, so that rarely used keys do not displace hot ones.
 //
 // Invariants: the spill store holds the current value of every entry that is not in memory, unless the key has a
 // tombstone. The stored index holds the exact due times of those entries.
@@ -127,8 +130,8 @@ type spillableTable struct {
 	clockHand      int
 	prefetchSum    int  // accumulates prefetched bytes, so that the compiler keeps the loads
 	mayHaveSpilled bool // some entries may be spilled
-	// tombstones holds encoded deleted keys: [1] for the current interval, and [0] for earlier intervals whose
-	// checkpoints are not yet committed.
+	// tombstones holds the encodings of deleted keys. tombstones[1] is for the current checkpoint interval, and
+	// tombstones[0] is for earlier intervals whose checkpoints are not yet committed.
 	tombstones    [2]Index[string]
 	index         [3]dueTimeIndex
 	prefix        []byte // key prefix of the index
@@ -143,7 +146,8 @@ type spillableTable struct {
 	values, medianSize            int64
 	sampled, samples, untilSample int
 	last                          Entry // most recently used entry
-	// raisedThreshold is the raised eviction threshold in bytes, set when the last eviction could not free enough memory.
+	// raisedThreshold is the memory use, in bytes, that triggers the next eviction if the last eviction could not free
+	// enough memory.
 	raisedThreshold int64
 
 	order        *sortIndexState    // nil unless the table is ordered
@@ -248,7 +252,8 @@ func (p *spillableTable) isDeleted(hash uint64, key []byte) bool {
 	return gone
 }
 
-// mayBeOnlyOnDisk reports whether the scratch key, whose encoding is key, is neither in memory, compressed nor deleted.
+// mayBeOnlyOnDisk reports whether the key that was decoded into p.Keys.scratch is not in memory, not compressed and not
+// deleted. The arguments are that key's hash and encoding.
 func (p *spillableTable) mayBeOnlyOnDisk(hash uint64, key []byte) bool {
 	if _, here := p.Keys.findScratch(hash); here || p.isDeleted(hash, key) {
 		return false
@@ -257,8 +262,8 @@ func (p *spillableTable) mayBeOnlyOnDisk(hash uint64, key []byte) bool {
 	return r == nil
 }
 
-// loadValue loads a new entry's value from its page or from the spill store, if it has one. The caller must then mark
-// the entry dirty.
+// loadValue loads the value of the new entry i from the compressed pages or from the spill store, and reports whether a
+// value was found. The caller must then mark the entry dirty.
 func (p *spillableTable) loadValue(i Entry) (found bool) {
 	if !p.mayHaveSpilled && p.pages.isEmpty() || p.state.failed != nil {
 		return false
@@ -296,7 +301,8 @@ func (p *spillableTable) decodeIntoEntry(i Entry, value []byte) bool {
 	return true
 }
 
-// insertScratch creates an entry for the scratch key, which must not have one.
+// insertScratch creates an entry for the key that was decoded into p.Keys.scratch. The key must not be in the table
+// yet.
 func (p *spillableTable) insertScratch(hash uint64) Entry {
 	i, _ := p.Keys.placeScratch(hash)
 	p.Values.New(i)

@@ -13,14 +13,15 @@ type ValueKind struct {
 	Type reflect.Type
 	// Overhead is the operator's per-entry memory overhead, in addition to the key and value.
 	Overhead int
-	// Merges is set if the values are [AccumulatorSlab] and a partly spilled table is read only by a [WindowMerger]. Such values are
-	// evicted into segments (segments.go).
+	// Merges is set if the values are stored in an [AccumulatorSlab] and a partly spilled table is read only by a
+	// [WindowMerger]. Such values are evicted in sorted batches, called segments (segments.go).
 	Merges bool
 	// Appends is set if the values are accumulators that merge by concatenation. Large ones are saved in value chunks
 	// (valuechunks.go).
 	Appends bool
-	// Len is set if the values are append-only lists that are read only by key (lists.go). Short lists are
-	// compressed (sharedpages.go). Len returns the approximate length of a list, and 0 only if it is empty.
+	// Len is non-nil if the values are append-only lists that are read only by key (lists.go). Short lists of this kind
+	// are compressed (sharedpages.go). Len returns the approximate length of a list, and returns 0 only if the list is
+	// empty.
 	Len func(values Values, i Entry) int
 }
 
@@ -30,9 +31,9 @@ type ValueKind struct {
 // A table evicts its newest entries first. This keeps hot keys, which tend to arrive early, and keeps the entry
 // numbers dense.
 //
-// Invariant: unless a table's stored field is set, all its entries are in memory, compressed, or listed in
-// spilledWithValueChunks. If the field is set, the remaining entries are in the spill store. In both cases, segments may
-// hold additional values.
+// Invariant: if Table.stored is false, each entry of the table is in memory, compressed, or listed in
+// spilledWithValueChunks. If it is true, the spill store holds further entries. In both cases, segments (segments.go)
+// may hold additional values.
 type spillableWindows struct {
 	*Windows
 	kind       ValueKind
@@ -75,8 +76,9 @@ type spillState struct {
 	segmented         bool             // the spill store may hold segments
 	values            int64            // the table's share of spillableWindows.values
 	valueChunkCounts  map[Entry]uint32 // value chunk count per entry; nil if no key is known to have chunks
-	// spilledWithValueChunks holds the hashes of entries with value chunks that a segmented table has evicted, so that other keys
-	// need no read.
+	// spilledWithValueChunks is for tables that evict into segments. Their entries with value chunks are spilled
+	// individually instead, and this set holds the hashes of those keys. A key whose hash is not in the set needs no
+	// spill store read.
 	spilledWithValueChunks map[uint64]bool
 	evictedFilter          bloomFilter   // evicted keys; valid while stored is set
 	pageRef                *pageTableRef // nil until the table compresses an entry
@@ -281,13 +283,15 @@ func (t *Table) readStoredValue(hash uint64, key any, changes bool) (found bool)
 	return found
 }
 
-// insertScratch creates an entry with a stored value for the scratch key, which must not have one.
+// insertScratch creates an entry for the key that was decoded into t.Keys.scratch, and decodes the given stored value
+// into it. The key must not be in the table yet.
 func (t *Table) insertScratch(hash uint64, value []byte) (i Entry, ok bool) {
 	i = t.addEmptyEntry(hash)
 	return i, t.decodeIntoEntry(i, value, false)
 }
 
-// addEmptyEntry creates an empty entry for the scratch key, which must not have one.
+// addEmptyEntry creates an empty entry for the key that was decoded into t.Keys.scratch. The key must not be in the
+// table yet.
 func (t *Table) addEmptyEntry(hash uint64) Entry {
 	i, _ := t.Keys.placeScratch(hash)
 	t.Values.New(i)
@@ -296,7 +300,8 @@ func (t *Table) addEmptyEntry(hash uint64) Entry {
 	return i
 }
 
-// decodeIntoEntry fills a new entry with a loaded value. If grows is set, the value was loaded only to append to it.
+// decodeIntoEntry decodes a loaded value into the new entry i. The grows argument is true if the caller will only
+// append to the value.
 func (t *Table) decodeIntoEntry(i Entry, value []byte, grows bool) bool {
 	own, parts := cutChunkCount(value)
 	switch {
@@ -357,8 +362,8 @@ func (t *Table) evictLast(i Entry) {
 	t.releaseEntry(i, size)
 }
 
-// writeIfChanged spills entry i if it is dirty. The entry must be the table's last. It returns the estimated size of
-// its value.
+// writeIfChanged writes entry i to the spill store if it is dirty, and returns the estimated size of the entry's value.
+// The entry must be the last one in the table.
 func (t *Table) writeIfChanged(i Entry) (size int64) {
 	switch {
 	case t.entryEpochs[i]&^entrySavedBit == 0:

@@ -44,22 +44,22 @@ type Store struct {
 	budget        memoryBudget     // memory accounting for spillable windows
 }
 
-// A checkpointEpoch is the checkpoint interval in which a value last changed, or 0 if it is clean. The epochSavedBit bit
-// is set if the stored state contains its key.
+// A checkpointEpoch is the number of the checkpoint interval in which a value last changed, or 0 if the value is clean.
+// In addition, epochSavedBit is set if the stored state contains the value's key.
 type checkpointEpoch uint32
 
 const epochSavedBit checkpointEpoch = 1 << 31
 
-// An entryEpoch is a one-byte checkpointEpoch for table entries, which may number millions. Intervals alternate between 1
-// and 2, which suffices because Freeze finishes saving the previous interval.
+// An entryEpoch is a one-byte checkpointEpoch for table entries, of which there may be millions. The interval number
+// alternates between 1 and 2. Two numbers suffice, because Freeze first finishes saving the previous interval.
 type entryEpoch uint8
 
 const entrySavedBit entryEpoch = 1 << 7
 
 // storedState is implemented by every kind of declared state.
 type storedState interface {
-	// save writes frozen entries, up to about budget, and returns how many it wrote. A result
-	// below budget means that none are left.
+	// save writes entries of the checkpoint in progress and returns how many it wrote. The budget argument is the
+	// approximate limit. A result below the limit means that no entries are left.
 	save(budget int) int
 	load(key, value []byte) error
 	// keyLayout reports whether stored keys start with a window, and whether other tasks' key groups are loaded too.
@@ -69,8 +69,8 @@ type storedState interface {
 	touch()
 }
 
-// NewStore returns the store for the task with the given index, of n tasks. The id function maps state names to key prefixes and must be
-// stable across restarts.
+// NewStore returns the store for one task. The index argument is the task's index, and n is the number of tasks. The id
+// function maps state names to key prefixes and must be stable across restarts.
 func NewStore(id func(cell string) uint32, groups, index, n int) *Store {
 	d := &Store{id: id, groups: groups, epoch: 1 | epochSavedBit, currentEntryEpoch: 1 | entrySavedBit}
 	d.lo, d.hi = OwnedGroups(groups, index, n)
@@ -103,8 +103,8 @@ func (d *Store) recordSaveError(err error) {
 func (d *Store) EnableSchemaMigration(stored func(cell string) (schemas []string)) { d.stored = stored }
 
 // EnableKeyGroupConversion makes the store load another runner's state, which has the given number of key groups, and
-// save it as new state with only the current schemas. Each source key group must map to a single task. It must be
-// called before any state is opened.
+// save it as new state with only the current schemas. Each key group of the loaded state must map to a single task.
+// Call EnableKeyGroupConversion before any state is opened.
 func (d *Store) EnableKeyGroupConversion(groups int) { d.sourceKeyGroups = groups }
 
 // SetDueTimesChanged sets a predicate that selects the states whose timer or expiry times may differ from those in the
@@ -153,8 +153,8 @@ func (d *Store) MarkAllDirty() {
 
 const unlimitedBudget = 1 << 62
 
-// Save writes entries of the frozen state, up to about budget, and reports whether it is done. Changes then returns
-// the written entries.
+// Save writes some entries of the checkpoint that Freeze started, and reports whether all have been written. The budget
+// argument is the approximate number of entries to write. Once Save is done, Changes returns the written entries.
 func (d *Store) Save(budget int) (done bool, err error) {
 	for d.saveCursor < len(d.states) && budget > 0 {
 		budget -= d.states[d.saveCursor].save(budget)

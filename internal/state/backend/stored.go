@@ -28,7 +28,8 @@ const (
 type StoredState struct {
 	ID     uint32
 	Layout Layout
-	// Open returns the stored entries with keys in [start, end). Their Seek must also be able to move backward.
+	// Open returns an iterator over the stored entries with keys in [start, end). The iterator's Seek method must also be
+	// able to move backward.
 	Open func(start, end []byte) Entries
 }
 
@@ -40,8 +41,8 @@ type StoredEntry struct {
 	Key []byte
 	// Bytes is the size of the keys and values that hold the entry, before compression.
 	Bytes int64
-	// Values holds the encodings that merge into the entry's value, oldest first. Each starts with its schema
-	// version, and may be followed by more inline chunks.
+	// Values holds the encoded partial values that are merged to form the entry's value, oldest first. Each starts with
+	// its schema version. It may be followed by further encodings that were appended to it (inlinechunks.go).
 	Values [][]byte
 	// Journal holds the records of each journal chunk, if the entry is a journal. Values is then empty.
 	Journal        [][]byte
@@ -50,9 +51,10 @@ type StoredEntry struct {
 	Position int64
 }
 
-// Scan visits the entries of the key groups in [lo, hi), ordered by window, key group and encoded key. If from is not
-// nil, it resumes after that keyed entry. If sizesOnly is set, it leaves Values and Journal empty, and its
-// memory does not depend on the size of an entry. The entry is valid only during the call.
+// Scan visits the entries of the key groups in [lo, hi), ordered by window, key group and encoded key. If the from
+// argument is not nil, the scan resumes after that entry, which must have a key. If sizesOnly is set, Scan leaves
+// Values and Journal empty, and its memory use does not depend on the size of an entry. Each entry is valid only during
+// the call to visit.
 func (s StoredState) Scan(lo, hi int, from *StoredEntry, sizesOnly bool, visit func(*StoredEntry) error) (err error) {
 	r := s.newReader(sizesOnly)
 	defer func() { err = r.close(err) }()
@@ -120,8 +122,8 @@ func appendKeyGroup(prefix []byte, group int) []byte {
 	return binary.BigEndian.AppendUint16(slices.Clip(prefix), uint16(group))
 }
 
-// eachWindow visits the key prefix of each window, starting at the window of from. It passes the from argument
-// to visit only for that first window.
+// eachWindow calls visit with the key prefix of each window. If the from argument is not nil, eachWindow starts at that
+// entry's window, and passes the entry to visit for that window only.
 func (r *storedReader) eachWindow(from *StoredEntry, visit func(prefix []byte, from *StoredEntry) error) error {
 	next := binary.BigEndian.AppendUint32(nil, r.ID)
 	if r.Layout == ByKey {
@@ -148,7 +150,8 @@ func (r *storedReader) eachWindow(from *StoredEntry, visit func(prefix []byte, f
 	return nil
 }
 
-// scanWindow visits the entries of a window. In key group lo, it may skip the keys before first.
+// scanWindow visits the entries of a window. In key group lo, it may skip the keys that sort before the given first
+// key.
 func (r *storedReader) scanWindow(prefix []byte, lo, hi int, first []byte, visit func(*StoredEntry) error) error {
 	segments, segmented, err := r.openSegments(prefix, lo, hi, first)
 	r.ok = r.entries.Seek(append(appendKeyGroup(prefix, lo), first...))
@@ -262,8 +265,9 @@ type storedSegment struct {
 	done             bool
 }
 
-// openSegments opens the segments of the first key group in [lo, hi) that has any, and returns that group, or hi. In
-// key group lo, the cursors start at the first key that is not before first.
+// openSegments finds the first key group in [lo, hi) that has segments, and returns a cursor for each segment along
+// with that group. If no group has segments, the returned group is hi. In key group lo, the cursors skip the keys that
+// sort before the given first key.
 func (r *storedReader) openSegments(prefix []byte, lo, hi int, first []byte) (cursors []*storedSegment, group int, err error) {
 	if r.Layout != ByWindow || !r.blocks.Seek(appendKeyGroup(prefix, segmentsBit+lo)) || !bytes.HasPrefix(r.blocks.Key(), prefix) {
 		return nil, hi, nil

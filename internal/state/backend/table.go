@@ -249,7 +249,7 @@ func (t *Table) touch() {
 	t.Each(func(i Entry) bool { t.MarkDirty(i); return true })
 }
 
-// save saves about budget entries for the checkpoint in progress.
+// save saves entries for the checkpoint in progress. The budget argument is the approximate number of entries to save.
 func (t *Table) save(budget int) (spent int) {
 	for ; t.saveCursor < len(t.frozen) && spent < budget; t.saveCursor++ {
 		if t.BeforeSave != nil && spent%beforeSaveBatch == 0 {
@@ -289,7 +289,7 @@ func (t *Table) load(key, value []byte) error {
 	return t.add(hash, value)
 }
 
-// add adds a clean entry with a stored value for the scratch key.
+// add adds a clean entry for the key that was decoded into t.Keys.scratch, and decodes the given stored value into it.
 func (t *Table) add(hash uint64, value []byte) error {
 	i, err := t.addEmpty(hash)
 	if err != nil {
@@ -298,7 +298,8 @@ func (t *Table) add(hash uint64, value []byte) error {
 	return t.decodeValue(i, value)
 }
 
-// addEmpty adds a clean entry for the scratch key, leaving its value to be decoded.
+// addEmpty adds a clean entry for the key that was decoded into t.Keys.scratch. The caller must decode the entry's
+// value.
 func (t *Table) addEmpty(hash uint64) (Entry, error) {
 	i, fresh := t.Keys.placeScratch(hash)
 	if !fresh {

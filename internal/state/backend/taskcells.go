@@ -10,10 +10,11 @@ import (
 
 // TaskCells is non-keyed operator state: one value per window and key group.
 //
-// After rescaling, each task loads the values of its key groups. If the state is replicated (TaskKind.Replicated), each
-// task saves only under its first key group but loads the values of all groups, merging those of the same window.
-// Its next checkpoint saves the result under its first group and deletes the values of its other groups. State
-// opened with [OpenBroadcastState] may be saved by one task on behalf of all.
+// After rescaling, each task loads the values of its key groups. If the state is replicated (TaskKind.Replicated), a
+// task saves only under the first key group that it owns, but loads the values of all key groups and merges the values
+// of each window. The task's next checkpoint saves the merged values under its first key group, and deletes the values
+// under the other key groups that it owns. State opened with [OpenBroadcastState] may be saved by one task on behalf of
+// all tasks.
 type TaskCells struct {
 	kind  TaskKind
 	state *declaredState // nil if the state is not checkpointed
@@ -85,7 +86,8 @@ func (t *TaskCells) Window(w model.Window) (c *TaskCell, fresh bool) {
 	return t.WindowInGroup(w, t.kind.First)
 }
 
-// WindowInGroup is like Window for any key group that the task owns. Other groups map to the task's first group.
+// WindowInGroup is like Window, but for the given key group. If the task does not own that key group, its first key
+// group is used instead.
 func (t *TaskCells) WindowInGroup(w model.Window, group int) (c *TaskCell, fresh bool) {
 	if t.state != nil && (group < t.state.lo || group >= t.state.hi) {
 		group = t.kind.First

@@ -8,7 +8,8 @@ import (
 	"math"
 )
 
-// A large append-only value is saved in value chunks, so that appending an element neither reads nor rewrites it.
+// A large append-only value is saved in pieces, called value chunks, so that an element can be appended without reading
+// or rewriting the whole value.
 //
 // A value chunk is immutable. Its key is the entry's key followed by a 4-byte sequence number starting at 0. The entry's
 // own value starts with the byte chunkCountMarker and the value chunk count as a uvarint, followed by the data appended since the
@@ -112,7 +113,7 @@ func (t *Table) spillEntry(i Entry, least int) (size int64) {
 	return int64(len(value))
 }
 
-// A largeEntry is an entry that is to be converted to a value chunk.
+// A largeEntry identifies an entry whose in-memory value is scheduled to be saved as a value chunk.
 type largeEntry struct {
 	table *Table
 	i     Entry
@@ -126,8 +127,8 @@ func (p *spillableWindows) recordSavedEntry(t *Table, i Entry, c *Changes) {
 	}
 }
 
-// recordSampledSize records the sampled size of an entry. It schedules the next sample before values can grow by
-// immediateValueChunkThreshold at the current rate.
+// recordSampledSize records the sampled size of an entry. It schedules the next sample early enough that, at the
+// current growth rate, no value grows by more than immediateValueChunkThreshold in between.
 func (p *spillableWindows) recordSampledSize(t *Table, i Entry, size int) {
 	if !p.kind.Appends {
 		return
@@ -139,8 +140,9 @@ func (p *spillableWindows) recordSampledSize(t *Table, i Entry, size int) {
 	}
 }
 
-// ScheduleAppendedDataAsValueChunks makes the next eviction save newly appended data as value chunks, for values that already
-// have chunks. It reports whether there is such data. Calling it before a checkpoint avoids writing that data twice.
+// ScheduleAppendedDataAsValueChunks applies to values that are already saved in chunks. It makes the next eviction save
+// the data newly appended to each such value as another chunk, and reports whether there is any such data. Call it
+// before a checkpoint to avoid writing that data twice.
 func (d *Store) ScheduleAppendedDataAsValueChunks() (scheduled bool) {
 	d.budget.forEachEvictableTable(func(t *Table) {
 		for k := 0; t.valueChunkCounts != nil && k < len(t.changed); k++ {
@@ -181,7 +183,7 @@ type valueMerger struct {
 	i       Entry
 	begun   bool
 	scratch AccumulatorSlab
-	// If keyTable is set, its entry keyEntry supplies the key for error messages.
+	// If keyTable is set, error messages name the key at index keyEntry in that table.
 	keyTable *Table
 	keyEntry Entry
 }

@@ -17,8 +17,8 @@ type ValueCodec interface {
 	Decode(src []byte, values Values, i Entry) (rest []byte, err error)
 	// Describe fills in the schema, except for the key.
 	Describe(s *schema.Schema)
-	// From returns a decoder for values saved with the schema history[0]; the other schemas are later versions. It
-	// records migrated and lost fields in u.
+	// From returns a decoder for values that were saved with the schema history[0]. The remaining elements of history are
+	// the later versions of the schema. From records the migrated and lost fields in u.
 	From(history []*schema.Schema, u *schema.Upgrade) (Decoder, error)
 }
 
@@ -147,8 +147,9 @@ func (e Value) Decode(src []byte, v any) (rest []byte, err error) { return e.val
 // Schema returns the schema of the encoding.
 func (e Value) Schema() *coder.Schema { return e.valueCoder.Schema() }
 
-// From returns a decoder for values encoded with the oldest schema in history. The function argument selects this
-// value's schema from each version. Migrated fields are recorded in u, prefixed with the what argument.
+// From returns a decoder for values encoded with the oldest schema in history. The part function extracts this value's
+// schema from each element of history. From records the migrated fields in u, and uses the last argument as a prefix
+// for their descriptions.
 func (e Value) From(history []*schema.Schema, part func(*schema.Schema) *coder.Schema, u *schema.Upgrade, what string) (ValueDecoder, error) {
 	var schemas []*coder.Schema
 	for _, h := range history {

@@ -32,8 +32,8 @@ const (
 	maxMergeReadAhead = 256 << 10
 )
 
-// NewMerger starts merging the tables of the given windows, in that order, at key group from. It returns nil if all of
-// them are [Table.FullyInMemory].
+// NewMerger starts merging the tables of the given windows, in the given order. The from argument is the first key
+// group to merge. NewMerger returns nil if all the tables are [Table.FullyInMemory].
 func (ws *Windows) NewMerger(windows []model.Window, from int) *WindowMerger {
 	if ws.spill == nil || !slices.ContainsFunc(windows, func(w model.Window) bool { t := ws.tables[w]; return t != nil && !t.FullyInMemory() }) {
 		return nil
@@ -81,8 +81,8 @@ func (k *WindowMerger) Next(into *Table) bool {
 	return false
 }
 
-// AtGroupBoundary returns the key group of the next keys, and whether the merger is at the start of that group. At the end of
-// the merge, between is false.
+// AtGroupBoundary returns the key group of the next keys, and reports whether the merger is at the start of that group.
+// It reports false once the merge has ended.
 func (k *WindowMerger) AtGroupBoundary() (group int, between bool) {
 	if len(k.next) == 0 {
 		return k.group, false
@@ -185,8 +185,8 @@ type tableCursor struct {
 	memory   *sortedIterator
 	disk     *storedEntryReader
 	segments *segmentReader
-	// key is the lowest next key of the three iterators, prefixed by its key group. own is the lowest next key of
-	// the memory and disk iterators, ignoring segments.
+	// The key field is the lowest next key of the memory, disk and segments iterators, prefixed by its key group. The own
+	// field is the same, but considers only the memory and disk iterators.
 	key, own []byte
 }
 

@@ -12,8 +12,8 @@ import (
 type Windows struct {
 	// Reuses is set if the values are accumulators whose [AccumulatorOps] has Reuses set.
 	Reuses bool
-	// BeforeMerge, if set, is called with the window whose values an eviction is about to merge, which may run user
-	// code.
+	// BeforeMerge, if set, is called with a window just before an eviction merges that window's values. The merge may run
+	// user code.
 	BeforeMerge func(w model.Window)
 
 	newTable func() (Keys, Values)
@@ -29,9 +29,9 @@ type Windows struct {
 	oldest, newest, nextToSave *Table
 }
 
-// maxFreeTables is the maximum number of tables kept for reuse. The number of open windows fluctuates as sources drift
-// apart and converge. A table with more than smallTableMaxLen entries is kept only if there are at least as many open
-// tables as free ones.
+// maxFreeTables is the maximum number of emptied tables kept for reuse. Reuse helps because the number of open windows
+// fluctuates as the event times of the sources drift apart and converge. A table that had more than smallTableMaxLen
+// entries is kept only if the state is not checkpointed and there are at least as many open tables as free ones.
 const (
 	maxFreeTables    = 64
 	smallTableMaxLen = 4096
@@ -118,8 +118,8 @@ func (ws *Windows) EachCheckpointed(visit func(w model.Window)) {
 	}
 }
 
-// Drop removes the table of w. It first saves the frozen entries, because their values may be shared with other
-// state and modified there.
+// Drop removes the table of w. It first saves the entries that belong to the checkpoint in progress, because other
+// state may share their values and modify them later.
 func (ws *Windows) Drop(w model.Window) {
 	t, ok := ws.tables[w]
 	if !ok {
@@ -167,8 +167,8 @@ func (c *declaredState) deleteWindow(to *Changes, w model.Window) {
 	to.deleteKeyGroups(func(dst []byte, group int) []byte { return c.appendGroupPrefix(dst, w, group) }, c.lo, c.hi)
 }
 
-// maxPointDeletes is the largest window whose entries are deleted individually. A range deletion costs the store and
-// its readers more than a few point deletions.
+// maxPointDeletes is the maximum number of entries for which a window is deleted key by key. A range deletion costs the
+// store and its readers more than a few point deletions.
 const maxPointDeletes = 16
 
 // deleteAllStoredEntries deletes every entry that may be in the checkpoint store.

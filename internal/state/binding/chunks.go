@@ -19,8 +19,8 @@ type Span struct{ From, To int64 }
 // AllPositions is the span of all positions.
 var AllPositions = Span{math.MinInt64, math.MaxInt64}
 
-// A ChunkRequest is a request to encode one chunk of a cell state: the first values in Span. Encoding advances From past those
-// values, or sets From to To if no values remain.
+// A ChunkRequest asks for one chunk of a cell state to be encoded. The chunk holds the values at the start of Span. The
+// encoder advances Span.From past those values, or sets it to Span.To if no values remain.
 type ChunkRequest struct {
 	Span
 	// MaxValues is the approximate maximum number of values in the chunk. If it is 0, only the size is requested
@@ -30,8 +30,8 @@ type ChunkRequest struct {
 	Count int
 }
 
-// ReportSizeIfRequested reports whether p requests only the cell state's size. If so, it stores the value count and the
-// end position in p.
+// ReportSizeIfRequested reports whether p asks only for the size of the cell state. If so, it sets p.Count to the given
+// number of values and p.To to the given end position.
 func (p *ChunkRequest) ReportSizeIfRequested(values int, end int64) bool {
 	if p.MaxValues == 0 {
 		p.Count, p.To = values, end

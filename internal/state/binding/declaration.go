@@ -53,8 +53,8 @@ func (k Kind) isMergeable() bool {
 // A Clock is a time domain: event time or processing time. Each timer and TTL uses one.
 type Clock uint8
 
-// The two clocks. The event time of a call is the timestamp of its element, or the time that
-// its timer was set for. If the watermark is later, it is the watermark.
+// The two clocks. The event time of a DoFn call is the timestamp of its element or the firing time of its timer, or the
+// watermark if that is later.
 const (
 	EventTime Clock = iota
 	ProcessingTime

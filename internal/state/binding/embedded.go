@@ -17,7 +17,8 @@ import (
 type EmbeddedType struct {
 	Role  string
 	Coder *coder.Untyped
-	// Key is the field whose encoding is the cell's lookup key, or "".
+	// Key names the field of this type whose encoding the cell uses as its lookup key. It is "" if there is no such
+	// field.
 	Key string
 }
 
@@ -29,9 +30,9 @@ type Recoder struct {
 	mayCollide bool
 }
 
-// DeclareEmbeddedTypes declares that the cell stores values of the given types as bytes. The recode function is called for data
-// read with an older schema: v points to a key or value of the cell, or to an element destined for it, and by holds
-// one Recoder per type.
+// DeclareEmbeddedTypes declares that the cell stores values of the given types as bytes. The recode function is called
+// for data that was saved with an older schema. Its first argument points to a key or value of the cell, or to an
+// element that will be added to the cell. Its second argument holds one Recoder per type.
 func (d *Declaration) DeclareEmbeddedTypes(recode func(v any, by []*Recoder) error, types ...EmbeddedType) {
 	d.embedded, d.recode = types, recode
 	for _, t := range types {
@@ -58,8 +59,8 @@ func (r *Recoder) Recode(encoded *[]byte) error {
 // MayCollide reports whether distinct values may get the same encoding because a field was removed.
 func (r *Recoder) MayCollide() bool { return r != nil && r.mayCollide }
 
-// dropsAnyField reports whether any later schema dropped a field of the first. A migration reports only the losses of
-// its last step.
+// dropsAnyField reports whether any later schema dropped a field of schemas[0]. A migration cannot provide this
+// information, because it reports only the fields lost in the most recent schema change.
 func dropsAnyField(schemas []*coder.Schema) bool {
 	lacks := func(was, now *coder.Schema) bool { return slices.ContainsFunc(coder.Compare(was, now), isFieldRemoval) }
 	for i := 1; i < len(schemas); i++ {
@@ -97,16 +98,16 @@ func preservesEncoding(d coder.Difference) bool {
 	return d.Kind == coder.FieldRenamed || d.Kind == coder.Widened && (both("int") || both("uint"))
 }
 
-// EmbeddedValueMigrator returns a function that migrates the embedded values of an element created when the cell had the stored
-// types. It returns nil if no migration is needed.
+// EmbeddedValueMigrator returns a function that migrates the encoded user values inside an element. The stored argument
+// lists the types that the cell had when the element was created. The function is nil if no migration is needed.
 func (s *Spec) EmbeddedValueMigrator(stored []TypeSpec) (recode func(v any) error, err error) {
 	h := &TypeHistory{stored: stored}
 	h.prepareEmbeddedMigrations(s)
 	return h.Recode, h.err
 }
 
-// checkInputCount returns an error if the previous version had more embedded types, one per input, than s. Older
-// versions are not checked, because their upgrade was already accepted.
+// checkInputCount returns an error if the transform has fewer inputs than in the previous pipeline version. The cell s
+// has one embedded type per input. Older versions are not checked, because the upgrade from them was already accepted.
 func (h *TypeHistory) checkInputCount(s *Spec) error {
 	gone := len(h.stored) - len(s.Types)
 	if len(s.embedded) == 0 || len(h.later) > 0 || gone <= 0 {
@@ -116,8 +117,8 @@ func (h *TypeHistory) checkInputCount(s *Spec) error {
 		len(s.embedded)+gone, len(s.embedded))
 }
 
-// prepareEmbeddedMigrations prepares the migrations for s's embedded types. A version saved without a type's schema is
-// assumed to have used the earliest recorded one.
+// prepareEmbeddedMigrations prepares the migrations for the embedded types of s. If a pipeline version did not record
+// the schema of a type, it is assumed to have used the earliest recorded schema.
 func (h *TypeHistory) prepareEmbeddedMigrations(s *Spec) {
 	if h.err = h.checkInputCount(s); h.err != nil {
 		return

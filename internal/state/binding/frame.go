@@ -21,7 +21,7 @@ type Access interface {
 	Wake(c Clock, t model.Timestamp)
 	// Time returns the event time or processing time of the current DoFn call.
 	Time(c Clock) model.Timestamp
-	// Expiry returns when the state of the key and window is removed.
+	// Expiry returns the time at which the state of the current key and window will be removed.
 	Expiry() model.Timestamp
 	// SetTimer sets or reschedules a timer. The tag is "" except in a timer family.
 	SetTimer(i int, tag string, s TimerSetting) error
@@ -32,14 +32,14 @@ type Access interface {
 // A TimerSetting holds a timer's firing time and output timestamp.
 type TimerSetting struct {
 	At model.Timestamp
-	// Output is the timestamp of the elements that OnTimer emits, and is valid only if HasOutput is set. It holds
-	// the output watermark until the timer fires.
+	// Output is the timestamp of the elements that OnTimer emits, and is valid only if HasOutput is set. The output
+	// watermark is held at this time until the timer fires.
 	Output    model.Timestamp
 	HasOutput bool
 }
 
-// A Scope is a [Frame], or embeds one. It is an alias, like state.Scope, so that both are
-// the same type. With two interface types, each use of a cell would pay for a conversion.
+// A Scope is a [Frame] or a type that embeds one. Scope and state.Scope are both aliases, so that they denote the same
+// type. If they were distinct interface types, each use of a state cell would require a conversion.
 type Scope = interface{ frame() *Frame }
 
 // A Frame is the context through which a DoFn's calls in one task access state. It implements Scope. It serves one call

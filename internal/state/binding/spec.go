@@ -17,7 +17,8 @@ type CellState interface {
 // An ExpiringCellState is a cell state with contents that may expire.
 type ExpiringCellState interface {
 	CellState
-	// EachExpiry visits the times at which contents expire, and may change them. Some are [Never] or [Dead].
+	// EachExpiry calls visit with a pointer to each expiry time in the cell state, which visit may modify. A time may be
+	// [Never] or [Dead].
 	EachExpiry(visit func(*model.Timestamp))
 }
 
@@ -32,7 +33,7 @@ type Spec struct {
 	// Types are the types of the contents. The encoding of a cell state depends on them, on the
 	// kind, and on whether there is a TTL.
 	Types []TypeSpec
-	// Lends is set if code that reads the contents can modify them in place, for example through a pointer.
+	// Lends is set if a read gives user code a way to modify the cell's contents in place, for example through a pointer.
 	Lends bool
 	// Slots implements the operations on the state of this kind of cell. It is nil for a timer.
 	Slots CellStateType
@@ -60,8 +61,8 @@ type TimerSpec struct {
 type CellStateType interface {
 	NewCellState() CellState
 	RecycleState(CellState) bool
-	// AppendEncodedState appends a chunk of a cell state, or the whole cell state if p is nil. There is no separate method for
-	// chunks, because Go would instantiate it for each content type.
+	// AppendEncodedState appends the encoding of a chunk of a cell state, or of the whole cell state if p is nil. One
+	// method serves both purposes, because Go would instantiate a second method for every content type.
 	AppendEncodedState(dst []byte, s CellState, p *ChunkRequest) ([]byte, error)
 	// DecodeState decodes a whole encoding into a new or recycled cell state, or one chunk into any cell state.
 	DecodeState(src []byte, s CellState, piece bool) (rest []byte, err error)
@@ -116,9 +117,9 @@ func (s *Spec) Expire(slot CellState, now model.Timestamp) (next model.Timestamp
 // Expires reports whether contents are saved with their expiry.
 func (s *Spec) Expires() bool { return s.TTL > 0 }
 
-// ForStoredTypes returns a copy of s whose Decode reads cell states saved with the stored types. The later argument
-// lists the types of subsequent versions, oldest first ([coder.Coder.From]). The cell's kind and whether it has a TTL
-// must be unchanged. The changes result lists the differences between the types.
+// ForStoredTypes returns a copy of s whose Decode method reads cell states that were saved with the types in the stored
+// argument. The remaining arguments list the types of each subsequent version, oldest first ([coder.Coder.From]). The
+// cell's kind, and whether it has a TTL, must be unchanged. The second result lists the differences between the types.
 func (s *Spec) ForStoredTypes(stored []TypeSpec, later ...[]TypeSpec) (old *Spec, changes []string, err error) {
 	h := &TypeHistory{stored: stored, later: later}
 	h.prepareEmbeddedMigrations(s)
@@ -158,7 +159,8 @@ func Migration[T any](h *TypeHistory, c *coder.Coder[T], role string) *coder.Mig
 	return m
 }
 
-// schemas returns the schema of the saved values of a role, and those of later versions.
+// schemas returns the schema with which the cell saved the type that has the given role, such as "key". It also returns
+// that type's schemas in later versions.
 //
 //go:noinline
 func (h *TypeHistory) schemas(role string) (stored *coder.Schema, later []*coder.Schema) {

@@ -48,7 +48,7 @@ func (d *Declaration) Clear(s Scope) {
 // MarkModified notifies the engine that the cell state returned by StateForRead is about to be modified.
 func (d *Declaration) MarkModified(f *Frame) { f.access.Change(d.index) }
 
-// Drop empties the cell, given the Frame that StateForRead returned.
+// Drop empties the cell d. The Frame f must be one that StateForRead returned.
 func (d *Declaration) Drop(f *Frame) { f.access.Drop(d.index) }
 
 // ExpiryForWrite returns the expiry of contents written now, or Never if the cell has no TTL. It also schedules the removal
@@ -86,7 +86,7 @@ func (d *Declaration) SetTimer(s Scope, tag string, to TimerSetting) {
 	}
 }
 
-// SetTimerAfter sets the timer d to the processing time of the call plus after.
+// SetTimerAfter sets the timer d to fire the given duration after the processing time of the current call.
 func (d *Declaration) SetTimerAfter(s Scope, tag string, after time.Duration) {
 	if f := d.frameOf(s); f != nil {
 		d.SetTimer(s, tag, TimerSetting{At: f.access.Time(ProcessingTime).Add(after)})
@@ -100,7 +100,7 @@ func (d *Declaration) Unset(s Scope, tag string) {
 	}
 }
 
-// StateExpiry returns when the state of the key and window of s is removed.
+// StateExpiry returns the time at which the state of the current key and window of scope s will be removed.
 func StateExpiry(s Scope) model.Timestamp {
 	if f := s.frame().requireActiveCall("Expiry"); f != nil {
 		return f.access.Expiry()

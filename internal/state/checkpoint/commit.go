@@ -119,8 +119,8 @@ func (s *Store) snapshot(dir string) error {
 	return s.removeWriteAheadLogs(path)
 }
 
-// removeWriteAheadLogs removes the write-ahead logs, which are empty. Otherwise opening the database would first write an
-// empty table.
+// removeWriteAheadLogs removes a checkpoint's write-ahead logs, which are empty. If they were kept, Pebble would write
+// an empty table when it opens the database.
 func (s *Store) removeWriteAheadLogs(path string) error {
 	names, err := s.fs.List(path)
 	for _, n := range names {
@@ -131,7 +131,8 @@ func (s *Store) removeWriteAheadLogs(path string) error {
 	return err
 }
 
-// setBaseCheckpoint makes c the store's base checkpoint and removes the staged tables, which it now contains.
+// setBaseCheckpoint makes c the checkpoint from which the working database is rebuilt. It removes the staged tables,
+// because c now contains their data.
 func (s *Store) setBaseCheckpoint(c *storedCheckpoint) {
 	s.base = c
 	s.bytes.Store(c.size())
@@ -182,7 +183,8 @@ func (s *Store) removeOldCheckpoints() error {
 	if len(s.awaitingDeletion) == 0 {
 		return nil
 	}
-	// Sync first, or a crash could undo the rename but not the deletion of its files.
+	// Make the renames durable first. Otherwise a crash could bring back a checkpoint's old name after some of its files
+	// were deleted.
 	if err := s.sync(checkpointsName); err != nil {
 		return err
 	}

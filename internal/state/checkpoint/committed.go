@@ -10,9 +10,9 @@ import (
 	"strings"
 )
 
-// The COMMITTED file has one line for each checkpoint whose sink output is committed, with its ID and manifest
-// checksum. The checksum distinguishes it from an earlier checkpoint with the same ID. A job that falls back to an
-// older checkpoint uses the file to avoid committing its output again.
+// The COMMITTED file has one line for each checkpoint whose sink output is committed. The line holds the checkpoint's
+// ID and manifest checksum; the checksum distinguishes checkpoints that had the same ID. A job that falls back to an
+// older checkpoint uses the file to avoid committing that checkpoint's output again.
 //
 // If a sink's prepared output went missing before the commit, the line ends in "lost" and the sink's name.
 

@@ -55,8 +55,8 @@ const (
 	lastIDPrefix = "last-"
 )
 
-// The file identityName contains identityPrefix followed by the directory's layout version. The version changes only
-// if older releases could no longer find the manifests.
+// The identity file (identityName) contains identityPrefix followed by the directory's layout version. The version is
+// raised only for a layout change that would prevent older releases from finding the manifests.
 const (
 	identityPrefix = "Millrace state directory, layout "
 	layout         = 1

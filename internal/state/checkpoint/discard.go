@@ -35,7 +35,7 @@ func (s *Store) removeLeftovers(paths ...string) error {
 	return nil
 }
 
-// removeDiscarded deletes the files that discard moved aside.
+// removeDiscarded deletes the files that removeLeftovers moved aside.
 func (s *Store) removeDiscarded() {
 	if err := s.fs.RemoveAll(s.join(discardedName)); err != nil {
 		s.log.Warn("cannot remove obsolete files; retrying at the next start", "error", err)

@@ -2,8 +2,9 @@
 // spill store for state that does not fit in memory.
 //
 // A checkpoint consists of the state of all tasks, as Pebble tables, and a [Manifest] with the graph, the source
-// positions and the sinks' prepared output. Runners use this package; it does not depend on them or on the engine.
-// Apart from Pebble's, its only goroutine deletes leftovers after [Open].
+// positions and the sinks' prepared output. Runners use this package, which depends neither on them nor on the engine.
+// Apart from Pebble's goroutines, the package starts only one, which deletes the files left by an earlier process after
+// [Open].
 //
 // # The directory
 //
@@ -20,37 +21,39 @@
 //	staged/                       tables applied since the last checkpoint, and logs of spilled state
 //	discarded/                    leftovers of an earlier process, being deleted
 //
-// [Open] rebuilds live and staged from a checkpoint, so neither needs to survive a crash. Only the writes that
-// create and remove checkpoints must be ordered, and each takes effect through a single rename.
+// [Open] rebuilds the live/ and staged/ directories from a checkpoint, so neither needs to survive a crash. Only the
+// writes that create and remove checkpoints must be ordered, and each creation or removal takes effect through a single
+// rename.
 //
 // # Invariants
 //
-// A numbered directory in checkpoints is complete. It gets its name after all its contents are synced, and loses the
-// name before any are removed. Crash debris either has another name or is detected by the checksums and sizes in the
-// manifest. An ID is never reused, even if its checkpoint is deleted manually. Checkpoints are immutable: tables are
-// hard-linked with live and other checkpoints, and the other files are copies. Without hard link support, tables are
-// copied too.
+// A numbered directory under checkpoints/ is always complete. It gets its name after all its contents are synced, and
+// is renamed before any of them are removed. Files left by a crash either have another name or are detected by the
+// checksums and sizes in the manifest. An ID is never reused, even if its checkpoint is deleted manually. Checkpoints
+// are immutable: their tables are hard links shared with live/ and with other checkpoints, and their other files are
+// copies. Without hard link support, tables are copied too.
 //
 // # Why tables, not batches
 //
-// The store buffers and sorts changes, and writes them as tables for Pebble to ingest. The memtable stays empty and
-// the write-ahead log is disabled, even for small checkpoints, which must write and sync a table anyway. A memtable
-// would at least halve the time for ten keys, saving milliseconds, but more than double it for a million random keys
-// (BenchmarkCommit: 3.8 s instead of 1.7 s, on two busy cores).
+// The store buffers and sorts changes, and writes them as tables for Pebble to ingest. The memtable stays empty and the
+// write-ahead log is disabled. This holds even for small checkpoints, which must write and sync a table in any case.
+// Using the memtable would at least halve the commit time for ten keys, which saves only milliseconds, but would more
+// than double the time for a million random keys (BenchmarkCommit: 3.8 s instead of 1.7 s, on two busy cores).
 //
-// The main reason is error handling. Pebble retries a failed flush forever without reporting it, whereas a failed
-// table write is an error from [Store.Apply] or [Store.Commit]. The database can also be rebuilt at any time from
-// the last checkpoint and the tables applied since.
+// The main reason to avoid the memtable is error handling. Pebble retries a failed flush forever without reporting it,
+// whereas [Store.Apply] and [Store.Commit] return an error if they cannot write a table. The database can also be
+// rebuilt at any time from the last checkpoint and the tables applied since.
 //
 // # Spilled state
 //
-// [Store.Write] receives a few thousand entries at a time, scattered over the key range. Written as tables, they
-// would cause constant compaction. Instead they are appended to logs, indexed by a hash table with five bytes per
-// key. A checkpoint sorts each key's latest record into tables. Logs are never part of a checkpoint, so they are not
-// synced and their format may change freely.
+// [Store.Write] receives a few thousand entries at a time, scattered over the key range. Writing each batch as a table
+// would cause constant compaction. Instead, the entries are appended to log files, which are indexed by a hash table
+// with five bytes per key. A checkpoint sorts the latest record of each key and writes these records as tables. The log
+// files are never part of a checkpoint, so they are not synced and their format may change freely.
 //
-// The hash table uses seven eighths of [Options.CacheBytes]. Keys that do not fit are read from the tables; each
-// bucket has a filter of those keys, so that a new key needs no read. The block cache always gets at least 16 MB.
+// The hash table uses seven eighths of [Options.CacheBytes]. Keys that do not fit in it are read from the Pebble
+// tables. Each hash bucket has a filter that records such keys, so that looking up a key that does not exist usually
+// needs no disk read. The block cache always gets at least 16 MB.
 //
 // # Blocks and filters
 //

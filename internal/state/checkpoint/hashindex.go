@@ -28,8 +28,8 @@ func (s hashIndex) bucketFor(key []byte) (*hashBucket, byte) {
 	return (*hashBucket)(s[n*bucketBytes:]), max(byte(h), 1)
 }
 
-// A prefetcher loads several buckets together, so that their cache misses overlap. It reads only their filters, so
-// holding [Store.mu] is sufficient.
+// A prefetcher loads several hash buckets into the CPU caches together, so that their cache misses overlap. It reads
+// only the buckets' filters, so the caller needs no lock other than [Store.mu].
 type prefetcher struct {
 	buckets [32]*hashBucket
 	tags    [32]byte

@@ -14,8 +14,8 @@ import (
 )
 
 // Checkpoint IDs are never reused, even if the newest checkpoint is deleted manually, because sinks use them in file
-// names. The highest ID is kept in the name of an empty file in the checkpoints directory. That file is renamed
-// before the checkpoint is, and one sync makes both renames durable.
+// names. The highest ID is kept in the name of an empty file in the checkpoints directory. A commit renames that file
+// first and the new checkpoint's directory second, and one sync makes both renames durable.
 
 // findLastID determines the highest checkpoint ID that may have been used.
 func (s *Store) findLastID(notes []commitRecord) error {
@@ -39,8 +39,9 @@ func (s *Store) findLastID(notes []commitRecord) error {
 	return err
 }
 
-// hadCheckpoints reports whether the directory ever held a complete checkpoint. A recorded ID is not proof, because
-// a crash may have interrupted the first checkpoint or a copy.
+// hadCheckpoints reports whether the directory ever held a complete checkpoint. A recorded checkpoint ID does not prove
+// that it did, because a crash may have interrupted the first checkpoint, or the copying of a checkpoint into the
+// directory.
 func (s *Store) hadCheckpoints(notes []commitRecord, leftovers []string) bool {
 	unfinished := func(is func(id uint64) bool) bool {
 		return slices.ContainsFunc(leftovers, func(n string) bool {
@@ -83,14 +84,16 @@ func (s *Store) setLastID(id uint64) error {
 
 func lastIDFileName(id uint64) string { return fmt.Sprintf("%s%012d", lastIDPrefix, id) }
 
-// copyIDGap far exceeds the number of checkpoints that a job takes after one is copied.
+// copyIDGap separates the checkpoint IDs of a job that starts from a copied checkpoint from those of the original job.
+// It far exceeds the number of checkpoints that the original job takes after the copy is made.
 const copyIDGap = 1_000_000
 
 // lastIDAfterCopy returns the highest ID that a copy of checkpoint id treats as used: the next multiple of copyIDGap.
 func lastIDAfterCopy(id uint64) uint64 { return (id/copyIDGap + 1) * copyIDGap }
 
-// skipCheckpointIDs makes a copy of checkpoint id continue after lastIDAfterCopy(id). The original job, or a lost
-// machine, may have used the IDs in between in sink file names.
+// skipCheckpointIDs prepares a directory that receives a copy of the checkpoint with the given ID, so that its new
+// checkpoints get IDs above lastIDAfterCopy(id). The original job, possibly on a machine that has since been lost, may
+// have used the skipped IDs in sink file names.
 func (d directory) skipCheckpointIDs(id uint64) error {
 	return d.write(d.fs.PathJoin(checkpointsName, lastIDFileName(lastIDAfterCopy(id))), nil, false)
 }

@@ -9,8 +9,9 @@ import (
 // A KeyCache is a write-through cache of a database on the local disk, for runners that spill without a [Store]. It uses
 // the same kind of log, so it finds a key with one read, and detects most missing keys with none.
 //
-// It caches only the states that [KeyCache.Enable] has selected, and must see every later change to them. After an
-// error it answers no more lookups, because the database has all values. It is not safe for concurrent use.
+// A KeyCache caches only the states passed to [KeyCache.Enable], and the caller must report every later change to those
+// states. After an error, every lookup misses, which is safe because the database has all values. A KeyCache is not
+// safe for concurrent use.
 type KeyCache struct {
 	log  keyLog
 	free func()
@@ -34,8 +35,9 @@ func (c *KeyCache) IsNewState(key []byte) bool {
 	return c.free != nil && !slices.Contains(c.known, stateIDOf(key))
 }
 
-// Enable starts to cache the state that key belongs to, which must be new. The scanKeys function visits the keys in a range
-// of the database until visit returns false. If the state has few keys so far, later lookups of missing keys are definitive.
+// Enable starts to cache the state that key belongs to. The state must never have been cached before. The scanKeys
+// function visits the keys in a range of the database until visit returns false. If the state has only a few keys so
+// far, Get can later rule out missing keys without a database lookup.
 func (c *KeyCache) Enable(key []byte, scanKeys func(start, end []byte, visit func(key []byte) bool) error) error {
 	state := stateIDOf(key)
 	c.known, c.cached = insertSorted(c.known, state), insertSorted(c.cached, state)
@@ -53,8 +55,8 @@ func (c *KeyCache) Enable(key []byte, scanKeys func(start, end []byte, visit fun
 
 func (c *KeyCache) isCached(key []byte) bool { return slices.Contains(c.cached, stateIDOf(key)) }
 
-// Get appends the value of key to dst if the cache has it. Unless definitive is set, the caller must ask the database.
-// The take argument has the meaning of [Store.Take].
+// Get appends the value of key to dst if the cache has it. If the definitive result is false, the caller must look the
+// key up in the database. If the take argument is true, Get behaves like [Store.Take].
 func (c *KeyCache) Get(key, dst []byte, take bool) (value []byte, found, definitive bool) {
 	if !c.isCached(key) {
 		return dst, false, false

@@ -13,19 +13,21 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// A keyLog is an append-only file of entries with an in-memory hash index (slots) to each key's latest record.
-// Writes need no sorting, and a read takes one system call. The file is never synced, because no other process reads
-// it.
+// A keyLog is an append-only file of key-value records. An in-memory hash index, the slots field, points to each key's
+// latest record. Writes need no sorting, and a read takes one system call. The file is never synced, because no other
+// process reads it.
 //
 // Invariant: a key has at most one slot, which points to the key's latest change.
 //
-// Any goroutine may call get, which frees the slot if it takes the key. The other methods require [Store.mu].
+// Any goroutine may call get, even with the take argument set, which frees the key's slot. The other methods require
+// [Store.mu].
 type keyLog struct {
 	fs   vfs.FS
 	name string // file name without its number
 	// number is incremented each time the file is rewritten.
 	number int
-	// flushedOffset is the offset before which all records are also in the database, unless their range is being deleted.
+	// flushedOffset is the offset up to which the records have also been written to the database. Records covered by a
+	// pending range deletion may have been left out.
 	flushedOffset      int64
 	compactedSize      int64  // size after the last compaction
 	bufferBytesWritten int    // bytes of the write buffer (tail) already in the file after a partial write
@@ -44,20 +46,21 @@ type keyLog struct {
 	lastReadBytes int
 }
 
-// A readCache holds the part of the file around a recently replaced record. Checkpoints save compressed keys in
-// roughly the same order each time, so later changes often replace nearby records and can compare keys without a
-// system call.
+// A readCache holds the part of the log file around a record that was recently superseded. Superseding a record
+// requires reading it to compare its key. Checkpoints save compressed state in roughly the same key order each time, so
+// the next changes often supersede nearby records, which can then be read without a system call.
 type readCache struct {
 	at    int64
 	bytes []byte
 }
 
-// A logRecord is a checksum of the rest, the sizes of the key and of the value, the key, and the value.
+// A logRecord holds, in order: a checksum of the following fields, the key size, the value size, the key and the value.
 type logRecord []byte
 
 const (
 	recordHeaderBytes = 8
-	// maxRecordBytes is the size of the largest record. Larger entries are not worth writing twice.
+	// maxRecordBytes is the maximum size of a record. Larger entries bypass the log, because writing them to both the log
+	// and a table would cost too much.
 	maxRecordBytes = 16 << 10
 	// typicalRecordBytes is the minimum size of the first read, before a record's size is known.
 	typicalRecordBytes = 256
@@ -268,8 +271,9 @@ func (l *keyLog) flushWriteBuffer() (err error) {
 	return err
 }
 
-// visitLiveRecords scans a block of the file from offset at and visits each live record whose key is wanted, along with
-// its slot. It returns the offset at which to continue. The caller must hold mu. buf is scratch space.
+// visitLiveRecords scans one block of the file, starting at the given offset. It calls visit with each record, and its
+// slot, that is still in the hash index and whose key satisfies the wanted function. It returns the offset at which to
+// continue. The caller must hold mu. buf is scratch space.
 func (l *keyLog) visitLiveRecords(at int64, buf *[]byte, wanted func(key []byte) bool, visit func(r logRecord, b *hashBucket, i int)) (next int64, err error) {
 	if *buf, err = l.readAt(*buf, at, 8*maxRecordBytes); err != nil {
 		return at, err

@@ -23,13 +23,14 @@ const (
 	// drainingFormat is required by Manifest.Draining. Older releases would resume reading and skip input, so they
 	// must reject the checkpoint.
 	drainingFormat = 3
-	// cellsFormat is required by state encodings that older releases would silently skip ([Changes]), and by all
-	// later checkpoints.
+	// cellsFormat is required once a checkpoint contains state in an encoding that older releases would silently skip
+	// (see [Changes]). All later checkpoints require it too.
 	cellsFormat = 4
 	// partialAdvanceFormat is required by a [PartialAdvance]. Older releases would treat the watermark advance as complete and lose
 	// its results.
 	partialAdvanceFormat = 5
-	// listsFormat is like cellsFormat, for state that releases supporting format 5 would skip.
+	// listsFormat is like cellsFormat, but for chunked lists, which releases that support only formats up to 5 would
+	// skip.
 	listsFormat = 6
 )
 
@@ -81,8 +82,8 @@ type Transform struct {
 	Windows  string
 	Trigger  string
 	Lateness time.Duration
-	// ExpiredUntil is the end of the last window that had expired when the allowed lateness was increased, or
-	// model.MinTimestamp if it never was.
+	// ExpiredUntil is the end of the last window that had expired when the allowed lateness was increased. It is
+	// model.MinTimestamp if the allowed lateness was never increased.
 	ExpiredUntil model.Timestamp
 	// Site is the source location that created the transform.
 	Site string
@@ -98,8 +99,8 @@ type Transform struct {
 	Totals Totals
 }
 
-// Totals are a transform's counts of dropped, windowless and withheld elements since the first start of the job; see
-// package totals.
+// Totals counts a transform's elements that were dropped, assigned to no window (Windowless) or quarantined (Withheld)
+// since the job first started; see package totals.
 type Totals struct {
 	Dropped    int64            `json:"dropped,omitempty"`
 	Windowless int64            `json:"windowless,omitempty"`
@@ -120,16 +121,16 @@ type Stage struct {
 	Watermark, Out, Now model.Timestamp
 	// Tasks holds the watermark of each task, if the watermarks differ. Watermark is the lowest of them.
 	Tasks []model.Timestamp
-	// Waiting names the states of in-flight asynchronous elements, which held back the output watermark (Out).
-	// Older versions did not save this field.
+	// Waiting names the states that store in-flight elements of asynchronous transforms. Those elements held back the
+	// output watermark (Out). Older versions did not save this field.
 	Waiting []string
 	// Midway lists the tasks that had not finished advancing to their watermark.
 	Midway []PartialAdvance
 }
 
-// A PartialAdvance records the progress of an unfinished watermark advance. Key groups in [First, End) had completed
-// all work due before At, and key groups before Fired also the work due exactly at At. Individual keys may have
-// completed the whole watermark advance.
+// A PartialAdvance records the progress of an unfinished watermark advance. The key groups in [First, End) had
+// completed all work scheduled before the time At. The key groups in [First, Fired) had also completed the work
+// scheduled exactly at that time. Individual keys may have completed the whole watermark advance.
 type PartialAdvance struct {
 	First, Fired, End int
 	At                model.Timestamp
@@ -144,8 +145,8 @@ func (m *Manifest) HasPartialAdvance() bool {
 type Source struct {
 	Name   string
 	Splits []source.Split
-	// Tasks holds the task that owned each split, and the field Of holds the parallelism. They are absent in older checkpoints and
-	// for splits that any task may read.
+	// Tasks holds the index of the task that owned each split, and the Of field holds the number of tasks. Both fields
+	// are unset in older checkpoints, and if any task may read the splits.
 	Tasks []int
 	Of    int
 	// Ended lists the IDs of finished splits. Only unbounded sources record them, to distinguish newly discovered

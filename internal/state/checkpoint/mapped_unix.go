@@ -8,7 +8,8 @@ import (
 )
 
 // Allocate returns n zeroed bytes and a function that frees them. Large allocations are made outside the Go heap,
-// where they would double the collector's heap target. They are also freed if free becomes unreachable.
+// because inside it they would count twice toward the garbage collector's heap target. The bytes are also freed if the
+// free function becomes unreachable.
 func Allocate(n int) (b []byte, free func()) {
 	if n >= 64<<10 {
 		if b, err := syscall.Mmap(-1, 0, n, syscall.PROT_READ|syscall.PROT_WRITE, syscall.MAP_ANON|syscall.MAP_PRIVATE); err == nil {

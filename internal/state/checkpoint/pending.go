@@ -14,7 +14,8 @@ import (
 // Changes is a task's state delta since the last checkpoint. The range deletions in Drops, each [start, end), apply
 // first, then the deletions in DeletedKeys, then Puts. The slices are valid only during iteration.
 //
-// If the value has a Format method, the next and all later checkpoints use at least that format version.
+// If the implementation also has a Format method, the next checkpoint and all later ones use at least the manifest
+// format version that the method returns.
 type Changes interface {
 	Drops() iter.Seq2[[]byte, []byte]
 	DeletedKeys() iter.Seq[[]byte]

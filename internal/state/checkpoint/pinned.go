@@ -31,8 +31,8 @@ type PinnedCheckpoint struct {
 type PinnedFile struct {
 	Name string
 	Size int64
-	// Identity is equal only for tables with the same content. It is valid only within this process; 0 means
-	// unknown.
+	// Identity identifies a table's content: two tables with the same Identity have the same content. It is valid only
+	// within this process; 0 means unknown.
 	Identity uint64
 }
 
@@ -161,8 +161,8 @@ func (k *PinnedCheckpoint) Release() { k.release() }
 // lastTableIdentity is the last table identity assigned in this process.
 var lastTableIdentity atomic.Uint64
 
-// assignTableIDs assigns an identity to each table of a checkpoint. Tables listed in known keep their identity;
-// known must come from the same database.
+// assignTableIDs returns an identity for each table of a checkpoint, by file name. A table that is already in the given
+// map keeps its identity. That map must come from the same database.
 func assignTableIDs(known map[string]uint64, m *Manifest) map[string]uint64 {
 	tables := map[string]uint64{}
 	for _, f := range m.Files {

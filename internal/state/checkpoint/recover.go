@@ -92,9 +92,9 @@ func compareCheckpoints(a, b *storedCheckpoint) int {
 	return strings.Compare(a.dir, b.dir)
 }
 
-// newestIntactCheckpoint returns the newest intact checkpoint, or nil if there are no checkpoints. It skips only those
-// that are certainly corrupt: an I/O error may be transient, but results duplicated by restoring an older checkpoint
-// are permanent.
+// newestIntactCheckpoint returns the newest intact checkpoint, or nil if there are no checkpoints. It skips a
+// checkpoint only if it is certainly corrupt, and not after an I/O error. The error may be transient, whereas restoring
+// an older checkpoint would duplicate results permanently.
 func (d directory) newestIntactCheckpoint(found []*storedCheckpoint, keyGroups int, log *slog.Logger) (*storedCheckpoint, []SkippedCheckpoint, error) {
 	var skipped []SkippedCheckpoint
 	for _, s := range found {
@@ -126,9 +126,10 @@ func (d directory) newestIntactCheckpoint(found []*storedCheckpoint, keyGroups i
 	return nil, skipped, fmt.Errorf("%w; restore the directory from a backup, or specify another one to start from scratch:\n%w", ErrNoIntactCheckpoint, errors.Join(all...))
 }
 
-// FallbackBefore returns the ID of the intact checkpoint to fall back to if the output of checkpoint id is lost, and the
-// paths of all newer checkpoints. It returns no paths if there is none. It prefers the newest checkpoint whose sinks
-// have committed, because later ones may refer to the same lost output.
+// FallbackBefore finds the intact checkpoint to fall back to if the sink output of the checkpoint with the given ID is
+// lost. It returns the fallback's ID and the paths of all newer checkpoints, or no paths if there is no fallback. It
+// prefers the newest checkpoint whose sinks have committed, because later checkpoints may refer to the same lost
+// output.
 func (s *Store) FallbackBefore(id uint64) (before uint64, newer []string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -185,7 +186,7 @@ func (d directory) verifyCheckpoint(s *storedCheckpoint) error {
 	return nil
 }
 
-// checkFile verifies file f, whose path below d is given by names.
+// checkFile verifies the file f. The names are the elements of the file's path, relative to d.
 func (d directory) checkFile(f File, names ...string) error {
 	path := d.join(names...)
 	info, err := d.fs.Stat(path)

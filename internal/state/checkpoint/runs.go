@@ -124,7 +124,7 @@ func (h *runCursor) compare(o *runCursor) int {
 	return h.age - o.age
 }
 
-// iterateRange returns a cursor over the keys in [start, end). A nil end means no limit.
+// iterateRange returns an iterator over the keys in [start, end). A nil end means no limit.
 func (rs sortedRuns) iterateRange(start, end []byte) *runIterator {
 	c := &runIterator{end: end, cursors: make([]runCursor, 0, len(rs))}
 	for i, r := range rs {

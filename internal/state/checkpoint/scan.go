@@ -110,8 +110,8 @@ func (s *Store) Scan(start, end []byte) (iter.Seq2[[]byte, []byte], func() error
 	return seq, func() error { return failed }
 }
 
-// open opens the iterator. Unless whole is set, the iterator may omit the spilled changes in the returned sorted runs,
-// and the caller must merge them in.
+// open opens the database iterator. If the whole argument is false, the iterator may omit recently spilled changes.
+// Those changes are in the returned sorted runs, and the caller must merge them with the iterator's entries.
 func (e *Entries) open(start, end []byte, whole bool) sortedRuns {
 	s := e.store
 	s.mu.Lock()

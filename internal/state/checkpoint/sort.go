@@ -7,7 +7,7 @@ import (
 	"slices"
 )
 
-// A sortKey is eight bytes of the key of entry i.
+// A sortKey holds the index of an entry and the eight bytes of its key that are currently being sorted on.
 type sortKey struct {
 	word uint64
 	i    uint32

@@ -14,13 +14,14 @@ import (
 // Entries with a value go to the logs, which support point reads and remain as a cache after a checkpoint. Other
 // changes go to sorted runs, which also support scans: deletions, index keys and entries that the logs reject.
 //
-// Invariant: the latest change of a key is in its log, or else in the runs, or else in the database. All of these
-// are older than Store.pending. After [Store.Take], only the caller has the key's latest value.
+// Invariant: the latest change of a key is in its log, or else in the sorted runs, or else in the database. Any change
+// in Store.pending is newer than those in all three places. After [Store.Take], only the caller has the key's latest
+// value.
 type spillBuffer struct {
 	logs [logCount]keyLog
 	runs atomic.Pointer[sortedRuns]
-	// loggedStates lists the state IDs whose changes go through the logs. dirty lists the prefixes of keys that exist only
-	// in the logs. Both are sorted.
+	// loggedStates lists the IDs of the states whose changes are written to the logs. The dirty field lists the prefixes
+	// (state ID and key group) of keys whose latest change is only in the logs. Both lists are sorted.
 	loggedStates, dirty []uint64
 	free                func()   // frees the logs' hash index; nil until the index is allocated
 	byWindow            []uint64 // IDs of the states whose keys start with a window; see [Store.DeclareWindowedStates]
@@ -69,8 +70,8 @@ func insertSorted(set []uint64, n uint64) []uint64 {
 	return slices.Insert(set, i, n)
 }
 
-// mayOverlapRange reports whether the sorted set, which holds part(key) for some keys, may include a key between start
-// and end.
+// mayOverlapRange reports whether a set of keys may include a key between start and end. The set is given as the sorted
+// results of applying the part function to its keys.
 func mayOverlapRange(set []uint64, part func([]byte) uint64, start, end []byte) bool {
 	i, _ := slices.BinarySearch(set, part(start))
 	return i < len(set) && (end == nil || set[i] <= part(end))
@@ -108,8 +109,8 @@ func (s *Store) hashIndexBytes() int {
 	return max(1, int(min(s.o.CacheBytes/8*7, 1<<31-1))/unit) * unit
 }
 
-// minBlockCacheBytes is the minimum block cache size. If the tables' filters and indexes do not fit, every lookup of
-// a key without a slot rereads them, which is ten times slower.
+// minBlockCacheBytes is the minimum block cache size. The cache must fit the tables' filters and indexes. Otherwise
+// every lookup of a key that is not in the logs' hash index rereads them from disk, which is ten times slower.
 const minBlockCacheBytes = 16 << 20
 
 // openSpillLogs allocates the logs' hash index. It is never called in a job that does not spill.
@@ -125,9 +126,9 @@ func (s *Store) openSpillLogs() {
 	}
 }
 
-// enableLogsForState enables the logs for a state. If the database has few keys of that state, it adds them to the
-// filters, so that most lookups of missing keys need no read. This is typical when a job first spills, because all keys
-// were in memory until then.
+// enableLogsForState starts writing a state's changes to the logs. If the database has only a few keys of that state,
+// those keys are added to the filters of the hash index, so that most lookups of missing keys need no read. The
+// database typically has few keys when a job first spills, because all keys were in memory until then.
 func (s *Store) enableLogsForState(cell uint64) error {
 	p := &s.spill
 	if p.free == nil {
@@ -268,7 +269,8 @@ func (s *Store) flushSpillBuffer() error {
 	for _, cell := range p.loggedStates {
 		w.byWindow = slices.Contains(p.byWindow, cell)
 		for i := 0; i < logCount && err == nil; i++ {
-			// The logs' key ranges are consecutive, but only within one window.
+			// Each log's keys sort after those of the previous log, so the logs can be sorted one at a time. For a windowed
+			// state this holds only within each window, so the entries of all logs are sorted together.
 			if err = w.addSpillLogEntries(&p.logs[i], cell, &dropping, &sorted); err == nil && (!w.byWindow || i == logCount-1) {
 				err = w.addAll(&sorted)
 			}
@@ -304,8 +306,8 @@ func (s *Store) flushRuns() error {
 	return err
 }
 
-// refreshSpillLogs applies newer, staged changes to the logs. It is called after the logs were flushed to the
-// database, so they are only a cache and can be emptied on failure.
+// refreshSpillLogs updates the logs with newer changes that were written to a staged table. It is called after the logs
+// were flushed to the database. The logs are then only a cache, so they are simply emptied if the update fails.
 func (s *Store) refreshSpillLogs(staged *pendingChanges) {
 	p := &s.spill
 	if len(p.loggedStates) == 0 {
@@ -324,7 +326,7 @@ func (s *Store) refreshSpillLogs(staged *pendingChanges) {
 		}
 	}
 	p.markClean()
-	// Trim here too, or the logs would grow with every checkpoint after spilling stops.
+	// Enforce the size limits here too. Otherwise the logs would grow with every checkpoint after spilling stops.
 	if forget || s.enforceSpillLimits() != nil {
 		for i := range p.logs {
 			p.logs[i].reset()

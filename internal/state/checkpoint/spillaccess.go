@@ -7,9 +7,9 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 )
 
-// Write adds spilled state to the next checkpoint. It is like [Store.Apply], but Get and Scan see the changes as
-// soon as it returns. Because the next Commit includes them, a task that has frozen its state may write only changes
-// of that checkpoint until the Commit.
+// Write adds spilled state to the next checkpoint. It is like [Store.Apply], but Get and Scan see the changes as soon
+// as it returns. The next Commit includes everything written. Therefore, between freezing its state for a checkpoint
+// and that checkpoint's Commit, a task may write only changes that belong to that checkpoint.
 //
 // Cost: Write appends to log files without syncing, and is meant for large batches. If c has a range deletion, it
 // writes, syncs and ingests tables.
@@ -68,10 +68,10 @@ func (s *Store) Get(key, dst []byte) (value []byte, found bool, err error) {
 	return s.get(key, dst, false)
 }
 
-// Take is Get for a caller that will put or remove the key, by Write or Apply, before the next Commit.
-// Until then, Get and Scan may find an older value of the key, or none.
+// Take is like Get, for a caller that will overwrite or delete the key, with Write or Apply, before the next Commit.
+// Until the caller does so, Get and Scan may find an older value of the key, or none.
 //
-// Cost: that of Get. It saves the later Write a read.
+// Cost: the same as Get. After Take, a later Write of the key needs one read fewer.
 func (s *Store) Take(key, dst []byte) (value []byte, found bool, err error) {
 	return s.get(key, dst, true)
 }

@@ -15,8 +15,8 @@ type tableStager struct {
 	last        []byte
 	n           int // number of changes in table
 	stagedCount int // number of tables staged
-	// byWindow ends each table that is not small at a window boundary, so that it does not overlap the tables of
-	// other key groups.
+	// If byWindow is set, a table that has at least maxTableKeys/4 keys ends at the next window boundary, so that its key
+	// range does not overlap the tables of other key groups.
 	byWindow bool
 }
 
@@ -48,8 +48,8 @@ func (w *tableStager) shouldSplitAtWindow(next []byte) bool {
 	return w.byWindow && w.n >= maxTableKeys/4 && !bytes.HasPrefix(next, w.last[:min(windowKeyEnd, len(w.last))])
 }
 
-// addSpillLogEntries adds a state's entries that exist only in l and are not about to be deleted. The last batch of entries
-// remains buffered in sortBuffer.
+// addSpillLogEntries stages the entries of one state that exist only in the log l, except those covered by a pending
+// range deletion. The last batch of entries remains buffered in sortBuffer.
 func (w *tableStager) addSpillLogEntries(l *keyLog, cell uint64, pendingDeletes, sortBuffer *pendingChanges) error {
 	wanted := func(key []byte) bool { return stateIDOf(key) == cell && !pendingDeletes.isRangeDeleted(key) }
 	err := l.flushWriteBuffer()

@@ -32,14 +32,15 @@ type Options struct {
 	// Wait is how long Open waits for another process to release the directory. A killed process may take a moment
 	// to exit.
 	Wait time.Duration
-	// Lease, if set, keeps the directory locked after the Store is closed, or could not be opened.
+	// Lease, if set, keeps the directory locked after the Store is closed or Open fails.
 	Lease *Lease
 }
 
 // A Store is an open state directory. It is safe for concurrent use; other calls block during Apply and Commit.
 //
-// Invariant: every change since the last checkpoint is in pending, in spill or in a staged table. live is nil or
-// holds the last checkpoint plus a prefix of the staged tables, so it can be discarded and rebuilt at any time.
+// Invariant: every change since the last checkpoint is in Store.pending, in Store.spill or in a staged table. The
+// working database, Store.live, is either nil or holds the last checkpoint plus a prefix of the list of staged tables.
+// It can therefore be discarded and rebuilt at any time.
 type Store struct {
 	directory
 	o    Options
@@ -75,7 +76,8 @@ type Store struct {
 
 	bytes atomic.Int64 // size of the base checkpoint
 
-	// readMu is read-locked by Get, and write-locked while the working database is missing written data.
+	// readMu is read-locked by Get. It is write-locked whenever the working database lacks data that was already written,
+	// as during a rebuild.
 	readMu sync.RWMutex
 	// rebuildErr is set if the working database is still missing data after a rebuild. Assigning it also requires readMu.
 	rebuildErr error
@@ -402,7 +404,7 @@ type Stats struct {
 	Checkpoints int
 }
 
-// Stats returns the store's size. Unlike Bytes, it blocks while a checkpoint is being written.
+// Stats returns the store's size. Unlike [Store.Bytes], it blocks while a checkpoint is being written.
 func (s *Store) Stats() Stats {
 	s.mu.Lock()
 	defer s.mu.Unlock()

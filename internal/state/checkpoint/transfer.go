@@ -30,9 +30,9 @@ func CheckCopyDestination(fs vfs.FS, dir string) error {
 	return nil
 }
 
-// CopyTo creates a state directory at dir containing only this checkpoint. Later checkpoints there get IDs above the
-// next multiple of a million, which the original job does not reach. CopyTo fails if dir already has checkpoints.
-// After any other failure or a crash, dir is a state directory without checkpoints.
+// CopyTo creates a state directory at dir containing only this checkpoint. New checkpoints in dir get IDs above the
+// next multiple of a million, so that they do not collide with the IDs of the original job. CopyTo fails if dir already
+// has checkpoints. After any other failure or a crash, dir is a state directory without checkpoints.
 func (t Transfer) CopyTo(fs vfs.FS, dir string) (err error) {
 	to := directory{fs, dir}
 	defer func() {

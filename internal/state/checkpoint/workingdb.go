@@ -24,10 +24,10 @@ type workingDB struct {
 	// process.
 	failed      atomic.Bool
 	compactions *compactionScheduler
-	// unchangedSinceOpen is set while nothing has been ingested since the checkpoint. Pebble has then not written its own
-	// manifest, and would create a checkpoint with an empty one.
+	// unchangedSinceOpen is set until the first table is ingested. Until then, Pebble has not written its own MANIFEST
+	// file, so a checkpoint created by Pebble would have an empty MANIFEST.
 	unchangedSinceOpen bool
-	// tables holds the identities of the tables that have been in a checkpoint.
+	// tables maps the file name of each table that has been in a checkpoint to its identity (see [PinnedFile]).
 	tables map[string]uint64
 	// corrupt is the path of the last file found to be corrupt.
 	corrupt atomic.Pointer[string]
@@ -145,8 +145,8 @@ func (l *workingDB) ingest(fs vfs.FS, path string) error {
 const sublevelsBeforeCompaction = 6
 
 // deferCompactions defers compactions during ingestion, and afterwards until enough tables accumulate. Spilling
-// produces many overlapping tables, and Pebble would rewrite the state for every two of them. Most reads are served by
-// the logs anyway.
+// produces many overlapping tables, and Pebble would otherwise rewrite the state after every second table. The delay
+// costs little, because most reads are served by the spill logs.
 func (l *workingDB) deferCompactions() (ingested func()) {
 	l.compactions.setDeferred(true)
 	return func() { l.compactions.setDeferred(l.db.sublevels() < sublevelsBeforeCompaction) }
@@ -174,7 +174,8 @@ func (p pebbleLog) Errorf(format string, args ...any) {
 	p.l.log.Warn("pebble: " + fmt.Sprintf(format, args...))
 }
 
-// Fatalf is called when Pebble loses track of its own writes. tablesOnlyFS should prevent this.
+// Fatalf is called when Pebble cannot determine whether one of its own writes succeeded. tablesOnlyFS should prevent
+// this.
 func (p pebbleLog) Fatalf(format string, args ...any) {
 	p.l.failed.Store(true)
 	p.l.compactions.pause()

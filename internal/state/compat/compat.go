@@ -42,7 +42,8 @@ func Compare(pl *plan.Plan, in checkpoint.Inspection, o Options) (*runners.PlanD
 // A RestorePlan describes how a pipeline resumes from a checkpoint, or starts without one. It is immutable. A nil
 // RestorePlan represents a job without checkpoints.
 type RestorePlan struct {
-	// From is the checkpoint's manifest with transforms renamed to their current names, or nil if there is none.
+	// From is the checkpoint's manifest, with transforms renamed to their current names. It is nil if there is no
+	// checkpoint.
 	From *checkpoint.Manifest
 	// Cells lists the checkpointed states that the pipeline restores.
 	Cells []checkpoint.Cell

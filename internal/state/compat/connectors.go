@@ -42,8 +42,9 @@ func (m *planComparison) addExistingConnector(what string, n *model.Node, detail
 	}
 }
 
-// canResumeSource asks a source whether its saved positions remain valid although the checkpoint has another
-// description of its input (was). An error explains why the positions are invalid. Sources need not support this.
+// canResumeSource asks a source whether its saved positions remain valid although the description of its input has
+// changed. The second argument is the description in the checkpoint. An error explains why the positions are invalid.
+// The result is false for sources that do not support this check.
 func canResumeSource(n *model.Node, was string) (bool, error) {
 	if spec, ok := n.Spec.(interface{ Reads() any }); ok {
 		if c, ok := source.As[interface {

@@ -83,8 +83,9 @@ func (p StageProgress) HighestWatermark() model.Timestamp {
 
 // progressByStage returns the checkpointed progress of each stage.
 //
-// An Async transform holds its stage's watermark. After an upgrade it may be fused into a stage that was further
-// ahead, whose output watermark is then lowered so that the in-flight elements are not late.
+// The in-flight elements of an Async transform hold back its stage's output watermark. After an upgrade, the transform
+// may be fused into a stage whose watermark was further ahead. That stage's output watermark is then lowered, so that
+// the in-flight elements are not late.
 func progressByStage(pl *plan.Plan, from *checkpoint.Manifest, now model.Timestamp) map[*plan.Stage]StageProgress {
 	held := map[string]model.Timestamp{} // lowest held output watermark, by transform name
 	for _, p := range from.Stages {

@@ -41,7 +41,8 @@ func applyRenames(m *checkpoint.Manifest, p *model.Pipeline) renamedManifest {
 	return out
 }
 
-// replaceNames renames everything in the manifest according to the now argument, which maps old names to current ones.
+// replaceNames replaces every transform and state name in the manifest. The argument maps old transform names to
+// current ones.
 func (r renamedManifest) replaceNames(now map[string]string) {
 	m := r.Manifest
 	m.Transforms, m.Cells = slices.Clone(m.Transforms), slices.Clone(m.Cells)

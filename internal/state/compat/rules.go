@@ -92,8 +92,9 @@ func (m *planComparison) compareSink(n *model.Node) {
 	m.addPlanChange(runners.New, "sink", n, n.Name)
 }
 
-// replacedSinkName returns the name of a checkpointed sink whose destination n now writes to, if one of n's sources
-// resumes from a saved position. n would treat that sink's output as conflicting.
+// replacedSinkName returns the name of another sink in the checkpoint that wrote to the destination of the sink n. It
+// returns "" if there is no such sink, or if none of n's sources resumes from a saved position. The sink n would treat
+// the other sink's output as a conflict.
 func (m *planComparison) replacedSinkName(n *model.Node) string {
 	to := exclusiveDestinationOf(n)
 	if !isSink(n) || to == "" || m.savedTransforms[n.Name].Kind == n.Kind {
@@ -207,7 +208,7 @@ func (m *planComparison) storedSchemas(cell string) []string {
 	return nil
 }
 
-// addUnclaimedState adds the parts of the checkpoint that nothing in the pipeline claims.
+// addUnclaimedState adds to the comparison the parts of the checkpoint that no transform in the pipeline restores.
 func (m *planComparison) addUnclaimedState(claimed map[string]bool) {
 	has := func(name string, is func(*model.Node) bool) bool {
 		return slices.ContainsFunc(m.plan.Pipeline.Nodes(), func(n *model.Node) bool { return n.Name == name && is(n) })

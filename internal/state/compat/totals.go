@@ -7,7 +7,7 @@ import (
 	"github.com/millrace/millrace/internal/state/checkpoint"
 )
 
-// Totals returns the checkpoint's totals for the transforms that the program still has.
+// Totals returns the checkpointed lifetime element counts of the transforms that are still in the pipeline.
 func (f *RestorePlan) Totals() totals.ByTransform {
 	all := totals.ByTransform{}
 	for _, now := range f.Transforms {
@@ -18,7 +18,8 @@ func (f *RestorePlan) Totals() totals.ByTransform {
 	return all
 }
 
-// TransformsWithTotals returns a copy of f.Transforms with these totals, for a new checkpoint.
+// TransformsWithTotals returns a copy of f.Transforms, for a new checkpoint, with the Totals fields set to the given
+// element counts.
 func (f *RestorePlan) TransformsWithTotals(all totals.ByTransform) []checkpoint.Transform {
 	list := slices.Clone(f.Transforms)
 	for i := range list {

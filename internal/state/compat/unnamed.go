@@ -18,8 +18,9 @@ import (
 // numberSuffixPattern matches the suffix of a numbered transform's name.
 var numberSuffixPattern = regexp.MustCompile(`^(#[0-9]+)?$`)
 
-// ambiguityReason returns the reason why the checkpointed state under n's name may belong to another transform. It
-// returns "" if the number of unnamed candidates is unchanged and no other candidate matches n better.
+// ambiguityReason explains why the state checkpointed under n's name may belong to another unnamed transform. It
+// returns "" if the number of unnamed transforms that could have saved the state is unchanged, and no other
+// checkpointed transform matches n better.
 func (m *planComparison) ambiguityReason(n *model.Node) string {
 	for _, u := range m.plan.Pipeline.Numbered() {
 		part, ok := m.plan.Pipeline.PartOf(u, n.Name)
@@ -45,8 +46,9 @@ func (m *planComparison) ambiguityReason(n *model.Node) string {
 	return ""
 }
 
-// swapCandidatesInNewPlan returns the source locations of the transforms that share the automatic base name of u and
-// could have saved the state under n's name. The last argument is the name suffix of n within the composite u.
+// swapCandidatesInNewPlan returns the source locations of the transforms that could have saved the state under n's
+// name. Such a transform has the same automatic name as u, apart from the number. The transform n is u or belongs to u,
+// and the last argument is the remainder of n's name after u.Name.
 func (m *planComparison) swapCandidatesInNewPlan(n *model.Node, u model.Numbered, part string) (sites []string) {
 	for _, other := range m.plan.Pipeline.Numbered() {
 		if other.Base != u.Base {
@@ -71,16 +73,16 @@ func (m *planComparison) swapCandidatesInCheckpoint(n *model.Node, u model.Numbe
 	return sites
 }
 
-// couldHaveSavedState reports whether the checkpointed transform t had the same automatic base name as u, and
-// could have saved n's state.
+// couldHaveSavedState reports whether the checkpointed transform t could have saved n's state. It must have n's kind,
+// compatible windows, and n's name apart from the automatic number of u.
 func couldHaveSavedState(t checkpoint.Transform, n *model.Node, u model.Numbered, part string) bool {
 	name, is := strings.CutSuffix(t.Name, part)
 	rest, numbered := strings.CutPrefix(name, u.Base)
 	return is && numbered && numberSuffixPattern.MatchString(rest) && t.Kind == n.Kind && hasCompatibleWindows(t, n)
 }
 
-// matchByUpstream returns the checkpointed transform whose upstream signature matches n, if it is not the one that
-// had n's name.
+// matchByUpstream looks for a checkpointed transform that had a different name than n, but whose upstream graph
+// ([lineage.Signature]) matches that of n.
 func (m *planComparison) matchByUpstream(n *model.Node, u model.Numbered, part string) (was checkpoint.Transform, ok bool) {
 	all := m.in.Manifest.Transforms
 	steps := make([]lineage.TransformNode, len(all))
@@ -104,8 +106,8 @@ func (m *planComparison) matchByUpstream(n *model.Node, u model.Numbered, part s
 	return was, false
 }
 
-// matchByDownstream is matchByUpstream for transforms with identical upstream signatures, such as those fed by closures
-// of one function. It compares their downstream transforms and sinks instead.
+// matchByDownstream is like matchByUpstream, but compares the downstream transforms and sinks. It is for transforms
+// whose upstream graphs cannot be distinguished, such as those fed by closures of the same function.
 func (m *planComparison) matchByDownstream(n *model.Node, u model.Numbered, part string) (was checkpoint.Transform, ok bool) {
 	all, p := m.in.Manifest.Transforms, m.plan.Pipeline
 	same := slices.IndexFunc(all, func(t checkpoint.Transform) bool { return t.Name == n.Name })

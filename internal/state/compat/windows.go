@@ -47,8 +47,8 @@ type formerTrigger struct {
 
 func (t formerTrigger) String() string { return t.text }
 
-// hasCompatibleWindows reports whether n can restore the state of the checkpointed transform. They may differ only in
-// allowed lateness, or in a trigger change that preserves the state layout.
+// hasCompatibleWindows reports whether n can restore the state of the checkpointed transform. The two windowing
+// strategies may differ only in the allowed lateness, or in the trigger if the state layout stays the same.
 func hasCompatibleWindows(was checkpoint.Transform, n *model.Node) bool {
 	if was.Windows == describeWindows(n) {
 		return true
@@ -97,9 +97,9 @@ func windowingChanges(was checkpoint.Transform, n *model.Node) (changes []string
 	return changes
 }
 
-// changedDuringPartialAdvance reports whether n's lateness or trigger changed and it was checkpointed during a
-// watermark advance. Its keys were then at different watermarks, so no single watermark determines which windows had
-// expired or where the trigger restarts.
+// changedDuringPartialAdvance reports whether n's allowed lateness or trigger has changed since a checkpoint that was
+// taken in the middle of a watermark advance. The keys in such a checkpoint are at different watermarks, so no single
+// watermark determines which windows had expired or where the trigger restarts.
 func changedDuringPartialAdvance(from *checkpoint.Manifest, was checkpoint.Transform, n *model.Node) bool {
 	now := windowingStrategyOf(n)
 	return now != nil && (now.Lateness != was.Lateness || describeTrigger(now) != was.Trigger) &&
@@ -130,8 +130,8 @@ func (f *RestorePlan) ExpiredUntil(n *model.Node) model.Timestamp {
 	return findTransform(f.Transforms, n.Name).ExpiredUntil
 }
 
-// DueTimesChanged reports whether the trigger or lateness of the state's transform has changed, which changes the due times
-// of its keys.
+// DueTimesChanged reports whether the trigger or allowed lateness has changed for the transform that owns the named
+// state. Such a change affects the times at which the state's windows fire and expire.
 func (f *RestorePlan) DueTimesChanged(cell string) bool {
 	name := transformOf(cell)
 	was := f.transform(name)

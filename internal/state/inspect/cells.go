@@ -23,7 +23,7 @@ type item struct {
 	Expires   *model.Timestamp `json:"expires,omitempty"`
 }
 
-// MarshalJSON writes an item that has only a value as that value.
+// MarshalJSON encodes the item as an object, or as its bare value if it has no timestamp, key or expiry.
 func (i *item) MarshalJSON() ([]byte, error) {
 	if i.Timestamp == nil && i.Key == nil && i.Expires == nil {
 		return i.Value, nil

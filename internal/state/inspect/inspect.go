@@ -43,7 +43,8 @@ const (
 	CellsState = "cells"
 	// WindowsState holds the windows of an aggregation with sessions, triggers or retractions.
 	WindowsState = "windows"
-	// PendingState and ClosedState hold the unfired slices and the fired windows of any other aggregation.
+	// PendingState and ClosedState belong to aggregations that do not use WindowsState. PendingState holds the
+	// accumulators of the time slices that have not fired yet, and ClosedState holds the windows that have fired.
 	PendingState = "pending"
 	ClosedState  = "closed"
 )

@@ -29,7 +29,8 @@ func (r *reader) fail(err error) {
 	}
 }
 
-// advance continues with the input that a decoder left unread, and records the decoder's error.
+// advance takes the results of a decoder. It makes the unread bytes the reader's remaining input, and records the
+// error.
 func (r *reader) advance(rest []byte, err error) {
 	r.src = rest
 	r.fail(err)
@@ -43,7 +44,8 @@ func (r *reader) end() error {
 	return r.err
 }
 
-// readNested calls read for a nested encoding, which it must consume.
+// readNested calls the read function with a reader for src. It records an error if the function fails or leaves input
+// unread.
 func (r *reader) readNested(src []byte, read func(*reader)) {
 	nested := reader{src: src}
 	read(&nested)

@@ -50,7 +50,8 @@ type timerRecord struct {
 	Hold  *model.Timestamp `json:"hold,omitempty"`
 }
 
-// A Text is a string whose JSON form is that of strings in values, so it loses no bytes and is safe for a terminal.
+// A Text is a string that is written to JSON with the same escaping as the strings inside state values. That escaping
+// preserves every byte and is safe to print on a terminal.
 type Text string
 
 // MarshalJSON implements [json.Marshaler].

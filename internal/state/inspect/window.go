@@ -18,15 +18,17 @@ import (
 type Window struct {
 	// Bounds is zero for the rows of a published table.
 	Bounds model.Window
-	// Values merge into the accumulator or value, oldest first.
+	// Values holds the partial values that are merged to form the window's accumulator or value, oldest first.
 	Values []Encoded
 	// Panes is the number of panes that the window has emitted.
 	Panes int64
 	// Emitted holds the panes that are retained for retraction.
 	Emitted []Encoded
-	// Parts holds the accumulators of a session's pre-merge windows, from which the session is rebuilt after a retraction.
+	// Parts holds the accumulators of the windows that were merged into a session. The session is rebuilt from them after
+	// a retraction.
 	Parts []PreMergeWindow
-	// Cells and Timers belong to a DoFn. They omit those that an upgrade has dropped, and empty cells.
+	// Cells and Timers hold a DoFn's state cells and timers. They omit empty cells, as well as the cells and timers that
+	// an upgrade has dropped.
 	Cells  []Cell
 	Timers []Timer
 
@@ -62,8 +64,8 @@ type Timer struct {
 	Holds bool
 }
 
-// These types hold the fields of the engine's saved window metadata that this package needs. They are decoded by migration
-// from the stored schemas, which skips the other fields.
+// These types mirror the window metadata that the engine saves, but have only the fields that this package needs. They
+// are decoded with a schema migration from the stored schemas, which skips the other fields.
 type (
 	cellsFrame struct {
 		Window model.Window
@@ -138,7 +140,8 @@ func (s *State) newDecoder(version int) (windowDecoder, error) {
 
 func (s *State) newCellsDecoder(version int) (windowDecoder, error) {
 	stored := s.Schemas[version]
-	// The schema describes a list of frames, but a journal has single ones.
+	// The stored schema describes a list of window metadata structs, but a journal record holds a single struct, so
+	// derive the schema of one element.
 	element := new(coder.Schema)
 	if err := element.UnmarshalText([]byte(strings.Replace(stored.Value.String(), "\nroot []", "\nroot ", 1))); err != nil {
 		return nil, err

@@ -10,9 +10,9 @@ import (
 	"unsafe"
 )
 
-// Function literals are numbered rather than named, so they are identified by a hash of their machine code. The hash
-// is stable across builds with the same compiler, unless the function has references that machineCodeHash cannot normalize.
-// Such functions can be distinguished only within one build.
+// Function literals are numbered rather than named, so they are identified by a hash of their machine code. The hash is
+// stable across builds with the same compiler, unless the code contains addresses that machineCodeHash cannot
+// normalize. A function with such addresses can be distinguished from others only within one build.
 
 // maxCodeBytes is the number of bytes of a function that are hashed.
 const maxCodeBytes = 4096
@@ -88,7 +88,8 @@ func stripARM64Relocations(code []byte, entry uintptr) (out []byte) {
 	return out
 }
 
-// calleeName returns the name of the function that begins at target, or "" if there is none or it is the caller.
+// calleeName returns the name of the function that begins at the target address. It returns "" if no function begins
+// there, or if the call is recursive.
 func calleeName(target, caller uintptr) string {
 	if f := runtime.FuncForPC(target); target != caller && f != nil && f.Entry() == target {
 		return funcLiteralPattern.ReplaceAllString(f.Name(), "")

@@ -4,9 +4,9 @@
 // names. This package records identifying features for each transform (its kind, user-given names, types, sources and
 // functions), which package compat compares after an upgrade.
 //
-// Invariant: an unchanged program is never reported as changed. A feature may vary between builds only if nothing is
-// inferred from its absence. Line numbers and the numbers of function literals are not features, so code can be added
-// anywhere.
+// Invariant: an unchanged program is never reported as changed. If a feature can vary between builds, as a machine code
+// hash can, its absence is never taken as evidence of a change. Line numbers and the numbers of function literals are
+// not features, so code can be added anywhere.
 package lineage
 
 import (
@@ -131,9 +131,10 @@ func DownstreamSignature(steps []TransformNode, i int) Signature {
 	return all
 }
 
-// MatchesOtherTransform reports whether a transform appears to have swapped names with another. The now argument is its
-// signature; was is the signature of the transform that previously had its name, and other that of another former
-// transform. The result is true if some features distinguish was from other, and now matches other in all of them.
+// MatchesOtherTransform reports whether a transform appears to have swapped names with another. The arguments are the
+// signatures of the current transform (now), of the checkpointed transform with the same name (was), and of another
+// checkpointed transform (other). The result is true if the two checkpointed transforms differ in some features, and
+// the current transform agrees with the second one on all of those features.
 func MatchesOtherTransform(now, was, other Signature) bool {
 	found := false
 	for m := range other {

@@ -46,7 +46,7 @@ func applyRenaming(now map[string]string, r model.Renaming) {
 	}
 }
 
-// displacedSuffix is the suffix for a saved transform whose name now belongs to another.
+// displacedSuffix is appended to the name of a saved transform when a renaming gives that name to another transform.
 const displacedSuffix = " (before)"
 
 // isSubtransform reports whether name is a subtransform of transform.

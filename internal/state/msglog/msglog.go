@@ -1,7 +1,8 @@
 // Package msglog is the contract between an inbox (package io/inbox) and the runners, which provide its storage.
 // Neither side imports the other.
 //
-// A log only stores entries in order. The inbox's reader removes duplicates, so that rule exists once for all runners.
+// A log stores entries in order and does not remove duplicates. The inbox's reader does that, so deduplication is
+// implemented once for all runners.
 //
 // Invariant: an entry is visible to cursors only once it is durable, and its offset never changes.
 package msglog
@@ -52,11 +53,11 @@ func Decode(b []byte) (Entry, error) {
 	return Entry{ID: string(rest[:n]), Time: model.Timestamp(binary.BigEndian.Uint64(b[1:])), Data: rest[n:]}, nil
 }
 
-// A Position is the part of a log that a reader still needs: the entries from offset Next on, and the
-// deduplication IDs from offset IDs on.
+// A Position describes the part of a log that a reader still needs. Next is the offset of the first entry that it
+// needs, and IDs is the offset of the first deduplication ID that it needs.
 type Position struct{ IDs, Next int64 }
 
-// Errors of [Log.Append] after which nothing was stored.
+// Errors returned by [Log.Append]. Each guarantees that no entry was stored.
 var (
 	ErrFull        = errors.New("the inbox is full")
 	ErrUnavailable = errors.New("the inbox is not accepting messages, because the job is starting or stopping")
@@ -71,7 +72,8 @@ type Log interface {
 	Append(ctx context.Context, entries []Entry) error
 	// Bounds returns the offset of the first retained entry, and the end of the log.
 	Bounds(ctx context.Context) (first, end int64, err error)
-	// Open returns a cursor that starts at p.IDs. Before p.Next, it may omit the data, and entries without an ID.
+	// Open returns a cursor that starts at the offset p.IDs. For offsets before p.Next, the cursor may omit the entries'
+	// data, and may skip entries that have no ID.
 	Open(ctx context.Context, p Position) (Cursor, error)
 	// Release reports that a durable checkpoint needs nothing before p.
 	Release(ctx context.Context, p Position) error
@@ -93,7 +95,8 @@ type Cursor interface {
 type Source interface {
 	// Log returns the log's name, which is safe in paths and topics, and its size limit.
 	Log() (name string, maxBytes int64)
-	// Attach is called in every process before the source is used. Unless receive is set, the source must not append.
+	// Attach gives the source its log. It is called in every process before the source is used. If the receive argument
+	// is false, the source must not append to the log.
 	Attach(ctx context.Context, log Log, receive bool) (detach func(), err error)
 }
 

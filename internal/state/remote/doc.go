@@ -20,15 +20,15 @@
 // A checkpoint's file list is written atomically after all its files, and deleted before any of them. Files that no
 // retained list names are deleted. A process may therefore crash at any point.
 //
-// Two processes never create the same claim. A process that takes over creates its claim before looking for the
-// newest checkpoint. After writing a list, an uploader checks that its claim is still the highest; if so, the next
-// owner will see that list or a newer one. Before deleting files, a process lists them and then checks the claims,
-// so it deletes only files that predate any other claim. It retains the files of the newest list at that time, which
-// are the only ones that a new owner relies on.
+// Two processes never create the same claim. A process that takes over creates its claim before looking for the newest
+// checkpoint. After writing a file list, an uploader checks that its claim is still the highest; if so, the next owner
+// will see that file list or a newer one. Before deleting files, a process lists them and then checks the claims, so it
+// deletes only files that were uploaded before any newer claim was created. It keeps the files of the checkpoint that
+// is newest at that time, because a new owner relies only on those files.
 //
 // An object counts as missing only if a listing lacks it. An object that cannot be read is neither skipped nor
 // deleted.
 //
-// The state directory records the claims made from it. A directory that did not make the highest claim is a copy, or
-// was superseded by another machine, and must stop uploading.
+// A state directory records the claims that its processes created. If the highest claim is not among them, the
+// directory is a copy or was superseded by another machine, and its job must stop uploading.
 package remote

@@ -28,8 +28,8 @@ type Checkpoint struct {
 	SinksCommitted bool
 }
 
-// ParseURL splits off the fragment of a bucket's URL. The fragment names a checkpoint by its number,
-// or by its name as a savepoint: s3://bucket/flights#before-v2.
+// ParseURL splits a URL into the bucket URL and the fragment. The fragment selects a checkpoint by its ID or by its
+// savepoint name, as in s3://bucket/flights#before-v2.
 func ParseURL(url string) (bucket, selector string) {
 	bucket, selector, _ = strings.Cut(url, "#")
 	return bucket, selector
@@ -79,8 +79,8 @@ func findCheckpointWithRetries(ctx context.Context, p bucketPrefix, selector str
 	}
 }
 
-// newestIntactCheckpoint returns the first of the named checkpoints that matches selector and is intact. If there is
-// none, it returns the errors of the matching ones.
+// newestIntactCheckpoint returns the first checkpoint in the given list that matches the selector and is intact. If
+// there is none, it returns the reason why each matching checkpoint is corrupt.
 func (p bucketPrefix) newestIntactCheckpoint(ctx context.Context, names []string, selector, id string, keyGroups int, skipped map[string]error, log *slog.Logger) (_ *Checkpoint, broken []error, _ error) {
 	sizes, err := p.objectSizes(ctx)
 	if err != nil {

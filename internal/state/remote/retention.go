@@ -30,8 +30,8 @@ func (s *Uploader) deleteUnretained(ctx context.Context, uploaded *fileList) (cl
 	if cleanupErr != nil {
 		return cleanupErr, nil
 	}
-	// If this process still owns the prefix, everything listed so far predates any other claim, so a later owner
-	// needs nothing that is deleted below.
+	// If this process still owns the prefix, everything listed so far was uploaded before any other process claimed the
+	// prefix. A later owner therefore needs nothing that is deleted below.
 	if err := s.checkOwnership(ctx); err != nil {
 		return err, nil
 	}

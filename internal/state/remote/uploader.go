@@ -53,7 +53,8 @@ type Notes interface {
 	SetNote(name string, content []byte) error
 }
 
-// A claimRecord records the prefix that a state directory uploads to, and the claims it made.
+// A claimRecord records the remote prefix that a state directory uploads to, and the ownership claims created from that
+// directory.
 type claimRecord struct {
 	ID     string   `json:"id"`     // ID of the checkpoint sequence under the prefix
 	Tokens []string `json:"tokens"` // claims made from this directory; the last may have failed
@@ -145,8 +146,8 @@ func (s *Uploader) claimForStateDirectory(ctx context.Context, notes Notes) erro
 	return s.acquireClaim(ctx, id, highest, holder)
 }
 
-// TakeOver claims the prefix for a new state directory that will be restored from it. It returns the metadata file
-// that the directory must contain.
+// TakeOver claims ownership of the remote prefix for a new state directory, which will be restored from a checkpoint
+// under that prefix. It returns the name and content of a metadata file that the directory must contain.
 func (s *Uploader) TakeOver(ctx context.Context) (name string, content []byte, err error) {
 	err = func() error {
 		id, err := s.readSequenceID(ctx)
@@ -169,7 +170,8 @@ func (s *Uploader) TakeOver(ctx context.Context) (name string, content []byte, e
 	return NoteName, content, err
 }
 
-// acquireClaim creates the next claim, unless this Uploader already holds the highest.
+// acquireClaim makes this Uploader the owner of the prefix by creating a claim with the next number, unless it already
+// holds the highest-numbered claim.
 func (s *Uploader) acquireClaim(ctx context.Context, id string, highest uint64, holder *ownershipClaim) error {
 	n := highest
 	if holder == nil || holder.Token != s.token {
@@ -199,7 +201,8 @@ func (s *Uploader) createClaim(ctx context.Context, highest uint64) (n uint64, e
 	if !errors.Is(err, fs.ErrExist) {
 		return n, err
 	}
-	// If the response was lost, the SDK's retry has failed on this process's own claim.
+	// The claim already exists, but it may be this process's own: if the response to a successful write was lost, the
+	// SDK's retry fails in the same way.
 	var existing ownershipClaim
 	if err := s.readVerified(ctx, claimName(n), &existing); err != nil {
 		return 0, fmt.Errorf("the claim already exists and cannot be read: %w", err)
@@ -327,7 +330,8 @@ func (s *Uploader) uploadFile(ctx context.Context, k *checkpoint.PinnedCheckpoin
 	return nil
 }
 
-// checkOwnership returns an error unless this Uploader holds the prefix's highest claim.
+// checkOwnership returns an error unless this Uploader still owns the prefix, that is, holds its highest-numbered
+// claim.
 func (s *Uploader) checkOwnership(ctx context.Context) error {
 	if s.fenced != nil {
 		return s.fenced

@@ -10,7 +10,8 @@ import (
 
 // A DiscardedField is a field of stored values that an upgrade discards.
 type DiscardedField struct {
-	// In names the part of the state that contains the field. It is empty for the value itself.
+	// In names the part of the state that contains the field. It is empty if the field belongs to the state's value
+	// itself.
 	In string
 	coder.Loss
 }

@@ -7,8 +7,8 @@
 //	i OFFSET   an entry that has an ID, without its data; kept for the deduplication period
 //	m          the end of the log
 //
-// Each checkpoint stores a copy of the keys that its reader still needs (snapshot.go), so savepoints and uploaded
-// checkpoints contain the inbox.
+// Each checkpoint stores a copy of the keys that the inbox's reader still needs (snapshot.go), so savepoints and
+// uploaded checkpoints contain the inbox.
 //
 // Invariant: entries are written in offset order, so a crash leaves a prefix that includes all acknowledged ones.
 package locallog
@@ -33,7 +33,8 @@ import (
 
 // Options configure a log.
 type Options struct {
-	// FS is nil for a log in memory, which has no checkpoints and releases entries as they are read.
+	// FS is the file system that holds the log. If it is nil, the log is kept in memory, is not checkpointed, and
+	// releases entries as they are read.
 	FS  vfs.FS
 	Dir string
 	// MaxBytes limits the total size of the entries that have not been released for deletion.
@@ -287,7 +288,7 @@ func (c *cursor) releasedOffset() int64 {
 	return c.log.released
 }
 
-// scan returns the first records of a kind in [from, to).
+// scan returns the records of the given kind with offsets in [from, to). It stops after about pollBytes.
 func (l *Log) scan(kind byte, from, to int64) (entries []msglog.Entry, err error) {
 	it, err := l.db.NewIter(&pebble.IterOptions{LowerBound: encodeKey(kind, from), UpperBound: encodeKey(kind, to)})
 	if err != nil {

@@ -12,8 +12,9 @@ import (
 	"github.com/millrace/millrace/internal/state/msglog"
 )
 
-// This file copies a log into checkpoints, and back. The copy has the log's keys under a prefix that no state uses.
-// It is incremental, and omits entries that were read before the checkpoint, which is nearly all of them.
+// This file copies a log into checkpoints, and restores it from them. The copy stores the log's keys under a prefix
+// that no state uses. It is updated incrementally and omits the entries that were read before the checkpoint, so it
+// usually holds very few entries.
 
 // snapshotState is the state of a log's copy in the checkpoint store. It is guarded by Log.mu.
 type snapshotState struct {
@@ -21,7 +22,8 @@ type snapshotState struct {
 	neededFrom msglog.Position
 	// awaitingPosition is set from the start of a checkpoint until the reader next reports its position.
 	awaitingPosition bool
-	// The store holds nothing before droppedBefore, and all needed keys before copiedBefore.
+	// The checkpoint store has no keys before the position droppedBefore. It has all the needed keys before the offset
+	// copiedBefore.
 	droppedBefore msglog.Position
 	copiedBefore  int64
 }

@@ -25,7 +25,7 @@ const (
 func Main(build func(p *model.Pipeline) error) { Program{Build: build}.Main() }
 
 // A Program is a pipeline with a command line. Run it with -h to see the flags. A program defines its own flags with
-// package flag before it calls Main or Run; they are parsed when Build is called.
+// package flag before it calls Main or Run. The flags have been parsed by the time Build is called.
 //
 // If a program's flag has the same name as a Millrace flag, the program keeps the name, and Millrace's flag gets the prefix
 // "millrace-", as in -millrace-listen. Only -plan-diff is reserved.
@@ -36,12 +36,12 @@ func Main(build func(p *model.Pipeline) error) { Program{Build: build}.Main() }
 type Program struct {
 	// Build constructs the pipeline.
 	Build func(p *model.Pipeline) error
-	// Options are the defaults of the flags. If Progress is set, it replaces the progress line in the log. Defaults that
-	// the selected runner does not support are ignored.
+	// Options holds the default values of the Millrace flags. If Options.Progress is set, it replaces the progress line
+	// in the log. Defaults that the selected runner does not support are ignored.
 	Options Options
-	// Then, if set, is called after a successful job, for example to print results. An error from it makes the program
-	// exit with ExitFailed. A job is successful if its input has ended, or if its input is unbounded and it was stopped.
-	// Then is not called in a worker of a portable runner.
+	// Then is an optional function that is called after a successful job, for example to print results. If it returns an
+	// error, the program exits with ExitFailed. A job is successful if its input has ended, or if the input is unbounded
+	// and the job was stopped. The function is not called in a worker of a portable runner.
 	Then func(runners.Report) error
 	// Flags holds the program's own flags; nil means [flag.CommandLine].
 	Flags *flag.FlagSet

@@ -23,17 +23,19 @@ type Inverter[V, A any] interface {
 }
 
 // An Unmerger is a [Combiner] that can subtract one accumulator from another. Sliding windows are then computed
-// incrementally from a running total per key: each window merges the newest slice and subtracts the oldest, instead
-// of merging all its slices.
+// incrementally from a running total per key. Each window merges in its newest time slice (see [SlicingWindowFn]) and
+// subtracts the slice that has left the window, instead of merging all its slices.
 //
-// A task keeps running totals only where they save work: with the default trigger, if Size is more than twice Every,
-// and if a window has more than a few keys or slices. They cost one accumulator per key and four bytes per key and
-// slice. They are not checkpointed, so an upgrade may add or remove the method.
+// A task keeps running totals only if they save work: the trigger must be the default, the window's Size must be more
+// than twice its slide interval (Every), and a window must have more than a few keys or slices. The totals cost one
+// accumulator per key and four bytes per key and slice. They are not checkpointed, so an upgrade may add or remove the
+// Unmerge method.
 //
 // Unmerge must be exact, or its error persists in all later windows of the key. Integer counts and sums are exact,
 // even on overflow; floating-point sums are not.
 type Unmerger[A any] interface {
-	// Unmerge returns a without the values of b. All of those are in a, but may have been added or merged in any
-	// order. Like Merge, it may modify and return a, and must not modify or retain b.
+	// Unmerge subtracts accumulator b from accumulator a and returns the result. Every value in b is also in a, but may
+	// have been added or merged in a different order. Like Merge, Unmerge may modify and return a, and must not modify or
+	// retain b.
 	Unmerge(a, b A) A
 }

@@ -1,9 +1,9 @@
 // Package model describes a pipeline: its collections, the transforms between them, and the windowing of each
 // collection. It builds and validates the graph, and is independent of how the graph is executed.
 //
-// Any other package may import this one, and it imports none of them. Invariant: every node of the graph is valid. A
-// construction error is recorded once, with the user's line, and adds no node. Transforms applied to the failed
-// transform's output are omitted without further errors.
+// Any other package may import this one, which imports none of them. Invariant: every node of the graph is valid. A
+// construction error is recorded once, with the source line of the user's call, and adds no node. Transforms applied to
+// the failed transform's output are omitted without further errors.
 //
 // # For programs
 //

@@ -16,7 +16,7 @@ type UserError struct {
 	// processing a whole pane.
 	Key, Element string
 	Timestamp    Timestamp
-	// Window is zero if the element has no window yet, or several.
+	// Window is zero if the element has no window yet, or belongs to several windows.
 	Window Window
 	Panic  bool
 	Stack  string // stack trace of a panic

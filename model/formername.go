@@ -5,10 +5,11 @@ import (
 	"fmt"
 )
 
-// FormerName declares a name that the transform had in an earlier version of the program, so that it restores the
-// state, source positions and output saved under that name. Several may be given, newest first. An unnamed transform
-// was named after its kind, such as "CombinePerKey#2"; if no transform claims some state, the job's error reports
-// its name. For a composite transform, the option also applies to its subtransforms.
+// FormerName declares a name that the transform had in an earlier version of the program, so that the transform
+// restores the state, source positions and output saved under that name. The option may be repeated, newest name first.
+// The name of an unnamed transform is generated from its kind, such as "CombinePerKey#2". If saved state matches no
+// transform, the job's error reports the name under which it was saved. For a composite transform, the option also
+// applies to its subtransforms.
 //
 // The option can be left in place, because it is ignored once a checkpoint has the new name. It is a construction
 // error if another transform currently has the former name.
@@ -22,8 +23,8 @@ func FormerName(name string) Option {
 	}
 }
 
-// recordFormerNames records the former names in d for the transform called name. They are relative to the current
-// scope.
+// recordFormerNames records the former names that d declares for the named transform. Former names are relative to the
+// enclosing composite transform.
 func (p *Pipeline) recordFormerNames(d *Definition, name string, site Site, composite bool) error {
 	if len(d.formerNames) == 0 {
 		return nil

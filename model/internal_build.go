@@ -32,7 +32,8 @@ type Definition struct {
 	Detail string
 	Spec   any
 	Inputs []Input
-	// Sides are the side inputs. They follow Inputs in the node's inputs. The outputs inherit nothing from them.
+	// Sides are the side inputs. The node lists them after Inputs. The outputs do not inherit properties, such as
+	// windowing, from side inputs.
 	Sides   []Input
 	Outputs []reflect.Type
 	// Windowing of the outputs; nil inherits that of the first input.
@@ -51,11 +52,11 @@ type Definition struct {
 	EachPane bool
 	// Settles is set if the transform accepts retractions and emits none.
 	Settles bool
-	// Appends is set if the transform treats every element as an insert. An input with retractions is then a
-	// construction error without the option [WithRetractions].
+	// Appends is set if the transform treats every element as an insert. An input with retractions is then a construction
+	// error, unless the option [WithRetractions] is given.
 	Appends bool
-	// Instead is the remedy given in the error for an input with retractions (see Appends). If Instead is "", the error
-	// suggests another pane mode or WithRetractions.
+	// Instead is the remedy to suggest in the construction error for an input with retractions (see Appends). If the
+	// field is empty, the error suggests another pane mode or WithRetractions.
 	Instead     string
 	late        []lateOutput // set by the option LateData.To
 	formerNames []string     // set by the option FormerName
@@ -215,8 +216,9 @@ func (p *Pipeline) AddMetric(m *usermetric.Metric) { p.metrics = append(p.metric
 // Not for users.
 func (p *Pipeline) Metrics() []*usermetric.Metric { return p.metrics }
 
-// Beside returns the naming options for an auxiliary transform of the one about to be added with opts. The helper's current and
-// former names are the transform's plus suffix, so renaming the transform also renames the helper.
+// Beside returns the naming options for a helper transform that accompanies a main transform, which is about to be
+// added with opts. The helper's current and former names are those of the main transform with the suffix appended, so
+// renaming the main transform also renames the helper.
 //
 // Not for users.
 func (p *Pipeline) Beside(kind, suffix string, opts []Option) []Option {
@@ -238,8 +240,8 @@ func (p *Pipeline) Beside(kind, suffix string, opts []Option) []Option {
 	return out
 }
 
-// PartLate separates the [LateData.To] options from the others. A composite transform that converts its elements
-// before grouping them passes the late options to [GiveLate].
+// PartLate separates the [LateData.To] options from all other options. A composite transform that converts its elements
+// before grouping them passes the LateData options to [GiveLate].
 //
 // Not for users.
 func PartLate(opts []Option) (late, others []Option) {
@@ -257,9 +259,9 @@ func PartLate(opts []Option) (late, others []Option) {
 	return late, others
 }
 
-// GiveLate binds each LateData in late, as returned by [PartLate], to the late elements of the current composite
-// transform, which the function `dropped` returns. If a LateData is not for type T or is already bound, GiveLate records a
-// construction error and returns false without calling dropped.
+// GiveLate binds the LateData options returned by [PartLate] to the late elements of the current composite transform.
+// It obtains those elements by calling the given function. If a LateData is not for type T or is already bound,
+// GiveLate records a construction error and returns false without calling the function.
 //
 // Not for users.
 //
@@ -316,21 +318,21 @@ func UserSite() Site {
 	}
 }
 
-// A Request is an option that only some transforms support, such as the one for dead letters. They extract it with
-// [PartRequests]; on any other transform it is a construction error.
+// A Request is an option that only some transforms support, such as the dead-letter option. A transform that supports
+// the option extracts it with [PartRequests]. Passing it to any other transform is a construction error.
 //
 // Not for users.
 type Request interface {
-	// Refuse returns the construction error for a transform of p that does not support the request.
+	// Refuse returns the construction error to report when this option is passed to a transform that does not support it.
 	Refuse(p *Pipeline) error
 }
 
-// Requesting returns the option that carries r.
+// Requesting wraps r in an [Option].
 //
 // Not for users.
 func Requesting(r Request) Option { return func(d *Definition) { d.requests = append(d.requests, r) } }
 
-// PartRequests returns the requests of type R in opts, and the options without them.
+// PartRequests splits opts into the [Request] options of type R and the remaining options.
 //
 // Not for users.
 func PartRequests[R Request](opts []Option) (taken []R, others []Option) {

@@ -88,18 +88,18 @@ type Consumer struct {
 // Not for users.
 type Windowing struct {
 	Strategy WindowingStrategy
-	// Site is the line that set the strategy.
+	// Site is the line of the user's program that set the strategy.
 	Site Site
 	// Assigned is set if each element carries its single window. Otherwise windows are computed from the timestamp
 	// when needed.
 	Assigned bool
-	// Grouped is set if the windows come from an aggregation. Merging windows were merged there and are not merged
-	// again.
+	// Grouped is set if the windows come from an aggregation. That aggregation has already merged any merging windows, so
+	// they are not merged again.
 	Grouped bool
 	// Retractions is set if the collection may contain retractions.
 	Retractions bool
-	// Several is the windowing of an upstream aggregation that may fire several non-retracting panes per window, so
-	// that a result may be seen more than once. It is nil if there is none.
+	// Several is the windowing of an upstream aggregation that may fire several panes per window without retractions, so
+	// that a result may appear more than once. It is nil if there is no such aggregation.
 	Several *Windowing
 	// TakenBack is the windowing of the nearest upstream aggregation, if it emits retractions. It is nil if no
 	// retraction can arrive.
@@ -113,8 +113,8 @@ func (w *Windowing) Carried() *Windowing {
 	return &c
 }
 
-// Traits describes the effect of a transform on its elements. Transforms declare their traits, and other code tests
-// those instead of matching transforms by name. The fields may change.
+// Traits describes the effect of a transform on its elements. Transforms declare their traits, and other code checks
+// the traits instead of matching transforms by name. The fields may change in future versions.
 //
 // The zero value guarantees nothing, so a transform without traits is treated conservatively.
 //
@@ -125,7 +125,8 @@ type Traits struct {
 	KeepsAll bool
 	// KeepsKeys is set if each output KV has the key of its input.
 	KeepsKeys bool
-	// OneRow is set if no two elements have the same key and window, unless one replaces the other.
+	// OneRow is set if the output has at most one element per key and window, not counting elements that have been
+	// replaced.
 	OneRow bool
 	// Expires is set if rows have a time to live.
 	Expires bool
@@ -151,8 +152,8 @@ type Traits struct {
 // With returns an option that gives a transform the traits t.
 func (t Traits) With() Option { return func(d *Definition) { d.Traits = t } }
 
-// A Numbered is the generated name of an unnamed transform or composite: Base, optionally followed by "#2", "#3" and
-// so on. When the program changes, the name may move to another transform.
+// A Numbered is the generated name of an unnamed transform or composite: Base, optionally followed by "#2", "#3" and so
+// on. After a change to the program, the same name may be generated for a different transform.
 //
 // Not for users.
 type Numbered struct{ Name, Base string }
@@ -162,8 +163,8 @@ type Numbered struct{ Name, Base string }
 // Not for users.
 func (p *Pipeline) Numbered() []Numbered { return p.numbered }
 
-// PartOf reports whether name belongs to the transform u, one of its subtransforms or one of its helpers (see
-// [Pipeline.Beside]). It returns the remainder of name after u.Name.
+// PartOf reports whether the given name identifies the transform u, one of its subtransforms or one of its helper
+// transforms (see [Pipeline.Beside]). It also returns the name with the prefix u.Name removed.
 //
 // Not for users.
 func (p *Pipeline) PartOf(u Numbered, name string) (part string, ok bool) {
@@ -182,7 +183,8 @@ type Renaming struct {
 	Name string
 	// Was lists the former names, newest first.
 	Was []string
-	// Composite is set for a composite transform. The names of its subtransforms begin with its own and a slash.
+	// Composite is set for a composite transform. The names of its subtransforms begin with the composite's name and a
+	// slash.
 	Composite bool
 }
 
@@ -191,9 +193,9 @@ type Renaming struct {
 // Not for users.
 func (p *Pipeline) Renamings() []Renaming { return p.renamings }
 
-// Spread returns a copy of p with an exchange inserted upstream of selected single-input transforms, for runners
-// that isolate those in their own stage. The spec function returns the exchange's spec for a node, or nil for none.
-// Transform names are preserved.
+// Spread returns a copy of p with an exchange inserted upstream of selected single-input transforms, so that a runner
+// can isolate each of these transforms in its own stage. The spec function returns the Spec of the exchange to insert
+// before a node, or nil to insert none. Transform names are preserved.
 //
 // Not for users.
 func (p *Pipeline) Spread(spec func(*Node) any) *Pipeline {

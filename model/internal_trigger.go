@@ -10,8 +10,8 @@ type Wakeups struct {
 	HasEvent, HasProcessing   bool
 }
 
-// A TriggerTree is a trigger laid out in preorder, so that its state for a key and window
-// is one slice of cells. It is immutable.
+// A TriggerTree is a trigger and its subtriggers, flattened in preorder so that their state for a key and window is a
+// single []TriggerCell. It is immutable.
 //
 // Not for users.
 type TriggerTree struct {
@@ -45,8 +45,8 @@ func (tree *TriggerTree) addSubtree(t Trigger) int {
 // Size returns the number of trigger nodes, each of which has state per key and window.
 func (tree *TriggerTree) Size() int { return len(tree.nodes) }
 
-// Root returns the context of the whole tree for one window. Cells must have length Size. The triggers write the
-// times of their next evaluation to wake.
+// Root returns the context of the root trigger for one window. The cells slice must have length [TriggerTree.Size]. The
+// triggers record their next evaluation times in *wake.
 func (tree *TriggerTree) Root(w Window, watermark, now Timestamp, cells []TriggerCell, wake *Wakeups) *TriggerContext {
 	all := make([]TriggerContext, tree.Size())
 	for i := range all {
@@ -56,7 +56,7 @@ func (tree *TriggerTree) Root(w Window, watermark, now Timestamp, cells []Trigge
 	return &all[0]
 }
 
-// Set reuses c, the context of a whole tree, for another window or time.
+// Set reinitializes c, which must be a context returned by [TriggerTree.Root], for another window or time.
 //
 // Not for users.
 func (c *TriggerContext) Set(w Window, watermark, now Timestamp, cells []TriggerCell, wake *Wakeups) {

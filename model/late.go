@@ -58,7 +58,7 @@ func (r DropReason) String() string {
 //
 // T is the transform's input type: Count of a PCollection[string] takes a LateData[string].
 //
-// Elements assigned to no window are counted in the report, but not collected.
+// Elements that are assigned to no window are counted in the job's report, but are not collected.
 //
 // A LateData disables combiner lifting.
 type LateData[T any] struct{ binding lateDataBinding }

@@ -100,8 +100,8 @@ func (p *Pipeline) scopePrefix() string {
 	return strings.Join(p.scope, "/") + "/"
 }
 
-// ScopeName returns the name of a composite transform: the name in opts, or else its kind, numbered if already in
-// use.
+// ScopeName returns the name of a composite transform. If opts sets no name, the name is the transform's kind, with a
+// number appended if that name is already in use.
 func (p *Pipeline) ScopeName(kind string, opts []Option) string {
 	d := Definition{Kind: kind, Options: opts}
 	d.applyOptions()
@@ -121,7 +121,7 @@ func (p *Pipeline) ScopeName(kind string, opts []Option) string {
 	return strings.TrimPrefix(name, p.scopePrefix())
 }
 
-// InScope runs build with name prefixed to the names of the transforms it adds.
+// InScope calls the build function. Every transform added during the call gets the given name as a prefix.
 func (p *Pipeline) InScope(name string, build func()) {
 	p.scope = append(p.scope, name)
 	defer func() { p.scope = p.scope[:len(p.scope)-1] }()

@@ -7,10 +7,10 @@ import "time"
 // [TriggerCell]s, which the engine stores, checkpoints and, for merging windows, passes to OnMerge. Package triggers
 // has the standard triggers.
 //
-// For each element the engine calls OnElement, then ShouldFire. If that returns true, it emits the pane, calls
-// OnFire, and calls ShouldFire again only to collect wakeups. A trigger must request wakeups in ShouldFire, and each
-// call replaces the previous requests. Once the root trigger's cell is Finished, the trigger is not evaluated again,
-// and its window accepts no more elements.
+// For each element the engine calls OnElement, then ShouldFire. If ShouldFire returns true, the engine emits the pane,
+// calls OnFire, and calls ShouldFire again only to collect wakeups (requests to be evaluated at a later time). A
+// trigger must request wakeups in ShouldFire, and each call replaces the previous requests. Once the root trigger's
+// TriggerCell is marked Finished, the trigger is not evaluated again, and its window accepts no more elements.
 type Trigger interface {
 	String() string
 	// Validate returns an error if the trigger's fields are invalid.
@@ -18,13 +18,13 @@ type Trigger interface {
 	// Subtriggers returns the children of a composite trigger, in order. Their contexts are
 	// available through TriggerContext.Sub.
 	Subtriggers() []Trigger
-	// Finishes reports whether the trigger may finish before a window with the given allowed lateness expires, which
-	// would drop later elements.
+	// Finishes reports whether the trigger may finish before its window expires, given the allowed lateness. Elements
+	// that arrive after a trigger has finished are dropped.
 	Finishes(lateness time.Duration) bool
 	OnElement(*TriggerContext)
-	// OnMerge is called on the trigger of a merged window, whose cells start at zero, once for each non-empty source
-	// window. From holds the cells of this trigger and its descendants in that window. A composite trigger forwards
-	// them with [TriggerContext.SubCells].
+	// OnMerge is called on the trigger of a merged window, once for each non-empty source window. The merged window's
+	// trigger state starts at zero. The from argument holds the state of this trigger and its descendants in the source
+	// window. A composite trigger passes each subtrigger its part, using [TriggerContext.SubCells].
 	OnMerge(c *TriggerContext, from []TriggerCell)
 	ShouldFire(*TriggerContext) bool
 	OnFire(*TriggerContext)
@@ -56,7 +56,7 @@ func (c *TriggerContext) Cell() *TriggerCell { return &c.cells[c.node] }
 // Sub returns the context of the i'th subtrigger.
 func (c *TriggerContext) Sub(i int) *TriggerContext { return &c.all[c.tree.children[c.node][i]] }
 
-// SubCells returns the cells of the i'th subtrigger and its descendants. The cells argument holds those of this
+// SubCells returns the state of the i'th subtrigger and its descendants. The cells argument is the state of this
 // trigger and its descendants, as passed to OnMerge.
 func (c *TriggerContext) SubCells(cells []TriggerCell, i int) []TriggerCell {
 	child := c.tree.children[c.node][i]
@@ -84,9 +84,10 @@ func (c *TriggerContext) WakeAtProcessingTime(t Timestamp) {
 	}
 }
 
-// FiresBeforeEnd reports whether this trigger, which fires now, would also fire if the watermark
-// had not reached the end of the window yet. A composite that finishes calls it in OnFire: if it
-// fired only because the window ended, it must be active again in a merged window that ends later.
+// FiresBeforeEnd reports whether this trigger, which is firing now, would also fire if the watermark had not yet
+// reached the end of the window. A composite trigger that is about to finish calls FiresBeforeEnd in OnFire. If the
+// trigger fired only because the window ended, it must become active again when the window merges into one that ends
+// later.
 func (c *TriggerContext) FiresBeforeEnd() bool {
 	watermark, wake := c.Watermark, *c.wake
 	if watermark < c.Window.End {

@@ -51,12 +51,12 @@ func (w Window) String() string {
 type Timing uint8
 
 const (
-	// Unknown is the timing of an element that no trigger has fired.
+	// Unknown is the timing of an element that was not produced by a trigger firing.
 	Unknown Timing = iota
 	// Early panes fire before the watermark passes the end of their window.
 	Early
-	// OnTime is the first pane after the watermark passes the end of its window, unless all its new elements are
-	// late.
+	// OnTime is the timing of the first pane after the watermark passes the end of the window. If all the new elements in
+	// that pane are late, the pane is Late instead.
 	OnTime
 	// Late panes are all others.
 	Late
@@ -86,7 +86,7 @@ type Pane struct {
 	Retraction bool
 }
 
-// NoPane is the pane of an element that no trigger has fired. It is both First and Last.
+// NoPane is the pane of an element that was not produced by a trigger firing. It is both First and Last.
 var NoPane = Pane{Timing: Unknown, First: true, Last: true}
 
 func (p Pane) String() string {
@@ -108,11 +108,11 @@ const (
 	Discarding PaneMode = iota + 1
 	// Accumulating panes contain all elements of the window so far.
 	Accumulating
-	// Retracting panes contain all elements of the window so far, and are preceded by retractions of the previous
-	// pane or, after a merge, of each source window's previous pane. Pending retractions hold the watermark. A pane
-	// equal to the previous one is omitted, unless OnTime or Closing is FireAlways. In the global window with the
-	// trigger Always, it is omitted even if its timestamp differs, and the table row keeps the earlier one.
-	// Downstream aggregations apply the retractions.
+	// Retracting panes contain all elements of the window so far. Each is preceded by retractions of the previous pane
+	// or, after a merge, of each source window's previous pane. Pending retractions hold back the watermark. A pane equal
+	// to the previous one is omitted, unless [WindowingStrategy.OnTime] or [WindowingStrategy.Closing] is FireAlways. In
+	// the global window with the trigger Always, an equal pane is omitted even if its timestamp differs, so the table row
+	// keeps the earlier timestamp. Downstream aggregations apply the retractions.
 	//
 	// The previous pane is stored with its window. In a downstream aggregation, each retraction scans the values of
 	// its key and window, and a combine must store those values instead of an accumulator. An [Inverter] avoids both
@@ -168,10 +168,10 @@ type ElementAware interface {
 // split again only on retractions, and only if the WindowFn is [OverlapMerging].
 type MergingWindowFn interface {
 	WindowFn
-	// MergeWindows receives the open windows of one key, ordered by Start and then End. It sets into[i] to the
-	// window that windows[i] merges into, or to windows[i] itself. A merged window must contain its pre-merge windows and lie
-	// within MinTimestamp and MaxTimestamp; otherwise the job fails. Overlapping windows need not merge: an element
-	// belongs to the window that its own window merged into.
+	// MergeWindows receives the open windows of one key, ordered by Start and then End. It sets into[i] to the window
+	// that windows[i] merges into, or to windows[i] itself. A merged window must contain its pre-merge windows and lie
+	// within MinTimestamp and MaxTimestamp; otherwise the job fails. Overlapping windows need not merge, because elements
+	// follow their assigned window and are not reassigned by timestamp.
 	MergeWindows(windows, into []Window)
 }
 
@@ -209,8 +209,9 @@ type WindowingStrategy struct {
 	// Panes must be set when Trigger or Lateness allow more than one pane.
 	Panes PaneMode
 	// OnTime controls whether a key gets an on-time pane even if early panes already contained all its elements. It
-	// applies only if the trigger fires at the end of the window. Closing controls whether a key gets a final pane
-	// when the window expires without new elements. Set them if downstream code requires a final pane for every key.
+	// applies only if the trigger fires at the end of the window. Closing controls whether a key gets a final pane when
+	// the window expires without new elements. Set these fields to [FireAlways] if downstream code requires a final pane
+	// for every key.
 	OnTime, Closing PaneBehavior
 	// Timestamps selects the output timestamp of a pane.
 	Timestamps TimestampCombiner

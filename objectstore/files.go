@@ -17,8 +17,9 @@ type FileBucket interface {
 	// Stat returns the metadata of one object. It returns false only if the store has confirmed that the object does
 	// not exist.
 	Stat(ctx context.Context, name string) (f File, there bool, err error)
-	// OpenRange reads length bytes of an object from offset on, or the rest if length is negative. It stops at the end
-	// of the object. It returns the bytes as stored, which Size counts, and does not undo a Content-Encoding.
+	// OpenRange reads up to length bytes of an object, starting at the given offset. A negative length reads to the end
+	// of the object. The bytes are returned as stored, without decoding a Content-Encoding, so they match the object's
+	// reported Size.
 	OpenRange(ctx context.Context, name string, offset, length int64) (io.ReadCloser, error)
 	// Copy copies an object of any size. Like Put, it replaces an existing object.
 	Copy(ctx context.Context, to string, from Object) error

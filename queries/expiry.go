@@ -14,7 +14,8 @@ import (
 // window. With an early trigger, ExpireAfter(0) shows only the windows in progress. With fixed windows and the default
 // trigger, ExpireAfter(size) shows only the last complete window.
 //
-// For sliding windows, the default is their slide interval, Every. Rows of other windows do not expire by default.
+// For sliding windows, d defaults to the slide interval (Sliding.Every). With other kinds of windows, rows do not
+// expire by default.
 func ExpireAfter(d time.Duration) model.Option { return model.Requesting(expiryRequest{d}) }
 
 type expiryRequest struct{ after time.Duration }
@@ -29,7 +30,8 @@ func (expiryRequest) Refuse(*model.Pipeline) error {
 func setExpiry(table *engine.QueryableTableInfo, c *model.Collection, requests []expiryRequest) error {
 	windows := c.Windowing.Strategy.Windows
 	if sliding, ok := windows.(windowing.Sliding); ok {
-		// By then the next window has fired, so a key without a newer result had no elements in it.
+		// One slide interval after a window ends, the next window has fired. A key without a newer result had no elements
+		// in that next window, so its row can expire.
 		table.Expires, table.ExpiresAfter = true, sliding.Every
 	}
 	for _, r := range requests {

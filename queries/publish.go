@@ -15,10 +15,10 @@ import (
 
 // Publish exposes the latest result of each key as named queryable state: PCollection[KV[K, V]] -> nothing.
 //
-// The input may be a table, the output of an aggregation, or any other keyed collection. The latest result is that
-// of the window that ends last; within a window, it is the last pane, or else the element with the latest timestamp.
-// A retraction removes its result. A window becomes visible when it fires, so use an early trigger to query partial
-// results.
+// The input may be a table, the output of an aggregation, or any other keyed collection. A key's latest result comes
+// from the window that ends last. Within a window, the last pane wins; without panes, the element with the latest
+// timestamp wins. A retraction removes the retracted result. A window becomes visible when it fires, so use an early
+// trigger to query partial results.
 //
 // With sliding windows, the row of a key disappears when a later window ends without a result for that key.
 // [ExpireAfter] changes that time, and makes the rows of other windows expire.
@@ -26,8 +26,8 @@ import (
 // The name may contain only letters, digits, '-', '_' and '.'. The transform's default name (see [model.Name]) is
 // "Publish(name)". Queries represent keys as text, so the fields of a key must be exported.
 //
-// State: one value per key until it is retracted, even after it expires. If the input has retractions, all
-// unretracted values of the key's last window.
+// State: one value per key, kept until the value is retracted, even if its row has expired. If the input has
+// retractions, the state holds all unretracted values of the key's last window.
 func Publish[K comparable, V any](c model.PCollection[model.KV[K, V]], name string, opts ...model.Option) Table[K, V] {
 	hash, err := coder.HashOf[K]()
 	expiry, opts := model.PartRequests[expiryRequest](opts)

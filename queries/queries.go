@@ -76,7 +76,7 @@ func (t Table[K, V]) From(ctx context.Context, job runners.Job, from K, n int) (
 	return t.query(ctx, job, runners.Query{From: from, Limit: n})
 }
 
-// Range returns up to n rows whose keys are at least from, and less than to.
+// Range returns up to n rows whose keys are in the interval [from, to).
 func (t Table[K, V]) Range(ctx context.Context, job runners.Job, from, to K, n int) (Page[K, V], error) {
 	return t.query(ctx, job, runners.Query{From: from, To: to, Limit: n})
 }

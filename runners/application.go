@@ -25,7 +25,8 @@ type ApplicationReport struct {
 	// Watermark is the end-to-end watermark: the minimum over the stages that produce output. It is MinTimestamp
 	// if any key group is missing.
 	Watermark model.Timestamp `json:"watermark"`
-	// Dropped is the number of elements dropped since the application's first start, as late or for lack of a window.
+	// Dropped is the number of elements dropped since the application's first start, because they were late or were
+	// assigned to no window.
 	Dropped int64 `json:"dropped"`
 
 	Workers []ApplicationWorker `json:"workers"`
@@ -67,7 +68,8 @@ type ApplicationStage struct {
 	Dropped int64 `json:"dropped,omitempty"`
 }
 
-// An ApplicationHold explains what holds back a transform's results, like a [Hold], following the causes across workers.
+// An ApplicationHold explains why a transform's results are delayed. It is like a [Hold], but its chain of causes may
+// span several workers.
 type ApplicationHold struct {
 	Name    string            `json:"name"`
 	Since   time.Time         `json:"since"`

@@ -18,11 +18,11 @@ type CheckpointReport struct {
 	LastFailure string `json:"lastFailure,omitempty"`
 	// Last is the duration of the last checkpoint, from its barrier to the sink commits.
 	Last time.Duration `json:"lastNanos"`
-	// LongestPause is the longest time that a checkpoint blocked a task in one scheduling step, to prepare sinks,
-	// flush operators and save state. It excludes state that is saved when an element modifies it.
+	// LongestPause is the longest uninterrupted time that a task spent on a checkpoint, preparing sinks, flushing
+	// operators and saving state. It excludes the time spent saving state on demand, when an element modifies that state.
 	LongestPause time.Duration `json:"longestPauseNanos"`
-	// LongestAlignment is the longest barrier alignment: the time from a task's first barrier until all its inputs
-	// have delivered one. Inputs that have delivered theirs are blocked meanwhile.
+	// LongestAlignment is the longest barrier alignment: the time from when a task receives its first barrier until the
+	// barrier has arrived on all its inputs. Inputs on which the barrier has arrived are blocked meanwhile.
 	LongestAlignment time.Duration `json:"longestAlignmentNanos"`
 	// Bytes is the size of the newest checkpoint.
 	Bytes int64 `json:"bytes"`
@@ -48,8 +48,8 @@ type PagingReport struct {
 	Budget   int64 `json:"budget"`
 	Resident int64 `json:"resident"`
 	Most     int64 `json:"most"`
-	// Over counts how often a task exceeded its share of Budget by half. The task then blocks until a checkpoint is
-	// durable and it can evict.
+	// Over counts how often a task exceeded its share of Budget by 50%. The task then blocks until a checkpoint is
+	// durable, which allows the task to evict state.
 	Over int64 `json:"over"`
 	// Compressed counts the state entries that were compressed to keep them in memory.
 	Compressed int64 `json:"compressed"`
@@ -59,8 +59,8 @@ type PagingReport struct {
 type ShippingReport struct {
 	// To is the storage location, or "" if uploads are disabled.
 	To string `json:"to,omitempty"`
-	// Checkpoint is the newest uploaded checkpoint, or 0. Lag is how much older it is than the newest local one: the
-	// checkpointed progress that would be lost with the machine.
+	// Checkpoint is the number of the newest uploaded checkpoint, or 0. Lag is how much older that checkpoint is than the
+	// newest local one. It measures the checkpointed progress that would be lost if the machine were lost.
 	Checkpoint uint64        `json:"checkpoint"`
 	Lag        time.Duration `json:"lagNanos"`
 	// Failed counts failed uploads, and InARow those since the last success. LastFailure is the most recent error.

@@ -64,7 +64,7 @@ func DiagnosticKinds() []DiagnosticKind {
 // A Hold explains what holds back the results of an aggregation, or of a sink with no aggregation upstream.
 type Hold struct {
 	Name string `json:"name"`
-	// Since is when the watermark last advanced. Stands reports that it has stalled.
+	// Since is when the watermark last advanced. Stands is set if the watermark has stalled.
 	Since  time.Time `json:"since"`
 	Stands bool      `json:"stands"`
 	// Links is the dependency chain from the delayed results to the root cause. Each link waits for the next one.
@@ -131,8 +131,8 @@ type Failure struct {
 // A CommitReport describes how much of a sink's output is committed. Jobs without a state directory have none.
 type CommitReport struct {
 	Sink string `json:"sink"`
-	// Committed is when the sink last finished committing a checkpoint, or zero if it has not in this process.
-	// Complete is the sink's watermark at that checkpoint.
+	// Committed is when the sink last finished committing a checkpoint, or zero if the sink has not committed in this
+	// process. Complete is the sink's watermark at that checkpoint.
 	Committed time.Time       `json:"committed,omitzero"`
 	Complete  model.Timestamp `json:"complete"`
 	// Committing is the start time of the Commit call in progress, or zero.

@@ -107,10 +107,9 @@ func withArticle(typ string) string {
 	}
 }
 
-// Compare lists the differences between a stored schema and the current one. If there are
-// none, the current coder reads the stored data; otherwise it must not be used for it. If
-// all differences are fields added, removed, renamed or moved, and numbers widened,
-// [Coder.From] returns a decoder that reads it.
+// Compare lists the differences between a stored schema and the current one. The current coder may read the stored data
+// only if there are no differences. If every difference is an added, removed, renamed or moved field or a widened
+// number, [Coder.From] returns a decoder for the stored data.
 func Compare(stored, current *Schema) []Difference {
 	c := schemaComparison{seen: map[comparedNodePair]bool{}}
 	c.compare("", schemaRoot(stored), schemaRoot(current))
@@ -158,15 +157,15 @@ func compareStrictly(stored, current *schemaNode) []Difference {
 	return c.found
 }
 
-// A schemaComparison walks two schemas in parallel. It skips a pair of types that it has already visited, whose
-// differences are already listed.
+// A schemaComparison walks two schemas in parallel and collects their differences. It visits each pair of types only
+// once, so no difference is listed twice.
 type schemaComparison struct {
 	seen  map[comparedNodePair]bool
 	inKey bool // inside a map key
 	// disjointStructsDiffer makes structs without a common field count as different types.
 	disjointStructsDiffer bool
 	found                 []Difference
-	// retagged is set if a field's rename tag lists other former names than the stored schema does.
+	// retagged is set if the former names in a field's rename tag differ from those recorded in the stored schema.
 	retagged bool
 	// renameHints receives the likely former name of each added field, by path. It is nil unless hints are
 	// requested.
@@ -256,7 +255,8 @@ func shortTypeName(n *schemaNode) string {
 	return nodeText(n, shortTypeName)
 }
 
-// A numericKind is the family and width of a numeric kind, which determine the kinds it can be widened to.
+// A numericKind is the family (such as signed or float) and bit width of a numeric type. These two properties determine
+// which types it can be widened to.
 type numericKind struct {
 	family typeKind // the narrowest kind of the family
 	bits   int

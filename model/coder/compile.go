@@ -16,7 +16,7 @@ type (
 	decodeFunc func(src []byte, p unsafe.Pointer, depth int) ([]byte, error)
 )
 
-// A codec is one compiled type. It is immutable once its builder is done.
+// A codec holds the encode and decode functions of one type. It is immutable once compilation has finished.
 type codec struct {
 	enc       encodeFunc // nil until the type is compiled
 	dec       decodeFunc
@@ -26,7 +26,8 @@ type codec struct {
 	inlinable bool          // the fields may be inlined into an enclosing struct
 }
 
-// A codecMode is the use for which a type is compiled. Later modes are more restrictive.
+// A codecMode specifies whether a type is compiled as a value, a map key or an element key. Each mode accepts fewer
+// types than the one before it.
 type codecMode uint8
 
 const (
@@ -60,8 +61,8 @@ func codecOf(r codecRequest) (*codec, error) {
 	return found.(*codec), nil
 }
 
-// A codecBuilder compiles one type and its components. After an unsupported component it continues, to report all of
-// them, but its result is then unusable.
+// A codecBuilder compiles one type and its components. It continues after an unsupported component, so that all such
+// components are reported, but the resulting codec is then unusable.
 type codecBuilder struct {
 	done     map[codecRequest]*codec
 	rejected []Refusal

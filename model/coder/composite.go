@@ -91,8 +91,7 @@ func decodeStruct(fields []structField) decodeFunc {
 	}
 }
 
-// compileArray compiles an array. If its elements encode to nothing, so does the array, however
-// long it is.
+// compileArray compiles an array. If the elements encode to zero bytes, the array does too, whatever its length.
 func (b *codecBuilder) compileArray(c *codec, t reflect.Type, m codecMode, path string) {
 	n, size := t.Len(), t.Elem().Size()
 	elem := b.compile(t.Elem(), m, path+"[]")

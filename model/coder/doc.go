@@ -40,11 +40,11 @@
 //
 // # Self-marshaling types
 //
-// A type is encoded by its own methods if its pointer has UnmarshalBinary and either AppendBinary, which is
-// preferred, or MarshalBinary. A type with only one direction is encoded structurally. So is a struct that embeds a
-// field with such methods, or a protobuf message, even if it declares its own methods: promoted methods would
-// silently omit the other fields, and reflection cannot distinguish the two cases. To use the struct's own methods,
-// name the field instead of embedding it.
+// A type is encoded by its own methods if its pointer has UnmarshalBinary and either AppendBinary, which is preferred,
+// or MarshalBinary. A type that can only marshal or only unmarshal is encoded by its structure instead. A struct that
+// embeds a protobuf message or a type with these methods is also encoded by its structure, even if the struct declares
+// its own methods. The reason is that promoted methods would silently omit the other fields, and reflection cannot
+// distinguish them from declared methods. To use the struct's own methods, name the field instead of embedding it.
 //
 // Generated protobuf messages are encoded through their pointer. Their deterministic encoding is stable within one
 // version of the protobuf library, and readable by all versions.
@@ -73,11 +73,11 @@
 //
 //	Sum int64 `millrace:"was=Total,N"`
 //
-// Without the tag, a rename is a removal plus an addition; [Losses] lists both. A former name takes precedence over
-// the field's own, so two fields may swap names and a new field may reuse an old name. The schema records the tag,
-// so it is not applied again to values stored with it. Tags do not affect encodings or hashes. [For] rejects a tag
-// that is misspelled, names its own field, or repeats a name from another tag of the struct. It ignores unrelated
-// tags.
+// Without the tag, a rename is a removal plus an addition; [Losses] lists both. A former name takes precedence over the
+// field's current name, so two fields may swap names and a new field may reuse an old name. The schema records the tag,
+// so the rename is not applied to values that were stored after the tag was added. Tags do not affect encodings or
+// hashes. [For] rejects a tag that is misspelled, names its own field, or repeats a name from another tag of the
+// struct. It ignores unrelated tags.
 //
 // # Cost
 //

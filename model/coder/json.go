@@ -14,8 +14,8 @@ import (
 	"unsafe"
 )
 
-// AppendJSON decodes one value from the start of src without its Go type, appends it to dst as JSON, and returns the
-// remaining bytes. Values that JSON lacks are written as follows:
+// AppendJSON decodes one value from the start of src, using only the schema, and appends the value to dst as JSON. It
+// also returns the unread bytes of src. Values that have no JSON equivalent are written as follows:
 //
 //	[]byte, [N]byte, invalid UTF-8   {"base64": "…"}
 //	self-marshaling type, protobuf   {"opaque": "type name", "base64": "…"}
@@ -42,7 +42,8 @@ type jsonWriter struct {
 	empty    int // number of zero-size elements so far, which the input size does not bound
 }
 
-// maxEmptyJSON limits the zero-size elements of a value, which do take space as JSON.
+// maxEmptyJSON limits the number of elements in a value that encode to zero bytes. Such elements take no space in the
+// input, but do in the JSON output.
 const maxEmptyJSON = 1 << 24
 
 func (w *jsonWriter) writeRaw(s string) { w.out = append(w.out, s...) }

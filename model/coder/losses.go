@@ -29,8 +29,8 @@ func Losses(stored, current *Schema) []Loss {
 	return lost
 }
 
-// guessRenames pairs the added fields of a struct with type-compatible removed ones, preferring a removed field at the same
-// position. from is the result of storedFieldIndexes.
+// guessRenames pairs the added fields of a struct with removed fields of a compatible type, preferring a removed field
+// at the same position. The from argument is the result of storedFieldIndexes.
 func (c *schemaComparison) guessRenames(path string, stored, current *schemaNode, from []int) {
 	from = slices.Clone(from)
 	for _, anywhere := range []bool{false, true} {

@@ -17,9 +17,9 @@ func (m *Migration[T]) Changes() []Difference { return m.untyped.changes }
 // zero, widens numbers, and maps renamed fields by their tags. Any other difference, including a struct that has
 // none of the stored fields, is a [*MigrationError].
 //
-// The later arguments are the intermediate schemas of T, oldest first. A field missing from any of them is dropped
-// even if T has it again, and their renames apply in order. The result is therefore the same as if the values had
-// been rewritten at each version.
+// The optional arguments are the schemas that T had between the stored and the current one, oldest first. A field that
+// is missing from any intermediate schema is dropped, even if T has the field again. Renames are applied in order. The
+// result is therefore the same as if the values had been rewritten at each version.
 //
 // A key coder allows only renamed fields, because any other change could alter which keys are equal.
 func (c *Coder[T]) From(stored *Schema, later ...*Schema) (*Migration[T], error) {
@@ -101,8 +101,8 @@ func compileMigration(stored *Schema, later []*Schema, r codecRequest) (decodeFu
 	return dec, changes, nil
 }
 
-// pruneSchema returns stored with the later schemas applied: fields that any of them lacks are marked as dropped, so
-// that their bytes are skipped, and the others get their latest names.
+// pruneSchema applies a sequence of newer schemas to the stored schema. A field that is missing from any newer schema
+// is marked as dropped, so that its bytes are skipped. The remaining fields get their latest names.
 func pruneSchema(stored *Schema, later []*Schema) *Schema {
 	n := schemaRoot(stored)
 	for _, l := range later {

@@ -20,7 +20,7 @@ func renameTagFor(name string) string {
 	return fmt.Sprintf("`%s:\"%s=%s\"`", tagKey, renameTagKeyword, name)
 }
 
-// formerNames returns the former names of f, newest first. before holds the preceding fields of the struct.
+// formerNames returns the former names of f, newest first. The before argument holds the struct fields that precede f.
 func (b *codecBuilder) formerNames(f reflect.StructField, before []nodeField, path string) []string {
 	if b.probe {
 		return nil
@@ -120,11 +120,12 @@ func (n *schemaNode) fieldIndex(name string) int {
 
 // matchFields is storedFieldIndexes for two consecutive versions of a struct.
 //
-// A former name takes precedence over a field's own name, so fields can swap names and a new field can reuse an old
-// one. A tag that the stored field also has was already applied, and is not applied again.
+// A former name takes precedence over a field's current name, so fields can swap names and a new field can reuse an old
+// name. If the stored field already has the same rename tag, the rename has been applied and is not repeated.
 func matchFields(stored, current *schemaNode) []int {
 	from := slices.Repeat([]int{-1}, len(current.fields))
-	// own returns the index of the stored field with f's name, unless another field's tag has claimed it.
+	// own returns the index of the stored field with f's name, or -1 if there is none or it is already matched to another
+	// field.
 	own := func(f nodeField) int {
 		if i := stored.fieldIndex(f.name); !slices.Contains(from, i) {
 			return i
@@ -143,7 +144,8 @@ func matchFields(stored, current *schemaNode) []int {
 		}
 		return -1
 	}
-	// Repeat, because a field's tag applies again if another field claims the stored field of its name.
+	// Repeat until nothing changes: once a stored field is matched to a renamed field, the current field with the same
+	// name must be matched by its own tag instead.
 	for more := true; more; {
 		more = false
 		for i, f := range current.fields {

@@ -27,8 +27,8 @@ import (
 //
 // The number is the version of the encodings and of this text.
 //
-// The former names of a struct's fields follow it as an unreferenced definition, which readers without rename
-// support ignore:
+// The former names of a struct's fields are written after the struct, as a separate definition that no type refers to.
+// Parsers without rename support ignore that definition:
 //
 //	main.Item#was struct
 //	  Price binary "Cents,Amount"
@@ -42,8 +42,7 @@ const (
 	indent              = "  "
 )
 
-// MarshalText returns the schema as text, the same for equal types in every
-// build of a program.
+// MarshalText returns the schema as text. Equal types have the same text in every build of a program.
 func (s *Schema) MarshalText() ([]byte, error) {
 	if s == nil || s.root == nil {
 		return nil, errors.New("coder: the schema is empty")
@@ -112,7 +111,7 @@ func (w *schemaWriter) typeText(n *schemaNode) string {
 
 func (w *schemaWriter) structureText(n *schemaNode) string { return nodeText(n, w.typeText) }
 
-// nodeText formats one node, using mention to format its children.
+// nodeText formats one node. It calls the given function to format each of the node's children.
 func nodeText(n *schemaNode, mention func(*schemaNode) string) string {
 	switch n.kind {
 	case kindPointer:

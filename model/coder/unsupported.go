@@ -168,7 +168,7 @@ func dynamicProtoReason(t reflect.Type) unsupportedReason {
 	}
 }
 
-// isTime also accepts types declared from time.Time: no other types are convertible to time.Time.
+// isTime reports whether t is time.Time or a type defined from it. No other struct types are convertible to time.Time.
 func isTime(t reflect.Type) bool {
 	return t.Kind() == reflect.Struct && t.ConvertibleTo(timeType)
 }
@@ -184,8 +184,8 @@ func isLock(t reflect.Type) bool {
 		reflect.PointerTo(t).Implements(lockerType) && !mayInheritMethods(t, lockerType)
 }
 
-// isUniqueHandle reports whether t is a unique.Handle: a pointer by structure, yet one
-// that == compares as its value would.
+// isUniqueHandle reports whether t is a unique.Handle. A handle contains a pointer, but two handles are equal exactly
+// if their values are.
 func isUniqueHandle(t reflect.Type) bool {
 	return t.PkgPath() == "unique" && strings.HasPrefix(t.Name(), "Handle[")
 }

@@ -152,8 +152,8 @@ func hashScalar(kind reflect.Kind, p unsafe.Pointer) (uint64, bool) {
 
 func hashUint64(p unsafe.Pointer) uint64 { return splitmix.Hash(*(*uint64)(p)) }
 
-// constantHash returns a hash function with a fixed result. It is not inlined, because Go would copy the closure into
-// each instantiation of its caller.
+// constantHash returns a hash function with a fixed result. Inlining is disabled, because it would copy the closure
+// into each instantiation of the generic caller.
 //
 //go:noinline
 func constantHash(hash uint64) func(unsafe.Pointer) uint64 {
@@ -181,7 +181,8 @@ func HashOf[K any]() (func(*K) uint64, error) {
 	case k == reflect.String:
 		hash = hashString
 	}
-	// Both function types take one pointer. An adapter closure would be instantiated for each K and add a call.
+	// The cast is safe, because both function types take one pointer. An adapter closure would be instantiated for each K
+	// and add a call.
 	return *(*func(*K) uint64)(unsafe.Pointer(&hash)), nil
 }
 

@@ -14,8 +14,8 @@ const (
 	// maxDepth limits the nesting of recursive types. It bounds stack use and turns a cyclic value into an error.
 	maxDepth = 10_000
 
-	// maxZeroSizeElements bounds the length of a slice whose elements encode to nothing. The size of the
-	// input does not bound it. Such a slice takes no memory, and no time to decode.
+	// maxZeroSizeElements limits the length of a slice whose elements encode to zero bytes, because the input size puts
+	// no limit on that length. Such a slice takes no memory, and no time to decode.
 	maxZeroSizeElements = 1 << 30
 
 	// maxErrorPathLen limits the length of the field path in an error.
@@ -90,7 +90,8 @@ func longUvarint(src []byte) (uint64, []byte, error) {
 // continuationBits is the mask of the varint continuation bits in eight bytes.
 const continuationBits = 0x8080808080808080
 
-// gatherVarintBits decodes the varint at the start of w. ends holds the continuation bits that are clear in w.
+// gatherVarintBits decodes the varint at the start of w. The ends argument has a bit set for each continuation bit that
+// is clear in w.
 func gatherVarintBits(w, ends uint64) uint64 {
 	w &= ends ^ (ends - 1) // keep the bytes up to the first terminator, then pack the 7-bit groups
 	w = w&0x007f007f007f007f | w&0x7f007f007f007f00>>1

@@ -71,7 +71,7 @@ func (h Histogram) Observe(v int64) {
 	h.m.Counts[i].Add(1)
 }
 
-// declareMetric adds m to p and returns it, unless p already has that metric.
+// declareMetric adds m to p and returns m. If p already has an identical metric, it returns the existing one instead.
 func declareMetric(p *model.Pipeline, m *usermetric.Metric) *usermetric.Metric {
 	err := validateMetric(m)
 	for _, other := range p.Metrics() {

@@ -23,9 +23,9 @@ type AllWriter[T any] interface {
 	WriteAll(ctx context.Context, vs []T, m *Metas) error
 }
 
-// Metas are the windows, panes and timestamps of the elements that an [AllWriter] gets.
+// Metas holds the window, pane and timestamps of a batch of elements passed to an [AllWriter].
 type Metas struct {
-	// Window and Pane are those of all elements.
+	// Window and Pane are the same for all elements of the batch.
 	Window model.Window
 	Pane   model.Pane
 	// Times has the timestamp of each element.

@@ -3,8 +3,8 @@ package sink
 // A Changing sink declares the changelog mode that it accepts. Other sinks accept only [Appends]. Writing
 // unsupported changes to a sink is a construction error.
 type Changing interface {
-	// Changelog returns the accepted mode. If an option of the sink enables retractions, option is its name for
-	// error messages, such as "WriteOptions.Upserts"; otherwise it is "".
+	// Changelog returns the changelog mode that the sink accepts. The second result names the sink option that enables
+	// retractions, such as "WriteOptions.Upserts", for use in error messages. It is "" if there is no such option.
 	Changelog() (takes Changelog, option string)
 }
 
@@ -15,9 +15,9 @@ type Changelog uint8
 const (
 	// Appends means that every element is a permanent insert.
 	Appends Changelog = iota
-	// Upserts means that an element replaces the previous one with the same key. The sink must be [Keyed], and must
-	// leave the number of shards to the runner. The writer receives a retraction only if the same update has no
-	// replacement, and must then delete the key.
+	// Upserts means that an element replaces the previous one with the same key. The sink must be [Keyed], and must let
+	// the runner choose the number of shards. The writer receives a retraction only if no new value accompanies it, and
+	// must then delete the key.
 	Upserts
 	// Retractions means that an element with Pane.Retraction removes an equal element written earlier. The writer
 	// receives every retraction, before its replacement.

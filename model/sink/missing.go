@@ -5,9 +5,10 @@ import (
 	"strings"
 )
 
-// A MissingOutputError is returned by Commit if it has committed everything except the items in Things, which are neither
-// where a writer prepared them nor at their final location. If Commit may have been called before, readers may have
-// consumed them since, and the runner continues with a warning. Otherwise they are lost, and the job fails.
+// A MissingOutputError is returned by Commit if it has committed everything except the items in Things, which exist
+// neither at their prepared location nor at their final location. If this Commit may be a retry, downstream consumers
+// may have removed the items after an earlier commit, so the runner continues with a warning. Otherwise the items are
+// lost, and the job fails.
 type MissingOutputError struct {
 	// Things are human-readable names of the missing output.
 	Things []string

@@ -29,18 +29,18 @@ type Shard struct {
 	// Resumed reports that the job was restored from a checkpoint. The destination may then contain the sink's own
 	// output, either committed or about to be committed again. Otherwise any existing output belongs to another job.
 	Resumed bool
-	// FirstPrepare is the sequence number of the writer's first non-empty Prepare; later ones are numbered
-	// consecutively. The numbers exceed those of all output that earlier attempts may have committed, in any shard,
-	// so they can be used in names. FirstPrepare is 0 unless Resumed.
+	// FirstPrepare is the sequence number of the writer's first non-empty Prepare; later calls are numbered
+	// consecutively. These numbers are higher than any that an earlier attempt may have committed in any shard, so they
+	// can be used to give output unique names. FirstPrepare is 0 unless Resumed is set.
 	FirstPrepare uint64
 	// Owner is an ID of 16 hexadecimal digits, shared by exactly the attempts that use the same state directory. It
 	// is "" for a job that cannot be resumed. A [Sweeper] uses it to find the leftovers of earlier attempts.
 	//
-	// On the Kafka runner, a shard belongs to a key group, which gets a new Owner each time it is opened. Shards
-	// commit independently and in several processes concurrently: Commit receives the committables of one shard, and
-	// FirstPrepare is ordered only within a shard. That runner opens a writer per commit, and sweeps earlier owners
-	// instead of calling Abort. A process that has lost its key group may keep writing, or repeat a commit, until it
-	// detects the loss.
+	// On the Kafka runner, a shard belongs to a key group, which gets a new Owner each time it is opened. Shards commit
+	// independently and in several processes concurrently: Commit receives the committables of one shard, and
+	// FirstPrepare is ordered only within a shard. The Kafka runner opens a new writer for each commit. Instead of
+	// calling Abort, it calls Sweep with the earlier Owner IDs. A process that has lost its key group may keep writing,
+	// or repeat a commit, until it detects the loss.
 	Owner string
 }
 

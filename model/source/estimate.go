@@ -107,7 +107,8 @@ func (e *watermarkEstimator) observeEventTime(t model.Timestamp) model.Timestamp
 	return t
 }
 
-// observeBatch assigns the timestamps of a batch. The first event time must be known, if it is needed.
+// observeBatch assigns the timestamps of a batch. It must not be called while the reader is still waiting for the
+// split's first event time.
 func (e *watermarkEstimator) observeBatch(times []model.Timestamp) {
 	for i, t := range times {
 		if t > model.MinTimestamp {
@@ -118,8 +119,8 @@ func (e *watermarkEstimator) observeBatch(times []model.Timestamp) {
 	}
 }
 
-// defaultTimestamp returns the timestamp for an element without an event time: the watermark w or, while MaxAhead
-// has excluded every event time so far, the clock.
+// defaultTimestamp returns the timestamp for an element without an event time, which is normally the watermark w. If
+// every event time so far was too far in the future (see [Watermarks.MaxAhead]), it returns the current time.
 func (e *watermarkEstimator) defaultTimestamp(w model.Timestamp) model.Timestamp {
 	if w == model.MinTimestamp && e.hasEventTimes && e.maxAhead > 0 {
 		return e.clock
@@ -177,16 +178,18 @@ func (e *watermarkEstimator) advanceProcessingTime(now model.Timestamp) {
 	}
 	e.clockSet = true
 	if e.hasEventTimes {
-		// Event times come from correct clocks, so the watermark waits for the local clock to catch up. If it stayed
-		// ahead, every later element would be late.
+		// The local clock may have been set back, but the event times come from correct clocks. The watermark therefore
+		// waits for the local clock to catch up. If the watermark stayed ahead of the clock, every later element would be
+		// late.
 		e.latest = max(e.latest, min(now.Add(-e.clockSkew), model.MaxTimestamp))
 		return
 	}
 	e.latest = max(e.latest, min(now, model.MaxTimestamp-e.restoredClockLead)+e.restoredClockLead)
 }
 
-// clockSkewTolerance is how far a position may be ahead of a reader's clock, because readers receive the time at
-// slightly different moments. A larger lead means that the clock was set back.
+// clockSkewTolerance is how far the processing time saved in a position may be ahead of a reader's clock. A small
+// difference is normal, because readers receive the time at slightly different moments. A larger one means that the
+// clock was set back.
 const clockSkewTolerance = time.Second
 
 func (e *watermarkEstimator) setClockSkew(offset time.Duration) {

@@ -13,20 +13,21 @@ import (
 	"github.com/millrace/millrace/model"
 )
 
-// WithEventTime returns src with event times extracted from the elements by at, and with a watermark per split
-// estimated by the strategy w.
+// WithEventTime wraps src so that the given timestamp function extracts each element's event time, and the strategy w
+// estimates a watermark for each split.
 //
-// If at returns [model.NoTimestamp], the element gets the split's watermark as its timestamp, so it is not late and
-// does not advance the watermark. If the pipeline has event-time windows and the split has had no event time yet,
-// the element waits for the first one and gets the resulting watermark. Event times are capped at
-// [model.MaxTimestamp]. A single element far in the future advances the watermark and makes later elements late; use
+// If the timestamp function returns [model.NoTimestamp], the element gets the split's watermark as its timestamp, so it
+// is not late and does not advance the watermark. If the pipeline has event-time windows and the split has had no event
+// time yet, the element waits for the split's first event time and gets the resulting watermark. Event times are capped
+// at [model.MaxTimestamp]. A single element far in the future advances the watermark and makes later elements late; use
 // [Watermarks.MaxAhead] if the timestamps cannot be trusted.
 //
-// The watermark starts at MinTimestamp and never decreases. It is stored in the split's position, so a restored
-// reader has the same watermark. The timestamps of src are ignored, as are its watermarks, except by [Manual]. The
-// cost is one call of at per element, without allocation.
+// The watermark starts at MinTimestamp and never decreases. It is stored in the split's position, so a restored reader
+// has the same watermark. The timestamps of src are ignored. Its watermarks are ignored too, unless the strategy is
+// [Manual]. The cost is one call of the timestamp function per element, without allocation.
 //
-// If at panics, the job fails. With -quarantine-after, the element is quarantined, as for a panic in a transform.
+// If the timestamp function panics, the job fails. With -quarantine-after, the element is quarantined, as for a panic
+// in a transform.
 //
 // The division of src into splits affects which elements are late, and the timestamps of elements without an event
 // time.
@@ -40,9 +41,9 @@ func WithWatermarks[T any](src Source[T], w Watermarks) Source[T] {
 	return newEventTime(src, nil, w, false)
 }
 
-// eventTime is the source returned by WithEventTime. Go instantiates it, including the methods of its embedded
-// types, per element type. It therefore contains only per-element code and the methods that runners look up.
-// The noinline directive keeps the rest from being inlined into it.
+// eventTime is the source returned by WithEventTime. The compiler duplicates this type, including the methods of its
+// embedded types, for each element type. To limit code size, it has only per-element code and the methods that runners
+// look up. All other code is marked go:noinline, so that it is not copied into each instantiation.
 
 type eventTime[T any] struct {
 	eventTimeConfig
@@ -237,8 +238,8 @@ type eventTimeReaderBase struct{ estimate watermarkEstimator }
 // Unwrap lets [As] find the optional interfaces of the wrapped reader.
 func (r *eventTimeReaderBase) Unwrap() any { return r.estimate.reader }
 
-// Fills reports whether the wrapped reader is a [Filler] and timestamps can be assigned immediately, without its
-// watermark.
+// Fills reports whether elements can be read in batches. The wrapped reader must be a [Filler], and assigning
+// timestamps must require neither that reader's watermark nor a wait for the first event time.
 func (r *eventTimeReaderBase) Fills() bool {
 	e := &r.estimate
 	return e.isFiller && !e.awaitingFirstTime && e.basis != readerWatermarks

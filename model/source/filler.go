@@ -13,9 +13,10 @@ import (
 // that [Source.Open] returns, not on wrapped readers; only [WithEventTime] and [WithWatermarks] forward it. A reader
 // that embeds a Filler and overrides Read must override Fill too.
 type Filler[T any] interface {
-	// Fill stores n elements at the start of vs, and their timestamps in times, which has the same length. Both
-	// slices hold stale data, so Fill must set all fields, and it must not retain them. The n elements count as read
-	// even if Fill returns an error. Otherwise Fill is like Read with len(vs) as max.
+	// Fill stores n elements at the start of vs, and their timestamps in the times slice, which has the same length. Both
+	// slices hold stale data, so Fill must set all fields of each element. Fill must not retain the slices. The n
+	// elements count as read even if Fill returns an error. In all other respects, Fill is like a Read of at most len(vs)
+	// elements.
 	//
 	// The elements are processed after Fill returns and before the next call to the reader, but a transform may
 	// retain them longer. Fill must therefore not overwrite memory that an earlier element points to, as

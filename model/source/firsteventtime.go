@@ -10,18 +10,19 @@ import (
 )
 
 // This file assigns timestamps to elements that precede the first event time of their split. An element without an
-// event time normally takes the split's watermark, but initially there is none. Such elements take the watermark
-// that the first event time produces, as if that time had been known from the start.
+// event time normally takes the split's watermark, but a split has no watermark before its first event time. Such
+// elements therefore take the watermark that the first event time produces, as if that time had been known from the
+// start.
 //
-// If the source can be opened twice, the reader looks ahead to find that time. Otherwise it buffers the elements,
-// and its position stays at the start because nothing has been emitted.
+// If a split can be opened twice, a second reader scans ahead to find the first event time. Otherwise the reader
+// buffers the elements, and its position stays at the start of the split because nothing has been emitted.
 
 // A reopenableSource can open a split that another reader is still reading.
 type reopenableSource interface{ Repeats() bool }
 
 const (
-	// maxLookAhead limits the number of elements scanned for an event time. If none has one, the timestamp function
-	// is probably wrong, which should be reported promptly.
+	// maxLookAhead limits the number of elements scanned for an event time. If all scanned elements lack an event time,
+	// the timestamp function is probably wrong, and the error should be reported promptly.
 	maxLookAhead = 1_000_000
 	// maxBuffered limits the number of elements buffered until the first event time.
 	maxBuffered = 10_000
@@ -44,8 +45,8 @@ type firstEventTimeScanner interface {
 	firstEventTimeIn(ctx context.Context, split Split, most model.Timestamp, left *int) (model.Timestamp, error)
 }
 
-// NeedTimes notifies the reader that every element needs a timestamp, because the pipeline has event-time windows.
-// The engine calls it before the first Read. Otherwise elements are emitted immediately, with or without a
+// NeedTimes notifies the reader that every element needs a timestamp, because the pipeline has event-time windows. The
+// engine calls it before the first Read. If it is not called, the reader emits elements immediately, with or without a
 // timestamp.
 //
 //go:noinline
@@ -64,8 +65,9 @@ func (e *watermarkEstimator) findFirstEventTime() bool {
 	return !e.awaitingFirstTime
 }
 
-// flushIfTimeKnown ends the search for the split's first event time, after an element that has one. A reader that can
-// look ahead keeps searching if that element did not advance the watermark.
+// flushIfTimeKnown is called after an element with an event time. It ends the search for the split's first event time
+// and emits the buffered elements. A reader that can look ahead keeps searching if the element did not advance the
+// watermark.
 func (e *watermarkEstimator) flushIfTimeKnown() {
 	if e.scanner == nil || e.latest > model.MinTimestamp {
 		e.flushBuffered()
@@ -115,7 +117,8 @@ func (s *firstEventTimeSearch) scanForFirstEventTime(maxTime model.Timestamp) (t
 	return t
 }
 
-// firstEventTimeIn looks for an event time in one split, scanning no more elements than *left, which it decrements.
+// firstEventTimeIn looks for an event time in one split. It scans at most *left elements, and decrements *left for each
+// one.
 func (s *eventTime[T]) firstEventTimeIn(ctx context.Context, split Split, maxTime model.Timestamp, left *int) (first model.Timestamp, err error) {
 	first = model.MinTimestamp
 	r, err := s.src.Open(ctx, split)

@@ -13,8 +13,9 @@ type Folding interface {
 	// Fold returns a shorter list of splits that represents the given ones, which are consecutive in the order of
 	// [Source.Splits]. It returns unrecognized splits unchanged, and does no I/O.
 	Fold(splits []Split) []Split
-	// Unfold returns, for each checkpointed split, the splits that it represents, or nil if it is not a split
-	// range returned by Fold. It is called before [Movable.Moved] and [Source.Open], which never receive split ranges.
+	// Unfold reverses Fold. For each checkpointed split, it returns the original splits that were folded into it, or nil
+	// if Fold did not create that split. Unfold is called before [Movable.Moved] and [Source.Open], so those methods
+	// never receive folded splits.
 	Unfold(ctx context.Context, splits []Split) ([][]Split, error)
 }
 
@@ -45,8 +46,8 @@ func (w sourceForwarder) Unfold(ctx context.Context, splits []Split) ([][]Split,
 	return unfolded, err
 }
 
-// unwrapSplits returns the splits of the wrapped source, and whether none has a watermark yet. An invalid position
-// becomes empty; Open reports the error.
+// unwrapSplits converts splits to those of the wrapped source, and reports whether all of them are still without a
+// watermark. An invalid position is replaced by an empty one; Open reports the error later.
 func unwrapSplits(splits []Split) (inner []Split, fresh bool) {
 	inner, fresh = slices.Clone(splits), true
 	for i, split := range splits {

@@ -15,17 +15,18 @@ type Growing interface {
 	// RefreshEvery is the time between two calls of NewSplits while the source is read. 0 means
 	// that the source does not grow.
 	RefreshEvery() time.Duration
-	// NewSplits returns the current splits whose IDs are not known, each positioned at its start. Every split ever
-	// returned by [Source.Splits] or NewSplits is known, including finished ones, because checkpoints store their
-	// IDs. NewSplits must return when ctx is done.
+	// NewSplits returns the current splits for which known(id) is false, each positioned at its start. The function
+	// returns true for every split ever returned by [Source.Splits] or NewSplits, including finished ones, because
+	// checkpoints store their IDs. NewSplits must return when ctx is done.
 	//
 	// After an error, a runner retries after RefreshEvery. During a restore, an error fails the job.
 	NewSplits(ctx context.Context, known func(id string) bool) ([]Split, error)
 }
 
-// A Partitioned source is a [Growing] source whose new splits continue the stream of the existing ones, as a new
-// partition of a topic does. Their first elements would be late if the watermark advanced before they were found. So a
-// runner emits a watermark only after a later call of NewSplits has found nothing, and holds it while NewSplits fails.
+// A Partitioned source is a [Growing] source whose new splits continue the same stream as the existing ones, like a new
+// partition of a topic. The first elements of a new split would be late if the watermark advanced before the split was
+// discovered. A runner therefore delays each watermark until a subsequent call of NewSplits has found no new split. The
+// watermark does not advance while NewSplits fails.
 type Partitioned interface {
 	// ListEvery is the time between two calls of NewSplits while a watermark waits. It adds to the latency of
 	// event-time results, so it should be short, and NewSplits cheap. 0 means that watermarks do not wait.

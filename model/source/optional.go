@@ -10,15 +10,15 @@ import (
 // A Splitter is a [Reader] of a bounded split that supports dynamic work rebalancing: it can hand the end of its
 // split to another reader while reading.
 //
-// The reader, followed by a reader of the residual, must produce exactly the elements that the reader alone would
-// have produced. After a split, Position describes only the part that the reader keeps.
+// Together, the reader and a reader of the residual must produce exactly the elements that the reader would have
+// produced without splitting, in that order. After a split, Position describes only the part that the reader keeps.
 type Splitter interface {
 	// TrySplit divides the unread part in two. The reader keeps approximately the given fraction, in [0, 1),
 	// depending on the available split points, and returns the rest as the residual. The residual's ID must differ
 	// from that of every current or past split of the source. The reader's watermark before the split is a lower
 	// bound for both parts. TrySplit is called between Reads.
 	//
-	// If ok is false, nothing has changed, and the remainder will never be worth splitting.
+	// If ok is false, the reader is unchanged, and later attempts to split it would not be worthwhile either.
 	TrySplit(fraction float64) (residual Split, ok bool, err error)
 }
 
@@ -26,16 +26,17 @@ type Splitter interface {
 // errors ([errors.Is]). A runner does not retry after it.
 var ErrChanged = errors.New("source: the input has changed")
 
-// A Clocked reader depends on processing time, which the runner supplies. It must not read the system clock, so that
-// it can be tested with a script and replayed.
+// A Clocked reader depends on processing time, which the runner supplies. The reader must not read the system clock, so
+// that tests can control its time and its behavior is reproducible.
 type Clocked interface {
 	// AdvanceProcessingTime sets the current time. It is called before each Read, with non-decreasing times.
 	// [Status.ResumeAfter] is relative to it.
 	AdvanceProcessingTime(now model.Timestamp)
 }
 
-// A Corrected reader is a [Clocked] reader that compares event times with processing time. Because processing time
-// never decreases, it is ahead of a wall clock that was set back; SetAhead reports the difference.
+// A Corrected reader is a [Clocked] reader that compares event times with processing time. Processing time never
+// decreases, so if the wall clock is set back, processing time is ahead of it. The runner passes the difference to
+// SetAhead.
 type Corrected interface {
 	// SetAhead is called before each AdvanceProcessingTime.
 	SetAhead(by time.Duration)

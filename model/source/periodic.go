@@ -70,7 +70,8 @@ func (p Periodic) Open(_ context.Context, s Split) (Reader[model.Timestamp], err
 	return r, nil
 }
 
-// periodicPosition is the stored format of the first and the next instant; both are MinTimestamp before they are known.
+// periodicPosition is the format of a Periodic split's position, which holds the first instant and the next one to
+// emit. Both are MinTimestamp until they are known.
 const periodicPosition = "periodic 1 %d %d"
 
 type periodicReader struct {

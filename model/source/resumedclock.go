@@ -9,7 +9,7 @@ type rewindTolerantClock struct {
 	offset  model.Timestamp // offset added to the clock
 }
 
-// readerTime converts the clock time now to the reader's time. The argument `passed` is a time that the reader has
+// readerTime converts the current clock time to the reader's time. The second argument is a time that the reader has
 // already reached, and is used only in the first call.
 func (c *rewindTolerantClock) readerTime(now, passed model.Timestamp) model.Timestamp {
 	if !c.started && passed.Sub(now) > clockSkewTolerance {

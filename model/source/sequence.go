@@ -129,8 +129,9 @@ func (s Sequence) Open(_ context.Context, split Split) (Reader[int64], error) {
 // sequencePosition is the stored format of a sequenceRange.
 const sequencePosition = "sequence 1 %d %d %d %d %d"
 
-// sequenceRange is the remainder of a split: from next to end, in increments of step. The split began at first. start
-// is the due time of the number From, or MinTimestamp if that is not known yet.
+// sequenceRange is the unread part of a split: the numbers in [next, end), in increments of step. The field first is
+// the number with which the split began. The field start is when [Sequence.From] is scheduled to be emitted, or
+// MinTimestamp if that is not known yet.
 type sequenceRange struct {
 	first, next, end, step int64
 	start                  model.Timestamp

@@ -1,7 +1,8 @@
 package source
 
-// A SideEffecting source declares whether reading it is safe while another job reads the same input. A rehearsal
-// (docs/operations/rehearsal.md) never calls Acknowledge, and rejects a source whose reading has side effects.
+// A SideEffecting source declares whether reading it is safe while another job reads the same input. This matters for a
+// rehearsal, which is a trial run (see docs/operations/rehearsal.md). A rehearsal never calls Acknowledge, and rejects
+// a source if reading it has side effects.
 //
 // A [Forgetful] or [Acknowledging] source that does not implement this interface is assumed to have side effects.
 // Other sources are assumed to have none.

@@ -1,8 +1,8 @@
 // Package source defines the interface for pipeline input. Connectors implement [Source] and [Reader], and runners
 // call them. The package is independent of runners and never reads a clock.
 //
-// Exactly-once processing relies on this invariant: a reader opened at a position produces exactly the elements that
-// the reader that reported the position would have produced next, in the same order.
+// Exactly-once processing relies on this invariant: if a reader reports a position, a new reader opened at that
+// position produces exactly the elements that the first reader would have produced next, in the same order.
 //
 // # Writing a source
 //
@@ -38,8 +38,9 @@ import (
 type Source[T any] interface {
 	// Bounded reports whether the input is finite.
 	Bounded() bool
-	// Splits divides the input into splits that can be read in parallel. It aims for hint splits, but may return any
-	// number, and none for an empty input. Only the number of splits may depend on hint.
+	// Splits divides the input into splits that can be read in parallel. The hint argument is the desired number of
+	// splits, but Splits may return any number, and none for an empty input. The hint may affect only the number of
+	// splits.
 	Splits(ctx context.Context, hint int) ([]Split, error)
 	// Open returns a reader of s that starts at its position.
 	Open(ctx context.Context, s Split) (Reader[T], error)
@@ -57,13 +58,13 @@ type Split struct {
 
 // A Reader reads one split. It is used by one goroutine at a time.
 type Reader[T any] interface {
-	// Read passes up to max elements to emit, in order. Emit does not retain v, so the reader may reuse it. Read may
-	// block on I/O, but must not wait for elements that do not exist yet; it returns a Status with ResumeAfter
-	// instead.
+	// Read calls the emit function for up to max elements, in order. That function does not retain v, so the reader may
+	// reuse the memory. Read may block on I/O, but must not wait for elements that do not exist yet; it returns a Status
+	// with ResumeAfter set instead.
 	//
 	// Downstream transforms process an element before emit returns. Read blocks its task, including the task's other
-	// splits and any checkpoint, so it should return promptly, with fewer than max elements if necessary, and when
-	// ctx is done.
+	// splits and any checkpoint. It should therefore return promptly, with fewer than max elements if necessary. It
+	// should also return when ctx is done.
 	Read(ctx context.Context, max int, emit func(v *T, t model.Timestamp)) (Status, error)
 	// Position returns the remainder of the split after all emitted elements.
 	Position() Split
@@ -84,14 +85,14 @@ type Status struct {
 // Progress is the amount of a split that has been read, in bytes if applicable. Total is 0 if unknown.
 type Progress struct{ Done, Total int64 }
 
-// A Concurrent bounded source has splits that cover the same range of event time. All are read at once, so that the
-// watermark advances. For other bounded sources, tasks read the start of each split first, and then the splits that
-// lag most in event time. Unbounded sources are always read concurrently.
+// A Concurrent source is a bounded source whose splits cover the same range of event time. All its splits are read at
+// once, so that the watermark advances. For other bounded sources, tasks first read the start of each split, and then
+// prefer the splits that are furthest behind in event time. Unbounded sources are always read concurrently.
 type Concurrent interface{ Concurrent() }
 
-// A Lockstep source is read only while the rest of the pipeline is idle, one Read at a time. Tests use it for
-// scripted sources.
+// A Lockstep source is read only while the rest of the pipeline is idle, one Read at a time. Test sources that replay a
+// script of events implement it.
 type Lockstep interface{ Lockstep() }
 
-// A Timekeeper is a reader of a Lockstep source that also controls processing time.
+// A Timekeeper is a reader that controls the job's processing time. Its source must be a [Lockstep] source.
 type Timekeeper interface{ Now() model.Timestamp }

@@ -42,8 +42,8 @@ func BoundedOutOfOrderness(d time.Duration) Watermarks {
 }
 
 // AtEnd holds the watermark until a bounded split is read to its end, as in batch processing. No element is late, so
-// results do not depend on the order of the input, but all windows stay open until the end. An element without an
-// event time gets the latest one before it in its split.
+// results do not depend on the order of the input, but all windows stay open until the end. An element without an event
+// time gets the latest event time seen so far in its split.
 func AtEnd() Watermarks { return Watermarks{atEnd: true} }
 
 // Manual uses the wrapped reader's own [Reader.Watermark], ignoring any decrease.
@@ -54,12 +54,12 @@ func Manual() Watermarks { return Watermarks{basis: readerWatermarks} }
 // event time get the watermark as their timestamp, so WallTime(0) gives ingestion time. The watermark is
 // MinTimestamp until the reader first receives the time. delay is rounded up to microseconds.
 //
-// If the clock is set back, the watermark continues from its current value and stays that far ahead of the clock. If
-// elements have their own event times, it pauses instead until the clock catches up, and elements that arrive
-// meanwhile may be late.
+// If the clock is set back, the watermark keeps advancing from its current value, and so stays ahead by the size of the
+// adjustment. If elements have their own event times, the watermark instead pauses until the clock catches up, and
+// elements that arrive meanwhile may be late.
 //
-// After an outage or during a backlog, elements are late by the lag, so prefer [BoundedOutOfOrderness] if they have
-// event times.
+// After an outage or during a backlog, elements are read long after their event time and become late. Prefer
+// [BoundedOutOfOrderness] if the elements have event times.
 func WallTime(delay time.Duration) Watermarks {
 	return Watermarks{basis: processingTime, delay: roundUpToMicrosecond(delay)}
 }
@@ -71,25 +71,25 @@ func (w Watermarks) IdleAfter(d time.Duration) Watermarks {
 	return w
 }
 
-// FollowClock returns a copy of w that advances the watermark to processing time minus d while a split has no data,
-// so that the last window closes without further input. After such a gap, elements that arrive more than d after
-// their event time may be late. The clock is not used while data is available, nor while the server is unresponsive,
-// if the reader can detect that ([CaughtUp]). 0 means that the watermark waits for the next element.
+// FollowClock returns a copy of w that advances the watermark to processing time minus d while a split has no data, so
+// that the last window closes without further input. After such a gap, elements that arrive more than d after their
+// event time may be late. The clock is not used while data is available, or while a [CaughtUp] reader reports that its
+// server is unresponsive. If d is 0, the watermark waits for the next element.
 func (w Watermarks) FollowClock(d time.Duration) Watermarks {
 	w.clockLag = d
 	return w
 }
 
 // MaxAhead returns a copy of w that ignores event times more than d ahead of the clock, so that a bad timestamp does
-// not make later elements late. The element keeps its timestamp, so its window stays open until then; use
-// transforms.SplitAhead to divert such elements. 0 means no limit.
+// not make later elements late. Such an element keeps its timestamp, so its window stays open until the watermark
+// reaches that future time; use transforms.SplitAhead to divert such elements. 0 means no limit.
 func (w Watermarks) MaxAhead(d time.Duration) Watermarks {
 	w.maxAhead = d
 	return w
 }
 
-// MaxDrift returns a copy of w with watermark alignment (see [Aligned]): a split whose watermark is more than d
-// ahead of another's is paused until that one catches up, which bounds the state of open windows. 0 disables
+// MaxDrift returns a copy of w with watermark alignment (see [Aligned]): a split whose watermark is more than d ahead
+// of a slower split is paused until the slower split catches up. This bounds the state of open windows. 0 disables
 // alignment.
 //
 // It applies only to splits that are read concurrently, such as the partitions of a topic. Do not use it if the

@@ -124,7 +124,8 @@ func (b *bag[T]) merge(from *bag[T]) {
 	b.expires = append(b.expires, from.expires...)
 }
 
-// appendEncoded appends the encoding of b, or of the chunk that p requests, to dst.
+// appendEncoded appends the encoding of b to dst. If p is not nil, it encodes only the requested chunk (an
+// incrementally saved range of values).
 func (b *bag[T]) appendEncoded(d *cellDeclaration, c codec[T], dst []byte, p *binding.ChunkRequest) (_ []byte, err error) {
 	from, to := 0, len(b.values)
 	if p != nil {

@@ -19,7 +19,8 @@ type Cell interface {
 // during that call.
 type Scope = interface{ scope }
 
-// State types embed these binding types under unexported names, which keeps them out of the package's docs.
+// The state types embed types of package binding through these unexported aliases, so that the embedded fields do not
+// appear in this package's documentation.
 type (
 	cell   = binding.Cell
 	scope  = binding.Scope
@@ -29,8 +30,9 @@ type (
 // Expiry returns the time at which the state of the key and window of s is released: the end of the window plus the
 // allowed lateness. Event-time timers must be set before it.
 //
-// In the global window, Expiry is the end of that window until the input ends, and then just after the key's latest
-// element or event-time timer. A looping timer must stop there; other timers may still be set for later.
+// In the global window, Expiry is the end of that window while input continues. Once the input has ended, Expiry is
+// just after the key's latest element or event-time timer. A timer that keeps rescheduling itself must stop at that
+// time; other timers may still be set for later.
 func Expiry(s Scope) model.Timestamp { return binding.StateExpiry(s) }
 
 // Now returns the processing time of the call.
@@ -40,8 +42,8 @@ func Now(s Scope) model.Timestamp { return binding.CurrentProcessingTime(s) }
 type Option func(*cellDeclaration)
 
 // ExpireAfterEventTime sets an event-time TTL: the contents of a cell expire d after the event time of the call that
-// wrote them. Expired contents are invisible to calls at or after that time. Their memory is released when the
-// watermark reaches it, or up to an eighth of d later.
+// wrote them. Calls at or after the expiry time do not see the contents. Their memory is released when the watermark
+// reaches the expiry time, or up to d/8 later.
 //
 // In a Value or Combining cell, each write renews the whole cell. In a Map or Set, it renews one entry. In a Bag or
 // Multimap, each value expires individually. In an OrderedList, the TTL counts from the value's timestamp.
@@ -58,7 +60,7 @@ func ExpireAfterProcessingTime(d time.Duration) Option {
 	return func(cell *cellDeclaration) { cell.ExpireAfter(binding.ProcessingTime, d) }
 }
 
-// A cellDeclaration is the declaration that the copies of a cell share.
+// A cellDeclaration describes a declared state cell. All copies of the cell value refer to the same declaration.
 type cellDeclaration = binding.Declaration
 
 // declareCell declares a cell with its options. The caller registers the types that the cell holds.

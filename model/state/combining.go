@@ -123,7 +123,8 @@ func (c *combiningCell[V, A, O]) MergeStates(into, from binding.CellState) {
 	}
 }
 
-// expiredBeforeLastAdd reports whether a had expired when something was last added to b.
+// expiredBeforeLastAdd reports whether accumulator a had already expired when the last value was added to accumulator
+// b.
 func (c *combiningCell[V, A, O]) expiredBeforeLastAdd(a, b *combiningContents[A]) bool {
 	return c.d.TTL > 0 && a.expires <= b.expires.Add(-c.d.TTL)
 }

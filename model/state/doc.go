@@ -54,8 +54,8 @@
 //	}
 //
 // When the input ends, the pending event-time timers of the global window fire in order, as do any timers that they
-// set. So that looping timers terminate, Expiry is then just after the key's latest element or event-time timer. A
-// loop that does not stop there fails the job after at least a thousand firings.
+// set. To let looping timers terminate, Expiry then returns a time just after the key's latest element or event-time
+// timer. A loop that continues past that time fails the job after at least a thousand firings.
 //
 // A processing-time timer that is pending when its window expires never fires. A DoFn with such timers handles that
 // case in OnWindowExpiration.

@@ -17,7 +17,8 @@ type codec[T any] struct {
 	recode func(v any) error   // migrates embedded encoded values; may be nil
 }
 
-// registerCodec returns the codec of T and registers T with d. The what argument is the type's role in the cell.
+// registerCodec returns the codec of T and registers T with d. The second argument names the role of T in the state
+// cell, for error messages and the stored schema.
 //
 //go:noinline
 func registerCodec[T any](d *cellDeclaration, what string, make func() (*coder.Coder[T], error)) codec[T] {
@@ -43,7 +44,7 @@ func (c codec[T]) decode(src []byte, v *T) (rest []byte, err error) {
 	return rest, err
 }
 
-// withMigration returns a codec that reads state that was saved with the types of h.
+// withMigration returns a copy of c that reads state saved with the earlier types recorded in h.
 //
 //go:noinline
 func (c codec[T]) withMigration(h *binding.TypeHistory, role string) codec[T] {

@@ -87,7 +87,8 @@ func (l *Local) advanceClock(c binding.Clock, t model.Timestamp) (due []LocalTim
 	return due
 }
 
-// localAccess implements the Access of the Local's frame, without exporting its methods.
+// localAccess implements [binding.Access] for a Local. It is a separate type so that these methods are not part of
+// Local's API.
 type localAccess Local
 
 func (l *localAccess) CellState(i int) binding.CellState { return l.cellStates[i] }

@@ -110,8 +110,8 @@ type listCell[T any] struct {
 
 func (c *listCell[T]) NewCellState() binding.CellState { return &sortedList[T]{} }
 
-// RecycleState reuses emptied lists, which are common when a list buffers values. It keeps the version, so that
-// iterators over older copies still detect that they are stale.
+// RecycleState reports whether an emptied list can be reused. Lists that buffer values are emptied often. A reused list
+// keeps its copy-on-write version number, so that iterators over older copies still detect that they are stale.
 func (c *listCell[T]) RecycleState(s binding.CellState) bool {
 	l := s.(*sortedList[T])
 	if len(l.runs) > 0 || cap(l.runs) > maxRetainedItems || l.iterators > 0 {
@@ -121,8 +121,9 @@ func (c *listCell[T]) RecycleState(s binding.CellState) bool {
 	return true
 }
 
-// AppendEncodedState implements [binding.CellStateType]. A chunk (an incrementally saved range of the list) begins with the time span
-// that it replaces, and never splits the values of one timestamp.
+// AppendEncodedState implements [binding.CellStateType]. The encoding of a chunk (an incrementally saved range of the
+// list) begins with the time span whose values the chunk replaces. Values with the same timestamp are always in the
+// same chunk.
 func (c *listCell[T]) AppendEncodedState(dst []byte, s binding.CellState, p *binding.ChunkRequest) (_ []byte, err error) {
 	l := s.(*sortedList[T])
 	first, n := listPosition{}, 0
@@ -164,10 +165,10 @@ func (c *listCell[T]) AppendEncodedState(dst []byte, s binding.CellState, p *bin
 	return dst, nil
 }
 
-// positionAfterTimestamp returns the chunk position just after the values with timestamp at.
+// positionAfterTimestamp returns the exclusive end of a time span that includes the given timestamp.
 func positionAfterTimestamp(at model.Timestamp) int64 { return int64(min(at, never-1)) + 1 }
 
-// logChangedSpan records a change to the values with timestamps in [from, at].
+// logChangedSpan records a change to the values with timestamps in the closed interval [from, at].
 func logChangedSpan(log *binding.ChangeLog, from, at model.Timestamp) {
 	if at == never { // no half-open span can include it
 		log.Reset()
@@ -175,7 +176,7 @@ func logChangedSpan(log *binding.ChangeLog, from, at model.Timestamp) {
 	log.RecordSpan(int64(from), positionAfterTimestamp(at))
 }
 
-// decodeTimeSpan reads the span of time with which a chunk begins.
+// decodeTimeSpan reads the time span at the start of an incrementally saved chunk of the list.
 func decodeTimeSpan(src []byte) (from, to model.Timestamp, rest []byte, err error) {
 	a, n := binary.Varint(src)
 	b, m := binary.Varint(src[max(n, 0):])

@@ -125,8 +125,8 @@ func (t *orderedMap[K, V]) reindex() {
 	}
 }
 
-// forEachUnexpired visits the entries that have not expired at now, and records them in the change log lent, because
-// user code may modify them in place. The pointers are valid until the next put.
+// forEachUnexpired visits the entries that have not expired by the given time. It records them in the given change log,
+// because user code may modify them in place. The entry pointers are valid until the next call of put.
 func (t *orderedMap[K, V]) forEachUnexpired(now model.Timestamp, lent *binding.ChangeLog, visit func(*entry[K, V]) bool) {
 	t.iterators++
 	n := len(t.entries)
@@ -167,11 +167,11 @@ func (t *orderedMap[K, V]) removeExpired(now model.Timestamp) (next model.Timest
 	return next
 }
 
-// appendEncoded appends the encoding of t, or of the chunk that p requests, to dst. The value function encodes an
-// entry's value.
+// appendEncoded appends the encoding of t to dst. If p is not nil, it encodes only the requested chunk (an
+// incrementally saved range of entries). The value function encodes an entry's value.
 //
-// A chunk begins with its first position and has a presence flag per position. Entries therefore keep their
-// positions when decoded, so later chunks can refer to them.
+// A chunk begins with the index of its first entry, and has a flag for each index that records whether the entry is
+// present. Entries therefore keep their indexes when decoded, so later chunks can refer to them.
 func (t *orderedMap[K, V]) appendEncoded(d *cellDeclaration, c codec[K], dst []byte, p *binding.ChunkRequest, value func([]byte, *V) ([]byte, error)) (_ []byte, err error) {
 	from, to := 0, len(t.entries)
 	switch {
@@ -212,7 +212,8 @@ func appendPresenceFlag(dst []byte, p *binding.ChunkRequest, present bool) []byt
 	return append(dst, 1)
 }
 
-// decode reads the encoding that appendEncoded wrote. Unless it encodes only a chunk of the map, t must be empty.
+// decode reads the encoding that appendEncoded wrote into t. If src encodes a whole map rather than a chunk, t must be
+// empty.
 func (t *orderedMap[K, V]) decode(d *cellDeclaration, c codec[K], src []byte, piece bool, value func([]byte, *V) ([]byte, error)) (rest []byte, err error) {
 	i, n, src, err := decodeChunkBounds(src, piece, len(t.entries))
 	t.iterators++ // prevent put from compacting

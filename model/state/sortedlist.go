@@ -7,8 +7,8 @@ import (
 	"github.com/millrace/millrace/model"
 )
 
-// A sortedList holds the items of an OrderedList in sorted runs of bounded length, so that an insertion moves only the
-// rest of one run.
+// A sortedList holds the items of an OrderedList in a sequence of sorted blocks of bounded length, called runs. An
+// insertion then shifts items within one run only.
 //
 // Runs are copied on write while an iterator is active.
 type sortedList[T any] struct {
@@ -19,8 +19,8 @@ type sortedList[T any] struct {
 	mixedTTLs bool
 }
 
-// A sortedRun is a non-empty sorted block of items. It may be modified in place only if it has the list's version;
-// iterators may be reading the others.
+// A sortedRun is a non-empty sorted block of items. It may be modified in place only if its version equals the list's
+// version, because iterators may still be reading runs of older versions.
 type sortedRun[T any] struct {
 	items   []item[T]
 	version int32
@@ -32,20 +32,21 @@ type item[T any] struct {
 }
 
 const (
-	// maxRunLen bounds the items of a run.
+	// maxRunLen is the maximum number of items in a sortedRun.
 	maxRunLen = 128
 	// maxRetainedItems is the largest capacity that an emptied list keeps for reuse.
 	maxRetainedItems = 8
 )
 
-// A listPosition is the position of the item runs[run].items[i]. The end of a run is equivalent to the start of the next.
+// A listPosition identifies the item runs[run].items[i] of a sortedList. The end of one sortedRun is equivalent to the
+// start of the next.
 type listPosition struct{ run, i int }
 
 func (p listPosition) before(q listPosition) bool {
 	return p.run < q.run || p.run == q.run && p.i < q.i
 }
 
-// runItemRangeBetween returns the index range of a run's items that lie between two list positions.
+// runItemRangeBetween returns the index range of the items in one sortedRun that lie between two list positions.
 func runItemRangeBetween(run, length int, from, to listPosition) (lo, hi int) {
 	hi = length
 	if run == from.run {
@@ -57,8 +58,8 @@ func runItemRangeBetween(run, length int, from, to listPosition) (lo, hi int) {
 	return lo, hi
 }
 
-// Empty implements [binding.CellState]. It reads the first run, although runs are never empty, so that a prefetching
-// runner loads it into the CPU cache.
+// Empty implements [binding.CellState]. The check of the first sortedRun is logically redundant, because a sortedRun is
+// never empty. It loads that memory into the CPU cache when a runner calls Empty to prefetch state.
 func (l *sortedList[T]) Empty() bool { return len(l.runs) == 0 || len(l.runs[0].items) == 0 }
 
 // EachExpiry implements [binding.ExpiringCellState].
@@ -72,8 +73,8 @@ func (l *sortedList[T]) EachExpiry(visit func(*model.Timestamp)) {
 	}
 }
 
-// seek returns the position of the first item at or after t. The position is at the start of a run only for the
-// first run.
+// seek returns the position of the first item at or after t. A position between two sortedRuns is returned as the end
+// of the earlier one.
 func (l *sortedList[T]) seek(t model.Timestamp) listPosition {
 	switch n := len(l.runs); { // most ranges start before the list or end after it
 	case n == 0:
@@ -140,7 +141,7 @@ func (l *sortedList[T]) add(e item[T]) {
 	}
 }
 
-// lastItemOfRun returns the last item of a run.
+// lastItemOfRun returns the last item of the sortedRun with the given index.
 func (l *sortedList[T]) lastItemOfRun(r int) *item[T] {
 	items := l.runs[r].items
 	return &items[len(items)-1]
@@ -156,7 +157,7 @@ func (l *sortedList[T]) copyRunsIfShared() {
 	l.version++
 }
 
-// mutableItems returns the items of run r, copying them if they may be shared.
+// mutableItems returns the items of l.runs[r], copying them first if an iterator may be reading them.
 func (l *sortedList[T]) mutableItems(r int) []item[T] {
 	if l.runs[r].version != l.version {
 		l.runs[r] = sortedRun[T]{slices.Clone(l.runs[r].items), l.version}
@@ -194,7 +195,8 @@ func (l *sortedList[T]) removeRange(from, to listPosition) {
 	l.mergeShortRuns(from.run - 1)
 }
 
-// mergeShortRuns merges run r with the next if both are short, to reclaim memory after scattered removals.
+// mergeShortRuns merges l.runs[r] with the next sortedRun if both are short, to reclaim memory after scattered
+// removals.
 func (l *sortedList[T]) mergeShortRuns(r int) {
 	if r < 0 || r+1 >= len(l.runs) || len(l.runs[r].items)+len(l.runs[r+1].items) > maxRunLen/2 {
 		return
@@ -249,7 +251,7 @@ func (l *sortedList[T]) anyItem(so func(*item[T]) bool) bool {
 	return false
 }
 
-// forEachInRange visits the unexpired items with timestamps in [from, to), and records them in the change log lent,
+// forEachInRange visits the unexpired items with timestamps in [from, to). It records them in the given change log,
 // because user code may modify them in place.
 func (l *sortedList[T]) forEachInRange(from, to, now model.Timestamp, lent *binding.ChangeLog, yield func(model.Timestamp, T) bool) {
 	lo, hi := l.seek(from), l.seek(to)

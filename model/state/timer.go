@@ -17,17 +17,16 @@ func NewEventTimer(name string) EventTimer {
 	return EventTimer{newTimer(name, binding.KindEventTimer, binding.EventTime)}
 }
 
-// Set schedules or reschedules the timer for at, which must be before the [Expiry] of the window. Elements that
-// OnTimer emits have the timestamp at, but no later than the last timestamp of the window and no earlier than the
-// timestamp of the current call.
+// Set schedules or reschedules the timer for the given time, which must be before the [Expiry] of the window. Elements
+// that OnTimer emits have that time as their timestamp, but no later than the last timestamp of the window and no
+// earlier than the timestamp of the current call.
 func (t EventTimer) Set(s Scope, at model.Timestamp) {
 	binding.DeclarationOfHandle(t.handle).SetTimer(s, "", binding.TimerSetting{At: at})
 }
 
-// SetWithOutput is like Set, but the elements that OnTimer emits have the timestamp output.
-// It must lie in the window, and not before the timestamp of the call. The output watermark
-// of the transform is held at output until the timer has fired or is cleared, so that these
-// elements are not late.
+// SetWithOutput is like Set, but also specifies the output timestamp of the elements that OnTimer emits. That timestamp
+// must lie in the window, and must not precede the timestamp of the current call. The transform's output watermark is
+// held at the output timestamp until the timer fires or is cleared, so that these elements are not late.
 func (t EventTimer) SetWithOutput(s Scope, at, output model.Timestamp) {
 	binding.DeclarationOfHandle(t.handle).SetTimer(s, "", binding.TimerSetting{At: at, Output: output, HasOutput: true})
 }
@@ -46,8 +45,8 @@ func NewProcessingTimer(name string) ProcessingTimer {
 	return ProcessingTimer{newTimer(name, binding.KindProcessingTimer, binding.ProcessingTime)}
 }
 
-// Set schedules or reschedules the timer for at. Elements that OnTimer emits have the watermark at the time of
-// firing as their timestamp, but no later than the last timestamp of the window and no earlier than the timestamp of
+// Set schedules or reschedules the timer for the given time. Elements that OnTimer emits have the watermark at the time
+// of firing as their timestamp, but no later than the last timestamp of the window and no earlier than the timestamp of
 // the current call.
 func (t ProcessingTimer) Set(s Scope, at model.Timestamp) {
 	binding.DeclarationOfHandle(t.handle).SetTimer(s, "", binding.TimerSetting{At: at})
@@ -58,10 +57,9 @@ func (t ProcessingTimer) SetAfter(s Scope, d time.Duration) {
 	binding.DeclarationOfHandle(t.handle).SetTimerAfter(s, "", d)
 }
 
-// SetWithOutput is like Set, but the elements that OnTimer emits have the timestamp output.
-// It must lie in the window, and not before the timestamp of the call. The output watermark
-// of the transform is held at output until the timer has fired or is cleared, so that these
-// elements are not late.
+// SetWithOutput is like Set, but also specifies the output timestamp of the elements that OnTimer emits. That timestamp
+// must lie in the window, and must not precede the timestamp of the current call. The transform's output watermark is
+// held at the output timestamp until the timer fires or is cleared, so that these elements are not late.
 func (t ProcessingTimer) SetWithOutput(s Scope, at, output model.Timestamp) {
 	binding.DeclarationOfHandle(t.handle).SetTimer(s, "", binding.TimerSetting{At: at, Output: output, HasOutput: true})
 }

@@ -51,7 +51,8 @@ type valueContents[T any] struct {
 	expires model.Timestamp
 }
 
-// Empty implements [binding.CellState]. It is true only after expiry, because Clear removes the cell state itself.
+// Empty implements [binding.CellState]. It returns true only if the value has expired. A cleared value needs no check,
+// because Clear deletes the whole valueContents.
 func (v *valueContents[T]) Empty() bool { return v.expires == dead }
 
 // EachExpiry implements [binding.ExpiringCellState].

@@ -9,8 +9,9 @@
 // URLs follow the drivers: s3://bucket, gs://bucket, azblob://container. The URL's path is a prefix for all object
 // names: s3://bucket/flights?region=eu-west-1. For tests, mem URLs open in-memory buckets, one per host name.
 //
-// It is separate from package objectstore because it adds much to the binary size. The invariant of objectstore
-// holds if the store supports conditional writes, as S3, Google Cloud Storage and Azure do.
+// This package is separate from package objectstore because it greatly increases the binary size. Atomic writes and
+// exclusive creation, which package objectstore requires, are guaranteed if the store supports conditional writes, as
+// S3, Google Cloud Storage and Azure do.
 package blobs
 
 import (
@@ -146,9 +147,9 @@ func (b prefixedBucket) Open(ctx context.Context, name string) (io.ReadCloser, e
 	return b.startDownload(ctx, name, 0, -1)
 }
 
-// wrapNotExist adds the object name to a read or delete error, and [fs.ErrNotExist] if a listing confirms that the
-// object is absent. NotFound alone is not proof: drivers also return it for a missing permission (Google Cloud
-// Storage), an unknown host (Azure), and an archived object (S3).
+// wrapNotExist adds the object name to a read or delete error. It also wraps [fs.ErrNotExist] if a listing confirms
+// that the object is absent. The code NotFound alone is not proof: drivers also return it for a missing permission
+// (Google Cloud Storage), an unknown host (Azure), and an archived object (S3).
 func (b prefixedBucket) wrapNotExist(ctx context.Context, name string, err error) error {
 	if gcerrors.Code(err) != gcerrors.NotFound {
 		return objectError(name, err)

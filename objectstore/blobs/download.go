@@ -9,8 +9,9 @@ import (
 
 // A resumableDownload reads a range of an object, and survives dropped connections.
 //
-// The drivers cannot request a specific version of an object. After a drop, a download therefore requests the whole
-// range again, and continues only if the new response starts with the bytes already delivered.
+// The drivers cannot request a specific version of an object, so the object may have changed after a dropped
+// connection. A download therefore requests the whole range again, and continues only if the new response starts with
+// the bytes already delivered.
 type resumableDownload struct {
 	ctx     context.Context
 	request func() (*bodyWithReadTimeout, error)

@@ -11,9 +11,10 @@ import (
 
 // withoutDecompression returns a context whose downloads deliver the stored bytes of an object with Content-Encoding: gzip.
 //
-// Without an explicit Accept-Encoding, Google Cloud Storage decompresses such an object and ignores the range. With
-// Azure, whose range has its own header, package net/http decompresses it. The S3 client needs nothing. The header
-// travels in the context because the options of the drivers would link both SDKs into every program.
+// Without an explicit Accept-Encoding header, Google Cloud Storage decompresses such an object and ignores the
+// requested range. With Azure, package net/http decompresses the object, because Azure does not use the standard Range
+// header. The S3 client needs no workaround. The header is passed in the context, because using the drivers' options
+// would link the Google and Azure SDKs into every program.
 func withoutDecompression(ctx context.Context) context.Context {
 	const header = "Accept-Encoding"
 	return policy.WithHTTPHeader(callctx.SetHeaders(ctx, header, "gzip"), http.Header{header: {"gzip"}})

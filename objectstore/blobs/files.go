@@ -22,8 +22,8 @@ func (b prefixedBucket) Files(ctx context.Context, prefix string) iter.Seq2[obje
 	return b.listFiles(ctx, prefix, 1000)
 }
 
-// Stat uses a listing, because a denied metadata request can look like a missing object. Listings are sorted by
-// name, so the object precedes all others that have its name as a prefix.
+// Stat uses a listing, because a denied metadata request can look like a missing object. It lists with the object's
+// name as the prefix. Listings are sorted by name, so the object is the first result if it exists.
 func (b prefixedBucket) Stat(ctx context.Context, name string) (objectstore.File, bool, error) {
 	for f, err := range b.listFiles(ctx, name, 1) {
 		if err != nil || f.Name != name {
@@ -75,7 +75,7 @@ func (b prefixedBucket) uploadPartSize(r io.Reader) int {
 	return 0
 }
 
-// statusPrefix matches what precedes the HTTP status in the errors of the SDKs.
+// statusPrefix matches the text that precedes the HTTP status code in the error messages of the cloud SDKs.
 const statusPrefix = `(StatusCode:|Error|RESPONSE|response code) `
 
 // The drivers map several causes to one code, so errors are classified by their text.

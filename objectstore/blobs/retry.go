@@ -12,7 +12,7 @@ import (
 )
 
 const (
-	// maxAttempts and firstBackoff apply to the failures that the SDKs do not retry.
+	// maxAttempts and firstBackoff configure the retries of failures that the cloud SDKs do not retry themselves.
 	maxAttempts  = 4
 	firstBackoff = 500 * time.Millisecond
 	// responseTimeout bounds requests whose duration does not depend on an object's size, and each read of a download.
@@ -22,8 +22,8 @@ const (
 
 var errTimeout = fmt.Errorf("no successful response from the store in %v", responseTimeout)
 
-// timeoutError returns errTimeout if the timeout ended ctx, and otherwise err. A timeout does not wrap the context's
-// error, which callers would mistake for their own cancellation.
+// timeoutError returns errTimeout if ctx ended because of the timeout, and otherwise err. The timeout error does not
+// wrap the context's error, because callers would mistake that error for their own cancellation.
 func timeoutError(ctx context.Context, err error) error {
 	if err != nil && context.Cause(ctx) == errTimeout {
 		return fmt.Errorf("%w: %v", errTimeout, err)

@@ -90,7 +90,8 @@ func (a *attempt) runTasks() error {
 	loaded := err == nil
 	if loaded {
 		a.setupSucceeded = true
-		// A cancelled job may have stopped before noticing the cancellation.
+		// A job that was both cancelled and stopped may have ended before it noticed the cancellation. Report the
+		// cancellation in that case too.
 		if err = a.runUntilFinished(); errors.Is(err, runners.ErrStopped) {
 			err = cmp.Or(cancellationCause(a.caller), err)
 		}
@@ -105,8 +106,9 @@ func (a *attempt) runTasks() error {
 	return err
 }
 
-// cancellationCause returns the cause of ctx's cancellation, or nil. An errgroup cancels its other jobs with the first job's
-// error; if that is ErrStopped, it must not be mistaken for a graceful stop of this job.
+// cancellationCause returns the cause of ctx's cancellation, or nil. If several jobs run in an errgroup, the first
+// job's error becomes the cause for the others. A cause of ErrStopped is therefore replaced, so that it is not mistaken
+// for a graceful stop of this job.
 func cancellationCause(ctx context.Context) error {
 	cause := context.Cause(ctx)
 	if errors.Is(cause, runners.ErrStopped) {

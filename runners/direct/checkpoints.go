@@ -51,8 +51,8 @@ type Checkpoints struct {
 	// even if the machine is lost, but wait for the object store. A checkpoint that is not uploaded within Timeout
 	// fails.
 	CommitAfterUpload bool
-	// AllowDropped lets the job start even if that loses saved state that matches no transform name, or output that
-	// was deleted before it was committed.
+	// AllowDropped lets the job start even if data is lost as a result. This covers saved state that matches no transform
+	// name, and sink output that was deleted before it was committed.
 	AllowDropped bool
 	// AllowChangedIO lets the job start even if the location or format of a source or sink differs from the
 	// checkpoint, for example because files were moved. A [source.Movable] continues reading at the new location,
@@ -72,7 +72,8 @@ type Checkpoints struct {
 // the default is at most half of what remains of the limit after 256 MiB.
 const DefaultMemory = 1 << 30
 
-// defaultStateMemoryForLimit leaves memory for the program, for garbage, and for state that is never spilled.
+// defaultStateMemoryForLimit returns the default memory budget for state under a process memory limit. It leaves memory
+// for the program, for uncollected garbage, and for state that is never spilled.
 func defaultStateMemoryForLimit(limit int64) int64 {
 	return min(DefaultMemory, max((limit-256<<20)/2, limit/8))
 }

@@ -18,8 +18,8 @@ type Debug struct {
 	Sample bool
 	// Trace allows choosing a key to trace while the job runs.
 	Trace bool
-	// TraceKey is a key to trace from the start, and implies Trace. A string key is written as it is, and other keys
-	// as JSON or as their type's own text.
+	// TraceKey is a key to trace from the start of the job, and implies Trace. Give a string key as it is, and any other
+	// key as JSON or in the text format that its type defines.
 	TraceKey string
 	// TraceFile is the file to which the trace is written when the job ends. It needs Trace or TraceKey.
 	TraceFile string
@@ -41,7 +41,8 @@ func (d Debug) newRecorder(p *model.Pipeline) (*inspect.Recorder, error) {
 	return r, d.writeTrace(r) // so that a wrong path fails now, and not after the job
 }
 
-// writeTrace writes the trace file, if there is one. Only its owner can read it, because it contains user data.
+// writeTrace writes the trace file, if one is configured. The file is readable only by its owner, because it contains
+// user data.
 func (d Debug) writeTrace(r *inspect.Recorder) error {
 	if d.TraceFile == "" {
 		return nil

@@ -8,7 +8,8 @@ import (
 	"github.com/millrace/millrace/runners/restart"
 )
 
-// withDeprecatedFieldsApplied returns r with the values of deprecated fields in their replacements.
+// withDeprecatedFieldsApplied returns a copy of r in which the values of deprecated fields are copied to the fields
+// that replace them.
 func (r Runner) withDeprecatedFieldsApplied() Runner {
 	c := &r.Checkpoints
 	r.QuarantineAfter, r.QuarantineDir = cmp.Or(r.QuarantineAfter, r.SetAside), cmp.Or(r.QuarantineDir, r.SetAsideDir)

@@ -19,9 +19,9 @@ type Runner struct {
 	// Parallelism is the number of tasks per stage, and of worker goroutines; 0 means GOMAXPROCS. Results do not
 	// depend on it.
 	Parallelism int
-	// SourceBatch is the maximum number of elements that a task reads in one scheduling step; 0 means 4096. Steps
-	// read fewer if user code is slow. A bounded source emits its watermark after this many elements or 200 ms, so a
-	// smaller value gives finer watermarks at a higher cost.
+	// SourceBatch is the maximum number of elements that a task reads each time it is scheduled; 0 means 4096. A task
+	// reads fewer if user code is slow. A bounded source emits its watermark after this many elements or 200 ms, so a
+	// smaller value gives more frequent watermarks at a higher cost.
 	SourceBatch int
 	// Closing Stop stops the job gracefully. Sources stop reading, the job processes the elements already read, and
 	// Run returns [runners.ErrStopped]. Open windows do not fire. Sinks commit, unless a bounded input was only
@@ -46,10 +46,10 @@ type Runner struct {
 	// Restart is the restart strategy, and requires checkpoints. Nil means [restart.None]: the first failure ends
 	// the job.
 	Restart restart.Strategy
-	// QuarantineAfter is the number of user-code failures on one element after which the job skips it; 0 means
-	// never. It requires checkpoints, and a Restart that allows QuarantineAfter-1 restarts. Each quarantined element
-	// is written once, as a line of JSON, to a file in QuarantineDir; "" means the directory set-aside in the state
-	// directory. See docs/operations/failures.md.
+	// QuarantineAfter is the number of times that user code may fail on one element before the job skips the element; 0
+	// means never. It requires checkpoints, and a Restart that allows QuarantineAfter-1 restarts. Each quarantined
+	// element is written once, as a line of JSON, to a file in QuarantineDir. An empty QuarantineDir means the
+	// subdirectory "set-aside" of the state directory. See docs/operations/failures.md.
 	QuarantineAfter int
 	QuarantineDir   string
 	// Debug enables sampling and the tracing of a key.

@@ -1,8 +1,8 @@
 // Package direct runs a pipeline in this process, on all its cores.
 //
-// Each stage of the pipeline has Parallelism tasks. The same number of worker goroutines run the tasks that have
-// input and output capacity. A task without capacity blocks its upstream tasks, which propagates backpressure to the
-// sources.
+// Each stage of the pipeline has Parallelism tasks. A pool of Parallelism worker goroutines runs any task that has
+// input to process and capacity for its output. A task without capacity blocks its upstream tasks, which propagates
+// backpressure to the sources.
 //
 // With a state directory ([Checkpoints]), results are exactly-once despite failures. A failed attempt is discarded
 // entirely, and the next one reopens the directory, so recovery takes the same path within a process as in a new

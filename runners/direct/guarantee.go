@@ -11,7 +11,8 @@ import (
 	"github.com/millrace/millrace/runners"
 )
 
-// Reasons for the weaker guarantees of a sink with unbounded input and no state directory.
+// These messages explain why a sink has a weaker delivery guarantee if the input is unbounded and there is no state
+// directory.
 const (
 	reasonCommitOnStop = "without a state directory, its output is committed when the job is stopped, and lost if the job fails"
 	reasonDuplicated   = "without a state directory, records are written immediately, and again if the job is restarted"
@@ -48,7 +49,7 @@ func (r Runner) deliveryGuarantee(o diagnostics.Output) (runners.Level, string) 
 	return runners.ExactlyOnce, "all output is committed when the input ends, or none is"
 }
 
-// logGuarantees logs the guarantees that a user may not expect.
+// logGuarantees logs the sinks whose delivery guarantee is weaker than a user may expect.
 func (r Runner) logGuarantees(p *model.Pipeline, list []runners.Guarantee) {
 	for _, g := range list {
 		if g.Why == reasonCommitOnStop || g.Why == reasonDuplicated && diagnostics.HasUnboundedSource(p) {
@@ -60,7 +61,7 @@ func (r Runner) logGuarantees(p *model.Pipeline, list []runners.Guarantee) {
 	}
 }
 
-// writesImmediately reports whether sink writes immediately in a job without a state directory.
+// writesImmediately reports whether the sink makes output visible without a commit when the job has no state directory.
 func writesImmediately(sink engine.SinkSpec) bool {
 	s, ok := sink.(interface{ Immediate() bool })
 	return ok && s.Immediate()

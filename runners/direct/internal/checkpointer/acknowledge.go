@@ -11,9 +11,10 @@ import (
 )
 
 // This file acknowledges source positions. A source may delete acknowledged input, so a position is acknowledged only
-// when the job can no longer lose its checkpoint, even if the machine is lost.
+// once its checkpoint would survive any failure, including the loss of the machine if uploads are enabled.
 
-// A pendingAcknowledgement is a committed checkpoint, with the splits that ended since the previous one.
+// A pendingAcknowledgement holds the source positions of a committed checkpoint that are not yet acknowledged,
+// including the splits that ended since the previous checkpoint.
 type pendingAcknowledgement struct {
 	id          uint64
 	sources     []checkpoint.Source
@@ -57,14 +58,15 @@ func (d *directorySaver) acknowledgeSources(ctx context.Context, m *checkpoint.M
 	d.acknowledgeUploadedCheckpoint(ctx)
 }
 
-// mergeEndedSplits adds the ended splits of an earlier checkpoint.
+// mergeEndedSplits adds the ended splits of an earlier checkpoint to u.
 func (u pendingAcknowledgement) mergeEndedSplits(earlier pendingAcknowledgement) {
 	for n, splits := range earlier.endedSplits {
 		u.endedSplits[n] = slices.Concat(splits, u.endedSplits[n])
 	}
 }
 
-// acknowledgeUploadedCheckpoint acknowledges the newest queued checkpoint that needs no further upload.
+// acknowledgeUploadedCheckpoint acknowledges the source positions of the newest queued checkpoint that has been
+// uploaded, or of the newest one if uploads are disabled.
 func (d *directorySaver) acknowledgeUploadedCheckpoint(ctx context.Context) {
 	ready := len(d.unacknowledged)
 	if uploads := d.jobState.uploads; uploads != nil {

@@ -50,8 +50,8 @@ func (d *directorySaver) persistAndCommit(x *scheduler.PendingCheckpoint, why ch
 	if err != nil {
 		return err
 	}
-	// On a stop, tasks do not resume evicting, so their memory and the checkpoint contain all rows that later
-	// queries need.
+	// If the job is stopping, do not notify the tasks, so that they do not resume evicting state. Every row that a later
+	// query needs is then either in memory or in this checkpoint.
 	if d.spill.dirty.Store(false); !why.stop {
 		d.Steps.NotifyCheckpointDurable(m.ID)
 	}
@@ -70,8 +70,9 @@ func (d *directorySaver) persistAndCommit(x *scheduler.PendingCheckpoint, why ch
 	ctx, cancel := d.commitContext()
 	defer cancel()
 	err = d.commitSinks(ctx, m)
-	// If m is already uploaded, this adds the marker that the sinks have committed or lost output. Without it, a job
-	// restored from m would recommit transactions that the sink may have forgotten, or overlook the loss.
+	// Queue m for upload. If m is already uploaded, this uploads only a marker, which records that the sinks have
+	// committed or have lost output. Without the marker, a job restored from m would recommit transactions that the sink
+	// may no longer have, or would not detect the loss.
 	if err == nil || IsPermanent(err) || !d.CommitAfterUpload {
 		d.queueUpload(m, err == nil)
 	}
@@ -126,7 +127,8 @@ func (d *directorySaver) peekNextCheckpointID() uint64 {
 	return max(d.jobState.lastID+1, d.store.NextID())
 }
 
-// applyTaskSnapshots applies the snapshots of all tasks to the store. It continues after an error, so that none is lost.
+// applyTaskSnapshots applies the snapshots of all tasks to the store. It continues after an error, so that no snapshot
+// is lost.
 func (d *directorySaver) applyTaskSnapshots(x *scheduler.PendingCheckpoint) (err error) {
 	d.pending = nil
 	d.collectPreparedOutput(x)
@@ -187,8 +189,8 @@ func checkpointedStage(name string, tasks []*scheduler.TaskSnapshot) checkpoint.
 		}
 	}
 	slices.Sort(at.Waiting)
-	// Task watermarks differ if a lagging idle channel became active again, and only some tasks saw that before they
-	// advanced their watermarks.
+	// The tasks of a stage can have different watermarks. This happens if an idle input channel with a low watermark
+	// became active again, and some tasks had advanced their watermarks before they noticed.
 	if at.Watermark = slices.Min(marks); slices.Max(marks) > at.Watermark {
 		at.Tasks = marks
 	}
@@ -220,8 +222,8 @@ func checkpointedSource(name string, parts scheduler.StageSnapshot) checkpoint.S
 	return src
 }
 
-// stateCellsOf returns the state cells of checkpoint x. It omits empty cells for pending asynchronous calls, so that the
-// next pipeline version may remove the transform.
+// stateCellsOf returns the state cells of checkpoint x. It omits a cell that stores a transform's pending asynchronous
+// calls if there are none, so that the next pipeline version may remove that transform.
 func (d *directorySaver) stateCellsOf(x *scheduler.PendingCheckpoint) []checkpoint.Cell {
 	waiting := map[string]bool{}
 	for _, parts := range x.Stages {

@@ -1,11 +1,13 @@
 // Package checkpointer makes a job's state and output durable. It takes checkpoints, commits sinks, and loads,
 // uploads and restores state. It is independent of task scheduling, restarts and sockets.
 //
-// A [JobState] lasts for one call of Run. It gives each attempt a [Saver], with or without a state directory.
+// A [JobState] lasts for one call of Run. It creates a [Saver] for each attempt (an execution of the job between
+// restarts), whether or not the job has a state directory.
 //
-// A checkpoint proceeds as follows. The saver has the scheduler send a barrier through the tasks, at which sinks
-// prepare (loop.go). When all tasks have delivered their snapshots, the saver persists and commits them (checkpoint.go). A
-// failed checkpoint passes its snapshots on to the next one (sinks.go).
+// A checkpoint proceeds as follows. The saver asks the scheduler to send a barrier through the tasks, and each sink
+// prepares its output when the barrier arrives (loop.go). When all tasks have delivered their snapshots, the saver
+// persists the snapshots and commits the sinks (checkpoint.go). If a checkpoint fails, the next one includes its state
+// changes and uncommitted output (sinks.go).
 //
 // Exactly-once output rests on one invariant: sinks commit only after the checkpoint that contains their output is
 // durable, and commit again when a job resumes from it.
@@ -62,7 +64,8 @@ type JobState struct {
 	// lastID is the last checkpoint number allocated. Sinks may have used it even if the checkpoint failed.
 	lastID uint64
 	lease  checkpoint.Lease
-	// Restored has the totals of the checkpoint that the current attempt resumed from. It is set before the tasks are built.
+	// Restored holds the cumulative per-transform counts from the checkpoint that the current attempt resumed from. It is
+	// set before the tasks are built.
 	Restored totals.ByTransform
 	// Commits tracks the commit progress of the sinks.
 	Commits               CommitTracker
@@ -93,12 +96,13 @@ func (h *JobState) Close() error {
 	return errors.Join(err, h.uploads.bucket.Close())
 }
 
-// An Attempt is a saver's view of the attempt that it serves.
+// An Attempt holds the contexts and the scheduler that a [Saver] needs from the current execution attempt of the job.
 type Attempt struct {
-	// Context is cancelled when the attempt fails, and Caller only when the job is cancelled.
+	// Context is cancelled when the attempt fails. Caller is cancelled only when the whole job is cancelled.
 	Context, Caller context.Context
 	Steps           *scheduler.Scheduler
-	// Between is a hook that is called between two external effects of a commit. A simulation uses it to run tasks mid-commit.
+	// Between is a hook that is called between consecutive externally visible operations of a commit. A simulation uses
+	// it to run tasks in the middle of a commit.
 	Between func() error
 }
 
@@ -114,30 +118,32 @@ func (h *JobState) NewSaver(a Attempt) (Saver, error) {
 // A Saver persists the state and output of one attempt. The attempt calls its methods in the order listed. Ask,
 // Report and Sizes may be called from any goroutine.
 type Saver interface {
-	// Resume recommits the sink output of the restored checkpoint, because the process may have died before
-	// committing it. It reports whether there is such a checkpoint, and whether the pipeline had finished at it.
+	// Resume recommits the sink output of the restored checkpoint, because the process may have died before committing
+	// that output. It reports whether a checkpoint was restored, and whether the pipeline had already finished when that
+	// checkpoint was taken.
 	Resume() (resumed, ended bool, err error)
 	scheduler.InitialStateProvider
-	// Load loads the state of the tasks. It calls open once the tasks' sinks may be opened.
+	// Load loads the state of the tasks. It calls the given function as soon as the tasks' sinks may be opened.
 	Load(open func() error) error
-	// StartBackground starts the saver's background work. Call wait after the workers have exited; wait returns the error that
-	// ends the job. A simulation calls Driven instead.
+	// StartBackground starts the saver's background work. Call the returned function after the workers have exited; it
+	// returns the error that ends the job. A simulation calls Driven instead of StartBackground.
 	StartBackground() (wait func() error)
 	Driven() SimulatedSaver
-	// End takes the final checkpoint if all tasks have finished; err is their result. End and Settle return the
-	// attempt's updated error.
+	// End takes the final checkpoint if all tasks have finished. The err argument is the result of running the tasks. End
+	// and Settle both return the attempt's error, updated with any failure of their own.
 	End(err error) error
-	// Settle commits or aborts the prepared output that is in no durable checkpoint. The tasks are closed, and the left
-	// argument holds their remaining prepared output.
+	// Settle commits or aborts the prepared sink output that no durable checkpoint contains. It is called after the tasks
+	// are closed. The second argument is the prepared output that the tasks still held.
 	Settle(err error, left []engine.PreparedOutput) error
-	// Shutdown fails pending requests, rejects new ones, and stops uploads. The why argument is the attempt's result.
+	// Shutdown fails pending requests, rejects new ones, and stops uploads. Its argument is the error with which the
+	// attempt ended, or nil.
 	Shutdown(why error)
 	Close() error
 
 	// Ask requests a checkpoint or a savepoint. It returns [ErrEnded] if the attempt ends first.
 	Ask(ctx context.Context, q control.Request) (control.Response, error)
-	// Query calls read, which may read spilled task state from disk, even after Close. If the attempt has failed,
-	// such a read fails with [ErrEnded].
+	// Query calls the given function, which may read spilled task state from disk, even after Close. If the attempt has
+	// failed, reading spilled state fails with [ErrEnded].
 	Query(read func() error) error
 	// Report adds the saver's statistics to r.
 	Report(r *runners.CheckpointReport)

@@ -34,7 +34,7 @@ type CommitTracker struct {
 	latency    runners.Histogram
 }
 
-// latencyBounds cover the usual checkpoint intervals.
+// latencyBounds are the bucket bounds of the commit latency histogram. They span the usual checkpoint intervals.
 var latencyBounds = []time.Duration{
 	10 * time.Millisecond, 25 * time.Millisecond, 50 * time.Millisecond, 100 * time.Millisecond, 250 * time.Millisecond, 500 * time.Millisecond,
 	time.Second, 2500 * time.Millisecond, 5 * time.Second, 10 * time.Second, 15 * time.Second, 30 * time.Second,
@@ -54,7 +54,8 @@ func (c *CommitTracker) initSinkReports(cfg Config) {
 	}
 }
 
-// recordDurableCheckpoint records m as the newest checkpoint. Sinks with nothing to commit in it are complete up to their watermark.
+// recordDurableCheckpoint records m as the newest checkpoint. A sink that has no prepared output in m immediately
+// counts as committed up to its watermark.
 func (c *CommitTracker) recordDurableCheckpoint(m *checkpoint.Manifest, reach map[string]model.Timestamp) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -96,7 +97,8 @@ func (c *CommitTracker) updateSinkReport(name string, f func(*runners.CommitRepo
 	f(&c.sinks[slices.IndexFunc(c.sinks, func(s runners.CommitReport) bool { return s.Sink == name })])
 }
 
-// recordCommitLatency records the latency of elements whose effects all sinks have committed.
+// recordCommitLatency records the time from reading to commit for a set of input elements. It is called once all sinks
+// have committed the results of those elements.
 func (c *CommitTracker) recordCommitLatency(arrivals scheduler.Arrivals) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -21,9 +21,9 @@ import (
 	"github.com/millrace/millrace/runners/direct/internal/scheduler"
 )
 
-// directorySaver is the Saver of a job with a state directory. It is owned by the checkpoint goroutine while the workers
-// run, and by the attempt otherwise. Concurrently, callers use requests and requestsClosed, reports use stats, and reports and
-// workers read the store.
+// directorySaver is the Saver of a job with a state directory. It is owned by the checkpoint goroutine while the
+// workers run, and by the attempt otherwise. Some fields are also used from other goroutines: Ask uses requests and
+// requestsClosed, reporting code uses stats, and both reporting code and workers read from store.
 type directorySaver struct {
 	pendingOutputs
 	stats       checkpointStats
@@ -83,7 +83,8 @@ func openDirectorySaver(o pendingOutputs) (Saver, error) {
 	return d, nil
 }
 
-// rejectScriptedSources returns an error for each scripted source, because they cannot resume from a checkpoint.
+// rejectScriptedSources returns an error for each source that replays a test script, because such a source cannot
+// resume from a checkpoint.
 func (d *directorySaver) rejectScriptedSources() error {
 	var errs []error
 	for _, n := range d.Plan.Pipeline.Nodes() {
@@ -124,8 +125,8 @@ func (d *directorySaver) checkAndPrepareRestore(in checkpoint.Inspection) error 
 	return nil
 }
 
-// retainUsedStateCells keeps the checkpoint's state cells that the pipeline still uses. It deletes the others, because their
-// IDs may be reused.
+// retainUsedStateCells keeps the checkpoint's state cells that the pipeline still uses. It deletes the entries of
+// unused cells, because a new cell may reuse their IDs.
 func (d *directorySaver) retainUsedStateCells() error {
 	if d.restorePlan.From == nil {
 		return nil
@@ -196,7 +197,8 @@ func (d *directorySaver) Resume() (resumed, ended bool, err error) {
 	return true, from.Finished, err
 }
 
-// recommitRestoredCheckpoint repeats the post-checkpoint commit phase for the restored checkpoint.
+// recommitRestoredCheckpoint repeats the actions that follow a durable checkpoint, such as committing sinks and
+// acknowledging sources, for the restored checkpoint.
 func (d *directorySaver) recommitRestoredCheckpoint(from *checkpoint.Manifest) error {
 	if err := d.awaitUpload(from); err != nil {
 		return err
@@ -229,7 +231,7 @@ func (d *directorySaver) Shutdown(why error) {
 		d.drainRequest = nil
 	}
 	if d.jobState.uploads != nil {
-		// Finish the queued uploads if the job ended cleanly, or because output was lost.
+		// Finish the queued uploads if the job ended cleanly, or if it failed permanently because sink output was lost.
 		d.jobState.uploads.stopUploads(d.Caller, why == nil || errors.Is(why, runners.ErrStopped) || IsPermanent(why))
 		ctx, cancel := context.WithTimeout(d.Caller, commitGrace)
 		d.acknowledgeUploadedCheckpoint(ctx)

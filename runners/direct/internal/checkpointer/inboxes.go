@@ -68,8 +68,8 @@ func (list inboxLogs) beginCheckpoint() {
 	}
 }
 
-// setRejectMessages makes the inboxes reject or accept messages. They are sealed before a job's last checkpoint, so that it
-// contains every acknowledged message.
+// setRejectMessages makes the inbox sources reject or accept new messages. Inboxes start rejecting messages before a
+// job's last checkpoint, so that the checkpoint contains every acknowledged message.
 func (list inboxLogs) setRejectMessages(sealed bool) {
 	for _, in := range list {
 		in.SetRejectAppends(sealed)

@@ -195,17 +195,17 @@ func (d *directorySaver) loadTaskState(t unloadedTask) (err error) {
 		t.Restore(least, at.Out, at.Now)
 	}
 	t.RewindClock(at.Now, at.ClockRewind)
-	// Downstream stages may have a higher watermark than this task. Elements that were late for them at the
-	// checkpoint must still be late.
+	// A downstream stage may have a higher watermark than this task. Elements that were late for that stage at the
+	// checkpoint must still be late after the restore.
 	for _, tail := range stage.Tails {
 		t.SetDownstreamWatermark(d.restorePlan.Progress(tail.To).HighestWatermark())
 	}
 	return nil
 }
 
-// alignRestoredWatermarks advances each task whose key groups had different watermarks to the highest of them, so that elements
-// dropped as late stay dropped. Windows may fire, so the sinks must be open. A paused task does this in its next
-// step.
+// alignRestoredWatermarks handles tasks whose key groups were checkpointed with different watermarks. It advances each
+// such task to the highest of these watermarks, so that elements dropped as late stay dropped. Windows may fire as a
+// result, so the sinks must be open. A paused task is skipped, and advances when it is next scheduled.
 func (d *directorySaver) alignRestoredWatermarks(tasks []unloadedTask) error {
 	if d.restorePlan.From == nil {
 		return nil
@@ -224,8 +224,8 @@ func (d *directorySaver) alignRestoredWatermarks(tasks []unloadedTask) error {
 // databaseCacheBytes returns the part of the memory budget for the database cache.
 func (c Config) databaseCacheBytes() int64 { return max(c.Memory/4, 1) }
 
-// divideMemoryBudget divides the remaining budget equally among the tasks that can spill. The scheduler lends unused shares
-// to other tasks.
+// divideMemoryBudget divides the memory budget, minus the database cache, equally among the tasks that can spill state.
+// The scheduler lets a task use the memory that other tasks leave unused.
 func (d *directorySaver) divideMemoryBudget(tasks []unloadedTask) {
 	pagers := slices.DeleteFunc(slices.Clone(tasks), func(t unloadedTask) bool { return !t.Store().IsSpillable() })
 	for _, t := range pagers {

@@ -22,7 +22,8 @@ import (
 
 func (d *directorySaver) StartBackground() (wait func() error) {
 	d.resumeDrain()
-	// If a stop is already requested, start the checkpoint before reading, or the job might finish first.
+	// If a stop is already requested, start the checkpoint before the sources read anything. Otherwise the job might
+	// finish before the stop takes effect.
 	stopped := d.StopRequested()
 	if stopped || d.hasNewTailingSource() {
 		d.beginCheckpoint()
@@ -41,8 +42,9 @@ func (d *directorySaver) StartBackground() (wait func() error) {
 	}
 }
 
-// hasNewTailingSource reports whether a [source.Tailing] source has no saved position. An immediate checkpoint then
-// records where it started. Sources read without waiting for it to be durable.
+// hasNewTailingSource reports whether a [source.Tailing] source has no saved position. If so, the caller starts a
+// checkpoint immediately, to record the source's starting position. Reading begins without waiting for that checkpoint
+// to be durable.
 func (d *directorySaver) hasNewTailingSource() bool {
 	for _, s := range d.Plan.Stages {
 		spec, ok := s.Head.Spec.(engine.SourceSpec)
@@ -57,8 +59,9 @@ func (d *directorySaver) hasNewTailingSource() bool {
 	return false
 }
 
-// runCheckpointLoop completes the checkpoint in progress, if any. Unless stopped is set, it then takes checkpoints until done is
-// closed. After a stop, it takes a final checkpoint and returns ErrStopped.
+// runCheckpointLoop completes the checkpoint in progress, if any. Unless a stop was requested before the call, it then
+// takes checkpoints until the done channel is closed. When a stop is requested, it takes a final checkpoint and returns
+// ErrStopped.
 func (d *directorySaver) runCheckpointLoop(stopped bool, done <-chan struct{}) error {
 	due := time.NewTimer(d.Every)
 	defer due.Stop()
@@ -117,8 +120,9 @@ func (d *directorySaver) takeCheckpoint(why checkpointPurpose, done <-chan struc
 // beginCheckpoint starts a checkpoint, unless the job has ended.
 func (d *directorySaver) beginCheckpoint() { d.beginCheckpointFor(checkpointPurpose{}) }
 
-// beginCheckpointFor starts a checkpoint with the given purpose, unless the job has ended. A named savepoint waits for
-// long watermark advances to finish, so that other runners and earlier versions can restore it.
+// beginCheckpointFor starts a checkpoint with the given purpose, unless the job has ended. The barrier of a named
+// savepoint does not interrupt a task that is firing windows for a watermark advance, because other runners and earlier
+// Millrace versions cannot restore a partly finished advance.
 func (d *directorySaver) beginCheckpointFor(why checkpointPurpose) {
 	d.inboxes.beginCheckpoint()
 	d.pending = d.Steps.StartCheckpoint(d.nextCheckpointID(), why.savepoint != "")
@@ -262,7 +266,8 @@ type stopInProgressError struct{ error }
 
 func (b stopInProgressError) Unwrap() error { return b.error }
 
-// IsStopInProgress reports whether a stop is still in progress although Ask returned err.
+// IsStopInProgress reports whether err, returned by [Saver.Ask], means that the caller gave up waiting but the
+// requested stop continues.
 func IsStopInProgress(err error) bool { return errors.As(err, new(stopInProgressError)) }
 
 // handleControlRequest executes q. It returns an error if the job must end.
@@ -318,9 +323,9 @@ func (d *directorySaver) latestCheckpointResponse() controlResponse {
 	return controlResponse{Response: control.Response{Checkpoint: d.newest.ID, Dir: checkpoint.DirOf(d.newest)}}
 }
 
-// drain ends the input. All windows then fire, which may take long. Tasks finish one by one, so a checkpoint taken
-// meanwhile lacks the splits of the finished tasks. Its manifest is marked as draining, and a job that resumes from it reads
-// nothing.
+// drain ends the input. All windows then fire, which may take a long time. Tasks finish one by one, so a checkpoint
+// taken meanwhile lacks the splits of the finished tasks. The manifest of such a checkpoint is therefore marked as
+// draining, and a job that resumes from it reads no input.
 func (d *directorySaver) drain() {
 	d.draining, d.backlogRead = true, nil
 	d.Steps.Stop(true)

@@ -19,14 +19,15 @@ import (
 	"github.com/millrace/millrace/internal/runner/poison"
 )
 
-// This file writes quarantined elements exactly once. They are synced to a hidden file, named after the checkpoint,
-// before that checkpoint commits. The file gets its visible name once that checkpoint or a later one is durable. An
-// attempt removes the hidden files that are newer than the checkpoint it resumes from.
+// This file writes quarantined elements exactly once. Before a checkpoint commits, the elements are synced to a hidden
+// file that is named after the checkpoint. The file gets its visible name once that checkpoint or a later one is
+// durable. On restore, hidden files that are newer than the restored checkpoint are removed.
 
 // quarantineBuffer holds the quarantined elements that are not yet in a file.
 type quarantineBuffer struct {
 	elements []engine.QuarantinedElement
-	// file is the number of a file whose write failed, or 0. It may be partly written, so the retry overwrites it.
+	// file is the number of a quarantine file whose write failed, or 0. That file may be partly written, so the retry
+	// overwrites it.
 	file uint64
 }
 
@@ -48,7 +49,7 @@ func (d *directorySaver) quarantineError(err error) error {
 	return fmt.Errorf("quarantine directory %s (-quarantine-dir, or millrace.Options.QuarantineDir): %w", d.quarantineDir(), err)
 }
 
-// writeQuarantined durably writes the elements quarantined before checkpoint id.
+// writeQuarantined durably writes the elements that were quarantined before the given checkpoint.
 func (d *directorySaver) writeQuarantined(id uint64) error {
 	u := &d.unwrittenQuarantine
 	if len(u.elements) == 0 {
@@ -100,7 +101,7 @@ func (d *directorySaver) syncDir(path string) error {
 	return errors.Join(dir.Sync(), dir.Close())
 }
 
-// publishQuarantined makes the files covered by the durable checkpoint id visible.
+// publishQuarantined gives visible names to the hidden quarantine files that the given durable checkpoint covers.
 func (d *directorySaver) publishQuarantined(id uint64) error {
 	if len(d.jobState.unpublishedQuarantine) == 0 {
 		return nil
@@ -124,7 +125,8 @@ func (d *directorySaver) recoverQuarantined() error {
 	return d.quarantineError(d.publishOrRemoveQuarantineFiles(id))
 }
 
-// publishOrRemoveQuarantineFiles publishes the hidden files up to checkpoint id, and removes the later ones.
+// publishOrRemoveQuarantineFiles gives visible names to the hidden files of the given checkpoint and earlier ones. It
+// removes the hidden files of later checkpoints.
 func (d *directorySaver) publishOrRemoveQuarantineFiles(id uint64) error {
 	names, err := d.FS.List(d.quarantineDir())
 	if err != nil {

@@ -150,8 +150,8 @@ func (h *JobState) restoreRemote(ctx context.Context) (err error) {
 	}
 }
 
-// claimUploadLocation claims the job's upload location if the job also restores from it. It returns the ownership files to
-// write to the state directory.
+// claimUploadLocation takes ownership of the job's checkpoint storage location if the job is restoring from that same
+// location. It returns the files that record this ownership, which the caller writes to the state directory.
 func (s *remoteRestoreLocation) claimUploadLocation(ctx context.Context) (map[string][]byte, error) {
 	to := s.uploads
 	if to == nil {

@@ -20,8 +20,8 @@ import (
 // pendingOutputs holds an attempt's pending external effects: prepared but uncommitted sink output, and ended splits to
 // acknowledge.
 //
-// An abandoned or failed checkpoint therefore loses nothing: its state is in the store, and the next checkpoint
-// includes that state and its output.
+// Because pending output is kept here, an abandoned or failed checkpoint loses nothing. Its state changes are in the
+// store, and the next checkpoint includes both those changes and the pending output.
 type pendingOutputs struct {
 	Config
 	Attempt
@@ -74,7 +74,7 @@ func (o *pendingOutputs) markPendingCommit() {
 	clear(o.notCheckpointed)
 }
 
-// committablesFor returns the output that n commits with the next checkpoint.
+// committablesFor returns the prepared output that sink n will commit with the next checkpoint.
 func (o *pendingOutputs) committablesFor(n *model.Node) []sink.Committable {
 	return sortByShard(slices.Concat(o.pendingCommit[n], o.notCheckpointed[n]))
 }
@@ -103,8 +103,8 @@ func (o *pendingOutputs) sinkNamed(name string) *model.Node {
 	return nil
 }
 
-// abort makes the sinks discard the output that is in no durable checkpoint, after the job has ended with err. It adds
-// their errors to err.
+// abort makes the sinks discard the prepared output that no durable checkpoint contains. It is called after the job has
+// ended, and returns the job's error err joined with any errors from the sinks.
 func (o *pendingOutputs) abort(err error, sinks []*model.Node) error {
 	if o.Host.Dead() {
 		return err
@@ -144,9 +144,10 @@ func (d *directorySaver) commitSinks(ctx context.Context, m *checkpoint.Manifest
 	return errors.Join(errs...)
 }
 
-// commitSink commits the output that sink n prepared for m. Missing output counts as already committed and consumed,
-// unless lost is set; lost returns the reason why the output cannot have been committed.
-// If elsewhere is set, the output was prepared for another location, where this sink cannot find it.
+// commitSink commits the output that sink n prepared for m. If the lost argument is nil, this commit may be a retry, so
+// missing output is assumed to be already committed and consumed. Otherwise missing output is an error, and lost()
+// supplies the explanation. The elsewhere flag means that the output was prepared for another location, where this sink
+// cannot find it.
 func (d *directorySaver) commitSink(ctx context.Context, m *checkpoint.Manifest, n *model.Node, prepared []sink.Committable, elsewhere bool, lost func() string) error {
 	d.jobState.Commits.recordCommitStart(n.Name)
 	err := d.commitWithTimeout(ctx, n.Name, func(ctx context.Context) error {
@@ -178,8 +179,8 @@ func (d *directorySaver) deletedOutputMessage(m *checkpoint.Manifest) string {
 	return fmt.Sprintf("it was removed before it was committed, and is lost. To regenerate it, %s. Or allow it to be lost (-allow-dropped-state, or millrace.Options.AllowDroppedState)", d.rollbackAdvice(m, "which still exists"))
 }
 
-// rollbackAdvice explains how to regenerate the output of m. The there argument is a clause on whether the previous
-// checkpoint will still exist.
+// rollbackAdvice returns advice on how to regenerate the output of m. The second argument is a phrase about the
+// previous checkpoint to include in the advice, such as "if it still exists".
 func (d *directorySaver) rollbackAdvice(m *checkpoint.Manifest, there string) string {
 	if before, newer := d.store.FallbackBefore(m.ID); newer != nil {
 		return fmt.Sprintf("remove %s and start from checkpoint %d, %s; other results since then are duplicated", strings.Join(newer, " and "), before, there)
@@ -305,7 +306,8 @@ func (o *pendingOutputs) runFinalSinkCall(limit time.Duration, f func(context.Co
 	return callWithTimeout(ctx, limit, "", guarded)
 }
 
-// callWithTimeout calls f with a timeout. Option names the setting for the timeout, for the error message.
+// callWithTimeout calls f with a timeout. The option argument names the setting that controls the timeout, and is
+// appended to the error message.
 func callWithTimeout(ctx context.Context, limit time.Duration, option string, f func(context.Context) error) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, limit, fmt.Errorf("timed out after %v%s", limit, option))
 	defer cancel()

@@ -17,7 +17,7 @@ type spillStore struct {
 	store *checkpoint.Store
 	dirty atomic.Bool // the store has evicted state that its last checkpoint lacks
 
-	// Queries hold this lock shared while the store is open, and exclusively after it is closed.
+	// A query takes the read lock while the store is open, and the write lock after the store is closed.
 	queries        sync.RWMutex
 	closed         bool
 	afterClose     bool                             // a query is running after close

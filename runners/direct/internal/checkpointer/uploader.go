@@ -255,7 +255,7 @@ func (s *uploader) upload(ctx context.Context, store *checkpoint.Store, w queued
 	return err
 }
 
-// recordResult records the result of uploading w, and reports whether to continue.
+// recordResult records the result of uploading w, and reports whether the uploader should keep running.
 func (s *uploader) recordResult(w queuedUpload, err error, stopped bool) bool {
 	if err != nil && !stopped {
 		s.recordFailure(err)
@@ -343,7 +343,8 @@ func (d *directorySaver) queueUpload(m *checkpoint.Manifest, committed bool) {
 	d.jobState.uploads.enqueue(k, committed)
 }
 
-// awaitUpload waits for the upload of m, which must be queued, if sinks commit only after uploads.
+// awaitUpload waits until m is uploaded if CommitAfterUpload is set, and otherwise returns immediately. The checkpoint
+// must already be queued for upload.
 func (d *directorySaver) awaitUpload(m *checkpoint.Manifest) error {
 	if !d.CommitAfterUpload {
 		return nil

@@ -39,8 +39,8 @@ func (a *Arrivals) Add(x ReadBatchTime) {
 	*a = append(list, x)
 }
 
-// recordElementReadTime records the elements that t read in its step. They belong to the pending checkpoint if t has not
-// processed its barrier yet.
+// recordElementReadTime records when t read the elements of its last scheduling step. The elements belong to the
+// pending checkpoint if t has not yet processed that checkpoint's barrier.
 func (s *Scheduler) recordElementReadTime(t *taskState, r *stepResult) {
 	if !s.timeBounded || t.stage.splits == nil || r.measured.rows == 0 {
 		return

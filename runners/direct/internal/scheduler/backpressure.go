@@ -35,15 +35,16 @@ type taskLoad struct {
 	needsCheckpoint bool
 	paused          bool // the task has paused while advancing its watermark or firing timers
 	farOverBudget   bool // the task exceeds its memory budget by half
-	// share is the memory guaranteed to the task's state, and resident is the memory that the state currently uses.
+	// share is the part of the memory budget that is reserved for the task's state, and resident is the memory that the
+	// state currently uses.
 	share, resident int64
 }
 
 // A memoryPool is the memory budget of all tasks that can spill.
 type memoryPool struct{ total, resident, peak int64 }
 
-// limitFor returns a task's memory limit: its share, or all that other tasks leave unused. The limit shrinks as they
-// grow.
+// limitFor returns a task's memory limit: its reserved share or the part of the pool that other tasks leave unused,
+// whichever is larger. The limit shrinks as other tasks use more memory.
 func (p *memoryPool) limitFor(r *taskLoad) int64 {
 	return max(r.share, p.total-(p.resident-r.resident))
 }
@@ -74,7 +75,7 @@ func (s *Scheduler) takeMessages(t *taskState) []engine.Message {
 	return t.messageBuffer
 }
 
-// requeueMessages returns a step's unprocessed messages to t's mailbox.
+// requeueMessages puts the messages that t did not process in its last scheduling step back into its mailbox.
 func (s *Scheduler) requeueMessages(t *taskState, left []engine.Message) {
 	limit, was := s.cfg.Host.Limits.Mailbox, t.mailbox.len()
 	t.mailbox.putBack(left)
@@ -93,15 +94,15 @@ func (s *Scheduler) isBackpressured(t *taskState) bool {
 	return s.hasOverloadedDownstream(t)
 }
 
-// isLimitedToSavingState reports whether a step of t may only save state, because t is backpressured. The backpressure may last
-// until the checkpoint is durable, so saving cannot wait for it. Only results of asynchronous calls are still
-// emitted.
+// isLimitedToSavingState reports whether t is backpressured while saving state for a checkpoint. Such a task is still
+// scheduled to save state, because the backpressure may not end until the checkpoint is durable. It emits nothing
+// meanwhile except the results of asynchronous calls.
 func (s *Scheduler) isLimitedToSavingState(t *taskState) bool {
 	return t.barrier.saving && s.isBackpressured(t)
 }
 
-// mustWaitToRead reports whether the source task t must wait: for the source's other tasks to process the barrier, for
-// call capacity, or for side inputs (sides.go).
+// mustWaitToRead reports whether the source task t must wait before it reads more. It may be waiting for the source's
+// other tasks to process the checkpoint barrier, for capacity for asynchronous calls, or for side inputs (sides.go).
 func (s *Scheduler) mustWaitToRead(t *taskState) bool {
 	return t.stage.splits != nil && t.load.saturated || t.barrier.processed && t.stage.tasksBeforeBarrier > 0 || s.isPausedForSideInputs(t)
 }
@@ -130,8 +131,8 @@ func (s *Scheduler) hasOverloadedDownstream(t *taskState) bool {
 		slices.ContainsFunc(t.stage.descendants, func(st *stage) bool { return st.overloaded > 0 })
 }
 
-// updateCallSaturation records whether t is saturated. Saturated time counts toward the cost of its elements, which keeps the
-// queues upstream of slow calls short.
+// updateCallSaturation records whether t is saturated, meaning at its limit of asynchronous calls. Time spent saturated
+// counts toward the stage's measured cost per element, which keeps the queues upstream of slow calls short.
 func (s *Scheduler) updateCallSaturation(t *taskState, saturated bool) {
 	r := &t.load
 	if saturated || r.saturated {
@@ -174,8 +175,9 @@ func (s *Scheduler) updateMemoryUsage(t *taskState, r *stepResult) {
 	s.requestCheckpointIfNeeded(t, r.needsCheckpoint)
 }
 
-// requestCheckpointIfNeeded requests a checkpoint if t needs one. A pending checkpoint satisfies all earlier requests: an
-// immediate second one would be useless, and after a failure would use up a tolerated failure.
+// requestCheckpointIfNeeded requests a checkpoint if t needs one. If a checkpoint is already pending, it withdraws any
+// earlier request instead. A second checkpoint right afterwards would be useless, and if both failed, both would count
+// toward the limit on consecutive failures.
 func (s *Scheduler) requestCheckpointIfNeeded(t *taskState, overdue bool) {
 	if t.load.needsCheckpoint = overdue; s.isBarrierPending(t) {
 		select {
@@ -198,7 +200,8 @@ func (s *Scheduler) isWaitingForCheckpoint(t *taskState) bool {
 	return (t.load.needsCheckpoint || t.load.overBudget && s.lastDurableID < t.barrier.frozenAtID) && !s.isBarrierPending(t)
 }
 
-// consumeDurableNotification reports, once, that the checkpoint that froze t's state, or a later one, is durable.
+// consumeDurableNotification reports whether the last checkpoint whose barrier t processed, or a later one, has become
+// durable. It returns true only once per checkpoint.
 func (s *Scheduler) consumeDurableNotification(t *taskState) bool {
 	if t.barrier.frozenAtID == 0 || s.lastDurableID < t.barrier.frozenAtID {
 		return false

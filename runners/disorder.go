@@ -9,8 +9,9 @@ import (
 // A DisorderReport describes how far out of order a source's elements have arrived in this process, and how many
 // would have been late under various out-of-orderness bounds.
 //
-// An element counts as late if it is further behind an earlier element of its split than the setting allows. Fewer
-// elements may be dropped: a late element's window may still be open, and a slower split holds the watermark back.
+// An element counts as late if its timestamp precedes that of an earlier element of the same split by more than the
+// out-of-orderness bound. Not every such element is dropped, because its window may still be open, or a slower split
+// may hold the watermark back.
 type DisorderReport struct {
 	// Option is the name of the option that sets the out-of-orderness, and Allowed is its value.
 	Option  string        `json:"option"`

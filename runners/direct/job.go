@@ -23,19 +23,20 @@ import (
 type job struct {
 	dir         string        // the state directory, or ""
 	stopTimeout time.Duration // Runner.StopTimeout
-	// skipBacklog is Runner.SkipBacklog. Callers may not read cfg, because the job's goroutine replaces it.
+	// skipBacklog is a copy of Runner.SkipBacklog. Other goroutines must not read cfg, because the job's goroutine
+	// replaces it.
 	skipBacklog bool
 	// stop and cancel are nil in Run, where the caller has no handle to the job.
 	stop   func()
 	cancel context.CancelCauseFunc
-	// attemptsDone is closed after the last attempt, and done when Wait has its result. If a stop times out, done is closed
-	// first.
+	// attemptsDone is closed after the last attempt. done is closed when the result of Wait is available, which is before
+	// the last attempt ends if a stop times out.
 	attemptsDone, done chan struct{}
 	// stopTimedOut is cancelled when a stop times out.
 	stopTimedOut      context.Context
 	expireStop        context.CancelCauseFunc
 	abortRestartDelay chan struct{} // interrupts the restart delay
-	// configured is closed once recorder is final. The recorder is nil unless Runner.Debug enables it.
+	// configured is closed once the recorder field no longer changes. The recorder is nil unless Runner.Debug enables it.
 	configured chan struct{}
 	recorder   *inspect.Recorder
 
@@ -226,7 +227,8 @@ func (j *job) waitBeforeRestart(ctx context.Context, d time.Duration) error {
 	}
 }
 
-// setCurrentAttempt routes reports and requests to a. If a is nil, Report returns last, and requests wait.
+// setCurrentAttempt routes reports and requests to the given attempt. If the attempt is nil, Report returns the report
+// passed as last, and requests wait for the next attempt.
 func (j *job) setCurrentAttempt(a *attempt, last runners.Report) {
 	j.mu.Lock()
 	defer j.mu.Unlock()

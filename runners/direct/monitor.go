@@ -16,13 +16,15 @@ const (
 	observeEvery = time.Second
 	// Log warnings and state sizes are refreshed at these intervals, counted in observations.
 	warnInterval, sizeInterval = 3, 10
-	// hotKeyDelay is the number of observations before a bounded job logs a hot key, which does not matter in a shorter job.
+	// hotKeyDelay is the number of observations (one per second) before a bounded job logs a hot key. Hot keys do not
+	// matter in a job that finishes sooner.
 	hotKeyDelay = 10
 	// visitTimeout is how long an observation waits for a running task.
 	visitTimeout = 100 * time.Millisecond
 )
 
-// startMonitoring monitors the job until stop is called. Simulated and scripted jobs have no real time, and are not monitored.
+// startMonitoring monitors the job until stop is called. Simulations and jobs driven by a test script do not run in
+// real time, and are not monitored.
 func (j *job) startMonitoring() (stop func()) {
 	home := j.jobState
 	if home.Host.Driver != nil {
@@ -61,7 +63,8 @@ func (j *job) setAnalysis(v *diagnostics.Analysis) {
 	j.analysis = v
 }
 
-// snapshotForDiagnostics returns a snapshot of the job without diagnostics, and the current attempt.
+// snapshotForDiagnostics returns the job's current status, as input for the diagnostics analyzer, and the current
+// attempt.
 func (j *job) snapshotForDiagnostics() (s diagnostics.Observation, a *attempt) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -77,7 +80,7 @@ func (j *job) snapshotForDiagnostics() (s diagnostics.Observation, a *attempt) {
 	return s, a
 }
 
-// addCrossAttemptStats adds the fields that span attempts to r.
+// addCrossAttemptStats adds to r the statistics that are accumulated over all attempts.
 func (j *job) addCrossAttemptStats(r *runners.Report) {
 	r.Now, r.Endless = j.jobState.Host.Now(), diagnostics.HasUnboundedSource(j.jobState.Plan.Pipeline)
 	r.SetAside = j.quarantinedCount()
@@ -95,8 +98,8 @@ func (j *job) Report() runners.Report {
 	return s.Report
 }
 
-// logWarnings logs hot keys and, for an unbounded job, the report's warnings. It adds the attempt's state sizes and
-// watermark holders to s.
+// logWarnings logs hot keys and, for an unbounded job, the report's warnings. It also adds to s the attempt's state
+// sizes and the causes of held watermarks.
 func (a *attempt) logWarnings(s *diagnostics.Observation) {
 	a.hotKeys = append(a.hotKeys, a.sched.DetectHotKeys()...)
 	if s.Report.Endless || a.observations >= hotKeyDelay {

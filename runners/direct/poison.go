@@ -11,8 +11,8 @@ import (
 	"github.com/millrace/millrace/model"
 )
 
-// This file decides how failures on an element count against the restart strategy. Package checkpointer writes the
-// quarantined elements.
+// This file decides whether a failure on an element counts toward the restart strategy's limits. Package checkpointer
+// writes the quarantined elements.
 
 const quarantineOption = "-quarantine-after N, or millrace.Options.QuarantineAfter"
 
@@ -78,8 +78,8 @@ type countedFailure struct {
 // maxCountedFailures bounds poisonElementTracker.countedFailures.
 const maxCountedFailures = 10_000
 
-// decideRestart returns the delay before the next attempt after a has failed with err, or the reason for not
-// restarting. It also returns err, annotated with quarantine advice.
+// decideRestart is called after an attempt has failed with err. It returns the delay before the next attempt, or the
+// reason for not restarting. It also returns err, annotated with quarantine advice.
 func (j *job) decideRestart(a *attempt, err error) (delay time.Duration, why string, _ error) {
 	p, now := &j.poison, j.jobState.Host.Now()
 	ran := now.Sub(a.start)
@@ -123,7 +123,8 @@ func (j *job) discountQuarantinedFailures(id poison.Identity) {
 	}
 }
 
-// recordExemptionOnce reports whether the reason exempt is new for c's transform, and records it. The element c may be nil.
+// recordExemptionOnce records the reason why element c cannot be quarantined, and reports whether that reason is new
+// for c's transform. The element may be nil.
 func (p *poisonElementTracker) recordExemptionOnce(c *engine.FailedElement, exempt string) bool {
 	if c != nil {
 		exempt += c.Node.Name
@@ -136,8 +137,8 @@ func (p *poisonElementTracker) recordExemptionOnce(c *engine.FailedElement, exem
 	return news
 }
 
-// hasFailedBefore reports whether the job has failed on e's element before. It compares the element's text or, because that
-// may contain addresses, its timestamp.
+// hasFailedBefore reports whether the job has failed on e's element before. Elements match if they have the same text
+// or the same timestamp, because the text may contain pointer addresses that differ between attempts.
 func (p *poisonElementTracker) hasFailedBefore(e *model.UserError) bool {
 	again := slices.ContainsFunc(p.recent, func(b *model.UserError) bool {
 		return b.Transform == e.Transform && b.Key == e.Key &&

@@ -38,8 +38,8 @@ func (j *job) checkpointPathOf(a control.Response, err error) (string, error) {
 	return filepath.Join(j.dir, "checkpoints", a.Dir), nil
 }
 
-// sendControlRequest passes q to the current or next attempt. If quit is not nil and the job is waiting to restart, it instead
-// interrupts that wait and returns the zero Response.
+// sendControlRequest passes q to the current attempt, or waits for the next attempt. If the quit channel is not nil and
+// the job is waiting to restart, it instead interrupts the restart delay and returns the zero Response.
 func (j *job) sendControlRequest(ctx context.Context, q control.Request, quit chan<- struct{}) (answer control.Response, err error) {
 	if j.dir == "" {
 		return answer, checkpointer.ErrNoDirectory

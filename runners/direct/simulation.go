@@ -37,7 +37,8 @@ func (a *attempt) runUnderSimulation() error {
 	}
 }
 
-// runTasksDuringCommit lets a driver run tasks in the middle of a commit, to simulate their concurrency in a real job.
+// runTasksDuringCommit lets the simulation driver run tasks in the middle of a commit, because tasks and commits run
+// concurrently in a real job.
 func (a *attempt) runTasksDuringCommit() error {
 	driver := a.job.jobState.Host.Driver
 	for driver != nil {

@@ -47,7 +47,8 @@ func (j *job) startStopTimeout() (withdraw func()) {
 	return func() { close(withdrawn) }
 }
 
-// stopTimeoutError returns an error that describes what blocked the stop, and what the next start repeats.
+// stopTimeoutError returns an error that describes what blocked the stop, and which work the job will repeat when it is
+// next started.
 func stopTimeoutError(limit time.Duration, r runners.Report) error {
 	c, waits := r.Checkpoints, ""
 	if c.WaitsFor != "" {

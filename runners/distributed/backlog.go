@@ -2,8 +2,8 @@ package distributed
 
 import "github.com/millrace/millrace/internal/runner/fnapi"
 
-// commitOversizedBacklog commits restored committables in the job's first bundle if they exceed maxPendingBytes. If a
-// commit fails, the bundle fails, so that no more committables are added.
+// commitOversizedBacklog commits the restored committables during the job's first bundle if their total size exceeds
+// maxPendingBytes. If a commit fails, the bundle fails, so that no more committables are added.
 func (b *committerBundle) commitOversizedBacklog(bag fnapi.Bag) error {
 	token, _ := b.bundle.CacheToken()
 	b.mu.Lock()
@@ -40,8 +40,8 @@ func (b *committerBundle) commitOversizedBacklog(bag fnapi.Bag) error {
 	return nil
 }
 
-// nextCommitBatchLen returns how many of the leading encoded committables to commit together, at least 1. They fit in
-// the given number of bytes, and either all or none of them have missingOutputPrefix.
+// nextCommitBatchLen returns how many committables from the front of entries to commit together, at least 1. The batch
+// is limited to the given number of bytes, and does not mix committables with and without missingOutputPrefix.
 func nextCommitBatchLen(entries [][]byte, bytes int) (n int) {
 	for n = 1; n < len(entries) && hasMissingOutputPrefix(entries[n]) == hasMissingOutputPrefix(entries[0]); n++ {
 		if bytes -= len(entries[n]); bytes < 0 {

@@ -6,9 +6,9 @@ import (
 	jobpb "github.com/apache/beam/sdks/v2/go/pkg/beam/model/jobmanagement_v1"
 )
 
-// Flink identifies operator state by ID. The ID of an impulse depends on the operators chained to it, and therefore
-// on the parallelism, so a job started with one task could not be restored with two. Disabling chaining keeps the
-// IDs stable.
+// Flink identifies operator state by operator ID. The ID of a Beam Impulse depends on the operators chained to it, and
+// therefore on the parallelism. With chaining, a job started with one task could thus not be restored with two.
+// Disabling chaining keeps the IDs stable.
 //
 // Older versions enabled chaining. If Flink rejects one of their savepoints because the IDs differ, the job is
 // resubmitted with chaining.

@@ -17,16 +17,18 @@ import (
 	"github.com/millrace/millrace/model/sink"
 )
 
-// A sinkCommitter commits a sink's prepared output. It uses one key for all key groups of the sink.
+// A sinkCommitter commits a sink's prepared output. The committables of all the sink's key groups are sent to a single
+// key.
 //
-// With bounded input, it commits everything at the end. Otherwise it stores the committables in the portable
-// runner's state and commits them after two bundle finalization callbacks. One is not enough: when a checkpoint
-// completes, Flink finalizes all finished bundles, including those that finished after the checkpoint was taken. A
-// later bundle removes them from the state. If a worker dies before that, its successor commits them again, which
-// is idempotent.
+// With bounded input, it commits everything at the end. Otherwise it stores the committables in the portable runner's
+// state and commits them after two bundle finalization callbacks. One callback is not enough: when a checkpoint
+// completes, Flink finalizes all finished bundles, including bundles that finished after the checkpoint was taken.
+// After the commit, a later bundle removes the committables from the state. If the worker dies before the removal, its
+// successor repeats the commit, which is idempotent.
 //
-// Some sinks prepare rows instead of files. If commits keep failing, the state must not grow beyond what the runner
-// can return, so the job fails, and after Flink restores a checkpoint the committer first reduces the backlog.
+// Committables can be large, because some sinks put rows in them instead of file names. If commits keep failing, the
+// job fails before the state grows too large for the runner to return. After Flink has restored a checkpoint, the
+// committer first reduces the backlog of committables.
 type sinkCommitter struct {
 	w     *worker
 	flink bool
@@ -37,7 +39,7 @@ type sinkCommitter struct {
 
 	mu sync.Mutex // guards the fields below
 	// committed holds the committables that were committed but may still be in the state. They are identified by their
-	// encoding, because the key may have moved to another worker and back.
+	// encoded bytes, because the committer's key may have moved to another worker and back in the meantime.
 	committed map[string]bool
 	// token is the cache token of the last bundle. Flink issues a new one only when it starts or restores a job, so
 	// the state seen by the first bundle with a token is durable.
@@ -47,7 +49,8 @@ type sinkCommitter struct {
 	finalized     map[string]bool
 	finalizations int
 	// unattempted holds the committables that this committer received and has not tried to commit. If their prepared
-	// output is missing, data was lost. For other committables, missing output may have been committed and then consumed.
+	// output is missing, data was lost. If the output of any other committable is missing, it may have been committed and
+	// then consumed by a reader.
 	unattempted map[string]bool
 	// outputMissing holds the committables whose prepared output was missing on the first commit attempt. The next bundle
 	// marks them in the state, so that they do not count as committed after a restart.
@@ -160,8 +163,8 @@ func selectByIndex[T any](list []T, numbers []int) (some []T) {
 	return some
 }
 
-// recordNewCommittables marks the bundle's new committables as not yet attempted. It returns the error of an earlier
-// commit if the job must fail.
+// recordNewCommittables records that no commit has been attempted for the bundle's new committables. If an earlier
+// commit failed in a way that must fail the job, it returns that error.
 func (b *committerBundle) recordNewCommittables() error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -204,7 +207,8 @@ func (b *committerBundle) commitAll(bag fnapi.Bag) error {
 	return b.commit(list, !b.w.unbounded) // with unbounded input, some may already be committed
 }
 
-// commit commits list in shard order. If first is set, no committable in list has been attempted before.
+// commit commits the given committables in shard order. If first is true, this is the first commit attempt for all of
+// them.
 func (b *committerBundle) commit(list []sink.Committable, first bool) error {
 	if len(list) == 0 {
 		return nil
@@ -235,8 +239,8 @@ type lostOutputError struct{ error }
 
 func (e lostOutputError) Unwrap() error { return e.error }
 
-// scheduleCommitWhenDurable removes the committables that were committed from the state, and schedules the others to be
-// committed once the state is durable.
+// scheduleCommitWhenDurable removes already committed committables from the state, and schedules the remaining ones to
+// be committed once the state is in a completed checkpoint.
 func (b *committerBundle) scheduleCommitWhenDurable(bag fnapi.Bag) error {
 	entries, list, err := b.readCommittables(bag)
 	if err != nil {
@@ -301,8 +305,8 @@ func (s *sinkCommitter) uncommittedIndexes(entries [][]byte) (numbers []int) {
 	return numbers
 }
 
-// shouldRequestFinalization reports whether to request a finalization callback now. The returned sequence number
-// distinguishes requests made before and after a callback.
+// shouldRequestFinalization reports whether to request a bundle finalization callback now. It also returns the number
+// of finalizations so far, with which the callback detects that another callback has run since the request.
 func (s *sinkCommitter) shouldRequestFinalization() (question int, ok bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -314,9 +318,10 @@ func (s *sinkCommitter) shouldRequestFinalization() (question int, ok bool) {
 	return s.finalizations, true
 }
 
-// commitCheckpointedCommittables commits the pending committables that two bundle finalizations have covered, and that are
-// therefore in a completed checkpoint. The finalization counts even if the commit fails, so that later committables are
-// not delayed. The question argument is the sequence number from shouldRequestFinalization.
+// commitCheckpointedCommittables is the bundle finalization callback. It commits the committables that were in the
+// state at two consecutive finalizations, and are therefore in a completed checkpoint. It records the finalization even
+// if the commit fails, so that later committables are not delayed. The question argument is the finalization count that
+// shouldRequestFinalization returned.
 func (b *committerBundle) commitCheckpointedCommittables(question int, entries [][]byte, list []sink.Committable) {
 	b.finalizeMu.Lock()
 	defer b.finalizeMu.Unlock()
@@ -350,8 +355,8 @@ func (b *committerBundle) commitCheckpointedCommittables(question int, entries [
 	b.recordCommitResult(began, totalBytes(tried), errors.Join(append(errs, err)...))
 }
 
-// classifyByCommitAttempt divides the committables at the indexes in due into those never attempted, those whose output
-// was missing on the first attempt, and the rest.
+// classifyByCommitAttempt divides the given indexes of entries into three lists: committables that this committer
+// received and never tried to commit, committables whose output was missing on the first attempt, and all others.
 func (s *sinkCommitter) classifyByCommitAttempt(entries [][]byte, due []int) (fresh, missed, others []int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -368,7 +373,7 @@ func (s *sinkCommitter) classifyByCommitAttempt(entries [][]byte, due []int) (fr
 	return fresh, missed, others
 }
 
-// recordFirstCommitAttempt records the result of the first commit attempt for the committables at the indexes in fresh.
+// recordFirstCommitAttempt records the result of the first commit attempt for the entries with the given indexes.
 func (s *sinkCommitter) recordFirstCommitAttempt(entries [][]byte, fresh []int, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -381,8 +386,9 @@ func (s *sinkCommitter) recordFirstCommitAttempt(entries [][]byte, fresh []int, 
 	}
 }
 
-// recordCommitResult records the result of commits that started at began. If output is lost, commits have failed for too
-// long, or too many bytes are pending, a later bundle returns the error, which is the only way to fail the job.
+// recordCommitResult records the result of commits that started at the given time. If output is lost, commits have
+// failed for too long, or too many bytes are pending, it saves the error for a later bundle to return, because only a
+// bundle can fail the job.
 func (b *committerBundle) recordCommitResult(began model.Timestamp, waiting int, err error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -400,9 +406,10 @@ func (b *committerBundle) recordCommitResult(began model.Timestamp, waiting int,
 	}
 }
 
-// indexesSafeToCommit returns the indexes of the committables that are safe to commit, because the previous bundle
-// finalization covered them too. It returns false if another finalization callback has run since this one was requested,
-// because both may belong to the same checkpoint. The caller holds finalizeMu, as for recordFinalization.
+// indexesSafeToCommit returns the indexes of the uncommitted entries that were already in the state at the previous
+// bundle finalization, and are therefore safe to commit. It returns false if another finalization callback has run
+// since the current one was requested, because both callbacks may belong to the same checkpoint. The caller holds
+// finalizeMu, as for recordFinalization.
 func (s *sinkCommitter) indexesSafeToCommit(question int, entries [][]byte) (numbers []int, ok bool) {
 	if question != s.finalizations {
 		return nil, false
@@ -415,8 +422,8 @@ func (s *sinkCommitter) indexesSafeToCommit(question int, entries [][]byte) (num
 	return numbers, true
 }
 
-// recordFinalization records that a bundle finalization has covered the committables in entries, and that those at the
-// indexes in committed were committed.
+// recordFinalization records that the given entries were in the state at a bundle finalization. The committed argument
+// lists the indexes of the entries that were committed.
 func (s *sinkCommitter) recordFinalization(entries [][]byte, committed []int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -13,8 +13,8 @@ import (
 	"github.com/millrace/millrace/model"
 )
 
-// Counts are reported as Beam metrics, which the portable runner sums over successful bundles. A metric name is a
-// node ID and a field name.
+// Element counts are reported as Beam metrics, which the portable runner sums over successful bundles. A metric name
+// consists of a node ID and the name of an engine.Counts field.
 
 const namespace = "millrace"
 
@@ -34,8 +34,8 @@ var countFields = []struct {
 	{"waiting", func(c *engine.Counts) *int64 { return &c.Waiting }},
 }
 
-// addCountMetrics adds the difference between two counts of a node to the bundle's metrics, and the changes of
-// the user metrics.
+// addCountMetrics adds the change in a node's element counts to the bundle's metrics. It also adds the changes in the
+// user metrics.
 func addCountMetrics(r *bundleContext, transform string, n *model.Node, before, now engine.Counts) {
 	for _, f := range countFields {
 		if d := *f.of(&now) - *f.of(&before); d != 0 {

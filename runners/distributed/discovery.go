@@ -8,9 +8,9 @@ import (
 )
 
 // This file holds back the watermark of a [source.Partitioned] source until split discovery has confirmed that no
-// partition is missing. After each listing of the splits, the enumerator sends every split group its new splits, and then
-// a confirmation with the time at which the listing began. The group may then emit the watermarks that it had reached
-// before that time.
+// partition is missing. After each listing of the splits, the enumerator sends new splits to each split group (the
+// splits under one key of the reader). It then sends a confirmation with the time at which the listing began. The group
+// may then emit the watermarks that it had reached before that time.
 
 // confirmationID is the ID of the pseudo-split with which the enumerator confirms a completed split listing to the
 // reader. That split is never stored.
@@ -20,8 +20,9 @@ func listingConfirmationSplit(began model.Timestamp) source.Split {
 	return source.Split{ID: confirmationID, Position: binary.AppendVarint(nil, int64(began))}
 }
 
-// A unconfirmedWatermarks buffers the watermarks of a split group until the enumerator confirms a later split listing. It is
-// only in memory: after a restart, the watermark waits for one more listing.
+// An unconfirmedWatermarks buffers the watermarks of a split group until the enumerator confirms a split listing that
+// began after they were reached. The buffer is only in memory, so after a restart the watermark is held back until the
+// next listing.
 type unconfirmedWatermarks struct {
 	listingStartedAt model.Timestamp  // when the last confirmed split listing began
 	waiting          []timedWatermark // oldest first
@@ -29,10 +30,10 @@ type unconfirmedWatermarks struct {
 
 type timedWatermark struct{ watermark, at model.Timestamp }
 
-// maxUnconfirmed limits the watermarks that a unconfirmedWatermarks buffers while split listings fail.
+// maxUnconfirmed limits the number of watermarks that are buffered per split group while split listings fail.
 const maxUnconfirmed = 64
 
-// unconfirmedWatermarksOf returns the unconfirmedWatermarks of split group g. The caller holds s.mu.
+// unconfirmedWatermarksOf returns the buffered watermarks of split group g. The caller holds s.mu.
 func (s *unboundedReadStep) unconfirmedWatermarksOf(g int) *unconfirmedWatermarks {
 	if s.holds[g] == nil {
 		s.holds[g] = &unconfirmedWatermarks{listingStartedAt: model.MinTimestamp}
@@ -53,8 +54,8 @@ func (s *unboundedReadStep) recordIfListingConfirmation(g int, split source.Spli
 	return true
 }
 
-// confirmedWatermark records that split group g has reached watermark. It returns the watermark that the group may emit:
-// one that it had reached before the last confirmed split listing began.
+// confirmedWatermark records that split group g has reached the given watermark. It returns the watermark that the
+// group may emit, which the group had reached before the last confirmed split listing began.
 func (s *unboundedReadStep) confirmedWatermark(g int, watermark model.Timestamp) model.Timestamp {
 	s.mu.Lock()
 	defer s.mu.Unlock()

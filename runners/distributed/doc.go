@@ -8,12 +8,13 @@
 //
 // Invariant: everything in a worker's memory is either also in the portable runner's state or discarded with the
 // bundle. The runner may therefore retry bundles and move key groups between workers. The exception is Flink without
-// checkpoints, which does neither: it restarts a failed job from scratch, so stage state is kept only in memory.
+// checkpoints, which never retries a bundle or moves a key group, and restarts a failed job from scratch. In that case,
+// stage state is kept only in memory.
 //
-// Start reading at translate.go, which builds the Beam pipeline proto. The runner sends fused stages of it back to
-// the workers, and stage.go compiles them into steps. Each kind of step has a file: keygroupinit.go, reads.go,
-// enumerator.go, unboundedread.go, keyed.go, side.go, sinks.go, commits.go, and scripts.go for scripted test sources.
-// keys.go encodes key groups. Runner.Start submits the pipeline, and job.go monitors it. Workers run in the
-// submitting process, in separately started processes (workers.go), or in processes that the runner launches
-// (launch.go).
+// Start reading at translate.go, which builds the Beam pipeline proto. The runner fuses the pipeline's transforms into
+// stages and sends these to the workers, where stage.go compiles each transform into a value of type step. Each kind of
+// step has a file: keygroupinit.go, reads.go, enumerator.go, unboundedread.go, keyed.go, side.go, sinks.go, commits.go,
+// and scripts.go for scripted test sources. keys.go encodes key groups. Runner.Start submits the pipeline, and job.go
+// monitors it. Workers run in the submitting process, in separately started processes (workers.go), or in processes
+// that the runner launches (launch.go).
 package distributed

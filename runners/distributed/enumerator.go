@@ -20,11 +20,11 @@ import (
 //
 // Portable runners stop firing processing-time timers once the input has ended, so a keepAliveStep keeps the input open.
 
-// keepAliveHold is the keepAliveStep's watermark hold. It precedes all end-of-input timers.
+// keepAliveHold is the keepAliveStep's watermark hold. It is earlier than the firing times of all end-of-input timers.
 const keepAliveHold = beforeEndOfInput - 1000
 
-// saltedKeysMarker is the element of a keepAliveStep in a job with salted keys (see keys.go). In a job with unsalted
-// keys, the element is empty.
+// saltedKeysMarker is the input element of a keepAliveStep in a job whose keys end with a salt (see keys.go). In a job
+// with unsalted keys, that element is empty.
 const saltedKeysMarker = "spread"
 
 // A keepAliveStep is a splittable DoFn that keeps the input of an unbounded source open. It emits one empty block, which
@@ -48,7 +48,8 @@ func newKeepAliveStep(w *worker, id string, t *pipepb.PTransform) step {
 	return &keepAliveStep{id, soleInputName(t), outs}
 }
 
-// initialRestrictionStep gives an element the restriction "first", by which a splittable DoFn recognizes its first call.
+// initialRestrictionStep pairs an element with the restriction "first", from which a splittable DoFn recognizes that it
+// is called for the first time.
 type initialRestrictionStep struct{ outs outputCollections }
 
 func (s initialRestrictionStep) processElement(r *bundleContext, at int64, value []byte) error {
@@ -72,14 +73,13 @@ func (s *keepAliveStep) processElement(r *bundleContext, at int64, value []byte)
 	return err
 }
 
-// A splitEnumeratorStep assigns the splits of a source to groups for the reader. It has one key, whose state holds the IDs of
-// all splits ever assigned. It periodically polls a [source.Growing] for new splits, such as new Kafka partitions,
-// so a restored job also finds splits that were added while it was stopped.
+// A splitEnumeratorStep assigns the splits of a source to split groups, which the reader transform reads. It has one
+// key, whose state holds the IDs of all splits ever assigned. It periodically polls a [source.Growing] for new splits,
+// such as new Kafka partitions, so a restored job also finds splits that were added while it was stopped.
 //
-// A split group is a set of splits under one key of the reader, so the portable runner moves it only as a whole.
-// Every group starts with a split, because Flink's watermark ignores tasks without one and does not regress
-// when they get one. If the watermark depends on all splits, because some may become idle, they
-// form a single group.
+// A split group is a set of splits under one key of the reader, so the portable runner moves it only as a whole. No
+// group starts empty, because Flink's watermark ignores tasks that have no split, and cannot move back when they get
+// one. If splits may become idle, the watermark depends on all of them, so they form a single group.
 type splitEnumeratorStep struct {
 	w        *worker
 	stage    int

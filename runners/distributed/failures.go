@@ -23,7 +23,8 @@ func (f *bundleFailures) add(err error) {
 	f.list = append(f.list, err)
 }
 
-// findReportedFailure returns the bundle error that the runner reported as problem, or nil if there is none.
+// findReportedFailure returns the bundle error whose first line appears in the runner's error message, or nil if there
+// is none.
 func (f *bundleFailures) findReportedFailure(problem string) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -207,7 +207,7 @@ func (f *flinkClient) triggerSavepoint(ctx context.Context, by string, body any)
 				} `json:"failure-cause"`
 			}
 		}
-		// Flink has started the savepoint, so other errors do not imply that it failed.
+		// Flink has already started the savepoint, so a failed status request does not imply that the savepoint failed.
 		err := f.request(ctx, http.MethodGet, job+"/savepoints/"+asked.ID, nil, &now)
 		var refused *httpStatusError
 		switch {

@@ -9,7 +9,8 @@ import (
 	"github.com/millrace/millrace/model"
 )
 
-// A keyGroupTask is the task of a key group, plus the state and timers that the portable runner holds for it.
+// A keyGroupTask is the engine task of a key group, plus a record of the state and timers that the portable runner
+// stores for the key group.
 type keyGroupTask struct {
 	*blocks.Task
 	token string // cache token under which the task is cached
@@ -20,8 +21,8 @@ type keyGroupTask struct {
 	isFirstBundle bool     // this is the key group's first bundle
 	firedTags     []string // tags of the timers that have fired in this bundle
 	watermark     int64    // the highest watermark implied by a fired timer
-	// next, clock and hold cache the timers that are set on the portable runner: the next event-time firing, the next
-	// processing-time firing, and the watermark hold. Each may be unknownTime.
+	// These fields cache the timers that are set on the portable runner: next is the next event-time firing, clock is the
+	// next processing-time firing, and hold is the watermark hold. Each may be unknownTime.
 	next, clock, hold int64
 }
 
@@ -39,8 +40,8 @@ func (t *keyGroupTask) reportCounts(r *bundleContext, transform string, n *model
 	t.reportedCounts[n] = now
 }
 
-// setTimers updates the timers that have changed. The end-of-input timer also holds the watermark for the task's
-// pending output.
+// setTimers updates the timers that have changed. The end-of-input timer also carries the watermark hold for output
+// that the task has yet to emit.
 func (t *keyGroupTask) setTimers(b *keyedBundle, g int, result *blocks.BundleResult) {
 	key := b.bundle.encodedKey(g)
 	setClock := func(at int64) { // the end-of-input timer holds the watermark
@@ -64,8 +65,8 @@ func (t *keyGroupTask) setTimers(b *keyedBundle, g int, result *blocks.BundleRes
 		setClock(clock)
 	}
 	if result.Reached >= model.EndOfGlobalWindow || t.watermark >= fnapi.EndOfGlobalWindow {
-		// Runners wait for pending timers even after the input ends. A stage without a processing-time timer must
-		// not set one now: Flink would never fire it, and the job would hang.
+		// Runners wait for pending timers even after the input ends. If the stage has never set a processing-time timer, it
+		// must not set one now, because Flink would never fire the timer and the job would hang.
 		switch {
 		case !ended || b.w.scripted || !b.hasClockTimer.Load():
 		case b.Flink:
@@ -75,7 +76,8 @@ func (t *keyGroupTask) setTimers(b *keyedBundle, g int, result *blocks.BundleRes
 		}
 		return
 	}
-	// Work that is due at an already reached watermark is blocked on something else and needs no timer.
+	// If the watermark has already reached the time of the task's next work, that work is waiting for something other
+	// than the watermark, and needs no timer.
 	if next := ceilMillis(result.Next); result.Next < model.EndOfGlobalWindow && next != t.next && next > max(t.watermark, floorMillis(result.Reached)) {
 		t.next = next
 		timer := b.watermarkTimer(key, "next", next)

@@ -150,8 +150,8 @@ func (j *job) monitor() {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	j.last, j.err = rep, err
-	// Beam's job service only stops waiting for the job. Without workers, Flink restarts a checkpointed job
-	// indefinitely.
+	// Cancelling through Beam's job service does not cancel the job on Flink. Flink keeps restarting a checkpointed job
+	// indefinitely, even after its workers have exited.
 	if j.flink && !j.cancelled && (j.workers == nil || hasUnboundedSource(j.plan)) && j.state == jobpb.JobState_CANCELLED {
 		j.runner.Logger.Warn("the job may still be running on Flink; end it with: flink cancel, or next time set -flink", "job", j.name)
 	}
@@ -232,7 +232,7 @@ func (j *job) connectionLostError(err error) error {
 	return fmt.Errorf("distributed: lost the job service at %s: %w; %s", j.runner.Endpoint, err, what)
 }
 
-// finalMessageWait is how long messages are still read after the job has ended.
+// finalMessageWait is how long to keep reading the job service's messages after the job has ended.
 const finalMessageWait = 2 * time.Second
 
 func (j *job) hasTerminated() bool {
@@ -345,8 +345,8 @@ func (j *job) report(err error) runners.Report {
 	return rep
 }
 
-// latestMetrics stores and returns the given metrics, or the previous ones if given nil. Counts that briefly dropped to zero would look
-// like a restart.
+// latestMetrics stores and returns the given metrics. Given nil, it returns the previous metrics, because counts that
+// briefly dropped to zero would look like a restart.
 func (j *job) latestMetrics(now *jobpb.MetricResults) *jobpb.MetricResults {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -378,7 +378,8 @@ func (j *job) Checkpoint(ctx context.Context, folder string) (path string, err e
 	return j.rest.savepoint(ctx, folder)
 }
 
-// errDrain rejects a drain, for which Flink would wait forever for unbounded sources to end.
+// errDrain is the error for a drain request. Flink cannot drain, because it would wait forever for the unbounded
+// sources to end.
 var errDrain = errors.New("distributed: Flink cannot drain a job with Beam sources; stop it without drain, and restore the savepoint")
 
 // StopWithSavepoint implements [runners.Job], in the same way as Checkpoint. Jobs cannot be drained.
@@ -403,9 +404,9 @@ func (j *job) setStoppedWithSavepoint(halted bool) {
 	j.stoppedWithSavepoint = halted
 }
 
-// Stop implements [runners.Job]. If [Runner.Flink] is set, an unbounded job stops with a savepoint. While savepoints
-// fail, the job keeps running and logs the cause; cancelling the context ends it without one. Other jobs are
-// cancelled.
+// Stop implements [runners.Job]. If [Runner.Flink] is set and the job is unbounded, the job stops with a savepoint;
+// otherwise it is cancelled. If the savepoint fails, the job logs the cause and keeps running until a retry succeeds.
+// Cancelling the job's context ends the job without a savepoint.
 func (j *job) Stop() {
 	j.mu.Lock()
 	defer j.mu.Unlock()

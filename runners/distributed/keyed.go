@@ -14,8 +14,8 @@ import (
 
 // keyedStep executes one stage of the plan, with one task per key group.
 //
-// It caches a key group's task between bundles only under a cache token, with which the portable runner guarantees
-// that no other worker has modified the state. A failed bundle discards the task.
+// It caches a key group's task between bundles only if the portable runner supplies a cache token, which guarantees
+// that no other worker has modified the state. If a bundle fails, its tasks are discarded.
 type keyedStep struct {
 	w *worker
 	transformPayload
@@ -93,8 +93,8 @@ func (b *keyedBundle) keyGroupTaskOf(g int) (*keyGroupTask, error) {
 	return t, t.AdvanceProcessingTime(b.w.now())
 }
 
-// openKeyGroup creates the task of a key group. The task writes no state log if the runner takes no checkpoints and
-// kept is set, which means that the task stays cached between bundles.
+// openKeyGroup creates the task of a key group. The kept argument reports that the task stays cached between bundles.
+// Such a task writes no state log if the runner takes no checkpoints.
 func (b *keyedBundle) openKeyGroup(g int, log []byte, kept bool) (*blocks.Task, error) {
 	if b.Unsaved && kept && len(log) == 0 {
 		return b.w.job.OpenInMemory(b.w.ctx, b.Stage, g)
@@ -138,8 +138,8 @@ func (b *keyedBundle) processElement(_ int64, value []byte) error {
 	return b.bundle.sendBlocks(b.w.job, b.outs, t.TakeOutputBlocks())
 }
 
-// onTimer records a fired timer. The task's watermark advances at the end of the bundle, after all earlier blocks have
-// been processed.
+// onTimer records a fired timer. The task's watermark advances only at the end of the bundle, so that all elements
+// received before the timer are processed first.
 func (b *keyedBundle) onTimer(timer *fnapi.Timer, family string) error {
 	g, err := keyGroupOfTimer(timer)
 	if err != nil {
@@ -214,9 +214,10 @@ const (
 	// minCompactionBytes is the minimum size at which a state log is compacted, provided that it has doubled since the last
 	// compaction.
 	minCompactionBytes = 64 << 10
-	// maxGrowthBeforeCompaction is the maximum growth of a large log between compactions.
+	// maxGrowthBeforeCompaction is the number of bytes by which a large state log may grow between compactions.
 	maxGrowthBeforeCompaction = 256 << 20
-	// maxStateBytes limits the size of a compacted log, leaving room for growth.
+	// maxStateBytes limits the size of a compacted state log, so that the log can still grow without exceeding the
+	// runner's limit for bag state.
 	maxStateBytes = fnapi.MaxBagBytes - 2*maxGrowthBeforeCompaction
 )
 

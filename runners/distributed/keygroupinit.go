@@ -4,7 +4,7 @@ import (
 	"strings"
 )
 
-// keyGroupInitStep initializes every key group of every stage by sending it an empty block of elements.
+// keyGroupInitStep initializes every key group of every stage by sending each key group an empty batch of elements.
 type keyGroupInitStep struct {
 	w    *worker
 	outs outputCollections

@@ -8,12 +8,12 @@ import (
 	"github.com/millrace/millrace/internal/runner/fnapi"
 )
 
-// Each key group is one key on the portable runner. Flink hashes keys into its own 128 or more key groups and
-// assigns those to tasks. With so few keys, hashing alone gives some tasks three times as many as others, so each
-// key ends with a salt that produces a chosen hash.
+// Each Millrace key group is one key on the portable runner. Flink hashes keys into its own 128 or more key groups,
+// which it assigns to tasks. With so few keys, plain hashing gives some tasks three times as many keys as other tasks.
+// Each key therefore ends with a salt that is chosen to produce a particular hash.
 //
-// Jobs started by older versions have plain, unsalted keys. A savepoint preserves its keys, so such jobs keep them:
-// a bundle emits the same kind of key that it received.
+// Jobs started by older versions have unsalted keys. A savepoint preserves its keys, so such jobs must continue to use
+// unsalted keys. A bundle therefore emits the same kind of key that it received.
 
 // unsaltedKeySize is the size of a plain key, and saltSize the size of the salt after it.
 const (
@@ -44,13 +44,13 @@ func keyGroupOf(key []byte) (group int, err error) {
 // hasUnsaltedKey reports whether data starts with a length-prefixed plain key.
 func hasUnsaltedKey(data []byte) bool { return len(data) > 0 && data[0] == unsaltedKeySize }
 
-// targetFlinkKeyHash returns the desired hash for the key of group i. Flink takes the hash modulo its number of key groups,
-// a power of two from 128 to 32768 unless max_parallelism overrides it, and gives each task a range of the results.
-// For each such power, any prefix of the keys is evenly spread.
+// targetFlinkKeyHash returns the desired hash for the key of key group i. Flink takes the hash modulo its own number of
+// key groups, and gives each task a range of the results. That number is a power of two from 128 to 32768, unless
+// max_parallelism overrides it. For every such power and every n, the hashes of the first n keys are evenly spread.
 //
-// Modulo 128, the results are the reversed bits of i (the van der Corput sequence). Each higher bit of the hash keeps
-// the spread even for the next power of two (a digital sequence). That bit is the XOR of the bits of i selected by a
-// row of Pascal's triangle modulo 2.
+// Modulo 128, the hash is i with its bits reversed (the van der Corput sequence). Each higher bit of the hash is chosen
+// to keep the spread even modulo the next power of two (a digital sequence). It is the XOR of the bits of i that a row
+// of Pascal's triangle modulo 2 selects.
 func targetFlinkKeyHash(i int) uint32 {
 	at := uint32(bits.Reverse8(uint8(i)) >> 1)
 	for row := range 8 {
@@ -67,8 +67,9 @@ func targetFlinkKeyHash(i int) uint32 {
 
 // appendSalt appends a salt to key such that Flink hashes the result to hash.
 //
-// Flink holds the encoded key in a Java ByteBuffer and mixes the buffer's hash code. That code is a polynomial in 31
-// in which the last byte has the highest power, so the salt is the remainder written in base 31.
+// Flink stores the encoded key in a Java ByteBuffer and applies a murmur hash to the buffer's hash code. The hash code
+// is a polynomial in 31 in which the last byte has the highest power. The salt is therefore the value that remains
+// after subtracting the key's contribution, written in base 31.
 func appendSalt(key []byte, hash uint32) []byte {
 	inverse := modularInverse(31)
 	code := invertMurmurHash(hash)

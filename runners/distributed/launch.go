@@ -24,8 +24,9 @@ const (
 	launchDocker  = "docker"
 )
 
-// launchMode returns the prefix and the path or image of r.Workers, or "" if the runner does not launch the workers.
-// A number is a port, so docker:7070 is an address.
+// launchMode splits r.Workers into a prefix and a path or image name. It returns empty strings if the portable runner
+// does not launch the workers. A number after the colon is taken as a port, so docker:7070 is a worker address rather
+// than an image.
 func (r *Runner) launchMode() (how, what string) {
 	how, what, _ = strings.Cut(r.Workers, ":")
 	if _, err := strconv.Atoi(what); err == nil || how != launchProcess && how != launchDocker {
@@ -149,8 +150,9 @@ func (l *Launch) runWorker(ctx context.Context, r Runner, plan *blocks.Job) erro
 	return fnapi.Run(ctx, o)
 }
 
-// Refuse reports to the portable runner why this process cannot be a worker, so that the job fails with that error;
-// runners discard the output of their workers. It returns when the runner stops the worker.
+// Refuse reports to the portable runner why this process cannot be a worker, so that the job fails with that error.
+// Printing the error would not help, because runners discard the output of their workers. Refuse returns when the
+// runner stops the worker.
 func (l *Launch) Refuse(ctx context.Context, why error) error {
 	o := l.worker
 	o.Handler = rejectingHandler{fmt.Errorf("distributed: the program launched by the portable runner cannot be a worker for this job: %w", why)}

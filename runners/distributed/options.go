@@ -38,8 +38,8 @@ func (j *job) fetchRunnerOptions() {
 	}
 }
 
-// convertValue converts an option to the type that the runner expects. On the command line, a name such as 2024 looks like
-// a number.
+// convertValue converts an option's value to the type that the runner expects. For example, a name such as 2024 is
+// parsed as a number on the command line, but must be sent as a string.
 func (d optionTypes) convertValue(name string, v any) any {
 	if n, ok := v.(int64); ok {
 		v = float64(n)
@@ -97,7 +97,8 @@ func (j *job) pipelineOptions() (*structpb.Struct, error) {
 	all["streaming"], all["max_bundle_time_mills"], all["max_bundle_size"] = true, 1000, 10_000
 	if hasUnboundedSource(j.plan) {
 		all["max_bundle_time_mills"], all["max_bundle_size"] = 100, 1000
-		// Without this, Flink may lose output when it recovers, or let the watermark overtake it.
+		// Without this option, Flink may lose a bundle's output when it recovers, or let the watermark overtake that
+		// output.
 		all["finish_bundle_before_checkpointing"] = true
 		all["checkpointing_interval"] = r.CheckpointEvery.Milliseconds()
 		all[optionRetries], all["execution_retry_delay"] = math.MaxInt32, 1000

@@ -39,10 +39,10 @@ type multiSplitReader struct {
 const (
 	// maxBundleBytes limits a bundle's output, which the runner holds in memory.
 	maxBundleBytes = 16 << 20
-	// readerIdleTimeout is how long an unused reader stays open past its resume time.
+	// readerIdleTimeout is how long an unused reader stays open after the time at which reading was due to resume.
 	readerIdleTimeout = time.Minute
-	// maxPollElements is the number of elements read before blocks are sent. The number is reduced if a poll takes
-	// longer than maxPollTime.
+	// maxPollElements is the number of elements read before they are encoded and sent downstream. Fewer elements are read
+	// if a poll takes longer than maxPollTime.
 	maxPollElements = 4096
 	maxPollTime     = 50 * time.Millisecond
 )
@@ -54,8 +54,9 @@ type residual struct {
 	watermark model.Timestamp // lower bound for the remaining elements
 }
 
-// readWithinBudget reads from the encoded splits and from the newly assigned splits in fresh. The share argument is the
-// time budget, and sent is the limit on the bundle's output in bytes. Reading stops when either is exceeded.
+// readWithinBudget reads from the given encoded splits and from the newly assigned splits. The share argument is the
+// time budget, and the sent argument is the limit on the bundle's output in bytes. Reading stops when either is
+// exceeded.
 func (s *splitReaderCache) readWithinBudget(r *bundleContext, splits []byte, fresh []source.Split, share time.Duration, sent int64) (residual, error) {
 	t, err := s.readerFor(splits, fresh)
 	if err != nil {

@@ -21,8 +21,8 @@ const (
 	sdfProcess = "beam:transform:sdf_process_sized_element_and_restrictions:v1"
 )
 
-// pairWithRestrictionStep pairs an element with the restriction for all splits. The element identifies the source, including in
-// savepoints.
+// pairWithRestrictionStep pairs an element with the empty restriction, which stands for all splits. The element
+// identifies the source, including in savepoints.
 type pairWithRestrictionStep struct {
 	element []byte
 	outs    outputCollections
@@ -33,9 +33,10 @@ func (s pairWithRestrictionStep) processElement(r *bundleContext, at int64, _ []
 	return r.emit(s.outs.soleCollection(), at, r.buf)
 }
 
-// splitRestrictionStep divides the restriction for all splits into one per split. Each gets a distinct element, because Flink
-// keys residual state by element, and splits could otherwise overwrite each other after a restart. The element ends
-// with a salt, because Flink also assigns splits to tasks by its hash.
+// splitRestrictionStep divides a source's initial restriction into one restriction per split. Each restriction is
+// paired with a distinct element, because Flink keys residual state by element, and splits could otherwise overwrite
+// each other after a restart. The element ends with a salt, because Flink also assigns splits to tasks by the element's
+// hash.
 type splitRestrictionStep struct {
 	w     *worker
 	stage int

@@ -39,10 +39,10 @@ type Runner struct {
 	// AllowDropped lets a job restore a savepoint with state that the pipeline no longer uses, and continue if
 	// prepared output is missing at commit time. Otherwise the job fails. It must be set on all workers.
 	AllowDropped bool
-	// Flink is the REST address of the JobManager of a Flink cluster, such as "localhost:8081". If it is set, ending
-	// the job also ends it on Flink, and the [runners.Job] can take savepoints. Otherwise use Flink's own tools,
-	// because Beam's job service can do neither. Savepoints require a savepoint directory in Flink's configuration.
-	// The job name gets a random suffix.
+	// Flink is the REST address of the JobManager of a Flink cluster, such as "localhost:8081". If it is set, ending the
+	// job also ends it on Flink, the [runners.Job] can take savepoints, and the job name gets a random suffix. Otherwise
+	// use Flink's own tools to cancel the job and to take savepoints, because Beam's job service can do neither.
+	// Savepoints require a savepoint directory in Flink's configuration.
 	Flink string
 	// Listen is the address of this process's worker pool. The portable runner must be able to reach it; "" means a
 	// free port on localhost.

@@ -19,16 +19,16 @@ import (
 // Scripted sources, from package streamtest, are read only while the rest of the pipeline is idle. That requires a
 // runner with TestStream support, such as Prism, which emits the next event only when the pipeline is quiescent.
 //
-// The TestStream's elements are ticks. On each tick, a scriptedSourceDriver polls the sources once and sends the result to
-// the source's scriptedSourceEmitter, which holds the watermark at the scripted time. The TestStream's own watermark is later than
-// all of those holds.
+// The TestStream emits ticks. On each tick, a scriptedSourceDriver polls each source once and sends the result to that
+// source's scriptedSourceEmitter. The emitter sets a watermark hold at the time that the script specifies. The
+// TestStream's own watermark is later than all such holds.
 
 const (
 	urnScriptDriver    = "millrace:conduct:v1"
 	urnScriptEmitter   = "millrace:play:v1"
 	urnPrismWorkaround = "millrace:stir:v1"
-	// testStreamWatermark is the watermark of the TestStream, and emitterHoldTimerTime the firing time of the timers that
-	// hold the watermark of a scriptedSourceEmitter.
+	// testStreamWatermark is the watermark of the TestStream. emitterHoldTimerTime is the firing time of the timers that
+	// carry the watermark hold of a scriptedSourceEmitter.
 	testStreamWatermark  = fnapi.EndOfGlobalWindow + 3600_000
 	emitterHoldTimerTime = testStreamWatermark + 3600_000
 )
@@ -134,7 +134,8 @@ func (s prismFlushWorkaroundStep) processElement(r *bundleContext, at int64, val
 
 func scriptedSourceEmitterName(stage int) string { return fmt.Sprint("script", stage) }
 
-// processingTimeMarker starts a block that carries the current processing time.
+// processingTimeMarker is the first byte of a block that carries the current processing time instead of encoded
+// elements.
 const processingTimeMarker = 0xfe
 
 // A scriptedSourceDriver reads the scripted test sources, one script step at a time.

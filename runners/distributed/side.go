@@ -8,8 +8,8 @@ import (
 	"github.com/millrace/millrace/model"
 )
 
-// watermarkMarker is the first byte of a block that carries the watermark of a side input instead of elements. Other
-// blocks start with their input index.
+// watermarkMarker is the first byte of a block that carries the watermark of a side input instead of encoded elements.
+// A block of elements starts with the index of the stage input that it is for.
 const watermarkMarker = 0xff
 
 func appendWatermark(b []byte, port int, watermark model.Timestamp) []byte {
@@ -25,11 +25,11 @@ func decodeWatermark(b []byte) (port int, watermark model.Timestamp, err error) 
 	return 0, 0, errors.New("distributed: corrupt watermark from the portable runner")
 }
 
-// sideInputStep forwards the blocks of a side input and emits its watermark in separate blocks. The portable runner tracks
-// only the minimum watermark of a stage's inputs, so an element waiting for a table would otherwise wait until its
-// own input ended.
+// sideInputStep forwards the blocks (batches of encoded elements) of a side input, and sends the side input's watermark
+// in separate blocks. This is needed because the portable runner tracks only the minimum watermark over all inputs of a
+// stage. An element that waits for a side input would otherwise wait until the main input ended.
 //
-// Blocks and watermarks share one path, so a watermark never overtakes a block.
+// Elements and watermarks are sent through the same collection, so a watermark never overtakes an element.
 type sideInputStep struct {
 	w       *worker
 	payload transformPayload

@@ -14,10 +14,10 @@ import (
 	"github.com/millrace/millrace/model/sink"
 )
 
-// Bundles are small and may be retried, so elements are not written to a sink as they arrive. They are buffered as
-// blocks in the portable runner's state, by key group. Periodically, and at the end of the input, each key group
-// writes its buffer to the sink and prepares it. A committer stores the committables in state and commits them once
-// that state is durable. Each element therefore takes effect exactly once.
+// Bundles are small and may be retried, so elements are not written to a sink as they arrive. They are buffered in
+// encoded form in the portable runner's state, by key group. Periodically, and at the end of the input, each key group
+// writes its buffer to the sink and prepares the output. A committer stores the resulting committables in state, and
+// commits them once that state is durable. Each element therefore takes effect exactly once.
 
 // isolateSinks puts each sink into its own stage.
 func isolateSinks(p *model.Pipeline) *model.Pipeline {
@@ -117,8 +117,9 @@ func (b *sinkWriterBundle) finish() error {
 	return nil
 }
 
-// finishGroup buffers the new blocks, or writes the whole buffer. In an unbounded pipeline, every key group opens
-// its writer at startup, so that opening precedes any commit.
+// finishGroup either appends a key group's new elements to its buffer, or writes the whole buffer to the sink. In an
+// unbounded pipeline, every key group opens a sink writer at startup, so that all writers have been opened before the
+// first commit.
 func (b *sinkWriterBundle) finishGroup(g int, w *keyGroupSinkInput) error {
 	key := b.bundle.encodedKey(g)
 	bag := fnapi.Bag{Transform: b.id, Cell: logStateID, Key: key}
@@ -188,8 +189,9 @@ func (b *sinkWriterBundle) write(g int, list []byte, resumed bool) (err error) {
 
 func (s *sinkWriterStep) sinkNode() *model.Node { return s.w.job.Plan.Stages[s.payload.Stage].Body[0] }
 
-// sinkNameMarker is the first byte of a buffered block that holds the name of the sink for the following blocks. The
-// name exposes a savepoint from another pipeline, whose buffered elements would otherwise look the same.
+// sinkNameMarker is the first byte of a buffer entry that names the sink to which the following entries belong. The
+// name is used to detect a savepoint from another pipeline, whose buffered elements would otherwise be
+// indistinguishable.
 const sinkNameMarker = 0xfd
 
 func (s *sinkWriterStep) encodedIdentity() []byte {

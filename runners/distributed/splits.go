@@ -87,7 +87,7 @@ func isRelocatableSource(head *model.Node) bool {
 	return ok && m.Moves()
 }
 
-// reportTotalCounts reports a task's total counts.
+// reportTotalCounts adds all element counts of a task to the bundle's metrics.
 func (w *worker) reportTotalCounts(r *bundleContext, transform string, t *blocks.Task) {
 	t.VisitCounts(func(n *model.Node, c engine.Counts) { addCountMetrics(r, transform, n, engine.Counts{}, c) })
 }

@@ -41,16 +41,16 @@ type worker struct {
 	unsaltedKeys bool // for tests: start jobs with plain keys, as older versions did
 }
 
-// earliestTimerOffset is the offset of the earliest timers from the minimum timestamp, in milliseconds. The timestamps
-// below it are reserved for blocks; see bundleContext.send.
+// earliestTimerOffset is the distance in milliseconds from the minimum timestamp to the earliest timers. Earlier
+// timestamps are reserved for the Beam elements that carry data; see bundleContext.send.
 const earliestTimerOffset = 1 << 40
 
 // endOfInputTag is the tag of the timer that fires when all input has ended.
 const endOfInputTag = "last"
 
-// beforeEndOfInput is a timestamp before the firing times of all end-of-input timers, and is their latest watermark hold.
-// A stage's end-of-input timers therefore fire only after those of upstream stages have fired and their output has
-// arrived.
+// beforeEndOfInput is a timestamp that precedes the firing times of all end-of-input timers. Each such timer holds the
+// watermark at or before this timestamp. A stage's end-of-input timers therefore fire only after the end-of-input
+// timers of upstream stages have fired and their output has arrived.
 const beforeEndOfInput = fnapi.EndOfGlobalWindow - 1<<36
 
 // endOfInputTimer returns an end-of-input timer. Each one has a different firing time, because Prism confuses a timer with
@@ -307,9 +307,9 @@ func (r *bundleContext) emit(collection string, at int64, value []byte) error {
 	return nil
 }
 
-// send sends data to a key group. Blocks have increasing timestamps near the minimum, before all timers, because a
-// runner that sorts by time, such as Prism, would delay a block until earlier timers have fired. The records' event
-// times are inside the blocks, and timers hold the watermark.
+// send sends data to a key group as one Beam element. These elements get increasing timestamps near the minimum, before
+// all timers. Otherwise a runner that sorts by time, such as Prism, would delay an element until earlier timers have
+// fired. The real event times are encoded in the data, and timers carry the watermark holds.
 func (r *bundleContext) send(collection string, group int, data []byte) error {
 	r.buf = fnapi.AppendBytes(append(r.buf[:0], r.encodedKey(group)...), data)
 	return r.emit(collection, fnapi.MinTime+r.w.sentBlockCount.Add(1)%earliestTimerOffset, r.buf)

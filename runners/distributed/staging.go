@@ -17,7 +17,7 @@ import (
 )
 
 const (
-	// noBinary is the [Runner.WorkerBinary] of workers that have the program already.
+	// noBinary is the value of [Runner.WorkerBinary] that skips staging, for workers that already have the binary.
 	noBinary = "none"
 	// workerPlatform is the assumed platform of the cluster's machines.
 	workerPlatform = "linux/amd64"
@@ -78,8 +78,9 @@ func (j *job) stageBinary(prepared *jobpb.PrepareJobResponse) error {
 	return nil
 }
 
-// replaceLocalHost replaces an unspecified or loopback host in the first address with the host of the second. Beam's job service advertises
-// its own --job-host, 0.0.0.0 or localhost, which remote clients cannot use.
+// replaceLocalHost replaces an unspecified or loopback host in the first address with the host of the second address.
+// Beam's job service advertises the value of its --job-host flag, such as 0.0.0.0 or localhost, which remote clients
+// cannot connect to.
 func replaceLocalHost(at, other string) string {
 	host, port, err := net.SplitHostPort(at)
 	known, _, unknown := net.SplitHostPort(other)

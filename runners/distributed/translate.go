@@ -16,8 +16,8 @@ import (
 	"github.com/millrace/millrace/model"
 )
 
-// URNs of the transforms submitted to the portable runner. Every element between them is a key group paired with a
-// block, or a split group paired with its splits.
+// URNs of the transforms submitted to the portable runner. Every Beam element passed between these transforms is either
+// a key group paired with a block (a batch of encoded elements), or a split group paired with its splits.
 const (
 	urnKeyGroupInit    = "millrace:begin:v1"  // sends an empty block to each key group of all stages
 	urnSource          = "millrace:source:v1" // reads the splits of a bounded source
@@ -38,14 +38,15 @@ type transformPayload struct {
 	Plan string `json:"plan"`
 	// Input describes what a source reads.
 	Input string `json:"input,omitempty"`
-	// Flink is set if the runner is Flink, which differs in two ways. After the end of the input, it waits for
-	// processing-time timers but no longer fires them, so they must be cleared. And it fires an event-time timer
-	// only when the watermark is one millisecond past it.
+	// Flink is set if the runner is Flink, which differs from other runners in two ways. First, after the input ends,
+	// Flink waits for processing-time timers but no longer fires them, so they must be cleared. Second, Flink fires an
+	// event-time timer only when the watermark is one millisecond past the timer.
 	Flink bool `json:"flink,omitempty"`
 	// Unsaved is set if the runner takes no checkpoints and restarts a failed job from scratch. Stage state can then
 	// stay in the workers' memory.
 	Unsaved bool `json:"unsaved,omitempty"`
-	// For sinks, Owner is the job's identity and Every is the write interval.
+	// These fields are set only for sinks. Owner identifies the job to the sink, and Every is the interval between
+	// writes.
 	Owner string        `json:"owner,omitempty"`
 	Every time.Duration `json:"every,omitempty"`
 }
@@ -88,9 +89,9 @@ type translator struct {
 
 const environment = "go"
 
-// translate builds the Beam pipeline for job, with transforms that run in env. The every argument is the sinks'
-// write interval, ticks is the number of ticks for scripted sources, and common holds the payload fields shared by
-// all transforms.
+// translate builds the Beam pipeline for job, with transforms that run in env. The remaining arguments are the sinks'
+// write interval, the number of TestStream ticks for scripted test sources, and the payload fields that all transforms
+// share.
 func translate(job *blocks.Job, env *pipepb.Environment, every time.Duration, ticks int, common transformPayload) *pipepb.Pipeline {
 	common.Plan = planFingerprint(job)
 	t := &translator{job: job, unbounded: hasUnboundedSource(job), every: every, ticks: ticks, common: common, collectionsByStageInput: map[string][]string{}, out: &pipepb.Pipeline{

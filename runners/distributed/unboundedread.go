@@ -14,9 +14,9 @@ import (
 	"github.com/millrace/millrace/model/source"
 )
 
-// An unboundedReadStep reads the splits of an unbounded source, in the groups assigned by the enumerator. Each group is a key
-// whose state holds its unread splits. A processing-time timer schedules the next read, and an event-time timer
-// holds the watermark.
+// An unboundedReadStep reads the splits of an unbounded source, which the enumerator has divided into split groups.
+// Each group is a key whose state holds the group's unread splits. A processing-time timer schedules the next read, and
+// an event-time timer carries the watermark hold.
 type unboundedReadStep struct {
 	*splitReaderCache
 	mu sync.Mutex
@@ -97,25 +97,26 @@ const (
 	// bundleReadTime is how long a bundle reads: long enough to amortize the bundle's overhead, and short enough to
 	// keep the watermark moving. The runner checkpoints and updates the watermark only between bundles.
 	bundleReadTime = 300 * time.Millisecond
-	// minReadPause is the minimum delay before the next read. Flink forwards the watermark after a bundle's output
-	// only if the next bundle has not started. Its bundles last longer than this anyway, so no throughput is lost. A
-	// late bundle means that Flink was busy with the output, so the next pause is as long as the delay, up to
-	// maxReadPause.
+	// minReadPause is the minimum delay before the next read. It is needed because Flink forwards the watermark after a
+	// bundle's output only if the next bundle has not started. Flink's bundles last longer than minReadPause anyway, so
+	// no throughput is lost. If a bundle starts late, Flink was busy with the previous output, so the next pause is
+	// extended to the length of that delay, up to maxReadPause.
 	minReadPause = 90 * time.Millisecond
 	maxReadPause = 5 * time.Second
-	// lateBundlesToWarn is how many consecutive bundles must start a second late before a warning is logged.
+	// lateBundlesToWarn is the number of consecutive bundles that must each start at least one second late before a
+	// warning is logged.
 	lateBundlesToWarn = 30
 	// discoveryWait delays the first read after a long downtime, so that the enumerator can find the splits that were
 	// added meanwhile. Otherwise the records of those splits would be late.
 	discoveryWait = 2 * time.Second
-	// maxSharedPause is a threshold for the delay before a split group's next read. All groups with at most this delay
-	// get the same delay, so that their timers fire in one bundle.
+	// maxSharedPause is a threshold for the delay before a split group's next read. All groups whose delay is at most
+	// maxSharedPause are given one common delay, so that their timers fire in the same bundle.
 	maxSharedPause = time.Second
 )
 
-// finish reads from each split group whose timer has fired or that has new splits.
-// The groups share the bundle's time and byte budgets. Groups that were idle last time read first, because they
-// leave most of their share to the others.
+// finish reads from each split group whose timer has fired or that has new splits. The groups share the bundle's time
+// and byte budgets. Groups that had no backlog after their last read go first, so that the budget they do not use is
+// available to the busy groups.
 func (b *unboundedReadBundle) finish() error {
 	var order, busy []int
 	late := b.maxTimerDelay

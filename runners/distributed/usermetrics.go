@@ -12,15 +12,16 @@ import (
 	"github.com/millrace/millrace/runners"
 )
 
-// User metrics travel as Beam metrics. A histogram is a counter with its sum, plus a counter for each bucket in a
-// namespace that ends in the bucket's index.
+// User metrics are reported as Beam metrics. A histogram is reported as one counter for its sum and one counter per
+// bucket. The namespace of a bucket's counter ends in the bucket's index.
 
 const userNamespace = "millrace.user"
 
 func bucketNamespace(i int) string { return userNamespace + "." + strconv.Itoa(i) }
 
-// addUserMetrics adds what has changed in this process to the bundle's metrics. Concurrent bundles share the metrics,
-// so a bundle may report another's updates; only the sum over all bundles is meaningful.
+// addUserMetrics adds the changes in this process's user metrics since the last call to the bundle's metrics.
+// Concurrent bundles share the user metrics, so one bundle may report another bundle's updates. Only the sum over all
+// bundles is meaningful.
 func addUserMetrics(r *bundleContext, transform string) {
 	for _, m := range r.w.job.Plan.Pipeline.Metrics() {
 		change, changed := m.TakeDelta()

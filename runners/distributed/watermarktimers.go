@@ -9,10 +9,10 @@ import (
 	"github.com/millrace/millrace/internal/runner/fnapi"
 )
 
-// A watermarkTimerSet is a set of timers from which a key group infers its watermark, which the Fn API does not expose. One
-// timer is set at the next whole second, one at the next multiple of four seconds, one of sixteen, and so on.
-// The highest timer that has fired approximates the watermark to within a few seconds, even after a jump of years.
-// Only fired timers are moved forward.
+// A watermarkTimerSet is a set of timers from which a key group infers its watermark, which the Fn API does not expose.
+// The timers are set at the next multiples of 1, 4, 16, ... seconds of event time. The latest timer that has fired
+// approximates the watermark to within a few seconds, even after the watermark has jumped by years. A timer is
+// rescheduled only after it has fired.
 //
 // Tasks need the watermark to identify late elements. The estimate is never too high, so an element counts as on
 // time slightly longer than on the direct runner.
@@ -35,8 +35,8 @@ func (l watermarkTimerSet) setInitialTimers(set func(tag string, fire int64)) {
 	}
 }
 
-// rescheduleTimer moves the watermark timer with this tag to the first multiple of its interval after the time at, by
-// calling set. It ignores tags of other kinds of timers.
+// rescheduleTimer calls set to move the watermark timer with the given tag to the first multiple of its interval after
+// the given time. It ignores the tags of other kinds of timers.
 func (l watermarkTimerSet) rescheduleTimer(tag string, at int64, set func(tag string, fire int64)) {
 	number, ok := strings.CutPrefix(tag, watermarkTimerTag)
 	i, err := strconv.Atoi(number)

@@ -16,7 +16,8 @@ import (
 	"github.com/millrace/millrace/runners/kafka/internal/versions"
 )
 
-// This file lists applications, and opens them for operations that do not have their pipeline.
+// This file lists the applications in a cluster, and opens an application for administrative operations that run
+// without its pipeline.
 
 // An ApplicationSummary describes an application in a cluster.
 type ApplicationSummary struct {
@@ -28,7 +29,7 @@ type ApplicationSummary struct {
 	Err error
 }
 
-// Applications returns the applications whose topics r may describe, ordered by name. It ignores r.App.
+// Applications returns the applications whose topics r has permission to describe, ordered by name. It ignores r.App.
 func (r Runner) Applications(ctx context.Context) ([]ApplicationSummary, error) {
 	r.App = "APP" // the placeholder in messages about permissions
 	a, err := r.connect(ctx)
@@ -74,7 +75,7 @@ func (r Runner) summarizeApplication(ctx context.Context, s *ApplicationSummary)
 
 func isDrained(all []*versions.Version) bool { return len(all) > 0 && all[len(all)-1].Drained }
 
-// connect returns a connection to the cluster, without looking at the application's topics.
+// connect connects to the Kafka cluster. It does not inspect the application's topics.
 func (r Runner) connect(ctx context.Context) (a *application, err error) {
 	if err := r.Check(); err != nil {
 		return nil, err

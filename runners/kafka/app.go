@@ -26,9 +26,10 @@ import (
 	"github.com/millrace/millrace/runners/kafka/internal/localstate"
 )
 
-// This file discovers an application in its cluster, and creates its topics.
+// This file looks up an application's topics in the Kafka cluster, and creates them if they do not exist.
 
-// An application holds the application metadata that a worker loads before it joins. It is immutable, except for plansEnd.
+// An application holds the application metadata that a worker loads before it joins the consumer group. It is
+// immutable, except for plansEnd.
 type application struct {
 	Runner
 	client *kgo.Client
@@ -37,19 +38,22 @@ type application struct {
 	// id distinguishes the application from an earlier one with the same name. It is "" if the application has no
 	// topics.
 	id string
-	// plansEnd is an offset up to which the plans topic is known to be committed. It only grows.
+	// plansEnd is an offset up to which the plans topic, which lists the pipeline versions, is known to be committed. It
+	// never decreases.
 	plansEnd atomic.Int64
 	// The number of brokers in the cluster, and the replication factor of the changelog topic.
 	brokers, replicas int
 	// inTransaction marks the sinks that write to this cluster, and so join the runner's transactions.
 	inTransaction map[kafkautil.Sink]bool
-	// The local stores, the memory budget of spilling tasks, and the snapshot store. Each is nil unless configured.
+	// The local state stores, the memory budget of tasks that spill, and the object store for snapshots. Each is nil
+	// unless configured.
 	local  *localstate.Dir
 	memory *blocks.MemoryPool
 	bucket objectstore.Bucket
 }
 
-// defaultDatabaseMemory is the memory of the local database if no task reads from it.
+// defaultDatabaseMemory is the memory budget of the local Pebble database when tasks do not spill, and therefore do not
+// read from it.
 const defaultDatabaseMemory = 32 << 20
 
 // bufferSizePerKeyGroup returns the size of a per-key-group buffer: the given default size, or less if the memory budget is too
@@ -74,7 +78,8 @@ func (a *application) openStorage(ctx context.Context) (err error) {
 	if err != nil {
 		return fmt.Errorf("the directory for local stores (-local-dir, or kafka.Runner.LocalDir): %w", err)
 	}
-	// The rest of the budget is for the database, the indexes of the caches, and changes on their way to the cluster.
+	// Tasks get 5/16 of StateMemory. The remainder is for the database, the indexes of the key caches, and state changes
+	// that are not yet written to Kafka.
 	if a.StateMemory > 0 {
 		a.memory = &blocks.MemoryPool{Bytes: a.StateMemory / 16 * 5, Allocate: checkpoint.Allocate, NewCache: func(indexBytes int) blocks.KeyCache {
 			return checkpoint.NewKeyCache(a.local.NewCachePath(), indexBytes)
@@ -195,7 +200,8 @@ func (a *application) buildPlan(ctx context.Context, p *model.Pipeline, cluster 
 	return err
 }
 
-// requiredTopicSettings is the required topic configuration. Only workers may delete records.
+// requiredTopicSettings is the required topic configuration. Retention is disabled, because only workers can determine
+// which records are obsolete.
 var requiredTopicSettings = map[string]string{"cleanup.policy": "delete", "retention.ms": "-1", "retention.bytes": "-1", maxBytesSetting: "1048588"}
 
 const maxBytesSetting, minMaxBytes = "max.message.bytes", 1_000_012
@@ -266,7 +272,9 @@ func (a *application) listTopics(ctx context.Context, names []string) (kadm.Topi
 	return found, err
 }
 
-// createTopic creates a topic. The late argument reports that the plans topic, which is created last, already exists.
+// createTopic creates one of the application's topics. The late argument must be true if the plans topic, which is
+// normally created last, already exists. If that topic has records, the missing topic was lost, and createTopic returns
+// an error.
 func (a *application) createTopic(ctx context.Context, name string, late bool) error {
 	if late {
 		switch ends, err := a.admin.ListEndOffsets(ctx, a.plansTopic()); {

@@ -9,8 +9,8 @@ import (
 	"github.com/millrace/millrace/runners/kafka/internal/versions"
 )
 
-// readBacklog precedes a drain. It runs the application on this worker alone until its sources have read the input that existed at
-// the start. If it is interrupted, the application is not drained.
+// readBacklog runs before a drain. It runs the application on this worker alone, until the sources have read all input
+// that existed when it was called. If readBacklog is interrupted, the application is not drained.
 func (j *job) readBacklog(ctx context.Context, a *application) error {
 	a.Drain = false
 	defer func() { a.Drain = true }()
@@ -36,7 +36,8 @@ func (s *session) awaitBacklog() error {
 			return nil
 		case <-tick.C:
 		}
-		// Key group 0 is checked first, so a split that it has assigned is either received or counted as in transit.
+		// Key group 0, which assigns the splits, is checked first. Each split that it has assigned is therefore either
+		// received by another key group or counted as in transit.
 		units, inTransit := s.ownedGroupWorkers(), 0
 		read := len(units) == s.KeyGroups
 		for _, u := range units {

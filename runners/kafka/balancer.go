@@ -18,8 +18,9 @@ type keyGroupBalancer struct {
 	s *session
 }
 
-// ProtocolName includes the version's compatibility key. Brokers admit only members with a common protocol to a
-// group, so another version cannot join until this one has left.
+// ProtocolName returns the consumer group protocol, which includes the pipeline version's compatibility key. Brokers
+// require all members of a group to share a protocol, so workers of an incompatible version cannot join until all
+// current workers have left.
 func (b keyGroupBalancer) ProtocolName() string {
 	if b.s.maintenance != nil { // a maintenance operation runs alone
 		return b.s.name
@@ -27,7 +28,8 @@ func (b keyGroupBalancer) ProtocolName() string {
 	return "millrace-" + b.s.compatKey
 }
 
-// userDataSeparator separates the sticky balancer's user data from ours, which that balancer ignores.
+// userDataSeparator separates the sticky balancer's user data from the data that Millrace appends, which the sticky
+// balancer ignores.
 var userDataSeparator = []byte("\x00millrace\x00")
 
 func (b keyGroupBalancer) JoinGroupMetadata(topics []string, owned map[string][]int32, generation int32) []byte {

@@ -26,7 +26,8 @@ func (s *session) runCleanupLoop() error {
 		case <-s.membersLost:
 			err = s.abortOrphanTransactions()
 		case <-tick.C:
-			// A worker may wake from a pause, begin a transaction, and die, so another worker checks periodically.
+			// A worker that has left the group may resume after a process pause, begin a transaction, and die. Check
+			// periodically for such orphaned transactions.
 			if s.shouldAbortOrphanTransactions() {
 				err = s.abortOrphanTransactions()
 			}
@@ -43,8 +44,8 @@ func (s *session) runCleanupLoop() error {
 	}
 }
 
-// localStoreRetention is how long a local store is kept after its key group has left. The key group may return when a worker
-// restarts.
+// localStoreRetention is how long a local store is kept after its key group has moved to another worker. The key group
+// may move back, for example when a worker restarts.
 const localStoreRetention = 10 * time.Minute
 
 func (s *session) needsLocalStore(group int) bool {
@@ -66,8 +67,8 @@ func (s *session) shouldAbortOrphanTransactions() bool {
 	return false
 }
 
-// deleteObsoleteRecords deletes processed blocks, and changelog records before the last snapshot (rule 7). The purged
-// argument holds the offsets up to which earlier calls deleted.
+// deleteObsoleteRecords deletes the processed records of the blocks topic, and the changelog records before the last
+// snapshot (rule 7 in doc.go). The purged argument holds the offsets up to which earlier calls have deleted records.
 func (s *session) deleteObsoleteRecords(purged kadm.Offsets) error {
 	old := kadm.Offsets{}
 	s.mu.Lock()

@@ -12,8 +12,8 @@ import (
 	"github.com/millrace/millrace/runners/kafka/internal/changelog"
 )
 
-// This file sends control requests to workers through the queries topic. Their record keys have no pipeline fingerprint, so
-// versions of Millrace without control requests ignore them.
+// This file sends control requests to workers through the queries topic. The record key of a control request has no
+// pipeline fingerprint, so older versions of Millrace, which do not support control requests, ignore the record.
 
 // A controlOp is the kind of a control request.
 type controlOp string
@@ -24,7 +24,8 @@ const (
 	opAnnounceSavepointWorker controlOp = "saver"  // a savepointWorkerAnnouncement, addressed to no worker
 )
 
-// controlTimeout is how long a request waits for workers. It covers the time in which they discover a new topic.
+// controlTimeout is how long a control request waits for the workers' responses. It is long enough for workers to
+// discover a newly created queries topic.
 const controlTimeout = 4 * queryTopicPollInterval
 
 // handleControlRequest handles a request that is addressed to this session.

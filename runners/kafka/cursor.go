@@ -40,7 +40,7 @@ func parseKafkaSourcePosition(s source.Split) (c kafkaSourcePosition, ok bool) {
 	return c, err == nil
 }
 
-// moveTo moves c to an offset, but not past its end.
+// moveTo moves c to the given offset, or to c's end offset if that is lower.
 func (c *kafkaSourcePosition) moveTo(offset int64) {
 	if c.end >= 0 {
 		offset = min(offset, c.end)

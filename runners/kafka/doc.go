@@ -2,13 +2,15 @@
 // same [Runner.App] is a worker: a member of one consumer group that owns some of the key groups. When a worker
 // stops or dies, the others take over its key groups.
 //
-// A key group has a task for each stage, and a partition in each of two topics. APP-blocks delivers its elements and
-// watermarks. APP-state is its changelog: state, split positions, the consumed offset in APP-blocks, and prepared
-// sink output. A third topic, APP-plans, lists the versions of the pipeline. Local stores of the state
-// (internal/localstate) are only a cache, even if tasks spill to them; no rule depends on them.
+// A key group has a task for each stage, and a partition in each of two topics. APP-blocks delivers the key group's
+// elements and watermarks. APP-state is the key group's changelog: state, split positions, the consumed offset in
+// APP-blocks, and prepared sink output. A third topic, APP-plans, lists the versions of the pipeline. Local stores of
+// the state (internal/localstate) are only a cache, even if tasks spill to them; none of the rules below depends on
+// them.
 //
-// A worker commits periodic transactions. Each contains a commit batch from every key group that is ready: the blocks that
-// the key group has sent (encoded batches of elements), its changelog records, and its records for topics of the same cluster.
+// A worker periodically commits a Kafka transaction. Each transaction contains a commit batch from every key group that
+// is ready. A commit batch holds the key group's writes since its previous batch: blocks (encoded batches of elements)
+// for other key groups, changelog records, and sink records for topics in the same cluster.
 //
 // Invariant: only the owner of a key group can commit that key group's writes. The following rules ensure that. Each has a test
 // in rules_test.go, and package testing/internal/members checks that breaking the rule fails that test:

@@ -13,9 +13,9 @@ import (
 	"github.com/millrace/millrace/runners/restart"
 )
 
-// This file keeps a fenced worker from failing the job with errors that result from fencing: the next owner of its key
-// groups may have deleted records and files meanwhile. If a fault is real, the next session of the key group's owner
-// encounters it too.
+// This file keeps a fenced worker from failing the job with errors that fencing has caused. Such errors arise because
+// the next owner of the worker's key groups may already have deleted records and files. If an error has another cause,
+// the key group's owner encounters it again in its next session.
 
 // missingBlocks identifies records missing from the blocks topic, by the key group's partition and committed offset.
 type missingBlocks struct {
@@ -30,7 +30,7 @@ type missingBlocksError struct {
 
 func (e missingBlocksError) Unwrap() error { return e.error }
 
-// annotateMissingBlocks annotates an out-of-range fetch error with u's position.
+// annotateMissingBlocks annotates an out-of-range fetch error with the partition and committed offset of u's key group.
 func (s *session) annotateMissingBlocks(u *groupWorker, err error) error {
 	if u == nil || !errors.Is(err, kerr.OffsetOutOfRange) {
 		return err
@@ -40,8 +40,8 @@ func (s *session) annotateMissingBlocks(u *groupWorker, err error) error {
 	return missingBlocksError{err, missingBlocks{int32(u.index), u.committed.next}}
 }
 
-// retryIfFenced replaces a potentially fatal error with one that makes the worker rejoin, unless the error is
-// certain not to result from being fenced.
+// retryIfFenced replaces a potentially fatal error with an error that makes the worker rejoin the consumer group, if
+// fencing may have caused it.
 func (s *session) retryIfFenced(err error) error {
 	id, final := s.firstMemberID.Load(), restart.IsPermanent(s.addRemedyToError(err))
 	if id == nil || !final && !errors.As(err, new(pipelineError)) {
@@ -56,8 +56,8 @@ func (s *session) retryIfFenced(err error) error {
 	case errors.Is(answer, kerr.UnknownMemberID):
 		return fmt.Errorf("%w; before noticing, the worker failed with: %v", errFenced, err)
 	case errors.As(err, &missing):
-		// Only the key group's changelog shows whether another owner has processed those blocks, and the next
-		// session reads it.
+		// Only the key group's changelog shows whether another owner has processed the missing records. Rejoin, so that the
+		// next session reads the changelog.
 		if !s.job.gaps[missing.missingBlocks] && s.isOutOfRangePossiblyTransient(ctx, missing.missingBlocks) {
 			s.job.gaps[missing.missingBlocks] = true
 			return fmt.Errorf("another worker may have processed the blocks that this one is missing (consumer group response: %v): %v", cmp.Or(answer, errMemberKnown), err)
@@ -84,9 +84,10 @@ func (s *session) sendHeartbeat(ctx context.Context, member string) error {
 	})
 }
 
-// isOutOfRangePossiblyTransient reports whether an out-of-range error for g may be transient: the next owner may have deleted
-// the first records, or a former leader may have rejected a valid offset. It returns false if the partition was truncated
-// below the committed offset, because new records would hide that loss from the next session.
+// isOutOfRangePossiblyTransient reports whether an out-of-range error for g may be transient. That is the case if the
+// key group's next owner deleted the first records, or if a former partition leader rejected a valid offset. It returns
+// false if the partition was truncated below the committed offset. A retry would be unsafe then, because newly written
+// records would hide the loss from the next session.
 func (s *session) isOutOfRangePossiblyTransient(ctx context.Context, g missingBlocks) bool {
 	ends, err := s.admin.ListEndOffsets(ctx, s.blocksTopic())
 	end, ok := ends.Lookup(s.blocksTopic(), g.partition)

@@ -12,8 +12,9 @@ import (
 	"github.com/millrace/millrace/internal/kafkautil"
 )
 
-// runFetchLoop delivers fetched records to the groupWorkers. Only this loop changes the fetched partitions, and only
-// between polls, so a record fetched for an earlier groupWorker never reaches a later one.
+// runFetchLoop delivers fetched records to the groupWorkers. Only this loop changes the set of fetched partitions, and
+// only between polls. If a key group is reopened, its new groupWorker therefore never receives a record that was
+// fetched for the old one.
 func (s *session) runFetchLoop() error {
 	fetched, paused, starts := map[int32]*groupWorker{}, map[int32]bool{}, map[int32]int64{}
 	for s.ctx.Err() == nil {
@@ -49,8 +50,8 @@ func (s *session) runFetchLoop() error {
 	return nil
 }
 
-// updateFetches makes the client fetch for the open key groups whose inboxes are not full. It records each start
-// offset in starts.
+// updateFetches makes the client fetch the partitions of the open key groups, and pauses the partitions whose queue of
+// fetched records is full. It records the offset at which each fetch began in the starts map.
 func (s *session) updateFetches(fetched map[int32]*groupWorker, paused map[int32]bool, starts map[int32]int64) {
 	var gone, pause, resume []int32
 	from := map[int32]kgo.Offset{}
@@ -96,7 +97,8 @@ type fetchedRecordQueue struct {
 	limit   int // the size at which fetching pauses
 }
 
-// maxInboxBytes is the limit of an inbox, unless the worker has a memory budget.
+// maxInboxBytes limits a key group's queue of fetched records. The limit may be lower if the worker has a memory
+// budget.
 const maxInboxBytes = 8 << 20
 
 func (b *fetchedRecordQueue) put(records []*kgo.Record) {

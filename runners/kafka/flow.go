@@ -8,14 +8,15 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// A flowController applies backpressure to the worker's sources. They pause while some key group has a full window of this
-// worker's blocks unacknowledged. Only sources pause, so everything sent is eventually processed.
+// A flowController applies backpressure to the worker's sources. Each destination key group has a flow control window,
+// which limits the bytes that this worker may have sent to it without an acknowledgement. The sources pause while any
+// window is full. Other stages never pause, so everything sent is eventually processed.
 //
-// A window grows while blocks are acknowledged promptly and shrinks otherwise, which keeps the queue of a slow stage
-// short.
+// A flow control window grows while acknowledgements arrive promptly and shrinks otherwise, which keeps the queue of a
+// slow stage short.
 //
-// A key group that is moving processes nothing until it is restored. It gets credit beyond its window, so that it
-// does not stall the others.
+// A key group that is moving to another worker processes nothing until it is restored. It gets credit, an allowance of
+// bytes beyond its window, so that it does not stall the other key groups.
 type flowController struct {
 	promptAckLimit time.Duration
 	windowLimit    int
@@ -38,7 +39,7 @@ type inFlightBlocks struct {
 
 func (l *inFlightBlocks) isFull(more int) bool { return l.bytes+more >= l.window+l.credit }
 
-// A sentBatch is the blocks sent to a key group in one transaction.
+// A sentBatch describes the data sent to one key group in one transaction.
 type sentBatch struct {
 	last  int64 // offset of the batch's last block
 	bytes int
@@ -47,8 +48,8 @@ type sentBatch struct {
 
 const minWindow, maxWindow = 64 << 10, 32 << 20
 
-// A moving key group gets extra credit of creditWindows flow control windows, which a slow key group processes in about a
-// minute. maxCredit protects the brokers' disks.
+// A key group that is moving to another worker may be sent creditWindows extra flow control windows of data, which a
+// slow key group processes in about a minute. maxCredit caps that amount in bytes, to protect the brokers' disks.
 const creditWindows, maxCredit = 32, 256 << 20
 
 func (f *flowController) initWindows(groups int, step time.Duration, windowLimit int) {
@@ -108,8 +109,9 @@ func (f *flowController) acknowledge(group int, offset int64, now time.Time) (op
 		} else if l.credit == 0 { // otherwise the key group's move to another worker caused the delay
 			l.window = max(l.window/2, minWindow)
 		}
-		// The previous owner may have acknowledged an earlier batch. Sources get only half of the capacity that the
-		// new owner frees, so that it catches up.
+		// A batch sent before the key group moved may have been acknowledged by the previous owner. For later batches,
+		// reduce the credit by half of the acknowledged bytes, so that the sources send less than the new owner processes
+		// and it catches up.
 		if l.measured = true; !s.at.Before(l.movedAt) {
 			l.movedAt, l.credit = time.Time{}, max(0, min(l.credit-(s.bytes+1)/2, l.bytes))
 		}
@@ -129,8 +131,8 @@ func (f *flowController) recordMovedGroups(groups []int, now time.Time) (opened 
 	return f.updatePaused()
 }
 
-// reset discards the in-flight batches, whose acknowledgements may have gone to a key group that this worker no
-// longer owns.
+// reset stops tracking all unacknowledged batches, because their acknowledgements may have been sent to a key group
+// that this worker no longer owns.
 func (f *flowController) reset() {
 	f.mu.Lock()
 	defer f.mu.Unlock()

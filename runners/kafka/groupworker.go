@@ -36,8 +36,9 @@ type groupWorker struct {
 	pendingCalls chan func()
 	leaving      chan struct{}
 	leave        func(last bool)
-	// The flags mean, in order: a transaction is waiting for the key group's commit batch; that batch is committed; a
-	// reader has new input; the worker is stopping.
+	// batchRequested means that a transaction is waiting for the key group's next commit batch, and batchCommitted means
+	// that the last batch is committed. woken means that a source reader has new input. workerStopping means that the
+	// worker is stopping.
 	batchRequested, batchCommitted, woken, workerStopping atomic.Bool
 	hasUnapplied                                          atomic.Bool
 	restoredBytes, localBytes                             atomic.Int64 // bytes
@@ -76,8 +77,8 @@ type keyGroupCommitBatch struct {
 	records      []*kgo.Record
 	urgent       bool
 	firstBlockAt time.Time // when the first block of the commit batch was produced
-	// claim is set by whichever comes first: the transaction that tries to commit these writes, or the groupWorker that
-	// abandons them.
+	// claim decides a race between the transaction that tries to commit these writes and the groupWorker that abandons
+	// them. Only the first to set it proceeds.
 	claim *atomic.Bool
 }
 
@@ -177,8 +178,9 @@ func (u *groupWorker) isBeingReleased() bool {
 	}
 }
 
-// finalCommitBatchCount is the number of commit batches that a leaving key group commits: enough for a sink to write after the
-// first, and for the changelog to record its commit.
+// finalCommitBatchCount is the number of commit batches that a key group commits before the worker releases it. A sink
+// may write only after the first batch, the second records the sink's prepared output, and the third records that the
+// output was committed.
 const finalCommitBatchCount = 3
 
 // runLoop is the key group's main loop. It returns nil when the key group has been released.
@@ -220,8 +222,8 @@ func (u *groupWorker) isCommitBatchFull(most int) bool {
 	return u.group.PendingBytes() >= most || u.outlet.Bytes >= maxCommitBatchBytes || u.group.NeedsCommit()
 }
 
-// maxCongestionWait limits how long a key group waits for other key groups to commit their evicted state. One of them may
-// be stuck in user code.
+// maxCongestionWait limits how long a key group waits for other key groups to free memory by committing their evicted
+// state. The limit is needed because another key group may be stuck in user code.
 const maxCongestionWait = 5 * time.Second
 
 // doBoundedWork does a bounded amount of each kind of work. It returns the time at which more is due; MinTimestamp means
@@ -267,8 +269,8 @@ func (u *groupWorker) doBoundedWork() (due model.Timestamp, err error) {
 	return due, err
 }
 
-// waitForWork blocks until there is work. If work is already due, it only yields, because a transaction waits for
-// all key groups.
+// waitForWork blocks until there is work. If work is already due, it only yields the processor, so that other key
+// groups can run, because a transaction waits for all key groups.
 func (u *groupWorker) waitForWork(timer *time.Timer, due model.Timestamp) {
 	if due == model.MinTimestamp {
 		select {
@@ -310,7 +312,8 @@ func (u *groupWorker) runOnGroupGoroutine(ctx context.Context, f func()) bool {
 // maxDeferredTransactions is how many transactions a nearly idle key group may skip.
 const maxDeferredTransactions = 20
 
-// handleCommitAndBatchRequest handles the commit of the last commit batch, and takes the next one if a transaction has requested it.
+// handleCommitAndBatchRequest notifies the key group if its last commit batch was committed. It then takes the next
+// commit batch if a transaction has requested one.
 func (u *groupWorker) handleCommitAndBatchRequest() (err error) {
 	s, asked := u.s, u.batchRequested.Load() // load before batchCommitted, which the previous transaction set earlier
 	if u.batchCommitted.Load() || u.hasUnapplied.Load() {
@@ -354,9 +357,9 @@ func (u *groupWorker) handleCommitAndBatchRequest() (err error) {
 	return nil
 }
 
-// takeCommittedRecords returns the records that were committed since the last call, and whether they include the last
-// commit batch. It also returns a snapshot whose first record is among them, if its remaining records are still to be
-// produced.
+// takeCommittedRecords returns the records that were committed since the last call, and whether they include the key
+// group's last commit batch. If they include the first record of a snapshot that has more records to write, it also
+// returns that snapshot.
 func (u *groupWorker) takeCommittedRecords() (records []*kgo.Record, part bool, started *pendingSnapshot) {
 	u.s.mu.Lock()
 	defer u.s.mu.Unlock()
@@ -368,8 +371,8 @@ func (u *groupWorker) takeCommittedRecords() (records []*kgo.Record, part bool, 
 	return records, part, started
 }
 
-// handleCommit updates the local store and notifies the key group. A task that spills therefore never sees the local store
-// change while it reads.
+// handleCommit applies the committed records to the local store and notifies the key group. It runs on the key group's
+// goroutine, so a task that spills never sees the local store change during a read.
 func (u *groupWorker) handleCommit() error {
 	records, part, snapshot := u.takeCommittedRecords()
 	if err := u.applyToLocalStore(records); u.s.memory != nil { // otherwise the key group does not need the local store

@@ -26,7 +26,8 @@ import (
 // maxInboxBatch is the max.message.bytes of inbox topics. Managed clusters allow this much.
 const maxInboxBatch = 8 << 20
 
-// attachInboxes opens the logs of the pipeline's inboxes. A worker that saves or drains receives no messages.
+// attachInboxes opens the logs of the pipeline's inboxes. A worker that takes a savepoint or drains the application
+// accepts no inbox messages.
 func (j *job) attachInboxes(ctx context.Context, a *application) (detach func(), err error) {
 	var cleanups []func()
 	detach = func() {
@@ -84,8 +85,9 @@ func (l *topicLog) Append(ctx context.Context, entries []msglog.Entry) error {
 			return fmt.Errorf("%w: the message has %d bytes, and the limit on Kafka is 8 MiB", msglog.ErrTooLarge, len(entries[i].Data))
 		}
 	}
-	// The client cannot abandon a request that is in flight, so ProduceSync would ignore ctx during an outage. The
-	// records do not get ctx either, because a cancelled record fails all others of its partition.
+	// ProduceSync is not used, because the client cannot abandon a request that is in flight, and would ignore ctx during
+	// an outage. Nor is ctx passed to TryProduce, because cancelling one record fails all other records for the same
+	// partition.
 	results := make(chan error, len(records))
 	for _, r := range records {
 		l.producer.TryProduce(context.Background(), r, func(_ *kgo.Record, err error) { results <- err })

@@ -19,7 +19,8 @@ import (
 	"github.com/millrace/millrace/runners/restart"
 )
 
-// A job is the lifetime of a worker. It runs a sequence of sessions (rule 8).
+// A job represents a worker from start to exit. It runs a sequence of sessions, and starts a new one after a
+// recoverable error (rule 8 in doc.go).
 type job struct {
 	Runner
 	pipeline         *model.Pipeline

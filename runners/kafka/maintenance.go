@@ -24,12 +24,13 @@ import (
 
 // This file restores, saves and drains an application.
 
-// A maintenanceOp is an operation that a worker must run exclusively. The worker joins with a unique protocol name,
-// so it gets all key groups or none, and its transactions are fenced like any worker's.
+// A maintenanceOp is an operation that must run while no other worker is active. The worker that runs it joins the
+// consumer group with a unique protocol name, so it gets either all key groups or none. Its transactions are fenced
+// like those of any worker.
 type maintenanceOp struct {
 	activity, pastParticiple string
-	// If beforeKeyGroups is set, the operation runs before any key group is opened. If frozen is set, time does not
-	// advance and no source is read.
+	// If beforeKeyGroups is true, the operation runs before any key group is opened. If frozen is true, processing time
+	// does not advance and no source is read.
 	beforeKeyGroups, frozen bool
 	run                     func(*session) error // nil if the key groups finish by themselves
 	// alreadyDone, if set, reports whether another worker has completed the operation.
@@ -152,7 +153,7 @@ func (a *application) pendingRestoreCheckpoint(ctx context.Context, p *model.Pip
 	return nil, errors.Join(a.checkRestoredFrom(all, from), from.Close())
 }
 
-// checkRestoredFrom returns an error unless the application was initialized from that checkpoint.
+// checkRestoredFrom returns an error unless the application was initialized from the given checkpoint.
 func (a *application) checkRestoredFrom(all []*versions.Version, from *savepoints.LocatedCheckpoint) error {
 	if len(all) > 0 && all[0].From == from.Name() {
 		return nil
@@ -235,8 +236,9 @@ func (s *session) importCheckpoint(from *savepoints.LocatedCheckpoint) error {
 	return err
 }
 
-// commitRecords commits a transaction that has no commit batches, with records for one partition. Rule 2 needs an offset, so it
-// also commits the given position for the key group with that partition's number, and returns the new position.
+// commitRecords commits a transaction that contains only the given records, all for one partition. Fencing requires
+// every transaction to commit an offset (rule 2 in doc.go), so it also commits the given position for that partition's
+// key group. It returns the new position.
 func (s *session) commitRecords(at keyGroupPosition, records ...*kgo.Record) (keyGroupPosition, error) {
 	s.transaction.Lock()
 	defer s.transaction.Unlock()

@@ -38,9 +38,9 @@ func (s groupErrorHook) OnGroupManageError(err error) {
 }
 
 // coordinatorTimeout is how long a worker retries requests to the group's coordinator. By default, the client gives up
-// after the session timeout, but a cluster takes 9 s to replace a broker that has crashed, so all workers would discard
-// their state. The new coordinator restarts the session timers, and frequent retries reach it in time. A worker that
-// was evicted meanwhile cannot commit (rule 2).
+// after the session timeout, but a cluster takes 9 s to replace a crashed broker, so all workers would discard their
+// state. Retrying for longer works because the new coordinator restarts the session timers, and frequent retries reach
+// it before they expire. It is safe because a worker that was evicted meanwhile cannot commit (rule 2 in doc.go).
 const coordinatorTimeout = 30 * time.Second
 
 func (s *session) joinGroup() (err error) {
@@ -89,7 +89,7 @@ func (s *session) onPartitionsAssigned(_ context.Context, cl *kgo.Client, added 
 	}
 }
 
-// onPartitionsRevoked returns only when the key groups can no longer commit.
+// onPartitionsRevoked releases the revoked key groups. It returns only when this worker can no longer commit for them.
 func (s *session) onPartitionsRevoked(_ context.Context, _ *kgo.Client, taken map[string][]int32) {
 	groups := slices.Sorted(slices.Values(taken[s.blocksTopic()]))
 	units := slices.DeleteFunc(s.ownedGroupWorkers(), func(u *groupWorker) bool { return !slices.Contains(groups, int32(u.index)) })
@@ -103,11 +103,12 @@ func (s *session) onPartitionsRevoked(_ context.Context, _ *kgo.Client, taken ma
 	}
 }
 
-// groupGeneration returns the member ID and generation that prove ownership of the key groups (rule 2).
+// groupGeneration returns the member ID and generation with which a transaction proves that the worker owns its key
+// groups (rule 2 in doc.go).
 func (s *session) groupGeneration() (member string, generation int32, err error) {
 	member, generation = s.group.GroupMetadata()
-	// Check the pinned ID second, because the client may have rejoined. With an empty ID, the cluster would skip its
-	// check.
+	// Read the session's recorded member ID after the metadata, because the client may have rejoined under a new ID.
+	// Reject an empty ID, for which the cluster would skip its generation check.
 	if pinned := s.memberID.Load(); pinned == nil || *pinned != member || member == "" || generation < 0 {
 		return "", 0, errFenced
 	}
@@ -129,7 +130,7 @@ func (s *session) leaveGroup() {
 	s.group.Close()
 }
 
-// abortOrphanTransactions aborts the transactions of departed members (rule 6).
+// abortOrphanTransactions aborts the open transactions of members that have left the consumer group (rule 6 in doc.go).
 func (s *session) abortOrphanTransactions() error {
 	ctx, cancel := context.WithTimeout(s.ctx, kafkautil.RequestTimeout)
 	defer cancel()

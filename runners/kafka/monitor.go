@@ -18,8 +18,9 @@ import (
 
 const (
 	observeEvery = time.Second
-	// Intervals, counted in observations, for repeating log warnings and for aging quarantine rules. The rules age as
-	// if there were a checkpoint every ten seconds.
+	// These are the intervals, counted in observations, at which warnings are logged again and quarantine rules are aged.
+	// The rules measure their age in checkpoints, which this runner does not take, so ten seconds count as one
+	// checkpoint.
 	warnInterval, ruleAgingInterval = 3, 10
 	// visitTimeout is how long an observation waits for a key group.
 	visitTimeout = 100 * time.Millisecond
@@ -121,7 +122,8 @@ func (s *session) taskStatuses(r *runners.Report, units []*groupWorker) (all [][
 	return all
 }
 
-// watermarkHoldCause returns what holds back a task's watermark. It is the Holder of a [diagnostics.Observation].
+// watermarkHoldCause returns the reason why a task's watermark is held back. It is used as the Holder callback of a
+// [diagnostics.Observation].
 func (s *session) watermarkHoldCause(stage, group int) (h engine.HoldCause) {
 	ctx, cancel := context.WithTimeout(s.ctx, visitTimeout)
 	defer cancel()

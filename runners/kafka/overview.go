@@ -181,8 +181,9 @@ func combineSourceReports(reports []workerReport, i int) runners.ApplicationSour
 	return all
 }
 
-// traceWatermarkHold traces the causes of a held watermark across workers. It starts at a worker where the hold has stalled, or else has
-// the lowest watermark. Where a chain ends at another worker's key group, it continues with that worker's chain.
+// traceWatermarkHold follows the chain of causes of a held watermark across workers. It starts with the chain reported
+// by a worker whose watermark has stalled or, failing that, by the worker with the lowest watermark. If a chain ends at
+// a key group of another worker, it continues with that worker's chain.
 func traceWatermarkHold(name string, workers []runners.ApplicationWorker, reports []workerReport) runners.ApplicationHold {
 	chains, worker := map[string]runners.Hold{}, ""
 	for _, r := range reports {
@@ -219,8 +220,9 @@ func traceWatermarkHold(name string, workers []runners.ApplicationWorker, report
 	return hold
 }
 
-// endHoldAtSlowestSplit makes a chain that ends at a source end at its slowest split in any worker. A worker compares only its
-// own splits, and key group 0 holds the source's watermark on behalf of all others, so its worker reports a local split as the cause.
+// endHoldAtSlowestSplit corrects a chain of watermark hold causes that ends at a source, so that it ends at the
+// source's slowest split across all workers. The correction is needed because key group 0 holds back the watermark of
+// the whole source, but its worker compares only its own splits and so reports one of them as the cause.
 func endHoldAtSlowestSplit(links []runners.ApplicationLink, reports []workerReport) []runners.ApplicationLink {
 	cause := links[len(links)-1]
 	if cause.Kind != runners.SourceLink && cause.Kind != runners.SplitLink {

@@ -15,8 +15,8 @@ import (
 )
 
 // This file takes a savepoint of a running application. The workers commit and leave the consumer group, so that the
-// savepoint worker (a worker with SaveTo) can join. The group then excludes the other workers until the savepoint worker
-// has left or died, so they need no request to resume.
+// savepoint worker (a worker with SaveTo) can join. The consumer group then rejects the other workers until the
+// savepoint worker has left or died. They can therefore resume simply by trying to rejoin.
 
 const (
 	// pauseTimeout is how long a paused worker waits for the process that takes the savepoint to join the consumer group.
@@ -35,8 +35,9 @@ type savepointWorkerAnnouncement struct {
 
 // SaveWhileRunning takes a savepoint without stopping the application's workers. They pause until it is written.
 //
-// Save must run a worker of the application whose SaveTo is dir, in this process or another, and stop it when its
-// context is done. The workers pause only if all of them respond, and if that worker has started and has their pipeline.
+// The save function must run a worker of the application with SaveTo set to dir, in this process or another, and must
+// stop that worker when the function's context is done. The other workers pause only if all of them respond, the
+// savepoint worker has started, and it has the same pipeline as they do.
 func (r Runner) SaveWhileRunning(ctx context.Context, dir string, save func(context.Context) error) error {
 	a, err := r.openExistingApplication(ctx)
 	if err != nil {
@@ -141,13 +142,14 @@ func memberNames(group kadm.DescribedGroup) (names []string) {
 	return names
 }
 
-// isInMaintenance reports whether a maintenance operation has joined the group. Its protocol is its worker's name.
+// isInMaintenance reports whether a worker that runs a maintenance operation has joined the consumer group. Such a
+// worker uses its own name as the group protocol.
 func (a *application) isInMaintenance(group kadm.DescribedGroup) bool {
 	return len(group.Members) > 0 && strings.HasPrefix(group.Protocol, a.namePrefix())
 }
 
-// announceSavepointWorker notifies a waiting SaveWhileRunning, which has created the queries topic. The savepoint worker
-// does not depend on that topic, so a failure is only logged.
+// announceSavepointWorker notifies a waiting call of SaveWhileRunning, through the queries topic, that the savepoint
+// worker has started. The savepoint worker can run without that topic, so a failure is only logged.
 func (a *application) announceSavepointWorker(ctx context.Context) error {
 	all, _, err := a.checkVersionCompatible(ctx)
 	if err != nil {

@@ -16,7 +16,8 @@ import (
 
 // This file records the pipeline versions of an application.
 
-// compareVersions returns the application's versions, with this one appended, and the effect on its state.
+// compareVersions returns the application's pipeline versions, with this worker's version appended. It also returns how
+// the new version affects the saved state.
 func (a *application) compareVersions(ctx context.Context) (all []*versions.Version, diff *runners.PlanDiff, err error) {
 	var last *versions.Version
 	var logs map[int32]offsetRange

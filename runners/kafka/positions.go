@@ -11,11 +11,13 @@ import (
 	"github.com/millrace/millrace/internal/kafkautil"
 )
 
-// A keyGroupPosition records how far a key group has committed. Each transaction stores it as the key group's offset in the
-// consumer group, so it becomes visible atomically with the records that it describes.
+// A keyGroupPosition records the offsets up to which a key group has committed. Each transaction stores the position as
+// the key group's consumer group offset and its metadata, so the position becomes visible atomically with the records
+// that it describes.
 //
-// A new owner checks the topics against it (rule 11), because a former partition leader can report an old end offset.
-// The zero position checks nothing. It stands in for offsets that have expired, were reset, or have no metadata.
+// A new owner checks the topics' end offsets against the position (rule 11 in doc.go), because a former partition
+// leader can report a stale end offset. The zero position disables the check. It is used for offsets that have expired,
+// were reset, or have no metadata.
 type keyGroupPosition struct {
 	next     int64  // offset of the next record in the blocks topic
 	step     uint64 // number of the last transaction in the changelog
@@ -23,7 +25,8 @@ type keyGroupPosition struct {
 	plansEnd int64  // offset after the last pipeline version that the owner has read
 }
 
-// positionFormat is the offset's metadata. The application ID excludes offsets that outlived deleted topics.
+// positionFormat is the format of a committed offset's metadata. It includes the application ID, so that offsets left
+// over from deleted topics can be ignored.
 const positionFormat = "app=%s step=%d state=%d plans=%d"
 
 func (a *application) encodePosition(p keyGroupPosition) string {
@@ -51,7 +54,8 @@ func (s *session) committedPositions(ctx context.Context, groups []int32, stable
 		req := kmsg.NewPtrOffsetFetchRequest()
 		req.Group, req.RequireStable = s.App, stable
 		req.Topics = []kmsg.OffsetFetchRequestTopic{{Topic: s.blocksTopic(), Partitions: groups}}
-		// The group's client has just been assigned these key groups, so it has the current coordinator.
+		// Use the consumer group's client. It has just been assigned these key groups, so it is connected to the current
+		// coordinator.
 		resp, err := req.RequestWith(ctx, s.group)
 		if err != nil {
 			return markUnknownTopicRetriable(err)

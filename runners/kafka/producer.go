@@ -11,10 +11,10 @@ import (
 
 // This file manages the session's transactional producer.
 //
-// A delayed EndTxn request must not commit part of a later transaction, so that transaction needs a higher producer
-// epoch (rule 10). Clusters with transaction.version 2 (KIP-890) raise the epoch at the end of every transaction. Older
-// clusters raise it only when a producer registers, so the session registers a new producer after any request that got
-// no response.
+// A delayed EndTxn request must not commit part of a later transaction, so the later transaction needs a higher
+// producer epoch (rule 10 in doc.go). Clusters with transaction.version 2 (KIP-890) raise the epoch at the end of every
+// transaction. Older clusters raise it only when a producer registers, so the session registers a new producer after
+// any request that got no response.
 
 func (s *session) openProducer() error {
 	unanswered := new(kafkautil.UnansweredRequests)
@@ -31,7 +31,8 @@ func (s *session) openProducer() error {
 	return nil
 }
 
-// initProducerEpoch obtains a producer epoch that no delayed request can carry. The caller holds the transaction lock.
+// initProducerEpoch registers the producer if necessary, so that its epoch is higher than that of any request that got
+// no response. The caller holds the transaction lock.
 //
 // The cluster retains a transactional ID for a week, so a worker without key groups does not register.
 func (s *session) initProducerEpoch(ctx context.Context) error {

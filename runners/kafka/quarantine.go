@@ -40,8 +40,8 @@ func (p *quarantineState) initQuarantine(ctx context.Context, a *application) er
 	return err
 }
 
-// recordElementFailure counts a failure on an element, and annotates err with quarantine advice. If spared is true, the failure
-// does not count against the restart strategy, because the element will be quarantined.
+// recordElementFailure counts a failure on an element, and annotates err with quarantine advice. The spared result is
+// true if the failure should not count toward the restart strategy's limits, because the element will be quarantined.
 func (p *quarantineState) recordElementFailure(a *application, err error) (spared bool, _ error) {
 	f, failed := errors.AsType[pipelineError](err)
 	if p.rules == nil || !failed {

@@ -19,9 +19,9 @@ import (
 	"github.com/millrace/millrace/runners/kafka/internal/changelog"
 )
 
-// This file executes queries. A worker reads its own key groups directly. For the others, it writes a request to a
-// topic that all workers read, and the owners write their responses there. Workers therefore need no connections to
-// each other.
+// This file executes queries. A worker reads its own key groups directly. For key groups owned elsewhere, it writes a
+// request to the queries topic, which all workers read, and the owners write their responses to the same topic. Workers
+// therefore need no connections to each other.
 
 func (r Runner) queriesTopic() string { return r.App + "-queries" }
 
@@ -86,8 +86,9 @@ func hasQueryableTables(pl *plan.Plan) bool {
 	return slices.ContainsFunc(pl.Stages, func(s *plan.Stage) bool { return engine.QueryableTableInfoOf(s.Head) != nil })
 }
 
-// openQueryTopic consumes the topic from its end. Only a pipeline with tables creates it; other workers wait until a
-// control client has created it. The worker can run without the topic, so errors do not end the session.
+// openQueryTopic starts to consume the queries topic from its end. A worker creates the topic only if its pipeline has
+// queryable tables, and otherwise waits until a control client has created it. The worker can run without the topic, so
+// errors do not end the session.
 func (s *session) openQueryTopic() (opened bool) {
 	for pause := queryTopicPollInterval / 16; ; {
 		ready, longest := hasQueryableTables(s.blocks.Plan), queryTopicPollInterval
@@ -134,7 +135,8 @@ func (a *application) consumeQueryTopic(ctx context.Context) (*consumer, error) 
 	return c, err
 }
 
-// recordQueryError records why requests may go unanswered. If the pipeline has tables, it logs that once per session.
+// recordQueryError records an error that may leave query requests unanswered. If the pipeline has queryable tables, it
+// logs the first such error of each session.
 func (s *session) recordQueryError(err error) {
 	if err = s.addRemedyToError(err); err != nil && s.ctx.Err() == nil && s.queries.lastErr.Swap(&err) == nil && hasQueryableTables(s.blocks.Plan) {
 		s.Logger.Warn("queries may not reach other workers", "error", err)
@@ -237,7 +239,8 @@ func (s *session) openGroupWorkers(groups []int) (list []*groupWorker) {
 	return list
 }
 
-// readRows merges the rows of the given key groups into found. It returns the key groups that were still open.
+// readRows queries the given key groups and merges their rows into the partial result. It returns the key groups that
+// it has read, which excludes any that were closed in the meantime.
 func readRows(ctx context.Context, l *query.Lookup, units []*groupWorker, found *query.PartialResult) (read []int, err error) {
 	for _, u := range units {
 		var more query.PartialResult

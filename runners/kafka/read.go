@@ -25,8 +25,8 @@ type offsetRange struct{ begin, end int64 }
 // record. The done callback is then not called for that partition.
 var errStopPartition = errors.New("the partition is read elsewhere")
 
-// readCommitted reads the committed records in the given offset ranges, and so waits for the transactions open in them (rule 3). It
-// calls done for each completed partition.
+// readCommitted reads the committed records in the given offset ranges. It waits for any open transactions in those
+// ranges to end (rule 3 in doc.go). It calls the done callback for each partition that it has read completely.
 func (a *application) readCommitted(ctx context.Context, topic string, spans map[int32]offsetRange, take func(*kgo.Record) error, done func(int32)) error {
 	from := map[int32]kgo.Offset{}
 	for p, s := range spans {
@@ -82,8 +82,9 @@ func (a *application) readCommitted(ctx context.Context, topic string, spans map
 // the controller is replaced as a leader after 9 seconds by default. Tests shorten it.
 var staleOffsetTimeout = 30 * time.Second
 
-// offsetRanges returns the offset ranges of some partitions, up to their high watermarks. For each partition, the least
-// argument holds an offset that is known to be committed. An end below it comes from a former leader, so the listing is retried (rule 11).
+// offsetRanges returns the offset ranges of some partitions, up to their high watermarks. The map argument gives, for
+// each partition, an offset that is known to be committed. A lower end offset must have come from a former partition
+// leader, so the request is then retried (rule 11 in doc.go).
 func (a *application) offsetRanges(ctx context.Context, topic string, least map[int32]int64) (map[int32]offsetRange, error) {
 	for began := time.Now(); ; {
 		spans, err := a.listOffsetRanges(ctx, topic, slices.Sorted(maps.Keys(least)))

@@ -38,7 +38,8 @@ func (f *sessionStats) addReleasedKeyGroup(u *groupWorker, last bool) {
 		f.stages[id] = runners.StageReport{Elements: f.stages[id].Elements + l.Elements, Busy: f.stages[id].Busy + busy}
 		for n, c := range l.Counts {
 			c.Waiting, c.Rows = 0, 0 // these counts move to the next owner
-			// The totals of dropped elements also move to the next owner, and must not count twice.
+			// The key group's next owner restores the totals of dropped elements, so subtract them here to avoid counting
+			// them twice.
 			c.DroppedRestored, c.WindowlessRestored = -c.Dropped, -c.Windowless
 			c.Add(f.counts[n])
 			f.counts[n] = c

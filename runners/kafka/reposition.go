@@ -22,8 +22,9 @@ import (
 	"github.com/millrace/millrace/runners/kafka/internal/keygroup"
 )
 
-// This file moves the Kafka sources of a stopped application. It appends an ordinary entry to the changelogs, in one
-// transaction of a maintenance operation, so the change is atomic and fenced like a worker's.
+// This file changes the read positions of a stopped application's Kafka sources. A maintenance operation appends an
+// ordinary entry to each changelog, all in one transaction. The change is therefore atomic, and is fenced like any
+// worker's transaction.
 
 // PlanRewind plans to discard the application's state, and to move its Kafka sources to their first records at or after
 // t. If sources are named, only those are moved. All other sources start as in a new application.
@@ -95,7 +96,8 @@ type offsetResetPlan struct {
 	topics map[string]inputTopic
 }
 
-// A savedKeyGroup is a key group as of the end of its changelog, and the entry to append.
+// A savedKeyGroup holds a key group's saved values as of the end of its changelog, and the changelog entry that the
+// operation will append.
 type savedKeyGroup struct {
 	*keygroup.SavedValues
 	step              uint64
@@ -295,7 +297,8 @@ func (p *offsetResetPlan) rewindSource(ctx context.Context, name string, since i
 	return nil
 }
 
-// offsetsAtTime returns the first offset at or after a timestamp in each partition, or its end.
+// offsetsAtTime returns, for each partition, the offset of the first record at or after a timestamp, or the partition's
+// end offset if there is no such record.
 func (a *application) offsetsAtTime(ctx context.Context, topic string, millis int64) (offsets kadm.ListedOffsets, err error) {
 	ctx, cancel := context.WithTimeout(ctx, kafkautil.RequestTimeout)
 	defer cancel()

@@ -9,23 +9,23 @@ import (
 	"github.com/millrace/millrace/runners/direct/internal/splits"
 )
 
-// This file propagates a checkpoint barrier through the tasks. The barrier is injected at the sources as soon as
-// their tasks can run, regardless of backpressure. A source's tasks resume reading only after all of them have
-// processed it; otherwise a split could move across the barrier from one task to another. Downstream, messages carry
-// the barrier, and the engine aligns it.
+// This file propagates a checkpoint barrier through the tasks. The barrier is injected at the sources as soon as their
+// tasks can run, regardless of backpressure. No task of a source resumes reading until all tasks of that source have
+// processed the barrier. Otherwise a split could move between two tasks that are on different sides of the barrier.
+// Downstream, the barrier travels in messages, and package engine aligns it.
 //
-// After the barrier, a task saves its state incrementally, between its other work. A finished task is still
-// scheduled, but only for checkpoints. Every task snapshot, including those of the final checkpoint, is therefore produced in
-// a step.
+// After processing the barrier, a task saves its state a little at a time, interleaved with its other work. A finished
+// task is still scheduled, but only for checkpoints. Every task snapshot is therefore produced in an ordinary
+// scheduling step, even for the final checkpoint.
 
-// A PendingCheckpoint is a checkpoint whose barrier is in flight. The scheduler fills Stages. Other goroutines may
-// read them once Done is closed or all workers have exited.
+// A PendingCheckpoint is a checkpoint whose barrier is in flight. The scheduler fills the Stages field. Other
+// goroutines may read that field once Done is closed or all workers have exited.
 type PendingCheckpoint struct {
 	ID     uint64
 	Begun  time.Time
 	Done   chan struct{}
 	Stages []StageSnapshot // by stage ID
-	// Arrivals covers the elements read since the previous barrier.
+	// Arrivals records when the elements since the previous barrier were read.
 	Arrivals Arrivals
 
 	remainingTasks int  // tasks whose snapshots are missing
@@ -47,8 +47,8 @@ type barrierState struct {
 	frozenAtID uint64 // the ID of the last barrier processed; 0 once the task is notified that the checkpoint is durable
 }
 
-// StartCheckpoint starts checkpoint id, or returns nil if the job has ended. If patient is set, the barrier does not interrupt
-// long watermark advances.
+// StartCheckpoint starts the checkpoint with the given ID, or returns nil if the job has ended. If patient is true, the
+// barrier waits for long watermark advances to finish instead of interrupting them.
 func (s *Scheduler) StartCheckpoint(id uint64, patient bool) *PendingCheckpoint {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -93,9 +93,10 @@ func (s *Scheduler) isBarrierPending(t *taskState) bool {
 	return s.pending != nil && !t.barrier.processed
 }
 
-// shouldYieldToBarrier reports whether the barrier should interrupt t's long watermark advance. Elements may then
-// see a lower watermark than otherwise, so this is disabled for jobs with deterministic lateness: scripted ones, and
-// those that process one element at a time.
+// shouldYieldToBarrier reports whether t should interrupt its long watermark advance to process the barrier. After an
+// interruption, elements may see a lower watermark, which changes which of them are late. Jobs whose lateness must be
+// deterministic are therefore never interrupted: jobs driven by a test script, and jobs that process one element at a
+// time.
 func (s *Scheduler) shouldYieldToBarrier(t *taskState) bool {
 	exact := s.scripted || s.cfg.Parallelism == 1 && s.cfg.SourceBatch == 1
 	return t.load.paused && s.isBarrierPending(t) && !s.pending.noInterrupt && !exact &&
@@ -109,7 +110,8 @@ func (s *Scheduler) injectBarrier(t *taskState) {
 	}
 }
 
-// updateCheckpointProgress updates the checkpoint's progress after a step of t.
+// updateCheckpointProgress records whether t has processed the barrier or completed its snapshot in its last scheduling
+// step.
 func (s *Scheduler) updateCheckpointProgress(t *taskState, r *stepResult) {
 	c, p := s.pending, &t.barrier
 	p.inputEnded = r.inputEnded || r.done
@@ -141,8 +143,8 @@ func (s *Scheduler) completeCheckpointIfDone() {
 	}
 }
 
-// recordSourceBarrier records that another task of a source has processed the barrier. After the last one, it snapshots
-// the unassigned splits, and all the source's tasks resume reading.
+// recordSourceBarrier records that one more task of a source has processed the barrier. Once all the source's tasks
+// have done so, it snapshots the unassigned splits and lets the tasks resume reading.
 func (s *Scheduler) recordSourceBarrier(st *stage) {
 	if st.tasksBeforeBarrier--; st.tasksBeforeBarrier == 0 {
 		s.pending.Stages[st.ID].Unread = st.splits.UnreadSplits()

@@ -18,7 +18,8 @@ import (
 	"github.com/millrace/millrace/runners/direct/internal/splits"
 )
 
-// This file builds and closes the tasks. No worker runs at those times, so the caller owns the tasks.
+// This file builds and closes the tasks. No worker goroutine runs during either operation, so the caller has exclusive
+// access to the tasks.
 
 // A Config configures a Scheduler.
 type Config struct {
@@ -28,9 +29,10 @@ type Config struct {
 	Plan    *plan.Plan
 	// Parallelism is the number of workers, and the number of tasks per stage.
 	Parallelism int
-	// SourceBatch is the maximum number of elements that a task reads in one step.
+	// SourceBatch is the maximum number of elements that a task reads in one scheduling step.
 	SourceBatch int
-	// Stop is closed before Scheduler.Stop is called. From then on, scripted time does not skip ahead.
+	// Stop is a channel that is closed before Scheduler.Stop is called. Once it is closed, a job driven by a test script
+	// no longer skips processing time ahead.
 	Stop  <-chan struct{}
 	Host  env.Host
 	Clock *env.Clock
@@ -42,7 +44,7 @@ type Config struct {
 
 // An InitialStateProvider supplies the initial splits and state of tasks.
 type InitialStateProvider interface {
-	// Splits returns the splits to read for the source that starts stage s.
+	// Splits returns the split assigner for the source at the head of stage s.
 	Splits(s *plan.Stage) (*splits.Assigner, error)
 	// NewTask adds a state store to cfg and creates the task. The SpillConfig is nil if the state never spills.
 	NewTask(cfg engine.Config) (*engine.Task, *backend.SpillConfig, error)

@@ -11,11 +11,11 @@ import (
 	"github.com/millrace/millrace/model"
 )
 
-// This file polls growing sources for new splits, and releases the watermarks that wait for the result (see
-// source.Partitioned).
+// This file polls growing sources for new splits. The watermark of a source.Partitioned source is held back until such
+// a poll confirms that no split is missing.
 
-// discoveryWatermarks holds the watermark that a source task has reached, and the highest one that a split listing has
-// confirmed.
+// discoveryWatermarks holds two watermarks of a source task: the one that the task has reached, and the highest one
+// that it may emit because a later listing found no new splits.
 type discoveryWatermarks struct{ reached, confirmed model.Timestamp }
 
 // A splitDiscoverer periodically asks one source for new splits.
@@ -23,7 +23,8 @@ type splitDiscoverer struct {
 	scheduler *Scheduler
 	stage     *stage
 	ctx       context.Context
-	// tick is the interval between listings while a watermark awaits confirmation, and refresh is the interval otherwise.
+	// tick is the interval between split listings while a watermark is held back until the next listing. refresh is the
+	// interval at all other times.
 	tick, refresh time.Duration
 
 	mu               sync.Mutex // held during a listing
@@ -87,8 +88,9 @@ func (x *splitDiscoverer) discoverSplits() {
 	}
 }
 
-// unconfirmedWatermarks returns the watermarks of st's tasks if one of them waits for a listing, and otherwise nil. No
-// watermark can be confirmed while a split is unopened, because downstream tasks may still consider its task idle.
+// unconfirmedWatermarks returns the watermarks of st's tasks if any of them is held back until the next split listing,
+// and otherwise nil. It also returns nil while an assigned split is unopened, because downstream tasks may still
+// consider that split's task idle.
 func (s *Scheduler) unconfirmedWatermarks(st *stage) (watermarks []model.Timestamp) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -101,7 +103,8 @@ func (s *Scheduler) unconfirmedWatermarks(st *stage) (watermarks []model.Timesta
 	return watermarks
 }
 
-// confirmWatermarks lets the tasks of st emit watermarks that they reached before a listing that found no new splits.
+// confirmWatermarks lets the tasks of st emit the given watermarks. The tasks must have reached them before the start
+// of a split listing that found no new splits.
 func (s *Scheduler) confirmWatermarks(st *stage, watermarks []model.Timestamp) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

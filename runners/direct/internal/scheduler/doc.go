@@ -1,8 +1,8 @@
-// Package scheduler runs the tasks of a job, and moves messages and barriers between them. It is independent of
-// disks, commits and requests.
+// Package scheduler runs the tasks of a job, and moves messages and barriers between them. It does not access the disk,
+// commit sink output or handle control requests.
 //
-// Each stage of the plan has one task per worker goroutine. A task runs in steps: bounded units of work. The two
-// sides of a step communicate only by values:
+// Each stage of the plan has one task per worker goroutine. A task runs in scheduling steps, which are bounded units of
+// work. The scheduler and the worker that executes a step communicate only by passing values:
 //
 //   - The [Scheduler] picks the next task. It keeps a taskState for each task under a single lock, which is held
 //     only briefly.

@@ -27,7 +27,7 @@ type mostFrequentKey struct {
 const (
 	// minRows is the smallest number of recent elements from which skew is inferred.
 	minRows = 16
-	// A task must have received hotRows, or have worked for hotBusyTime, before its keys can count as hot.
+	// A task must have received hotRows elements, or have worked for hotBusyTime, before its keys can count as hot.
 	hotRows     = 100_000
 	hotBusyTime = 10 * time.Second
 	// hotShare is the minimum share of a sample for a hot key.
@@ -36,8 +36,9 @@ const (
 	hotDecay = 0.8
 )
 
-// DetectHotKeys updates the hot keys that Stats reports, and returns each stage's first hot key when it is detected. It
-// asks each overloaded task to sample its keys for the next call. Call it every second.
+// DetectHotKeys updates the hot keys that Stats reports. It returns only those newly detected keys that are the first
+// hot key of their stage. It also asks each overloaded task to sample its keys, for use by the next call. It should be
+// called every second.
 func (s *Scheduler) DetectHotKeys() (first []HotKey) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -66,8 +67,9 @@ func (s *Scheduler) DetectHotKeys() (first []HotKey) {
 	return first
 }
 
-// busiestTask returns the task that has recently received at least twice the average of the others, or nil, and its
-// excess as a share of the stage's elements.
+// busiestTask returns the task that has recently received the most elements, or nil if that is less than twice the
+// average of the other tasks. The second result is the task's excess over that average, as a fraction of the stage's
+// elements.
 func (st *stage) busiestTask() (hot *taskState, part float64) {
 	var all, most float64
 	for _, t := range st.tasks {

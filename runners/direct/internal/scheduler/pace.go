@@ -7,22 +7,24 @@ import (
 	"github.com/millrace/millrace/internal/runner/env"
 )
 
-// This file bounds, by time, the work of one step and the input queued for a task. A checkpoint or a stop waits for
-// all running steps and queued messages, so slow user code must not make either large.
+// This file limits the duration of a scheduling step, and the time needed to process a task's queued input. A
+// checkpoint or a stop waits for all running steps and queued messages, so both must stay short even if user code is
+// slow.
 //
-// The scheduler measures each stage's cost per element. A batch holds at most the elements that its stage can process in a
-// fraction of targetStepTime. A source reads about targetStepTime's worth of elements per step. A task that has processed
-// messages for that long yields.
+// The scheduler measures each stage's processing time per element. It sizes batches so that the receiving stage can
+// process one in a fraction of targetStepTime. In one step, a source reads as many elements as can be processed in
+// about targetStepTime. Any other task ends its step after processing messages for targetStepTime.
 //
-// A single element cannot be divided, nor can an in-memory window that all keys share. With a state directory,
-// however, a task pauses between other due windows and timers, and lets a long-waiting barrier pass.
+// A task cannot pause while it processes a single element, or while it fires an in-memory window that all keys share.
+// If the job has a state directory, a task can pause between the firings of other windows and timers. During such a
+// pause, it processes any checkpoint barrier that has waited too long.
 //
 // Time that a task is blocked on asynchronous calls counts as well (backpressure.go).
 //
 // Simulations and jobs with test sources do not measure elapsed time, because they must be deterministic.
 
 const (
-	// targetStepTime is the target duration of a step.
+	// targetStepTime is the target duration of a scheduling step.
 	targetStepTime = 10 * time.Millisecond
 	// longStep is the duration after which a task pauses while closing windows or firing timers.
 	longStep = 100 * time.Millisecond
@@ -30,7 +32,8 @@ const (
 	stepBatches = 4
 	// maxWatermarkDelay is the maximum time that a source reads a batch without emitting its watermark.
 	maxWatermarkDelay = 200 * time.Millisecond
-	// The batch size and the elements per source step before the first measurement.
+	// These are the batch size and the number of elements that a source reads per scheduling step, until the cost per
+	// element has been measured.
 	initialBatchLimit = 16
 	initialElements   = 16
 )
@@ -44,19 +47,19 @@ const (
 	MailboxLimit = 16
 	// StepMessages is how many messages a task takes in one step.
 	StepMessages = 8
-	// saveEntriesPerStep is the number of state entries that a task saves in one step.
+	// saveEntriesPerStep is the number of state entries that a task saves in one scheduling step.
 	saveEntriesPerStep = 2048
 	// barrierOvertakeAfter is how long a checkpoint waits for a watermark advance before interrupting it.
 	barrierOvertakeAfter = time.Second
 )
 
-// DefaultStepLimits returns the limits of a step on a real machine.
+// DefaultStepLimits returns the limits of a scheduling step outside simulations.
 func DefaultStepLimits() env.Limits {
 	return env.Limits{Batch: BatchSize, Mailbox: MailboxLimit, Messages: StepMessages, Cells: saveEntriesPerStep, OvertakeAfter: barrierOvertakeAfter}
 }
 
-// An elementCostEstimator estimates a stage's cost per element, including the work that the element causes downstream. Except
-// for batchLimit, it is owned by the scheduler.
+// An elementCostEstimator estimates a stage's processing time per element, including the work that the element causes
+// downstream. Only the scheduler accesses its fields, except for batchLimit.
 type elementCostEstimator struct {
 	rows, time float64 // exponentially decayed sums over past steps
 	cost       float64 // estimated nanoseconds per element
@@ -86,8 +89,8 @@ func (p *elementCostEstimator) maxElementsPerStep() int {
 	return max(1, int(float64(targetStepTime)/p.cost))
 }
 
-// updateElementCost updates the element cost of t's stage with a step's measurements. The caused argument is the estimated
-// downstream time for the step's output.
+// updateElementCost updates the estimated time per element of t's stage with the measurements of one scheduling step.
+// The caused argument is the estimated time that downstream stages need for the step's output.
 func (s *Scheduler) updateElementCost(t *taskState, w stepMeasurements, caused float64) {
 	if s.timeBounded && w.rows > 0 {
 		t.stage.elementCost.recordStep(w.rows, float64(w.time+t.load.blockedTime)+caused)

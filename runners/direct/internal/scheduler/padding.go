@@ -9,8 +9,8 @@ import "reflect"
 // apart.
 type cacheLinePadding []any
 
-// maxPaddedAssignments is how many split assignments of a source task get new padding. A task that opens more readers is
-// reading small, short-lived splits.
+// maxPaddedAssignments is the number of split assignments for which a source task allocates new cache-line padding. A
+// task that gets more assignments is reading small, short-lived splits, which are not worth padding.
 const maxPaddedAssignments = 8
 
 // lineSize is the padding distance: a cache line plus the adjacent prefetched line.

@@ -6,18 +6,20 @@ import (
 	"github.com/millrace/millrace/model"
 )
 
-// This file lets the tasks of a stage share which side-input windows they still need, because only one task saves
-// those windows. Workers access the shared progress during steps, so it has its own lock.
+// Only one task of a stage saves the side-input windows, so it must know which windows the other tasks still need. This
+// file lets the tasks share that information. Workers access it without the scheduler's lock, so it has its own lock.
 
-// A sideInputPeerProgress holds the progress that each task of a stage has published, by state cell and task.
+// A sideInputPeerProgress holds the windowExpiryBound that each task of a stage has published, indexed by state ID and
+// then by task.
 type sideInputPeerProgress struct {
 	mu     sync.Mutex
 	tasks  int
 	bounds map[uint32][]windowExpiryBound
 }
 
-// A windowExpiryBound is the window end up to which a task no longer needs side-input windows. The before field is the
-// bound prior to the current checkpoint interval. Tasks are at most one barrier apart, so no older value is needed.
+// A windowExpiryBound records the window end time up to which a task no longer needs side-input windows. The before
+// field holds that time as of the start of the current checkpoint interval. Tasks are at most one barrier apart, so no
+// older value is needed.
 type windowExpiryBound struct {
 	interval    int
 	end, before model.Timestamp

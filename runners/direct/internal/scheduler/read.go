@@ -9,8 +9,8 @@ import (
 	"github.com/millrace/millrace/runners/direct/internal/splits"
 )
 
-// readSplits reads from the task's splits, or takes new ones if they are exhausted. It returns how long the readers will
-// have no more input.
+// readSplits reads from the task's splits, or requests new splits if they are exhausted. It returns how long to wait
+// before the readers may have more input.
 func (t *task) readSplits(o stepInput) (resumeAfter time.Duration, err error) {
 	if o.draining {
 		if err := t.Drain(); err != nil {
@@ -45,7 +45,8 @@ func (t *task) readSplits(o stepInput) (resumeAfter time.Duration, err error) {
 	return t.reportSplitProgress(status)
 }
 
-// reportSplitProgress reports the task's progress to the assigner, and returns splits or residuals for other tasks to read.
+// reportSplitProgress reports the task's progress to the split assigner. It may hand the task's split, or an unread
+// part of it, back to the assigner for other tasks to read.
 func (t *task) reportSplitProgress(status source.Status) (resumeAfter time.Duration, err error) {
 	if status.Done {
 		t.splits.MarkSplitFinished(t.index)
@@ -136,8 +137,8 @@ func (t *task) pollWithinAsyncCapacity(limit, batch int) (status source.Status, 
 	}
 }
 
-// statelessSnapshot returns the snapshot of a finished task without a state store. It is never restored, so it includes
-// reader positions only if the source accepts acknowledgements.
+// statelessSnapshot returns the snapshot of a finished task that has no state store. Such a snapshot is never restored,
+// so it includes reader positions only if they are needed to acknowledge the source.
 func (t *task) statelessSnapshot() *TaskSnapshot {
 	part := &TaskSnapshot{Snapshot: &engine.Snapshot{}}
 	if spec, ok := t.Stage().Head.Spec.(engine.SourceSpec); ok && engine.AcknowledgingSourceOf(spec) != nil {

@@ -81,7 +81,7 @@ type stage struct {
 
 	sideInputs sideInputDependencies
 
-	// For reports:
+	// Statistics for the job's report.
 	sent      []int64 // elements sent to each stage
 	dropped   []runners.DroppedElement
 	hotKey    *runners.HotKeyReport
@@ -122,8 +122,8 @@ const (
 	running
 )
 
-// Start makes the tasks runnable. Fail and Stop must not be called before it. Growing sources are polled for new
-// splits until stop is called.
+// Start makes the tasks runnable, and must be called before Fail or Stop. Growing sources are polled for new splits
+// until the returned function is called.
 func (s *Scheduler) Start() (stop func()) {
 	s.markAllRunnable()
 	return s.startSplitDiscovery()
@@ -258,7 +258,8 @@ func (s *Scheduler) runStep(t *taskState) {
 	s.callWithoutSchedulerLock(t, func() { r = t.task.step(o) })
 	s.requeueMessages(t, o.messages[len(o.messages)-r.measured.unprocessed:])
 	caused := s.deliverOutbox(t, r.outbox)
-	// Flush partial batches only if no more messages have arrived, which is known only now that the lock is held.
+	// Flush partial batches only if no more messages have arrived for the task. The mailbox can be checked only here,
+	// under the scheduler's lock.
 	if waits := t.mailbox.len() == 0 && (r.outOfWork || t.stage.lockstep); r.err == nil && !r.done && (waits || r.saturated) {
 		s.callWithoutSchedulerLock(t, func() { r.outbox = t.task.flush() })
 		caused += s.deliverOutbox(t, r.outbox)
@@ -282,7 +283,7 @@ func (s *Scheduler) runStep(t *taskState) {
 	s.signalIfBacklogRead()
 }
 
-// stepInput returns the input for t's next step.
+// stepInput returns the input for t's next scheduling step.
 func (s *Scheduler) stepInput(t *taskState) stepInput {
 	if t.finished {
 		return stepInput{barrier: t.barrier.injected, saveEntries: s.cfg.Host.Limits.Cells, stats: t.stats.nextStepStats()}
@@ -298,8 +299,8 @@ func (s *Scheduler) stepInput(t *taskState) stepInput {
 	return o
 }
 
-// callWithoutSchedulerLock calls f, which operates on t's task, without the lock. It fails the job if user code exits the worker
-// goroutine.
+// callWithoutSchedulerLock releases the scheduler's lock while it calls f, which operates on t's task. It fails the job
+// if user code calls runtime.Goexit.
 func (s *Scheduler) callWithoutSchedulerLock(t *taskState, f func()) {
 	returned, begun := false, time.Now()
 	t.stats.began = begun
@@ -385,8 +386,9 @@ func (s *Scheduler) enqueueIfRunnable(t *taskState) {
 	s.cond.Signal()
 }
 
-// priorityOf returns t's scheduling priority, normally that of its stage. A task in a long watermark advance comes last
-// while the checkpoint waits for other tasks, so that it does not starve them.
+// priorityOf returns t's scheduling priority, normally that of its stage. If t is in a long watermark advance and has
+// already completed its snapshot, it gets the lowest priority, so that it does not starve the tasks that the checkpoint
+// is waiting for.
 func (s *Scheduler) priorityOf(t *taskState) int {
 	if t.load.paused && t.barrier.processed && !t.barrier.saving {
 		return sourcePriority - 1
@@ -454,7 +456,8 @@ func (s *Scheduler) fail(err error) {
 	s.cond.Broadcast()
 }
 
-// Stop makes the sources stop reading. With drain, their input ends at the point up to which it was read.
+// Stop makes the sources stop reading. If drain is true, each source's input is treated as ending at its current read
+// position.
 func (s *Scheduler) Stop(drain bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

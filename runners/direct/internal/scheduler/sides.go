@@ -10,16 +10,17 @@ import (
 // This file pauses a source while many of its elements wait for side inputs, because those elements stay in memory
 // and are saved by every checkpoint.
 //
-// A source pauses only while a stage upstream of those side inputs has work, and such stages never pause for this
-// reason. The pause therefore always ends.
+// A source pauses only while some stage that produces the awaited side inputs has work to do. Stages that produce side
+// inputs are never paused in this way, so the pause always ends.
 
 // sideInputDependencies holds a stage's side-input dependencies.
 type sideInputDependencies struct {
-	// For a stage with side inputs: all stages upstream of them, and the number of waiting elements.
+	// For a stage with side inputs, feeders lists all stages upstream of the side inputs, and waiting counts the elements
+	// that wait for the side inputs.
 	feeders []*stage
 	waiting int64
-	// The stages whose side inputs this stage feeds. For a source that feeds no side input, the stages whose waiting
-	// elements can pause the source.
+	// feedsSideInputsOf lists the stages whose side inputs this stage feeds. pausesFor is set only for a source that
+	// feeds no side input, and lists the stages whose waiting elements can pause the source.
 	feedsSideInputsOf, pausesFor []*stage
 	// sourcesToWake are the sources whose pause may end with a step of this stage.
 	sourcesToWake []*stage
@@ -54,7 +55,8 @@ func (s *Scheduler) linkSideInputs() {
 	}
 }
 
-// hasSideInputBacklog reports whether more elements wait for the side inputs of st than its mailboxes hold.
+// hasSideInputBacklog reports whether the number of elements waiting for st's side inputs has reached the total
+// capacity of st's mailboxes.
 func (s *Scheduler) hasSideInputBacklog(st *stage) bool {
 	limits := s.cfg.Host.Limits
 	return st.sideInputs.waiting >= int64(limits.Batch*limits.Mailbox*len(st.tasks))
@@ -75,7 +77,8 @@ func (s *Scheduler) isPausedForSideInputs(t *taskState) bool {
 	return false
 }
 
-// hasPendingInput reports whether t has more to read or process. Only a step of t can make it false.
+// hasPendingInput reports whether t has more to read or process. The result changes from true to false only when t
+// itself runs.
 func hasPendingInput(t *taskState) bool {
 	if t.stage.splits != nil {
 		return !t.finished && !t.parked

@@ -14,7 +14,7 @@ import (
 
 // This file provides statistics about the tasks. Callers get copies of plain data, and never access a task.
 
-// A stepStats is a task's status after a step. The worker fills it and then passes it to the scheduler.
+// A stepStats is a task's status after a scheduling step. The worker fills it in and then passes it to the scheduler.
 type stepStats struct {
 	counts       []nodeCounts
 	watermark    model.Timestamp
@@ -97,7 +97,7 @@ type StatsSnapshot struct {
 	Stages  []runners.StageReport // by ID
 	Edges   []runners.EdgeReport
 	Sources map[string]runners.SourceReport // by name; without name, elements and watermark
-	// Checkpoints has the tasks' checkpoint overhead: spilling, pauses and alignment.
+	// Checkpoints holds the tasks' statistics on spilling, checkpoint pauses and barrier alignment.
 	Checkpoints runners.CheckpointReport
 	Dropped     []runners.DroppedElement
 	Tasks       [][]diagnostics.TaskSnapshot // by stage ID

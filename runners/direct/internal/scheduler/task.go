@@ -10,9 +10,11 @@ import (
 	"github.com/millrace/millrace/runners/direct/internal/splits"
 )
 
-// This file and read.go are the worker's side of a step. They never access a taskState, a stage or the scheduler.
+// This file and read.go contain the code that a worker goroutine runs during a scheduling step. That code never
+// accesses a taskState, a stage or the scheduler.
 
-// A task is an engine task plus the state that persists between its steps. It is owned by the holder of its lock.
+// A task is an [engine.Task] plus the data that persists between its scheduling steps. Only the holder of the task's
+// lock may access it.
 type task struct {
 	*engine.Task
 	lock            taskLock
@@ -35,14 +37,14 @@ type task struct {
 	stoppedEarly    bool            // the task was stopped before its end
 	progress        source.Progress // as of the task's last read
 	watermarkSentAt time.Time       // the last periodic watermark emission
-	// If padded is set, readerPadding is allocated before and after the task's readers. paddedAssignments counts those
-	// allocations.
+	// If padded is true, readerPadding is allocated before and after the task's readers, to prevent false sharing.
+	// paddedAssignments counts the split assignments that were padded.
 	padded            bool
 	readerPadding     [2]cacheLinePadding
 	paddedAssignments int
 }
 
-// A stepInput specifies the work of one step.
+// A stepInput specifies the work of one scheduling step.
 type stepInput struct {
 	messages    []engine.Message
 	now         model.Timestamp
@@ -67,7 +69,8 @@ type stepInput struct {
 	sample bool       // find the most common key of the next elements
 }
 
-// A stepResult is the outcome of a step. After an error, only outbox, measured and stats are valid.
+// A stepResult is the outcome of a scheduling step. After an error, only the fields outbox, measured and stats are
+// valid.
 type stepResult struct {
 	err               error
 	done              bool
@@ -103,8 +106,8 @@ type stepResult struct {
 type TaskSnapshot struct {
 	*engine.Snapshot
 	Changes backend.Changes
-	// Unknown is the error that left Splits incomplete, or nil. It is set only without a state store; with a state store,
-	// the same error fails the job.
+	// Unknown is the error that prevented the task from reporting all positions in Splits, or nil. It is set only for a
+	// task without a state store. With a state store, such an error fails the job.
 	Unknown error
 	// Idle reports that the task did not hold back downstream watermarks.
 	Idle bool
@@ -128,7 +131,7 @@ func (t *task) statusAfterRestore() initialTaskStatus {
 	return b
 }
 
-// step runs one step.
+// step runs one scheduling step of the task.
 func (t *task) step(o stepInput) (r stepResult) {
 	t.measured = stepMeasurements{}
 	saved, err := t.execute(o, &r)
@@ -187,7 +190,8 @@ func (t *task) execute(o stepInput, r *stepResult) (saved bool, err error) {
 			if r.backlogRead, err = t.HasReadBacklog(); err != nil {
 				return false, err
 			}
-			// A bounded reader that waits is paced by the clock, so later splits have no backlog yet either.
+			// If a bounded reader asks to wait, it releases its elements by the wall clock, so its later splits have no
+			// backlog yet either.
 			r.backlogRead = r.backlogRead && (!t.splits.HasMoreSplits(t.index) || t.bounded && r.resumeAfter > 0)
 			if !r.backlogRead {
 				r.resumeAfter = min(r.resumeAfter, backlogPollEvery)
@@ -215,7 +219,7 @@ func (t *task) processMessages(o stepInput) error {
 		}
 	}
 	if !o.saveOnly { // timers would emit elements, even while the task only advances to a barrier
-		// Alternate between timers and messages, or timers that are always due would starve messages and barriers.
+		// Alternate between timers and messages. Otherwise timers that are always due would starve messages and barriers.
 		messagesFirst := t.PausedInTimers() && len(o.messages) > 0
 		err := t.Resume()
 		if err == nil && !t.Paused() && !messagesFirst {
@@ -294,8 +298,9 @@ func (t *task) beginFinalSnapshot(id uint64) error {
 	return nil
 }
 
-// saveStateIncrement saves some of the state for the task's snapshot, and reports whether that is complete. It spends about as
-// much time as the step's elements took, so that the checkpoint progresses alongside them.
+// saveStateIncrement saves part of the state for the task's snapshot, and reports whether the snapshot is complete. It
+// runs for about as long as the current scheduling step spent on elements, so that checkpointing and processing both
+// make progress.
 func (t *task) saveStateIncrement(cells int) (saved bool, err error) {
 	if t.pendingSnapshot == nil || t.Store() == nil {
 		return t.pendingSnapshot != nil, nil
@@ -319,7 +324,7 @@ func (t *task) saveStateIncrement(cells int) (saved bool, err error) {
 // canSpill reports whether some of the task's state may be spilled to disk.
 func (t *task) canSpill() bool { return t.spillConfig != nil && t.Store().IsSpillable() }
 
-// stepMeasurements holds the measurements of a step.
+// stepMeasurements holds the measurements of a scheduling step.
 type stepMeasurements struct {
 	rows        int64            // elements received or read
 	time        time.Duration    // time spent on those elements
@@ -329,7 +334,7 @@ type stepMeasurements struct {
 	alignment   time.Duration    // from the barrier's first arrival to its last
 	topKey      *mostFrequentKey // set if the step sampled keys
 	dropped     []engine.DroppedSample
-	// When the reader emitted its first element, and when barrier processing began.
+	// The times at which the reader emitted its first element and at which barrier processing began.
 	firstEmitAt, snapshotStartedAt time.Time
 }
 
@@ -351,7 +356,8 @@ func (t *task) recordEngineEvent(e engine.Event) {
 	}
 }
 
-// fillStats writes the task's status to a. After a failed step, it does not query the readers.
+// fillStats writes the task's status to the given stepStats. If sound is false, the last scheduling step has failed,
+// and the readers are not queried.
 func (t *task) fillStats(a *stepStats, sound bool) {
 	a.counts = t.appendTransformCounts(a.counts[:0])
 	a.watermark = t.Watermark()

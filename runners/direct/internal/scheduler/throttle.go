@@ -6,18 +6,18 @@ import (
 	"github.com/millrace/millrace/model"
 )
 
-// This file aligns the event times of joined sources. A join buffers whatever one source reads ahead of the other,
-// so two long histories could exhaust memory.
+// This file aligns the event times of joined sources. If one source is ahead of the other in event time, the join
+// buffers its elements, so joining two long backlogs could exhaust memory.
 //
 // A source that is ahead is throttled rather than paused, because it may feed another branch whose results are
 // needed now.
 
 const (
-	// throttleFactor is the slowdown of a source task that is ahead: it reads that fraction of a step's elements,
-	// and then sleeps for the time that a full step would take.
+	// throttleFactor is the slowdown of a source task that is ahead of a joined source. The task reads 1/throttleFactor
+	// of the usual elements per scheduling step, and then sleeps for the duration of a full step.
 	throttleFactor = 64
-	// maxStalledSteps is the number of steps after which a stalled watermark no longer throttles other sources. Some
-	// watermarks never advance.
+	// maxStalledSteps is the number of scheduling steps without a watermark advance after which a source task no longer
+	// throttles other sources. The limit is needed because some watermarks never advance.
 	maxStalledSteps = 128
 )
 
@@ -43,8 +43,9 @@ func (m *watermarkRateTracker) recordStep(to model.Timestamp) {
 	}
 }
 
-// isAheadOfJoinedSource reports whether the source task t is more than one step's watermark advance ahead of a source
-// that it is joined with. The splits of a single source are already read in order.
+// isAheadOfJoinedSource reports whether the watermark of source task t leads that of a joined source by more than t
+// advances in one scheduling step. Tasks of the same source are not compared, because their splits are already read in
+// event-time order.
 func (s *Scheduler) isAheadOfJoinedSource(t *taskState) bool {
 	if !s.timeBounded || s.feedsAwaitedSideInput(t) {
 		return false

@@ -8,8 +8,9 @@ import (
 
 // This file maintains processing time, and wakes tasks when they are due.
 //
-// In a scripted job, the script sets processing time. Time does not advance until the tasks have finished all work
-// caused by a script step. It advances from timer to timer, so that timers set along the way fire in order.
+// In a job driven by a test script (package streamtest), the script sets processing time. Time does not advance until
+// the tasks have finished all work caused by the script's last event. It then advances from timer to timer, so that
+// timers set along the way fire in order.
 
 // processingTime returns the processing time.
 func (s *Scheduler) processingTime() model.Timestamp {
@@ -19,10 +20,11 @@ func (s *Scheduler) processingTime() model.Timestamp {
 	return s.now
 }
 
-// HasScriptedTime reports whether a scripted source sets the time.
+// HasScriptedTime reports whether processing time comes from a test script instead of the clock.
 func (s *Scheduler) HasScriptedTime() bool { return s.scripted }
 
-// scheduleTaskWakeup records, after a step of t, when t must be woken and how far a script advances time.
+// scheduleTaskWakeup runs after each scheduling step of t. It records when t must next be woken, and the processing
+// time to which a test script has asked to advance.
 func (s *Scheduler) scheduleTaskWakeup(t *taskState, r *stepResult) {
 	s.scriptTarget = max(s.scriptTarget, r.scriptAt)
 	t.wakeAt = r.wakeAt
@@ -44,7 +46,8 @@ func (s *Scheduler) scheduleTaskWakeup(t *taskState, r *stepResult) {
 	}
 }
 
-// advanceScriptedTime advances scripted time to the next timer, or to the script's target if that is earlier.
+// advanceScriptedTime advances the processing time of a job driven by a test script. It advances to the next timer, or
+// to the time that the script has requested if that is earlier.
 func (s *Scheduler) advanceScriptedTime() {
 	next := s.scriptTarget
 	for _, t := range s.tasks {
@@ -56,9 +59,9 @@ func (s *Scheduler) advanceScriptedTime() {
 	s.wakeDueTasks()
 }
 
-// advanceToNextSourceResume advances scripted time to the next instant at which a source resumes. It does so only when
-// the scripts have ended and no task has work, because nothing else advances time then. It reports whether a task is now
-// runnable.
+// advanceToNextSourceResume advances the processing time of a job driven by a test script to the next instant at which
+// a source resumes. It does so only when the scripts have ended and no task has work, because nothing else would
+// advance time then. It reports whether a task is now runnable.
 func (s *Scheduler) advanceToNextSourceResume() bool {
 	if !s.scripted || s.runningSteps > 0 || s.isStopRequested() {
 		return false

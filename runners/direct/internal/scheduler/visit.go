@@ -17,8 +17,9 @@ func newTaskLock() taskLock { return make(taskLock, 1) }
 func (t taskLock) acquire() { t <- struct{}{} }
 func (t taskLock) release() { <-t }
 
-// VisitTask calls f with a task after its current step, if any. The next step waits for f, so f must be brief and
-// read-only. It may be called any time after Start, even after Close.
+// VisitTask calls f with a task, after waiting for the task's current scheduling step, if any. The task cannot run
+// until f returns, so f must be brief, and it must not modify the task. VisitTask may be called at any time after
+// Start, even after Close.
 func (s *Scheduler) VisitTask(ctx context.Context, stage, index int, f func(*engine.Task)) error {
 	t := s.stages[stage].tasks[index].task
 	select {

@@ -8,19 +8,21 @@ import (
 	"github.com/millrace/millrace/model/source"
 )
 
-// This file makes tasks read a bounded source in event-time order, so that windows close and release their state
-// while the source is still being read. Tasks first probe the start of each split, and then continue with the splits
-// that have the lowest watermarks. A splittable split is read in turns: a task keeps one turn's worth of elements
-// and leaves the residual to the next task. Tasks that share a long file thus stay close together in it.
+// This file makes tasks read a bounded source in event-time order, so that windows close and release their state while
+// the source is still being read. Tasks first probe each split, by reading a few elements to find its watermark, and
+// then continue with the splits that have the lowest watermarks. Tasks take turns on a split that can be divided: each
+// keeps a fixed number of elements and leaves the residual to the next task. Tasks that share a long file thus read
+// nearby parts of it.
 //
-// This does not apply to a split that has no watermark after its probe. Its elements have no event time, so their
-// order does not matter.
+// A split that has no watermark after it was probed is not ordered in this way. Its elements have no event time, so
+// their order does not matter.
 
 const (
 	// ProbeElements is the number of elements that a task reads from the start of a split to find the split's watermark.
 	ProbeElements = 64
-	// turnBatches is the number of source batches in a turn: what a task reads of a split before handing on the residual.
-	// A turn should take much longer than opening a file. Tasks are a few turns apart in event time.
+	// turnBatches is the number of source batches that a task reads from a split before it leaves the residual to the
+	// next task. Reading them should take much longer than opening a file. Tasks differ in event time by a few times this
+	// amount of input.
 	turnBatches = 16
 )
 
@@ -52,7 +54,8 @@ func (b *startedSplitHeap) Pop() any {
 	return last
 }
 
-// requeueSplit queues a split for the next free task. If again is set, the split's first elements were already read.
+// requeueSplit queues a split for the next free task. The again argument reports that the split's first elements were
+// already read.
 func (d *Assigner) requeueSplit(x source.Split, watermark model.Timestamp, again bool) {
 	d.seq++
 	d.size += x.Size
@@ -87,9 +90,9 @@ func (d *Assigner) minUnassignedWatermark() model.Timestamp {
 type ProbeResult uint8
 
 const (
-	// ProbeInconclusive means that the split's first elements have not yet produced a watermark, so the task reads more of them.
-	// Meanwhile the task hands none of the split to other tasks, because the split holds back their watermarks
-	// ([Assignment.Floor]).
+	// ProbeInconclusive means that the split's first elements have not yet produced a watermark, so the task reads more
+	// elements. Meanwhile, the task does not share the split, which holds back the watermarks of the other tasks (see
+	// [Assignment.Floor]).
 	ProbeInconclusive ProbeResult = iota
 	// ProbeKeepReading means that the task keeps its split, because no unassigned split has a lower watermark.
 	ProbeKeepReading

@@ -10,16 +10,18 @@ import (
 	"github.com/millrace/millrace/model/source"
 )
 
-// This file keeps checkpoints small when a [source.Folding] source has many splits. Tasks take unread splits from
-// the front, so a checkpoint lists the first few individually and the rest as precomputed split ranges, each encoded compactly.
+// This file keeps checkpoints small when a [source.Folding] source has many splits. The list of unread splits is
+// divided in advance into ranges, each with a compact encoding. Tasks take splits from the front of the list, so a
+// checkpoint stores the first few unread splits individually and all later ones as ranges.
 
 // minSplitsToCompact is the minimum number of splits for which checkpoints use split ranges. Shorter lists stay human-readable.
 const minSplitsToCompact = 1000
 
-// A SplitRange is a split range: consecutive unread splits in their compact checkpoint encoding.
+// A SplitRange is a sequence of consecutive unread splits, in their compact checkpoint encoding.
 type SplitRange struct {
 	folded []source.Split
-	// The range starts when remainingAtStart splits remain, and has n splits.
+	// remainingAtStart is the number of splits from the start of this range to the end of the list of unread splits. n is
+	// the number of splits in the range.
 	remainingAtStart, n int
 }
 

@@ -7,13 +7,13 @@ import (
 	"github.com/millrace/millrace/model"
 )
 
-// This file implements dynamic work rebalancing. A task with nothing left to read waits. In its next step, a task
-// that is still reading gives away the end of its split, if its reader is a [source.Splitter]. A reader that once
-// declined is not asked again. When no task can share any more, the waiting tasks end. A task therefore waits for at
-// most one step of each other task, unless it gets work.
+// This file implements dynamic work rebalancing. A task with nothing left to read waits. Each task that is still
+// reading then gives away the end of its split in its next scheduling step, if its reader is a [source.Splitter]. A
+// reader that has declined to split is not asked again. When no split can be divided any further, the waiting tasks
+// finish. A waiting task therefore gets work or finishes within one step of each other task.
 //
-// Invariant: no task's watermark is higher than that of any split that is unread, or whose reader might give part of
-// it away. Otherwise a task could receive elements behind its own watermark.
+// Invariant: a task's watermark never exceeds the watermark of an unread split, or of a split that another task may
+// still divide. Otherwise the task could be assigned elements that are older than its own watermark.
 
 // A readerState is the assigner's record of a task.
 type readerState struct {
@@ -35,7 +35,8 @@ func (d *Assigner) canAnyTaskShareSplit() bool {
 	return false
 }
 
-// starvedTaskCount returns the number of waiting tasks for which no split is available or requested.
+// starvedTaskCount returns the number of tasks waiting for work, minus the splits that are unassigned or were already
+// requested from other tasks.
 func (d *Assigner) starvedTaskCount() int {
 	n := -d.unassignedCount() - d.requestedResiduals
 	for i := range d.readers {
@@ -87,7 +88,7 @@ func (d *Assigner) RebalanceSplit(t *engine.Task, task, batch int) error {
 }
 
 // recordProgressAndRequestResiduals records a task's progress. It returns how many residual splits the task should give
-// away, and whether its turn is over.
+// away, and whether the task has read enough of its split to leave the remainder to the next task (see turnBatches).
 func (d *Assigner) recordProgressAndRequestResiduals(task int, read int64, watermark model.Timestamp) (pieces int, turnOver bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -95,7 +96,7 @@ func (d *Assigner) recordProgressAndRequestResiduals(task int, read int64, water
 	if !r.mayShare {
 		return 0, false
 	}
-	// A started split's lower bound may be tighter than the watermark from the first elements of a batch.
+	// The watermark that the split had when it was assigned may be higher than the one from its first few elements.
 	r.watermark = max(r.initialWatermark, watermark)
 	pieces = d.starvedTaskCount()
 	d.requestedResiduals += pieces

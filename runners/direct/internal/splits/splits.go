@@ -1,15 +1,15 @@
 // Package splits assigns the splits of a source to its tasks.
 //
-// The tasks of a concurrent source read all splits at once, and each split stays with its task. The tasks of other
-// sources take one split at a time, in event-time order (order.go). When no split is left, busy tasks share their
-// splits with idle ones (share.go).
+// If a source is unbounded or [source.Concurrent], all its splits are read at once, and each split stays with its task.
+// The tasks of other sources take one split at a time, in event-time order (order.go). When no split is left, busy
+// tasks share their splits with idle tasks (share.go).
 //
 // An [Assigner] has its own lock, and makes no outside calls while holding it, so the scheduler may call it under
 // the scheduler's lock.
 //
-// Invariant: a split is known from the moment it is assigned to a task. A checkpoint contains every split known at
-// its barrier, either with its position or as ended. All other splits are read from the start after a restart, and
-// nothing in the checkpoint derives from them.
+// Invariant: a checkpoint contains every split that was assigned to a task before the barrier, either with its position
+// or marked as ended. All other splits are read from the start after a restart, and nothing in the checkpoint derives
+// from them.
 package splits
 
 import (
@@ -35,7 +35,7 @@ type Assigner struct {
 	listedAt      time.Time      // when the source first listed its splits; zero if unknown
 
 	mu sync.Mutex
-	// Used if tasks take one split at a time.
+	// These fields are used if tasks take one split at a time.
 	unstarted          []source.Split   // not read by any task so far
 	splitRanges        []SplitRange     // the unstarted splits as compact split ranges, in order
 	size               int64            // total size of unstarted and started
@@ -43,7 +43,7 @@ type Assigner struct {
 	seq                int              // sequence number of the last started split
 	readers            []readerState    // by task
 	requestedResiduals int              // residual splits requested from tasks
-	// Used if splits stay with their tasks.
+	// These fields are used if all splits are read at once, so that each split stays with its task.
 	assigned [][]source.Split // by task, until the task takes them
 	count    int              // total splits assigned
 	next     int              // the task that gets the next split
@@ -53,7 +53,8 @@ type Assigner struct {
 	taskWatermarks []model.Timestamp
 }
 
-// NewAssignerFromListing lists the splits of the source n, and assigns them to its tasks.
+// NewAssignerFromListing lists the splits of the source node n, and returns an Assigner that distributes them among the
+// source's tasks.
 func NewAssignerFromListing(ctx context.Context, n *model.Node, tasks int, now time.Time) (*Assigner, error) {
 	d := newAssigner(n, tasks, now)
 	hint := tasks
@@ -78,8 +79,8 @@ type CheckpointedSplits struct {
 	Splits []source.Split
 	// Folds are the split ranges that [ExpandSplitRanges] returned with Splits.
 	Folds []SplitRange
-	// Tasks holds the task index of each split, and Of is the number of tasks. Tasks is empty if splits do not stay
-	// with their tasks.
+	// Tasks holds the index of the task that was reading each split, or is empty if tasks take one split at a time. Of is
+	// the number of tasks.
 	Tasks []int
 	Of    int
 	// Ended are the IDs of the splits that were read to their end.
@@ -88,7 +89,7 @@ type CheckpointedSplits struct {
 	Listed time.Time
 }
 
-// NewAssignerFromCheckpoint assigns the checkpointed splits of the source n.
+// NewAssignerFromCheckpoint returns an Assigner for the checkpointed splits of the source node n.
 func NewAssignerFromCheckpoint(n *model.Node, tasks int, from CheckpointedSplits) *Assigner {
 	d := newAssigner(n, tasks, from.Listed)
 	d.splitRanges = from.Folds
@@ -149,8 +150,8 @@ func (d *Assigner) AssignedCount() int {
 	return d.count
 }
 
-// restoreAssignments returns checkpointed splits to their previous tasks, so that later elements of a split do not overtake
-// those buffered in the task. It returns false if the parallelism has changed.
+// restoreAssignments assigns each checkpointed split to its previous task, so that the split's later elements do not
+// overtake elements that are still buffered in that task. It returns false if the parallelism has changed.
 func (d *Assigner) restoreAssignments(from CheckpointedSplits) bool {
 	if d.oneAtATime || from.Of != len(d.assigned) || len(from.Tasks) != len(from.Splits) {
 		return false

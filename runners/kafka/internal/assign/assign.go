@@ -1,10 +1,12 @@
 // Package assign assigns key groups to the members of the consumer group.
 //
-// Members get equal numbers of key groups, and also equal shares of the lowest-numbered ones, which read the splits
-// of a source that has few. Assignment is sticky: a key group stays with its owner if possible, and otherwise
-// prefers a member with a local store. With standbys, a key group moves only once its new owner's standby replica is up to date.
+// Members get equal numbers of key groups. They also get equal shares of the lowest-numbered key groups, because only
+// those read a source that has few splits. Assignment is sticky: a key group stays with its owner if possible, and
+// otherwise preferably moves to a member that has its state in a local store. With standby replicas, a key group moves
+// only once its new owner's replica is up to date.
 //
-// The package is pure. Invariant: each key group has exactly one owner, which is not one of its followers.
+// The package performs no I/O. Invariant: each key group has exactly one owner, and that owner keeps no standby replica
+// of it.
 package assign
 
 import (
@@ -29,8 +31,8 @@ type Member struct {
 // An Assignment lists the key groups that a member owns, and those for which it keeps standby replicas.
 type Assignment struct {
 	Owns []int `json:"-"`
-	// Follows are the key groups whose changelogs the member replicates. Awaits is the subset that the member will own once it
-	// rejoins with up-to-date standby replicas.
+	// Follows lists the key groups whose changelogs the member replicates as a standby. Awaits lists those of them that
+	// the member will own once its replicas are up to date and it rejoins.
 	Follows []int `json:"follows,omitempty"`
 	Awaits  []int `json:"awaits,omitempty"`
 	// Moving lists all key groups that have left their owners. [Assign] does not set it.
@@ -96,8 +98,8 @@ func (t assignmentTable) targetOwners() []int {
 	return to
 }
 
-// keyGroupDeltas returns how many key groups of a band (a range of key groups) each member should gain, or lose if negative. It
-// adds each member's share to total.
+// keyGroupDeltas returns, for each member, how many key groups of a band (a range of key groups) the member should
+// gain, or lose if negative. It adds each member's share of the band to the member's element of the total slice.
 func (t assignmentTable) keyGroupDeltas(band []int, first int, total []int) []int {
 	room, warm := make([]int, len(t.members)), make([]int, len(t.members))
 	for n, owner := range band {
@@ -129,8 +131,8 @@ func (t assignmentTable) keyGroupDeltas(band []int, first int, total []int) []in
 	return room
 }
 
-// rebalance reassigns the key groups of a band that are unowned or whose owner has too many. The band starts at key
-// group first.
+// rebalance reassigns the key groups in a band (a range of key groups) that have no owner, or whose owner has too many.
+// The argument named first is the number of the band's lowest key group.
 func (t assignmentTable) rebalance(band []int, first int, room []int) {
 	inTurn := make([]int, len(band)) // bit-reversed order, so that adjacent key groups do not all move together
 	for n := range inTurn {

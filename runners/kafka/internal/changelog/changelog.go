@@ -1,11 +1,11 @@
 // Package changelog defines the format of a key group's changelog in a partition. It is independent of the
 // changelog's contents and of Kafka clients.
 //
-// A key group's state is a set of named values. Each committed transaction writes a changelog entry that
-// sets or appends to values. Transactions are numbered from 1. An occasional snapshot holds all values as of one transaction. It
-// is written as several records, interleaved with later entries. Once its last record is committed, the records before its first
-// record may be deleted. A snapshot may instead be stored externally ([SnapshotRef]); its first record is then empty, and
-// its second gives the location.
+// A key group's state is a set of named values. Each committed transaction writes a changelog entry that sets or
+// appends to values. Transactions are numbered from 1. An occasional snapshot holds all values as of one transaction. A
+// snapshot is written as several records, interleaved with later entries. Once the whole snapshot is committed, all
+// records that precede it may be deleted. A snapshot may instead be kept in an object store ([SnapshotRef]). The
+// changelog then has two records for it: an empty one, and one with the location.
 //
 // A record holds at most [MaxRecordBytes] of an entry or snapshot. Its key contains the format, kind, transaction number,
 // record index and record count.
@@ -75,8 +75,8 @@ func AppendLengthPrefixed(b []byte, v ...[]byte) []byte {
 		}
 		return b
 	}
-	// Copy in chunks: a copy cannot be preempted, so a long one would stall all goroutines during garbage
-	// collection.
+	// Copy in chunks. A single copy cannot be preempted, so a long copy would stall all goroutines when the garbage
+	// collector stops the world.
 	large := make([]byte, 0, len(b)+n+MaxRecordBytes)
 	for _, from := range append([][]byte{b}, v...) {
 		for piece := range slices.Chunk(from, MaxRecordBytes) {
@@ -99,8 +99,8 @@ func DecodeLengthPrefixed(b []byte) (v, rest []byte, ok bool) {
 // IsTaskStateLog reports whether the named value is the state log of a task, which a local store keeps as a key-value table.
 func IsTaskStateLog(name string) bool { return strings.HasPrefix(name, "state ") }
 
-// VisitChanges passes the changes in e to visit. Unless whole is set, e may end with an incomplete change, which is
-// returned as rest.
+// VisitChanges calls visit for each change in e. If whole is false, e may end with an incomplete change, which
+// VisitChanges returns.
 func (e Entry) VisitChanges(whole bool, visit func(name string, value []byte, appends bool) error) (rest Entry, err error) {
 	for len(e) > 0 {
 		name, rest, ok := DecodeLengthPrefixed(e[1:])
@@ -165,8 +165,8 @@ func TransactionRecords(step uint64, e Entry) []Record {
 	return splitIntoRecords(kindTransaction, step, e)
 }
 
-// SnapshotRecords returns the records of a snapshot, where e builds all values from empty. The first record must directly
-// follow those of its transaction.
+// SnapshotRecords returns the records of a snapshot. Applying e to an empty state must yield all values. The snapshot's
+// first record must directly follow the records of the given transaction.
 func SnapshotRecords(step uint64, e Entry) []Record { return splitIntoRecords(kindSnapshot, step, e) }
 
 // SnapshotRecord returns one record of a snapshot that is written incrementally. Any record may be short or empty.

@@ -15,7 +15,8 @@ type RecoveredState struct {
 type Progress struct {
 	// Step is the number of the last transaction, and SnapshotStep that of the last snapshot, or 0.
 	Step, SnapshotStep uint64
-	// SnapshotBytes is the size of the last snapshot, and Since the size of the entries after it.
+	// SnapshotBytes is the size of the last snapshot. The Since field is the total size of the changelog entries after
+	// that snapshot.
 	SnapshotBytes, Since int
 	// Begin is the offset of the first record that is still needed.
 	Begin int64
@@ -26,7 +27,8 @@ type Reader struct {
 	saved   RecoveredState // without values and sizes
 	stored  *SnapshotRef   // the last snapshot, unless entries begins with it
 	entries []Entry
-	// firstMissingStep is the first missing transaction, or 0. A later snapshot may still cover it.
+	// firstMissingStep is the number of the first missing transaction, or 0. The gap is harmless if a later snapshot
+	// includes that transaction.
 	firstMissingStep     uint64
 	step                 EntryAssembler
 	snapshot             EntryAssembler

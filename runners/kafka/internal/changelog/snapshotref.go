@@ -20,7 +20,8 @@ func (s *SnapshotRef) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// SnapshotStartRecord returns the first record of a stored snapshot. It must directly follow the records of its transaction.
+// SnapshotStartRecord returns the first changelog record of a snapshot that is kept in an object store. The record must
+// directly follow the records of the given transaction.
 func SnapshotStartRecord(step uint64) Record {
 	return Record{Key: recordKey{kindStoredSnapshot, step, 0, 2}.encode()}
 }
@@ -36,7 +37,7 @@ func decodeSnapshotRef(b []byte) (s *SnapshotRef, ok bool) {
 	return s, err == nil && s != nil && s.Size >= 0
 }
 
-// MaxEntrySize returns an upper bound for the size of the entry or snapshot that r belongs to.
+// MaxEntrySize returns an upper bound for the size of the changelog entry or snapshot that r is part of.
 func (r Record) MaxEntrySize() int64 {
 	k, _ := parseRecordKey(r.Key) // a Reader reports the error
 	return int64(min(k.of, 1<<32)) * MaxRecordBytes

@@ -4,7 +4,8 @@ import "github.com/millrace/millrace/model"
 
 // A Backlog reports how far a key group has read before a drain.
 type Backlog struct {
-	// Read reports whether the key group's splits are read up to where they ended at the first call of [Group.BacklogProgress].
+	// Read reports whether the key group has read all input that its splits had when [Group.BacklogProgress] was first
+	// called.
 	Read bool
 	// Assigned and Received count the splits that this key group has sent to key groups, and the splits that it has
 	// received. The sums over all key groups differ while a split is in transit.

@@ -2,8 +2,8 @@ package keygroup
 
 import "encoding/binary"
 
-// A blockBuffer holds the blocks of a sinkBuffer, each prefixed with its length, version fingerprint and stage. It grows
-// in chunks, so that appending never copies. A block never spans chunks.
+// A blockBuffer holds the blocks (batches of encoded elements) of a sinkBuffer, each prefixed with its length, pipeline
+// fingerprint and stage. It grows in chunks, so that appending never copies earlier data. A block never spans chunks.
 type blockBuffer struct {
 	chunks       [][]byte
 	size, logged int // total bytes, and bytes already in the changelog

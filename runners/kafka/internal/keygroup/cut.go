@@ -15,15 +15,16 @@ import (
 	"github.com/millrace/millrace/runners/kafka/internal/changelog"
 )
 
-// A CommitBatch is a commit batch: a key group's writes between two calls of [Group.TakeCommitBatch]. It must be committed
-// in a single transaction, except for the snapshot. [Group.NotifyCommitted] must be called before the next commit batch
-// is taken.
+// A CommitBatch holds a key group's writes between two calls of [Group.TakeCommitBatch]. All of it except the snapshot
+// must be committed in a single transaction. [Group.NotifyCommitted] must be called before the next CommitBatch is
+// taken.
 type CommitBatch struct {
 	// Next is the offset of the next record to process.
 	Next int64
 	// Step is the transaction number of the batch's changelog entry.
 	Step uint64
-	// Log holds the batch's changelog records. Snapshot, if not nil, follows them, and may span several transactions.
+	// Log holds the batch's changelog records. Snapshot, if not nil, is written after those records, and may span several
+	// transactions.
 	Log      []changelog.Record
 	Snapshot *Snapshot
 	// Quarantined holds the quarantined elements.
@@ -51,7 +52,7 @@ type CommitBatchOptions struct {
 	Last bool
 	// MaySnapshot allows a new snapshot, because none is being written.
 	MaySnapshot bool
-	// DeferFor is how long the key group may postpone committing work on which no result depends yet.
+	// DeferFor is how long the key group may postpone a commit, provided that the postponement delays no result.
 	DeferFor time.Duration
 }
 
@@ -112,7 +113,8 @@ func (g *Group) finishBundles(p *CommitBatch, last bool) (err error) {
 		if s.marksChanged {
 			g.log.entry.Set(s.valueName("marks"), appendWatermarkStatuses(nil, s.marks...))
 		}
-		// The receiver of a block marks its sender as active, so idleness must be announced again.
+		// A key group that receives elements marks the sender as active. An idle stage that has sent elements must
+		// therefore announce its idleness again.
 		changed := s.out != s.announced || s.reader != nil && s.reader.opened != s.reader.announcedOpened
 		reweighs := s.out.Idle != s.announced.Idle && g.batchSizeForRateLimits(s) > 0 // see limits.go
 		if changed && (s.out.hasEnded() || s.out.begun || reweighs || g.hasRemoteConsumers(s)) || s.sent && s.out.Idle {
@@ -200,7 +202,8 @@ func (g *Group) NotifyCommitted(last bool) error {
 			return err
 		}
 		g.acknowledgeSources(last)
-		// All sinks commit before any removes uncommitted output, because one sink may find another's prepared output.
+		// Commit all sinks before removing any uncommitted output. Otherwise one sink could find another sink's prepared
+		// output and remove it.
 		for _, f := range []func(*stage) error{g.commitSink, g.removeUncommittedOutput} {
 			for _, s := range g.stages {
 				if s.sinkBuf == nil {

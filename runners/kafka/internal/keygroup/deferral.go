@@ -10,14 +10,14 @@ import (
 
 // This file lets a key group with little input skip transactions, by deferring [Group.TakeCommitBatch].
 //
-// A watermark goes to every key group, and each then logs it, so a transaction costs kilobytes even for one element.
-// If a pipeline emits results only at the ends of windows, its key groups can accumulate their work until a watermark
-// reaches a window end, without delaying any result. Deferral never affects correctness, because a commit batch may be
-// taken at any time.
+// Each watermark is sent to every key group, and every key group writes it to its changelog, so a transaction costs
+// kilobytes even for one element. If a pipeline emits results only at the ends of windows, its key groups can
+// accumulate their work until a watermark reaches a window end, without delaying any result. Deferral never affects
+// correctness, because a commit batch may be taken at any time.
 
 // A key group that has processed this many elements or bytes since its last commit batch is busy enough to justify a
-// transaction. The bytes are well below the smallest flow control window, so that deferred acknowledgements do not pause
-// sources.
+// transaction. The byte limit is well below the smallest flow control window, so that deferring acknowledgements does
+// not pause the sources.
 const maxDeferredElements, maxDeferredBytes = 1000, 16 << 10
 
 // A transactionDeferral tracks a key group's work since its last commit batch.
@@ -27,7 +27,8 @@ type transactionDeferral struct {
 	elements, bytes int // read from sources, and received from key groups
 }
 
-// aggregationWindows returns the windows of all aggregations, or nil if pl can emit results at other times than their ends.
+// aggregationWindows returns the window functions of all aggregations in pl. It returns nil if pl can emit a result at
+// any time other than the end of a window.
 func aggregationWindows(pl *plan.Plan) (windows []model.WindowFn) {
 	for _, s := range pl.Stages {
 		if sink, _ := bufferedSinkOf(s); sink != nil {
@@ -105,7 +106,8 @@ func (g *Group) canSkipTransaction(c CommitBatchOptions) (bool, error) {
 	return true, nil
 }
 
-// sinkHasWork reports whether [Group.flushSinkBuffer] has more to do than to log elements.
+// sinkHasWork reports whether [Group.flushSinkBuffer] has any work besides appending buffered elements to the
+// changelog.
 func (g *Group) sinkHasWork(s *stage) bool {
 	sp := s.sinkBuf
 	return !sp.saved.Written || sp.saved.Prepared != nil || g.index == 0 && !s.out.begun ||

@@ -7,20 +7,21 @@ import (
 	"github.com/millrace/millrace/model"
 )
 
-// This file holds the watermark of a [source.Partitioned] source until a listing has confirmed it.
+// This file holds back the watermark of a [source.Partitioned] source until a listing of the splits has confirmed that
+// no split is missing.
 //
 // Key group 0 lists the splits and receives the watermark status (watermark and idleness) of all key groups, so it
-// applies the hold on behalf of all. The watermark that key group 0 reports is the one that the whole source had before
-// the last listing without new splits. After it has assigned a split, it confirms nothing until that split's key group
-// reports that its watermark covers the split.
+// alone holds back the watermark. It reports the watermark that the whole source had before the last listing that found
+// no new splits. After assigning a split, key group 0 does not advance that watermark until the receiving key group
+// reports a watermark that takes the new split into account.
 
-// holdsSourceWatermark reports whether this key group holds the watermark of a source.
+// holdsSourceWatermark reports whether this key group holds back a source's watermark until split listings confirm it.
 func (g *Group) holdsSourceWatermark(s *stage) bool {
 	return s.reader.listEvery > 0 && g.hasRemoteConsumers(s)
 }
 
-// combinedWatermarkStatus returns the source's watermark status over all key groups, without the hold. Idle key groups count only if
-// all are idle.
+// combinedWatermarkStatus returns the source's watermark status over all key groups, before key group 0 holds it back.
+// Idle key groups are ignored unless all key groups are idle.
 func (s *stage) combinedWatermarkStatus() blocks.Mark {
 	lowest, highest, idle := model.MaxTimestamp, model.MinTimestamp, true
 	for group, m := range s.marks {
@@ -37,8 +38,9 @@ func (s *stage) combinedWatermarkStatus() blocks.Mark {
 	return blocks.Mark{Watermark: lowest}
 }
 
-// nextListingTime returns when key group 0 next lists a growing source. An idle source is also listed often, because its hold
-// has no effect until the transaction after a split becomes active.
+// nextListingTime returns when key group 0 next lists the splits of a growing source. Listings are frequent while a
+// watermark awaits confirmation. They are also frequent while the source is idle, because after a split becomes active,
+// key group 0 cannot hold back the watermark until the next transaction.
 func (g *Group) nextListingTime(s *stage) model.Timestamp {
 	r := s.reader
 	if g.holdsSourceWatermark(s) {
@@ -49,8 +51,8 @@ func (g *Group) nextListingTime(s *stage) model.Timestamp {
 	return r.listedAt.Add(r.growing.RefreshEvery())
 }
 
-// confirmWatermark releases the held watermark after a listing without new splits. The key group has received no
-// watermark statuses during the listing.
+// confirmWatermark releases the source's watermark after a listing that found no new splits. The key group must not
+// have received a watermark status during the listing.
 func (g *Group) confirmWatermark(s *stage) {
 	r := s.reader
 	if !g.holdsSourceWatermark(s) || len(r.saved.Unopened) > 0 {
@@ -66,7 +68,8 @@ func (g *Group) confirmWatermark(s *stage) {
 // the source's task.
 func (g *Group) sourceWatermarkWithHold(s *stage, own blocks.Mark) blocks.Mark {
 	r := s.reader
-	// A watermark never decreases, so it covers a new split only after that split has caught up with it.
+	// The task's watermark never decreases, so a new split may lag behind it. Count the split as opened only once the
+	// split has caught up with that watermark.
 	if s.task.EngineTask().ReadersWatermark() >= own.Watermark {
 		r.opened = r.saved.Begun
 	}
@@ -76,15 +79,16 @@ func (g *Group) sourceWatermarkWithHold(s *stage, own blocks.Mark) blocks.Mark {
 	return blocks.Mark{Watermark: r.confirmed.Watermark, Idle: r.confirmed.Idle && own.Idle, Loaded: own.Loaded}
 }
 
-// appendSplitCount appends to a source's encoded watermark status the number of splits that it covers. Readers that do not
-// expect the number ignore it.
+// appendSplitCount appends to a source's encoded watermark status the number of splits that the watermark takes into
+// account. Workers of earlier versions ignore the number.
 func (r *sourceReader) appendSplitCount(b []byte) []byte {
 	r.announcedOpened = r.opened
 	return binary.AppendUvarint(b, uint64(r.opened))
 }
 
-// receiveSplitCount decodes the split count after a key group's watermark status m. Workers of earlier versions send no
-// count, so any watermark status other than initialWatermarkStatus from them confirms the split.
+// receiveSplitCount decodes the split count that follows a key group's watermark status m, and records whether the key
+// group has opened all splits assigned to it. Workers of earlier versions send no count. For them, any status other
+// than initialWatermarkStatus is taken to mean that the splits are open.
 func (s *stage) receiveSplitCount(group int, m watermarkStatus, rest []byte) {
 	opened, n := binary.Uvarint(rest)
 	if want, waits := s.reader.saved.Unopened[group]; waits && (n > 0 && int(opened) >= want || n == 0 && m != initialWatermarkStatus) {

@@ -24,7 +24,7 @@ import (
 type Host struct {
 	// Context is handed to user code.
 	Context context.Context
-	// Owner is the Owner of [sink.Shard]. It is unique to this opening of the key group.
+	// Owner is the value for the Owner field of [sink.Shard]. It is different each time the key group is opened.
 	Owner string
 	// Wake signals that a split has new elements. Any goroutine may call it.
 	Wake func()
@@ -33,7 +33,7 @@ type Host struct {
 	// Enter attributes the following work to a stage, for busy-time metrics and profiles.
 	Enter func(stage int)
 	// Shares holds the worker's share of each stage's rate and concurrency limits; see [NewRateLimitShares]. If it is
-	// nil, the key group does not pool its share with other key groups.
+	// nil, the key group gets its own share instead of pooling it with the worker's other key groups.
 	Shares []*quota.Share
 	// Table returns the key-value table with a task's state in the local store. It is required if the key group is
 	// restored from that store.
@@ -92,7 +92,7 @@ type stage struct {
 	sent                bool // the task has sent blocks since the last commit batch
 }
 
-// Open restores a key group from saved, and takes ownership of its values.
+// Open restores a key group from the recovered state, and takes ownership of that state's values.
 func Open(p *Plan, host Host, index int, saved changelog.RecoveredState) (*Group, error) {
 	if host.Shares == nil {
 		host.Shares = NewRateLimitShares(len(p.Plan.Stages), p.Groups)
@@ -166,8 +166,8 @@ func (g *Group) openStage(job *blocks.Job, s *stage) (err error) {
 
 func (s *stage) valueName(what string) string { return what + " " + s.Head.Name }
 
-// renameSavedStages migrates the saved values to the current names of their stages. The changelog records the last version
-// applied.
+// renameSavedStages renames the saved values of stages that a later pipeline version has renamed. It records in the
+// changelog the last pipeline version whose renames were applied.
 func (g *Group) renameSavedStages() error {
 	followed, last := 0, versions.LastVersionWithRenames(g.plan.Versions)
 	if err := g.log.readValue("renamed", &followed); err != nil || followed >= last {
@@ -286,8 +286,9 @@ func (g *Group) processFrame(fingerprint uint64, version stageTranslation, sende
 	return errUnreadableRecord
 }
 
-// processBlock processes a block that the key group sender produced in the stage with index from. The index is -1 if this
-// version lacks that stage.
+// processBlock processes a block (a batch of encoded elements) for stage s. The sender and from arguments identify the
+// key group and the stage that produced the block. The from argument is -1 if this pipeline version does not have that
+// stage.
 func (g *Group) processBlock(s *stage, as translatedStage, from, sender int, data []byte) error {
 	if as.err != nil {
 		return as.err
@@ -316,9 +317,9 @@ func (g *Group) receiveWatermarkStatus(from *stage, group int, m watermarkStatus
 
 // propagateWatermarkStatus notifies the downstream tasks that one of a stage's watermark statuses has changed.
 //
-// Only source stages are idle per key group. The key groups of a later stage all become active for the same reason,
-// but in different transactions. They are therefore treated as one; otherwise the watermarks of the first would
-// overtake the results of the last.
+// Idleness is tracked per key group only for source stages. The key groups of a downstream stage are all activated by
+// the same event, but in different transactions. Their statuses are therefore combined into one. Otherwise the
+// watermarks of the first key groups to become active would overtake the results of the others.
 func (g *Group) propagateWatermarkStatus(from *stage, group int) error {
 	if from.reader != nil {
 		return g.deliverWatermarkStatus(from, group, from.marks[group].Mark)
@@ -401,7 +402,8 @@ func (g *Group) FireTimers(now model.Timestamp) error {
 	return nil
 }
 
-// NextWorkTime returns when FireTimers, or Read if reads is set, next has work. MaxTimestamp means never.
+// NextWorkTime returns the time at which FireTimers next has work. If reads is true, it also considers the work of
+// Read. MaxTimestamp means never.
 func (g *Group) NextWorkTime(reads bool) model.Timestamp {
 	due := model.MaxTimestamp
 	for _, s := range g.stages {
@@ -419,7 +421,7 @@ func (g *Group) NextWorkTime(reads bool) model.Timestamp {
 func (g *Group) PendingBytes() int { return g.bytes }
 
 // HasUncommittedChanges reports whether anything has changed since the last commit batch, and whether other key groups
-// are waiting for it.
+// are waiting for those changes to be committed.
 func (g *Group) HasUncommittedChanges() (dirty, urgent bool) { return g.dirty, g.dirty && g.urgent }
 
 // HasEnded reports whether all stages have finished in all key groups, and all sinks have committed.

@@ -12,8 +12,8 @@ import (
 	"github.com/millrace/millrace/runners/kafka/internal/changelog"
 )
 
-// This file imports and exports a key group's state from and to another runner. No records are in flight at those
-// times.
+// This file imports a key group's state from another runner, and exports it to another runner. No records are in flight
+// during either operation.
 
 // A SourceProgress is the read progress of a source.
 type SourceProgress struct {
@@ -82,7 +82,8 @@ func importSourceProgress(e *changelog.Entry, s *stage, spec engine.SourceSpec, 
 	e.Set(s.valueName("reader"), mustEncodeJSON(saved))
 }
 
-// takeImportedCalls returns the pending calls saved by Import, or nil. The first commit batch replaces them with their results.
+// takeImportedCalls returns the pending asynchronous calls that Import saved, or nil. It deletes them from the
+// changelog in the first commit batch, which also contains their results.
 func (g *Group) takeImportedCalls() (calls *blocks.PendingCalls, err error) {
 	if err = g.log.readValue("calls", &calls); calls != nil {
 		delete(g.log.logged, "calls")

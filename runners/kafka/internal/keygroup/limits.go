@@ -6,9 +6,10 @@ import (
 	"github.com/millrace/millrace/internal/util/quota"
 )
 
-// This file divides the limits of Async and LimitRate among the workers. The key groups that are active in a stage
-// have equal weights, and a worker's share is the sum over its key groups. The watermark statuses already report which
-// key groups are idle or have ended, so a source with a single split gets the whole limit.
+// This file divides the limits of Async and LimitRate among the workers. All key groups that are active in a stage get
+// equal parts of the stage's limit, and a worker's share is the sum over its key groups. Key groups that are idle or
+// have ended, according to their watermark statuses, get nothing. A source with a single split therefore gets the whole
+// limit.
 
 // NewRateLimitShares returns the value of [Host.Shares] for all key groups of a worker.
 func NewRateLimitShares(stages, groups int) []*quota.Share {

@@ -29,7 +29,8 @@ func (g *Group) openTask(job *blocks.Job, s *stage) (*blocks.Task, error) {
 	return job.Open(ctx, s.ID, g.index, log...)
 }
 
-// takeStateLog removes a restored state log, and returns it in memory.
+// takeStateLog removes a task's state log from the restored values and returns it. If the state is in the local store
+// instead, it is read into memory.
 func (g *Group) takeStateLog(name string) (log [][]byte, err error) {
 	if log = g.log.takeRestoredChunks(name); log == nil {
 		err = blocks.SnapshotTable(g.host.Table(name), func(entry []byte) error {
@@ -40,13 +41,14 @@ func (g *Group) takeStateLog(name string) (log [][]byte, err error) {
 	return log, err
 }
 
-// NeedsCommit reports whether the key group should do no more work until its next commit batch is committed, because it holds
-// too much state that it cannot release before that.
+// NeedsCommit reports whether the key group should do no more work until its next commit batch is committed. This is
+// the case if a task is over its memory budget and can release memory only after a commit.
 func (g *Group) NeedsCommit() bool {
 	return g.host.Memory != nil && slices.ContainsFunc(g.stages, func(s *stage) bool { return s.task != nil && s.task.NeedsCommit() })
 }
 
-// evictOverBudgetState lets idle tasks return memory that they have borrowed.
+// evictOverBudgetState makes each task evict the state that exceeds its current share of the memory budget, so that
+// idle tasks also release memory.
 func (g *Group) evictOverBudgetState() error {
 	for _, s := range g.stages {
 		if s.task == nil {

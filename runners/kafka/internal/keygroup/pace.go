@@ -23,24 +23,26 @@ const (
 type readSizeController struct {
 	limit  int
 	polled int // the most elements from any source in the last read
-	// Blocks have priority until blocksFirstUntil. With only one block between two long reads, the key group's lag would
-	// keep growing.
+	// Until blocksFirstUntil, processing received records has priority over reading sources. If the key group processed
+	// only one record between two long reads, its lag would keep growing.
 	blocksFirstUntil model.Timestamp
-	// gradual lets the limit at most double per read, because a rate limiter admits the first elements at once.
+	// If gradual is true, the limit at most doubles per read. A rate limiter admits the first elements without delay, so
+	// the first reads underestimate the time per element.
 	gradual bool
 }
 
-// startSlowly prepares for a source whose elements wait for calls or for a rate limit.
+// startSlowly makes the read size start at one element and grow gradually. It is for sources whose elements wait for
+// asynchronous calls or for a rate limit.
 func (p *readSizeController) startSlowly() { p.limit, p.gradual = 1, true }
 
-// elementsToRead returns the number of elements to read for a stage that needs demand elements at once; see
-// [Group.batchSizeForRateLimits].
+// elementsToRead returns the number of elements to read. The demand argument is the number that the stage needs at once
+// to reach its rate and concurrency limits; see [Group.batchSizeForRateLimits].
 func (p *readSizeController) elementsToRead(demand int) int {
 	return max(p.limit, min(cmp.Or(demand, minElements), 8*pollElements)) // the demand of a batching stage may be unlimited
 }
 
-// ShouldProcessBlocksFirst reports whether queued blocks have priority over the next read. After a long read, they get an equal
-// share of time.
+// ShouldProcessBlocksFirst reports whether processing queued records has priority over the next source read. After a
+// long read, the queued records get as much time as the read took.
 func (g *Group) ShouldProcessBlocksFirst(now model.Timestamp) bool {
 	return now < g.readSize.blocksFirstUntil
 }

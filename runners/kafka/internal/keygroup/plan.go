@@ -1,8 +1,9 @@
 // Package keygroup implements a key group with its tasks for all stages. It processes the records of its partition,
 // reads its splits, and periodically produces a commit batch ([CommitBatch]): all its writes since the previous batch.
 //
-// It has no goroutines, clock or client. Key groups communicate only through committed records, so a transaction may
-// contain the commit batches of any subset, and a slow key group does not keep the others from committing.
+// It has no goroutines, clock or Kafka client. Key groups communicate only through committed records. A transaction may
+// therefore contain the commit batches of any subset of the key groups, and a slow key group does not keep other key
+// groups from committing.
 //
 // Invariant: a key group that is discarded and reopened from its committed batches continues as if it had paused after
 // the last one.
@@ -38,8 +39,8 @@ type Plan struct {
 	Log    *slog.Logger
 }
 
-// NewJob plans p. Each sink that does not write in the runner's transaction gets its own stage, which buffers its
-// elements. Otherwise it would prepare and commit in every transaction.
+// NewJob plans p. Each sink that does not write in the runner's Kafka transaction gets its own stage, which buffers the
+// sink's elements. Without the buffer, such a sink would have to prepare and commit its output in every transaction.
 func NewJob(p *model.Pipeline, groups int, inStep func(*model.Node) bool) (*blocks.Job, error) {
 	metrics := p.Metrics()
 	p = p.Spread(func(n *model.Node) any {
@@ -51,8 +52,8 @@ func NewJob(p *model.Pipeline, groups int, inStep func(*model.Node) bool) (*bloc
 	for _, m := range metrics { // Spread copies only the graph
 		p.AddMetric(m)
 	}
-	// A sharded sink has its own stage with a numbered name. Name it after the sink, so that reordering two sinks
-	// does not swap their state.
+	// A sharded sink already has its own stage, whose generated name contains a number. Name the stage after the sink
+	// instead, so that reordering two sinks does not swap their state.
 	numbered := map[string]string{}
 	for _, n := range p.Nodes() {
 		if s, ok := n.Spec.(shardableSink); ok && s.Spread(1) == nil {
@@ -66,7 +67,8 @@ func NewJob(p *model.Pipeline, groups int, inStep func(*model.Node) bool) (*bloc
 	}
 	job.OriginalNames = numbered
 	job.AllowDropped = true // already checked by package versions
-	// A scripted test source determines the order of its inputs itself.
+	// Do not signal the end of the initial input if a test script drives the job, because the script determines the order
+	// of the inputs.
 	job.Loads = !slices.ContainsFunc(p.Nodes(), func(n *model.Node) bool {
 		spec, reads := n.Spec.(engine.SourceSpec)
 		return reads && spec.Lockstep()
@@ -76,8 +78,8 @@ func NewJob(p *model.Pipeline, groups int, inStep func(*model.Node) bool) (*bloc
 
 type shardableSink interface{ Spread(tasks int) any }
 
-// bufferedSinkOf returns the sink for which a stage buffers elements, or nil. Local means that the elements stay in the key
-// group that produced them, because the sink lets the runner choose the number of shards.
+// bufferedSinkOf returns the sink for which a stage buffers elements, or nil. The local result is true if the elements
+// stay in the key group that produced them, because the sink lets the runner choose the number of shards.
 func bufferedSinkOf(s *plan.Stage) (n *model.Node, local bool) {
 	if !engine.IsRedistributionOnly(s.Head) || len(s.Body) != 1 {
 		return nil, false

@@ -36,7 +36,8 @@ type sourceReader struct {
 	ownMark, confirmed      blocks.Mark
 	opened, announcedOpened int
 
-	// Progress not yet acknowledged to the source, and the time of the last acknowledgement.
+	// These fields track the read progress that is not yet acknowledged to the source, and the time of the last
+	// acknowledgement.
 	needsAck       bool
 	ended          []source.Split
 	acknowledgedAt model.Timestamp
@@ -57,7 +58,8 @@ type savedReaderState struct {
 	Listed bool     `json:"listed,omitempty"`
 	Count  int      `json:"count,omitempty"`
 	Known  [][]byte `json:"known,omitempty"`
-	// Unopened maps each key group that has not yet reported opening its latest split to the number of splits assigned to it.
+	// Unopened has an entry for each key group that has not yet reported opening its latest split. The value is the total
+	// number of splits assigned to that key group.
 	Unopened map[int]int `json:"unopened,omitempty"`
 }
 
@@ -149,7 +151,8 @@ func (g *Group) receiveSplits(s *stage, list []byte) error {
 
 func (r *sourceReader) unopenedSplits() []source.Split { return r.splits[r.saved.Begun:] }
 
-// hasUnopenedSplitsWithoutWatermark reports whether splits with unknown event times are still to be opened.
+// hasUnopenedSplitsWithoutWatermark reports whether the reader has yet to receive or open splits, whose event times are
+// therefore unknown.
 func (r *sourceReader) hasUnopenedSplitsWithoutWatermark() bool {
 	return !r.saved.Dealt || len(r.unopenedSplits()) > 0
 }
@@ -321,7 +324,8 @@ func (g *Group) saveReader(s *stage, result blocks.BundleResult) {
 	}
 }
 
-// acknowledgeEvery is longer than the transaction interval, because each key group makes its own call.
+// acknowledgeEvery is the interval at which read positions are acknowledged to a source. It is longer than the
+// transaction interval, because each key group calls the source separately.
 const acknowledgeEvery = 5 * time.Second
 
 // acknowledgeSources reports the committed positions to the sources.

@@ -19,7 +19,7 @@ type SavedSource struct {
 	// Splits are all splits assigned to the key group, each at its latest saved position. A finished split has its
 	// initial position.
 	Splits []source.Split
-	// Listed is the number of splits that the key group has assigned to all key groups.
+	// Listed is the total number of splits that this key group has listed and assigned. Only key group 0 assigns splits.
 	Listed int
 
 	saved savedReaderState
@@ -78,9 +78,9 @@ func (s *SavedSource) WritePositions(e *changelog.Entry) {
 	e.Set("reader "+s.Name, mustEncodeJSON(s.saved))
 }
 
-// Rewind returns an entry that discards the key group's state and watermarks, and the blocks before the offset next. The
-// named sources read all their Splits again, and the others start as in a new application. Sinks keep their state, so
-// that they add to their output instead of replacing it.
+// Rewind returns a changelog entry that discards the key group's state and watermarks, and skips its unprocessed
+// records before the given offset. The named sources read all their Splits again, and all other sources start as in a
+// new application. Sinks keep their state, so that they add to their output instead of replacing it.
 func (v *SavedValues) Rewind(next int64, sources []string) (e changelog.Entry) {
 	for _, name := range v.names {
 		if what, _, _ := strings.Cut(name, " "); !slices.Contains([]string{"sink", "spool", "owners", "renamed"}, what) {

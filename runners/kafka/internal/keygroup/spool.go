@@ -15,11 +15,13 @@ import (
 	"github.com/millrace/millrace/runners/kafka/internal/changelog"
 )
 
-// This file implements two-phase commit for sinks. Their elements are buffered in the changelog, as blocks.
-// Periodically, the key group passes them to a writer, and records the prepared output in its commit batch. The sink commits
-// that output once the commit batch is committed. If the worker dies in between, the next owner finds it in the changelog.
+// This file implements two-phase commit for sinks. A sink's elements are buffered in the changelog, in encoded form.
+// Periodically, the key group passes them to a sink writer, and records the prepared output in its next [CommitBatch].
+// The sink commits that output once the Kafka transaction with the batch has committed. If the worker dies between the
+// two commits, the key group's next owner finds the prepared output in the changelog.
 //
-// Key group 0 writes first, because only its writer checks for conflicting output from another job and replaces it.
+// Key group 0 writes to the sink before any other key group does, because only its writer detects and replaces existing
+// output from another job.
 
 // A sinkBuffer buffers the elements for a sink.
 type sinkBuffer struct {
@@ -36,7 +38,7 @@ type sinkBuffer struct {
 // A savedSinkState is a sink's state in the changelog, apart from its blocks.
 type savedSinkState struct {
 	Written bool `json:"written,omitempty"`
-	// Number is the [sink.Shard] FirstPrepare number of the last writer.
+	// Number is the value of [sink.Shard.FirstPrepare] that the last writer was given.
 	Number   uint64             `json:"number,omitempty"`
 	Prepared []savedCommittable `json:"prepared,omitempty"`
 	// Lost records that some prepared output was missing at its first commit. Output that is missing only at a repeated
@@ -163,8 +165,9 @@ func (g *Group) writeBufferChunkToSink(sp *sinkBuffer, t *blocks.Task, piece []b
 	return nil
 }
 
-// commitSink commits a sink's prepared output from the changelog. Like removeUncommittedOutput, it runs only after the
-// first committed commit batch, because until then another worker may own the key group.
+// commitSink commits the prepared output that the changelog records for a sink. Like removeUncommittedOutput, it runs
+// only after this owner has committed a transaction for the key group, because until then another worker may still own
+// the key group.
 func (g *Group) commitSink(s *stage) error {
 	sp := s.sinkBuf
 	if sp.lossErr != nil {
@@ -198,9 +201,9 @@ func (g *Group) removeUncommittedOutput(s *stage) error {
 	return nil
 }
 
-// DiscardUncommittedOutput removes the sink output written since the last committed batch. The caller must ensure that no
-// later commit batch is ever committed. The next owner also removes such output, but a worker that wakes from a pause may
-// write after that cleanup.
+// DiscardUncommittedOutput removes the sink output written since the key group's last committed transaction. The caller
+// must ensure that this output is never committed. The key group's next owner also removes such output, but a paused
+// worker may resume and write more after that cleanup.
 func (g *Group) DiscardUncommittedOutput(ctx context.Context) error {
 	return engine.CallWithRecover(func() (all error) {
 		for _, s := range g.stages {
@@ -217,7 +220,8 @@ type uncommittedOutputSweeper interface {
 	Sweep(ctx context.Context, owner string) (int, error)
 }
 
-// handleCommitError classifies an error from Commit, and returns it if it is fatal now.
+// handleCommitError classifies an error from a sink's Commit, and returns the error if the key group must fail
+// immediately. Lost output is first recorded in the changelog, and fails the key group afterwards.
 func (g *Group) handleCommitError(sp *sinkBuffer, err error) error {
 	if err == nil {
 		return nil

@@ -9,8 +9,8 @@ import (
 	"github.com/millrace/millrace/runners/kafka/internal/changelog"
 )
 
-// These values in a key group's changelog are optional: they are written only if they are not empty, and older versions
-// discard them.
+// These are the names of optional values in a key group's changelog. The values are written only if they are not empty,
+// and older versions of Millrace discard them.
 const (
 	totalsName = "totals"
 	// copiedName names the value that holds the totals copied from key group 0; see importTotals.
@@ -64,8 +64,9 @@ func (g *Group) totals() totals.ByTransform {
 	return all
 }
 
-// importTotals adds the totals of a checkpoint to the first snapshot of a key group. Key group 0 gets the counts. Every
-// key group gets the withheld elements, because a checkpoint does not record where their retractions will arrive.
+// importTotals adds a checkpoint's totals to the first snapshot of a key group. Only key group 0 gets the counts of
+// dropped and windowless elements. Every key group gets the records of quarantined elements, because a checkpoint does
+// not record in which key group their retractions will arrive.
 func importTotals(e *changelog.Entry, all totals.ByTransform, index int) {
 	if index > 0 {
 		withheld := totals.ByTransform{}

@@ -13,9 +13,10 @@ import (
 
 // This file defines the wire format between key groups.
 //
-// A record consists of the format, the version fingerprint, the sender, and frames. A frame consists of its length,
-// kind, stage, number and body. A large frame continues in the sender's next record. Broadcast frames go to all key
-// groups, in separate records after the other records of their transaction.
+// A record consists of the format version, the pipeline fingerprint, the sending key group, and a sequence of frames. A
+// frame consists of its length, its kind, a stage, a number whose meaning depends on the kind, and a body. A large
+// frame continues in the sender's next record. Broadcast frames go to all key groups, in separate records that come
+// last in their transaction.
 
 const (
 	wireFormat = 1
@@ -24,7 +25,8 @@ const (
 	broadcastSender = 0xffff
 	// recordBytes is the target record size. A key group processes a whole record at a time.
 	recordBytes = 64 << 10
-	// spillingRecordBytes is smaller, because each element may evict much more than its own size.
+	// spillingRecordBytes is the target record size if tasks spill. It is smaller, because processing one element may
+	// evict much more state than the element's own size.
 	spillingRecordBytes = 4 << 10
 )
 
@@ -53,7 +55,7 @@ func (f frame) append(b []byte) []byte {
 
 var errUnreadableRecord = MarkPermanent(errors.New("unreadable record; something other than Millrace, or a newer version of it, has written to the topic"))
 
-// forEachFrame calls take for each complete frame in b, and returns the remaining bytes.
+// forEachFrame calls the given function for each complete frame in b, and returns the remaining bytes.
 func forEachFrame(b []byte, take func(frame) error) (rest []byte, err error) {
 	for {
 		f, rest, ok := changelog.DecodeLengthPrefixed(b)
@@ -100,11 +102,12 @@ func (p *Plan) packFrame(records [][]byte, sender int, f frame) [][]byte {
 	return records
 }
 
-// Broadcasts returns the broadcast records for the commit batches of a transaction. If waits is set, they request a
-// prompt acknowledgement.
+// Broadcasts returns the broadcast records for the commit batches of a transaction. If the waits argument is true, the
+// records ask every key group for a prompt acknowledgement.
 //
-// Arrived lists the key groups assigned to the worker since its last transaction. They are marked active: their
-// splits may have received elements while unowned, and the watermark must not pass those elements during the restore.
+// The arrived argument lists the key groups assigned to the worker since its last transaction. The records mark these
+// key groups as active. Their splits may have received elements while they had no owner, and the watermark must not
+// pass those elements during the restore.
 func (p *Plan) Broadcasts(arrived []int, parts []*CommitBatch, waits bool) (records [][]byte) {
 	for _, group := range arrived {
 		for _, s := range p.Plan.Stages {

@@ -19,7 +19,7 @@ import (
 // ErrLost is the error of a local store whose lease has ended, or whose database has failed.
 var ErrLost = errors.New("the local state store is not available")
 
-// A key consists of the key group, one of these kinds, and a name.
+// A database key consists of the key group, one of these kind bytes, and a name.
 const (
 	positionKind           byte = iota
 	valueKind                   // the first chunk of a value
@@ -41,14 +41,15 @@ func keyRangeOfName(group int, kind byte, name string) (start, end []byte) {
 	return binary.BigEndian.AppendUint64(databaseKey(group, kind, ""), sum), binary.BigEndian.AppendUint64(databaseKey(group, kind, ""), sum+1)
 }
 
-// A database is a reference-counted Pebble database. Users are counted because a key group that is stuck in user code may
-// outlive its worker, and Pebble must not be closed while it is in use.
+// A database is a reference-counted Pebble database. References are counted because a key group that is stuck in user
+// code may outlive its worker, and Pebble must not be closed while it is in use.
 type database struct {
 	*pebble.DB
 	path    string
 	options Options
 	failure chan struct{} // closed by the first failure
-	// writeSlots limits the number of batches. Otherwise every key group would hold a batch in memory during a write stall.
+	// writeSlots is a semaphore that limits the number of concurrent Pebble write batches. Otherwise every key group
+	// would hold a batch in memory during a write stall.
 	writeSlots chan struct{}
 
 	mu                      sync.Mutex
@@ -70,7 +71,8 @@ func openDatabase(path string, o Options) (*database, error) {
 		L0StopWritesThreshold: 64, // a stall would stop all key groups
 		EventListener:         &pebble.EventListener{BackgroundError: db.fail, DataCorruption: func(i pebble.DataCorruptionInfo) { db.fail(i.Details) }},
 	}
-	// Large values are stored apart. Compactions then seldom rewrite them, and the keys and filters fit in the cache.
+	// Store large values in separate blob files. Compactions then seldom rewrite those values, and the keys and Bloom
+	// filters fit in the cache.
 	p.Experimental.ValueSeparationPolicy = func() pebble.ValueSeparationPolicy {
 		return pebble.ValueSeparationPolicy{Enabled: true, MinimumSize: 256, MaxBlobReferenceDepth: 1000, RewriteMinimumAge: time.Minute, TargetGarbageRatio: 0.5}
 	}
@@ -83,7 +85,7 @@ func openDatabase(path string, o Options) (*database, error) {
 	return db, nil
 }
 
-// acquire adds a user, unless the database is retired.
+// acquire adds a reference, unless the database has failed or is being closed.
 func (db *database) acquire() bool {
 	db.mu.Lock()
 	defer db.mu.Unlock()
@@ -93,7 +95,7 @@ func (db *database) acquire() bool {
 	return !db.retired
 }
 
-// release removes a user. The last user of a retired database closes it.
+// release removes a reference. If the database has failed or is being closed, removing the last reference closes it.
 func (db *database) release() {
 	db.mu.Lock()
 	db.users--
@@ -118,7 +120,8 @@ func (db *database) isClosed() bool {
 	return db.closed
 }
 
-// fail retires the database. Pebble calls it with its own locks held, so another goroutine does the rest.
+// fail marks the database as failed, so that it accepts no new references. Pebble calls fail with its own locks held,
+// so the database is closed on another goroutine.
 func (db *database) fail(err error) {
 	db.mu.Lock()
 	defer db.mu.Unlock()
@@ -140,7 +143,7 @@ func (db *database) failOnError(err error) error {
 	return fmt.Errorf("%w: %v", ErrLost, err)
 }
 
-// close saves and retires the database. It calls done once it is closed.
+// close flushes the database and stops it from accepting new references. It calls done once the database is closed.
 func (db *database) close(done func()) {
 	db.mu.Lock()
 	if db.onClosed = done; db.closed {

@@ -1,10 +1,10 @@
 // Package localstate keeps the committed state of key groups in a Pebble database on the local disk. A worker with a
 // current local store opens a key group without reading its changelog, and can keep state on disk that does not fit in memory.
 //
-// A local store is a cache. It is built only from committed changelog records, and each transaction is applied atomically,
-// together with the position in the changelog. The database has no write-ahead log, so after a crash a local store is at an
-// earlier position. Any error discards the whole database. Its format has no compatibility guarantee; a new format uses
-// a different directory name.
+// A local store is a cache. It is built only from committed changelog records, and each transaction is applied
+// atomically, together with the position in the changelog. The database has no write-ahead log, so a crash rolls a
+// local store back to an earlier position. After any error, the whole database is discarded. The database format has no
+// compatibility guarantee; a new format uses a different directory name.
 //
 // Invariant: a local store with a position holds exactly the values of its changelog at that position.
 package localstate
@@ -105,8 +105,8 @@ func (d *Dir) open() (err error) {
 	return err
 }
 
-// NewCachePath returns a path for the key cache of a spilling task. It is random, because a task that is stuck in user code
-// may outlive the directory's lock.
+// NewCachePath returns a path for the key cache of a task that spills. The path is random, because a task that is stuck
+// in user code may still use its cache after another worker has locked the directory.
 func (d *Dir) NewCachePath() string { return filepath.Join(d.Path, cachesName, rand.Text()) }
 
 // acquireDatabase returns the database with a reference that the caller must release. It replaces one that has failed.
@@ -143,7 +143,8 @@ func (d *Dir) Close() {
 	}
 }
 
-// ChangelogBytes returns the size of the changelog that a key group's local store replaces, or 0 if there is no local store.
+// ChangelogBytes returns how many changelog bytes a key group need not replay because of its local store, or 0 if it
+// has no local store.
 func (d *Dir) ChangelogBytes(group int) int64 {
 	if d == nil {
 		return 0

@@ -20,7 +20,8 @@ type changelogPosition struct {
 	// Next is the offset after the last record.
 	Next int64
 	changelog.Progress
-	// Pending replaces Progress once the snapshot that is being written is complete.
+	// Pending is the value that Progress takes once the changelog contains all records of the snapshot that is in
+	// progress.
 	Pending changelog.Progress
 	// Pieces counts the appended chunks of each value that has any.
 	Pieces map[string]uint64
@@ -152,14 +153,14 @@ func (c *KeyGroupStore) DiskBytes() int64 {
 // Next returns the offset of the next record that the local store needs.
 func (c *KeyGroupStore) Next() int64 { return c.position.Next }
 
-// Progress returns the local store's position in the changelog. The error is the reason why the records so far are not enough to
-// build the values.
+// Progress returns the local store's position in the changelog. It also returns an error if the records applied so far
+// are not enough to rebuild the key group's state.
 func (c *KeyGroupStore) Progress() (changelog.Progress, error) {
 	return c.position.Progress, c.incompleteErr
 }
 
-// Append applies a committed record. It must follow the last one, unless the cluster has deleted those in between.
-// After an error, the local store accepts no more records.
+// Append applies a committed changelog record. Records must be appended in order and without gaps, except for records
+// that the cluster has deleted. After an error, the local store accepts no more records.
 func (c *KeyGroupStore) Append(offset int64, r changelog.Record) error {
 	if c.err != nil || offset < c.position.Next {
 		return c.err
@@ -310,7 +311,7 @@ func (w snapshotWriter) Write(p []byte) (int, error) {
 	})
 }
 
-// apply adds the changes in e to b. Unless whole is set, e may end with an incomplete change, which is returned.
+// apply adds the changes in e to b. If whole is false, e may end with an incomplete change, which apply returns.
 func (c *KeyGroupStore) apply(b *pebble.Batch, e changelog.Entry, whole bool) (rest changelog.Entry, err error) {
 	return e.VisitChanges(whole, func(name string, value []byte, appends bool) error {
 		key, pieces := databaseKey(c.group, valueKind, name), c.position.Pieces[name]
@@ -346,7 +347,8 @@ func (c *KeyGroupStore) apply(b *pebble.Batch, e changelog.Entry, whole bool) (r
 	})
 }
 
-// RecoverValues returns the local store's values. The value of a table is present but empty; see [KeyGroupStore.Table].
+// RecoverValues returns the local store's values. A task's state is not loaded: its name maps to an empty value, and
+// the state is read through [KeyGroupStore.Table].
 func (c *KeyGroupStore) RecoverValues() (changelog.RecoveredState, error) {
 	s := changelog.RecoveredState{Progress: c.position.Progress, Values: changelog.Values{}}
 	if c.incompleteErr != nil {

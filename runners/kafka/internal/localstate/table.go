@@ -33,7 +33,8 @@ func (w *batchWriter) DeleteRange(start, end []byte) error {
 	return w.batch.DeleteRange(slices.Clone(w.prefixedKey(start)), w.prefixedKey(end), nil)
 }
 
-// A table implements [blocks.SpillTable]. Its overlay is an indexed batch that is never committed.
+// A table implements [blocks.SpillTable]. Writes go to an overlay, an indexed Pebble batch that is never committed to
+// the database.
 type table struct {
 	copy    *KeyGroupStore
 	base    reader

@@ -44,8 +44,8 @@ type LocatedCheckpoint struct {
 	bucket    objectstore.Bucket // nil if the checkpoint is on a local disk
 }
 
-// LocateCheckpoint locates the checkpoint at place, which is interpreted like -restore of the direct runner. It has no side
-// effects.
+// LocateCheckpoint finds a checkpoint. The place argument is interpreted like the direct runner's -restore flag.
+// LocateCheckpoint has no side effects.
 func LocateCheckpoint(ctx context.Context, place string, p *model.Pipeline, o compat.Options, log *slog.Logger) (_ *LocatedCheckpoint, err error) {
 	f := new(LocatedCheckpoint)
 	if f.plan, err = plan.New(p); err != nil {
@@ -139,8 +139,8 @@ func (f *LocatedCheckpoint) Check(groups int) error {
 	return nil
 }
 
-// Import calls take with the initial snapshot of each key group. It works on a copy of the checkpoint in dir, which
-// it empties before and afterwards.
+// Import calls the given function with the initial snapshot of each key group. It uses dir as scratch space for a copy
+// of the checkpoint, and empties dir before and afterwards.
 func (f *LocatedCheckpoint) Import(ctx context.Context, job *blocks.Job, dir string, take func(group int, s *keygroup.Snapshot) error) (err error) {
 	p := &importSource{restore: f.restorePlan(), plan: f.plan, groups: job.Groups, readings: map[string]keygroup.SourceProgress{}}
 	if err := p.readSources(ctx); err != nil {

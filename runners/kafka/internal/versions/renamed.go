@@ -52,7 +52,7 @@ func (v Version) withCurrentNames(job *blocks.Job) (_ *Version, stages map[strin
 // LatestStageName returns the name that a stage of version i has in the latest version.
 func LatestStageName(all []*Version, i int, name string) string {
 	for i++; i < len(all); i++ {
-		// Workers that take over concurrently may each write the same version.
+		// The same version may be recorded twice, by workers that start it concurrently. Apply its renames only once.
 		if now, ok := all[i].Renamed[name]; ok && all[i].Fingerprint != all[i-1].Fingerprint {
 			name = now
 		}

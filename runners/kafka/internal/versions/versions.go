@@ -20,7 +20,8 @@ import (
 	"github.com/millrace/millrace/runners"
 )
 
-// Format 2 marks a version with Renamed or Drained, which older programs must not ignore.
+// A Version that sets Renamed or Drained is written in format 2, so that older programs reject it instead of ignoring
+// those fields.
 const format, extendedFormat = 1, 2
 
 // A Version is a record in the plans topic.
@@ -108,9 +109,9 @@ func Of(job *blocks.Job) (*Version, error) {
 	return v, nil
 }
 
-// CompatibilityKey returns a key shared by all versions that can run alongside the latest. It covers the fingerprint
-// and the locations of moved sources and sinks, because a worker must not commit output that another has prepared
-// elsewhere.
+// CompatibilityKey returns a key shared by all pipeline versions that can run alongside the latest version. The key
+// includes the fingerprint and the locations of relocated sources and sinks, because a worker must not commit output
+// that another worker has prepared in a different location.
 func CompatibilityKey(all []*Version) string {
 	last := all[len(all)-1]
 	team := fmt.Sprintf("%016x", last.Fingerprint)
@@ -133,8 +134,8 @@ func (v *Version) StageIndex(name string) int {
 	return slices.IndexFunc(v.Stages, func(s Stage) bool { return s.Name == name })
 }
 
-// CodersForEarlierVersion returns the coders that decode blocks sent to a stage by an earlier version. The was argument
-// describes the stage in that version.
+// CodersForEarlierVersion returns the coders for the elements that an earlier pipeline version sent to a stage. The
+// last argument describes the stage as it was in that version.
 func CodersForEarlierVersion(job *blocks.Job, stage int, was Stage) ([]engine.BatchCoder, error) {
 	list := job.InputCoders(stage)
 	if len(list) != len(was.Inputs) {
@@ -155,7 +156,8 @@ func CodersForEarlierVersion(job *blocks.Job, stage int, was Stage) ([]engine.Ba
 	return list, nil
 }
 
-// NewSuccessor returns the Version of job as the successor of last, which may be nil, and the effect on the state.
+// NewSuccessor returns the Version of job, given the previous version, which may be nil. It also returns how the
+// upgrade affects the saved state.
 func NewSuccessor(job *blocks.Job, last *Version, allowChangedIO bool) (*Version, []runners.PlanChange, error) {
 	v, err := Of(job)
 	if err != nil || last == nil {
@@ -203,8 +205,8 @@ func NewSuccessor(job *blocks.Job, last *Version, allowChangedIO bool) (*Version
 	return v, changes, nil
 }
 
-// setStateCompatibility sets the verdict for a stage's state in c. The unreadable argument is the error from decoding its
-// blocks, if any.
+// setStateCompatibility records in c whether a stage's saved state is compatible with the new pipeline version. The
+// unreadable argument is the reason why in-flight elements from the old version cannot be decoded, or nil.
 func setStateCompatibility(c *runners.PlanChange, fit blocks.Compatibility, unreadable error) {
 	var refused, changed []string
 	dropped := fit.Dropped

@@ -81,7 +81,7 @@ func (h *deletionDelayer[K, V]) delayIfNeeded(s state.Scope, at model.Timestamp,
 }
 
 func (h *deletionDelayer[K, V]) resetTimer(s state.Scope) {
-	if first, ok := earliestTimestamp(h.queue, s); ok {
+	if first, ok := h.queue.Earliest(s); ok {
 		h.due.Set(s, first)
 	}
 }

@@ -204,7 +204,7 @@ func (g *fillGaps[K, V]) emitPoint(s state.Scope, at model.Timestamp, emit func(
 	}
 	// The input has ended, so emit the remaining points directly rather than with a timer each.
 	until := last.At + g.maxGap
-	if next, waits := g.ahead.earliestTimestamp(s); waits {
+	if next, waits := g.ahead.values.Earliest(s); waits {
 		until = min(until, next-1)
 	}
 	for at += g.every; at <= until; at += g.every {

@@ -161,7 +161,7 @@ func (j *asOf[A, B]) processLeft(s state.Scope, at, watermark model.Timestamp, a
 	if j.isBeforeHistory(s, at, watermark) || at < watermark.Add(-j.history) && j.versionMayBeDiscarded(s, at) {
 		return false
 	}
-	if first, ok := earliestTimestamp(j.waiting, s); !ok || at < first {
+	if first, ok := j.waiting.Earliest(s); !ok || at < first {
 		j.setJoinTimer(s, at) // for a late element, due fires at once
 	}
 	j.waiting.Add(s, at, a)
@@ -186,7 +186,7 @@ func (j *asOf[A, B]) isBeforeHistory(s state.Scope, at, watermark model.Timestam
 	if at >= watermark {
 		return false
 	}
-	first, ok := earliestTimestamp(j.versions, s)
+	first, ok := j.versions.Earliest(s)
 	if !ok || at >= first || first > watermark {
 		return false
 	}
@@ -208,7 +208,7 @@ func (j *asOf[A, B]) setJoinTimer(s state.Scope, first model.Timestamp) {
 
 // versionMayBeDiscarded reports whether a version valid at the given time may have been discarded.
 func (j *asOf[A, B]) versionMayBeDiscarded(s state.Scope, at model.Timestamp) bool {
-	first, ok := earliestTimestamp(j.versions, s)
+	first, ok := j.versions.Earliest(s)
 	return (j.deletes || j.valid > 0) && !(ok && first <= at)
 }
 
@@ -268,7 +268,7 @@ func (j *asOf[A, B]) onTimer(s state.Scope, timer string, at, watermark model.Ti
 		return
 	}
 	j.joinWaitingBefore(s, max(at, watermark), maxJoinedPerTimer, emit)
-	if first, ok := earliestTimestamp(j.waiting, s); ok {
+	if first, ok := j.waiting.Earliest(s); ok {
 		j.setJoinTimer(s, first)
 	}
 }

@@ -188,11 +188,3 @@ func lateElementDropper[K comparable, V any](op *engine.Op, outs [][]any) func(a
 			&model.LateElement[model.KV[K, V]]{Value: kv, Timestamp: at, Window: model.GlobalWindow, Watermark: watermark, Reason: model.TooLate})
 	}
 }
-
-// earliestTimestamp returns the first timestamp in l, or false if l is empty.
-func earliestTimestamp[T any](l state.OrderedList[T], s state.Scope) (at model.Timestamp, ok bool) {
-	for at := range l.All(s) {
-		return at, true
-	}
-	return 0, false
-}

@@ -68,9 +68,9 @@ func (w *intervalJoinSide[T]) removeBefore(s state.Scope, before model.Timestamp
 
 // earliestTimestamp returns the time of the first element.
 func (w *intervalJoinSide[T]) earliestTimestamp(s state.Scope) (at model.Timestamp, ok bool) {
-	at, ok = earliestTimestamp(w.kept, s)
+	at, ok = w.kept.Earliest(s)
 	if w.outer {
-		if t, found := earliestTimestamp(w.unmatched, s); found && (!ok || t < at) {
+		if t, found := w.unmatched.Earliest(s); found && (!ok || t < at) {
 			return t, true
 		}
 	}

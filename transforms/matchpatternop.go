@@ -78,7 +78,7 @@ func (v *matchPattern[K, V, R]) calls(op *engine.Op, s state.Scope, next engine.
 				drop(m.Timestamp, model.KV[K, V]{Key: e.Key, Value: e.Value})
 				return nil
 			}
-			first, waits := earliestTimestamp(v.waiting, s)
+			first, waits := v.waiting.Earliest(s)
 			v.waiting.Add(s, m.Timestamp, e.Value)
 			if !waits || m.Timestamp < first {
 				v.steps.setTimer(s, v.progress, v.due, m.Timestamp)
@@ -89,7 +89,7 @@ func (v *matchPattern[K, V, R]) calls(op *engine.Op, s state.Scope, next engine.
 			row.Key = engine.FiringKey[K](f)
 			for at, more := m.Timestamp, true; more; {
 				v.feedReadyValues(values, at, matcher)
-				first, waits := earliestTimestamp(v.waiting, s)
+				first, waits := v.waiting.Earliest(s)
 				at, more = v.steps.nextWakeup(&values.state, first, waits)
 				if more && !inputEnded(s) {
 					setTimerWithHold(s, v.due, at)

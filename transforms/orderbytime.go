@@ -39,7 +39,7 @@ type orderByTime[K comparable, V any] struct {
 func (o orderByTime[K, V]) Cells() []state.Cell { return []state.Cell{o.waiting, o.passed} }
 
 func (o orderByTime[K, V]) Process(_ context.Context, e *Keyed[K, V], _ Output[model.KV[K, V]]) error {
-	first, waits := earliestTimestamp(o.waiting, e)
+	first, waits := o.waiting.Earliest(e)
 	o.waiting.Add(e, e.Timestamp, e.Value)
 	if !waits || e.Timestamp < first {
 		o.resetTimer(e, e.Window, e.Timestamp)
@@ -60,10 +60,10 @@ func (o orderByTime[K, V]) resetTimer(s state.Scope, w model.Window, at model.Ti
 }
 
 func (o orderByTime[K, V]) OnTimer(_ context.Context, f *Firing[K], out Output[model.KV[K, V]]) error {
-	if at, ok := earliestTimestamp(o.waiting, f); ok {
+	if at, ok := o.waiting.Earliest(f); ok {
 		o.emit(f, at, out)
 	}
-	if next, ok := earliestTimestamp(o.waiting, f); ok {
+	if next, ok := o.waiting.Earliest(f); ok {
 		o.resetTimer(f, f.Window, next)
 	}
 	return nil
@@ -71,7 +71,7 @@ func (o orderByTime[K, V]) OnTimer(_ context.Context, f *Firing[K], out Output[m
 
 func (o orderByTime[K, V]) OnWindowExpiration(_ context.Context, f *Firing[K], out Output[model.KV[K, V]]) error {
 	for {
-		at, ok := earliestTimestamp(o.waiting, f)
+		at, ok := o.waiting.Earliest(f)
 		if !ok {
 			return nil
 		}

@@ -92,7 +92,7 @@ func (g *sessions[K, V]) calls(_ *engine.Op, s state.Scope, next engine.Emit[mod
 			out.Value.Values = append(out.Value.Values, v)
 		}
 		g.values.ClearRange(s, model.MinTimestamp, last+1)
-		if start, more := earliestTimestamp(g.values, s); more {
+		if start, more := g.values.Earliest(s); more {
 			g.scheduleSessionEnd(s, at, g.findSessionEnd(s, start))
 		} else {
 			g.first.Clear(s)
@@ -104,7 +104,7 @@ func (g *sessions[K, V]) calls(_ *engine.Op, s state.Scope, next engine.Emit[mod
 	return engine.KeyedCalls[K, V]{
 		Process: func(m *model.Meta, e *engine.KeyedElement[K, V]) error {
 			at, reached := m.Timestamp, binding.CurrentEventTime(s)
-			start, some := earliestTimestamp(g.values, s)
+			start, some := g.values.Earliest(s)
 			begun := some && start <= at // a late value falls into a pending session
 			if ended, was := g.ended.Lookup(s); was && at <= ended || !begun && at.Add(g.gap) <= reached {
 				drop(at, model.KV[K, V]{Key: e.Key, Value: e.Value})

@@ -21,16 +21,11 @@ func newTimeOrderedBuffer[V any]() timeOrderedBuffer[V] {
 // add buffers v. The timestamp must be that of the current element.
 func (a *timeOrderedBuffer[V]) add(s state.Scope, at model.Timestamp, v V) {
 	a.values.ClearRange(s, at, at+1)
-	first, some := a.earliestTimestamp(s)
+	first, some := a.values.Earliest(s)
 	a.values.Add(s, at, v)
 	if !some || at < first {
 		a.setTimer(s, at)
 	}
-}
-
-// earliestTimestamp returns the earliest buffered timestamp, or false if the buffer is empty.
-func (a *timeOrderedBuffer[V]) earliestTimestamp(s state.Scope) (at model.Timestamp, ok bool) {
-	return earliestTimestamp(a.values, s)
 }
 
 // setTimer sets the timer for the earliest value and holds the watermark at its timestamp. The timer is capped at the
@@ -46,7 +41,7 @@ func (a *timeOrderedBuffer[V]) popEarliest(s state.Scope) (at model.Timestamp, v
 		break
 	}
 	a.values.ClearRange(s, at, at+1)
-	if next, some := a.earliestTimestamp(s); some {
+	if next, some := a.values.Earliest(s); some {
 		a.setTimer(s, next)
 	}
 	return at, v

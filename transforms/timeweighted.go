@@ -118,7 +118,7 @@ func (w *timeWeighted[K, N]) scheduleIntervalEnd(s state.Scope, end model.Timest
 // finishInterval emits the mean of an interval, and starts the next one if the current value extends into it.
 func (w *timeWeighted[K, N]) finishInterval(s state.Scope, end model.Timestamp, emit func(model.Timestamp, float64)) {
 	sum := w.sum.Get(s)
-	_, more := w.ahead.earliestTimestamp(s)
+	_, more := w.ahead.values.Earliest(s)
 	for last := !more && inputEnded(s); ; end += w.every {
 		sum.integrateUntil(end)
 		if sum.Time > 0 {

@@ -71,6 +71,7 @@ const maxChunkLen = 128
 func (l *stampedList[T]) add(e stamped[T], known bool) {
 	switch {
 	case !known || l.First.At == backend.Never:
+		l.reset()
 		l.First = e
 		return
 	case e.At < l.First.At:
@@ -80,6 +81,22 @@ func (l *stampedList[T]) add(e stamped[T], known bool) {
 	}
 	r, i := l.insertPosition(e.At)
 	l.insert(r, i, e)
+}
+
+// maxReusedChunkLen is the largest capacity of a chunk that is reused for a key in a later time slice.
+const maxReusedChunkLen = 16
+
+// reset empties the list. It keeps a small first chunk in the spare capacity of Runs, where insert finds it.
+func (l *stampedList[T]) reset() {
+	l.First = stamped[T]{At: backend.Never}
+	switch {
+	case len(l.Runs) == 0:
+	case cap(l.Runs) == 1 && cap(l.Runs[0]) <= maxReusedChunkLen:
+		clear(l.Runs[0])
+		l.Runs[0], l.Runs = l.Runs[0][:0], l.Runs[:0]
+	default:
+		l.Runs = nil
+	}
 }
 
 // insertPosition returns the chunk and index at which to insert an element with the given timestamp.
@@ -107,8 +124,9 @@ func (l *stampedList[T]) insertPosition(at model.Timestamp) (r, i int) {
 
 // insert inserts an element into chunk r, splitting the chunk if it is full.
 func (l *stampedList[T]) insert(r, i int, e stamped[T]) {
-	if r == len(l.Runs) {
-		l.Runs = append(l.Runs, make([]stamped[T], 0, 1))
+	if len(l.Runs) == 0 {
+		l.Runs = slices.Grow(l.Runs, 1)[:1]
+		l.Runs[0] = l.Runs[0][:0]
 	}
 	if run := l.Runs[r]; len(run) >= maxChunkLen {
 		half := maxChunkLen / 2
@@ -120,8 +138,8 @@ func (l *stampedList[T]) insert(r, i int, e stamped[T]) {
 		if l.Runs[r] = run[:half]; i >= half {
 			r, i = r+1, i-half
 		}
-	} else if n := len(run); n == cap(run) { // grow quickly: a key with several elements tends to get many more
-		l.Runs[r] = append(make([]stamped[T], 0, min(8*n, maxChunkLen)), run...)
+	} else if n := len(run); n == cap(run) && n > 0 { // grow quickly: a key with several elements tends to get many more
+		l.Runs[r] = append(make([]stamped[T], 0, min(4*n, maxChunkLen)), run...)
 	}
 	run := &l.Runs[r]
 	if *run = append(*run, e); i < len(*run)-1 {
@@ -174,7 +192,8 @@ func listValueKind[T any]() backend.ValueKind {
 // newSliceTable creates the keys and values of one time slice.
 func newSliceTable[K comparable, T any]() (backend.Keys, backend.Values) {
 	return new(backend.Index[K]), backend.NewSlab(&backend.AccumulatorOps[stampedList[T]]{
-		Init: func(l *stampedList[T]) { *l = stampedList[T]{First: stamped[T]{At: backend.Never}} },
+		Reuses: true,
+		Init:   func(l *stampedList[T]) { l.reset() },
 		Merge: func(into, from *stampedList[T]) {
 			into.add(from.First, true)
 			for _, run := range from.Runs {
@@ -288,8 +307,9 @@ type intervalJoinSide struct {
 }
 
 type equalLengthSlices struct {
-	size time.Duration
-	open []*backend.Table
+	size  time.Duration
+	open  []*backend.Table
+	found int // index in open that the last search returned; the next search tries it first
 }
 
 const (
@@ -302,22 +322,26 @@ const (
 )
 
 func newIntervalJoinSide(op *Op, name string, reach, size time.Duration, kind backend.ValueKind, table func() (backend.Keys, backend.Values)) intervalJoinSide {
-	return intervalJoinSide{
-		maxMatchOffset: reach, size: size,
-		slices: backend.OpenSpillableWindows(op.store(), op.declareState(name, backend.PlainCodec(kind.Type)), table, kind),
-	}
+	tables := backend.OpenSpillableWindows(op.store(), op.declareState(name, backend.PlainCodec(kind.Type)), table, kind)
+	tables.Reuses = true
+	return intervalJoinSide{maxMatchOffset: reach, size: size, slices: tables}
 }
 
 // slicesFrom returns the time slices that may hold elements at or after the given timestamp.
 func (s *equalLengthSlices) slicesFrom(from model.Timestamp) []*backend.Table {
+	from = min(from, model.MaxTimestamp-1) // the last slice also holds the elements at MaxTimestamp
+	if i := s.found; i < len(s.open) && s.open[i].Window().Contains(from) {
+		return s.open[i:]
+	}
 	lo, hi := 0, len(s.open)
 	for lo < hi {
-		if mid := (lo + hi) / 2; s.open[mid].Window().End <= from && from < model.MaxTimestamp {
+		if mid := (lo + hi) / 2; s.open[mid].Window().End <= from {
 			lo = mid + 1
 		} else {
 			hi = mid
 		}
 	}
+	s.found = lo
 	return s.open[lo:]
 }
 

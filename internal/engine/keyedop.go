@@ -195,8 +195,11 @@ func (g *keyedOp) findOrCreateWindow(w model.Window) *keyedWindow {
 	if g.windows.merging != nil {
 		return g.findOrMergeWindow(w)
 	}
-	if g.strategy.Expiry(w) <= g.watermark {
+	if w.End <= g.watermark && g.strategy.Expiry(w) <= g.watermark {
 		return nil
+	}
+	if n := g.windows.singleWindow(g.call.k); n != 0 && g.windows.at(n).window == w {
+		return g.windows.at(n)
 	}
 	if o := g.windows.find(g.call.k, w); o != nil {
 		return o
@@ -215,7 +218,7 @@ const (
 // fireDueTimers fires the due timers of w, the current window, in order.
 func (g *keyedOp) fireDueTimers(w *keyedWindow) {
 	r := w.extra
-	if r == nil {
+	if r == nil || r.timers[binding.EventTime].earliestTime() > g.watermark && r.timers[binding.ProcessingTime].earliestTime() > g.now {
 		return
 	}
 	limit := maxTimerFirings + len(r.timers[0].items) + len(r.timers[1].items) // maximum firings at one timestamp

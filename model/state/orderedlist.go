@@ -42,6 +42,25 @@ func (l OrderedList[T]) Add(s Scope, at model.Timestamp, v T) {
 	slot.add(i)
 }
 
+// Earliest returns the timestamp of the first value, or false if the list is empty. Use it to set a timer for the next
+// buffered value.
+func (l OrderedList[T]) Earliest(s Scope) (at model.Timestamp, ok bool) {
+	d := binding.DeclarationOfHandle(l.handle)
+	f, list := binding.StateForRead[sortedList[T]](d, s)
+	if list == nil {
+		return 0, false
+	}
+	now := d.TTLTime(f)
+	for r := range list.runs {
+		for i, items := 0, list.runs[r].items; i < len(items); i++ {
+			if items[i].expires > now {
+				return items[i].at, true
+			}
+		}
+	}
+	return 0, false
+}
+
 // All iterates over the values and their timestamps, in order.
 func (l OrderedList[T]) All(s Scope) iter.Seq2[model.Timestamp, T] {
 	return l.Range(s, dead, never)

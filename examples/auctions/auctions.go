@@ -101,15 +101,20 @@ func Leaders(events Events) model.PCollection[Sale] {
 // Strings cost the most, because the garbage collector must scan them.
 type shortBid struct{ Ref, Price int64 }
 
-func bidByAuction(e nexmark.Event) model.KV[int64, shortBid] {
-	return model.KVOf(e.ID, shortBid{e.Ref, e.Price})
+// bidByAuction is a FilterMap function, which avoids copying the large Event as a Filter and a Map would.
+func bidByAuction(e *nexmark.Event, bid *model.KV[int64, shortBid]) bool {
+	bid.Key, bid.Value = e.ID, shortBid{e.Ref, e.Price}
+	return e.Kind == nexmark.Bid
 }
 
 // bestBidPerAuction returns the best bid of each auction. The windowing strategy determines when results are emitted.
 func bestBidPerAuction(events Events, windows model.WindowingStrategy) model.PCollection[Sale] {
 	type opening struct{ Ref, Time int64 }
-	offers := transforms.Map(eventsOfKind(events, nexmark.Auction), func(e nexmark.Event) model.KV[int64, opening] { return model.KVOf(e.ID, opening{e.Ref, e.Time}) })
-	bids := transforms.JoinWithin(offers, transforms.Map(eventsOfKind(events, nexmark.Bid), bidByAuction), transforms.Within{After: Open},
+	offers := transforms.FilterMap(events, func(e *nexmark.Event, offer *model.KV[int64, opening]) bool {
+		offer.Key, offer.Value = e.ID, opening{e.Ref, e.Time}
+		return e.Kind == nexmark.Auction
+	})
+	bids := transforms.JoinWithin(offers, transforms.FilterMap(events, bidByAuction), transforms.Within{After: Open},
 		func(auction int64, offer opening, bid shortBid) model.KV[int64, Sale] {
 			return model.KVOf(auction, Sale{auction, offer.Ref, bid.Ref, bid.Price, model.Timestamp(offer.Time * 1000)})
 		})
@@ -188,9 +193,16 @@ type Offer struct {
 
 // Offers returns the bids for items in category 0.
 func Offers(events Events) model.PCollection[Offer] {
-	first := func(e nexmark.Event) bool { return Category(e.ID) == 0 }
-	bids := transforms.Map(transforms.Filter(eventsOfKind(events, nexmark.Bid), first), bidByAuction)
-	items := transforms.Map(transforms.Filter(eventsOfKind(events, nexmark.Auction), first), func(e nexmark.Event) model.KV[int64, string] { return model.KVOf(e.ID, e.S1) })
+	bids := transforms.FilterMap(events, func(e *nexmark.Event, bid *model.KV[int64, shortBid]) bool {
+		return bidByAuction(e, bid) && Category(e.ID) == 0
+	})
+	items := transforms.FilterMap(events, func(e *nexmark.Event, item *model.KV[int64, string]) bool {
+		if e.Kind != nexmark.Auction || Category(e.ID) != 0 {
+			return false
+		}
+		item.Key, item.Value = e.ID, e.S1
+		return true
+	})
 	return transforms.JoinAsOf(bids, items, func(auction int64, bid shortBid, item string, _ bool) Offer {
 		return Offer{auction, bid.Ref, bid.Price, item}
 	})

@@ -16,7 +16,11 @@ func bidder(bid nexmark.Event) int64 { return bid.Ref }
 // BidsPerSession counts each bidder's bids in session windows with a ten-second gap.
 func BidsPerSession(events Events) model.PCollection[model.KV[int64, int64]] {
 	sessions := model.WindowingStrategy{Windows: windowing.Sessions{Gap: 10 * time.Second}}
-	return transforms.Count(transforms.Window(transforms.Map(Bids(events), bidder), sessions))
+	bidders := transforms.FilterMap(events, func(e *nexmark.Event, bidder *int64) bool {
+		*bidder = e.Ref
+		return e.Kind == nexmark.Bid
+	})
+	return transforms.Count(transforms.Window(bidders, sessions))
 }
 
 // BidsSince counts each bidder's bids since the trigger last fired. A clock-aligned trigger yields processing-time

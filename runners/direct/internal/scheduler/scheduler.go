@@ -217,7 +217,7 @@ func (s *Scheduler) awaitRunnableTask() *taskState {
 			s.cond.Broadcast()
 			return nil
 		case len(s.ready) > 0:
-			return heap.Pop(&s.ready).(readyTask).taskState
+			return heap.Remove(&s.ready, s.nextReadyIndex()).(readyTask).taskState
 		case s.scripted && s.runningSteps == 0 && s.now < s.scriptTarget:
 			s.advanceScriptedTime()
 			continue

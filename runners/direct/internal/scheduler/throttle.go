@@ -26,6 +26,7 @@ type watermarkRateTracker struct {
 	watermark    model.Timestamp
 	stride       time.Duration // decaying maximum of the watermark advance per step
 	stalledSteps int           // steps since the task's watermark moved
+	yielded      bool          // the task gave its turn to a lagging task, and has not run since
 	throttled    bool          // the task was ahead when its last step began
 }
 
@@ -79,6 +80,25 @@ func (s *Scheduler) throttleSourceIfAhead(t *taskState) {
 			}
 		}
 	}
+}
+
+// nextReadyIndex returns the index in s.ready of the task to run next. That is the first task, unless it is a source
+// task that is more than a step ahead of another runnable task of its source. Otherwise any skew between the tasks would
+// persist, and downstream operators would buffer the elements in between. A task never yields twice in a row, so it
+// cannot starve.
+func (s *Scheduler) nextReadyIndex() int {
+	t := s.ready[0].taskState
+	if s.timeBounded && t.stage.splits != nil && !t.progress.yielded && !s.isBarrierPending(t) {
+		limit := t.progress.watermark.Add(-t.progress.stride)
+		for i, other := range s.ready {
+			if other.stage == t.stage && other.progress.stalledSteps == 0 && other.progress.watermark < limit {
+				t.progress.yielded = true
+				return i
+			}
+		}
+	}
+	t.progress.yielded = false
+	return 0
 }
 
 // linkJoinedSources records which sources are joined, meaning that they share a downstream stage.

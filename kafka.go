@@ -54,7 +54,8 @@ func rejectKafkaFlags(given map[string]bool) error {
 	return nil
 }
 
-// unsupportedKafkaOptions returns the options whose defaults in a program do not apply to the Kafka runner.
+// unsupportedKafkaOptions returns the options that do not apply to the Kafka runner. If the command line selects that
+// runner, the program's default values for these options are cleared.
 func (o *Options) unsupportedKafkaOptions() []cli.Setting {
 	return append(withoutSettings(o.unsupportedDistributedOptions(), "restart", "allow-changed-io"),
 		cli.SettingOf("restore", &o.Restore),

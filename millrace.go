@@ -38,8 +38,8 @@ type Options struct {
 	Runner string
 	Engine distributed.Runner
 	Kafka  kafka.Runner
-	// Work makes Run serve as a worker for jobs that other processes submit with Engine.Workers, until it is stopped.
-	// See [distributed.Runner.Work].
+	// Work makes Run act as a worker until it is stopped. The worker executes jobs that other processes submit with the
+	// Engine.Workers option. See [distributed.Runner.Work].
 	Work bool
 
 	// The following fields are documented in [github.com/millrace/millrace/local.Options].
@@ -109,10 +109,10 @@ func Diff(ctx context.Context, p *model.Pipeline, o Options) (*runners.PlanDiff,
 	return backend{&o}.Diff(ctx, p)
 }
 
-// AddFlags defines the flags that set o, with its current values as defaults. Like package flag, it panics if fs
-// already has one of their names. A new flag could therefore break callers, so this set of flags is frozen: only
-// [Program] has the flags for Kafka, Status, StatusAccess, StopTimeout and quarantine, and AddFlags defines the flags for
-// checkpoint storage under their deprecated names.
+// AddFlags defines the flags that set o, with the current values of o as defaults. Like package flag, it panics if fs
+// already has a flag with one of these names. Adding a flag could therefore break callers, so the set of flags is
+// frozen. Only [Program] has the flags for Kafka, Status, StatusAccess, StopTimeout and quarantine. AddFlags defines
+// the flags for checkpoint storage under their deprecated names.
 func (o *Options) AddFlags(fs *flag.FlagSet) {
 	yielding := flag.NewFlagSet("", flag.ContinueOnError)
 	o.commonOptions().AddFixedFlags(fs)

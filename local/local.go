@@ -1,8 +1,9 @@
 // Package local runs pipelines on the direct runner, in one process. [Main] adds flags, signal handling, logging and
 // exit codes.
 //
-// It mirrors [github.com/millrace/millrace], which also supports Kafka and Flink, but links gRPC, Beam's protobufs and a
-// Kafka client. To move a program to a cluster, change the import: flags and checkpoints are the same.
+// The package has the same API as [github.com/millrace/millrace]. That package also supports Kafka and Flink, and
+// therefore links gRPC, Beam's protobufs and a Kafka client. To move a program to a cluster, change the import: flags
+// and checkpoints are the same.
 //
 // The invariant: a pipeline with a construction error never starts.
 package local
@@ -27,8 +28,8 @@ import (
 type Options struct {
 	// Parallelism is the number of tasks per stage; 0 means one per core. Results do not depend on it.
 	Parallelism int
-	// SourceBatch is the number of elements read between two watermark updates; 0 lets the runner choose. With 1,
-	// lateness is decided exactly, at a cost in throughput.
+	// SourceBatch is the number of elements read between two watermark updates; 0 lets the runner choose. With 1, each
+	// element is checked for lateness against an up-to-date watermark, at a cost in throughput.
 	SourceBatch int
 	// Progress, if set, is called every ProgressEvery, and once at the end.
 	Progress      func(runners.Report)
@@ -40,8 +41,9 @@ type Options struct {
 	// StopTimeout, if not 0, limits a graceful stop. After it, the job is aborted with
 	// [github.com/millrace/millrace/runners/direct.ErrStopTimeout], and the next start resumes from the last checkpoint.
 	StopTimeout time.Duration
-	// Status, if set, is the address of the status page, health checks, metrics and tables, such as "localhost:8080".
-	// Except on loopback, StatusAccess must require a token or client certificates.
+	// Status, if set, is the address on which the job serves its status page, health checks, metrics and table queries,
+	// such as "localhost:8080". Unless it is a loopback address, StatusAccess must require a token or client
+	// certificates.
 	Status       string
 	StatusAccess status.Access
 	// Debug enables sampling and the tracing of a key; see docs/operations/debugging.md.
@@ -77,11 +79,11 @@ type Options struct {
 	// ends the job.
 	Restart restart.Strategy
 	// QuarantineAfter, if not 0, is the number of failures after which a poison element is written to a file in
-	// QuarantineDir and skipped. It needs StateDir. QuarantineDir defaults to the directory set-aside in StateDir.
+	// QuarantineDir and skipped. It needs StateDir. QuarantineDir defaults to the subdirectory "set-aside" of StateDir.
 	QuarantineAfter int
 	QuarantineDir   string
-	// AllowDroppedState lets a job start although it loses state or output. State is lost if no transform has its name any
-	// more. Output is lost if it was deleted before its commit, or if its sink was renamed.
+	// AllowDroppedState lets a job resume even if that loses state or output. A transform's state is lost if the pipeline
+	// no longer has a transform with that name. Uncommitted output is lost if it was deleted, or if its sink was renamed.
 	AllowDroppedState bool
 	// AllowChangedIO lets a job resume although the location or format of a source or sink differs from that in the
 	// checkpoint, for example because files were moved. The job continues at the new location.

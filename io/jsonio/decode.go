@@ -20,7 +20,7 @@ type decoder struct {
 	ctx    context.Context // carries the job's logger
 	in     *filesource.Input
 	values *valueReader // nil for Lines
-	// Views of the row variable.
+	// The following fields all refer to the variable into which rows are decoded.
 	pointer any
 	value   reflect.Value
 	address unsafe.Pointer
@@ -109,7 +109,8 @@ func (d *decoder) rowError(row []byte, f *fieldError) error {
 	return &RowError{d.in.File.Path, line, d.in.Start(), f.field, toValidUTF8(string(row[:min(len(row), maxRawBytes)])), f.err}
 }
 
-// decode decodes b into the row variable. It validates UTF-8 only if doubtful is set, meaning that b may be invalid.
+// decode decodes b into the row variable. The doubtful argument means that b may be invalid UTF-8; otherwise decode
+// skips UTF-8 validation.
 func (d *decoder) decode(b []byte, doubtful bool) *fieldError {
 	if doubtful && !utf8.Valid(b) {
 		return fieldErrorf("", "row is not UTF-8; set Encoding, for example to charset.Windows1252")
@@ -120,7 +121,8 @@ func (d *decoder) decode(b []byte, doubtful bool) *fieldError {
 	if b[0] == 'n' {
 		return fieldErrorf("", "row is null, not a %v", d.shape.Type)
 	}
-	// Only a zero row can have matched no field, so most rows are parsed once.
+	// If no JSON field matched the struct, the row is still zero. Checking that first avoids a second parse for most
+	// rows.
 	if d.shape.Kind == jsondecode.Struct && d.isZero() {
 		if f := noMatchingFieldsError(d.shape, b); f != nil {
 			return f

@@ -10,8 +10,8 @@ import (
 	"github.com/millrace/millrace/io/internal/jsondecode"
 )
 
-// checkEncodable returns an error for the first value within v that JSON cannot represent, or nil. v has shape s and
-// nesting level depth.
+// checkEncodable returns an error for the first value within v that JSON cannot represent, or nil. The argument s
+// describes the type of v, and depth is the nesting level of v.
 func (e *encoder) checkEncodable(s *jsondecode.Shape, v reflect.Value, depth int) *fieldError {
 	const deepest = 100 // values may be cyclic
 	for v.Kind() == reflect.Pointer {

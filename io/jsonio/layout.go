@@ -26,7 +26,7 @@ func (p *readPlan) detectLayout(ctx context.Context, f filesource.File) (Layout,
 	}
 	defer in.Close()
 	for {
-		// The reader will hit the same error after the intact rows.
+		// A read error need not be reported here: the row reader encounters it again after emitting the intact rows.
 		head, last, readErr := in.ReadAhead()
 		if last = last || readErr != nil || len(head) >= headBytes; !last && len(head) < 4 {
 			continue
@@ -51,8 +51,8 @@ func (p *readPlan) detectLayout(ctx context.Context, f filesource.File) (Layout,
 	}
 }
 
-// detectLayoutFromPrefix returns the layout of a file that starts with head, or Auto if it is ambiguous. If sure is false, more
-// input may change the result.
+// detectLayoutFromPrefix returns the layout of a file, given its first bytes, or Auto if the layout is ambiguous. The
+// second result is false if more input may change the answer.
 func detectLayoutFromPrefix(s *jsondecode.Shape, head []byte) (_ Layout, sure bool) {
 	if len(head) == 0 || head[0] != '{' && head[0] != '[' {
 		return Lines, len(head) > 0

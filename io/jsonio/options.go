@@ -14,8 +14,8 @@ import (
 type Layout uint8
 
 const (
-	// Auto detects the layout from the start of each file. It is an error if the file could be either a row or an
-	// array of rows.
+	// Auto detects the layout from the start of each file. Reading fails if the content could be either a single row or
+	// an array of rows.
 	Auto Layout = iota
 	// Lines is one row per line. Blank lines are skipped.
 	Lines
@@ -38,9 +38,9 @@ type Options[T any] struct {
 	Layout Layout
 	// RefuseUnknown makes a row bad if it has a field that its struct lacks, at any depth. Otherwise such fields are skipped.
 	RefuseUnknown bool
-	// RefuseMissing makes a row bad if it lacks a field of its struct, at any depth, or has null for one that
-	// cannot be nil. Otherwise such fields are zero, and a field that no row has is logged as a warning. Optional
-	// fields may always be missing: pointers, and those with the tag omitempty or omitzero.
+	// RefuseMissing makes a row bad if it lacks a field of its struct, at any depth, or has null for a field that cannot
+	// be nil. Otherwise such fields are zero, and a warning is logged if a field is absent from every row. Pointer fields
+	// and fields tagged omitempty or omitzero are optional and may always be missing.
 	RefuseMissing bool
 	// TimeField is the JSON name of the event time field of T; "meta.at" denotes a nested field. The field must be a
 	// [time.Time], a [model.Timestamp], a timestamp string, or a number with a TimeUnit. A row without it is bad,
@@ -55,8 +55,9 @@ type Options[T any] struct {
 	// overrides it for one field. Without a layout, ISO 8601 and the other common spellings that
 	// docs/connectors/json-and-logs.md lists are accepted. RFC 3339 is always accepted.
 	TimeLayout string
-	// Zone is the time zone of timestamps that have none, and it resolves abbreviations such as CST; nil means UTC.
-	// A local time that a daylight saving change skips makes the row bad. A repeated time is read as its first occurrence.
+	// Zone is the time zone of timestamps that do not specify one; nil means UTC. It also resolves abbreviations such as
+	// CST. At a daylight saving change, a local time that does not exist makes the row bad, and a local time that occurs
+	// twice is read as its first occurrence.
 	Zone *time.Location
 	// EventTime is an alternative to TimeField. It returns the event time of a row, or [model.NoTimestamp] or the
 	// zero [time.Time] if there is none.

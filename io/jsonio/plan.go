@@ -28,7 +28,8 @@ type readPlan struct {
 	required         []fieldMemoryRange // nil if strictness cannot be checked from the row's memory
 	time             *timeField         // may be nil
 	outOfOrderness   time.Duration
-	// unsplittable is set if a listed file is large enough to split but its layout forbids it.
+	// unsplittable is set if an input file is large enough to split, but does not have one row per line and so cannot be
+	// split.
 	unsplittable atomic.Bool
 
 	mu     sync.Mutex
@@ -60,7 +61,7 @@ func (p *readPlan) onFilesListed(ctx context.Context, files []filesource.File) e
 	return p.detectUnsplittableFiles(ctx, files)
 }
 
-// onSplitEnded reports absent fields once the last file of a bounded input has been read.
+// onSplitEnded logs the struct fields that no row contained, once the last file of a bounded input has been read.
 func (p *readPlan) onSplitEnded(ctx context.Context, in *filesource.Input) {
 	if p.files.Options.Follow != nil {
 		return

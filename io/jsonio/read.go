@@ -40,7 +40,8 @@ func Source[T any](pattern string, opts Options[T]) source.Source[T] {
 	return newSource(p, eventTimeFunc(p, opts.EventTime), func(row *T) any { return row }, func(_ *T, bad *RowError) error { return withRowAdvice(bad) })
 }
 
-// withRowAdvice appends the remedy to the row error bad. In this package, go:noinline avoids compiling a copy for each row type.
+// withRowAdvice appends a remedy to a row error. In this package, go:noinline avoids compiling a copy of a function for
+// each row type.
 //
 //go:noinline
 func withRowAdvice(bad *RowError) error {
@@ -71,7 +72,8 @@ func sourceWithBadRows[T any](pattern string, opts Options[T]) source.Source[out
 	})
 }
 
-// eventTimeFunc returns the event time function, or nil. The argument at is Options.EventTime.
+// eventTimeFunc returns the function that extracts a row's event time, or nil if rows have none. The second argument is
+// Options.EventTime.
 //
 //go:noinline
 func eventTimeFunc[T any](p *readPlan, at func(T) model.Timestamp) func(T) model.Timestamp {

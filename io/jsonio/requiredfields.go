@@ -12,8 +12,9 @@ import (
 // A fieldMemoryRange is the byte range of a field within a row's memory.
 type fieldMemoryRange struct{ from, to uintptr }
 
-// requiredFieldRanges returns the memory ranges of the required fields of struct s, which starts at offset. ok is false
-// if checking them is not enough, because a list, map or optional field may contain a struct with required fields of its own.
+// requiredFieldRanges returns the memory ranges of the required fields of struct s, which is at the given offset in the
+// row. The result ok is false if the ranges do not cover all required fields, because a list, map or optional field may
+// contain another struct.
 func requiredFieldRanges(s *jsondecode.Shape, offset uintptr) (spans []fieldMemoryRange, ok bool) {
 	for _, f := range s.Fields {
 		if (f.Optional || f.Kind != jsondecode.Struct) && mayHaveStruct(f.Shape) {
@@ -44,7 +45,8 @@ func mayHaveStruct(s *jsondecode.Shape) bool {
 	return s.Kind == jsondecode.Struct || s.Elem != nil && (s.Elem.Kind == jsondecode.Struct || s.Elem.Elem != nil)
 }
 
-// hasAllRequiredFields reports whether the row decoded from b certainly has no missing field and no null.
+// hasAllRequiredFields is a fast check that the row decoded from b has no missing field and no null. A false result is
+// inconclusive.
 func (d *decoder) hasAllRequiredFields(b []byte) bool {
 	if d.required == nil || d.memory == nil {
 		return false

@@ -41,7 +41,8 @@ type timeField struct {
 	optional bool
 	// zeroIsNone is set for an optional non-pointer number, where 0 is indistinguishable from a missing value.
 	zeroIsNone bool
-	// The field is at offset after dereferencing the pointers at each of pointerOffsets.
+	// To find the field, start at the row. For each element of pointerOffsets, add it to the address and follow the
+	// pointer there. Then add f.offset.
 	pointerOffsets []uintptr
 	offset         uintptr
 	kind           reflect.Kind // Struct means time.Time
@@ -76,7 +77,8 @@ func timeFieldOf(row reflect.Type, s *jsondecode.Shape, name string, unit time.D
 	return f, f.setKind(t)
 }
 
-// followPointers appends to pointerOffsets for each pointer level of t and returns the base type.
+// followPointers appends one element to pointerOffsets for each level of indirection in t, and returns the underlying
+// non-pointer type.
 func (f *timeField) followPointers(t reflect.Type) reflect.Type {
 	for ; t.Kind() == reflect.Pointer; t = t.Elem() {
 		f.pointerOffsets, f.offset = append(f.pointerOffsets, f.offset), 0

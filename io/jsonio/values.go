@@ -32,7 +32,8 @@ func (s *valueBoundaryScanner) asciiAt(b []byte, i int) byte {
 	return b[i+s.low]
 }
 
-// findValueEnd returns the end offset of the value that starts b, if the value is complete.
+// findValueEnd returns the end offset of the JSON value at the start of b. The result ok is false if the value is
+// incomplete.
 func (s *valueBoundaryScanner) findValueEnd(b []byte) (end int, ok bool) {
 	i := s.at
 	for ; i+s.unit <= len(b) && !s.malformed; i += s.unit {
@@ -94,8 +95,8 @@ var isDelimiter = [256]bool{'"': true, '\\': true, ',': true, '{': true, '}': tr
 
 // A valueReader reads the rows of an Array or Sequence one at a time.
 //
-// In an array, the cursor stops only before a "[", a comma or a "]", or at the end of a complete file, so the offset
-// alone suffices to resume.
+// In an array, the read position rests only before a "[", a comma or a "]", or at the end of a complete file. A
+// checkpoint therefore needs only the byte offset to resume reading.
 type valueReader struct {
 	in             *filesource.Input
 	encoding       charset.Encoding

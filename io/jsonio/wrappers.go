@@ -27,8 +27,8 @@ func criMessage(line []byte) (message []byte, partial bool) {
 	return jsondecode.Trim(line), bytes.HasPrefix(tags, []byte("P"))
 }
 
-// decodeCRI is decode for the message of a CRI line. Partial messages are not joined, because a split
-// boundary or a checkpoint may fall between them.
+// decodeCRI is like [decoder.decode], for the message in a CRI container log line. The parts of a multi-line message
+// are not joined, because a split boundary or a checkpoint may fall between them.
 func (d *decoder) decodeCRI(message []byte, partial, doubtful bool) *fieldError {
 	if partial {
 		return fieldErrorf("", "partial line (tag P) in a CRI container log: the container runtime split a long message; raise the runtime's line size limit, or read the file with textio and join the parts")
@@ -40,7 +40,8 @@ func (d *decoder) decodeCRI(message []byte, partial, doubtful bool) *fieldError 
 	return f
 }
 
-// wrapperFormatError returns an error if the object b, which has no field of s, is a known wrapper format around rows of s.
+// wrapperFormatError returns an error if the JSON object b is in a known format that wraps the actual rows, such as a
+// CloudTrail file. It is called when b has none of the fields of the row type s.
 func wrapperFormatError(s *jsondecode.Shape, b []byte) *fieldError {
 	var log, stream bool
 	for key, value := range jsondecode.Members(b) {

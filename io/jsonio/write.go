@@ -57,7 +57,7 @@ func SinkBy[T any](path string, by folders.By[T], opts WriteOptions) sink.Sink[T
 	return Sink[T](path, opts).(*filesink.Sink[T]).By(by)
 }
 
-// planOutput returns the output file configuration and the row type's shape.
+// planOutput returns the output file configuration and a description of the row type's JSON structure.
 func planOutput(row reflect.Type, path string, opts WriteOptions) (*filesink.Files, *jsondecode.Shape) {
 	s, err := jsondecode.ShapeOf(row, true)
 	out := &filesink.Files{
@@ -101,7 +101,7 @@ func (e *encoder) append(dst []byte, row any) ([]byte, error) {
 	e.line.Reset()
 	err := e.json.Encode(row)
 	line := bytes.TrimSuffix(e.line.Bytes(), []byte("\n"))
-	// The library silently replaces invalid UTF-8, so inspect the row if its encoding contains a replacement
+	// The JSON encoder silently replaces invalid UTF-8, so inspect the row if its encoding contains a replacement
 	// character.
 	if err != nil || !e.replace && (bytes.Contains(line, []byte(`\ufffd`)) || bytes.Contains(line, []byte("\ufffd"))) {
 		if f := e.checkEncodable(e.shape, reflect.ValueOf(row), 0); f != nil && f.field != "" {

@@ -12,8 +12,8 @@ import (
 	"github.com/millrace/millrace/model"
 )
 
-// A batchDecoder decodes the records of an enveloped batch (see envelope.go) one at a time. It yields the same records as the client's
-// own decoder.
+// A batchDecoder decodes the records of a raw Kafka record batch one at a time. It replaces the Kafka client's slower
+// decoder (see envelope.go) and yields the same records.
 type batchDecoder struct {
 	records []byte // never reused, because users may retain keys and values
 	at      int    // index of the next record
@@ -21,12 +21,14 @@ type batchDecoder struct {
 
 	first, last int64 // first and last offset of the batch; compaction may have removed those records
 	epoch       int32
-	// millis is the base timestamp for the records' deltas. With appendTime, it is the timestamp of every record.
+	// millis is the base timestamp to which each record's timestamp delta is added. If appendTime is set, millis is the
+	// timestamp of every record.
 	millis     int64
 	appendTime bool
 }
 
-// openEnvelope parses the header of an enveloped batch and decompresses its records.
+// openEnvelope parses the header of a raw record batch, which the client passed through undecoded (see envelope.go),
+// and decompresses its records.
 func openEnvelope(batch []byte, d kgo.Decompressor) (b batchDecoder, err error) {
 	b = batchDecoder{
 		records: batch[recordsAt:], left: int(int32At(batch, countAt)),
@@ -90,7 +92,8 @@ func (b *batchDecoder) nextSlow(r *Record) (at model.Timestamp, ok bool) {
 	return b.timestampOf(millis), true
 }
 
-// invalidIndex is past the end of any batch. A short varint can be added to it without overflow.
+// invalidIndex is an index past the end of any batch. Adding the value of a varint of up to four bytes to it does not
+// overflow.
 const invalidIndex = math.MaxInt - 1<<28
 
 // decodeShortVarint decodes the varint at in[i] and returns the index after it, or invalidIndex if the varint is truncated
@@ -117,7 +120,7 @@ func (b *batchDecoder) timestampOf(delta int64) model.Timestamp {
 	return eventTime(time.Unix(0, millis*1e6)) // overflows like the client's conversion
 }
 
-// openEnvelopedBatch makes the batch in a fetched envelope the current batch.
+// openEnvelopedBatch starts decoding the record batch that an envelope (a placeholder record; see envelope.go) carries.
 func (r *reader) openEnvelopedBatch(envelope *kgo.Record) error {
 	b, err := openEnvelope(envelope.Value, r.fetcher.decompressor)
 	if err != nil {
@@ -129,7 +132,7 @@ func (r *reader) openEnvelopedBatch(envelope *kgo.Record) error {
 	return nil
 }
 
-// readOpenBatch emits records from the open batch.
+// readOpenBatch emits records from the record batch that is being decoded.
 func (r *reader) readOpenBatch(to *recordOutput) error {
 	b := &r.opened
 	for to.n < to.limit && b.left > 0 && !r.hasEnded() {

@@ -16,14 +16,15 @@ import (
 // client neither copies nor checksums the batch. The ticket is replaced with the batch before the client returns the
 // record.
 //
-// The client drops some envelopes, such as those of aborted transactions, so a connection discards the unclaimed
-// batches of a response when the next response arrives. If a discarded batch was still needed, the reader fetches it again.
+// The client drops some envelopes, such as those of aborted transactions, and their batches would stay in the store
+// forever. A connection therefore discards the remaining batches of a response when the next response arrives. If a
+// discarded batch was still needed, the reader fetches it again.
 type batchStore struct {
 	mu      sync.Mutex
 	batches map[storedBatchID][]byte
 	last    storedBatchID
-	// probes counts in-flight fetches issued by tail.go. Their responses do not imply that the client has consumed
-	// earlier responses.
+	// probes counts the in-flight fetches that look for offsets without records (tail.go). Unlike a regular fetch, such a
+	// fetch does not imply that the client has consumed earlier responses.
 	probes atomic.Int32
 }
 
@@ -51,7 +52,8 @@ func (d *batchStore) put(batch []byte) storedBatchID {
 	return d.last
 }
 
-// OnFetchRecordBuffered replaces an envelope's ticket with its batch, or with nil if the batch was discarded.
+// OnFetchRecordBuffered is a Kafka client hook. It replaces the batch ID in an envelope (a placeholder record) with the
+// stored batch, or with nil if the batch was discarded.
 func (d *batchStore) OnFetchRecordBuffered(r *kgo.Record) {
 	if !isEnvelope(r) {
 		return

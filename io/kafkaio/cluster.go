@@ -22,8 +22,8 @@ type Cluster struct {
 	Brokers []string
 	// ClientID is the client's name in the cluster's logs and quotas; "" means "millrace".
 	ClientID string
-	// TLS, if not nil, encrypts connections. Its Certificates authenticate the client for mutual TLS; to
-	// rotate them, set GetClientCertificate, as the flags of AddFlags do.
+	// TLS, if not nil, encrypts connections. Its Certificates field authenticates the client for mutual TLS. To rotate
+	// certificates, set GetClientCertificate instead, as [Cluster.AddFlags] does.
 	TLS *tls.Config
 	// SASL lists the credentials in order of preference. Create them with the plain, scram, oauth and aws packages
 	// of github.com/twmb/franz-go/pkg/sasl. They are never printed.

@@ -54,7 +54,8 @@ type envelopingConn struct {
 	response         *fetchResponse // buffered response that precedes those bytes, or nil
 }
 
-// A fetchResponse is a buffered response to a fetch. A connection holds one only while the client reads it.
+// A fetchResponse is a buffered response to a fetch request. A connection keeps the buffer only while the client is
+// reading the response.
 type fetchResponse struct {
 	sent       []byte // as sent by the broker
 	byteSlices        // as rewritten for the client
@@ -84,8 +85,8 @@ func (c *envelopingConn) Close() error {
 	return c.Conn.Close()
 }
 
-// recordStoredBatchIDs records the IDs of a response's stored batches and discards the batches of earlier responses, which
-// the client has finished with because it fetched again.
+// recordStoredBatchIDs records the IDs of the batches stored for a new fetch response. It discards the batches of
+// earlier responses, because the client fetches again only after it has processed them.
 func (c *envelopingConn) recordStoredBatchIDs(tickets []storedBatchID) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

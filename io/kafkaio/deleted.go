@@ -11,8 +11,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// This file handles deleted topics when OnGap allows the job to continue without their records. The partition
-// remains a split of the source, because the topic may be recreated. It is then read from its first record.
+// This file handles deleted topics when OnGap allows the job to continue without their records. The partitions of a
+// deleted topic remain splits of the source, because the topic may be recreated. A recreated topic is read from its
+// first record.
 
 // startFetching starts fetching the partition, unless its topic was deleted.
 func (r *reader) startFetching(ctx context.Context) error {
@@ -29,7 +30,7 @@ func (r *reader) startFetching(ctx context.Context) error {
 	return err
 }
 
-// suspendFetching stops fetching a partition of a deleted topic. With GapFails, it returns err instead.
+// suspendFetching stops fetching a partition of a deleted topic. If OnGap is GapFails, it returns err instead.
 func (r *reader) suspendFetching(err error) error {
 	if r.src.OnGap == GapFails {
 		return err
@@ -68,8 +69,9 @@ func (r *reader) resumeIfRecreated(ctx context.Context) (bool, error) {
 	return false, ctx.Err() // if no broker responds, the next Read retries
 }
 
-// failRecreatedTopics fails the queues of recreated topics. Brokers since Kafka 3.1 report this themselves. Older ones
-// fetch by topic name and return no error if the new topic has the requested offset.
+// failRecreatedTopics delivers an error to the readers of topics that were deleted and recreated. Brokers since Kafka
+// 3.1 report that error themselves. Older brokers identify topics by name, and return no error if the new topic has the
+// requested offset.
 func (s *topicSource) failRecreatedTopics(places []partitionCursor) {
 	s.mu.Lock()
 	fetchers := slices.Clone(s.fetchers)
@@ -83,9 +85,9 @@ func (s *topicSource) failRecreatedTopics(places []partitionCursor) {
 	}
 }
 
-// failUnknownPartitions fails the queues of partitions that have been unknown to the cluster for a while, so that their
-// readers check for deletion. The client may never report it: within a fetch session, a deleted topic looks like one
-// that is being reassigned.
+// failUnknownPartitions delivers an error to the readers of partitions that the cluster has reported as unknown for a
+// while, so that the readers check whether the topic was deleted. The client may never report a deletion, because
+// within a fetch session a deleted topic looks like a topic that is being reassigned.
 func (f *fetcher) failUnknownPartitions(ends []kgo.ResponseShard) {
 	end := func(topic string, partition int32, err error) {
 		if isUnknownTopic(err) && f.isEndOffsetStale(partitionKey{topic, partition}) {
@@ -120,7 +122,7 @@ func (f *fetcher) isEndOffsetStale(k partitionKey) bool {
 	return false
 }
 
-// hasStaleTopic reports whether f fetches p's partition from an earlier topic with the same name.
+// hasStaleTopic reports whether p's topic was recreated while f is still fetching the partition from the old topic.
 func (f *fetcher) hasStaleTopic(p partitionCursor) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -14,10 +14,10 @@ import (
 // This file discovers partitions and topics that are added while a job runs.
 
 const (
-	// defaultRefresh is the interval between listings while the watermark does not advance.
+	// defaultRefresh is the interval between checks for new partitions while the watermark does not advance.
 	defaultRefresh = 30 * time.Second
-	// Each watermark advance waits for a listing. Listing a pattern is slower because it covers all topics of the
-	// cluster.
+	// These are the intervals between checks for new partitions while the watermark advances; each advance waits for a
+	// check. Checks for a topic pattern are less frequent, because they list all topics of the cluster.
 	listTopicsEvery  = 100 * time.Millisecond
 	listPatternEvery = time.Second
 )
@@ -34,7 +34,8 @@ func (s *topicSource) RefreshEvery() time.Duration {
 	return every
 }
 
-// ListEvery implements source.Partitioned. It returns the partition discovery interval while a watermark is waiting.
+// ListEvery implements source.Partitioned. It returns the partition discovery interval that applies while a watermark
+// advance is waiting for discovery.
 func (s *topicSource) ListEvery() time.Duration {
 	if s.Pattern != "" {
 		return min(s.RefreshEvery(), listPatternEvery)
@@ -54,8 +55,9 @@ func (s *topicSource) NewSplits(ctx context.Context, known func(id string) bool)
 	return splits, err
 }
 
-// hasNoNewPartitions reports whether all partitions are already known, using one metadata request on a reader's connection.
-// It returns false, forcing a full listing, if this process has no reader or the response is unusual.
+// hasNoNewPartitions reports whether all partitions are already known, using one metadata request on a reader's
+// connection. If this process has no reader or the response is unexpected, it returns false, and the caller lists all
+// partitions.
 func (s *topicSource) hasNoNewPartitions(ctx context.Context, known func(id string) bool) bool {
 	f := s.borrowFetcher()
 	if f == nil {

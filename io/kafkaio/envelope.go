@@ -40,7 +40,8 @@ const (
 	unknownBits   = 0xff80
 )
 
-// An envelope costs a record and a copy, which pays off only for batches of several small records.
+// Replacing a batch with a placeholder (an envelope) costs an extra record and a copy, so it is done only for batches
+// of several small records.
 const (
 	minEnvelopedRecords     = 4
 	maxEnvelopedRecordBytes = 1 << 10 // bytes per record, as fetched
@@ -109,8 +110,8 @@ func shouldWrapInEnvelope(batch []byte) bool {
 		crc32.Checksum(batch[attributesAt:], castagnoli) == uint32(int32At(batch, checksumAt))
 }
 
-// addEnvelope appends the envelope for a batch. Its record has the batch's last offset, so the client keeps it even
-// if the fetch starts in the middle of the batch.
+// addEnvelope stores a batch and appends its placeholder (envelope). The placeholder's single record has the batch's
+// last offset, so that the client does not drop the record if the fetch starts in the middle of the batch.
 func (p *byteSlices) addEnvelope(batch []byte) {
 	t := p.store.put(batch)
 	p.tickets = append(p.tickets, t)

@@ -17,8 +17,9 @@ import (
 // A fetcher fetches the partitions of several readers with one client. Its goroutine exits when the last reader
 // closes.
 //
-// Invariant: the queues hold less than the limit, except for the result of the last fetch and for records of
-// partitions whose queue was empty while others were full. The full partitions are paused until they are read.
+// Invariant: the partition queues together hold fewer bytes than f.limit, with two exceptions: the last fetch may
+// exceed the limit, and a partition with an empty queue is fetched even above the limit. Above the limit, partitions
+// with queued records are paused until those records are read.
 type fetcher struct {
 	client *kgo.Client
 	store  *batchStore
@@ -35,10 +36,11 @@ type fetcher struct {
 	mu      sync.Mutex
 	drained sync.Cond // signaled when queues are drained
 	queues  map[partitionKey]*partitionQueue
-	// assigned holds every partition that was ever added. None is added twice, because in-flight records for the old
-	// reader could be delivered to the new one.
+	// assigned holds every partition that was ever added to this fetcher. A partition is never added twice, because
+	// records in flight for its old reader could be delivered to its new reader.
 	assigned map[partitionKey]bool
-	// ids holds the ID of every topic that was ever added. The client cannot fetch a recreated topic.
+	// ids holds the ID of every topic that was ever added. It is used to detect a recreated topic, which the same client
+	// cannot fetch.
 	ids         map[string]kadm.TopicID
 	buffered    int64 // bytes in queues
 	paused      int   // number of paused queues
@@ -46,8 +48,8 @@ type fetcher struct {
 	pollingEnds bool      // an end offset request is in flight
 	lastEndPoll time.Time // start of the last end offset request
 
-	// borrowed counts other users of the client, the last of which closes the client if the fetcher has ended. The
-	// source's mu guards borrowed and ended.
+	// borrowed counts the callers of borrowFetcher that still use the client. If the fetcher has ended, the last such
+	// caller closes the client. The source's mu guards borrowed and ended.
 	borrowed int
 	ended    bool
 }
@@ -70,7 +72,8 @@ type partitionQueue struct {
 	end atomic.Int64
 	// endPolledAt is the time of the last successful end offset request, or nil.
 	endPolledAt atomic.Pointer[time.Time]
-	// emptyOffsets is a trailing offset range without records that the reader has yet to skip.
+	// emptyOffsets is a range of offsets at the end of the partition that has no visible records. The reader has not
+	// skipped the range yet.
 	emptyOffsets        atomic.Pointer[trailingEmptyOffsets]
 	probingEmptyOffsets bool // a fetch that looks for trailing empty offsets is in flight
 	// ready holds a token when the queue may have changed.
@@ -81,8 +84,8 @@ type partitionQueue struct {
 
 const (
 	defaultMaxBufferedBytes = 64 << 20
-	// maxFetchBytes and maxPartitionBytes limit the compressed size of a fetch response. Small records grow about
-	// sevenfold if the client decodes them.
+	// maxFetchBytes and maxPartitionBytes limit the compressed size of a fetch response. Small records take about seven
+	// times as much memory once the client has decoded them.
 	maxFetchBytes     = 8 << 20
 	maxPartitionBytes = 1 << 20
 	// maxFetchWait is how long a broker without records delays a fetch. A resumed partition may wait this long for
@@ -175,8 +178,8 @@ func (s *topicSource) removeQueue(f *fetcher, q *partitionQueue) {
 	last := f.closing
 	f.drained.Broadcast()
 	f.mu.Unlock()
-	// Remove the last queue's partition too. A client that is closed with partitions may reassign them after a
-	// metadata request and fetch while closing.
+	// Remove the partition even if the client is about to be closed. A client that still has partitions may reassign them
+	// after a metadata request, and fetch while it is closing.
 	f.client.RemoveConsumePartitions(map[string][]int32{q.key.topic: {q.key.partition}})
 	if !last {
 		return
@@ -230,8 +233,9 @@ func (f *fetcher) run(ctx context.Context) {
 	}
 }
 
-// deliverFetches delivers errors before records. The client reports a log truncation after the records that it has
-// fetched since, and a reader would otherwise treat those records as contiguous with its last one.
+// deliverFetches passes fetch results to the partition queues, errors first. The client may report a log truncation
+// after records that it fetched from the truncated log. In that order, a reader would treat those records as directly
+// following the last record that it read.
 func (f *fetcher) deliverFetches(fetches kgo.Fetches) {
 	for _, errs := range []bool{true, false} {
 		fetches.EachPartition(func(p kgo.FetchTopicPartition) {
@@ -357,7 +361,8 @@ func (q *partitionQueue) fail(err error) {
 	}
 }
 
-// signal marks the queue as ready and appends its callback to wake.
+// signal marks the queue as ready. It appends the queue's wake callback, if any, to the given slice and returns the
+// result.
 func (q *partitionQueue) signal(wake []func()) []func() {
 	select {
 	case q.ready <- struct{}{}:

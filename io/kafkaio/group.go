@@ -16,7 +16,8 @@ import (
 // Acknowledges implements source.Acknowledging. It reports whether the source commits consumer group offsets.
 func (s *topicSource) Acknowledges() bool { return s.Group != "" }
 
-// Replayable implements source.Replayable. A position is an offset, and committing it deletes nothing.
+// Replayable implements source.Replayable. Records can be read again, because committing an offset does not delete
+// them.
 func (*topicSource) Replayable() bool { return true }
 
 // ReadSideEffects implements source.SideEffecting. Readers fetch by offset, and never join the group.
@@ -58,8 +59,8 @@ func (s *topicSource) Acknowledge(ctx context.Context, left []source.Split) erro
 	return nil
 }
 
-// commitGroupOffsets commits the group's offsets. If some partitions are unknown to the group coordinator, it returns an
-// unknownPartitionError for the first such partition of a topic.
+// commitGroupOffsets commits the consumer group's offsets. If the group coordinator reports partitions as unknown, it
+// returns an unknownPartitionError for the first of them.
 func (s *topicSource) commitGroupOffsets(ctx context.Context, admin *kadm.Client, offsets kadm.Offsets) error {
 	ctx, cancel := context.WithTimeout(ctx, kafkautil.RequestTimeout)
 	defer cancel()

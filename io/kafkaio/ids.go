@@ -5,13 +5,13 @@ import (
 	"sync"
 )
 
-// transactionalIDs is the pool of Kafka transactional IDs that a process uses for one state directory. IDs are reused
-// because the cluster retains each for a week, but reuse is delayed because restoring a checkpoint commits its
-// transactions again.
+// transactionalIDs is the pool of Kafka transactional IDs that a process uses for one state directory. IDs are reused,
+// because the cluster retains each ID for a week. Reuse is delayed, because a job that restores a checkpoint commits
+// the checkpoint's transactions again by ID.
 //
-// Invariant: the ID of a committed transaction becomes free only when a transaction that began later has committed.
-// That transaction belongs to a later checkpoint, and an earlier checkpoint is never restored without a record that
-// its transactions are committed.
+// Invariant: the ID of a committed transaction becomes free only after a transaction that began later has committed.
+// The later transaction belongs to a later checkpoint. From then on, a job that restores the earlier checkpoint always
+// finds a record that its transactions are already committed.
 type transactionalIDs struct {
 	prefix string // prefix of all IDs
 
@@ -56,8 +56,8 @@ func (ids *transactionalIDs) recordTransactionEnded(id string, committed bool) {
 	}
 }
 
-// recordFenced records that a transaction was aborted by fencing its producer. The ID is never reused: a retry of the
-// request may still be in flight and would abort a new transaction.
+// recordFenced records that a transaction was aborted by fencing its producer. The ID is never reused, because a retry
+// of the fencing request may still be in flight and would abort a new transaction with that ID.
 func (ids *transactionalIDs) recordFenced(id string) {
 	ids.mu.Lock()
 	defer ids.mu.Unlock()

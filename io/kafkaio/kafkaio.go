@@ -9,8 +9,8 @@
 // the broker no longer has cause an error, or a logged gap if [ReadOptions.OnGap] allows it.
 //
 // One client fetches all partitions of a source in a process (fetcher.go), and readers consume the fetched batches
-// (reader.go). Readers decode most records themselves, because the client sees whole batches as single records
-// (envelope.go).
+// (reader.go). For speed, most batches pass through the client undecoded, each disguised as a single record
+// (envelope.go), and the readers decode them.
 //
 // # Writing
 //

@@ -27,7 +27,7 @@ const (
 	metadataRetryInterval = time.Second
 	// maxMetadataAttempts limits the rounds spent waiting for brokers to agree.
 	maxMetadataAttempts = 30
-	// deletionTTL is how long a confirmed deletion applies to other partitions of the topic.
+	// deletionTTL is how long the confirmation that a topic was deleted is cached for the topic's other partitions.
 	deletionTTL = 10 * time.Second
 )
 
@@ -54,8 +54,8 @@ func isUnknownTopic(err error) bool {
 	return errors.Is(err, kerr.UnknownTopicOrPartition) || errors.Is(err, kerr.UnknownTopicID)
 }
 
-// retryStaleMetadata retries the request while it returns an unknownPartitionError and the gone callback does not
-// confirm that the partition is missing.
+// retryStaleMetadata retries a request that fails with an unknownPartitionError, because the broker's metadata may be
+// stale. It stops retrying once the first callback confirms that the partition does not exist.
 func (c Cluster) retryStaleMetadata(ctx context.Context, gone func(context.Context, *unknownPartitionError) (bool, error), ask func() error) error {
 	var unknown *unknownPartitionError
 	for range maxMetadataAttempts {
@@ -89,15 +89,15 @@ func (c Cluster) waitBeforeRetry(ctx context.Context) error {
 	}
 }
 
-// isMissingOnReachableBrokers reports whether a partition is unknown to all brokers that respond. That suffices for an error
-// at startup, which usually means a misspelled name.
+// isMissingOnReachableBrokers reports whether a partition is unknown to all brokers that respond. This weaker check
+// suffices at startup, when an unknown topic usually means a misspelled name.
 func (c Cluster) isMissingOnReachableBrokers(ctx context.Context, u *unknownPartitionError) (bool, error) {
 	most, err := c.maxPartitions(ctx, u, 0)
 	return int(u.partition) >= most, err
 }
 
-// isMissingOnAllBrokers reports whether a partition is unknown to all brokers. It asks each broker only once, which
-// suffices for operations that are repeated soon.
+// isMissingOnAllBrokers reports whether a partition is unknown to all brokers. Unlike confirmDeleted, it needs only one
+// response from each broker, so it suits operations that will soon be repeated anyway.
 func (c Cluster) isMissingOnAllBrokers(ctx context.Context, u *unknownPartitionError) (bool, error) {
 	most, err := c.maxPartitions(ctx, u, 1)
 	return int(u.partition) >= most, err
@@ -133,9 +133,9 @@ type partitionCount struct {
 	count int
 }
 
-// maxPartitions returns the largest partition count that any broker reports for a topic. It polls all brokers until
-// one has u's partition or all have responded the given number of times. If times is 0, it polls once, even if some
-// brokers do not respond.
+// maxPartitions returns the largest partition count that any broker reports for u's topic. It polls all brokers until
+// one of them has u's partition, or until every broker has responded the given number of times. If that number is 0, it
+// polls once, even if some brokers do not respond.
 func (c Cluster) maxPartitions(ctx context.Context, u *unknownPartitionError, times int) (most int, err error) {
 	cl, err := c.newCheckedClient(ctx)
 	if err != nil {
@@ -162,7 +162,8 @@ func (c Cluster) maxPartitions(ctx context.Context, u *unknownPartitionError, ti
 	return 0, fmt.Errorf("kafkaio: cannot determine whether topic %q was deleted, because some brokers do not respond", u.topic)
 }
 
-// checkAllPartitionsListed returns an unknownPartitionError if any broker reports partitions that splits does not cover.
+// checkAllPartitionsListed returns an unknownPartitionError if any broker reports a partition that is missing from the
+// given splits.
 func (s *topicSource) checkAllPartitionsListed(ctx context.Context, splits []source.Split) error {
 	cl, err := s.newCheckedClient(ctx)
 	if err != nil {
@@ -191,8 +192,8 @@ func (s *topicSource) checkAllPartitionsListed(ctx context.Context, splits []sou
 	return nil
 }
 
-// queryAllBrokers requests metadata for topics, or for all topics if none is given, from every broker and returns
-// the topics reported without an error. The result all is false if some broker did not respond.
+// queryAllBrokers requests metadata for the given topics from every broker; an empty list means all topics. It returns
+// the topics that were reported without an error, and whether every broker responded.
 func queryAllBrokers(ctx context.Context, cl *kgo.Client, topics ...string) (said []kmsg.MetadataResponseTopic, all bool) {
 	ctx, cancel := context.WithTimeout(ctx, kafkautil.RequestTimeout)
 	defer cancel()

@@ -2,7 +2,7 @@ package kafkaio
 
 import "github.com/millrace/millrace/model"
 
-// A recordOutput is the destination of one Read or Fill call. Records are decoded into it in place.
+// A recordOutput is the destination of one Read or Fill call. Records are decoded directly into its buffers.
 type recordOutput struct {
 	n, limit int
 	// Used by Read.

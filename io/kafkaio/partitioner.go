@@ -16,8 +16,8 @@ type Partitioner uint8
 const (
 	// Murmur2 is the default of Kafka's Java clients, and so of Kafka Streams and Kafka Connect.
 	Murmur2 Partitioner = iota
-	// CRC32 is the default of librdkafka, which calls it consistent_random. Most clients for C, C++, Python, .NET,
-	// PHP and Rust use that, and so does confluent-kafka-go.
+	// CRC32 is the default of librdkafka, which calls it consistent_random. Most clients for C, C++, Python, .NET, PHP
+	// and Rust are built on librdkafka, as is confluent-kafka-go.
 	CRC32
 	// FNV1a is the default of Sarama, a client for Go. librdkafka calls it fnv1a_random.
 	FNV1a

@@ -37,8 +37,8 @@ type reader struct {
 const (
 	// recordWait is how long Read waits for expected records.
 	recordWait = 5 * time.Millisecond
-	// maxEmptyWaits is the number of consecutive recordWait timeouts after which the reader probes for trailing
-	// offsets without records.
+	// maxEmptyWaits is the number of consecutive recordWait timeouts after which the reader checks whether the remaining
+	// offsets of the partition have no visible records (see tail.go).
 	maxEmptyWaits = 400
 	// pollInterval is the polling interval of a reader without records. With a wake callback, pollIntervalWithWake applies instead.
 	pollInterval         = 2 * time.Millisecond
@@ -73,7 +73,8 @@ func (r *reader) validateAndFetch(ctx context.Context) error {
 	return r.attachQueue(ctx, end, asked)
 }
 
-// attachQueue starts fetching at the reader's position. The end argument is the partition's end offset, requested at the given time.
+// attachQueue starts fetching at the reader's position. Its arguments are the partition's end offset and the time at
+// which that offset was requested.
 func (r *reader) attachQueue(ctx context.Context, end int64, asked time.Time) (err error) {
 	if r.fetcher, r.queue, err = r.src.fetcherFor(ctx, r.partitionCursor); err != nil {
 		return err
@@ -107,9 +108,9 @@ func (r *reader) checkOffsetsAvailable(ctx context.Context) (end int64, asked ti
 	return to, b.requestedAt, nil
 }
 
-// awaitFreshEndOffset requests the offsets again for a while if the end offset in b is before the reader's position. A former
-// leader reports a stale end offset, and treating that as log truncation would fail the job or, with OnGap,
-// duplicate records.
+// awaitFreshEndOffset requests the offsets again, for a limited time, while the end offset in b is before the reader's
+// position. A broker that is no longer the leader may report a stale end offset. Mistaking it for log truncation would
+// fail the job or, if OnGap allows gaps, duplicate records.
 func (r *reader) awaitFreshEndOffset(ctx context.Context, b topicOffsetRanges) (_ topicOffsetRanges, err error) {
 	for range staleRetries {
 		end, ok := b.to.Lookup(r.topic, r.partition)
@@ -127,12 +128,12 @@ func (r *reader) awaitFreshEndOffset(ctx context.Context, b topicOffsetRanges) (
 	return b, err
 }
 
-// staleRetries is how often a possibly stale end offset is requested again. The retries, metadataRetryInterval apart,
-// outlast the 9 seconds after which a cluster replaces an unreachable leader.
+// staleRetries is the number of times that a possibly stale end offset is requested again. At one retry per
+// metadataRetryInterval, this takes longer than the 9 seconds that a cluster needs to replace an unreachable leader.
 const staleRetries = 12
 
-// resolveOffsetRange returns the partition's offset range in b. If the topic was recreated, it moves the position to the first
-// record.
+// resolveOffsetRange looks up the offset range of the reader's partition in b. If the topic was recreated, it moves the
+// reader's position to the first record of the new topic.
 func (r *reader) resolveOffsetRange(ctx context.Context, b topicOffsetRanges) (from, to int64, recreated bool, err error) {
 	recreated = r.partitionCursor.id != b.id && b.id != kadm.TopicID{} && r.partitionCursor.id != kadm.TopicID{}
 	if recreated { // b may be from a broker that still has a previous topic of this name
@@ -178,7 +179,8 @@ func (r *reader) skipGap(from, to int64) error {
 // boundsCacheTTL is how long a topic's offset ranges are cached. A job opens many readers in succession at startup.
 const boundsCacheTTL = time.Second
 
-// offsetBounds returns the offset ranges of p's topic. It ignores a cached result that predates p's partition.
+// offsetBounds returns the offset ranges of all partitions of p's topic. It uses a cached result only if that result is
+// recent and includes p's partition.
 func (s *topicSource) offsetBounds(ctx context.Context, p partitionCursor) (topicOffsetRanges, error) {
 	s.mu.Lock()
 	b := s.ends[p.topic]
@@ -282,7 +284,8 @@ func (r *reader) readFetched(ctx context.Context, to *recordOutput) (err error) 
 	return err
 }
 
-// readFirstRecord emits the first record of r.batch, or opens it if it is an envelope.
+// readFirstRecord emits the first record of r.batch. If that record is a placeholder for a whole undecoded batch (see
+// envelope.go), it starts decoding that batch instead.
 func (r *reader) readFirstRecord(to *recordOutput) error {
 	rec, taken := r.batch[0], false
 	var at model.Timestamp
@@ -382,7 +385,8 @@ func (r *reader) handleFetchError(ctx context.Context, err error) error {
 	if lost != nil {
 		to = min(to, lost.ResetTo) // later offsets were written after the truncation
 	}
-	// If the offset does exist, a former leader rejected it. A second rejection is treated as a gap.
+	// If the rejected offset is within the partition's range, assume that the error came from a former leader, and fetch
+	// again. If the same offset is rejected twice, treat it as lost records.
 	stale := lost == nil && from <= r.next && r.next <= to && r.rejected != r.next+1
 	if r.rejected = r.next + 1; !recreated && !stale {
 		if err := r.skipGap(from, to); err != nil {
@@ -433,7 +437,7 @@ func (s *topicSource) currentOffsetBounds(ctx context.Context, p partitionCursor
 // Position implements source.Reader.
 func (r *reader) Position() source.Split { return r.partitionCursor.toSplit() }
 
-// Watermark implements source.Reader. The order of timestamps is unknown.
+// Watermark implements source.Reader. It never advances, because record timestamps may be in any order.
 func (r *reader) Watermark() model.Timestamp { return model.MinTimestamp }
 
 // Progress implements source.Reader.

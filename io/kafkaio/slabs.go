@@ -7,8 +7,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// slabs pools the slices into which clients decode fetched batches. A reader recycles each record after copying its
-// fields. A kgo.Record is larger than most values, so this avoids much of the garbage of reading.
+// slabs pools the record slices into which Kafka clients decode fetched batches. A reader returns each record to the
+// pool after copying its fields. This avoids much garbage, because a kgo.Record struct is larger than most record
+// values.
 //
 // Invariant: only the record structs are reused. Keys, values and headers are not, so users may retain them.
 var slabs recordSlicePool
@@ -22,7 +23,7 @@ var _ kgo.PoolRecords = (*recordSlicePool)(nil)
 const numSizeClasses = 4 * 31
 
 // sizeClassOf returns the smallest size class that holds n records. There are four classes per power of two, so less
-// than a fifth of a slab is unused.
+// than a fifth of a slice's capacity is unused.
 func sizeClassOf(n int) (class, size int) {
 	shift := max(0, bits.Len(uint(max(n, 1)-1))-3)
 	units := (n + 1<<shift - 1) >> shift

@@ -67,9 +67,9 @@ func Read(p *model.Pipeline, opts ReadOptions, more ...model.Option) model.PColl
 // [source.WithWatermarks], or with [source.WithEventTime] if the event time is in the payload. Otherwise windows
 // fire only at the end of the input, and never if it is unbounded.
 //
-// The source discovers new partitions, and new topics that match Pattern, before the watermark advances, every
-// RefreshEvery, and at each restart. It reads them from their first record, regardless of Start. With ToEnd or
-// Partitions, it reads only the partitions that existed at the job's first start.
+// The source discovers new partitions, and new topics that match Pattern. It checks for them before the watermark
+// advances, every RefreshEvery, and at each restart, and reads them from their first record, regardless of Start. With
+// ToEnd or Partitions, it reads only the partitions that existed at the job's first start.
 //
 // Split progress is measured in offsets. The total grows with the partition, so total minus done is the consumer
 // lag.
@@ -143,7 +143,8 @@ func (s *topicSource) Describe() string {
 	return text
 }
 
-// describeEnd describes where reading stops: toEnd for the end of the partitions, or "" if the source is unbounded.
+// describeEnd describes where reading stops. It returns "" if the source is unbounded, and the text in its argument if
+// the source stops at the end of the partitions.
 func (s *topicSource) describeEnd(toEnd string) string {
 	switch {
 	case !s.ToEnd:

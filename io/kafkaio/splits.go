@@ -24,7 +24,7 @@ type partitionCursor struct {
 	// id is the topic ID, which distinguishes a recreated topic from its predecessor. It is zero if the broker has
 	// no topic IDs.
 	id kadm.TopicID
-	// first is the offset at which reading began, from which progress is measured.
+	// The field first is the offset at which reading began. Progress is measured from that offset.
 	first, next int64
 	end         int64 // unbounded if negative
 	// epoch is the leader epoch of the last record, or -1. The client uses it to detect log truncation, even if the
@@ -95,7 +95,8 @@ func (s *topicSource) Splits(ctx context.Context, _ int) ([]source.Split, error)
 	return splits, err
 }
 
-// listNewSplits returns a split, positioned at start, for each partition that is not yet known.
+// listNewSplits returns a split for each partition that is not yet known. Each split begins at the given start
+// position.
 func (s *topicSource) listNewSplits(ctx context.Context, start Start, known func(id string) bool) ([]source.Split, error) {
 	cl, err := s.newCheckedClient(ctx)
 	if err != nil {
@@ -125,8 +126,8 @@ func (s *topicSource) listNewSplits(ctx context.Context, start Start, known func
 	return splits, nil
 }
 
-// listPartitions lists the partitions to be read, in order. A missing topic is an error unless the deleted
-// callback returns true for it.
+// listPartitions lists the partitions to be read, in order. A missing topic is an error, unless the callback reports
+// that the topic was deleted and may be skipped.
 func (s *topicSource) listPartitions(ctx context.Context, admin *kadm.Client, deleted func(topic string) bool) (places []partitionCursor, err error) {
 	names := slices.Clone(s.Topics)
 	for t := range s.Partitions {
@@ -212,7 +213,8 @@ func (s *topicSource) resolveOffsets(ctx context.Context, admin *kadm.Client, pl
 	return nil
 }
 
-// startOffsetResolver returns a function that resolves start to an offset in a partition, if start specifies one.
+// startOffsetResolver returns a function that computes a partition's initial offset for the given Start. The function
+// returns false if the Start specifies no offset for that partition.
 func (s *topicSource) startOffsetResolver(ctx context.Context, admin *kadm.Client, start Start, earliest, latest kadm.ListedOffsets, topics []string) (func(*partitionCursor) (int64, bool), error) {
 	listed := func(l kadm.ListedOffsets) func(*partitionCursor) (int64, bool) {
 		return func(p *partitionCursor) (int64, bool) {
@@ -268,8 +270,9 @@ func (s *topicSource) startOffsetResolver(ctx context.Context, admin *kadm.Clien
 	return listed(earliest), nil
 }
 
-// ceilMillis returns the smallest record timestamp at or after t. It is negative before 1970 and must then not be
-// sent to a broker, where negative values are special: -1 is the latest offset, -2 the earliest, and so on.
+// ceilMillis returns t in Unix milliseconds, rounded up. For times before 1970, the result is negative and must not be
+// sent to a broker, which gives negative timestamps special meanings: -1 is the latest offset, -2 the earliest, and so
+// on.
 func ceilMillis(t time.Time) int64 {
 	milli := t.UnixMilli()
 	if t.Nanosecond()%int(time.Millisecond) != 0 {
@@ -316,8 +319,8 @@ type topicOffsetRanges struct {
 	from, to    kadm.ListedOffsets
 }
 
-// hasPartition reports whether b has both offsets of p's partition. The client may have discovered the partition between the
-// two requests.
+// hasPartition reports whether b has both the start and the end offset of p's partition. The two are listed by separate
+// requests, so a newly discovered partition may have only one.
 func (b *topicOffsetRanges) hasPartition(p partitionCursor) bool {
 	_, from := b.from.Lookup(p.topic, p.partition)
 	_, to := b.to.Lookup(p.topic, p.partition)

@@ -58,8 +58,8 @@ func (s Start) String() string {
 
 // A Gap selects what happens when unread records are lost to retention, log truncation or topic deletion.
 //
-// Except with GapFails, a job continues without a deleted topic. If the topic is recreated, it is read from its
-// first record.
+// Unless the policy is GapFails, a job keeps running when one of its topics is deleted. If the topic is recreated, it
+// is read from its first record.
 type Gap uint8
 
 const (

@@ -13,9 +13,10 @@ import (
 // example because their transaction was aborted.
 type trailingEmptyOffsets struct{ from, to int64 }
 
-// skipTrailingEmptyOffsets advances the position past trailing offsets that have no visible records. The client skips
-// them too, but reveals that only with the next record, which may be blocked by another producer's open transaction. The
-// reader therefore fetches those offsets again, in the background because a broker may throttle the request for a long time.
+// skipTrailingEmptyOffsets advances the position past offsets at the end of the partition that have no visible records.
+// The client skips such offsets too, but the reader would notice only when the next record arrives, which another
+// producer's open transaction may delay. The reader therefore fetches the offsets itself. It does so in the background,
+// because a broker may throttle the request for a long time.
 func (r *reader) skipTrailingEmptyOffsets() {
 	if t := r.queue.emptyOffsets.Swap(nil); t != nil && t.from == r.next {
 		r.next = t.to
@@ -45,7 +46,8 @@ func (r *reader) skipTrailingEmptyOffsets() {
 	})
 }
 
-// offsetAfterEmptyRange returns the offset after the range without visible records that begins at p.next, at most end.
+// offsetAfterEmptyRange skips the offsets without visible records that begin at p.next, and returns the following
+// offset. The result does not exceed the given end offset.
 func (f *fetcher) offsetAfterEmptyRange(p partitionCursor, end int64) int64 {
 	ctx, cancel := context.WithTimeout(f.ctx, kafkautil.RequestTimeout)
 	defer cancel()
@@ -59,8 +61,8 @@ func (f *fetcher) offsetAfterEmptyRange(p partitionCursor, end int64) int64 {
 	return min(p.next, end)
 }
 
-// probeNextOffset fetches from p.next. If the response has no visible records, it returns the offset after the response;
-// otherwise p.next.
+// probeNextOffset sends one fetch request at offset p.next. If the response has no visible records, it returns the
+// first offset that the response does not cover. Otherwise it returns p.next.
 func (f *fetcher) probeNextOffset(ctx context.Context, p partitionCursor) int64 {
 	leader, _, err := f.client.PartitionLeader(p.topic, p.partition)
 	if err != nil || leader < 0 {

@@ -35,8 +35,9 @@ const transactionVersion = 1
 
 func (t transaction) encode() []byte { return stored.Encode(t) }
 
-// transactionalOptions returns the options of a transactional producer. Open has already reached the cluster, so an
-// immediately closed connection is retried instead of being blamed on TLS or credentials.
+// transactionalOptions returns the options of a transactional producer. The client retries if a new connection is
+// closed immediately. That would normally indicate wrong TLS settings or credentials, but Open has already connected
+// with the same ones.
 func transactionalOptions(id string, timeout time.Duration) []kgo.Opt {
 	return []kgo.Opt{kgo.TransactionalID(id), kgo.TransactionTimeout(timeout), pinIdempotentEndTxnVersions(), kgo.AlwaysRetryEOF()}
 }
@@ -98,7 +99,8 @@ func (s *topicSink) Abort(ctx context.Context, prepared []sink.Committable) erro
 	return s.commitOrAbortAll(ctx, prepared, false, func(transaction) {})
 }
 
-// commitOrAbortAll commits or aborts all transactions. It calls aborted for each one that the cluster has already aborted.
+// commitOrAbortAll commits or aborts all the prepared transactions. It invokes the callback for each transaction that
+// the cluster has already aborted.
 func (s *topicSink) commitOrAbortAll(ctx context.Context, prepared []sink.Committable, commit bool, aborted func(transaction)) error {
 	if len(prepared) == 0 {
 		return nil
@@ -126,7 +128,7 @@ func (s *topicSink) commitOrAbortAll(ctx context.Context, prepared []sink.Commit
 			return errs[i]
 		})
 	}
-	// After a failure, all commits are retried, so none of the IDs may be reused yet.
+	// If any commit failed, the runner retries all of them, so none of the transactional IDs may be reused yet.
 	again := ending.Wait() != nil && commit
 	for i, t := range all {
 		switch {

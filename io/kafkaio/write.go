@@ -54,12 +54,12 @@ func Write(c model.PCollection[Record], opts WriteOptions, more ...model.Option)
 // is the event time, clamped between 1970 and the present because brokers reject other values.
 //
 // Consumers with isolation level read_committed see each record exactly once, after the next checkpoint: each task
-// writes one transaction per checkpoint, which is committed when the checkpoint is durable. If the process dies in
-// between, the restarted job commits it, provided that TransactionTimeout has not expired. Otherwise the cluster has
-// aborted it, and the job fails with instructions for reproducing the records.
+// writes one transaction per checkpoint, which is committed when the checkpoint is durable. If the process dies between
+// the checkpoint and the commit, the restarted job commits the transaction. If TransactionTimeout has expired by then,
+// the cluster has aborted the transaction, and the job fails with instructions for reproducing the records.
 //
-// Without a state directory there are no transactions, as with AtLeastOnce. The Kafka runner writes to topics of its
-// own cluster within its own transactions and with its own credentials.
+// Without a state directory there are no transactions, as with AtLeastOnce. On the Kafka runner, if the topics are in
+// the runner's cluster, the records are written in the runner's transactions and with the runner's credentials.
 //
 // With Upserts, the sink accepts retractions, from tables and from windows with Retracting panes. An updated result
 // is a record with the same key. A result that is retracted and not replaced becomes a tombstone. Only one result
@@ -151,8 +151,8 @@ func (s *topicSink) Open(ctx context.Context, shard sink.Shard) (sink.Writer[Rec
 	return &writer{to: s, owner: shard.Owner, nonTransactional: s.AtLeastOnce || shard.Owner == ""}, nil
 }
 
-// checkTopic verifies that the cluster is reachable and, if Topic is set, that the topic exists. If access is
-// denied, the error names the operations that the caller needs.
+// checkTopic verifies that the cluster is reachable and, if Topic is set, that the topic exists. If access is denied,
+// the error names the given ACL operations as the required permissions.
 func (s *topicSink) checkTopic(ctx context.Context, operations string) error {
 	cl, err := s.newCheckedClient(ctx)
 	if err != nil {

@@ -15,8 +15,8 @@ import (
 	"github.com/millrace/millrace/model"
 )
 
-// A writer writes the records of one task. Each transaction has its own client, so that the next transaction can
-// begin before the checkpoint commits this one. A non-transactional writer keeps one client.
+// A writer writes the records of one task. Each transaction has its own client, so that a new transaction can begin
+// while the previous one waits for its checkpoint to complete. A non-transactional writer keeps one client.
 type writer struct {
 	to               *topicSink
 	owner            string
@@ -121,8 +121,8 @@ func (w *writer) begin(ctx context.Context) (err error) {
 		if err != nil || !unanswered.Any() {
 			break
 		}
-		// An InitProducerID request may still be in flight. It would abort the transaction even after it is
-		// prepared, so abandon this ID.
+		// Abandon this transactional ID, because an InitProducerID request may still be in flight. That request would abort
+		// a transaction with the ID, even a prepared one.
 		w.client.Close()
 		ids.recordFenced(w.open.ID)
 	}
@@ -170,8 +170,9 @@ func (w *writer) checkNotAborted(ctx context.Context) error {
 	return w.checkTransactionOpen(ctx)
 }
 
-// checkTransactionOpen asks the cluster whether the transaction is open. Otherwise an abort by the cluster or an operator would
-// be noticed only at the commit, when the records are lost. Clusters older than Kafka 3.0 do not support the request.
+// checkTransactionOpen asks the cluster whether the transaction is still open. Without this check, an abort by the
+// cluster or an administrator would be noticed only at the commit, too late to write the records again. Clusters older
+// than Kafka 3.0 do not support the request.
 func (w *writer) checkTransactionOpen(ctx context.Context) error {
 	known, err := kadm.NewClient(w.client).DescribeTransactions(ctx, w.open.ID)
 	t, ok := known[w.open.ID]
@@ -184,8 +185,8 @@ func (w *writer) checkTransactionOpen(ctx context.Context) error {
 	return nil
 }
 
-// Close implements [sink.Writer]. It aborts the open transaction. If no broker responds, the other writers skip
-// their aborts: the transactions then time out, or the next job aborts them at startup.
+// Close implements [sink.Writer]. It aborts the open transaction. If no broker responds, the sink's other writers do
+// not try to abort theirs. Those transactions time out, or the next job aborts them at startup.
 func (w *writer) Close() error {
 	if w.client == nil {
 		return nil

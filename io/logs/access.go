@@ -36,8 +36,9 @@ func AccessTime(line string) model.Timestamp {
 	return toTimestamp(t, ok)
 }
 
-// accessTime returns the time of a line and the text before and after it. A client-chosen user name may look like a
-// time, but servers escape quotes in it, so only the real time is followed by a quote.
+// accessTime returns the time of a line and the text before and after the time. The client chooses the user name field,
+// which may therefore look like a time. Servers escape quotes in user names, so only the real time is followed by an
+// unescaped quote.
 func accessTime(line string) (t time.Time, before, after string, ok bool) {
 	end := strings.Index(line, `] "`)
 	start := strings.LastIndexByte(line[:max(end, 0)], '[')

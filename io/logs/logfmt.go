@@ -17,8 +17,8 @@ import (
 //
 // The zero value suits most uses.
 type Logfmt struct {
-	// TimeKey is the key of the time. With "", it is the first of time, ts, t, timestamp and @timestamp whose
-	// value is a time. With a TimeKey, a line that lacks it is an error.
+	// TimeKey is the key whose value is the line's time. If it is set, a line without that key is an error. If it is "",
+	// the time comes from the line's first key that has a time value and is named time, ts, t, timestamp or @timestamp.
 	TimeKey string
 	// TimeUnit is the unit of numeric Unix times: time.Second, Millisecond, Microsecond or Nanosecond. Other times
 	// must be in RFC 3339 format.
@@ -54,7 +54,8 @@ func (f Logfmt) Time(line string) model.Timestamp {
 	return toTimestamp(t, ok)
 }
 
-// findTime returns the time of a line. If there is none, unread is the value of a time key that could not be parsed.
+// findTime returns the time of a line. If the line has no valid time, the second result is the value of a time key that
+// could not be parsed, if any.
 func (f Logfmt) findTime(line string) (t time.Time, unread string, ok bool) {
 	for line = skipBlanks(line); line != ""; {
 		key, value, rest, ok := cutPair(line)
@@ -90,7 +91,7 @@ func (f Logfmt) timeOf(s string) (time.Time, bool) {
 	if whole == "" {
 		return time.Time{}, false
 	}
-	// Nanosecond times have one more digit than parseDigits accepts.
+	// Parse the last digit separately, because a Unix time in nanoseconds has one more digit than parseDigits accepts.
 	tens, ones := parseDigits(cmp.Or(whole[:len(whole)-1], "0")), parseDigits(whole[len(whole)-1:])
 	n, perSecond := uint64(tens)*10+uint64(ones), uint64(time.Second/f.TimeUnit)
 	const year10000 = 253402300800

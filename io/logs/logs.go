@@ -29,7 +29,8 @@ var errBlank = transforms.Permanent(fmt.Errorf("logs: the line is blank: %w", tr
 
 func isBlank(line string) bool { return skipBlanks(line) == "" }
 
-// rejectBlankOrCRILine returns an error for a blank line, and for a line of a container log, whose prefix would be parsed as fields.
+// rejectBlankOrCRILine returns an error for a blank line or a CRI container log line. The CRI prefix would otherwise be
+// misread as fields of the log format.
 func rejectBlankOrCRILine(line string) error {
 	if isBlank(line) {
 		return errBlank

@@ -21,9 +21,9 @@ type Syslog struct {
 	// Zone is the time zone of times without an offset; nil means UTC. An ambiguous local time resolves to its first
 	// occurrence.
 	Zone *time.Location
-	// LastDay supplies the year for times that lack one: they are placed in the twelve months ending on this day.
-	// The default is the day after the line is read, so a followed log crosses New Year correctly even if its
-	// machine's clock is ahead. Set it for older logs, and for results that must not depend on the clock.
+	// LastDay supplies the year for times that lack one: they are placed in the twelve months ending on this day. The
+	// default is the day after the line is read, so a live log gets the right year around New Year even if the logging
+	// machine's clock is ahead. Set LastDay for older logs, and for results that must not depend on the clock.
 	LastDay time.Time
 }
 
@@ -47,7 +47,7 @@ type Element struct {
 	Pairs []Pair
 }
 
-// Get returns the first value of a key in the element id of the structured data, or "".
+// Get returns the first value of a key in the structured data element with the given ID, or "".
 func (m Message) Get(id, key string) string {
 	for _, e := range m.Data {
 		if e.ID == id {
@@ -129,8 +129,8 @@ func (f Syslog) parseRFC3164Time(s string) (t time.Time, rest string, ok bool) {
 
 func isYear(s string) bool { return len(s) == 4 && parseDigits(s) >= 1970 && parseDigits(s) < 2100 }
 
-// resolveWallTime returns the instant of the wall time t. Some devices put their time zone in the first word of s. An
-// abbreviation such as CST is ambiguous, so it must match f.Zone.
+// resolveWallTime converts the wall-clock time t to an instant. The argument s is the text after the time, whose first
+// word may be a time zone. A zone abbreviation such as CST is ambiguous, so it is accepted only if it matches f.Zone.
 func (f Syslog) resolveWallTime(t time.Time, s string) (at time.Time, rest string, ok bool) {
 	word, rest, _ := strings.Cut(s, " ")
 	name := strings.TrimSuffix(word, ":")
@@ -207,7 +207,7 @@ func (m *Message) parseRFC3164Body(s string) {
 	}
 }
 
-// isProcessTag reports whether s is like "app[12".
+// isProcessTag reports whether s is an application name followed by "[" and a process ID, such as "app[12".
 func isProcessTag(s string) bool {
 	app, digits, _ := strings.Cut(s, "[")
 	return app != "" && digits != "" && parseDigits(digits) >= 0

@@ -9,7 +9,7 @@ import (
 	"github.com/millrace/millrace/model/source"
 )
 
-// decoderOf returns a function that decodes and annotates a message. The destination value must be zero.
+// decoderOf returns a function that decodes a message into a zero T and then calls Options.Annotate, if set.
 func decoderOf[M Raw, T any](o Options[T]) func(context.Context, *M, *T) error {
 	if o.Codec == nil {
 		o.Codec = JSON[T]()
@@ -97,7 +97,8 @@ type reader[M, T any] struct {
 	// The arguments of the Read in progress.
 	ctx  context.Context
 	emit func(*T, model.Timestamp)
-	// err is the first decoding error. It is permanent, because the wrapped reader has moved past the invalid message.
+	// err is the first decoding error. All later reads return it too, because the wrapped reader has already moved past
+	// the invalid message.
 	err error
 }
 

@@ -6,8 +6,8 @@
 //		Watermarks: source.BoundedOutOfOrderness(10 * time.Second),
 //	})
 //
-// Connectors produce raw messages and are independent of formats. A [Codec] converts between bytes and values: [JSON]
-// is the default, and the packages avrocodec and protocodec have the others.
+// Connectors produce raw messages and are independent of formats. A [Codec] converts between bytes and values. [JSON]
+// is the default; packages avrocodec and protocodec provide Avro and Protobuf.
 //
 // Invariant: a valid message is decoded once, and an invalid one fails the job or becomes a dead letter.
 package message
@@ -34,7 +34,7 @@ type Message struct {
 	Data []byte
 	// Attributes are the message's headers. Several messages may share the map, so it must not be modified.
 	Attributes map[string]string
-	// Time is when the broker or the inbox received the message.
+	// Time is when the message was received by the broker or by the job's durable buffer (package io/inbox).
 	Time time.Time
 }
 
@@ -59,7 +59,7 @@ type Options[T any] struct {
 	// Annotate, if set, copies metadata such as the topic into each decoded value. It runs before EventTime.
 	Annotate func(*T, Message)
 	// EventTime returns the event time of a value; see [source.WithEventTime]. If it is nil, the event time is the
-	// timestamp that the broker or the inbox assigned.
+	// timestamp assigned by the broker or by the job's durable buffer (package io/inbox).
 	EventTime func(T) model.Timestamp
 	// Watermarks is the watermark strategy of each split. The zero value expects event times in order.
 	Watermarks source.Watermarks

@@ -39,7 +39,8 @@ func (b Broker) validate() error {
 	return nil
 }
 
-// clientOptions returns the options of a client that never reconnects, because acknowledgements belong to one connection.
+// clientOptions returns the options of an MQTT client. Automatic reconnection is disabled, because a message can be
+// acknowledged only on the connection that delivered it.
 func (b Broker) clientOptions(clientID string) *mqtt.ClientOptions {
 	return mqtt.NewClientOptions().AddBroker(b.URL).SetUsername(b.Username).SetPassword(b.Password).SetTLSConfig(b.TLS).
 		SetClientID(clientID).SetProtocolVersion(4).SetAutoReconnect(false)

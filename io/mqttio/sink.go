@@ -47,7 +47,8 @@ func Sink[T any](opts SinkOptions[T]) sink.Sink[T] {
 			return topic, nil
 		},
 		Connect: func(ctx context.Context) (broker.Publisher, error) {
-			// Commits may be concurrent, so each needs its own client ID. Brokers must accept 23 alphanumerics.
+			// Commits may be concurrent, so each needs its own client ID. The ID has 23 alphanumeric characters, the most
+			// that MQTT requires brokers to accept.
 			p := publisher{mqtt.NewClient(opts.Broker.clientOptions("millrace" + rand.Text()[:15])), opts.Retain}
 			err := awaitToken(ctx, p.client.Connect())
 			if err != nil {

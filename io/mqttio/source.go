@@ -71,7 +71,8 @@ func (o Options) consumeIntoInbox(ctx context.Context, in *inbox.Inbox) error {
 func (o Options) runSession(ctx context.Context, in *inbox.Inbox, connected func()) error {
 	ctx, fail := context.WithCancelCause(ctx)
 	received := make(chan mqtt.Message, broker.BatchSize)
-	// The default handler is used because queued messages arrive before the subscription is renewed.
+	// Use the client's default handler, not a per-subscription one, because the broker sends the session's queued
+	// messages before the client has subscribed again.
 	client := mqtt.NewClient(o.Broker.clientOptions(o.ClientID).SetCleanSession(false).SetAutoAckDisabled(true).
 		SetConnectionLostHandler(func(_ mqtt.Client, err error) { fail(fmt.Errorf("connection lost: %w", err)) }).
 		SetDefaultPublishHandler(func(_ mqtt.Client, m mqtt.Message) {
@@ -89,7 +90,8 @@ func (o Options) runSession(ctx context.Context, in *inbox.Inbox, connected func
 	if !connecting.(*mqtt.ConnectToken).SessionPresent() {
 		ctxlog.FromContext(ctx).Warn("the MQTT broker started a new session; unless this is the job's first start, queued messages were lost", "client", o.ClientID)
 	}
-	// The subscription's acknowledgement may follow more queued messages than the channel holds.
+	// Subscribe in the background. Before acknowledging the subscription, the broker may send more queued messages than
+	// the channel holds, so they must be consumed concurrently.
 	subscribed := make(chan bool, 1)
 	go func() {
 		err := o.subscribe(ctx, client)
@@ -121,7 +123,8 @@ func (o Options) runSession(ctx context.Context, in *inbox.Inbox, connected func
 		}
 		return nil
 	})
-	// A session in which the inbox fails does not count as working, so that a permanent inbox failure fails the job.
+	// Report the session as successful only if it ended by losing the connection. If it ended because messages could not
+	// be stored in the inbox, it counts as a failed attempt, so that a permanent storage failure fails the job.
 	lost := ctx.Err() != nil
 	if fail(err); <-subscribed && lost {
 		connected()

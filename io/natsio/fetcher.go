@@ -88,7 +88,8 @@ func (f *fetcher) runSession(ctx context.Context, connected func()) error {
 		return err
 	}
 	defer js.Conn().Close()
-	// The consumer is created first, so that recreating the stream after the verification deletes the consumer.
+	// Create the consumer before verifying the stream. If the stream is recreated after the verification, the server
+	// deletes the consumer, so it cannot read the wrong stream.
 	consumer, err := st.CreateConsumer(ctx, jetstream.ConsumerConfig{
 		DeliverPolicy: jetstream.DeliverByStartSequencePolicy, OptStartSeq: f.at.read + 1,
 		AckPolicy: jetstream.AckNonePolicy, MemoryStorage: true, Replicas: 1, InactiveThreshold: inactiveThreshold(st),
@@ -132,7 +133,8 @@ func (f *fetcher) runSession(ctx context.Context, connected func()) error {
 		err = f.pollStreamState(ctx, js, st)
 	}
 	fail(err)
-	// A send in progress ends now, and later sends see the cancellation.
+	// Taking the lock waits for a sendDelivery call in progress, which the cancellation unblocks. Later calls see the
+	// cancellation and send nothing.
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return context.Cause(ctx)
@@ -172,13 +174,14 @@ func (f *fetcher) recordStreamInfo(info *jetstream.StreamInfo, asked time.Time) 
 	f.checked.Store(&asked)
 }
 
-// verifyStreamHistory checks that the stream still has the history that was read.
+// verifyStreamHistory checks that the stream was not recreated and has not lost messages that were already read.
 func (f *fetcher) verifyStreamHistory(ctx context.Context, js jetstream.JetStream, info *jetstream.StreamInfo) error {
 	const remedy = "to read it as a new input, rename the transform (model.Name) and restore with -allow-dropped-state"
 	sameCreation := info.Created.UnixNano() == f.at.created
 	same := sameCreation && info.State.LastSeq >= f.at.read
-	// The last message read is better evidence: a restored backup may have a new creation time, and a server that lost
-	// unsynced messages reuses their sequence numbers.
+	// If possible, identify the stream by the timestamp of the last message read, not by its creation time. A stream
+	// restored from a backup may have a new creation time, and a server that lost unsynced messages reuses their sequence
+	// numbers.
 	if f.at.stored != 0 {
 		sequence, stored, err := f.firstMessageFrom(ctx, js, f.at.read)
 		if err != nil {
@@ -198,7 +201,8 @@ func (f *fetcher) verifyStreamHistory(ctx context.Context, js jetstream.JetStrea
 	return fmt.Errorf("%w: the stream was recreated at %s; %s", source.ErrChanged, info.Created.UTC().Format(time.RFC3339), remedy)
 }
 
-// pollStreamState polls the stream's state for the lag. It also finds out why expected messages do not arrive.
+// pollStreamState polls the stream's state to measure the reader's lag. If expected messages do not arrive, it
+// determines whether they were removed or the consumer has stalled.
 func (f *fetcher) pollStreamState(ctx context.Context, js jetstream.JetStream, st jetstream.Stream) error {
 	tick := time.NewTicker(checkEvery)
 	defer tick.Stop()

@@ -36,7 +36,8 @@ func (s Server) validate() error {
 	return nil
 }
 
-// connect returns a connection that never reconnects, because a reader must verify the stream after an interruption.
+// connect opens a connection with automatic reconnection disabled, because after an interruption a reader must first
+// verify that the stream was not recreated.
 func (s Server) connect() (jetstream.JetStream, error) {
 	conn, err := nats.Connect(s.URL, slices.Concat([]nats.Option{nats.Name("millrace"), nats.Timeout(requestTimeout)}, s.Options, []nats.Option{nats.NoReconnect()})...)
 	if err != nil {

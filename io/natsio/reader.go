@@ -30,7 +30,8 @@ type reader struct {
 func (r *reader) Read(ctx context.Context, limit int, emit func(*message.Message, model.Timestamp)) (source.Status, error) {
 	defer r.warnAboutSkippedMessages(ctx)
 	emitted := 0
-	// The bound on seen keeps Read short if the filters reject most messages.
+	// Limit the messages examined, not only those emitted, so that Read returns promptly if the subject filters reject
+	// most messages.
 	for seen := 0; r.err == nil && emitted < limit && seen < limit+prefetch; seen++ {
 		d, ok := r.nextDelivery(ctx, emitted == 0)
 		if !ok {

@@ -21,9 +21,9 @@ type SinkOptions[T any] struct {
 	Codec message.Codec[T]
 }
 
-// Sink returns a sink that publishes the elements of each checkpoint once it is durable. After a failure, messages
-// are published again with the same Nats-Msg-Id. Delivery is therefore exactly once if the job recovers within the
-// stream's duplicate window, two minutes by default, and at least once otherwise.
+// Sink returns a sink that publishes the elements of each checkpoint once the checkpoint is durable. After a failure,
+// messages are published again with the same Nats-Msg-Id. Delivery is therefore exactly once if the job recovers within
+// the stream's duplicate window, two minutes by default, and at least once otherwise.
 //
 // Cost: the messages between two checkpoints are held in memory and stored in the checkpoint.
 func Sink[T any](opts SinkOptions[T]) sink.Sink[T] {

@@ -42,7 +42,8 @@ func (*stream) Bounded() bool    { return false }
 func (s *stream) Tails() bool    { return s.Latest }
 func (s *stream) String() string { return "NATS stream " + s.Stream }
 
-// Describe omits the URL, which may change while the stream remains the same. Positions identify the stream.
+// Describe omits the URL, which may change while the stream remains the same. A different stream is detected from the
+// checkpointed position instead.
 func (s *stream) Describe() string {
 	if len(s.Subjects) == 0 {
 		return s.String()
@@ -78,8 +79,9 @@ type position struct {
 	created int64  // the stream's creation time, in nanoseconds
 	read    uint64 // the last sequence number that was processed; 0 starts at the oldest message
 	stored  int64  // the timestamp of that message, or 0 if unknown
-	// A stream may have gaps before the job starts, which are not losses. The field initial is the last sequence number
-	// at the job's start, and gaps is how many more numbers up to initial may be missing.
+	// Sequence numbers that were already missing when the job first started do not count as lost messages. The field
+	// initial is the stream's last sequence number at that time. The field gaps is how many more of the numbers up to
+	// that one may be missing.
 	initial, gaps uint64
 }
 
@@ -94,7 +96,8 @@ func (p position) toSplit() source.Split {
 	return source.Split{ID: "stream", Position: fmt.Appendf(nil, positionFormat, p.created, p.read, p.stored, p.initial, p.gaps)}
 }
 
-// skipMissingSequences advances p over the missing sequence numbers up to last, and returns how many are lost messages.
+// skipMissingSequences advances p over missing sequence numbers, up to and including the given one. It returns how many
+// of them are lost messages, as opposed to gaps that predate the job.
 func (p *position) skipMissingSequences(last uint64) (lost uint64) {
 	lost = last - p.read
 	if p.read < p.initial {

@@ -41,9 +41,9 @@ func Sink[T any](name string, deliver Deliver[T]) sink.Sink[T] {
 	return &outbox[T]{name: name, deliver: deliver, codec: box, err: err, delivered: map[string][]atomic.Bool{}}
 }
 
-// SinkByKey is like [Sink], but makes up to concurrency deliveries at once. Elements with the same ordering key are
-// delivered one at a time, in the order in which their task wrote them. Downstream of a transform with that key,
-// this is the order in which the transform emitted them.
+// SinkByKey is like [Sink], but delivers elements in parallel, up to the limit in the concurrency argument. Elements
+// with the same ordering key are delivered one at a time, in the order in which their task wrote them. If the sink
+// follows a transform with the same key, this is the order in which the transform emitted them.
 func SinkByKey[T any](name string, orderingKey func(T) string, concurrency int, deliver Deliver[T]) sink.Sink[T] {
 	o := Sink(name, deliver).(*outbox[T])
 	o.key, o.lanes = orderingKey, max(concurrency, 1)
@@ -59,8 +59,9 @@ type outbox[T any] struct {
 	lanes   int
 
 	mu sync.Mutex
-	// delivered marks the delivered elements of each batch of a failed Commit. A retry skips them; otherwise a large
-	// Commit might never succeed. A new process redelivers whole batches.
+	// delivered records, for each batch, which elements a failed Commit has already delivered. A retry skips those
+	// elements; otherwise a large Commit might never succeed. The flags are not persisted, so a new process redelivers
+	// whole batches.
 	delivered map[string][]atomic.Bool
 }
 
@@ -103,8 +104,8 @@ func (o *outbox[T]) Open(context.Context, sink.Shard) (sink.Writer[T], error) {
 // Abort implements [sink.Sink]. It does nothing, because the elements exist only in the committables.
 func (*outbox[T]) Abort(context.Context, []sink.Committable) error { return nil }
 
-// Commit implements [sink.Sink]. It divides the elements into lanes by shard or key. Lanes are delivered
-// concurrently, and the elements of each lane in order.
+// Commit implements [sink.Sink]. It divides the elements into queues, called lanes, by shard or key. The queues are
+// delivered concurrently, and the elements of each queue in order.
 func (o *outbox[T]) Commit(ctx context.Context, prepared []sink.Committable) error {
 	if err := o.Validate(); err != nil {
 		return err
@@ -125,7 +126,7 @@ func (o *outbox[T]) Commit(ctx context.Context, prepared []sink.Committable) err
 		}
 		tokens = append(tokens, b.Token)
 	}
-	// A failing lane does not cancel the others.
+	// A failure in one delivery queue (lane) does not cancel delivery in the other queues.
 	var delivering sync.WaitGroup
 	errs := make([]error, len(lanes))
 	for i, lane := range slices.Sorted(maps.Keys(lanes)) {
@@ -150,7 +151,8 @@ type elementRef struct {
 	delivered *atomic.Bool
 }
 
-// deliveryLaneOf returns the lane, or ordered delivery queue, of an element: its shard, or the hash of its key.
+// deliveryLaneOf returns the index of the ordered delivery queue (lane) for an element. The index is derived from the
+// hash of the element's key or, without a key function, from its shard.
 func (o *outbox[T]) deliveryLaneOf(shard sink.Shard, encoded []byte) (lane int, err error) {
 	if o.key == nil {
 		return shard.Index, nil

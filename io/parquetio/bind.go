@@ -13,7 +13,8 @@ import (
 	"github.com/millrace/millrace/io/internal/hive"
 )
 
-// A fieldReader reads one field's values from its columns into p, which must be zeroed.
+// A fieldReader reads one struct field of the current row from its Parquet columns into the memory at p, which must be
+// zero.
 type fieldReader func(p unsafe.Pointer) error
 
 // A columnBinder maps the fields of a struct to the columns of one file.
@@ -26,7 +27,8 @@ type columnBinder struct {
 	rowBytes int64
 }
 
-// bindRow returns the reader of whole rows. Fields without a column take their values from the partitions.
+// bindRow returns a reader for whole rows. Fields without a column take their values from the file's Hive partition
+// directories.
 func (b *columnBinder) bindRow(s *typeShape, root *schemaNode, partitions hive.Partitions) (*rowReader, error) {
 	fields, err := b.bindFields(s, root, partitions)
 	if err != nil {
@@ -44,7 +46,8 @@ func (b *columnBinder) bindRow(s *typeShape, root *schemaNode, partitions hive.P
 	return newRowReader(b, fields), nil
 }
 
-// addRowBytes adds size bytes of column n to the current row.
+// addRowBytes adds the size of a value of column n to the memory used by the current row. It returns an error if the
+// row exceeds its limit.
 func (b *columnBinder) addRowBytes(n *schemaNode, size int) error {
 	if b.rowBytes += int64(size); b.rowBytes > b.limits.rowBytes {
 		return b.limits.rowTooLargeError(n.path)
@@ -52,8 +55,8 @@ func (b *columnBinder) addRowBytes(n *schemaNode, size int) error {
 	return nil
 }
 
-// bind returns the fieldReader that reads a value of shape s from schema node n. If n is repeated, the argument element
-// selects a single element instead of the list.
+// bind returns the fieldReader that reads schema node n into the Go type that s describes. If n is repeated and the
+// last argument is true, the fieldReader reads a single element instead of the whole list.
 func (b *columnBinder) bind(s *typeShape, n *schemaNode, element bool) (fieldReader, error) {
 	first := len(b.columns)
 	fill, err := b.bindNonNull(s, n, element)
@@ -76,7 +79,8 @@ func (b *columnBinder) bind(s *typeShape, n *schemaNode, element bool) (fieldRea
 	}, nil
 }
 
-// skipNullOrEmpty consumes the one value with which each column marks a null, or an empty list or map.
+// skipNullOrEmpty skips a null, an empty list or an empty map. Parquet represents each of these by one placeholder
+// value in every leaf column.
 func skipNullOrEmpty(columns []*columnReader) error {
 	for _, c := range columns {
 		if _, err := c.peek(); err != nil {
@@ -164,7 +168,8 @@ func (b *columnBinder) bindPointer(s *typeShape, n *schemaNode, element bool) (f
 	return pointerFieldReader(s, fill), err
 }
 
-// pointerFieldReader returns the fieldReader of the pointer type s, given the fieldReader of its pointee.
+// pointerFieldReader returns the fieldReader for the pointer type s, given the fieldReader for the type that it points
+// to.
 func pointerFieldReader(s *typeShape, fill fieldReader) fieldReader {
 	allocate := func() unsafe.Pointer { return reflect.New(s.elem.typ).UnsafePointer() }
 	switch form := s.elem.kind; {
@@ -186,7 +191,7 @@ func pointerFieldReader(s *typeShape, fill fieldReader) fieldReader {
 type boundField struct {
 	field
 	fill fieldReader
-	// column is the field's only column, if it has one value in each row.
+	// column is set if the field maps to a single column with exactly one value per row.
 	column *columnReader
 }
 

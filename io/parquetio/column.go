@@ -10,7 +10,7 @@ import (
 
 const batchValues = 512
 
-// A columnReader iterates over the values of one leaf column in one row group. A value's bytes are owned by the library
+// A columnReader iterates over the values of one leaf column in one row group. A value's bytes are owned by parquet-go
 // and valid until the next value is read.
 type columnReader struct {
 	*schemaNode
@@ -24,9 +24,9 @@ type columnReader struct {
 	at     int
 	// first is true until a value of the row group has been decoded.
 	first bool
-	// strings is set if the column is read into a string.
+	// The string cache is non-nil only if the column is read into a string field.
 	strings *dictionaryStringCache
-	// dense holds the unread values of the page, if a rowReader reads them in bulk. In that case, the field from is nil.
+	// dense holds the unread values of the current page if a rowReader reads them in bulk. In that case, c.from is nil.
 	dense nullFreePage
 }
 

@@ -75,8 +75,9 @@ func (t *boundFile) checkReadable(c *columnReader, chunks []format.ColumnChunk) 
 	}
 }
 
-// mayHaveWideDeltas reports whether a chunk of 32-bit integers may have differences that need 33 bits. The format wraps
-// them around. DuckDB does not, and the library then returns wrong values without an error.
+// mayHaveWideDeltas reports whether a delta-encoded column chunk of 32-bit integers may contain deltas that need 33
+// bits. The Parquet format requires such deltas to wrap around at 32 bits. DuckDB writes them unwrapped, and parquet-go
+// then returns wrong values without an error.
 func (n *schemaNode) mayHaveWideDeltas(chunk *format.ColumnMetaData) bool {
 	stats := &chunk.Statistics
 	if n.physical != format.Int32 || !slices.Contains(chunk.Encoding, format.DeltaBinaryPacked) || stats.NullCount == chunk.NumValues {
@@ -204,7 +205,8 @@ func (d *splitDecoder) wrapError(err error) error {
 	return cmp.Or(d.in.CheckUnchanged(), fmt.Errorf("%s: %w", d.in.File.Path, err))
 }
 
-// availableRows returns the number of rows left in the row group, capped at most. It returns io.EOF at the end of the split.
+// availableRows returns the number of rows left in the row group, up to the given maximum. It returns io.EOF at the end
+// of the split.
 func (d *splitDecoder) availableRows(most int) (int, error) {
 	for d.row == d.groupEnd {
 		group := sort.Search(len(d.firstRows), func(g int) bool { return d.firstRows[g] > d.row }) - 1
@@ -229,7 +231,8 @@ func (d *splitDecoder) availableRows(most int) (int, error) {
 	return int(min(int64(most), d.groupEnd-d.row)), nil
 }
 
-// read reads up to to.len rows into zero structs, and returns their number. It returns io.EOF at the end of the split.
+// read fills the destination structs, which must be zero, with as many rows as are available and fit. It returns the
+// number of rows read, or io.EOF at the end of the split.
 func (d *splitDecoder) read(to stridedRows) (n int, err error) {
 	if to.len, err = d.availableRows(to.len); err != nil {
 		return 0, err

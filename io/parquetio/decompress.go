@@ -17,8 +17,9 @@ import (
 	"github.com/pierrec/lz4/v4"
 )
 
-// A boundedCodec decompresses no more than the page header declares, which a pageChecker has limited. The library
-// passes a buffer of that length, and its own codecs would grow it without limit.
+// A boundedCodec limits decompressed output to the size that the page header declares; a pageChecker has already
+// validated that size. The parquet-go library passes a buffer of that size, but its built-in codecs would grow the
+// buffer without limit.
 type boundedCodec struct {
 	compress.Codec
 	decode func(dst, src []byte) ([]byte, error)
@@ -103,8 +104,8 @@ func decodeLZ4(dst, src []byte) ([]byte, error) {
 	return dst[:n], nil
 }
 
-// decodeLegacyLZ4 decodes the deprecated LZ4 codec. Hadoop precedes each block with its decompressed and its stored
-// length; older Arrow writes one bare block.
+// decodeLegacyLZ4 decodes the deprecated LZ4 codec, which has two variants. Hadoop prefixes each block with its
+// decompressed and compressed lengths. Older versions of Arrow write a single block without a prefix.
 func decodeLegacyLZ4(dst, src []byte) ([]byte, error) {
 	n := 0
 	for rest := src; len(rest) > 0; {

@@ -10,8 +10,9 @@ import (
 	"github.com/parquet-go/parquet-go/format"
 )
 
-// The DELTA_* encodings expand after decompression: each stream declares its own number of values, and each string may
-// repeat all of its predecessor. The library offers no hook there, so such pages are decompressed once more for this check.
+// This file limits the decoded size of pages in the DELTA_* encodings, which can expand further after decompression:
+// each delta stream declares its own number of values, and each string may repeat the whole previous string. The
+// parquet-go library has no hook between decompression and decoding, so the check decompresses such pages separately.
 
 func isDeltaEncoded(h *format.PageHeader) bool {
 	e := encodingOf(h)
@@ -75,7 +76,8 @@ func (c *pageChecker) encodedValues(h *format.PageHeader, data []byte) (_ []byte
 	return data, nil
 }
 
-// skipDeltaStream returns what follows a DELTA_BINARY_PACKED stream. It fails if the stream's value count exceeds most.
+// skipDeltaStream skips the DELTA_BINARY_PACKED stream at the start of data and returns the remaining bytes. It fails
+// if the stream has more values than the given maximum.
 func skipDeltaStream(data []byte, most int64) ([]byte, error) {
 	s := thriftScanner{rest: data}
 	var header [4]uint64 // values per block, miniblocks per block, values, and the first value

@@ -16,9 +16,10 @@ import (
 	"github.com/millrace/millrace/model"
 )
 
-// Rows may be spilled to disk when there are many keys, so they are passed to the file as bytes: one cell per value.
-// A cell is a column index, a repetition level and a definition level, followed, unless the value is null, by either
-// eight bytes or a length-prefixed byte string. Cells never outlive the process.
+// A sink that writes to many directories may spill rows to disk, so rows are passed to the file writer as bytes. Each
+// value is encoded as a column index, a repetition level and a definition level. Unless the value is null, these are
+// followed by either eight bytes or a length-prefixed byte string. This file calls such an encoded value a cell. The
+// encoding is never read by another process.
 
 // A fieldEncoder appends the encoded column values of the Go value at p. The argument rep is the repetition level of each
 // column's first value. Encoders are stateless.
@@ -30,7 +31,8 @@ type outputLayout struct {
 	schema *parquet.Schema
 	leaves []leafColumn
 	encode fieldEncoder
-	// topLevel has the fields of the row type, which may be partition columns (omit.go).
+	// topLevel lists the top-level fields of the row type. Only these can be omitted from a file as partition columns
+	// (omit.go).
 	topLevel             []topLevelField
 	keepPartitionColumns bool
 	warning              sync.Once
@@ -134,7 +136,8 @@ func (l *outputLayout) addStruct(s *typeShape, group *orderedGroup, at nestingLe
 	}, nil
 }
 
-// addColumns adds the leaf columns of shape s to the layout, and returns their schema node and encoder.
+// addColumns adds the leaf columns for the Go type that s describes to the layout. It returns the type's schema node
+// and encoder.
 func (l *outputLayout) addColumns(s *typeShape, at nestingLevels) (parquet.Node, fieldEncoder, error) {
 	if !s.isNilable() {
 		return l.addNonNull(s, at)

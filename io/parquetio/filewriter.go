@@ -19,7 +19,8 @@ type fileWriter struct {
 	out    *switchableWriter // receives the Parquet writer's output
 	layout *outputLayout
 	leaves []leafColumn
-	// partitions has one element per leaf column, which is nil unless a partition directory has the name of the column.
+	// partitions has one element per leaf column. An element is nil unless the file is in a partition directory named
+	// after that column.
 	partitions []*partitionColumn
 	values     [][]parquet.Value // per-column buffers, used during a Write
 	// groupBegin is the file size at the start of the current row group, and groupBytes is its size limit.

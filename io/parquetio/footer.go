@@ -35,7 +35,8 @@ type file struct {
 	root   *schemaNode
 }
 
-// metadata is a decoded footer. It is immutable, and its [parquet.File] cannot read from the file.
+// metadata is a decoded footer. It is immutable. The embedded [parquet.File] provides only metadata and cannot be used
+// to read rows.
 type metadata struct {
 	*parquet.File
 	encoded []byte
@@ -43,8 +44,8 @@ type metadata struct {
 	firstRows []int64
 }
 
-// openFile opens a file, and reuses the last metadata if the footer is the same. A large file has both a large footer and
-// many splits, so decoding the footer for each split would take quadratic time.
+// openFile opens a Parquet file. It reuses the most recently decoded footer if this file's footer is identical. A large
+// file has both a large footer and many splits, so decoding the footer for each split would take quadratic time.
 func openFile(from io.ReaderAt, size int64, last *atomic.Pointer[metadata]) (f *file, err error) {
 	f = &file{stored: &cachedReader{from: from}}
 	tail := byteRange{max(0, size-tailBytes), size}
@@ -100,8 +101,9 @@ var errEncrypted = unsupportedError{errors.New("encrypted files are not supporte
 // earlyParquetMR matches parquet-mr before 1.2.9. The earliest releases wrote no version.
 var earlyParquetMR = regexp.MustCompile(`^parquet-mr($| version 1\.([01]\.|2\.[0-8]\b))`)
 
-// correctChunkSizes compensates for early parquet-mr, which did not count the header of the dictionary page in the size
-// of a column chunk (PARQUET-816). Its chunks are contiguous, so each ends where the next one or the footer begins.
+// correctChunkSizes corrects the column chunk sizes written by early versions of parquet-mr, which omitted the
+// dictionary page header from them (PARQUET-816). Those versions write chunks contiguously, so each chunk ends where
+// the next chunk or the footer begins.
 func correctChunkSizes(m *format.FileMetaData, footerStart int64) {
 	if !earlyParquetMR.MatchString(m.CreatedBy) {
 		return
@@ -154,7 +156,7 @@ func notParquetError(from io.ReaderAt, size int64) error {
 // A byteRange is a half-open byte range of a file.
 type byteRange struct{ from, to int64 }
 
-// A cachedReader reads a file and caches byte ranges to serve the library's small reads.
+// A cachedReader reads a file and caches byte ranges, to serve the many small reads that parquet-go makes.
 type cachedReader struct {
 	from   io.ReaderAt
 	cached []cachedRange
@@ -203,7 +205,7 @@ func (p *cachedReader) ReadAt(b []byte, at int64) (int, error) {
 	return n, err
 }
 
-// recoverCorruption is deferred around library calls, which panic on some corrupt files.
+// recoverCorruption must be deferred around calls to parquet-go, which panics on some corrupt files.
 func (p *cachedReader) recoverCorruption(err *error) {
 	if cause := recover(); cause != nil {
 		*err = fmt.Errorf("panic in the Parquet library: %v", cause)
@@ -224,14 +226,14 @@ type schemaNode struct {
 	name, path string
 	class      logicalType
 	physical   format.Type
-	// Set only for the logical types that have them.
+	// The following fields are parameters of the logical type. Each is set only for the types to which it applies.
 	unsigned      bool
 	unit          time.Duration
 	scale, length int
 
 	optional, repeated bool
-	// def is the definition level at which this node is present, and rep the repetition level of its subsequent
-	// elements.
+	// def is the Parquet definition level at which this node is present. For a repeated node, rep is the repetition level
+	// of each element after the first.
 	def, rep int
 	index    int // leaf index
 	children []*schemaNode
@@ -259,7 +261,8 @@ const (
 	logicalUnsupported logicalType = "values of an unsupported type"
 )
 
-// A schemaTreeBuilder builds nodes from a footer's flattened schema, which the library has validated.
+// A schemaTreeBuilder builds a tree of schemaNodes from a footer's flattened schema, which parquet-go has already
+// validated.
 type schemaTreeBuilder struct {
 	remaining []format.SchemaElement
 	leaves    int
@@ -298,8 +301,8 @@ var physicalClasses = map[format.Type]logicalType{
 	format.Float: logicalFloat, format.Double: logicalDouble, format.ByteArray: logicalBinary, format.FixedLenByteArray: logicalBinary,
 }
 
-// refineLogicalType sets the logical type of n to the given type if its current type is in from, and to
-// logicalUnsupported otherwise.
+// refineLogicalType changes the logical type of n to the first argument, provided that the current type is one of the
+// remaining arguments. Otherwise it marks n as logicalUnsupported.
 func (n *schemaNode) refineLogicalType(to logicalType, from ...logicalType) {
 	if !slices.Contains(from, n.class) {
 		to = logicalUnsupported

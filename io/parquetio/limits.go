@@ -11,8 +11,9 @@ import (
 	"github.com/millrace/millrace/internal/util/plural"
 )
 
-// The library allocates whatever a footer or a page header declares, and recurses as deeply as they nest. Running out
-// of memory or stack cannot be recovered from, so both are checked before the library decodes them.
+// The parquet-go library allocates whatever sizes a footer or a page header declares, and recurses as deeply as they
+// nest. A Go program cannot recover from running out of memory or stack, so this file checks footers and page headers
+// before parquet-go decodes them.
 
 const (
 	defaultMaxRowBytes = 64 << 20
@@ -48,7 +49,8 @@ func (l readLimits) pageTooLargeError(values, size int64) error {
 
 const footerLimitRemedy = "write the file again with fewer columns or larger row groups, or split it"
 
-// readFooter returns the footer of length bytes in a file of the given size, and caches it for the library.
+// readFooter returns the encoded footer, given the file's size and the footer's length. It leaves the footer in the
+// read cache for parquet-go.
 func readFooter(stored *cachedReader, size, length int64) ([]byte, error) {
 	switch {
 	case length > size-trailerBytes:
@@ -97,14 +99,15 @@ func checkFooter(footer []byte) error {
 	return nil
 }
 
-// A pageChecker reads one column chunk for the library, and checks each page header that passes through. The library
-// reads a chunk in order, so this needs further requests only for a header at the edge of a read.
+// A pageChecker is the reader through which parquet-go reads one column chunk. It checks each page header in the bytes
+// that it returns. Chunks are read sequentially, so an extra read is needed only if a header extends past the end of
+// the requested bytes.
 type pageChecker struct {
 	*columnReader
 	// next is the offset of the first unchecked byte, and end is the end of the chunk.
 	next, end int64
 	codec     format.CompressionCodec
-	// deltas is the header of the delta-encoded page that is being collected in page, or nil.
+	// deltas is the header of the delta-encoded page whose bytes are being accumulated in c.page, or nil.
 	deltas        *format.PageHeader
 	page, scratch []byte
 }
@@ -152,7 +155,7 @@ func (c *pageChecker) checkHeader(head []byte) error {
 	if size := max(int64(h.CompressedPageSize), int64(h.UncompressedPageSize), values*width); size > c.limits.pageBytes {
 		return c.limits.pageTooLargeError(values, size)
 	}
-	// If the average value is too large, there is no need to decompress the page to find an oversized value.
+	// If the average value exceeds the row limit, some value must exceed it, so fail without decompressing the page.
 	const overhead = 4096
 	if int64(h.UncompressedPageSize)/max(values, 1)-overhead > c.limits.rowBytes {
 		return c.limits.rowTooLargeError(c.path)
@@ -166,8 +169,8 @@ func (c *pageChecker) checkHeader(head []byte) error {
 	return nil
 }
 
-// collectDeltaPage takes the next bytes of a delta-encoded page, and checks the page once it is complete. The library cannot
-// decode it sooner.
+// collectDeltaPage accumulates the next bytes of a delta-encoded page, and checks the page once it is complete. That is
+// early enough, because parquet-go cannot decode an incomplete page.
 func (c *pageChecker) collectDeltaPage(b []byte) error {
 	h := c.deltas
 	b = b[:min(len(b), int(h.CompressedPageSize)-len(c.page))]

@@ -15,15 +15,16 @@ import (
 )
 
 // pyarrow and pandas cannot open a data set in which a partition directory and a column have the same name. Spark and
-// Flink therefore omit partition columns from their files. Here a directory is named by an arbitrary function, so a
-// column is redundant only if the directory reproduces its value in every row. That is known only at the end of the
-// file. The column is therefore written, which takes a few bytes for a constant, and then removed from the footer.
+// Flink therefore omit partition columns from their files. In this package, a user function chooses the directory name,
+// so a column is redundant only if every row's value equals the value in the directory name. That is known only at the
+// end of the file. The column is therefore always written, which takes a few bytes if it is constant, and is removed
+// from the footer if it is redundant.
 
 // A partitionColumn is a column with the same name as a partition directory above its file.
 type partitionColumn struct {
 	name string
-	// cell is the encoding of the value that a reader would take from the directory. It is nil if there is no such
-	// value, or once a row has differed from it.
+	// cell is the column value that a reader would derive from the directory name, encoded as in encode.go. It is nil if
+	// the name yields no valid value, or once a row with a different value has been written.
 	cell []byte
 }
 
@@ -45,8 +46,8 @@ func (b *fileWriter) SetDirectory(directory string) {
 	}
 }
 
-// redundantColumns returns, in descending order, the leaf columns whose values the partition directories hold. It warns
-// once about other partition columns.
+// redundantColumns returns, in descending order, the indexes of the leaf columns whose values can be recovered from the
+// partition directory names. It warns once if a column is named after a partition directory but must stay in the file.
 func (b *fileWriter) redundantColumns() (leaves []int) {
 	for leaf, c := range slices.Backward(b.partitions) {
 		switch {

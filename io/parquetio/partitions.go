@@ -17,8 +17,8 @@ import (
 	"github.com/millrace/millrace/io/internal/hive"
 )
 
-// partitionFieldReader returns a fieldReader that fills s from a Hive partition directory. It returns an error if the value does not
-// fit the field, because that would affect every row of the file.
+// partitionFieldReader returns a fieldReader that sets a field of type s to the value in a Hive partition directory
+// name. If the value does not fit the field, it returns an error immediately, because every row of the file would fail.
 func partitionFieldReader(s *typeShape, partition hive.Partition) (fieldReader, error) {
 	text, err := partition.Value()
 	if err != nil {
@@ -55,8 +55,8 @@ func partitionFieldReader(s *typeShape, partition hive.Partition) (fieldReader, 
 
 var plainDecimal = regexp.MustCompile(`^[-+]?\d+(\.\d+)?$`)
 
-// parsePartitionValue converts text to the value of a column that fits s, so that partitions follow the same range
-// checks as columns.
+// parsePartitionValue converts the text of a partition directory's value to a Parquet value and column type compatible
+// with s. Partition values can then go through the same range checks as column values.
 func parsePartitionValue(s *typeShape, text string) (v parquet.Value, n schemaNode, err error) {
 	switch {
 	case s.kind == stringShape, s.kind == bytesShape, s.kind == byteArrayShape:

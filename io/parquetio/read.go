@@ -26,7 +26,7 @@ type Options[T any] struct {
 	// TimeColumn names the event time column. T must have a matching field of type [time.Time] or [model.Timestamp],
 	// or a pointer to one. A null or the zero [time.Time] means no event time.
 	TimeColumn string
-	// EventTime returns the event time of a row, or [model.NoTimestamp]. Set it or TimeColumn.
+	// EventTime returns the event time of a row, or [model.NoTimestamp]. It is an alternative to TimeColumn.
 	EventTime func(T) model.Timestamp
 	// OutOfOrderness is the maximum lag of a row behind the latest preceding event time in its split. If it is 0 and
 	// Follow is not set, rows may be in any order, and windows fire at the end of the input.
@@ -43,7 +43,8 @@ type Options[T any] struct {
 	MinSplitBytes int64
 	// MaxRowBytes limits the memory of the strings, bytes, lists and maps of one row, and so of each value. 0 means 64 MiB.
 	MaxRowBytes int64
-	// MaxPageBytes limits one page or dictionary after decompression. A reader holds one of each per column. 0 means 256 MiB.
+	// MaxPageBytes limits the decompressed size of one page or dictionary. A reader holds one page and one dictionary per
+	// column. 0 means 256 MiB.
 	MaxPageBytes int64
 	// IgnoreTableLog reads the data files of a Delta Lake, Iceberg or Hudi table as plain Parquet, including the rows
 	// that the table has deleted, updated or never committed. Without it, such files are an error.
@@ -60,15 +61,16 @@ func Read[T any](p *model.Pipeline, pattern string, opts Options[T], more ...mod
 // names that start with _ and do not end in .parquet, and the _temporary directory.
 //
 // All footers are checked before any row is read. Each file must have a compatible column for each required field;
-// otherwise their schemas may differ. Columns without a field are not read. A value that does not fit its field
-// fails the job, or quarantines the file if it is followed.
+// apart from that, the files' schemas may differ. Columns without a field are not read. A value that does not fit its
+// field fails the job or, if Follow is set, quarantines the file.
 //
-// A field without a column takes its value from a Hive partition directory above the file, such as day=2024-03-01,
-// if there is one with its name. Files of a Delta Lake, Iceberg or Hudi table are an error; see IgnoreTableLog.
+// A field without a column takes its value from a Hive partition directory with the field's name, such as
+// day=2024-03-01, if the file's path contains one. Files of a Delta Lake, Iceberg or Hudi table are an error; see
+// IgnoreTableLog.
 //
-// A split is one or more row groups. Resuming decodes the current row group again up to the saved row. For each
-// column, a reader holds up to 4 MiB, a page and a dictionary. Each pointer costs an allocation, and so does each
-// string, except that rows share the strings of a dictionary.
+// A split is one or more row groups. A restored reader decodes the current row group again up to the checkpointed row.
+// For each column, a reader holds a read buffer of up to 4 MiB, one page and one dictionary. Each pointer field and
+// each string costs an allocation, except that rows share dictionary-encoded strings.
 //
 // A row without an event time is timestamped with its split's watermark, so it is never late.
 func Source[T any](pattern string, opts Options[T]) source.Source[T] {
@@ -116,7 +118,8 @@ type readPlan struct {
 	allowNoFiles bool
 	row          *typeShape
 	limits       readLimits
-	// time is the shape of timeField or its pointee; nil without a TimeColumn.
+	// The field time describes the type of timeField, without its pointer if it has one. It is nil if TimeColumn is not
+	// set.
 	time      *typeShape
 	timeField field
 	// If hasTimeRange is set, only event times in [from, until) are read.
@@ -125,7 +128,7 @@ type readPlan struct {
 	lastFooter   atomic.Pointer[metadata]
 }
 
-// readPlanOf builds the read plan. timed is set if the options had an EventTime.
+// readPlanOf builds the read plan. The timed argument reports whether the user set Options.EventTime.
 func readPlanOf(row reflect.Type, pattern string, timed bool, o Options[any]) (*filesource.Files, *readPlan) {
 	p := &readPlan{pattern: pattern, allowNoFiles: o.AllowNoFiles, from: model.NoTimestamp + 1, until: model.MaxTimestamp + 1}
 	p.limits = readLimits{cmp.Or(o.MaxRowBytes, defaultMaxRowBytes), cmp.Or(o.MaxPageBytes, defaultMaxPageBytes)}

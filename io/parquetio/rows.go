@@ -36,7 +36,8 @@ type rowReader struct {
 // A vectorizedField is a field that is read column by column.
 type vectorizedField struct {
 	boundField
-	// store converts numbers, and returns how many it stored before one that does not fit. It is nil for strings.
+	// store converts column values and stores them in this field of consecutive rows. It stops at a value that does not
+	// fit, and returns the number stored. It is nil for a string field.
 	store func(numbers []int64, to stridedRows) int
 }
 
@@ -67,8 +68,8 @@ func newRowReader(b *columnBinder, fields []boundField) *rowReader {
 	return r
 }
 
-// vectorizedSetterOf returns a function that stores many numbers of column n in fields of shape s, or nil if the types have no
-// such function. It is the vectorized version of fieldSetterOf.
+// vectorizedSetterOf is the batch version of fieldSetterOf. It returns a function that stores numbers from column n in
+// a field of type s in consecutive rows, or nil if these types cannot be converted in batches.
 func vectorizedSetterOf(s *typeShape, n *schemaNode) func([]int64, stridedRows) int {
 	integers := (n.physical == format.Int32 || n.physical == format.Int64) && !n.unsigned
 	switch {
@@ -120,7 +121,8 @@ func storeTimes(numbers []int64, unit time.Duration, asTime bool, to stridedRows
 	return len(numbers)
 }
 
-// read reads up to to.len rows into zero structs. It returns the number of complete rows; an error concerns the next row.
+// read fills the destination structs, which must be zero, with the next rows. It returns the number of rows that were
+// read completely. An error refers to the row after those.
 func (r *rowReader) read(to stridedRows) (n int, err error) {
 	n = to.len
 	for _, f := range r.byColumn {
@@ -151,8 +153,8 @@ func (r *rowReader) read(to stridedRows) (n int, err error) {
 	return n, err
 }
 
-// readColumn reads to.len values of f, which must be in the current page. After an error, it returns the number
-// of values read.
+// readColumn reads field f of each destination row. All the values must be in the current page. It returns the number
+// of values read, even after an error.
 func (r *rowReader) readColumn(f *vectorizedField, to stridedRows) (n int, err error) {
 	page := &f.column.dense
 	switch {
@@ -182,8 +184,8 @@ func (r *rowReader) readColumn(f *vectorizedField, to stridedRows) (n int, err e
 	return n, err
 }
 
-// readableRowsInPage returns how many rows can be read from the current page, which bounds the memory of a batch.
-// If the page is exhausted, it opens the next page.
+// readableRowsInPage returns how many rows can be read from the current page. Ending each batch of rows at a page
+// boundary limits its memory. If the page is exhausted, readableRowsInPage opens the next page.
 func (c *columnReader) readableRowsInPage() (int, error) {
 	if c.dense.len == 0 && c.at == len(c.values) && c.from == nil && c.pages != nil {
 		if err := c.nextNullFreePage(); err != nil {
@@ -207,7 +209,7 @@ func (c *columnReader) readableRowsInPage() (int, error) {
 	return n, nil
 }
 
-// skipRowsByPage is skipRows for a column that is read by readableRowsInPage. It skips null-free pages without
+// skipRowsByPage is like skipRows, for a column that is read in bulk. It skips pages that have no nulls without
 // converting their values.
 func (c *columnReader) skipRowsByPage(rows int64) error {
 	for rows > 0 {
@@ -225,8 +227,8 @@ func (c *columnReader) skipRowsByPage(rows int64) error {
 	return nil
 }
 
-// nextNullFreePage opens the next page, and sets c.dense if the page can be read in bulk. Otherwise its values are
-// read one by one, which also reports any corruption.
+// nextNullFreePage opens the next page, and sets c.dense if the page can be read in bulk. Otherwise the page's values
+// are read one by one later, and any corruption is reported then.
 func (c *columnReader) nextNullFreePage() (err error) {
 	defer c.stored.recoverCorruption(&err)
 	if err := c.nextPage(); err != nil || c.pages == nil || c.page.NumNulls() > 0 {
@@ -305,8 +307,9 @@ func (p *nullFreePage) takeNumbers(n int, scratch *[]int64) []int64 {
 	return numbers
 }
 
-// takeStrings consumes to.len strings and adds their sizes to rowBytes. It stops at a row that exceeds limit, and returns
-// the number of strings stored. The shared slice caches the strings of the dictionary.
+// takeStrings stores the page's next strings in the destination rows and adds their sizes to rowBytes. It stops at a
+// row whose size exceeds the limit, and returns the number of strings stored. The first argument caches the
+// dictionary's strings, so that rows can share them.
 func (p *nullFreePage) takeStrings(shared []string, to stridedRows, rowBytes []int64, limit int64) int {
 	for i := range to.len {
 		index := i

@@ -71,7 +71,8 @@ func shapeOfRow(t reflect.Type) (*typeShape, error) {
 	return shapeOf(t, name, fieldTag{}, nil)
 }
 
-// shapeOf returns the shape of t. within lists the enclosing types, to detect recursion.
+// shapeOf returns a description of how the Go type t maps to columns. The last argument lists the enclosing types, to
+// detect recursive types.
 func shapeOf(t reflect.Type, path string, options fieldTag, within []reflect.Type) (s *typeShape, err error) {
 	if slices.Contains(within, t) {
 		return nil, fmt.Errorf(`%s has the recursive type %v, which Parquet cannot represent; omit the field with the tag parquet:"-"`, path, t)
@@ -176,7 +177,8 @@ func (s *typeShape) fieldNamed(name string) (field, bool) {
 	return field{}, false
 }
 
-// memorySize returns the memory of a value of s, with the target of a pointer but without the content of strings, lists and maps.
+// memorySize returns the size in bytes of a value of type s. The size includes the target of a pointer, but not the
+// content of strings, lists and maps.
 func (s *typeShape) memorySize() int {
 	if s.kind == pointerShape {
 		return int(s.typ.Size() + s.elem.typ.Size())

@@ -2,8 +2,8 @@ package parquetio
 
 import "github.com/parquet-go/parquet-go"
 
-// maxSharedStrings is the size of the largest dictionary whose strings are shared. Entries of a larger one are seldom
-// repeated.
+// maxSharedStrings is the maximum number of entries in a dictionary whose strings are shared between rows. The entries
+// of a larger dictionary are seldom repeated.
 const maxSharedStrings = 1 << 17
 
 // dictionaryStringCache converts the values of a column to strings, and copies each dictionary entry only once. Entries are

@@ -12,7 +12,8 @@ import (
 // A thriftScanner walks over Thrift's compact protocol without allocating.
 type thriftScanner struct {
 	rest []byte
-	// entries counts the list elements skipped so far, in the outer two levels of lists.
+	// entries counts the list elements skipped so far. Elements of lists nested more than two levels deep are not
+	// counted.
 	entries int
 }
 

@@ -67,7 +67,8 @@ func fieldSetterOf(s *typeShape, n *schemaNode) fieldSetter {
 	return nil
 }
 
-// integerValue returns the value of an integer column. If huge is set, the value is uint64(i) and overflows int64.
+// integerValue returns a value of an integer column. If the second result is true, the value is unsigned and too large
+// for an int64, and the first result must be converted to uint64.
 func (n *schemaNode) integerValue(v *parquet.Value) (i int64, huge bool) {
 	switch {
 	case n.physical == format.Int64:
@@ -176,8 +177,8 @@ func floatSetter(s *typeShape, n *schemaNode) fieldSetter {
 
 const (
 	secondsPerDay = 24 * 60 * 60
-	// The Unix times at which the years 0 and 10000 start. A value outside this range has the wrong unit or is a
-	// sentinel.
+	// The Unix times at which the years 0 and 10000 start. A column value outside this range is assumed to have the wrong
+	// unit or to be a sentinel.
 	firstSecond, endSecond = -62167219200, 253402300800
 	julianDayOf1970        = 2440588
 )
@@ -255,7 +256,8 @@ func durationSetter(s *typeShape, n *schemaNode) fieldSetter {
 	}
 }
 
-// unscaledDecimal returns the digits of a decimal as an int64 or, if they need more, as a big.Int.
+// unscaledDecimal returns the unscaled value of a decimal as an int64 or, if the value does not fit in 64 bits, as a
+// big.Int.
 func (n *schemaNode) unscaledDecimal(v *parquet.Value) (int64, *big.Int) {
 	if n.physical == format.Int32 || n.physical == format.Int64 {
 		i, _ := n.integerValue(v)

@@ -45,16 +45,17 @@ type WriteOptions struct {
 	// MaxFileBytes is the approximate size at which the sink rolls to a new file. The last page of each column is
 	// counted uncompressed, and the footer is not counted. 0 means no limit.
 	MaxFileBytes int64
-	// RowGroupBytes is the size at which a row group ends, counted in the same way. Each open file keeps its
-	// row group in memory. 0 means 64 MiB, or 8 MiB for [SinkBy].
+	// RowGroupBytes is the size at which a row group ends, measured as for MaxFileBytes. Each open file keeps its row
+	// group in memory. 0 means 64 MiB, or 8 MiB for [SinkBy].
 	RowGroupBytes int64
 	// MaxOpenFiles limits the files that each writer of [SinkBy] has open. 0 means 32.
 	MaxOpenFiles int
 	// ChangeColumn, if set, names an extra first column that holds "insert" or "delete". The sink then accepts
 	// retractions; see [github.com/millrace/millrace/io/csvio.Sink].
 	ChangeColumn string
-	// KeepPartitionColumns keeps a column in the files of [SinkBy] even if a directory has its name and value. Each file
-	// is then complete by itself, but pyarrow and pandas cannot open the output directory.
+	// KeepPartitionColumns keeps a column in the files of [SinkBy] even if the partition directory's name already
+	// contains the column's name and value. Each file is then self-contained, but pyarrow and pandas cannot open the
+	// output directory.
 	KeepPartitionColumns bool
 }
 
@@ -87,9 +88,9 @@ func WriteBy[T any](c model.PCollection[T], path string, by folders.By[T], opts 
 // The file format and guarantees match [Sink]. A directory gets new files at each checkpoint for which it has
 // new rows, including late ones. Empty files are never written.
 //
-// As in Spark and Flink, a file omits a column that has the Name of a partition level. [Source] and other readers take its
-// value from the directory. If a row's value differs from the directory's, the column stays in the file, with a
-// warning.
+// As in Spark and Flink, a file omits a column that has the same name as a partition directory level, such as day in
+// day=2024-02-29. [Source] and other readers take the column's value from the directory name. If a row's value differs
+// from the directory's, the column stays in the file and a warning is logged.
 func SinkBy[T any](path string, by folders.By[T], opts WriteOptions) sink.Sink[T] {
 	opts.RowGroupBytes = cmp.Or(opts.RowGroupBytes, defaultRowGroupBytesByKey)
 	return newSink[T](path, opts).By(by)

@@ -46,8 +46,8 @@ func (f field) columnIndex(columns []string) int {
 	})
 }
 
-// A decoder converts rows in text format with a fixed list of columns. It scans into its own row, so that reflection
-// is needed only once.
+// A decoder converts PostgreSQL rows in text format, with a fixed list of columns, to values of T. It always scans into
+// the same variable, so that reflection is needed only once, to find the field addresses.
 type decoder[T any] struct {
 	row     T
 	targets []scanTarget
@@ -85,7 +85,8 @@ func newDecoder[T any](fields []field, t *table, columns []string, oids []uint32
 	return d, nil
 }
 
-// decode returns the row, and the fields of the omitted columns. The omitted argument may be nil.
+// decode returns the decoded row, and the names of the fields whose columns PostgreSQL did not send. The second
+// argument marks those columns and may be nil.
 func (d *decoder[T]) decode(values [][]byte, omitted []bool) (row T, missing []string, err error) {
 	d.row = row // earlier rows must not share memory with this one
 	for i := range d.targets {
@@ -93,7 +94,8 @@ func (d *decoder[T]) decode(values [][]byte, omitted []bool) (row T, missing []s
 		if omitted != nil && omitted[t.index] {
 			missing = append(missing, t.field)
 		} else if err := t.plan.Scan(values[t.index], t.pointer); err != nil {
-			// Not wrapped, because a parser's io.EOF would be mistaken for a lost connection.
+			// The error is not wrapped with %w, because an io.EOF from a value parser would be mistaken for a lost
+			// connection.
 			return row, nil, fmt.Errorf("reading column %s into field %s: %v; change the field's type, to a pointer if the column is nullable", t.column, t.field, err)
 		}
 	}

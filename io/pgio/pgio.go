@@ -6,11 +6,11 @@
 // else the column with its name, ignoring case and underscores; the tag `db:"-"` excludes a field. Field types are
 // those that pgx can scan. Use a pointer for a nullable column.
 //
-// The invariant: each committed change is either reflected in a snapshot row or emitted as a change, never both. The
-// source has one split, so all snapshot rows precede all changes. An MVCC snapshot does not survive a restart, so the
-// position records which snapshot each key range was read in, and the reader skips a change if its transaction was
-// visible in the snapshot of its key. A reader that resumes the snapshot may therefore see newer rows than its
-// predecessor would have, and omits exactly the changes that produced them.
+// Invariant: each committed change is either reflected in a snapshot row or emitted as a change, never both. The source
+// has one split, so all snapshot rows precede all changes. An MVCC snapshot does not survive a restart, so a restored
+// reader reads the remaining keys in a new MVCC snapshot, which may contain newer rows. The checkpointed position
+// records the MVCC snapshot in which each key range was read. The reader skips a change if its transaction was visible
+// in the MVCC snapshot of the changed key, because the emitted row already reflects that change.
 package pgio
 
 import (
@@ -71,7 +71,8 @@ type Change[T any] struct {
 
 // Changes reads the rows of a table, and then its changes in commit order: -> PCollection[Change[T]].
 //
-// State: the LSN and, until the changes have passed the snapshot, one primary key per snapshot resumption.
+// State: the LSN, and one primary key for each time that the initial snapshot was resumed. The keys are dropped once
+// the change stream has passed all transactions that the snapshot includes.
 func Changes[T any](p *model.Pipeline, o Options, opts ...model.Option) model.PCollection[Change[T]] {
 	return transforms.Read(p, NewSource[T](o), opts...)
 }

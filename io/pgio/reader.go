@@ -21,7 +21,7 @@ const (
 	maxReconnects         = 120 // consecutive
 )
 
-// A batch is the unit in which a session passes changes to its reader.
+// A batch is a group of changes that a session (the background PostgreSQL client) passes to the source's reader.
 type batch[T any] struct {
 	items []changeWithPosition[T]
 	keys  []byte    // primary keys of the snapshot rows
@@ -88,8 +88,8 @@ func (s *session[T]) run(ctx context.Context, p position) error {
 	return g.Wait()
 }
 
-// pollSlotStatus polls the replication slot for the lag and the idle watermark. It also checks the publication, because the
-// stream of a dropped table only looks idle.
+// pollSlotStatus polls the replication slot, to measure the lag and to advance the watermark while there are no
+// changes. It also checks the publication, because the replication stream reports no error when the table is dropped.
 func (s *session[T]) pollSlotStatus(ctx context.Context, db conn) error {
 	var warned time.Time
 	for poll := 0; ; poll++ {
@@ -119,8 +119,8 @@ func (s *session[T]) sendBatch(ctx context.Context, b *batch[T]) error {
 	return sendOrCancel(ctx, s.batches, b)
 }
 
-// A reader emits the batches of a session. After a connection failure, it starts a new session at its position, so
-// reconnecting and restoring a checkpoint are the same operation.
+// A reader emits the changes that a background session receives from PostgreSQL. After a connection failure, the reader
+// starts a new session at its current position, so reconnecting works in the same way as restoring a checkpoint.
 type reader[T any] struct {
 	*capture
 	pos        position

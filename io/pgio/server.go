@@ -23,8 +23,9 @@ const resnapshotAdvice = "start the job with an empty state directory to take a 
 // timeout limits connection attempts and status queries.
 const timeout = 30 * time.Second
 
-// settings are the session parameters. They make the text of a value the same on every connection, and keep a role's
-// defaults from ending or filtering a snapshot.
+// settings are the PostgreSQL session parameters. They make values have the same text format on every connection. They
+// also override any timeouts and row security configured for the role, which could interrupt the snapshot or hide rows
+// from it.
 var settings = map[string]string{
 	"client_encoding": "UTF8", "DateStyle": "ISO", "IntervalStyle": "postgres", "TimeZone": "UTC",
 	"extra_float_digits": "3", "bytea_output": "hex", "row_security": "off", "synchronous_commit": "local",
@@ -157,7 +158,8 @@ func (c *capture) describeTable(ctx context.Context, db conn) (*table, error) {
 	return t, nil
 }
 
-// createPublicationAndSlot creates the publication and the slot, and returns the position of a new job.
+// createPublicationAndSlot creates the publication and the replication slot, and returns the position at which a new
+// job starts reading.
 func (c *capture) createPublicationAndSlot(ctx context.Context) (p position, err error) {
 	db, err := c.connect(ctx, false)
 	if err != nil {
@@ -198,8 +200,9 @@ func (c *capture) createPublicationAndSlot(ctx context.Context) (p position, err
 	if s.confirmed == 0 {
 		return p, errors.New("another connection is still creating the slot, and waits for open transactions; retry when they have ended")
 	}
-	// Transactions that committed before the start LSN are not streamed, so the snapshot must see them. A commit
-	// becomes visible only after it is logged, much later with synchronous replication, so wait for all open transactions.
+	// Transactions that committed before the start LSN are not streamed, so the snapshot must see them. However, a commit
+	// becomes visible some time after it is written to the WAL, especially with synchronous replication. Therefore wait
+	// until all currently open transactions have ended.
 	next, err := db.queryRow(ctx, `SELECT pg_current_xact_id()`)
 	for err == nil {
 		r, err = db.queryRow(ctx, `SELECT 1 WHERE pg_snapshot_xmin(pg_current_snapshot()) > $1::xid8`, next[0])

@@ -44,17 +44,20 @@ func (r keyRange) seesTransaction(xid uint32) bool {
 	return int32(xid-r.Xmax) < 0 && !slices.Contains(r.Running, xid) // transaction IDs wrap around
 }
 
-// A snapshotChunk is one snapshot query, for the primary keys in (after, last]. An empty bound means no limit.
+// A snapshotChunk is one query of the initial snapshot. It covers the primary keys between its two bounds, excluding
+// the lower and including the upper bound. An empty bound means no limit.
 type snapshotChunk[T any] struct {
 	after, last string
 	batches     chan *batch[T]
 }
 
 // readSnapshot sends the rows after p.Last in key order, and returns the position at which streaming starts. One
-// connection divides the keys into chunks, and others read the chunks in the same MVCC snapshot.
+// connection (the planner) divides the keys into chunks, and worker connections read the chunks in the same MVCC
+// snapshot.
 func (s *session[T]) readSnapshot(ctx context.Context, p position) (position, error) {
-	// The lock precedes the snapshot because TRUNCATE is not MVCC-safe. The timeout resolves the deadlock in which a
-	// worker queues behind a TRUNCATE that waits for the connection that plans the chunks.
+	// Lock the table before taking the snapshot, because TRUNCATE is not MVCC-safe. The lock timeout breaks a possible
+	// deadlock: a TRUNCATE waits for the planner's lock, a worker's lock request queues behind the TRUNCATE, and the
+	// planner waits for the worker.
 	const begin = "BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY; SET LOCAL lock_timeout = '10s'; SET LOCAL jit = off; LOCK TABLE ONLY %s IN ACCESS SHARE MODE"
 	conns := make([]conn, 1+s.SnapshotConnections)
 	for i := range conns {
@@ -79,7 +82,8 @@ func (s *session[T]) readSnapshot(ctx context.Context, p position) (position, er
 		return p, err
 	}
 	if p.Last != "" && p.File != r[2] {
-		// A TRUNCATE since the previous range would apply to only some of the emitted rows, so retract them all.
+		// The table may have been truncated since the previous key range was read. That change would apply to only some of
+		// the snapshot's rows, so retract all emitted rows and start again.
 		ctxlog.FromContext(ctx).Warn("the table was truncated or rewritten during its snapshot; restarting the snapshot", "table", s.Table)
 		p.Last, p.Ranges = "", nil
 		if err := s.sendBatch(ctx, &batch[T]{base: p, items: []changeWithPosition[T]{{Change: Change[T]{Op: Truncate}}}}); err != nil {

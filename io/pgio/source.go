@@ -22,8 +22,8 @@ type capture struct {
 	Options
 	fields    []field
 	configErr error
-	// streaming is the flush position of this process's replication connection, or nil if there is none. While that
-	// connection holds the slot, no other connection can confirm an LSN.
+	// streaming points to the LSN that this process's replication connection confirms to the server. It is nil if there
+	// is no such connection. While that connection holds the replication slot, no other connection can confirm an LSN.
 	streaming atomic.Pointer[atomic.Uint64]
 	reading   atomic.Int32 // readers that have started and are not closed
 }
@@ -70,8 +70,8 @@ func (c *capture) wrapError(err error) error {
 type position struct {
 	Cluster string `json:"cluster"` // system identifier
 	Table   uint32 `json:"table"`   // OID
-	// All transactions whose commit record starts before LSN have been read, as have the first Skip changes of a
-	// transaction whose commit record starts at LSN.
+	// The reader has read all transactions whose commit record starts before LSN. Skip is the number of changes that it
+	// has read from the transaction whose commit record starts at LSN.
 	LSN  pglogrepl.LSN   `json:"lsn"`
 	Skip int64           `json:"skip,omitempty"`
 	Time model.Timestamp `json:"time"` // watermark, and lower bound of later event times
@@ -79,8 +79,9 @@ type position struct {
 	Streaming bool   `json:"streaming,omitempty"` // the snapshot is complete
 	Last      string `json:"last,omitempty"`      // key of the last snapshot row; see appendKey
 	File      string `json:"file,omitempty"`      // the table's file node, which TRUNCATE changes
-	// Ranges are in the order of both their keys and their snapshots. They are discarded at the LSN Until, after
-	// which no transaction is visible in any of them.
+	// Ranges lists the key ranges of the initial snapshot in key order, which is also the order of their MVCC snapshots.
+	// The list is discarded once the stream reaches the LSN in the Until field, because none of those snapshots includes
+	// a later transaction.
 	Ranges []keyRange    `json:"ranges,omitempty"`
 	Until  pglogrepl.LSN `json:"until,omitempty"`
 }
@@ -116,7 +117,8 @@ func (c *capture) ReadSideEffects() string {
 	return "reading occupies the replication slot, which admits one reader, and may create the slot and the publication"
 }
 
-// Acknowledge confirms a checkpointed LSN to the slot. No other code chooses which LSN is confirmed.
+// Acknowledge confirms a checkpointed LSN to the replication slot. It is the only function that decides how far the
+// slot advances.
 func (c *capture) Acknowledge(ctx context.Context, left []source.Split) error {
 	for _, s := range left {
 		p, err := parsePosition(s)

@@ -19,8 +19,9 @@ import (
 
 const (
 	reportEvery = 100 * time.Millisecond
-	// idleMargin is how far an idle watermark trails the server's clock. A transaction takes its commit time before
-	// its commit record is flushed, by up to 600 ms with asynchronous commit.
+	// idleMargin is how far the watermark trails the server's clock while there are no changes. The margin is needed
+	// because a transaction's commit time is assigned before its commit record is flushed, up to 600 ms earlier with
+	// asynchronous commit.
 	idleMargin = time.Second
 )
 
@@ -157,7 +158,8 @@ func (s *stream[T]) handleMessage(ctx context.Context, data []byte) error {
 			return err
 		}
 		s.advanceToLSN(k.ServerWALEnd)
-		// The keepalive's own time is unusable, because the server may still be decoding old WAL.
+		// Advance the watermark to the time of an earlier slot status poll, once the stream has reached that poll's LSN.
+		// The keepalive's timestamp cannot be used, because the server may still be decoding old WAL.
 		if s.probe != nil && s.pos.LSN >= s.probe.flushed && s.pos.Skip == 0 {
 			s.pos.Time, s.probe = max(s.pos.Time, model.TimestampOf(s.probe.at.Add(-idleMargin))), nil
 		}
@@ -178,7 +180,8 @@ func (s *stream[T]) handleMessage(ctx context.Context, data []byte) error {
 	switch m := message.(type) {
 	case *pglogrepl.BeginMessage:
 		s.advanceToLSN(m.FinalLSN)
-		// Concurrent commits can be logged out of time order, but a later version must not have an earlier time.
+		// Concurrent commits can appear in the WAL out of commit time order. Keep event times monotonic, so that a later
+		// version of a row never has an earlier time.
 		s.pos.Time = max(s.pos.Time, model.TimestampOf(m.CommitTime))
 		s.inTransaction, s.xid, s.index = true, m.Xid, 0
 	case *pglogrepl.CommitMessage:
@@ -218,8 +221,9 @@ func (s *stream[T]) inAllSnapshotRanges() bool {
 	return len(s.pos.Ranges) > 0 && s.pos.Ranges[0].seesTransaction(s.xid)
 }
 
-// inSnapshot reports whether the snapshot in which key was read includes the current transaction. Later key ranges have
-// later snapshots, so only the first range that sees the transaction matters.
+// inSnapshot reports whether the snapshot row for the given key already reflects the current transaction. Later key
+// ranges were read in later MVCC snapshots, so this is true for all keys from the first range whose snapshot includes
+// the transaction.
 func (s *stream[T]) inSnapshot(ctx context.Context, key []byte) (bool, error) {
 	for _, r := range s.pos.Ranges {
 		if r.seesTransaction(s.xid) {
@@ -236,8 +240,9 @@ type tuple struct {
 	key     []byte
 }
 
-// buildRelationDecoder prepares the decoder for the latest columns. It is deferred to the first change that is emitted,
-// because changes that the snapshot reflects may predate a column.
+// buildRelationDecoder prepares the decoder for the table's columns in the latest relation message. It is not called
+// until a change may have to be emitted, because older changes, which the snapshot already reflects, may lack a column
+// that was added since.
 func (s *stream[T]) buildRelationDecoder(ctx context.Context) (err error) {
 	var names []string
 	var oids []uint32
@@ -258,8 +263,8 @@ func (s *stream[T]) buildRelationDecoder(ctx context.Context) (err error) {
 	return nil
 }
 
-// handleRowMessage handles an insert, update or delete. The argument before is nil for an insert, and for an update
-// unless the key changed or the replica identity is full.
+// handleRowMessage handles an insert, update or delete. The old row is nil for an insert. For an update, it is present
+// only if the key changed or the table has REPLICA IDENTITY FULL.
 func (s *stream[T]) handleRowMessage(ctx context.Context, op Op, relation uint32, before, after *pglogrepl.TupleData, full bool) error {
 	if relation != s.pos.Table || s.inAllSnapshotRanges() {
 		return nil

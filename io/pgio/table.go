@@ -11,8 +11,8 @@ import (
 	"github.com/millrace/millrace/transforms"
 )
 
-// Table mirrors a PostgreSQL table: -> PCollection[KV[K, T]]. It is the [transforms.UpsertTable] of [Upserts]. Key
-// must return the row's primary key.
+// Table mirrors a PostgreSQL table: -> PCollection[KV[K, T]]. It applies [transforms.UpsertTable] to the output of
+// [Upserts]. The key function must return the row's primary key.
 //
 // State: two copies of each row.
 func Table[K comparable, T any](p *model.Pipeline, o Options, key func(T) K, opts ...model.Option) (out model.PCollection[model.KV[K, T]]) {
@@ -20,9 +20,9 @@ func Table[K comparable, T any](p *model.Pipeline, o Options, key func(T) K, opt
 	return out
 }
 
-// Upserts reads the versions of a table's rows, as [transforms.JoinAsOf] takes them: -> PCollection[KV[K, *T]]. Key
-// must return the row's primary key. A nil value is a deletion, and a TRUNCATE deletes each row. Rows are complete,
-// because unchanged TOAST values are restored from state.
+// Upserts reads each version of a table's rows, in the form that [transforms.JoinAsOf] expects: -> PCollection[KV[K,
+// *T]]. The key function must return the row's primary key. A nil value is a deletion, and a TRUNCATE deletes each row.
+// Rows are complete, because unchanged TOAST values are restored from state.
 //
 // State: one copy of each row.
 func Upserts[K comparable, T any](p *model.Pipeline, o Options, key func(T) K, opts ...model.Option) (out model.PCollection[model.KV[K, *T]]) {
@@ -30,8 +30,9 @@ func Upserts[K comparable, T any](p *model.Pipeline, o Options, key func(T) K, o
 	return out
 }
 
-// shards is the number of state keys among which rows are divided, so that a TRUNCATE can reach all rows without
-// knowing their keys. It is large because a checkpoint may rewrite a changed shard whole. Stored state depends on it.
+// shards is the number of state keys among which rows are divided. With a fixed set of state keys, a TRUNCATE can reach
+// all rows without knowing their primary keys. The number is large because a checkpoint may rewrite all rows of a
+// changed shard. Changing it would invalidate existing checkpoints.
 const shards = 1 << 16
 
 func upserts[K comparable, T any](p *model.Pipeline, o Options, key func(T) K) model.PCollection[model.KV[K, *T]] {

@@ -63,7 +63,7 @@ func Sink[T any](opts SinkOptions[T]) sink.Sink[T] {
 			return key, nil
 		},
 		Connect: func(ctx context.Context) (broker.Publisher, error) {
-			// Some drivers keep the context for refreshing credentials, beyond this commit.
+			// The context must outlive this commit, because some drivers keep it to refresh credentials.
 			topic, err := pubsub.OpenTopic(context.WithoutCancel(ctx), u.String())
 			return publisher{u, topic, opts.Customize}, err
 		},
@@ -78,7 +78,7 @@ type publisher struct {
 
 func (p publisher) Close() { shutDown(p.url, p.topic.Shutdown) }
 
-// Publish sends concurrently, because the library batches only concurrent calls.
+// Publish sends messages concurrently, because gocloud.dev/pubsub batches only concurrent Send calls.
 func (p publisher) Publish(ctx context.Context, messages []broker.OutgoingMessage) error {
 	sequences := map[[2]string][]broker.OutgoingMessage{}
 	for _, m := range messages {

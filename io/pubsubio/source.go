@@ -53,8 +53,9 @@ func Source(opts Options) source.Source[message.Message] {
 	return inbox.New(opts.Inbox, r)
 }
 
-// hasStableIDs reports whether a driver's LoggableID is unique and survives redelivery. RabbitMQ's falls back to the
-// correlation ID or the delivery tag, and Azure's is chosen by the sender, so distinct messages can share them.
+// hasStableIDs reports whether a driver's LoggableID is unique and stays the same on redelivery. On RabbitMQ, the ID
+// falls back to the correlation ID or the delivery tag, and on Azure the sender chooses it. On both, distinct messages
+// can have the same ID.
 func hasStableIDs(scheme string) bool {
 	return scheme == "awssqs" || scheme == "gcppubsub" || scheme == "gcppubsubv2"
 }
@@ -70,7 +71,7 @@ func (s subscription) consumeIntoInbox(ctx context.Context, in *inbox.Inbox) err
 }
 
 func (s subscription) runSession(ctx context.Context, in *inbox.Inbox, connected func()) error {
-	// Some drivers keep the context for refreshing credentials, beyond this session.
+	// The context must outlive this session, because some drivers keep it to refresh credentials.
 	sub, err := pubsub.OpenSubscription(context.WithoutCancel(ctx), s.url.String())
 	if err != nil {
 		return err
@@ -124,7 +125,8 @@ func (s subscription) runSession(ctx context.Context, in *inbox.Inbox, connected
 		connected()
 		return nil
 	})
-	// Drivers do not report a successful connection, so an idle session counts as connected once it outlasts their timeouts.
+	// Drivers do not report a successful connection. Assume that a session was connected if it lasted longer than the
+	// drivers' connection timeouts, even if it received no messages.
 	if time.Since(began) > 2*time.Minute {
 		connected()
 	}

@@ -23,8 +23,8 @@ type executor interface {
 	QueryRowContext(ctx context.Context, query string, args ...any) *sql.Row
 }
 
-// detectDialect queries the database's version to determine its dialect. It is safe in a transaction: only SQLite rejects
-// the first query, and SQLite does not abort the transaction for that.
+// detectDialect queries the database's version to determine its dialect. It is safe to call in a transaction: only
+// SQLite rejects SELECT VERSION(), and a failed query does not abort a SQLite transaction.
 func detectDialect(ctx context.Context, q executor) (dialect, error) {
 	var version string
 	err := q.QueryRowContext(ctx, "SELECT VERSION()").Scan(&version)

@@ -17,7 +17,7 @@ type sourceInput struct {
 	row          reflect.Type
 }
 
-// String identifies a query by its hash, because its text may contain secrets.
+// String returns the table name or a hash of the query. It omits the query's text, which may contain secrets.
 func (in sourceInput) String() string {
 	if in.table != "" {
 		return "table " + in.table
@@ -26,7 +26,7 @@ func (in sourceInput) String() string {
 	return fmt.Sprintf("query %x", sum[:6])
 }
 
-// validate joins the input's configuration errors with errs.
+// validate checks the input's configuration, and returns any errors joined with the given errors.
 func (in sourceInput) validate(errs ...error) error {
 	if in.db == nil {
 		errs = append(errs, errors.New("the database is nil; open it with sql.Open"))

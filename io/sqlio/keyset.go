@@ -12,8 +12,8 @@ import (
 	"time"
 )
 
-// A cursor is the values of a row's ordering columns. As a bound, nil means no limit. Cursors are ordered only by
-// the database, so that its collations and types apply.
+// A cursor holds the values of a row's ordering columns. A nil cursor as a range bound means no limit. Only the
+// database compares the order of cursors, so that its collations and types apply.
 type cursor []any
 
 // A keysetPaginator generates the queries of keyset pagination over a relation.
@@ -40,7 +40,8 @@ func newKeysetPaginator(db *sql.DB, r *relation, names []string) (*keysetPaginat
 		if slices.Contains(k.order, column) {
 			continue
 		}
-		// A cursor must compare equal to its row when it is bound again, so driver conversions are avoided.
+		// Select the cursor value in a form that the driver does not convert. When the value is later passed as a query
+		// parameter, it must compare equal to the original column value.
 		value, cast := column, "%s"
 		switch kind := c.DatabaseTypeName(); {
 		case r.dialect == postgres:
@@ -78,7 +79,7 @@ func (k *keysetPaginator) cursorCondition(p *statementArgs, op string, c cursor)
 	return condition + k.order[last] + " " + op + " " + bind(last) + strings.Repeat(")", last)
 }
 
-// rangeQuery returns a query of the rows in (after, through].
+// rangeQuery returns a query for the rows between two cursors, excluding the lower bound and including the upper bound.
 func (k *keysetPaginator) rangeQuery(selected string, after, through cursor) (string, []any) {
 	p, conditions := statementArgs{dialect: k.dialect}, []string{"1 = 1"}
 	if k.skipsNull {
@@ -137,8 +138,8 @@ func (k *keysetPaginator) checkCursorStorable(c cursor) error {
 	return nil
 }
 
-// checkUnique returns an error if several rows have the cursor c, because a page that starts after c could skip
-// some. The database decides, since values that differ in Go may be equal in its collation.
+// checkUnique returns an error if several rows have the cursor c, because a page that starts after c could skip some of
+// those rows. The check is a database query, because values that differ in Go may be equal in the database's collation.
 func (k *keysetPaginator) checkUnique(ctx context.Context, c cursor) error {
 	p, n := statementArgs{dialect: k.dialect}, 0
 	query := "SELECT COUNT(*) FROM " + k.from + " t WHERE " + k.cursorCondition(&p, "=", c)

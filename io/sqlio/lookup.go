@@ -43,8 +43,8 @@ func Lookup[K comparable, T any](p *model.Pipeline, db *sql.DB, key func(T) K, o
 	}))
 }
 
-// A lookupSource emits one element per load. Unlike [source.Periodic], it does not repeat the intervals that passed
-// while the job was down, which would all query the same rows.
+// A lookupSource emits one element each time that it loads the table. Unlike [source.Periodic], it does not catch up on
+// the intervals that passed while the job was down, because those loads would all return the same rows.
 type lookupSource[K comparable, T any] struct {
 	sourceInput
 	opts LookupOptions
@@ -62,8 +62,8 @@ func (s *lookupSource[K, T]) Validate() error {
 
 func (s *lookupSource[K, T]) Bounded() bool { return false }
 
-// Splits returns a split without a position. The source is not [source.Described], because its input may change
-// freely between starts.
+// Splits returns a single split without a position. The source does not implement [source.Described], so that its table
+// or query can be changed between job starts without failing the compatibility check.
 func (s *lookupSource[K, T]) Splits(context.Context, int) ([]source.Split, error) {
 	return []source.Split{{ID: "loads"}}, nil
 }

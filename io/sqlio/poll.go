@@ -26,10 +26,10 @@ type PollOptions struct {
 	Key []string
 	// Every is the polling interval; 0 means one second.
 	Every time.Duration
-	// Delay is how long the source waits between seeing a row and reading up to it, so that transactions with lower
-	// values of Column can commit. It must exceed the longest writing transaction, plus the resolution and clock skew
-	// of a time column. 0 means five seconds. A negative value disables the delay, which is safe only if rows are
-	// committed in the order of Column and Key.
+	// Delay is how long the source waits after it first sees a row before it reads the rows up to that one. The wait lets
+	// transactions with lower values of Column commit. Delay must exceed the duration of the longest writing transaction,
+	// plus the resolution and clock skew of Column if it is a time. 0 means five seconds. A negative value disables the
+	// delay, which is safe only if rows are committed in the order of Column and Key.
 	Delay time.Duration
 	// PageRows is the maximum number of rows per query; 0 means 5000.
 	PageRows int
@@ -106,7 +106,8 @@ type polledUpperBound struct {
 	at      model.Timestamp // a time after the poll; MaxTimestamp until the clock next advances
 }
 
-// A pollReader extends the range of a pageReader to each polledUpperBound whose delay has passed.
+// A pollReader reads a growing table. It polls for the highest cursor, waits for PollOptions.Delay, and then extends
+// its pageReader's key range up to that cursor.
 type pollReader[T any] struct {
 	*pageReader[T]
 	every, delay  time.Duration

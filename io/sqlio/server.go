@@ -19,7 +19,8 @@ type serverTraits struct {
 
 const (
 	defaultRows = 1000
-	// sqlServerRows is lower because SQL Server allows only 2,100 parameters per statement.
+	// sqlServerRows is the default for WriteOptions.MaxRows on SQL Server, which allows only 2,100 parameters per
+	// statement.
 	sqlServerRows = 100
 )
 
@@ -33,8 +34,8 @@ func detectServer(ctx context.Context, db *sql.DB) (*serverTraits, error) {
 	s := &serverTraits{defaultMaxRows: defaultRows}
 	version := ""
 	if conn.QueryRowContext(ctx, "SELECT VERSION()").Scan(&version) == nil {
-		// MySQL and its derivatives report a bare version number. Some lack savepoints, so the transaction cannot be
-		// verified that way.
+		// MySQL and its derivatives report a bare version number. The sink uses a savepoint to detect that they ended a
+		// transaction implicitly, so the check is disabled for derivatives without savepoints.
 		s.endsImplicitly = version != "" && '0' <= version[0] && version[0] <= '9' && hasSavepoints(ctx, conn)
 	} else if conn.QueryRowContext(ctx, "SELECT @@VERSION").Scan(&version) == nil && strings.HasPrefix(version, "Microsoft") {
 		s.defaultMaxRows = sqlServerRows
@@ -47,7 +48,8 @@ func detectServer(ctx context.Context, db *sql.DB) (*serverTraits, error) {
 	return s, nil
 }
 
-// setSavepoint marks a transaction. The savepoint disappears if the transaction ends, even if another one starts.
+// setSavepoint sets a savepoint by which the sink later recognizes its transaction. The savepoint disappears if the
+// transaction ends, even if another transaction starts.
 const setSavepoint = "SAVEPOINT millrace_sink"
 
 func hasSavepoints(ctx context.Context, conn *sql.Conn) bool {
@@ -81,7 +83,8 @@ func (s *serverTraits) beginTransaction(ctx context.Context, db *sql.DB) (tx *sq
 	}
 	// Discard the connection, because other users of the pool expect autocommit.
 	end = func() { _ = conn.Raw(func(any) error { return driver.ErrBadConn }) }
-	// If the transaction ends implicitly, later statements then run in a new transaction that can be rolled back.
+	// Disable autocommit. If the transaction ends implicitly, later statements then run in a new transaction, which can
+	// be rolled back.
 	if _, err = conn.ExecContext(ctx, "SET autocommit = 0"); err == nil {
 		tx, err = conn.BeginTx(ctx, nil)
 	}

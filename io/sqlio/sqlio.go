@@ -55,11 +55,12 @@ func Write[T any](c model.PCollection[T], db *sql.DB, name string, apply Apply[T
 // checkpoints are written in one transaction once the checkpoint is durable, so they appear with a delay of up to
 // one checkpoint interval. More than 100,000 rows are split across several transactions.
 //
-// Changes to a key stay in order, provided that they have the same key upstream of the sink and do not pass through
-// [transforms.Reshuffle]. The output of [transforms.Changes] can therefore mirror a pipeline table in the database.
+// Changes to a key stay in order, provided that they are partitioned by that key upstream of the sink and do not pass
+// through [transforms.Reshuffle]. Writing the output of [transforms.Changes] therefore keeps a database table in sync
+// with a table in the pipeline.
 //
-// Each transaction records a token under name in the table millrace_commits, which the sink creates if necessary.
-// Pipelines that write to the same database must use different names.
+// Each transaction records a commit token, together with the sink's name argument, in the table millrace_commits. The
+// sink creates that table if necessary. Pipelines that write to the same database must use different names.
 //
 // A failed transaction is retried twice, because the database may have aborted it in a conflict. After that, the
 // commit fails. With a state directory, the checkpoint is still durable, and the rows are written with the next
@@ -82,9 +83,9 @@ type database[T any] struct {
 	codec commitbuffer.Codec[T]
 	err   error
 
-	// allOrNothing is set for a job that cannot be restored. It then commits in a single transaction.
+	// allOrNothing is set if the job cannot be restored. The sink then writes all rows in a single transaction.
 	allOrNothing atomic.Bool
-	// server is set once the table of commit tokens exists.
+	// server describes the database. It is nil until the table of commit tokens is known to exist.
 	server atomic.Pointer[serverTraits]
 
 	mu sync.Mutex
@@ -123,8 +124,8 @@ func (d *database[T]) String() string { return d.name }
 // Describe implements [sink.Described].
 func (d *database[T]) Describe() string { return "sql: " + d.name }
 
-// Shards implements [sink.Sharded]. A single shard preserves the order of each key's changes on every runner, and
-// one transaction could not use more.
+// Shards implements [sink.Sharded]. It returns 1, which preserves the order of each key's changes on every runner. More
+// shards would not help, because a single transaction writes all rows.
 func (*database[T]) Shards() int { return 1 }
 
 // Mirrors implements [sink.Mirroring]. It marks the sink as one that applies a table's changes by key.

@@ -8,22 +8,23 @@ import (
 	"time"
 )
 
-// The statements have no placeholders, which differ between databases. Tokens, names and times need no
-// quoting.
+// The statements in this file inline their values, because placeholder syntax differs between databases. Tokens, sink
+// names and times contain no characters that need escaping.
 
 // createTokens creates the token table, which records a unique ID (the token) for each committed batch.
 const createTokens = `CREATE TABLE millrace_commits (token VARCHAR(40) PRIMARY KEY, sink VARCHAR(100) NOT NULL, committed_at VARCHAR(20) NOT NULL)`
 
 const (
-	// tokenRetention is the minimum lifetime of a token. Once a later batch is committed, only a job restored from
-	// an earlier checkpoint needs the token.
+	// tokenRetention is the minimum time for which a commit token is kept. Once a later batch is committed, a token is
+	// needed only if a job is restored from an older checkpoint.
 	tokenRetention = 7 * 24 * time.Hour
 	// cleanupInterval is the interval between removals of old tokens.
 	cleanupInterval = time.Hour
 )
 
-// commitInProgress is the value of committed_at while a batch is being written. Other sessions see it only if the transaction
-// was committed prematurely. It sorts after all times, so it is not removed with old tokens.
+// commitInProgress is the value of the committed_at column while a batch is being written. Other sessions see this
+// value only if the transaction was committed prematurely. The value sorts after all times, so the cleanup of old
+// tokens does not remove such a row.
 const commitInProgress = "begun"
 
 type querier interface {
@@ -78,8 +79,8 @@ DELETE FROM millrace_commits WHERE token = '%s'`, token)}
 	return at != "", err
 }
 
-// insertCommitToken records a batch as begun or committed. It fails if another process commits the same batch, because the
-// token is the primary key.
+// insertCommitToken inserts a batch's commit token, with either a commit time or commitInProgress. It fails if another
+// process commits the same batch, because the token is the primary key.
 func insertCommitToken(ctx context.Context, tx *sql.Tx, name, token, at string) error {
 	if _, err := tx.ExecContext(ctx, "INSERT INTO millrace_commits (token, sink, committed_at) VALUES ('"+token+"', '"+name+"', '"+at+"')"); err != nil {
 		return fmt.Errorf("recording the commit in the table millrace_commits: %w", err)
@@ -96,7 +97,7 @@ func markCommitted(ctx context.Context, tx *sql.Tx, name, token string, now time
 	return insertCommitToken(ctx, tx, name, token, formatSortableTime(now))
 }
 
-// removeOldCommitTokens deletes the sink's tokens that are older than before.
+// removeOldCommitTokens deletes the sink's commit tokens that were recorded before the given time.
 func removeOldCommitTokens(ctx context.Context, tx *sql.Tx, name string, before time.Time) error {
 	if _, err := tx.ExecContext(ctx, "DELETE FROM millrace_commits WHERE sink = '"+name+"' AND committed_at < '"+formatSortableTime(before)+"'"); err != nil {
 		return fmt.Errorf("removing old tokens from the table millrace_commits: %w", err)

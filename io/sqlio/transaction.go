@@ -11,12 +11,14 @@ import (
 	"github.com/millrace/millrace/io/internal/commitbuffer"
 )
 
-// maxAttempts is the number of attempts per transaction. Attempt two covers a conflict or a lost COMMIT response. If
-// attempt one is still in progress on the server, attempt two fails, and attempt three sees the committed tokens.
+// maxAttempts is the number of attempts per transaction. The second attempt recovers from a conflict or a lost COMMIT
+// response. It fails if the first attempt is still in progress on the server; the third attempt then finds the tokens
+// that the first one committed.
 const maxAttempts = 3
 
-// maxTransactionRows limits the rows per transaction, so that a large batch is eventually committed despite Commit's
-// deadline: the next Commit resumes at the next batchChunk. The chunks' tokens depend on this value, so it must not change.
+// maxTransactionRows limits the rows per transaction. A batch that is too large to write before Commit's deadline is
+// still committed eventually, because the next Commit resumes at the first unwritten batchChunk. The commit tokens of
+// the chunks depend on this value, so it must not change.
 const maxTransactionRows = 100_000
 
 // A batchChunk is the portion of a batch that one transaction writes. It has its own commit token.
@@ -70,8 +72,9 @@ func (d *database[T]) writeBatches(ctx context.Context, batches []commitbuffer.B
 	return nil
 }
 
-// tryTransaction writes the chunks in one transaction. On error it has no effect, except that the outcome of a COMMIT may
-// be unknown. It clears *tidies if a token exists already, and otherwise may remove old tokens.
+// tryTransaction writes the chunks in one transaction. On error it has no effect, except that the outcome of a COMMIT
+// may be unknown. If *tidies is true, it may also remove old commit tokens. It sets *tidies to false if a chunk was
+// already committed, because another Commit may look up that chunk's token again.
 func (d *database[T]) tryTransaction(ctx context.Context, parts []batchChunk, tidies *bool) error {
 	tx, end, err := d.server.Load().beginTransaction(ctx, d.db)
 	if err != nil {
@@ -121,8 +124,8 @@ func (d *database[T]) isCleanupDue(now time.Time) bool {
 	return now.Sub(d.lastCleanup) >= cleanupInterval
 }
 
-// writeBatchChunk inserts the commit token of a chunk as begun, passes the rows to the user's function, and marks the token as
-// committed.
+// writeBatchChunk inserts a chunk's commit token with the value commitInProgress, passes the rows to the user's [Apply]
+// function, and marks the token as committed.
 func (d *database[T]) writeBatchChunk(ctx context.Context, tx *sql.Tx, p batchChunk) error {
 	if err := insertCommitToken(ctx, tx, d.name, p.token, commitInProgress); err != nil {
 		return err

@@ -35,8 +35,8 @@ func Upsert[T any](table string, key ...string) Apply[T] {
 	}
 }
 
-// UpsertChanges is like [Upsert] for the output of [transforms.Changes], and also applies deletions. The function row
-// converts a result to a table row. An update that changes the key columns deletes the old row.
+// UpsertChanges is like [Upsert] for the output of [transforms.Changes], and also applies deletions. Its function
+// argument converts each changed value to a table row. An update that changes the key columns deletes the old row.
 func UpsertChanges[T, R any](table string, row func(T) R, key ...string) Apply[transforms.Change[T]] {
 	if row == nil {
 		return nil // the sink reports a construction error
@@ -135,8 +135,8 @@ func (u *upserter) buildPlan(ctx context.Context, tx *sql.Tx) (*upsertPlan, erro
 	return p, nil
 }
 
-// checkUniqueIndexes verifies that ON DUPLICATE KEY means the given key. MySQL would otherwise insert duplicates or
-// update the row of another key, without an error.
+// checkUniqueIndexes verifies that MySQL's ON DUPLICATE KEY clause detects conflicts on exactly the given key columns.
+// Otherwise MySQL would silently insert duplicates or update the row of another key.
 func checkUniqueIndexes(ctx context.Context, tx *sql.Tx, table string, key, written []string) error {
 	var schema any
 	if s, name, qualified := strings.Cut(table, "."); qualified {
@@ -182,8 +182,8 @@ func checkUniqueIndexes(ctx context.Context, tx *sql.Tx, table string, key, writ
 	return nil
 }
 
-// maxParameters is the number of parameters at which a buffered statement is executed. It is far below the limits of all
-// three databases, because binding takes quadratic time in some SQLite drivers.
+// maxParameters is the number of parameters at which a buffered multi-row statement is executed. It is far below the
+// limits of PostgreSQL, MySQL and SQLite, because binding parameters takes quadratic time in some SQLite drivers.
 const maxParameters = 1000
 
 // An upsertBatch combines consecutive upserts into multi-row statements. Rows are passed as pointers to structs.

@@ -26,8 +26,8 @@ func (w *writer[T]) Write(ctx context.Context, v *T, m *model.Meta) error {
 	return w.Writer.Write(ctx, v, m)
 }
 
-// awaitCommits blocks until no Commit is in progress. The next Commit starts only after the writer has prepared, so a
-// checkpoint cannot deadlock.
+// awaitCommits blocks until the Commit in progress, if any, has ended. The wait cannot deadlock a checkpoint, because
+// the Commit for the next checkpoint starts only after the writer's Prepare call.
 func (d *database[T]) awaitCommits(ctx context.Context) error {
 	d.mu.Lock()
 	committing := d.committing
@@ -43,7 +43,7 @@ func (d *database[T]) awaitCommits(ctx context.Context) error {
 	}
 }
 
-// beginCommit records that a Commit is in progress. The caller must call the result when it ends.
+// beginCommit records that a Commit is in progress. The caller must call the returned function when the Commit ends.
 func (d *database[T]) beginCommit() (ended func()) {
 	d.mu.Lock()
 	defer d.mu.Unlock()

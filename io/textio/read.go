@@ -23,16 +23,17 @@ type Options struct {
 	// [source.BoundedOutOfOrderness]. If it is 0 and Follow is not set, lines may be in any order, and windows fire
 	// at the end of the input; see [source.AtEnd].
 	OutOfOrderness time.Duration
-	// LastDay supplies the year for event times that lack one, such as syslog's, which [time.Parse] leaves in year
-	// 0. They are placed in the twelve months ending on this day, by UTC date. Without LastDay, a file whose first
-	// time is in year 0 is an error, except with Follow: each date then gets the latest year that puts it at most a
-	// day after the file's timestamp.
+	// LastDay supplies the year for event times that lack one, such as syslog times, which [time.Parse] leaves in year 0.
+	// Such times are placed in the twelve months ending on this day, by UTC date. If LastDay is zero and Follow is set,
+	// each time gets the latest year in which it is at most a day after the file's timestamp. If neither is set, a file
+	// whose first event time is in year 0 is an error.
 	LastDay time.Time
 	// Encoding is the character encoding of the files; lines are converted to UTF-8. Auto converts UTF-16 with a
 	// byte order mark and leaves all other bytes unchanged.
 	Encoding charset.Encoding
-	// LineEnd selects whether a "\r" by itself ends a line: charset.CR for yes, charset.LF for no. By default it does,
-	// with a warning, in a file whose first 64 KiB have a "\r" between other text and no "\n", unless Encoding is charset.Bytes.
+	// LineEnd selects whether a lone "\r" ends a line: charset.CR for yes, charset.LF for no. By default, the source
+	// inspects the first 64 KiB of each file. If they contain no "\n" but have a "\r" with text on both sides, it treats
+	// "\r" as a line end and logs a warning. This detection is disabled if Encoding is charset.Bytes.
 	LineEnd charset.LineEnd
 	// Compression is the compression format of the files. Auto detects it from the first bytes of each file, and
 	// fails if they contradict the file name.
@@ -101,9 +102,9 @@ type Line struct {
 
 // Source returns a source of the lines of the files that match pattern.
 //
-// In the pattern, "*", "?" and "[a-z]" match within one name, as in [path/filepath.Match], and "**" matches any
-// number of directories. A leading dot must be matched by a dot. A link is skipped and logged if its target also
-// matches the pattern.
+// In the pattern, "*", "?" and "[a-z]" match within one path element, as in [path/filepath.Match], and "**" matches any
+// number of directories. Wildcards do not match a dot at the start of a name. A link is skipped and logged if its
+// target also matches the pattern.
 //
 // Uncompressed files are divided into splits that are read in parallel. A compressed file is one split, and resuming
 // in it decompresses it again from the start.

@@ -37,7 +37,7 @@ func checkEncodable(t reflect.Type, m codecMode) error {
 	return err
 }
 
-// coders caches coders by request.
+// coders caches each Coder by its type and by whether it encodes keys or values.
 var coders sync.Map
 
 //go:noinline
@@ -68,8 +68,9 @@ func (c *Coder[T]) Append(dst []byte, v *T) ([]byte, error) {
 	return c.untyped.append(dst, unsafe.Pointer(v))
 }
 
-// Decode reads one value from the start of src into *v, and returns the remaining bytes. It overwrites all of *v,
-// but nothing that *v referred to. The decoded value shares no memory with src. On error, *v is zero.
+// Decode reads one value from the start of src into *v, and returns the remaining bytes. It overwrites all of *v, but
+// does not modify memory that the old value pointed to. The decoded value shares no memory with src. On error, *v is
+// zero.
 func (c *Coder[T]) Decode(src []byte, v *T) (rest []byte, err error) {
 	return c.untyped.decode(src, unsafe.Pointer(v))
 }
@@ -78,7 +79,8 @@ func (c *Coder[T]) Decode(src []byte, v *T) (rest []byte, err error) {
 // low bits. It is SplitMix64 for any integer type, XXH64 of the bytes of a string, and XXH64 of the encoding of any
 // other key. A key whose marshaling method fails hashes to 0; Append reports the error.
 //
-// Hash does not allocate. It panics on a coder from For, for which equal values might hash differently.
+// Hash does not allocate. It panics if the coder came from [For] instead of [ForKey], because equal values might then
+// hash differently.
 func (c *Coder[T]) Hash(v *T) uint64 {
 	if c.untyped.key {
 		if h, ok := hashScalar(c.untyped.typ.Kind(), unsafe.Pointer(v)); ok {

@@ -47,15 +47,17 @@ func ParseUTC(b []byte) (t time.Time, ok bool) {
 
 var nanosPerDigit = [10]int64{1: 1e8, 1e7, 1e6, 1e5, 1e4, 1e3, 100, 10, 1}
 
-// digitPairs checks eight bytes against a little-endian pattern, which has '0' for each digit. The separators mask selects
-// its other bytes. Byte i of the result is the two-digit number that starts at b[i].
+// digitPairs checks eight bytes of b against a little-endian pattern, which has '0' wherever a digit is expected. The
+// separators argument is a mask of the bytes that must match exactly. Byte i of the result is the two-digit number that
+// starts at b[i].
 func digitPairs(b []byte, pattern, separators uint64) (pairs uint64, ok bool) {
 	const eachByte = 0x0101010101010101
 	digits := binary.LittleEndian.Uint64(b) ^ pattern
 	return digits*10 + digits>>8, (digits|(digits+6*eachByte))&(0xf0*eachByte)|digits&separators == 0
 }
 
-// twoDigits returns a number that is too large for any part of a time if a or b is not a digit.
+// twoDigits returns the number with the digits a and b. If either is not a digit, the result is too large to be a valid
+// part of a date or time.
 func twoDigits(a, b byte) uint32 {
 	if a-'0' > 9 || b-'0' > 9 {
 		return 1 << 16

@@ -12,7 +12,8 @@ var unambiguousZoneOffsets = map[string]int{
 	"NZST": 12, "NZDT": 13, "EDT": -4, "MDT": -6, "PDT": -7, "AKDT": -8, "AKST": -9, "HST": -10,
 }
 
-// applyZone returns the instant at which clocks in zone show the time wall. zone is the text after the time of day in s.
+// applyZone interprets a wall-clock time in the given zone and returns the instant. The zone argument is the text that
+// follows the time of day in s.
 func (p Parser) applyZone(s string, wall time.Time, zone string) (time.Time, error) {
 	zone = strings.TrimSpace(zone)
 	switch zone {
@@ -54,7 +55,8 @@ func applyUTCOffset(wall time.Time, seconds int) time.Time {
 	return wall.Add(-time.Duration(seconds) * time.Second).In(time.FixedZone("", seconds))
 }
 
-// parseOffset parses +01, +0100, +01:00 or GMT+1. It ignores a zone name after the offset, as Go, Java and JavaScript write.
+// parseOffset parses +01, +0100, +01:00 or GMT+1. It ignores a zone name after the offset, which Go, Java and
+// JavaScript append.
 func parseOffset(zone string) (seconds int, ok bool) {
 	zone = strings.TrimPrefix(strings.TrimPrefix(zone, "UTC"), "GMT")
 	if zone == "" || zone[0] != '+' && zone[0] != '-' {

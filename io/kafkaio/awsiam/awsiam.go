@@ -1,8 +1,8 @@
 // Package awsiam authenticates to Amazon MSK with the AWS SDK's default credential chain: environment variables,
 // profiles, web identity, and the roles of ECS tasks and EC2 instances.
 //
-// It is separate because it links the SDK. Importing it makes AWS_MSK_IAM in a SASL file use that chain, for the Kafka
-// runner and for kafkaio:
+// The package is separate from kafkaio because it links the AWS SDK. If a program imports it, AWS_MSK_IAM in a SASL
+// file uses the default credential chain, in both the Kafka runner and kafkaio:
 //
 //	import _ "github.com/millrace/millrace/io/kafkaio/awsiam"
 package awsiam

@@ -80,9 +80,10 @@ func (e *Envelope[T]) decodeJSON(d *jsondecode.Decoder, b []byte) error {
 // tombstone that follows a deletion is a harmless duplicate. Records without a key, and events such as truncations
 // that do not refer to a single row, are errors.
 //
-// Debezium sends a placeholder for a large column that an update did not change (TOAST in PostgreSQL, LOB in
-// Oracle). If a column of T has one and the row before the change lacks the value too, the record is an error,
-// because UpsertTable would overwrite the stored value. Use [DebeziumPartialRow] for such tables.
+// Debezium sends a placeholder for a large column that an update did not change (TOAST in PostgreSQL, LOB in Oracle).
+// If a column of T contains the placeholder and the event's Before row does not supply the value, the record is an
+// error, because UpsertTable would overwrite the stored value with the placeholder. Use [DebeziumPartialRow] for such
+// tables.
 func DebeziumRow[T any](f Format[Envelope[T]]) func(context.Context, kafkaio.Record) (model.KV[string, *T], error) {
 	return debeziumRow(f, false)
 }
@@ -96,8 +97,9 @@ func DebeziumPartialRow[T any](f Format[Envelope[T]]) func(context.Context, kafk
 	return debeziumRow(f, true)
 }
 
-// DebeziumTable is a [transforms.UpsertTable] of the rows from [DebeziumPartialRow], in which a column with
-// Debezium's default placeholder keeps its stored value. It restores the state of an UpsertTable that it replaces.
+// DebeziumTable is like [transforms.UpsertTable] for the rows from [DebeziumPartialRow]. If a column of an update
+// contains Debezium's default placeholder, the table keeps the column's stored value. A job can switch from UpsertTable
+// to DebeziumTable without losing the table's state.
 //
 // If the table has no row for the key, as without an initial snapshot or after a change of the primary key, the
 // value is unknown. The row then keeps the placeholder, and a warning is logged once.

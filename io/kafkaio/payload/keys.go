@@ -20,8 +20,8 @@ import (
 
 // KeyOptions configure how [Format.Row] normalizes keys that have a schema ID.
 type KeyOptions struct {
-	// Subject is the registry subject of the keys. The default is the topic with "-key" appended or, if that
-	// does not exist, the subject of the values with "-key" in place of "-value".
+	// Subject is the schema registry subject of the keys. The default is the topic name followed by "-key". If no such
+	// subject exists, the default is the subject of the values, with "-value" replaced by "-key".
 	Subject string
 	// SchemaID is the schema that keys are converted to. The default is the oldest version of the subject. Set it if
 	// the table's checkpoint holds keys of another version, or if the oldest version may be deleted permanently.
@@ -40,8 +40,9 @@ func (f Format[T]) WithKeys(opts KeyOptions) Format[T] {
 
 // keyCanonicalizer maps all encodings of a primary key to one table key.
 //
-// A key keeps its framing and is converted to the oldest schema that can represent it. Stripping the ID would
-// be simpler, but would orphan the rows of existing checkpoints, and programs could no longer decode the keys.
+// A key keeps its schema registry header and is converted to the oldest schema that can represent it. Stripping the
+// schema ID would be simpler, but new keys would then not match the rows in existing checkpoints, and programs could no
+// longer decode the keys.
 type keyCanonicalizer struct {
 	server       *registryClient // nil without a registry
 	valueSubject string
@@ -52,8 +53,8 @@ type keyCanonicalizer struct {
 }
 
 type topicKeys struct {
-	// subject is "" if the registry has none for the topic. A leading zero byte is then part of a plain key, such as a
-	// big-endian integer.
+	// subject is the registry subject of the topic's keys, or "" if there is none. Without a subject, a leading zero byte
+	// is treated as key data, as in a big-endian integer, and not as the start of a registry header.
 	subject    string
 	converters sync.Map // schema ID -> []keyConverter
 }
@@ -234,7 +235,8 @@ func sameEncoding(a, b *avro.SchemaNode) bool {
 	return slices.EqualFunc(a.Branches, b.Branches, func(x, y avro.SchemaNode) bool { return sameEncoding(&x, &y) })
 }
 
-// A keySchemaMonitor warns once per topic when Debezium's keys change their schema in a way that keyCanonicalizer did not undo.
+// A keySchemaMonitor warns once per topic if Debezium's keys still have different schemas after keyCanonicalizer has
+// converted them. A row may then be stored under two keys.
 type keySchemaMonitor struct {
 	first  sync.Map // topic -> the schema prefix of its first key
 	warned sync.Map

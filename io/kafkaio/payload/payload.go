@@ -114,8 +114,8 @@ func schemaCodecOf[T any](read, write message.Codec[T]) schemaCodec[T] {
 // Protobuf returns the format of messages of a generated type, such as *shop.Order for Protobuf[shop.Order]. With a
 // registry, a message of another type is an error.
 //
-// A nil message is encoded as nil, a tombstone. A message with only default values is not: without a registry, its
-// encoding is empty but not nil.
+// A nil message is encoded as nil, which is a tombstone. A message with only default values is not a tombstone: without
+// a registry, its encoding is empty but not nil.
 //
 // Convert messages to your own struct before grouping them, because generated types have fields that cannot be
 // checkpointed.
@@ -197,8 +197,8 @@ func (f Format[T]) decodeKeyOrValue(ctx context.Context, r *kafkaio.Record, name
 	return v, err
 }
 
-// recordError adds the record's position to err, and whether the key or the value is at fault. If inlined, it would be
-// compiled once per value type.
+// recordError annotates err with the record's topic, partition and offset, and with the invalid part (key or value). It
+// is not inlined, to avoid compiling a copy for each value type.
 //
 //go:noinline
 func recordError(r *kafkaio.Record, part string, err error) error {

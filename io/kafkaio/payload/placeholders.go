@@ -21,8 +21,8 @@ var (
 		id[6], id[8] = id[6]&0x0f|0x30, id[8]&0x3f|0x80
 		return id
 	}()
-	// placeholderTexts are the forms of the placeholder in a string or in bytes: text, binary in
-	// each binary.handling.mode, hstore as JSON, and an element of uuid[].
+	// placeholderTexts lists how Debezium's placeholder can appear in a string or byte column: as plain text, as binary
+	// data in each binary.handling.mode, as an hstore in JSON, and as an element of a uuid[] column.
 	placeholderTexts = []string{
 		placeholder, base64.StdEncoding.EncodeToString([]byte(placeholder)), hex.EncodeToString([]byte(placeholder)),
 		fmt.Sprintf("{%q:%q}", placeholder, placeholder),
@@ -60,8 +60,9 @@ func (c placeholderColumns) fillFromStoredRow(row, stored reflect.Value) string 
 	return c.replacePlaceholders(row, stored, true)
 }
 
-// fillFromBeforeImage is like fillFromStoredRow for the row before a change. That row may have only the key columns,
-// and an empty value is never TOASTed, so an empty column counts as unknown.
+// fillFromBeforeImage is like fillFromStoredRow, but takes the values from the change event's Before row. It treats an
+// empty column there as unknown, because that row may contain only the key columns, and a value that Debezium omitted
+// for its size (TOAST) cannot be empty.
 func (c placeholderColumns) fillFromBeforeImage(row, before reflect.Value) string {
 	return c.replacePlaceholders(row, before, false)
 }
@@ -150,7 +151,8 @@ func isPlaceholder(v reflect.Value) bool {
 		if isBytes(v) {
 			return isPlaceholderBytes(v.Bytes())
 		}
-		// An integer array has one element for each byte. Other arrays have a single element.
+		// In an integer array, the placeholder is one element per byte of its text. In other arrays, it is a single
+		// element.
 		return v.Len() == 1 && isPlaceholder(v.Index(0)) || v.Len() == len(placeholder) && elementsEqualBytes(v, placeholder)
 	case reflect.Map: // hstore
 		if v.Len() == 1 {

@@ -10,8 +10,8 @@ import (
 	"github.com/twmb/avro"
 )
 
-// projectSchema returns schema without the record fields that t has no field for. As a reader schema, the result
-// is unaffected by changes of unused columns and of Debezium's source block.
+// projectSchema returns a copy of the schema without the record fields that the Go type t lacks. When used as the
+// reader schema, the result is unaffected by changes to unused columns or to Debezium's source metadata.
 func projectSchema(schema *avro.Schema, t reflect.Type) (*avro.Schema, error) {
 	var p schemaProjection
 	root := p.projectNode(*schema.Root().ExpandReferences(), t)
@@ -50,7 +50,8 @@ func (p *schemaProjection) projectNode(n avro.SchemaNode, t reflect.Type) avro.S
 			p.dropped = true
 			continue
 		}
-		// Only the envelope and its rows are projected: columns may share a named type and decode it differently.
+		// Remove fields only from the Debezium [Envelope] and its rows, not from column types. Several columns may share a
+		// named Avro type but decode it into different Go types.
 		if t.PkgPath() == packagePath {
 			f.Type = p.projectNode(f.Type, wanted[i].Type)
 		}

@@ -17,8 +17,8 @@ type protoMessage struct {
 	position []int
 }
 
-// forProtoMessage returns the codec for the named message in the .proto text schema. Each encoded message is prefixed with
-// its index path.
+// forProtoMessage returns the codec for the named message in a schema, which is the text of a .proto file. Each encoded
+// message starts with the indexes that locate its type in that file (see protoMessage).
 func (l schemaCodec[T]) forProtoMessage(schema string, name protoreflect.FullName) (schemaCodec[T], error) {
 	all := messagesOf(schema)
 	i := slices.IndexFunc(all, func(m protoMessage) bool { return m.name == string(name) })
@@ -43,7 +43,8 @@ func (l schemaCodec[T]) forProtoMessage(schema string, name protoreflect.FullNam
 
 var errCorruptMessageIndex = errors.New("corrupt Protobuf message index")
 
-// cutMessageIndexes removes the index path from the start of b and reports whether it equals want.
+// cutMessageIndexes removes the Confluent message indexes, which identify a message type in a .proto file, from the
+// start of b. It reports whether they equal the wanted indexes.
 func cutMessageIndexes(b []byte, want []int) (rest []byte, same bool, err error) {
 	n, size := binary.Varint(b)
 	if size <= 0 || n < 0 || n > int64(len(b)-size) {
@@ -76,7 +77,7 @@ func appendMessageIndexes(b []byte, position []int) []byte {
 	return b
 }
 
-// messageNameAt returns the name of the message whose index path starts b.
+// messageNameAt returns the name of the message type that the message indexes at the start of b identify.
 func messageNameAt(all []protoMessage, b []byte) string {
 	for _, m := range all {
 		if _, same, _ := cutMessageIndexes(b, m.position); same {

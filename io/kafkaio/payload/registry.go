@@ -14,17 +14,18 @@ import (
 	"github.com/millrace/millrace/transforms"
 )
 
-// Registered returns f for values in the Confluent Schema Registry wire format, which starts with a zero byte and
-// the schema ID.
+// Registered returns a copy of f that uses the Confluent Schema Registry wire format, in which each value starts with a
+// zero byte and the schema ID.
 //
 // The subject is usually the topic name followed by "-value" or "-key". Values are encoded with the subject's latest
 // schema at the time of the call. Registered fails if the registry does not respond or the subject does not exist.
 // It does not register schemas; use [sr.Client.CreateSchema] for that.
 //
-// Values are decoded with the schema identified by their ID, regardless of subject. Each schema is fetched once. If
-// the registry does not respond, the error is marked with [transforms.NoDeadLetter], so the job fails and restarts.
-// An unknown ID is retried for 5 seconds, because a new schema may reach the registry node after its first records;
-// then decoding fails. In any minute, at most three unknown IDs are waited for, each only once.
+// Values are decoded with the schema identified by their ID, regardless of subject. Each schema is fetched once. If the
+// registry does not respond, the error is marked with [transforms.NoDeadLetter], so the job fails and restarts. The
+// lookup of an unknown ID is retried for 5 seconds before decoding fails, because records may arrive before their new
+// schema has reached every registry node. In any minute, at most three unknown IDs get such a retry period, and each
+// gets only one.
 //
 // Cost: every schema used is cached in memory.
 func (f Format[T]) Registered(ctx context.Context, client *sr.Client, subject string) (Format[T], error) {
@@ -80,12 +81,13 @@ type registry[T any] struct {
 type registryClient struct {
 	client *sr.Client
 	kind   sr.SchemaType
-	// unknownIDs holds the IDs that were retried without success in the period that began at since.
+	// unknownIDs holds the schema IDs whose lookup was retried without success in the current unknownIDPeriod. The next
+	// field is the start of that period.
 	unknownIDs map[int]bool
 	since      time.Time
 }
 
-// A codecBinder builds the codec for the last of schemas. The earlier ones are its references.
+// A codecBinder builds the codec for the last schema in a list. The preceding schemas are the ones that it references.
 type codecBinder func(schemas []string) error
 
 const (
@@ -93,8 +95,8 @@ const (
 	maxRegistryLag = 5 * time.Second
 	// retryInterval is the delay between requests for an unknown ID.
 	retryInterval = 100 * time.Millisecond
-	// Within each unknownIDPeriod, at most maxUnknownIDs IDs are retried, each once, so that records with invalid
-	// IDs cost little time.
+	// In each unknownIDPeriod, lookups are retried for at most maxUnknownIDs schema IDs, and only for the first record
+	// with each ID. This limits the delay that records with invalid IDs can cause.
 	unknownIDPeriod = time.Minute
 	maxUnknownIDs   = 3
 )
@@ -151,7 +153,8 @@ func (r *registry[T]) fetchSchemaCodec(ctx context.Context, id int) (schemaCodec
 	return l, nil
 }
 
-// bindLatestSchema passes the latest schema of a subject to bind, which builds its codec, and returns the schema's ID.
+// bindLatestSchema fetches the latest schema of a subject, calls the codecBinder to build its codec, and returns the
+// schema's ID.
 func (r *registryClient) bindLatestSchema(ctx context.Context, subject string, bind codecBinder) (id int, err error) {
 	latest, err := r.client.SchemaByVersion(ctx, subject, -1)
 	if code := registryErrorCode(err); code == sr.ErrSubjectNotFound.Code || code == sr.ErrVersionNotFound.Code {
@@ -166,8 +169,8 @@ func (r *registryClient) bindLatestSchema(ctx context.Context, subject string, b
 	return latest.ID, nil
 }
 
-// bindSchemaByID passes the schema with the given ID to bind, which builds its codec. The first result is set if the
-// schema is incompatible with the Go type, which is permanent.
+// bindSchemaByID fetches the schema with the given ID and calls the codecBinder to build its codec. The first result is
+// a permanent error, returned if the schema is incompatible with the Go type. The second result is any other error.
 func (r *registryClient) bindSchemaByID(ctx context.Context, id int, bind codecBinder) (misfit, err error) {
 	schema, err := r.schemaByID(ctx, id)
 	if registryErrorCode(err) == sr.ErrSchemaNotFound.Code {

@@ -13,8 +13,8 @@ import (
 //	rows := transforms.TryMap(records, payload.JSON[Price]().Row)
 //	prices := transforms.UpsertTable(rows, time.Hour)
 //
-// A record without a key is an error. If f is [Format.Registered] and the key has a schema ID, the key is returned
-// as the oldest version of its subject encodes it, so that a new key schema does not duplicate rows; see
+// A record without a key is an error. If f came from [Format.Registered] and the key has a schema ID, the key is
+// re-encoded with the oldest schema of its subject, so that a new key schema does not duplicate rows; see
 // [Format.WithKeys].
 func (f Format[T]) Row(ctx context.Context, r kafkaio.Record) (row model.KV[string, *T], err error) {
 	if r.Key == nil {

@@ -5,8 +5,9 @@ import (
 	"strings"
 )
 
-// A Loss is a field of saved state whose values a restore would not carry over. It is derived from the schemas, so
-// it is reported even if no value is currently saved, and until a checkpoint has the new schema.
+// A Loss is a field of saved state whose values a restore would not carry over. Losses are found by comparing schemas,
+// so a Loss is reported even if the field has no saved values. It continues to be reported until a checkpoint is
+// written with the new schema.
 type Loss struct {
 	// StartsAtZero is true for a new field, which is zero in all saved values. It is false for a saved field with no
 	// counterpart in the new type.

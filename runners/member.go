@@ -12,7 +12,8 @@ import (
 type MemberReport struct {
 	App  string `json:"app"`
 	Name string `json:"name"`
-	// KeyGroups are the key groups that the worker owns. Of is the application's total.
+	// KeyGroups are the key groups that the worker owns. The Of field is the total number of key groups in the
+	// application.
 	KeyGroups []KeyGroupReport `json:"keyGroups,omitempty"`
 	Of        int              `json:"of"`
 	// Standbys are the key groups of other workers for which this worker keeps a standby replica.
@@ -21,8 +22,8 @@ type MemberReport struct {
 	Waits string `json:"waits,omitempty"`
 	// Paused reports that the sources are paused for a lagging key group.
 	Paused bool `json:"paused,omitempty"`
-	// Steps counts the transactions committed since the worker joined. The last one took LastStep and ended at
-	// LastStepAt.
+	// Steps is the number of transactions committed since the worker joined. LastStep is the duration of the latest
+	// transaction, and LastStepAt is the time at which it ended.
 	Steps      int64         `json:"steps"`
 	LastStep   time.Duration `json:"lastStepNanos"`
 	LastStepAt time.Time     `json:"lastStepAt,omitzero"`
@@ -31,8 +32,8 @@ type MemberReport struct {
 // A KeyGroupReport describes a key group that a worker owns.
 type KeyGroupReport struct {
 	Group int `json:"group"`
-	// Restoring reports that the changelog is still being replayed. Restored and Local are the bytes read from the
-	// network and from the local disk.
+	// Restoring reports that the changelog is still being replayed. Restored is the number of bytes restored over the
+	// network, and Local is the number restored from the local disk.
 	Restoring bool  `json:"restoring,omitempty"`
 	Restored  int64 `json:"restored"`
 	Local     int64 `json:"local,omitempty"`

@@ -33,8 +33,8 @@ type PlanDiff struct {
 	Checkpoint uint64
 	Savepoint  string
 	Created    time.Time
-	// App is the name of a Kafka-runner application, or "". If it is set, Checkpoint is the application's latest
-	// version.
+	// App is the name of a Kafka-runner application, or "". If App is set, the Checkpoint field holds the number of the
+	// application's latest pipeline version.
 	App string
 	// Finished reports that the checkpointed job had finished.
 	Finished bool
@@ -45,12 +45,12 @@ type PlanDiff struct {
 // A PlanChange describes what a restore would do with the saved state of one source, sink or transform.
 type PlanChange struct {
 	Verdict Verdict
-	// What is "source", "state" or "sink".
+	// What is the kind of item that the change concerns: "source", "state" or "sink".
 	What string
-	// Name is the transform's name, followed for state by the state's name.
+	// Name is the transform's name. If What is "state", the name of the state is appended.
 	Name string
-	// Site is the line of the transform in this program. If only the checkpoint has the
-	// transform, it is the line in the program that took the checkpoint.
+	// Site is the source location of the transform in this program. For a transform that exists only in the checkpoint,
+	// it is the location in the program that took the checkpoint.
 	Site    string
 	Details []string
 	// Lost lists the fields of migrated state whose values are not carried over.

@@ -70,8 +70,8 @@ type Row struct {
 	Window     model.Window
 }
 
-// MarshalJSON writes key, value, timestamp and, unless it is the global one, the window with its start and end. A key or
-// value that JSON cannot hold, such as NaN, is written as a string in the form of %+v.
+// MarshalJSON encodes the key, value and timestamp. It also encodes the window's start and end, except for the global
+// window. A key or value that JSON cannot represent, such as NaN, is encoded as a string formatted with %+v.
 func (r Row) MarshalJSON() ([]byte, error) {
 	type window struct {
 		Start model.Timestamp `json:"start"`

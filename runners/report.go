@@ -20,7 +20,8 @@ type Report struct {
 	Sources   []SourceReport   `json:"sources,omitempty"`
 	Groupings []GroupingReport `json:"groupings,omitempty"`
 	Sinks     []SinkReport     `json:"sinks,omitempty"`
-	// Windowless lists the transforms that received elements without a window, in pipeline order.
+	// Windowless lists, in pipeline order, the transforms that dropped elements because the WindowFn assigned them no
+	// window.
 	Windowless []WindowlessReport `json:"windowless,omitempty"`
 	// Skipped counts the elements that user functions discarded with transforms.ErrSkip, such as blank log lines.
 	Skipped int64 `json:"skipped,omitempty"`
@@ -42,8 +43,8 @@ type Report struct {
 	Endless bool `json:"endless,omitempty"`
 	// CatchingUp reports that the job is still processing input that existed when the attempt started.
 	CatchingUp bool `json:"catchingUp,omitempty"`
-	// Findings are the current diagnostics, most severe first. Holds explain what holds results back, in pipeline
-	// order. Both are refreshed every second, as are the ten-second rates in other fields.
+	// Findings are the current diagnostics, most severe first. Holds lists the reasons why results are delayed, in
+	// pipeline order. Both fields are refreshed every second, as are the ten-second rates in other fields.
 	Findings []Diagnostic `json:"findings,omitempty"`
 	Holds    []Hold       `json:"holds,omitempty"`
 	// Commits has the commit progress of each sink, in pipeline order.
@@ -87,13 +88,13 @@ type StageReport struct {
 	Tasks   int `json:"tasks"`
 	Ended   int `json:"ended"`
 	Blocked int `json:"blocked"`
-	// Busy is the total working time of the tasks. The stage whose Busy is closest to Tasks times the elapsed time is
-	// the bottleneck. Busy is 0 in a simulation.
+	// Busy is the total working time of the tasks. The bottleneck is the stage with the highest utilization, Busy /
+	// (Tasks * elapsed time). Busy is 0 in a simulation.
 	Busy time.Duration `json:"busyNanos"`
 	// Queued is the number of elements in the stage's input queues.
 	Queued int64 `json:"queued"`
-	// Wait is the transit time of the stage's latest records in the slowest key group. Only the Kafka runner sets
-	// it.
+	// Wait is the delay between sending the stage's latest input record and processing it, as a maximum over the key
+	// groups. Only the Kafka runner sets it.
 	Wait time.Duration `json:"waitNanos,omitempty"`
 	// Watermark is the minimum over the tasks that are not idle.
 	Watermark model.Timestamp `json:"watermark"`
@@ -101,8 +102,8 @@ type StageReport struct {
 	// the elements arrive only when windows fire, over the last interval between firings.
 	Elements  int64   `json:"elements"`
 	PerSecond float64 `json:"perSecond"`
-	// Busiest is the utilization of the busiest task over the last ten seconds, from 0 to 1. Limits is set for the
-	// stage with the highest Busiest: the actual or potential bottleneck.
+	// Busiest is the utilization of the busiest task over the last ten seconds, from 0 to 1. The Limits field is true for
+	// the stage where that utilization is highest, which is the actual or potential bottleneck.
 	Busiest float64 `json:"busiest"`
 	Limits  bool    `json:"limits,omitempty"`
 	// StateBytes estimates the size of the stage's state in the newest checkpoint.
@@ -115,14 +116,16 @@ type StageReport struct {
 
 // A CallsReport describes the pending asynchronous calls of a stage.
 type CallsReport struct {
-	// Name is the transform with the oldest call, and Oldest how long that call has been the oldest.
+	// Name is the name of the transform with the oldest pending call. Oldest is the time since that call became the
+	// oldest one.
 	Name   string        `json:"name"`
 	Oldest time.Duration `json:"oldestNanos"`
 	// Waiting counts the calls that are in progress or queued.
 	Waiting int64 `json:"waiting"`
 }
 
-// A HotKeyReport names a key, and its share of the elements of a stage in the last ten seconds, from 0 to 1.
+// A HotKeyReport describes a hot key. Share is the fraction of the stage's elements in the last ten seconds that had
+// this key, from 0 to 1.
 type HotKeyReport struct {
 	Key   string  `json:"key"`
 	Share float64 `json:"share"`
@@ -152,7 +155,8 @@ type SourceReport struct {
 	// Splits are the splits being read. Waiting counts the unassigned splits.
 	Splits  []SplitReport `json:"splits,omitempty"`
 	Waiting int           `json:"waiting"`
-	// Disorder is nil unless the source estimates its watermark from event times and this process has read some.
+	// Disorder describes how far out of order the elements arrive. It is nil unless the source estimates its watermark
+	// from event times and this process has read elements from the source.
 	Disorder *DisorderReport `json:"disorder,omitempty"`
 }
 
@@ -171,13 +175,14 @@ type SplitReport struct {
 	PerSecond float64 `json:"perSecond"`
 	// Last is the arrival time of the last element, to the second, or the time when the split was assigned.
 	Last time.Time `json:"last,omitzero"`
-	// Silent reports that the split has long had no elements but is not idle, and therefore holds back the
-	// watermark.
+	// Silent reports that the split has delivered no elements for a long time but has not been marked idle, so it still
+	// holds back the watermark.
 	Silent bool `json:"silent,omitempty"`
 }
 
-// A GroupingReport holds the element counts of an aggregation. An element in several windows counts as on time if
-// any of them had yet to fire, and as late or dropped once for each window that had fired.
+// A GroupingReport holds the element counts of an aggregation. An element that belongs to several windows is counted as
+// on time if at least one of its windows had not fired yet. It is also counted as late or dropped once for each window
+// that had already fired.
 type GroupingReport struct {
 	Name   string `json:"name"`
 	OnTime int64  `json:"onTime"`
@@ -185,8 +190,9 @@ type GroupingReport struct {
 	// Dropped is the total since the first start of the job, and is saved with the state. On the Kafka runner, it
 	// covers the worker's key groups. The other counts restart at zero with each attempt.
 	Dropped int64 `json:"dropped"`
-	// DroppedRestored is Dropped minus the elements dropped by this attempt. On the Kafka runner, it is negative if
-	// rebalancing has moved more of the total away from this worker than to it.
+	// DroppedRestored is the part of Dropped that was restored from saved state rather than counted in this attempt. On
+	// the Kafka runner, the counts move with their key groups, so DroppedRestored can be negative after this worker loses
+	// key groups.
 	DroppedRestored int64 `json:"droppedRestored,omitempty"`
 	Panes           int64 `json:"panes"`
 	// Waiting counts the elements buffered in memory until side inputs are ready.
@@ -201,8 +207,8 @@ type SinkReport struct {
 	Elements int64  `json:"elements"`
 }
 
-// A WindowlessReport counts the elements dropped because their WindowFn assigned no window. The first transform that
-// needs their windows counts them.
+// A WindowlessReport counts the elements dropped because their WindowFn assigned no window. Such an element is counted
+// at the first downstream transform that needs its window.
 type WindowlessReport struct {
 	Name string `json:"name"`
 	// Elements and Restored are like Dropped and DroppedRestored of a [GroupingReport].

@@ -15,16 +15,17 @@ import (
 // An Accumulator is the saved state of an aggregation for one key and window.
 type Accumulator[K comparable, A any] struct {
 	Key K
-	// Window is the window. Sliding windows that have not fired are saved as the slices that they share.
+	// Window is the accumulator's window. For sliding windows that have not fired, it is a time slice shared by the
+	// overlapping windows, because their state is saved per slice.
 	Window model.Window
 	Value  A
 	// Panes is the number of panes that the window has emitted.
 	Panes int64
 }
 
-// ReadAccumulators reads the non-empty accumulators of an aggregation, such as CombinePerKey or Reduce. For
-// GroupByKey, A is a slice of the values. A spilled accumulator may be saved as several, so merge must combine two,
-// like the combiner's Merge.
+// ReadAccumulators reads the non-empty accumulators of an aggregation, such as CombinePerKey or Reduce. For GroupByKey,
+// A is a slice of the values. An accumulator that was spilled to disk may be saved as several partial accumulators. The
+// merge function must combine two of them, as the combiner's Merge method does.
 //
 // The output has the window and timestamps described for [ReadKeyed].
 func ReadAccumulators[K comparable, A any](p *model.Pipeline, from *Savepoint, transform string, merge func(older, newer A) A, opts ...model.Option) model.PCollection[Accumulator[K, A]] {
@@ -57,7 +58,8 @@ func ReadAccumulators[K comparable, A any](p *model.Pipeline, from *Savepoint, t
 	})
 }
 
-// accumulatorDecoders returns the decoders for type t, by state and schema version.
+// accumulatorDecoders returns decoders that read saved accumulators as type t. The result is indexed first by state and
+// then by schema version.
 func accumulatorDecoders(states []*inspect.State, t reflect.Type) ([][]*coder.UntypedMigration, error) {
 	c, err := coder.ForType(t)
 	if err != nil {

@@ -15,8 +15,9 @@ import (
 	"github.com/millrace/millrace/internal/state/inspect"
 )
 
-// assembleSavepoint creates t.Dir from t.From and the transform's state in the savepoint at builtPath. It works in a scratch
-// directory, so that t.Dir never holds the unmodified original.
+// assembleSavepoint creates the savepoint t.Dir by copying t.From and replacing the target transform's state with the
+// state in the savepoint at builtPath. It works in a scratch directory, so that t.Dir never holds an unmodified copy of
+// t.From.
 func (t Target) assembleSavepoint(ctx context.Context, builtPath, scratch string) (err error) {
 	built, err := inspect.Open(builtPath)
 	if err != nil {
@@ -50,8 +51,9 @@ func (t Target) assembleSavepoint(ctx context.Context, builtPath, scratch string
 	return result.CopyTo(t.Dir)
 }
 
-// manifestWithBuiltState returns the manifest of the new savepoint, which still lists the original's state. It fails if the job could
-// not use the built state in place of the original's.
+// manifestWithBuiltState returns the manifest of the new savepoint. The manifest still lists the states of the original
+// savepoint; replaceState updates that list. It returns an error if the job could not restore the newly built state in
+// place of the original state.
 func (t Target) manifestWithBuiltState(built *inspect.Checkpoint) (*checkpoint.Manifest, error) {
 	states, err := built.StatesOf(t.Transform)
 	if err != nil || slices.ContainsFunc(states, func(s *inspect.State) bool { return !s.Keyed() }) {
@@ -91,7 +93,8 @@ func (t Target) manifestWithBuiltState(built *inspect.Checkpoint) (*checkpoint.M
 	return m, nil
 }
 
-// replaceState replaces the transform's states and indexes, in the store and in m.
+// replaceState replaces the target transform's states and indexes with the newly built ones, both in the store and in
+// manifest m.
 func (t Target) replaceState(ctx context.Context, store *checkpoint.Store, m *checkpoint.Manifest, built *inspect.Checkpoint) error {
 	isTarget := func(c checkpoint.Cell) bool {
 		transform, _ := inspect.SplitName(c.Name)
@@ -121,7 +124,8 @@ func (t Target) replaceState(ctx context.Context, store *checkpoint.Store, m *ch
 	return nil
 }
 
-// commitManifest writes m as the next checkpoint, with the commit status of the restored one.
+// commitManifest writes m as the next checkpoint. From the checkpoint that the store restored, it carries over whether
+// the sinks have committed and which sinks have lost output.
 func commitManifest(store *checkpoint.Store, m *checkpoint.Manifest) error {
 	m.ID = store.NextID()
 	err := store.Commit(m)
@@ -138,7 +142,8 @@ func commitManifest(store *checkpoint.Store, m *checkpoint.Manifest) error {
 
 func stateKeyPrefix(id uint32) []byte { return binary.BigEndian.AppendUint32(nil, id) }
 
-// stateChanges is the [checkpoint.Changes] that replace all keys of state id with the entries of another state, if any.
+// stateChanges implements [checkpoint.Changes]. It deletes all keys of the state with the given ID, and then writes the
+// replacement entries, if any.
 type stateChanges struct {
 	ctx     context.Context
 	id      uint32

@@ -27,7 +27,7 @@ type Keyed[K comparable] struct {
 
 // A Timer is a pending timer.
 type Timer struct {
-	// Name is the name of the timer. Tag is its tag if it belongs to a family.
+	// Name is the name of the timer. Tag identifies the timer within its timer family, if it has one.
 	Name, Tag string
 	// At is the time for which the timer is set. Output is the earliest timestamp of the elements that it emits.
 	At, Output model.Timestamp
@@ -35,11 +35,12 @@ type Timer struct {
 
 // ReadKeyed calls fn for each key and window in which a DoKeyed or ParDoKeyed transform has state or timers.
 //
-// The cells are matched with the saved ones by name, and may be any subset of them. They are migrated as in an
-// upgrade. Contents that had expired when the savepoint was taken are invisible.
+// The cells argument lists the state cells to read, which may be any subset of the saved cells. Cells are matched by
+// name, and their values are migrated as in a pipeline upgrade. Values that had expired when the savepoint was taken
+// are not visible.
 //
-// The output is bounded and in the global window. Its timestamp is the time in the saved window that is closest to
-// the transform's watermark.
+// The output is bounded and in the global window. Each element's timestamp is the transform's saved watermark, clamped
+// to the window from which the state was read.
 func ReadKeyed[K comparable, T any](p *model.Pipeline, from *Savepoint, transform string, cells []state.Cell, fn func(k *Keyed[K], out transforms.Output[T]) error, opts ...model.Option) model.PCollection[T] {
 	src := newEntrySource(from, transform, reflect.TypeFor[K](), "ReadKeyed", inspect.CellsState)
 	var reader *cellReader
@@ -147,7 +148,8 @@ func (r *cellReader) decode(cells []inspect.Cell) (slots []binding.CellState, er
 	return slots, nil
 }
 
-// savedStateAccess implements [binding.Access] for a saved window. It records modifications, which would be lost.
+// savedStateAccess implements [binding.Access] for a saved window. Saved state is read-only, so it records whether the
+// user's function tried to modify the state.
 type savedStateAccess struct {
 	specs      []*binding.Spec
 	cellStates []binding.CellState

@@ -19,8 +19,8 @@ import (
 // safe for concurrent use.
 type Savepoint struct{ c *inspect.Checkpoint }
 
-// Open opens the checkpoint or savepoint at path. If path is a state directory, it opens the newest checkpoint, and
-// fails if that is corrupt. Close it after the pipelines that use it have ended.
+// Open opens the checkpoint or savepoint at path. If path is a state directory, Open uses the newest checkpoint, and
+// fails if that checkpoint is corrupt. Close the Savepoint after the pipelines that use it have ended.
 func Open(path string) (*Savepoint, error) {
 	c, err := inspect.Open(path)
 	if err != nil {

@@ -24,7 +24,8 @@ type storedWindow struct {
 	key   []byte
 }
 
-// An entrySource reads a transform's stored entries. An element holds the windows of one entry.
+// An entrySource reads a transform's key-value entries from a savepoint. It emits one element per entry, which holds
+// the state of all windows stored in that entry.
 type entrySource struct {
 	description    string
 	states         []*inspect.State
@@ -59,7 +60,7 @@ func newEntrySource(from *Savepoint, transform string, key reflect.Type, functio
 	return s
 }
 
-// readWindows adds the source to p, and splits its entries into windows.
+// readWindows adds the source to p, and returns a collection with one element per stored key and window.
 func (s *entrySource) readWindows(p *model.Pipeline, opts []model.Option) model.PCollection[*storedWindow] {
 	entries := transforms.Read(p, source.Source[[]storedWindow](s), opts...)
 	return transforms.Do(entries, func(_ context.Context, e model.Element[[]storedWindow], out transforms.Output[*storedWindow]) error {

@@ -19,7 +19,8 @@ import (
 // A spool is a temporary file of elements. Each element is a varint timestamp, a uvarint size and the encoded value.
 const spoolName = "elements"
 
-// A spoolWriter is the writer of a stateSink. Its committable is the directory of the spool.
+// A spoolWriter is the writer of a stateSink. It writes the elements to a temporary file, and its committable is that
+// file's directory.
 type spoolWriter[T any] struct {
 	dir           string
 	elements      *coder.Coder[T]
@@ -70,8 +71,9 @@ func (w *spoolWriter[T]) Close() error {
 	return os.RemoveAll(w.dir)
 }
 
-// A spoolSource reads a spool once, and is its own reader. It then advances to the given watermark and closes its read channel.
-// It never ends, because that would fire all windows and release their state.
+// A spoolSource reads the temporary file written by a spoolWriter, and serves as its own reader. After the last
+// element, it advances to the given watermark and closes the channel s.read. It never ends its input, because that
+// would fire all windows and release their state.
 type spoolSource[T any] struct {
 	dir       string
 	elements  *coder.Coder[T]
@@ -85,13 +87,15 @@ type spoolSource[T any] struct {
 	ended, stopped bool
 }
 
-// Bounded is true so that any aggregation is allowed, including one in the global window.
+// Bounded returns true, although the source never ends, so that the pipeline may use any aggregation, including one in
+// the global window.
 func (*spoolSource[T]) Bounded() bool             { return true }
 func (*spoolSource[T]) Position() source.Split    { return source.Split{ID: spoolName} }
 func (*spoolSource[T]) Progress() source.Progress { return source.Progress{} }
 func (s *spoolSource[T]) Close() error            { return s.file.Close() }
 
-// Concurrent keeps the runner from opening the split an extra time to find its first timestamp.
+// Concurrent marks the source as concurrent, so that the runner does not open the split an extra time to find its first
+// timestamp. The file can be read only once.
 func (*spoolSource[T]) Concurrent() {}
 
 func (s *spoolSource[T]) Splits(context.Context, int) ([]source.Split, error) {

@@ -35,25 +35,25 @@ type Target struct {
 
 // Write creates a savepoint in which one transform has the state that results from the elements of c.
 //
-// The build function applies a keyed transform named to.Transform to its argument, which has the elements and
-// timestamps of c in the global window. The transform must have the same kind, windowing strategy and state types
-// as in the job. It may be a DoKeyed that only sets the job's cells, or the job's own aggregation. If the job's
-// transform is in to.From, DoKeyed and ParDoKeyed are interchangeable.
+// The build function receives the elements of c, with their timestamps and in the global window. It must apply a keyed
+// transform whose name is Target.Transform. That transform must have the same kind, windowing strategy and state types
+// as in the job that will restore the savepoint. It may be the job's own aggregation, or a DoKeyed that only sets the
+// job's state cells. If Target.From already contains the transform, DoKeyed and ParDoKeyed are interchangeable.
 //
-// The transform starts with empty state, processes all elements, and then advances to its watermark in to.From.
-// Windows and timers before that watermark fire, and their output is discarded; state that expires before it is
-// dropped. An element without a timestamp gets the watermark as its timestamp.
+// The transform starts with empty state and processes all elements. Its watermark then advances to the value saved for
+// it in Target.From. Windows and timers before that watermark fire, and their output is discarded. State that expires
+// before that watermark is dropped. An element without a timestamp gets the watermark as its timestamp.
 //
-// The pipeline must be bounded and run without a state directory. The savepoint is created when it succeeds. Temporary
-// files, including a copy of to.From, are kept next to to.Dir.
+// The pipeline must be bounded and run without a state directory. The savepoint is created when the pipeline succeeds.
+// Temporary files, including a copy of Target.From, are kept in the parent directory of Target.Dir.
 func Write[T any](c model.PCollection[T], to Target, build func(model.PCollection[T]), opts ...model.Option) {
 	s := &stateSink[T]{to: to, pipeline: c.Pipeline(), build: build}
 	s.elements, s.err = coder.For[T]()
 	transforms.Write(c, sink.Sink[T](s), opts...)
 }
 
-// A stateSink spools its input. On commit, it runs the user's transform as a job of its own, so that the engine
-// produces the state, and then moves that state into a copy of the original savepoint.
+// A stateSink writes its input to a temporary file. On commit, it runs the user's transform over that file as a
+// separate job, so that the engine produces the state. It then moves that state into a copy of the original savepoint.
 type stateSink[T any] struct {
 	to       Target
 	pipeline *model.Pipeline
@@ -157,7 +157,8 @@ var quietLog = slog.New(slog.DiscardHandler)
 // savepointName is the name of every savepoint that Write creates.
 const savepointName = "written"
 
-// runJobUntilInputRead runs p until the read channel is closed, and returns the path of its final savepoint.
+// runJobUntilInputRead runs p until the channel argument is closed, which signals that all input has been read. It then
+// stops the job with a savepoint and returns the savepoint's path.
 func runJobUntilInputRead(ctx context.Context, p *model.Pipeline, dir string, read <-chan struct{}) (path string, err error) {
 	job := direct.Runner{Logger: quietLog, Checkpoints: direct.Checkpoints{Dir: dir, Retain: 1}}.Start(ctx, p)
 	select {

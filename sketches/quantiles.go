@@ -17,12 +17,13 @@ import (
 //
 //	latencies := transforms.CombinePerKey(millis, sketches.Quantiles[int](0.01, 0.5, 0.99))
 //
-// It uses the nearest-rank definition: the 0.99 quantile is the smallest value that is at least as large as 99 % of
-// the values, which is the maximum for fewer than 100. The accuracy argument bounds the relative error: with 0.01, a
-// result of 200 means 198 to 202. Results are in the order of the arguments. A NaN or infinite value fails the job.
+// It uses the nearest-rank definition: the 0.99 quantile is the smallest value that is at least as large as 99 % of the
+// values. With fewer than 100 values, that is the maximum. The accuracy argument bounds the relative error: with 0.01,
+// a result of 200 means 198 to 202. Results are in the order of the quantiles arguments. A NaN or infinite value fails
+// the job.
 //
-// The accumulator has up to 2048 buckets, a few kilobytes regardless of the number of values. If the values span
-// more buckets, the smallest lose accuracy. On an input with retractions, all values are stored.
+// The accumulator has up to 2048 buckets, which take a few kilobytes regardless of the number of values. If the values
+// span more buckets, the smallest values lose accuracy. On an input with retractions, all values are stored.
 //
 // It uses DDSketch (Masson, Rim and Lee, VLDB 2019).
 func Quantiles[N transforms.Number](accuracy float64, quantiles ...float64) func() model.Combiner[N, Histogram, []float64] {
@@ -90,7 +91,8 @@ func (q quantilesOf[N]) Result(h Histogram) []float64 {
 	below := h.s.GetNegativeValueStore().TotalCount()
 	for i, f := range q.quantiles {
 		rank := max(0, math.Ceil(f*n-1e-9*n)-1) // 0.99 of 100 is more than 99 in floating point
-		// The sketch multiplies by n-1 and rounds away from zero. The 0.25 margin absorbs floating-point error.
+		// The sketch converts a quantile to a rank by multiplying it by n-1 and rounding away from zero. Offset the rank by
+		// 0.25, so that floating-point error cannot select a neighboring rank.
 		if rank < below {
 			rank -= 0.25
 		} else {

@@ -38,8 +38,8 @@ func (r Runner) PlanReset(ctx context.Context) (*Operation, error) {
 	return o, nil
 }
 
-// topicsToReset returns the existing topics of a stopped application, in deletion order. The plans topic is last, so
-// that workers reject an application whose reset was interrupted.
+// topicsToReset returns the existing topics of a stopped application, in deletion order. APP-plans, which lists the
+// pipeline versions, is deleted last, so that workers can detect an interrupted reset and refuse to start.
 func (a *application) topicsToReset(ctx context.Context) (list []kadm.TopicDetail, err error) {
 	if err := a.checkNoWorkersRunning(ctx); err != nil {
 		return nil, err
@@ -67,7 +67,8 @@ func (a *application) topicsToReset(ctx context.Context) (list []kadm.TopicDetai
 	return list, nil
 }
 
-// ownsTopics reports whether Millrace has written the topics. Names such as orders-state are too common to prove that.
+// ownsTopics reports whether the topics belong to Millrace. It inspects their records, because another program may also
+// use a name such as orders-state.
 func (a *application) ownsTopics(ctx context.Context, found kadm.TopicDetails) (bool, error) {
 	for _, topic := range []string{a.plansTopic(), a.stateTopic()} {
 		if !found.Has(topic) {

@@ -12,8 +12,8 @@ import (
 	"github.com/millrace/millrace/runners/kafka/internal/keygroup"
 )
 
-// This file restores newly assigned key groups. It applies the rest of each changelog to the local store, or replays the
-// whole changelog in memory if the worker has none.
+// This file restores newly assigned key groups. If a key group has a local state store, only the changelog records that
+// the store lacks are applied. Otherwise the whole changelog is replayed in memory.
 
 // A restoringKeyGroup is a groupWorker whose changelog is being replayed.
 type restoringKeyGroup struct {
@@ -21,7 +21,8 @@ type restoringKeyGroup struct {
 	reader *changelog.Reader // unused if the key group has a local store
 }
 
-// readChangelogs restores key groups. Each opens as soon as its own changelog is replayed.
+// readChangelogs restores key groups from their changelogs. Each key group starts processing as soon as its own
+// changelog has been replayed.
 func (s *session) readChangelogs(units []*groupWorker) error {
 	if len(units) == 0 {
 		return nil
@@ -38,7 +39,8 @@ func (s *session) readChangelogs(units []*groupWorker) error {
 	for g, u := range all {
 		u.minPosition, logEnds[g], blockEnds[g] = positions[g], positions[g].logEnd, positions[g].next
 	}
-	// If the blocks topic had been truncated, new records would get offsets that the key group skips as already processed.
+	// Check that the shuffle topic, APP-blocks, has not been truncated. Otherwise new records would reuse old offsets,
+	// and the key group would skip them as already processed.
 	if _, err := s.offsetRanges(s.ctx, s.blocksTopic(), blockEnds); err != nil {
 		return err
 	}
@@ -108,7 +110,7 @@ func (u *groupWorker) acquireLocalStore(log offsetRange) (left offsetRange, err 
 	return offsetRange{max(u.localStore.Next(), log.begin), log.end}, nil
 }
 
-// recoverState returns the values of the restored changelog.
+// recoverState returns the key group's state after its changelog has been replayed.
 func (u *groupWorker) recoverState(log *changelog.Reader) (changelog.RecoveredState, error) {
 	if u.localStore != nil {
 		return u.localStore.RecoverValues()

@@ -54,8 +54,8 @@ type Runner struct {
 	// newer changelog records on restore. Several workers may share the directory. It is a cache, and may be lost at any
 	// time.
 	LocalDir string
-	// StateMemory, if not 0, is the worker's approximate memory budget for state, in bytes. The rest stays in LocalDir,
-	// which must be set. Otherwise all state is in memory.
+	// StateMemory is the worker's approximate memory budget for state, in bytes. State that exceeds the budget spills to
+	// LocalDir, which must be set. If StateMemory is 0, all state is kept in memory.
 	StateMemory int64
 	// Standbys is the number of other workers that keep a standby replica of each key group. It requires LocalDir.
 	Standbys int
@@ -68,8 +68,9 @@ type Runner struct {
 	// SaveTo, if set, makes the job write the application's state to this new state directory and exit. It reads no
 	// input, and waits until all other workers have left.
 	SaveTo string
-	// Drain makes the job read the input that exists now, and then end the input permanently, so that all windows
-	// fire. It waits until all other workers have left. With SkipBacklog, it reads nothing more.
+	// Drain makes the job read the input that exists now, and then end the input permanently, so that all windows fire.
+	// The job first waits until all other workers have left. If SkipBacklog is also set, the job ends the input without
+	// reading any more of it.
 	Drain, SkipBacklog bool
 	// QuarantineAfter, if not 0, is the number of failures on one element in one worker after which the element is
 	// written to the topic APP-set-aside and skipped.
@@ -88,7 +89,8 @@ type Runner struct {
 	SetAside int
 }
 
-// withDeprecatedFieldsApplied returns r with the values of deprecated fields in their replacements.
+// withDeprecatedFieldsApplied returns a copy of r in which each unset field takes the value of its deprecated
+// equivalent.
 func (r Runner) withDeprecatedFieldsApplied() Runner {
 	r.TransactionEvery, r.CheckpointStorage = cmp.Or(r.TransactionEvery, r.StepEvery), cmp.Or(r.CheckpointStorage, r.Ship)
 	r.QuarantineAfter = cmp.Or(r.QuarantineAfter, r.SetAside)
@@ -97,7 +99,7 @@ func (r Runner) withDeprecatedFieldsApplied() Runner {
 
 const (
 	defaultKeyGroups = 32
-	// maxKeyGroups is low, because every key group sends to every other.
+	// maxKeyGroups is low because every key group sends records to every other key group.
 	maxKeyGroups = 256
 )
 
@@ -149,16 +151,16 @@ func (r Runner) Run(ctx context.Context, p *model.Pipeline) (runners.Report, err
 	return r.Start(ctx, p).Wait()
 }
 
-// Start is like Run, but returns immediately. The job's Stop makes this worker leave, while the others continue. Its
-// report covers only its own key groups. The job also implements [runners.Querier].
+// Start is like Run, but returns immediately. Stopping the returned job stops only this worker; the other workers
+// continue. The job's report covers only this worker's key groups. The job also implements [runners.Querier].
 func (r Runner) Start(ctx context.Context, p *model.Pipeline) runners.Job {
 	j := newJob(r.withDefaults(), p)
 	go j.run(context.WithValue(ctx, stoppingKey{}, j.stopping))
 	return j
 }
 
-// Diff reports what would happen to the application's state if p joined it, or to the checkpoint Restore if the
-// application is new. It has no side effects.
+// Diff reports what would happen to the application's state if a worker started with pipeline p. For a new application,
+// it compares p with the checkpoint named by r.Restore. It has no side effects.
 func (r Runner) Diff(ctx context.Context, p *model.Pipeline) (*runners.PlanDiff, error) {
 	a, err := r.withDefaults().inspectApplication(ctx, p, false)
 	if err != nil {

@@ -9,8 +9,8 @@ import (
 	"github.com/millrace/millrace/model"
 )
 
-// This file runs the lockstep sources of tests. It reads one step of a script, and waits until all its effects are
-// committed and processed. That requires a worker that owns all key groups.
+// This file runs scripted test sources. The worker reads one step of the test script at a time, and waits until all
+// effects of that step are committed and processed. The worker must therefore own all key groups.
 
 type scriptedInput struct {
 	stages []int

@@ -22,7 +22,7 @@ import (
 // stoppingKey is the context key of a channel that is closed when the job is asked to stop.
 type stoppingKey struct{}
 
-// awaitCluster calls try until the cluster has answered it, for up to StartupTimeout.
+// awaitCluster calls the try function repeatedly while the cluster is unavailable, for up to StartupTimeout.
 func (r Runner) awaitCluster(ctx context.Context, try func(context.Context) error) error {
 	stopping, _ := ctx.Value(stoppingKey{}).(chan struct{})
 	limit, cancel := context.WithTimeout(ctx, r.StartupTimeout)
@@ -60,8 +60,8 @@ func (r Runner) awaitCluster(ctx context.Context, try func(context.Context) erro
 	}
 }
 
-// isUnavailable reports whether a cluster that is starting or overloaded can cause err. A connection that the broker
-// closes is excluded, because it usually means that TLS or credentials are missing.
+// isUnavailable reports whether err may mean that the cluster is still starting or is overloaded. It returns false if
+// the broker closed the connection, because that usually means that TLS or credentials are missing.
 func isUnavailable(err error) bool {
 	var network net.Error
 	var operation *net.OpError
@@ -131,8 +131,9 @@ func (a *application) createTopicWithSettings(ctx context.Context, topic string,
 
 var errNoDeletion = errors.New("the cluster does not support DeleteRecords, so the application's topics and the time to restore its state would grow without limit; use another cluster, or the direct runner")
 
-// checkDeleteRecordsAllowed detects a cluster that announces DeleteRecords but refuses or denies it. The request deletes nothing.
-// Other errors are left to the cleanup loop.
+// checkDeleteRecordsAllowed returns an error if the cluster advertises the DeleteRecords API but rejects its use, by
+// policy or by ACL. It sends a request that deletes nothing. Other errors are ignored here and handled later by
+// runCleanupLoop.
 func (a *application) checkDeleteRecordsAllowed(ctx context.Context) error {
 	var nothing kadm.Offsets
 	nothing.AddOffset(a.stateTopic(), 0, 0, -1)

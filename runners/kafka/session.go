@@ -20,7 +20,8 @@ import (
 	"github.com/millrace/millrace/runners/kafka/internal/keygroup"
 )
 
-// A session is a worker's membership in the consumer group under one name, from joining until the first error.
+// A session is one period of a worker's membership in the consumer group. It lasts from joining until the first error,
+// after which the worker rejoins with a new session and a new name.
 type session struct {
 	*application
 	job         *job
@@ -49,7 +50,7 @@ type session struct {
 	standbysChanged  wakeSignal // the standbys have changed
 	membersLost      wakeSignal // members may have died
 	ended            wakeSignal // the job has finished
-	// transaction is held from collecting a transaction's commit batches until they are committed.
+	// transaction is locked from the time that the key groups' pending writes are collected until they are committed.
 	transaction      sync.Mutex
 	transactionCount atomic.Int64
 	// localStoreMu is held while acquiring a local store, so that a standby cannot take a groupWorker's local store.
@@ -66,7 +67,8 @@ type session struct {
 	stats             sessionStats
 }
 
-// A pipelineVersion identifies a worker's pipeline. All members of the group have the same compatibility key.
+// A pipelineVersion identifies the version of a worker's pipeline. Versions that can run side by side share a
+// compatKey, so all members of the consumer group have the same compatKey.
 type pipelineVersion struct {
 	fingerprint uint64
 	compatKey   string
@@ -157,7 +159,8 @@ func (s *session) open() (err error) {
 	return s.joinGroup()
 }
 
-// close leaves the group once the session can no longer commit (rule 4).
+// close ends the session. It leaves the consumer group only after the session can no longer commit, because key groups
+// may be released only between transactions (rule 4 in doc.go).
 func (s *session) close() {
 	s.end(errEnded)
 	s.mu.Lock()
@@ -230,13 +233,13 @@ func (s *session) openKeyGroups(groups []int32) error {
 	return nil
 }
 
-// handoverTimeout limits each of two waits during a handover: for a key group's current work, and for its last commit
-// batch. After a timeout, the next owner repeats that work.
+// handoverTimeout limits two waits when a key group moves to another worker: the wait for its current operation to
+// finish, and the wait for its final writes to commit. After a timeout, the next owner repeats the uncommitted work.
 const handoverTimeout = 10 * time.Second
 
-// awaitHandoverReady waits until none of the key groups is in a long operation, such as a snapshot. They are all released at
-// once, so the others keep working meanwhile. It returns those that can commit a last batch, which excludes any still
-// being restored.
+// awaitHandoverReady waits until none of the given key groups is in a long operation, such as a snapshot. The key
+// groups are released together, so those that are ready keep processing during the wait. It returns the key groups that
+// can commit their final writes, which excludes any that are still being restored.
 func (s *session) awaitHandoverReady(units []*groupWorker) []*groupWorker {
 	s.mu.Lock()
 	open := slices.DeleteFunc(slices.Clone(units), func(u *groupWorker) bool { return !u.open })
@@ -267,7 +270,8 @@ func (s *session) logHandoverTimeout(u *groupWorker) {
 	}
 }
 
-// releaseKeyGroups lets key groups commit their pending work, and closes them. If last is set, the worker is stopping.
+// releaseKeyGroups lets key groups commit their pending work, and closes them. The last argument is true if the worker
+// is stopping.
 func (s *session) releaseKeyGroups(units []*groupWorker, last bool) {
 	ready := s.awaitHandoverReady(units)
 	for _, u := range units {

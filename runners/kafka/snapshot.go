@@ -15,9 +15,9 @@ import (
 // This file writes the snapshots of key groups. A snapshot's first record is in the transaction whose state it captures. The
 // other records follow in later transactions, while the key group continues.
 //
-// A key group that spills does not have its state in memory. Its snapshot is read from the local store, once the local store has
-// applied that transaction. The first record must state the number of records, so it states an upper bound, and the last ones
-// are empty.
+// If a key group spills state to disk, its snapshot is read from the local state store, after the store has applied the
+// transaction that the snapshot captures. The snapshot's first record must declare the number of records, which is not
+// yet known. It therefore declares an upper bound, and the snapshot is padded with empty records.
 
 // maxSnapshotRecordsPerTransaction is the maximum number of non-empty records per snapshot in one transaction.
 const maxSnapshotRecordsPerTransaction = 16
@@ -58,8 +58,9 @@ func (x *pendingSnapshot) nextRecords() []changelog.Record {
 	return x.records
 }
 
-// snapshotWouldShrinkLog reports whether the changelog is twice the size of the state. While spilled state only grows,
-// a snapshot would rewrite all of it and free nothing. Without spilling, there is no estimate of the size.
+// snapshotWouldShrinkLog reports whether the changelog is more than twice the size of the state on disk. This check
+// avoids snapshots of state that only grows, which would rewrite all of the state and free no space. If spilling is
+// disabled, the state size is unknown and the result is always true.
 func (u *groupWorker) snapshotWouldShrinkLog() bool {
 	if u.s.memory == nil {
 		return true
@@ -70,7 +71,8 @@ func (u *groupWorker) snapshotWouldShrinkLog() bool {
 	return u.group.ChangelogBytes() > u.minLogForSnapshot
 }
 
-// startSnapshotWriter starts the goroutine that supplies the records of x. The local store must be at x's transaction.
+// startSnapshotWriter starts the goroutine that produces the records of snapshot x. The local state store must reflect
+// exactly the transaction that x captures.
 func (u *groupWorker) startSnapshotWriter(x *pendingSnapshot) (err error) {
 	var tables *localstate.Snapshot
 	if x.Tables != nil {

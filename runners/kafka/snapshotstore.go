@@ -21,9 +21,10 @@ import (
 	"github.com/millrace/millrace/runners/kafka/internal/localstate"
 )
 
-// This file stores snapshots in an object store. The changelog announces a snapshot after its transaction's entry,
-// and records its name once it is uploaded. Until then, earlier records are retained. An object is valid only
-// through a committed record, so workers need no lock on the store.
+// This file stores snapshots in an object store. The changelog has two records for such a snapshot: an announcement,
+// which follows the state changes of the captured transaction, and the object's name, which is written after the
+// upload. Older changelog records are retained until the name is written. An object counts only if a committed record
+// names it, so workers need no lock on the object store.
 
 // minStoredBytes is the smallest snapshot that goes to the object store.
 const minStoredBytes = 1 << 20
@@ -54,7 +55,8 @@ func (a *application) snapshotObjectPrefix(group int) string {
 	return fmt.Sprintf("%ssnapshots/%d/", a.namePrefix(), group)
 }
 
-// uploadSnapshot stores an announced snapshot, and queues its final record for the next transaction.
+// uploadSnapshot uploads a snapshot to the object store, and then queues the changelog record with the object's name
+// for the next transaction.
 func (u *groupWorker) uploadSnapshot(x *pendingSnapshot, write func(io.Writer) error) error {
 	s := u.s
 	name := fmt.Sprintf("%s%d-%s", s.snapshotObjectPrefix(u.index), x.Step, randomHex(8))
@@ -135,8 +137,8 @@ func (r countingReader) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// deleteObsoleteSnapshots deletes the objects that are older than their key group's last snapshot. The collected argument
-// has the transaction numbers handled by earlier calls.
+// deleteObsoleteSnapshots deletes the objects that are older than their key group's latest snapshot. The collected map
+// holds, for each key group, the transaction number up to which earlier calls have deleted objects.
 func (s *session) deleteObsoleteSnapshots(collected map[int]uint64) error {
 	if s.bucket == nil {
 		return nil

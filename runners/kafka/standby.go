@@ -157,8 +157,9 @@ func (s *session) acquireStandbyStore(g int) (_ *standbyReplica, err error) {
 	return b, err
 }
 
-// catchUpStandbys marks the standby replicas that are current, and stops fetching for those that have failed. It triggers
-// a rebalance once all awaited replicas are current.
+// catchUpStandbys marks the standby replicas that have reached the end of their changelog, and stops fetching for
+// replicas that have failed. If key groups are due to move to this worker, it triggers a rebalance once all their
+// replicas have caught up.
 func (s *session) catchUpStandbys(cl *consumer, followed map[int32]*standbyReplica) (all error) {
 	for g, b := range followed {
 		if b.err == nil && b.next >= b.end { // before the end, a later snapshot may still fill a gap

@@ -48,7 +48,8 @@ func (s *session) commitLoop() error {
 	}
 }
 
-// requestCommitBatches asks the key groups for their commit batches.
+// requestCommitBatches asks each key group to hand over its pending writes for the next transaction, and waits up to
+// commitBatchWaitTimeout for them.
 func (s *session) requestCommitBatches() {
 	var units []*groupWorker
 	s.mu.Lock()
@@ -97,7 +98,7 @@ type changelogWrite struct {
 	worker *groupWorker
 }
 
-// commit commits the commit batches that are ready.
+// commit commits, in one Kafka transaction, the writes that the key groups have handed over so far.
 func (s *session) commit() error {
 	s.transaction.Lock()
 	defer s.transaction.Unlock()
@@ -166,7 +167,7 @@ func (t *transaction) run() error {
 	return err
 }
 
-// buildTransaction builds a transaction from the commit batches of the owned key groups.
+// buildTransaction builds a transaction from the pending writes of the key groups that this worker owns.
 func (s *session) buildTransaction() *transaction {
 	t := s.newTransaction()
 	s.mu.Lock()
@@ -231,8 +232,9 @@ func (t *transaction) commit(ctx context.Context) error {
 	return t.requestCommit()
 }
 
-// requestCommit asks the cluster to commit. Even if the pipeline fails meanwhile, it waits briefly for the response: the
-// cluster would commit anyway, and the worker would never log the quarantined elements.
+// requestCommit asks the cluster to commit the transaction. It waits briefly for the response even if the pipeline
+// fails in the meantime. Otherwise the transaction could commit without the worker logging the elements that it
+// quarantined.
 func (t *transaction) requestCommit() error {
 	ctx, cancel := context.WithTimeout(t.jobCtx, transactionTimeout)
 	defer cancel()
@@ -262,7 +264,8 @@ func (t *transaction) produceRecords(ctx context.Context) {
 		if t.producer.Produce(ctx, r, written); topic == blocks {
 			t.lastRecord[group] = r
 		}
-		// The client copies all buffered records into one request, and keeps several such buffers.
+		// Flush early to stay within the memory budget: the Kafka client copies all buffered records into one request
+		// buffer, and retains several such buffers.
 		if buffered += int64(len(value)); t.memory != nil && buffered > max(t.StateMemory/64, 1<<20) {
 			_, buffered = t.producer.Flush(ctx), 0 // fails only if ctx has ended, which the last Flush reports
 		}
@@ -306,7 +309,8 @@ func (t *transaction) produceRecords(ctx context.Context) {
 	}
 }
 
-// recordChangelogEnds completes the positions, once the brokers have assigned offsets to the records.
+// recordChangelogEnds stores the new end offsets of the changelog and of APP-plans in the key group positions that the
+// transaction commits. It must be called after the brokers have assigned offsets to the records.
 func (t *transaction) recordChangelogEnds() {
 	note := func(r *kgo.Record) {
 		p := t.offsets[r.Partition]
@@ -347,9 +351,9 @@ func (t *transaction) onProduced(r *kgo.Record, err error) {
 	}
 }
 
-// recordDeniedOutput records that writing to an output topic was denied, replacing any earlier error. Without
-// transaction.version 2, one denied topic fails the records of all topics, and the runner has already written to its own
-// topics at startup.
+// recordDeniedOutput records that writing to an output topic was denied. This error replaces any earlier one because,
+// on clusters without transaction.version 2, one denied topic fails the records of all topics. The output topic must be
+// the cause, since the runner wrote to its internal topics successfully at startup.
 func (t *transaction) recordDeniedOutput(topic string) {
 	t.failureMu.Lock()
 	defer t.failureMu.Unlock()
@@ -362,7 +366,8 @@ func (t *transaction) recordDeniedOutput(topic string) {
 		"WRITE and DESCRIBE", "the "+topics+", because the runner writes it with its own credentials")
 }
 
-// commitOffsets fences a worker that has lost its key groups without noticing (rule 2).
+// commitOffsets adds the key groups' offsets to the transaction. Kafka rejects them if the worker has lost its key
+// groups without noticing, which fences the worker (rule 2 in doc.go).
 func (t *transaction) commitOffsets(ctx context.Context) error {
 	producer, epoch, err := t.producer.ProducerID(ctx)
 	if err != nil {

@@ -26,10 +26,10 @@ import (
 // Collector returns a collector of a job's metrics, to register alongside your own. It calls report on each scrape;
 // pass the Report method of a [runners.Job].
 //
-// Labels are names of transforms, tables and splits, never keys or errors. A transform has about ten series. A split
-// has five, but at most 250 splits per source have series within an hour. On Kafka, a key group has five.
-// Per-attempt counters reset to zero after a restart, as Prometheus expects. Restarts, quarantined elements and
-// latencies accumulate across attempts.
+// Labels are names of transforms, tables and splits, never keys or errors. There are about ten series per transform,
+// five per split and, on the Kafka runner, five per key group. At most 250 splits of a source are exported in any hour.
+// Per-attempt counters reset to zero after a restart, as Prometheus expects. The counts of restarts and quarantined
+// elements, and the latencies, accumulate across attempts.
 func Collector(report func() runners.Report) prometheus.Collector {
 	return collector{report, &splitSeriesLimiter{}}
 }

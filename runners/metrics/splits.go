@@ -12,8 +12,8 @@ import (
 // of short-lived splits, so cardinality is limited over time and not just per scrape.
 
 const (
-	// At most maxSplitsWithSeries splits of a source have their own series. Up to maxExtraSilentSplits more are allowed for silent
-	// splits (without recent elements, but holding back the watermark), so that alerts can name them.
+	// At most maxSplitsWithSeries splits of a source have their own series. Up to maxExtraSilentSplits additional splits
+	// get series if they hold back the watermark without delivering elements, so that alerts can name them.
 	maxSplitsWithSeries, maxExtraSilentSplits = 200, 50
 	// splitSeriesTTL is how long a split counts toward the series limit after it was last reported.
 	splitSeriesTTL = time.Hour

@@ -12,11 +12,13 @@ import (
 	"github.com/millrace/millrace/model/source"
 )
 
-// A Decider applies a strategy to the successive failures of one job. It is called with the time of a failure and
-// the duration of the failed attempt. It returns the delay before the next attempt, or a reason why there is none.
+// A Decider applies a strategy to the successive failures of one job. It is called with the time of a failure and the
+// duration of the failed attempt. It returns the delay before the next attempt, or the reason why the job must not
+// restart.
 type Decider func(now time.Time, ran time.Duration) (delay time.Duration, reason string)
 
-// NewDecider returns a Decider that has seen no failure, and an error if s is invalid. It is for runners.
+// NewDecider returns a Decider for strategy s with no recorded failures. It returns an error if s is invalid. It is
+// intended for use by runners.
 func NewDecider(s Strategy) (Decider, error) { return s.newDecider(), s.validate() }
 
 // IsPermanent reports whether a restart cannot fix err on any runner: it is a [model.PermanentError], or the input has

@@ -1,6 +1,6 @@
 // Package restart defines the strategies by which the direct runner and the Kafka runner restart a failed job.
 //
-// The invariant: a strategy is a plain value without state, and [Parse] reads what its String method prints.
+// Invariant: a strategy is a stateless value, and [Parse] accepts the output of its String method.
 package restart
 
 import (
@@ -13,9 +13,10 @@ import (
 // A Strategy decides whether and when a failed job restarts from its last checkpoint, in the same process. It is one
 // of [None], [FixedDelay], [ExponentialDelay] and [FailureRate].
 //
-// A job restarts after an error or panic in a source, a sink, a checkpoint or user code. It does not restart where that
-// cannot help: if the pipeline or its state is rejected, if the job is cancelled or stopped, or if it fails before it has
-// read an element or restored a checkpoint, for example because a path does not exist.
+// A job restarts after an error or panic in a source, a sink, a checkpoint or user code. It does not restart if the
+// pipeline or its state is rejected, or if the job is cancelled or stopped. Nor does it restart if it fails before it
+// has read an element or restored a checkpoint, for example because a path does not exist. A restart would not help in
+// these cases.
 type Strategy interface {
 	fmt.Stringer
 	validate() error
@@ -38,8 +39,8 @@ type ExponentialDelay struct {
 	// before, up to Max. A zero Factor means 2, and a zero Max means a minute.
 	Initial, Max time.Duration
 	Factor       float64
-	// Jitter changes each delay at random by up to this fraction of it, so that jobs that
-	// failed together do not start together. It is less than 1; 0 means none.
+	// Jitter is the maximum fraction by which each delay is randomly changed, so that jobs that failed together do not
+	// restart together. It must be less than 1; 0 disables jitter.
 	Jitter float64
 	// ResetAfter is how long a job must run without failure before the delay and the attempts are reset; 0 means
 	// 10 min.
@@ -54,9 +55,9 @@ type FailureRate struct {
 	Within, Delay time.Duration
 }
 
-// Default returns the strategy of jobs with durable state. It waits one second, then two, and so on up to a minute, for
-// ten consecutive restarts, which takes about five minutes. Then the job fails, because a supervisor notices a process
-// that exits, but not one that restarts forever.
+// Default returns the default strategy for jobs with durable state. The delay starts at one second and doubles up to a
+// minute. After ten consecutive restarts, which take about five minutes, the job fails. Restarts are limited because a
+// process supervisor can detect an exit, but not a job that restarts forever inside the process.
 func Default() Strategy { return ExponentialDelay{Jitter: 0.1, Attempts: 10}.withDefaults() }
 
 func (e ExponentialDelay) withDefaults() ExponentialDelay {

@@ -14,10 +14,11 @@ import (
 // authentication. The zero value admits only local clients. If both a token and client certificates are configured,
 // either is sufficient.
 type Access struct {
-	// Token is sent as "Authorization: Bearer TOKEN", or as the password of Basic with any user name.
+	// Token is the secret that clients must send, either as "Authorization: Bearer TOKEN" or as the password in HTTP
+	// Basic authentication with any user name.
 	Token string
-	// TLS enables HTTPS. If its ClientCAs is set, a client certificate issued by one of them grants access.
-	// ClientAuth is then ignored, because probes have no certificate.
+	// TLS enables HTTPS. If TLS.ClientCAs is set, a client certificate issued by one of those CAs grants access.
+	// TLS.ClientAuth is then ignored, because health probes must be able to connect without a certificate.
 	TLS *tls.Config
 }
 

@@ -54,7 +54,7 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("X-Content-Type-Options", "nosniff")
 	w.Header().Set("Cache-Control", "no-store")
 	w.Header().Set("Referrer-Policy", "no-referrer")
-	// A ServeMux would clean the path, and so change keys such as "a//b" or "..".
+	// Route by hand, because a ServeMux would clean the path and thereby alter table keys such as "a//b" or "..".
 	route := r.URL.RawPath
 	if route == "" {
 		route = r.URL.EscapedPath()
@@ -107,10 +107,12 @@ func writeNotFound(w http.ResponseWriter) {
 //go:embed page
 var page embed.FS
 
-// contentTypes replaces the system's MIME table, which may map scripts to plain text; nosniff would then block them.
+// contentTypes is used instead of the system's MIME table, which may map scripts to plain text. Browsers would refuse
+// to run such scripts, because responses carry the nosniff header.
 var contentTypes = map[string]string{".html": "text/html", ".css": "text/css", ".js": "text/javascript"}
 
-// serveEmbeddedFile serves an embedded file. Root is the relative path from an HTML file's URL to the handler's root.
+// serveEmbeddedFile serves an embedded file. For an HTML file, the root argument is the relative path from the file's
+// URL to the handler's base URL.
 func serveEmbeddedFile(w http.ResponseWriter, name, root string) {
 	content, err := page.ReadFile("page/" + name)
 	if err != nil {

@@ -12,7 +12,7 @@ import (
 // A sampleHistory holds one sample per report for the last hour. It is frozen when the job ends.
 type sampleHistory struct {
 	samples []historySample
-	// last is the report of the newest sample.
+	// last is the report from which the newest sample was taken.
 	last runners.Report
 }
 
@@ -20,7 +20,7 @@ type historySample struct {
 	at time.Time
 	// seconds is the time since the previous sample. The counts cover that interval.
 	seconds, read, dropped, restarts float64
-	// The following measurements are NaN if the report lacks them. All but progress are in seconds.
+	// The following measurements are NaN if the report lacks them. They are in seconds, except for the progress field.
 	committedLag, computedLag, commitAge, checkpoint, progress float64
 	// keyGroups is the number of key groups that a Kafka-runner worker owns.
 	keyGroups int

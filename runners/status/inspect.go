@@ -6,14 +6,16 @@ import (
 	"github.com/millrace/millrace/internal/runner/trace"
 )
 
-// This file serves samples and key traces. They are user data, so all its routes are behind the access rules.
+// This file serves sampled elements and key traces. Both contain user data, so all routes in this file require
+// authorization.
 
 // isKeySelectionRequest reports whether r chooses the key to sample or to trace, which is the only change that a client can make.
 func isKeySelectionRequest(r *http.Request, route string) bool {
 	return r.Method == http.MethodPost && (route == "samples" || route == "trace")
 }
 
-// sameOrigin keeps other sites from choosing a key through a browser that has access.
+// sameOrigin prevents cross-site request forgery, in which another site uses an authorized browser to change the
+// sampled or traced key.
 var sameOrigin http.CrossOriginProtection
 
 func (h *Handler) serveSamplesAndTraces(w http.ResponseWriter, r *http.Request, route string) {

@@ -29,7 +29,8 @@ var systemClock = clock{
 type reportSnapshot struct {
 	at     time.Time
 	report runners.Report
-	// event encodes the snapshot lazily, once for all clients.
+	// event returns the snapshot encoded as a server-sent event. It encodes on first use, and all clients share the
+	// result.
 	event func() []byte
 	// outdated is closed when there is a newer snapshot.
 	outdated chan struct{}

@@ -37,9 +37,9 @@ type Server struct {
 //
 // Listen rejects a non-loopback address unless access requires a token or client certificates.
 //
-// The server keeps at most 1,024 connections: a new one replaces the one that has been idle longest. It serves at
-// most 250 concurrent requests each of probes, metrics, event streams and all other routes, and rejects more with
-// status 503.
+// The server keeps at most 1,024 connections; at that limit, a new connection replaces the one that has been idle
+// longest. Requests fall into four classes: health probes, metrics, event streams and all other routes. The server
+// handles at most 250 concurrent requests per class, and rejects further requests with status 503.
 func Listen(address string, access Access) (*Server, error) {
 	return listen(address, access, systemClock)
 }
@@ -68,7 +68,8 @@ func listen(address string, access Access, c clock) (*Server, error) {
 	return s, nil
 }
 
-// requestClassOf returns the class whose request limit applies, so that viewers and queries cannot starve probes and scrapes.
+// requestClassOf returns the class of r. Each class has its own concurrency limit, so that page views and queries
+// cannot starve health probes and metric scrapes.
 func requestClassOf(r *http.Request) string {
 	switch path := r.URL.Path; path {
 	case "/healthz", "/readyz":

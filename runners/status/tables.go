@@ -35,7 +35,7 @@ func (h *Handler) serveTableList(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// serveTable serves NAME or NAME/KEY, which are still escaped.
+// serveTable serves a table query. The route has the form NAME or NAME/KEY, and is still URL-escaped.
 func (h *Handler) serveTable(w http.ResponseWriter, r *http.Request, route string) {
 	q, err := parseQuery(route, r.URL.RawQuery)
 	if err != nil {
@@ -54,7 +54,8 @@ func (h *Handler) serveTable(w http.ResponseWriter, r *http.Request, route strin
 		}
 		writeError(w, code, err.Error())
 	case q.Key != nil && len(found.Rows) == 0:
-		// The table and watermark distinguish a missing row from a missing table, and show the event time at which the row is missing.
+		// Include the table name, so that clients can distinguish a missing row from a missing table. Include the watermark
+		// to show the event time as of which the row is missing.
 		writeJSON(w, http.StatusNotFound, struct {
 			errorResponse
 			Table     string          `json:"table"`
@@ -134,7 +135,8 @@ func parseQuery(route, rawQuery string) (q runners.Query, err error) {
 	return q, nil
 }
 
-// setParameter treats an empty value as unset, because HTML forms send those. Only a key may be empty.
+// setParameter sets a URL parameter in q. It treats an empty value as unset, because HTML forms submit blank fields.
+// The exception is the "key" parameter, for which the empty string is a valid key.
 func setParameter(q *runners.Query, name, value string) error {
 	var bound any
 	if value != "" {

@@ -28,10 +28,11 @@ type Engine struct {
 	Seed   uint64
 	// Keep prevents tasks from being discarded between bundles.
 	Keep bool
-	// Jumps advances processing time directly to the sources' time, possibly past several timers. By default it
-	// stops at each timer.
+	// Jumps, if set, advances processing time to the time of the test script in one step, possibly past several timers.
+	// By default, processing time stops at each timer.
 	Jumps bool
-	// Settled, if set, is called with the last stage's output watermark after each read has been fully processed.
+	// Settled, if set, is called each time that a batch read from a source has been fully processed. It receives the
+	// output watermark of the last stage.
 	Settled func(watermark model.Timestamp)
 }
 
@@ -61,7 +62,7 @@ type execution struct {
 	counts map[*model.Node]engine.Counts
 }
 
-// A stage has either a source reader or key groups.
+// A stage is a running stage of the plan. A source stage has a reader, and any other stage has key groups.
 type stage struct {
 	*plan.Stage
 	reader *sourceReader
@@ -94,7 +95,7 @@ func (r *execution) openStage(s *plan.Stage) error {
 	return nil
 }
 
-// runUntilIdle processes blocks of elements and timers until none are pending.
+// runUntilIdle processes encoded batches of elements and fires timers until no work is pending.
 func (r *execution) runUntilIdle() error {
 	for more := true; more; {
 		more = false
@@ -121,7 +122,8 @@ func (r *execution) runUntilIdle() error {
 	return nil
 }
 
-// advanceWatermarks advances the watermarks of a stage without pending blocks, and fires the timers that are due.
+// advanceWatermarks advances the watermarks of stage s and fires the timers that are due. The stage must have no
+// pending input.
 func (r *execution) advanceWatermarks(s *stage) (rose bool, err error) {
 	for port := len(s.in) - 1; port >= 0; port-- { // side inputs first, since the main input may need them
 		in := model.MaxTimestamp
@@ -210,7 +212,7 @@ func (r *execution) runBundle(s *stage, index int, f func(*blocks.Task) error) (
 	return t.Close()
 }
 
-// routeOutput routes a bundle's output blocks to their key groups and commits prepared sink output.
+// routeOutput routes the encoded batches that a bundle emitted to their key groups, and commits prepared sink output.
 func (r *execution) routeOutput(result blocks.BundleResult) error {
 	for _, b := range result.Blocks {
 		g := r.stages[b.Stage].groups[b.Group]

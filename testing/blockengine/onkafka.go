@@ -7,6 +7,6 @@ import (
 	"github.com/millrace/millrace/testing/internal/runby"
 )
 
-// With the onkafka tag, all tests that support this runner use the Kafka runner instead. The tag avoids linking a
-// broker by default.
+// With the onkafka build tag, tests that would run on blockengine use the Kafka runner instead. The tag keeps the
+// in-process broker out of test binaries by default.
 func init() { runby.Run = onkafka.Run }

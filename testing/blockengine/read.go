@@ -9,7 +9,7 @@ import (
 // A sourceReader reads all splits of a source.
 type sourceReader struct {
 	task *blocks.Task
-	// lockstep restricts reads to times when the rest of the pipeline is idle.
+	// lockstep is set for a scripted source, which is read only when the rest of the pipeline is idle.
 	lockstep, bounded bool
 	done, idle        bool // idle: the last poll found no elements
 }

@@ -7,8 +7,8 @@ import (
 	"github.com/millrace/millrace/runners"
 )
 
-// addTaskCounts accumulates a task's counters. If ended is set, the task is being discarded, and its
-// buffered elements are not counted, because the task that replaces it counts them.
+// addTaskCounts adds a task's counters to the job's totals. The ended argument is true if the task is being discarded.
+// Its buffered elements are then left out, because the replacement task will count them.
 func (r *execution) addTaskCounts(t *blocks.Task, ended bool) {
 	t.VisitCounts(func(n *model.Node, c engine.Counts) {
 		if ended {

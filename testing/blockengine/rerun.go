@@ -19,10 +19,10 @@ func Adopt() {
 	}
 }
 
-// Again reruns the package's tests in a subprocess with this runner in place of the direct runner, so every
-// streamtest pipeline must produce the same results on both. The except argument is a regular expression for
-// tests to skip. Again itself is skipped with -short, which is used for the race detector, because this runner is
-// single-threaded.
+// Again reruns the package's tests in a subprocess with this runner in place of the direct runner, so every streamtest
+// pipeline must produce the same results on both. The except argument is a regular expression for tests to skip. With
+// -short, which race detector runs use, Again skips the calling test: this runner is single-threaded, so the detector
+// would find nothing.
 func Again(t *testing.T, except string) {
 	if testing.Short() {
 		t.Skip("reruns all tests; run without -short to enable")

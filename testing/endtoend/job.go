@@ -55,7 +55,7 @@ func runJob(args []string) int {
 	}}.Run(args, os.Stdout, os.Stderr)
 }
 
-// sumByMinute returns one order for each shop and minute.
+// sumByMinute sums the orders per shop and minute, and represents each sum as an order.
 func sumByMinute(orders model.PCollection[order]) model.PCollection[order] {
 	cents := transforms.Map(orders, func(o order) model.KV[string, int64] { return model.KVOf(o.Shop, o.Cents) })
 	sums := transforms.CombinePerKey(transforms.Window(cents, model.WindowingStrategy{Windows: windowing.Fixed{Size: time.Minute}}), transforms.Sum)
@@ -64,7 +64,8 @@ func sumByMinute(orders model.PCollection[order]) model.PCollection[order] {
 	})
 }
 
-// countByKey counts the orders of each key and passes them on. Each step uses different keys.
+// countByKey counts the orders of each key and emits them unchanged. Each value of the step argument yields different
+// keys, so that successive calls shuffle the orders again.
 func countByKey(orders model.PCollection[order], step int) model.PCollection[order] {
 	count := state.NewValue[int64]("count")
 	keyed := transforms.KeyBy(orders, func(o order) string { return o.Shop + string(rune('a'+step)) })

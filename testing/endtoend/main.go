@@ -7,9 +7,9 @@
 //	go run ./testing/endtoend -broker-dir /tmp/broker
 //	go run ./testing/endtoend -broker-dir /tmp/broker -latency
 //
-// The first job sums orders by shop and minute. Its cost is the CPU time of the job's process, including its startup,
-// and of the broker. With -latency, each order passes through one or two shuffles that count it by key, and its latency
-// lasts from when it was due until a read_committed consumer receives it.
+// The first job sums orders by shop and minute. Its cost is the CPU time of the broker plus that of the job's process,
+// including startup. With -latency, each order passes through one or two shuffles that count it by key. Latency is
+// measured from the order's scheduled send time until a read_committed consumer receives it.
 //
 // Invariant: a figure is printed only if the job's output is correct.
 package main

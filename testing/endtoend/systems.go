@@ -61,8 +61,9 @@ func (j job) javaCommand(class string, fetch func() (string, error), dir string)
 		class, *brokers, j.in, j.out, fmt.Sprint(j.shuffles), fmt.Sprint(j.commitEvery.Milliseconds()), dir)...), err
 }
 
-// run runs the job, and passes its committed output to the receive callback until it returns true. It calls started first, once
-// everything is downloaded and compiled. It returns the CPU time of the job's process.
+// run runs the job, and passes its committed output to the receive callback until the callback returns true. Before
+// that, it calls the started callback, once everything is downloaded and compiled. It returns the CPU time of the job's
+// process.
 func (j job) run(ctx context.Context, started func(), receive func(order) (done bool)) (cpu time.Duration, err error) {
 	dir, err := os.MkdirTemp("", "endtoend-")
 	if err != nil {

@@ -2,15 +2,15 @@
 // code.
 //
 // It runs in the test's process over in-memory connections, and produces behavior that Flink and Prism exhibit only
-// rarely. It runs bundles in any order on several workers, splits them, fails them, and discards and retries their
-// results. It issues or withholds cache tokens, paginates state responses and sends malformed data. The test
-// controls all of this, so a seed can be replayed.
+// rarely. It runs bundles in any order on several workers, splits them, fails them, and retries them after discarding
+// their results. It issues or withholds cache tokens, paginates state responses and sends malformed data. The test
+// controls all of these choices, so a run can be reproduced from its random seed.
 //
 // To test single bundles, describe a [Stage] and drive each [Attempt] manually. A [Job] runs a whole pipeline, with
 // timers and watermarks.
 //
-// The package is written from the protocol and shares no code with the worker, so each checks the other.
-// [Engine.Violations] lists worker behavior that a real runner would reject.
+// The package is based only on the protocol specification and shares no code with the worker, so the two
+// implementations check each other. [Engine.Violations] lists worker behavior that a real runner would reject.
 package fnengine
 
 import (

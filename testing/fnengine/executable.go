@@ -32,7 +32,7 @@ type executableStage struct {
 	timers  map[timerID]*pendingTimer
 	// in and out are the input and output watermarks.
 	in, out int64
-	// owners maps keys to workers, and tokens maps workers to cache tokens, which may be nil.
+	// owners maps each key to its worker. tokens maps each worker to its cache token, which may be nil.
 	owners map[string]int
 	tokens map[int][]byte
 }
@@ -43,8 +43,8 @@ type element struct {
 	from  *executableStage
 	at    int64
 	value []byte
-	// hold is a lower bound on the element's output timestamps, and clock is the earliest processing time at which
-	// the element may be delivered.
+	// The hold field is a lower bound on the element's output timestamps. The clock field is the earliest processing time
+	// at which the element may be delivered.
 	hold, clock int64
 }
 

@@ -33,16 +33,17 @@ type Job struct {
 	// Workers is the number of workers. Start starts a worker with the given ID and must not block.
 	Workers int
 	Start   func(id string)
-	// Flink emulates Flink's timers. An event-time timer fires only when the watermark is a millisecond past it.
-	// Processing-time timers no longer fire after the input has ended, but still keep the job from finishing.
+	// Flink, if set, emulates the timer semantics of Apache Flink. An event-time timer fires only when the watermark is a
+	// millisecond past its time. Processing-time timers no longer fire after the input has ended, but still keep the job
+	// from finishing.
 	Flink bool
 	// Steady disables injected bundle failures and keeps key assignments and cache tokens stable, as on Flink
 	// between failures.
 	Steady bool
 	// Calm is the percentage of bundles without an injected fault. The default is 85.
 	Calm int
-	// Restarts is the number of tolerated bundle failures that were not injected. Each renews all cache tokens, as
-	// when Flink restarts a job from its last checkpoint.
+	// Restarts is the number of bundle failures that the job tolerates, not counting injected ones. Each such failure
+	// renews all cache tokens, as when Flink restarts a job from its last checkpoint.
 	Restarts int
 	// Until, if set, stops the job when it returns true. Use it with unbounded input.
 	Until func() bool
@@ -119,9 +120,9 @@ func (j *Job) startWorker() *Worker {
 	return j.Engine.Worker(id)
 }
 
-// randomizePriorities randomly chooses stage priorities. With priorities, each stage runs until it blocks and watermarks advance
-// eagerly. Downstream stages often go first, so they see each watermark as early as possible, which exposes missing
-// holds.
+// randomizePriorities chooses a random priority order for the stages, or no priorities at all. If there are priorities,
+// each stage runs until it blocks, and watermarks advance eagerly. The order often puts downstream stages first. They
+// then see each watermark as early as possible, which exposes missing watermark holds.
 func (j *Job) randomizePriorities() {
 	j.stagesByPriority = slices.Clone(j.stages)
 	switch j.Luck.IntN(4) {
@@ -172,7 +173,8 @@ func (j *Job) advanceWatermarks() (moved bool) {
 	return moved
 }
 
-// timerWatermarksUpTo returns the watermarks at which timers fire, between the stage's input watermark and to.
+// timerWatermarksUpTo returns the sorted watermarks at which event-time timers fire, limited to the open interval
+// (e.in, to).
 func (e *executableStage) timerWatermarksUpTo(to int64, flink bool) (at []int64) {
 	for _, t := range e.timers {
 		if fires := t.firingWatermark(flink); fires > e.in && fires < to && !e.timerFamilies[t.family] {

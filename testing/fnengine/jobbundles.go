@@ -47,7 +47,8 @@ func (j *Job) chooseBundles() (list []*bundle) {
 	return list
 }
 
-// readyBundles groups a stage's ready work into bundles, for some of the workers.
+// readyBundles groups a stage's deliverable elements and due timers into bundles, at most one per worker. Some workers
+// may get no bundle.
 func (j *Job) readyBundles(e *executableStage) (list []*bundle) {
 	if len(e.tokens) == 0 {
 		j.renewCacheTokens(e)
@@ -115,7 +116,8 @@ func (j *Job) orderedQueues(e *executableStage) (lanes []*orderedElementQueue) {
 	return lanes
 }
 
-// interleaveQueues randomly interleaves prefixes of the queues whose keys belong to b's worker.
+// interleaveQueues takes a random prefix of each queue whose key belongs to the worker of bundle b, and interleaves the
+// prefixes at random.
 func (j *Job) interleaveQueues(b *bundle, lanes []*orderedElementQueue) (mixed []*element) {
 	var rest [][]*element
 	for _, l := range lanes {

@@ -120,8 +120,8 @@ func (pl *planner) addCollection(id, coder string) string {
 	return id
 }
 
-// addStage adds a stage of fused transforms. Its input is the collection in, and its outputs are those of the last
-// transform.
+// addStage adds a stage of fused transforms. The first argument is the ID of the stage's input collection. The stage's
+// outputs are the outputs of its last transform.
 func (pl *planner) addStage(in string, transforms map[string]*pipepb.PTransform, last string, payload *pipepb.ParDoPayload) {
 	e := &executableStage{
 		id: "run " + last, transform: last, size: func(b []byte) int { return pl.encodedSize(pl.Pcollections[in].GetCoderId(), b) },

@@ -1,8 +1,8 @@
 // Package killtest kills a program with SIGKILL at random times, restarts it, and compares its committed output with
 // that of an uninterrupted execution.
 //
-// The program runs in a subprocess of the test binary. Invariant: the compared output depends on neither the timing
-// of the kills nor the speed of the machine; only the number of processes that resume from a checkpoint does.
+// The program runs in a subprocess of the test binary. Invariant: the compared output depends on neither the timing of
+// the kills nor the speed of the machine. These affect only how many processes resume from a checkpoint.
 package killtest
 
 import (
@@ -168,8 +168,8 @@ func latestCheckpoint(dir string) (id uint64) {
 	return id
 }
 
-// committedLines returns the sorted lines of the visible output files. Each line begins with
-// the pattern of its file.
+// committedLines returns the sorted lines of the committed output files. Each line is prefixed with the glob pattern
+// that matched its file.
 func (p Program) committedLines(t *testing.T, dir string) (lines []string) {
 	t.Helper()
 	for _, pattern := range p.Outputs {

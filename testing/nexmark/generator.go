@@ -9,8 +9,8 @@ const (
 
 	firstID = 1000 // ids of persons and of auctions start here
 
-	// Popularity is skewed: a share of the references goes to one hot ID, the latest multiple of hotSpan, and the
-	// rest are spread evenly over recent IDs.
+	// Popularity is skewed. A fraction of the references to persons and auctions use one hot ID, the latest multiple of
+	// hotSpan. The other references are spread evenly over recent IDs.
 	hotSpan        = 100
 	recentPersons  = 1000
 	recentAuctions = 100
@@ -83,8 +83,8 @@ func At(i int64, e *Event) {
 // hotID returns the currently popular person or auction ID. The last argument is the zero-based index of the latest ID.
 func hotID(last int64) int64 { return firstID + last/hotSpan*hotSpan }
 
-// recentID returns one of the latest span IDs, or of all IDs if there are fewer. The last argument is the zero-based
-// index of the latest ID.
+// recentID returns a random ID from the most recent ones. The first argument is the zero-based index of the latest ID.
+// The second is the number of recent IDs to choose from, if that many exist.
 func recentID(last, span int64, random uint64) int64 {
 	n := min(last, span-1) + 1
 	return firstID + last - int64(random%uint64(n))

@@ -15,11 +15,9 @@ const (
 	// measures per-element overhead.
 	Q1 Query = "q1"
 
-	// Q5 finds the hot items. For each sliding window of 10 s every 2 s, it emits the
-	// auction with the most bids. If several have equally many, it emits the one with the
-	// smallest id. Windows are aligned to time 0. Every window that overlaps the stream
-	// counts, also those that begin before it or end after it. Q5 measures keyed
-	// aggregation.
+	// Q5 finds the hot items. For each sliding window of 10 s every 2 s, it emits the auction with the most bids,
+	// breaking ties by the smallest ID. Windows are aligned to time 0. Every window that overlaps the stream is included,
+	// even if it extends beyond the stream's start or end. Q5 measures keyed aggregation.
 	Q5 Query = "q5"
 
 	// Q8 monitors new users. It emits each pair of a person and an auction with that
@@ -27,9 +25,9 @@ const (
 	// windowed join.
 	Q8 Query = "q8"
 
-	// Within measures an interval join. It pairs bids that are at most five minutes apart and whose prices have the
-	// same last six digits, where price/1,000,000 is even for one bid and odd for the other. This yields a million
-	// uniformly distributed keys.
+	// Within measures an interval join. A bid's side of the join depends on whether price/1,000,000 is even or odd. Its
+	// key is the last six digits of its price, which yields a million uniformly distributed keys. Bids match if they are
+	// at most five minutes apart.
 	Within Query = "within"
 )
 

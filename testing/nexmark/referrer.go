@@ -8,8 +8,8 @@ import (
 
 const smallChannels = 10_000
 
-// Referrer returns a bid's referring channel and URL. Half of the bids use the channel in S1. The rest use one of
-// 10,000 small channels, 90% of which have a channel_id in their URL.
+// Referrer returns a bid's referring channel and URL. Half of the bids use the large channel named in their S1 field.
+// The other bids use one of 10,000 small channels, 90% of which have a channel_id in their URL.
 //
 // The result is derived from the bid's price and S1, so queries that need no URL do not pay for one. Only the first
 // call allocates.

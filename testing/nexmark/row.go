@@ -28,8 +28,8 @@ func (r Row) Text(s string) Row {
 	return r.Int(rest)
 }
 
-// Add adds a row to the result the given number of times; -1 retracts it. The result of a table therefore depends
-// only on its final rows.
+// Add adds a row to the result the given number of times; a count of -1 retracts the row. Retractions cancel exactly,
+// so the result of a query that updates a table depends only on the table's final rows.
 func (r *Result) Add(row Row, times int64) {
 	r.Count += times
 	r.SumRows += int64(splitMix64(uint64(row))) * times

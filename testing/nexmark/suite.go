@@ -5,9 +5,9 @@ import "slices"
 // The remaining Nexmark queries, numbered as in the Nexmark suite for Flink. Each comment ends with the columns of a
 // result [Row]. Times are in milliseconds, and division rounds down.
 //
-// An item's category is its auction ID modulo 5. An auction accepts bids for 100 ms, inclusive of both ends. Its
-// sale is the highest such bid, with ties going to the lower bidder ID. A bid's rank is low for a price below
-// 10,000, high for 1,000,000 or more, and medium otherwise. Days and hours are in UTC, and the stream starts in
+// An item's category is its auction ID modulo 5. An auction accepts bids for 100 ms, inclusive of both ends. A sale is
+// an auction with its highest accepted bid, with ties going to the lower bidder ID. A bid's rank is low for a price
+// below 10,000, high for 1,000,000 or more, and medium otherwise. Days and hours are in UTC, and the stream starts in
 // 1970.
 const (
 	// Q0 passes each bid through: auction, bidder, price, time, extra text.
@@ -40,21 +40,21 @@ const (
 	// Q11 counts each bidder's bids in sessions. A session ends 10 s after its last bid: bidder, bids, start, end.
 	Q11 Query = "q11"
 
-	// Q12 counts each bidder's bids in 10 s tumbling windows of processing time. The windows are nondeterministic,
-	// so a count of n is treated as n rows: bidder.
+	// Q12 counts each bidder's bids in 10 s tumbling windows of processing time. The windows are nondeterministic, so a
+	// count of n is treated as n identical rows. The only column is the bidder.
 	Q12 Query = "q12"
 
 	// Q13 looks up each bid's auction, modulo [Q13Names], in a side input that maps n to the name "thing n": name,
 	// price.
 	Q13 Query = "q13"
 
-	// Q14 converts prices as [Q1] does and keeps bids with a converted price strictly between 1 and 50 million. The
-	// time of day is "day" for hours 8 to 18, "night" for 20 to 6, and "other" otherwise: auction, bidder, converted
-	// price, time, time of day, extra text, number of letters c in the extra text.
+	// Q14 converts prices as [Q1] does and keeps bids with a converted price strictly between 1 million and 50 million.
+	// The time of day is "day" for hours 8 to 18, "night" for 20 to 6, and "other" otherwise. Columns: auction, bidder,
+	// converted price, time, time of day, extra text, occurrences of the letter "c" in the extra text.
 	Q14 Query = "q14"
 
-	// Q15 is a table of daily bid statistics. Each count has four columns, for all bids and for the ranks from low
-	// to high: start of the day, bids, distinct bidders, distinct auctions.
+	// Q15 is a table of daily bid statistics. Columns: start of the day, bids, distinct bidders, distinct auctions. Each
+	// of the three counts takes four columns: one for all bids, and one each for low, medium and high prices.
 	Q15 Query = "q15"
 
 	// Q16 is [Q15] for each channel of [Referrer]: channel, start of the minute of the last bid, and the columns of Q15.

@@ -1,6 +1,6 @@
-// Package otherengine runs tests on the portable runner, such as Prism or Apache Flink, whose job service address is
-// in MILLRACE_TEST_ENGINE. It is separate from package blockengine so that tests that do not use it are not rebuilt
-// when the distributed runner changes.
+// Package otherengine runs tests on a portable runner, such as Prism or Apache Flink. MILLRACE_TEST_ENGINE holds the
+// address of the runner's job service. The package is separate from package blockengine, so that a change to the
+// distributed runner does not rebuild tests that need only blockengine.
 package otherengine
 
 import (

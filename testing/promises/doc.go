@@ -10,9 +10,10 @@
 //
 // # Samples
 //
-// A sample, testdata/VERSION/NAME.tar.zst, is the working directory of a ./program pipeline that was stopped halfway
-// through its input at that version: input, state and partial output. Its want.json holds the output of an
-// uninterrupted job at that version. The test resumes from the sample with the current code and compares the output.
+// A sample, testdata/VERSION/NAME.tar.zst, is an archived working directory with input, state and partial output. It
+// was recorded by running a pipeline of ./program at that version and stopping it halfway through its input. The
+// sample's want.json holds the output of an uninterrupted job at that version. The test resumes from the sample with
+// the current code and compares the output.
 //
 //   - 15d1c06: manifest formats 2 and 3, state directory layout 1, and remote storage format 1.
 //   - 6fe4480: manifest format 4, with segments, parts, journals and chunked side inputs.

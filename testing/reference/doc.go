@@ -96,8 +96,8 @@ type Result struct {
 	Drops []Drop
 	// Watermarks holds the output watermark after each step.
 	Watermarks []model.Timestamp
-	// OnTime, Late and Dropped count elements once per window: those that arrived before the watermark reached the
-	// window's end, those accepted afterward, and those dropped.
+	// OnTime counts the elements that arrived before the watermark reached the window's end, Late counts those accepted
+	// afterward, and Dropped counts those dropped. An element is counted once for each of its windows.
 	OnTime, Late, Dropped int64
 	// Windowless counts elements without a window.
 	Windowless int64

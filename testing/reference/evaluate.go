@@ -67,7 +67,8 @@ type openWindow struct {
 	history history
 }
 
-// applyStep applies one step. Time advances incrementally, stopping at each instant at which a window is due.
+// applyStep applies one input step. Time advances incrementally, stopping at each instant at which a window must be
+// evaluated.
 func (k *keyState) applyStep(s Step) {
 	for {
 		at, due := k.nextDeadline(k.now, s.Now, k.processingDeadlines)
@@ -110,7 +111,8 @@ func (k *keyState) processingDeadlines(l *openWindow) []model.Timestamp {
 	return processingTimers(k.strategy.Trigger, l.history, k.newEvent(eventFired, l))
 }
 
-// nextDeadline returns the earliest deadline in (from, to] and the windows that are due then.
+// nextDeadline returns the earliest deadline in (from, to], and the windows that have that deadline. The callback
+// returns the deadlines of one window.
 func (k *keyState) nextDeadline(from, to model.Timestamp, of func(*openWindow) []model.Timestamp) (at model.Timestamp, due []*openWindow) {
 	at = to + 1
 	for _, l := range k.open {
@@ -248,9 +250,9 @@ func (k *keyState) closeWindow(l *openWindow) {
 	k.open = slices.DeleteFunc(k.open, func(o *openWindow) bool { return o == l })
 }
 
-// canDiscardWindow reports whether l is a global window that is indistinguishable from a new one: it is empty and has no
-// pane to retract. Its trigger must reset after each pane; it may have counted elements that canceled out, but must
-// not be waiting for a timer.
+// canDiscardWindow reports whether l is a global window that is indistinguishable from a new one. Such a window is
+// empty, has no pane to retract, and has a trigger that resets after each pane. The trigger may have counted elements
+// that were later retracted, but must not be waiting for a timer.
 func (k *keyState) canDiscardWindow(l *openWindow) bool {
 	_, renews := k.strategy.Trigger.(triggers.Repeatedly)
 	renews = renews && l.Window == model.GlobalWindow && k.strategy.Panes == model.Retracting && !k.mustFireUnchangedPane()
@@ -273,8 +275,8 @@ func (k *keyState) mustFireUnchangedPane() bool {
 	return k.strategy.OnTime == model.FireAlways || k.strategy.Closing == model.FireAlways
 }
 
-// hasPendingPane reports whether l has a pane to emit: it has new elements or, in retracting mode, panes of
-// pre-merge windows to replace.
+// hasPendingPane reports whether window l has a pane to emit. It does if it has new elements or if, in retracting mode,
+// it must replace panes of the windows that were merged into it.
 func (k *keyState) hasPendingPane(l *openWindow) bool {
 	return len(l.history.unemittedElements()) > 0 || k.strategy.Panes == model.Retracting &&
 		slices.ContainsFunc(l.history.unretractedPanes(), func(p Pane) bool { return p.Window != l.Window })
@@ -335,7 +337,7 @@ func (k *keyState) repeatsPreviousPane(l *openWindow, p Pane) bool {
 		slices.Equal(k.result(before[0].Values), k.result(p.Values))
 }
 
-// watermarkHold returns the time at which the key's windows hold the watermark.
+// watermarkHold returns the earliest watermark hold of the key's open windows.
 func (k *keyState) watermarkHold() model.Timestamp {
 	at := model.MaxTimestamp
 	for _, l := range k.open {

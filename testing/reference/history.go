@@ -98,8 +98,9 @@ func (s history) unretractedPanes() (list []Pane) {
 	return list
 }
 
-// hasOnTimeElement reports whether an element since the last pane was on time: the watermark had not reached the
-// window's end when the element arrived, or had not reached the new end when the window later grew or merged.
+// hasOnTimeElement reports whether any element that arrived since the last pane is on time. An element is on time if it
+// arrived before the watermark reached the window's end. It also becomes on time if the window later grows or merges,
+// and the watermark has not yet reached the new end.
 func (s history) hasOnTimeElement() (yes bool) {
 	for i, h := range s {
 		switch h.kind {
@@ -141,9 +142,10 @@ func (s history) nonSpeculativePanes() (n int64) {
 	return n
 }
 
-// paneTimestamp returns the timestamp of window w's next pane if it fires at watermark wm. It combines the timestamps that
-// were not earlier than the watermark on arrival. If there are none, it returns the watermark, clamped to the
-// window. This ensures that on-time elements are not late for a downstream aggregation.
+// paneTimestamp returns the timestamp of window w's next pane if it fires at watermark wm. It applies the timestamp
+// combiner to the elements that were not behind the watermark when they arrived. If there are no such elements, it
+// returns the watermark, clamped to the window. This ensures that on-time elements are not late for a downstream
+// aggregation.
 func (s history) paneTimestamp(c model.TimestampCombiner, w model.Window, wm model.Timestamp) model.Timestamp {
 	times := s.nonLateTimestamps()
 	switch {
@@ -158,8 +160,9 @@ func (s history) paneTimestamp(c model.TimestampCombiner, w model.Window, wm mod
 }
 
 // watermarkHold returns window w's watermark hold. If the next pane has an on-time element, the hold is that pane's
-// timestamp. In retracting mode, the hold also precedes the expiry of pre-merge windows with unretracted panes,
-// because downstream transforms must keep those windows until the retraction arrives.
+// timestamp. In retracting mode, windows that were merged into w may have panes that must still be retracted. The hold
+// then stays before the expiry of those windows, because downstream transforms must keep them until the retraction
+// arrives.
 func (s history) watermarkHold(strategy model.WindowingStrategy, w model.Window) model.Timestamp {
 	at := model.MaxTimestamp
 	if s.hasOnTimeElement() {

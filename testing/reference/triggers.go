@@ -54,8 +54,9 @@ func isTriggerFinished(t model.Trigger, s history) bool {
 	return yes
 }
 
-// triggerFinishState reports whether t has finished, and whether it did so because the watermark reached the end of the
-// window. In that case t resumes if the window merges into one that ends after the watermark.
+// triggerFinishState reports whether t has finished, and whether it finished because the watermark reached the end of
+// the window. A trigger that finished for that reason resumes if its window merges into a window that ends after the
+// watermark.
 func triggerFinishState(t model.Trigger, s history) (yes, byEnd bool) {
 	switch t := t.(type) {
 	case triggers.Default, triggers.Never, triggers.Always, triggers.Repeatedly:
@@ -110,7 +111,7 @@ func subtriggers(t model.Trigger) []model.Trigger {
 	return nil
 }
 
-// isCompositeReady reports whether the composite trigger t fires at h, given each subtrigger's history in own.
+// isCompositeReady reports whether the composite trigger t fires at event h. The history of subtrigger i is own[i].
 func isCompositeReady(t model.Trigger, own []history, h event) bool {
 	_, all := t.(triggers.AfterAll)
 	for i, part := range subtriggers(t) {
@@ -145,9 +146,10 @@ func compositeState(t model.Trigger, s history) (own []history, yes, byEnd bool)
 	return own, yes, byEnd
 }
 
-// compositeAfterMerge returns the compositeState after the merge event h. The trigger continues with the histories
-// of the windows in which it had not finished. If it finished in all of them, it keeps the histories in which it
-// finished at the end of the window, because the new window may still grow.
+// compositeAfterMerge returns the compositeState after the merge event h. The trigger continues with the histories of
+// the pre-merge windows in which it had not finished. If it had finished in all of them, it keeps only the histories in
+// which the watermark finished it by reaching the window's end. Those histories are needed if the merged window later
+// grows and the trigger resumes.
 func compositeAfterMerge(t model.Trigger, h event) (own []history, yes, byEnd bool) {
 	var going, ended [][]history
 	for _, p := range h.preMergeHistories {
@@ -222,7 +224,8 @@ func mapPreMergeHistories(s history, f func(history) (history, bool)) (out histo
 	return out
 }
 
-// countedArrivals returns the arrivals that count toward t, a trigger that fires once.
+// countedArrivals returns the element arrivals that count toward the firing condition of t, which must be a trigger
+// that fires only once.
 func countedArrivals(t model.Trigger, s history) (list []event) {
 	for _, h := range withoutFinishedWindows(t, s) {
 		switch h.kind {
@@ -299,9 +302,9 @@ func watermarkTriggerPhase(t triggers.AfterWatermark, s history) (past bool, act
 	return past, active
 }
 
-// afterEachState returns the index of t's active subtrigger, and the histories of that subtrigger and its
-// predecessors. After a merge, the lowest index applies. After a window grows, an earlier subtrigger that is no
-// longer finished becomes active again.
+// afterEachState returns the index of t's active subtrigger, and the histories of that subtrigger and its predecessors.
+// After a merge, the active index is the lowest one among the pre-merge windows. After a window grows, an earlier
+// subtrigger that is no longer finished becomes active again.
 func afterEachState(t triggers.AfterEach, s history) (turn int, own []history) {
 	own = []history{nil}
 	for _, h := range s {

@@ -40,10 +40,11 @@
 //	window sessions 1m at-most 5m   sessions do not grow beyond 5m
 //	window sessions by-value        the gap is the element's value
 //
-// A line "then together", "then by-key" or "then by-value" adds a second aggregation over the first one's panes,
-// keyed by a constant, by the pane's key or by the value, respectively. "then dropped" aggregates the elements that
-// the first aggregation drops. Subsequent settings apply to the second aggregation; without a window setting,
-// elements keep their windows. If the second aggregation is a join, the first is applied to each side separately.
+// A line that starts with "then" adds a second aggregation over the panes of the first. Its key is a constant for "then
+// together", the pane's key for "then by-key", and the value for "then by-value". With "then dropped", it aggregates
+// the elements that the first aggregation drops. Subsequent settings apply to the second aggregation; without a window
+// setting, elements keep their windows. If the second aggregation is a join, the first is applied to each side
+// separately.
 //
 // # Steps
 //
@@ -52,7 +53,8 @@
 //	advance 10s        advance processing time by 10s
 //	end                end the input
 //
-// There may be two inputs. A join joins them, and any other transform flattens them:
+// A scenario may have two inputs, named left and right. They are the two sides of a join, and are flattened for any
+// other transform:
 //
 //	add left 10s k:a
 //	add right 10s k:x

@@ -9,9 +9,9 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// storageAfterCrash returns the file system as it would be after a crash. Synced changes survive, and each unsynced change
-// survives with a probability of keep percent. A change is an added or removed directory entry, or data written to a
-// file, of which only a prefix may survive. A renamed file keeps at least one of its names.
+// storageAfterCrash returns the file system as it would be after a crash. Synced changes survive. The keep argument is
+// the percentage chance that each unsynced change survives. A change is an added or removed directory entry, or data
+// written to a file; written data may survive only as a prefix. A renamed file keeps at least one of its names.
 //
 // [vfs.MemFS.CrashClone] is similar, but its random choices depend on map iteration order.
 func storageAfterCrash(from persistentStorage, keep int, rng *rand.Rand) persistentStorage {

@@ -18,9 +18,10 @@ var errCrashed = errors.New("simulate: the process has crashed")
 // A simulatedDisk is the file system of one simulated process. It counts mutating operations, and can inject an error or a
 // crash at any of them.
 //
-// Pebble also writes to its directory from background goroutines. No later process reads that directory, so
-// operations in it are not counted and never fail. The number and order of counted operations therefore depend only
-// on the schedule. Links into the directory are counted, because Pebble's callers create them.
+// Pebble writes to its own directory from background goroutines. Operations in that directory are not counted and never
+// fail, so that the number and order of counted operations depend only on the fault schedule. This is safe because no
+// later process reads the directory. Hard links into the directory are counted, because Pebble's callers create them,
+// not its background goroutines.
 type simulatedDisk struct {
 	vfs.FS
 	persistentStorage
@@ -55,8 +56,8 @@ const (
 // pebbleDir is Pebble's directory. No later process reads it after a crash.
 const pebbleDir = stateDir + "/live/"
 
-// beforeOperation counts an operation and decides whether it fails. The result named part is the percentage of a
-// write that completes before the error.
+// beforeOperation counts an operation and decides whether it fails. For a write, the first result is the percentage of
+// the data that is written before the error.
 func (d *simulatedDisk) beforeOperation(what, path string, kind opKind) (part int, err error) {
 	if d.dead {
 		return 0, errCrashed
@@ -121,8 +122,8 @@ func (d *simulatedDisk) afterOperation() {
 	}
 }
 
-// crash simulates a machine crash. Synced changes survive, and each other change survives with a probability of keep
-// percent.
+// crash simulates a machine crash. Synced changes survive. The keep argument is the percentage chance that each
+// unsynced change survives.
 func (d *simulatedDisk) crash(keep, seed int) {
 	d.dead = true
 	d.surviving = storageAfterCrash(d.persistentStorage, keep, rand.New(rand.NewPCG(uint64(seed), 1)))

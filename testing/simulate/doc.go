@@ -15,22 +15,23 @@
 // A schedule describes a sequence of processes, each with its own parallelism, batch sizes and mailbox sizes. At
 // random steps it takes checkpoints, reorders tasks, pauses splits and moves the clock forward or backward.
 //
-// Most processes end in a crash, either at a scheduling step or at any disk operation, including during recovery or
-// a commit. Unsynced changes are then lost, kept or partly kept. Other processes are killed without data loss,
-// encounter I/O errors, a full disk or a torn write, or are stopped gracefully. User code failures are also
-// injected, after which the job restarts in the same process or the next. With [Upgrade], one process switches to a
-// later version of the pipeline. The last process runs without faults.
+// Most processes end in a crash, either at a scheduling step or at any disk operation, including during recovery or a
+// commit. Unsynced changes are then lost, kept or partly kept. Other processes are killed without data loss or stopped
+// gracefully, or they encounter I/O errors, a full disk or a torn write. User code failures are also injected, after
+// which the job restarts in the same process or the next. With [Upgrade], one process switches to a later version of
+// the pipeline. The last process runs without faults.
 //
 // # Detected bugs
 //
-// A simulation detects sinks that commit output not covered by a checkpoint or never commit it; state, timers and
-// source positions that are not checkpointed atomically; and state that user functions keep outside their state
-// cells. It also fails if a process returns an error that was not injected, or does not terminate.
+// A simulation detects sinks that commit output before a checkpoint covers it, and sinks that never commit some output.
+// It detects state, timers and source positions that are not checkpointed atomically, and user functions that keep
+// state outside their state cells. It also fails if a process does not terminate, or returns an error that was not
+// injected.
 //
 // # Invariants
 //
-// Execution is determined by the schedule's text and the pipeline, so a schedule can be replayed. Each process runs
-// in one goroutine; only the database has others, and nothing depends on their timing. The functions of
-// transforms.Async are called between steps, and their retry delays use simulated time. Only durable results are
-// compared, because the final file system is crashed before it is read.
+// Execution is determined by the schedule's text and the pipeline, so a schedule can be replayed. Each process runs in
+// one goroutine. Only the state database starts more goroutines, and nothing depends on their timing. The functions of
+// transforms.Async are called between scheduling steps, and their retry delays use simulated time. Only durable results
+// are compared, because a last crash is simulated before the output is read.
 package simulate

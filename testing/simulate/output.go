@@ -74,8 +74,9 @@ func Latest[T any](key func(T) string) OutputOption[T] {
 	})
 }
 
-// Reduce compares the lines that f derives from the results, in any order. The results are ordered only within a
-// key. Use it if only part of the output, or an aggregate of it, is independent of timing.
+// Reduce calls f to convert the results to lines of text, and compares those lines in any order. The results passed to
+// f are ordered only within a key. Use Reduce if only part of the output, or an aggregate of it, is independent of
+// timing.
 func Reduce[T any](f func(results []Result[T]) []string) OutputOption[T] {
 	return func(s *outputSink[T]) { s.reduce = f }
 }
@@ -98,8 +99,8 @@ func netResults[T any](results []Result[T]) []string {
 	})
 }
 
-// applyRetractions returns one line per result that was not retracted. A retraction cancels a result only if text
-// returns the same line and details for both.
+// applyRetractions returns one line per result that was not retracted. A retraction cancels a result only if the text
+// function returns the same line and details for both.
 //
 //go:noinline
 func applyRetractions[T any](results []Result[T], text func(Result[T]) (line, details string)) []string {

@@ -7,22 +7,24 @@ import (
 	"strings"
 )
 
-// An eventKind is the type of an [event]. Kinds before doDiskCrash occur at a scheduling step. Kinds from doNameCrash
-// onward occur at a rename or directory sync, as used by commits. The others occur at any mutating disk operation.
-// Below, a and b refer to the event's fields.
+// An eventKind is the type of an [event]. The kinds are declared in three groups. Those before doDiskCrash occur at a
+// scheduling step. Those from doDiskCrash to doDiskFull occur at any mutating disk operation. Those from doNameCrash
+// onward occur at a rename or directory sync, which commits rely on. The comments below describe how each kind uses the
+// event's fields a and b.
 type eventKind uint8
 
 const (
-	// doSetup configures a process at startup with parallelism a, and small batch and mailbox sizes generated from
-	// seed b.
+	// doSetup configures a process at startup. Field a is the parallelism, and field b is the seed from which small batch
+	// and mailbox sizes are generated.
 	doSetup eventKind = iota
-	// doCheckpoint starts a checkpoint. Field a is the number of steps between its completion by all tasks and its
-	// commit.
+	// doCheckpoint starts a checkpoint. Field a is the number of scheduling steps by which the commit is delayed after
+	// all tasks have completed the checkpoint.
 	doCheckpoint
-	// doShuffle replaces round-robin scheduling with random choices from seed b. Field a is the number of affected
-	// steps, which may interleave with a commit.
+	// doShuffle schedules tasks in random order instead of round-robin. Field a is the number of affected scheduling
+	// steps, which may interleave with a commit. Field b is the random seed.
 	doShuffle
-	// doPauseSplit pauses the split with index a of each Stream for b milliseconds.
+	// doPauseSplit pauses one split of each Stream. Field a is the split's index, and field b is the duration in
+	// milliseconds.
 	doPauseSplit
 	// doClock shifts the wall clock. Field a is the signed offset in milliseconds.
 	doClock
@@ -115,7 +117,7 @@ func parseSchedule(text string) (s schedule, err error) {
 
 const maxProcesses = 100
 
-// numProcesses returns the number of processes up to the last one that has events.
+// numProcesses returns one more than the highest process index that occurs in an event of s, or 0 if s is empty.
 func (s schedule) numProcesses() (n int) {
 	for _, e := range s {
 		n = max(n, e.process+1)

@@ -45,7 +45,8 @@ func Replay(schedule string) Option { return func(o *options) { o.replay = &sche
 // last process finishes, the committed output must equal that of the fault-free job. Otherwise the test fails and
 // prints the seed and a minimized schedule for [Replay].
 //
-// Two thirds of the processes have memory for a few keys at most, so keyed state is constantly spilled and reloaded.
+// Two thirds of the simulated processes have a memory budget that fits only a few keys, so keyed state is constantly
+// spilled and reloaded.
 //
 // The build function is called for each process, concurrently. It must construct the same pipeline each time, with
 // at least one [Output]. Each source must be a [Stream] or otherwise exactly replayable. A schedule cannot be
@@ -246,7 +247,8 @@ func (c *simulation) compareWithBaseline(got map[string][]string) error {
 	return fmt.Errorf("the committed output differs from that of the fault-free job:\n%s", strings.Join(texts, "\n"))
 }
 
-// diffSortedLines returns the elements that only one of two sorted lists has.
+// diffSortedLines returns the lines that occur only in the first list, and those that occur only in the second. Both
+// lists must be sorted.
 func diffSortedLines(a, b []string) (onlyA, onlyB []string) {
 	for len(a) > 0 || len(b) > 0 {
 		switch {

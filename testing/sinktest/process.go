@@ -201,7 +201,8 @@ func (p *simulatedAttempt) close() error {
 	return errors.Join(errs...)
 }
 
-// runZombieWriter randomly lets a process that was presumed dead write and prepare an element, which is never committed.
+// runZombieWriter may, at random, resume a writer of a process that was presumed dead. The writer writes and prepares
+// one element, which is never committed.
 func (c *checker) runZombieWriter(ctx context.Context) {
 	if !c.zombies || len(c.crashed) == 0 || c.rng.IntN(2) == 0 {
 		return

@@ -38,7 +38,8 @@ import (
 
 // A Place is a destination that a sink writes to, such as a table or a directory.
 type Place[T any] struct {
-	// Sink creates a sink for the destination, as a new process would. The sinks must share no other state.
+	// Sink creates a sink for the destination, as a new process would. Sinks from different calls must share nothing but
+	// the destination.
 	Sink func() sink.Sink[T]
 	// Read returns the elements visible to readers of the destination, in any order.
 	Read func() ([]T, error)

@@ -31,8 +31,8 @@ type untypedSink interface {
 type writer struct {
 	untypedWriter
 	write func(context.Context, any, *model.Meta) error
-	// writeAll is nil unless the writer is a [sink.AllWriter]. It returns the elements as they are after the call,
-	// to detect modification.
+	// writeAll is nil unless the writer is a [sink.AllWriter]. It returns the elements as they are after the call, so
+	// that the caller can detect a sink that modifies them.
 	writeAll func(context.Context, []any, *sink.Metas) ([]any, error)
 }
 

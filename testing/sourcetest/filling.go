@@ -20,8 +20,8 @@ func (c *checker) checkFill(s source.Split, whole []element) error {
 	return nil
 }
 
-// readWithFill reads a split with Fill and checks that reading can resume from each position. If inTurns is set, every
-// second call is a Read.
+// readWithFill reads a split with Fill and checks that reading can resume from each position. If inTurns is set, it
+// alternates between Fill and Read.
 func (c *checker) readWithFill(s source.Split, room int, inTurns bool, whole []element) error {
 	r, err := c.openReader(s)
 	if err != nil {

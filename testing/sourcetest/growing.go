@@ -8,8 +8,8 @@ import (
 	"github.com/millrace/millrace/model/source"
 )
 
-// checkGrowing checks the methods of source.Growing, if the source implements it. The source does not grow during
-// the check, so each existing split is presented as unknown in turn.
+// checkGrowing checks the methods of source.Growing, if the source implements it. The source gains no splits during the
+// check, so checkGrowing simulates new splits by telling NewSplits that each existing split in turn is unknown.
 func (c *checker) checkGrowing(splits []source.Split) error {
 	g, ok := source.As[source.Growing](c.src)
 	if !ok || c.src.Bounded() || g.RefreshEvery() <= 0 {
@@ -45,8 +45,8 @@ func (c *checker) checkGrowing(splits []source.Split) error {
 	return nil
 }
 
-// checkNewSplit compares two forms of one split: s from Splits, and added from NewSplits. The elements of added must end
-// with all elements of s.
+// checkNewSplit compares a split as returned by Splits with the same split as returned by NewSplits. The NewSplits
+// version may start earlier, but must end with all elements of the Splits version.
 func (c *checker) checkNewSplit(s, added source.Split) error {
 	part, err := c.readAll(s)
 	if err != nil {

@@ -49,7 +49,7 @@ func (r *checkedReader) readBatch(n int) error { return r.readBatchWith(r.Read, 
 // A readFunc is a reader's Read method or an equivalent.
 type readFunc func(ctx context.Context, max int, emit func(any, model.Timestamp)) (source.Status, error)
 
-// readBatchWith is readBatch, with read in place of Read.
+// readBatchWith is like readBatch, but calls the given function instead of the reader's Read method.
 func (r *checkedReader) readBatchWith(read readFunc, n int) error {
 	r.advanceClock()
 	var err error

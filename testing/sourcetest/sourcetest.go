@@ -152,7 +152,7 @@ func (c *checker) readAll(s source.Split) ([]element, error) {
 	return r.read, r.close()
 }
 
-// checkSameElements returns an error if an element of want is missing in got, or the reverse.
+// checkSameElements returns an error unless the two slices contain the same elements, in any order.
 func checkSameElements(want, got []any) error {
 	used := make([]bool, len(got))
 next:

@@ -78,7 +78,8 @@ func (k *Captured[T]) Elements() []Fired[T] {
 }
 
 // Panes returns the emitted elements as expected panes, for comparison with another collection or job. Firings with
-// different indices are separate panes. Each pane requires every property that all its elements share.
+// different indices are separate panes. If all elements of a pane share a property, such as the timestamp, the returned
+// pane expects that property.
 //
 //go:noinline
 func (k *Captured[T]) Panes() (panes []Pane[T]) {

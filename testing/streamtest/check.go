@@ -50,8 +50,8 @@ func (k *recording) wantSameValues(t testing.TB, other *recording) {
 	}
 }
 
-// checkPanes asserts that fired consists of exactly the panes in want. The where argument describes the selected
-// elements in the failure message.
+// checkPanes asserts that the emitted elements form exactly the expected panes. The where argument describes the
+// selected elements in the failure message.
 func (k *recording) checkPanes(t testing.TB, where string, fired []Fired[any], want []expectedPane) {
 	t.Helper()
 	byIndex := slices.ContainsFunc(want, func(p expectedPane) bool { return p.index != nil })
@@ -62,7 +62,7 @@ func (k *recording) checkPanes(t testing.TB, where string, fired []Fired[any], w
 	}
 }
 
-// checkValues asserts that fired contains exactly the values in want.
+// checkValues asserts that the emitted elements, net of retractions, have exactly the expected values.
 func (k *recording) checkValues(t testing.TB, where string, fired []Fired[any], want any) {
 	t.Helper()
 	missing, extra, both := k.matchValues(toAnySlice(want), k.unretractedValues(fired))
@@ -71,8 +71,8 @@ func (k *recording) checkValues(t testing.TB, where string, fired []Fired[any], 
 	}
 }
 
-// unretractedValues returns the values in fired that were not retracted. A retraction without a matching value is returned as a
-// value, so that the assertion fails.
+// unretractedValues returns the emitted values that were not retracted. A retraction without a matching value is
+// returned as a value, so that the assertion fails.
 func (k *recording) unretractedValues(fired []Fired[any]) []any {
 	var emitted, retracted []any
 	for _, e := range fired {

@@ -19,9 +19,9 @@ var defaultCmpOptions = cmp.Options{
 	cmpopts.EquateNaNs(),
 }
 
-// Exactly is a [Capture] option that disables the default equivalences: empty slices and maps with nil ones, and NaN
-// with NaN. Because go-cmp allows only one option to apply to a value, Exactly is also required with any option that
-// compares those values.
+// Exactly is a [Capture] option that disables two defaults: that empty slices and maps equal nil ones, and that NaN
+// equals NaN. Exactly is also required with any go-cmp option that compares such values, because go-cmp allows only one
+// option to apply to a value.
 var Exactly cmp.Option = exactly{}
 
 type exactly struct{ cmp.Options }
@@ -62,8 +62,8 @@ type valueComparer struct {
 	defaultsOnly bool // only the default options apply
 }
 
-// matchValues matches each value in want with an equal value in got. The result missing has the unmatched values of
-// want, extra has the unmatched values of got, and both has the matched values.
+// matchValues pairs each expected value with an equal actual value. It returns the unmatched expected values, the
+// unmatched actual values, and the matched values.
 func (e valueComparer) matchValues(want, got []any) (missing, extra, both []any) {
 	likely, sure := e.bucketFunc(len(want) * len(got))
 	free := make([]bool, len(got))

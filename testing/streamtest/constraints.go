@@ -21,8 +21,8 @@ func (d *paneConstraints) clone() *paneConstraints {
 	return &own
 }
 
-// The with methods return a copy of d with one more constraint. Inlining would compile them four times for each
-// instantiation of Pane.
+// withIndex and the similar methods below return a copy of d with one more constraint. They are not inlined, because
+// they would then be compiled four times for each instantiation of Pane.
 
 //go:noinline
 func (d *paneConstraints) withIndex(i int64) *paneConstraints {

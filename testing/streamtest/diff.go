@@ -30,8 +30,9 @@ type diffCell struct {
 
 func newDiffCell(sign, text string) diffCell { return diffCell{sign, strings.Split(text, "\n")} }
 
-// alignBlocks returns a two-column diff of two lists of blocks. pair[i] is the index in want of the block that
-// matches got[i], or -1. Matching blocks are aligned if they have the same order on both sides.
+// alignBlocks returns a two-column diff of the expected and actual lists of sections. If got[i] matches want[j], then
+// pair[i] is j; otherwise it is -1. Matching sections are printed side by side if they have the same order in both
+// lists.
 func alignBlocks(want, got []diffBlock, pair []int) (rows []diffRow) {
 	next, pending := 0, []diffBlock(nil)
 	unlike := func(until int) {

@@ -39,9 +39,9 @@
 // # Steps
 //
 // Each line of a script is a step, numbered from 1. A step is played only after the pipeline has fully processed the
-// previous steps, so every pane can be attributed to the latest step. Failure messages print that step, with the
-// name set by [Stream.Named], if any. Unscripted sources are read before the first step; unbounded ones are stopped
-// after the last.
+// previous steps, so every pane can be attributed to the latest step. Failure messages print that step, with the name
+// set by [Stream.Named], if any. Sources outside the script are read before the first step. If such a source is
+// unbounded, it is stopped after the last step.
 //
 // A pipeline can have several scripts, usually from several calls to [NewStream]. Their steps are interleaved
 // round-robin, in the order in which End was called on the scripts. Exhausted scripts are skipped.

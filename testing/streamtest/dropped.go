@@ -45,9 +45,9 @@ type CapturedDrops[T any] struct {
 // CaptureDropped records the elements of late, the collection of a model.LateData, when the pipeline is executed by
 // [Run]. Values are compared as in [Capture].
 //
-// A LateData disables combiner lifting: each element is shuffled individually instead of being pre-aggregated. If
-// only the test needs the dropped elements, attach the LateData to a second aggregation of the same collection. Both
-// drop the same elements, and the aggregation under test runs as in production. [Captured.WantDropped] checks the
+// A LateData disables combiner lifting: each element is shuffled individually instead of being pre-aggregated. If only
+// the test needs the dropped elements, attach the LateData to a second aggregation of the same collection. Both
+// aggregations drop the same elements, and the one under test runs as in production. [Captured.WantDropped] checks the
 // number of dropped elements without a LateData.
 func CaptureDropped[T any](late model.PCollection[model.LateElement[T]], opts ...gocmp.Option) *CapturedDrops[T] {
 	k := &CapturedDrops[T]{Capture(late, opts...)}
@@ -73,7 +73,8 @@ func (k *CapturedDrops[T]) WantDropped(t testing.TB, want ...Drop[T]) {
 	k.recording.wantDroppedElements(t, reflect.TypeFor[Drop[T]](), wanted, got)
 }
 
-// wantDroppedElements asserts that got equals want. The argument of is the caller's instantiation of Drop.
+// wantDroppedElements asserts that the actual drops equal the expected ones. The reflect.Type argument is the caller's
+// Drop[T] type.
 func (k *recording) wantDroppedElements(t testing.TB, of reflect.Type, want, got []Drop[any]) {
 	t.Helper()
 	if !k.requireRun(t) {

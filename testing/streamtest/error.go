@@ -10,8 +10,9 @@ import (
 	"github.com/millrace/millrace/model"
 )
 
-// WantError runs p, asserts that it fails with an error whose message contains text, and returns the error. An empty
-// text matches any error. Elements emitted before the failure can be checked as after [Run].
+// WantError runs p, asserts that it fails with an error whose message contains the given text, and returns the error.
+// An empty text matches any error. Elements emitted before the failure can be checked with the same assertions as after
+// [Run].
 //
 // Construction errors fail the test. To check those, call p.Err() without running the pipeline.
 func WantError(t testing.TB, p *model.Pipeline, text string, opts ...Option) error {

@@ -95,8 +95,8 @@ func (k *recording) explainValues(where string, missing, extra, both []any) stri
 	return b.String()
 }
 
-// explainCollectionDiff returns the failure message for two collections that differ. The missing values occur only in k, and
-// the extra values only in other.
+// explainCollectionDiff returns the failure message for two collections that differ. The missing values occur only in
+// recording k, and the extra values only in the other recording.
 func (k *recording) explainCollectionDiff(other *recording, missing, extra, both []any) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%s and %s emitted different values\n", k.name(), other.name())
@@ -138,8 +138,8 @@ func (k *recording) sortedStrings(values []any) []string {
 
 // These limits keep failure messages short.
 const (
-	// maxTimeline is the maximum number of panes listed by step. Steps without a pane are listed only if the script
-	// has at most this many steps.
+	// maxTimeline is the maximum number of panes in a failure message's timeline of script steps. Steps that emitted no
+	// pane are listed only if the script has at most maxTimeline steps.
 	maxTimeline = 40
 	// maxPaneValues is the maximum number of values printed per pane.
 	maxPaneValues = 20
@@ -172,7 +172,7 @@ func (k *recording) writeTimeline(b *strings.Builder) {
 	}
 }
 
-// retractionOrigin describes the script steps that emitted the values that the pane f retracts.
+// retractionOrigin describes where the values retracted by pane f were emitted, by naming the script steps.
 func (k *recording) retractionOrigin(f emittedPane) string {
 	if !f[0].Pane.Retraction {
 		return ""
@@ -196,7 +196,7 @@ func (k *recording) retractionOrigin(f emittedPane) string {
 	return " of steps " + strings.Trim(strings.ReplaceAll(fmt.Sprint(steps), " ", ", "), "[]")
 }
 
-// describeStep describes a step, given the descriptions of all script steps in lines.
+// describeStep returns the description of a script step. The lines argument holds the descriptions of all steps.
 func describeStep(step int, lines []string) string {
 	switch {
 	case len(lines) == 0:

@@ -9,11 +9,12 @@ import (
 
 // WantFinal asserts that the last panes of the keys in window w together contain exactly these values, in any order.
 //
-// A key's last pane is the one it emitted most recently, even if another could have followed, and includes only the
-// elements of that step. Its contents depend on the pane mode. An accumulating pane covers all of the key's input,
-// so the last one is the final result. The same holds for retracting panes, except that the result is empty if the
-// last pane was retracted and not replaced. A discarding pane covers only the input since the previous pane, so
-// [Captured.WantInWindow] is usually the better check. Each element that no trigger has fired counts as a last pane.
+// A key's last pane is the one that the key emitted most recently, even if its trigger could have fired again. The pane
+// includes only the elements emitted in that script step, and its contents depend on the pane mode. An accumulating
+// pane covers all of the key's input, so the last one is the final result. The same holds for retracting panes, except
+// that the result is empty if the last pane was retracted and not replaced. A discarding pane covers only the input
+// since the previous pane, so [Captured.WantInWindow] is usually the better check. An element that was not emitted by a
+// trigger firing counts as a last pane of its own.
 //
 // Elements must be [model.KV] pairs, or else come from unkeyed aggregations such as CombineGlobally.
 func (k *Captured[T]) WantFinal(t testing.TB, w model.Window, want ...T) {
@@ -63,8 +64,8 @@ func (k *recording) finalPaneElements(w model.Window) (fired []Fired[any]) {
 	return fired
 }
 
-// hasSingleKey reports whether every aggregation that assigns c's pane indices has a single key. It returns true if there
-// is no such aggregation.
+// hasSingleKey reports whether the nearest aggregations upstream of c, which assign its pane indices, each have a
+// single key. It returns true if there is no such aggregation.
 func hasSingleKey(c *model.Collection) bool {
 	for _, in := range c.Producer.Inputs {
 		if c.Producer.Class == model.Exchange && in.Type.Kind() == reflect.Struct {

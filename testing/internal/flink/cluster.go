@@ -21,8 +21,8 @@ type Cluster struct {
 	Version      string // Flink version; empty means DefaultVersion
 	TaskManagers int
 	Slots        int // task slots per task manager
-	// Hosts runs the second task manager in a Linux network namespace, which simulates a separate host. It requires
-	// root and the ip command.
+	// Hosts, if set, runs the second task manager in a Linux network namespace, which simulates a separate host. This
+	// requires root and the ip command.
 	Hosts bool
 }
 

@@ -1,7 +1,8 @@
 // Package flink starts and stops a local Apache Flink with Apache Beam's job service. It requires Java 17 and Maven.
 //
-// Invariant: it stops only processes that were started for the same directory, and writes only to that directory and
-// the user's cache directory. At most one simulated second host exists, and any Down removes it.
+// Invariant: the package stops only processes that were started for the same directory, and writes only to that
+// directory and the user's cache directory. The network namespace that simulates a second host is shared by all
+// clusters on the machine, so stopping any cluster removes it.
 package flink
 
 import (

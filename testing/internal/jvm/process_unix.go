@@ -12,5 +12,5 @@ func detach(cmd *exec.Cmd) { cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true
 
 func signal(pid int, s syscall.Signal) error { return syscall.Kill(pid, s) }
 
-// reap adds the CPU time of a child that has exited to RUSAGE_CHILDREN.
+// reap waits for a child process that has exited, so that its CPU time is included in RUSAGE_CHILDREN.
 func reap(pid int) { _, _ = syscall.Wait4(pid, nil, 0, nil) }

@@ -33,8 +33,8 @@ type Proxy struct {
 	ports map[string]int32 // by broker address
 }
 
-// Start starts a proxy for the given broker's cluster. If the argument most is not nil, the proxy imitates an older
-// cluster: it advertises no request versions above those in most, and no cluster features.
+// Start starts a proxy for the given broker's cluster. If the last argument is not nil, the proxy imitates an older
+// cluster: it advertises request versions only up to the given ones, and no cluster features.
 func Start(t testing.TB, broker string, most *kversion.Versions) *Proxy {
 	ctx, cancel := context.WithCancel(context.Background())
 	p := &Proxy{t: t, ctx: ctx, maxVersions: most, ports: map[string]int32{}}
@@ -47,8 +47,8 @@ func Start(t testing.TB, broker string, most *kversion.Versions) *Proxy {
 // Brokers returns the bootstrap addresses for clients.
 func (p *Proxy) Brokers() []string { return []string{p.seed} }
 
-// Handle passes each later request to handler, which is called concurrently for different connections. If it returns
-// without calling [Call.Forward], the client's connection is closed. A nil handler forwards everything.
+// Handle passes each subsequent request to handler, which is called concurrently for different connections. If the
+// handler returns without calling [Call.Forward], the client's connection is closed. A nil handler forwards everything.
 func (p *Proxy) Handle(handler func(*Call)) {
 	if handler == nil {
 		handler = func(c *Call) { c.Forward() }

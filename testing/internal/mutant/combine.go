@@ -39,8 +39,8 @@ type mutatedFile struct {
 	copies strings.Builder   // mutated copies of functions
 }
 
-// addMutation adds a mutation to s, given the mutated files by path relative to root. If the mutation changes
-// anything other than function bodies, it does nothing and returns false.
+// addMutation adds a mutation to s. The files argument maps paths, relative to root, to their mutated contents. If the
+// mutation changes anything other than function bodies, addMutation does not add it and returns false.
 func (s mutatedSources) addMutation(root string, files map[string]string, name string, number int) (bool, error) {
 	changed := map[string][]*parsedFunction{}
 	for file, text := range files {
@@ -145,8 +145,9 @@ func parseFunctions(text string) *parsedFile {
 	return p
 }
 
-// changedFunctions returns the functions that differ in q. It returns false if anything else differs, or if a changed
-// function cannot forward its parameters.
+// changedFunctions returns the functions of q that differ from those of p. It returns false if the files also differ
+// outside function bodies, or if a changed function has an unnamed parameter, which could not be passed on to the
+// mutated copy.
 func (p *parsedFile) changedFunctions(q *parsedFile) (changed []*parsedFunction, ok bool) {
 	if p.rest != q.rest || len(p.functions) != len(q.functions) {
 		return nil, false

@@ -15,8 +15,8 @@ import (
 // Tests holds a package's compiled test binaries. Each mutation is compiled into exactly one binary.
 type Tests struct{ of map[string]testBinary }
 
-// A testBinary is a test binary and the number that enables a mutation in it. The number is 0 if the binary has only
-// that mutation.
+// A testBinary identifies the test binary that contains a mutation, and the number that enables the mutation at run
+// time. The number is 0 if the binary contains no other mutation.
 type testBinary struct {
 	path string
 	bug  int

@@ -26,11 +26,12 @@ const Key = 1
 // A Case is a random pipeline.
 type Case struct {
 	Seed uint64
-	// Observe, if set, concurrently receives each result for Key of the last transform, as formatted by fmt.Sprint.
+	// Observe, if set, is called with each result that the last transform emits for [Key], formatted by fmt.Sprint. It
+	// may be called concurrently.
 	Observe func(m model.Meta, value string)
 
-	// Build sets the following fields.
-	// Last names the last keyed transform. Deterministic is set if every run has the same results.
+	// The following fields are set by the Build method. Last is the name of the last keyed transform. Deterministic is
+	// true if every execution has the same results.
 	Shape, Last   string
 	Deterministic bool
 
@@ -109,8 +110,8 @@ func observeResults[V any](c *Case, results model.PCollection[model.KV[int, V]],
 	}, model.WithRetractions())
 }
 
-// randomInputs returns two streams with late elements. They are scripted, or else read in batches from concurrent splits,
-// with enough keys for windows to fire in batches.
+// randomInputs returns two streams with late elements. The streams either follow a test script, or are read in batches
+// from concurrent splits. In the second case, they have enough keys for many windows to fire at once.
 func (c *Case) randomInputs(p *model.Pipeline) (a, b stream) {
 	if c.Deterministic = c.IntN(4) > 0; !c.Deterministic {
 		read := func() stream {
@@ -164,7 +165,8 @@ func pickRandom[T any](c *Case, list ...T) T { return list[c.IntN(len(list))] }
 
 func seconds(n int) time.Duration { return time.Duration(n) * time.Second }
 
-// timers sums values, and emits the sum when a timer of either kind fires or the window expires.
+// timers is a DoFn that sums values. It emits the sum when an event-time or processing-time timer fires, or when the
+// window expires.
 type timers struct {
 	sum   state.Value[int]
 	event state.EventTimer

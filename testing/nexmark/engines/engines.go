@@ -3,8 +3,8 @@
 // Package engines runs the benchmark's queries on other stream processors, which it starts and stops on this
 // machine. Flink and Kafka Streams require Java 17 and Maven.
 //
-// Invariant: every process that Run starts has exited when Run returns, so its CPU time is included in that of this
-// process's children.
+// Invariant: Run returns only after every process that it started has exited, so that the operating system includes
+// their CPU time in the child usage of this process.
 package engines
 
 import (
@@ -128,7 +128,8 @@ func DataStreamsFrom(at topic.Place) func(context.Context, nexmark.Query, nexmar
 	}
 }
 
-// runJava runs the query with a Java class that embeds its engine, and appends the extra arguments in more.
+// runJava runs the query with a Java class that embeds its stream processor. The variadic arguments are appended to the
+// command line.
 func runJava(ctx context.Context, classPath, class string, q nexmark.Query, c nexmark.Config, more ...string) (result nexmark.Result, err error) {
 	dir, remove, err := makeTempDir()
 	if err != nil {

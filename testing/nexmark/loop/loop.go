@@ -1,8 +1,9 @@
 // Package loop implements queries of package nexmark as hand-written Go, using only goroutines, maps and channels.
 // The loops are specialized for this workload, and serve as the throughput baseline for the engine.
 //
-// They assume what an engine must discover: that event times never decrease, which windows exist, and when a window
-// is complete. They keep no durable state, and share only the generator and the row hash with other implementations.
+// The loops hard-code facts that an engine must determine at run time: that event times never decrease, which windows
+// exist, and when a window is complete. They keep no durable state, and share only the generator and the row hash with
+// other implementations.
 //
 // Invariant: worker k of p generates the events i with i%p == k. Every worker reports every time slice in order,
 // including empty ones, so a slice is complete when it has been reported p times.
@@ -37,8 +38,8 @@ func Run(ctx context.Context, q nexmark.Query, c nexmark.Config) (nexmark.Result
 	return nexmark.Result{}, fmt.Errorf("loop: unsupported query %q", string(q))
 }
 
-// Q5Shuffle computes Q5 without pre-aggregation or window slicing. It sends each bid to the goroutine that owns its
-// auction, which adds it to each of its five windows.
+// Q5Shuffle computes Q5 without pre-aggregation or window slicing. It sends each bid to the goroutine that owns the
+// bid's auction. That goroutine counts the bid in each of the five windows that contain it.
 func Q5Shuffle(ctx context.Context, c nexmark.Config) (nexmark.Result, error) {
 	return runQuery(ctx, c, q5Shuffle)
 }

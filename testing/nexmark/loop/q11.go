@@ -43,7 +43,8 @@ func q11(ctx context.Context, n int64, p int) nexmark.Result {
 	return result
 }
 
-// q11ContinueSessions merges each open session that continues into the next time slice's sessions, and emits the others.
+// q11ContinueSessions handles the sessions that are open at the start of a time slice. A session that continues in the
+// slice is merged with the bidder's session there. Any other session has ended and is emitted.
 func q11ContinueSessions(open, slice map[int64]session, emit func(bidder int64, s session)) {
 	for bidder, s := range open {
 		if next, ok := slice[bidder]; ok && next.first < s.last+q11Gap {

@@ -82,9 +82,8 @@ type slidingWindows struct {
 	count, sumCount, sumAuction int64
 }
 
-// fire evaluates the window that ends with the slice, and drops the slice that
-// no later window needs. It must be called for each slice in order, once the
-// slice is complete.
+// fire evaluates the window whose last time slice has the given index, and then drops the window's first slice, which
+// no later window needs. It must be called for each slice in order, once the slice is complete.
 func (w *slidingWindows) fire(end int64) {
 	first := end - slicesPerWindow + 1
 	total := map[int64]int64{}

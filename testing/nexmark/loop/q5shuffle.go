@@ -88,7 +88,7 @@ func sendBidsToOwners(ctx context.Context, n int64, k int, inboxes []chan bidBat
 			if ctx.Err() != nil {
 				break
 			}
-			// More events of the same millisecond may follow.
+			// The watermark is e.Time-1, because more events of the same millisecond may follow.
 			inboxes[j] <- bidBatch{k, e.Time - 1, buffers[j]}
 			buffers[j] = pool.get()
 		}
@@ -103,8 +103,8 @@ func ownerOfAuction(auction int64, p int) int {
 	return int((uint64(auction) * 0x9E3779B97F4A7C15 >> 32) % uint64(p))
 }
 
-// countShuffledBids counts the received bids per window and auction. It returns the best
-// auction of each window, by the window's last slice.
+// countShuffledBids counts the received bids per window and auction. It returns the auction with the most bids in each
+// window, keyed by the index of the window's last time slice.
 func countShuffledBids(inbox <-chan bidBatch, p int, pool *batchPool) map[int64]hotItem {
 	windows := map[int64]map[int64]int64{} // window -> auction -> bids
 	best := map[int64]hotItem{}

@@ -7,9 +7,9 @@ import (
 	"github.com/millrace/millrace/testing/nexmark"
 )
 
-// forEachTimeSlice divides n events into time slices of millis milliseconds. Each of p workers calls collect for its share of
-// a slice: every step'th event in [from, to). A single goroutine calls merge for each slice in order, with
-// the workers' partial results and the slice's end time.
+// forEachTimeSlice divides n events into time slices of the given length in milliseconds. Each of p workers calls the
+// collect function for its share of a slice: the events in [from, to), with a stride of p. A single goroutine calls the
+// merge function for each slice in order, with the workers' partial results and the slice's end time.
 func forEachTimeSlice[Part any](ctx context.Context, n int64, p int, millis int64, collect func(from, to, step int64) Part, merge func(parts []Part, end int64)) {
 	length, step := millis*nexmark.EventsPerMilli, int64(p)
 	var workers sync.WaitGroup

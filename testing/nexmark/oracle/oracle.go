@@ -67,7 +67,7 @@ func q5(events int64, event func(int64) nexmark.Event) nexmark.Result {
 		bids []bid // the current window's bids, in time order
 		next int64 // the first event not read
 	)
-	// The last period of the first window is the first period of the stream.
+	// Start with the earliest window that overlaps the stream, which ends one period after time 0.
 	for start := int64(period - size); start <= event(events-1).Time; start += period {
 		for ; next < events && event(next).Time < start+size; next++ {
 			if e := event(next); e.Kind == nexmark.Bid {

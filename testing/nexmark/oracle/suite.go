@@ -152,7 +152,8 @@ func q14(s eventStream, emit emitRowFunc) {
 	}
 }
 
-// countByPriceRange applies count to all bids and to the bids in each price range: low, medium and high.
+// countByPriceRange calls the count function on all bids, and then on the bids in each price range: low, medium and
+// high.
 func countByPriceRange(bids []bid, count func([]bid) int64) []any {
 	between := func(from, to int64) []bid {
 		return slices.DeleteFunc(slices.Clone(bids), func(b bid) bool { return b.price < from || b.price >= to })

@@ -164,8 +164,8 @@ func encode(b []byte, e *nexmark.Event) []byte {
 // headerSize is the length of the encoding before the strings.
 const headerSize = 1 + 4*8
 
-// decode has the signature of a FilterMap function, to avoid copying the large structs. It panics on an invalid
-// record.
+// decode decodes record r into e. It has the pointer-based signature of a FilterMap function, to avoid copying these
+// large structs. It panics on an invalid record.
 func decode(r *kafkaio.Record, e *nexmark.Event) bool {
 	b := r.Value
 	first := stringEndOffset(b, headerSize)

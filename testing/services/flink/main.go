@@ -20,9 +20,9 @@
 // The kill command simulates a machine failure of jobmanager, taskmanager1, taskmanager2 or jobservice, and up
 // restarts missing processes. The job manager persists only checkpoints, so killing it ends its jobs.
 //
-// With -hosts, the second task manager runs in a Linux network namespace that simulates a separate host. The part
-// command partitions the network, and join heals it. This requires root, and makes the job manager reachable from
-// other machines:
+// With -hosts, the second task manager runs in a Linux network namespace that simulates a separate host. The "part"
+// command partitions the network, and the "join" command heals the partition. The -hosts flag requires root, and makes
+// the job manager reachable from other machines:
 //
 //	go run ./testing/services/flink up -cluster -hosts
 //	go run ./testing/services/flink part

@@ -1,8 +1,8 @@
-// Kafka starts and stops an Apache Kafka broker for tests. The broker has no authentication, so it listens on
-// loopback; -host selects another address, for use with network namespaces. With -nodes 2, partitions can move
-// between brokers. With -replicas 2, the cluster also survives the loss of the second broker: kill sends SIGKILL to
-// one -node, and up starts it again. The restart command stops one node gracefully and starts it again. The first node
-// is also the only controller.
+// Kafka starts and stops an Apache Kafka broker for tests. The broker has no authentication, so it listens on loopback;
+// -host selects another address, for use with network namespaces. With -nodes 2, partitions can move between brokers.
+// With -replicas 2, the cluster also survives the loss of the second broker. The kill command sends SIGKILL to the
+// broker selected by -node, and the up command starts it again. The restart command stops one broker gracefully and
+// starts it again. The first broker is also the only controller.
 //
 //	go run ./testing/services/kafka up
 //	export MILLRACE_KAFKA=127.0.0.1:29092

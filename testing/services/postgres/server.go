@@ -148,7 +148,7 @@ func (s server) kill() error {
 			_ = syscall.Kill(pid, syscall.SIGKILL) // fails if it has just exited
 		}
 	}
-	// The server cannot start until the old processes have been reaped. Restart reuses the previous options.
+	// The server cannot start until the old processes have been reaped. "pg_ctl restart" reuses the previous options.
 	for deadline := time.Now().Add(time.Minute); ; time.Sleep(100 * time.Millisecond) {
 		if syscall.Kill(pid, 0) != nil {
 			if err = s.runPgCtl("restart", "-l", s.filePath("log")); err == nil {

@@ -41,8 +41,8 @@ func (e Encoding) String() string {
 // Valid reports whether e is one of the encodings of this package.
 func (e Encoding) Valid() bool { return int(e) < len(names) }
 
-// OfHead returns the encoding indicated by a file's first bytes and the length of its byte order mark, or 0 if it
-// has none. UTF-8 is reported as Auto. Three bytes are enough.
+// OfHead returns the encoding indicated by the byte order mark in a file's first bytes, and the length of that mark.
+// The length is 0 if the file has no mark. UTF-8 is reported as Auto. The first three bytes are enough.
 func OfHead(head []byte) (e Encoding, mark int) {
 	switch {
 	case bytes.HasPrefix(head, []byte("\ufeff")):
@@ -105,7 +105,7 @@ const (
 	AutoEnd LineEnd = iota
 	// LF is "\n" or "\r\n". A "\r" by itself is part of its line.
 	LF
-	// CR is "\r", as old Macs and some instruments write it. "\n" and "\r\n" end a line, too.
+	// CR is "\r", the line ending of classic Mac OS and of some instruments. With CR, "\n" and "\r\n" also end a line.
 	CR
 )
 

@@ -64,7 +64,7 @@ func checkBadRows(asked []badRowsRequest) model.Option {
 	}
 }
 
-// readWithBadRows is [Read] with a BadRows.
+// readWithBadRows implements [Read] when a [BadRows] option is given.
 func readWithBadRows[T any](p *model.Pipeline, pattern string, opts Options[T], asked []badRowsRequest, more []model.Option) model.PCollection[T] {
 	all := transforms.Read(p, sourceWithBadRows(pattern, opts), append(slices.Clip(more), checkBadRows(asked))...)
 	rows, bad := transforms.Do2(all, func(_ context.Context, e model.Element[outcome[T]], rows transforms.Output[T], bad transforms.Output[BadRow]) error {

@@ -11,8 +11,8 @@ import (
 	"unsafe"
 )
 
-// A codec converts between a CSV cell and a struct field. It is bound once to a field of a reused row variable,
-// which avoids per-row reflection.
+// A codec converts between a CSV cell and a struct field. Its functions are bound once to a field of a row variable
+// that is reused for every row, which avoids per-row reflection.
 type codec struct {
 	set func(field reflect.Value) cellSetter   // nil if the type cannot be read
 	get func(field reflect.Value) cellAppender // nil if the type cannot be written
@@ -32,10 +32,12 @@ type codec struct {
 	number, integer bool
 }
 
-// A cellSetter parses cell into its field. A nil cell is empty and unquoted. The setter does not retain cell.
+// A cellSetter parses a CSV cell into the struct field that the setter is bound to. A nil slice represents an empty,
+// unquoted cell. The setter does not retain the slice.
 type cellSetter func(cell []byte) error
 
-// A cellAppender appends its field's cell, without quotes, to dst. present is false for nil.
+// A cellAppender formats the struct field that it is bound to as an unquoted CSV cell, and appends the cell to dst. It
+// returns present == false if the field is a nil pointer.
 type cellAppender func(dst []byte) (out []byte, present bool, err error)
 
 var (
@@ -192,7 +194,7 @@ func textCodec(t reflect.Type, pointer bool) codec {
 	if pointer {
 		methods = t
 	}
-	// target returns the method receiver for a field.
+	// target returns the value on which to call the field's MarshalText or UnmarshalText method.
 	target := func(field reflect.Value) any {
 		if pointer {
 			return field.Interface()

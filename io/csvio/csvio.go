@@ -1,12 +1,12 @@
 // Package csvio reads and writes CSV files as rows of a Go struct.
 //
-// It is a connector that shares package textio's code for listing, decompressing, splitting, resuming and committing
-// files. It adds the RFC 4180 grammar and the conversion between records and structs, which is planned once per type
-// and file and needs no per-row reflection.
+// This connector shares package textio's code for listing, decompressing, splitting, resuming and committing files. It
+// adds the RFC 4180 grammar and the conversion between CSV records and structs. The conversion is set up once per type
+// and file, and needs no per-row reflection.
 //
-// Invariants: a row is either read completely or reported as a [RowError] with its location, after which reading can
-// continue at the next record; and values written by [Write] round-trip through [Read], provided that text is UTF-8
-// and the Spreadsheet option is off.
+// Invariants: a row is either read completely or reported as a [RowError] with its location. After a RowError, reading
+// can continue at the next record. Values written by [Write] round-trip through [Read], provided that text is UTF-8 and
+// the Spreadsheet option is off.
 //
 // docs/connectors/csv.md lists the options by CSV dialect.
 //
@@ -27,9 +27,9 @@
 // MarshalText, or a pointer to one of those. Fields of embedded structs are also columns. Enclose a name that
 // contains a comma in single quotes: `csv:"'a,b',optional"`.
 //
-// An empty cell is an error, except for text and for pointers, which become nil. A pointer to text is nil for an
-// unquoted empty cell and points to the empty string for a quoted one. With the "optional" option, the column may be
-// missing and an empty cell leaves the field zero; a zero time means no event time (see [Options.EventTime]).
+// An empty cell is an error unless its field is text or a pointer. A pointer field becomes nil, except that a pointer
+// to text points to the empty string if the empty cell is quoted. With the "optional" option, the column may be missing
+// and an empty cell leaves the field zero; a zero time means no event time (see [Options.EventTime]).
 //
 // # Times
 //
@@ -38,11 +38,11 @@
 // is a construction error. Examples are another language's format, such as "%Y-%m-%d", a 12-hour clock without AM or
 // PM, and a zone abbreviation (MST) without an offset (-0700), whose meaning depends on the machine.
 //
-// The machine's time zone is never used. If the layout has no zone, times are parsed in, and converted for writing
-// to, the Zone option, which defaults to UTC. A layout containing the word Z, UTC or GMT always means UTC. A time is
-// also converted to UTC if the layout cannot represent its offset, such as an offset with seconds in RFC 3339, or if
-// its zone name could not be parsed back. Precision beyond the layout, such as fractional seconds, is dropped. A
-// leap second is read as the following second, and 24:00 as the start of the next day. For dates without a year, see
+// The machine's time zone is never used. If the layout has no zone, times are read and written in the time zone of the
+// Zone option, which defaults to UTC. A layout containing the word Z, UTC or GMT always means UTC. A time is also
+// written in UTC if the layout cannot represent its offset, such as an offset with seconds in RFC 3339, or if its zone
+// name could not be parsed back. Precision beyond the layout, such as fractional seconds, is dropped. A leap second is
+// read as the following second, and 24:00 as the start of the next day. For dates without a year, see
 // [Options.LastDay].
 //
 // # Records
@@ -50,11 +50,13 @@
 // Quoted fields may contain commas, line endings and doubled quotes. Lines end in "\n", "\r\n" or "\r" (see
 // [Options.LineEnd]); line endings within quotes are preserved. Every record must have as many fields as the header.
 //
-// Empty lines are skipped, as are whitespace-only lines if there are several columns. A line of only commas becomes
-// a row only if the row is valid, and the file has no header or all fields are pointers to text.
+// Empty lines are skipped, as are whitespace-only lines if there are several columns. By default, a line of only commas
+// is skipped too, with two exceptions: the file has no header, or all fields are pointers to text. In those cases the
+// line is read as a row if it decodes without error.
 //
 // [Options] support other dialects: separators, quotes, escapes, encodings, comments, lines before the header, null
 // markers, short and long rows, decimal commas, and whitespace around fields.
 //
-// A record with unbalanced quotes is malformed. It ends with its first line, and reading continues at the next line.
+// A record with unbalanced quotes is malformed. Only its first line is rejected, and reading continues at the next
+// line.
 package csvio

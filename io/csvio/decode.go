@@ -175,7 +175,8 @@ func (d *decoder) cellError(c *columnBinding, field []byte) error {
 	return d.parser.rowError(d.parser.starts[c.column], c.name, err)
 }
 
-// optionAdvice names the option with which c would accept field, or returns "".
+// optionAdvice returns advice on the option that would make the given cell valid for column c, or "" if there is no
+// such option.
 func (d *decoder) optionAdvice(c *columnBinding, field []byte) string {
 	p := &d.parser
 	switch trimmed := bytes.Trim(field, " \t"); {

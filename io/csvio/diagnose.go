@@ -14,8 +14,8 @@ import (
 	"github.com/millrace/millrace/io/internal/filesource"
 )
 
-// inspectFileStart implements Sniff of [filesource.Text]. It rejects files that are clearly not CSV and detects CR line
-// endings.
+// inspectFileStart is the Sniff function of [filesource.Text] for CSV. It rejects files that are clearly not CSV and
+// detects CR line endings.
 func (d dialect) inspectFileStart(head []byte) (cr bool, err error) {
 	switch text := string(head[:min(len(head), 8)]); {
 	case strings.HasPrefix(text, "PAR1\x15"):
@@ -40,8 +40,8 @@ func hasAlternatingNULs(text string, first int) bool {
 	return true
 }
 
-// usesCRLineEnds reports whether head uses a bare "\r" as its line ending, that is, whether one ends the header or no
-// line ends in "\n". Quoted line endings are ignored.
+// usesCRLineEnds reports whether the file that starts with head uses a bare "\r" as its line ending. That is the case
+// if the header line ends in a bare "\r", or if no line ends in "\n". Line endings within quotes are ignored.
 func (d dialect) usesCRLineEnds(head []byte) bool {
 	if i := bytes.IndexByte(head, '\r'); bytes.IndexByte(head, '\n') < 0 { // quotes may be unbalanced, for example in a comment
 		return i >= 0 && i+1 < len(head)
@@ -117,8 +117,8 @@ type dialectGuess struct {
 	matched     int
 }
 
-// guessDialect returns the candidate that matches the most fields. The configured dialect and header line are preferred:
-// another candidate must match more fields and, if it is on another line, at least half of the schema's fields.
+// guessDialect returns the header line and dialect that match the most fields of the schema. The configured dialect and
+// header line win ties. A different line is chosen as the header only if it also matches at least half of the fields.
 func (d dialect) guessDialect(s *schema, lines []string, header int) dialectGuess {
 	best := dialectGuess{line: header, comma: d.comma}
 	if header < len(lines) {
@@ -210,8 +210,9 @@ func (d *dialect) separatorAdvice(record []byte, width int) string {
 	return ""
 }
 
-// hasSpaceAfterCommas reports whether the header has a space after each comma and a text field matches its column only without
-// that space. The cells probably have the space too, which would otherwise go unnoticed.
+// hasSpaceAfterCommas reports whether the header has a space after each comma, and some text field matches its column
+// name only if that space is ignored. The data cells then probably start with a space too, which would silently become
+// part of the field's value.
 func (s *schema) hasSpaceAfterCommas(names []string, columns []int) bool {
 	for _, name := range names[1:] {
 		if !strings.HasPrefix(name, " ") {

@@ -79,7 +79,8 @@ func dialectOf(o Options[any]) (dialect, error) {
 	return d, errors.Join(errs...)
 }
 
-// String lists the settings that affect which rows a file yields. Package filesource adds the text settings.
+// String lists the settings that affect which rows a file yields. Package filesource adds the encoding and line ending
+// settings.
 func (d dialect) String() string {
 	text := "csv"
 	add := func(is bool, format string, args ...any) {

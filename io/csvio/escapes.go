@@ -2,8 +2,9 @@ package csvio
 
 import "bytes"
 
-// parseEscapedRecord splits a record that may contain escapes or a trailing comment. It inspects every byte and copies
-// every field to p.unescaped, so other records use the fast paths in parser.go.
+// parseEscapedRecord splits a record that may contain escapes or a trailing comment. It is slow, because it inspects
+// every byte and copies every field to p.unescaped. Records without escapes or comments use the fast paths in
+// parser.go.
 func (p *parser) parseEscapedRecord() error {
 	p.spans, p.starts, p.unescaped = p.spans[:0], p.starts[:0], p.unescaped[:0]
 	for at := 0; ; at++ { // past the comma
@@ -30,12 +31,13 @@ func (p *parser) parseEscapedRecord() error {
 	}
 }
 
-// isEscapable reports whether c can be escaped. Before any other character the escape is literal, as in C:\temp and \N.
+// isEscapable reports whether c can be escaped. An escape character that precedes any other character is ordinary text,
+// as in C:\temp and \N.
 func (p *parser) isEscapable(c byte) bool {
 	return c == p.comma || c == p.quote || c == p.escape || c == p.comment && c != 0
 }
 
-// isCommentAt reports whether a comment starts at offset at, after optional whitespace.
+// isCommentAt reports whether a comment starts at the given offset in the record, after optional whitespace.
 func (p *parser) isCommentAt(at int) bool {
 	if !p.inlineComments {
 		return false
@@ -104,8 +106,8 @@ func (p *parser) parseEscapedQuotedField(open int) (int, error) {
 	}
 }
 
-// finishFieldSpan ends the field span s at the end of p.unescaped and appends it to p.spans. It returns its second argument,
-// the field's end offset in the record.
+// finishFieldSpan completes the span s, whose text ends at the end of p.unescaped, and appends s to p.spans. The second
+// argument is the field's end offset in the record, and is returned unchanged.
 func (p *parser) finishFieldSpan(s fieldSpan, at int) (int, error) {
 	s.to = len(p.unescaped)
 	p.spans = append(p.spans, s)

@@ -61,8 +61,8 @@ func (d dialect) headerOf(ctx context.Context, f filesource.File) (names []strin
 	return names, in.Offset(), err
 }
 
-// matchColumns matches schema s against the header of file f; names and err are the result of reading that header. On
-// failure it diagnoses the cause.
+// matchColumns matches schema s against the header of file f. The names and err arguments are the results of reading
+// that header. If the header does not match, the returned error describes the likely cause.
 func (d dialect) matchColumns(ctx context.Context, s *schema, f filesource.File, names []string, err error) ([]int, error) {
 	var bad *RowError
 	if errors.As(err, &bad) {
@@ -86,7 +86,8 @@ func (d dialect) matchColumns(ctx context.Context, s *schema, f filesource.File,
 	case !d.trim && s.hasSpaceAfterCommas(names, columns):
 		return nil, fmt.Errorf("%s: header names have surrounding whitespace (%s), and cells may too; set TrimSpace, or include the whitespace in the field tags to keep it", f.Path, quoteAll(names))
 	}
-	// A wrong encoding could hide the column of an optional field, which would silently stay empty.
+	// With the wrong encoding, a non-ASCII column name does not match its field. If the field is optional, it would
+	// silently stay empty.
 	garbled := slices.IndexFunc(names, func(name string) bool { return !utf8.ValidString(name) })
 	for i, field := range s.fields {
 		if garbled >= 0 && columns[i] < 0 && d.text.Encoding == charset.Auto && utf8.RuneCountInString(field.name) < len(field.name) {

@@ -10,7 +10,8 @@ import (
 // A layoutToken is one component of a time layout, as described by [time.Layout]. A literal has an empty kind.
 type layoutToken struct{ text, kind string }
 
-// layoutTokens lists all tokens except fractional seconds. A token precedes its own prefixes.
+// layoutTokens lists all tokens except fractional seconds. If one token is a prefix of another, the longer token comes
+// first.
 var layoutTokens = []layoutToken{
 	{"January", "month"}, {"Jan", "month"}, {"Monday", "weekday"}, {"Mon", "weekday"}, {"MST", "zone name"},
 	{"2006", "year"}, {"002", "day of the year"}, {"__2", "day of the year"},

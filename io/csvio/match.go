@@ -10,8 +10,8 @@ import (
 	"github.com/millrace/millrace/io/internal/hive"
 )
 
-// matchColumns returns the index of each field's column in names, or -1 for a field without a column. Such a field must be
-// optional or match a partition.
+// matchColumns returns, for each field, the index of its column among the given column names, or -1 if the field has no
+// column. A field without a column must be optional or have the name of a Hive partition directory.
 //
 // An exact match is tried first, then a case-insensitive match for untagged fields, then a match that ignores case
 // and whitespace among the remaining columns.

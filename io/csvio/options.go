@@ -19,8 +19,8 @@ type Options[T any] struct {
 	Comma rune
 	// Comment, if not 0, begins lines that are skipped. It must be ASCII.
 	Comment rune
-	// InlineComments lets a Comment start anywhere outside quotes. The comment extends to the end of the line, and
-	// whitespace before it is dropped.
+	// InlineComments lets the Comment character start a comment anywhere outside quotes. The comment extends to the end
+	// of the line, and whitespace before it is dropped.
 	InlineComments bool
 	// SkipLines is the number of lines to skip at the start of each file, before any header. Empty lines count, and
 	// quotes are ignored.
@@ -28,18 +28,19 @@ type Options[T any] struct {
 	// Null lists markers for an empty cell, such as "NULL", "NA" and `\N`. They are not recognized in quotes or in
 	// the header.
 	Null []string
-	// LazyQuotes treats a misplaced quote as literal: a quote in an unquoted field, or one in a quoted field that is
-	// not followed by a comma or line ending. By default such a row is bad.
+	// LazyQuotes treats a misplaced quote as ordinary text. A quote is misplaced if it is in an unquoted field, or if it
+	// is inside a quoted field and no comma or line ending follows it. By default, a misplaced quote makes the row bad.
 	LazyQuotes bool
 	// Quote is the quote character; 0 means '"'. It must be ASCII.
 	Quote rune
 	// NoQuotes treats quotes as ordinary text, as in many tab-separated files.
 	NoQuotes bool
-	// Escape, if not 0, makes a following quote, Comma, Comment, Escape or line ending literal. It is usually a
-	// backslash. Before any other character it is itself literal.
+	// Escape, if not 0, is the escape character, usually a backslash. It turns a following quote, line ending, or Comma,
+	// Comment or Escape character into ordinary text. Before any other character, the escape character is itself ordinary
+	// text.
 	Escape rune
-	// AllowShortRows accepts records with fewer fields than there are columns. The missing cells are
-	// empty, so their fields must be text, pointers or optional.
+	// AllowShortRows accepts records with fewer cells than there are columns. The missing cells are treated as empty, so
+	// the corresponding struct fields must be text, pointers or optional.
 	AllowShortRows bool
 	// AllowLongRows accepts records with more fields than there are columns and drops the extra fields. An unquoted
 	// comma then silently shifts the cells that follow it.
@@ -58,8 +59,8 @@ type Options[T any] struct {
 	// LineEnd is the line ending. AutoEnd accepts a bare "\r" if one ends the header, or if no line near the start
 	// of the file ends in "\n".
 	LineEnd charset.LineEnd
-	// TrimSpace trims spaces and tabs, other than the Comma, around unquoted fields and outside the quotes of quoted
-	// fields. It also skips whitespace-only lines.
+	// TrimSpace trims spaces and tabs around unquoted fields and outside the quotes of quoted fields. It also skips
+	// whitespace-only lines. If Comma is a space or a tab, that character is not trimmed.
 	TrimSpace bool
 	// SingleLineRecords declares that no field contains a line ending, which allows large files to be split among
 	// tasks. A record that violates this is a bad row. By default each file is one split, because a line
@@ -71,8 +72,8 @@ type Options[T any] struct {
 	// occurrence, so rows from the second occurrence appear an hour old. To keep them from being late, set
 	// OutOfOrderness to an hour.
 	Zone *time.Location
-	// LastDay supplies the year for layouts without one: dates fall in the twelve months ending on this day. If
-	// unset, they fall in year 0, which is an error for an event time unless the files are followed.
+	// LastDay supplies the year for time layouts that have no year: each date is placed in the twelve months ending on
+	// LastDay. If LastDay is unset, such dates fall in year 0. An event time in year 0 is an error, unless Follow is set.
 	LastDay time.Time
 	// EventTime returns the event time of a row. A row has no event time if EventTime is nil or returns
 	// [model.NoTimestamp] or the zero [time.Time], as left by an empty optional column. Such a row is never late;
@@ -130,12 +131,14 @@ type WriteOptions struct {
 	// MaxFileBytes rolls to a new file once the uncompressed size reaches this limit. Subsequent files get an
 	// additional number: -part-00000_00001. 0 means no limit.
 	MaxFileBytes int64
-	// MaxOpenFiles limits the open files per [WriteBy] writer; 0 means 32. Rows for further keys spill to one
-	// temporary file until the checkpoint, so the limit does not affect the output.
+	// MaxOpenFiles limits the open files per [WriteBy] writer; 0 means 32. Once the limit is reached, rows for keys
+	// without an open file spill to one temporary file until the next checkpoint, so the limit does not affect the
+	// output.
 	MaxOpenFiles int
 }
 
-// readPlanOf erases the row type from the options, so that the planning code is compiled only once.
+// readPlanOf returns the read plan for the options. It converts them to a non-generic form, so that the planning code
+// is not compiled again for each row type.
 func readPlanOf[T any](pattern string, o *Options[T]) *readPlan {
 	return newReadPlan(reflect.TypeFor[T](), pattern, untypedOptions(o))
 }

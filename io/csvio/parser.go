@@ -149,8 +149,8 @@ func (p *parser) parseUnquotedRecord() {
 	p.fields, p.starts = fields, starts[:n]
 }
 
-// matchingByteBitmap returns a bit for each of the first 64 bytes of b that equals c. Its branches depend only on the length, so
-// the CPU predicts them better than those of a search.
+// matchingByteBitmap returns a bitmap in which bit i is set if b[i] == c, for the first 64 bytes of b. Its branches
+// depend only on len(b), so the CPU predicts them better than the branches of a byte search.
 func matchingByteBitmap(b []byte, c byte) (found uint64) {
 	const lowBits, gather = 0x7f7f7f7f7f7f7f7f, 0x0002040810204081 // multiplying by gather packs the high bits into a byte
 	n, pattern := min(len(b), 64), uint64(c)*0x0101010101010101
@@ -245,7 +245,7 @@ func (p *parser) buildFields() {
 	}
 }
 
-// parseUnquotedField reads the unquoted field at offset at and returns its end offset.
+// parseUnquotedField reads the unquoted field that starts at the given offset, and returns the field's end offset.
 func (p *parser) parseUnquotedField(at int) (int, error) {
 	field := p.record[at:]
 	if i := bytes.IndexByte(field, p.comma); i >= 0 {
@@ -260,8 +260,8 @@ func (p *parser) parseUnquotedField(at int) (int, error) {
 	return at + len(field), nil
 }
 
-// parseQuotedField reads the field whose opening quote is at offset at. It returns the offset after the closing quote and
-// any trimmed whitespace.
+// parseQuotedField reads the field whose opening quote is at the given offset. It returns the offset after the closing
+// quote and any trimmed whitespace.
 func (p *parser) parseQuotedField(at int) (int, error) {
 	unescapedStart := len(p.unescaped) // start of the field in unescaped, if it is copied
 	from := at + 1                     // offset after the last doubled quote
@@ -300,7 +300,7 @@ func (p *parser) parseQuotedField(at int) (int, error) {
 	}
 }
 
-// skipSpace returns the offset of the first non-whitespace byte from the given offset on.
+// skipSpace returns the offset of the first non-whitespace byte at or after the given offset.
 func (p *parser) skipSpace(at int) int {
 	for at < len(p.record) && p.isSpace(p.record[at]) {
 		at++
@@ -308,8 +308,9 @@ func (p *parser) skipSpace(at int) int {
 	return at
 }
 
-// extendRecord extends the record by one line because the field at offset at has an open quote. strays is set if the
-// field has an odd number of misplaced quotes, one of which may have been meant to close it.
+// extendRecord extends the record by one line, because the field at the given offset has an unclosed quote. The strays
+// argument is true if the field contains an odd number of misplaced quotes, in which case one of those quotes may have
+// been meant to close the field.
 func (p *parser) extendRecord(at int, strays bool) error {
 	if strays && p.width > 1 && !bytes.ContainsAny(p.record, "\r\n") && bytes.Count(p.record, []byte{p.comma}) == p.width-1 {
 		return p.rejectRecord(at, "the quote would join this line with the next, although the line already has all fields; if quotes are text in this file, set NoQuotes instead of LazyQuotes")
@@ -329,7 +330,8 @@ func (p *parser) extendRecord(at int, strays bool) error {
 	return err
 }
 
-// textAfterQuoteError returns the error for text at offset stray, after the closing quote of the field at offset at.
+// textAfterQuoteError returns the error for text that follows the closing quote of a field. The arguments are the
+// offsets of the field and of the text.
 func (p *parser) textAfterQuoteError(at, stray int) error {
 	lines, _ := p.in.CountLineEndings(p.record[at:stray])
 	if lines == 0 {
@@ -340,13 +342,14 @@ func (p *parser) textAfterQuoteError(at, stray int) error {
 	return p.rejectRecord(at, fmt.Sprintf("the quote is not closed; the next quote is %s further on and is followed by text", plural.Format(lines, "line")))
 }
 
-// strayQuoteError returns the error for a quote at offset at in an unquoted field.
+// strayQuoteError returns the error for a quote within an unquoted field. The argument is the quote's offset.
 func (p *parser) strayQuoteError(at int) error {
 	blanks := p.skipSpace(p.starts[len(p.starts)-1]) == at
 	return p.rejectRecord(at, "quote in an unquoted field"+p.quoteAdvice("; quote the field, and double any quotes within it"+p.strayQuoteAdvice(blanks)))
 }
 
-// strayQuoteAdvice names the options that accept a misplaced quote. blanks is set if whitespace is the only cause.
+// strayQuoteAdvice returns advice on the options that accept a misplaced quote. The argument is true if the quote is
+// misplaced only because of adjacent whitespace.
 func (p *parser) strayQuoteAdvice(blanks bool) string {
 	if blanks {
 		return ", or set TrimSpace to trim whitespace around quotes"
@@ -357,7 +360,7 @@ func (p *parser) strayQuoteAdvice(blanks bool) string {
 const escapeAdvice = `if backslashes escape quotes in this file, set Escape to '\\'`
 
 // quoteAdvice returns a specific remedy for a record with unbalanced quotes if the cause is apparent. Otherwise it
-// returns its argument, the default advice.
+// returns the default advice that the caller passes.
 func (p *parser) quoteAdvice(usual string) string {
 	if what := detectNonCSVFormat(p.record); what != "" {
 		return "; the line looks like " + what + ", not CSV"
@@ -372,8 +375,8 @@ func (p *parser) quoteAdvice(usual string) string {
 	return usual
 }
 
-// rejectRecord returns the error for a record that is malformed at offset at, and rewinds the input to the record's
-// second line.
+// rejectRecord returns the error for a record that is malformed at the given offset, and rewinds the input to the
+// record's second line.
 func (p *parser) rejectRecord(at int, reason string) error {
 	err := p.rowError(at, "", errors.New(reason))
 	p.in.Rewind()
@@ -383,7 +386,8 @@ func (p *parser) rejectRecord(at int, reason string) error {
 	return err
 }
 
-// rowError returns a *RowError for offset at in the current record, or the error from determining the line number.
+// rowError returns a *RowError for the given offset in the current record. If the line number cannot be determined, it
+// returns the error of that attempt instead.
 func (p *parser) rowError(at int, field string, cause error) error {
 	line, err := p.in.LineNumber()
 	if err != nil {

@@ -10,7 +10,8 @@ import (
 	"github.com/millrace/millrace/io/internal/hive"
 )
 
-// A partitionFieldBinding fills a field from a partition directory. It is set for each row, so that rows share no pointers.
+// A partitionFieldBinding fills a struct field from the name of a Hive partition directory. The value is parsed again
+// for each row, so that rows share no pointers.
 type partitionFieldBinding struct {
 	text []byte // nil means null
 	set  cellSetter
@@ -47,8 +48,9 @@ func (s *schema) bindPartitionFields(path string, columns []int, row reflect.Val
 	return cells, nil
 }
 
-// possiblePartitions returns the partitions to assume before any file is listed: all fields, if the pattern can
-// match partition directories. Each file is checked later.
+// possiblePartitions returns the Hive partitions that the files might have, for validation before any file is listed.
+// If the pattern can match partition directories, it assumes that every field has a partition. The actual partitions of
+// each file are checked later.
 func (s *schema) possiblePartitions(pattern string) (partitions hive.Partitions) {
 	if u, ok := buckets.Parse(pattern); ok {
 		pattern = u.Name

@@ -34,19 +34,19 @@ func Read[T any](p *model.Pipeline, pattern string, opts Options[T], more ...mod
 // A field without a column takes its value from a Hive partition directory above the file, such as day=2024-03-01,
 // if there is one with its name.
 //
-// A row without an event time is timestamped with its split's watermark: the latest preceding event time in the
-// split, minus OutOfOrderness. It is therefore never late. Rows before the first event time get the watermark that
-// results from that event time.
+// A row without an event time is timestamped with its split's watermark: the latest preceding event time in the split,
+// minus OutOfOrderness. Such a row is therefore never late. Rows that precede the first row with an event time are
+// timestamped with the watermark after that row.
 //
 // If rows have event times and OutOfOrderness is set, files are read in order of their initial event times, so that
 // windows fire incrementally.
 //
-// Each file is one split, unless SingleLineRecords is set and the file is uncompressed. A large local file in UTF-8
-// is still parsed on several cores, and its rows keep their order; a field with an UnmarshalText method disables
-// that. Resuming in a compressed file decompresses it again from the start.
+// Each file is one split, unless SingleLineRecords is set and the file is uncompressed. Even as one split, a large
+// local file in UTF-8 is parsed on several cores, and its rows keep their order. Parallel parsing is disabled if a
+// field has an UnmarshalText method. Resuming in a compressed file decompresses it again from the start.
 //
-// Reading allocates only for text fields. Computing the line number for
-// an error in a partial-file split takes a pass over the file.
+// Reading allocates memory only for text fields. If a split covers only part of a file, computing the line number for
+// an error takes an extra pass over the file.
 func Source[T any](pattern string, opts Options[T]) source.Source[T] {
 	p, at := readPlanOf(pattern, &opts), opts.EventTime
 	src := newRowSource(p, at)
@@ -56,8 +56,8 @@ func Source[T any](pattern string, opts Options[T]) source.Source[T] {
 	return filesource.WithEventTimes(src, func(row T) model.Timestamp { return timestampOrNone(at(row)) }, opts.OutOfOrderness)
 }
 
-// newRowSource is [Source] without event times. Here and below, go:noinline avoids compiling a copy for each row
-// type.
+// newRowSource is like [Source], but does not assign event times. In this file, go:noinline keeps the compiler from
+// inlining a copy of a function for each row type.
 //
 //go:noinline
 func newRowSource[T any](p *readPlan, at func(T) model.Timestamp) *filesource.Source[T] {
@@ -169,18 +169,21 @@ type readPlan struct {
 	files   *filesource.Files
 	schema  *schema
 	dialect dialect
-	// checksYear is set if event times may lack a year. Followed files take the year from the file's time instead.
+	// checksYear is set if event times must be checked for a missing year. It is not set for followed files, which infer
+	// the year from the file's modification time.
 	checksYear bool
 }
 
-// allowsParallelDecoding reports whether ranges of a file may be decoded out of order, and more than once. That would
-// be visible to the missing-year check, and to UnmarshalText methods with side effects.
+// allowsParallelDecoding reports whether ranges of a file may be decoded out of order, and more than once. They may not
+// if event times are checked for a missing year, or if a field has an UnmarshalText method, which could have side
+// effects.
 func (p *readPlan) allowsParallelDecoding() bool {
 	return p.files.Err == nil && !p.checksYear && !slices.ContainsFunc(p.schema.fields, func(f field) bool { return f.codec.custom })
 }
 
-// newDecoder returns a decoder that reads from in into *row. The function at returns that row's event time, if any.
-// If the result year is not nil, it must be called after each valid row; see newYearChecker.
+// newDecoder returns a decoder that reads records from the input into *row. The last argument returns the event time of
+// *row, if any. If newDecoder also returns a non-nil check function, the caller must call that function after each
+// valid row; see newYearChecker.
 func (p *readPlan) newDecoder(ctx context.Context, in *filesource.Input, row any, at func() model.Timestamp) (dec *decoder, year func() error, err error) {
 	dec, err = newDecoder(ctx, p.schema, p.dialect, in, reflect.ValueOf(row).Elem())
 	if p.checksYear {

@@ -46,7 +46,8 @@ func schemaOf(t reflect.Type, cal timeDefaults) (*schema, error) {
 	return s, err
 }
 
-// addColumns adds the columns of the struct t, which is at index in the row.
+// addColumns adds a column for each field of struct type t. The index argument locates t within the row type, as in
+// [reflect.Value.FieldByIndex].
 func (s *schema) addColumns(t reflect.Type, path string, index []int) error {
 	var errs []error
 	for i := range t.NumField() {

@@ -61,13 +61,14 @@ func timeCodecs(layout string, cal timeDefaults) (codecPair, error) {
 // A timeLayout parses and formats times with a validated layout.
 type timeLayout struct {
 	layout string
-	// resolution is the precision of the layout's zone offset. 0 means that the layout has no offset and times are
-	// in zone.
+	// resolution is the precision of the layout's zone offset. If it is 0, the layout has no offset, and the zone field
+	// supplies the time zone.
 	resolution time.Duration
 	zone       *time.Location
 	// lastPeriod caches the zone period of the last parsed time. It is nil for UTC.
 	lastPeriod *atomic.Pointer[zonePeriod]
-	// Whether the layout has a two-digit year, a four-digit year, a zone name and an hour.
+	// These fields report whether the layout has a two-digit year, a four-digit year, a zone name and an hour,
+	// respectively.
 	shortYear, longYear, hasZoneName, hasHour bool
 	// millis is set if a colon and milliseconds follow the layout.
 	millis bool
@@ -173,7 +174,8 @@ func parseLenient(layout string, cell []byte) (t time.Time, nextDay, ok bool) {
 	return t, true, err == nil && t.Minute() == 0 && t.Second() == 0 && t.Nanosecond() == 0
 }
 
-// inRepresentableZone returns t in its own zone if the offset is representable at resolution, and in UTC otherwise.
+// inRepresentableZone returns t unchanged if its UTC offset is a multiple of the given resolution, and t in UTC
+// otherwise.
 func inRepresentableZone(t time.Time, resolution time.Duration) time.Time {
 	if _, offset := t.Zone(); time.Duration(offset)*time.Second%resolution != 0 {
 		return t.UTC()
@@ -242,7 +244,8 @@ func invalidTimeError(cell []byte, kind string, err error) error {
 	return parseError[time.Time](cell, kind, err)
 }
 
-// The years 0 to 9999, with a day's margin for zones. An epoch value outside this range has the wrong unit.
+// firstSecond and lastSecond bound the years 0 to 9999 in Unix seconds, with a day's margin for zone offsets. An epoch
+// value outside this range has the wrong unit.
 const firstSecond, lastSecond = -62167219200 - secondsPerDay, 253402300799 + secondsPerDay
 
 // epochUnitError returns the error for an epoch value n that is too large for its unit.

@@ -21,9 +21,9 @@ func Write[T any](c model.PCollection[T], path string, opts WriteOptions, more .
 // Sink returns a sink that writes rows to files with a header. Records end in "\n". For file names and commit
 // timing, see [github.com/millrace/millrace/io/textio.Sink].
 //
-// A cell is quoted if necessary, or if it starts with whitespace or "#". In a row of empty cells, one is written as
-// "" so that readers do not skip the line. Consequently, if the only column is a pointer to text, nil is read back
-// as a pointer to the empty string.
+// A cell is quoted if necessary, or if it starts with whitespace or "#". If all cells of a row are empty, one cell is
+// written as a pair of quotes ("") so that readers do not skip the line. Consequently, if the only column is a pointer
+// to text, nil is read back as a pointer to the empty string.
 //
 // # Tables
 //
@@ -35,9 +35,10 @@ func Write[T any](c model.PCollection[T], path string, opts WriteOptions, more .
 //	delete,tea,3
 //	insert,tea,4
 //
-// A row's multiplicity in the table is its inserts minus its deletes, summed over all files in any order. To apply
-// changes sequentially, read the files in part-number order, starting with the unnumbered one. Within a file, the
-// changes for a key and window are in order, and they appear in only one file per part number.
+// The number of times that a row occurs in the table is its number of inserts minus its number of deletes, summed over
+// all files in any order. To apply changes sequentially, read the files in part-number order, starting with the files
+// that have no part number. Among the files with the same part number, a single file holds all changes for a given key
+// and window, in order.
 func Sink[T any](path string, opts WriteOptions) sink.Sink[T] {
 	files, bind := planOutput(reflect.TypeFor[T](), path, opts)
 	return filesink.New(files, func() filesink.Encoder[T] {
@@ -107,8 +108,8 @@ func encodeHeader(names []string, comma byte, spreadsheet bool) []byte {
 type recordEncoder struct {
 	cells []cellEncoder
 	comma byte
-	// quotedIfEmpty is the index of the cell to quote in a row of empty cells, or -1 if quoting would change the
-	// value of every cell.
+	// quotedIfEmpty is the index of the cell to quote if all cells of a row are empty. It is -1 if the row has several
+	// cells and all are pointers to text, because quoting any cell would turn nil into an empty string.
 	quotedIfEmpty int
 }
 

@@ -13,8 +13,8 @@ func WriteBy[T any](c model.PCollection[T], path string, by folders.By[T], opts 
 	transforms.Write(c, SinkBy(path, by, opts), more...)
 }
 
-// SinkBy returns a sink that writes each row to the directory that the by argument selects. The directories are inserted before
-// the last path element: out/sales becomes out/day=2024-02-29/sales-00000-of-00004.
+// SinkBy returns a sink that partitions rows into directories, as specified by a [folders.By]. The directories are
+// inserted before the last path element: out/sales becomes out/day=2024-02-29/sales-00000-of-00004.
 //
 // The file format and guarantees match [Sink], and each file has the header. A directory gets new files at
 // each checkpoint for which it has new rows, including late ones. Empty files are never written.

@@ -15,7 +15,8 @@ import (
 // A timeDefaults supplies the zone and year that a layout may lack.
 type timeDefaults struct {
 	zone *time.Location // nil means UTC
-	// lastDay ends the twelve-month range for dates without a year. If it is zero, they stay in year 0.
+	// lastDay supplies the year for dates that lack one: each date is placed in the twelve months ending on lastDay. If
+	// lastDay is zero, such dates stay in year 0.
 	lastDay time.Time
 }
 
@@ -23,7 +24,8 @@ func (s *schema) hasLayoutWithoutYear() bool {
 	return slices.ContainsFunc(s.fields, func(f field) bool { return f.codec.yearless })
 }
 
-// newYearChecker returns a function that rejects the current row of f if its event time, returned by at, has no year.
+// newYearChecker returns a function that returns an error if the event time of the current row of file f has no year.
+// The second argument returns that event time.
 func newYearChecker(f filesource.File, at func() model.Timestamp) func() error {
 	checked := false // one check suffices, because one function produces all event times
 	return func() error {

@@ -10,18 +10,20 @@ type Follow struct {
 	// Every is the polling interval. 0 means one second. With many files, the interval is at least one second per
 	// 10,000 files.
 	Every time.Duration
-	// Settle is how long a file must stay unchanged to count as complete. Until then, the source
-	// waits for the rest of a line, a record or compressed data. 0 means a minute.
+	// Settle is how long a file must stay unchanged to count as complete. If a file ends partway through a line, a record
+	// or compressed data, the source waits this long for the remainder. 0 means a minute.
 	Settle time.Duration
-	// Delay is how long after its event time a line may be written and still be on time. The watermark lags the
-	// clock by at least Delay plus OutOfOrderness. Once no input has arrived for Delay, it advances with the clock
-	// so that the last window fires. For hourly files, Delay must exceed an hour. 0 means one minute.
+	// Delay is the maximum expected time between a line's event time and the moment the line is written. The watermark
+	// lags the wall clock by at least Delay plus OutOfOrderness. Once no input has arrived for the duration of Delay, the
+	// watermark advances with the wall clock so that the last window fires. For hourly files, Delay must exceed an hour.
+	// 0 means one minute.
 	Delay time.Duration
 	// IgnoreClock derives the watermark from event times alone, for files whose times are unrelated to the wall
 	// clock. The last window then stays open until later lines arrive.
 	IgnoreClock bool
-	// Forget is how long a file is tracked after its last write. It bounds the state if files are never removed. A
-	// file that is already older when discovered is skipped, except at the first start. A forgotten file that is
-	// written to is read again from the beginning. 0 tracks files for as long as they exist.
+	// Forget is how long a file is tracked after its last write. It bounds the source's state if files are never removed.
+	// A newly discovered file whose last write is older than Forget is skipped, except when the source starts for the
+	// first time. If a file is written to after it was forgotten, it is read again from the beginning. 0 tracks files for
+	// as long as they exist.
 	Forget time.Duration
 }

@@ -22,14 +22,15 @@ type Level[T any] struct {
 	// Name, if set, makes the directory name "<Name>=<value>", as Hive, Spark and DuckDB expect; otherwise the name
 	// is the value alone. It has at most 32 ASCII letters, digits and "_", and starts with a letter.
 	Name string
-	// Key returns an element's value, which may be any text. It is called concurrently.
+	// Key returns the value that selects an element's directory. The value may be any text. Key is called concurrently.
 	Key func(T) string
 	// Window is a layout of package time, such as time.DateOnly. The value is the start of the element's
 	// window. An element of the global window is an error.
 	Window string
 	// Time is a layout of package time. The value is the element's event time.
 	Time string
-	// Zone is the time zone in which Window and Time are formatted. Nil means that of calendar windows, or else UTC.
+	// Zone is the time zone in which Window and Time are formatted. If Zone is nil, the time zone of the input's calendar
+	// windows is used, or UTC if the input has other windows.
 	Zone *time.Location
 	// KeepCase leaves upper-case letters in a Key unescaped: "DE" instead of "%44%45". It is an error on a
 	// case-insensitive file system, as on macOS and Windows.

@@ -17,7 +17,8 @@ import (
 // maxEvents limits the events of a request, because each needs memory however small it is.
 const maxEvents = 100_000
 
-// parseMessages appends the messages of a request to list. They have the given ID, unless they are CloudEvents.
+// parseMessages appends the messages of a request to the given slice. Each message gets the given ID, except for
+// CloudEvents, which carry their own IDs.
 func (e *Endpoint) parseMessages(list []message.Message, r *http.Request, id string, body []byte) ([]message.Message, *rejection) {
 	m := message.Message{ID: id, Topic: r.URL.Path, Data: body}
 	for _, name := range e.opts.Headers {
@@ -37,7 +38,7 @@ func (e *Endpoint) parseMessages(list []message.Message, r *http.Request, id str
 	case !structured && r.Header.Get("Ce-Specversion") != "":
 		rejected := applyCloudEventContext(&m, binaryCloudEventAttributes(r.Header))
 		return append(list, m), rejected
-	// curl -d labels its JSON as a form.
+	// A form content type is parsed as JSON too, because curl -d sends that content type by default.
 	case !structured && media != "" && media != "text/plain" && media != "application/x-www-form-urlencoded" && !strings.Contains(media, "json"):
 		return append(list, m), nil
 	}
@@ -50,7 +51,8 @@ func (e *Endpoint) parseMessages(list []message.Message, r *http.Request, id str
 	return list, rejected
 }
 
-// splitJSON appends a copy of m for each value in its data. The elements of a top-level array are separate values.
+// splitJSON appends one message for each JSON value in m.Data, copying the other fields from m. Each element of a
+// top-level array is a separate value.
 func splitJSON(list []message.Message, m message.Message) ([]message.Message, *rejection) {
 	b := bytes.TrimPrefix(m.Data, []byte("\uFEFF"))
 	invalid := func(i int) *rejection {

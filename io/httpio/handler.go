@@ -39,8 +39,8 @@ type requestBuffers struct {
 
 var requests = sync.Pool{New: func() any { return new(requestBuffers) }}
 
-// smallBodyBytes is the size up to which a request's buffers are reused, and an uncompressed request is exempt
-// from largeRequestSlots.
+// smallBodyBytes is the size limit for a small request body. The buffers of small requests are reused. A small,
+// uncompressed request does not acquire the largeRequestSlots semaphore.
 const smallBodyBytes = 128 << 10
 
 // ServeHTTP stores the events of a request. It responds with 202 and {"accepted":N}, or with an error status and
@@ -74,7 +74,8 @@ func (e *Endpoint) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 
 var crossOrigin http.CrossOriginProtection
 
-// hasCredentials reports whether r is authenticated without its body.
+// hasCredentials reports whether r can be authenticated without reading its body, which only a signature check
+// requires.
 func (e *Endpoint) hasCredentials(r *http.Request) bool {
 	o := &e.opts
 	if !o.requiresAuth() && !o.Authenticated { // any web page could otherwise post through a local browser

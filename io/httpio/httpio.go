@@ -50,8 +50,8 @@ type Options struct {
 	Headers []string
 	// Raw makes each body one message, whatever its content type.
 	Raw bool
-	// MaxBodyBytes limits a body as sent, and MaxDecompressedBytes after gzip. 0 means 4 MiB, and four times
-	// MaxBodyBytes.
+	// MaxBodyBytes limits the size of a request body as sent; 0 means 4 MiB. MaxDecompressedBytes limits the size after
+	// gzip decompression; 0 means four times MaxBodyBytes.
 	MaxBodyBytes, MaxDecompressedBytes int64
 	// Timeout limits the time to receive and store a request. 0 means 30 seconds.
 	Timeout time.Duration
@@ -62,7 +62,8 @@ type Options struct {
 type Endpoint struct {
 	*inbox.Inbox
 	opts Options
-	// largeRequestSlots is a semaphore for the requests that may need much more memory than their size.
+	// largeRequestSlots is a semaphore that limits the large or compressed requests in progress, because decoding them
+	// may take much more memory than their size as sent.
 	largeRequestSlots chan struct{}
 }
 
@@ -73,8 +74,8 @@ type Endpoint struct {
 //   - CloudEvents, in structured, batched or binary mode: the data of each event, deduplicated by source and ID.
 //   - Any other type: the body as one message.
 //
-// The endpoint checks only the syntax of JSON. Pass dead letters to message.Read, or else one event with a field of
-// the wrong type fails the job.
+// The endpoint checks only the syntax of JSON. Pass a dead-letter option to message.Read, because otherwise a single
+// event with a field of the wrong type fails the job.
 func Source(o Options) *Endpoint {
 	o.MaxBodyBytes, o.Timeout = cmp.Or(o.MaxBodyBytes, 4<<20), cmp.Or(o.Timeout, 30*time.Second)
 	o.MaxDecompressedBytes = cmp.Or(o.MaxDecompressedBytes, 4*o.MaxBodyBytes)
@@ -121,7 +122,8 @@ func (e *Endpoint) listen(ctx context.Context, _ *inbox.Inbox) (stop func(), err
 		return nil, fmt.Errorf("httpio: %w", err)
 	}
 	log := ctxlog.FromContext(ctx)
-	// Requests without valid credentials have their own limit, so that they cannot lock out the others.
+	// Requests without valid credentials have a separate concurrency limit, so that they cannot lock out authenticated
+	// requests.
 	server := httplimit.NewServer(e, func(r *http.Request) string { return fmt.Sprint(e.hasCredentials(r)) })
 	server.ErrorLog, server.TLSConfig = slog.NewLogLogger(log.Handler(), slog.LevelDebug), httpauth.ServerTLS(e.opts.TLS)
 	log.Info("accepting events by HTTP", "address", listener.Addr().String())
@@ -137,7 +139,7 @@ func (e *Endpoint) listen(ctx context.Context, _ *inbox.Inbox) (stop func(), err
 		}
 	}()
 	return func() {
-		// Let stored requests get their responses, so that their senders do not repeat them.
+		// Allow time to respond to requests whose events are already stored, so that their senders do not retry them.
 		ctx, cancel := context.WithTimeout(context.Background(), 2*time.Second)
 		defer cancel()
 		if server.Shutdown(ctx) != nil {

@@ -28,8 +28,8 @@ type SinkOptions[T any] struct {
 	Header http.Header
 	// Codec encodes the body; nil means JSON. With another codec, set the Content-Type in Header.
 	Codec message.Codec[T]
-	// Key returns an element's ordering key. Elements with the same key are posted one at a time and in order, and up
-	// to Concurrency requests are in flight; 0 means 16. If Key is nil, each task's elements are posted in order.
+	// Key returns an element's ordering key. Elements with the same key are posted one at a time and in order. If Key is
+	// nil, each task's elements are posted in order. Concurrency is the maximum number of requests in flight; 0 means 16.
 	Key         func(T) string
 	Concurrency int
 	// RetryFor is how long one element is retried before the commit fails. 0 means a minute.
@@ -160,7 +160,8 @@ func (p *poster) postOnce(ctx context.Context, key string, body []byte) (retry b
 	case status/100 == 2:
 		return false, nil
 	case status == 400 || status == 410 || status == 413 || status == 422:
-		// Only these bodies are quoted. Other error pages often echo the URL or the credentials.
+		// The error includes the response body only for these statuses, because other error pages often echo the URL or the
+		// credentials.
 		return false, rejectedError{fmt.Errorf("%w: %.200q", err, text)}
 	case status == 408 || status == 409 || status == 425 || status == 429 || status >= 500:
 		p.applyRetryAfter(response.Header.Get("Retry-After"))

@@ -9,9 +9,9 @@ import (
 	"github.com/millrace/millrace/io/message"
 )
 
-// The data of a log entry is a sequence of messages. Each starts with a byte of flags that selects the fields that
-// differ from the previous message's. Those fields follow, and then the payload. Strings are prefixed with their
-// length.
+// The data of a log entry is a sequence of messages. Each message starts with a byte of these flags, which indicate the
+// fields that differ from those of the previous message. The differing fields come next, followed by the payload.
+// Strings are prefixed with their length.
 const (
 	hasID = 1 << iota
 	hasTopic

@@ -30,25 +30,27 @@ type Options struct {
 	// Name identifies the inbox's storage, and must be unique in the pipeline. It has up to 64 lowercase letters,
 	// digits, hyphens and underscores.
 	Name string
-	// DeduplicateFor is how long a message ID is remembered. 0 means 10 minutes. A pause between two messages counts
-	// as at most a tenth of this period, so that IDs outlast downtime. Each ID takes about 100 bytes of memory.
+	// DeduplicateFor is how long a message ID is retained for deduplication. 0 means 10 minutes. However long the gap
+	// between two messages is, it ages the IDs by at most a tenth of this period, so that IDs do not expire during
+	// downtime. Each ID takes about 100 bytes of memory.
 	DeduplicateFor time.Duration
-	// MaxBytes limits the messages that no completed checkpoint has processed. At the limit, Append waits. The limit
-	// should exceed the input of three checkpoint intervals. 0 means 1 GiB. The Kafka runner has no limit.
+	// MaxBytes limits the total size of the messages whose processing is not yet covered by a completed checkpoint. At
+	// the limit, Append blocks. The limit should exceed the input that arrives in three checkpoint intervals. 0 means 1
+	// GiB. The Kafka runner has no limit.
 	MaxBytes int64
 }
 
 // A Receiver feeds an inbox. Both functions are optional.
 type Receiver struct {
-	// Consume receives messages from a queue, appends them and then acknowledges them, until ctx is done. It runs in
-	// the one process that reads the inbox. If Consume returns earlier, the job fails. The job restarts unless the inbox
-	// has never received a message, because the configuration is then probably wrong.
+	// Consume receives messages from a queue, appends them to the inbox and then acknowledges them, until ctx is done. It
+	// runs in the one process that reads the inbox. If Consume returns before ctx is done, the job fails and restarts. If
+	// the inbox has never received a message, the job does not restart, because the configuration is probably wrong.
 	Consume func(ctx context.Context, in *Inbox) error
 	// Listen starts accepting messages in the background, and returns a function that stops accepting them. It is called in
 	// every process of the job.
 	Listen func(ctx context.Context, in *Inbox) (stop func(), err error)
-	// Duplicates, if set, is the reason why a redelivered message cannot be recognized, such as a missing ID. The
-	// job's report then promises only at-least-once processing.
+	// Duplicates, if set, explains why redelivered messages cannot be deduplicated, for example because they have no IDs.
+	// The job then reports its processing guarantee as at least once.
 	Duplicates string
 	// Err is an error in the receiver's configuration, to be reported when the pipeline is built.
 	Err error
@@ -91,7 +93,7 @@ func (in *Inbox) Validate() error {
 	return nil
 }
 
-// Errors of [Inbox.TryAppend] after which no message was stored.
+// If [Inbox.TryAppend] returns one of these errors, it has stored none of the messages.
 var (
 	// ErrFull reports that the inbox has reached [Options.MaxBytes].
 	ErrFull = msglog.ErrFull
@@ -121,8 +123,8 @@ func (in *Inbox) Append(ctx context.Context, messages ...message.Message) error 
 }
 
 // TryAppend is like [Inbox.Append], but returns [ErrFull] or [ErrUnavailable] instead of waiting. If batchID is not
-// empty, it replaces the messages' IDs for deduplication, which saves memory; a repeated batch must have the same
-// messages.
+// empty, deduplication uses batchID instead of the IDs of the individual messages, which saves memory. A retry with the
+// same batchID must contain the same messages.
 func (in *Inbox) TryAppend(ctx context.Context, batchID string, messages []message.Message) error {
 	log := in.attached.Load()
 	if log == nil || !log.receive {

@@ -11,8 +11,9 @@ import (
 // A recentIDs holds the IDs of recent log entries, for deduplication. Checkpoints need not store the set, because a reader
 // rebuilds it by rereading the log from the oldest remembered entry.
 //
-// Its clock is the sum of the gaps between entry times, each limited to a tenth of the period. A queue redelivers its
-// unacknowledged messages after any length of downtime, so downtime must not expire their IDs.
+// IDs expire according to a logical clock. The clock advances by the time between consecutive entries, but by at most a
+// tenth of the deduplication period per entry. The cap keeps IDs from expiring during downtime, which matters because a
+// queue redelivers its unacknowledged messages however long the downtime was.
 type recentIDs struct {
 	period time.Duration
 	counts map[idHash]uint32
@@ -53,7 +54,8 @@ func (s *recentIDs) add(e *msglog.Entry) (duplicate bool) {
 	return s.counts[d] > 1
 }
 
-// oldestOffset returns the offset of the oldest remembered log entry, or the argument next if there is none.
+// oldestOffset returns the offset of the oldest log entry whose ID is in the set. If the set is empty, it returns its
+// argument.
 func (s *recentIDs) oldestOffset(next int64) int64 {
 	if len(s.queue) == 0 {
 		return next

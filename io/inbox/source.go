@@ -76,7 +76,8 @@ func (r runnerFacade) Duplicates() string                 { return r.in.receiver
 func (runnerFacade) Acknowledges() bool                   { return true }
 func (runnerFacade) Replayable() bool                     { return true }
 
-// ReadSideEffects implements [source.SideEffecting]. Only the receiver has side effects, and Attach controls it.
+// ReadSideEffects implements [source.SideEffecting]. It reports no side effects, because only the inbox's [Receiver]
+// has any, and the runner enables or disables the Receiver through Attach.
 func (runnerFacade) ReadSideEffects() string { return "" }
 
 func (r runnerFacade) Attach(ctx context.Context, log msglog.Log, receive bool) (detach func(), err error) {
@@ -209,8 +210,8 @@ func (r *reader) Read(ctx context.Context, limit int, emit func(*message.Message
 	return source.Status{}, nil
 }
 
-// beginLogEntry prepares to emit the messages of log entry e. None are emitted if e is a duplicate, or is reread only to
-// restore its ID.
+// beginLogEntry prepares to emit the messages of log entry e. It skips the messages if e is a duplicate, or if e was
+// already processed and is being reread only to rebuild the set of recent IDs.
 func (r *reader) beginLogEntry(e *msglog.Entry) error {
 	// An entry that was partly emitted before a restart is completed even if DeduplicateFor has changed.
 	if duplicate := r.seen.add(e); e.Offset < r.at.Next || duplicate && r.at.emitted == 0 {
@@ -256,8 +257,9 @@ func (r *reader) BacklogRead() bool { return r.at.Next >= r.backlog }
 // queueQuietFor is how long a queue must deliver nothing to count as empty.
 const queueQuietFor = 5 * time.Second
 
-// CaughtUp implements [source.CaughtUp]. An empty inbox does not imply an empty queue: after downtime, the watermark
-// must not follow the clock before the queue has delivered its backlog.
+// CaughtUp implements [source.CaughtUp]. An empty inbox is not enough, because the external queue that feeds it may
+// still hold messages. After downtime, the watermark must not advance with the wall clock until that queue has
+// delivered its backlog.
 func (r *reader) CaughtUp() (ago time.Duration, known bool) {
 	quiet := r.stop == nil || r.in.now().Sub(time.Unix(0, r.in.lastActiveNanos.Load())) >= queueQuietFor
 	return 0, quiet && r.at.Next >= r.end

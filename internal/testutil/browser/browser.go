@@ -102,7 +102,7 @@ type devToolsMessage struct {
 	Error          *struct{ Message string }
 }
 
-// Call sends a command of the DevTools protocol, and decodes its result into result, unless that is nil.
+// Call sends a DevTools protocol command. If result is not nil, Call decodes the response into it.
 func (b *Browser) Call(method string, params map[string]any, result any) {
 	b.t.Helper()
 	b.id++
@@ -164,7 +164,8 @@ func (b *Browser) Navigate(url string) {
 	}
 }
 
-// Eval evaluates JavaScript in the page, and awaits it if it is a promise. It decodes the value into result, unless that is nil.
+// Eval evaluates a JavaScript expression in the page and, if the value is a promise, awaits it. If result is not nil,
+// Eval decodes the value into it.
 func (b *Browser) Eval(expression string, result any) {
 	b.t.Helper()
 	var answer struct {
@@ -197,7 +198,7 @@ func (b *Browser) WaitUntil(condition string) {
 	})`, condition, quoteJSString(condition), (timeout/2).Milliseconds()), nil)
 }
 
-// WaitForText waits until the page shows text.
+// WaitForText waits until the page's visible text contains the given string.
 func (b *Browser) WaitForText(text string) {
 	b.t.Helper()
 	b.WaitUntil("document.body.innerText.includes(" + quoteJSString(text) + ")")

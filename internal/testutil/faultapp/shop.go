@@ -98,7 +98,7 @@ func (*partition) Close() error               { return nil }
 
 type ledger struct{ *World }
 
-// A batch is a writer's prepared output.
+// A batch is the committable of a sink writer: the orders that the writer has prepared for commit.
 type batch struct {
 	Name   string
 	Orders []int64

@@ -126,8 +126,8 @@ func (w *World) produceDueOrders() {
 	}
 }
 
-// Check returns an error unless the sink has committed each order exactly once, except for the given number of
-// missing orders. The topic must be idle.
+// Check returns an error if the sink has committed an order twice, or if the number of uncommitted orders differs from
+// the given number. The topic must no longer be receiving orders.
 func (w *World) Check(missing int) error {
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// Size returns n in thorough mode, and quick otherwise.
+// Size chooses a test size: it returns its second argument in thorough mode, and its first argument in quick mode.
 func Size[N int | int64 | uint64](quick, n N) N {
 	if Enabled() {
 		return n
@@ -15,8 +15,8 @@ func Size[N int | int64 | uint64](quick, n N) N {
 	return quick
 }
 
-// LimitCases limits t's property tests to quick cases, unless thorough mode or RAPID_CHECKS is set. It changes a global
-// rapid flag, so t must not be parallel.
+// LimitCases limits t's property tests to the given number of cases, unless thorough mode is enabled or RAPID_CHECKS is
+// set. It changes a global flag of package rapid, so t must not be parallel.
 func LimitCases(t *testing.T, quick int) {
 	if Enabled() || os.Getenv("RAPID_CHECKS") != "" {
 		return

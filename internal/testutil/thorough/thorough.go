@@ -1,8 +1,9 @@
 // Package thorough selects between quick and thorough test modes. It is only for tests.
 //
-// A plain go test is quick: it skips tests that build programs or rerun a package's tests on another runner, and
-// most tests that kill processes. Others use fewer random cases or smaller inputs. Thorough mode is enabled by
-// MILLRACE_THOROUGH, as in .ci/run and .ci/soak, and also by -run, -bench or a test-specific flag such as -kills.
+// A plain go test runs in quick mode, which skips tests that build programs or rerun a package's tests on another
+// runner, and most tests that kill processes. Some other tests use fewer random cases or smaller inputs. Thorough mode
+// is enabled by MILLRACE_THOROUGH, as in .ci/run and .ci/soak, and also by -run, -bench or a test-specific flag such as
+// -kills.
 //
 // The switch is an environment variable because go test ./... rejects a flag that some packages lack, and a build
 // tag would force recompilation.

@@ -10,8 +10,9 @@ import (
 	"strings"
 )
 
-// MemoryLimit returns the lowest limit, in bytes, of the process's cgroup and its ancestors, or math.MaxInt64 if there
-// is none. Root is the root of the file system. Both cgroup versions are supported, at their usual mount points.
+// MemoryLimit returns the lowest memory limit, in bytes, of the process's cgroup and its ancestors, or math.MaxInt64 if
+// there is no limit. The root argument is the root of the file system. Cgroup v1 and v2 are supported, at their usual
+// mount points.
 func MemoryLimit(root fs.FS) int64 {
 	limit := int64(math.MaxInt64)
 	groups, _ := fs.ReadFile(root, "proc/self/cgroup") // missing on other systems
@@ -26,7 +27,8 @@ func MemoryLimit(root fs.FS) int64 {
 		case fields[1] != "":
 			continue
 		}
-		// A container may see the host's path, but has its own group at the mount point, which is the last ancestor.
+		// In a container, /proc may report the cgroup's path on the host, while the cgroup itself is mounted directly at
+		// the mount point. Walking up through the parent directories ends at the mount point, so it covers that case too.
 		for dir := path.Clean("/" + fields[2]); ; dir = path.Dir(dir) {
 			text, _ := fs.ReadFile(root, path.Join(mount, dir, file))
 			if n, err := strconv.ParseInt(strings.TrimSpace(string(text)), 10, 64); err == nil && n > 0 {

@@ -18,7 +18,8 @@ import (
 // UsesClientCerts reports whether c, which may be nil, accepts client certificates.
 func UsesClientCerts(c *tls.Config) bool { return c != nil && c.ClientCAs != nil }
 
-// IsValidToken reports whether a client can send token in a header.
+// IsValidToken reports whether the token can be sent in an HTTP header: it has no control characters or surrounding
+// whitespace.
 func IsValidToken(token string) bool {
 	return token == strings.TrimSpace(token) && !strings.ContainsFunc(token, unicode.IsControl)
 }
@@ -55,7 +56,7 @@ func IsLocalRequest(r *http.Request) bool {
 	return IsLoopback(host)
 }
 
-// HasToken reports whether r has token as its bearer token or Basic password.
+// HasToken reports whether the bearer token or the Basic authentication password of r equals the given token.
 func HasToken(r *http.Request, token string) bool {
 	_, given, _ := r.BasicAuth()
 	if scheme, bearer, _ := strings.Cut(r.Header.Get("Authorization"), " "); strings.EqualFold(scheme, "Bearer") {

@@ -16,14 +16,16 @@ import (
 )
 
 const (
-	// MaxConnections is the limit on open connections. A further one replaces the connection that has been idle longest.
+	// MaxConnections is the limit on open connections. At the limit, a new connection replaces the connection that has
+	// been idle longest.
 	MaxConnections = 1024
 	// MaxRequests is the limit on concurrent requests of one class. Further ones get status 503.
 	MaxRequests = 250
 )
 
-// NewServer returns a server for h. Requests have the class that classify returns; with up to four classes, a new
-// connection always finds an idle one to replace. If classify is nil, all requests have the same class.
+// NewServer returns a server for h. The classify function assigns each request to a class, and each class has its own
+// limit of [MaxRequests]. With up to four classes, requests cannot occupy all connections, so a new connection can
+// always replace an idle connection. If classify is nil, all requests have the same class.
 func NewServer(h http.Handler, classify func(*http.Request) string) *http.Server {
 	l := &limiter{next: h, classify: classify, conns: map[net.Conn]*conn{}, requests: map[string]int{}}
 	return &http.Server{

@@ -5,7 +5,8 @@ import (
 	"unsafe"
 )
 
-// Index returns the index of the first element in [from, to) whose field has the given bits, or -1.
+// Index returns the index of the first element of slice[from:to] whose field f, read as a uint64, equals the bits
+// argument. It returns -1 if there is no such element.
 func (f *Field) Index(slice reflect.Value, from, to int, bits uint64) int {
 	if !f.BelongsTo(slice.Type()) || from < 0 || to > slice.Len() {
 		panic("peek: the field or the range does not belong to this slice")

@@ -1,7 +1,7 @@
 // Package peek reads slices whose type is known only at run time, without per-element reflection.
 //
-// Package engine uses it to prefetch and to hash batches. Generic code would be compiled again for each user type.
-// Invariant: it never writes to a slice or reads out of bounds.
+// Package engine uses this package to prefetch and hash batches of elements. It avoids generics, because generic code
+// would be compiled again for each user type. Invariant: this package never writes to a slice or reads out of bounds.
 package peek
 
 import (
@@ -31,8 +31,8 @@ func FieldOf(slice reflect.Type, name string) *Field {
 // BelongsTo reports whether f, which may be nil, belongs to the given slice type.
 func (f *Field) BelongsTo(slice reflect.Type) bool { return f != nil && f.sliceType == slice }
 
-// Copy copies the field of each element, starting at index from, until dst or slice ends. It returns the filled part
-// of dst.
+// Copy copies field f of each element of slice[from:] to dst, until dst is full or the slice ends. It returns the
+// filled part of dst.
 func (f *Field) Copy(dst []uint64, slice reflect.Value, from int) []uint64 {
 	if !f.BelongsTo(slice.Type()) || from < 0 {
 		panic("peek: the field does not belong to this slice type")
@@ -45,9 +45,9 @@ func (f *Field) Copy(dst []uint64, slice reflect.Value, from int) []uint64 {
 	return dst
 }
 
-// Prefetch prefetches the elements at indexes into the CPU cache: both ends of each element, and the start of a
-// string's data. It skips indexes that are out of range. The result is meaningless, but the caller must keep it, or
-// the compiler eliminates the reads.
+// Prefetch loads the slice elements with the given indexes into the CPU cache. It reads the first and last byte of each
+// element and, for a string, the start of its data. It skips indexes that are out of range. The result is meaningless,
+// but the caller must keep it, or the compiler eliminates the reads.
 func Prefetch[I ~uint32](slice reflect.Value, indexes []I) (seen int) {
 	elem, first, n := slice.Type().Elem(), slice.UnsafePointer(), uintptr(slice.Len())
 	size := elem.Size()

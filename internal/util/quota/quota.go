@@ -1,7 +1,7 @@
 // Package quota divides limits that apply to a whole job, such as a number of concurrent calls, among its processes.
 //
-// A runner gives all tasks of a stage in one process the same [Share], through their context. The tasks draw on it
-// together, so that one busy task can use all of it.
+// A runner passes the same [Share], in the context, to all tasks of a stage in one process. The share is not divided
+// among those tasks, so a single busy task can use the whole share.
 package quota
 
 import (
@@ -61,7 +61,8 @@ func (s *Share) Fraction() float64 {
 	return s.fraction
 }
 
-// DesiredBatchSize returns how many elements a task should take at once to keep the pools busy, or 0 if there are no pools.
+// DesiredBatchSize returns the number of input elements that a task should process at once so that every [Pool] of s is
+// fully used. It returns 0 if s has no pools.
 func (s *Share) DesiredBatchSize() (elements int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -79,8 +80,8 @@ type Pool struct {
 	waiting         []chan struct{}
 }
 
-// Pool returns the pool of the named transform, which may make limit concurrent calls across all processes,
-// each with `batch` elements.
+// Pool returns the pool of the named transform. The limit argument is the transform's maximum number of concurrent
+// calls across all processes, and batch is the number of elements per call.
 func (s *Share) Pool(name string, limit, batch int) *Pool {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -1,8 +1,8 @@
 // Package stamping lets a task quarantine elements whose event time function panics.
 //
-// Those functions run inside a source's reader, before the task has seen the element. The task passes a [Gate] in the
-// context of Open, so that it reaches the reader through any wrapping source. Invariant: without a Gate, the function
-// is called directly.
+// Event time functions run inside a source's reader, before the task receives the element. The task therefore passes a
+// [Gate] to the reader in the context of Open, which works even if the source is wrapped by another source. Invariant:
+// without a Gate, the event time function is called directly.
 package stamping
 
 import (
@@ -13,8 +13,8 @@ import (
 
 // A Gate brackets each call of an event time function. Only the goroutine that calls Read may use it.
 type Gate interface {
-	// Admit reports whether the function may be called for the element that v points to. If not, the element has been
-	// quarantined. Until Leave, a panic is attributed to the element.
+	// Admit reports whether the event time function may be called for the element that v points to. It returns false if
+	// the element has been quarantined. A panic between Admit and Leave is attributed to the element.
 	Admit(v any) bool
 	Leave()
 }
@@ -32,7 +32,8 @@ func GateFromContext(ctx context.Context) Gate {
 	return g
 }
 
-// CallEventTimeFunc returns at(*v). If admitted is false, the reader must skip the element. The gate may be nil.
+// CallEventTimeFunc returns the event time at(*v), calling the function between the gate's Admit and Leave. If admitted
+// is false, the element is quarantined and the reader must skip it. The gate may be nil.
 func CallEventTimeFunc[T any](gate Gate, at func(T) model.Timestamp, v *T) (t model.Timestamp, admitted bool) {
 	if gate == nil {
 		return at(*v), true

@@ -19,7 +19,8 @@ var candidates = [...]model.Timestamp{
 	hour, 2 * hour, 3 * hour, 6 * hour, 12 * hour, 24 * hour, 72 * hour, 168 * hour,
 }
 
-// DelayHistogram counts elements by how far they are behind the latest event time before them.
+// DelayHistogram counts elements by their delay. An element's delay is how far its event time lags the maximum event
+// time of the preceding elements.
 type DelayHistogram struct {
 	// Allowed is the configured out-of-orderness. Smaller delays are not classified, which keeps the common case cheap.
 	Allowed model.Timestamp
@@ -66,8 +67,9 @@ type LateElementCount struct {
 	Late    int64
 }
 
-// LateElementCounts returns the number of late elements for the configured out-of-orderness, for each larger candidate
-// that at least halves the previous number, and for the out-of-orderness at which no element is late.
+// LateElementCounts returns the number of elements that would be late under several out-of-orderness settings. The list
+// starts with the configured setting and ends with the setting at which no element is late. Between them are the
+// candidate settings that at least halve the previous entry's count.
 func (b OutOfOrdernessBound) LateElementCounts() []LateElementCount {
 	late := b.Delays.late
 	costs := []LateElementCount{{b.Allowed, late}}

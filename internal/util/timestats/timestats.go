@@ -19,7 +19,8 @@ import (
 // A Range summarizes the event times of consecutive elements.
 type Range struct {
 	Earliest, Latest model.Timestamp
-	// Disorder is the largest distance by which an element was behind one before it, in microseconds.
+	// Disorder is the observed out-of-orderness, in microseconds: the most by which an element's event time lagged that
+	// of a preceding element.
 	Disorder model.Timestamp
 }
 
@@ -41,8 +42,8 @@ func (r Range) followedBy(next Range) Range {
 	return Range{min(r.Earliest, next.Earliest), max(r.Latest, next.Latest), disorder}
 }
 
-// A SplitLocation identifies where a split starts in an ordered input that several readers share, such as a file. The zero
-// value stands for an input that one reader has to itself.
+// A SplitLocation identifies where a split starts in an ordered input, such as a file, that is divided among several
+// readers. The zero value denotes an input that has only one reader.
 type SplitLocation struct {
 	Input  string
 	Offset int64
@@ -58,7 +59,7 @@ type Source struct {
 	delays   DelayHistogram
 }
 
-// maxTrackedSplits bounds the memory of a Source. Further splits are treated as separate inputs.
+// maxTrackedSplits bounds the memory of a Source. Each split beyond this limit is treated as a separate input.
 const maxTrackedSplits = 100_000
 
 // Report records the range of event times that a reader has seen so far, and moves the counts of the reader's Delays into
@@ -76,7 +77,8 @@ func (s *Source) Report(p SplitLocation, r Range, delays *DelayHistogram) {
 	}
 }
 
-// MaxOutOfOrderness returns the smallest out-of-orderness under which no element so far is late, however the inputs are split.
+// MaxOutOfOrderness returns the smallest out-of-orderness setting under which none of the elements read so far would be
+// late, regardless of how the inputs are divided into splits.
 func (s *Source) MaxOutOfOrderness() time.Duration {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -115,9 +117,11 @@ func (s *Source) Bound(option string, allowed time.Duration) OutOfOrdernessBound
 	return OutOfOrdernessBound{option, allowed, s.MaxOutOfOrderness(), delays}
 }
 
-// An OutOfOrdernessReporter source estimates its watermark from the event times that it has seen.
+// An OutOfOrdernessReporter is a source that reports out-of-orderness statistics, because it estimates its watermark
+// from the event times that it has read.
 type OutOfOrdernessReporter interface {
-	// DisorderBound returns false if the source's watermark is of another kind.
+	// DisorderBound returns the allowed and the observed out-of-orderness. It returns false if the source's watermark is
+	// not based on bounded out-of-orderness.
 	DisorderBound() (OutOfOrdernessBound, bool)
 }
 
@@ -133,8 +137,8 @@ const (
 // IsPlausible reports whether event time t is in a range that [UnitChecker.Check] never warns about.
 func IsPlausible(t model.Timestamp) bool { return t >= year2050/1e3 && t < year3000 }
 
-// Check logs a warning if a range is implausible. The arguments key and name form a log attribute that
-// identifies the range's origin.
+// Check logs a warning if the event times in r are implausible. The arguments key and name form a log attribute that
+// identifies where the event times came from.
 func (u *UnitChecker) Check(ctx context.Context, r Range, key, name string) {
 	if IsPlausible(r.Earliest) && IsPlausible(r.Latest) || r.Earliest > r.Latest || u.warned.Load() {
 		return
@@ -145,8 +149,9 @@ func (u *UnitChecker) Check(ctx context.Context, r Range, key, name string) {
 	}
 }
 
-// findImplausibleTime returns an implausible time of r and its likely cause, or "". Tests often count time from 1970,
-// so a time in the first hour is suspicious only if all others are, too.
+// findImplausibleTime returns an implausible time in r and its likely cause. The cause is "" if there is no such time.
+// Tests often count time from 1970, so a time in the first hour of 1970 is suspicious only if the whole range is in
+// that hour.
 func findImplausibleTime(r Range) (model.Timestamp, string) {
 	recentTimes := func(t, factor model.Timestamp) bool { return t >= year2005/factor && t < year2050/factor }
 	switch {

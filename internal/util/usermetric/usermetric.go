@@ -43,7 +43,7 @@ func New(name, kind string, bounds []int64) *Metric {
 	return m
 }
 
-// A Snapshot has the Value and the Counts of a [Metric].
+// A Snapshot is a copy of the Value and Counts fields of a [Metric].
 type Snapshot struct {
 	Value  int64
 	Counts []int64

@@ -18,9 +18,10 @@ import (
 // outageLimit is how long a source reconnects before it leaves recovery to the job's restart strategy.
 const outageLimit = time.Minute
 
-// Reconnect calls session until ctx is done. A session calls connected once it has connected, from the session's own
-// goroutine. Reconnect returns an error if the first session does not connect, which suggests a wrong configuration, if none
-// connects for a minute, or if the error is [source.ErrChanged].
+// Reconnect calls the session function repeatedly until ctx is done. Once a session has connected to the broker, it
+// must invoke its callback on the goroutine that runs the session. Reconnect returns an error if the first session does
+// not connect, which suggests a wrong configuration. It also returns an error if no session connects for a minute, or
+// if a session fails with [source.ErrChanged].
 func Reconnect(ctx context.Context, name string, session func(ctx context.Context, connected func()) error) error {
 	var lost time.Time
 	var delay time.Duration
@@ -36,7 +37,8 @@ func Reconnect(ctx context.Context, name string, session func(ctx context.Contex
 		if errors.Is(err, source.ErrChanged) || time.Since(lost) > outageLimit {
 			return err
 		}
-		// Short sessions keep backing off, because two clients with one ID disconnect each other.
+		// Reset the backoff only after a session that lasted over a second. Two clients with the same ID disconnect each
+		// other, and would otherwise reconnect in a tight loop.
 		if worked && lost.Sub(began) > time.Second {
 			delay = 0
 		}
@@ -57,7 +59,8 @@ func Redact(err error) error {
 	if err == nil {
 		return nil
 	}
-	// A parse error quotes fragments of the URL, which no pattern recognizes.
+	// A URL parse error may quote fragments of the credentials, which the userinfo pattern cannot match, so replace the
+	// whole error.
 	if e, ok := errors.AsType[*url.Error](err); ok && e.Op == "parse" {
 		return errors.New("the broker's URL is invalid; percent-encode special characters in its password")
 	}
@@ -67,7 +70,7 @@ func Redact(err error) error {
 	return err
 }
 
-// BatchSize is the maximum number of received messages that share a sync of the inbox.
+// BatchSize is the maximum number of received messages that are stored in the inbox with one durable write.
 const BatchSize = 1024
 
 // StoreInBatches passes the available messages to store, repeatedly, until ctx is done or store fails. Messages that arrive

@@ -46,8 +46,8 @@ type Sink[T any] struct {
 	Marshal     func(T) ([]byte, error)
 	Connect     func(context.Context) (Publisher, error)
 
-	// published counts the acknowledged messages of each batch of a failed commit, by token. A retry skips those
-	// messages; otherwise a large commit might never succeed.
+	// published maps the token of each batch in a failed commit to the number of its messages that the broker
+	// acknowledged. A retry skips those messages; otherwise a large commit might never succeed.
 	published sync.Map
 }
 

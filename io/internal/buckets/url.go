@@ -24,7 +24,8 @@ type URL struct {
 	Query string
 }
 
-// query matches the "?" that starts the options. Any other "?" is a wildcard.
+// query matches the "?" that starts the driver options in a URL. Any other "?" is a wildcard in the object name
+// pattern.
 var query = regexp.MustCompile(`\?\w+=`)
 
 // Parse parses a bucket path. It returns false for a local path.

@@ -6,8 +6,8 @@ import (
 	"sync"
 )
 
-// CallWithRecover calls a user function and converts a panic or runtime.Goexit to an error, because no task recovers them while a
-// sink commits.
+// CallWithRecover calls a user function and converts a panic or runtime.Goexit to an error. A sink needs this during a
+// commit, which is not covered by a task's panic recovery.
 func CallWithRecover(what string, f func() error) (err error) {
 	err = fmt.Errorf("%s exited its goroutine; return an error instead", what)
 	var one sync.WaitGroup

@@ -19,10 +19,10 @@ import (
 
 // A bucketDestination is a [destination] in an object store.
 //
-// Object stores cannot rename, so publish copies the temporary object and then deletes it; briefly, the file has
-// both names. If the process dies in between, the next Commit finds both and only deletes. If a consumer has removed
-// the final object by then, the file looks unpublished and is copied again, because a duplicate with the same name
-// and content is preferable to data loss.
+// Object stores cannot rename, so publish copies the temporary object to its final name and then deletes the temporary
+// object. If the process dies between these steps, the next Commit finds both objects and only deletes the temporary
+// object. If a consumer has removed the final object by then, the file looks unpublished and is copied again, because a
+// duplicate with the same name and content is preferable to data loss.
 type bucketDestination struct {
 	store  *buckets.Bucket
 	url    buckets.URL
@@ -35,7 +35,8 @@ func newBucketDestination(u buckets.URL) (b *bucketDestination, base string) {
 	return &bucketDestination{store: buckets.ForURL(u), url: u, dir: dir}, base
 }
 
-// maxObjectBytes limits the configured path, leaving room in the 1024-byte object name limit for generated components.
+// maxObjectBytes limits the length of the configured path. Object names are limited to 1024 bytes, and the sink needs
+// some of those for the name components that it adds, such as the shard number.
 const maxObjectBytes = 1024 - 80
 
 // checkURL validates an output path in a bucket.
@@ -101,8 +102,9 @@ func (b *bucketDestination) create(name string) (pendingFile, error) {
 	return &stagedUpload{scratchFile: file, to: b, name: name}, err
 }
 
-// A stagedUpload is a bucket file that is written to the local disk and uploaded when complete.
-// A connection per open file would take megabytes and time out.
+// A stagedUpload is an output file that is written to the local disk and uploaded to the bucket when complete.
+// Streaming each open file to the bucket instead would take megabytes of memory per file, and the connections would
+// time out.
 type stagedUpload struct {
 	*scratchFile
 	to   *bucketDestination

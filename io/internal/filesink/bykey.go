@@ -50,9 +50,10 @@ func (w *keyPartitionedWriter[T]) Close() error { return w.partitioner.close() }
 
 // A keyPartitioner holds, by directory, the rows written since the last Prepare.
 //
-// The first keys to fill a buffer get an open file. Rows for other keys are buffered in memory and then spilled,
-// until Prepare writes them key by key. Files are never closed early, because one that is compressed, has a footer
-// or is in a bucket cannot be appended to. Each key thus has one file per checkpoint, whatever the row order.
+// Each key buffers its rows, and gets an open file when its buffer fills, until the limit on open files is reached.
+// Rows for the remaining keys stay in memory or are spilled to disk, and Prepare writes them key by key. Files are
+// never closed early, because a closed file cannot be appended to if it is compressed, has a footer or is in a bucket.
+// Each key thus has one file per checkpoint, whatever the row order.
 type keyPartitioner struct {
 	shardSet
 	template        *shardWriter // template for the writer's shard; writes nothing itself

@@ -17,15 +17,18 @@ import (
 // A commitBatch holds the committables of one Commit or Abort call, with their file lists loaded.
 type commitBatch struct {
 	names *fileNaming
-	// all holds the committables. The contents of a list file precede the committable that refers to it.
+	// all holds the committables. A list file (see listFileRef) is loaded as an additional committable, which precedes
+	// the committable that refers to the list file.
 	all []committable
 	// foreign holds files that do not match the sink's naming, because they were prepared with another path, suffix
 	// or shard count.
 	foreign []string
 	lists   []string // list files that exist
-	// repeated is set if an earlier Commit removed a list file, which means that it also removed the replaced files.
+	// repeated is set if this commit is a retry and the earlier attempt already removed a list file (see listFileRef).
+	// That attempt must then also have removed the earlier job's output.
 	repeated bool
-	// unlisted holds committables whose list file disappeared before their commit, so their file names are unknown.
+	// unlisted holds committables whose list file (see listFileRef) disappeared before they were committed. The names of
+	// the prepared files in that list are unknown.
 	unlisted []committable
 }
 
@@ -74,7 +77,8 @@ func (s *Files) commit(ctx context.Context, prepared []sink.Committable) error {
 	return b.removeListFiles(ctx)
 }
 
-// removeReplacedFiles removes an earlier job's output, except the files that the new ones overwrite.
+// removeReplacedFiles removes an earlier job's output files. It skips a file if one of the given prepared files has the
+// same final name and will overwrite it.
 func (b *commitBatch) removeReplacedFiles(ctx context.Context, files []preparedFile) error {
 	var old []replacedFile
 	for _, c := range b.all {
@@ -91,9 +95,9 @@ func (b *commitBatch) removeReplacedFiles(ctx context.Context, files []preparedF
 	return forEachParallel(len(old), ioConcurrency, func(i int) error { return old[i].remove(ctx, b.names) })
 }
 
-// publish renames the prepared files and returns those that exist under neither their temporary nor their final name.
-// The result other is set if some of the missing files were written
-// to a different directory.
+// publish renames the prepared files to their final names. Its first result lists the missing files, which exist under
+// neither their temporary nor their final name. Its second result reports whether any missing file was written to a
+// different directory.
 func (b *commitBatch) publish(ctx context.Context, overwrite bool) (gone *sink.MissingOutputError, other bool, err error) {
 	gone = &sink.MissingOutputError{Lost: len(b.unlisted) > 0}
 	for _, c := range b.unlisted {
@@ -122,7 +126,8 @@ func (b *commitBatch) removeListFiles(ctx context.Context) error {
 	return forEachParallel(len(b.lists), ioConcurrency, func(i int) error { return b.names.dest.remove(ctx, b.lists[i]) })
 }
 
-// Sweep implements [sink.Sweeper]. It removes the owner's temporary files.
+// Sweep implements [sink.Sweeper]. It removes the temporary files whose names contain the given owner, which is the ID
+// of a job's state directory.
 func (s *Files) Sweep(ctx context.Context, owner string) (removed int, err error) {
 	names := s.newFileNaming()
 	var left committable

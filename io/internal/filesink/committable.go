@@ -12,8 +12,8 @@ import (
 	"github.com/millrace/millrace/io/internal/stored"
 )
 
-// Version 1 committables have no directory ID. Version 3 is used only for those with a list file, so that older
-// programs can read all others.
+// Committables are written as version 2, which added the directory ID to version 1. Version 3 is used only for a
+// committable that refers to a list file, so that older programs can still read committables without a list file.
 const committableVersion, listVersion = 2, 3
 
 // A committable lists the files that one Prepare call made ready for commit. Names are relative to the sink's directory.
@@ -24,7 +24,8 @@ type committable struct {
 	Replaced []replacedFile `json:"replaced,omitempty"`
 	// Folder is the dirID of the directory that the files were written to.
 	Folder uint64 `json:"folder,omitempty"`
-	// List, if not nil, refers to a file that lists the remaining entries of Files and Replaced.
+	// List, if not nil, refers to a file that holds the entries of Files and Replaced that are omitted here to keep the
+	// checkpoint small.
 	List *listFileRef `json:"list,omitempty"`
 }
 
@@ -77,16 +78,17 @@ func (c committable) matchesNaming(n *fileNaming) bool {
 // number of keys.
 const maxInlineFiles = 64
 
-// A listFileRef refers to a hidden list of prepared files. A large committable names one prepared file itself, and the others
-// in that list. Commit removes the list last. If the list is missing, the first file shows whether the commit completed.
+// A listFileRef identifies a list file, which is a hidden file that lists prepared files. A large committable names one
+// prepared file inline and all other files in a list file. Commit removes the list file last. If the list file is
+// missing, the inline prepared file shows whether the commit completed.
 type listFileRef struct {
 	Name     stored.Path `json:"name"`
 	Files    int         `json:"files"`
 	Checksum uint32      `json:"crc32c"`
 }
 
-// syncAndEncode makes c's file names durable and returns c encoded for the checkpoint. If c is large, most of it is written
-// to a list file with the given name.
+// syncAndEncode makes the directory entries of c's files durable and returns c encoded for the checkpoint. If c has
+// more than maxInlineFiles entries, most entries are moved to a separate list file with the given name.
 func (c committable) syncAndEncode(ctx context.Context, n *fileNaming, name string) ([]byte, error) {
 	if len(c.Files)+len(c.Replaced) <= maxInlineFiles {
 		return c.encode(), n.dest.sync(nil)

@@ -13,10 +13,11 @@ import (
 type destination interface {
 	// path returns the full path of name, for messages.
 	path(name string) string
-	// ensureWritable creates the destination if necessary. It may check permissions by creating a temporary file named probe.
+	// ensureWritable creates the destination if necessary. It may check permissions by creating a temporary file with the
+	// given name.
 	ensureWritable(ctx context.Context, probe string) error
-	// list calls found for the files whose names start with prefix. labels holds the directory name prefix of each
-	// level, such as "day=". It may also report other files.
+	// list passes each file whose name starts with the given prefix to the callback, and may pass other files too. The
+	// labels argument holds the directory name prefix of each partition level, such as "day=".
 	list(ctx context.Context, labels []string, prefix string, found func(name string)) error
 	// create creates a new file.
 	create(name string) (pendingFile, error)
@@ -31,7 +32,8 @@ type destination interface {
 	sync(files []preparedFile) error
 	// id distinguishes the destination from others with the same path, or is 0 if unknown.
 	id() uint64
-	// createScratch creates a private local file, optionally using the given temporary name.
+	// createScratch creates a local file for the writer's temporary data. An implementation may ignore the suggested
+	// name.
 	createScratch(name string) (*scratchFile, error)
 }
 
@@ -67,8 +69,8 @@ func (s *scratchFile) discard() {
 // ioConcurrency is the number of files that are synced, uploaded or renamed concurrently.
 const ioConcurrency = 16
 
-// forEachParallel calls do for 0 to n-1, at most limit at a time. It stops at the first error and returns it. A
-// panic in do is propagated to the caller.
+// forEachParallel calls do(i) for each i from 0 to n-1. The limit argument is the maximum number of concurrent calls.
+// It stops at the first error and returns that error. A panic in a call is propagated to the caller.
 func forEachParallel(n, limit int, do func(i int) error) error {
 	var (
 		next    atomic.Int64

@@ -10,9 +10,10 @@
 // Invariant: a file under a final name is complete and immutable. A prepared file has exactly one name, temporary or
 // final, which makes Commit idempotent. In a bucket it briefly has both; see [bucketDestination].
 //
-// A crashed process leaves its uncommitted temporary files behind. Their names contain the ID of the state
-// directory, and the next job with that directory commits those in its checkpoint and removes the rest. Temporary
-// files of a job without a state directory remain, because they are indistinguishable from those of a live writer.
+// A crashed process leaves its uncommitted temporary files behind. Their names contain the ID of the job's state
+// directory. The next job with that state directory commits the temporary files that its checkpoint lists, and removes
+// the other temporary files with that ID. If the crashed job had no state directory, its temporary files remain,
+// because they are indistinguishable from those of a live writer.
 //
 // Consumers may remove a committed file immediately. A prepared file found under neither name is assumed to have
 // been committed and consumed; see [sink.MissingOutputError].

@@ -8,8 +8,8 @@ import (
 	"github.com/millrace/millrace/model/sink"
 )
 
-// A facade is embedded in a [Sink] and forwards the methods that runners need to [Files]. If the sink embedded Files, Go
-// would compile each of its methods four times per element type.
+// A facade is embedded in a [Sink]. It has the methods that runners call, and forwards them to [Files]. If Sink
+// embedded Files directly, Go would compile each method of Files four times per element type.
 type facade struct{ Files *Files }
 
 func (f *facade) Validate() error                     { return f.Files.Validate() }
@@ -20,8 +20,8 @@ func (f *facade) Describe() string                    { return f.Files.Describe(
 func (f *facade) Shards() int                         { return f.Files.Shards() }
 func (f *facade) Changelog() (sink.Changelog, string) { return f.Files.Changelog() }
 
-// WindowedBy makes the time zone of calendar windows the default zone of the directory levels. It is called while the
-// pipeline is built.
+// WindowedBy is called with the windowing of the sink's input while the pipeline is built. If the input has calendar
+// windows, their time zone becomes the default zone for time-based directory names.
 func (f *facade) WindowedBy(windows model.WindowFn) {
 	f.Files.windowZone = nil
 	if calendar, ok := windows.(interface{ TimeZone() *time.Location }); ok {

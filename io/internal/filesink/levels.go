@@ -39,7 +39,8 @@ func (s *Sink[T]) By(by folders.By[T]) *Sink[T] {
 	return s
 }
 
-// These two methods are not inlined, to avoid compiling them into By for each element type.
+// addDirectoryLevel and validateDirectoryLevels are not inlined, to avoid compiling them into [Sink.By] for each
+// element type.
 
 //go:noinline
 func (s *Files) addDirectoryLevel(l directoryLevel) { s.levels = append(s.levels, l) }

@@ -19,7 +19,8 @@ import (
 // A localDir is a [destination] in a local file system.
 type localDir struct {
 	dir string
-	// caseSensitive is set if names may differ only in case.
+	// caseSensitive is set if the sink needs a case-sensitive file system, because its directory names may differ only in
+	// case.
 	caseSensitive bool
 }
 
@@ -47,7 +48,8 @@ func (d localDir) list(ctx context.Context, labels []string, _ string, found fun
 
 func (d localDir) walk(ctx context.Context, in string, labels []string, found func(string)) error {
 	entries, err := os.ReadDir(d.path(in))
-	// Unrelated entries, such as lost+found, may exist beside the key directories.
+	// Ignore subdirectories that cannot be read, because unrelated entries such as lost+found may exist beside the
+	// per-key directories.
 	if errors.Is(err, fs.ErrNotExist) || in != "" && (errors.Is(err, fs.ErrPermission) || errors.Is(err, syscall.ENOTDIR)) {
 		return nil
 	}

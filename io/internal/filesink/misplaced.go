@@ -17,7 +17,8 @@ func (e filesElsewhereError) Error() string { return e.text }
 
 func (e filesElsewhereError) Unwrap() error { return e.missing }
 
-// Misplaced signals to the runner that a later Commit may find the files.
+// Misplaced is a marker method that the runner checks for. It indicates that the files may exist in another location,
+// so a later Commit may still find them.
 func (filesElsewhereError) Misplaced() {}
 
 const allowLossAdvice = "allow the output to be lost (-allow-dropped-state, or millrace.Options.AllowDroppedState)"
@@ -42,7 +43,7 @@ func namingMismatchMessage(files []string) string {
 	return fmt.Sprintf("%q%s was prepared, but does not match this sink's file names: was its path, suffix or number of shards changed? Start once with the previous settings, or %s", files[0], more, allowLossAdvice)
 }
 
-// wasWrittenElsewhere reports whether the files of c were written to a directory other than the destination at.
+// wasWrittenElsewhere reports whether the files of c were written to a directory other than the given destination.
 func (c committable) wasWrittenElsewhere(at destination) bool {
 	now := at.id()
 	return c.Folder != 0 && now != 0 && c.Folder != now

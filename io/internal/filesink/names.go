@@ -18,10 +18,10 @@ import (
 //	<base>-<shard>-of-<shards>[-part-<part>]<suffix>
 //	<base>[-part-<part>]<suffix>                      if Shards is 1
 //
-// The part number increases with each checkpoint in which the shard has output. Part 0 is omitted from the name, so that
-// single-checkpoint output has conventional names. If a part has
-// several files, those after the first have -part-<part>_<file>. Key directories prefix final names only, never
-// temporary ones.
+// The part number increases with each checkpoint in which the shard has output. Part 0 is omitted from the name, so
+// that single-checkpoint output has conventional names. If a shard writes several files in one checkpoint, the second
+// and later files are named with -part-<part>_<file>. Per-key directories appear only in final names, never in
+// temporary names.
 type fileNaming struct {
 	dest         destination
 	labels       []string // the name prefix of each directory level, such as "day="
@@ -61,7 +61,8 @@ func (n *fileNaming) finalName(shard, of, part, file int) string {
 	return name + n.suffix
 }
 
-// temporaryName returns a unique hidden name for the file final. It contains owner, the state directory's ID, if any.
+// temporaryName returns a unique hidden name for the file with the given final name. The name includes the owner
+// argument, which is the ID of the job's state directory, or "" if the job has none.
 func temporaryName(final, owner string) string {
 	var token [8]byte
 	rand.Read(token[:])
@@ -106,7 +107,8 @@ func isPartitionDir(folder, label string) bool {
 	return isPlainName(folder) && folder[0] != '.' && strings.HasPrefix(folder, label)
 }
 
-// list calls found for each of the sink's temporary files if hidden is set, and for each final file otherwise.
+// list passes each of the sink's files to the callback. It lists the temporary files if hidden is true, and the
+// committed files otherwise.
 func (n *fileNaming) list(ctx context.Context, hidden bool, found func(parsedFileName)) error {
 	labels, prefix := n.labels, n.base
 	if hidden {
@@ -122,9 +124,9 @@ func (n *fileNaming) list(ctx context.Context, hidden bool, found func(parsedFil
 	})
 }
 
-// A partNumberTracker tracks the highest part file number per shard. It lists the directory, which may hold millions of files,
-// only once, when the process opens its first restored writer, and then records the part files that the process writes.
-// It is safe for concurrent use.
+// A partNumberTracker tracks the highest part file number per shard. Because the output directory may hold millions of
+// files, the tracker lists it only once, when the process first opens a writer restored from a checkpoint. After that,
+// the tracker records the part files that the process writes. It is safe for concurrent use.
 type partNumberTracker struct {
 	mu   sync.Mutex
 	next map[string]int // by shard; nil before the first call

@@ -67,7 +67,8 @@ var compressors = map[compression.Format]*sync.Pool{
 
 // A PartitionedBody is a Body whose content depends on the directory of its file.
 type PartitionedBody interface {
-	// SetDirectory is called before the first Write. The directory is relative to the output's, and is "" or ends in a slash.
+	// SetDirectory is called before the first Write. Its argument is the file's directory, relative to the sink's output
+	// directory, and is "" or ends in a slash.
 	SetDirectory(directory string)
 }
 

@@ -41,7 +41,7 @@ type Sink[T any] struct {
 	keys    []func(T) string // the key function of each directory level; nil for time levels
 }
 
-// New returns a file sink that calls encoder once per shard.
+// New returns a file sink. The sink calls the given function once per shard to create an [Encoder].
 func New[T any](files *Files, encoder func() Encoder[T]) *Sink[T] {
 	return &Sink[T]{facade: facade{files}, encoder: encoder}
 }
@@ -65,8 +65,8 @@ type Files struct {
 	Err error
 
 	levels []directoryLevel // see [Sink.By]
-	// windowZone is the default zone of the directory levels; nil means UTC. It is not part of Describe, so that checkpoints
-	// taken before this field existed still resume.
+	// windowZone is the default zone for time-based directory names; nil means UTC. Describe omits it, so that jobs can
+	// still resume from checkpoints taken before this field existed.
 	windowZone *time.Location
 	parts      partNumberTracker
 	// The destination is created once, so that a bucket reuses its connections.
@@ -153,7 +153,8 @@ func (s *Files) Target() string {
 	return path + s.Options.Suffix + where
 }
 
-// absolutePath returns the process-independent path. The result where identifies the bucket's endpoint, or is "".
+// absolutePath returns the output path in a form that does not depend on the working directory. For a bucket, the
+// second result holds the options that identify its endpoint; for a local path it is "".
 func (s *Files) absolutePath() (path, where string) {
 	if u, ok := buckets.Parse(s.Path); ok {
 		return u.String(), u.EndpointOptions()
@@ -164,8 +165,9 @@ func (s *Files) absolutePath() (path, where string) {
 	return filepath.Clean(s.Path), ""
 }
 
-// Replaces returns sample names of files that the next job may overwrite, to detect a source that would read this
-// job's output. Without Overwrite it returns nil, because the next job rejects existing output.
+// Replaces returns sample names of the sink's output files, which a rerun of the job would overwrite. The Write
+// transform uses them to detect a source that would read the job's own output. Without Overwrite it returns nil,
+// because a rerun then rejects existing output.
 func (s *Files) Replaces() []string {
 	if !s.Options.Overwrite {
 		return nil

@@ -24,7 +24,8 @@ func (s *spillFile) begin(file *scratchFile) {
 	*s = spillFile{file: file, to: bufio.NewWriterSize(file, bufferBytes)}
 }
 
-// add writes rows as a chunk that links to before, the key's previous chunk. Errors are returned by the next flush.
+// add writes rows as a new chunk and returns its location. The first argument is the previous chunk of the same key,
+// which the new chunk links to. Write errors are returned by the next flush.
 func (s *spillFile) add(before spillChunk, rows []byte) spillChunk {
 	head := binary.BigEndian.AppendUint64(s.to.AvailableBuffer(), uint64(before.offset))
 	s.to.Write(binary.BigEndian.AppendUint64(head, uint64(before.rows)))
@@ -41,7 +42,8 @@ func (s *spillFile) flush() error {
 	return nil
 }
 
-// replay passes the rows of every chunk up to last to the callback, oldest first.
+// replay passes the rows of each of a key's chunks to the callback, oldest first. The first argument is the key's
+// newest chunk.
 func (s *spillFile) replay(last spillChunk, each func(rows []byte) error) error {
 	var chunks []spillChunk
 	var head [chunkHeaderBytes]byte

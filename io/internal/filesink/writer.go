@@ -29,8 +29,8 @@ func (w *writer[T]) Write(ctx context.Context, v *T, m *model.Meta) (err error) 
 	return nil
 }
 
-// A shardSet distributes a writer's rows round-robin over its files. In changelog output, all rows go to the first
-// shard, which keeps a row's changes ordered within one file.
+// A shardSet distributes a writer's rows round-robin over the writer's shards. In changelog output, all rows go to the
+// first shard, so that the changes to each row stay in order within one file.
 type shardSet struct {
 	name  string // sink name
 	names *fileNaming
@@ -61,7 +61,8 @@ func (w *shardSet) nextShard(deleted bool) (f *shardWriter, i int) {
 	return f, i
 }
 
-// flush writes the encoded rows, unless err, the encoder's error, is set.
+// flush writes the encoded rows of shard f. The err argument is the encoder's result; if it is not nil, flush records
+// that error instead of writing.
 func (w *shardSet) flush(ctx context.Context, f *shardWriter, err error) error {
 	if err != nil {
 		err = encodingError{err}
@@ -117,7 +118,8 @@ func (w *shardSet) makeCommittable(ctx context.Context, files []*shardWriter) (d
 
 func (w *shardSet) Close() error { return w.close(w.list) }
 
-// closeTimeout limits how long Close waits for a bucket. Leftover files are swept later.
+// closeTimeout limits how long Close waits for an object store. Any temporary files that remain are removed later by
+// [Files.Sweep].
 const closeTimeout = 30 * time.Second
 
 func (w *shardSet) close(files []*shardWriter) error {
@@ -161,8 +163,8 @@ func (f *shardWriter) fileName() string {
 
 func (f *shardWriter) finalPath() string { return f.dir + f.fileName() }
 
-// newTemporaryName returns a new temporary name. Temporary files of all keys share one directory, the only one
-// that a sweep must list.
+// newTemporaryName returns a new temporary file name. The temporary files of all keys share one directory, so that
+// [Files.Sweep] needs to list only that directory.
 func (f *shardWriter) newTemporaryName() string { return temporaryName(f.fileName(), f.owner) }
 
 func (f *shardWriter) beginFile() error {

@@ -6,9 +6,10 @@ import (
 	"github.com/millrace/millrace/model"
 )
 
-// This file implements source.Backlogged for followed files. The backlog consists of the bytes that each file has at
-// the first scan after MarkBacklog that classifies every file. It includes an unterminated last line and files that
-// can only be read whole, so a drain waits until those are complete or have stopped changing.
+// This file implements source.Backlogged for followed files. The backlog is measured at the first directory scan after
+// MarkBacklog that can classify every file as new, renamed or copied. It consists of the bytes that each file has at
+// that scan. It includes unterminated last lines, and files that can only be read whole, so a drain waits until those
+// lines and files are complete or have stopped changing.
 
 // A backlogState records when MarkBacklog was called and whether the backlog's size is known.
 type backlogState struct {

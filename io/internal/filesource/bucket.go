@@ -62,12 +62,14 @@ func (b *bucketStore) list(ctx context.Context, pattern string, _ bool) (found [
 	return found, nil
 }
 
-// listDir returns nothing, because objects are never renamed.
+// listDir returns no files. Followed sources use it to find files renamed by log rotation, and objects are never
+// renamed.
 func (*bucketStore) listDir(context.Context, string, func(string) bool) ([]Info, error) {
 	return nil, nil
 }
 
-// findFirst returns the path of the first object in dir that wanted accepts, or "". It stops listing at that object.
+// findFirst returns the path of the first object in dir that satisfies the predicate, or "". It stops listing at that
+// object.
 func (b *bucketStore) findFirst(ctx context.Context, dir string, wanted func(path string) bool) (string, error) {
 	for f, err := range b.bucket.List(ctx, strings.TrimPrefix(dir, b.root)) {
 		if err != nil {
@@ -92,8 +94,9 @@ func (b *bucketStore) statObject(at string) (objectstore.File, error) {
 	if !isNotExist(err) || escaped < 0 || !strings.HasPrefix(b.root, "azblob://") {
 		return f, err
 	}
-	// The Azure driver lists an object that another tool gave such a name, but looks it up under an escaped name. A
-	// source that follows its files would treat it as deleted, and skip it.
+	// If another tool created an object whose name has a character that the Azure driver escapes, the driver lists the
+	// object, but Stat looks up the escaped name and fails. Report an error, because a source that follows its files
+	// would otherwise treat the object as deleted and skip it.
 	for listed, err := range b.bucket.List(ctx, name[:escaped]) {
 		if err != nil {
 			return f, err
@@ -126,8 +129,9 @@ func (b *bucketStore) open(at string) (Handle, error) {
 
 // An objectHandle is an open Handle on one version of a bucket object.
 //
-// Each read is a request, so it caches a few blocks and grows the block size during sequential reads. The first
-// block is always kept, because every inspection of a file starts there.
+// Because each read from the store is a network request, the handle caches a few blocks of the object and increases the
+// block size during sequential reads. The object's first block is never evicted, because every inspection of a file
+// starts there.
 type objectHandle struct {
 	in   *bucketStore
 	file objectstore.File
@@ -172,7 +176,8 @@ func (o *objectHandle) ReadAt(p []byte, at int64) (n int, err error) {
 	return n, nil
 }
 
-// blockAt returns a block containing offset at. wanted is the number of bytes that the caller needs.
+// blockAt returns a cached or newly fetched block that contains the given offset. The second argument is the number of
+// bytes that the caller needs.
 func (o *objectHandle) blockAt(at, wanted int64) (b cachedBlock, err error) {
 	if o.first.contains(at) {
 		return o.first, nil

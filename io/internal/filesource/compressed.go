@@ -11,7 +11,7 @@ import (
 	"github.com/klauspost/compress/zstd"
 )
 
-// A trailingDataError reports extraneous bytes after the compressed data, starting at offset at.
+// A trailingDataError reports extraneous bytes after the compressed data. It holds the offset of the first such byte.
 type trailingDataError struct{ at int64 }
 
 func (e *trailingDataError) Error() string { return fmt.Sprintf("trailing data from byte %d on", e.at) }

@@ -9,11 +9,13 @@ import (
 	"github.com/millrace/millrace/io/internal/stored"
 )
 
-// Rotation writes a copy or an archive before it deletes or truncates the original. While both exist, the copy must
-// not be read as a new file: the copy inherits the original's offset afterwards (rotation.go).
+// Log rotation writes a copy or an archive before it deletes or truncates the original. While both files exist, the
+// copy must not be read as a new file, because reading will later resume in the copy at the original's offset
+// (rotation.go).
 
 const (
-	// maxOriginals limits the candidate originals that a new file is compared with, per map of a copySourceIndex.
+	// maxOriginals limits the files that a new file is compared with to determine whether it is a copy. The limit applies
+	// to each map lookup in a copySourceIndex.
 	maxOriginals = 32
 	// maxComparedBytes bounds how much of an archive each scan decompresses to compare it.
 	maxComparedBytes = 1 << 20
@@ -60,8 +62,8 @@ func (l *directoryScan) indexCopySources() {
 	l.originals = o
 }
 
-// candidateCopySources returns the files that s may be a copy of. Small files can be equal by chance, so their names must also
-// be related by rotation.
+// candidateCopySources returns the files that s may be a copy of. Small files can have equal content by chance, so a
+// small file is a candidate only if log rotation could derive the name of s from its name.
 func (l *directoryScan) candidateCopySources(s *scannedFile) (found []*scannedFile) {
 	for _, path := range possibleOriginalPaths(s.Path) {
 		if o := l.byPath[path]; o != nil && o != s && (o.entry != nil || o.matches) {
@@ -96,8 +98,8 @@ func (l *directoryScan) mayBeUnfinishedArchive(s *scannedFile) bool {
 	return s.partial && slices.ContainsFunc(l.Files, func(e *trackedFile) bool { return !e.isCompressed() && e.Start.mayMatch(s.head) })
 }
 
-// findCopySource returns the file of which s seems to be a copy, or nil. The copy may be shorter because it is
-// unfinished, or longer because the original is an outdated mirror.
+// findCopySource returns the file that s appears to be a copy of, or nil. The copy may be shorter than the original if
+// copying is unfinished, or longer if the original is itself an outdated mirror of a log.
 func (l *directoryScan) findCopySource(s *scannedFile) (original *scannedFile, sure bool) {
 	if slices.ContainsFunc(l.originals.stale, func(e *trackedFile) bool { return e.Start.mayMatch(s.writtenPrefix()) }) {
 		return nil, false
@@ -142,7 +144,8 @@ func comparedLength(o, s *scannedFile) int64 {
 	if s.format == compression.None {
 		n = min(n, s.written)
 	}
-	// The limit does not apply to leading NULs, which all rotated files share and which decompress quickly.
+	// maxComparedBytes does not apply if the file starts with NULs. All rotated files of such a log start with NULs, so
+	// comparing only a prefix would not distinguish them, and NULs decompress quickly.
 	if (o.format != compression.None || s.format != compression.None) && !hasLeadingNULs(s.head) {
 		n = min(n, maxComparedBytes)
 	}

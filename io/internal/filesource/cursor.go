@@ -38,7 +38,8 @@ type Cursor struct {
 	// linesBefore and linesAtFirst are the values of lines before the current record and after its first line.
 	linesBefore, linesAtFirst int64
 
-	// If validatesUTF8 is set, the content is valid UTF-8 up to offset validatedUpTo, unless maybeInvalid is set.
+	// validatesUTF8 enables UTF-8 validation. The content has been checked up to offset validatedUpTo, and is known to be
+	// valid unless maybeInvalid is set.
 	validatesUTF8, maybeInvalid bool
 	validatedUpTo               int64
 
@@ -60,7 +61,8 @@ func (e *TooLongError) Error() string {
 	return fmt.Sprintf("longer than the limit of %d bytes; raise MaxLineBytes if this is expected", e.Limit)
 }
 
-// newCursor returns a cursor over in, whose first byte is at offset. buffer is the initial buffer size.
+// newCursor returns a cursor over the reader, whose first byte is at the given offset in the content. The buffer
+// argument is the initial buffer size.
 func newCursor(in io.Reader, offset, stop, buffer int64, limit int) *Cursor {
 	limit = min(limit, math.MaxInt-maxLineEndBytes)
 	room := max(min(buffer, int64(limit)+1), maxLineEndBytes)
@@ -200,9 +202,9 @@ func (c *Cursor) fill() error {
 	return io.ErrNoProgress
 }
 
-// compactBuffer moves the current record to the front of the buffer. The buffer at least doubles, up to the limit, if
-// the move would free less than half of it or if it is smaller than the argument least.
-// A shared buffer is replaced, not modified.
+// compactBuffer moves the current record to the front of the buffer. The argument is a minimum buffer size. If the
+// buffer is smaller than that, or if the move would free less than half of the buffer, the buffer at least doubles, up
+// to the record size limit. If a string aliases the buffer (c.shared), the buffer is replaced, not modified.
 func (c *Cursor) compactBuffer(least int) {
 	to, size := c.buf, len(c.buf)
 	if c.shared {

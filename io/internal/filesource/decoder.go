@@ -7,12 +7,12 @@ import (
 	"github.com/millrace/millrace/model"
 )
 
-// A Decoder converts the lines of one split to elements. max and emit are as in the Read method of [source.Reader].
-// It returns io.EOF at the end of the split. Between calls, the cursor must be at the start of the next element.
+// A Decoder converts the lines of one split to elements. Its arguments are as in the Read method of [source.Reader]. It
+// returns io.EOF at the end of the split. Between calls, the cursor must be at the start of the next element.
 type Decoder[T any] func(max int, emit func(*T, model.Timestamp)) error
 
-// A BatchDecoder is like a [Decoder], but stores n elements at the start of vs, which holds stale data. The n elements
-// count as read even if the decoder returns an error.
+// A BatchDecoder is like a [Decoder], but stores the elements in vs[:n] instead of emitting them. On entry, vs may hold
+// values from an earlier call. The n elements count as read even if the decoder returns an error.
 type BatchDecoder[T any] func(vs []T) (n int, err error)
 
 const (

@@ -5,9 +5,10 @@
 // into splits, [Cursor] divides content into lines, and a position (position.go) records the progress within a
 // split.
 //
-// Invariant: each line is read exactly once, however files are split. A range [start, end) of a file owns the lines
-// that start in it. The reader of a range that does not begin the file skips through the first line ending at or
-// after start-1, and reads its last line to completion, even beyond the range.
+// Invariant: each line is read exactly once, however files are split. A line belongs to the byte range [start, end)
+// that contains its first byte. Unless start is 0, the range's reader first discards everything up to and including the
+// first line ending at or after offset start-1. Every reader reads its last line to completion, even beyond the end of
+// its range.
 //
 // A file that cannot be split may still be decoded on several cores (parallel.go).
 //
@@ -18,8 +19,8 @@
 // before it. This also applies to multi-frame Zstandard files: a frame need not declare its content size or start at
 // a line boundary.
 //
-// All followed files form one split (follow.go), whose position is a ledger: a list of the files and their
-// offsets. A scan (scan.go)
-// reconciles the ledger with the file system, and the files are read in turns (turn.go). A store (store.go) lists
-// and opens files. A split range (fold.go) represents many unstarted splits compactly in a checkpoint.
+// A source that follows its files has a single split (follow.go). The position of that split, called the ledger, lists
+// the files and their read offsets. A periodic directory scan (scan.go) updates the ledger from the file system, and
+// the reader alternates between the files (turn.go). The store interface (store.go) lists and opens files. To keep
+// checkpoints small, many unstarted splits can be stored as one range of file names (fold.go).
 package filesource

@@ -25,8 +25,9 @@ type File struct {
 	Size int64
 	// Head and Tail are the CRC-32C of the first and last sampleBytes bytes.
 	Head, Tail uint32
-	// Modified is the modification time in Unix nanoseconds, or 0 if unknown. It detects changes in the bytes that
-	// Head and Tail do not cover. A copied file has a different time; the error explains how to restore the time.
+	// Modified is the modification time in Unix nanoseconds, or 0 if unknown. It detects changes in the bytes that Head
+	// and Tail do not cover. Copying a file changes this time too, so the error for a mismatch explains how to restore
+	// the original time.
 	Modified int64
 	// Format is the compression format; never Auto.
 	Format compression.Format
@@ -42,7 +43,7 @@ const sampleBytes = 4096
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// Examine returns the File at path. The argument as is its compression format; Auto detects it.
+// Examine returns the File at path. The second argument is the file's compression format, or Auto to detect the format.
 func Examine(path string, as compression.Format) (File, error) {
 	return readFileIdentity(diskStore{}, path, as)
 }
@@ -213,8 +214,9 @@ func (f File) reopen() (Handle, int64, error) {
 	return file, info.Modified, nil
 }
 
-// checkUnchanged verifies, after reading, that the open file still matches f. The argument written is the file's
-// modification time when it was opened. The path may refer to another file by now.
+// checkUnchanged verifies, after reading, that the open file still matches f. The second argument is the modification
+// time that the file had when it was opened. The check uses the open handle, because the path may refer to another file
+// by now.
 func (f File) checkUnchanged(file Handle, written int64) error {
 	if f.live != nil {
 		return nil

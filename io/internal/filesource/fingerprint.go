@@ -14,8 +14,9 @@ import (
 	"github.com/millrace/millrace/io/compression"
 )
 
-// A fingerprint identifies the first Bytes bytes of some content by the CRC-32C of their first and last sampleBytes.
-// A file with a matching fingerprint continues that content, whatever its name and compression.
+// A fingerprint identifies a prefix of a file's decompressed content. It holds the prefix's length, and the CRC-32C of
+// its first and last sampleBytes bytes. A file that matches the fingerprint is assumed to have the same content,
+// possibly with more appended, whatever its name and compression.
 type fingerprint struct {
 	Bytes int64  `json:"bytes"`
 	Head  uint32 `json:"head"`
@@ -29,8 +30,8 @@ func (m fingerprint) matchesHead(head []byte) bool {
 	return len(head) >= m.headLength() && checksum(head[:m.headLength()]) == m.Head
 }
 
-// A prefixChecksums holds one checksum byte for each prefix of 1, 2, 4, ... bytes of some content, below sampleBytes. A
-// collision only delays the reading of a new file.
+// A prefixChecksums holds a one-byte checksum for each prefix of a file's content with length 1, 2, 4, and so on, below
+// sampleBytes. A checksum collision is harmless: it only delays the reading of a new file.
 type prefixChecksums []byte
 
 func prefixChecksumsOf(head []byte) (s prefixChecksums) {
@@ -49,16 +50,16 @@ func (s prefixChecksums) mayMatch(head []byte) bool {
 
 func checksum(b []byte) uint32 { return crc32.Checksum(b, castagnoli) }
 
-// A fileContent is the decompressed content of an open file. It ends silently where compressed data is corrupt; only
-// reading the lines reports the error.
+// A fileContent is the decompressed content of an open file. Its methods treat corrupt compressed data as the end of
+// the content, without an error. The corruption is reported later, when the file's lines are read.
 type fileContent struct {
 	Handle
 	size   int64 // stored size
 	format compression.Format
 }
 
-// bytesBefore returns the n bytes of content that precede the offset end. If the content is shorter, it returns the last
-// n bytes. The result reached is the offset after the returned bytes.
+// bytesBefore returns the n bytes of content that precede the given end offset. If the content ends before that offset,
+// it returns the content's last n bytes. The second result is the offset just after the returned bytes.
 func (c fileContent) bytesBefore(end int64, n int) (last []byte, reached int64, err error) {
 	if c.format == compression.None {
 		end = min(end, c.size)
@@ -74,7 +75,8 @@ func (c fileContent) bytesBefore(end int64, n int) (last []byte, reached int64, 
 	return last, reached, err
 }
 
-// decompress is like bytesBefore for a compressed file. stop is the decoder's error: io.EOF for intact data.
+// decompress is like bytesBefore for a compressed file. The third result is the error that stopped the decompressor,
+// which is io.EOF at the end of intact data.
 func (c fileContent) decompress(end int64, n int) (last []byte, reached int64, stop, failure error) {
 	stored := &rawFileReader{file: c.Handle, size: c.size}
 	var z io.Reader
@@ -119,8 +121,8 @@ func (c fileContent) matchesFingerprint(m fingerprint) (bool, error) {
 	return now == m, err
 }
 
-// lastLineEnd returns the offset after the last line ending of an uncompressed file, or the offset from if no line
-// ends after that offset.
+// lastLineEnd returns the offset after the last line ending of an uncompressed file. It searches only after the given
+// offset, and returns that offset if it finds no line ending.
 func (c fileContent) lastLineEnd(from int64, text Text) (int64, error) {
 	head, err := c.readHead()
 	if err != nil {
@@ -129,7 +131,8 @@ func (c fileContent) lastLineEnd(from int64, text Text) (int64, error) {
 	f, _ := text.detectEncoding(head)
 	unit := f.codeUnitSize()
 	cr := text.LineEnd == charset.CR
-	// Detect CR line endings only after sniffBytes, because a "\n" may still be appended to a shorter file.
+	// Detect CR line endings only once the file has at least sniffBytes bytes, because a "\n" may still be appended to a
+	// shorter file.
 	if text.detectsCR() && c.size >= sniffBytes && bytes.IndexByte(head, '\n') < 0 {
 		if head, _, err = c.bytesBefore(sniffBytes, sniffBytes); err != nil {
 			return 0, err
@@ -158,8 +161,8 @@ func (c fileContent) lastLineEnd(from int64, text Text) (int64, error) {
 // errStale reports that a file has changed since the last scan.
 var errStale = errors.New("the file has changed since the last scan")
 
-// A liveFile is an open file that may change. Reads are valid only while its fingerprint matches, because a
-// truncated file may have grown again.
+// A liveFile is an open file that may change while it is read. A read is valid only if the file still matches its
+// fingerprint. Checking the size is not enough, because a truncated file may have grown again.
 type liveFile struct {
 	fileContent
 	known fingerprint

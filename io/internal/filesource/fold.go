@@ -22,8 +22,8 @@ const (
 
 var splitRangePrefix = []byte(`{"folded":`)
 
-// A fileSplitRange is the position of a split that represents all files in a range of names, none of which has been started.
-// It keeps the file list out of the checkpoint; the pattern finds the files again on restore.
+// A fileSplitRange is the position of a split that stands for all unstarted files whose names lie between First and
+// Last. It keeps the list of those files out of the checkpoint. On restore, the pattern is listed again to find them.
 type fileSplitRange struct {
 	Files   int         `json:"folded"`
 	Version int         `json:"v"`
@@ -33,13 +33,14 @@ type fileSplitRange struct {
 	Last  stored.Path `json:"last"`
 	// Sum is the sum of the files' digests.
 	Sum uint64 `json:"sum"`
-	// Modified is the latest modification time of the files in the range, and Placed the latest Info.Placed of all
-	// matching files. The two times identify files that arrived later.
+	// Modified is the latest modification time of the files in the range. Placed is the latest change time (ctime) of all
+	// files that matched the pattern. On restore, the two times identify files that were added after the original
+	// listing.
 	Modified int64 `json:"modified"`
 	Placed   int64 `json:"placed"`
 }
 
-// A listingSummary summarizes, for Fold, the files found by Splits.
+// A listingSummary records the files that [Files.Splits] found, for later use by [Files.Fold].
 type listingSummary struct {
 	paths  []string // non-empty files, sorted
 	placed int64    // the latest Info.Placed
@@ -65,8 +66,9 @@ func fileDigest(name string, f File) uint64 {
 	return h.Sum64()
 }
 
-// splitPattern splits a pattern before its first wildcard element or its last element. It also returns the unescaped
-// prefix of all matching paths.
+// splitPattern divides a pattern into a literal directory and a remainder. The remainder starts at the first path
+// element that has a wildcard, or is the last element if there are no wildcards. The third result is the directory
+// without escapes, which is a prefix of all matching paths.
 func splitPattern(pattern string) (folder, rest, prefix string) {
 	root, segments := segmentsOf(pattern)
 	folder, prefix = root, root
@@ -80,9 +82,9 @@ func splitPattern(pattern string) (folder, rest, prefix string) {
 	return folder, strings.Join(segments, separator), prefix
 }
 
-// Fold implements [source.Folding]. It replaces the splits of many unstarted files with one split range, to keep checkpoints
-// small. Partial-file splits stay as they are. A split range covers only consecutive files, even
-// if a wrapper has omitted splits.
+// Fold implements [source.Folding]. To keep checkpoints small, it replaces the splits of many unstarted files with one
+// split that holds a range of file names. Splits that cover part of a file are unchanged. A range covers only files
+// that are consecutive in the listing, so it never includes a file whose split a wrapping source has omitted.
 func (s *Files) Fold(splits []source.Split) (folded []source.Split) {
 	listed := s.listed.Load()
 	if listed == nil {

@@ -44,8 +44,9 @@ func validateFollow(f *files.Follow) error {
 	return nil
 }
 
-// WithEventTimes returns src with event times extracted by the function at. The argument slack is the allowed
-// out-of-orderness within each file. If slack is 0 and the files are not followed, elements may be in any order.
+// WithEventTimes returns a source like src that calls the given function to get each element's event time. The slack
+// argument is the allowed out-of-orderness within each file. If slack is 0 and the files are not followed, elements may
+// be in any order.
 func WithEventTimes[T any](src *Source[T], at func(T) model.Timestamp, slack time.Duration) source.Source[T] {
 	if w := src.Files.enableEventTime(slack); src.Bounded() {
 		return source.WithEventTime(src, at, w)
@@ -68,7 +69,8 @@ func (s *Files) enableEventTime(slack time.Duration) source.Watermarks {
 	return w
 }
 
-// DisorderOption names the option that sets the watermarks of [WithEventTimes], or returns "" if the user has set them.
+// DisorderOption returns the name of the connector option that sets the out-of-orderness, if [WithEventTimes]
+// configured the source's watermarks. Otherwise it returns "", because the user configures the watermarks directly.
 func (s *Files) DisorderOption() string {
 	if s.hasEventTimes {
 		return "OutOfOrderness"
@@ -182,7 +184,8 @@ func (s *unchangedPeriod) startIfUnset(now model.Timestamp) {
 	}
 }
 
-// hasSettled reports whether a file counts as complete: it is in a bucket, or was unchanged for Follow.Settle.
+// hasSettled reports whether a file counts as complete. An object in a bucket always does; a local file does once it
+// has been unchanged for the duration of Follow.Settle.
 func (f *fileFollower) hasSettled(s *unchangedPeriod, modified int64) bool {
 	s.startIfUnset(f.lastScan)
 	return f.store.isRemote() || f.lastScan.Sub(s.since) >= f.options.Settle || !s.sawChange && f.lastScanWall.Sub(model.Timestamp(modified/1e3)) >= f.options.Settle
@@ -212,7 +215,7 @@ func (f *fileFollower) rebuildQueue() {
 	heap.Init(&f.queue)
 }
 
-// holdWatermark holds back the watermark for the unread data of e.
+// holdWatermark holds back the watermark so that the unread data of file e will not be late.
 func (f *fileFollower) holdWatermark(e *trackedFile) {
 	at := e.Latest
 	if at == model.MinTimestamp && e.before != nil {
@@ -221,15 +224,16 @@ func (f *fileFollower) holdWatermark(e *trackedFile) {
 	f.watermarkHold, f.waiting = min(f.watermarkHold, at), true
 }
 
-// advanceWatermark advances the watermark, but not past the event time of any file with unread or pending data, nor past a
-// time for which lines may still arrive.
+// advanceWatermark advances the watermark. The watermark does not pass the event time of any file with unread or
+// pending data, or any time for which lines may still be written (see Follow.Delay).
 func (f *fileFollower) advanceWatermark() {
 	if !f.hasEventTimes || f.lastProgress.wall == model.MinTimestamp {
 		return
 	}
 	w := f.Latest
 	if clock := f.lastScanWall.Add(-f.options.Delay); !f.options.IgnoreClock && w > model.MinTimestamp {
-		// While files keep arriving, they may be a backfill of old files, so do not jump ahead to the clock.
+		// Advance the watermark to the wall clock only after input has stopped arriving, because the arriving files may be
+		// a backfill of old data.
 		if quiet := clock >= model.Timestamp(f.Came/1e3); quiet || clock < w {
 			w = clock
 		}

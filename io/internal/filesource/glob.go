@@ -185,13 +185,13 @@ type globber struct {
 	// toleratesRemovals is set if files and directories may disappear during the walk.
 	toleratesRemovals bool
 	found             []Info
-	// linked holds the matches that a wildcard reached through a symbolic link.
+	// linked holds the matching paths in which a wildcard matched a symbolic link.
 	linked map[string]bool
 	// literalPrefixLen is the length of the directory before the first wildcard. Longer paths were reached through a wildcard.
 	literalPrefixLen int
 
-	// If toleratesRemovals is set, targets has the targets of the files that are symbolic links, and skipped has
-	// the errors of the paths that could not be accessed.
+	// These fields are used only if toleratesRemovals is set. The targets field maps each matching symbolic link to its
+	// target. The skipped field holds the errors for paths that could not be accessed.
 	targets map[string]string
 	skipped []error
 }

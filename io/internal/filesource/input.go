@@ -67,7 +67,7 @@ func openInput(ctx context.Context, p position, text Text, maxLine int, buffer i
 		File:   file, AtFileStart: fresh, stream: s, position: p, counts: new(lineCounts),
 	}
 	in.format, in.customFormat = stored, stored != lineFormat{}
-	// Reading a line twice is cheap only on a local disk.
+	// Measuring a long line in advance reads the line twice, which is cheap only on a local disk.
 	if maxLine > DefaultMaxLineBytes && file.Format == compression.None && !in.customFormat && !file.store().isRemote() {
 		in.measure = s.stored.remainingLineLength
 	}

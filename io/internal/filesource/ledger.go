@@ -22,9 +22,9 @@ type ledger struct {
 	// reader switched to that file.
 	Current int `json:"current,omitempty"`
 	Turn    int `json:"turn,omitempty"`
-	// Began, Looked and Came are the times of the first scan, the last scan, and the last scan that found new data.
-	// Files last modified before Forgotten are omitted from Files and count as read. All are in Unix nanoseconds; 0
-	// means never.
+	// Began is the time of the first directory scan, Looked is the time of the last scan, and Came is the time of the
+	// last scan that found new data. Forgotten is the cutoff for Follow.Forget: files last modified before it are omitted
+	// from Files and count as read. All four are in Unix nanoseconds; 0 means never.
 	Began     int64 `json:"began,omitempty"`
 	Looked    int64 `json:"looked,omitempty"`
 	Came      int64 `json:"came,omitempty"`
@@ -48,9 +48,11 @@ type trackedFile struct {
 	Modified int64              `json:"modified"`
 	Format   compression.Format `json:"compression,omitempty"`
 	Mark     fingerprint        `json:"mark"`
-	// Start, if not empty, holds checksums of short prefixes, to recognize a copy too short to match Mark.
+	// Start, if not empty, holds checksums of short prefixes of the file. They identify a partial copy that is too short
+	// to compare with the fingerprint in Mark.
 	Start prefixChecksums `json:"start,omitempty"`
-	// NULs is the number of trailing bytes of an uncompressed file that may not be written yet. Mark excludes them.
+	// NULs is the number of NUL bytes at the end of an uncompressed file, which may be preallocated space that is not yet
+	// written. The fingerprint in Mark excludes them.
 	NULs int64 `json:"nuls,omitempty"`
 	// Offset is the content offset after the last emitted element, and Line the number of line endings before it.
 	Offset int64 `json:"offset"`

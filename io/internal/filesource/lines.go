@@ -7,8 +7,9 @@ import (
 	"sync"
 )
 
-// lineCounts caches line numbers at offsets in a source's files. A new offset is counted from the nearest preceding
-// one, so a file is read only once for the bad lines of all its splits. It is safe for concurrent use.
+// lineCounts caches the line numbers at known offsets in a source's files. For a new offset, counting starts at the
+// nearest preceding cached offset, so that numbering the bad lines of all splits of a file reads the file only once. It
+// is safe for concurrent use.
 type lineCounts struct {
 	mu    sync.Mutex
 	known map[File][]lineOffset // sorted by offset

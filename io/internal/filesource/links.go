@@ -20,7 +20,8 @@ func symlinkTarget(path string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	// Names are compared as strings, so a target beside its link keeps the pattern's spelling of the directory.
+	// Paths are compared as strings. If the target is in the same directory as the link, spell that directory as the
+	// pattern does, without resolving it.
 	dir, _ := filepath.Split(path)
 	if at, err := filepath.EvalSymlinks(dir + "."); err == nil && at == filepath.Dir(target) {
 		return dir + filepath.Base(target), nil
@@ -28,7 +29,8 @@ func symlinkTarget(path string) (string, error) {
 	return target, nil
 }
 
-// resolveLinks replaces the links in found by their targets, and omits links to files that match by themselves.
+// resolveLinks replaces each symbolic link among the given files with its target. It omits a link if the pattern also
+// matches the target directly.
 func (l *directoryScan) resolveLinks(found []Info, targets map[string]string) []Info {
 	if len(targets) == 0 {
 		return found

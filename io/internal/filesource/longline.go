@@ -5,8 +5,9 @@ import (
 	"unsafe"
 )
 
-// Doubling the buffer leaves garbage as large as the buffer, and converting the line to a string copies it again.
-// This file avoids both costs for lines that exceed the default limit.
+// Reading a very long line normally has two costs: doubling the buffer leaves garbage as large as the buffer, and
+// converting the line to a string copies the line. The code in this file avoids both costs for lines longer than
+// DefaultMaxLineBytes.
 
 // lookaheadThresholdBytes is the record size above which the cursor looks ahead for the line's end before it grows the buffer.
 const lookaheadThresholdBytes = 1 << 20

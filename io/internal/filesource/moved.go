@@ -56,8 +56,9 @@ func relocateSplit(in store, pattern string, split source.Split) (source.Split, 
 	return split, nil
 }
 
-// findMovedFile finds the file that matches pattern and shares the longest path suffix with the old path, was. A pattern without
-// wildcards matches its one file, whatever the name.
+// findMovedFile finds the new location of a file, given its old path as the last argument. It chooses the file that
+// matches the pattern and shares the longest path suffix with the old path. If the pattern has no wildcards, it chooses
+// the one file that the pattern names, even if the name differs.
 func findMovedFile(in store, pattern, was string) (string, bool) {
 	root, segments := segmentsOf(pattern)
 	folder := root

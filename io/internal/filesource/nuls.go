@@ -10,8 +10,8 @@ import (
 	"github.com/millrace/millrace/io/compression"
 )
 
-// A file may contain NULs that were never written: at the end if a copy preallocated its size, or at the start if it
-// was truncated under a writer not in append mode.
+// A file may contain NUL bytes that were never written as data. They appear at the end if a copying tool preallocated
+// the file. They appear at the start if the file was truncated while a writer had it open without append mode.
 
 // trailingNULsOffset returns the offset of the trailing NULs of an uncompressed file. It uses binary search, because the
 // NULs may span gigabytes and every scan needs the offset.
@@ -71,8 +71,9 @@ func (f *fileFollower) hideTrailingNULs(e *trackedFile, head []byte) (fileConten
 // hasLeadingNULs reports whether head starts with more NULs than any character contains.
 func hasLeadingNULs(head []byte) bool { return bytes.HasPrefix(head, []byte{0, 0, 0, 0}) }
 
-// skipLeadingNULs skips the leading NULs of the content, unless nothing follows them. The argument known is their
-// count from an earlier stream, or 0. The method must be called before s is read.
+// skipLeadingNULs skips the leading NULs of the content, unless the content consists only of NULs. The last argument is
+// the number of leading NULs found when the file was last opened, or 0 if unknown. The method must be called before s
+// is read.
 func (s *contentStream) skipLeadingNULs(ctx context.Context, text Text, known int64) (err error) {
 	if text.Encoding == charset.Bytes || !hasLeadingNULs(s.peekHead(4)) {
 		return nil

@@ -15,10 +15,11 @@ import (
 // A file cannot be split if its records may span lines, because a line may then start inside a record. This file
 // decodes such a file on several cores behind one reader, by speculation.
 //
-// Goroutines decode the chunks ahead of the reader, each assuming that its first line starts a record, and note the
-// offset after each record. The reader uses a chunk's records only from an offset that it has reached itself, which is
-// therefore a true record boundary. It decodes everything else sequentially: the start of a chunk that began inside a
-// record, and any record that causes an error. Elements, errors and positions are thus those of a sequential read.
+// Goroutines decode chunks of the file ahead of the reader. Each goroutine assumes that its chunk's first line starts a
+// record, and saves the offset after each record. The reader uses a chunk's records only once its own offset equals one
+// of the saved offsets, which proves that this offset is a true record boundary. The reader decodes everything else
+// sequentially: the start of a chunk that began inside a record, and any record that causes an error. Elements, errors
+// and positions are thus the same as in a sequential read.
 
 // These sizes are variables so that the tests of connectors can reduce them.
 var (
@@ -31,14 +32,15 @@ var (
 )
 
 const (
-	// maxChunks limits the goroutines and buffers of a reader. More would wait for the task that consumes their rows.
+	// maxChunks limits the goroutines and buffers of a reader. Additional goroutines would not help, because the single
+	// task that consumes the rows would be the bottleneck.
 	maxChunks = 8
 	// maxChunkRecords limits the memory of a chunk of very short records.
 	maxChunkRecords = 16 << 10
 )
 
-// NewParallel is like [New]. If parallel is set, it decodes large files that cannot be split on several cores. A
-// decoder's result for a record must then depend only on that record, and decoding must have no side effects.
+// NewParallel is like [New]. If parallel is true, the source uses several cores to decode a large file that cannot be
+// split. A decoder's result for a record must then depend only on that record, and decoding must have no side effects.
 func NewParallel[T any](files *Files, parallel bool, decoder func(context.Context, *Input) (Decoder[T], error)) *Source[T] {
 	readers := new(atomic.Int32)
 	return &Source[T]{facade: facade{files}, decoders: func(ctx context.Context, in *Input) (Decoder[T], BatchDecoder[T], error) {
@@ -102,8 +104,8 @@ type chunkDecoder struct {
 	in      *Input
 	decode  func()
 	running sync.WaitGroup
-	// boundaries has the offset of the first line, and the offset after each record. It is empty if that line could not
-	// be found.
+	// boundaries holds the offset of the chunk's first line, followed by the offset after each decoded record. It is
+	// empty if the start of the first line could not be found.
 	boundaries []lineOffset
 	from       int64
 }
@@ -122,8 +124,8 @@ func newSpeculativeDecoder(ctx context.Context, files *Files, in *Input, readers
 	return s
 }
 
-// start starts the chunk goroutines, unless other readers already keep all cores busy. Without chunks the reader is sequential,
-// so a failure to open a chunk is not an error.
+// start starts the goroutines that decode chunks, unless other readers already keep all cores busy. A failure to open a
+// chunk is not an error, because the reader can always decode sequentially.
 func (s *speculativeDecoder) start() {
 	s.startAt, s.next = s.in.Offset()+SequentialBytes, s.in.Offset()
 	cores := runtime.GOMAXPROCS(0)
@@ -175,8 +177,9 @@ func (c *chunkDecoder) markBoundary() {
 	c.boundaries = append(c.boundaries, lineOffset{c.in.Offset(), c.in.lines})
 }
 
-// takeDecodedRecords consumes decoded records of the earliest chunk, no more than the argument most, and returns their
-// index range. If count is 0, the reader must decode sequentially, up to offset limit.
+// takeDecodedRecords consumes up to the given number of decoded records from the earliest chunk. It returns the index
+// of the first record and the number of records. If that number is 0, the reader must decode sequentially up to the
+// offset in the third result.
 func (s *speculativeDecoder) takeDecodedRecords(most int) (first, count int, limit int64) {
 	in := s.in
 	if len(s.chunks) == 0 && in.Offset() >= s.startAt {

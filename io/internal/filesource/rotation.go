@@ -11,11 +11,12 @@ import (
 	"github.com/millrace/millrace/io/compression"
 )
 
-// A tracked file is lost if a scan does not find it. Its rotated copy is another file with the same content: a compressed
-// archive, or the copy made before truncation. Reading resumes in the rotated copy at the same offset.
+// A tracked file counts as lost if a directory scan does not find it. A rotated copy is another file with the lost
+// file's content: a compressed archive, or a copy that log rotation made before truncating the original. Reading
+// resumes in the rotated copy at the same offset.
 
-// findRotatedCopies finds the files that now hold the content of the lost files. It returns the lost files that have no
-// copy, by path stem.
+// findRotatedCopies finds the files that now hold the content of tracked files that the scan did not find. It returns
+// the tracked files for which there is no copy, grouped by pathStem.
 func (l *directoryScan) findRotatedCopies(lost []*trackedFile) map[string][]*trackedFile {
 	byHead := map[int]map[uint32][]*trackedFile{} // by head length, then checksum
 	stems := map[string][]*trackedFile{}
@@ -66,8 +67,8 @@ func trackedFilesWithPrefix(head []byte, lengths []int, byHead map[int]map[uint3
 	return entries
 }
 
-// canBeRotatedCopy reports whether s, judging by its name and modification time, can be a rotated copy of e's file. Small
-// files can be equal by chance, so their names must be related.
+// canBeRotatedCopy reports whether the name and modification time of s allow it to be a rotated copy of tracked file e.
+// Small files can have equal content by chance, so if e is small, the two names must also be related.
 func (l *directoryScan) canBeRotatedCopy(e *trackedFile, s *scannedFile) bool {
 	if s.Path == string(e.Path) {
 		return true
@@ -82,20 +83,22 @@ func (l *directoryScan) canBeRotatedCopy(e *trackedFile, s *scannedFile) bool {
 	return e.Mark.Bytes >= sampleBytes || l.haveRelatedNames(e, s) && (s.format != compression.None || l.wasRotated(e, s) || !l.appearedAfterFileWentMissing(e, s))
 }
 
-// wasRotated reports whether file names indicate that e's file was rotated rather than deleted: a new file exists at
-// its path, or s is its name plus a number or date. A mirror such as rsync delivers rotated files in any order.
+// wasRotated reports whether file names indicate that tracked file e was rotated rather than deleted. That is the case
+// if a new file exists at e's path, or if the name of s is e's name plus a number or date. Either sign is enough,
+// because a mirroring tool such as rsync delivers rotated files in any order.
 func (l *directoryScan) wasRotated(e *trackedFile, s *scannedFile) bool {
 	return l.byPath[string(e.Path)] != nil || slices.Contains(rotationBasePaths(s.Path), e.originalPath())
 }
 
-// appearedAfterFileWentMissing reports whether s appeared after e was confirmed missing. Rotation creates the copy first, but the scan
-// that first misses a file may have listed the directory just before the copy was created.
+// appearedAfterFileWentMissing reports whether s first appeared after two scans had failed to find tracked file e. Log
+// rotation creates the copy before it removes the original, so such a file is unlikely to be a copy of e. One scan is
+// not enough, because it may have listed the directory just before the copy was created.
 func (l *directoryScan) appearedAfterFileWentMissing(e *trackedFile, s *scannedFile) bool {
 	was, known := l.untracked[s.ID]
 	return e.missedScans >= 2 && (!known || was.firstSeen > e.secondMissedAt)
 }
 
-// haveRelatedNames reports whether rotation could derive the name of s from that of e.
+// haveRelatedNames reports whether log rotation could derive the name of s from the name of tracked file e.
 func (l *directoryScan) haveRelatedNames(e *trackedFile, s *scannedFile) bool {
 	path := string(e.Path)
 	if trimCompressionSuffix(s.Path) == trimCompressionSuffix(path) {
@@ -105,7 +108,8 @@ func (l *directoryScan) haveRelatedNames(e *trackedFile, s *scannedFile) bool {
 	if slices.Contains(from, path) || slices.Contains(from, e.originalPath()) {
 		return true
 	}
-	// An archive in any directory, or a copy in another one: app.log and old/app-7.log.gz, or old/app.log.1.
+	// The names are related if s is an archive of e in any directory, as with app.log and old/app-7.log.gz, or a copy of
+	// e in another directory, as with app.log and old/app.log.1.
 	if s.format != compression.None && !e.isCompressed() && filepath.Base(pathStem(s.Path)) == filepath.Base(pathStem(path)) ||
 		slices.Contains(rotationBasePaths(filepath.Base(s.Path)), filepath.Base(path)) {
 		return true
@@ -122,7 +126,8 @@ func (l *directoryScan) haveRelatedNames(e *trackedFile, s *scannedFile) bool {
 
 func (l *directoryScan) resumeInRotatedCopy(e *trackedFile, s *scannedFile) bool {
 	was, level := string(e.Path), slog.LevelInfo
-	// Rotation does not make an identical copy of a file and then delete the original.
+	// Warn about a small file if the file names show no sign of rotation, because log rotation does not make an identical
+	// copy of a file and then delete the original.
 	odd := e.Mark.Bytes < sampleBytes && !l.wasRotated(e, s) && (e.missedScans >= 2 || s.format == compression.None && l.byPath[was] == nil)
 	if !l.haveRelatedNames(e, s) || odd { // it may be another file with the same lines
 		level = slog.LevelWarn
@@ -139,13 +144,14 @@ func (l *directoryScan) resumeInRotatedCopy(e *trackedFile, s *scannedFile) bool
 	return true
 }
 
-// truncatedCopyOf returns the lost file whose content appears to start with all of s, or nil.
+// truncatedCopyOf searches the tracked files that the scan did not find. It returns the file of which s appears to be
+// an incomplete copy, or nil.
 func (l *directoryScan) truncatedCopyOf(s *scannedFile, lost []*trackedFile) *trackedFile {
 	for _, e := range lost {
 		switch {
 		case l.foundTrackedFile(e) || len(s.writtenPrefix()) < sampleBytes || e.Mark.Bytes <= sampleBytes || !e.Mark.matchesHead(s.head):
 		case s.format != compression.None:
-			// All rotated files that begin with NULs have the same head, so compare the full fingerprint.
+			// If a log begins with NULs, all its rotated files have the same first bytes, so compare the full fingerprint.
 			var m fingerprint
 			if !l.withContent(s, func(c fileContent) (err error) { m, err = c.fingerprintPrefix(e.Mark.Bytes); return err }) || m.Bytes < e.Mark.Bytes || m == e.Mark {
 				return e
@@ -157,8 +163,9 @@ func (l *directoryScan) truncatedCopyOf(s *scannedFile, lost []*trackedFile) *tr
 	return nil
 }
 
-// trackedFileBeingRewritten returns the lost file of which s may be an unfinished in-place rewrite, or nil. It applies only
-// while s is too short to compare with the lost file's fingerprint.
+// trackedFileBeingRewritten searches the tracked files that the scan did not find. It returns the file that s may be in
+// the middle of rewriting at the same path, or nil. It applies only while s is too short to compare with that file's
+// fingerprint.
 func (l *directoryScan) trackedFileBeingRewritten(s *scannedFile, lost []*trackedFile) *trackedFile {
 	for _, e := range lost {
 		if !l.foundTrackedFile(e) && s.Path == string(e.Path) && len(s.writtenPrefix()) < e.Mark.headLength() && e.Start.mayMatch(s.writtenPrefix()) {
@@ -168,16 +175,16 @@ func (l *directoryScan) trackedFileBeingRewritten(s *scannedFile, lost []*tracke
 	return nil
 }
 
-// deferClassification postpones classifying s until a later scan. If s has the path of the tracked file e, then e
-// stays in the ledger until s is completely written.
+// deferClassification postpones until a later scan the decision whether s is new, renamed or copied. If s has the same
+// path as tracked file e, then e remains tracked until s is completely written.
 func (l *directoryScan) deferClassification(e *trackedFile, s *scannedFile) {
 	if l.markUnclassified(s.ID); s.Path == string(e.Path) {
 		e.awaited = l.now
 	}
 }
 
-// resumeInTruncatedCopy resumes reading e in s, a copy of e's file that lacks its end. This happens if lines were appended
-// between the copy and the truncation.
+// resumeInTruncatedCopy resumes reading tracked file e from s, a copy that lacks e's last lines. Such a copy results if
+// lines are appended after log rotation copies the file but before it truncates the original.
 func (l *directoryScan) resumeInTruncatedCopy(e *trackedFile, s *scannedFile) {
 	l.withContent(s, func(c fileContent) error {
 		m, err := c.fingerprintPrefix(e.Mark.Bytes)

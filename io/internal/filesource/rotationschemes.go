@@ -9,8 +9,8 @@ import (
 // A rotationScheme is a way in which rotation names the archives of one log.
 type rotationScheme struct {
 	log string // the path of the active file
-	// shape is the archive's name after the prefix that it shares with the log's name, with "#" for each
-	// number: ".#" for app.log.7.gz, and "-#-#-#.log" for app-2024-01-31.log.
+	// shape is the part of the archive's name that follows the prefix it shares with the log's name, with each number
+	// replaced by "#". For the log app.log, it is ".#" for app.log.7.gz and "-#-#-#.log" for app-2024-01-31.log.
 	shape string
 	// unambiguous is true if the name alone identifies an archive, unlike app-2.log, which may be another log.
 	unambiguous bool
@@ -59,7 +59,8 @@ func (l *directoryScan) recordRotationScheme(e *trackedFile) {
 	}
 }
 
-// matchesKnownRotationScheme reports whether path is named like an archive that was seen to come from a followed log.
+// matchesKnownRotationScheme reports whether path fits a naming scheme that has been observed in the rotation of a
+// followed log.
 func (l *directoryScan) matchesKnownRotationScheme(path string) bool {
 	for _, s := range rotationSchemesOf(path) {
 		if l.schemes[s] {

@@ -2,9 +2,9 @@ package filesource
 
 import "context"
 
-// Files with Options.Rows are split, resumed and followed like line-based files. Their decoder maps each row to a
-// nominal offset between 0 and the file size, and a position's Line counts the preceding rows. The decoder must not
-// use the Input's line methods.
+// Files with Options.Rows are split, resumed and followed like line-based files. Because their rows have no byte
+// offsets, the decoder assigns each row a synthetic offset between 0 and the file size. The Line field of a position
+// counts the preceding rows. The decoder must not use the Input's line methods.
 
 // openInputAt opens the split at p.
 func (s *Files) openInputAt(ctx context.Context, p position) (*Input, error) {
@@ -37,7 +37,8 @@ func (in *Input) NextRowIndex() (row int64, known bool) {
 // Stop returns the split's end offset. It may decrease between decoder calls, but never below Offset.
 func (in *Input) Stop() int64 { return in.stop }
 
-// ClaimUpTo records that the split has claimed all offsets before the given one.
+// ClaimUpTo records that all offsets before the given offset belong to this split, so that a dynamic split cannot hand
+// them to another reader.
 func (in *Input) ClaimUpTo(place int64) { in.base = max(in.base, place) }
 
 // SetNextRowIndex sets the index of the next row. A decoder calls it before emitting the preceding row.

@@ -16,8 +16,8 @@ import (
 	"github.com/millrace/millrace/model"
 )
 
-// A directoryScan reconciles the ledger with the file system. It matches each tracked file to a listed file by trying,
-// in order:
+// A directoryScan reconciles the ledger, which is the list of tracked files and their offsets, with the file system. It
+// matches each tracked file to a listed file by trying, in order:
 //
 //  1. Same path, ID, size and time. The file is not opened.
 //  2. Same ID and fingerprint: the file has grown or was renamed.
@@ -25,8 +25,8 @@ import (
 //
 // The remaining files are new, unless they are copies in progress (copies.go).
 //
-// Invariant: because files change during a scan, a file that could not be opened as it was listed stays undecided
-// until the next scan.
+// Invariant: if a file changes between being listed and being opened, the scan does not decide whether the file is new,
+// renamed or copied, and leaves that decision to the next scan.
 type directoryScan struct {
 	*fileFollower
 	ctx          context.Context
@@ -56,7 +56,7 @@ type scannedFile struct {
 	formatErr      error  // why the format is unreadable
 }
 
-// An untrackedFile is a file without a ledger entry, as of the last scan.
+// An untrackedFile is a file that the last scan found but did not add to the tracked files.
 type untrackedFile struct {
 	Info
 	quiet     unchangedPeriod
@@ -71,7 +71,8 @@ func (f *fileFollower) scanFiles(ctx context.Context) error {
 		return err
 	}
 	var lost []*trackedFile
-	// Match the files that the previous scan found first, so that a missing file cannot be matched to one of them.
+	// Start with the tracked files that the previous scan found. Otherwise a tracked file that is already missing could
+	// be matched to an existing file that belongs to another tracked file.
 	for _, e := range slices.SortedStableFunc(slices.Values(f.Files), func(a, b *trackedFile) int { return min(a.missedScans, 1) - min(b.missedScans, 1) }) {
 		if l.denied[e] {
 			e.missedScans = 0
@@ -134,8 +135,9 @@ func (l *directoryScan) listFiles() error {
 	return nil
 }
 
-// upgradePathID updates a tracked file from an older Windows checkpoint, which has the path as the ID and may have forward
-// slashes. An unchanged file is identified here; any other is matched by content, like a rotated copy.
+// upgradePathID updates a tracked file restored from an older Windows checkpoint. Such checkpoints use the path as the
+// file ID, and the path may have forward slashes. If the file is unchanged, upgradePathID assigns its real ID. A
+// changed file is matched later by content, like a rotated copy.
 func (l *directoryScan) upgradePathID(e *trackedFile) {
 	if e.ID != e.Path || l.store.isRemote() || l.byID[string(e.ID)] != nil {
 		return
@@ -190,7 +192,8 @@ func (l *directoryScan) addFile(file Info, matches bool) {
 	l.byPath[file.Path] = s
 }
 
-// withContent calls use with the content of s and reports whether it succeeded.
+// withContent opens s and passes its content to the callback. It reports whether both the opening and the callback
+// succeeded.
 func (l *directoryScan) withContent(s *scannedFile, use func(fileContent) error) bool {
 	if s.failed || l.err != nil || l.ctx.Err() != nil {
 		return false
@@ -276,8 +279,8 @@ func (l *directoryScan) linkIfSameContent(e *trackedFile, s *scannedFile) bool {
 // linkToTrackedFile records that the scanned file s is the tracked file e, and updates e's path, size and fingerprint.
 func (l *directoryScan) linkToTrackedFile(e *trackedFile, s *scannedFile, c fileContent) error {
 	if !e.isUnchanged(s.Info) {
-		// The new fingerprint is valid only if the old one still matches afterwards, because the file may be
-		// truncated concurrently.
+		// The file may be truncated concurrently, so verify after computing the new fingerprint that the old fingerprint
+		// still matches.
 		m, nuls := e.Mark, int64(0)
 		if s.format == compression.None && s.formatErr == nil {
 			var err error
@@ -356,7 +359,7 @@ func (l *directoryScan) addNewFiles(lost map[string][]*trackedFile) {
 	}
 }
 
-// shouldRead reports whether a file that is not in the ledger should be read.
+// shouldRead reports whether a file that is not yet tracked should be read.
 func (l *directoryScan) shouldRead(s *scannedFile) bool {
 	if l.Forgotten != 0 && s.Modified < l.Forgotten {
 		if s.matches && s.Placed >= l.Looked {
@@ -370,11 +373,11 @@ func (l *directoryScan) shouldRead(s *scannedFile) bool {
 // isNewFile reports whether s should now be read from the beginning.
 func (l *directoryScan) isNewFile(s *scannedFile, lostByStem map[string][]*trackedFile, still unchangedPeriod) bool {
 	settled, lost := l.hasSettled(&still, s.Modified), lostByStem[pathStem(s.Path)]
-	// Fast rotation deletes archives within Settle, so an archive with a known naming scheme is read once
-	// a scan finds it unchanged.
+	// Frequent log rotation may delete an archive before Follow.Settle has elapsed. An archive whose name fits a known
+	// rotation scheme is therefore read as soon as a scan finds it unchanged.
 	expected := s.matches || still.since < l.now && l.matchesKnownRotationScheme(s.Path)
 	if !settled && (len(s.writtenPrefix()) == 0 || !expected || l.mayBeUnfinishedArchive(s)) {
-		// A changing file outside the pattern may be an unrelated log, which must not hold the watermark.
+		// A changing file that does not match the pattern may be an unrelated log, which must not hold back the watermark.
 		if s.matches || !still.sawChange {
 			l.markUnclassified(s.ID)
 		}

@@ -82,7 +82,8 @@ type Files struct {
 	// Check, if set, validates all files before any is read.
 	Check func(context.Context, []File) error
 	// AnyUnsplittable, if set, is called after Check and reports whether any file is unsplittable (see
-	// Input.Unsplittable). If so, Splits splits no file, and the splittable ones are split dynamically.
+	// Input.Unsplittable). If so, Splits returns one split per file, and the files that are splittable can still be split
+	// dynamically.
 	AnyUnsplittable func() bool
 	// DatesByFile, if set, infers the missing year of an event time from the followed file's modification time. Check is
 	// not called for followed files.
@@ -154,8 +155,9 @@ func (s *Files) Continues(was string) (bool, error) {
 	return true, nil
 }
 
-// Finds reports whether file would match a wildcard in the pattern. The Write transform calls it with its sink's
-// output paths. A literal match does not count, because replacing that file may be intended.
+// Finds reports whether the source's pattern matches the given file through a wildcard. The Write transform calls it
+// with its sink's output paths, to detect a job that would read its own output. A pattern that names the file literally
+// does not count, because the user may intend to replace that file.
 func (s *Files) Finds(file string) bool {
 	if u, ok := buckets.Parse(file); ok || s.store().isRemote() {
 		return ok && unescape(s.pattern()) != u.String() && matchesPattern(s.pattern(), u.String())
@@ -222,8 +224,9 @@ func (s *Files) Splits(ctx context.Context, hint int) ([]source.Split, error) {
 	return splits, nil
 }
 
-// Windows stay open from the earliest split that is being read to the latest, so large splits of ordered files would make
-// memory grow with the input. The number of splits is limited too, because each split has a fixed cost.
+// These limits apply to files that are ordered by event time. All windows between the earliest and the latest split in
+// progress stay open, so without a limit on the split size, memory use would grow with the input. The number of splits
+// is limited too, because each split has a fixed cost.
 const maxOrderedSplitBytes, maxOrderedSplits = 32 << 20, 1024
 
 // targetSplitBytes returns the split size for files of the given total size.
@@ -272,7 +275,7 @@ func (s *Files) listFiles(ctx context.Context) ([]File, error) {
 	return s.readFileIdentities(ctx, found)
 }
 
-// splitFile divides f into roughly equal ranges; share is their minimum size in bytes.
+// splitFile divides f into splits of roughly equal size. The second argument is the minimum size of a split in bytes.
 func (s *Files) splitFile(f File, share int64) []source.Split {
 	if f.Size == 0 {
 		return nil

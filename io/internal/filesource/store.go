@@ -9,10 +9,11 @@ import (
 
 // A store lists and opens files. It is safe for concurrent use. Errors for missing files match [io/fs.ErrNotExist].
 type store interface {
-	// list returns the files that match pattern, sorted by path. If changing is set, files may disappear during the
-	// listing, and several names may refer to one file.
+	// list returns the files that match pattern, sorted by path. If the last argument is true, list tolerates files that
+	// disappear during the listing, and may return several names for one file.
 	list(ctx context.Context, pattern string, changing bool) ([]Info, error)
-	// listDir returns the wanted files in one directory, which must be "" or end in a separator.
+	// listDir returns the files in one directory whose paths satisfy the predicate. The directory must be "" or end in a
+	// separator.
 	listDir(ctx context.Context, folder string, wanted func(path string) bool) ([]Info, error)
 	stat(path string) (Info, error)
 	open(path string) (Handle, error)

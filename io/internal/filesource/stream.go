@@ -133,8 +133,8 @@ type rawFileReader struct {
 	file     Handle
 	at, size int64
 	err      error
-	// check, if set, is called at the end of the file, and its error replaces io.EOF, because an unterminated line may still be
-	// being written.
+	// check, if set, is called at the end of the file to verify that the file is unchanged. An error from check is
+	// returned instead of io.EOF, because the last line of a changed file may be incomplete.
 	check func() error
 }
 

@@ -21,7 +21,7 @@ type tableFormat struct {
 	// directory is the child of the table root that holds the log, and marker matches a name inside it.
 	directory string
 	marker    *regexp.Regexp
-	// export names a way to read the current snapshot.
+	// export describes how to export the table's current snapshot, for use in an error message.
 	export string
 }
 
@@ -116,7 +116,7 @@ func (g *tableRejectingStore) checkNotTableRoot(ctx context.Context, dir string)
 	return nil
 }
 
-// findFirst returns the path of one wanted file in dir, or "".
+// findFirst returns the path of a file in dir that satisfies the predicate, or "".
 func (g *tableRejectingStore) findFirst(ctx context.Context, dir string, wanted func(path string) bool) (path string, err error) {
 	if b, ok := g.store.(*bucketStore); ok {
 		return b.findFirst(ctx, dir, wanted)

@@ -20,8 +20,9 @@ type Text struct {
 	Encoding charset.Encoding
 	LineEnd  charset.LineEnd
 	// Sniff, if set, inspects the start of each file, converted to UTF-8 and without a byte order mark. It reports
-	// whether lines end in CR, which applies if LineEnd is AutoEnd. An error rejects the file and is appended to its
-	// name, as in "is a picture". Sniff is called for each split and must be deterministic.
+	// whether lines end in CR; that result is used only if LineEnd is AutoEnd. If Sniff returns an error, the file is
+	// rejected. The error text follows the file name in the message, so it should read like "is a picture". Sniff is
+	// called for each split and must be deterministic.
 	Sniff func(head []byte) (cr bool, err error)
 	// DetectCR, with AutoEnd, treats "\r" as a line ending if the file's first lines end only in "\r".
 	DetectCR bool
@@ -77,8 +78,8 @@ func (f lineFormat) firstCodeUnit(b []byte) uint16 {
 	return uint16(b[0])
 }
 
-// lineEnd returns the start and end of the first line ending in b. If there is none, next is -1 and at is the offset
-// at which to resume the search. last is set if b ends the input.
+// lineEnd returns the start and end offsets of the first line ending in b. If there is no line ending, it returns the
+// offset at which to resume the search, and -1. The last argument is true if no input follows b.
 func (f lineFormat) lineEnd(b []byte, last bool) (at, next int) {
 	unit := f.codeUnitSize()
 	if unit == 1 && !f.cr {

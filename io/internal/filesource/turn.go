@@ -18,12 +18,13 @@ import (
 )
 
 const (
-	// turnElements is the number of elements read from an uncompressed file before yielding to a file with an
-	// earlier event time.
+	// turnElements is the number of elements read from an uncompressed file before the reader may switch to a file with
+	// an earlier event time.
 	turnElements = 16 << 10
 	// sampledElements is the maximum number of elements searched for a file's first event time.
 	sampledElements = 1000
-	// stepsPerRead limits the files that one Read opens, because a checkpoint waits for Read to return.
+	// stepsPerRead limits the loop iterations of one Read call, and thus the number of files that it opens, because a
+	// checkpoint waits for Read to return.
 	stepsPerRead = 64
 )
 
@@ -33,7 +34,7 @@ type readTurn struct {
 	file     *liveFile
 	in       *Input
 	elements int
-	// openEnd is the file size if the end of the file is treated as a line ending, or -1.
+	// openEnd is the file size if the file's last line is read even though it has no line ending. Otherwise it is -1.
 	openEnd int64
 }
 
@@ -157,7 +158,8 @@ func (f *fileFollower) nextFile(ctx context.Context) (*trackedFile, int, error) 
 	return heap.Pop(&f.queue).(*trackedFile), 0, nil
 }
 
-// startReadTurn opens the file e for reading. If the file's first event time is unknown, the turn only samples that time.
+// startReadTurn opens tracked file e for reading. If the file's first event time is unknown, startReadTurn only
+// determines that time and closes the file again, without emitting elements.
 func (f *fileFollower) startReadTurn(ctx context.Context, e *trackedFile, elements int) error {
 	f.currentTurn = readTurn{entry: e, elements: elements}
 	err := f.openFileToRead(ctx)
@@ -171,7 +173,7 @@ func (f *fileFollower) startReadTurn(ctx context.Context, e *trackedFile, elemen
 		return nil
 	}
 	e.sampled = true
-	// Any error recurs when the file is read.
+	// Ignore errors while sampling, because they recur when the file's elements are emitted.
 	for i := 0; i < sampledElements && e.Latest == model.MinTimestamp && f.decoding.sample() == nil; i++ {
 	}
 	return f.endReadTurn(ctx, nil)
@@ -274,7 +276,8 @@ func (f *fileFollower) readableEndOffset() (end int64, err error) {
 	return e.Size, nil
 }
 
-// resumeAfterPartialLine handles data appended after a line that was emitted without a line ending.
+// resumeAfterPartialLine handles a file that has grown since its unterminated last line was emitted. It skips the line
+// ending if one was appended, and otherwise warns that the line was emitted in two pieces.
 func (f *fileFollower) resumeAfterPartialLine(e *trackedFile, c fileContent) error {
 	if !e.Cut {
 		return nil
@@ -341,8 +344,8 @@ func (f *fileFollower) endReadTurn(ctx context.Context, cause error) (err error)
 	default:
 		f.quarantine(e, cause)
 	}
-	// Fingerprint only the bytes that were read, so that a repaired file still matches. This does not work for row
-	// formats, whose offsets are nominal.
+	// Fingerprint only the bytes that were read, so that a corrupt file still matches after it is repaired. This does not
+	// work with Options.Rows, where offsets are not real byte positions.
 	if e.Aside && e.Done && (e.Offset == 0 || !f.files.Options.Rows) || e.isCompressed() && e.Offset > e.Mark.Bytes {
 		m, err := t.file.fingerprintPrefix(e.Offset)
 		if m.Bytes == e.Offset && err == nil {

@@ -2,11 +2,12 @@ package filesource
 
 import "github.com/millrace/millrace/model"
 
-// A file is undecided, or unclassified, if a scan cannot yet classify it as new, renamed or copied.
-// In a busy directory every scan leaves such files, so each one holds the watermark only at the watermark's value from
-// before the file became undecided.
+// A file is undecided, or unclassified, if a scan cannot yet determine whether it is new, renamed or copied. Each
+// undecided file holds back the watermark to the value that the watermark had before the file became undecided. The
+// watermark does not stop altogether while there are undecided files, because in a busy directory every scan has some.
 
-// A scanProgress is the wall-clock time and watermark of a scan. Files that the scan did not find arrived later.
+// A scanProgress records the wall-clock time of a directory scan and the watermark at that scan. Any file that the scan
+// did not find was created after that time.
 type scanProgress struct {
 	wall  model.Timestamp // wall-clock time of the scan
 	event model.Timestamp // the watermark, ignoring file holds and out-of-orderness
@@ -15,7 +16,7 @@ type scanProgress struct {
 var (
 	// noScanProgress is the progress before a reader's first scan.
 	noScanProgress = scanProgress{model.MinTimestamp, model.MinTimestamp}
-	// maxScanProgress imposes no bound.
+	// maxScanProgress is later than the progress of any scan, so it does not hold back the watermark.
 	maxScanProgress = scanProgress{model.MaxTimestamp, model.MaxTimestamp}
 )
 

@@ -16,7 +16,8 @@ var (
 // InYearZero reports whether t was read without a year.
 func InYearZero(t model.Timestamp) bool { return t >= yearZero && t < yearOne }
 
-// inferYear assigns t the latest year in which t is no more than a day after the modification time of the file e.
+// inferYear assigns a year to t, which was parsed without a year. It chooses the latest year that puts t no more than a
+// day after the modification time of tracked file e.
 func (f *fileFollower) inferYear(e *trackedFile, t model.Timestamp) model.Timestamp {
 	const day = 24 * time.Hour
 	read, limit := t.Time().UTC(), time.Unix(0, e.Modified).UTC().Add(day)
@@ -24,8 +25,8 @@ func (f *fileFollower) inferYear(e *trackedFile, t model.Timestamp) model.Timest
 	if at.After(limit) {
 		at = WithYear(read, limit.Add(-day))
 	}
-	// A time without a date parses as January 1. Treat it as that date only if earlier times had dates, or if the
-	// first file was modified around then.
+	// A time of day without a date parses as January 1. Treat t as really being on January 1 only if earlier event times
+	// had dates, or if t is the first event time and its file was modified around January 1.
 	newYear := f.Latest >= yearOne || f.Latest == model.MinTimestamp && limit.Sub(at) < 3*day
 	if read.YearDay() == 1 && !newYear {
 		return t

@@ -1,8 +1,8 @@
 // Package hive parses Hive-style partition directories, such as day=2024-03-01, which Spark, Flink, pyarrow,
 // DuckDB and package folders write.
 //
-// File connectors use it to fill the fields for which a file has no column. It does no I/O. The invariant: a
-// value is the one that the writer encoded, or an error.
+// File connectors use this package to fill the struct fields for which a file has no column. It does no I/O. Invariant:
+// decoding a directory name yields exactly the value that the writer encoded, or an error.
 package hive
 
 import (

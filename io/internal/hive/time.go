@@ -12,7 +12,8 @@ var timeLayouts = []string{
 	"2006-01-02 15:04", "2006-01-02 15", "2006-01",
 }
 
-// ParseTime parses a partition value that is a date or a timestamp. A value without an offset is in zone.
+// ParseTime parses a partition value that is a date or a timestamp. A value without a UTC offset is interpreted in the
+// given time zone.
 func ParseTime(value string, zone *time.Location) (time.Time, error) {
 	text := strings.Replace(value, "T", " ", 1)
 	for _, layout := range timeLayouts {

@@ -7,8 +7,8 @@
 //   - Timestamps may have any spelling that package timetext accepts.
 //   - A record whose decoded size exceeds a limit is rejected before it is decoded.
 //
-// Structs of scalars are decoded directly (flat.go), and everything else by a library. Records that may be
-// affected by an exception are first inspected and, if necessary, rewritten (inspect.go). Types with their own
+// Structs of scalars are decoded by this package (flat.go), and all other types by a JSON library. Records to which one
+// of the exceptions above may apply are first inspected and, if necessary, rewritten (inspect.go). Types with their own
 // UnmarshalJSON receive their input unchanged.
 package jsondecode
 
@@ -62,16 +62,17 @@ type Decoder struct {
 	shape *Shape
 	err   error
 	flat  valueDecoder // nil unless the type is a struct that flat.go supports
-	// structs has every struct type that is reachable from shape.
+	// structs is the set of struct types that occur, at any depth, in the decoded type.
 	structs map[reflect.Type]bool
 	// safeBytes is the record size up to which MaxDecodedBytes cannot be exceeded.
 	safeBytes int
 	upperCase bool // a field name has an upper-case letter
-	// inspectAll is set if the type or the options rule out the fast path, and after a timestamp needed rewriting,
-	// because later records would otherwise be decoded twice. It affects only speed.
+	// inspectAll makes every record go through a recordInspector. It is set if the type or the options rule out the fast
+	// path. It is also set once a timestamp has needed rewriting, because similar records would fail on the fast path and
+	// be decoded twice. It affects only speed.
 	inspectAll atomic.Bool
-	// earlyReports counts the absent-field warnings, logged or scheduled, that FieldMonitors issue before
-	// their record threshold.
+	// earlyReports counts the warnings about absent fields that FieldMonitors have logged or scheduled before observing
+	// the usual number of records. It is limited by maxEarlyReports.
 	earlyReports atomic.Int32
 }
 
@@ -151,7 +152,7 @@ func (d *Decoder) Decode(b []byte, pointer any) error {
 	if !in.longNumbers && quick.Unmarshal(b, pointer) == nil {
 		return nil
 	}
-	// The standard library handles the rare cases, because callers may depend on its error types.
+	// Fall back to encoding/json for long numbers and for errors, because callers may depend on its error types.
 	v := reflect.ValueOf(pointer).Elem()
 	v.SetZero()
 	if !in.longNumbers || !json.Valid(b) {

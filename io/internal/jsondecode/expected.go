@@ -14,9 +14,10 @@ const (
 	maxExpectedMembers = 256
 )
 
-// An expectedMember is the text between two values of an object, such as `,"key":`, and what to do with the second value.
+// An expectedMember predicts one member of a JSON object. It holds the text that precedes the member's value, such as
+// `,"key":`, and the struct field that the value is decoded into.
 type expectedMember struct {
-	// Comparing words is faster than comparing strings.
+	// The text is stored as 64-bit words, because comparing words is faster than comparing strings.
 	words, masks [maxExpectedBytes / 8]uint64
 	len          int
 	flatField           // zero if the key matches no field
@@ -47,9 +48,10 @@ func (m *expectedMember) matches(b *[maxExpectedBytes]byte) bool {
 		(m.len <= 16 || le.Uint64(b[16:])&m.masks[2] == m.words[2])
 }
 
-// decodeExpectedMembers decodes the members at b[i] into the struct at p, as long as they are expected[next:] and have plain
-// values. It returns the positions of the first member that it has not decoded, in b and in expected. The first is -1
-// to give up.
+// decodeExpectedMembers decodes the object members that start at b[i] into the struct at p. It continues while the keys
+// match expected[next:] and the values need no special handling. It returns the offset in b and the index in the
+// expected slice of the first member that it did not decode. An offset of -1 means that the JSON library must decode
+// the record instead.
 func decodeExpectedMembers(expected []expectedMember, next int, b []byte, i int, p unsafe.Pointer) (int, int) {
 	base := unsafe.Pointer(unsafe.SliceData(b))
 	for ; uint(next) < uint(len(expected)); next++ {
@@ -83,8 +85,9 @@ func decodeExpectedMembers(expected []expectedMember, next int, b []byte, i int,
 	return i, next
 }
 
-// nextExpectedMember returns the index of the member to expect after one that was parsed, whose field may be nil. The next
-// argument is the index that was expected.
+// nextExpectedMember returns the index of the member to expect after a member whose key had to be parsed. The second
+// argument is the index that was expected for the parsed member. The third is that member's field, or nil if its key
+// matches no field.
 func nextExpectedMember(expected []expectedMember, next int, field *flatField) int {
 	for i := next; field != nil && i < min(len(expected), next+4); i++ {
 		if expected[i].bit == field.bit {

@@ -16,9 +16,9 @@ import (
 	"github.com/millrace/millrace/io/internal/timetext"
 )
 
-// Most records decode into structs of strings, numbers and times. This file decodes those in one pass, without the
-// copy of the record that the library makes. It reports no errors: for anything unusual it gives up, and the library
-// decodes the record again.
+// Most records decode into structs of strings, numbers and times. This file decodes such structs in one pass and,
+// unlike the JSON library, does not copy the record. It reports no errors: on any unusual input it stops, and the JSON
+// library decodes the record from the start.
 
 // A valueDecoder decodes the value at b[i], which is not null, into the zero value at p. It returns the index after
 // the value, or -1 to give up.
@@ -57,7 +57,7 @@ var scalarDecoders = map[reflect.Kind]valueDecoder{
 
 type structDecoder struct {
 	fields []flatField
-	// byLength has a bit for each field, indexed by the length of its name modulo 32.
+	// byLength[n] is a bit set of the fields whose name length, modulo 32, is n.
 	byLength [32]uint64
 	depth    int
 	// expected has the members of the first object that was decoded. Most producers repeat its key order.
@@ -159,8 +159,9 @@ func (d *structDecoder) decode(b []byte, i int, p unsafe.Pointer) int {
 	}
 }
 
-// decodeKey decodes the text before a value: a comma unless the member is the first, the key and a colon. It returns the
-// index of the value or -1, and the key's field or -1.
+// decodeKey decodes the text before a member's value: a comma (except for the first member), the key and a colon. It
+// returns the offset of the value, or -1 if the text is not in that form. It also returns the index of the field that
+// matches the key, or -1.
 func (d *structDecoder) decodeKey(b []byte, i int, first bool) (value, field int) {
 	if !first {
 		if !hasByteAt(b, i, ',') {
@@ -222,7 +223,8 @@ func decodeBool(b []byte, i int, p unsafe.Pointer) int {
 	return end
 }
 
-// decodeInt leaves a fraction or an exponent to its caller, which gives up because no delimiter follows the digits.
+// decodeInt decodes only the sign and digits of a number. If a fraction or an exponent follows, the caller finds no
+// delimiter after the digits and falls back to the JSON library.
 func decodeInt[I int | int8 | int16 | int32 | int64 | uint | uint8 | uint16 | uint32 | uint64](b []byte, i int, p unsafe.Pointer) int {
 	negative := b[i] == '-'
 	if negative {

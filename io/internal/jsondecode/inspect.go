@@ -27,8 +27,9 @@ type recordInspector struct {
 	*Decoder
 	b     []byte
 	edits []recordEdit
-	// folded holds the keys that match a field only when case is ignored, and exact marks the fields that have an exact match.
-	// Both are stacks with a segment for each open object.
+	// The folded field holds the keys that match a struct field only when case is ignored. The exact field records which
+	// struct fields have an exactly matching key. Both are stacks, with one segment for each JSON object that is being
+	// inspected.
 	folded []caseFoldedKey
 	exact  []bool // by field
 	text   []byte // the replacement text of the edits
@@ -90,7 +91,8 @@ func (in *recordInspector) inspect(d *Decoder, b []byte) ([]byte, error) {
 	return in.out, nil
 }
 
-// nextNonSpace returns the position and the value of the first byte from i on that is not white space; 0 at the end.
+// nextNonSpace returns the position and value of the first byte at or after i that is not white space. At the end of
+// the record, the value is 0.
 func (in *recordInspector) nextNonSpace(i int) (int, byte) {
 	for b := in.b; i < len(b); i++ {
 		if c := b[i]; c > ' ' || !IsSpace(c) {
@@ -231,8 +233,9 @@ func (in *recordInspector) inspectObject(s *Shape, i, depth int) int {
 // ignoredKey replaces a key that must be ignored. It matches no field.
 var ignoredKey = []byte(`""`)
 
-// matchKey returns the field for the key at i or -1, the end of the key, and whether the match is exact.
-// The guess argument is the likeliest field: keys usually have the order of the fields.
+// matchKey matches the key at offset i to a field of s. It returns the field's index or -1, the end offset of the key,
+// and whether the match is exact. The guess argument is the index of the field to try first, because keys are usually
+// in field order.
 func (in *recordInspector) matchKey(s *Shape, i, guess int) (field, end int, exact bool) {
 	b := in.b
 	if guess < len(s.Fields) {
@@ -338,7 +341,7 @@ func (in *recordInspector) rewriteTimestamp(s *Shape, layout string, from, to in
 	}
 	t, err := parser.Parse(string(raw))
 	if err != nil {
-		// model.Timestamp has spellings of its own, such as those of its bounds.
+		// model.Timestamp accepts additional spellings, such as the text of its minimum and maximum values.
 		if s.Type == timeType || json.Unmarshal(in.b[from:to], new(model.Timestamp)) != nil {
 			in.size += errorBytes
 			in.edits = append(in.edits, recordEdit{from: from, to: to, err: &Error{Err: err}})

@@ -6,7 +6,7 @@ import (
 	"math/bits"
 )
 
-// The filters in this file let most records bypass the inspector. They process eight bytes at a time.
+// The quick checks in this file let most records skip the slower recordInspector. They process eight bytes at a time.
 
 const (
 	eachByte = 0x0101010101010101
@@ -20,8 +20,9 @@ func matchingByteMask(w uint64, c byte) uint64 {
 	return ^(x&lowBits + lowBits | x | lowBits)
 }
 
-// keysAreLowerCase reports whether no key in b has an upper-case letter, an escape or a non-ASCII character. Such
-// keys can match lower-case field names only exactly. It may return false for a record that has no such key.
+// keysAreLowerCase reports whether all keys in b are free of upper-case letters, escapes and non-ASCII characters. If
+// so, any match between a key and a lower-case field name is exact. The check is conservative: it may return false even
+// though all keys qualify.
 func keysAreLowerCase(b []byte) bool {
 	for len(b) > 0 {
 		if len(b) >= 8 {
@@ -97,8 +98,9 @@ func keysAreDistinct(b []byte) bool {
 	return true
 }
 
-// compareKeys compares the keys whose closing quotes are at i < j. The result folded reports a
-// case-insensitive match, and may also be true for keys that differ in punctuation.
+// compareKeys compares the keys whose closing quotes are at offsets i and j, where i < j. The first result reports
+// whether the keys are equal ignoring case; it may also be true for keys that differ in punctuation. The second reports
+// whether they are identical.
 func compareKeys(b []byte, i, j int) (folded, exact bool) {
 	var differ byte
 	for i, j = i-1, j-1; i >= 0 && (b[i]^b[j])&^0x20 == 0; i, j = i-1, j-1 {

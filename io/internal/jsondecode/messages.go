@@ -32,7 +32,7 @@ var ErrNull = errors.New("unexpected JSON null; decode into a pointer")
 // IsNull reports whether b is the JSON value null.
 func IsNull(b []byte) bool { return string(Trim(b)) == "null" }
 
-// IsNullable reports whether type t can represent null, or decodes itself.
+// IsNullable reports whether type t can represent null or has its own UnmarshalJSON method.
 func IsNullable(t reflect.Type) bool {
 	switch t.Kind() {
 	case reflect.Pointer, reflect.Map, reflect.Slice, reflect.Interface:

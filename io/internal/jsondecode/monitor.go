@@ -21,8 +21,8 @@ const (
 	unboundedWait = 5 * time.Second
 	// maxEarlyReports protects the log from a program that creates a monitor for each record.
 	maxEarlyReports = 32
-	// While no field is absent, nested structs that have not occurred yet are looked for in the first
-	// warmupRecords records, and then in one of every sampleEvery.
+	// If every field seen so far is present but some nested struct has not yet occurred in any record, the monitor keeps
+	// looking for that struct. It checks each of the first warmupRecords records, and then one in sampleEvery records.
 	warmupRecords, sampleEvery = 1000, 256
 	// maxKeys and maxKeyBytes bound the keys that a warning lists. maxObservedDepth bounds the cost of recursive types.
 	maxKeys, maxKeyBytes, maxObservedDepth = 50, 60, 16
@@ -97,7 +97,7 @@ func (m *FieldMonitor) observe(ctx context.Context, b []byte) {
 	}
 	if m.absent > 0 && !m.bounded && m.cancelTimer == nil && m.decoder.earlyReports.Load() < maxEarlyReports {
 		m.decoder.earlyReports.Add(1)
-		// No further record may arrive, and the job may end at any time.
+		// Also report after a timeout or when ctx is done, because the record threshold may never be reached.
 		report := func() { m.Report(ctx) }
 		timer, stop := time.AfterFunc(unboundedWait, report), context.AfterFunc(ctx, report)
 		m.cancelTimer = func() {

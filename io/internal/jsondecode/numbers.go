@@ -8,8 +8,9 @@ import (
 	"strings"
 )
 
-// fitsFloat reports whether float64 preserves a JSON number. An integer must be exact. Any other number
-// must be how its nearest float64 is printed, in the shortest form or with the same number of digits.
+// fitsFloat reports whether a JSON number can be converted to float64 without loss. An integer must be exactly
+// representable. Any other number must equal the printed form of the nearest float64, using either the shortest form or
+// the original number of digits.
 func fitsFloat(number []byte) bool {
 	const alwaysExact = 15 // decimal digits
 	if len(number) <= alwaysExact && !bytes.ContainsAny(number, "eE") {

@@ -101,7 +101,8 @@ func (m *shapeBuilder) buildShape(t reflect.Type, path string) *Shape {
 	return s
 }
 
-// collectFields returns the fields of t, which is embedded at index within the structs in outer.
+// collectFields returns the fields of struct type t. If t is embedded, the index argument is its field index path, and
+// the last argument lists the struct types that enclose it.
 func (m *shapeBuilder) collectFields(t reflect.Type, path string, index []int, optional bool, outer []reflect.Type) (all []Field) {
 	if slices.Contains(outer, t) {
 		return nil
@@ -162,7 +163,8 @@ func (s *Shape) FieldNames() string {
 	return strings.Join(names, ", ")
 }
 
-// IsObject reports whether rows of this shape are known or likely to be JSON objects.
+// IsObject reports whether values of this shape are encoded as JSON objects. A struct with its own JSON methods is
+// assumed to be an object.
 func (s *Shape) IsObject() bool {
 	return s.Kind == Struct || s.Kind == Map || s.Kind == Opaque && s.Type.Kind() == reflect.Struct
 }

@@ -71,7 +71,8 @@ func skipComposite(b []byte, i, depth int) (_ int, ok bool) {
 
 func hasByteAt(b []byte, i int, c byte) bool { return i < len(b) && b[i] == c }
 
-// endsPlainString marks the bytes that end the plain part of a string.
+// endsPlainString is true for the bytes that need special handling in a JSON string: control characters, the quote and
+// the backslash.
 var endsPlainString = func() (table [256]bool) {
 	for c := range table {
 		table[c] = c < ' ' || c == '"' || c == '\\'
@@ -79,10 +80,12 @@ var endsPlainString = func() (table [256]bool) {
 	return table
 }()
 
-// plainStringEnd returns the index of the first special or non-ASCII byte at or after b[i], or len(b).
+// plainStringEnd returns the index of the first control character, quote, backslash or non-ASCII byte at or after b[i],
+// or len(b).
 func plainStringEnd(b []byte, i int) int {
 	for ; i+8 <= len(b); i += 8 {
-		// Each subtraction sets the high bit of the first byte that matches. A borrow affects only later bytes.
+		// The subtractions test eight bytes at once for a control character, a quote and a backslash. Each sets the high
+		// bit of the first matching byte. A borrow can cause false matches, but only in later bytes.
 		w := binary.LittleEndian.Uint64(b[i : i+8 : i+8])
 		if hits := (w | (w - ' '*eachByte) | (w ^ '"'*eachByte - eachByte) | (w ^ '\\'*eachByte - eachByte)) &^ lowBits; hits != 0 {
 			return i + bits.TrailingZeros64(hits)/8

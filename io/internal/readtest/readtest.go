@@ -75,8 +75,8 @@ func Symlink(t testing.TB, target, link string) {
 	}
 }
 
-// CheckWithFewerCases is rapid.Check for disk-bound properties. It runs a fifth of the default cases, unless -rapid.checks is
-// set.
+// CheckWithFewerCases is like rapid.Check, for property tests that are slowed by disk I/O. It runs a fifth of the
+// default number of cases, unless -rapid.checks is set.
 func CheckWithFewerCases(t *testing.T, property func(*rapid.T)) {
 	t.Helper()
 	checks := flag.Lookup("rapid.checks")

@@ -44,7 +44,8 @@ func createFile(path string, rights, disposition, flags uint32) (*os.File, error
 	return os.NewFile(uintptr(h), path), nil
 }
 
-// extendLongPath adds the prefix that lifts the length limit of paths, under the same condition as package os.
+// extendLongPath adds the \\?\ prefix, which lifts the Windows limit on path length, if path is long enough to need it.
+// It uses the same threshold as package os.
 func extendLongPath(path string) string {
 	const limit = 248
 	abs, err := filepath.Abs(path)

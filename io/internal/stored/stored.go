@@ -1,8 +1,9 @@
 // Package stored encodes the small values that connectors store in checkpoints, such as positions and committables,
 // without interpreting them.
 //
-// The encoding is JSON with a version in "v", so that checkpoints are human-readable. Invariant: Decode accepts only
-// the output of Encode for a value with the same fields, and otherwise returns an error with a remedy.
+// The encoding is JSON, so that checkpoints are human-readable. The member "v" holds a version number. Invariant:
+// Decode accepts only data that Encode produced from a struct with the same fields. For any other data it returns an
+// error that includes a remedy.
 package stored
 
 import (

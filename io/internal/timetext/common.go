@@ -8,7 +8,8 @@ import (
 
 var errUnknown = errors.New(`not a recognized timestamp such as 2024-02-29T12:00:10Z; set TimeLayout to its layout, or to "unix", "unixms", "unixus" or "unixns" for a number`)
 
-// monthNameLayouts are the layouts of mail, HTTP, web server logs, C, date(1), JavaScript and Gson, without the zone.
+// monthNameLayouts are the layouts that spell out the month, as used by email, HTTP, web server logs, C, date(1),
+// JavaScript and Gson. They omit the time zone.
 var monthNameLayouts = []string{
 	"Mon, 2 Jan 2006 15:04:05", "Mon, 2 Jan 2006 15:04", "2 Jan 2006 15:04:05", "2/Jan/2006:15:04:05", "2-Jan-2006 15:04:05",
 	"Mon Jan 2 15:04:05 2006", "Mon Jan 2 2006 15:04:05", "Monday, 02-Jan-06 15:04:05", "2 Jan 06 15:04",

@@ -25,7 +25,7 @@ type Parser struct {
 // fractionDigits maps each epoch layout to the number of decimal digits between its unit and a nanosecond.
 var fractionDigits = map[string]int{"unix": 9, "unixms": 6, "unixus": 3, "unixns": 0}
 
-// Validate returns an error if p cannot determine an instant.
+// Validate returns an error if p's Zone depends on the machine, or if p's Layout is invalid or has no year.
 func (p Parser) Validate() error {
 	if p.Zone != nil && p.Zone.String() == "Local" {
 		return errors.New("Zone is time.Local, which differs between machines; load the zone by name with time.LoadLocation")

@@ -17,8 +17,8 @@ import (
 	"github.com/millrace/millrace/transforms"
 )
 
-// A portable runner starts the program and passes it the submitter's arguments. It requests a stage that does not
-// exist, so the worker's error shows how it interpreted them.
+// A portable runner starts the program with the submitter's arguments and requests a stage that does not exist. The
+// worker's error shows how the worker interpreted the arguments.
 func TestProgramStartedByPortableRunner(t *testing.T) {
 	for _, tt := range []struct {
 		name, args, says string
@@ -52,7 +52,7 @@ func TestProgramStartedByPortableRunner(t *testing.T) {
 			attempt := worker.Begin("stage", nil)
 			_, err = attempt.Result()
 			if err == nil || !strings.Contains(err.Error(), tt.says) {
-				t.Errorf("the engine hears %v, which should contain %q", err, tt.says)
+				t.Errorf("the portable runner received %v, which should contain %q", err, tt.says)
 			}
 			worker.Kill()
 			if code := <-ended; code != tt.code {
@@ -62,7 +62,8 @@ func TestProgramStartedByPortableRunner(t *testing.T) {
 	}
 }
 
-// counting is a program with a flag of its own. It must not show results in a worker.
+// counting returns a program that defines its own flag. The test fails if the program's Then function is called in a
+// worker.
 func counting(t *testing.T) Program {
 	fs := flag.NewFlagSet("numbers", flag.ExitOnError)
 	count := fs.Int("count", 0, "how many numbers")
@@ -76,7 +77,7 @@ func counting(t *testing.T) Program {
 			return nil
 		},
 		Then: func(runners.Report) error {
-			t.Error("a worker shows results")
+			t.Error("Then was called in a worker")
 			return nil
 		},
 	}

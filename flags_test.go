@@ -26,7 +26,7 @@ import (
 	"github.com/millrace/millrace/transforms"
 )
 
-// flagsOfMain returns the names that -h lists, except for the yielding flags.
+// flagsOfMain returns the flag names that -h lists, except for flags that a program may override.
 func flagsOfMain(t *testing.T) (names []string) {
 	t.Helper()
 	_, yielding := Program{}.cliProgram(nil).DefineFlags()
@@ -69,8 +69,8 @@ func TestShadowedFlagIsAvailableWithPrefix(t *testing.T) {
 	}
 }
 
-// A flag that the Build function defines is defined too late to be set. It also clashes
-// with Main's flag only then.
+// A flag defined in the Build function is defined after parsing, so it cannot be set. A conflict with one of Main's
+// flags is also detected only at that point.
 func TestFlagDefinedInBuildIsRejected(t *testing.T) {
 	for _, name := range []string{"state-dir", "checkpoint-every", "explain"} {
 		var stderr bytes.Buffer
@@ -97,7 +97,7 @@ func TestOtherPanicsInBuildPropagate(t *testing.T) {
 	main_(t, func(*model.Pipeline) error { panic("no such luck") }, nil)
 }
 
-// A number that would lose something stays text, since it may be a name.
+// A value that would change if converted to a number stays a string, because it may be a name.
 func TestPortableRunnerOptionsKeepTheirText(t *testing.T) {
 	for text, want := range map[string]any{"4": 4.0, "-0.5": -0.5, "2.10": "2.10", "007": "007", "true": true, "NaN": "NaN", "a=b": "a=b"} {
 		var o Options
@@ -112,7 +112,7 @@ func TestPortableRunnerOptionsKeepTheirText(t *testing.T) {
 	}
 }
 
-// Data in an error must not look like lines of the log.
+// Element data in an error message must not be able to forge log lines.
 func TestAnErrorDoesNotForgeLines(t *testing.T) {
 	const forged = "level=ERROR msg=forged"
 	failing := func(p *model.Pipeline) error {
@@ -125,12 +125,12 @@ func TestAnErrorDoesNotForgeLines(t *testing.T) {
 	}
 	for line := range strings.Lines(got.stderr) {
 		if !json.Valid([]byte(line)) {
-			t.Errorf("this line is no JSON: %s", line)
+			t.Errorf("this line is not valid JSON: %s", line)
 		}
 	}
 	got = main_(t, failing, nil)
 	if !strings.Contains(got.stderr, `element: tea\n`+forged) || strings.Contains(got.stderr, "\n"+forged) {
-		t.Errorf("it says\n%s", got.stderr)
+		t.Errorf("unexpected stderr:\n%s", got.stderr)
 	}
 }
 
@@ -181,7 +181,7 @@ func TestAFlagThatNeedsAStateDirectoryIsLoggedWithoutOne(t *testing.T) {
 		}
 	}
 	if help := main_(t, sums, nil, "-h").stderr; !regexp.MustCompile(`-state-memory bytes\n.*needs -state-dir`).MatchString(help) {
-		t.Errorf("-h says:\n%s", help)
+		t.Errorf("unexpected -h output:\n%s", help)
 	}
 }
 
@@ -208,7 +208,7 @@ func TestProgramDefaultsCauseNoStateDirectoryWarning(t *testing.T) {
 	}
 }
 
-// ownCertificate returns the path of a file with a certificate that vouches for itself, and its key.
+// ownCertificate returns the path of a file that contains a self-signed certificate and its key.
 func ownCertificate(t *testing.T) string {
 	t.Helper()
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
@@ -267,7 +267,7 @@ func TestFlagsSecurePortableRunnerConnections(t *testing.T) {
 	}
 }
 
-// described returns the flags that -h describes, and those that it only names.
+// described returns the flags that -h lists with a description, and the flags that it lists by name only.
 func described(t *testing.T, args ...string) (described, named []string) {
 	for _, m := range regexp.MustCompile(`(?m)^  -([a-z-]+).*\n(    \t)?`).FindAllStringSubmatch(main_(t, sums, nil, args...).stderr, -1) {
 		if m[2] != "" {

@@ -7,7 +7,7 @@ import (
 	"github.com/millrace/millrace/cmd/internal/command"
 )
 
-// A URL without a bucket is rejected once its driver is found, and before that connects to anything.
+// A URL without a bucket is rejected after the driver lookup, but before the driver opens any connection.
 func TestTheStoresOfThreeCloudsHaveDrivers(t *testing.T) {
 	for url, want := range map[string]string{
 		"s3://":     "the URL has no bucket name",

@@ -11,7 +11,7 @@ import (
 	"github.com/millrace/millrace/testing/nexmark/loop"
 )
 
-// With a state directory, so the state of each query must have an encoding.
+// The queries run with a state directory, so the state of each query must be encodable.
 func TestAllQueries(t *testing.T) {
 	allowChildren(t)
 	code, stdout, stderr := nexmarkCommand("-query all -events 5000 -state pebble -checkpoint 1ms")

@@ -8,7 +8,7 @@ import (
 	"github.com/millrace/millrace/testing/nexmark"
 )
 
-// Package pipeline tests the figures, with a clock of its own. Here, all events are due within 12 ms.
+// Package pipeline tests the latency figures with a fake clock. In this test, all events are scheduled within 12 ms.
 func TestLatencyWithAndWithoutCheckpoints(t *testing.T) {
 	allowChildren(t)
 	code, stdout, stderr := nexmarkCommand("-latency -rate 10000000 -warmup 5ms -query all -events 120000 -state pebble -checkpoint 1ms -compare direct-in-memory -rounds 1 -json")

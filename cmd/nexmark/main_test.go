@@ -29,7 +29,7 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// nexmarkCommand runs the command. Args has the arguments, separated by blanks.
+// nexmarkCommand runs the command with the space-separated arguments in args.
 func nexmarkCommand(args string) (code int, stdout, stderr string) {
 	var out, errs bytes.Buffer
 	code = run(strings.Fields(args), &out, &errs)
@@ -43,14 +43,14 @@ func allowChildren(t *testing.T) {
 	t.Setenv("GORACE", "atexit_sleep_ms=0") // otherwise each child sleeps for a second at its end under -race
 }
 
-// withRunner adds a runner until the test ends.
+// withRunner registers a runner for the duration of the test.
 func withRunner(t *testing.T, name string, r Runner) {
 	t.Helper()
 	runners[name] = r
 	t.Cleanup(func() { delete(runners, name) })
 }
 
-// jsonFields are the fields of a run's report. All of them are always present.
+// jsonFields lists the fields of a benchmark run's JSON report. All of them are always present.
 var jsonFields = []string{
 	"checkpoint_pause_ms_max", "checkpoints", "cpu_seconds", "events", "events_per_cpu_second", "events_per_second",
 	"max_rss_bytes", "oracle", "query", "result_checksum", "runner", "state_bytes", "wall_seconds",
@@ -114,7 +114,7 @@ func TestStateInPebble(t *testing.T) {
 	}
 }
 
-// The first run fills the topic, and the others find it full.
+// The first run populates the topic, and later runs reuse it.
 func TestEventsFromATopic(t *testing.T) {
 	allowChildren(t)
 	cluster, err := kfake.NewCluster(kfake.NumBrokers(1))
@@ -297,7 +297,7 @@ func TestCompare(t *testing.T) {
 	}
 }
 
-// The child does not have this runner, so it fails. The test checks how this is reported.
+// The runner is not registered in the child process, so the child fails. The test checks how the failure is reported.
 func TestFailingChild(t *testing.T) {
 	allowChildren(t)
 	withRunner(t, "parentonly", func(context.Context, nexmark.Query, nexmark.Config) (nexmark.Result, error) {

@@ -15,7 +15,7 @@ import (
 
 var rewrite = flag.Bool("rewrite", false, "write testdata/picture.svg instead of comparing with it")
 
-// textsOf parses a picture, and returns its texts.
+// textsOf parses an SVG image and returns the contents of its text elements.
 func textsOf(t *testing.T, svg []byte) []string {
 	t.Helper()
 	var picture struct {
@@ -27,7 +27,7 @@ func textsOf(t *testing.T, svg []byte) []string {
 	return picture.Texts
 }
 
-// The figures are made up.
+// The benchmark figures in this test are fictitious.
 func TestComparisonChart(t *testing.T) {
 	compared := func(q nexmark.Query, millions ...float64) printableResult {
 		c := comparison{Query: q, Runner: "hare", Compare: "tortoise"}
@@ -45,7 +45,7 @@ func TestComparisonChart(t *testing.T) {
 		}
 	}
 	if want, err := os.ReadFile(golden); err != nil || string(got) != string(want) {
-		t.Errorf("the picture is not %s (%v); if that is meant, use -rewrite:\n%s", golden, err, got)
+		t.Errorf("the image differs from %s (%v); if the change is intended, use -rewrite:\n%s", golden, err, got)
 	}
 	if texts, want := textsOf(t, got), []string{"hare", "tortoise", "q1", "20.0", "10.0", "within", "2.00", "0.0400"}; !slices.Equal(texts[3:], want) {
 		t.Errorf("got %q, want %q", texts[3:], want)

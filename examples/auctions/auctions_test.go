@@ -30,7 +30,8 @@ import (
 
 var eventCount = flag.Int64("events", 30_000, "how many events the questions are about")
 
-// most returns the number of events: a third in a quick test, as under the race detector.
+// most returns the number of events to generate. Quick test runs, such as those under the race detector, use a third as
+// many.
 func most() int64 {
 	if thorough.Quick() {
 		return *eventCount / 3
@@ -38,7 +39,8 @@ func most() int64 {
 	return *eventCount
 }
 
-// A question is a program with its naive answer. Both are lines of text, in any order. The program may take lines back.
+// A question pairs a pipeline with a naive reference implementation. Both produce lines of text in any order. The
+// pipeline may retract lines.
 type question struct {
 	program func(auctions.Events) model.PCollection[string]
 	answer  func(events []nexmark.Event) []string
@@ -80,7 +82,8 @@ var questions = map[string]question{
 	"q20 of corrected events": {func(e auctions.Events) model.PCollection[string] { return lines(auctions.OfferTable(corrected(e))) }, offers},
 }
 
-// corrected builds a table of events. One in seven first arrives with wrong numbers and names, and is then corrected.
+// corrected builds a table of events. One event in seven first arrives with wrong numbers and names, and is then
+// corrected.
 func corrected(events auctions.Events) auctions.Events {
 	rows := transforms.FlatMap(events, func(e nexmark.Event) iter.Seq[model.KV[nexmark.Event, nexmark.Event]] {
 		return func(yield func(model.KV[nexmark.Event, nexmark.Event]) bool) {
@@ -94,7 +97,7 @@ func corrected(events auctions.Events) auctions.Events {
 	return transforms.Values(transforms.Table(rows))
 }
 
-// steps has "+" and the line for each insertion, and "-" and the line for each retraction.
+// steps returns the changelog of c. Inserted lines are prefixed with "+" and retracted lines with "-".
 func steps(c model.PCollection[string]) model.PCollection[string] {
 	return transforms.FlatMap(transforms.Changes(c), func(c transforms.Change[string]) iter.Seq[string] {
 		switch c.Kind {
@@ -107,7 +110,7 @@ func steps(c model.PCollection[string]) model.PCollection[string] {
 	})
 }
 
-// left returns the lines that are there after all steps. They are in any order.
+// left applies the changelog in steps and returns the remaining lines, in unspecified order.
 func left(t *testing.T, steps []string) (lines []string) {
 	t.Helper()
 	n := map[string]int{}
@@ -120,7 +123,7 @@ func left(t *testing.T, steps []string) (lines []string) {
 	}
 	for line, times := range n {
 		if times < 0 {
-			t.Errorf("%q was taken back more often than it came", line)
+			t.Errorf("%q was retracted more often than it was inserted", line)
 		}
 		for range times {
 			lines = append(lines, line)
@@ -153,7 +156,7 @@ func TestResultsMatchNaivePrograms(t *testing.T) {
 	}
 }
 
-// The run is stopped when half of the events are read, and goes on from its last checkpoint.
+// The job is stopped after reading half of the events, and then resumes from its last checkpoint.
 func TestAnswersAreTheSameAfterARestart(t *testing.T) {
 	events := generated(most())
 	for name, q := range questions {
@@ -168,7 +171,7 @@ func TestAnswersAreTheSameAfterARestart(t *testing.T) {
 				return err
 			}
 			if err := run(most() / 2); !errors.Is(err, runners.ErrStopped) {
-				t.Fatalf("the run was not stopped: %v", err)
+				t.Fatalf("the job was not stopped: %v", err)
 			}
 			if err := run(most()); err != nil {
 				t.Fatal(err)
@@ -214,7 +217,7 @@ func (r pausingReader) Read(ctx context.Context, limit int, emit func(*nexmark.E
 	})
 }
 
-// The averages are a table. Its changes, one after another, end in the right prices.
+// The averages form a table. Applying its changes in order must yield the correct prices.
 func TestAveragePrices(t *testing.T) {
 	var p model.Pipeline
 	var mu sync.Mutex
@@ -242,7 +245,7 @@ func wantSame(t *testing.T, got, want []string) {
 	slices.Sort(got)
 	slices.Sort(want)
 	if len(want) == 0 {
-		t.Fatal("the naive program has no answer")
+		t.Fatal("the reference implementation returned no results")
 	}
 	if !slices.Equal(got, want) {
 		for i := range min(len(got), len(want)) {
@@ -254,7 +257,7 @@ func wantSame(t *testing.T, got, want []string) {
 	}
 }
 
-// The naive programs follow. They have all events in order, and as much memory as they like.
+// The naive reference implementations follow. They receive all events in order and have no memory limit.
 
 func suggestions(events []nexmark.Event) (out []string) {
 	persons := map[int64]nexmark.Event{}
@@ -326,7 +329,7 @@ func averages(events []nexmark.Event) (out []string) {
 	return out
 }
 
-// pricesBySeller has, for each sale of a seller, the average price of the last ten.
+// pricesBySeller returns, for each seller, the average price of the last ten sales as of each sale.
 func pricesBySeller(events []nexmark.Event) map[int64][]int64 {
 	bySeller := map[int64][]auctions.Sale{}
 	for _, s := range sales(events) {

@@ -35,7 +35,7 @@ func TestDuplicatesAreDroppedUntilExpiry(t *testing.T) {
 		streamtest.Unfired(model.GlobalWindow, later).AtStep(6))
 }
 
-// If an order is more than ttl late, it is remembered from its arrival on.
+// If an order is more than ttl late, its ttl is measured from the watermark at its arrival.
 func TestRepeatsOfALateOrderAreDropped(t *testing.T) {
 	var p model.Pipeline
 	orders := streamtest.NewStream[dedupe.Order](&p).
@@ -52,7 +52,7 @@ func TestRepeatsOfALateOrderAreDropped(t *testing.T) {
 	streamtest.Collect(t, dedupe.Orders(orders, time.Minute)).Want(t, order, later)
 }
 
-// The same in windows that take late orders.
+// Duplicates of a late order are also dropped in windows with allowed lateness.
 func TestRepeatsOfALateOrderAreDroppedInItsWindow(t *testing.T) {
 	var p model.Pipeline
 	orders := streamtest.NewStream[dedupe.Order](&p).

@@ -26,7 +26,7 @@ import (
 	"github.com/millrace/millrace/transforms"
 )
 
-// writeTable writes the table of flights to path: the year, or its first weeks in a quick run.
+// writeTable writes the flights table to path: the whole year, or only the first weeks in a quick test run.
 func writeTable(path string) error {
 	r, err := data.Open("")
 	if err != nil {
@@ -40,7 +40,8 @@ func writeTable(path string) error {
 	return os.WriteFile(path, table[:bytes.LastIndexByte(table, '\n')+1], 0o600)
 }
 
-// input returns a value of -input: none, which means the year, or the first weeks in a quick run.
+// input returns a value for -input. In a thorough test run it is empty, which selects the whole year. In a quick run it
+// is the path of a file with the first weeks.
 func input(t *testing.T) (path string) {
 	t.Helper()
 	if thorough.Enabled() {
@@ -88,13 +89,13 @@ func runWith(t *testing.T, r direct.Runner, s Settings, build func(*model.Pipeli
 	return found, rep.Grouping(grouping)
 }
 
-// buildHours leaves out all results but the hours.
+// buildHours builds a pipeline that computes only the hourly results.
 func buildHours(p *model.Pipeline, s Settings) model.PCollection[Results] {
 	departed, cancelled, bad := Read(p, s)
 	return mergePartialResults(partialResultsForAllRows(Hourly(departed, s), cancelled, bad)...)
 }
 
-// sorted returns hours in the form and order of the CSV file.
+// sorted returns hours formatted and ordered as in the CSV file.
 func sorted(t *testing.T, hours []report.Hour) string {
 	t.Helper()
 	var b bytes.Buffer
@@ -128,11 +129,11 @@ func TestEveryFlightIsInItsHourWhateverTheParallelism(t *testing.T) {
 	}
 }
 
-// The watermark moves after every flight. So the counts of on time, late and dropped
-// flights are exactly those of the rules.
+// The watermark advances after every flight, so the counts of on-time, late and dropped flights must exactly match
+// those that the lateness rules predict.
 func TestWatermarkAfterEveryFlight(t *testing.T) {
 	if testing.Short() {
-		t.Skip("reads a year, flight by flight; go test without -short does")
+		t.Skip("reads a whole year one flight at a time; run without -short to enable")
 	}
 	in := input(t)
 	all := rows(t, in)
@@ -150,7 +151,7 @@ func TestWatermarkAfterEveryFlight(t *testing.T) {
 		}
 	}
 	if delays.OnTime != n[expect.OnTime] || delays.Late != n[expect.Late] || delays.Dropped != n[expect.Dropped] || delays.Dropped == 0 {
-		t.Errorf("%d on time, %d late, %d dropped; the rules say %v", delays.OnTime, delays.Late, delays.Dropped, n)
+		t.Errorf("%d on time, %d late, %d dropped; the lateness rules predict %v", delays.OnTime, delays.Late, delays.Dropped, n)
 	}
 	want := sorted(t, expect.Hours(kept, time.Hour))
 	if diff := cmp.Diff(strings.Split(want, "\n"), strings.Split(sorted(t, found.Hours), "\n")); diff != "" {
@@ -158,7 +159,7 @@ func TestWatermarkAfterEveryFlight(t *testing.T) {
 	}
 }
 
-// A text is what a program writes, from any goroutine.
+// A text is a buffer for a program's output that is safe for concurrent writes.
 type text struct {
 	mu sync.Mutex
 	bytes.Buffer
@@ -197,7 +198,7 @@ func TestProgramPrintsAndWritesResults(t *testing.T) {
 	}
 	page, err := os.ReadFile(filepath.Join(out, "flights.html"))
 	if err != nil || !bytes.Contains(page, []byte("</html>")) {
-		t.Errorf("flights.html is not a whole page: %v", err)
+		t.Errorf("flights.html is incomplete: %v", err)
 	}
 }
 

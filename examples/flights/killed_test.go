@@ -21,8 +21,8 @@ import (
 
 var kills = flag.Int("kills", 5, "how many processes are killed")
 
-// flightsToFiles is the example with files as outputs. It writes the hours at the end,
-// and the flights all the time.
+// flightsToFiles is a variant of the example that writes to files. It writes flights continuously, and the hourly
+// results at the end.
 var flightsToFiles = killtest.Program{
 	Name:    "flights",
 	Prepare: func(folder string) error { return writeTable(filepath.Join(folder, "flights.csv")) },

@@ -21,7 +21,7 @@ import (
 	"github.com/millrace/millrace/transforms"
 )
 
-// Each result of the year is that of a loop over the tables.
+// Each result for the year must match the result of a plain loop over the tables.
 func TestResultsOfTheYear(t *testing.T) {
 	in := input(t)
 	all := rows(t, in)
@@ -41,7 +41,7 @@ func TestResultsOfTheYear(t *testing.T) {
 	}
 }
 
-// sums returns the delays of the rows with the same name, the greatest mean first.
+// sums aggregates the delays of rows by name, and returns them in descending order of mean delay.
 func sums(rows []expect.Row, name func(expect.Row) string) (delays []Delays) {
 	for name, d := range expect.By(rows, name) {
 		delays = append(delays, model.KVOf(name, Delay(d)))
@@ -55,7 +55,8 @@ func worstRoutes(rows []expect.Row) []Delays {
 	return slices.DeleteFunc(routes, func(d Delays) bool { return d.Value.Flights < 100 })[:10]
 }
 
-// rainOf looks for the rain in the hour in which a flight left, or else in the hour before.
+// rainOf returns a function that looks up the rainfall for a flight's departure hour, falling back to the previous
+// hour.
 func rainOf(t *testing.T) func(expect.Row) string {
 	zr, err := gzip.NewReader(bytes.NewReader(data.Weather()))
 	if err != nil {
@@ -106,7 +107,7 @@ func TestRain(t *testing.T) {
 	}
 }
 
-// The rain of an hour is good for that hour and the next.
+// A rainfall reading is valid for its own hour and the next.
 func TestAFlightGetsTheRainOfTheHourInWhichItLeft(t *testing.T) {
 	at := func(hours, minutes int) time.Time {
 		return streamtest.At(time.Duration(hours)*time.Hour + time.Duration(minutes)*time.Minute).Time()
@@ -155,6 +156,6 @@ func TestWorstRoutesMatchTheInput(t *testing.T) {
 		"EWR to TYS 45, EWR to SFO 44",
 	}
 	if diff := cmp.Diff(want, got); diff != "" {
-		t.Errorf("the ten worst were, one after the other (-want +got):\n%s", diff)
+		t.Errorf("successive lists of the ten worst differ (-want +got):\n%s", diff)
 	}
 }

@@ -15,7 +15,7 @@ import (
 	"github.com/millrace/millrace/examples/flights/data"
 )
 
-// The means in the second topic are those of a loop over the table.
+// The means in the output topic must match those computed by a plain loop over the table.
 func TestResultsMatchALoop(t *testing.T) {
 	const n = 60_000 // until March
 	var out strings.Builder
@@ -25,7 +25,7 @@ func TestResultsMatchALoop(t *testing.T) {
 	lines := strings.Split(strings.TrimSpace(out.String()), "\n")
 	want := looped(t, n)
 	if got := lines[1 : len(lines)-1]; !slices.Equal(got, want) {
-		t.Errorf("printed was\n%s\nwant\n%s", strings.Join(got, "\n"), strings.Join(want, "\n"))
+		t.Errorf("printed\n%s\nwant\n%s", strings.Join(got, "\n"), strings.Join(want, "\n"))
 	}
 }
 

@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-// TestMain lets the test binary be the program itself, for a test that runs it.
+// TestMain lets the test binary act as the example program, for tests that run it as a subprocess.
 func TestMain(m *testing.M) {
 	if os.Getenv("REQUESTS_MAIN") != "" {
 		main()
@@ -17,7 +17,7 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// The tutorial states that a minute is printed again if a line is late.
+// The tutorial states that the result for a minute is printed again when a late line arrives.
 func TestTutorialCommandPrintsACorrectedMinute(t *testing.T) {
 	root := filepath.Join("..", "..")
 	tutorial, err := os.ReadFile(filepath.Join(root, "docs", "tutorial", "first-program.md"))

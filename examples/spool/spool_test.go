@@ -17,7 +17,7 @@ import (
 	"github.com/millrace/millrace/transforms"
 )
 
-// prepared writes lines to the folder, and returns what the writer prepares.
+// prepared writes lines to the directory and returns the writer's committables.
 func prepared(t *testing.T, f spool.Folder, lines ...string) []sink.Committable {
 	t.Helper()
 	w, err := f.Open(t.Context(), sink.Shard{Of: 1})
@@ -36,7 +36,7 @@ func prepared(t *testing.T, f spool.Folder, lines ...string) []sink.Committable 
 	return []sink.Committable{{Data: data}}
 }
 
-// visible returns the lines that another program finds in the folder.
+// visible returns the lines in the directory that are visible to other programs.
 func visible(t testing.TB, f spool.Folder) (lines []string) {
 	t.Helper()
 	files, err := filepath.Glob(filepath.Join(string(f), "[^.]*"))
@@ -76,7 +76,7 @@ func TestConsumedFilesAreNotRecreated(t *testing.T) {
 	}
 	var gone *sink.MissingOutputError
 	if err := f.Commit(t.Context(), lines); !errors.As(err, &gone) || len(gone.Things) != 1 {
-		t.Errorf("Commit returned %v, want that one file is gone", err)
+		t.Errorf("Commit returned %v, want an error for one missing file", err)
 	}
 }
 
@@ -86,7 +86,7 @@ func TestAbortLeavesNoFiles(t *testing.T) {
 		t.Fatal(err)
 	}
 	if files, err := os.ReadDir(string(f)); err != nil || len(files) > 0 {
-		t.Errorf("the folder has %v, %v", files, err)
+		t.Errorf("the directory contains %v, %v", files, err)
 	}
 }
 
@@ -99,9 +99,9 @@ func TestPipelineWritesIntoTheDirectory(t *testing.T) {
 		t.Fatal(err)
 	}
 	if got := visible(t, out); !slices.Equal(got, []string{"a", "b", "c"}) {
-		t.Errorf("the folder has %v", got)
+		t.Errorf("the directory contains %v", got)
 	}
 	if len(report.Guarantees) != 1 || report.Guarantees[0].Level != runners.ExactlyOnce {
-		t.Errorf("the report promises %v", report.Guarantees)
+		t.Errorf("the report lists the guarantees %v", report.Guarantees)
 	}
 }

@@ -11,7 +11,8 @@ import (
 	"github.com/millrace/millrace/model"
 )
 
-// yieldsOf fires windows that are on the disk, and returns the first unfired key group wherever it could yield.
+// yieldsOf fires spilled windows. For each point at which the operator could pause, it returns the first key group that
+// has not fired yet.
 func yieldsOf(t *testing.T, windows ...model.Window) (yields []int) {
 	const keys, groups = 2000, 4
 	spec := NewCombine(&CombineSpec[int, int, int, int]{Combiner: adding{}, Hash: hashInt})
@@ -35,7 +36,7 @@ func yieldsOf(t *testing.T, windows ...model.Window) (yields []int) {
 		g.Advance(0, 10)
 		if m, ok := g.watermarkAdvanceProgress(); ok && task.pause.paused {
 			if slices.Max(append(unfired[:m.Fired:m.Fired], 0)) > 0 || !slices.Equal(unfired[m.Fired:], all[m.Fired:]) {
-				t.Errorf("it yields at %+v, where %v of %v are still to fire", m, unfired, all)
+				t.Errorf("the operator paused at %+v, with %v of %v still to fire", m, unfired, all)
 			}
 			yields = append(yields, m.Fired)
 		}

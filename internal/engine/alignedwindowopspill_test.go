@@ -16,12 +16,13 @@ type unmergeable struct{ adding }
 
 func (unmergeable) Merge(int, int) int { panic("no merge") }
 
-// A blamed element may be quarantined, so one element after another would be quarantined.
+// An element that is blamed for a failure may be quarantined. Blaming this panic on elements would quarantine them one
+// after another.
 func TestAPanicWhileSegmentsAreMergedIsBlamedOnNoElement(t *testing.T) {
 	const keys, rounds = 2000, 50
 	spec := NewCombine(&CombineSpec[int, int, int, int]{Combiner: unmergeable{}, Hash: hashInt})
 	input := &model.Collection{Type: reflect.TypeFor[model.KV[int, int]](), Windowing: &model.Windowing{Strategy: model.WindowingStrategy{Windows: tenTicks}}}
-	// With an output for dropped elements, the task gets single elements.
+	// With an output for dropped elements, the task receives individual elements.
 	node := &model.Node{Name: "Sum", Class: model.Exchange, Spec: spec, Inputs: []*model.Collection{input}, Outputs: []*model.Collection{{}, {}}}
 	task := &Task{cfg: Config{Store: backendtest.New().Open(64 << 10), Stage: &plan.Stage{Head: node}}}
 	g, w := spec.Receiver(&Op{task: task, Node: node}, [][]any{nil, nil}), model.Window{End: 10}
@@ -62,10 +63,10 @@ func TestAHugeGroupIsWrittenInSmallPartsThoughItFitsIntoMemory(t *testing.T) {
 		g.Receive(0, &batch)
 	}
 
-	// While a checkpoint is in progress, nothing can be written. The task asks to wait instead.
+	// Nothing can be spilled while a checkpoint is in progress, so the task reports that it is over budget instead.
 	for disk.Freeze(); !task.Store().OverBudget(); send() {
 		if sent*8 > 3*part {
-			t.Fatalf("the task is not crowded after %d values", sent)
+			t.Fatalf("the task is not over budget after %d values", sent)
 		}
 	}
 	disk.Save(t, 1<<30, false)
@@ -83,7 +84,7 @@ func TestAHugeGroupIsWrittenInSmallPartsThoughItFitsIntoMemory(t *testing.T) {
 		}
 	}
 	if written < 8*values-3*part || task.Store().OverBudget() {
-		t.Errorf("%d bytes are written; crowded: %t", written, task.Store().OverBudget())
+		t.Errorf("%d bytes were written; over budget: %t", written, task.Store().OverBudget())
 	}
 	g.Advance(0, 10)
 	if len(got) != values || !slices.IsSorted(got) || task.err != nil {

@@ -9,7 +9,7 @@ import (
 	"github.com/millrace/millrace/windowing"
 )
 
-// A testCase is a pipeline, its input, and how it is run.
+// A testCase describes a pipeline, its input and its execution settings.
 type testCase struct {
 	seed     uint64
 	strategy model.WindowingStrategy
@@ -17,12 +17,12 @@ type testCase struct {
 	splits   [][]event
 	sources  int
 	layout   layout
-	// drained is set if all effects of a source's step are processed before its next step.
+	// drained is set if all effects of each source read are processed before the next read.
 	drained bool
 	// exact is set if the input alone determines the output: there is one split, and elements and watermarks cannot
 	// overtake each other. The script then decides which elements are late.
 	exact bool
-	// fastest is the watermark of all splits, for the mutation of that name.
+	// fastest is the watermark that all splits share under the fastestSplit mutation.
 	fastest *model.Timestamp
 }
 
@@ -36,7 +36,8 @@ func one[T any](rng *rand.Rand, list ...T) T { return list[rng.IntN(len(list))] 
 
 func us(n int) time.Duration { return time.Duration(n) * time.Microsecond }
 
-// drawWindows draws a WindowFn. Anytime is set if it must accept extreme timestamps too.
+// drawWindows returns a random WindowFn. The anytime result reports whether the WindowFn must also accept extreme
+// timestamps.
 func drawWindows(rng *rand.Rand) (fn model.WindowFn, anytime bool) {
 	size := us(1 + rng.IntN(15))
 	every := us(1 + rng.IntN(15))
@@ -60,8 +61,8 @@ func drawWindows(rng *rand.Rand) (fn model.WindowFn, anytime bool) {
 	return stars{gap, model.Timestamp(rng.IntN(6)), model.Timestamp(rng.IntN(20))}, false
 }
 
-// drawBase draws the time around which the elements are. That is mostly soon after the epoch, and occasionally where
-// time begins or ends.
+// drawBase returns a random base time for element timestamps. It is usually near the epoch, and occasionally near the
+// minimum or maximum timestamp.
 func drawBase(rng *rand.Rand, anytime bool) model.Timestamp {
 	if !anytime || rng.IntN(4) > 0 {
 		return model.Timestamp(rng.IntN(100) - 50)
@@ -110,7 +111,7 @@ func drawCase(seed uint64) testCase {
 	return c
 }
 
-// drawEvents draws n events of one split. No element is behind the watermark, unless late is set.
+// drawEvents returns n random events for one split. Unless late is set, no element has a timestamp below the watermark.
 func drawEvents(rng *rand.Rand, base model.Timestamp, n int, late bool) (events []event) {
 	keys := 1 + rng.IntN(5)
 	watermark := model.MinTimestamp
@@ -135,5 +136,5 @@ func drawEvents(rng *rand.Rand, base model.Timestamp, n int, late bool) (events 
 	return events
 }
 
-// shifted returns t moved by n, within the bounds of time.
+// shifted returns t plus n microseconds, clamped to the range of valid timestamps.
 func shifted(t model.Timestamp, n int) model.Timestamp { return t.Add(us(n)) }

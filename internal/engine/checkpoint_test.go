@@ -53,7 +53,7 @@ func liveThrough(t *testing.T, prepare func(l *life)) {
 	}
 }
 
-// A life is the history of one pipeline across crashes.
+// A life tracks the execution of one pipeline across crashes and restarts.
 type life struct {
 	testCase
 	rng     *rand.Rand
@@ -73,7 +73,7 @@ type life struct {
 
 type stageSnapshot struct{ watermark, out, now model.Timestamp }
 
-// A writtenShard is what a writer prepared. Its Committable has its index.
+// A writtenShard is the output that a sink writer prepared. Its Committable contains the shard's index.
 type writtenShard []output
 
 func newLife(c testCase) *life {
@@ -172,7 +172,7 @@ func (l *life) scan(start, end []byte) iter.Seq2[[]byte, []byte] {
 	}
 }
 
-// run runs the pipeline until the end or, after a checkpoint, until a crash.
+// run runs the pipeline until it finishes, or until a simulated crash after a checkpoint.
 func (l *life) run(h *harness) (ended bool, err error) {
 	if err := l.steps(h, l.rng.IntN(60)); err != nil || l.over(h) {
 		return true, l.end(h, err)
@@ -190,7 +190,7 @@ func (l *life) run(h *harness) (ended bool, err error) {
 
 func (l *life) over(h *harness) bool { return len(h.reading()) == 0 && len(h.waiting()) == 0 }
 
-// end commits the rest of the output.
+// end commits the remaining output.
 func (l *life) end(h *harness, err error) error {
 	if err == nil {
 		err = h.ended()
@@ -235,7 +235,7 @@ func (l *life) commit(prepared []engine.PreparedOutput) {
 	}
 }
 
-// steps does up to n random steps.
+// steps executes up to n random scheduling steps.
 func (l *life) steps(h *harness, n int) error {
 	for range n {
 		feeds, waiting := h.reading(), h.waiting()
@@ -261,7 +261,7 @@ func (l *life) steps(h *harness, n int) error {
 	return nil
 }
 
-// A checkpoint is a checkpoint in progress.
+// A checkpoint holds the data of a checkpoint in progress.
 type checkpoint struct {
 	*life
 	h         *harness
@@ -313,7 +313,7 @@ func (c *checkpoint) take() error {
 	return nil
 }
 
-// visit saves some more of t's state.
+// visit saves the next portion of t's state.
 func (c *checkpoint) visit(t *engine.Task) error {
 	if c.snapshots[t] == nil {
 		if s := t.Snapshot(); s != nil {
@@ -335,7 +335,7 @@ func (c *checkpoint) visit(t *engine.Task) error {
 	return err
 }
 
-// store makes this the checkpoint from which a restart resumes, and commits it.
+// store commits the checkpoint, so that the next restart resumes from it.
 func (c *checkpoint) store() {
 	l := c.life
 	l.stages, l.splits = map[int]stageSnapshot{}, map[int][]engine.Split{}
@@ -356,8 +356,8 @@ func (c *checkpoint) store() {
 		stage := slices.IndexFunc(c.h.tasks, func(tasks []*engine.Task) bool { return tasks[0] == f.tasks[0] })
 		l.splits[stage] = append(l.splits[stage], c.unread[f]...)
 	}
-	// A stage is restored at least to the watermarks of the stages that it feeds, since
-	// older output is late there.
+	// A stage's output watermark is restored to at least the watermarks of its downstream stages, because they treat
+	// older output as late.
 	for stage, tasks := range c.h.tasks {
 		s := l.stages[stage]
 		for _, e := range c.h.fed(tasks[0]) {
@@ -390,7 +390,7 @@ func (l *life) apply(ch backend.Changes) {
 	}
 }
 
-// verify compares what was committed with the reference.
+// verify compares the committed output with the reference.
 func (l *life) verify() error {
 	if l.sides != nil {
 		return l.sides.verify(l.out)

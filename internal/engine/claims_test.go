@@ -5,10 +5,10 @@ import (
 	"slices"
 )
 
-// Under retracting panes, each pane of a key and window is retracted before the next one comes. The panes that were
+// In retracting mode, each pane of a key and window is retracted before the next pane is emitted. The panes that were
 // never retracted are the final result.
 
-// A claim is a pane that may be retracted.
+// A claim identifies a pane that may be retracted.
 type claim struct {
 	cell
 	index int64
@@ -34,7 +34,7 @@ func withoutRetractions(out []output) (panes []output, err error) {
 	return panes, nil
 }
 
-// standing returns the values of the panes of out that were never retracted, by cell.
+// standing returns the values of the unretracted panes in out, by key and window.
 func standing(out []output) map[cell]map[int]int {
 	claims := map[cell]map[int]int{}
 	for _, o := range out {
@@ -50,8 +50,8 @@ func standing(out []output) map[cell]map[int]int {
 	return claims
 }
 
-// nothingLate checks a second aggregation whose windows follow from the timestamps of the first aggregation's panes. If
-// nothing was late in the first, nothing may be late in the second.
+// nothingLate checks a second aggregation whose windows are assigned from the timestamps of the first aggregation's
+// panes. If no element was late in the first aggregation, none may be late in the second.
 func (c testCase) nothingLate(h *harness) error {
 	counts := c.counts(h)
 	if !c.late() && counts.Late+counts.Dropped > 0 {

@@ -12,8 +12,8 @@ import (
 	"github.com/millrace/millrace/model"
 )
 
-// A harness steps the tasks of a pipeline in one goroutine, in an order drawn from a seed. It guarantees only what a
-// runner must: messages from one task to another stay in order.
+// A harness runs the tasks of a pipeline in one goroutine, in a random order determined by a seed. It provides only the
+// guarantee required of a runner: messages from one task to another stay in order.
 type harness struct {
 	rng    *rand.Rand
 	tasks  [][]*engine.Task // by stage
@@ -23,7 +23,7 @@ type harness struct {
 	pools  map[poolKey]*stack
 	// tamper, if set, intercepts each message and queues it or a replacement. Mutation tests use it.
 	tamper func(to *lane, m engine.Message)
-	// delivered, if set, is called after each message was taken.
+	// delivered, if set, is called after each message is delivered.
 	delivered func(on *lane, m engine.Message)
 }
 
@@ -35,7 +35,7 @@ type lane struct {
 	ended                bool
 }
 
-// A feeder deals the splits of a source to its tasks.
+// A feeder assigns the splits of a source to its tasks.
 type feeder struct {
 	tasks   []*engine.Task
 	dealt   [][]engine.Split // by task
@@ -69,13 +69,13 @@ func (s *stack) Get() any {
 // A layout describes how a pipeline is divided into tasks.
 type layout struct {
 	parallelism, batch, groups int
-	// limit is how many elements a source reads in a step.
+	// limit is the maximum number of elements that a source reads per scheduling step.
 	limit int
-	// pulled means that tasks take splits one by one, not all at once.
+	// pulled means that tasks request splits one at a time instead of receiving them all at once.
 	pulled bool
-	// stopped means that sources do not end and are stopped.
+	// stopped means that the sources are unbounded and the harness stops them.
 	stopped bool
-	// store makes the store of a task, if the task should not have a Memory.
+	// store, if set, creates each task's state store in place of the default in-memory store.
 	store func(s *plan.Stage, task, of int) *backend.Store
 }
 
@@ -148,7 +148,7 @@ func (h *harness) feed(spec engine.SourceSpec, tasks []*engine.Task, l layout) e
 	return nil
 }
 
-// read does one step of source task i, as a runner does.
+// read executes one scheduling step of source task i, as a runner would.
 func (f *feeder) read(i, limit int) error {
 	t := f.tasks[i]
 	floor := model.MaxTimestamp
@@ -178,7 +178,7 @@ func (f *feeder) read(i, limit int) error {
 	return err
 }
 
-// post moves the messages of t's outbox to the lanes.
+// post moves the messages in t's outbox to their channels.
 func (h *harness) post(t *engine.Task) {
 	for _, e := range t.Outbox() {
 		to := h.lane(e)
@@ -199,7 +199,7 @@ func (h *harness) lane(e engine.Envelope) *lane {
 	panic(fmt.Sprintf("no lane for %+v", e))
 }
 
-// deliver takes the next message of l.
+// deliver delivers the next message on l to the receiving task.
 func (h *harness) deliver(l *lane) error {
 	m := l.queue[0]
 	l.queue = l.queue[1:]
@@ -219,7 +219,7 @@ func (h *harness) deliver(l *lane) error {
 	return err
 }
 
-// fed returns the stages that t's stage sends to.
+// fed returns the stages directly downstream of t's stage.
 func (h *harness) fed(t *engine.Task) (stages []int) {
 	for _, tail := range h.stageOf(t).Tails {
 		stages = append(stages, tail.To.ID)
@@ -231,7 +231,7 @@ func (h *harness) stageOf(t *engine.Task) *plan.Stage {
 	return h.stages[slices.IndexFunc(h.tasks, func(tasks []*engine.Task) bool { return slices.Contains(tasks, t) })]
 }
 
-// settle delivers all messages in progress, and those that follow from them, in some order.
+// settle delivers all in-flight messages, and any messages that they cause, in random order.
 func (h *harness) settle() error {
 	for {
 		waiting := h.waiting()
@@ -253,7 +253,7 @@ func (h *harness) waiting() (lanes []*lane) {
 	return lanes
 }
 
-// flushAll makes all tasks send their batches that are not full yet.
+// flushAll makes all tasks send their partially filled batches.
 func (h *harness) flushAll() {
 	for _, tasks := range h.tasks {
 		for _, t := range tasks {
@@ -263,8 +263,8 @@ func (h *harness) flushAll() {
 	}
 }
 
-// endEmpty ends the source tasks that have nothing to read, and delivers their last
-// messages, so that they hold back no watermark.
+// endEmpty finishes the source tasks that have nothing to read and delivers their final messages, so that they do not
+// hold back the watermark.
 func (h *harness) endEmpty() error {
 	for _, f := range h.feeds {
 		for i, t := range f.tasks {
@@ -279,8 +279,8 @@ func (h *harness) endEmpty() error {
 	return h.settle()
 }
 
-// run steps the tasks in a random order until all are done. If drained, all effects of a
-// source's step are processed before its next step.
+// run schedules the tasks in random order until all have finished. If drained is set, all effects of each source read
+// are processed before the next read.
 func (h *harness) run(drained bool) error {
 	for {
 		feeds := h.reading()
@@ -321,7 +321,7 @@ func (h *harness) drain() error {
 	return nil
 }
 
-// A reading is a source task that has something to read.
+// A reading identifies a source task that has input left to read.
 type reading struct {
 	*feeder
 	task int
@@ -363,7 +363,7 @@ func (h *harness) ended() error {
 	return nil
 }
 
-// counts adds up the counts of the node of that kind over all its tasks.
+// counts sums the counters of the node of the given kind over all tasks.
 func (h *harness) counts(kind string) (sum engine.Counts) {
 	for _, tasks := range h.tasks {
 		for _, t := range tasks {

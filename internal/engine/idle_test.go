@@ -33,14 +33,13 @@ func TestIdleness(t *testing.T) {
 			case "play":
 				return b.play(t, d.Input)
 			}
-			t.Fatalf("%s: what is %q?", d.Pos, d.Cmd)
+			t.Fatalf("%s: unknown command %q", d.Pos, d.Cmd)
 			return ""
 		})
 	})
 }
 
-// TestIdlenessTestDetectsMutations plants bugs in the messages about idleness, and checks that
-// a script would notice each.
+// TestIdlenessTestDetectsMutations injects bugs into the idleness messages, and checks that a script detects each one.
 func TestIdlenessTestDetectsMutations(t *testing.T) {
 	pipeline := &datadriven.TestData{CmdArgs: []datadriven.CmdArg{{Key: "splits", Vals: []string{"a+b"}}, {Key: "tasks", Vals: []string{"2"}}}}
 	const script = "add a 3\nmark a 4\nadd b 5\nmark b 30\npass 9\nadd b 31\npass 1\nadd a 33\nmark b 50\nmark a 45"
@@ -63,7 +62,7 @@ func TestIdlenessTestDetectsMutations(t *testing.T) {
 			to.queue = append(to.queue, m)
 		})(b.h)
 		if got := b.play(t, script); got == want {
-			t.Errorf("%s, and the play is the same:\n%s", name, got)
+			t.Errorf("mutation %s did not change the script's output:\n%s", name, got)
 		}
 	}
 }
@@ -83,7 +82,7 @@ type tap struct {
 	ends      bool
 }
 
-// taps is a source of taps.
+// taps is a source whose splits are of type tap.
 type taps struct {
 	list      []*tap
 	idleAfter time.Duration
@@ -119,7 +118,7 @@ func (t *tap) Read(_ context.Context, limit int, emit func(*number, model.Timest
 	return source.Status{}, nil
 }
 
-// An idleBench is a pipeline that runs a script.
+// An idleBench is a test fixture that runs an idleness script against a pipeline.
 type idleBench struct {
 	taps  map[string]*tap
 	h     *harness
@@ -186,7 +185,7 @@ func (b *idleBench) play(t *testing.T, script string) string {
 		case "pass":
 			b.now += number10(t, f[1])
 		default:
-			t.Fatalf("what is %q?", line)
+			t.Fatalf("unknown script line %q", line)
 		}
 		b.settle(t)
 		fmt.Fprintf(&out, "%s\n", line)
@@ -209,7 +208,7 @@ func number10(t *testing.T, s string) model.Timestamp {
 	return model.Timestamp(n)
 }
 
-// settle reads everything there is, and processes all effects.
+// settle reads all available input and processes all of its effects.
 func (b *idleBench) settle(t *testing.T) {
 	for _, f := range b.h.feeds {
 		for i, task := range f.tasks {

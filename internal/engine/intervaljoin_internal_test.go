@@ -10,8 +10,8 @@ import (
 	"github.com/millrace/millrace/model"
 )
 
-// A side keeps elements in slices of two seconds. Its last matches come five seconds after an element, or
-// three seconds before it.
+// Each side of the join stores elements in two-second slices. The latest possible match is five seconds after an
+// element in one case, and three seconds before it in the other.
 func TestJoinSideDropsUnmatchableElements(t *testing.T) {
 	const second = model.Timestamp(1_000_000)
 	for _, c := range []struct {
@@ -33,14 +33,13 @@ func TestJoinSideDropsUnmatchableElements(t *testing.T) {
 				t.Errorf("reach %v, at %d s: %d slices are left, want %d", c.reach, watermark, got, want)
 			}
 			if late := side.sliceFor(2*second, watermark*second); (late == nil) != (4*second+model.Timestamp(c.reach/time.Microsecond) <= watermark*second) {
-				t.Errorf("reach %v, at %d s: a slice that is over is opened again, or one that is not is refused", c.reach, watermark)
+				t.Errorf("reach %v, at %d s: an expired slice was reopened, or an unexpired slice was rejected", c.reach, watermark)
 			}
 		}
 	}
 }
 
-// Elements without event time have the earliest timestamp that there is, and results of the global window
-// the latest.
+// Elements without an event time have the minimum timestamp, and results of the global window have the maximum.
 func TestJoinSideHandlesExtremeTimestamps(t *testing.T) {
 	side := newIntervalJoinSide(StandaloneOp(), "left", time.Hour, 100*time.Hour, listValueKind[int](), newSliceTable[int, int])
 	for _, at := range []model.Timestamp{model.MinTimestamp, model.MinTimestamp + 1, -1, 0, model.GlobalWindow.MaxTimestamp()} {
@@ -54,7 +53,7 @@ func TestJoinSideHandlesExtremeTimestamps(t *testing.T) {
 	}
 }
 
-// count returns how many slices are open.
+// count returns the number of open slices.
 func (s *intervalJoinSide) count() (n int) {
 	for _, l := range s.lengths {
 		n += len(l.open)
@@ -62,8 +61,8 @@ func (s *intervalJoinSide) count() (n int) {
 	return n
 }
 
-// A file with a reading a day, whose matches are near, is read before the watermark rises. It does not need a
-// slice for each.
+// Consider a file with one element per day that is read before the watermark advances. Even if the join interval is
+// short, the elements must not each get a separate slice.
 func TestElementsFarApartShareSlices(t *testing.T) {
 	side := newIntervalJoinSide(StandaloneOp(), "left", time.Second, time.Second, listValueKind[int](), newSliceTable[int, int])
 	const day = model.Timestamp(24 * 3600 * 1_000_000)

@@ -7,11 +7,10 @@ import (
 	"github.com/millrace/millrace/model"
 )
 
-// If several splits are read, the order of steps decides which elements are late. These
-// invariants hold in every order.
+// With several splits, the scheduling order determines which elements are late. These invariants hold for every order.
 
-// invariants checks the panes of c, whatever elements were late. All is the panes with the
-// retractions among them.
+// invariants checks the properties of c's panes that hold regardless of which elements were late. The all argument
+// contains the panes together with their retractions.
 func (c testCase) invariants(h *harness, panes, all []output) error {
 	if c.shape == rewindowed {
 		return c.nothingLate(h)
@@ -39,8 +38,8 @@ func (c testCase) invariants(h *harness, panes, all []output) error {
 	return c.punctual(panes)
 }
 
-// seen returns how often each value of a cell came: in its last pane or, if panes discard,
-// in all panes.
+// seen returns the number of occurrences of each value, by key and window. It counts the last pane, or all panes in
+// discarding mode.
 func (c testCase) seen(panes []output) (map[cell]map[int]int, error) {
 	seen := map[cell]map[int]int{}
 	for _, o := range panes {
@@ -61,7 +60,7 @@ func (c testCase) seen(panes []output) (map[cell]map[int]int, error) {
 	return seen, nil
 }
 
-// last returns the key of the last aggregation to which a key of the first aggregation leads.
+// last maps a key of the first aggregation to the corresponding key of the last aggregation.
 func (c testCase) last(key int) int {
 	if c.shape == twice {
 		return key % 2
@@ -96,8 +95,8 @@ func (c testCase) accountedForByKey(h *harness, seen map[cell]map[int]int) error
 	return nil
 }
 
-// inOrder checks that the panes of a cell come in the order of their indices, from
-// 0 on, and that the on-time one is the first.
+// inOrder checks that the panes of each key and window are emitted in index order, starting at 0, and that the on-time
+// pane is the first.
 func (c testCase) inOrder(out []output) error {
 	next := map[cell]int64{}
 	for _, o := range out {
@@ -173,8 +172,8 @@ func (c testCase) lowest() model.Timestamp {
 	return low
 }
 
-// punctual checks that elements are on time if no split has them late. If no element is
-// late, the output must be exactly that of the reference.
+// punctual checks that an element is on time if it is not late by any split's watermark. If no element is late, the
+// output must exactly match the reference.
 func (c testCase) punctual(out []output) error {
 	_, cap := c.strategy.Windows.(capped)
 	if cap || c.late() { // the elements that are merged first may fill a capped session
@@ -210,7 +209,7 @@ func samePane(a, b pane) bool {
 		a.first == b.first && a.last == b.last && a.at == b.at && slices.Equal(a.values, b.values)
 }
 
-// behind reports whether a split of c has an element behind its own watermark.
+// behind reports whether any split of c contains an element with a timestamp below that split's watermark.
 func (c testCase) behind() bool {
 	for _, events := range c.splits {
 		watermark := model.MinTimestamp
@@ -226,9 +225,8 @@ func (c testCase) behind() bool {
 	return false
 }
 
-// late reports whether a split of c has an element that is late by the split's own
-// watermark. An element also counts as late if it comes too late to be merged or to hold
-// back the watermark.
+// late reports whether any split of c contains an element that is late by that split's watermark. An element also
+// counts as late if it arrives too late to be merged or to hold back the watermark.
 func (c testCase) late() bool {
 	_, merging := c.strategy.Windows.(model.MergingWindowFn)
 	behind := merging || c.shape == rewindowed
@@ -248,7 +246,7 @@ func (c testCase) late() bool {
 	return false
 }
 
-// together returns all elements of c, followed by the watermark.
+// together returns the elements of all splits of c in one list, without watermarks.
 func (c testCase) together() (events []event) {
 	for _, split := range c.splits {
 		events = append(events, slices.DeleteFunc(slices.Clone(split), func(e event) bool { return e.mark })...)

@@ -18,13 +18,13 @@ import (
 	"github.com/millrace/millrace/windowing"
 )
 
-// A keyedTest is the operator of a DoFn on its own, whose elements are of type V.
+// A keyedTest runs a DoFn's operator in isolation, with elements of type V.
 type keyedTest[V any] struct {
 	*keyedOp
 	log []string
 }
 
-// newKeyedTest makes a keyedTest. Calls gets the Scope of all calls.
+// newKeyedTest returns a keyedTest. The calls function receives the Scope that all DoFn calls use.
 func newKeyedTest[V any](t interface{ Fatal(...any) }, s model.WindowingStrategy, cells []state.Cell, calls func(k *keyedTest[V], s state.Scope) KeyedCalls[string, V]) *keyedTest[V] {
 	return newKeyedTestIn(nil, t, s, cells, calls)
 }
@@ -50,14 +50,14 @@ var stringKeys, _ = coder.ForKey[string]()
 
 func hashOfString(s string) uint64 { return stringKeys.Hash(&s) }
 
-// element gives one element to the operator.
+// element sends one element to the operator.
 func (k *keyedTest[V]) element(key string, at model.Timestamp, w model.Window, v V) {
 	k.Receive(0, &Records[KeyedElement[string, V]]{Rows: []KeyedElement[string, V]{{
 		Hash: hashOfString(key), Key: key, Meta: model.Meta{Timestamp: at, Window: w, Pane: model.NoPane}, Value: v,
 	}}})
 }
 
-// said returns the log since its last call.
+// said returns the log entries added since the previous call.
 func (k *keyedTest[V]) said() []string {
 	log := k.log
 	k.log = nil
@@ -142,7 +142,7 @@ func TestKeysWithoutStateAreNotKept(t *testing.T) {
 	}
 }
 
-// Outdated entries of the queues do not pile up.
+// Stale queue entries must not accumulate.
 func TestQueuesDoNotGrow(t *testing.T) {
 	timer := state.NewEventTimer("timer")
 	soon := state.NewProcessingTimer("soon")
@@ -221,7 +221,7 @@ func TestValueOfAKnownKeyCostsNoAllocation(t *testing.T) {
 	}
 }
 
-// A new key reuses the memory of a key that is gone.
+// A new key reuses the memory of a removed key.
 func TestShortLivedKeysDoNotAllocate(t *testing.T) {
 	count := state.NewValue[int64]("count")
 	timer := state.NewEventTimer("timer")
@@ -267,8 +267,8 @@ func (adds) Add(a, v int64) int64   { return a + v }
 func (adds) Merge(a, b int64) int64 { return a + b }
 func (adds) Result(a int64) int64   { return a }
 
-// again sets a timer for an element's timestamp. The timer then sets itself again for a
-// time that is later by by, the given number of times.
+// again returns an operator that sets a timer at each element's timestamp. On firing, the timer reschedules itself. The
+// by argument is the delay, and times is the number of repetitions.
 func again(t *testing.T, by model.Timestamp, times int) *keyedTest[int] {
 	timer := state.NewEventTimer("again")
 	return newKeyedTest(t, global(), []state.Cell{timer}, func(k *keyedTest[int], s state.Scope) KeyedCalls[string, int] {
@@ -296,24 +296,24 @@ func TestEndlessTimerLoopFailsTheJob(t *testing.T) {
 	}
 }
 
-// Timers that are set after the input has ended fire, too, but not forever. With a timestamp of -1, the horizon is at
-// 0.
+// Timers set after the end of the input also fire, but only a limited number of times. With an element timestamp of -1,
+// the effective end of the global window is 0.
 func TestTimersAfterTheInput(t *testing.T) {
 	k := again(t, 100, 5000)
 	k.element("k", -1, model.GlobalWindow, 0)
 	k.Advance(0, model.MaxTimestamp)
 	if k.err() != nil || k.keys.Len() != 0 {
-		t.Errorf("a long chain: %v", k.err())
+		t.Errorf("long timer chain: %v", k.err())
 	}
 	k = again(t, 100, math.MaxInt)
 	k.element("k", -1, model.GlobalWindow, 0)
 	k.Advance(0, model.MaxTimestamp)
 	if err := k.err(); err == nil || !strings.Contains(err.Error(), "since the input ended") {
-		t.Errorf("an endless one: %v", err)
+		t.Errorf("infinite timer chain: %v", err)
 	}
 }
 
-// If a new session connects two sessions of a key, they become one, with the contents of both.
+// If a new session bridges two sessions of a key, they merge into one session with the contents of both.
 func TestMergedWindowsKeepTheHoldsOfTheirParts(t *testing.T) {
 	bag := state.NewBag[int]("bag")
 	k := newKeyedTest(t, model.WindowingStrategy{Windows: windowing.Sessions{Gap: ticks(10)}, Lateness: ticks(5)}, []state.Cell{bag}, func(k *keyedTest[int], s state.Scope) KeyedCalls[string, int] {

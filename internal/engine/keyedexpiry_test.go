@@ -15,7 +15,7 @@ import (
 	"github.com/millrace/millrace/windowing"
 )
 
-// If many values expire one after another, not every expiry searches all of them.
+// When many values expire in succession, the operator must not scan all values for each expiry.
 func TestManyValuesExpireInFewScans(t *testing.T) {
 	const values = 4000
 	for name, expiry := range map[string]func(time.Duration) state.Option{"event": state.ExpireAfterEventTime, "processing": state.ExpireAfterProcessingTime} {
@@ -43,7 +43,7 @@ func TestManyValuesExpireInFewScans(t *testing.T) {
 				advance(gone)
 			}
 			if most := model.Timestamp(2*values + values/8); k.err() != nil || looks > 12 || gone > most {
-				t.Errorf("%d looks until %d, %v; want at most 12, until %d", looks, gone, k.err(), most)
+				t.Errorf("%d scans until %d, %v; want at most 12, until %d", looks, gone, k.err(), most)
 			}
 		})
 	}
@@ -75,7 +75,7 @@ func TestExpiredStateIsRemovedWithItsWindow(t *testing.T) {
 	}
 }
 
-// A value that a late element writes lasts from the watermark on.
+// The TTL of a value written by a late element is measured from the watermark.
 func TestExpiryCountsFromTheWatermarkForLateElements(t *testing.T) {
 	value := state.NewValue[int]("value", state.ExpireAfterEventTime(ticks(10)))
 	k := newKeyedTest(t, global(), []state.Cell{value}, func(k *keyedTest[int], s state.Scope) KeyedCalls[string, int] {
@@ -96,8 +96,7 @@ func TestExpiryCountsFromTheWatermarkForLateElements(t *testing.T) {
 	}
 }
 
-// The last timer that can be set fires before its window expires; a later one is an
-// error, in Process and in OnTimer alike.
+// A timer must fire before its window expires. Setting a later timer is an error, in both Process and OnTimer.
 func TestTimersAtTheExpiryOfTheirWindow(t *testing.T) {
 	for name, tt := range map[string]struct {
 		element, timer model.Timestamp // what they set the timer to; 0 if they do not set it
@@ -141,7 +140,7 @@ func TestTimersAtTheExpiryOfTheirWindow(t *testing.T) {
 	}
 }
 
-// After the input has ended, a window without an end expires after its last element and its last timer.
+// After the input has ended, an unbounded window expires after its last element and its last timer.
 func TestExpiryAfterTheInput(t *testing.T) {
 	for name, tt := range map[string]struct{ element, first, second, want model.Timestamp }{
 		"an element is last":   {element: 70, first: 20, second: 30, want: 71},
@@ -158,13 +157,13 @@ func TestExpiryAfterTheInput(t *testing.T) {
 						a.Set(s, tt.first)
 						b.Set(s, tt.second)
 						if e := state.Expiry(s); e != model.EndOfGlobalWindow {
-							t.Errorf("it expires at %d before the input has ended", e)
+							t.Errorf("the window expires at %d before the input has ended", e)
 						}
 						return nil
 					},
 					OnTimer: func(*model.Meta, *KeyedFiring) error {
 						if e := state.Expiry(s); e != tt.want {
-							t.Errorf("it expires at %d, want %d", e, tt.want)
+							t.Errorf("the window expires at %d, want %d", e, tt.want)
 						}
 						return nil
 					},
@@ -209,7 +208,7 @@ func TestStateAtEndOfInput(t *testing.T) {
 	}
 }
 
-// A value that expires is also found after its window was merged into another.
+// A value with a TTL still expires after its window is merged into another.
 func TestMergedWindowsReleaseExpiredState(t *testing.T) {
 	kept, brief := state.NewBag[int]("kept"), state.NewBag[int]("brief", state.ExpireAfterEventTime(ticks(20)))
 	k := newKeyedTest(t, model.WindowingStrategy{Windows: windowing.Sessions{Gap: ticks(10)}, Lateness: ticks(100)}, []state.Cell{kept, brief}, func(k *keyedTest[state.Bag[int]], s state.Scope) KeyedCalls[string, state.Bag[int]] {
@@ -231,13 +230,13 @@ func TestMergedWindowsReleaseExpiredState(t *testing.T) {
 		}
 		slots := k.windows.cellStatesOf(k.windows.singleWindow(0))
 		if there := slots[1] != nil; there != (at < 35) || slots[0] == nil {
-			t.Errorf("at %d, is it there: %v", at, there)
+			t.Errorf("at %d, value present: %v", at, there)
 		}
 	}
 }
 
-// A session has expired under a smaller lateness when the next version starts. A late element does not join it, and the
-// DoFn is notified of its expiry.
+// The job restarts with a smaller allowed lateness, under which a saved session has already expired. A late element
+// does not join that session, and the DoFn is notified of its expiry.
 func TestASmallerLatenessEndsSessions(t *testing.T) {
 	saved := &savedCells{entries: map[string][]byte{}}
 	open := func(lateness model.Timestamp) *keyedTest[int] {
@@ -273,7 +272,8 @@ func TestASmallerLatenessEndsSessions(t *testing.T) {
 	}
 }
 
-// The watermark goes to 100, and a late element adds a value that expires at 50. A timer in processing time must not see it.
+// The watermark advances to 100, and a late element adds a value that expires at 50. A processing-time timer must not
+// see the value.
 func TestExpiredValueStaysExpiredAcrossABarrier(t *testing.T) {
 	for _, passes := range []bool{false, true} {
 		list := state.NewOrderedList[int]("list", state.ExpireAfterEventTime(ticks(10)))
@@ -313,7 +313,7 @@ func TestExpiredValueStaysExpiredAcrossABarrier(t *testing.T) {
 		err = errors.Join(err, task.Receive(Message{Watermark: 100}), task.Resume(), send("late"), task.AdvanceProcessingTime(10), send("other"),
 			task.Receive(Message{Watermark: model.MinTimestamp, Barrier: 1}))
 		if err != nil || (task.Snapshot().PartialAdvance != nil) != passes {
-			t.Fatalf("the barrier was to pass: %t; %v", passes, err)
+			t.Fatalf("barrier expected to pass: %t; %v", passes, err)
 		}
 		task.AllowPauses(false)
 		err = errors.Join(task.Resume(), task.Receive(Message{Watermark: 101}))

@@ -8,8 +8,8 @@ import (
 	"github.com/millrace/millrace/model/state"
 )
 
-// There are so many keys that the operator prefetches. Each key gets two elements and a timer. The timers fire in time
-// order and see the state of their own key.
+// The test uses enough keys to make the operator prefetch. Each key gets two elements and a timer. The timers fire in
+// time order and see the state of their own key.
 func TestManyKeysFireTheirTimersInOrder(t *testing.T) {
 	const keys = 2 * cpuCachedKeys
 	count, timer := state.NewValue[int]("count"), state.NewEventTimer("timer")

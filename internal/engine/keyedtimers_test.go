@@ -24,7 +24,7 @@ type order struct {
 	output model.Timestamp // after the timestamp of the call; -1 is none
 }
 
-// clockwork keeps the same timers in an operator and in a sorted list, which is the reference.
+// clockwork applies the same timer operations to an operator and to a sorted list, which is the reference model.
 type clockwork struct {
 	*rapid.T
 	k        *keyedTest[[]order]
@@ -136,7 +136,7 @@ func turn(s state.Scope, t interface {
 	}
 }
 
-// times returns the times that o means in a call at now.
+// times converts the relative times in o to an absolute firing time and output timestamp, for a call at time now.
 func (c *clockwork) times(o order, now, clock model.Timestamp, m *model.Meta) (at, output model.Timestamp) {
 	at = now + o.at
 	if o.cell == soon {
@@ -149,7 +149,7 @@ func (c *clockwork) times(o order, now, clock model.Timestamp, m *model.Meta) (a
 	return at, output
 }
 
-// reaction returns the operations to perform when a timer fires. Few timers have any, so that the test terminates.
+// reaction returns the operations to perform when a timer fires. Most timers have none, so that the test terminates.
 func (c *clockwork) reaction(timer, tag string) []order {
 	if timer == timerNames[family] {
 		return c.byTag[len(tag)%3]
@@ -187,7 +187,7 @@ func (c *clockwork) find(key string, w model.Window) *expectedWindow {
 	return e
 }
 
-// obey carries out the orders of a call in e.
+// obey applies the timer operations of one call to window e.
 func (c *clockwork) obey(e *expectedWindow, m *model.Meta, now, clock model.Timestamp, orders []order) {
 	for _, o := range orders {
 		at, output := c.times(o, now, clock, m)
@@ -221,7 +221,7 @@ func btoi(b bool) int {
 	return 0
 }
 
-// fire fires the timers that are due in e.
+// fire fires the due timers of window e.
 func (c *clockwork) fire(e *expectedWindow) {
 	for {
 		i := slices.IndexFunc(e.pending, func(t expectedTimer) bool {
@@ -241,7 +241,7 @@ func (c *clockwork) fire(e *expectedWindow) {
 	}
 }
 
-// advance goes from one due time to the next, up to t.
+// advance advances the watermark to t, stopping at each time at which a timer is due.
 func (c *clockwork) advance(t model.Timestamp) {
 	for {
 		var next *expectedWindow
@@ -292,7 +292,7 @@ func (c *clockwork) advanceProcessingTime(t model.Timestamp) {
 	}
 }
 
-// hold returns the time at which timers hold the watermark, and how many timers do.
+// hold returns the watermark hold of the timers, and the number of timers that hold the watermark.
 func (c *clockwork) hold() (hold model.Timestamp, timers int) {
 	hold = model.MaxTimestamp
 	for _, e := range c.windows {
@@ -306,7 +306,7 @@ func (c *clockwork) hold() (hold model.Timestamp, timers int) {
 	return hold, timers
 }
 
-// byKey orders logs by key. The entries of a key stay in order.
+// byKey sorts log entries by key, preserving the order within each key.
 func byKey(log []string) []string {
 	slices.SortStableFunc(log, func(a, b string) int { return cmp.Compare(a[:1], b[:1]) })
 	return log
@@ -319,7 +319,7 @@ func TestTimersFireInSortedOrder(t *testing.T) {
 	})
 }
 
-// actions returns what may happen to a few keys, and a check of the result.
+// actions returns the state machine actions for the given keys, including a check of the result.
 func (c *clockwork) actions(keys ...string) map[string]func(*rapid.T) {
 	return map[string]func(*rapid.T){
 		"element": func(t *rapid.T) {
@@ -370,7 +370,7 @@ func (c *clockwork) actions(keys ...string) map[string]func(*rapid.T) {
 	}
 }
 
-// The heap of one key's timers hands them out in order, whatever was set, moved and cleared before.
+// A key's timer heap returns timers in order after any sequence of set, reschedule and clear operations.
 func TestTimerHeapIsASortedSlice(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		var h timerHeap
@@ -421,7 +421,7 @@ func TestTimerHeapIsASortedSlice(t *testing.T) {
 				}
 				for i := range h.items {
 					if parent := (i - 1) / 2; i > 0 && h.items[i].before(&h.items[parent]) {
-						t.Fatalf("%v comes before the one above it, %v", h.items[i], h.items[parent])
+						t.Fatalf("%v sorts before its parent %v", h.items[i], h.items[parent])
 					}
 					if at := h.find(h.items[i].cell, h.items[i].tag); at != i {
 						t.Fatalf("%v is found at %d, and is at %d", h.items[i], at, i)

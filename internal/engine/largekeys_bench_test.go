@@ -10,7 +10,7 @@ import (
 	"github.com/millrace/millrace/model/state"
 )
 
-// oneCell makes a DoFn that changes one cell for each element.
+// oneCell returns a constructor for a DoFn that updates one state cell for each element.
 func oneCell(w model.WindowingStrategy, declare func() (state.Cell, func(s state.Scope, v int))) func(testing.TB, *backend.Store) *subject {
 	return func(t testing.TB, d *backend.Store) *subject {
 		cell, change := declare()
@@ -26,8 +26,8 @@ func oneCell(w model.WindowingStrategy, declare func() (state.Cell, func(s state
 	}
 }
 
-// BenchmarkLargeKey saves a key with a million values, after a hundred changes each time. It prints the bytes and the pause of
-// a checkpoint, also as a share of those for encoding the key whole.
+// BenchmarkLargeKey repeatedly checkpoints a key with a million values, with a hundred changes between checkpoints. It
+// reports the size and pause time of a checkpoint, both absolute and relative to encoding the entire key.
 func BenchmarkLargeKey(b *testing.B) {
 	const values, changes = 1_000_000, 100
 	table := func() (state.Cell, func(state.Scope, int)) {

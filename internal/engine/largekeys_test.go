@@ -30,7 +30,7 @@ type subject struct {
 	element             func(key string, at model.Timestamp, w model.Window, v int, n int64)
 }
 
-// A subjectKind makes an operator. Window returns that of an element.
+// A subjectKind describes how to create an operator under test. Its window function returns the window of an element.
 type subjectKind struct {
 	name     string
 	open     func(t testing.TB, d *backend.Store) *subject
@@ -69,7 +69,8 @@ var subjectKinds = []subjectKind{
 	{name: "two sides that are sorted", open: groups(model.Windowing{Strategy: model.WindowingStrategy{Windows: windowing.Global{}, Trigger: everyFifth, Panes: model.Accumulating}}, true), window: inGlobal},
 }
 
-// allCells makes a DoFn with cells of each kind. An element is the seed of some changes.
+// allCells returns a constructor for a DoFn with state cells of every kind. Each element is the seed for a set of state
+// changes.
 func allCells(w model.WindowingStrategy, opts ...state.Option) func(testing.TB, *backend.Store) *subject {
 	return func(t testing.TB, d *backend.Store) *subject {
 		bag, set := state.NewBag[[]int]("bag", opts...), state.NewSet[int]("set", opts...)
@@ -146,12 +147,13 @@ func allCells(w model.WindowingStrategy, opts ...state.Option) func(testing.TB, 
 	}
 }
 
-// changeFirst changes a few of the first values.
+// changeFirst modifies the first few values.
 func changeFirst(n int, values func(func([]int) bool)) {
 	values(func(v []int) bool { v[0]++; n -= 8; return n > 0 })
 }
 
-// groups makes a GroupByKey, or a CoGroup with the odd numbers on its second side.
+// groups returns a constructor for a GroupByKey or, if two is set, for a CoGroup that receives the odd numbers on its
+// second input.
 func groups(w model.Windowing, two bool) func(testing.TB, *backend.Store) *subject {
 	return func(t testing.TB, d *backend.Store) *subject {
 		op := &Op{
@@ -178,7 +180,7 @@ func groups(w model.Windowing, two bool) func(testing.TB, *backend.Store) *subje
 	}
 }
 
-// contents returns the whole encodings of the keys in memory.
+// contents returns the complete encoded state of each key in memory.
 func (s *subject) contents(t *testing.T) map[string][]byte {
 	all := map[string][]byte{}
 	s.keys.Each(func(k backend.Entry) bool {
@@ -192,7 +194,7 @@ func (s *subject) contents(t *testing.T) map[string][]byte {
 	return all
 }
 
-// postponed is contents as if all keys had been evicted: that may queue their windows for later.
+// postponed is like contents, but first postpones the window wakeups as evicting the keys would.
 func (s *subject) postponed(t *testing.T) map[string][]byte {
 	if g, ok := s.Receiver.(*triggerOp); ok {
 		wakes := map[*openWindow]model.Timestamp{}
@@ -212,7 +214,7 @@ func (s *subject) postponed(t *testing.T) map[string][]byte {
 	return s.contents(t)
 }
 
-// loadAll reads saved state into an operator that does not page.
+// loadAll loads saved state into an operator with spilling disabled.
 func (kind subjectKind) loadAll(t *testing.T, saved map[string][]byte) (*subject, *backend.Store, error) {
 	d := backend.NewStore(func(string) uint32 { return 1 }, 4, 0, 1)
 	s := kind.open(t, d)
@@ -237,8 +239,9 @@ func sameContents(t *testing.T, got, want map[string][]byte) {
 	}
 }
 
-// live runs a spilling operator through checkpoints, some of which fail, and through restarts. Each checkpoint must
-// equal the state that an in-memory twin had when it began. Visit receives both after each checkpoint.
+// live runs a spilling operator through restarts and checkpoints, some of which fail. Each checkpoint must equal the
+// state that an identical in-memory operator had when the checkpoint began. After each checkpoint, visit is called with
+// both states.
 func (kind subjectKind) live(t *testing.T, seed uint64, steps int, visit func(saved, contents map[string][]byte)) {
 	r, dir := rand.New(rand.NewPCG(seed, 1)), backendtest.New()
 	room := []int64{1, 8000, 40_000}[seed%3]
@@ -309,7 +312,7 @@ func (kind subjectKind) live(t *testing.T, seed uint64, steps int, visit func(sa
 	}
 }
 
-// partsIn returns the keys of the parts in saved state, in order.
+// partsIn returns the sorted storage keys of the saved entries that hold a part of a large key's state.
 func partsIn(saved map[string][]byte) (keys []string) {
 	for _, k := range slices.Sorted(maps.Keys(saved)) {
 		if v := saved[k]; len(v) > 0 && v[0] == 254 {

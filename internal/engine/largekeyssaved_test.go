@@ -15,13 +15,13 @@ import (
 	"github.com/millrace/millrace/model/state"
 )
 
-// A journalSample is saved state with journals, and the whole encodings of its keys.
+// A journalSample contains saved state that uses journals, and the complete encoded state of each key.
 type journalSample struct {
 	Keys, Values [][]byte
 	Contents     map[string][]byte
 }
 
-// sample returns the stored sample of a kind. It is recorded only if there is none.
+// sample returns the stored sample for this kind of operator. It records a new sample only if none exists.
 func (kind subjectKind) sample(t *testing.T) (saved, contents map[string][]byte) {
 	path := "testdata/journals/" + strings.ReplaceAll(kind.name, " ", "_") + ".json"
 	var s journalSample
@@ -150,7 +150,7 @@ func TestLargeValuesAfterManySmallOnesMakeNoHugePart(t *testing.T) {
 		t.Fatal(err)
 	}
 	if !maps.EqualFunc(loaded.contents(t), s.contents(t), slices.Equal) {
-		t.Error("the bag has other values when it is read")
+		t.Error("the bag's values differ after loading")
 	}
 }
 
@@ -215,7 +215,7 @@ func growingBag() (state.Cell, func(state.Scope, int)) {
 	return c, func(s state.Scope, v int) { c.Add(s, []int{v}) }
 }
 
-// growingCells makes a DoFn whose cells get a value for each element, and lose some.
+// growingCells returns a DoFn that adds a value to its state cells for each element, and removes some values.
 func growingCells(t testing.TB, d *backend.Store) *subject {
 	bag, set, table := state.NewBag[[]int]("bag"), state.NewSet[int]("set"), state.NewMap[int, []int]("map")
 	multi, list := state.NewMultimap[int, []int]("multimap"), state.NewOrderedList[[]int]("list")
@@ -240,7 +240,8 @@ func growingCells(t testing.TB, d *backend.Store) *subject {
 func TestAJournalOutlivesACellThatIsDropped(t *testing.T) {
 	dir := backendtest.New()
 	var schemas []string
-	// run resumes from the last checkpoint with some elements, and returns how many values the bag has then.
+	// run resumes from the last checkpoint, processes the given number of elements, and returns the resulting size of the
+	// bag.
 	run := func(withSet bool, elements int) (values int) {
 		d := dir.Open(8000)
 		d.EnableSchemaMigration(func(cell string) []string { return schemas })

@@ -11,8 +11,8 @@ import (
 	"github.com/millrace/millrace/windowing"
 )
 
-// A task has taken over keys from two others. One had the watermark 97, and has fired the window that ends at 95. The
-// other had the watermark 90.
+// A task has taken over keys from two other tasks. One was at watermark 97 and had fired the window that ends at 95.
+// The other was at watermark 90.
 func TestWindowsThatHaveFiredDoNotFireAgain(t *testing.T) {
 	var said []string
 	fold := &backend.AccumulatorOps[string]{Init: func(into *string) { *into = "" }, Merge: func(into, from *string) { *into += *from }}

@@ -13,8 +13,8 @@ import (
 	"github.com/millrace/millrace/windowing"
 )
 
-// A checkpoint writes only entries that have changed since the last one. It skips entries that were only read: for a
-// watermark hold, for their queue position, or while searching for others.
+// A checkpoint writes only entries that have changed since the previous checkpoint. It skips entries that were only
+// read, whether to compute a watermark hold, to find their queue position, or during a search for other entries.
 func TestReadingStateWritesNothing(t *testing.T) {
 	sessions := model.WindowingStrategy{Windows: windowing.Sessions{Gap: time.Hour}, Timestamps: model.Earliest} // this holds the watermark
 	for name, open := range map[string]func(*Op) Receiver{
@@ -67,8 +67,7 @@ func summing() *Exchange {
 	return NewCombine(&CombineSpec[int, int, int, int]{Combiner: adding{}, Hash: hashInt})
 }
 
-// reminding returns a DoFn that moves a timer of its key with each element. The timer holds
-// the watermark.
+// reminding returns a DoFn that resets its key's timer on each element. The timer holds the watermark.
 func reminding(t *testing.T) *Exchange {
 	timer := state.NewEventTimer("timer")
 	layout, err := binding.Bind(nil, []state.Cell{timer})

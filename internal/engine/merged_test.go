@@ -17,7 +17,7 @@ import (
 
 // These tests check what happens to the panes of windows that merge into another.
 
-// A merging is one task of an aggregation by merging windows, whose elements are runes and all have one key.
+// A merging is one task of an aggregation with merging windows. Its elements are runes that all have the same key.
 type merging struct {
 	*triggerOp
 	said []string // the panes since wants was last called
@@ -51,7 +51,7 @@ func mergingIn(store *backend.Store, w *model.Windowing) *merging {
 	return m
 }
 
-// sayer returns a firer that reports the contents of the accumulator.
+// sayer returns a paneEmitter that passes the accumulator's contents to the say callback.
 func sayer(say func(at *model.Meta, what string)) paneEmitter {
 	return paneEmitter{
 		fire: func(at *model.Meta, _ backend.Keys, _ backend.Entry, accs backend.AccumulatorSlab, a backend.Entry) {
@@ -72,7 +72,7 @@ func sortedRunes(s string) string {
 	return string(runes)
 }
 
-// add adds an element, or takes it back if n is negative.
+// add adds an element, or retracts it if n is negative.
 func (m *merging) add(what string, n int64, at model.Timestamp) {
 	w := m.strategy.Windows.AssignWindows(nil, at)[0]
 	key := 0
@@ -97,11 +97,11 @@ func change(acc *string, what string, n int64) {
 	}
 }
 
-// wants checks the panes since its last call, and the time at which the watermark is held.
+// wants checks the panes emitted since the previous call, and the current watermark hold.
 func (m *merging) wants(t *testing.T, when string, hold model.Timestamp, said ...string) {
 	t.Helper()
 	if !slices.Equal(m.said, said) || m.Hold() != hold {
-		t.Errorf("%s: it says %q and holds the watermark at %d; want %q and %d", when, m.said, m.Hold(), said, hold)
+		t.Errorf("%s: emitted %q with a watermark hold at %d; want %q and %d", when, m.said, m.Hold(), said, hold)
 	}
 	m.said = nil
 }
@@ -161,7 +161,7 @@ func TestMergedWindowsWithFinishedTriggersAreRetractedAtExpiry(t *testing.T) {
 	m.wants(t, "they expire as one", free, "-[0,10) a last", "-[15,25) b last", "+[0,25) ab last")
 }
 
-// A dropped element can make a window grow. The window then expires by its new bounds.
+// A dropped element can extend a window. The window then expires according to its new bounds.
 func TestWindowsThatADroppedElementMergedExpireInOrder(t *testing.T) {
 	s := earlySessions(0, triggers.AfterCount{N: 1})
 	s.Closing = model.FireAlways
@@ -187,8 +187,8 @@ func TestEmptyMergedWindowsAreRetracted(t *testing.T) {
 	m.wants(t, "it expires", free)
 }
 
-// Two sessions have fired, and merge. All elements of the first are then retracted. Its pane must be retracted too, or
-// a new session in its place would produce a second result.
+// Two sessions fire and then merge. All elements of the first session are then retracted. Its pane must also be
+// retracted, or a new session in the same interval would produce a second result.
 func TestPaneOutsideItsSessionIsRetractedImmediately(t *testing.T) {
 	s := earlySessions(ten, triggers.Repeatedly{Trigger: triggers.AfterProcessingTime{Delay: ten}})
 	m := mergingOf(&model.Windowing{Strategy: s, Retractions: true})
@@ -206,8 +206,8 @@ func TestPaneOutsideItsSessionIsRetractedImmediately(t *testing.T) {
 	m.wants(t, "there is a new one in the place of the first", free, "+[0,10) d")
 }
 
-// rush is a WindowFn of sessions that merge only if a key has three windows or more. So
-// merging changes windows that are not near the new one.
+// rush is a session WindowFn that merges only if a key has at least three windows. A merge can therefore change windows
+// that are far from the new window.
 type rush struct{ model.WindowFn }
 
 func (rush) MergeWindows(windows, into []model.Window) {
@@ -217,8 +217,8 @@ func (rush) MergeWindows(windows, into []model.Window) {
 	}
 }
 
-// A window has elements that it has not emitted. It merges into a window that has emitted
-// all of its own, because of an element in a third window. The elements must still be emitted.
+// A window with unemitted elements merges into a window that has emitted all of its elements. The merge is triggered by
+// an element in a third window. The unemitted elements must still be emitted.
 func TestMergingDistantWindowsKeepsPendingElements(t *testing.T) {
 	s := earlySessions(0, pairs())
 	s.Windows, s.Panes = rush{s.Windows}, model.Discarding
@@ -247,7 +247,7 @@ func TestDistantMergedWindowsAreEvaluated(t *testing.T) {
 	m.wants(t, "they end as one", free, "-[0,10) a", "-[5,15) b", "+[0,15) ab")
 }
 
-// greedy is a WindowFn of sessions that grow by ten more each time they merge.
+// greedy is a session WindowFn that extends a session by an extra ten ticks on each merge.
 type greedy struct{ model.WindowFn }
 
 func (greedy) MergeWindows(windows, into []model.Window) {
@@ -270,13 +270,13 @@ func TestInvalidMergeIntoNeighborFailsTheJob(t *testing.T) {
 		m.op.Enter(&m.op.task.rowMeta, &element)
 		m.add("c", 1, 5)
 		if err := m.op.task.err; (err != nil) != (other > 0) || err != nil && !strings.Contains(err.Error(), "did not merge the overlapping windows [1970-01-01T00:00:00Z, 1970-01-01T00:00:00.000025Z) and [1970-01-01T00:00:00.000024Z,") {
-			t.Errorf("beside a window at %d, it ended with %v", other, err)
+			t.Errorf("with another window at %d, the task ended with %v", other, err)
 		}
 	}
 }
 
-// Here, the time at which a window holds the watermark rises with each element, but the
-// lowest hold stays. The queue of holds must not grow with the number of elements.
+// One window's watermark hold advances with each element, while the earliest hold stays the same. The hold queue must
+// not grow with the number of elements.
 func TestHoldsAreQueuedByWindow(t *testing.T) {
 	m := newMerging(earlySessions(ten, triggers.AfterWatermark{Early: triggers.AfterCount{N: 1 << 20}}))
 	m.add("a", 1, 0)

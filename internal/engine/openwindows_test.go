@@ -13,12 +13,12 @@ import (
 
 func TestAKeyedWindowIsSmall(t *testing.T) {
 	if size := unsafe.Sizeof(keyedWindow{}); size > 48 {
-		t.Errorf("it takes %d bytes, want at most 48", size)
+		t.Errorf("the size is %d bytes, want at most 48", size)
 	}
 }
 
-// Windows are taken and given back in any order. None is given out twice, new numbers leave no gaps, and
-// only chunks with open windows have memory.
+// Windows are allocated and freed in random order. No window is allocated twice, new window numbers leave no gaps, and
+// only chunks with open windows use memory.
 func TestChunksAllocateEachWindowOnce(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		p := windowAllocator[backend.Entry, backend.Entry]{cells: 2}
@@ -28,7 +28,7 @@ func TestChunksAllocateEachWindowOnce(t *testing.T) {
 			for range rapid.IntRange(0, 3*windowsPerChunk).Draw(t, "take") {
 				n, w := p.allocate()
 				if n == 0 || n > last+1 || slices.Contains(out, n) || !slices.Equal(p.cellStatesOf(n), []backend.Entry{0, 0}) {
-					t.Fatalf("got %d with cells %v; the highest was %d, and %v are out", n, p.cellStatesOf(n), last, out)
+					t.Fatalf("got %d with cells %v; the highest was %d, and %v are allocated", n, p.cellStatesOf(n), last, out)
 				}
 				*w, p.cellStatesOf(n)[0], p.cellStatesOf(n)[1] = n, n, n
 				out, last = append(out, n), max(last, n)
@@ -71,14 +71,15 @@ func TestFewWindowsShareAChunk(t *testing.T) {
 	}
 }
 
-// startsAtNumber owns windows that start at their numbers, and never merge.
+// startsAtNumber is a windowOwner whose windows never merge. Each window's start time equals its number.
 type startsAtNumber struct{ windowOwner }
 
 func (startsAtNumber) boundsOf(n backend.Entry) model.Window {
 	return model.Window{Start: model.Timestamp(n), End: 100}
 }
 
-// Windows are added and removed, with and without bounds in the lists, and compared with a sorted list.
+// The test adds and removes windows and compares the result with a sorted list. It covers window lists with and without
+// stored bounds.
 func TestTheWindowsOfAKeyAreInOrder(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		p := newWindowLists(startsAtNumber{}, &model.Windowing{}, rapid.Bool().Draw(t, "bounded"))
@@ -99,7 +100,7 @@ func TestTheWindowsOfAKeyAreInOrder(t *testing.T) {
 				want = slices.Insert(want, i, n)
 			}
 			if got := p.openWindows(0); !slices.Equal(got, want) || (p.singleWindow(0) != 0) != (len(want) == 1) {
-				t.Fatalf("open are %v, the only one is %d; want %v", got, p.singleWindow(0), want)
+				t.Fatalf("the open windows are %v, and singleWindow returns %d; want %v", got, p.singleWindow(0), want)
 			}
 		}
 	})

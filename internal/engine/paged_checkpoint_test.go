@@ -33,7 +33,7 @@ func (l *life) page(d *backend.Store) {
 	}
 }
 
-// backing is the spill store as the current process sees it.
+// backing is the current process's view of the spill store.
 type backing struct{ *life }
 
 func (b backing) Get(key, dst []byte) ([]byte, bool, error) {

@@ -49,7 +49,7 @@ func TestTimersOfSpilledKeysFireInSortedOrder(t *testing.T) {
 	})
 }
 
-// A brittle is a value whose encoder panics if it is 1, and whose decoder if it is 2.
+// A brittle is a value whose encoder panics if n is 1, and whose decoder panics if n is 2.
 type brittle struct{ n byte }
 
 func (b brittle) MarshalBinary() ([]byte, error) {
@@ -66,7 +66,8 @@ func (b *brittle) UnmarshalBinary(from []byte) error {
 	return nil
 }
 
-// A blamed element may be quarantined, so one element after another would be quarantined.
+// An element that is blamed for a failure may be quarantined. Blaming a coder panic on elements would quarantine them
+// one after another.
 func TestAPanicOfACoderOfStateIsBlamedOnNoElement(t *testing.T) {
 	const keys = 200
 	for name, c := range map[string]struct {

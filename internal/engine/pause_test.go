@@ -10,7 +10,7 @@ import (
 	"github.com/millrace/millrace/model"
 )
 
-// A diarist is a receiver that notes its calls, and pauses whenever it may.
+// A diarist is a Receiver that records its calls and pauses at every opportunity.
 type diarist struct {
 	passThroughReceiver
 	op    *Op

@@ -8,8 +8,8 @@ import (
 	"github.com/millrace/millrace/model"
 )
 
-// TestReferenceDetectsMutations plants bugs that engines have had, one at a time. It checks
-// that the comparison with the reference notices each.
+// TestReferenceDetectsMutations injects bugs that have occurred in stream processing engines, one at a time. It checks
+// that the comparison with the reference detects each one.
 func TestReferenceDetectsMutations(t *testing.T) {
 	const most = 3000
 	for name, plant := range plantedBugs {
@@ -25,7 +25,7 @@ func TestReferenceDetectsMutations(t *testing.T) {
 					return
 				}
 			}
-			t.Errorf("%d cases have not noticed", most)
+			t.Errorf("the mutation was not detected in %d cases", most)
 		})
 	}
 }
@@ -76,14 +76,14 @@ var plantedBugs = map[string]tampering{
 	fastestSplit: nil,
 }
 
-// each passes every message through f.
+// each returns a mutation that passes every message through f.
 func each(f func(h *harness, to *lane, m engine.Message)) tampering {
 	return func(h *harness) {
 		h.tamper = func(to *lane, m engine.Message) { f(h, to, m) }
 	}
 }
 
-// once changes the first message that has a batch.
+// once returns a mutation that modifies the first message that contains a batch.
 func once(change func(*engine.Message)) tampering {
 	return func(h *harness) {
 		changed := false
@@ -140,7 +140,7 @@ func swapped(h *harness) {
 	}
 }
 
-// highest gives every watermark to all channels of a task.
+// highest is a mutation that sends every watermark on all input channels of the receiving task.
 func highest(h *harness) {
 	type address struct{ stage, task int }
 	high := map[address]model.Timestamp{}

@@ -15,8 +15,7 @@ import (
 	"github.com/millrace/millrace/windowing"
 )
 
-// A batch may be read in any number of calls of Poll. The same elements are late, and the
-// same panes fire.
+// Splitting a batch across any number of Poll calls does not change which elements are late or which panes fire.
 func TestLatenessDoesNotDependOnReadBatching(t *testing.T) {
 	late := int64(0)
 	rapid.Check(t, func(t *rapid.T) {
@@ -34,18 +33,18 @@ func TestLatenessDoesNotDependOnReadBatching(t *testing.T) {
 		for range 3 {
 			again, recounts := pollAll(t, splits, batch, func() int { return 1 + rng.IntN(batch) })
 			if !slices.Equal(panes, again) || counts != recounts {
-				t.Fatalf("in one call a batch:\n%v\n%+v\nin several:\n%v\n%+v\n%s", panes, counts, again, recounts, printScript(splits))
+				t.Fatalf("with one Poll call per batch:\n%v\n%+v\nwith several:\n%v\n%+v\n%s", panes, counts, again, recounts, printScript(splits))
 			}
 		}
 		late += counts.Late + counts.Dropped
 	})
 	if late == 0 {
-		t.Error("nothing was ever late")
+		t.Error("no case had a late element")
 	}
 }
 
-// pollAll groups the elements of splits. After each call it processes all effects. It
-// returns the panes and the counts.
+// pollAll aggregates the elements of the given splits, processing all effects after each Poll call. It returns the
+// panes and the counters.
 func pollAll(t *rapid.T, splits [][]event, batch int, limit func() int) (panes []string, counts engine.Counts) {
 	var p model.Pipeline
 	c := transforms.Window(transforms.Read(&p, &script{splits: splits}), model.WindowingStrategy{

@@ -22,11 +22,11 @@ var (
 	firstSeed = flag.Uint64("seed", 1, "the first of their seeds")
 )
 
-// someCases is how many cases are drawn.
+// someCases returns the number of random cases to generate.
 func someCases() int { return thorough.Size(*cases/4, *cases) }
 
-// TestEngineAgreesWithReference runs random pipelines over random scripts, in a random
-// order of steps. It compares the output with that of a reference, which searches all of the input.
+// TestEngineAgreesWithReference runs random pipelines over random scripts, in a random scheduling order. It compares
+// the output with that of a brute-force reference implementation.
 func TestEngineAgreesWithReference(t *testing.T) {
 	n := someCases()
 	if testing.Short() {
@@ -41,7 +41,7 @@ func TestEngineAgreesWithReference(t *testing.T) {
 	}
 }
 
-// A tampering plants a bug in a harness.
+// A tampering injects a bug into a harness.
 type tampering func(*harness)
 
 // check runs c, and returns an error if the output is wrong.
@@ -95,7 +95,7 @@ func (c testCase) sane(o output) error {
 	return nil
 }
 
-// pane returns o in the form of the reference.
+// pane converts o to the reference model's pane type.
 func (o output) pane() pane {
 	p := o.meta.Pane
 	return pane{o.key, o.meta.Window, p.Timing, p.Index, p.First, p.Last, o.meta.Timestamp, o.values}
@@ -146,7 +146,7 @@ func sorted(panes []pane) {
 	})
 }
 
-// reference returns the output and the counts that c must have.
+// reference returns the expected output and counters for c.
 func (c testCase) reference() (panes []pane, counts engine.Counts) {
 	first, end := c.firstVerdict()
 	verdicts := []verdict{first}
@@ -192,7 +192,7 @@ func (c testCase) firstVerdict() (v verdict, end model.Timestamp) {
 	return groupReference(c.strategy, list, end), end
 }
 
-// again turns panes into the input of a second aggregation, which has half as many keys.
+// again converts panes to the input of a second aggregation, which has half as many keys.
 func again(panes []firing) (list []arrival) {
 	for _, f := range panes {
 		list = append(list, arrival{f.event, f.at, f.key % 2, f.values, []model.Window{f.window}, f.watermark})
@@ -201,7 +201,7 @@ func again(panes []firing) (list []arrival) {
 	return list
 }
 
-// smallest leaves out as much of c as it can while c still fails.
+// smallest shrinks c by removing as many events as possible while c still fails.
 func (c testCase) smallest() testCase {
 	for split := range c.splits {
 		for i := 0; i < len(c.splits[split]); {

@@ -9,7 +9,7 @@ import (
 	"github.com/millrace/millrace/model"
 )
 
-// A queue that packs hands out the same entries in the same order as a plain heap.
+// A queue that stores entries in encoded blocks returns the same entries in the same order as a plain heap.
 func TestPackingPreservesOrder(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		q := keyQueue{maxHeap: rapid.SampledFrom([]int{1, 3, 8, 2 * unpackBatchSize}).Draw(t, "most")}
@@ -19,7 +19,7 @@ func TestPackingPreservesOrder(t *testing.T) {
 				for range rapid.IntRange(1, 100).Draw(t, "entries") {
 					at, w, k := drawTime(t, "at"), drawWindow(t), backend.Entry(rapid.Uint32().Draw(t, "key"))
 					if got, want := q.add(at, w, k), want.add(at, w, k); got != want {
-						t.Fatalf("its number is %d, want %d", got, want)
+						t.Fatalf("add returned %d, want %d", got, want)
 					}
 				}
 			},
@@ -28,7 +28,7 @@ func TestPackingPreservesOrder(t *testing.T) {
 				for range rapid.IntRange(1, 200).Draw(t, "entries") {
 					got, ok := q.popDue(now)
 					if first, due := want.popDue(now); got != first || ok != due {
-						t.Fatalf("it is %v, %t; want %v, %t", got, ok, first, due)
+						t.Fatalf("got %v, %t; want %v, %t", got, ok, first, due)
 					}
 				}
 			},
@@ -43,7 +43,7 @@ func TestPackingPreservesOrder(t *testing.T) {
 			},
 			"": func(t *rapid.T) {
 				if q.len() != len(want.items) || q.len() > 0 && q.items[0] != want.items[0] {
-					t.Fatalf("it has %d entries, and its heap %v; want %v", q.len(), q.items, want.items)
+					t.Fatalf("the queue has %d entries and the heap %v; want %v", q.len(), q.items, want.items)
 				}
 			},
 		})
@@ -62,11 +62,11 @@ func TestManyWakeupsTakeFewBytes(t *testing.T) {
 		size += cap(p.rest)
 	}
 	if size > 14*many {
-		t.Errorf("each takes %d bytes, want at most 14", size/many)
+		t.Errorf("each entry takes %d bytes, want at most 14", size/many)
 	}
 	for at := model.Timestamp(10); at < many+10; at++ {
 		if e, _ := q.popDue(never); e.at != at {
-			t.Fatalf("the next one is %v, want that for %d", e, at)
+			t.Fatalf("the next entry is %v, want the entry for %d", e, at)
 		}
 	}
 }

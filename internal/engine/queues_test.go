@@ -19,7 +19,8 @@ func windowAt(start int) model.Window {
 	return model.Window{Start: model.Timestamp(start), End: model.Timestamp(start + 10)}
 }
 
-// drawTime draws times that often coincide, and sometimes the ends of time.
+// drawTime returns a random time from a small range, so that times often coincide. It sometimes returns the minimum or
+// maximum timestamp.
 func drawTime(t *rapid.T, label string) model.Timestamp {
 	at := rapid.IntRange(-2, 8).Draw(t, label)
 	switch at {

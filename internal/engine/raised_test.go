@@ -11,7 +11,8 @@ import (
 	"github.com/millrace/millrace/transforms"
 )
 
-// At a checkpoint, one of two consumers was at 100, and the other at 40. After the restart, the second one needs 60.
+// At a checkpoint, one of two downstream tasks was at watermark 100 and the other at 40. After the restart, the second
+// task must still receive watermark 60.
 func TestTaskResendsPartiallyDeliveredWatermarks(t *testing.T) {
 	var p model.Pipeline
 	pairs := transforms.Map(transforms.Create(&p, 1), func(v int) model.KV[int, int] { return model.KVOf(v, v) })

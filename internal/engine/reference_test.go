@@ -10,7 +10,7 @@ import (
 // This file is the reference model of an aggregation with the default trigger. It keeps every element, and searches all
 // of them for each query.
 
-// A pane is what an aggregation emits for a key and window.
+// A pane is the output of an aggregation for one key and window.
 type pane struct {
 	key    int
 	window model.Window
@@ -22,7 +22,7 @@ type pane struct {
 	values []int // in order
 }
 
-// An arrival is an element that arrives at an aggregation, with the watermark before it.
+// An arrival is an input element of an aggregation, together with the watermark when it arrived.
 type arrival struct {
 	event     int // the event that brought it
 	at        model.Timestamp
@@ -32,7 +32,7 @@ type arrival struct {
 	watermark model.Timestamp
 }
 
-// A verdict has the panes and the counts that are expected.
+// A verdict contains the expected panes and counters.
 type verdict struct {
 	panes []firing
 	// late and dropped count an element once for each window in which it is late or
@@ -41,7 +41,7 @@ type verdict struct {
 	onTime, unfired, late, dropped int64
 }
 
-// A firing is a pane, with the watermark before it.
+// A firing is a pane, together with the watermark just before it fired.
 type firing struct {
 	pane
 	event     int // the event that caused it
@@ -67,8 +67,8 @@ type cell struct {
 	window model.Window
 }
 
-// groupReference returns the verdict on windows that never merge. It needs only the
-// watermark at which each element arrived.
+// groupReference returns the expected result for non-merging windows. It needs only the watermark at which each element
+// arrived.
 func groupReference(s model.WindowingStrategy, list []arrival, end model.Timestamp) (v verdict) {
 	onTime, late := map[cell][]arrival{}, map[cell][]arrival{}
 	for _, a := range list {
@@ -110,7 +110,7 @@ func onTimePane(s model.WindowingStrategy, c cell, list []arrival) pane {
 	}
 }
 
-// latePane returns the pane that the last element of late causes.
+// latePane returns the pane triggered by the last element in the late slice.
 func latePane(s model.WindowingStrategy, c cell, onTime, late []arrival) pane {
 	fresh := late[len(late)-1:]
 	p := pane{key: c.key, window: c.window, timing: model.Late, index: int64(len(late) - 1), at: stamp(s, c.window, fresh), values: valuesOf(fresh)}
@@ -132,8 +132,8 @@ func latePane(s model.WindowingStrategy, c cell, onTime, late []arrival) pane {
 	return p
 }
 
-// stamp returns the timestamp of a pane of w with the elements fresh. It follows from those
-// elements that were not behind the watermark, if there are any.
+// stamp returns the timestamp of a pane of w, given the pane's new elements in fresh. The timestamp is derived from the
+// elements that were not below the watermark, if there are any.
 func stamp(s model.WindowingStrategy, w model.Window, fresh []arrival) model.Timestamp {
 	var times []model.Timestamp
 	for _, a := range fresh {
@@ -157,8 +157,8 @@ func valuesOf(list []arrival) (values []int) {
 	return values
 }
 
-// mergeReference returns the verdict on windows that merge, for the events of one split. It
-// goes through them key by key.
+// mergeReference returns the expected result for merging windows, given the events of one split. It processes each key
+// separately.
 func mergeReference(fn model.MergingWindowFn, s model.WindowingStrategy, events []event) (v verdict) {
 	keys := map[int]bool{}
 	for _, e := range events {
@@ -183,7 +183,7 @@ func mergeReference(fn model.MergingWindowFn, s model.WindowingStrategy, events 
 	return v
 }
 
-// A merger has the open windows of one key.
+// A merger holds the open windows of one key.
 type merger struct {
 	fn        model.MergingWindowFn
 	strategy  model.WindowingStrategy
@@ -200,7 +200,7 @@ type session struct {
 	panes      int64
 }
 
-// add adds an arrival in window w, and merges.
+// add adds an element to window w and merges windows.
 func (m *merger) add(w model.Window, a arrival) {
 	added := w
 	if slices.IndexFunc(m.open, func(o session) bool { return o.window == w }) < 0 {
@@ -225,7 +225,7 @@ func (m *merger) add(w model.Window, a arrival) {
 	m.fire(o, model.Late)
 }
 
-// merge asks the WindowFn about all open windows, and returns the window that w became.
+// merge passes all open windows to the WindowFn, and returns the window that w was merged into.
 func (m *merger) merge(w model.Window) (added model.Window) {
 	slices.SortFunc(m.open, func(a, b session) int { return byStart(a.window, b.window) })
 	var windows []model.Window
@@ -259,7 +259,7 @@ func byStart(a, b model.Window) int {
 	return cmp.Or(cmp.Compare(a.Start, b.Start), cmp.Compare(a.End, b.End))
 }
 
-// advance fires the windows that end, and drops those that expire.
+// advance advances the watermark, fires the windows that have ended, and drops the windows that have expired.
 func (m *merger) advance(to model.Timestamp) {
 	for i := range m.open {
 		if o := &m.open[i]; o.window.End <= to && len(o.fresh) > 0 {

@@ -28,7 +28,7 @@ func newShuffling(w model.Windowing) *shuffling {
 	return &shuffling{t, NewReshuffleSpec[int]().Sender(op, 0).(Emit[int])}
 }
 
-// sent returns the tasks that elements were sent to since its last call, once for each element.
+// sent returns the destination task of each element sent since the previous call.
 func (s *shuffling) sent() (tasks []int) {
 	s.task.Flush()
 	for _, e := range s.task.Outbox() {
@@ -63,13 +63,13 @@ func TestReshuffleSpreadsAFastStream(t *testing.T) {
 	}
 	for task := range 3 {
 		if n := by[task]; n < 1000-defaultRecordsPerTask || n > 1000+defaultRecordsPerTask {
-			t.Errorf("task %d got %d of 3000 elements, want a third, give or take a turn", task, n)
+			t.Errorf("task %d got %d of 3000 elements, want about a third", task, n)
 		}
 	}
 }
 
-// A retraction goes to the same task as its element, whatever came between them. Different
-// windows are spread over tasks.
+// A retraction is sent to the same task as its element, regardless of the elements between them. Different windows are
+// spread over the tasks.
 func TestReshuffleKeepsRetractionsAfterTheirElements(t *testing.T) {
 	s := newShuffling(model.Windowing{Retractions: true})
 	used := map[int]bool{}

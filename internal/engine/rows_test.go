@@ -9,7 +9,7 @@ import (
 	"github.com/millrace/millrace/windowing"
 )
 
-// A key of a window is kept until its lateness is over, and nothing of it after that.
+// A key's state in a window is kept until the allowed lateness has passed, and is then removed completely.
 func TestAWindowThatHasExpiredIsForgotten(t *testing.T) {
 	m := newMerging(model.WindowingStrategy{Windows: windowing.Fixed{Size: ten}, Lateness: ten, Trigger: pairs(), Panes: model.Retracting})
 	m.add("a", 1, 3)
@@ -20,32 +20,32 @@ func TestAWindowThatHasExpiredIsForgotten(t *testing.T) {
 	}{{9, 1}, {10, 1}, {19, 1}, {20, 0}} {
 		m.Advance(0, step.watermark)
 		if kept := m.keys.Len(); kept != step.keys {
-			t.Errorf("at %d, it keeps %d keys, want %d", step.watermark, kept, step.keys)
+			t.Errorf("at %d, %d keys are retained, want %d", step.watermark, kept, step.keys)
 		}
 	}
 }
 
-// A key with pending changes is removed once it is empty and its deletion was emitted. The timer queue does not grow,
-// however often this happens.
+// A key with pending changes is removed once it is empty and its deletion has been emitted. Repeating this does not
+// grow the timer queue.
 func TestRowWithPendingChangesIsRemoved(t *testing.T) {
 	m := newMerging(model.WindowingStrategy{Windows: windowing.Global{}, Trigger: pairs(), Panes: model.Retracting, Timestamps: model.Latest})
 	for i := range 10_000 {
 		m.add("a", 1, 10)
 		if m.add("b", 1, 10); m.keys.Len() != 1 {
-			t.Fatalf("round %d: it keeps %d keys, want 1", i, m.keys.Len())
+			t.Fatalf("round %d: %d keys are retained, want 1", i, m.keys.Len())
 		}
 		m.add("a", -1, 10)
 		if m.add("b", -1, 10); m.keys.Len() != 0 {
-			t.Fatalf("round %d: it keeps %d keys of which nothing is left", i, m.keys.Len())
+			t.Fatalf("round %d: %d empty keys are retained", i, m.keys.Len())
 		}
 	}
 	if n := len(m.eventTimeQueue.items); n > 100 {
-		t.Errorf("%d times are due", n)
+		t.Errorf("%d wakeups are queued", n)
 	}
 }
 
-// A row that is deleted before it was emitted is removed immediately if the trigger only counts. With a delay, it is
-// kept until then, so that the delay does not restart if the row returns.
+// With a count-only trigger, a row that is deleted before being emitted is removed immediately. With a delay trigger,
+// the row is kept until the delay elapses, so that reinserting it does not restart the delay.
 func TestARowThatWasNeverSentIsForgotten(t *testing.T) {
 	delay := triggers.AfterProcessingTime{Delay: ten}
 	for _, c := range []struct {
@@ -64,18 +64,18 @@ func TestARowThatWasNeverSentIsForgotten(t *testing.T) {
 		kept := m.keys.Len()
 		m.AdvanceProcessingTime(10)
 		if kept != c.kept || m.keys.Len() != 0 || len(m.said) > 0 {
-			t.Errorf("%v: it keeps %d keys, want %d, and %d in the end; it says %q", c.trigger, kept, c.kept, m.keys.Len(), m.said)
+			t.Errorf("%v: %d keys are retained, want %d; %d remain at the end; emitted %q", c.trigger, kept, c.kept, m.keys.Len(), m.said)
 		}
 	}
 }
 
-// A retracted row leaves no key, window or timer. A later row is a new one.
+// A retracted row leaves no key, window or timer. A later row with the same key is treated as new.
 func TestRetractedRowIsRemoved(t *testing.T) {
 	m := newMerging(model.WindowingStrategy{Windows: windowing.Global{}, Trigger: triggers.Always{}, Panes: model.Retracting, Timestamps: model.Latest})
 	wantKept := func(when string, keys int) {
 		t.Helper()
 		if kept, due := m.keys.Len(), len(m.eventTimeQueue.items)+len(m.processingTimeQueue.items)+len(m.holds.items); kept != keys || due > 0 {
-			t.Errorf("%s: it keeps %d keys, and %d times are due; want %d and 0", when, kept, due, keys)
+			t.Errorf("%s: %d keys are retained and %d wakeups are queued; want %d and 0", when, kept, due, keys)
 		}
 	}
 	global := fmt.Sprintf("[%d,%d)", model.GlobalWindow.Start, model.GlobalWindow.End)

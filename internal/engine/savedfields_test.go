@@ -25,7 +25,7 @@ var (
 	anyTime = rapid.OneOf(
 		rapid.SampledFrom([]model.Timestamp{never, never - 1, model.MinTimestamp, model.MaxTimestamp, model.EndOfGlobalWindow}),
 		rapid.Map(rapid.Int64(), func(n int64) model.Timestamp { return model.Timestamp(n) }))
-	// anyText has lengths around those whose encoding takes another byte.
+	// anyText generates strings with lengths near the boundaries at which the length prefix needs another byte.
 	anyText = rapid.Custom(func(t *rapid.T) string {
 		return strings.Repeat("x", rapid.SampledFrom([]int{0, 124, 16378}).Draw(t, "about")+rapid.IntRange(0, 5).Draw(t, "more"))
 	})
@@ -52,23 +52,23 @@ func readsAs[S any](t *rapid.T, want S, into *S, read func(*S, *fieldReader)) {
 	}
 	r = fieldReader{src: b}
 	if read(into, &r); r.err != nil || len(r.rest()) > 0 || fmt.Sprint(fieldsOf(*into)) != fmt.Sprint(fieldsOf(want)) {
-		t.Fatalf("it reads %+v, and leaves %d bytes: %v; want %+v", *into, len(r.rest()), r.err, want)
+		t.Fatalf("decoded %+v with %d bytes remaining: %v; want %+v", *into, len(r.rest()), r.err, want)
 	}
 }
 
-// fieldsOf hides v in a field, so that fmt calls none of the String methods in it.
+// fieldsOf wraps v in an unexported field, so that fmt does not call any String methods in v.
 func fieldsOf[T any](v T) any { return struct{ v T }{v} }
 
-// writesAgain checks that form writes the bytes that it has read for key 0.
+// writesAgain checks that decoding want into entry 0 and encoding it again yields the same bytes.
 func writesAgain(t *rapid.T, form backend.ValueCodec, want []byte) {
 	src := append(slices.Clone(want), "next"...)
 	if rest, err := form.Decode(src, nil, 0); err != nil || string(rest) != "next" {
-		t.Fatalf("it leaves %q: %v", rest, err)
+		t.Fatalf("Decode left %q unread: %v", rest, err)
 	}
 	clear(src) // nothing may point into it
 	got, err := form.Append([]byte("before"), nil, 0)
 	if err != nil || !bytes.Equal(got, append([]byte("before"), want...)) {
-		t.Fatalf("it writes %x: %v; want %x", got, err, want)
+		t.Fatalf("Append returned %x: %v; want %x", got, err, want)
 	}
 }
 
@@ -110,7 +110,7 @@ func TestSavedDoFnWindowsMatchTheirSchema(t *testing.T) {
 	})
 }
 
-// drawSavedWindow draws a window that g may have saved. Accs are the accumulators that follow it.
+// drawSavedWindow returns a random window that g could have saved, and the accumulators that follow it in the encoding.
 func drawSavedWindow(t *rapid.T, g *triggerOp, w model.Window) (s savedWindow, accs []string) {
 	expiry := g.strategy.Expiry(w)
 	due := rapid.OneOf(anyTime, rapid.SampledFrom([]model.Timestamp{w.End, expiry}))
@@ -176,7 +176,8 @@ func TestSavedAggregationWindowsMatchTheirSchema(t *testing.T) {
 	})
 }
 
-// refusesAlike changes a byte in the encoding of s. Read must refuse that exactly if the coder does.
+// refusesAlike corrupts one byte in the encoding of s. The read function must reject the result if and only if the
+// coder does.
 func refusesAlike[S any](t *rapid.T, s S, read func(*S, *fieldReader)) {
 	b := coded(t, nil, s)
 	b[rapid.IntRange(0, len(b)-1).Draw(t, "where")] = rapid.Byte().Draw(t, "damage")
@@ -184,7 +185,7 @@ func refusesAlike[S any](t *rapid.T, s S, read func(*S, *fieldReader)) {
 	rest, err := c.Decode(b, new(S))
 	r := fieldReader{src: b}
 	if read(new(S), &r); (err == nil) != (r.err == nil) || len(rest) != len(r.rest()) {
-		t.Fatalf("it leaves %d bytes: %v; the coder leaves %d: %v", len(r.rest()), r.err, len(rest), err)
+		t.Fatalf("the field reader left %d bytes: %v; the coder left %d: %v", len(r.rest()), r.err, len(rest), err)
 	}
 }
 

@@ -10,7 +10,7 @@ import (
 	"github.com/millrace/millrace/model/source"
 )
 
-// A number is an element of the tests: a value, unique in its case, under a key.
+// A number is a test element: a key and a value that is unique within its test case.
 type number = model.KV[int, int]
 
 // An event is one line of a split's script: an element, or a watermark for the elements that follow.
@@ -32,9 +32,9 @@ func (e event) String() string {
 // read together with a watermark that makes it late.
 type script struct {
 	splits [][]event
-	// open means that splits do not end: after the last event they wait for more.
+	// open means that splits are unbounded: after the last event they wait for more.
 	open bool
-	// fastest, if set, is the watermark of all splits. It is a mutation.
+	// fastest, if set, is a watermark shared by all splits. Only the fastestSplit mutation sets it.
 	fastest *model.Timestamp
 }
 

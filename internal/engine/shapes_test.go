@@ -29,7 +29,7 @@ func (s shape) String() string {
 	return [...]string{"combined", "grouped", "cogroup", "carried", "reshuffled", "twice", "rewindowed"}[s]
 }
 
-// branches reports whether elements take several ways, on which they can overtake each other.
+// branches reports whether elements take multiple paths and can therefore overtake each other.
 func (s shape) branches() bool { return s == twice || s == reshuffled || s == cogroup }
 
 // held reports whether the watermark of a second aggregation depends on the holds or retractions of the first, which
@@ -94,7 +94,7 @@ func (s shape) of(c model.PCollection[number]) model.PCollection[lists] {
 	return transforms.CombinePerKey(c, bags)
 }
 
-// halved returns c combined by key, with half as many keys.
+// halved combines c by key, and then maps the results to half as many keys.
 func halved(c model.PCollection[number]) model.PCollection[lists] {
 	return transforms.Map(transforms.EachPane(transforms.CombinePerKey(c, bags)), func(g lists) lists { return model.KVOf(g.Key%2, g.Value) })
 }
@@ -111,7 +111,7 @@ func joinSides(k int, even, odd []int, emit func(lists)) {
 // A bag counts values. Its combiner invalidates the first argument of Add and Merge, as a combiner may.
 type bag = map[int]int
 
-// spoiled marks a bag that may not be used again.
+// spoiled marks a bag that must not be used again.
 const spoiled = -1 << 40
 
 func renewed(a bag) bag {

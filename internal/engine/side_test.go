@@ -19,7 +19,7 @@ import (
 type sideCase struct {
 	seed       uint64
 	main, side model.WindowFn
-	// mainSplits and sideSplits have no element behind its watermark, unless late is set.
+	// Unless late is set, no element in mainSplits or sideSplits has a timestamp below its split's watermark.
 	mainSplits, sideSplits [][]event
 	late                   bool
 	layout                 layout
@@ -68,15 +68,16 @@ func isGlobal(fn model.WindowFn) bool {
 	return slices.Equal(fn.AssignWindows(nil, 0), []model.Window{model.GlobalWindow})
 }
 
-// A sight is an element of the main input with what it saw of the side input.
+// A sight is a main input element together with the side input values that it observed.
 type sight struct {
 	Value int
 	Meta  model.Meta
 	Seen  []int
 }
 
-// TestSideInputsAgreeWithReference runs random main and side inputs. It compares what each element sees with a search
-// through all of the side input. An aggregation after that must not find an element late that was on time before.
+// TestSideInputsAgreeWithReference runs random main and side inputs. It compares the values that each element observes
+// with a brute-force search of the side input. An element that was on time must not become late in a downstream
+// aggregation.
 func TestSideInputsAgreeWithReference(t *testing.T) {
 	n := someCases() / 4
 	if testing.Short() {
@@ -145,8 +146,8 @@ func bySight(a, b sight) int {
 	return byStart(a.Meta.Window, b.Meta.Window)
 }
 
-// within checks conditions that also hold for late elements: each one is seen or dropped,
-// and it sees only elements of its window.
+// within checks conditions that also hold for late elements: each element is either processed or dropped, and observes
+// only the side input values for its window.
 func (c sideCase) within(want, got []sight, dropped int64) error {
 	all := map[string]sight{}
 	for _, w := range want {
@@ -176,7 +177,7 @@ func (c sideCase) within(want, got []sight, dropped int64) error {
 	return nil
 }
 
-// reference returns what each element must see.
+// reference returns the side input values that each element must observe.
 func (c sideCase) reference() (want []sight) {
 	for _, events := range c.mainSplits {
 		for _, e := range events {
@@ -196,7 +197,7 @@ func (c sideCase) reference() (want []sight) {
 	return want
 }
 
-// goesWith returns the window of the side input that belongs to w.
+// goesWith returns the side input window for main input window w.
 func (c sideCase) goesWith(w model.Window) (found model.Window, ok bool) {
 	if reflect.DeepEqual(c.main, c.side) {
 		return w, true

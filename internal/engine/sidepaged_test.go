@@ -23,13 +23,13 @@ func TestSideInputKeysAreEvictedOnceSaved(t *testing.T) {
 		}
 	}
 	if checkpoints < 10 || checkpoints > 40 {
-		t.Errorf("it has asked for %d checkpoints", checkpoints)
+		t.Errorf("the task requested %d checkpoints", checkpoints)
 	}
 	s.checkpoint()
 	s.mustStart(memory)
 	byKey, _, _ := viewsOf(s.tasks[0])
 	if n := s.paging[0].Loaded; n > 0 || byKey.Len() != 1000 || len(byKey.keyed.entries) > 0 {
-		t.Errorf("after a restart it has read %d of %d keys", n, byKey.Len())
+		t.Errorf("after a restart, the task has read %d of %d keys", n, byKey.Len())
 	}
 	for range 3 {
 		byKey.Get(7)
@@ -41,7 +41,7 @@ func TestSideInputKeysAreEvictedOnceSaved(t *testing.T) {
 	}
 }
 
-// addValue gives a row to the multimap alone.
+// addValue adds a row to the multimap view only.
 func addValue(task *sideInputOp, key, value int) {
 	task.tables[1].applyElement(&model.Meta{Window: model.GlobalWindow}, &intPair{Key: key, Value: value})
 	task.evictExcess()
@@ -56,7 +56,7 @@ func TestRoundRobinKeysRequestFewCheckpoints(t *testing.T) {
 		}
 	}
 	if checkpoints == 0 || checkpoints > 100 {
-		t.Errorf("it has asked for %d checkpoints", checkpoints)
+		t.Errorf("the task requested %d checkpoints", checkpoints)
 	}
 }
 
@@ -98,7 +98,7 @@ func TestTaskReleasesExpiredSideInputWindows(t *testing.T) {
 	before := s.paging[1].Resident
 	s.tasks[1].Advance(0, model.MaxTimestamp)
 	if after := s.paging[1].Resident; before == 0 || after != 0 {
-		t.Errorf("it took %d bytes, and takes %d now", before, after)
+		t.Errorf("memory use was %d bytes, and is now %d", before, after)
 	}
 }
 
@@ -125,19 +125,20 @@ func TestUnreadableSideInputKeyFailsTheTask(t *testing.T) {
 	}
 }
 
-// A filter passes the old row of an update, and misses the key of the new one. A sink by key must not delete the row.
+// Suppose that a filter passes the old row of an update, and the side input lookup for the new row fails. The update
+// must not complete, or a keyed sink would delete the row.
 func TestAnUpdateDoesNotEndAfterAKeyCouldNotBeRead(t *testing.T) {
 	s := filled(t, 5, 0)
 	s.disk.Fails = errors.New("the disk is gone")
 	op := s.tasks[0].op
-	op.OnUpdateEnd(func() { t.Error("the update has ended") })
+	op.OnUpdateEnd(func() { t.Error("the update completed despite the failed lookup") })
 	op.BeginUpdate(0)
 	byKey, _, _ := viewsOf(s.tasks[0])
 	byKey.Get(1)
 	op.EndUpdate()
 }
 
-// The task's goroutine reads its error without a lock, and may emit while others look keys up.
+// The task's goroutine reads the task's error without a lock, and may emit while other goroutines look up keys.
 func TestALookupInAnotherGoroutineLeavesTheErrorToTheTask(t *testing.T) {
 	s := filled(t, 5, 0)
 	s.disk.Fails = errors.New("the disk is gone")
@@ -152,7 +153,7 @@ func TestALookupInAnotherGoroutineLeavesTheErrorToTheTask(t *testing.T) {
 		t.Error("another goroutine has written the task's error")
 	}
 	if !op.SideInputLookupFailed() || !errors.Is(op.task.err, s.disk.Fails) {
-		t.Errorf("the task goes on: %v", op.task.err)
+		t.Errorf("the task did not fail with the lookup error: %v", op.task.err)
 	}
 }
 
@@ -164,7 +165,7 @@ func TestTaskSeesConcurrentLookupErrorWhileEmitting(t *testing.T) {
 	lookup.Go(func() { byKey.Get(1) })
 	s.tasks[0].op.SideInputLookupFailed() // for the race detector
 	if lookup.Wait(); !s.tasks[0].op.SideInputLookupFailed() {
-		t.Error("the task goes on")
+		t.Error("the task did not fail")
 	}
 }
 
@@ -180,7 +181,7 @@ func TestSpillingTaskUsesTheSavedCopyIfARowWasLateForOneTask(t *testing.T) {
 			n++
 		}
 		if n != saved.Len() || byKey.Len() != n {
-			t.Errorf("a row for task %d: the other has %d keys, and says %d; want %d", only, n, byKey.Len(), saved.Len())
+			t.Errorf("a row for task %d: the other task has %d keys and reports %d; want %d", only, n, byKey.Len(), saved.Len())
 		}
 	}
 }

@@ -13,9 +13,9 @@ import (
 	"github.com/millrace/millrace/transforms"
 )
 
-// TestARestoredRunSeesItsSideInputs checkpoints random pipelines with side inputs while elements wait for them, and
-// throws them away. Other pipelines continue, with as many tasks, or more, or fewer. Each element must see, once, what
-// it sees in an undisturbed run.
+// TestARestoredRunSeesItsSideInputs checkpoints random pipelines while elements are waiting for side inputs, and then
+// discards the pipelines. New pipelines resume with the same or a different parallelism. Each element must be processed
+// once and observe the same values as in an uninterrupted job.
 func TestARestoredRunSeesItsSideInputs(t *testing.T) {
 	n := someCases() / 4
 	if testing.Short() {
@@ -42,7 +42,7 @@ func TestARestoredRunSeesItsSideInputs(t *testing.T) {
 	}
 }
 
-// build builds the pipeline of c. It returns what each element of the main input sees.
+// build builds c's pipeline. It returns the side input values that each main input element observes.
 func (c *sideCase) build(p *model.Pipeline) model.PCollection[lists] {
 	main := transforms.Window(transforms.Read(p, &script{splits: c.mainSplits}), model.WindowingStrategy{Windows: c.main})
 	side := transforms.Window(transforms.Read(p, &script{splits: c.sideSplits}), model.WindowingStrategy{Windows: c.side})

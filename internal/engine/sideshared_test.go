@@ -25,7 +25,8 @@ import (
 
 type intPair = model.KV[int, int]
 
-// A sideStage has the tasks of a transform that sees one table as a map, a multimap and a list. They save to one disk.
+// A sideStage holds the tasks of a transform that views one table as a map, a multimap and a list. The tasks save their
+// state to the same store.
 type sideStage struct {
 	t       interface{ Fatalf(string, ...any) }
 	disk    *backendtest.State
@@ -37,7 +38,7 @@ type sideStage struct {
 
 const plenty = 1 << 30
 
-// neverPast are peers that need all windows.
+// neverPast simulates peer tasks whose watermarks never pass a window, so they need all windows.
 type neverPast struct{ sync.Mutex }
 
 func (*neverPast) Passed(uint32, int, model.Timestamp) model.Timestamp { return model.MinTimestamp }
@@ -68,7 +69,7 @@ func newTableTask(d *backend.Store, index, of int) *sideInputOp {
 
 var sideCellNames = []string{"with/waiting", "with/watermarks", "with/side input 1", "with/side input 2", "with/side input 3"}
 
-// start starts a task with each amount of memory, from the last checkpoint. Tasks with a negative one have no peers.
+// start starts one task per memory budget, from the last checkpoint. A task with a negative budget has no peers.
 func (s *sideStage) start(memory ...int64) error {
 	s.disk.Now, s.tasks, s.paging, s.saved = map[string][]byte{}, nil, nil, nil
 	maps.Copy(s.disk.Now, s.disk.Durable)
@@ -137,7 +138,7 @@ func (s *sideStage) freeze() {
 	}
 }
 
-// save returns how many changes the tasks have saved.
+// save saves the state of all tasks and returns the number of changes.
 func (s *sideStage) save() (n int) {
 	for _, task := range s.tasks {
 		d := task.op.store()
@@ -150,7 +151,7 @@ func (s *sideStage) save() (n int) {
 	return n
 }
 
-// apply lets the tasks read what they have saved, though it is not committed.
+// apply makes the saved but uncommitted changes readable by the tasks.
 func (s *sideStage) apply() {
 	for _, c := range s.saved {
 		for start, end := range c.Drops() {
@@ -265,7 +266,7 @@ func TestSharedSideInputsMatchInMemorySideInputs(t *testing.T) {
 	})
 }
 
-// filled returns a stage whose tasks have saved n keys.
+// filled returns a stage whose tasks have checkpointed n keys.
 func filled(t *testing.T, n int, memory ...int64) *sideStage {
 	s := newSideStage(t)
 	s.mustStart(memory...)
@@ -286,7 +287,7 @@ func TestSideInputsAreCheckpointedIncrementallyAndOnce(t *testing.T) {
 		t.Errorf("a new row makes %d changes, want a head and a piece for each view", n)
 	}
 	if n := s.checkpoint(); n != 0 {
-		t.Errorf("no row makes %d changes", n)
+		t.Errorf("got %d changes without a new row", n)
 	}
 	s.mustStart(plenty, plenty)
 	if n := s.checkpoint(); n != 3 {
@@ -326,7 +327,7 @@ func TestSideInputThatLacksAPieceIsRejected(t *testing.T) {
 	}
 }
 
-// The sample must never be written again.
+// The stored sample must never be regenerated.
 func TestStoredPiecesOfSideInputsOpen(t *testing.T) {
 	var sample struct {
 		Schemas map[string][]string

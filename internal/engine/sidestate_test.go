@@ -14,7 +14,7 @@ import (
 	"github.com/millrace/millrace/windowing"
 )
 
-// A rig is one task of a transform with an iterable as its side input, and the output of that task.
+// A rig holds one task of a transform with an iterable side input, and that task's output.
 type rig struct {
 	*sideInputOp
 	seen  [][]int
@@ -58,12 +58,12 @@ func (r *rig) addSide(at model.Timestamp) {
 	r.Receive(1, &Records[sideInputRecord]{Rows: []sideInputRecord{{hasElement: true, sideInputElement: sideInputElement{model.Meta{Timestamp: at}, new(int)}}}})
 }
 
-// kept returns how many windows of the side input are kept, and how many of the main input wait.
+// kept returns the number of retained side input windows and the number of waiting main input windows.
 func (r *rig) kept() (side, waiting int) {
 	return r.tables[0].cells.Len(), r.waiting.Len()
 }
 
-// want checks the watermark that a task would send on, and what is kept.
+// want checks the task's output watermark, the number of processed elements, and the number of retained windows.
 func (r *rig) want(t *testing.T, when string, watermark model.Timestamp, seen, side, waiting int) {
 	t.Helper()
 	is := min(r.watermark, r.Hold())
@@ -125,8 +125,8 @@ func TestAwaitedSideInputWindowsAreKept(t *testing.T) {
 	}
 }
 
-// A side window opens only after the main input has passed it, for elements that wait. It
-// is dropped with those elements.
+// A side input window is opened for waiting elements after the main input's watermark has already passed it. The window
+// is released together with those elements.
 func TestLateSideInputWindowsAreReleased(t *testing.T) {
 	r := newRig(0, fixedTicks(1))
 	r.add(3)
@@ -189,7 +189,7 @@ func TestTaskStateIsStoredUnderAnOwnedKeyGroup(t *testing.T) {
 				c := Config{Index: i, Of: of, KeyGroups: groups}
 				g := c.firstKeyGroup()
 				if owner := backend.OwnerOfGroup(g, groups, of); owner != i && groups >= of {
-					t.Errorf("of %d tasks, the state of %d lies under group %d of %d, which is %d's", of, i, g, groups, owner)
+					t.Errorf("with %d tasks, the state of task %d is stored under key group %d of %d, which belongs to task %d", of, i, g, groups, owner)
 				}
 			}
 		}
@@ -256,7 +256,7 @@ func checkContents(t *rapid.T, left, list []model.KV[int, int], value *SideValue
 		}
 	}
 	if _, ok := byKey.Get(9); ok || multi.Get(9) != nil {
-		t.Fatal("there is something for a key that was never added")
+		t.Fatal("found a value for a key that was never added")
 	}
 }
 
@@ -276,6 +276,6 @@ func TestPanesReplaceEarlierOnes(t *testing.T) {
 	v, _ := byKey.Get("a")
 	w, n := value.Value()
 	if vs := multi.Get("a"); v != 4 || len(vs) != 1 || vs[0] != 4 || n != 1 || w.Value != 4 {
-		t.Errorf("left are %d, %v and %v of %d", v, vs, w, n)
+		t.Errorf("the remaining contents are %d, %v and %v of %d", v, vs, w, n)
 	}
 }

@@ -18,7 +18,7 @@ import (
 	"github.com/millrace/millrace/windowing"
 )
 
-// A logged script records its reads in order.
+// A logged is a script that records the elements it reads, in order.
 type logged struct {
 	script
 	log func(number)
@@ -41,8 +41,7 @@ func (r loggedReader) Read(ctx context.Context, limit int, emit func(*number, mo
 	})
 }
 
-// An update is a side input that changes, with what it should show after the elements that
-// were read so far.
+// An update describes a changing side input, and its expected contents given the elements read so far.
 type update struct {
 	name string
 	view func(model.PCollection[number]) transforms.Side[[]number]
@@ -88,9 +87,8 @@ var sideUpdates = []update{
 	}, all},
 }
 
-// TestUpdatedSideInputsAgreeWithReference runs a main input with side inputs that change,
-// one element at a time. Each element sees what was read before it, and waits for the first
-// element of the side input.
+// TestUpdatedSideInputsAgreeWithReference runs a main input with changing side inputs, one element at a time. Each main
+// input element waits for the first side input element, and observes all side input elements that were read before it.
 func TestUpdatedSideInputsAgreeWithReference(t *testing.T) {
 	for i := range *cases / 60 {
 		seed := *firstSeed + uint64(i)
@@ -109,7 +107,7 @@ func (u update) check(seed uint64) error {
 	return checkUpdates(seed, u.view, func(n []number) []number { return slices.Clone(n) }, u.want)
 }
 
-// checkMap checks a map behind an aggregation, whose panes replace each other key by key.
+// checkMap checks a map side input downstream of an aggregation, where each pane replaces the previous pane of its key.
 func checkMap(seed uint64) error {
 	return checkUpdates(seed, func(c model.PCollection[number]) transforms.Side[transforms.MapView[int, int]] {
 		return transforms.AsMap(transforms.CombinePerKey(triggered(c, model.Accumulating), transforms.Sum))
@@ -168,7 +166,7 @@ func checkUpdates[S any](seed uint64, view func(model.PCollection[number]) trans
 	return nil
 }
 
-// unmarked draws elements without watermarks.
+// unmarked returns random elements without watermarks.
 func unmarked(rng *rand.Rand) (events []event) {
 	for i := range rng.IntN(10) {
 		events = append(events, event{at: 0, key: rng.IntN(3), value: i})
@@ -176,9 +174,8 @@ func unmarked(rng *rand.Rand) (events []event) {
 	return events
 }
 
-// TestRetractionAndReplacementAreVisibleTogether runs a main input with a side input that
-// is the running count of another collection. In any order of steps, an element sees
-// exactly one number.
+// TestRetractionAndReplacementAreVisibleTogether runs a main input with a side input that is the running count of
+// another collection. In any scheduling order, each element observes exactly one number.
 func TestRetractionAndReplacementAreVisibleTogether(t *testing.T) {
 	for seed := range uint64(200) {
 		rng := rand.New(rand.NewPCG(seed, 6))

@@ -12,9 +12,10 @@ import (
 	"github.com/millrace/millrace/model"
 )
 
-// BenchmarkTotals runs the receiving side of a sum over sliding windows, alternately with and without a running total.
-// There is no source, sender or sink. It prints the CPU time without the total as a multiple of that with it. Each
-// slice has the same keys, a random half of them, distinct keys, or only a few.
+// BenchmarkTotals runs the post-shuffle part of a sum over sliding windows, alternately with and without a running
+// total. There is no source, sender or sink. It reports the ratio of the CPU time without the total to the CPU time
+// with it. Depending on the case, the slices have the same keys, a random half of the keys, distinct keys, or only a
+// few keys.
 func BenchmarkTotals(b *testing.B) {
 	const keys = 2000
 	rng := rand.New(rand.NewPCG(1, 0))
@@ -52,7 +53,7 @@ func BenchmarkTotals(b *testing.B) {
 	}
 }
 
-// slideOver returns the CPU time for a stream, which has the keys of each slice, and the sum of its panes.
+// slideOver processes stream, which lists the keys of each slice. It returns the CPU time and the sum of all panes.
 func slideOver(b *testing.B, stream [][]int, size int, total bool) (took time.Duration, sum int64) {
 	used := cpuTime(b)
 	g := newSlider[int64](sliding(size, 1), exactSum{}, func(_ *model.Meta, kv *model.KV[int, int64]) { sum += kv.Value })

@@ -27,7 +27,8 @@ func (c exactSum) Merge(a, b int64) int64 {
 
 func (c exactSum) Unmerge(a, b int64) int64 { return c.Merge(a, -b) }
 
-// boxing sums integers in place. Its Result spoils the accumulator, which a window that merges its slices survives.
+// boxing sums integers in place. Its Result method corrupts the accumulator, which is harmless if each window merges
+// its slices into a new accumulator.
 type boxing struct{}
 
 func (boxing) New() *int64                  { return new(int64) }
@@ -36,12 +37,12 @@ func (boxing) Merge(a, b *int64) *int64     { *a += *b; return a }
 func (boxing) Unmerge(a, b *int64) *int64   { *a -= *b; return a }
 func (boxing) Result(a *int64) int64        { *a *= 3; return *a }
 
-// withoutUnmerge hides all but the methods of a Combiner.
+// withoutUnmerge exposes only the Combiner methods, which hides Unmerge.
 type withoutUnmerge[A any] struct {
 	model.Combiner[int64, A, int64]
 }
 
-// A slider is the receiving side of a combine over windows with slices.
+// A slider is the post-shuffle operator of a combine over sliced windows.
 type slider[A any] struct {
 	*alignedWindowOp
 	by   model.Combiner[int64, A, int64]
@@ -82,7 +83,8 @@ func keysFrom(first, n int) (keys []int) {
 
 func ignorePane(*model.Meta, *model.KV[int, int64]) {}
 
-// twoSizes has a window of 2 and one of 7 at each instant. So a window lacks slices that a later one needs.
+// twoSizes assigns windows of size 2 and size 7 at each instant. As a result, a window may exclude slices that a later
+// window needs.
 type twoSizes struct{ windowing.Sliding }
 
 func (s twoSizes) AssignWindows(dst []model.Window, t model.Timestamp) []model.Window {
@@ -170,14 +172,14 @@ func TestTotalsReleaseExpiredKeys(t *testing.T) {
 		g.add(model.Timestamp(at), 1, 100*at) // late, and its slice has the key: counted twice, it would never leave
 	}
 	if keys, room := g.total.table.Len(), len(g.total.refCounts); keys != 400 || room != 500 {
-		t.Errorf("the total has %d keys and room for %d, want 400 and 500", keys, room)
+		t.Errorf("the total has %d keys and capacity for %d, want 400 and 500", keys, room)
 	}
 	for at := range model.Timestamp(10) { // a few keys stay
 		g.add(100+at, 1, keysFrom(0, 20)...)
 		g.Advance(0, 101+at)
 	}
 	if keys, room := g.total.table.Len(), cap(g.total.refCounts); keys != 20 || room > 64 {
-		t.Errorf("the total has %d keys and room for %d, want 20 keys and little room", keys, room)
+		t.Errorf("the total has %d keys and capacity for %d, want 20 keys and a small capacity", keys, room)
 	}
 	if g.Advance(0, 200); g.total.table.Len()+len(g.total.slices) > 0 {
 		t.Errorf("after the last window, the total has %d keys and %d slices", g.total.table.Len(), len(g.total.slices))
@@ -196,7 +198,7 @@ func TestAPanicOfUnmergeIsBlamedOnTheCombine(t *testing.T) {
 	g.add(1, 1, 7)
 	defer func() {
 		if r, c := recover(), g.op.task.cursor; r != "no" || c.op != g.op || c.meta.Window != (model.Window{Start: 0, End: 5}) {
-			t.Errorf("got the panic %v in %v, of the combine: %t", r, c.meta.Window, c.op == g.op)
+			t.Errorf("got the panic %v in %v; attributed to the combine: %t", r, c.meta.Window, c.op == g.op)
 		}
 	}()
 	g.Advance(0, 5)

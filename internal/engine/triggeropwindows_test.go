@@ -15,7 +15,7 @@ import (
 	"github.com/millrace/millrace/windowing"
 )
 
-// The windows of a chunk fill 8 KiB almost completely. Go uses 8 bytes of that itself.
+// A chunk of windows fills an 8 KiB allocation almost completely. The Go runtime uses 8 bytes of the allocation.
 func TestWindowChunkFillsItsAllocation(t *testing.T) {
 	if size := unsafe.Sizeof([windowsPerChunk]openWindow{}) + 8; size > 8192 || size <= 8192-unsafe.Sizeof(openWindow{}) {
 		t.Errorf("a chunk takes %d bytes of 8192, each window %d", size, unsafe.Sizeof(openWindow{}))
@@ -28,7 +28,7 @@ func TestWakeupHasNoPadding(t *testing.T) {
 	}
 }
 
-// manyWindows has the open windows of some keys, and the ones that are expected.
+// manyWindows holds the actual and the expected open windows of several keys.
 type manyWindows struct {
 	triggerOpWindows
 	windowOwner // only boundsOf is called
@@ -37,7 +37,7 @@ type manyWindows struct {
 	made        int
 }
 
-// A wantWindow has a different number for each thing that a window may keep.
+// A wantWindow is an expected window, with a unique number that identifies the data stored for it.
 type wantWindow struct {
 	model.Window
 	mark  int
@@ -56,7 +56,7 @@ func newManyWindows(size int, extra bool) *manyWindows {
 	return m
 }
 
-// add opens w for k, if it is not open, and marks it.
+// add opens w for key k unless it is already open, and tags it with a unique number.
 func (m *manyWindows) add(t *rapid.T, k backend.Entry, w model.Window) {
 	i, found := m.search(k, w)
 	at, want := slices.BinarySearchFunc(m.want[k], w, func(a wantWindow, b model.Window) int { return compareWindowStarts(a.Window, b) })
@@ -74,7 +74,7 @@ func (m *manyWindows) add(t *rapid.T, k backend.Entry, w model.Window) {
 	*m.accs.At(o.acc) = m.made
 	if cells := m.triggerState(o); m.cells > 0 {
 		if slices.ContainsFunc(cells, func(c model.TriggerCell) bool { return c != model.TriggerCell{} }) {
-			t.Fatalf("a new window's trigger remembers %v", cells)
+			t.Fatalf("a new window has the trigger state %v", cells)
 		}
 		cells[0].Count, cells[len(cells)-1].At = int64(m.made), model.Timestamp(m.made)
 	}
@@ -85,7 +85,7 @@ func (m *manyWindows) add(t *rapid.T, k backend.Entry, w model.Window) {
 	}
 }
 
-// say gives k's i'th window a windowFiringState of its own.
+// say gives the i-th window of key k a private windowFiringState.
 func (m *manyWindows) say(k backend.Entry, i int) {
 	o := m.windowAt(k, i)
 	m.ensureMutableFiringState(o)
@@ -94,7 +94,7 @@ func (m *manyWindows) say(k backend.Entry, i int) {
 	o.netCount, o.emitted = int64(w.mark), append(o.emitted[:0], emittedPane{contents: w.mark})
 }
 
-// merge merges k's windows from lo up to hi into one that covers them all.
+// merge merges the windows of key k at indexes [lo, hi) into one window that covers them all.
 func (m *manyWindows) merge(k backend.Entry, lo, hi int) {
 	into := m.windowAt(k, lo)
 	for i := lo + 1; i < hi; i++ {
@@ -126,7 +126,7 @@ func (m *manyWindows) check(t *rapid.T) {
 				t.Fatalf("window %d of key %d is %v with %d, want %v", i, k, o.window, *m.accs.At(o.acc), w)
 			}
 			if cells := m.triggerState(o); m.cells > 0 && (cells[0].Count != int64(w.mark) || cells[len(cells)-1].At != model.Timestamp(w.mark)) {
-				t.Fatalf("the trigger of window %d of key %d remembers %v, want %d", i, k, cells, w.mark)
+				t.Fatalf("window %d of key %d has the trigger state %v, want %d", i, k, cells, w.mark)
 			}
 			if own := o.windowFiringState != m.defaultFiringState; own != w.extra || own && (o.netCount != int64(w.mark) || o.emitted[0].contents != w.mark) {
 				t.Fatalf("window %d of key %d has %+v, want %v", i, k, *o.windowFiringState, w)
@@ -135,12 +135,12 @@ func (m *manyWindows) check(t *rapid.T) {
 	}
 	for i, c := range m.chunks {
 		if (c.windows == nil) != (c.open == 0) {
-			t.Fatalf("chunk %d has %d open windows, and room: %t", i, c.open, c.windows != nil)
+			t.Fatalf("chunk %d has %d open windows; allocated: %t", i, c.open, c.windows != nil)
 		}
 		open -= c.open
 	}
 	if open != 0 || !reflect.DeepEqual(*m.defaultFiringState, emptyFiringState) {
-		t.Fatalf("%d windows are in no chunk, and those of no extra share %+v", open, *m.defaultFiringState)
+		t.Fatalf("%d windows are not in any chunk, and the shared default firing state is %+v", open, *m.defaultFiringState)
 	}
 }
 
@@ -187,7 +187,7 @@ func TestOpenWindowsKeepTheirOwnState(t *testing.T) {
 	})
 }
 
-// The data that windows share does not change, whatever happens to them under the default trigger.
+// Under the default trigger, no operation on a window modifies the state that the windows share.
 func TestSharedWindowStateIsImmutable(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		s := model.WindowingStrategy{
@@ -206,7 +206,7 @@ func TestSharedWindowStateIsImmutable(t *testing.T) {
 			},
 			"": func(t *rapid.T) {
 				if !reflect.DeepEqual(*m.windows.defaultFiringState, emptyFiringState) {
-					t.Fatalf("it is %+v", *m.windows.defaultFiringState)
+					t.Fatalf("the shared firing state changed to %+v", *m.windows.defaultFiringState)
 				}
 			},
 		})

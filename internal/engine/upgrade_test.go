@@ -18,8 +18,8 @@ import (
 	"github.com/millrace/millrace/windowing"
 )
 
-// A savedCells is a state directory in a map. It has the saved cells of one declaration,
-// and their schemas.
+// A savedCells is an in-memory stand-in for a state directory. It holds the saved entries of one state declaration, and
+// their schemas.
 type savedCells struct {
 	entries map[string][]byte
 	schemas []string
@@ -40,7 +40,7 @@ func (s *savedCells) load(t *testing.T, d *engcells.Store) {
 	}
 }
 
-// save takes a checkpoint, and returns how many entries it wrote.
+// save takes a checkpoint and returns the number of entries written.
 func (s *savedCells) save(t *testing.T, d *engcells.Store) int {
 	t.Helper()
 	d.Freeze()
@@ -60,7 +60,7 @@ func (s *savedCells) save(t *testing.T, d *engcells.Store) int {
 	return n
 }
 
-// openKeyed opens the cells of a DoFn.
+// openKeyed returns the operator for a DoFn with the given state cells.
 func openKeyed(t *testing.T, d *engcells.Store, cells ...state.Cell) *keyedOp {
 	t.Helper()
 	layout, err := binding.Bind(nil, cells)
@@ -74,7 +74,7 @@ func openKeyed(t *testing.T, d *engcells.Store, cells ...state.Cell) *keyedOp {
 	return newKeyedOp(op, layout, new(engcells.Index[string]))
 }
 
-// A DoFn's cells and timers are found by their names.
+// On restore, a DoFn's state cells and timers are matched by name.
 func TestCellsOfADoFnAreMatchedByName(t *testing.T) {
 	type visit struct{ At int32 }
 	type visit2 struct {
@@ -142,7 +142,7 @@ func TestCellsOfADoFnAreMatchedByName(t *testing.T) {
 	}
 }
 
-// An expiry by one clock means nothing to the other.
+// A TTL cannot be changed from event time to processing time, because the saved expiry times would be meaningless.
 func TestAnExpiryKeepsItsClock(t *testing.T) {
 	saved := &savedCells{entries: map[string][]byte{}}
 	d := saved.open()
@@ -200,12 +200,12 @@ func TestChangedTriggerEmitsPendingElements(t *testing.T) {
 		second.said = nil
 		second.AdvanceProcessingTime(at)
 		if sent := len(second.said) == 1 && strings.HasPrefix(second.said[0], "-"); sent != (at == 62) || sent != (second.keys.Len() == 0) {
-			t.Errorf("at %d, it says %q and has %d keys", at, second.said, second.keys.Len())
+			t.Errorf("at %d, the operator emitted %q and has %d keys", at, second.said, second.keys.Len())
 		}
 	}
 }
 
-// Older versions saved the watermarks of side inputs without the windows that were released.
+// Older versions saved the side input watermarks without recording which windows had been released.
 func TestOlderWatermarksOfSideInputs(t *testing.T) {
 	type older struct {
 		Main  model.Timestamp
@@ -226,6 +226,6 @@ func TestOlderWatermarksOfSideInputs(t *testing.T) {
 	now := open(d, reflect.TypeFor[sideProgress]())
 	saved.load(t, d)
 	if got, want := now.Lookup(model.GlobalWindow).V, (&sideProgress{Main: 7, Sides: []model.Timestamp{8, 9}}); !reflect.DeepEqual(got, want) {
-		t.Errorf("it is %+v, want %+v", got, want)
+		t.Errorf("got %+v, want %+v", got, want)
 	}
 }

@@ -2,8 +2,7 @@ package engine
 
 import "testing"
 
-// A retraction of an update is replaced only by a new element that comes after it. "+a" is a new
-// element with key a.
+// Within an update, a retraction is replaced only by a new element that follows it. "+a" is a new element with key a.
 func TestRetractionIsReplacedByALaterElement(t *testing.T) {
 	for _, c := range []struct {
 		update []string

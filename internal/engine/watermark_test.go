@@ -20,7 +20,7 @@ func TestWatermarkIsTheMinimumOverTheChannels(t *testing.T) {
 		idle := map[int]bool{}
 		want := model.MinTimestamp
 		channel := rapid.IntRange(0, n-1)
-		// expect raises the wanted watermark, and reports whether it rose.
+		// expect advances the expected watermark and reports whether it changed.
 		expect := func() bool {
 			var active, idling []model.Timestamp
 			for i, c := range channels {
@@ -48,14 +48,14 @@ func TestWatermarkIsTheMinimumOverTheChannels(t *testing.T) {
 				i, to := channel.Draw(t, "channel"), drawTime(t, "to")
 				channels[i] = max(channels[i], to) // a watermark that goes back is ignored
 				if rose, should := w.advance(i, to), expect(); rose != should {
-					t.Fatalf("advance(%d, %v) says rose=%t; the minimum is %v", i, to, rose, want)
+					t.Fatalf("advance(%d, %v) returned rose=%t; the minimum is %v", i, to, rose, want)
 				}
 			},
 			"idle": func(t *rapid.T) {
 				i, to := channel.Draw(t, "channel"), rapid.Bool().Draw(t, "to")
 				idle[i] = to
 				if rose, should := w.setIdle(i, to), expect(); rose != should {
-					t.Fatalf("setIdle(%d, %t) says rose=%t; the minimum is %v", i, to, rose, want)
+					t.Fatalf("setIdle(%d, %t) returned rose=%t; the minimum is %v", i, to, rose, want)
 				}
 			},
 			"": func(t *rapid.T) {

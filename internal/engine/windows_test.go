@@ -7,10 +7,9 @@ import (
 	"github.com/millrace/millrace/windowing"
 )
 
-// These are WindowFns as users may write them. Each is of a kind that package windowing
-// does not have.
+// These are examples of user-defined WindowFns. Each is of a kind that package windowing does not provide.
 
-// spread puts each instant into two windows. No other instant shares them, and they have no slices.
+// spread assigns each instant to two windows. No other instant shares those windows, and they are not sliced.
 type spread struct{ before, after model.Timestamp }
 
 func (s spread) AssignWindows(dst []model.Window, t model.Timestamp) []model.Window {
@@ -35,7 +34,7 @@ func (n nested) Slice(t model.Timestamp) model.Window {
 	return model.Window{Start: start, End: start + n.small}
 }
 
-// SliceWindows lists windows with the same end in an order of its own.
+// SliceWindows lists windows with the same end in a nonstandard order.
 func (n nested) SliceWindows(dst []model.Window, s model.Window) []model.Window {
 	large := n.small * n.times
 	start := floor(s.Start, large)
@@ -66,7 +65,8 @@ func (searched) MergeWindows(windows, into []model.Window) {
 func (searched) Validate() error  { return nil }
 func (s searched) String() string { return fmt.Sprintf("searched(%d)", s.gap) }
 
-// capped is a WindowFn of sessions that merge only as long as the result is not longer than most.
+// capped is a session WindowFn that merges sessions only if the result does not exceed the maximum length in the most
+// field.
 type capped struct{ gap, most model.Timestamp }
 
 func (c capped) AssignWindows(dst []model.Window, t model.Timestamp) []model.Window {
@@ -93,8 +93,8 @@ func (c capped) MergeWindows(windows, into []model.Window) {
 func (capped) Validate() error  { return nil }
 func (c capped) String() string { return fmt.Sprintf("capped(%d, most %d)", c.gap, c.most) }
 
-// stars is a WindowFn of windows that begin together and differ in length. Windows with the
-// same start merge, however they overlap others.
+// stars is a WindowFn whose windows share start times and differ in length. Windows with the same start merge,
+// regardless of how they overlap other windows.
 type stars struct{ every, short, long model.Timestamp }
 
 func (s stars) AssignWindows(dst []model.Window, t model.Timestamp) []model.Window {

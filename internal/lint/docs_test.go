@@ -11,7 +11,7 @@ import (
 	"testing/fstest"
 )
 
-// snippet is a block of Go in a page, and the name of the file that it comes from.
+// snippet matches a Go code block in a page, and the name of the block's source file.
 var snippet = regexp.MustCompile("(?s)(?:<!-- (\\S+) -->\n)?```go\n(.*?)\n```")
 
 // Code in the docs is compiled and tested. Each block names its source file, and must appear there verbatim.
@@ -30,7 +30,7 @@ func TestDocCodeMatchesSource(t *testing.T) {
 			blocks++
 			file, block := m[1], m[2]
 			if file == "" {
-				t.Errorf("%s: put <!-- file --> in front of the code that begins with %q", page, firstLine(block))
+				t.Errorf("%s: put <!-- file --> before the code that begins with %q", page, firstLine(block))
 				continue
 			}
 			source, err := fs.ReadFile(module, file)
@@ -39,7 +39,7 @@ func TestDocCodeMatchesSource(t *testing.T) {
 				continue
 			}
 			if !strings.Contains(flush(string(source)), flush(block)) {
-				t.Errorf("%s: %s has not, or not any more, the code that begins with %q", page, file, firstLine(block))
+				t.Errorf("%s: %s does not contain the code that begins with %q", page, file, firstLine(block))
 			}
 		}
 	}
@@ -48,7 +48,7 @@ func TestDocCodeMatchesSource(t *testing.T) {
 	}
 }
 
-// flush removes the indentation of code.
+// flush removes the indentation from each line of code.
 func flush(code string) string {
 	lines := strings.Split(code, "\n")
 	for i, line := range lines {
@@ -115,13 +115,13 @@ func brokenLinks(module fs.FS) (problems []string, err error) {
 	return problems, err
 }
 
-// prose returns a page without its blocks of code, where brackets and # mean something else.
+// prose returns a page without its code blocks, in which brackets and # are not Markdown syntax.
 func prose(module fs.FS, page string) (string, error) {
 	text, err := fs.ReadFile(module, page)
 	return codeBlock.ReplaceAllString(string(text), ""), err
 }
 
-// follow returns an error if a link of page leads nowhere. Links to other sites are not followed.
+// follow returns an error if a link in the page is broken. Links to other sites are not checked.
 func follow(module fs.FS, page, target string) error {
 	u, err := url.Parse(target)
 	if err != nil || u.Scheme != "" || u.Host != "" {
@@ -143,7 +143,7 @@ func follow(module fs.FS, page, target string) error {
 	return err
 }
 
-// anchors returns the anchors of a page, as GitHub makes them of its headings.
+// anchors returns the anchors of a page, derived from its headings as GitHub does.
 func anchors(text string) map[string]bool {
 	all := map[string]bool{}
 	for _, m := range heading.FindAllStringSubmatch(text, -1) {

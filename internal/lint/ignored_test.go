@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// Nothing would vet or test a package that ./... leaves out, unless the scripts name it.
+// A package that ./... excludes is vetted and tested only if the CI scripts list it explicitly.
 func TestTheScriptsNameWhatGoModIgnores(t *testing.T) {
 	read := func(name string) string {
 		text, err := fs.ReadFile(module, name)

@@ -32,6 +32,6 @@ func TestSurface(t *testing.T) {
 		return exportedAPI(fset, of)
 	})
 	for folder := range packages {
-		t.Errorf("testdata/surface does not have the package %s", folder)
+		t.Errorf("testdata/surface does not list the package %s", folder)
 	}
 }

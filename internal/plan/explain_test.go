@@ -11,8 +11,8 @@ import (
 	"github.com/millrace/millrace/model"
 )
 
-// TestExplain prints the plans of pipelines, each found by its name in pipelines. With the
-// argument lines, it prints how many lines the plan has instead.
+// TestExplain prints the plan of each pipeline named in the test data, looking it up in the pipelines map. With the
+// "lines" argument, it prints only the plan's line count.
 func TestExplain(t *testing.T) {
 	told := map[string]bool{}
 	datadriven.RunTest(t, "testdata/explain", func(t *testing.T, d *datadriven.TestData) string {
@@ -34,7 +34,7 @@ func TestExplain(t *testing.T) {
 	})
 	for name := range pipelines {
 		if !told[name] {
-			t.Errorf("testdata/explain does not tell %q", name)
+			t.Errorf("testdata/explain does not cover %q", name)
 		}
 	}
 }

@@ -36,7 +36,7 @@ func clicks(p *model.Pipeline) strings_ {
 	return streamtest.NewStream[string](p, model.Name("clicks")).End()
 }
 
-// A bucket is a sink that makes a given number of objects, or any number.
+// A bucket is a sink that writes either a fixed or an arbitrary number of objects.
 type bucket[T any] struct {
 	sink.Sink[T]
 	name   string
@@ -52,7 +52,7 @@ func write[T any](c model.PCollection[T], shards int) {
 
 func isLong(s string) bool { return len(s) > 4 }
 
-// initial is a composite.
+// initial is a composite transform that returns the distinct first letters of the words.
 func initial(words strings_) strings_ {
 	return transforms.Composite("initial", words, func(words strings_) strings_ {
 		return transforms.Distinct(transforms.Map(words, func(w string) string { return w[:1] }))
@@ -76,14 +76,14 @@ var pipelines = map[string]func(*model.Pipeline){
 		write(transforms.Count(transforms.FlatMap(lines(p), strings.FieldsSeq)), 0)
 	},
 
-	// One collection goes two ways.
+	// One collection has two consumers.
 	"branch": func(p *model.Pipeline) {
 		words := transforms.FlatMap(lines(p), strings.FieldsSeq)
 		write(transforms.Filter(words, isLong, model.Name("long")), 0)
 		write(transforms.Count(words), 0)
 	},
 
-	// Two ways that meet again, in the same stage and at an aggregation.
+	// Two branches rejoin, in the same stage and at an aggregation.
 	"diamond": func(p *model.Pipeline) {
 		all := lines(p)
 		up, down := transforms.Map(all, strings.ToUpper, model.Name("up")), transforms.Map(all, strings.ToLower, model.Name("down"))
@@ -97,7 +97,7 @@ var pipelines = map[string]func(*model.Pipeline){
 		write(transforms.Join(frequent, byLength, func(_ string, a, b int64) int64 { return a + b }), 0)
 	},
 
-	// The transforms behind the Flatten are in the stages of both sources.
+	// The transforms downstream of the Flatten appear in the stages of both sources.
 	"two-sources": func(p *model.Pipeline) {
 		both := transforms.Flatten(lines(p), lines(p))
 		write(transforms.Count(transforms.Filter(both, isLong)), 0)
@@ -170,7 +170,7 @@ var pipelines = map[string]func(*model.Pipeline){
 		parts := transforms.Partition(lines(p), 3, func(s string) int { return len(s) % 3 })
 		write(parts[0], 0)
 		write(transforms.Count(parts[1]), 0)
-		// Nothing reads the third.
+		// The third partition has no consumer.
 	},
 
 	"outputs": func(p *model.Pipeline) {
@@ -195,7 +195,7 @@ var pipelines = map[string]func(*model.Pipeline){
 		transforms.Map(groups, func(model.KV[[2]model.Timestamp, iter.Seq[order]]) map[string]*model.Element[order] { return nil })
 	},
 
-	// The stage that keeps a DoFn's state reports that.
+	// The plan shows which stage holds a DoFn's state.
 	"keyed-state": func(p *model.Pipeline) {
 		byHour := transforms.KeyBy(transforms.Window(clicks(p), hourly), strings.ToLower)
 		write(transforms.ParDoKeyed(byHour, firsts{
@@ -214,7 +214,7 @@ var pipelines = map[string]func(*model.Pipeline){
 	"mistaken": func(p *model.Pipeline) { transforms.Filter(lines(p), nil) },
 }
 
-// firsts passes the first of each key.
+// firsts is a stub for a stateful DoFn that would emit the first element of each key.
 type firsts struct {
 	first     state.Value[string]
 	reminders state.EventTimerFamily

@@ -8,7 +8,7 @@ import (
 	"github.com/millrace/millrace/model"
 )
 
-// eachPlan runs check on the plan of every sound pipeline.
+// eachPlan runs check on the plan of every valid pipeline.
 func eachPlan(t *testing.T, check func(t *testing.T, pl *plan.Plan)) {
 	for name, build := range pipelines {
 		var p model.Pipeline
@@ -30,7 +30,7 @@ func TestPlanFollowsFromTheGraph(t *testing.T) {
 			continue
 		}
 		if a.Explain() != b.Explain() {
-			t.Errorf("%s is planned in two ways:\n%s\n%s", name, a.Explain(), b.Explain())
+			t.Errorf("%s has two different plans:\n%s\n%s", name, a.Explain(), b.Explain())
 		}
 	}
 }
@@ -70,7 +70,7 @@ func TestStagesContainAllFusedTransforms(t *testing.T) {
 			reached := []*model.Node{s.Head}
 			for _, n := range s.Body { // a transform comes after what it reads
 				if !slices.ContainsFunc(n.Inputs, func(c *model.Collection) bool { return slices.Contains(reached, c.Producer) }) {
-					t.Errorf("stage %d: %s reads nothing that comes before it", s.ID, n.Name)
+					t.Errorf("stage %d: %s has no input from an earlier transform", s.ID, n.Name)
 				}
 				reached = append(reached, n)
 			}
@@ -89,7 +89,7 @@ func TestTailsAndFeedsAreTwoSidesOfTheSame(t *testing.T) {
 					t.Errorf("stage %d sends to %s in stage %d", s.ID, tail.Node.Name, tail.To.ID)
 				}
 				if !slices.Contains(tail.To.Feeds, plan.StageInput{From: s, Port: tail.Port}) {
-					t.Errorf("stage %d does not know that stage %d feeds its port %d", tail.To.ID, s.ID, tail.Port)
+					t.Errorf("stage %d does not list stage %d as an input of port %d", tail.To.ID, s.ID, tail.Port)
 				}
 			}
 		}
@@ -113,7 +113,7 @@ func TestCopiesNumberTheStagesOfATransform(t *testing.T) {
 		for _, s := range pl.Stages {
 			for n, c := range s.Copies {
 				if c.Of != seen[n] {
-					t.Errorf("%s is said to be in %d stages, and is in %d", n.Name, c.Of, seen[n])
+					t.Errorf("%s is recorded as being in %d stages, but is in %d", n.Name, c.Of, seen[n])
 				}
 			}
 		}

@@ -23,7 +23,7 @@ import (
 	"github.com/millrace/millrace/windowing"
 )
 
-// words is a source of numbered words. It pauses at till.
+// words is a source of numbered words. It pauses once it has emitted the number of words in the till field.
 type words struct {
 	n    int64
 	till *atomic.Int64
@@ -66,7 +66,7 @@ func (r *wordReader) Watermark() model.Timestamp { return model.Timestamp(r.at *
 func (*wordReader) Progress() source.Progress    { return source.Progress{} }
 func (*wordReader) Close() error                 { return nil }
 
-// A job counts words by the hour. It represents a separate process.
+// A job counts words in hourly windows. It stands in for a separate process.
 type job struct {
 	folder, state string
 	till          atomic.Int64
@@ -76,7 +76,7 @@ type job struct {
 
 const allWords = 2000
 
-// start runs the job until it has read so many words.
+// start starts a job whose source pauses after the number of words given by till.
 func start(t *testing.T, folder string, till int64, o millrace.Options) *job {
 	t.Helper()
 	j := &job{folder: folder, state: o.StateDir, seen: make(chan int64, allWords), ended: make(chan error, 1)}
@@ -109,7 +109,7 @@ func (j *job) build(p *model.Pipeline) {
 	textio.Write(lines, filepath.Join(j.folder, "out"), textio.WriteOptions{}, model.Name("out"))
 }
 
-// read waits until this run has read so many words.
+// read waits until the job has read n words.
 func (j *job) read(t *testing.T, n int64) {
 	t.Helper()
 	for {
@@ -119,7 +119,7 @@ func (j *job) read(t *testing.T, n int64) {
 				return
 			}
 		case err := <-j.ended:
-			t.Fatalf("the run ended: %v", err)
+			t.Fatalf("the job ended: %v", err)
 		}
 	}
 }
@@ -141,7 +141,7 @@ func (j *job) lines(t *testing.T) (lines []string) {
 	return lines
 }
 
-// counts returns the counts of n words.
+// counts returns the expected output lines for an input of n words.
 func counts(n int) (lines []string) {
 	for w := range 10 {
 		lines = append(lines, fmt.Sprintf("w%d=%d", w, n/10))
@@ -149,12 +149,12 @@ func counts(n int) (lines []string) {
 	return lines
 }
 
-// millraceSays runs the command, and returns its output.
+// millraceSays runs the millrace command, checks its exit code, and returns its output.
 func millraceSays(t *testing.T, code int, args ...string) string {
 	t.Helper()
 	var out bytes.Buffer
 	if got := Run(args, &out, &out); got != code {
-		t.Errorf("millrace %v exits with %d instead of %d: %s", args, got, code, &out)
+		t.Errorf("millrace %v: exit code %d, want %d: %s", args, got, code, &out)
 	}
 	return out.String()
 }
@@ -193,7 +193,7 @@ func TestRestoreFromAnotherJobsSavepoint(t *testing.T) {
 	list := millraceSays(t, exitOK, "checkpoints", "-state-dir", state)
 	for i, want := range []string{"000000000005-v2 ", "000000000004 ", "000000000003 ", "000000000001-half "} {
 		if lines := strings.Split(list, "\n"); len(lines) != 5 || !strings.HasPrefix(lines[i], want) {
-			t.Errorf("line %d of\n%sis not of %s", i, list, want)
+			t.Errorf("line %d of\n%sdoes not match %s", i, list, want)
 		}
 	}
 	if got := millraceSays(t, exitFailed, "savepoint", "-state-dir", state); !strings.Contains(got, "no running process responds on this state directory") {
@@ -209,11 +209,11 @@ func TestRestoreFromAnotherJobsSavepoint(t *testing.T) {
 			t.Fatal(err)
 		}
 		if got, want := j.lines(t), counts(allWords); !slices.Equal(got, want) {
-			t.Errorf("from %s: %v instead of %v", restore, got, want)
+			t.Errorf("restored from %s: got %v, want %v", restore, got, want)
 		}
 	}
 
-	// Without Restore, the directory resumes from its own last checkpoint.
+	// Without Restore, the job resumes from the last checkpoint in its state directory.
 	o := millrace.Options{StateDir: state, Restore: half}
 	if err := <-start(t, folder, allWords, o).ended; err == nil || !strings.Contains(err.Error(), "already contains checkpoint 5") {
 		t.Errorf("the state was replaced: %v", err)
@@ -224,12 +224,11 @@ func TestRestoreFromAnotherJobsSavepoint(t *testing.T) {
 		t.Fatal(err)
 	}
 	if got, want := j.lines(t), counts(allWords); !slices.Equal(got, want) {
-		t.Errorf("%v instead of %v", got, want)
+		t.Errorf("got %v, want %v", got, want)
 	}
 }
 
-// After a drain, everything that waits for the end of time is done, and the pipeline has
-// ended.
+// A drain completes all work that was waiting for the final watermark and finishes the job, so a restart does nothing.
 func TestDrainedJobDoesNotResume(t *testing.T) {
 	folder, state := folders(t)
 	j := start(t, folder, 1000, millrace.Options{StateDir: state})
@@ -239,7 +238,7 @@ func TestDrainedJobDoesNotResume(t *testing.T) {
 		t.Fatal(err)
 	}
 	if got, want := j.lines(t), counts(1000); !slices.Equal(got, want) {
-		t.Errorf("%v instead of %v", got, want)
+		t.Errorf("got %v, want %v", got, want)
 	}
 	if list := millraceSays(t, exitOK, "checkpoints", "-state-dir", state); !strings.HasPrefix(list, "000000000001-last ") || !strings.Contains(list, "job finished") {
 		t.Error(list)
@@ -248,7 +247,7 @@ func TestDrainedJobDoesNotResume(t *testing.T) {
 		t.Fatal(err)
 	}
 	if got, want := j.lines(t), counts(1000); !slices.Equal(got, want) {
-		t.Errorf("it was run again: %v", got)
+		t.Errorf("the drained job ran again: %v", got)
 	}
 }
 
@@ -266,7 +265,7 @@ func TestFailedRestoreChangesNothing(t *testing.T) {
 			t.Errorf("%s: %v", restore, err)
 		}
 		if _, err := os.Stat(state); !os.IsNotExist(err) {
-			t.Errorf("%s: the state directory was made: %v", restore, err)
+			t.Errorf("%s: the state directory was created: %v", restore, err)
 		}
 	}
 }

@@ -12,7 +12,7 @@ import (
 	"github.com/millrace/millrace/runners"
 )
 
-// A savepoint is copied to an object store and back. A job can begin from both copies.
+// A savepoint is copied to an object store and back. A job can be restored from either copy.
 func TestASavepointGoesToAnObjectStore(t *testing.T) {
 	folder, state := folders(t)
 	url := "file://" + filepath.ToSlash(t.TempDir()) + "/savepoints/half"
@@ -24,7 +24,7 @@ func TestASavepointGoesToAnObjectStore(t *testing.T) {
 		t.Fatal(err)
 	}
 	if list := millraceSays(t, exitOK, "checkpoints", "-state-dir", url); strings.Count(list, "\n") != 1 || !strings.HasPrefix(list, "000000000001-000000000001-half ") {
-		t.Errorf("there is %q", list)
+		t.Errorf("unexpected checkpoint list %q", list)
 	}
 	if got := millraceSays(t, exitFailed, "copy", state, url); !strings.Contains(got, "the prefix already has checkpoints") {
 		t.Error(got)

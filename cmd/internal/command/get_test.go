@@ -20,7 +20,8 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// lengths starts a job that reads ten words, and publishes their lengths. If failure is set, it fails at the first.
+// lengths starts a job that reads ten words and publishes their lengths. If failure is not nil, the job fails on the
+// first word.
 func lengths(t *testing.T, o millrace.Options, failure error) runners.Job {
 	t.Helper()
 	var till atomic.Int64
@@ -93,7 +94,7 @@ func TestJobInRestartBackoffAnswersAndKeepsItsLock(t *testing.T) {
 		t.Errorf("the report is\n%s", report)
 	}
 	if _, err := checkpoint.Open(vfs.Default, state, checkpoint.Options{KeyGroups: 1}); !errors.Is(err, checkpoint.ErrLocked) {
-		t.Errorf("another opens the directory: %v", err)
+		t.Errorf("opening the directory from a second job: %v", err)
 	}
 	if got := millraceSays(t, exitOK, "stop", "-state-dir", state); !strings.Contains(got, "without a new checkpoint") {
 		t.Error(got)
@@ -102,6 +103,6 @@ func TestJobInRestartBackoffAnswersAndKeepsItsLock(t *testing.T) {
 		t.Error(err)
 	}
 	if _, err := lengths(t, millrace.Options{StateDir: state}, nil).Checkpoint(t.Context(), ""); err != nil {
-		t.Errorf("the next run: %v", err)
+		t.Errorf("the next job: %v", err)
 	}
 }

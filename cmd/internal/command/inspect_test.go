@@ -13,7 +13,8 @@ import (
 	"github.com/millrace/millrace/transforms"
 )
 
-// wantOutput runs millrace with the words of args, and checks its exit code and output. Runs of spaces count as one.
+// wantOutput runs millrace with the space-separated args, and checks the exit code and that the output contains every
+// part. Consecutive whitespace in the output counts as one space.
 func wantOutput(t *testing.T, code int, args string, parts ...string) {
 	t.Helper()
 	out := millraceSays(t, code, strings.Fields(args)...)

@@ -24,7 +24,7 @@ import (
 
 const copyProgramEnv = "MILLRACE_TEST_COPY_PROGRAM"
 
-// TestMain lets the test executable serve as the workers' program.
+// TestMain lets the test executable act as the worker program.
 func TestMain(m *testing.M) {
 	if os.Getenv(copyProgramEnv) == "" {
 		os.Exit(m.Run())
@@ -100,7 +100,7 @@ func TestKafkaCommands(t *testing.T) {
 	expect(exitUsage, "", "the executable that the workers run", "savepoint", "-to", dir)
 	expect(exitOK, "", dir, "savepoint", "-to", dir, os.Args[0], "-input-broker", broker)
 	if got := millraceSays(t, exitOK, "checkpoints", "-state-dir", dir); !strings.Contains(got, "bytes") {
-		t.Errorf("the savepoint directory has: %s", got)
+		t.Errorf("unexpected savepoint directory contents: %s", got)
 	}
 	expect(exitFailed, "", "already contains", "savepoint", "-to", dir, os.Args[0], "-input-broker", broker)
 	stop(job)

@@ -43,7 +43,7 @@ func TestState(t *testing.T) {
 		}
 	}
 
-	// A reader outlives its checkpoint, which the running job deletes.
+	// An open reader keeps working after the running job deletes its checkpoint.
 	first := strings.TrimSpace(millraceSays(t, exitOK, "savepoint", "-state-dir", dir))
 	check(exitOK, `"value": 50\n`, dir, transform, "w3")
 	held, err := inspect.Open(dir)

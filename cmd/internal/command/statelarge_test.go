@@ -28,7 +28,7 @@ var checkpointMB = flag.Int("checkpoint-mb", 2, "the size of the checkpoint in T
 
 const largeWindows, largeValueBytes = 8, 250
 
-// syntheticState is the changes that fill the windows of state 1 with incompressible values.
+// syntheticState is a set of state changes that fills the windows of state ID 1 with incompressible values.
 type syntheticState struct{ keys int }
 
 func (syntheticState) Drops() iter.Seq2[[]byte, []byte] { return func(func(_, _ []byte) bool) {} }
@@ -60,7 +60,8 @@ func (s syntheticState) Puts() iter.Seq2[[]byte, []byte] {
 	}
 }
 
-// TestStateOfLargeCheckpoint runs each form of the command in a process of its own, and logs its time and memory.
+// TestStateOfLargeCheckpoint runs each variant of the command in a separate process, and logs its duration and memory
+// use.
 func TestStateOfLargeCheckpoint(t *testing.T) {
 	const argsVariable = "MILLRACE_TEST_STATE_ARGS"
 	if args := os.Getenv(argsVariable); args != "" {

@@ -143,7 +143,7 @@ type passiveSource struct{ ackingSource }
 
 func (passiveSource) ReadSideEffects() string { return "" }
 
-// A notingSink records every call, and is its own writer.
+// A notingSink records every call. It implements both the sink and its writer.
 type notingSink struct{ app app }
 
 func (s notingSink) Open(context.Context, sink.Shard) (sink.Writer[model.KV[string, int]], error) {

@@ -59,7 +59,7 @@ func (a app) start(t *testing.T, elements int64) runners.Job {
 	return job
 }
 
-// runAndStop leaves a checkpoint after the given number of elements.
+// runAndStop runs the job for the given number of elements and then stops it with a checkpoint.
 func (a app) runAndStop(t *testing.T, elements int64) {
 	job := a.start(t, elements)
 	job.Stop()
@@ -68,7 +68,7 @@ func (a app) runAndStop(t *testing.T, elements int64) {
 	}
 }
 
-// stoppedApp returns an app whose checkpoint has pending output, and is followed by more input.
+// stoppedApp returns an app whose checkpoint contains uncommitted output, and which has unread input.
 func stoppedApp(t *testing.T) app {
 	a := app{dir: t.TempDir(), input: "files", failCommit: true}
 	a.addFile(t, "1", "ann,1.25\nbob,2\n")
@@ -100,7 +100,7 @@ func (a app) rehearsal(t *testing.T, oldVersion, newVersion string) Rehearsal {
 	}
 }
 
-// failed stands for an error among the outcomes.
+// failed is a pseudo-outcome that represents an error.
 const failed Outcome = -1
 
 func expect(t *testing.T, r Rehearsal, want Outcome, texts ...string) {
@@ -121,7 +121,7 @@ func expect(t *testing.T, r Rehearsal, want Outcome, texts ...string) {
 	}
 }
 
-// expectUnchanged checks at the end of the test that the state, the output and the recorded calls are as they are now.
+// expectUnchanged checks at the end of the test that the state, the output and the recorded calls have not changed.
 func (a app) expectUnchanged(t *testing.T) {
 	contents := func() map[string]string {
 		all := map[string]string{}

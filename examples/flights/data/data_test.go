@@ -15,7 +15,7 @@ import (
 	"time"
 )
 
-// The sums and counts in the README.
+// The checksums and row counts stated in the README.
 const (
 	packedSum = "6200316b1fcc74ef52df7b716d6b0a289be6393502b615ad029cb33aafe3ceae"
 	plainSum  = "a6e4664ed2c780f86f7c375dcbe565631b1769442856cd7ab48414feb415bb18"
@@ -32,7 +32,7 @@ func hexSum(b []byte) string {
 	return hex.EncodeToString(sum[:])
 }
 
-// text reads the named table, or the embedded one if there is no name.
+// text returns the contents of the named table, or of the embedded table if name is empty.
 func text(t *testing.T, name string) []byte {
 	t.Helper()
 	r, err := Open(name)
@@ -118,7 +118,7 @@ func TestRows(t *testing.T) {
 			continue
 		}
 		if never > 0 {
-			t.Fatalf("row %d: departed, after one that never did", i+1)
+			t.Fatalf("row %d: departed flight follows a cancelled flight", i+1)
 		}
 		delay, err := strconv.Atoi(row[5])
 		if err != nil {
@@ -126,7 +126,7 @@ func TestRows(t *testing.T) {
 		}
 		at = at.Add(time.Duration(delay) * time.Minute)
 		if at.Before(last) {
-			t.Fatalf("row %d: departed before the one above it", i+1)
+			t.Fatalf("row %d: departed before the previous row", i+1)
 		}
 		last = at
 		left++
@@ -148,6 +148,6 @@ func TestOpenFile(t *testing.T) {
 		t.Errorf("the compressed file has SHA-256 %s, want %s", got, plainSum)
 	}
 	if _, err := Open(filepath.Join(t.TempDir(), "none")); err == nil {
-		t.Error("opened a file that is not there")
+		t.Error("opening a missing file succeeded")
 	}
 }

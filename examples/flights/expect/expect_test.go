@@ -33,7 +33,7 @@ func TestFlights(t *testing.T) {
 	}
 	for i := 1; i < len(rows); i++ {
 		if rows[i].Departed().Before(rows[i-1].Departed()) {
-			t.Fatalf("row %d departed before the one above it", i)
+			t.Fatalf("row %d departed before the previous row", i)
 		}
 	}
 }
@@ -72,8 +72,8 @@ func TestFlightsTiming(t *testing.T) {
 
 const header = "scheduled,origin,dest,carrier,flight,delay\n"
 
-// The third row belongs to the first window. If the bound is zero, that window is due
-// after the second row.
+// The third row belongs to the first window. If the out-of-orderness bound is zero, that window fires after the second
+// row.
 const small = header +
 	"2013-01-01T10:15:00Z,EWR,IAH,UA,1545,2\n" +
 	"2013-01-01T11:00:00Z,LGA,IAH,UA,1714,-4\n" +
@@ -166,7 +166,7 @@ func TestTiming(t *testing.T) {
 		}
 	}
 	if onTime, late, dropped := Timing(nil, time.Hour, 0, 0); onTime+late+dropped != 0 {
-		t.Error("counted rows where there are none")
+		t.Error("got nonzero counts for an empty input")
 	}
 }
 

@@ -11,7 +11,7 @@ import (
 	"github.com/millrace/millrace/examples/flights/report"
 )
 
-// TestFlights makes the page and the CSV file of the whole year.
+// TestFlights generates the HTML page and the CSV file for the whole year.
 func TestFlights(t *testing.T) {
 	r, err := data.Open("")
 	if err != nil {
@@ -44,7 +44,7 @@ func TestFlights(t *testing.T) {
 		"<td>Mon, Sep 2</td><td>4–5 pm</td><td>LGA</td>", "<b>250.3</b>", // the worst hour
 	} {
 		if !strings.Contains(page.String(), want) {
-			t.Errorf("the page does not say %s", want)
+			t.Errorf("the page does not contain %s", want)
 		}
 	}
 	if err := report.WriteCSV(&file, in.Hours); err != nil {
@@ -54,6 +54,6 @@ func TestFlights(t *testing.T) {
 		t.Errorf("the file has %d lines, want 19435", got)
 	}
 	if want := "2013-09-02T20:00:00Z,2013-09-02T21:00:00Z,LGA,13,250.31,372\n"; !strings.Contains(file.String(), want) {
-		t.Errorf("the file does not have the line %s", want)
+		t.Errorf("the file does not contain the line %s", want)
 	}
 }

@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// TestLocalTime has hours on both sides of the two clock changes.
+// TestLocalTime covers hours on both sides of the two daylight saving time transitions.
 func TestLocalTime(t *testing.T) {
 	loc, err := time.LoadLocation(zone)
 	if err != nil {

@@ -18,7 +18,7 @@ import (
 
 var update = flag.Bool("update", false, "write the golden files")
 
-// render makes a page.
+// render returns the HTML page for the given input.
 func render(t *testing.T, in Input) []byte {
 	t.Helper()
 	var b bytes.Buffer
@@ -28,7 +28,7 @@ func render(t *testing.T, in Input) []byte {
 	return b.Bytes()
 }
 
-// timed makes an input with all counts.
+// timed returns an Input for the given hours with all flight counts set.
 func timed(hours []Hour) Input {
 	return Input{
 		Hours: hours, OnTime: 50, Late: 8, Dropped: 1, Cancelled: 7,
@@ -40,7 +40,7 @@ func TestPageGolden(t *testing.T) {
 	got := render(t, timed(few()))
 	for _, part := range []string{pageCSS, pageJS} {
 		if !bytes.Contains(got, []byte(part)) {
-			t.Error("the style or the script of the page is not what it should be")
+			t.Error("the page has an unexpected style or script")
 		}
 		got = bytes.ReplaceAll(got, []byte(part), nil)
 	}
@@ -59,8 +59,7 @@ func TestPageGolden(t *testing.T) {
 	}
 }
 
-// check parses a page, which is also well-formed XML. It returns the text of the element
-// with this id.
+// check parses a page, which must also be well-formed XML, and returns the text of the element with the given id.
 func check(t *testing.T, page []byte, id string) string {
 	t.Helper()
 	ids := make(map[string]bool)
@@ -146,7 +145,7 @@ func TestPageDeterministic(t *testing.T) {
 		hours = slices.Clone(hours)
 		r.Shuffle(len(hours), func(i, j int) { hours[i], hours[j] = hours[j], hours[i] })
 		if !bytes.Equal(render(t, timed(hours)), first) {
-			t.Fatal("another order of the hours gives another page")
+			t.Fatal("the page depends on the order of the hours")
 		}
 	}
 }
@@ -169,7 +168,7 @@ func TestPagePartial(t *testing.T) {
 	}
 }
 
-// The bar of the stream has a part for each kind with flights. The legend has all kinds.
+// The stream's bar chart has a segment for each category that contains flights. The legend lists all categories.
 func TestEmptyResultsDrawNoChart(t *testing.T) {
 	for _, c := range []struct{ onTime, late, dropped, parts int }{
 		{50, 9, 5, 3}, {50, 9, 0, 2}, {50, 0, 0, 1}, {0, 0, 5, 1}, {1_000_000, 0, 1, 2},
@@ -186,7 +185,7 @@ func TestEmptyResultsDrawNoChart(t *testing.T) {
 	}
 }
 
-// TestPageData compares the data for the script with the hours.
+// TestPageData compares the data embedded for the page's script with the hourly results.
 func TestPageData(t *testing.T) {
 	for seed := range uint64(5) {
 		hours := many(rand.New(rand.NewPCG(seed, 5)))

@@ -12,7 +12,7 @@ import (
 	"time"
 )
 
-// hour makes the result of a window of one hour.
+// hour returns the result for a one-hour window.
 func hour(origin, start string, flights int, mean float64, worst int) Hour {
 	at, err := time.Parse(time.RFC3339, start)
 	if err != nil {
@@ -21,7 +21,7 @@ func hour(origin, start string, flights int, mean float64, worst int) Hour {
 	return Hour{origin, at, at.Add(time.Hour), flights, mean, worst}
 }
 
-// few returns hours of two airports, out of order.
+// few returns unsorted hourly results for two airports.
 func few() []Hour {
 	return []Hour{
 		hour("LGA", "2013-09-02T20:00:00Z", 13, 250.3076923076923, 372),
@@ -32,7 +32,7 @@ func few() []Hour {
 	}
 }
 
-// many returns a random number of hours of several airports, in no order.
+// many returns a random number of unsorted hourly results for several airports.
 func many(r *rand.Rand) []Hour {
 	var hours []Hour
 	first := time.Date(2013, 1, 1, 0, 0, 0, 0, time.UTC)
@@ -73,11 +73,11 @@ func TestWriteCSV(t *testing.T) {
 		t.Errorf("got\n%swant\n%s", b.String(), want)
 	}
 	if !slices.Equal(hours, few()) {
-		t.Error("the hours it was given are not as they were")
+		t.Error("the input slice was modified")
 	}
 }
 
-// broken is a writer that writes nothing.
+// broken is a writer whose writes always fail.
 type broken struct{}
 
 var errBroken = errors.New("broken")
@@ -104,7 +104,7 @@ func TestTotals(t *testing.T) {
 		t.Errorf("LGA: %+v", lga)
 	}
 	if got := Totals(nil); len(got) != 0 {
-		t.Errorf("totals of nothing: %v", got)
+		t.Errorf("totals of an empty input: %v", got)
 	}
 	early := Totals([]Hour{hour("LGA", "2013-09-02T10:00:00Z", 2, -3.5, -1)})
 	if early[0].Worst != -1 {
@@ -158,7 +158,7 @@ func TestWorst(t *testing.T) {
 		}
 	}
 	if got := Worst(few(), 0, -1); len(got) != 0 {
-		t.Errorf("fewer than no hours: %v", got)
+		t.Errorf("a negative limit returned hours: %v", got)
 	}
 }
 

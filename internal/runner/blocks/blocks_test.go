@@ -21,7 +21,7 @@ import (
 // An order is a customer and an amount.
 type order = model.KV[string, int]
 
-// pipelines have an exchange each, of every kind that there is.
+// pipelines contains one pipeline for each kind of exchange (shuffle).
 var pipelines = map[string]func(orders model.PCollection[order]){
 	"group": func(c model.PCollection[order]) { transforms.GroupByKey(c) },
 	"sum":   func(c model.PCollection[order]) { transforms.CombinePerKey(c, transforms.Sum) },
@@ -46,7 +46,7 @@ func (counter) Process(context.Context, *transforms.Keyed[string, int], transfor
 	return nil
 }
 
-// job plans a pipeline that reads two orders. They are in windows of a minute.
+// job plans a pipeline that reads two orders into one-minute windows.
 func job(t testing.TB, name string, p *model.Pipeline) *blocks.Job {
 	t.Helper()
 	build := pipelines[name]
@@ -64,8 +64,8 @@ func job(t testing.TB, name string, p *model.Pipeline) *blocks.Job {
 	return j
 }
 
-// The golden file is the form of blocks. Workers of different versions read each other's
-// blocks, and engines keep them in their checkpoints. So a change here must be on purpose.
+// The golden file records the block encoding. Workers of different versions read each other's blocks, and portable
+// runners store blocks in their checkpoints, so any change to the file must be deliberate.
 func TestBlockFormatIsStable(t *testing.T) {
 	datadriven.RunTest(t, "testdata/blocks", func(t *testing.T, d *datadriven.TestData) string {
 		var p model.Pipeline
@@ -106,7 +106,7 @@ func read(t testing.TB, j *blocks.Job) []blocks.Block {
 	return result.Blocks
 }
 
-// Whatever bytes arrive, a task takes them or returns an error.
+// For any input bytes, a task either accepts them or returns an error.
 func FuzzBlock(f *testing.F) {
 	jobs := map[string]*blocks.Job{}
 	names := []string{}

@@ -11,8 +11,8 @@ import (
 	"github.com/millrace/millrace/windowing"
 )
 
-// A worker whose clock is a year ahead takes an element. Its pane is due a minute later, also for the worker that
-// continues, whose clock is right.
+// A worker whose clock is a year ahead processes an element. A worker with a correct clock then takes over. For both
+// workers, the pane must be due in one minute.
 func TestPanesFireOnTimeAfterAWorkerWithAFastClock(t *testing.T) {
 	var p model.Pipeline
 	transforms.CombineGlobally(transforms.Window(transforms.Create(&p, 1), model.WindowingStrategy{
@@ -56,7 +56,7 @@ func TestPanesFireOnTimeAfterAWorkerWithAFastClock(t *testing.T) {
 	}
 }
 
-// A script sets the processing time later, together with its elements.
+// A worker may start without a processing time, because a test script sets the time later, together with its elements.
 func TestWorkerWithoutProcessingTimeChangesNoTimers(t *testing.T) {
 	var p model.Pipeline
 	transforms.CombineGlobally(transforms.Window(transforms.Create(&p, 1), model.WindowingStrategy{

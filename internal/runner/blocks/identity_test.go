@@ -13,7 +13,7 @@ import (
 	"github.com/millrace/millrace/windowing"
 )
 
-// sums adds up orders in windows, under a name.
+// sums returns a job that sums orders per window, in a transform with the given name.
 func sums[T, A any](t *testing.T, groups int, name string, minutes int, value func(order) model.KV[string, T], by func() model.Combiner[T, A, T]) *blocks.Job {
 	t.Helper()
 	var p model.Pipeline
@@ -31,7 +31,7 @@ func sums[T, A any](t *testing.T, groups int, name string, minutes int, value fu
 
 func same(o order) order { return o }
 
-// twoCounts counts in two ways, without names.
+// twoCounts returns a job with one unnamed Count transform for each key function in ways.
 func twoCounts(t *testing.T, ways ...func(order) string) *blocks.Job {
 	t.Helper()
 	var p model.Pipeline
@@ -49,7 +49,7 @@ func twoCounts(t *testing.T, ways ...func(order) string) *blocks.Job {
 func byKey(o order) string   { return o.Key }
 func byValue(o order) string { return strconv.Itoa(o.Value) }
 
-// Transforms without names that change places have each other's names.
+// Unnamed transforms that swap positions also swap their generated names.
 func TestStateOfAMovedTransformIsRejected(t *testing.T) {
 	was := twoCounts(t, byKey, byValue)
 	task, err := was.Open(t.Context(), 1, 0, nil)

@@ -59,7 +59,7 @@ func TestLogReplayMatchesAMap(t *testing.T) {
 	})
 }
 
-// A corrupt log is an error, and never a panic.
+// A corrupt log causes an error, never a panic.
 func FuzzLog(f *testing.F) {
 	b := appendLengthPrefixed(appendLengthPrefixed(append(appendTimes(nil, TaskTimes{1, 2, 3}), opPut), []byte("key")), []byte("value"))
 	f.Add(appendLengthPrefixed(nil, b))
@@ -71,7 +71,7 @@ func FuzzLog(f *testing.F) {
 	})
 }
 
-// A cell that one version of the pipeline removed starts empty when a later version adds it again.
+// A state cell that one version of the pipeline removed starts empty when a later version adds it again.
 func TestDroppedStateDoesNotReappear(t *testing.T) {
 	key := func(cell string) []byte { return append(binary.BigEndian.AppendUint32(nil, cellID(cell)), 'k') }
 	first := appendTimes(nil, noTimes)

@@ -12,7 +12,7 @@ import (
 	"github.com/millrace/millrace/transforms"
 )
 
-// visit runs a version of a job whose cell is an S. It gives it one element, and returns the longer log.
+// visit runs one element through a version of a job whose state cell has type S, and returns the extended log.
 func visit[S any](t *testing.T, log []byte, change func(*S)) []byte {
 	t.Helper()
 	var p model.Pipeline

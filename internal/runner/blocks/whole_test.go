@@ -44,7 +44,7 @@ func TestLaterBundlesFollowTheWholeStateAsWellAsTheLog(t *testing.T) {
 		}
 		for _, log := range [][]byte{slices.Concat(first, second), slices.Concat(snapshot, second)} {
 			if got := whole(open(log)); !slices.Equal(got, want) {
-				t.Errorf("%s: the state is\n%q, not\n%q", name, got, want)
+				t.Errorf("%s: the state is\n%q, want\n%q", name, got, want)
 			}
 		}
 	}

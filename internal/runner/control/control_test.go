@@ -14,16 +14,16 @@ import (
 )
 
 func TestRequestsAreAnswered(t *testing.T) {
-	// The path of a socket may not be that long.
+	// The directory's path exceeds the maximum length of a socket path.
 	dir := filepath.Join(t.TempDir(), strings.Repeat("long/", 40))
 	if _, err := SendRequest(dir, Request{}); err == nil || !strings.Contains(err.Error(), "no such directory") {
-		t.Errorf("there is no folder, and the answer is %v", err)
+		t.Errorf("request to a missing directory returned %v", err)
 	}
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := SendRequest(dir, Request{}); !errors.Is(err, ErrNotRunning) {
-		t.Errorf("nobody listens, and the answer is %v", err)
+		t.Errorf("request without a listener returned %v", err)
 	}
 	s, err := Listen(dir, func(q Request) Response {
 		if q.Stop {
@@ -66,7 +66,7 @@ func TestTheSocketOfAKilledProcessIsIgnored(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, err := os.Stat(killed.socketDir); !os.IsNotExist(err) {
-		t.Errorf("the folder of the killed one is there: %v", err)
+		t.Errorf("the killed server's directory still exists: %v", err)
 	}
 	if _, err := SendRequest(dir, Request{}); err != nil {
 		t.Error(err)
@@ -77,7 +77,7 @@ func TestTheSocketOfAKilledProcessIsIgnored(t *testing.T) {
 	_ = killed.Close() // its files are gone already
 }
 
-// A crowded listener has no file for a connection before a time.
+// A crowded is a listener whose Accept fails for lack of file descriptors until a given time.
 type crowded struct {
 	net.Listener
 	until time.Time
@@ -96,7 +96,7 @@ func (c *crowded) Accept() (net.Conn, error) {
 	return nil, net.ErrClosed
 }
 
-// For a minute, the process has too many open files. After that it answers again.
+// The process has too many open files for a minute. After that, the server must respond again.
 func TestAServerOutlivesAFailedAccept(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := &crowded{until: time.Now().Add(time.Minute), conns: make(chan net.Conn)}
@@ -111,19 +111,19 @@ func TestAServerOutlivesAFailedAccept(t *testing.T) {
 		select {
 		case l.conns <- there:
 		case <-ended:
-			t.Fatal("the server gave up")
+			t.Fatal("the server stopped accepting connections")
 		}
 		if err := json.NewEncoder(here).Encode(Request{}); err != nil {
 			t.Fatal(err)
 		}
 		var a Response
 		if err := json.NewDecoder(here).Decode(&a); err != nil || a.Checkpoint != 7 {
-			t.Errorf("the answer is %+v, %v", a, err)
+			t.Errorf("the response is %+v, %v", a, err)
 		}
 		close(l.conns)
 		s.conns.Wait()
 		if l.tried > 1000 {
-			t.Errorf("in a minute, it tried %d times", l.tried)
+			t.Errorf("the server called Accept %d times in a minute", l.tried)
 		}
 	})
 }

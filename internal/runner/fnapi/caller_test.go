@@ -18,8 +18,8 @@ import (
 	"github.com/millrace/millrace/testing/fnengine"
 )
 
-// A pool serves a task manager that calls from this address and advertises localhost for all its services. The result
-// is the address that the worker uses.
+// whereWorkersLook starts a worker pool and calls it from the manager address, as a task manager that advertises
+// loopback addresses for all its services. It returns the addresses that the worker dials.
 func whereWorkersLook(t *testing.T, pool, manager string) []string {
 	t.Helper()
 	listener, err := net.Listen("tcp", pool+":0")
@@ -76,7 +76,7 @@ func whereWorkersLook(t *testing.T, pool, manager string) []string {
 	return slices.Sorted(maps.Keys(looked))
 }
 
-// Task managers of Flink call themselves localhost, also when the worker is on another machine.
+// Flink task managers advertise themselves as localhost, even when the worker is on another machine.
 func TestWorkersConnectToTheCallingTaskManager(t *testing.T) {
 	if l, err := net.Listen("tcp", "127.0.0.2:0"); err != nil {
 		t.Skip("this machine has no second loopback address")

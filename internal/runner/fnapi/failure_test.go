@@ -45,7 +45,7 @@ func TestFailedBundleReportsItsErrorAndTheWorkerContinues(t *testing.T) {
 	}
 	for i, err := range told {
 		if err == nil {
-			t.Errorf("OnEnd was told that bundle %d succeeded", i)
+			t.Errorf("OnEnd reported success for bundle %d", i)
 		}
 	}
 	f.engine.Describe(fnengine.Stage{ID: "copy", Transform: "t"}.Descriptor())
@@ -77,7 +77,7 @@ func TestRejectedWriteFailsTheBundle(t *testing.T) {
 	f.do(a.End())
 	f.fails(a, `appending to the state "log" of key 016b of transform t: disk full`)
 	if err := <-told; err == nil {
-		t.Error("OnEnd was told that the bundle succeeded")
+		t.Error("OnEnd reported success for the bundle")
 	}
 	f.fails(f.worker.Begin("read", nil), "reading the state")
 }
@@ -121,7 +121,7 @@ func TestGarbageFailsItsBundleOnly(t *testing.T) {
 	}
 	f.do(f.worker.Send(&fnpb.Elements{Data: []*fnpb.Elements_Data{{InstructionId: "never", TransformId: "x", Data: whole}}}))
 	if _, err := f.worker.Ask(&fnpb.InstructionRequest{}); err == nil {
-		t.Error("an instruction to do nothing succeeded")
+		t.Error("an empty instruction succeeded")
 	}
 	a := f.worker.Begin("copy", nil)
 	f.do(a.Send(fnengine.In, whole))
@@ -174,7 +174,8 @@ func TestDisconnectedWorkerExits(t *testing.T) {
 }
 
 func TestInputBeyondTheLimitWaits(t *testing.T) {
-	// Two bundles that do not read fill the buffer. A third still gets its input, although that was sent after theirs.
+	// Two bundles that do not read their input fill the buffer. A third bundle still receives its input, although it was
+	// sent later.
 	const limit = 64 << 10
 	read := make(chan struct{})
 	f := start(t, handler{
@@ -203,7 +204,7 @@ func TestInputBeyondTheLimitWaits(t *testing.T) {
 		_, err := a.Result()
 		f.do(err)
 		if n := len(fnengine.Decode(a.Output(fnengine.Out))); n != 3 {
-			t.Errorf("%d elements of 3 came", n)
+			t.Errorf("received %d of 3 elements", n)
 		}
 	}
 }
@@ -230,8 +231,8 @@ func TestDataForNoBundleEndsTheWorker(t *testing.T) {
 	}
 }
 
-// standsIn copies its input. It stops in the element with this number until on is closed.
-// With -1 it stops before the first.
+// standsIn returns a bundle function that copies its input. It blocks at the element with the given number until the on
+// channel is closed. If number is -1, it blocks before the first element.
 func standsIn(number int, there chan<- struct{}, on <-chan struct{}) process {
 	return func(b *fnapi.Bundle) error {
 		for n := -1; ; n++ {
@@ -307,7 +308,7 @@ func TestSplitting(t *testing.T) {
 	}
 }
 
-// half is an element that is half done.
+// half is a splittable element that reports 50% progress.
 type half struct{}
 
 func (half) Progress() float64 { return 0.5 }
@@ -335,9 +336,8 @@ func TestElementResidualIsResumed(t *testing.T) {
 }
 
 func TestDataForFutureBundlesDoesNotCountTowardTheLimit(t *testing.T) {
-	// In each round, data of a later bundle arrives first. The current bundle can end
-	// only after that data has been read from the same stream. All the data together is
-	// many times the limit.
+	// In each round, data for a later bundle arrives first. The current bundle can finish only after that data has been
+	// read from the shared stream. The total size of the data is many times the limit.
 	const limit = 4 << 10
 	f := start(t, handler{"copy": copies}, func(o *fnapi.Options) { o.InputLimit = limit })
 	f.engine.Describe(fnengine.Stage{ID: "copy", Transform: "t"}.Descriptor())

@@ -15,13 +15,13 @@ import (
 	"github.com/millrace/millrace/testing/fnengine"
 )
 
-// A process is the function that a stage of a test calls for a bundle.
+// A process is the function that a test stage calls for each bundle.
 type process func(b *fnapi.Bundle) error
 
 func (p process) Process(b *fnapi.Bundle) error { return p(b) }
 func (process) Close() error                    { return nil }
 
-// A handler finds the process of a stage by the id of its descriptor.
+// A handler maps a stage's descriptor ID to its bundle function.
 type handler map[string]process
 
 func (h handler) Compile(d *fnapi.Descriptor) (fnapi.Processor, error) {
@@ -32,7 +32,7 @@ func (h handler) Compile(d *fnapi.Descriptor) (fnapi.Processor, error) {
 	return p, nil
 }
 
-// copies emits its input.
+// copies emits its input unchanged.
 func copies(b *fnapi.Bundle) error {
 	for {
 		in, err := b.Next()
@@ -48,7 +48,7 @@ func copies(b *fnapi.Bundle) error {
 	}
 }
 
-// A fixture is an engine with one worker.
+// A fixture is a fake portable runner with one worker.
 type fixture struct {
 	*testing.T
 	engine *fnengine.Engine
@@ -80,7 +80,7 @@ func start(t *testing.T, h fnapi.Handler, change func(*fnapi.Options)) *fixture 
 	return f
 }
 
-// do fails the test if err is set. Only a broken test has such errors.
+// do fails the test if err is not nil. Such an error indicates a bug in the test itself.
 func (f *fixture) do(err error) {
 	f.Helper()
 	if err != nil {
@@ -95,7 +95,7 @@ func (f *fixture) same(what string, got, want any) {
 	}
 }
 
-// fails checks that a bundle failed for this reason.
+// fails checks that a bundle failed with an error that contains the given text.
 func (f *fixture) fails(a *fnengine.Attempt, why string) {
 	f.Helper()
 	if _, err := a.Result(); err == nil || !strings.Contains(err.Error(), why) {
@@ -182,7 +182,7 @@ func TestOutputIsSentInBlocks(t *testing.T) {
 	f.do(err)
 	got := fnengine.Decode(a.Output(fnengine.Out))
 	if len(got) != 20 || got[19].Time != 19 || got[19].Value != big {
-		t.Errorf("%d elements came, not 20 in order", len(got))
+		t.Errorf("received %d elements, want 20 in order", len(got))
 	}
 }
 

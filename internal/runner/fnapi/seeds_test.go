@@ -20,15 +20,14 @@ import (
 	"github.com/millrace/millrace/testing/fnengine"
 )
 
-// summing computes a sum for each key. It keeps the added numbers in a bag, and the sum
-// in memory as long as the token is valid. It is the smallest example of a stage with
-// state.
+// summing computes a sum for each key. It stores the numbers in bag state, and caches the sum in memory while the cache
+// token is valid. It is a minimal example of a stateful stage.
 type summing struct {
 	mu     sync.Mutex
 	copies map[string]int // token and key
 }
 
-// errPoison is the error of summing for the value "poison".
+// errPoison is the error that the summing stage returns for the value "poison".
 var errPoison = errors.New("poison")
 
 func (s *summing) Close() error { return nil }
@@ -110,8 +109,8 @@ func (summingHandler) Compile(*fnapi.Descriptor) (fnapi.Processor, error) {
 	return &summing{copies: map[string]int{}}, nil
 }
 
-// A trial is the test of one seed. It makes bundles of random elements, and tries each in
-// random ways until it is committed.
+// A trial is the test for one seed. It creates bundles of random elements, and retries each bundle under random faults
+// until it is committed.
 type trial struct {
 	*rand.Rand
 	t       *testing.T
@@ -182,7 +181,7 @@ func runTrial(t *testing.T, seed uint64) {
 	}
 }
 
-// move gives the keys to a worker, with a new token or none.
+// move reassigns the keys to a random worker, with a new cache token or none.
 func (tr *trial) move() {
 	tr.owner = tr.workers[tr.IntN(len(tr.workers))]
 	tr.token = nil
@@ -191,8 +190,7 @@ func (tr *trial) move() {
 	}
 }
 
-// bundle makes elements and processes them. Elements that are split off are processed as
-// a bundle of their own.
+// bundle generates elements and processes them. Elements that are split off are processed as a separate bundle.
 func (tr *trial) bundle() {
 	var todo []fnengine.KV
 	for range tr.IntN(8) {
@@ -209,7 +207,7 @@ func (tr *trial) bundle() {
 	}
 }
 
-// attempt processes elements in a random way. It returns those that still have to be
+// attempt processes the elements once, possibly with a random fault. It returns the elements that still have to be
 // processed.
 func (tr *trial) attempt(todo []fnengine.KV) (left []fnengine.KV) {
 	const poison, refuse, kill, discard, commit = 0, 1, 2, 3, 4

@@ -53,7 +53,7 @@ func TestWorkerReportsItsStatus(t *testing.T) {
 	f.do(a.Send(fnengine.In, fnengine.Encode(kvs(2)...)))
 	for !strings.Contains(f.engine.Status("w1"), "bundle "+a.ID+" of stage copy: 2 elements taken") {
 		if t.Context().Err() != nil {
-			t.Fatal("it never did")
+			t.Fatal("the worker status never reported the bundle")
 		}
 	}
 	f.do(a.End())
@@ -135,7 +135,7 @@ func TestABundleIsFinalizedOnceAndNotTooLate(t *testing.T) {
 		got, err := a.Result()
 		f.do(err)
 		if !got.GetRequiresFinalization() {
-			t.Error("the engine is not asked to finalize")
+			t.Error("the worker did not request finalization from the runner")
 		}
 		return a
 	}
@@ -220,7 +220,7 @@ func TestPoolReplacesAWorkerWithADuplicateID(t *testing.T) {
 	}
 }
 
-// The task managers of a cluster number their workers on their own.
+// Each task manager numbers its workers independently, so worker IDs may collide.
 func TestPoolServesSeveralProcessesOfAPortableRunner(t *testing.T) {
 	engines := map[string]*fnengine.Engine{"one": fnengine.New(), "two": fnengine.New()}
 	ctx, stop := context.WithCancel(t.Context())

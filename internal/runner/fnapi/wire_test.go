@@ -9,7 +9,7 @@ import (
 	pipepb "github.com/apache/beam/sdks/v2/go/pkg/beam/model/pipeline_v1"
 )
 
-// The wanted bytes are those that Beam's own coders write.
+// The expected bytes are the output of Beam's own coders.
 func TestWireFormat(t *testing.T) {
 	for _, tc := range []struct {
 		what      string
@@ -99,7 +99,7 @@ func FuzzSizes(f *testing.F) {
 			t.Fatalf("the value of %d bytes has %d, %v", n, again, err)
 		}
 		if _, err := size(b[:n-1]); err == nil {
-			t.Fatal("a value is whole without its last byte")
+			t.Fatal("a value was decoded without its last byte")
 		}
 	})
 }

@@ -34,7 +34,7 @@ func TestFingerprintCoversTheValueWithoutAddresses(t *testing.T) {
 	}
 	for _, v := range []any{long, func() {}} {
 		if _, err := canonicalText(reflect.ValueOf(v)); err == nil {
-			t.Errorf("a %T was spelled", v)
+			t.Errorf("a %T was unexpectedly formatted", v)
 		}
 	}
 }
@@ -56,7 +56,7 @@ func TestTextKeepsDetailsThatJSONLoses(t *testing.T) {
 	}
 }
 
-// disarmed returns emit behind a filter whose rule has expired.
+// disarmed returns emit wrapped in a filter whose rule has expired.
 func disarmed(t testing.TB, emit engine.Emit[int]) engine.Emit[int] {
 	rules, op := NewRules(), &engine.Op{Node: &model.Node{}}
 	rules.Arm(&Rule{FailedElement: engine.FailedElement{Node: op.Node}, AnyTime: true})

@@ -7,7 +7,7 @@ import (
 	"github.com/millrace/millrace/internal/state/backend/backendtest"
 )
 
-// The task has evicted entries under a large budget, and gets no new keys afterwards.
+// The task has evicted entries under a large memory budget. The budget then shrinks, and no new keys arrive.
 func TestWindowsReturnBorrowedMemory(t *testing.T) {
 	const lent, share = 1 << 20, 1 << 18
 	s := backendtest.New()
@@ -21,7 +21,8 @@ func TestWindowsReturnBorrowedMemory(t *testing.T) {
 	}
 }
 
-// So it is in a join, while one side is quiet and the elements of the other need not be kept.
+// This access pattern occurs in a join when one input is idle and the elements of the other input do not need to be
+// stored.
 func TestKeysThatAreOnlyLookedUpStayWithinTheMemory(t *testing.T) {
 	const room, keys = 1 << 16, 5000
 	s := backendtest.New()

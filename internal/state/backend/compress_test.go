@@ -8,7 +8,7 @@ import (
 	"github.com/millrace/millrace/model"
 )
 
-// fill gives each of n keys its own time, out of order.
+// fill adds n keys with distinct due times, out of order.
 func (c *countdown) fill(n int) {
 	for k := range n {
 		p, _ := c.Upsert(k)
@@ -17,7 +17,7 @@ func (c *countdown) fill(n int) {
 	}
 }
 
-// drain removes the keys in the order of their times, which must be those of fill.
+// drain removes the keys in order of due time, and checks that the times are the ones that fill assigned.
 func (c *countdown) drain(t *testing.T, n int) {
 	t.Helper()
 	keys := make([]int, n)
@@ -26,7 +26,7 @@ func (c *countdown) drain(t *testing.T, n int) {
 	}
 	for at, k := range keys {
 		if c.LoadDueKeys(eventTime, backend.Never, model.Timestamp(at)); !c.has(k) || *c.Get(k) != at {
-			t.Fatalf("key %d is due at %d, and is not there; the error is %v", k, at, c.d.Failure())
+			t.Fatalf("key %d is due at %d, but is missing; the error is %v", k, at, c.d.Failure())
 		}
 		c.Delete(k)
 		delete(c.queue, k)
@@ -37,7 +37,8 @@ func (c *countdown) drain(t *testing.T, n int) {
 	}
 }
 
-// countAllocations gives pages memory that is spoilt when it is freed. It returns how many bytes they have.
+// countAllocations installs a page allocator that zeroes memory when it is freed. It returns a pointer to the number of
+// bytes currently allocated.
 func countAllocations(s *backendtest.State) (bytes *int64) {
 	bytes = new(int64)
 	s.Paging.Allocate = func(n int) ([]byte, func()) {
@@ -48,7 +49,8 @@ func countAllocations(s *backendtest.State) (bytes *int64) {
 	return bytes
 }
 
-// Three times as many keys as fit uncompressed need no disk. They become due in order, and their memory is released.
+// With compression, three times as many keys fit in memory without spilling. The keys become due in order, and their
+// memory is released.
 func TestSmallEntriesAreCompressedBeforeTheyLeaveMemory(t *testing.T) {
 	const room, keys = 9 << 20, 100_000 // two shards
 	s := backendtest.New()
@@ -57,14 +59,14 @@ func TestSmallEntriesAreCompressedBeforeTheyLeaveMemory(t *testing.T) {
 	c := newCountdown(t, d)
 	c.fill(keys)
 	if p := s.Paging; p.Evicted > 0 || len(s.Now) > 0 || p.Compressed < keys/2 || p.Resident > room || *allocated == 0 {
-		t.Fatalf("%+v; the backing has %d entries", *p, len(s.Now))
+		t.Fatalf("%+v; the spill store has %d entries", *p, len(s.Now))
 	}
 	if c.drain(t, keys); *allocated > room/16 {
 		t.Errorf("no key is left, and the pages have %d bytes", *allocated)
 	}
 }
 
-// Keys that do not fit even when compressed are spilled. So are those of a task that must release memory.
+// Keys that do not fit even when compressed are spilled, as are the keys of a task that must release memory.
 func TestFullPagesSpill(t *testing.T) {
 	const room, keys = 40 << 10, 3000
 	s := backendtest.New()
@@ -98,14 +100,15 @@ func TestShrinkingPagesAreWrittenIncrementally(t *testing.T) {
 	c.fill(120_000)
 	s.Paging.Bytes = 64 << 10
 	if c.EvictExcess(); s.Paging.Evicted < 100_000 || backing.largest > 2<<20 {
-		t.Errorf("%d entries left memory, with up to %d bytes at once", s.Paging.Evicted, backing.largest)
+		t.Errorf("%d entries were evicted, with up to %d bytes per write", s.Paging.Evicted, backing.largest)
 	}
 	if key := backend.KeyOf(c.keys, 5000); key != 0 { // an error may still name such an entry
-		t.Errorf("an entry that is gone has the key %v", key)
+		t.Errorf("a removed entry still has the key %v", key)
 	}
 }
 
-// A checkpoint has the compressed entries as they were, also if the disk takes nothing while they are saved.
+// A checkpoint contains the compressed entries as of its start, even if the spill store accepts no writes while they
+// are being saved.
 func TestACheckpointHasCompressedEntries(t *testing.T) {
 	const room, keys = 64 << 10, 1000
 	for _, full := range []bool{false, true} {

@@ -9,7 +9,8 @@ import (
 	"pgregory.net/rapid"
 )
 
-// savedValue draws what saved values consist of: varints that are small, near each other or unset, and any other bytes.
+// savedValue returns random bytes that resemble a saved value: a mix of arbitrary bytes and varints that are small,
+// close together or unset.
 func savedValue(t *rapid.T, label string) (b []byte) {
 	for _, kind := range rapid.SliceOfN(rapid.IntRange(0, 5), 0, 12).Draw(t, label) {
 		switch kind {
@@ -39,7 +40,7 @@ func TestDeltaEncodingRoundTrip(t *testing.T) {
 			shift := rapid.SampledFrom([]uint64{0, 2, math.MaxUint64 - 1, 1 << 63}).Draw(t, "shift")
 			difference := p.appendDelta([]byte{7}, value, shift, &known)[1:]
 			if got := p.appendValue([]byte{7}, difference, shift, &known)[1:]; !bytes.Equal(got, value) || len(difference) > len(value)+3 {
-				t.Fatalf("%x came back as %x, from %x", value, got, difference)
+				t.Fatalf("%x was decoded as %x, from %x", value, got, difference)
 			}
 		}
 	})
@@ -54,6 +55,6 @@ func TestTimesRelativeToTheDueTimeTakeOneByte(t *testing.T) {
 	}
 	const start, later = 1_800_000_000_000_000, 3_600_000_000
 	if difference := deltaBase(session(start)).appendDelta(nil, session(start+later), 2*later, new(deltaStepListCache)); len(difference) != 1 {
-		t.Errorf("three times differ, and take %d bytes", len(difference))
+		t.Errorf("a delta of three timestamps takes %d bytes", len(difference))
 	}
 }

@@ -1,10 +1,10 @@
 package backend
 
-// Outdated reports whether the index of a table had to be recreated.
+// Outdated reports whether the table's index had to be rebuilt.
 func (t *Table) Outdated() bool { return t.spill.indexOutdated }
 
-// Noted returns how long the list of changed entries is.
+// Noted returns the length of the list of changed entries.
 func (t *Table) Noted() int { return len(t.changed) }
 
-// MostValueBytes lets a test lower the limit.
+// MostValueBytes lets a test lower the maximum value size.
 var MostValueBytes = &maxValueBytes

@@ -10,8 +10,8 @@ import (
 	"github.com/millrace/millrace/model"
 )
 
-// A badHash makes hashes that collide in an index. The mask leaves few different hashes. The
-// shift moves the bits in which they differ, towards those that the index uses or away from them.
+// A badHash produces hashes that collide in an index. The mask limits the number of distinct hashes. The shift moves
+// the differing bits toward or away from the bits that the index uses.
 type badHash struct {
 	mask  uint64
 	shift int
@@ -29,8 +29,7 @@ func drawBadHash(t *rapid.T) badHash {
 	}
 }
 
-// numbered is a model of an Index: a map from keys to entry numbers. It reuses free numbers,
-// the last one first.
+// numbered is a reference model of an Index: a map from keys to entry numbers. It reuses freed numbers in LIFO order.
 type numbered struct {
 	entries map[int]Entry
 	free    []Entry
@@ -119,7 +118,7 @@ func checkIndex(t *rapid.T, index *Index[int], want *numbered, hash badHash, key
 	}
 }
 
-// Wrong guesses would only cost time, so no other test would notice them.
+// Wrong guesses from FindLikelyEntries affect only performance, so no other test would detect them.
 func TestMostIndexGuessesAreCorrect(t *testing.T) {
 	const keys = 1000 // the table is almost as full as it gets
 	hash, random := make([]uint64, keys), rand.New(rand.NewPCG(1, 2))
@@ -155,7 +154,7 @@ func TestEachStopsEarly(t *testing.T) {
 		return visited < 5
 	})
 	if visited != 5 {
-		t.Fatalf("Each went on to %d entries after visit had said to stop at 5", visited)
+		t.Fatalf("Each visited %d entries, although visit returned false at 5", visited)
 	}
 }
 
@@ -175,11 +174,11 @@ func TestIndexForgetsWhatItRemovedOrCleared(t *testing.T) {
 	}
 	index.remove(7)
 	if n := held(&index); n != 49 {
-		t.Errorf("without a key, the index still reaches %d of 49", n)
+		t.Errorf("after removing a key, the index still references %d of 49", n)
 	}
 	index.Clear()
 	if n := held(&index); n != 0 {
-		t.Errorf("after Clear the index still reaches %d keys", n)
+		t.Errorf("after Clear, the index still references %d keys", n)
 	}
 }
 
@@ -189,12 +188,12 @@ func TestIndexReleasesUnusedCapacity(t *testing.T) {
 		index.FindOrInsert(uint64(k), &k)
 	}
 	if !index.Clear() || cap(index.keys) < 10_000 {
-		t.Errorf("Clear gave up the room of an index that was full: %d keys are left", cap(index.keys))
+		t.Errorf("Clear released the capacity of a full index: capacity for %d keys remains", cap(index.keys))
 	}
 	one := 1
 	index.FindOrInsert(1, &one)
 	if index.Clear() || cap(index.keys) != 0 || index.s.table != nil {
-		t.Errorf("Clear kept room for %d keys after one was used", cap(index.keys))
+		t.Errorf("Clear kept capacity for %d keys after only one was used", cap(index.keys))
 	}
 }
 
@@ -212,7 +211,7 @@ func TestWindowsAreDroppedAndReused(t *testing.T) {
 				w, k := window.Draw(t, "window"), rapid.IntRange(0, 20).Draw(t, "key")
 				table, fresh := windows.Window(windowAt(w))
 				if (want[w] == nil) != fresh {
-					t.Fatalf("Window(%d) says fresh=%t", w, fresh)
+					t.Fatalf("Window(%d) returned fresh=%t", w, fresh)
 				}
 				if fresh {
 					want[w] = map[int]int{}

@@ -7,7 +7,7 @@ import (
 	"github.com/millrace/millrace/model/coder"
 )
 
-// ints are cells with int keys and int values, set up the way an operator does it.
+// ints is a state table with int keys and int values, set up as an operator would.
 type ints struct {
 	*backend.Table
 	keys *backend.Index[int]
@@ -26,7 +26,7 @@ func intCells(name string) backend.Declaration {
 	return backend.Declaration{Name: name, Codec: backend.PlainCodec(reflect.TypeFor[int]())}
 }
 
-// in returns the cells of one window's table.
+// in wraps one window's table as an ints.
 func in(t *backend.Table) *ints {
 	if t == nil {
 		return nil
@@ -34,15 +34,14 @@ func in(t *backend.Table) *ints {
 	return &ints{t, t.Keys.(*backend.Index[int]), t.Values.(*backend.Slab[int])}
 }
 
-// Upsert returns the value of a key, which the caller may change. It adds the key if there is
-// none.
+// Upsert returns a pointer to the key's value, which the caller may modify. It adds the key if it is absent.
 func (c *ints) Upsert(k int) (v *int, fresh bool) {
 	i, fresh := c.keys.FindOrInsert(hashOf(k), &k)
 	known := c.PrepareForUpdate(i, fresh)
 	return c.slab.At(i), !known
 }
 
-// Get returns the value of a key, which the caller may change, or nil if there is no such key.
+// Get returns a pointer to the key's value, which the caller may modify, or nil if the key is absent.
 func (c *ints) Get(k int) *int {
 	i, fresh := c.keys.FindOrInsert(hashOf(k), &k)
 	if !c.PrepareForUpdate(i, fresh) {

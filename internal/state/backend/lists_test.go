@@ -10,7 +10,8 @@ import (
 	"github.com/millrace/millrace/internal/state/backend/backendtest"
 )
 
-// grow adds some elements to key 0 of the first window, each between some keys that come once. It calls between after each.
+// grow appends elements to key 0 of the first window, interleaved with keys that occur only once. It calls the between
+// callback after each element.
 func (l *lists) grow(all listed, elements, rare int, between func()) {
 	for n := range elements {
 		l.add(nth(0), 0, n<<20)
@@ -22,7 +23,7 @@ func (l *lists) grow(all listed, elements, rare int, between func()) {
 	}
 }
 
-// The list alone is four times the budget.
+// The list alone is four times the size of the memory budget.
 func TestAListThatOutgrowsTheMemoryIsNotReadForNewElements(t *testing.T) {
 	const room, elements = 1 << 18, 30_000
 	s := backendtest.New()
@@ -52,11 +53,12 @@ func TestFrequentlyReadListStaysInMemory(t *testing.T) {
 		l.wantByKey(t, all, 1, 1)
 	}
 	if parts < 5 || s.Paging.Loaded > looks/10 {
-		t.Errorf("%d looks at a list of %d parts took %d reads", looks, parts, s.Paging.Loaded)
+		t.Errorf("%d lookups of a list with %d parts took %d reads", looks, parts, s.Paging.Loaded)
 	}
 }
 
-// Each list has about 10 kB, so it takes many reads. Together they are many times the budget.
+// Each list is about 10 kB, so loading it takes many reads. Together, the lists are many times the size of the memory
+// budget.
 func TestManyListsStayWithinTheBudgetWhileRead(t *testing.T) {
 	const room, keys, parts = 1 << 20, 200, 40
 	s := backendtest.New()
@@ -76,7 +78,7 @@ func TestManyListsStayWithinTheBudgetWhileRead(t *testing.T) {
 			t.Fatalf("a list has %d elements", got)
 		}
 		if l.store.EvictExcessWindows(); s.Paging.Resident > room+room/4 {
-			t.Fatalf("after %d looks and %d reads, the entries take %d bytes of %d", n, s.Paging.Loaded, s.Paging.Resident, room)
+			t.Fatalf("after %d lookups and %d reads, the entries take %d bytes of %d", n, s.Paging.Loaded, s.Paging.Resident, room)
 		}
 	}
 }
@@ -91,7 +93,7 @@ func TestListReadOnceIsEvictedFirst(t *testing.T) {
 		l.add(nth(0), 1, 1)
 	}
 	if l.store.EvictExcessWindows(); s.Paging.Resident > room || s.Paging.Evicted+s.Paging.Compressed > 0 {
-		t.Errorf("after the look: %+v", *s.Paging)
+		t.Errorf("after the lookup: %+v", *s.Paging)
 	}
 }
 
@@ -140,7 +142,7 @@ func TestReadSeesNewParts(t *testing.T) {
 	}
 }
 
-// Older versions can resume from such state.
+// Older versions can still restore state that contains only short lists.
 func TestShortListsNeedNoNewFormat(t *testing.T) {
 	s := backendtest.New()
 	l := openLists(s.Open(1<<16), byKey)
@@ -168,7 +170,8 @@ func TestReloadedListIsSavedInChunks(t *testing.T) {
 	}
 }
 
-// Key 0 of the sample has only parts. Key 1 has a part of two chunks, and two chunks of its own. Key 2 has two chunks.
+// In the sample, key 0 is stored entirely in separate parts. Key 1 has one part with two chunks, plus two chunks in its
+// main entry. Key 2 has two chunks.
 var sampledLists = listed{nth(0): {0: {1, 2, 3, 4, 5}, 1: {6, 7, 8, 9, 10}, 2: {11, 12, 13}}}
 
 func TestTheStoredSampleOfListsOpens(t *testing.T) {
@@ -210,6 +213,6 @@ func TestStoreFailureEndsAReadOfParts(t *testing.T) {
 	}
 	s.Fails = errors.New("the disk is gone")
 	if lookAt(l.Lookup(nth(0)), 0); !errors.Is(l.store.Failure(), s.Fails) {
-		t.Errorf("the look gave %v", l.store.Failure())
+		t.Errorf("the lookup failed with %v", l.store.Failure())
 	}
 }

@@ -14,7 +14,7 @@ import (
 
 const loadedGroups = 16
 
-// loaded has the cells of one task: some by key, and some by window and key.
+// loaded holds one task's state: a table by key, and tables by window and key.
 type loaded struct {
 	d       *backend.Store
 	keys    *ints
@@ -34,7 +34,7 @@ func newLoaded(t *testing.T, index, n int) loaded {
 	return l
 }
 
-// each visits all cells, with a name for each.
+// each calls visit with the name and value of every state entry.
 func (l loaded) each(visit func(name string, v int)) {
 	l.keys.Each(func(i backend.Entry) bool {
 		visit(fmt.Sprint("keys ", *l.keys.keys.At(i)), *l.keys.slab.At(i))
@@ -49,7 +49,7 @@ func (l loaded) each(visit func(name string, v int)) {
 	})
 }
 
-// save saves all cells at once, and adds their entries to into.
+// save saves all state at once, and applies the changes to the given map.
 func (l loaded) save(t *testing.T, into map[string][]byte) {
 	l.d.Freeze()
 	if _, err := l.d.Save(1 << 30); err != nil {
@@ -64,8 +64,8 @@ func (l loaded) save(t *testing.T, into map[string][]byte) {
 	}
 }
 
-// Tasks load the cells of their own key groups, whatever the number of tasks that saved them.
-// They skip most entries of other tasks without reading them.
+// Each task loads the state of its own key groups, regardless of the parallelism at which the state was saved. It skips
+// most entries of other tasks without reading them.
 func TestTasksLoadTheirOwnKeyGroups(t *testing.T) {
 	const keys, windows = 20_000, 20
 	one := newLoaded(t, 0, 1)
@@ -102,12 +102,12 @@ func TestTasksLoadTheirOwnKeyGroups(t *testing.T) {
 			}
 		}
 		if !maps.Equal(got, want) {
-			t.Errorf("%d tasks loaded %d cells, of %d; or others", n, len(got), len(want))
+			t.Errorf("%d tasks loaded %d entries, want %d with matching values", n, len(got), len(want))
 		}
 	}
 }
 
-// Megabytes of changes are in several batches, of which each has some of every kind.
+// Megabytes of changes span several batches, and each batch contains changes of every kind.
 func TestManyChanges(t *testing.T) {
 	const keys = 200_000
 	one, entries := newLoaded(t, 0, 1), map[string][]byte{}
@@ -142,7 +142,7 @@ func TestManyChanges(t *testing.T) {
 	}
 }
 
-// A run that is cancelled does not wait until all state is loaded.
+// A canceled job does not wait for all state to be loaded.
 func TestLoadingIsCanceled(t *testing.T) {
 	one, entries := newLoaded(t, 0, 1), map[string][]byte{}
 	for k := range 20_000 {
@@ -157,7 +157,7 @@ func TestLoadingIsCanceled(t *testing.T) {
 		return nil
 	})
 	if err != enough || steps > 4000 {
-		t.Errorf("it ended with %v after %d entries", err, steps)
+		t.Errorf("Load returned %v after %d entries", err, steps)
 	}
 }
 

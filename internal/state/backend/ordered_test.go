@@ -12,7 +12,7 @@ import (
 	"github.com/millrace/millrace/internal/state/backend/backendtest"
 )
 
-// orderedInts have keys from 0 to 127, whose rank is one byte.
+// orderedInts is an ordered table with keys from 0 to 127, whose sort key is a single byte.
 type orderedInts struct{ *countdown }
 
 func (orderedInts) DueAt(backend.Entry) backend.DueTimes { return backend.NotDue }
@@ -27,7 +27,7 @@ func openOrdered(t interface{ Fatal(...any) }, s *backendtest.State, room int64)
 	return c
 }
 
-// read returns the first n rows from a key on, as a reader gets them.
+// read returns the first n rows with keys in [from, to), as a reader would see them.
 func (c orderedInts) read(t interface{ Fatal(...any) }, from, to, n int) map[int]int {
 	stored, err := c.StoredKeys([]byte{byte(from)}, func(key any) bool { return *key.(*int) < to }, n)
 	if err != nil {
@@ -87,7 +87,7 @@ func TestOrderedCellsAreASortedMap(t *testing.T) {
 			},
 			"": func(t *rapid.T) {
 				if c.relieveIfDrawn(t); c.d.Failure() != nil || c.Count() != int64(len(want)) {
-					t.Fatalf("it counts %d of %d keys: %v", c.Count(), len(want), c.d.Failure())
+					t.Fatalf("Count returned %d, want %d: %v", c.Count(), len(want), c.d.Failure())
 				}
 				from, to, n, rows := keys.Draw(t, "from"), 16-keys.Draw(t, "left out"), 16-keys.Draw(t, "fewer"), map[int]int{}
 				for k := from; k < to && len(rows) < n; k++ {
@@ -96,7 +96,7 @@ func TestOrderedCellsAreASortedMap(t *testing.T) {
 					}
 				}
 				if got := c.read(t, from, to, n); !maps.Equal(got, rows) {
-					t.Fatalf("it reads %v, want %v", got, rows)
+					t.Fatalf("read %v, want %v", got, rows)
 				}
 			},
 		})
@@ -108,6 +108,6 @@ func TestTheStoredSampleOfRanksOpens(t *testing.T) {
 	s.Durable, _ = sampleIn(t, "ranks.txt")
 	c := openOrdered(t, s, 1<<20)
 	if got, want := c.read(t, 0, 128, 128), map[int]int{1: 10, 2: 20, 3: 30, 70: 700, 99: 990}; !maps.Equal(got, want) || c.Count() != 5 || c.Len() != 0 {
-		t.Errorf("it has %v, counts %d, and has read %d at its start", got, c.Count(), c.Len())
+		t.Errorf("the table contains %v, Count returns %d, and %d keys were loaded at startup", got, c.Count(), c.Len())
 	}
 }

@@ -11,11 +11,11 @@ import (
 	"github.com/millrace/millrace/model"
 )
 
-// indexed is the name of the index of the cells named "cells".
+// indexed is the name of the time index for the state named "cells".
 const indexed = "cells by time"
 
-// TestStateWithoutAnIndexGetsOne saves state without spilling, which has no index. It then loads it into a spilling
-// store with memory for at most one key, and reads the keys in the order in which they are due.
+// TestStateWithoutAnIndexGetsOne saves state with spilling disabled, so the state has no time index. It then loads the
+// state into a spilling store with memory for at most one key, and reads the keys in order of due time.
 func TestStateWithoutAnIndexGetsOne(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		s := backendtest.New()
@@ -39,7 +39,7 @@ func TestStateWithoutAnIndexGetsOne(t *testing.T) {
 				t.Fatal(err)
 			}
 			if c.Outdated() == known {
-				t.Fatalf("there is an index: %t, and it is made: %t", known, c.Outdated())
+				t.Fatalf("index exists: %t; index rebuilt: %t", known, c.Outdated())
 			}
 			got := map[int]int{}
 			last := model.MinTimestamp
@@ -52,7 +52,7 @@ func TestStateWithoutAnIndexGetsOne(t *testing.T) {
 				maps.Copy(got, c.queue)
 			}
 			if !maps.Equal(got, want) || d.Failure() != nil {
-				t.Fatalf("due are %v, want %v; %v", got, want, d.Failure())
+				t.Fatalf("the due keys are %v, want %v; %v", got, want, d.Failure())
 			}
 			s.Freeze()
 			s.Save(t, 1<<62, false)
@@ -63,10 +63,10 @@ func TestStateWithoutAnIndexGetsOne(t *testing.T) {
 			})
 		}
 		if of, ok := backend.IndexedStateName(indexed, schemas[indexed]); !ok || of != "cells" {
-			t.Fatalf("the index is that of %q, %t", of, ok)
+			t.Fatalf("the index belongs to %q, %t", of, ok)
 		}
 		if _, ok := backend.IndexedStateName(indexed, schemas["cells"]); ok {
-			t.Fatal("cells of such a name are taken for an index")
+			t.Fatal("state with such a name is mistaken for an index")
 		}
 	})
 }

@@ -119,7 +119,7 @@ func TestAfterARestartWithLessMemoryNewKeysSoonNeedNoRead(t *testing.T) {
 		t.Fatal(err)
 	}
 	if add(keys, 4*keys); l.Lookup(nth(0)).HasSpilledKeys() {
-		t.Error("each new key is still looked for")
+		t.Error("each new key is still looked up in the spill store")
 	}
 	l.want(t, want, func() {}, nth(0))
 }
@@ -143,7 +143,7 @@ func TestALargeKeyKeepsItsOrderAmongKeysThatGoIntoSegments(t *testing.T) {
 		add(64<<10, 4) // what the checkpoint wrote becomes a part
 	}
 	if add(1, 600); l.Lookup(nth(0)).HasSpilledKeys() {
-		t.Error("each new key is looked for")
+		t.Error("each new key is looked up in the spill store")
 	}
 	l.want(t, want, func() {}, nth(0))
 }

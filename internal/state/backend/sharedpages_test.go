@@ -12,10 +12,10 @@ import (
 	"github.com/millrace/millrace/model"
 )
 
-// byKey is the kind of lists that are only read by key, as those of JoinWithin are.
+// byKey is the ValueKind for lists that are read only by key, such as the lists of JoinWithin.
 var byKey = backend.ValueKind{Appends: true, Len: func(in backend.Values, i backend.Entry) int { return len(*in.(*backend.Slab[[]int]).At(i)) }}
 
-// wantByKey looks at each key below a number in each of the first windows.
+// wantByKey looks up each key in [0, keys) in each window in [0, windows), and checks its values.
 func (l *lists) wantByKey(t interface{ Fatalf(string, ...any) }, all listed, windows, keys int) {
 	for n := range windows * keys {
 		var got []int
@@ -83,7 +83,7 @@ func TestCompressedWindowsKeepEachValue(t *testing.T) {
 	})
 }
 
-// fill gives each key below a number one value in a window.
+// fill adds one value to window w for each key in [0, keys).
 func (l *lists) fill(all listed, w model.Window, keys int) {
 	for k := range keys {
 		l.add(w, k, k)
@@ -91,7 +91,7 @@ func (l *lists) fill(all listed, w model.Window, keys int) {
 	}
 }
 
-// Uncompressed, the three open windows would be five times the budget.
+// Uncompressed, the three open windows would take five times the memory budget.
 func TestShortLivedWindowsStayInMemoryWhenCompressed(t *testing.T) {
 	const room, windows, keys = 1 << 20, 30, 10_000
 	s := backendtest.New()
@@ -103,7 +103,7 @@ func TestShortLivedWindowsStayInMemoryWhenCompressed(t *testing.T) {
 	}
 	l.wantByKey(t, all, windows, keys)
 	if p := s.Paging; p.Evicted > keys/10 || p.Resident > room {
-		t.Errorf("%d keys have left memory, and the others take %d bytes of %d", p.Evicted, p.Resident, room)
+		t.Errorf("%d keys were evicted, and the others take %d bytes of %d", p.Evicted, p.Resident, room)
 	}
 	l.Drop(nth(windows - 2))
 	l.Drop(nth(windows - 1))
@@ -112,7 +112,7 @@ func TestShortLivedWindowsStayInMemoryWhenCompressed(t *testing.T) {
 	}
 }
 
-// The disk has older values of them.
+// The spill store contains older values for the compressed keys.
 func TestARestartDoesNotReadKeysThatAreCompressedMeanwhile(t *testing.T) {
 	const keys = 2000
 	s, all := backendtest.New(), listed{}

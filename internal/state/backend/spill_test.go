@@ -16,7 +16,7 @@ import (
 
 const eventTime = backend.EventTime
 
-// countdown is a pager. The value of a key is the event time at which it is due.
+// countdown is a SpillListener for tests. Each key's value is the event time at which the key is due.
 type countdown struct {
 	*ints
 	d     *backend.Store
@@ -42,8 +42,8 @@ func newCountdown(t interface{ Fatal(...any) }, d *backend.Store) *countdown {
 	return c
 }
 
-// TestSpilledCellsMatchAMap evicts keys all the time, through checkpoints and restarts. It compares
-// the cells, and the time at which the first key is due, with a map.
+// TestSpilledCellsMatchAMap evicts keys constantly, across checkpoints and restarts. It compares the state and the
+// earliest due time with a reference map.
 func TestSpilledCellsMatchAMap(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		s := backendtest.New()
@@ -101,7 +101,7 @@ func TestSpilledCellsMatchAMap(t *testing.T) {
 				for c.LoadDueKeys(eventTime, backend.Never, now) {
 				}
 				if at := first(); at <= now {
-					t.Fatalf("what is due at %d is not in memory at %d", at, now)
+					t.Fatalf("a key that is due at %d is not in memory at %d", at, now)
 				}
 			},
 			"recall any": func(t *rapid.T) {
@@ -118,7 +118,7 @@ func TestSpilledCellsMatchAMap(t *testing.T) {
 				loaded := s.Paging.Loaded
 				c.Each(func(i backend.Entry) bool { c.Remove(i); return true })
 				if c.DeleteSpilled(); s.Paging.Loaded != loaded {
-					t.Fatal("keys were read to be removed")
+					t.Fatal("keys were loaded only to be removed")
 				}
 				clear(want)
 			},
@@ -152,7 +152,7 @@ func TestSpilledCellsMatchAMap(t *testing.T) {
 					t.Fatal(c.d.Failure())
 				}
 				if got, at := c.NextDue(eventTime), first(); got != at {
-					t.Fatalf("first due is %d, want %d", got, at)
+					t.Fatalf("the earliest due time is %d, want %d", got, at)
 				}
 			},
 		})
@@ -165,7 +165,7 @@ func (c *countdown) relieveIfDrawn(t *rapid.T) {
 	}
 }
 
-// If cells cannot be read, the task ends before it sends a watermark.
+// If state cannot be read, the task fails before it sends a watermark.
 func TestStoreFailureFailsTheTask(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		s := backendtest.New()
@@ -181,7 +181,7 @@ func TestStoreFailureFailsTheTask(t *testing.T) {
 			c.Get(1)
 		case 1:
 			if at := c.NextDue(eventTime); at != model.MinTimestamp {
-				t.Fatalf("next due is %v", at)
+				t.Fatalf("the next due time is %v", at)
 			}
 		case 2:
 			_, _ = c.Upsert(30)
@@ -211,13 +211,13 @@ func TestDeletionsSurviveAFailedCheckpoint(t *testing.T) {
 			s.Save(t, 1<<62, true)
 			c.EvictExcess()
 			if c.Get(deleted) != nil {
-				t.Fatal("it is there again")
+				t.Fatal("the deleted key reappeared")
 			}
 		}
 		s.Freeze()
 		s.Save(t, 1<<62, false)
 		if c.Get(deleted) != nil || len(s.Durable) != 6 { // three keys, each with an entry in the index
-			t.Fatalf("it is there again, or in the checkpoint, of %d entries", len(s.Durable))
+			t.Fatalf("the deleted key reappeared in the table or in the checkpoint, which has %d entries", len(s.Durable))
 		}
 		if c.d.Failure() != nil {
 			t.Fatal(c.d.Failure())
@@ -246,7 +246,7 @@ func TestRoundRobinKeysAreMostlyInMemory(t *testing.T) {
 	}
 }
 
-// idle is a pager whose keys are never due.
+// idle is a SpillListener whose keys are never due.
 type idle struct{}
 
 func (idle) DueAt(backend.Entry) backend.DueTimes { return backend.NotDue }
@@ -254,7 +254,7 @@ func (idle) PageIn(backend.Entry)                 {}
 func (idle) PageOut(backend.Entry)                {}
 func (idle) PagedOut()                            {}
 
-// One key with a large value neither leaves memory while it is in use, nor drives out the others.
+// A key with a large value is not evicted while it is in use, and does not cause other keys to be evicted.
 func TestALargeValueStaysWhileItIsUsed(t *testing.T) {
 	s := backendtest.New()
 	d := s.Open(1 << 62)
@@ -278,7 +278,7 @@ func TestALargeValueStaysWhileItIsUsed(t *testing.T) {
 		set(small, strings.Repeat("y", 1<<20+i))
 	}
 	if s.Paging.Evicted > small {
-		t.Errorf("%d entries were written out, most of them again and again", s.Paging.Evicted)
+		t.Errorf("%d entries were spilled, most of them repeatedly", s.Paging.Evicted)
 	}
 	for range 10 {
 		for k := range small {

@@ -17,7 +17,7 @@ import (
 	"github.com/millrace/millrace/model"
 )
 
-// lists are cells by window that keep the values of each key, set up the way an aggregation does it.
+// lists is windowed state that stores a list of values per key, set up as an aggregation would.
 type lists struct {
 	*backend.Windows
 	store *backend.Store
@@ -48,7 +48,8 @@ func listTable() (backend.Keys, backend.Values) {
 	})
 }
 
-// The kinds of lists: they are read back for each element, merged by a walk, or saved in parts, too.
+// The kinds of lists: reloaded for each element, merged when the windows are iterated, or both merged and saved in
+// parts.
 var readBack, merging, appended = backend.ValueKind{}, backend.ValueKind{Merges: true}, backend.ValueKind{Merges: true, Appends: true}
 
 func openLists(d *backend.Store, kind backend.ValueKind) *lists {
@@ -81,7 +82,7 @@ func (l *lists) add(w model.Window, k int, values ...int) {
 	}
 }
 
-// lookAt returns the values of a key, as JoinWithin finds them.
+// lookAt returns the values of a key, looking them up as JoinWithin does.
 func lookAt(t *backend.Table, k int) []int {
 	in := t.Values
 	i, found := t.Keys.(*backend.Index[int]).Find(hashOf(k), &k)
@@ -98,7 +99,7 @@ func lookAt(t *backend.Table, k int) []int {
 	return slices.Concat(all, *in.(*backend.Slab[[]int]).At(i))
 }
 
-// merged returns the values of each key in some windows. It calls between after every few keys.
+// merged returns the values of each key across the given windows. It calls the between callback after every few keys.
 func (l *lists) merged(between func(), windows ...model.Window) map[int][]int {
 	got := map[int][]int{}
 	take := func(t *backend.Table) {
@@ -137,13 +138,13 @@ func (l *lists) want(t interface{ Fatalf(string, ...any) }, all listed, between 
 	}
 }
 
-// commit takes a whole checkpoint.
+// commit takes and commits a checkpoint in one call.
 func commit(t *testing.T, s *backendtest.State) {
 	s.Freeze()
 	s.Save(t, 1<<30, false)
 }
 
-// unpaged opens the last checkpoint in a store that keeps all in memory.
+// unpaged returns a store that keeps all state in memory.
 func unpaged() *backend.Store { return backend.NewStore(func(string) uint32 { return 1 }, 4, 0, 1) }
 
 func TestSpilledWindowsPreserveValueOrder(t *testing.T) {
@@ -297,7 +298,8 @@ func TestRestartLoadsWindowsLazily(t *testing.T) {
 	l.want(t, want, nil, nth(0), nth(1))
 }
 
-// sampleIn reads a stored sample. A line has a key and a value in hex. A sample is never written again.
+// sampleIn reads a stored sample, in which each line contains a key and a value in hex. Samples must never be
+// regenerated.
 func sampleIn(t *testing.T, name string) (saved map[string][]byte, keys []string) {
 	text, err := os.ReadFile("testdata/" + name)
 	if err != nil {
@@ -316,14 +318,14 @@ func sampleIn(t *testing.T, name string) (saved map[string][]byte, keys []string
 	return saved, keys
 }
 
-// openSaved opens saved cells with windows that page, and with others.
+// openSaved opens the saved state twice: with spilling enabled, and entirely in memory.
 func openSaved(saved map[string][]byte, kind backend.ValueKind) map[string]*lists {
 	s := backendtest.New()
 	s.Durable = saved
 	return map[string]*lists{"paged": openLists(s.Open(1<<20), kind), "in memory": openLists(unpaged(), kind)}
 }
 
-// Key 7 of the sample has two parts and a value of its own, and key 8 has no parts.
+// In the sample, key 7 has two separate parts plus a value in its main entry. Key 8 has no parts.
 func TestTheStoredSampleOfPartsOpens(t *testing.T) {
 	saved, _ := sampleIn(t, "parts.txt")
 	want := listed{nth(0): {7: {1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16, 17}, 8: {80}}}
@@ -362,6 +364,6 @@ func TestStoreFailureEndsIteration(t *testing.T) {
 	}
 	failure := errors.New("the disk is gone")
 	if got := l.merged(func() { s.Fails = failure }, nth(0)); len(got) > 2 || !errors.Is(l.store.Failure(), failure) {
-		t.Errorf("the walk gave %v, and then %v", got, l.store.Failure())
+		t.Errorf("the merge returned %v, and then failed with %v", got, l.store.Failure())
 	}
 }

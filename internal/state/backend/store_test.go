@@ -15,9 +15,9 @@ import (
 	"github.com/millrace/millrace/model/coder"
 )
 
-// TestDurableCellsAreSavedAsTheyWereAtTheFreeze changes cells at random while checkpoints are
-// frozen and saved bit by bit. After each checkpoint, the sum of all saved changes must equal
-// a copy of the cells from the freeze.
+// TestDurableCellsAreSavedAsTheyWereAtTheFreeze modifies state at random while checkpoints are started and saved in
+// small steps. After each checkpoint, the accumulated saved changes must equal a copy of the state taken at the Freeze
+// call.
 func TestDurableCellsAreSavedAsTheyWereAtTheFreeze(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		m := newSavedModel(t)
@@ -103,7 +103,7 @@ func (m *savedModel) save(t *rapid.T, budget int) {
 	}
 	for k := range changes.DeletedKeys() {
 		if _, ok := m.saved[string(k)]; !ok && dropped == 0 {
-			t.Fatalf("%x goes, which is not there", k)
+			t.Fatalf("%x was deleted, but does not exist", k)
 		}
 		delete(m.saved, string(k))
 	}
@@ -119,12 +119,12 @@ func (m *savedModel) save(t *rapid.T, budget int) {
 		m.saved[string(k)] = n
 	}
 	if got, want := values(m.saved), values(m.frozen); !slices.Equal(got, want) {
-		t.Fatalf("saved are %v, at the freeze there were %v", got, want)
+		t.Fatalf("saved %v, but the state at Freeze was %v", got, want)
 	}
 	m.frozen = nil
 }
 
-// finish ends the checkpoint that is in progress, takes another one, and reads it back.
+// finish completes the checkpoint in progress, takes another one, and reads it back.
 func (m *savedModel) finish(t *rapid.T) {
 	if m.frozen != nil {
 		m.save(t, 1<<30)
@@ -146,7 +146,7 @@ func (m *savedModel) finish(t *rapid.T) {
 		key := fmt.Sprint("keys ", k)
 		s := again.keys.Get(k)
 		if want, ok := m.now[key]; ok != (s != nil) || ok && *s != want {
-			t.Fatalf("%s came back as %v, want %d", key, s, want)
+			t.Fatalf("%s was restored as %v, want %d", key, s, want)
 		}
 	}
 }
@@ -167,7 +167,7 @@ func TestKeyAddedAndRemoved(t *testing.T) {
 		}
 	}
 	if n := c.Noted(); n > 100 {
-		t.Errorf("the changes of three keys are noted %d times", n)
+		t.Errorf("the changes of three keys were recorded %d times", n)
 	}
 	s.Freeze()
 	s.Save(t, 1<<62, false)

@@ -10,14 +10,14 @@ import (
 	"github.com/millrace/millrace/model/coder"
 )
 
-// A savedCells is a state directory in memory. It has the saved cells of one declaration, and
+// A savedCells is an in-memory stand-in for a state directory. It holds the saved entries of one state declaration, and
 // the schemas that they were saved with.
 type savedCells struct {
 	entries map[string][]byte
 	schemas []string
 }
 
-// open makes the store of the next version of the pipeline.
+// open returns the store for the next version of the pipeline.
 func (s *savedCells) open() *Store {
 	d := NewStore(func(string) uint32 { return 1 }, 4, 0, 1)
 	d.EnableSchemaMigration(func(string) []string { return s.schemas })
@@ -34,7 +34,7 @@ func (s *savedCells) load(t *testing.T, d *Store) {
 	}
 }
 
-// savedEntries reads the saved cells.
+// savedEntries iterates over the saved state entries.
 type savedEntries struct {
 	*savedCells
 	keys []string
@@ -47,7 +47,7 @@ func (e *savedEntries) Key() []byte      { return []byte(e.keys[e.at]) }
 func (e *savedEntries) Value() []byte    { return e.entries[e.keys[e.at]] }
 func (e *savedEntries) Close() error     { return nil }
 
-// save takes a checkpoint, and returns how many entries it wrote.
+// save takes a checkpoint and returns the number of entries written.
 func (s *savedCells) save(t *testing.T, d *Store) int {
 	t.Helper()
 	d.Freeze()
@@ -67,7 +67,7 @@ func (s *savedCells) save(t *testing.T, d *Store) int {
 	return n
 }
 
-// counts are cells with string keys and values of type S.
+// counts is a state table with string keys and values of type S.
 type counts[S any] struct {
 	*Table
 	keys *Index[string]
@@ -80,8 +80,7 @@ func openCounts[S any](d *Store) counts[S] {
 	return c
 }
 
-// upsert returns the value of a key, which the caller may change. It adds the key if there is
-// none.
+// upsert returns a pointer to the key's value, which the caller may modify. It adds the key if it is absent.
 func (c counts[S]) upsert(k string) *S {
 	i, fresh := c.keys.FindOrInsert(hashSaved(k), &k)
 	c.PrepareForUpdate(i, fresh)
@@ -90,8 +89,8 @@ func (c counts[S]) upsert(k string) *S {
 
 func put[S any](c counts[S], k string, v S) { *c.upsert(k) = v }
 
-// A state may have cells from three versions at once. A cell is written in the present form
-// when it changes.
+// A state may contain entries from three schema versions at once. An entry is rewritten in the current encoding when it
+// changes.
 func TestCellsAreRewrittenWhenChanged(t *testing.T) {
 	type v1 struct {
 		N    int32

@@ -14,8 +14,8 @@ import (
 	"github.com/millrace/millrace/examples/flights/data"
 )
 
-// source has the same columns as the real source. Its second and fourth flights left in
-// the same minute. Its third flight never left.
+// source has the same columns as the real data set. The second and fourth flights departed in the same minute. The
+// third flight never departed.
 const source = `year,month,day,dep_time,sched_dep_time,dep_delay,arr_time,sched_arr_time,arr_delay,carrier,flight,tailnum,origin,dest,air_time,distance,hour,minute,time_hour
 2013,1,1,610,600,10,923,850,33,AA,1141,N619AA,JFK,MIA,160,1089,6,0,2013-01-01T11:00:00Z
 2013,1,1,555,600,-5,1004,1022,-18,B6,725,N804JB,JFK,BQN,183,1576,6,0,2013-01-01T11:00:00Z
@@ -98,8 +98,7 @@ func TestRun(t *testing.T) {
 	}
 }
 
-// The rows of the source are sorted by airport. Its times are those of New York, except for the
-// last column.
+// The rows of weatherSource are sorted by airport. Times are New York local time, except in the last column.
 const weatherSource = `origin,year,month,day,hour,temp,dewp,humid,wind_dir,wind_speed,wind_gust,precip,pressure,visib,time_hour
 EWR,2013,1,1,1,39.02,26.06,59.37,270,10.357019999999999,NA,0,1012,10,2013-01-01T06:00:00Z
 EWR,2013,1,1,2,39.02,26.96,61.63,250,8.05546,NA,0.02,1012.3,10,2013-01-01T07:00:00Z

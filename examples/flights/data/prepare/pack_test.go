@@ -14,10 +14,9 @@ import (
 	"github.com/millrace/millrace/internal/testutil/thorough"
 )
 
-// TestPack checks that gzipReproducibly makes the committed files from their text. The output of a
-// compressor may change with a release of Go, so the test runs only with the release that
-// made the files. It does not run with the race detector, which would make it last a
-// minute and has nothing to find.
+// TestPack checks that gzipReproducibly reproduces the committed files from their uncompressed text. Compressor output
+// may change between Go releases, so the test runs only with the release that created the files. It is excluded under
+// the race detector, where it would take a minute and has no races to find.
 func TestPack(t *testing.T) {
 	if !strings.HasPrefix(runtime.Version(), "go1.26") {
 		t.Skipf("enable with: GOTOOLCHAIN=go1.26.8 go test ./examples/flights/data/prepare (the files were made with go1.26, this is %s)", runtime.Version())
@@ -40,7 +39,7 @@ func TestPack(t *testing.T) {
 			t.Fatal(err)
 		}
 		if !bytes.Equal(packed, want) {
-			t.Errorf("packing the text again does not give %s", name)
+			t.Errorf("recompressing the text does not reproduce %s", name)
 		}
 	}
 }

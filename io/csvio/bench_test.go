@@ -52,8 +52,8 @@ func trips(b *testing.B, n int, quotes bool) string {
 
 const rows = 336_000
 
-// BenchmarkRead reads the same rows with the connector, and by hand with encoding/csv and
-// strconv, in turns. It prints how they compare.
+// BenchmarkRead alternates between reading the same rows with the connector and with a hand-written loop that uses
+// encoding/csv and strconv. It reports their relative speed.
 func BenchmarkRead(b *testing.B) {
 	for name, quotes := range map[string]bool{"plain": false, "quoted": true} {
 		b.Run(name, func(b *testing.B) {

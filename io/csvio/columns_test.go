@@ -50,7 +50,7 @@ func TestUnusedColumnsMayDiffer(t *testing.T) {
 	}
 }
 
-// It is the same with a pattern that matches nothing.
+// A pattern that matches only empty files is treated like one that matches nothing.
 func TestOnlyEmptyFilesIsAnErrorUnlessAllowed(t *testing.T) {
 	d := t.TempDir()
 	write(t, d+"/a.csv", "")
@@ -67,8 +67,8 @@ func TestOnlyEmptyFilesIsAnErrorUnlessAllowed(t *testing.T) {
 	}
 }
 
-// A row whose optional time is empty has no event time. It is stamped with the watermark,
-// and not with the year 1, so that it is not late.
+// A row whose optional time field is empty has no event time. It gets the watermark as its timestamp, instead of the
+// year 1, so that it is not late.
 func TestAnEmptyOptionalTimeIsNoEventTime(t *testing.T) {
 	type event struct {
 		What string
@@ -93,7 +93,7 @@ func TestAnEmptyOptionalTimeIsNoEventTime(t *testing.T) {
 	}
 }
 
-// stamps reads src, which has one split, one element at a time.
+// stamps reads the only split of src one element at a time, and passes each element and its timestamp to emit.
 func stamps[T any](t *testing.T, src source.Source[T], emit func(*T, model.Timestamp)) {
 	t.Helper()
 	splits, err := src.Splits(t.Context(), 1)

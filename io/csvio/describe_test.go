@@ -9,8 +9,7 @@ import (
 	"github.com/millrace/millrace/model/source"
 )
 
-// The description has the options that change the rows. It leaves out those that only make
-// reading faster, or allow for more.
+// The description includes the options that affect the rows. It omits those that only affect speed or relax limits.
 func TestDescriptionsIncludeTheFormat(t *testing.T) {
 	for want, o := range map[string]csvio.Options[pair]{
 		"/in.csv, csv":            {AllowNoFiles: true, MaxRecordBytes: 100, MinSplitBytes: 100},

@@ -17,16 +17,16 @@ import (
 // ShortFloat is the fast path for parsing numbers.
 var ShortFloat = parseShortFloat
 
-// An Outcome is a row or the report of a bad one.
+// An Outcome is a parsed row or a bad row.
 type Outcome[T any] = outcome[T]
 
-// OutcomeSource is the source of a Read with a BadRows.
+// OutcomeSource returns the source that Read uses when BadRows is set.
 func OutcomeSource[T any](pattern string, opts Options[T]) source.Source[Outcome[T]] {
 	return sourceWithBadRows(pattern, opts)
 }
 
-// Untyped is OutcomeSource for options without EventTime, with each row in an any. Go compiles next to
-// nothing for its type of rows, which counts in tests of many types.
+// Untyped is like OutcomeSource, but returns rows as values of type any and does not support EventTime. It instantiates
+// little generic code per row type, which shortens the compilation of tests with many types.
 func Untyped[T any](pattern string, opts Options[T]) source.Source[Outcome[any]] {
 	if opts.EventTime != nil {
 		panic("EventTime is set; use Source or OutcomeSource")
@@ -34,7 +34,7 @@ func Untyped[T any](pattern string, opts Options[T]) source.Source[Outcome[any]]
 	return untypedSource(readPlanOf(pattern, &opts), reflect.TypeFor[T](), true)
 }
 
-// Rows reads what Source would, as cheaply as Untyped, and returns what came before an error.
+// Rows returns the rows that Source would read, up to the first error. Like Untyped, it is cheap to compile.
 func Rows[T any](pattern string, opts Options[T], hint int) ([]T, error) {
 	var rows []T
 	err := appendRows(&rows, readPlanOf(pattern, &opts), hint)
@@ -72,7 +72,7 @@ func untypedSource(p *readPlan, typ reflect.Type, withBad bool) source.Source[Ou
 	})
 }
 
-// UntypedSink is Sink with each row in an any, for the same reason as Untyped.
+// UntypedSink is like Sink, but accepts rows as values of type any, to shorten compilation.
 func UntypedSink(typ reflect.Type, path string, opts WriteOptions) sink.Sink[any] {
 	files, bind := planOutput(typ, path, opts)
 	return filesink.New(files, func() filesink.Encoder[any] {
@@ -85,7 +85,7 @@ func UntypedSink(typ reflect.Type, path string, opts WriteOptions) sink.Sink[any
 	})
 }
 
-// LayoutMistake says what is wrong with a field of this layout, or returns "".
+// LayoutMistake returns the error message for a time field with the given layout, or "" if the layout is valid.
 func LayoutMistake(layout string) string {
 	var f field
 	tag := "at"

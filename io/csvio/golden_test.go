@@ -15,7 +15,7 @@ import (
 	"github.com/millrace/millrace/io/internal/readtest"
 )
 
-// An order is the row of the golden tests.
+// An order is the row type of the golden tests.
 type order struct {
 	ID     string
 	Amount int8      `csv:"amount"`
@@ -46,8 +46,8 @@ func (o order) String() string {
 	return s
 }
 
-// TestReading runs testdata/reading. Each "read" has a file; the result is its rows, and
-// for a bad one the error that ends a run. Arguments:
+// TestReading runs testdata/reading. The input of each "read" command is a file. The output lists its rows and, for a
+// bad row, the error that would fail the job. Arguments:
 //
 //	columns=a,b   the file has no header
 //	comma=;       comment=#       limit=40       single-line
@@ -56,7 +56,7 @@ func (o order) String() string {
 func TestReading(t *testing.T) {
 	datadriven.RunTest(t, "testdata/reading", func(t *testing.T, d *datadriven.TestData) string {
 		if d.Cmd != "read" {
-			d.Fatalf(t, "there is only the command read")
+			d.Fatalf(t, "only the read command is supported")
 		}
 		content := d.Input + "\n"
 		opts := csvio.Options[order]{MinSplitBytes: 1}
@@ -81,7 +81,7 @@ func TestReading(t *testing.T) {
 					d.Fatalf(t, "%v", err)
 				}
 			default:
-				d.Fatalf(t, "no argument %q", arg.Key)
+				d.Fatalf(t, "unknown argument %q", arg.Key)
 			}
 		}
 		dir := t.TempDir()

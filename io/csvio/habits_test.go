@@ -98,7 +98,7 @@ func TestLazyQuotes(t *testing.T) {
 	}
 }
 
-// A file with quotes anywhere is read as encoding/csv reads it.
+// With LazyQuotes, quotes in arbitrary positions are parsed as encoding/csv parses them.
 func TestLazyQuotesMatchEncodingCSV(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "f")
 	cell := rapid.StringMatching(`[a" ]{0,6}`)
@@ -112,7 +112,7 @@ func TestLazyQuotesMatchEncodingCSV(t *testing.T) {
 			return
 		}
 		if got := rows[0].Row; got != (triple{record[0], record[1], record[2]}) {
-			rt.Errorf("%q: %q, and encoding/csv has %q", content, got, record)
+			rt.Errorf("%q: got %q, but encoding/csv returns %q", content, got, record)
 		}
 	})
 }

@@ -21,15 +21,16 @@ import (
 	"github.com/millrace/millrace/model/source"
 )
 
-// reads checks the result of reading a file f.csv, written on 3 January 2025. Each of want is a row as fmt prints it.
-// One that begins with "!" is part of a bad row's message, with its line, or of the job's error.
+// reads checks the result of reading content from a file f.csv, last modified on 3 January 2025. Each element of want
+// is a row as fmt prints it. An element that begins with "!" is instead a substring of a bad row's line number and
+// message, or of the job's error.
 func reads[T any](t *testing.T, content string, opts csvio.Options[T], want ...string) {
 	t.Helper()
 	all, err := readtest.TryReadAll(csvio.Untyped(written(t, content), opts), 1)
 	wantOutcomes(t, content, all, err, want)
 }
 
-// readsTimed is reads for options with an EventTime.
+// readsTimed is like reads, but supports the EventTime option.
 func readsTimed[T any](t *testing.T, content string, opts csvio.Options[T], want ...string) {
 	t.Helper()
 	typed, err := readtest.TryReadAll(csvio.OutcomeSource(written(t, content), opts), 1)
@@ -339,7 +340,7 @@ func TestTextStaysTextInASpreadsheet(t *testing.T) {
 	}
 }
 
-// habitsOf turns bits into options that suit each other.
+// habitsOf derives a valid combination of CSV dialect options from bits.
 func habitsOf(bits uint16) triples {
 	next := func() bool { bits >>= 1; return bits&1 != 0 }
 	o := triples{Columns: abc, Compression: compression.None, SingleLineRecords: bits&1 != 0}
@@ -363,7 +364,7 @@ func habitsOf(bits uint16) triples {
 	return o
 }
 
-// Rows and bad rows, with their lines, are the same however a file is cut, and in whichever encoding it is.
+// Rows, bad rows and their line numbers do not depend on how a file is split or on its encoding.
 func TestEachRowIsReadOnceInEveryDialect(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "f")
 	rapid.Check(t, func(rt *rapid.T) {
@@ -385,7 +386,8 @@ func TestEachRowIsReadOnceInEveryDialect(t *testing.T) {
 	})
 }
 
-// An Escape that a file does not have changes no row, though other code reads it.
+// Setting Escape to a character that the file does not contain selects a different code path, but must not change the
+// rows.
 func FuzzHabits(f *testing.F) {
 	f.Add("a,'b''c', d \r\"e\\\"\",f\\,g,h # i\n,,\n", uint16(0xffff))
 	f.Add("\"a\"b\",\"\",\"c\nd\"\n1,2\n\xff,\"", uint16(0x42))
@@ -404,7 +406,7 @@ func FuzzHabits(f *testing.F) {
 	})
 }
 
-// No cell makes a conversion panic, and a number means the same with a decimal comma.
+// No field value makes a conversion panic, and a number parses to the same value with a decimal comma as with a point.
 func FuzzCells(f *testing.F) {
 	for _, cell := range []string{"-1,018.25", "12.000", "2024-02-24 24:00:00:5", "1709280900123.5", "1:02:03", "-", "."} {
 		f.Add(cell)
@@ -428,7 +430,7 @@ func FuzzCells(f *testing.F) {
 		write(t, path, strings.NewReplacer(".", ",", ",", ".").Replace(content))
 		got, _ := csvio.Rows(path, ones[float64]{Decimal: ',', Thousands: '.'}, 1)
 		if fmt.Sprint(got) != fmt.Sprint(want) {
-			t.Errorf("%v, and with a point %v", got, want)
+			t.Errorf("got %v, but %v with a decimal point", got, want)
 		}
 	})
 }

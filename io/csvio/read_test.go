@@ -23,7 +23,7 @@ import (
 	"github.com/millrace/millrace/model/source"
 )
 
-// A triple is a row of three texts, so that a test is about the parser alone.
+// A triple is a row of three strings, which tests the parser without any type conversion.
 type triple struct{ A, B, C string }
 
 var abc = []string{"A", "B", "C"}
@@ -36,7 +36,7 @@ func write(t readtest.TB, path, content string) string {
 	return path
 }
 
-// messy draws files with everything that makes records hard. Most of it is wrong.
+// messy generates file contents full of parsing edge cases. Most of the records are malformed.
 func messy() *rapid.Generator[string] {
 	piece := rapid.OneOf(
 		rapid.SampledFrom([]string{",", ",", `"`, `""`, "\n", "\n", "\r\n", "\r", "x", "#", " ", "é", "\ufeff"}),
@@ -48,8 +48,7 @@ func messy() *rapid.Generator[string] {
 	})
 }
 
-// Rows and bad rows, with their lines, are the same however a file is cut and
-// its reading interrupted.
+// Rows, bad rows and their line numbers do not depend on how a file is split or where reading is interrupted.
 func TestEachRowIsReadOnceAcrossSplitsAndRestarts(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "f")
 	rapid.Check(t, func(rt *rapid.T) {
@@ -83,7 +82,7 @@ func TestEachRowIsReadOnceAcrossSplitsAndRestarts(t *testing.T) {
 	})
 }
 
-// asBytes are the options that detect nothing, like encoding/csv.
+// asBytes disables all format detection, to match encoding/csv.
 var asBytes = csvio.Options[triple]{Columns: abc, Compression: compression.None, Encoding: charset.Bytes, LineEnd: charset.LF}
 
 // compare reads content with the connector and with encoding/csv. They must agree if the
@@ -156,7 +155,7 @@ func TestBadRowFailsTheJob(t *testing.T) {
 	}
 }
 
-// rowsOf returns the rows of a file, none of which is bad.
+// rowsOf returns the rows of a file, and fails the test if any row is bad.
 func rowsOf[T any](t *testing.T, path string, opts csvio.Options[T]) []T {
 	t.Helper()
 	rows, err := csvio.Rows(path, opts, 1)
@@ -212,7 +211,7 @@ func TestHeadersOfSeveralFiles(t *testing.T) {
 	}
 }
 
-// The watermark follows the good rows; a bad one has the time of the watermark.
+// Valid rows advance the watermark. A bad row gets the current watermark as its timestamp.
 func TestEventTime(t *testing.T) {
 	type event struct {
 		At   time.Time `csv:"at,layout=unix"`
@@ -266,7 +265,7 @@ func TestFilesAreSplitOnlyWithSingleLineRecords(t *testing.T) {
 	}
 }
 
-// The name of a zone outlives the line that it was read from.
+// A time zone name remains valid after the buffer of its line is reused.
 func TestZoneNames(t *testing.T) {
 	type row struct {
 		At time.Time `csv:",layout=2006-01-02 15:04 -0700 MST"`
@@ -280,7 +279,7 @@ func TestZoneNames(t *testing.T) {
 	}
 }
 
-// Rows without text cost no allocation; others cost one for each text.
+// Reading a row costs one allocation per string field, and no others.
 func TestAllocations(t *testing.T) {
 	type numbers struct {
 		A int

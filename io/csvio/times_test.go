@@ -64,7 +64,7 @@ func TestValidLayouts(t *testing.T) {
 	}
 }
 
-// The mistake is found when the pipeline is built, for reading and for writing.
+// An invalid layout is reported at pipeline construction, for both reading and writing.
 func TestALayoutIsCheckedBeforeAnythingIsRead(t *testing.T) {
 	type row struct {
 		At time.Time `csv:"at,layout=yyyy-MM-dd"`
@@ -86,7 +86,7 @@ func TestALayoutIsCheckedBeforeAnythingIsRead(t *testing.T) {
 	}
 }
 
-// A stamped row has a time in each kind of layout.
+// stamped is a row with a time field for each kind of layout.
 type stamped struct {
 	Plain    time.Time
 	Zoneless time.Time  `csv:",layout=2006-01-02 15:04:05"`
@@ -98,8 +98,7 @@ type stamped struct {
 	Pointer  *time.Time `csv:",layout=2006-01-02 15:04:05"`
 }
 
-// Whatever the zones of a time and of the machine are, it is read as the instant that was
-// written.
+// A time is read back as the instant that was written, regardless of its zone and the machine's zone.
 func TestTimesAreReadAsTheInstantsThatWereWritten(t *testing.T) {
 	zones := []*time.Location{
 		time.UTC, time.FixedZone("CET", 3600), time.FixedZone("", -9000), time.FixedZone("IST", 19800),

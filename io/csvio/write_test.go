@@ -102,7 +102,7 @@ func TestWriteOptions(t *testing.T) {
 	}
 }
 
-// Named types are read and written like the types below them.
+// Named types are read and written like their underlying types.
 type (
 	name  string
 	level int16
@@ -116,7 +116,7 @@ type base struct {
 	Span time.Duration
 }
 
-// A wide row has a field of each kind there is.
+// wide is a row with a field of every supported kind.
 type wide struct {
 	base
 	S    string
@@ -235,11 +235,11 @@ func checkShort(t readtest.TB, cell string) {
 	got, ok := csvio.ShortFloat([]byte(cell))
 	want, err := strconv.ParseFloat(cell, 64)
 	if ok && (err != nil || math.Float64bits(got) != math.Float64bits(want)) {
-		t.Fatalf("%q is %v; strconv says %v, %v", cell, got, want, err)
+		t.Fatalf("%q parses as %v; strconv returns %v, %v", cell, got, want, err)
 	}
 }
 
-// A row of one column, empty, is not an empty line.
+// A row with a single empty column is not written as an empty line.
 func TestASingleEmptyColumn(t *testing.T) {
 	type row struct{ A string }
 	path := filepath.Join(t.TempDir(), "f")
@@ -252,7 +252,7 @@ func TestASingleEmptyColumn(t *testing.T) {
 	}
 }
 
-// Types and structs of a kind that csvio rejects.
+// csvio rejects these types.
 type (
 	onlyIn struct {
 		x int //lint:ignore U1000 it is never read, and refused

@@ -21,7 +21,7 @@ func zone(t testing.TB, name string) *time.Location {
 	return z
 }
 
-// A local row has a time without a zone.
+// local is a row whose time has no zone.
 type local struct {
 	At time.Time `csv:"at,layout=2006-01-02 15:04:05"`
 }
@@ -189,7 +189,7 @@ func TestErrorsInZones(t *testing.T) {
 	}
 }
 
-// BenchmarkZone reads times without a zone, as UTC and as those of Berlin, in turns. It prints how they compare.
+// BenchmarkZone alternates between parsing zoneless times as UTC and as Berlin time, and reports the ratio.
 func BenchmarkZone(b *testing.B) {
 	var cells strings.Builder
 	cells.WriteString("at\n")

@@ -15,7 +15,7 @@ import (
 	"github.com/millrace/millrace/transforms"
 )
 
-// warnedAtAStart checks that a file is quarantined again if the reader was opened again, and only then.
+// warnedAtAStart checks that a file is quarantined again if and only if the reader was reopened.
 func (w *world) warnedAtAStart(cause string) {
 	w.Helper()
 	if w.restarts {
@@ -40,7 +40,7 @@ func TestRestartRetriesQuarantinedFiles(t *testing.T) {
 	w.warned()
 }
 
-// runUntil runs with a state directory, and stops when a row comes. It returns that row.
+// runUntil runs a job with a state directory until the first row arrives, and returns that row.
 func (w *world) runUntil(pattern string, opts csvio.Options[row], allow bool) (row, error) {
 	var p model.Pipeline
 	rows, stop := make(chan row, 10), make(chan struct{})

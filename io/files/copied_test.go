@@ -50,7 +50,7 @@ func (w *world) writeAt(name string, at int, text string) {
 	w.touch(name, w.now)
 }
 
-// fills sets the size of a file, and then writes it in parts with scans between them.
+// fills preallocates a file, and then writes its content in parts, with directory scans in between.
 func (w *world) fills(name, text string, want []string) {
 	w.Helper()
 	w.writeAt(name, 0, strings.Repeat("\x00", len(text)))

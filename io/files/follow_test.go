@@ -139,7 +139,7 @@ func TestCorruptFilesAreQuarantined(t *testing.T) {
 	})
 }
 
-// sizes plays a scenario with files shorter and longer than what is compared of them.
+// sizes runs a scenario with files that are shorter and longer than the fingerprint that identifies them.
 func sizes(t *testing.T, play func(w *world, lines []string, text string)) {
 	for _, pattern := range []string{"app.log", "app.log*"} {
 		for _, n := range []int{2, 2000} {
@@ -321,7 +321,7 @@ func TestIdleFilesAreClosed(t *testing.T) {
 		t.Errorf("%d lines, %d open files", len(w.got), len(open))
 	}
 	if status, _ := w.step(); status.ResumeAfter != time.Second {
-		t.Errorf("the next look is in %v", status.ResumeAfter)
+		t.Errorf("the next scan is in %v", status.ResumeAfter)
 	}
 }
 
@@ -371,7 +371,8 @@ func TestFollowingSourceContract(t *testing.T) {
 	sourcetest.Check(t, csvio.Source(w.path("*.csv"), csvio.Options[row]{Follow: &files.Follow{}}), []row{{"New\nYork", 1}, {"Ulm", 2}, {"Bonn", 3}}, later)
 }
 
-// The sample has read two lines of app.log, and one of old.gz. These files are copies, with other IDs.
+// The stored position is after two lines of app.log and one line of old.gz. The files created here are copies, with
+// different file IDs.
 func TestStoredPositionResumes(t *testing.T) {
 	w := newWorld(t)
 	w.add("app.log", "one\ntwo\nthree\n")
@@ -381,7 +382,7 @@ func TestStoredPositionResumes(t *testing.T) {
 	w.reads("second", "three")
 }
 
-// Older Windows checkpoints have the path as the ID, with the separators of the pattern.
+// Older checkpoints from Windows use the path as the file ID, with the same separators as the pattern.
 func TestPositionWithPathsAsIDsResumes(t *testing.T) {
 	w := newWorld(t)
 	w.text("*.log", textio.Options{})

@@ -31,7 +31,7 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// copyLines is the program that is killed. Rotation takes the files of its second source out of the pattern.
+// copyLines is the program that the test kills. The pattern of its second source does not match rotated files.
 func copyLines(folder string) error {
 	var p model.Pipeline
 	for name, f := range map[string]struct {
@@ -69,7 +69,7 @@ func (f *filler) some() string { return f.next(1 + rand.IntN([]int{5, 1500}[rand
 
 func (f *filler) write(name, text string) { f.must(appendTo(f.path(name), text)) }
 
-// slowly writes text in two parts.
+// slowly returns two steps that each write part of text.
 func (f *filler) slowly(name, text string) []func() {
 	n := rand.IntN(len(text) + 1)
 	return []func(){func() { f.write(name, text[:n]) }, func() { f.write(name, text[n:]) }}
@@ -125,7 +125,7 @@ func (f *filler) rotate(log string) (steps []func()) {
 	return append(steps, func() { f.move(log, at(1, "")) }, func() { f.write(log, f.some()) })
 }
 
-// committed counts how often each line is in the output.
+// committed counts the occurrences of each line in the committed output.
 func (w *world) committed() map[string]int {
 	counts := map[string]int{}
 	paths, _ := filepath.Glob(w.path("out/[^.]*"))
@@ -138,7 +138,7 @@ func (w *world) committed() map[string]int {
 	return counts
 }
 
-// life starts the program, and kills it after meanwhile. It returns its log.
+// life starts the program, calls meanwhile, and then kills the program. It returns the program's log.
 func (f *filler) life(meanwhile func()) string {
 	cmd := exec.Command(os.Args[0])
 	var log strings.Builder
@@ -148,7 +148,7 @@ func (f *filler) life(meanwhile func()) string {
 	meanwhile()
 	cmd.Process.Kill()
 	if cmd.Wait(); cmd.ProcessState.ExitCode() != -1 {
-		f.Fatalf("the program has ended by itself:\n%s", &log)
+		f.Fatalf("the program exited before it was killed:\n%s", &log)
 	}
 	return log.String()
 }
@@ -194,12 +194,12 @@ func TestKilledWhileADirectoryFillsUp(t *testing.T) {
 	for i := 1; i <= f.lines; i++ {
 		if n := counts[fmt.Sprintln("line", i)]; n != 1 {
 			if wrong++; wrong == 1 {
-				t.Errorf("line %d came %d times", i, n)
+				t.Errorf("line %d was written %d times", i, n)
 			}
 		}
 	}
 	if wrong > 0 || len(counts) != f.lines {
-		t.Fatalf("%d of %d lines did not come once, and %d different ones came:\n%s", wrong, f.lines, len(counts), log)
+		t.Fatalf("%d of %d lines were not written exactly once; the output has %d distinct lines:\n%s", wrong, f.lines, len(counts), log)
 	}
 	t.Logf("%d kills, %d starts from a checkpoint, %d lines once each, rotations %v, %d truncated files, %d warnings, %d of them of files set aside",
 		*kills, strings.Count(log, "restoring from a checkpoint"), f.lines, f.rotations, len(f.cut), strings.Count(log, "WARN a "), strings.Count(log, "quarantined a file"))

@@ -11,8 +11,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// BenchmarkFilesByCache is BenchmarkManyFiles with both folders in the page cache, or with neither. Left alone, a
-// kernel may keep the small folder and drop the large one. A plain loop shows what the kernel's own cost does.
+// BenchmarkFilesByCache is like BenchmarkManyFiles, but ensures that both directories are in the page cache, or that
+// neither is. Otherwise, the kernel might cache the small directory and evict the large one. A plain read loop provides
+// a baseline for the kernel's own cost.
 func BenchmarkFilesByCache(b *testing.B) {
 	counts, folders := [2]int{*many / 10, *many}, [2]string{b.TempDir(), b.TempDir()}
 	for i, n := range counts {
@@ -42,10 +43,10 @@ func BenchmarkFilesByCache(b *testing.B) {
 	}
 }
 
-// A cost is that of one file, summed over rounds: microseconds, and bytes that came from the disk.
+// A cost holds the microseconds spent and the bytes read from disk per file, summed over all rounds.
 type cost struct{ wall, cpu, fetched float64 }
 
-// add runs read, which reads n files.
+// add calls read, which must read n files, and adds its cost per file to c.
 func (c *cost) add(n int, read func()) {
 	runtime.GC() // no side pays for the garbage of another
 	var before, after unix.Rusage

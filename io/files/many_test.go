@@ -26,7 +26,7 @@ import (
 
 var many = flag.Int("files", 200_000, "how many files BenchmarkManyFiles reads, beside a tenth of that")
 
-// fill makes n files of one line in folder.
+// fill creates n one-line files in folder.
 func fill(t testing.TB, folder string, n int) {
 	for i := range n {
 		path := filepath.Join(folder, fmt.Sprintf("%03d/%06d.txt", i/1000, i))
@@ -39,7 +39,7 @@ func fill(t testing.TB, folder string, n int) {
 	}
 }
 
-// largestManifest returns the size of the largest manifest that a state directory has now.
+// largestManifest returns the size of the largest manifest currently in a state directory.
 func largestManifest(state string) (size int64) {
 	paths, _ := filepath.Glob(filepath.Join(state, "checkpoints", "*", "manifest.json"))
 	for _, path := range paths {
@@ -55,7 +55,7 @@ func TestCheckpointsDoNotListManyFiles(t *testing.T) {
 	for name, opts := range map[string]textio.Options{"plain": {}, "timed": {EventTime: func(string) model.Timestamp { return 1 }}} {
 		t.Run(name, func(t *testing.T) {
 			if opts.EventTime == nil && thorough.Quick() {
-				t.Skip("the timed files take the same way, and more; enable with MILLRACE_THOROUGH=1")
+				t.Skip("the test with timestamped files covers the same code; enable with MILLRACE_THOROUGH=1")
 			}
 			w := newWorld(t)
 			fill(t, w.path("in"), n)
@@ -89,7 +89,7 @@ func TestCheckpointsDoNotListManyFiles(t *testing.T) {
 			counts := w.committed()
 			for i := range n {
 				if line := fmt.Sprintln("line", i); counts[line] != 1 || len(counts) != n {
-					t.Fatalf("%q came %d times, among %d lines", line, counts[line], len(counts))
+					t.Fatalf("%q was read %d times, among %d lines", line, counts[line], len(counts))
 				}
 			}
 		})
@@ -108,7 +108,7 @@ func TestFoldedSplits(t *testing.T) {
 	f, splits := folding("in")
 	folded := f.Fold(splits)
 	if gapped := f.Fold(append(splits[:10:10], splits[11:]...)); len(folded) != 1 || len(gapped) != 2 {
-		t.Errorf("%d folds, and %d with a file left out", len(folded), len(gapped))
+		t.Errorf("Fold returned %d splits, and %d with one file omitted", len(folded), len(gapped))
 	}
 	folds := [][]source.Split{folded}
 	if runtime.GOOS != "windows" { // the sample's checksum covers paths with forward slashes
@@ -133,7 +133,7 @@ func TestFoldedSplits(t *testing.T) {
 	}
 }
 
-// BenchmarkManyFiles compares the time for each file with that for a tenth of the files.
+// BenchmarkManyFiles compares the time per file in a large directory with that in a directory a tenth the size.
 func BenchmarkManyFiles(b *testing.B) {
 	folder := b.TempDir()
 	fill(b, folder, *many/10)

@@ -52,7 +52,7 @@ func (r *rotation) rename(from, to string) {
 	}
 }
 
-// create writes a file in pieces, the first of which is shorter than a fingerprint.
+// create writes a file in several parts, the first of which is shorter than a fingerprint.
 func (r *rotation) create(name, data string) {
 	at := 0
 	for _, end := range []int{min(len(data)/3, 200), len(data) / 2, len(data)} {
@@ -70,7 +70,7 @@ func (r *rotation) compress(from, to string) {
 	}
 }
 
-// shift increments the numbers of the archives, from first on.
+// shift renames each archive whose number is at least first to the next number.
 func (r *rotation) shift(format string, first int) {
 	for n := 4; n >= first; n-- {
 		r.rename(fmt.Sprintf(format, n), fmt.Sprintf(format, n+1))
@@ -200,7 +200,7 @@ func TestRotationSchemesDeliverEachLineOnce(t *testing.T) {
 					t.Run(fmt.Sprint(scheme.name, " ", pattern, " ", pace, " ", size), func(t *testing.T) {
 						w := newWorld(t)
 						w.mkdir("old", "pods", "containers")
-						// Windows may lack symbolic links, and the patterns below pods do not need one.
+						// Windows may not support symbolic links, and the patterns under pods/ do not need one.
 						if strings.HasPrefix(scheme.log, "pods/") && (runtime.GOOS != "windows" || !strings.HasPrefix(pattern, "pods/")) {
 							w.link("containers/web.log", "../"+scheme.log)
 						}
@@ -211,7 +211,8 @@ func TestRotationSchemesDeliverEachLineOnce(t *testing.T) {
 						for n := 1; n <= 3; n++ {
 							scheme.rotate(r, n)
 						}
-						// Nothing may wait for Settle, because fast rotation deletes archives sooner.
+						// All lines must be read before the Settle duration elapses, because fast rotation deletes archives before
+						// then.
 						for range 4 {
 							w.after(time.Second)
 						}

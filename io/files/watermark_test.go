@@ -18,7 +18,7 @@ import (
 	"github.com/millrace/millrace/windowing"
 )
 
-// clockTime reads the "10:04" that begins a line, as a time of the day of noon.
+// clockTime parses a line's prefix, such as "10:04", as a time on the same date as the variable noon.
 func clockTime(line string) model.Timestamp {
 	at, err := time.Parse(time.DateOnly+"15:04", noon.Format(time.DateOnly)+line[:min(5, len(line))])
 	if err != nil {
@@ -155,7 +155,7 @@ func TestBusyDirectoryDoesNotStopTheWatermark(t *testing.T) {
 				t.Errorf("at %v the watermark is %v; late: %q", w.now, got, w.late)
 			}
 			if at := string(w.reader.Position().Position); strings.Count(at, `"file"`) > 40 {
-				t.Errorf("nothing is forgotten: %s", at)
+				t.Errorf("the position still tracks old files: %s", at)
 			}
 		})
 	}

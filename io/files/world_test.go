@@ -22,7 +22,7 @@ import (
 
 var noon = time.Date(2024, 1, 31, 12, 0, 0, 0, time.UTC)
 
-// A world is a directory, a clock, and a reader that follows the directory.
+// A world is a test fixture with a directory, a fake clock, and a reader that monitors the directory.
 type world struct {
 	*testing.T
 	dir      string
@@ -43,7 +43,7 @@ type reader interface {
 	Close() error
 }
 
-// both plays a scenario with one reader, and with restarts.
+// both runs a scenario twice: once with a single reader, and once with reader restarts.
 func both(t *testing.T, play func(w *world)) {
 	for _, restarts := range []bool{false, true} {
 		t.Run(fmt.Sprint("restarts ", restarts), func(t *testing.T) {
@@ -73,14 +73,14 @@ func (w *world) must(err error) {
 
 func (w *world) path(name string) string { return filepath.Join(w.dir, name) }
 
-// sample returns a stored position from testdata, with the directory dir replaced by the world's.
+// sample returns a stored position from testdata, with dir replaced by w's directory.
 func (w *world) sample(name, dir string) []byte {
 	b, err := os.ReadFile(filepath.Join("testdata", name))
 	w.must(err)
 	return bytes.ReplaceAll(b, []byte(dir+"/"), []byte(strings.ReplaceAll(w.dir+string(filepath.Separator), `\`, `\\`)))
 }
 
-// text follows the lines of the files.
+// text starts a text source that monitors the files matching pattern.
 func (w *world) text(pattern string, opts textio.Options) {
 	if opts.AllowNoFiles = true; opts.Follow == nil {
 		opts.Follow = &files.Follow{}
@@ -114,7 +114,7 @@ func (w *world) restart() {
 	w.reader, w.step = w.open(at)
 }
 
-// after lets time pass, and reads all there is.
+// after advances the clock by d, and reads all available elements.
 func (w *world) after(d time.Duration) {
 	w.Helper()
 	w.now = w.now.Add(d)
@@ -125,7 +125,7 @@ func (w *world) after(d time.Duration) {
 			return
 		}
 	}
-	w.Fatal("the reader does not come to rest")
+	w.Fatal("the reader never became idle")
 }
 
 // reads checks the lines that the next three scans return.
@@ -157,7 +157,8 @@ func (w *world) has(want ...string) {
 	w.got = nil
 }
 
-// warned checks that the log has one warning with all the parts, or none if there are no parts.
+// warned checks that the log contains exactly one warning, which includes every string in parts. If parts is empty, the
+// log must be empty.
 func (w *world) warned(parts ...string) {
 	w.Helper()
 	log := w.log.String()
@@ -194,7 +195,7 @@ func (w *world) content(name string) string {
 	return string(b)
 }
 
-// gzipped returns gzip data in two parts. The first has all of a, and nothing of b.
+// gzipped compresses a+b and returns the gzip stream in two parts. The first part decompresses to exactly a.
 func gzipped(a, b string) (first, rest string) {
 	var buf bytes.Buffer
 	z := gzip.NewWriter(&buf)
@@ -211,7 +212,7 @@ func gz(text string) string {
 	return first + rest
 }
 
-// numbered returns n lines, and their text.
+// numbered returns n numbered lines, both as a slice and as file content.
 func numbered(name string, n int) (lines []string, text string) {
 	for i := range n {
 		lines = append(lines, fmt.Sprint(name, " ", i))

@@ -57,7 +57,7 @@ func start(t *testing.T, o httpio.Options) (e *httpio.Endpoint, drain func() []m
 	}
 }
 
-// newPost returns a local request. The headers are pairs of a name and a value.
+// newPost returns a POST request from localhost. The headers argument alternates names and values.
 func newPost(body string, headers ...string) *http.Request {
 	r := httptest.NewRequest("POST", "http://localhost/events", strings.NewReader(body))
 	r.RemoteAddr = "127.0.0.1:1"

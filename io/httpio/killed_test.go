@@ -28,7 +28,8 @@ import (
 
 var kills = flag.Int("kills", 5, "number of times that the server process is killed")
 
-// TestMain lets the test binary be a server that copies its events to files, and drains when its input is closed.
+// TestMain lets the test binary run as a server that copies its events to files, and drains when standard input is
+// closed.
 func TestMain(m *testing.M) {
 	dir := os.Getenv("HTTPIO_DIR")
 	if dir == "" {

@@ -57,7 +57,7 @@ func (h handlerTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	return w.Result(), nil
 }
 
-// prepare writes the words, whose key is their first letter, and returns a function that commits them.
+// prepare writes the words, keyed by their first letter, and returns a function that commits them.
 func prepare(t *testing.T, o httpio.SinkOptions[string], words string, respond func(w http.ResponseWriter, word, key string)) (commit func() error) {
 	o.Name, o.URL, o.Codec, o.Key = "words", "http://user:secret@localhost/secret?token=secret", message.Text(), func(s string) string { return s[:1] }
 	o.Client = &http.Client{Transport: handlerTransport(func(w http.ResponseWriter, r *http.Request) {

@@ -53,7 +53,7 @@ type service struct {
 	*testing.T
 	opts     inbox.Options
 	receiver inbox.Receiver
-	// paused keeps the next job from reading its inbox.
+	// paused prevents the next job from reading its inbox.
 	paused bool
 
 	mu        sync.Mutex
@@ -101,7 +101,7 @@ type job struct {
 	cancel context.CancelFunc
 }
 
-// start starts a job on the direct runner. It takes checkpoints only on request, unless c has an interval.
+// start starts a job on the direct runner. The job takes checkpoints only on request, unless c sets an interval.
 func (s *service) start(c direct.Checkpoints) job {
 	if c.Every == 0 {
 		c.Every = time.Hour
@@ -131,7 +131,8 @@ func (j job) checkpoint() {
 	must(j.T, err)
 }
 
-// await calls step until the committed output includes the last of the words, and then compares them.
+// await calls step until the committed output includes the last of the words, and then checks that the output equals
+// the words.
 func (s *service) await(words string, step func()) {
 	s.Helper()
 	want := strings.Fields(words)
@@ -337,7 +338,7 @@ func TestOnKafkaEveryWorkerAppendsToATopic(t *testing.T) {
 	s.await("a b c d e", func() {})
 }
 
-// attach gives in a log, as a runner would.
+// attach attaches a message log to the inbox, as a runner would.
 func attach(t *testing.T, in *inbox.Inbox) {
 	log, err := locallog.Open(locallog.Options{MaxBytes: 1 << 30, Logger: quiet})
 	must(t, err)

@@ -11,8 +11,8 @@ import (
 
 var record = flag.String("record", "", "write a new sample state directory to this `path`; never replace an existing one")
 
-// Each sample is the state directory of a job that crashed. It had committed a, checkpointed b without reading it,
-// and acknowledged c after that checkpoint.
+// Each sample is the state directory of a crashed job. The job had committed message "a", checkpointed "b" without
+// reading it, and acknowledged "c" after that checkpoint.
 func TestStoredInboxesOpen(t *testing.T) {
 	if *record != "" {
 		s, c := newService(t), direct.Checkpoints{Dir: *record, Retain: 1}

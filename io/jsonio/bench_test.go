@@ -36,7 +36,8 @@ func cpuSeconds() float64 {
 	return time.Duration(r.Utime.Nano() + r.Stime.Nano()).Seconds()
 }
 
-// BenchmarkBesideALoop prints rows per CPU-second, as a share of those of a plain loop over lines with the same library.
+// BenchmarkBesideALoop reports rows per CPU-second, relative to a plain loop that decodes the lines with the same
+// library.
 func BenchmarkBesideALoop(b *testing.B) {
 	const n = 300_000
 	rows := make([]string, n)
@@ -67,7 +68,7 @@ func BenchmarkBesideALoop(b *testing.B) {
 		}
 		return int64(len(failed))
 	}
-	// Field names with capitals, as untagged fields have, need a slower check for keys that differ in case.
+	// Untagged fields have names with capital letters, which need a slower check for keys that differ only in case.
 	type untagged struct {
 		Time       time.Time
 		User, Path string

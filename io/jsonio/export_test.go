@@ -9,8 +9,8 @@ import (
 	"github.com/millrace/millrace/model"
 )
 
-// Rows reads the rows that Source would, and returns those before an error. Go compiles next to nothing for
-// their type, which counts in tests of many types.
+// Rows returns the rows that Source would read, up to the first error. It instantiates little generic code per row
+// type, which shortens the compilation of tests with many types.
 func Rows[T any](pattern string, opts Options[T]) ([]T, error) {
 	var rows []T
 	err := appendRows(&rows, readPlanOf(pattern, &opts))

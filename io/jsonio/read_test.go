@@ -58,7 +58,7 @@ func says(t *testing.T, err error, want string) {
 	}
 }
 
-// layouts returns items in each layout.
+// layouts returns the JSON text of items in each supported layout.
 func layouts() map[string]string {
 	var lines, pretty []string
 	for _, it := range items {
@@ -137,7 +137,7 @@ func try[T any](t testing.TB, content string, opts ...jsonio.Options[T]) ([]T, e
 	return readtest.TryReadAll(jsonio.Source(file(t, content), append(opts, jsonio.Options[T]{})[0]), 1)
 }
 
-// tryRare is try for a type of rows that few cases have. It does not compile a source for that type.
+// tryRare is like try, for row types that few test cases use. It avoids compiling a source for the type.
 func tryRare[T any](t testing.TB, content string, opts ...jsonio.Options[T]) ([]T, error) {
 	return jsonio.Rows(file(t, content), append(opts, jsonio.Options[T]{})[0])
 }
@@ -303,7 +303,7 @@ func TestAFollowedFileIsReadAsItGrows(t *testing.T) {
 				}
 			}
 			if position = r.Position(); bytes.Contains(position.Position, []byte(`"aside"`)) {
-				t.Fatalf("%s: the file was set aside: %s", layout, position.Position)
+				t.Fatalf("%s: the file was quarantined: %s", layout, position.Position)
 			}
 		}
 		for i := range len(text) + 1 {

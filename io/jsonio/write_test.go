@@ -47,7 +47,7 @@ func TestFilesHaveEachRowOnce(t *testing.T) {
 	}
 }
 
-// written returns the file that the rows become.
+// written writes the rows to a file and returns its content.
 func written[T any](t *testing.T, opts jsonio.WriteOptions, rows ...T) (string, error) {
 	var p model.Pipeline
 	path := filepath.Join(t.TempDir(), "out")

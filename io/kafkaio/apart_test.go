@@ -17,8 +17,8 @@ import (
 	"github.com/millrace/millrace/windowing"
 )
 
-// Nobody writes to partition 2, and partition 1 is an hour behind partition 0. Each window closes
-// when partition 1 is past it. Meanwhile partition 0 waits, so that few windows are open.
+// Partition 2 receives no records, and partition 1 lags partition 0 by an hour. Each window closes when partition 1
+// passes its end. Meanwhile, watermark alignment pauses partition 0, so that few windows are open.
 func TestAPartitionThatIsIdleAndOneThatIsAnHourBehind(t *testing.T) {
 	everyBroker(t, func(t *testing.T, c *testCluster) {
 		const minutes, hour, drift, batch = 180, 60, 10, 5
@@ -33,7 +33,7 @@ func TestAPartitionThatIsIdleAndOneThatIsAnHourBehind(t *testing.T) {
 		c.put(t, topic, 0, ahead...)
 		c.put(t, topic, 1, behind...)
 
-		// A second of these records is a minute of the day.
+		// One second of record time represents one minute of the scenario.
 		records := transforms.Filter(transforms.Read(new(model.Pipeline), minutely(kafkaio.Source(kafkaio.ReadOptions{
 			Cluster: c.Cluster, Topics: []string{topic}, Start: kafkaio.Offsets(map[string]map[int32]int64{topic: {0: hour}}),
 		}), drift)), spread(t, batch, drift+2*batch))
@@ -66,8 +66,8 @@ func minutely(src source.Source[kafkaio.Record], drift int) source.Source[kafkai
 	return source.WithWatermarks(src, source.Monotonic().IdleAfter(100*time.Millisecond).MaxDrift(time.Duration(drift)*time.Second))
 }
 
-// spread keeps all records. It checks that, after its first batch, partition 0 is read at most so
-// many records ahead of partition 1 while that has some left.
+// spread returns a filter that accepts all records. After partition 0's first batch, and while partition 1 has unread
+// records, it checks that partition 0's lead over partition 1 stays within the given limit.
 func spread(t *testing.T, batch, most int) func(kafkaio.Record) bool {
 	var mu sync.Mutex
 	var read [3]int

@@ -18,14 +18,14 @@ import (
 	"github.com/millrace/millrace/model"
 )
 
-// A decoded counts the records that clients decode.
+// decoded counts the records that clients decode.
 type decoded struct{ atomic.Int64 }
 
 func (d *decoded) OnFetchBatchRead(_ kgo.BrokerMetadata, _ string, _ int32, m kgo.FetchBatchMetrics) {
 	d.Add(int64(m.NumRecords))
 }
 
-// produceAtOnce writes values in one batch. The client flushes manually.
+// produceAtOnce writes values in one batch. The client must use manual flushing.
 func produceAtOnce(t *testing.T, client *kgo.Client, topic string, values []string) {
 	t.Helper()
 	first := kgo.AbortingFirstErrPromise(client)
@@ -82,7 +82,7 @@ func TestBatchesOfEachCompressionAndOfTransactions(t *testing.T) {
 	})
 }
 
-// The buffer holds a batch or two. Every other time, a new reader resumes from the middle of a batch.
+// The buffer holds one or two batches. At every second leader change, a new reader resumes from the middle of a batch.
 func TestTheLeaderMovesDuringABacklog(t *testing.T) {
 	c := inProcess(t, kfake.NumBrokers(3))
 	topic := c.topic(t, 1)

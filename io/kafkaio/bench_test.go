@@ -20,10 +20,10 @@ import (
 
 var benchRecords = flag.Int("bench-records", 2_000_000, "how many records BenchmarkBesideAPlainClient reads")
 
-// BenchmarkBesideAPlainClient reads a topic by the client alone, and by two pipelines: one adds up
-// the sizes of the records; the other counts them by key and minute, and writes the counts to
-// another topic, exactly once. It prints their speed as a part of the client's. MILLRACE_KAFKA
-// names a real broker; without, it is one in this process.
+// BenchmarkBesideAPlainClient reads a topic with a plain client and with two pipelines. One pipeline sums the record
+// sizes. The other counts records by key and minute, and writes the counts to another topic exactly once. The benchmark
+// reports each pipeline's throughput relative to the client's. It uses the broker in MILLRACE_KAFKA, or an in-process
+// broker if that is unset.
 func BenchmarkBesideAPlainClient(b *testing.B) {
 	c := (*testCluster)(nil)
 	if os.Getenv("MILLRACE_KAFKA") != "" {
@@ -66,7 +66,7 @@ func BenchmarkBesideAPlainClient(b *testing.B) {
 	b.ReportMetric(plain.Seconds()/exact.Seconds(), "x_of_plain_exactly_once")
 }
 
-// fillForBench writes records of a hundred bytes, a thousand for each second of event time.
+// fillForBench writes 100-byte records, 1,000 per second of event time.
 func fillForBench(b *testing.B, c *testCluster, topic string, partitions, n int) {
 	value := make([]byte, 100)
 	for i := range n {

@@ -16,7 +16,7 @@ import (
 	"github.com/millrace/millrace/io/kafkaio"
 )
 
-// A testCluster is a broker to test against, and a client to prepare topics with.
+// A testCluster is a Kafka cluster for tests, with a client for setting up topics.
 type testCluster struct {
 	kafkaio.Cluster
 	fake   *kfake.Cluster // nil if it is a real broker
@@ -24,7 +24,7 @@ type testCluster struct {
 	admin  *kadm.Client
 }
 
-// inProcess returns a broker in this process.
+// inProcess starts an in-process Kafka cluster.
 func inProcess(t testing.TB, opts ...kfake.Opt) *testCluster {
 	t.Helper()
 	fake, err := kfake.NewCluster(append([]kfake.Opt{kfake.NumBrokers(1)}, opts...)...)
@@ -45,8 +45,7 @@ func connect(t testing.TB, fake *kfake.Cluster, addresses ...string) *testCluste
 	return &testCluster{kafkaio.Cluster{Brokers: addresses}.AskingAgain(time.Millisecond), fake, client, kadm.NewClient(client)}
 }
 
-// everyBroker runs test against a broker in this process, and against the real one that
-// MILLRACE_KAFKA names.
+// everyBroker runs test against an in-process broker, and against the real broker in MILLRACE_KAFKA.
 func everyBroker(t *testing.T, test func(t *testing.T, c *testCluster)) {
 	t.Run("in process", func(t *testing.T) { test(t, inProcess(t)) })
 	t.Run("real", func(t *testing.T) { test(t, realBroker(t)) })
@@ -63,7 +62,7 @@ func realBroker(t testing.TB) *testCluster {
 
 var topics atomic.Int64
 
-// topic makes a topic with a new name.
+// topic creates a topic with a unique name.
 func (c *testCluster) topic(t testing.TB, partitions int32) string {
 	t.Helper()
 	name := fmt.Sprintf("t%d-%d-%d", topics.Add(1), os.Getpid(), time.Now().UnixNano())
@@ -92,7 +91,7 @@ func (c *testCluster) create(t testing.TB, name string, partitions int32) {
 	}
 }
 
-// configure sets an option of a topic.
+// configure sets a topic configuration property.
 func (c *testCluster) configure(t testing.TB, topic, name, value string) {
 	t.Helper()
 	answers, err := c.admin.AlterTopicConfigs(context.Background(), []kadm.AlterConfig{{Name: name, Value: &value}}, topic)
@@ -104,7 +103,7 @@ func (c *testCluster) configure(t testing.TB, topic, name, value string) {
 	}
 }
 
-// second is the instant that a record is stamped with.
+// second returns the record timestamp n seconds after a fixed base time.
 func second(n int) time.Time { return time.Unix(1_700_000_000+int64(n), 0) }
 
 // put writes values to a partition. The record at offset n has the timestamp second(n).
@@ -127,7 +126,7 @@ func (c *testCluster) put(t testing.TB, topic string, partition int32, values ..
 	}
 }
 
-// numbered are n values that begin with name.
+// numbered returns n numbered values that begin with name.
 func numbered(name string, n int) (values []string) {
 	for i := range n {
 		values = append(values, fmt.Sprint(name, " ", i))

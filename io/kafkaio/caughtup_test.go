@@ -12,8 +12,8 @@ import (
 	"github.com/millrace/millrace/model/source"
 )
 
-// While the broker answers, a silent partition is known to have nothing. When it does not, that is the
-// longer ago the longer it lasts. A record that was not read yet is something.
+// While the broker responds, a reader of an empty partition is caught up. When the broker stops responding, the time
+// since the reader was last caught up grows. A reader with an unread record is not caught up.
 func TestAReaderKnowsWhetherItHasCaughtUp(t *testing.T) {
 	c := inProcess(t)
 	topic := c.topic(t, 1)
@@ -21,7 +21,7 @@ func TestAReaderKnowsWhetherItHasCaughtUp(t *testing.T) {
 	_, r := open(t, kafkaio.ReadOptions{Cluster: c.Cluster, Topics: []string{topic}})
 	caught, _ := source.As[source.CaughtUp](r)
 	if _, known := caught.CaughtUp(); known {
-		t.Error("there is a record that was not read")
+		t.Error("the reader is caught up despite an unread record")
 	}
 	if _, err := until(t, r); err != nil {
 		t.Fatal(err)
@@ -38,7 +38,7 @@ func TestAReaderKnowsWhetherItHasCaughtUp(t *testing.T) {
 	})
 }
 
-// A broker answers a client that is over its quota at once, without records and without an error.
+// When a client exceeds its quota, the broker responds immediately, with no records and no error.
 func TestEmptyResponseDoesNotMeanCaughtUp(t *testing.T) {
 	c := inProcess(t)
 	topic := c.topic(t, 1)
@@ -74,13 +74,13 @@ func TestEmptyResponseDoesNotMeanCaughtUp(t *testing.T) {
 		nothing()
 		ago, known := r.(source.CaughtUp).CaughtUp()
 		if known && time.Since(written) > ago {
-			t.Fatalf("the reader has caught up %v ago, and a record came before", ago)
+			t.Fatalf("the reader reports being caught up %v ago, but a record arrived before that", ago)
 		}
 		return !known
 	})
 	for answers := throttled.Load(); throttled.Load() < answers+20; {
 		if status := nothing(); status.ResumeAfter > 0 {
-			t.Fatal("the partition passes for idle")
+			t.Fatal("the partition is wrongly considered idle")
 		}
 	}
 	over.Store(false)
@@ -95,7 +95,7 @@ func waitFor(t *testing.T, what func() bool) {
 	t.Helper()
 	for deadline := time.Now().Add(time.Minute); !what(); time.Sleep(10 * time.Millisecond) {
 		if time.Now().After(deadline) {
-			t.Fatal("it has not come to pass in a minute")
+			t.Fatal("the condition was not met within a minute")
 		}
 	}
 }

@@ -15,7 +15,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-// A playback is a connection whose answers are there already.
+// A playback is a connection that replays canned responses.
 type playback struct {
 	net.Conn
 	answers io.Reader
@@ -25,7 +25,7 @@ func (p playback) Read(b []byte) (int, error) { return p.answers.Read(b) }
 func (playback) Close() error                 { return nil }
 func (playback) Write(b []byte) (int, error)  { return len(b), nil }
 
-// asked returns a connection on which requests were written. Their correlation IDs count from 0.
+// asked returns a connection to which the requests have been written, with correlation IDs that start at 0.
 func asked(answers io.Reader, requests ...kmsg.Request) net.Conn {
 	c := newEnvelopingConn(playback{answers: answers}, new(batchStore))
 	for id, r := range requests {
@@ -81,16 +81,16 @@ func TestOnlyTheBatchesOfAResponseChange(t *testing.T) {
 	})
 }
 
-// The client never asks for the batches of aborted transactions.
+// The client never retrieves the batches of aborted transactions, so the connection must discard them.
 func TestUnclaimedBatchesAreDiscarded(t *testing.T) {
 	p := kmsg.FetchResponseTopicPartition{RecordBatches: plainBatch(0, 5, kgo.SnappyCompression())}
 	fetch := &kmsg.FetchRequest{Version: 12}
 	c := asked(bytes.NewReader(slices.Concat(framed(0, answerWith(12, p, p, p)), framed(1, answerWith(12, p)))), fetch, fetch).(*envelopingConn)
 	if _, err := io.ReadAll(c); err != nil || len(c.store.batches) != 1 {
-		t.Errorf("after an answer with one batch, the depot has %d (%v)", len(c.store.batches), err)
+		t.Errorf("after a response with one batch, the batch store has %d (%v)", len(c.store.batches), err)
 	}
 	if err := c.Close(); err != nil || len(c.store.batches) > 0 {
-		t.Errorf("without a connection, the depot has %d batches (%v)", len(c.store.batches), err)
+		t.Errorf("after Close, the batch store has %d batches (%v)", len(c.store.batches), err)
 	}
 }
 
@@ -101,10 +101,10 @@ func TestProbeResponseDiscardsNothing(t *testing.T) {
 	c := asked(bytes.NewReader(slices.Concat(framed(0, answerWith(12, p, p, p)), framed(1, answerWith(12, p)))), fetch, fetch).(*envelopingConn)
 	c.store.probes.Add(1)
 	if _, err := io.ReadAll(c); err != nil || len(c.store.batches) != 4 {
-		t.Errorf("of 4 batches, the depot has %d (%v)", len(c.store.batches), err)
+		t.Errorf("of 4 batches, the batch store has %d (%v)", len(c.store.batches), err)
 	}
 	if err := c.Close(); err != nil || len(c.store.batches) > 0 {
-		t.Errorf("without a connection, the depot has %d batches (%v)", len(c.store.batches), err)
+		t.Errorf("after Close, the batch store has %d batches (%v)", len(c.store.batches), err)
 	}
 }
 

@@ -40,7 +40,7 @@ func TestADelayedInitProducerIDDoesNotAbortAPreparedTransaction(t *testing.T) {
 	want(t, read(t, kafkaio.Source(kafkaio.ReadOptions{Cluster: c.Cluster, Topics: []string{topic}, ToEnd: true})), "a")
 }
 
-// A former leader rejects an offset that the partition has. With OnGap, the reader must not skip to the end.
+// A former leader rejects a valid offset as out of range. Even with OnGap, the reader must not skip to the end.
 func TestAnOffsetThatAFormerLeaderRejectsIsNoGap(t *testing.T) {
 	for _, onGap := range []kafkaio.Gap{kafkaio.GapFails, kafkaio.GapToEarliest} {
 		c := inProcess(t)

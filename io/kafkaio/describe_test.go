@@ -8,7 +8,7 @@ import (
 	"github.com/millrace/millrace/model/source"
 )
 
-// The description names the input. It omits the start position and the brokers.
+// The description identifies the input. It omits the start position and the brokers.
 func TestDescriptionListsTheTopics(t *testing.T) {
 	for want, o := range map[string]kafkaio.ReadOptions{
 		"kafka: a, b":                         {Topics: []string{"b", "a"}, Cluster: kafkaio.Cluster{Brokers: []string{"x:1"}}, Start: kafkaio.Latest()},
@@ -21,7 +21,7 @@ func TestDescriptionListsTheTopics(t *testing.T) {
 			t.Errorf("got %v, want %s", d, want)
 		}
 		if m, ok := source.As[source.Movable](src); ok && m.Moves() {
-			t.Errorf("%s moves; its splits are of its topics", want)
+			t.Errorf("%s is movable, but its splits are tied to its topics", want)
 		}
 	}
 }

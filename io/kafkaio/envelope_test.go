@@ -53,7 +53,7 @@ func sealed(batch []byte) []byte {
 	return batch
 }
 
-// plainBatch has n records from the offset first on.
+// plainBatch returns a batch of n records, whose first offset is given by the first argument.
 func plainBatch(first int64, n int32, codec kgo.CompressionCodec) []byte {
 	b := kmsg.RecordBatch{FirstOffset: first, LastOffsetDelta: n - 1, NumRecords: n, FirstTimestamp: 1000}
 	for i := range n {
@@ -68,7 +68,7 @@ var (
 	someTime  = rapid.OneOf(rapid.Int64Range(-2, 70), rapid.Just(int64(1_700_000_000_000)), rapid.Int64())
 )
 
-// drawRecords gives b records, between and behind which compaction may have removed some.
+// drawRecords fills b with random records. It leaves offset gaps between and after them, as compaction does.
 func drawRecords(t *rapid.T, b *kmsg.RecordBatch) {
 	removed := rapid.SampledFrom([]int32{0, 0, 0, 0, 1, 100, 1 << 27})
 	b.NumRecords = rapid.SampledFrom([]int32{0, 1, 3, 4, 5, 9}).Draw(t, "records")
@@ -85,7 +85,7 @@ func drawRecords(t *rapid.T, b *kmsg.RecordBatch) {
 	b.LastOffsetDelta = max(0, next-1+removed.Draw(t, "removed last"))
 }
 
-// drawPartition draws what a broker may send of a partition, and the offsets near which its batches begin and end.
+// drawPartition generates a random fetch response for a partition. It also returns offsets near the batch boundaries.
 func drawPartition(t *rapid.T) (p kmsg.FetchResponseTopicPartition, offsets []int64) {
 	p, offsets = kmsg.NewFetchResponseTopicPartition(), []int64{0}
 	open := map[int64]int64{} // the first offsets of transactions, by producer
@@ -125,7 +125,7 @@ func drawPartition(t *rapid.T) (p kmsg.FetchResponseTopicPartition, offsets []in
 	return p, offsets
 }
 
-// inTransit has the batches of the envelopes that enveloped makes.
+// inTransit stores the record batches that enveloped replaces with placeholder records (envelopes).
 var inTransit batchStore
 
 func enveloped(p kmsg.FetchResponseTopicPartition) kmsg.FetchResponseTopicPartition {
@@ -149,7 +149,7 @@ var modest = sync.OnceValue(func() kgo.Decompressor {
 	return client.OptValue(kgo.WithDecompressor).(kgo.Decompressor)
 })
 
-// process simulates the fetcher's client on a partition's response.
+// process handles a partition's fetch response as the fetcher's client would.
 func process(p kmsg.FetchResponseTopicPartition, from int64, level kgo.IsolationLevel) (kgo.FetchPartition, int64) {
 	opts := kgo.ProcessFetchPartitionOpts{KeepControlRecords: true, Offset: from, IsolationLevel: level, Topic: "t"}
 	got, next := kgo.ProcessFetchPartition(opts, &p, modest(), nil)
@@ -159,7 +159,7 @@ func process(p kmsg.FetchResponseTopicPartition, from int64, level kgo.Isolation
 	return got, next
 }
 
-// A seen is a record as a reader has emitted it, and the reader's position then.
+// seen holds a record that a reader emitted, and the reader's position at that time.
 type seen struct {
 	Record
 	at    model.Timestamp
@@ -167,7 +167,7 @@ type seen struct {
 	epoch int32
 }
 
-// readerOf returns a reader of the offsets [from, end), for which p was fetched.
+// readerOf returns a reader for the offsets [from, end), with the records of p already fetched.
 func readerOf(p kgo.FetchPartition, from, end int64) *reader {
 	f := fetching("t")
 	f.decompressor = modest()
@@ -190,7 +190,8 @@ func readAll(t fataler, r *reader, most int) (all []seen, err error) {
 	return all, err
 }
 
-// fillAll is readAll as Fill does it, into places that have other records. It does not see positions.
+// fillAll is like readAll, but reads as Fill does, into a buffer that contains stale records. It does not record
+// positions.
 func fillAll(r *reader, most int) (all []seen, err error) {
 	other := Record{"other", 9, 9, []byte("key"), []byte("value"), []Header{{Key: "header"}}}
 	for n := 1; n > 0 && err == nil; {
@@ -203,7 +204,7 @@ func fillAll(r *reader, most int) (all []seen, err error) {
 	return all, err
 }
 
-// decodedByClient is what a reader must emit of records that the client has decoded.
+// decodedByClient returns the expected reader output for records that the client has decoded.
 func decodedByClient(p kgo.FetchPartition, end int64) (all []seen) {
 	for _, r := range p.Records {
 		if end >= 0 && r.Offset >= end {
@@ -229,7 +230,7 @@ func TestEnvelopesMatchTheClient(t *testing.T) {
 			plain, wantNext := process(p, from, level)
 			got, next := process(enveloped(p), from, level)
 			if next != wantNext || !reflect.DeepEqual(got.Err, plain.Err) {
-				t.Fatalf("from %d, the client goes on at %d with %v, want %d with %v", from, next, got.Err, wantNext, plain.Err)
+				t.Fatalf("from %d, the client resumes at %d with %v, want %d with %v", from, next, got.Err, wantNext, plain.Err)
 			}
 			if slices.ContainsFunc(got.Records, isEnvelope) {
 				envelopes++
@@ -244,7 +245,7 @@ func TestEnvelopesMatchTheClient(t *testing.T) {
 			filled, err := fillAll(filler, rapid.IntRange(1, 12).Draw(t, "room"))
 			same := func(a, b seen) bool { return reflect.DeepEqual(a.Record, b.Record) && a.at == b.at }
 			if err != nil || !slices.EqualFunc(filled, all, same) || filler.partitionCursor != r.partitionCursor {
-				t.Fatalf("from %d to %d, Fill gives\n%v, %v, and Read\n%v", from, end, filled, err, all)
+				t.Fatalf("from %d to %d, Fill returns\n%v, %v, but Read returns\n%v", from, end, filled, err, all)
 			}
 			if r.next > next || end >= 0 && r.next > end {
 				t.Fatalf("the reader is at %d, the client at %d, and the end at %d", r.next, next, end)
@@ -256,7 +257,7 @@ func TestEnvelopesMatchTheClient(t *testing.T) {
 	}
 }
 
-// The checksum is set right, so the damage reaches the records.
+// The checksum is recomputed, so that corrupt input reaches the record decoder.
 func FuzzEnvelopesGiveWhatTheClientGives(f *testing.F) {
 	for _, codec := range codecs {
 		f.Add(plainBatch(7, 5, codec), int64(8))
@@ -279,7 +280,7 @@ func FuzzEnvelopesGiveWhatTheClientGives(f *testing.F) {
 		want := decodedByClient(plain, -1)
 		if err != nil { // the client may pass over damage in silence
 			if want = want[:min(len(all), len(want))]; isSound(p) {
-				t.Fatalf("a sound batch gives %v", err)
+				t.Fatalf("a valid batch failed with %v", err)
 			}
 		}
 		if got.Err != nil || plain.Err != nil && err == nil || len(all)+len(want) > 0 && !reflect.DeepEqual(all, want) {
@@ -288,7 +289,7 @@ func FuzzEnvelopesGiveWhatTheClientGives(f *testing.F) {
 	})
 }
 
-// isSound reports whether the client finds all records of a batch, at offsets that it has.
+// isSound reports whether the client decodes all records of a batch, with offsets inside the batch's range.
 func isSound(p kmsg.FetchResponseTopicPartition) bool {
 	batch := p.RecordBatches
 	all, _ := process(p, math.MinInt64, kgo.ReadUncommitted())
@@ -313,7 +314,7 @@ func TestCorruptBatchIsNeverSkipped(t *testing.T) {
 		for range 2 {
 			_, err := readAll(t, r, 100)
 			if err == nil || !strings.Contains(err.Error(), `offsets 10 to 14 of partition 0 of topic "t": `+words) || r.next != c.next {
-				t.Errorf("the reader is at %d with %v, want %d and that %s", r.next, err, c.next, words)
+				t.Errorf("the reader is at %d with %v, want %d and an error containing %s", r.next, err, c.next, words)
 			}
 		}
 	}
@@ -344,7 +345,8 @@ func TestARecordInAnEnvelopeCostsNoAllocation(t *testing.T) {
 	}
 }
 
-// MaxBufferedBytes counts only what waits. The answer also has aborted batches, and those of other partitions.
+// MaxBufferedBytes counts only queued batches. The queue must not retain the whole response, which also contains
+// aborted batches and other partitions' batches.
 func TestQueuedCompressedTransactionsRetainNoResponse(t *testing.T) {
 	marker := encodeBatch(kmsg.RecordBatch{
 		FirstOffset: 100, Attributes: transactionBit | controlBit, NumRecords: 1,
@@ -355,7 +357,7 @@ func TestQueuedCompressedTransactionsRetainNoResponse(t *testing.T) {
 	got, _ := process(p, 0, kgo.ReadCommitted())
 	r := readerOf(got, 0, -1)
 	if runtime.GC(); answer.Value() != nil {
-		t.Error("the queue keeps the answer in memory")
+		t.Error("the queue keeps the response in memory")
 	}
 	if all, err := readAll(t, r, 7); len(all) != 100 || err != nil || r.next != 101 {
 		t.Errorf("after %d records, the reader is at %d with %v", len(all), r.next, err)
@@ -372,6 +374,6 @@ func TestDiscardedBatchEndsItsQueueAndIsNotSkipped(t *testing.T) {
 		t.Fatalf("the queue begins with %d envelopes and %v", len(first), err)
 	}
 	if rest, err := r.fetcher.takeBatch(r.queue); len(rest) > 0 || !errors.Is(err, errDiscarded) {
-		t.Errorf("the queue goes on with %d envelopes and %v", len(rest), err)
+		t.Errorf("the queue continues with %d envelopes and %v", len(rest), err)
 	}
 }

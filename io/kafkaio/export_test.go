@@ -11,7 +11,7 @@ import (
 	"github.com/millrace/millrace/model/source"
 )
 
-// Buffered returns how many bytes of src were fetched and not read yet.
+// Buffered returns the number of bytes that src has fetched but not yet read.
 func Buffered(src source.Source[Record]) (n int64) {
 	s := src.(*topicSource)
 	s.mu.Lock()
@@ -24,25 +24,26 @@ func Buffered(src source.Source[Record]) (n int64) {
 	return n
 }
 
-// Flush waits until the cluster has what w wrote.
+// Flush waits until the cluster has acknowledged the records written to w.
 func Flush(w sink.Writer[Record]) error { return w.(*writer).client.Flush(context.Background()) }
 
-// With returns c with more options for its clients.
+// With returns a copy of c with additional client options.
 func (c Cluster) With(opts ...kgo.Opt) Cluster {
 	c.extraOpts = opts
 	return c
 }
 
-// Age makes the transaction of w older.
+// Age backdates the start of w's transaction.
 func Age(w sink.Writer[Record], by time.Duration) { w.(*writer).began = w.(*writer).began.Add(-by) }
 
-// AskingAgain returns c with another time between two questions whether a topic was deleted.
+// AskingAgain returns a copy of c with the given interval between checks for whether a topic was deleted.
 func (c Cluster) AskingAgain(every time.Duration) Cluster {
 	c.retryInterval = every
 	return c
 }
 
-// A Discarding is a hook that takes the batch out of the next envelopes, as a depot does whose connection is closed too early.
+// Discarding is a client hook that removes the batch from the next Left placeholder records (envelopes). It simulates a
+// batchStore whose connection closes too early.
 type Discarding struct{ Left atomic.Int32 }
 
 func (d *Discarding) OnFetchRecordUnbuffered(r *kgo.Record, polled bool) {

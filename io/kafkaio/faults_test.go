@@ -24,8 +24,8 @@ import (
 
 var seeds = flag.Int("seeds", 20, "how many runs have connections that fail; with -short or in a quick test, a quarter of them")
 
-// Connections fail before a request is sent, or after the broker has carried it out and before its answer arrives. Runs
-// end in the middle, and others resume from their checkpoints. What is written is the same.
+// Connections fail before a request is sent, or after the broker has executed it but before the response arrives. Jobs
+// are canceled midway, and new jobs resume from their checkpoints. The output must be unaffected.
 func TestEachRecordIsWrittenOnceWhateverFails(t *testing.T) {
 	runs := *seeds
 	if thorough.Quick() {
@@ -47,7 +47,7 @@ func runAllWithFaults(t *testing.T, c *testCluster, first, end int) {
 	}
 	want := sortedLines(t, c, topic)
 	if len(want) < 100 {
-		t.Fatalf("the undisturbed run has written only %q", want)
+		t.Fatalf("the job without faults wrote only %q", want)
 	}
 	for seed := first; seed < end; seed++ {
 		topic := fillAgain(t, c)
@@ -58,7 +58,7 @@ func runAllWithFaults(t *testing.T, c *testCluster, first, end int) {
 	}
 }
 
-// fillAgain makes topics with the same input each time.
+// fillAgain creates new topics, with the same input records on every call.
 func fillAgain(t *testing.T, c *testCluster) (topic string) {
 	topic = c.topic(t, 2)
 	c.create(t, topic+".counts", 2)
@@ -83,7 +83,7 @@ func sortedLines(t *testing.T, c *testCluster, topic string) []string {
 	return lines
 }
 
-// runWithFaults starts runs until one comes to the end of the input.
+// runWithFaults restarts the job until it reaches the end of the input.
 func runWithFaults(t *testing.T, c *testCluster, topic string, random *rand.Rand) {
 	faults := &faults{random: rand.New(rand.NewPCG(random.Uint64(), 0)), rate: 0.02} // connections may outlive their run
 	cluster := c.Cluster.With(kgo.Dialer(faults.dial), kgo.MetadataMinAge(10*time.Millisecond), kgo.RetryBackoffFn(func(int) time.Duration { return time.Millisecond }))
@@ -107,7 +107,7 @@ func runWithFaults(t *testing.T, c *testCluster, topic string, random *rand.Rand
 	}
 }
 
-// faults make connections fail at random, more and more seldom.
+// faults injects random connection failures at a decreasing rate.
 type faults struct {
 	mu     sync.Mutex
 	random *rand.Rand

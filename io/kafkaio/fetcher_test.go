@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// fetching returns a fetcher of partition 0 of these topics, without a client.
+// fetching returns a fetcher, without a client, for partition 0 of each topic.
 func fetching(topics ...string) *fetcher {
 	f := &fetcher{queues: map[partitionKey]*partitionQueue{}}
 	for _, topic := range topics {
@@ -21,7 +21,7 @@ func fetching(topics ...string) *fetcher {
 	return f
 }
 
-// fetched is what a client returns of a partition.
+// fetched returns a client fetch result for one partition.
 func fetched(topic string, partition int32, err error, offsets ...int64) kgo.Fetch {
 	p := kgo.FetchPartition{Partition: partition, Err: err}
 	for _, o := range offsets {
@@ -51,8 +51,8 @@ func TestAnErrorEndsOnlyTheQueuesThatItConcerns(t *testing.T) {
 	}
 }
 
-// The log was truncated at offset 80, and has grown again. The client reports the loss after the records that it has
-// fetched since. The reader, which is at 100, must not receive those.
+// The log was truncated at offset 80, and has grown again. The client reports the data loss only after the records that
+// it has fetched since the truncation. The reader, which is at offset 100, must not receive those records.
 func TestDataLossIsReportedBeforeLaterRecords(t *testing.T) {
 	f := fetching("a")
 	q := f.queues[partitionKey{"a", 0}]
@@ -60,10 +60,10 @@ func TestDataLossIsReportedBeforeLaterRecords(t *testing.T) {
 	loss := &kgo.ErrDataLoss{Topic: "a", ConsumedTo: 100, ResetTo: 80}
 	f.deliverFetches(kgo.Fetches{fetched("a", 0, nil, 80, 100), fetched("a", 0, loss)})
 	if batch, err := f.takeBatch(q); err != nil || len(batch) != 2 || batch[0].Offset != 98 {
-		t.Fatalf("what was fetched before the loss is %v, %v", batch, err)
+		t.Fatalf("before the data loss, got %v, %v", batch, err)
 	}
 	if batch, err := f.takeBatch(q); !errors.Is(err, loss) {
-		t.Errorf("after the loss, there is %v, %v", batch, err)
+		t.Errorf("after the data loss, got %v, %v", batch, err)
 	}
 }
 

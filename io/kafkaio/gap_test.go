@@ -19,7 +19,7 @@ import (
 	"github.com/millrace/millrace/model/source"
 )
 
-// open opens the first split of a source with these options.
+// open opens the first split of a source with the given options.
 func open(t testing.TB, opts kafkaio.ReadOptions) (source.Source[kafkaio.Record], source.Reader[kafkaio.Record]) {
 	t.Helper()
 	src := kafkaio.Source(opts)
@@ -35,12 +35,12 @@ func open(t testing.TB, opts kafkaio.ReadOptions) (source.Source[kafkaio.Record]
 	return src, r
 }
 
-// until drains r until it gets something, or an error.
+// until polls r until it returns records or an error.
 func until(t testing.TB, r source.Reader[kafkaio.Record]) (values []string, err error) {
 	t.Helper()
 	for deadline := time.Now().Add(time.Minute); len(values) == 0 && err == nil; {
 		if time.Now().After(deadline) {
-			t.Fatal("there is neither a record nor an error")
+			t.Fatal("timed out waiting for a record or an error")
 		}
 		values, err = drain(r)
 	}
@@ -59,11 +59,11 @@ func (c *testCluster) deleteRecords(t testing.TB, topic string, before int64) {
 func wantError(t testing.TB, err error, parts ...string) {
 	t.Helper()
 	if err == nil {
-		t.Fatalf("there is no error; it should say %q", parts)
+		t.Fatalf("got no error, want one containing %q", parts)
 	}
 	for _, p := range parts {
 		if !strings.Contains(err.Error(), p) {
-			t.Errorf("the error is %q; it should say %q", err, p)
+			t.Errorf("the error is %q; it should contain %q", err, p)
 		}
 	}
 }
@@ -105,8 +105,8 @@ func TestRecordsThatWereDeletedAreNoSilentGap(t *testing.T) {
 	})
 }
 
-// The source has just looked at the partition for another reader. So it is the fetch that
-// finds that the records are gone.
+// The source has just listed the partition's offsets for another reader, so only the fetch can detect that the records
+// were deleted.
 func TestRecordsThatAreDeletedWhileReading(t *testing.T) {
 	everyBroker(t, func(t *testing.T, c *testCluster) {
 		for _, g := range []kafkaio.Gap{kafkaio.GapFails, kafkaio.GapToEarliest, kafkaio.GapToLatest} {
@@ -180,7 +180,7 @@ func TestATopicThatIsDeletedWhileReading(t *testing.T) {
 	})
 }
 
-// With OnGap, the reader waits until the topic is there again.
+// With OnGap, the reader waits until the topic is recreated.
 func TestATopicThatIsDeletedWhileReadingAndComesBack(t *testing.T) {
 	t.Parallel()
 	t.Run("real", func(t *testing.T) {
@@ -213,7 +213,7 @@ func TestATopicThatIsDeletedWhileReadingAndComesBack(t *testing.T) {
 	})
 }
 
-// With OnGap, a topic that was recreated is read from its first record on.
+// With OnGap, a recreated topic is read from its first record.
 func TestTopicRecreatedSinceTheCheckpoint(t *testing.T) {
 	everyBroker(t, func(t *testing.T, c *testCluster) {
 		topic := c.topic(t, 1)
@@ -246,7 +246,8 @@ func TestTopicRecreatedSinceTheCheckpoint(t *testing.T) {
 	})
 }
 
-// Brokers before Kafka 3.1 are asked for a topic by its name, and answer for the new one as if it were the old one.
+// Before Kafka 3.1, fetch requests identify a topic by name, so the broker serves the new topic as if it were the old
+// one.
 func TestTopicRecreatedWhileReading(t *testing.T) {
 	c := inProcess(t, kfake.MaxVersions(kversion.V3_0_0()))
 	topic := c.topic(t, 1)
@@ -279,7 +280,7 @@ func TestTopicRecreatedWhileReading(t *testing.T) {
 	want(t, got) // as the position knows that the topic is the new one
 }
 
-// The new topic has the next offset of the old one, too. So only its ID says that it is another one.
+// The reader's next offset is also valid in the new topic, so only the topic ID reveals that the topic was recreated.
 func TestLongerTopicRecreatedWhileReading(t *testing.T) {
 	c := inProcess(t, kfake.MaxVersions(kversion.V3_0_0()))
 	topic := c.topic(t, 1)
@@ -310,7 +311,7 @@ func TestLongerTopicRecreatedWhileReading(t *testing.T) {
 	want(t, got[slices.Index(got, "b 0"):], numbered("b", 5)...)
 }
 
-// The partition is read when the topic gets it again.
+// The missing partition is read once it is added to the topic again.
 func TestTopicRecreatedWithFewerPartitions(t *testing.T) {
 	everyBroker(t, func(t *testing.T, c *testCluster) {
 		topic := c.topic(t, 2)
@@ -334,7 +335,7 @@ func TestTopicRecreatedWithFewerPartitions(t *testing.T) {
 		defer r.Close()
 		for looked := time.Now(); time.Since(looked) < 2*opts.RefreshEvery; {
 			if got, err := drain(r); err != nil || len(got) > 0 {
-				t.Fatalf("a partition that is gone has %q, %v", got, err)
+				t.Fatalf("a deleted partition returned %q, %v", got, err)
 			}
 		}
 		again.grow(t, topic, 2).put(t, topic, 1, numbered("b", 3)...)
@@ -346,8 +347,8 @@ func TestTopicRecreatedWithFewerPartitions(t *testing.T) {
 	})
 }
 
-// While a job was stopped, the partition got another leader, and retention removed what was next. The records that are
-// left are not read, though the old leader had less.
+// While the job was stopped, the partition's leader changed, and retention deleted the next records to read. With
+// GapToLatest, all remaining records are skipped, including those beyond the old leader's end offset.
 func TestResumingAtLatestAfterAnElection(t *testing.T) {
 	c := inProcess(t)
 	topic := c.topic(t, 1)
@@ -379,7 +380,8 @@ func TestResumingAtLatestAfterAnElection(t *testing.T) {
 	want(t, got, "c")
 }
 
-// A job resumes from its checkpoint without a topic that was deleted. If the topic comes back, it is read.
+// A job resumes from its checkpoint although one of its topics was deleted. If the topic is recreated, the job reads
+// it.
 func TestATopicThatWasDeletedSinceTheCheckpoint(t *testing.T) {
 	everyBroker(t, func(t *testing.T, c *testCluster) {
 		topic, other := c.topic(t, 1), c.topic(t, 1)
@@ -413,10 +415,10 @@ func TestATopicThatWasDeletedSinceTheCheckpoint(t *testing.T) {
 		}
 		defer r.Close()
 		if got, err := drain(r); err != nil || len(got) > 0 {
-			t.Fatalf("a topic that is gone has %q, %v", got, err)
+			t.Fatalf("a deleted topic returned %q, %v", got, err)
 		}
 		if _, known := r.(source.CaughtUp).CaughtUp(); !known {
-			t.Error("a topic that is gone holds back the watermark")
+			t.Error("a deleted topic holds back the watermark")
 		}
 		again := connect(t, c.fake, c.Brokers...)
 		again.create(t, topic, 1)

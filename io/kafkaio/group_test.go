@@ -36,16 +36,16 @@ func TestOffsetsOfAGroupMatchTheJob(t *testing.T) {
 			c.put(t, topic, 0, values[:2]...)
 			c.put(t, topic, 1, values[2:]...)
 			if got := night(r); !slices.Equal(got, values) {
-				t.Errorf("night %d has read %q, want %q", i, got, values)
+				t.Errorf("nightly job %d read %q, want %q", i, got, values)
 			}
 		}
 		if got := night(direct.Runner{}); got != nil {
-			t.Errorf("when nothing has come, %q was read", got)
+			t.Errorf("read %q, although no new records were written", got)
 		}
 	})
 }
 
-// A reader that has nothing wakes who reads once there is something.
+// An idle reader calls its wake function when new records arrive.
 func TestNewRecordsWakeTheReader(t *testing.T) {
 	everyBroker(t, func(t *testing.T, c *testCluster) {
 		topic := c.topic(t, 1)

@@ -18,7 +18,7 @@ import (
 	"github.com/millrace/millrace/transforms"
 )
 
-// grow gives a topic more partitions. It returns a cluster whose client knows them.
+// grow adds partitions to a topic. It returns a cluster whose client has the updated metadata.
 func (c *testCluster) grow(t testing.TB, topic string, partitions int) *testCluster {
 	t.Helper()
 	r, err := c.admin.UpdatePartitions(context.Background(), partitions, topic)
@@ -39,14 +39,14 @@ func (c *testCluster) grow(t testing.TB, topic string, partitions int) *testClus
 	}
 }
 
-// A pipeline is one that runs and reads records.
+// A pipeline is a running job that reads records.
 type pipeline struct {
 	values chan string
 	stop   chan struct{}
 	ended  chan error
 }
 
-// startReading starts a pipeline. If dir is not "", that is its state directory.
+// startReading starts a pipeline. If dir is not empty, it is used as the state directory.
 func startReading(t *testing.T, opts kafkaio.ReadOptions, dir string) *pipeline {
 	r := &pipeline{make(chan string, 1000), make(chan struct{}), make(chan error, 1)}
 	var p model.Pipeline
@@ -66,7 +66,7 @@ func startReading(t *testing.T, opts kafkaio.ReadOptions, dir string) *pipeline 
 	return r
 }
 
-// reads waits until the pipeline has read as many values as are wanted, and checks them.
+// reads waits until the pipeline has read len(wanted) values, and checks them.
 func (r *pipeline) reads(t *testing.T, wanted ...string) {
 	t.Helper()
 	var got []string
@@ -77,7 +77,7 @@ func (r *pipeline) reads(t *testing.T, wanted ...string) {
 		case err := <-r.ended:
 			t.Fatalf("the pipeline has ended after %q: %v", got, err)
 		case <-deadline:
-			t.Fatalf("the pipeline has read %q, and not all of %q", got, wanted)
+			t.Fatalf("the pipeline read only %q, want %q", got, wanted)
 		}
 	}
 	slices.Sort(got)
@@ -132,7 +132,7 @@ func TestATopicThatIsMadeWhileThePipelineRunsIsRead(t *testing.T) {
 	})
 }
 
-// The second job does not look for partitions while it runs, but when it starts.
+// The second job discovers the new partition at startup, not through periodic discovery.
 func TestAPartitionThatIsAddedWhileThePipelineIsStoppedIsRead(t *testing.T) {
 	everyBroker(t, func(t *testing.T, c *testCluster) {
 		topic, dir := c.topic(t, 1), t.TempDir()
@@ -155,15 +155,15 @@ func TestAPartitionThatIsAddedWhileThePipelineIsStoppedIsRead(t *testing.T) {
 	})
 }
 
-// The records of a new partition that were written before it was found are not lost, though the
-// source starts with the latest.
+// Records written to a new partition before its discovery are not lost, even if the source starts at the latest
+// offsets.
 func TestNewPartitionsAreReadFromTheirFirstRecord(t *testing.T) {
 	c := inProcess(t)
 	topic := c.topic(t, 1)
 	c.put(t, topic, 0, "a")
 	src := kafkaio.Source(kafkaio.ReadOptions{Cluster: c.Cluster, Topics: []string{topic}, Start: kafkaio.Latest()})
 	if values := read(t, src); len(values) > 0 {
-		t.Errorf("the source starts with %q, and not with the latest", values)
+		t.Errorf("the source read %q instead of starting at the latest offset", values)
 	}
 	c = c.grow(t, topic, 2)
 	c.put(t, topic, 1, "b")
@@ -183,8 +183,8 @@ func TestNewPartitionsAreReadFromTheirFirstRecord(t *testing.T) {
 	want(t, got, "b")
 }
 
-// All readers share a client, which is closed with the last one. One that is just being opened
-// must not lose it.
+// All readers share a client, which is closed with the last reader. The client must stay open for a reader that is
+// being opened concurrently.
 func TestAReaderIsOpenedWhileTheOthersEnd(t *testing.T) {
 	rounds := 100
 	if thorough.Quick() {
@@ -244,7 +244,7 @@ func TestWhichSourcesLookForNewPartitions(t *testing.T) {
 		src := source.WithWatermarks(kafkaio.Source(tc.opts), source.Monotonic())
 		g, _ := source.As[source.Growing](src)
 		if got := g.RefreshEvery(); got != tc.want {
-			t.Errorf("%s, with RefreshEvery %v: it looks every %v, want %v", strings.TrimSpace(tc.opts.Pattern+"t"), tc.opts.RefreshEvery, got, tc.want)
+			t.Errorf("%s, with RefreshEvery %v: the discovery interval is %v, want %v", strings.TrimSpace(tc.opts.Pattern+"t"), tc.opts.RefreshEvery, got, tc.want)
 		}
 	}
 }

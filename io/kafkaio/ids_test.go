@@ -8,8 +8,8 @@ import (
 	"pgregory.net/rapid"
 )
 
-// An ID is needed while its transaction is open. If it was committed, the ID is needed until
-// another transaction is committed that has begun since.
+// A transactional ID is in use while its transaction is open. After a commit, the ID stays reserved until a transaction
+// that began after that commit is also committed.
 func TestUnusedTransactionalIDsAreReleased(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		ids := &transactionalIDs{prefix: "p", freedOnCommit: map[string][]string{}}
@@ -19,7 +19,7 @@ func TestUnusedTransactionalIDsAreReleased(t *testing.T) {
 		fenced := map[string]bool{}
 		pick := func(t *rapid.T, from map[string]int) string {
 			if len(from) == 0 {
-				t.Skip("there is none")
+				t.Skip("no ID to choose from")
 			}
 			return rapid.SampledFrom(slices.Sorted(maps.Keys(from))).Draw(t, "id")
 		}

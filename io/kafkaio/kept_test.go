@@ -11,7 +11,7 @@ import (
 	"github.com/millrace/millrace/model"
 )
 
-// A fetch has a few batches, so later batches are decoded into the memory of those that were read.
+// Each fetch returns only a few batches, so later batches are decoded into the buffers of earlier ones.
 func TestRetainedRecordsAreNotOverwritten(t *testing.T) {
 	c := inProcess(t)
 	topic := c.topic(t, 1)

@@ -34,9 +34,9 @@ var (
 	records = flag.Int("records", 100_000, "how many records the killed processes read")
 )
 
-// counting counts the records of a topic by key and minute, and writes the counts to a second
-// topic. It copies some records to a third. In the end it puts into a file what readers with
-// read_committed see there.
+// counting counts the records of a topic by key and minute, and writes the counts to a second topic. It copies some
+// records to a third topic. Finally, it writes the records that read_committed consumers see in both output topics to a
+// file.
 var counting = killtest.Program{
 	Name:    "counting",
 	Prepare: fillTopic,
@@ -54,7 +54,7 @@ func TestKilledProcessesWriteEachRecordOnce(t *testing.T) {
 	counting.Test(t, n)
 }
 
-// fillTopic makes the topics, and notes in the folder where they are.
+// fillTopic creates and fills the topics, and records their location in folder.
 func fillTopic(folder string) error {
 	address := os.Getenv("MILLRACE_KAFKA")
 	if address == "" {
@@ -81,8 +81,8 @@ func fillTopic(folder string) error {
 	}
 }
 
-// fill makes the topics, and writes the records to the first. A broker that is started again
-// meanwhile may take some records twice. Then fill returns false.
+// fill creates the topics, and writes the records to the input topic. It returns false if records were duplicated,
+// which can happen if the broker restarts meanwhile.
 func fill(client *kgo.Client, topic string) (whole bool, err error) {
 	admin := kadm.NewClient(client)
 	if err := patiently(func() error {
@@ -151,7 +151,7 @@ func readAll(p *model.Pipeline, cluster kafkaio.Cluster, topics ...string) model
 	return transforms.Read(p, source.WithWatermarks(src, source.BoundedOutOfOrderness(10*time.Second)))
 }
 
-// countAndCopy returns the pipeline. What it writes depends on its input alone.
+// countAndCopy returns the pipeline. Its output depends only on its input.
 func countAndCopy(cluster kafkaio.Cluster, topic string) *model.Pipeline {
 	var p model.Pipeline
 	in := readAll(&p, cluster, topic)
@@ -165,7 +165,7 @@ func countAndCopy(cluster kafkaio.Cluster, topic string) *model.Pipeline {
 	return &p
 }
 
-// written returns what the pipeline has written, as readers with read_committed see it.
+// written returns the pipeline's output, as read_committed consumers see it.
 func written(cluster kafkaio.Cluster, topic string) ([]string, error) {
 	if err := settled(cluster, topic+".counts", topic+".copies"); err != nil {
 		return nil, err
@@ -176,8 +176,7 @@ func written(cluster kafkaio.Cluster, topic string) ([]string, error) {
 	}))
 }
 
-// settled waits until the broker shows all that is committed, which may be a moment after it
-// has answered the commit.
+// settled waits until all committed records are visible, which may be shortly after the broker acknowledges the commit.
 func settled(cluster kafkaio.Cluster, topics ...string) error {
 	client, err := kgo.NewClient(kgo.SeedBrokers(cluster.Brokers...))
 	if err != nil {
@@ -201,7 +200,7 @@ func settled(cluster kafkaio.Cluster, topics ...string) error {
 	}
 }
 
-// patiently retries ask while no broker responds, since one may be starting.
+// patiently retries ask on network errors, because the broker may still be starting.
 func patiently(ask func() error) error {
 	for deadline := time.Now().Add(time.Minute); ; {
 		err := ask()

@@ -15,12 +15,12 @@ import (
 	"github.com/millrace/millrace/model/source"
 )
 
-// doesNotKnow makes brokers answer that they do not know a topic.
+// doesNotKnow makes the brokers respond with UnknownTopicOrPartition for a topic.
 func (c *testCluster) doesNotKnow(topic string, times int, request kmsg.Key, brokers ...int32) {
 	c.fake.Fault(kfake.Fault{Keys: []kmsg.Key{request}, Nodes: brokers, Topic: topic, Err: kerr.UnknownTopicOrPartition, Count: times})
 }
 
-// A broker that was just started does not know the topics yet.
+// A broker that has just started may not have topic metadata yet.
 func TestOldMetadataIsNoProofThatATopicWasDeleted(t *testing.T) {
 	for name, forget := range map[string]func(c *testCluster, topic string){
 		"one answer":                   func(c *testCluster, topic string) { c.doesNotKnow(topic, 1, kmsg.Metadata) },
@@ -75,7 +75,7 @@ func TestOldMetadataFailsNoStart(t *testing.T) {
 	w.Close()
 }
 
-// The offsets of a topic that was deleted are left out. Those of one that the group's broker does not know yet are not.
+// An offset commit skips deleted topics, but not topics for which the group coordinator has no metadata yet.
 func TestOldMetadataLosesNoOffsets(t *testing.T) {
 	c := inProcess(t)
 	topic, deleted := c.topic(t, 1), c.topic(t, 2)
@@ -98,7 +98,7 @@ func TestOldMetadataLosesNoOffsets(t *testing.T) {
 	}
 }
 
-// A topic was deleted and recreated. A broker that has only the old one does not make the reader begin again.
+// A topic was deleted and recreated. Stale metadata for the old topic must not make the reader start over.
 func TestStaleMetadataDoesNotImplyARecreatedTopic(t *testing.T) {
 	c := inProcess(t)
 	topic := c.topic(t, 1)
@@ -144,8 +144,8 @@ func TestStaleMetadataDoesNotImplyARecreatedTopic(t *testing.T) {
 	want(t, got, "b")
 }
 
-// One broker does not know the newest topic yet, and another one has fewer partitions. With ToEnd, nobody looks for more
-// later.
+// One broker's metadata lacks the newest topic, and another's lacks a partition. With ToEnd, there is no later
+// discovery to correct this.
 func TestOldMetadataHidesNothingFromABoundedRead(t *testing.T) {
 	c := inProcess(t)
 	topic := c.topic(t, 1)

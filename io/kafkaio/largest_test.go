@@ -11,7 +11,7 @@ import (
 	"github.com/millrace/millrace/model"
 )
 
-// topicThatTakes makes a topic with a limit for its batches.
+// topicThatTakes creates a topic with the given max.message.bytes.
 func (c *testCluster) topicThatTakes(t *testing.T, bytes string) string {
 	t.Helper()
 	topic := c.topic(t, 1)
@@ -19,14 +19,14 @@ func (c *testCluster) topicThatTakes(t *testing.T, bytes string) string {
 	return topic
 }
 
-// noise returns bytes that cannot be compressed.
+// noise returns n incompressible bytes.
 func noise(n int) []byte {
 	b := make([]byte, n)
 	rand.NewChaCha8([32]byte{}).Read(b)
 	return b
 }
 
-// writeNoise writes records of n bytes to these topics in turn, and returns the first error.
+// writeNoise writes records of n bytes to the topics in round-robin order, and returns the first error.
 func writeNoise(t *testing.T, opts kafkaio.WriteOptions, n, times int, topics ...string) error {
 	t.Helper()
 	p := start(t, opts)
@@ -59,7 +59,7 @@ func TestARecordMayBeAsLargeAsItsTopicAllows(t *testing.T) {
 	})
 }
 
-// Otherwise the client would make batches that such a topic rejects.
+// The writer must apply the topic's size limit, or the client would build batches that the topic rejects.
 func TestTopicWithALowerSizeLimit(t *testing.T) {
 	everyBroker(t, func(t *testing.T, c *testCluster) {
 		small := c.topicThatTakes(t, "20000")

@@ -9,7 +9,7 @@ import (
 	"github.com/millrace/millrace/model"
 )
 
-// placed writes a record for each key, and returns the partitions that they are in.
+// placed writes a record for each key, and returns the partition of each key.
 func (c *testCluster) placed(t *testing.T, topic string, opts kafkaio.WriteOptions, keys ...string) map[string]int32 {
 	t.Helper()
 	opts.Cluster, opts.Topic = c.Cluster, topic
@@ -33,7 +33,7 @@ func (c *testCluster) placed(t *testing.T, topic string, opts kafkaio.WriteOptio
 	return partitions
 }
 
-// The hashes are those that the tests of Kafka and of librdkafka expect. The last two are FNV-1a by its definition.
+// The expected hashes come from the tests of Kafka and librdkafka. The last two follow from the definition of FNV-1a.
 func TestAKeyIsPlacedAsOtherClientsDo(t *testing.T) {
 	const n = 17
 	for _, tc := range []struct {

@@ -14,8 +14,8 @@ import (
 	"github.com/millrace/millrace/transforms"
 )
 
-// A prompt sink has no requests in flight when its process crashes. In a test, the client of a crashed process would
-// keep sending.
+// prompt wraps a sink so that no requests are in flight at a simulated crash. Otherwise, the crashed sink's client
+// would keep sending.
 type prompt struct {
 	sink.Sink[kafkaio.Record]
 	sink.Sweeper
@@ -37,7 +37,7 @@ func (w promptWriter) Write(ctx context.Context, r *kafkaio.Record, m *model.Met
 	return kafkaio.Flush(w.Writer)
 }
 
-// Readers with read_committed see each record once, whenever a process crashes.
+// Consumers with read_committed see each record exactly once, regardless of when a process crashes.
 func TestTopicsHaveEachRecordOnce(t *testing.T) {
 	places := 15
 	if thorough.Quick() {

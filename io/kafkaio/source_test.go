@@ -48,8 +48,7 @@ func TestSourceContract(t *testing.T) {
 	}
 }
 
-// read returns the values of all partitions that are there, in order of partition and
-// offset.
+// read returns the values currently in all partitions, ordered by partition and offset.
 func read(t testing.TB, src source.Source[kafkaio.Record]) []string {
 	t.Helper()
 	values, err := readOrFail(src)
@@ -79,7 +78,7 @@ func readOrFail(src source.Source[kafkaio.Record]) (values []string, err error) 
 	return values, nil
 }
 
-// drain reads until there is nothing for now.
+// drain reads until no more records are available.
 func drain(r source.Reader[kafkaio.Record]) (values []string, err error) {
 	for {
 		st, err := r.Read(context.Background(), 100, func(v *kafkaio.Record, _ model.Timestamp) {
@@ -123,7 +122,7 @@ func TestWhereReadingStarts(t *testing.T) {
 	})
 }
 
-// A stretch of the past can be read again.
+// A past time range can be reread.
 func TestBoundedReadEndOffsets(t *testing.T) {
 	everyBroker(t, func(t *testing.T, c *testCluster) {
 		topic := c.topic(t, 1)
@@ -154,7 +153,8 @@ func TestATimeBefore1970IsBeforeAllRecords(t *testing.T) {
 	})
 }
 
-// Record timestamps are whole milliseconds. A time within a millisecond is after the record of that millisecond.
+// Record timestamps have millisecond precision. A time with a fractional millisecond is after the records of that
+// millisecond.
 func TestATimeWithinAMillisecond(t *testing.T) {
 	everyBroker(t, func(t *testing.T, c *testCluster) {
 		topic := c.topic(t, 1)
@@ -167,7 +167,7 @@ func TestATimeWithinAMillisecond(t *testing.T) {
 	})
 }
 
-// Producers of the oldest message format give no timestamp.
+// Records in the oldest message format have no timestamp.
 func TestARecordWithoutATimestampHasNoEventTime(t *testing.T) {
 	everyBroker(t, func(t *testing.T, c *testCluster) {
 		topic := c.topic(t, 1)
@@ -189,7 +189,7 @@ func TestARecordWithoutATimestampHasNoEventTime(t *testing.T) {
 	})
 }
 
-// The records of a transaction come when it is committed, and never if it was aborted.
+// The records of a transaction are read once it commits, and never if it aborts.
 func TestOpenAndAbortedTransactionsAreNotRead(t *testing.T) {
 	everyBroker(t, func(t *testing.T, c *testCluster) {
 		topic := c.topic(t, 1)
@@ -235,8 +235,8 @@ func TestOpenAndAbortedTransactionsAreNotRead(t *testing.T) {
 	})
 }
 
-// The last records that can be read are those of an aborted transaction. What follows them waits for the end of another
-// one, which began before the abort.
+// The last readable records belong to an aborted transaction. Later offsets are blocked by another transaction, which
+// began before the abort and is still open.
 func TestTheEndDoesNotWaitForATransactionThatIsOpen(t *testing.T) {
 	everyBroker(t, func(t *testing.T, c *testCluster) {
 		topic := c.topic(t, 1)
@@ -319,8 +319,8 @@ func TestReaderContinuesWithLaterRecords(t *testing.T) {
 	})
 }
 
-// One partition is read and another is not. What is fetched for the other stays within bounds, and the first is read to
-// its end nevertheless.
+// Only one of two partitions is read. It is read to its end, while the data buffered for the other partition stays
+// within the limit.
 func TestUnreadPartitionDoesNotBlockOthers(t *testing.T) {
 	everyBroker(t, func(t *testing.T, c *testCluster) {
 		const n, limit = 300, 64 << 10
@@ -362,7 +362,7 @@ func TestUnreadPartitionDoesNotBlockOthers(t *testing.T) {
 				done = st.Done
 			}
 			if read != n {
-				t.Errorf("of partition %d, %d records were read, want %d", i, read, n)
+				t.Errorf("partition %d: read %d records, want %d", i, read, n)
 			}
 			if most > 4*limit {
 				t.Errorf("while partition %d was read, %d bytes were buffered; the limit is %d", i, most, limit)
@@ -382,6 +382,6 @@ func TestBatchesThatWereDiscardedAreFetchedAgain(t *testing.T) {
 	d.Left.Store(2)
 	got := read(t, kafkaio.Source(kafkaio.ReadOptions{Cluster: c.Cluster.With(kgo.WithHooks(&d)), Topics: []string{topic}, ToEnd: true}))
 	if !slices.Equal(got, want) || d.Left.Load() > 0 {
-		t.Errorf("with %d of 2 batches still to be discarded, the source gives %q", d.Left.Load(), got)
+		t.Errorf("with %d of 2 batches still to be discarded, the source returned %q", d.Left.Load(), got)
 	}
 }

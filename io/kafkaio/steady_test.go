@@ -29,7 +29,7 @@ var (
 	rate   = flag.Int("rate", 20_000, "with -steady: how many records it writes in a second")
 )
 
-// A steadyStream is records that are written to a topic while a pipeline counts them.
+// A steadyStream writes records to a topic while a pipeline counts them.
 type steadyStream struct {
 	*testCluster
 	topic      string
@@ -40,9 +40,8 @@ type steadyStream struct {
 	heaps      []uint64
 }
 
-// Partitions move to other brokers and new ones are added, while a pipeline counts the records
-// of a topic exactly once. In the end, no record is missing or counted twice, and none waits. If
-// the stream is long, memory does not grow.
+// Partitions move between brokers and new partitions are added, while a pipeline counts a topic's records exactly once.
+// At the end, no record is missing, counted twice or still pending. In a long test, memory use must not grow.
 func TestASteadyStream(t *testing.T) {
 	if *steady == 0 {
 		t.Run("in process", func(t *testing.T) { newSteadyStream(t, inProcess(t, kfake.NumBrokers(2)), 100).run(t, 20_000) })
@@ -68,7 +67,7 @@ func newSteadyStream(t *testing.T, c *testCluster, perSecond int) *steadyStream 
 	return s
 }
 
-// forget has the broker delete records from time to time, so that the disk does not fill up.
+// forget sets a retention limit on the topic, so that the disk does not fill up.
 func (s *steadyStream) forget(t *testing.T) {
 	most, segment := "200000000", "50000000"
 	if _, err := s.admin.AlterTopicConfigs(t.Context(), []kadm.AlterConfig{
@@ -78,7 +77,7 @@ func (s *steadyStream) forget(t *testing.T) {
 	}
 }
 
-// run writes n records in twenty parts. Each begins with a change to the topic.
+// run writes n records in twenty parts, and changes the topic's partitions before each part.
 func (s *steadyStream) run(t *testing.T, n int) {
 	const parts = 20
 	read := make(chan runners.Report)
@@ -128,8 +127,8 @@ func (s *steadyStream) run(t *testing.T, n int) {
 	s.checkCounts(t)
 }
 
-// count returns the pipeline. Records of a new partition may be late, so the windows wait for
-// them. Each of their panes has what came since the last one.
+// count returns the pipeline. The windows allow lateness, because the records of a new partition may be late. Panes are
+// discarding, so each counts only the records since the previous pane.
 func (s *steadyStream) count() *model.Pipeline {
 	var p model.Pipeline
 	records := transforms.Read(&p, source.WithWatermarks(kafkaio.Source(kafkaio.ReadOptions{
@@ -143,7 +142,7 @@ func (s *steadyStream) count() *model.Pipeline {
 	return &p
 }
 
-// change moves a partition to another broker. Each fifth time, it also adds one.
+// change moves a partition to another broker. Every fifth call also adds a partition.
 func (s *steadyStream) change(t *testing.T, part int) {
 	if part%5 == 4 {
 		s.partitions++
@@ -152,7 +151,7 @@ func (s *steadyStream) change(t *testing.T, part int) {
 	s.move(t, int32(part%s.partitions))
 }
 
-// move has another broker lead a partition, if there is one.
+// move transfers a partition's leadership to another broker, unless the cluster has only one broker.
 func (s *steadyStream) move(t *testing.T, partition int32) {
 	topics, err := s.admin.ListTopics(t.Context(), s.topic)
 	if err != nil {
@@ -184,7 +183,7 @@ func (s *steadyStream) move(t *testing.T, partition int32) {
 	}
 }
 
-// write writes n records to all partitions in turn.
+// write writes n records to the partitions in round-robin order.
 func (s *steadyStream) write(t *testing.T, n int) {
 	var tick <-chan time.Time
 	if s.pause > 0 {
@@ -212,7 +211,7 @@ func (s *steadyStream) write(t *testing.T, n int) {
 
 func steadyKey(i int) []byte { return fmt.Append(nil, "key ", i%97) }
 
-// checkCounts compares what was written to the second topic with the input.
+// checkCounts checks the counts in the output topic against the input.
 func (s *steadyStream) checkCounts(t *testing.T) {
 	want := map[string]int{}
 	minute := windowing.Fixed{Size: time.Minute}
@@ -240,7 +239,7 @@ func (s *steadyStream) checkCounts(t *testing.T) {
 	if !maps.Equal(got, want) {
 		for k := range want {
 			if got[k] != want[k] {
-				t.Fatalf("%s: %d are counted of %d", k, got[k], want[k])
+				t.Fatalf("%s: counted %d, want %d", k, got[k], want[k])
 			}
 		}
 		t.Fatalf("there are %d windows with keys, want %d", len(got), len(want))
@@ -257,8 +256,8 @@ func resident() int {
 	return pages * os.Getpagesize()
 }
 
-// checkMemory compares the end of the run with its second quarter. In the first, it fills its
-// caches.
+// checkMemory compares the heap size in the last quarter of the test with that in the second quarter. It ignores the
+// first quarter, in which caches fill up.
 func (s *steadyStream) checkMemory(t *testing.T) {
 	n := len(s.heaps)
 	early, late := slices.Max(s.heaps[n/4:n/2]), slices.Min(s.heaps[3*n/4:])

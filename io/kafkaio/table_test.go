@@ -14,7 +14,7 @@ import (
 	"github.com/millrace/millrace/transforms"
 )
 
-// The topic with the names is complete and idle. Sales begin now.
+// The topic of product names is complete and idle before the sales begin.
 func TestATopicIsReadBeforeItIsLookedUp(t *testing.T) {
 	everyBroker(t, func(t *testing.T, c *testCluster) {
 		const products, partitions = 50_000, 3

@@ -15,7 +15,7 @@ import (
 	"github.com/millrace/millrace/transforms"
 )
 
-// A compacted topic has the price of each product on sale. Tea gets dearer, and salt is sold out.
+// A compacted topic holds the price of each product on sale. The price of tea rises, and salt sells out.
 func ExampleWrite_table() {
 	fake := kfake.MustCluster(kfake.NumBrokers(1), kfake.SeedTopics(1, "prices"))
 	defer fake.Close()
@@ -61,7 +61,7 @@ func TestUpsertsNeedAKey(t *testing.T) {
 	}
 }
 
-// If each record says its topic, keys are those of the topic.
+// If each record specifies its own topic, keys are scoped to that topic.
 func TestKeysOfSeveralTopics(t *testing.T) {
 	key := func(o kafkaio.WriteOptions, topic, key string) string {
 		keyed := kafkaio.Sink(o).(sink.Keyed[kafkaio.Record])
@@ -71,6 +71,6 @@ func TestKeysOfSeveralTopics(t *testing.T) {
 		t.Error("records of different topics have the same key")
 	}
 	if o := (kafkaio.WriteOptions{Topic: "t"}); key(o, "a", "k") != key(o, "b", "k") {
-		t.Error("records of the same topic with the same key have different ones")
+		t.Error("records with the same topic and key have different sink keys")
 	}
 }

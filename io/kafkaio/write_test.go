@@ -28,7 +28,7 @@ import (
 
 var ctx = context.Background()
 
-// A process writes like one of the tasks of a run. Each process has its own sink.
+// A process simulates one task of a job that writes to Kafka. Each process has its own sink.
 type process struct {
 	t *testing.T
 	sink.Sink[kafkaio.Record]
@@ -47,7 +47,7 @@ func start(t *testing.T, opts kafkaio.WriteOptions) *process {
 	return &process{t, s, w}
 }
 
-// write writes values, with event times from second(0) on.
+// write writes values, with event times that start at second(0).
 func (p *process) write(values ...string) {
 	p.t.Helper()
 	for i, v := range values {
@@ -77,8 +77,8 @@ func (p *process) commit(prepared []sink.Committable) {
 	}
 }
 
-// want checks what readers with read_committed see in a topic, in any order. A real broker
-// shows records a moment after it has answered the commit.
+// want checks the values that read_committed consumers see in a topic, ignoring order. It retries, because a real
+// broker makes records visible shortly after it acknowledges the commit.
 func (c *testCluster) want(t *testing.T, topic, when string, want ...string) {
 	t.Helper()
 	slices.Sort(want)
@@ -94,7 +94,7 @@ func (c *testCluster) want(t *testing.T, topic, when string, want ...string) {
 	}
 }
 
-// committed returns the values of a topic that are committed, sorted.
+// committed returns the committed values of a topic, sorted.
 func (c *testCluster) committed(t *testing.T, topic string) []string {
 	t.Helper()
 	var p model.Pipeline
@@ -151,7 +151,7 @@ func TestUnfinishedTransactionsDoNotHoldReadersBack(t *testing.T) {
 			t.Errorf("%d transactions were aborted, want 1: %v", n, err)
 		}
 		if n, err := next.Sink.(sink.Sweeper).Sweep(ctx, "another"); n != 0 || err != nil {
-			t.Errorf("%d transactions of others were aborted: %v", n, err)
+			t.Errorf("%d transactions of other owners were aborted: %v", n, err)
 		}
 		next.write("a")
 		next.commit(next.prepare())
@@ -159,13 +159,13 @@ func TestUnfinishedTransactionsDoNotHoldReadersBack(t *testing.T) {
 
 		dead.write("by a process that was thought to be dead") // fenced
 		if _, err := dead.w.Prepare(ctx); err == nil || !strings.Contains(err.Error(), "the cluster has aborted the transaction") {
-			t.Errorf("a process that was replaced can go on: %v", err)
+			t.Errorf("a replaced process was not fenced: %v", err)
 		}
 	})
 }
 
-// A request for a producer that was sent twice, and whose first copy arrives late, aborts the
-// transaction. What was written is not lost: the checkpoint fails, and not the commit.
+// If an InitProducerID request is retried and the original arrives late, the broker aborts the transaction. No data is
+// lost, because the failure occurs at the checkpoint and not at the commit.
 func TestATransactionThatWasAbortedIsNotPrepared(t *testing.T) {
 	everyBroker(t, func(t *testing.T, c *testCluster) {
 		p := start(t, kafkaio.WriteOptions{Cluster: c.Cluster, Topic: c.topic(t, 1)})
@@ -205,7 +205,7 @@ func TestTransactionsThatTheClusterHasAbortedAreLost(t *testing.T) {
 		err := p.Commit(ctx, prepared)
 		var gone *sink.MissingOutputError
 		if !errors.As(err, &gone) || !gone.Lost || !strings.Contains(err.Error(), "2 records in transaction millrace-"+owner) {
-			t.Errorf("the error is %v; want one that says what is lost", err)
+			t.Errorf("the error is %v; want one that names the lost output", err)
 		}
 	})
 }
@@ -232,7 +232,7 @@ func TestAbortedRecordsAreNeverSeen(t *testing.T) {
 	})
 }
 
-// The cluster remembers each transactional ID for a week, so there are few.
+// The cluster retains each transactional ID for a week, so the sink reuses a few IDs.
 func TestTransactionalIDsAreUsedAgain(t *testing.T) {
 	c := inProcess(t)
 	topic := c.topic(t, 1)
@@ -251,8 +251,7 @@ func TestTransactionalIDsAreUsedAgain(t *testing.T) {
 	c.want(t, topic, "all are committed", "0", "1", "2", "3", "4", "5", "6", "7")
 }
 
-// Several writers of a sink are in one process. After a failure, the runner commits again what
-// is committed already.
+// Several writers of a sink share one process. After a failure, the runner repeats commits that have already succeeded.
 func TestNoTwoWritersShareATransaction(t *testing.T) {
 	c := inProcess(t)
 	topic := c.topic(t, 1)
@@ -302,7 +301,8 @@ func transactionID(t *testing.T, c sink.Committable) string {
 	return is.ID
 }
 
-// A process that was stopped for long would otherwise prepare what the cluster has aborted.
+// Otherwise, a process that was paused for a long time would prepare a transaction that the cluster has already
+// aborted.
 func TestATransactionThatIsTooOldIsNotPrepared(t *testing.T) {
 	c := inProcess(t)
 	p := start(t, kafkaio.WriteOptions{Cluster: c.Cluster, Topic: c.topic(t, 1)})
@@ -334,8 +334,8 @@ func TestAPanicInPartitionIsAnError(t *testing.T) {
 	}
 }
 
-// Sinks of an older checkpoint have committed, and the cluster does not know its transactions
-// any more. So the checkpoint must say that there is nothing to commit.
+// The transactions of an older checkpoint were committed, and the cluster no longer tracks them. The uploaded
+// checkpoint must therefore record that nothing is left to commit.
 func TestOlderUploadedCheckpointsNeedNoCommit(t *testing.T) {
 	c := inProcess(t)
 	from, to := c.topic(t, 2), c.topic(t, 2)
@@ -444,8 +444,8 @@ func TestWritingToATopicThatIsNotThere(t *testing.T) {
 	wantError(t, p.w.Write(ctx, &kafkaio.Record{Topic: strings.Repeat("t", 250)}, &model.Meta{}), "has 250 bytes, but Kafka allows 249")
 }
 
-// Of two transactions, one cannot be committed for a while. So both are committed again with each checkpoint, until that
-// works. The one that was committed at once must not count as lost then.
+// One of two transactions temporarily fails to commit, so both commits are retried at each checkpoint. The transaction
+// that committed on the first attempt must not be reported as lost.
 func TestATransactionIsCommittedAgainBesideOneThatFails(t *testing.T) {
 	c := inProcess(t)
 	c.create(t, "out", 1)

@@ -43,7 +43,7 @@ var messages = map[string]logs.Message{
 
 var syslog = logs.Syslog{LastDay: noon}
 
-// reads checks what both functions of a format make of a line at noon.
+// reads checks the results of a format's parser and timestamp function for a line logged at noon.
 func reads[T any](t *testing.T, line string, timeOf func(string) model.Timestamp, parse func(context.Context, string) (T, error), want T) {
 	t.Helper()
 	got, err := parse(t.Context(), line)
@@ -148,7 +148,7 @@ func TestTimesWithoutAnOffsetAreInTheZone(t *testing.T) {
 	}
 }
 
-// agree checks that the function of times finds the time that the parser has found.
+// agree checks that the timestamp function and the parser return the same time.
 func agree(t *testing.T, got model.Timestamp, parsed time.Time, err error) {
 	if want := model.TimestampOf(parsed); err == nil && got != want && !(parsed.IsZero() && got == model.NoTimestamp) {
 		t.Errorf("the time is %v, and the parser found %v", got, want)

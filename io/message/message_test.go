@@ -19,7 +19,7 @@ import (
 	"github.com/millrace/millrace/transforms"
 )
 
-// A topic is a bounded source of payloads. A position has one byte per message read.
+// A topic is a bounded source of payloads. Its position contains one byte per message read.
 type topic []string
 
 func (topic) Bounded() bool { return true }

@@ -21,8 +21,8 @@ import (
 
 var kills = flag.Int("kills", 5, "how many processes are killed")
 
-// letters delivers lines to a folder. That takes each key once, like a receiver that
-// ignores keys which it has seen.
+// letters delivers lines to a directory. The directory accepts each idempotency key once, like a receiver that
+// deduplicates by key.
 var letters = killtest.Program{
 	Name: "letters",
 	Prepare: func(folder string) error {

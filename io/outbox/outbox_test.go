@@ -17,7 +17,7 @@ import (
 	"github.com/millrace/millrace/transforms"
 )
 
-// An endpoint takes elements, and can be made to refuse some.
+// An endpoint receives elements, and can be configured to reject some.
 type endpoint struct {
 	mu       sync.Mutex
 	received []string // "key value", as it came
@@ -38,7 +38,7 @@ func (e *endpoint) deliver(_ context.Context, key, v string) error {
 	return nil
 }
 
-// prepared writes values to one shard of s.
+// prepared writes values to one shard of s, and returns the committable.
 func prepared(t *testing.T, s sink.Sink[string], shard int, values ...string) sink.Committable {
 	t.Helper()
 	at := sink.Shard{Index: shard, Of: 2}
@@ -64,7 +64,7 @@ func TestNothingIsDeliveredBeforeItIsCommitted(t *testing.T) {
 	a := prepared(t, s, 0, "one", "two")
 	b := prepared(t, s, 1, "three")
 	if len(e.received) > 0 {
-		t.Fatalf("%v was delivered, and is only prepared", e.received)
+		t.Fatalf("%v was delivered before the commit", e.received)
 	}
 	if err := s.Abort(t.Context(), []sink.Committable{b}); err != nil {
 		t.Fatal(err)
@@ -73,11 +73,11 @@ func TestNothingIsDeliveredBeforeItIsCommitted(t *testing.T) {
 		t.Fatal(err)
 	}
 	if len(e.received) != 2 || !strings.HasSuffix(e.received[0], "-0 one") || !strings.HasSuffix(e.received[1], "-1 two") || !strings.HasPrefix(e.received[0], "mail-") {
-		t.Errorf("delivered was %q", e.received)
+		t.Errorf("delivered %q", e.received)
 	}
 }
 
-// A repeated commit, in the same process or another, delivers with the same keys.
+// A repeated commit uses the same idempotency keys, whether in the same process or another.
 func TestARepeatedCommitHasTheSameKeys(t *testing.T) {
 	first, again := &endpoint{}, &endpoint{}
 	s := outbox.Sink("mail", first.deliver)
@@ -88,7 +88,7 @@ func TestARepeatedCommitHasTheSameKeys(t *testing.T) {
 	slices.Sort(first.received)
 	slices.Sort(again.received)
 	if !slices.Equal(first.received, again.received) {
-		t.Errorf("first delivered was %q, then %q", first.received, again.received)
+		t.Errorf("first delivered %q, then %q", first.received, again.received)
 	}
 	keys := map[string]bool{}
 	for _, line := range first.received {
@@ -100,8 +100,8 @@ func TestARepeatedCommitHasTheSameKeys(t *testing.T) {
 	}
 }
 
-// After a delivery has failed, the same process does not repeat those before it, and
-// delivers those behind it in order.
+// After a delivery fails, the same process does not repeat earlier deliveries, and delivers the remaining elements in
+// order.
 func TestFailedDeliveryResumes(t *testing.T) {
 	e := &endpoint{}
 	down := 2
@@ -129,7 +129,7 @@ func TestFailedDeliveryResumes(t *testing.T) {
 		values = append(values, v)
 	}
 	if want := []string{"one", "two", "three", "four", "five"}; !slices.Equal(values, want) {
-		t.Errorf("delivered was %v, want %v", values, want)
+		t.Errorf("delivered %v, want %v", values, want)
 	}
 }
 
@@ -150,7 +150,7 @@ func TestABatchThatIsDoneIsNotDeliveredAgain(t *testing.T) {
 	}
 	for tries := 0; s.Commit(t.Context(), all) != nil; tries++ {
 		if tries == 10 {
-			t.Fatal("the commits fail for ever")
+			t.Fatal("the commit never succeeded")
 		}
 	}
 	if len(e.received) != 60 {
@@ -171,7 +171,7 @@ func TestAFunctionThatPanicsOrEndsItsGoroutineHasDeliveredNothing(t *testing.T) 
 	}
 }
 
-// If another version of the program wrote a batch, it is not read as something else.
+// A batch that another version of the program wrote with a different element type is rejected, not misread.
 func TestBatchOfAnotherTypeIsRejected(t *testing.T) {
 	s := outbox.Sink("mail", (&endpoint{}).deliver)
 	c := prepared(t, s, 0, "one")
@@ -181,7 +181,7 @@ func TestBatchOfAnotherTypeIsRejected(t *testing.T) {
 	}
 	c.Data = c.Data[:len(c.Data)-9]
 	if err := s.Commit(t.Context(), []sink.Committable{c}); err == nil {
-		t.Error("a batch that was cut short was committed")
+		t.Error("a truncated batch was committed")
 	}
 }
 
@@ -192,7 +192,7 @@ func TestMistakes(t *testing.T) {
 	err := p.Err()
 	for _, want := range []string{"the name is empty", "the deliver function is nil", "the elements cannot be encoded"} {
 		if err == nil || !strings.Contains(err.Error(), want) {
-			t.Errorf("the mistakes do not say %q: %v", want, err)
+			t.Errorf("the construction error does not contain %q: %v", want, err)
 		}
 	}
 }

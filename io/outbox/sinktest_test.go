@@ -13,7 +13,7 @@ import (
 	"github.com/millrace/millrace/testing/sinktest"
 )
 
-// exact is an outbox whose receiver heeds keys, so that each element counts once.
+// exact is an outbox whose receiver deduplicates by key, so that each element takes effect once.
 type exact struct{ sink.Sink[string] }
 
 func TestIdempotentReceiverGetsEachElementOnce(t *testing.T) {

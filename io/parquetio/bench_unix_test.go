@@ -29,8 +29,8 @@ func cpu(b *testing.B, work func()) time.Duration {
 	return time.Duration(after.Utime.Nano() + after.Stime.Nano() - before.Utime.Nano() - before.Stime.Nano())
 }
 
-// BenchmarkRead picks the large sales out of a file, with a pipeline and with a loop over the library's
-// GenericReader, in turns. It prints their ratio in rows per CPU-second.
+// BenchmarkRead filters the large sales from a file, alternating between a pipeline and a loop over the library's
+// GenericReader. It reports the ratio of their rows per CPU-second.
 func BenchmarkRead(b *testing.B) {
 	const rows, large = 1_000_000, 9990
 	sales, path := make([]Sale, rows), filepath.Join(b.TempDir(), "sales")

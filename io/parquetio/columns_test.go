@@ -46,7 +46,7 @@ type kinds struct {
 	Best   *item
 }
 
-// allKinds are the rows that testdata/make.py writes.
+// allKinds returns the rows that testdata/make.py writes.
 func allKinds() []kinds {
 	at, old := time.Date(2024, 2, 29, 12, 30, 15, 123456000, time.UTC), time.Unix(0, -5e8).UTC()
 	const day = 24 * time.Hour
@@ -76,7 +76,7 @@ func says(t testing.TB, err error, words ...string) {
 	t.Helper()
 	for _, w := range words {
 		if err == nil || !strings.Contains(err.Error(), w) {
-			t.Errorf("the error is %v; it should say %q", err, w)
+			t.Errorf("the error is %v; it should contain %q", err, w)
 		}
 	}
 }
@@ -181,7 +181,7 @@ func TestValueFitsItsFieldOrIsRejected(t *testing.T) {
 	}
 }
 
-// withFooter returns a file whose footer was edited.
+// withFooter returns a copy of file with edit applied to its footer.
 func withFooter(t *testing.T, file []byte, edit func(*format.FileMetaData)) []byte {
 	begin := len(file) - 8 - int(binary.LittleEndian.Uint32(file[len(file)-8:]))
 	var m format.FileMetaData
@@ -247,7 +247,7 @@ func TestCorruptBytesNeverCrashTheProcess(t *testing.T) {
 		b[i] ^= 0x15
 	}
 	if refused < len(b)/(4*every) {
-		t.Errorf("only %d of %d damaged files were refused", refused, len(b)/every)
+		t.Errorf("only %d of %d corrupt files were rejected", refused, len(b)/every)
 	}
 }
 

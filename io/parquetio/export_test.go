@@ -5,8 +5,8 @@ import (
 	"reflect"
 )
 
-// Scan decodes the row groups that a source with these options would, and returns how many rows they have. It lets tests watch
-// the reads, and make them fail.
+// Scan decodes the row groups that a source with these options would decode, and returns their row count. It lets tests
+// observe reads and inject failures.
 func Scan(row reflect.Type, opts Options[any], from io.ReaderAt, size int64) (rows int, err error) {
 	_, p := readPlanOf(row, "", false, opts)
 	t, err := p.openAndBindFile("", from, size)
@@ -37,7 +37,7 @@ func (t *boundFile) readOne(pointer reflect.Value) error {
 	return err
 }
 
-// Mistake returns what is wrong with reading rows of a type, or with writing them.
+// Mistake returns the validation error for reading rows of the given type, or for writing them if write is not nil.
 func Mistake(row reflect.Type, opts Options[any], write *WriteOptions) error {
 	if write != nil {
 		files, _ := planOutput(row, "out", *write)
@@ -61,7 +61,7 @@ func First(row reflect.Type, from io.ReaderAt, size int64, n int) (rows []reflec
 	return rows, err
 }
 
-// Encode returns the error of writing a row, given by its address.
+// Encode encodes the value that row points to, and returns any error.
 func Encode(row any) error {
 	_, encode := planOutput(reflect.TypeOf(row).Elem(), "out", WriteOptions{})
 	_, err := encode(nil, reflect.ValueOf(row).UnsafePointer(), 0)

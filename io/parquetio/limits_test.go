@@ -20,7 +20,7 @@ import (
 
 type note struct{ Text *string }
 
-// noteFile returns a file with one row in one data page of version 2.
+// noteFile returns a file with one row in a single version 2 data page.
 func noteFile(t *testing.T, text *string, codec compress.Codec) []byte {
 	var b bytes.Buffer
 	schema := parquet.NewSchema("", parquet.Group{"Text": parquet.Optional(parquet.Encoded(parquet.String(), &parquet.Plain))})
@@ -30,7 +30,7 @@ func noteFile(t *testing.T, text *string, codec compress.Codec) []byte {
 	return b.Bytes()
 }
 
-// withPage edits the only page of a noteFile. Edit returns the new content of the page.
+// withPage modifies the only page of a file from noteFile. The edit function returns the page's new content.
 func withPage(t *testing.T, file []byte, edit func(h *format.PageHeader, content []byte) []byte) []byte {
 	var h format.PageHeader
 	r := new(thrift.CompactProtocol).NewReaderFromBytes(bytes.Clone(file[4:]))

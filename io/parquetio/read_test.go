@@ -53,7 +53,7 @@ func put(t testing.TB, dir, name string, content []byte) string {
 	return path
 }
 
-// fileOf writes events with the library, in row groups of that many rows and in small pages.
+// fileOf writes events with the Parquet library, in small pages and in row groups of groupRows rows.
 func fileOf(t testing.TB, events []event, groupRows int64, page int) []byte {
 	var b bytes.Buffer
 	w := parquet.NewWriter(&b, parquet.SchemaOf(event{}), parquet.MaxRowsPerRowGroup(groupRows), parquet.PageBufferSize(page))
@@ -179,7 +179,7 @@ func TestOnlyNeededColumnsAreReadInLargeRequests(t *testing.T) {
 			return counting(b, at)
 		}), int64(len(file)))
 		if errors.Is(err, lost) == strings.Contains(err.Error(), "corrupt") {
-			t.Errorf("a failure of the store is no damage, and a panic is: %v", err)
+			t.Errorf("a panic should count as corruption, and a storage failure should not: %v", err)
 		}
 	}
 }
@@ -251,7 +251,7 @@ func TestFilesMayMoveAndMustNotChange(t *testing.T) {
 		status, err = r.Read(t.Context(), 9, func(*event, model.Timestamp) {})
 	}
 	if !errors.Is(err, source.ErrChanged) {
-		t.Errorf("read on in a changed file: %v", err)
+		t.Errorf("continued reading a changed file: %v", err)
 	}
 }
 
@@ -271,7 +271,7 @@ func TestFollowedFilesAreReadOnceTheyAreComplete(t *testing.T) {
 	splits, err := src.Splits(ctx, 1)
 	must(t, err)
 	var got []event
-	// after lets time pass, and reads all there is, with a restart after each two rows.
+	// after advances the clock and reads all available rows, restarting the reader after every two rows.
 	after := func(d time.Duration) {
 		now = now.Add(d)
 		for status := (source.Status{}); status.ResumeAfter == 0; {
@@ -281,7 +281,7 @@ func TestFollowedFilesAreReadOnceTheyAreComplete(t *testing.T) {
 			watermark := r.Watermark()
 			status, err = r.Read(ctx, 2, func(e *event, at model.Timestamp) {
 				if got = append(got, *e); at != model.TimestampOf(e.At) || at < watermark {
-					t.Errorf("%v came at %v, with the watermark at %v", e, at, watermark)
+					t.Errorf("%v was emitted with timestamp %v, with the watermark at %v", e, at, watermark)
 				}
 			})
 			splits[0] = r.Position()
@@ -296,7 +296,7 @@ func TestFollowedFilesAreReadOnceTheyAreComplete(t *testing.T) {
 	after(time.Minute)
 	same(t, got, events[:10])
 
-	// Trailing NULs would make it look like a copy in progress, for which each restart waits again.
+	// Trailing NULs would make the file look like a copy in progress, and each restart would wait for it again.
 	arrive("b.parquet", bytes.TrimRight(second[:len(second)/2], "\x00"))
 	after(2 * time.Minute)
 	says(t, errors.New(log.String()), "quarantined", "b.parquet", "truncated")
@@ -306,7 +306,7 @@ func TestFollowedFilesAreReadOnceTheyAreComplete(t *testing.T) {
 	after(2 * time.Minute)
 	same(t, got, events)
 
-	// A file is quarantined at its second row. Another one of its name need not begin with the same row.
+	// A file is quarantined at its second row. A replacement with the same name may begin with a different row.
 	later := tagged(36)[30:]
 	got = nil
 	arrive("d.parquet", withFooter(t, fileOf(t, later[:3], 1, 16), func(m *format.FileMetaData) { m.RowGroups[1].Columns[0].MetaData.TotalCompressedSize = 0 }))

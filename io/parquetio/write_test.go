@@ -24,7 +24,7 @@ import (
 	"github.com/millrace/millrace/testing/sinktest"
 )
 
-// write writes rows at one checkpoint. Those with the given numbers are retractions.
+// write writes and commits rows in one checkpoint. The rows whose indexes are in retracted are written as retractions.
 func write[T any](t testing.TB, s sink.Sink[T], rows []T, retracted ...int) {
 	t.Helper()
 	w, err := s.Open(t.Context(), sink.Shard{Of: 1})
@@ -47,7 +47,7 @@ func footer(t *testing.T, path string) *parquet.File {
 	return f
 }
 
-// manyKinds fill several pages, and more than a dictionary holds.
+// manyKinds returns enough rows to fill several pages and overflow a dictionary.
 func manyKinds() []kinds {
 	rows := slices.Repeat(allKinds(), 12_000)
 	for i := 0; i < len(rows); i += 3 {

@@ -41,7 +41,7 @@ func isPermanent(err error) bool {
 	return errors.As(err, &p) && p.Permanent()
 }
 
-// The function ignores a deadlock error and continues. The preceding rows have then been rolled back.
+// The write function ignores a deadlock error and continues, although the database has rolled back the preceding rows.
 func TestIgnoredDeadlockLosesNothing(t *testing.T) {
 	f := &fake{versions: mysqlAnswers, most: 65_535}
 	db, deadlocks := open(t, f), 2
@@ -72,7 +72,7 @@ func TestIgnoredDeadlockLosesNothing(t *testing.T) {
 	}
 }
 
-// CREATE TABLE commits what the function has written before. To try again would write it twice.
+// CREATE TABLE implicitly commits the rows that the function has written so far. A retry would duplicate them.
 func TestAStatementThatCommitsIsAnError(t *testing.T) {
 	for _, then := range []error{nil, errors.New("no")} {
 		t.Run(fmt.Sprint("then ", then), func(t *testing.T) {
@@ -98,7 +98,7 @@ func TestAStatementThatCommitsIsAnError(t *testing.T) {
 				t.Errorf("the table has %q", f.saved.lines)
 			}
 
-			// The user follows the error's remedy.
+			// The user applies the fix that the error suggests.
 			creates, f.saved.lines = false, nil
 			_, statement, _ := strings.Cut(err.Error(), "written again:\n")
 			if _, err := s.(*database[string]).db.ExecContext(t.Context(), statement); err != nil {
@@ -111,7 +111,8 @@ func TestAStatementThatCommitsIsAnError(t *testing.T) {
 	}
 }
 
-// A function that writes all its rows with one statement works on each database with the default.
+// With the default options, a function that writes all its rows in one statement stays within each database's parameter
+// limit.
 func TestRowsFitIntoAStatement(t *testing.T) {
 	for name, f := range map[string]*fake{
 		"SQL Server": {versions: map[string]string{"SELECT @@VERSION": "Microsoft SQL Server 2022 (RTM)"}, most: 2100},

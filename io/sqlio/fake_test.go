@@ -14,9 +14,9 @@ import (
 	"testing"
 )
 
-// A fake is a database for one connection at a time. It ends transactions as MySQL does: CREATE TABLE commits, and
-// DEADLOCK, which represents any deadlocked statement, rolls back. Later statements are committed immediately, unless
-// autocommit is off.
+// A fake is an in-memory database that supports one connection at a time. It ends transactions as MySQL does: CREATE
+// TABLE commits, and DEADLOCK, which represents any deadlocked statement, rolls back. Later statements are committed
+// immediately, unless autocommit is off.
 type fake struct {
 	versions map[string]string // the answers to questions for the version; to others, it has none
 	most     int               // parameters of a statement
@@ -44,7 +44,7 @@ func open(t *testing.T, f *fake) *sql.DB {
 func (f *fake) Connect(context.Context) (driver.Conn, error) { return &session{fake: f}, nil }
 func (f *fake) Driver() driver.Driver                        { return nil }
 
-// A session is a connection.
+// A session is a connection to a fake database.
 type session struct {
 	*fake
 	manual    bool     // autocommit is off
@@ -131,7 +131,7 @@ func (s *session) QueryContext(_ context.Context, query string, _ []driver.Named
 	return nil, errors.New("syntax error")
 }
 
-// An answer has a row for each of its values.
+// An answer is a result set with one row per value.
 type answer []string
 
 func (a *answer) Columns() []string { return []string{"value"} }

@@ -14,8 +14,8 @@ import (
 	"github.com/millrace/millrace/model"
 )
 
-// BenchmarkReadLines reads the same file with the connector and with a bufio.Scanner, in
-// turns, and prints how they compare.
+// BenchmarkReadLines alternates between reading the same file with the connector and with a bufio.Scanner, and reports
+// their relative speed.
 func BenchmarkReadLines(b *testing.B) {
 	for _, width := range []int{20, 100, 400} {
 		b.Run(fmt.Sprintf("bytes=%d", width), func(b *testing.B) { benchmarkReadLines(b, width) })

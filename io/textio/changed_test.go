@@ -16,8 +16,8 @@ import (
 	"github.com/millrace/millrace/model/source"
 )
 
-// readWhile reads all of src, and calls change after so many elements. The file at path is
-// old at first, so that the time of a change shows.
+// readWhile reads all of src, and calls change once it has read the given number of elements. It first backdates the
+// file at path, so that a change is visible in the modification time.
 func readWhile[T any](t *testing.T, src source.Source[T], path string, after int, change func()) (all []T, err error) {
 	t.Helper()
 	old := time.Unix(1_000_000_000, 0)
@@ -91,7 +91,7 @@ func TestAppendingWholeLinesIsAChangeToo(t *testing.T) {
 	_, err := readWhile(t, textio.Source(d+"/f", textio.Options{}), d+"/f", 0, func() { edit(t, d+"/f", os.O_APPEND, 0, "4\n") })
 	wantError(t, d, err, "textio: f has changed: it had 6 bytes when splits were planned and has 8 now"+mustNotChange)
 	if !errors.Is(err, source.ErrChanged) {
-		t.Errorf("%v is no source.ErrChanged", err)
+		t.Errorf("%v does not match source.ErrChanged", err)
 	}
 }
 

@@ -33,7 +33,7 @@ func inUTF16(text string, big bool) string {
 	return string(b)
 }
 
-// textsOf cuts text into lines in the simplest way.
+// textsOf is a naive reference implementation that splits text into lines.
 func textsOf(text string, end charset.LineEnd) (lines []string) {
 	if end == charset.CR {
 		text = regexp.MustCompile("\r\n?").ReplaceAllString(text, "\n")
@@ -75,7 +75,7 @@ func TestEncodingsAndLineEnds(t *testing.T) {
 
 func TestEachConvertedLineIsReadOnceAcrossSplitsAndRestarts(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "f")
-	// Ċ, ਊ and ഀ have the bytes of line ends in UTF-16.
+	// The UTF-16 encodings of Ċ, ਊ and ഀ contain the bytes of line terminators.
 	piece := rapid.SampledFrom([]string{"\n", "\r", "\r\n", "a", "a word", "é", "Ċ", "ਊ", "ഀ", "Ā", "😀"})
 	rapid.Check(t, func(rt *rapid.T) {
 		text := strings.Join(rapid.SliceOfN(piece, 5, 80).Draw(rt, "text"), "")
@@ -118,7 +118,7 @@ func FuzzConvertedLines(f *testing.F) {
 	})
 }
 
-// A reader of bytes stops behind the first byte of a line end of UTF-16LE.
+// A reader with the Bytes encoding stops after the first byte of a UTF-16LE line terminator.
 func TestPositionInsideACodeUnitResumesAtTheNextLine(t *testing.T) {
 	path := dir(t, map[string]string{"f": inUTF16("one\ntwo\n", false)}) + "/f"
 	asBytes := textio.Source(path, textio.Options{Encoding: charset.Bytes})

@@ -19,7 +19,7 @@ import (
 
 const defaultLimit, hugeLine = 16 << 20, 200_000_000
 
-// oneLine makes a file with one line. Its size must be whole megabytes.
+// oneLine creates a file with a single line. The size must be a whole number of megabytes.
 func oneLine(t testing.TB, format compression.Format, size int) (path string) {
 	t.Helper()
 	const piece = 1_000_000
@@ -27,7 +27,8 @@ func oneLine(t testing.TB, format compression.Format, size int) (path string) {
 	return filepath.Join(dir(t, map[string]string{"line": content}), "line")
 }
 
-// allocatedBy returns how many bytes f allocates. No timing of the collector makes it need more.
+// allocatedBy returns the total number of bytes that f allocates. This bounds f's memory use, regardless of when the
+// garbage collector runs.
 func allocatedBy(f func()) int {
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
@@ -59,7 +60,7 @@ func TestLineOverTheLimitIsRejectedBeforeItsEnd(t *testing.T) {
 	if read := r.Progress().Done; read > defaultLimit+1<<20 {
 		t.Errorf("%d bytes were read", read)
 	}
-	// The buffer doubles up to the limit, so all its sizes add up to twice that.
+	// The buffer doubles until it reaches the limit, so its allocations total twice the limit.
 	if allocated > 2*defaultLimit+1<<20 {
 		t.Errorf("%d bytes were allocated", allocated)
 	}
@@ -71,14 +72,14 @@ func TestALongLineOfAPlainFileIsNotCopied(t *testing.T) {
 	var got []string
 	allocated := allocatedBy(func() { got = readtest.ReadAll(t, src, 1) })
 	if len(got) != 1 || len(got[0]) != size {
-		t.Fatalf("%d lines were read, or not all of the one", len(got))
+		t.Fatalf("read %d lines, want one complete line", len(got))
 	}
 	if allocated > size+4<<20 {
 		t.Errorf("%d bytes were allocated for a line of %d", allocated, size)
 	}
 }
 
-// A long line shares the buffer of its reader, which must not write there again.
+// A long line aliases the reader's buffer, so the reader must not reuse that buffer.
 func TestLongLinesStayAsTheyWereRead(t *testing.T) {
 	long := func(s string) string { return strings.Repeat(s, defaultLimit/len(s)+1000) }
 	pieces := []string{"first\n", long("abc"), "\r\n", strings.Repeat(strings.Repeat("short", 200)+"\n", 1000), long("defg"), "\n", long("hijkl")}
@@ -88,14 +89,14 @@ func TestLongLinesStayAsTheyWereRead(t *testing.T) {
 		for _, splits := range []int{1, 4} {
 			got := readtest.ReadAll(t, textio.LineSource(path, textio.Options{MaxLineBytes: 1 << 30}), splits)
 			if !slices.Equal(got, want) {
-				t.Errorf("%v, in %d splits: the %d lines are not the %d of the file", format, splits, len(got), len(want))
+				t.Errorf("%v, in %d splits: the %d lines read differ from the %d in the file", format, splits, len(got), len(want))
 			}
 		}
 	}
 }
 
-// BenchmarkALongLine reads a file with one line of 200 MB. As multiples of the line, it prints how far the process grew,
-// and how much was allocated.
+// BenchmarkALongLine reads a file with a single 200 MB line. It reports the growth of resident memory and the bytes
+// allocated, as multiples of the line's size.
 func BenchmarkALongLine(b *testing.B) {
 	for _, format := range []compression.Format{compression.None, compression.Gzip} {
 		b.Run(format.String(), func(b *testing.B) {
@@ -108,7 +109,7 @@ func BenchmarkALongLine(b *testing.B) {
 				b.StartTimer()
 				allocated = allocatedBy(func() {
 					if got := readtest.ReadAll(b, src, 1); len(got) != 1 || len(got[0]) != hugeLine {
-						b.Errorf("%d lines were read, or not all of the one", len(got))
+						b.Errorf("read %d lines, want one complete line", len(got))
 					}
 				})
 				grown = max(grown, growth())
@@ -119,7 +120,7 @@ func BenchmarkALongLine(b *testing.B) {
 	}
 }
 
-// watchMemory finds the most that the process grows until stop is called.
+// watchMemory measures the peak growth of resident memory until stop is called.
 func watchMemory() (stop func() int) {
 	before, done, most := residentBytes(), make(chan struct{}), make(chan int)
 	go func() {

@@ -23,7 +23,7 @@ import (
 	"github.com/millrace/millrace/transforms"
 )
 
-// onWindows returns windows on Windows, and other elsewhere.
+// onWindows returns its first argument on Windows, and its second on other systems.
 func onWindows[T any](windows, other T) T {
 	if runtime.GOOS == "windows" {
 		return windows
@@ -34,7 +34,7 @@ func onWindows[T any](windows, other T) T {
 // literalBracket is the pattern that matches "[".
 var literalBracket = onWindows("[[]", `\[`)
 
-// wantError checks the text of err, without the directory d.
+// wantError checks the text of err, after removing the directory d from it.
 func wantError(t *testing.T, d string, err error, want string) {
 	t.Helper()
 	got := "no error"
@@ -84,11 +84,11 @@ func TestUnreadableInputIsNotEmptyInput(t *testing.T) {
 	readtest.Symlink(t, "nowhere", filepath.Join(d, "b.txt"))
 	_, err := readtest.TryReadAll(textio.Source(d+"/*.txt", textio.Options{}), 1)
 	if !errors.Is(err, fs.ErrNotExist) {
-		t.Errorf("a link to nothing: %v", err)
+		t.Errorf("a dangling link: %v", err)
 	}
 }
 
-// A truncated file is an error, after the lines that are whole.
+// A truncated file yields its complete lines, and then an error.
 func TestTruncatedFilesAreErrors(t *testing.T) {
 	var text bytes.Buffer
 	for i := range 20_000 {
@@ -117,7 +117,7 @@ func TestTruncatedFilesAreErrors(t *testing.T) {
 	}
 }
 
-// A file may be cut anywhere, except between its pieces, where that does not show.
+// Truncation is detected at every offset, except at the boundary between gzip members or zstd frames.
 func TestEveryTruncationIsAnError(t *testing.T) {
 	pieces := []string{"one\ntwo\n", "three\nfour\n"}
 	for _, f := range []struct {
@@ -148,12 +148,12 @@ func TestCorruptFilesAreErrors(t *testing.T) {
 		path = filepath.Join(dir(t, map[string]string{"f": pack(format, text) + "garbage"}), "f")
 		_, err = readtest.TryReadAll(textio.Source(path, textio.Options{}), 1)
 		if err == nil || !strings.Contains(err.Error(), "f has trailing data: ") {
-			t.Errorf("%v with garbage behind it: %v", format, err)
+			t.Errorf("%v with trailing garbage: %v", format, err)
 		}
 	}
 }
 
-// halfway reads a part of the file at path and returns where it stopped.
+// halfway reads the first two lines of src and returns the reader's position.
 func halfway(t *testing.T, src source.Source[string]) source.Split {
 	t.Helper()
 	splits, err := src.Splits(t.Context(), 1)
@@ -192,12 +192,12 @@ func TestResumingInAFileThatChanged(t *testing.T) {
 	os.Remove(d + "/f")
 	_, err := src.Open(t.Context(), at)
 	if !errors.Is(err, fs.ErrNotExist) {
-		t.Errorf("resuming in a file that is gone: %v", err)
+		t.Errorf("resuming in a deleted file: %v", err)
 	}
 	wantError(t, d, err, "textio: open f: "+syscall.ENOENT.Error()+": the file existed when splits were planned and has not been fully read; restore it, or start without the checkpoint")
 }
 
-// Only decompressing shows that a position is beyond the content.
+// In a compressed file, a position beyond the end is detected only by decompressing.
 func TestResumingBeyondTheContent(t *testing.T) {
 	d := dir(t, map[string]string{"f": pack(compression.Gzip, "1\n2\n3\n")})
 	src := textio.Source(d+"/f", textio.Options{})
@@ -234,7 +234,7 @@ func TestACanceledRunStopsReading(t *testing.T) {
 	}
 }
 
-// A small file that is copied elsewhere and back is the same file, since all of it is compared.
+// A small file that is replaced by a copy counts as the same file, because its entire content is compared.
 func TestResumingInACopy(t *testing.T) {
 	d := dir(t, map[string]string{"f": "1\n2\n3\n"})
 	src := textio.Source(d+"/f", textio.Options{})
@@ -248,7 +248,7 @@ func TestResumingInACopy(t *testing.T) {
 	defer r.Close()
 	r.Read(t.Context(), 9, func(line *string, _ model.Timestamp) {
 		if *line != "3" {
-			t.Errorf("after a copy, reading went on with %q", *line)
+			t.Errorf("after a copy, reading resumed with %q", *line)
 		}
 	})
 }
@@ -300,8 +300,7 @@ func TestInvalidPositions(t *testing.T) {
 	}
 }
 
-// A position either opens, or is an error, whatever it contains. One that opens is written
-// again as it was read.
+// Opening an arbitrary position either succeeds or returns an error. A position that opens must round-trip unchanged.
 func FuzzPosition(f *testing.F) {
 	d := dir(f, map[string]string{"f": "1\n2\n3\n"})
 	src := textio.Source(d+"/f", textio.Options{})
@@ -328,7 +327,7 @@ func FuzzPosition(f *testing.F) {
 	})
 }
 
-// Two sinks of one path would replace each other's files.
+// Two sinks with the same path would overwrite each other's files.
 func TestTwoWritesToOnePathAreAnError(t *testing.T) {
 	d := t.TempDir()
 	var p model.Pipeline

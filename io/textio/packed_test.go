@@ -17,8 +17,8 @@ import (
 	"github.com/millrace/millrace/model/sink"
 )
 
-// foreignFiles are the first bytes of files with compressions that cannot be read. Their
-// names say nothing.
+// foreignFiles contains the first bytes of files in unsupported compression formats. The file names do not indicate the
+// format.
 var foreignFiles = map[string]string{
 	"bzip2":    "BZh91AY&SY\xdd\xc6\x0f\x32\x00\x00\x02\x5f",
 	"bzip2 0":  "BZh9\x17rE8P\x90\x00\x00\x00\x00",
@@ -50,7 +50,7 @@ func TestOtherCompressionsAreRejectedByTheirFirstBytes(t *testing.T) {
 		_, err = readtest.TryReadAll(csvio.Source(d+"/f", csvio.Options[struct{ A string }]{Columns: []string{"A"}}), 1)
 		wantError(t, d, err, "csvio: "+want)
 		if _, err := readtest.TryReadAll(textio.Source(d+"/f", textio.Options{Compression: compression.None}), 1); err != nil {
-			t.Errorf("%s, said to be plain: %v", kind, err)
+			t.Errorf("%s, configured as uncompressed: %v", kind, err)
 		}
 	}
 }
@@ -66,7 +66,7 @@ func TestOtherCompressionsAreRejectedByTheirNames(t *testing.T) {
 			_, err := readtest.TryReadAll(textio.Source(d+"/"+name, textio.Options{}), 1)
 			wantError(t, d, err, "textio: "+name+" is named like "+kind+" data"+advice)
 			if _, err = readtest.TryReadAll(textio.Source(d+"/"+name, textio.Options{Compression: compression.None}), 1); err != nil {
-				t.Errorf("%s, said to be plain: %v", name, err)
+				t.Errorf("%s, configured as uncompressed: %v", name, err)
 			}
 		}
 	}
@@ -74,7 +74,7 @@ func TestOtherCompressionsAreRejectedByTheirNames(t *testing.T) {
 	_, err := readtest.TryReadAll(textio.Source(d+"/a.tar.gz", textio.Options{}), 1)
 	wantError(t, d, err, "textio: a.tar.gz is named like tar data; only plain text, gzip and zstd are supported: unpack or recompress it; if it is actually gzip-compressed text, set compression.Gzip")
 	if lines := readtest.ReadAll(t, textio.Source(d+"/a.tar.gz", textio.Options{Compression: compression.Gzip}), 1); len(lines) != 1 {
-		t.Errorf("a.tar.gz, said to be gzip data: %q", lines)
+		t.Errorf("a.tar.gz, configured as gzip: %q", lines)
 	}
 	if lines := readtest.ReadAll(t, textio.Source(d+"/b.bz2", textio.Options{}), 1); len(lines) != 1 {
 		t.Errorf("gzip data under another name: %q", lines)
@@ -90,7 +90,7 @@ func TestTextThatBeginsAlmostLikeACompression(t *testing.T) {
 	}
 }
 
-// Compressions that cannot be read are not written, either.
+// Compression formats that cannot be read cannot be written either.
 func TestOtherCompressionsAreNotWritten(t *testing.T) {
 	d := t.TempDir()
 	open := func(opts textio.WriteOptions) error {
@@ -132,7 +132,7 @@ func TestTrailingDataIsDistinguishedFromTruncation(t *testing.T) {
 	}
 }
 
-// gunzip accepts such zeros, too.
+// gunzip also accepts trailing zeros.
 func TestZerosAfterAGzipMemberAreSkipped(t *testing.T) {
 	for _, zeros := range []int{1, 3, 7, 10, 512, 100_000} {
 		path := filepath.Join(t.TempDir(), "f.gz")

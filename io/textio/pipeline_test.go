@@ -16,7 +16,7 @@ import (
 	"github.com/millrace/millrace/transforms"
 )
 
-// A job makes the number of files that was asked for, whatever the parallelism.
+// A job writes the requested number of files, regardless of its parallelism.
 func TestJobWritesTheFilesThatWereAskedFor(t *testing.T) {
 	d := dir(t, map[string]string{"a.txt": strings.Repeat("a\n", 500), "b.txt": strings.Repeat("b\n", 300)})
 	want := strings.Fields(strings.Repeat("a ", 500) + strings.Repeat("b ", 300))
@@ -49,14 +49,14 @@ func TestAFailedRunLeavesNothingBehind(t *testing.T) {
 	})
 	textio.Write(lines, d+"/out/all", textio.WriteOptions{})
 	if err := direct.Run(t.Context(), &p); err == nil || !strings.Contains(err.Error(), "a bad line") {
-		t.Errorf("the run ended with %v", err)
+		t.Errorf("the job ended with %v", err)
 	}
 	if entries, err := os.ReadDir(filepath.Join(d, "out")); err != nil || len(entries) > 0 {
 		t.Errorf("%v, %v", entries, err)
 	}
 }
 
-// The error comes before anything is read.
+// The job fails before it reads any input.
 func TestConflictingOutputPath(t *testing.T) {
 	d := dir(t, map[string]string{"in.txt": "1\n", "out.txt": "precious"})
 	var p model.Pipeline

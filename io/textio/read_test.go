@@ -21,7 +21,7 @@ import (
 	"github.com/millrace/millrace/model/source"
 )
 
-// dir makes a directory with the given files.
+// dir creates a temporary directory with the given files.
 func dir(t testing.TB, files map[string]string) string {
 	t.Helper()
 	d := t.TempDir()
@@ -37,7 +37,7 @@ func dir(t testing.TB, files map[string]string) string {
 	return d
 }
 
-// pack compresses the pieces of content one by one and puts them together.
+// pack compresses each piece separately and concatenates the results.
 func pack(format compression.Format, pieces ...string) string {
 	var out bytes.Buffer
 	for _, piece := range pieces {
@@ -57,7 +57,7 @@ func pack(format compression.Format, pieces ...string) string {
 	return out.String()
 }
 
-// linesOf cuts content into lines in the simplest way.
+// linesOf is a naive reference implementation that splits content into lines.
 func linesOf(file, content string) (lines []textio.Line) {
 	offset := int64(0)
 	if rest, ok := strings.CutPrefix(content, "\ufeff"); ok {
@@ -72,7 +72,7 @@ func linesOf(file, content string) (lines []textio.Line) {
 	return lines
 }
 
-// content draws text with everything that makes lines hard.
+// content generates text full of edge cases for line splitting.
 func content() *rapid.Generator[string] {
 	piece := rapid.OneOf(
 		rapid.SampledFrom([]string{"\n", "\n", "\r\n", "\r", "\ufeff", "a", "word", "\n\n", " ", "é", "\xff"}),
@@ -161,13 +161,12 @@ func TestSmallFilesAreNotSplit(t *testing.T) {
 		src := textio.Source(d+"/*", textio.Options{MinSplitBytes: c.min})
 		splits, err := src.Splits(t.Context(), c.hint)
 		if err != nil || len(splits) != c.want {
-			t.Errorf("pieces of at least %d bytes, hint %d: %d splits, %v; want %d", c.min, c.hint, len(splits), err, c.want)
+			t.Errorf("splits of at least %d bytes, hint %d: %d splits, %v; want %d", c.min, c.hint, len(splits), err, c.want)
 		}
 	}
 }
 
-// The lines are longer than the buffer of a reader, and meet its end in all
-// ways.
+// The lines are longer than the reader's buffer, and cross its boundary at various offsets.
 func TestLongLines(t *testing.T) {
 	var text strings.Builder
 	for i := range 12 {
@@ -183,7 +182,7 @@ func TestLongLines(t *testing.T) {
 	}
 }
 
-// Names that are not UTF-8, or look like something else, survive in a position.
+// File names that are not valid UTF-8, or that resemble an encoding or a pattern, round-trip through a position.
 func TestOddNames(t *testing.T) {
 	// Windows forbids most of these names.
 	for _, name := range onWindows([]string{"é", "[x]", " a"}, []string{"latin-\xe9", "base64:eA==", "a\nb", "[x]", "*", `b\c`, " "}) {
@@ -196,7 +195,7 @@ func TestOddNames(t *testing.T) {
 		}
 		r.Read(t.Context(), 9, func(line *string, _ model.Timestamp) {
 			if *line != "3" {
-				t.Errorf("%q: reading went on with %q", name, *line)
+				t.Errorf("%q: reading resumed with %q", name, *line)
 			}
 		})
 		r.Close()
@@ -231,7 +230,7 @@ func TestProgressCountsStoredBytes(t *testing.T) {
 	}
 }
 
-// A piece that would be too short gets the least length of a piece.
+// A residual split that would be too short is extended to MinSplitBytes.
 func TestDynamicSplittingReleasesTheEndOfAFile(t *testing.T) {
 	d := dir(t, map[string]string{"f": strings.Repeat("0123456\n", 10)})
 	src := textio.Source(d+"/f", textio.Options{MinSplitBytes: 16})

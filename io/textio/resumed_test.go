@@ -13,10 +13,10 @@ import (
 	"github.com/millrace/millrace/model/source"
 )
 
-// written is when the files of these tests were written, except those that are changed.
+// written is the modification time of the unchanged files in these tests.
 var written = time.Unix(1_000_000_000, 250_000_000)
 
-// half reads half of the old file f in d. It returns the source, and the split that is left.
+// half backdates the file "f" in d and reads half of it. It returns the source and the remaining split.
 func half(t *testing.T, d string) (source.Source[string], source.Split) {
 	t.Helper()
 	setTime(t, d+"/f", written)
@@ -85,7 +85,7 @@ func TestCopiedFileResumesWithTheOriginalModificationTime(t *testing.T) {
 	}
 }
 
-// Positions of an older version have no time.
+// Positions written by an older version have no modification time.
 func TestPositionWithoutAModificationTimeResumes(t *testing.T) {
 	d := dir(t, map[string]string{"f": oldContent})
 	src, left := half(t, d)
@@ -109,12 +109,12 @@ func TestPositionWithoutAModificationTimeResumes(t *testing.T) {
 		done = status.Done
 	}
 	if n != manyLines-25_000 {
-		t.Errorf("%d lines were read on", n)
+		t.Errorf("%d lines were read after resuming", n)
 	}
 }
 
-// If the pattern matches a split's file, the split stays as it is. Otherwise it is taken to
-// be of the file in the same place.
+// If the pattern matches a split's file, the split is unchanged. Otherwise, it is mapped to the file at the same
+// relative path under the new pattern.
 func TestSplitsOfFilesThatWereMoved(t *testing.T) {
 	files := map[string]string{"x.txt": "1\n", "p/x.txt": "1\n", "p/q/x.txt": "1\n", "p/q/y.txt": "1\n", "p/.h/x.txt": "1\n", "p/a[b].txt": "1\n"}
 	d := dir(t, files)

@@ -11,8 +11,8 @@ import (
 	"github.com/millrace/millrace/windowing"
 )
 
-// A log may begin with a comment, or consist of one. Such lines have no time, and get that of the stream like
-// the comments further down.
+// A log may begin with a comment, or contain only a comment. Like comments later in a file, these lines have no
+// timestamp and get the stream's current event time.
 func TestALineWithoutATimeGetsTheTimeOfTheStreamWhereverItIs(t *testing.T) {
 	d := dir(t, map[string]string{
 		"a.log": "# rotated\n",

@@ -24,7 +24,7 @@ import (
 
 var token = regexp.MustCompile(`[0-9a-f]{16}`)
 
-// files lists the files of d, hidden ones too, with their content.
+// files lists the files in d with their content, including hidden files.
 func files(t testing.TB, d string) []string {
 	t.Helper()
 	entries, err := os.ReadDir(d)
@@ -49,7 +49,7 @@ func wantFiles(t *testing.T, d string, want ...string) {
 	}
 }
 
-// A shardWriter is a writer that fails the test for its caller.
+// A shardWriter wraps a sink writer, and fails the test on any error.
 type shardWriter struct {
 	t     readtest.TB
 	shard sink.Shard
@@ -107,11 +107,11 @@ func TestFilesAppearAtCommit(t *testing.T) {
 	a := first.prepare()
 	b := second.prepare()
 	if b.Data != nil {
-		t.Errorf("nothing was written, and prepared was %s", b.Data)
+		t.Errorf("nothing was written, but Prepare returned %s", b.Data)
 	}
 	wantFiles(t, d, `.out-00000-of-00002.txt.TOKEN.tmp: "1\n2\n"`)
 	if lines, err := readtest.TryReadAll(textio.Source(d+"/*", textio.Options{AllowNoFiles: true}), 1); err != nil || len(lines) > 0 {
-		t.Errorf("what is not committed can be read: %q, %v", lines, err)
+		t.Errorf("uncommitted output is visible: %q, %v", lines, err)
 	}
 	commit(t, s, a, b)
 	wantFiles(t, d, `out-00000-of-00002.txt: "1\n2\n"`)
@@ -141,7 +141,7 @@ func TestTheNumberOfFilesIsKept(t *testing.T) {
 		d := t.TempDir()
 		s := textio.Sink(d+"/out", textio.WriteOptions{Suffix: ".txt", Shards: c.shards})
 		if n := s.(sink.Sharded).Shards(); n != c.shards {
-			t.Errorf("the sink wants %d shards and says %d", c.shards, n)
+			t.Errorf("the sink is configured with %d shards but reports %d", c.shards, n)
 		}
 		var prepared []sink.Committable
 		for i := range c.writers {
@@ -180,8 +180,8 @@ func TestACrashBetweenPrepareAndCommit(t *testing.T) {
 	v.write("b")
 	prepared := []sink.Committable{w.prepare(), v.prepare()}
 	w.write("after the checkpoint")
-	// The process crashes here; nobody closes the writers. The next one gets as far as the first shard, and the one
-	// after it starts over.
+	// The process crashes here without closing the writers. The next process commits only the first shard, and a third
+	// process repeats the whole commit.
 	again := textio.Sink(d+"/out", textio.WriteOptions{})
 	commit(t, again, prepared[0])
 	next := openWriter(t, again, sink.Shard{Index: 0, Of: 2, Resumed: true})
@@ -283,7 +283,7 @@ func TestOutputOfAnEarlierRun(t *testing.T) {
 	commit(t, s, prepared...)
 	w.write("newer")
 	commit(t, s, w.prepare())
-	// A repeated commit leaves files alone that came in the meantime.
+	// A repeated commit does not overwrite files that were committed in the meantime.
 	commit(t, s, prepared...)
 	wantFiles(t, d,
 		`out-00000-of-00002.csv: "nor this"`,
@@ -292,7 +292,7 @@ func TestOutputOfAnEarlierRun(t *testing.T) {
 		`out.txt: "not an output of this sink"`)
 }
 
-// Who reads out*.txt would have the results of both runs.
+// A consumer of out*.txt would read the results of both jobs.
 func TestASingleFileBesideShardsOfAnEarlierRun(t *testing.T) {
 	d := dir(t, map[string]string{"out-00001-of-00002.txt": "old"})
 	_, err := textio.Sink(d+"/out", textio.WriteOptions{Suffix: ".txt", Shards: 1, Overwrite: true}).Open(context.Background(), alone)
@@ -331,7 +331,7 @@ func TestFilesMayBeRemovedBetweenTwoCommits(t *testing.T) {
 	wantFiles(t, d, `out-00001-of-00002: "2\n"`)
 }
 
-// The numbers of parts continue, although no file is left that has them.
+// Part numbers keep increasing, even if all earlier parts have been removed.
 func TestNamesOfRemovedPartsAreNotReused(t *testing.T) {
 	d := t.TempDir()
 	s := textio.Sink(d+"/out", textio.WriteOptions{Shards: 1})
@@ -346,7 +346,7 @@ func TestNamesOfRemovedPartsAreNotReused(t *testing.T) {
 	wantFiles(t, d, `out-part-00012: "a\n"`, `out-part-00013: "b\n"`)
 }
 
-// Files that earlier processes of the same state directory have left are removed, and no others.
+// Only files left by earlier processes with the same state directory are removed.
 func TestLeftoversOfEarlierProcessesAreRemoved(t *testing.T) {
 	const own, other = "00112233445566ff", "8899aabbccddeeff"
 	d := dir(t, map[string]string{
@@ -363,7 +363,7 @@ func TestLeftoversOfEarlierProcessesAreRemoved(t *testing.T) {
 		t.Errorf("removed %d files, %v", n, err)
 	}
 	if n, err := s.(sink.Sweeper).Sweep(context.Background(), ""); err != nil || n != 0 {
-		t.Errorf("of no owner, removed %d files, %v", n, err)
+		t.Errorf("with an empty owner, removed %d files, %v", n, err)
 	}
 	wantFiles(t, d,
 		`.in-00000-of-00001.TOKEN-TOKEN.tmp: "of another sink"`,
@@ -373,7 +373,7 @@ func TestLeftoversOfEarlierProcessesAreRemoved(t *testing.T) {
 	w := openWriter(t, s, sink.Shard{Index: 0, Of: 1, Resumed: true, Owner: own})
 	w.write("lost")
 	if n, err := s.(sink.Sweeper).Sweep(context.Background(), own); err != nil || n != 1 {
-		t.Errorf("of the writer's own, removed %d files, %v", n, err)
+		t.Errorf("with the writer's owner, removed %d files, %v", n, err)
 	}
 }
 
@@ -387,7 +387,7 @@ func TestCloseRemovesUnpreparedFiles(t *testing.T) {
 		}
 	}
 	if err := w.Write(context.Background(), new(string), &model.Meta{}); err == nil {
-		t.Error("writing to a closed writer")
+		t.Error("writing to a closed writer succeeded")
 	}
 	wantFiles(t, d+"/deep/er")
 }
@@ -415,7 +415,7 @@ func TestInvalidWriteOptions(t *testing.T) {
 	err := w.Write(context.Background(), &lines, &model.Meta{})
 	wantError(t, d, err, `textio: writing out-00000-of-00001: the line "two\nlines" has a line break at byte 3 and would be read as two; split it before it is written`)
 	if _, again := w.Prepare(context.Background()); again == nil {
-		t.Error("a writer that failed prepares what it has")
+		t.Error("Prepare succeeded on a failed writer")
 	}
 	w.Close()
 	wantFiles(t, d)
@@ -497,7 +497,7 @@ func FuzzCommittable(f *testing.F) {
 		s.Commit(t.Context(), []sink.Committable{{Data: data}})
 		s.Abort(t.Context(), []sink.Committable{{Data: data}})
 		if _, err := os.Stat(outside); err != nil {
-			t.Fatalf("%q reached outside of the folder: %v", data, err)
+			t.Fatalf("%q escaped the output directory: %v", data, err)
 		}
 	})
 }

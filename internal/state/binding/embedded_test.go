@@ -8,7 +8,7 @@ import (
 	"github.com/millrace/millrace/model/coder"
 )
 
-// readAs returns the Recoder for values of the first version. The last one is the present one.
+// readAs returns the Recoder that converts values of the first version to the last, which is the current version.
 func readAs(t *testing.T, versions ...any) (r *Recoder, err error) {
 	var d *Declaration
 	var types [][]TypeSpec
@@ -46,12 +46,12 @@ func TestEmbeddedValuesMergeOnceAFieldOfTheirsIsGone(t *testing.T) {
 		"renamed":                     {[]any{a, tagged, struct{ C int }{}}, false},
 	} {
 		if r, err := readAs(t, c.versions...); err != nil || r.MayCollide() != c.merges {
-			t.Errorf("%s: they merge: %t; %v", name, r.MayCollide(), err)
+			t.Errorf("%s: MayCollide is %t; %v", name, r.MayCollide(), err)
 		}
 	}
 }
 
-// The cells of the old keys would never be found again.
+// If the key's encoding changed, the state stored under the old keys would be unreachable.
 func TestTheKeyInAnEmbeddedValueKeepsItsEncoding(t *testing.T) {
 	narrow, grown := struct{ Key struct{ A int32 } }{}, struct{ Key struct{ A, B int32 } }{}
 	for name, c := range map[string]struct {
@@ -79,10 +79,10 @@ func TestOnlyReducingInputsIsRejected(t *testing.T) {
 	two.DeclareEmbeddedTypes(nil, EmbeddedType{Role: "row0", Coder: by}, EmbeddedType{Role: "row1", Coder: by})
 	three.DeclareEmbeddedTypes(nil, append(two.embedded, EmbeddedType{Role: "row2", Coder: by})...)
 	if _, err := two.EmbeddedValueMigrator(three.Types); err == nil {
-		t.Error("an input may go")
+		t.Error("removing an input was accepted")
 	}
 	if _, err := three.EmbeddedValueMigrator(two.Types); err != nil {
-		t.Errorf("one more input: %v", err)
+		t.Errorf("with an additional input: %v", err)
 	}
 	h := &TypeHistory{stored: three.Types, later: [][]TypeSpec{two.Types}}
 	if h.prepareEmbeddedMigrations(&two.Spec); h.err != nil {

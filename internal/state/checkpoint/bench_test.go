@@ -14,7 +14,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// puts are entries like the cells of an aggregation: a cell, a key group, a key of 8 bytes and a value of 24.
+// puts generates entries that resemble aggregation state: a state ID, a key group, an 8-byte key and a 24-byte value.
 type puts []uint64
 
 func (puts) Drops() iter.Seq2[[]byte, []byte] { return func(func(a, b []byte) bool) {} }
@@ -35,9 +35,9 @@ func (p puts) Puts() iter.Seq2[[]byte, []byte] {
 	}
 }
 
-// BenchmarkCommit makes checkpoints of random keys, each with the changes of four tasks. It
-// prints the time of Apply and Commit as a multiple of the time of a batch through the
-// memtable, a flush and a checkpoint of Pebble: less than 1 is faster.
+// BenchmarkCommit takes checkpoints of random keys, each with the changes of four tasks. It reports the time of Apply
+// and Commit relative to using Pebble directly (a batch through the memtable, a flush and a Pebble checkpoint). A ratio
+// below 1 means that the store is faster.
 func BenchmarkCommit(b *testing.B) {
 	for _, n := range []int{10, 1000, 100_000, 1_000_000} {
 		b.Run(fmt.Sprint(n), func(b *testing.B) {

@@ -37,7 +37,7 @@ func (l *life) reopen() {
 	l.open()
 }
 
-// commit takes a checkpoint, and notes that its output is committed, or not.
+// commit takes a checkpoint. If noted is true, it also records that the checkpoint's sink output is committed.
 func (l *life) commit(noted bool) (id uint64) {
 	l.Helper()
 	l.commits++
@@ -53,7 +53,7 @@ func (l *life) commit(noted bool) (id uint64) {
 	return m.ID
 }
 
-// remove removes a checkpoint, as a user does.
+// remove deletes a checkpoint's directory, as a user might.
 func (l *life) remove(id uint64) {
 	l.Helper()
 	if err := l.fs.RemoveAll(l.join(checkpointsName, checkpointDir(id, ""))); err != nil {
@@ -64,7 +64,7 @@ func (l *life) remove(id uint64) {
 func (l *life) wantCommitted(want bool) {
 	l.Helper()
 	if got := l.SinksCommitted(); got != want {
-		l.Errorf("of checkpoint %d it is noted: %t, want %t", l.Recovered().ID, got, want)
+		l.Errorf("checkpoint %d is recorded as committed: %t, want %t", l.Recovered().ID, got, want)
 	}
 }
 
@@ -79,7 +79,7 @@ func TestSinkCommitsAreRecorded(t *testing.T) {
 	l := newLife(t)
 	l.commit(true)
 	if l.SinksCommitted() {
-		t.Error("the note is about what was recovered, and nothing was")
+		t.Error("output is recorded as committed, but no checkpoint was recovered")
 	}
 	l.reopen()
 	l.wantCommitted(true)
@@ -111,9 +111,9 @@ func TestCommitRecordSurvivesACrash(t *testing.T) {
 		l.open()
 		l.wantCommitted(!lost)
 		if (len(l.SinksWithLostOutput()) > 0) != lost {
-			t.Errorf("lost is the output of %q", l.SinksWithLostOutput())
+			t.Errorf("sinks with lost output: %q", l.SinksWithLostOutput())
 		}
-		// A copy knows it, too.
+		// A copy of the checkpoint keeps the record.
 		if err := l.Close(); err != nil {
 			t.Fatal(err)
 		}
@@ -129,7 +129,7 @@ func TestCommitRecordSurvivesACrash(t *testing.T) {
 			t.Fatal(err)
 		}
 		if (len(copied.SinksWithLostOutput()) > 0) != lost || copied.SinksCommitted() == lost {
-			t.Errorf("of the copy it is noted: lost %q, committed %t", copied.SinksWithLostOutput(), copied.SinksCommitted())
+			t.Errorf("the copy records lost %q, committed %t", copied.SinksWithLostOutput(), copied.SinksCommitted())
 		}
 		if err := copied.Close(); err != nil {
 			t.Fatal(err)
@@ -150,7 +150,7 @@ func TestLostUploadIsNotCommitted(t *testing.T) {
 	l.reopen()
 	l.wantCommitted(false)
 	if got := l.SinksWithLostOutput(); !slices.Equal(got, []string{"A \"quoted\" lost name", "B"}) {
-		t.Errorf("lost is the output of %q", got)
+		t.Errorf("sinks with lost output: %q", got)
 	}
 	l.remove(newest)
 	l.reopen()
@@ -189,7 +189,7 @@ func TestUnreadableCommitRecordIsIgnored(t *testing.T) {
 	l.wantCommitted(false)
 }
 
-// The note of an older version, which has numbers only.
+// Older versions wrote commit records that contain only checkpoint IDs.
 func TestCommitRecordWithoutChecksums(t *testing.T) {
 	l := newLife(t)
 	l.commit(false)
@@ -200,7 +200,7 @@ func TestCommitRecordWithoutChecksums(t *testing.T) {
 	l.wantCommitted(true)
 }
 
-// A run that goes back to an older checkpoint finds that it is committed, too.
+// A job that falls back to an older checkpoint sees that checkpoint as committed, too.
 func TestFallingBackToACommittedCheckpoint(t *testing.T) {
 	l := newLife(t)
 	l.commit(true)
@@ -213,7 +213,7 @@ func TestFallingBackToACommittedCheckpoint(t *testing.T) {
 	l.wantCommitted(false)
 }
 
-// A note is about one checkpoint, not about another one with the same number.
+// A commit record applies to one checkpoint, and not to a different checkpoint that reuses its ID.
 func TestCommitRecordAppliesToOneCheckpoint(t *testing.T) {
 	l := newLife(t)
 	l.commit(true)
@@ -222,7 +222,7 @@ func TestCommitRecordAppliesToOneCheckpoint(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	// Everything that knows the number is lost, except the note.
+	// Remove every trace of the checkpoint ID. The saved commit record is restored below.
 	l.remove(newest)
 	for _, n := range []string{committedName, checkpointsName + "/" + l.lastIDFile} {
 		if err := l.fs.Remove(l.join(n)); err != nil {
@@ -231,7 +231,7 @@ func TestCommitRecordAppliesToOneCheckpoint(t *testing.T) {
 	}
 	l.reopen()
 	if again := l.commit(false); again != newest {
-		t.Fatalf("the next checkpoint is %d, and the test is about a second %d", again, newest)
+		t.Fatalf("the next checkpoint ID is %d, but the test needs to reuse %d", again, newest)
 	}
 	if err := l.SetNote(committedName, note); err != nil {
 		t.Fatal(err)
@@ -253,18 +253,18 @@ func TestCheckpointNumbersAreNotReused(t *testing.T) {
 		l.commit(false)
 	}
 	l.remove(l.commit(true))
-	// Without the file that has the highest number, the note still has it.
+	// If the file with the highest checkpoint ID is missing, the ID is recovered from the commit record.
 	if err := l.fs.Remove(l.join(checkpointsName, l.lastIDFile)); err != nil {
 		t.Fatal(err)
 	}
 	before := l.NextID()
 	l.reopen()
 	if id := l.NextID(); id != before {
-		t.Errorf("the next is %d, and was %d", id, before)
+		t.Errorf("the next checkpoint ID is %d, want %d", id, before)
 	}
 }
 
-// A renaming may fail although it has happened.
+// A renamedAllTheSame simulates a rename that takes effect but returns an error.
 type renamedAllTheSame struct {
 	vfs.FS
 	from string
@@ -305,7 +305,7 @@ func TestStateDirectoryIDsAreUnique(t *testing.T) {
 	}
 }
 
-// While sinks cannot commit, the newest checkpoint that they have committed stays.
+// While sinks cannot commit, the newest checkpoint with committed output is retained.
 func TestTheNewestCommittedCheckpointStays(t *testing.T) {
 	l := newLife(t)
 	l.o.Retain = 1
@@ -330,7 +330,7 @@ func TestTheNewestCommittedCheckpointStays(t *testing.T) {
 	l.o.Retain = 1
 	l.commit(false)
 	want(6, 2)
-	// At a start, it stays until the state is read.
+	// After a restart, the old checkpoint is retained until the restored state has been read.
 	l.reopen()
 	l.o.Retain = 1
 	if err := l.RecordCommitted(6); err != nil {
@@ -341,28 +341,28 @@ func TestTheNewestCommittedCheckpointStays(t *testing.T) {
 	want(7)
 }
 
-// Checkpoints that sinks have not committed may have the same output as the one that lost it.
+// The fallback skips uncommitted checkpoints, because they may refer to the same lost sink output.
 func TestFallbackCheckpointIsCommitted(t *testing.T) {
 	l := newLife(t)
 	good := l.commit(true)
 	l.commit(false)
 	newest := l.commit(false)
 	if before, newer := l.FallbackBefore(newest); before != good || !slices.Equal(newer, []string{"state/checkpoints/000000000003", "state/checkpoints/000000000002"}) {
-		t.Errorf("to go back to is %d, and newer are %v", before, newer)
+		t.Errorf("the fallback is checkpoint %d, with newer checkpoints %v", before, newer)
 	}
 }
 
-// A start without checkpoints warns if there were some, even if nothing notes that they were committed.
+// Starting without checkpoints logs a warning if the directory once had some, even if they have no commit record.
 func TestAStartWithoutTheCheckpointsWarns(t *testing.T) {
 	l := newLife(t)
 	l.commit(false)
 	newest := l.commit(false)
 	if before, newer := l.FallbackBefore(newest); len(newer) != 1 || before != newest-1 {
-		t.Errorf("before checkpoint %d there is %d, and newer are %v", newest, before, newer)
+		t.Errorf("the fallback for checkpoint %d is %d, with newer checkpoints %v", newest, before, newer)
 	}
 	l.remove(newest - 1)
 	if before, newer := l.FallbackBefore(newest); newer != nil {
-		t.Errorf("before checkpoint %d there is %d, which was removed", newest, before)
+		t.Errorf("the fallback for checkpoint %d is %d, which was removed", newest, before)
 	}
 	l.remove(newest)
 	if err := l.Close(); err != nil {
@@ -379,7 +379,7 @@ func TestAStartWithoutTheCheckpointsWarns(t *testing.T) {
 	}
 }
 
-// A copy that a crash interrupted leaves a state directory that never had a checkpoint.
+// If a crash interrupts a copy, the destination is treated as a state directory that never had a checkpoint.
 func TestInterruptedCopyIsNotACheckpoint(t *testing.T) {
 	l := newLife(t)
 	l.commit(true)
@@ -404,8 +404,8 @@ func TestInterruptedCopyIsNotACheckpoint(t *testing.T) {
 	}
 }
 
-// Sinks name files by the numbers of checkpoints. A copy uses none that the original may have used
-// since then.
+// Sinks name files after checkpoint IDs, so a copy must skip the IDs that the original may have used since the copy was
+// made.
 func TestACopyHasNumbersOfItsOwn(t *testing.T) {
 	l := newLife(t)
 	l.commit(true)
@@ -433,7 +433,7 @@ func TestACopyHasNumbersOfItsOwn(t *testing.T) {
 	}
 }
 
-// A stubbornFS does not remove what was renamed, as long as it is stubborn.
+// A stubbornFS fails to remove directories that were renamed for deletion, while its stubborn field is true.
 type stubbornFS struct {
 	vfs.FS
 	stubborn bool
@@ -446,8 +446,7 @@ func (f *stubbornFS) RemoveAll(name string) error {
 	return f.FS.RemoveAll(name)
 }
 
-// Neither a checkpoint that somebody has removed, nor one that could not be removed, keeps the old
-// ones on the disk.
+// Old checkpoints are still pruned after one was deleted externally, or after a removal failed.
 func TestOldCheckpointsAreRemovedAfterAFailure(t *testing.T) {
 	fs := &stubbornFS{FS: vfs.NewMem()}
 	l := &life{T: t, fs: fs}
@@ -466,6 +465,6 @@ func TestOldCheckpointsAreRemovedAfterAFailure(t *testing.T) {
 	names, err := fs.List(l.join(checkpointsName))
 	slices.Sort(names)
 	if want := []string{checkpointDir(4, ""), checkpointDir(5, ""), lastIDFileName(5)}; err != nil || !slices.Equal(names, want) {
-		t.Errorf("there are %v, want %v: %v", names, want, err)
+		t.Errorf("got checkpoints %v, want %v: %v", names, want, err)
 	}
 }

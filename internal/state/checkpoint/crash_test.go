@@ -14,15 +14,15 @@ import (
 	"github.com/millrace/millrace/internal/testutil/thorough"
 )
 
-// A wreck is a disk as a crash left it, and the checkpoints that may be on it.
+// A wreck is a disk image after a crash, with the checkpoints that recovery may find on it.
 type wreck struct {
 	mem    *vfs.MemFS
 	at     op
 	points []point
 }
 
-// A journey is the history of a state directory: changes, checkpoints and restarts. At each disk operation, it records
-// three possible crash states: only synced data, all data, and something in between.
+// A journey applies a sequence of changes, checkpoints and restarts to a state directory. At each disk operation, it
+// records three crash images: one with only synced data, one with all data, and one with part of the unsynced data.
 type journey struct {
 	rand    *rand.Rand
 	luck    *rand.Rand // of crashes, which also come while Pebble compacts
@@ -71,7 +71,7 @@ func (j *journey) commit(savepoint string) error {
 	return nil
 }
 
-// travel takes a new directory through steps.
+// travel runs the given number of random steps on a new state directory.
 func travel(seed uint64, steps int, lie func(*disk, op) bool) (*journey, error) {
 	j := &journey{rand: rand.New(rand.NewPCG(seed, 1)), luck: rand.New(rand.NewPCG(seed, 2)), durable: point{0, state{}}}
 	j.disk = newDisk(vfs.NewCrashableMem())
@@ -114,7 +114,7 @@ func travel(seed uint64, steps int, lie func(*disk, op) bool) (*journey, error) 
 	return j, j.store.Close()
 }
 
-// inspect checks that the crash state has the durable checkpoint, or the pending one.
+// inspect checks that the crash image recovers to the last durable checkpoint or the pending one.
 func (w wreck) inspect() error {
 	s, err := recoversTo(w.mem, w.points...)
 	if s != nil {
@@ -126,7 +126,7 @@ func (w wreck) inspect() error {
 	return nil
 }
 
-// repair recovers a crash state and resumes from it. It returns the states that further crashes would leave.
+// repair recovers from the crash image and resumes. It returns the images that further crashes would leave.
 func (w wreck) repair(r *rand.Rand) ([]wreck, error) {
 	j := &journey{rand: r, disk: newDisk(w.mem)}
 	luck := rand.New(rand.NewPCG(r.Uint64(), 3))
@@ -183,11 +183,11 @@ func TestCrashLeavesTheNewestOrThePendingCheckpoint(t *testing.T) {
 				}
 				again, err := w.repair(j.rand)
 				if err != nil {
-					t.Fatalf("going on after a crash before %s of %s: %v", w.at.kind, w.at.path, err)
+					t.Fatalf("resuming after a crash before %s of %s: %v", w.at.kind, w.at.path, err)
 				}
 				for _, w := range again {
 					if err := w.inspect(); err != nil {
-						t.Fatalf("a crash while recovering from one: %v", err)
+						t.Fatalf("after a crash during recovery: %v", err)
 					}
 				}
 			}
@@ -196,7 +196,8 @@ func TestCrashLeavesTheNewestOrThePendingCheckpoint(t *testing.T) {
 	}
 }
 
-// planted are mutations, which the file system simulates by deviating from the store's requests.
+// planted lists bugs that the test must detect. The file system simulates each one by not doing what the store
+// requests.
 var planted = []struct {
 	name string
 	lie  func(d *disk, o op) bool
@@ -250,7 +251,7 @@ func TestMutationsAreDetected(t *testing.T) {
 					return
 				}
 			}
-			t.Error("no crash shows it")
+			t.Error("no crash exposed the injected bug")
 		})
 	}
 }

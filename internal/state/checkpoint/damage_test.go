@@ -16,8 +16,8 @@ import (
 	"github.com/millrace/millrace/internal/testutil/thorough"
 )
 
-// withCheckpoints returns a file system whose state directory has checkpoints 1 to n; in
-// each, "key" has the number of the checkpoint as its value.
+// withCheckpoints returns a file system whose state directory contains checkpoints 1 to n. In each, the value of "key"
+// is the checkpoint ID.
 func withCheckpoints(t *testing.T, n int) *vfs.MemFS {
 	t.Helper()
 	fs := vfs.NewMem()
@@ -67,7 +67,7 @@ func overwrite(t *testing.T, fs vfs.FS, name string, change func([]byte) []byte)
 	}
 }
 
-// flip flips a bit in the middle.
+// flip returns a copy of b with one bit of the middle byte flipped.
 func flip(b []byte) []byte {
 	b = slices.Clone(b)
 	b[len(b)/2] ^= 4
@@ -147,20 +147,20 @@ func TestCorruptCheckpointIsSkipped(t *testing.T) {
 				t.Errorf("recovered %v of checkpoint %d: %v", got, s.Recovered().ID, err)
 			}
 			if sk := s.Skipped(); len(sk) != 1 || sk[0].ID != 3 || !strings.Contains(sk[0].Err.Error(), test.want) {
-				t.Errorf("skipped %v, want because %q", sk, test.want)
+				t.Errorf("skipped %v, want the reason %q", sk, test.want)
 			}
 			if !strings.Contains(log.String(), "a checkpoint is corrupt or incomplete") || !strings.Contains(log.String(), "checkpoint=3") {
-				t.Errorf("the log says nothing of it:\n%s", log.String())
+				t.Errorf("the log does not mention the skipped checkpoint:\n%s", log.String())
 			}
 			if s.NextID() != 4 {
-				t.Errorf("the next ID is %d, and 3 is taken", s.NextID())
+				t.Errorf("the next ID is %d, but 3 is already used", s.NextID())
 			}
-			// It counts toward retention like the others.
+			// The corrupt checkpoint counts toward the retention limit like any other.
 			if err := errors.Join(s.Commit(&Manifest{ID: 4}), s.Commit(&Manifest{ID: 5})); err != nil {
 				t.Fatal(err)
 			}
 			if names := listCheckpoints(fs); len(names) != 2 {
-				t.Errorf("there are %v", names)
+				t.Errorf("unexpected checkpoints: %v", names)
 			}
 		})
 	}
@@ -180,16 +180,16 @@ func TestEveryFlippedByteOfAManifestIsDetected(t *testing.T) {
 			b := slices.Clone(whole)
 			b[i] ^= 1 << bit
 			if _, err := decodeManifest(b); err == nil {
-				t.Errorf("bit %d of byte %d flipped, and it reads", bit, i)
+				t.Errorf("flipping bit %d of byte %d was not detected", bit, i)
 			}
 		}
 		if _, err := decodeManifest(whole[:i]); err == nil {
-			t.Errorf("cut to %d bytes it reads", i)
+			t.Errorf("truncation to %d bytes was not detected", i)
 		}
 	}
 }
 
-// Open leaves a directory that it rejects as it is.
+// Open does not modify a directory that it rejects.
 func TestFailedOpenChangesNothing(t *testing.T) {
 	for _, test := range []struct {
 		name   string
@@ -234,7 +234,7 @@ func TestFailedOpenChangesNothing(t *testing.T) {
 				t.Errorf("got %v, want %q", err, test.want)
 			}
 			if after := dump(t, fs, stateDir); after != before {
-				t.Errorf("it had\n%s\nand has\n%s", before, after)
+				t.Errorf("the directory changed from\n%s\nto\n%s", before, after)
 			}
 		})
 	}
@@ -288,7 +288,7 @@ func TestCorruptTableIsAnErrorThatNamesIt(t *testing.T) {
 	noticed, flipped := 0, 0
 	for i := 0; i < len(whole); i += step {
 		flipped++
-		// Hard links share their content.
+		// Flipping a bit in place affects all hard links to the table.
 		b, err := fs.UnsafeGetFileDataBuffer(table)
 		if err != nil {
 			t.Fatal(err)
@@ -303,12 +303,12 @@ func TestCorruptTableIsAnErrorThatNamesIt(t *testing.T) {
 				t.Errorf("byte %d: the error names no file: %v", i, err)
 			}
 		case len(got) != 4 || got["key"] != "3":
-			t.Errorf("byte %d flipped, and it reads as %v", i, got)
+			t.Errorf("after flipping byte %d, got %v without an error", i, got)
 		}
 	}
 	t.Logf("%d of %d flipped bytes noticed as the table is read", noticed, flipped)
 	if noticed < flipped/3 {
-		t.Error("hardly any is")
+		t.Error("too few flipped bits were detected")
 	}
 }
 

@@ -11,7 +11,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// A slowToFree is a disk that blocks the removal of an earlier process's directories until it is released.
+// A slowToFree is a file system that blocks the removal of an earlier process's directories until the test unblocks it.
 type slowToFree struct {
 	vfs.FS
 	free uint64
@@ -42,7 +42,8 @@ func leftIn(fs vfs.FS, dir string) (left []string) {
 	return left
 }
 
-// afterACrash returns a disk with a checkpoint, and with a file in each place where a process may leave some.
+// afterACrash returns a file system with one checkpoint, and a leftover file in each directory where a crashed process
+// may leave files.
 func afterACrash(t *testing.T, free uint64) slowToFree {
 	fs := withCheckpoints(t, 1)
 	for _, dir := range []string{liveName, stagedName, discardedName + "/earlier", checkpointsName + "/" + checkpointDir(2, "") + tmpSuffix} {
@@ -66,19 +67,19 @@ func TestARestartDoesNotWaitUntilLeftoversAreRemoved(t *testing.T) {
 		}
 		left := leftIn(disk, stateDir)
 		if len(left) != 4 || !slices.Equal(left, leftIn(disk, path.Join(stateDir, discardedName))) {
-			t.Errorf("what was left is at %q, want all four in %s", left, discardedName)
+			t.Errorf("the leftover files are at %q, want all four in %s", left, discardedName)
 		}
 		closed := make(chan error, 1)
 		go func() { closed <- s.Close() }()
 		if synctest.Wait(); len(closed) > 0 {
-			t.Error("the directory is given up while files in it are removed")
+			t.Error("the directory was released while files were still being removed")
 		}
 		close(disk.may)
 		if err := <-closed; err != nil {
 			t.Error(err)
 		}
 		if _, err := disk.Stat(path.Join(stateDir, discardedName)); !errors.Is(err, os.ErrNotExist) {
-			t.Errorf("%s is still there: %v", discardedName, err)
+			t.Errorf("%s still exists: %v", discardedName, err)
 		}
 	})
 }
@@ -92,7 +93,7 @@ func TestRestartFreesSpaceFirstOnANearlyFullDisk(t *testing.T) {
 		}()
 		s := mustOpen(t, disk)
 		if left := leftIn(disk, stateDir); left != nil {
-			t.Errorf("%q are left", left)
+			t.Errorf("leftover files remain: %q", left)
 		}
 		if err := s.Close(); err != nil {
 			t.Error(err)

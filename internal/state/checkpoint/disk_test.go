@@ -8,14 +8,13 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// An op is an operation that changes a disk.
+// An op is an operation that modifies a disk.
 type op struct {
 	kind string // create, link, remove, remove all, rename, mkdir, lock, write, sync
 	path string // the new one of a rename or link
 }
 
-// A disk is a crashable file system that takes one changing operation at a time. A test can
-// do something before each of them.
+// A disk is a crashable file system that serializes its mutating operations and calls a test hook before each one.
 type disk struct {
 	vfs.FS
 	mem *vfs.MemFS
@@ -23,13 +22,13 @@ type disk struct {
 	mu sync.Mutex
 	// before is called before each operation. If it returns an error, the operation fails with it.
 	before func(op) error
-	// lie makes an operation succeed without doing it, if it returns true for it.
+	// If lie returns true for an operation, the operation is skipped but reports success.
 	lie func(op) bool
 }
 
 func newDisk(mem *vfs.MemFS) *disk { return &disk{FS: mem, mem: mem} }
 
-// between runs f while no operation is going on.
+// between runs f while no operation is in progress.
 func (d *disk) between(f func()) {
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -9,8 +9,8 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// A run resumes from the newest checkpoint in the directory, and sinks commit what that says. So its name must be
-// durable once the directory is open.
+// A job resumes from the newest checkpoint in the directory, and sinks commit that checkpoint's output. The
+// checkpoint's directory entry must therefore be durable when Open returns.
 func TestUnsyncedCheckpointIsDurableAfterOpen(t *testing.T) {
 	d := newDisk(vfs.NewCrashableMem())
 	s, err := openOn(d)
@@ -51,8 +51,9 @@ func TestUnsyncedCheckpointIsDurableAfterOpen(t *testing.T) {
 	}
 }
 
-// A process gives a new directory its identity, and dies before that is durable. The machine crashes while the next
-// process opens the directory, and any names are lost that were not synced. A third one can still use it.
+// The first process writes a new directory's ID and dies before the ID is durable. While the second process opens the
+// directory, the machine crashes and loses arbitrary unsynced directory entries. A third process must still be able to
+// use the directory.
 func TestANewDirectoryIsNotForeignAfterTwoCrashes(t *testing.T) {
 	d := newDisk(vfs.NewCrashableMem())
 	renamed := false

@@ -13,9 +13,9 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// These tests are about file systems that lack something.
+// These tests cover file systems with missing features, such as hard links or locks.
 
-// withoutLinks returns a disk on which each link fails with err.
+// withoutLinks returns a disk on which creating a hard link fails with err.
 func withoutLinks(err error) *disk {
 	d := newDisk(vfs.NewCrashableMem())
 	d.before = func(o op) error {
@@ -33,7 +33,7 @@ func requireUnixErrors(t *testing.T) {
 	}
 }
 
-// threeCheckpoints takes checkpoints 1 to 3 on d, each with a key more, and returns the state at the last one.
+// threeCheckpoints takes checkpoints 1 to 3 on d, each of which adds a key, and returns the final state.
 func threeCheckpoints(d *disk) (state, error) {
 	s, err := openOn(d)
 	if err != nil {
@@ -50,8 +50,8 @@ func threeCheckpoints(d *disk) (state, error) {
 	return want, s.Close()
 }
 
-// The errors are those of FAT, of SMB, of file systems in user space, of a mount in the directory, of a file with too many
-// links, and of NFS in front of any of them.
+// These errors come from FAT, SMB, FUSE, a mount point inside the directory, a file with too many links, and NFS on top
+// of any of these.
 func TestWithoutHardLinksCheckpointsAreCopies(t *testing.T) {
 	requireUnixErrors(t)
 	for _, err := range []syscall.Errno{syscall.EPERM, syscall.EOPNOTSUPP, syscall.ENOSYS, syscall.EXDEV, syscall.EMLINK, 524} {
@@ -102,7 +102,7 @@ func TestOnlyALockThatIsTakenIsInUse(t *testing.T) {
 	}
 	for errno, used := range map[syscall.Errno]bool{32: true, 5: false, 50: false} {
 		if isLockHeld("windows", errno) != used {
-			t.Errorf("error %d of Windows: in use is %t", errno, !used)
+			t.Errorf("Windows error %d: isLockHeld returned %t", errno, !used)
 		}
 	}
 }
@@ -117,7 +117,7 @@ func TestSpuriouslyMissingFileIsNotSkipped(t *testing.T) {
 	for _, path := range []string{pathOf(3, manifestName), pathOf(3, "MANIFEST-000001"), stateDir + "/" + checkpointsName, stateDir + "/" + idName, stateDir + "/" + committedName} {
 		s, err := openOn(hidden{mem, path})
 		if err == nil {
-			t.Errorf("%s: it went on from %v", path, s.Recovered())
+			t.Errorf("%s: resumed from %v", path, s.Recovered())
 			_ = s.Close()
 		} else if !strings.Contains(err.Error(), "exists but cannot be read") {
 			t.Errorf("%s: got %v", path, err)
@@ -133,7 +133,7 @@ func TestSpuriouslyMissingFileIsNotSkipped(t *testing.T) {
 	}
 	k.files.fs = hidden{mem, pathOf(3, manifestName)}
 	if _, err := k.Open(manifestName); err == nil || errors.Is(err, ErrDeleted) {
-		t.Errorf("for shipping: %v", err)
+		t.Errorf("for uploading: %v", err)
 	}
 	k.Release()
 	if err := s.Close(); err != nil {
@@ -141,7 +141,7 @@ func TestSpuriouslyMissingFileIsNotSkipped(t *testing.T) {
 	}
 }
 
-// unlockable is a file system on which each lock fails with err.
+// unlockable is a file system on which locking fails with err.
 type unlockable struct {
 	vfs.FS
 	err error
@@ -149,7 +149,7 @@ type unlockable struct {
 
 func (u unlockable) Lock(string) (io.Closer, error) { return nil, u.err }
 
-// hidden is a file system that lists a path, but says that it does not exist.
+// hidden is a file system that lists a path, but reports that it does not exist when it is accessed.
 type hidden struct {
 	vfs.FS
 	path string

@@ -14,7 +14,7 @@ import (
 	"github.com/millrace/millrace/internal/testutil/thorough"
 )
 
-// A fault is a disk that fails for a while, from some operation on.
+// A fault makes a range of consecutive disk operations fail.
 type fault struct {
 	from, until int
 	err         error
@@ -33,7 +33,7 @@ func (f *fault) before(o op) error {
 	return f.err
 }
 
-// endure lets a store meet the fault, and checks that nothing is lost or mixed up.
+// endure runs a store with the fault injected, and checks that no state is lost or corrupted.
 func endure(f *fault) error {
 	r := rand.New(rand.NewPCG(7, 7))
 	j := &journey{rand: r, disk: newDisk(vfs.NewCrashableMem()), durable: point{0, state{}}}
@@ -48,7 +48,7 @@ func endure(f *fault) error {
 		return err
 	}
 
-	// With the fault: a checkpoint, a restart, two checkpoints.
+	// With the fault injected, take a checkpoint, restart, and take two more checkpoints.
 	j.disk.between(func() { j.disk.before = f.before })
 	failed := 0
 	try := func() error {
@@ -95,7 +95,7 @@ func endure(f *fault) error {
 		return err
 	}
 
-	// The fault is over.
+	// Stop injecting the fault.
 	j.disk.between(func() { j.disk.before = nil })
 	if err := errors.Join(step(randomChanges(r)), j.commit("")); err != nil {
 		return fmt.Errorf("a checkpoint after the fault: %w", err)

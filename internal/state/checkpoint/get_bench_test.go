@@ -10,9 +10,8 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// BenchmarkGet reads random keys of three million, written in tables of a hundred thousand.
-// It prints the cost of a key that is there, of one that is not, and of one that is read in
-// order, with a cache for about half of the tables.
+// BenchmarkGet reads random keys from a store of three million, written in tables of 100,000 keys. It reports the cost
+// of reading an existing key, a missing key, and keys in order. The cache holds about half of the tables.
 func BenchmarkGet(b *testing.B) {
 	const n, part = 3_000_000, 100_000
 	s, err := Open(vfs.Default, b.TempDir(), Options{KeyGroups: 128, Logger: quiet, CacheBytes: 16 << 20, Synchronous: true})

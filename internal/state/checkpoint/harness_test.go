@@ -14,7 +14,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// changes are Changes that a test makes by hand.
+// changes implements Changes with explicit lists of drops, deletions and puts.
 type changes struct {
 	drops   [][2]string
 	deleted []string
@@ -43,7 +43,7 @@ func pairs(ps [][2]string) iter.Seq2[[]byte, []byte] {
 	}
 }
 
-// state is what a Store should contain.
+// state is the expected content of a Store.
 type state map[string]string
 
 func (s state) apply(c changes) {
@@ -58,7 +58,7 @@ func (s state) apply(c changes) {
 	}
 }
 
-// randomChanges are a few changes among a few keys.
+// randomChanges returns a few random changes to a small key space.
 func randomChanges(r *rand.Rand) (c changes) {
 	key := func() string { return fmt.Sprintf("%02d", r.IntN(40)) }
 	for range r.IntN(3) {
@@ -95,13 +95,13 @@ func read(s *Store) (state, error) {
 	return got, failed()
 }
 
-// A point is a checkpoint that must be found; ID 0 is the empty state.
+// A point is a checkpoint ID and its expected state. ID 0 stands for the empty state.
 type point struct {
 	id   uint64
 	want state
 }
 
-// recoversTo opens the directory on fs, and checks that it has one of the points, whole.
+// recoversTo opens the state directory on fs, and checks that it recovers exactly the state of one of the points.
 func recoversTo(fs vfs.FS, points ...point) (*Store, error) {
 	s, err := openOn(fs)
 	if err != nil {
@@ -132,7 +132,7 @@ func sorted(s state) []string {
 	return keys
 }
 
-// listCheckpoints lists the directories in checkpoints.
+// listCheckpoints returns the sorted names of the checkpoint directories.
 func listCheckpoints(fs vfs.FS) []string {
 	names, _ := fs.List(path.Join(stateDir, checkpointsName))
 	slices.Sort(names)

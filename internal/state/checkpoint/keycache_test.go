@@ -11,7 +11,7 @@ import (
 	"testing"
 )
 
-// A cachedMap is a database with a KeyCache.
+// A cachedMap is a KeyCache backed by a map, which stands in for the database.
 type cachedMap struct {
 	t      *testing.T
 	dir    string
@@ -33,7 +33,8 @@ func (m *cachedMap) set(key, value []byte) {
 	_ = m.cache.Set(key, value)
 }
 
-// get fails the test if the cache answers wrongly, and reports whether it answers.
+// get looks up key, and reports whether the cache returned a definitive result. It fails the test if that result is
+// wrong.
 func (m *cachedMap) get(key []byte, take bool) (definitive bool) {
 	m.t.Helper()
 	if m.cache.IsNewState(key) {
@@ -115,7 +116,7 @@ func TestKeyCacheStopsAnsweringAfterCorruption(t *testing.T) {
 	}
 	for n := range 200 {
 		if m.get(cacheKey(1, n), false) {
-			t.Fatalf("the cache has answered for key %d", n)
+			t.Fatalf("the cache returned a definitive result for key %d", n)
 		}
 	}
 }

@@ -10,8 +10,7 @@ import (
 
 const copyDir = "/other/state"
 
-// withSavepoint makes a state directory with two checkpoints on a disk. The first one is a
-// savepoint.
+// withSavepoint creates a state directory with two checkpoints on mem. The first is a savepoint.
 func withSavepoint(t *testing.T, mem *vfs.MemFS) (want state) {
 	t.Helper()
 	s, err := openOn(mem)
@@ -38,8 +37,8 @@ func withSavepoint(t *testing.T, mem *vfs.MemFS) (want state) {
 	return want
 }
 
-// A crash while a savepoint is copied leaves a state directory with it, or one without any
-// checkpoint. To the latter it can be copied again. After the copying, a crash leaves it there.
+// A crash while a savepoint is being copied leaves the destination with either the complete savepoint or no checkpoint.
+// In the second case, the copy can be retried. A completed copy survives a crash.
 func TestCopyIsAtomic(t *testing.T) {
 	mem := vfs.NewCrashableMem()
 	want := withSavepoint(t, mem)
@@ -89,7 +88,7 @@ func TestCopyIsAtomic(t *testing.T) {
 		}
 	}
 	if whole == 0 {
-		t.Error("none was there")
+		t.Error("no crash left a complete copy")
 	}
 }
 

@@ -21,7 +21,7 @@ func TestAWordIsFilledWithZeros(t *testing.T) {
 	}
 }
 
-// Keys are drawn from few bytes, so that many are equal, or begin alike.
+// Keys use a small alphabet, so that many are equal or share a prefix.
 func TestEntriesAreSortedByKeyAndTheLatestComesFirst(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 2))
 	for _, n := range []int{0, 1, maxComparisonSortKeys + 1, maxComparisonSortWords, maxComparisonSortWords + 1, 5000} {
@@ -37,7 +37,7 @@ func TestEntriesAreSortedByKeyAndTheLatestComesFirst(t *testing.T) {
 			got := sortEntries(entries)
 			slices.SortFunc(entries, func(a, b pendingEntry) int { return cmp.Or(bytes.Compare(a.key, b.key), cmp.Compare(b.order, a.order)) })
 			if !slices.EqualFunc(got, entries, func(a, b pendingEntry) bool { return a.order == b.order }) {
-				t.Errorf("%d keys that begin with %d like bytes are out of order", n, alike)
+				t.Errorf("%d keys with a common prefix of %d bytes are out of order", n, alike)
 			}
 		}
 	}

@@ -17,7 +17,7 @@ import (
 
 var ordeals = flag.Int("ordeals", 6, "how many seeds the test of paging on a failing disk takes")
 
-// A halvingDisk writes the first half of what a log fails to write, as a real disk that fills up may.
+// A halvingDisk writes the first half of the data when a log write fails, as a real disk may when it fills up.
 type halvingDisk struct{ *disk }
 
 func (d halvingDisk) Create(name string, c vfs.DiskWriteCategory) (vfs.File, error) {
@@ -38,16 +38,18 @@ func (f halvingFile) Write(b []byte) (int, error) {
 	return n, err
 }
 
-// An ordeal is a pager whose disk fails occasionally. As a task does, it keeps the keys that it has taken for a while.
+// An ordeal is a pager whose disk fails occasionally. Like a task, it delays writing back the keys that it reads with
+// Take.
 type ordeal struct {
 	*pager
 	disk *disk
-	// taken are the keys that must be reloaded. Unsure are those whose changes need not be visible yet.
+	// taken contains the keys that were read with Take and must be written back. unsure contains the keys whose changes
+	// may not be visible yet.
 	taken, unsure map[string]bool
 	failures      int
 }
 
-// hand gives changes to Write or Apply.
+// hand passes c to the given function, which is Write or Apply, and updates the expected state.
 func (o *ordeal) hand(to func(Changes) error, c changes) error {
 	for k := range o.want {
 		for _, d := range c.drops {
@@ -64,7 +66,8 @@ func (o *ordeal) hand(to func(Changes) error, c changes) error {
 	return to(c)
 }
 
-// next returns random changes, which bring back about half of the taken keys, or all.
+// next returns random changes that also overwrite or delete about half of the keys read with Take. If all is true, they
+// cover all those keys.
 func (o *ordeal) next(all bool) changes {
 	c := o.randomChanges()
 	for _, k := range slices.Sorted(maps.Keys(o.taken)) {
@@ -81,7 +84,7 @@ func (o *ordeal) next(all bool) changes {
 	return c
 }
 
-// look reads some keys, and takes some of them. A read may fail, but it may not be wrong.
+// look reads random keys, some with Get and some with Take. A read may fail, but must not return a wrong value.
 func (o *ordeal) look() {
 	o.Helper()
 	for range 40 {
@@ -98,7 +101,7 @@ func (o *ordeal) look() {
 	maps.DeleteFunc(o.taken, func(_ string, taken bool) bool { return !taken })
 }
 
-// scanAll compares what a scan of a cell finds, apart from the taken keys.
+// scanAll scans one state and checks the result, ignoring the keys that were read with Take.
 func (o *ordeal) scanAll(cell int) error {
 	o.Helper()
 	start, end := cellKey(cell, 0)[:4], cellKey(cell+1, 0)[:4]
@@ -167,7 +170,7 @@ func TestNoReadIsWrongWhileTheDiskFailsNowAndThen(t *testing.T) {
 		failures += o.failures
 	}
 	if failures < seeds {
-		t.Errorf("only %d calls met a fault", failures)
+		t.Errorf("only %d calls hit a fault", failures)
 	}
 }
 
@@ -176,7 +179,7 @@ func TestPartiallyRebuiltDatabaseIsNotRead(t *testing.T) {
 	s := mustOpen(t, d)
 	defer s.Close()
 	key := cellKey(1, 0)
-	// With a drop, the entry goes to a table.
+	// The range deletion makes Write put the entry in a table instead of a log.
 	if err := s.Write(changes{drops: [][2]string{{"a", "b"}}, puts: [][2]string{{key, "a value"}}}); err != nil {
 		t.Fatal(err)
 	}
@@ -190,7 +193,7 @@ func TestPartiallyRebuiltDatabaseIsNotRead(t *testing.T) {
 		}
 	})
 	if s.Commit(&Manifest{ID: s.NextID()}) == nil {
-		t.Fatal("the checkpoint has not failed")
+		t.Fatal("the checkpoint succeeded, want an error")
 	}
 	if v, found, err := s.Get([]byte(key), nil); !errors.Is(err, syscall.ENOSPC) {
 		t.Errorf("while the table is missing: %q, %t, %v", v, found, err)
@@ -230,7 +233,7 @@ func TestCheckpointsThatFailLeaveNoCopiesOfTheLogs(t *testing.T) {
 	}
 }
 
-// Tasks read keys that are not in memory while a checkpoint with other keys is written, and while the store is closed.
+// Tasks read spilled keys while a checkpoint of other keys is being written, and while the store is closing.
 func TestReadsContinueDuringCheckpoints(t *testing.T) {
 	p := newPager(t, vfs.NewMem(), 1)
 	var cold changes

@@ -15,14 +15,14 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// cellKey returns the n'th key of a cell, in one of eight key groups.
+// cellKey returns the nth key of the state with the given ID, in one of eight key groups.
 func cellKey(cell, n int) string {
 	b := binary.BigEndian.AppendUint32(nil, uint32(cell))
 	return string(binary.BigEndian.AppendUint16(b, uint16(n%8))) + fmt.Sprint(n)
 }
 
-// A pager writes to a store as spilling tasks do, and tracks the expected contents. Cells 1 and 3 have values, and cell
-// 2 is an index.
+// A pager writes to a store as spilling tasks do, and tracks the expected contents. States 1 and 3 hold values, and
+// state 2 is an index.
 type pager struct {
 	*testing.T
 	*rand.Rand
@@ -58,7 +58,7 @@ func (p *pager) open() {
 	p.want = maps.Clone(p.durable)
 }
 
-// changes returns random changes, and expects them from now on.
+// changes returns random changes, and applies them to the expected state.
 func (p *pager) changes() changes {
 	c := p.randomChanges()
 	p.want.apply(c)
@@ -87,7 +87,7 @@ func (p *pager) randomChanges() (c changes) {
 	return c
 }
 
-// takeSome takes some keys, and returns the changes that bring them back.
+// takeSome reads random keys with Take, and returns changes that overwrite or delete them.
 func (p *pager) takeSome() (c changes) {
 	p.Helper()
 	for _, n := range p.Perm(pagedKeys)[:30] {
@@ -114,7 +114,7 @@ func (p *pager) commit() error {
 	return err
 }
 
-// getAll reads each key.
+// getAll reads every key and checks its value.
 func (p *pager) getAll() {
 	p.Helper()
 	for i := range 3 * pagedKeys {
@@ -126,7 +126,7 @@ func (p *pager) getAll() {
 	}
 }
 
-// scan reads a range of a cell.
+// scan reads a random key range of one state and checks the result.
 func (p *pager) scan(cell int) {
 	p.Helper()
 	start, end := cellKey(cell, p.IntN(4)), cellKey(cell, 4+p.IntN(4))
@@ -201,7 +201,7 @@ func TestSpilledCellsSurviveAFullDisk(t *testing.T) {
 		p.must(s.Close())
 	}
 	if failures < 10 {
-		t.Errorf("only %d runs met the fault", failures)
+		t.Errorf("only %d runs hit the fault", failures)
 	}
 }
 
@@ -247,7 +247,7 @@ func TestRepeatedlyEvictedKeysDoNotFillTheDisk(t *testing.T) {
 			size += info.Size()
 		}
 		if once := int64(100 * (recordHeaderBytes + 8 + 7)); size == 0 || size > 4*once {
-			t.Errorf("after %s, %d bytes of logs for %d of entries", after, size, once)
+			t.Errorf("after %s, the logs use %d bytes for %d bytes of entries", after, size, once)
 		}
 	}
 	if small("evictions"); s.tables > 0 {
@@ -341,7 +341,7 @@ func TestADroppedWindowLeavesTheLogsAlone(t *testing.T) {
 	}
 }
 
-// Two tasks count in the same logs. They have more keys than a table takes, and than a log reads at once.
+// Two tasks spill counters to the same logs. They have more keys than fit in one table or in one read of a log.
 func TestTasksPageSideBySide(t *testing.T) {
 	const keys, part, rounds = maxTableKeys + 4000, 1000, 2
 	s := mustOpen(t, vfs.NewMem())

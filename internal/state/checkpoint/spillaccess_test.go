@@ -13,8 +13,8 @@ import (
 	"github.com/millrace/millrace/internal/testutil/thorough"
 )
 
-// TestGetSeesWhatWasWritten writes at random, takes checkpoints, reopens, and reads
-// every key after each.
+// TestGetSeesWhatWasWritten randomly writes, takes checkpoints and reopens the store, and reads every key after each
+// step.
 func TestGetSeesWhatWasWritten(t *testing.T) {
 	thorough.LimitCases(t, 25)
 	rapid.Check(t, func(t *rapid.T) {

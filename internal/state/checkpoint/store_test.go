@@ -35,8 +35,8 @@ func mustOpen(t testing.TB, fs vfs.FS) *Store {
 	return s
 }
 
-// Changes of any shape read as they would from a map, however they are split over calls,
-// tables and checkpoints.
+// The store matches a reference map for arbitrary changes, regardless of how they are split across calls, tables and
+// checkpoints.
 func TestStateMatchesAppliedChanges(t *testing.T) {
 	thorough.LimitCases(t, 25)
 	rapid.Check(t, func(t *rapid.T) {
@@ -106,7 +106,7 @@ func TestStateMatchesAppliedChanges(t *testing.T) {
 	})
 }
 
-// fullManifest has something in each field.
+// fullManifest returns a manifest with every field set.
 func fullManifest() *Manifest {
 	return &Manifest{
 		Format: Format, ID: 42, Savepoint: "before-2.0", Created: time.Date(2024, 2, 29, 12, 0, 0, 5, time.UTC),
@@ -131,8 +131,8 @@ func fullManifest() *Manifest {
 	}
 }
 
-// The golden file is the format. If this fails, existing directories cannot be read any
-// more, and Format must go up.
+// The golden file defines the format. If this test fails, existing state directories are no longer readable, and Format
+// must be incremented.
 func TestManifestFormatIsStable(t *testing.T) {
 	b, err := fullManifest().encode()
 	if err != nil {
@@ -209,7 +209,7 @@ func TestARecoveredManifestIsTheOneCommitted(t *testing.T) {
 	}
 }
 
-// ofFormat are changes with cells that older versions would pass over.
+// ofFormat wraps changes that require a minimum checkpoint format, because older versions would ignore their entries.
 type ofFormat struct {
 	changes
 	format int
@@ -236,7 +236,8 @@ func TestACheckpointKeepsTheFormatThatItsCellsNeed(t *testing.T) {
 	}
 }
 
-// Versions that do not know of Midway would lose the rest of the step. The next checkpoint is for them again.
+// Versions without the Midway field would lose the rest of an unfinished watermark advance, so such a checkpoint uses a
+// newer format. The next checkpoint reverts to the older format.
 func TestACheckpointInALongStepHasAFormatOfItsOwn(t *testing.T) {
 	fs := vfs.NewMem()
 	for i, midway := range [][]PartialAdvance{{{First: 64, Fired: 70, End: 128, At: -5}}, nil} {
@@ -254,7 +255,8 @@ func TestACheckpointInALongStepHasAFormatOfItsOwn(t *testing.T) {
 	}
 }
 
-// Versions without Draining would continue reading from such a checkpoint, so it has a format that they reject.
+// Versions without the Draining field would resume reading from such a checkpoint, so it uses a format that they
+// reject.
 func TestACheckpointOfADrainHasAFormatOfItsOwn(t *testing.T) {
 	fs := vfs.NewMem()
 	for _, draining := range []bool{false, true, false} {
@@ -264,7 +266,7 @@ func TestACheckpointOfADrainHasAFormatOfItsOwn(t *testing.T) {
 		}
 		s = mustOpen(t, fs)
 		if m := s.Recovered(); m.Draining != draining || m.Format == 2 == draining {
-			t.Errorf("draining %t: recovered was format %d, with draining %t", draining, m.Format, m.Draining)
+			t.Errorf("draining %t: recovered format %d, with draining %t", draining, m.Format, m.Draining)
 		}
 		if err := s.Close(); err != nil {
 			t.Fatal(err)
@@ -291,7 +293,7 @@ func TestRetentionKeepsSavepoints(t *testing.T) {
 	names := listCheckpoints(fs)
 	want := []string{"000000000004-v4", "000000000006", "000000000007", "000000000008-v8", "000000000009"}
 	if !slices.Equal(names, want) {
-		t.Errorf("there are %v, want %v", names, want)
+		t.Errorf("got checkpoints %v, want %v", names, want)
 	}
 	st := s.Stats()
 	if st.Checkpoints != 5 || st.Bytes == 0 || st.Pending != 0 {
@@ -300,7 +302,7 @@ func TestRetentionKeepsSavepoints(t *testing.T) {
 	if err := s.Close(); err != nil {
 		t.Fatal(err)
 	}
-	// A run can resume from a savepoint as it is.
+	// A job can resume directly from a savepoint.
 	for _, n := range names {
 		if n != "000000000004-v4" {
 			if err := fs.RemoveAll(path.Join(stateDir, checkpointsName, n)); err != nil {
@@ -344,7 +346,7 @@ func TestInvalidCheckpoints(t *testing.T) {
 	}
 }
 
-// Changes that were not committed are gone, and a scan keeps seeing the same state.
+// Uncommitted changes are discarded, and a scan sees a consistent snapshot.
 func TestAScanSeesOneState(t *testing.T) {
 	s := mustOpen(t, vfs.NewMem())
 	defer s.Close()
@@ -365,8 +367,7 @@ func TestAScanSeesOneState(t *testing.T) {
 	}
 }
 
-// Pebble makes a checkpoint with an empty manifest if nothing changed since it was
-// opened.
+// Pebble creates a checkpoint with an empty manifest if nothing has changed since the database was opened.
 func TestCheckpointsWithoutChanges(t *testing.T) {
 	fs := withCheckpoints(t, 1)
 	for range 4 {
@@ -385,7 +386,7 @@ func TestCheckpointsWithoutChanges(t *testing.T) {
 	}
 }
 
-// Many small checkpoints are compacted, and what is compacted is not lost.
+// The tables of many small checkpoints are compacted without losing data.
 func TestManyCheckpoints(t *testing.T) {
 	fs := vfs.NewMem()
 	s, err := Open(fs, stateDir, Options{KeyGroups: 8, Logger: quiet, Synchronous: true})
@@ -419,8 +420,8 @@ func TestManyCheckpoints(t *testing.T) {
 	}
 }
 
-// The other process of the next test is this test binary, started again. The environment
-// names the directory that it is to hold.
+// holdDirectory is the environment variable that names a state directory to lock. The next test sets it when it runs
+// this test binary as a child process.
 const holdDirectory = "MILLRACE_HOLD"
 
 func TestMain(m *testing.M) {
@@ -434,7 +435,7 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// hold keeps dir open until a line comes in.
+// hold keeps dir open until it reads a line from standard input.
 func hold(dir string) error {
 	s, err := Open(vfs.Default, dir, Options{KeyGroups: 8, Logger: quiet})
 	if err != nil {
@@ -464,7 +465,7 @@ func TestStateDirectoryIsExclusive(t *testing.T) {
 		t.Fatal(err)
 	}
 	if line, err := bufio.NewReader(out).ReadString('\n'); line != "holding\n" {
-		t.Fatalf("the other process says %q: %v", line, err)
+		t.Fatalf("the child process printed %q: %v", line, err)
 	}
 	_, err = Open(vfs.Default, dir, Options{KeyGroups: 8, Logger: quiet})
 	if want := fmt.Sprintf("state directory %s: the directory is in use by process %d on ", dir, holder.Process.Pid); !errors.Is(err, ErrLocked) || !strings.HasPrefix(err.Error(), want) {
@@ -481,7 +482,7 @@ func TestStateDirectoryIsExclusive(t *testing.T) {
 	if s.Recovered() == nil || s.Recovered().ID != 1 {
 		t.Errorf("recovered %v", s.Recovered())
 	}
-	// Nor may this process have it twice.
+	// The same process cannot open the directory twice either.
 	if _, err := Open(vfs.Default, dir, Options{KeyGroups: 8, Logger: quiet}); !errors.Is(err, ErrLocked) {
 		t.Errorf("got %v", err)
 	}
@@ -507,6 +508,6 @@ func TestForeignDirectoryIsNotModified(t *testing.T) {
 		t.Errorf("got %v", err)
 	}
 	if left, _ := os.ReadDir(dir); len(left) != 1 {
-		t.Errorf("it has %v", left)
+		t.Errorf("unexpected directory entries: %v", left)
 	}
 }

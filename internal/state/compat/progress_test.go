@@ -7,7 +7,8 @@ import (
 	"github.com/millrace/millrace/model"
 )
 
-// Two tasks had dropped elements up to different times. What was late then is late after a restart, too.
+// Two tasks had different watermarks at the checkpoint. Elements that were late then must still be late after a
+// restart.
 func TestTasksResumeFromTheirOwnWatermarks(t *testing.T) {
 	two := checkpoint.Stage{Watermark: 11, Tasks: []model.Timestamp{25, 11}}
 	for _, c := range []struct {
@@ -23,7 +24,7 @@ func TestTasksResumeFromTheirOwnWatermarks(t *testing.T) {
 		{checkpoint.Stage{Watermark: 11}, 1, 2, 11, 11},
 	} {
 		if least, most := (StageProgress{Stage: c.at}).WatermarkRange(c.index, c.of); least != c.least || most != c.most {
-			t.Errorf("task %d of %d goes on from %d to %d, want %d to %d", c.index, c.of, least, most, c.least, c.most)
+			t.Errorf("task %d of %d resumes with watermarks from %d to %d, want %d to %d", c.index, c.of, least, most, c.least, c.most)
 		}
 	}
 }

@@ -19,7 +19,7 @@ func field(s string, i int) string { return strings.Fields(s)[i] }
 
 func none(*model.Node) string { return "" }
 
-// code returns the mark for the code of a function that a Map calls.
+// code returns the fingerprint of fn's code, as recorded for a Map that calls fn.
 func code(t *testing.T, fn func(sale) string) string {
 	t.Helper()
 	var p model.Pipeline

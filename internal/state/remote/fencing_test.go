@@ -47,13 +47,13 @@ func TestOnlyOneCopyOfADirectoryUploads(t *testing.T) {
 	must(t, m.ship(s, m.checkpoint("", some(5, 2))))
 	err := other.ship(other.shipper(b, 1), other.checkpoint("", some(5, 3)))
 	if !errors.Is(err, remote.ErrFenced) || !strings.Contains(err.Error(), "a test, since 2024-02-29") || !remote.IsPermanent(err) {
-		t.Errorf("the second one: %v", err)
+		t.Errorf("the second machine: %v", err)
 	}
 	must(t, m.ship(s, m.checkpoint("", some(5, 4))))
 	m.wantState(b, 3)
 }
 
-// The response to a conditional write is lost, and the SDK's retry fails on the object that it has just created.
+// The response to a conditional write is lost, and the SDK's retry fails because the first attempt created the object.
 func TestAProcessRecognizesItsOwnClaim(t *testing.T) {
 	b, m := newBucket(), newMachine(t)
 	must(t, m.ship(m.shipper(b, 1), m.checkpoint("", some(5, 1))))
@@ -70,9 +70,9 @@ func (b repeatingBucket) Create(ctx context.Context, name string, content []byte
 	return errors.Join(b.bucket.Create(ctx, name, content), b.bucket.Create(ctx, name, content))
 }
 
-// A machine is wrongly presumed lost at an arbitrary point of an upload. A second one takes over, and reaches an
-// arbitrary point before the first continues. The second has every checkpoint that was reported as uploaded, and the
-// first cannot corrupt its checkpoints.
+// The first machine stalls at an arbitrary point of an upload and is wrongly presumed dead. A second machine takes
+// over, and runs to an arbitrary point before the first resumes. The second must see every checkpoint that was reported
+// as uploaded, and the first must not corrupt the second's checkpoints.
 func TestReplacedOwnerIsFenced(t *testing.T) {
 	thorough.LimitCases(t, 20)
 	fenced := 0
@@ -123,21 +123,21 @@ func TestReplacedOwnerIsFenced(t *testing.T) {
 		}
 		if second == nil {
 			if told > 0 && over.Claimed() {
-				t.Fatalf("told that %d was shipped, and the other found nothing", told)
+				t.Fatalf("checkpoint %d was reported as uploaded, but the second machine found none", told)
 			}
 			return
 		}
 		if from < told {
-			t.Fatalf("told that %d was shipped, and the other goes on from %d", told, from)
+			t.Fatalf("checkpoint %d was reported as uploaded, but the second machine resumes from %d", told, from)
 		}
 		if errors.Is(last, remote.ErrFenced) {
 			fenced++
 		}
 		if err := first.ship(s, first.checkpoint("", some(5, 9))); !errors.Is(err, remote.ErrFenced) {
-			t.Fatalf("the one that was taken for lost ships: %v", err)
+			t.Fatalf("upload by the replaced machine: %v", err)
 		}
 		if id := second.wantState(b.seen(), owned); id != owned {
-			t.Fatalf("restored is %d, want %d", id, owned)
+			t.Fatalf("restored checkpoint %d, want %d", id, owned)
 		}
 		id := second.checkpoint("", some(3, 78))
 		must(t, second.ship(over, id))
@@ -147,7 +147,7 @@ func TestReplacedOwnerIsFenced(t *testing.T) {
 	})
 	t.Logf("fenced %d times", fenced)
 	if fenced == 0 && !thorough.Quick() {
-		t.Error("nobody was ever fenced")
+		t.Error("no machine was ever fenced")
 	}
 }
 
@@ -186,7 +186,7 @@ func TestUploadMatchesTheLocalCheckpoint(t *testing.T) {
 				m.close()
 				m.open()
 				if newest > 0 && !maps.Equal(m.state(), m.saved[newest]) {
-					t.Fatal("the directory has something else")
+					t.Fatal("after a restart, the state differs from the newest checkpoint")
 				}
 				m.now = m.state()
 				s = m.shipper(b, retain)
@@ -202,11 +202,11 @@ func TestUploadMatchesTheLocalCheckpoint(t *testing.T) {
 						must(t, err)
 						over = nil
 					} else {
-						t.Skip("nothing was shipped")
+						t.Skip("nothing was uploaded")
 					}
 				}
 				if id < shipped || !maps.Equal(other.now, m.saved[id]) {
-					t.Fatalf("checkpoint %d was shipped, %d is restored, with %v instead of %v", shipped, id, other.now, m.saved[id])
+					t.Fatalf("uploaded checkpoint %d, but restored %d with %v, want %v", shipped, id, other.now, m.saved[id])
 				}
 				other.saved[id] = maps.Clone(other.now)
 				m.close()
@@ -224,7 +224,7 @@ func TestUploadMatchesTheLocalCheckpoint(t *testing.T) {
 				must(t, err)
 				defer r.close()
 				if id < shipped || m.saved[id] != nil && !maps.Equal(r.now, m.saved[id]) {
-					t.Fatalf("checkpoint %d was shipped, and restored is %d with %v", shipped, id, r.now)
+					t.Fatalf("uploaded checkpoint %d, but restored %d with %v", shipped, id, r.now)
 				}
 			},
 		})
@@ -241,7 +241,7 @@ func TestUploadMatchesTheLocalCheckpoint(t *testing.T) {
 		all, err := remote.List(t.Context(), b.seen(), "mem://b")
 		must(t, err)
 		if len(all) > retain || slices.ContainsFunc(all, func(l remote.ListedCheckpoint) bool { return l.Err != nil }) {
-			t.Fatalf("there are %v", all)
+			t.Fatalf("unexpected checkpoints: %v", all)
 		}
 		m.close()
 	})

@@ -29,17 +29,17 @@ const keyGroups = 128
 
 var quiet = slog.New(slog.DiscardHandler)
 
-// A bucket is in memory. Tests can look at its operations, and make them fail.
+// A bucket is an in-memory bucket whose operations tests can observe and fail.
 type bucket struct {
 	objectstore.Bucket
-	// before is called with each operation. If it returns an error, the operation fails with
-	// it, but is done nonetheless if done is true.
+	// before is called before each operation. If it returns an error, the operation fails with that error, but still
+	// takes effect if done is true.
 	before func(op, name string) (err error, done bool)
 }
 
 func newBucket() *bucket { return &bucket{Bucket: blobs.Bucket(memblob.OpenBucket(nil))} }
 
-// seen returns b as another process sees it, without faults.
+// seen returns a view of b without fault injection, for use by another process.
 func (b *bucket) seen() *bucket { return &bucket{Bucket: b.Bucket} }
 
 func (b *bucket) do(op, name string, f func() error) error {
@@ -106,7 +106,7 @@ func (b *bucket) replace(t fatal, name string, content []byte) {
 	must(t, b.Bucket.Put(context.Background(), name, bytes.NewReader(content)))
 }
 
-// fatal is a *testing.T, or a *rapid.T.
+// fatal is implemented by *testing.T and *rapid.T.
 type fatal interface {
 	Helper()
 	Fatal(...any)
@@ -120,15 +120,15 @@ func must(t fatal, err error) {
 	}
 }
 
-// A machine has a state directory, and uploads from it.
+// A machine owns a state directory and uploads its checkpoints.
 type machine struct {
 	t     fatal
 	fs    vfs.FS
 	store *checkpoint.Store
-	// now is the state, and saved is the state at each checkpoint.
+	// now is the current state, and saved is the state at each checkpoint.
 	now   map[string]string
 	saved map[uint64]map[string]string
-	// removing is the error of the last attempt to remove what is not retained.
+	// removing is the error from the last attempt to prune the bucket.
 	removing error
 }
 
@@ -177,7 +177,7 @@ func (p puts) Puts() iter.Seq2[[]byte, []byte] {
 	}
 }
 
-// some returns changes of n keys, large enough that a table has several blocks.
+// some returns changes to n keys, with values large enough that a table spans several blocks.
 func some(n, seed int) map[string]string {
 	changes := map[string]string{}
 	for i := range n {
@@ -190,7 +190,7 @@ func (m *machine) shipper(b objectstore.Bucket, retain int) *remote.Uploader {
 	return remote.NewUploader(b, "mem://b", remote.Options{Retain: retain, By: "a test", Now: func() time.Time { return epoch }})
 }
 
-// ship claims and ships once.
+// ship claims the checkpoint storage, and makes one attempt to upload checkpoint id.
 func (m *machine) ship(s *remote.Uploader, id uint64) error {
 	m.t.Helper()
 	if err := s.Claim(context.Background(), m.store); err != nil {
@@ -215,8 +215,8 @@ func (m *machine) state() map[string]string {
 	return state
 }
 
-// restored returns another machine that resumes from the uploaded checkpoint. If it takes over, it makes the later
-// uploads.
+// restored returns a new machine that is restored from an uploaded checkpoint. If over is not nil, the machine uses it
+// to take over the checkpoint storage.
 func restored(t fatal, b objectstore.Bucket, which string, over *remote.Uploader) (*machine, uint64, error) {
 	t.Helper()
 	ctx, m := context.Background(), &machine{t: t, fs: vfs.NewMem(), saved: map[uint64]map[string]string{}}
@@ -246,28 +246,28 @@ func restored(t fatal, b objectstore.Bucket, which string, over *remote.Uploader
 		m.now = m.state()
 		id := m.store.Recovered().ID
 		if id != s.Manifest.ID || s.SinksCommitted != m.store.SinksCommitted() || s.SinksCommitted != (id%2 == 0) {
-			t.Fatalf("found was checkpoint %d, committed %v; the directory has %d, committed %v", s.Manifest.ID, s.SinksCommitted, id, m.store.SinksCommitted())
+			t.Fatalf("found checkpoint %d, committed %v; the directory has %d, committed %v", s.Manifest.ID, s.SinksCommitted, id, m.store.SinksCommitted())
 		}
 		return m, id, nil
 	}
 }
 
-// wantState checks that another machine resumes from the state that m had at the checkpoint.
+// wantState restores a new machine from b, and checks that its state equals m's state at the restored checkpoint.
 func (m *machine) wantState(b objectstore.Bucket, least uint64) uint64 {
 	m.t.Helper()
 	r, id, err := restored(m.t, b, "", nil)
 	must(m.t, err)
 	defer r.close()
 	if id < least {
-		m.t.Fatalf("checkpoint %d was shipped, and restored is %d", least, id)
+		m.t.Fatalf("uploaded checkpoint %d, but restored %d", least, id)
 	}
 	if !maps.Equal(r.now, m.saved[id]) {
-		m.t.Fatalf("checkpoint %d had %d entries, and restored are %d", id, len(m.saved[id]), len(r.now))
+		m.t.Fatalf("checkpoint %d had %d entries, but %d were restored", id, len(m.saved[id]), len(r.now))
 	}
 	return id
 }
 
-// wantTidy checks that the bucket has only what its checkpoints name.
+// wantTidy checks that the bucket contains only objects that its checkpoints reference.
 func wantTidy(t fatal, b *bucket, checkpoints int) {
 	t.Helper()
 	all, err := remote.List(context.Background(), b, "mem://b")
@@ -285,10 +285,10 @@ func wantTidy(t fatal, b *bucket, checkpoints int) {
 	}
 	objects := b.names(t, "objects/")
 	if len(objects) != len(named) || slices.ContainsFunc(objects, func(o string) bool { return !named[o] }) {
-		t.Fatalf("there are %d objects, and %d are named", len(objects), len(named))
+		t.Fatalf("the bucket has %d objects, but %d are referenced", len(objects), len(named))
 	}
 	if claims := b.names(t, "claims/"); len(claims) != 1 {
-		t.Fatalf("there are the claims %v", claims)
+		t.Fatalf("unexpected claims: %v", claims)
 	}
 }
 

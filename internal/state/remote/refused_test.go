@@ -9,8 +9,8 @@ import (
 	"github.com/millrace/millrace/internal/state/remote"
 )
 
-// refuse makes a bucket list an object, but say that it does not exist when it is read. Google Cloud Storage
-// does so without the permission to read.
+// refuse makes b list the matching objects, but report them as missing when they are read. Google Cloud Storage behaves
+// this way if the caller lacks read permission.
 func refuse(b *bucket, name func(string) bool) {
 	b.before = func(op, object string) (error, bool) {
 		if op == "open" && name(object) {
@@ -44,7 +44,7 @@ func TestASavepointThatCannotBeReadStays(t *testing.T) {
 		r, id, err := restored(t, b, "before-v2", nil)
 		must(t, err)
 		if id != 1 {
-			t.Errorf("restored is checkpoint %d", id)
+			t.Errorf("restored checkpoint %d", id)
 		}
 		r.close()
 	}
@@ -53,7 +53,7 @@ func TestASavepointThatCannotBeReadStays(t *testing.T) {
 	wantTidy(t, b, 2)
 }
 
-// An older checkpoint would write results twice.
+// Falling back to an older checkpoint would duplicate results.
 func TestUnreadableCheckpointIsNotSkipped(t *testing.T) {
 	b, m := newBucket(), newMachine(t)
 	defer m.close()
@@ -71,7 +71,7 @@ func TestUnreadableCheckpointIsNotSkipped(t *testing.T) {
 		refuse(b, func(n string) bool { return n == name })
 		r, id, err := restored(t, b, "", nil)
 		if err == nil {
-			t.Errorf("without %s, it goes on from checkpoint %d", name, id)
+			t.Errorf("without %s, resumed from checkpoint %d", name, id)
 			r.close()
 		} else if remote.IsCorrupt(err) || !strings.Contains(err.Error(), "exists but cannot be read") {
 			t.Errorf("without %s: %v", name, err)
@@ -86,9 +86,9 @@ func TestAPrefixWhoseOwnerCannotBeReadIsNotTaken(t *testing.T) {
 	refuse(b, func(name string) bool { return name == "MILLRACE" })
 	err := m.ship(m.shipper(b, 1), m.checkpoint("", some(5, 2)))
 	if err == nil || remote.IsPermanent(err) || !strings.Contains(err.Error(), "exists but cannot be read") {
-		t.Errorf("shipping there: %v", err)
+		t.Errorf("uploading to the bucket: %v", err)
 	}
 	if _, err := remote.SequenceID(t.Context(), b, "mem://b"); err == nil {
-		t.Error("it seems to be nobody's")
+		t.Error("the bucket appears to have no owner")
 	}
 }

@@ -67,27 +67,27 @@ func TestUploadsAreIncremental(t *testing.T) {
 	before := b.names(t, "objects/")
 	for _, name := range before {
 		if len(b.content(t, name)) == size && slices.Index(before, name) < 0 {
-			t.Errorf("the large table is gone")
+			t.Errorf("the large table is missing")
 		}
 	}
 	k, err := m.store.Pin(id)
 	must(t, err)
 	k.Release()
 	if second := sent - first; second == 0 || second >= len(k.Files) {
-		t.Errorf("of the %d files of the second checkpoint, %d travelled", len(k.Files), second)
+		t.Errorf("of the %d files of the second checkpoint, %d were uploaded", len(k.Files), second)
 	}
-	// A new process reads its own tables to find out what is in the bucket.
+	// A new process reads its local tables to determine which are already in the bucket.
 	m.close()
 	m.open()
 	sent = 0
 	must(t, m.ship(m.shipper(b, 2), id))
 	if sent > 0 {
-		t.Errorf("%d files travelled again after a restart", sent)
+		t.Errorf("%d files were uploaded again after a restart", sent)
 	}
 	m.close()
 }
 
-// A savepoint stays, whatever is retained. It can be found by its name and its number.
+// A savepoint is exempt from the retention limit, and can be found by name or by ID.
 func TestSavepointsStay(t *testing.T) {
 	b, m := newBucket(), newMachine(t)
 	defer m.close()
@@ -109,7 +109,7 @@ func TestSavepointsStay(t *testing.T) {
 		}
 	}
 	if _, _, err := restored(t, b, "before-v3", nil); err == nil || !strings.Contains(err.Error(), "there is no checkpoint before-v3") {
-		t.Errorf("a savepoint that is not there: %v", err)
+		t.Errorf("a nonexistent savepoint: %v", err)
 	}
 }
 
@@ -156,7 +156,7 @@ func TestCrashAtAnyOperationLeavesAnIntactCheckpoint(t *testing.T) {
 			m.close()
 			if ops <= n {
 				if n < 50 {
-					t.Fatalf("there were but %d operations", n)
+					t.Fatalf("there were only %d operations", n)
 				}
 				break
 			}
@@ -164,7 +164,7 @@ func TestCrashAtAnyOperationLeavesAnIntactCheckpoint(t *testing.T) {
 	}
 }
 
-// Every operation fails once for every name, whether it was done or not.
+// Each operation fails once per object name, with or without taking effect.
 func TestFailedUploadResumes(t *testing.T) {
 	for _, done := range []bool{false, true} {
 		b, m := newBucket(), newMachine(t)
@@ -182,7 +182,7 @@ func TestFailedUploadResumes(t *testing.T) {
 			tries := 0
 			for m.ship(s, id) != nil || m.removing != nil {
 				if tries++; tries > 1000 {
-					t.Fatal("it never succeeds")
+					t.Fatal("the upload never succeeded")
 				}
 			}
 			m.wantState(b.seen(), id)
@@ -192,7 +192,7 @@ func TestFailedUploadResumes(t *testing.T) {
 	}
 }
 
-// A corrupt checkpoint is skipped, and never taken for something else.
+// A corrupt checkpoint is skipped, and is never restored with wrong contents.
 func TestCorruptionIsDetected(t *testing.T) {
 	b, m := newBucket(), newMachine(t)
 	defer m.close()
@@ -216,7 +216,7 @@ func TestCorruptionIsDetected(t *testing.T) {
 				switch {
 				case err == nil:
 					if fmt.Sprint(r.now) != fmt.Sprint(m.saved[id]) {
-						t.Errorf("%s damaged at %d: restored is something else", name, at)
+						t.Errorf("%s corrupted at %d: restored the wrong state", name, at)
 					}
 					if id == 1 {
 						older++
@@ -225,14 +225,14 @@ func TestCorruptionIsDetected(t *testing.T) {
 				case errors.Is(err, checkpoint.ErrNoIntactCheckpoint) || errors.Is(err, remote.ErrForeign):
 					broken++
 				default:
-					t.Errorf("%s damaged at %d: %v", name, at, err)
+					t.Errorf("%s corrupted at %d: %v", name, at, err)
 				}
 			}
 		}
 		b.replace(t, name, was)
 	}
 	if older == 0 || broken == 0 {
-		t.Errorf("%d times the older one was taken, and %d times there was none", older, broken)
+		t.Errorf("fell back to the older checkpoint %d times, and found none %d times", older, broken)
 	}
 	m.wantState(b, 2)
 }
@@ -248,7 +248,7 @@ func TestDeletedObjectsAreUploadedAgain(t *testing.T) {
 	}
 	id := m.checkpoint("", some(5, 2))
 	if err := m.ship(s, id); err == nil || !strings.Contains(err.Error(), "missing") {
-		t.Errorf("shipping on top of what was removed: %v", err)
+		t.Errorf("uploading after objects were deleted: %v", err)
 	}
 	must(t, m.ship(s, id))
 	m.wantState(b, id)
@@ -266,7 +266,7 @@ func TestDeletedObjectsAreUploadedAgain(t *testing.T) {
 	wantTidy(t, b, 1)
 }
 
-// A table that is corrupt on the disk does not replace a whole one in the bucket.
+// A table that is corrupt on the local disk does not replace an intact copy in the bucket.
 func TestCorruptTableIsNotUploaded(t *testing.T) {
 	b, m := newBucket(), newMachine(t)
 	defer m.close()
@@ -278,14 +278,14 @@ func TestCorruptTableIsNotUploaded(t *testing.T) {
 	path := fmt.Sprintf("state/checkpoints/%012d/%s", id, k.Files[i].Name)
 	flip(t, m.fs, path, k.Files[i].Size/2)
 	if err := m.ship(m.shipper(b, 1), id); !errors.Is(err, checkpoint.ErrCorrupt) {
-		t.Errorf("a damaged table: %v", err)
+		t.Errorf("a corrupt table: %v", err)
 	}
 	if names := b.names(t, "checkpoints/"); names != nil {
-		t.Errorf("shipped was %v", names)
+		t.Errorf("unexpectedly uploaded %v", names)
 	}
 }
 
-// The table was whole at the first attempt, when the object store failed. At the next one it is corrupt.
+// The table is intact during the first attempt, which fails in the object store, but corrupt during the second.
 func TestTableCorruptedBetweenAttemptsIsNotUploaded(t *testing.T) {
 	b, m := newBucket(), newMachine(t)
 	defer m.close()
@@ -307,12 +307,12 @@ func TestTableCorruptedBetweenAttemptsIsNotUploaded(t *testing.T) {
 		return nil, false
 	}
 	if err := m.ship(s, id); err == nil || remote.IsLocalCheckpointLost(err) {
-		t.Fatalf("without an answer: %v", err)
+		t.Fatalf("without a response: %v", err)
 	}
 	b.before = nil
 	flip(t, m.fs, fmt.Sprintf("state/checkpoints/%012d/%s", id, k.Files[i].Name), k.Files[i].Size/2)
 	if err := m.ship(s, id); !remote.IsLocalCheckpointLost(err) {
-		t.Errorf("a damaged table: %v", err)
+		t.Errorf("a corrupt table: %v", err)
 	}
 }
 
@@ -346,29 +346,29 @@ func TestRejectedCheckpointStorage(t *testing.T) {
 	b := newBucket()
 	b.replace(t, "holiday.jpg", []byte("x"))
 	if err := ship(b, newMachine(t)); !errors.Is(err, remote.ErrForeign) || !strings.Contains(err.Error(), "holiday.jpg") || !remote.IsPermanent(err) {
-		t.Errorf("a bucket of others: %v", err)
+		t.Errorf("uploading to a bucket with unrelated objects: %v", err)
 	}
 	if _, _, err := restored(t, b, "", nil); !errors.Is(err, remote.ErrForeign) {
-		t.Errorf("from a bucket of others: %v", err)
+		t.Errorf("restoring from a bucket with unrelated objects: %v", err)
 	}
 
 	b, _ = full()
 	before := len(b.names(t, ""))
 	if err := ship(b, newMachine(t)); !errors.Is(err, remote.ErrOtherStateDirectory) || !remote.IsPermanent(err) {
-		t.Errorf("another directory's: %v", err)
+		t.Errorf("another state directory's bucket: %v", err)
 	}
 	if after := len(b.names(t, "")); after != before {
-		t.Errorf("there were %d objects, and are %d", before, after)
+		t.Errorf("the number of objects changed from %d to %d", before, after)
 	}
 
 	b, m := full()
 	newer := []byte("{\n \"format\": 2,\n \"id\": \"x\"\n}\n")
 	b.replace(t, "MILLRACE", append(newer, sum(newer)+"\n"...))
 	if err := ship(b, m); !errors.Is(err, checkpoint.ErrNewer) || !remote.IsPermanent(err) {
-		t.Errorf("a newer version's: %v", err)
+		t.Errorf("a newer version's bucket: %v", err)
 	}
 	if _, _, err := restored(t, b, "", nil); !errors.Is(err, checkpoint.ErrNewer) {
-		t.Errorf("from a newer version's: %v", err)
+		t.Errorf("from a newer version's bucket: %v", err)
 	}
 
 	b, _ = full()
@@ -384,11 +384,11 @@ func TestRejectedCheckpointStorage(t *testing.T) {
 	b, _ = full()
 	_, err := remote.FindCheckpoint(context.Background(), b, "mem://b", "", keyGroups/2, nil, quiet)
 	if !errors.Is(err, checkpoint.ErrKeyGroups) {
-		t.Errorf("other key groups: %v", err)
+		t.Errorf("a different number of key groups: %v", err)
 	}
 }
 
-// Output that a sink has lost remains lost for a machine that takes over.
+// A machine that takes over also sees the record of lost sink output.
 func TestLostOutputRecordIsUploaded(t *testing.T) {
 	b, m := newBucket(), newMachine(t)
 	defer m.close()
@@ -399,6 +399,6 @@ func TestLostOutputRecordIsUploaded(t *testing.T) {
 	must(t, err)
 	defer r.close()
 	if lost := r.store.SinksWithLostOutput(); !slices.Equal(lost, []string{"out"}) {
-		t.Errorf("lost is the output of %q", lost)
+		t.Errorf("sinks with lost output: %q", lost)
 	}
 }

@@ -17,7 +17,7 @@ func (r *recorder) Publish(_ context.Context, messages []OutgoingMessage) error 
 
 func (*recorder) Close() {}
 
-// Checkpoints contain such batches, so they must stay readable.
+// Existing checkpoints contain batches in this format, so it must remain readable.
 func TestAStoredBatchIsPublished(t *testing.T) {
 	const stored = `{"v":1,"token":"T","schema":"millrace schema 1\nroot broker.record\n\nbroker.record struct\n  Route string\n  Data bytes\n","elements":["AWEDaGk="]}`
 	var r recorder

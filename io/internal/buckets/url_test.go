@@ -22,7 +22,7 @@ func TestPaths(t *testing.T) {
 	}
 }
 
-// This package links no driver.
+// No object store driver is linked into this test binary.
 func TestMissingDriverErrorListsTheImports(t *testing.T) {
 	for path, want := range map[string]string{
 		"s3://b/x":     `import _ "github.com/millrace/millrace/objectstore/blobs" and _ "gocloud.dev/blob/s3blob"`,

@@ -2,7 +2,7 @@ package commitbuffer
 
 import "testing"
 
-// reopen prepares a batch with v, and reads it as a program whose elements are Bs.
+// reopen prepares a batch that contains v, and decodes it with the element type B.
 func reopen[B, A any](t *testing.T, v A) (got B, err error) {
 	t.Helper()
 	old, errOld := NewCodec[A]()

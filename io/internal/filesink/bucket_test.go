@@ -72,7 +72,7 @@ func TestABucketHasEachLineOnce(t *testing.T) {
 	}
 }
 
-// A shaky store is one in memory that fails on demand. It is its own driver.
+// shaky is an in-memory object store that fails on demand. It is its own driver.
 type shaky struct {
 	objectstore.FileBucket
 	scheme           string
@@ -151,7 +151,7 @@ func TestOverwritingAndSweepingABucket(t *testing.T) {
 		byTurns(t, w, 2, 1)
 		prepare(t, w) // and the process dies
 		if n, err := s.Sweep(t.Context(), "0123456789abcdef"); n != 2 || err != nil {
-			t.Errorf("%d were swept: %v", n, err)
+			t.Errorf("%d files were swept: %v", n, err)
 		}
 	}
 	if got := fmt.Sprint(objects(t, b)); got != "map[k=0/out:0 0\n]" {

@@ -25,7 +25,7 @@ import (
 
 var manyKeys = flag.Int("keys", 500, "the number of keys in TestManyKeys")
 
-// lines returns a sink of lines "key value". With partitioner, each key has a directory.
+// lines returns a sink for lines of the form "key value". If byKey is true, the sink writes a directory per key.
 func lines(path string, o Options, byKey bool) *Sink[string] {
 	s := New(&Files{Name: "lines", Path: path, Options: o}, func() Encoder[string] {
 		return func(dst []byte, v *string) ([]byte, error) { return append(append(dst, *v...), '\n'), nil }
@@ -51,7 +51,7 @@ func opened(t *testing.T, s *Sink[string]) sink.Writer[string] {
 	return w
 }
 
-// byTurns writes a row for each key, and does that in several rounds.
+// byTurns writes one row per key in each round.
 func byTurns(t *testing.T, w sink.Writer[string], keys, rounds int) {
 	t.Helper()
 	for i := range keys * rounds {
@@ -67,7 +67,7 @@ func prepare(t *testing.T, w sink.Writer[string]) []sink.Committable {
 	return []sink.Committable{{Data: data}}
 }
 
-// tree returns the files below dir, hidden ones too.
+// tree returns the contents of all files under dir, including hidden files.
 func tree(t *testing.T, dir string) map[string]string {
 	t.Helper()
 	files := map[string]string{}
@@ -90,7 +90,7 @@ func rowsOf(key, rounds int) string {
 	return b.String()
 }
 
-// A counted body has a footer, and knows how many are open.
+// counted is a file body that writes a footer and counts the open files.
 type counted struct {
 	plainBody
 	open *atomic.Int32
@@ -130,7 +130,7 @@ func TestAlternatingKeysGetOneFileEach(t *testing.T) {
 	for key := range keys {
 		rows := rowsOf(key, rounds)
 		if got := files[fmt.Sprintf("k=%d/out", key)]; got != fmt.Sprint("[", rows, len(rows), " bytes]") || len(files) != keys {
-			t.Fatalf("of %d files, that of key %d has %d bytes: %.40q", len(files), key, len(got), got)
+			t.Fatalf("of %d files, the file for key %d has %d bytes: %.40q", len(files), key, len(got), got)
 		}
 	}
 }
@@ -153,7 +153,7 @@ func TestManyKeys(t *testing.T) {
 	files := tree(t, dir)
 	for key := range keys {
 		if got := files[fmt.Sprintf("k=%d/out", key)]; got != rowsOf(key, 20) || len(files) != keys {
-			t.Fatalf("of %d files, that of key %d has %q", len(files), key, got)
+			t.Fatalf("of %d files, the file for key %d contains %q", len(files), key, got)
 		}
 	}
 }
@@ -170,7 +170,7 @@ func TestALargeCommittable(t *testing.T) {
 		t.Helper()
 		entries, _ := os.ReadDir(dir)
 		if files := tree(t, dir); len(files) != n || len(entries) != n {
-			t.Errorf("there are %d folders and the files %q, want %d", len(entries), files, n)
+			t.Errorf("got %d directories and the files %q, want %d", len(entries), files, n)
 		}
 	}
 	t.Run("a commit that failed halfway is finished", func(t *testing.T) {
@@ -178,7 +178,7 @@ func TestALargeCommittable(t *testing.T) {
 		s, prepared := begin(t, dir, keys)
 		check(t, os.WriteFile(dir+"/k=40", nil, 0o666))
 		if err := s.Commit(t.Context(), prepared); err == nil || !strings.Contains(err.Error(), "k=40") {
-			t.Fatal("with a file in place of a folder:", err)
+			t.Fatal("with a file in place of a directory:", err)
 		}
 		check(t, os.Remove(dir+"/k=40"))
 		check(t, s.Commit(t.Context(), prepared))
@@ -218,7 +218,7 @@ func TestALargeCommittable(t *testing.T) {
 	})
 }
 
-// Checkpoints have such committables, and the directory such lists.
+// Existing checkpoints contain committables in this format, and output directories contain file lists in this format.
 func TestACommittableOfVersion3(t *testing.T) {
 	dir := t.TempDir()
 	for name, content := range map[string]string{
@@ -271,7 +271,7 @@ func TestTheNamesOfKeys(t *testing.T) {
 		strings.Repeat("a", 1000): strings.Repeat("a", 135) + "~41edece42d63e8d9bf515a9ba6932e1c20cbc9f5a5d134645adb5db1b9737ea3",
 	} {
 		if got := folderOf(directoryLevel{}, key); got != want {
-			t.Errorf("%.20q has the folder %s, want %s", key, got, want)
+			t.Errorf("%.20q maps to directory %s, want %s", key, got, want)
 		}
 	}
 	if got := folderOf(directoryLevel{name: "c", keepCase: true}, "CON") + " " + folderOf(directoryLevel{keepCase: true}, "CON"); got != "c=CON %43ON" {
@@ -288,11 +288,11 @@ func TestNoTwoKeysShareAName(t *testing.T) {
 			key := strings.Join(parts, "")
 			name := folderOf(directoryLevel{}, key)
 			if other, ok := keys[strings.ToLower(name)]; ok && other != key {
-				t.Fatalf("%q and %q have the folder %s", key, other, name)
+				t.Fatalf("%q and %q both map to directory %s", key, other, name)
 			}
 			keys[strings.ToLower(name)] = key
 			if back, err := url.PathUnescape(name); key != "" && (err != nil || !safe.MatchString(name) || back != key && !strings.Contains(name, "~")) {
-				t.Fatalf("%q has the folder %s", key, name)
+				t.Fatalf("%q maps to directory %s", key, name)
 			}
 		}
 	})

@@ -27,7 +27,7 @@ func TestACommittableOfVersion1(t *testing.T) {
 	}
 }
 
-// After a change of the names, what the sink prepared before is not committed, and the rest is.
+// After the sink's file names change, files prepared under the old names are not committed, but the other files are.
 func TestFilesOfOtherNames(t *testing.T) {
 	dir := t.TempDir()
 	prepared := func(final string) sink.Committable {
@@ -42,14 +42,14 @@ func TestFilesOfOtherNames(t *testing.T) {
 	before := prepared("out.txt")
 	wantElsewhere(t, s.Commit(t.Context(), []sink.Committable{before, prepared("out.log")}), "was prepared, but does not match this sink's file names")
 	if _, err := os.Stat(dir + "/out.log"); err != nil {
-		t.Error("the file of the sink is not committed:", err)
+		t.Error("the sink's own file was not committed:", err)
 	}
 	if _, err := os.Stat(dir + "/out.txt"); err == nil {
 		t.Error("the other file is committed")
 	}
 }
 
-// A sink whose directory is not there reports that, and does not fail in another way.
+// A sink whose directory is missing reports that specific error.
 func TestMissingDirectory(t *testing.T) {
 	s := &Files{Name: "lines", Path: t.TempDir() + "/none/out", Options: Options{Shards: 1}}
 	c := committable{Files: []preparedFile{{Temporary: ".out.0123456789abcdef.tmp", Final: "out", Size: 7}}}

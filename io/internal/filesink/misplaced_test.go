@@ -13,7 +13,8 @@ import (
 	"github.com/millrace/millrace/model/sink"
 )
 
-// An unmounted directory is empty. Its files must not count as consumed, and are committed once it is mounted again.
+// An unmounted directory appears empty. Its prepared files must not be treated as already consumed, and must be
+// committed once it is mounted again.
 func TestDirectoryThatIsNotMounted(t *testing.T) {
 	disk, dir := t.TempDir(), filepath.Join(t.TempDir(), "mounted")
 	must := func(err error) {
@@ -45,6 +46,6 @@ func TestDirectoryThatIsNotMounted(t *testing.T) {
 	must(os.Remove(filepath.Join(dir, "out")))
 	var gone *sink.MissingOutputError
 	if err := commit(); !errors.As(err, &gone) || gone.Lost {
-		t.Errorf("after a reader took the file away, Commit returned %v", err)
+		t.Errorf("after a consumer removed the file, Commit returned %v", err)
 	}
 }

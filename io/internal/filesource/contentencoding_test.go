@@ -22,7 +22,7 @@ import (
 	"github.com/millrace/millrace/objectstore/blobs"
 )
 
-// preparedDriver opens the buckets that tests have prepared, as prepared://<name of the test>.
+// preparedDriver opens buckets that tests have set up, at URLs of the form prepared://<test name>.
 type preparedDriver struct{ buckets sync.Map }
 
 var prepared preparedDriver
@@ -61,7 +61,7 @@ var thousandLines = func() (text []byte) {
 	return text
 }()
 
-// transcoding serves other bytes than those that the bucket lists.
+// transcoding is a bucket that serves an object with different bytes from those that it stores and lists.
 type transcoding struct {
 	objectstore.FileBucket
 	content     []byte

@@ -30,10 +30,10 @@ func TestManyFilesAreExaminedInTheirOrder(t *testing.T) {
 			t.Fatalf("file %d is %+v", i, f)
 		}
 	}
-	// The second is met sooner: it begins a share of the work, and the first ends one.
+	// File 256 fails sooner, because it begins one worker's share of the files, while file 255 ends another's.
 	os.Remove(found[255].Path)
 	os.Remove(found[256].Path)
 	if _, err := new(Files).readFileIdentities(t.Context(), found); err == nil || !strings.Contains(err.Error(), "255.txt") {
-		t.Errorf("got %v, want the error of the first file that is gone", err)
+		t.Errorf("got %v, want the error for the first missing file", err)
 	}
 }

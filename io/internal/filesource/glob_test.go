@@ -9,8 +9,8 @@ import (
 	"github.com/millrace/millrace/io/internal/readtest"
 )
 
-// A link beside its file, or a directory that is linked, does not double what is read. Links to a file elsewhere are
-// files of their own.
+// A symbolic link to a file in the same directory, or to a directory, does not cause a file to be read twice. Links to
+// a file elsewhere count as separate files.
 func TestALinkedFileIsFoundOnce(t *testing.T) {
 	dir := t.TempDir()
 	for _, day := range []string{"monday", "tuesday"} {

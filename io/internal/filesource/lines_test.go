@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// Positions are resolved in any order, each from the nearest preceding one.
+// Line numbers are requested for offsets in random order. Each is counted from the nearest preceding cached offset.
 func TestLineCounts(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 1))
 	text := make([]byte, 300_000)
@@ -29,7 +29,7 @@ func TestLineCounts(t *testing.T) {
 			t.Fatalf("%d lines before %d, counted from %d; want %d; %v", got, offset, near.offset, want, err)
 		}
 		if again := c.nearestCached(f, int64(offset)); again.offset != int64(offset) {
-			t.Fatalf("the place %d is not known after it was counted, only %d", offset, again.offset)
+			t.Fatalf("offset %d is not cached after counting; the nearest is %d", offset, again.offset)
 		}
 	}
 }

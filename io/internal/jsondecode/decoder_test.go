@@ -24,7 +24,7 @@ type node struct {
 	Map  map[string]node `json:"map"`
 }
 
-// The reference is encoding/json on the same record without the keys that must be ignored.
+// The expected result comes from encoding/json, applied to the same record without the keys that must be ignored.
 func TestExactKeysWinAtAnyDepth(t *testing.T) {
 	var object func(t *rapid.T, depth int) (full, clean string)
 	object = func(t *rapid.T, depth int) (string, string) {
@@ -82,7 +82,7 @@ func TestTheFiltersFindKeysThatDifferInCase(t *testing.T) {
 	})
 }
 
-// A short job may end before a timed report, so an evident misspelling is reported at once.
+// A short job may end before the periodic report, so an obvious misspelling is reported immediately.
 func TestAMisspelledFieldIsReportedAtTheFirstRecord(t *testing.T) {
 	type row struct {
 		ID     int `json:"id"`

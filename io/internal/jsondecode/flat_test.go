@@ -35,7 +35,7 @@ type flatRecord struct {
 
 var flatRecords = New(reflect.TypeFor[flatRecord](), Options{})
 
-// checkFlat compares the result with that of encoding/json, unless the flat decoder gives up.
+// checkFlat compares the flat decoder's result with that of encoding/json, unless the flat decoder declines the input.
 func checkFlat(t interface{ Fatalf(string, ...any) }, b []byte) (accepted bool) {
 	var got, want flatRecord
 	if len(b) == 0 || flatRecords.flat(b, 0, unsafe.Pointer(&got)) != len(b) {
@@ -71,7 +71,7 @@ func TestFlatDecoderMatchesEncodingJSON(t *testing.T) {
 	})
 }
 
-// The decoder expects the keys of its first record, so each record here follows a similar one.
+// The decoder predicts keys from its first record, so each record here follows a similar one.
 func TestExpectedKeysDoNotChangeTheResult(t *testing.T) {
 	members := strings.Fields(`"s":"a" "S":"b" "i":-12 "I":3 "x":"y" "xs":[1] "in":{"n":1,"x":"..............................."} "b":true "a_key_that_is_too_long_to_expect":0 "f":null` +
 		` "opt":null "y":12 "z":1.5e3 "w":"é\n" "at":"2024-02-29T00:00:00Z" "a_key_of_three_words":-1`)
@@ -118,7 +118,7 @@ func TestOtherTypesAreLeftToTheLibrary(t *testing.T) {
 	}
 }
 
-// BenchmarkDecode reports the speed relative to the libraries, for three of eight fields.
+// BenchmarkDecode decodes three of a record's eight fields, and reports the speed relative to other JSON libraries.
 func BenchmarkDecode(b *testing.B) {
 	type order struct {
 		At    time.Time `json:"at"`

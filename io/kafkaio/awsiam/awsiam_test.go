@@ -17,7 +17,8 @@ func TestASASLFileUsesTheCredentialsOfAProfile(t *testing.T) {
 		}
 		return path
 	}
-	// The chain must find nothing of this machine's, and must not fall through to the instance metadata service.
+	// The credential chain must not find this machine's credentials, and must not fall through to the instance metadata
+	// service.
 	for _, variable := range os.Environ() {
 		if name, _, _ := strings.Cut(variable, "="); strings.HasPrefix(name, "AWS_") {
 			t.Setenv(name, "")

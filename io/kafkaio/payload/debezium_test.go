@@ -27,7 +27,8 @@ type article struct {
 	Doc    json.RawMessage   `json:"doc,omitempty"`
 }
 
-// toastable has, by column, a stored value and the placeholder that Debezium sends for the column's type.
+// toastable returns, for each column, a stored value and the placeholder that Debezium sends for an unchanged value of
+// that type.
 func toastable() map[string][2]any {
 	return map[string][2]any{
 		"body": {"long", unavailable}, "note": {"long", unavailable}, "doc": {`{"a":1}`, unavailable},
@@ -57,7 +58,7 @@ func TestAPlaceholderIsNeverReturnedAsAValue(t *testing.T) {
 	}
 }
 
-// envelopeSchema has the structure of the schemas that Debezium registers through Confluent's Avro converter.
+// envelopeSchema returns a schema like those that Debezium registers through Confluent's Avro converter.
 func envelopeSchema(moreColumns, moreSource string) string {
 	return fmt.Sprintf(`{"type":"record","name":"Envelope","namespace":"db.public.visits","connect.name":"db.public.visits.Envelope","connect.version":2,"fields":[
 		{"name":"before","default":null,"type":["null",{"type":"record","name":"Value","connect.name":"db.public.visits.Value","fields":[

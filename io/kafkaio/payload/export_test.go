@@ -1,9 +1,9 @@
 package payload
 
-// CutPosition is cutMessageIndexes.
+// CutPosition exports cutMessageIndexes.
 var CutPosition = cutMessageIndexes
 
-// MessagesOf returns the names of the messages of a .proto file, and their positions.
+// MessagesOf returns the names and message indexes of the messages in a .proto file.
 func MessagesOf(schema string) (names []string, positions [][]int) {
 	for _, m := range messagesOf(schema) {
 		names, positions = append(names, m.name), append(positions, m.position)

@@ -17,8 +17,7 @@ import (
 	"github.com/millrace/millrace/io/kafkaio/payload"
 )
 
-// A visit is written as JSON and as Avro. As Protobuf, there is an apipb.Mixin in its place,
-// which has the same fields.
+// A visit is the test value for JSON and Avro. The Protobuf tests use apipb.Mixin, which has the same fields.
 type visit struct {
 	Name string `json:"name" avro:"name"`
 	Root string `json:"root" avro:"root"`
@@ -32,7 +31,7 @@ const (
 
 var visits = avro.MustParse(avroSchema)
 
-// The bytes are those that clients in other languages write and read.
+// The wire format matches that of clients in other languages.
 func TestWireFormat(t *testing.T) {
 	const text = `{"name":"ann","root":"/a"}`
 	v, m := visit{"ann", "/a"}, &apipb.Mixin{Name: "ann", Root: "/a"}
@@ -56,7 +55,7 @@ func TestWireFormat(t *testing.T) {
 	})
 }
 
-// wire checks that v is written as the bytes, which are given in hexadecimal, and then text.
+// wire checks that v is encoded as the hexadecimal bytes argument followed by text, and that it decodes to v again.
 func wire[T any](t *testing.T, f payload.Format[T], v T, bytes, text string) {
 	t.Helper()
 	b, err := f.Encode(v)
@@ -121,16 +120,16 @@ func value[T any](t *testing.T, f payload.Format[T]) func(kafkaio.Record) error 
 func wantError(t *testing.T, err error, say ...string) {
 	t.Helper()
 	if err == nil {
-		t.Fatalf("there is no error; want one that says %q", say)
+		t.Fatalf("got no error, want one containing %q", say)
 	}
 	for _, s := range say {
 		if !strings.Contains(err.Error(), s) {
-			t.Errorf("the error is %q; it does not say %q", err, s)
+			t.Errorf("the error is %q; it should contain %q", err, s)
 		}
 	}
 }
 
-// With a registry, a record costs as many allocations as the decoder alone.
+// Using a schema registry adds no allocations to decoding a record.
 func TestDecodingAllocatesWhatTheDecoderNeeds(t *testing.T) {
 	t.Run("JSON", func(t *testing.T) {
 		allocates(t, registered(t, payload.JSON[visit](), sr.TypeJSON, jsonSchema), visit{"ann", "/a"}, 5, func(b []byte) error {
@@ -150,7 +149,7 @@ func TestDecodingAllocatesWhatTheDecoderNeeds(t *testing.T) {
 	})
 }
 
-// allocates compares f with decode, which is given v without the first bytes.
+// allocates checks that f allocates no more than decode, which receives the encoding of v without its header.
 func allocates[T any](t *testing.T, f payload.Format[T], v T, header int, decode func([]byte) error) {
 	t.Helper()
 	b, err := f.Encode(v)
@@ -195,7 +194,7 @@ func TestMessagesOfASchema(t *testing.T) {
 	}
 }
 
-// The position in front of a message is read as another client reads it.
+// The message indexes that precede a Protobuf message are parsed as the sr package parses them.
 func FuzzPosition(f *testing.F) {
 	for _, b := range []string{"", "\x00", "\x02\x04rest", "\x04\x00\x02rest", "\x08", "\x01", "\xff\xff\xff\xff\xff\xff\xff\xff\xff\x01"} {
 		f.Add([]byte(b))
@@ -207,7 +206,7 @@ func FuzzPosition(f *testing.F) {
 			t.Fatalf("%x: the error is %v, want %v", b, gotErr, err)
 		}
 		if err == nil && (!same || string(got) != string(rest)) {
-			t.Errorf("%x is read as %v and %x; the rest was %x, and the position the same: %v", b, position, rest, got, same)
+			t.Errorf("%x is read as %v and %x; got remainder %x, indexes match: %v", b, position, rest, got, same)
 		}
 	})
 }

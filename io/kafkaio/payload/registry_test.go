@@ -20,7 +20,7 @@ import (
 	"github.com/millrace/millrace/transforms"
 )
 
-// schemaRegistry starts a registry in this process.
+// schemaRegistry starts an in-process schema registry.
 func schemaRegistry(t testing.TB) (*srfake.Registry, *sr.Client) {
 	t.Helper()
 	fake := srfake.New()
@@ -32,7 +32,7 @@ func schemaRegistry(t testing.TB) (*srfake.Registry, *sr.Client) {
 	return fake, client
 }
 
-// registered returns f with a registry that has the schema, with the ID 0x107.
+// registered returns f bound to a registry that contains the schema under ID 0x107.
 func registered[T any](t testing.TB, f payload.Format[T], kind sr.SchemaType, schema string) payload.Format[T] {
 	t.Helper()
 	fake, client := schemaRegistry(t)
@@ -64,8 +64,8 @@ func TestUnusableRegistriesAreReported(t *testing.T) {
 	wantError(t, err, "schema registry request failed", "check the address")
 }
 
-// Producers change to a new schema while the run continues. When the registry is down at that moment, the run fails,
-// and no record becomes a dead letter. Later it reads them all.
+// Producers switch to a new schema while the job is running. If the registry is down at that moment, the job fails and
+// no record becomes a dead letter. Once the registry is back, all records are read.
 func TestANewSchemaWhileTheRegistryIsDown(t *testing.T) {
 	fake, client := schemaRegistry(t)
 	fake.SeedSchema("visits-value", 1, 1, sr.Schema{Schema: avroSchema})
@@ -113,7 +113,7 @@ func TestANewSchemaWhileTheRegistryIsDown(t *testing.T) {
 	}
 }
 
-// handled is a registry that answers without a connection, so that time can be virtual.
+// handled is an HTTP transport that calls the registry's handler directly, so that the test can use a fake clock.
 type handled struct{ http.Handler }
 
 func (h handled) RoundTrip(r *http.Request) (*http.Response, error) {
@@ -122,8 +122,8 @@ func (h handled) RoundTrip(r *http.Request) (*http.Response, error) {
 	return w.Result(), nil
 }
 
-// A producer registers a schema, and writes with it at once. The node of the registry that is asked learns of it two
-// seconds later. Nobody ever registers the ID 9.
+// A producer registers a schema and uses it immediately. The schema reaches the queried registry node two seconds
+// later. Schema ID 9 is never registered.
 func TestASchemaThatTheRegistryDoesNotKnowYet(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		fake := srfake.NewRegistry()
@@ -147,7 +147,7 @@ func TestASchemaThatTheRegistryDoesNotKnowYet(t *testing.T) {
 			wantError(t, err, "has no schema with the ID 9")
 		}
 		if took := time.Since(began); took > 6*time.Second {
-			t.Errorf("100 records with a wrong ID have held up the others for %v", took)
+			t.Errorf("100 records with an unknown schema ID delayed the others for %v", took)
 		}
 	})
 }

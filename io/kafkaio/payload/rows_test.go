@@ -9,7 +9,7 @@ import (
 	"github.com/millrace/millrace/io/kafkaio/payload"
 )
 
-// A converter of Kafka Connect may put the schema beside the payload.
+// A Kafka Connect converter may include the schema alongside the payload.
 func TestRowsOfDebezium(t *testing.T) {
 	row := payload.DebeziumRow(payload.JSON[payload.Envelope[visit]]())
 	for _, c := range []struct {
@@ -35,7 +35,7 @@ func TestRowsOfDebezium(t *testing.T) {
 	}
 }
 
-// Some producers write the JSON value null for a row that is gone.
+// Some producers write the JSON value null for a deleted row.
 func TestNullIsNoRow(t *testing.T) {
 	r := kafkaio.Record{Key: []byte("ann"), Value: []byte(" null\n")}
 	if row, err := payload.JSON[visit]().Row(t.Context(), r); err != nil || row.Key != "ann" || row.Value != nil {
@@ -69,7 +69,7 @@ func TestRecordsThatAreNoRows(t *testing.T) {
 	}
 }
 
-// The schema is that which Debezium gives a table, without what nobody reads here.
+// This is Debezium's schema for a table, without the fields that the test does not read.
 func TestRowsOfDebeziumInAvro(t *testing.T) {
 	format := payload.Avro[payload.Envelope[visit]](avro.MustParse(`{"type": "record", "name": "Envelope", "fields": [
 		{"name": "before", "type": ["null", {"type": "record", "name": "Value", "fields": [{"name": "name", "type": "string"}, {"name": "root", "type": "string"}]}], "default": null},

@@ -38,8 +38,8 @@ func TestFromTopicToTopic(t *testing.T) {
 	})
 }
 
-// A scenario counts visits by name and hour. It writes the counts in the same format, with
-// the hour and the count as the root.
+// A scenario counts visits by name and hour. It writes the counts in the input's format, with the hour and the count in
+// the Root field.
 type scenario[T any] struct {
 	format     payload.Format[T]
 	schema     sr.Schema
@@ -104,7 +104,7 @@ func (s scenario[T]) run(t *testing.T) {
 	want(t, causes, "broken: topic visits, partition 0, offset 1: value: there is no schema ID")
 }
 
-// put writes values to the topic visits, half an hour apart.
+// put writes values to the topic "visits", with timestamps half an hour apart.
 func put(t *testing.T, cluster kafkaio.Cluster, values ...[]byte) {
 	t.Helper()
 	client, err := kgo.NewClient(kgo.SeedBrokers(cluster.Brokers...), kgo.DefaultProduceTopic("visits"))

@@ -27,11 +27,18 @@ const NoTimestamp = MinTimestamp
 
 // TimestampOf converts t, truncating it to microseconds.
 func TimestampOf(t time.Time) Timestamp {
-	sec := t.Unix() // only times near the ends need the slow comparison
+	if sec := t.Unix(); int64(MinTimestamp)/1_000_000 < sec && sec < int64(MaxTimestamp)/1_000_000 {
+		return Timestamp(sec*1_000_000 + int64(uint32(t.Nanosecond())/1000))
+	}
+	return saturatedTimestampOf(t)
+}
+
+// saturatedTimestampOf is TimestampOf for times near or beyond the ends of the range.
+func saturatedTimestampOf(t time.Time) Timestamp {
 	switch {
-	case sec >= int64(MaxTimestamp)/1_000_000 && !t.Before(MaxTimestamp.Time()):
+	case !t.Before(MaxTimestamp.Time()):
 		return MaxTimestamp
-	case sec <= int64(MinTimestamp)/1_000_000 && !t.After(MinTimestamp.Time()):
+	case !t.After(MinTimestamp.Time()):
 		return MinTimestamp
 	}
 	return Timestamp(t.UnixMicro())

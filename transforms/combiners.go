@@ -57,6 +57,9 @@ func (sum[N]) Add(a, v N) N   { return a + v }
 func (sum[N]) Merge(a, b N) N { return a + b }
 func (sum[N]) Result(a N) N   { return a }
 
+// OnlySums implements [engine.Summer].
+func (sum[N]) OnlySums() {}
+
 // Subtract implements [model.Inverter].
 func (sum[N]) Subtract(a, v N) N { return a - v }
 

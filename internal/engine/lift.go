@@ -16,10 +16,14 @@ import (
 // watermark reaches the end of its window. An element that may be late is sent immediately and individually, so late
 // panes and drops still apply to single elements.
 type liftedCombiner[K comparable, V, A any] struct {
-	op    *Op
-	out   *exchangeOutput[Record[K, A]]
-	hash  func(*K) uint64
-	adder valueAdder[V, A]
+	op   *Op
+	out  *exchangeOutput[Record[K, A]]
+	hash func(*K) uint64
+	// localHash indexes the buffered keys. It is hash, unless hasLocalHash is set: a function that need not be stable
+	// across processes and versions can be faster.
+	localHash    func(*K) uint64
+	hasLocalHash bool
+	adder        valueAdder[V, A]
 
 	open             []*liftedWindow[K, A] // buffered windows, in order of creation
 	current          *liftedWindow[K, A]
@@ -31,6 +35,7 @@ type liftedCombiner[K comparable, V, A any] struct {
 	// counts its inputs, in which case a batch can be combined without calling Add.
 	accumulatorFromCount func(n int64) A
 	integerKeyField      *peek.Field // accessor for a batch's keys, if hashIntegers supports them
+	sumsInt64s           bool        // the combiner adds int64 values, so that batches can skip Add
 	oneKey               bool        // all keys are equal, as in a global combine
 }
 
@@ -42,6 +47,9 @@ type valueAdder[V, A any] interface {
 
 // A Counter is a [model.Combiner] whose int64 accumulator is the number of values, which a liftedCombiner tracks anyway.
 type Counter interface{ OnlyCounts() }
+
+// A Summer is a [model.Combiner] whose Add returns the sum of its arguments.
+type Summer interface{ OnlySums() }
 
 type liftedWindow[K comparable, A any] struct {
 	window       model.Window
@@ -68,6 +76,11 @@ func combineSender[K comparable, V, A, O any](s *CombineSpec[K, V, A, O], op *Op
 	l.out.writer.beforeWatermark = func(watermark model.Timestamp) { flushLiftedWindows(l, watermark) }
 	if _, ok := s.Combiner.(Counter); ok {
 		l.accumulatorFromCount, _ = any(identity).(func(int64) A)
+	}
+	_, sums := s.Combiner.(Summer)
+	l.sumsInt64s = sums && reflect.TypeFor[A]() == reflect.TypeFor[int64]()
+	if l.localHash, l.hasLocalHash = any(localStringHash).(func(*K) uint64); !l.hasLocalHash {
+		l.localHash = s.Hash
 	}
 	if s.CodersHash {
 		l.integerKeyField = peek.FieldOf(reflect.TypeFor[[]model.KV[K, V]](), "Key")
@@ -139,7 +152,7 @@ func preAggregateBatch[K comparable, V, A any](l *liftedCombiner[K, V, A], w mod
 	} else {
 		for i := range kvs {
 			in.At = first + i
-			hashes[i] = l.hash(&kvs[i].Key)
+			hashes[i] = l.localHash(&kvs[i].Key)
 		}
 	}
 	backend.FindLikelyEntries(&c.keys, hashes, entries)
@@ -154,7 +167,9 @@ func preAggregateBatch[K comparable, V, A any](l *liftedCombiner[K, V, A], w mod
 			}
 		}
 		v := &c.accumulators[j]
-		if v.n++; l.accumulatorFromCount == nil {
+		if v.n++; l.sumsInt64s {
+			*any(&v.acc).(*int64) += *any(&kv.Value).(*int64)
+		} else if l.accumulatorFromCount == nil {
 			in.At = first + i
 			v.acc = l.adder.Add(v.acc, kv.Value)
 		}
@@ -165,8 +180,8 @@ func preAggregateBatch[K comparable, V, A any](l *liftedCombiner[K, V, A], w mod
 }
 
 func preAggregateElement[K comparable, V, A any](l *liftedCombiner[K, V, A], w model.Window, kv *model.KV[K, V]) {
-	hash := l.hash(&kv.Key)
 	if w.End <= l.op.task.lateBefore {
+		hash := l.hash(&kv.Key)
 		r := appendRecordForTask(l.out, l.out.writer.taskOf(hash))
 		*r = Record[K, A]{Hash: hash, Key: kv.Key, Window: w, N: 1, Part: l.adder.Add(l.adder.New(), kv.Value)}
 		return
@@ -175,7 +190,7 @@ func preAggregateElement[K comparable, V, A any](l *liftedCombiner[K, V, A], w m
 	if c == nil || c.window != w {
 		c = liftedWindowOf(l, w)
 	}
-	i, fresh := c.keys.FindOrInsert(hash, &kv.Key)
+	i, fresh := c.keys.FindOrInsert(l.localHash(&kv.Key), &kv.Key)
 	if fresh {
 		l.accumulatorCount++
 		c.accumulators = append(c.accumulators, liftedAccumulator[A]{acc: l.adder.New()})
@@ -239,6 +254,9 @@ func flushLiftedWindows[K comparable, V, A any](l *liftedCombiner[K, V, A], wate
 		}
 		for i := range o.accumulators {
 			hash, v := o.keys.Hash(backend.Entry(i)), &o.accumulators[i]
+			if l.hasLocalHash {
+				hash = l.hash(o.keys.At(backend.Entry(i)))
+			}
 			if l.accumulatorFromCount != nil {
 				v.acc = l.accumulatorFromCount(v.n)
 			}

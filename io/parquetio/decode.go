@@ -212,7 +212,7 @@ func (d *splitDecoder) availableRows(most int) (int, error) {
 		group := sort.Search(len(d.firstRows), func(g int) bool { return d.firstRows[g] > d.row }) - 1
 		if d.row == d.rowCount() || d.nominalOffsetOfRow(d.firstRows[group]) >= d.in.Stop() {
 			d.in.ClaimUpTo(d.in.Stop())
-			return 0, io.EOF
+			return 0, cmp.Or(d.stored.prefetch(nil), io.EOF) // recycles the buffers
 		}
 		d.in.ClaimUpTo(d.nominalOffsetOfRow(d.row) + 1)
 		d.groupEnd = d.firstRows[group+1]

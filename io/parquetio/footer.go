@@ -75,7 +75,7 @@ func decodeFooter(from io.ReaderAt, size int64, footer []byte) (m *metadata, err
 	if err := checkFooter(footer); err != nil {
 		return nil, err
 	}
-	m = &metadata{encoded: footer, firstRows: []int64{0}}
+	m = &metadata{encoded: bytes.Clone(footer), firstRows: []int64{0}}
 	borrowed := &struct{ io.ReaderAt }{from}
 	defer func() { borrowed.ReaderAt = bytes.NewReader(nil) }() // the metadata outlives the split and its buffers
 	m.File, err = parquet.OpenFile(borrowed, size, parquet.SkipMagicBytes(true), parquet.SkipPageIndex(true),
@@ -151,58 +151,6 @@ func notParquetError(from io.ReaderAt, size int64) error {
 		return errors.New("file is compressed as a whole, but Parquet compresses only pages; decompress it")
 	}
 	return fmt.Errorf("not a Parquet file: it begins with %q; use a pattern that excludes it, such as *.parquet", head)
-}
-
-// A byteRange is a half-open byte range of a file.
-type byteRange struct{ from, to int64 }
-
-// A cachedReader reads a file and caches byte ranges, to serve the many small reads that parquet-go makes.
-type cachedReader struct {
-	from   io.ReaderAt
-	cached []cachedRange
-	// failure is the last I/O error, as opposed to a decoding error.
-	failure error
-}
-
-type cachedRange struct {
-	byteRange
-	bytes []byte
-}
-
-// prefetch replaces the cached ranges with spans.
-func (p *cachedReader) prefetch(spans []byteRange) error {
-	old := p.cached
-	p.cached = nil
-	var held []cachedRange
-	for _, s := range spans {
-		if i := slices.IndexFunc(old, func(o cachedRange) bool { return o.from <= s.from && s.to <= o.to }); i >= 0 {
-			held = append(held, old[i])
-			continue
-		}
-		b := make([]byte, s.to-s.from)
-		if n, err := p.ReadAt(b, s.from); n < len(b) {
-			return fmt.Errorf("reading bytes %d to %d: %w", s.from, s.to, err)
-		}
-		held = append(held, cachedRange{s, b})
-	}
-	p.cached = held
-	return nil
-}
-
-func (p *cachedReader) ReadAt(b []byte, at int64) (int, error) {
-	if len(b) == 0 {
-		return 0, nil
-	}
-	for _, h := range p.cached {
-		if h.from <= at && at+int64(len(b)) <= h.to {
-			return copy(b, h.bytes[at-h.from:]), nil
-		}
-	}
-	n, err := p.from.ReadAt(b, at)
-	if err != nil && err != io.EOF {
-		p.failure = err
-	}
-	return n, err
 }
 
 // recoverCorruption must be deferred around calls to parquet-go, which panics on some corrupt files.

@@ -69,7 +69,7 @@ func Read[T any](p *model.Pipeline, pattern string, opts Options[T], more ...mod
 // IgnoreTableLog.
 //
 // A split is one or more row groups. A restored reader decodes the current row group again up to the checkpointed row.
-// For each column, a reader holds a read buffer of up to 4 MiB, one page and one dictionary. Each pointer field and
+// For each column, a reader holds read buffers of up to 3 MiB, one page and one dictionary. Each pointer field and
 // each string costs an allocation, except that rows share dictionary-encoded strings.
 //
 // A row without an event time is timestamped with its split's watermark, so it is never late.

@@ -99,6 +99,15 @@ func vectorizedSetterOf(s *typeShape, n *schemaNode) func([]int64, stridedRows) 
 
 // storeTimes stores each number as a time.Time if asTime is set, and otherwise as a model.Timestamp.
 func storeTimes(numbers []int64, unit time.Duration, asTime bool, to stridedRows) int {
+	if unit == time.Microsecond && asTime { // the usual types
+		for i, v := range numbers {
+			if v < firstSecond*1e6 || v >= endSecond*1e6 {
+				return i
+			}
+			*(*time.Time)(to.at(i)) = time.UnixMicro(v).UTC()
+		}
+		return len(numbers)
+	}
 	for i, v := range numbers {
 		var seconds, nanoseconds int64
 		switch unit { // constant divisors are much faster
@@ -311,23 +320,31 @@ func (p *nullFreePage) takeNumbers(n int, scratch *[]int64) []int64 {
 // row whose size exceeds the limit, and returns the number of strings stored. The first argument caches the
 // dictionary's strings, so that rows can share them.
 func (p *nullFreePage) takeStrings(shared []string, to stridedRows, rowBytes []int64, limit int64) int {
-	for i := range to.len {
-		index := i
-		if p.indexes != nil {
-			index = int(p.indexes[i])
-		}
-		from, end := p.offsets[index], p.offsets[index+1]
-		if rowBytes[i] += int64(end - from); rowBytes[i] > limit {
-			return i
-		}
-		if p.indexes == nil {
+	rowBytes = rowBytes[:to.len]
+	if p.indexes == nil {
+		for i := range rowBytes {
+			from, end := p.offsets[i], p.offsets[i+1]
+			if rowBytes[i] += int64(end - from); rowBytes[i] > limit {
+				return i
+			}
 			*(*string)(to.at(i)) = string(p.text[from:end])
-			continue
 		}
-		if shared[index] == "" {
-			shared[index] = string(p.text[from:end])
+	} else {
+		for i, index := range p.indexes[:len(rowBytes)] {
+			s := shared[index]
+			if s == "" {
+				from, end := p.offsets[index], p.offsets[index+1]
+				if int64(end-from) > limit {
+					return i
+				}
+				s = string(p.text[from:end])
+				shared[index] = s
+			}
+			if rowBytes[i] += int64(len(s)); rowBytes[i] > limit {
+				return i
+			}
+			*(*string)(to.at(i)) = s
 		}
-		*(*string)(to.at(i)) = shared[index]
 	}
 	p.skip(to.len)
 	return to.len

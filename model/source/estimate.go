@@ -110,6 +110,21 @@ func (e *watermarkEstimator) observeEventTime(t model.Timestamp) model.Timestamp
 // observeBatch assigns the timestamps of a batch. It must not be called while the reader is still waiting for the
 // split's first event time.
 func (e *watermarkEstimator) observeBatch(times []model.Timestamp) {
+	// In the common case, all event times are valid and within the out-of-orderness, and can be recorded together.
+	earliest, latest := model.MaxTimestamp, model.MinTimestamp
+	before, disorder := e.seen.Latest, model.Timestamp(0)
+	for _, t := range times {
+		earliest, latest = min(earliest, t), max(latest, t)
+		disorder = max(disorder, max(before, latest)-t)
+	}
+	if len(times) > 0 && earliest > model.MinTimestamp && latest <= min(e.maxTime, model.MaxTimestamp) && disorder <= e.delays.Allowed {
+		e.seen = timestats.Range{Earliest: min(e.seen.Earliest, earliest), Latest: max(before, latest), Disorder: max(e.seen.Disorder, disorder)}
+		e.delays.Elements += int64(len(times))
+		if e.hasEventTimes = true; e.basis == eventTimes {
+			e.latest = max(e.latest, latest)
+		}
+		return
+	}
 	for i, t := range times {
 		if t > model.MinTimestamp {
 			times[i] = e.observeEventTime(t)

@@ -21,8 +21,8 @@ import (
 
 var quiet = slog.New(slog.DiscardHandler)
 
-// numbers is a source of the numbers below end, each with itself as its timestamp, and its own reader. If paused is
-// not nil, it closes that at the end instead of finishing.
+// numbers is a source of the numbers below end, and is also its own reader. Each number is its own timestamp. If paused
+// is not nil, the source closes that channel after the last number instead of finishing.
 type numbers struct {
 	next, end int
 	paused    chan struct{}
@@ -67,7 +67,7 @@ func check(t *testing.T, err error) {
 	}
 }
 
-// runAndSave runs a job up to the number end, and returns its savepoint.
+// runAndSave runs a job until it has read the numbers below end, and returns its savepoint.
 func runAndSave(t *testing.T, c direct.Checkpoints, end int, build func(model.PCollection[int])) *savepoint.Savepoint {
 	t.Helper()
 	var p model.Pipeline

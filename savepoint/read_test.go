@@ -22,7 +22,7 @@ import (
 	"github.com/millrace/millrace/windowing"
 )
 
-// keyOf gives half of the numbers to two large keys, and spreads the others over many small ones.
+// keyOf assigns half of the numbers to two hot keys, and spreads the rest over many other keys.
 func keyOf(n int) int {
 	if n%2 == 0 {
 		return n % 4
@@ -30,7 +30,7 @@ func keyOf(n int) int {
 	return n % 3000
 }
 
-// collections has a cell of each kind that can be saved in pieces.
+// collections declares a state cell of each kind that can be saved in several parts.
 type collections struct {
 	last  state.Value[int]
 	bag   state.Bag[int]
@@ -65,7 +65,7 @@ func (c collections) add(s state.Scope, n int) {
 	}
 }
 
-// json returns the contents as millrace state prints them.
+// json returns the state in the format that the "millrace state" command prints.
 func (c collections) json(s state.Scope) string {
 	var table, multi, list []string
 	for k, v := range c.table.All(s) {
@@ -98,7 +98,8 @@ func allForms(in model.PCollection[int]) {
 	transforms.GroupByKey(transforms.Window(keyed, model.WindowingStrategy{Windows: windowing.Sessions{Gap: time.Hour}}), model.Name("sessions"))
 }
 
-// TestSpilledStateIsReadCompletely compares the typed and the JSON form of spilled state with what the input implies.
+// TestSpilledStateIsReadCompletely reads spilled state both as typed values and as JSON, and compares it with the
+// values computed from the input.
 func TestSpilledStateIsReadCompletely(t *testing.T) {
 	const end = 6000
 	var from *savepoint.Savepoint

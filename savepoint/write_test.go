@@ -50,7 +50,8 @@ func sumOf(c pairs) pairs {
 	return transforms.CombinePerKey(transforms.Window(c, model.WindowingStrategy{Windows: windowing.Fixed{Size: time.Second}}), transforms.Sum[int], model.Name("sums"))
 }
 
-// job counts the elements of two keys in a DoFn with the given name, and in an aggregation.
+// job returns a pipeline that counts the elements of two keys, both in a DoFn with the given name and in an
+// aggregation.
 func job(name string, counts, sums map[int]int) func(model.PCollection[int]) {
 	return func(in model.PCollection[int]) {
 		ones := transforms.Map(in, func(n int) pair { return model.KVOf(n%2, 1) })

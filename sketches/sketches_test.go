@@ -41,7 +41,7 @@ func ExampleCountDistinct() {
 	// Output: 2
 }
 
-// folded folds values into many accumulators, and merges them after they were stored.
+// folded adds values to several accumulators, encodes and decodes them, and returns the merged result.
 func folded[V, A, O any](t *testing.T, by model.Combiner[V, A, O], values []V) O {
 	t.Helper()
 	c, err := coder.For[A]()
@@ -69,7 +69,7 @@ func folded[V, A, O any](t *testing.T, by model.Combiner[V, A, O], values []V) O
 		all = by.Merge(all, stored)
 	}
 	if first := by.Result(all); fmt.Sprint(first) != fmt.Sprint(by.Result(all)) {
-		t.Errorf("the result is %v once, and %v then", first, by.Result(all))
+		t.Errorf("Result returned %v, and then %v", first, by.Result(all))
 	}
 	return by.Result(all)
 }
@@ -82,13 +82,13 @@ func TestDistinctIsClose(t *testing.T) {
 		}
 		for what, got := range map[string]int64{"numbers": folded(t, sketches.CountDistinct[int](), numbers), "texts": folded(t, sketches.CountDistinct[string](), texts)} {
 			if off := math.Abs(float64(got) - float64(n)); off > 0.03*float64(n) {
-				t.Errorf("of %d different %s, %d are counted", n, what, got)
+				t.Errorf("%d distinct %s were counted as %d", n, what, got)
 			}
 		}
 	}
 }
 
-// A slow request counts, however few there are.
+// A high quantile reflects a single outlier even if there are very few values.
 func TestQuantilesOfFewValues(t *testing.T) {
 	for _, c := range []struct {
 		values   []float64

@@ -14,7 +14,7 @@ import (
 	"github.com/millrace/millrace/transforms"
 )
 
-// stopAt returns a hook that closes the returned channel once a source is past n.
+// stopAt returns a channel and a read hook that closes the channel once the source's position exceeds n.
 func stopAt(n int) (stop chan struct{}, onRead func(context.Context, int) (*source.Status, error)) {
 	stop = make(chan struct{})
 	var once sync.Once // readers of several splits call it side by side
@@ -35,11 +35,11 @@ func TestStoppingABoundedInputDiscardsTheResult(t *testing.T) {
 		transforms.Write(transforms.Reshuffle(src.read(&p)), out)
 		_, err := direct.Runner{Parallelism: 2, Stop: stop}.Run(t.Context(), &p)
 		if err != runners.ErrStopped {
-			t.Errorf("the run returned %v, want ErrStopped", err)
+			t.Errorf("Run returned %v, want ErrStopped", err)
 		}
 		settled(t, src, out)
 		if len(out.aborts) == 0 {
-			t.Error("what was prepared was not aborted")
+			t.Error("the prepared output was not aborted")
 		}
 	})
 }
@@ -57,7 +57,7 @@ func TestStoppingAnUnboundedInputKeepsWhatWasRead(t *testing.T) {
 		}()
 		report, err := direct.Runner{Parallelism: 2, Stop: stop}.Run(t.Context(), &p)
 		if err != runners.ErrStopped {
-			t.Errorf("the run returned %v, want ErrStopped", err)
+			t.Errorf("Run returned %v, want ErrStopped", err)
 		}
 		if got := out.results(); len(got) != 1000 {
 			t.Errorf("%d elements were committed, want the 1000 that were read", len(got))
@@ -71,7 +71,7 @@ func TestStoppingAnUnboundedInputKeepsWhatWasRead(t *testing.T) {
 	})
 }
 
-// An unbounded source beside it does not make the part of a bounded input whole.
+// Stopping midway through a bounded input commits nothing, even if the pipeline also has an unbounded source.
 func TestStoppingABoundedInputBesideAnUnboundedOneDiscardsTheResult(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		stop, onRead := stopAt(100_000)
@@ -82,7 +82,7 @@ func TestStoppingABoundedInputBesideAnUnboundedOneDiscardsTheResult(t *testing.T
 		transforms.Write(transforms.Flatten(bounded.read(&p), transforms.Read(&p, endless, model.Name("Endless"))), out)
 		_, err := direct.Runner{Parallelism: 2, Stop: stop}.Run(t.Context(), &p)
 		if err != runners.ErrStopped {
-			t.Errorf("the run returned %v, want ErrStopped", err)
+			t.Errorf("Run returned %v, want ErrStopped", err)
 		}
 		if got := out.results(); len(got) > 0 {
 			t.Errorf("%d elements were committed", len(got))
@@ -103,10 +103,10 @@ func TestStoppingFiresNoOpenWindow(t *testing.T) {
 		}()
 		report, err := direct.Runner{Parallelism: 2, Stop: stop}.Run(t.Context(), &p)
 		if err != runners.ErrStopped {
-			t.Errorf("the run returned %v, want ErrStopped", err)
+			t.Errorf("Run returned %v, want ErrStopped", err)
 		}
 		if total.Load() != 20 {
-			t.Errorf("windows of %d elements fired, want the 20 of the two that ended", total.Load())
+			t.Errorf("the fired windows contain %d elements, want 20 from the two closed windows", total.Load())
 		}
 		if w := report.Groupings[0].Watermark; w != 25 {
 			t.Errorf("the watermark was left at %v, want 25 µs", w)
@@ -133,7 +133,7 @@ func TestStoppingAfterTheInputHasEndedChangesNothing(t *testing.T) {
 			close(written)
 		}()
 		if _, err := (direct.Runner{Parallelism: 1, Stop: stop}).Run(t.Context(), &p); err != nil {
-			t.Errorf("the run returned %v, but its input had been read to the end", err)
+			t.Errorf("Run returned %v, but its input had been read to the end", err)
 		}
 		if got := out.results(); len(got) != 1000 {
 			t.Errorf("%d elements were committed, want 1000", len(got))
@@ -149,12 +149,12 @@ func TestStoppingBeforehandReadsNothing(t *testing.T) {
 	out := &ledger{}
 	transforms.Write(src.read(&p), out)
 	if _, err := (direct.Runner{Stop: stop}).Run(t.Context(), &p); err != runners.ErrStopped {
-		t.Errorf("the run returned %v, want ErrStopped", err)
+		t.Errorf("Run returned %v, want ErrStopped", err)
 	}
 	settled(t, src, out)
 }
 
-// An error at the end of a stopped run is returned, and keeps the job from committing.
+// An error that occurs while a job is stopping is returned, and prevents the commit.
 func TestStoppingReportsErrors(t *testing.T) {
 	for name, c := range map[string]struct {
 		src *numbers
@@ -176,10 +176,10 @@ func TestStoppingReportsErrors(t *testing.T) {
 				}()
 				report, err := direct.Runner{Parallelism: 1, Stop: stop}.Run(t.Context(), &p)
 				if !errors.Is(err, errBroken) {
-					t.Errorf("the run returned %v, want %v", err, errBroken)
+					t.Errorf("Run returned %v, want %v", err, errBroken)
 				}
 				if errors.Is(err, runners.ErrStopped) || report.State != runners.Failed {
-					t.Errorf("a stop that lost results looks like a graceful one: %s, %v", report.State, err)
+					t.Errorf("a stop that lost results is reported as graceful: %s, %v", report.State, err)
 				}
 				if len(c.out.committed) > 0 {
 					t.Errorf("%d elements were committed", len(c.out.committed))
@@ -189,7 +189,7 @@ func TestStoppingReportsErrors(t *testing.T) {
 	}
 }
 
-// A full mailbox backpressures the source. A stopped job then empties it.
+// A full mailbox backpressures the source. Stopping the job must still drain the mailbox.
 func TestStoppingEndsAJobUnderBackpressure(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		stop := make(chan struct{})
@@ -205,7 +205,7 @@ func TestStoppingEndsAJobUnderBackpressure(t *testing.T) {
 			close(open)
 		}()
 		if _, err := (direct.Runner{Parallelism: 3, Stop: stop}).Run(t.Context(), &p); err != runners.ErrStopped {
-			t.Errorf("the run returned %v, want ErrStopped", err)
+			t.Errorf("Run returned %v, want ErrStopped", err)
 		}
 		settled(t, src, out)
 	})

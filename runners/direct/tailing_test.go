@@ -15,7 +15,7 @@ import (
 	"github.com/millrace/millrace/transforms"
 )
 
-// A tail counts the requests for its start position.
+// tail is a source that counts how often its start position is requested.
 type tail struct {
 	counter
 	tails bool
@@ -29,8 +29,8 @@ func (s *tail) Splits(ctx context.Context, hint int) ([]source.Split, error) {
 	return s.counter.Splits(ctx, hint)
 }
 
-// A job that fails before its first regular checkpoint restarts at its original position, if the source starts at the
-// latest element. Other sources need no additional checkpoint.
+// If a source starts at the latest element, a job that fails before its first periodic checkpoint must restart at the
+// original start position. Other sources need no initial checkpoint.
 func TestATailIsSavedBeforeItIsRead(t *testing.T) {
 	for tails, asked := range map[bool]int{true: 1, false: 2} {
 		synctest.Test(t, func(t *testing.T) {
@@ -50,7 +50,7 @@ func TestATailIsSavedBeforeItIsRead(t *testing.T) {
 				t.Fatal(err)
 			}
 			if src.asked != asked {
-				t.Errorf("tails %t: the run asked %d times where to begin, want %d", tails, src.asked, asked)
+				t.Errorf("tails %t: the start position was requested %d times, want %d", tails, src.asked, asked)
 			}
 			out.want(t, 15)
 		})

@@ -18,14 +18,15 @@ import (
 	"github.com/millrace/millrace/windowing"
 )
 
-// tooLate counts numbers, of which 5, 6 and 7 come after their window was given up.
+// tooLate builds a pipeline that counts numbers per window. The numbers 5, 6 and 7 arrive after their window has
+// expired.
 func tooLate(p *model.Pipeline, opts ...model.Option) {
 	strategy := model.WindowingStrategy{Windows: windowing.Fixed{Size: 10 * micro}, Lateness: 10 * micro, Panes: model.Discarding}
 	c := transforms.Read(p, disordered{1, 2, 3, 12, 4, 15, 25, 5, 33, 6, 7}, model.Name("Events"))
 	transforms.CombineGlobally(transforms.Window(c, strategy), transforms.Counting, append(opts, model.Name("Total"))...)
 }
 
-// At the end of a job without Progress, the log says what was dropped, and where.
+// When a job without a Progress callback ends, it logs how many elements were dropped and by which transform.
 func TestDroppedElementsAreLogged(t *testing.T) {
 	log := newLogged()
 	var p model.Pipeline
@@ -40,7 +41,7 @@ func TestDroppedElementsAreLogged(t *testing.T) {
 	}
 }
 
-// An endless source is disordered numbers, and then nothing more.
+// endless is an unbounded source that emits out-of-order numbers and then stays idle.
 type endless struct{ disordered }
 
 func (endless) Bounded() bool { return false }
@@ -75,9 +76,9 @@ func TestUnboundedJobLogsDroppedElements(t *testing.T) {
 		if _, err := (direct.Runner{Parallelism: 1, Stop: stop, Logger: log.Logger}).Run(t.Context(), &p); err != runners.ErrStopped {
 			t.Fatal(err)
 		}
-		// One is dropped every 1.9 s. The job looks every 3 s, and logs 1, 3, 6 and 12.
+		// An element is dropped every 1.9 s. The job checks every 3 s, and logs the counts 1, 3, 6 and 12.
 		if told != 4 || log.count("dropped as too late") != 4 || log.count("dropped=12 of=12") != 1 {
-			t.Errorf("told %d times in a minute:\n%s", told, log.lines.String())
+			t.Errorf("logged %d times in a minute:\n%s", told, log.lines.String())
 		}
 	})
 }
@@ -107,13 +108,13 @@ func TestReportReportsThatAWatermarkHasNotMoved(t *testing.T) {
 				t.Fatal(err)
 			}
 			if s := report.String(); strings.Contains(s, "10 elements, 100%, watermark has not moved;") == promises || !strings.Contains(s, ", watermark ") {
-				t.Errorf("with a watermark that moves (%v), the report reads %q", promises, s)
+				t.Errorf("advancing watermark=%v: the report is %q", promises, s)
 			}
 		}
 	})
 }
 
-// A sumDoFn sends each element on: it waits for no window.
+// sumDoFn is a stateful DoFn that emits output for each element without waiting for the window to close.
 type sumDoFn struct{ sum state.Value[int] }
 
 func (s sumDoFn) Cells() []state.Cell { return []state.Cell{s.sum} }
@@ -123,7 +124,7 @@ func (s sumDoFn) Process(_ context.Context, e *transforms.Keyed[int, int], out t
 	return nil
 }
 
-// asleepFor makes the first read wait.
+// asleepFor returns a read hook that delays the first read by d.
 func asleepFor(d time.Duration) func(context.Context, int) (*source.Status, error) {
 	asleep := false
 	return func(context.Context, int) (*source.Status, error) {
@@ -135,8 +136,8 @@ func asleepFor(d time.Duration) func(context.Context, int) (*source.Status, erro
 	}
 }
 
-// The log warns within seconds of windows that do not fire because nothing moves the watermark. It
-// does so once, also for side inputs, but not for windows that fire, or need no watermark.
+// If windows cannot fire because the watermark never advances, the job logs one warning within seconds. This also
+// applies to side inputs. There is no warning for windows that fire or do not depend on the watermark.
 func TestWindowsThatDoNotFireAreLogged(t *testing.T) {
 	minutes := model.WindowingStrategy{Windows: windowing.Fixed{Size: time.Minute}}
 	early := minutes
@@ -228,7 +229,7 @@ func TestWindowsThatDoNotFireAreLogged(t *testing.T) {
 					want = 1
 				}
 				if in, all := int(soon.Load()), log.count("a watermark that does not move"); in != want || all != want {
-					t.Errorf("told %d times in 7 s and %d in a minute, want %d", in, all, want)
+					t.Errorf("logged %d times in 7 s and %d times in a minute, want %d", in, all, want)
 				}
 				for _, part := range []string{"source=Ticks", tc.where + " (", "told_test.go:", "source.WithEventTime"} {
 					if want == 1 && log.count(part) == 0 {

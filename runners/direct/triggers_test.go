@@ -10,7 +10,7 @@ import (
 	"github.com/millrace/millrace/triggers"
 )
 
-// An impatient trigger never fires, and asks to be woken again at once.
+// impatient is a trigger that never fires and always sets a timer that is due immediately.
 type impatient struct {
 	triggers.Default
 	ask func(*model.TriggerContext)
@@ -32,7 +32,7 @@ func TestTriggerTimerInThePastFailsTheJob(t *testing.T) {
 		counted(transforms.Window(src.read(&p), strategy))
 		_, err := direct.Runner{Parallelism: 2, SourceBatch: 1}.Run(t.Context(), &p)
 		if err == nil || !strings.Contains(err.Error(), "the trigger impatient requested a wakeup in the past 65537 times") {
-			t.Errorf("%s: the run returned %v", clock, err)
+			t.Errorf("%s: Run returned %v", clock, err)
 		}
 	}
 }

@@ -30,9 +30,9 @@ func TestSlowSinkBackpressuresTheSource(t *testing.T) {
 			transforms.Write(transforms.Reshuffle(counting), out)
 			go func() {
 				synctest.Wait()
-				// The sink has one step's messages in hand. A source is stepped while no
-				// mailbox is full, and a step may overfill it: each source task fills one batch
-				// for each sink task and sends on what it reads.
+				// Each sink task holds the messages of one scheduling step. A source task is scheduled while no mailbox is
+				// full, and one step may exceed the mailbox limit: the task buffers one batch per sink task, and also sends the
+				// batch that it reads.
 				inHand := parallelism * direct.StepMessages
 				mailboxes := parallelism * direct.MailboxLimit
 				most := (inHand+mailboxes+parallelism*parallelism)*direct.BatchSize + parallelism*sourceBatch
@@ -43,7 +43,7 @@ func TestSlowSinkBackpressuresTheSource(t *testing.T) {
 			}()
 			_, err := direct.Runner{Parallelism: parallelism, SourceBatch: sourceBatch}.Run(t.Context(), &p)
 			if got := out.results(); err != nil || len(got) != 300_000 {
-				t.Errorf("%d elements were written, and the run returned %v", len(got), err)
+				t.Errorf("%d elements were written, and Run returned %v", len(got), err)
 			}
 		})
 	}
@@ -76,8 +76,8 @@ func TestIdleSourceIsPolledInTime(t *testing.T) {
 	})
 }
 
-// threeSplits has splits that one task reads together: one ends at once, one is idle, one
-// is not.
+// threeSplits is a source with three splits that one task reads: one finishes immediately, one is idle and one is
+// active.
 type threeSplits struct{ *numbers }
 
 func (s threeSplits) Splits(context.Context, int) ([]source.Split, error) {
@@ -92,7 +92,7 @@ func (s threeSplits) Open(ctx context.Context, split source.Split) (source.Reade
 	return r, err
 }
 
-// An idle split of a task does not let the task's other splits wait.
+// An idle split does not block the other splits of the same task.
 func TestIdleSplitDoesNotBlockOthers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		begun := time.Now()
@@ -114,8 +114,7 @@ func TestIdleSplitDoesNotBlockOthers(t *testing.T) {
 	})
 }
 
-// Two sources that always have something take turns, whichever comes first in the
-// pipeline.
+// Two sources that always have data are read alternately, regardless of their order in the pipeline.
 func TestSourcesTakeTurns(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
@@ -135,13 +134,12 @@ func TestSourcesTakeTurns(t *testing.T) {
 			transforms.Write(transforms.Reshuffle(transforms.Read(&p, src)), &ledger{})
 		}
 		if _, err := (direct.Runner{Parallelism: 1, SourceBatch: 100}).Run(ctx, &p); err != context.Canceled {
-			t.Errorf("the run returned %v", err)
+			t.Errorf("Run returned %v", err)
 		}
 	})
 }
 
-// A trigger that goes by processing time fires by the clock, even if nothing arrives any
-// more.
+// A processing-time trigger fires on time even if no more elements arrive.
 func TestProcessingTimePassesWhileNothingArrives(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		begun := time.Now()

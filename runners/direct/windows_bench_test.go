@@ -15,9 +15,8 @@ import (
 
 var manyWindows = flag.Int("many-windows", 400_000, "how many windows BenchmarkManyWindows has")
 
-// BenchmarkManyWindows opens 400,000 windows, one for each element, and drops them as the
-// watermark passes them. It does so in memory only, and with a state directory. It prints
-// the time with the directory as a multiple.
+// BenchmarkManyWindows opens 400,000 windows, one per element, which expire as the watermark passes them. It runs with
+// and without a state directory, and reports the ratio of the two durations.
 func BenchmarkManyWindows(b *testing.B) {
 	elements := make(timed, *manyWindows)
 	for i := range elements {
@@ -43,9 +42,9 @@ func BenchmarkManyWindows(b *testing.B) {
 	b.ReportMetric(float64(durable)/float64(memory), "x_of_memory")
 }
 
-// BenchmarkALargeWindowFires lets a million keys, or four, come out of one window in one
-// step, all for one writer. It prints the time per key with four as a multiple of that with
-// one: 1 means that nothing depends on how much waits.
+// BenchmarkALargeWindowFires fires a window with one million or four million keys in a single scheduling step, and
+// sends all results to one sink writer. It reports the ratio of the per-key times. A ratio of 1 means that the cost per
+// key is independent of the backlog.
 func BenchmarkALargeWindowFires(b *testing.B) {
 	run := func(keys int) time.Duration {
 		var p model.Pipeline

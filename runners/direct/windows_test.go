@@ -27,11 +27,11 @@ func (g given) AssignElementWindows(dst []model.Window, _ int, _ model.Timestamp
 func (given) Validate() error { return nil }
 func (given) String() string  { return "given" }
 
-// byTime hides the methods with which a WindowFn looks at elements.
+// byTime wraps a WindowFn and hides its optional methods that inspect the element.
 type byTime struct{ model.WindowFn }
 
-// An element is lost if its window does not contain it, and counts twice if it gets a
-// window twice. Both must be errors.
+// An element would be lost if its window did not contain its timestamp, and counted twice if it were assigned to the
+// same window twice. Both must be errors.
 func TestWrongWindowsOfAWindowFnFailTheJob(t *testing.T) {
 	good := model.Window{Start: -5, End: 5}
 	shapes := map[string]struct {
@@ -59,15 +59,14 @@ func TestWrongWindowsOfAWindowFnFailTheJob(t *testing.T) {
 				shape.behind(transforms.Window(src.read(&p), model.WindowingStrategy{Windows: fn}))
 				_, err := direct.Runner{Parallelism: 2}.Run(t.Context(), &p)
 				if err == nil || !strings.Contains(err.Error(), name) || !strings.Contains(err.Error(), "the WindowFn given (set at windows_test.go:") {
-					t.Errorf("the run returned %v", err)
+					t.Errorf("Run returned %v", err)
 				}
 			})
 		}
 	}
 }
 
-// A mismerging WindowFn has sessions of ten, and merges them in the wrong way that its name
-// says.
+// mismerging is a session WindowFn with a gap of ten that merges incorrectly. Its value names the kind of error.
 type mismerging string
 
 const (
@@ -99,12 +98,12 @@ func (m mismerging) MergeWindows(windows, into []model.Window) {
 func (mismerging) Validate() error  { return nil }
 func (m mismerging) String() string { return string(m) }
 
-// overlapMismerging claims to merge windows that overlap.
+// overlapMismerging is a faulty WindowFn that also declares that it merges overlapping windows.
 type overlapMismerging struct{ mismerging }
 
 func (overlapMismerging) MergesOverlapping() {}
 
-// A baggingDoFn keeps all its elements.
+// baggingDoFn stores all its input elements in bag state.
 type baggingDoFn struct{ bag state.Bag[int] }
 
 func (b baggingDoFn) Cells() []state.Cell { return []state.Cell{b.bag} }
@@ -113,8 +112,8 @@ func (b baggingDoFn) Process(_ context.Context, e *transforms.Keyed[int, int], _
 	return nil
 }
 
-// A merged window that does not contain all its parts loses elements. So do windows that
-// overlap, although the WindowFn says that they do not.
+// Elements would be lost if a merged window did not cover all of its original windows, or if windows still overlapped
+// although the WindowFn declares that it merges overlapping windows.
 func TestWrongMergesOfAWindowFnFailTheJob(t *testing.T) {
 	const hold, ends, overlap = "which does not cover it", "which exceeds the range from model.MinTimestamp to model.MaxTimestamp", "implements MergesOverlapping but did not merge"
 	shapes := map[string]func(model.PCollection[model.KV[int, int]]){
@@ -139,13 +138,13 @@ func TestWrongMergesOfAWindowFnFailTheJob(t *testing.T) {
 				_, err := direct.Runner{Parallelism: 2}.Run(t.Context(), &p)
 				if tc.want == "" {
 					if err != nil {
-						t.Errorf("the run returned %v", err)
+						t.Errorf("Run returned %v", err)
 					}
 					return
 				}
 				for _, want := range []string{tc.want, fmt.Sprintf("the WindowFn %v (set at windows_test.go:", tc.fn), "windows_test.go:", "key: 0"} {
 					if err == nil || !strings.Contains(err.Error(), want) {
-						t.Errorf("the run returned %v; want it to say %q", err, want)
+						t.Errorf("Run returned %v, want an error containing %q", err, want)
 					}
 				}
 			})
@@ -153,7 +152,7 @@ func TestWrongMergesOfAWindowFnFailTheJob(t *testing.T) {
 	}
 }
 
-// Elements without a window are left out, and counted.
+// Elements that are assigned to no window are dropped and counted.
 func TestElementsWithoutAWindowAreCounted(t *testing.T) {
 	for name, shape := range map[string]struct {
 		fn     model.WindowFn
@@ -175,7 +174,7 @@ func TestElementsWithoutAWindowAreCounted(t *testing.T) {
 				t.Fatal(err)
 			}
 			if want := []runners.WindowlessReport{{Name: shape.by, Elements: 5}}; !slices.Equal(report.Windowless, want) || report.Dropped() != 5 {
-				t.Errorf("%d were dropped, in no window %v; want %v", report.Dropped(), report.Windowless, want)
+				t.Errorf("%d elements were dropped; the counts of elements without a window are %v, want %v", report.Dropped(), report.Windowless, want)
 			}
 			if s := report.String(); !strings.Contains(s, "; 5 in no window") || strings.Contains(s, "too late") {
 				t.Errorf("the report reads %q", s)
@@ -189,7 +188,7 @@ func TestElementsWithoutAWindowAreCounted(t *testing.T) {
 	}
 }
 
-// An unsliced WindowFn has slices that are in no window.
+// unsliced is a WindowFn whose slices belong to no window.
 type unsliced struct{ byTime }
 
 func (unsliced) AssignWindows(dst []model.Window, _ model.Timestamp) []model.Window { return dst }

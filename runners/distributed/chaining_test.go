@@ -10,8 +10,8 @@ import (
 	"github.com/millrace/millrace/runners"
 )
 
-// restored runs an unbounded job from a savepoint, on a portable runner that may reject it. It returns the chaining
-// setting of each attempt.
+// restored restores an unbounded job from a savepoint, on a fake job service that may reject the job. It returns the
+// operator chaining setting of each submission attempt.
 func restored(t *testing.T, r Runner, refuses func(chained bool) bool) (chained []bool, rep runners.Report, err error) {
 	t.Helper()
 	s := startJobService(t)
@@ -31,7 +31,8 @@ func restored(t *testing.T, r Runner, refuses func(chained bool) bool) (chained 
 	return chained, rep, err
 }
 
-// With chaining, Flink's IDs depend on the parallelism. Older versions had Flink chain, and their savepoints stay good.
+// With operator chaining, Flink's operator IDs depend on the parallelism. Older Millrace versions enabled chaining, and
+// their savepoints must remain restorable.
 func TestASavepointOfAnOlderVersionIsTaken(t *testing.T) {
 	for _, tt := range []struct {
 		name    string
@@ -48,13 +49,13 @@ func TestASavepointOfAnOlderVersionIsTaken(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			chained, rep, err := restored(t, tt.r, tt.refuses)
 			if len(chained) != len(tt.want) || chained[len(chained)-1] != tt.want[len(tt.want)-1] {
-				t.Errorf("the attempts were with chaining: %v, want %v", chained, tt.want)
+				t.Errorf("the chaining settings of the attempts are %v, want %v", chained, tt.want)
 			}
 			if (err == nil) != (tt.problem == "") || err != nil && !strings.Contains(err.Error(), tt.problem) {
 				t.Errorf("the job ended with %v, want %q", err, tt.problem)
 			}
 			if want := map[bool]runners.State{true: runners.Finished, false: runners.Failed}[tt.problem == ""]; rep.State != want {
-				t.Errorf("the report says %v, want %v", rep.State, want)
+				t.Errorf("the report contains %v, want %v", rep.State, want)
 			}
 		})
 	}

@@ -22,14 +22,14 @@ import (
 	"github.com/millrace/millrace/runners/distributed"
 )
 
-// A cluster is a Flink with processes of its own, which testing/services/flink has started.
+// A cluster is a multi-process Flink cluster started by testing/services/flink.
 type cluster struct {
 	program   string // testing/services/flink
 	dir, rest string
 	port      string // of the job service
 }
 
-// aCluster returns the cluster that a test needs.
+// aCluster returns the Flink test cluster, or skips the test if none is configured.
 func aCluster(t *testing.T) cluster {
 	t.Helper()
 	c := cluster{program: t.TempDir() + "/flink", dir: os.Getenv("MILLRACE_TEST_FLINK_DIR"), rest: os.Getenv("MILLRACE_TEST_FLINK")}
@@ -57,7 +57,7 @@ func (c cluster) do(t *testing.T, args ...string) {
 	}
 }
 
-// up starts what was killed. It returns a function that waits for it.
+// up restarts the killed processes. It returns a function that waits until they are running.
 func (c cluster) up(t *testing.T) (wait func()) {
 	t.Helper()
 	var out bytes.Buffer
@@ -74,7 +74,7 @@ func (c cluster) up(t *testing.T) (wait func()) {
 	}
 }
 
-// ask sends a request to Flink's REST, and decodes the answer.
+// ask sends a request to Flink's REST API and decodes the response.
 func (c cluster) ask(t *testing.T, method, path string, body, answer any) {
 	t.Helper()
 	var data bytes.Buffer
@@ -105,7 +105,7 @@ func (c cluster) ask(t *testing.T, method, path string, body, answer any) {
 	}
 }
 
-// jobs returns the ids of the jobs whose names begin so, and that have not ended.
+// jobs returns the IDs of the unfinished jobs whose names have the given prefix.
 func (c cluster) jobs(t *testing.T, name string) (ids []string) {
 	t.Helper()
 	var all struct {
@@ -120,7 +120,8 @@ func (c cluster) jobs(t *testing.T, name string) (ids []string) {
 	return ids
 }
 
-// cancels ends the jobs of a name at the end of the test. Beam's job service leaves them.
+// cancels registers a test cleanup that cancels the jobs with the given name, because Beam's job service leaves them
+// running.
 func (c cluster) cancels(t *testing.T, name string) {
 	t.Cleanup(func() {
 		for _, id := range c.jobs(t, name) {
@@ -130,8 +131,8 @@ func (c cluster) cancels(t *testing.T, name string) {
 	})
 }
 
-// Workers and task managers die. With two tasks, those that are left continue at once. With eight, they wait for the
-// lost task manager.
+// Workers and task managers are killed. At parallelism 2, the job resumes immediately on the surviving processes. At
+// parallelism 8, it waits for the killed task manager to return.
 func TestKillsOnAClusterChangeNothing(t *testing.T) {
 	needsKills(t)
 	c := aCluster(t)
@@ -174,7 +175,7 @@ func TestClusterContinuesWithoutTheJobService(t *testing.T) {
 	c.kill(t, "jobservice")
 	c.up(t)()
 	if _, err := job.Wait(); err == nil || !strings.Contains(err.Error(), "the job is still running on Flink") {
-		t.Errorf("the submitter is told: %v", err)
+		t.Errorf("the submitter got the error %v", err)
 	}
 	worker.kill()
 	startWorker(t, address, "totals", folder, began)
@@ -183,8 +184,8 @@ func TestClusterContinuesWithoutTheJobService(t *testing.T) {
 	got.check(t, "totals", until)
 }
 
-// A job is stopped, and resumes from its savepoint with more tasks, then with fewer. The job service is another one
-// each time.
+// A job is stopped and restored from its savepoint, first with higher and then with lower parallelism. Each submission
+// uses a different job service.
 func TestClusterRescalesFromASavepoint(t *testing.T) {
 	c := aCluster(t)
 	folder, began, address := t.TempDir(), time.Now().UTC().Truncate(time.Second), freeAddress(t)
@@ -200,7 +201,7 @@ func TestClusterRescalesFromASavepoint(t *testing.T) {
 		until := int(time.Since(began)/time.Second) + 2
 		waitFor(t, job, fmt.Sprintf("all results until now, with %d tasks", tasks), func() bool { return len(got.upTo(t, until)) >= 10*until })
 		if _, err := job.StopWithSavepoint(t.Context(), "", true); err == nil || !strings.Contains(err.Error(), "cannot drain") {
-			t.Errorf("whoever drains the job is told: %v", err)
+			t.Errorf("draining the job returned %v", err)
 		}
 		if r.Savepoint, err = job.StopWithSavepoint(t.Context(), "", false); err != nil {
 			t.Fatal(err)
@@ -214,11 +215,11 @@ func TestClusterRescalesFromASavepoint(t *testing.T) {
 	}
 }
 
-// Flink keeps nothing of what an unbounded source has read.
+// Flink's state does not grow with the amount of data read from an unbounded source.
 func TestTheStateOfAClusterDoesNotGrow(t *testing.T) {
 	c := aCluster(t)
 	folder, began := t.TempDir(), time.Now().UTC().Truncate(time.Second)
-	// The logs of few key groups soon have their full size.
+	// With few key groups, the state logs quickly reach their maximum size.
 	r := distributed.Runner{Name: t.Name(), Endpoint: endpoint(t), Flink: c.rest, KeyGroups: 2, CheckpointEvery: 500 * time.Millisecond}
 	c.cancels(t, r.Name)
 	job, err := r.Start(t.Context(), pipeline("totals", folder, began))
@@ -226,7 +227,7 @@ func TestTheStateOfAClusterDoesNotGrow(t *testing.T) {
 		t.Fatal(err)
 	}
 	got := newResults(folder)
-	// size is the median of the last ten checkpoints, since what waits for the sink comes and goes.
+	// size returns the median size of the last ten checkpoints, because the amount of pending sink output fluctuates.
 	size := func(after int) int {
 		second := got.newest(t) + after
 		waitFor(t, job, "output", func() bool { return got.newest(t) >= second })
@@ -258,8 +259,8 @@ func TestTheStateOfAClusterDoesNotGrow(t *testing.T) {
 	}
 }
 
-// A job that is stopped leaves a savepoint, and one that is cancelled leaves nothing. Both end on Flink, too. Beam's
-// job service alone would leave them there.
+// Stopping a job writes a savepoint, and cancelling it does not. Both also terminate the job on Flink, which Beam's job
+// service alone would not do.
 func TestEndingAJobEndsItOnTheCluster(t *testing.T) {
 	c := aCluster(t)
 	for how, end := range map[string]func(runners.Job, context.CancelFunc){
@@ -292,14 +293,14 @@ func TestEndingAJobEndsItOnTheCluster(t *testing.T) {
 			waitFor(t, nil, "the end on Flink", func() bool { return len(c.jobs(t, r.Name)) == 0 })
 			said, err := os.ReadFile(log.Name())
 			if left := bytes.Contains(said, []byte("savepoint=file:")); err != nil || left != (how == "stopped") {
-				t.Errorf("whether there is a savepoint: %v, %v; the log:\n%s", left, err, said)
+				t.Errorf("savepoint logged=%v, error %v; log:\n%s", left, err, said)
 			}
 		})
 	}
 }
 
-// The second task manager is on a host of its own, with a worker. The hosts do not hear of each other for 20 seconds.
-// The job continues, and the tasks that were cut off add nothing.
+// The second task manager and a worker run on a separate host. The network between the hosts is partitioned for 20
+// seconds. The job continues, and the isolated tasks produce no extra output.
 func TestAPartitionOfTheNetworkChangesNothing(t *testing.T) {
 	host := os.Getenv("MILLRACE_TEST_FLINK_HOST")
 	if host == "" {

@@ -14,8 +14,8 @@ import (
 	"github.com/millrace/millrace/model/source"
 )
 
-// The engine fires the timers that the watermark has reached, and the ladder sets them again.
-// That must end, and then the watermark is known to the last tick.
+// The portable runner fires the timers that the watermark has reached, and watermarkTimerSet sets new ones. This must
+// terminate, with the watermark known to within one tick.
 func TestTimerLadderFindsTheWatermark(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		l := watermarkTimerSet{tick: rapid.SampledFrom([]int64{1, 10, 1000}).Draw(t, "tick")}
@@ -45,7 +45,7 @@ func TestTimerLadderFindsTheWatermark(t *testing.T) {
 				}
 			}
 			if known > watermark || watermark-known >= l.tick {
-				t.Fatalf("the watermark is %d, and is thought to be %d, with a tick of %d", watermark, known, l.tick)
+				t.Fatalf("the watermark is %d, but was inferred as %d with a tick of %d", watermark, known, l.tick)
 			}
 		}
 	})
@@ -93,12 +93,12 @@ func TestStateOfAnotherSourceIsRejected(t *testing.T) {
 		{sourceIdentity{&model.Node{Name: "Other", Spec: head.Spec}, "topic a"}, "has splits of the source Read, and the program has Other in its place"},
 	} {
 		if _, err := c.now.checkAndStripPrefix(was); err == nil && c.want != "" || err != nil && (c.want == "" || !strings.Contains(err.Error(), c.want)) {
-			t.Errorf("now it is %s, %q: got %v", c.now.head.Name, c.now.input, err)
+			t.Errorf("restoring as source %s with input %q: got %v", c.now.head.Name, c.now.input, err)
 		}
 	}
 }
 
-// An engine may send anything. It must not end the process.
+// Arbitrary data from the portable runner must not crash the process.
 func FuzzFromTheEngine(f *testing.F) {
 	f.Add(appendSplit(nil, source.Split{ID: "a", Position: []byte("b")}))
 	f.Add(appendCommittable(nil, sink.Committable{Shard: sink.Shard{Of: 1}, Data: []byte("x")}))
@@ -115,8 +115,9 @@ func FuzzFromTheEngine(f *testing.F) {
 	})
 }
 
-// Flink also reports a completed checkpoint to bundles that ended after it was taken. An entry is therefore committed
-// after the second notification, and two count as one unless a request came between them.
+// Flink also reports a completed checkpoint to bundles that finished after the checkpoint was taken. An entry is
+// therefore committed only after the second notification. Two notifications count as one unless the second was
+// requested after the first arrived.
 func TestEntriesAreCommittedAfterTwoAnswers(t *testing.T) {
 	s := &sinkCommitter{committed: map[string]bool{}}
 	first, second := []byte("first"), []byte("second")

@@ -22,7 +22,7 @@ import (
 	"github.com/millrace/millrace/windowing"
 )
 
-// endpoint returns the address of the engine that the tests need.
+// endpoint returns the job service address of the portable runner, or skips the test if none is configured.
 func endpoint(t *testing.T) string {
 	t.Helper()
 	at := os.Getenv("MILLRACE_TEST_ENGINE")
@@ -45,7 +45,7 @@ func run(t *testing.T, p *model.Pipeline) runners.Report {
 	return rep
 }
 
-// A list gets elements from several goroutines.
+// A list collects elements from concurrent goroutines.
 type list[T any] struct {
 	mu  sync.Mutex
 	all []T
@@ -102,7 +102,7 @@ func TestWindowsFire(t *testing.T) {
 	}
 }
 
-// The trigger would fire in an hour, but the input ends before.
+// The trigger would fire in an hour, but the input ends first.
 func TestAJobDoesNotWaitForTriggersAfterItsEnd(t *testing.T) {
 	var p model.Pipeline
 	var got list[int]
@@ -122,7 +122,7 @@ func TestFilesAreWrittenOnce(t *testing.T) {
 	textio.Write(lines, folder+"/counts", textio.WriteOptions{})
 	textio.Write(lines, folder+"/single", textio.WriteOptions{Shards: 1})
 	if g := run(t, &p).Guarantees; len(g) != 2 || g[0].Level != runners.ExactlyOnce || g[1].Level != runners.ExactlyOnce {
-		t.Errorf("the report says %v", g)
+		t.Errorf("unexpected report: %v", g)
 	}
 	want := []string{"a: 3", "b: 2", "c: 1"}
 	if got := linesOf(t, folder+"/counts-*"); !slices.Equal(got, want) {
@@ -136,7 +136,7 @@ func TestFilesAreWrittenOnce(t *testing.T) {
 	}
 }
 
-// linesOf returns the sorted lines of files.
+// linesOf returns the sorted lines of the files that match pattern.
 func linesOf(t *testing.T, pattern string) (lines []string) {
 	t.Helper()
 	names, err := filepath.Glob(pattern)
@@ -154,7 +154,7 @@ func linesOf(t *testing.T, pattern string) (lines []string) {
 	return lines
 }
 
-// A source that never ends is read piece by piece. Its elements wait for a table that has one.
+// An unbounded source is read incrementally. Its elements wait for a bounded side input.
 func TestUnboundedInputBesideATable(t *testing.T) {
 	folder := t.TempDir()
 	var p model.Pipeline
@@ -188,7 +188,7 @@ func TestUnboundedInputBesideATable(t *testing.T) {
 	}
 }
 
-// Windows fire while a source is busy with a long backlog, though the next checkpoint is far away.
+// Windows fire while a source reads a large backlog, long before the next checkpoint.
 func TestWindowsDoNotWaitForCheckpoints(t *testing.T) {
 	var p model.Pipeline
 	var ends list[model.Timestamp]

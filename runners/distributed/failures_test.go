@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// A bundle fails, and the engine ends another one because of that.
+// A bundle fails, which causes the portable runner to abort another bundle.
 func TestErrorComesFromThePortableRunner(t *testing.T) {
 	var f bundleFailures
 	if err := f.findReportedFailure("out of memory"); err != nil {
@@ -19,12 +19,12 @@ func TestErrorComesFromThePortableRunner(t *testing.T) {
 		t.Errorf("got %v, want %v", err, cause)
 	}
 	if err := f.findReportedFailure("out of memory"); err != nil {
-		t.Errorf("of a problem that no bundle had: got %v", err)
+		t.Errorf("for an error that no bundle reported: got %v", err)
 	}
 	for i := range 2 * maxKeptFailures {
 		f.add(fmt.Errorf("failure %d", i))
 	}
 	if len(f.list) != maxKeptFailures {
-		t.Errorf("it keeps %d failures, want %d", len(f.list), maxKeptFailures)
+		t.Errorf("%d failures are retained, want %d", len(f.list), maxKeptFailures)
 	}
 }

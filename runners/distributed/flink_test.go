@@ -16,8 +16,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-// An answering holds Flink's responses by request, and repeats the last one. Flink's behavior on a cluster is tested in
-// cluster_test.go.
+// answering is a fake Flink REST server. It returns a scripted sequence of responses for each request, and repeats the
+// last one. cluster_test.go tests against a real cluster.
 type answering struct {
 	answers map[string][]string
 	bodies  map[string]string
@@ -42,7 +42,7 @@ func (a *answering) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	_, _ = io.WriteString(w, list[0])
 }
 
-// known returns what Flink says of jobs, each with its id, its name and its state.
+// known returns Flink's job overview response. Each argument contains a job's ID, name and state, separated by spaces.
 func known(jobs ...string) string {
 	type job struct {
 		ID    string `json:"jid"`
@@ -63,7 +63,7 @@ func known(jobs ...string) string {
 
 const overview = "GET /jobs/overview"
 
-// flinkWith returns the job "sums-1" of a Flink that answers so.
+// flinkWith starts a fake Flink server with the given responses, and returns a client for the job "sums-1".
 func flinkWith(t *testing.T, answers map[string][]string) (*flinkClient, *answering) {
 	t.Helper()
 	a := &answering{answers, map[string]string{}, map[string]bool{}}
@@ -78,7 +78,7 @@ func flinkWith(t *testing.T, answers map[string][]string) (*flinkClient, *answer
 	return f, a
 }
 
-// At first, Flink does not have the job. Then it does not answer for a moment.
+// Flink does not list the job at first, and later returns a transient error.
 func TestAJobOnFlinkIsStoppedWithASavepoint(t *testing.T) {
 	f, a := flinkWith(t, map[string][]string{
 		overview:                   {known("a sums-2 RUNNING"), known("a sums-2 RUNNING", "b counts-1 RUNNING", "c sums-1 RESTARTING")},
@@ -110,7 +110,7 @@ func TestFlinkRejectionsAreReported(t *testing.T) {
 		answers[overview] = []string{known("a sums-1 RUNNING")}
 		f, _ := flinkWith(t, answers)
 		if _, err := f.stop(t.Context(), ""); !errors.As(err, new(savepointFailedJobRunningError)) || !strings.Contains(err.Error(), want) {
-			t.Errorf("got the error %v, want one after which the job goes on, and that says %q", err, want)
+			t.Errorf("got error %v, want a savepointFailedJobRunningError containing %q", err, want)
 		}
 	}
 }
@@ -135,7 +135,7 @@ func TestWrongAddressesOfFlinkAreFoundImmediately(t *testing.T) {
 	}
 }
 
-// Flink rejected the first attempt of the job.
+// Flink rejected the first submission of the job.
 func TestAJobIsFoundThatWasSubmittedTwice(t *testing.T) {
 	for _, jobs := range [][]string{{"a sums-1 FAILED", "b sums-1 RUNNING"}, {"b sums-1 RUNNING", "a sums-1 FAILED"}} {
 		f, _ := flinkWith(t, map[string][]string{overview: {known(jobs...)}})
@@ -145,7 +145,7 @@ func TestAJobIsFoundThatWasSubmittedTwice(t *testing.T) {
 	}
 }
 
-// Without a directory, the checkpoints are in the job manager's memory, which takes 5 MB of each task.
+// Without a checkpoint directory, Flink keeps checkpoints in the job manager's memory, with a limit of 5 MB per task.
 func TestJobWhoseStateHasNoDirectoryIsWarned(t *testing.T) {
 	for config, want := range map[string]bool{
 		`[{"key":"parallelism.default","value":"1"}]`:         true,

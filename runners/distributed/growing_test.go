@@ -14,7 +14,7 @@ import (
 	"github.com/millrace/millrace/transforms"
 )
 
-// A shelf gets a new split every second, five in all. Each has ten numbers.
+// shelf is a source that gains one split per second, up to five. Each split contains ten numbers.
 type shelf struct{ began time.Time }
 
 func (shelf) Bounded() bool               { return false }
@@ -58,7 +58,7 @@ func (b *book) Watermark() model.Timestamp { return model.MinTimestamp }
 func (b *book) Progress() source.Progress  { return source.Progress{} }
 func (b *book) Close() error               { return nil }
 
-// Splits that a source gets later are read, too.
+// Splits that are discovered after the job has started are also read.
 func TestNewSplitsAreFound(t *testing.T) {
 	at := endpoint(t)
 	var p model.Pipeline

@@ -32,12 +32,12 @@ func flinkGroup(key []byte, groups int) int {
 	return int(hash) % groups
 }
 
-// flinkGroups is how many key groups Flink has by default for so many tasks.
+// flinkGroups returns Flink's default number of key groups for the given parallelism.
 func flinkGroups(tasks int) int {
 	return min(max(1<<bits.Len(uint(tasks+tasks/2-1)), 128), 1<<15)
 }
 
-// busiest returns how many keys the task has that has most.
+// busiest returns the largest number of keys assigned to any one task.
 func busiest(keys [][]byte, tasks, groups int) (most int) {
 	counts := make([]int, tasks)
 	for _, key := range keys {
@@ -48,7 +48,7 @@ func busiest(keys [][]byte, tasks, groups int) (most int) {
 	return most
 }
 
-// up returns how many b a has, rounded up.
+// up returns a divided by b, rounded up.
 func up(a, b int) int { return (a + b - 1) / b }
 
 // These are the results of Flink 1.19 for keys as Beam 2.62 encodes them.
@@ -60,7 +60,7 @@ func TestFlinksHash(t *testing.T) {
 	}
 }
 
-// A stage is as fast as its busiest task.
+// The busiest task limits a stage's throughput, so keys must be spread evenly.
 func TestKeyGroupsAreSpreadOverFlinksTasks(t *testing.T) {
 	for _, n := range []int{1, 2, 3, 8, 20, 32, 64, 100, 128, 200, 256, 1000, 1024} {
 		keys := evenlySpreadKeys(n)
@@ -74,7 +74,7 @@ func TestKeyGroupsAreSpreadOverFlinksTasks(t *testing.T) {
 				even += 2 // a number that is no power of two leaves gaps
 			}
 			if most := busiest(keys, tasks, groups); most > even {
-				t.Errorf("of %d keys, one of %d tasks has %d, want %d at most", n, tasks, most, even)
+				t.Errorf("with %d keys and %d tasks, one task has %d keys, want at most %d", n, tasks, most, even)
 			}
 		}
 	}
@@ -88,14 +88,14 @@ func TestKeysEncodeTheirKeyGroups(t *testing.T) {
 				t.Fatal(err)
 			}
 			if got, err := keyGroupOf(bare); got != g || err != nil {
-				t.Fatalf("the key %x is that of group %d, %v; want %d", encoded, got, err, g)
+				t.Fatalf("key %x maps to group %d, %v; want %d", encoded, got, err, g)
 			}
 		}
 	}
 }
 
-// A savepoint of an older version has plain keys. Jobs restored from it must use plain keys too, or a key group's state
-// would be in two places.
+// Savepoints of older versions use unsalted keys. Jobs restored from them must keep using unsalted keys, or a key
+// group's state would be split between two keys.
 func TestJobsKeepTheKindOfTheirKeys(t *testing.T) {
 	for i, s := range stories {
 		t.Run(s.name, func(t *testing.T) {
@@ -106,7 +106,7 @@ func TestJobsKeepTheKindOfTheirKeys(t *testing.T) {
 				}
 				for _, bag := range bags {
 					if hasUnsaltedKey([]byte(bag.Key)) != s.plain {
-						t.Errorf("in a job whose plain keys are %v, %s has state for the key %x", s.plain, bag.Transform, bag.Key)
+						t.Errorf("unsalted keys=%v: %s has state for key %x", s.plain, bag.Transform, bag.Key)
 					}
 				}
 			}
@@ -114,7 +114,7 @@ func TestJobsKeepTheKindOfTheirKeys(t *testing.T) {
 	}
 }
 
-// Flink deals the splits of a source that ends by a hash of their elements.
+// Flink assigns the splits of a bounded source to tasks by the hash of the encoded split.
 func TestSplitsAreSpreadOverFlinksTasks(t *testing.T) {
 	var elements [][]byte
 	for i := range 32 {
@@ -123,7 +123,7 @@ func TestSplitsAreSpreadOverFlinksTasks(t *testing.T) {
 	}
 	for tasks := 1; tasks <= 32; tasks++ {
 		if most := busiest(elements, tasks, 128); most > up(32, tasks) {
-			t.Errorf("of 32 splits, one of %d tasks has %d", tasks, most)
+			t.Errorf("with 32 splits and %d tasks, one task has %d splits", tasks, most)
 		}
 	}
 }

@@ -24,7 +24,8 @@ var (
 	killSeed = flag.Uint64("kill-seed", 0, "what decides which processes are killed, and when; 0 is a new number")
 )
 
-// These variables make a process of the test binary a worker. The second has the arguments of works.
+// These environment variables make the test binary run as a worker. workStory contains the worker's arguments, one per
+// line.
 const (
 	workAt    = "MILLRACE_TEST_WORK_AT"
 	workStory = "MILLRACE_TEST_WORK_STORY"
@@ -52,12 +53,12 @@ func TestMain(m *testing.M) {
 	}
 }
 
-// arguments are what a worker needs for a story.
+// arguments returns the arguments from which a worker builds the named test pipeline.
 func arguments(name, folder string, began time.Time) []string {
 	return []string{folder, name, began.Format(time.RFC3339)}
 }
 
-// works works for a story.
+// works runs a worker for the test pipeline that the arguments describe.
 func works(r distributed.Runner, arguments []string) error {
 	began, err := time.Parse(time.RFC3339, arguments[2])
 	if err != nil {
@@ -74,7 +75,7 @@ func needsKills(t *testing.T) {
 	}
 }
 
-// Workers die while an unbounded job runs.
+// Workers are killed while an unbounded job runs.
 func TestKilledWorkersChangeNothing(t *testing.T) {
 	needsKills(t)
 	endpoint(t)
@@ -88,8 +89,8 @@ func TestKilledWorkersChangeNothing(t *testing.T) {
 	})
 }
 
-// checkKills runs a story with r, and calls kill repeatedly. Kill kills a process. What it returns is called before the
-// next one is killed. In the end, the results must be exact.
+// checkKills runs the named test pipeline with r, calls kill repeatedly, and checks that the results are exact. The
+// kill function kills one process and returns a function that is called before the next kill.
 func checkKills(t *testing.T, r distributed.Runner, name, folder string, began time.Time, kill func(*rand.Rand) func()) {
 	t.Helper()
 	seed := cmp.Or(*killSeed, rand.Uint64())
@@ -125,7 +126,7 @@ func checkKills(t *testing.T, r distributed.Runner, name, folder string, began t
 		recovered[len(recovered)/2].Round(100*time.Millisecond), recovered[len(recovered)-1].Round(100*time.Millisecond))
 }
 
-// waitFor waits until ok. It fails if the job ends before; nil is one that is not watched.
+// waitFor waits until ok returns true. If job is not nil, the test fails if the job ends first.
 func waitFor(t *testing.T, job runners.Job, what string, ok func() bool) {
 	t.Helper()
 	var done <-chan struct{}
@@ -157,13 +158,14 @@ func freeAddress(t *testing.T) string {
 // A process is a worker that a test has started.
 type process struct{ *exec.Cmd }
 
-// kill ends the process at once, and returns when it has ended.
+// kill kills the process and waits for it to exit.
 func (p process) kill() {
 	_ = p.Process.Kill() // fails if it was killed before
 	_ = p.Wait()
 }
 
-// startWorker starts a worker for a story. By is the command that starts it, if there is one.
+// startWorker starts a worker process for the named test pipeline. The optional by argument is a wrapper command that
+// launches the worker.
 func startWorker(t *testing.T, address, name, folder string, began time.Time, by ...string) process {
 	t.Helper()
 	args := append(by, os.Args[0])

@@ -21,7 +21,7 @@ import (
 	"github.com/millrace/millrace/transforms"
 )
 
-// A launcher is an engine that starts the workers of a job itself.
+// launcher is a fake portable runner that starts a job's workers itself.
 type launcher struct {
 	*fnengine.Engine
 	job     *job
@@ -29,7 +29,7 @@ type launcher struct {
 	running sync.WaitGroup
 }
 
-// launches submits a pipeline as r does.
+// launches simulates submitting p with r, and returns the fake portable runner.
 func launches(t *testing.T, r Runner, p *model.Pipeline) *launcher {
 	t.Helper()
 	r, plan, err := r.buildPlan(p)
@@ -47,14 +47,14 @@ func launches(t *testing.T, r Runner, p *model.Pipeline) *launcher {
 		l.Close()
 		l.running.Wait()
 		for _, v := range l.Violations() {
-			t.Error("violation of the protocol:", v)
+			t.Error("protocol violation:", v)
 		}
 	})
 	return l
 }
 
-// boot makes the engine start Beam's boot program, which starts the workers. It has written these options
-// into a file.
+// boot makes the fake runner start workers through Beam's boot program. It writes the given options to a file, as that
+// program does.
 func (l *launcher) boot(t *testing.T, options string) {
 	t.Helper()
 	l.boots = true
@@ -80,7 +80,8 @@ func (l *launcher) boot(t *testing.T, options string) {
 	}
 }
 
-// launch starts a worker with the arguments of Beam's contract, or those of its boot program.
+// launch starts a worker with the arguments of Beam's container contract, or with those that Beam's boot program
+// passes.
 func (l *launcher) launch(t *testing.T, id string, main func(context.Context, *Launch) error) {
 	l.running.Go(func() {
 		args := []string{"--id=" + id, "--provision_endpoint=" + fnengine.Address, "--semi_persist_dir=/tmp"}
@@ -97,7 +98,7 @@ func (l *launcher) launch(t *testing.T, id string, main func(context.Context, *L
 	})
 }
 
-// The workers know nothing of the job but what the engine tells them.
+// The workers get all job information from the portable runner.
 func TestPortableRunnerStartsTheWorkers(t *testing.T) {
 	t.Run("in a container", func(t *testing.T) { countLaunched(t, "docker:words", func(*launcher) {}) })
 	t.Run("by Beam's boot program in a container", func(t *testing.T) {
@@ -114,7 +115,7 @@ func TestPortableRunnerStartsTheWorkers(t *testing.T) {
 	})
 }
 
-// countLaunched counts words in workers that the engine starts.
+// countLaunched runs a word count on workers that the portable runner starts.
 func countLaunched(t *testing.T, workers string, prepare func(*launcher)) {
 	var written ledger
 	build := func(texts []string) *model.Pipeline {
@@ -179,7 +180,7 @@ func TestWorkerEnvironmentInTheJob(t *testing.T) {
 			t.Fatal(err)
 		}
 		if env.GetUrn() != "beam:env:"+tt.urn+":v1" || !proto.Equal(got, tt.payload) {
-			t.Errorf("%s: the engine gets %s with %v", tt.workers, env.GetUrn(), got)
+			t.Errorf("%s: the portable runner received %s with %v", tt.workers, env.GetUrn(), got)
 		}
 	}
 }
@@ -196,7 +197,7 @@ func TestSavepointIsPassedToThePortableRunner(t *testing.T) {
 		t.Fatal(err)
 	}
 	if got := options.GetFields()["beam:option:savepoint_path:v1"].GetStringValue(); got != "/savepoints/1" {
-		t.Errorf("the engine is told of the savepoint %q", got)
+		t.Errorf("the portable runner received the savepoint path %q", got)
 	}
 }
 

@@ -12,7 +12,7 @@ import (
 	"github.com/millrace/millrace/transforms"
 )
 
-// submit submits a job with these options, and returns what the engine got.
+// submit submits a job with the given options, and returns the request that the job service received.
 func submit(t *testing.T, s *jobService, options map[string]any) *jobpb.PrepareJobRequest {
 	t.Helper()
 	var p model.Pipeline
@@ -66,7 +66,7 @@ func TestOptionsThatWouldMixUpStateAreRejected(t *testing.T) {
 	}
 }
 
-// planned returns a job that is not submitted yet.
+// planned returns a job that has been planned but not submitted.
 func planned(t *testing.T, r Runner, endless bool) *job {
 	t.Helper()
 	var p model.Pipeline

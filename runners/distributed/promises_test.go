@@ -45,7 +45,7 @@ func TestLostOutputFailsTheJob(t *testing.T) {
 	}
 }
 
-// While commits fail, a job on Flink prepares only so much.
+// While commits fail, a job on Flink prepares only a bounded amount of sink output.
 func TestPendingSinkOutputIsBounded(t *testing.T) {
 	for seed := range thorough.Size[uint64](2, 4) { // seed 1 is the first on Flink
 		luck := rand.New(rand.NewPCG(seed, 1))
@@ -63,12 +63,12 @@ func TestPendingSinkOutputIsBounded(t *testing.T) {
 			t.Errorf("seed %d: got %q, want %q", seed, got, want)
 		}
 		if first, last := l.refused[100], l.refused[399]; job.Flink && first != last {
-			t.Errorf("seed %d: while commits failed, the sink had to prepare %d entries more", seed, last-first)
+			t.Errorf("seed %d: the sink prepared %d more entries while commits were failing", seed, last-first)
 		}
 	}
 }
 
-// After a restart, the state records which output was missing at the first attempt.
+// Restored state records which output was missing at the first commit attempt.
 func TestLostOutputIsLostAfterARestart(t *testing.T) {
 	s := &sinkCommitter{committed: map[string]bool{}, unattempted: map[string]bool{"a": true, "b": true}, outputMissing: map[string]bool{}}
 	s.recordFirstCommitAttempt([][]byte{[]byte("a"), []byte("b")}, []int{0}, lostOutputError{errors.New("it is gone")})
@@ -80,7 +80,7 @@ func TestLostOutputIsLostAfterARestart(t *testing.T) {
 	}
 }
 
-// A socket is a source that cannot be read again.
+// socket is a source that cannot be replayed.
 type socket struct{ *feed }
 
 func (socket) Forgets() string { return "nobody keeps what it said" }
@@ -110,7 +110,7 @@ func TestGuarantees(t *testing.T) {
 	}
 }
 
-// With these options, two workers would have the state of a key.
+// With these options, two workers could hold the state of the same key.
 func TestOptionsThatShareStateAreRejected(t *testing.T) {
 	var p model.Pipeline
 	transforms.Write(endless(&p, rand.New(rand.NewPCG(1, 1))), &ledger{})

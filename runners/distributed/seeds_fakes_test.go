@@ -22,27 +22,28 @@ type event struct {
 	value model.KV[string, int]
 }
 
-// A feed is a source whose elements are out of order. It is read in pieces.
+// A feed is a source of out-of-order elements that is read in small batches.
 type feed struct {
 	splits [][]event
-	// hasty makes the watermark follow the latest element, so that others are late. Otherwise it advances as far as
-	// possible without late elements.
+	// hasty makes the watermark follow the highest timestamp read, so some elements are late. Otherwise the watermark
+	// advances as far as it can without making elements late.
 	hasty bool
-	// endless means that more could come, though nothing does.
+	// endless makes the source unbounded, although no further elements arrive.
 	endless bool
-	// silent means that the first split has no elements, and says nothing of their times. It counts as idle soon.
+	// silent makes the first split emit no elements and no watermark. The split soon becomes idle.
 	silent bool
-	// pause is how long it takes until the next elements come.
+	// pause is the delay between batches of elements.
 	pause time.Duration
-	// later is how many of the splits are found only while the others are read.
+	// later is the number of splits that are discovered only after reading has started.
 	later int
-	// partitioned means that the watermark waits for those splits.
+	// partitioned makes the watermark wait for the splits that are discovered later.
 	partitioned bool
 }
 
 const second = model.Timestamp(1_000_000)
 
-// events makes a feed of some minutes. Value makes the value of an element.
+// events returns a random source that spans a few minutes of event time. The value function generates each element's
+// value.
 func events(luck *rand.Rand, value func(at model.Timestamp) model.KV[string, int]) *feed {
 	f := &feed{splits: make([][]event, 1+luck.IntN(3))}
 	for i := range f.splits {
@@ -102,7 +103,7 @@ func (f *feed) Open(_ context.Context, s source.Split) (source.Reader[model.KV[s
 	return &feeding{feed: f, split: s, list: f.splits[i], at: int(at)}, nil
 }
 
-// end returns the end of the last minute with an element. The watermark may stop there, and all windows fire.
+// end returns the end of the last minute that contains an element. A watermark at that time fires all windows.
 func (f *feed) end() (end model.Timestamp) {
 	for _, split := range f.splits {
 		for _, e := range split {
@@ -163,8 +164,7 @@ func (r *feeding) Progress() source.Progress {
 
 func (r *feeding) Close() error { return nil }
 
-// A ledger is a sink in two phases. What is prepared has a number, under which it counts once,
-// however often it is committed.
+// ledger is a two-phase commit sink. Each prepared batch has a unique number, which makes commits idempotent.
 type ledger struct {
 	mu        sync.Mutex
 	prepared  int
@@ -203,7 +203,7 @@ func (l *ledger) Commit(_ context.Context, prepared []sink.Committable) error {
 
 func (l *ledger) Abort(context.Context, []sink.Committable) error { return nil }
 
-// lines returns what is committed.
+// lines returns the committed lines.
 func (l *ledger) lines() (lines []string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -13,21 +13,21 @@ import (
 	"github.com/millrace/millrace/windowing"
 )
 
-// A story is a pipeline whose results do not depend on the order of its input.
+// story is a test pipeline whose results do not depend on the order of its input.
 type story struct {
 	name  string
 	build func(*model.Pipeline, *rand.Rand) model.PCollection[string]
 	// sum, if set, reduces the results to the part that does not depend on timing.
 	sum func([]string) []string
-	// endless means that the input never ends. Then want has the results.
+	// endless means that the input is unbounded. In that case, want returns the expected results.
 	endless bool
 	want    func(*rand.Rand) []string
-	// alone means that one worker does all the work, calm that no bundle fails, and allows that state and output may be
-	// lost.
+	// alone runs the job on a single worker, calm disables bundle failures, and allows permits the loss of state and
+	// output.
 	alone, calm, allows bool
-	// unsaved means that the engine takes no checkpoints.
+	// unsaved means that the portable runner takes no checkpoints.
 	unsaved bool
-	// plain means that the job has the keys of older versions.
+	// plain makes the job use the unsalted keys of older versions.
 	plain    bool
 	restarts int // see fnengine.Job
 }
@@ -101,7 +101,7 @@ var stories = []story{
 	}},
 }
 
-// anyTime fires occasionally, in both kinds of time.
+// anyTime is a trigger with early, on-time and late firings, in both event time and processing time.
 var anyTime = triggers.AfterWatermark{
 	Early: triggers.AfterAny{triggers.AfterCount{N: 3}, triggers.AfterProcessingTime{Delay: time.Second}},
 	Late:  triggers.AfterCount{N: 1},
@@ -117,20 +117,20 @@ func some(luck *rand.Rand) func(model.Timestamp) model.KV[string, int] {
 	}
 }
 
-// byMinute sets windows of a minute. S has the rest.
+// byMinute applies the strategy s with fixed one-minute windows.
 func byMinute[T any](c model.PCollection[T], s model.WindowingStrategy) model.PCollection[T] {
 	s.Windows = windowing.Fixed{Size: time.Minute}
 	return transforms.Window(c, s)
 }
 
-// shown shows everything that there is to see of an element.
+// shown formats each element with its timestamp, window and pane.
 func shown[K comparable, V any](c model.PCollection[model.KV[K, V]]) model.PCollection[string] {
 	return transforms.MapElement(c, func(e model.Element[model.KV[K, V]]) string {
 		return fmt.Sprint(e.Value, " at ", e.Timestamp, " in ", e.Window, " ", e.Pane)
 	})
 }
 
-// corrections has panes that are retracted, behind a second aggregation, too.
+// corrections builds a pipeline whose retractions pass through a second aggregation.
 func corrections(p *model.Pipeline, luck *rand.Rand) model.PCollection[string] {
 	f := events(luck, some(luck))
 	f.hasty = true
@@ -146,8 +146,8 @@ func corrections(p *model.Pipeline, luck *rand.Rand) model.PCollection[string] {
 	})
 }
 
-// A perMinute adds up numbers by minute. A timer emits each sum a minute later, with a time in
-// its minute. So the watermark must not pass that until then.
+// perMinute is a DoFn that sums numbers by minute. A timer emits each sum a minute later, with a timestamp inside the
+// summed minute, so the output watermark must be held until then.
 type perMinute struct {
 	sums    state.Map[int64, int]
 	minutes state.EventTimerFamily
@@ -170,8 +170,7 @@ func (d perMinute) OnTimer(_ context.Context, f *transforms.Firing[string], out 
 	return nil
 }
 
-// endless adds up the numbers of a source that never ends. What the sink prepares is committed
-// while it runs.
+// endless sums the numbers of an unbounded source. The sink's output is committed while the job runs.
 func endless(p *model.Pipeline, luck *rand.Rand) model.PCollection[string] {
 	return endlessSums(p, events(luck, some(luck)))
 }
@@ -200,7 +199,7 @@ func endlessWant(luck *rand.Rand) (lines []string) {
 	return lines
 }
 
-// growing has the elements of a source whose splits are found one after the other.
+// growing reads a source whose splits are discovered one at a time.
 func growing(p *model.Pipeline, luck *rand.Rand) model.PCollection[string] {
 	f := severalSplits(luck)
 	f.endless, f.later = true, len(f.splits)-1
@@ -217,7 +216,7 @@ func growingWant(luck *rand.Rand) (lines []string) {
 	return severalSplits(luck).values()
 }
 
-// values has the elements.
+// values returns the source's elements as strings.
 func (f *feed) values() (lines []string) {
 	for _, split := range f.splits {
 		for _, e := range split {

@@ -28,8 +28,8 @@ var (
 	firstSeed = flag.Int("first-seed", 0, "the first of them")
 )
 
-// An engine may run bundles in any order, repeat them, and move keys between workers that die.
-// The results are always those of the direct runner. Each seed runs one of the pipelines.
+// A portable runner may run bundles in any order, retry them, and reassign keys when workers crash. The results must
+// always match those of the direct runner. Each seed runs one of the pipelines.
 func TestArbitraryPortableRunnerBehavior(t *testing.T) {
 	var tried, failed int
 	for seed := *firstSeed; seed < *firstSeed+thorough.Size(len(stories), *seeds); seed++ {
@@ -42,7 +42,7 @@ func TestArbitraryPortableRunnerBehavior(t *testing.T) {
 	t.Logf("%d bundles, and %d in vain", tried, failed)
 }
 
-// check compares the results of the two runners.
+// check compares the results of the fake portable runner with those of the direct runner.
 func (s story) check(t *testing.T, seed uint64) *fnengine.Job {
 	results := func(run func(*model.Pipeline, *ledger)) []string {
 		var p model.Pipeline
@@ -92,12 +92,12 @@ func (s story) check(t *testing.T, seed uint64) *fnengine.Job {
 		}
 	})
 	if diff := cmp.Diff(want, got); diff != "" {
-		t.Errorf("the results differ (- the direct runner, + the fake engine):\n%s", diff)
+		t.Errorf("the results differ (-direct runner +fake portable runner):\n%s", diff)
 	}
 	return job
 }
 
-// byLuck runs a pipeline on the fake engine.
+// byLuck runs a pipeline on the fake portable runner, whose random choices depend on seed.
 func (s story) byLuck(t *testing.T, p *model.Pipeline, seed uint64, until func() bool) (*fnengine.Job, error) {
 	luck := rand.New(rand.NewPCG(seed, 2))
 	r, plan, err := Runner{KeyGroups: 1 + luck.IntN(3), CheckpointEvery: time.Second, AllowDropped: s.allows}.buildPlan(p)
@@ -112,7 +112,7 @@ func (s story) byLuck(t *testing.T, p *model.Pipeline, seed uint64, until func()
 		running.Wait()
 		engine.Close()
 		for _, v := range engine.Violations() {
-			t.Error("violation of the protocol:", v)
+			t.Error("protocol violation:", v)
 		}
 	}()
 	flink := luck.IntN(2) == 0
@@ -140,8 +140,7 @@ func (s story) byLuck(t *testing.T, p *model.Pipeline, seed uint64, until func()
 	return job, job.Run()
 }
 
-// last keeps the last pane of each window. Lines have the number of the pane and the value at
-// their end.
+// last returns the last pane of each window. Each input line ends with the pane index and the value.
 func last(lines []string) (out []string) {
 	latest := map[string][2]int{}
 	for _, l := range lines {
@@ -160,7 +159,7 @@ func last(lines []string) (out []string) {
 	return out
 }
 
-// remaining returns the lines that were not retracted. Those that take one back begin with "-".
+// remaining returns the lines that were not retracted. Retractions begin with "-".
 func remaining(lines []string) (out []string) {
 	count := map[string]int{}
 	for _, l := range lines {

@@ -23,17 +23,18 @@ import (
 	"github.com/millrace/millrace/transforms"
 )
 
-// A jobService takes a pipeline, fetches the files that its workers need, and says that the job is done.
+// jobService is a fake Beam job service. It accepts a pipeline, fetches the workers' artifacts, and reports the job as
+// done.
 type jobService struct {
 	jobpb.UnimplementedJobServiceServer
 	jobpb.UnimplementedArtifactStagingServiceServer
 	address string
 	files   []*pipepb.ArtifactInformation // that the workers need
 	fetched [][]byte
-	// described are the options that the engine describes.
+	// described lists the pipeline options that the service reports as supported.
 	described []*jobpb.PipelineOptionDescriptor
 	submitted *jobpb.PrepareJobRequest
-	// refuses returns why a job fails, if it does.
+	// refuses returns the job's failure message, or "" if the job succeeds.
 	refuses func(*jobpb.PrepareJobRequest) string
 }
 
@@ -89,7 +90,7 @@ func (s *jobService) GetJobMetrics(context.Context, *jobpb.GetJobMetricsRequest)
 	return &jobpb.GetJobMetricsResponse{}, nil
 }
 
-// ReverseArtifactRetrievalService fetches the files. Then it tries to read another one.
+// ReverseArtifactRetrievalService fetches the artifacts, and then requests a file that is not one of them.
 func (s *jobService) ReverseArtifactRetrievalService(stream jobpb.ArtifactStagingService_ReverseArtifactRetrievalServiceServer) error {
 	first, err := stream.Recv()
 	if err != nil || first.GetStagingToken() != stagingToken {
@@ -136,7 +137,7 @@ func (s *jobService) fetch(stream jobpb.ArtifactStagingService_ReverseArtifactRe
 	}
 }
 
-// program writes a file that is longer than two messages.
+// program writes a fake worker binary that is larger than two artifact chunks.
 func program(t *testing.T) (path string, content []byte) {
 	t.Helper()
 	content = make([]byte, 2*chunkSize+17)
@@ -161,7 +162,7 @@ func TestTheEngineGetsTheProgramForItsWorkers(t *testing.T) {
 		t.Fatal(err)
 	}
 	if len(s.files) != 1 || len(s.fetched) != 2 {
-		t.Fatalf("the workers need %d files, and the engine got %d; want 1 and 2", len(s.files), len(s.fetched))
+		t.Fatalf("the workers need %d files, and the job service fetched %d; want 1 and 2", len(s.files), len(s.fetched))
 	}
 	for i, got := range s.fetched { // the second time, the engine wanted another file
 		if !bytes.Equal(got, content) {
@@ -190,7 +191,7 @@ func TestNoProgramIsCopiedForWorkersThatHaveIt(t *testing.T) {
 			t.Fatal(err)
 		}
 		if len(s.files)+len(s.fetched) > 0 {
-			t.Errorf("workers %q: the engine got the program", r.Workers)
+			t.Errorf("workers %q: the worker binary was staged", r.Workers)
 		}
 	}
 }
@@ -224,7 +225,7 @@ func TestArtifactStagingEndpoint(t *testing.T) {
 		{"", "job-service:8099", ""},
 	} {
 		if got := replaceLocalHost(tt.told, tt.endpoint); got != tt.want {
-			t.Errorf("the engine at %s says %q: got %q, want %q", tt.endpoint, tt.told, got, tt.want)
+			t.Errorf("the job service at %s reports %q: got %q, want %q", tt.endpoint, tt.told, got, tt.want)
 		}
 	}
 }

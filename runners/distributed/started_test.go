@@ -20,8 +20,8 @@ import (
 	"github.com/millrace/millrace/transforms"
 )
 
-// workLaunched is the test binary as a worker that the engine has started. Its arguments are a
-// folder, or those of a story.
+// workLaunched runs the test binary as a worker started by the portable runner. The arguments are either a single
+// directory for the word count, or the description of an unbounded test pipeline.
 func workLaunched(l *distributed.Launch) error {
 	r, folder := distributed.Runner{Launch: l}, l.Arguments[0]
 	if len(l.Arguments) == 1 {
@@ -43,7 +43,7 @@ func workLaunched(l *distributed.Launch) error {
 	return works(r, l.Arguments)
 }
 
-// counts writes how often there are words.
+// counts returns a word count pipeline that writes to the given directory.
 func counts(folder string) *model.Pipeline {
 	var p model.Pipeline
 	words := transforms.FlatMap(transforms.Create(&p, "a b a", "c a b"), strings.FieldsSeq)
@@ -51,7 +51,7 @@ func counts(folder string) *model.Pipeline {
 	return &p
 }
 
-// launching returns a runner whose engine starts the test binary with these arguments.
+// launching returns a Runner that makes the portable runner start the test binary with the given arguments.
 func launching(t *testing.T, args ...string) distributed.Runner {
 	t.Helper()
 	at := endpoint(t)
@@ -67,7 +67,7 @@ func TestTheEngineStartsWorkers(t *testing.T) {
 	runCounts(t, launching(t, folder), folder)
 }
 
-// The engine's machines have only Beam's boot program. It fetches the test binary, and runs a copy.
+// The cluster's machines have only Beam's boot program, which fetches the test binary and runs the copy.
 func TestBeamsBootProgramFetchesTheProgram(t *testing.T) {
 	boot := os.Getenv("MILLRACE_TEST_BOOT")
 	if boot == "" {
@@ -84,7 +84,7 @@ func TestBeamsBootProgramFetchesTheProgram(t *testing.T) {
 	})
 }
 
-// bootCounts runs the counts in workers that boot starts.
+// bootCounts runs the word count on workers started by the given boot program.
 func bootCounts(t *testing.T, folder, boot string) {
 	r := launching(t, folder).WithOption("semi_persist_dir", folder)
 	r.Workers, r.WorkerBinary = "process:"+boot, ""
@@ -94,14 +94,14 @@ func bootCounts(t *testing.T, folder, boot string) {
 		t.Fatal(err)
 	}
 	if filepath.Base(string(program)) != "worker" {
-		t.Fatalf("the worker runs %s, which is no copy", program)
+		t.Fatalf("the worker runs %s, which is not a staged copy", program)
 	}
 	if err := os.RemoveAll(filepath.Dir(string(program))); err != nil { // the boot program leaves it
 		t.Error(err)
 	}
 }
 
-// runCounts runs the counts with r.
+// runCounts runs the word count with r and checks the output.
 func runCounts(t *testing.T, r distributed.Runner, folder string) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
@@ -114,11 +114,11 @@ func runCounts(t *testing.T, r distributed.Runner, folder string) {
 	}
 }
 
-// The engine starts another worker when one dies.
+// The portable runner replaces a worker that is killed.
 func TestTheEngineReplacesKilledWorkers(t *testing.T) {
 	needsKills(t)
 	folder, began := t.TempDir(), time.Now().UTC().Truncate(time.Second)
-	// Flink continues with a cancelled job. So the last worker dies, too, and no other one starts.
+	// Flink keeps running a cancelled job, so the cleanup kills the last worker and prevents new ones from starting.
 	r := launching(t, arguments("sums", folder, began)...).WithOption("number_of_execution_retries", 2**kills+5).WithOption("execution_retry_delay", 1000)
 	t.Cleanup(func() {
 		if err := os.WriteFile(folder+"/over", nil, 0o600); err != nil {
@@ -132,7 +132,7 @@ func TestTheEngineReplacesKilledWorkers(t *testing.T) {
 	})
 }
 
-// killLaunched kills the worker that the engine has started, and waits for its end.
+// killLaunched kills the worker that the portable runner started, and waits for it to exit.
 func killLaunched(t *testing.T, folder string) {
 	b, err := os.ReadFile(folder + "/worker")
 	if err != nil {

@@ -18,8 +18,9 @@ import (
 	"github.com/millrace/millrace/windowing"
 )
 
-// A story is an unbounded pipeline whose results are known. It gets the numbers from 0 on, number n at n/perSecond
-// seconds after its beginning. For each second and last digit, it writes a line with both and a result.
+// story is an unbounded test pipeline with known results. Its input is the numbers from 0 up, where number n has a
+// timestamp n/perSecond seconds after the start. For each second and last digit, it writes a line with the second, the
+// digit and a result.
 type story struct {
 	build func(numbers model.PCollection[model.KV[int64, int64]], began model.Timestamp) model.PCollection[string]
 	want  func(second, digit int64) int64
@@ -27,10 +28,10 @@ type story struct {
 
 const perSecond = 2000
 
-// stories has them by name.
+// stories contains the test pipelines by name.
 var stories = map[string]story{"sums": {sums, sumOf}, "totals": {totals, totalOf}, "hottest": {hottest, hottestOf}}
 
-// pipeline returns the pipeline of a story, which writes to folder. It has two sources.
+// pipeline builds the named test pipeline, which reads two sources and writes to the given directory.
 func pipeline(name, folder string, began time.Time) *model.Pipeline {
 	var p model.Pipeline
 	half := source.Sequence{Unbounded: true, Count: perSecond / 2, Per: time.Second, Start: began}
@@ -46,7 +47,7 @@ func line(second, digit, result int64) string {
 	return fmt.Sprintf("%05d %d %d", second, digit, result)
 }
 
-// sums adds up the numbers of each second and digit, in windows.
+// sums sums the numbers by last digit in one-second windows.
 func sums(numbers model.PCollection[model.KV[int64, int64]], began model.Timestamp) model.PCollection[string] {
 	seconds := transforms.Window(numbers, model.WindowingStrategy{Windows: windowing.Fixed{Size: time.Second}})
 	return transforms.MapElement(transforms.CombinePerKey(seconds, transforms.Sum), func(e model.Element[model.KV[int64, int64]]) string {
@@ -61,8 +62,8 @@ func sumOf(second, digit int64) (sum int64) {
 	return sum
 }
 
-// totals adds up all numbers of each digit, in the state of a DoFn. Its timers write the total at
-// the end of each second. So a number that is lost or repeated is in all lines that follow.
+// totals keeps a running total per digit in DoFn state, and emits it from a timer at the end of each second. A lost or
+// duplicated number therefore affects all later lines.
 func totals(numbers model.PCollection[model.KV[int64, int64]], began model.Timestamp) model.PCollection[string] {
 	return transforms.ParDoKeyed(numbers, totaling{
 		began: began, total: state.NewValue[int64]("total"), waiting: state.NewMap[int64, int64]("waiting"), over: state.NewEventTimerFamily("over"),
@@ -76,8 +77,8 @@ func totalOf(second, digit int64) (total int64) {
 	return total
 }
 
-// hottest ranks the digits by their sums, in windows of three seconds that begin each second. That is query 5
-// of Nexmark, which looks for the auction with the most bids.
+// hottest ranks the digits by their sums in three-second windows that slide every second. It mirrors Nexmark query 5,
+// which finds the auction with the most bids.
 func hottest(numbers model.PCollection[model.KV[int64, int64]], began model.Timestamp) model.PCollection[string] {
 	windows := transforms.Window(numbers, model.WindowingStrategy{Windows: windowing.Sliding{Size: 3 * time.Second, Every: time.Second}})
 	ranked := transforms.CombineGlobally(transforms.CombinePerKey(windows, transforms.Sum), transforms.Top(10, func(a, b model.KV[int64, int64]) int { return cmp.Compare(a.Value, b.Value) }))
@@ -92,7 +93,8 @@ func hottest(numbers model.PCollection[model.KV[int64, int64]], began model.Time
 	})
 }
 
-// hottestOf returns the sum of a digit, whose rank it is: higher digits have higher sums.
+// hottestOf returns a digit's expected sum in a sliding window. Higher digits have higher sums, so the digit also
+// determines the rank.
 func hottestOf(second, digit int64) int64 {
 	return sumOf(second, digit) + sumOf(second+1, digit) + sumOf(second+2, digit)
 }
@@ -125,7 +127,7 @@ func (d totaling) OnTimer(_ context.Context, f *transforms.Firing[int64], out tr
 	return nil
 }
 
-// results are the lines of a story. Its files appear complete, and each is read once.
+// results collects the output lines of a test pipeline. Output files appear atomically, so each is read only once.
 type results struct {
 	folder string
 	read   map[string]bool
@@ -134,7 +136,7 @@ type results struct {
 
 func newResults(folder string) *results { return &results{folder: folder, read: map[string]bool{}} }
 
-// upTo returns the sorted lines of the seconds before one.
+// upTo returns the sorted lines for all seconds before the given one.
 func (r *results) upTo(t *testing.T, second int) []string {
 	t.Helper()
 	r.look(t)
@@ -157,7 +159,7 @@ func (r *results) newest(t *testing.T) int {
 	return second
 }
 
-// look reads the new files.
+// look reads the output files that have not been read yet.
 func (r *results) look(t *testing.T) {
 	t.Helper()
 	names, err := filepath.Glob(r.folder + "/results-*")
@@ -173,7 +175,7 @@ func (r *results) look(t *testing.T) {
 	slices.Sort(r.lines)
 }
 
-// check checks all lines of the seconds before one. Each must be there once, and right.
+// check verifies that each line for the seconds before end is correct and appears exactly once.
 func (r *results) check(t *testing.T, name string, end int) {
 	t.Helper()
 	got := r.upTo(t, end)

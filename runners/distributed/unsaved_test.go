@@ -8,8 +8,8 @@ import (
 	"github.com/millrace/millrace/testing/fnengine"
 )
 
-// Where no checkpoint reads it, the state of a stage stays in the memory of the workers. The engine gets a line for
-// each key group, which reports that.
+// Without checkpoints, a stage's state stays in worker memory. For each key group, the portable runner stores only a
+// marker that the state is unsaved.
 func TestJobsWithoutCheckpointsWriteNoLogs(t *testing.T) {
 	for i, s := range stories {
 		if s.endless {
@@ -35,7 +35,7 @@ func TestJobsWithoutCheckpointsWriteNoLogs(t *testing.T) {
 				}
 			}
 			if logs == 0 {
-				t.Error("no key group says that its state is not saved")
+				t.Error("no key group is marked as unsaved")
 			}
 		})
 	}

@@ -76,7 +76,7 @@ func setsAside(t *testing.T, picky func(model.PCollection[int64]) model.PCollect
 		got = append(got, element.Value)
 	})
 	if slices.Sort(got); !slices.Equal(got, poison) || m.Report().SetAside != 4 {
-		t.Errorf("%v are set aside, and the report has %d", got, m.Report().SetAside)
+		t.Errorf("%v are quarantined, and the report counts %d", got, m.Report().SetAside)
 	}
 }
 
@@ -93,7 +93,7 @@ func TestWorkerLearnsOfItsCommitDespiteAUserError(t *testing.T) {
 			return pick(e.Value, out)
 		}))
 	})
-	// The commit that quarantines the first element lasts until the next one has failed.
+	// Block the commit that quarantines the first element until the next element has failed.
 	var written atomic.Bool
 	w.cluster.ControlKey(kmsg.Produce.Int16(), func(r kmsg.Request) (kmsg.Response, error, bool) {
 		if slices.ContainsFunc(r.(*kmsg.ProduceRequest).Topics, func(t kmsg.ProduceRequestTopic) bool { return t.Topic == "app-set-aside" }) {
@@ -113,6 +113,6 @@ func TestWorkerLearnsOfItsCommitDespiteAUserError(t *testing.T) {
 	records := 0
 	w.each("app-set-aside", func(*kgo.Record) { records++ })
 	if told := strings.Count(m.said(), "an element is quarantined"); err != nil || records != 3 || r.SetAside != 3 || told != 3 {
-		t.Errorf("the topic has %d elements, the report %d and the log %d, of 3; the member ended with: %v", records, r.SetAside, told, err)
+		t.Errorf("the topic has %d elements, the report %d and the log %d, want 3 each; the worker ended with: %v", records, r.SetAside, told, err)
 	}
 }

@@ -16,12 +16,12 @@ func TestBatchesAreCompressedAsByJava(t *testing.T) {
 			batch = fmt.Append(batch, "record ", i)
 		}
 		frame, codec := lz4BatchCompressor{}.Compress(new(bytes.Buffer), batch)
-		// The magic number; independent blocks without checksums; 64 kB.
+		// The LZ4 frame header: the magic number, independent blocks without checksums, and a 64 kB block size.
 		if head := "\x04\x22\x4d\x18\x60\x40"; !bytes.HasPrefix(frame, []byte(head)) || len(frame) >= len(batch) {
 			t.Fatalf("%d bytes become %d, which begin with %.6x; want fewer, and %x", len(batch), len(frame), frame, head)
 		}
 		if got, err := kgo.DefaultDecompressor().Decompress(frame, codec); err != nil || !bytes.Equal(got, batch) {
-			t.Errorf("%d bytes come back as %d others, with %v", len(batch), len(got), err)
+			t.Errorf("%d bytes decompress to %d different bytes, error %v", len(batch), len(got), err)
 		}
 	}
 }

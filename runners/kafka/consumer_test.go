@@ -49,6 +49,6 @@ func TestAConsumerThatClosesBeginsNoFetch(t *testing.T) {
 	<-asked
 	c.close()
 	if fetches.Load() {
-		t.Error("it has begun to fetch the new partition")
+		t.Error("the consumer started fetching the new partition")
 	}
 }

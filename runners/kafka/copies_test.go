@@ -19,7 +19,7 @@ import (
 	"github.com/millrace/millrace/runners/kafka"
 )
 
-// heavy has some MB of state in each window.
+// heavy is a pipeline with several MB of state in each window.
 var heavy = rows(func(n int64) rowV2 { return rowV2{strings.Repeat("x", 3000), n} }, func(r rowV2) int64 { return r.N }, quickly)
 
 func heavyWorld(t *testing.T) *world {
@@ -29,7 +29,7 @@ func heavyWorld(t *testing.T) *world {
 	return w
 }
 
-// takes lets each split be read up to n, and waits until the members have grouped all of that.
+// takes releases each split's input up to position n, and waits until the workers have aggregated all of it.
 func (w *world) takes(n int64, members ...*member) {
 	w.t.Helper()
 	w.feed.release(n)
@@ -45,7 +45,7 @@ func (w *world) takes(n int64, members ...*member) {
 	})
 }
 
-// restored returns how many bytes the member's key groups have got from elsewhere, and from its disk.
+// restored returns the number of bytes that the worker's key groups restored from remote storage and from local disk.
 func (m *member) restored() (remote, local int64) {
 	for _, g := range m.about().KeyGroups {
 		remote, local = remote+g.Restored, local+g.Local
@@ -72,7 +72,7 @@ func TestARestartReadsOnlyTheTail(t *testing.T) {
 	second := w.start(local)
 	second.has(groups)
 	if remote, local := second.restored(); remote > 0 || local < 1<<20 {
-		t.Errorf("%d bytes have come from the cluster, and %d from the disk", remote, local)
+		t.Errorf("%d bytes were restored from the cluster, and %d from disk", remote, local)
 	}
 	second.stop()
 
@@ -120,8 +120,8 @@ func TestAStandbyTakesOverFromItsDisk(t *testing.T) {
 	second := w.start(standby)
 	second.has(groups / 2)
 	first.has(groups / 2)
-	// The key groups move only after they were copied. Their owner may commit a transaction or finish a snapshot in
-	// between, so the number of bytes from elsewhere has no bound.
+	// Key groups move only after they have been copied. The old owner may commit a transaction or finish a snapshot in
+	// between, so the number of remotely restored bytes has no upper bound.
 	for _, g := range second.about().KeyGroups {
 		if g.Local == 0 {
 			t.Errorf("key group %d moved before it was copied", g.Group)
@@ -136,13 +136,13 @@ func TestAStandbyTakesOverFromItsDisk(t *testing.T) {
 	second.has(groups)
 	for _, g := range second.about().KeyGroups {
 		if g.Local == 0 {
-			t.Errorf("key group %d has had no copy", g.Group)
+			t.Errorf("key group %d had no local copy", g.Group)
 		}
 	}
 	w.finishAs(heavy, second)
 }
 
-// ships creates an application whose snapshots are in an object store. It returns their files.
+// ships creates an application that uploads its snapshots to an object store, and returns the snapshot files.
 func (w *world) ships(store string) []string {
 	m := w.start(func(r *kafka.Runner) { r.CheckpointStorage = "file://" + store })
 	for n := int64(100); n <= 500; n += 100 {

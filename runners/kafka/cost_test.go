@@ -19,7 +19,7 @@ import (
 	"github.com/millrace/millrace/windowing"
 )
 
-// deferring lets key groups defer their work for 20 transactions.
+// deferring sets the commit interval to 20 transactions, so that key groups can defer their work.
 func deferring(r *kafka.Runner) { r.CommitEvery = 20 * r.TransactionEvery }
 
 func TestDeferredWorkSurvivesHandoversAndKills(t *testing.T) {

@@ -15,9 +15,10 @@ import (
 	"github.com/millrace/millrace/model/source"
 )
 
-// This file has the source and the sink of the tests.
+// This file defines the test source and the test sink.
 
-// A feed has three splits with numbers, ten to a second, as far as a test has released them. A fourth has only ten.
+// A feed is a source of numbers with four splits. Each split emits ten numbers per second of event time, up to the
+// position that the test has released. The fourth split contains only ten numbers.
 type feed struct {
 	each     int64
 	released atomic.Int64
@@ -72,7 +73,8 @@ func (r *feedReader) Watermark() model.Timestamp { return model.Timestamp(r.at *
 func (r *feedReader) Progress() source.Progress  { return source.Progress{Done: r.at, Total: r.end} }
 func (*feedReader) Close() error                 { return nil }
 
-// A ledger is a sink of two phases, like one of files: a page is a draft until it is committed, and a sweep removes drafts.
+// ledger is a two-phase commit sink that behaves like a file sink: prepared output is a draft until it is committed,
+// and Sweep removes leftover drafts.
 type ledger struct {
 	mu     sync.Mutex
 	drafts map[page][]string
@@ -80,7 +82,7 @@ type ledger struct {
 	made   int
 	// commit, if set, is called before each commit, and may fail it.
 	commit func(*ledger) error
-	// Each of these, if set, is called when that is done.
+	// These optional hooks are called after each prepare and each commit.
 	prepared  func()
 	committed func(again bool)
 }

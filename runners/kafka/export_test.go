@@ -10,7 +10,7 @@ import (
 
 func init() { staleOffsetTimeout = 3 * time.Second }
 
-// ReportAfter returns the report that a job in a session would have if nothing changed for a while.
+// ReportAfter returns the report that a running job would produce if nothing changed for the duration d.
 func ReportAfter(of runners.Job, d time.Duration) runners.Report {
 	j, now := of.(*job), time.Now()
 	j.mu.Lock()
@@ -22,8 +22,8 @@ func ReportAfter(of runners.Job, d time.Duration) runners.Report {
 	return sight.Report
 }
 
-// WaitsToSave reports whether a job that saves its app looks at its key groups again, and finds that it must wait. It is
-// false if the job ends instead.
+// WaitsToSave reports whether a job that is saving its application is still waiting after it has rechecked its key
+// groups. It returns false if the job ends instead.
 func WaitsToSave(of runners.Job) bool {
 	j := of.(*job)
 	j.mu.Lock()

@@ -18,8 +18,8 @@ import (
 	"github.com/millrace/millrace/transforms"
 )
 
-// asksTheGroup waits until m checks its group membership. Its heartbeats are blocked. It receives the given response,
-// or the real one if that is nil.
+// asksTheGroup waits until m, whose heartbeats are blocked, checks its group membership. The worker then receives the
+// given error, or the broker's real response if answer is nil.
 func (m *member) asksTheGroup(answer *kerr.Error) {
 	m.w.t.Helper()
 	m.w.until("the member asks whether it still is one", func() bool {
@@ -51,7 +51,7 @@ func TestResumedWorkerRejoinsIfItsSuccessorDeletedBlocks(t *testing.T) {
 			a.asksTheGroup(answer)
 			w.finish(a, b)
 			if log := a.said(); !strings.Contains(log, "OFFSET_OUT_OF_RANGE") || !strings.Contains(log, said) {
-				t.Error("the old member has missed no block, or has had another answer")
+				t.Error("the old worker missed no block, or received a different response")
 			}
 		})
 	}
@@ -72,11 +72,12 @@ func TestWorkerFailsOnTheSecondCheckIfBlocksWereDeleted(t *testing.T) {
 	a.release()
 	a.fails("elements are lost")
 	if !strings.Contains(a.said(), "and rejoins") {
-		t.Error("the member has not looked again")
+		t.Error("the worker did not rejoin to check again")
 	}
 }
 
-// A client that does not know the topic yet lists its offsets, and moves a deleted start offset to the start of the log.
+// A client without metadata for the topic lists its offsets first, and silently resets a deleted start offset to the
+// start of the log.
 func TestBlocksThatWereDeletedBeforeARestartAreNotSkipped(t *testing.T) {
 	w := newWorld(t)
 	a := w.start(nil)
@@ -103,7 +104,7 @@ func TestBlocksThatWereDeletedBeforeARestartAreNotSkipped(t *testing.T) {
 	w.start(nil).fails("elements are lost")
 }
 
-// A forgetful ledger fails once with a permanent error, as if a required file were missing.
+// forgetful is a sink that fails once with a permanent error, as if a required file were missing.
 type forgetful struct {
 	*ledger
 	forgets atomic.Bool
@@ -146,7 +147,7 @@ func TestAMemberThatMissesBlocksOfItsOwnKeyGroupsFails(t *testing.T) {
 	a.fails("elements are lost")
 }
 
-// A drowsy ledger lets one writer sleep before it prepares, once it is tired.
+// drowsy is a sink that, once tired is set, blocks one writer in Prepare until the wake channel is signaled.
 type drowsy struct {
 	*ledger
 	tired atomic.Bool

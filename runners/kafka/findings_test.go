@@ -14,7 +14,7 @@ import (
 	"github.com/millrace/millrace/runners/kafka"
 )
 
-// A stalling feed does not return from reading split 1, once it is told to.
+// stalling is a source whose read of split 1 blocks once stall is set.
 type stalling struct {
 	endless
 	stall, stalled *atomic.Bool

@@ -16,7 +16,7 @@ import (
 // This file tests that a key's pending work continues on another worker. The kill test covers windows, joins and
 // tables.
 
-// A snoozer sets the timer of a key repeatedly, until it is time to ring.
+// snoozer is a DoFn that keeps resetting each key's timer until ring is set.
 type snoozer struct {
 	timer   state.ProcessingTimer
 	ring    *atomic.Bool
@@ -59,11 +59,11 @@ func TestTimersInProcessingTimeFireOnceInTheNextMember(t *testing.T) {
 	want := []string{"0", "1", "2", "3", "4", "5", "6", "7"}
 	w.until("all keys ring", func() bool { return len(w.ledger.lines()) >= len(want) })
 	if b.stop(); !slices.Equal(w.ledger.lines(), want) {
-		t.Errorf("these have rung: %v", w.ledger.lines())
+		t.Errorf("these timers produced output: %v", w.ledger.lines())
 	}
 }
 
-// sequences finds, for each key, numbers of the first ten seconds with one after a minute.
+// sequences matches, for each key, a number from the first ten seconds followed by a number at least a minute later.
 func sequences(p *model.Pipeline, f *feed) model.PCollection[string] {
 	type match = transforms.Match[int64]
 	keyed := transforms.KeyBy(transforms.Read(p, f), func(n int64) int64 { return n % 28 }) // each key has one split, so there are no ties

@@ -2,7 +2,7 @@ package kafka
 
 import "github.com/millrace/millrace/runners"
 
-// SourceShare returns a worker's fraction of the limits of the first stage.
+// SourceShare returns the fraction of the first stage's limits that is allocated to this worker.
 func SourceShare(of runners.Job) float64 {
 	j := of.(*job)
 	j.mu.Lock()

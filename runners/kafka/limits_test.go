@@ -34,7 +34,7 @@ func (s *blockingService) call(ctx context.Context, n int64) (int64, error) {
 	}
 }
 
-// startWorkers starts n workers, and waits until each has an equal part of the key groups.
+// startWorkers starts n workers, and waits until each owns an equal share of the key groups.
 func (w *world) startWorkers(n, keyGroups int) (workers []*member) {
 	for range n {
 		workers = append(workers, w.start(func(r *kafka.Runner) { r.KeyGroups = keyGroups }))

@@ -17,7 +17,8 @@ import (
 	"github.com/millrace/millrace/windowing"
 )
 
-// longLists joins keys with hundreds of elements, with some, and with few. The pairs are many, so it adds them up.
+// longLists builds a join whose keys have from a few to hundreds of elements. It sums the joined pairs to keep the
+// output small.
 func longLists(p *model.Pipeline, f *feed) model.PCollection[string] {
 	left := transforms.KeyBy(transforms.Read(p, f, model.Name("numbers")), func(n int64) int64 {
 		at := n / splits
@@ -29,7 +30,8 @@ func longLists(p *model.Pipeline, f *feed) model.PCollection[string] {
 	return lines(transforms.CombinePerKey(in(pairs, windowing.Fixed{Size: 30 * time.Second}), transforms.Sum, model.Name("sums")))
 }
 
-// hasListsInParts wants a checkpoint of format 6, with some entries that have parts. Their values begin with 255.
+// hasListsInParts checks that the checkpoint has format 6 and contains lists stored in several parts. The values of
+// such entries start with the byte 255.
 func (w *world) hasListsInParts(dir string) {
 	w.t.Helper()
 	found, err := checkpoint.Inspect(vfs.Default, dir, backend.DefaultKeyGroups)

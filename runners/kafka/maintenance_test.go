@@ -34,7 +34,8 @@ func tagged[T any](tag string, c model.PCollection[T]) model.PCollection[string]
 	return in(transforms.MapElement(c, func(e model.Element[T]) string { return fmt.Sprint(tag, " ", e.Window, " ", e.Value) }), windowing.Global{})
 }
 
-// everything has each kind of state: by window, by key, timers, a side input with elements that wait for it, and calls.
+// everything builds a pipeline with every kind of state: window state, keyed state, timers, a side input with buffered
+// main input, and asynchronous calls.
 func everything(p *model.Pipeline, f *feed) model.PCollection[string] {
 	numbers := transforms.Async(transforms.Read(p, f, model.Name("numbers")), transforms.Calls{AtOnce: 64}, func(_ context.Context, n int64) (int64, error) {
 		for f.slow.Load() && n/splits == f.released.Load()-1 {
@@ -55,7 +56,7 @@ func everything(p *model.Pipeline, f *feed) model.PCollection[string] {
 	return transforms.Flatten(tagged("sliding", sliding), tagged("session", sessions), tagged("share", shares), tagged("total", totals))
 }
 
-// A tally adds up the numbers of each 45 seconds.
+// tally is a DoFn that sums the numbers in each 45-second interval.
 type tally struct {
 	open state.Map[string, int64]
 	over state.EventTimerFamily
@@ -78,7 +79,7 @@ func (l tally) OnTimer(_ context.Context, f *transforms.Firing[int64], out trans
 	return nil
 }
 
-// alone runs the pipeline by the direct runner, until each split is read up to n.
+// alone runs the pipeline on the direct runner until each split has been read up to position n.
 func (w *world) alone(dir string, n int64, tasks int) {
 	w.t.Helper()
 	w.aloneWith(direct.Checkpoints{Dir: dir}, n, tasks)
@@ -173,7 +174,7 @@ func TestSavepointWaitsForInFlightBlocks(t *testing.T) {
 	saver := w.start(func(r *kafka.Runner) { r.SaveTo = home })
 	w.until("the member has committed a step", func() bool { return saver.about().Steps > 0 || saver.Report().State == runners.Finished })
 	if !kafka.WaitsToSave(saver.Job) {
-		t.Fatal("the member has ended, though no key group has got its blocks")
+		t.Fatal("the worker ended although no key group had received its blocks")
 	}
 	release()
 	saver.endsWell()
@@ -234,7 +235,7 @@ func TestAppThatContinuesAfterItWasSavedWarns(t *testing.T) {
 	}
 }
 
-// An endless feed may get more splits.
+// endless is an unbounded test source that supports split discovery.
 type endless struct{ *feed }
 
 func (endless) Bounded() bool               { return false }

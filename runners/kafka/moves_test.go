@@ -94,7 +94,7 @@ func TestALargeLogIsReadApartFromTheOthers(t *testing.T) {
 	second := w.start(nil)
 	second.has(groups)
 	if bytes, _ := second.restored(); apart.Load() == 0 {
-		t.Errorf("none of the logs, which have %d bytes, has got a client of its own", bytes)
+		t.Errorf("no changelog was restored with a dedicated client; the changelogs total %d bytes", bytes)
 	}
 	w.finishAs(large, second)
 }

@@ -22,7 +22,8 @@ import (
 	"github.com/millrace/millrace/windowing"
 )
 
-// publishes makes the app keep a row for each of the first forty numbers. Together they are larger than a record.
+// publishes makes the application publish a queryable row for each of the first forty numbers. Together, the rows
+// exceed the maximum record size.
 func (w *world) publishes() *queries.Table[string, string] {
 	table := new(queries.Table[string, string])
 	w.build = func(p *model.Pipeline) {
@@ -55,19 +56,19 @@ func TestAnyMemberAnswersForAllKeys(t *testing.T) {
 		m.hasRows(table, 40)
 		for n := range int64(41) {
 			if row, found, err := table.Get(t.Context(), m.Job, rowKey(n)); err != nil || found != (n < 40) || found && row.Value != rowValue(n) {
-				t.Fatalf("the row of %d is found: %v, %v", n, found, err)
+				t.Fatalf("row %d: found=%v, error %v", n, found, err)
 			}
 		}
 		page, err := table.Range(t.Context(), m.Job, rowKey(5), rowKey(30), 20)
 		if err != nil || len(page.Rows) != 20 || page.Rows[0].Key != rowKey(5) || page.Rows[19].Key != rowKey(24) || page.Next != rowKey(25) {
-			t.Errorf("the range has %d rows, and goes on at %q: %v", len(page.Rows), page.Next, err)
+			t.Errorf("the range has %d rows and the cursor %q: %v", len(page.Rows), page.Next, err)
 		}
 		if page, err := table.Prefix(t.Context(), m.Job, "\xff3", 0); err != nil || len(page.Rows) != 10 || page.More {
 			t.Errorf("the prefix has %d rows: %v", len(page.Rows), err)
 		}
 	}
 	if _, err := members[0].Job.(runners.Querier).Query(t.Context(), runners.Query{Table: "others"}); !errors.Is(err, runners.ErrNoTable) {
-		t.Errorf("a table that is not there: %v", err)
+		t.Errorf("querying an unknown table: %v", err)
 	}
 }
 
@@ -112,7 +113,7 @@ func TestAQueryWaitsForTheKeyGroupsOfADeadMember(t *testing.T) {
 	<-dies.Done()
 	stays.hasRows(table, 40)
 	if _, err := table.First(t.Context(), dies.Job, 0); err == nil || !strings.Contains(err.Error(), "this worker has ended") {
-		t.Errorf("a member that has ended: %v", err)
+		t.Errorf("querying a stopped worker: %v", err)
 	}
 }
 

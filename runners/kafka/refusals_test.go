@@ -34,7 +34,7 @@ func (w *world) must(err error) {
 	}
 }
 
-// ran leaves an app that has some results.
+// ran runs the application until it has committed some results, and then stops it.
 func (w *world) ran() {
 	m := w.start(nil)
 	w.reads(500)
@@ -103,7 +103,7 @@ func TestAClusterWithTLSAndPasswords(t *testing.T) {
 	w.start(with("wrong")).fails("-sasl-file")
 	w.feed.release(w.feed.each)
 	if w.start(with("secret")).endsWell(); !slices.Equal(w.ledger.lines(), w.expected(sums)) {
-		t.Error("the results are not those of the direct runner")
+		t.Error("the results differ from the direct runner's")
 	}
 }
 
@@ -143,7 +143,7 @@ func TestSlowKeyGroupBackpressuresOnlyTheSources(t *testing.T) {
 	}
 	m := w.start(nil)
 	w.until("the sources pause", func() bool { return m.about().Paused && others.Load() > 0 })
-	// The first pause may be for a key group whose window is still small. That one ends again.
+	// The first pause may be a temporary one, caused by a key group whose flow control window is still small.
 	var r runners.Report
 	w.until("they pause while only one key group is behind", func() bool {
 		if r = m.Report(); r.Member == nil || !r.Member.Paused {

@@ -18,7 +18,8 @@ import (
 	"github.com/millrace/millrace/windowing"
 )
 
-// An inputWorld counts the records of the topic input in windows of ten seconds. Each partition has one record per second.
+// inputWorld is a test environment that counts the records of the topic "input" in ten-second windows. Each partition
+// has one record per second.
 type inputWorld struct {
 	*world
 	began time.Time
@@ -52,7 +53,7 @@ func (w inputWorld) produce(from, to int) {
 	}
 }
 
-// run runs a worker until it has read that many records, and checks that both outputs then hold exactly want.
+// run runs a worker until it has read the given number of records, and checks that both outputs then equal want.
 func (w inputWorld) run(records int64, want ...string) {
 	w.t.Helper()
 	m := w.start(nil)
@@ -65,7 +66,7 @@ func (w inputWorld) run(records int64, want ...string) {
 		w.t.Fatalf("the worker has dropped %d elements, and ended with: %v", r.Dropped(), err)
 	}
 	if slices.Sort(want); !slices.Equal(w.ledger.lines(), want) || !slices.Equal(w.results(), want) {
-		w.t.Fatalf("the ledger has %q and the topic %q, want %q", w.ledger.lines(), w.results(), want)
+		w.t.Fatalf("the sink has %q and the topic %q, want %q", w.ledger.lines(), w.results(), want)
 	}
 }
 

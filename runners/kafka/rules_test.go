@@ -19,14 +19,14 @@ import (
 	"github.com/millrace/millrace/transforms"
 )
 
-// The numbers are those of the rules in the package's doc.
+// The rule numbers in the test names refer to the rules in the package documentation.
 
-// aborts counts the transactions that members abort from now on.
+// aborts returns a handle that counts the transactions that workers abort from now on.
 func (w *world) aborts() *kfake.FaultHandle {
 	return w.cluster.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.EndTxn}, Count: -1, Observe: true, When: func(r kmsg.Request) bool { return !r.(*kmsg.EndTxnRequest).Commit }})
 }
 
-// noFunerals keeps members from aborting the transactions of others.
+// noFunerals prevents workers from aborting other workers' transactions.
 func (w *world) noFunerals() {
 	w.cluster.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.ListTransactions}, TopLevel: true, Count: -1})
 }
@@ -59,7 +59,7 @@ func TestRule2AMemberThatWakesFromAPauseCommitsNothing(t *testing.T) {
 	a.release(kmsg.AddPartitionsToTxn)
 	w.until("the old member ends its step", func() bool {
 		if a.about().Name == before.Member.Name && a.about().Steps > before.Member.Steps {
-			t.Fatal("it has committed")
+			t.Fatal("the old worker committed a transaction")
 		}
 		return aborts.Hits() > 0
 	})
@@ -87,7 +87,8 @@ func TestRule3ANewOwnerWaitsForTheLastTransactionOfTheOld(t *testing.T) {
 	w.finish(w.start(nil)) // which would find a step twice in the log
 }
 
-// If its offsets came before its log, they would pass while it still had its key groups, and the new owner would see no transaction.
+// If a worker sent its offsets before its changelog records, the offsets would be accepted while it still owned its key
+// groups, and the new owner would see no open transaction.
 func TestRule3AMemberThatIsLateWithItsLogCommitsNothing(t *testing.T) {
 	w := newWorld(t)
 	a := w.start(mortal)
@@ -101,7 +102,7 @@ func TestRule3AMemberThatIsLateWithItsLogCommitsNothing(t *testing.T) {
 	a.release(kmsg.Produce)
 	w.until("the old member ends its step", func() bool {
 		if now := a.about(); now.Name == before.Name && now.Steps > before.Steps {
-			t.Fatal("it has committed")
+			t.Fatal("the old worker committed a transaction")
 		}
 		return aborts.Hits() > 0
 	})
@@ -120,7 +121,7 @@ func TestRule4MembersComeAndGoWithoutAnAbort(t *testing.T) {
 	beats := w.cluster.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.Heartbeat}, TopLevel: true, Count: -1, Observe: true})
 	w.until("a rebalance could have ended", func() bool { return beats.Hits() >= 4 })
 	if n := len(b.about().KeyGroups); n > 0 {
-		t.Errorf("the second member has %d key groups in the middle of a transaction of the first", n)
+		t.Errorf("the second worker owns %d key groups while the first worker's transaction is open", n)
 	}
 	a.release()
 	b.has(groups / 2)
@@ -145,7 +146,7 @@ func TestRule5TenMembersStartAtOnce(t *testing.T) {
 	w.finish(members...) // six are spares, and end all the same
 	for _, m := range members {
 		if r := m.Report().Restart; r.Restarts > 0 {
-			t.Errorf("a member has begun again: %s", r.LastFailure)
+			t.Errorf("a worker restarted: %s", r.LastFailure)
 		}
 	}
 }
@@ -159,7 +160,7 @@ func TestRule6TheTransactionOfADeadMemberIsAborted(t *testing.T) {
 	b := w.start(nil)
 	w.finish(b)
 	if !strings.Contains(b.said(), "aborted the transaction") {
-		t.Error("the log does not say so")
+		t.Error("the aborted transaction was not logged")
 	}
 }
 
@@ -176,7 +177,8 @@ func TestRule6AMemberAbortsItsOwnCommitThatIsInDoubt(t *testing.T) {
 	}
 }
 
-// hoard keeps a kilobyte for each number until the end. One block is larger than a record may be. A second source ends at once.
+// hoard builds a pipeline that buffers one kilobyte per number until the input ends. One shuffle block exceeds the
+// maximum record size. A second source finishes immediately.
 func hoard(p *model.Pipeline, f *feed) model.PCollection[string] {
 	short := &feed{each: 10}
 	short.release(short.each)
@@ -205,7 +207,7 @@ func TestRule7APurgedLogHasAllThatWasSaved(t *testing.T) {
 	}
 }
 
-// eachProtocol runs a test with and without KIP-890, and gives it the requests of a transaction.
+// eachProtocol runs a test with and without KIP-890, and passes it the request types that a transaction uses.
 func eachProtocol(t *testing.T, test func(w *world, requests []kmsg.Key)) {
 	requests := []kmsg.Key{kmsg.AddPartitionsToTxn, kmsg.Produce, kmsg.AddOffsetsToTxn, kmsg.TxnOffsetCommit, kmsg.EndTxn}
 	t.Parallel()
@@ -229,7 +231,7 @@ func failEachRequest(w *world, requests []kmsg.Key) {
 	}
 	w.finish(a)
 	if a.Report().Restart.Restarts == 0 {
-		w.t.Error("the member has never begun again")
+		w.t.Error("the worker never restarted")
 	}
 }
 
@@ -267,7 +269,7 @@ func TestRule9AnotherMemberRepeatsACommitThatTheLogDoesNotKnowOf(t *testing.T) {
 	w.feed.release(1000)
 	<-a.Done()
 	if w.finish(w.start(nil)); repeats.Load() == 0 || len(w.ledger.drafts) > 0 {
-		t.Errorf("%d commits came twice, and %d drafts are left", repeats.Load(), len(w.ledger.drafts))
+		t.Errorf("%d commits were repeated, and %d drafts are left", repeats.Load(), len(w.ledger.drafts))
 	}
 }
 
@@ -327,7 +329,7 @@ func TestRule10ARetriedCommitIsFollowedByANewEpoch(t *testing.T) {
 	}
 }
 
-// commitPosition changes the metadata that key group 0 has committed, as if the state topic had lost records since.
+// commitPosition modifies the offset metadata that key group 0 committed, as if the state topic had since lost records.
 func (w *world) commitPosition(field string) {
 	admin := kadm.NewClient(w.client())
 	fetched, err := admin.FetchOffsets(w.t.Context(), "app")
@@ -355,7 +357,7 @@ func TestRule11ALogThatEndsBeforeItsCommittedPositionIsRejected(t *testing.T) {
 	}
 }
 
-// Both sinks write to one ledger, so the sweep of each finds the drafts of the other.
+// Both sinks write to the same destination, so each sink's Sweep also finds the other's uncommitted output.
 func TestAllSinksCommitBeforeAnySweeps(t *testing.T) {
 	w := newWorld(t)
 	w.build = func(p *model.Pipeline) {
@@ -374,7 +376,7 @@ func TestAllSinksCommitBeforeAnySweeps(t *testing.T) {
 	w.feed.release(w.feed.each)
 	_, err := w.start(func(r *kafka.Runner) { r.KeyGroups = 1 }).wait()
 	if got, want := len(w.ledger.lines()), 2*len(w.expected(sums)); err != nil || got != want {
-		t.Errorf("%d of %d lines are there: %v", got, want, err)
+		t.Errorf("%d of %d lines are present: %v", got, want, err)
 	}
 }
 

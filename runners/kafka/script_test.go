@@ -14,8 +14,8 @@ import (
 	"github.com/millrace/millrace/transforms"
 )
 
-// A key group writes to a sink only when it has heard that key group 0 has. Until then it has nothing to do, and still a save
-// would lose its elements.
+// A key group writes to a sink only after it is notified that key group 0 has done so. Until then it has no runnable
+// work, but a savepoint would still lose its buffered elements.
 func TestAKeyGroupWhoseSinkWaitsIsNotReadyForASave(t *testing.T) {
 	var p model.Pipeline
 	var keyed []model.KV[int, int]
@@ -67,13 +67,13 @@ func TestAKeyGroupWhoseSinkWaitsIsNotReadyForASave(t *testing.T) {
 	}
 	steps()
 	if dirty, _ := units[1].group.HasUncommittedChanges(); dirty || delivered == len(keyed) || !units[0].isIdle() {
-		t.Fatalf("key group 1 does not wait for news: it is dirty (%v), %d elements are delivered, or key group 0 still works", dirty, delivered)
+		t.Fatalf("key group 1 is not waiting for the broadcast: dirty=%v, %d elements are delivered, or key group 0 is still busy", dirty, delivered)
 	}
 	if units[1].isIdle() {
-		t.Error("key group 1 is quiet, though elements wait for its sink")
+		t.Error("key group 1 is idle although elements are buffered for its sink")
 	}
 	send(1, news)
 	if steps(); !units[1].isIdle() || delivered != len(keyed) {
-		t.Errorf("after the news, quiet is %v, and %d elements are delivered", units[1].isIdle(), delivered)
+		t.Errorf("after the broadcast, idle=%v, and %d elements are delivered", units[1].isIdle(), delivered)
 	}
 }

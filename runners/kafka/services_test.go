@@ -141,8 +141,8 @@ func TestUnsuitableServicesAreRejectedAtStartup(t *testing.T) {
 	})
 }
 
-// By default, a broker's failover takes one and a half session timeouts. The new coordinator then restarts the session
-// timers, which this test imitates with a long session on the broker's side.
+// By default, a broker failover takes one and a half session timeouts. The new coordinator then restarts the session
+// timers, which this test simulates with a long session timeout on the broker.
 func TestAWorkerKeepsItsStateWhileTheCoordinatorFailsOver(t *testing.T) {
 	const session = time.Second
 	w := newWorld(t)

@@ -27,7 +27,8 @@ func (w *world) produce(partition int32, seconds ...int64) {
 	}
 }
 
-// An idling feed has splits that become idle. One of them does not open while stuck is open.
+// idling is a source whose splits become idle. If stuck is not nil, opening split 1 blocks until that channel is
+// closed.
 type idling struct {
 	*feed
 	stuck chan struct{}
@@ -69,7 +70,7 @@ func TestTheWatermarkWaitsForAnIdleSplitThatIsBeingRestored(t *testing.T) {
 	w.finish(second)
 }
 
-// An acknowledged feed records the last acknowledged position of each split.
+// acknowledged is a source that records the last acknowledged position of each split.
 type acknowledged struct {
 	*feed
 	told *sync.Map

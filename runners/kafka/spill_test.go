@@ -17,12 +17,12 @@ import (
 	"github.com/millrace/millrace/windowing"
 )
 
-// spilling gives a worker so little memory that nearly all state is in dir.
+// spilling gives a worker so little memory that nearly all state spills to dir.
 func spilling(dir string) func(*kafka.Runner) {
 	return func(r *kafka.Runner) { mortal(r); r.LocalDir, r.StateMemory = dir, 64<<10 }
 }
 
-// manyKeys has thousands of keys in sessions, windows and a DoFn, and a side input.
+// manyKeys builds a pipeline with many keys in session windows, fixed windows and a DoFn with a side input.
 func manyKeys(p *model.Pipeline, f *feed) model.PCollection[string] {
 	numbers := transforms.Read(p, f, model.Name("numbers"))
 	keyed := transforms.KeyBy(numbers, func(n int64) int64 { return n * n % 997 })
@@ -42,7 +42,7 @@ func (m *member) evicts() {
 	m.w.until("state is spilled", func() bool { p := m.Report().Checkpoints.Paging; return p.Evicted+p.Compressed > 0 })
 }
 
-// hasTruncatedChangelog reports whether a snapshot is complete, and has replaced earlier records.
+// hasTruncatedChangelog reports whether a completed snapshot has caused earlier changelog records to be deleted.
 func (w *world) hasTruncatedChangelog() bool {
 	return slices.ContainsFunc(w.cluster.PartitionInfos("app-state"), func(p *kfake.PartitionInfo) bool { return p.LogStartOffset > 0 })
 }
@@ -138,11 +138,11 @@ func TestSpilledStateIsSavedForTheDirectRunner(t *testing.T) {
 	w.start(func(r *kafka.Runner) { spilling(dir)(r); r.SaveTo = saved }).endsWell()
 	w.alone(saved, w.feed.each, 2)
 	if got, want := w.ledger.lines(), w.expected(manyKeys); !slices.Equal(got, want) {
-		t.Errorf("got %d lines, which are not the %d of an uninterrupted job", len(got), len(want))
+		t.Errorf("got %d lines, which differ from the %d lines of an uninterrupted job", len(got), len(want))
 	}
 }
 
-// With a memory budget, the changelog holds segments, parts and indexes.
+// With a memory budget, the changelog also contains the segments, parts and indexes of spilled state.
 func TestStoredTopicsWithSpilledState(t *testing.T) {
 	const sample = "testdata/format1-spilled.json.gz"
 	both := func(p *model.Pipeline, f *feed) model.PCollection[string] {

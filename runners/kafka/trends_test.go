@@ -34,6 +34,6 @@ func TestInheritedCountsAreNotATrend(t *testing.T) {
 	}
 	rate(0, 0, false)
 	if before, _, after := rate(1, 10, false), rate(2, 5000, true), rate(3, 5020, true); before != 10 || after != 20 {
-		t.Errorf("%v elements a second before a key group came, and %v after; want 10 and 20", before, after)
+		t.Errorf("%v elements per second before a key group was assigned, and %v after; want 10 and 20", before, after)
 	}
 }

@@ -32,7 +32,8 @@ type (
 	}
 )
 
-// rows is a version of a pipeline whose state and blocks have rows of type R. Its aggregation calls seen for each.
+// rows returns a pipeline version whose state and shuffle blocks contain rows of type R. The pipeline calls seen for
+// each row.
 func rows[R any](row func(int64) R, number func(R) int64, seen func(context.Context) error) func(*model.Pipeline, *feed) model.PCollection[string] {
 	return func(p *model.Pipeline, f *feed) model.PCollection[string] {
 		windowed := transforms.Window(transforms.Read(p, f, model.Name("numbers")), model.WindowingStrategy{Windows: windowing.Fixed{Size: time.Minute}})
@@ -66,7 +67,8 @@ func (w *world) runs(build func(*model.Pipeline, *feed) model.PCollection[string
 	w.build = func(p *model.Pipeline) { w.write(build(p, w.feed)) }
 }
 
-// leavesWork runs version 1 until it has state, and blocks on their way. Between is called while it hangs.
+// leavesWork runs version 1 until it has state and in-flight shuffle blocks, and then cancels it. It calls between just
+// before that, while the worker is blocked.
 func (w *world) leavesWork(between func()) { w.leavesWorkOf(version1, between) }
 
 func (w *world) leavesWorkOf(version func(seen func(context.Context) error) func(*model.Pipeline, *feed) model.PCollection[string], between func()) {
@@ -106,7 +108,7 @@ func TestNewVersionWaitsForTheOldAndReadsItsState(t *testing.T) {
 	w.finishAs(version2, next)
 }
 
-// latestRows is a version of a pipeline whose blocks have rows of type R as bytes.
+// latestRows returns a pipeline version whose shuffle blocks contain rows of type R as opaque bytes.
 func latestRows[R any](row func(int64) R, number func(R) int64, seen func(context.Context) error) func(*model.Pipeline, *feed) model.PCollection[string] {
 	return func(p *model.Pipeline, f *feed) model.PCollection[string] {
 		table := transforms.Table(transforms.KeyBy(transforms.Read(p, f, model.Name("numbers")), func(n int64) int64 { return n }), model.Name("table"))
@@ -118,7 +120,7 @@ func latestRows[R any](row func(int64) R, number func(R) int64, seen func(contex
 	}
 }
 
-// Read as they are, the old rows would all have the number 0.
+// Without migration, all old rows would decode with the number 0.
 func TestInFlightRowsAreMigrated(t *testing.T) {
 	w := newWorld(t)
 	w.feed.each = 1600
@@ -141,7 +143,7 @@ func TestIncompatibleVersionIsRejectedAndChangesNothing(t *testing.T) {
 	w.finishAs(version2, w.start(nil))
 }
 
-// renamed is version 2 with other names for its source, its stages and a sink.
+// renamed selects version 2 of the pipeline, with its source, its stages and one sink renamed.
 func (w *world) renamed() {
 	w.build = func(p *model.Pipeline) {
 		numbers := transforms.Read(p, w.feed, model.Name("figures"), model.FormerName("numbers"))
@@ -165,7 +167,7 @@ func TestStateAndBlocksFollowTheirFormerNames(t *testing.T) {
 	w.finishAs(version2, w.start(nil))
 }
 
-// A placed ledger reports its destination.
+// placed is a sink that reports its destination.
 type placed struct {
 	*ledger
 	at string
@@ -192,11 +194,11 @@ func TestMembersWhoseSinkHasMovedWaitForTheOthers(t *testing.T) {
 	later.has(groups / 2)
 	w.feed.release(w.feed.each)
 	if next.endsWell(); !slices.Equal(w.ledger.lines(), w.expected(sums)) {
-		t.Error("the results are not those of the direct runner")
+		t.Error("the results differ from the direct runner's")
 	}
 }
 
-// A sharded ledger has one shard.
+// sharded is a sink with exactly one shard.
 type sharded struct{ *ledger }
 
 func (sharded) Shards() int { return 1 }
@@ -229,7 +231,8 @@ func TestSinksWithShardsMayChangePlaces(t *testing.T) {
 	}
 }
 
-// The sample is of a program that numbered the stages of such sinks. Elements wait in them.
+// The sample was written by a version that numbered the stages of sharded sinks. It contains elements buffered in those
+// stages.
 func TestStoredTopicsOfFormat1WithShards(t *testing.T) {
 	w := newWorld(t)
 	w.feed.each = 400
@@ -243,7 +246,7 @@ func TestStoredTopicsOfFormat1WithShards(t *testing.T) {
 
 var store = flag.Bool("store", false, "write the sample of stored topics anew; only a new format may do that, to a new file")
 
-// Stored is what an app had in its topics and its outputs when it died.
+// stored contains the topics and outputs of an application at the time it crashed.
 type stored struct {
 	Records []storedRecord
 	Drafts  []storedDraft
@@ -271,7 +274,7 @@ func TestStoredTopicsOfFormat1(t *testing.T) {
 	w.finishAs(version2, w.start(nil))
 }
 
-// Format 2 has a version with new names, and snapshots in an object store.
+// The format 2 sample contains a pipeline version with renamed transforms, and snapshots in an object store.
 func TestStoredTopicsOfFormat2(t *testing.T) {
 	const sample = "testdata/format2.json.gz"
 	w, objects := heavyWorld(t), t.TempDir()
@@ -314,7 +317,8 @@ func (w *world) store(sample, objects string) {
 	w.must(os.WriteFile(sample, b.Bytes(), 0o644))
 }
 
-// load puts each block at its offset. A record with only a header stands where a transaction had its marker.
+// load loads a sample into the cluster, with each shuffle block at its original offset. Header-only records fill the
+// offsets of transaction markers.
 func (w *world) load(sample, objects string) {
 	var s stored
 	b, err := os.ReadFile(sample)

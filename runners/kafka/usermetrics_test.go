@@ -20,7 +20,7 @@ func TestUserMetricsReachTheWorkerReport(t *testing.T) {
 	m := w.start(nil)
 	w.finish(m)
 	report, _ := m.wait()
-	// An aborted transaction repeats the function, so the counter may be higher.
+	// The function runs again after an aborted transaction, so the counter may be higher.
 	if got, want := report.Metric("results").Value, int64(len(w.results())); got < want || want == 0 {
 		t.Errorf("the counter is %d for %d results", got, want)
 	}

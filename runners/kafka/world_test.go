@@ -31,7 +31,7 @@ import (
 
 const groups = 4
 
-// A world is a cluster in this process, with the input and the outputs of one app.
+// world is a test environment: an in-process Kafka cluster with the input and outputs of one application.
 type world struct {
 	t       *testing.T
 	cluster *kfake.Cluster
@@ -50,10 +50,10 @@ func newWorld(t *testing.T, opts ...kfake.Opt) *world {
 	return w
 }
 
-// kafka3 makes a cluster without KIP-890, in which a transaction begins with AddPartitionsToTxn.
+// kafka3 configures a cluster without KIP-890, in which a transaction begins with AddPartitionsToTxn.
 func kafka3() kfake.Opt { return kfake.MaxVersions(kversion.V3_7_0()) }
 
-// sums takes two shuffles to add up the numbers of each ten seconds.
+// sums sums the numbers in ten-second windows, using two shuffles.
 func sums(p *model.Pipeline, f *feed) model.PCollection[string] { return sumsOf(p, f) }
 
 func sumsOf(p *model.Pipeline, f source.Source[int64]) model.PCollection[string] {
@@ -69,7 +69,7 @@ func lines(c model.PCollection[model.KV[int64, int64]]) model.PCollection[string
 	})
 }
 
-// write writes to a sink of two phases, and to a topic.
+// write writes c to a two-phase commit sink and to a topic.
 func (w *world) write(c model.PCollection[string]) { w.writeAs(c, model.Name("ledger")) }
 
 func (w *world) writeAs(c model.PCollection[string], ledger ...model.Option) {
@@ -78,7 +78,7 @@ func (w *world) writeAs(c model.PCollection[string], ledger ...model.Option) {
 	kafkaio.Write(records, kafkaio.WriteOptions{Cluster: kafkaio.Cluster{Brokers: w.brokers}, Topic: "results"}, model.Name("topic"))
 }
 
-// expected returns what the direct runner makes of all of the input.
+// expected returns the direct runner's results for the entire input.
 func (w *world) expected(build func(*model.Pipeline, *feed) model.PCollection[string]) []string {
 	var p model.Pipeline
 	all, into := &feed{each: w.feed.each}, new(ledger)
@@ -90,7 +90,7 @@ func (w *world) expected(build func(*model.Pipeline, *feed) model.PCollection[st
 	return into.lines()
 }
 
-// finish lets the members read all, and compares both outputs with those of one process.
+// finish lets the workers read the entire input, and compares both outputs with the direct runner's results.
 func (w *world) finish(members ...*member) {
 	w.t.Helper()
 	w.finishAs(sums, members...)
@@ -101,18 +101,18 @@ func (w *world) finishAs(build func(*model.Pipeline, *feed) model.PCollection[st
 	w.feed.release(w.feed.each)
 	for _, m := range members {
 		if r, err := m.wait(); err != nil || r.Dropped() > 0 {
-			w.t.Fatalf("a member has dropped %d elements, and ended with: %v", r.Dropped(), err)
+			w.t.Fatalf("a worker dropped %d elements and ended with: %v", r.Dropped(), err)
 		}
 	}
 	want := w.expected(build)
 	for name, got := range map[string][]string{"ledger": w.ledger.lines(), "topic": w.results()} {
 		if !slices.Equal(got, want) {
-			w.t.Errorf("the %s has %d lines, which are not the %d of the direct runner", name, len(got), len(want))
+			w.t.Errorf("the %s has %d lines, which differ from the direct runner's %d lines", name, len(got), len(want))
 		}
 	}
 }
 
-// results returns the committed records of the topic.
+// results returns the committed records of the output topic, sorted.
 func (w *world) results() (list []string) {
 	w.each("results", func(r *kgo.Record) { list = append(list, string(r.Value)) })
 	return slices.Sorted(slices.Values(list))
@@ -147,7 +147,7 @@ func (w *world) client(opts ...kgo.Opt) *kgo.Client {
 	return cl
 }
 
-// holdFetches lets nobody begin to read a topic, until release is called.
+// holdFetches blocks new fetch requests for a topic until release is called.
 func (w *world) holdFetches(topic string) (release func()) {
 	id := w.cluster.TopicInfo(topic).TopicID
 	held, release := context.WithCancel(w.t.Context())
@@ -167,16 +167,16 @@ func (w *world) until(what string, holds func() bool) {
 	w.t.Helper()
 	for end := time.Now().Add(patience); !holds(); time.Sleep(5 * time.Millisecond) {
 		if time.Now().After(end) {
-			w.t.Fatalf("it never happens that %s", what)
+			w.t.Fatalf("timed out waiting until %s", what)
 		}
 	}
 }
 
-// A member is a job with a network of its own.
+// member is a worker whose network connections the test controls.
 type member struct {
 	runners.Job
 	w *world
-	// A member that is cancelled still leaves its group. One that is killed sends nothing more.
+	// After cancel, the worker still leaves its consumer group. After kill, it sends no more requests.
 	cancel, kill func()
 
 	mu   sync.Mutex
@@ -187,7 +187,7 @@ type member struct {
 	dead bool
 }
 
-// mortal shortens the time after which a silent worker is replaced.
+// mortal shortens the session timeout, so that an unresponsive worker is replaced quickly.
 func mortal(r *kafka.Runner) { r.SessionTimeout = 3 * time.Second }
 
 func (w *world) runner() kafka.Runner {
@@ -203,7 +203,7 @@ func (w *world) pipeline() *model.Pipeline {
 	return &p
 }
 
-// start starts a member.
+// start starts a worker. The optional change function modifies its Runner.
 func (w *world) start(change func(*kafka.Runner)) *member {
 	ctx, cancel := context.WithCancel(context.Background())
 	m := &member{w: w, cancel: cancel, held: map[kmsg.Key]chan struct{}{}, hits: map[kmsg.Key]int{}, cuts: map[kmsg.Key]bool{}}
@@ -247,7 +247,7 @@ func (m *member) wait() (runners.Report, error) {
 	select {
 	case <-m.Done():
 	case <-time.After(patience):
-		m.w.t.Fatalf("a member does not end: %v", m.Report())
+		m.w.t.Fatalf("a worker did not terminate: %v", m.Report())
 	}
 	return m.Wait()
 }
@@ -256,11 +256,11 @@ func (m *member) stop() {
 	m.w.t.Helper()
 	m.Stop()
 	if _, err := m.wait(); err != runners.ErrStopped {
-		m.w.t.Fatalf("a member that was stopped has ended with: %v", err)
+		m.w.t.Fatalf("a stopped worker ended with: %v", err)
 	}
 }
 
-// fails wants the member to end with an error that has all of these texts.
+// fails checks that the worker ends with an error that contains all the given texts.
 func (m *member) fails(texts ...string) {
 	m.w.t.Helper()
 	_, err := m.wait()
@@ -271,7 +271,7 @@ func (m *member) fails(texts ...string) {
 	}
 }
 
-// about returns the member's part of its report, which is empty before it joins.
+// about returns the Member field of the worker's report, which is empty until the worker joins the group.
 func (m *member) about() runners.MemberReport {
 	if r := m.Report().Member; r != nil {
 		return *r
@@ -279,7 +279,7 @@ func (m *member) about() runners.MemberReport {
 	return runners.MemberReport{}
 }
 
-// has waits until the member works on n key groups.
+// has waits until the worker owns n key groups and has restored all of them.
 func (m *member) has(n int) {
 	m.w.t.Helper()
 	m.w.until(fmt.Sprint("a member has ", n, " key groups"), func() bool {
@@ -288,7 +288,7 @@ func (m *member) has(n int) {
 	})
 }
 
-// hasRead waits until the member has read some splits up to n.
+// hasRead waits until the worker has read the given number of splits up to position n.
 func (m *member) hasRead(n int64, splits int) {
 	m.w.t.Helper()
 	m.w.until(fmt.Sprint("a member has read ", splits, " splits up to ", n), func() bool {
@@ -297,7 +297,7 @@ func (m *member) hasRead(n int64, splits int) {
 	})
 }
 
-// reads lets each split be read up to n, and waits for results of that.
+// reads releases each split's input up to position n, and waits until more results are committed.
 func (w *world) reads(n int64) {
 	w.t.Helper()
 	before := len(w.ledger.lines())
@@ -315,7 +315,7 @@ func (m *member) hold(keys ...kmsg.Key) {
 	}
 }
 
-// release lets held requests continue: of these kinds, or else of all.
+// release unblocks requests of the given types, or of all types if none is given.
 func (m *member) release(keys ...kmsg.Key) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -327,7 +327,7 @@ func (m *member) release(keys ...kmsg.Key) {
 	}
 }
 
-// stalls holds the next request of a kind that more input causes, and returns when that waits.
+// stalls blocks requests of the given type, releases input up to position n, and waits until such a request is blocked.
 func (m *member) stalls(key kmsg.Key, n int64) {
 	m.w.t.Helper()
 	m.hold(key)
@@ -335,7 +335,7 @@ func (m *member) stalls(key kmsg.Key, n int64) {
 	m.waitsWith(key)
 }
 
-// waitsWith returns when a request of a kind is held.
+// waitsWith waits until a request of the given type is blocked.
 func (m *member) waitsWith(key kmsg.Key) {
 	m.w.t.Helper()
 	m.w.until("a member sends "+key.Name(), func() bool {
@@ -345,7 +345,8 @@ func (m *member) waitsWith(key kmsg.Key) {
 	})
 }
 
-// losesAnswer cuts the connection behind the next request of a kind that more input causes.
+// losesAnswer releases input up to position n, and closes the connection right after the next request of the given type
+// is sent.
 func (m *member) losesAnswer(key kmsg.Key, n int64) {
 	m.w.t.Helper()
 	m.mu.Lock()
@@ -372,7 +373,7 @@ type conn struct {
 	m *member
 }
 
-// Write gets one request at a time.
+// Write assumes that p contains exactly one request.
 func (c conn) Write(p []byte) (int, error) {
 	m, key := c.m, kmsg.Key(binary.BigEndian.Uint16(p[4:]))
 	m.mu.Lock()

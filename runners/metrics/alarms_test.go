@@ -15,12 +15,12 @@ import (
 	"github.com/millrace/millrace/runners/direct"
 )
 
-// within lists the alerts that fire, without the prefix Millrace, and their maximum delay after the fault begins.
+// within maps each expected alert, without the prefix "Millrace", to its maximum delay after the fault begins.
 type within = map[string]time.Duration
 
 const minute = time.Minute
 
-// In each scenario, exactly these alerts fire, and the job has exactly these diagnostics.
+// Each scenario lists exactly the alerts that must fire and the diagnostics that the job must report.
 var nights = []struct {
 	name     string
 	trouble  trouble
@@ -96,7 +96,7 @@ func TestEachAlertFiresOnlyForItsFault(t *testing.T) {
 			rec := record(t, n.trouble, n.lasts)
 			t.Parallel()
 			if diff := cmp.Diff(n.findings, rec.findings()); diff != "" {
-				t.Errorf("findings: %s", diff)
+				t.Errorf("diagnostics: %s", diff)
 			}
 			expected, all := []object{expect(calm, fired)}, []string{}
 			for _, a := range rules {
@@ -116,7 +116,7 @@ func TestEachAlertFiresOnlyForItsFault(t *testing.T) {
 	}
 }
 
-// findings returns the kinds and severities that any scrape had.
+// findings returns the kinds and severities of the diagnostics that appear in any scrape.
 func (rec recording) findings() []string {
 	found, series := map[string]bool{}, regexp.MustCompile(`^millrace_findings{kind="(.*)",severity="(.*)"}$`)
 	for _, scrape := range rec.scrapes {
@@ -140,7 +140,7 @@ func read(t *testing.T, file string) string {
 	return string(b)
 }
 
-// alarms returns those of the rules file.
+// alarms returns the alerts defined in the rules file.
 func alarms(t *testing.T) (list []alarm) {
 	t.Helper()
 	file := read(t, "alarms.yml")
@@ -149,7 +149,7 @@ func alarms(t *testing.T) (list []alarm) {
 		list = append(list, alarm{m[1], m[2], m[3], m[4], m[5], m[6]})
 	}
 	if n := strings.Count(file, "alert:"); n == 0 || n != len(list) {
-		t.Fatalf("only %d of %d alarms have the form %s", len(list), n, rule)
+		t.Fatalf("only %d of %d alerts match %s", len(list), n, rule)
 	}
 	return list
 }

@@ -22,7 +22,7 @@ type dashboard struct {
 type panel struct {
 	Type, Title string
 	Targets     []struct{ Expr, LegendFormat string }
-	// Panels belong to a collapsed row. Only the row for workers is collapsed.
+	// Panels lists the panels of a collapsed row. Only the workers row is collapsed.
 	Panels []panel
 }
 
@@ -34,7 +34,7 @@ func readDashboard(t *testing.T) (d dashboard) {
 	return d
 }
 
-// elsewhere reports whether expr needs a metric of the process that this system may not have.
+// elsewhere reports whether expr uses a process metric that may be unavailable on this operating system.
 func elsewhere(expr string) bool {
 	return runtime.GOOS != "linux" && strings.Contains(expr, "process_")
 }
@@ -78,13 +78,13 @@ func TestTheDashboardNamesMetricsAndLabelsThatExist(t *testing.T) {
 		for _, q := range p.Targets {
 			check(p.Title, q.Expr, q.LegendFormat)
 			if n := len(metric.FindAllString(q.Expr, -1)); n == 0 || n != strings.Count(q.Expr, `{job="$job", instance="$instance"`) {
-				t.Errorf("%s: not each metric is one of the chosen run: %s", p.Title, q.Expr)
+				t.Errorf("%s: some metrics are not filtered by the selected job: %s", p.Title, q.Expr)
 			}
 		}
 	}
 }
 
-// Each expression parses, and has a result in a job with a silent partition.
+// Each dashboard expression parses, and returns a result for a job in which one partition receives no data.
 func TestTheDashboardShowsARecordedRun(t *testing.T) {
 	needPromtool(t)
 	chosen := strings.NewReplacer("$job", "orders", "$instance", "host:9464", "$__rate_interval", "1m")

@@ -14,7 +14,7 @@ import (
 	"github.com/millrace/millrace/runners/metrics"
 )
 
-// member is the report of a process of the Kafka runner. It has one key group that is behind, and restores another.
+// member returns the report of a Kafka runner worker with one lagging key group and one that is being restored.
 func member() runners.Report {
 	mark := model.TimestampOf(now.Add(-time.Minute))
 	return runners.Report{
@@ -62,7 +62,7 @@ func TestWorkerOmitsMetricsItDoesNotMeasure(t *testing.T) {
 		for series := range values(t, metrics.Handler(func() runners.Report { return r })) {
 			for part := range strings.FieldsSeq(unknown) {
 				if strings.HasPrefix(series, "millrace_") && strings.Contains(series, part) {
-					t.Errorf("with %d key groups, it has %s", len(r.Member.KeyGroups), series)
+					t.Errorf("with %d key groups, the worker exports %s", len(r.Member.KeyGroups), series)
 				}
 			}
 		}

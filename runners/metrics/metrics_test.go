@@ -27,7 +27,7 @@ var rewrite = flag.Bool("rewrite", false, "write the golden file")
 
 var now = time.Date(2024, 2, 29, 12, 1, 0, 0, time.UTC)
 
-// scrape returns what h serves.
+// scrape returns h's response to GET /metrics.
 func scrape(t *testing.T, h http.Handler) string {
 	t.Helper()
 	w := httptest.NewRecorder()
@@ -56,7 +56,7 @@ func values(t *testing.T, h http.Handler) map[string]float64 {
 	return series
 }
 
-// names returns those of the job's metrics that r has.
+// names returns the names of the Millrace metrics exported for r.
 func names(t *testing.T, r runners.Report) (list []string) {
 	t.Helper()
 	for _, m := range regexp.MustCompile(`(?m)^# TYPE millrace_(\w+)`).FindAllStringSubmatch(scrape(t, metrics.Handler(func() runners.Report { return r })), -1) {
@@ -65,14 +65,14 @@ func names(t *testing.T, r runners.Report) (list []string) {
 	return list
 }
 
-// missing returns the names of the metrics that a full report has, and r has not.
+// missing returns the names of the metrics that are exported for a complete report but not for r.
 func missing(t *testing.T, r runners.Report) []string {
 	t.Helper()
 	has := names(t, r)
 	return slices.DeleteFunc(names(t, full()), func(name string) bool { return slices.Contains(has, name) })
 }
 
-// full is a report with something in each part.
+// full returns a report in which every section is populated.
 func full() runners.Report {
 	noon := model.TimestampOf(time.Date(2024, 2, 29, 12, 0, 0, 500e6, time.UTC))
 	return runners.Report{
@@ -141,8 +141,8 @@ func TestMetricsHaveNamesAsPrometheusWantsThem(t *testing.T) {
 	}
 }
 
-// A name may be part of a file's name, in any encoding. Then the scrape has all metrics nonetheless, and those of two
-// names are two series.
+// A name may come from a file name, which can be in any encoding. The scrape must still contain all metrics, and
+// distinct names must produce distinct series.
 func TestNamesThatAreNotUTF8(t *testing.T) {
 	names := []string{"caf\xe9", "caf\xe8", "caf\ufffd", "caf\ufffde9", "caf\xef\xbf", "café", `caf\xe9`, "caf"}
 	var r runners.Report

@@ -38,7 +38,7 @@ const (
 	forever = 24 * time.Hour
 )
 
-// A trouble is the fault that is injected after the calm period. The zero value is no fault.
+// trouble describes the fault that is injected after the initial healthy period. The zero value injects no fault.
 type trouble struct {
 	silent      []string      // these partitions get no more orders
 	late        bool          // each tenth order is an hour old
@@ -51,12 +51,12 @@ type trouble struct {
 	killed      bool          // nothing answers a scrape
 	customers   int64         // orders come from so many in turn, and each has state
 
-	// These are set from the start.
+	// These settings apply from the start of the job.
 	idleAfter time.Duration
 	runner    func(*testing.T, *direct.Runner)
 }
 
-// A night is a job with a fault. It is also the job's source and sink.
+// night is a job with an injected fault. Its source and sink share this state.
 type night struct {
 	trouble
 	start time.Time
@@ -77,7 +77,7 @@ func (n *night) take(ctx context.Context, d time.Duration) error {
 	}
 }
 
-// An order is the Number-th of its partition, which gets one each second.
+// An order is identified by its partition and sequence number. Each partition receives one order per second.
 type order struct {
 	Partition string
 	Number    int64
@@ -106,7 +106,7 @@ func (n *night) pipeline() *model.Pipeline {
 	return &p
 }
 
-// remembered keeps a kilobyte for each customer. Before the trouble, there is only one.
+// remembered keeps one kilobyte of state per customer. Until the fault begins, there is only one customer.
 func (n *night) remembered(numbers model.PCollection[int64]) model.PCollection[int64] {
 	var orders atomic.Int64
 	keyed := transforms.Map(numbers, func(number int64) model.KV[int64, int64] {
@@ -152,7 +152,8 @@ func (p *partition) Read(_ context.Context, _ int, emit func(*order, model.Times
 	}
 	p.end = int64(written / time.Second)
 	if p.next == p.end {
-		// Checkpoints and scrapes are due at full seconds, and timers of one instant fire in any order.
+		// Avoid whole seconds, when checkpoints and scrapes are due, because simultaneous timers fire in an undefined
+		// order.
 		return source.Status{ResumeAfter: time.Second - (time.Since(p.start)+700*time.Millisecond)%time.Second}, nil
 	}
 	at := p.Watermark()
@@ -174,7 +175,7 @@ func (p *partition) Position() source.Split {
 func (p *partition) Progress() source.Progress { return source.Progress{Done: p.next, Total: p.end} }
 func (*partition) Close() error                { return nil }
 
-// A ledger is a sink that has something to commit at each checkpoint.
+// ledger is a sink that has output to commit at every checkpoint.
 type ledger struct{ *night }
 
 func (l ledger) Open(context.Context, sink.Shard) (sink.Writer[model.KV[int64, int64]], error) {
@@ -193,7 +194,7 @@ func (ledger) Write(context.Context, *model.KV[int64, int64], *model.Meta) error
 func (ledger) Prepare(context.Context) ([]byte, error)                           { return []byte("page"), nil }
 func (ledger) Close() error                                                      { return nil }
 
-// A recording has the series of each scrape. The first is at the start, and one that got no answer is nil.
+// A recording contains the series of each scrape. The first scrape is taken at the start, and a failed scrape is nil.
 type recording struct {
 	start   time.Time
 	scrapes []map[string]float64
@@ -201,8 +202,8 @@ type recording struct {
 
 // record runs a scenario whose fault lasts for the given time. Calls must not be concurrent.
 func record(t *testing.T, what trouble, lasts time.Duration) (rec recording) {
-	// The state directory is only in memory. In a real one, the job would listen at a socket, and fake time would stand
-	// still.
+	// Use an in-memory state directory. With a real one, the job would listen on a socket, which prevents fake time from
+	// advancing.
 	defer func(disk vfs.FS) { vfs.Default = disk }(vfs.Default)
 	vfs.Default = vfs.NewMem()
 	r := direct.Runner{
@@ -219,7 +220,7 @@ func record(t *testing.T, what trouble, lasts time.Duration) (rec recording) {
 		defer func() {
 			kill()
 			if _, err := job.Wait(); !errors.Is(err, context.Canceled) && !what.poison {
-				t.Errorf("the run has ended with %v", err)
+				t.Errorf("the job ended with %v", err)
 			}
 		}()
 		h := metrics.Handler(job.Report)

@@ -16,7 +16,7 @@ import (
 	"github.com/millrace/millrace/runners/metrics"
 )
 
-// This file hands rules, metrics and recordings to promtool.
+// This file checks rules, metrics and recordings with promtool.
 
 func needPromtool(t *testing.T) {
 	t.Helper()
@@ -40,7 +40,7 @@ func promtool(t *testing.T, stdin string, args ...string) {
 
 type object = map[string]any
 
-// saved returns a file that has v as JSON, which is YAML too.
+// saved writes v to a temporary file as JSON, which is also valid YAML, and returns the path.
 func saved(t *testing.T, v object) string {
 	t.Helper()
 	file := filepath.Join(t.TempDir(), "file.yml")
@@ -54,7 +54,8 @@ func saved(t *testing.T, v object) string {
 	return file
 }
 
-// expect means that at this time after the start, expr has the value 1 for exactly these sets of labels.
+// expect returns a promtool assertion that, at the given time after the start, expr has the value 1 for exactly the
+// given label sets.
 func expect(at time.Duration, expr string, labels ...string) object {
 	samples := []object{}
 	for _, l := range labels {
@@ -63,10 +64,11 @@ func expect(at time.Duration, expr string, labels ...string) object {
 	return object{"eval_time": fmt.Sprint(int(at.Seconds()), "s"), "expr": expr, "exp_samples": samples}
 }
 
-// target has the labels that Prometheus adds to what it scrapes.
+// target contains the labels that Prometheus adds to scraped series.
 const target = `job="orders",instance="host:9464"`
 
-// series returns the recording as Prometheus would have stored it. The clock of promtool starts at 0, so times are moved there.
+// series returns the recording as Prometheus would have stored it. Timestamps are shifted because promtool's clock
+// starts at 0.
 func (rec recording) series() []object {
 	all := map[string]bool{"up": true}
 	for _, scrape := range rec.scrapes {
@@ -102,7 +104,7 @@ func (rec recording) series() []object {
 	return append(list, object{"series": `up{job="other",instance="host:9100"}`, "values": fmt.Sprint("0+0x", len(rec.scrapes))})
 }
 
-// check has promtool evaluate the alarms on the recording, and compare.
+// check makes promtool evaluate the alert rules on the recording and verify the expected results.
 func (rec recording) check(t *testing.T, expected []object) {
 	t.Helper()
 	rules, err := filepath.Abs("alarms.yml")

@@ -11,7 +11,8 @@ import (
 	"github.com/millrace/millrace/runners/metrics"
 )
 
-// reading returns a function that scrapes one handler, at a time when its source has these splits.
+// reading returns a function that sets the time and the source's splits, and then scrapes the same handler on every
+// call.
 func reading(t *testing.T) func(after time.Duration, splits ...runners.SplitReport) map[string]float64 {
 	var r runners.Report
 	h := metrics.Handler(func() runners.Report { return r })
@@ -87,7 +88,7 @@ func TestSplitsWithOneIDAreJoined(t *testing.T) {
 		"lag": 7, "idle": 0, "silent": 1, "watermark_timestamp_seconds": early.Unix(), "last_element_timestamp_seconds": early.Unix(),
 	} {
 		if v, ok := got["millrace_split_"+name+"{source=\"in\",split=\"caf\ufffde9\"}"]; !ok || v != float64(want) {
-			t.Errorf("%s is %v, and not %v", name, v, want)
+			t.Errorf("%s is %v, want %v", name, v, want)
 		}
 	}
 }

@@ -21,7 +21,7 @@ var (
 	protectedRoutes = []string{"", "events", "report", "tables", "tables/revenue", "tables/revenue/oslo", "page/status.js"}
 )
 
-// wantAccess checks that the open routes answer, and that each of the others has this code.
+// wantAccess checks that the public routes succeed and that the protected routes return the given status code.
 func (r *rig) wantAccess(code int, headers ...string) {
 	r.t.Helper()
 	r.tick(busy(r.now()))
@@ -41,7 +41,7 @@ func TestNonLoopbackAddressNeedsAuthentication(t *testing.T) {
 		for _, access := range []Access{{}, encrypted} {
 			err := access.checkAddress(address)
 			if err == nil || !strings.Contains(err.Error(), "-status-token-file FILE") || !strings.Contains(err.Error(), "-status-client-ca FILE") {
-				t.Errorf("%s: got %v, want a refusal that names the flags", address, err)
+				t.Errorf("%s: got %v, want an error that names the flags", address, err)
 			}
 		}
 		for _, access := range []Access{{Token: "secret"}, certified} {
@@ -107,7 +107,7 @@ func TestWithoutAGuardOnlyLocalNamesAreLetIn(t *testing.T) {
 	}
 }
 
-// certificate makes one that an authority has signed, or an authority if that is nil.
+// certificate returns a certificate signed by authority, or a self-signed CA certificate if authority is nil.
 func certificate(t *testing.T, name string, authority *tls.Certificate) *tls.Certificate {
 	t.Helper()
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
@@ -158,7 +158,8 @@ func TestAClientCertificateOpensThePage(t *testing.T) {
 		t.Errorf("the certificate of another authority got %s", response.Status)
 	}
 
-	// A user's own server has verified the stranger, since it trusts more authorities.
+	// Simulate a user-provided server that trusts additional CAs and has therefore verified the untrusted client's
+	// certificate.
 	request, got := httptest.NewRequest(http.MethodGet, "/report", nil), httptest.NewRecorder()
 	request.TLS = &tls.ConnectionState{VerifiedChains: [][]*x509.Certificate{{stranger.Leaf, theirs.Leaf}}}
 	if r.handler.ServeHTTP(got, request); got.Code != http.StatusForbidden {

@@ -35,7 +35,8 @@ type noteSource struct {
 	next     int64
 }
 
-// noteTimes has seconds. The third note ends the first minute, so the fourth is dropped.
+// noteTimes lists the event times in seconds. The third note closes the first one-minute window, so the fourth is
+// dropped.
 var noteTimes = []int{10, 20, 70, 30, 130}
 
 func noteTime(i int64) model.Timestamp {
@@ -70,8 +71,8 @@ func (*noteSource) Position() source.Split    { return source.Split{ID: "notes"}
 func (*noteSource) Progress() source.Progress { return source.Progress{} }
 func (*noteSource) Close() error              { return nil }
 
-// serveNotes serves a job that concatenates notes by key and minute. The result releases the first n notes, and waits
-// for the pane that the last of them causes.
+// serveNotes serves a job that concatenates notes by key and minute. The returned function releases the first n notes,
+// and waits for the pane that the last of them triggers.
 func serveNotes(t *testing.T, access Access, debug direct.Debug) (r *rig, release func(n int64)) {
 	var p model.Pipeline
 	var released atomic.Int64
@@ -95,7 +96,7 @@ func serveNotes(t *testing.T, access Access, debug direct.Debug) (r *rig, releas
 	}
 }
 
-// wantPost is want for a POST request with one optional header.
+// wantPost is like [rig.want], but sends a POST request with one optional header.
 func (r *rig) wantPost(route string, code int, part string, header ...string) {
 	r.t.Helper()
 	request, err := http.NewRequest(http.MethodPost, r.URL()+route, nil)
@@ -180,7 +181,7 @@ func TestChromiumShowsSamplesAsText(t *testing.T) {
 	wantNothingInjected(t, b)
 	wantSound(t, b, "samples")
 
-	// Samples of one key begin when it is chosen, and then appear without another click.
+	// Sampling starts when a key is selected, and samples then appear without another click.
 	b.Eval(`document.querySelector("[name=transform]").value = "Out"; document.querySelector("[name=sampleKey]").focus()`, nil)
 	b.Call("Input.insertText", map[string]any{"text": markupKey}, nil)
 	b.PressKey("Enter")

@@ -10,7 +10,7 @@ import (
 	"github.com/millrace/millrace/runners"
 )
 
-// member is the scenario of a Kafka runner worker. It has only the fields that this runner reports.
+// member returns the report of a Kafka runner worker. It sets only the fields that the Kafka runner reports.
 func member(now time.Time) runners.Report {
 	age, mark := now.Sub(began), ago(now, 3*time.Second)
 	read := int64(1000 * age.Seconds())
@@ -57,7 +57,7 @@ var (
 	})
 	standby    = changed(spare, func(r *runners.Report) { r.Member.Standbys = []runners.StandbyReport{{Group: 3}} })
 	catchingUp = changed(member, func(r *runners.Report) { r.CatchingUp = true })
-	// heldBack waits for a key group of another member.
+	// In heldBack, a key group on another worker holds back the watermark.
 	heldBack = changed(member, func(r *runners.Report) {
 		r.Holds = []runners.Hold{{Name: "Revenue", Since: began, Stands: true, Links: []runners.Link{
 			{Kind: runners.WindowLink, Name: "Revenue, the next window", Stage: 2, Watermark: ago(began, 0)},
@@ -121,11 +121,11 @@ func TestRemoteSourceDoesNotHideWorkerProgress(t *testing.T) {
 	r := member(began)
 	r.Stages[1].Watermark = model.MinTimestamp
 	if got, want := committedWatermark(r), r.Stages[2].Watermark; got != want {
-		t.Errorf("it has reached %v, and not %v", got, want)
+		t.Errorf("the committed watermark is %v, want %v", got, want)
 	}
 	r.Sources[1].Splits = []runners.SplitReport{{ID: "prices/0"}}
 	if got := committedWatermark(r); got != model.MinTimestamp {
-		t.Errorf("with a split that has no watermark, it has reached %v", got)
+		t.Errorf("with a split that has no watermark, the committed watermark is %v", got)
 	}
 }
 
@@ -138,9 +138,9 @@ func TestTheHistoryOfAMember(t *testing.T) {
 	}
 	got := h.summary(now)
 	if want := []roundedFloat{0, 2, 0}; !slices.Equal(got.KeyGroups, want) {
-		t.Errorf("it had %v key groups, and not %v", got.KeyGroups, want)
+		t.Errorf("the key group history is %v, want %v", got.KeyGroups, want)
 	}
 	if age := got.CommitAge[1]; age != 2 {
-		t.Errorf("its last step was %v s old", age)
+		t.Errorf("the last commit was %v s old", age)
 	}
 }

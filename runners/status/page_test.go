@@ -18,9 +18,9 @@ import (
 	"github.com/millrace/millrace/runners"
 )
 
-// These tests need MILLRACE_BROWSER=1. If MILLRACE_PICTURES names a folder, they put pictures there.
+// These tests need MILLRACE_BROWSER=1. If MILLRACE_PICTURES names a directory, they save screenshots there.
 
-// wantSound checks what must hold of every page, narrow and wide.
+// wantSound checks the invariants that every page must satisfy, at several viewport widths.
 func wantSound(t *testing.T, b *browser.Browser, name string) {
 	t.Helper()
 	b.Eval(`document.querySelectorAll("details").forEach(d => d.open = true)`, nil)
@@ -34,7 +34,7 @@ func wantSound(t *testing.T, b *browser.Browser, name string) {
 	text := b.Text()
 	for _, slip := range []string{"NaN", "undefined", "null", "Infinity", "[object", "1970", "false"} {
 		if strings.Contains(text, slip) {
-			t.Errorf("%s: the page says %q:\n%s", name, slip, text)
+			t.Errorf("%s: the page contains %q:\n%s", name, slip, text)
 		}
 	}
 	var tree struct {
@@ -59,7 +59,7 @@ func wantSound(t *testing.T, b *browser.Browser, name string) {
 	}
 }
 
-// changed is a story with each report changed.
+// changed returns a scenario that applies change to each report of the given scenario.
 func changed(story func(time.Time) runners.Report, change func(*runners.Report)) func(time.Time) runners.Report {
 	return func(now time.Time) runners.Report {
 		r := story(now)
@@ -82,7 +82,7 @@ func watermarks(mark model.Timestamp) func(*runners.Report) {
 	}
 }
 
-// each calls f with v and all that is in it.
+// each calls f on v and, recursively, on every value that v contains.
 func each(v reflect.Value, f func(reflect.Value)) {
 	f(v)
 	switch v.Kind() {
@@ -167,12 +167,12 @@ func TestChromiumShowsEachKindOfRun(t *testing.T) {
 		text := b.Text()
 		for want := range strings.SplitSeq(c.says, "|") {
 			if !strings.Contains(text, want) {
-				t.Errorf("%s: the page does not say %q:\n%s", c.name, want, text)
+				t.Errorf("%s: the page does not contain %q:\n%s", c.name, want, text)
 			}
 		}
 		for unwanted := range strings.SplitSeq(c.spares, "|") {
 			if strings.Contains(text, unwanted) {
-				t.Errorf("%s: the page says %q:\n%s", c.name, unwanted, text)
+				t.Errorf("%s: the page contains %q:\n%s", c.name, unwanted, text)
 			}
 		}
 		if c.name == "stalled" {
@@ -246,7 +246,7 @@ func TestChromiumLayoutIsStableWhileNumbersChange(t *testing.T) {
 	}
 }
 
-// It ends an attribute and a tag, and would leave an element and a variable behind.
+// If it is not escaped, this text closes an attribute and a tag, and injects an element and a variable.
 const markup = `"'><img class=planted src=x onerror="planted=1"></script>&amp;` + "`<u class=planted>`\n\ndata: x" + "AVeryLongWordWithoutAnyBreakAVeryLongWordWithoutAnyBreak"
 
 func wantNoMarkup(t *testing.T, b *browser.Browser) {

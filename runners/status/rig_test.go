@@ -57,7 +57,7 @@ func (j *scriptedJob) answers(answer func(context.Context, runners.Query) (runne
 	j.answer = answer
 }
 
-// A rig is a server on loopback, whose time passes only by tick.
+// rig is a test server on the loopback interface whose clock advances only when tick is called.
 type rig struct {
 	*Server
 	t       testing.TB
@@ -67,7 +67,7 @@ type rig struct {
 	ticks   chan time.Time
 }
 
-// listening returns a rig that has no job yet.
+// listening returns a test server that has no job yet.
 func listening(t testing.TB, access Access, changes ...func(*clock)) *rig {
 	t.Helper()
 	r := &rig{t: t, ticks: make(chan time.Time), client: &http.Client{Transport: &http.Transport{}}}
@@ -105,7 +105,7 @@ func (r *rig) serve(job runners.Job) {
 
 func (r *rig) now() time.Time { return began.Add(time.Duration(r.elapsed.Load())) }
 
-// tick lets a second pass, after which the job has this report.
+// tick sets the job's report and advances the clock by one second.
 func (r *rig) tick(report runners.Report) {
 	r.job.set(report)
 	r.elapsed.Add(int64(time.Second))
@@ -114,14 +114,14 @@ func (r *rig) tick(report runners.Report) {
 	<-before.outdated
 }
 
-// play lets seconds of a story pass.
+// play runs a scenario for the given number of seconds.
 func (r *rig) play(seconds int, story func(now time.Time) runners.Report) {
 	for range seconds {
 		r.tick(story(r.now().Add(time.Second)))
 	}
 }
 
-// open sends a GET. Headers are names and values in turn.
+// open sends a GET request. The headers argument alternates names and values.
 func (r *rig) open(route string, headers ...string) *http.Response {
 	r.t.Helper()
 	request, err := http.NewRequest(http.MethodGet, r.URL()+route, nil)
@@ -163,7 +163,7 @@ type viewer struct {
 
 func (r *rig) viewer() viewer { return viewer{r.t, bufio.NewReader(r.open("events").Body)} }
 
-// next returns the next event, and its size. That is 0 at the end of the stream.
+// next returns the next event and its size in bytes. The size is 0 at the end of the stream.
 func (v viewer) next() (event pageView, size int) {
 	v.t.Helper()
 	for {

@@ -47,7 +47,7 @@ func TestHealthAndReadiness(t *testing.T) {
 			what = finding.What
 		}
 		if said := r.want("healthz", c.healthy, what) + r.want("readyz", c.ready, what); strings.Contains(said, "private") {
-			t.Errorf("an open route says %s", said)
+			t.Errorf("a public route exposes %s", said)
 		}
 	}
 	r.tick(runners.Report{State: runners.Running})
@@ -60,7 +60,7 @@ func TestRoutes(t *testing.T) {
 	r.play(20, busy)
 	var got runners.Report
 	if err := json.Unmarshal([]byte(r.want("report", 200, "")), &got); err != nil || !reflect.DeepEqual(got, busy(r.now())) {
-		t.Errorf("the report came back as %+v, %v", got, err)
+		t.Errorf("the report was decoded as %+v, %v", got, err)
 	}
 	r.want("metrics", 200, `"Orders"`)
 	for _, route := range []string{"nothing", "page/nothing.js", "page/../server.go", "page/status.html", "page/", "tables/"} {
@@ -109,11 +109,11 @@ func TestViewersShareOneReportASecond(t *testing.T) {
 		}
 	}
 	if n := r.job.reports.Load() - before; n != 1 {
-		t.Errorf("the job was asked %d times", n)
+		t.Errorf("the job's report was requested %d times", n)
 	}
 }
 
-// A fullPipe is the connection of a viewer that reads nothing.
+// fullPipe simulates the connection of a client that never reads.
 type fullPipe struct {
 	*httptest.ResponseRecorder
 	deadline time.Time
@@ -129,7 +129,7 @@ func (p *fullPipe) Write([]byte) (int, error) {
 	return 0, os.ErrDeadlineExceeded
 }
 
-// Time is synctest's here. It also fails the test if a goroutine is left.
+// This test uses synctest's fake clock. synctest also fails the test if a goroutine leaks.
 func TestASlowViewerDelaysNobodyAndIsDropped(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		h, _ := NewHandler(&scriptedJob{}, Access{})
@@ -161,7 +161,7 @@ func TestCloseSendsTheEndAndLeavesNoGoroutine(t *testing.T) {
 		last = event.Report.State
 	}
 	if last != runners.Finished {
-		t.Errorf("the last event says %q", last)
+		t.Errorf("the last event contains %q", last)
 	}
 	if _, err := r.client.Get(r.URL()); err == nil {
 		t.Error("the server still answers")
@@ -265,7 +265,8 @@ func TestHistoryIsDownsampledAndKeepsAnHour(t *testing.T) {
 	}
 }
 
-// BenchmarkSecond is the work of one second after an hour, whatever the number of viewers, but for the writes.
+// BenchmarkSecond measures the per-second work with an hour of history. It excludes the writes to clients, so the cost
+// is independent of their number.
 func BenchmarkSecond(b *testing.B) {
 	var h sampleHistory
 	now := began
@@ -282,7 +283,8 @@ func BenchmarkSecond(b *testing.B) {
 	}
 }
 
-// BenchmarkViewers is a second with 200 viewers on loopback, with what it costs them to read.
+// BenchmarkViewers measures one second's update for 200 clients on the loopback interface, including the cost of their
+// reads.
 func BenchmarkViewers(b *testing.B) {
 	r := serving(b, Access{})
 	r.play(3600, busy)

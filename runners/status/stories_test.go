@@ -9,7 +9,7 @@ import (
 	"github.com/millrace/millrace/runners"
 )
 
-// Each story gives the report of one pipeline at any time since it began.
+// Each scenario in this file is a function that returns a job's report at a given time.
 
 func busy(now time.Time) runners.Report {
 	age := now.Sub(began)
@@ -70,7 +70,7 @@ func busy(now time.Time) runners.Report {
 	return r
 }
 
-// In stalled, a partition falls silent after 37 minutes.
+// stalled is a scenario in which a partition stops receiving data after 37 minutes.
 func stalled(now time.Time) runners.Report {
 	r, since := busy(now), began.Add(37*time.Minute)
 	if now.Before(since) {
@@ -105,7 +105,7 @@ func stalled(now time.Time) runners.Report {
 	return r
 }
 
-// In failing, an element fails repeatedly after 50 minutes.
+// failing is a scenario in which an element fails repeatedly after 50 minutes.
 func failing(now time.Time) runners.Report {
 	since := began.Add(50 * time.Minute)
 	if now.Before(since) {
@@ -130,7 +130,7 @@ func failing(now time.Time) runners.Report {
 	return r
 }
 
-// In idle, nothing comes after two minutes.
+// idle is a scenario in which no input arrives after two minutes.
 func idle(now time.Time) runners.Report {
 	since := began.Add(2 * time.Minute)
 	if now.Before(since) {
@@ -155,7 +155,7 @@ func idle(now time.Time) runners.Report {
 	return r
 }
 
-// batch reads files of 2013 in 100 seconds, without a state directory.
+// batch is a scenario that reads files with event times in 2013. It takes 100 seconds and has no state directory.
 func batch(now time.Time) runners.Report {
 	r := busy(now)
 	r.Endless, r.Commits, r.Checkpoints, r.Holds = false, nil, runners.CheckpointReport{}, nil
@@ -169,7 +169,7 @@ func batch(now time.Time) runners.Report {
 	return r
 }
 
-// onEngine has only the fields that the distributed runner reports.
+// onEngine is a scenario that sets only the fields that the distributed runner reports.
 func onEngine(now time.Time) runners.Report {
 	r := busy(now)
 	return runners.Report{
@@ -179,7 +179,7 @@ func onEngine(now time.Time) runners.Report {
 	}
 }
 
-// long has 22 stages, with edges that pass others.
+// long is a scenario with 22 stages and edges that skip stages.
 func long(now time.Time) runners.Report {
 	r := busy(now)
 	for i := len(r.Stages); i < 22; i++ {
@@ -189,7 +189,7 @@ func long(now time.Time) runners.Report {
 	return r
 }
 
-// manySplits has 5,000, of which one is silent and one behind.
+// manySplits is a scenario with 5,000 splits, of which one receives no data and one is lagging.
 func manySplits(now time.Time) runners.Report {
 	r := busy(now)
 	r.Sources[0].Splits = nil

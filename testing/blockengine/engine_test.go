@@ -11,7 +11,7 @@ import (
 	"github.com/millrace/millrace/windowing"
 )
 
-// A window has so many keys that its state is removed as a range.
+// Each window has enough keys that its state is removed with a range deletion.
 func TestWindowsWithManyKeys(t *testing.T) {
 	const keys, minutes = 300, 5
 	var numbers []int
@@ -35,7 +35,7 @@ func TestWindowsWithManyKeys(t *testing.T) {
 			t.Fatal(err)
 		}
 		if !maps.Equal(got, want) {
-			t.Errorf("seed %d: %d sums are not those of a loop over the numbers", seed, len(got))
+			t.Errorf("seed %d: the %d sums differ from the directly computed ones", seed, len(got))
 		}
 	}
 }

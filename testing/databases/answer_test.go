@@ -12,7 +12,7 @@ import (
 	"github.com/millrace/millrace/io/sqlio"
 )
 
-// A severed driver commits, but its connection breaks before the answer comes.
+// severed is a driver whose commits succeed, but whose connection breaks before the response arrives.
 type severed struct {
 	driver.Driver
 	times int // that it does so

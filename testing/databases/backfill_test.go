@@ -50,7 +50,7 @@ func createEvents(t *testing.T, db testDatabase) {
 		"CREATE TABLE sums (start BIGINT PRIMARY KEY, total BIGINT)")
 }
 
-// insertEvents inserts the IDs in [from, to). Runs of seven rows tie in the polled column.
+// insertEvents inserts the IDs in [from, to). Every seven consecutive rows have the same value in the polled column.
 func insertEvents(t *testing.T, db testDatabase, from, to int) {
 	var values []string
 	for id := from; id < to; id++ {
@@ -87,7 +87,7 @@ func storedSums(db *sql.DB) string {
 	return strings.Join(sums, " ")
 }
 
-// expectedSums returns the sums of the windows that end at or before the row end.
+// expectedSums returns the sums of the windows that end at or before the row whose ID is end.
 func expectedSums(end int) string {
 	var sums []string
 	for start := 0; start+windowRows <= end; start += windowRows {

@@ -19,7 +19,7 @@ import (
 	"github.com/millrace/millrace/model/sink"
 )
 
-// prepared writes lines to s, and returns what is to be committed.
+// prepared writes lines to s, and returns the committables.
 func prepared(t *testing.T, s sink.Sink[string], lines ...string) []sink.Committable {
 	t.Helper()
 	w, err := s.Open(t.Context(), sink.Shard{Of: 1, Owner: "0123456789abcdef"})
@@ -38,7 +38,7 @@ func prepared(t *testing.T, s sink.Sink[string], lines ...string) []sink.Committ
 	return []sink.Committable{{Shard: sink.Shard{Of: 1}, Data: data}}
 }
 
-// wantLines checks what is in the table lines, in any order.
+// wantLines checks the contents of the table "lines", ignoring order.
 func wantLines(t *testing.T, db *sql.DB, want ...string) {
 	t.Helper()
 	got, err := texts(db, "SELECT line FROM lines ORDER BY line")
@@ -68,7 +68,7 @@ func TestAFunctionGetsAFewRowsInTheirOrder(t *testing.T) {
 	})
 }
 
-// Whatever the function does wrong, nothing is written, and the next commit writes all.
+// However the write function fails, nothing is written, and the next commit writes all rows.
 func TestAFunctionThatFailsHasWrittenNothing(t *testing.T) {
 	for _, tt := range []struct {
 		fails func(tx *sql.Tx) error
@@ -115,13 +115,14 @@ func TestAFunctionThatCommitsIsCalledOnce(t *testing.T) {
 		}, sqlio.WriteOptions{MaxRows: 1})
 		err := s.Commit(t.Context(), prepared(t, s, "a", "b"))
 		if permanent := model.PermanentError(nil); !errors.As(err, &permanent) || !permanent.Permanent() {
-			t.Errorf("the run would be started again after %v", err)
+			t.Errorf("got %v, want a permanent error", err)
 		}
 		wantLines(t, db, "a")
 	})
 }
 
-// A first load may have more rows than a database writes in the time that a commit has. What was written then stays.
+// An initial load may have more rows than the database can write within the commit timeout. Rows written before the
+// timeout are kept.
 func TestALargeBatchTakesSeveralTransactions(t *testing.T) {
 	everyDatabase(t, func(t *testing.T, db *sql.DB) {
 		do(t, db, "CREATE TABLE lines (line VARCHAR(100))")
@@ -153,7 +154,7 @@ func TestALargeBatchTakesSeveralTransactions(t *testing.T) {
 	})
 }
 
-// A job without a state directory starts over after a failure, so it must leave nothing.
+// A job without a state directory restarts from scratch after a failure, so it must leave no partial output.
 func TestJobThatCannotBeContinuedWritesAllOrNothing(t *testing.T) {
 	db := inFile(t, filepath.Join(t.TempDir(), "db"))
 	do(t, db, "CREATE TABLE lines (line VARCHAR(100))")
@@ -168,12 +169,12 @@ func TestJobThatCannotBeContinuedWritesAllOrNothing(t *testing.T) {
 		t.Fatal(err)
 	}
 	if err := s.Commit(t.Context(), all); err == nil {
-		t.Error("all was committed")
+		t.Error("the commit succeeded, want an error")
 	}
 	wantLines(t, db)
 }
 
-// Two processes may think that the batch is theirs. One of them writes it.
+// Two processes may commit the same batch concurrently. Only one of them writes it.
 func TestConcurrentCommitsOfOneBatchWriteOnce(t *testing.T) {
 	everyDatabase(t, func(t *testing.T, db *sql.DB) {
 		do(t, db, "CREATE TABLE lines (line VARCHAR(100))")
@@ -206,7 +207,7 @@ func TestTokensAreRemovedAfterDays(t *testing.T) {
 				t.Fatal(err)
 			}
 			if left, err := texts(db, "SELECT token FROM millrace_commits"); err != nil || len(left) != tokens {
-				t.Errorf("there are the tokens %q, want %d: %v", left, tokens, err)
+				t.Errorf("got tokens %q, want %d: %v", left, tokens, err)
 			}
 		}
 		first := prepared(t, s, "a")
@@ -225,7 +226,7 @@ func TestTokensAreRemovedAfterDays(t *testing.T) {
 	})
 }
 
-// A database that is slower than the pipeline would otherwise get more rows each time.
+// Without backpressure, batches would keep growing if the database is slower than the pipeline.
 func TestThePipelineWaitsForASlowDatabase(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		db := inFile(t, filepath.Join(t.TempDir(), "db"))
@@ -283,7 +284,8 @@ func TestADatabaseWithoutTheRightToCreateTables(t *testing.T) {
 	}
 }
 
-// A job that continues commits what was prepared before it opens a writer. The database may be a new one by now.
+// A restored job commits its pending output before it opens a writer. The database may have been replaced in the
+// meantime.
 func TestACommitToANewDatabase(t *testing.T) {
 	was, db := inFile(t, filepath.Join(t.TempDir(), "was")), inFile(t, filepath.Join(t.TempDir(), "now"))
 	lines := prepared(t, sqlio.Sink(was, "lines", insert, sqlio.WriteOptions{}), "one", "two")

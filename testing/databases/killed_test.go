@@ -23,8 +23,8 @@ import (
 
 var kills = flag.Int("kills", 5, "how many processes are killed")
 
-// inserts writes lines to a table that lets them be there twice. The process that comes to the end copies the
-// table to a file. The database is on a server if the folder has a file with its URL.
+// inserts writes lines to a table that allows duplicates. The process that finishes the input copies the table to a
+// file. If the directory contains a file named "url", the program uses the database server at that URL.
 var inserts = killtest.Program{
 	Name: "inserts",
 	Prepare: func(folder string) error {
@@ -55,7 +55,7 @@ func TestRowsOfKilledProcessesAreThereOnce(t *testing.T) {
 	})
 }
 
-// openIn opens the database of a folder.
+// openIn opens the database that belongs to a test directory.
 func openIn(folder string) (*sql.DB, error) {
 	url, err := os.ReadFile(filepath.Join(folder, "url"))
 	if errors.Is(err, fs.ErrNotExist) {

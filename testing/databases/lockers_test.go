@@ -16,7 +16,7 @@ import (
 
 type locker = model.KV[int, int] // its number, and that of its owner
 
-// keep applies the changes of the lockers to the database table by key, as docs/connectors/databases.md shows.
+// keep applies the changes to the table "lockers" by key, as docs/connectors/databases.md shows.
 func keep(ctx context.Context, tx *sql.Tx, changes []transforms.Change[locker]) error {
 	for _, c := range changes {
 		var err error
@@ -32,7 +32,8 @@ func keep(ctx context.Context, tx *sql.Tx, changes []transforms.Change[locker]) 
 	return nil
 }
 
-// The table of the pipeline is one by owner, that of the database one by locker. So rows take the keys of others.
+// The pipeline's table is keyed by owner, but the database table is keyed by locker, so a row can take over another
+// row's primary key.
 func TestRowsThatSwapKeysAreAllWritten(t *testing.T) {
 	const n = 2000
 	for name, moves := range map[string]func(owner int) [][2]int{ // owner and locker; 0 is none

@@ -1,8 +1,8 @@
-// Package databases_test tests io/sqlio on databases: always on SQLite, and on PostgreSQL if the variable
-// MILLRACE_POSTGRES has its URL. For a server, run testing/services/postgres. The sources and the upsert helpers are
-// also tested on MySQL or MariaDB if MILLRACE_MYSQL has its DSN; servers.sh starts MariaDB.
+// Package databases_test tests io/sqlio against real databases. It always uses SQLite, and also PostgreSQL if
+// MILLRACE_POSTGRES contains a server URL. To start a server, run testing/services/postgres. The sources and the upsert
+// helpers are also tested on MySQL or MariaDB if MILLRACE_MYSQL contains a DSN; servers.sh starts MariaDB.
 //
-// It is a module of its own because the drivers take long to compile.
+// This is a separate module because the drivers are slow to compile.
 package databases_test
 
 import (
@@ -18,7 +18,7 @@ import (
 	_ "modernc.org/sqlite"
 )
 
-// everyDatabase runs a test on each database that there is.
+// everyDatabase runs a test on SQLite and, if it is configured, on PostgreSQL.
 func everyDatabase(t *testing.T, test func(t *testing.T, db *sql.DB)) {
 	t.Run("SQLite", func(t *testing.T) { test(t, inFile(t, filepath.Join(t.TempDir(), "db"))) })
 	t.Run("PostgreSQL", func(t *testing.T) {
@@ -31,7 +31,7 @@ func everyDatabase(t *testing.T, test func(t *testing.T, db *sql.DB)) {
 	})
 }
 
-// openFile opens a database in a file. A transaction waits for others from its beginning on.
+// openFile opens a SQLite database file. Each transaction waits for the write lock when it begins.
 func openFile(file string) (*sql.DB, error) {
 	return sql.Open("sqlite", "file:"+file+"?_txlock=immediate&_pragma=busy_timeout(60000)&_pragma=journal_mode(WAL)&_pragma=synchronous(NORMAL)")
 }
@@ -46,10 +46,11 @@ func inFile(t *testing.T, file string) *sql.DB {
 	return db
 }
 
-// schemas numbers those of this process.
+// schemas counts the schemas that this process has created.
 var schemas int
 
-// newSchema makes a schema on the server, and returns the URL with which a connection uses it. It is removed after the test.
+// newSchema creates a schema on the server, and returns a connection URL that selects it. The schema is dropped after
+// the test.
 func newSchema(t *testing.T) string {
 	t.Helper()
 	server := os.Getenv("MILLRACE_POSTGRES")
@@ -86,7 +87,7 @@ func do(t testing.TB, db *sql.DB, statement string) {
 	}
 }
 
-// texts returns the values of a query with one column.
+// texts returns the results of a single-column query.
 func texts(db *sql.DB, query string) (list []string, err error) {
 	rows, err := db.Query(query)
 	if err != nil {

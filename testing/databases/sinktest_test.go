@@ -12,8 +12,8 @@ import (
 	"github.com/millrace/millrace/testing/sinktest"
 )
 
-// insert writes lines to the table lines, which lets them be there twice. One statement has them all: else the
-// transactions on a server would take so long that processes are hardly ever killed just after one.
+// insert writes lines to the table "lines", which allows duplicates. It uses a single statement, because otherwise
+// transactions on a server would be so slow that processes would rarely be killed just after a commit.
 func insert(ctx context.Context, tx *sql.Tx, lines []string) error {
 	values := make([]string, len(lines))
 	args := make([]any, len(lines))
@@ -24,7 +24,7 @@ func insert(ctx context.Context, tx *sql.Tx, lines []string) error {
 	return err
 }
 
-// Readers see each row once, whenever a process crashes.
+// Readers see each row exactly once, regardless of when a process crashes.
 func TestATableHasEachRowOnce(t *testing.T) {
 	everyDatabase(t, func(t *testing.T, db *sql.DB) {
 		var lines []string

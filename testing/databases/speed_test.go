@@ -14,8 +14,8 @@ import (
 
 var speedRows = flag.Int("rows", 0, "number of rows for TestReadSpeed, rounded up to a power of two")
 
-// TestReadSpeed prints the throughput of Read as a ratio to a single query. A page query that does not use the index
-// shows as a ratio that falls with the number of rows.
+// TestReadSpeed prints the throughput of Read relative to a single query. If the pagination query does not use the
+// index, the ratio falls as the number of rows grows.
 func TestReadSpeed(t *testing.T) {
 	if *speedRows == 0 {
 		t.Skip("enable with: -rows=1000000")

@@ -12,8 +12,8 @@ import (
 	"testing"
 )
 
-// TestDocsMatchTheTestedFigures checks the page's section for each figure. It must have the
-// pipeline and the panes of the figure's test, word for word.
+// TestDocsMatchTheTestedFigures checks that each figure's section in the documentation contains, verbatim, the pipeline
+// and the panes from that figure's test.
 func TestDocsMatchTheTestedFigures(t *testing.T) {
 	page, err := os.ReadFile("../../docs/reference/dataflow-paper.md")
 	if err != nil {
@@ -39,7 +39,7 @@ func TestDocsMatchTheTestedFigures(t *testing.T) {
 	}
 }
 
-// functions returns the text of each function of a file.
+// functions returns the source text of each function in a file, by name.
 func functions(t *testing.T, file string) map[string]string {
 	t.Helper()
 	src, err := os.ReadFile(file)
@@ -60,7 +60,7 @@ func functions(t *testing.T, file string) map[string]string {
 	return texts
 }
 
-// fenced returns the only code block of a section in this language.
+// fenced returns a section's only code block in the given language.
 func fenced(section, language string) string {
 	blocks := strings.Split(section, "```"+language+"\n")
 	if len(blocks) != 2 {
@@ -70,7 +70,7 @@ func fenced(section, language string) string {
 	return text
 }
 
-// literal returns the first raw string of a function.
+// literal returns the first raw string literal in a function's source text.
 func literal(function string) string {
 	_, rest, _ := strings.Cut(function, "`")
 	text, _, _ := strings.Cut(rest, "`")

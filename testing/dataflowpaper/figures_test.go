@@ -12,8 +12,7 @@ import (
 	"github.com/millrace/millrace/windowing"
 )
 
-// The wanted panes of each figure, in order: the time at which the pane fires, its sum,
-// its window and its timing.
+// Each figure's test lists the expected panes in order, with their firing time, sum, window and timing.
 
 func TestFigure5(t *testing.T) {
 	const want = `
@@ -133,8 +132,8 @@ func TestFigure14(t *testing.T) {
 		12:09:00  12:06:39 - 12:08:46  12  early`)
 }
 
-// If the early panes have all elements, no on-time pane follows. The figures show none
-// either. A pipeline that needs the on-time pane has to ask for it.
+// If the early panes already contain all elements, no on-time pane fires, as in the paper's figures. A pipeline that
+// needs the on-time pane must set OnTime to FireAlways.
 func TestFigure13WithEveryOnTimePane(t *testing.T) {
 	always := func(in scores) scores {
 		return transforms.CombinePerKey(transforms.Window(in, model.WindowingStrategy{

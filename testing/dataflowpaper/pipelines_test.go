@@ -9,7 +9,7 @@ import (
 	"github.com/millrace/millrace/windowing"
 )
 
-// The pipelines of the figures, which docs/reference/dataflow-paper.md shows.
+// This file defines the pipeline for each figure. docs/reference/dataflow-paper.md shows them.
 
 type scores = model.PCollection[model.KV[string, int]]
 

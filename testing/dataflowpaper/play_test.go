@@ -21,7 +21,7 @@ type input struct {
 	arriving string
 }
 
-// inputs are those of figure 5. They are read from its axes, exact to about two seconds.
+// inputs are the elements of figure 5. Their times were read from its axes, and are accurate to about two seconds.
 var inputs = []input{
 	{5, "12:00:26", "12:05:20"},
 	{7, "12:02:26", "12:05:40"},
@@ -35,8 +35,8 @@ var inputs = []input{
 	{1, "12:07:46", "12:09:00"},
 }
 
-// nearer are the inputs, but 9 and 7 are a little earlier. Figure 14 shows 5, 9 and 7 in
-// one session. With the times from figure 5, their sessions would only touch.
+// nearer is the input of figure 5 with slightly earlier event times for 9 and 7. Figure 14 shows 5, 9 and 7 in one
+// session, but with the original times their sessions would be adjacent without overlapping.
 var nearer = with(with(inputs, 9, "12:01:25"), 7, "12:02:24")
 
 func with(in []input, value int, of string) []input {
@@ -46,7 +46,7 @@ func with(in []input, value int, of string) []input {
 	return in
 }
 
-// watermarks specifies where the watermark of the figures is, and when.
+// watermarks lists the watermark advances in the figures, with the processing time of each.
 var watermarks = []struct{ to, at string }{
 	{"12:02:00", "12:06:00"},
 	{"12:04:00", "12:07:30"},
@@ -55,7 +55,7 @@ var watermarks = []struct{ to, at string }{
 	{"12:08:00", "12:09:20"},
 }
 
-// A moment is a processing time, with a step of the script or without one.
+// A moment is a processing time with an optional test stream action.
 type moment struct {
 	at   model.Timestamp
 	step func(*stream)
@@ -63,8 +63,8 @@ type moment struct {
 
 type stream = streamtest.Stream[model.KV[string, int]]
 
-// live plays the inputs as an unbounded stream with a watermark. Clock has the processing
-// time of each step.
+// live replays the inputs as an unbounded stream with a watermark. The clock result maps each script step to its
+// processing time.
 func live(p *model.Pipeline, in []input) (all scores, clock map[int]string) {
 	moments := arrivals(in)
 	for _, w := range watermarks {
@@ -73,7 +73,7 @@ func live(p *model.Pipeline, in []input) (all scores, clock map[int]string) {
 	return script(streamtest.NewStream[model.KV[string, int]](p), moments)
 }
 
-// batch plays the inputs as a bounded one: the watermark moves only at its end, at 12:10.
+// batch replays the inputs as a bounded stream. The watermark advances only when the input ends, at 12:10.
 func batch(p *model.Pipeline, in []input) (all scores, clock map[int]string) {
 	return script(streamtest.NewStream[model.KV[string, int]](p).Bounded(), arrivals(in))
 }
@@ -87,9 +87,8 @@ func arrivals(in []input) (moments []moment) {
 	return moments
 }
 
-// script writes the moments into s, and moves the clock at each full minute. At the same
-// instant, arrivals come before timers. So the firing of 12:09 has the element that
-// arrives at 12:09:00.
+// script adds the actions to s, and advances the clock at each whole minute. Arrivals precede timers with the same
+// processing time, so the pane that fires at 12:09 includes the element that arrives at 12:09:00.
 func script(s *stream, moments []moment) (all scores, clock map[int]string) {
 	for minute := instant("12:06:00"); minute <= instant("12:10:00"); minute = minute.Add(time.Minute) {
 		moments = append(moments, moment{at: minute})
@@ -121,7 +120,7 @@ func script(s *stream, moments []moment) (all scores, clock map[int]string) {
 	return s.End(), clock
 }
 
-// wantPanes runs a figure's pipeline, and wants exactly these panes, in this order.
+// wantPanes runs a figure's pipeline, and checks that it emits exactly the given panes in order.
 func wantPanes(t *testing.T, play func(*model.Pipeline, []input) (scores, map[int]string), in []input, figure func(scores) scores, want string) {
 	t.Helper()
 	var p model.Pipeline
@@ -162,7 +161,7 @@ func lines(text string) (lines []string) {
 	return lines
 }
 
-// instant is a time of day on the first day of the Unix epoch.
+// instant parses a time of day as a timestamp on the first day of the Unix epoch.
 func instant(clock string) model.Timestamp {
 	t, err := time.Parse(time.TimeOnly, clock)
 	if err != nil {

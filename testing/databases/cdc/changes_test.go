@@ -120,7 +120,7 @@ func TestResumeWithinAnAcknowledgedTransaction(t *testing.T) {
 	c.expect()
 }
 
-// resumed starts at a fixed position.
+// resumed is a source that starts at a fixed position.
 type resumed struct {
 	source.Source[pgio.Change[item]]
 	at source.Split

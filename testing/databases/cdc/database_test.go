@@ -28,7 +28,7 @@ func must(t testing.TB, err error) {
 	}
 }
 
-// A database is private to one test. Its options capture the table items.
+// A database is private to one test. Its options capture changes to the table "items".
 type database struct {
 	t testing.TB
 	pgio.Options
@@ -143,7 +143,7 @@ func (c *consumer[T]) acknowledge(s source.Split) {
 	must(c.t, c.src.(source.Acknowledging).Acknowledge(ctx, []source.Split{s}))
 }
 
-// read returns up to limit of the changes that are committed now.
+// read returns the changes committed so far, up to the given limit.
 func (c *consumer[T]) read(limit int) (changes []pgio.Change[T], err error) {
 	backlog := c.Reader.(source.Backlogged)
 	if err := backlog.MarkBacklog(ctx); err != nil {

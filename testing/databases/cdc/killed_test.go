@@ -35,8 +35,8 @@ const rows, rounds, transactions = 100_000, 2, 40
 
 var fill = fmt.Sprintf("INSERT INTO items SELECT generate_series(1, %d)", rows)
 
-// increment raises every row to the version round, in transactions that span all key ranges. It is idempotent, so it
-// retries while the server is down.
+// increment updates every row to the version number given by round, in transactions that span all key ranges. The
+// updates are idempotent, so it retries them while the server is down.
 func increment(t testing.TB, url string, round int) {
 	for slice := range transactions {
 		sql := fmt.Sprintf("UPDATE items SET n = %d WHERE n = %[1]d - 1 AND id %% %d = %d", round, transactions, slice)
@@ -49,8 +49,8 @@ func increment(t testing.TB, url string, round int) {
 	}
 }
 
-// versions fails unless each row has one snapshot event followed by each later version once. It emits the rows that
-// reach the last version.
+// versions fails the job unless each row has one snapshot event followed by each later version exactly once. It emits
+// the rows that reach the last version.
 func versions(changes model.PCollection[pgio.Change[item]], last int) model.PCollection[string] {
 	version := state.NewValue[int]("version")
 	byID := transforms.KeyBy(changes, func(c pgio.Change[item]) int64 { return c.Row.ID })
@@ -75,7 +75,8 @@ var counting = killtest.Program{Name: "versions", Outputs: []string{"out*"}, Run
 	if err != nil {
 		return err
 	}
-	// Kills follow checkpoints, so checkpoints follow progress. Otherwise most kills would hit a job that is connecting.
+	// Kills are triggered by checkpoints, so request checkpoints only after progress. Otherwise most kills would hit a
+	// job that is still connecting.
 	var p model.Pipeline
 	var events atomic.Int64
 	progress := make(chan pgio.Op, 1)
@@ -94,7 +95,7 @@ var counting = killtest.Program{Name: "versions", Outputs: []string{"out*"}, Run
 			_ = os.WriteFile(filepath.Join(dir, fmt.Sprint("phase-", os.Getpid(), "-", op)), nil, 0o600)
 			_, _ = job.Checkpoint(ctx, "") // Wait reports failures
 		case <-time.After(500 * time.Millisecond):
-			// The slot passes the writer's last LSN only after a checkpoint has.
+			// The replication slot advances past the writer's last LSN only after a checkpoint includes that LSN.
 			if end, err := os.ReadFile(filepath.Join(dir, "end")); err == nil {
 				if n, _ := queryInt(o.URL, "SELECT count(*) FROM pg_replication_slots WHERE database = current_database() AND confirmed_flush_lsn - '0/0' >= "+string(end)); n > 0 {
 					job.Stop()
@@ -126,7 +127,7 @@ func TestKilledProgramReadsEachChangeOnce(t *testing.T) {
 			for round := range rounds {
 				increment(t, d.URL, round+1)
 			}
-			// The message follows the job's start, so that the job cannot end within its snapshot.
+			// Emit the end marker only once the job is streaming, so that the job cannot stop during its snapshot.
 			eventually(t, "the job streams", func() bool {
 				n, _ := queryInt(d.URL, "SELECT count(*) FROM pg_stat_replication JOIN pg_stat_activity USING (pid) WHERE datname = current_database()")
 				return n > 0

@@ -29,7 +29,8 @@ func memoryMB() uint64 {
 	return sample[0].Value.Uint64() >> 20
 }
 
-// TestLoad prints the snapshot's speed relative to COPY, then the slot's size and the memory under pgbench.
+// TestLoad prints the snapshot's throughput relative to COPY, and then the replication slot's size and the memory usage
+// under pgbench load.
 func TestLoad(t *testing.T) {
 	if *scale == 0 {
 		t.Skip("enable with: -pgbench-scale=100 (needs pgbench in the PATH)")

@@ -25,7 +25,7 @@ type runner interface {
 	Start(context.Context, *model.Pipeline) runners.Job
 }
 
-// start runs p in the background. Drain requires checkpoints.
+// start runs p in the background. The returned drain function requires checkpointing to be enabled.
 func start(t testing.TB, p *model.Pipeline, r runner) (failed <-chan error, drain func() error) {
 	running, cancel := context.WithCancel(ctx)
 	job, done := r.Start(running, p), make(chan error, 1)

@@ -19,8 +19,8 @@ import (
 	"github.com/millrace/millrace/transforms"
 )
 
-// Products come to the table, change and leave it repeatedly. If two changes of a product changed places, the table
-// would differ from the stock in the end.
+// Products are repeatedly inserted, updated and deleted. If two changes to a product were reordered, the final table
+// would differ from the stock.
 func TestTheTableFollowsTheStock(t *testing.T) {
 	follow(t, inFile(t), keep)
 }
@@ -93,7 +93,7 @@ func follow(t *testing.T, db *sql.DB, keep sqlio.Apply[transforms.Change[model.K
 	}
 }
 
-// A product that is sold late corrects the total that is in the table.
+// A late sale updates the total that was already written to the table.
 func TestTotalsAreCorrected(t *testing.T) {
 	db := inFile(t)
 	if _, err := db.Exec(`CREATE TABLE totals (hour TIMESTAMP, product TEXT, sold INT, PRIMARY KEY (hour, product))`); err != nil {

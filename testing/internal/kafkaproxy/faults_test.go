@@ -58,7 +58,8 @@ func TestADelayedCommitDoesNotCommitHalfOfALaterTransaction(t *testing.T) {
 	})
 }
 
-// oneLeader reports whether one broker leads all of the application's partitions, so that no transaction has two halves.
+// oneLeader reports whether one broker leads all of the application's partitions, in which case no transaction spans
+// two brokers.
 func (s *scenario) oneLeader() bool {
 	topics, err := kadm.NewClient(s.client).ListTopics(s.t.Context(), s.output, s.app+"-blocks", s.app+"-state")
 	s.must(err)
@@ -106,7 +107,7 @@ func TestAStaleEndOffsetDoesNotShortenTheRestoredState(t *testing.T) {
 	}
 }
 
-// Just after the topics are created, one broker knows them and another does not.
+// Just after the topics are created, one broker has their metadata and another does not.
 func TestTheFirstStartWaitsUntilAllBrokersKnowTheTopics(t *testing.T) {
 	s := newScenario(t, nil)
 	var listed atomic.Bool
@@ -143,7 +144,8 @@ func TestTheRecordsOfAnAddedPartitionAreNotLate(t *testing.T) {
 				s.start(s.onKafka, nil)
 				s.start(s.onKafka, nil)
 			}
-			// The first new partitions go to tasks that have none, and the others to tasks that have one.
+			// The first new partitions are assigned to tasks without a partition, and later ones to tasks that already have
+			// one.
 			for _, n := range []int32{6, 8} {
 				s.advance()
 				admin := kadm.NewClient(s.client)
@@ -168,9 +170,10 @@ func TestTheRecordsOfAnAddedPartitionAreNotLate(t *testing.T) {
 
 var faults = flag.Int("faults", 0, "how many random faults each run of TestRandomFaults injects")
 
-// An injector disturbs the first requests of each type, and then others at random.
+// An injector injects faults into the first requests of each type, and then into random requests.
 type injector struct {
-	// unnoticed reports whether a copy of a request may arrive late although the client got a response.
+	// unnoticed reports whether a delayed duplicate of a request may be delivered even though the client received a
+	// response.
 	unnoticed func(kmsg.Key) bool
 
 	mu    sync.Mutex
@@ -217,7 +220,7 @@ func TestRandomFaults(t *testing.T) {
 	if *faults == 0 {
 		t.Skip("enable with: .ci/soak faults (or -faults=200)")
 	}
-	// A process may fail if its first connection does, but no fault may look like lost or corrupt data.
+	// A process may fail if its first connection fails, but no fault may be reported as lost or corrupt data.
 	tolerated := func(err error) bool {
 		return err != nil && !slices.ContainsFunc([]string{"lost", "damaged", "corrupt", "gone"}, func(word string) bool { return strings.Contains(err.Error(), word) })
 	}

@@ -30,11 +30,11 @@ import (
 	"github.com/millrace/millrace/windowing"
 )
 
-// hangLimit only ends a test that hangs. It exceeds the transaction timeout.
+// hangLimit is a timeout for tests that hang. It exceeds the transaction timeout.
 const hangLimit = 100 * time.Second
 
-// A scenario is a pipeline that sums numbers from one topic into another, through a proxy. It uses the cluster that
-// MILLRACE_KAFKA names, which needs two brokers, or else one in this process.
+// A scenario is a pipeline that sums numbers from one topic into another, through a proxy. It uses the cluster in
+// MILLRACE_KAFKA, which must have two brokers, or an in-process cluster if that variable is unset.
 type scenario struct {
 	t                  *testing.T
 	brokers            []string // without the proxy
@@ -49,8 +49,8 @@ type scenario struct {
 	results []string // committed so far
 }
 
-// eachProtocol runs a test with the requests of the current Kafka, and with those of Kafka 3.7, whose transactions
-// share one producer epoch.
+// eachProtocol runs a test with the current Kafka protocol and with that of Kafka 3.7, in which consecutive
+// transactions share a producer epoch.
 func eachProtocol(t *testing.T, test func(s *scenario, kafka3 bool)) {
 	t.Run("current", func(t *testing.T) { test(newScenario(t, nil), false) })
 	t.Run("3.7", func(t *testing.T) { test(newScenario(t, kversion.V3_7_0()), true) })
@@ -131,7 +131,7 @@ func (s *scenario) write() {
 	s.must(s.client.ProduceSync(s.t.Context(), records...).FirstErr())
 }
 
-// writeUntil keeps the pipeline busy until something holds.
+// writeUntil keeps writing input until holds returns true.
 func (s *scenario) writeUntil(what string, holds func() bool) {
 	s.t.Helper()
 	s.await(what, func() bool { s.write(); return holds() })
@@ -144,7 +144,7 @@ func (s *scenario) advance() {
 	s.writeUntil("more results are committed", func() bool { return len(s.committed()) > before })
 }
 
-// sums takes two shuffles to add up the numbers of each second.
+// sums sums the numbers in one-second windows, using two shuffles.
 func sums(p *model.Pipeline, opts kafkaio.ReadOptions) model.PCollection[string] {
 	records := transforms.Read(p, source.WithWatermarks(kafkaio.Source(opts), source.BoundedOutOfOrderness(time.Second)))
 	numbers := transforms.Map(records, func(r kafkaio.Record) model.KV[int64, int64] {
@@ -212,7 +212,7 @@ func (s *scenario) start(start starter, tolerated func(error) bool) worker {
 	return worker{func() { stop(); running.Wait() }}
 }
 
-// finish compares the committed results with those of an undisturbed run over the same input.
+// finish compares the committed results with those of a fault-free job on the same input.
 func (s *scenario) finish() {
 	s.t.Helper()
 	var p model.Pipeline
@@ -222,7 +222,7 @@ func (s *scenario) finish() {
 	s.must(err)
 	slices.Sort(want)
 	if len(want) != int(s.written/40*5) {
-		s.t.Fatalf("the undisturbed run has %d results for %d numbers", len(want), s.written)
+		s.t.Fatalf("the fault-free job produced %d results for %d numbers", len(want), s.written)
 	}
 	// Later windows sort after those that are compared, and each key commits its windows in order.
 	s.writeUntil("results of later windows are committed", func() bool { return len(s.committed()) >= len(want)+50 })

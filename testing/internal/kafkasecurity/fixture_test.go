@@ -38,8 +38,8 @@ var (
 	authorityFile = os.Getenv("MILLRACE_KAFKA_CA")
 )
 
-// A fixture has its own topics, certificate and users. The runner and the connectors are different users, so that
-// neither benefits from the other's permissions.
+// A fixture has its own topics, certificate and users. The runner and the connectors authenticate as different users,
+// so that neither can rely on the other's permissions.
 type fixture struct {
 	*testing.T
 	id, dir  string
@@ -134,7 +134,8 @@ func (f *fixture) produce() {
 	f.check(f.client.ProduceSync(ctx, records...).FirstErr())
 }
 
-// awaitOutput waits until the output has each input record exactly once. It returns the job's error if the job fails first.
+// awaitOutput waits until the output contains each input record exactly once. It returns the job's error if the job
+// fails first.
 func (f *fixture) awaitOutput(job runners.Job) error {
 	f.Helper()
 	ctx, cancel := context.WithTimeout(f.Context(), timeout)

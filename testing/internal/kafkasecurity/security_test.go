@@ -91,7 +91,8 @@ func TestSecureBroker(t *testing.T) {
 				}
 			}
 			run(name, others, test)
-			// Removing a resource's only permission also removes DESCRIBE. With DESCRIBE, a later request fails.
+			// Removing a resource's only permission also removes the implied DESCRIBE. Test again with DESCRIBE granted, so
+			// that a later request fails instead.
 			if p.operation != "DESCRIBE" && !slices.ContainsFunc(others, func(o permission) bool { return o.user == p.user && o.kind == p.kind && o.name == p.name }) {
 				run(name+" but with DESCRIBE", append(slices.Clone(others), permission{p.user, "DESCRIBE", p.kind, p.name}), test)
 			}
@@ -186,7 +187,7 @@ func (d *trackingDialer) closeAll() {
 	}
 }
 
-// testCommands runs the operations of docs/operations/kafka-operations.md with a worker's permissions.
+// testCommands runs the operations described in docs/operations/kafka-operations.md with a worker's permissions.
 func testCommands(f *fixture) {
 	ctx, r := f.Context(), f.kafkaRunner()
 	apply := func(o *kafka.Operation, err error) {

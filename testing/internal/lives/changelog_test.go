@@ -24,21 +24,21 @@ import (
 	"github.com/millrace/millrace/windowing"
 )
 
-// A WordCount is a row of the table that these tests write: how often a word came in a window.
+// A WordCount is a row of the output table: the number of occurrences of a word in a window.
 type WordCount struct {
 	Window int64 `csv:"window"` // its start in seconds
 	Word   string
 	Count  int64
 }
 
-// A changedCount is a row of its files.
+// A changedCount is a row of the changelog files.
 type changedCount struct {
 	Change transforms.ChangeKind `csv:"change"`
 	WordCount
 }
 
-// A job writes counts that late words correct. It is stopped halfway, and resumes with more tasks. The files give the
-// correct counts, whether the changes are summed or applied one by one.
+// A job writes counts that are updated by late words. It is stopped halfway and restored with higher parallelism. The
+// files yield the correct counts whether the changes are summed or applied one by one.
 func TestChangelogFilesReproduceTheFinalTable(t *testing.T) {
 	for _, shards := range []int{0, 1, 3} {
 		t.Run(fmt.Sprint(shards, " shards"), func(t *testing.T) {
@@ -52,7 +52,7 @@ func TestChangelogFilesReproduceTheFinalTable(t *testing.T) {
 			}
 			parts := changesByPart(t, folder)
 			if len(parts) < 2 {
-				t.Errorf("there are %d parts, so the run did not go on", len(parts))
+				t.Errorf("there are %d parts, so the job did not resume", len(parts))
 			}
 			wantSum(t, parts, want)
 			wantApplied(t, parts, want)
@@ -60,7 +60,7 @@ func TestChangelogFilesReproduceTheFinalTable(t *testing.T) {
 	}
 }
 
-// writeDisorder writes words whose times are up to half a minute behind. It returns their counts.
+// writeDisorder writes words whose timestamps are up to 30 seconds out of order. It returns the expected counts.
 func writeDisorder(t *testing.T, path string, n int) map[WordCount]int {
 	t.Helper()
 	rng := rand.New(rand.NewPCG(3, 4))
@@ -82,7 +82,8 @@ func writeDisorder(t *testing.T, path string, n int) map[WordCount]int {
 	return table
 }
 
-// countWithChanges counts the words of folder/in until so many are read, or all of them if until is 0.
+// countWithChanges counts the words in folder/in. The until argument is the number of words after which the job stops,
+// or 0 to read all of them.
 func countWithChanges(t *testing.T, folder string, shards, parallelism int, until int64) error {
 	t.Helper()
 	var p model.Pipeline
@@ -112,7 +113,7 @@ func countWithChanges(t *testing.T, folder string, shards, parallelism int, unti
 
 var partNumber = regexp.MustCompile(`-part-(\d+)$`)
 
-// changesByPart returns the changes in the order of part numbers. The files of a part come in any order.
+// changesByPart returns the changes ordered by part number. The order of the files within a part is unspecified.
 func changesByPart(t *testing.T, folder string) (parts [][]changedCount) {
 	t.Helper()
 	files, err := filepath.Glob(filepath.Join(folder, "out*"))
@@ -162,7 +163,7 @@ func changesIn(t *testing.T, file string) (changes []changedCount) {
 	}
 }
 
-// wantSum adds up how often each row was inserted and deleted.
+// wantSum checks that each row's insertions minus its deletions equal want.
 func wantSum(t *testing.T, parts [][]changedCount, want map[WordCount]int) {
 	t.Helper()
 	got, deleted := map[WordCount]int{}, 0
@@ -185,12 +186,12 @@ func wantSum(t *testing.T, parts [][]changedCount, want map[WordCount]int) {
 	}
 	for row, n := range want {
 		if got[row] != n {
-			t.Fatalf("%v is there %d times, want %d", row, got[row], n)
+			t.Fatalf("%v occurs %d times, want %d", row, got[row], n)
 		}
 	}
 }
 
-// wantApplied applies the changes in order, by window and word.
+// wantApplied applies the changes in order to a table keyed by window and word, and compares the table with want.
 func wantApplied(t *testing.T, parts [][]changedCount, want map[WordCount]int) {
 	t.Helper()
 	table := map[WordCount]int64{} // by the row without its count
@@ -203,7 +204,7 @@ func wantApplied(t *testing.T, parts [][]changedCount, want map[WordCount]int) {
 		case c.Change == transforms.Delete && there && was == c.Count:
 			delete(table, key)
 		default:
-			t.Fatalf("%v of %v comes when the row has %d", c.Change, c.WordCount, was)
+			t.Fatalf("unexpected %v of %v while the row's count is %d", c.Change, c.WordCount, was)
 		}
 	}
 	for key, n := range table {

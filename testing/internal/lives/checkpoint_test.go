@@ -23,7 +23,7 @@ import (
 	"github.com/millrace/millrace/windowing"
 )
 
-// fixture makes a folder with an input, for pipelines that count its words per second.
+// fixture creates a directory with an input file for the pipelines that count words per second.
 func fixture(t *testing.T, lines int) (folder string) {
 	t.Helper()
 	folder = t.TempDir()
@@ -121,8 +121,7 @@ func TestJobResumesFromTheLastCheckpointAfterAFailure(t *testing.T) {
 	}
 }
 
-// A run fails occasionally, and is started again in the same process. It commits the same files as a run that never
-// fails.
+// A job fails occasionally and is restarted in the same process. It commits the same files as a job that never fails.
 func TestJobThatIsStartedAgainIsExactlyOnce(t *testing.T) {
 	folder := fixture(t, 60_000)
 	broken := errors.New("broken")
@@ -138,7 +137,7 @@ func TestJobThatIsStartedAgainIsExactlyOnce(t *testing.T) {
 	o.Restart = restart.FixedDelay{Attempts: 100, Delay: 1}
 	report, err := millrace.Run(t.Context(), &p, o)
 	if err != nil || report.Restart.Restarts == 0 || report.Restart.LastFailure == "" {
-		t.Errorf("the report says %+v: %v", report.Restart, err)
+		t.Errorf("unexpected restart report %+v: %v", report.Restart, err)
 	}
 	wantCommitted(t, folder)
 	if hidden, _ := filepath.Glob(filepath.Join(folder, ".out*")); len(hidden) > 0 {
@@ -173,7 +172,7 @@ func TestStateOfAnotherPipelineIsRejected(t *testing.T) {
 		t.Errorf("got %v", err)
 	}
 	if after := listing(t, filepath.Join(folder, "state")); !slices.Equal(before, after) {
-		t.Errorf("the state had %v, and has %v", before, after)
+		t.Errorf("the state directory changed from %v to %v", before, after)
 	}
 }
 
@@ -205,8 +204,8 @@ func TestStateOfAnotherTypeIsRejected(t *testing.T) {
 	}
 }
 
-// A run that is stopped before it begins reads nothing, even if there is little to read.
-// So the result does not depend on a race.
+// A job that is stopped before it starts reads nothing, even if the input is tiny, so the result does not depend on a
+// race.
 func TestJobThatIsStoppedBeforehandReadsNothing(t *testing.T) {
 	stop := make(chan struct{})
 	close(stop)
@@ -222,7 +221,7 @@ func TestJobThatIsStoppedBeforehandReadsNothing(t *testing.T) {
 		var again model.Pipeline
 		put(folder, crashInput(&again, folder))
 		if r, err := millrace.Run(t.Context(), &again, saved(folder)); err != nil || r.Sources[0].Elements != 1 {
-			t.Fatalf("the run after it read %v, want a line: %v", r.Sources, err)
+			t.Fatalf("the next job read %v, want one line: %v", r.Sources, err)
 		}
 	}
 }
@@ -263,8 +262,7 @@ func listing(t *testing.T, folder string) (names []string) {
 	return names
 }
 
-// A processing-time timer became due while nothing ran. It fires at the next start, even
-// if no element arrives.
+// A processing-time timer becomes due while the job is stopped. It fires after the restart, even if no element arrives.
 func TestAProcessingTimeTimerSurvivesARestart(t *testing.T) {
 	folder := t.TempDir()
 	run := func(source source.Source[string], until func(stop func()) *reminder) {
@@ -285,14 +283,14 @@ func TestAProcessingTimeTimerSurvivesARestart(t *testing.T) {
 	run(endless{"milk"}, func(stop func()) *reminder { return newReminder(stop, nothing) })
 	fired := false
 	run(endless{"milk"}, func(stop func()) *reminder {
-		return newReminder(func() { t.Error("what was read is read again") }, func() { fired = true; stop() })
+		return newReminder(func() { t.Error("the input was read again after the restart") }, func() { fired = true; stop() })
 	})
 	if !fired {
 		t.Error("the timer has not fired")
 	}
 }
 
-// endless is a source of a few words. Then it has no more, but does not end.
+// endless is an unbounded source that emits a few words and then stays idle.
 type endless []string
 
 func (endless) Bounded() bool { return false }
@@ -324,7 +322,7 @@ func (*endlessReader) Watermark() model.Timestamp { return model.MinTimestamp }
 func (*endlessReader) Progress() source.Progress  { return source.Progress{} }
 func (*endlessReader) Close() error               { return nil }
 
-// reminder sets a timer for a moment after each element.
+// reminder is a DoFn that sets a short processing-time timer for each element.
 type reminder struct {
 	at         state.ProcessingTimer
 	set, fired func()
@@ -351,7 +349,7 @@ func (r *reminder) OnWindowExpiration(context.Context, *transforms.Firing[string
 	return nil
 }
 
-// Readers of the output may move it away. Committed files are not needed again.
+// Consumers may move or delete committed files, because the job never needs them again.
 func TestCommittedFilesMayBeRemoved(t *testing.T) {
 	folder := fixture(t, 60_000)
 	lines := map[string]int{}
@@ -387,10 +385,10 @@ func TestCommittedFilesMayBeRemoved(t *testing.T) {
 	}
 	for line, n := range lines {
 		if n > 1 {
-			t.Errorf("%s came %d times", line, n)
+			t.Errorf("%s was written %d times", line, n)
 		}
 	}
 	if len(lines) < 1000 {
-		t.Errorf("only %d lines came", len(lines))
+		t.Errorf("only %d lines were written", len(lines))
 	}
 }

@@ -32,15 +32,15 @@ import (
 
 var kills = flag.Int("kills", 3, "how many processes are killed at most, for each pipeline")
 
-// The killed processes are this test binary, started again. The environment has the name
-// of a pipeline and its folder.
+// The killed processes are child processes of this test binary. These environment variables pass the pipeline name, the
+// directory and the crash point.
 const (
 	crashPipeline = "MILLRACE_CRASH_PIPELINE"
 	crashFolder   = "MILLRACE_CRASH_FOLDER"
 	crashAt       = "MILLRACE_CRASH_AT"
 )
 
-// killedAt specifies where this process kills itself; nil is nowhere.
+// killedAt is the point at which this process kills itself, or nil if it never does.
 var killedAt *crashPoint
 
 func TestMain(m *testing.M) {
@@ -69,7 +69,7 @@ func runToBeKilled(name, folder string) int {
 	}
 	pages := pagedPipelines[name] != nil
 	if pages {
-		// Changed state goes to the disk only between checkpoints, so there must be time between them.
+		// Modified state spills to disk only between checkpoints, so the interval must be long enough.
 		o.StateMemory, o.CheckpointEvery = littleMemory, 200*time.Millisecond
 		awaitsPaging.Store(true)
 	}
@@ -87,7 +87,7 @@ func runToBeKilled(name, folder string) int {
 	return 0
 }
 
-// A crashing pipeline reads folder/in and writes folder/out-*.
+// crashing builds a pipeline that reads folder/in and writes folder/out-*.
 type crashing func(p *model.Pipeline, folder string)
 
 func crashingNamed(name string) crashing {
@@ -139,12 +139,13 @@ var crashPipelines = map[string]crashing{
 	},
 }
 
-// crashInput returns words, each at a time of its own, in order.
+// crashInput reads words with distinct, increasing timestamps.
 func crashInput(p *model.Pipeline, folder string) model.PCollection[string] {
 	return crashInputUntil(p, folder, nil)
 }
 
-// crashInputUntil has no more words once stop is closed, but does not end. So only a stop ends the job.
+// crashInputUntil reads words until stop is closed, and then stays idle without finishing, so the job ends only when it
+// is stopped.
 func crashInputUntil(p *model.Pipeline, folder string, stop <-chan struct{}) model.PCollection[string] {
 	text := gated{textio.Source(filepath.Join(folder, "in"), textio.Options{}), stop}
 	lines := source.WithEventTime(text, timeOfLine, source.Monotonic())
@@ -178,7 +179,7 @@ func putAs[T any](folder, name string, c model.PCollection[T]) {
 	transforms.Write(lines, killing{textio.Sink(filepath.Join(folder, name), textio.WriteOptions{}), killedAt}, model.WithRetractions())
 }
 
-// tally counts in a state cell, and emits the count by a timer at the end of the window.
+// tally is a DoFn that keeps a count in state, and emits it from a timer at the end of the window.
 type tally struct {
 	seen state.Value[int64]
 	tell state.EventTimer
@@ -201,9 +202,8 @@ func (s *tally) OnTimer(_ context.Context, f *transforms.Firing[string], out tra
 	return nil
 }
 
-// Processes are killed at random moments while they read, and around the commits of their
-// sinks. They are started again until one finishes. Together they commit what one
-// undisturbed run in memory writes.
+// Processes are killed at random points while reading and around sink commits, and are restarted until one finishes.
+// Their committed output must equal that of an uninterrupted in-memory job.
 func TestKilledProcessesAreExactlyOnce(t *testing.T) {
 	thorough.SkipUnlessEnabled(t, "kills processes at random")
 	if testing.Short() {
@@ -221,10 +221,10 @@ func TestKilledProcessesAreExactlyOnce(t *testing.T) {
 			killed, resumed := killUntilDone(t, name, folder)
 			got := committed(t, folder)
 			if !slices.Equal(got, want) {
-				t.Errorf("after %d kills, %d lines were committed, and differ from the %d of an undisturbed run:\n%s", killed, len(got), len(want), firstDifference(got, want))
+				t.Errorf("after %d kills, the %d committed lines differ from the %d lines of an uninterrupted job:\n%s", killed, len(got), len(want), firstDifference(got, want))
 			}
 			if resumed < min(3, *kills/2) {
-				t.Errorf("of %d processes that were killed, only %d had gone on from a checkpoint", killed, resumed)
+				t.Errorf("of %d killed processes, only %d had resumed from a checkpoint", killed, resumed)
 			}
 			t.Logf("%d kills, %d of processes that had gone on from a checkpoint", killed, resumed)
 		})
@@ -284,8 +284,8 @@ func killUntilDone(t *testing.T, name, folder string) (killed, resumed int) {
 	}
 }
 
-// linesForKills returns how many lines outlast all kills: each process gets some 10,000 lines further.
-// A few kills need fewer, even if each process gets three times as far.
+// linesForKills returns an input size that lasts through all kills. Each process advances by about 10,000 lines. With
+// few kills, a smaller input suffices even if each process advances three times as far.
 func linesForKills() int { return min(200_000+16_000**kills, 3*gateElements*(*kills+1)) }
 
 func writeCrashInput(t *testing.T, path string, n int) {

@@ -14,14 +14,14 @@ import (
 	"github.com/millrace/millrace/model/source"
 )
 
-// A crashPoint specifies where a process kills itself: when it reaches a certain step for the n'th time, or has read a
-// number of elements. The nil crashPoint is nowhere.
+// A crashPoint specifies when a process kills itself: when an event occurs for the nth time, or after a number of
+// elements. A nil crashPoint never kills the process.
 type crashPoint struct {
 	mu   sync.Mutex
 	left map[string]int // by step, how many times are left
 }
 
-// The steps of a crashPoint.
+// These are the events at which a process can kill itself.
 const (
 	atElement   = "element"
 	atLater     = "later" // an element that is read when a checkpoint is durable
@@ -30,8 +30,8 @@ const (
 	atCommitted = "committed" // the output is visible, but this is not noted yet
 )
 
-// drawCrashPoint draws where the i'th process kills itself. Every second process lives
-// until a checkpoint is durable.
+// drawCrashPoint picks a random crash point for the ith process. Every second process survives until a checkpoint is
+// durable.
 func drawCrashPoint(i int) string {
 	if i%2 == 0 {
 		return fmt.Sprint("0 ", 1+rand.IntN(gateElements), " ", atLater)
@@ -43,7 +43,7 @@ func drawCrashPoint(i int) string {
 	return fmt.Sprint(2*gateElements+1+rand.IntN(gateElements), " ", n, " ", at)
 }
 
-// parseCrashPoint reads a result of drawCrashPoint, or "".
+// parseCrashPoint parses a result of drawCrashPoint. It returns nil for "".
 func parseCrashPoint(s string) (*crashPoint, error) {
 	if s == "" {
 		return nil, nil
@@ -58,7 +58,7 @@ func parseCrashPoint(s string) (*crashPoint, error) {
 	return p, nil
 }
 
-// read notes that an element was read.
+// read records that an element was read.
 func (p *crashPoint) read() {
 	p.reach(atElement)
 	if isDurable.Load() && !awaitsPaging.Load() {
@@ -88,8 +88,8 @@ func (p *crashPoint) reach(at string) {
 	select {} // until it is dead
 }
 
-// gated is a source for processes that are killed. It pauses once many elements were read
-// since the last barrier. So checkpoints are taken on the way, even on a fast machine.
+// gated is a source for crash tests. It pauses after reading many elements without a barrier, which ensures that
+// checkpoints are taken mid-input even on a fast machine.
 type gated struct {
 	source.Source[string]
 	closed <-chan struct{} // no more elements come once it is closed
@@ -97,7 +97,7 @@ type gated struct {
 
 const gateElements = 10_000
 
-// sinceBarrier is the number of elements that were read since a sink last prepared.
+// sinceBarrier is the number of elements read since a sink's last Prepare call.
 var sinceBarrier atomic.Int64
 
 // isDurable means that there is a checkpoint to resume from.
@@ -142,7 +142,7 @@ func (r gatedReader) Read(ctx context.Context, limit int, emit func(*string, mod
 	})
 }
 
-// killing is a sink in which the process may be killed.
+// killing is a sink that kills the process at the configured crash point.
 type killing struct {
 	sink.Sink[string]
 	point *crashPoint

@@ -11,7 +11,7 @@ import (
 	"github.com/millrace/millrace/transforms"
 )
 
-// All values of a Create were read before the checkpoint, so a run that resumes from it would ignore the new ones.
+// All values of a Create were read before the checkpoint, so a restored job would ignore changed values.
 func TestJobDoesNotResumeWithOtherCreateValues(t *testing.T) {
 	o := saved(t.TempDir())
 	run := func(create func(p *model.Pipeline) model.PCollection[int]) (sum int, err error) {
@@ -27,14 +27,14 @@ func TestJobDoesNotResumeWithOtherCreateValues(t *testing.T) {
 		t.Fatalf("the sum is %d: %v", sum, err)
 	}
 	if sum, err := run(of(1, 2, 3)); sum != 0 || err != nil {
-		t.Errorf("a finished run did %d again: %v", sum, err)
+		t.Errorf("rerunning a finished job produced the sum %d: %v", sum, err)
 	}
 	if _, err := run(of(1, 2, 4)); err == nil || !strings.Contains(err.Error(), "3 values with the checksum") {
-		t.Errorf("of other values it says %v", err)
+		t.Errorf("restoring with different values returned %v", err)
 	}
 }
 
-// The second of two sources without a name was the first one before.
+// A new unnamed source is added before an existing unnamed source, and must not inherit its position.
 func TestASourceWithoutANameDoesNotGetThePositionOfAnother(t *testing.T) {
 	o := saved(t.TempDir())
 	run := func(sources ...endless) error {

@@ -20,7 +20,7 @@ import (
 	"github.com/millrace/millrace/transforms"
 )
 
-// Each deprecated alias is the type that replaces it.
+// Each deprecated alias is identical to its replacement type.
 var (
 	_ func(*model.Pipeline, model.PCollection[int], model.KV[int, int], model.Timestamp, model.WindowingStrategy) = func(*millrace.Pipeline, millrace.PCollection[int], millrace.KV[int, int], millrace.Timestamp, millrace.WindowingStrategy) {
 	}
@@ -40,8 +40,8 @@ func TestDeprecatedValuesEqualTheirReplacements(t *testing.T) {
 
 type numberRow struct{ N int }
 
-// A program stops while a call waits. Its next version has options in place of the transforms with dead letters. No
-// transform has a name of its own, so the default names must stay.
+// A job is stopped while an asynchronous call is pending. The next version replaces the deprecated dead-letter
+// transforms with options. No transform is named explicitly, so the default names must not change.
 func TestAProgramKeepsItsStateWhenItTakesTheOptionsForDeadLetters(t *testing.T) {
 	folder := t.TempDir()
 	in := filepath.Join(folder, "in.csv")

@@ -16,8 +16,8 @@ import (
 	"github.com/millrace/millrace/windowing"
 )
 
-// The test looks at a running job, asks it for a savepoint, and stops it. The next job resumes from there and is
-// drained: its windows fire.
+// The test inspects a running job, takes a savepoint, and stops the job. The next job resumes from that state and is
+// drained, which fires its windows.
 func TestJobIsInspectedStoppedAndDrained(t *testing.T) {
 	folder := t.TempDir()
 	read := make(chan string, 1)
@@ -45,12 +45,12 @@ func TestJobIsInspectedStoppedAndDrained(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, err := os.Stat(path); err != nil {
-		t.Errorf("the savepoint is not there: %v", err)
+		t.Errorf("the savepoint is missing: %v", err)
 	}
 	job.Stop()
 	report, err = job.Wait()
 	if !errors.Is(err, runners.ErrStopped) || report.State != runners.Stopped {
-		t.Fatalf("it ended as %s: %v", report.State, err)
+		t.Fatalf("the job ended in state %s: %v", report.State, err)
 	}
 	<-job.Done()
 	if _, err := job.Checkpoint(t.Context(), ""); err == nil {
@@ -65,7 +65,7 @@ func TestJobIsInspectedStoppedAndDrained(t *testing.T) {
 		t.Fatal(err)
 	}
 	if report, err := job.Wait(); err != nil || report.State != runners.Finished {
-		t.Errorf("it ended as %s: %v", report.State, err)
+		t.Errorf("the job ended in state %s: %v", report.State, err)
 	}
 	if lines := committed(t, folder); len(lines) != 1 || len(read) > 0 {
 		t.Errorf("the window has fired %q, want one count; %d words were read again", lines, len(read))
@@ -89,14 +89,14 @@ func TestAReportGoesThroughJSON(t *testing.T) {
 		t.Fatal(err)
 	}
 	if diff := cmp.Diff(want, got); diff != "" {
-		t.Errorf("the report changed on its way (-want +got):\n%s", diff)
+		t.Errorf("the report changed in the round trip (-want +got):\n%s", diff)
 	}
 	sent := int64(0)
 	for _, e := range want.Edges {
 		sent += e.Elements
 	}
 	if s := want.Stages[0]; sent == 0 || s.Tasks != 2 || s.Ended != 2 || s.Busy == 0 || s.Watermark != model.MaxTimestamp {
-		t.Errorf("of the stages, it says %s", text)
+		t.Errorf("unexpected stage statistics in the report: %s", text)
 	}
 }
 
@@ -108,11 +108,11 @@ func TestAJobWithoutAStateDirectoryTakesNoCheckpoints(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, err := job.Checkpoint(t.Context(), ""); err == nil {
-		t.Error("it took one")
+		t.Error("Checkpoint succeeded without a state directory")
 	}
 	job.Stop()
 	job.Stop()
 	if _, err := job.Wait(); !errors.Is(err, runners.ErrStopped) {
-		t.Errorf("it ended with %v", err)
+		t.Errorf("the job ended with %v", err)
 	}
 }

@@ -19,14 +19,15 @@ import (
 	"github.com/millrace/millrace/windowing"
 )
 
-// An agedRun runs one version of a pipeline until so many words are read, or to the end if until is 0.
+// An agedRun runs one version of a pipeline. The until field is the number of words after which the job stops, or 0 to
+// read the entire input.
 type agedRun struct {
 	lateness time.Duration
 	until    int64
 	trigger  model.Trigger // if it is another one than that of the strategy
 }
 
-// run returns how many elements were dropped.
+// run runs the job and returns the number of dropped elements.
 func (a agedRun) run(t *testing.T, folder string, strategy model.WindowingStrategy) (dropped int64) {
 	t.Helper()
 	strategy.Lateness = a.lateness
@@ -61,8 +62,8 @@ func earlyAfter(n int64) model.Trigger {
 	return triggers.AfterWatermark{Early: triggers.AfterCount{N: n}}
 }
 
-// Words arrive at seconds 5, 15, 25 and 41. Then the lateness or the trigger changes, and more words arrive. A window
-// that expired under the old lateness stays expired, because its sum is lost.
+// Words arrive at seconds 5, 15, 25 and 41. Then the allowed lateness or the trigger changes, and more words arrive. A
+// window that expired under the old allowed lateness stays expired, because its sum was discarded.
 func TestAnotherLatenessOrTrigger(t *testing.T) {
 	fixed := model.WindowingStrategy{Windows: windowing.Fixed{Size: 10 * time.Second}}
 	early := fixed
@@ -160,8 +161,8 @@ func TestAnotherLatenessOrTrigger(t *testing.T) {
 	}
 }
 
-// Each window has a rate. Then the lateness is raised, and words come for windows whose rates were released before. They are
-// dropped, and do not see a window without rates.
+// A side input provides a rate for each window. Then the allowed lateness is raised, and words arrive for windows whose
+// side input has already expired. These words must be dropped rather than processed with an empty side input.
 func TestLongerLatenessDoesNotReviveSideInputWindows(t *testing.T) {
 	folder := t.TempDir()
 	if err := os.WriteFile(filepath.Join(folder, "in"), []byte("5000 a\n15000 b\n25000 c\n6000 a\n26000 c\n7000 a\n27000 c\n"), 0o600); err != nil {

@@ -25,12 +25,12 @@ import (
 	"github.com/millrace/millrace/runners"
 )
 
-// This file injects faults in real time, and observes them through an operator's flags and routes. The tests of
-// runners/direct inject the same faults on a fake clock.
+// This file injects faults in real time, and observes them through the flags and HTTP routes that a user would use. The
+// tests in runners/direct inject the same faults with a fake clock.
 
 var badNight = flag.Bool("night", false, "play a bad night; it takes three minutes")
 
-// A service is the shop as a program.
+// service is the faultapp application, run as a command-line program.
 type service struct {
 	*faultapp.World
 	t        *testing.T
@@ -47,7 +47,7 @@ func (s *service) Write(b []byte) (int, error) {
 	return s.log.Write(b)
 }
 
-// logged returns the last match in the log.
+// logged returns the last match of pattern in the log.
 func (s *service) logged(pattern string) string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -68,7 +68,7 @@ func (s *service) start(idleAfter time.Duration, args ...string) {
 	s.within(3*time.Minute, "it is ready", func() bool { code, _ := s.get("readyz"); return code == http.StatusOK })
 }
 
-// stop does what millrace stop does.
+// stop stops the job in the same way as the "millrace stop" command.
 func (s *service) stop() {
 	if _, err := control.SendRequest(s.dir, control.Request{Stop: true}); err != nil {
 		s.t.Log("millrace stop:", err)
@@ -105,7 +105,7 @@ func (s *service) within(limit time.Duration, what string, is func() bool) {
 // oneBrowser serializes the use of Chromium.
 var oneBrowser sync.Mutex
 
-// looks opens the page, waits for a text, and takes pictures if they are wanted.
+// looks opens the status page and waits for the given text. It takes screenshots if MILLRACE_PICTURES is set.
 func (s *service) looks(name, text string) {
 	oneBrowser.Lock()
 	defer oneBrowser.Unlock()
@@ -127,11 +127,12 @@ func (s *service) looks(name, text string) {
 	})
 }
 
-// smallDisk returns a directory on a disk of its own, and a file that is to fill it.
+// smallDisk mounts a small file system. It returns a state directory on it, and the path of a file with which to fill
+// it.
 func smallDisk(t *testing.T) (dir, filler string) {
 	disk := t.TempDir()
 	if out, err := exec.Command("mount", "-t", "tmpfs", "-o", "size=16m", "tmpfs", disk).CombinedOutput(); err != nil {
-		t.Skipf("a full disk needs Linux and the rights of root: sudo .ci/soak diagnostics (%s)", strings.TrimSpace(string(out)))
+		t.Skipf("simulating a full disk requires Linux and root privileges: sudo .ci/soak diagnostics (%s)", strings.TrimSpace(string(out)))
 	}
 	t.Cleanup(func() { _ = exec.Command("umount", "-l", disk).Run() })
 	return filepath.Join(disk, "state"), filepath.Join(disk, "filler")
@@ -205,7 +206,7 @@ func TestSequenceOfFaults(t *testing.T) {
 	}
 }
 
-// tells waits until the report, the metrics and the log show a fault that has just begun.
+// tells waits until the report, the metrics and the log all show a newly injected fault.
 func (s *service) tells(kind runners.DiagnosticKind, logged string) (found runners.Diagnostic) {
 	begun, told := time.Now(), map[string]bool{}
 	note := func(where, what string) {
@@ -228,12 +229,12 @@ func (s *service) tells(kind runners.DiagnosticKind, logged string) (found runne
 		return len(told) == 3
 	})
 	if code, body := s.get("healthz"); code != http.StatusOK {
-		s.t.Errorf("a new process would do no better, but /healthz gives %d: %s", code, body)
+		s.t.Errorf("a restart would not fix this fault, but /healthz returned %d: %s", code, body)
 	}
 	return found
 }
 
-// closes lets the job read the rest, and wants each order once.
+// closes lets the job read the remaining input, checks that each order is committed exactly once, and stops the job.
 func (s *service) closes(missing int) {
 	s.Set(faultapp.QuietTopic)
 	s.within(2*time.Minute, "each order is committed once", func() bool { return s.Check(missing) == nil })

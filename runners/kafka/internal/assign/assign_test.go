@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// An app has workers that follow their assignments. A standby is caught up by the next round.
+// app simulates workers that apply their assignments. A standby catches up within one round.
 type app struct {
 	t       *testing.T
 	groups  int
@@ -27,14 +27,14 @@ func (a *app) round() (moved bool) {
 				a.cold++
 			}
 			if slices.Contains(s.Follows, g) {
-				a.t.Fatalf("member %d follows its own key group %d", i, g)
+				a.t.Fatalf("member %d is a standby for its own key group %d", i, g)
 			}
 		}
 		moved = moved || !slices.Equal(m.Owned, s.Owns) || s.Awaits != nil
 		m.Owned, m.Current, m.Copies = s.Owns, s.Follows, slices.Concat(m.Copies, s.Owns, s.Follows)
 	}
 	if slices.Min(owners) != 1 || slices.Max(owners) != 1 {
-		a.t.Fatalf("the key groups have so many owners: %v", owners)
+		a.t.Fatalf("owners per key group: %v, want 1 each", owners)
 	}
 	return moved
 }
@@ -42,7 +42,7 @@ func (a *app) round() (moved bool) {
 func (a *app) settle() {
 	for rounds := 0; a.round(); rounds++ {
 		if rounds > 4 {
-			a.t.Fatalf("key groups go on moving: %+v", a.shares)
+			a.t.Fatalf("the assignment does not converge: %+v", a.shares)
 		}
 	}
 	for _, m := range a.members {
@@ -50,7 +50,7 @@ func (a *app) settle() {
 			first = min(first, a.groups)
 			has := slices.DeleteFunc(slices.Clone(m.Owned), func(g int) bool { return g >= first })
 			if n := len(has) - first/len(a.members); n != 0 && n != 1 {
-				a.t.Fatalf("the shares of the first %d are not even: %+v", first, a.shares)
+				a.t.Fatalf("the first %d key groups are unevenly assigned: %+v", first, a.shares)
 			}
 		}
 	}
@@ -72,7 +72,7 @@ func TestWithStandbysNoKeyGroupMovesBeforeItsCopy(t *testing.T) {
 			for g := range a.groups {
 				followers := slices.DeleteFunc(slices.Clone(a.shares), func(s Assignment) bool { return !slices.Contains(s.Follows, g) })
 				if want := min(standbys, len(a.members)-1); len(followers) != want || a.cold > 0 {
-					t.Fatalf("seed %d: key group %d has %d followers in place of %d, and %d were opened cold", seed, g, len(followers), want, a.cold)
+					t.Fatalf("seed %d: key group %d has %d standbys, want %d; %d key groups were opened without a current copy", seed, g, len(followers), want, a.cold)
 				}
 			}
 		}
@@ -88,7 +88,7 @@ func TestAMemberThatComesBackGetsTheKeyGroupsOfItsDisk(t *testing.T) {
 	a.members = append(a.members, Member{Copies: had})
 	a.settle()
 	if others := slices.DeleteFunc(slices.Clone(a.members[2].Owned), func(g int) bool { return slices.Contains(had, g) }); len(others) > 2 { // which even out the first few
-		t.Errorf("it has %v, and had %v", a.members[2].Owned, had)
+		t.Errorf("the member owns %v, but previously owned %v", a.members[2].Owned, had)
 	}
 }
 

@@ -10,7 +10,8 @@ import (
 	"testing"
 )
 
-// A history is a changelog with its expected contents. Owners begin snapshots, and some crash before completing them.
+// history is a changelog with its expected contents. Its writers start snapshots, and some crash before completing
+// them.
 type history struct {
 	records []Record
 	values  map[string][]byte
@@ -74,7 +75,7 @@ func TestChangelogRestoresFromAnyOffsetUpToItsLastSnapshot(t *testing.T) {
 			case from > last && !errors.Is(err, ErrCorrupt):
 				t.Fatalf("seed %d: records are missing before %d, and the error is %v", seed, from, err)
 			case from <= last && (err != nil || saved.Step != 12 || saved.Begin != int64(last) || !maps.EqualFunc(saved.Values, h.values, func(pieces [][]byte, want []byte) bool { return bytes.Equal(slices.Concat(pieces...), want) })):
-				t.Fatalf("seed %d: from %d, it has other values, or step %d, or begins at %d in place of %d: %v", seed, from, saved.Step, saved.Begin, last, err)
+				t.Fatalf("seed %d: reading from %d: wrong values, step (%d) or start offset (%d, want %d): %v", seed, from, saved.Step, saved.Begin, last, err)
 			}
 		}
 	}

@@ -12,8 +12,8 @@ import (
 	"github.com/millrace/millrace/windowing"
 )
 
-// An aggregation's key groups are idle because its source is. The source becomes active, and one key group learns of
-// that several steps before the other.
+// An aggregation's key groups are idle because its source is idle. When the source becomes active, one key group is
+// notified several transactions before the other.
 func TestTheFirstKeyGroupThatWakesDoesNotOvertakeTheOthers(t *testing.T) {
 	var p model.Pipeline
 	windowed := transforms.Window(transforms.Create(&p, 1), model.WindowingStrategy{Windows: windowing.Fixed{Size: time.Second}})
@@ -44,7 +44,7 @@ func TestTheFirstKeyGroupThatWakesDoesNotOvertakeTheOthers(t *testing.T) {
 			t.Fatal(err)
 		}
 		if got := g.Status()[second].TaskStatus.In; got != c.want {
-			t.Errorf("after key group %d has said %+v, the watermark is %d, not %d", c.group, c.says, got, c.want)
+			t.Errorf("after key group %d reported %+v, the watermark is %d, want %d", c.group, c.says, got, c.want)
 		}
 	}
 }

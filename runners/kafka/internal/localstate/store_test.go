@@ -33,7 +33,7 @@ func putEntry(key, value string) []byte {
 	return changelog.AppendLengthPrefixed(nil, entry)
 }
 
-// A history is a random changelog with its final values. The keys of the table are values that start with "key".
+// history is a random changelog with its final values. Values whose names start with "key" represent table entries.
 type history struct {
 	records []changelog.Record
 	begins  []int // the offsets before which records may be deleted
@@ -111,7 +111,7 @@ func must(t testingT, err error) {
 	}
 }
 
-// contents returns a copy's values and the keys of its table.
+// contents returns the values and table entries of a key group's local store.
 func contents(t testingT, c *KeyGroupStore) map[string]string {
 	saved, err := c.RecoverValues()
 	must(t, err)

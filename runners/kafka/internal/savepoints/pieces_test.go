@@ -17,8 +17,8 @@ import (
 	"github.com/millrace/millrace/windowing"
 )
 
-// lookedUp has the numbers as a side input in two windows. The first numbers of each window wait for it, and put what
-// they find for their key into got.
+// lookedUp builds a pipeline that uses the numbers as a side input in two windows. The first numbers of each window
+// wait for the side input, and store the values for their key in got.
 func lookedUp(c *counter, got map[int][]int) *model.Pipeline {
 	var p model.Pipeline
 	halves := model.WindowingStrategy{Windows: windowing.Fixed{Size: numbers / 2 * time.Microsecond}}
@@ -32,7 +32,7 @@ func lookedUp(c *counter, got map[int][]int) *model.Pipeline {
 	return &p
 }
 
-// isPiece matches the heads and pieces of side inputs. These begin with 254.
+// isPiece matches the header and chunk entries of side inputs, whose values start with the byte 254.
 func isPiece(_, value []byte) bool { return len(value) > 0 && value[0] == 254 }
 
 func TestKeyGroupsGetTheSideInputThatWasSavedInPieces(t *testing.T) {
@@ -53,7 +53,7 @@ func TestKeyGroupsGetTheSideInputThatWasSavedInPieces(t *testing.T) {
 		got := map[int][]int{}
 		importAndEnd(t, dir, lookedUp(c, got), groups, 1)
 		if !maps.EqualFunc(got, want, slices.Equal) {
-			t.Errorf("in %d key groups %d elements have waited, and the first one finds %v", groups, len(got), got[0])
+			t.Errorf("with %d key groups, %d elements were buffered, and the side input of the first is %v", groups, len(got), got[0])
 		}
 	}
 }

@@ -33,7 +33,8 @@ const numbers, keys = 6000, 40
 
 var quiet = slog.New(slog.DiscardHandler)
 
-// A counter is a source and its only reader. It has no end, and closes read once it has emitted all numbers.
+// counter is an unbounded source that is also its own reader. It closes the read channel once it has emitted all
+// numbers.
 type counter struct {
 	read chan struct{}
 	next int
@@ -77,7 +78,7 @@ func grouped(c *counter, got map[int][]int) *model.Pipeline {
 	return &p
 }
 
-// countIn counts the entries of a state directory that match.
+// countIn returns the number of entries in a state directory for which matches returns true.
 func countIn(t *testing.T, dir string, matches func(key, value []byte) bool) (n int) {
 	store, err := checkpoint.Open(vfs.Default, dir, checkpoint.Options{KeyGroups: backend.DefaultKeyGroups, Logger: quiet})
 	if err != nil {
@@ -95,10 +96,10 @@ func countIn(t *testing.T, dir string, matches func(key, value []byte) bool) (n 
 	return n
 }
 
-// isSegment matches the blocks of segments. Their key group has its highest bit set.
+// isSegment matches segment blocks, which have the highest bit of their key group set.
 func isSegment(key, _ []byte) bool { return len(key) == 30 && key[20] >= 0x80 }
 
-// stateIn returns the log of the one stage that has state in a snapshot.
+// stateIn returns the state log of the only stateful stage in a snapshot.
 func stateIn(s *keygroup.Snapshot) []byte {
 	for e := []byte(s.Values); len(e) > 0; {
 		name, rest, _ := changelog.DecodeLengthPrefixed(e[1:])
@@ -110,7 +111,8 @@ func stateIn(s *keygroup.Snapshot) []byte {
 	return nil
 }
 
-// importAndEnd takes a state directory into key groups. In each, it ends a port of the last stage, which has the state.
+// importAndEnd imports a state directory into key groups. In each key group, it advances one input of the last stage,
+// which holds the state, to the final watermark.
 func importAndEnd(t *testing.T, dir string, p *model.Pipeline, groups, port int) {
 	job, err := blocks.NewJob(p, groups)
 	if err != nil {

@@ -88,8 +88,8 @@ var builtins = map[string]func(c, windowed pairs){
 }
 
 // Checkpoints and topics contain Go names: types and fields in schemas, and types and functions in the signatures of
-// unnamed transforms. They also decide the fingerprint that lets workers run side by side. This test notices a rename
-// that changes any of them. A changed line needs a migration, or a reason why stored state is unaffected.
+// unnamed transforms. These names also determine the fingerprint that decides whether workers are compatible. This test
+// detects renames that change them. A changed line needs a migration, or a reason why stored state is unaffected.
 func TestStoredNamesDoNotChange(t *testing.T) {
 	var b strings.Builder
 	for _, name := range slices.Sorted(maps.Keys(builtins)) {
@@ -117,7 +117,7 @@ func TestStoredNamesDoNotChange(t *testing.T) {
 			fmt.Fprintf(&b, "  stage %s\n", text)
 		}
 		for _, step := range lineage.TransformNodesOf(&p, engine.Describe)[inputs:] {
-			// Hashes of machine code vary between builds, and the names of this test's own functions are not at issue.
+			// Ignore machine code hashes, which vary between builds, and the names of this test's own functions.
 			marks := slices.DeleteFunc(step.Marks, func(m string) bool { return strings.HasPrefix(m, "code ") || strings.Contains(m, "versions_test") })
 			fmt.Fprintf(&b, "  signature %q\n", marks)
 		}

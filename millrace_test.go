@@ -18,7 +18,7 @@ import (
 	"github.com/millrace/millrace/windowing"
 )
 
-// A job without a progress callback logs what it dropped.
+// A job without a progress callback logs its dropped late elements.
 func TestJobWithoutProgressCallbackLogsDrops(t *testing.T) {
 	in := filepath.Join(t.TempDir(), "in")
 	if err := os.WriteFile(in, []byte("10\n80\n5\n"), 0o600); err != nil {
@@ -37,7 +37,7 @@ func TestJobWithoutProgressCallbackLogsDrops(t *testing.T) {
 		t.Fatalf("%d dropped, want 1; %v", report.Dropped(), err)
 	}
 	if !strings.Contains(log.String(), "dropped=1 of=3 transform=Lines/CombinePerKey") {
-		t.Errorf("the log has\n%s", log.String())
+		t.Errorf("unexpected log:\n%s", log.String())
 	}
 }
 

@@ -24,7 +24,7 @@ import (
 	"github.com/millrace/millrace/windowing"
 )
 
-// outcome is what a program would have printed, and its exit code.
+// outcome holds a program's captured output and exit code.
 type outcome struct {
 	code           int
 	stdout, stderr string
@@ -92,13 +92,14 @@ func TestExitCodes(t *testing.T) {
 	}
 }
 
-// A program's defaults are for the direct runner, too. Its users cannot take them back.
+// A program's defaults may include direct runner options. Users cannot unset them, so they must not prevent the use of
+// a portable runner.
 func TestDirectRunnerDefaultsDoNotBlockAPortableRunner(t *testing.T) {
 	var stderr strings.Builder
 	p := Program{Build: sums, Flags: flag.NewFlagSet("prog", flag.ContinueOnError), Options: Options{SourceBatch: 64, StateDir: "state"}}
 	code := p.Run([]string{"-runner=distributed", "-endpoint=localhost:1"}, io.Discard, &stderr)
 	if code != ExitFailed || !strings.Contains(stderr.String(), "the job service at localhost:1") {
-		t.Errorf("exit code %d, want the failure to reach the engine:\n%s", code, &stderr)
+		t.Errorf("exit code %d, want a failure to connect to the job service:\n%s", code, &stderr)
 	}
 }
 
@@ -136,7 +137,7 @@ func TestExplainPrintsThePlan(t *testing.T) {
 	}
 }
 
-// ticking never ends. It calls first when it is read for the first time.
+// ticking is a source that never ends. It calls its first function on the initial read.
 type ticking struct {
 	bounded bool
 	first   func()
@@ -189,8 +190,8 @@ func TestSignals(t *testing.T) {
 	}
 }
 
-// twice sends each signal twice, as the command timeout does, with a second in between. It is for the clock of a
-// bubble.
+// twice sends pairs of duplicate signals, as the timeout command does, and sleeps for a second after each pair. It is
+// meant for the fake clock of a synctest bubble.
 func twice(signals chan<- os.Signal, times int) {
 	for range times {
 		signals <- os.Interrupt
@@ -223,8 +224,8 @@ func secondSignal(t *testing.T) {
 	time.Sleep(time.Second) // until twice has returned
 }
 
-// A program may hang while it builds, or in user code that ignores its context. The
-// keyboard can still end it.
+// A program may hang while building its pipeline, or in user code that ignores its context. Ctrl-C must still terminate
+// it.
 func TestUnhandledSignalsEndTheProcess(t *testing.T) { synctest.Test(t, hangingCode) }
 
 func hangingCode(t *testing.T) {
@@ -238,7 +239,7 @@ func hangingCode(t *testing.T) {
 			if !restored {
 				restored = true
 				if after := time.Since(begun); after <= time.Second {
-					t.Errorf("after %v, the twin of the second signal would end the process", after)
+					t.Errorf("after %v, the duplicate of the second signal would end the process", after)
 				}
 				close(second)
 			}
@@ -246,7 +247,7 @@ func hangingCode(t *testing.T) {
 	}
 	build := func(p *model.Pipeline) error {
 		if listening {
-			t.Error("signals are taken from the process while the pipeline is built")
+			t.Error("signals are intercepted while the pipeline is built")
 		}
 		ticks := transforms.Read(p, source.Source[int](ticking{false, func() {
 			go twice(signals, 2)
@@ -271,7 +272,7 @@ func TestMainWithoutBuild(t *testing.T) {
 	}
 }
 
-// While a program runs, Prometheus can ask it.
+// Prometheus can scrape a running program.
 func TestAProgramServesMetrics(t *testing.T) {
 	signals := make(chan os.Signal, 1)
 	build := func(p *model.Pipeline) error {

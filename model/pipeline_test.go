@@ -13,8 +13,8 @@ import (
 	"github.com/millrace/millrace/transforms"
 )
 
-// The transforms here are minimal. Tests of construction errors use the library's transforms instead, since the
-// pipeline treats those in a test file as user code.
+// The transforms here are minimal stubs. Tests of construction errors use the library's transforms instead, because the
+// pipeline treats transforms defined in a test file as user code.
 
 func read(p *model.Pipeline, opts ...model.Option) model.PCollection[int] {
 	return model.Add1[int](p, model.Definition{Kind: "Read", Class: model.Source, Options: opts})
@@ -32,7 +32,7 @@ func double(n int) int { return 2 * n }
 
 var nilFunction func(int) int
 
-// never is a WindowFn that is never valid.
+// never is a WindowFn that always fails validation.
 type never struct{ model.WindowFn }
 
 var errNever = errors.New("never is no way to cut time")
@@ -62,11 +62,11 @@ func wantMistakes(t *testing.T, p *model.Pipeline, want ...string) {
 		got = strings.Split(err.Error(), "\n")
 	}
 	if !slices.Equal(got, want) {
-		t.Errorf("mistakes:\n%s\nwant:\n%s", strings.Join(got, "\n"), strings.Join(want, "\n"))
+		t.Errorf("construction errors:\n%s\nwant:\n%s", strings.Join(got, "\n"), strings.Join(want, "\n"))
 	}
 }
 
-// below returns the file and line that is n lines below the call of below.
+// below returns the file:line position n lines below its call site.
 func below(n int) string {
 	_, file, line, _ := runtime.Caller(1)
 	return fmt.Sprintf("%s:%d", file[strings.LastIndexByte(file, '/')+1:], line+n)
@@ -96,7 +96,7 @@ func TestGraphIsListedInTheOrderOfBuilding(t *testing.T) {
 	}
 	zip := p.Nodes()[2]
 	if !slices.Equal(zip.Inputs, []*model.Collection{a.Collection(), b.Collection()}) {
-		t.Error("Zip does not read what it was given")
+		t.Error("Zip has the wrong inputs")
 	}
 	if got, want := a.Collection().Consumers, []model.Consumer{{Node: p.Nodes()[1]}, {Node: zip}}; !slices.Equal(got, want) {
 		t.Errorf("Read's consumers are %v, want %v", got, want)
@@ -119,10 +119,10 @@ func TestCollectionsInheritTheWindowsOfTheFirstInput(t *testing.T) {
 	})
 	after := mapped(cut).Collection().Windowing
 	if after.Strategy.Windows != model.WindowFn(every(60)) || after.Site.String() != line {
-		t.Errorf("behind Window there are %v set at %v, want those set at %v", after.Strategy, after.Site, line)
+		t.Errorf("downstream of Window, the windowing is %v set at %v, want that set at %v", after.Strategy, after.Site, line)
 	}
 	if before := plain.Collection().Windowing; before.Strategy.Windows != nil {
-		t.Errorf("before Window there are %v", before.Strategy)
+		t.Errorf("upstream of Window, the windowing is %v", before.Strategy)
 	}
 }
 
@@ -131,10 +131,10 @@ func TestUnboundednessPropagates(t *testing.T) {
 	bounded := read(&p)
 	endless := model.Add1[int](&p, model.Definition{Kind: "Read", Class: model.Source, Unbounded: true})
 	if mapped(bounded).Collection().Unbounded {
-		t.Error("what comes of a bounded input is unbounded")
+		t.Error("a collection derived from a bounded input is unbounded")
 	}
 	if !zipped(bounded, mapped(endless)).Collection().Unbounded {
-		t.Error("what comes of an unbounded input is bounded")
+		t.Error("a collection derived from an unbounded input is bounded")
 	}
 }
 
@@ -205,7 +205,7 @@ func TestConstructionErrorIsReportedOnceAtItsLine(t *testing.T) {
 	wantMistakes(t, &p, line+": Map: the function is nil")
 	wantNames(t, &p, "Read")
 	if bad.Collection() != nil {
-		t.Error("the mistake has a collection")
+		t.Error("the invalid transform returned a valid collection")
 	}
 }
 
@@ -246,7 +246,7 @@ func TestInputsMustBeOfOnePipeline(t *testing.T) {
 	line := below(1)
 	transforms.Flatten(a, b)
 
-	// Neither pipeline must start.
+	// Both pipelines must be rejected.
 	mistake := line + ": Flatten: inputs belong to different pipelines; build all of them in one model.Pipeline"
 	wantMistakes(t, &p, mistake)
 	wantMistakes(t, &q, mistake)

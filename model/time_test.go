@@ -11,7 +11,7 @@ import (
 	"github.com/millrace/millrace/model"
 )
 
-// instants draws timestamps. Many of them are at or near the ends of time.
+// instants generates timestamps, many of them at or near the minimum and maximum.
 func instants() *rapid.Generator[model.Timestamp] {
 	return rapid.Custom(func(t *rapid.T) model.Timestamp {
 		from := rapid.SampledFrom([]model.Timestamp{model.MinTimestamp, 0, model.EndOfGlobalWindow, model.MaxTimestamp}).Draw(t, "from")
@@ -24,7 +24,7 @@ func instants() *rapid.Generator[model.Timestamp] {
 	})
 }
 
-// saturated returns n, but at least lo and at most hi.
+// saturated returns n clamped to [lo, hi].
 func saturated(n *big.Int, lo, hi int64) int64 {
 	switch {
 	case n.Cmp(big.NewInt(lo)) < 0:
@@ -115,7 +115,7 @@ func TestEndsOfTimeAreWholeMilliseconds(t *testing.T) {
 		}
 	}
 	if model.EndOfGlobalWindow.Add(24*time.Hour) != model.MaxTimestamp {
-		t.Errorf("the global window ends %v before time does, want a day", model.MaxTimestamp.Sub(model.EndOfGlobalWindow))
+		t.Errorf("the global window ends %v before the maximum timestamp, want a day", model.MaxTimestamp.Sub(model.EndOfGlobalWindow))
 	}
 }
 

@@ -8,7 +8,7 @@ import (
 	"github.com/millrace/millrace/model"
 )
 
-// A named is a trigger with a name and subtriggers that never fires.
+// A named is a trigger that never fires. It has a name and subtriggers.
 type named struct {
 	name  string
 	parts []model.Trigger
@@ -26,8 +26,8 @@ func (n named) ShouldFire(*model.TriggerContext) bool              { return fals
 func (n named) OnFire(*model.TriggerContext)                       {}
 func (n named) Finishes(time.Duration) bool                        { return false }
 
-// layout visits the triggers, parents first, and returns their names in that order. It also
-// writes the number of the visit into the cell of each trigger.
+// layout visits the triggers in preorder and returns their names in that order. It also writes each trigger's visit
+// number into its state entry.
 func layout(tree *model.TriggerTree, cells []model.TriggerCell) []string {
 	names := make([]string, tree.Size())
 	turn := int64(0)
@@ -78,7 +78,7 @@ func TestTriggerResetClearsItsSubtree(t *testing.T) {
 		}
 	}
 	if want := []string{"all", "before", "after"}; !slices.Equal(remember, want) {
-		t.Errorf("%v remember something, want %v", remember, want)
+		t.Errorf("%v have state, want %v", remember, want)
 	}
 }
 
@@ -130,7 +130,7 @@ func TestTriggerIsWokenAtTheEarliestTimeThatAnyPartAskedFor(t *testing.T) {
 	c := tree.Root(window(0, 60), 0, 0, make([]model.TriggerCell, tree.Size()), &wake)
 
 	if wake.HasEvent || wake.HasProcessing {
-		t.Fatal("wakeups are set before anyone asked")
+		t.Fatal("wakeups are set before any was requested")
 	}
 	c.Sub(0).WakeAtEventTime(20)
 	c.Sub(1).WakeAtEventTime(10)
@@ -169,7 +169,7 @@ func TestTriggerIsAskedWhetherItFiresBeforeTheEndOfItsWindow(t *testing.T) {
 			t.Errorf("watermark %d, time %d: it fires before the end: %t, want %t", tt.watermark, tt.now, got, tt.want)
 		}
 		if c.Watermark != tt.watermark || wake != (model.Wakeups{}) {
-			t.Errorf("asking left watermark %d, and asked to be woken: %+v", c.Watermark, wake)
+			t.Errorf("the query left watermark %d and requested wakeups %+v", c.Watermark, wake)
 		}
 	}
 }

@@ -32,7 +32,7 @@ func TestWindowHoldsItsStartButNotItsEnd(t *testing.T) {
 	}
 }
 
-// The test computes the overlap and the span of two windows from the instants in them.
+// The expected overlap and span of two windows are computed from the instants that they contain.
 func TestWindowsOverlapWhenTheyShareAnInstant(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		a, b := windows().Draw(t, "a"), windows().Draw(t, "b")
@@ -67,10 +67,10 @@ func TestWindowsAreOrderedByEndThenStart(t *testing.T) {
 
 func TestOnlyTheZeroWindowIsZero(t *testing.T) {
 	if !(model.Window{}).IsZero() {
-		t.Error("the zero Window says that it is not")
+		t.Error("the zero Window is not reported as zero")
 	}
 	if window(0, 1).IsZero() || model.GlobalWindow.IsZero() {
-		t.Error("a window says that it is the zero one")
+		t.Error("a non-zero window is reported as zero")
 	}
 }
 
@@ -101,7 +101,7 @@ func TestPaneReadsAsTimingAndIndex(t *testing.T) {
 	}
 }
 
-// every is a WindowFn for the text of a strategy. Each element gets a window of this duration.
+// every is a WindowFn used to test how a windowing strategy is formatted. Each element gets a window of this duration.
 type every time.Duration
 
 func (e every) AssignWindows(dst []model.Window, at model.Timestamp) []model.Window {

@@ -14,7 +14,7 @@ import (
 	"time"
 )
 
-// Uploads of processes that were killed do not stay forever. Those that may still be in progress do.
+// Uploads abandoned by killed processes are eventually removed. Uploads that may still be in progress are kept.
 func TestAbandonedUploadsAreRemoved(t *testing.T) {
 	dir := t.TempDir()
 	old := time.Now().Add(-25 * time.Hour)
@@ -44,7 +44,8 @@ func TestAbandonedUploadsAreRemoved(t *testing.T) {
 	}
 }
 
-// A mounted directory may not support hard links. Claims are still created there exactly once.
+// A mounted directory may not support hard links. Even then, only one concurrent attempt to create an ownership claim
+// succeeds.
 func TestObjectsAreCreatedOnceWithoutHardLinks(t *testing.T) {
 	f := &dirBucket{path: t.TempDir(), link: func(from, to string) error {
 		return &os.LinkError{Op: "link", Old: from, New: to, Err: syscall.EOPNOTSUPP}
@@ -70,13 +71,13 @@ func TestObjectsAreCreatedOnceWithoutHardLinks(t *testing.T) {
 	}
 }
 
-// Windows rejects to sync a directory. Everywhere else, a directory that cannot be synced is an error.
+// Windows does not support syncing a directory. On other systems, a failure to sync a directory is an error.
 func TestOnlyOnWindowsDirectoriesAreNotSynced(t *testing.T) {
 	cannot := filepath.Join(t.TempDir(), "none")
 	if err := syncDir("windows", cannot); err != nil {
 		t.Error(err)
 	}
 	if err := syncDir("linux", cannot); err == nil {
-		t.Error("there was nothing to sync")
+		t.Error("syncing a missing directory succeeded")
 	}
 }

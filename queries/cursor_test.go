@@ -11,7 +11,7 @@ import (
 	"github.com/millrace/millrace/transforms"
 )
 
-// The client reads each answer as JSON and passes its next key back, as over HTTP.
+// The client decodes each response from JSON and passes the next-page key back, as it would over HTTP.
 func TestPagingThroughKeysThatAreNotUTF8(t *testing.T) {
 	var p model.Pipeline
 	var byString []model.KV[string, int]

@@ -17,7 +17,7 @@ import (
 
 var lastMinute = model.WindowingStrategy{Windows: windowing.Sliding{Size: time.Minute, Every: 10 * time.Second}}
 
-// The last window with the silent keys ends at 60 s, and the next window at 70 s.
+// The last window that contains the inactive keys ends at 60 s, and the next window ends at 70 s.
 func TestASilentKeyLeavesASlidingWindowTable(t *testing.T) {
 	for watermark, rows := range map[time.Duration]string{
 		69 * time.Second: "a=1 silent 000=1 next:silent 001",

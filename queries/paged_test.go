@@ -28,7 +28,7 @@ import (
 	"github.com/millrace/millrace/transforms"
 )
 
-// A tap is a source of the changes of a table. It gives change n at time n, as far as it is open.
+// A tap is a source of table changes. It emits change n with timestamp n, for each n below the limit in its open field.
 type tap struct {
 	keys  int
 	every time.Duration // between checkpoints, unless 0
@@ -37,7 +37,7 @@ type tap struct {
 	acknowledged func()
 }
 
-// change deletes a third of the time.
+// change returns change n. A third of the changes are deletions.
 func (t *tap) change(n int64) owned {
 	mixed := uint64(n+1) * 0x9E3779B97F4A7C15
 	mixed = (mixed ^ mixed>>29) * 0xBF58476D1CE4E5B9 >> 32
@@ -48,7 +48,7 @@ func (t *tap) change(n int64) owned {
 	return c
 }
 
-// rows returns the table as of now.
+// rows returns the expected table contents after the changes released so far.
 func (t *tap) rows() map[int]int {
 	rows := map[int]int{}
 	for n := range t.open.Load() {
@@ -100,7 +100,7 @@ func (r *tapReader) Watermark() model.Timestamp { return model.Timestamp(r.at) }
 func (*tapReader) Progress() source.Progress    { return source.Progress{} }
 func (*tapReader) Close() error                 { return nil }
 
-// publish starts a job that publishes the table, with so much memory.
+// publish starts a job that publishes the table, with the given memory budget.
 func (t *tap) publish(ctx context.Context, dir string, parallelism int, memory int64) (runners.Job, queries.Table[int, int]) {
 	var p model.Pipeline
 	table := queries.Publish(transforms.UpsertTable(transforms.Read(&p, t, model.Name("changes")), time.Hour, model.Name("table")), "rows")
@@ -108,7 +108,7 @@ func (t *tap) publish(ctx context.Context, dir string, parallelism int, memory i
 	return r.Start(ctx, &p), table
 }
 
-// flow releases more changes, and polls until the table has them.
+// flow releases more changes, and polls until the table has applied them.
 func (t *tap) flow(f failer, job runners.Job, table queries.Table[int, int], more int) {
 	for end := model.Timestamp(t.open.Add(int64(more))); ; time.Sleep(time.Millisecond) {
 		page, err := table.First(context.Background(), job, 1)
@@ -130,7 +130,7 @@ func stop(t failer, job runners.Job) runners.Report {
 	return r
 }
 
-// rangeOf returns the text of a page of rows.
+// rangeOf returns the expected text of a page of up to n rows with keys in [from, to).
 func rangeOf(all map[int]int, from, to, n int) string {
 	var rows []string
 	for _, k := range slices.Sorted(maps.Keys(all)) {
@@ -145,7 +145,7 @@ func rangeOf(all map[int]int, from, to, n int) string {
 	return strings.Join(rows, " ")
 }
 
-// Each restart has another parallelism and memory budget. The reference is a map.
+// Each restart uses a different parallelism and memory budget. The table is compared with a reference map.
 func TestATableLargerThanMemoryHasTheRowsOfAMap(t *testing.T) {
 	for i, lives := range [][]struct {
 		tasks  int
@@ -209,7 +209,7 @@ func TestRowsOnTheDiskSurviveTheirJobUntilTheirCheckpointIsRemoved(t *testing.T)
 	}
 }
 
-// Tasks work on while the last checkpoint is committed.
+// Tasks continue processing while the final checkpoint is committed.
 func TestAfterAStopRowsOnTheDiskAreAsNewAsThoseInMemory(t *testing.T) {
 	src := &tap{keys: 3000}
 	var stopping atomic.Bool
@@ -286,14 +286,15 @@ func TestRanksSortAsTheirKeys(t *testing.T) {
 			reflect.ValueOf(&keys[1]).Elem().Field(f).Set(reflect.ValueOf(keys[0]).Field(f))
 		}
 		if got, want := bytes.Compare(rank(nil, &keys[0]), rank(nil, &keys[1])), cmp.Compare(order(&keys[0], &keys[1]), 0); got != want {
-			t.Fatalf("the ranks of %+v compare as %d, and the keys as %d", keys, got, want)
+			t.Fatalf("the sort keys of %+v compare as %d, and the keys as %d", keys, got, want)
 		}
 	})
-	// Checkpoints have ranks.
+	// Sort keys are stored in checkpoints, so their encoding must not change.
 	want(t, "a rank", fmt.Sprintf("%x", rank(nil, &mixedKey{true, "a\x00", [2]int16{-300, 0}, netip.MustParseAddr("10.0.0.1"), 256, -1})), "81016100ff00007dfed480040a00ff00ff0100008201007f")
 }
 
-// BenchmarkRowsOnTheDisk asks a table of a million changes, with memory for all rows and for some.
+// BenchmarkRowsOnTheDisk queries a table built from a million changes, with a memory budget that fits all rows and one
+// that fits only some.
 func BenchmarkRowsOnTheDisk(b *testing.B) {
 	for _, memory := range []int64{1 << 30, 64 << 20} {
 		src := &tap{keys: 1_000_000, every: 5 * time.Second}

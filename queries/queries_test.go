@@ -37,7 +37,7 @@ var (
 
 type failer interface{ Fatal(...any) }
 
-// ended runs p to its end. The job still has its rows.
+// ended runs p to completion and returns the job, which can still be queried.
 func ended(t failer, p *model.Pipeline, parallelism int) runners.Job {
 	job := direct.Runner{Parallelism: parallelism, Logger: silent}.Start(context.Background(), p)
 	if _, err := job.Wait(); err != nil {
@@ -46,7 +46,7 @@ func ended(t failer, p *model.Pipeline, parallelism int) runners.Job {
 	return job
 }
 
-// text writes the rows of a page as key=value.
+// text formats the rows of a page as key=value.
 func text[K comparable, V any](page queries.Page[K, V], err error) string {
 	if err != nil {
 		return err.Error()
@@ -110,7 +110,8 @@ func TestLatestTimestampWinsForPlainElements(t *testing.T) {
 
 type owned = model.KV[int, *int]
 
-// Owners take lockers and give them back, so a locker may have several. The reference is a map.
+// Owners acquire and release lockers, and a locker may have several owners. The tables are compared with a reference
+// map.
 func TestRowsOfATableMatchAMap(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		var p model.Pipeline
@@ -225,7 +226,8 @@ func TestQueryResultIsACopy(t *testing.T) {
 	want(t, "the rows", text(lists.First(t.Context(), job, 0)), "a=[1 2]")
 }
 
-// counting publishes the latest number of an unbounded sequence for each of ten keys. Step sees each number.
+// counting returns a pipeline that publishes the latest number of an unbounded sequence for each of ten keys. Each
+// number passes through the step function.
 func counting(step func(context.Context, int64) (int64, error)) (*model.Pipeline, queries.Table[int64, int64]) {
 	p := new(model.Pipeline)
 	numbers := transforms.TryMap(transforms.GenerateSequence(p, source.Sequence{Unbounded: true, Count: 20_000, Per: time.Second}, model.Name("Numbers")), step)
@@ -234,7 +236,7 @@ func counting(step func(context.Context, int64) (int64, error)) (*model.Pipeline
 
 func passes(_ context.Context, n int64) (int64, error) { return n, nil }
 
-// A row that is replaced is never missing in between, and never goes back.
+// A row is never missing while it is being replaced, and never reverts to an older value.
 func TestReadersSeeWholeUpdatesWhileTheJobWrites(t *testing.T) {
 	p, latest := counting(passes)
 	job := direct.Runner{Parallelism: 3, Logger: silent, Checkpoints: direct.Checkpoints{Dir: t.TempDir(), Every: 10 * time.Millisecond}}.Start(t.Context(), p)
@@ -269,7 +271,8 @@ func TestTheFirstAnswerAfterARestartHasTheRestoredRows(t *testing.T) {
 	job.Stop()
 	<-job.Done()
 
-	// The next job has other tasks. Its first attempt fails, and its second hangs before it has changed anything.
+	// The next job has a different parallelism. Its first attempt fails, and its second attempt hangs before changing any
+	// row.
 	var attempts atomic.Int64
 	hangs := make(chan struct{})
 	p, _ = counting(func(ctx context.Context, n int64) (int64, error) {
@@ -325,7 +328,7 @@ func TestMistakes(t *testing.T) {
 		var p model.Pipeline
 		build(&p)
 		if got := fmt.Sprint(cmp.Or(p.Err(), errors.New("none"))); !strings.Contains(got, message) || !strings.HasPrefix(got, "queries_test.go:") {
-			t.Errorf("the mistake is %s; want %q", got, message)
+			t.Errorf("the construction error is %s; want %q", got, message)
 		}
 	}
 }

@@ -15,7 +15,8 @@ import (
 	"github.com/millrace/millrace/transforms"
 )
 
-// A prefixSource reads the numbers below 'available' and then waits, or ends if it is final. It is also its own reader.
+// A prefixSource reads the numbers below its available field, then waits or, if final is set, ends. It is also its own
+// reader.
 type prefixSource struct {
 	available, next int
 	final           bool

@@ -61,7 +61,8 @@ func TestDirectoriesOfKeysHaveEachLineOnce(t *testing.T) {
 	}
 }
 
-// A late pane comes after a restart with other writers, and a reader has taken the first file away.
+// A late pane arrives after a restart with a different number of writers, and after a consumer has removed the first
+// file.
 func TestLatePaneIsAnotherFileInTheDirectoryOfItsWindow(t *testing.T) {
 	dir := t.TempDir()
 	by := folders.By[string]{{Name: "day", Window: time.DateOnly, Zone: time.FixedZone("east", 3600)}}

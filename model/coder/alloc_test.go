@@ -63,7 +63,7 @@ func TestAllocations(t *testing.T) {
 	decodeAllocs(t, "a slice of strings", 1+2, []string{text, text})
 	decodeAllocs(t, "an address", 0, netip.MustParseAddr("192.0.2.7"))
 	decodeAllocs(t, "an order", 2, pair[string, []acc]{text, []acc{{1, 2}}})
-	// A map takes as much as make and the assignments do.
+	// Decoding a map allocates as often as calling make and inserting the entries.
 	decodeAllocs(t, "a map", mapAllocs(map[string]int{"a": 1, "b": 2}), map[string]int{"a": 1, "b": 2})
 	decodeAllocs(t, "a reflected map", mapAllocs(map[grade]acc{1: {}, 2: {}}), map[grade]acc{1: {}, 2: {}})
 
@@ -76,8 +76,8 @@ func TestAllocations(t *testing.T) {
 
 var sink any
 
-// mapAllocs counts the allocations for building a map. Its keys are a byte or a string of
-// one byte, which take none.
+// mapAllocs returns the number of allocations needed to build a copy of m. The keys must be bytes or one-byte strings,
+// which need no allocation.
 func mapAllocs[K comparable, V any](m map[K]V) float64 {
 	var kept map[K]V
 	n := testing.AllocsPerRun(100, func() {

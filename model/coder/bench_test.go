@@ -12,14 +12,11 @@ import (
 	"google.golang.org/protobuf/types/known/typepb"
 )
 
-// The benchmarks store one value: the description of a message type, as the
-// protobuf module declares it (typepb.Type) and as Go structs with the same
-// content. The comparison favours the others where it must lean to a side. gob
-// writes to one stream, so that it sends its type descriptions once; a store of
-// separate values would have to repeat them. protobuf leaves out zero fields,
-// which are half of the fields here; on the other hand it keeps each element of
-// a repeated field behind a pointer, and marks each field with a tag that
-// tolerates changes of the struct, which this package leaves to the schema.
+// The benchmarks encode one value, the description of a message type, both as a protobuf message (typepb.Type) and as
+// equivalent Go structs. Where the comparison cannot be neutral, it favours gob and protobuf. gob writes to one stream,
+// so it sends its type descriptions only once; a store of separate values would have to repeat them. protobuf omits
+// zero fields, which are half of the fields here. On the other hand, it stores each element of a repeated field behind
+// a pointer, and tags each field to support struct evolution, which this package handles in the schema.
 
 type description struct {
 	Name          string
@@ -74,7 +71,7 @@ func (d *description) message() *typepb.Type {
 	return t
 }
 
-// A contender encodes or decodes the value once.
+// A contender is one codec under comparison. Its run function encodes or decodes the value once.
 type contender struct {
 	name string
 	run  func() (bytes int, err error)
@@ -179,9 +176,8 @@ func benchmarkEach(b *testing.B, all []contender) {
 	}
 }
 
-// BenchmarkRatio times the three side by side in short turns, so that other work of the
-// machine affects all of them. It reports how many times as fast as each of the others the
-// coder is.
+// BenchmarkRatio times the coder, gob and protobuf in short alternating rounds, so that background load affects all
+// three equally. It reports the coder's speedup over each of the other two.
 func BenchmarkRatio(b *testing.B) {
 	for _, direction := range []struct {
 		name string
@@ -208,7 +204,7 @@ func BenchmarkRatio(b *testing.B) {
 	}
 }
 
-// BenchmarkMaps shows the cost of maps without code of their own.
+// BenchmarkMaps compares maps that have a specialized codec with maps that are encoded by reflection.
 func BenchmarkMaps(b *testing.B) {
 	typed, reflected := map[int64]int64{}, map[time.Duration]int64{}
 	for i := range int64(1000) {

@@ -10,14 +10,15 @@ import (
 	"github.com/millrace/millrace/model/coder"
 )
 
-// decodeError decodes into a variable that has a value, and must be zero after an error.
+// decodeError decodes src into a variable that is already populated, and returns the error. It checks that the variable
+// is zeroed after an error.
 func decodeError[T any](t *testing.T, src []byte, used T) error {
 	t.Helper()
 	_, err := must(coder.For[T]()).Decode(src, &used)
 	if err != nil {
 		var zero T
 		if diff := difference(zero, used); diff != "" {
-			t.Errorf("%x: after an error there is\n%s", src, diff)
+			t.Errorf("%x: value not zeroed after an error:\n%s", src, diff)
 		}
 	}
 	return err
@@ -88,8 +89,7 @@ func TestEveryTruncationIsAnError(t *testing.T) {
 	}
 }
 
-// A claimed length allocates no more than the input makes plausible, at any
-// depth.
+// At any nesting depth, a length prefix cannot cause an allocation larger than the input size justifies.
 func TestDeclaredLengthsAllocateLittle(t *testing.T) {
 	const inputs = 30_000
 	claim := string(binary.AppendUvarint(nil, inputs-10))
@@ -117,7 +117,8 @@ func TestDeclaredLengthsAllocateLittle(t *testing.T) {
 			}
 		}
 	}
-	// The memory of an element beyond its encoding depends on its type. It is allocated as elements are read.
+	// An element may need far more memory than its encoding, depending on its type. That memory is allocated
+	// incrementally as elements are read.
 	const read = 40
 	src := append([]byte(claim), make([]byte, read)...)
 	src = append(src, strings.Repeat("\xff", inputs)...)
@@ -131,7 +132,7 @@ func decodeInto[T any](src []byte) error {
 	return err
 }
 
-// allocated counts the bytes that f allocates when it runs a second time.
+// allocated calls f twice and returns the bytes allocated by the second call.
 func allocated(f func()) uint64 {
 	f()
 	var before, after runtime.MemStats
@@ -164,7 +165,7 @@ func TestDepthIsBounded(t *testing.T) {
 		}
 	}
 
-	// Everything that can be encoded can be decoded, up to the very limit.
+	// Any value that can be encoded can also be decoded, right up to the depth limit.
 	chain := &tree{}
 	fits := 0
 	for depth := 9_990; depth < 10_010; depth++ {
@@ -177,7 +178,7 @@ func TestDepthIsBounded(t *testing.T) {
 		fits = depth
 		var got tree
 		if _, err := must(coder.For[tree]()).Decode(encoded, &got); err != nil {
-			t.Errorf("a chain of %d was encoded, and then: %v", depth, err)
+			t.Errorf("a chain of %d was encoded, but decoding failed: %v", depth, err)
 		}
 	}
 	if fits != 10_000 {
@@ -207,9 +208,9 @@ func TestSlicesOfUnitsAreBounded(t *testing.T) {
 	c := must(coder.For[[]struct{}]())
 	must(c.Decode(must(c.Append(nil, &most)), &got))
 	if len(got) != len(most) {
-		t.Errorf("%d elements came back as %d", len(most), len(got))
+		t.Errorf("%d elements were decoded as %d", len(most), len(got))
 	}
 	if err := appendError(make([]struct{}, 1<<30+1)); err == nil {
-		t.Error("more was encoded than would be decoded")
+		t.Error("encoded a value that exceeds the decoding limit")
 	}
 }

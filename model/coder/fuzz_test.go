@@ -10,8 +10,8 @@ import (
 	"google.golang.org/protobuf/types/known/structpb"
 )
 
-// subjects are types for FuzzDecode. Each function decodes one value and, if
-// that succeeds, encodes it again.
+// subjects holds one function per type that FuzzDecode tests. Each function decodes one value and, if that succeeds,
+// re-encodes it.
 var subjects = []func(src []byte) (again []byte, err error){
 	reencode[order],
 	reencode[tree],
@@ -41,8 +41,8 @@ func reencode[T any](src []byte) ([]byte, error) {
 	return c.Append(nil, &v)
 }
 
-// FuzzDecode checks what decoding promises for any input: no panic, memory in proportion to
-// the input, and values that encode and decode again.
+// FuzzDecode checks the guarantees of decoding for arbitrary input: it does not panic, it allocates in proportion to
+// the input size, and decoded values survive a round trip.
 func FuzzDecode(f *testing.F) {
 	for i := range subjects {
 		f.Add(byte(i), []byte{})
@@ -58,8 +58,7 @@ func FuzzDecode(f *testing.F) {
 		subject := subjects[int(which)%len(subjects)]
 		var first []byte
 		var err error
-		// Protobuf's own messages take most: some hundreds of bytes for a field
-		// that takes two.
+		// Protobuf messages allocate the most: a few hundred bytes for a field encoded in two bytes.
 		const fixed, perByte = 1 << 17, 1 << 10
 		if got, most := allocated(func() { first, err = subject(src) }), uint64(fixed+perByte*len(src)); got > most {
 			t.Errorf("%d bytes of input allocated %d", len(src), got)
@@ -69,7 +68,7 @@ func FuzzDecode(f *testing.F) {
 		}
 		second, err := subject(first)
 		if err != nil {
-			t.Fatalf("encoded again as %x, then: %v", first, err)
+			t.Fatalf("re-encoded as %x, which failed to round-trip: %v", first, err)
 		}
 		if !bytes.Equal(first, second) {
 			t.Errorf("encoded again as %x, then as %x", first, second)
@@ -77,7 +76,7 @@ func FuzzDecode(f *testing.F) {
 	})
 }
 
-// FuzzSchema reads any text, writes it, and reads that again.
+// FuzzSchema parses arbitrary text as a schema, marshals the result, and parses it again.
 func FuzzSchema(f *testing.F) {
 	for name, encode := range goldenValues {
 		if schema, _, err := encode(); err == nil {

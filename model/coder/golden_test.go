@@ -16,11 +16,10 @@ import (
 	"google.golang.org/protobuf/types/known/structpb"
 )
 
-// The files in testdata must not change: stored data depends on them. They name values
-// and types in this file. To write the results of new cases: go test -run Golden
-// -rewrite.
+// The files in testdata must not change, because stored data depends on those encodings. They refer by name to values
+// and types in this file. To record the results of new cases, run go test -run Golden -rewrite.
 
-// goldenValues encode one value each.
+// goldenValues maps each case name to a function that encodes one value.
 var goldenValues = map[string]func() (*coder.Schema, []byte, error){
 	"bool":          encoded(true),
 	"int":           encoded(-1),
@@ -149,7 +148,7 @@ func TestGoldenEncodings(t *testing.T) {
 	})
 	for name := range goldenValues {
 		if !seen[name] {
-			t.Errorf("nothing in testdata/encodings asks for %s", name)
+			t.Errorf("no case in testdata/encodings uses %s", name)
 		}
 	}
 }

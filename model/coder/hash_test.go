@@ -10,8 +10,8 @@ import (
 	"github.com/millrace/millrace/model/coder"
 )
 
-// Keys as they occur in practice fall evenly into groups, whether a group is taken from the
-// high bits, the low bits, or a remainder.
+// Realistic keys are distributed evenly over groups, whether the group is derived from the hash's high bits, its low
+// bits, or a remainder.
 func TestHashesSpread(t *testing.T) {
 	const n, groups = 1 << 16, 128
 	for name, hash := range map[string]func(i int) uint64{
@@ -32,8 +32,8 @@ func TestHashesSpread(t *testing.T) {
 			rest[h%127]++
 		}
 		for what, counts := range map[string][]int{"high bits": high[:], "low bits": low[:], "remainders": rest[:127]} {
-			// The statistic has mean groups-1 and deviation 16; chance alone
-			// would pass 6 deviations once in a billion times.
+			// The chi-squared statistic has mean groups-1 and standard deviation 16. It exceeds 6 standard deviations by
+			// chance about once in a billion trials.
 			mean, chi := float64(n)/float64(len(counts)), 0.0
 			for _, c := range counts {
 				chi += (float64(c) - mean) * (float64(c) - mean) / mean
@@ -81,7 +81,7 @@ func hashOf[T any](key func(int) T) func(int) uint64 {
 	}
 }
 
-// Each bit of a key sways about half of the hash.
+// Flipping any bit of a key flips about half of the hash bits.
 func TestHashesAvalanche(t *testing.T) {
 	hash := must(coder.ForKey[uint64]())
 	text := must(coder.ForKey[string]())
@@ -101,7 +101,7 @@ func TestHashesAvalanche(t *testing.T) {
 	}
 }
 
-// Every length takes every path of the hash of strings.
+// Testing every length covers every code path of the string hash.
 func TestHashesOfPrefixesDiffer(t *testing.T) {
 	c := must(coder.ForKey[string]())
 	seen := map[uint64]int{}
@@ -110,7 +110,7 @@ func TestHashesOfPrefixesDiffer(t *testing.T) {
 		s := zeros[:n]
 		h := c.Hash(&s)
 		if other, ok := seen[h]; ok {
-			t.Errorf("%d and %d zeros have one hash", other, n)
+			t.Errorf("%d and %d zeros have the same hash", other, n)
 		}
 		seen[h] = n
 	}
@@ -126,7 +126,7 @@ func TestHashOfUnmarshalableKey(t *testing.T) {
 	}
 }
 
-// refusing is a key that never marshals.
+// refusing is a key type that always fails to marshal.
 type refusing struct {
 	f float64 //lint:ignore U1000 it makes the type no key by its structure
 }
@@ -137,7 +137,7 @@ func (r *refusing) UnmarshalBinary(b []byte) error { return nil }
 func TestHashNeedsKey(t *testing.T) {
 	defer func() {
 		if recover() == nil {
-			t.Error("a coder of values hashed")
+			t.Error("a value coder computed a hash")
 		}
 	}()
 	must(coder.For[string]()).Hash(new(string))

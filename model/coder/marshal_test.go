@@ -44,7 +44,7 @@ func TestErrorsOfMarshalers(t *testing.T) {
 	}
 }
 
-// A marshaler that keeps its input's capacity cannot reach what follows the input.
+// An unmarshaler that appends to its input slice cannot overwrite the bytes that follow it.
 func TestUnmarshalersSeeTheirPartOnly(t *testing.T) {
 	c := must(coder.For[[2]grasping]())
 	src := []byte("\x01a\x01b")
@@ -66,14 +66,14 @@ func (g *grasping) UnmarshalBinary(b []byte) error {
 
 func TestErrorsOfMessages(t *testing.T) {
 	if err := appendError(structpb.NewStringValue("\xff")); err == nil || !strings.Contains(err.Error(), "protobuf: ") {
-		t.Errorf("encoding what protobuf refuses: %v", err)
+		t.Errorf("encoding a message that protobuf rejects: %v", err)
 	}
 	if err := decodeError(t, []byte("\x02\xff"), (*structpb.Value)(nil)); err == nil || !strings.Contains(err.Error(), "protobuf: ") {
-		t.Errorf("decoding what protobuf refuses: %v", err)
+		t.Errorf("decoding input that protobuf rejects: %v", err)
 	}
 }
 
-// A decoded message is always a new one, since the old one may be in use.
+// Decoding always allocates a new message, because the old one may still be in use.
 func TestMessagesAreNotReused(t *testing.T) {
 	c := must(coder.For[*structpb.Value]())
 	v, used := structpb.NewBoolValue(true), structpb.NewStringValue("in use")

@@ -10,9 +10,8 @@ import (
 	"pgregory.net/rapid"
 )
 
-// The test makes up types, and changes them twice, as a program might. It reads values of
-// the first type as the last. The result must be the same as converting them by reflection,
-// once for each change.
+// The test generates a type and evolves it twice, as successive program versions might. It decodes values of the first
+// type as the last type. The result must equal that of converting the values by reflection, once per change.
 
 var fieldNames = []string{"A", "B", "C", "D", "E"}
 
@@ -63,7 +62,7 @@ func drawStruct(t *rapid.T, depth int) reflect.Type {
 	return reflect.StructOf(fields)
 }
 
-// evolve changes a type in ways that can be migrated.
+// evolve returns typ with random changes that migration supports.
 func evolve(t *rapid.T, typ reflect.Type, inKey bool) reflect.Type {
 	if to := wider[typ.Kind()]; to != nil && rapid.Bool().Draw(t, "widen") {
 		return rapid.SampledFrom(to).Draw(t, "wider")
@@ -107,7 +106,7 @@ func evolve(t *rapid.T, typ reflect.Type, inKey bool) reflect.Type {
 	return typ
 }
 
-// fill gives a value its contents.
+// fill populates v with random data.
 func fill(t *rapid.T, v reflect.Value) {
 	switch v.Kind() {
 	case reflect.Bool:
@@ -159,7 +158,7 @@ func fill(t *rapid.T, v reflect.Value) {
 	}
 }
 
-// convert is the reference.
+// convert is the reference implementation of migration, using reflection.
 func convert(from, to reflect.Value) {
 	if from.Type() == to.Type() {
 		to.Set(from)
@@ -262,14 +261,13 @@ func TestMigrationMatchesStepwiseConversion(t *testing.T) {
 		}
 		for n := range b[:len(b)-len("rest")] { // no panic, nor a value of what is cut short
 			if _, err := dec(b[:n:n], reflect.New(third).UnsafePointer(), 0); err == nil && n < len(b)-len("rest") {
-				t.Fatalf("%d of %d bytes will do", n, len(b)-len("rest"))
+				t.Fatalf("truncated input of %d of %d bytes was accepted", n, len(b)-len("rest"))
 			}
 		}
 	})
 }
 
-// Bytes that no encoder wrote end in an error or a value, and claim no memory that the
-// input cannot back.
+// Migrating arbitrary bytes returns an error or a value, and allocates no more memory than the input size justifies.
 func FuzzMigrate(f *testing.F) {
 	type leaf struct {
 		N    int8
@@ -319,7 +317,7 @@ func FuzzMigrate(f *testing.F) {
 		var v after
 		rest, err := m.Decode(src, &v)
 		if oldErr == nil && err != nil {
-			t.Fatalf("the old type can be read, the new one not: %v", err)
+			t.Fatalf("input decodes as the old type but not as the new one: %v", err)
 		}
 		if err != nil {
 			return
@@ -338,7 +336,7 @@ func must2[T any](v T, err error) T {
 	return v
 }
 
-// Migrating decodes without reflection, and allocates what the value holds.
+// Migration decodes without reflection, and allocates only the contents of the value.
 func TestMigrationAllocatesOnlyTheValue(t *testing.T) {
 	type before struct {
 		N, Gone int32

@@ -80,7 +80,8 @@ func TestUnsupportedMigrationsAreRejected(t *testing.T) {
 	}
 }
 
-// refusal returns the error of reading a stored A as a B, as values or as keys.
+// refusal returns the error text from migrating a stored A to a B. It uses key coders if keys is true, and value coders
+// otherwise.
 func refusal[A, B any](keys bool) string {
 	stored, current := coder.For[A], coder.For[B]
 	if keys {
@@ -92,7 +93,7 @@ func refusal[A, B any](keys bool) string {
 	return "taken"
 }
 
-// A field that a schema in between lacked does not come back with a later one.
+// If an intermediate schema dropped a field, a later schema that adds the field again does not restore its old value.
 func TestDroppedFieldsStayDropped(t *testing.T) {
 	type first struct{ A, B int }
 	type second struct{ B int }

@@ -14,7 +14,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-// The encoding is what the reference says, and decodes to the same value.
+// The encoding matches that of the reference encoder, and decodes to the original value.
 func TestOrdersEncodeAsDocumented(t *testing.T) {
 	c := must(coder.For[order]())
 	gen := anyOrder()
@@ -48,8 +48,7 @@ func TestTreesEncodeAsDocumented(t *testing.T) {
 	})
 }
 
-// compound is a key with parts of every kind. They have few values, so that equal keys
-// occur.
+// compound is a key with fields of every kind. Each field is drawn from few values, so that equal keys occur.
 type compound struct {
 	name  string
 	n     int16
@@ -90,14 +89,14 @@ func TestKeysAreEqualAsTheirEncodings(t *testing.T) {
 					t.Fatalf("%+v has two hashes", a)
 				}
 				if !bytes.Equal(encA, encB) && (bytes.HasPrefix(encA, encB) || bytes.HasPrefix(encB, encA)) {
-					t.Fatalf("of %x and %x one begins with the other", encA, encB)
+					t.Fatalf("one of %x and %x is a prefix of the other", encA, encB)
 				}
 			}
 		}
 		var got compound
 		must(c.Decode(must(c.Append(nil, &all[0])), &got))
 		if got != all[0] {
-			t.Fatalf("%+v came back as %+v", all[0], got)
+			t.Fatalf("%+v was decoded as %+v", all[0], got)
 		}
 	})
 }
@@ -217,7 +216,7 @@ func drawTree(t *rapid.T, depth int) tree {
 	return v
 }
 
-// maybe adds the zero value to those of a generator: nil for slices and maps.
+// maybe returns a generator that yields either a value from gen or the zero value (nil for slices and maps).
 func maybe[T any](gen *rapid.Generator[T]) *rapid.Generator[T] {
 	var zero T
 	return rapid.OneOf(gen, rapid.Just(zero))

@@ -13,8 +13,8 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// reference encodes by reflection, slowly, as the table in the package's documentation
-// says. v must be addressable.
+// reference is a slow, reflection-based encoder that follows the table in the package documentation. v must be
+// addressable.
 func reference(v reflect.Value) []byte {
 	if enc, ok := referenceLeaf(v); ok {
 		return enc
@@ -40,7 +40,7 @@ func reference(v reflect.Value) []byte {
 	panic("no reference for " + v.Type().String())
 }
 
-// referenceLeaf encodes types without parts, and those that encode their own.
+// referenceLeaf encodes non-composite types and types that marshal themselves.
 func referenceLeaf(v reflect.Value) ([]byte, bool) {
 	switch x := reflect.NewAt(v.Type(), unsafe.Pointer(v.UnsafeAddr())).Interface().(type) {
 	case *time.Time:
@@ -89,7 +89,7 @@ func referenceScalar(v reflect.Value) ([]byte, bool) {
 		}
 		return []byte{0}, true
 	case reflect.Float32:
-		// Not by way of float64, which might quieten a NaN.
+		// Avoid converting to float64, which might turn a signaling NaN into a quiet NaN.
 		return binary.LittleEndian.AppendUint32(nil, *(*uint32)(unsafe.Pointer(v.UnsafeAddr()))), true
 	case reflect.Float64:
 		return binary.LittleEndian.AppendUint64(nil, math.Float64bits(v.Float())), true

@@ -15,7 +15,7 @@ import (
 // tags. Each field has a permanent number in a tag that the coder ignores. The reference copies values by that number,
 // never by name.
 
-// A lineage hands out the numbers.
+// A lineage generates the versions and assigns the permanent field numbers.
 type lineage struct {
 	t    *rapid.T
 	last int
@@ -102,7 +102,8 @@ func (l *lineage) nextStruct(typ reflect.Type) reflect.Type {
 	return reflect.StructOf(kept)
 }
 
-// names returns the next names of the fields. No rename needs a tag that typ has already.
+// names returns the field names for the next version. It avoids any rename that would need a tag already present in
+// typ.
 func (l *lineage) names(typ reflect.Type, fields []reflect.StructField) (names []string) {
 	drawn := rapid.Permutation(fieldNames).Draw(l.t, "names")[:len(fields)]
 	rename := rapid.IntRange(0, 2).Draw(l.t, "rename") > 0
@@ -118,7 +119,7 @@ func (l *lineage) names(typ reflect.Type, fields []reflect.StructField) (names [
 	return names
 }
 
-// copyByNumber is the reference.
+// copyByNumber is the reference implementation. It matches fields by their permanent numbers.
 func copyByNumber(from, to reflect.Value) {
 	switch k := from.Kind(); {
 	case k == reflect.Struct:
@@ -171,7 +172,7 @@ func TestValuesFollowTheirFieldsThroughAllVersions(t *testing.T) {
 			v, want := reflect.New(typ).Elem(), reflect.New(now).Elem()
 			fill(t, v)
 			copyByNumber(v, want)
-			// At the first start, the present schema is not saved yet. At the second, it is.
+			// Test both the first start, when the current schema is not saved yet, and the second start, when it is.
 			for end := max(i+1, len(schemas)-1); end <= len(schemas); end++ {
 				dec, _, err := compileMigration(schemas[i], schemas[i+1:end], codecRequest{now, asValue})
 				if err != nil {

@@ -9,7 +9,8 @@ import (
 	"github.com/millrace/millrace/model/coder"
 )
 
-// structOf makes a struct of int64s. "A B=C,D" has A, and B with the former names C and D.
+// structOf returns a coder for a struct of int64 fields. For example, "A B=C,D" declares a field A, and a field B with
+// the former names C and D.
 func structOf(fields string) *coder.Untyped {
 	var list []reflect.StructField
 	for f := range strings.FieldsSeq(fields) {
@@ -22,13 +23,13 @@ func structOf(fields string) *coder.Untyped {
 	return must(coder.ForType(reflect.StructOf(list)))
 }
 
-// reread returns a schema as a later program finds it.
+// reread marshals and parses s, as happens when a later program version loads a saved schema.
 func reread(s *coder.Schema) *coder.Schema {
 	parsed := new(coder.Schema)
 	return must(parsed, parsed.UnmarshalText(must(s.MarshalText())))
 }
 
-// The first version saves 1, 2, 3 in its fields, and the last reads them.
+// The first version saves 1, 2, 3 in its fields, and the last version reads them.
 func TestFieldMatching(t *testing.T) {
 	for _, c := range []struct{ what, versions, want string }{
 		{"a rename", "A B | A C=B", "{A:1 C:2}"},
@@ -108,7 +109,7 @@ func TestAFieldOfAKeyMayBeRenamedInItsPlace(t *testing.T) {
 	var got after
 	must(must(now.From(old.Schema())).Decode(must(old.Append(nil, &before{1, 2})), &got))
 	if got != (after{1, 2}) || now.Hash(&got) != old.Hash(&before{1, 2}) {
-		t.Errorf("%+v, or its hash, is another key", got)
+		t.Errorf("key %+v or its hash differs from the expected one", got)
 	}
 	type wider struct {
 		A int32
@@ -127,7 +128,7 @@ func TestAFieldOfAKeyMayBeRenamedInItsPlace(t *testing.T) {
 		}
 	}
 	if a, b := old.Schema(), must(coder.ForKey[swapped]()).Schema(); a.Equal(b) || b.Equal(a) || !b.Equal(reread(b)) {
-		t.Error("a swap must make another schema, which equals itself")
+		t.Error("a swap must produce a different schema that equals itself")
 	}
 }
 
@@ -163,14 +164,14 @@ func TestErrorsInTags(t *testing.T) {
 	}
 }
 
-// Stored state has this text. Its grammar is that of schemas without tags.
+// This text is part of the stored state format. It uses the same grammar as schemas without tags.
 func TestTheTextOfFormerNames(t *testing.T) {
 	const want = "millrace schema 1\nroot struct{…}\n\nstruct{…} struct\n  A int64\n  D int64\n\nstruct{…}#was struct\n  D binary \"C,B\"\n"
 	if got := reread(structOf("A D=C,B").Schema()).String(); got != want {
 		t.Errorf("got\n%s", got)
 	}
 	if err := new(coder.Schema).UnmarshalText([]byte(strings.Replace(want, "D binary", "E binary", 1))); err == nil {
-		t.Error("a field that is not there has former names")
+		t.Error("accepted former names for a nonexistent field")
 	}
 }
 
@@ -204,7 +205,7 @@ func TestLosses(t *testing.T) {
 	}
 }
 
-// The text defines equal structs of one name once.
+// The schema text normally defines identical structs with the same name only once.
 func TestStructsThatDifferOnlyInTagsHaveSeparateCoders(t *testing.T) {
 	type both struct {
 		Plain  struct{ A int }

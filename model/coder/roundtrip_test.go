@@ -19,8 +19,8 @@ import (
 	"google.golang.org/protobuf/types/known/wrapperspb"
 )
 
-// roundTrip encodes a value after other bytes, decodes it before other bytes
-// into a variable that is in use, and compares.
+// roundTrip appends the encoding of v to a non-empty buffer, decodes it with trailing bytes into an already populated
+// variable, and compares the result with v.
 func roundTrip[T any](t *testing.T, c *coder.Coder[T], v, used T) {
 	t.Helper()
 	encoded, err := c.Append([]byte("before"), &v)
@@ -29,22 +29,21 @@ func roundTrip[T any](t *testing.T, c *coder.Coder[T], v, used T) {
 	}
 	encoding, ok := bytes.CutPrefix(encoded, []byte("before"))
 	if !ok {
-		t.Fatalf("%+v: what stood in the buffer was overwritten: %q", v, encoded)
+		t.Fatalf("%+v: existing buffer contents were overwritten: %q", v, encoded)
 	}
 	rest, err := c.Decode(append(encoding, "after"...), &used)
 	if err != nil {
 		t.Fatalf("%+v: %v", v, err)
 	}
 	if string(rest) != "after" {
-		t.Errorf("%+v: left %q of what follows the value", v, rest)
+		t.Errorf("%+v: wrong trailing bytes after decoding: %q", v, rest)
 	}
 	if diff := difference(v, used); diff != "" {
 		t.Errorf("decoded (+) is not what was encoded (-):\n%s", diff)
 	}
 }
 
-// difference compares values whole, with their unexported fields, and tells nil
-// from empty.
+// difference returns a diff of two values, including unexported fields. It distinguishes nil from empty.
 func difference[T any](want, got T) string {
 	return cmp.Diff(want, got, protocmp.Transform(),
 		cmp.Exporter(func(reflect.Type) bool { return true }),
@@ -222,7 +221,7 @@ func TestDecodedSharesNoMemory(t *testing.T) {
 	again := shared{P: &acc{9, 9}, B: []byte("other"), L: []string{"other"}, M: map[string][]byte{}}
 	must(c.Decode(must(c.Append(nil, &again)), &first))
 	if diff := difference(v, kept); diff != "" {
-		t.Errorf("decoding anew changed what was decoded before:\n%s", diff)
+		t.Errorf("decoding again modified the previously decoded value:\n%s", diff)
 	}
 	for i := range encoded {
 		encoded[i] ^= 0xff
@@ -232,7 +231,7 @@ func TestDecodedSharesNoMemory(t *testing.T) {
 	}
 }
 
-// An array whose elements have no content takes no time either.
+// An array of zero-size elements takes no time to encode or decode, whatever its length.
 func TestVastArray(t *testing.T) {
 	c := must(coder.For[vast]())
 	v, got := vast{Before: 1, After: 2}, vast{}
@@ -286,7 +285,7 @@ func TestUntyped(t *testing.T) {
 		t.Errorf("the type is %v", c.Type())
 	}
 	if !c.Schema().Equal(must(coder.ForKey[acc]()).Schema()) {
-		t.Errorf("as a key, the schema is another")
+		t.Errorf("the key schema differs")
 	}
 	if err := coder.Check(nil); err == nil {
 		t.Error("the nil type was accepted")
@@ -299,7 +298,7 @@ func TestUntyped(t *testing.T) {
 	}
 }
 
-// Both coders of a UUID read their own form only.
+// The key coder and the value coder of a UUID use different encodings.
 func TestKeysAreTakenApart(t *testing.T) {
 	u := uuid{1, 2, 3}
 	if n := len(must(must(coder.ForKey[uuid]()).Append(nil, &u))); n != 16 {

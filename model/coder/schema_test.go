@@ -10,8 +10,8 @@ import (
 
 const schemaHeader = "millrace schema 1\n"
 
-// TestGoldenSchemas reads schemas that programs might have stored, and compares them. It
-// leaves out the header, unless that matters.
+// TestGoldenSchemas parses and compares schemas that programs might have stored. Test cases omit the schema header
+// unless it is relevant.
 func TestGoldenSchemas(t *testing.T) {
 	datadriven.RunTest(t, "testdata/schemas", func(t *testing.T, d *datadriven.TestData) string {
 		switch d.Cmd {
@@ -92,7 +92,7 @@ func TestSchemasOfUnlikeTypesDiffer(t *testing.T) {
 	}
 }
 
-// Two types of the same name are kept apart. One type in two modes is not.
+// Two types with the same name get distinct schema names. A type used as both key and value gets a single name.
 func TestSchemaNames(t *testing.T) {
 	type local = struct {
 		A struct{ B int }
@@ -107,7 +107,7 @@ func TestSchemaNames(t *testing.T) {
 		}
 	}
 	if !parseSchema(t, strings.TrimPrefix(text, schemaHeader)).Equal(schema) {
-		t.Errorf("lost in the text:\n%s", text)
+		t.Errorf("the schema does not round-trip through its text:\n%s", text)
 	}
 }
 
@@ -117,7 +117,7 @@ func TestZeroSchema(t *testing.T) {
 		t.Error("the zero schema equals another")
 	}
 	if _, err := zero.MarshalText(); err == nil {
-		t.Error("the zero schema has a text")
+		t.Error("the zero schema was marshaled to text")
 	}
 	if s := zero.String(); s != "no schema" {
 		t.Errorf("the zero schema prints as %q", s)
@@ -127,7 +127,7 @@ func TestZeroSchema(t *testing.T) {
 func TestBadSchemaTextLeavesSchema(t *testing.T) {
 	s := parseSchema(t, "root int64")
 	if err := s.UnmarshalText([]byte(schemaHeader + "root nonsense\n")); err == nil {
-		t.Fatal("nonsense was accepted")
+		t.Fatal("invalid text was accepted")
 	}
 	if !s.Equal(must(coder.For[int]()).Schema()) {
 		t.Errorf("the schema has become %s", s)

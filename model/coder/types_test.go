@@ -20,7 +20,7 @@ import (
 	"google.golang.org/protobuf/types/known/wrapperspb"
 )
 
-// order is a value as users have them, with something of everything.
+// order is a typical user value, with fields of every kind.
 type order struct {
 	ID       string
 	Placed   time.Time
@@ -45,7 +45,7 @@ type order struct {
 }
 
 type (
-	// vast must not be printed, or compared element by element.
+	// vast is too large to print or to compare element by element.
 	vast struct {
 		Before int
 		Unused [1 << 40]struct{}
@@ -78,7 +78,7 @@ type (
 	}
 )
 
-// Types that contain themselves.
+// Recursive types.
 type (
 	tree struct {
 		Value int
@@ -92,13 +92,13 @@ type (
 	even  struct{ Odd *odd }
 	odd   struct{ Evens []even }
 	stump struct{ Kids [0]stumps }
-	// stumps holds itself only where nothing is stored.
+	// stumps is recursive only through a zero-length array.
 	stumps []stump
 )
 
 // Types that marshal themselves.
 
-// celsius appends, by pointer, one byte less than MarshalBinary would.
+// celsius has pointer receivers. Its AppendBinary writes one byte less than its MarshalBinary.
 type celsius struct{ degrees float64 }
 
 func (c *celsius) AppendBinary(b []byte) ([]byte, error) {
@@ -110,7 +110,7 @@ func (c *celsius) UnmarshalBinary(b []byte) error {
 	return err
 }
 
-// version marshals by value, and unmarshals only into an empty one.
+// version marshals with a value receiver, and can be unmarshaled only into a zero value.
 type version struct{ text string }
 
 func (v version) MarshalBinary() ([]byte, error) { return []byte("v" + v.text), nil }
@@ -122,7 +122,7 @@ func (v *version) UnmarshalBinary(b []byte) error {
 	return nil
 }
 
-// fickle behaves as its text specifies.
+// fickle fails, panics or truncates the buffer during marshaling, depending on its text.
 type fickle struct{ text string }
 
 var errFickle = errors.New("out of sorts")
@@ -154,7 +154,7 @@ type uuid [16]byte
 func (u uuid) MarshalBinary() ([]byte, error)  { return u[:], nil }
 func (u *uuid) UnmarshalBinary(b []byte) error { copy(u[:], b); return nil }
 
-// interned is comparable, marshals itself, and cannot be taken apart.
+// interned is comparable and marshals itself, but cannot be encoded field by field.
 type interned struct {
 	handle unique.Handle[string]
 	_      *int // == does not look at it
@@ -166,7 +166,7 @@ func (i *interned) UnmarshalBinary(b []byte) error {
 	return nil
 }
 
-// ratio is a number that marshals itself, and so can be a key.
+// ratio is a float that marshals itself, and therefore can be a key.
 type ratio float64
 
 func (r ratio) MarshalBinary() ([]byte, error) { return fmt.Appendf(nil, "%g", float64(r)), nil }
@@ -202,7 +202,7 @@ func (d *decimal) UnmarshalBinary(b []byte) error {
 	return d.value.GobDecode(b)
 }
 
-// stamped has time.Time's methods, which know nothing of By.
+// stamped inherits the marshaling methods of time.Time, which ignore the By field.
 type stamped struct {
 	time.Time
 	By string
@@ -210,7 +210,7 @@ type stamped struct {
 
 var _ encoding.BinaryAppender = stamped{}
 
-// caption gets AppendBinary from its field, and has the other methods itself.
+// caption inherits AppendBinary from its embedded field, and defines the other marshaling methods itself.
 type caption struct {
 	appendOnly
 	text string
@@ -222,7 +222,7 @@ func (appendOnly) AppendBinary([]byte) ([]byte, error) { return nil, errors.New(
 
 type appendOnly struct{}
 
-// muted gets AppendBinary from its field, and has UnmarshalBinary itself.
+// muted inherits AppendBinary from its embedded field, and defines UnmarshalBinary itself.
 type muted struct {
 	appendOnly
 	text string
@@ -230,7 +230,7 @@ type muted struct {
 
 func (*muted) UnmarshalBinary([]byte) error { return errors.New("not to be called") }
 
-// receipt gets UnmarshalBinary from its field, which knows nothing of text.
+// receipt inherits UnmarshalBinary from its embedded field, so that method ignores the text field.
 type receipt struct {
 	readOnly
 	text string
@@ -241,12 +241,12 @@ func (*readOnly) UnmarshalBinary([]byte) error   { return errors.New("not to be 
 
 type readOnly struct{ n int }
 
-// writeOnly can be marshaled only, and so is taken apart.
+// writeOnly can be marshaled but not unmarshaled, so it is encoded field by field.
 type writeOnly struct{ n int }
 
 func (w writeOnly) MarshalBinary() ([]byte, error) { return nil, errors.New("not to be called") }
 
-// nothing takes no memory, yet some bytes.
+// nothing is a zero-size type with a non-empty encoding.
 type nothing struct{}
 
 func (nothing) MarshalBinary() ([]byte, error)  { return []byte("-"), nil }

@@ -18,7 +18,8 @@ func TestVarintsAreWrittenAsPackageBinaryWritesThem(t *testing.T) {
 	}
 }
 
-// Any bytes count: numbers of each length, with zeros behind their digits, cut off, or too large.
+// The inputs are arbitrary bytes, covering varints of every length, as well as zero-padded, truncated and overflowing
+// ones.
 func TestVarintsAreReadAsPackageBinaryReadsThem(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 2))
 	for range 100_000 {

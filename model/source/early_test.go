@@ -13,24 +13,24 @@ import (
 	"github.com/millrace/millrace/model/source"
 )
 
-// repeated events can be read by several readers at once, like files.
+// repeated is an events source that several readers can read at once, like a file.
 type repeated struct{ events }
 
 func (repeated) Repeats() bool { return true }
 
-// needing opens a split as the engine does in front of windows by event time.
+// needing opens a split and calls NeedTimes on the reader, as the engine does upstream of event-time windows.
 func needing(t testing.TB, src source.Source[int], s source.Split) source.Reader[int] {
 	t.Helper()
 	r := open(t, src, s)
 	n, ok := source.As[interface{ NeedTimes() }](r)
 	if !ok {
-		t.Fatal("the reader does not take NeedTimes")
+		t.Fatal("the reader does not implement NeedTimes")
 	}
 	n.NeedTimes()
 	return r
 }
 
-// emitted reads up to n times, one element at a time, and lists the elements.
+// emitted calls Read up to n times, one element per call, and returns the elements with their timestamps.
 func emitted(t testing.TB, r source.Reader[int], n int) (lines []string) {
 	t.Helper()
 	for range n {
@@ -58,7 +58,8 @@ func TestElementsBeforeTheFirstEventTimeGetItsWatermark(t *testing.T) {
 	}
 }
 
-// Wherever a reader stops, the next one continues with the same elements at the same times.
+// Wherever a reader stops, a reader resumed from its position emits the same remaining elements with the same
+// timestamps.
 func TestElementsBeforeTheFirstEventTimeStayAfterARestart(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		e := events(append(rapid.SliceOfN(rapid.Just(none), 0, 5).Draw(rt, "early"), rapid.SliceOfN(rapid.IntRange(none, 50), 0, 9).Draw(rt, "events")...))
@@ -69,7 +70,7 @@ func TestElementsBeforeTheFirstEventTimeStayAfterARestart(t *testing.T) {
 		src = source.WithEventTime(src, seconds, source.BoundedOutOfOrderness(5*time.Second))
 		want := emitted(t, needing(t, src, only(t, src)), len(e)+1)
 		if len(want) != len(e) {
-			rt.Fatalf("%d of %d elements came", len(want), len(e))
+			rt.Fatalf("%d of %d elements were emitted", len(want), len(e))
 		}
 		first := needing(t, src, only(t, src))
 		got := emitted(t, first, rapid.IntRange(0, len(e)).Draw(rt, "stop"))

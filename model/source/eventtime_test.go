@@ -16,8 +16,8 @@ import (
 	"github.com/millrace/millrace/model/source"
 )
 
-// events is a source with one split of event times in seconds; none is the
-// element without one.
+// events is a single-split source whose elements are event times in seconds. The value none is an element without an
+// event time.
 type events []int
 
 const none = -1
@@ -81,7 +81,7 @@ func only[T any](t testing.TB, src source.Source[T]) source.Split {
 	return splits[0]
 }
 
-// story reads r to the end, one element at a time, and lists what it saw.
+// story reads r to the end, one element at a time, and returns a trace of the elements and watermarks.
 func story[T any](t testing.TB, r source.Reader[T]) (lines []string) {
 	t.Helper()
 	for {
@@ -172,11 +172,11 @@ func TestEventTimesAreClamped(t *testing.T) {
 	r := open(t, src, only(t, src))
 	r.Read(context.Background(), 1, func(_ *int, at model.Timestamp) {
 		if at != model.MaxTimestamp {
-			t.Errorf("stamped with %d, beyond the end of time", at)
+			t.Errorf("timestamp %d exceeds the maximum", at)
 		}
 	})
 	if got, want := r.Watermark(), model.MaxTimestamp.Add(-1<<63+1); got != want {
-		t.Errorf("watermark %v; the end of time less the longest duration is %v", got, want)
+		t.Errorf("watermark %v; the maximum timestamp minus the longest duration is %v", got, want)
 	}
 }
 
@@ -217,7 +217,7 @@ func FuzzEventTimePosition(f *testing.F) {
 		}
 		again, err := src.Open(context.Background(), r.Position())
 		if err != nil || again.Watermark() != r.Watermark() {
-			t.Errorf("position %q was accepted, and what it was written as was not: %v", p, err)
+			t.Errorf("position %q was accepted, but its re-encoding was not: %v", p, err)
 		}
 	})
 }
@@ -229,14 +229,14 @@ func TestConstructionErrorsAreReportedBeforeReading(t *testing.T) {
 		t.Errorf("Validate: %v", err)
 	}
 	if _, err := bad.Splits(context.Background(), 1); err == nil {
-		t.Error("Splits of a mistaken source")
+		t.Error("Splits succeeded for an invalid source")
 	}
 	if _, err := bad.Open(context.Background(), source.Split{}); err == nil {
-		t.Error("Open of a mistaken source")
+		t.Error("Open succeeded for an invalid source")
 	}
 }
 
-// scripted is a lockstep source whose readers keep the time.
+// scripted is a [source.Lockstep] source whose readers implement [source.Timekeeper].
 type scripted struct{ events }
 
 func (scripted) Lockstep() {}
@@ -257,11 +257,11 @@ func TestSourceDescriptionIsPreserved(t *testing.T) {
 	}
 	k, ok := source.As[source.Timekeeper](open(t, src, only(t, src)))
 	if !ok || k.Now() != 42 {
-		t.Error("its readers no longer keep the time")
+		t.Error("its readers no longer implement Timekeeper")
 	}
 	side := source.WithEventTime(sideBySide{events{1}}, seconds, source.Monotonic())
 	if _, ok := source.As[source.Concurrent](side); !ok {
-		t.Error("a concurrent source is one no longer")
+		t.Error("the source is no longer concurrent")
 	}
 	if _, ok := source.As[source.Lockstep](side); ok {
 		t.Error("a concurrent source is read in lockstep")
@@ -271,7 +271,7 @@ func TestSourceDescriptionIsPreserved(t *testing.T) {
 		t.Error("a plain source is read in lockstep")
 	}
 	if _, ok := source.As[source.Timekeeper](open(t, plain, only(t, plain))); ok {
-		t.Error("readers of a plain source keep the time")
+		t.Error("readers of a plain source implement Timekeeper")
 	}
 }
 
@@ -291,7 +291,7 @@ func TestErrorsOfTheSourcePassThrough(t *testing.T) {
 		t.Errorf("Splits: %v", err)
 	}
 	if _, err := src.Open(context.Background(), source.Split{Position: []byte("eventtime 1 0\nx")}); err == nil {
-		t.Error("Open with a position that the source refuses")
+		t.Error("Open accepted a position that the source rejects")
 	}
 }
 

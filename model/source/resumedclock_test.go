@@ -9,7 +9,8 @@ import (
 	"github.com/millrace/millrace/model/source"
 )
 
-// told sets a reader's processing time, and returns the number of available elements and when the next is due.
+// told sets a reader's processing time and reads once. It returns the number of elements read and the delay until the
+// next one is due.
 func told[T any](t *testing.T, r source.Reader[T], now model.Timestamp) (n int, next time.Duration) {
 	t.Helper()
 	r.(source.Clocked).AdvanceProcessingTime(now)
@@ -20,8 +21,8 @@ func told[T any](t *testing.T, r source.Reader[T], now model.Timestamp) (n int, 
 	return n, status.ResumeAfter
 }
 
-// wantOnTime reads an element each minute by a clock that is a year ahead. It resumes from the position with the right
-// clock. The next element is due a minute after that, and not a year.
+// wantOnTime reads one element per minute with a clock that is a year ahead, then resumes from the reader's position
+// with the correct clock. It checks that the next element is due in a minute rather than a year.
 func wantOnTime[T any](t *testing.T, s source.Source[T]) {
 	t.Helper()
 	ctx := context.Background()
@@ -46,10 +47,10 @@ func wantOnTime[T any](t *testing.T, s source.Source[T]) {
 	}
 	after := open(before.Position())
 	if n, next := told(t, after, right); n != 0 || next != time.Minute {
-		t.Errorf("with the right clock, %d elements come at once, and the next one after %v; want one after a minute", n, next)
+		t.Errorf("with the correct clock, %d elements arrive at once, and the next one after %v; want one after a minute", n, next)
 	}
 	if n, next := told(t, after, right+3*minute); n != 3 || next != time.Minute {
-		t.Errorf("in three minutes, %d elements come, and the next one after %v", n, next)
+		t.Errorf("in three minutes, %d elements arrive, and the next one after %v", n, next)
 	}
 }
 

@@ -18,7 +18,7 @@ func tell[T any](t *testing.T, r source.Reader[T], now model.Timestamp) {
 	t.Helper()
 	k, ok := r.(source.Clocked)
 	if !ok {
-		t.Fatal("the reader does not go by processing time")
+		t.Fatal("the reader does not use processing time")
 	}
 	k.AdvanceProcessingTime(now)
 }
@@ -48,8 +48,8 @@ func TestWallTimeTrailsProcessingTime(t *testing.T) {
 	}
 }
 
-// The clock was ahead when the position was made. A reader that resumes from it does not wait for its own clock to
-// catch up.
+// The clock was ahead when the position was saved. A reader that resumes from that position advances its watermark
+// without waiting for its own clock to catch up.
 func TestWallTimeAdvancesAfterTheClockIsSetBack(t *testing.T) {
 	src := source.WithEventTime(events{none}, seconds, source.WallTime(0))
 	ahead := open(t, src, only(t, src))
@@ -61,7 +61,7 @@ func TestWallTimeAdvancesAfterTheClockIsSetBack(t *testing.T) {
 	if w := resumed.Watermark(); w != seconds(1010) {
 		t.Errorf("ten seconds after it was at 1000 s, the watermark is at %v", w)
 	}
-	// Of two tasks of a job, one may be told the time a little later.
+	// One task of a job may receive a processing-time update slightly later than another.
 	part := open(t, src, resumed.Position())
 	tell(t, part, seconds(1010)-1000)
 	tell(t, part, seconds(1020))
@@ -70,8 +70,7 @@ func TestWallTimeAdvancesAfterTheClockIsSetBack(t *testing.T) {
 	}
 }
 
-// Elements with event times of their own are late only until the clock has caught up with
-// the watermark.
+// Elements that carry their own event times are late only until the clock catches up with the watermark.
 func TestWallTimeWaitsWhereElementsHaveEventTimes(t *testing.T) {
 	src := source.WithEventTime(events{20, 21, 22}, seconds, source.WallTime(0))
 	ahead := open(t, src, only(t, src))
@@ -88,24 +87,24 @@ func TestWallTimeWaitsWhereElementsHaveEventTimes(t *testing.T) {
 			t.Errorf("at %d s, the watermark is at %v, want %d s", now, w, want)
 		}
 	}
-	// The clock is set back between two runs, by 980 s.
+	// The clock is set back by 980 s between two jobs.
 	resumed := open(t, src, ahead.Position())
 	tell(t, resumed, seconds(20))
 	read(resumed)
 	wantAt(resumed, 500, 1000)
 	wantAt(resumed, 1001, 1001)
-	// It is set back during a job, by 300 s, and processing time is ahead of it from then on.
+	// The clock is set back by 300 s during a job, so processing time is ahead of the clock from then on.
 	read(resumed)
 	resumed.(source.Corrected).SetAhead(300 * time.Second)
 	wantAt(resumed, 1200, 1001)
 	wantAt(resumed, 1400, 1100)
-	// A reader that resumes from there knows it before it has read anything.
+	// A reader that resumes from this position applies the offset even before its first read.
 	again := open(t, src, resumed.Position())
 	again.(source.Corrected).SetAhead(300 * time.Second)
 	wantAt(again, 1500, 1200)
 }
 
-// promising is events whose reader knows its watermark, from a list.
+// promising is an events source whose reader takes its watermarks from a list.
 type promising struct {
 	events
 	watermarks []int
@@ -123,7 +122,7 @@ type promisingReader struct {
 
 func (r promisingReader) Watermark() model.Timestamp { return seconds(r.watermarks[r.next]) }
 
-// TrySplit releases all remaining elements but one.
+// TrySplit moves all but one of the remaining elements to the residual.
 func (r promisingReader) TrySplit(float64) (source.Split, bool, error) {
 	if len(r.events)-r.next < 2 {
 		return source.Split{}, false, nil
@@ -151,7 +150,7 @@ func TestManualUsesTheReadersWatermark(t *testing.T) {
 	}
 }
 
-// A residual has the watermark of the whole, whatever that is estimated from.
+// A residual inherits the watermark of the original split, under every watermark strategy.
 func TestAResidualHasTheWatermarkOfTheWhole(t *testing.T) {
 	for _, w := range []source.Watermarks{source.Monotonic(), source.BoundedOutOfOrderness(time.Second), source.Manual(), source.WallTime(time.Minute)} {
 		src := source.WithEventTime(promising{events{10, 20, 30, 40}, []int{none, 5, 7, 9, 11}}, seconds, w)
@@ -182,11 +181,11 @@ func TestWrappingAnUnsplittableReaderKeepsItUnsplittable(t *testing.T) {
 		t.Errorf("TrySplit: %t, %v", ok, err)
 	}
 	if _, ok := r.(source.Clocked); ok {
-		t.Error("a reader that nothing of goes by processing time is told it")
+		t.Error("a reader that does not use processing time implements Clocked")
 	}
 }
 
-// silent is events that declare when they are idle.
+// silent is an events source that declares an idle timeout.
 type silent struct{ events }
 
 func (silent) IdleAfter() time.Duration { return time.Minute }
@@ -232,7 +231,7 @@ func TestWatermarkDescriptions(t *testing.T) {
 		"Watermarks.MaxDrift(-1s)":     source.Monotonic().MaxDrift(-time.Second),
 	} {
 		if err := w.Validate(); err == nil || !strings.Contains(err.Error(), want) {
-			t.Errorf("%v is valid, or not for %q: %v", w, want, err)
+			t.Errorf("%v: want a validation error containing %q, got %v", w, want, err)
 		}
 	}
 }
@@ -250,7 +249,7 @@ func TestErrorsInSequencesAndInstants(t *testing.T) {
 		"End is before Start":     source.Periodic{Interval: time.Second, Start: late, End: early},
 	} {
 		if err := src.Validate(); err == nil || !strings.Contains(err.Error(), want) {
-			t.Errorf("%+v: %v, want one that says %q", src, err, want)
+			t.Errorf("%+v: %v, want an error containing %q", src, err, want)
 		}
 	}
 }
@@ -259,16 +258,15 @@ func TestPositionsOfOtherSequencesAreRejected(t *testing.T) {
 	ctx := context.Background()
 	for _, p := range []string{"", "sequence 2 0 0 9 1 0", "sequence 1 0 0 11 1 0", "sequence 1 5 4 9 1 0", "sequence 1 -1 0 9 1 0", "sequence 1 0 0 9 0 0", "sequence 1 0 0 9 11 0"} {
 		if _, err := (source.Sequence{To: 10}).Open(ctx, source.Split{ID: "a", Position: []byte(p)}); err == nil || !strings.Contains(err.Error(), `split "a"`) {
-			t.Errorf("the position %q is taken, or refused without its split: %v", p, err)
+			t.Errorf("position %q was accepted, or the error does not name its split: %v", p, err)
 		}
 	}
 	if _, err := (source.Periodic{Interval: time.Second}).Open(ctx, source.Split{ID: "a", Position: []byte("periodic 1 5 4")}); err == nil {
-		t.Error("the position of an instant before the first is taken")
+		t.Error("a position before the first instant was accepted")
 	}
 }
 
-// A rate is kept for numbers of any size: number k is due k·Per/Count after the
-// start, rounded down.
+// The rate is respected for numbers of any magnitude: number k is due k·Per/Count after the start, rounded down.
 func TestRateIsRespected(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		s := source.Sequence{
@@ -291,7 +289,7 @@ func TestRateIsRespected(t *testing.T) {
 		emit := func(v *int64, at model.Timestamp) {
 			want := model.Timestamp(k * int64(s.Per/time.Microsecond) / s.Count)
 			if *v != s.From+k || at != want || at > now {
-				rt.Fatalf("number %d comes as %d at %d, want at %d, and now is %d", k, *v, at, want, now)
+				rt.Fatalf("number %d was emitted as %d at %d, want at %d, and now is %d", k, *v, at, want, now)
 			}
 			k++
 		}
@@ -306,7 +304,7 @@ func TestRateIsRespected(t *testing.T) {
 	})
 }
 
-// The third element is of the year 2096. Those after it are not late.
+// The third element has a timestamp in the year 2096. It must not make the following elements late.
 func TestTimesFarAheadDoNotMoveTheWatermark(t *testing.T) {
 	src := source.WithEventTime(events{10, 3620, 4_000_000_000, 3590, 3700}, seconds, source.Monotonic().MaxAhead(time.Hour))
 	r := open(t, src, only(t, src))
@@ -325,7 +323,8 @@ func TestTimesFarAheadDoNotMoveTheWatermark(t *testing.T) {
 	}
 }
 
-// The reader of a topic has nothing after each element. A restart continues where the watermark was.
+// As with a quiet topic, the reader is idle after each element. After a restart, the watermark resumes from its
+// previous value.
 func TestWatermarkFollowsTheClockWhileIdle(t *testing.T) {
 	src := source.WithEventTime(letters{100, 400}, seconds, source.BoundedOutOfOrderness(5*time.Second).FollowClock(time.Minute))
 	r := open(t, src, only(t, src))
@@ -346,7 +345,7 @@ func TestWatermarkFollowsTheClockWhileIdle(t *testing.T) {
 			t.Errorf("at %d s, the watermark is %v, want %v", step.now, w, seconds(step.want))
 		}
 		if status.ResumeAfter > time.Second {
-			t.Errorf("at %d s, the reader wants to be left alone for %v", step.now, status.ResumeAfter)
+			t.Errorf("at %d s, the reader asks to resume after %v", step.now, status.ResumeAfter)
 		}
 	}
 	if w := open(t, src, r.Position()).Watermark(); w != seconds(440) {
@@ -354,7 +353,7 @@ func TestWatermarkFollowsTheClockWhileIdle(t *testing.T) {
 	}
 }
 
-// letters are emitted one at a time, when the clock passes their event time.
+// letters is a source that emits each element when the clock passes its event time.
 type letters []int
 
 func (letters) Bounded() bool { return false }
@@ -389,7 +388,7 @@ func (b boxed) Unwrap() any { return b.Source }
 func TestWrappersForwardOptionalInterfaces(t *testing.T) {
 	src := boxed{source.WithWatermarks(boxed{silent{}}, source.Monotonic())}
 	if i, ok := source.As[source.Idling](src); !ok || i.IdleAfter() != time.Minute {
-		t.Error("the source in the box has lost when it is idle")
+		t.Error("the wrapped source lost its idle timeout")
 	}
 	if _, ok := source.As[source.Growing](boxed{silent{}}); ok {
 		t.Error("a source that does not grow is a Growing one")
@@ -399,7 +398,8 @@ func TestWrappersForwardOptionalInterfaces(t *testing.T) {
 	}
 }
 
-// An unsure reader has nothing, and was last certain of that half a minute ago, or never.
+// unsure is a source whose reader has no data, and reports that it was last caught up 30 seconds ago or, if known is
+// false, never.
 type unsure struct {
 	letters
 	known bool

@@ -7,7 +7,7 @@ import (
 	"github.com/millrace/millrace/model/state"
 )
 
-// An element has a Scope in a field, like the arguments of a DoFn.
+// An element embeds a Scope, as the arguments of a DoFn do.
 type element struct {
 	state.Scope
 	v int
@@ -41,6 +41,6 @@ func BenchmarkCombining(b *testing.B) {
 	}
 }
 
-// state.Scope is the same type as binding.Scope. If it were another interface type, each use
-// of a cell would pay for a conversion.
+// state.Scope must be the same type as binding.Scope. If it were a distinct interface type, every state access would
+// incur an interface conversion.
 var _ func(binding.Scope) = func(state.Scope) {}

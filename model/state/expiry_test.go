@@ -9,8 +9,7 @@ import (
 	"github.com/millrace/millrace/model/state"
 )
 
-// If an element comes out of order, the values that a later element added must not expire
-// sooner.
+// An out-of-order element must not shorten the TTL of values added by an element with a later timestamp.
 func TestEarlierAddDoesNotShortenTheTTL(t *testing.T) {
 	ttl := state.ExpireAfterEventTime(60 * time.Microsecond)
 	seen := state.NewSet[string]("seen", ttl)
@@ -32,7 +31,7 @@ func TestEarlierAddDoesNotShortenTheTTL(t *testing.T) {
 		h.sweep()
 		h.evict(t)
 		if has, got := seen.Has(h, "a"), sum.Get(h); has != want.has || got != want.sum {
-			t.Errorf("at %d: the value is there: %v, the sum is %d; want %v and %d", want.at, has, got, want.has, want.sum)
+			t.Errorf("at %d: value present: %v, sum %d; want %v and %d", want.at, has, got, want.has, want.sum)
 		}
 	}
 	if err := h.End(); err != nil {
@@ -40,8 +39,8 @@ func TestEarlierAddDoesNotShortenTheTTL(t *testing.T) {
 	}
 }
 
-// A later version of a program keeps values longer. Values that it adds may have earlier timestamps than those of the
-// earlier version, which expire first.
+// A new program version increases the TTL. The values that it adds may have earlier timestamps than the old version's
+// values, although the old values expire first.
 func TestALongerExpiryKeepsFreshValues(t *testing.T) {
 	with := func(ttl time.Duration) (*host, state.OrderedList[string]) {
 		list := state.NewOrderedList[string]("visits", state.ExpireAfterEventTime(ttl))

@@ -9,7 +9,7 @@ import (
 	"github.com/millrace/millrace/model/state"
 )
 
-// A host keeps the cells of one key and window. It can encode them and read them back.
+// A host stores the state cells of one key and window. It can encode and decode them.
 type host struct {
 	*binding.Frame
 	layout *binding.Layout
@@ -78,7 +78,7 @@ func (h *host) sweep() {
 	}
 }
 
-// evict encodes all cells and reads them back.
+// evict simulates an eviction by encoding and decoding all state cells.
 func (h *host) evict(t interface{ Fatalf(string, ...any) }) {
 	for i, s := range h.slots {
 		if s == nil {
@@ -120,7 +120,7 @@ func TestTruncatedCellIsRejected(t *testing.T) {
 		}
 		for n := range whole {
 			if _, _, err := spec.Decode(whole[:n]); err == nil {
-				t.Errorf("the first %d of %d bytes of a %v are read as a whole one", n, len(whole), spec.Kind)
+				t.Errorf("the first %d of %d bytes of a %v were decoded as a complete value", n, len(whole), spec.Kind)
 			}
 		}
 	}

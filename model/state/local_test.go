@@ -71,11 +71,11 @@ func TestLocalRemovesExpiredState(t *testing.T) {
 	v.Set(l, 1)
 	l.AdvanceWatermark(14)
 	if _, ok := v.Lookup(l); !ok {
-		t.Error("it is gone after 9µs")
+		t.Error("the value is missing after 9µs")
 	}
 	l.AdvanceWatermark(15)
 	if _, ok := v.Lookup(l); ok {
-		t.Error("it is there after 10µs")
+		t.Error("the value is still present after 10µs")
 	}
 }
 
@@ -88,7 +88,7 @@ func TestLocalReportsInvalidCells(t *testing.T) {
 	}
 }
 
-// A copy of a cell is the same cell.
+// A copy of a state cell refers to the same state.
 func TestCopiesOfCells(t *testing.T) {
 	type fn struct{ v state.Value[string] }
 	d := fn{state.NewValue[string]("v")}

@@ -12,8 +12,8 @@ import (
 	"github.com/millrace/millrace/model/state"
 )
 
-// Merged cells have the same contents as the cells of one window that got all writes, those
-// of the earlier window first.
+// Merged state equals the state of a single window that received all the writes, starting with those of the earlier
+// window.
 func TestMergedCellsContainBothValues(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		sum := state.NewCombining("sum", sums{})
@@ -71,7 +71,7 @@ func second(seq func(func(model.Timestamp, int) bool)) func(func(int) bool) {
 	}
 }
 
-// Contents expire in a merged window when they would have expired in their own.
+// State in a merged window expires when it would have expired in its original window.
 func TestMergedCellsExpireAsTheirPartsDo(t *testing.T) {
 	tick := state.ExpireAfterEventTime(10_000) // 10 microseconds
 	sum := state.NewCombining("sum", sums{}, tick)

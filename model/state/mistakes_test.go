@@ -16,7 +16,7 @@ import (
 
 type counter struct{}
 
-// lists has the results of methods Cells, most of them with an error.
+// lists holds example results of a Cells method, most of them invalid.
 var lists = map[string]func() []state.Cell{
 	"no constructor": func() []state.Cell { return []state.Cell{state.Value[int]{}} },
 	"nil":            func() []state.Cell { return []state.Cell{nil} },
@@ -71,7 +71,7 @@ func (e stringError) Error() string { return string(e) }
 
 const errChoosy = stringError("the combiner is not in the mood")
 
-// uses has calls that use cells in a wrong way. Cells lists a and b.
+// uses holds functions that misuse state cells. Only a and b are declared.
 var uses = map[string]func(l *state.Local, a state.Value[int], b state.EventTimer){
 	"unlisted": func(l *state.Local, _ state.Value[int], _ state.EventTimer) { state.NewBag[int]("other").Add(l, 1) },
 	"another of the name": func(l *state.Local, _ state.Value[int], _ state.EventTimer) {
@@ -94,8 +94,8 @@ var uses = map[string]func(l *state.Local, a state.Value[int], b state.EventTime
 
 var line = regexp.MustCompile(`\w+_test\.go:\d+`)
 
-// TestMistakes prints the errors for wrong lists of cells and for wrong uses, with LINE
-// for lines of this file.
+// TestMistakes prints the errors for invalid state declarations and invalid state accesses. Line numbers in this file
+// are printed as LINE.
 //
 //	list NAME   binds the cells of lists[NAME]
 //	use NAME    calls uses[NAME]
@@ -124,12 +124,12 @@ func TestMistakes(t *testing.T) {
 	})
 	for name := range lists {
 		if !seen["list "+name] {
-			t.Errorf("testdata/mistakes does not tell of the list %q", name)
+			t.Errorf("testdata/mistakes has no case for the list %q", name)
 		}
 	}
 	for name := range uses {
 		if !seen["use "+name] {
-			t.Errorf("testdata/mistakes does not tell of the use %q", name)
+			t.Errorf("testdata/mistakes has no case for the use %q", name)
 		}
 	}
 }
@@ -153,7 +153,7 @@ func TestCellUsedOutsideACall(t *testing.T) {
 	}
 	h.Begin()
 	if v.Set(h, 1); v.Get(h) != 1 || h.End() != nil {
-		t.Error("the next call suffers")
+		t.Error("the error affects the next call")
 	}
 }
 

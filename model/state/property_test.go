@@ -16,7 +16,7 @@ import (
 
 const hour = time.Hour
 
-// sums is a Combiner that adds numbers. It does not need package transforms.
+// sums is a Combiner that adds numbers. It avoids a dependency on package transforms.
 type sums struct{}
 
 func (sums) New() int           { return 0 }
@@ -24,13 +24,13 @@ func (sums) Add(a, v int) int   { return a + v }
 func (sums) Merge(a, b int) int { return a + b }
 func (sums) Result(a int) int   { return a }
 
-// A dated is a value in the model of a cell, with its expiry.
+// A dated is a value with its expiry time, in the reference model of a state cell.
 type dated[T any] struct {
 	at, expires model.Timestamp // at is set only for an ordered list
 	v           T
 }
 
-// A run tests a cell with random writes, reads and evictions, while time passes.
+// A run is one trial that applies random writes, reads and evictions to a state cell while time advances.
 type run struct {
 	*rapid.T
 	host  *host
@@ -38,7 +38,7 @@ type run struct {
 	ttl   model.Timestamp // 0 if the cell has no expiry
 }
 
-// expires returns when contents that are written now expire.
+// expires returns the expiry time of a value written now.
 func (r *run) expires() model.Timestamp {
 	if r.ttl == 0 {
 		return model.MaxTimestamp + 1
@@ -80,8 +80,8 @@ func equal(a, b any) bool {
 	return a == b
 }
 
-// check compares a cell with a simple model of it, in random runs. Make declares the cell.
-// Actions returns the operations on the cell and its model; the one named "" compares them.
+// check compares a state cell with a simple reference model under random operations. The make function declares the
+// cell. The actions function returns the operations on the cell and the model; the operation named "" compares the two.
 func check[C state.Cell](t *testing.T, make func(...state.Option) C, actions func(r *run, c C) map[string]func(*rapid.T)) {
 	rapid.Check(t, func(rt *rapid.T) {
 		r := &run{T: rt}
@@ -195,7 +195,7 @@ func TestBagIsASlice(t *testing.T) {
 	})
 }
 
-// A dict is a map that remembers the order of its keys.
+// A dict is a map that preserves key order.
 type dict struct {
 	keys []int
 	m    map[int]dated[int]

@@ -7,7 +7,7 @@ import (
 	"github.com/millrace/millrace/model"
 )
 
-// One item in a hundred stays for long. The memory of the others is free soon after they were removed.
+// One item in a hundred is long-lived. The memory of the other items is released soon after their removal.
 func TestRemovedItemsGiveBackTheirMemory(t *testing.T) {
 	const all, lag = 100_000, 1000
 	var l sortedList[int]
@@ -23,12 +23,12 @@ func TestRemovedItemsGiveBackTheirMemory(t *testing.T) {
 		room += cap(r.items)
 	}
 	if want := all/100 + lag*99/100; items != want || room > 4*want {
-		t.Errorf("there are %d items, want %d, in the memory of %d", items, want, room)
+		t.Errorf("got %d items, want %d; capacity is %d", items, want, room)
 	}
 }
 
-// An iterator sees the items as they were when it began, whatever changes meanwhile. A change copies
-// only the runs that it touches.
+// An iterator sees a snapshot from the start of the iteration, regardless of later changes. A change copies only the
+// sorted runs that it modifies.
 func TestIterationSeesASnapshot(t *testing.T) {
 	const all = 10 * maxRunLen
 	var l sortedList[int]
@@ -62,7 +62,7 @@ func TestIterationSeesASnapshot(t *testing.T) {
 	}
 }
 
-// A list that is filled and emptied repeatedly needs no new memory.
+// Repeatedly filling and emptying a list does not allocate.
 func TestAnEmptiedListIsUsedAgain(t *testing.T) {
 	var l sortedList[string]
 	var cell listCell[string]
@@ -83,7 +83,7 @@ func TestAnEmptiedListIsUsedAgain(t *testing.T) {
 	}
 }
 
-// An iterator still sees its items when their list has been emptied and is another key's.
+// An iterator still sees its items after the list has been emptied and reused for another key.
 func TestIterationSurvivesListReuse(t *testing.T) {
 	var l sortedList[int]
 	var cell listCell[int]
@@ -101,6 +101,6 @@ func TestIterationSurvivesListReuse(t *testing.T) {
 		return true
 	})
 	if !slices.Equal(seen, []int{0, 1, 2}) {
-		t.Errorf("it saw %v", seen)
+		t.Errorf("the iterator saw %v", seen)
 	}
 }

@@ -17,7 +17,7 @@ import (
 	_ "github.com/millrace/millrace/objectstore/blobs"
 )
 
-// Checkpoints rely on this. It is tested with each store that is at hand here.
+// Checkpoints rely on this bucket contract. It is tested against every locally available store.
 func TestBuckets(t *testing.T) {
 	for _, url := range []string{"file://" + filepath.ToSlash(t.TempDir()) + "/a/b", "mem://conformance", "mem://conformance/deeper/down"} {
 		t.Run(url[:4], func(t *testing.T) { conform(t, url) })
@@ -63,10 +63,10 @@ func conform(t *testing.T, url string) {
 	}
 	want("")
 	if _, err := b.Open(t.Context(), "a/none"); !errors.Is(err, fs.ErrNotExist) {
-		t.Errorf("opening what is not there: %v", err)
+		t.Errorf("opening a missing object: %v", err)
 	}
 	if err := b.Delete(t.Context(), "a/none"); err != nil {
-		t.Errorf("removing what is not there: %v", err)
+		t.Errorf("removing a missing object: %v", err)
 	}
 	for _, content := range []string{"one", "three"} {
 		if err := b.Put(t.Context(), "a/x", strings.NewReader(content)); err != nil || read("a/x") != content {
@@ -77,12 +77,12 @@ func conform(t *testing.T, url string) {
 	for _, name := range []string{"a/x", "a/y"} {
 		half := io.MultiReader(bytes.NewReader(make([]byte, 1<<20)), iotest.ErrReader(broken))
 		if err := b.Put(t.Context(), name, half); !errors.Is(err, broken) {
-			t.Errorf("put of what cannot be read: %v", err)
+			t.Errorf("put from a failing reader: %v", err)
 		}
 	}
 	want("", "a/x 5")
 	if err := b.Create(t.Context(), "a/x", []byte("new")); !errors.Is(err, fs.ErrExist) || read("a/x") != "three" {
-		t.Errorf("creating what is there: %v, and is %s", err, read("a/x"))
+		t.Errorf("creating an existing object: %v; its content is %s", err, read("a/x"))
 	}
 	var all sync.WaitGroup
 	created := make(chan int, 8)

@@ -18,7 +18,7 @@ import (
 	"github.com/millrace/millrace/objectstore/blobs"
 )
 
-// A scriptedDriver answers requests with its functions.
+// A scriptedDriver delegates requests to its function fields.
 type scriptedDriver struct {
 	driver.Bucket
 	list func(context.Context) error

@@ -14,7 +14,8 @@ import (
 	"github.com/millrace/millrace/objectstore/blobs"
 )
 
-// A store is a driver whose errors all have the code NotFound: that of Google Cloud Storage for whatever is forbidden.
+// A store is a driver that reports every error as NotFound, as the Google Cloud Storage driver does for forbidden
+// requests.
 type store struct {
 	driver.Bucket
 	has       string

@@ -19,7 +19,7 @@ import (
 	"github.com/millrace/millrace/transforms"
 )
 
-// An acknowledging counter records the position that was acknowledged.
+// acknowledging is a counter source that passes each acknowledged position to a callback.
 type acknowledging struct {
 	*counter
 	tell func(next int) error
@@ -56,8 +56,8 @@ func (b *book) size() (n int) {
 	return n
 }
 
-// Two numbers arrive between checkpoints. The source is acknowledged once they are committed. Occasional failures to
-// acknowledge are harmless.
+// Two numbers arrive between checkpoints, and are acknowledged to the source once they are committed. Occasional
+// acknowledgement failures are harmless.
 func TestSourcesAreAcknowledged(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		fs, out, calls, last := vfs.NewMem(), &book{}, 0, 0
@@ -66,7 +66,7 @@ func TestSourcesAreAcknowledged(t *testing.T) {
 				return errBroken
 			}
 			if n := out.size(); n != next {
-				t.Errorf("the source is told that %d numbers are processed, and %d are committed", next, n)
+				t.Errorf("%d numbers are acknowledged, but %d are committed", next, n)
 			}
 			last = next
 			return nil
@@ -77,13 +77,13 @@ func TestSourcesAreAcknowledged(t *testing.T) {
 			t.Fatal(err)
 		}
 		if last == 0 || last == 20 {
-			t.Errorf("in the middle, the source is told of %d numbers", last)
+			t.Errorf("midway, %d numbers are acknowledged", last)
 		}
 		if _, err := savedIn(fs).Run(t.Context(), src.to(out)); err != nil {
 			t.Fatal(err)
 		}
 		if last != 20 && calls%3 != 1 {
-			t.Errorf("at the end, the source is told of %d numbers, want 20", last)
+			t.Errorf("at the end, %d numbers are acknowledged, want 20", last)
 		}
 	})
 }
@@ -92,7 +92,7 @@ func TestWithoutCheckpointsSourcesAreAcknowledgedAtTheEnd(t *testing.T) {
 	var told []int
 	src := acknowledging{&counter{n: 20}, func(next int) error { told = append(told, next); return nil }}
 	if err := direct.Run(t.Context(), src.to(&book{})); err != nil || len(told) != 1 || told[0] != 20 {
-		t.Errorf("the source was told %v, want [20]; %v", told, err)
+		t.Errorf("acknowledged %v, want [20]; %v", told, err)
 	}
 	told = nil
 	src.onRead = func(_ context.Context, next int) error {
@@ -102,12 +102,12 @@ func TestWithoutCheckpointsSourcesAreAcknowledgedAtTheEnd(t *testing.T) {
 		return nil
 	}
 	if err := direct.Run(t.Context(), src.to(&book{})); err == nil || len(told) > 0 {
-		t.Errorf("a run that fails has told the source %v; %v", told, err)
+		t.Errorf("a failed job acknowledged %v; %v", told, err)
 	}
 }
 
-// A job restored after the loss of its machine reads from the last uploaded checkpoint, so the source must keep that
-// input.
+// After a machine is lost, the job resumes from the last uploaded checkpoint, so the source must retain all input after
+// that checkpoint.
 func TestSourcesAreAcknowledgedOnlyUpToTheUploadedCheckpoint(t *testing.T) {
 	store := &outage{}
 	objectstore.Register(store)

@@ -14,7 +14,7 @@ import (
 	"github.com/millrace/millrace/transforms"
 )
 
-// A timeline is a counter whose watermark is the next number, or stands still.
+// A timeline is a counter source whose watermark is the next number or, if still is set, does not advance.
 type timeline struct {
 	*counter
 	still bool
@@ -37,7 +37,7 @@ func (r timelineReader) Watermark() model.Timestamp {
 	return model.Timestamp(r.next)
 }
 
-// A race reads two sources. It takes ten times as long to read a number of the slow one.
+// A race reads a fast and a slow source. The slow source takes ten times as long per number.
 type race struct {
 	still bool         // the watermark of the slow one
 	read  atomic.Int64 // of the slow one
@@ -68,7 +68,7 @@ func (r *race) run(t *testing.T, p *model.Pipeline, parallelism int) {
 	}
 }
 
-// The fast source waits, so that a join of both keeps little.
+// The fast source is paused, so that a join of the two sources buffers little state.
 func TestNoSourceIsReadFarAheadOfOneThatItIsJoinedWith(t *testing.T) {
 	for _, parallelism := range []int{1, 2} {
 		t.Run(fmt.Sprint(parallelism), func(t *testing.T) {
@@ -109,7 +109,7 @@ func TestNoSourceWaitsForAStalledWatermark(t *testing.T) {
 	})
 }
 
-// A dozing source has nothing to read for an hour, in the middle.
+// A dozing source is idle for an hour in the middle of its input.
 type dozing struct{ timeline }
 
 type dozingReader struct {
@@ -130,7 +130,7 @@ func (r dozingReader) Read(ctx context.Context, limit int, emit func(*int, model
 	return r.timelineReader.Read(ctx, limit, emit)
 }
 
-// The source that has nothing to read was ahead before.
+// The idle source was ahead of the other source before it became idle.
 func TestNoSourceWaitsForOneThatHasNothingToRead(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		begun := time.Now()

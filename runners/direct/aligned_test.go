@@ -14,8 +14,7 @@ import (
 	"github.com/millrace/millrace/transforms"
 )
 
-// Split 1 is 500 µs ahead of split 0. It may be read only up to 100 µs ahead, until split 0 has
-// nothing more for now.
+// Split 1 is 500 µs ahead of split 0. Watermark alignment limits its drift to 100 µs until split 0 runs out of data.
 func TestSplitsThatAreAheadWait(t *testing.T) {
 	const batch, drift = 10, 100
 	for _, parallelism := range []int{1, 2, 3} {
@@ -88,7 +87,7 @@ func TestAReaderWakesItsTask(t *testing.T) {
 			t.Fatal(err)
 		}
 		if came != 5*time.Second {
-			t.Errorf("the letter came after %v, want 5s", came)
+			t.Errorf("the message arrived after %v, want 5s", came)
 		}
 	})
 }

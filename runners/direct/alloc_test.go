@@ -13,8 +13,8 @@ import (
 	"github.com/millrace/millrace/windowing"
 )
 
-// TestElementsAreNotAllocated compares runs over n and over twice as many elements. That
-// leaves out the cost that a run has only once.
+// TestElementsAreNotAllocated compares the allocations of jobs with n and 2n elements, which cancels out the fixed cost
+// of a job.
 func TestElementsAreNotAllocated(t *testing.T) {
 	for name, c := range map[string]struct {
 		run  func(t *testing.T, n int)

@@ -16,8 +16,8 @@ import (
 	"github.com/millrace/millrace/transforms"
 )
 
-// Users' readers and writers are small, and change with every element. Those of different tasks lie on
-// cache lines of their own, also if one worker opens them all.
+// User-defined readers and writers are small, and are modified for every element. Those of different tasks must be on
+// separate cache lines, even if one worker opens them all.
 func TestReadersAndWritersShareNoCacheLine(t *testing.T) {
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
 	defer debug.SetGCPercent(debug.SetGCPercent(-1)) // what it frees would be filled in any order
@@ -40,7 +40,7 @@ func TestReadersAndWritersShareNoCacheLine(t *testing.T) {
 	}
 }
 
-// places are the addresses of objects.
+// places records the addresses of objects.
 type places struct {
 	mu  sync.Mutex
 	all []uintptr
@@ -64,7 +64,7 @@ func (s placedSource) Open(ctx context.Context, split source.Split) (source.Read
 	return counting, err
 }
 
-// A countingReader is as small as many a reader is.
+// A countingReader is as small as a typical reader.
 type countingReader struct {
 	source.Reader[int]
 	reads int

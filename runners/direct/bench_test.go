@@ -15,14 +15,13 @@ import (
 	"github.com/millrace/millrace/windowing"
 )
 
-// A timedKey is an element of the benchmarks.
+// A timedKey is a benchmark element: a key and its event time.
 type timedKey struct {
 	at  model.Timestamp
 	key int64
 }
 
-// timed is a source of elements with their event times; the watermark stays
-// behind all of them until the end.
+// timed is a source of timestamped elements. Its watermark stays below all the timestamps until the input ends.
 type timed []timedKey
 
 func (timed) Bounded() bool { return true }
@@ -58,10 +57,9 @@ func countIn(b *testing.B, elements timed, s model.WindowingStrategy) {
 	}
 }
 
-// BenchmarkSessions has 100, 1,000 and 10,000 keys, each with 100 sessions of three
-// elements. These arrive in random order, and most of them merge windows. The time per
-// element stays about the same: the cost is linear. It prints the ratio to the
-// smallest.
+// BenchmarkSessions uses 100, 1,000 and 10,000 keys, each with 100 sessions of three elements. The elements arrive in
+// random order, and most of them cause a window merge. The cost is linear, so the time per element stays about
+// constant. It reports that time relative to the smallest case.
 func BenchmarkSessions(b *testing.B) {
 	const perKey, perSession = 100, 3
 	gap := 10 * time.Second
@@ -92,9 +90,9 @@ func BenchmarkSessions(b *testing.B) {
 	}
 }
 
-// BenchmarkTriggers counts the same elements in fixed windows under several triggers. The
-// default trigger costs the same whether it is set or not: other triggers cost nothing if
-// they are not used. It prints the ratio to no trigger at all.
+// BenchmarkTriggers counts the same elements in fixed windows under several triggers. Setting the default trigger
+// explicitly should cost nothing, and neither should the support for unused triggers. It reports each cost relative to
+// setting no trigger.
 func BenchmarkTriggers(b *testing.B) {
 	elements := make(timed, 1_000_000)
 	rng := rand.New(rand.NewPCG(3, 4))

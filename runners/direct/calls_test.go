@@ -19,7 +19,7 @@ import (
 	"github.com/millrace/millrace/windowing"
 )
 
-// A service answers after ten milliseconds, and does not answer while it is down.
+// A service responds after ten milliseconds, and does not respond while it is down.
 type service struct {
 	up   chan struct{} // closed when it is up
 	fine int           // numbers below this one are answered all the same
@@ -37,10 +37,10 @@ func (s *service) ask(ctx context.Context, v int) (int, error) {
 	return v, nil
 }
 
-// A calling is a pipeline from c to b that calls s for each number.
+// A calling builds a pipeline from c to b that calls s for each number.
 type calling func(c *counter, s *service, b *book) *model.Pipeline
 
-// eachCalling runs f in virtual time, with the calls in one place of a pipeline after the other.
+// eachCalling runs f in virtual time, once for each position of the Async transform: after zero, one and two shuffles.
 func eachCalling(t *testing.T, f func(t *testing.T, pipeline calling)) {
 	for shuffles, name := range []string{"behind the source", "behind a shuffle", "behind two shuffles"} {
 		t.Run(name, func(t *testing.T) {
@@ -59,7 +59,7 @@ func eachCalling(t *testing.T, f func(t *testing.T, pipeline calling)) {
 	}
 }
 
-// numbers returns what was committed, in order.
+// numbers returns the committed elements, in order.
 func (b *book) numbers() (list []int) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -69,8 +69,8 @@ func (b *book) numbers() (list []int) {
 	return list
 }
 
-// The service is down for a minute. Each second there is a checkpoint nevertheless, and the sink commits what was
-// answered before. The state does not grow, since nothing more is read.
+// The service is down for a minute. Checkpoints still complete every second, and the sink commits the earlier
+// responses. State does not grow, because the source is backpressured.
 func TestCheckpointsDoNotWaitForAServiceThatIsDown(t *testing.T) {
 	eachCalling(t, func(t *testing.T, pipeline calling) {
 		const n = 5000
@@ -97,7 +97,7 @@ func TestCheckpointsDoNotWaitForAServiceThatIsDown(t *testing.T) {
 	})
 }
 
-// The input ends while the service is down. Checkpoints continue until the last answer is there.
+// The input ends while the service is down. Checkpoints continue until the last response arrives.
 func TestCheckpointsContinueAfterEndOfInput(t *testing.T) {
 	eachCalling(t, func(t *testing.T, pipeline calling) {
 		s, out := &service{up: make(chan struct{})}, &book{}
@@ -112,8 +112,8 @@ func TestCheckpointsContinueAfterEndOfInput(t *testing.T) {
 	})
 }
 
-// Jobs are stopped while the service is down, and others continue with more tasks or fewer. A stop does not wait for
-// the service. In the end, each number is there once. With one task all along, they are in order.
+// Jobs are stopped while the service is down, and resume with higher or lower parallelism. A stop does not wait for the
+// service. Each number is committed exactly once, and in order if the parallelism is always 1.
 func TestCallsAreMadeAgainAfterARestart(t *testing.T) {
 	for _, tasks := range [][]int{{1, 1, 1, 1}, {2, 3, 1, 4}} {
 		eachCalling(t, func(t *testing.T, pipeline calling) {
@@ -131,7 +131,7 @@ func TestCallsAreMadeAgainAfterARestart(t *testing.T) {
 				begun := time.Now()
 				_, err := r.Run(t.Context(), pipeline(&counter{n: n}, s, out))
 				if took := time.Since(begun); !last && (!errors.Is(err, runners.ErrStopped) || took > 6*time.Second) || last && err != nil {
-					t.Fatalf("run %d ended after %v: %v", i, took, err)
+					t.Fatalf("job %d ended after %v: %v", i, took, err)
 				}
 			}
 			if out.want(t, n); tasks[0] == 1 && !slices.IsSorted(out.numbers()) {
@@ -141,7 +141,7 @@ func TestCallsAreMadeAgainAfterARestart(t *testing.T) {
 	}
 }
 
-// A later version continues with the elements that wait, though it makes dead letters of those that cannot be answered.
+// A new program version resumes the pending calls, even though it now sends failed calls to a dead-letter output.
 func TestUpgradedProgramRepeatsPendingCalls(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		fs, out, s := vfs.NewMem(), &book{}, &service{up: make(chan struct{})}
@@ -180,7 +180,7 @@ func TestElementsOfCallsNeedACoder(t *testing.T) {
 	}
 }
 
-// ticks emits a number ten times a second, from the first element on.
+// ticks is a DoFn that emits a number ten times a second after it receives its first element.
 type ticks struct {
 	timer state.ProcessingTimer
 	fired *atomic.Int64
@@ -203,8 +203,9 @@ func (ticks) OnWindowExpiration(context.Context, *transforms.Firing[int], transf
 	return nil
 }
 
-// Timers upstream of the calls pause while the service is down, also during checkpoints, or their output would be
-// buffered without limit. They resume once it responds, without catching up on the whole minute at once.
+// Timers upstream of the Async transform pause while the service is down, even during checkpoints; otherwise their
+// output would be buffered without limit. They resume when the service responds, without catching up on the whole
+// minute at once.
 func TestTimersPauseWhileAServiceIsDown(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		one := &counter{n: 2, pause: 33 * time.Millisecond, waits: func(next int) bool { return next > 0 }}
@@ -235,8 +236,8 @@ func TestTimersPauseWhileAServiceIsDown(t *testing.T) {
 	})
 }
 
-// While no element waits for the service, a checkpoint has nothing of the calls. So a later version may do without
-// them, or have others.
+// If no call is pending, a checkpoint contains no state for the Async transform, so a new program version may remove or
+// change the transform.
 func TestCallsMayChangeWhileNoElementWaits(t *testing.T) {
 	s := &service{fine: 100}
 	calls := transforms.Calls{AtOnce: 4}

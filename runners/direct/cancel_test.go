@@ -14,11 +14,10 @@ import (
 	"github.com/millrace/millrace/transforms"
 )
 
-// aWhile is longer than any test waits. Only the fake time of a synctest bubble gets that
-// far.
+// aWhile is longer than any test waits in real time. Only the fake clock of a synctest bubble advances that far.
 const aWhile = time.Hour
 
-// In a synctest bubble a goroutine that outlives the test fails it.
+// In a synctest bubble, a leaked goroutine fails the test.
 
 func TestCancellationEndsAJobThatIsBusy(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -34,10 +33,10 @@ func TestCancellationEndsAJobThatIsBusy(t *testing.T) {
 		transforms.Write(src.read(&p), out)
 		_, err := direct.Runner{Parallelism: 2}.Run(ctx, &p)
 		if err != context.Canceled {
-			t.Errorf("the run returned %v, want context.Canceled", err)
+			t.Errorf("the job returned %v, want context.Canceled", err)
 		}
 		if err := out.left(); err != nil {
-			t.Error("after a cancelled run", err)
+			t.Error("after a cancelled job", err)
 		}
 		if src.opened.Load() != src.closed.Load() {
 			t.Errorf("%d readers were opened and %d closed", src.opened.Load(), src.closed.Load())
@@ -60,19 +59,19 @@ func TestCancellationEndsAJobThatWaits(t *testing.T) {
 		begun := time.Now()
 		_, err := direct.Runner{Parallelism: 2}.Run(ctx, &p)
 		if !errors.Is(err, why) {
-			t.Errorf("the run returned %v, want the cause", err)
+			t.Errorf("the job returned %v, want the cause", err)
 		}
 		if waited := time.Since(begun); waited != 0 {
-			t.Errorf("the run ended %v after it was called off", waited)
+			t.Errorf("the job ended %v after it was cancelled", waited)
 		}
 		if err := out.left(); err != nil {
-			t.Error("after a cancelled run", err)
+			t.Error("after a cancelled job", err)
 		}
 	})
 }
 
-// Two runs share an errgroup, and one is stopped. The group cancels the other one, with ErrStopped as the cause. That
-// is no graceful stop: some of its tasks have prepared their output, and others have not.
+// Two jobs share an errgroup, and one is stopped. The group cancels the other job with ErrStopped as the cause. That is
+// not a graceful stop, because only some of the job's tasks have prepared their output.
 func TestJobCanceledByAStoppedJobCommitsNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithCancelCause(context.Background())
@@ -87,10 +86,10 @@ func TestJobCanceledByAStoppedJobCommitsNothing(t *testing.T) {
 		}()
 		report, err := direct.Runner{Parallelism: 2}.Run(ctx, &p)
 		if report.State != runners.Failed || !errors.Is(err, context.Canceled) || errors.Is(err, runners.ErrStopped) {
-			t.Errorf("the run is %v, with: %v", report.State, err)
+			t.Errorf("the job is %v, with: %v", report.State, err)
 		}
 		if err := errors.Join(ended.left(), endless.left()); err != nil {
-			t.Error("after a cancelled run", err)
+			t.Error("after a cancelled job", err)
 		}
 	})
 }
@@ -112,7 +111,7 @@ func TestCancellationReportsItsCause(t *testing.T) {
 			cancel(why)
 		}()
 		if err := direct.Run(ctx, &p); !errors.Is(err, why) {
-			t.Errorf("the run returned %v, want the cause", err)
+			t.Errorf("the job returned %v, want the cause", err)
 		}
 	})
 }
@@ -128,14 +127,14 @@ func TestJobThatIsCancelledBeforehandDoesNothing(t *testing.T) {
 	out := &ledger{}
 	transforms.Write(src.read(&p), out)
 	if err := direct.Run(ctx, &p); err != context.Canceled {
-		t.Errorf("the run returned %v, want context.Canceled", err)
+		t.Errorf("the job returned %v, want context.Canceled", err)
 	}
 	if len(out.open) > 0 {
 		t.Error("the sink was opened")
 	}
 }
 
-// cancelling cancels a job while its splits are listed.
+// cancelling is a source that cancels the job while its splits are being listed.
 type cancelling struct {
 	*numbers
 	cancel func()
@@ -156,9 +155,9 @@ func TestJobThatIsCancelledWhileItIsBuiltIsNotStarted(t *testing.T) {
 	out := &ledger{}
 	transforms.Write(transforms.Read(&p, src), out)
 	if err := direct.Run(ctx, &p); err != context.Canceled {
-		t.Errorf("the run returned %v, want context.Canceled", err)
+		t.Errorf("the job returned %v, want context.Canceled", err)
 	}
 	if err := out.left(); err != nil {
-		t.Error("after a cancelled run", err)
+		t.Error("after a cancelled job", err)
 	}
 }

@@ -20,7 +20,7 @@ import (
 	"github.com/millrace/millrace/windowing"
 )
 
-// numbersAt reads a number at each of some times after the job began.
+// numbersAt returns a source that emits one number at each of the given offsets from the start time.
 func numbersAt(begun time.Time, times ...time.Duration) *numbers {
 	return &numbers{n: len(times), unbounded: true, onRead: func(_ context.Context, next int) (*source.Status, error) {
 		if next == len(times) {
@@ -33,11 +33,12 @@ func numbersAt(begun time.Time, times ...time.Duration) *numbers {
 	}}
 }
 
-// firstAhead runs a pipeline for half a minute with a clock that is ahead, then for five seconds with the right clock,
-// and once more for some minutes. It returns what the last job said.
+// firstAhead runs a pipeline three times: for 30 seconds with a clock that is ahead, for five seconds with the correct
+// clock, and again for several minutes. It returns the events recorded by the last job.
 func firstAhead(t *testing.T, ahead time.Duration, build func(out *byTheClock, begun time.Time) *model.Pipeline) (out *byTheClock) {
 	t.Helper()
-	// Sources read each second, and a watermark by the clock is that of the last read. A stop at the same instant might come first.
+	// Sources are polled every second, and a wall-time watermark reflects the last poll. Stop slightly later, so that the
+	// stop does not race with the poll.
 	const afterTheRead = time.Millisecond
 	fs, begun := vfs.NewMem(), time.Now()
 	last := time.Duration(thorough.Size(3, 10)) * time.Minute
@@ -52,8 +53,8 @@ func firstAhead(t *testing.T, ahead time.Duration, build func(out *byTheClock, b
 	return out
 }
 
-// An element comes while the clock is a year ahead. With the right clock, its timer and its pane come when they are due: a
-// minute after the element.
+// An element arrives while the clock is a year ahead. After the clock is corrected, its timer and its pane still fire
+// on time, a minute after the element.
 func TestTimersSetByAFastClockFireOnTime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		out := firstAhead(t, year, (*byTheClock).build)
@@ -61,10 +62,10 @@ func TestTimersSetByAFastClockFireOnTime(t *testing.T) {
 	})
 }
 
-// A patient trigger is one that the engine does not know.
+// patient is a user-defined trigger, which the engine cannot treat as a built-in one.
 type patient struct{ triggers.AfterProcessingTime }
 
-// Each trigger gets an element after ten seconds.
+// Each trigger receives an element after ten seconds.
 func TestTriggersOfAClockThatWasAheadFireInTime(t *testing.T) {
 	minute := triggers.AfterProcessingTime{Delay: time.Minute}
 	for _, tt := range []struct {
@@ -93,8 +94,8 @@ func TestTriggersOfAClockThatWasAheadFireInTime(t *testing.T) {
 	}
 }
 
-// Contents of cells that expire after a minute are written while the clock is a year ahead. With the right clock, they are
-// there for the rest of that minute, and not for a year.
+// State with a one-minute TTL is written while the clock is a year ahead. After the clock is corrected, the state lives
+// for the rest of that minute rather than for a year.
 func TestCellsOfAClockThatWasAheadExpireInTime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		out := firstAhead(t, year, func(out *byTheClock, begun time.Time) *model.Pipeline {

@@ -44,7 +44,7 @@ func (w *wall) read() (time.Time, time.Duration) {
 
 const year = 365 * 24 * time.Hour
 
-// byTheClock notes when things happened that go by processing time.
+// byTheClock records when processing-time events occur.
 type byTheClock struct {
 	mu   sync.Mutex
 	said []string
@@ -56,7 +56,7 @@ func (b *byTheClock) say(what string, begun time.Time) {
 	b.said = append(b.said, fmt.Sprintf("%s after %v", what, time.Since(begun).Round(time.Second)))
 }
 
-// alarms sets a timer for a minute after each element.
+// alarms is a DoFn that sets a timer to fire a minute after each element.
 type alarms struct{ timer state.ProcessingTimer }
 
 func (a alarms) Cells() []state.Cell { return []state.Cell{a.timer} }
@@ -74,8 +74,8 @@ func (alarms) OnWindowExpiration(context.Context, *transforms.Firing[int], trans
 	return nil
 }
 
-// build returns a pipeline with one element from each source, ten seconds after the job began. Each element has a
-// timer, a pane or a window by wall time, which is over up to a minute later.
+// build returns a pipeline in which each source emits one element ten seconds after the job starts. Each element leads
+// to a timer, a pane or a wall-time window that fires within a minute.
 func (b *byTheClock) build(begun time.Time) *model.Pipeline {
 	var p model.Pipeline
 	one := func() *numbers {
@@ -131,8 +131,8 @@ func TestNothingWaitsForAClockThatIsSetBack(t *testing.T) {
 	})
 }
 
-// An element sets a timer for a minute later. Meanwhile the machine sleeps for an hour, and its own timers do not
-// notice, since their time stalls.
+// An element sets a timer to fire a minute later. The machine is then suspended for an hour, during which the monotonic
+// clock that drives system timers does not advance.
 func TestTimersFireSoonAfterSuspend(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		begun, w, out := time.Now(), newWall(0), &byTheClock{}
@@ -148,8 +148,8 @@ func TestTimersFireSoonAfterSuspend(t *testing.T) {
 	})
 }
 
-// An element is stamped by the clock when it comes. After the clock was set back, such
-// elements are late only until it has caught up.
+// Elements are timestamped with the wall clock on arrival. After the clock is set back, they are late only until the
+// clock catches up.
 func TestElementsAreNotLateForEverAfterTheClockWasSetBack(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w, stop := newWall(0), make(chan struct{})
@@ -171,14 +171,14 @@ func TestElementsAreNotLateForEverAfterTheClockWasSetBack(t *testing.T) {
 		if !errors.Is(err, runners.ErrStopped) {
 			t.Fatal(err)
 		}
-		// Five minutes of clock time repeat. Their last window is still open.
+		// Five minutes of wall-clock time are repeated. The last window of that period is still open.
 		if n := report.Dropped(); n < 200 || n > 300 {
-			t.Errorf("%d of %d elements were dropped, want some of the 300 that came while the clock caught up", n, report.Sources[0].Elements)
+			t.Errorf("%d of %d elements were dropped, want some of the 300 that arrived while the clock caught up", n, report.Sources[0].Elements)
 		}
 	})
 }
 
-// want checks that exactly these lines were noted, in any order.
+// want checks that exactly these lines were recorded, in any order.
 func (b *byTheClock) want(t *testing.T, want ...string) {
 	t.Helper()
 	b.mu.Lock()
@@ -192,19 +192,20 @@ func (b *byTheClock) want(t *testing.T, want ...string) {
 	}
 	for s, n := range got {
 		if n != 0 {
-			t.Errorf("%q came %d times more than wanted; all that came is %q", s, n, b.said)
+			t.Errorf("%q was recorded %d times more than wanted; all records: %q", s, n, b.said)
 		}
 	}
 }
 
-// A job with a clock that is a year ahead leaves a checkpoint of next year. The next job, with the right clock, does
-// not wait until then.
+// A job whose clock is a year ahead leaves a checkpoint dated next year. The next job has the correct clock, and must
+// not wait until that date.
 func TestJobResumesFromACheckpointDatedInTheFuture(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		fs := vfs.NewMem()
 		ahead := newWall(year)
 		stop := make(chan struct{})
-		// Before the element comes, and between two checkpoints: the position says when the source was last looked at.
+		// Stop before the element arrives, and between two checkpoints, because the position records when the source was
+		// last polled.
 		time.AfterFunc(5500*time.Millisecond, func() { close(stop) })
 		first := savedIn(fs).By(ahead.read)
 		first.Stop = stop
@@ -221,12 +222,12 @@ func TestJobResumesFromACheckpointDatedInTheFuture(t *testing.T) {
 		}
 		out.want(t, "a timer after 1m10s", "a pane after 1m10s", "a window after 55s")
 		if log.count("the clock is behind that of the job which took the checkpoint") != 1 || log.count("by=8760h0m0s") != 1 {
-			t.Errorf("the log has\n%s", log.lines.String())
+			t.Errorf("unexpected log:\n%s", log.lines.String())
 		}
 	})
 }
 
-// The clock is set back and forward, by a little and by much.
+// The clock is set back and forward by small and large amounts.
 func TestProcessingTimeNeverGoesBack(t *testing.T) {
 	log := newLogged()
 	var at time.Time
@@ -249,7 +250,7 @@ func TestProcessingTimeNeverGoesBack(t *testing.T) {
 	} {
 		at, passed = epoch.Add(tc.wall*time.Second), tc.passed*time.Second
 		if got := now().Time().Sub(epoch); got != tc.want*time.Second || log.count("was set back") != tc.warnings {
-			t.Errorf("after %ds, with %ds on the wall, it is %v and there are %d warnings; want %ds and %d",
+			t.Errorf("after %ds, with the wall clock at %ds, processing time is %v with %d warnings; want %ds and %d",
 				tc.passed, tc.wall, got, log.count("was set back"), tc.want, tc.warnings)
 		}
 	}

@@ -20,9 +20,9 @@ const (
 	overEvents = 20 * overHourly
 )
 
-// BenchmarkCombineOver sums, for each event, the events of its key in the hour before. There are 1,000 keys with
-// some 100 events in an hour, in order. It prints the rate, that as a part of the rate of a plain loop over the same
-// events, and the allocations for each event.
+// BenchmarkCombineOver sums, for each event, the events with the same key in the preceding hour. There are 1,000 keys,
+// each with about 100 in-order events per hour. It reports the throughput, its ratio to that of a plain loop over the
+// same events, and the allocations per event.
 func BenchmarkCombineOver(b *testing.B) {
 	var cpu, plain time.Duration
 	var before, after runtime.MemStats
@@ -52,7 +52,7 @@ func BenchmarkCombineOver(b *testing.B) {
 	b.ReportMetric(float64(allocations)/events, "allocs/event")
 }
 
-// sumHours is the plain loop. It returns the sum of all results.
+// sumHours is the plain-loop baseline. It returns the sum of all results.
 func sumHours() (total int64) {
 	type event struct {
 		at model.Timestamp

@@ -26,26 +26,25 @@ import (
 	"github.com/millrace/millrace/transforms"
 )
 
-// The test damages a state directory with two checkpoints in some way. Then a run goes on
-// from it, or is refused with one error, and leaves what it would have gone on from as it
-// was.
+// The test corrupts a state directory that contains two checkpoints. A job must then either resume from the directory,
+// or fail with a single error and leave the checkpoints unchanged.
 //
-//	damage          each line does something to the directory
+//	damage          each input line is a command applied to the directory
 //	----
-//	the error, and what was written, with the names of scratch directories only
+//	the error and the changed files; scratch directories are listed by name only
 //
 // The commands are
 //
-//	flip FILE [at=N]      flips a bit of byte N, or of that in the middle
-//	cut FILE              leaves half of it
-//	remove FILE           or directory
-//	replace FILE a b      puts b for a
-//	own                   has another process hold the directory
-//	read-only             has every operation fail that would change something
-//	other pipeline        runs another pipeline on it
+//	flip FILE [at=N]      flips a bit of byte N, or of the middle byte
+//	cut FILE              truncates the file to half its size
+//	remove FILE           removes a file or directory
+//	replace FILE a b      replaces a with b
+//	own                   locks the directory, as another process would
+//	read-only             makes every write operation fail
+//	other pipeline        runs a different pipeline on the directory
 //
-// and FILE is a path in the directory, where N stands for the newest checkpoint, O for the
-// older one, and TABLE for a table of state: of N, one that O does not have.
+// FILE is a path in the directory, in which N stands for the newest checkpoint, O for the older one, and TABLE for a
+// state SSTable. Under N, TABLE is an SSTable that O does not share.
 func TestCorruptStateDirectories(t *testing.T) {
 	datadriven.RunTest(t, "testdata/damage", func(t *testing.T, d *datadriven.TestData) string {
 		w := newWreck(t)
@@ -72,7 +71,7 @@ func TestCorruptStateDirectories(t *testing.T) {
 		before := w.dump(t)
 		log := newLogged()
 		r := direct.Runner{Parallelism: 2, Logger: log.Logger, Checkpoints: direct.Checkpoints{Dir: wreckDir}.On(w.disk)}
-		// Whatever the strategy, none of these runs is started again.
+		// None of these failures causes a restart, whatever the restart strategy.
 		r.Restart = restart.FixedDelay{Attempts: 3}
 		_, err := r.Run(t.Context(), tallied(&counter{n: 1000}, other))
 		var out strings.Builder
@@ -105,7 +104,7 @@ var (
 	pebble = regexp.MustCompile(`pebble: .*;`)
 )
 
-// stable removes from text what depends on how much was read, or on Pebble.
+// stable removes the parts of text that depend on how much input was read, or on Pebble internals.
 func stable(text string) string {
 	text = number.ReplaceAllString(text, "NUMBER.sst")
 	text = line.ReplaceAllString(text, "_test.go:LINE")
@@ -115,7 +114,8 @@ func stable(text string) string {
 
 const wreckDir = "/data/state"
 
-// tallied counts numbers by their last digits. The other pipeline says that it does so by the first.
+// tallied returns a pipeline that counts numbers by their last two digits. If other is set, the counting transform has
+// a different name.
 func tallied(c *counter, other bool) *model.Pipeline {
 	var p model.Pipeline
 	by := "by the last digits"
@@ -153,7 +153,7 @@ func newWreck(t *testing.T) *wreck {
 	return &wreck{mem: mem, disk: &failingFS{FS: mem}}
 }
 
-// find returns the path that name stands for.
+// find resolves the placeholders in name and returns the path.
 func (w *wreck) find(t *testing.T, name string) string {
 	t.Helper()
 	if w.checkpoints == nil {
@@ -197,7 +197,7 @@ func (w *wreck) damage(t *testing.T, words []string) {
 		}
 		return
 	}
-	// If a file is linked elsewhere, it is corrupt there as well.
+	// The corruption also affects any hard links to the file.
 	b, err := w.mem.UnsafeGetFileDataBuffer(name)
 	if err != nil {
 		t.Fatal(err)
@@ -232,7 +232,7 @@ func write(t *testing.T, fs vfs.FS, name string, b []byte) {
 	}
 }
 
-// dump returns everything in the directory, by name.
+// dump returns the contents of every file in the directory, by name.
 func (w *wreck) dump(t *testing.T) map[string]string {
 	t.Helper()
 	all := map[string]string{}
@@ -267,7 +267,7 @@ func (w *wreck) dump(t *testing.T) map[string]string {
 	return all
 }
 
-// changes says which scratch directories differ, and which other files.
+// changes lists the scratch directories and other files that differ between two dumps.
 func changes(before, after map[string]string) string {
 	changed := map[string]bool{}
 	for _, m := range []map[string]string{before, after} {

@@ -16,9 +16,9 @@ import (
 	"github.com/millrace/millrace/windowing"
 )
 
-// A job is drained after 5.5 seconds, takes a checkpoint after 6, and fails after 10, when the results of its window
-// are still in flight. The next job emits the rest, and reads nothing more. If a step is slow, one of the source's two
-// tasks has not finished at the checkpoint.
+// A job is drained after 5.5 seconds, takes a checkpoint after 6, and fails after 10, while its window results are
+// still in flight. The next job emits the remaining results and reads no more input. In the slow case, one of the two
+// source tasks has not finished at the checkpoint.
 func TestResumedJobFinishesItsDrain(t *testing.T) {
 	for _, slow := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
@@ -59,11 +59,11 @@ func TestResumedJobFinishesItsDrain(t *testing.T) {
 			}
 			if slow { // whoever asked for the drain may ask again, and learns when it is over
 				if path, err := job.StopWithSavepoint(t.Context(), "end", true); err != nil || !strings.HasSuffix(path, "-end") {
-					t.Errorf("asked again, the drain returned %q, %v", path, err)
+					t.Errorf("the repeated drain returned %q, %v", path, err)
 				}
 			}
 			if _, err := job.Wait(); err != nil {
-				t.Errorf("slow %t: the run that goes on from the drain returned %v", slow, err)
+				t.Errorf("slow %t: the job that resumed the drain returned %v", slow, err)
 			}
 			got := slices.Sorted(slices.Values(out.numbers()))
 			want := []int{0, 1, 2, 3, 4, 5, 10, 11, 12, 13, 14, 15}
@@ -71,13 +71,13 @@ func TestResumedJobFinishesItsDrain(t *testing.T) {
 				want = slices.Insert(want, 6, 6, 7, 8)
 			}
 			if !slices.Equal(got, want) {
-				t.Errorf("slow %t: committed were %v, want %v", slow, got, want)
+				t.Errorf("slow %t: committed %v, want %v", slow, got, want)
 			}
 			if log.count("no more input is read") != 1 {
-				t.Errorf("the log has\n%s", log.lines.String())
+				t.Errorf("unexpected log:\n%s", log.lines.String())
 			}
 			if _, err := r.Run(t.Context(), build()); err != nil {
-				t.Errorf("after the end, a run returned %v", err)
+				t.Errorf("after the end, a job returned %v", err)
 			}
 		})
 	}

@@ -19,7 +19,8 @@ func (mayGrow) RefreshEvery() time.Duration { return time.Hour }
 
 func (mayGrow) NewSplits(context.Context, func(string) bool) ([]source.Split, error) { return nil, nil }
 
-// The drain is requested while the tasks take their first steps, so some of those without a split are running.
+// The drain is requested during startup, while some tasks without a split are still running their first scheduling
+// step.
 func TestADrainEndsAlthoughTasksHaveNoSplits(t *testing.T) {
 	for range 30 {
 		var p model.Pipeline

@@ -22,16 +22,15 @@ import (
 	"github.com/millrace/millrace/transforms"
 )
 
-// A counter is a source of the numbers from 0 to n-1 that can be resumed. With a pause, it
-// reads one number at a time, and then has nothing for so long. It first waits for half a
-// pause: timers that are due at the same instant fire in any order, and checkpoints are due
-// at full seconds.
+// A counter is a resumable source of the numbers from 0 to n-1. If pause is set, it emits one number at a time and then
+// is idle for that duration. It first waits for half a pause to avoid racing with checkpoints, which are due at whole
+// seconds: timers due at the same instant fire in any order.
 type counter struct {
 	n     int
 	pause time.Duration
 	// onRead, if set, is called before each number is read.
 	onRead func(ctx context.Context, next int) error
-	// waits, if set, reports whether a number is not there yet. Set pause, too.
+	// waits, if set, reports whether a number is not yet available. It requires pause to be set.
 	waits func(next int) bool
 }
 
@@ -84,7 +83,7 @@ func (*counterReader) Watermark() model.Timestamp { return model.MinTimestamp }
 func (*counterReader) Progress() source.Progress  { return source.Progress{} }
 func (*counterReader) Close() error               { return nil }
 
-// A book is a sink that distinguishes all its batches. Like an external system, it outlives jobs.
+// A book is a sink that tracks each batch separately. Like an external system, it outlives jobs.
 type book struct {
 	// onCommit, if set, is called before each Commit.
 	onCommit func() error
@@ -174,8 +173,8 @@ func (b *book) Abort(ctx context.Context, prepared []sink.Committable) error {
 	return err
 }
 
-// want checks that exactly the numbers up to n were committed, once each, and that nothing
-// prepared is left.
+// want checks that each number below n, and no other, was committed exactly once, and that no prepared batch is left
+// pending.
 func (b *book) want(t *testing.T, n int) {
 	t.Helper()
 	b.mu.Lock()
@@ -235,7 +234,7 @@ func (w *bookWriter) Close() error {
 	return nil
 }
 
-// copied returns the pipeline from c to b, with a step in between.
+// copied returns a pipeline that copies c to b, applying the step function if it is not nil.
 func copied(c *counter, step func(context.Context, int) (int, error), b *book) *model.Pipeline {
 	var p model.Pipeline
 	in := transforms.Read(&p, c, model.Name("Counter"))
@@ -246,14 +245,14 @@ func copied(c *counter, step func(context.Context, int) (int, error), b *book) *
 	return &p
 }
 
-// savedIn returns a runner that takes a checkpoint each second, and keeps them in fs.
+// savedIn returns a runner that writes a checkpoint to fs every second.
 func savedIn(fs vfs.FS) direct.Runner {
 	return direct.Runner{Parallelism: 2, Logger: silent, Checkpoints: direct.Checkpoints{Dir: "/state", Every: time.Second}.On(fs)}
 }
 
 var silent = slog.New(slog.DiscardHandler)
 
-// A logged is a logger for tests that keeps its lines.
+// A logged is a test logger that captures its output.
 type logged struct {
 	*slog.Logger
 	mu    sync.Mutex
@@ -280,13 +279,13 @@ func (l *logged) text() string {
 
 func (l *logged) count(text string) int { return strings.Count(l.text(), text) }
 
-// A failingFS fails all changes while err is set.
+// A failingFS fails all write operations while err is set.
 type failingFS struct {
 	vfs.FS
 	mu    sync.Mutex
 	err   error
 	count int // of the operations that failed
-	// syncErr is the error of the next sync of a directory whose path ends in unsynced.
+	// syncErr is returned by the next sync of a directory whose path has the suffix in the unsynced field.
 	unsynced string
 	syncErr  error
 }

@@ -24,20 +24,19 @@ func (c Checkpoints) On(fs vfs.FS) Checkpoints {
 	return c
 }
 
-// ShippingEvery returns c with another pause between failed attempts to ship.
+// ShippingEvery returns c with the given backoff between failed upload attempts.
 func (c Checkpoints) ShippingEvery(pause time.Duration) Checkpoints {
 	c.uploadBackoff = pause
 	return c
 }
 
-// By returns r with another clock. read returns the time on the wall, and how much time has
-// passed, which setting the wall clock does not change.
+// By returns r with a custom clock. The read function returns the wall-clock time and the monotonic elapsed time.
 func (r Runner) By(read func() (wall time.Time, passed time.Duration)) Runner {
 	r.read = read
 	return r
 }
 
-// ProcessingTime returns the processing time of a call of Run with such a clock.
+// ProcessingTime returns the processing-time clock that a job would derive from the read function. See [Runner.By].
 func ProcessingTime(read func() (time.Time, time.Duration), log *slog.Logger) func() model.Timestamp {
 	return env.NewClock(env.Host{}, read, log).Now
 }

@@ -17,7 +17,7 @@ import (
 
 var errBroken = errors.New("the wheel is broken")
 
-// tens cuts numbers into windows of ten.
+// tens assigns numbers to fixed windows of ten numbers each.
 var tens = model.WindowingStrategy{Windows: windowing.Fixed{Size: 10 * micro}}
 
 func byUnits(v int) int { return v % 10 }
@@ -37,7 +37,7 @@ func TestFunctionErrorNamesTheElement(t *testing.T) {
 	_, err := direct.Runner{Parallelism: 3}.Run(t.Context(), &p)
 	var e *model.UserError
 	if !errors.As(err, &e) || !errors.Is(err, errBroken) {
-		t.Fatalf("the run returned %v, want a UserError of the wheel", err)
+		t.Fatalf("the job returned %v, want a UserError that wraps errBroken", err)
 	}
 	want := model.UserError{Transform: "Wheel", Key: "7", Element: "7: 437", Timestamp: 437, Window: model.Window{Start: 430, End: 440}, Err: errBroken}
 	got := *e
@@ -60,7 +60,7 @@ func TestPanicNamesTheElement(t *testing.T) {
 	_, err := direct.Runner{Parallelism: 3}.Run(t.Context(), &p)
 	var e *model.UserError
 	if !errors.As(err, &e) {
-		t.Fatalf("the run returned %v, want a UserError", err)
+		t.Fatalf("the job returned %v, want a UserError", err)
 	}
 	if !e.Panic || e.Transform != "Wheel" || e.Key != "7" || e.Element != "7: 437" || e.Timestamp != 437 {
 		t.Errorf("the error is %+v", e)
@@ -78,11 +78,11 @@ func breakAt437(kv model.KV[int, int]) int {
 	return kv.Value
 }
 
-// settled checks that a job that failed released everything.
+// settled checks that a failed job released all its resources.
 func settled(t *testing.T, src *numbers, out *ledger) {
 	t.Helper()
 	if err := out.left(); err != nil {
-		t.Error("after a run that failed", err)
+		t.Error("after a failed job", err)
 	}
 	if src.opened.Load() != src.closed.Load() {
 		t.Errorf("%d readers were opened and %d closed", src.opened.Load(), src.closed.Load())
@@ -102,15 +102,14 @@ func TestAFailureStopsTheOtherTasks(t *testing.T) {
 		transforms.Write(failing.read(&p), &ledger{})
 		_, err := direct.Runner{Parallelism: 2}.Run(t.Context(), &p)
 		if !errors.Is(err, errBroken) {
-			t.Errorf("the run returned %v, want %v", err, errBroken)
+			t.Errorf("the job returned %v, want %v", err, errBroken)
 		}
 		settled(t, busy, out)
 		settled(t, idle, out)
 	})
 }
 
-// User code is called in many places. A panic in any of them is an error that names the
-// transform that the code belongs to.
+// A panic in any kind of user code becomes an error that names the transform to which the code belongs.
 func TestPanicNamesItsTransform(t *testing.T) {
 	for _, c := range []struct {
 		name  string
@@ -153,7 +152,7 @@ func TestPanicNamesItsTransform(t *testing.T) {
 			_, err := direct.Runner{Parallelism: 2}.Run(t.Context(), &p)
 			var e *model.UserError
 			if !errors.As(err, &e) || !e.Panic || e.Transform != c.want {
-				t.Fatalf("the run returned %v, want a panic in %s", err, c.want)
+				t.Fatalf("the job returned %v, want a panic in %s", err, c.want)
 			}
 			settled(t, src, other)
 		})

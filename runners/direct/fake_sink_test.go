@@ -11,14 +11,13 @@ import (
 	"github.com/millrace/millrace/model/sink"
 )
 
-// A ledger is a sink that notes everything that happens to it. Its hooks make it
-// misbehave.
+// A ledger is a sink that records every call. Its hooks inject faults.
 type ledger struct {
 	shards int // what it asks for
 
 	openErr, writeErr, prepareErr, commitErr, abortErr, closeErr error
 	panicAt                                                      string // "Open", "Write", "Prepare", "Close", "Commit", "Abort"
-	// onWrite, if set, is called with each element before it counts.
+	// onWrite, if set, is called with each element before the element is recorded.
 	onWrite func(ctx context.Context, v int)
 
 	mu        sync.Mutex
@@ -78,7 +77,8 @@ func (l *ledger) Abort(_ context.Context, prepared []sink.Committable) error {
 	return l.abortErr
 }
 
-// left returns an error if something is left after a job that committed nothing.
+// left returns an error if there is any committed output, pending prepared output or open writer. Call it after a job
+// that should have committed nothing.
 func (l *ledger) left() error {
 	l.mu.Lock()
 	defer l.mu.Unlock()

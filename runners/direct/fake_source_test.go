@@ -10,16 +10,14 @@ import (
 	"github.com/millrace/millrace/transforms"
 )
 
-// A numbers is a source of the numbers from 0 to n-1, in splits of equal size one
-// after another; number i is stamped i microseconds after the epoch. The hooks make
-// it misbehave.
+// numbers is a source of the numbers from 0 to n-1, in consecutive splits of equal size. Number i has the timestamp i
+// microseconds after the epoch. Its hooks inject faults.
 type numbers struct {
 	n, splits int
 	unbounded bool // after the last number it is idle
 	promises  bool // the watermark follows the numbers
 
-	// onRead, if set, is called before each Read with the number that comes next. If it
-	// returns a Status, that is the Read's result.
+	// onRead, if set, is called before each Read with the next number. If it returns a Status, Read returns that Status.
 	onRead     func(ctx context.Context, next int) (*source.Status, error)
 	splitsErr  error
 	openErr    error
@@ -116,12 +114,12 @@ func (r *numbersReader) Close() error {
 	return r.closeErr
 }
 
-// read returns the collection of s, under the name "Numbers".
+// read adds a transform named "Numbers" that reads s, and returns its output.
 func (s *numbers) read(p *model.Pipeline) model.PCollection[int] {
 	return transforms.Read(p, s, model.Name("Numbers"))
 }
 
-// read2 returns another collection of s.
+// read2 is like read, but names the transform "More numbers".
 func (s *numbers) read2(p *model.Pipeline) model.PCollection[int] {
 	return transforms.Read(p, s, model.Name("More numbers"))
 }

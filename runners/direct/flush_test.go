@@ -18,8 +18,8 @@ import (
 	"github.com/millrace/millrace/transforms"
 )
 
-// A hoarder keeps elements in memory, and emits them fifty at a time. It emits the rest
-// when it is flushed.
+// A hoarder is a DoFn that buffers elements in memory and emits them fifty at a time. It emits the rest when it is
+// flushed.
 type hoarder struct {
 	kept []int
 	out  transforms.Output[int]
@@ -43,7 +43,7 @@ func (h *hoarder) Flush(context.Context) error {
 	return nil
 }
 
-// A keyedHoarder does the same with keys.
+// A keyedHoarder is the keyed version of hoarder.
 type keyedHoarder struct{ hoarder }
 
 func (*keyedHoarder) Cells() []state.Cell { return nil }
@@ -54,7 +54,7 @@ func (h *keyedHoarder) Process(ctx context.Context, e *transforms.Keyed[int, int
 	return h.hoarder.Process(ctx, model.Element[int]{Meta: e.Meta, Value: e.Value}, out)
 }
 
-// hoarding has pipelines from c to b with a step that keeps elements back.
+// hoarding holds builders of pipelines from c to b that contain a buffering transform.
 var hoarding = map[string]func(p *model.Pipeline, c *counter, b *book){
 	"at the source": func(p *model.Pipeline, c *counter, b *book) {
 		transforms.Write(transforms.ParDo(transforms.Read(p, c), &hoarder{}), b)
@@ -83,8 +83,8 @@ func TestBufferedOutputIsFlushedBeforeEachCheckpoint(t *testing.T) {
 	}
 }
 
-// hoardOn sends 2,000 elements through runs that end at every 617th, with a checkpoint for
-// every hundred or so.
+// hoardOn processes 2,000 elements, ending the job and resuming it at every 617th element. It takes a checkpoint about
+// every hundred elements.
 func hoardOn(t *testing.T, build func(*model.Pipeline, *counter, *book), gracefully bool) {
 	const n, each = 2000, 617
 	fs, b := vfs.NewMem(), &book{}
@@ -120,8 +120,8 @@ func hoardOn(t *testing.T, build func(*model.Pipeline, *counter, *book), gracefu
 	b.want(t, n)
 }
 
-// An element that is kept back has lost its window. If a step emitted it while it is
-// flushed, it could only get the window of another one.
+// A buffered element no longer carries its window. If a transform emitted it during a flush, it could only be assigned
+// another element's window.
 func TestEmittingDuringFlushNeedsTheGlobalWindow(t *testing.T) {
 	var p model.Pipeline
 	windowed := transforms.Window(transforms.Read(&p, source.Source[int](&counter{n: 10})), tens)

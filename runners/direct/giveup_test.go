@@ -21,7 +21,7 @@ import (
 	"github.com/millrace/millrace/transforms"
 )
 
-// A full disk only makes checkpoints fail. The first successful one covers the others.
+// A full disk fails checkpoints but not the job. The next successful checkpoint subsumes the failed ones.
 func TestJobContinuesWhileTheDiskIsFull(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		mem := vfs.NewMem()
@@ -44,21 +44,21 @@ func TestJobContinuesWhileTheDiskIsFull(t *testing.T) {
 		}
 		out.want(t, 100)
 		if c := full.Checkpoints; c.Taken != 2 || c.InARow != 3 || !strings.Contains(c.LastFailure, syscall.ENOSPC.Error()) {
-			t.Errorf("with a full disk the report says %+v, want 2 taken and 3 failures in a row for want of space", c)
+			t.Errorf("with a full disk the report is %+v, want 2 checkpoints and 3 consecutive out-of-space failures", c)
 		}
 		if text := full.String(); !strings.Contains(text, "the last 3 checkpoints failed: checkpoint 5: ") {
 			t.Errorf("it prints %q", text)
 		}
 		if c := after.Checkpoints; c.Failed != 3 || c.InARow != 0 || c.Taken < 6 {
-			t.Errorf("at the end the report says %+v", c)
+			t.Errorf("at the end the report is %+v", c)
 		}
 		if log.count("a checkpoint failed") != 3 || log.count("checkpoints succeed again") != 1 {
-			t.Errorf("the log says:\n%s", log.lines.String())
+			t.Errorf("unexpected log:\n%s", log.lines.String())
 		}
 	})
 }
 
-// A run that ends while the disk is full leaves a whole checkpoint, and the next job resumes from it.
+// A job that ends while the disk is full leaves an intact checkpoint, from which the next job resumes.
 func TestJobEndingOnAFullDiskKeepsItsCheckpoint(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		mem := vfs.NewMem()
@@ -69,7 +69,7 @@ func TestJobEndingOnAFullDiskKeepsItsCheckpoint(t *testing.T) {
 		began := time.Now()
 		_, err := r.Run(t.Context(), copied(&counter{n: 100, pause: 100 * time.Millisecond}, nil, out))
 		if !errors.Is(err, syscall.ENOSPC) || !strings.Contains(err.Error(), "3 checkpoints failed in a row, and the limit is 2") {
-			t.Errorf("the run returned %v", err)
+			t.Errorf("the job returned %v", err)
 		}
 		if took := time.Since(began).Round(100 * time.Millisecond); took != 5*time.Second {
 			t.Errorf("it ended after %v, want 5 s, with the third failure", took)
@@ -84,13 +84,13 @@ func TestJobEndingOnAFullDiskKeepsItsCheckpoint(t *testing.T) {
 			t.Fatal(err)
 		}
 		if report.Checkpoints.Failed != 0 {
-			t.Errorf("the report says %+v", report.Checkpoints)
+			t.Errorf("the report is %+v", report.Checkpoints)
 		}
 		out.want(t, 100)
 	})
 }
 
-// With restarts, a run survives a full disk even if it tolerates no failure.
+// With a restart strategy, a job survives a full disk even if it tolerates no checkpoint failures.
 func TestJobRestartsUntilThereIsSpace(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		fs, out := &failingFS{FS: vfs.NewMem()}, &book{}
@@ -100,14 +100,14 @@ func TestJobRestartsUntilThereIsSpace(t *testing.T) {
 		time.AfterFunc(time.Minute, func() { fs.fail(nil) })
 		report, err := r.Run(t.Context(), copied(&counter{n: 100, pause: 100 * time.Millisecond}, nil, out))
 		if err != nil || report.Restart.Restarts < 4 {
-			t.Errorf("it was started again %d times: %v", report.Restart.Restarts, err)
+			t.Errorf("the job restarted %d times: %v", report.Restart.Restarts, err)
 		}
 		out.want(t, 100)
 	})
 }
 
-// A checkpoint that takes too long is given up. What sinks prepared for it is committed
-// with the next one.
+// A checkpoint that times out is abandoned. The output that sinks prepared for it is committed with the next
+// checkpoint.
 func TestSlowCheckpointTimesOut(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		out := &book{}
@@ -125,15 +125,14 @@ func TestSlowCheckpointTimesOut(t *testing.T) {
 			t.Fatal(err)
 		}
 		out.want(t, 100)
-		// It fails 3 times, after 10 s each, and the fourth one succeeds.
+		// Three checkpoints time out, after 10 s each, and the fourth succeeds.
 		if c := report.Checkpoints; c.Failed != 3 || c.InARow != 0 || !strings.Contains(c.LastFailure, "timed out after 10s") {
-			t.Errorf("the report says %+v, want 3 failures", c)
+			t.Errorf("the report is %+v, want 3 failures", c)
 		}
 	})
 }
 
-// A run ends in the middle of a checkpoint that only one of two writers has prepared for.
-// What that one has prepared is aborted.
+// A job ends during a checkpoint for which only one of two writers has prepared output. That output is aborted.
 func TestCheckpointTimeoutFailsAJobThatToleratesNoFailures(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		out, fs := &book{}, vfs.NewMem()
@@ -180,7 +179,7 @@ func TestCheckpointWithUnknownOutcome(t *testing.T) {
 			_, err := r.Run(t.Context(), copied(&counter{n: 100, pause: 100 * time.Millisecond}, nil, out))
 			if tolerate == 0 {
 				if !errors.Is(err, checkpoint.ErrInDoubt) {
-					t.Fatalf("the run returned %v", err)
+					t.Fatalf("the job returned %v", err)
 				}
 				_, err = savedIn(fs).Run(t.Context(), copied(&counter{n: 100}, nil, out))
 			}
@@ -195,7 +194,7 @@ func TestCheckpointWithUnknownOutcome(t *testing.T) {
 	}
 }
 
-// If checkpoints take long, the pause leaves time to work in between.
+// When checkpoints are slow, MinPause leaves time for processing between them.
 func TestThePauseBetweenCheckpoints(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		out := &book{}
@@ -224,8 +223,8 @@ func TestThePauseBetweenCheckpoints(t *testing.T) {
 	})
 }
 
-// The output of a durable checkpoint is never aborted, even if a sink fails to commit it,
-// in the middle or at the end.
+// The output of a durable checkpoint is never aborted, even if a sink fails to commit it during the job or at the end
+// of the input.
 func TestFailedSinkCommitIsRetried(t *testing.T) {
 	for name, c := range map[string]struct {
 		fails    func(commit int, allRead bool) bool
@@ -261,7 +260,7 @@ func TestFailedSinkCommitIsRetried(t *testing.T) {
 					_, err = r.Run(t.Context(), copied(pipeline(), nil, out))
 					if err == nil {
 						if (runs > 0) != c.ends {
-							t.Errorf("it took %d runs", runs+1)
+							t.Errorf("it took %d jobs", runs+1)
 						}
 						break
 					}
@@ -270,7 +269,7 @@ func TestFailedSinkCommitIsRetried(t *testing.T) {
 					}
 				}
 				if err != nil || failed == 0 {
-					t.Fatalf("%d commits failed, and then the run did: %v", failed, err)
+					t.Fatalf("%d commits failed, and the job returned %v", failed, err)
 				}
 				out.want(t, 95)
 			})
@@ -278,8 +277,8 @@ func TestFailedSinkCommitIsRetried(t *testing.T) {
 	}
 }
 
-// The last checkpoint of a run whose input has ended may be in doubt, too, or the run may fail after it. The next job
-// commits its output, and finds nothing else to do.
+// After the input ends, the outcome of the final checkpoint may be unknown, or the job may fail after that checkpoint.
+// The next job commits the checkpoint's output and has no other work.
 func TestCheckpointedOutputIsNotAborted(t *testing.T) {
 	for name, c := range map[string]struct{ unsynced, unclosed bool }{
 		"its durability is in doubt": {unsynced: true},
@@ -301,10 +300,10 @@ func TestCheckpointedOutputIsNotAborted(t *testing.T) {
 				}}
 				_, err := savedIn(fs).Run(t.Context(), copied(input, nil, out))
 				if c.unsynced && !errors.Is(err, checkpoint.ErrInDoubt) || c.unclosed && !errors.Is(err, errSink) {
-					t.Fatalf("the run returned %v", err)
+					t.Fatalf("the job returned %v", err)
 				}
 				if len(out.aborted) > 0 {
-					t.Errorf("aborted were %v", out.aborted)
+					t.Errorf("aborted %v", out.aborted)
 				}
 				out.onClose = nil
 				if _, err := savedIn(fs).Run(t.Context(), copied(&counter{n: 5}, nil, out)); err != nil {
@@ -333,12 +332,12 @@ func TestASinkThatCannotCommitDelaysNoOther(t *testing.T) {
 		well.onCommit = func() error { commits++; return nil }
 		for start := range 2 {
 			if err := run(); !errors.Is(err, errSink) || commits != start+1 {
-				t.Fatalf("after start %d, the sink behind the failed one has committed %d times: %v", start, commits, err)
+				t.Fatalf("after start %d, the sink after the failed one has committed %d times: %v", start, commits, err)
 			}
 		}
 		well.onCommit = func() error { return another }
 		if err := run(); !errors.Is(err, errSink) || !errors.Is(err, another) {
-			t.Errorf("the run returned %v, want both errors", err)
+			t.Errorf("the job returned %v, want both errors", err)
 		}
 		failing.onCommit, well.onCommit = nil, nil
 		if err := run(); err != nil {
@@ -349,7 +348,7 @@ func TestASinkThatCannotCommitDelaysNoOther(t *testing.T) {
 	})
 }
 
-// A sink that blocks forever does not keep the job from ending. The log names it.
+// A sink that blocks forever does not prevent the job from ending. The log identifies the sink.
 func TestSinkThatBlocksForever(t *testing.T) {
 	for name, c := range map[string]struct {
 		cancelled, unsaved bool
@@ -385,20 +384,20 @@ func TestSinkThatBlocksForever(t *testing.T) {
 				}
 				_, err := r.Run(ctx, copied(&counter{n: 10_000, pause: 100 * time.Millisecond}, nil, out))
 				if err == nil || !strings.Contains(err.Error(), c.text) {
-					t.Errorf("the run returned %v, want an error with %q", err, c.text)
+					t.Errorf("the job returned %v, want an error with %q", err, c.text)
 				}
 				if took := time.Since(began).Round(time.Second); took != c.want {
 					t.Errorf("the sink had %v, want %v", took, c.want)
 				}
 				if n := log.count("commit is slow"); n != c.warnings || log.count("sink=Book") != n {
-					t.Errorf("the log has\n%s", log.lines.String())
+					t.Errorf("unexpected log:\n%s", log.lines.String())
 				}
 			})
 		})
 	}
 }
 
-// Some failures of a sink would only happen again, and may do harm each time.
+// Retrying a permanent sink failure would only fail again, and each attempt may have harmful side effects.
 func TestPermanentCommitErrorIsNotRetried(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		out, commits := &book{}, 0
@@ -409,7 +408,7 @@ func TestPermanentCommitErrorIsNotRetried(t *testing.T) {
 		r := savedIn(vfs.NewMem())
 		r.Restart, r.Checkpoints.Tolerate = restart.Default(), 100
 		if _, err := r.Run(t.Context(), copied(&counter{n: 100, pause: 100 * time.Millisecond}, nil, out)); err == nil || commits != 1 {
-			t.Errorf("after %d commits, the run returned %v", commits, err)
+			t.Errorf("after %d commits, the job returned %v", commits, err)
 		}
 	})
 }

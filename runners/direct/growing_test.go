@@ -23,9 +23,9 @@ import (
 	"github.com/millrace/millrace/windowing"
 )
 
-// A growing source has parts that are added while it is read. Part i has the numbers from 10i to
-// 10i+9. The first of them is there when the part is added, and one more comes each second. Their
-// event time is when they came.
+// A growing source gains splits, called parts, while it is read. Part i contains the numbers from 10i to 10i+9. The
+// first number is available when the part is added, and another arrives every second. A number's event time is its
+// arrival time.
 type growing struct {
 	every time.Duration // for RefreshEvery
 	begun time.Time
@@ -66,7 +66,7 @@ func (g *growing) Open(_ context.Context, s source.Split) (source.Reader[int], e
 	return p, err
 }
 
-// A part is a reader of one.
+// A part is the reader of one split of a growing source.
 type part struct {
 	*growing
 	part, next int
@@ -104,7 +104,7 @@ func after(d time.Duration) <-chan struct{} {
 	return c
 }
 
-// The source is asked each 30 seconds. With three tasks, one has nothing to read at first.
+// Split discovery runs every 30 seconds. With three tasks, one initially has no split.
 func TestSplitsThatAppearAreReadFromTheirBeginning(t *testing.T) {
 	for parallelism := 1; parallelism <= 3; parallelism++ {
 		synctest.Test(t, func(t *testing.T) {
@@ -117,7 +117,7 @@ func TestSplitsThatAppearAreReadFromTheirBeginning(t *testing.T) {
 				mu.Lock()
 				defer mu.Unlock()
 				if _, twice := came[e.Value]; twice {
-					t.Errorf("%d came twice", e.Value)
+					t.Errorf("%d was duplicated", e.Value)
 				}
 				came[e.Value] = time.Since(src.begun).Round(time.Second)
 				return nil
@@ -127,18 +127,18 @@ func TestSplitsThatAppearAreReadFromTheirBeginning(t *testing.T) {
 				t.Fatal(err)
 			}
 			if len(came) != 50 {
-				t.Errorf("parallelism %d: %d numbers came, want all 50 of five parts", parallelism, len(came))
+				t.Errorf("parallelism %d: %d numbers arrived, want all 50 of five parts", parallelism, len(came))
 			}
 			for first, want := range map[int]time.Duration{10: 0, 20: 60 * time.Second, 30: 90 * time.Second, 40: 90 * time.Second} {
 				if came[first] != want {
-					t.Errorf("parallelism %d: %d came after %v, want %v", parallelism, first, came[first], want)
+					t.Errorf("parallelism %d: %d arrived after %v, want %v", parallelism, first, came[first], want)
 				}
 			}
 		})
 	}
 }
 
-// Part 1 is added after 10 seconds, and found after 31.5. By then the watermark is at 31 seconds.
+// Part 1 is added after 10 seconds, and discovered after 31.5. By then the watermark is at 31 seconds.
 func TestElementsOfANewSplitAreLateByTheNormalRule(t *testing.T) {
 	for _, parallelism := range []int{1, 2} {
 		synctest.Test(t, func(t *testing.T) {
@@ -157,7 +157,7 @@ func TestElementsOfANewSplitAreLateByTheNormalRule(t *testing.T) {
 			if err != runners.ErrStopped {
 				t.Fatal(err)
 			}
-			// Of part 1, the seconds 10 to 29 are too late. The windows up to second 60 have fired.
+			// The elements of part 1 for seconds 10 to 29 are dropped as late. The windows up to second 60 have fired.
 			if dropped := report.Dropped(); dropped != 20 || sum.Load() != 60+30 {
 				t.Errorf("parallelism %d: %d elements were dropped and %d counted, want 20 and 90", parallelism, dropped, sum.Load())
 			}
@@ -165,7 +165,7 @@ func TestElementsOfANewSplitAreLateByTheNormalRule(t *testing.T) {
 	}
 }
 
-// While the pipeline is stopped, two parts are added. Part 0 was read to its end before.
+// Two parts are added while the pipeline is stopped. Part 0 has already been read to its end.
 func TestSplitsThatAppearedWhileThePipelineWasStoppedAreRead(t *testing.T) {
 	for _, ends := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
@@ -184,14 +184,14 @@ func TestSplitsThatAppearedWhileThePipelineWasStoppedAreRead(t *testing.T) {
 	}
 }
 
-// copied returns the pipeline from g to b.
+// copied returns a pipeline that copies g to b.
 func (g *growing) copied(b *book) *model.Pipeline {
 	var p model.Pipeline
 	transforms.Write(transforms.Reshuffle(transforms.Read(&p, g, model.Name("Growing"))), b, model.Name("Book"))
 	return &p
 }
 
-// Parts are added at random, also while a checkpoint is in progress, and runs fail at random.
+// Parts are added at random times, including during checkpoints, and jobs fail at random times.
 func TestNewSplitsAreReadOnceThoughRunsFail(t *testing.T) {
 	for seed := range thorough.Size[uint64](4, 20) {
 		synctest.Test(t, func(t *testing.T) {
@@ -240,12 +240,12 @@ func TestASourceThatCannotListItsNewSplits(t *testing.T) {
 			t.Fatal(err)
 		}
 		if n := log.count("could not list its new splits"); n != 2 {
-			t.Errorf("the log tells %d times of a failure, want 2:\n%s", n, log.lines.String())
+			t.Errorf("the log reports a failure %d times, want 2:\n%s", n, log.lines.String())
 		}
-		// A run that would continue without the new splits would make their elements late.
+		// The job must fail, because resuming without the new splits would make their elements late.
 		var failed *model.SourceError
 		if err := run(time.Minute); !errors.As(err, &failed) || failed.Transform != "Growing" || !strings.Contains(err.Error(), "listing its new splits") {
-			t.Errorf("the run that goes on from the checkpoint returned %v", err)
+			t.Errorf("the job that resumed from the checkpoint returned %v", err)
 		}
 		time.Sleep(5 * time.Second) // in a bubble, where it takes no time
 		if err := run(time.Minute); !errors.Is(err, runners.ErrStopped) {

@@ -15,7 +15,7 @@ import (
 	"github.com/millrace/millrace/transforms"
 )
 
-// A socket is a source that cannot be read twice.
+// A socket is a non-replayable source.
 type socket struct{ counter }
 
 func (socket) Forgets() string { return "a socket has no past" }
@@ -72,12 +72,12 @@ func TestGuarantees(t *testing.T) {
 		}
 		text, err := r.Explain(&p)
 		if err != nil || !strings.Contains(text, "\nguarantees\n") || !strings.Contains(text, "  "+list[0].String()+"\n") {
-			t.Errorf("the plan says no guarantees: %v\n%s", err, text)
+			t.Errorf("the plan lists no guarantees: %v\n%s", err, text)
 		}
 	}
 }
 
-// The report and the log of a job have its guarantees.
+// A job's report and log state its delivery guarantees.
 func TestJobReportsItsGuarantees(t *testing.T) {
 	var p model.Pipeline
 	c := transforms.Read(&p, source.Source[int](&counter{n: 10}))
@@ -90,14 +90,14 @@ func TestJobReportsItsGuarantees(t *testing.T) {
 		t.Fatal(err)
 	}
 	if g := report.Guarantees; len(g) != 2 || g[0].Level != runners.ExactlyOnce || g[1].Level != runners.AtLeastOnce {
-		t.Errorf("the report says %v", g)
+		t.Errorf("the report is %v", g)
 	}
 	if log.count(`sink=Mail guarantee="at least once"`) != 1 || log.count("sink=Book guarantee") != 0 {
-		t.Errorf("the log says:\n%s", log.lines.String())
+		t.Errorf("unexpected log:\n%s", log.lines.String())
 	}
 }
 
-// Without checkpoints, the output of an unbounded input is never committed. A warning explains why there is none.
+// Without checkpoints, the output of an unbounded input is never committed. A warning explains why no output appears.
 func TestJobWarnsOfSinksWithoutVisibleOutput(t *testing.T) {
 	stop := make(chan struct{})
 	close(stop) // what the log says comes first
@@ -111,7 +111,7 @@ func TestJobWarnsOfSinksWithoutVisibleOutput(t *testing.T) {
 				t.Fatal(err)
 			}
 			if got, want := log.count("the input is unbounded: set a state directory") == 1, endless && dir == ""; got != want {
-				t.Errorf("endless: %t, state directory %q, warned: %t\n%s", endless, dir, got, log.lines.String())
+				t.Errorf("unbounded: %t, state directory %q, warned: %t\n%s", endless, dir, got, log.lines.String())
 			}
 		}
 	}

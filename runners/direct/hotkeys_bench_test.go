@@ -15,8 +15,8 @@ import (
 	"github.com/millrace/millrace/windowing"
 )
 
-// turns is a source of the numbers below n, each at step times its value. Its splits take turns
-// with them, so that all tasks read at about the same event time.
+// turns is a source of the numbers below n, where number i has the timestamp i*step. The numbers are assigned to splits
+// round-robin, so that all tasks read at about the same event time.
 type turns struct {
 	n    int64
 	step model.Timestamp
@@ -59,7 +59,7 @@ func (r *turnsReader) Close() error               { return nil }
 
 type numbered = model.PCollection[model.KV[int64, int64]]
 
-// hotVerbs are the transforms of BenchmarkHotKey. B has each key once in a window of a.
+// hotVerbs lists the transforms that BenchmarkHotKey measures. Input b contains each key once per window of input a.
 var hotVerbs = []struct {
 	name  string
 	n     int64 // elements of a
@@ -113,8 +113,8 @@ func inTenths(c numbered) numbered {
 
 func discard[T any](c model.PCollection[T]) { transforms.ForEach(c, func(T) {}) }
 
-// BenchmarkHotKey runs each verb on elements whose keys are drawn evenly, and on as many of which
-// half have one key. It prints the rate of the latter as a part of the former's.
+// BenchmarkHotKey runs each transform on uniformly distributed keys, and on an input of the same size in which half of
+// the elements share one key. It reports the ratio of the skewed throughput to the uniform throughput.
 func BenchmarkHotKey(b *testing.B) {
 	const keys = 10_000
 	even := func(i int64) int64 { return int64(uint64(i) * 0x9E3779B97F4A7C15 >> 32 % keys) }

@@ -15,7 +15,7 @@ import (
 	"github.com/millrace/millrace/windowing"
 )
 
-// gusts is an unbounded source that emits thousands of numbers ten times a second. Each is due at its value, in
+// gusts is an unbounded source that emits bursts of thousands of numbers ten times a second. Number i is due after i
 // microseconds.
 type gusts struct{}
 
@@ -46,8 +46,8 @@ func (r *gustsReader) Watermark() model.Timestamp { return model.Timestamp(r.nex
 func (r *gustsReader) Progress() source.Progress  { return source.Progress{} }
 func (r *gustsReader) Close() error               { return nil }
 
-// The log names a key that has half of the elements, once for each aggregation that receives them individually. It does
-// not report evenly distributed keys, or a combine, which pre-aggregates.
+// A key that accounts for half of the elements is logged once for each aggregation that receives the elements
+// individually. Nothing is logged for evenly distributed keys, or for a combine, which pre-aggregates.
 func TestHotKeyIsLogged(t *testing.T) {
 	for _, c := range []struct {
 		what string
@@ -82,10 +82,10 @@ func TestHotKeyIsLogged(t *testing.T) {
 				t.Fatal(err)
 			}
 			if n := log.count("one key has a large share"); n != min(1, len(c.want)) {
-				t.Errorf("%s: the log tells of a hot key %d times:\n%s", c.what, n, log.lines.String())
+				t.Errorf("%s: the log reports a hot key %d times:\n%s", c.what, n, log.lines.String())
 			}
 			if log.count("SpreadHotKeys") > 0 && !slices.Contains(c.want, "SpreadHotKeys") {
-				t.Errorf("%s: the log advises what cannot be done:\n%s", c.what, log.lines.String())
+				t.Errorf("%s: the log suggests an inapplicable remedy:\n%s", c.what, log.lines.String())
 			}
 			for _, want := range c.want {
 				if log.count(want) != 1 {

@@ -15,8 +15,8 @@ import (
 	"github.com/millrace/millrace/windowing"
 )
 
-// A ticking source has two splits. One has a number each second, whose event time is when
-// it arrives. The other has nothing.
+// A ticking source has two splits. One emits a number every second, with its arrival time as event time. The other
+// emits nothing.
 type ticking struct {
 	*numbers
 	begun time.Time
@@ -49,7 +49,8 @@ func (r tickingReader) Read(ctx context.Context, _ int, emit func(*int, model.Ti
 
 var perMinute = model.WindowingStrategy{Windows: windowing.Fixed{Size: time.Minute}}
 
-// watch runs p for d. It returns the reports of each second, and when panes fired.
+// watch counts the elements of c per minute, running the pipeline for d. It returns the progress reports, one per
+// second, and the times at which panes fired.
 func watch(t *testing.T, c model.PCollection[int], d time.Duration, parallelism int) (reports []runners.Report, fired []time.Duration) {
 	begun := time.Now()
 	counts := transforms.CombineGlobally(transforms.Window(c, perMinute), transforms.Counting)
@@ -73,18 +74,18 @@ func TestASilentSplitHoldsWindowsUntilItIsIdle(t *testing.T) {
 			var p model.Pipeline
 			c := transforms.Read(&p, source.WithWatermarks[int](src, source.Monotonic().IdleAfter(90*time.Second)))
 			reports, fired := watch(t, c, 150*time.Second, parallelism)
-			// The minute is over after 60 s. The watermark passes it when the silent split is idle.
+			// The first window ends after 60 s, but the watermark passes its end only when the silent split is marked idle.
 			if len(fired) != 2 || fired[0].Round(time.Second) != 90*time.Second || fired[1].Round(time.Second) != 120*time.Second {
 				t.Errorf("parallelism %d: panes fired after %v, want 90 s and 120 s", parallelism, fired)
 			}
 			for i, at := range []int{80, 100} {
 				s := reports[at].Sources[0]
 				if len(s.Splits) != 2 {
-					t.Fatalf("after %d s, the report tells of the splits %+v", at, s.Splits)
+					t.Fatalf("after %d s, the report lists the splits %+v", at, s.Splits)
 				}
 				for _, x := range s.Splits {
 					if want := x.ID == "silent" && i == 1; x.Idle != want {
-						t.Errorf("after %d s, the report says of %s that it is idle: %t", at, x.ID, x.Idle)
+						t.Errorf("after %d s, split %s is reported as idle: %t", at, x.ID, x.Idle)
 					}
 				}
 				if told := strings.Contains(reports[at].String(), "1 of 2 splits idle"); told != (i == 1) {
@@ -100,17 +101,17 @@ func TestWithoutIdlenessASilentSplitHoldsWindows(t *testing.T) {
 		var p model.Pipeline
 		c := transforms.Read(&p, source.WithWatermarks[int](ticking{&numbers{unbounded: true}, time.Now()}, source.Monotonic()))
 		if _, fired := watch(t, c, time.Hour, 2); len(fired) > 0 {
-			t.Errorf("panes fired after %v, though a split promises nothing", fired)
+			t.Errorf("panes fired after %v, although a split has no watermark", fired)
 		}
 	})
 }
 
-// By wall time, the watermark rises whether or not there are elements. An element without
-// an event time gets the time of its arrival.
+// A wall-time watermark advances whether or not elements arrive. An element without an event time is timestamped with
+// its arrival time.
 func TestWallTimeFiresWindowsByTheClock(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var p model.Pipeline
-		// The bubble begins at a full minute.
+		// The synctest clock starts at a whole minute.
 		untimed := func(int) model.Timestamp { return model.MinTimestamp }
 		c := transforms.Read(&p, source.WithEventTime[int](ticking{&numbers{unbounded: true}, time.Now()}, untimed, source.WallTime(10*time.Second)))
 		_, fired := watch(t, c, 135*time.Second, 2)
@@ -133,7 +134,7 @@ func TestPeriodicInstantsComeWhenTheyAreDue(t *testing.T) {
 			}
 			came = append(came, time.Since(begun))
 			if due := max(0, e.Value.Sub(model.TimestampOf(begun))); came[len(came)-1].Round(time.Millisecond) != due.Round(time.Millisecond) {
-				t.Errorf("the instant %v came after %v", e.Value, came[len(came)-1])
+				t.Errorf("the instant %v arrived after %v", e.Value, came[len(came)-1])
 			}
 			return nil
 		})
@@ -141,7 +142,7 @@ func TestPeriodicInstantsComeWhenTheyAreDue(t *testing.T) {
 			t.Fatal(err)
 		}
 		if len(came) != 5 { // at -10, -6 and -2 min, caught up with, and at 2 and 6
-			t.Errorf("instants came after %v, want 5", came)
+			t.Errorf("instants arrived after %v, want 5", came)
 		}
 	})
 }

@@ -19,11 +19,11 @@ import (
 
 var joinRecords = flag.Int64("join-records", 250_000, "how many records BenchmarkIntervalJoin has in an hour of event time, in both inputs together; it has a key for five of them")
 
-// BenchmarkIntervalJoin joins two streams whose elements are at most ten minutes apart. The streams last
-// an hour of event time, then 4 and 16 hours, at the same rate. For each length it prints the rate,
-// the peak of the live heap, and this peak as a multiple of that of an hour: 1 means that state does
-// not grow with the length of the streams. The peak is that of a second run, which collects garbage often. Otherwise
-// a longer run would only be seen more often at its peak.
+// BenchmarkIntervalJoin joins elements of two streams that are at most ten minutes apart. The streams span 1, 4 and 16
+// hours of event time, at the same rate. For each length it reports the throughput, the peak live heap, and the ratio
+// of that peak to the one-hour peak; a ratio of 1 means that state does not grow with stream length. The peak is
+// measured in a second job with frequent garbage collection. Otherwise a longer job would appear larger only because
+// its heap is sampled more often.
 func BenchmarkIntervalJoin(b *testing.B) {
 	for _, durable := range []bool{false, true} {
 		b.Run(fmt.Sprintf("state directory %t", durable), func(b *testing.B) {
@@ -55,7 +55,7 @@ func BenchmarkIntervalJoin(b *testing.B) {
 	}
 }
 
-// joinHours joins two streams of some hours. It returns the CPU time.
+// joinHours joins two streams that span the given number of hours. It returns the CPU time used.
 func joinHours(b *testing.B, r direct.Runner, hours int64) time.Duration {
 	each := *joinRecords / 2
 	keys := draws{keys: *joinRecords / 5}
@@ -73,7 +73,8 @@ func joinHours(b *testing.B, r direct.Runner, hours int64) time.Duration {
 	return cpuTime() - used
 }
 
-// watchLiveHeap watches what each garbage collection leaves, and has one whenever a tenth is new. Stop returns the most.
+// watchLiveHeap samples the live heap, with GOGC set to 10 so that collections are frequent. The stop function returns
+// the peak.
 func watchLiveHeap() (stop func() uint64) {
 	liveHeap() // of what ran before, nothing is left
 	usual := debug.SetGCPercent(10)

@@ -23,8 +23,9 @@ type keyedBytes = model.PCollection[model.KV[int64, []byte]]
 
 const largeValues, largeValueBytes = 1_000_000, 200
 
-// BenchmarkOneLargeKey keeps 200 MB under one key. It prints the longest pause of a task for a checkpoint. As multiples of the
-// values, it prints how far the process grew, and the most that a collection found in use. Go lets the heap grow to twice that.
+// BenchmarkOneLargeKey stores 200 MB under one key. It reports a task's longest checkpoint pause. It also reports the
+// process growth and the peak live heap, as multiples of the total size of the values. Go lets the heap grow to twice
+// the live heap.
 func BenchmarkOneLargeKey(b *testing.B) {
 	group := func(w model.WindowFn) func(*testing.B, keyedBytes) {
 		return func(b *testing.B, in keyedBytes) {
@@ -95,7 +96,7 @@ func keepLargeKey(b *testing.B, every time.Duration, build func(*testing.B, keye
 	b.ReportMetric(report.Checkpoints.LongestPause.Seconds()*1e3, "ms-longest-pause")
 }
 
-// liveBytes returns what the last collection has found in use.
+// liveBytes returns the live heap size as of the last garbage collection.
 func liveBytes() int64 {
 	sample := []metrics.Sample{{Name: "/gc/heap/live:bytes"}}
 	metrics.Read(sample)

@@ -21,8 +21,7 @@ import (
 	"github.com/millrace/millrace/windowing"
 )
 
-// A telltale is a value that calls whenReadBack each time that one is read from saved
-// state.
+// A telltale is a value that calls whenReadBack whenever it is decoded from saved state.
 type telltale struct{ n int64 }
 
 var whenReadBack atomic.Pointer[func(n int64)]
@@ -41,7 +40,8 @@ func (w *telltale) UnmarshalBinary(b []byte) error {
 
 const watchedKeys = 20_000
 
-// groupWatched groups telltales by the hour, and calls each for every key that fires.
+// groupWatched returns a pipeline that groups telltales in hourly windows, and calls the callback for every key that
+// fires.
 func groupWatched(src *untilStopped, each func(key int64, n int)) *model.Pipeline {
 	var p model.Pipeline
 	in := transforms.Window(transforms.Read(&p, source.Source[int64](src)), model.WindowingStrategy{Windows: windowing.Fixed{Size: time.Hour}})
@@ -59,7 +59,7 @@ func groupWatched(src *untilStopped, each func(key int64, n int)) *model.Pipelin
 	return &p
 }
 
-// savedWatched returns a directory with a checkpoint of all telltales.
+// savedWatched returns a file system that contains a checkpoint of all telltales.
 func savedWatched(t *testing.T) vfs.FS {
 	fs := vfs.NewMem()
 	src := &untilStopped{keys: watchedKeys, stop: make(chan struct{})}
@@ -71,7 +71,7 @@ func savedWatched(t *testing.T) vfs.FS {
 	return fs
 }
 
-// readBack lets f be called for each value that is read from saved state, with the count so far.
+// readBack registers f to be called, with the running count, for each value decoded from saved state.
 func readBack(t *testing.T, f func(times int64)) (times *atomic.Int64) {
 	times = new(atomic.Int64)
 	hook := func(int64) { f(times.Add(1)) }
@@ -80,7 +80,7 @@ func readBack(t *testing.T, f func(times int64)) (times *atomic.Int64) {
 	return times
 }
 
-// goesOn checks that a job resumes from fs to its end, with all of its state.
+// goesOn checks that a job resumes from fs with all of its state, and runs to completion.
 func goesOn(t *testing.T, fs vfs.FS, tasks int) {
 	t.Helper()
 	var fired, whole atomic.Int64
@@ -108,7 +108,8 @@ func TestStateIsLoadedOnceByItsOwner(t *testing.T) {
 	}
 }
 
-// A job that is stopped or cancelled while it reads its state ends at once, and leaves the directory as it was.
+// A job that is stopped or cancelled while restoring its state ends immediately, and leaves the state directory
+// unchanged.
 func TestJobIsStoppedWhileItsStateIsRead(t *testing.T) {
 	errOff := errors.New("called off")
 	for _, c := range []struct {
@@ -163,8 +164,9 @@ func TestAPanicWhileStateIsReadIsAnError(t *testing.T) {
 	goesOn(t, fs, 2)
 }
 
-// One of two tasks had a higher watermark, because an idle channel had become active only for the other. A single task
-// restores both. It fires the windows that had ended for the first, once all its outputs are open.
+// One of two tasks had a higher watermark, because an idle channel had become active only for the other task. A single
+// task restores the state of both. Once all its outputs are open, it fires the windows that had ended under the higher
+// watermark.
 func TestOneTaskRestoresTwoWithDifferentWatermarks(t *testing.T) {
 	fs := savedWatched(t)
 	store, err := checkpoint.Open(fs, "/state", checkpoint.Options{KeyGroups: backend.DefaultKeyGroups})

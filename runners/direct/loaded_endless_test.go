@@ -18,8 +18,8 @@ import (
 	"github.com/millrace/millrace/windowing"
 )
 
-// A tap is a source that always has one more number. Number i comes i milliseconds after the first, and that is its
-// event time. It does not know how much there is, or else says that there are always more.
+// A tap is a source that never runs out of numbers. Number i arrives i milliseconds after the first, which is also its
+// event time. It reports either an unknown total or a constant backlog.
 type tap struct {
 	ahead int64
 	lag   time.Duration // how far the event times are behind
@@ -65,7 +65,7 @@ func (r *tapReader) Progress() source.Progress {
 
 func (*tapReader) Close() error { return nil }
 
-// A desert is a source that may get splits, and never does.
+// A desert is a source that supports split discovery but never has any splits.
 type desert struct{ tap }
 
 func (desert) Splits(context.Context, int) ([]source.Split, error) { return nil, nil }
@@ -74,7 +74,7 @@ func (desert) RefreshEvery() time.Duration { return time.Second }
 
 func (desert) NewSplits(context.Context, func(string) bool) ([]source.Split, error) { return nil, nil }
 
-// None of these sources ever comes to an end, and some never pause.
+// None of these sources ever ends, and some are never idle.
 func TestATableIsReadyThoughItsSourceAlwaysHasMore(t *testing.T) {
 	type numbersOf = model.PCollection[int]
 	seconds := model.WindowingStrategy{Windows: windowing.Fixed{Size: time.Second}}
@@ -144,8 +144,8 @@ func TestAnEmptyTableOfTheSameSourceIsReady(t *testing.T) {
 	})
 }
 
-// The job is stopped, or fails, while the names are being read. The sales that wait by then find theirs in the next
-// one.
+// The job is stopped, or fails, while the table of names is loading. The sales buffered at that point find their names
+// in the next job.
 func TestSalesThatWaitForATableAtAStopFindTheirNamesLater(t *testing.T) {
 	const n = 50
 	slow := func(context.Context, int) (*source.Status, error) {
@@ -192,7 +192,7 @@ func TestSalesThatWaitForATableAtAStopFindTheirNamesLater(t *testing.T) {
 						t.Fatal(err)
 					}
 					if all != n || with != n {
-						t.Errorf("%d of %d sales came, and %d found their name", all, n, with)
+						t.Errorf("%d of %d sales arrived, and %d found their name", all, n, with)
 					}
 				})
 			})

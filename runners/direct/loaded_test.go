@@ -19,7 +19,8 @@ import (
 
 type nameOf = model.KV[int, *string]
 
-// found counts for how many elements of c a name is there, and stops the job after the last of so many.
+// found counts the elements of c that have an entry in names. It stops the job when the number of processed elements
+// reaches the last argument.
 func found(c model.PCollection[int], names transforms.Side[transforms.MapView[int, string]], last int, stop chan struct{}) *int {
 	with, all := new(int), 0
 	transforms.ForEach(transforms.MapWith(c, names, func(n int, names transforms.MapView[int, string]) bool {
@@ -41,7 +42,7 @@ func namesOf(c model.PCollection[int]) model.PCollection[model.KV[int, string]] 
 	return transforms.UpsertTable(transforms.Map(c, func(n int) nameOf { return model.KVOf(n, &name) }), time.Hour)
 }
 
-// Both sources never end. That of the names is slow, and its last ones are needed.
+// Both sources are unbounded. The names source is slow, and the lookups need its last names.
 func TestATableIsReadBeforeItIsLookedUp(t *testing.T) {
 	slow := func(context.Context, int) (*source.Status, error) {
 		time.Sleep(time.Millisecond)
@@ -124,7 +125,7 @@ func TestAggregationIsReadBeforeItIsLookedUp(t *testing.T) {
 	}
 }
 
-// The table has one row, which a trigger keeps back for a minute. It must not pass for empty by then.
+// The table has one row, which a trigger delays for a minute. The table must not be treated as empty in the meantime.
 func TestTableWithBufferedRowsIsNotEmpty(t *testing.T) {
 	for _, tasks := range []int{1, 3} {
 		synctest.Test(t, func(t *testing.T) {
@@ -144,7 +145,7 @@ func TestTableWithBufferedRowsIsNotEmpty(t *testing.T) {
 	}
 }
 
-// If elements waited for a table of their own source, all of them would wait.
+// If elements waited for a table built from their own source, the entire input would be buffered.
 func TestATableOfTheSameSourceIsNotAwaited(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var p model.Pipeline
@@ -169,7 +170,7 @@ func TestATableOfTheSameSourceIsNotAwaited(t *testing.T) {
 	})
 }
 
-// The names are not read yet when the job is stopped. Sales without a name would be wrong.
+// The job is stopped before the names are loaded. Processing sales without their names would give wrong results.
 func TestAStopDoesNotMakeATableReady(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var p model.Pipeline

@@ -12,7 +12,7 @@ import (
 	"github.com/millrace/millrace/transforms"
 )
 
-// A stepwise source is numbers that are read one at a time, when nothing else is in progress.
+// stepwise is a numbers source that is read one element at a time, and only when no other work is in progress.
 type stepwise struct{ *numbers }
 
 func (stepwise) Lockstep() {}
@@ -28,7 +28,7 @@ func (r oneByOne) Read(ctx context.Context, _ int, emit func(*int, model.Timesta
 	return r.Reader.Read(ctx, 1, emit)
 }
 
-// arrivals counts the elements that come out behind several exchanges.
+// arrivals passes c through several shuffles and counts the resulting elements.
 func arrivals(c model.PCollection[int]) *atomic.Int64 {
 	n := new(atomic.Int64)
 	for range 3 {
@@ -108,7 +108,7 @@ func TestALockstepSourceCanBeStopped(t *testing.T) {
 	out := &ledger{}
 	transforms.Write(transforms.Read(&p, stepwise{src}), out)
 	if _, err := (direct.Runner{Parallelism: 2, Stop: stop}).Run(t.Context(), &p); err != runners.ErrStopped {
-		t.Errorf("the run returned %v, want ErrStopped", err)
+		t.Errorf("the job returned %v, want ErrStopped", err)
 	}
 	settled(t, src, out)
 }

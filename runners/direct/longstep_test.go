@@ -25,7 +25,7 @@ import (
 
 type tallies = model.PCollection[model.KV[int64, int64]]
 
-// allAtTheEnd has transforms that emit each key once, when the input ends.
+// allAtTheEnd holds transforms that emit each key once, when the input ends.
 var allAtTheEnd = map[string]func(tallies) tallies{
 	"timers": func(c tallies) tallies { return transforms.ParDoKeyed(c, newReminder(time.Hour)) },
 	"state":  func(c tallies) tallies { return transforms.ParDoKeyed(c, newTally()) },
@@ -37,7 +37,7 @@ var allAtTheEnd = map[string]func(tallies) tallies{
 	},
 }
 
-// slowEnd writes the numbers below n to b when the input ends. Each takes 10 ms.
+// slowEnd returns a pipeline that writes the numbers below n to b when the input ends. Each write takes 10 ms.
 func slowEnd(n int, keep func(tallies) tallies, b *book) *model.Pipeline {
 	var p model.Pipeline
 	b.onWrite = func(context.Context, int) { time.Sleep(10 * time.Millisecond) }
@@ -55,7 +55,7 @@ func isMidway(t *testing.T, fs vfs.FS) bool {
 	return in.Manifest.HasPartialAdvance()
 }
 
-// The step takes ten seconds, and a checkpoint may take three.
+// The watermark advance takes ten seconds, and the checkpoint timeout is three seconds.
 func TestCheckpointsAndAStopPassALongStep(t *testing.T) {
 	const keys = 2000
 	for name, keep := range allAtTheEnd {
@@ -108,7 +108,7 @@ func TestAlignedOperationsWaitForALongStep(t *testing.T) {
 	})
 }
 
-// A task lets the others go first once it has done its part of a checkpoint. It must get its turn again after that.
+// A task yields to other tasks after it has taken its checkpoint snapshot. It must be scheduled again afterwards.
 func TestLongStepContinuesBesideBusySources(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b, r := &book{}, savedIn(vfs.NewMem())
@@ -124,7 +124,8 @@ func TestLongStepContinuesBesideBusySources(t *testing.T) {
 	})
 }
 
-// Windows that the step has not reached would count as expired, and lose their timers.
+// If the lateness changed, windows that the interrupted watermark advance has not reached would be treated as expired,
+// and lose their timers.
 func TestALatenessIsNotChangedInALongStep(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b, r, stop := &book{}, savedIn(vfs.NewMem()), make(chan struct{})
@@ -151,7 +152,7 @@ func TestALatenessIsNotChangedInALongStep(t *testing.T) {
 	})
 }
 
-// A quitter commits its first checkpoint as soon as possible, and then ends the job.
+// A quitter is a driver that commits the first checkpoint as soon as possible, and then ends the job.
 type quitter struct {
 	dawdler
 	committed bool
@@ -186,28 +187,28 @@ func TestATriggerIsNotChangedInALongStep(t *testing.T) {
 	}
 	err := run(env.WithDriver(t.Context(), driver), 2, func(context.Context, int) { driver.begins = !driver.committed })
 	if !errors.Is(err, errQuit) || !isMidway(t, fs) {
-		t.Fatalf("no checkpoint has passed the step: %v", err)
+		t.Fatalf("no checkpoint was taken during the watermark advance: %v", err)
 	}
 	if err := run(t.Context(), 3, nil); err == nil || !strings.Contains(err.Error(), "resume with the old version") {
-		t.Fatalf("another trigger in the step: %v", err)
+		t.Fatalf("changing the trigger during the watermark advance: %v", err)
 	}
 	if err := run(t.Context(), 2, nil); err != nil {
 		t.Fatal(err)
 	}
 	if err := run(t.Context(), 3, nil); err != nil {
-		t.Fatalf("another trigger after the step: %v", err)
+		t.Fatalf("changing the trigger after the watermark advance: %v", err)
 	}
 	b.want(t, keys)
 }
 
-// An onlyAlarm emits nothing but by its timer.
+// An onlyAlarm emits output only when its timer fires.
 type onlyAlarm struct{ alarm }
 
 func (onlyAlarm) OnWindowExpiration(context.Context, *transforms.Firing[int64], transforms.Output[model.KV[int64, int64]]) error {
 	return nil
 }
 
-// The end of the input is in front of the barrier, but has come after the timers were due.
+// The end of the input precedes the barrier, but arrives after the timers became due.
 func TestTimersThatACheckpointPassesFireBeforeTheEnd(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const keys = 1000
@@ -236,8 +237,9 @@ func TestTimersThatACheckpointPassesFireBeforeTheEnd(t *testing.T) {
 	})
 }
 
-// BenchmarkLongStep has a million keys due at once, with memory for about a tenth of them. Each result takes 20 µs. It prints the longest
-// checkpoint, its share of the step, and the most memory in shares of the budget.
+// BenchmarkLongStep fires a million keys at once, with a memory budget for about a tenth of them. Each result takes 20
+// µs. It reports the longest checkpoint duration, its ratio to the duration of the watermark advance, and the peak
+// memory use relative to the budget.
 func BenchmarkLongStep(b *testing.B) {
 	for name, keep := range allAtTheEnd {
 		b.Run(name, func(b *testing.B) {

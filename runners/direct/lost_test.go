@@ -60,7 +60,7 @@ func TestOutputMissingBeforeCommitIsLost(t *testing.T) {
 					t.Fatal(err)
 				}
 				if log.count("committed and then consumed") != 1 {
-					t.Errorf("the log has\n%s", log.lines.String())
+					t.Errorf("unexpected log:\n%s", log.lines.String())
 				}
 			})
 		})
@@ -87,19 +87,19 @@ func TestOnlyLostOutputIsMissing(t *testing.T) {
 		if err := run(); !errors.Is(err, gone) {
 			t.Fatal(err)
 		}
-		// The readers of one sink have taken its part away. The part of the other is found again.
+		// Consumers have removed the committed output of one sink. The missing output of the other sink reappears.
 		kept.onCommit, lost.onCommit = func() error { kept.onCommit = nil; return gone }, nil
 		if err := run(); err != nil {
 			t.Fatal(err)
 		}
 		if log.count("committed and then consumed") != 1 || log.count("sink=Kept") != 1 {
-			t.Errorf("the log has\n%s", log.lines.String())
+			t.Errorf("unexpected log:\n%s", log.lines.String())
 		}
 		lost.want(t, 15)
 	})
 }
 
-// A misplaced error says that output is not there now.
+// A misplaced error reports that output is temporarily missing.
 type misplaced struct{ error }
 
 func (m misplaced) Unwrap() error { return m.error }
@@ -116,7 +116,7 @@ func TestOutputThatMayBeFoundLater(t *testing.T) {
 		out.onCommit = func() error { return misplaced{&sink.MissingOutputError{Things: []string{"part 7"}, Lost: true}} }
 		for range 2 {
 			if err := run(); !errors.As(err, new(misplaced)) || strings.Contains(err.Error(), "removed before it was committed") {
-				t.Fatalf("the run returned %v", err)
+				t.Fatalf("the job returned %v", err)
 			}
 		}
 		out.onCommit = nil

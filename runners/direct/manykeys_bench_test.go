@@ -17,7 +17,7 @@ import (
 
 var manyKeys = flag.Int64("many-keys", 1_000_000, "how many keys BenchmarkManyKeys has; it has two records for each")
 
-// manyKeysVerbs are transforms that keep state by key and set timers.
+// manyKeysVerbs lists transforms that use keyed state and timers.
 var manyKeysVerbs = []struct {
 	name  string
 	build func(a, b numbered)
@@ -34,8 +34,8 @@ var manyKeysVerbs = []struct {
 	}},
 }
 
-// BenchmarkManyKeys runs transforms with state and timers on an hour of event time, in which most keys have a few
-// records. It prints the rate.
+// BenchmarkManyKeys runs transforms with state and timers over an hour of event time, in which most keys have only a
+// few records. It reports the throughput.
 func BenchmarkManyKeys(b *testing.B) {
 	for _, verb := range manyKeysVerbs {
 		for _, durable := range []bool{false, true} {
@@ -61,7 +61,7 @@ func BenchmarkManyKeys(b *testing.B) {
 	}
 }
 
-// hourOfKeys has a record for each of the keys, on average, within an hour of event time.
+// hourOfKeys returns a collection that spans an hour of event time, with one record per key on average.
 func hourOfKeys(p *model.Pipeline, salt int64) numbered {
 	keys := draws{keys: *manyKeys}
 	numbers := turns{*manyKeys, model.Timestamp(time.Hour.Microseconds() / *manyKeys)}

@@ -10,7 +10,7 @@ import (
 	"github.com/millrace/millrace/windowing"
 )
 
-// With so many keys in a task, operators read them ahead of their elements. Some keys leave memory meanwhile.
+// With this many keys per task, operators prefetch state for upcoming elements. Some keys are evicted in the meantime.
 func TestManyKeysKeepTheirOwnSums(t *testing.T) {
 	d := draws{n: 100_000, keys: 50_000}
 	sum, squares := map[int64]int64{}, map[int64]int64{}

@@ -18,8 +18,8 @@ import (
 
 var memoryKeys = flag.Int("memory-keys", 500_000, "how many keys BenchmarkBytesPerKey has")
 
-// BenchmarkBytesPerKey has one element of each of many int64 keys in one window. It prints
-// the live heap per key once all are there.
+// BenchmarkBytesPerKey puts one element for each of many int64 keys into one window. It reports the live heap per key
+// after all elements have been processed.
 func BenchmarkBytesPerKey(b *testing.B) {
 	type pairs = model.PCollection[model.KV[int64, int64]]
 	in := func(w model.WindowFn, of func(pairs)) func(pairs) {
@@ -61,14 +61,14 @@ func BenchmarkBytesPerKey(b *testing.B) {
 	}
 }
 
-// countedKeys is a source of the keys up to n, in one window. At its end it waits for
-// the others, and for checkpoints, and measures the heap.
+// countedKeys is a source of n keys in one window. After the last key, it waits for downstream processing and for
+// checkpoints, then measures the heap.
 type countedKeys struct {
 	n, at  int
 	before uint64
 	live   uint64
 	since  time.Time
-	// checkpoints is how many have yet to begin after the last key.
+	// checkpoints is the remaining number of checkpoints that must start after the last key.
 	checkpoints int
 }
 

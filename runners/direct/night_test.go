@@ -33,7 +33,7 @@ type shop struct {
 	disk *failingFS
 }
 
-// openShop starts the shop, and lets it run for half a minute.
+// openShop starts the job and lets it run for 30 seconds.
 func openShop(t *testing.T, r direct.Runner, idleAfter time.Duration) *shop {
 	s := &shop{World: faultapp.NewWorld(30), t: t, log: newLogged(), disk: &failingFS{FS: vfs.NewMem()}}
 	var p model.Pipeline
@@ -49,7 +49,7 @@ func openShop(t *testing.T, r direct.Runner, idleAfter time.Duration) *shop {
 	return s
 }
 
-// await returns the first report that is as wanted.
+// await polls the job and returns the first report that satisfies the predicate.
 func (s *shop) await(within time.Duration, what string, is func(runners.Report) bool) runners.Report {
 	s.t.Helper()
 	for begun := time.Now(); ; time.Sleep(time.Second) {
@@ -59,12 +59,12 @@ func (s *shop) await(within time.Duration, what string, is func(runners.Report) 
 			return r
 		}
 		if time.Since(begun) >= within {
-			s.t.Fatalf("not within %v: %s\nfindings: %+v\nholds: %+v\nstages: %+v\nlog:\n%s", within, what, r.Findings, r.Holds, r.Stages, s.log.text())
+			s.t.Fatalf("timed out after %v: %s\ndiagnostics: %+v\nholds: %+v\nstages: %+v\nlog:\n%s", within, what, r.Findings, r.Holds, r.Stages, s.log.text())
 		}
 	}
 }
 
-// finds waits for a diagnostic of that kind.
+// finds waits for a diagnostic of the given kind.
 func (s *shop) finds(kind runners.DiagnosticKind, within time.Duration) runners.Report {
 	s.t.Helper()
 	return s.await(within, string(kind), func(r runners.Report) bool {
@@ -72,7 +72,7 @@ func (s *shop) finds(kind runners.DiagnosticKind, within time.Duration) runners.
 	})
 }
 
-// closes lets the job read the rest, and wants each order once.
+// closes lets the job read its remaining input, checks that each order is committed exactly once, and stops the job.
 func (s *shop) closes(missing int) {
 	s.t.Helper()
 	s.Set(faultapp.QuietTopic)
@@ -83,7 +83,7 @@ func (s *shop) closes(missing int) {
 	}
 }
 
-// heldBy writes who holds an aggregation back.
+// heldBy returns descriptions of what is holding back the named aggregation's watermark.
 func heldBy(r runners.Report, name string) (links []string) {
 	for _, h := range r.Holds {
 		for _, l := range h.Links {
@@ -158,7 +158,7 @@ func TestEachTroubleIsNamedInTimeAndNothingElseIs(t *testing.T) {
 				s.Set(c.trouble)
 				r := s.finds(c.kind, c.within)
 				if len(r.Findings) != 1 || r.Findings[0].Severity != c.severity {
-					t.Errorf("want one finding, of severity %s: %+v", c.severity, r.Findings)
+					t.Errorf("want one diagnostic, of severity %s: %+v", c.severity, r.Findings)
 				}
 				wantIn(t, "the finding", fmt.Sprint(r.Findings[0]), c.words...)
 				if got := heldBy(r, "Revenue"); c.chain != nil && !slices.Equal(got, c.chain) {
@@ -167,7 +167,7 @@ func TestEachTroubleIsNamedInTimeAndNothingElseIs(t *testing.T) {
 				time.Sleep(40 * time.Second)
 				wantIn(t, "the log", s.log.text(), c.logged)
 				if later := s.Report().Findings; len(later) != 1 || !later[0].Since.Equal(r.Findings[0].Since) {
-					t.Errorf("the trouble goes on, but the findings are %+v", later)
+					t.Errorf("the fault persists, but the diagnostics are %+v", later)
 				}
 				s.Set(faultapp.None)
 				s.await(65*time.Second, "all is well", func(r runners.Report) bool { return len(r.Findings) == 0 })
@@ -248,7 +248,7 @@ func TestHungCallShowsInTheProgressLineAndBecomesStuck(t *testing.T) {
 		r := s.finds(runners.CommitHangs, time.Minute)
 		wantIn(t, "the progress line", r.String(), "for 1", "the sink Ledger does not respond")
 		if r.Findings[0].Stuck {
-			t.Error("it is stuck at once")
+			t.Error("the job is reported as stuck too early")
 		}
 		s.await(5*time.Minute, "stuck", func(r runners.Report) bool { return r.Findings[0].Stuck })
 		s.closes(0)
@@ -293,7 +293,7 @@ func TestAFullDiskIsNamed(t *testing.T) {
 			wantIn(t, "the finding", fmt.Sprint(r.Findings), "no space left", "Free up disk space", "checkpoint 3")
 			time.Sleep(time.Minute)
 			if r = s.Report(); len(r.Findings) != 1 || r.Findings[0].Kind != kind || r.Findings[0].Severity != runners.SeverityError {
-				t.Errorf("the disk is still full, but the findings are %+v", r.Findings)
+				t.Errorf("the disk is still full, but the diagnostics are %+v", r.Findings)
 			}
 			s.disk.fail(nil)
 			s.await(30*time.Second, "nothing is wrong", func(r runners.Report) bool {
@@ -304,7 +304,7 @@ func TestAFullDiskIsNamed(t *testing.T) {
 	}
 }
 
-// A timerHolder sets a timer by the clock that holds the watermark, for one key.
+// A timerHolder sets, for one key, a processing-time timer that holds the watermark.
 type timerHolder struct{ timer state.ProcessingTimer }
 
 func (h timerHolder) Cells() []state.Cell { return []state.Cell{h.timer} }
@@ -357,7 +357,7 @@ func TestWatermarkHoldInsideThePipelineIsNamed(t *testing.T) {
 			time.Sleep(time.Minute + 500*time.Millisecond)
 			r := job.Report()
 			if got := heldBy(r, "Count"); !slices.Equal(got, c.chain) || len(r.Findings) != c.findings {
-				t.Errorf("%s: Count waits for %q, want %q; the findings are %+v", c.what, got, c.chain, r.Findings)
+				t.Errorf("%s: Count waits for %q, want %q; the diagnostics are %+v", c.what, got, c.chain, r.Findings)
 			}
 			wantIn(t, c.what, fmt.Sprint(r.Holds), c.words...)
 			job.Stop()
@@ -366,7 +366,8 @@ func TestWatermarkHoldInsideThePipelineIsNamed(t *testing.T) {
 	}
 }
 
-// Whatever hangs, the stop ends in its time, and the next job loses and doubles nothing.
+// Whichever component hangs, the stop completes within its timeout, and the next job neither loses nor duplicates
+// output.
 func TestAStopEndsInTime(t *testing.T) {
 	for trouble, waits := range map[faultapp.Fault]string{faultapp.HangingSink: "the commit of Ledger", faultapp.HangingCode: "Orders > Check: 2 of 2 tasks, 2 in a step"} {
 		synctest.Test(t, func(t *testing.T) {

@@ -19,8 +19,8 @@ import (
 	"github.com/millrace/millrace/windowing"
 )
 
-// lanes is a source whose splits have numbers in order, each from one on by steps. The
-// event time of number i is i microseconds.
+// lanes is a source in which each split is an ascending sequence with its own start and stride. The event time of
+// number i is i microseconds.
 type lanes struct {
 	list  [][3]int // from, step, to
 	whole bool     // readers cannot be cut
@@ -78,7 +78,7 @@ func (r *laneReader) TrySplit(fraction float64) (source.Split, bool, error) {
 	return residual, true, nil
 }
 
-// inTurn steps the tasks one after another, so that none gets ahead by luck.
+// inTurn schedules the tasks round-robin, so that none gets ahead by chance.
 type inTurn struct{}
 
 func (inTurn) FS() vfs.FS                                { return nil }
@@ -90,8 +90,8 @@ func (inTurn) Limits() env.Limits {
 func (inTurn) Next(env.SchedulingChoices) (env.Action, error) { return env.Action{Do: env.Step}, nil }
 func (inTurn) Dead() bool                                     { return false }
 
-// No element of a source with event times is read long before earlier ones, however the
-// source is cut. Otherwise windows would stay open until its end.
+// However a source with event times is split, no element is read long before elements with earlier timestamps.
+// Otherwise windows would stay open until the end of the input.
 func TestABoundedSourceIsReadInTheOrderOfEventTime(t *testing.T) {
 	const n, batch, turn = 64_000, 4, 64
 	const looks = 8 * batch // at the beginnings of as many splits
@@ -139,8 +139,8 @@ func TestABoundedSourceIsReadInTheOrderOfEventTime(t *testing.T) {
 	}
 }
 
-// The watermark also rises with splits that are shorter than a batch, and slow to process:
-// windows fire long before everything is read.
+// The watermark advances even if splits are shorter than a batch and slow to process, so windows fire long before all
+// input is read.
 func TestWatermarkFollowsTheSlowestSplit(t *testing.T) {
 	const n = 8000
 	var short lanes
@@ -175,7 +175,7 @@ func TestWatermarkFollowsTheSlowestSplit(t *testing.T) {
 	}
 }
 
-// pipes are lanes that cannot be resumed.
+// pipes is a lanes source that cannot be resumed.
 type pipes struct {
 	lanes
 	opened *atomic.Int64
@@ -198,13 +198,12 @@ func TestNonReplayableSourceIsOpenedOnce(t *testing.T) {
 	}
 }
 
-// sides are lanes that are all read at once.
+// sides is a lanes source whose splits are all read concurrently.
 type sides struct{ lanes }
 
 func (sides) Concurrent() {}
 
-// A task that reads several splits at once goes from one to the next, however slow their
-// elements are.
+// A task that reads several splits concurrently alternates between them, however slow their elements are to process.
 func TestSlowSplitsAreReadSideBySide(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const n = 4000

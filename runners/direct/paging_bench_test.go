@@ -27,10 +27,10 @@ var (
 	pagingEvery = flag.Duration("paging-every", 5*time.Second, "the time between two of its checkpoints")
 )
 
-// BenchmarkStateLargerThanMemory counts four million elements of a million keys, with
-// memory for all of the keys, and then for a tenth. It prints the rate with a tenth, in
-// elements per CPU-second, as a share of the other. It also prints how far the process grew
-// beyond its limit. Most small keys fit into a tenth once they are compressed; with -memory-share 40, most are on the disk.
+// BenchmarkStateLargerThanMemory counts four million elements over a million keys, first with a memory budget for all
+// keys, then with a tenth of it. It reports the ratio of the second throughput to the first, in elements per
+// CPU-second, and how far the process grew beyond its limit. Once compressed, most small keys fit in the smaller
+// budget; with -memory-share 40, most are spilled to disk.
 func BenchmarkStateLargerThanMemory(b *testing.B) {
 	for _, skew := range []struct {
 		name string
@@ -94,8 +94,7 @@ func cpuTime() time.Duration {
 	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
 }
 
-// watchMemory watches how much the process has grown; stop returns the
-// most.
+// watchMemory samples the growth of the process's resident memory. The stop function returns the peak.
 func watchMemory() (stop func() int64) { return watchGrowth(residentBytes) }
 
 func watchGrowth(bytes func() int64) (stop func() int64) {

@@ -20,7 +20,7 @@ import (
 	"github.com/millrace/millrace/windowing"
 )
 
-// keyedInts are the elements of the tests and benchmarks of paging.
+// keyedInts is the collection type used by the spilling tests and benchmarks.
 type keyedInts = model.PCollection[model.KV[int64, int64]]
 
 func sumBy(windows model.WindowFn) func(keyedInts) keyedInts {
@@ -45,14 +45,14 @@ func joinWithin(a, b keyedInts, reach time.Duration) keyedInts {
 	return transforms.JoinWithin(a, b, transforms.Within{Before: reach, After: reach}, func(k, a, b int64) model.KV[int64, int64] { return model.KVOf(k, a+b) })
 }
 
-// A keyAtTime is a key at the time of a result.
+// A keyAtTime identifies a result by its key and timestamp.
 type keyAtTime struct {
 	at  model.Timestamp
 	key int64
 }
 
-// writeResults writes each result as one number. ForEach would not do: if a stop interrupts a slow window, the next run
-// repeats the calls that followed the checkpoint.
+// writeResults packs each result into one number and writes it to b. ForEach is unsuitable: if a stop interrupts a slow
+// window, the next job repeats the calls made after the checkpoint.
 func writeResults(b *book, c keyedInts) {
 	transforms.Write(transforms.MapElement(c, func(e model.Element[model.KV[int64, int64]]) int {
 		return int(e.Timestamp)<<40 | int(e.Value.Key)<<24 | int(e.Value.Value)
@@ -70,7 +70,7 @@ func committedSums(b *book) map[keyAtTime]int64 {
 	return sums
 }
 
-// Each run is stopped twice, and continues with another number of tasks. The budget holds a few hundred keys.
+// Each job is stopped twice, and resumes with a different parallelism. The memory budget fits a few hundred keys.
 func TestWindowsLargerThanTheirMemory(t *testing.T) {
 	d := draws{n: long(32_000), keys: 6000}
 	quarter := time.Duration(d.n/4) * time.Microsecond
@@ -118,7 +118,7 @@ func TestWindowsLargerThanTheirMemory(t *testing.T) {
 	}
 }
 
-// The end of the input closes a window whose results continue to another stage.
+// The end of the input closes a window whose results are sent to another stage.
 func TestAWindowOnTheDiskFiresAsFastAsItsResultsAreTaken(t *testing.T) {
 	d := draws{n: long(16_000), keys: 1 << 40}
 	var p model.Pipeline
@@ -139,11 +139,11 @@ func TestAWindowOnTheDiskFiresAsFastAsItsResultsAreTaken(t *testing.T) {
 		t.Fatal(err)
 	}
 	if limits := driver.Limits(); taken != d.n || waiting.Load() > int64(3*limits.Mailbox*limits.Batch) {
-		t.Errorf("%d of %d results came, and up to %d waited", taken, d.n, waiting.Load())
+		t.Errorf("%d of %d results arrived, and up to %d were queued", taken, d.n, waiting.Load())
 	}
 }
 
-// The group is far from filling the memory, so no warning explains the wait.
+// The group is well within the memory budget, so no memory warning would explain the wait.
 func TestLogReportsThatAHugeGroupWaitsForACheckpoint(t *testing.T) {
 	d, value := draws{n: 900_000, keys: 1}, int64(1)<<62+1 // each takes 10 bytes
 	var p model.Pipeline
@@ -160,7 +160,8 @@ func TestLogReportsThatAHugeGroupWaitsForACheckpoint(t *testing.T) {
 	}
 }
 
-// One stage has many keys, and four others have one. An equal share would not do for the first.
+// One stage has many keys, and four other stages have one key each. An equal share of the memory budget would be too
+// small for the first stage.
 func TestTaskGetsMemoryThatOthersDoNotUse(t *testing.T) {
 	d := draws{n: 1000, keys: 1 << 40}
 	var p model.Pipeline
@@ -172,7 +173,7 @@ func TestTaskGetsMemoryThatOthersDoNotUse(t *testing.T) {
 	}
 	report, err := direct.Runner{Parallelism: 1, Logger: quietly, Checkpoints: direct.Checkpoints{Dir: "state", Memory: 1400 * d.n}.On(vfs.NewMem())}.Run(t.Context(), &p)
 	if err != nil || !maps.Equal(got, d.want()) {
-		t.Fatalf("%d keys were told: %v", len(got), err)
+		t.Fatalf("%d keys were emitted: %v", len(got), err)
 	}
 	if paged := report.Checkpoints.Paging; paged.Evicted > 0 || paged.Most < paged.Budget/5 {
 		t.Errorf("%+v", paged)

@@ -23,12 +23,12 @@ import (
 	"github.com/millrace/millrace/windowing"
 )
 
-// paging returns a runner with memory for a few hundred keys, and its state in fs.
+// paging returns a runner that keeps its state in fs, with a memory budget for a few hundred keys.
 func paging(fs vfs.FS) direct.Runner {
 	return direct.Runner{Parallelism: 2, Logger: quietly, Checkpoints: direct.Checkpoints{Dir: "state", Every: 5 * time.Millisecond, Memory: little}.On(fs)}
 }
 
-// A teller counts the elements of each key, and emits a 1 for each of them.
+// A teller counts the elements of each key, and emits a 1 per element.
 type teller struct{ count state.Value[int64] }
 
 func newTeller() teller { return teller{state.NewValue[int64]("count")} }
@@ -41,7 +41,7 @@ func (d teller) Process(_ context.Context, e *transforms.Keyed[int64, int64], ou
 	return nil
 }
 
-// A holder is a teller that also holds the watermark, with a timer that is far away.
+// A holder is a teller that also holds the watermark with a timer far in the future.
 type holder struct {
 	teller
 	far state.EventTimer
@@ -62,8 +62,8 @@ func (d holder) OnTimer(context.Context, *transforms.Firing[int64], transforms.O
 	return nil
 }
 
-// TestATimerThatIsDroppedHoldsNothing continues with a version without the timer that the keys have set. Most of the
-// keys are not in memory.
+// TestATimerThatIsDroppedHoldsNothing resumes with a program version that no longer declares the timer that the keys
+// have set. Most of the keys are spilled.
 func TestATimerThatIsDroppedHoldsNothing(t *testing.T) {
 	d := draws{n: long(20_000), keys: 4000}
 	fs := vfs.NewMem()
@@ -76,7 +76,7 @@ func TestATimerThatIsDroppedHoldsNothing(t *testing.T) {
 			return k
 		})
 		counts := dofn(transforms.KeyBy(in, func(k int64) int64 { return k }))
-		// The sums are emitted only when the watermark rises.
+		// The sums are emitted only when the watermark advances.
 		fixed := model.WindowingStrategy{Windows: windowing.Fixed{Size: 5 * time.Millisecond}}
 		return sums(transforms.CombinePerKey(transforms.Window(counts, fixed), transforms.Sum[int64]))
 	}
@@ -93,7 +93,7 @@ func TestATimerThatIsDroppedHoldsNothing(t *testing.T) {
 		t.Fatal(err)
 	}
 	if len(told) > 0 {
-		t.Errorf("%d keys were told before the end of what is held", len(told))
+		t.Errorf("%d keys were emitted while the watermark was held", len(told))
 	}
 	got := build(&second, d, func(in model.PCollection[model.KV[int64, int64]]) model.PCollection[model.KV[int64, int64]] {
 		return transforms.ParDoKeyed(in, newTeller(), model.Name("count"))
@@ -103,11 +103,11 @@ func TestATimerThatIsDroppedHoldsNothing(t *testing.T) {
 		t.Fatal(err)
 	}
 	if !maps.Equal(got, d.want()) {
-		t.Errorf("%d keys were told, want %d", len(got), len(d.want()))
+		t.Errorf("%d keys were emitted, want %d", len(got), len(d.want()))
 	}
 }
 
-// healing is a logger that repairs the disk after a number of failures.
+// healing is a log handler that clears the injected disk error after a number of failures.
 type healing struct {
 	slog.Handler
 	fs   *failingFS
@@ -125,8 +125,8 @@ func (h healing) Handle(_ context.Context, r slog.Record) error {
 
 func (h healing) WithAttrs([]slog.Attr) slog.Handler { return h }
 
-// TestSpilledStateSurvivesAFullDisk fills the disk. Checkpoints fail, and if the job wants to evict something, it fails
-// as well, and is started again.
+// TestSpilledStateSurvivesAFullDisk fills the disk. Checkpoints fail, and if the job needs to evict state, it also
+// fails and restarts.
 func TestSpilledStateSurvivesAFullDisk(t *testing.T) {
 	d := draws{n: long(40_000), keys: 4000}
 	fs := &failingFS{FS: vfs.NewMem()}
@@ -139,7 +139,7 @@ func TestSpilledStateSurvivesAFullDisk(t *testing.T) {
 		}
 		return k
 	})
-	// The last counts may come more than once: the job can fail while it emits them.
+	// The final counts may be duplicated, because the job can fail while emitting them.
 	want, told := d.want(), map[int64]int64{}
 	var mu sync.Mutex
 	tallied := transforms.ParDoKeyed(transforms.KeyBy(in, func(k int64) int64 { return k }), newTally())
@@ -148,7 +148,7 @@ func TestSpilledStateSurvivesAFullDisk(t *testing.T) {
 		defer mu.Unlock()
 		k, n := e.Value.Key, e.Value.Value
 		if n != want[k] {
-			t.Errorf("key %d was told as %d, want %d", k, n, want[k])
+			t.Errorf("key %d has count %d, want %d", k, n, want[k])
 		}
 		told[k] = n
 		return nil
@@ -165,14 +165,14 @@ func TestSpilledStateSurvivesAFullDisk(t *testing.T) {
 		t.Error("nothing has failed")
 	}
 	if len(told) != len(want) {
-		t.Errorf("%d keys were told, want %d", len(told), len(want))
+		t.Errorf("%d keys were emitted, want %d", len(told), len(want))
 	}
 	if paged := report.Checkpoints.Paging; paged.Evicted < hardly() || paged.Budget > little {
-		t.Errorf("hardly anything was paged: %+v", paged)
+		t.Errorf("too little state was spilled: %+v", paged)
 	}
 }
 
-// TestSpillingTaskRestarts lets user code fail in between.
+// TestSpillingTaskRestarts makes user code fail several times while state is being spilled.
 func TestSpillingTaskRestarts(t *testing.T) {
 	d := draws{n: long(40_000), keys: 4000}
 	var p model.Pipeline
@@ -188,9 +188,9 @@ func TestSpillingTaskRestarts(t *testing.T) {
 	r.Restart = restart.FixedDelay{Attempts: 5, Delay: time.Millisecond}
 	report, err := r.Run(t.Context(), &p)
 	if err != nil || report.Restart.Restarts != 3 {
-		t.Fatalf("it was started again %d times: %v", report.Restart.Restarts, err)
+		t.Fatalf("the job restarted %d times: %v", report.Restart.Restarts, err)
 	}
 	if !maps.Equal(got, d.want()) {
-		t.Errorf("%d keys were told, want %d", len(got), len(d.want()))
+		t.Errorf("%d keys were emitted, want %d", len(got), len(d.want()))
 	}
 }

@@ -19,7 +19,7 @@ import (
 	"github.com/millrace/millrace/windowing"
 )
 
-// A dawdler drives a job. It begins a checkpoint on request, and commits it only when no task can make progress.
+// A dawdler is a job driver that starts a checkpoint on request, and commits it only when no task can make progress.
 type dawdler struct {
 	fs       *failingFS
 	now      time.Time
@@ -32,7 +32,7 @@ func (d *dawdler) Now() time.Time { return d.now }
 func (d *dawdler) Dead() bool     { return false }
 func (d *dawdler) Stop() bool     { return true }
 
-// AfterFunc returns a timer that never rings.
+// AfterFunc returns a timer that never fires.
 func (d *dawdler) AfterFunc(time.Duration, func()) env.Timer { return d }
 
 func (d *dawdler) Limits() env.Limits {
@@ -61,7 +61,7 @@ func (d *dawdler) Next(m env.SchedulingChoices) (env.Action, error) {
 	return env.Action{}, errors.New("the run is stuck")
 }
 
-// An alarm is a processing-time reminder. It emits the remainder at the end.
+// An alarm is like reminder, but uses a processing-time timer. It emits any remaining count at the end.
 type alarm struct {
 	tally
 	timer state.ProcessingTimer
@@ -80,7 +80,8 @@ func (d alarm) OnTimer(_ context.Context, f *transforms.Firing[int64], out trans
 	return nil
 }
 
-// A checkpoint begins just before the input ends and an hour passes. So all keys are due at once, while none may leave memory.
+// A checkpoint starts just before the input ends and an hour passes. As a result, the timers of all keys are due at
+// once, while no key can be evicted.
 func TestKeysThatAreDueDuringACheckpointStayWithinTheMemory(t *testing.T) {
 	type counts = model.PCollection[model.KV[int64, int64]]
 	sessions := model.WindowingStrategy{Windows: windowing.Sessions{Gap: time.Hour}}
@@ -118,9 +119,9 @@ func TestKeysThatAreDueDuringACheckpointStayWithinTheMemory(t *testing.T) {
 					t.Fatalf("%d checkpoints failed, want %d: %v", report.Checkpoints.Failed, failures, err)
 				}
 				if !maps.Equal(got, d.want()) {
-					t.Errorf("after %d failures, %d keys were told, want %d", failures, len(got), len(d.want()))
+					t.Errorf("after %d failures, %d keys were emitted, want %d", failures, len(got), len(d.want()))
 				}
-				// After a failure, a task has to get to the next barrier, whatever that takes.
+				// After a failure, a task must reach the next barrier even if that exceeds the memory budget.
 				if paged := report.Checkpoints.Paging; paged.Loaded < 500 || failures == 0 && paged.Most > 2*paged.Budget {
 					t.Errorf("after %d failures: %+v", failures, paged)
 				}

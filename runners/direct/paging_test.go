@@ -26,9 +26,8 @@ import (
 	"github.com/millrace/millrace/windowing"
 )
 
-// draws is a source of n keys from a range, a microsecond apart. They are drawn evenly or,
-// if skew is more than 1, by Zipf's law with that exponent. It resumes exactly where it
-// was.
+// draws is a source of n random keys from a range, a microsecond apart. The distribution is uniform or, if skew is
+// greater than 1, Zipfian with that exponent. The source resumes exactly where it stopped.
 type draws struct {
 	n, keys int64
 	skew    float64
@@ -111,8 +110,7 @@ func (d tally) OnWindowExpiration(_ context.Context, f *transforms.Firing[int64]
 	return nil
 }
 
-// A reminder emits the count of a key a while after its first element, and then forgets the
-// key.
+// A reminder emits the count of a key at a fixed delay after the key's first element, and then clears the key's state.
 type reminder struct {
 	count state.Value[int64]
 	timer state.EventTimer
@@ -165,8 +163,8 @@ func (d draws) want() map[int64]int64 {
 	return want
 }
 
-// long returns n with -full, half of it without, and a quarter in a quick test. Under the race detector,
-// which makes Pebble check all that it does, it returns a sixteenth.
+// long scales a test size. It returns n with -full, n/2 by default, and n/4 in a quick test. Under the race detector,
+// which enables Pebble's invariant checks, it returns n/16.
 func long(n int64) int64 {
 	switch {
 	case raceDetector:
@@ -179,10 +177,10 @@ func long(n int64) int64 {
 	return n
 }
 
-// hardly is how many keys must be moved out of memory and back for a test to mean something.
+// hardly returns the minimum number of keys that must be spilled and reloaded for a test to be meaningful.
 func hardly() int64 { return min(1000, long(1600)) }
 
-// little is memory for a few hundred keys, of a few thousand, even if they are compressed.
+// little is a memory budget that fits only a few hundred of a test's few thousand keys, even when they are compressed.
 var little = int64(1 << 16)
 
 func TestStateLargerThanItsMemory(t *testing.T) {
@@ -211,10 +209,10 @@ func TestStateLargerThanItsMemory(t *testing.T) {
 				t.Fatal(err)
 			}
 			if !maps.Equal(got, d.want()) {
-				t.Errorf("%d keys were told, want %d", len(got), len(d.want()))
+				t.Errorf("%d keys were emitted, want %d", len(got), len(d.want()))
 			}
 			if paged := report.Checkpoints.Paging; min(paged.Evicted, paged.Loaded) < hardly() {
-				t.Errorf("hardly anything was paged: %+v", paged)
+				t.Errorf("too little state was spilled: %+v", paged)
 			}
 		})
 	}
@@ -222,8 +220,8 @@ func TestStateLargerThanItsMemory(t *testing.T) {
 
 var quietly = slog.New(slog.DiscardHandler)
 
-// TestStateIsPagedInAfterARestart stops a job repeatedly, with other numbers of tasks and more or less memory, and
-// checks that no count is lost.
+// TestStateIsPagedInAfterARestart repeatedly stops a job and resumes it with a different parallelism and memory budget.
+// It checks that no count is lost.
 func TestStateIsPagedInAfterARestart(t *testing.T) {
 	d := draws{n: long(40_000), keys: 4000}
 	fs := vfs.NewMem()
@@ -251,7 +249,7 @@ func TestStateIsPagedInAfterARestart(t *testing.T) {
 				t.Errorf("was stopped %d times", stops)
 			}
 			if !maps.Equal(told, d.want()) {
-				t.Errorf("%d keys were told, want %d", len(told), len(d.want()))
+				t.Errorf("%d keys were emitted, want %d", len(told), len(d.want()))
 			}
 			return
 		}

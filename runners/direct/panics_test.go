@@ -17,8 +17,8 @@ import (
 	"github.com/millrace/millrace/transforms"
 )
 
-// User code that is called without an element may panic, too. The job ends with an error that names the transform, and
-// releases everything.
+// User code that is called outside element processing may also panic. The job then fails with an error that names the
+// transform, and releases all its resources.
 
 func TestPanicInCommitIsAnErrorOfTheJob(t *testing.T) {
 	var p model.Pipeline
@@ -29,7 +29,7 @@ func TestPanicInCommitIsAnErrorOfTheJob(t *testing.T) {
 	transforms.Write(c, second, model.Name("Second"))
 	_, err := direct.Runner{Parallelism: 2}.Run(t.Context(), &p)
 	if err == nil || !strings.Contains(err.Error(), "First: committing: panic: the sink's Commit went wrong") {
-		t.Errorf("the run returned %v", err)
+		t.Errorf("the job returned %v", err)
 	}
 	settled(t, src, second)
 	if len(second.aborts) == 0 {
@@ -46,7 +46,7 @@ func TestAPanicInAbortHidesNoError(t *testing.T) {
 	transforms.Write(c, second)
 	_, err := direct.Runner{Parallelism: 2}.Run(t.Context(), &p)
 	if !errors.Is(err, errSink) || !strings.Contains(err.Error(), "First: removing uncommitted output: panic: the sink's Abort went wrong") {
-		t.Errorf("the run returned %v", err)
+		t.Errorf("the job returned %v", err)
 	}
 }
 
@@ -57,7 +57,7 @@ func TestPanicInProgressIsAnErrorOfTheJob(t *testing.T) {
 	_, err := direct.Runner{Parallelism: 2}.Run(t.Context(), &p)
 	var e *model.UserError
 	if !errors.As(err, &e) || !e.Panic || e.Transform != "Numbers" {
-		t.Errorf("the run returned %v, want a panic in Numbers", err)
+		t.Errorf("the job returned %v, want a panic in Numbers", err)
 	}
 	settled(t, src, out)
 }
@@ -78,12 +78,12 @@ func TestPanicWhileTasksAreMadeIsAnErrorOfTheJob(t *testing.T) {
 	_, err := direct.Runner{Parallelism: 2}.Run(t.Context(), &p)
 	var e *model.UserError
 	if !errors.As(err, &e) || !e.Panic || e.Transform != "Broken" {
-		t.Errorf("the run returned %v, want a panic in Broken", err)
+		t.Errorf("the job returned %v, want a panic in Broken", err)
 	}
 	settled(t, src, out)
 }
 
-// FailNow of a test ends the goroutine that calls it, which is a worker here.
+// Calling t.FailNow in user code terminates the calling goroutine, which here is a worker.
 func TestFunctionThatEndsItsGoroutineFailsTheJob(t *testing.T) {
 	for _, parallelism := range []int{1, 3} {
 		var p model.Pipeline
@@ -97,7 +97,7 @@ func TestFunctionThatEndsItsGoroutineFailsTheJob(t *testing.T) {
 		_, err := direct.Runner{Parallelism: parallelism}.Run(t.Context(), &p)
 		var e *model.UserError
 		if !errors.As(err, &e) || e.Transform != "Test" || e.Element != "437" || !strings.Contains(err.Error(), "runtime.Goexit") {
-			t.Errorf("with %d workers, the run returned %v", parallelism, err)
+			t.Errorf("with %d workers, the job returned %v", parallelism, err)
 		}
 		settled(t, src, out)
 	}
@@ -117,14 +117,14 @@ func TestConnectorThatReturnsNilIsReported(t *testing.T) {
 	_, err := direct.Runner{}.Run(t.Context(), &p)
 	const reader = "Read: reading split 0: opening: the source returned neither a reader nor an error"
 	if err == nil || !strings.HasSuffix(err.Error(), reader) {
-		t.Errorf("the run returned %v, want ... %s", err, reader)
+		t.Errorf("the job returned %v, want ... %s", err, reader)
 	}
 	var q model.Pipeline
 	transforms.Write(transforms.Create(&q, 1), &nowhere{})
 	_, err = direct.Runner{Parallelism: 1}.Run(t.Context(), &q)
 	const writer = "Write: opening shard 0 of 1: the sink returned neither a writer nor an error"
 	if err == nil || !strings.HasSuffix(err.Error(), writer) {
-		t.Errorf("the run returned %v, want ... %s", err, writer)
+		t.Errorf("the job returned %v, want ... %s", err, writer)
 	}
 }
 
@@ -141,7 +141,7 @@ func TestPanicInTheProgressFunctionIsAnErrorOfTheJob(t *testing.T) {
 			}}
 			_, err := runner.Run(t.Context(), &p)
 			if err == nil || !strings.Contains(err.Error(), "calling Runner.Progress: panic: no progress") {
-				t.Errorf("%s: the run returned %v", at, err)
+				t.Errorf("%s: the job returned %v", at, err)
 			}
 		}
 	})

@@ -25,7 +25,7 @@ func TestParallelismMustNotBeNegative(t *testing.T) {
 	transforms.Create(&p, 1)
 	_, err := direct.Runner{Parallelism: -1}.Run(t.Context(), &p)
 	if err == nil || !strings.Contains(err.Error(), "Parallelism") {
-		t.Errorf("the run returned %v", err)
+		t.Errorf("the job returned %v", err)
 	}
 }
 
@@ -49,15 +49,14 @@ func TestPipelineWithConstructionErrorsDoesNotStart(t *testing.T) {
 	transforms.Write(c, &ledger{})
 	var mistake *model.BuildError
 	if err := direct.Run(t.Context(), &p); !errors.As(err, &mistake) {
-		t.Errorf("the run returned %v, want the mistake", err)
+		t.Errorf("the job returned %v, want the construction error", err)
 	}
 	if src.opened.Load() > 0 {
 		t.Error("the source was opened")
 	}
 }
 
-// varied builds a pipeline with some of everything. lines returns its
-// results.
+// varied builds a pipeline with many kinds of transforms. The lines function returns its results.
 func varied(p *model.Pipeline) (lines func() []string) {
 	var mu sync.Mutex
 	var out []string
@@ -121,7 +120,7 @@ func TestResultsDoNotDependOnParallelism(t *testing.T) {
 	}
 }
 
-// A pipeline is only a description: it can be run again, and twice at once.
+// A pipeline is only a description, so it can be run repeatedly and concurrently.
 func TestAPipelineCanBeRunAgain(t *testing.T) {
 	var p model.Pipeline
 	lines := varied(&p)
@@ -135,7 +134,7 @@ func TestAPipelineCanBeRunAgain(t *testing.T) {
 			want = got
 		}
 		if !slices.Equal(got, want) {
-			t.Fatal("the results of two runs differ")
+			t.Fatal("the results of two jobs differ")
 		}
 	}
 	var runs sync.WaitGroup
@@ -148,7 +147,7 @@ func TestAPipelineCanBeRunAgain(t *testing.T) {
 	}
 	runs.Wait()
 	if twice := slices.Sorted(slices.Values(slices.Concat(want, want))); !slices.Equal(lines(), twice) {
-		t.Error("two runs at once have other results than two runs one after another")
+		t.Error("concurrent jobs and sequential jobs give different results")
 	}
 }
 
@@ -176,7 +175,7 @@ func TestEmptyPipelines(t *testing.T) {
 			}
 			for _, g := range report.Groupings {
 				if g.Panes != 0 || g.Watermark != model.MaxTimestamp {
-					t.Errorf("the grouping's report is %+v", g)
+					t.Errorf("the aggregation's report is %+v", g)
 				}
 			}
 		})
@@ -194,7 +193,7 @@ func joined(a, b model.PCollection[int]) {
 	transforms.Join(transforms.KeyBy(a, byUnits), transforms.KeyBy(b, byUnits), func(int, int, int) int { return 0 })
 }
 
-// sideBySide are numbers whose splits are all read at the same time.
+// sideBySide is a numbers source whose splits are all read concurrently.
 type sideBySide struct{ *numbers }
 
 func (sideBySide) Concurrent() {}

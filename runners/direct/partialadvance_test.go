@@ -16,7 +16,7 @@ import (
 	"github.com/millrace/millrace/windowing"
 )
 
-// A handTask is the task of a keyed transform, which the test steps. It pauses whenever it may.
+// A handTask is the task of a keyed transform, driven manually by the test. It pauses at every opportunity.
 type handTask struct {
 	*engine.Task
 	t      *testing.T
@@ -48,7 +48,7 @@ func newHandTask(t *testing.T, build func(tallies) tallies) *handTask {
 	return h
 }
 
-// step does one thing.
+// step runs the given function as one scheduling step, and updates the step count and the peak outbox size.
 func (h *handTask) step(urged bool, do func() error) {
 	h.t.Helper()
 	if h.AllowPauses(urged); urged {
@@ -62,7 +62,7 @@ func (h *handTask) step(urged bool, do func() error) {
 
 func (h *handTask) take(m engine.Message) { h.step(false, func() error { return h.Receive(m) }) }
 
-// pass delivers a barrier after some messages, and steps the task until it has processed the barrier.
+// pass delivers the messages followed by a barrier, and drives the task until it has processed the barrier.
 func (h *handTask) pass(messages ...engine.Message) {
 	messages = append(messages, engine.Message{Watermark: model.MinTimestamp, Barrier: 1})
 	for h.Snapshot() == nil {
@@ -81,7 +81,7 @@ func (h *handTask) finish() {
 	}
 }
 
-// elementsOf returns an element for each of n keys.
+// elementsOf returns a message with one element for each of n keys.
 func elementsOf(n int64) engine.Message {
 	b := &engine.Records[engine.KeyedElement[int64, int64]]{}
 	for k := range n {
@@ -166,14 +166,15 @@ func TestATaskPausesWhileItFinishesAStepForABatch(t *testing.T) {
 	}
 	h.pass(again)
 	if got[1001] != 5 {
-		t.Errorf("the step is done for %d keys at the barrier", got[1001])
+		t.Errorf("the watermark advance had processed %d keys at the barrier", got[1001])
 	}
 	if h.finish(); len(got) != 1000 || got[2] != 10 || got[1001] != 10 || h.outbox > 32 {
 		t.Errorf("%d times, %d keys at the last; a step has sent %d messages", len(got), got[1001], h.outbox)
 	}
 }
 
-// After each pause, the task looks through all windows of the key again. If they are very many, that alone makes a step long.
+// After each pause, the task rescans all windows of the key. With very many windows, that scan alone can use up a
+// scheduling step.
 func TestKeyWithManyWindowsFinishesAStepInFewCalls(t *testing.T) {
 	const windows = 8000
 	fired := 0

@@ -14,8 +14,8 @@ import (
 	"github.com/millrace/millrace/windowing"
 )
 
-// cycle is a source of the same keys in many rounds, so that all of them change between two checkpoints. Its time
-// stalls until the end.
+// cycle is a source that repeats the same keys for many rounds, so that all of them change between two checkpoints.
+// Event time does not advance until the input ends.
 type cycle struct{ keys, rounds int64 }
 
 func (cycle) Bounded() bool { return true }
@@ -54,10 +54,9 @@ func (d seen) Process(_ context.Context, e *transforms.Keyed[int64, int64], _ tr
 	return nil
 }
 
-// BenchmarkCheckpointPause takes checkpoints of a million keys, for each kind of state. All
-// keys have changed since the last one. It prints the longest time that a task spent only
-// on the checkpoint, its share of 100 ms, which is the limit, and its share of the
-// checkpoint's time.
+// BenchmarkCheckpointPause checkpoints a million keys, for each kind of state. All keys have changed since the previous
+// checkpoint. It reports the longest synchronous checkpoint pause of a task, and the ratios of that pause to the 100 ms
+// limit and to the checkpoint duration.
 func BenchmarkCheckpointPause(b *testing.B) {
 	const million = 1_000_000
 	for _, kind := range []struct {

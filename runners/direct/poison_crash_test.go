@@ -20,7 +20,7 @@ import (
 	"github.com/millrace/millrace/transforms"
 )
 
-// fullDisk is a sink that can write nothing.
+// fullDisk is a sink whose writes always fail.
 type fullDisk struct{ *book }
 
 func (f fullDisk) Open(context.Context, sink.Shard) (sink.Writer[int], error) {
@@ -31,14 +31,15 @@ type fullWriter struct{ *bookWriter }
 
 func (fullWriter) Write(context.Context, *int, *model.Meta) error { return syscall.ENOSPC }
 
-// twoPoisons fails at 1 and at 4, which are in different checkpoints.
+// twoPoisons returns a pipeline that fails on elements 1 and 4, which fall in different checkpoints.
 func twoPoisons() *model.Pipeline {
 	var p model.Pipeline
 	transforms.TryMap(transforms.Read(&p, &counter{n: 6, pause: 300 * time.Millisecond}), failing(map[int]int{1: 99, 4: 99}))
 	return &p
 }
 
-// intercepted returns fs, which calls before ahead of each change that bears on whether a record or a checkpoint exists.
+// intercepted wraps fs so that the callback runs before each write that affects whether a quarantine record or a
+// checkpoint exists.
 func intercepted(fs vfs.FS, before func() error) vfs.FS {
 	var mu sync.Mutex
 	return errorfs.Wrap(fs, errorfs.InjectorFunc(func(op errorfs.Op) error {

@@ -6,7 +6,7 @@ import (
 	"github.com/millrace/millrace/runners"
 )
 
-// SetAsideBy returns how many elements a job has quarantined, and where and when it did so last.
+// SetAsideBy returns the number of elements that a job has quarantined, and the transform and time of the latest one.
 func SetAsideBy(of runners.Job) (count int64, transform string, at time.Time) {
 	j := of.(*job)
 	transform, at = j.lastQuarantined()

@@ -32,7 +32,7 @@ type (
 	keyedInt = model.KV[int, int]
 )
 
-// An asideRecord is a line of a file in the directory for elements that were quarantined.
+// An asideRecord is one line of a file in the quarantine directory.
 type asideRecord struct {
 	Transform, Line, Error, Text, Timestamp, Window, Source, Split, Next string
 	Panic                                                                bool
@@ -42,7 +42,7 @@ type asideRecord struct {
 	When                                                                 time.Time
 }
 
-// recordsIn returns the records in dir, which must have no hidden file.
+// recordsIn returns the records in dir, which must not contain hidden files.
 func recordsIn(t *testing.T, fs vfs.FS, dir string) (records []asideRecord) {
 	t.Helper()
 	names, err := fs.List(dir)
@@ -53,7 +53,7 @@ func recordsIn(t *testing.T, fs vfs.FS, dir string) (records []asideRecord) {
 	for _, name := range names {
 		f, err := fs.Open(fs.PathJoin(dir, name))
 		if err != nil || !strings.HasSuffix(name, ".jsonl") {
-			t.Fatalf("the folder has %s: %v", name, err)
+			t.Fatalf("the directory contains %s: %v", name, err)
 		}
 		content, err := io.ReadAll(f)
 		if err = errors.Join(err, f.Close()); err != nil {
@@ -79,7 +79,7 @@ func wantAside(t *testing.T, fs vfs.FS, want ...string) []asideRecord {
 		got = append(got, string(r.Element))
 	}
 	if slices.Sort(got); !slices.Equal(got, slices.Sorted(slices.Values(want))) {
-		t.Fatalf("set aside: %v, want %v", got, want)
+		t.Fatalf("quarantined %v, want %v", got, want)
 	}
 	return records
 }
@@ -90,7 +90,7 @@ func settingAside(fs vfs.FS, n int) direct.Runner {
 	return r
 }
 
-// through returns the pipeline that takes the numbers below 40 through verb, over four seconds.
+// through returns a pipeline that applies the given transform to the numbers below 40, which arrive over four seconds.
 func through(verb func(ints) ints, out *book) *model.Pipeline {
 	var p model.Pipeline
 	transforms.Write(verb(transforms.Read(&p, &counter{n: 40, pause: 100 * time.Millisecond}, model.Name("Counter"))), out)
@@ -145,7 +145,7 @@ type parcel struct {
 	Tags map[string]int
 }
 
-// poisoned are transforms that fail at 17.
+// poisoned lists transforms that fail on element 17.
 var poisoned = []struct {
 	name, element string
 	panics        bool
@@ -324,7 +324,8 @@ func TestTheSameElementsAreLateWhileARuleIsArmed(t *testing.T) {
 	})
 }
 
-// A sawtooth is a counter whose time runs backwards within each ten. Its watermark is the highest time so far.
+// A sawtooth is a counter source whose timestamps decrease within each group of ten numbers. Its watermark is the
+// highest timestamp so far.
 type sawtooth struct{ *counter }
 
 func (s sawtooth) Open(ctx context.Context, split source.Split) (source.Reader[int], error) {
@@ -475,7 +476,7 @@ func TestErrorExplainsWhyNothingWasQuarantined(t *testing.T) {
 				r.Logger, r.Restart = log.Logger, restart.FixedDelay{Attempts: 3, Delay: time.Second}
 				_, err := r.Run(t.Context(), through(c.verb, &book{}))
 				if !errors.As(err, new(*direct.RestartsError)) || strings.Count(err.Error(), c.why) != 1 || log.count(c.why) > 1 {
-					t.Errorf("the log says it %d times, and the error is %v", log.count(c.why), err)
+					t.Errorf("the message was logged %d times, and the error is %v", log.count(c.why), err)
 				}
 				wantAside(t, fs)
 			})

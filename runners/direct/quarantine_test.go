@@ -28,7 +28,8 @@ import (
 
 func secondsOf(v int) model.Timestamp { return model.Timestamp(0).Add(time.Duration(v) * time.Second) }
 
-// timedCounter reads the numbers below 40 over four seconds, with event times and this out-of-orderness.
+// timedCounter reads the numbers below 40 over four seconds, with the given event-time function and out-of-orderness
+// bound.
 func timedCounter(p *model.Pipeline, at func(int) model.Timestamp, slack time.Duration) ints {
 	src := source.WithEventTime(&counter{n: 40, pause: 100 * time.Millisecond}, at, source.BoundedOutOfOrderness(slack))
 	return transforms.Read(p, src, model.Name("Counter"))
@@ -115,8 +116,8 @@ func TestAPanicInCombineOverIsQuarantined(t *testing.T) {
 	}
 }
 
-// summedTable sums a table in which row v%10 is replaced by v, after it has passed fn. Its last rows are 30 to 39.
-// The source closes stop, if not nil, before it reads 22.
+// summedTable returns a pipeline in which each number v replaces row v%10 of a table. It applies fn to the rows and
+// sums the results. The final rows are 30 to 39. If stop is not nil, the source closes it before reading 22.
 func summedTable(fn func(int) int, sum *atomic.Int64, stop chan struct{}) *model.Pipeline {
 	var p model.Pipeline
 	numbers := transforms.Read(&p, source.WithEventTime(&counter{n: 40, pause: 100 * time.Millisecond, onRead: func(_ context.Context, next int) error {

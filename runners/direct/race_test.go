@@ -2,6 +2,6 @@
 
 package direct_test
 
-// raceDetector is on: everything takes ten times as long, and memory is not
-// what it would be.
+// raceDetector reports that the race detector is enabled, which makes code about ten times slower and distorts memory
+// use.
 const raceDetector = true

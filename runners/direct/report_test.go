@@ -23,8 +23,7 @@ import (
 	"github.com/millrace/millrace/windowing"
 )
 
-// A disordered source has numbers in the order listed. The watermark is the highest so
-// far.
+// A disordered source emits the listed numbers in the given order. Its watermark is the highest timestamp so far.
 type disordered []int
 
 func (disordered) Bounded() bool { return true }
@@ -67,18 +66,18 @@ func TestTheReportCounts(t *testing.T) {
 	counts := transforms.CombinePerKey(transforms.KeyBy(transforms.Window(c, strategy), func(int) int { return 0 }), transforms.Counting, model.Name("Count"))
 	transforms.Write(transforms.Map(counts, func(kv model.KV[int, int64]) int { return int(kv.Value) }), &ledger{}, model.Name("Books"))
 	var progress []runners.Report
-	// There is one task. With two, the one without a split would hold the watermark until it was stepped.
+	// Use one task. With two, the task without a split would hold the watermark until it was first scheduled.
 	runner := direct.Runner{Parallelism: 1, SourceBatch: 1, Progress: func(r runners.Report) { progress = append(progress, r) }}
 	report, err := runner.Run(t.Context(), &p)
 	if err != nil {
 		t.Fatal(err)
 	}
 	g := report.Grouping("Count")
-	// 4 comes when the watermark is at 12, after the end of its window at 10. 5, 6 and 7 come
-	// at 25 and at 33, and are dropped.
+	// Element 4 arrives when the watermark is at 12, after its window ended at 10. Elements 5, 6 and 7 arrive at
+	// watermarks 25 and 33, and are dropped.
 	want := runners.GroupingReport{Name: "Count", OnTime: 7, Late: 1, Dropped: 3, Panes: 5, Watermark: model.MaxTimestamp}
 	if g != want || report.Dropped() != 3 {
-		t.Errorf("the grouping's report is\n%+v, want\n%+v", g, want)
+		t.Errorf("the aggregation's report is\n%+v, want\n%+v", g, want)
 	}
 	if diff := cmp.Diff(runners.SourceReport{Name: "Events", Elements: 11, Done: 100, Total: 100, Watermark: model.MaxTimestamp}, report.Sources[0]); diff != "" {
 		t.Errorf("the source's report (-want +got):\n%s", diff)
@@ -93,7 +92,7 @@ func TestTheReportCounts(t *testing.T) {
 		t.Errorf("the last of %d calls of Progress is not the report", n)
 	}
 	if report.Grouping("none of the kind") != (runners.GroupingReport{}) {
-		t.Error("there is a report of a grouping that there is not")
+		t.Error("got a report for a nonexistent aggregation")
 	}
 }
 
@@ -118,7 +117,7 @@ func TestProgressIsReportedPeriodically(t *testing.T) {
 		}
 		for i := range elements {
 			if elements[i] != 10 || totals[i] != 10 {
-				t.Errorf("call %d told of %d of %d elements, want 10 of 10", i, elements[i], totals[i])
+				t.Errorf("call %d reported %d of %d elements, want 10 of 10", i, elements[i], totals[i])
 			}
 		}
 	})
@@ -173,7 +172,7 @@ func TestReportShowsElementsWaitingForSideInputs(t *testing.T) {
 			t.Fatal(err)
 		}
 		if !slices.Equal(waiting, []int64{10, 0}) {
-			t.Errorf("%v elements wait, want 10 until the side input has come, then none", waiting)
+			t.Errorf("%v elements wait, want 10 until the side input has arrived, then none", waiting)
 		}
 		if !strings.Contains(told[0], "; 10 wait for side inputs;") || strings.Contains(told[len(told)-1], "wait") {
 			t.Errorf("the reports read %q", told)
@@ -181,7 +180,7 @@ func TestReportShowsElementsWaitingForSideInputs(t *testing.T) {
 	})
 }
 
-// The report has everything that was done before a failure, even in the last step.
+// The report includes all work done before a failure, even in the last scheduling step.
 func TestTheReportOfAFailure(t *testing.T) {
 	var p model.Pipeline
 	out := &ledger{}
@@ -197,11 +196,11 @@ func TestTheReportOfAFailure(t *testing.T) {
 		t.Fatal(err)
 	}
 	if n := report.Sinks[0].Elements; n != 700 {
-		t.Errorf("the report tells of %d elements written, want 700", n)
+		t.Errorf("the report counts %d elements written, want 700", n)
 	}
 }
 
-// A renaming file system calls a function before a checkpoint gets its name.
+// renaming is a file system that calls a hook before a checkpoint is renamed to its final name.
 type renaming struct {
 	vfs.FS
 	before func()
@@ -214,7 +213,7 @@ func (r renaming) Rename(from, to string) error {
 	return r.FS.Rename(from, to)
 }
 
-// A report is made with the scheduler's lock. If it waited for the disk, so would all tasks.
+// A report is built while holding the scheduler lock. If it blocked on disk I/O, all tasks would block too.
 func TestAReportDoesNotWaitForACheckpoint(t *testing.T) {
 	jobs := make(chan runners.Job, 1)
 	fs := renaming{vfs.NewMem(), sync.OnceFunc(func() {
@@ -250,7 +249,7 @@ func TestCheckpointAtTheEndOfAJobIsTimed(t *testing.T) {
 	})
 }
 
-// A refuser prevents all tasks from taking a step.
+// A refuser is a driver that never lets a task run.
 type refuser struct{ dawdler }
 
 func (*refuser) Next(env.SchedulingChoices) (env.Action, error) { return env.Action{}, errQuit }

@@ -19,8 +19,9 @@ import (
 
 var restartMB = flag.Int64("restart-mb", 500, "how much state BenchmarkFirstResultAfterARestart has")
 
-// BenchmarkFirstResultAfterARestart keeps values of a kB that cannot be compressed: half in the groups of a window, and half
-// in a JoinWithin. After a restart, an element comes for the other side of the join. It prints the time from the start to its pair.
+// BenchmarkFirstResultAfterARestart stores incompressible 1 kB values, half in a windowed GroupByKey and half in a
+// JoinWithin. After a restart, an element arrives on the other side of the join. The benchmark reports the time from
+// startup to that element's join result.
 func BenchmarkFirstResultAfterARestart(b *testing.B) {
 	const valueBytes = 1 << 10
 	dir, keys := b.TempDir(), *restartMB<<20/valueBytes/2

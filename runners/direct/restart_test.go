@@ -20,7 +20,7 @@ import (
 	"github.com/millrace/millrace/transforms"
 )
 
-// failing returns a step that fails at these numbers, each of them so many times.
+// failing returns a function that fails the first times[v] calls for each number v.
 func failing(times map[int]int) func(context.Context, int) (int, error) {
 	return func(_ context.Context, v int) (int, error) {
 		if times[v] > 0 {
@@ -43,11 +43,11 @@ func TestFailedJobRestartsFromItsLastCheckpoint(t *testing.T) {
 		}
 		out.want(t, 100)
 		if report.Restart.Restarts != 3 || !strings.Contains(report.Restart.LastFailure, errBroken.Error()) {
-			t.Errorf("the report says %+v, want 3 restarts and what the last was for", report.Restart)
+			t.Errorf("the report is %+v, want 3 restarts and the cause of the last one", report.Restart)
 		}
-		// The elements take ten seconds. Reading some again takes less than a second each time.
+		// Reading the input takes ten seconds. Replaying elements after each restart takes less than a second.
 		if took := time.Since(began); took < 40*time.Second || took > 43*time.Second {
-			t.Errorf("it took %v, want thrice 10 s of delay and 10 s of work", took)
+			t.Errorf("the job took %v, want three 10 s delays plus 10 s of work", took)
 		}
 		for _, want := range []string{"restart=1 in=10s", "restart=3 in=10s", "the wheel is broken at 50", `strategy="fixed,attempts=3,delay=10s"`} {
 			if log.count(want) == 0 {
@@ -68,17 +68,17 @@ func TestFinalErrorCountsAllFailures(t *testing.T) {
 		var e *direct.RestartsError
 		var user *model.UserError
 		if !errors.As(err, &e) || !errors.As(err, &user) || user.Element != "50" {
-			t.Fatalf("the run returned %v", err)
+			t.Fatalf("the job returned %v", err)
 		}
 		if e.Restarts != 3 || len(e.Failures) != 2 || e.Failures[0].Count != 3 || !strings.Contains(e.Failures[0].Text, "broken at 50") || e.Failures[1].Count != 1 {
 			t.Errorf("it counts %+v", e)
 		}
 		for _, want := range []string{"the job failed 4 times in 3", "the 3 restarts of fixed,attempts=3,delay=10s are used up", "3 times: ", "broken at 50"} {
 			if !strings.Contains(err.Error(), want) {
-				t.Errorf("it does not say %q: %v", want, err)
+				t.Errorf("the error does not contain %q: %v", want, err)
 			}
 		}
-		// The next process continues where this one gave up.
+		// The next process resumes from where this one failed.
 		if _, err := savedIn(fs).Run(t.Context(), copied(&counter{n: 100}, failing(nil), out)); err != nil {
 			t.Fatal(err)
 		}
@@ -124,7 +124,7 @@ func TestAllErrorsAndPanicsRestartTheJob(t *testing.T) {
 				r.Restart = restart.FixedDelay{Attempts: 2, Delay: time.Second}
 				report, err := r.Run(t.Context(), copied(c, step, out))
 				if err != nil || report.Restart.Restarts != 2 {
-					t.Errorf("it was started again %d times: %v", report.Restart.Restarts, err)
+					t.Errorf("the job restarted %d times: %v", report.Restart.Restarts, err)
 				}
 				out.want(t, 60)
 			})
@@ -139,7 +139,7 @@ func TestPermanentFailuresAreNotRestarted(t *testing.T) {
 		r.Restart = never
 		_, err := r.Run(t.Context(), copied(&counter{n: 1}, nil, &book{openErr: errSink}))
 		if !errors.Is(err, errSink) || errors.As(err, new(*direct.RestartsError)) {
-			t.Errorf("the run returned %v", err)
+			t.Errorf("the job returned %v", err)
 		}
 	})
 	t.Run("state of another pipeline", func(t *testing.T) {
@@ -153,7 +153,7 @@ func TestPermanentFailuresAreNotRestarted(t *testing.T) {
 		transforms.Write(transforms.Read(&other, source.Source[int](&counter{n: 1}), model.Name("Another")), &book{}, model.Name("Book"))
 		_, err := r.Run(t.Context(), &other)
 		if err == nil || !strings.Contains(err.Error(), "matches no transform name in this pipeline") {
-			t.Errorf("the run returned %v", err)
+			t.Errorf("the job returned %v", err)
 		}
 	})
 	t.Run("a permanent error", func(t *testing.T) {
@@ -162,7 +162,7 @@ func TestPermanentFailuresAreNotRestarted(t *testing.T) {
 		wrong := func(_ context.Context, v int) (int, error) { return v, transforms.Permanent(errBroken) }
 		_, err := r.Run(t.Context(), copied(&counter{n: 100}, wrong, &book{}))
 		if !errors.Is(err, errBroken) || errors.As(err, new(*direct.RestartsError)) {
-			t.Errorf("the run returned %v", err)
+			t.Errorf("the job returned %v", err)
 		}
 	})
 	t.Run("input that has changed", func(t *testing.T) {
@@ -171,7 +171,7 @@ func TestPermanentFailuresAreNotRestarted(t *testing.T) {
 		changed := func(_ context.Context, v int) (int, error) { return v, fmt.Errorf("reading: %w", source.ErrChanged) }
 		_, err := r.Run(t.Context(), copied(&counter{n: 100}, changed, &book{}))
 		if !errors.Is(err, source.ErrChanged) || errors.As(err, new(*direct.RestartsError)) {
-			t.Errorf("the run returned %v", err)
+			t.Errorf("the job returned %v", err)
 		}
 	})
 	t.Run("a run that is called off", func(t *testing.T) {
@@ -180,18 +180,18 @@ func TestPermanentFailuresAreNotRestarted(t *testing.T) {
 		r.Restart = never
 		_, err := r.Run(ctx, copied(&counter{n: 100}, func(ctx context.Context, v int) (int, error) { cancel(); return v, ctx.Err() }, &book{}))
 		if !errors.Is(err, context.Canceled) {
-			t.Errorf("the run returned %v", err)
+			t.Errorf("the job returned %v", err)
 		}
 	})
 	t.Run("a run in memory", func(t *testing.T) {
 		_, err := direct.Runner{Restart: never}.Run(t.Context(), copied(&counter{n: 100}, nil, &book{}))
 		if err == nil || !strings.Contains(err.Error(), "a restart needs a state directory") {
-			t.Errorf("the run returned %v", err)
+			t.Errorf("the job returned %v", err)
 		}
 	})
 }
 
-// A job can be cancelled, or stopped, while it waits.
+// A job can be cancelled or stopped while it waits to restart.
 func TestJobIsCanceledDuringBackoff(t *testing.T) {
 	for _, stopped := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
@@ -209,7 +209,7 @@ func TestJobIsCanceledDuringBackoff(t *testing.T) {
 			began := time.Now()
 			_, err := r.Run(ctx, copied(&counter{n: 100}, failing(map[int]int{7: 1}), &book{}))
 			if !errors.Is(err, errBroken) || errors.Is(err, runners.ErrStopped) != stopped || errors.Is(err, context.Canceled) == stopped {
-				t.Errorf("the run returned %v", err)
+				t.Errorf("the job returned %v", err)
 			}
 			if took := time.Since(began); took != time.Minute {
 				t.Errorf("it took %v", took)
@@ -219,7 +219,8 @@ func TestJobIsCanceledDuringBackoff(t *testing.T) {
 	}
 }
 
-// A numbering is a sink whose writer numbers what it prepares, as those of files do. The fourth and the fifth fail.
+// A numbering is a sink whose writer assigns a sequence number to each Prepare call, as file sinks do. The fourth and
+// fifth calls fail.
 type numbering struct {
 	next uint64
 	n    int
@@ -250,7 +251,8 @@ func (*numbering) Commit(context.Context, []sink.Committable) error { return nil
 func (*numbering) Abort(context.Context, []sink.Committable) error  { return nil }
 func (*numbering) Close() error                                     { return nil }
 
-// A file whose checkpoint failed has a number. After a restart in the same process, no other file gets it.
+// A file prepared for a failed checkpoint has used a sequence number. A restart in the same process must not reuse that
+// number.
 func TestNumbersOfFailedCheckpointsAreNotUsedAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := savedIn(vfs.NewMem())

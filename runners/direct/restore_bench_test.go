@@ -18,8 +18,8 @@ import (
 
 var restoreKeys = flag.Int64("restore-keys", 500_000, "how many keys BenchmarkRestore has")
 
-// BenchmarkRestore resumes from a checkpoint with many keys, for each kind of state. It prints the time until elements
-// are read, with one task and with two.
+// BenchmarkRestore resumes from a checkpoint with many keys, for each kind of state. It reports the time until the
+// source is first read, with one task and with two.
 func BenchmarkRestore(b *testing.B) {
 	for _, kind := range []struct {
 		name  string
@@ -61,8 +61,7 @@ func BenchmarkRestore(b *testing.B) {
 	}
 }
 
-// untilStopped is a source of the keys up to a number. Then it ends, or stops the
-// run.
+// untilStopped is a source of a given number of keys. After the last key, it either ends or stops the job.
 type untilStopped struct {
 	keys   int64
 	stop   chan struct{} // nil: it ends

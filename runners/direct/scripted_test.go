@@ -12,8 +12,8 @@ import (
 	"github.com/millrace/millrace/transforms"
 )
 
-// came runs the pipeline of c in lockstep with its script. It returns the minutes at which
-// instants came, in order.
+// came runs the pipeline of c under its test script. It returns the emitted instants in arrival order, as minutes since
+// the epoch.
 func came(t *testing.T, c model.PCollection[model.Timestamp], opts ...streamtest.Option) (minutes []int) {
 	t.Helper()
 	transforms.ForEachElement(c, func(_ context.Context, e model.Element[model.Timestamp]) error {
@@ -24,26 +24,26 @@ func came(t *testing.T, c model.PCollection[model.Timestamp], opts ...streamtest
 	return minutes
 }
 
-// Sources that go by processing time go by the script's clock.
+// Sources driven by processing time follow the test script's clock.
 func TestPeriodicInstantsFollowAScript(t *testing.T) {
 	for _, parallelism := range []int{1, 3} {
 		var p model.Pipeline
 		streamtest.NewStream[string](&p).Elapse(25*time.Minute).Add(0, "a").Elapse(10*time.Minute).Add(0, "b").Elapse(4 * time.Minute).End()
 		got := came(t, transforms.Read[model.Timestamp](&p, source.Periodic{Interval: 10 * time.Minute}), streamtest.Parallelism(parallelism))
 		if want := []int{0, 10, 20, 30}; !slices.Equal(got, want) {
-			t.Errorf("in 39 minutes, instants came at %v, want %v", got, want)
+			t.Errorf("in 39 minutes, instants arrived at %v, want %v", got, want)
 		}
 	}
 }
 
-// After the script, time passes until bounded sources have come to their end.
+// After the test script ends, time advances until all bounded sources have finished.
 func TestABoundedPeriodicOutlivesTheScript(t *testing.T) {
 	var p model.Pipeline
 	streamtest.NewStream[string](&p).Elapse(15 * time.Minute).End()
 	end := time.Unix(0, 0).Add(41 * time.Minute)
 	got := came(t, transforms.Read[model.Timestamp](&p, source.Periodic{Interval: 10 * time.Minute, End: end}))
 	if want := []int{0, 10, 20, 30, 40}; !slices.Equal(got, want) {
-		t.Errorf("instants came at %v, want %v", got, want)
+		t.Errorf("instants arrived at %v, want %v", got, want)
 	}
 }
 
@@ -59,6 +59,6 @@ func TestASequenceWithARateFollowsAScript(t *testing.T) {
 	})
 	streamtest.Run(t, &p)
 	if want := []int64{100, 101, 102, 103, 104, 105, 106}; !slices.Equal(got, want) || at[3] != time.Second || at[5] != 1666666*time.Microsecond {
-		t.Errorf("in 2 s, %v came, with the event times %v; want %v", got, at, want)
+		t.Errorf("in 2 s, %v arrived, with the event times %v; want %v", got, at, want)
 	}
 }

@@ -19,7 +19,7 @@ import (
 
 var full = flag.Bool("full", false, "give the tests of paging and of many open windows their largest inputs")
 
-// scaled returns n, or less of it if time is short.
+// scaled returns n, or n/20 in a quick test or under the race detector.
 func scaled(n int) int {
 	if thorough.Quick() || raceDetector {
 		return n / 20
@@ -27,8 +27,7 @@ func scaled(n int) int {
 	return n
 }
 
-// A gauge measures the peak of the live heap while a pipeline runs, above its size
-// before.
+// A gauge measures the peak live heap while a pipeline runs, relative to the heap size beforehand.
 type gauge struct {
 	mu         sync.Mutex
 	base, peak uint64
@@ -52,7 +51,7 @@ func (g *gauge) measure() {
 	g.peak = max(g.peak, live())
 }
 
-// every returns a hook for a source. It measures so many times while the source is read.
+// every returns a source hook that samples the heap the given number of times while n elements are read.
 func (g *gauge) every(n, times int) func(context.Context, int) (*source.Status, error) {
 	var mu sync.Mutex
 	at := n / times
@@ -67,7 +66,7 @@ func (g *gauge) every(n, times int) func(context.Context, int) (*source.Status, 
 	}
 }
 
-// within fails the test if the peak was above most MB.
+// within fails the test if the peak exceeded the given limit in MB.
 func (g *gauge) within(t *testing.T, most float64) {
 	t.Helper()
 	mb := float64(g.peak-min(g.base, g.peak)) / 1e6
@@ -100,7 +99,7 @@ func TestADeepPipelineOfMaps(t *testing.T) {
 	transforms.Write(c, out)
 	runShape(t, &p)
 	if got := out.results(); len(got) != n || got[0] != 500 || got[n-1] != n+499 {
-		t.Fatalf("%d elements came out, want %d, each 500 more", len(got), n)
+		t.Fatalf("%d elements were emitted, want %d, each increased by 500", len(got), n)
 	}
 	g.within(t, 8)
 }
@@ -185,7 +184,7 @@ func TestAMillionTinyWindows(t *testing.T) {
 			sum := summed(transforms.Map(counts, func(kv model.KV[int, int64]) int64 { first(); return kv.Value }))
 			report := runShape(t, &p)
 			if g := report.Groupings[0]; sum.Load() != int64(n) || g.Panes != int64(n) {
-				t.Fatalf("%d elements came out in %d panes, want %d", sum.Load(), g.Panes, n)
+				t.Fatalf("%d elements were emitted in %d panes, want %d", sum.Load(), g.Panes, n)
 			}
 			g.within(t, c.perEach*float64(n)/1e6+c.rest)
 		})

@@ -16,13 +16,13 @@ import (
 	"github.com/millrace/millrace/transforms"
 )
 
-// A divisible source is numbers whose readers can give away the end of their splits, in
-// pieces of at least least numbers.
+// divisible is a numbers source whose readers support dynamic splitting. The least field is the minimum size of a
+// piece.
 type divisible struct {
 	*numbers
 	least    int
 	splitErr error
-	// greedy makes readers keep as little as they can.
+	// greedy makes readers keep as little of their split as possible.
 	greedy bool
 }
 
@@ -56,8 +56,8 @@ func (r *divisibleReader) TrySplit(fraction float64) (source.Split, bool, error)
 	return s, true, nil
 }
 
-// afterTheOthers makes a first Read wait until no worker can do anything else. So the tasks
-// without a split wait by then.
+// afterTheOthers returns a hook that blocks the first Read until all other workers are idle, so that the tasks without
+// a split are already waiting for one.
 func afterTheOthers() func(context.Context, int) (*source.Status, error) {
 	return func(_ context.Context, next int) (*source.Status, error) {
 		if next == 0 {
@@ -67,8 +67,8 @@ func afterTheOthers() func(context.Context, int) (*source.Status, error) {
 	}
 }
 
-// A single split is shared: with three workers, each reads a third of what is left after
-// the first step.
+// A single split is split dynamically: each of three workers reads a third of what remains after the first scheduling
+// step.
 func TestALongSplitIsShared(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		src := &numbers{n: 3100, onRead: afterTheOthers()}
@@ -105,7 +105,7 @@ func wantNumbers(t *testing.T, out *ledger, n int) {
 	}
 }
 
-// A split that cannot be cut lets no task wait, and is read whole.
+// An unsplittable split is read completely, and does not leave other tasks waiting.
 func TestUnsplittableSplitIsReadCompletely(t *testing.T) {
 	for name, src := range map[string]source.Source[int]{
 		"too short":     divisible{&numbers{n: 1999, onRead: afterTheOthers()}, 1000, nil, false},
@@ -127,8 +127,8 @@ func TestUnsplittableSplitIsReadCompletely(t *testing.T) {
 	}
 }
 
-// However a source is shared, the watermark waits for all of it. Numbers that are in order
-// in a split are never late, and the results are the same.
+// However a source is split dynamically, the watermark accounts for every piece. Numbers that are in order within a
+// split are never late, and the results do not change.
 func TestNothingIsLateWhereSplitsAreShared(t *testing.T) {
 	for seed := range 40 {
 		synctest.Test(t, func(t *testing.T) {
@@ -179,7 +179,7 @@ func TestDynamicSplittingErrors(t *testing.T) {
 				transforms.Write(transforms.Read(&p, src, model.Name("Numbers")), out)
 				_, err := direct.Runner{Parallelism: 2, SourceBatch: 100}.Run(t.Context(), &p)
 				if err == nil || !strings.Contains(err.Error(), "Numbers: ") || name == "error" && !errors.Is(err, errBroken) {
-					t.Errorf("the run returned %v, want one that tells the transform and the cause", err)
+					t.Errorf("the job returned %v, want an error that names the transform and the cause", err)
 				}
 				settled(t, src.numbers, out)
 			})
@@ -195,7 +195,7 @@ func TestASharedSourceCanBeStopped(t *testing.T) {
 	out := &ledger{}
 	transforms.Write(transforms.Read(&p, divisible{src, 1 << 30, nil, false}), out)
 	if _, err := (direct.Runner{Parallelism: 4, SourceBatch: 10, Stop: stop}).Run(t.Context(), &p); err != runners.ErrStopped {
-		t.Errorf("the run returned %v, want ErrStopped", err)
+		t.Errorf("the job returned %v, want ErrStopped", err)
 	}
 	settled(t, src, out)
 }

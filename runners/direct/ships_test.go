@@ -24,7 +24,8 @@ import (
 	"github.com/millrace/millrace/transforms"
 )
 
-// shippingTo returns a runner on a machine of its own.
+// shippingTo returns a runner that uploads checkpoints to url. It has its own file system, to simulate a separate
+// machine.
 func shippingTo(url string) direct.Runner {
 	c := direct.Checkpoints{Dir: "/state", Every: 2 * time.Millisecond, Storage: url, CommitAfterUpload: true}
 	return direct.Runner{Parallelism: 2, Logger: silent, Checkpoints: c.On(vfs.NewMem()).ShippingEvery(time.Millisecond)}
@@ -34,7 +35,7 @@ func folderURL(t *testing.T) string {
 	return "file://" + filepath.ToSlash(t.TempDir()) + "/shipped"
 }
 
-// watched returns a book, and how often it was asked to commit.
+// watched returns a book and a counter of its Commit calls.
 func watched() (*book, *atomic.Int64) {
 	var commits atomic.Int64
 	b := &book{}
@@ -51,7 +52,8 @@ func wantOnce(t *testing.T, b *book, n int) {
 
 var errLost = errors.New("the machine is gone")
 
-// Sinks commit only uploaded checkpoints, so another machine can always resume, and each number is committed once.
+// Sinks commit only the output of uploaded checkpoints, so another machine can always resume, and each number is
+// committed exactly once.
 func TestMachineLossIsExactlyOnce(t *testing.T) {
 	url, numbers := folderURL(t), 400
 	b, commits := watched()
@@ -60,7 +62,7 @@ func TestMachineLossIsExactlyOnce(t *testing.T) {
 		c := &counter{n: numbers, pause: 100 * time.Microsecond}
 		if life < 3 {
 			from, first := commits.Load(), -1
-			// Each 25 numbers wait for a commit, so the input does not end before the machine is lost.
+			// The source waits for a commit after every 25 numbers, so the input does not end before the machine is lost.
 			c.waits = func(next int) bool {
 				if first < 0 {
 					first = next
@@ -78,10 +80,10 @@ func TestMachineLossIsExactlyOnce(t *testing.T) {
 		r.Checkpoints.Restore = restore
 		report, err := r.Run(t.Context(), copied(c, nil, b))
 		if life < 3 && err == nil || err != nil && !errors.Is(err, errLost) {
-			t.Fatalf("life %d: %v", life, err)
+			t.Fatalf("job %d: %v", life, err)
 		}
 		if s := report.Checkpoints.Shipping; s.Checkpoint == 0 || s.To != url || s.Ended || !strings.Contains(report.String(), "uploaded") {
-			t.Errorf("life %d: the report says %v", life, s)
+			t.Errorf("job %d: the report is %v", life, s)
 		}
 		restore = url
 	}
@@ -131,7 +133,7 @@ func TestReplacedMachineIsFenced(t *testing.T) {
 	wantOnce(t, b, numbers)
 }
 
-// patchy is an object store that fails every second time.
+// patchy is an object store that fails every second call.
 type patchy struct{ calls atomic.Int64 }
 
 func (*patchy) Schemes() []string { return []string{"patchy"} }
@@ -151,8 +153,7 @@ func (b patchyBucket) Put(ctx context.Context, name string, r io.Reader) error {
 	return b.Bucket.Put(ctx, name, r)
 }
 
-// An object store that fails occasionally affects neither checkpoints nor the run. In the end it has the last
-// checkpoint.
+// Intermittent object store failures fail neither checkpoints nor the job. The final checkpoint is eventually uploaded.
 func TestUploadFailureFailsNoCheckpoint(t *testing.T) {
 	objectstore.Register(&patchy{})
 	folder := filepath.ToSlash(t.TempDir())
@@ -167,9 +168,9 @@ func TestUploadFailureFailsNoCheckpoint(t *testing.T) {
 		b.want(t, 200)
 		s := report.Checkpoints.Shipping
 		if report.Checkpoints.Failed > 0 || s.Failed == 0 || s.Checkpoint == 0 || s.Lag > 0 || s.InARow > 0 {
-			t.Errorf("%d checkpoints failed; of shipping the report says %+v", report.Checkpoints.Failed, s)
+			t.Errorf("%d checkpoints failed; the upload report is %+v", report.Checkpoints.Failed, s)
 		}
-		// The pipeline has ended there, and its sinks have committed.
+		// The uploaded checkpoint records that the pipeline has finished and its sinks have committed.
 		again := shippingTo("file://" + folder)
 		again.Checkpoints.Restore = "file://" + folder
 		b.onCommit = func() error { return errors.New("committed again") }
@@ -179,7 +180,7 @@ func TestUploadFailureFailsNoCheckpoint(t *testing.T) {
 	})
 }
 
-// outage is an object store that takes nothing while it is down.
+// outage is an object store that rejects writes while it is down.
 type outage struct{ down atomic.Bool }
 
 func (*outage) Schemes() []string { return []string{"outage"} }
@@ -224,7 +225,7 @@ func TestMissingSavepointDoesNotStopUploads(t *testing.T) {
 			t.Fatal(err)
 		}
 		if s := report.Checkpoints.Shipping; s.Checkpoint == 0 || s.Lag > 0 || s.InARow > 0 || log.count("skipping it and uploading newer ones") == 0 {
-			t.Errorf("of shipping, the report says %+v, and the log\n%s", s, log.lines.String())
+			t.Errorf("the upload report is %+v; log:\n%s", s, log.lines.String())
 		}
 	})
 }
@@ -254,7 +255,7 @@ func TestRejectedUpload(t *testing.T) {
 		{"there is no checkpoint v2", func(c *direct.Checkpoints) { c.Restore = url + "#v2" }},
 	} {
 		if err := run(tt.change); err == nil || !strings.Contains(err.Error(), tt.says) {
-			t.Errorf("the run ends with %v, want %q", err, tt.says)
+			t.Errorf("the job ends with %v, want %q", err, tt.says)
 		}
 	}
 	// An incompatible pipeline does not take over, so the old owner may still upload.
@@ -284,7 +285,7 @@ func TestLostOutputStaysLostOnAnotherMachine(t *testing.T) {
 			r.Checkpoints.Restore, r.Checkpoints.CommitAfterUpload = restore, commitShipped
 			_, err := r.Run(t.Context(), copied(&counter{n: 100}, nil, out))
 			if err == nil || !strings.Contains(err.Error(), "removed before it was committed") {
-				t.Errorf("restored from %q, the run returned %v", restore, err)
+				t.Errorf("restored from %q, the job returned %v", restore, err)
 			}
 			restore = url
 		}

@@ -17,9 +17,9 @@ import (
 	"github.com/millrace/millrace/transforms"
 )
 
-// BenchmarkSideInputLargerThanMemory loads a map of half a million keys into two tasks. Then it resumes from that
-// state, and looks up two million keys: with memory for all, and for a tenth. It prints the rates with a tenth, by CPU
-// time, as shares of the others.
+// BenchmarkSideInputLargerThanMemory loads a map of half a million keys into two tasks. It then resumes from that state
+// and performs two million lookups, with a memory budget for all keys and with a tenth of it. It reports the ratio of
+// the small-budget throughput to the full-budget throughput, by CPU time.
 func BenchmarkSideInputLargerThanMemory(b *testing.B) {
 	const keys, lookups = 500_000, 2_000_000
 	run := func(dir string, memory int64, main draws, n int64) (time.Duration, runners.CheckpointReport) {
@@ -69,8 +69,8 @@ func BenchmarkSideInputLargerThanMemory(b *testing.B) {
 	}
 }
 
-// BenchmarkCheckpointOfASideInput saves a map of 200,000 keys, and then 200 more. It prints the bytes that are written each
-// time, and those of four tasks as a multiple of one's.
+// BenchmarkCheckpointOfASideInput checkpoints a map of 200,000 keys, and again after adding 200 more. It reports the
+// bytes written each time, and the ratio of the bytes written by four tasks to those written by one.
 func BenchmarkCheckpointOfASideInput(b *testing.B) {
 	run := func(fs *meteredFS, tasks int, keys, more int64) int64 {
 		var p model.Pipeline

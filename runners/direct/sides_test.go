@@ -17,14 +17,14 @@ import (
 	"github.com/millrace/millrace/transforms"
 )
 
-// times returns the times of d, which are 0, 1, 2 and so on. Each is the key of three times itself.
+// times returns the pair (t, 3t) for each timestamp t of d. The timestamps are 0, 1, 2 and so on.
 func times(p *model.Pipeline, d draws) keyedInts {
 	return transforms.MapElement(transforms.Read(p, source.Source[int64](d)), func(e model.Element[int64]) model.KV[int64, int64] {
 		return model.KVOf(int64(e.Timestamp), 3*int64(e.Timestamp))
 	})
 }
 
-// Both sources are as quick.
+// Both sources are equally fast.
 func TestASourcePausesWhileItsSideInputLoads(t *testing.T) {
 	const keys, tasks = 300_000, 2
 	for name, through := range map[string]func(keyedInts) keyedInts{
@@ -59,7 +59,7 @@ func TestSourceContinuesWhileItsSideInputHasNothingToRead(t *testing.T) {
 	}
 }
 
-// A heldBack has no elements until it is time.
+// A heldBack is a source that emits nothing until its time function returns true.
 type heldBack struct {
 	draws
 	time func() bool
@@ -82,10 +82,11 @@ func (r waitingReader) Read(ctx context.Context, most int, emit func(*int64, mod
 	return r.Reader.Read(ctx, most, emit)
 }
 
-// No checkpoint is ever due, so the tasks must request those that allow their keys to be evicted.
+// No periodic checkpoint is ever due, so the tasks must request checkpoints in order to evict their keys.
 func TestASideInputLargerThanItsMemory(t *testing.T) {
 	const pause = 20 * time.Millisecond
-	// A few steps take a thousand keys. With no more, all lookups could be over before a checkpoint lets any key leave.
+	// A thousand keys take only a few scheduling steps. With so few keys, all lookups could finish before a checkpoint
+	// allows any eviction.
 	keys, fs := max(4000, long(16_000)), vfs.NewMem()
 	for life, tasks := range []int{2, 3, 1} {
 		var p model.Pipeline
@@ -114,9 +115,9 @@ func TestASideInputLargerThanItsMemory(t *testing.T) {
 			t.Fatalf("with %d tasks, %d lookups were wrong: %v", tasks, wrong.Load(), err)
 		}
 		if c := report.Checkpoints; c.Paging.Loaded < 100 || life == 0 && c.Taken < 2 {
-			t.Errorf("with %d tasks, hardly anything was paged: %+v", tasks, c)
+			t.Errorf("with %d tasks, too little state was spilled: %+v", tasks, c)
 		}
-		// The pause does not hold for those at the start and at the stop.
+		// The minimum pause does not apply to the checkpoints taken at startup and at the stop.
 		if taken, took := report.Checkpoints.Taken, time.Since(began); int64(taken) > int64(took/pause)+3 {
 			t.Errorf("with %d tasks, %d checkpoints in %v left no pauses", tasks, taken, took)
 		}

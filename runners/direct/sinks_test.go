@@ -29,7 +29,7 @@ func TestErrorsOfASink(t *testing.T) {
 			transforms.Write(src.read(&p), out, model.Name("Books"))
 			_, err := direct.Runner{Parallelism: 2}.Run(t.Context(), &p)
 			if !errors.Is(err, errSink) || !strings.Contains(err.Error(), "Books: ") || !strings.Contains(err.Error(), name) {
-				t.Errorf("the run returned %v, want one that tells the transform, %q and the cause", err, name)
+				t.Errorf("the job returned %v, want an error with the transform, %q and the cause", err, name)
 			}
 			if len(out.committed) > 0 {
 				t.Errorf("%d elements were committed", len(out.committed))
@@ -41,7 +41,7 @@ func TestErrorsOfASink(t *testing.T) {
 	}
 }
 
-// The job returns an error of Abort together with the error that made it abort.
+// If Abort fails, the job returns that error together with the error that caused the abort.
 func TestErrorOfAbort(t *testing.T) {
 	var p model.Pipeline
 	out := &ledger{abortErr: errSink}
@@ -50,7 +50,7 @@ func TestErrorOfAbort(t *testing.T) {
 	transforms.ForEachElement(c, func(_ context.Context, e model.Element[int]) error { return errBroken })
 	err := direct.Run(t.Context(), &p)
 	if !errors.Is(err, errBroken) || !errors.Is(err, errSink) || !strings.Contains(err.Error(), "Books: ") {
-		t.Errorf("the run returned %v, want both errors", err)
+		t.Errorf("the job returned %v, want both errors", err)
 	}
 }
 
@@ -62,7 +62,7 @@ func TestNothingIsReadIfASinkCannotBeOpened(t *testing.T) {
 	var p model.Pipeline
 	transforms.Write(transforms.Reshuffle(src.read(&p)), &ledger{openErr: errSink})
 	if err := direct.Run(t.Context(), &p); !errors.Is(err, errSink) {
-		t.Errorf("the run returned %v, want %v", err, errSink)
+		t.Errorf("the job returned %v, want %v", err, errSink)
 	}
 }
 
@@ -75,16 +75,16 @@ func TestAFailedCommitIsFollowedByNoOther(t *testing.T) {
 		transforms.Write(c, out)
 	}
 	if err := direct.Run(t.Context(), &p); !errors.Is(err, errSink) {
-		t.Errorf("the run returned %v, want %v", err, errSink)
+		t.Errorf("the job returned %v, want %v", err, errSink)
 	}
 	if len(first.results()) != 1000 {
 		t.Error("the first sink's commit was undone")
 	}
 	if err := third.left(); err != nil {
-		t.Error("behind the sink that failed", err)
+		t.Error("the sink after the failed one:", err)
 	}
 	if len(third.aborts) == 0 {
-		t.Error("the last sink was not told to abort")
+		t.Error("the last sink was not aborted")
 	}
 }
 

@@ -10,7 +10,7 @@ import (
 	"github.com/millrace/millrace/windowing"
 )
 
-// countingSlices are sliding windows that count how many windows they are asked for.
+// countingSlices is a sliding WindowFn that counts the windows requested from it.
 type countingSlices struct {
 	windowing.Sliding
 	windows *atomic.Int64
@@ -23,7 +23,7 @@ func (c countingSlices) SliceWindows(dst []model.Window, s model.Window) []model
 	return dst
 }
 
-// The windows of a slice are listed when the slice comes, and not for each window that fires.
+// The windows of a slice are enumerated once, when the slice is created, rather than each time a window fires.
 func TestTheWorkForASliceGrowsWithItsWindows(t *testing.T) {
 	var p model.Pipeline
 	const elements, windows = 3, 500
@@ -38,6 +38,6 @@ func TestTheWorkForASliceGrowsWithItsWindows(t *testing.T) {
 		t.Errorf("%d elements were counted, over %d windows of each of %d", got, windows, elements)
 	}
 	if got := asked.Load(); got > 10*elements*windows {
-		t.Errorf("%d windows were asked for, of %d slices in %d windows each", got, elements, windows)
+		t.Errorf("%d windows were requested for %d slices in %d windows each", got, elements, windows)
 	}
 }

@@ -21,8 +21,7 @@ import (
 	"github.com/millrace/millrace/transforms"
 )
 
-// A slowCode is a pipeline from c to b whose user code takes up to a millisecond for each
-// element.
+// A slowCode builds a pipeline from c to b whose user code takes up to a millisecond per element.
 type slowCode func(c *counter, b *book) *model.Pipeline
 
 func slowly(_ context.Context, v int) (int, error) {
@@ -30,7 +29,7 @@ func slowly(_ context.Context, v int) (int, error) {
 	return v, nil
 }
 
-// tenfold returns ten numbers for v that no other number has.
+// tenfold yields the ten numbers from 10v to 10v+9.
 func tenfold(v int) iter.Seq[int] {
 	return func(yield func(int) bool) {
 		for i := range 10 {
@@ -41,7 +40,7 @@ func tenfold(v int) iter.Seq[int] {
 	}
 }
 
-// remembering keeps every key, and takes 200 µs for each element.
+// remembering is a DoFn that keeps state for every key, and takes 200 µs per element.
 type remembering struct{ seen state.Value[int] }
 
 func (r *remembering) Cells() []state.Cell { return []state.Cell{r.seen} }
@@ -83,8 +82,8 @@ var slowPipelines = map[string]slowCode{
 	},
 }
 
-// Checkpoints and stops are quick even with slow code: little waits in front of it, and no
-// step is long.
+// Checkpoints and stops are fast even with slow user code, because little data is queued upstream of it and scheduling
+// steps are short.
 func TestCheckpointsAndStopsCompleteUnderSlowCode(t *testing.T) {
 	for name, pipeline := range slowPipelines {
 		t.Run(name, func(t *testing.T) {
@@ -140,7 +139,7 @@ func TestAStopCompletesUnderSlowCode(t *testing.T) {
 	}
 }
 
-// The next step takes the messages that a step did not get to, in order.
+// Messages left unprocessed by one scheduling step are processed in order by the next.
 func TestSlowCodeLosesNothing(t *testing.T) {
 	for name, pipeline := range slowPipelines {
 		t.Run(name, func(t *testing.T) {
@@ -158,8 +157,7 @@ func TestSlowCodeLosesNothing(t *testing.T) {
 	}
 }
 
-// The log warns of a checkpoint that takes long before it is given up, and says what it
-// waits for.
+// Before a slow checkpoint times out, the log warns about it and states what it is waiting for.
 func TestCheckpointReportsWhatItWaitsFor(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		log := newLogged()
@@ -168,7 +166,7 @@ func TestCheckpointReportsWhatItWaitsFor(t *testing.T) {
 		r.Checkpoints.Timeout, r.Checkpoints.Tolerate = time.Minute, 1
 		var slow atomic.Bool
 		step := func(_ context.Context, v int) (int, error) {
-			// It is read between the fourth checkpoint and the fifth.
+			// Element 45 is read between the fourth and fifth checkpoints.
 			if v == 45 && slow.CompareAndSwap(false, true) {
 				time.Sleep(95 * time.Second)
 			}

@@ -25,7 +25,7 @@ func TestErrorsOfASource(t *testing.T) {
 			transforms.Write(src.read(&p), out)
 			err := direct.Run(t.Context(), &p)
 			if !errors.Is(err, errBroken) || !strings.Contains(err.Error(), "Numbers: ") || !strings.Contains(err.Error(), name) {
-				t.Errorf("the run returned %v, want one that tells the transform, %q and the cause", err, name)
+				t.Errorf("the job returned %v, want an error with the transform, %q and the cause", err, name)
 			}
 			settled(t, src, out)
 		})
@@ -42,10 +42,10 @@ func TestPanicsOfASource(t *testing.T) {
 			transforms.Write(doubled, out)
 			err := direct.Run(t.Context(), &p)
 			if err == nil || !strings.Contains(err.Error(), "the source's "+at+" went wrong") || !strings.Contains(err.Error(), "Numbers: ") {
-				t.Errorf("the run returned %v, want the panic in Numbers", err)
+				t.Errorf("the job returned %v, want the panic in Numbers", err)
 			}
 			if err := out.left(); err != nil {
-				t.Error("after a run that failed", err)
+				t.Error("after a failed job", err)
 			}
 		})
 	}
@@ -63,7 +63,7 @@ func TestAReaderThatFailsIsClosed(t *testing.T) {
 	out := &ledger{}
 	transforms.Write(src.read(&p), out)
 	if _, err := (direct.Runner{Parallelism: 4}).Run(t.Context(), &p); !errors.Is(err, errBroken) {
-		t.Errorf("the run returned %v, want %v", err, errBroken)
+		t.Errorf("the job returned %v, want %v", err, errBroken)
 	}
 	settled(t, src, out)
 }
@@ -86,9 +86,8 @@ func TestSplitsAreReadOnceEach(t *testing.T) {
 	}
 }
 
-// The numbers of a split are in order, but any free task begins any split.
-// If the watermark followed one split, elements of the others would be
-// late.
+// The numbers within a split are in order, but any free task may start any split. If the watermark followed a single
+// split, elements of the other splits would be late.
 func TestNothingIsLateWhereSplitsArePulled(t *testing.T) {
 	for range 5 {
 		src := &numbers{n: 20_000, splits: 40, promises: true}

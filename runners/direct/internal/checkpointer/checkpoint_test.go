@@ -12,7 +12,7 @@ import (
 	"github.com/millrace/millrace/runners/direct/internal/splits"
 )
 
-// The first task has read its split to the end, and the last one has not taken its newest yet.
+// The first task has finished its split, and the last task has not yet picked up its most recently assigned split.
 func TestCheckpointRecordsSplitAssignment(t *testing.T) {
 	reads := func(list ...source.Split) *scheduler.TaskSnapshot {
 		return &scheduler.TaskSnapshot{Snapshot: &engine.Snapshot{Splits: list}}

@@ -7,7 +7,8 @@ import (
 	"github.com/millrace/millrace/model"
 )
 
-// With 64 joins in a row, each of two branches, there are 2^64 paths to the last stage. No test of a task may walk them.
+// With 64 consecutive joins of two branches each, there are 2^64 paths to the last stage. The backpressure check must
+// not enumerate them.
 func TestBackpressuredTasksAreFoundDownstreamOfManyJoins(t *testing.T) {
 	s := &Scheduler{}
 	add := func(feeds ...*stage) *stage {
@@ -30,7 +31,7 @@ func TestBackpressuredTasksAreFoundDownstreamOfManyJoins(t *testing.T) {
 	}{{last, first, true}, {s.stages[1], first, true}, {s.stages[1], s.stages[2], false}, {first, first, false}, {first, last, false}} {
 		s.overloaded, c.overfed.overloaded = 1, 1
 		if got := s.hasOverloadedDownstream(&taskState{stage: c.task}); got != c.want {
-			t.Errorf("stage %d feeds the overfed stage %d: %v", c.task.ID, c.overfed.ID, got)
+			t.Errorf("stage %d is upstream of the overloaded stage %d: %v", c.task.ID, c.overfed.ID, got)
 		}
 		c.overfed.overloaded = 0
 	}

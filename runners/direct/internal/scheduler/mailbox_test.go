@@ -36,7 +36,7 @@ func TestAMailboxKeepsTheOrder(t *testing.T) {
 				if !slices.Equal(rows(got), want[:n]) {
 					t.Fatalf("took %v, want %v", rows(got), want[:n])
 				}
-				// A step may take only some of the messages, while others send more.
+				// A scheduling step may consume only some of the messages, while other tasks send more.
 				back := rapid.IntRange(0, n).Draw(t, "put back")
 				if rapid.Bool().Draw(t, "meanwhile") {
 					next++
@@ -51,15 +51,14 @@ func TestAMailboxKeepsTheOrder(t *testing.T) {
 					t.Fatalf("it has %v, want %v", rows(m.messages[m.head:]), want)
 				}
 				if slices.ContainsFunc(m.messages[:m.head], func(x engine.Message) bool { return x != engine.Message{} }) {
-					t.Fatal("what was taken is still held")
+					t.Fatal("the mailbox still references consumed messages")
 				}
 			},
 		})
 	})
 }
 
-// A million messages are taken in small steps. The time grows with their number, and not
-// with its square.
+// Up to a million messages are taken in small batches. The time must be linear in their number rather than quadratic.
 func BenchmarkMailbox(b *testing.B) {
 	for _, n := range []int{10_000, 1_000_000} {
 		b.Run(fmt.Sprint(n), func(b *testing.B) {

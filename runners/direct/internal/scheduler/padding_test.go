@@ -6,8 +6,7 @@ import (
 	"unsafe"
 )
 
-// Tasks write to objects of any size with every element, with and without
-// pointers.
+// For every element, tasks write to objects that may have any size, and may or may not contain pointers.
 func TestTasksShareNoCacheLine(t *testing.T) {
 	check := func(kind string, allocate func() unsafe.Pointer) {
 		t.Run(kind, func(t *testing.T) {

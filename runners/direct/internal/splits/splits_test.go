@@ -9,8 +9,8 @@ import (
 	"github.com/millrace/millrace/model/source"
 )
 
-// A job that continues with as many tasks gives each of them the splits that it had. Some were read to their end
-// before.
+// A job that resumes with the same parallelism assigns each task its previous splits. Some splits had already been read
+// to their end.
 func TestTasksAreReassignedTheirSplits(t *testing.T) {
 	saved := CheckpointedSplits{Splits: []source.Split{{ID: "a"}, {ID: "b"}, {ID: "c"}, {ID: "d"}}, Tasks: []int{1, 2, 2, 2}, Of: 3}
 	again := func(tasks int) (*Assigner, bool) {
@@ -22,6 +22,6 @@ func TestTasksAreReassignedTheirSplits(t *testing.T) {
 		t.Errorf("%t, (- before, + after):\n%s", ok, diff)
 	}
 	if d, ok := again(2); ok || fmt.Sprint(d.assigned) != "[[] []]" {
-		t.Errorf("two tasks have got %v", d.assigned)
+		t.Errorf("two tasks were assigned %v", d.assigned)
 	}
 }

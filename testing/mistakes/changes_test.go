@@ -12,24 +12,24 @@ import (
 // A place is a sink that is never opened.
 type place[T any] struct{ sink.Sink[T] }
 
-// A placeByKey takes upserts, and does not know the keys.
+// A placeByKey is a sink that accepts upserts but has no AppendKey method.
 type placeByKey[T any] struct{ place[T] }
 
 func (placeByKey[T]) Changelog() (sink.Changelog, string) { return sink.Upserts, "" }
 
-// A placeInTwo takes upserts in two shards.
+// A placeInTwo is an upsert sink with two shards.
 type placeInTwo struct{ placeByKey[pair] }
 
 func (placeInTwo) AppendKey(dst []byte, v *pair) []byte { return append(dst, v.Key...) }
 func (placeInTwo) Shards() int                          { return 2 }
 
-// A mirrorInTwo keeps a table by the log of its changes, in two shards.
+// A mirrorInTwo is a sink with two shards that maintains a table from its changelog.
 type mirrorInTwo struct{ placeInTwo }
 
 func (mirrorInTwo) Changelog() (sink.Changelog, string) { return sink.Appends, "" }
 func (mirrorInTwo) Mirrors()                            {}
 
-// corrected are windows whose results late pairs correct.
+// corrected returns a windowing strategy in which late elements update earlier results.
 func corrected(panes model.PaneMode) strategy {
 	return strategy{Windows: minutes, Lateness: day, Panes: panes}
 }
@@ -40,7 +40,7 @@ func toRecord(kv pair) kafkaio.Record { return kafkaio.Record{Key: []byte(kv.Key
 
 var shop = kafkaio.Cluster{Brokers: []string{"localhost:9092"}}
 
-// changelogs are results that change, for sinks that do not take that.
+// changelogs are cases that write updating results to sinks that cannot accept them.
 var changelogs = []mistake{
 	{"retractions for a sink", func(p *model.Pipeline) {
 		sums := transforms.CombinePerKey(transforms.Window(somePairs(p), corrected(model.Retracting)), transforms.Sum)

@@ -14,7 +14,7 @@ type flight struct {
 	From, To string
 }
 
-// wrong has a mistake in the tag or type of each field.
+// wrong is a row type whose fields have invalid tags or types.
 type wrong struct {
 	Stops    []string
 	Carrier  string    `csv:"carrier,omitempty"`
@@ -27,14 +27,14 @@ type wrong struct {
 	In       onlyRead
 }
 
-// onlyRead can be read, but not written.
+// onlyRead implements UnmarshalText but not MarshalText.
 type onlyRead struct{ text string }
 
 func (r *onlyRead) UnmarshalText(b []byte) error { r.text = string(b); return nil }
 
 type guest struct{ Name onlyRead }
 
-// alike has names that differ only in case.
+// alike has column names that differ only in case.
 type alike struct {
 	Small string `csv:"ab,optional"`
 	Big   string `csv:"AB,optional"`
@@ -44,7 +44,7 @@ type windy struct {
 	Wind float64 `csv:"wind,m/s"`
 }
 
-// many has times whose layouts are errors.
+// many has time fields with invalid layouts.
 type many struct {
 	A time.Time `csv:"a,layout=%Y-%m-%d"`
 	B time.Time `csv:"b,layout=%s"`
@@ -60,12 +60,13 @@ func readRows(o csvio.Options[flight]) func(*model.Pipeline) {
 	return func(p *model.Pipeline) { csvio.Read(p, "*.csv", o) }
 }
 
-// readOdd reads a source of a type that only one case uses. A stand-in avoids compiling a Read for that type.
+// readOdd reads a source whose element type only one case uses. Wrapping it in a standIn avoids instantiating Read for
+// that type.
 func readOdd(src any) func(*model.Pipeline) {
 	return func(p *model.Pipeline) { transforms.Read(p, standIn{src: src}) }
 }
 
-// A standIn has the construction errors of src.
+// A standIn is a source that reports the construction errors of src.
 type standIn struct {
 	source.Source[int]
 	src any

@@ -9,7 +9,7 @@ import (
 	"github.com/millrace/millrace/transforms"
 )
 
-// visits is a KeyedDoFn with the given cells.
+// visits is a KeyedDoFn with the given state cells.
 type visits []state.Cell
 
 func (v visits) Cells() []state.Cell { return v }
@@ -17,12 +17,12 @@ func (visits) Process(context.Context, *transforms.Keyed[string, int], transform
 	return nil
 }
 
-// closing has a method OnTimer with the wrong parameters.
+// closing has an OnTimer method with the wrong signature.
 type closing struct{ visits }
 
 func (closing) OnTimer(context.Context, string) error { return nil }
 
-// keyed are calls of ParDoKeyed whose methods, or input, do not fit their cells.
+// keyed are cases in which the methods or input of a ParDoKeyed are incompatible with its state cells.
 var keyed = []mistake{
 	{"a timer without OnTimer", func(p *model.Pipeline) {
 		transforms.ParDoKeyed(somePairs(p), visits{state.NewEventTimer("reminder")})
@@ -45,7 +45,7 @@ var keyed = []mistake{
 	}},
 }
 
-// cells are errors in the cells of a ParDoKeyed.
+// cells are cases with invalid state cell declarations.
 var cells = []mistake{
 	{"a cell without a constructor", func(p *model.Pipeline) { transforms.ParDoKeyed(somePairs(p), visits{state.Value[int]{}}) }},
 	{"an empty cell in a list", func(p *model.Pipeline) {

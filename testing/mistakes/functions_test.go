@@ -27,7 +27,7 @@ func patternOf(steps ...transforms.Step[int]) transforms.Pattern[int] {
 
 func matched(string, transforms.Match[int]) int { return 0 }
 
-// verbs are transforms without their function.
+// verbs are cases that pass a nil function to a transform.
 var verbs = []mistake{
 	{"Map", func(p *model.Pipeline) { transforms.Map[int, int](someInts(p), nil) }},
 	{"Map named double", func(p *model.Pipeline) { transforms.Map[int, int](someInts(p), nil, model.Name("double")) }},
@@ -80,7 +80,7 @@ var verbs = []mistake{
 	}},
 }
 
-// followers use the result of an invalid transform. Only the first error is reported.
+// followers are cases that use the output of an invalid transform. Only the first error is reported.
 var followers = []mistake{
 	{"Map, GroupByKey, and ForEach", func(p *model.Pipeline) {
 		wrong := transforms.Filter(somePairs(p), nil)
@@ -101,7 +101,7 @@ var followers = []mistake{
 	}},
 }
 
-// functions are functions and numbers that a transform does not accept.
+// functions are cases that pass invalid functions or parameters to a transform.
 var functions = []mistake{
 	{"two mistakes in one pipeline", func(p *model.Pipeline) {
 		ints := someInts(p)
@@ -250,7 +250,7 @@ var functions = []mistake{
 	{"an option that is nil", func(p *model.Pipeline) { transforms.Map(someInts(p), same, model.Name("double"), nil) }},
 }
 
-// names are errors in the names of transforms.
+// names are cases with invalid or conflicting transform names.
 var names = []mistake{
 	{"a name twice", func(p *model.Pipeline) {
 		transforms.Map(someInts(p), same, model.Name("double"))
@@ -280,7 +280,7 @@ var names = []mistake{
 	}},
 }
 
-// late are LateData in wrong places.
+// late are cases that misuse LateData.
 var late = []mistake{
 	{"LateData of Map", func(p *model.Pipeline) {
 		var late model.LateData[int]

@@ -27,7 +27,7 @@ func timed(w source.Watermarks) func(*model.Pipeline) {
 	}
 }
 
-// sources are errors with package source.
+// sources are cases that misuse package source.
 var sources = []mistake{
 	{"Read of nil", func(p *model.Pipeline) { transforms.Read[int](p, nil) }},
 	{"Write to nil", func(p *model.Pipeline) { transforms.Write(someInts(p), nil) }},
@@ -70,7 +70,7 @@ func records(o kafkaio.ReadOptions) func(*model.Pipeline) {
 	return func(p *model.Pipeline) { kafkaio.Read(p, o) }
 }
 
-// connectors are errors with the connectors in directory io, except CSV.
+// connectors are cases that misuse the connectors under io, except CSV.
 var connectors = []mistake{
 	{"a file to read without a pattern", read("", textio.Options{})},
 	{"a file to read in an unknown compression", read("*.txt", textio.Options{Compression: 99})},

@@ -10,12 +10,12 @@ import (
 
 func succeed[T any](_ context.Context, v T) (T, error) { return v, nil }
 
-// countAll puts an aggregation behind c. It counts ints, since Go would compile another Count for each T.
+// countAll adds an aggregation downstream of c. It counts ints to avoid instantiating Count for each T.
 func countAll[T any](c model.PCollection[T]) {
 	transforms.Count(transforms.Map(c, func(T) int { return 0 }))
 }
 
-// Cases that use the collection show that it causes no second error.
+// Some of these cases also use the dead-letter collection, to check that doing so causes no second error.
 var letters = []mistake{
 	{"DeadLetters without a function", func(p *model.Pipeline) {
 		var bad transforms.DeadLetters[int]

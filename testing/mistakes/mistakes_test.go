@@ -16,7 +16,7 @@ import (
 	"github.com/millrace/millrace/model"
 )
 
-// A mistake is a pipeline with a construction error, which What describes.
+// A mistake is a test case that builds a pipeline with a construction error. The what field describes the error.
 type mistake struct {
 	what  string
 	build func(*model.Pipeline)
@@ -50,8 +50,9 @@ var topics = map[string][]mistake{
 	"rows-of-parquet":          columns,
 }
 
-// A command in testdata/mistakes is a topic. Its output has each mistake with its error. In the error, main.go:1 is the
-// line on which the scenario begins. After a change of errors or texts, run: go test ./testing/mistakes -rewrite
+// Each command in testdata/mistakes names a topic, and its output lists the topic's cases with their errors. In an
+// error, main.go:1 is the first line of the case. After changing cases or error texts, run: go test ./testing/mistakes
+// -rewrite
 func TestMistakes(t *testing.T) {
 	told := map[string]bool{}
 	datadriven.RunTest(t, "testdata/mistakes", func(t *testing.T, d *datadriven.TestData) string {
@@ -72,25 +73,25 @@ func TestMistakes(t *testing.T) {
 	}
 }
 
-// errorOf returns the error of the pipeline with mistake m.
+// errorOf builds the pipeline of m and returns the text of its construction error.
 func errorOf(t *testing.T, m mistake) string {
 	t.Helper()
 	var p model.Pipeline
 	m.build(&p)
 	err := p.Err()
 	if err == nil {
-		t.Errorf("%s: it is no mistake", m.what)
+		t.Errorf("%s: got no construction error", m.what)
 		return "ok"
 	}
 	if e := new(model.BuildError); !errors.As(err, &e) {
-		t.Errorf("%s: %T is no BuildError", m.what, err)
+		t.Errorf("%s: %T is not a BuildError", m.what, err)
 	}
 	return asInMain(err.Error(), m.build)
 }
 
 var site = regexp.MustCompile(`\w+_test\.go:\d+`)
 
-// asInMain replaces the file and lines of build by those of main.go.
+// asInMain rewrites the source locations in text as if build started on line 1 of main.go.
 func asInMain(text string, build func(*model.Pipeline)) string {
 	at := reflect.ValueOf(build).Pointer()
 	file, first := runtime.FuncForPC(at).FileLine(at)
@@ -104,7 +105,7 @@ func asInMain(text string, build func(*model.Pipeline)) string {
 	})
 }
 
-// testdata/mistakes has every error text that building a pipeline can produce.
+// testdata/mistakes must contain every error text that pipeline construction can produce.
 func TestAllConstructionErrorsAreCovered(t *testing.T) {
 	texts, err := lint.ConstructionErrorTexts(os.DirFS("../.."), lint.ConstructionPackages)
 	if err != nil {
@@ -125,19 +126,19 @@ func TestAllConstructionErrorsAreCovered(t *testing.T) {
 			continue
 		}
 		if !pattern(text.Format).Match(list) {
-			t.Errorf("%s makes an error that no mistake of this package shows: %q\nadd a mistake that does, and run: go test ./testing/mistakes -rewrite", text.Func, text.Format)
+			t.Errorf("%s returns an error that no test case covers: %q\nadd a case, and run: go test ./testing/mistakes -rewrite", text.Func, text.Format)
 		}
 	}
 	for name := range elsewhere {
 		if !excused[name] {
-			t.Errorf("%s makes no error when a pipeline is built: take it off the list of exceptions", name)
+			t.Errorf("%s returns no error during pipeline construction; remove it from the list of exceptions", name)
 		}
 	}
 }
 
 var verb = regexp.MustCompile(`%(\[\d\])?[-+#.\d]*[a-zA-Z]`)
 
-// pattern matches the texts that fmt.Errorf makes from format.
+// pattern returns a regular expression that matches any message that fmt.Errorf produces from format.
 func pattern(format string) *regexp.Regexp {
 	parts := verb.Split(format, -1)
 	for i, p := range parts {
@@ -146,8 +147,8 @@ func pattern(format string) *regexp.Regexp {
 	return regexp.MustCompile(strings.Join(parts, ".*"))
 }
 
-// elsewhere are functions and packages that building a pipeline calls, but whose errors are no errors of the pipeline.
-// The value is the reason.
+// elsewhere lists functions and packages that are reachable from pipeline construction, but whose errors are not
+// construction errors. Each value gives the reason.
 var elsewhere = map[string]string{
 	"model/coder":                                          "what it refuses is in its own testdata/refusals; the rest is about values",
 	"internal/state/binding.Recoder.Recode":                "of saved state",

@@ -9,7 +9,7 @@ import (
 	"github.com/millrace/millrace/windowing"
 )
 
-// An order has fields of each kind that cannot be encoded.
+// An order has one field of each kind that cannot be encoded.
 type order struct {
 	Price  float64
 	Note   any
@@ -18,7 +18,7 @@ type order struct {
 	lock   sync.Mutex //lint:ignore U1000 it is refused
 }
 
-// A route has fields of each kind that cannot be in a key.
+// A route has one field of each kind that is not allowed in a key.
 type route struct {
 	Price float64
 	From  *int
@@ -33,7 +33,8 @@ func (collector) Add(f func(), _ int) func() { return f }
 func (collector) Merge(f, _ func()) func()   { return f }
 func (collector) Result(func()) int          { return 0 }
 
-// types are elements that have to be encoded, but cannot. Package coder has a list of all types that it rejects.
+// types are cases that require encoding a type that cannot be encoded. Package coder has the full list of rejected
+// types.
 var types = []mistake{
 	{"GroupByKey of fields that cannot be encoded", func(p *model.Pipeline) {
 		transforms.GroupByKey(transforms.Create[model.KV[string, *order]](p))
@@ -51,7 +52,7 @@ var types = []mistake{
 
 func plus(a, b int) int { return a + b }
 
-// sides are side inputs that do not fit the main input.
+// sides are cases with side inputs that are invalid or incompatible with the main input.
 var sides = []mistake{
 	{"no side input", func(p *model.Pipeline) { transforms.MapWith(someInts(p), transforms.Side[int]{}, plus) }},
 	{"no second side input", func(p *model.Pipeline) {

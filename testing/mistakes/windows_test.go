@@ -36,7 +36,7 @@ func when(t model.Trigger) func(*model.Pipeline) {
 	}
 }
 
-// byValue are windows that depend on an element, which must be an int.
+// byValue is a window function that assigns windows based on the element, which must be an int.
 type byValue struct{ windowing.Fixed }
 
 func (byValue) ElementType() string { return "an int" }
@@ -109,7 +109,7 @@ func join(string, int, int) int { return 0 }
 
 func joinFound(string, int, int, bool) int { return 0 }
 
-// inputs are inputs that do not fit together, or that never end.
+// inputs are cases whose inputs are incompatible with each other, or unbounded where a bounded input is required.
 var inputs = []mistake{
 	{"a pipeline that is nil", func(p *model.Pipeline) {
 		err := (*model.Pipeline)(nil).Err()

@@ -6,9 +6,8 @@ import (
 	"testing"
 )
 
-// The expected values in this file fix the stream. Measurements and results of different
-// versions can be compared only while the stream stays the same. So can those of other
-// systems that port the generator.
+// The expected values in this file pin the generated stream. Measurements and results are comparable across versions,
+// and with other systems that port the generator, only while the stream stays the same.
 
 func TestAtGolden(t *testing.T) {
 	const extra = "abcdefghijklmnopqrstuvwxyzabcdefghijkl"

@@ -7,5 +7,5 @@ import (
 	"github.com/millrace/millrace/testing/prism"
 )
 
-// endpoint starts Prism once.
+// endpoint starts Prism on the first call and returns its address.
 var endpoint = sync.OnceValues(func() (string, error) { return prism.Start(context.Background()) })

@@ -10,7 +10,7 @@ import (
 
 var all = flag.Bool("all", false, "run all tests that can run on Prism, which takes some minutes")
 
-// A suite is a package of tests, without some.
+// A suite is a test package and a pattern of tests to skip.
 type suite struct{ pkg, except string }
 
 // TestRandomPipelines runs the property test for panes: random triggers, windows and streams against an oracle.
@@ -21,16 +21,17 @@ func TestRandomPipelines(t *testing.T) {
 	test(t, "RAPID_CHECKS=200", "-run=^TestPanesWithRandomScripts$", "./testing/streamtest")
 }
 
-// TestSuites runs tests that were written for the direct runner once more, on Prism.
+// TestSuites reruns tests written for the direct runner on Prism.
 func TestSuites(t *testing.T) {
 	suites := []suite{{"./runners/distributed", "-"}, {"./testing/dataflowpaper", "-"}}
 	if *all {
 		suites = append(suites, suite{"./testing/scenarios", "-"}, suite{"./testing/streamtest",
-			// These have thousands of steps, which take Prism minutes. TestRandomPipelines runs some of them.
+			// These tests have thousands of steps, which take minutes on Prism. TestRandomPipelines runs a subset.
 			"TestLargeDiffsAreTruncated|TestPanesWithRandomScripts|TestPanesAreTheSameInEachRunOfAReplay|" +
-				// Here, a timer in one stage sets one in the next. The stages go through an Elapse one after the other.
+				// In this test, a timer in one stage sets a timer in the next stage. On Prism, the stages process an Elapse
+				// sequentially.
 				"TestElapseGoesFromTimerToTimer|" +
-				// It has the messages of the direct runner.
+				// This test expects the direct runner's messages.
 				"TestFailureMessages"})
 	}
 	for _, s := range suites {
@@ -40,7 +41,7 @@ func TestSuites(t *testing.T) {
 	}
 }
 
-// test runs go test with these arguments, and a variable, on Prism.
+// test runs go test on Prism with the given arguments and additional environment variable.
 func test(t *testing.T, variable string, args ...string) {
 	t.Helper()
 	at, err := endpoint()

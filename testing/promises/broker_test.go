@@ -14,13 +14,13 @@ import (
 
 const partitions = 2
 
-// A broker is a Kafka broker in this process, with the topics in and out.
+// A broker is an in-process Kafka broker with the topics "in" and "out".
 type broker struct {
 	*kfake.Cluster
 	p place
 }
 
-// A content is what the topic out has. A sample keeps it as broker.json.
+// A content holds the committed records and open transactions of the topic "out". A sample stores it as broker.json.
 type content struct {
 	Committed []record
 	Open      []transaction
@@ -38,9 +38,9 @@ type transaction struct {
 	Records  []record
 }
 
-// newBroker returns a broker with n records in the topic in.
+// newBroker returns a broker with n records in the topic "in".
 func (p place) newBroker(n int) *broker {
-	// A position has the ID of its topic. Only the files of kfake can give a topic the same ID each time.
+	// Source positions contain the topic ID, and kfake supports fixed topic IDs only through its data files.
 	data := place{T: p.T, dir: p.TempDir()}
 	type fields = map[string]any
 	data.writeJSON("meta.json", fields{"version": 1, "cluster_id": "promises"})
@@ -76,7 +76,8 @@ func (p place) rebuildBroker() *broker {
 	return b
 }
 
-// reopen begins t again. The broker gives it a new producer, so requests with the stored one are passed on to that.
+// reopen recreates the open transaction t. The broker assigns a new producer ID, so EndTxn requests that use the stored
+// ID are rewritten to use the new one.
 func (b *broker) reopen(t transaction) {
 	cl := b.client(kgo.TransactionalID(t.ID), kgo.TransactionTimeout(10*time.Minute), kgo.MaxVersions(kversion.V3_7_0()))
 	b.p.must(cl.BeginTransaction())
@@ -107,7 +108,8 @@ func (b *broker) produce(cl *kgo.Client, topic string, records []record) {
 	b.p.must(cl.ProduceSync(b.p.Context(), all...).FirstErr())
 }
 
-// content follows the markers of transactions itself, since an open one would hold back a reader of what is committed.
+// content reads the topic "out". It interprets the transaction markers itself, because an open transaction would block
+// a read_committed consumer.
 func (b *broker) content() (c content) {
 	ctx, cancel := context.WithTimeout(b.p.Context(), time.Minute)
 	defer cancel()

@@ -19,10 +19,11 @@ import (
 	_ "modernc.org/sqlite"
 )
 
-// written is the time of all files. A position in a file holds only while the file keeps its time.
+// written is the modification time of all files. A saved read position is valid only while the file's modification time
+// is unchanged.
 var written = time.Date(2024, 3, 1, 0, 0, 0, 0, time.UTC)
 
-// pack makes an archive of dir, without owners. It is zstd, which sees that checkpoints share their files.
+// pack archives dir without file ownership. It uses zstd, which deduplicates the files that checkpoints share.
 func pack(dir, archive string) error {
 	var plain bytes.Buffer
 	w := tar.NewWriter(&plain)
@@ -99,7 +100,7 @@ func (p place) writeJSON(name string, v any) {
 	p.must(writeFile(p.path(name), b))
 }
 
-// output counts the lines of all that is committed: in files, in the database and in the topic.
+// output counts the committed lines in the output files, the database and the topic.
 func (p place) output() map[string]int {
 	lines := map[string]int{}
 	files, _ := filepath.Glob(p.path("out/[^.]*"))
@@ -118,7 +119,8 @@ func (p place) output() map[string]int {
 	return lines
 }
 
-// countFile lets a row of a table that was deleted again cancel out, since it depends on timing which are written.
+// countFile adds the lines of a file to the counts. A deletion cancels the insertion of the same table row, because the
+// intermediate rows depend on timing.
 func (p place) countFile(path string, lines map[string]int) {
 	content, err := os.ReadFile(path)
 	p.must(err)

@@ -19,7 +19,7 @@ import (
 	_ "github.com/millrace/millrace/objectstore/blobs"
 )
 
-// TestEverySampleCanBeInspected reads all checkpoints of all samples as millrace state does.
+// TestEverySampleCanBeInspected reads every checkpoint of every sample the way the "millrace state" command does.
 func TestEverySampleCanBeInspected(t *testing.T) {
 	archives, _ := filepath.Glob(filepath.Join("testdata", "*", "*.tar.zst"))
 	if len(archives) < len(samples) {
@@ -49,7 +49,7 @@ func TestEverySampleCanBeInspected(t *testing.T) {
 	}
 }
 
-// download copies the newest uploaded checkpoint to the state directory, as millrace copy does.
+// download copies the newest uploaded checkpoint to the state directory, as "millrace copy" does.
 func (p place) download() {
 	bucket, err := objectstore.Open(p.Context(), p.shippedURL())
 	p.must(err)

@@ -29,7 +29,7 @@ func TestPromises(t *testing.T) {
 	}
 }
 
-// flagsAreThere checks that each released flag is still accepted, and that it takes a value if it did.
+// flagsAreThere checks that each released flag is still accepted, and that flags that took a value still take one.
 func flagsAreThere(t *testing.T, b build) {
 	promised, err := os.ReadFile(filepath.Join("testdata", "flags.txt"))
 	if err != nil {
@@ -58,26 +58,27 @@ func opensWhole(p place, archive string) {
 		p.broker = p.rebuildBroker()
 	}
 	if len(differences(w.Output, p.output())) == 0 {
-		p.Fatal("the sample has all output already, so it shows nothing")
+		p.Fatal("the sample already contains all output, so it cannot test resuming")
 	}
 
 	read := p.finish(append(p.wayBack(), p.flags...)...)
 
 	switch {
 	case p.ending == inDrain && read != 0:
-		p.Errorf("it read %d elements, though its input had been ended", read)
+		p.Errorf("the job read %d elements, although it was draining", read)
 	case read >= w.Read:
-		p.Errorf("it began afresh: it read %d elements, and a whole run reads %d", read, w.Read)
+		p.Errorf("the job restarted from scratch: it read %d elements, and a full job reads %d", read, w.Read)
 	}
 	if d := differences(w.Output, p.output()); len(d) > 0 {
-		p.Errorf("%d lines differ from those of a run without a stop, such as\n%s", len(d), strings.Join(d[:min(len(d), 5)], "\n"))
+		p.Errorf("%d lines differ from those of an uninterrupted job, such as\n%s", len(d), strings.Join(d[:min(len(d), 5)], "\n"))
 	}
 	if p.broker != nil && len(p.broker.content().Open) > 0 {
-		p.Error("it left transactions open, which hold readers back")
+		p.Error("the job left transactions open, which block read_committed consumers")
 	}
 }
 
-// wayBack performs the operator's steps before resuming from the sample, and returns the flags.
+// wayBack performs the steps that an operator would take before resuming from the sample, and returns the flags for
+// resuming.
 func (p place) wayBack() []string {
 	if p.ending == byLoss {
 		return []string{"-state-dir", "state", "-restore", p.shippedURL(), "-checkpoint-ship", p.shippedURL(), "-commit-shipped"}
@@ -98,7 +99,7 @@ func (p place) wayBack() []string {
 	return []string{"-state-dir", "state"}
 }
 
-// finish runs the pipeline to its end, and returns how many elements it has read.
+// finish runs the pipeline to completion, and returns the number of elements read.
 func (p place) finish(flags ...string) int {
 	p.Helper()
 	if len(flags) > 0 { // a restart would hide a failure

@@ -32,10 +32,10 @@ var (
 // rows is the size of the input.
 const rows = 1000
 
-// TestRecord writes the samples that a version does not have yet.
+// TestRecord records the samples that are missing for a version.
 func TestRecord(t *testing.T) {
 	if *checkout == "" || *version == "" {
-		t.Skip("it needs -record and -version")
+		t.Skip("requires -record and -version")
 	}
 	library, err := filepath.Abs(*checkout)
 	if err != nil {
@@ -52,7 +52,7 @@ func TestRecord(t *testing.T) {
 		t.Run(s.name, func(t *testing.T) {
 			archive := filepath.Join("testdata", *version, s.name+".tar.zst")
 			if _, err := os.Stat(archive); err == nil {
-				t.Skip("it is recorded already")
+				t.Skip("already recorded")
 			}
 			whole := freshPlace(t, then, s)
 			w := want{Read: whole.finish(), Output: whole.output()}
@@ -68,11 +68,11 @@ func TestRecord(t *testing.T) {
 	}
 }
 
-// freshPlace returns a place that has only input.
+// freshPlace returns a working directory that contains only the input.
 func freshPlace(t *testing.T, b build, s sample) place {
 	p := place{T: t, build: b, sample: s, dir: t.TempDir()}
 	switch {
-	case s.ending == inDrain: // the rest comes after the input was ended
+	case s.ending == inDrain: // the remaining records arrive after the drain
 		p.broker = p.newBroker(rows / 2)
 	case s.hasBroker():
 		p.broker = p.newBroker(rows)
@@ -84,7 +84,8 @@ func freshPlace(t *testing.T, b build, s sample) place {
 	return p
 }
 
-// input returns files by name. Events span ten minutes, all have different times, and are up to two seconds out of order.
+// input returns the contents of the input files by name. Events span ten minutes, have distinct times, and are up to
+// two seconds out of order.
 func input() map[string][]byte {
 	const users, header = 20, "id,user,ms,kind,amount,note\n"
 	r := rand.New(rand.NewPCG(7, 7))
@@ -115,7 +116,7 @@ func input() map[string][]byte {
 	return files
 }
 
-// runHalf runs the pipeline until half of its input is read, and ends it as the sample says.
+// runHalf runs the pipeline until half of its input is read, and then terminates it as the sample specifies.
 func (p place) runHalf() {
 	const half = rows/2 - 50
 	args := p.args("-half", fmt.Sprint(half), "-state-dir", "state", "-checkpoint-every", "100ms", "-source-batch", "5", "-parallelism", "2")
@@ -160,11 +161,11 @@ func (p place) end(cmd *exec.Cmd) {
 		p.must(stop.Start())
 		p.await("a checkpoint of the drain", func() bool { return p.has("state/checkpoints/[0-9]*[0-9]/manifest.json", `"draining": true`) })
 		p.must(cmd.Process.Kill())
-		stop.Wait() // it fails, since the process is gone
+		stop.Wait() // fails, because the process was killed
 	}
 }
 
-// has reports whether a file that matches pattern has text that matches expr.
+// has reports whether any file that matches pattern contains a match for expr.
 func (p place) has(pattern, expr string) bool {
 	files, _ := filepath.Glob(p.path(pattern))
 	return slices.ContainsFunc(files, func(file string) bool {
@@ -173,16 +174,17 @@ func (p place) has(pattern, expr string) bool {
 	})
 }
 
-// await polls, since another process can be observed only through its files.
+// await polls until done returns true. Polling is needed because another process can be observed only through its
+// files.
 func (p place) await(what string, done func() bool) {
 	for began := time.Now(); !done(); time.Sleep(10 * time.Millisecond) {
 		if time.Since(began) > 30*time.Second {
-			p.Fatalf("%s did not come", what)
+			p.Fatalf("timed out waiting for %s", what)
 		}
 	}
 }
 
-// forgetMachine removes process-specific files, and the machine's name from the ownership records.
+// forgetMachine deletes process-specific files, and removes the host name from the ownership records.
 func (p place) forgetMachine() {
 	for _, name := range []string{"half", "state/CONTROL"} {
 		p.must(os.RemoveAll(p.path(name)))

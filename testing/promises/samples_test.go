@@ -11,26 +11,26 @@ import (
 	"time"
 )
 
-// An ending is how the run of a sample ended.
+// An ending specifies how the job that records a sample is terminated.
 type ending int
 
 const (
 	bySignal      ending = iota // gracefully
 	bySavepoint                 // millrace stop -savepoint
-	byLoss                      // killed, and only what was shipped is left
-	inCommit                    // it died after a checkpoint, before its sinks had committed
+	byLoss                      // killed, and only the uploaded checkpoints remain
+	inCommit                    // crashed after a checkpoint, before its sinks committed
 	inTransaction               // killed when it asked the broker to commit
 	inDrain                     // killed after millrace stop -drain
-	inStep                      // killed after a checkpoint has passed a long step of the watermark
+	inStep                      // killed after a checkpoint taken during a long watermark advance
 )
 
-// A sample specifies how a stored state is made, and how a run resumes from it.
+// A sample specifies how a saved state is recorded, and how a job resumes from it.
 type sample struct {
 	name     string
-	pipeline string // of the program; "" is the name
+	pipeline string // the program's -case; defaults to name
 	ending   ending
 	flags    []string
-	copied   bool // it goes through millrace copy first
+	copied   bool // copy the state with "millrace copy" before resuming
 }
 
 var samples = []sample{
@@ -62,17 +62,18 @@ func (s sample) hasBroker() bool { return s.ending == inTransaction || s.ending 
 // A want is the output of an uninterrupted job.
 type want struct {
 	Read   int            // elements
-	Output map[string]int // how often each line is there
+	Output map[string]int // occurrences of each line
 }
 
-// A build has the paths of the program and of the command millrace, both of one version.
+// A build contains the paths of the test program and the millrace command, both built from the same version.
 type build struct{ program, millrace string }
 
-// buildOf builds with the library in checkout. The flags are for the program.
+// buildOf builds both binaries against the library in the checkout directory. The build flags apply only to the test
+// program.
 func buildOf(t *testing.T, checkout string, flags ...string) build {
 	t.Helper()
 	bin := t.TempDir() + string(filepath.Separator)
-	// Without tables for a debugger, linking is quicker.
+	// Omitting debug information speeds up linking.
 	common := []string{"build", "-ldflags=-s -w", "-o", bin}
 	goIn(t, ".", append(append(common, flags...), "./program")...)
 	goIn(t, filepath.Join(checkout, "cmd", "millrace"), common...)
@@ -121,7 +122,7 @@ func (p place) command(binary string, args ...string) *exec.Cmd {
 	return cmd
 }
 
-// run runs a binary to its end, and returns what it printed.
+// run runs a binary to completion, and returns its standard output.
 func (p place) run(binary string, args ...string) []byte {
 	p.Helper()
 	cmd := p.command(binary, args...)
@@ -132,7 +133,7 @@ func (p place) run(binary string, args ...string) []byte {
 	return out
 }
 
-// args returns the arguments of the program for this sample, and more.
+// args returns the program's arguments for this sample, followed by the given extra arguments.
 func (p place) args(more ...string) []string {
 	args := []string{"-case", p.name, "-progress", "0"}
 	if p.pipeline != "" {
@@ -141,7 +142,7 @@ func (p place) args(more ...string) []string {
 	if p.broker != nil {
 		args = append(args, "-broker", p.broker.ListenAddrs()[0])
 	}
-	if runtime.GOOS != "linux" { // there the files have moved
+	if runtime.GOOS != "linux" { // the absolute paths differ from the recorded ones
 		args = append(args, "-allow-changed-io")
 	}
 	return append(args, more...)

@@ -10,8 +10,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// A dump has all committed content of a broker. A sample stores it as cluster.json, which unlike the files of kfake
-// does not depend on a version of that package.
+// A dump contains all committed data of a broker. A sample stores it as cluster.json, which, unlike kfake's data files,
+// does not depend on the kfake version.
 type dump struct {
 	Topics []dumpedTopic
 	Groups map[string][]dumpedOffset
@@ -41,7 +41,7 @@ type dumpedRecord struct {
 	Headers    []kgo.RecordHeader `json:",omitempty"`
 }
 
-// dump needs a broker without open transactions.
+// dump returns the broker's committed data. The broker must have no open transactions.
 func (b *broker) dump() dump {
 	ctx, cancel := context.WithTimeout(b.p.Context(), time.Minute)
 	defer cancel()
@@ -83,7 +83,7 @@ func (b *broker) dump() dump {
 	return d
 }
 
-// brokerOf returns a broker that has each record of d at its offset.
+// brokerOf returns a broker that contains each record of d at its original offset.
 func (p place) brokerOf(d dump) *broker {
 	data := place{T: p.T, dir: p.TempDir()}
 	type fields = map[string]any

@@ -34,7 +34,8 @@ func liveHeapMB() float64 {
 	return float64(m.HeapAlloc) / 1e6
 }
 
-// measure returns how long a checkpointing job takes to decode a backlog. It reports the live heap after 20% and 80%.
+// measure returns how long a checkpointing job takes to decode a backlog. It reports the live heap size after 20% and
+// 80% of the messages.
 func measure(b *testing.B, src source.Source[message.Message], total int) (took time.Duration) {
 	var p model.Pipeline
 	began, n, done := time.Now(), 0, make(chan struct{})

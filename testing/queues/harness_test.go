@@ -33,7 +33,7 @@ var (
 	serverKills = flag.Int("server-kills", 1, "how many times the server is killed")
 )
 
-// sources are the inputs of the programs that are killed.
+// sources are the inputs of the programs in the kill tests.
 var sources = map[string]func() source.Source[message.Message]{
 	"nats": natsSource, "mqtt": mqttSource, "rabbit": rabbitSource, "sqs": sqsSource, "google": googleSource,
 }
@@ -218,9 +218,10 @@ type killTest struct {
 	publish func([]string) error // returns once the server has acknowledged them
 	// restartServer is nil for an emulator that has no storage.
 	restartServer func()
-	// drained reports whether the server has nothing left to redeliver.
+	// drained reports whether the server has no messages left to redeliver.
 	drained func() bool
-	// drainEvery, if not 0, is the number of kills after which the test waits for drained. It bounds the backlog.
+	// drainEvery, if not 0, is the number of kills after which the test waits for drained to return true. This bounds the
+	// backlog.
 	drainEvery int
 }
 
@@ -244,7 +245,7 @@ func (k killTest) run(t *testing.T) {
 	}
 	serverKilled := 0
 	for i := range *kills {
-		// Most kills hit a program that is receiving; the others hit its recovery.
+		// Three of four kills happen while the program is receiving messages; the others happen during recovery.
 		if i%4 != 3 {
 			progress()
 		}

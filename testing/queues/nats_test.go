@@ -42,7 +42,7 @@ func serveNATS(dir string) {
 	s.WaitForShutdown()
 }
 
-// A natsStream is a server with the stream S.
+// A natsStream is a NATS server with a stream named S.
 type natsStream struct {
 	jetstream.Stream
 	t      testing.TB
@@ -120,7 +120,7 @@ func firstSplit(t testing.TB, src source.Source[message.Message]) source.Split {
 	return splits[0]
 }
 
-// readBacklog reads up to limit messages of those that exist now.
+// readBacklog reads the messages that are currently in the stream, up to the given limit.
 func readBacklog(t testing.TB, src source.Source[message.Message], from source.Split, limit int) (bodies []string, at source.Split, err error) {
 	r, err := src.Open(t.Context(), from)
 	if err != nil {
@@ -153,7 +153,7 @@ func TestNATSSourceContract(t *testing.T) {
 	sourcetest.Check(t, natsio.Source(natsio.Options{Server: natsServer, Stream: "S", Subjects: []string{"*.0.*", "s.1.>", "s.2", "s.2.x.>"}}), selected)
 }
 
-// In each scenario, a job has read e1 and e2 of e1 to e5, and is restored after a change to the stream.
+// In each scenario, the stream contains e1 to e5. A job reads e1 and e2, and is restored after a change to the stream.
 func TestNATSDetectsChangesDuringDowntime(t *testing.T) {
 	for _, c := range []struct {
 		name     string
@@ -268,7 +268,7 @@ func natsSink(subject string) sink.Sink[string] {
 	return natsio.Sink(natsio.SinkOptions[string]{Server: natsServer, Subject: func(string) string { return subject }, Codec: message.Text()})
 }
 
-// exactlyOnce hides that a sink is a sink.Repeating, so that sinktest also checks for duplicates.
+// exactlyOnce wraps a sink to hide its sink.Repeating interface, so that sinktest also checks for duplicates.
 type exactlyOnce struct{ sink.Sink[string] }
 
 func TestNATSSinkIsExactlyOnceWithinTheDuplicateWindow(t *testing.T) {
@@ -308,7 +308,8 @@ func TestNATSKilled(t *testing.T) {
 	}.run(t)
 }
 
-// A server that loses unsynced messages, or is restored from an old backup, assigns their sequence numbers again.
+// A server that loses unsynced messages, or is restored from an old backup, reuses the sequence numbers of the lost
+// messages.
 func TestNATSDetectsARollbackAndTheRemedyWorks(t *testing.T) {
 	s := startNATS(t, jetstream.StreamConfig{})
 	s.publish("s.a", "e1")

@@ -71,7 +71,7 @@ func textSink(url string, key func(string) string) sink.Sink[string] {
 	return pubsubio.Sink(pubsubio.SinkOptions[string]{URL: url, Key: key, Codec: message.Text(), Customize: persistent})
 }
 
-// startGoogle starts the emulator, with the topic and subscription t.
+// startGoogle starts the Pub/Sub emulator with a topic and a subscription, both named "t".
 func startGoogle(t *testing.T, opts ...pstest.ServerReactorOption) *pstest.Server {
 	pstest.SetMinAckDeadline(time.Second)
 	s := pstest.NewServerWithAddress(googleAddress, opts...)

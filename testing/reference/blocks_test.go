@@ -12,8 +12,8 @@ import (
 	"github.com/millrace/millrace/testing/blockengine"
 )
 
-// TestBlocksAgreeWithReference runs random pipelines on an engine that moves bytes between
-// tasks of a key group each, and throws the tasks away between bundles.
+// TestBlocksAgreeWithReference runs random pipelines on a test runner that uses one task per key group, serializes the
+// data between tasks, and discards the tasks between bundles.
 func TestBlocksAgreeWithReference(t *testing.T) {
 	check(t, func(t *rapid.T) {
 		c := drawCase(t)
@@ -44,7 +44,7 @@ func (c testCase) checkByBlocks(ctx context.Context) error {
 	return c.agrees(&got, func(name string) engine.Counts { return countsOf(report, name) }, watermarks)
 }
 
-// countsOf returns the counts of an aggregation.
+// countsOf returns the counters of the named aggregation.
 func countsOf(r runners.Report, name string) (c engine.Counts) {
 	for _, g := range r.Groupings {
 		if g.Name == name {

@@ -13,13 +13,13 @@ import (
 	"github.com/millrace/millrace/windowing"
 )
 
-// A testCase is a pipeline, its input, and the layout of its run.
+// A testCase is a pipeline, its input, and the task layout of its job.
 type testCase struct {
 	strategy model.WindowingStrategy
 	shape    shape
 	second   second
-	combiner combiner // of the shape combined
-	late     bool     // the pipeline reads the dropped elements, so nothing is folded before the exchange
+	combiner combiner // used by the combined shape
+	late     bool     // the pipeline consumes the dropped elements, which disables combiner lifting
 	steps    []reference.Step
 	layout   layout
 	seed     uint64
@@ -47,7 +47,7 @@ func (c testCase) String() string {
 	return b.String()
 }
 
-// A draw draws values from t. Labels say what they are for.
+// A draw generates random values from t. The label passed to each method describes the value.
 type draw struct{ t *rapid.T }
 
 func (d draw) upTo(n int, label string) int { return rapid.IntRange(0, n).Draw(d.t, label) }
@@ -64,14 +64,13 @@ func pick[T any](d draw, label string, list ...T) T {
 
 func us(n int) time.Duration { return time.Duration(n) * time.Microsecond }
 
-// drawCase draws a case. It shrinks to the simplest one: fixed windows, the default
-// trigger, one task.
+// drawCase generates a random case. Shrinking leads to the simplest case: fixed windows, the default trigger, one task.
 func drawCase(t *rapid.T) testCase {
 	d := draw{t}
 	return d.around(d.strategy(), pick(d, "shape", grouped, combined, combined, joined, chained, chained))
 }
 
-// around draws the rest of a case.
+// around generates a random case with the given windowing strategy and shape.
 func (d draw) around(strategy model.WindowingStrategy, shape shape) testCase {
 	c := testCase{
 		strategy: strategy,
@@ -102,8 +101,8 @@ func (d draw) around(strategy model.WindowingStrategy, shape shape) testCase {
 	return c
 }
 
-// exactOnly reports whether the output follows from the order of steps alone. This is so if the aggregation has one
-// input and no second aggregation follows, whose elements might be late.
+// exactOnly reports whether the order of the input steps alone determines the output. This holds if the aggregation has
+// a single input and is not followed by a second aggregation, whose elements might be late.
 func (c testCase) exactOnly() bool { return c.shape == grouped || c.shape == combined }
 
 func (d draw) strategy() model.WindowingStrategy {
@@ -134,7 +133,7 @@ func (d draw) windows() model.WindowFn {
 	return windowing.Sessions{Gap: us(d.between(1, 6, "gap"))}
 }
 
-// steps draws the steps of the input, including its end.
+// steps generates the input steps, including the final step that ends the input.
 func (d draw) steps(c testCase) []reference.Step {
 	var steps []reference.Step
 	keys := pick(d, "keys", 1, 2, 4)
@@ -188,7 +187,7 @@ func goesByTime(t model.Trigger) bool {
 	return false
 }
 
-// A triggerDraw draws triggers, up to three levels deep.
+// A triggerDraw generates random triggers, nested up to three levels deep.
 type triggerDraw struct{ draw }
 
 func (d triggerDraw) root() model.Trigger {
@@ -211,7 +210,7 @@ func (d triggerDraw) root() model.Trigger {
 	return triggers.Repeatedly{Trigger: d.once(2)}
 }
 
-// lasting draws a trigger that mostly does not finish.
+// lasting generates a trigger that usually does not finish.
 func (d triggerDraw) lasting(depth int) model.Trigger {
 	switch d.upTo(4, "lasting") {
 	case 0:
@@ -240,7 +239,7 @@ func (d triggerDraw) part(depth int) model.Trigger {
 	return d.once(depth)
 }
 
-// once draws a trigger that finishes.
+// once generates a trigger that finishes.
 func (d triggerDraw) once(depth int) model.Trigger {
 	n := 8
 	if depth <= 0 {
@@ -276,7 +275,7 @@ func (d triggerDraw) repeated(depth int) model.Trigger {
 	return triggers.Repeatedly{Trigger: d.once(depth)}
 }
 
-// parts draws the parts of a composite.
+// parts generates the subtriggers of a composite trigger.
 func (d triggerDraw) parts(depth int) (list []model.Trigger) {
 	for range 1 + d.upTo(2, "parts") {
 		if d.upTo(3, "lasting part") == 1 {

@@ -13,30 +13,30 @@ import (
 	"github.com/millrace/millrace/windowing"
 )
 
-// TestRetractionsEndAsBatch runs two retracting aggregations, one after the other, in any layout. It checks the panes
-// that are not retracted in the end. In the first aggregation, these must have each element that was not dropped, once
-// for each of its windows. In the second, they must be the result of a batch over the final panes of the first. If
-// nothing was too late, both aggregations must have the result of a batch over the elements.
+// TestRetractionsEndAsBatch runs two chained retracting aggregations with a random task layout, and checks the final
+// panes, which are those never retracted. The final panes of the first aggregation must contain each element that was
+// not dropped, once per window. The final panes of the second must equal a batch computation over the final panes of
+// the first. If no element was dropped as late, both aggregations must match a batch computation over the input.
 func TestRetractionsEndAsBatch(t *testing.T) {
 	check(t, func(t *rapid.T) {
 		c := drawChain(t)
 		if err := c.check(); err != nil {
-			t.Fatalf("again by %v, reshuffled %v, key %% %d\n%v\n%v", c.again, c.reshuffled, c.fold, c.testCase, err)
+			t.Fatalf("second strategy %v, reshuffled %v, key %% %d\n%v\n%v", c.again, c.reshuffled, c.fold, c.testCase, err)
 		}
 	})
 }
 
-// A chain is a case with two aggregations. Their trigger does not finish.
+// A chain is a test case with two chained aggregations whose triggers never finish.
 type chain struct {
 	testCase
 	fold  int                      // the keys of the second grouping are the sums of the first modulo fold
 	again *model.WindowingStrategy // of the second grouping; nil if its windows are those of the first
-	// reshuffled reports whether the panes of the first aggregation are spread over the tasks before they get to the
+	// reshuffled reports whether a Reshuffle redistributes the panes of the first aggregation before they reach the
 	// second.
 	reshuffled bool
 }
 
-// forever is more lateness than any case needs.
+// forever is an allowed lateness that no element of any case exceeds.
 const forever = time.Hour
 
 func drawChain(t *rapid.T) chain {
@@ -78,8 +78,8 @@ func drawChain(t *rapid.T) chain {
 	return c
 }
 
-// again draws the strategy of a second aggregation with its own windows. Sessions shrink and split when panes of the
-// first are retracted.
+// again generates a windowing strategy for a second aggregation with its own windows. Its sessions shrink and split
+// when panes of the first aggregation are retracted.
 func (d draw) again() *model.WindowingStrategy {
 	s := &model.WindowingStrategy{
 		Windows:    windowing.Fixed{Size: us(d.between(1, 12, "size"))},

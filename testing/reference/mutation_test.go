@@ -11,16 +11,16 @@ import (
 
 var mutate = flag.Bool("mutate", false, "break the engine in each way that is listed, and ask whether the comparison notices")
 
-// root is the directory of the module, seen from this one.
+// root is the path of the module root, relative to this directory.
 const root = "../.."
 
-// A mutation is a bug, made by changes of source files.
+// A mutation is a bug that is injected by changing source files.
 type mutation struct {
 	name    string
 	changes []change
 }
 
-// A change replaces text that is in a file exactly once.
+// A change replaces text that occurs exactly once in a file.
 type change struct{ file, old, new string }
 
 func (m mutation) bug() mutant.Bug {
@@ -31,7 +31,7 @@ func (m mutation) bug() mutant.Bug {
 	return b
 }
 
-// TestMutationsAreUpToDate checks that the source still has the text of every mutation.
+// TestMutationsAreUpToDate checks that the source still contains the text that each mutation replaces.
 func TestMutationsAreUpToDate(t *testing.T) {
 	names := map[string]bool{}
 	for _, m := range slices.Concat(mutations, blockMutations, partMutations, totalMutations) {
@@ -47,8 +47,8 @@ func TestMutationsAreUpToDate(t *testing.T) {
 	}
 }
 
-// TestMutationsAreDetected compiles the comparison with all mutations, and runs it with each one until
-// it fails. It takes minutes, and runs only with -mutate.
+// TestMutationsAreDetected compiles all mutations into one test binary, and checks that the comparison with the
+// reference fails for each. It takes minutes, and runs only with -mutate.
 func TestMutationsAreDetected(t *testing.T) {
 	if !*mutate {
 		t.Skip("enable with: go test ./testing/reference -mutate (takes minutes: it runs the comparison once for each mutation)")
@@ -78,7 +78,7 @@ func areNoticed(t *testing.T, tests *mutant.Tests, by string, mutations []mutati
 			}
 			found := noticed.FindStringSubmatch(string(out))
 			if err == nil || found == nil {
-				t.Fatalf("the comparison has not noticed: %v\n%s", err, tail(string(out)))
+				t.Fatalf("the comparison did not detect the mutation: %v\n%s", err, tail(string(out)))
 			}
 			t.Logf("noticed after %s cases", found[1])
 		})

@@ -25,7 +25,7 @@ const (
 	watermark  = "triggers/watermark.go"
 )
 
-// totalMutations are bugs in the totals of sliding windows, which TestTotalsAgreeWithReference must notice.
+// totalMutations are bugs in the running totals of sliding windows, which TestTotalsAgreeWithReference must detect.
 var totalMutations = []mutation{
 	{"total: a slice is not taken out", []change{{totals, "t.acc.tables.unmerge(accs, j, from, backend.Entry(i))", "_, _, _ = accs, from, i"}}},
 	{"total: a key goes with its oldest slice", []change{{totals, "if t.refCounts[j]--; t.refCounts[j] == 0 {", "if t.refCounts[j]--; t.table.Has(j) {"}}},
@@ -42,7 +42,7 @@ var totalMutations = []mutation{
 	{"total: a sum takes out the wrong way round", []change{{combiners, "Unmerge(a, b N) N { return a - b }", "Unmerge(a, b N) N { return b - a }"}}},
 }
 
-// blockMutations are bugs of package blocks, which TestBlocksAgreeWithReference must notice.
+// blockMutations are bugs in package blocks, which TestBlocksAgreeWithReference must detect.
 var blockMutations = []mutation{
 	{"keys that were removed come back", []change{{blockLog,
 		"				known[string(c.key)] = true\n				if c.kind == opPut {\n", "				if c.kind == opPut {\n					known[string(c.key)] = true\n"}}},
@@ -66,8 +66,8 @@ var partMutations = []mutation{
 	{"a session that shrinks loses its wakeups", []change{{parts, "	o.eventWakeup, o.processingWakeup = never, never\n", ""}}},
 }
 
-// mutations are bugs that engines have had, or might have. TestEngineAgreesWithReference must
-// notice each of them.
+// mutations are bugs that stream processors have had or could plausibly have. TestEngineAgreesWithReference must detect
+// each of them.
 var mutations = []mutation{
 	// Bugs in messages between tasks.
 	{"the watermark overtakes the batch that it comes with", []change{{task,
@@ -87,12 +87,12 @@ var mutations = []mutation{
 	{"an update is cut where a batch is full", []change{{exchange, "limit = 2 * n", "limit = l.batchLimit()"}}},
 	{"a retraction counts as an element", []change{{"internal/engine/unliftedsender.go", "n = -1", "n = 1"}}},
 
-	// Bugs in folding before the exchange.
+	// Bugs in combiner lifting.
 	{"the lift folds late elements, too", []change{{lift, "if w.End <= l.op.task.lateBefore {", "if false {"}}},
 	{"the lift keeps what ends right at the watermark", []change{{lift, "if o.window.End > watermark {", "if o.window.End >= watermark {"}}},
 	{"the lift counts what it folds as one element", []change{{lift, "o.window, v.n, v.acc", "o.window, 1, v.acc"}}},
 
-	// Bugs in windows that keys share.
+	// Bugs in aligned windows, which all keys share.
 	{"by window: what comes right at the end is on time", []change{
 		{byWindow, "if s.End <= g.watermark ||", "if s.End < g.watermark ||"},
 		{winPaged, "if s.End <= g.watermark {", "if s.End < g.watermark {"}}},
@@ -109,7 +109,7 @@ var mutations = []mutation{
 	{"by window: windows that end together fire one", []change{{byWindow,
 		"g.enqueueWindow(w)\n		}", "g.enqueueWindow(w)\n			break\n		}"}}},
 
-	// Bugs in the windows of a key.
+	// Bugs in per-key windows.
 	{"what comes right at the expiry is taken", []change{{paned,
 		"g.strategy.Expiry(g.lastWindow) > g.watermark", "g.strategy.Expiry(g.lastWindow) >= g.watermark"}}},
 	{"what comes right at the end is on time", []change{{paned,

@@ -36,7 +36,7 @@ func TestEngineAgreesWithReference(t *testing.T) {
 	})
 }
 
-// check runs a property on the demanded number of random cases.
+// check tests a property on the configured number of random cases.
 func check(t *testing.T, property func(*rapid.T)) {
 	t.Parallel()
 	if err := demandCases(); err != nil {
@@ -45,7 +45,7 @@ func check(t *testing.T, property func(*rapid.T)) {
 	rapid.Check(t, func(t *rapid.T) { mutant.CrashIfMutationHangs(func() { property(t) }) })
 }
 
-// demandCases passes the demanded number on to rapid, whose flags the tests share.
+// demandCases sets rapid's number of cases. It runs only once, because all tests share rapid's flags.
 var demandCases = sync.OnceValue(func() error {
 	n := thorough.Size(200, *cases)
 	if testing.Short() {
@@ -78,8 +78,8 @@ func (c testCase) check() error {
 	return c.agrees(&got, r.counts, watermarks)
 }
 
-// agrees compares what a job has recorded and counted with what the reference says, and also the watermarks after each
-// step, unless they are nil.
+// agrees compares a job's recorded output and counters with the reference. If watermarks is not nil, it also compares
+// the watermark after each step.
 func (c testCase) agrees(got *recording, counts func(name string) engine.Counts, watermarks []model.Timestamp) error {
 	want := reference.Evaluate(c.strategy, c.steps, nil)
 	errs := []error{c.sameCounts(want, counts(firstName)), c.sameDrops(want, got)}
@@ -103,7 +103,7 @@ func (c testCase) agrees(got *recording, counts func(name string) engine.Counts,
 }
 
 func firstOf(errs ...error) error {
-	slices.Reverse(errs) // panes say most about a bug
+	slices.Reverse(errs) // pane differences are the most informative
 	for _, err := range errs {
 		if err != nil {
 			return err
@@ -112,7 +112,7 @@ func firstOf(errs ...error) error {
 	return nil
 }
 
-// same returns an error if got is not want.
+// same returns an error if got differs from want.
 func same[T any](what string, want, got []T) error {
 	if reflect.DeepEqual(want, got) || len(want)+len(got) == 0 {
 		return nil
@@ -126,8 +126,8 @@ func same[T any](what string, want, got []T) error {
 	return fmt.Errorf("%s (-want +got):\n%s", what, gocmp.Diff(lines(want), lines(got)))
 }
 
-// nothingExpired checks that a second aggregation under the same strategy has not dropped panes of the first, because
-// their windows had expired.
+// nothingExpired checks that a second aggregation with the same windowing strategy dropped no pane of the first because
+// of window expiry.
 func nothingExpired(second reference.Result) error {
 	for _, d := range second.Drops {
 		if d.Reason == model.WindowExpired {
@@ -137,8 +137,8 @@ func nothingExpired(second reference.Result) error {
 	return nil
 }
 
-// again turns the output of a first aggregation into the steps of a second. If there are updates, a pane and the
-// retractions in front of it are one.
+// again converts the output of the first aggregation into input steps for the second. If updates is true, a pane and
+// the retractions that precede it form one atomic update.
 func again(steps []reference.Step, first reference.Result, updates bool) []reference.Step {
 	var out []reference.Step
 	for i, s := range steps {
@@ -159,8 +159,8 @@ func again(steps []reference.Step, first reference.Result, updates bool) []refer
 	return out
 }
 
-// byKey orders panes by key, and keeps the order within each key. If the job did not keep steps apart, their numbers
-// are left out.
+// byKey sorts panes by key, preserving the order within each key. It clears the step numbers if the job did not finish
+// each step before starting the next.
 func (c testCase) byKey(panes []reference.Pane) []pane {
 	var out []pane
 	for _, p := range panes {
@@ -181,7 +181,7 @@ func (p pane) String() string {
 	return fmt.Sprintf("key %d, step %d: [%d, %d) %v (%d) first=%t at %d: %d", p.Key, p.Step, p.Window.Start, p.Window.End, p.Pane, p.NonSpeculativeIndex, p.First, p.At, p.Values)
 }
 
-// sameDrops compares the drops of each key.
+// sameDrops compares the dropped elements of each key with the reference.
 func (c testCase) sameDrops(want reference.Result, got *recording) error {
 	if !c.late {
 		return nil
@@ -206,7 +206,7 @@ func (d drop) String() string {
 	return fmt.Sprintf("key %d, step %d: %d at %d of [%d, %d), watermark %d: %v", d.Key, d.Step, d.Value, d.At, d.Window.Start, d.Window.End, d.Watermark, d.Reason)
 }
 
-// sameCounts compares the counts of an aggregation.
+// sameCounts compares the counters of an aggregation with the reference.
 func (c testCase) sameCounts(want reference.Result, got engine.Counts) error {
 	counts := engine.Counts{OnTime: want.OnTime, Late: want.Late, Dropped: want.Dropped, Windowless: want.Windowless}
 	for _, p := range want.Panes {

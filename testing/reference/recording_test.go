@@ -17,7 +17,7 @@ type output struct {
 	meta   model.Meta
 }
 
-// A recording has the output of a pipeline.
+// A recording collects the output of a pipeline.
 type recording struct {
 	step    *int // the current one
 	outputs []output
@@ -44,7 +44,7 @@ func (r *recording) recordDrops(late model.LateData[number]) {
 	})
 }
 
-// panes returns the recorded elements as panes of the reference.
+// panes converts the recorded elements to [reference.Pane] values.
 func (r *recording) panes() (panes []reference.Pane) {
 	for _, o := range r.outputs {
 		panes = append(panes, reference.Pane{Step: o.step, Key: o.key, Window: o.meta.Window, Pane: o.meta.Pane, At: o.meta.Timestamp, Values: o.values})

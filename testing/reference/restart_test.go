@@ -13,7 +13,7 @@ import (
 	"github.com/millrace/millrace/model"
 )
 
-// restartTasks takes all tasks through a checkpoint. New tasks resume from it, maybe more or fewer.
+// restartTasks checkpoints all tasks and restores new tasks from the checkpoint, possibly with a different parallelism.
 func (r *rig) restartTasks() error {
 	head := r.tasks[0][0]
 	if err := head.InjectBarrier(1); err != nil {
@@ -56,7 +56,7 @@ func (r *rig) restartTasks() error {
 	return r.open(split)
 }
 
-// save applies t's changes to the saved state, and adds up its counts.
+// save applies t's state changes to the saved state, and adds t's counters to the totals.
 func (r *rig) save(t *engine.Task) (*engine.Snapshot, error) {
 	s := t.Snapshot()
 	if s == nil {
@@ -123,7 +123,7 @@ func (r *rig) store(s *plan.Stage, task int, ids map[string]uint32) *backend.Sto
 	return d
 }
 
-// backing is the saved state of a rig, for tasks that keep little in memory.
+// backing exposes the saved state of a rig as the spill store for tasks with a small memory budget.
 type backing struct{ *rig }
 
 func (b backing) Get(key, dst []byte) ([]byte, bool, error) {

@@ -13,10 +13,10 @@ import (
 	"github.com/millrace/millrace/testing/reference"
 )
 
-// A number is an element: a value, unique in its case, under a key.
+// A number is a keyed input element. Its value is unique within a test case.
 type number = model.KV[int, int]
 
-// A script is a source with one split. Each Read plays a step.
+// A script is a source with one split. Each Read emits one input step.
 type script struct{ steps []reference.Step }
 
 func (*script) Bounded() bool { return true }
@@ -43,7 +43,7 @@ type player struct {
 	now       model.Timestamp // of the last step
 }
 
-// Now implements source.Timekeeper. A rig does not ask for it.
+// Now implements source.Timekeeper. A rig never calls it.
 func (r *player) Now() model.Timestamp { return r.now }
 
 func (r *player) Read(_ context.Context, _ int, emit func(*number, model.Timestamp)) (source.Status, error) {
@@ -68,19 +68,19 @@ func (*player) Close() error              { return nil }
 // A layout specifies how the work of a job is divided.
 type layout struct {
 	parallelism, batch, groups int
-	// drained reports whether each step is finished before the next begins. Otherwise elements may wait in batches, and
-	// messages between tasks.
+	// drained reports whether each step is fully processed before the next begins. Otherwise, elements may remain in
+	// partial batches, and messages may remain in flight between tasks.
 	drained bool
-	// restart, if positive, is the step after which all tasks are saved, and others continue.
+	// restart, if positive, is the step after which all tasks are checkpointed and replaced by restored tasks.
 	restart  int
 	rescales bool // the restart may change the number of tasks
 	// room is the tasks' memory budget for keyed state after a restart, in bytes; 0 is unlimited.
 	room int64
 }
 
-// A rig steps the tasks of a pipeline in one goroutine. The pipeline has one script.
-// Messages of different tasks are delivered in a random order, drawn from a seed.
-// Messages from one task to another stay in order.
+// A rig is a test harness that runs all tasks of a pipeline in one goroutine. The pipeline's only source is a script.
+// Messages from different tasks are delivered in a seeded random order, but messages from one task to another stay in
+// order.
 type rig struct {
 	layout
 	rng   *rand.Rand
@@ -95,11 +95,10 @@ type rig struct {
 	saved    map[string][]byte
 }
 
-// A lane has the messages that are on their way from one task to another.
+// A lane is the queue of in-flight messages from one task to another.
 type lane []engine.Message
 
-// A stack is a Pool that returns the latest batch first. So a batch that is still in use
-// is soon overwritten, which shows the bug.
+// A stack is a LIFO Pool. A batch that is released while still in use is soon overwritten, which exposes the bug.
 type stack []any
 
 func (s *stack) Put(b any) { *s = append(*s, b) }
@@ -125,7 +124,7 @@ func newRig(p *model.Pipeline, l layout, seed uint64) (*rig, error) {
 	return r, r.open(source.Split{ID: "script"})
 }
 
-// build makes the tasks. If at is set, it has the state of each stage to resume from.
+// build creates the tasks. If at is not nil, each stage is restored from its snapshot in that slice.
 func (r *rig) build(at []engine.Snapshot) error {
 	pl, err := plan.New(r.pipeline)
 	if err != nil {
@@ -165,8 +164,7 @@ func (r *rig) build(at []engine.Snapshot) error {
 	return nil
 }
 
-// open gives the split of the script to the first task of stage 0, and ends the input of
-// the others.
+// open assigns the script's split to the first task of stage 0, and ends the input of that stage's other tasks.
 func (r *rig) open(s source.Split) error {
 	if err := r.tasks[0][0].AddSplit(s, false); err != nil {
 		return err
@@ -192,7 +190,7 @@ func (r *rig) pool(n *model.Node, port int) engine.Pool {
 	return r.pools[k]
 }
 
-// play plays the steps. After each, it calls after, if that is set.
+// play executes the input steps. If the after callback is not nil, it is called at the end of each step.
 func (r *rig) play(steps []reference.Step, after func()) error {
 	head := r.tasks[0][0]
 	now := model.MinTimestamp
@@ -237,8 +235,8 @@ func (r *rig) play(steps []reference.Step, after func()) error {
 	return nil
 }
 
-// advanceProcessingTime tells the time to the tasks that wait for it. Other tasks get it
-// with their next message.
+// advanceProcessingTime advances the processing time of the tasks that have a timer due. Other tasks receive the new
+// time with their next message.
 func (r *rig) advanceProcessingTime(now model.Timestamp) error {
 	r.now = now
 	for _, tasks := range r.tasks {
@@ -255,7 +253,7 @@ func (r *rig) advanceProcessingTime(now model.Timestamp) error {
 	return r.drain()
 }
 
-// drain does all waiting work. Each round moves everything at least one stage further.
+// drain completes all pending work. Each round moves all buffered data at least one stage downstream.
 func (r *rig) drain() error {
 	for range r.tasks {
 		for _, tasks := range r.tasks {
@@ -271,7 +269,7 @@ func (r *rig) drain() error {
 	return nil
 }
 
-// post moves t's outbox to the lanes.
+// post moves the messages in t's outbox to the queues of their destination tasks.
 func (r *rig) post(t *engine.Task) {
 	for _, e := range t.Outbox() {
 		l := &r.lanes[e.Stage][e.Task][e.Message.Channel]
@@ -279,7 +277,7 @@ func (r *rig) post(t *engine.Task) {
 	}
 }
 
-// settle delivers all messages, and those that follow from them.
+// settle delivers messages until none are left in flight.
 func (r *rig) settle() error {
 	for {
 		if more, err := r.deliver(); !more || err != nil {
@@ -298,7 +296,7 @@ func (r *rig) deliverSome() error {
 	return nil
 }
 
-// deliver delivers the next message of a random lane.
+// deliver delivers the next message of a randomly chosen queue.
 func (r *rig) deliver() (more bool, err error) {
 	type place struct{ stage, task, channel int }
 	var waiting []place
@@ -336,7 +334,7 @@ func (r *rig) watermark(stage int) model.Timestamp {
 	return wm
 }
 
-// counts adds up the counts of the node with this name, over all its tasks.
+// counts sums the counters of the named node over all its tasks.
 func (r *rig) counts(name string) (sum engine.Counts) {
 	sum = r.before[name]
 	for _, tasks := range r.tasks {

@@ -19,7 +19,8 @@ const (
 	shapes
 )
 
-// A second is the second aggregation of a chained shape. It groups the sums of the first one's panes.
+// A second selects the second aggregation of a chained pipeline. Its input is the sum of each pane of the first
+// aggregation.
 type second uint8
 
 const (
@@ -29,12 +30,12 @@ const (
 	seconds
 )
 
-// A combiner is that of the shape combined.
+// A combiner selects the combine function for pipelines with the combined shape.
 type combiner uint8
 
 const (
 	merging   combiner = iota // keeps all values
-	unmerging                 // does so, too, and is a model.Unmerger
+	unmerging                 // keeps all values, and implements model.Unmerger
 	summing
 	tallying
 )
@@ -87,7 +88,7 @@ func (c combiner) of(in model.PCollection[number], opts []model.Option) model.PC
 	return transforms.CombinePerKey(in, bags, opts...)
 }
 
-// values returns what the combiner makes of a pane with the values in.
+// values returns the combiner's expected output for a pane with the given input values.
 func (c combiner) values(in []int) []int {
 	switch c {
 	case summing:
@@ -109,7 +110,7 @@ func (s second) of(in model.PCollection[number]) model.PCollection[lists] {
 	return listed(transforms.GroupByKey(in, model.Name(secondName)))
 }
 
-// values returns what the second aggregation emits for a pane with the values in.
+// values returns the second aggregation's expected output for a pane with the given input values.
 func (s second) values(in []int) []int {
 	if s == inverted {
 		return []int{total(in)}
@@ -139,8 +140,8 @@ func total(values []int) (sum int) {
 	return sum
 }
 
-// A bag has values and a validity flag. Its Add and Merge invalidate their first argument, as they may, so reusing that
-// accumulator panics.
+// A bag is an accumulator that contains a validity flag followed by the values. Add and Merge invalidate their first
+// argument, as the Combiner contract allows, so reusing that accumulator panics.
 type bag = []int
 
 const (
@@ -160,7 +161,7 @@ func (bagging) Merge(a, b bag) bag { return renewed(a, read(b)...) }
 
 func (bagging) Result(a bag) []int { return slices.Clone(read(a)) }
 
-// unbagging takes bags out again. It panics if a value is not there.
+// unbagging extends bagging with Unmerge, which panics if a value to remove is missing.
 type unbagging struct{ bagging }
 
 func (unbagging) Unmerge(a, b bag) bag {

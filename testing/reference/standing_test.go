@@ -11,8 +11,8 @@ import (
 
 // This file checks which panes remain when retractions are applied.
 
-// standing returns the panes that are not retracted. It is an error if a retraction
-// matches no such pane, or if a window has two of them.
+// standing returns the panes that are never retracted. It returns an error if a retraction matches no current pane, or
+// if a window has two unretracted panes.
 func standing(panes []reference.Pane) (stand []reference.Pane, err error) {
 	for _, p := range panes {
 		i := slices.IndexFunc(stand, func(s reference.Pane) bool { return s.Key == p.Key && s.Window == p.Window })
@@ -30,7 +30,8 @@ func standing(panes []reference.Pane) (stand []reference.Pane, err error) {
 	return stand, nil
 }
 
-// settled checks everything that an aggregation emitted.
+// settled applies the retractions in an aggregation's output, and checks that the remaining panes and the drops account
+// for every element.
 func (c testCase) settled(all reference.Result) error {
 	stands, err := standing(all.Panes)
 	if err != nil {
@@ -39,9 +40,8 @@ func (c testCase) settled(all reference.Result) error {
 	return c.everyElementStands(stands, all.Drops)
 }
 
-// everyElementStands checks each element and each of its windows. The element must be in
-// the final pane of the window, or of one that it was merged into, or else among the
-// drops.
+// everyElementStands checks that each element is accounted for in each of its windows. The element must be in the final
+// pane of that window, in the final pane of the window it was merged into, or among the dropped elements.
 func (c testCase) everyElementStands(stands []reference.Pane, drops []reference.Drop) error {
 	seen := map[int][]model.Window{}
 	for _, p := range stands {
@@ -80,8 +80,7 @@ func (c testCase) elements() (list []reference.Element) {
 	return list
 }
 
-// batch returns the panes of the default trigger if all elements arrive before time
-// begins.
+// batch returns the panes that the default trigger emits if all elements arrive before the watermark advances.
 func batch(strategy model.WindowingStrategy, elements []reference.Element) []reference.Pane {
 	all := reference.Step{Elements: elements, Now: model.MinTimestamp, Watermark: model.MaxTimestamp}
 	return reference.Evaluate(model.WindowingStrategy{Windows: strategy.Windows}, []reference.Step{all}, nil).Panes

@@ -10,8 +10,8 @@ import (
 	"github.com/millrace/millrace/windowing"
 )
 
-// TestTotalsAgreeWithReference compares combines whose sliding windows may keep a total, on both hosts.
-// Few of the other tests' cases are such.
+// TestTotalsAgreeWithReference tests sliding-window combines that can use a running total, on both the rig and the
+// block runner. The other tests rarely generate such cases.
 func TestTotalsAgreeWithReference(t *testing.T) {
 	check(t, func(t *rapid.T) {
 		d := draw{t}
@@ -37,7 +37,7 @@ func TestTotalsAgreeWithReference(t *testing.T) {
 	})
 }
 
-// crowd makes n keys of each key, since a task with only a few keeps no total.
+// crowd replaces each key with n keys, because a task with few keys does not use a running total.
 func crowd(steps []reference.Step, n int) {
 	for i, s := range steps {
 		steps[i].Elements = nil

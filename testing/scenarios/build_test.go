@@ -13,21 +13,21 @@ import (
 	"github.com/millrace/millrace/transforms"
 )
 
-// A text is an element between groupings: a key, and a printed value.
+// A text is the element type between aggregations: a key and a formatted value.
 type text = model.KV[string, string]
 
-// A part is one grouping of a pipeline, with its output and its drops.
+// A part is one aggregation of a pipeline, with its output and its dropped elements.
 type part struct {
-	label string // printed in front of the results
+	label string // prefix of the output lines
 	panes *streamtest.Captured[text]
 	drops *streamtest.Captured[model.LateElement[text]] // nil if the drops are not read
 	out   model.PCollection[text]
-	// dropped are the dropped elements, if they are read.
+	// dropped contains the dropped elements. It is set only if the pipeline consumes them.
 	dropped model.PCollection[text]
 }
 
-// build builds the pipeline of s. Late reports whether the drops of the groupings are read. If not, a grouping may fold
-// elements before the exchange.
+// build builds the pipeline of s. If late is true, the pipeline consumes the elements that its aggregations drop.
+// Otherwise, the aggregations may use combiner lifting.
 func (s *scenario) build(p *model.Pipeline, late bool) (parts []part) {
 	in := s.play(p)
 	first, second := s.groupings[0], s.groupings[len(s.groupings)-1]
@@ -50,7 +50,7 @@ func (s *scenario) build(p *model.Pipeline, late bool) (parts []part) {
 	return parts
 }
 
-// play makes the inputs of the story.
+// play creates the scenario's scripted input collections.
 func (s *scenario) play(p *model.Pipeline) (all []model.PCollection[text]) {
 	script := streamtest.NewScript(p)
 	inputs := map[string]*streamtest.Stream[text]{}
@@ -88,8 +88,7 @@ func (s *scenario) play(p *model.Pipeline) (all []model.PCollection[text]) {
 	return all
 }
 
-// keyed gives the panes of a grouping the keys that the next grouping needs. Each pane is
-// an element by itself.
+// keyed rekeys the panes of the previous aggregation for g. Each pane is treated as an independent element.
 func (g grouping) keyed(in model.PCollection[text]) model.PCollection[text] {
 	return transforms.Map(transforms.EachPane(in), func(kv text) text {
 		switch g.keys {
@@ -102,7 +101,7 @@ func (g grouping) keyed(in model.PCollection[text]) model.PCollection[text] {
 	})
 }
 
-// build groups in. A join has two inputs.
+// build applies the aggregation to its input, or to two inputs for a join.
 func (g grouping) build(label string, late bool, in ...model.PCollection[text]) part {
 	if g.strategy.Windows != nil {
 		for i := range in {
@@ -136,7 +135,7 @@ func (g grouping) build(label string, late bool, in ...model.PCollection[text]) 
 	return p
 }
 
-// group sets up p from a grouping with elements of type D. As converts such an element
+// group sets up p for an aggregation with input elements of type D. The as function converts a dropped input element
 // back to a text.
 func group[D any, V any](p *part, late bool, grouping func(...model.Option) model.PCollection[model.KV[string, V]], as func(D) text) {
 	var dropped model.LateData[D]

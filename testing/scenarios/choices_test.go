@@ -7,7 +7,7 @@ import (
 	"github.com/millrace/millrace/triggers"
 )
 
-// The triggers of docs/guide/triggers.md, by their printed form.
+// The triggers shown in docs/guide/triggers.md, keyed by their string representation.
 var choices = map[string]model.Trigger{
 	"default":                      triggers.Default{},
 	"always":                       triggers.Always{},

@@ -22,7 +22,7 @@ func page(t *testing.T) string {
 	return string(page)
 }
 
-// fenced returns the page's code blocks in this language.
+// fenced returns the page's fenced code blocks in the given language.
 func fenced(page, language string) (blocks []string) {
 	for _, part := range strings.Split(page, "```"+language+"\n")[1:] {
 		text, _, _ := strings.Cut(part, "```")
@@ -34,17 +34,17 @@ func fenced(page, language string) (blocks []string) {
 func TestDocumentedScenarios(t *testing.T) {
 	stories := fenced(page(t), "scenario")
 	if len(stories) == 0 {
-		t.Fatal("the page has no stories")
+		t.Fatal("the page has no scenarios")
 	}
 	for _, s := range stories {
 		story, want, _ := strings.Cut(s, "----\n")
 		if got := play(t, story); got != want {
-			t.Errorf("of\n%s\ncomes\n%s\nand the page says\n%s", story, got, want)
+			t.Errorf("scenario\n%s\nproduces\n%s\nbut the page shows\n%s", story, got, want)
 		}
 	}
 }
 
-// TestDocumentedCode checks that each block of Go is part of a file that is tested.
+// TestDocumentedCode checks that each Go code block occurs in a tested source file.
 func TestDocumentedCode(t *testing.T) {
 	var tested []string
 	for _, file := range []string{"quiet_test.go", "choices_test.go", "strategies_test.go", "../../examples/recipes/spending.go"} {
@@ -57,7 +57,7 @@ func TestDocumentedCode(t *testing.T) {
 	blocks := fenced(page(t), "go")
 	for _, block := range blocks {
 		if !slices.ContainsFunc(tested, func(src string) bool { return strings.Contains(src, block) }) {
-			t.Errorf("this is in no file that is tested:\n%s", block)
+			t.Errorf("code block not found in any tested file:\n%s", block)
 		}
 	}
 	if len(blocks) != len(tested) {
@@ -73,8 +73,8 @@ func TestChoicesAreNamedAsTheyPrint(t *testing.T) {
 	}
 }
 
-// TestDocumentedTable plays the stream at the head of the table with the trigger of each
-// row.
+// TestDocumentedTable runs the input steps in the table's header with the trigger of each row, and compares the output
+// with that row.
 func TestDocumentedTable(t *testing.T) {
 	var rows [][]string
 	for line := range strings.Lines(page(t)) {
@@ -96,13 +96,13 @@ func TestDocumentedTable(t *testing.T) {
 	for _, row := range rows[2:] {
 		trigger := choices[row[0]]
 		if trigger == nil {
-			t.Errorf("%s is none of the choices, or comes twice", row[0])
+			t.Errorf("%s is an unknown or duplicate trigger", row[0])
 			continue
 		}
 		delete(left, row[0])
 		for i, got := range cells(t, trigger, steps) {
 			if got != row[i+1] {
-				t.Errorf("%s: at %s it says %q, and not %q", row[0], steps[i], got, row[i+1])
+				t.Errorf("%s: at %s, got %q, want %q", row[0], steps[i], got, row[i+1])
 			}
 		}
 	}

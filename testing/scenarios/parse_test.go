@@ -10,14 +10,14 @@ import (
 	"github.com/millrace/millrace/model"
 )
 
-// A scenario is a parsed story.
+// A scenario is a parsed test scenario.
 type scenario struct {
 	bounded   bool
 	groupings []grouping // one or two
 	steps     []step
 }
 
-// A grouping specifies how elements are grouped, and by which keys.
+// A grouping specifies an aggregation: its windowing strategy, transform and keys.
 type grouping struct {
 	strategy  model.WindowingStrategy
 	transform string
@@ -26,12 +26,12 @@ type grouping struct {
 
 var transformNames = []string{"group", "sum", "count", "max", "join", "left-join", "cogroup"}
 
-// joins reports whether g groups two collections.
+// joins reports whether g is a join of two collections.
 func (g grouping) joins() bool {
 	return g.transform == "join" || g.transform == "left-join" || g.transform == "cogroup"
 }
 
-// A step is a line of the story.
+// A step is an input line of a scenario, such as adding elements or advancing the watermark.
 type step struct {
 	text     string
 	verb     string
@@ -41,7 +41,7 @@ type step struct {
 	elements []text
 }
 
-// inputs returns the names of the story's inputs.
+// inputs returns the names of the scenario's inputs.
 func (s *scenario) inputs() []string {
 	for _, st := range s.steps {
 		if st.input != "" {
@@ -51,7 +51,7 @@ func (s *scenario) inputs() []string {
 	return []string{""}
 }
 
-// parse parses a story.
+// parse parses the text of a scenario.
 func parse(text string) (*scenario, error) {
 	s := &scenario{groupings: []grouping{{transform: "group"}}}
 	for line := range strings.Lines(text) {
@@ -71,7 +71,7 @@ func parse(text string) (*scenario, error) {
 	return s, s.check()
 }
 
-// check checks a story as a whole.
+// check validates the constraints that span several lines of a scenario.
 func (s *scenario) check() error {
 	two := len(s.inputs()) == 2
 	for _, st := range s.steps {
@@ -87,7 +87,7 @@ func (s *scenario) check() error {
 
 var errNoSetting = errors.New("this is neither a setting nor a step")
 
-// setting parses a line that specifies how elements are grouped.
+// setting parses a line that configures an aggregation.
 func (s *scenario) setting(verb, rest string) (err error) {
 	if verb == "then" {
 		s.groupings = append(s.groupings, grouping{transform: "group", keys: rest})
@@ -112,7 +112,7 @@ func (s *scenario) setting(verb, rest string) (err error) {
 	return err
 }
 
-// strategize parses a line that changes the grouping's strategy.
+// strategize parses a line that changes the aggregation's windowing strategy.
 func (g *grouping) strategize(verb, rest string) (err error) {
 	windows := g.strategy.Windows
 	switch verb {
@@ -144,7 +144,7 @@ func (g *grouping) strategize(verb, rest string) (err error) {
 	return err
 }
 
-// oneOf returns the value that prints as s.
+// oneOf returns the value whose String method returns s.
 func oneOf[T fmt.Stringer](s string, values ...T) (none T, err error) {
 	for _, v := range values {
 		if v.String() == s {
@@ -154,7 +154,7 @@ func oneOf[T fmt.Stringer](s string, values ...T) (none T, err error) {
 	return none, fmt.Errorf("%q is none of %v", s, values)
 }
 
-// step parses a line that is a step.
+// step parses a line that describes an input step.
 func (s *scenario) step(line, verb, rest string) (err error) {
 	st := step{text: line, verb: verb}
 	words := strings.Fields(rest)

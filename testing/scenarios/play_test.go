@@ -20,13 +20,14 @@ import (
 	"github.com/millrace/millrace/windowing"
 )
 
-// Kafka takes far longer than all other ways together. So a quick test plays only one story in quickOnKafka there.
+// The Kafka runner is far slower than all other configurations combined, so a quick test runs only one of every
+// quickOnKafka scenarios on it.
 const quickOnKafka = 16
 
-var stories atomic.Int64 // how many were played
+var stories atomic.Int64 // the number of scenarios run
 
-// play runs a story in several ways, and returns its results. They must be the same each
-// time.
+// play runs a scenario with several runners and configurations, checks that the results are identical, and returns
+// them.
 func play(t *testing.T, story string) string {
 	t.Helper()
 	s, err := parse(story)
@@ -35,35 +36,35 @@ func play(t *testing.T, story string) string {
 	}
 	told := s.run(t, asked, streamtest.Parallelism(1))
 	if again := s.run(t, asked, streamtest.Parallelism(3)); again != told {
-		t.Errorf("with three tasks, this comes of it:\n%s\nand with one:\n%s", again, told)
+		t.Errorf("output with three tasks:\n%s\nand with one:\n%s", again, told)
 	}
 	if blocks := s.run(t, asked, streamtest.RunBy(blockengine.Engine{}.Run)); blocks != told {
-		t.Errorf("as blocks of key groups, this comes of it:\n%s\nand on the direct runner:\n%s", blocks, told)
+		t.Errorf("output on the block runner:\n%s\nand on the direct runner:\n%s", blocks, told)
 	}
 	if stories.Add(1)%quickOnKafka == 0 || thorough.Enabled() {
 		if member := s.run(t, asked, streamtest.RunBy(onkafka.Run)); member != told {
-			t.Errorf("on Kafka, this comes of it:\n%s\nand on the direct runner:\n%s", member, told)
+			t.Errorf("output on the Kafka runner:\n%s\nand on the direct runner:\n%s", member, told)
 		}
 	}
 	if other := otherengine.Run(); other != nil {
 		if elsewhere := s.run(t, asked, streamtest.RunBy(other)); elsewhere != told {
-			t.Errorf("on the other engine, this comes of it:\n%s\nand on the direct runner:\n%s", elsewhere, told)
+			t.Errorf("output on the portable runner:\n%s\nand on the direct runner:\n%s", elsewhere, told)
 		}
 	}
 	if folded := s.run(t, unasked, streamtest.Parallelism(2)); folded != told {
-		t.Errorf("if nobody asks what is dropped, this comes of it:\n%s\nand otherwise:\n%s", folded, told)
+		t.Errorf("output without LateData:\n%s\nand with LateData:\n%s", folded, told)
 	}
 	return told
 }
 
-// These constants say whether the drops of the groupings are read. If not, an aggregation may fold elements before the
-// exchange.
+// These constants specify whether the pipeline consumes the elements that its aggregations drop. If it does not, the
+// aggregations may use combiner lifting.
 const (
 	asked   = true
 	unasked = false
 )
 
-// run runs s, and returns its results. If late is false, it takes the drops from a second job.
+// run runs s, and returns its results. If late is false, it runs a second job to obtain the dropped elements.
 func (s *scenario) run(t *testing.T, late bool, how streamtest.Option) string {
 	t.Helper()
 	var p model.Pipeline
@@ -93,7 +94,7 @@ func (s *scenario) run(t *testing.T, late bool, how streamtest.Option) string {
 	return s.tell(lines)
 }
 
-// windowless counts the elements that are between the windows of the first aggregation.
+// windowless counts the elements that fall into gaps between the windows of the first aggregation.
 func (s *scenario) windowless() (n int64) {
 	sliding, ok := s.groupings[0].strategy.Windows.(windowing.Sliding)
 	for _, st := range s.steps {
@@ -107,14 +108,14 @@ func (s *scenario) windowless() (n int64) {
 // setAt matches the source location in a construction error. Scenarios have no location.
 var setAt = regexp.MustCompile(`(, set)? at [a-z_]+\.go:\d+`)
 
-// tell prints the lines below the steps that caused them.
+// tell formats the output lines, each below the input step that caused it.
 func (s *scenario) tell(lines []line) string {
 	slices.SortStableFunc(lines, line.order)
 	var b strings.Builder
 	step := 0
 	for _, l := range lines {
 		if l.step > len(s.steps) {
-			break // the end of the input, which the story does not show
+			break // the implicit end of input, which is not printed
 		}
 		if l.step != step {
 			step = l.step
@@ -125,7 +126,7 @@ func (s *scenario) tell(lines []line) string {
 	return b.String()
 }
 
-// A line is a pane or a drop, with its place in the order of its step.
+// A line is a formatted pane or dropped element, with the fields that order it within its step.
 type line struct {
 	step, part int
 	drop       bool
@@ -151,7 +152,7 @@ func falseFirst(a, b bool) int {
 	return 1
 }
 
-// panesTold returns the panes of the i'th part. There is one line for each key of a pane.
+// panesTold formats the panes of p, which is part i of the pipeline. It returns one line per key and pane.
 func (p part) panesTold(i int) (lines []line) {
 	type said struct {
 		step   int
@@ -228,7 +229,7 @@ func dropsTold(parts []part) (lines []line) {
 	return lines
 }
 
-// span formats a window in the times of stories.
+// span formats a window in the time notation of scenarios.
 func span(w model.Window) string {
 	if w == model.GlobalWindow {
 		return "global"

@@ -30,8 +30,8 @@ func (t Quiet) OnElement(c *model.TriggerContext) {
 	cell.At = c.Now.Add(t.Gap)
 }
 
-// OnMerge takes over the latest time of the merged windows, except of those in which the
-// trigger had finished. If it had finished in all of them, it stays finished.
+// OnMerge keeps the latest firing time of the merged windows, ignoring windows in which the trigger had finished. If it
+// had finished in all of them, it stays finished.
 func (t Quiet) OnMerge(c *model.TriggerContext, from []model.TriggerCell) {
 	cell := c.Cell()
 	if from[0].Finished {
@@ -45,7 +45,7 @@ func (t Quiet) OnMerge(c *model.TriggerContext, from []model.TriggerCell) {
 	cell.Count += from[0].Count
 }
 
-// ShouldFire fires if the time has come. If not, it asks to be called again then.
+// ShouldFire reports whether the firing time has been reached. If not, it requests a wakeup at that time.
 func (t Quiet) ShouldFire(c *model.TriggerContext) bool {
 	cell := c.Cell()
 	if cell.Count == 0 {

@@ -11,7 +11,7 @@ import (
 	"github.com/millrace/millrace/internal/testutil/thorough"
 )
 
-// TestScenarios plays the stories of testdata/scenarios.
+// TestScenarios runs the scenarios in testdata/scenarios.
 func TestScenarios(t *testing.T) {
 	if !thorough.Enabled() {
 		t.Logf("one story in %d is played on Kafka, too; all are with -run TestScenarios, or MILLRACE_THOROUGH=1", quickOnKafka)
@@ -25,14 +25,14 @@ func TestScenarios(t *testing.T) {
 		lines := strings.Split(string(file), "\n")
 		datadriven.RunTest(t, path, func(t *testing.T, d *datadriven.TestData) string {
 			if d.Cmd != "scenario" {
-				d.Fatalf(t, "there is nothing but scenarios here, not %s", d.Cmd)
+				d.Fatalf(t, "unknown command %s, want scenario", d.Cmd)
 			}
 			title, err := titleOf(lines, d.Pos)
 			if err != nil {
 				d.Fatalf(t, "%v", err)
 			}
 			if other := titles[title]; other != "" {
-				d.Fatalf(t, "it has the title of %s", other)
+				d.Fatalf(t, "duplicate title, also used at %s", other)
 			}
 			titles[title] = d.Pos
 			return play(t, d.Input)
@@ -40,12 +40,11 @@ func TestScenarios(t *testing.T) {
 	})
 	const atLeast = 150
 	if n := len(titles); n < atLeast {
-		t.Errorf("there are %d scenarios, and should be %d", n, atLeast)
+		t.Errorf("got %d scenarios, want at least %d", n, atLeast)
 	}
 }
 
-// titleOf returns the line in front of the scenario at pos. It says in one sentence what
-// the scenario shows.
+// titleOf returns the title of the scenario at pos, which is the one-sentence comment on the preceding line.
 func titleOf(lines []string, pos string) (string, error) {
 	var line int
 	if _, err := fmt.Sscanf(pos[strings.LastIndex(pos, ":"):], ":%d", &line); err != nil {
@@ -74,7 +73,7 @@ func TestScenariosWithoutATitleAreRejected(t *testing.T) {
 		lines := strings.Split(tt.file, "\n")
 		title, err := titleOf(lines, fmt.Sprintf("file:%d", len(lines)))
 		if title != tt.title || (err == nil) != (tt.title != "") {
-			t.Errorf("of\n%s\nthe title is %q, %v; want %q", tt.file, title, err, tt.title)
+			t.Errorf("for\n%s\ngot title %q, %v; want %q", tt.file, title, err, tt.title)
 		}
 	}
 }

@@ -23,8 +23,7 @@ var dashboard = model.WindowingStrategy{
 	Panes:    model.Accumulating,
 }
 
-// Batches for a store that is expensive to call: a thousand elements at a time, or those
-// of a second.
+// Batching for a store that is expensive to call: emit after a thousand elements or one second, whichever comes first.
 var batches = model.WindowingStrategy{
 	Windows: windowing.Global{},
 	Trigger: triggers.Repeatedly{Trigger: triggers.AfterAny{

@@ -14,7 +14,7 @@ import (
 	"github.com/millrace/millrace/triggers"
 )
 
-// parseTrigger parses the printed form of a trigger.
+// parseTrigger parses the string representation of a trigger.
 func parseTrigger(s string) (model.Trigger, error) {
 	name, args, err := call(s)
 	if err != nil {
@@ -139,7 +139,7 @@ func TestTriggersAreReadAsTheyPrint(t *testing.T) {
 			t.Fatal(err)
 		}
 		if !reflect.DeepEqual(want, got) {
-			t.Fatalf("%v is read as %v", want, got)
+			t.Fatalf("%v is parsed as %v", want, got)
 		}
 	})
 }
@@ -147,7 +147,7 @@ func TestTriggersAreReadAsTheyPrint(t *testing.T) {
 func TestInvalidTriggersAreRejected(t *testing.T) {
 	for _, s := range []string{"", "often", "count", "count()", "count(x)", "all(count(1)", "default(1)", "repeatedly()", "or-finally(never)", "watermark(soon always)", "processing-time()", "processing-time(1m, at 5)"} {
 		if got, err := parseTrigger(s); err == nil {
-			t.Errorf("%q is read as %v", s, got)
+			t.Errorf("%q is parsed as %v, want an error", s, got)
 		}
 	}
 }

@@ -42,7 +42,7 @@ func parseWindows(s string) (model.WindowFn, error) {
 	return nil, fmt.Errorf("no window reads %q", s)
 }
 
-// parseDuration is time.ParseDuration, but "" is 0.
+// parseDuration is like time.ParseDuration, but returns 0 for "".
 func parseDuration(s string) (time.Duration, error) {
 	if s == "" {
 		return 0, nil
@@ -50,7 +50,7 @@ func parseDuration(s string) (time.Duration, error) {
 	return time.ParseDuration(s)
 }
 
-// A valued session lasts as long as the value of its element says.
+// valued assigns session windows whose gap is the element's value, parsed as a duration.
 type valued struct{}
 
 func (valued) AssignElementWindows(dst []model.Window, kv text, t model.Timestamp) []model.Window {
@@ -61,7 +61,7 @@ func (valued) AssignElementWindows(dst []model.Window, kv text, t model.Timestam
 	return append(dst, model.Window{Start: t, End: t.Add(gap)})
 }
 
-// AssignWindows is not called.
+// AssignWindows is never called, because windows are assigned by AssignElementWindows.
 func (valued) AssignWindows([]model.Window, model.Timestamp) []model.Window { panic("by element") }
 func (valued) ElementType() string                                          { return "a text" }
 func (valued) MergeWindows(windows, into []model.Window)                    { windowing.MergeOverlapping(windows, into) }
@@ -69,7 +69,7 @@ func (valued) MergesOverlapping()                                           {}
 func (valued) Validate() error                                              { return nil }
 func (valued) String() string                                               { return "sessions(by value)" }
 
-// Touching sessions merge even if one ends exactly when the other begins.
+// touching assigns session windows that merge even if one ends exactly where the next begins.
 type touching struct{ gap time.Duration }
 
 func (s touching) AssignWindows(dst []model.Window, t model.Timestamp) []model.Window {
@@ -83,8 +83,8 @@ func (touching) MergeWindows(windows, into []model.Window) {
 func (touching) Validate() error  { return nil }
 func (s touching) String() string { return fmt.Sprintf("sessions(%v, touching)", s.gap) }
 
-// Capped sessions merge only as long as they do not get longer than most. So sessions of
-// one key may overlap.
+// capped assigns session windows that merge only if the merged window does not exceed a maximum length. Sessions of one
+// key may therefore overlap.
 type capped struct{ gap, most time.Duration }
 
 func (s capped) AssignWindows(dst []model.Window, t model.Timestamp) []model.Window {
@@ -101,7 +101,7 @@ func (s capped) MergeWindows(windows, into []model.Window) {
 func (capped) Validate() error  { return nil }
 func (s capped) String() string { return fmt.Sprintf("sessions(%v, at most %v)", s.gap, s.most) }
 
-// join merges each window with the ones before it, as long as together reports that.
+// join merges each window into the preceding merged window if the together predicate returns true for the pair.
 func join(windows, into []model.Window, together func(w, next model.Window) bool) {
 	first := 0
 	for i, w := range windows {

@@ -11,8 +11,8 @@ import (
 	"github.com/millrace/millrace/transforms"
 )
 
-// joinPipelines are pipelines of joins by time, and of one whose work is spread. JoinWithin has a test of its own. The second
-// input always ends earlier.
+// joinPipelines contain time-based joins and a join with SpreadHotKeys. JoinWithin has its own test. In each pipeline,
+// the second input ends first.
 var joinPipelines = []pipeline{
 	{name: "a join as of a time", build: func(p *model.Pipeline) {
 		simulate.Output(transforms.JoinAsOf(seen(p, sightings(60, 1)), seen(p, apart(30, 2)), both))
@@ -66,13 +66,13 @@ func either(word string, a, b sighting, inA, inB bool) string {
 	return fmt.Sprintf("%s: %d (%v) and %d (%v)", word, a.N, inA, b.N, inB)
 }
 
-// numbered has the numbers of the sightings. So the two inputs of a join have different types, and a LateData
-// is for one of them.
+// numbered maps sightings to their numbers. This gives the two inputs of a join different types, so that a LateData
+// applies to only one of them.
 func numbered(c model.PCollection[model.KV[string, sighting]]) model.PCollection[model.KV[string, int]] {
 	return transforms.Map(c, func(kv model.KV[string, sighting]) model.KV[string, int] { return model.KVOf(kv.Key, kv.Value.N) })
 }
 
-// deleting has a deletion for each third sighting.
+// deleting replaces every third sighting with a deletion.
 func deleting(c model.PCollection[model.KV[string, sighting]]) model.PCollection[model.KV[string, *sighting]] {
 	return transforms.Map(c, func(kv model.KV[string, sighting]) model.KV[string, *sighting] {
 		if kv.Value.N%3 == 0 {
@@ -82,7 +82,7 @@ func deleting(c model.PCollection[model.KV[string, sighting]]) model.PCollection
 	})
 }
 
-// crowd makes n sightings, ten in a second. Three of four are of one word.
+// crowd generates n sightings, ten per second. Three of every four have the same word.
 func crowd(n int) []simulate.Timed[sighting] {
 	list := apart(n, 7)
 	for i := range list {
@@ -102,11 +102,11 @@ type fate struct {
 	End string
 }
 
-// with begins the End of an element that may have several.
+// with is the prefix of the End field for a matched pair. Only this outcome may occur several times for one element.
 const with = "with "
 
-// outputFates compares which elements have a fate. Which one it is depends on how late the element was. But
-// each has one, and never two that contradict each other.
+// outputFates outputs the elements that have an outcome, but not the outcome itself, which depends on how late the
+// element was. Every element must have an outcome, and its outcomes must not contradict each other.
 func outputFates(joined model.PCollection[fate], late model.PCollection[model.LateElement[model.KV[string, sighting]]]) {
 	dropped := transforms.Map(late, func(l model.LateElement[model.KV[string, sighting]]) fate { return fate{l.Value.Value.N, "dropped"} })
 	simulate.Output(transforms.Flatten(joined, dropped), simulate.Reduce(func(results []simulate.Result[fate]) (lines []string) {

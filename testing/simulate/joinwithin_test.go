@@ -10,12 +10,12 @@ import (
 	"github.com/millrace/millrace/transforms"
 )
 
-// near is how far apart the elements of a pair may be in all versions of the simulated joins.
+// near is the join interval of the pairs that all versions of the simulated joins emit.
 var near = transforms.Within{Before: 3 * time.Second, After: 5 * time.Second}
 
-// A JoinWithin keeps its elements by slices, which are half as long as its interval. So a version with another interval
-// continues with slices of another length, and adds its own between them. All versions emit only the pairs of the
-// interval near, so they have the same results.
+// JoinWithin stores its elements in time slices that are half as long as its interval. A version with a different
+// interval therefore restores slices of one length and adds slices of another length between them. All versions filter
+// their pairs to the near interval, so their results are identical.
 func TestSimulatedJoinsWithinAreExactlyOnce(t *testing.T) {
 	far := transforms.Within{Before: 20 * time.Second, After: 30 * time.Second}
 	for i, c := range []struct {

@@ -13,7 +13,8 @@ import (
 	"github.com/millrace/millrace/windowing"
 )
 
-// largeKeyPipelines have keys that most simulated processes save as journals.
+// largeKeyPipelines have keys with enough state that most simulated processes checkpoint them incrementally, as
+// journals.
 var largeKeyPipelines = []pipeline{
 	{name: "cells of an earlier version", build: collected(true), later: collected(false)},
 	{name: "cells in many windows", build: func(p *model.Pipeline) {
@@ -27,7 +28,7 @@ var largeKeyPipelines = []pipeline{
 	},
 }
 
-// sessionsOf groups sightings in long sessions, as values of another type.
+// sessionsOf returns a pipeline that converts sightings to values of type V and groups them in long sessions.
 func sessionsOf[V any](value func(sighting) V, number func(V) int) func(*model.Pipeline) {
 	return func(p *model.Pipeline) {
 		values := transforms.Map(seen(p, inOneSplit(120, 3)), func(kv model.KV[string, sighting]) model.KV[string, V] {
@@ -43,7 +44,8 @@ func collected(early bool) func(*model.Pipeline) {
 	}
 }
 
-// A collector emits all that it has for each element. Its early version lists its cells in another order.
+// A collector emits its entire state for each element. Its earlier version declares its state cells in a different
+// order.
 type collector struct {
 	all    state.Bag[int]
 	recent state.Map[int, int]

@@ -23,7 +23,8 @@ func TestSimulatedLongStepsAreExactlyOnce(t *testing.T) {
 
 type count = model.KV[int, int]
 
-// longStepPipelines spend most of their steps in closing windows or firing timers. So barriers pass them there.
+// longStepPipelines spend most of their scheduling steps closing windows or firing timers, so checkpoint barriers
+// arrive in the middle of that work.
 var longStepPipelines = []pipeline{
 	{name: "sliding windows, summed again", build: func(p *model.Pipeline) {
 		sumAgain(sumsIn(crowds(p, false), in(windowing.Sliding{Size: 20 * time.Second, Every: 10 * time.Second})))
@@ -51,7 +52,8 @@ var longStepPipelines = []pipeline{
 	}},
 }
 
-// crowds has many keys at each of a few times. With late, every other time is behind the watermark.
+// crowds returns a collection with many keys at each of a few timestamps. If late is true, every second timestamp is
+// behind the watermark.
 func crowds(p *model.Pipeline, late bool) model.PCollection[count] {
 	var list []simulate.Timed[int]
 	for i := range 12 {
@@ -74,12 +76,12 @@ func sumsIn(c model.PCollection[count], s model.WindowingStrategy) model.PCollec
 	return transforms.Reshuffle(transforms.CombinePerKey(transforms.Window(c, s), transforms.Sum[int]))
 }
 
-// sumAgain drops what comes behind the watermark.
+// sumAgain outputs sums over one-second windows, which drop any late input.
 func sumAgain(c model.PCollection[count]) {
 	simulate.Output(transforms.CombinePerKey(transforms.Window(c, in(windowing.Fixed{Size: time.Second})), transforms.Sum[int]))
 }
 
-// latePanes compares the sum of each key and window, and wants its panes in order.
+// latePanes returns a pipeline that outputs the sum for each key and window, and checks that the panes are in order.
 func latePanes(windows model.WindowFn) func(*model.Pipeline) {
 	return func(p *model.Pipeline) {
 		s := model.WindowingStrategy{Windows: windows, Panes: model.Discarding, Lateness: time.Hour}
@@ -113,7 +115,7 @@ func sumByKey(results []simulate.Result[count]) (lines []string) {
 	return lines
 }
 
-// nested has fixed windows, and each again without its first one, two and three seconds.
+// nested assigns fixed windows, plus three variants of each window that start one, two and three seconds later.
 type nested struct{}
 
 func (nested) Validate() error { return nil }
@@ -127,7 +129,8 @@ func (nested) AssignWindows(dst []model.Window, t model.Timestamp) []model.Windo
 	return dst
 }
 
-// A flusher emits the sum of a key at the next full ten seconds, or after a while. No element may come before a timer that is due.
+// A flusher emits the sum of a key at the next multiple of ten seconds in event time, or after a short processing-time
+// delay. It fails if an element is processed before an overdue timer has fired.
 type flusher struct {
 	sum   state.Value[int]
 	due   state.Value[model.Timestamp]
@@ -159,7 +162,7 @@ func (d flusher) OnWindowExpiration(ctx context.Context, f *transforms.Firing[in
 	return d.OnTimer(ctx, f, out)
 }
 
-// Bugs in barriers that pass a long step.
+// Bugs in handling barriers that arrive during a long watermark advance.
 var midwayMutations = []mutant.Bug{
 	bug("a checkpoint does not say that a step is half done", finishes, "		if p.PartialAdvance != nil {\n", "		if false {\n"),
 	bug("a task that has yielded sends its watermark", "internal/engine/task.go", "	if t.pause.paused || t.yieldState.yielded {\n", "	if t.pause.paused {\n"),

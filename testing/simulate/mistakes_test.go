@@ -40,13 +40,14 @@ func failure(t *testing.T, build func(*model.Pipeline), opts ...simulate.Option)
 		simulate.Run(r, build, opts...)
 	}()
 	if r.text == "" {
-		t.Error("it has not failed")
+		t.Error("the simulation passed, want a failure")
 	}
 	return r.text
 }
 
-// forgetful builds a pipeline that remembers words outside of its state cells. After a crash, they are forgotten and
-// emitted again. After a restart in the same process, they are remembered, and lost when they are read again.
+// forgetful builds a pipeline that deduplicates words with a map outside its state cells. After a crash, the map is
+// empty, so words are duplicated. After a restart in the same process, the map is not rolled back, so replayed words
+// are lost.
 func forgetful(p *model.Pipeline) {
 	seen := map[string]bool{}
 	first := transforms.Filter(transforms.Reshuffle(words(p, 40)), func(w string) bool {
@@ -72,7 +73,7 @@ func TestStateOutsideOfCellsIsFoundAndReplayed(t *testing.T) {
 	text := failure(t, forgetful)
 	m := replayed.FindStringSubmatch(text)
 	if m == nil || !wrong.MatchString(text) {
-		t.Fatalf("it says\n%s", text)
+		t.Fatalf("unexpected failure message:\n%s", text)
 	}
 	events := strings.Split(m[1], "; ")
 	if len(events) > 6 {
@@ -83,7 +84,7 @@ func TestStateOutsideOfCellsIsFoundAndReplayed(t *testing.T) {
 	}
 	again := failure(t, forgetful, simulate.Replay(m[1]))
 	if !wrong.MatchString(again) {
-		t.Errorf("the replay says\n%s", again)
+		t.Errorf("unexpected failure message from the replay:\n%s", again)
 	}
 }
 
@@ -113,7 +114,7 @@ func TestInvalidUseIsReported(t *testing.T) {
 		{`is not of the form "process@at kind a b"`, func(p *model.Pipeline) { simulate.Output(words(p, 3)) }, simulate.Replay("0@1 earthquake")},
 	} {
 		if text := failure(t, c.build, c.opt); !strings.Contains(text, c.want) {
-			t.Errorf("it says %q and not %q", text, c.want)
+			t.Errorf("got %q, want %q", text, c.want)
 		}
 	}
 }
@@ -127,6 +128,6 @@ func TestProcessesResumeFromTheirCheckpoints(t *testing.T) {
 	simulate.Run(t, build, simulate.Replay("0@1000000 stop"))
 	simulate.Run(t, build, simulate.Replay("0@2 checkpoint; 0@9 kill"))
 	if n := calls.Load(); n <= 160 || n >= 240 {
-		t.Errorf("the function was called %d times; 160 times had nothing happened, and 240 had all begun anew", n)
+		t.Errorf("the function was called %d times, want more than 160 (no failures) and fewer than 240 (restart from scratch)", n)
 	}
 }

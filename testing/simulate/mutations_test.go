@@ -11,7 +11,7 @@ import (
 
 var mutate = flag.Bool("mutate", false, "break what keeps results from being lost in each way that is listed, and ask whether the simulation notices")
 
-// root is the directory of the module, seen from this one.
+// root is the path of the module root, relative to this directory.
 const root = "../.."
 
 const (
@@ -52,7 +52,8 @@ func bug(name, file, old, replaced string) mutant.Bug {
 // must detect each with 30 % of the seeds that CI runs.
 var mutations = slices.Concat(commonMutations, sideMutations, journalMutations, windowMutations, midwayMutations, publishedMutations)
 
-// likeliest returns the tests that are asked first about a bug. The others would take minutes to find nothing.
+// likeliest returns a pattern for the tests most likely to detect a bug, which run first. The other tests would take
+// minutes and detect nothing.
 func likeliest(bug string) string {
 	for tests, bugs := range map[string][]mutant.Bug{"PipelinesWithSideInputs": sideMutations, "LargeKeys": journalMutations, "PipelinesThatSpill": windowMutations, "LongSteps": midwayMutations, "PublishedTables": publishedMutations} {
 		if slices.ContainsFunc(bugs, func(b mutant.Bug) bool { return b.Name == bug }) {
@@ -62,7 +63,7 @@ func likeliest(bug string) string {
 	return "^TestSimulatedPipelinesAre"
 }
 
-// Bugs in published tables whose rows leave memory.
+// Bugs in published tables whose rows spill to disk.
 var publishedMutations = []mutant.Bug{
 	bug("a row that is taken back keeps its rank", ordered, "\t\tc.deletes = append(c.deletes, s)\n", "		_ = s\n"),
 	bug("a restored table forgets its rows on the disk", ordered, "p.order.counts, p.mayHaveSpilled = found, true", "p.order.counts, p.mayHaveSpilled = found, false"),
@@ -99,7 +100,7 @@ var commonMutations = []mutant.Bug{
 	bug("the name of the checkpoint that a run goes on from is not synced", opens,
 		"	if err := s.sync(checkpointsName); err != nil {\n		return err\n	}\n	needless :=", "	needless :="),
 
-	// Bugs in positions and barriers.
+	// Bugs in source positions and checkpoint barriers.
 	bug("the position is that of the element before", "testing/simulate/stream.go",
 		"r.stream.splitAt(r.split, r.next) }", "r.stream.splitAt(r.split, max(0, r.next-1)) }"),
 	bug("the position is that of the element behind", "testing/simulate/stream.go",
@@ -112,14 +113,14 @@ var commonMutations = []mutant.Bug{
 	bug("what a step keeps back is not flushed before a checkpoint", barrier, "	if t.flushOps(); t.err != nil {\n		return\n	}\n	for _, s := range t.senders {\n		s.sendBarrier", "	for _, s := range t.senders {\n		s.sendBarrier"),
 	bug("a restored watermark is not sent once more", barrier, "	if out > model.MinTimestamp {\n", "	if false {\n"),
 
-	// Bugs in resuming.
+	// Bugs in restoring from a checkpoint.
 	bug("a run that failed does not let go of its directory", "runners/direct/attempt.go",
 		"\treturn checkpointer.JoinShutdownError(err, a.saver.Close())\n", "	if err != nil {\n		return err\n	}\n	return a.saver.Close()\n"),
 	bug("values of an earlier version are read as those of the present one", forms,
 		"e.decoders[src[0]](src[1:], values, i)", "e.decoders[len(e.decoders)-1](src[1:], values, i)"),
 	bug("the schemas of earlier versions are forgotten", forms, "return e, schemas, nil", "return e, schemas[len(schemas)-1:], nil"),
 
-	// Bugs in cells.
+	// Bugs in saving and restoring state.
 	bug("what changes while it is saved is saved as it became", tables,
 		"\t\tt.saveEntry(i)\n\t\tt.entryEpochs[i] = t.state.currentEntryEpoch", "\t\tt.entryEpochs[i] = t.state.currentEntryEpoch"),
 	bug("keys that are let go of stay in the checkpoint", tables,
@@ -141,13 +142,13 @@ var commonMutations = []mutant.Bug{
 	bug("restored windows of all keys wait for no watermark", saved, "\tg.unfiredSlices.EachCheckpointed(g.scheduleWindowsOf)\n", ""),
 	bug("how many panes a restored window has had is forgotten", saved, "o.panes, o.nonEarlyPanes = w.Panes, w.Settled", "o.nonEarlyPanes = w.Settled"),
 
-	// Bugs in the order of rows, and of inputs.
+	// Bugs in the ordering of table rows and of inputs.
 	bug("the deletion of a row undoes the one that has its key now", "transforms/rowsbykey.go", "\tedge := rowAdapterFor[model.KV[K, V]]()\n", "\tif edge := rowAdapterFor[model.KV[K, V]](); edge.typ != nil {\n\t\treturn table\n\t}\n\tedge := rowAdapterFor[model.KV[K, V]]()\n"),
 	bug("remembered rows keep their old encoding", "transforms/rowupgrade.go", "		recode(*v, 0)\n", ""),
 	bug("of equal timestamps, the first one that came counts", "transforms/latest.go", "b.At >= a.At", "b.At > a.At"),
 	bug("a row expires before the other input of a join is as far", "transforms/alignexpiry.go", "\tif !hasRowTTL(a) || !hasRowTTL(b) {\n", "	if true {\n"),
 
-	// Bugs in cells that leave memory.
+	// Bugs in spilling state to disk.
 	bug("cells leave memory while a checkpoint is under way", "internal/state/backend/store.go",
 		"\td.saveCursor, d.commitPending = 0, true\n", "\td.saveCursor, d.commitPending = 0, false\n"),
 	bug("that cells were let go of is forgotten as others leave memory", evicts,
@@ -162,7 +163,7 @@ var commonMutations = []mutant.Bug{
 	bug("a checkpoint lacks the compressed entries", "internal/state/backend/frozenwriter.go", "if !p.isEmpty() {", "if false {"),
 }
 
-// Bugs in side inputs that one task saves for all.
+// Bugs in side inputs that one task checkpoints on behalf of all tasks.
 var sideMutations = []mutant.Bug{
 	bug("side inputs are read by the task alone that saved them", "internal/state/backend/taskcells.go", "	case t.shared != nil && len(tag) > 0:\n", "	case t.shared != nil && len(tag) > 0:\n		if !t.state.savesSharedState() {\n			return nil\n		}\n"),
 	bug("a side input is not kept for other tasks", "internal/state/backend/shared.go", "	return others\n", "	return max(others, model.MaxTimestamp)\n"),
@@ -180,7 +181,7 @@ var journalMutations = []mutant.Bug{
 	bug("an entry that is put again is not saved", "model/state/orderedmap.go", "\t\t\tlog.Record(i)\n", ""),
 }
 
-// Bugs in windows that leave memory.
+// Bugs in spilling window state to disk.
 var windowMutations = []mutant.Bug{
 	bug("a part is not counted", parts, "		t.setValueChunkCount(i, n+1)\n", "		t.setValueChunkCount(i, n)\n"),
 	bug("a value that has become a part stays in its entry, too", parts, "		t.Values.(AccumulatorSlab).Start(i)\n", ""),
@@ -208,7 +209,7 @@ var windowMutations = []mutant.Bug{
 	bug("a restart misses segments", warms, "			t.segmented, t.saved = true, true\n", "			_ = t\n"),
 }
 
-// TestMutationsAreUpToDate checks that the source still has the text of every mutation.
+// TestMutationsAreUpToDate checks that the source still contains the text that each mutation replaces.
 func TestMutationsAreUpToDate(t *testing.T) {
 	names := map[string]bool{}
 	for _, m := range slices.Concat(mutations, cellMutations, engineMutations, stepMutations) {
@@ -222,8 +223,8 @@ func TestMutationsAreUpToDate(t *testing.T) {
 	}
 }
 
-// TestMutationsAreDetected compiles the simulation with all mutations, and runs it with each one until
-// it fails. It takes minutes, and runs only with -mutate.
+// TestMutationsAreDetected compiles all mutations into one test binary, and checks that the simulation fails for each.
+// It takes minutes, and runs only with -mutate.
 func TestMutationsAreDetected(t *testing.T) {
 	if !*mutate {
 		t.Skip("enable with: go test ./testing/simulate -mutate (takes minutes: it runs the simulation once for each mutation)")
@@ -245,13 +246,13 @@ func TestMutationsAreDetected(t *testing.T) {
 			}
 			found := noticed.FindStringSubmatch(string(out))
 			if err == nil || found == nil {
-				t.Fatalf("the simulation has not noticed: %v\n%s", err, out[max(0, len(out)-2000):])
+				t.Fatalf("the simulation did not detect the mutation: %v\n%s", err, out[max(0, len(out)-2000):])
 			}
 			t.Logf("%s: %s", found[1], found[2])
 		})
 	}
 }
 
-// noticed matches the failure of a simulation: the name of the pipeline, and the message. The fault-free job fails if the
-// pipeline itself sees that a result is wrong.
+// noticed matches a simulation failure, and captures the pipeline name and the message. It also matches a failure of
+// the fault-free job, which occurs if the pipeline itself detects a wrong result.
 var noticed = regexp.MustCompile(`(?s)--- FAIL: \w+/(\w+).*?: (seed \d+: .*?simulate\.Replay\([^\n]*|the (?:fault-free job|undisturbed run) failed[^\n]*)`)

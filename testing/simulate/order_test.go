@@ -33,7 +33,8 @@ var orderPipelines = []pipeline{
 		simulate.Output(transforms.Values(pairs), simulate.Reduce(met))
 	}},
 	{name: "the changes of a rekeyed table", build: func(p *model.Pipeline) {
-		// A word has a seat of its own only when it is seen last, so the final rows do not depend on the order of arrival.
+		// Only the last sighting of a word is keyed by the word itself, so the final rows do not depend on the arrival
+		// order.
 		list := apart(80, 11)
 		last := map[string]int{}
 		for _, e := range list {
@@ -55,7 +56,7 @@ var orderPipelines = []pipeline{
 	},
 }
 
-// rememberedAs has the transforms that keep rows as bytes, with rows of another type.
+// rememberedAs returns a pipeline with the transforms that store rows in encoded form, using rows of type V.
 func rememberedAs[V any](value func(sighting) V, number func(V) int) func(*model.Pipeline) {
 	return func(p *model.Pipeline) {
 		lockers := transforms.Map(transforms.Table(seen(p, apart(50, 11)), model.Name("table")), func(kv model.KV[string, sighting]) model.KV[string, V] {
@@ -72,7 +73,8 @@ func rememberedAs[V any](value func(sighting) V, number func(V) int) func(*model
 	}
 }
 
-// lastOfTies has, for each word and window, the sighting that came last. The job fails if it is another one.
+// lastOfTies selects the latest sighting per word and window, where all timestamps are equal. The job fails unless the
+// selected sighting is the one that arrived last.
 func lastOfTies(p *model.Pipeline) {
 	const n, length = 60, 10
 	var list []simulate.Timed[sighting]
@@ -96,7 +98,7 @@ func lastOfTies(p *model.Pipeline) {
 	}))
 }
 
-// kept returns the rows that a log of changes leaves in a table that knows only their keys.
+// kept applies a changelog to a table, matching rows only by key, and returns the final rows.
 func kept(log []simulate.Result[transforms.Change[model.KV[string, string]]]) (rows []string) {
 	table := map[string]string{}
 	for _, r := range log {
@@ -112,10 +114,11 @@ func kept(log []simulate.Result[transforms.Change[model.KV[string, string]]]) (r
 	return rows
 }
 
-// lasts is how long a row of spaced is there.
+// lasts is the TTL of the table rows created from spaced.
 const lasts = 10 * time.Second
 
-// spaced reads n sightings of each of two words, in order. Each is over before the next one of its word comes.
+// spaced reads n sightings for each of two words, in timestamp order. Each sighting expires before the next sighting of
+// the same word.
 func spaced(p *model.Pipeline, n int, seed uint64) model.PCollection[model.KV[string, sighting]] {
 	var list []simulate.Timed[sighting]
 	r := rand.New(rand.NewPCG(seed, 4))
@@ -129,7 +132,8 @@ func spaced(p *model.Pipeline, n int, seed uint64) model.PCollection[model.KV[st
 	return transforms.KeyBy(transforms.Read(p, simulate.Stream[sighting]{Events: list, Partitions: 1}), wordSeen)
 }
 
-// met returns the emitted pairs of rows that existed at the same time. Other pairs depend on timing.
+// met returns the emitted pairs whose rows have overlapping lifetimes. Whether other pairs are emitted depends on
+// timing.
 func met(pairs []simulate.Result[[2]sighting]) (lines []string) {
 	left := map[string]int{}
 	for _, r := range pairs {

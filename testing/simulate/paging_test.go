@@ -16,8 +16,8 @@ import (
 	"github.com/millrace/millrace/windowing"
 )
 
-// pagedPipelines have windows that outgrow the memory of most simulated processes, and groups that are saved in parts.
-// Each word is in one split, so the order of its values is compared, too.
+// pagedPipelines have window state that exceeds the memory budget of most simulated processes, and groups that are
+// saved in chunks. Each word occurs in only one split, so the order of its values is also compared.
 var pagedPipelines = []pipeline{
 	{name: "large groups in sliding windows", build: func(p *model.Pipeline) {
 		sliding := windowing.Sliding{Size: time.Minute, Every: 30 * time.Second}
@@ -63,7 +63,8 @@ var pagedPipelines = []pipeline{
 	},
 }
 
-// longLists joins keys that have many elements in a slice. After an upgrade, their parts and chunks have different schemas.
+// longLists returns a pipeline that joins keys with many elements per time slice. After an upgrade, the stored and
+// inline chunks of a key have different schemas.
 func longLists[V any](value func(sighting) V, number func(V) int) func(*model.Pipeline) {
 	return func(p *model.Pipeline) {
 		values := transforms.Map(seen(p, sightings(90, 7)), func(kv model.KV[string, sighting]) model.KV[string, V] {
@@ -77,7 +78,7 @@ func longLists[V any](value func(sighting) V, number func(V) int) func(*model.Pi
 	}
 }
 
-// listNumbers has the numbers of each group, in their order.
+// listNumbers groups c by key and outputs the numbers of each group, in order.
 func listNumbers[V any](c model.PCollection[model.KV[string, V]], number func(V) int) {
 	simulate.Output(transforms.Map(transforms.GroupByKey(c), func(g model.KV[string, iter.Seq[V]]) string {
 		var numbers []int
@@ -88,7 +89,8 @@ func listNumbers[V any](c model.PCollection[model.KV[string, V]], number func(V)
 	}))
 }
 
-// groupedAs groups sightings as values of another type. After an upgrade, the parts of one key have different schemas.
+// groupedAs returns a pipeline that converts sightings to values of type V and groups them. After an upgrade, the
+// chunks of one key have different schemas.
 func groupedAs[V any](value func(sighting) V, number func(V) int) func(*model.Pipeline) {
 	return func(p *model.Pipeline) {
 		values := transforms.Map(seen(p, inOneSplit(100, 6)), func(kv model.KV[string, sighting]) model.KV[string, V] {
@@ -98,9 +100,10 @@ func groupedAs[V any](value func(sighting) V, number func(V) int) func(*model.Pi
 	}
 }
 
-// Each beat fills the outbox, so the task pauses, and the next beat is due when it continues.
+// Each timer firing fills the outbox, so the task pauses, and the next timer is already due when it resumes.
 func TestAlwaysDueTimersDoNotStarveTheInput(t *testing.T) {
-	// One task, with batches and mailboxes of one. The stages take steps at random, as if each had a worker.
+	// Use one task, with a batch size and mailbox capacity of one. The stages are scheduled at random, as if each had its
+	// own worker.
 	const schedule = "0@0 setup 1 128; 0@1 shuffle 1000000 1"
 	simulate.Run(t, func(p *model.Pipeline) {
 		in := transforms.Read(p, simulate.Stream[string]{Events: slices.Repeat(events(1, 1), 8), Partitions: 1})
@@ -109,7 +112,8 @@ func TestAlwaysDueTimersDoNotStarveTheInput(t *testing.T) {
 	}, simulate.Replay(schedule))
 }
 
-// A heart passes its elements on. Between them it emits "", a little faster than one message a step can take away.
+// A heart forwards its elements. Between elements, a timer emits empty strings slightly faster than they can be
+// consumed at one message per scheduling step.
 type heart struct {
 	next  state.ProcessingTimer
 	beats int // since the last element

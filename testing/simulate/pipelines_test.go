@@ -19,14 +19,14 @@ import (
 	"github.com/millrace/millrace/windowing"
 )
 
-// A pipeline is simulated.
+// A pipeline is a test case for the simulation.
 type pipeline struct {
 	name  string
 	build func(*model.Pipeline)
 	later func(*model.Pipeline) // the version that takes over, or nil
 }
 
-// pipelines have each kind of state together.
+// pipelines together cover every kind of state.
 var pipelines = []pipeline{
 	{name: "fixed windows", build: func(p *model.Pipeline) {
 		simulate.Output(transforms.Count(transforms.Window(words(p, 60), in(fixed))))
@@ -131,8 +131,8 @@ var pipelines = []pipeline{
 	},
 }
 
-// halves adds a side input to counts, and aggregates each half of the words. A retraction that overtook its element
-// would find nothing to retract.
+// halves adds side input values to counts, splits the words into two groups, and aggregates each group. A retraction
+// that overtook its element would find nothing to retract.
 func halves(p *model.Pipeline, counts model.PCollection[model.KV[string, int64]]) model.PCollection[string] {
 	sizes := transforms.Count(transforms.Window(words(p, 40), in(fixed)))
 	sums := transforms.MapWith(counts, transforms.AsMap(sizes), func(kv model.KV[string, int64], sizes transforms.MapView[string, int64]) model.KV[string, int64] {
@@ -144,7 +144,8 @@ func halves(p *model.Pipeline, counts model.PCollection[model.KV[string, int64]]
 	})
 }
 
-// counted has the counts of words that come from a service that fails at first. Before and behind may be a Reshuffle.
+// counted returns a pipeline that counts words returned by a service whose first attempts fail. Its arguments are
+// optional Reshuffle transforms upstream and downstream of the service call.
 func counted(before, behind func(model.PCollection[string], ...model.Option) model.PCollection[string]) func(*model.Pipeline) {
 	return func(p *model.Pipeline) {
 		s := &service{}
@@ -162,7 +163,8 @@ func counted(before, behind func(model.PCollection[string], ...model.Option) mod
 	}
 }
 
-// latestSecond has a table with the second at which each word was there last. Each third second deletes its word.
+// latestSecond returns a pipeline with a table that maps each word to the second of its latest occurrence. An
+// occurrence in a second divisible by three deletes the word.
 func latestSecond[V any](row func(int) V, second func(V) int) func(*model.Pipeline) {
 	return func(p *model.Pipeline) {
 		seconds := transforms.MapElement(words(p, 60), func(e model.Element[string]) model.KV[string, *V] {
@@ -182,7 +184,7 @@ var fixed = windowing.Fixed{Size: 10 * time.Second}
 
 func in(w model.WindowFn) model.WindowingStrategy { return model.WindowingStrategy{Windows: w} }
 
-// early makes windows with an early pane for every two elements of a key.
+// early returns a windowing strategy that fires an early pane for every two elements of a key.
 func early(panes model.PaneMode) model.WindowingStrategy {
 	return model.WindowingStrategy{
 		Windows: windowing.Fixed{Size: 15 * time.Second}, Panes: panes,
@@ -190,7 +192,7 @@ func early(panes model.PaneMode) model.WindowingStrategy {
 	}
 }
 
-// events makes n events of a few words over as many seconds, out of order.
+// events generates n out-of-order events over n seconds, using a few distinct words.
 func events(n int, seed uint64) (list []simulate.Timed[string]) {
 	r := rand.New(rand.NewPCG(seed, 1))
 	for i := range n {
@@ -208,7 +210,7 @@ func byWord(words model.PCollection[string]) model.PCollection[model.KV[string, 
 	return transforms.KeyBy(words, func(w string) string { return w })
 }
 
-// outputText is an Output of the elements as they print. Go would compile a sink for each of their types.
+// outputText outputs the elements formatted as strings, which avoids instantiating a sink for each element type.
 func outputText[T any](c model.PCollection[T]) { simulate.Output(transforms.Map(c, text[T])) }
 
 func text[T any](v T) string { return fmt.Sprint(v) }
@@ -227,7 +229,7 @@ func total(results []simulate.Result[model.KV[string, int64]]) (lines []string) 
 	return lines
 }
 
-// numbers counts how often each word is there.
+// numbers counts the occurrences of each word.
 func numbers(results []simulate.Result[string]) (lines []string) {
 	n := map[string]int{}
 	for _, r := range results {
@@ -254,8 +256,7 @@ func (s *service) fails(what any) error {
 	return errors.New("it is busy")
 }
 
-// hoarder keeps elements in memory. It emits them eight at a time, and the rest when it
-// is flushed.
+// hoarder buffers elements in memory. It emits them eight at a time, and emits the remainder when it is flushed.
 type hoarder struct {
 	kept []string
 	out  transforms.Output[string]
@@ -308,8 +309,7 @@ func (b *buckets) OnTimer(_ context.Context, f *transforms.Firing[string], out t
 	return nil
 }
 
-// ticks counts the elements of a key, and emits the count some processing time after an
-// element.
+// ticks counts the elements of a key, and emits the count from a processing-time timer that each element sets.
 type ticks struct {
 	seen state.Value[int]
 	tell state.ProcessingTimer
@@ -338,7 +338,7 @@ func (c *ticks) OnWindowExpiration(_ context.Context, f *transforms.Firing[strin
 	return nil
 }
 
-// tallyV1 and tallyV2 are the state by key of two versions.
+// tallyV1 and tallyV2 are the keyed state types of two pipeline versions.
 type (
 	tallyV1 struct {
 		N    int32
@@ -353,7 +353,7 @@ type (
 func (t *tallyV1) add(string) int64 { t.N++; t.Last = "w"; return int64(t.N) }
 func (t *tallyV2) add(string) int64 { t.N++; t.Sum++; return t.N }
 
-// tallies numbers the elements of each key and window, and emits how many there were.
+// tallies counts the elements of each key and window, and emits the count when the window expires.
 type tallies[T any, P interface {
 	*T
 	add(string) int64

@@ -18,7 +18,8 @@ import (
 	"github.com/millrace/millrace/windowing"
 )
 
-// withPoison returns a pipeline whose code fails at 5, 16 and 27, each in another transform. Clean leaves them out.
+// withPoison returns a pipeline whose user code fails on the elements 5, 16 and 27, each in a different transform. If
+// clean is true, the input omits those elements.
 func withPoison(clean bool) func(*model.Pipeline) {
 	failAt := func(bad int) func(context.Context, int) (int, error) {
 		return func(_ context.Context, v int) (int, error) {
@@ -68,7 +69,7 @@ func TestPoisonIsQuarantinedOnceInEverySchedule(t *testing.T) {
 			t.Fatalf("seed %d: %v", seed, err)
 		}
 		if aside := elementsAside(t, left); !slices.Equal(aside, []int{5, 16, 27}) {
-			t.Fatalf("seed %d: %v were set aside", seed, aside)
+			t.Fatalf("seed %d: %v were quarantined", seed, aside)
 		}
 	}
 }
@@ -82,7 +83,7 @@ func elementsAside(t *testing.T, fs vfs.FS) (elements []int) {
 	for _, name := range names {
 		f, err := fs.Open(fs.PathJoin(dir, name))
 		if err != nil || !strings.HasSuffix(name, ".jsonl") {
-			t.Fatalf("the folder has %s: %v", name, err)
+			t.Fatalf("unexpected or unreadable file %s: %v", name, err)
 		}
 		for d := json.NewDecoder(f); ; {
 			var record struct{ Element int }

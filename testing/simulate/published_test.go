@@ -25,7 +25,8 @@ import (
 	"github.com/millrace/millrace/windowing"
 )
 
-// A published table is no Output, and Run keeps its jobs to itself. So this test starts the processes, and asks them.
+// A published table is not an Output, and Run does not expose its jobs. This test therefore starts the simulated
+// processes itself, and queries them.
 func TestSimulatedPublishedTablesHaveTheRowsOfAMap(t *testing.T) {
 	for i, name := range []string{"rows that are replaced", "rows that come and go"} {
 		t.Run(name, func(t *testing.T) {
@@ -51,16 +52,16 @@ func TestSimulatedPublishedTablesHaveTheRowsOfAMap(t *testing.T) {
 			}
 			t.Logf("%v; %d tables ended with rows on the disk", &v.sum, v.onDisk)
 			if v.onDisk == 0 || v.sum.loaded == 0 || v.sum.resumed == 0 {
-				t.Error("the schedules are too kind: rows must leave memory and return, and processes go on from checkpoints")
+				t.Error("insufficient coverage: the schedules must spill and reload rows, and resume processes from checkpoints")
 			}
 		})
 	}
 }
 
-// visits is a pipeline that publishes how often each key has come.
+// visits is a pipeline that publishes the number of occurrences of each key.
 type visits struct {
-	keys        []int // that come, by time
-	retractions bool  // with them, each third visit takes its row out
+	keys        []int // the input keys, indexed by timestamp
+	retractions bool  // if set, every third occurrence retracts the key's row
 
 	wrong  error // the first wrong answer
 	sum    simulationStats
@@ -98,7 +99,7 @@ func (v *visits) build(p *model.Pipeline) {
 
 func (v *visits) shows(count int64) bool { return count > 0 && (!v.retractions || count%3 != 0) }
 
-// before is the reference: the counts before a time.
+// before returns the expected counts for the events before time t.
 func (v *visits) before(t model.Timestamp) map[int]int64 {
 	counts := map[int]int64{}
 	for i, key := range v.keys {
@@ -109,7 +110,7 @@ func (v *visits) before(t model.Timestamp) map[int]int64 {
 	return counts
 }
 
-// play lets processes follow one another until one ends well.
+// play runs simulated processes one after another until one finishes successfully.
 func (v *visits) play(s schedule, t *replayLogger) error {
 	v.sum.seeds++
 	l := newProcess(0, s, newPersistentStorage(), 0, t)
@@ -136,14 +137,14 @@ func (v *visits) play(s schedule, t *replayLogger) error {
 	}
 }
 
-// ended checks the last rows, and notes whether some are on the disk.
+// ended checks the final rows, and records whether any of them were spilled to disk.
 func (v *visits) ended(l *process, job runners.Job) error {
 	if l.Dead() { // while it cleaned up
 		return nil
 	}
 	err := v.check(job, model.MaxTimestamp)
 	if err != nil && (l.number > 0 || l.restarted > 0) && strings.Contains(err.Error(), "had finished before this start") {
-		return nil // the failure came behind the last checkpoint
+		return nil // the failure occurred after the final checkpoint
 	}
 	if err != nil {
 		return fmt.Errorf("process %d, after its end: %w", l.number, err)
@@ -155,7 +156,7 @@ func (v *visits) ended(l *process, job runners.Job) error {
 	return nil
 }
 
-// live is like the live method of a life, with queries between steps.
+// live is like process.run, but queries the job between scheduling steps.
 func (v *visits) live(l *process) (runners.Job, error) {
 	var p model.Pipeline
 	v.build(&p)
@@ -174,7 +175,8 @@ func (v *visits) live(l *process) (runners.Job, error) {
 	return a.job, err
 }
 
-// An asker is a life that queries its job: at startup, as a checkpoint progresses, and at random.
+// An asker is a simulated process that queries its job at startup, at each checkpoint phase change, and every 50
+// scheduling steps.
 type asker struct {
 	*process
 	visits  *visits
@@ -195,13 +197,14 @@ func (a *asker) Next(m env.SchedulingChoices) (env.Action, error) {
 	return a.process.Next(m)
 }
 
-// ofDisk reports whether the simulated disk has failed a query. A range first writes the rows that have left memory.
+// ofDisk reports whether err was caused by a simulated disk fault. A range query can hit write faults, because it first
+// flushes the evicted rows.
 func ofDisk(err error) bool {
 	return errors.Is(err, errCrashed) || errors.Is(err, syscall.EIO) || errors.Is(err, syscall.ENOSPC)
 }
 
-// check queries a paused job. Each row must be as recent as the watermark and the given time, and all query methods
-// must agree.
+// check queries a paused job. Each row must reflect all events before the watermark and before the given time, and all
+// query methods must agree.
 func (v *visits) check(job runners.Job, complete model.Timestamp) error {
 	ctx := context.Background()
 	all, err := visitTable.First(ctx, job, 0)
@@ -219,7 +222,7 @@ func (v *visits) check(job runners.Job, complete model.Timestamp) error {
 		if found {
 			rows[key] = row.Value
 		}
-		// A row that has more to come may be between its retraction and its next value.
+		// A row with further updates pending may be absent between its retraction and its next value.
 		missing := !found && v.shows(least[key]) && (!v.retractions || least[key] == most[key])
 		if missing || found && (!v.shows(row.Value) || row.Value < least[key] || row.Value > most[key]) {
 			return fmt.Errorf("key %d has %d (%v); it came %d times before %d, and %d in all", key, row.Value, found, least[key], complete, most[key])
@@ -229,7 +232,7 @@ func (v *visits) check(job runners.Job, complete model.Timestamp) error {
 	if err := isPage(all, keys, len(keys), rows); err != nil {
 		return fmt.Errorf("all rows: %w", err)
 	}
-	// The report of a task is that of its last step, so it lags while the job runs.
+	// A task's report reflects its last scheduling step, so it lags while the job runs.
 	if n := job.Report().Tables[0].Rows; over && n != int64(len(rows)) {
 		return fmt.Errorf("the report has %d rows of %d", n, len(rows))
 	}
@@ -242,7 +245,8 @@ func (v *visits) check(job runners.Job, complete model.Timestamp) error {
 	return nil
 }
 
-// isPage returns an error unless the page has the rows of the first keys, and says which is next.
+// isPage returns an error unless page contains the rows of the leading keys, up to the limit, and reports the correct
+// next key.
 func isPage(page queries.Page[int, int64], keys []int, limit int, rows map[int]int64) error {
 	var got, want []string
 	for _, r := range page.Rows {

@@ -13,13 +13,12 @@ import (
 	"github.com/millrace/millrace/transforms"
 )
 
-// samplePipelines are pipelines of sessions, samples and sketches, of one that waits for another collection, and of calls
-// that fail.
+// samplePipelines cover sessions, samples, sketches, waiting for another collection, and failing asynchronous calls.
 var samplePipelines = []pipeline{
 	{name: "sessions that end with a value", build: func(p *model.Pipeline) {
 		sessions := transforms.GroupIntoSessions(seen(p, sightings(80, 21)), 9*time.Second, func(s sighting) bool { return s.N%5 == 0 })
 		simulate.Output(transforms.Map(sessions, func(kv model.KV[string, transforms.Session[sighting]]) string {
-			slices.SortFunc(kv.Value.Values, func(a, b sighting) int { return cmp.Compare(a.N, b.N) }) // those of the same time come in any order
+			slices.SortFunc(kv.Value.Values, func(a, b sighting) int { return cmp.Compare(a.N, b.N) }) // values with equal timestamps are unordered
 			return fmt.Sprint(kv)
 		}))
 	}},
@@ -67,7 +66,7 @@ var samplePipelines = []pipeline{
 	}},
 }
 
-// refuses fails for each fifth sighting, however often it is asked. For others, it fails at first.
+// refuses always fails for every fifth sighting. For other sightings, it fails only on the first attempt.
 func (s *service) refuses(list ...sighting) error {
 	for _, one := range list {
 		if one.N%5 == 0 {

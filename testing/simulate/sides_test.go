@@ -17,7 +17,8 @@ func TestSimulatedPipelinesWithSideInputsAreExactlyOnce(t *testing.T) {
 	simulated(t, sidePipelines, 3000)
 }
 
-// sidePipelines have side inputs that one task saves for all, and that outgrow the memory of most simulated processes.
+// sidePipelines have side inputs that one task checkpoints on behalf of all tasks, and that exceed the memory budget of
+// most simulated processes.
 var sidePipelines = []pipeline{
 	{name: "a side input that is there long before its elements", build: func(p *model.Pipeline) {
 		listed(words(p, 80), transforms.Read(p, simulate.Stream[string]{Events: events(12, 2), Ends: true, Partitions: 1}))
@@ -39,7 +40,8 @@ var sidePipelines = []pipeline{
 		s.Windows = windowing.Fixed{Size: 60 * time.Second}
 		counts := transforms.Count(transforms.Window(words(p, 110), s))
 		some := transforms.Filter(counts, func(kv model.KV[string, int64]) bool { return kv.Value%3 != 0 })
-		// Elements wait for this one, too, which comes behind the last pane of the other.
+		// Main input elements also wait for this second side input, which becomes ready only after the last pane of the
+		// first.
 		changes := transforms.Map(transforms.Changes(counts), func(transforms.Change[model.KV[string, int64]]) string { return "" })
 		over := transforms.Count(transforms.Window(changes, in(s.Windows)))
 		type both = transforms.Pair[transforms.MapView[string, int64], transforms.MapView[string, int64]]
@@ -56,7 +58,7 @@ var sidePipelines = []pipeline{
 	},
 }
 
-// A wideKey has another encoding than the narrowKey that it takes over from.
+// A wideKey replaces narrowKey after an upgrade, and has a different encoding.
 type (
 	narrowKey struct{ N int32 }
 	wideKey   struct {
@@ -65,7 +67,8 @@ type (
 	}
 )
 
-// listed shows each element all of side, which has one split: as a list, and by word.
+// listed outputs each main element with the entire side input, both as a list and as a multimap by word. The side input
+// must have one split.
 func listed(main, side model.PCollection[string]) {
 	type both = transforms.Pair[[]string, transforms.MultimapView[string, string]]
 	stamped := transforms.MapElement(side, func(e model.Element[string]) model.KV[string, string] {
@@ -84,7 +87,7 @@ func sortedPairs[K, V any](all iter.Seq2[K, V]) (list []string) {
 	return list
 }
 
-// lookedUp has a multimap whose types depend on the version.
+// lookedUp returns a pipeline with a multimap side input whose key and value types depend on the version.
 func lookedUp[K comparable, V any](key func(int) K, value func(int) V, number func(V) int) func(*model.Pipeline) {
 	return func(p *model.Pipeline) {
 		side := transforms.Map(transforms.Values(seen(p, sightings(70, 31))), func(s sighting) model.KV[K, V] {

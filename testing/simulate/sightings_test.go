@@ -11,7 +11,7 @@ import (
 	"github.com/millrace/millrace/transforms"
 )
 
-// A sighting knows its event time. No two of an input have the same number.
+// A sighting is a test element that contains its own event time. N is unique within an input.
 type sighting struct {
 	Word string
 	N    int
@@ -20,19 +20,19 @@ type sighting struct {
 
 func wordSeen(s sighting) string { return s.Word }
 
-// seen reads sightings, by word. None is late.
+// seen reads sightings and keys them by word. No sighting is late.
 func seen(p *model.Pipeline, events []simulate.Timed[sighting]) model.PCollection[model.KV[string, sighting]] {
 	return transforms.KeyBy(transforms.Read(p, simulate.Stream[sighting]{Events: events}), wordSeen)
 }
 
-// seenLate is seen with an estimated watermark. It depends on the schedule which sightings are late.
+// seenLate is like seen, but uses a heuristic watermark. Which sightings are late depends on the schedule.
 func seenLate(p *model.Pipeline, events []simulate.Timed[sighting]) model.PCollection[model.KV[string, sighting]] {
 	late := source.WithWatermarks(simulate.Stream[sighting]{Events: events}, source.BoundedOutOfOrderness(time.Second))
 	return transforms.KeyBy(transforms.Read(p, late), wordSeen)
 }
 
-// sightings makes n sightings of a few words over as many seconds, out of order. They are at whole and half
-// seconds, so many have the same time, or are just as far apart as a pair may be.
+// sightings generates n out-of-order sightings over n seconds, using a few distinct words. Timestamps are multiples of
+// half a second, so many are equal or exactly at the bounds of a join interval.
 func sightings(n int, seed uint64) (list []simulate.Timed[sighting]) {
 	const half = 500_000
 	r := rand.New(rand.NewPCG(seed, 2))
@@ -43,7 +43,7 @@ func sightings(n int, seed uint64) (list []simulate.Timed[sighting]) {
 	return list
 }
 
-// apart makes sightings of which no two have the same time, for transforms that else take the one that comes last.
+// apart generates sightings with distinct timestamps, for transforms that would otherwise break ties by arrival order.
 func apart(n int, seed uint64) []simulate.Timed[sighting] {
 	list := sightings(n, seed)
 	for i := range list {
@@ -53,8 +53,8 @@ func apart(n int, seed uint64) []simulate.Timed[sighting] {
 	return list
 }
 
-// inOneSplit makes sightings of which each word is in one split. So those of a word come in the same order,
-// whatever happens. They are not in the order of time.
+// inOneSplit generates sightings such that each word occurs in only one split. The sightings of a word therefore arrive
+// in the same order under every schedule, although not in timestamp order.
 func inOneSplit(n int, seed uint64) []simulate.Timed[sighting] {
 	const splits = 3 // of a Stream
 	list := apart(n, seed)
@@ -64,10 +64,10 @@ func inOneSplit(n int, seed uint64) []simulate.Timed[sighting] {
 	return list
 }
 
-// inPairs is inOneSplit, but of each word, two after one another have the same time.
+// inPairs is like inOneSplit, but each pair of consecutive sightings of a word shares a timestamp.
 func inPairs(n int, seed uint64) []simulate.Timed[sighting] {
 	list := inOneSplit(n, seed)
-	const apart = 6 // of a word
+	const apart = 6 // distance between sightings of the same word
 	for i := range list {
 		if i/apart%2 == 1 {
 			list[i].At = list[i-apart].At
@@ -77,8 +77,8 @@ func inPairs(n int, seed uint64) []simulate.Timed[sighting] {
 	return list
 }
 
-// stragglers reads sightings of which some are half a minute behind. All are in one split, and a batch is
-// shorter than that. So these are always late, and the others never are.
+// stragglers reads sightings of which some are delayed by 30 seconds. All are in one split, and a batch spans less than
+// 30 seconds, so the delayed sightings are always late and the others never are.
 func stragglers(p *model.Pipeline, n int, seed uint64) model.PCollection[model.KV[string, sighting]] {
 	r := rand.New(rand.NewPCG(seed, 3))
 	var list []simulate.Timed[sighting]

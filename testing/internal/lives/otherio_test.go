@@ -23,7 +23,7 @@ import (
 	"github.com/millrace/millrace/transforms"
 )
 
-// A copying is a pipeline that copies lines, with the places that it reads and writes.
+// A copying configures a pipeline that copies lines from an input pattern to an output path.
 type copying struct {
 	in, out string
 	read    textio.Options
@@ -31,7 +31,7 @@ type copying struct {
 	allowed bool
 }
 
-// A gatedText is a gated source of lines that describes itself.
+// A gatedText wraps a gated text source and keeps its source.Described and source.Movable methods.
 type gatedText struct {
 	gated
 	source.Described
@@ -47,7 +47,7 @@ func (c copying) options(folder string) millrace.Options {
 	}
 }
 
-// build makes the pipeline. It is stopped after so many lines.
+// build returns the pipeline, and sets o.Stop so that the job stops when the number of lines read equals until.
 func (c copying) build(o *millrace.Options, until int64) *model.Pipeline {
 	var p model.Pipeline
 	var read atomic.Int64
@@ -74,8 +74,8 @@ func (c copying) run(t *testing.T, folder string, until int64) error {
 	return err
 }
 
-// halfCopied returns a folder with files in "a", and a copying that has copied half of
-// them to "out".
+// halfCopied creates a directory with input files in "a", and runs a job that copies some of their lines to "out" and
+// then stops. It returns the directory and the job's configuration.
 func halfCopied(t *testing.T) (string, copying) {
 	t.Helper()
 	folder := t.TempDir()
@@ -96,7 +96,7 @@ func halfCopied(t *testing.T) (string, copying) {
 	return folder, c
 }
 
-// wantCopied checks that the files of the patterns together have each line once.
+// wantCopied checks that each line occurs exactly once across the files that match the patterns.
 func wantCopied(t *testing.T, patterns ...string) {
 	t.Helper()
 	times := make([]int, copiedLines)
@@ -126,7 +126,7 @@ func wantCopied(t *testing.T, patterns ...string) {
 	}
 }
 
-// changedIO are changed inputs and outputs, and what the errors say about them.
+// changedIO lists changes to the input or output, each with the expected error text.
 var changedIO = []struct {
 	what   string
 	change func(c *copying, folder string)
@@ -148,8 +148,7 @@ var changedIO = []struct {
 		"sink Write: the checkpoint was taken with D/out, but this job has D/out, zstd"},
 }
 
-// A state directory belongs to one input and one output, both while they are read and
-// afterwards.
+// A state directory is tied to one input and one output, both before and after the job finishes.
 func TestChangedInputOrOutputIsRejected(t *testing.T) {
 	folder, c := halfCopied(t)
 	refuse := func(what, says string, other copying) {
@@ -160,7 +159,7 @@ func TestChangedInputOrOutputIsRejected(t *testing.T) {
 			t.Errorf("%s: got %v", what, err)
 		}
 		if after := listing(t, folder); !slices.Equal(before, after) {
-			t.Errorf("%s: there was %v, and is %v", what, before, after)
+			t.Errorf("%s: the directory listing changed from %v to %v", what, before, after)
 		}
 	}
 	for _, x := range changedIO {
@@ -176,15 +175,15 @@ func TestChangedInputOrOutputIsRejected(t *testing.T) {
 		other := c
 		x.change(&other, folder)
 		refuse(x.what+", at the end", x.says, other)
-		other.allowed = true // does not help: nothing is left to read
+		other.allowed = true // still rejected, because the job has finished
 		refuse(x.what+", at the end, allowed", x.says, other)
 	}
 	if err := c.run(t, folder, -1); err != nil {
-		t.Errorf("what has ended does not end again: %v", err)
+		t.Errorf("rerunning a finished job failed: %v", err)
 	}
 }
 
-// The diff predicts what the run does.
+// The plan diff predicts whether the job will accept or reject each change.
 func TestThePlanDiffShowsOtherInputAndOutput(t *testing.T) {
 	folder, c := halfCopied(t)
 	for _, verdict := range []runners.Verdict{runners.Refused, runners.Migrated} {
@@ -210,8 +209,8 @@ func TestThePlanDiffShowsOtherInputAndOutput(t *testing.T) {
 	}
 }
 
-// Paths are compared by the files that they lead to, whatever the working directory. An
-// input that has grown is still the same.
+// Paths are compared after they are resolved, so the working directory does not matter. An input with additional files
+// still counts as the same input.
 func TestSamePathsFromAnotherDirectory(t *testing.T) {
 	folder, c := halfCopied(t)
 	t.Chdir(folder)
@@ -230,7 +229,7 @@ func TestSamePathsFromAnotherDirectory(t *testing.T) {
 	wantCopied(t, folder+"/out*")
 }
 
-// Moved files are read on at their new place, if that is allowed.
+// With AllowChangedIO, the job resumes reading moved files at their new location.
 func TestMovedFilesResumeIfAllowed(t *testing.T) {
 	folder, c := halfCopied(t)
 	if err := errors.Join(os.Rename(folder+"/a", folder+"/c"), os.Mkdir(folder+"/d", 0o777)); err != nil {
@@ -244,18 +243,18 @@ func TestMovedFilesResumeIfAllowed(t *testing.T) {
 	if err := c.run(t, folder, copiedLines/4); !errors.Is(err, runners.ErrStopped) {
 		t.Fatal(err)
 	}
-	c.allowed = false // the new checkpoint has the new places
+	c.allowed = false // the new checkpoint records the new paths
 	if err := c.run(t, folder, -1); err != nil {
 		t.Fatal(err)
 	}
 	wantCopied(t, folder+"/out*", folder+"/d/out*")
 }
 
-// A job does not search the new output for uncommitted files of the old one, so it refuses to start instead of losing
-// them.
+// A job does not look for the old output's uncommitted files at the new output path, so it refuses to start instead of
+// losing them.
 func TestOutputThatIsNotCommittedIsNotLeftBehind(t *testing.T) {
 	folder, c := halfCopied(t)
-	// As if the process had died before it noted its commit.
+	// Simulate a process that crashed before it recorded its commit.
 	if err := errors.Join(os.Remove(folder+"/state/COMMITTED"), os.Mkdir(folder+"/d", 0o777)); err != nil {
 		t.Fatal(err)
 	}
@@ -277,7 +276,7 @@ func TestOutputThatIsNotCommittedIsNotLeftBehind(t *testing.T) {
 	wantCopied(t, folder+"/out*", folder+"/d/out*")
 }
 
-// Even if changes are allowed, a run reads only the input that it began with.
+// Even with AllowChangedIO, a resumed job rejects files other than those it originally started reading.
 func TestOtherFilesAreNotTreatedAsMoved(t *testing.T) {
 	folder, c := halfCopied(t)
 	c.in, c.allowed = folder+"/e/*.txt", true
@@ -292,8 +291,8 @@ func TestOtherFilesAreNotTreatedAsMoved(t *testing.T) {
 	}
 }
 
-// Some sources cannot be compared with those at another place. The run does not continue with them, whatever is
-// allowed.
+// Some sources, such as sequences, cannot be moved. If such a source changes, the job does not resume, even with
+// AllowChangedIO.
 func TestSequencesAreNotTreatedAsMoved(t *testing.T) {
 	o := millrace.Options{StateDir: filepath.Join(t.TempDir(), "state"), Restart: restart.None{}, AllowChangedIO: true}
 	run := func(to int64) error {

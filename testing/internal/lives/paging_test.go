@@ -22,12 +22,12 @@ import (
 	"github.com/millrace/millrace/windowing"
 )
 
-// littleMemory holds a few hundred of the manyKeys.
+// littleMemory is a state memory budget that fits only a few hundred of the manyKeys keys.
 const littleMemory, manyKeys = 64 << 10, 4000
 
 type keyedNumbers = model.PCollection[model.KV[int64, int64]]
 
-// pagedPipelines outgrow littleMemory. Their processes get no more than that.
+// pagedPipelines are pipelines whose state exceeds littleMemory, the memory budget of their processes.
 var pagedPipelines = map[string]crashing{
 	"groups in fixed windows": func(p *model.Pipeline, folder string) {
 		groups := transforms.GroupByKey(windowed(scattered(p, folder), windowing.Fixed{Size: 40 * time.Second}))
@@ -50,7 +50,7 @@ var pagedPipelines = map[string]crashing{
 	},
 	"a map as a side input": func(p *model.Pipeline, folder string) {
 		all := windowed(scattered(p, folder), windowing.Fixed{Size: 40 * time.Second})
-		// No aggregation is in front, so it is the map that pages.
+		// There is no upstream aggregation, so only the side input can spill.
 		put(folder, transforms.MapWith(oneIn(7, all), transforms.AsMultimap(all), func(kv model.KV[int64, int64], side transforms.MultimapView[int64, int64]) string {
 			return fmt.Sprint(kv, slices.Sorted(slices.Values(side.Get(kv.Key))))
 		}))
@@ -70,8 +70,8 @@ var pagedPipelines = map[string]crashing{
 
 const longLists = "a join with long lists"
 
-// scattered makes a number of each fifth line, and gives it one of manyKeys. All lines would take too long
-// with so little memory.
+// scattered hashes one input line in five to a number with one of manyKeys keys. Using all lines would be too slow with
+// such a small memory budget.
 func scattered(p *model.Pipeline, folder string) keyedNumbers {
 	all := transforms.MapElement(crashInput(p, folder), func(e model.Element[string]) model.KV[int64, int64] {
 		n := int64(crc32.ChecksumIEEE(fmt.Append(nil, int64(e.Timestamp), e.Value)))
@@ -88,10 +88,11 @@ func windowed[T any](c model.PCollection[T], w model.WindowFn) model.PCollection
 	return transforms.Window(c, model.WindowingStrategy{Windows: w})
 }
 
-// awaitsPaging delays the kills at atLater, so such a kill proves that the process has spilled.
+// awaitsPaging disables the atLater crash point while it is true, so a kill at that point proves that the process has
+// spilled state.
 var awaitsPaging atomic.Bool
 
-// watchPaging clears awaitsPaging once entries have left memory.
+// watchPaging clears awaitsPaging once the job has evicted state entries from memory.
 func watchPaging(job runners.Job) {
 	for range time.Tick(2 * time.Millisecond) {
 		if job.Report().Checkpoints.Paging.Evicted > 0 {
@@ -101,8 +102,8 @@ func watchPaging(job runners.Job) {
 	}
 }
 
-// Processes are killed while most of their state is on the disk. Together they commit what one
-// undisturbed run in memory writes.
+// Processes are killed while most of their state is spilled to disk. Their combined output must equal that of an
+// uninterrupted in-memory job.
 func TestKilledSpillingProcessesAreExactlyOnce(t *testing.T) {
 	thorough.SkipUnlessEnabled(t, "kills processes at random")
 	if testing.Short() {
@@ -120,23 +121,24 @@ func TestKilledSpillingProcessesAreExactlyOnce(t *testing.T) {
 			want := undisturbed(t, name, folder)
 			killed, resumed := killUntilDone(t, name, folder)
 			if got := committed(t, folder); !slices.Equal(got, want) {
-				t.Errorf("after %d kills, %d lines were committed, and differ from the %d of an undisturbed run:\n%s", killed, len(got), len(want), firstDifference(got, want))
+				t.Errorf("after %d kills, the %d committed lines differ from the %d lines of an uninterrupted job:\n%s", killed, len(got), len(want), firstDifference(got, want))
 			}
 			if killed == 0 && *kills > 0 {
-				t.Error("no state has left memory, so the first process was not killed")
+				t.Error("no state was spilled, so the first process was not killed")
 			}
 			if resumed < min(3, *kills/2) {
-				t.Errorf("of %d processes that were killed, only %d had gone on from a checkpoint", killed, resumed)
+				t.Errorf("of %d killed processes, only %d had resumed from a checkpoint", killed, resumed)
 			}
 			if name == longLists {
 				wantListsInParts(t, folder)
 			}
-			t.Logf("%d kills, %d of processes that had gone on from a checkpoint; %d lines", killed, resumed, len(want))
+			t.Logf("%d kills, %d of them after resuming from a checkpoint; %d lines", killed, resumed, len(want))
 		})
 	}
 }
 
-// wantListsInParts looks at the format, which a state directory keeps once it has had such lists.
+// wantListsInParts checks that lists were saved in chunks. It inspects the checkpoint format version, which stays
+// raised once a state directory has contained such lists.
 func wantListsInParts(t *testing.T, folder string) {
 	t.Helper()
 	found, err := checkpoint.Inspect(vfs.Default, filepath.Join(folder, "state"), backend.DefaultKeyGroups)
@@ -144,6 +146,6 @@ func wantListsInParts(t *testing.T, folder string) {
 		t.Fatal(err)
 	}
 	if found.Manifest.Format != 6 {
-		t.Errorf("the checkpoint has format %d, so no list was saved in parts", found.Manifest.Format)
+		t.Errorf("the checkpoint has format %d, so no list was saved in chunks", found.Manifest.Format)
 	}
 }

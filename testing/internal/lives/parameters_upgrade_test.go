@@ -66,7 +66,8 @@ func expiringAfter(d time.Duration) verb {
 	}
 }
 
-// byTheMinute is a version that counts the results for a in each minute. The other words only move the watermark.
+// byTheMinute returns a pipeline version that applies the given transform to the words starting with "a" and counts its
+// results per minute. The other words only advance the watermark.
 func byTheMinute(of verb) version {
 	return version{"", 1, func(folder string, words model.PCollection[string]) {
 		as := transforms.Filter(words, func(w string) bool { return strings.HasPrefix(w, "a") })
@@ -79,8 +80,9 @@ func byTheMinute(of verb) version {
 	}}
 }
 
-// Words come at some minutes. The first version stops after two of them. The second one has another parameter, and
-// continues with what the first one has kept. Results are counted by the minute, so one that is late would be missing.
+// Each input lists words with their event times in minutes. The first version stops after two words. The second version
+// changes a parameter and resumes from the first version's state. Results are counted in one-minute windows, so a late
+// result would be missing from the output.
 func TestChangedParameterKeepsState(t *testing.T) {
 	for _, c := range []struct {
 		name         string

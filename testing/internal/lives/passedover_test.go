@@ -18,14 +18,15 @@ import (
 	"github.com/millrace/millrace/transforms"
 )
 
-// gatedFiles say which files are new, like the files behind the gate.
+// gatedFiles is a gated file source that forwards the Newer method of the source it wraps.
 type gatedFiles struct{ gated }
 
 func (g gatedFiles) Newer(than time.Time) []string {
 	return g.Source.(interface{ Newer(time.Time) []string }).Newer(than)
 }
 
-// A run that resumes from a checkpoint reads the files that there were at first. It reports that if others have come.
+// A job that resumes from a checkpoint reads only the files that existed at its first start. It logs a warning if files
+// were added since.
 func TestFilesThatCameAfterTheFirstStartAreMentioned(t *testing.T) {
 	folder := fixture(t, 5000)
 	run := func(until int64) (string, error) {
@@ -45,7 +46,7 @@ func TestFilesThatCameAfterTheFirstStartAreMentioned(t *testing.T) {
 		_, err := millrace.Run(t.Context(), &p, o)
 		return log.String(), err
 	}
-	for _, until := range []int64{1000, 1000} { // nothing has come before the second
+	for _, until := range []int64{1000, 1000} { // no file is added before the second job
 		if log, err := run(until); !errors.Is(err, runners.ErrStopped) || strings.Contains(log, "not read") {
 			t.Fatalf("%v:\n%s", err, log)
 		}

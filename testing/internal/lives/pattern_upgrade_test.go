@@ -13,7 +13,7 @@ import (
 	"github.com/millrace/millrace/transforms"
 )
 
-// following is a version that looks for words in this order.
+// following returns a pipeline version that matches the given words in order.
 func following(words ...string) version {
 	return version{strings.Join(words, ", "), 1, func(folder string, c model.PCollection[string]) {
 		pattern := transforms.Pattern[string]{Within: time.Hour}
@@ -31,7 +31,8 @@ func following(words ...string) version {
 	}}
 }
 
-// The first version has seen a and b when it stops, and took only a. The next one wants b, too.
+// The first version stops after reading a and b, of which its pattern matches only a. A later version whose pattern
+// includes b must still find b in the restored state.
 func TestChangedPatternUsesStoredState(t *testing.T) {
 	for next, want := range map[string]string{"a b d": " abd", "a d": " ad", "b d": " bd", "a": " a"} {
 		t.Run(next, func(t *testing.T) {

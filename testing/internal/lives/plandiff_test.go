@@ -65,8 +65,7 @@ func (counting3) Result(a tally3) int64      { return int64(a.N) }
 
 var lineNumber = regexp.MustCompile(`_test\.go:\d+`)
 
-// The test shows what each version does with the state of the first one, and why some
-// versions cannot run.
+// The golden file shows how each version would treat the first version's state, and why some versions are rejected.
 func TestPlanDiff(t *testing.T) {
 	folder := fixture(t, 40_000)
 	state := filepath.Join(folder, "state")
@@ -99,7 +98,7 @@ func TestPlanDiff(t *testing.T) {
 			if err := diff.Err(d.HasArg("allow")); err != nil {
 				out += err.Error() + "\n"
 				if runErr := v.run(t, folder, o, -1); runErr == nil || runErr.Error() != "state directory "+state+": "+err.Error() {
-					t.Errorf("%s: running it says %v", d.Pos, runErr)
+					t.Errorf("%s: the job's error differs from the plan diff's: %v", d.Pos, runErr)
 				}
 			}
 			if before != nil && !slices.Equal(before, listing(t, state)) {

@@ -18,18 +18,18 @@ import (
 	"github.com/millrace/millrace/windowing"
 )
 
-// The versions of a struct that counts words and their letters. It is an accumulator, an element that
-// waits, and the contents of a cell.
+// Successive versions of a struct that counts words and their letters. It is used as an accumulator, as a buffered
+// element and as a value in a state cell.
 type (
 	sizes1 struct {
 		N     int32
 		Total int64
 	}
-	sizes2 struct { // renamed, and wider
+	sizes2 struct { // a field is renamed and widened
 		Count int64 `millrace:"was=N"`
 		Total int64
 	}
-	sizes3 struct { // the two swap their names
+	sizes3 struct { // the two fields swap names
 		Count int64 `millrace:"was=Total"`
 		Total int64 `millrace:"was=Count"`
 	}
@@ -50,7 +50,7 @@ func (s sizes2) parts() (int64, int64)  { return s.Count, s.Total }
 func (s sizes3) parts() (int64, int64)  { return s.Total, s.Count }
 func (s sizes4) parts() (int64, int64)  { return s.Total, s.Count }
 
-// The versions of the key.
+// Successive versions of the key type.
 type (
 	wordKey1 struct{ Word string }
 	wordKey2 struct {
@@ -111,7 +111,7 @@ func (v version) runAWhile(t *testing.T, folder string) {
 	t.Helper()
 	o := saved(folder)
 	o.StateMemory = 1 << 16
-	// Few words, so that many keys stay as earlier versions saved them.
+	// Read only a few words, so that many keys keep the encoding of earlier versions.
 	if err := v.run(t, folder, o, 200); !errors.Is(err, runners.ErrStopped) {
 		t.Fatal(err)
 	}
@@ -153,6 +153,6 @@ func TestARenameWithoutATagIsALossOnce(t *testing.T) {
 	}
 	untagged.runAWhile(t, folder)
 	if err := untagged.diff(t, folder).Lost(); err != nil {
-		t.Errorf("the next deployment loses nothing more: %v", err)
+		t.Errorf("the next deployment still reports lost state: %v", err)
 	}
 }

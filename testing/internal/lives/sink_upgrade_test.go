@@ -15,7 +15,8 @@ import (
 	"github.com/millrace/millrace/transforms"
 )
 
-// A new version renames a sink. Its files are not treated as foreign files, which Overwrite would replace.
+// When a new version renames a sink, the sink's existing files are not treated as unrelated files, which Overwrite
+// would replace.
 func TestARenamedSinkKeepsItsOutput(t *testing.T) {
 	t.Run("to overwrite", func(t *testing.T) { renameSink(t, textio.WriteOptions{Overwrite: true}) })
 	t.Run("not to", func(t *testing.T) { renameSink(t, textio.WriteOptions{}) })
@@ -45,7 +46,7 @@ func renameSink(t *testing.T, o textio.WriteOptions) {
 		t.Fatal(err)
 	}
 	if err := run(0, model.Name("results")); err == nil || !strings.Contains(err.Error(), "give its former name with model.FormerName") {
-		t.Errorf("with another name, the run returned %v", err)
+		t.Errorf("with a renamed sink, the job returned %v", err)
 	}
 	if err := run(0, model.Name("results"), model.FormerName("Write")); err != nil {
 		t.Fatal(err)
@@ -63,6 +64,6 @@ func renameSink(t *testing.T, o textio.WriteOptions) {
 		got = append(got, strings.Fields(string(b))...)
 	}
 	if slices.Sort(got); !slices.Equal(got, []string{"a", "b", "c", "d"}) {
-		t.Errorf("the files have %q", got)
+		t.Errorf("the files contain %q", got)
 	}
 }

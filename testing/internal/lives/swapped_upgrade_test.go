@@ -23,14 +23,14 @@ import (
 func firstDigit(w string) string { return w[1:2] }
 func lastDigit(w string) string  { return w[len(w)-1:] }
 
-// A keying gives each word the key that it is counted by.
+// A keying maps each word to the key by which it is counted.
 type keying func(words model.PCollection[string]) model.PCollection[string]
 
 func by(key func(string) string) keying {
 	return func(words model.PCollection[string]) model.PCollection[string] { return transforms.Map(words, key) }
 }
 
-// counting counts words in several ways, without names.
+// counting returns a pipeline version with one unnamed Count transform per keying.
 func counting(ways ...keying) version {
 	return version{"", 2, func(folder string, words model.PCollection[string]) {
 		var all []model.PCollection[model.KV[string, int64]]
@@ -42,8 +42,8 @@ func counting(ways ...keying) version {
 	}}
 }
 
-// literals returns the keyings of a program, and those of its next version, in which they have changed places. Each literal stands
-// here twice, since the two versions are compiled apart.
+// literals returns the keyings of two program versions; the second has them in swapped order. Each function literal is
+// written twice, because real versions are compiled separately.
 func literals() (before, after []keying) {
 	before = []keying{by(func(w string) string { return w[:2] }), by(func(w string) string { return w[1:] })}
 	after = []keying{by(func(w string) string { return w[1:] }), by(func(w string) string { return w[:2] })}
@@ -56,8 +56,7 @@ func parts(i int) keying {
 	}
 }
 
-// Two transforms without names that change places have each other's names. None may continue with the state of the
-// other.
+// Swapping two unnamed transforms also swaps their generated names. Neither may resume from the other's state.
 func TestTransformsWithoutNamesThatChangePlacesAreRejected(t *testing.T) {
 	before, after := literals()
 	first, last := by(firstDigit), by(lastDigit)
@@ -92,7 +91,7 @@ func TestTransformsWithoutNamesThatChangePlacesAreRejected(t *testing.T) {
 	}
 }
 
-// State from older versions has no lineage. A job resumes from it as before.
+// Checkpoints written by older releases contain no lineage information. A job can still resume from them.
 func TestStateWithoutLineageIsKept(t *testing.T) {
 	folder := fixture(t, 5000)
 	first, last := by(firstDigit), by(lastDigit)
@@ -105,7 +104,8 @@ func TestStateWithoutLineageIsKept(t *testing.T) {
 	}
 }
 
-// forgetMarks removes from the manifests in a state directory what older versions did not save, and seals them again.
+// forgetMarks rewrites the manifests in a state directory without the fields that older releases did not write, and
+// recomputes their checksums.
 func forgetMarks(t *testing.T, dir string) {
 	t.Helper()
 	added := regexp.MustCompile(`(?s),\n      "(marks|inputs)": \[.*?\n      \]`)
@@ -128,7 +128,7 @@ func forgetMarks(t *testing.T, dir string) {
 	}
 }
 
-// A latest is a sink of upserts that keeps nothing.
+// A latest is an upsert sink that discards its input.
 type latest struct{}
 
 func (latest) Changelog() (sink.Changelog, string) { return sink.Upserts, "" }
@@ -151,8 +151,8 @@ func (latest) Abort(context.Context, []sink.Committable) error { return nil }
 
 func (latest) Close() error { return nil }
 
-// A Write keeps the rows of a table that change their keys. Two Writes without names must not continue with those of
-// each other.
+// A Write of a rekeyed table keeps the table's rows in its state. Two unnamed Writes must not resume from each other's
+// state.
 func TestWritesWithoutNamesThatChangePlacesAreRejected(t *testing.T) {
 	type row = model.KV[string, string]
 	byFirst := func(r row) row { return model.KVOf(firstDigit(r.Key), r.Key) }

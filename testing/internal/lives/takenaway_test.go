@@ -35,9 +35,9 @@ func init() {
 	}
 }
 
-// Processes are killed while another one moves their committed files away. The moved
-// files and the remaining ones together have what one undisturbed run writes. No name
-// comes twice, and no hidden file stays.
+// Processes are killed while a concurrent consumer moves their committed files to another directory. The moved and
+// remaining files together must match the output of an uninterrupted job. No file name may be reused, and no hidden
+// file may remain.
 func TestKilledWhileFilesAreRemoved(t *testing.T) {
 	thorough.SkipUnlessEnabled(t, "kills processes at random")
 	if testing.Short() {
@@ -54,23 +54,23 @@ func TestKilledWhileFilesAreRemoved(t *testing.T) {
 	killed, resumed := killUntilDone(t, fiveSinks, folder)
 	stop()
 	if got := committed(t, archive); !slices.Equal(got, want) {
-		t.Errorf("after %d kills, %d lines were committed, and differ from the %d of an undisturbed run:\n%s", killed, len(got), len(want), firstDifference(got, want))
+		t.Errorf("after %d kills, the %d committed lines differ from the %d lines of an uninterrupted job:\n%s", killed, len(got), len(want), firstDifference(got, want))
 	}
 	if hidden, err := filepath.Glob(filepath.Join(folder, ".*.tmp")); err != nil || len(hidden) > 0 {
 		t.Errorf("%d hidden files are left, such as %v, %v", len(hidden), hidden[:min(3, len(hidden))], err)
 	}
 	if resumed < min(3, *kills/2) {
-		t.Errorf("of %d processes that were killed, only %d had gone on from a checkpoint", killed, resumed)
+		t.Errorf("of %d killed processes, only %d had resumed from a checkpoint", killed, resumed)
 	}
 	files, err := os.ReadDir(archive)
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Logf("%d kills, %d of processes that had gone on from a checkpoint; %d files were taken away", killed, resumed, len(files))
+	t.Logf("%d kills, %d of them after resuming from a checkpoint; %d files were moved", killed, resumed, len(files))
 }
 
-// takeAway moves committed files from folder to archive, until stop is called. Stop moves
-// the rest.
+// takeAway moves committed files from folder to archive until stop is called. Calling stop also moves any remaining
+// files.
 func takeAway(t *testing.T, folder, archive string) (stop func()) {
 	take := func() {
 		names, err := filepath.Glob(filepath.Join(folder, "out*"))
@@ -80,7 +80,7 @@ func takeAway(t *testing.T, folder, archive string) (stop func()) {
 		for _, name := range names {
 			err := os.Link(name, filepath.Join(archive, filepath.Base(name)))
 			if errors.Is(err, fs.ErrExist) {
-				t.Errorf("%s was taken away, and is there again", filepath.Base(name))
+				t.Errorf("%s reappeared after it was moved", filepath.Base(name))
 			}
 			if err := errors.Join(err, os.Remove(name)); err != nil {
 				t.Error(err)

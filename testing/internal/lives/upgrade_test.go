@@ -85,7 +85,8 @@ var laterVersions = []version{
 	}},
 }
 
-// run runs a version until so many words are read, or to its end.
+// run runs the version and stops it when the number of words read equals until. If until is negative, the job runs to
+// completion.
 func (v version) run(t *testing.T, folder string, o millrace.Options, until int64) error {
 	t.Helper()
 	var p model.Pipeline
@@ -110,7 +111,7 @@ func TestNewVersionResumesWhereTheOldOneStopped(t *testing.T) {
 			if err := version1.run(t, folder, saved(folder), 15_000); !errors.Is(err, runners.ErrStopped) {
 				t.Fatal(err)
 			}
-			// Stop once more, so that there is state of both versions side by side.
+			// Stop again, so that the checkpoint contains state written by both versions.
 			o := saved(folder)
 			if err := v.run(t, folder, o, 5000); !errors.Is(err, runners.ErrStopped) {
 				t.Fatal(err)
@@ -146,7 +147,7 @@ func TestUnclaimedStateIsDroppedOnlyIfAllowed(t *testing.T) {
 		t.Fatalf("got %v", err)
 	}
 	if after := listing(t, filepath.Join(folder, "state")); !slices.Equal(before, after) {
-		t.Errorf("the state had %v, and has %v", before, after)
+		t.Errorf("the state directory changed from %v to %v", before, after)
 	}
 	o := saved(folder)
 	o.AllowDroppedState = true
@@ -169,12 +170,12 @@ func TestUnclaimedStateIsDroppedOnlyIfAllowed(t *testing.T) {
 		n += count
 	}
 	if n == 0 || n > 40_000-15_000 {
-		t.Errorf("%d words were counted, and 15,000 had been dropped before", n)
+		t.Errorf("%d words were counted, although the state of 15,000 was dropped", n)
 	}
 }
 
-// Transforms without a name are numbered, and another one in front takes the number of the
-// first. It must not take its state.
+// Unnamed transforms are numbered in order, so a transform inserted earlier takes the number of an existing one. It
+// must not also take that transform's state.
 func TestATransformWithoutANameDoesNotGetTheStateOfAnother(t *testing.T) {
 	one := version{"one count", 2, func(folder string, words model.PCollection[string]) {
 		put(folder, transforms.CombinePerKey(hourly(words), count1))
@@ -200,7 +201,7 @@ func TestATransformWithoutANameDoesNotGetTheStateOfAnother(t *testing.T) {
 		t.Fatal(err)
 	}
 	if err := one.run(t, folder, saved(folder), -1); err == nil {
-		t.Error("the first version goes on from the state of the second")
+		t.Error("the first version resumed from the state of the second, want an error")
 	}
 	if err := named.run(t, folder, saved(folder), -1); err != nil {
 		t.Fatal(err)

@@ -40,7 +40,7 @@ func (countingLonger) Merge(a, b tallyLonger) tallyLonger {
 }
 func (countingLonger) Result(a tallyLonger) int64 { return int64(a.N) }
 
-// A yearly has the settings in which the versions of one program differ.
+// A yearly contains the settings that vary between versions of the program.
 type yearly struct {
 	windows model.WindowingStrategy
 	filter  bool
@@ -51,7 +51,7 @@ type yearly struct {
 
 var everySecond = model.WindowingStrategy{Windows: windowing.Fixed{Size: time.Second}}
 
-// yearlyVersion is a version whose accumulators have type A.
+// yearlyVersion returns a pipeline version with accumulators of type A.
 func yearlyVersion[A any](name string, parallelism int, y yearly, count func() model.Combiner[int, A, int64]) version {
 	return version{name, parallelism, func(folder string, words model.PCollection[string]) {
 		if y.filter {
@@ -69,8 +69,8 @@ func yearlyVersion[A any](name string, parallelism int, y yearly, count func() m
 	}}
 }
 
-// This simulates a year of upgrades. Each version resumes from the state of the previous one. A rejected version leaves
-// the state unchanged. Together they commit what a single version would have.
+// This test simulates a year of upgrades. Each version resumes from the state of the previous one, and a rejected
+// version leaves the state unchanged. The combined output must equal that of a single version.
 func TestAYearOfUpgrades(t *testing.T) {
 	y := yearly{windows: everySecond, names: []model.Option{model.Name("count")}}
 	versions := []version{yearlyVersion("the first", 2, y, count1)}
@@ -105,10 +105,10 @@ func TestAYearOfUpgrades(t *testing.T) {
 	before := listing(t, filepath.Join(folder, "state"))
 	for why, v := range refused {
 		if err := v.run(t, folder, o, -1); err == nil || !strings.Contains(err.Error(), why) {
-			t.Errorf("%s: it ended with %v, want %q", v.name, err, why)
+			t.Errorf("%s: got error %v, want %q", v.name, err, why)
 		}
 		if after := listing(t, filepath.Join(folder, "state")); !slices.Equal(before, after) {
-			t.Fatalf("%s: the state had %v, and has %v", v.name, before, after)
+			t.Fatalf("%s: the state directory changed from %v to %v", v.name, before, after)
 		}
 	}
 	if err := last.run(t, folder, o, -1); err != nil {

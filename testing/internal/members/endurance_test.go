@@ -105,7 +105,7 @@ func TestEndurance(t *testing.T) {
 	// A changelog holds two snapshots and the changes between them, and each partition keeps up to a segment of deleted
 	// records.
 	if limit := 5*stateBytes + 2*keyGroups*(16<<20); slices.Max(disk) > limit {
-		t.Errorf("a broker has more than %d MB", limit>>20)
+		t.Errorf("a broker uses more than %d MB of disk space", limit>>20)
 	}
 }
 
@@ -114,7 +114,7 @@ type fault struct {
 	inject func()
 }
 
-// enduranceFaults returns the same sequence for each quarter of the test.
+// enduranceFaults returns the faults to inject. The same sequence repeats in each quarter of the test.
 func enduranceFaults(a *app, input *feeder) (faults []fault) {
 	broker := func(subcommand string, node int) {
 		if out, err := exec.Command("sh", "-c", fmt.Sprintf(*brokerCommand+" -node %d", subcommand, node)).CombinedOutput(); err != nil {
@@ -159,7 +159,7 @@ func residentBytes(t *testing.T, p *process) int64 {
 	return kilobytes << 10
 }
 
-// largestReplicaBytes returns the disk space of the runner's topics on the broker that has the most.
+// largestReplicaBytes returns the maximum disk space that the runner's topics use on any one broker.
 func (a *app) largestReplicaBytes(admin *kadm.Client) (largest int64) {
 	brokers, err := admin.DescribeAllLogDirs(a.t.Context(), nil)
 	if len(brokers) == 0 { // one broker may still be starting

@@ -36,10 +36,10 @@ const (
 
 func TestMembersThatAreKilledAndPausedCommitWhatTheDirectRunnerDoes(t *testing.T) {
 	if os.Getenv("MILLRACE_KAFKA") == "" {
-		t.Skip("enable with: .ci/soak members (or set MILLRACE_KAFKA as go run ./testing/services/kafka up says)")
+		t.Skip("enable with: .ci/soak members (or set MILLRACE_KAFKA as printed by go run ./testing/services/kafka up)")
 	}
 	if *outages > 0 && *outage == "" {
-		t.Fatal("-outages needs the command of -outage")
+		t.Fatal("-outages requires -outage")
 	}
 	seed := cmp.Or(*seed, rand.Uint64())
 	a := newApp(t)
@@ -73,7 +73,7 @@ func (a *app) compareWithDirectRunner(events int64) {
 	a.readLogs()
 }
 
-// An app is three members, and where they read and write.
+// An app is a Kafka runner application with three workers, and its input and output locations.
 type app struct {
 	t                   *testing.T
 	name, input, folder string
@@ -116,8 +116,8 @@ func (a *app) start(i int) {
 	a.all = append(a.all, a.members[i])
 }
 
-// shortIntervalArgs returns the flags of a worker in the kill test. The third has no disk, and the others keep copies of
-// each other's key groups. The first spills its state.
+// shortIntervalArgs returns the flags for worker i in the kill test. Workers 0 and 1 keep standby replicas of each
+// other's key groups, and worker 2 has no local disk. Worker 0 also spills its state.
 func (a *app) shortIntervalArgs(i int) []string {
 	args := []string{
 		"-session-timeout", sessionTimeout.String(), "-transaction-every", "100ms", "-checkpoint-every", "500ms",
@@ -139,7 +139,7 @@ func (a *app) mustRun() {
 	}
 }
 
-// disturb injects the faults. A pause or an outage overlaps the following faults.
+// disturb injects the faults. It does not wait for a pause or an outage to end before it injects the next fault.
 func (a *app) disturb(r *rand.Rand) {
 	faults := slices.Concat(slices.Repeat([]string{"kill"}, *kills), slices.Repeat([]string{"pause"}, *pauses), slices.Repeat([]string{"outage"}, *outages))
 	r.Shuffle(len(faults), func(i, j int) { faults[i], faults[j] = faults[j], faults[i] })
@@ -149,7 +149,7 @@ func (a *app) disturb(r *rand.Rand) {
 	for n, kind := range faults {
 		i := r.IntN(len(a.members))
 		p := a.members[i]
-		if r.IntN(4) > 0 || kind == "outage" { // or all faults might meet members that are still joining
+		if r.IntN(4) > 0 || kind == "outage" { // otherwise all faults might hit workers that are still joining
 			a.awaitWork(p)
 		}
 		time.Sleep(time.Duration(r.Int64N(int64(sessionTimeout))))
@@ -183,7 +183,7 @@ func (a *app) awaitWork(p *process) {
 	for began := time.Now(); !p.works(a.t); time.Sleep(20 * time.Millisecond) {
 		if a.mustRun(); time.Since(began) > patience {
 			a.dumpStacks()
-			a.t.Fatalf("the member of %s has committed nothing in %v; the logs end with the stacks", p.log, patience)
+			a.t.Fatalf("the worker with log %s committed nothing in %v; stack traces are at the end of the logs", p.log, patience)
 		}
 	}
 }
@@ -211,12 +211,13 @@ func (a *app) direct(events int64) results {
 	count := kinds(want["topic"])
 	t.Logf("the direct runner has these lines in each of three sinks: %v; and %d rows in the table", count, len(want["table"]))
 	if count["event"] != int(events) || len(count) < 6 || len(want["table"]) == 0 {
-		t.Fatalf("these are not the results of %d events", events)
+		t.Fatalf("the direct runner's results are incomplete for %d events", events)
 	}
 	return want
 }
 
-// await returns when the members have committed the results. It gives up if these stay wrong and unchanged.
+// await waits until the workers have committed the expected results. It fails the test if the results are wrong and
+// have stopped changing.
 func (a *app) await(topic *tail, want results) {
 	began := time.Now()
 	for last, changed := "", began; ; time.Sleep(time.Second) {
@@ -241,7 +242,7 @@ func (a *app) readLogs() {
 	for _, p := range a.all {
 		text := p.output(a.t)
 		if all.WriteString(text); strings.Contains(text, saysDropped) {
-			a.t.Errorf("the member of %s has dropped elements", p.log)
+			a.t.Errorf("the worker with log %s dropped elements", p.log)
 		}
 	}
 	count := func(s string) int { return strings.Count(all.String(), s) }

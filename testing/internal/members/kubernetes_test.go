@@ -29,7 +29,7 @@ import (
 
 const ordersProgram, ordersTopic, ordersGroup = "orders", "orders", "orders-input"
 
-// orders is the program that the page's Deployment assumes.
+// orders is the program that the Deployment in the Kafka runner's documentation runs.
 func orders(args []string) int {
 	return millrace.Program{Flags: flag.NewFlagSet(ordersProgram, flag.ContinueOnError), Build: func(p *model.Pipeline) error {
 		records := kafkaio.Read(p, kafkaio.ReadOptions{Cluster: kafkaio.Cluster{Brokers: brokers()}, Topics: []string{ordersTopic}, Group: ordersGroup, Start: kafkaio.Earliest()})
@@ -38,23 +38,24 @@ func orders(args []string) int {
 	}}.Run(args, os.Stdout, os.Stderr)
 }
 
-// A manifest is the section of the page that has the Deployment.
+// A manifest is the documentation section that contains the Kubernetes Deployment.
 type manifest struct {
 	t    *testing.T
 	text string
 }
 
-// find returns what the group of a pattern matches.
+// find returns the text matched by the first capture group of pattern.
 func (m manifest) find(pattern string) string {
 	m.t.Helper()
 	found := regexp.MustCompile(pattern).FindStringSubmatch(m.text)
 	if found == nil {
-		m.t.Fatalf("the Deployment has nothing like %s", pattern)
+		m.t.Fatalf("the Deployment contains no match for %s", pattern)
 	}
 	return found[1]
 }
 
-// args returns the container's arguments. Each address and path must fit the rest of the file, and gives way to one of the test.
+// args returns the container's arguments. It checks that each address and path is consistent with the rest of the
+// manifest, and replaces it with a local value for the test.
 func (m manifest) args(token string) (args []string) {
 	m.t.Helper()
 	if err := json.Unmarshal([]byte(m.find(`args: (.*)`)), &args); err != nil {
@@ -98,7 +99,7 @@ func TestDocumentedDeploymentMatchesTheProgram(t *testing.T) {
 		t.Helper()
 		for began := time.Now(); !holds(); time.Sleep(10 * time.Millisecond) {
 			if p.mustRun(t); time.Since(began) > patience/3 {
-				p.fatal(t, "it never happens that "+what)
+				p.fatal(t, "timed out waiting until "+what)
 			}
 		}
 	}
@@ -120,14 +121,16 @@ func TestDocumentedDeploymentMatchesTheProgram(t *testing.T) {
 	p.signal(syscall.SIGTERM)
 	p.mustEndWell(t)
 
-	// A stop waits 10 s each for long work, for the last step and for user code, and then for the group.
+	// A graceful stop waits up to 10 s each for long-running work, the last transaction and user code, and then waits for
+	// the consumer group.
 	if grace, _ := strconv.Atoi(m.find(`terminationGracePeriodSeconds: (\d+)`)); grace < 60 {
 		t.Errorf("a member may need more than %d s to stop", grace)
 	}
 	m.find(fmt.Sprintf(`scaleTargetRef: {name: (%s)}`, m.find(`kind: Deployment\s+metadata:\s+name: (.*)`)))
 }
 
-// probes asks as the kubelet does: by the pod's address, and without a token.
+// probes sends a request the way the kubelet does, addressed to the pod's IP and without a token. It returns the HTTP
+// status.
 func probes(t *testing.T, url string) (status int) {
 	req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, url, nil)
 	if err != nil {

@@ -45,8 +45,8 @@ const (
 	probe, probeEvery     = "?", 20 * time.Millisecond
 )
 
-// heavy keeps a value for each key. A record with a value changes nothing; if it is a probe, heavy logs when its key
-// group received it.
+// heavy is a program that stores a large value for the key of each empty record. Other records leave the state
+// unchanged. For a probe record, it logs the arrival time and the key group.
 func heavy(args []string) int {
 	flags := flag.NewFlagSet(heavyProgram, flag.ContinueOnError)
 	input := flags.String("input", "", "the topic of the keys")
@@ -72,7 +72,7 @@ func heavy(args []string) int {
 			if e.Value != "" {
 				return nil
 			}
-			value, random := make([]byte, 0, valueBytes), rand.NewPCG(e.Key, 0) // which no compression shrinks
+			value, random := make([]byte, 0, valueBytes), rand.NewPCG(e.Key, 0) // incompressible data
 			for len(value) < valueBytes {
 				value = binary.BigEndian.AppendUint64(value, random.Uint64())
 			}
@@ -87,7 +87,7 @@ var keyHash, _ = coder.HashOf[uint64]()
 
 func groupOf(key uint64) int { return backend.KeyGroup(keyHash(&key), moveGroups) }
 
-// keysOf returns the next key of a key group with each call.
+// keysOf returns a function that generates successive keys in the given key group.
 func keysOf(group int) func() []byte {
 	var key uint64
 	return func() []byte {
@@ -97,13 +97,14 @@ func keysOf(group int) func() []byte {
 	}
 }
 
-// BenchmarkAHeavyKeyGroupMoves stops the worker that has it. It prints the longest time for which that key group takes
-// no element, the same for the others, and for how long backpressure has paused the sources. A step takes 100 ms, so no
-// pause is shorter. The case "crash" kills the worker instead, and also prints the takeover time: from the moment at which
-// the consumer group reassigns the key group until it takes an element.
+// BenchmarkAHeavyKeyGroupMoves stops the worker that owns a key group with a large state. It reports the longest
+// processing pause of that key group, the longest pause of the other key groups, and how long backpressure paused the
+// sources. Transactions commit every 100 ms, so no pause is shorter than that. The "crash" case kills the worker
+// instead, and also reports the takeover time, measured from the consumer group's reassignment of the key group until
+// the key group processes an element.
 func BenchmarkAHeavyKeyGroupMoves(b *testing.B) {
 	if os.Getenv("MILLRACE_KAFKA") == "" {
-		b.Skip("enable with MILLRACE_KAFKA, as go run ./testing/services/kafka up says")
+		b.Skip("enable with MILLRACE_KAFKA, as printed by go run ./testing/services/kafka up")
 	}
 	for _, name := range []string{"cluster", "store", "standby", "spilling", "crash"} {
 		b.Run(name, func(b *testing.B) {
@@ -154,7 +155,7 @@ func move(b *testing.B, folder string, crash bool, options []string) {
 		members[0].mustEndWell(b)
 	}
 	await(b, members[1:], func() bool { return last(b, members[1], saysProbe, heavyOne).After(stopped) })
-	time.Sleep(5 * time.Second) // in which it catches up
+	time.Sleep(5 * time.Second) // let the new owner catch up
 	ended := time.Now()
 	var others time.Duration
 	for group := range heavyOne {
@@ -171,8 +172,8 @@ func move(b *testing.B, folder string, crash bool, options []string) {
 	b.ReportMetric(float64(len(paused))*reportEvery.Seconds(), "s-paused")
 }
 
-// feed writes the heavy keys, and then probes for all key groups until stop is called. One partition keeps them in that order.
-// Once busy is set, it adds other traffic.
+// feed writes the keys of the large key group, and then writes probe records for all key groups until stop is called.
+// It uses a single partition to preserve that order. Once busy is set, it also writes background traffic.
 func feed(b *testing.B, topic string, busy *atomic.Bool) (stop func()) {
 	cl := connect(b, kgo.DefaultProduceTopic(topic), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerLinger(0))
 	next := keysOf(heavyOne)
@@ -206,7 +207,8 @@ func await(b *testing.B, members []*process, holds func() bool) {
 	}
 }
 
-// said returns when a worker logged a message about a key group, or about none if that is -1.
+// said returns the times at which a worker logged the given message for a key group. A group of -1 selects messages
+// without a key group.
 func said(b *testing.B, p *process, what string, group int) (times []time.Time) {
 	for line := range strings.Lines(p.output(b)) {
 		var at int64
@@ -220,7 +222,7 @@ func said(b *testing.B, p *process, what string, group int) (times []time.Time) 
 	return times
 }
 
-// firstAssignmentAfter returns when a worker first logged new key groups after the given time.
+// firstAssignmentAfter returns the time of the first key group assignment that a worker logged after since.
 func firstAssignmentAfter(b *testing.B, p *process, since time.Time) time.Time {
 	for line := range strings.Lines(p.output(b)) {
 		stamp, message, _ := strings.Cut(strings.TrimPrefix(line, "time="), " ")

@@ -11,7 +11,7 @@ import (
 	"time"
 )
 
-// programVariable makes the test binary run the program.
+// programVariable is the environment variable that makes the test binary run a pipeline program instead of the tests.
 const programVariable = "MILLRACE_MEMBERS_PROGRAM"
 
 func TestMain(m *testing.M) {
@@ -33,12 +33,12 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// A process runs the program.
+// A process is a subprocess that runs a pipeline program.
 type process struct {
 	cmd   *exec.Cmd
 	log   string
 	ended chan struct{}
-	wakes time.Time // from its last pause
+	wakes time.Time // the end of its last pause
 }
 
 func start(t testing.TB, log string, args ...string) *process {
@@ -58,13 +58,13 @@ func start(t testing.TB, log string, args ...string) *process {
 	}
 	go func() {
 		defer close(p.ended)
-		_ = p.cmd.Wait() // ProcessState has it
+		_ = p.cmd.Wait() // the result is in ProcessState
 	}()
 	t.Cleanup(p.kill)
 	return p
 }
 
-// signal does nothing to a process that has ended.
+// signal sends s to the process. It has no effect if the process has exited.
 func (p *process) signal(s syscall.Signal) { _ = p.cmd.Process.Signal(s) }
 
 func (p *process) kill() {
@@ -89,7 +89,7 @@ func (p *process) output(t testing.TB) string {
 
 func (p *process) works(t testing.TB) bool { return strings.Contains(p.output(t), saysWorking) }
 
-// fatal ends the test with the end of the process's log.
+// fatal fails the test and prints the tail of the process's log.
 func (p *process) fatal(t testing.TB, what string) {
 	t.Helper()
 	text := p.output(t)
@@ -100,7 +100,7 @@ func (p *process) mustRun(t testing.TB) {
 	t.Helper()
 	select {
 	case <-p.ended:
-		p.fatal(t, "a member has ended by itself, with "+p.cmd.ProcessState.String())
+		p.fatal(t, "a worker exited unexpectedly with "+p.cmd.ProcessState.String())
 	default:
 	}
 }
@@ -110,10 +110,10 @@ func (p *process) mustEndWell(t testing.TB) {
 	select {
 	case <-p.ended:
 	case <-time.After(patience):
-		p.signal(syscall.SIGQUIT) // for its stacks
+		p.signal(syscall.SIGQUIT) // dump its stack traces
 		<-p.ended
 	}
 	if !p.cmd.ProcessState.Success() {
-		p.fatal(t, "a process has not ended well: "+p.cmd.ProcessState.String())
+		p.fatal(t, "a process failed: "+p.cmd.ProcessState.String())
 	}
 }

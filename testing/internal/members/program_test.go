@@ -24,9 +24,9 @@ import (
 	"github.com/millrace/millrace/windowing"
 )
 
-// This file is the program that the members run, and the direct runner, too.
+// This file contains the program that runs both on the Kafka runner's workers and on the direct runner.
 
-// An event is a record of the input. No two have the same time.
+// An event is an input record. Event times are unique.
 type event struct {
 	ID     int64 // negative in the last record of a partition, which only moves the watermark
 	At     model.Timestamp
@@ -47,13 +47,13 @@ func decode(r kafkaio.Record) (e event) {
 	return e
 }
 
-// What a process prints for the test.
+// Messages that a process prints for the test to detect.
 const (
 	saysWorking = "TEST: the member has committed a step"
 	saysDropped = "TEST: elements were dropped"
 )
 
-// A place is where a job writes.
+// A place is the output topic and output directory of a job.
 type place struct{ topic, folder string }
 
 func (p place) files() string  { return filepath.Join(p.folder, "files") }
@@ -100,12 +100,12 @@ func in[T any](c model.PCollection[T], w model.WindowFn) model.PCollection[T] {
 	return transforms.Window(c, model.WindowingStrategy{Windows: w})
 }
 
-// lines begins each line with its kind and window, and leaves the windows.
+// lines formats each element as a line prefixed with kind and the element's window, and moves it to the global window.
 func lines[T any](kind string, c model.PCollection[T]) model.PCollection[string] {
 	return in(transforms.MapElement(c, func(e model.Element[T]) string { return fmt.Sprint(kind, " ", e.Window, " ", e.Value) }), windowing.Global{})
 }
 
-// build makes results that do not depend on the order in which events come.
+// build adds transforms and sinks whose results do not depend on the arrival order of events.
 func build(events model.PCollection[event], largeValues int64, to place) {
 	second := windowing.Fixed{Size: time.Second}
 	sums := transforms.CombinePerKey(in(amounts(events), second), transforms.Sum, model.Name("sums"))
@@ -127,7 +127,7 @@ func build(events model.PCollection[event], largeValues int64, to place) {
 		return fmt.Sprint(e.ID, " has ", e.Amount, " of ", sum)
 	}, model.Name("shares"))
 
-	// Each sink gets all of these. With the lines of events, it has one for each record that was read.
+	// Each sink receives all of these lines. The "event" lines give it one line per input record.
 	all := transforms.Flatten(lines("event", ids(events)), lines("team", teams), lines("session", sessions), lines("balance", balances), lines("pair", pairs), lines("share", shares))
 	if largeValues > 0 {
 		all = transforms.Flatten(all, lines("version", rewriteLargeValues(events, largeValues)))
@@ -137,14 +137,15 @@ func build(events model.PCollection[event], largeValues int64, to place) {
 	textio.Write(all, filepath.Join(to.files(), "lines"), textio.WriteOptions{}, model.Name("files"))
 	transforms.Write(all, outbox.Sink("outbox", to.deliver), model.Name("outbox"))
 
-	// A row has the last amount of some event. Retractions go through the second shuffle.
+	// Each row holds the amount of the latest event with its key. Updates send retractions through the second shuffle.
 	rows := transforms.Table(transforms.Map(every(5, 3), func(e event) model.KV[int64, int64] { return model.KVOf(e.ID%9973, e.Amount) }), model.Name("rows"))
 	counts := transforms.Count(transforms.Values(rows), model.Name("counts"))
 	textio.Write(transforms.Map(counts, func(c model.KV[int64, int64]) string { return fmt.Sprint("count ", c) }),
 		filepath.Join(to.files(), "table"), textio.WriteOptions{ChangeColumn: true}, model.Name("table"))
 }
 
-// deliver appends to one file. A kill may cut a write short, so each begins a line and has a mark at its end.
+// deliver appends a line to the outbox file. A kill may truncate a write, so each write starts on a new line and ends
+// with a terminator.
 func (p place) deliver(_ context.Context, key, line string) error {
 	f, err := os.OpenFile(p.outbox(), os.O_WRONLY|os.O_APPEND|os.O_CREATE, 0o644)
 	if err != nil {
@@ -154,7 +155,8 @@ func (p place) deliver(_ context.Context, key, line string) error {
 	return errors.Join(err, f.Close())
 }
 
-// A ledger emits the balance of a user after each two seconds with events. So a fault shows in all later lines.
+// A ledger emits a user's running balance after each two-second period that contains events. A lost or duplicated event
+// therefore affects all later lines.
 type ledger struct {
 	balance state.Value[int64]
 	open    state.Map[string, int64]

@@ -14,7 +14,8 @@ import (
 	"testing"
 )
 
-// Results say how often each sink has each line. The table has what was inserted, less what was deleted.
+// results maps each sink to the number of occurrences of each line. For the table sink, the count is insertions minus
+// deletions.
 type results map[string]map[string]int
 
 func (p place) results(t *testing.T, topic *tail) results {
@@ -81,7 +82,7 @@ func kinds(lines map[string]int) map[string]int {
 	return count
 }
 
-// difference is "" if r has exactly the lines of want.
+// difference describes how r differs from want. It returns "" if they contain the same lines.
 func (r results) difference(want results) (text string) {
 	for _, sink := range slices.Sorted(maps.Keys(want)) {
 		for _, side := range []struct {
@@ -102,7 +103,7 @@ func (r results) difference(want results) (text string) {
 	return text
 }
 
-// hidden returns the files and directories that readers do not see.
+// hidden returns the output files and directories whose names start with a dot.
 func (p place) hidden(t *testing.T) (names []string) {
 	t.Helper()
 	err := filepath.WalkDir(p.files(), func(path string, d fs.DirEntry, err error) error {

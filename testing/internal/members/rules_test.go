@@ -17,7 +17,8 @@ var mutate = flag.Bool("mutate", false, "break each rule of the runner, and see 
 
 const root = "../../.."
 
-// breach returns a bug in a file of the runner. Its name begins with the number of the rule. Texts are the old and the new ones, by turns.
+// breach returns a mutation of a Kafka runner source file. The name starts with the number of the rule that it
+// violates. The texts alternate between original and replacement.
 func breach(name, file string, texts ...string) mutant.Bug {
 	b := mutant.Bug{Name: name}
 	for i := 0; i < len(texts); i += 2 {
@@ -26,7 +27,7 @@ func breach(name, file string, texts ...string) mutant.Bug {
 	return b
 }
 
-// breaches break the rules in the doc of the package runners/kafka.
+// breaches are mutations that violate the rules listed in the package documentation of runners/kafka.
 var breaches = []mutant.Bug{
 	breach("1: watermarks come before the blocks", "transaction.go",
 		"		for to, values := range p.Sent {\n", "		for _, v := range t.plan.Broadcasts(nil, parts, false) {\n			for to := range t.KeyGroups {\n				put(blocks, to, nil, v)\n			}\n		}\n		for to, values := range p.Sent {\n"),
@@ -83,7 +84,7 @@ func TestTheTestsOfARuleFailWhenItIsBroken(t *testing.T) {
 			if _, failure, failed := bytes.Cut(out, []byte("--- FAIL")); failed {
 				t.Logf("%s: noticed by%s", b.Name, bytes.Join(bytes.SplitN(failure, []byte("\n"), 3)[:2], nil))
 			} else {
-				t.Errorf("%s: not noticed: %v\n%s", b.Name, err, out[max(0, len(out)-2000):])
+				t.Errorf("%s: mutation not detected: %v\n%s", b.Name, err, out[max(0, len(out)-2000):])
 			}
 		})
 	}

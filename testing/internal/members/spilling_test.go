@@ -27,7 +27,7 @@ var budget = flag.Int("budget", 128, "the -state-memory of BenchmarkSpilling, in
 
 const largeProgram = "large"
 
-// large stores a value for each key, and then updates as many keys at random.
+// large is a program that stores a value for each key, and then performs the same number of updates on random keys.
 func large(args []string) int {
 	flags := flag.NewFlagSet(largeProgram, flag.ContinueOnError)
 	keys := flags.Int64("keys", 0, "the number of keys")
@@ -56,7 +56,7 @@ func large(args []string) int {
 // runner's rate relative to the direct runner's, and the peak resident memory of each relative to the budget.
 func BenchmarkSpilling(b *testing.B) {
 	if os.Getenv("MILLRACE_KAFKA") == "" {
-		b.Skip("enable with MILLRACE_KAFKA, as go run ./testing/services/kafka up says")
+		b.Skip("enable with MILLRACE_KAFKA, as printed by go run ./testing/services/kafka up")
 	}
 	run := func(name string, args ...string) time.Duration {
 		began := time.Now()

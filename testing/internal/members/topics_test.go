@@ -20,11 +20,11 @@ import (
 	"github.com/millrace/millrace/model"
 )
 
-// This file fills the input, and reads the topics of results.
+// This file writes the input topic and reads the result topics.
 
 const (
 	partitions = 5
-	// An event comes each millisecond of event time, and is less than disorder behind.
+	// Events are one millisecond of event time apart, and are out of order by less than disorder.
 	disorder = 500 * time.Millisecond
 )
 
@@ -38,7 +38,8 @@ func connect(t testing.TB, opts ...kgo.Opt) *kgo.Client {
 	return cl
 }
 
-// createTopics makes topics with the replication of the cluster. They and those of the app stay if the test fails.
+// createTopics creates topics with the cluster's default replication factor. These topics and the application's
+// internal topics are deleted afterward, unless the test fails.
 func createTopics(t testing.TB, app string, names ...string) {
 	t.Helper()
 	cl := connect(t)
@@ -49,7 +50,7 @@ func createTopics(t testing.TB, app string, names ...string) {
 		}
 		for began := time.Now(); !allKnow(t.Context(), cl, name); time.Sleep(20 * time.Millisecond) {
 			if time.Since(began) > patience {
-				t.Fatalf("some broker does not know the new topic %s", name)
+				t.Fatalf("a broker has no metadata for the new topic %s", name)
 			}
 		}
 	}
@@ -63,7 +64,7 @@ func createTopics(t testing.TB, app string, names ...string) {
 	})
 }
 
-// allKnow reports whether each broker has heard of a topic. Until then, a member may be told that there is none.
+// allKnow reports whether every broker has metadata for the topic. Until then, a worker may get an unknown-topic error.
 func allKnow(ctx context.Context, cl *kgo.Client, topic string) bool {
 	req := kmsg.NewPtrMetadataRequest()
 	req.Topics = []kmsg.MetadataRequestTopic{{Topic: &topic}}
@@ -77,11 +78,11 @@ func allKnow(ctx context.Context, cl *kgo.Client, topic string) bool {
 // A feeder controls the goroutine that writes the input.
 type feeder struct {
 	addPartition func()
-	// finish moves the watermark past all events, and returns their number.
+	// finish advances the watermark past all events, and returns the number of events.
 	finish func() int64
 }
 
-// fill writes events until finish is called.
+// fill writes events in the background until the feeder's finish is called.
 func fill(t *testing.T, topic string, seed uint64) *feeder {
 	var added atomic.Int64 // partitions
 	cl := connect(t, kgo.DefaultProduceTopic(topic), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.UnknownTopicRetries(-1), kgo.MaxBufferedRecords(1<<20))
@@ -141,7 +142,7 @@ func fill(t *testing.T, topic string, seed uint64) *feeder {
 	}}
 }
 
-// A tail has the committed values of a topic.
+// A tail accumulates the committed values of a topic.
 type tail struct {
 	topic  string
 	client *kgo.Client
@@ -154,7 +155,7 @@ func newTail(t *testing.T, topic string) *tail {
 	return &tail{topic: topic, client: cl, next: map[int32]int64{}}
 }
 
-// read returns all values up to the present end. So it waits for the transactions that are open.
+// read returns all committed values up to the current end offsets, which requires waiting for open transactions.
 func (l *tail) read(t *testing.T) []string {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
@@ -168,7 +169,7 @@ func (l *tail) read(t *testing.T) []string {
 		if err == nil {
 			break
 		} else if ctx.Err() != nil {
-			t.Fatalf("the end of topic %s: %v", l.topic, err)
+			t.Fatalf("listing the end offsets of topic %s: %v", l.topic, err)
 		}
 		time.Sleep(100 * time.Millisecond) // a leader may be moving
 	}

@@ -53,12 +53,12 @@ func enterModule(t *testing.T) {
 	t.Chdir(dir)
 }
 
-// bug changes the only place of count.go that has the old text.
+// bug returns a mutation that replaces the only occurrence of old in count.go.
 func bug(name, old, replaced string) mutant.Bug {
 	return mutant.Bug{Name: name, Changes: []mutant.Change{{File: "count.go", Old: old, New: replaced}}}
 }
 
-// Each run has one of the bugs, wherever that is.
+// Each run of the test binary activates one mutation, regardless of the kind of declaration that it changes.
 func TestMutantsContainTheirBug(t *testing.T) {
 	thorough.SkipUnlessEnabled(t, "builds a program")
 	enterModule(t)

@@ -18,9 +18,9 @@ import (
 	"github.com/millrace/millrace/transforms"
 )
 
-// runOnNewMachine deduplicates the lines under p's "in/" into "out/" with an empty state directory, until there are
-// total lines. It then ends the job without a final checkpoint. The job has no restart strategy, so any error that
-// reaches it fails the test.
+// runOnNewMachine starts with an empty state directory and deduplicates the lines under p's "in/" into "out/". When the
+// number of output lines reaches total, it cancels the job without a final checkpoint. The job has no restart strategy,
+// so any error that reaches it fails the test.
 func (p place) runOnNewMachine(t *testing.T, address string, restore bool, total int) {
 	var pipeline model.Pipeline
 	in := textio.Read(&pipeline, at(address, p.dir+"/in/*"), textio.Options{Follow: &files.Follow{Every: time.Second}}, model.Name("In"))
@@ -87,7 +87,7 @@ func TestFailoverUnderTransientFaults(t *testing.T) {
 	failOver(t, func(r *http.Request) fault {
 		mu.Lock()
 		defer mu.Unlock()
-		// Retries pass, so that no operation uses up its attempts.
+		// Never fail a retry, so that no operation exhausts its attempts.
 		requests++
 		request := r.Method + r.URL.String()
 		if failedLast[request] = requests%7 == 0 && !failedLast[request]; !failedLast[request] {

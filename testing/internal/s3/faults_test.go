@@ -97,7 +97,7 @@ func TestAFailedUploadLeavesNoObject(t *testing.T) {
 	}
 }
 
-// Fencing relies on this.
+// Fencing relies on only one concurrent Create succeeding.
 func TestOnlyOneConcurrentCreateSucceeds(t *testing.T) {
 	p := newPlace(t)
 	for round := range 5 {

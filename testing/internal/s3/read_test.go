@@ -29,7 +29,7 @@ import (
 	"github.com/millrace/millrace/transforms"
 )
 
-// lines returns the numbers from one up to another, a line each.
+// lines returns the numbers in [from, to), one per line.
 func lines(from, to int) string {
 	var b strings.Builder
 	for n := from; n < to; n++ {
@@ -68,10 +68,10 @@ func TestAPatternFindsObjectsAsItFindsFiles(t *testing.T) {
 	counted := through(t, func(*http.Request) fault { requests.Add(1); return nil })
 	got, err := collect(t, textio.Source(at(counted, p.dir+"/in/**/*.tx?*"), textio.Options{}))
 	if check(t, err); !slices.Equal(parsed(t, got), upTo(3_000_000)) {
-		t.Errorf("%d lines came, want each of 3000000 once", len(got))
+		t.Errorf("got %d lines, want each of 3000000 once", len(got))
 	}
 	if t.Logf("23 MB in four objects took %d requests", requests.Load()); requests.Load() > 400 {
-		t.Error("that is too many")
+		t.Error("too many requests, want at most 400")
 	}
 }
 
@@ -195,7 +195,7 @@ func TestObjectThatIsReplacedWhileItIsReadFailsTheJob(t *testing.T) {
 		}
 	})
 	if err := direct.Run(t.Context(), &pipeline); !errors.Is(err, source.ErrChanged) || others.Load() > 0 {
-		t.Errorf("%d lines of the other object came, and the run ends with %v", others.Load(), err)
+		t.Errorf("read %d lines of the replacement object, and the job returned %v", others.Load(), err)
 	}
 }
 
@@ -209,7 +209,8 @@ func (p place) copying(ctx context.Context, t *testing.T, state string, opts tex
 	return job.Done(), func() error { _, err := job.Wait(); return err }
 }
 
-// Runs end without a last checkpoint, at any moment. More than a thousand objects make checkpoints fold their names.
+// Jobs are canceled at arbitrary times without a final checkpoint. With more than a thousand objects, checkpoints store
+// the object names in compacted form.
 func TestEachLineOfManyObjectsComesOnceThroughCrashes(t *testing.T) {
 	p, state := newPlace(t), t.TempDir()
 	in := placeAt(t, p.dir+"-in")
@@ -229,7 +230,7 @@ func TestEachLineOfManyObjectsComesOnceThroughCrashes(t *testing.T) {
 	}
 	got, _ := p.read(t)
 	if t.Logf("%d crashes", crashes); !slices.Equal(parsed(t, got), upTo(12_000)) {
-		t.Errorf("%d lines came, want each of 12000 once", len(got))
+		t.Errorf("got %d lines, want each of 12000 once", len(got))
 	}
 }
 
@@ -240,7 +241,7 @@ func TestABucketThatFillsUpIsFollowedThroughCrashes(t *testing.T) {
 	for i := range rounds {
 		ctx, crash := context.WithTimeout(t.Context(), time.Duration(100+50*i)*time.Millisecond)
 		done, _ := p.copying(ctx, t, state, opts)
-		in.put(t, fmt.Sprint(i, "-a"), strings.TrimSpace(lines(2000*i, 2000*i+900))) // its last line has no end
+		in.put(t, fmt.Sprint(i, "-a"), strings.TrimSpace(lines(2000*i, 2000*i+900))) // no trailing newline
 		in.put(t, fmt.Sprint(i, "-b.gz"), lines(2000*i+900, 2000*i+1900))
 		in.put(t, fmt.Sprint(i, "-c"), lines(2000*i+1900, 2000*i+1950))
 		time.Sleep(100 * time.Millisecond)
@@ -260,6 +261,6 @@ func TestABucketThatFillsUpIsFollowedThroughCrashes(t *testing.T) {
 	}
 	end()
 	if err := wait(); !slices.Equal(parsed(t, got), upTo(2000*rounds)) {
-		t.Errorf("%d lines came, want each of %d once: %v", len(got), 2000*rounds, err)
+		t.Errorf("got %d lines, want each of %d once: %v", len(got), 2000*rounds, err)
 	}
 }

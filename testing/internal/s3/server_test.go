@@ -91,7 +91,7 @@ func checkPortFree(port int) error {
 	return free.Close()
 }
 
-// makeBucket returns when the bucket "files" accepts objects.
+// makeBucket creates the bucket "files" and waits until it accepts uploads.
 func makeBucket(program string) error {
 	ctx, cancel := context.WithTimeout(context.Background(), 90*time.Second)
 	defer cancel()
@@ -136,7 +136,7 @@ func placeAt(t testing.TB, dir string) place {
 	return place{b, dir}
 }
 
-// read returns the lines that readers see, and the names that they skip.
+// read returns the lines of all visible objects, and the names of the hidden objects.
 func (p place) read(t testing.TB) (lines, hidden []string) {
 	for o, err := range p.List(t.Context(), "") {
 		if check(t, err); strings.HasPrefix(o.Name, ".") {

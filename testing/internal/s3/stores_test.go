@@ -18,7 +18,7 @@ import (
 	_ "gocloud.dev/blob/s3blob"
 )
 
-// A store holds what differs between the object stores under test.
+// A store contains the settings that are specific to one of the object stores under test.
 type store struct {
 	scheme string
 	port   int
@@ -30,12 +30,14 @@ type store struct {
 	createBucket func(ctx context.Context, server string, b *blob.Bucket) error
 	// writeError sends an error response in the store's format.
 	writeError func(w http.ResponseWriter, status int, code string)
-	// throttleStatus and throttleCode are the response of the cloud service to too many requests.
+	// throttleStatus and throttleCode are the HTTP status and error code that the cloud service returns when it throttles
+	// requests.
 	throttleStatus int
 	throttleCode   string
 }
 
-// The ports are below the range of ephemeral ports. SeaweedFS uses four from weedPort on, and each one plus 2000.
+// The ports are below the ephemeral port range. SeaweedFS uses four consecutive ports starting at weedPort, and four
+// gRPC ports that are 2000 higher.
 const weedPort, azuritePort, gcsPort = 26330, 26340, 26341
 
 const identities = `{"identities": [
@@ -115,8 +117,8 @@ func writeXMLError(w http.ResponseWriter, status int, code string) {
 
 func (s store) url(address, path string) string { return s.scheme + "://" + path + s.options(address) }
 
-// ownCredentials keeps all three SDKs from the user's credentials, from metadata services and from public endpoints.
-// It points them at the local server at address.
+// ownCredentials prevents all three SDKs from using the user's credentials, metadata services and public endpoints. It
+// points them at the local server at address.
 func ownCredentials(dir, address string) {
 	for _, variable := range os.Environ() {
 		name, _, _ := strings.Cut(variable, "=")

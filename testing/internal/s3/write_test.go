@@ -30,7 +30,7 @@ var kills = flag.Int("kills", 10, "how many processes are killed")
 
 var keys = []string{"a", "A", "../b c+d", "", "\x00\xff", "é?#%", strings.Repeat("long", 100)}
 
-// numbers returns a sink with a directory for each of the keys.
+// numbers returns a sink that partitions numbers into one directory per entry of keys.
 func numbers(path string, opts textio.WriteOptions) sink.Sink[int64] {
 	by := folders.By[int64]{{Name: "k", Key: func(n int64) string { return keys[int(n)%len(keys)] }}}
 	return textio.SinkBy(path, by, func(n int64) string { return strconv.FormatInt(n, 10) }, opts)
@@ -57,7 +57,7 @@ func TestEachLineOnce(t *testing.T) {
 	newPlace(t)
 	sinktest.Check(t, upTo(90), func(t testing.TB) sinktest.Place[int64] {
 		p := newPlace(t)
-		opts := textio.WriteOptions{MaxFileBytes: 1} // so many files that some need a list
+		opts := textio.WriteOptions{MaxFileBytes: 1} // enough files that some committables need a list file
 		return sinktest.Place[int64]{
 			Sink: func() sink.Sink[int64] { return numbers(at(address, p.dir+"/out"), opts) },
 			Read: func() ([]int64, error) {
@@ -68,7 +68,7 @@ func TestEachLineOnce(t *testing.T) {
 	}, sinktest.Zombies(), sinktest.Places(6))
 }
 
-// The file is sent in pieces, so the store knows no checksum of it.
+// The file is uploaded in multiple parts, so the store has no checksum for it.
 func TestALargeFileReplacesAnother(t *testing.T) {
 	p := newPlace(t)
 	check(t, p.Put(t.Context(), "out", strings.NewReader("old\n")))
@@ -123,7 +123,8 @@ func TestErrorsGiveARemedy(t *testing.T) {
 	}
 }
 
-// The connection is lost at each request of a commit in turn. The server gets that request, and its answer is lost.
+// The test drops the connection at each request of a commit in turn. The server executes that request, but the response
+// is lost.
 func TestACommitOverALostConnection(t *testing.T) {
 	p := newPlace(t)
 	var left atomic.Int64 // requests until the loss

@@ -24,7 +24,7 @@ import (
 	"github.com/millrace/millrace/testing/streamtest"
 )
 
-// builder is for the exported tests, which are compiled into this package.
+// builder is used by the tests generated from traces, which are compiled into this package.
 var builder = tracecases.Builder
 
 func describePane(at model.Timestamp, window, pane, value string) string {
@@ -122,7 +122,8 @@ func TestExportedTestsReproduceThePanes(t *testing.T) {
 		return
 	}
 
-	// Two altered copies show that an exported test can fail: one expects another value, and one omits its panes.
+	// Two altered copies show that an exported test can fail: one expects a different value, and the other omits its
+	// expected panes.
 	alter := func(name, pattern, replacement string) []byte {
 		renamed := bytes.Replace(sources[0], []byte("TestTrace_"), []byte("TestTrace_"+name), 1)
 		return regexp.MustCompile(pattern).ReplaceAll(renamed, []byte(replacement))

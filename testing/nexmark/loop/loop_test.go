@@ -16,7 +16,7 @@ import (
 
 var full = flag.Bool("full", false, "divide the long streams among each number of workers, too")
 
-// loops are all loops, with the query that each computes.
+// loops lists all loop implementations and the query that each computes.
 var loops = []struct {
 	name  string
 	query nexmark.Query
@@ -37,7 +37,7 @@ func runner(q nexmark.Query) func(context.Context, nexmark.Config) (nexmark.Resu
 	return func(ctx context.Context, c nexmark.Config) (nexmark.Result, error) { return Run(ctx, q, c) }
 }
 
-// Implementations in several systems and languages have these results.
+// Implementations in several other systems and languages produce the same results.
 func TestKnownResults(t *testing.T) {
 	want := map[nexmark.Query]map[int64]string{
 		nexmark.Q1: {
@@ -70,8 +70,8 @@ func TestKnownResults(t *testing.T) {
 	}
 }
 
-// The result does not depend on how the events are divided among the workers, even if
-// some get none or only one kind. It is also right wherever the stream ends.
+// The result does not depend on how the events are divided among the workers, even if some workers get no events or
+// only one kind of event. It is also correct for any stream length.
 func TestAgreesWithOracle(t *testing.T) {
 	for _, l := range loops {
 		for _, events := range []int64{1, 4, 5, 49, 51, 19_999, 20_000, 20_001, 100_001, 234_567} {
@@ -97,7 +97,8 @@ func TestAgreesWithOracle(t *testing.T) {
 	}
 }
 
-// No generated bidder comes back after a pause of ten seconds, so the oracle cannot show this.
+// The generator never emits a bid after a ten-second pause of the same bidder, so comparing with the oracle does not
+// cover this case.
 func TestAPauseOfTheWholeGapEndsASession(t *testing.T) {
 	open := map[int64]session{1: {2, 0, 500}, 2: {2, 0, 500}}
 	slice := map[int64]session{1: {1, 10_499, 10_499}, 2: {1, 10_500, 10_500}}
@@ -112,7 +113,7 @@ func TestCancel(t *testing.T) {
 	for _, l := range loops {
 		ctx, cancel := context.WithCancel(t.Context())
 		time.AfterFunc(10*time.Millisecond, cancel)
-		// Far more events than the test has time for.
+		// Request far more events than can be processed before the cancellation.
 		_, err := l.run(ctx, nexmark.Config{Events: 1 << 36, Parallelism: 2})
 		if !errors.Is(err, context.Canceled) {
 			t.Errorf("%s: got error %v, want %v", l.name, err, context.Canceled)

@@ -7,7 +7,7 @@ import (
 	"github.com/millrace/millrace/testing/nexmark"
 )
 
-// Implementations in several systems and languages have these results.
+// Implementations in several other systems and languages produce the same results.
 func TestKnownResults(t *testing.T) {
 	for _, test := range []struct {
 		query  nexmark.Query

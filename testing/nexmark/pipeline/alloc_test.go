@@ -9,11 +9,10 @@ import (
 	"github.com/millrace/millrace/testing/nexmark"
 )
 
-// TestEventsAreNotAllocated compares runs over n and over twice as many events. That leaves out the cost that a job has
-// only once.
+// TestEventsAreNotAllocated compares the allocations for n and 2n events, which cancels out the fixed cost of a job.
 func TestEventsAreNotAllocated(t *testing.T) {
-	// Of every hundred events, eight reach the join of q8, most of them under a key of their own.
-	// For each key, the join keeps a slice on each side.
+	// Eight of every hundred events reach the join of q8, most of them with a distinct key. For each key, the join keeps
+	// a slice on each side.
 	for q, most := range map[nexmark.Query]float64{nexmark.Q1: 0.01, nexmark.Q5: 0.01, nexmark.Q8: 0.06} {
 		t.Run(string(q), func(t *testing.T) {
 			mallocs := func(n int64) float64 {

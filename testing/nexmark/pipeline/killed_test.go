@@ -52,7 +52,7 @@ func writeEvents(path string, n int64) error {
 	return errors.Join(w.Flush(), f.Close())
 }
 
-// eventOf parses a line of writeEvents.
+// eventOf parses a line written by writeEvents.
 func eventOf(line string) (e nexmark.Event, err error) {
 	var kind string
 	_, err = fmt.Sscan(line, &e.Time, &kind, &e.ID)

@@ -15,7 +15,7 @@ import (
 	"github.com/millrace/millrace/testing/nexmark/oracle"
 )
 
-// stalling is a paced source whose readers hang from one instant of the schedule to another.
+// stalling is a paced source whose readers block during the interval [from, to) of the schedule.
 type stalling struct {
 	paced
 	from, to time.Duration
@@ -38,7 +38,8 @@ func (r stallingReader) Read(ctx context.Context, limit int, emit func(*nexmark.
 	return r.Reader.Read(ctx, limit, emit)
 }
 
-// stalled runs q with a stall, checks the result, and returns the latency. In the bubble, only waiting takes time.
+// stalled runs q with a stall, checks the result, and returns the latency. It runs in a synctest bubble, where time
+// advances only while goroutines are blocked.
 func stalled(t *testing.T, p Pace, q nexmark.Query, c nexmark.Config, from, to time.Duration) (latency Latency, took time.Duration) {
 	t.Helper()
 	want, err := oracle.Compute(q, c.Events)
@@ -56,7 +57,7 @@ func stalled(t *testing.T, p Pace, q nexmark.Query, c nexmark.Config, from, to t
 	return latency, took
 }
 
-// about allows for a poll, and for the rounding of the histogram.
+// about reports whether got equals want, within one poll interval plus the histogram's rounding error.
 func about(got, want time.Duration) bool { return (got - want).Abs() <= pollEvery+want/100 }
 
 func TestEventsComeAtTheirRateAndResultsWithinAPoll(t *testing.T) {
@@ -70,7 +71,8 @@ func TestEventsComeAtTheirRateAndResultsWithinAPoll(t *testing.T) {
 	}
 }
 
-// The source hangs for 800 ms of a second. A clock that starts when an event is read would see nothing of it.
+// The source stalls for 800 ms of a one-second job. Latency measured from the time an event is read would hide the
+// stall (coordinated omission).
 func TestAStallShowsInAllEventsThatItHeldUp(t *testing.T) {
 	const ms = time.Millisecond
 	got, took := stalled(t, Pace{Rate: 20_000}, nexmark.Q1, nexmark.Config{Events: 20_000, Parallelism: 2}, 100*ms, 900*ms)
@@ -82,11 +84,12 @@ func TestAStallShowsInAllEventsThatItHeldUp(t *testing.T) {
 	}
 }
 
-// A window of Q5 ends every 20 ms, and one of Q8 every 100 ms.
+// A Q5 window ends every 20 ms, and a Q8 window every 100 ms.
 func TestAStallShowsInAllWindowsThatItHeldUp(t *testing.T) {
 	const ms = time.Millisecond
 	c := nexmark.Config{Events: 190_000, Parallelism: 2}
-	// The windows that end at 40, 60, ... 160 ms wait for 130, 110, ... 10 ms. Those at 20 and 180 do not.
+	// The windows that end at 40, 60, ... 160 ms are delayed by 130, 110, ... 10 ms. The windows that end at 20 and 180
+	// ms are not delayed.
 	if got, _ := stalled(t, Pace{Rate: 1e6}, nexmark.Q5, c, 30*ms, 170*ms); got.Results != 9 || !about(got.P50, 50*ms) || !about(got.Max, 130*ms) {
 		t.Errorf("q5: got %+v", got)
 	}
@@ -95,7 +98,7 @@ func TestAStallShowsInAllWindowsThatItHeldUp(t *testing.T) {
 	}
 }
 
-// What is due after the warm-up counts, also if a stall within the warm-up holds it up.
+// Results that are due after the warm-up are measured, even if a stall that began during the warm-up delays them.
 func TestWarmupUsesTheDueTimeOfResults(t *testing.T) {
 	const ms = time.Millisecond
 	got, _ := stalled(t, Pace{Rate: 10_000, Warmup: 500 * ms}, nexmark.Q1, nexmark.Config{Events: 10_000, Parallelism: 2}, 100*ms, 600*ms)
@@ -104,7 +107,7 @@ func TestWarmupUsesTheDueTimeOfResults(t *testing.T) {
 	}
 }
 
-// At this rate, the last event of the first window is due 10 ms before the first one after it.
+// At this rate, the last event of the first window is due 10 ms before the first event after that window.
 func TestAWindowDoesNotCloseBeforeItIsDue(t *testing.T) {
 	got, _ := stalled(t, Pace{Rate: 1_000}, nexmark.Q5, nexmark.Config{Events: 20_001, Parallelism: 1}, 0, 0)
 	if got.Results != 1 || got.Max > pollEvery {

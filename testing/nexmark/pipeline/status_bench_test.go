@@ -41,10 +41,12 @@ func cpu() time.Duration {
 
 func median(list []float64) float64 { return slices.Sorted(slices.Values(list))[len(list)/2] }
 
-// A crowd is the client load: the number of page viewers, and of queries per second for keys below Keys.
+// A crowd describes the client load: the number of status page viewers, and the number of queries per second for keys
+// less than Keys.
 type crowd struct{ Viewers, Reads, Keys int }
 
-// visit serves job to the crowd until the returned function is called. That returns what the clients have seen.
+// visit starts a status server for job and a client process that generates the load. The returned function stops both
+// and returns the clients' statistics.
 func (c crowd) visit(b *testing.B, job runners.Job) (leave func() string) {
 	server, err := status.Listen("127.0.0.1:0", status.Access{})
 	if err != nil {
@@ -69,12 +71,13 @@ func (c crowd) visit(b *testing.B, job runners.Job) (leave func() string) {
 	}
 }
 
-// BenchmarkClients is the process of the clients. They stay until its input ends, and scrape the metrics each second.
+// BenchmarkClients is the entry point of the client process. The clients run until stdin is closed, and scrape the
+// metrics every second.
 func BenchmarkClients(b *testing.B) {
 	var url string
 	var c crowd
 	if _, err := fmt.Sscan(os.Getenv("MILLRACE_CROWD"), &url, &c.Viewers, &c.Reads, &c.Keys); err != nil {
-		b.Skip("the other benchmarks start it")
+		b.Skip("runs only as a subprocess of the other benchmarks")
 	}
 	ctx, leave := context.WithCancel(b.Context())
 	client := http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: 256}}
@@ -125,8 +128,8 @@ func BenchmarkClients(b *testing.B) {
 		took[len(took)/2].Round(time.Microsecond), took[len(took)*99/100].Round(time.Microsecond), failed.Load())
 }
 
-// BenchmarkQ5Watched runs Q5 by turns: alone; with a table, a viewer, metrics and 20 queries a second; and alone again, which
-// shows the noise.
+// BenchmarkQ5Watched runs Q5 three times per iteration: unobserved; with a published table, a viewer, metrics scraping
+// and 20 queries per second; and unobserved again, to measure the noise.
 func BenchmarkQ5Watched(b *testing.B) {
 	run := func(watched bool) float64 {
 		var p model.Pipeline
@@ -153,8 +156,8 @@ func BenchmarkQ5Watched(b *testing.B) {
 	b.ReportMetric(median(again), "alone/alone")
 }
 
-// BenchmarkAMillionRows reads a table of a million rows, of which 100,000 change each second. It prints the cores that
-// the process takes in each case.
+// BenchmarkAMillionRows queries a table of a million rows, of which 100,000 change each second. It logs the CPU cores
+// that the process uses under each load.
 func BenchmarkAMillionRows(b *testing.B) {
 	const rows = 1_000_000
 	var p model.Pipeline

@@ -20,7 +20,7 @@ func generated(n int64) []nexmark.Event {
 	return events
 }
 
-// wantOracles runs each query over the events, which in reads.
+// wantOracles checks the result of each query against the oracle. The given Input must read the given events.
 func wantOracles(t *testing.T, in Input, events []nexmark.Event, parallelism int) {
 	for _, q := range nexmark.AllQueries() {
 		t.Run(string(q), func(t *testing.T) {
@@ -40,9 +40,9 @@ func TestEachQueryHasTheOraclesResult(t *testing.T) {
 	wantOracles(t, Generated, generated(20_000), 2)
 }
 
-// The generator's first events are all in one minute, and hardly two prices are equal. These events take two
-// days. Their times and prices are on the limits that the queries know, or next to them. Tables change with every
-// third bid of a key.
+// The generator's first events all fall within one minute and rarely have equal prices. This test instead uses events
+// that span two days, with times and prices at or next to the queries' thresholds. Tables are updated on every third
+// bid of a key.
 func TestEachQueryOnItsLimits(t *testing.T) {
 	defer func(a, b model.Trigger) { refresh, q12Windows = a, b }(refresh, q12Windows)
 	refresh, q12Windows = triggers.AfterCount{N: 3}, triggers.AfterCount{N: 3}

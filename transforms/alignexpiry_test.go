@@ -17,7 +17,7 @@ import (
 	"github.com/millrace/millrace/transforms"
 )
 
-// joinsOfTwo are the transforms that join two tables, with their formatting of a pair.
+// joinsOfTwo are the transforms that join two tables. Each one formats the joined pairs as strings.
 var joinsOfTwo = map[string]func(a, b orders) model.PCollection[record]{
 	"Join": func(a, b orders) model.PCollection[record] {
 		return transforms.Join(a, b, func(k string, a, b int) record { return model.KVOf(k, sides(a, b, true, true)) })
@@ -47,7 +47,7 @@ var joinsOfTwo = map[string]func(a, b orders) model.PCollection[record]{
 	},
 }
 
-// pairsOf returns how often each pair came, less how often it was deleted, and all that ever came.
+// pairsOf returns each pair's insertions minus its deletions, and the list of all pairs ever inserted.
 func pairsOf(log []string) (left map[string]int, came []string) {
 	left = map[string]int{}
 	for _, line := range log {
@@ -65,7 +65,8 @@ func pairsOf(log []string) (left map[string]int, came []string) {
 	return left, came
 }
 
-// The first input is read faster. Its row expires at 110 s, and the row that belongs to it comes later, though in time.
+// The first input is read faster, and its row expires at 110 s. The matching row is read after that, but its event time
+// is before the expiry.
 func TestAJoinHasThePairsOfRowsThatExpire(t *testing.T) {
 	for name, join := range joinsOfTwo {
 		t.Run(name, func(t *testing.T) {
@@ -79,7 +80,7 @@ func TestAJoinHasThePairsOfRowsThatExpire(t *testing.T) {
 			streamtest.Replay(t, &p, func(t testing.TB) {
 				left, came := pairsOf(valuesOf(log))
 				if pair := sides(1, 3, true, true); !slices.Equal(came, []string{pair}) || left[pair] != 0 {
-					t.Errorf("%q came, and %v are left; want %q, and its deletion", came, left, pair)
+					t.Errorf("inserted %q, and %v remain; want %q, and its deletion", came, left, pair)
 				}
 			})
 		})
@@ -107,8 +108,8 @@ func valuesOf(c *streamtest.Captured[string]) (all []string) {
 	return all
 }
 
-// Each row expires before the next one of its key comes. Two rows are a pair if they are there at the same time, whichever
-// input is read first. In the end, all are deleted.
+// Each row expires before the next row with its key arrives. Two rows must be joined if their lifetimes overlap,
+// whichever input is read first. Eventually all pairs are deleted.
 func TestAJoinLosesNoPairToTheInputThatIsReadFaster(t *testing.T) {
 	thorough.LimitCases(t, 25)
 	names := slices.Sorted(maps.Keys(joinsOfTwo))
@@ -137,13 +138,14 @@ func TestAJoinLosesNoPairToTheInputThatIsReadFaster(t *testing.T) {
 		}
 		for pair, n := range left {
 			if n != 0 {
-				rt.Fatalf("%q is left %d times", pair, n)
+				rt.Fatalf("%q has a net count of %d, want 0", pair, n)
 			}
 		}
 	})
 }
 
-// Each way has the rows that are there at the same time, in all inputs that it takes. In the end, none is left.
+// Each way of joining must emit every combination of rows, across its inputs, whose lifetimes overlap. Eventually all
+// results are deleted.
 func TestAllCoexistingRowsAreJoined(t *testing.T) {
 	thorough.LimitCases(t, 25)
 	pair := func(k string, a, b int) order { return buy(k, 1000*a+b) }
@@ -221,7 +223,7 @@ func TestAllCoexistingRowsAreJoined(t *testing.T) {
 		want(0, 0, 0, 1_000_000)
 		for value, n := range left {
 			if n != 0 {
-				rt.Errorf("%s: %d is left %d times", way.name, value, n)
+				rt.Errorf("%s: %d has a net count of %d, want 0", way.name, value, n)
 			}
 		}
 	})

@@ -88,8 +88,8 @@ func TestOrderedAndUnorderedResults(t *testing.T) {
 	}
 }
 
-// There is a number each second, and a call takes five. The watermark waits for the calls, and continues while there is
-// always one in progress. So the numbers are counted in their own ten seconds.
+// One number arrives per second, and a call takes five seconds. Pending calls hold the watermark, which still advances
+// even though some call is always in progress. Each number is therefore counted in its own ten-second window.
 func TestSlowCallsMakeNothingLate(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var p model.Pipeline
@@ -117,7 +117,7 @@ func TestSlowCallsMakeNothingLate(t *testing.T) {
 	})
 }
 
-// Each result counts once, though a job is stopped repeatedly while calls are in progress.
+// Each result is counted exactly once, even though the job is repeatedly stopped while calls are in progress.
 func TestCheckpointsHaveTheResultsOfCalls(t *testing.T) {
 	sum := sumAfterStops(t, func(numbers model.PCollection[int64]) model.PCollection[int64] {
 		return transforms.Async(numbers, transforms.Calls{AtOnce: 8}, func(_ context.Context, n int64) (int64, error) {
@@ -132,8 +132,8 @@ func TestCheckpointsHaveTheResultsOfCalls(t *testing.T) {
 
 const sumOfAll = 500 * 499 / 2
 
-// sumAfterStops returns the sum of what verb makes of the numbers below 500. Four jobs are stopped, each after 50 more
-// numbers, and the next one resumes from the checkpoint.
+// sumAfterStops applies the given transform to the numbers below 500 and returns the sum of its output. The job is
+// stopped four times, each after 50 more numbers, and resumes from its checkpoint.
 func sumAfterStops(t *testing.T, verb func(model.PCollection[int64]) model.PCollection[int64]) int64 {
 	dir := t.TempDir()
 	sum := int64(-1) // a run may come to its end before it stops
@@ -207,8 +207,8 @@ func TestCallsThatFail(t *testing.T) {
 	}
 }
 
-// The first eight attempts of each element fail. The pauses between them double up to a minute, and are shorter by up to
-// half. So no two calls come back at the same time.
+// The first eight attempts for each element fail. The backoff doubles up to a minute, and jitter shortens it by up to
+// half, so no two retries happen at the same time.
 func TestBackoffGrowsAndSpacesCalls(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var p model.Pipeline
@@ -219,7 +219,7 @@ func TestBackoffGrowsAndSpacesCalls(t *testing.T) {
 			defer mu.Unlock()
 			now := time.Now()
 			if tries[n] = append(tries[n], now); len(tries[n]) > 1 && again[now] {
-				t.Errorf("two calls come back at %v", now)
+				t.Errorf("two calls were retried at %v", now)
 			}
 			if again[now] = true; len(tries[n]) < 9 {
 				return 0, errors.New("busy")
@@ -251,7 +251,7 @@ func TestCallsAreTriedAgain(t *testing.T) {
 				return "", errors.New("busy")
 			}
 			if took := time.Since(begun); took < 1500*time.Millisecond || took > 3*time.Second {
-				t.Errorf("%d is there after %v", n, took)
+				t.Errorf("%d succeeded after %v", n, took)
 			}
 			return fmt.Sprint(n), nil
 		}), func(s string) { got <- s })

@@ -18,8 +18,8 @@ import (
 	"github.com/millrace/millrace/windowing"
 )
 
-// However fast elements come, and however long calls take, AsyncBatches emits what a Map does: each result once, with the
-// time of its element, in order if that is wanted, and never late. No call is too large, and there are never too many.
+// For any arrival rate and call latency, AsyncBatches emits the same output as Map: each result once, with its
+// element's timestamp, in order if requested, and never late. Calls stay within the batch size and concurrency limits.
 func TestAsyncBatchesEmitWhatAMapDoes(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		calls := transforms.Calls{AtOnce: rapid.IntRange(1, 5).Draw(rt, "at once"), Unordered: rapid.Bool().Draw(rt, "unordered")}
@@ -72,7 +72,7 @@ func TestAsyncBatchesEmitWhatAMapDoes(t *testing.T) {
 	})
 }
 
-// noteTimes notes the elements of a job with one task, with their timestamps.
+// noteTimes records the elements and their timestamps. The job must have a single task.
 func noteTimes(c model.PCollection[int64], to *[]string) {
 	transforms.ForEach(transforms.MapElement(c, func(e model.Element[int64]) string {
 		return fmt.Sprint(e.Value, " at ", e.Timestamp)

@@ -64,8 +64,8 @@ func ExampleDeadLetters_asyncBatches() {
 	// Atlantis - no such city
 }
 
-// There is a number each second, and one call of 10.3 seconds at a time. The first number is asked for at
-// once. Those that come meanwhile share the next call.
+// One number arrives per second, and calls take 10.3 seconds and run one at a time. The first number is sent
+// immediately. Numbers that arrive during a call are batched into the next one.
 func TestCallTakesAllWaitingElements(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var p model.Pipeline
@@ -86,7 +86,7 @@ func TestCallTakesAllWaitingElements(t *testing.T) {
 	})
 }
 
-// noteOrder notes the numbers of a job with one task as they come.
+// noteOrder records the numbers in arrival order. The job must have a single task.
 func noteOrder(c model.PCollection[int64], came *[]int64) model.PCollection[int64] {
 	return transforms.Map(c, func(n int64) int64 {
 		*came = append(*came, n)
@@ -94,8 +94,8 @@ func noteOrder(c model.PCollection[int64], came *[]int64) model.PCollection[int6
 	})
 }
 
-// All numbers are there from the beginning. As many calls are in progress as may be, and all but the first and the last
-// are full.
+// All numbers are available from the start. The calls reach the concurrency limit, and every batch except the first and
+// last is full.
 func TestCallsUnderLoadTakeManyElements(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var p model.Pipeline
@@ -129,8 +129,8 @@ func TestCallsUnderLoadTakeManyElements(t *testing.T) {
 	})
 }
 
-// There is a number each second, and elements wait for up to two calls of 5.3 seconds. The numbers are counted in their
-// own ten seconds nevertheless.
+// One number arrives per second, and an element waits for up to two calls of 5.3 seconds each. Each number is still
+// counted in its own ten-second window.
 func TestSlowCallsForBatchesMakeNothingLate(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var p model.Pipeline
@@ -158,8 +158,8 @@ func TestSlowCallsForBatchesMakeNothingLate(t *testing.T) {
 	})
 }
 
-// Calls take any time, and each seventh number makes its call fail. Whatever the limits are, each number comes out
-// once, as itself or as a dead letter, and in order if that is wanted.
+// Calls take a random time, and every seventh number makes its call fail. For any limits, each number is emitted
+// exactly once, as a result or as a dead letter, and in order if requested.
 func TestOnlyBadElementsOfABatchBecomeDeadLetters(t *testing.T) {
 	const all = 300
 	for _, atOnce := range []int{1, 3} {

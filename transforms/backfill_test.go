@@ -24,7 +24,7 @@ func backfillTime(second int64) time.Time {
 }
 
 func ExampleBackfill() {
-	// Both sources have one number per second, and both have 2 and 3.
+	// Both sources produce one number per second, and they overlap at 2 and 3.
 	history := source.Sequence{From: 0, To: 4, Count: 1, Per: time.Second, Start: backfillTime(0)}
 	live := source.Sequence{From: 2, To: 6, Count: 1, Per: time.Second, Start: backfillTime(2)}
 
@@ -35,7 +35,7 @@ func ExampleBackfill() {
 	// Output: [0 1 2 3 4 5] <nil>
 }
 
-// secondSplits is a source with one split per slice. Each element is its event time, in seconds.
+// secondSplits is a source with one split per slice. Each element's value is also its event time, in seconds.
 type secondSplits struct {
 	splits       [][]int64
 	unbounded    bool

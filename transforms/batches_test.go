@@ -51,7 +51,7 @@ func TestBatchesComeWhenFullOrAfterAWait(t *testing.T) {
 	})
 }
 
-// Without a wait, only the number of values and the end of the window count.
+// If Wait is not set, only the batch size and the end of the window cause a batch to be emitted.
 func TestBatchesOfAWindow(t *testing.T) {
 	for _, lateness := range []time.Duration{0, 20 * time.Second} {
 		var p model.Pipeline
@@ -90,7 +90,7 @@ func TestBatchesOfAWindow(t *testing.T) {
 	}
 }
 
-// A late value that completes a batch does not make the others late.
+// A late value that completes a batch does not make the batch's other values late.
 func TestBatchIsNotBehindTheWatermark(t *testing.T) {
 	var p model.Pipeline
 	batches := transforms.GroupIntoBatches(orderScript(&p).
@@ -101,8 +101,8 @@ func TestBatchIsNotBehindTheWatermark(t *testing.T) {
 	streamtest.Collect(t, batches).WantPanes(t, streamtest.Unfired(everything, batchOf("ann", 1, 2)).AtStep(3).Stamped(90*second))
 }
 
-// A short text takes a byte more than it has letters. A text that does not fit begins the next batch, and a
-// batch without room comes at once.
+// A short string is encoded in its length plus one byte. A string that does not fit starts the next batch, and a full
+// batch is emitted immediately.
 func TestBatchesRespectTheSizeLimit(t *testing.T) {
 	text := func(n int) model.KV[string, string] { return model.KVOf("ann", strings.Repeat("x", n-1)) }
 	var p model.Pipeline
@@ -147,7 +147,7 @@ func TestBatchesSurviveStops(t *testing.T) {
 	}
 }
 
-// GroupIntoBatches emits what a loop over all keys and windows does.
+// GroupIntoBatches matches a reference implementation that loops over all keys and windows.
 func TestBatchesWithRandomScripts(t *testing.T) {
 	type waiting struct {
 		key         string

@@ -10,7 +10,7 @@ import (
 
 func init() { blockengine.Adopt() }
 
-// The excepted tests are about tasks, or compile programs.
+// The skipped tests depend on tasks or compile programs.
 func TestAllFiguresOnTheBlockEngine(t *testing.T) {
 	thorough.SkipUnlessEnabled(t, "runs all tests again")
 	blockengine.Again(t, "TestInstancesOfAKeyedDoFn|TestAHotKeyIsSpreadOverTheTasks|TestFunctions")

@@ -14,7 +14,7 @@ import (
 	"github.com/millrace/millrace/transforms"
 )
 
-// A price changes, and one stays as it was.
+// A price rises, and then falls below the filter's threshold, which deletes its row.
 func ExampleChanges() {
 	var p model.Pipeline
 	prices := transforms.Table(quotes(&p))
@@ -43,7 +43,8 @@ func ExampleTable() {
 	// + mill: 18
 }
 
-// changesOf returns the changes of each step, in words. Those of a step are in the order of their keys, since tasks emit side by side.
+// changesOf returns the changes of each step as text. Changes within a step are sorted by key, because tasks emit
+// concurrently.
 func changesOf(t *testing.T, p *model.Pipeline, c model.PCollection[model.KV[string, int]]) (steps []string) {
 	t.Helper()
 	k := streamtest.Capture(transforms.Changes(c))
@@ -71,8 +72,8 @@ func wantChanges(t *testing.T, got []string, want ...string) {
 	}
 }
 
-// A changelog of sums has the new sum in each change, although the second value is older than the first. The table
-// built from it therefore has the last sum.
+// Each change in a changelog of sums carries the new sum, even though the second value is older than the first. A table
+// built from the changelog therefore ends with the final sum.
 func TestChangelogOfSumsIsInTimeOrder(t *testing.T) {
 	var p model.Pipeline
 	s := streamtest.NewStream[order](&p).
@@ -84,7 +85,7 @@ func TestChangelogOfSumsIsInTimeOrder(t *testing.T) {
 	wantChanges(t, changesOf(t, &p, transforms.UpsertTable(log, time.Hour)), "insert : 0 all: 3; ", "update all: 3 all: 5; ")
 }
 
-// The second element of tea is late, and the third changes nothing.
+// The second element for tea is late, and the third does not change the result.
 func TestChangesOfCorrectedResults(t *testing.T) {
 	var p model.Pipeline
 	s := streamtest.NewStream[model.KV[string, int]](&p).
@@ -97,7 +98,7 @@ func TestChangesOfCorrectedResults(t *testing.T) {
 	wantChanges(t, changesOf(t, &p, most), "insert : 0 tea: 2; ", "update tea: 2 tea: 5; ")
 }
 
-// The highest sum is always that of all keys. The replacement of a sum is atomic.
+// The total always includes all keys, because an updated sum is replaced atomically.
 func TestATableOfATableHasNoGaps(t *testing.T) {
 	var p model.Pipeline
 	s := streamtest.NewStream[model.KV[string, int]](&p).
@@ -113,7 +114,8 @@ func TestATableOfATableHasNoGaps(t *testing.T) {
 		"insert : 0 all: 10; ", "update all: 10 all: 13; ", "update all: 13 all: 15; ", "update all: 15 all: 12; ")
 }
 
-// A late price changes the table now. So it is a change of the second minute, and not of the end of time.
+// A late price updates the table at the current watermark, so the change falls in the second minute rather than at the
+// end of time.
 func TestALateValueChangesATableNow(t *testing.T) {
 	var p model.Pipeline
 	s := streamtest.NewStream[model.KV[string, int]](&p).
@@ -128,7 +130,7 @@ func TestALateValueChangesATableNow(t *testing.T) {
 		streamtest.OnTime(fromTo(60, 120), int64(1)).AtStep(4))
 }
 
-// A pane of a join has several elements. Those that stay are no changes.
+// A join's pane contains several elements. Elements repeated from the previous pane are not reported as changes.
 func TestChangesOfAJoin(t *testing.T) {
 	var p model.Pipeline
 	script := streamtest.NewScript(&p)
@@ -143,7 +145,7 @@ func TestChangesOfAJoin(t *testing.T) {
 	wantChanges(t, changesOf(t, &p, joined), "insert : 0 k: 11; insert : 0 k: 12; ", "insert : 0 k: 21; insert : 0 k: 22; ")
 }
 
-// Two tables are joined. Each change of one of them is one change of the result.
+// In a join of two tables, each change to either table produces exactly one change to the result.
 func TestAJoinOfTables(t *testing.T) {
 	var p model.Pipeline
 	script := streamtest.NewScript(&p)
@@ -166,7 +168,7 @@ func TestChangesRequiresRetractingPanes(t *testing.T) {
 	}
 }
 
-// Tea costs 100 from 10 to 20 seconds. The deletion arrives long after that.
+// Tea costs 100 from 10 s to 20 s. The deletion arrives much later.
 func TestChangelogHasTheDeletionTime(t *testing.T) {
 	for name, table := range map[string]func(prices model.PCollection[upsert]) orders{
 		"UpsertTable": func(prices model.PCollection[upsert]) orders { return transforms.UpsertTable(prices, time.Hour) },
@@ -224,7 +226,7 @@ func TestChangelogHasTheDeletionTime(t *testing.T) {
 	}
 }
 
-// A NaN is not equal to itself. Still, the row that has it as a key goes.
+// A row whose key is NaN is deleted, even though NaN is not equal to itself.
 func TestRowWithNaNKeyIsDeleted(t *testing.T) {
 	var p model.Pipeline
 	s := streamtest.NewStream[upsert](&p).Add(10*second, set("tea", 1)).Add(20*second, gone("tea")).End()
@@ -232,7 +234,7 @@ func TestRowWithNaNKeyIsDeleted(t *testing.T) {
 	streamtest.Collect(t, kinds(rows)).Want(t, "insert", "delete")
 }
 
-// pricesOnly leaves out the deletions.
+// pricesOnly filters out the deletions.
 func pricesOnly(c model.PCollection[upsert]) orders {
 	return transforms.FilterMap(c, func(p *upsert, to *order) bool {
 		if p.Value != nil {

@@ -15,7 +15,7 @@ import (
 	"github.com/millrace/millrace/transforms"
 )
 
-// The last pane of each key and window has the values that a loop over all inputs finds, also the late ones.
+// The last pane of each key and window contains the same values, including late ones, as a loop over all inputs.
 func TestCoGroupsWithRandomScripts(t *testing.T) {
 	thorough.LimitCases(t, 25)
 	type group struct {
@@ -73,7 +73,7 @@ func TestCoGroupsWithRandomScripts(t *testing.T) {
 	})
 }
 
-// coGrouped has each key and its sorted values, by input.
+// coGrouped formats each key with its sorted values from each input.
 func coGrouped(c []orders) model.PCollection[string] {
 	text := func(key string, emit func(string), lists ...[]int) {
 		for _, list := range lists {

@@ -57,7 +57,7 @@ func ExampleCoGroup5() {
 	// k[1] [2.5] [three] [true] [5]
 }
 
-// A late value of the third input comes in a second pane, which has all values again.
+// A late value on the third input fires a second pane, which contains all values again.
 func TestALateValueOfThreeInputs(t *testing.T) {
 	var p model.Pipeline
 	script := streamtest.NewScript(&p)
@@ -90,7 +90,7 @@ func TestErrorsOfCoGroup3(t *testing.T) {
 	err := fmt.Sprint(p.Err())
 	for _, want := range []string{"CoGroup3: the value cannot be encoded", "CoGroup3#2: the function is nil"} {
 		if !strings.Contains(err, want) {
-			t.Errorf("the mistakes do not say %q:\n%s", want, err)
+			t.Errorf("the construction errors do not contain %q:\n%s", want, err)
 		}
 	}
 }

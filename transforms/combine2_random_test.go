@@ -16,8 +16,9 @@ import (
 	"github.com/millrace/millrace/windowing"
 )
 
-// Several aggregates of one pass are those that loops find. The second aggregation retracts what late values change in
-// the first one. For that, its sum and count subtract, and the greatest value is found again.
+// Aggregates computed in a single pass match those computed by simple loops. When late values change the first
+// aggregation, the second one processes retractions: its sum and count subtract the old value, and its maximum is
+// recomputed.
 func TestAggregatesOfOnePass(t *testing.T) {
 	thorough.LimitCases(t, 25)
 	type part struct {
@@ -79,7 +80,7 @@ func addedUp(values []int) (sum int) {
 	return sum
 }
 
-// lastOfWindows returns what the last pane of each window says.
+// lastOfWindows returns the value of each window's last pane.
 func lastOfWindows(c *streamtest.Captured[string]) map[model.Window]string {
 	last := map[model.Window]string{}
 	for _, e := range c.Elements() {

@@ -17,7 +17,7 @@ import (
 	"github.com/millrace/millrace/windowing"
 )
 
-// What has each customer spent within an hour of a payment?
+// This example computes how much each customer spent in the hour leading up to each payment.
 func ExampleCombineOver() {
 	var p model.Pipeline
 	payments := streamtest.NewStream[model.KV[string, int]](&p).
@@ -35,7 +35,7 @@ func ExampleCombineOver() {
 	// ann: {5 35}
 }
 
-// Totals start over at midnight in New York.
+// Totals reset at midnight in New York.
 func ExampleCombineOver_sinceMidnight() {
 	newYork, err := time.LoadLocation("America/New_York")
 	if err != nil {
@@ -62,7 +62,8 @@ func ExampleCombineOver_sinceMidnight() {
 	// tea: {2 3}
 }
 
-// A late payment gets a result, and corrects that of the payment after it. That of the payment an hour later stays.
+// A late payment gets its own result and corrects the result of the next payment. The result of a much later payment is
+// unchanged.
 func TestALateElementCorrectsLaterResults(t *testing.T) {
 	var p model.Pipeline
 	var late model.LateData[order]
@@ -112,7 +113,7 @@ func TestAnElementThatIsTooLateForCombineOver(t *testing.T) {
 	}
 }
 
-// Downstream of a CombineOver that corrects itself, the greatest sum of each key is correct.
+// The maximum sum per key stays correct downstream of a CombineOver that emits corrections.
 func TestCombineOverIsFollowedByATable(t *testing.T) {
 	var p model.Pipeline
 	s := orderScript(&p).Add(10*second, buy("tea", 5)).Add(20*second, buy("tea", -3)).Watermark(30*second).Add(0, buy("tea", -1)).End()
@@ -122,7 +123,7 @@ func TestCombineOverIsFollowedByATable(t *testing.T) {
 	wantChanges(t, changesOf(t, &p, highest), "insert : 0 tea: 5; ", "update tea: 5 tea: 4; ")
 }
 
-// An overCase is a combiner with a dumb way to compute the same.
+// An overCase is a combiner paired with a naive reference implementation.
 type overCase struct {
 	name string
 	over func(c orders, by transforms.Preceding) model.PCollection[string]
@@ -211,7 +212,7 @@ func TestCombineOverWithRandomScripts(t *testing.T) {
 				left[line]++
 			}
 			if left[line] < 0 {
-				rt.Fatalf("%s is taken back, and was not emitted", line)
+				rt.Fatalf("%s was retracted but never emitted", line)
 			}
 		}
 		maps.DeleteFunc(left, func(_ string, n int) bool { return n == 0 })

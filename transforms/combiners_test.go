@@ -12,8 +12,8 @@ import (
 	"github.com/millrace/millrace/transforms"
 )
 
-// folded combines values as a job may do it: in parts, which are merged in some order. It also reads results in
-// between.
+// folded combines values the way a job might: into partial accumulators, which are merged in random order. It also
+// reads intermediate results.
 func folded[V, A, O any](t *rapid.T, c model.Combiner[V, A, O], values []V) O {
 	accs := []A{c.New()}
 	for _, v := range drawOrder(t, "order", values) {
@@ -34,8 +34,7 @@ func folded[V, A, O any](t *rapid.T, c model.Combiner[V, A, O], values []V) O {
 	return c.Result(all)
 }
 
-// TestCombiners compares each combiner with a plain computation over all values, however
-// they are cut and ordered.
+// TestCombiners compares each combiner with a direct computation over all values, for any partitioning and order.
 func TestCombiners(t *testing.T) {
 	values := rapid.SliceOfN(rapid.IntRange(-20, 20), 1, 12)
 	check := func(name string, property func(t *rapid.T, values []int)) {
@@ -106,9 +105,10 @@ func TestTopDoesNotModifyItsMergeInput(t *testing.T) {
 	}
 }
 
-// Of equal values, those that came first are kept, in their order. Some are merged, as after a lift.
+// Among equal values, Top keeps the earliest ones, in arrival order. Some accumulators are merged, as they are with
+// combiner lifting.
 func TestTopKeepsTheFirstOfEqualValues(t *testing.T) {
-	// The hundreds of a value are its score. The rest says when it came.
+	// A value's hundreds digit is its score, and the remainder is its arrival index.
 	byScore := func(a, b int) int { return cmp.Compare(a/100, b/100) }
 	rapid.Check(t, func(rt *rapid.T) {
 		n := rapid.IntRange(1, 6).Draw(rt, "n")
@@ -129,7 +129,7 @@ func TestTopKeepsTheFirstOfEqualValues(t *testing.T) {
 	})
 }
 
-// Versions that kept a heap have saved their accumulators like that, with the smallest value first.
+// Earlier releases kept a min-heap and saved their accumulators in heap order, with the smallest value first.
 func TestTopResumesFromAHeap(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		saved := rapid.SliceOfN(rapid.IntRange(0, 5), 0, 7).Draw(rt, "saved")
@@ -150,7 +150,7 @@ func TestTopResumesFromAHeap(t *testing.T) {
 	})
 }
 
-// A version of a program with Top(4) is followed by one with Top(2).
+// A program that uses Top(4) is upgraded to one that uses Top(2).
 func TestTopResumesFromALargerOne(t *testing.T) {
 	largest, top := transforms.Top(4, cmp.Compare[int])(), transforms.Top(2, cmp.Compare[int])()
 	kept := func() (acc []int) {
@@ -174,7 +174,7 @@ func TestTopResumesFromALargerOne(t *testing.T) {
 		}
 	}
 	if acc := top.Add(kept(), 6); len(acc) != 2 {
-		t.Errorf("it still keeps %v", acc)
+		t.Errorf("the accumulator still holds %v", acc)
 	}
 }
 
@@ -200,7 +200,7 @@ func TestSumOfIntegersWraps(t *testing.T) {
 	}
 }
 
-// A total of floats would keep the rounding errors of slices that have left, and their infinities.
+// A running total of floats would retain the rounding errors and infinities of slices that have left the window.
 func TestOnlyExactCombinersUnmerge(t *testing.T) {
 	type celsius float32
 	for name, c := range map[string]struct{ got, want bool }{

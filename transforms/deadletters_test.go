@@ -69,8 +69,8 @@ func ExampleNoDeadLetter() {
 	// Output: the run failed: true
 }
 
-// A function gets all its attempts, and a panic is a failure like others. Dead letters are
-// in the windows of their elements.
+// The function is retried until its attempts are exhausted, and a panic counts as an ordinary failure. A dead letter
+// keeps its element's window.
 func TestElementsThatFailBecomeDeadLetters(t *testing.T) {
 	minute := func(i int) model.Window {
 		at := model.TimestampOf(time.Unix(int64(60*i), 0))
@@ -116,7 +116,7 @@ func TestElementsThatFailBecomeDeadLetters(t *testing.T) {
 	}
 }
 
-// If the job is cancelled, an error makes no dead letter, and there is no other attempt.
+// Once the job is canceled, an error produces neither a dead letter nor a retry.
 func TestCanceledJobProducesNoDeadLetters(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
@@ -135,11 +135,12 @@ func TestCanceledJobProducesNoDeadLetters(t *testing.T) {
 	})
 	_, err := direct.Runner{Parallelism: 1}.Run(ctx, &p)
 	if !errors.Is(err, context.Canceled) || tries.Load() != 1 || dead.Load() != 0 {
-		t.Errorf("after %d attempts there were %d dead letters, and the run returned %v", tries.Load(), dead.Load(), err)
+		t.Errorf("after %d attempts there were %d dead letters, and the job returned %v", tries.Load(), dead.Load(), err)
 	}
 }
 
-// An outage would turn every element into a dead letter. The function can mark an error as an outage.
+// An outage would turn every element into a dead letter, so the function can mark an error as one that fails the job
+// instead.
 func TestErrorThatIsNotTheElementsFaultFailsTheJob(t *testing.T) {
 	down := errors.New("the service is down")
 	tries := 0
@@ -151,10 +152,10 @@ func TestErrorThatIsNotTheElementsFaultFailsTheJob(t *testing.T) {
 	}, bad.AfterAttempts(3))
 	letters, err := direct.Collect(t.Context(), bad.Collection())
 	if !errors.Is(err, down) || tries != 3 || len(letters) != 0 {
-		t.Errorf("after %d attempts there were %d dead letters, and the run returned %v", tries, len(letters), err)
+		t.Errorf("after %d attempts there were %d dead letters, and the job returned %v", tries, len(letters), err)
 	}
 	if err := transforms.NoDeadLetter(nil); err != nil {
-		t.Errorf("no error became %v", err)
+		t.Errorf("NoDeadLetter(nil) = %v, want nil", err)
 	}
 }
 
@@ -164,7 +165,7 @@ func TestErrorsOfDeadLetters(t *testing.T) {
 	transforms.TryMap[int, int](transforms.Create(&p, 1), nil, bad.AfterAttempts(0))
 	err := p.Err()
 	if err == nil || !strings.Contains(err.Error(), "the function is nil") || !strings.Contains(err.Error(), "the number of attempts is 0") {
-		t.Errorf("the pipeline's mistakes are %v", err)
+		t.Errorf("unexpected construction errors: %v", err)
 	}
 }
 
@@ -182,7 +183,7 @@ func TestDeadLettersOfATable(t *testing.T) {
 	bad.Want(t, "insert", "delete")
 }
 
-// kinds are what happens to the rows of a table.
+// kinds returns the kind of each change to a table, such as "insert" or "delete".
 func kinds[T any](table model.PCollection[T]) model.PCollection[string] {
 	return transforms.Map(transforms.Changes(table), func(c transforms.Change[T]) string { return c.Kind.String() })
 }

@@ -25,7 +25,7 @@ func ExampleDeduplicate() {
 	// b: 80
 }
 
-// firstOrders drops repeated orders of a customer for a minute.
+// firstOrders drops a customer's repeated orders for one minute.
 func firstOrders(c orders, opts ...model.Option) orders {
 	return transforms.Deduplicate(c, func(o order) string { return o.Key }, time.Minute, opts...)
 }
@@ -53,7 +53,7 @@ func TestDeduplicateDropsRepeatsForATime(t *testing.T) {
 	})
 }
 
-// If the first element is late, it is remembered from its arrival on.
+// If the first element is late, its deduplication period starts at the watermark at which it arrives.
 func TestDeduplicateRemembersALateElement(t *testing.T) {
 	var p model.Pipeline
 	streamtest.Collect(t, firstOrders(orderScript(&p).
@@ -100,7 +100,7 @@ func ExampleDeduplicateByProcessingTime() {
 	// web is down
 }
 
-// Only the clock counts, whatever the timestamps and the watermark are.
+// Only processing time matters. Timestamps and the watermark have no effect.
 func TestDeduplicateByProcessingTimeUsesTheClock(t *testing.T) {
 	var p model.Pipeline
 	first := streamtest.Capture(transforms.DeduplicateByProcessingTime(orderScript(&p).
@@ -141,7 +141,7 @@ func TestDeduplicateRemembersAfterStops(t *testing.T) {
 	}
 }
 
-// Deduplicate passes on what a loop over all elements does.
+// Deduplicate matches a reference implementation that loops over all elements.
 func TestDeduplicateWithRandomScripts(t *testing.T) {
 	type keyAndWindow struct {
 		key    string

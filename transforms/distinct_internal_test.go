@@ -7,11 +7,11 @@ import (
 	"github.com/millrace/millrace/model/coder"
 )
 
-// What Distinct keeps for an element behind a table does not grow with the number of equal rows.
+// Downstream of a table, the state that Distinct keeps per element does not grow with the number of equal rows.
 func TestDistinctOnlyCounts(t *testing.T) {
 	by, ok := any(anything{}).(model.Inverter[struct{}, occurrences])
 	if !ok {
-		t.Fatal("it keeps all equal elements, since it cannot take one out")
+		t.Fatal("the combiner is not an Inverter, so all equal elements are kept in state")
 	}
 	if got := by.Subtract(anything{}.Merge(occurrences{2}, occurrences{3}), struct{}{}); got.N != 4 {
 		t.Errorf("%d elements are left of 5", got.N)

@@ -15,7 +15,7 @@ import (
 	"github.com/millrace/millrace/windowing"
 )
 
-// drawWindows draws windows that do not merge.
+// drawWindows draws a strategy with non-merging windows.
 func drawWindows(rt *rapid.T, panes ...model.PaneMode) model.WindowingStrategy {
 	return model.WindowingStrategy{
 		Windows:  drawOne(rt, "windows", []model.WindowFn{windowing.Fixed{Size: 10 * time.Second}, windowing.Sliding{Size: 20 * time.Second, Every: 10 * time.Second}}),
@@ -24,12 +24,13 @@ func drawWindows(rt *rapid.T, panes ...model.PaneMode) model.WindowingStrategy {
 	}
 }
 
-// takenBy returns the windows of an element that it is not too late for.
+// takenBy returns the windows of an element that have not expired at the given watermark.
 func takenBy(s model.WindowingStrategy, at, watermark model.Timestamp) []model.Window {
 	return slices.DeleteFunc(s.Windows.AssignWindows(nil, at), func(w model.Window) bool { return w.End.Add(s.Lateness) <= watermark })
 }
 
-// Whatever panes there are, Distinct emits each element once in each window: when the first pane comes that has it.
+// For any trigger and pane mode, Distinct emits each element once per window, when the first pane that contains it
+// fires.
 func TestDistinctWithRandomScripts(t *testing.T) {
 	type once struct {
 		value  int

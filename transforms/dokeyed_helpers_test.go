@@ -19,7 +19,7 @@ type (
 	lines      = transforms.Output[string]
 )
 
-// remembering is a KeyedDoFn made of functions.
+// remembering is a KeyedDoFn whose behavior is supplied as functions.
 type remembering struct {
 	cells   []state.Cell
 	process func(e *keyedOrder, out lines)
@@ -34,7 +34,7 @@ func (r remembering) Process(_ context.Context, e *keyedOrder, out lines) error 
 	return nil
 }
 
-// timed is a remembering with timers.
+// timed is a function-based KeyedDoFn with an OnTimer method.
 type timed struct {
 	remembering
 	onTimer func(f *firing, out lines)
@@ -45,7 +45,7 @@ func (d timed) OnTimer(_ context.Context, f *firing, out lines) error {
 	return nil
 }
 
-// closing is a remembering with OnWindowExpiration.
+// closing is a function-based KeyedDoFn with an OnWindowExpiration method.
 type closing struct {
 	remembering
 	onExpiry func(f *firing, out lines)
@@ -56,7 +56,7 @@ func (d closing) OnWindowExpiration(_ context.Context, f *firing, out lines) err
 	return nil
 }
 
-// whole is a remembering with timers and OnWindowExpiration.
+// whole is a function-based KeyedDoFn with both OnTimer and OnWindowExpiration methods.
 type whole struct {
 	timed
 	onExpiry func(f *firing, out lines)
@@ -72,10 +72,10 @@ var (
 	buy                                           = model.KVOf[string, int]
 )
 
-// orderScript begins a stream of orders.
+// orderScript returns a new test stream of orders.
 func orderScript(p *model.Pipeline) *streamtest.Stream[order] { return streamtest.NewStream[order](p) }
 
-// byMinute puts c into windows of a minute.
+// byMinute assigns c to one-minute windows.
 func byMinute(c orders, lateness time.Duration) orders {
 	return transforms.Window(c, model.WindowingStrategy{Windows: windowing.Fixed{Size: time.Minute}, Lateness: lateness, Panes: model.Accumulating})
 }
@@ -89,12 +89,12 @@ var (
 	firstMinute = fromTo(0, 60)
 )
 
-// unfired makes the values that a step emits without waiting for a window.
+// unfired returns the expected pane for values that a step emits directly, without a window firing.
 func unfired(step int, w model.Window, values ...string) streamtest.Pane[string] {
 	return streamtest.Unfired(w, values...).AtStep(step)
 }
 
-// plays builds a pipeline and checks its output, with several numbers of tasks.
+// plays builds a pipeline and checks its output at several parallelism levels.
 func plays(t *testing.T, build func(p *model.Pipeline) model.PCollection[string], want ...streamtest.Pane[string]) {
 	t.Helper()
 	for _, n := range []int{1, 2, 4} {
@@ -108,5 +108,5 @@ func plays(t *testing.T, build func(p *model.Pipeline) model.PCollection[string]
 	}
 }
 
-// at prints a time in seconds.
+// at formats a timestamp in seconds.
 func at(t model.Timestamp) string { return fmt.Sprintf("%gs", float64(t)/float64(second)) }

@@ -18,7 +18,7 @@ import (
 	"github.com/millrace/millrace/windowing"
 )
 
-// instances makes instances. If fresh is set, they have other cells.
+// instances is a DoFn with an Instance method. If fresh is set, each instance declares new state cells.
 type instances struct {
 	remembering
 	fresh bool
@@ -31,12 +31,12 @@ func (d instances) Instance() transforms.KeyedDoFn[string, int, string] {
 	return d
 }
 
-// impostors makes instances of another type.
+// impostors is a DoFn whose Instance method returns a different type.
 type impostors struct{ remembering }
 
 func (d impostors) Instance() transforms.KeyedDoFn[string, int, string] { return d.remembering }
 
-// flushing uses a cell in Flush, when no element is processed.
+// flushing is a DoFn that accesses state in Flush, when no element is being processed.
 type flushing struct {
 	remembering
 	kept  *keyedOrder
@@ -53,7 +53,7 @@ func (d *flushing) Flush(context.Context) error {
 	return nil
 }
 
-// failing returns the errors that are set.
+// failing is a DoFn whose methods return the configured errors.
 type failing struct {
 	whole
 	process, timer, expiry error
@@ -76,7 +76,7 @@ func timerIn(c orders, t state.Cell, process func(e *keyedOrder)) {
 	transforms.ParDoKeyed(c, whole{timed{remembering{[]state.Cell{t}, func(e *keyedOrder, _ lines) { process(e) }}, nothing}, nothing})
 }
 
-// keyedMistakes are pipelines with a DoFn that makes an error.
+// keyedMistakes are pipelines whose DoFn fails or misuses the API.
 var keyedMistakes = map[string]func(orders){
 	"unlisted": func(c orders) {
 		v := state.NewValue[int]("count")
@@ -157,7 +157,7 @@ var keyedMistakes = map[string]func(orders){
 	},
 }
 
-// TestKeyedMistakes prints the errors of DoFns that make an error. LINE stands for the user's file and line.
+// TestKeyedMistakes prints the errors reported for faulty DoFns. LINE stands for the user's file and line.
 func TestKeyedMistakes(t *testing.T) {
 	seen := map[string]bool{}
 	datadriven.RunTest(t, "testdata/dokeyed", func(t *testing.T, d *datadriven.TestData) string {
@@ -168,7 +168,7 @@ func TestKeyedMistakes(t *testing.T) {
 		what := strings.Join(name, " ")
 		build := keyedMistakes[what]
 		if build == nil {
-			d.Fatalf(t, "no such mistake")
+			d.Fatalf(t, "no such test case")
 		}
 		seen[what] = true
 		var p model.Pipeline
@@ -182,12 +182,12 @@ func TestKeyedMistakes(t *testing.T) {
 	})
 	for name := range keyedMistakes {
 		if !seen[name] {
-			t.Errorf("testdata/dokeyed does not tell of %q", name)
+			t.Errorf("testdata/dokeyed has no case for %q", name)
 		}
 	}
 }
 
-// A DoFn may be in a pipeline several times, and each has its own state.
+// A DoFn may be used several times in a pipeline, and each use has its own state.
 func TestOneDoFnInSeveralPlaces(t *testing.T) {
 	count := state.NewValue[int]("count")
 	d := remembering{[]state.Cell{count}, func(e *keyedOrder, out lines) {

@@ -32,7 +32,7 @@ func TestStateIsByKeyAndWindow(t *testing.T) {
 		unfired(4, firstMinute, "ann 3"))
 }
 
-// Emitted elements have the timestamp, window and pane of the element.
+// Output elements inherit the timestamp, window and pane of the input element.
 func TestDoKeyedKeepsTheElementsTimestampAndWindow(t *testing.T) {
 	var p model.Pipeline
 	sums := transforms.CombinePerKey(byMinute(orderScript(&p).Add(5*second, buy("ann", 1)).Watermark(60*second).End(), 0), transforms.Sum)
@@ -53,7 +53,7 @@ func TestDoKeyedKeepsTheElementsTimestampAndWindow(t *testing.T) {
 	}
 }
 
-// One DoFn has every kind of cell, in windows that overlap.
+// A single DoFn uses every kind of state cell, in overlapping windows.
 func TestEveryKindOfCell(t *testing.T) {
 	plays(t, func(p *model.Pipeline) model.PCollection[string] {
 		value := state.NewValue[int]("last")
@@ -116,7 +116,7 @@ func TestStateExpiresWithItsWindow(t *testing.T) {
 	drops.WantDropped(t, streamtest.Expired(firstMinute, buy("ann", 4)))
 }
 
-// OnWindowExpiration is called only for keys that have something left.
+// OnWindowExpiration is called only for keys that still have state.
 func TestKeyWithoutStateGetsNoExpiryCallback(t *testing.T) {
 	plays(t, func(p *model.Pipeline) model.PCollection[string] {
 		count := state.NewValue[int]("count")
@@ -218,7 +218,7 @@ func TestSessionsMergeBehindDoKeyed(t *testing.T) {
 	streamtest.Collect(t, transforms.CombinePerKey(passed, transforms.Sum)).WantPanes(t, streamtest.OnTime(fromTo(0, 25), buy("ann", 6)))
 }
 
-// A key has one state, even if its elements come from two sources.
+// A key's state is shared by all its elements, even if they come from two sources.
 func TestKeysComeTogetherFromSeveralSources(t *testing.T) {
 	var p model.Pipeline
 	a := orderScript(&p).Add(0, buy("ann", 1)).End()
@@ -230,7 +230,8 @@ func TestKeysComeTogetherFromSeveralSources(t *testing.T) {
 	streamtest.Collect(t, out).Want(t, "ann3")
 }
 
-// The first sum has expired long before the second begins. An element that connects their sessions does not bring it back.
+// The first sum expires long before the second session starts. An element that merges the two sessions does not restore
+// the expired sum.
 func TestMergedSessionsKeepNoExpiredSum(t *testing.T) {
 	var p model.Pipeline
 	sessions := inWindows(orderScript(&p).

@@ -13,7 +13,7 @@ import (
 	"github.com/millrace/millrace/windowing"
 )
 
-// rememberAll keeps all orders, and emits them.
+// rememberAll stores every order in state and emits it.
 type rememberAll struct{ all state.Bag[int] }
 
 func (d rememberAll) Cells() []state.Cell { return []state.Cell{d.all} }
@@ -24,7 +24,7 @@ func (d rememberAll) Process(_ context.Context, e *keyedOrder, out transforms.Ou
 	return nil
 }
 
-// toldOf prints a firing.
+// toldOf formats a timer firing.
 func toldOf(f *firing) string {
 	name := f.Timer
 	if f.Tag != "" {
@@ -35,7 +35,7 @@ func toldOf(f *firing) string {
 
 func sayFiring(f *firing, out lines) { out.Emit(toldOf(f)) }
 
-// inTurn emits the firings of a key, numbered.
+// inTurn returns a timer callback that emits each firing with a per-key sequence number.
 func inTurn(count state.Value[int]) func(*firing, lines) {
 	return func(f *firing, out lines) {
 		count.Set(f, count.Get(f)+1)
@@ -100,8 +100,8 @@ func TestTimerBehindTheWatermarkFiresImmediately(t *testing.T) {
 		unfired(6, everything, "ann timer at 11s, emits at 11s"))
 }
 
-// If the watermark jumps, timers that OnTimer sets still fire in the order of their times,
-// among the earlier ones.
+// When the watermark jumps, timers set by OnTimer still fire in timestamp order, interleaved with the timers set
+// earlier.
 func TestTimersSetByTimersComeInOrder(t *testing.T) {
 	plays(t, func(p *model.Pipeline) model.PCollection[string] {
 		count := state.NewValue[int]("count")
@@ -153,7 +153,7 @@ func TestTimersBelongToTheirWindows(t *testing.T) {
 		unfired(4, fromTo(60, 120), "ann timer at 70s, emits at 70s"))
 }
 
-// A timer that sets itself again loops until its window ends.
+// A timer that reschedules itself keeps firing until its window ends.
 func TestLoopingTimerOfAWindow(t *testing.T) {
 	plays(t, func(p *model.Pipeline) model.PCollection[string] {
 		tick := state.NewEventTimer("tick")
@@ -169,8 +169,8 @@ func TestLoopingTimerOfAWindow(t *testing.T) {
 	}, unfired(2, firstMinute, "20s", "35s", "50s"))
 }
 
-// In the global window, a timer that sets itself again loops after the end of the input,
-// too, as long as its key has an element or another timer ahead.
+// In the global window, a timer that reschedules itself keeps firing after the input ends, as long as its key has an
+// element or another timer with a later timestamp.
 func TestLoopingTimerOfTheGlobalWindow(t *testing.T) {
 	plays(t, func(p *model.Pipeline) model.PCollection[string] {
 		tick, alarm := state.NewEventTimer("tick"), state.NewEventTimer("alarm")
@@ -233,7 +233,7 @@ func TestProcessingTimers(t *testing.T) {
 		unfired(8, firstMinute, "expired ann"))
 }
 
-// A timer with an output timestamp holds the watermark, and so the windows of aggregations that follow.
+// A timer with an output timestamp holds the watermark, which delays the windows of downstream aggregations.
 func TestOutputTimestampHoldsTheWatermark(t *testing.T) {
 	flush := state.NewEventTimer("flush")
 	soon := state.NewProcessingTimer("soon")
@@ -272,14 +272,14 @@ func TestOutputTimestampHoldsTheWatermark(t *testing.T) {
 				Elapse(5*time.Second).
 				Watermark(95*second).
 				End(), batching{cells, held, tt.set})
-			// The only hold is that of the timer.
+			// The timer is the only watermark hold.
 			minutes := transforms.CombinePerKey(byMinute(batched, 0), transforms.Sum)
 			streamtest.Collect(t, minutes).WantPanes(t, tt.want...)
 		})
 	}
 }
 
-// batching holds elements back until a timer fires.
+// batching buffers elements until a timer fires.
 type batching struct {
 	cells []state.Cell
 	held  state.Bag[int]
@@ -306,7 +306,8 @@ func (d batching) OnWindowExpiration(context.Context, *firing, transforms.Output
 	return nil
 }
 
-// An element that is late for its window does not hold the watermark: it would be late for the next aggregation, too.
+// An element that is late for its window does not hold the watermark, because it would also be late for the next
+// aggregation.
 func TestLateElementsDoNotHoldTheWatermark(t *testing.T) {
 	var p model.Pipeline
 	flush := state.NewEventTimer("flush")
@@ -326,7 +327,7 @@ func TestLateElementsDoNotHoldTheWatermark(t *testing.T) {
 		streamtest.Late(firstMinute, buy("late", 250)).AtStep(6))
 }
 
-// After the end of the input, timers that timers set still fire at their times.
+// After the input ends, timers set by other timers still fire with their scheduled timestamps.
 func TestTimersThatSetOthersAfterTheInput(t *testing.T) {
 	for name, watermark := range map[string]model.Timestamp{"all at the end": 0, "the first before": 12 * second} {
 		t.Run(name, func(t *testing.T) {
@@ -347,7 +348,7 @@ func TestTimersThatSetOthersAfterTheInput(t *testing.T) {
 	}
 }
 
-// A timer may clear a hold, or hand it on to another timer. It ends with the last of them.
+// A timer may release its watermark hold or pass it to another timer. The hold is released with the last such timer.
 func TestHoldsEnd(t *testing.T) {
 	plays(t, func(p *model.Pipeline) model.PCollection[string] {
 		a, b := state.NewEventTimer("a"), state.NewEventTimer("b")

@@ -11,7 +11,7 @@ import (
 	"github.com/millrace/millrace/windowing"
 )
 
-// A second aggregation may follow only if the windows of the first have one pane.
+// A second aggregation is allowed only if the first one fires a single pane per window.
 func TestTransformsWithSeveralPanes(t *testing.T) {
 	never := model.WindowingStrategy{Windows: minutes, Trigger: triggers.Never{}, Lateness: time.Hour, Panes: model.Discarding}
 	first := model.WindowingStrategy{Windows: minutes, Trigger: triggers.AfterCount{N: 1}, MayFinish: true, Panes: model.Discarding}
@@ -41,12 +41,12 @@ func TestTransformsWithSeveralPanes(t *testing.T) {
 		summed := transforms.CombinePerKey(transforms.Window(pairs(&p), c.strategy), transforms.Sum)
 		transforms.Count(transforms.Keys(summed))
 		if err := p.Err(); (err == nil) != c.once {
-			t.Errorf("a count behind %v: %v", c.strategy, err)
+			t.Errorf("a count downstream of %v: %v", c.strategy, err)
 		}
 	}
 }
 
-// An aggregation with one pane sends no retractions on.
+// An aggregation that fires a single pane per window emits no retractions.
 func TestTransformsThatRetract(t *testing.T) {
 	var p model.Pipeline
 	perMinute := transforms.CombinePerKey(intoPanes(pairs(&p), model.Retracting), transforms.Sum)
@@ -59,7 +59,7 @@ func TestTransformsThatRetract(t *testing.T) {
 	}
 	transforms.ForEachElement(perHour, nothing)
 	if p.Err() == nil {
-		t.Error("the retractions of the minutes are taken for new elements")
+		t.Error("retractions from the one-minute windows were accepted as new elements")
 	}
 	transforms.ForEachElement(perHour, nothing, model.WithRetractions())
 }

@@ -18,10 +18,11 @@ import (
 	"github.com/millrace/millrace/windowing"
 )
 
-// These tests apply each transform to an input with two panes per window, because one element is late: directly, and
-// after a count. The final output must equal that for a single pane, or the pipeline must have a construction error.
+// These tests apply each transform, both directly and after a count, to an input in which a late element causes a
+// second pane. Either the final output must equal the output for a single pane, or the pipeline must have a
+// construction error.
 
-// A following verb turns keyed numbers into lines.
+// A following is a transform under test that turns keyed numbers into lines.
 type following func(keyed) model.PCollection[string]
 
 var followings = map[string]following{
@@ -137,7 +138,7 @@ func asLines[T any](c model.PCollection[T]) model.PCollection[string] {
 	return transforms.Map(c, func(v T) string { return fmt.Sprint(v) })
 }
 
-// sales have two keys. The last one comes late.
+// sales returns a stream with two keys, whose last element is late.
 func sales(p *model.Pipeline) keyed { return salesOf(streamtest.NewStream[model.KV[string, int]](p)) }
 
 func salesOf(s *streamtest.Stream[model.KV[string, int]]) keyed {
@@ -153,8 +154,7 @@ func intoPanes(c keyed, mode model.PaneMode) keyed {
 	return transforms.Window(c, model.WindowingStrategy{Windows: minutes, Lateness: time.Minute, Panes: mode})
 }
 
-// countedPerHour counts the keys of c, with panes of the given mode, and puts the counts
-// into windows of an hour.
+// countedPerHour counts the keys of c using the given pane mode, and assigns the counts to one-hour windows.
 func countedPerHour(c keyed, mode model.PaneMode) keyed {
 	counts := transforms.Map(transforms.Count(transforms.Keys(intoPanes(c, mode))), func(kv model.KV[string, int64]) model.KV[string, int] {
 		return model.KVOf(kv.Key, int(kv.Value))
@@ -164,8 +164,8 @@ func countedPerHour(c keyed, mode model.PaneMode) keyed {
 
 var hours = windowing.Fixed{Size: time.Hour}
 
-// said prints the elements of c, step by step, with retractions in parentheses. It returns
-// "a mistake" if the pipeline has one.
+// said formats the elements of c by step, with retractions in parentheses. It returns "a mistake" if the pipeline has a
+// construction error.
 func said(t *testing.T, p *model.Pipeline, c model.PCollection[string]) string {
 	if p.Err() != nil {
 		return "a mistake"
@@ -215,8 +215,8 @@ func TestPanesOfEachTransform(t *testing.T) {
 	})
 }
 
-// A window with one pane has no retractions, even with Retracting panes. So the next windows
-// need not be Retracting.
+// A window that fires a single pane emits no retractions, even in Retracting mode, so downstream windows need not be
+// Retracting.
 func TestASinglePaneIsNoChangelog(t *testing.T) {
 	var p model.Pipeline
 	minutes := model.WindowingStrategy{Windows: windowing.Fixed{Size: time.Minute}, Panes: model.Retracting}

@@ -116,10 +116,10 @@ var panicking = map[string]func(orders){
 	"Close": func(c orders) { transforms.ParDo(c, &faultyDo{onClose: broken}) },
 }
 
-// merged puts another transform behind c. Errors must not name it.
+// merged adds a transform downstream of c. Errors must not name that transform.
 func merged(c orders) { transforms.Map(c, func(o order) order { return o }, model.Name("behind")) }
 
-// boom is a Map of that name, which panics.
+// boom adds a Map named "boom" that panics.
 func boom[T any](c model.PCollection[T]) {
 	transforms.Map(c, func(T) int { broken(); return 0 }, model.Name("boom"))
 }

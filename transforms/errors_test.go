@@ -21,8 +21,7 @@ type order = model.KV[string, int]
 
 type orders = model.PCollection[order]
 
-// annsOrder is one order of ann's, half a minute into the first minute of 2026,
-// in windows of a minute.
+// annsOrder returns a single order from Ann, 30 seconds into 2026, in one-minute windows.
 func annsOrder(p *model.Pipeline) orders {
 	timed := transforms.WithTimestamps(transforms.Create(p, model.KVOf("ann", 7)), halfPast)
 	return transforms.Window(timed, model.WindowingStrategy{Windows: windowing.Fixed{Size: time.Minute}})
@@ -36,12 +35,12 @@ var errBroken = errors.New("the wheel is broken")
 
 func broken() { panic(errBroken) }
 
-// TestErrors runs pipelines in which a user's function goes wrong, and prints
-// what the error says, less a panic's stack, with LINE for the user's file and line.
+// TestErrors runs pipelines in which a user function fails, and prints each error message. It omits panic stacks, and
+// replaces the user's file and line with LINE.
 //
 //	error VERB       the function returns an error
 //	panic VERB       the function panics
-//	downstream VERB  what follows the verb panics
+//	downstream VERB  a downstream transform panics
 //	afterwards VERB  the function panics after it has emitted something, which
 //	                 another transform has processed
 func TestErrors(t *testing.T) {
@@ -61,7 +60,7 @@ func TestErrors(t *testing.T) {
 
 var userLine = regexp.MustCompile(`\b\w+_test\.go:\d+`)
 
-// failure runs p and returns what its error says.
+// failure runs p and returns its error message.
 func failure(t *testing.T, p *model.Pipeline) string {
 	t.Helper()
 	_, err := direct.Runner{Parallelism: 1}.Run(context.Background(), p)

@@ -33,7 +33,7 @@ func corrected(t *testing.T, wrong float64) (sum, mean *streamtest.Captured[floa
 	return sum, mean
 }
 
-// A number that was retracted leaves nothing behind, neither in a sum nor in a mean.
+// A retracted number has no lasting effect on a sum or a mean.
 func TestRetractedValuesLeaveASum(t *testing.T) {
 	for _, wrong := range []float64{math.Inf(1), math.Inf(-1), math.NaN(), 1e17, math.MaxFloat64, 0.1} {
 		sum, mean := corrected(t, wrong)
@@ -42,13 +42,13 @@ func TestRetractedValuesLeaveASum(t *testing.T) {
 	}
 }
 
-// retracting returns the functions that c has for an input with retractions.
+// retracting returns the functions that c uses for an input with retractions.
 func retracting[V, A, O any](c model.Combiner[V, A, O]) engine.Retracting[V, O] {
 	return c.(engine.Retractor[V, O]).Retracting()
 }
 
-// leftOver adds values and takes some of them out again, in any order, and in parts that it
-// joins. It returns the result, and the values that are left.
+// leftOver adds values and retracts some of them, in random order and across partial accumulators that it then merges.
+// It returns the result and the remaining values.
 func leftOver[V, O any](t *rapid.T, r engine.Retracting[V, O], value *rapid.Generator[V]) (O, []V) {
 	type change struct {
 		v    V
@@ -79,7 +79,7 @@ func leftOver[V, O any](t *rapid.T, r engine.Retracting[V, O], value *rapid.Gene
 	return r.Read(&parts[0]), left
 }
 
-// sumOf returns the exact sum of all finite values, and the sum of the others.
+// sumOf returns the exact sum of the finite values, and the sum of the infinities and NaNs.
 func sumOf[F ~float32 | ~float64](values []F) (*big.Float, float64) {
 	total := new(big.Float).SetPrec(4000)
 	special := 0.0
@@ -95,7 +95,7 @@ func sumOf[F ~float32 | ~float64](values []F) (*big.Float, float64) {
 
 func same(a, b float64) bool { return a == b || math.IsNaN(a) && math.IsNaN(b) }
 
-// doubles draws floats of all sizes, with subnormal numbers, infinities and NaN.
+// doubles draws floats of all magnitudes, including subnormal numbers, infinities and NaN.
 func doubles() *rapid.Generator[float64] {
 	return rapid.OneOf(rapid.Float64(), rapid.Float64Range(-10, 10),
 		rapid.SampledFrom([]float64{math.Inf(1), math.Inf(-1), math.NaN(), 1e17, math.MaxFloat64, -math.MaxFloat64, math.SmallestNonzeroFloat64, 0.1}))
@@ -172,7 +172,7 @@ func TestMeansOfLargeIntegersWithRetractionsMatchTheRemainingValues(t *testing.T
 	})
 }
 
-// The accumulator does not grow with values that were retracted.
+// The accumulator does not grow with the number of retracted values.
 func TestAnExactSumStaysSmall(t *testing.T) {
 	sum := retracting(transforms.Sum[float64]())
 	var acc []float64
@@ -183,7 +183,7 @@ func TestAnExactSumStaysSmall(t *testing.T) {
 		sum.Take(&acc, &v)
 	}
 	if len(acc) > 20 {
-		t.Errorf("it keeps %d numbers", len(acc))
+		t.Errorf("the accumulator holds %d numbers", len(acc))
 	}
 	if allocs := testing.AllocsPerRun(100, func() { sum.Put(&acc, &w); sum.Take(&acc, &w) }); allocs != 0 {
 		t.Errorf("a value takes %v allocations", allocs)

@@ -14,7 +14,8 @@ import (
 	"github.com/millrace/millrace/transforms"
 )
 
-// Ann is heard of twice, and Bob once. How many are online changes when Bob has been silent for a minute.
+// Ann sends two heartbeats, and Bob sends one. The number of users online changes once Bob has been silent for a
+// minute.
 func ExampleExpiringTable() {
 	var p model.Pipeline
 	heartbeats := streamtest.NewStream[model.KV[string, int]](&p). // with the version of the app
@@ -35,7 +36,7 @@ func ExampleExpiringTable() {
 	// delete bob
 }
 
-// The price of salt is not updated. Its row leaves the join and the sum, too.
+// The price of salt is not updated, so its row expires and is removed from the join and the sum.
 func TestADeletionTravelsThroughJoinsAndSums(t *testing.T) {
 	var p model.Pipeline
 	s := streamtest.NewScript(&p)
@@ -55,7 +56,7 @@ func TestADeletionTravelsThroughJoinsAndSums(t *testing.T) {
 		"insert : 0 all: 300; ", "update all: 300 all: 350; ", "update all: 350 all: 450; ", "update all: 450 all: 400; ", "update all: 400 all: 500; ")
 }
 
-// The last row goes, and nothing takes its place.
+// When the last row expires, the sum is deleted without a replacement.
 func TestASumOfNoRowsIsDeleted(t *testing.T) {
 	var p model.Pipeline
 	s := orderScript(&p).Add(10*second, buy("tea", 3)).Watermark(70 * second).End()
@@ -75,7 +76,7 @@ func TestAValueThatIsTooOldMakesNoRow(t *testing.T) {
 	})
 }
 
-// While nothing expires, an ExpiringTable emits what a Table does.
+// As long as nothing expires, an ExpiringTable emits the same output as a Table.
 func TestAnExpiringTableEmitsWhatATableDoes(t *testing.T) {
 	said := func(table func(orders) orders) (out []string) {
 		var p model.Pipeline
@@ -90,7 +91,7 @@ func TestAnExpiringTableEmitsWhatATableDoes(t *testing.T) {
 		said(func(c orders) orders { return transforms.Table(c) })...)
 }
 
-// After each step, the changes so far make the table that a loop over all values has.
+// After each step, applying the changes so far yields the same table as a loop over all values.
 func TestExpiringTableWithRandomScripts(t *testing.T) {
 	type value struct {
 		at model.Timestamp

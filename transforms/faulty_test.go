@@ -13,8 +13,8 @@ import (
 	"github.com/millrace/millrace/windowing"
 )
 
-// Parts of a pipeline that fail on demand: they return an error, or call a function, if one
-// is set.
+// This file defines pipeline components that fail on demand, by returning a configured error or calling a configured
+// function.
 
 func call(f func()) {
 	if f != nil {
@@ -25,12 +25,12 @@ func call(f func()) {
 // fromTwoSources adds an order from another source to c.
 func fromTwoSources(c orders) orders { return transforms.Flatten(c, annsOrder(c.Pipeline())) }
 
-// later moves the orders of c by d.
+// later shifts the timestamps of the orders in c by d.
 func later(c orders, d time.Duration) orders {
 	return transforms.WithTimestamps(c, func(o order) model.Timestamp { return halfPast(o).Add(d) })
 }
 
-// aMinuteApart has the orders of c twice.
+// aMinuteApart returns each order in c twice, one minute apart.
 func aMinuteApart(c orders) orders { return transforms.Flatten(c, later(c, time.Minute)) }
 
 func inWindows(c orders, fn model.WindowFn) orders {
@@ -54,7 +54,7 @@ func (c faultyCombiner) Merge(a, b int) int {
 	return a + b
 }
 
-// faultyWindows are sessions of a minute.
+// faultyWindows are session windows with a one-minute gap.
 type faultyWindows struct{ assign, merge func() }
 
 func (w faultyWindows) AssignWindows(dst []model.Window, t model.Timestamp) []model.Window {
@@ -109,7 +109,7 @@ func (d *faultyDo) Close() error {
 	return d.close
 }
 
-// A faultySource has one number.
+// A faultySource produces a single number.
 type faultySource struct {
 	open, read           error
 	onSplits, afterwards func()
@@ -140,7 +140,7 @@ func (faultyReader) Watermark() model.Timestamp { return model.MinTimestamp }
 func (faultyReader) Progress() source.Progress  { return source.Progress{} }
 func (faultyReader) Close() error               { return nil }
 
-// A faultySink forgets what it is given.
+// A faultySink discards its input.
 type faultySink struct {
 	open, write, prepare, commit error
 	onOpen, onWrite, onPrepare   func()

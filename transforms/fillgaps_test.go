@@ -14,7 +14,7 @@ import (
 	"github.com/millrace/millrace/transforms"
 )
 
-// temperatures has measurements of the kitchen at 00:00, 00:10 and 00:40.
+// temperatures returns kitchen temperature readings at 00:00, 00:10 and 00:40.
 func temperatures(p *model.Pipeline) model.PCollection[model.KV[string, float64]] {
 	return streamtest.NewStream[model.KV[string, float64]](p).
 		Add(600*second, model.KVOf("kitchen", 22.0)).
@@ -31,7 +31,7 @@ func printTimes(c model.PCollection[model.KV[string, float64]]) {
 	runExample(c.Pipeline())
 }
 
-// The value of 00:10 counts for a quarter of an hour.
+// The reading from 00:10 is carried forward for 15 minutes.
 func ExampleFillGaps() {
 	var p model.Pipeline
 	printTimes(transforms.FillGaps(temperatures(&p), transforms.Grid{Every: 5 * time.Minute, MaxGap: 15 * time.Minute}, nil))
@@ -48,7 +48,7 @@ func ExampleFillGaps() {
 	// 00:55 kitchen: 19
 }
 
-// The gap from 00:10 to 00:40 is too long.
+// The gap from 00:10 to 00:40 is too long to interpolate.
 func ExampleLinear() {
 	var p model.Pipeline
 	printTimes(transforms.FillGaps(temperatures(&p), transforms.Grid{Every: 5 * time.Minute, MaxGap: 15 * time.Minute}, transforms.Linear))
@@ -59,7 +59,8 @@ func ExampleLinear() {
 	// 00:40 kitchen: 19
 }
 
-// Each point of a line through integers is where it should be, though parts such as 3/10 are no exact floats.
+// Linear interpolation between integers is exact, even though fractions such as 3/10 have no exact float
+// representation.
 func TestLinearOfIntegers(t *testing.T) {
 	for steps := 2; steps <= 100; steps++ {
 		for i := range steps {
@@ -107,13 +108,13 @@ func TestLinearRoundsIntegers(t *testing.T) {
 	}
 }
 
-// A timed value is one that a key had at a time.
+// A timedValue is a key's value at a point in time.
 type timedValue struct {
 	at model.Timestamp
 	v  float64
 }
 
-// filled is FillGaps for one key, point by point.
+// filled is a reference implementation of FillGaps for one key. It computes each grid point separately.
 func filled(values []timedValue, every, most model.Timestamp, linear bool) (out []timedValue) {
 	for at := model.Timestamp(0); at <= 2000*second; at += every {
 		var before, after *timedValue
@@ -137,7 +138,7 @@ func filled(values []timedValue, every, most model.Timestamp, linear bool) (out 
 	return out
 }
 
-// For any input, FillGaps emits the same as filled, and no output is late.
+// For any input, FillGaps matches the reference implementation, and no output is late.
 func TestFillGapsWithRandomScripts(t *testing.T) {
 	thorough.LimitCases(t, 25)
 	rapid.Check(t, func(rt *rapid.T) {

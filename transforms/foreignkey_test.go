@@ -65,10 +65,10 @@ func ExampleLeftJoinByForeignKey() {
 	// bob: nowhere
 }
 
-// The value of a left row is a number. The remainder by 10 says to which right row it refers.
+// byLastDigit returns the foreign key of a left row, which is its value modulo 10.
 func byLastDigit(_ string, n int) string { return fmt.Sprint(n % 10) }
 
-// Each step changes each row once at most, also if what the row refers to changes.
+// Each step changes a result row at most once, even if the row's foreign key changes.
 func TestRowsOfAForeignKeyJoinAreReplaced(t *testing.T) {
 	var p model.Pipeline
 	s, people, places, l, r := peopleAndPlaces(&p)
@@ -90,7 +90,7 @@ func TestRowsOfAForeignKeyJoinAreReplaced(t *testing.T) {
 		"delete ann: 223 : 0; ", "insert : 0 ann: 323; ", "delete ann: 323 : 0; ", "insert : 0 ann: 112; ", "delete ann: 112 : 0; ")
 }
 
-// A change of a right row changes all rows that refer to it. One whose result stays the same does not change.
+// A change to a right row updates all rows that refer to it, except those whose result stays the same.
 func TestOneRightRowChangesManyLeftOnes(t *testing.T) {
 	var p model.Pipeline
 	s, people, places, l, r := peopleAndPlaces(&p)
@@ -109,7 +109,7 @@ func TestOneRightRowChangesManyLeftOnes(t *testing.T) {
 	wantChanges(t, steps[len(steps)-1:], "update all: 14 all: 16; update all: 16 all: 18; ")
 }
 
-// A change re-emits only the affected rows, even if all rows have one key.
+// A change re-emits only the affected rows, even if all rows have the same key.
 func TestManyRowsOfAForeignKeyJoinHaveOneKey(t *testing.T) {
 	const n = 100
 	var p model.Pipeline
@@ -133,11 +133,11 @@ func TestManyRowsOfAForeignKeyJoinHaveOneKey(t *testing.T) {
 	}, model.WithRetractions())
 	streamtest.Run(t, &p)
 	if said.Load() != 3*n/10 || takenBack.Load() != 0 {
-		t.Errorf("%d results were emitted and %d taken back, want %d and none", said.Load(), takenBack.Load(), 3*n/10)
+		t.Errorf("%d results were emitted and %d retracted, want %d and none", said.Load(), takenBack.Load(), 3*n/10)
 	}
 }
 
-// The result of a row is at the time of the later one of both.
+// A result's timestamp is the later of the two joined rows' timestamps.
 func TestTimestampsOfAForeignKeyJoin(t *testing.T) {
 	var p model.Pipeline
 	s, people, places, l, r := peopleAndPlaces(&p)
@@ -159,7 +159,7 @@ func TestTimestampsOfAForeignKeyJoin(t *testing.T) {
 	}
 }
 
-// referring returns the results that plain tables have.
+// referring returns the expected result of a foreign-key join, computed from plain maps.
 func referring(l, r map[string]int, to func(string, int) string, outer bool) map[string]string {
 	rows := map[string]string{}
 	for key, a := range l {
@@ -178,8 +178,8 @@ func sumsByRemainder(l map[string]int) map[string]int {
 	return sums
 }
 
-// After each step, a join by a foreign key has the rows that plain tables give. If its inputs change one row at a time, each
-// of its rows changes at most once in a step.
+// After each step, a foreign-key join contains the same rows as a join of plain maps. If its inputs change one row at a
+// time, each result row changes at most once per step.
 func TestForeignKeyJoinsWithRandomScripts(t *testing.T) {
 	thorough.LimitCases(t, 25)
 	to := func(_ string, n int) string { return string("abcd"[n%4]) } // there is never a d
@@ -197,7 +197,7 @@ func TestForeignKeyJoinsWithRandomScripts(t *testing.T) {
 		sums := transforms.CombinePerKey(transforms.Map(l, func(o order) order { return buy(remainder("", o.Value), o.Value) }), transforms.Sum)
 		withSums := streamtest.Capture(transforms.Changes(transforms.JoinByForeignKey(l, sums, remainder, inner)))
 
-		// Several rows have a key, and a row may move to another key.
+		// Several rows share a key, and a row may move to another key.
 		moving := transforms.Map(l, func(o order) order { return buy(remainder("", o.Value), o.Value) })
 		products := transforms.JoinByForeignKey(moving, r, to, func(_ string, a, b int) int { return 10*a + b + 1 })
 		ofMoving := streamtest.Capture(transforms.Changes(transforms.Map(transforms.CombinePerKey(products, transforms.Sum),

@@ -13,8 +13,9 @@ import (
 	"github.com/millrace/millrace/model/state"
 )
 
-// A slowJoin is a join by a foreign key whose messages the test delivers, one by one. Those from one task to another
-// stay in order, and only those. The left table has the row "k" at most, and the right one "x" and "y".
+// A slowJoin is a foreign-key join whose messages the test delivers one at a time. Order is preserved only between
+// messages with the same sender and receiver. The left table contains at most the row "k", and the right table at most
+// "x" and "y".
 type slowJoin struct {
 	t        testing.TB
 	sent     map[string][]func() // by sender and receiver
@@ -85,7 +86,7 @@ func newSlowJoin(t testing.TB) *slowJoin {
 	return j
 }
 
-// say receives the output of the left key's task.
+// say receives the output of the task that owns the left key.
 func (j *slowJoin) say(m *model.Meta, kv *model.KV[string, string]) {
 	if i := slices.Index(j.said, kv.Value); m.Pane.Retraction {
 		j.said = slices.Delete(j.said, i, i+1)
@@ -94,7 +95,7 @@ func (j *slowJoin) say(m *model.Meta, kv *model.KV[string, string]) {
 	}
 }
 
-// send queues a message after those of the same route.
+// send appends a message to the queue of the given route.
 func send[V any](j *slowJoin, route, key string, v V, take func(key string, v V) error) {
 	if _, known := j.sent[route]; !known {
 		j.routes = append(j.routes, route)
@@ -124,7 +125,7 @@ func (j *slowJoin) deliver(pick func(n int) int) bool {
 	return true
 }
 
-// changeOf returns the change from one value of a key to another; nil stands for none.
+// changeOf returns the change of a key from one value to another. A nil value means that the row is absent.
 func changeOf[V any](key string, old, now *V) *Change[model.KV[string, V]] {
 	var c Change[model.KV[string, V]]
 	if old != nil {
@@ -139,8 +140,8 @@ func changeOf[V any](key string, old, now *V) *Change[model.KV[string, V]] {
 	return &c
 }
 
-// However slow some messages are, in the end the result is that of the latest rows. As long as the left row and both right
-// ones are there, so is a result. When all rows are deleted, nothing is kept.
+// However long messages are delayed, the final result reflects the latest rows. A result exists as long as the left row
+// and both right rows exist. Once all rows are deleted, no state remains.
 func TestAForeignKeyJoinWithSlowMessages(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		j := newSlowJoin(t)
@@ -189,7 +190,7 @@ func TestAForeignKeyJoinWithSlowMessages(t *testing.T) {
 			want = []string{fmt.Sprint(left.Row, " with ", *right[left.To])}
 		}
 		if !slices.Equal(j.said, want) || j.toldGone && !deletes {
-			rt.Fatalf("the result is %q, want %q; was there none in between: %v", j.said, want, j.toldGone)
+			rt.Fatalf("the result is %q, want %q; temporarily missing: %v", j.said, want, j.toldGone)
 		}
 		change(nil)
 		changeRight("x", nil)
@@ -197,7 +198,7 @@ func TestAForeignKeyJoinWithSlowMessages(t *testing.T) {
 		for j.deliver(pick) {
 		}
 		if len(j.said) > 0 || !j.empty() {
-			rt.Fatalf("all rows are deleted, and the result is %q; is the state empty: %v", j.said, j.empty())
+			rt.Fatalf("after deleting all rows, the result is %q; state empty: %v", j.said, j.empty())
 		}
 	})
 }

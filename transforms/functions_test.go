@@ -11,10 +11,9 @@ import (
 	"github.com/millrace/millrace/internal/testutil/thorough"
 )
 
-// TestFunctions counts the functions that Go compiles for the types of each verb, and
-// compares them with the limits in testdata/functions.txt. These counts decide how long a
-// program with many verbs takes to build, and how much memory that needs. Another version of
-// Go may count a few more or less: the limits have room for that, and for no more.
+// TestFunctions counts the functions that Go instantiates for each transform's types, and compares the counts with the
+// limits in testdata/functions.txt. These counts determine the build time and build memory of a program with many
+// transforms. The limits leave just enough slack for differences between Go versions.
 //
 //	functions VERB... [less=SOURCE] most=N  counts those of VERB, without those of
 //	                                        SOURCE, which makes only its inputs
@@ -37,20 +36,21 @@ func TestFunctions(t *testing.T) {
 		t.Logf("%s: %d functions, of at most %d", verb, n, most)
 		switch {
 		case counts[verb] == 0:
-			t.Errorf("%s: no functions; is the verb in testdata/functions/main.go?", verb)
+			t.Errorf("%s: no functions; is the transform in testdata/functions/main.go?", verb)
 		case n > most:
-			t.Errorf("%s: %d functions, which is more than %d; keep what does not touch an element on the untyped side", verb, n, most)
+			t.Errorf("%s: %d functions, which is more than %d; move code that does not handle elements out of generic functions", verb, n, most)
 		case n < most*9/10:
-			t.Errorf("%s: %d functions, which is far fewer than %d; lower the table", verb, n, most)
+			t.Errorf("%s: %d functions, which is far fewer than %d; lower the limit in testdata/functions.txt", verb, n, most)
 		}
 		return "ok\n" // -rewrite must not change the limits
 	})
 }
 
-// functionsByVerb compiles testdata/functions. It counts the functions whose names have a
-// field of a verb's types.
+// functionsByVerb compiles testdata/functions and counts, for each transform, the functions whose symbol names contain
+// a field of that transform's types.
 func functionsByVerb(t *testing.T) map[string]int {
-	// The archive has all that was compiled, also what the linker drops. Debug information takes time, and changes no count.
+	// The archive contains all compiled code, including functions that the linker drops. Debug information is disabled
+	// because it slows the build and does not affect the counts.
 	archive := strings.TrimSpace(goTool(t, "list", "-export", "-f={{.Export}}", "-gcflags=-dwarf=false", "./testdata/functions"))
 	field := regexp.MustCompile(`\b(\w+)(?:K|V|L|R|S|T|O|Key|Value|Left|Right|Side|To|Out)\b`)
 	counts := map[string]int{}

@@ -17,7 +17,7 @@ import (
 	"github.com/millrace/millrace/windowing"
 )
 
-// A joinValue came on one side of a join.
+// A joinValue is an element of one of a join's inputs.
 type joinValue struct {
 	at    model.Timestamp
 	key   string
@@ -25,13 +25,13 @@ type joinValue struct {
 	right bool
 }
 
-// A joinScript has random values of two inputs.
+// A joinScript holds random values for two inputs.
 type joinScript struct {
 	left, right orders
 	came        []joinValue
 }
 
-// drawJoinScript draws values that are behind the watermark by no more than late seconds.
+// drawJoinScript draws values that lag the watermark by at most the given number of seconds.
 func drawJoinScript(rt *rapid.T, p *model.Pipeline, late int) (s joinScript) {
 	script := streamtest.NewScript(p)
 	left, right := streamtest.Input[order](script, "left"), streamtest.Input[order](script, "right")
@@ -60,7 +60,7 @@ func drawJoinWindows(rt *rapid.T) model.WindowFn {
 	return drawOne(rt, "windows", []model.WindowFn{windowing.Fixed{Size: 10 * time.Second}, windowing.Sliding{Size: 20 * time.Second, Every: 10 * time.Second}, windowing.Sessions{Gap: 5 * time.Second}})
 }
 
-// Whatever the order of the elements and the windows are, the joins emit what nested loops over each window find.
+// For any element order and windowing, the joins match nested loops over each window.
 func TestJoinsInWindowsWithRandomScripts(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		var p model.Pipeline
@@ -79,8 +79,8 @@ func TestJoinsInWindowsWithRandomScripts(t *testing.T) {
 	})
 }
 
-// If a window has several panes, each retracts the one before. What is left in the end is what the loops find, also of
-// late values. An early pane never says that a value has no match.
+// If a window fires several panes, each retracts the previous one. The final result matches the nested loops, including
+// late values. An early pane never reports a value as unmatched.
 func TestJoinsInSeveralPanesWithRandomScripts(t *testing.T) {
 	thorough.LimitCases(t, 25)
 	again := triggers.Repeatedly{Trigger: triggers.AfterCount{N: 2}}
@@ -99,12 +99,12 @@ func TestJoinsInSeveralPanesWithRandomScripts(t *testing.T) {
 		for _, e := range joined.Elements() {
 			text := fmt.Sprint(e.Window, " ", e.Value)
 			if e.Pane.Timing == model.Early && strings.Contains(e.Value, "false") {
-				rt.Fatalf("an early pane says %q", text)
+				rt.Fatalf("an early pane contains the unmatched result %q", text)
 			}
 			if !e.Pane.Retraction {
 				times[text]++
 			} else if times[text]--; times[text] < 0 {
-				rt.Fatalf("%q is taken back before it comes", text)
+				rt.Fatalf("%q was retracted before it was emitted", text)
 			}
 		}
 		var got []string
@@ -126,7 +126,7 @@ func joinedBy(verb string, left, right orders) model.PCollection[string] {
 	return transforms.FullJoin(left, right, text)
 }
 
-// joinedInLoops is the join of values in each of their windows.
+// joinedInLoops is a reference implementation that joins the values in each window using nested loops.
 func joinedInLoops(verb string, windows model.WindowFn, values []joinValue) (texts []string) {
 	type group struct {
 		key    string
@@ -163,7 +163,7 @@ func joinedInLoops(verb string, windows model.WindowFn, values []joinValue) (tex
 	return texts
 }
 
-// sessionOf widens w until it overlaps no other session of the key.
+// sessionOf extends w until it includes all overlapping sessions of the key.
 func sessionOf(sessions model.WindowFn, values []joinValue, key string, w model.Window) model.Window {
 	for wider := true; wider; {
 		wider = false

@@ -63,7 +63,8 @@ func TestElementsWithinTheHistoryRetentionJoinAsIfOnTime(t *testing.T) {
 	})
 }
 
-// The first version of the program has forgotten the price of second 5. The second version must not report that there was none.
+// The first version of the program has already discarded the price at 5 s. The second version must not report that no
+// price existed then.
 func TestALongerHistoryRetentionDoesNotInventAMissingVersion(t *testing.T) {
 	dir := t.TempDir()
 	run := func(stops bool, opts ...model.Option) (results []string, dropped int64, err error) {

@@ -23,7 +23,7 @@ func asOf(sales, prices orders, opts ...model.Option) model.PCollection[string] 
 	}, opts...)
 }
 
-// salesAndPrices begins a script with two inputs.
+// salesAndPrices returns a new script with two inputs.
 func salesAndPrices(p *model.Pipeline) (s *streamtest.Script, sales, prices *streamtest.Stream[order]) {
 	s = streamtest.NewScript(p)
 	return s, streamtest.Input[order](s, "sales"), streamtest.Input[order](s, "prices")
@@ -103,7 +103,7 @@ func TestJoinAsOfKeepsVersionsForTheLateness(t *testing.T) {
 	joined.WantDropped(t, 1)
 }
 
-// A price is good for ten seconds.
+// A price is valid for ten seconds.
 func TestVersionsOfJoinAsOfMayEnd(t *testing.T) {
 	var p model.Pipeline
 	s, sales, prices := salesAndPrices(&p)
@@ -127,7 +127,7 @@ func TestVersionsOfJoinAsOfMayEnd(t *testing.T) {
 	dropped.WantDropped(t, streamtest.TooLate(buy("tea", 4), buy("tea", 400)))
 }
 
-// Tea is not for sale from 20 to 40.
+// Tea is not for sale from 20 s to 40 s.
 func TestJoinAsOfOfDeletedRows(t *testing.T) {
 	var p model.Pipeline
 	s := streamtest.NewScript(&p)
@@ -153,7 +153,7 @@ func TestJoinAsOfOfDeletedRows(t *testing.T) {
 	streamtest.Collect(t, joined).Want(t, "15: for 100", "25: not for sale", "35: not for sale", "45: for 400")
 }
 
-// An element that waits is not overtaken by the watermark, so its result is not late.
+// A buffered element holds the watermark, so its result is not late.
 func TestResultsOfJoinAsOfAreOnTime(t *testing.T) {
 	var p model.Pipeline
 	s, sales, prices := salesAndPrices(&p)
@@ -170,7 +170,7 @@ func TestResultsOfJoinAsOfAreOnTime(t *testing.T) {
 		streamtest.OnTime(fromTo(60, 120), int64(1)).AtStep(6))
 }
 
-// Results of an aggregation without windows have the last timestamp that there is.
+// The results of an aggregation in the global window have the maximum timestamp.
 func TestJoinAsOfAtTheEndOfTime(t *testing.T) {
 	var p model.Pipeline
 	totals := transforms.CombinePerKey(transforms.Create(&p, buy("tea", 1), buy("tea", 2)), transforms.Sum)

@@ -44,11 +44,11 @@ func btoi(b bool) int {
 	return 0
 }
 
-// endOfSteps is the watermark after all steps, and -endOfSteps that before.
+// endOfSteps is the watermark after the last step, and -endOfSteps is the watermark before the first.
 const endOfSteps = 1000
 
-// replay calls element for each element of the steps, and then passed with the watermark of
-// the join. An element is late if it is behind that watermark.
+// replay iterates over the steps. It calls the element callback for each element, and the passed callback after each
+// step, both with the join's watermark. An element is late if it is behind that watermark.
 func replay(steps []joinStep, element func(s joinStep, watermark int), passed func(step, watermark int)) {
 	watermarks := [2]int{-endOfSteps, -endOfSteps}
 	for i, s := range steps {
@@ -62,8 +62,8 @@ func replay(steps []joinStep, element func(s joinStep, watermark int), passed fu
 	passed(len(steps)+1, endOfSteps)
 }
 
-// played runs the steps through a join that build makes. It returns what the join emits,
-// with its step and timestamp, and the values that it drops.
+// played runs the steps through the join that build creates. It returns the join's results, each with its step and
+// timestamp, and the dropped values.
 func played(t *testing.T, rt *rapid.T, steps []joinStep, build func(a, b orders, late model.Option) model.PCollection[string]) (results []string, dropped []int) {
 	var p model.Pipeline
 	s := streamtest.NewScript(&p)
@@ -94,7 +94,7 @@ func joinResult(step, at int, what string) string {
 	return fmt.Sprintf("step %d: %s at %d", step, what, at)
 }
 
-// wantAlike compares two lists in any order.
+// wantAlike checks that two lists are equal, ignoring order.
 func wantAlike[T interface{ ~int | ~string }](rt rapid.TB, what string, got, want []T) {
 	got, want = slices.Sorted(slices.Values(got)), slices.Sorted(slices.Values(want))
 	if !slices.Equal(got, want) {

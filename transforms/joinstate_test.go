@@ -25,7 +25,7 @@ func (k *joinedKey[B]) emit(_ model.Timestamp, a string, b B, _, _ bool) {
 	k.out = append(k.out, fmt.Sprint(a, b))
 }
 
-// advance moves the watermark, and fires one timer after another.
+// advance advances the watermark and fires the due timers one at a time.
 func (k *joinedKey[B]) advance(to model.Timestamp) {
 	for {
 		timers := k.Timers()
@@ -61,7 +61,7 @@ func TestJoinAsOfKeepsTheVersionsThatMayBeNeeded(t *testing.T) {
 	}
 }
 
-// A key without a version takes no memory: the last one has ended, or was a deletion.
+// A key uses no memory once its last version has expired or is a deletion.
 func TestJoinAsOfForgetsKeys(t *testing.T) {
 	ends := newAsOf[string, string](30*time.Microsecond, 0)
 	k := newJoinedKey(ends)

@@ -58,7 +58,7 @@ func TestJoinWithinDropsLateElements(t *testing.T) {
 	dropped.WantDropped(t, streamtest.TooLate(buy("ann", 2)))
 }
 
-// bothOrOne is paidOrNot for a FullJoinWithin.
+// bothOrOne is like paidOrNot, but formats the results of a FullJoinWithin.
 func bothOrOne(k string, a, b int, inA, inB bool) string {
 	if !inA {
 		return fmt.Sprintf("%s %d without", k, b)
@@ -87,8 +87,8 @@ func TestFullJoinWithinWaitsForTheLastMatchOfEach(t *testing.T) {
 		unfired(9, everything, "ann 4 without").Stamped(52*second))
 }
 
-// Each element may match only those some time before or after it, so an unmatched result may be due as soon as its
-// element arrives.
+// The matching interval excludes the element's own timestamp, so an unmatched result may be due as soon as its element
+// arrives.
 func TestFullJoinWithinOfANegativeDistance(t *testing.T) {
 	plays(t, func(p *model.Pipeline) model.PCollection[string] {
 		s, a, b := salesAndPrices(p)
@@ -103,7 +103,7 @@ func TestFullJoinWithinOfANegativeDistance(t *testing.T) {
 		unfired(4, everything, "ann 100 3").Stamped(12*second))
 }
 
-// Results of an aggregation without windows have the last timestamp that there is.
+// The results of an aggregation in the global window have the maximum timestamp.
 func TestFullJoinWithinAtTheEndOfTime(t *testing.T) {
 	var p model.Pipeline
 	left := transforms.CombinePerKey(transforms.Create(&p, buy("tea", 1), buy("tea", 2), buy("salt", 4)), transforms.Sum)
@@ -112,7 +112,7 @@ func TestFullJoinWithinAtTheEndOfTime(t *testing.T) {
 		"tea 3 5", "salt 4 alone", "milk 6 without")
 }
 
-// A result for one alone is not overtaken by the watermark, so it is not late.
+// An unmatched element holds the watermark, so its result is not late.
 func TestResultsOfFullJoinWithinAreOnTime(t *testing.T) {
 	var p model.Pipeline
 	s, a, b := salesAndPrices(&p)
@@ -151,8 +151,8 @@ func TestJoinWithinMatchesANestedLoop(t *testing.T) {
 	})
 }
 
-// nestedLoop says what a join of the steps emits and drops. After each step, it looks at all pairs of elements. Left
-// and right say whose elements have a result if they are alone.
+// nestedLoop returns the results and dropped values expected from a join of the steps. It checks all pairs of elements
+// after each step. The left and right arguments select the inputs whose unmatched elements produce a result.
 func nestedLoop(steps []joinStep, before, after int, left, right bool) (want []string, dropped []int) {
 	var taken []joinStep
 	told := map[int]bool{}

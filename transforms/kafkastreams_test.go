@@ -15,12 +15,12 @@ import (
 	"github.com/millrace/millrace/transforms"
 )
 
-// TestJoinsMatchKafkaStreams runs the scripts by which Apache Kafka tests the joins of Kafka Streams. The tables in
-// testdata/kafkastreams have what Kafka Streams emits for each record, what our joins emit, and why
-// the two differ. With -rewrite, the test fills in our column.
+// TestJoinsMatchKafkaStreams runs the scripts that Apache Kafka uses to test Kafka Streams joins. For each record, the
+// tables in testdata/kafkastreams list the Kafka Streams output, the Millrace output, and the reason for any
+// difference. With -rewrite, the test fills in the Millrace column.
 //
-// A result has the timestamp of its record, unless "@" says another one. Results of tables have none here. If a row of
-// "tables" changes several times in one step, only the last change counts.
+// A result has its input record's timestamp unless "@" specifies another. Timestamps are omitted for table results. In
+// a "tables" test, if a row changes several times in one step, only the last change is compared.
 //
 //	streams join=VERB within=D [behind=D]  joins two streams. The watermark may follow the records at a distance
 //	lookup join=VERB                       joins a stream with a table. Each result is in the row of the stream's record
@@ -33,7 +33,7 @@ func TestJoinsMatchKafkaStreams(t *testing.T) {
 			before := table.ours()
 			table.run(t, d, streamtest.Parallelism(tasks))
 			if after := table.ours(); tasks > 1 && after != before {
-				t.Errorf("%s: with %d tasks, this comes of it:\n%s\nand with one:\n%s", d.Pos, tasks, after, before)
+				t.Errorf("%s: output with %d tasks:\n%s\nand with one:\n%s", d.Pos, tasks, after, before)
 			}
 		}
 		table.check(t, d.Pos)
@@ -41,12 +41,12 @@ func TestJoinsMatchKafkaStreams(t *testing.T) {
 	})
 }
 
-// A record has the value "" if Kafka's has none. In a table, that deletes the row of its key.
+// A record uses "" for Kafka's null value. In a table, such a record deletes the row with its key.
 type record = model.KV[string, string]
 
 func hasValue(r record) bool { return r.Value != "" }
 
-// kTable is the equivalent of a KTable.
+// kTable returns the equivalent of a Kafka Streams KTable.
 func kTable(c model.PCollection[record]) model.PCollection[record] {
 	return transforms.UpsertTable(transforms.Map(c, func(r record) model.KV[string, *string] {
 		if !hasValue(r) {
@@ -56,7 +56,7 @@ func kTable(c model.PCollection[record]) model.PCollection[record] {
 	}), time.Hour)
 }
 
-// dashed joins two values as Kafka's scripts do.
+// dashed concatenates two values with a dash, as Kafka's test scripts do.
 func dashed(a, b string) string { return orNull(a) + "-" + orNull(b) }
 
 func orNull(s string) string {
@@ -66,7 +66,8 @@ func orNull(s string) string {
 	return s
 }
 
-// joinAsKafka returns the results as text. Their keys are those of the rows, if the result is a table.
+// joinAsKafka applies the join that d specifies and returns the results as text. If the result is a table, they are
+// keyed by row key.
 func joinAsKafka(t *testing.T, d *datadriven.TestData, left, right model.PCollection[record]) model.PCollection[record] {
 	var verbs []string
 	for _, arg := range d.CmdArgs {
@@ -135,7 +136,7 @@ func joinTables(verb string, l, r model.PCollection[record]) model.PCollection[r
 	return transforms.FullJoin(l, r, func(k, a, b string, _, _ bool) record { return model.KVOf(k, dashed(a, b)) })
 }
 
-// joinReferences joins each left row with the right row that its value names.
+// joinReferences joins each left row with the right row that its value refers to.
 func joinReferences(verb string, l, r model.PCollection[record]) model.PCollection[record] {
 	reference := func(_, value string) string {
 		_, to, _ := strings.Cut(value, ">")
@@ -159,13 +160,13 @@ func durationArg(t *testing.T, d *datadriven.TestData, name string) time.Duratio
 	return v
 }
 
-// A besideTable has a script, and its results in Kafka Streams and in Millrace.
+// A besideTable holds a script and its results in Kafka Streams and in Millrace, side by side.
 type besideTable struct {
 	head []string
 	rows []besideRow
 }
 
-// A besideRow is a record of one of the inputs, or the end of both.
+// A besideRow represents a record on one of the inputs, or the end of both inputs.
 type besideRow struct {
 	cells []string // as they were read; the last two are ours, and why it differs
 	at    int      // in milliseconds; -1 at the end
@@ -195,7 +196,7 @@ func parseBeside(t *testing.T, text string) *besideTable {
 	return table
 }
 
-// run plays the script, and fills in its results.
+// run runs the script and fills in its results.
 func (b *besideTable) run(t *testing.T, d *datadriven.TestData, how streamtest.Option) {
 	var p model.Pipeline
 	s := streamtest.NewScript(&p)
@@ -242,7 +243,7 @@ func (b *besideTable) run(t *testing.T, d *datadriven.TestData, how streamtest.O
 
 func millis(n int) model.Timestamp { return model.Timestamp(n) * 1000 }
 
-// recordOf reads "value", "key:value" or "null", which stands for no value. ":value" has no key.
+// recordOf parses "value", "key:value" or "null", which stands for no value. ":value" is a record without a key.
 func recordOf(cell string) record {
 	key, value, found := strings.Cut(cell, ":")
 	if !found {
@@ -254,7 +255,7 @@ func recordOf(cell string) record {
 	return model.KVOf(key, value)
 }
 
-// changedRowIDOf returns the row of the left value that result has.
+// rowOf returns the row that contains the left value of result.
 func (b *besideTable) rowOf(result string) *besideRow {
 	left, _, _ := strings.Cut(result, "-")
 	return &b.rows[slices.IndexFunc(b.rows, func(r besideRow) bool { return r.cells[1] == left })]
@@ -269,7 +270,7 @@ func (r *besideRow) results() (texts []string) {
 	return texts
 }
 
-// told adds its timestamp to a result, unless it is that of the row.
+// told appends the timestamp to a result, unless it equals the row's timestamp.
 func (r *besideRow) told(result string, at int) string {
 	if at == r.at {
 		return result
@@ -277,7 +278,7 @@ func (r *besideRow) told(result string, at int) string {
 	return fmt.Sprintf("%s@%d", result, at)
 }
 
-// listed shortens long lists of results.
+// listed formats a list of results, or only their number if the list is long.
 func listed(results []string) string {
 	if len(results) > 6 {
 		return fmt.Sprintf("%d pairs", len(results))
@@ -293,8 +294,8 @@ func (b *besideTable) ours() string {
 	return s.String()
 }
 
-// check wants a reason for each difference, and for nothing else. "..." in a column of Kafka Streams says that its test
-// looks at the results of this and the next record together.
+// check verifies that a row gives a reason if and only if its results differ. "..." in a Kafka Streams column means
+// that Kafka's test checks the results of this record and the next one together.
 func (b *besideTable) check(t *testing.T, pos string) {
 	n := len(b.head)
 	differs := make([]bool, len(b.rows))
@@ -315,7 +316,7 @@ func (b *besideTable) check(t *testing.T, pos string) {
 	}
 	for i, r := range b.rows {
 		if why := r.cells[n-1]; differs[i] != (why != "") {
-			t.Errorf("%s: row %d (%s): it differs: %v, and the reason is %q", pos, i+1, strings.Join(r.cells[:3], " "), differs[i], why)
+			t.Errorf("%s: row %d (%s): results differ: %v, but the stated reason is %q", pos, i+1, strings.Join(r.cells[:3], " "), differs[i], why)
 		}
 	}
 }
@@ -328,7 +329,8 @@ func (r *besideRow) stamped(result string) string {
 	return fmt.Sprintf("%s@%d", result, r.at)
 }
 
-// agrees reports whether ours are the results in cell, in any order. Kafka Streams says some changes of a table twice.
+// agrees reports whether the Millrace results equal those in the table cell, ignoring order. It ignores duplicates in
+// the cell, because Kafka Streams emits some table changes twice.
 func (r *besideRow) agrees(cell string, ours []string) bool {
 	if strings.HasSuffix(cell, " pairs") {
 		return cell == listed(ours)

@@ -15,8 +15,8 @@ const second = model.Timestamp(1_000_000)
 
 type sale = model.KV[string, int]
 
-// lateSales is the stream of the tests below: one sale on time, one late but
-// allowed, and one too late.
+// lateSales returns the input for the tests below: one on-time sale, one late sale within the allowed lateness, and one
+// beyond it.
 func lateSales(p *model.Pipeline) model.PCollection[sale] {
 	return streamtest.NewStream[sale](p).
 		Add(10*second, model.KVOf("tea", 1)).
@@ -76,7 +76,7 @@ func TestLateDataHasDroppedElementsAndReasons(t *testing.T) {
 	})
 }
 
-// Transforms that are built from others take a LateData of their own input's elements.
+// A composite transform accepts a LateData with the element type of its own input.
 func TestLateDataOfCompositeTransforms(t *testing.T) {
 	for name, build := range map[string]func(words model.PCollection[string], late model.Option){
 		"Count": func(c model.PCollection[string], late model.Option) { transforms.Count(c, late) },

@@ -52,7 +52,7 @@ func TestLatestPerKeyUsesEventTime(t *testing.T) {
 	})
 }
 
-// If the latest value is retracted, the one before it is the latest again.
+// If the latest value is retracted, the previous value becomes the latest again.
 func TestLatestPerKeyWithRetractions(t *testing.T) {
 	var p model.Pipeline
 	retracting := model.WindowingStrategy{Windows: minutes, Lateness: time.Minute, Panes: model.Retracting}
@@ -68,7 +68,7 @@ func TestLatestPerKeyWithRetractions(t *testing.T) {
 	streamtest.Collect(t, last).Want(t, buy("ann", 1))
 }
 
-// LatestPerKey finds what a loop over all elements does.
+// LatestPerKey matches a reference implementation that loops over all elements.
 func TestLatestPerKeyWithRandomScripts(t *testing.T) {
 	type keyAndWindow struct {
 		key    string

@@ -15,7 +15,7 @@ import (
 	"github.com/millrace/millrace/transforms"
 )
 
-// A diary lists the calls of all instances of a DoFn, in order.
+// A diary records the method calls on all instances of a DoFn, in order.
 type diary struct {
 	mu      sync.Mutex
 	entries []string
@@ -28,7 +28,7 @@ func (d *diary) note(who, what string) {
 	d.entries = append(d.entries, who+" "+what)
 }
 
-// lives returns the calls of each instance, ordered by the instances' names.
+// lives returns one string per instance that lists its calls. The strings are sorted.
 func (d *diary) lives() []string {
 	byWho := map[string][]string{}
 	for _, e := range d.entries {
@@ -43,8 +43,7 @@ func (d *diary) lives() []string {
 	return out
 }
 
-// A diarist passes elements on, and writes its calls into a diary. It returns the errors
-// that are set.
+// A diarist is a DoFn that forwards its elements and logs its method calls. It returns the configured errors.
 type diarist struct {
 	diary             *diary
 	name              string
@@ -100,11 +99,11 @@ func TestEveryTaskHasAnInstanceThatLivesFromOpenToClose(t *testing.T) {
 
 	lives := d.lives()
 	if d.made != 3 || len(lives) != 3 {
-		t.Errorf("%d instances were made and %d lived, want 3 each", d.made, len(lives))
+		t.Errorf("%d instances were created and %d were used, want 3 each", d.made, len(lives))
 	}
 	for _, life := range lives {
 		if !regexp.MustCompile(`^open( process)* flush close$`).MatchString(life) {
-			t.Errorf("an instance's life: %s", life)
+			t.Errorf("unexpected call sequence for an instance: %s", life)
 		}
 	}
 	if n := strings.Count(strings.Join(lives, " "), "process"); n != 100 {
@@ -119,7 +118,7 @@ func TestDownstreamTransformsWorkDuringFlush(t *testing.T) {
 	if err := run(&p, 1); err != nil {
 		t.Fatal(err)
 	}
-	// Instances are made and opened from the last transform to the first, before any element.
+	// Instances are created and opened from the last transform to the first, before any element is processed.
 	order := slices.DeleteFunc(d.entries, func(e string) bool { return strings.HasSuffix(e, "open") })
 	want := []string{"up2 process", "down1 process", "up2 flush", "down1 flush", "up2 close", "down1 close"}
 	if !slices.Equal(order, want) {
@@ -152,7 +151,7 @@ func TestUnopenedDoFnIsNotClosed(t *testing.T) {
 	}
 }
 
-// A shared counts the elements of all tasks.
+// A shared is a DoFn that counts the elements of all tasks in one counter.
 type shared struct {
 	mu sync.Mutex
 	n  int
@@ -173,7 +172,7 @@ func TestDoFnThatMakesNoInstancesServesAllTasks(t *testing.T) {
 		t.Fatal(err)
 	}
 	if s.n != 100 {
-		t.Errorf("it saw %d elements, want 100", s.n)
+		t.Errorf("the DoFn saw %d elements, want 100", s.n)
 	}
 }
 

@@ -25,7 +25,7 @@ func ExampleLimitRate() {
 	// Quito
 }
 
-// However many tasks there are, no second has more elements than it may.
+// For any number of tasks, no one-second interval exceeds the rate limit.
 func TestRateIsSharedByAllTasks(t *testing.T) {
 	for _, tasks := range []int{1, 4} {
 		synctest.Test(t, func(t *testing.T) {
@@ -54,7 +54,7 @@ func TestRateIsSharedByAllTasks(t *testing.T) {
 	}
 }
 
-// An open sequence does not end. It calls dry when it has no more numbers.
+// An open source wraps a sequence so that it never finishes. It calls dry when it runs out of numbers.
 type open struct {
 	source.Sequence
 	dry func()
@@ -79,7 +79,7 @@ func (r openReader) Read(ctx context.Context, limit int, emit func(*int64, model
 	return status, err
 }
 
-// A job is stopped and continues while elements wait for their turn. Each counts once.
+// The job is stopped and resumed while elements are being throttled. Each element is counted exactly once.
 func TestThrottledElementsCountOnce(t *testing.T) {
 	const all = 20_000
 	dir := t.TempDir()

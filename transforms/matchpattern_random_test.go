@@ -17,8 +17,8 @@ import (
 	"github.com/millrace/millrace/windowing"
 )
 
-// A plainStep is a step of a random pattern. It takes the numbers in fits; if rises is set, only those that are
-// above the last number of the first step.
+// A plainStep is a step of a random pattern. It matches the numbers marked in fits. If rises is set, a number must also
+// exceed the last number matched by the first step.
 type plainStep struct {
 	fits      [4]bool
 	rises     bool
@@ -26,7 +26,7 @@ type plainStep struct {
 	min, max  int
 }
 
-// A plainPattern looks for matches by trying out all of them. Its values are those of one key, in order.
+// A plainPattern finds matches by exhaustive search. Its values field holds the values of one key, in order.
 type plainPattern struct {
 	steps       []plainStep
 	within      int
@@ -36,10 +36,10 @@ type plainPattern struct {
 
 type plainValue struct{ at, v int }
 
-// A plainTaken is a value that a match takes, and its step.
+// A plainTaken is a matched value and the step that matched it.
 type plainTaken struct{ value, step int }
 
-// matches returns the matches, each with the values and steps that it takes.
+// matches returns all matches, each as a list of values and their steps.
 func (p *plainPattern) matches() (found [][]plainTaken) {
 	for i := 0; i < len(p.values); i++ {
 		var best []plainTaken
@@ -59,7 +59,8 @@ func (p *plainPattern) matches() (found [][]plainTaken) {
 	return found
 }
 
-// each calls try with every selection of values that resumes from m at value i, in steps that do not go back.
+// each calls try with every candidate match that extends m with values from index i onward, assigned to steps in
+// non-decreasing order.
 func (p *plainPattern) each(i int, m []plainTaken, try func([]plainTaken)) {
 	if len(m) > 0 {
 		try(m)
@@ -101,7 +102,7 @@ func (p *plainPattern) valid(m []plainTaken) bool {
 	return p.reaches(m, len(p.steps), len(p.values))
 }
 
-// follows reports whether a step may take a value after m, if everything in between is skipped.
+// follows reports whether the step can match the value after the partial match m, if all values in between are skipped.
 func (p *plainPattern) follows(m []plainTaken, value, step int) bool {
 	s := p.steps[step]
 	if s.not || !p.fits(m, value, step) {
@@ -115,8 +116,8 @@ func (p *plainPattern) follows(m []plainTaken, value, step int) bool {
 	return p.reaches(m, step, value)
 }
 
-// reaches reports whether a step, or the end of the pattern, may come after m. The values up to the given one
-// are skipped.
+// reaches reports whether the step, or the end of the pattern, can follow the partial match m if all values before the
+// given one are skipped.
 func (p *plainPattern) reaches(m []plainTaken, step, value int) bool {
 	last, count := -1, 0
 	if len(m) > 0 {
@@ -166,7 +167,7 @@ func (p *plainPattern) fits(m []plainTaken, value, step int) bool {
 	return s.fits[v] && (!s.rises || v > first)
 }
 
-// pattern is p for MatchPattern. It names the steps by their numbers.
+// pattern converts p to a Pattern for MatchPattern. Each step is named by its index.
 func (p *plainPattern) pattern(ties func(a, b int) int) transforms.Pattern[int] {
 	pattern := transforms.Pattern[int]{Within: time.Duration(p.within) * time.Second, Overlapping: p.overlapping, Ties: ties}
 	for i, s := range p.steps {
@@ -235,7 +236,7 @@ func TestMatchPatternMatchesExhaustiveSearch(t *testing.T) {
 				inTime += int(e.Value)
 			}
 			if inTime != len(got) {
-				rt.Fatalf("of %d results, %d came in time", len(got), inTime)
+				rt.Fatalf("of %d results, %d were on time", len(got), inTime)
 			}
 		}
 		if fmt.Sprint(times[0]) != fmt.Sprint(times[1]) {
@@ -244,7 +245,7 @@ func TestMatchPatternMatchesExhaustiveSearch(t *testing.T) {
 	})
 }
 
-// all returns the expected matches in values.
+// all returns the expected matches for the values of all keys.
 func (p *plainPattern) all(came map[string][]plainValue, ties func(a, b int) int) (want []string) {
 	if ties == nil {
 		ties = func(_, _ int) int { return 0 }
@@ -260,7 +261,7 @@ func (p *plainPattern) all(came map[string][]plainValue, ties func(a, b int) int
 	return want
 }
 
-// drawValues draws some values of two keys.
+// drawValues draws random values for two keys.
 func drawValues(rt *rapid.T) map[string][]plainValue {
 	came := map[string][]plainValue{}
 	for range rapid.IntRange(1, 14).Draw(rt, "values") {
@@ -272,8 +273,8 @@ func drawValues(rt *rapid.T) map[string][]plainValue {
 	return came
 }
 
-// playedInAnyOrder is a stream of values in any order, with watermarks that make none of them late. Values of a
-// key with the same timestamp keep their order.
+// playedInAnyOrder returns a stream of the values in random order, with watermarks that make none of them late. Values
+// with the same key and timestamp keep their relative order.
 func playedInAnyOrder(rt *rapid.T, p *model.Pipeline, came map[string][]plainValue) model.PCollection[order] {
 	type timed struct {
 		at int
@@ -302,7 +303,7 @@ func playedInAnyOrder(rt *rapid.T, p *model.Pipeline, came map[string][]plainVal
 	return s.End()
 }
 
-// toldMatch prints the values of each step, with their times.
+// toldMatch formats the values matched by each step, with their timestamps.
 func toldMatch(steps int, all func(step string) iter.Seq2[model.Timestamp, int]) (out string) {
 	for step := range steps {
 		out += fmt.Sprintf(" %d:", step)

@@ -11,7 +11,7 @@ import (
 	"github.com/millrace/millrace/transforms"
 )
 
-// A thief tests a card with a small amount first. An owner confirms unusual payments.
+// A thief tests a stolen card with a small amount first, whereas the real owner confirms unusual payments.
 func ExampleMatchPattern() {
 	type payment struct {
 		Cents     int
@@ -42,7 +42,8 @@ func ExampleMatchPattern() {
 	// ann's card: 50 cents, and 90000 after 8m0s
 }
 
-// A price falls, at least twice in a row, and then rises again. The pattern sees how low it came.
+// A price falls at least twice in a row, and then rises again. The pattern's conditions can read the lowest price
+// matched so far.
 func ExamplePattern() {
 	var p model.Pipeline
 	prices := streamtest.NewStream[model.KV[string, int]](&p)
@@ -73,7 +74,7 @@ func ExamplePattern() {
 	// tea: from 17 down to 11, and up to 16
 }
 
-// An order is not paid within an hour.
+// This example finds orders that are not paid within an hour.
 func ExampleStep() {
 	var p model.Pipeline
 	events := streamtest.NewStream[model.KV[string, string]](&p).
@@ -104,7 +105,7 @@ type (
 	letters = transforms.Match[string]
 )
 
-// letter makes a step for the values that begin with its name.
+// letter returns a step that matches the values that start with its name.
 func letter(name string) step {
 	return step{Name: name, Where: func(v string, _ letters) bool { return strings.HasPrefix(v, name) }}
 }
@@ -114,7 +115,7 @@ func not(s step) step                    { s.Not = true; return s }
 func times(s step, least, most int) step { s.Min, s.Max = least, most; return s }
 func renamed(s step, name string) step   { s.Name = name; return s }
 
-// taken returns a function that prints the values of a match.
+// taken returns a function that formats the values of a match.
 func taken(steps []step) func(string, letters) string {
 	return func(_ string, m letters) string {
 		var out []string
@@ -127,7 +128,7 @@ func taken(steps []step) func(string, letters) string {
 	}
 }
 
-// A value comes each second. Each of the results is "at second: values".
+// One value arrives per second. Each result has the form "second: values".
 func TestWhatMatches(t *testing.T) {
 	a, b, c := letter("a"), letter("b"), letter("c")
 	steps := func(s ...step) []step { return s }
@@ -176,7 +177,7 @@ func TestWhatMatches(t *testing.T) {
 	}
 }
 
-// A result is emitted when the watermark makes it certain, and not before.
+// A match is emitted only once the watermark guarantees that it is final.
 func TestMatchesAreEmittedOnceCertain(t *testing.T) {
 	plays(t, func(p *model.Pipeline) model.PCollection[string] {
 		s := streamtest.NewStream[model.KV[string, string]](p).
@@ -214,7 +215,7 @@ func TestAPatternNeedsEventTime(t *testing.T) {
 	streamtest.WantError(t, &p, "element has no event time, which a pattern requires")
 }
 
-// A wrong name is an error, and not a match without values.
+// An unknown step name is an error, rather than a step with no values.
 func TestAMatchKnowsItsSteps(t *testing.T) {
 	var p model.Pipeline
 	pattern := transforms.Pattern[int]{Within: time.Minute, Steps: []transforms.Step[int]{{Name: "first"}, {Name: "second"}}}
@@ -223,7 +224,7 @@ func TestAMatchKnowsItsSteps(t *testing.T) {
 	streamtest.WantError(t, &p, `the pattern has no step "last"; its steps are "first", "second"`)
 }
 
-// Results of an aggregation without windows have the last timestamp that there is.
+// The results of an aggregation in the global window have the maximum timestamp.
 func TestMatchPatternAtTheEndOfTime(t *testing.T) {
 	var p model.Pipeline
 	sums := transforms.CombinePerKey(transforms.Create(&p, buy("tea", 1), buy("tea", 2), buy("salt", 4)), transforms.Sum)

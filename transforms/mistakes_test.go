@@ -29,7 +29,7 @@ func words(d *datadriven.TestData) string {
 	return strings.Join(out, " ")
 }
 
-// relative replaces line numbers by their distance from the first line of build.
+// relative replaces line numbers with their offsets from the first line of the build function.
 func relative(told string, build func(*model.Pipeline)) string {
 	file, first := runtime.FuncForPC(reflect.ValueOf(build).Pointer()).FileLine(reflect.ValueOf(build).Pointer())
 	file = file[strings.LastIndexByte(file, '/')+1:]
@@ -65,7 +65,7 @@ func TestSourceOfAnInvalidPipelineIsNotRead(t *testing.T) {
 	transforms.Write(annsOrder(&p), faultySink{onOpen: func() { t.Error("the sink was opened") }})
 	transforms.Filter(annsOrder(&p), nil)
 	if err := direct.Run(context.Background(), &p); err == nil {
-		t.Error("it ran")
+		t.Error("the invalid pipeline ran without an error")
 	}
 }
 

@@ -10,8 +10,8 @@ import (
 	"github.com/millrace/millrace/windowing"
 )
 
-// Elements of Create have no event time, like lines of a file that is read without the
-// option EventTime. In windows by time, all of them would be at the beginning of time.
+// Elements from Create have no event time, like the lines of a file read without the EventTime option. Time-based
+// windows would assign all of them to the minimum timestamp.
 func TestWindowsByTimeRefuseElementsWithoutEventTime(t *testing.T) {
 	for name, windows := range map[string]model.WindowFn{
 		"fixed":    windowing.Fixed{Size: time.Minute},

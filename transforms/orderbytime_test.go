@@ -43,8 +43,8 @@ func ExampleOrderByTime() {
 	// hour 3: 5
 }
 
-// Values of two keys come in any order, with watermarks in between. Behind a DoKeyed, those of each key
-// are in order, but for the late ones.
+// Values for two keys arrive in random order, interleaved with watermarks. A downstream DoKeyed sees each key's values
+// in order, except for late ones.
 func TestValuesAreInOrder(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		var p model.Pipeline
@@ -88,7 +88,7 @@ func TestValuesAreInOrder(t *testing.T) {
 	})
 }
 
-// The second value comes when the watermark has passed it, and the third does not wait.
+// The second value is emitted once the watermark passes it. The third is late, so it is emitted immediately.
 func TestLateValuesAreEmittedImmediately(t *testing.T) {
 	var p model.Pipeline
 	s := streamtest.NewStream[model.KV[string, int]](&p).

@@ -31,7 +31,7 @@ func TestOverKeyIsASortedList(t *testing.T) {
 				rt.Fatalf("step %d: got %v, want %v", i, k.Elements, want)
 			}
 			if spare := cap(k.Elements) - len(k.Elements); n > 0 && spare > 3*len(k.Elements)+1024 {
-				rt.Fatalf("step %d: %d elements keep the memory of %d others", i, len(want), spare)
+				rt.Fatalf("step %d: %d elements retain the memory of %d others", i, len(want), spare)
 			}
 		}
 	})

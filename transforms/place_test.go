@@ -22,7 +22,7 @@ func between(from, to model.Timestamp) model.Window {
 	return model.Window{Start: from * second, End: to * second}
 }
 
-// windowed puts c into windows that take late elements for a minute, in panes of their own.
+// windowed assigns c to windows with one minute of allowed lateness and discarding panes.
 func windowed[T any](c model.PCollection[T], fn model.WindowFn) model.PCollection[T] {
 	return transforms.Window(c, model.WindowingStrategy{Windows: fn, Lateness: time.Minute, Panes: model.Discarding})
 }
@@ -33,7 +33,7 @@ var (
 	sessions = windowing.Sessions{Gap: time.Minute}
 )
 
-// placed prints each element of c with its timestamp, window and pane.
+// placed formats each element of c with its timestamp, window and pane.
 func placed[T any](c model.PCollection[T]) model.PCollection[string] {
 	return transforms.Do(c, func(_ context.Context, e model.Element[T], out transforms.Output[string]) error {
 		out.Emit(fmt.Sprintf("%v at %d in %s, %v", e.Value, e.Timestamp/second, seconds(e.Window), e.Pane))
@@ -48,13 +48,13 @@ func seconds(w model.Window) string {
 	return fmt.Sprintf("%d-%d", w.Start/second, w.End/second)
 }
 
-// passOn is a function for Do that emits its element.
+// passOn is a Do function that emits its input unchanged.
 func passOn[T any](_ context.Context, e model.Element[T], out transforms.Output[T]) error {
 	out.Emit(e.Value)
 	return nil
 }
 
-// gathered returns the values of c by key, in order.
+// gathered groups c by key and formats each key with its sorted values.
 func gathered(c model.PCollection[model.KV[string, int]]) model.PCollection[string] {
 	return transforms.Map(transforms.GroupByKey(c), inOrder)
 }
@@ -157,7 +157,7 @@ func TestWithTimestampsBehindWindowKeepsTheWindow(t *testing.T) {
 
 func secondsSinceEpoch(n int) model.Timestamp { return model.Timestamp(n) * 1_000_000 }
 
-// emitting emits each element with the timestamp that at returns.
+// emitting emits each element in upper case, with the timestamp computed by the at function.
 func emitting(c model.PCollection[string], at func(model.Timestamp) model.Timestamp) model.PCollection[string] {
 	return transforms.Do(c, func(_ context.Context, e model.Element[string], out transforms.Output[string]) error {
 		out.EmitAt(at(e.Timestamp), strings.ToUpper(e.Value))
@@ -202,12 +202,12 @@ func TestPartitionOutOfRangeFails(t *testing.T) {
 	}
 }
 
-// wantFailure runs p and wants this error, without the line of code that it begins with.
+// wantFailure runs p and checks that it fails with the given message, ignoring the leading file and line.
 func wantFailure(t *testing.T, p *model.Pipeline, want string) {
 	t.Helper()
 	err := run(p, 1)
 	if err == nil {
-		t.Fatal("the run succeeded")
+		t.Fatal("the job succeeded, want an error")
 	}
 	if _, got, _ := strings.Cut(err.Error(), ": "); got != want {
 		t.Errorf("got:\n%s\nwant:\n%s", got, want)

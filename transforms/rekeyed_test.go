@@ -63,8 +63,8 @@ func TestChangesOfARekeyedTableCanBeAppliedByKey(t *testing.T) {
 	}
 }
 
-// Every owner first has a locker, shared with others or not. After an upgrade that changes the value of each row, owner 1
-// stays, the other odd owners leave, and the even owners move.
+// Initially every owner has a locker, which may be shared. After an upgrade that changes the value of each row, owner 1
+// stays, the other odd-numbered owners leave, and the even-numbered owners move.
 func TestRetractionsMatchRowsComputedBeforeAnUpgrade(t *testing.T) {
 	for _, lockers := range []int{owners, 4, 1} {
 		t.Run(fmt.Sprint(lockers, " lockers"), func(t *testing.T) {
@@ -112,7 +112,7 @@ func TestRetractionsMatchRowsComputedBeforeAnUpgrade(t *testing.T) {
 	}
 }
 
-// With KeepsKeys, Changes has the stateless plan that earlier releases had for every input.
+// With KeepsKeys, Changes uses the stateless plan that earlier releases used for every input.
 func TestChangesResumesFromACheckpointWithoutItsState(t *testing.T) {
 	dir, store := t.TempDir(), keyValueStore{rows: map[string]string{}}
 	run := func(stops bool, opts ...model.Option) error {

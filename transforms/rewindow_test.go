@@ -12,15 +12,15 @@ import (
 	"github.com/millrace/millrace/windowing"
 )
 
-// These tests check windows through several aggregations: new ones, ones that stay, ones that have merged, and inputs
-// with different ones put together.
+// These tests check windowing across several aggregations: reassigned windows, inherited windows, merged windows, and
+// flattened inputs with different windows.
 
 type keyed = model.PCollection[model.KV[string, int]]
 
-// summed adds up the values of each key, pane by pane.
+// summed sums the values of each key, and emits each pane as a separate element.
 func summed(c keyed) keyed { return transforms.EachPane(transforms.CombinePerKey(c, transforms.Sum)) }
 
-// asIs passes elements through a Do, after which each has its window assigned.
+// asIs passes elements through a Do unchanged, which forces their windows to be assigned.
 func asIs(c keyed) keyed {
 	return transforms.Do(c, passOn[model.KV[string, int]])
 }
@@ -58,7 +58,7 @@ func TestWindowingAgainMergesAgain(t *testing.T) {
 		Add(0, of("a", 1)...).
 		Add(100*second, of("a", 2)...).
 		End()
-	// Sessions of 60 s end at 60 and 160: within 120 s of each other.
+	// With a 60 s gap, the sessions end at 60 s and 160 s, less than 120 s apart.
 	once := windowed(visits, sessions)
 	again := windowed(summed(once), windowing.Sessions{Gap: 120 * time.Second})
 	streamtest.Collect(t, gathered(again)).Want(t, "a[1 2]")
@@ -74,8 +74,8 @@ func TestWindowIntoTheGlobalOneForgetsWindows(t *testing.T) {
 	streamtest.Collect(t, gathered(all)).WantPanes(t, streamtest.OnTime(model.GlobalWindow, "a[1 2]"))
 }
 
-// visits are two visits of key a, 30 s apart, and one of key b. Sessions of a minute merge
-// those with key a.
+// visits returns two visits for key a, 30 s apart, and one for key b. The one-minute session gap merges the visits of
+// key a.
 func visits(p *model.Pipeline) keyed {
 	return windowed(streamtest.NewStream[model.KV[string, int]](p).
 		Add(0, of("a", 1)...).
@@ -99,7 +99,7 @@ func TestSessionsMergeAfterADoAndNewKeys(t *testing.T) {
 
 func TestSessionsThatWereGroupedDoNotMergeAgain(t *testing.T) {
 	var p model.Pipeline
-	// The sessions of a and b overlap, but stay apart under their new key.
+	// The sessions of a and b overlap, but do not merge under their new common key.
 	all := transforms.KeyBy(transforms.Values(summed(visits(&p))), func(int) string { return "all" })
 	streamtest.Collect(t, gathered(all)).WantPanes(t,
 		streamtest.OnTime(between(0, 90), "all[3]"),
@@ -145,7 +145,7 @@ func TestFlattenOfGroupedAndUngroupedWindows(t *testing.T) {
 	}
 }
 
-// If the sessions of one input still have to merge, those of all inputs merge.
+// If one input has unmerged sessions, the sessions of all inputs are merged.
 func TestFlattenOfGroupedAndUngroupedSessionsMergesThem(t *testing.T) {
 	for _, order := range bothOrders {
 		t.Run(order.name, func(t *testing.T) {
@@ -197,10 +197,10 @@ func TestJoinOfGroupedAndUngroupedWindows(t *testing.T) {
 	}
 }
 
-// A trip has a name, and specifies how many minutes it lasts.
+// A trip is a name and a duration in minutes.
 type trip = model.KV[string, int]
 
-// trips are windows as long as the element says, which do not merge.
+// trips are non-merging windows whose length is taken from the element.
 type trips struct{}
 
 func (trips) AssignElementWindows(dst []model.Window, v trip, t model.Timestamp) []model.Window {

@@ -22,7 +22,7 @@ import (
 	"github.com/millrace/millrace/windowing"
 )
 
-// Ann has locker 7, and Bob takes it before she has left it.
+// Ann has locker 7, and Bob takes it before she has vacated it.
 func ExampleLatestRow() {
 	var p model.Pipeline
 	rows := streamtest.NewStream[order](&p).
@@ -42,7 +42,7 @@ func ExampleLatestRow() {
 	// insert 8: ann
 }
 
-// Each product has a key of its own, also when that is written in another way.
+// Each product still has a unique key after the key is reformatted.
 func ExampleKeepsKeys() {
 	var p model.Pipeline
 	toRecord := func(o order) record { return model.KVOf("product "+o.Key, fmt.Sprint(o.Value)) }
@@ -56,7 +56,8 @@ func ExampleKeepsKeys() {
 	// update product mill: 18
 }
 
-// The log has the changes of every row, for consumers that do not go by the key alone. The repeated row is a no-op for them.
+// The changelog contains the changes of every row, for consumers that do not identify rows by key alone. For those
+// consumers, the repeated row is a no-op.
 func TestALogHasAllRowsOfAKey(t *testing.T) {
 	var p model.Pipeline
 	s := streamtest.NewStream[order](&p).Add(10*second, buy("ann", 7)).Add(20*second, buy("bob", 7)).Add(30*second, buy("ann", 0)).End()
@@ -66,8 +67,8 @@ func TestALogHasAllRowsOfAKey(t *testing.T) {
 		"insertann", "insertbob", "deleteann", "updatebobbob")
 }
 
-// A register is a table of a database, which a function keeps up to date by key, as docs/connectors/databases.md shows. Its log
-// has "tea 3" for an insert or an update, and "tea" for a deletion.
+// A register is a fake database table that is updated by key, as described in docs/connectors/databases.md. It logs
+// "tea 3" for an insert or an update, and "tea" for a deletion.
 type register struct{ shelf }
 
 func (*register) Changelog() (sink.Changelog, string) { return sink.Appends, "" }
@@ -91,7 +92,7 @@ func (w *registerWriter) Write(_ context.Context, c *transforms.Change[order], _
 	return nil
 }
 
-// kept returns the rows that a log leaves.
+// kept returns the rows that remain after applying a log.
 func kept(log []string) map[string]string {
 	rows := map[string]string{}
 	for _, line := range log {
@@ -104,11 +105,11 @@ func kept(log []string) map[string]string {
 	return rows
 }
 
-// A move says in which locker an owner is from a time on. 0 is none.
+// A move assigns an owner to a locker. Locker 0 means no locker.
 type move struct{ owner, locker int }
 
-// writeLockers writes the table of lockers to a database and to a topic. Each row has the key of its locker, and the table
-// is one by owner. It returns the rows of both.
+// writeLockers builds a table keyed by owner, rekeys it by locker, and writes it to a database and to a topic. It
+// returns the final rows of both.
 func writeLockers(t testing.TB, moves []move) (database, topic map[string]string) {
 	var p model.Pipeline
 	var numbers []int
@@ -158,7 +159,7 @@ func wantAll(t testing.TB, where string, got, want map[string]string) {
 	}
 }
 
-// Never are two in the same locker.
+// No two owners ever share a locker.
 func TestRowsTakeOverVacatedKeys(t *testing.T) {
 	var moves []move
 	const n = 2000
@@ -171,7 +172,7 @@ func TestRowsTakeOverVacatedKeys(t *testing.T) {
 	wantLockers(t, moves)
 }
 
-// Each locker still has its owner when the next one comes.
+// Each locker is still occupied when its next owner arrives.
 func TestAllRowsShiftByOneKey(t *testing.T) {
 	var moves []move
 	for step := range 2 {
@@ -182,7 +183,7 @@ func TestAllRowsShiftByOneKey(t *testing.T) {
 	wantLockers(t, moves)
 }
 
-// In the end, each owner has a locker of its own or none.
+// In the end, no two owners share a locker, and some have none.
 func TestRowsThatChangeTheirKeysAreAllWritten(t *testing.T) {
 	thorough.LimitCases(t, 25)
 	rapid.Check(t, func(rt *rapid.T) {
@@ -202,7 +203,7 @@ func TestRowsThatChangeTheirKeysAreAllWritten(t *testing.T) {
 	})
 }
 
-// Two are in the locker. When the one who came last leaves, the other is seen again.
+// Two owners share a locker. When the later one leaves, the earlier one becomes visible again.
 func TestTheLatestRowOfAKeyIsSeen(t *testing.T) {
 	var p model.Pipeline
 	rows := streamtest.NewStream[order](&p).
@@ -230,7 +231,7 @@ func TestTheLatestRowOfAKeyIsSeen(t *testing.T) {
 	}
 }
 
-// Rows that keep their key need no second table.
+// Rows that keep their key do not need a second table in state.
 func TestOnlyRowsThatMayCollideAreKept(t *testing.T) {
 	for _, tc := range []struct {
 		name  string
@@ -274,12 +275,13 @@ func TestOnlyRowsThatMayCollideAreKept(t *testing.T) {
 	}
 }
 
-// other gives rows another key, which depends on their values.
+// other rekeys each row by its value.
 func other(c orders) orders {
 	return transforms.Map(c, func(o order) order { return buy(fmt.Sprint(o.Value), o.Value) })
 }
 
-// Three have locker 7, and two of them have the same name. When the last one leaves, the one before is seen.
+// Three owners share locker 7, and two of them have the same name. When the last one leaves, the previous one becomes
+// visible.
 func TestTheLatestRowIsSeenAmongEqualOnes(t *testing.T) {
 	var p model.Pipeline
 	rows := streamtest.NewStream[order](&p).
@@ -305,7 +307,7 @@ func TestTheLatestRowIsSeenAmongEqualOnes(t *testing.T) {
 	})
 }
 
-// Many are in the first locker, and all leave it but for the one who came first.
+// Many owners share the first locker, and all but the earliest one leave it.
 func TestOneRowIsLeftOfMany(t *testing.T) {
 	var moves []move
 	const n = 200
@@ -318,7 +320,7 @@ func TestOneRowIsLeftOfMany(t *testing.T) {
 	wantLockers(t, moves)
 }
 
-// Tea is sold in two minutes. A late correction takes it from the first.
+// Tea is sold in two one-minute windows. A late correction deletes its row from the first window.
 func TestADeletionInOneWindowLeavesTheRowOfTheNext(t *testing.T) {
 	var p model.Pipeline
 	s := streamtest.NewStream[order](&p).
@@ -339,7 +341,7 @@ func TestADeletionInOneWindowLeavesTheRowOfTheNext(t *testing.T) {
 	wantAll(t, "topic", kept(records.log), map[string]string{"tea": "7"})
 }
 
-// A wideRegister wants more shards than keep the changes of a key in order.
+// A wideRegister requests several shards, which would not preserve the order of a key's changes.
 type wideRegister struct{ register }
 
 func (*wideRegister) Shards() int { return 3 }
@@ -356,7 +358,7 @@ func backMinutes(c orders) orders {
 	return transforms.Window(c, model.WindowingStrategy{Windows: minutes, Lateness: time.Hour, Panes: model.Retracting})
 }
 
-// The job is stopped halfway, and resumes with another parallelism. The state of the rows is redistributed.
+// The job is stopped halfway and resumes with a different parallelism, which redistributes the row state.
 func TestRowsAreAllWrittenThoughTheJobIsStopped(t *testing.T) {
 	const n = 300
 	var moves []move

@@ -16,7 +16,7 @@ import (
 	"github.com/millrace/millrace/transforms"
 )
 
-// The versions of a row. The second has its fields in another order, and a new one.
+// These are two versions of a row type. The second reorders the fields and adds one.
 type (
 	ownerV1 struct{ ID, Twice int }
 	ownerV2 struct {
@@ -25,7 +25,7 @@ type (
 	}
 )
 
-// An ownerRegister is a register for rows of any type.
+// An ownerRegister is a fake database table for rows of any type.
 type ownerRegister[V any] struct {
 	*register
 	id func(V) int
@@ -44,10 +44,11 @@ func (w *ownerWriter[V]) Write(ctx context.Context, c *transforms.Change[model.K
 	return w.registerWriter.Write(ctx, &transforms.Change[order]{Kind: c.Kind, Old: buy(c.Old.Key, 0), New: buy(c.New.Key, w.id(c.New.Value))}, m)
 }
 
-// owners come into one locker. Then all but the second one move to lockers of their own.
+// owners is the number of owners. They all start in one locker, and then all but the second move to their own lockers.
 const owners = 40
 
-// turns is a source of two numbers for each owner, a second apart, and its reader. If it waits, it has only the first half.
+// turns is both a source and its reader. It emits two numbers per owner, with timestamps one second apart. If waits is
+// set, it stalls after the first half.
 type turns struct {
 	waits bool
 	next  int
@@ -78,7 +79,7 @@ func (r *turns) Read(_ context.Context, _ int, emit func(*int, model.Timestamp))
 	return source.Status{Done: r.next == 2*owners}, nil
 }
 
-// mirrorOwners runs until the owners have all come, or to the end.
+// mirrorOwners runs the job to completion or, if stops is set, until all owners have arrived.
 func mirrorOwners[V any](t *testing.T, dir string, db *register, stops bool, row func(id int) V, id func(V) int) error {
 	var p model.Pipeline
 	stop := make(chan struct{})
@@ -140,7 +141,7 @@ func TestManyRememberedRowsOfAKeyCannotLoseAField(t *testing.T) {
 	}
 }
 
-// A laggard is turns that has nothing at all while it waits.
+// A laggard is a source that emits nothing. It stalls if waits is set, and otherwise finishes immediately.
 type laggard struct{ turns }
 
 func (l *laggard) Open(context.Context, source.Split) (source.Reader[int], error) {
@@ -154,7 +155,8 @@ func (l *laggard) Read(context.Context, int, func(*int, model.Timestamp)) (sourc
 	return source.Status{Done: true}, nil
 }
 
-// The values have no fields, so the types do not tell that an input is gone. Its deletions wait for the other inputs.
+// The values have no fields, so the state's types do not reveal that an input was removed. That input's deletions are
+// still buffered, waiting for the other inputs.
 func TestACoGroupOfExpiringTablesCannotLoseAnInput(t *testing.T) {
 	type none = struct{}
 	dir := t.TempDir()

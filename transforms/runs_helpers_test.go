@@ -22,16 +22,17 @@ type runTrial struct {
 	model.Pipeline
 	inRuns bool
 	n      int
-	// fill, if set, takes the place of what Fill would return.
+	// fill, if set, overrides the result of Fill.
 	fill func(next, n int) (int, error)
-	// put, if set, is called with each element that a sink gets.
+	// put, if set, is called with each element that a sink receives.
 	put func(v any) error
 
 	fills, runsWritten int
 	written            []string
 }
 
-// trialTime is the timestamp of number i: a millisecond for each, but every 13th is up to two seconds behind.
+// trialTime returns the timestamp of number i. This is i milliseconds, except that every 13th number is up to two
+// seconds earlier.
 func trialTime(i int) model.Timestamp {
 	if i%13 == 0 {
 		i -= i * 7 % 2000
@@ -39,7 +40,7 @@ func trialTime(i int) model.Timestamp {
 	return model.Timestamp(0).Add(time.Duration(i) * time.Millisecond)
 }
 
-// run runs the trial on a clock that stands still, so that only SourceBatch decides which elements are late.
+// run runs the pipeline with a frozen clock, so that SourceBatch alone determines which elements are late.
 func (x *runTrial) run(t *testing.T) (report runners.Report, err error) {
 	synctest.Test(t, func(t *testing.T) {
 		report, err = direct.Runner{Parallelism: 1, SourceBatch: 300, Logger: slog.New(slog.DiscardHandler)}.Run(t.Context(), &x.Pipeline)
@@ -100,10 +101,10 @@ func (r trialFiller) Fill(_ context.Context, vs []int, times []model.Timestamp) 
 	return n, source.Status{Done: r.next == r.x.n}, err
 }
 
-// A trialSink is its own writer.
+// A trialSink is both a sink and its writer.
 type trialSink[T any] struct {
 	x *runTrial
-	// bulk is set if WriteAll does not report its position.
+	// bulk prevents WriteAll from reporting the index of the element it is writing.
 	bulk bool
 }
 

@@ -34,20 +34,21 @@ func writeTrial[T any](x *runTrial, c model.PCollection[T]) { transforms.Write(c
 
 var trialSeconds = model.WindowingStrategy{Windows: windowing.Fixed{Size: time.Second}}
 
-// trialSums adds up the numbers by their remainder. The sum depends on their order.
+// trialSums groups the numbers by remainder and computes an order-dependent sum.
 func trialSums(c trialNumbers, keys int, s model.WindowingStrategy) model.PCollection[trialPair] {
 	keyed := transforms.KeyBy(transforms.Window(c, s), func(i int) int { return i % keys })
 	return transforms.Reduce(keyed, func(a, b int) int { return 3*a + b })
 }
 
-// trialSides are two inputs of a join, by remainder. The left one lacks some keys, and key 0 has hundreds of pairs.
+// trialSides returns two join inputs, keyed by remainder. The left input lacks some keys, and key 0 produces hundreds
+// of pairs.
 func trialSides(c trialNumbers, s model.WindowingStrategy) (left, right model.PCollection[trialPair]) {
 	c = transforms.Window(c, s)
 	left = transforms.KeyBy(transforms.Filter(c, func(i int) bool { return i%3 == 0 }), func(i int) int { return max(0, i%400-60) })
 	return left, transforms.KeyBy(c, func(i int) int { return max(0, i%500-10) })
 }
 
-// trialJoin has a number for each pair. Its digits are those of the key and of both values.
+// trialJoin emits one number per joined pair, whose digits encode the key and both values.
 func trialJoin(c trialNumbers, s model.WindowingStrategy) trialNumbers {
 	left, right := trialSides(c, s)
 	return transforms.Join(left, right, func(k, a, b int) int { return (k*10_000+a)*10_000 + b })
@@ -60,7 +61,7 @@ func trialThirds(i, out *int) bool {
 
 var runScenarios = map[string]struct {
 	build func(x *runTrial, c trialNumbers)
-	// n is how many numbers there are, if not 5000.
+	// n is the number of input elements. The default is 5000.
 	n int
 	// reads and writes are set if the source or the sink is called per element, although it supports batches.
 	reads, writes bool
@@ -186,10 +187,10 @@ func TestBatchesMatchSingleCalls(t *testing.T) {
 			single, wantCounts := result(false)
 			runs, counts := result(true)
 			if len(single.written) == 0 || !slices.Equal(single.written, runs.written) {
-				t.Errorf("the sinks got (-single +runs):\n%.2000s", gocmp.Diff(single.written, runs.written))
+				t.Errorf("sink input differs (-single +batched):\n%.2000s", gocmp.Diff(single.written, runs.written))
 			}
 			if diff := gocmp.Diff(wantCounts, counts); diff != "" {
-				t.Errorf("the report says (-single +runs):\n%s", diff)
+				t.Errorf("the reports differ (-single +batched):\n%s", diff)
 			}
 			if (runs.fills == 0) != s.reads || (runs.runsWritten == 0) != s.writes {
 				t.Errorf("Fill was called %d times, and WriteAll %d times", runs.fills, runs.runsWritten)
@@ -198,7 +199,7 @@ func TestBatchesMatchSingleCalls(t *testing.T) {
 	}
 }
 
-// A key that a batch hashed differently from a single call would have two results.
+// If the batch path hashed a key differently from the single-element path, that key would have two results.
 func TestBatchesHashIntegersLikeSingleCalls(t *testing.T) {
 	x := &runTrial{inRuns: true, n: 500}
 	negative := func(i int) int { return -(i % 5) }
@@ -219,7 +220,8 @@ func (trialResults) Add(_, v int) int   { return v }
 func (trialResults) Merge(_, b int) int { return b }
 func (r trialResults) Result(a int) int { r.check(a); return a }
 
-// checkedSlices are windows of a millisecond. They check the number with that timestamp when a sender asks for its slice.
+// checkedSlices are one-millisecond windows. When an upstream task requests the slice for a timestamp, they call check
+// with the number that has that timestamp.
 type checkedSlices struct {
 	windowing.Fixed
 	check func(int)
@@ -238,13 +240,13 @@ func sliceChecked(c trialNumbers, check func(int)) trialNumbers {
 	return transforms.Window(c, model.WindowingStrategy{Windows: checkedSlices{windowing.Fixed{Size: time.Millisecond}, check}})
 }
 
-// groupSingly groups c beside a transform that takes no runs.
+// groupSingly groups c and adds a second consumer without batch support, which forces element-by-element processing.
 func groupSingly(c model.PCollection[trialPair]) {
 	transforms.GroupByKey(c)
 	transforms.ForEach(c, func(trialPair) {})
 }
 
-// failingInRuns has pipelines that call check with each number. Check panics at one of them.
+// failingInRuns contains pipelines that call check with each number. The check function panics on one of the numbers.
 var failingInRuns = map[string]func(x *runTrial, c trialNumbers, check func(int)){
 	"Map": func(x *runTrial, c trialNumbers, check func(int)) {
 		writeTrial(x, transforms.Map(c, func(i int) int { check(i); return i }))
@@ -419,7 +421,8 @@ func TestAWrapperSeesEachElementOfAFiller(t *testing.T) {
 	}
 }
 
-// The first 500 numbers have no event time, so they wait for one. Later, every 17th has none.
+// The first 500 numbers have no event time, so they are buffered until an element with one arrives. After that, every
+// 17th number has no event time.
 func TestBatchesGetTheSameEventTimesAsSingleElements(t *testing.T) {
 	at := func(i int) model.Timestamp {
 		if i < 500 || i%17 == 0 {
@@ -433,12 +436,12 @@ func TestBatchesGetTheSameEventTimesAsSingleElements(t *testing.T) {
 		timed := source.WithEventTime(trialSource{x}, at, source.BoundedOutOfOrderness(300*time.Millisecond))
 		writeTrial(x, trialSums(transforms.Read(&x.Pipeline, timed), 301, trialSeconds))
 		if _, err := x.run(t); err != nil || len(x.written) == 0 || inRuns != (x.fills > 0) {
-			t.Fatalf("in runs: %v; %d fills gave %d results and %v", inRuns, x.fills, len(x.written), err)
+			t.Fatalf("batched: %v; %d Fill calls produced %d results and error %v", inRuns, x.fills, len(x.written), err)
 		}
 		written[i] = x.written
 	}
 	if diff := gocmp.Diff(written[0], written[1]); diff != "" {
-		t.Errorf("single elements (-) and runs (+) differ:\n%.2000s", diff)
+		t.Errorf("single elements (-) and batches (+) differ:\n%.2000s", diff)
 	}
 }
 
@@ -476,7 +479,8 @@ func TestElementOfAFillerIsQuarantined(t *testing.T) {
 	}
 }
 
-// A joined window fires the same results in batches and, upstream of a transform without batch support, one by one.
+// A join emits the same results whether it fires in batches or, because a downstream transform lacks batch support, one
+// element at a time.
 func TestJoinFiresTheSameInBatchesAndSingly(t *testing.T) {
 	x, singly := &runTrial{inRuns: true, n: 5000}, &runTrial{inRuns: true, n: 5000}
 	writeTrial(x, trialJoin(x.numbers(), trialSeconds))
@@ -486,14 +490,14 @@ func TestJoinFiresTheSameInBatchesAndSingly(t *testing.T) {
 	got, err := x.run(t)
 	want, errSingly := singly.run(t)
 	if err := errors.Join(err, errSingly); err != nil || x.runsWritten == 0 || singly.runsWritten > 0 {
-		t.Fatalf("got %v, after %d and %d runs", err, x.runsWritten, singly.runsWritten)
+		t.Fatalf("got %v, after %d and %d batches", err, x.runsWritten, singly.runsWritten)
 	}
 	if diff := gocmp.Diff([]any{singly.written, want.Groupings}, []any{x.written, got.Groupings}); diff != "" {
-		t.Errorf("(-singly +runs):\n%.2000s", diff)
+		t.Errorf("(-single +batched):\n%.2000s", diff)
 	}
 }
 
-// A countingSink only counts the elements of runs.
+// A countingSink counts the elements written in batches, without recording them.
 type countingSink struct {
 	trialSink[int]
 	n *int
@@ -514,12 +518,12 @@ func TestBatchesDoNotAllocatePerElement(t *testing.T) {
 			transforms.Write(transforms.Map(thirds, func(i int) int { return -i }), countingSink{trialSink[int]{x: x}, &written})
 			keyed := transforms.KeyBy(thirds, func(i int) int { return i % 20 })
 			transforms.Reduce(keyed, func(a, b int) int { return a + b })
-			// The join gets few elements, since its pairs grow with their square.
+			// The join gets only a few elements, because the number of pairs is quadratic in its input.
 			few := transforms.Filter(keyed, func(kv trialPair) bool { return kv.Value%31 == 0 })
 			transforms.Write(transforms.Join(few, few, func(_, a, b int) int { return a - b }), countingSink{trialSink[int]{x: x}, &written})
 			_, err := direct.Runner{Parallelism: 1, SourceBatch: 1 << 20, Logger: slog.New(slog.DiscardHandler)}.Run(t.Context(), &x.Pipeline)
 			if err != nil || written < n/2 || len(x.written) > 0 {
-				t.Fatalf("got %v, after %d elements in runs and %d alone", err, written, len(x.written))
+				t.Fatalf("got %v, after %d batched and %d single elements", err, written, len(x.written))
 			}
 		})
 	}

@@ -34,8 +34,8 @@ func ExampleSamplePerKey() {
 	// bob: [80]
 }
 
-// Each of 4000 keys has the same ten values, at the same time. Every value, and every pair of values, is
-// drawn about equally often.
+// Each of 4000 keys has the same ten values, with the same timestamp. Every value, and every pair of values, is sampled
+// about equally often.
 func TestSamplesAreUniform(t *testing.T) {
 	const keys, values, n = 4000, 10, 3
 	var p model.Pipeline
@@ -61,21 +61,21 @@ func TestSamplesAreUniform(t *testing.T) {
 	wantEven(t, "pairs", pairs, values*(values-1)/2, keys*n*(n-1)/2)
 }
 
-// wantEven fails if total things have fallen unevenly into as many groups as wanted.
+// wantEven uses a chi-squared test to check that counts, which sum to total, are spread evenly over the given number of
+// groups.
 func wantEven(t *testing.T, what string, counts []int, groups, total int) {
 	t.Helper()
 	mean, chi := float64(total)/float64(groups), 0.0
 	for _, c := range counts {
 		chi += (float64(c) - mean) * (float64(c) - mean) / mean
 	}
-	// The statistic has mean groups-1 and about this deviation.
+	// The statistic has a mean of groups-1 and a standard deviation of about sqrt(2*groups).
 	if most := float64(groups) + 5*math.Sqrt(2*float64(groups)); len(counts) != groups || chi > most {
 		t.Errorf("%s: %v; chi-squared is %.0f, of at most %.0f, over %d of %d groups", what, counts, chi, most, len(counts), groups)
 	}
 }
 
-// Equal elements are drawn one by one. A quarter of all are "yes", and so is about a quarter of the
-// sample.
+// Equal elements are sampled independently. A quarter of the input is "yes", and so is about a quarter of the sample.
 func TestEqualElementsAreSampledIndependently(t *testing.T) {
 	const all, n = 20000, 1000
 	answers := make([]string, all)
@@ -102,7 +102,7 @@ func TestEqualElementsAreSampledIndependently(t *testing.T) {
 	}
 }
 
-// Whatever windows merge or overlap, a sample has n of the elements of its window, or all of them.
+// Even if windows merge or overlap, a sample contains n of its window's elements, or all of them if there are fewer.
 func TestSamplesWithRandomScripts(t *testing.T) {
 	type event struct {
 		at model.Timestamp
@@ -152,7 +152,7 @@ func TestSamplesWithRandomScripts(t *testing.T) {
 	})
 }
 
-// A sample of a table has only rows that the table still has. At first that is tea, and in the end salt.
+// A sample of a table contains only rows that are still in the table: first tea, and finally salt.
 func TestSampleOfATable(t *testing.T) {
 	var p model.Pipeline
 	cheap := transforms.Filter(transforms.Table(prices(&p)), func(v model.KV[string, int]) bool { return v.Value < 4 })
@@ -162,8 +162,7 @@ func TestSampleOfATable(t *testing.T) {
 	wantChanges(t, steps, "insert : 0 1: 3; ", "update 1: 3 1: 1; ")
 }
 
-// Of a thousand rows, a hundred are drawn. When one more row changes, at most one element of the sample
-// does.
+// A hundred of a thousand rows are sampled. When one row then changes, at most one element of the sample changes.
 func TestSampleOfATableIsSteady(t *testing.T) {
 	var p model.Pipeline
 	rows := streamtest.NewStream[order](&p)

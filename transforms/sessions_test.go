@@ -15,7 +15,7 @@ import (
 	"github.com/millrace/millrace/windowing"
 )
 
-// Ann logs out, and comes back before half an hour is over.
+// Ann logs out, and returns within half an hour.
 func ExampleGroupIntoSessions() {
 	var p model.Pipeline
 	pages := streamtest.NewStream[model.KV[string, string]](&p).
@@ -38,7 +38,7 @@ func ExampleGroupIntoSessions() {
 // A zero ends a session.
 func isZero(n int) bool { return n == 0 }
 
-// sessionsOf returns the sessions of the test in words.
+// sessionsOf groups c into sessions and formats them as text.
 func sessionsOf(c orders, gap time.Duration, opts ...model.Option) model.PCollection[string] {
 	return transforms.Map(transforms.GroupIntoSessions(c, gap, isZero, opts...), func(s model.KV[string, transforms.Session[int]]) string {
 		return fmt.Sprintf("%s %d %d to %d", s.Key, s.Value.Values, s.Value.First/second, s.Value.Last/second)
@@ -69,7 +69,7 @@ func TestLateValuesOfSessions(t *testing.T) {
 	})
 }
 
-// A value is later than the gap, but its session began before it and is still open.
+// A value is behind the watermark by more than the gap, but its session started earlier and is still open.
 func TestALateValueOfALongSessionCounts(t *testing.T) {
 	var p model.Pipeline
 	s := orderScript(&p).
@@ -86,7 +86,8 @@ func TestALateValueOfALongSessionCounts(t *testing.T) {
 	})
 }
 
-// The session that 100 ended has been emitted. Its late values do not join the next one, however long that lasts.
+// The session ended by the value at 100 s has been emitted. Its late values do not join the next session, however long
+// that session lasts.
 func TestValuesOfAnEndedSessionStayOutOfTheNext(t *testing.T) {
 	var p model.Pipeline
 	s := orderScript(&p).
@@ -107,7 +108,7 @@ func TestValuesOfAnEndedSessionStayOutOfTheNext(t *testing.T) {
 	})
 }
 
-// The results of an aggregation without windows have the last timestamp of all.
+// The results of an aggregation in the global window have the maximum timestamp.
 func TestSessionsOfValuesAtTheEndOfTime(t *testing.T) {
 	for _, n := range []int{0, 1} { // a zero ends its session
 		var p model.Pipeline
@@ -125,8 +126,8 @@ func TestSessionsNeedEventTime(t *testing.T) {
 	streamtest.WantError(t, &p, "element has no event time")
 }
 
-// The sessions equal those of a naive list, including late values. None is late for the second that contains its
-// timestamp.
+// The sessions match a naive reference implementation, including late values. No session is late for the one-second
+// window that contains its timestamp.
 func TestSessionsWithRandomScripts(t *testing.T) {
 	thorough.LimitCases(t, 25)
 	rapid.Check(t, func(rt *rapid.T) {
@@ -170,12 +171,12 @@ func TestSessionsWithRandomScripts(t *testing.T) {
 			inTime += e.Value
 		}
 		if inTime != int64(len(texts)) {
-			rt.Fatalf("of %d sessions, %d came in time", len(texts), inTime)
+			rt.Fatalf("of %d sessions, %d were on time", len(texts), inTime)
 		}
 	})
 }
 
-// A sessionList does what GroupIntoSessions does. It sorts all values of a key each time.
+// A sessionList is a reference implementation of GroupIntoSessions. It re-sorts all values of a key each time.
 type sessionList struct {
 	gap, watermark model.Timestamp
 	of             map[string]*waitingValues
@@ -220,7 +221,7 @@ func (l *sessionList) advance(watermark model.Timestamp) {
 	}
 }
 
-// come makes a session of the first n values.
+// come emits the key's first n values as a session.
 func (l *sessionList) come(key string, n int, ended bool) {
 	w := l.of[key]
 	session := make([]int, n)

@@ -17,13 +17,13 @@ import (
 	"github.com/millrace/millrace/windowing"
 )
 
-// helper is a line of a function that scenarios share.
+// helper matches a line reference into a function that several scenarios share.
 var helper = regexp.MustCompile(`LINE-\d+`)
 
 // TestSideErrors runs pipelines with side inputs that fail, and prints the errors, as
 // [TestErrors] does.
 //
-//	error SCENARIO    an error ends the run
+//	error SCENARIO    an error fails the job
 //	panic SCENARIO    a user's function panics
 func TestSideErrors(t *testing.T) {
 	datadriven.RunTest(t, "testdata/side", func(t *testing.T, d *datadriven.TestData) string {
@@ -49,12 +49,12 @@ func TestSideErrors(t *testing.T) {
 
 var sideScenarios = map[string]map[string]func(*model.Pipeline){"error": sideErrors, "panic": sidePanics}
 
-// inMinutes puts c into windows of a minute.
+// inMinutes assigns c to one-minute windows.
 func inMinutes[T any](c model.PCollection[T]) model.PCollection[T] {
 	return transforms.Window(c, every(60))
 }
 
-// needed uses side, with a function that does not matter.
+// needed adds a trivial transform that reads the given side input.
 func needed[S any](p *model.Pipeline, side transforms.Side[S]) {
 	timed := transforms.WithTimestamps(ones(p), func(int) model.Timestamp { return 30_000_000 })
 	transforms.MapWith(inMinutes(timed), side, func(n int, _ S) int { return n })
@@ -100,7 +100,7 @@ var sideErrors = map[string]func(*model.Pipeline){
 			return nil
 		})
 	},
-	// No element needs the window.
+	// No main input element reads the side input's window.
 	"nobodys": func(p *model.Pipeline) {
 		transforms.MapWith(transforms.Create[int](p), transforms.AsSingleton(transforms.Create(p, 1, 2)), func(n, _ int) int { return n })
 	},

@@ -9,7 +9,7 @@ import (
 	"github.com/millrace/millrace/transforms"
 )
 
-// The order of arrival counts for the log of a table, unless a change may overtake the next one.
+// For a table's changelog, the last change to arrive wins, unless changes can be reordered upstream.
 func TestWinningChangeOfAChangelog(t *testing.T) {
 	type row = model.KV[string, int]
 	var p model.Pipeline
@@ -40,7 +40,7 @@ func TestWinningChangeOfAChangelog(t *testing.T) {
 		"a table":                       {table, false},
 	} {
 		if got := transforms.ArrivalCounts(transforms.AsMap(c.rows)); got != c.newest {
-			t.Errorf("%s: the order of arrival counts: %t, want %t", what, got, c.newest)
+			t.Errorf("%s: uses arrival order: %t, want %t", what, got, c.newest)
 		}
 	}
 	if err := p.Err(); err != nil {

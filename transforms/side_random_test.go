@@ -15,7 +15,7 @@ import (
 	"github.com/millrace/millrace/windowing"
 )
 
-// Each element sees the side input of its window, whichever comes first.
+// Each element sees the side input for its window, regardless of which input arrives first.
 func TestSideInputsWithRandomScripts(t *testing.T) {
 	thorough.LimitCases(t, 25)
 	rapid.Check(t, func(rt *rapid.T) {
@@ -52,7 +52,7 @@ func TestSideInputsWithRandomScripts(t *testing.T) {
 	})
 }
 
-// sideOf returns what each view shows of the right values in a window.
+// sideOf returns the expected contents of each side input view for the right input's values in window w.
 func sideOf(values []joinValue, w model.Window) map[string]string {
 	total, keys, sums, lists := -1, []string{}, map[string]int{}, map[string][]int{}
 	for _, v := range values {

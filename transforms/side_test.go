@@ -16,30 +16,29 @@ import (
 	"github.com/millrace/millrace/windowing"
 )
 
-// Times are in seconds. With two streams, the main input has the odd steps, and the side
-// input the even ones.
+// Times are in seconds. With two streams, the main input runs on the odd steps and the side input on the even steps.
 const sec model.Timestamp = 1_000_000
 
 func span(from, to model.Timestamp) model.Window {
 	return model.Window{Start: from * sec, End: to * sec}
 }
 
-// every makes windows of n seconds.
+// every returns fixed windows of n seconds.
 func every(n int) model.WindowingStrategy {
 	return model.WindowingStrategy{Windows: windowing.Fixed{Size: time.Duration(n) * time.Second}}
 }
 
-// updates makes the global window, with a pane for each element.
+// updates returns a strategy for the global window that fires a pane for each element.
 func updates(panes model.PaneMode) model.WindowingStrategy {
 	return model.WindowingStrategy{Windows: windowing.Global{}, Trigger: triggers.Always{}, Panes: panes}
 }
 
-// beside prints each element with the side input that it sees.
+// beside formats each element with the side input that it sees.
 func beside[T, S any](c model.PCollection[T], side transforms.Side[S]) model.PCollection[string] {
 	return transforms.MapWith(c, side, func(v T, s S) string { return fmt.Sprint(v, " sees ", seen(s)) })
 }
 
-// seen prints s in order.
+// seen formats the side input s in sorted order.
 func seen(s any) string {
 	switch s := s.(type) {
 	case []string:

@@ -35,7 +35,7 @@ func TestEachPaneReplacesASingleton(t *testing.T) {
 		streamtest.Unfired(model.GlobalWindow, "d sees 8").AtStep(7))
 }
 
-// Each pane is the whole table, which is read again occasionally.
+// Each pane contains the whole table, which is reloaded occasionally.
 func TestEachPaneReplacesAMapWhole(t *testing.T) {
 	table := model.WindowingStrategy{
 		Windows: windowing.Global{},
@@ -78,7 +78,7 @@ func TestAccumulatingPanesShowAllOfTheWindow(t *testing.T) {
 		streamtest.Unfired(model.GlobalWindow, "c sees x y").AtStep(7))
 }
 
-// counts emits the count of a word after each word.
+// counts emits a word's updated count after each occurrence.
 func counts(words model.PCollection[string], s model.WindowingStrategy) model.PCollection[order] {
 	return transforms.Map(transforms.Count(transforms.Window(words, s)), func(kv model.KV[string, int64]) order {
 		return model.KVOf(kv.Key, int(kv.Value))
@@ -106,7 +106,7 @@ func TestRetractionsRemoveFromAnIterable(t *testing.T) {
 	streamtest.Collect(t, beside(main, transforms.AsIterable(texts))).Want(t, "1 sees x: 1", "2 sees x: 2 y: 1")
 }
 
-// A row that is deleted leaves a side input at once, though no watermark moves.
+// A deleted row is removed from a side input immediately, even though no watermark advances.
 func TestADeletedRowLeavesASideInput(t *testing.T) {
 	var p model.Pipeline
 	s := streamtest.NewScript(&p)
@@ -139,7 +139,7 @@ func TestRetractionsWithoutReplacement(t *testing.T) {
 	}
 }
 
-// anew puts c into the global window, with a pane for each element.
+// anew assigns c to the global window, with a pane for each element.
 func anew(c model.PCollection[int]) model.PCollection[string] {
 	return transforms.Map(transforms.Window(c, updates(model.Retracting)), func(n int) string { return fmt.Sprint(n) })
 }
@@ -280,7 +280,7 @@ func TestSideInputWindowsAreReleased(t *testing.T) {
 	global.Want(t, "on time sees ever", "late sees ever", "too late sees ever", "next sees ever")
 }
 
-// A side window stays as long as elements wait for it, however far the main input is.
+// A side input window is retained as long as elements wait for it, however far the main input's watermark has advanced.
 func TestElementsThatWaitKeepTheirSideWindow(t *testing.T) {
 	var p model.Pipeline
 	words := streamtest.NewStream[string](&p).
@@ -301,7 +301,7 @@ func TestElementsThatWaitKeepTheirSideWindow(t *testing.T) {
 	out.WantDropped(t, 1)
 }
 
-// The panes of a row start over when it comes back.
+// A row's pane numbering restarts when the row is deleted and reinserted.
 func TestAMapOfALogHasARowThatComesBack(t *testing.T) {
 	var p model.Pipeline
 	s := streamtest.NewScript(&p)
@@ -322,7 +322,7 @@ func TestAMapOfALogHasARowThatComesBack(t *testing.T) {
 	streamtest.Collect(t, beside(words.Collection(), transforms.AsMap(latest))).Want(t, "1 sees map[ann:2]", "2 sees map[ann:3]", "3 sees map[ann:4]")
 }
 
-// Later panes replace the one before, but the elements of a pane do not replace each other.
+// Each pane replaces the previous one, but the elements within a pane do not replace each other.
 func TestASingletonOfAPaneWithTwoElementsIsAnError(t *testing.T) {
 	var p model.Pipeline
 	s := streamtest.NewScript(&p)
@@ -336,7 +336,7 @@ func TestASingletonOfAPaneWithTwoElementsIsAnError(t *testing.T) {
 	streamtest.WantError(t, &p, "the window has 2 elements")
 }
 
-// Neither input ends before the words are through.
+// The words must be processed before either input ends.
 func TestResultsAfterALogMakeASideInputReady(t *testing.T) {
 	var p model.Pipeline
 	s := streamtest.NewScript(&p)
@@ -359,7 +359,8 @@ func TestResultsAfterALogMakeASideInputReady(t *testing.T) {
 	byTimer.WantPanes(t, streamtest.Unfired(model.GlobalWindow, "w sees ann alarm at 50s, emits at 50s").AtStep(4))
 }
 
-// The alarms come one after the other, and without a pane. The word must see both.
+// The two timers fire one after the other, and their output is not part of a pane. The main input element must see both
+// results.
 func TestResultsWithoutAPaneWaitForTheEnd(t *testing.T) {
 	var p model.Pipeline
 	s := streamtest.NewScript(&p)

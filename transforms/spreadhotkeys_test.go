@@ -30,7 +30,7 @@ func ExampleSpreadHotKeys() {
 	// 5 of salt for 20
 }
 
-// several returns n elements of a key, with the values from first on.
+// several returns n elements with the given key and the values first, first+1, and so on.
 func several(key string, first, n int) (all []order) {
 	for i := range n {
 		all = append(all, buy(key, first+i))
@@ -71,8 +71,8 @@ func TestAHotKeyIsSpreadOverTheTasks(t *testing.T) {
 	}
 }
 
-// Transforms that keep all elements in their windows may be between SpreadHotKeys and a join. Any transform may follow
-// once the keys are reunited.
+// Transforms that keep all elements in their windows are allowed between SpreadHotKeys and a join. Any transform is
+// allowed once the original keys are restored.
 func TestTransformsBetweenSpreadHotKeysAndAJoin(t *testing.T) {
 	type part = model.KV[transforms.KeyPart[string], int]
 	between := map[string]func(model.PCollection[part]) model.PCollection[part]{
@@ -122,7 +122,7 @@ func values(c *streamtest.Captured[string]) (all []string) {
 	return all
 }
 
-// A drawnJoin is a join with random windows, for SpreadHotKeys.
+// A drawnJoin is a join with random windows, for testing SpreadHotKeys.
 type drawnJoin struct {
 	verb    string
 	windows model.WindowFn
@@ -137,7 +137,7 @@ func drawJoin(rt *rapid.T) drawnJoin {
 	}
 }
 
-// joinedAs joins a and b. Name returns what a key is called in the results.
+// joinedAs joins a and b. The name function formats a key for the results.
 func joinedAs[K comparable](verb string, a, b model.PCollection[model.KV[K, int]], name func(K) string, opts ...model.Option) model.PCollection[string] {
 	switch verb {
 	case "LeftJoin":
@@ -148,7 +148,7 @@ func joinedAs[K comparable](verb string, a, b model.PCollection[model.KV[K, int]
 	return transforms.Join(a, b, func(k K, a, b int) string { return paidOrNot(name(k), a, b, true) }, opts...)
 }
 
-// drawBursts is drawJoinSteps for a script in which an element may be one of many.
+// drawBursts builds a script from drawJoinSteps, in which some left elements are expanded into bursts.
 func drawBursts(rt *rapid.T, p *model.Pipeline) (a, b orders) {
 	s, left, right := salesAndPrices(p)
 	for _, step := range drawJoinSteps(rt) {
@@ -169,7 +169,7 @@ func drawBursts(rt *rapid.T, p *model.Pipeline) (a, b orders) {
 	return left.Collection(), right.Collection()
 }
 
-// TestSpreadHotKeysChangesNoResult compares joins with and without it, step by step.
+// TestSpreadHotKeysChangesNoResult compares joins with and without SpreadHotKeys, step by step.
 func TestSpreadHotKeysChangesNoResult(t *testing.T) {
 	thorough.LimitCases(t, 25)
 	rapid.Check(t, func(rt *rapid.T) {
@@ -203,7 +203,7 @@ func TestSpreadHotKeysChangesNoResult(t *testing.T) {
 	})
 }
 
-// elementLines prints the elements of c with their steps, windows and timestamps.
+// elementLines formats the elements of c with their steps, windows and timestamps.
 func elementLines(c *streamtest.Captured[string]) (lines []string) {
 	for _, e := range c.Elements() {
 		lines = append(lines, fmt.Sprint(joinResult(e.Step, int(e.Timestamp/second), e.Value), e.Window))

@@ -14,7 +14,7 @@ import (
 	"github.com/millrace/millrace/triggers"
 )
 
-// Each row that is sent is the one that the table has at that moment. In the end, the rows are those of the table.
+// Each emitted row is the table's current row at that moment. The final rows equal those of the table.
 func TestSuppressOfRandomTables(t *testing.T) {
 	thorough.LimitCases(t, 25)
 	rapid.Check(t, func(rt *rapid.T) {

@@ -32,7 +32,7 @@ func ExampleSuppress() {
 	// update 4 -> 6
 }
 
-// Deletions wait, too. What is deleted in time is never seen.
+// Deletions are also delayed. A row that is deleted before the trigger fires is never emitted.
 func TestSuppressByTime(t *testing.T) {
 	var p model.Pipeline
 	s := streamtest.NewStream[upsert](&p).
@@ -51,7 +51,7 @@ func TestSuppressByTime(t *testing.T) {
 	wantChanges(t, changesOf(t, &p, few), "insert : 0 tea: 3; ", "insert : 0 milk: 2; delete tea: 3 : 0; ", "insert : 0 tea: 5; ")
 }
 
-// A new row and a deletion count once, and a row that replaces another counts twice.
+// An insert or a deletion counts as one element, and an update counts as two.
 func TestSuppressByCount(t *testing.T) {
 	var p model.Pipeline
 	s := streamtest.NewStream[upsert](&p).
@@ -67,7 +67,7 @@ func TestSuppressByCount(t *testing.T) {
 	wantChanges(t, changesOf(t, &p, few), "insert : 0 tea: 4; ", "update tea: 4 tea: 6; ", "delete tea: 6 : 0; ", "insert : 0 salt: 1; ")
 }
 
-// Ann and Bob live in Lima. Both of their rows are sent, and what follows adds them up.
+// Ann and Bob both have the key Lima. Both rows are emitted, and the downstream aggregation sums them.
 func TestSuppressOfRowsWithTheSameKey(t *testing.T) {
 	var p model.Pipeline
 	s := streamtest.NewStream[upsert](&p).
@@ -82,7 +82,7 @@ func TestSuppressOfRowsWithTheSameKey(t *testing.T) {
 	wantChanges(t, changesOf(t, &p, transforms.CombinePerKey(few, transforms.Sum)), "insert : 0 Lima: 5; ", "update Lima: 5 Lima: 7; ")
 }
 
-// A join of tables has rows that come and go with those of both.
+// The rows of a table join are inserted and deleted as either input changes.
 func TestSuppressOfAJoin(t *testing.T) {
 	var p model.Pipeline
 	s, price, stock, prices, pieces := peopleAndPlaces(&p)

@@ -23,7 +23,7 @@ type plainChange struct {
 	value *int
 }
 
-// A plainTable has the latest change of each key. It forgets nothing.
+// A plainTable is a reference table that stores the latest change of each key and never discards state.
 type plainTable struct {
 	lateness time.Duration
 	latest   map[string]plainChange
@@ -47,7 +47,7 @@ func (t *plainTable) rows() map[string]int {
 	return rows
 }
 
-// The transforms downstream of two tables, and their expected rows.
+// behindTables lists transforms to apply to two tables, with their expected rows.
 var behindTables = []struct {
 	name  string
 	build func(l, r orders) model.PCollection[record]
@@ -119,7 +119,7 @@ func plainJoin(l, r map[string]int, lefts, rights bool) map[string]string {
 	return rows
 }
 
-// A tableScript has random changes of two inputs, and the plain tables that come of them.
+// A tableScript holds random changes for two inputs, and the reference tables that result from them.
 type tableScript struct {
 	script    *streamtest.Script
 	inputs    [2]*streamtest.Stream[upsert]
@@ -155,7 +155,7 @@ func drawTables(rt *rapid.T, p *model.Pipeline, lateness time.Duration) *tableSc
 	return s
 }
 
-// add adds changes of one key or several in one step.
+// add adds changes to one or more keys in a single step.
 func (s *tableScript) add(rt *rapid.T, at model.Timestamp, input int) {
 	var step []upsert
 	for _, key := range rapid.SliceOfNDistinct(rapid.SampledFrom([]string{"a", "b", "c"}), 1, 3, rapid.ID[string]).Draw(rt, "keys") {
@@ -170,15 +170,15 @@ func (s *tableScript) add(rt *rapid.T, at model.Timestamp, input int) {
 	s.inputs[input].Add(at, step...)
 }
 
-// join notes what asOf joins in this step.
+// join records the results that asOf produces in this step.
 func (s *tableScript) join(watermark model.Timestamp) {
 	for _, text := range s.asOf.join(watermark) {
 		s.joined = append(s.joined, fmt.Sprintf("%d: %s", len(s.rows), text))
 	}
 }
 
-// A plainAsOf joins each value of the left input with the change of the right one that is valid at its time. It forgets
-// what was there before a deletion that the watermark has passed.
+// A plainAsOf is a reference implementation that joins each left value with the right version valid at its timestamp.
+// Once the watermark passes a deletion, it discards the versions before that deletion.
 type plainAsOf struct{ waiting, versions []plainChange }
 
 func (j *plainAsOf) take(c plainChange, input int, watermark model.Timestamp) {
@@ -221,7 +221,8 @@ func (j *plainAsOf) join(watermark model.Timestamp) (joined []string) {
 	return joined
 }
 
-// For any input and order, tables have the same rows as plain maps after each step. Each change has the previous row.
+// For any input and order, tables contain the same rows as plain maps after each step. Each change includes the
+// previous row.
 func TestTablesWithRandomScripts(t *testing.T) {
 	thorough.LimitCases(t, 25)
 	rapid.Check(t, func(rt *rapid.T) {
@@ -265,7 +266,7 @@ func TestTablesWithRandomScripts(t *testing.T) {
 	})
 }
 
-// wantRows follows a log of changes, and wants these rows after each step.
+// wantRows applies a changelog and checks that it yields the expected rows after each step.
 func wantRows(rt *rapid.T, name string, changes []streamtest.Fired[transforms.Change[record]], steps [][2]map[string]int, want func(l, r map[string]int) map[string]string) {
 	rows := map[string]string{}
 	for i, tables := range steps {

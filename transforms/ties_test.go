@@ -16,12 +16,13 @@ type doors = model.PCollection[model.KV[string, int]]
 // The states of a door.
 const opens, closes = 1, 2
 
-// latestDoor returns the latest value under a strategy.
+// latestDoor returns a transform that selects the latest value under the given windowing strategy.
 func latestDoor(s model.WindowingStrategy) func(doors) doors {
 	return func(c doors) doors { return transforms.LatestPerKey(transforms.Window(c, s)) }
 }
 
-// lastTwo has the two values that Top has found as its digits. It takes all values for equal.
+// lastTwo applies Top(2) with a comparison that treats all values as equal, and encodes the two results as the digits
+// of a number.
 func lastTwo(c doors) doors {
 	two := transforms.CombinePerKey(transforms.Window(c, model.WindowingStrategy{Windows: minutes}), transforms.Top(2, func(_, _ int) int { return 0 }))
 	return transforms.Map(two, func(kv model.KV[string, []int]) model.KV[string, int] {
@@ -33,7 +34,7 @@ func lastTwo(c doors) doors {
 	})
 }
 
-// A door opens and closes, or closes and opens, within one instant. A match of the pattern is a door that stays open.
+// A door opens and closes, or closes and opens, with the same timestamp. The pattern matches a door that stays open.
 func TestOfEqualTimestampsTheOrderOfArrivalDecides(t *testing.T) {
 	stays := transforms.Pattern[int]{Within: time.Minute, Steps: []transforms.Step[int]{
 		{Name: "open", Where: func(door int, _ transforms.Match[int]) bool { return door == opens }},
@@ -77,7 +78,7 @@ func TestOfEqualTimestampsTheOrderOfArrivalDecides(t *testing.T) {
 					want = tt.want[want]
 				}
 				if got != want {
-					t.Errorf("after %v, it says %d, want %d", came, got, want)
+					t.Errorf("after %v: got %d, want %d", came, got, want)
 				}
 			}
 		})

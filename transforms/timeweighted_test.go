@@ -14,7 +14,7 @@ import (
 	"github.com/millrace/millrace/windowing"
 )
 
-// The oven has 10 degrees for 45 minutes, and 50 for half an hour.
+// The oven is at 10 degrees for 45 minutes, and at 50 degrees for half an hour.
 func ExampleTimeWeightedMean() {
 	var p model.Pipeline
 	oven := streamtest.NewStream[model.KV[string, int]](&p).
@@ -28,7 +28,7 @@ func ExampleTimeWeightedMean() {
 	// 01:59 oven: 50
 }
 
-// means is TimeWeightedMean for one key.
+// means is a reference implementation of TimeWeightedMean for one key.
 func means(values []timedValue, every, most model.Timestamp) (out []timedValue) {
 	slices.SortFunc(values, func(a, b timedValue) int { return int(a.at - b.at) })
 	for from := model.Timestamp(0); from <= 2000*second; from += every {
@@ -50,7 +50,7 @@ func means(values []timedValue, every, most model.Timestamp) (out []timedValue) 
 	return out
 }
 
-// For any input, TimeWeightedMean emits the same as means, and no output is late.
+// For any input, TimeWeightedMean matches the reference implementation, and no output is late.
 func TestTimeWeightedMeanWithRandomScripts(t *testing.T) {
 	thorough.LimitCases(t, 25)
 	rapid.Check(t, func(rt *rapid.T) {
@@ -64,7 +64,7 @@ func TestTimeWeightedMeanWithRandomScripts(t *testing.T) {
 	})
 }
 
-// irregular is a stream of values at random times, and what comes of each key. Nothing is late.
+// irregular returns a stream of values at random times, and the same values grouped by key. No value is late.
 func irregular(rt *rapid.T, p *model.Pipeline) (model.PCollection[model.KV[string, float64]], map[string][]timedValue) {
 	script := streamtest.NewStream[model.KV[string, float64]](p)
 	came := map[string][]timedValue{}
@@ -85,7 +85,7 @@ func irregular(rt *rapid.T, p *model.Pipeline) (model.PCollection[model.KV[strin
 	return script.End(), came
 }
 
-// wantTimes runs p, and wants c to have what is computed from the values of each key, and nothing late.
+// wantTimes runs p and checks that c contains the result of compute for each key's values, and that no output is late.
 func wantTimes(t *testing.T, rt *rapid.T, p *model.Pipeline, c model.PCollection[model.KV[string, float64]], came map[string][]timedValue, compute func([]timedValue) []timedValue) {
 	all := streamtest.Capture(c)
 	each := transforms.Window(transforms.Keys(c), model.WindowingStrategy{Windows: windowing.Fixed{Size: time.Second}})
@@ -102,6 +102,6 @@ func wantTimes(t *testing.T, rt *rapid.T, p *model.Pipeline, c model.PCollection
 		}
 	}
 	if n := len(all.Elements()); len(counted.Elements()) != n {
-		rt.Fatalf("of %d results, %d came in time", n, len(counted.Elements()))
+		rt.Fatalf("of %d results, %d were on time", n, len(counted.Elements()))
 	}
 }

@@ -16,7 +16,7 @@ import (
 
 // These tests cover updates: a pane together with the retractions that precede it.
 
-// prices has two values of tea, and one of salt.
+// prices returns two values for tea and one for salt.
 func prices(p *model.Pipeline) keyed {
 	return streamtest.NewStream[model.KV[string, int]](p).
 		Add(10*second, of("tea", 3)...).
@@ -35,7 +35,7 @@ func TestASideInputKeepsUpdatesTogether(t *testing.T) {
 	wantChanges(t, changesOf(t, &p, named), "insert : 0 tea: 13; ", "insert : 0 salt: 21; ", "update tea: 13 tea: 14; ")
 }
 
-// The factor of a minute comes after two panes of its sum.
+// A window's side input, the factor, arrives after the window's sum has fired two panes.
 func TestElementsReleasedByASideInputAreOneStep(t *testing.T) {
 	var p model.Pipeline
 	s := streamtest.NewScript(&p)
@@ -54,7 +54,7 @@ func TestElementsReleasedByASideInputAreOneStep(t *testing.T) {
 	wantChanges(t, changesOf(t, &p, scaled), "insert : 0 tea: 40; ")
 }
 
-// The second Changes is in the same task as the first.
+// The second Changes transform runs in the same task as the first.
 func TestChangesOfChanges(t *testing.T) {
 	var p model.Pipeline
 	kinds := transforms.Map(transforms.Changes(transforms.Table(prices(&p))), func(c transforms.Change[model.KV[string, int]]) model.KV[string, int] {
@@ -63,7 +63,7 @@ func TestChangesOfChanges(t *testing.T) {
 	wantChanges(t, changesOf(t, &p, kinds), "insert : 0 insert: 3; ", "insert : 0 insert: 1; ", "insert : 0 update: 4; ")
 }
 
-// A row that moves to another key leaves the old one.
+// A row that moves to another key is deleted from the old key.
 func TestARowWithAnotherKeyIsNoUpdate(t *testing.T) {
 	var p model.Pipeline
 	byPrice := transforms.Map(transforms.Table(prices(&p)), func(v model.KV[string, int]) model.KV[string, int] {
@@ -72,8 +72,8 @@ func TestARowWithAnotherKeyIsNoUpdate(t *testing.T) {
 	wantChanges(t, changesOf(t, &p, byPrice), "insert : 0 3: 1; ", "insert : 0 1: 1; ", "delete 3: 1 : 0; insert : 0 4: 1; ")
 }
 
-// Two sessions of a user merge. Reshuffle may not send the old ones another way than the new one. Streamtest lists
-// the changes of a step by their windows.
+// Two sessions of a user merge. Reshuffle must route the retractions of the old sessions to the same task as the new
+// session. Package streamtest orders the changes of a step by window.
 func TestChangesOfSessionsAfterAReshuffle(t *testing.T) {
 	var p model.Pipeline
 	s := streamtest.NewStream[model.KV[string, int]](&p).
@@ -88,7 +88,7 @@ func TestChangesOfSessionsAfterAReshuffle(t *testing.T) {
 	wantChanges(t, steps[len(steps)-1:], "delete ann: 1 : 0; insert : 0 ann: 3; delete ann: 1 : 0; ")
 }
 
-// The first aggregation has one pane, so the second need not take anything back. Each of its windows fires when it
+// The first aggregation fires a single pane, so the second has nothing to retract. Each of its windows fires when it
 // ends.
 func TestOnePaneInSeveralWindowsIsOnTimeInEach(t *testing.T) {
 	var p model.Pipeline

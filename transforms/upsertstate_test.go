@@ -10,7 +10,8 @@ import (
 	"github.com/millrace/millrace/model/state"
 )
 
-// A deleted key keeps its state until the watermark is lateness past the deletion, and nothing after that.
+// A deleted key keeps its state until the watermark passes the deletion's timestamp plus the allowed lateness. After
+// that, no state remains.
 func TestUpsertTableForgetsDeletions(t *testing.T) {
 	encode, err := coderForType(reflect.TypeFor[int](), "value")
 	if err != nil {

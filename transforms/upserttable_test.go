@@ -65,7 +65,7 @@ type upsert = model.KV[string, *int]
 func set(key string, n int) upsert { return upsert{Key: key, Value: &n} }
 func gone(key string) upsert       { return upsert{Key: key} }
 
-// The deletion of tea at 50 is remembered until the watermark is at 80.
+// The deletion of tea at 50 s is retained until the watermark reaches 80 s.
 func TestALateValueDoesNotBringADeletedRowBack(t *testing.T) {
 	var p model.Pipeline
 	var late model.LateData[upsert]
@@ -88,7 +88,7 @@ func TestALateValueDoesNotBringADeletedRowBack(t *testing.T) {
 	dropped.WantDropped(t, streamtest.TooLate(set("tea", 3)))
 }
 
-// The deletion comes before the value that it deletes.
+// The deletion arrives before the value that it deletes.
 func TestADeletionMayOvertakeItsValue(t *testing.T) {
 	var p model.Pipeline
 	s := streamtest.NewStream[upsert](&p).
@@ -101,7 +101,7 @@ func TestADeletionMayOvertakeItsValue(t *testing.T) {
 	wantChanges(t, changesOf(t, &p, transforms.UpsertTable(s, 0)), "insert : 0 tea: 2; ", "delete tea: 2 : 0; ")
 }
 
-// A row that is deleted leaves the joins and sums behind the table, and its successor comes into them.
+// A deleted row is removed from downstream joins and sums, and a later row with the same key is added to them.
 func TestDeletedRowsAreRemovedDownstream(t *testing.T) {
 	var p model.Pipeline
 	s := streamtest.NewScript(&p)
@@ -123,7 +123,7 @@ func TestDeletedRowsAreRemovedDownstream(t *testing.T) {
 		"update all: 400 all: 100; ", "delete all: 100 : 0; ")
 }
 
-// A deletion that comes late changes what follows the table now, not at the end of time.
+// A late deletion updates downstream results at the current watermark, not at the end of time.
 func TestALateDeletionChangesTheTotalNow(t *testing.T) {
 	var p model.Pipeline
 	s := streamtest.NewStream[upsert](&p).

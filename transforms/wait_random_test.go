@@ -31,8 +31,8 @@ func TestWaitWithRandomScripts(t *testing.T) {
 	})
 }
 
-// plainWait returns the expected output for the left input, whose windows last ten seconds. Size is that of the right
-// windows.
+// plainWait returns the expected output for the left input, which has ten-second windows. The size argument is the
+// window size of the right input.
 func plainWait(steps []joinStep, size, lateness int) (results []string, dropped []int) {
 	for i, s := range steps {
 		if s.right || s.advances {
@@ -53,7 +53,7 @@ func plainWait(steps []joinStep, size, lateness int) (results []string, dropped 
 	return results, dropped
 }
 
-// reached is the watermark of an input after some steps.
+// reached returns the watermark of an input after the given steps.
 func reached(steps []joinStep, right bool) int {
 	watermark := -endOfSteps
 	for _, s := range steps {

@@ -10,7 +10,7 @@ import (
 	"github.com/millrace/millrace/transforms"
 )
 
-// All customers are saved before the first order is looked at.
+// All customers are saved before the first order is processed.
 func ExampleWait() {
 	var p model.Pipeline
 	customers := transforms.Create(&p, "ann", "bob", "cid")
@@ -26,8 +26,8 @@ func ExampleWait() {
 	// Output: tea for bob, one of 3 customers
 }
 
-// The orders of a minute pass when the other input has passed it, whatever has come there. Later minutes
-// do not wait for earlier ones.
+// A window's orders are released when the other input's watermark passes that window, regardless of that input's
+// elements. Later windows do not wait for earlier ones.
 func TestWaitIsPerWindow(t *testing.T) {
 	var p model.Pipeline
 	s := streamtest.NewScript(&p)
@@ -50,7 +50,7 @@ func TestWaitIsPerWindow(t *testing.T) {
 	}
 }
 
-// Early panes of the other collection do not end the waiting.
+// Early panes of the other collection do not release the waiting elements.
 func TestWaitIgnoresTriggers(t *testing.T) {
 	var p model.Pipeline
 	s := streamtest.NewScript(&p)

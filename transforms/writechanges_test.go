@@ -16,7 +16,7 @@ import (
 	"github.com/millrace/millrace/transforms"
 )
 
-// A shelf is a sink of upserts. Its log has "tea 3" for a new value, and "tea" for a key that is deleted.
+// A shelf is an upsert sink. It logs "tea 3" for a new value, and "tea" for a deleted key.
 type shelf struct {
 	mu    sync.Mutex
 	log   []string
@@ -42,7 +42,7 @@ func (s *shelf) Commit(_ context.Context, prepared []sink.Committable) error {
 
 func (*shelf) Abort(context.Context, []sink.Committable) error { return nil }
 
-// take returns the log, and begins a new one.
+// take returns the log and clears it.
 func (s *shelf) take() (log []string) {
 	log, s.log = s.log, nil
 	return log
@@ -105,7 +105,7 @@ func TestUpsertHasTheDeletionTime(t *testing.T) {
 	})
 }
 
-// A pane of a join has a row for each shop. The next pane replaces each of them.
+// Each pane of the join contains one row per shop. The next pane replaces all of these rows.
 func TestUpsertsOfPanesWithSeveralElements(t *testing.T) {
 	var p model.Pipeline
 	script := streamtest.NewScript(&p)

@@ -12,7 +12,7 @@ import (
 	"github.com/millrace/millrace/triggers"
 )
 
-// anyTrigger draws triggers, composed up to a depth.
+// anyTrigger draws triggers nested up to the given depth.
 func anyTrigger(depth int) *rapid.Generator[model.Trigger] {
 	simple := rapid.Custom(func(t *rapid.T) model.Trigger {
 		n := rapid.IntRange(1, 3).Draw(t, "n")
@@ -39,7 +39,7 @@ func anyTrigger(depth int) *rapid.Generator[model.Trigger] {
 	}))
 }
 
-// A step is what happens at one instant: elements, then the two clocks.
+// A step adds elements, and then advances the watermark and processing time.
 type step struct{ elements, watermark, now int }
 
 func steps() *rapid.Generator[[]step] {
@@ -48,9 +48,9 @@ func steps() *rapid.Generator[[]step] {
 	}), 1, 20)
 }
 
-// play runs a trigger for one window, [0, 10), as the engine does, and lists what fires
-// when. It looks at the window when elements come, and when the trigger asked for it. If
-// polling, it looks at every instant while there is something to fire.
+// play runs a trigger for the window [0, 10) as the engine does, and lists its firings with their times. It evaluates
+// the trigger when elements arrive and at the wake-up times that the trigger requests. If polling is set, it also
+// evaluates the trigger at every instant while the window has unfired elements.
 func play(trigger model.Trigger, story []step, polling bool) (fired []string) {
 	s := &scenario{tree: model.NewTriggerTree(trigger)}
 	w := &window{bounds: model.Window{Start: 0, End: 10}, cells: make([]model.TriggerCell, s.tree.Size())}
@@ -85,7 +85,7 @@ func TestTriggersAskToBeWokenInTime(t *testing.T) {
 		trigger, story := anyTrigger(2).Draw(t, "trigger"), steps().Draw(t, "story")
 		woken, polled := play(trigger, story, false), play(trigger, story, true)
 		if !slices.Equal(woken, polled) {
-			t.Fatalf("%v, when it is asked only as it wants to be:\n%q, always:\n%q", trigger, woken, polled)
+			t.Fatalf("%v, when evaluated only at its wake-up times:\n%q, when polled:\n%q", trigger, woken, polled)
 		}
 	})
 }
@@ -109,7 +109,7 @@ func TestQueryingATriggerChangesNothing(t *testing.T) {
 		first, firstWake := ask()
 		second, secondWake := ask()
 		if first != second || firstWake != secondWake || !slices.Equal(before, cells) {
-			t.Fatalf("%v: asked twice it says %v (%+v) and %v (%+v); its cells were %v and are %v",
+			t.Fatalf("%v: two evaluations returned %v (%+v) and %v (%+v); its state was %v and is now %v",
 				trigger, first, firstWake, second, secondWake, before, cells)
 		}
 	})
@@ -124,7 +124,7 @@ func TestNonFinishingTriggerNeverFinishes(t *testing.T) {
 		}
 		for _, told := range play(trigger, story, true) {
 			if told[len(told)-len("finishes"):] == "finishes" {
-				t.Fatalf("%v says that it does not finish, and %s", trigger, told)
+				t.Fatalf("%v reports that it never finishes, but %s", trigger, told)
 			}
 		}
 	})
@@ -151,7 +151,8 @@ func newStory(trigger model.Trigger) *scenario {
 	return &scenario{tree: model.NewTriggerTree(trigger), windows: map[string]*window{}}
 }
 
-// step is a step of the story in seconds, of which a window has 60.
+// step applies st to a 60-second window, advancing the watermark in units of ten seconds, and returns the resulting
+// events.
 func (s *scenario) step(st step) []string {
 	for range st.elements {
 		s.element("a")

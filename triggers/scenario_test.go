@@ -13,7 +13,7 @@ import (
 	"github.com/millrace/millrace/triggers"
 )
 
-// known has the triggers of the scenarios, found by their String.
+// known lists the triggers that scenarios can use. They are looked up by their String result.
 var known = []model.Trigger{
 	triggers.Default{},
 	triggers.Always{},
@@ -34,17 +34,16 @@ var known = []model.Trigger{
 	triggers.OrFinally{Main: triggers.Repeatedly{Trigger: triggers.AfterCount{N: 3}}, Until: triggers.AfterWatermark{}},
 }
 
-// TestScenarios plays triggers through elements, watermarks and processing time,
-// all in seconds, and prints which windows fire how many elements, and what they
-// wait for.
+// TestScenarios drives triggers with elements, watermarks and processing time, all in seconds. It prints which windows
+// fire, how many elements they emit, and what each window is waiting for.
 //
-//	new              begins anew with the trigger given below
+//	new              starts a new scenario with the trigger given below
 //	element [a [b]]  adds an element to the windows of those names; a if none
 //	watermark 60     advances the watermark
 //	time 5           advances processing time
 //	merge a b ab     merges windows a and b into ab
 //
-// Window a is [0, 60), b [30, 90), c [60, 120), a merged one spans its parts.
+// Window a is [0, 60), b is [30, 90), and c is [60, 120). A merged window spans its parts.
 func TestScenarios(t *testing.T) {
 	datadriven.Walk(t, "testdata/scenarios", func(t *testing.T, path string) {
 		var s *scenario
@@ -88,7 +87,7 @@ func at(t *testing.T, seconds string) (ts model.Timestamp) {
 	return ts * 1_000_000
 }
 
-// A scenario treats a trigger as the engine does.
+// A scenario drives a trigger the way the engine does.
 type scenario struct {
 	tree           *model.TriggerTree
 	watermark, now model.Timestamp
@@ -107,7 +106,7 @@ func newScenario(t *testing.T, trigger string) *scenario {
 	t.Helper()
 	i := slices.IndexFunc(known, func(k model.Trigger) bool { return k.String() == strings.TrimSpace(trigger) })
 	if i < 0 {
-		t.Fatalf("no trigger is %q", trigger)
+		t.Fatalf("unknown trigger %q", trigger)
 	}
 	return &scenario{tree: model.NewTriggerTree(known[i]), watermark: model.MinTimestamp, windows: map[string]*window{}}
 }
@@ -180,7 +179,7 @@ func (s *scenario) merge(names []string, into string) {
 	}
 }
 
-// story returns what has happened since the last call, and what windows wait for.
+// story returns the events since the last call, and what each window is waiting for.
 func (s *scenario) story() string {
 	told := s.told
 	s.told = nil

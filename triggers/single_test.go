@@ -11,13 +11,12 @@ import (
 	"github.com/millrace/millrace/triggers"
 )
 
-// A composite of one trigger does the same as that trigger, also in sessions that merge and
-// grow.
+// A composite trigger with a single subtrigger behaves like that subtrigger, even in sessions that merge and grow.
 
-// gap is the gap of the sessions in these tests.
+// gap is the session gap in these tests.
 const gap = 10
 
-// A sessionStep is an element at a time, or a move of the two clocks.
+// A sessionStep adds a timestamped element, or advances the watermark and processing time.
 type sessionStep struct {
 	element        bool
 	at             model.Timestamp
@@ -33,8 +32,7 @@ func sessionSteps() *rapid.Generator[[]sessionStep] {
 	}), 1, 20)
 }
 
-// playSessions runs a trigger for the sessions of one key, as the engine does, and lists
-// what each step does.
+// playSessions runs a trigger for the sessions of one key, as the engine does, and lists the events of each step.
 func playSessions(trigger model.Trigger, steps []sessionStep) (told []string) {
 	s := newStory(trigger)
 	s.watermark = 0
@@ -58,7 +56,7 @@ func playSessions(trigger model.Trigger, steps []sessionStep) (told []string) {
 	return told
 }
 
-// arrive adds an element to its session. The session takes in those that it overlaps.
+// arrive adds an element to its session, which merges with any sessions that it overlaps.
 func (s *scenario) arrive(at model.Timestamp) {
 	added := model.Window{Start: at, End: at + gap}
 	span := added
@@ -121,7 +119,7 @@ func sameInSessions(t *rapid.T, bare model.Trigger, composites ...model.Trigger)
 	want := playSessions(bare, steps)
 	for _, c := range composites {
 		if got := playSessions(c, steps); !slices.Equal(got, want) {
-			t.Fatalf("%v does\n%q\nbut %v does\n%q", c, got, bare, want)
+			t.Fatalf("%v produces\n%q\nbut %v produces\n%q", c, got, bare, want)
 		}
 	}
 }

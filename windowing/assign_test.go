@@ -13,8 +13,7 @@ import (
 	"github.com/millrace/millrace/windowing"
 )
 
-// instants draws timestamps: small ones, ones near the ends of time and past
-// them, and any.
+// instants draws timestamps that are small, near or beyond the limits of the time range, or arbitrary.
 func instants() *rapid.Generator[model.Timestamp] {
 	return rapid.Custom(func(t *rapid.T) model.Timestamp {
 		near := rapid.Int64Range(0, 300).Draw(t, "near")
@@ -30,7 +29,7 @@ func instants() *rapid.Generator[model.Timestamp] {
 	})
 }
 
-// spans draws durations of whole microseconds: short ones and the longest.
+// spans draws durations in whole microseconds that are either short or close to the maximum.
 func spans() *rapid.Generator[time.Duration] {
 	return rapid.Custom(func(t *rapid.T) time.Duration {
 		d := time.Duration(rapid.Int64Range(1, 60).Draw(t, "span")) * time.Microsecond
@@ -41,7 +40,7 @@ func spans() *rapid.Generator[time.Duration] {
 	})
 }
 
-// offsets draws offsets within one of d.
+// offsets draws offsets whose absolute value is less than d.
 func offsets(d time.Duration) *rapid.Generator[time.Duration] {
 	us := d.Microseconds() - 1
 	return rapid.Map(rapid.Int64Range(-us, us), func(n int64) time.Duration { return time.Duration(n) * time.Microsecond })
@@ -55,7 +54,7 @@ func fixed() *rapid.Generator[windowing.Fixed] {
 	})
 }
 
-// sliding draws sliding windows of which few overlap.
+// sliding draws sliding windows in which only a few windows overlap.
 func sliding() *rapid.Generator[windowing.Sliding] {
 	return rapid.Custom(func(t *rapid.T) windowing.Sliding {
 		s := windowing.Sliding{Every: spans().Draw(t, "every")}
@@ -68,15 +67,14 @@ func sliding() *rapid.Generator[windowing.Sliding] {
 	}).Filter(func(s windowing.Sliding) bool { return s.Validate() == nil }) // as its ratio may be too large
 }
 
-// windowsOf is the definition. Of all windows of size that start at a multiple of every,
-// counted from offset, it returns those that contain t, in order, cut off at the ends of
-// time.
+// windowsOf is the reference implementation of window assignment. Windows have the given size and start at offset +
+// k*every for each integer k. It returns the windows that contain t, in order, clamped to the time range.
 func windowsOf(t model.Timestamp, size, every, offset time.Duration) []model.Window {
 	lo, hi := big.NewInt(int64(model.MinTimestamp)), big.NewInt(int64(model.MaxTimestamp))
 	at := big.NewInt(min(max(int64(t), int64(model.MinTimestamp)), int64(model.MaxTimestamp)-1))
 	sz, ev, off := big.NewInt(size.Microseconds()), big.NewInt(every.Microseconds()), big.NewInt(offset.Microseconds())
 
-	// The first candidate starts too early to hold t, the last one after it.
+	// The first candidate window starts too early to contain t, and the last one starts after t.
 	k := new(big.Int).Sub(at, off)
 	k.Sub(k, sz).Div(k, ev).Sub(k, big.NewInt(1))
 	var out []model.Window
@@ -146,7 +144,7 @@ func TestSessionStartsAtTheInstantAndLastsAGap(t *testing.T) {
 	})
 }
 
-// These are the requirements of [model.WindowFn] for every implementation.
+// This test checks the [model.WindowFn] contract for each implementation.
 func TestWindowsHoldTheirInstantAndAreNotEmptyNorTwice(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		fn := rapid.OneOf(
@@ -163,10 +161,10 @@ func TestWindowsHoldTheirInstantAndAreNotEmptyNorTwice(t *testing.T) {
 		at = min(max(at, model.MinTimestamp), model.MaxTimestamp-1)
 		for i, w := range ws[1:] {
 			if !w.Contains(at) {
-				t.Errorf("%v gives %d the window [%d, %d), which does not hold it", fn, at, w.Start, w.End)
+				t.Errorf("%v assigns %d to the window [%d, %d), which does not contain it", fn, at, w.Start, w.End)
 			}
 			if w.Start < model.MinTimestamp || w.End > model.MaxTimestamp {
-				t.Errorf("[%d, %d) leaves the range of time", w.Start, w.End)
+				t.Errorf("[%d, %d) exceeds the timestamp range", w.Start, w.End)
 			}
 			if slices.Contains(ws[i+2:], w) {
 				t.Errorf("%v gives %v twice", fn, w)

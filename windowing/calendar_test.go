@@ -12,7 +12,7 @@ import (
 	"github.com/millrace/millrace/windowing"
 )
 
-// zones have clocks that change at night, at midnight, by half an hour, and by a day.
+// zones includes time zones whose clocks change at night, at midnight, by half an hour, and by a whole day.
 var zones = []string{
 	"UTC", "America/New_York", "Africa/Cairo", "America/Havana", "America/Sao_Paulo", "Asia/Beirut", "Asia/Kolkata",
 	"Australia/Lord_Howe", "Pacific/Apia", "America/Scoresbysund", "Antarctica/Troll",
@@ -26,8 +26,7 @@ func load(t interface{ Fatal(...any) }, name string) *time.Location {
 	return zone
 }
 
-// A day that begins at another hour begins when clocks first show that hour, or a later one. It ends when the next
-// begins.
+// A day with an offset starts when local time first reaches or passes its start hour. It ends when the next day starts.
 func TestDaysWithAnotherStartHourMatchLocalTime(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		zone := load(t, rapid.SampledFrom(append(zones, "America/St_Johns")).Draw(t, "zone"))
@@ -58,7 +57,7 @@ func TestDaysWithAnotherStartHourMatchLocalTime(t *testing.T) {
 	})
 }
 
-// Clocks in New York skip the hour from 2 to 3 in March, and show that from 1 to 2 twice in November.
+// Clocks in New York skip the hour from 2:00 to 3:00 in March, and repeat the hour from 1:00 to 2:00 in November.
 func TestCalendarsWithAnOffset(t *testing.T) {
 	zone := load(t, "America/New_York")
 	for _, c := range []struct {
@@ -83,7 +82,8 @@ func TestCalendarsWithAnOffset(t *testing.T) {
 	}
 }
 
-// Saved state names its windows. Those without an offset keep the name that they had before there were offsets.
+// Saved state includes the name of its windows, so windows without an offset must keep the name they had before offsets
+// were added.
 func TestNamesOfCalendars(t *testing.T) {
 	for want, fn := range map[string]model.WindowFn{
 		"days(UTC)":                  windowing.Days{Zone: time.UTC},
@@ -99,7 +99,7 @@ func TestNamesOfCalendars(t *testing.T) {
 	}
 }
 
-// A day is all the time at which clocks show its date; so are weeks and months.
+// A day's window covers all instants with that local date. The same applies to weeks and months.
 func TestCalendarWindowsMatchLocalTime(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		zone := load(t, rapid.SampledFrom(zones).Draw(t, "zone"))
@@ -167,7 +167,7 @@ func TestCalendarsWithoutAZone(t *testing.T) {
 	}
 }
 
-// Windows of elements that come in order, a second apart.
+// BenchmarkWindows assigns windows to elements that arrive in order, one second apart.
 func BenchmarkWindows(b *testing.B) {
 	newYork := load(b, "America/New_York")
 	var fixed time.Duration // for an element

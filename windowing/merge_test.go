@@ -10,7 +10,7 @@ import (
 	"github.com/millrace/millrace/windowing"
 )
 
-// sorted draws different windows in the order in which an engine keeps them.
+// sorted draws distinct windows, sorted in the order that the engine uses.
 func sorted() *rapid.Generator[[]model.Window] {
 	window := rapid.Custom(func(t *rapid.T) model.Window {
 		start := model.Timestamp(rapid.IntRange(-30, 30).Draw(t, "start"))
@@ -27,7 +27,7 @@ func sorted() *rapid.Generator[[]model.Window] {
 	})
 }
 
-// merged is the definition: merge any two that overlap until no two do.
+// merged is the reference implementation: it merges overlapping pairs of windows until none overlap.
 func merged(windows []model.Window) []model.Window {
 	into := slices.Clone(windows)
 	for again := true; again; {
@@ -68,9 +68,8 @@ func TestMergingTwiceChangesNothing(t *testing.T) {
 	})
 }
 
-// TestSessionsDoNotDependOnTheOrderOfArrival lets elements arrive one by one in a random
-// order. The result must be the same as with all of them together: two neighbours in time
-// are in one session if they are less than a gap apart.
+// TestSessionsDoNotDependOnTheOrderOfArrival adds elements one at a time in random order. The result must be the same
+// as for all elements at once: two consecutive timestamps share a session if they are less than a gap apart.
 func TestSessionsDoNotDependOnTheOrderOfArrival(t *testing.T) {
 	const gap = 5
 	sessions := windowing.Sessions{Gap: gap * 1000}

@@ -10,8 +10,7 @@ import (
 	"github.com/millrace/millrace/windowing"
 )
 
-// TestMistakes prints what is wrong with windows. Each command is a WindowFn with
-// its fields.
+// TestMistakes prints the validation errors of invalid windows. Each command specifies a WindowFn and its fields.
 func TestMistakes(t *testing.T) {
 	datadriven.RunTest(t, "testdata/mistakes", func(t *testing.T, d *datadriven.TestData) string {
 		field := func(name string) time.Duration {

@@ -8,8 +8,8 @@ import (
 	"github.com/millrace/millrace/model"
 )
 
-// Loading a zone reads the disk, and allocates much. Assigning windows, which happens for
-// each element, must not do that.
+// Loading a time zone reads from disk and allocates heavily. Window assignment runs for every element, so it must not
+// load the zone.
 func TestMonthsAssignWithoutLoadingTheirZone(t *testing.T) {
 	months, err := NewMonths("America/New_York")
 	if err != nil {
@@ -28,6 +28,6 @@ func TestMonthsAssignWithoutLoadingTheirZone(t *testing.T) {
 		t.Errorf("the window is %v, want %v", dst[0], want)
 	}
 	if err := (Months{}).Validate(); err == nil {
-		t.Error("months without a zone are taken")
+		t.Error("Months without a zone passed validation")
 	}
 }

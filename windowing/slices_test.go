@@ -11,7 +11,7 @@ import (
 	"github.com/millrace/millrace/windowing"
 )
 
-// sliced draws windows that are cut into slices, not too many of them.
+// sliced draws window functions that divide each window into a small number of slices.
 func sliced() *rapid.Generator[model.SlicingWindowFn] {
 	return rapid.OneOf(
 		rapid.Map(fixed(), func(f windowing.Fixed) model.SlicingWindowFn { return f }),
@@ -29,7 +29,7 @@ func fewSlices(s windowing.Sliding) bool {
 	return s.Size/slice < 400
 }
 
-// inside returns at, moved off the end of time, where there is no window.
+// inside clamps at to the range of timestamps that have a window, which excludes the maximum timestamp.
 func inside(at model.Timestamp) model.Timestamp {
 	return min(max(at, model.MinTimestamp), model.MaxTimestamp-1)
 }
@@ -74,10 +74,10 @@ func TestWindowIsExactlyItsSlices(t *testing.T) {
 					t.Fatalf("%v: slices of %v leave a gap or overlap at %d", fn, w, s.Start)
 				}
 				if !slices.Contains(fn.SliceWindows(nil, s), w) {
-					t.Fatalf("%v: %v has slice %v, which does not know of it", fn, w, s)
+					t.Fatalf("%v: %v has slice %v, but SliceWindows omits that window", fn, w, s)
 				}
 				if fn.Slice(s.Start) != s {
-					t.Fatalf("%v: %v has slice %v, which is none", fn, w, s)
+					t.Fatalf("%v: %v has slice %v, which is not a valid slice", fn, w, s)
 				}
 				end = s.End
 			}

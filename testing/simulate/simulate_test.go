@@ -25,7 +25,8 @@ func TestSimulatedTransformsAreExactlyOnce(t *testing.T) {
 	simulated(t, slices.Concat(tablePipelines, joinPipelines, verbPipelines, samplePipelines), 1000)
 }
 
-// simulated runs the pipelines with equally many schedules. First is the number of the first one, from which its seeds follow.
+// simulated runs each pipeline with the same number of schedules. The pipelines are numbered starting at the first
+// argument, and each pipeline's number determines its seeds.
 func simulated(t *testing.T, list []pipeline, first uint64) {
 	n := simulate.Schedules()
 	if testing.Short() { // the race detector makes them many times slower

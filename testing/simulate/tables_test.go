@@ -11,7 +11,7 @@ import (
 	"github.com/millrace/millrace/triggers"
 )
 
-// tablePipelines are pipelines of tables.
+// tablePipelines are the pipelines that use tables.
 var tablePipelines = []pipeline{
 	{name: "a table", build: func(p *model.Pipeline) {
 		simulate.Output(transforms.Table(seen(p, inPairs(60, 1))), simulate.Rows)
@@ -43,11 +43,11 @@ var tablePipelines = []pipeline{
 	}},
 }
 
-// patient windows accept late elements indefinitely.
+// patient is a windowing strategy whose allowed lateness is so long that no element is dropped.
 var patient = model.WindowingStrategy{Windows: fixed, Lateness: time.Hour, Panes: model.Accumulating}
 
-// closing makes sightings over n seconds. Of four words, two are not seen any more after a third of that
-// time. The others are seen until the end.
+// closing returns sightings of four words over n seconds. Two words stop appearing after a third of that time, and the
+// other two appear until the end.
 func closing(n int) (list []simulate.Timed[sighting]) {
 	for _, e := range apart(n, 6) {
 		word := e.Value.N % 4
@@ -82,8 +82,8 @@ func references(p *model.Pipeline) {
 	simulate.Output(transforms.Map(transforms.Table(referring), text), simulate.Rows)
 }
 
-// There is memory for a few rows only. So the join waits until the checkpoint is durable, and takes nothing from the
-// tables. These have to save their rows nevertheless.
+// Only a few rows fit in memory, so the join blocks until the checkpoint is durable and consumes nothing from the
+// tables. The tables must still checkpoint their rows.
 func TestATableIsSavedWhileTheJoinBehindItWaits(t *testing.T) {
 	simulate.Run(t, worth, simulate.Replay("0@0 setup 1 408201; 0@35 checkpoint 1; 0@43 shuffle 10 452449"))
 }

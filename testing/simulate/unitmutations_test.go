@@ -15,8 +15,8 @@ const (
 	warms        = "internal/state/backend/preload.go"
 )
 
-// cellMutations are bugs that only leave state behind, or that need more keys than a simulated pipeline has. The tests of
-// the package backend must notice them, since they compare all that is saved.
+// cellMutations are bugs that only leak state, or that need more keys than a simulated pipeline has. The tests of
+// package backend must detect them, because those tests compare all saved state.
 var cellMutations = []mutant.Bug{
 	bug("the drop of a window is not in the next checkpoint", windows, "\t\tws.spill.applyDeferredDeletions(&ws.state.saving)\n", "\t\tws.spill.applyDeferredDeletions(new(Changes))\n"),
 	bug("a dropped window leaves its segments", byWindows, "w.Window); w.segmented {", "w.Window); false {"),
@@ -41,7 +41,8 @@ var cellMutations = []mutant.Bug{
 		"			older.Merge(j, own, i)\n", "			own.Merge(i, older, j)\n			return true\n"),
 }
 
-// engineMutations and stepMutations need a case that the simulation does not reach in its seeds. Their packages' tests play it.
+// engineMutations and stepMutations need situations that the simulation's seeds do not reach. The unit tests of the
+// mutated packages cover them.
 var engineMutations = []mutant.Bug{
 	bug("a cell that was cleared keeps its pieces", "internal/engine/keyedaccess.go", "\t\ta.windows.journals.markCollectionForRewrite(a.call.w.number, i)\n", ""),
 	bug("a step comes back to a key that has finished it", "internal/engine/keyedaccess.go", "		t = min(a.watermark, never-1) + 1\n", ""),
@@ -52,7 +53,7 @@ var stepMutations = []mutant.Bug{
 	bug("what a task lets go of behind a barrier is missing in that checkpoint", "runners/direct/internal/scheduler/peers.go", "min(others, n.before)", "min(others, n.end)"),
 }
 
-// TestUnitTestsNoticeTheirMutations is TestMutationsAreDetected for the bugs of this file.
+// TestUnitTestsNoticeTheirMutations is like TestMutationsAreDetected, but for the mutations in this file.
 func TestUnitTestsNoticeTheirMutations(t *testing.T) {
 	if !*mutate {
 		t.Skip("enable with: go test ./testing/simulate -mutate")
@@ -66,7 +67,7 @@ func TestUnitTestsNoticeTheirMutations(t *testing.T) {
 	t.Run("steps", func(t *testing.T) { noticedIn(t, "runners/direct/internal/scheduler", stepMutations) })
 }
 
-// noticedIn runs the tests of the package in a directory against the mutations.
+// noticedIn checks that the tests of the package in the given directory detect each mutation.
 func noticedIn(t *testing.T, folder string, bugs []mutant.Bug, args ...string) {
 	module, err := filepath.Abs(root)
 	if err != nil {
@@ -81,7 +82,7 @@ func noticedIn(t *testing.T, folder string, bugs []mutant.Bug, args ...string) {
 		t.Run(m.Name, func(t *testing.T) {
 			out, err := tests.Run(m.Name, append(args, "-test.timeout=10m", "-test.failfast")...)
 			if err == nil || !bytes.Contains(out, []byte("--- FAIL")) {
-				t.Fatalf("the tests have not noticed: %v\n%s", err, out[max(0, len(out)-2000):])
+				t.Fatalf("the tests did not detect the mutation: %v\n%s", err, out[max(0, len(out)-2000):])
 			}
 		})
 	}

@@ -13,7 +13,7 @@ import (
 	"github.com/millrace/millrace/windowing"
 )
 
-// verbPipelines are pipelines of the other transforms that keep something for each key.
+// verbPipelines are the pipelines for the remaining transforms that keep per-key state.
 var verbPipelines = []pipeline{
 	{name: "patterns", build: func(p *model.Pipeline) {
 		all := seen(p, inPairs(80, 1))
@@ -80,14 +80,14 @@ var verbPipelines = []pipeline{
 
 type match = transforms.Match[sighting]
 
-// rising finds sightings whose numbers leave 0, then 1, and then 2 when they are divided by three.
+// rising matches sightings whose numbers, modulo 3, are 0, then 1, then 2.
 var rising = transforms.Pattern[sighting]{Within: 25 * time.Second, Steps: []transforms.Step[sighting]{
 	{Name: "first", Where: leaves(0)},
 	{Name: "more", Where: leaves(1), Min: 1, Max: transforms.Unlimited},
 	{Name: "last", Where: leaves(2)},
 }}
 
-// unanswered finds numbers with remainder 0 that are not followed by one with remainder 1. A match is certain when the
+// unanswered matches a number with remainder 0 that is not followed by one with remainder 1. A match is final once the
 // time limit has passed.
 var unanswered = transforms.Pattern[sighting]{Within: 8 * time.Second, Overlapping: true, Steps: []transforms.Step[sighting]{
 	{Name: "first", Where: leaves(0)},
@@ -98,7 +98,7 @@ func leaves(rest int) func(sighting, match) bool {
 	return func(s sighting, _ match) bool { return s.N%3 == rest }
 }
 
-// told returns a function that names what the steps of a match took.
+// told returns a function that formats the values matched by each of the given pattern steps.
 func told(steps ...string) func(string, match) string {
 	return func(word string, m match) string {
 		var b strings.Builder
@@ -113,7 +113,8 @@ func told(steps ...string) func(string, match) string {
 	}
 }
 
-// outputDropped compares what was dropped. Its timestamps are those of the watermark, which depend on the schedule.
+// outputDropped adds the dropped elements to the compared output. It ignores their timestamps, which come from the
+// watermark and so depend on the schedule.
 func outputDropped(late model.PCollection[model.LateElement[model.KV[string, sighting]]]) {
 	dropped := transforms.Map(late, func(l model.LateElement[model.KV[string, sighting]]) string {
 		return fmt.Sprint(l.Value, " ", l.Reason)
@@ -121,7 +122,8 @@ func outputDropped(late model.PCollection[model.LateElement[model.KV[string, sig
 	simulate.Output(dropped, simulate.Reduce(numbers))
 }
 
-// inBatches returns how often each sighting is in a batch of its word and window, and the batches that are too long.
+// inBatches returns one line for each occurrence of a sighting in a batch, with the batch's word and window, and one
+// line for each empty or oversized batch.
 func inBatches(results []simulate.Result[model.KV[string, []sighting]]) (lines []string) {
 	for _, r := range results {
 		for _, s := range r.Value.Value {

@@ -9,7 +9,7 @@ import (
 	"github.com/millrace/millrace/model/sink"
 )
 
-// A bulk sink is a flawed one whose writers are AllWriters.
+// A bulk sink is a faulty sink whose writers implement AllWriter.
 type bulk struct{ flawed }
 
 func (s bulk) Open(ctx context.Context, shard sink.Shard) (sink.Writer[string], error) {
@@ -55,7 +55,7 @@ func TestDefectsOfBatchWritersAreDetected(t *testing.T) {
 		"WriteAll sorts the slice":             "modified its elements",
 	} {
 		if err := check(flaw); err == nil || !strings.Contains(err.Error(), says) {
-			t.Errorf("%s: the error is %v, want one that says %q", flaw, err, says)
+			t.Errorf("%s: got error %v, want one containing %q", flaw, err, says)
 		}
 	}
 }

@@ -14,14 +14,14 @@ import (
 	"github.com/millrace/millrace/model/sink"
 )
 
-// A table is what a flawed sink writes to. It has parts, each of which is there or not.
+// A table is the destination of the faulty sink. It consists of parts, each of which is either fully present or absent.
 type table struct{ parts map[string][]string }
 
 func (t *table) read() ([]string, error) {
 	return slices.Concat(slices.Collect(maps.Values(t.parts))...), nil
 }
 
-// A flawed sink writes strings to a table. Its flaws are bugs that real sinks have had.
+// A flawed sink writes strings to a table. It can reproduce bugs found in real sinks.
 type flawed struct {
 	flaw   string
 	to     *table
@@ -30,7 +30,7 @@ type flawed struct {
 
 func (s flawed) has(flaw string) bool { return s.flaw == flaw }
 
-// A part is what a writer has prepared.
+// A part is the output that a writer has prepared for commit.
 type part struct {
 	Name     string
 	Elements []string
@@ -160,10 +160,10 @@ func TestDefectsAreDetected(t *testing.T) {
 	} {
 		err := checkFlawed(t, flaw)
 		if err == nil || !strings.Contains(err.Error(), says) {
-			t.Errorf("%s: the error is %v, want one that says %q", flaw, err, says)
+			t.Errorf("%s: got error %v, want one containing %q", flaw, err, says)
 		}
 	}
 	if err := checkFlawed(t, "Close writes what is left", Zombies()); err == nil {
-		t.Error("what a process writes after it was thought dead is not noticed")
+		t.Error("writes by a zombie process were not detected")
 	}
 }

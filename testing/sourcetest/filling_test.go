@@ -9,7 +9,7 @@ import (
 	"github.com/millrace/millrace/model/source"
 )
 
-// A filled source is a flawed one whose readers are Fillers.
+// A filled source is a faulty source whose readers implement Filler.
 type filled struct{ flawed }
 
 func (s filled) Open(ctx context.Context, split source.Split) (source.Reader[int], error) {
@@ -67,7 +67,7 @@ func TestDefectsOfFillersAreDetected(t *testing.T) {
 	} {
 		err := verify(filled{flawed{flaw}}, numbers)
 		if err == nil || !strings.Contains(err.Error(), want) {
-			t.Errorf("%s: the check says %v, want %q in it", flaw, err, want)
+			t.Errorf("%s: got error %v, want one containing %q", flaw, err, want)
 		}
 	}
 }

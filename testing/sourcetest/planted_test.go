@@ -11,8 +11,8 @@ import (
 	"github.com/millrace/millrace/model/source"
 )
 
-// A flawed source has ten numbers in up to two splits. Number i is at i seconds. Its
-// flaws are bugs that real sources have had.
+// A flawed source produces ten numbers in up to two splits. Number i has a timestamp of i seconds. The source can
+// reproduce bugs found in real sources.
 type flawed struct{ flaw string }
 
 func (s flawed) has(flaw string) bool { return s.flaw == flaw }
@@ -35,7 +35,7 @@ func (s flawed) Splits(_ context.Context, hint int) ([]source.Split, error) {
 	return []source.Split{first, second}, nil
 }
 
-// place10 is a split whose first number was first. It has the numbers from next to end.
+// place10 returns a split that originally started at the number first, and whose remaining numbers are [next, end).
 func place10(first, next, end int) source.Split {
 	return source.Split{ID: fmt.Sprint("from ", first), Position: fmt.Appendf(nil, "%d %d %d", first, next, end), Size: int64(end - next)}
 }
@@ -52,7 +52,8 @@ func (s flawed) Open(_ context.Context, split source.Split) (source.Reader[int],
 	return r, err
 }
 
-// sharedPlace is the position shared by all readers with that defect, as if they read one file.
+// sharedPlace is the read position for the flaw in which all readers share one position, as if they shared a file
+// handle.
 var sharedPlace int
 
 type flawedReader struct {
@@ -202,12 +203,12 @@ func TestDefectsAreDetected(t *testing.T) {
 	} {
 		err := verify(flawed{flaw}, []int{0, 1, 2, 3, 4, 5, 6, 7, 8, 9})
 		if err == nil || !strings.Contains(err.Error(), want) {
-			t.Errorf("%s: the check says %v, want %q in it", flaw, err, want)
+			t.Errorf("%s: got error %v, want one containing %q", flaw, err, want)
 		}
 	}
 }
 
-// A growing source is a flawed one that may get more splits.
+// A growing source is a faulty source that may discover more splits.
 type growing struct{ flawed }
 
 func (growing) Bounded() bool               { return false }
@@ -243,7 +244,7 @@ func TestDefectsOfGrowingSourcesAreDetected(t *testing.T) {
 	} {
 		err := verify(growing{flawed{flaw}}, numbers)
 		if err == nil || !strings.Contains(err.Error(), want) {
-			t.Errorf("%s: the check says %v, want %q in it", flaw, err, want)
+			t.Errorf("%s: got error %v, want one containing %q", flaw, err, want)
 		}
 	}
 }
@@ -251,7 +252,7 @@ func TestDefectsOfGrowingSourcesAreDetected(t *testing.T) {
 func TestWrongElementsAreFound(t *testing.T) {
 	for _, want := range [][]int{{0, 1, 2, 3, 4, 5, 6, 7, 8}, {0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10}, {0, 0, 2, 3, 4, 5, 6, 7, 8, 9}} {
 		if verify(flawed{}, want) == nil {
-			t.Errorf("the numbers 0 to 9 pass for %v", want)
+			t.Errorf("the numbers 0 to 9 were accepted as %v", want)
 		}
 	}
 }

@@ -14,7 +14,6 @@ func init() {
 	otherengine.Adopt()
 }
 
-// The excepted ones are about the direct runner.
 func TestAllFiguresOnTheBlockEngine(t *testing.T) {
 	thorough.SkipUnlessEnabled(t, "runs all tests again")
 	blockengine.Again(t, "nothing")

@@ -13,8 +13,7 @@ import (
 	"github.com/millrace/millrace/testing/streamtest"
 )
 
-// Thousands of elements are compared quickly, in any order. A failure prints only the
-// first.
+// An unordered comparison of thousands of elements is fast, and a failure prints only the first differences.
 func TestLargeDiffsAreTruncated(t *testing.T) {
 	n := thorough.Size(1000, 5000)
 	var p model.Pipeline
@@ -46,12 +45,12 @@ func TestLargeDiffsAreTruncated(t *testing.T) {
 	} {
 		said := failure(t, check)
 		if lines := strings.Count(said, "\n"); lines < 10 || lines > 300 || !strings.Contains(said, "  ... ") || !strings.Contains(said, "wanted") {
-			t.Errorf("%s: %d lines are said:\n%.2000s", name, lines, said)
+			t.Errorf("%s: unexpected failure message of %d lines:\n%.2000s", name, lines, said)
 		}
 	}
 }
 
-// Values that the options call equal are found among many, even if their texts differ.
+// In a large collection, values that are equal under the cmp options are matched even if they print differently.
 func TestManyElementsEqualUnderOptions(t *testing.T) {
 	var values, near []float64
 	for i := range 100 {

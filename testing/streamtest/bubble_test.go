@@ -17,14 +17,14 @@ import (
 	"github.com/millrace/millrace/triggers"
 )
 
-// hour is the time unit of the day-long tests. A job's work is proportional to the simulated time, so in quick mode it
-// is a minute.
+// hour returns the time unit of the day-long tests. It is a minute in quick mode, because a job's work is proportional
+// to the simulated time.
 func hour() time.Duration {
 	return time.Duration(thorough.Size(int64(time.Minute), int64(time.Hour)))
 }
 
-// A poller is a source without an end that finds a new element at regular intervals: the
-// whole hours since it was first asked. It uses package time.
+// A poller is an unbounded source that emits, at regular intervals, the number of whole hours since it was opened. It
+// reads the clock through package time.
 type poller struct{ every time.Duration }
 
 func (p poller) Bounded() bool { return false }
@@ -58,7 +58,7 @@ func (p *polling) Watermark() model.Timestamp { return model.TimestampOf(p.next.
 func (p *polling) Progress() source.Progress  { return source.Progress{} }
 func (p *polling) Close() error               { return nil }
 
-// early makes windows of a minute with early panes, d after an element arrives.
+// early returns one-minute windows that fire an early pane d after an element arrives.
 func early(d time.Duration) model.WindowingStrategy {
 	return model.WindowingStrategy{
 		Windows: fixed(time.Minute),

@@ -10,7 +10,7 @@ import (
 	"github.com/millrace/millrace/transforms"
 )
 
-// total adds up the counts of all keys.
+// total sums the counts of all keys.
 func total(counts model.PCollection[model.KV[string, int64]]) model.PCollection[int64] {
 	return transforms.CombineGlobally(transforms.Values(transforms.EachPane(counts)), transforms.Sum)
 }
@@ -63,7 +63,7 @@ func TestSlidingPanesStayInTheirWindowsInASecondAggregation(t *testing.T) {
 		streamtest.OnTime(between(30, 90), int64(2)))
 }
 
-// Ann and cid have equal sessions, and bob's overlaps with them. A second aggregation does not merge the sessions.
+// Ann and Cid have identical sessions, which Bob's session overlaps. A second aggregation does not merge the sessions.
 func TestSessionsStayApartInASecondAggregation(t *testing.T) {
 	var p model.Pipeline
 	visits := streamtest.NewStream[string](&p).
@@ -75,8 +75,8 @@ func TestSessionsStayApartInASecondAggregation(t *testing.T) {
 		streamtest.OnTime(between(5, 15), int64(1)))
 }
 
-// An element that is late for its minute is still on time for its five minutes, because a
-// pane is stamped with the last instant of its window.
+// An element that is late for its one-minute window is still on time for its five-minute window, because a pane's
+// timestamp is the last instant of its window.
 func TestLatePanesAreOnTimeForLongerWindows(t *testing.T) {
 	var p model.Pipeline
 	words := streamtest.NewStream[string](&p).

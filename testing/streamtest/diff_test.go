@@ -8,8 +8,8 @@ import (
 	"testing"
 )
 
-// Whatever the pairs are, each side has all lines of its list, in order, and lines that
-// are marked as equal are equal.
+// For any pairing of blocks, each side of the diff contains all lines of its input in order, and lines marked as equal
+// really are equal.
 func TestSidesAreWhatWasCompared(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
 	for range 2000 {
@@ -25,11 +25,11 @@ func TestSidesAreWhatWasCompared(t *testing.T) {
 		for _, row := range alignBlocks(want, got, pairs) {
 			left, right = append(left, row.left.lines...), append(right, row.right.lines...)
 			if row.same && !slices.Equal(row.left.lines, row.right.lines) {
-				t.Fatalf("%q and %q pass for equal", row.left.lines, row.right.lines)
+				t.Fatalf("%q and %q are marked as equal", row.left.lines, row.right.lines)
 			}
 		}
 		if want, got := linesOf(want), linesOf(got); !slices.Equal(left, want) || !slices.Equal(right, got) {
-			t.Fatalf("beside each other\n%q\n%q\nstand\n%q\n%q", want, got, left, right)
+			t.Fatalf("the side-by-side diff of\n%q\n%q\ncontains\n%q\n%q", want, got, left, right)
 		}
 	}
 }

@@ -12,8 +12,8 @@ import (
 	"github.com/millrace/millrace/transforms"
 )
 
-// An alarm emits the time, a given time after an element, and as often as the element
-// says.
+// An alarm is a DoFn that emits the current time after a fixed delay. The element's value is the number of times it
+// fires.
 type alarm struct {
 	after time.Duration
 	left  state.Value[int]
@@ -45,7 +45,7 @@ func (a alarm) OnWindowExpiration(context.Context, *transforms.Firing[string], t
 	return nil
 }
 
-// snoozed makes a pipeline whose timers set timers, in their own stage and in the next.
+// snoozed builds a pipeline whose timers set further timers, both in their own stage and in the next.
 func snoozed(p *model.Pipeline) *streamtest.Captured[string] {
 	alarms := streamtest.NewStream[model.KV[string, int]](p).
 		Add(0, model.KVOf("a", 3), model.KVOf("b", 1)).
@@ -57,8 +57,7 @@ func snoozed(p *model.Pipeline) *streamtest.Captured[string] {
 	return streamtest.Capture(transforms.Flatten(rung, transforms.ParDoKeyed(again, newAlarm(5*time.Second))))
 }
 
-// Elapse stops at each timer, whichever transform set it. So timers that are set by a
-// timer fire in order.
+// Elapse stops the clock at every timer of every transform, so timers set by other timers fire in order.
 func TestElapseGoesFromTimerToTimer(t *testing.T) {
 	want := []streamtest.Pane[string]{
 		streamtest.Unfired(model.GlobalWindow,

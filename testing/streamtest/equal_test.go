@@ -11,7 +11,7 @@ import (
 	"github.com/millrace/millrace/testing/streamtest"
 )
 
-// A message's internal state is ignored.
+// The comparison ignores a protobuf message's internal state.
 func TestMessagesAreComparedByTheirFields(t *testing.T) {
 	var p model.Pipeline
 	mixins := streamtest.NewStream[*apipb.Mixin](&p).Add(0, &apipb.Mixin{Name: "a"}).End()
@@ -26,6 +26,6 @@ func TestExactlyTellsEmptyFromNil(t *testing.T) {
 	same.Want(t, []float64{}, []float64{math.NaN()})
 	exact.Want(t, nil, []float64{math.NaN()})
 	if failure(t, func(t testing.TB) { exact.Want(t, []float64{}, []float64{math.NaN()}) }) == "" {
-		t.Error("an empty list is equal to none")
+		t.Error("an empty slice compared equal to nil")
 	}
 }

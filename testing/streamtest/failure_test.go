@@ -19,7 +19,7 @@ import (
 	"github.com/millrace/millrace/triggers"
 )
 
-// failures are tests that fail. Their messages are in testdata/failures.
+// failures are tests that are expected to fail. Their expected messages are in testdata/failures.
 var failures = map[string]func(testing.TB){
 	"a wrong count": func(t testing.TB) {
 		streamtest.Collect(t, story(&model.Pipeline{})).WantPanes(t,
@@ -303,13 +303,13 @@ type secret struct{ name string }
 
 func (secret) String() string { return "a secret" }
 
-// A page prints as several lines.
+// A page is a value that prints as several lines.
 type page struct{ text string }
 
 func (p page) String() string { return p.text }
 
-// behindMinutes counts words by the minute, and stamps counts with the earliest
-// timestamp. So a word holds the watermark back until its count is emitted.
+// behindMinutes counts words per minute and gives each count the earliest timestamp of its inputs, so a word holds back
+// the watermark until its count is emitted.
 func behindMinutes(p *model.Pipeline) model.PCollection[model.KV[string, int64]] {
 	words := streamtest.NewStream[string](p).
 		Add(10*second, "a").
@@ -321,7 +321,7 @@ func behindMinutes(p *model.Pipeline) model.PCollection[model.KV[string, int64]]
 	return count(words, s)
 }
 
-// failing makes a pipeline that fails at "b".
+// failing builds a pipeline that fails on the element "b".
 func failing(p *model.Pipeline) *model.Pipeline {
 	words := streamtest.NewStream[string](p).Add(0, "a").Add(5*second, "b").End()
 	transforms.TryMap(words, func(_ context.Context, s string) (string, error) {
@@ -333,7 +333,7 @@ func failing(p *model.Pipeline) *model.Pipeline {
 	return p
 }
 
-// fickle counts words by the minute, and retracts each count when the next is emitted.
+// fickle counts words per minute, and retracts each count when the next one is emitted.
 func fickle(p *model.Pipeline) model.PCollection[model.KV[string, int64]] {
 	s := early(10 * time.Second)
 	s.Trigger = triggers.AfterWatermark{Early: triggers.AfterProcessingTime{Delay: 10 * time.Second}, Late: triggers.AfterCount{N: 1}}
@@ -348,7 +348,8 @@ func fickle(p *model.Pipeline) model.PCollection[model.KV[string, int64]] {
 	return count(words, s)
 }
 
-// drops returns the elements that an aggregation drops: too late, or after its trigger has finished.
+// drops returns the elements that an aggregation drops because they are too late or arrive after its trigger has
+// finished.
 func drops(p *model.Pipeline) model.PCollection[model.LateElement[amount]] {
 	payments := streamtest.NewStream[amount](p).
 		Add(10*second, pay("a", 1), pay("b", 1)).
@@ -364,7 +365,7 @@ func drops(p *model.Pipeline) model.PCollection[model.LateElement[amount]] {
 	return late.Collection()
 }
 
-// story counts words by the minute. One word is late and another too late.
+// story counts words per minute. One word is late, and another exceeds the allowed lateness.
 func story(p *model.Pipeline) model.PCollection[model.KV[string, int64]] {
 	words := streamtest.NewStream[string](p).
 		Add(10*second, "to", "be").
@@ -387,13 +388,13 @@ func TestFailureMessages(t *testing.T) {
 		if !ok {
 			return "no such test"
 		}
-		// go-cmp varies its spaces, so that no code relies on them.
+		// go-cmp randomly uses non-breaking spaces to keep callers from depending on its output.
 		said := strings.ReplaceAll(failure(t, check), "\u00a0", " ")
 		return regexp.MustCompile(`_test\.go:\d+`).ReplaceAllString(said, "_test.go:N")
 	})
 	for name := range failures {
 		if !seen[name] {
-			t.Errorf("testdata/failures does not have %q", name)
+			t.Errorf("testdata/failures has no case for %q", name)
 		}
 	}
 }
@@ -418,7 +419,7 @@ func TestEqualityOfExpectedValues(t *testing.T) {
 	}
 }
 
-// inFirstMinute assigns windows in the first minute only.
+// inFirstMinute assigns windows only to timestamps in the first minute.
 type inFirstMinute struct{ model.WindowFn }
 
 func (m inFirstMinute) AssignWindows(dst []model.Window, t model.Timestamp) []model.Window {

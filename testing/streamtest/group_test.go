@@ -39,8 +39,8 @@ func TestGroupByKeyDiscards(t *testing.T) {
 		streamtest.Late(between(0, 60), list("ann", []int{1})))
 }
 
-// The default trigger folds before the exchange, and keeps windows for all keys together.
-// Wrapped in another type it does neither. The panes must be the same.
+// With the default trigger, the engine lifts the combiner ahead of the shuffle and tracks windows for all keys
+// together. Wrapping the trigger in another type disables both optimizations. The panes must be the same either way.
 func TestCombinerLiftingChangesNoPane(t *testing.T) {
 	for name, s := range map[string]model.WindowingStrategy{
 		"fixed":      minutes(40*time.Second, model.Accumulating),

@@ -12,18 +12,18 @@ import (
 	"github.com/millrace/millrace/windowing"
 )
 
-// The scenarios use seconds.
+// Timestamps in the scenarios are in seconds.
 const (
 	tick   model.Timestamp = 1
 	second                 = 1_000_000 * tick
 )
 
-// between is the window [from, to), in seconds.
+// between returns the window [from, to), given in seconds.
 func between(from, to model.Timestamp) model.Window {
 	return model.Window{Start: from * second, End: to * second}
 }
 
-// minutes makes windows of a minute with the given lateness.
+// minutes returns one-minute windows with the given allowed lateness.
 func minutes(lateness time.Duration, panes model.PaneMode) model.WindowingStrategy {
 	return model.WindowingStrategy{Windows: windowing.Fixed{Size: time.Minute}, Lateness: lateness, Panes: panes}
 }
@@ -38,27 +38,27 @@ func sessions(gap, lateness time.Duration, panes model.PaneMode) model.Windowing
 	return model.WindowingStrategy{Windows: windowing.Sessions{Gap: gap}, Lateness: lateness, Panes: panes}
 }
 
-// count counts equal elements.
+// count counts the occurrences of each element.
 func count(c model.PCollection[string], s model.WindowingStrategy) model.PCollection[model.KV[string, int64]] {
 	return transforms.Count(transforms.Window(c, s))
 }
 
 var of = model.KVOf[string, int64]
 
-// countCounts counts the keys that have each count. The keys of the result are the counts, as text.
+// countCounts counts how many keys have each count. The result is keyed by the count, as a string.
 func countCounts(counts model.PCollection[model.KV[string, int64]]) model.PCollection[model.KV[string, int64]] {
 	return transforms.Count(transforms.Map(counts, func(kv model.KV[string, int64]) string { return fmt.Sprint(kv.Value) }))
 }
 
-// collected groups by key, with the values of each key in order.
+// collected groups by key and sorts the values of each key.
 func collected[V interface{ ~int | ~string }](c model.PCollection[model.KV[string, V]]) model.PCollection[model.KV[string, []V]] {
 	return transforms.Map(transforms.GroupByKey(c), func(g model.KV[string, iter.Seq[V]]) model.KV[string, []V] {
 		return model.KVOf(g.Key, slices.Sorted(g.Value))
 	})
 }
 
-// perKey wraps the default trigger in another type. So the engine does not recognize it:
-// it keeps windows key by key, and folds nothing before the exchange.
+// perKey wraps the default trigger so that the engine does not recognize it. The engine then tracks windows per key and
+// does no combiner lifting.
 type perKey struct{ triggers.Default }
 
 func (perKey) String() string { return "default, per key" }

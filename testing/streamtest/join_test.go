@@ -78,7 +78,7 @@ func TestLeftJoinCorrectsItselfWhenTheOtherSideIsLate(t *testing.T) {
 		streamtest.Late(between(0, 60), pay("Dr ann", 3)))
 }
 
-// An early pane has pairs, but does not report an unmatched payment, because its match may still arrive.
+// An early pane contains matched pairs but no unmatched payments, because their matches may still arrive.
 func TestOuterJoinsEmitUnmatchedElementsAtWindowEnd(t *testing.T) {
 	for _, panes := range []model.PaneMode{model.Accumulating, model.Retracting} {
 		t.Run(panes.String(), func(t *testing.T) {

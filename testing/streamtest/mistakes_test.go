@@ -13,7 +13,7 @@ import (
 	"github.com/millrace/millrace/transforms"
 )
 
-// wantMistakes wants p to have exactly these errors, each as "line: text".
+// wantMistakes checks that p has exactly the given construction errors, each written as "line: text".
 func wantMistakes(t *testing.T, p *model.Pipeline, want ...string) {
 	t.Helper()
 	for i := range want {
@@ -28,7 +28,7 @@ func wantMistakes(t *testing.T, p *model.Pipeline, want ...string) {
 	}
 }
 
-// here returns the line of its caller plus n, and a text.
+// here returns "line: text", where line is the caller's line number plus n.
 func here(n int, format string, args ...any) string {
 	_, _, line, _ := runtime.Caller(1)
 	return fmt.Sprintf("%d: ", line+n) + fmt.Sprintf(format, args...)
@@ -77,7 +77,7 @@ func TestStepsAfterTheEnd(t *testing.T) {
 		here(-6, "Words: End after End: the script has ended; put the step before End"),
 	)
 	if again != words {
-		t.Error("the second End made another stream")
+		t.Error("the second End returned a different stream")
 	}
 }
 
@@ -117,7 +117,7 @@ func TestNamesOfStreams(t *testing.T) {
 	}
 	streamtest.NewStream[string](&p, model.Name("Words")).End()
 	if err := p.Err(); err == nil || !strings.Contains(err.Error(), `is also named "Words"`) {
-		t.Errorf("two streams of one name: %v", err)
+		t.Errorf("two streams with the same name: %v", err)
 	}
 }
 
@@ -184,7 +184,7 @@ func TestErrorsInAScriptOfSeveralInputs(t *testing.T) {
 		here(-14, "b: Add after End: the input has ended; put the step before End"),
 	)
 	if in := a.Collection(); in.Collection() != nil {
-		t.Error("an input of a mistaken script is in the pipeline")
+		t.Error("an input of an invalid script was added to the pipeline")
 	}
 }
 

@@ -16,8 +16,8 @@ import (
 	"github.com/millrace/millrace/windowing"
 )
 
-// The engine and a simple model play random scripts. The model keeps all elements, and
-// looks at every window at each step.
+// This test runs random scripts through the engine and a simple reference model. The model keeps all elements and
+// checks every window at each step.
 func TestPanesWithRandomScripts(t *testing.T) {
 	thorough.LimitCases(t, 25)
 	rapid.Check(t, func(rt *rapid.T) {
@@ -65,7 +65,7 @@ func TestPanesWithRandomScripts(t *testing.T) {
 	})
 }
 
-// together groups the values of all keys.
+// together groups the values of all keys into one list.
 func together(c model.PCollection[model.KV[string, []int]]) model.PCollection[[]int] {
 	keyed := transforms.Map(transforms.EachPane(c), func(kv model.KV[string, []int]) model.KV[string, []int] { return model.KVOf("all", kv.Value) })
 	return transforms.Map(transforms.GroupByKey(keyed), func(g model.KV[string, iter.Seq[[]int]]) []int {
@@ -75,7 +75,7 @@ func together(c model.PCollection[model.KV[string, []int]]) model.PCollection[[]
 	})
 }
 
-// A line of a script adds values or, if it has none, moves the watermark to at.
+// A line is one script step. It adds its values or, if it has none, advances the watermark to the timestamp at.
 type line struct {
 	at     model.Timestamp
 	values []amount
@@ -134,7 +134,7 @@ type oracle struct {
 	dropped   int64
 }
 
-// newOracle plays the scripts in turns.
+// newOracle runs the scripts, taking one step from each in turn.
 func newOracle(s model.WindowingStrategy, scripts [][]line) *oracle {
 	o := &oracle{s: s, watermark: model.MinTimestamp, open: map[string][]*openWindow{}}
 	watermarks := slices.Repeat([]model.Timestamp{model.MinTimestamp}, len(scripts))
@@ -235,8 +235,8 @@ func (o *oracle) panes() []streamtest.Pane[model.KV[string, []int]] {
 	return wanted(o.fired, values)
 }
 
-// panesTogether returns the panes of a second aggregation that puts all keys together, behind one that discards. All
-// keys of an on-time pane are in one pane; each late pane is alone.
+// panesTogether returns the panes of a second aggregation that groups all keys together, downstream of one in
+// discarding mode. All keys of an on-time pane end up in one pane, while each late pane stays separate.
 func (o *oracle) panesTogether() []streamtest.Pane[[]int] {
 	return wanted(o.fired, func(panes []oraclePane) (values [][]int) {
 		if panes[0].timing == model.Late {

@@ -15,7 +15,7 @@ type recorder struct {
 	failed bool
 }
 
-// failure returns the message of a failing check, or "" if it does not fail.
+// failure runs check and returns its failure message, or "" if it passes.
 func failure(t testing.TB, check func(testing.TB)) string {
 	r := &recorder{TB: t}
 	func() {

@@ -71,8 +71,8 @@ func TestWatermarksAreTheSameInEachRunOfAReplay(t *testing.T) {
 	streamtest.Replay(t, &p, func(t testing.TB) { behind.WantWatermarks(t, model.MinTimestamp, 10*second, 70*second) })
 }
 
-// forgetful is a sum whose Merge forgets the second part. A single task never has two
-// parts.
+// forgetful is a sum combiner whose Merge ignores the second accumulator. A single task never has two accumulators to
+// merge.
 type forgetful struct{}
 
 func (forgetful) New() int         { return 0 }
@@ -85,7 +85,7 @@ func (forgetful) Merge(a, b int) int {
 	return a
 }
 
-// Replay finds an error that shows only with several tasks.
+// Replay finds a bug that appears only with several tasks.
 func TestReplayDetectsDependenceOnParallelism(t *testing.T) {
 	var p model.Pipeline
 	numbers := streamtest.NewStream[int](&p).Bounded().Add(0, 1, 2, 3, 4, 5, 6, 7, 8).End()
@@ -96,10 +96,10 @@ func TestReplayDetectsDependenceOnParallelism(t *testing.T) {
 		streamtest.Replay(t, &p, func(t testing.TB) { sum.Want(t, 36) })
 	})
 	if how, _, _ := strings.Cut(said, "\n"); how != "with 2 tasks per stage, and sources read one element at a time:" {
-		t.Errorf("Replay says %s", said)
+		t.Errorf("Replay reported %s", said)
 	}
 	if n := strings.Count(said, "did not emit the expected values"); n != 1 {
-		t.Errorf("%d failures are told: %s", n, said)
+		t.Errorf("%d failures were reported: %s", n, said)
 	}
 }
 

@@ -79,8 +79,8 @@ func TestInputThatEndsBeforeTheOthers(t *testing.T) {
 		streamtest.OnTime(between(60, 120), of("c", 1)).AtStep(7))
 }
 
-// The script decides which of two inputs' elements a trigger sees first. Separate streams
-// that take turns cannot decide this.
+// A script controls the order in which a trigger sees the elements of two inputs. Separate streams cannot control it,
+// because their steps always alternate.
 func TestOrderAcrossInputsDecidesWhatAPaneHolds(t *testing.T) {
 	for _, viewsFirst := range []bool{false, true} {
 		var p model.Pipeline
@@ -135,7 +135,7 @@ func TestScriptsAndStreamsOfOnePipelineTakeTurns(t *testing.T) {
 	}
 }
 
-// An input that no transform reads still plays its steps.
+// The steps of an input still run even if no transform reads it.
 func TestInputThatIsNotUsed(t *testing.T) {
 	var p model.Pipeline
 	s := streamtest.NewScript(&p)
@@ -153,7 +153,7 @@ func TestCollectionOfAStream(t *testing.T) {
 	s := streamtest.NewStream[string](&p).Add(0, "a")
 	before := s.Collection()
 	if after := s.End(); after != before {
-		t.Error("End made another collection than Collection")
+		t.Error("End and Collection returned different collections")
 	}
 	if n := p.Nodes()[0]; n.Detail != "2 steps" {
 		t.Errorf("the stream's detail is %q", n.Detail)

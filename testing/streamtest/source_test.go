@@ -11,7 +11,7 @@ import (
 	"github.com/millrace/millrace/model/source"
 )
 
-// read reads the rest of r, at most two elements at once, and describes each Read.
+// read reads r to the end, at most two elements at a time, and describes the result of each Read call.
 func read(t *testing.T, r source.Reader[int]) (lines []string, positions []source.Split) {
 	t.Helper()
 	for {
@@ -60,7 +60,7 @@ func TestReaderResumesFromAnyPosition(t *testing.T) {
 	}
 	for _, bad := range []string{"", "x", "-1 0", "7 0", "0 6", "1 1"} {
 		if _, err := src.Open(context.Background(), source.Split{ID: "script", Position: []byte(bad)}); err == nil {
-			t.Errorf("position %q was taken", bad)
+			t.Errorf("invalid position %q was accepted", bad)
 		}
 	}
 }

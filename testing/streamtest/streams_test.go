@@ -97,7 +97,7 @@ func TestElapseMovesProcessingTimeForAllStreams(t *testing.T) {
 		streamtest.Early(between(0, 60), of("a", 2)).Index(1).AtStep(8))
 }
 
-// everything has all kinds of aggregations, behind two streams.
+// everything applies every kind of aggregation to two streams.
 func everything(p *model.Pipeline) []*streamtest.Captured[model.KV[string, int64]] {
 	a := streamtest.NewStream[string](p).
 		Add(10*second, "a", "b", "c", "d", "e", "f", "g").
@@ -140,7 +140,7 @@ func TestPanesDoNotDependOnParallelism(t *testing.T) {
 	}
 }
 
-// An addition is one step, however few elements the runner reads at once.
+// An Add call is a single step, even if the runner reads its elements in smaller batches.
 func TestPanesDoNotDependOnHowMuchIsReadAtOnce(t *testing.T) {
 	var p model.Pipeline
 	captured := everything(&p)

@@ -12,8 +12,8 @@ import (
 	"github.com/millrace/millrace/triggers"
 )
 
-// changing counts a and b by the minute. The count of a changes early, on time and twice
-// late. The next minute has c.
+// changing counts a and b per minute. The count of a is updated in an early pane, in the on-time pane and in two late
+// panes. The second minute contains c.
 func changing(p *model.Pipeline, panes model.PaneMode) model.PCollection[model.KV[string, int64]] {
 	s := model.WindowingStrategy{
 		Windows:  fixed(time.Minute),
@@ -75,8 +75,7 @@ func TestPanesFilteredByTiming(t *testing.T) {
 	}
 }
 
-// A last pane may have no values: if sessions merged, their values are retracted and not
-// replaced.
+// A window's final pane may be empty: when sessions merge, their values are retracted and not replaced.
 func TestRetractedFinalPane(t *testing.T) {
 	var p model.Pipeline
 	visits := streamtest.NewStream[string](&p).
@@ -93,7 +92,7 @@ func TestRetractedFinalPane(t *testing.T) {
 	visitors.WantFinal(t, between(0, 25), of("ann", 3))
 }
 
-// When a word's count changes, the word no longer counts for the old number.
+// When a word's count changes, the word no longer contributes to the total for its old count.
 func TestFinalPanesBehindRetractions(t *testing.T) {
 	var p model.Pipeline
 	words := streamtest.NewStream[string](&p).
@@ -114,7 +113,7 @@ func TestFinalPanesWithoutKeys(t *testing.T) {
 		End()
 	perMinute := transforms.Window(words, minutes(time.Minute, model.Accumulating))
 	all := streamtest.Capture(transforms.CombineGlobally(perMinute, transforms.Counting))
-	// A reshuffle numbers panes again, and differently than an aggregation.
+	// A reshuffle renumbers panes, and does so differently from an aggregation.
 	again := streamtest.Capture(transforms.Reshuffle(transforms.CombineGlobally(perMinute, transforms.Counting)))
 	unfired := streamtest.Capture(perMinute)
 	streamtest.Run(t, &p)
@@ -145,7 +144,7 @@ func TestSameValuesWithOptions(t *testing.T) {
 	streamtest.Collect(t, a).WantSame(t, streamtest.Collect(t, b))
 	c := transforms.Filter(a, func(x float64) bool { return x == 1 })
 	if said := failure(t, func(t testing.TB) { streamtest.Collect(t, a).WantSame(t, streamtest.Collect(t, c)) }); !strings.HasPrefix(said, "Stream and Filter emitted different values\n") {
-		t.Errorf("said %s", said)
+		t.Errorf("unexpected failure message: %s", said)
 	}
 }
 
@@ -173,8 +172,8 @@ func TestNothingDropped(t *testing.T) {
 	streamtest.CollectDropped(t, late.Collection()).WantDropped(t)
 }
 
-// This checks what the doc of [streamtest.CaptureDropped] says about a LateData of the tested aggregation, and about
-// one of a second aggregation.
+// This test checks the behavior documented on [streamtest.CaptureDropped], both for a LateData on the aggregation under
+// test and for one on a second aggregation.
 func TestLateDataOptionDoesNotChangeTheAggregation(t *testing.T) {
 	folds := func(late ...model.Option) (folds bool) {
 		var p model.Pipeline
@@ -183,7 +182,7 @@ func TestLateDataOptionDoesNotChangeTheAggregation(t *testing.T) {
 		transforms.Count(words, append(late, model.Name("Second"))...)
 		for _, n := range p.Nodes() {
 			if n.Name == "Count/CombinePerKey" && !strings.Contains(n.Detail, "folded before the exchange") {
-				t.Errorf("the first grouping has changed: %s", n.Detail)
+				t.Errorf("the first aggregation has changed: %s", n.Detail)
 			}
 			folds = folds || n.Name == "Second/CombinePerKey" && strings.Contains(n.Detail, "folded before the exchange")
 		}
@@ -191,6 +190,6 @@ func TestLateDataOptionDoesNotChangeTheAggregation(t *testing.T) {
 	}
 	var late model.LateData[string]
 	if !folds() || folds(late.To()) {
-		t.Error("a grouping folds with a LateData as it does without; CaptureDropped says otherwise")
+		t.Error("want combiner lifting only without a LateData, as documented on CaptureDropped")
 	}
 }

@@ -14,8 +14,8 @@ import (
 
 const ms = model.Timestamp(1000)
 
-// An element that is on time for its window is on time for the next aggregation, too, even if an element of its pane
-// was behind the watermark.
+// An element that is on time for its window is also on time for the next aggregation, even if another element of its
+// pane arrived behind the watermark.
 func TestOnTimeDataDoesNotBecomeLate(t *testing.T) {
 	type pair = model.KV[string, int]
 	inWindow := func(from, to model.Timestamp) model.Window { return model.Window{Start: from, End: to} }
@@ -59,8 +59,8 @@ func TestOnTimeDataDoesNotBecomeLate(t *testing.T) {
 	}
 }
 
-// Values that are not emitted yet hold the watermark at their future timestamp, also
-// while the trigger waits for processing time.
+// Buffered values hold the output watermark at the timestamp they will be emitted with, even while the trigger waits
+// for processing time.
 func TestTheWatermarkWaitsForScriptedElements(t *testing.T) {
 	var p model.Pipeline
 	in := streamtest.NewStream[model.KV[string, int]](&p).
@@ -87,6 +87,6 @@ func TestTheWatermarkWaitsForScriptedElements(t *testing.T) {
 	behind.WantWatermarks(t, 4*ms, 4*ms, 4*ms, 5*ms, 8*ms, 9*ms)
 	early := streamtest.Early(window, model.KVOf("a", 1), model.KVOf("b", 1))
 	if said := failure(t, func(t testing.TB) { panes.WantPanes(t, early.Stamped(3*ms)) }); !strings.Contains(said, "did not emit the expected panes") {
-		t.Errorf("of a pane that has another timestamp it says %q", said)
+		t.Errorf("unexpected failure message for a pane with a different timestamp: %q", said)
 	}
 }

@@ -267,6 +267,7 @@ func (j *asOf[A, B]) onTimer(s state.Scope, timer string, at, watermark model.Ti
 		j.scheduleVersionCleanup(s)
 		return
 	}
+	// All versions before the watermark have arrived, so one firing can serve the elements of many timestamps.
 	j.joinWaitingBefore(s, max(at, watermark), maxJoinedPerTimer, emit)
 	if first, ok := j.waiting.Earliest(s); ok {
 		j.setJoinTimer(s, first)
@@ -288,7 +289,8 @@ func (j *asOf[A, B]) versionSearchStart(s state.Scope, at model.Timestamp) model
 	return model.MinTimestamp
 }
 
-// joinWaitingBefore joins and removes the waiting elements whose timestamps precede the given time.
+// joinWaitingBefore joins and removes the waiting elements whose timestamps precede the given time. After limit elements,
+// it stops at the next change of timestamp.
 func (j *asOf[A, B]) joinWaitingBefore(s state.Scope, before model.Timestamp, limit int, emit emitJoined[A, B]) {
 	last := model.MinTimestamp
 	var valid B

@@ -177,6 +177,26 @@ func TestJoinAsOfAtTheEndOfTime(t *testing.T) {
 	streamtest.Collect(t, asOf(totals, totals)).Want(t, "tea 3 for 3")
 }
 
+// One watermark advance releases more elements of a key than one timer firing joins. Three elements share each
+// timestamp, and the version changes every 100 seconds.
+func TestJoinAsOfJoinsEachElementOfAHotKeyOnce(t *testing.T) {
+	var p model.Pipeline
+	s, sales, prices := salesAndPrices(&p)
+	var want []string
+	for i := range 1000 {
+		at := model.Timestamp(i/3) * second
+		if i%300 == 0 {
+			prices.Add(at, buy("tea", i/300))
+		}
+		sales.Add(at, buy("tea", i))
+		want = append(want, fmt.Sprintf("tea %d for %d", i, i/300))
+	}
+	sales.Watermark(1000 * second)
+	prices.Watermark(1000 * second)
+	s.End()
+	streamtest.Collect(t, asOf(sales.Collection(), prices.Collection())).Want(t, want...)
+}
+
 // TestJoinAsOfMatchesALinearSearch compares JoinAsOf with a search through all versions.
 func TestJoinAsOfMatchesALinearSearch(t *testing.T) {
 	thorough.LimitCases(t, 25)

@@ -20,6 +20,7 @@ type timeJoin[A, B any] interface {
 	// dropped.
 	processLeft(s state.Scope, at, watermark model.Timestamp, a A, emit emitJoined[A, B]) bool
 	processRight(s state.Scope, at, watermark model.Timestamp, b B, emit emitJoined[A, B]) bool
+	// onTimer handles a timer that was set for the given time. The input watermark may be later.
 	onTimer(s state.Scope, timer string, at, watermark model.Timestamp, emit emitJoined[A, B])
 	// onInputEnd is called at the end of the input for each key that still has state.
 	onInputEnd(s state.Scope, at model.Timestamp, emit emitJoined[A, B])

@@ -81,6 +81,9 @@ func TestElementsFarApartShareSlices(t *testing.T) {
 func TestStampedListsAreInOrder(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		var list stampedList[int]
+		for i := range rapid.IntRange(0, 20).Draw(t, "elements of an earlier key") { // the list reuses their memory
+			list.add(stamped[int]{model.Timestamp(i), -1}, i > 0)
+		}
 		var want []stamped[int]
 		spread := rapid.SampledFrom([]int{1, 10, 1000}).Draw(t, "spread")
 		for i, ahead := range rapid.SliceOfN(rapid.IntRange(0, spread), 1, 1000).Draw(t, "ahead") {

@@ -162,16 +162,16 @@ func (g *triggerOp) admitElement(w model.Window, k backend.Entry, known bool, n 
 	return o, 0
 }
 
-// admitToOnlyWindow is the common case of admitElement and afterElement together. It applies if the trigger is the
-// default one, and the key has one window that has not fired and that equals w or is a session that overlaps w. The
-// window's wakeup is then already queued. Otherwise admitToOnlyWindow changes nothing and returns nil.
-func (g *triggerOp) admitToOnlyWindow(w model.Window, k backend.Entry, n int64) *openWindow {
+// admitToSession does the work of admitElement and afterElement in the common case for sessions: the trigger is the
+// default one, and w overlaps the key's only session, which has not fired. The session's wakeup is then already queued.
+// In all other cases, admitToSession changes nothing and returns nil.
+func (g *triggerOp) admitToSession(w model.Window, k backend.Entry, n int64) *openWindow {
 	number := g.windows.singleWindow(k)
-	if number == 0 || n < 0 || !g.usesDefaultTrigger || g.windows.journals.isTracking() {
+	if !g.sessions || !g.usesDefaultTrigger || number == 0 || n < 0 || g.windows.journals.isTracking() {
 		return nil
 	}
 	o := g.windows.at(number)
-	if !g.sessions || !o.window.Overlaps(w) || o.window.End <= g.watermark || o.eventWakeup > o.window.End || !o.hasAccumulator || o.panes > 0 {
+	if !o.window.Overlaps(w) || o.window.End <= g.watermark || o.eventWakeup > o.window.End || !o.hasAccumulator || o.panes > 0 {
 		return nil
 	}
 	o.window, o.onTime, o.nextWakeup = o.window.Span(w), true, wakeAtWindowEnd

@@ -248,7 +248,7 @@ func triggerOpBatchHandler[K comparable, A, P any](add, remove func(into *A, par
 			k, fresh := keys.FindOrInsert(r.Hash, &r.Key)
 			known := g.keys.PrepareForUpdate(k, fresh)
 			if !update {
-				if o := g.admitToOnlyWindow(r.Window, k, r.N); o != nil {
+				if o := g.admitToSession(r.Window, k, r.N); o != nil {
 					add(accs.At(o.acc), &r.Part)
 					g.evictExcess()
 					continue

@@ -416,6 +416,9 @@ func TestOrderedListIsASortedSlice(t *testing.T) {
 				}
 				r.equal("values", got, values(m))
 				r.equal("length", c.Len(r.host), len(m))
+				if at, ok := c.Earliest(r.host); ok != (len(m) > 0) || ok && at != m[0].at {
+					r.Fatalf("Earliest returned %v, %v for %v", at, ok, m)
+				}
 				from, to := span()
 				got = nil
 				for _, v := range c.Range(r.host, from, to) {

@@ -33,7 +33,7 @@ func (k *joinedKey[B]) advance(to model.Timestamp) {
 			break
 		}
 		for _, f := range k.AdvanceWatermark(timers[0].At) {
-			k.by.onTimer(k, f.Name, f.At, k.emit)
+			k.by.onTimer(k, f.Name, f.At, to, k.emit)
 		}
 	}
 	k.AdvanceWatermark(to)

@@ -60,7 +60,7 @@ type Definition struct {
 	Instead     string
 	late        []lateOutput // set by the option LateData.To
 	formerNames []string     // set by the option FormerName
-	requests    []Request    // set by Requesting and not consumed by the transform
+	requests    []Request    // options added by Requesting that the transform has not consumed
 }
 
 // applyOptions applies d's options.

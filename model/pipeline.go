@@ -20,7 +20,7 @@ type Pipeline struct {
 	scope           []string
 	renamings       []Renaming
 	formerNameSites map[string]Site   // site of the transform that claims each former name
-	helperSuffixes  map[string]string // helper suffix by generated transform name; see Beside
+	helperSuffixes  map[string]string // maps a generated transform name to the suffix of its helper transform; see Beside
 	metrics         []*usermetric.Metric
 }
 

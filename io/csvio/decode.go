@@ -88,7 +88,7 @@ func (d *decoder) next() error {
 		if err == nil || d.parser.keepEmpty || !d.parser.hasOnlySeparators(d.parser.record) {
 			return err
 		}
-		d.row.SetZero() // a line of commas is never a bad row
+		d.row.SetZero() // a line of only commas that fails to decode is skipped, not reported
 	}
 }
 

@@ -55,7 +55,7 @@ func (d dialect) usesCRLineEnds(head []byte) bool {
 		case c == '\n':
 			return false
 		case c != '\r' || i+1 == len(head) || head[i+1] == '\n':
-		case d.columns == nil && lines >= d.skip, bytes.HasPrefix(head[i:], []byte("\r\r\n")): // written by Python on Windows
+		case d.columns == nil && lines >= d.skip, bytes.HasPrefix(head[i:], []byte("\r\r\n")): // Python on Windows writes "\r\r\n"
 			return true
 		default:
 			lines++
@@ -125,11 +125,11 @@ func (d dialect) guessDialect(s *schema, lines []string, header int) dialectGues
 		best.matched = best.countMatchingFields(s, lines[header], d.quote)
 	}
 	for i, line := range lines {
-		if i < header && i >= d.skip { // a comment, or empty
+		if i < header && i >= d.skip { // lines before the header are comments or empty
 			continue
 		}
 		for _, comma := range []byte(string(rune(d.comma)) + separators) {
-			if comma == ' ' && comma != d.comma && len(s.fields) == 1 { // any sentence could contain the field name
+			if comma == ' ' && comma != d.comma && len(s.fields) == 1 { // splitting on spaces could find the only field name in any sentence
 				continue
 			}
 			for _, apostrophes := range []bool{false, true} {

@@ -7,7 +7,7 @@ import "bytes"
 // parser.go.
 func (p *parser) parseEscapedRecord() error {
 	p.spans, p.starts, p.unescaped = p.spans[:0], p.starts[:0], p.unescaped[:0]
-	for at := 0; ; at++ { // past the comma
+	for at := 0; ; at++ { // the increment skips the comma
 		if len(p.starts) == p.maxColumns {
 			return p.rejectRecord(0, p.tooManyFieldsMessage())
 		}
@@ -86,7 +86,7 @@ func (p *parser) parseEscapedQuotedField(open int) (int, error) {
 		}
 		c, last := p.record[at], at+1 == len(p.record)
 		switch {
-		case c == p.escape && c != 0 && last: // a quoted line ending is already literal
+		case c == p.escape && c != 0 && last: // drop the escape: a line ending inside quotes is already literal
 			continue
 		case c == p.escape && c != 0 && p.isEscapable(p.record[at+1]), c == p.quote && !last && p.record[at+1] == c:
 			at++

@@ -50,7 +50,7 @@ func tokenAt(layout string) (layoutToken, bool) {
 		return layoutToken{layout[:n], "fraction"}, true
 	}
 	if strings.HasPrefix(layout, "_2006") {
-		return layoutToken{}, false // a literal and a year
+		return layoutToken{}, false // "_2006" is a literal underscore and a year, not the day token "_2"
 	}
 	for _, e := range layoutTokens {
 		rest, ok := strings.CutPrefix(layout, e.text)

@@ -193,7 +193,7 @@ func nilIfEmpty(field []byte) []byte {
 // parseQuotedRecord splits a record with quotes, extending it by further lines while a quote is open.
 func (p *parser) parseQuotedRecord() error {
 	p.spans, p.starts, p.unescaped = p.spans[:0], p.starts[:0], p.unescaped[:0]
-	for at := 0; ; at++ { // past the comma
+	for at := 0; ; at++ { // the increment skips the comma
 		if len(p.starts) == p.maxColumns {
 			return p.rejectRecord(0, p.tooManyFieldsMessage())
 		}
@@ -263,7 +263,7 @@ func (p *parser) parseUnquotedField(at int) (int, error) {
 // parseQuotedField reads the field whose opening quote is at the given offset. It returns the offset after the closing
 // quote and any trimmed whitespace.
 func (p *parser) parseQuotedField(at int) (int, error) {
-	unescapedStart := len(p.unescaped) // start of the field in unescaped, if it is copied
+	unescapedStart := len(p.unescaped) // start of the field in p.unescaped, if the field is copied there
 	from := at + 1                     // offset after the last doubled quote
 	for look, strays := from, false; ; {
 		i := bytes.IndexByte(p.record[look:], p.quote)

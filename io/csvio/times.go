@@ -27,7 +27,7 @@ func timeCodecs(layout string, cal timeDefaults) (codecPair, error) {
 	case "unixus":
 		return epochCodecs(1_000_000), nil
 	}
-	millis := strings.HasSuffix(layout, "5:000") // package time treats the zeros as a literal
+	millis := strings.HasSuffix(layout, "5:000") // package time would treat ":000" as a literal, not as milliseconds
 	if millis {
 		layout = strings.TrimSuffix(layout, ":000")
 	}
@@ -82,7 +82,7 @@ func (l *timeLayout) parse(cell []byte) (time.Time, error) {
 	if l.millis {
 		text, millis, whole = cutMillis(cell)
 	}
-	t, err := time.ParseInLocation(l.layout, unsafeString(text), time.UTC) // copies the zone name, which it retains
+	t, err := time.ParseInLocation(l.layout, unsafeString(text), time.UTC) // unsafeString is safe: package time copies the zone name that it retains
 	nextDay := false
 	if err != nil {
 		var ok bool

@@ -66,11 +66,11 @@ func (l *timeLayout) interpretInZone(cell []byte, t time.Time) (time.Time, error
 			return first, nil
 		}
 		return at, nil
-	case ahead > 0: // clocks were set forward at from, and otherwise at next
+	case ahead > 0: // clocks were set forward at the start of this zone period; otherwise, at its end
 		next = from
 	}
 	if y, m, d := next.Date(); !l.hasHour && y == year && m == month && d == day {
-		return next, nil // the day has no midnight, and begins later
+		return next, nil // a clock change skipped midnight, so the day begins at the transition
 	}
 	return time.Time{}, fmt.Errorf("%s does not exist in %v: clocks were set forward to %s", quoteCell(cell), l.zone, next.Format(time.RFC3339))
 }

@@ -79,7 +79,7 @@ func splitJSON(list []message.Message, m message.Message) ([]message.Message, *r
 		switch {
 		case inArray && i < len(b) && (b[i] == ',' || b[i] == ']'):
 			inArray, i = b[i] == ',', jsondecode.SkipSpace(b, i+1)
-		case inArray || i == end && i < len(b) && b[end-1] != '}': // 007 is not three numbers
+		case inArray || i == end && i < len(b) && b[end-1] != '}': // reject a missing separator, so that 007 is not read as three numbers
 			return list, invalid(i)
 		}
 	}

@@ -98,7 +98,7 @@ func (e *Endpoint) storeRequest(w http.ResponseWriter, r *http.Request, q *reque
 	ctx, cancel := context.WithDeadline(r.Context(), deadline)
 	defer cancel()
 	control := http.NewResponseController(w)
-	_, _ = control.SetReadDeadline(deadline), control.SetWriteDeadline(deadline.Add(5*time.Second)) // a wrapped writer may not support them
+	_, _ = control.SetReadDeadline(deadline), control.SetWriteDeadline(deadline.Add(5*time.Second)) // a wrapped ResponseWriter may not support deadlines
 	if rejected := e.readBody(w, r, &q.body); rejected != nil {
 		return rejected
 	}

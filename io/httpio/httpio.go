@@ -70,7 +70,7 @@ type Endpoint struct {
 // Source returns an endpoint that accepts POST requests. A body may be compressed with gzip. Its content type
 // determines the messages:
 //
-//   - JSON, text, a form or none: one JSON value, an array of them, or a sequence such as JSON lines.
+//   - JSON, text, a form or no content type: one JSON value, an array of values, or a sequence such as JSON lines.
 //   - CloudEvents, in structured, batched or binary mode: the data of each event, deduplicated by source and ID.
 //   - Any other type: the body as one message.
 //

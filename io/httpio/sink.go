@@ -150,10 +150,10 @@ func (p *poster) postOnce(ctx context.Context, key string, body []byte) (retry b
 	r.Header.Set("Idempotency-Key", key)
 	response, err := p.client.Do(r)
 	if err != nil {
-		return ctx.Err() == nil, fmt.Errorf("posting to %s: %w", r.URL.Host, errors.Unwrap(err)) // without the URL
+		return ctx.Err() == nil, fmt.Errorf("posting to %s: %w", r.URL.Host, errors.Unwrap(err)) // Unwrap removes the full URL from the message
 	}
 	defer response.Body.Close()
-	text, _ := io.ReadAll(io.LimitReader(response.Body, 64<<10)) // also lets the connection be reused
+	text, _ := io.ReadAll(io.LimitReader(response.Body, 64<<10)) // reading the body also lets the connection be reused
 	status := response.StatusCode
 	err = fmt.Errorf("%s responded with status %d", r.URL.Host, status)
 	switch {

@@ -24,7 +24,7 @@ type decoder struct {
 	pointer any
 	value   reflect.Value
 	address unsafe.Pointer
-	memory  []byte // nil if the variable is a pointer
+	memory  []byte // the variable's bytes; nil if the variable is a pointer
 }
 
 func (p *readPlan) newDecoder(ctx context.Context, in *filesource.Input, pointer any) (*decoder, error) {

@@ -18,7 +18,7 @@ const headBytes = 1 << 20
 // detectLayout returns the layout and encoding of a file. All readers of the file get the same result.
 func (p *readPlan) detectLayout(ctx context.Context, f filesource.File) (Layout, charset.Encoding, error) {
 	if p.layout == Lines {
-		return Lines, charset.Auto, nil // the cursor transcodes lines
+		return Lines, charset.Auto, nil // filesource.Cursor detects the encoding and transcodes each line
 	}
 	in, err := filesource.OpenFirstLines(ctx, f, filesource.Text{Encoding: charset.Bytes}, headBytes)
 	if err != nil {
@@ -70,7 +70,7 @@ func detectLayoutFromPrefix(s *jsondecode.Shape, head []byte) (_ Layout, sure bo
 	inner := jsondecode.TrimLeft(head[1:])
 	switch {
 	case s.IsObject() && len(inner) > 0 && inner[0] != '{' && inner[0] != ']' && inner[0] != 'n':
-		return layout, true // such as a line "[INFO] started"
+		return layout, true // not an array of rows, but a line such as "[INFO] started"
 	case s.IsObject(), s.Kind == jsondecode.Scalar:
 		return Array, len(inner) > 0
 	}

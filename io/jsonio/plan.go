@@ -25,7 +25,7 @@ type readPlan struct {
 	cursorChecksUTF8 bool // the cursor flags lines that may not be UTF-8
 	limit            int
 	strict           strictFieldChecks
-	required         []fieldMemoryRange // nil if strictness cannot be checked from the row's memory
+	required         []fieldMemoryRange // memory ranges of the required fields; nil if ranges cannot cover them all
 	time             *timeField         // may be nil
 	outOfOrderness   time.Duration
 	// unsplittable is set if an input file is large enough to split, but does not have one row per line and so cannot be

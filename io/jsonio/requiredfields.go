@@ -24,7 +24,7 @@ func requiredFieldRanges(s *jsondecode.Shape, offset uintptr) (spans []fieldMemo
 			continue
 		}
 		t, from := s.Type, offset
-		for _, i := range f.Index { // no pointer on the path, or the field would be optional
+		for _, i := range f.Index { // the path has no pointer, because a field behind a pointer is optional
 			t, from = t.Field(i).Type, from+t.Field(i).Offset
 		}
 		spans = append(spans, fieldMemoryRange{from, from + t.Size()})

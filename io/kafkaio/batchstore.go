@@ -38,7 +38,7 @@ var _ kgo.HookFetchRecordBuffered = (*batchStore)(nil)
 
 // put stores a copy of a batch.
 func (d *batchStore) put(batch []byte) storedBatchID {
-	if codecOf(batch) == kgo.CodecNone { // users may retain its keys and values
+	if codecOf(batch) == kgo.CodecNone { // do not use a pooled buffer: users may retain the batch's keys and values
 		batch = bytes.Clone(batch)
 	} else {
 		batch = append(getBatchBuffer(len(batch)), batch...)

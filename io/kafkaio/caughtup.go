@@ -99,7 +99,7 @@ func (r *reader) mayHaveUnreadRecords() bool {
 
 // MarkBacklog implements source.Backlogged. It records the end offset up to which a drain must read.
 func (r *reader) MarkBacklog(ctx context.Context) error {
-	if r.backlogEnd = r.end; r.end >= 0 || r.queue == nil { // bounded, or the topic was deleted
+	if r.backlogEnd = r.end; r.end >= 0 || r.queue == nil { // the reader is bounded, or the topic was deleted
 		return nil
 	}
 	b, err := r.src.currentOffsetBounds(ctx, r.partitionCursor)

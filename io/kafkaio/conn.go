@@ -45,13 +45,13 @@ type envelopingConn struct {
 
 	mu      sync.Mutex
 	fetches map[int32]int16 // API versions of in-flight fetches, by correlation ID
-	tickets []storedBatchID // stored batches of the last response, or of several after a fetch by tail.go
+	tickets []storedBatchID // batches stored for the last response; also for earlier ones during a probe (tail.go)
 	closed  bool
 
 	// The remaining fields are used only by Read.
 	in               *bufio.Reader
 	passthroughBytes int64          // bytes of the current response still to pass through unchanged
-	response         *fetchResponse // buffered response that precedes those bytes, or nil
+	response         *fetchResponse // buffered response to deliver before the pass-through bytes, or nil
 }
 
 // A fetchResponse is a buffered response to a fetch request. A connection keeps the buffer only while the client is

@@ -68,7 +68,7 @@ func codecOf(batch []byte) kgo.CompressionCodecType {
 type byteSlices struct {
 	list  [][]byte
 	size  int    // total bytes in list
-	added []byte // backs the slices that the broker did not send
+	added []byte // backing array for the slices that were inserted into the broker's response
 
 	store   *batchStore
 	tickets []storedBatchID // the ID of each envelope's stored batch

@@ -52,7 +52,7 @@ func (ids *transactionalIDs) recordTransactionEnded(id string, committed bool) {
 		ids.committed = append(ids.committed, id)
 	} else {
 		ids.committed = append(ids.committed, frees...)
-		ids.free = append(ids.free, id) // no checkpoint refers to it
+		ids.free = append(ids.free, id) // no checkpoint refers to this ID
 	}
 }
 

@@ -24,11 +24,11 @@ type reader struct {
 	queue     *partitionQueue // nil if there is nothing to fetch
 	deletedAt time.Time       // when the topic was last seen to be deleted
 	batch     []*kgo.Record   // remainder of the current batch
-	opened    batchDecoder    // the open enveloped batch, which is read before r.batch
+	opened    batchDecoder    // the batch being decoded from an envelope (envelope.go); read before r.batch
 	record    Record          // reused, because emit takes its address
 	// emptyWaits counts consecutive waits that timed out although records were expected.
 	emptyWaits int
-	backlogEnd int64 // see MarkBacklog
+	backlogEnd int64 // the end offset that MarkBacklog recorded
 	rejected   int64 // one more than the last offset that a broker rejected as out of range
 	timer      *time.Timer
 	wake       func() // nil if no callback is registered
@@ -136,7 +136,7 @@ const staleRetries = 12
 // reader's position to the first record of the new topic.
 func (r *reader) resolveOffsetRange(ctx context.Context, b topicOffsetRanges) (from, to int64, recreated bool, err error) {
 	recreated = r.partitionCursor.id != b.id && b.id != kadm.TopicID{} && r.partitionCursor.id != kadm.TopicID{}
-	if recreated { // b may be from a broker that still has a previous topic of this name
+	if recreated { // b may come from a broker that still has an earlier topic with this name
 		gone, err := r.src.confirmDeleted(ctx, &unknownPartitionError{topic: r.topic, id: r.partitionCursor.id})
 		if err != nil {
 			return 0, 0, false, err

@@ -84,7 +84,7 @@ func (s *topicSource) Splits(ctx context.Context, _ int) ([]source.Split, error)
 	var splits []source.Split
 	err := s.retryStaleMetadata(ctx, s.isMissingOnReachableBrokers, func() (err error) {
 		splits, err = s.listNewSplits(ctx, s.Start, func(string) bool { return false })
-		if err == nil && s.RefreshEvery() == 0 && len(s.Partitions) == 0 { // there is no later discovery
+		if err == nil && s.RefreshEvery() == 0 && len(s.Partitions) == 0 { // partitions missed now would never be discovered later
 			err = s.checkAllPartitionsListed(ctx, splits)
 		}
 		return err
@@ -283,7 +283,7 @@ func ceilMillis(t time.Time) int64 {
 
 // offsetAfterGap returns the offset at which to resume when p.next is outside the available range [from, to).
 func (s *topicSource) offsetAfterGap(p *partitionCursor, from, to int64) (int64, error) {
-	next := to // also if the log was truncated before p.next
+	next := to // the end is also the right offset if the log was truncated to before p.next
 	switch {
 	case s.OnGap == GapFails:
 		return 0, fmt.Errorf("kafkaio: %s, partition %d: cannot resume at offset %d, because the broker has only offsets %d to %d: records were deleted or the log was truncated; to skip the gap, set OnGap, or run millrace skip-gap for the Kafka runner",

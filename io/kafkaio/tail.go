@@ -27,7 +27,7 @@ func (r *reader) skipTrailingEmptyOffsets() {
 	if r.emptyWaits < maxEmptyWaits || !r.isLagging() {
 		return
 	}
-	r.emptyWaits = 0 // give the client time to fetch any records
+	r.emptyWaits = 0 // restart the count, to give the client time to fetch records before the next probe
 	f, q, from := r.fetcher, r.queue, r.partitionCursor
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -53,7 +53,7 @@ func (f *fetcher) offsetAfterEmptyRange(p partitionCursor, end int64) int64 {
 	defer cancel()
 	for p.next < end {
 		next := f.probeNextOffset(ctx, p)
-		if next <= p.next { // records or an error, which the client also delivers
+		if next <= p.next { // the probe found records or failed; the client's own fetch delivers either result
 			break
 		}
 		p.next = next

@@ -63,7 +63,7 @@ func wasAborted(err error) bool {
 // restart.
 func (t transaction) commitOrAbort(ctx context.Context, cl *kgo.Client, commit bool) error {
 	limit := time.Minute
-	if !commit { // the cluster eventually aborts it anyway
+	if !commit { // the cluster eventually aborts the transaction anyway
 		limit = kafkautil.RequestTimeout
 	}
 	ctx, cancel := context.WithTimeout(ctx, limit)

@@ -115,7 +115,7 @@ func (w *writer) begin(ctx context.Context) (err error) {
 		w.began = time.Now().Round(0)
 		unanswered := new(kafkautil.UnansweredRequests)
 		w.client, err = w.to.newLazyClient(slices.Concat(opts, transactionalOptions(w.open.ID, w.to.TransactionTimeout), []kgo.Opt{kgo.WithHooks(unanswered)})...)
-		if err == nil { // BeginTransaction would also request the ID, but ignores ctx
+		if err == nil { // BeginTransaction would also request the producer ID, but ignores ctx
 			w.open.Producer, w.open.Epoch, err = w.client.ProducerID(ctx)
 		}
 		if err != nil || !unanswered.Any() {

@@ -68,7 +68,7 @@ func (f Logfmt) findTime(line string) (t time.Time, unread string, ok bool) {
 		if t, ok = f.timeOf(strings.Trim(value, `"`)); ok {
 			return t, "", true
 		}
-		if key != "t" && unread == "" { // t has many meanings
+		if key != "t" && unread == "" { // do not report an unparsable "t", because that key often is not a time
 			unread = value
 		}
 	}

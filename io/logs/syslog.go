@@ -147,7 +147,7 @@ func (f Syslog) resolveWallTime(t time.Time, s string) (at time.Time, rest strin
 	if f.Zone == nil {
 		return at, s, false
 	}
-	for _, at := range [...]time.Time{at, at.Add(time.Hour)} { // t may be ambiguous
+	for _, at := range [...]time.Time{at, at.Add(time.Hour)} { // the local time t is ambiguous when clocks are set back
 		if is, offset := at.In(f.Zone).Zone(); is == name {
 			return t.Add(-time.Duration(offset) * time.Second), rest, true
 		}

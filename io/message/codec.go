@@ -35,7 +35,7 @@ type JSONOptions struct {
 // json.Unmarshal in these ways:
 //
 //   - A key that matches a field exactly wins over keys that differ in case.
-//   - A number that float64 would change becomes a [json.Number] in an interface value.
+//   - In an interface value, a number that would lose precision as a float64 becomes a [json.Number].
 //   - Timestamps need not be RFC 3339, and the decoded size is limited; see [JSONOptions].
 //   - A field that no message contains is logged as a warning, unless it is a pointer or tagged omitempty or omitzero.
 //   - The value null is an error, unless T can be nil.

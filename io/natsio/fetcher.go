@@ -45,7 +45,7 @@ type fetcher struct {
 	needsWake atomic.Bool // the reader needs a notification
 	wake      atomic.Pointer[func()]
 
-	mu sync.Mutex // held while sending
+	mu sync.Mutex // held while sending on deliveries
 	at position   // the position after the last delivery
 }
 

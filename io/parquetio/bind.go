@@ -34,7 +34,7 @@ func (b *columnBinder) bindRow(s *typeShape, root *schemaNode, partitions hive.P
 	if err != nil {
 		return nil, err
 	}
-	if len(b.columns) == 0 { // one column must confirm the number of rows that the footer declares
+	if len(b.columns) == 0 { // read at least one column, to verify the row count in the footer
 		leaf := root
 		for len(leaf.children) > 0 {
 			leaf = leaf.children[0]

@@ -239,7 +239,7 @@ func (d *splitDecoder) read(to stridedRows) (n int, err error) {
 	}
 	if n, err = d.rows.read(to); err == nil && d.row+int64(n) == d.groupEnd {
 		if err = d.finishRowGroup(); err != nil {
-			n-- // report the error for the last row
+			n-- // attribute the error to the row group's last row
 		}
 	}
 	d.row += int64(n)

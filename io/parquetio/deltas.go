@@ -98,7 +98,7 @@ func skipDeltaStream(data []byte, most int64) ([]byte, error) {
 			return nil, errTruncatedPage
 		}
 		for _, width := range widths {
-			if done < values { // unused miniblocks have no bytes; the library reports a truncated one
+			if done < values { // unused miniblocks have no bytes; the Parquet library reports truncated miniblocks
 				s.rest, done = s.rest[min(each*uint64(width)/8, uint64(len(s.rest))):], done+each
 			}
 		}

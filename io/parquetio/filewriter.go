@@ -40,7 +40,7 @@ func newFileWriter(to io.Writer, l *outputLayout, codec compress.Codec, groupByt
 func (b *fileWriter) Write(cells []byte) (int, error) {
 	for rest := cells; len(rest) > 0; {
 		column, n := binary.Uvarint(rest)
-		if c := b.partitions[column]; c != nil && !bytes.HasPrefix(rest, c.cell) { // no encoded value is a prefix of another
+		if c := b.partitions[column]; c != nil && !bytes.HasPrefix(rest, c.cell) { // a prefix match means equality, because no encoded value is a prefix of another
 			c.cell = nil
 		}
 		rep, def := rest[n], rest[n+1]

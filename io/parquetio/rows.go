@@ -29,7 +29,7 @@ type rowReader struct {
 	binder   *columnBinder
 	byRow    []boundField
 	byColumn []vectorizedField
-	rowBytes []int64 // the binder's rowBytes for each row of the batch
+	rowBytes []int64 // memory used by each row of the batch; see columnBinder.rowBytes
 	numbers  []int64 // scratch space
 }
 
@@ -47,9 +47,9 @@ type nullFreePage struct {
 	// indexes is set if the page is dictionary-encoded. The other slices then hold the dictionary.
 	indexes []int32
 	int32s  []int32
-	int64s  []int64 // also the bits of doubles
+	int64s  []int64 // also holds the bit patterns of doubles
 	text    []byte
-	offsets []uint32 // into text; one more than there are strings
+	offsets []uint32 // offsets into text; one per string, plus the end offset
 }
 
 func newRowReader(b *columnBinder, fields []boundField) *rowReader {
@@ -99,7 +99,7 @@ func vectorizedSetterOf(s *typeShape, n *schemaNode) func([]int64, stridedRows) 
 
 // storeTimes stores each number as a time.Time if asTime is set, and otherwise as a model.Timestamp.
 func storeTimes(numbers []int64, unit time.Duration, asTime bool, to stridedRows) int {
-	if unit == time.Microsecond && asTime { // the usual types
+	if unit == time.Microsecond && asTime { // fast path for the most common unit and type
 		for i, v := range numbers {
 			if v < firstSecond*1e6 || v >= endSecond*1e6 {
 				return i

@@ -15,7 +15,7 @@ import (
 type field struct {
 	name, tag string
 	index     []int
-	optional  bool // a pointer, which is nil if its column does not exist
+	optional  bool // the field is a pointer, which stays nil if its column does not exist
 }
 
 func fieldsOf(t reflect.Type) (fields []field, err error) {

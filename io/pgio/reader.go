@@ -18,14 +18,14 @@ const (
 	batchRows, batchBytes = 256, 256 << 10
 	pollEvery             = 250 * time.Millisecond
 	reconnectAfter        = 500 * time.Millisecond
-	maxReconnects         = 120 // consecutive
+	maxReconnects         = 120 // limit on consecutive reconnection attempts
 )
 
 // A batch is a group of changes that a session (the background PostgreSQL client) passes to the source's reader.
 type batch[T any] struct {
 	items []changeWithPosition[T]
 	keys  []byte    // primary keys of the snapshot rows
-	base  position  // the fields of the position that are the same after each item
+	base  position  // the position fields that all items in the batch share
 	end   *position // the position after the batch, if it differs from that after the last item
 }
 
@@ -94,7 +94,7 @@ func (s *session[T]) pollSlotStatus(ctx context.Context, db conn) error {
 	var warned time.Time
 	for poll := 0; ; poll++ {
 		status, err := s.querySlotStatus(ctx, db)
-		if err == nil && poll%20 == 0 { // the check is slow for a publication of many tables
+		if err == nil && poll%20 == 0 { // check rarely, because it is slow for a publication with many tables
 			err = s.checkPublication(ctx, db, s.table)
 		}
 		if err != nil {

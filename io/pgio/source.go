@@ -127,7 +127,7 @@ func (c *capture) Acknowledge(ctx context.Context, left []source.Split) error {
 		}
 		if flush := c.streaming.Load(); flush != nil {
 			flush.Store(max(flush.Load(), uint64(p.LSN)))
-		} else if p.Streaming && c.reading.Load() == 0 { // a reconnecting reader confirms a later checkpoint
+		} else if p.Streaming && c.reading.Load() == 0 { // if a reader is reconnecting, a later checkpoint advances the slot instead
 			return c.wrapError(c.advanceSlot(ctx, p))
 		}
 	}

@@ -31,7 +31,7 @@ type stream[T any] struct {
 	repl, db conn
 	flush    atomic.Uint64 // the acknowledged LSN; never 0, which pglogrepl would replace with the write position
 	reportAt time.Time
-	probe    *slotStatus // the watermark advances to the time of this status once the stream reaches its LSN
+	probe    *slotStatus // a polled slot status; the watermark advances to its time once the stream reaches its LSN
 
 	pos     position // position after the pending changes
 	sent    position // position after the last batch sent

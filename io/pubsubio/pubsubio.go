@@ -44,7 +44,7 @@ func urlWithoutQuery(u *url.URL) string { return u.Scheme + "://" + u.Host + u.P
 
 // shutDown flushes and closes a topic or subscription. A failure is harmless: at worst, messages are redelivered.
 func shutDown(u *url.URL, shutdown func(context.Context) error) {
-	if u.Scheme == "mem" { // this driver returns the same instance each time, so it could not be reopened
+	if u.Scheme == "mem" { // the in-memory driver reuses one instance per URL, which cannot be reopened after shutdown
 		return
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)

@@ -103,7 +103,7 @@ func (p publisher) send(ctx context.Context, sequence []broker.OutgoingMessage) 
 		if o.Route != "" {
 			m.Metadata[KeyAttribute] = o.Route
 		}
-		if isFIFO(p.url) { // the names of the driver's MetadataKey constants
+		if isFIFO(p.url) { // the keys below are the values of the driver's MetadataKey constants
 			m.Metadata["DeduplicationId"], m.Metadata["MessageGroupId"] = o.ID, o.Route
 		}
 		if p.customize != nil {

@@ -47,10 +47,10 @@ func newKeysetPaginator(db *sql.DB, r *relation, names []string) (*keysetPaginat
 		case r.dialect == postgres:
 			value += "::text"
 		case r.dialect == sqlite:
-			value = "+" + column // drivers parse the text of a DATETIME column, but not of an expression
+			value = "+" + column // make it an expression, because drivers convert the text of a plain DATETIME column
 		case kind == "ENUM" || kind == "SET" || kind == "BIT" || kind == "FLOAT":
 			return nil, fmt.Errorf("column %q has the type %s, for which MySQL's comparisons disagree with its sort order; order by another column", c.Name(), kind)
-		case kind == "DECIMAL": // MySQL would compare it with a string in floating point
+		case kind == "DECIMAL": // without a cast, MySQL compares a DECIMAL with a string in floating point
 			_, scale, _ := c.DecimalSize()
 			cast = fmt.Sprintf("CAST(%%s AS DECIMAL(65, %d))", scale)
 		}

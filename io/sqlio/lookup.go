@@ -106,7 +106,7 @@ type lookupReader[K comparable, T any] struct {
 	source    *lookupSource[K, T]
 	split     source.Split
 	now, next model.Timestamp
-	loaded    bool // the last Read loaded the rows, so the interval starts at the next Read
+	loaded    bool // the last Read loaded the rows, so the next Read starts the refresh interval
 }
 
 // AdvanceProcessingTime implements [source.Clocked].

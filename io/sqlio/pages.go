@@ -25,7 +25,7 @@ const positionVersion = 1
 
 func (p position) toSplit(id string, size int64) source.Split {
 	p.Version = positionVersion
-	encoded, _ := json.Marshal(p) // checkCursorStorable has accepted the cursors; Open rejects an empty position
+	encoded, _ := json.Marshal(p) // checkCursorStorable has validated the cursors; after an error, Open would reject the empty position
 	return source.Split{ID: id, Position: encoded, Size: size}
 }
 

@@ -103,7 +103,7 @@ func (s *pollSource[T]) Open(ctx context.Context, split source.Split) (source.Re
 type polledUpperBound struct {
 	poll    int // sequence number, from 1
 	highest cursor
-	at      model.Timestamp // a time after the poll; MaxTimestamp until the clock next advances
+	at      model.Timestamp // first processing time after the poll; MaxTimestamp until the clock advances
 }
 
 // A pollReader reads a growing table. It polls for the highest cursor, waits for PollOptions.Delay, and then extends
@@ -122,7 +122,7 @@ type pollReader[T any] struct {
 
 // AdvanceProcessingTime implements [source.Clocked].
 func (r *pollReader[T]) AdvanceProcessingTime(now model.Timestamp) {
-	if now > r.now { // an unchanged time may precede the last poll
+	if now > r.now { // if the clock has not advanced, now may be earlier than the last poll
 		for i := len(r.pending) - 1; i >= 0 && r.pending[i].at == model.MaxTimestamp; i-- {
 			r.pending[i].at = now
 		}
@@ -185,7 +185,7 @@ func (r *pollReader[T]) Read(ctx context.Context, limit int, emit func(*T, model
 	}
 	wait := min(r.nextPoll, r.nextBoundReadableAt()).Sub(r.now)
 	if n := len(r.pending); n > 0 && r.pending[n-1].at == model.MaxTimestamp {
-		wait = 0 // the bound's delay starts at the next call
+		wait = 0 // poll again soon: PollOptions.Delay starts only once the clock advances
 	}
 	return source.Status{ResumeAfter: max(wait, time.Millisecond)}, nil
 }

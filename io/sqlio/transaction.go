@@ -50,7 +50,7 @@ func (d *database[T]) writeBatches(ctx context.Context, batches []commitbuffer.B
 	for _, b := range batches {
 		parts = append(parts, splitBatch(b, most)...)
 	}
-	tidies := true // cleared if a token exists already, because another Commit may look it up again
+	tidies := true // whether old commit tokens may be removed; see tryTransaction
 	for len(parts) > 0 {
 		n, rows := 1, len(parts[0].rows)
 		for n < len(parts) && rows+len(parts[n].rows) <= most {

@@ -123,7 +123,7 @@ func (u *upserter) buildPlan(ctx context.Context, tx *sql.Tx) (*upsertPlan, erro
 		assignment = "%[1]s = VALUES(%[1]s)" // MariaDB lacks the row alias of MySQL 8
 	}
 	for _, column := range r.mapped {
-		if !slices.Contains(key, column) || len(key) == len(r.mapped) { // the list must not be empty
+		if !slices.Contains(key, column) || len(key) == len(r.mapped) { // the update list must not be empty, even if all columns are keys
 			updates = append(updates, fmt.Sprintf(assignment, column))
 		}
 	}
@@ -161,7 +161,7 @@ func checkUniqueIndexes(ctx context.Context, tx *sql.Tx, table string, key, writ
 		if slices.Contains(key, mysql.quote(column)) && !prefix {
 			c.inKey++
 		}
-		if column == "" || slices.Contains(written, mysql.quote(column)) { // an expression may use any column
+		if column == "" || slices.Contains(written, mysql.quote(column)) { // an index on an expression has no column name, and may depend on any column
 			c.written++
 		}
 		indexes[index] = c
@@ -208,7 +208,7 @@ func (b *upsertBatch) keyOf(row any) (string, error) {
 	var text []byte
 	for _, i := range b.key {
 		v, err := driver.DefaultParameterConverter.ConvertValue(b.fieldValue(row, i))
-		if err != nil { // the driver may support the type
+		if err != nil { // use the raw value, whose type the driver itself may support
 			v = b.fieldValue(row, i)
 		}
 		switch t := v.(type) {

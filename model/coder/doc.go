@@ -9,8 +9,8 @@
 //   - Encoding is deterministic: equal values encode to the same bytes in every process, regardless of map order.
 //   - An encoding is self-delimiting, so values may be concatenated.
 //   - A decoded value shares no memory with the input or with the variable's old value.
-//   - Decoding corrupt input returns an error or an arbitrary value, and never panics. A length that exceeds the
-//     input causes almost no allocation.
+//   - Decoding corrupt input returns an error or an arbitrary value, and never panics. An encoded length that
+//     exceeds the input size causes almost no allocation.
 //   - The encodings below are stable. A change would require a new version of the schema text.
 //
 // # Encodings

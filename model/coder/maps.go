@@ -44,7 +44,7 @@ func (m *mapCodec) readLen(src []byte, depth int) (n, hint int, rest []byte, err
 	if err != nil || n < 0 {
 		return n, 0, rest, err
 	}
-	if m.minSize == 0 && n > 1 { // all keys are equal
+	if m.minSize == 0 && n > 1 { // a key type with an empty encoding has only one value
 		return 0, 0, nil, errDuplicateKey
 	}
 	return n, initialCap(n, m.size, len(rest), depth), rest, nil

@@ -23,7 +23,7 @@ type schemaNode struct {
 	key    *schemaNode // map key type
 	elem   *schemaNode // element type of a pointer, slice, array or map
 	fields []nodeField // struct fields, in encoding order
-	latest *schemaNode // for a pruned struct, its version in the latest intermediate schema
+	latest *schemaNode // if this struct has fields marked as dropped: the struct in the latest intermediate schema
 }
 
 type nodeField struct {

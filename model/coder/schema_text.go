@@ -62,7 +62,7 @@ type schemaWriter struct {
 	out   bytes.Buffer
 	names map[*schemaNode]string
 	taken map[string]*schemaNode
-	queue []*schemaNode // named, still to be defined
+	queue []*schemaNode // types that have been named but not yet defined
 }
 
 func (w *schemaWriter) writeDefinition(n *schemaNode) {

@@ -174,7 +174,7 @@ func HashOf[K any]() (func(*K) uint64, error) {
 	}
 	hash := u.hash
 	switch k := u.typ.Kind(); {
-	case u.typ.Size() == 0: // all keys are equal
+	case u.typ.Size() == 0: // a zero-size type has only one value
 		hash = constantHash(u.hash(unsafe.Pointer(new(K))))
 	case u.typ.Size() == 8 && (k == reflect.Int64 || k == reflect.Uint64 || k == reflect.Int || k == reflect.Uint):
 		hash = hashUint64

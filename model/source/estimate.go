@@ -31,8 +31,8 @@ type watermarkEstimator struct {
 
 	// For a watermark based on processing time:
 	clockSet          bool            // processing time has been set
-	restoredClockLead model.Timestamp // how far the restored position was ahead of the first processing time
-	clockSkew         time.Duration   // how far processing time is ahead of the wall clock; also used for maxTime
+	restoredClockLead model.Timestamp // how far the restored watermark was ahead of the first processing time
+	clockSkew         time.Duration   // how far processing time is ahead of the wall clock; also used to compute e.maxTime
 	hasEventTimes     bool            // some element had an event time of its own
 
 	seen   timestats.Range // range of event times seen by this reader

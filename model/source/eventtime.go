@@ -177,12 +177,12 @@ func (s *eventTime[T]) Open(ctx context.Context, split Split) (Reader[T], error)
 type eventTimeReader[T any] struct {
 	eventTimeReaderBase
 	inner Reader[T]
-	stamp func(*T, model.Timestamp) // receives the elements of inner
+	stamp func(*T, model.Timestamp) // callback that assigns a timestamp to each element of the wrapped reader
 	emit  func(*T, model.Timestamp) // callback of the Read in progress
 
 	at     func(T) model.Timestamp
 	gate   stamping.Gate // nil unless quarantine is enabled
-	filler Filler[T]     // inner, or nil
+	filler Filler[T]     // the wrapped reader if it is a Filler, or else nil
 }
 
 func (r *eventTimeReader[T]) Read(ctx context.Context, limit int, emit func(*T, model.Timestamp)) (Status, error) {
@@ -257,7 +257,7 @@ func (r *eventTimeReaderBase) Progress() Progress { return r.estimate.reader.Pro
 
 func (r *eventTimeReaderBase) Position() Split {
 	e := &r.estimate
-	e.watermark() // brings latest up to date
+	e.watermark() // updates e.latest
 	if e.bufferedCount > 0 {
 		return e.wrapSplit(e.initialSplit)
 	}
@@ -270,7 +270,7 @@ func (r *eventTimeReaderBase) TrySplit(fraction float64) (Split, bool, error) {
 	if e.splitter == nil || e.bufferedCount > 0 {
 		return Split{}, false, nil
 	}
-	e.watermark() // brings latest up to date while the reader has the whole split
+	e.watermark() // updates e.latest before the split is divided
 	residual, ok, err := e.splitter.TrySplit(fraction)
 	if !ok || err != nil {
 		return Split{}, false, err

@@ -247,7 +247,7 @@ func (r *sequenceReader) TrySplit(fraction float64) (Split, bool, error) {
 	left := r.countBetween(r.next, r.end)
 	keep := int64(float64(left) * fraction)
 	if r.next == r.first {
-		keep = max(keep, 1) // the residual must not begin where the split does
+		keep = max(keep, 1) // the residual must not start at the same element as the original split
 	}
 	if r.isUnbounded() || r.hasRateLimit() || keep >= left {
 		return Split{}, false, nil

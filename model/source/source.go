@@ -12,9 +12,9 @@
 //     stores the position of each split.
 //   - [Reader.Read] emits the available elements and never waits for more; its [Status] specifies when to poll
 //     again.
-//   - [Reader.Watermark] is a lower bound on future event times. If a reader has none, [WithEventTime] or
-//     [WithWatermarks] estimates it.
-//   - [Described] sources identify their input, so that a job is not restored with a different one.
+//   - [Reader.Watermark] is a lower bound on future event times. If a reader has no watermark, [WithEventTime] or
+//     [WithWatermarks] estimates one.
+//   - [Described] sources identify their input, so that a job is not restored with a different input.
 //   - [Reader.Progress] and [Split.Size] are used for monitoring and load balancing.
 //
 // Optional interfaces add capabilities. A runner finds them with [As], which looks through wrappers. Sources may be

@@ -189,7 +189,7 @@ func positionAfterTimestamp(at model.Timestamp) int64 { return int64(min(at, nev
 
 // logChangedSpan records a change to the values with timestamps in the closed interval [from, at].
 func logChangedSpan(log *binding.ChangeLog, from, at model.Timestamp) {
-	if at == never { // no half-open span can include it
+	if at == never { // a half-open span cannot include the maximum timestamp
 		log.Reset()
 	}
 	log.RecordSpan(int64(from), positionAfterTimestamp(at))

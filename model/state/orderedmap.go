@@ -20,7 +20,7 @@ type orderedMap[K comparable, V any] struct {
 type entry[K comparable, V any] struct {
 	key     K
 	value   V
-	expires model.Timestamp // the constant dead if the entry was removed
+	expires model.Timestamp // expiry time, or the constant named dead if the entry was removed
 }
 
 // maxEntriesWithoutIndex is the largest number of entries that an orderedMap searches without an index.

@@ -117,7 +117,7 @@ func (l *sortedList[T]) add(e item[T]) {
 		return
 	}
 	if len(l.runs) == 1 && cap(l.runs) == 1 && cap(l.runs[0].items) == 1 {
-		l.runs = slices.Clone(l.runs) // release the combined allocation of the first item
+		l.runs = slices.Clone(l.runs) // free the allocation that the first item shares with l.runs
 	}
 	last := len(l.runs) - 1
 	switch {

@@ -20,7 +20,7 @@ type resumableDownload struct {
 	failures  int
 	delivered int64
 	sum       maphash.Hash // hash of the delivered bytes
-	err       error        // ends the download
+	err       error        // once set, ends the download
 }
 
 func (b prefixedBucket) startDownload(ctx context.Context, name string, offset, length int64) (io.ReadCloser, error) {

@@ -103,7 +103,7 @@ func (rs sortedRuns) get(key []byte) (value []byte, deleted, found bool) {
 
 // A runIterator is a merging iterator over runs. It yields the latest change of each key, in key order.
 type runIterator struct {
-	key, value []byte // key is nil at the end
+	key, value []byte // key is nil once the iterator is exhausted
 	deleted    bool
 
 	end []byte

@@ -11,7 +11,7 @@ import (
 type Entries struct {
 	store *Store
 	live  *workingDB
-	it    iterator // nil if it could not be opened
+	it    iterator // nil if opening the iterator failed
 	begun bool
 	value []byte
 	err   error

@@ -141,7 +141,7 @@ func (s *Store) enableLogsForState(cell uint64) error {
 	if err != nil {
 		return s.live.wrapCorruptionError(err)
 	}
-	few := s.hashIndexBytes() / bucketBytes * bucketSlots / 2 // more would saturate the filters
+	few := s.hashIndexBytes() / bucketBytes * bucketSlots / 2 // maximum number of keys; more would saturate the hash index's filters
 	for it.SeekGE(firstKeyOfState(cell)); it.Valid() && stateIDOf(it.Key()) == cell && few >= 0; it.Next() {
 		s.spillLogForKey(it.Key()).markInDatabase(it.Key())
 		few--

@@ -35,7 +35,7 @@ func (s *Store) writeSpilledChanges(c Changes) error {
 		err = s.spillChanges(c)
 	}
 	if err != nil {
-		_ = s.apply(c) // keep all of c; Commit retries whatever fails
+		_ = s.apply(c) // retain all changes in c; Commit retries any write that failed
 		return err
 	}
 	return s.enforceSpillLimits()

@@ -86,7 +86,7 @@ func (w *tableStager) finish(err error) error {
 		err = closing
 	}
 	if w.table = nil; err != nil {
-		_ = s.fs.Remove(path) // on failure, it is overwritten later
+		_ = s.fs.Remove(path) // if removal fails, a later table overwrites the file
 		return err
 	}
 	s.tables++
@@ -104,7 +104,7 @@ func (w *tableStager) ingest(err error) error {
 	}
 	before := len(s.staged) - w.stagedCount
 	for _, path := range s.staged[before:] {
-		_ = s.fs.Remove(path) // on failure, the next Open removes it
+		_ = s.fs.Remove(path) // if removal fails, the next Open removes the file
 	}
 	s.staged = s.staged[:before]
 	return err

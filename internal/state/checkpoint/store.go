@@ -53,7 +53,7 @@ type Store struct {
 	skipped            []SkippedCheckpoint
 	id                 string
 
-	hasDiscardedFiles bool // Open has moved files into discardedName
+	hasDiscardedFiles bool // Open has moved files into the directory named by discardedName
 	removing          sync.WaitGroup
 
 	mu               sync.Mutex
@@ -61,18 +61,18 @@ type Store struct {
 	saved            []*storedCheckpoint // newest first
 	awaitingDeletion []string            // old checkpoint directories awaiting deletion
 	base             *storedCheckpoint   // checkpoint that the working database is based on; nil if it started empty
-	live             *workingDB          // the working database, or nil if it must be rebuilt; assigning it also requires readMu
+	live             *workingDB          // nil if the working database must be rebuilt; assigning this field also requires readMu
 	pending          pendingChanges
 	spill            spillBuffer
-	flushThreshold   int      // size at which pending is flushed
+	flushThreshold   int      // size at which the pending changes are flushed
 	staged           []string // paths of the tables written since the last checkpoint, oldest first
-	applied          int      // number of staged tables ingested into live
+	applied          int      // number of staged tables ingested into the working database
 	tables           int      // number of tables staged so far, used to name them
 	lastID           uint64   // highest checkpoint ID that may ever have been used
 	lastIDFile       string   // name of the file that records lastID, or ""
 	scans            int      // number of open iterators
 	mayCompact       bool     // the restored state has been read, so the working database may be compacted
-	format           int      // highest format version required by any changes
+	format           int      // highest format version that any applied change requires
 
 	bytes atomic.Int64 // size of the base checkpoint
 
@@ -135,7 +135,7 @@ func (s *Store) open() error {
 	if s.lock, err = s.o.Lease.acquire(s.directory, s.o.Wait); err != nil {
 		return err
 	}
-	used, err := s.inspect() // recheck under the lock: another process may have changed it
+	used, err := s.inspect() // recheck under the lock: another process may have changed the directory
 	if err != nil {
 		return err
 	}
@@ -296,12 +296,12 @@ func (s *Store) stagePendingChanges() error {
 	if s.pending.isEmpty() {
 		return nil
 	}
-	if err := s.flushSpillBuffer(); err != nil { // spilled changes are older, so they go first
+	if err := s.flushSpillBuffer(); err != nil { // spilled changes are older than pending changes, so they are written first
 		return err
 	}
 	path := s.nextTablePath()
 	if err := s.pending.writeTable(s.fs, path, writerOptions()); err != nil {
-		_ = s.fs.Remove(path) // on failure, it is overwritten later
+		_ = s.fs.Remove(path) // if removal fails, a later table overwrites the file
 		return err
 	}
 	s.tables++
@@ -433,7 +433,7 @@ func (s *Store) Close() error {
 	if s.live != nil {
 		err = s.live.db.Close()
 		if s.live.failed.Load() {
-			err = nil // it was logged already
+			err = nil // the database failure was already logged
 		}
 		s.live = nil
 	}

@@ -16,7 +16,7 @@ import (
 type tablesOnlyFS struct {
 	vfs.FS
 	live string
-	mem  *vfs.MemFS // holds the non-table files of live, in its root
+	mem  *vfs.MemFS // holds the working database's non-table files, in its root directory
 }
 
 func newTablesOnlyFS(fs vfs.FS, live string) tablesOnlyFS {

@@ -49,7 +49,7 @@ func pebbleOptions(fs vfs.FS, l *workingDB) *pebble.Options {
 		FS:                  fs,
 		DisableWAL:          true,
 		FormatMajorVersion:  formatVersion,
-		MemTableSize:        256 << 10, // nothing is written to it
+		MemTableSize:        256 << 10, // small, because nothing is written to the memtable
 		MaxManifestFileSize: maxPebbleManifest,
 		Logger:              pebbleLog{l},
 		EventListener: &pebble.EventListener{

@@ -76,7 +76,7 @@ func New(pl *plan.Plan, from *checkpoint.Manifest, diff *runners.PlanDiff, now m
 // isRestored reports whether the pipeline restores the given state.
 func isRestored(cell checkpoint.Cell, diff *runners.PlanDiff) bool {
 	name := cell.Name
-	if of, ok := backend.IndexedStateName(cell.Name, cell.Schemas); ok { // an index follows the state that it indexes
+	if of, ok := backend.IndexedStateName(cell.Name, cell.Schemas); ok { // an index is restored if the state that it indexes is
 		name = of
 	}
 	return slices.ContainsFunc(diff.Changes, func(x runners.PlanChange) bool {

@@ -87,7 +87,7 @@ func (p StageProgress) HighestWatermark() model.Timestamp {
 // may be fused into a stage whose watermark was further ahead. That stage's output watermark is then lowered, so that
 // the in-flight elements are not late.
 func progressByStage(pl *plan.Plan, from *checkpoint.Manifest, now model.Timestamp) map[*plan.Stage]StageProgress {
-	held := map[string]model.Timestamp{} // lowest held output watermark, by transform name
+	held := map[string]model.Timestamp{} // by transform name: lowest output watermark held back by in-flight elements
 	for _, p := range from.Stages {
 		for _, cell := range p.Waiting {
 			name := transformOf(cell)
@@ -100,7 +100,7 @@ func progressByStage(pl *plan.Plan, from *checkpoint.Manifest, now model.Timesta
 	at := map[*plan.Stage]StageProgress{}
 	for _, s := range pl.Stages {
 		p := checkpointedStageOf(s, from, at)
-		if !same && engine.IsRedistributionOnly(s.Head) { // it is stateless, and may have taken another reshuffle's name
+		if !same && engine.IsRedistributionOnly(s.Head) { // a reshuffle is stateless, and may now have the name of another reshuffle
 			for _, f := range s.Feeds {
 				p.Watermark, p.Tasks = min(p.Watermark, at[f.From].Out), nil
 			}

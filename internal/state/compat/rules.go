@@ -131,7 +131,7 @@ func (m *planComparison) compareStateCells(s *plan.Stage, claimed map[string]boo
 		name := transformOf(u.Cell)
 		n := m.plan.Pipeline.Nodes()[slices.IndexFunc(m.plan.Pipeline.Nodes(), func(n *model.Node) bool { return n.Name == name })]
 		was, known := m.savedTransforms[name]
-		if u.Fresh && n.Class == model.Fused { // a fused transform's only state is in-flight calls, and there were none
+		if u.Fresh && n.Class == model.Fused { // a fused transform's only state is its in-flight calls, and none were saved
 			continue
 		}
 		if u.Fresh {
@@ -147,7 +147,7 @@ func (m *planComparison) compareStateCells(s *plan.Stage, claimed map[string]boo
 			m.addPlanChange(runners.Refused, "state", n, u.Cell, fmt.Sprintf("it was saved by a %s, and the transform is now a %s", was.Kind, n.Kind))
 		case !hasCompatibleWindows(was, n):
 			m.addPlanChange(runners.Refused, "state", n, u.Cell, fmt.Sprintf("it was saved in windows %s, and they are now %s", was.Windows, describeWindows(n)))
-		case m.ambiguityReason(n) != "": // check before the types, which may differ only because the state is another transform's
+		case m.ambiguityReason(n) != "": // check before comparing types, because the state may belong to another transform
 			m.addPlanChange(runners.Refused, "state", n, u.Cell, m.ambiguityReason(n))
 		case changedDuringPartialAdvance(m.in.Manifest, was, n):
 			m.addPlanChange(runners.Refused, "state", n, u.Cell, "the lateness or trigger has changed, but the checkpoint was taken while windows or timers were firing; resume with the old version, and stop it with a named savepoint")
@@ -219,7 +219,7 @@ func (m *planComparison) addUnclaimedState(claimed map[string]bool) {
 		}
 	}
 	for _, c := range m.in.Manifest.Cells {
-		if _, index := backend.IndexedStateName(c.Name, c.Schemas); claimed[c.Name] || index { // an index follows the state that it indexes
+		if _, index := backend.IndexedStateName(c.Name, c.Schemas); claimed[c.Name] || index { // an index is kept or dropped with the state that it indexes
 			continue
 		}
 		name := transformOf(c.Name)

@@ -62,7 +62,7 @@ func hasCompatibleWindows(was checkpoint.Transform, n *model.Node) bool {
 	if was.Trigger != trigger {
 		s.Trigger = nil
 		if (was.Trigger == "" || trigger == "") && engine.UsesCombinerLifting(&model.Windowing{Strategy: s}) {
-			return false // the default trigger stores state by window, and other triggers by key
+			return false // the default trigger's state is stored by window; other triggers' state is stored by key
 		}
 		if was.Trigger != "" {
 			s.Trigger = formerTrigger{text: was.Trigger}

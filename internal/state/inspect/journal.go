@@ -25,7 +25,7 @@ var errCorruptJournal = errors.New("corrupt journal: a record is inconsistent wi
 // A journalWindow holds a window's latest metadata record, and the chunks of its state cells or accumulator lists.
 type journalWindow struct {
 	Window
-	chunks map[int][][]byte // chunks by index of the state cell or accumulator list; nil for a window saved whole
+	chunks map[int][][]byte // by index of the state cell or accumulator list; nil if the window was not saved in chunks
 }
 
 // A journalReplay holds the windows of a key while its journal is read.

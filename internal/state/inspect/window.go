@@ -225,7 +225,7 @@ func (s *State) decodeWindowList(values [][]byte) (windows []Window, err error) 
 	}
 	r := reader{src: values[0]}
 	version, n := s.readVersion(&r), r.uint()
-	if s.Name == CellsState { // a slice, whose length is stored plus one
+	if s.Name == CellsState { // this state is encoded as a slice, whose prefix is its length plus one
 		n = max(n, 1) - 1
 	}
 	for ; n > 0 && r.err == nil; n-- {

@@ -14,7 +14,7 @@ var errAbsent = errors.New("object does not exist")
 // getIfPresent calls get to read an object and returns errAbsent if a listing confirms that it is missing.
 // [fs.ErrNotExist] alone is not proof, because object stores also return it for denied or failed reads.
 func (p bucketPrefix) getIfPresent(ctx context.Context, name string, get func() error) error {
-	const tries = 2 // another process may create it between get and the listing
+	const tries = 2 // another process may create the object between the get call and the listing
 	var err error
 	for range tries {
 		if err = get(); !errors.Is(err, fs.ErrNotExist) {

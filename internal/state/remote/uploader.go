@@ -57,7 +57,7 @@ type Notes interface {
 // directory.
 type claimRecord struct {
 	ID     string   `json:"id"`     // ID of the checkpoint sequence under the prefix
-	Tokens []string `json:"tokens"` // claims made from this directory; the last may have failed
+	Tokens []string `json:"tokens"` // tokens of the claims made from this directory; the last claim may have failed
 }
 
 // Options configure an [Uploader].
@@ -193,7 +193,7 @@ func (s *Uploader) createClaim(ctx context.Context, highest uint64) (n uint64, e
 	if err != nil {
 		return 0, err
 	}
-	if len(names) > 0 { // the checkpoints' claims may have been deleted
+	if len(names) > 0 { // a checkpoint's name has its claim number, even if that claim was deleted
 		highest = max(highest, parseNumber(checkpointPattern.FindStringSubmatch(names[0])[1]))
 	}
 	n = highest + 1

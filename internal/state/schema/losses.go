@@ -24,7 +24,7 @@ func DiscardedFields(last, current *Schema) (lost []DiscardedField) {
 			lost = append(lost, DiscardedField{in, l})
 		}
 	}
-	if len(current.Cells)+len(current.Timers) == 0 { // a DoFn's value schema belongs to the engine
+	if len(current.Cells)+len(current.Timers) == 0 { // skip stateful DoFns, whose value schema describes the engine's own structs
 		add("", last.Value, current.Value)
 	}
 	add("the values emitted last", last.EmittedPanes, current.EmittedPanes)

@@ -46,7 +46,7 @@ type limiter struct {
 
 	mu       sync.Mutex
 	conns    map[net.Conn]*conn
-	idle     list.List // of net.Conn without a request in the handler, the oldest first
+	idle     list.List // connections (net.Conn) with no request in progress, oldest first
 	requests map[string]int
 }
 
@@ -66,7 +66,7 @@ func (l *limiter) accept(ctx context.Context, nc net.Conn) context.Context {
 	if len(l.conns) > MaxConnections {
 		oldest := l.idle.Front().Value.(net.Conn)
 		l.remove(oldest)
-		if t, ok := oldest.(*tls.Conn); ok { // its Close writes to the peer, which may block
+		if t, ok := oldest.(*tls.Conn); ok { // tls.Conn.Close writes to the peer, which may block
 			oldest = t.NetConn()
 		}
 		oldest.Close()

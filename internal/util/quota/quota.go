@@ -48,7 +48,7 @@ func (s *Share) SetWeight(task int, weight float64) {
 	for _, w := range s.weights {
 		sum += w
 	}
-	s.fraction = min(1, max(sum, 1/float64(len(s.weights)))) // an idle task may receive input at any time
+	s.fraction = min(1, max(sum, 1/float64(len(s.weights)))) // keep at least one task's share, because an idle task may receive input at any time
 	for _, p := range s.pools {
 		p.admitWaiting()
 	}
@@ -92,7 +92,7 @@ func (s *Share) Pool(name string, limit, batch int) *Pool {
 }
 
 func (p *Pool) localLimit() int {
-	const roundingError = 1e-6 // of the sum of the weights
+	const roundingError = 1e-6 // tolerance for rounding in the sum of the weights
 	return max(1, int(float64(p.limit)*p.share.fraction+roundingError))
 }
 

@@ -112,7 +112,7 @@ type OutOfOrdernessBound struct {
 // Bound returns the source's out-of-orderness statistics, given the name and value of the option that limits it.
 func (s *Source) Bound(option string, allowed time.Duration) OutOfOrdernessBound {
 	s.mu.Lock()
-	delays := s.delays // copied before MaxOutOfOrderness is called, so that Needed covers these delays
+	delays := s.delays // copy first, so that the result of MaxOutOfOrderness covers all of these delays
 	s.mu.Unlock()
 	return OutOfOrdernessBound{option, allowed, s.MaxOutOfOrderness(), delays}
 }

@@ -38,7 +38,7 @@ type Publisher interface {
 // outbox, it encodes on write, so that an invalid element never enters a checkpoint, and it publishes many messages
 // per round trip. It connects for each commit, because a sink has no Close.
 type Sink[T any] struct {
-	Name        string // the connector's package
+	Name        string // name of the connector's package
 	Destination string
 	Duplicates  string // see [sink.Repeating]
 	Err         error  // an error in the configuration

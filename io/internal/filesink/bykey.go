@@ -56,7 +56,7 @@ func (w *keyPartitionedWriter[T]) Close() error { return w.partitioner.close() }
 // Each key thus has one file per checkpoint, whatever the row order.
 type keyPartitioner struct {
 	shardSet
-	template        *shardWriter // template for the writer's shard; writes nothing itself
+	template        *shardWriter // copied to create each directory's shardWriter; writes nothing itself
 	namers          []dirNamer
 	currentDir, row []byte // directory and encoding of the current element
 
@@ -72,7 +72,7 @@ type keyPartitioner struct {
 type keyDir struct {
 	file    *shardWriter // nil while the rows are buffered
 	spilled spillChunk   // last spilled chunk
-	rows    []byte       // length-prefixed rows that follow that chunk
+	rows    []byte       // length-prefixed rows buffered since the last spill
 }
 
 func newKeyPartitioner(files shardSet) *keyPartitioner {

@@ -72,7 +72,7 @@ func (s *Files) commit(ctx context.Context, prepared []sink.Committable) error {
 		return filesElsewhereError{gone, wrongDirectoryMessage(gone, b.names.path(""))}
 	}
 	if len(gone.Things) > 0 {
-		return gone // keep the lists until a sweep, so that a repeated Commit returns the same error
+		return gone // keep the list files until cleanup, so that a repeated Commit returns the same error
 	}
 	return b.removeListFiles(ctx)
 }
@@ -232,7 +232,7 @@ func (r replacedFile) remove(ctx context.Context, n *fileNaming) error {
 		return err
 	}
 	if size != r.Size || modified != r.Modified {
-		return nil // replaced by someone else; leave it
+		return nil // another writer has replaced the file, so keep it
 	}
 	return n.dest.remove(ctx, string(r.Name))
 }

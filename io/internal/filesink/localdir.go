@@ -139,7 +139,7 @@ func (d localDir) sync(files []preparedFile) error {
 		}
 	}
 	err := forEachParallel(len(dirs), ioConcurrency, func(i int) error {
-		if err := syncDir(d.path(dirs[i])); !errors.Is(err, fs.ErrNotExist) { // a consumer may have removed it
+		if err := syncDir(d.path(dirs[i])); !errors.Is(err, fs.ErrNotExist) { // a consumer may have removed the directory
 			return err
 		}
 		return nil

@@ -76,7 +76,7 @@ func temporaryName(final, owner string) string {
 type parsedFileName struct {
 	name   string
 	hidden bool
-	owner  string // for a temporary file; "" if unknown
+	owner  string // the owner tag in a temporary file's name; "" if unknown
 	shard  string // "<shard>-of-<shards>"
 	part   int
 }
@@ -138,7 +138,7 @@ func (p *partNumberTracker) nextPartNumber(ctx context.Context, n *fileNaming, s
 	defer p.mu.Unlock()
 	if p.next == nil {
 		next := map[string]int{}
-		for _, hidden := range []bool{true, false} { // this order cannot miss a file that is renamed concurrently
+		for _, hidden := range []bool{true, false} { // list hidden files first, so that a file renamed concurrently is not missed
 			if err := n.list(ctx, hidden, func(o parsedFileName) { next[o.shard] = max(next[o.shard], o.part+1) }); err != nil {
 				return 0, err
 			}

@@ -13,7 +13,7 @@ import (
 
 // A backlogState records when MarkBacklog was called and whether the backlog's size is known.
 type backlogState struct {
-	markedAt  model.Timestamp // wall-clock time
+	markedAt  model.Timestamp // wall-clock time of the MarkBacklog call
 	sizeKnown bool            // every tracked file's backlogEnd is set
 }
 

@@ -104,7 +104,7 @@ func (b *bucketStore) statObject(at string) (objectstore.File, error) {
 		if listed.Name != name {
 			continue
 		}
-		if f, err = b.bucket.Stat(ctx, name); isNotExist(err) { // it may have been created since the first Stat
+		if f, err = b.bucket.Stat(ctx, name); isNotExist(err) { // retry, because the object may have been created since the first Stat
 			err = fmt.Errorf("%q exists, but the Azure driver cannot open names that contain %q; rename the object, or exclude it from the pattern", at, name[escaped])
 		}
 		return f, err
@@ -231,7 +231,7 @@ func (o *objectHandle) fetchBlock(at, size int64) (cachedBlock, error) {
 func (o *objectHandle) download(ctx context.Context, b cachedBlock) error {
 	length := int64(len(b.bytes))
 	if b.end() == o.file.Size {
-		length++ // a store that honors the range would otherwise hide the excess
+		length++ // request one extra byte, to detect an object that is longer than its listed size
 	}
 	r, err := o.in.bucket.Open(ctx, o.file.Name, b.at, length)
 	if err != nil {

@@ -50,7 +50,7 @@ func gunzipPrefix(head []byte) []byte {
 	if err != nil {
 		return nil
 	}
-	content, _ := io.ReadAll(io.LimitReader(z, 16)) // the reader of the file reports corruption
+	content, _ := io.ReadAll(io.LimitReader(z, 16)) // corruption is reported later, when the file is read
 	return content
 }
 

@@ -105,7 +105,7 @@ func (l *directoryScan) findCopySource(s *scannedFile) (original *scannedFile, s
 		return nil, false
 	}
 	for _, o := range l.candidateCopySources(s) {
-		if !l.ensureFormatDetected(o) && !l.hasUnclassifiedFiles() { // no permission to open it
+		if !l.ensureFormatDetected(o) && !l.hasUnclassifiedFiles() { // permission to open the candidate was denied
 			continue
 		}
 		n := min(len(o.writtenPrefix()), len(s.writtenPrefix()))

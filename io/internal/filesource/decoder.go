@@ -64,7 +64,7 @@ func decoderOf[T any](fill BatchDecoder[T]) Decoder[T] {
 				emit(&batch[i], model.NoTimestamp)
 			}
 			clear(batch[:n])
-			max -= cmp.Or(n, size) // return in time if all elements are filtered out
+			max -= cmp.Or(n, size) // count a fully filtered batch too, so that the loop ends promptly
 		}
 		return err
 	}

@@ -65,7 +65,7 @@ func readFileIdentity(from store, path string, as compression.Format) (File, err
 func (s *Files) readFileIdentities(ctx context.Context, found []Info) ([]File, error) {
 	files, errs := make([]File, len(found)), make([]error, len(found))
 	lookers, failed := errgroup.WithContext(ctx)
-	atOnce, each := 8, 256 // a cached local file is too cheap for its own goroutine
+	atOnce, each := 8, 256 // batch local files: examining one is too cheap to justify a goroutine
 	if s.store().isRemote() {
 		atOnce, each = 32, 1
 	}
@@ -85,7 +85,7 @@ func (s *Files) readFileIdentities(ctx context.Context, found []Info) ([]File, e
 			break
 		}
 	}
-	_ = lookers.Wait() // report the first error in order, so that every start names the same file
+	_ = lookers.Wait() // report the first error in file order, so that every attempt names the same file
 	return files, cmp.Or(cmp.Or(errs...), ctx.Err())
 }
 
@@ -251,7 +251,7 @@ func (f File) checkSameIdentity(now File) error {
 		return changedErrorf("%s has changed: its last bytes differ from when splits were planned; %s", f.Path, changedFileAdvice)
 	case f.from != nil && f.Size > 2*sampleBytes && !sameModificationTime(f.Modified, now.Modified):
 		return changedErrorf("%s was replaced at %s, after splits were planned; %s", f.Path, formatNanos(now.Modified), changedFileAdvice)
-	case f.Size > 2*sampleBytes && !sameModificationTime(f.Modified, now.Modified): // otherwise the samples cover the whole file
+	case f.Size > 2*sampleBytes && !sameModificationTime(f.Modified, now.Modified): // for smaller files, the Head and Tail checks cover all bytes
 		return changedErrorf("%s has changed: its modification time was %s when splits were planned and is %s now, at the same size; %s; if the content is unchanged, as in a copy, restore the time: touch -d %s '%s'",
 			f.Path, formatNanos(f.Modified), formatNanos(now.Modified), changedFileAdvice, formatNanos(f.Modified), strings.ReplaceAll(f.Path, "'", `'\''`))
 	}

@@ -54,7 +54,7 @@ func checksum(b []byte) uint32 { return crc32.Checksum(b, castagnoli) }
 // the content, without an error. The corruption is reported later, when the file's lines are read.
 type fileContent struct {
 	Handle
-	size   int64 // stored size
+	size   int64 // file size before decompression
 	format compression.Format
 }
 

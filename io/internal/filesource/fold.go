@@ -43,7 +43,7 @@ type fileSplitRange struct {
 // A listingSummary records the files that [Files.Splits] found, for later use by [Files.Fold].
 type listingSummary struct {
 	paths  []string // non-empty files, sorted
-	placed int64    // the latest Info.Placed
+	placed int64    // latest change time (ctime) of the files
 }
 
 func summarizeListing(found []Info) *listingSummary {

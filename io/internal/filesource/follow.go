@@ -99,13 +99,13 @@ type fileFollower struct {
 	clockLead time.Duration   // lead of processing time over the wall clock
 	// The time of the last scan, in processing time and wall-clock time, and the time of the next scan.
 	lastScan, lastScanWall, nextScan model.Timestamp
-	activeLogs                       map[string]bool // paths of active logs, from which rotated names derive
+	activeLogs                       map[string]bool // paths of the logs being written, from which rotated file names derive
 	untracked                        map[string]untrackedFile
 	warned                           map[string]bool
 
 	lastProgress scanProgress            // progress as of the last scan
 	undecided    map[string]scanProgress // files that the last scan could not classify, by ID
-	decidedUpTo  scanProgress            // minimum progress over the undecided files
+	decidedUpTo  scanProgress            // earliest scan progress among the files that are not yet classified
 
 	queue         fileQueue
 	watermarkHold model.Timestamp // minimum event time of the files awaiting data
@@ -113,7 +113,7 @@ type fileFollower struct {
 	currentTurn   readTurn
 
 	backlog        backlogState
-	eventTimeStats timestats.Range // Disorder is measured per file
+	eventTimeStats timestats.Range // out-of-orderness is measured per file
 	delays         timestats.DelayHistogram
 }
 
@@ -129,7 +129,7 @@ func (s *Files) newFollower(ctx context.Context, split source.Split) (*fileFollo
 		// Retry quarantined files: the options may have changed, and the earlier warning may no longer be in the
 		// log.
 		if e.Aside {
-			e.Modified-- // makes the first scan treat it as changed
+			e.Modified-- // makes the first scan treat the file as changed
 			e.retried = true
 		}
 	}

@@ -25,7 +25,7 @@ type Input struct {
 
 // OpenFirstLines opens f to inspect its first lines.
 func OpenFirstLines(ctx context.Context, f File, text Text, maxLine int) (*Input, error) {
-	const buffer = 4 << 10 // a full-size read buffer would be wasted
+	const buffer = 4 << 10 // a full-size read buffer is unnecessary for a few lines
 	return openInput(ctx, f.wholeFilePosition(), text, maxLine, buffer)
 }
 
@@ -81,7 +81,7 @@ func openInput(ctx context.Context, p position, text Text, maxLine int, buffer i
 		in.lines, in.position.Line = 0, unknownLine
 	case in.AtFileStart:
 		err = in.skipBytes(mark)
-	case from%unit != 0: // the position was stored while the file was read as bytes
+	case from%unit != 0: // realign to a code unit: the position was saved while the file was read as raw bytes
 		err = in.skipBytes(1)
 	}
 	if err != nil {

@@ -68,7 +68,7 @@ type trackedFile struct {
 
 	// The remaining fields are not checkpointed; they are recomputed after a restart.
 	order          int
-	hole           int64         // the number of leading NULs, once the file was opened
+	hole           int64         // the number of leading NULs; set once the file has been opened
 	before         *scanProgress // scan progress before the file appeared; nil if an earlier reader found the file
 	backlogEnd     int64         // file size at the time of MarkBacklog
 	quiet          unchangedPeriod

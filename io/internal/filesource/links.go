@@ -51,7 +51,7 @@ func (l *directoryScan) resolveLinks(found []Info, targets map[string]string) []
 		}
 		resolved = append(resolved, file)
 	}
-	for _, e := range l.Files { // older checkpoints have the link as the path
+	for _, e := range l.Files { // older checkpoints store the link's path instead of the target's
 		if target := targets[string(e.Path)]; target != "" {
 			e.Link, e.Path = e.Path, stored.Path(target)
 		}

@@ -67,7 +67,7 @@ func possibleOriginalPaths(path string) (from []string) {
 			from = append(from, folder+name[:i]+ext)
 		}
 	}
-	if rotated := rotationBasePaths(path); plain != path && len(rotated) > 0 { // compressed and renumbered in one step
+	if rotated := rotationBasePaths(path); plain != path && len(rotated) > 0 { // the file may have been compressed and renumbered at the same time
 		from = append(from, rotated[0]+".1", rotated[0]+".0")
 	}
 	return from

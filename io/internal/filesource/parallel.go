@@ -55,7 +55,7 @@ func NewParallel[T any](files *Files, parallel bool, decoder func(context.Contex
 				clear(records[slot])
 				decoded := records[slot][:0]
 				defer func() { records[slot] = decoded }()
-				_ = decode(maxChunkRecords, func(v *T, _ model.Timestamp) { // the reader decodes a failed record again
+				_ = decode(maxChunkRecords, func(v *T, _ model.Timestamp) { // on error, the reader decodes the failed record again and reports the error
 					decoded = append(decoded, *v)
 					c.markBoundary()
 				})
@@ -89,7 +89,7 @@ type speculativeDecoder struct {
 	files   *Files
 	in      *Input
 	end     int64         // the end offset of the file
-	readers *atomic.Int32 // the source's open readers that could speculate
+	readers *atomic.Int32 // number of the source's open readers that can decode ahead
 	// newDecode returns a function that decodes the current range of a chunk.
 	newDecode func(slot int, c *chunkDecoder) (func(), error)
 
@@ -159,7 +159,7 @@ func (s *speculativeDecoder) startNextRange(c *chunkDecoder) {
 }
 
 func (c *chunkDecoder) run() {
-	defer func() { _ = recover() }() // if the cause is real, it recurs in the reader's task, which reports it
+	defer func() { _ = recover() }() // a panic caused by a real record recurs in the reader's task, which reports it
 	in := c.in
 	if in.seek(c.from - 1); in.Discard() != nil {
 		return

@@ -129,7 +129,7 @@ func (l *directoryScan) resumeInRotatedCopy(e *trackedFile, s *scannedFile) bool
 	// Warn about a small file if the file names show no sign of rotation, because log rotation does not make an identical
 	// copy of a file and then delete the original.
 	odd := e.Mark.Bytes < sampleBytes && !l.wasRotated(e, s) && (e.missedScans >= 2 || s.format == compression.None && l.byPath[was] == nil)
-	if !l.haveRelatedNames(e, s) || odd { // it may be another file with the same lines
+	if !l.haveRelatedNames(e, s) || odd { // s may be an unrelated file with the same lines
 		level = slog.LevelWarn
 	}
 	doubtful := s.Path == was && s.Size == e.Size && e.Offset > 0 && !e.Aside

@@ -19,9 +19,9 @@ import (
 // A directoryScan reconciles the ledger, which is the list of tracked files and their offsets, with the file system. It
 // matches each tracked file to a listed file by trying, in order:
 //
-//  1. Same path, ID, size and time. The file is not opened.
+//  1. Same path, ID, size and modification time: the file is unchanged, and is not opened.
 //  2. Same ID and fingerprint: the file has grown or was renamed.
-//  3. Another file has the fingerprint: it was compressed or copied (rotation.go).
+//  3. Same fingerprint but another ID: the tracked file was compressed or copied (rotation.go).
 //
 // The remaining files are new, unless they are copies in progress (copies.go).
 //
@@ -34,11 +34,11 @@ type directoryScan struct {
 	byPath       map[string]*scannedFile
 	all          []*scannedFile
 	links        map[string]string       // the symbolic links that match the pattern, by their targets
-	denied       map[*trackedFile]bool   // tracked files that cannot be accessed, and so may not be missing
+	denied       map[*trackedFile]bool   // tracked files that cannot be accessed, and so might still exist
 	schemes      map[rotationScheme]bool // rotation naming schemes observed so far
 	originals    copySourceIndex
-	newUndecided map[string]scanProgress // files left undecided by this scan
-	err          error                   // store error
+	newUndecided map[string]scanProgress // files that this scan could not classify
+	err          error                   // error from the file store
 }
 
 // A scannedFile is a file found by a scan.
@@ -46,7 +46,7 @@ type scannedFile struct {
 	Info
 	matches bool         // matches the pattern
 	link    string       // the symbolic link through which the file matches, if any
-	entry   *trackedFile // the file's state in the ledger, if any
+	entry   *trackedFile // the tracked file that corresponds to this file, if any
 	// Set once the file has been opened.
 	opened, failed bool
 	format         compression.Format
@@ -223,7 +223,7 @@ func (s *scannedFile) readFormatAndFirstBytes(h Handle, as compression.Format, c
 		return nil
 	}
 	s.format, s.written = compression.None, s.Size
-	if !complete { // before reading the head, which must include everything counted as written
+	if !complete { // measure before reading the head, so that the head is at least as recent as s.written
 		if s.written, err = (fileContent{h, s.Size, s.format}).trailingNULsOffset(); err != nil {
 			return err
 		}
@@ -385,7 +385,7 @@ func (l *directoryScan) isNewFile(s *scannedFile, lostByStem map[string][]*track
 	}
 	watched := l.now.Sub(still.since) >= l.options.Settle // ignore the modification time, which a copy may inherit
 	if len(s.head) == 0 {
-		return s.matches // reading it will report the error
+		return s.matches // reading the file will report the error
 	}
 	if s.format != compression.None { // an archive may have any name and directory
 		lost = slices.Concat(lost, l.originals.missingByHead[checksum(s.head)])
@@ -430,7 +430,7 @@ func (l *directoryScan) dropMissingFiles(lost []*trackedFile) {
 		case 1:
 			e.firstMissedAt = l.now
 			if !e.Done || !l.hasSettled(&e.quiet, e.Modified) {
-				l.markUnclassified(string(e.ID)) // it may have grown before it disappeared
+				l.markUnclassified(string(e.ID)) // the file may have grown before it disappeared
 			}
 		}
 	}

@@ -74,7 +74,7 @@ func (g *tableRejectingStore) rejectTableFiles(ctx context.Context, found []Info
 	for i, root := range roots {
 		probes.Go(func() error { errs[i] = g.checkNotTableRoot(ctx, root); return nil })
 	}
-	_ = probes.Wait() // the first error in order is reported, so that each start names the same table
+	_ = probes.Wait() // report the first error in list order, so that every attempt names the same table
 	if err := cmp.Or(ctx.Err(), cmp.Or(errs...)); err != nil {
 		return nil, err
 	}

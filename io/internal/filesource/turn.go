@@ -96,7 +96,7 @@ func (r *followReader[T]) Read(ctx context.Context, limit int, emit func(*T, mod
 // A decoderFuncs holds the type-erased decoder operations for the current file.
 type decoderFuncs struct {
 	begin  func(context.Context, *Input) error
-	emit   func(max int) error // like a [Decoder]
+	emit   func(max int) error // emits up to max elements, like a [Decoder]
 	sample func() error        // passes one element's event time to recordSampledTime without emitting it
 }
 

@@ -10,7 +10,7 @@ import "github.com/millrace/millrace/model"
 // did not find was created after that time.
 type scanProgress struct {
 	wall  model.Timestamp // wall-clock time of the scan
-	event model.Timestamp // the watermark, ignoring file holds and out-of-orderness
+	event model.Timestamp // the watermark before out-of-orderness and individual files hold it back
 }
 
 var (

@@ -3,8 +3,8 @@
 // The result matches encoding/json, with these exceptions:
 //
 //   - A key that matches a field exactly wins over keys that differ in case.
-//   - A number that float64 would change becomes a json.Number in an interface value.
-//   - Timestamps may have any spelling that package timetext accepts.
+//   - In an interface value, a number that would lose precision as a float64 becomes a json.Number.
+//   - Timestamps may have any format that package timetext accepts.
 //   - A record whose decoded size exceeds a limit is rejected before it is decoded.
 //
 // Structs of scalars are decoded by this package (flat.go), and all other types by a JSON library. Records to which one

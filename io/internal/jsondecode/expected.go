@@ -21,7 +21,7 @@ type expectedMember struct {
 	words, masks [maxExpectedBytes / 8]uint64
 	len          int
 	flatField           // zero if the key matches no field
-	fieldsSoFar  uint64 // the fields of this member and the earlier ones
+	fieldsSoFar  uint64 // bit set of the struct fields matched by this member and the earlier ones
 }
 
 // newExpectedMember returns the member for text. The field may be nil.

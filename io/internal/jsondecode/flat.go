@@ -262,7 +262,7 @@ func decodeFloat[F float32 | float64](b []byte, i int, p unsafe.Pointer) int {
 }
 
 func decodeTime(b []byte, i int, p unsafe.Pointer) int {
-	end := plainStringEnd(b, i+len(`"2006-01-02T15:04:05`)) // both parsers reject special bytes before that
+	end := plainStringEnd(b, i+len(`"2006-01-02T15:04:05`)) // skip the fixed-width prefix, which both time parsers validate
 	if b[i] != '"' || !hasByteAt(b, end, '"') {
 		return -1
 	}

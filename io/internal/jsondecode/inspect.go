@@ -18,7 +18,7 @@ const (
 	boxBytes   = 16  // a number, string or slice header in an interface
 	mapBytes   = 288 // a map with its first group of eight slots
 	entryBytes = 32  // a key, and the unused slots of a larger map
-	errorBytes = 256 // an invalid timestamp, which is kept until the end of the record
+	errorBytes = 256 // the error for an invalid timestamp, which is kept until the end of the record
 )
 
 // A recordInspector makes one pass over a record, guided by the shape of its type, and collects the edits after which
@@ -36,7 +36,7 @@ type recordInspector struct {
 	out    []byte
 
 	size        int  // estimated decoded bytes
-	longNumbers bool // an interface value has a number that float64 would change
+	longNumbers bool // a number decoded into an interface would lose precision as a float64
 	limitErr    error
 }
 
@@ -51,7 +51,7 @@ type recordEdit struct {
 // A caseFoldedKey is a key that matches its field only when case is ignored.
 type caseFoldedKey struct {
 	field, from, to    int
-	firstEdit, endEdit int // the edits within its value
+	firstEdit, endEdit int // index range of the edits within the key's value
 }
 
 var inspectors = sync.Pool{New: func() any { return new(recordInspector) }}

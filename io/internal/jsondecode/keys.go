@@ -55,7 +55,7 @@ func keysAreDistinct(b []byte) bool {
 	if len(b) < 8 || len(b) > 1<<16-1 || hasEscapedLetter(b) {
 		return false
 	}
-	var table [256]uint16 // open addressing: the closing quote of each distinct key
+	var table [256]uint16 // open-addressed hash table of the offset of each distinct key's closing quote
 	free := len(table) / 2
 	for at := 0; at < len(b); at += 8 {
 		var colons uint64

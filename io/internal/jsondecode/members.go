@@ -89,7 +89,7 @@ func unquoteKey(key []byte) []byte {
 		return bytes.Trim(key, `"`)
 	}
 	var text string
-	_ = json.Unmarshal(key, &text) // it is valid
+	_ = json.Unmarshal(key, &text) // cannot fail: the key is valid JSON
 	return []byte(text)
 }
 

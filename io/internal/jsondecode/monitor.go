@@ -46,10 +46,10 @@ type FieldMonitor struct {
 	mu          sync.Mutex
 	structs     map[reflect.Type]*structStats
 	order       []*structStats // in order of first occurrence
-	unseen      int            // struct types that have not occurred
-	absent      int            // fields that are neither found nor reported
+	unseen      int            // number of struct types not yet seen in any record
+	absent      int            // number of fields not yet seen in any record or reported as absent
 	records     int
-	deadline    int    // the value of records at which absent fields are reported
+	deadline    int    // record count at which absent fields are reported
 	cancelTimer func() // cancels the pending timed report; nil if there is none
 }
 

@@ -17,12 +17,12 @@ type Shape struct {
 	Type    reflect.Type // without pointers
 	Kind    Kind
 	Nilable bool
-	Fields  []Field // of a Struct
-	Elem    *Shape  // of a List or a Map
+	Fields  []Field // set if Kind is Struct
+	Elem    *Shape  // set if Kind is List or Map
 
 	time    bool // time.Time or model.Timestamp
 	dynamic bool // an empty interface
-	size    int  // bytes of one value, including the targets of its pointers
+	size    int  // size of one value in bytes, including the targets of its pointers
 }
 
 // A Kind is a class of Go types that map to JSON in the same way.

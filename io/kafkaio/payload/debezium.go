@@ -123,7 +123,7 @@ func debeziumRow[T any](f Format[Envelope[T]], partial bool) func(context.Contex
 		change, err := f.Row(ctx, r)
 		keys.observe(ctx, r.Topic, change.Key)
 		row := model.KV[string, *T]{Key: change.Key}
-		if r.Key == nil && r.Value != nil { // a truncation has no key, and its op gives a better error
+		if r.Key == nil && r.Value != nil { // a truncate event has no key; decode its value, so that the error can name the operation
 			if v, unread := f.Value(ctx, r); unread == nil {
 				change.Value = &v
 			}

@@ -172,7 +172,7 @@ func (k *keyCanonicalizer) buildConverters(ctx context.Context, versions []sr.Su
 		if v.Type != written.Type {
 			continue
 		}
-		c := keyConverter{v.ID, identityKeyConverter} // JSON and Protobuf identify their fields in the encoding
+		c := keyConverter{v.ID, identityKeyConverter} // JSON and Protobuf need no conversion, because their encodings identify the fields
 		if v.Type == sr.TypeAvro {
 			from, err1 := k.server.parseAvroSchema(ctx, written)
 			to, err2 := k.server.parseAvroSchema(ctx, v.Schema)

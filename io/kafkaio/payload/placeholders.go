@@ -46,7 +46,7 @@ func placeholderColumnsOf(row reflect.Type) (c placeholderColumns) {
 			t = t.Elem()
 		}
 		switch k := t.Kind(); {
-		case !f.IsExported(), k == reflect.Struct && f.Anonymous: // the fields of an embedded struct follow it
+		case !f.IsExported(), k == reflect.Struct && f.Anonymous: // VisibleFields lists an embedded struct's fields separately
 		case k == reflect.String, k == reflect.Slice, k == reflect.Map, k == reflect.Interface, k == reflect.Struct:
 			c = append(c, f)
 		}

@@ -18,7 +18,7 @@ func projectSchema(schema *avro.Schema, t reflect.Type) (*avro.Schema, error) {
 	switch {
 	case !p.dropped:
 		return schema, nil
-	case p.unmatched != nil: // skipping its column would leave a misspelled field zero
+	case p.unmatched != nil: // a misspelled field would silently stay zero if its column were dropped
 		return nil, p.unmatched
 	}
 	return root.Schema()

@@ -51,7 +51,7 @@ func cutMessageIndexes(b []byte, want []int) (rest []byte, same bool, err error)
 		return nil, false, errCorruptMessageIndex
 	}
 	b = b[size:]
-	if n == 0 { // short for the first message of the file
+	if n == 0 { // a count of 0 is shorthand for the first message type in the .proto file
 		return b, len(want) == 1 && want[0] == 0, nil
 	}
 	same = n == int64(len(want))

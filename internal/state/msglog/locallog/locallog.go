@@ -143,7 +143,7 @@ func (l *Log) Append(_ context.Context, entries []msglog.Entry) error {
 	defer batch.Close()
 	end, err := l.write(batch, entries)
 	if err == nil && l.o.FS != nil {
-		err = batch.SyncWait() // shared with concurrent appends
+		err = batch.SyncWait() // concurrent appends share one sync
 	}
 	if err != nil {
 		return err

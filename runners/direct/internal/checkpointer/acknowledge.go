@@ -94,7 +94,7 @@ func (d *directorySaver) acknowledgeUploadedCheckpoint(ctx context.Context) {
 			failed = true
 		}
 	}
-	if failed { // keep the checkpoint's ended splits, to retry the acknowledgement
+	if failed { // keep the checkpoint's finished splits, to retry the acknowledgement
 		ready--
 	}
 	d.unacknowledged = slices.Delete(d.unacknowledged, 0, ready)

@@ -158,7 +158,7 @@ func (d *directorySaver) buildManifest(x *scheduler.PendingCheckpoint, why check
 	for id, parts := range x.Stages {
 		head := d.Plan.Stages[id].Head
 		m.Stages = append(m.Stages, checkpointedStage(head.Name, parts.Tasks))
-		if why.final { // a finished job is never resumed, so the manifest needs neither unread nor ended splits
+		if why.final { // a finished job is never resumed, so the manifest omits unread and finished splits
 			parts.Unread = splits.UnreadSplits{Listed: parts.Unread.Listed}
 		}
 		if head.Class == model.Source {

@@ -69,7 +69,7 @@ type JobState struct {
 	Restored totals.ByTransform
 	// Commits tracks the commit progress of the sinks.
 	Commits               CommitTracker
-	unpublishedQuarantine map[uint64][]engine.QuarantinedElement // the elements of unpublished files, by file number (quarantine.go)
+	unpublishedQuarantine map[uint64][]engine.QuarantinedElement // elements of quarantine files not yet published, by file number (quarantine.go)
 }
 
 // Open opens the object store, and copies the checkpoint to restore, if any, into the state directory.

@@ -170,11 +170,11 @@ func (d *directorySaver) minWatermarkBySink(of func(*plan.Stage) model.Timestamp
 
 func (d *directorySaver) Sizes() []int64 {
 	sizes := make([]int64, len(d.Plan.Stages))
-	for _, cell := range d.cells { // immutable while the tasks run
+	for _, cell := range d.cells { // d.cells does not change while the tasks run
 		owner := cell.Name[:max(0, strings.LastIndexByte(cell.Name, '/'))]
 		stage := slices.IndexFunc(d.Plan.Stages, func(s *plan.Stage) bool { return s.Head.Name == owner })
 		if stage < 0 {
-			continue // negligible state for pending asynchronous calls
+			continue // this state holds only pending asynchronous calls, and its size is negligible
 		}
 		start := binary.BigEndian.AppendUint32(nil, cell.ID)
 		bytes, known := d.store.Size(start, binary.BigEndian.AppendUint32(nil, cell.ID+1))

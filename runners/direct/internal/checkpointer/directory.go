@@ -28,10 +28,10 @@ type directorySaver struct {
 	pendingOutputs
 	stats       checkpointStats
 	store       *checkpoint.Store
-	spill       spillStore          // the tasks' evicted state, in store
+	spill       spillStore          // access to the state that the tasks have evicted to d.store
 	restorePlan *compat.RestorePlan // maps the restored checkpoint to the plan
 
-	cellIDs       map[string]uint32 // cell numbers, by cell name
+	cellIDs       map[string]uint32 // numeric ID of each state, by state name
 	cells         []checkpoint.Cell
 	unloadedTasks []unloadedTask // tasks whose state is not loaded yet
 

@@ -95,7 +95,7 @@ func (d *directorySaver) runCheckpointLoop(stopped bool, done <-chan struct{}) e
 		return err
 	}
 	before := d.newest
-	if err := d.takeCheckpoint(checkpointPurpose{stop: true}, done); err != nil || d.newest == before { // the job finished in the meantime
+	if err := d.takeCheckpoint(checkpointPurpose{stop: true}, done); err != nil || d.newest == before { // if no checkpoint was taken, the job finished first
 		return err
 	}
 	return runners.ErrStopped
@@ -159,7 +159,7 @@ func (d *directorySaver) awaitTaskSnapshots(x *scheduler.PendingCheckpoint, done
 		case <-x.Done:
 			return true, nil
 		case <-done:
-			return isClosed(x.Done), nil // if x is done, the job ended cleanly and the checkpoint is complete
+			return isClosed(x.Done), nil // if x.Done is closed, the job ended cleanly and the checkpoint is complete
 		case <-timeout.C:
 			return false, fmt.Errorf("checkpoint %d: timed out after %v while waiting for %s", x.ID, d.Timeout, d.Steps.DescribeUnacknowledgedStages(x))
 		case <-long.C:

@@ -22,7 +22,7 @@ import (
 // a complete one.
 type memorySaver struct {
 	pendingOutputs
-	processed map[*model.Node][]source.Split // for sources that accept acknowledgements
+	processed map[*model.Node][]source.Split // split positions to acknowledge, for sources that accept acknowledgements
 }
 
 // ErrNoDirectory is returned for all requests to a job without a state directory.

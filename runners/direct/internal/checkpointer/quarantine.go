@@ -86,7 +86,7 @@ func (d *directorySaver) makeQuarantineDir() error {
 	}
 	for dir := d.quarantineDir(); dir != d.Dir && dir != d.FS.PathDir(dir); {
 		dir = d.FS.PathDir(dir)
-		if err := d.syncDir(dir); err != nil && !errors.Is(err, fs.ErrPermission) { // a job without permission cannot have changed the directory
+		if err := d.syncDir(dir); err != nil && !errors.Is(err, fs.ErrPermission) { // if permission is denied, the job cannot have changed the directory
 			return err
 		}
 	}
@@ -170,7 +170,7 @@ func (d *directorySaver) publishQuarantineFile(file uint64) error {
 		case errors.Is(err, fs.ErrNotExist):
 			err = d.FS.Rename(hidden, path)
 		case err != nil:
-		case bytes.Equal(there, ours): // a crash has left both names
+		case bytes.Equal(there, ours): // a crash left the file under both its hidden and its final name
 			err = d.FS.Remove(hidden)
 		default:
 			continue

@@ -128,7 +128,7 @@ func (h *JobState) restoreRemote(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	if notes != nil { // the previous owner may have uploaded a newer checkpoint meanwhile
+	if notes != nil { // the previous owner of the upload location may have uploaded a newer checkpoint
 		if from, err = s.findCompatibleCheckpoint(ctx); err != nil {
 			return err
 		}

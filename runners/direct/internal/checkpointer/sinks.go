@@ -32,10 +32,10 @@ type pendingOutputs struct {
 	// on restore, and never aborted.
 	pendingCommit map[*model.Node][]sink.Committable
 	commitFailed  map[*model.Node]bool           // sinks whose pending commit has failed
-	endedSplits   map[*model.Node][]source.Split // not yet acknowledged to their sources
+	endedSplits   map[*model.Node][]source.Split // finished splits that are not yet acknowledged to their sources
 
 	inboxes             inboxLogs
-	unwrittenQuarantine quarantineBuffer // quarantined elements
+	unwrittenQuarantine quarantineBuffer // quarantined elements not yet written to a file
 }
 
 func newPendingOutputs(h *JobState, a Attempt) pendingOutputs {
@@ -157,7 +157,7 @@ func (d *directorySaver) commitSink(ctx context.Context, m *checkpoint.Manifest,
 	switch outcome, missing := commit.Classify(err, commit.Attempt{First: lost != nil, AllowLoss: d.AllowDropped, Relocated: elsewhere}); outcome {
 	case commit.Lost:
 		if commit.MayFindOutputLater(err) {
-			err = missing // without the advice to look for it at this location
+			err = missing // omit the advice to look for the output at this location
 		}
 		if lost == nil {
 			lost = func() string { return d.deletedOutputMessage(m) }

@@ -9,20 +9,20 @@ import (
 
 // This file implements backpressure. Four resources are bounded:
 //
-//   - Mailboxes. While one is full, the tasks upstream of its stage are blocked.
-//   - Messages buffered during barrier alignment. They block only tasks that have sent their barrier, so the others
-//     can always send theirs.
+//   - Mailboxes. While a mailbox is full, the tasks upstream of its stage are blocked.
+//   - Messages buffered during barrier alignment. A full alignment buffer blocks only the upstream tasks that have
+//     already sent their barrier, so the remaining tasks can always send their barriers.
 //   - Asynchronous calls ([engine.Task.AsyncCapacity]). A task at its call capacity is saturated: it takes no messages and
 //     reads nothing. Its processing time is frozen too, because timers would emit elements. Checkpoints do not wait
 //     for calls, so a saturated task still consumes its input up to the barrier and buffers it as state. It is then
 //     overloaded. Until it has capacity again, upstream tasks send only barriers, so state does not grow with each
 //     checkpoint during a service outage.
-//   - Memory. A task evicts nothing from the time it freezes its state until a checkpoint with that state is
-//     durable, however many checkpoints fail meanwhile. If it goes over budget before then, it waits for the commit
-//     or, after a failure, for the next barrier. It still takes messages to reach that barrier. If it goes over
-//     budget while firing timers or closing windows, it pauses there ([engine.Task.Paused]). Side-input keys can be
-//     evicted only after a checkpoint. A task whose memory is full of modified keys requests a checkpoint and waits
-//     for its barrier.
+//   - Memory. A task evicts nothing from the time it freezes its state for a snapshot until a checkpoint with that
+//     state is durable, even if checkpoints fail meanwhile. If the task exceeds its budget before then, it waits for
+//     the checkpoint to commit or, after a failed checkpoint, for the next barrier. It still takes messages in order
+//     to reach that barrier. If it exceeds its budget while firing timers or closing windows, it pauses that work
+//     ([engine.Task.Paused]). Side-input keys can be evicted only after a checkpoint. A task whose memory is full of
+//     modified keys requests a checkpoint and waits for that checkpoint's barrier.
 
 // A taskLoad is a task's resource usage after its last step.
 type taskLoad struct {
@@ -159,7 +159,7 @@ func (s *Scheduler) updateMemoryUsage(t *taskState, r *stepResult) {
 	tooBig := m.resident > m.budget+m.budget/2
 	if tooBig && !t.load.farOverBudget {
 		t.stats.overBudgetCount++
-		if n := t.stats.overBudgetCount; n&(n-1) == 0 { // log with exponential backoff
+		if n := t.stats.overBudgetCount; n&(n-1) == 0 { // log only when the count is a power of two
 			s.cfg.Log.Warn("state exceeds its memory budget; the task waits until a checkpoint is durable; nothing is lost, and a larger -state-memory makes these waits rarer",
 				"transform", t.stage.Head.Name, "task", t.index, "takes", m.resident, "may take", m.budget, "times", n)
 		}

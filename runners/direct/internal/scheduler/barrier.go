@@ -40,7 +40,7 @@ type StageSnapshot struct {
 
 // A barrierState is a task's progress in the pending checkpoint.
 type barrierState struct {
-	injected   uint64 // the barrier to inject, because no message will deliver it
+	injected   uint64 // ID of a barrier that the scheduler must inject, because no message will deliver it
 	processed  bool
 	saving     bool   // the task has processed the barrier, and still has state to save
 	inputEnded bool   // the task's input has ended, so messages deliver no more barriers

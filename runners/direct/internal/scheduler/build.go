@@ -85,7 +85,7 @@ func (s *Scheduler) Build(from InitialStateProvider) (err error) {
 			cfg := s.taskConfig(ts)
 			cfg.Pool = pools.poolFor
 			t.Task, t.spillConfig, err = from.NewTask(cfg)
-			if t.Task != nil { // must be closed even after an error
+			if t.Task != nil { // register the task even after an error, so that it is closed
 				st.tasks = append(st.tasks, ts)
 				s.tasks = append(s.tasks, ts)
 			}
@@ -167,7 +167,7 @@ func (s *Scheduler) linkStages() {
 			}
 		}
 	}
-	for _, st := range slices.Backward(s.stages) { // they are in topological order
+	for _, st := range slices.Backward(s.stages) { // the stages are in topological order
 		seen := map[*stage]bool{}
 		for _, d := range st.downstream {
 			for _, b := range append([]*stage{d}, d.descendants...) {

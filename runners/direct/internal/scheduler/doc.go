@@ -6,8 +6,8 @@
 //
 //   - The [Scheduler] picks the next task. It keeps a taskState for each task under a single lock, which is held
 //     only briefly.
-//   - A worker executes the step without that lock. It receives a stepInput and returns a result. It never accesses
-//     a taskState, and the scheduler never accesses a running task.
+//   - A worker executes the step without that lock. It receives a stepInput and returns a stepResult. It never
+//     accesses a taskState, and the scheduler never accesses a running task.
 //
 // The checkpointer calls [Scheduler.StartCheckpoint] and receives a [TaskSnapshot] from each task. Reports come from [Scheduler.Stats],
 // which copies the scheduler's statistics. Queries read a task between two steps, through [Scheduler.VisitTask].

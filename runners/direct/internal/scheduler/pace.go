@@ -61,7 +61,7 @@ func DefaultStepLimits() env.Limits {
 // An elementCostEstimator estimates a stage's processing time per element, including the work that the element causes
 // downstream. Only the scheduler accesses its fields, except for batchLimit.
 type elementCostEstimator struct {
-	rows, time float64 // exponentially decayed sums over past steps
+	rows, time float64 // exponentially decayed sums of element counts and durations of scheduling steps
 	cost       float64 // estimated nanoseconds per element
 	// batchLimit is the maximum number of elements in a batch. Upstream tasks read it during their steps.
 	batchLimit atomic.Int64

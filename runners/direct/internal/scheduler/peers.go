@@ -31,7 +31,7 @@ func newSideInputPeerProgress(tasks int) *sideInputPeerProgress {
 
 // taskPeers implements [backend.Peers]: it exchanges a task's progress with the other tasks of its stage.
 type taskPeers struct {
-	sync.Mutex // for the task's own goroutines
+	sync.Mutex // synchronizes the task's own goroutines
 	shared     *sideInputPeerProgress
 	index      int
 }
@@ -50,7 +50,7 @@ func (p *taskPeers) Passed(cells uint32, interval int, end model.Timestamp) mode
 			*n = windowExpiryBound{interval, end, n.end}
 		case i == p.index:
 			n.end = end
-		case n.interval > interval: // the peer is one barrier ahead of the caller, and that checkpoint needs the older windows
+		case n.interval > interval: // the peer is one barrier ahead, and the caller's next checkpoint needs the older windows
 			others = min(others, n.before)
 		default:
 			others = min(others, n.end)

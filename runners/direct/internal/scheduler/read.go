@@ -56,7 +56,7 @@ func (t *task) reportSplitProgress(status source.Status) (resumeAfter time.Durat
 		verdict, err := t.splits.KeepOrReturnProbedSplit(t.Task, t.index)
 		t.probing = verdict == splits.ProbeInconclusive
 		switch {
-		case err != nil || verdict == splits.ProbeSplitReturned: // the resume delay applied only to the returned split
+		case err != nil || verdict == splits.ProbeSplitReturned: // the resume delay no longer applies once the split is given back
 			return 0, err
 		case t.probing:
 			return status.ResumeAfter, nil

@@ -22,32 +22,32 @@ import (
 // in-flight elements are processed before more are read.
 type Scheduler struct {
 	cfg         Config
-	scripted    bool // a scripted source sets the time
-	timeBounded bool // steps are bounded by time
+	scripted    bool // a scripted test source controls processing time
+	timeBounded bool // scheduling steps are limited by elapsed time
 
 	mu   sync.Mutex // guards the fields below, and all stages and task states
 	cond sync.Cond
 
 	stages           []*stage
-	tasks            []*taskState // of all stages
+	tasks            []*taskState // the tasks of all stages
 	ready            readyQueue
-	lockstep         []*taskState // run only when no other task is runnable
+	lockstep         []*taskState // tasks of scripted test sources, which run only when no other task is runnable
 	seq              uint64
 	runningSteps     int
 	unfinishedTasks  int // tasks that are not finished
-	overloaded       int // tasks that have accepted elements beyond their call capacity
+	overloaded       int // number of tasks that have accepted elements beyond their asynchronous call capacity
 	memory           memoryPool
 	checkpointNeeded chan struct{} // see CheckpointNeeded
 
 	err                       error
 	stopping                  bool
-	draining                  bool          // if stopping is set, treat the input as ended
+	draining                  bool          // when stopping, treat the input as ended
 	backlogRead               chan struct{} // see ReadBacklog
 	sourceStoppedEarly        bool          // a source was stopped before its end
 	boundedSourceStoppedEarly bool          // a bounded source was stopped before its end
 
 	now          model.Timestamp
-	scriptTarget model.Timestamp // the time to which a script advances, timer by timer
+	scriptTarget model.Timestamp // the processing time that a test script has requested; reached one timer at a time
 	timer        env.Timer
 	timerAt      model.Timestamp
 
@@ -96,15 +96,15 @@ type taskState struct {
 	state         schedulingState
 	finished      bool
 	mailbox       mailbox
-	messageBuffer []engine.Message // reused buffer for the messages of a step
+	messageBuffer []engine.Message // reused buffer for the messages of a scheduling step
 
 	// Wake-up conditions (time.go).
-	wakeAt      model.Timestamp // processing time
+	wakeAt      model.Timestamp // processing time at which the task must be woken
 	parked      bool            // a source task that sleeps until woken
 	timer       env.Timer       // wakes the parked task
 	needsSplits bool            // a source task that waits for splits
-	woken       bool            // a reader has signaled new input since the last step began
-	hasResults  bool            // an asynchronous operator has produced results since the last step began
+	woken       bool            // a reader has signaled new input since the task's last scheduling step began
+	hasResults  bool            // an asynchronous operator has produced results since the last scheduling step began
 	progress    watermarkRateTracker
 	backlogged  bool // a drain is waiting for the task to read its backlog
 	discovery   discoveryWatermarks
@@ -134,7 +134,7 @@ func (s *Scheduler) markAllRunnable() {
 	defer s.mu.Unlock()
 	s.linkStages()
 	if s.scripted {
-		s.now = 0 // scripts begin at the epoch
+		s.now = 0 // test scripts begin at the Unix epoch
 	}
 	for _, t := range s.tasks {
 		s.unfinishedTasks++
@@ -152,7 +152,7 @@ func (s *Scheduler) markAllRunnable() {
 	}
 	if !s.scripted {
 		s.processingTime()
-		s.wakeDueTasks() // tasks that waited for a processing time at the checkpoint
+		s.wakeDueTasks() // wake restored tasks whose processing-time timers are already due
 	}
 }
 
@@ -450,7 +450,7 @@ func (s *Scheduler) Fail(err error) {
 
 func (s *Scheduler) fail(err error) {
 	if !s.hasEnded() {
-		s.err = cmp.Or(context.Cause(s.cfg.Context), err) // prefer the cause of a cancellation to the errors that it provokes
+		s.err = cmp.Or(context.Cause(s.cfg.Context), err) // prefer the cause of a cancellation to the errors that result from it
 		s.cfg.Cancel(s.err)
 	}
 	s.cond.Broadcast()

@@ -120,7 +120,7 @@ func (b backend) Run(ctx context.Context, p *model.Pipeline) (runners.Report, er
 	if err := b.check(p); err != nil {
 		return cli.WaitForJob(nil, err)
 	}
-	if b.Engine.Launch != nil { // a launched worker has the flags of the process that serves the status
+	if b.Engine.Launch != nil { // a launched worker inherits the flags of its parent process, which already serves the status page
 		b.Status = ""
 	}
 	switch {

@@ -80,7 +80,7 @@ const (
 	barsTop    = 100
 	longestBar = 620
 	barHeight  = 14
-	barStep    = 16 // distance between the bars of one query
+	barStep    = 16 // distance between adjacent bars of the same query
 	queryGap   = 10
 )
 

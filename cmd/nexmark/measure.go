@@ -20,7 +20,7 @@ func measure(ctx context.Context, o options) (report, error) {
 		return report{}, err
 	}
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(o.config.Parallelism))
-	if o.memProfile == "" { // match a program that does not link memory profiling
+	if o.memProfile == "" { // disable heap sampling, as in a program that is built without memory profiling
 		runtime.MemProfileRate = 0
 	}
 	stopProfile, err := startCPUProfile(o.cpuProfile)
@@ -104,7 +104,7 @@ func usageSince(before resourceUsage) (resourceUsage, error) {
 	if engine.cpu > before.cpu {
 		used.cpu += engine.cpu - before.cpu
 	}
-	if engine.maxRSS > before.maxRSS { // otherwise the peak belongs to an earlier compiler process
+	if engine.maxRSS > before.maxRSS { // otherwise the peak RSS is that of an earlier child process, the compiler
 		used.maxRSS = max(used.maxRSS, engine.maxRSS)
 	}
 	return used, errors.Join(err, engineErr)

@@ -176,7 +176,7 @@ func (o Options) Configure(given map[string]bool, _ []string) error {
 	case *o.Restart != nil && !noRestart && !durable:
 		return errors.New("-restart needs -state-dir: without a checkpoint to resume from, the failed attempt's output would be duplicated")
 	}
-	ClearDefaults(o.unusedOptions(), given) // so that only options from the command line cause a warning
+	ClearDefaults(o.unusedOptions(), given) // clear defaults, so that an unused option causes a warning only if it was on the command line
 	return nil
 }
 

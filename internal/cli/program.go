@@ -78,14 +78,14 @@ func (p *Program) Run(args []string, stdout, stderr io.Writer) int {
 		return ExitUsage
 	}
 	given, yields, err := parseFlags(fs, fixed, yielding, args, p.Backend.Role().Runner)
-	if errors.Is(err, flag.ErrHelp) { // a FlagSet with ExitOnError has exited
+	if errors.Is(err, flag.ErrHelp) { // with ExitOnError, the flag package would already have exited
 		return ExitOK
 	} else if err != nil {
 		return ExitUsage
 	}
 	logger := p.logger(stderr, p.level)
 	fail := func(code int, err error) int {
-		if p.logJSON { // one line, whatever -log-level is
+		if p.logJSON { // log the error as one JSON line, regardless of -log-level
 			p.logger(stderr, slog.LevelError).Error("the program failed", "error", err.Error())
 		} else {
 			fmt.Fprintln(stderr, err)
@@ -104,7 +104,7 @@ func (p *Program) Run(args []string, stdout, stderr io.Writer) int {
 	if err != nil {
 		return fail(ExitUsage, err)
 	}
-	if err := checkMisplacedFlags(fs, args, yields); err != nil { // the program may read that argument itself
+	if err := checkMisplacedFlags(fs, args, yields); err != nil { // only warn, because the program may read the misplaced flag itself
 		logger.Warn(err.Error())
 	}
 	var pipeline model.Pipeline
@@ -224,7 +224,7 @@ func (p *Program) reportProgress(role Role, logger *slog.Logger) {
 		*o.Progress = nil
 	case *o.Progress == nil:
 		*o.Progress = func(r runners.Report) {
-			if role.Runner != Kafka || r.Member != nil { // a Kafka worker has nothing to report before it joins
+			if role.Runner != Kafka || r.Member != nil { // a Kafka worker has nothing to report until it joins the consumer group
 				logger.Info("progress", "report", r.String())
 			}
 		}

@@ -44,7 +44,7 @@ func printUsage(fs *flag.FlagSet, flags map[string]flag.Flag, runner string) {
 		section.SetOutput(w)
 		var names []string
 		for name := range strings.FieldsSeq(topic.flags) {
-			if f, ok := flags[name]; ok && fs.Lookup(f.Name) == nil { // otherwise the program's usage has shown it
+			if f, ok := flags[name]; ok && fs.Lookup(f.Name) == nil { // skip flags defined in fs, which the program's usage message already lists
 				section.Var(f.Value, f.Name, f.Usage)
 				section.Lookup(f.Name).DefValue, names = f.DefValue, append(names, f.Name)
 			}

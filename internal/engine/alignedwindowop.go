@@ -20,7 +20,7 @@ import (
 type alignedWindowOp struct {
 	op       *Op
 	strategy windowLifetime
-	slicing  model.SlicingWindowFn // nil: a window is its own slice
+	slicing  model.SlicingWindowFn // nil if windows are not divided into slices
 	acc      aggregator
 	ports    []portHandler
 
@@ -28,7 +28,7 @@ type alignedWindowOp struct {
 	// groupWatermarks holds, per key group, the watermark up to which windows have fired. It is nil unless key groups are
 	// at different watermarks (see alignedwindowoppartial.go).
 	groupWatermarks   []model.Timestamp
-	maxGroupWatermark model.Timestamp  // highest value in groupWatermarks; elements must not be processed at a lower one
+	maxGroupWatermark model.Timestamp  // maximum of groupWatermarks; no element may be processed at a lower watermark
 	lastFiredEnd      model.Timestamp  // end of the last window that fired for all keys
 	unfiredSlices     *backend.Windows // accumulators of unfired slices
 	firedWindows      *backend.Windows // state kept for late panes, as firedWindowValues
@@ -273,7 +273,7 @@ func (g *alignedWindowOp) fireLatePane(w model.Window, row *slowPathRecord) {
 		g.expiring.add(g.strategy.Expiry(w), w)
 	}
 	i := addRecordToTable(g.firedWindows, t, row, initFiredAccumulator)
-	if g.op.task.checkStoreFailure() { // the pane would miss earlier elements
+	if g.op.task.checkStoreFailure() { // after a failed state read, the pane would lack earlier elements
 		return
 	}
 	values := t.Values.(*firedWindowValues)
@@ -445,7 +445,7 @@ func (g *alignedWindowOp) fireOnTimePanes(w model.Window, t *backend.Table, orde
 	}
 	accs := t.Values.(backend.AccumulatorSlab)
 	pane := model.Pane{Timing: model.OnTime, First: true, Last: keep == nil}
-	if keep == nil && g.canFireBatched(t) { // a result may alias an accumulator that is retained for late panes
+	if keep == nil && g.canFireBatched(t) { // no batching if accumulators are kept for late panes, because a result may alias one
 		g.fireBatched(w, pane, t, order)
 		return
 	}

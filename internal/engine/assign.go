@@ -39,7 +39,7 @@ func newWindowAssigner(w *model.Windowing) *windowAssigner {
 	}
 	if !a.preassigned {
 		a.slicing = slicingWindowFnOf(w)
-		if _, ok := a.fn.(windowing.Sessions); ok && !canUseAlignedWindowOp(w) { // combiner lifting needs consecutive elements that share a window
+		if _, ok := a.fn.(windowing.Sessions); ok && !canUseAlignedWindowOp(w) { // combiner lifting only works if consecutive elements share a window
 			a.sessionGap = a.fn.AssignWindows(nil, 0)[0].End
 		}
 	}

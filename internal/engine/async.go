@@ -77,7 +77,7 @@ func (t *Task) Settle() error {
 
 func (t *Task) emitAsyncResults() {
 	defer t.recover()
-	if t.readSinceWatermark > 0 && !t.awaitingAsync { // the watermark waits for the rest of the batch
+	if t.readSinceWatermark > 0 && !t.awaitingAsync { // do not emit a watermark until the rest of the source batch has been read
 		t.emitPendingResults()
 		return
 	}

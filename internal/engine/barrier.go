@@ -217,7 +217,7 @@ func (t *Task) Restore(watermark, out, now model.Timestamp) {
 // it inherited. The callback returns the checkpointed watermark of a key group. AlignWatermark must be called after
 // Restore, at a point where the task is allowed to emit elements.
 func (t *Task) AlignWatermark(watermark model.Timestamp, reached func(group int) model.Timestamp) error {
-	if g, ok := t.receiver.(*alignedWindowOp); ok && g.sharesSlices() { // otherwise fired windows leave no state that could fire again
+	if g, ok := t.receiver.(*alignedWindowOp); ok && g.sharesSlices() { // only shared slices outlive a fired window and could make it fire again
 		g.groupWatermarks = make([]model.Timestamp, t.cfg.KeyGroups)
 		for group := range g.groupWatermarks {
 			g.groupWatermarks[group] = reached(group)

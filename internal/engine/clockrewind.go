@@ -87,7 +87,7 @@ func (g *triggerOp) rewindTriggers(c *model.TriggerContext, offset time.Duration
 	if !cell.Finished && g.hasDeadlineAt(c, cell.At) {
 		cell.At = shiftBack(cell.At, offset)
 		if t, ok := c.Trigger().(triggers.AfterProcessingTime); ok && t.Align > 0 {
-			count := cell.Count // the shifted time is no longer a multiple of Align, so restart the delay
+			count := cell.Count // restart the delay, because the shifted time is no longer a multiple of Align
 			cell.Count = 0
 			t.OnElement(c)
 			cell.Count = count

@@ -14,18 +14,18 @@
 //  2. To resume from a checkpoint: load the [backend.Store], then call [Task.Restore] with the times in the
 //     [Snapshot]. If the clock was ahead when the snapshot was taken, also call [Task.RewindClock].
 //  3. [Task.Begin].
-//  4. Any number of steps. An exchange task gets batches through [Task.Receive], and watermarks either in the
-//     messages or through [Task.Advance]. A source task gets splits through [Task.AddSplit] and reads them in
-//     [Task.Poll]. Both get the processing time through [Task.AdvanceProcessingTime], no later than
-//     [Task.NextProcessingTime]. If Config.Ready is set, the runner calls [Task.Settle] in every step, schedules a
-//     step when an [AsyncOperator] calls Ready, and applies backpressure according to [Task.AsyncCapacity]. Otherwise
-//     every step blocks until the asynchronous results arrive.
+//  4. Any number of scheduling steps. A task downstream of a shuffle gets batches through [Task.Receive], and
+//     watermarks either in the received messages or through [Task.Advance]. A source task gets splits through
+//     [Task.AddSplit] and reads them in [Task.Poll]. Both kinds of task get the processing time through
+//     [Task.AdvanceProcessingTime], no later than [Task.NextProcessingTime]. If Config.Ready is set, the runner calls
+//     [Task.Settle] in every step, schedules a step when an [AsyncOperator] calls Ready, and applies backpressure
+//     according to [Task.AsyncCapacity]. Otherwise every step blocks until the asynchronous results arrive.
 //  5. After each step, the runner drains [Task.Outbox] and delivers each [Message], preserving the order between
 //     each pair of tasks. Ownership of a batch passes to the runner and then to the receiving task. A [BatchCoder]
 //     encodes batches for other processes.
 //  6. For a checkpoint, a barrier arrives in messages or through [Task.InjectBarrier]. The runner then takes the
 //     [Task.Snapshot], calls the store's Save until it completes, and persists the store's Changes. Sink
-//     transactions are committed once all of this is durable.
+//     transactions are committed once the snapshot and the changes are durable.
 //  7. [Task.Close], exactly once. After an error, no other method may be called.
 //
 // A runner that tracks watermarks itself must not let the output watermark pass [Task.Hold], and need not advance

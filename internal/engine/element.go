@@ -122,7 +122,7 @@ func validateAssignment(w *model.Windowing, ws []model.Window, t model.Timestamp
 	}
 	held := min(max(t, model.MinTimestamp), model.MaxTimestamp-1) // clamped as documented in package windowing
 	for i, win := range ws {
-		const few = 8 // from this index on, a window is compared only with the one before it
+		const few = 8 // beyond this many windows, only adjacent windows are checked for duplicates
 		wrong := ""
 		switch {
 		case !win.Contains(held):

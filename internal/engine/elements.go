@@ -98,7 +98,7 @@ func (o *Op) isBatchedToEndOfStage() bool {
 			return false
 		}
 	}
-	return !o.QuarantineEnabled() && o.emitsBatches() // a poison filter may become active at any time
+	return !o.QuarantineEnabled() && o.emitsBatches() // a quarantine filter, which needs single elements, may become active at any time
 }
 
 // element returns the element most recently passed to user code. The value is nil if the code received a batch and
@@ -149,7 +149,7 @@ func (o *Op) batchPollFunc(r untypedReader, e *Elements, f fillFunc, read pollFu
 				o.Counts.Read += int64(n)
 				e.Times = e.Times[:n]
 				o.emitBatch(e)
-				o.task.cursor.op = nil // attribute later panics to the reader
+				o.task.cursor.op = nil // attribute later panics to the source reader
 			}
 			if left -= n; left == 0 || n == 0 || n < room && !bounded || st != (source.Status{}) || err != nil || o.Failed() {
 				return st, err
@@ -167,7 +167,7 @@ func (o *Op) enableBatchWrites(write func(values any, m *sink.Metas) error) {
 	if !w.Assigned && !isGlobalWindowFn(w.Strategy.Windows) { // each element needs its own window assignment
 		return
 	}
-	if o.QuarantineEnabled() { // WriteAll need not identify the element on which it fails
+	if o.QuarantineEnabled() { // quarantining needs the failed element, which WriteAll may not identify
 		return
 	}
 	var run Elements

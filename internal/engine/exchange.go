@@ -101,7 +101,7 @@ func batchWithCapacity[R any](o *exchangeOutput[R], task int, b *Records[R]) *Re
 func (l *exchangeWriter) growOrSend(task int, rows any, n int, updates *Updates) bool {
 	limit := l.batchLimit()
 	if l.task.update != 0 && updates.last == l.task.update || l.traced {
-		limit = 2 * n // an atomic update stays in one batch, and so do the records of a traced element
+		limit = 2 * n // grow, to keep an atomic update or the records of a traced element in one batch
 	}
 	if n >= limit {
 		l.send(task, model.MinTimestamp, false)

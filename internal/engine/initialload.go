@@ -33,7 +33,7 @@ func (t *Task) hasFinishedInitialLoad() bool {
 			}
 		}
 		if t.floor < model.MaxTimestamp || len(t.readers) == 0 && !t.expectsMoreSplits {
-			return false // more splits may follow, or the end-of-input message will signal it
+			return false // either more splits may follow, or the end-of-input message will report that the load is finished
 		}
 		return t.hasEmittedInitialAsyncResults()
 	}

@@ -89,7 +89,7 @@ const (
 type sampleProbe struct {
 	task                        *Task
 	sampler                     Sampler
-	samplesLeft, keySamplesLeft int // remaining samples in this interval, of all keys and of the selected one
+	samplesLeft, keySamplesLeft int // samples still allowed in this interval: for any key, and for the selected key
 	refillAt                    model.Timestamp
 }
 

@@ -28,7 +28,7 @@ func intervalJoinReceiver[K comparable, A, B, O any](s *IntervalJoinSpec[K, A, B
 	j.sides[1] = newIntervalJoinSide(op, "right", s.Before, sliceLength(s.Before, s.After), listValueKind[B](), newSliceTable[K, B])
 	next := Tee[O](outs[0])
 	meta := model.Meta{Window: model.GlobalWindow, Pane: model.NoPane}
-	var row model.KV[K, A] // for errors
+	var row model.KV[K, A] // the current left element, for error messages
 	var out O
 	pair := func(at model.Timestamp, k *K, a *A, b *B) {
 		meta.Timestamp = at
@@ -296,7 +296,7 @@ type intervalJoinSide struct {
 	// maxMatchOffset is the maximum amount by which the timestamp of a match may exceed the timestamp of an element on
 	// this side. It is negative if all matches precede the element.
 	maxMatchOffset time.Duration
-	size           time.Duration // length of new time slices, until there are maxSlices of them
+	size           time.Duration // length of new time slices, while fewer than maxSlices slices have this length
 	slices         *backend.Windows
 	// lengths groups the time slices by length. A slice can be longer than the size field if the watermark lags far
 	// behind the elements, as when reading a file, or if an earlier pipeline version created the slice.
@@ -422,7 +422,7 @@ func (s *intervalJoinSide) dropExpiredSlices(watermark model.Timestamp) {
 // Receive implements [Receiver].
 func (j *intervalJoin) Receive(port int, batch any) {
 	j.rows[port](batch)
-	j.evictExcess() // lookups load keys even for elements that are not stored
+	j.evictExcess() // looking up matches loads spilled keys, even if the element itself is not stored
 	j.op.preloadSpilledState()
 }
 

@@ -53,7 +53,7 @@ func IsolateTransform(ctx context.Context, n *model.Node, tracer Tracer) (*Isola
 		x.inputs = append(x.inputs, isolatedInput{x.sender.newSenderTrace(model.Consumer{Node: &head, Port: port}, fusedOp{op, emit}), reflect.ValueOf(emit)})
 	}
 	if err := receiver.Begin(); err != nil {
-		_ = receiver.Close() // the first error is the cause
+		_ = receiver.Close() // ignore the Close error, because the Begin error is the root cause
 		return nil, err
 	}
 	return x, nil

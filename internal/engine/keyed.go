@@ -41,7 +41,7 @@ func (e *KeyedElement[K, V]) keyAndValue() (key, part any) { return e.Key, model
 
 // A KeyedFiring describes a timer firing or a window expiration.
 type KeyedFiring struct {
-	Timer  string // "" if the window expires
+	Timer  string // timer name; "" for a window expiration
 	Tag    string
 	At     model.Timestamp
 	keys   backend.Keys

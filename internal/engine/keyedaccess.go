@@ -77,7 +77,7 @@ func (a *keyedAccess) SetTimer(i int, tag string, s binding.TimerSetting) error 
 	g := (*keyedOp)(a)
 	h := &g.mutableTimersAndTTLs(c.w).timers[spec.Clock]
 	holds := s.HasOutput && (spec.Clock == binding.ProcessingTime || s.Output < s.At) &&
-		c.w.window.End > a.op.Watermark() // otherwise the output is late regardless of a hold
+		c.w.window.End > a.op.Watermark() // after the window's end, the output is late even with a watermark hold
 	if j := h.find(i, tag); j >= 0 {
 		old := h.remove(j)
 		switch {

@@ -22,7 +22,7 @@ func (g *keyedOp) trackCallbackStateChanges(w *keyedWindow) {
 // Unwatch implements [backend.JournalCodec]. It stops tracking changes to a key.
 func (e keyedCodec) Unwatch(k backend.Entry) {
 	if e.largeKeyJournals.Unwatch(k); !e.isTracking() {
-		e.g.frame.TrackChanges(nil) // trackCallbackStateChanges is no longer called
+		e.g.frame.TrackChanges(nil) // stop recording changes, because trackCallbackStateChanges will no longer collect them
 	}
 }
 
@@ -57,7 +57,7 @@ func (g *keyedOp) discardWindow(n backend.Entry) { g.freeWindow(g.windows.at(n))
 func (e keyedCodec) JournalDecoderFor(history []*schema.Schema) (_ backend.JournalDecoder, err error) {
 	g, places := e.g, e.currentMapping
 	if history != nil {
-		if places, err = e.mappingFrom(history, new(schema.Upgrade)); err != nil { // From has already recorded the schema differences
+		if places, err = e.mappingFrom(history, new(schema.Upgrade)); err != nil { // discard the schema differences, which the From method has already recorded
 			return nil, err
 		}
 	}

@@ -33,7 +33,7 @@ type keyedOp struct {
 	windows           keyedWindows
 	unstoredWindow    backend.Entry // window not yet added to its key's list, or 0
 	openWindowCount   int           // number of open windows
-	timersPastHorizon int           // number of timers fired past the effective end of an unbounded window
+	timersPastHorizon int           // number of timers fired past the horizon, the effective end of an unbounded window
 	due               [2]keyQueue   // by clock
 	holds             timerHoldQueue
 
@@ -221,7 +221,7 @@ func (g *keyedOp) fireDueTimers(w *keyedWindow) {
 	if r == nil || r.timers[binding.EventTime].earliestTime() > g.watermark && r.timers[binding.ProcessingTime].earliestTime() > g.now {
 		return
 	}
-	limit := maxTimerFirings + len(r.timers[0].items) + len(r.timers[1].items) // maximum firings at one timestamp
+	limit := maxTimerFirings + len(r.timers[0].items) + len(r.timers[1].items) // maximum number of timer firings at one timestamp
 	var at model.Timestamp
 	for n := 0; !g.op.Failed(); n++ {
 		clock := binding.EventTime

@@ -64,7 +64,7 @@ func (g *keyedOp) addTimerHold(clock int, t *timer) {
 func (g *keyedOp) isLiveHold(e *queueEntry[holdingTimer]) bool {
 	w := g.windows.find(e.payload.k, e.window)
 	if w == nil && g.call.w != nil && e.payload.k == g.call.k && g.call.w.window == e.window {
-		w = g.call.w // not stored yet
+		w = g.call.w // the current call's window is not in its key's window list yet
 	}
 	if w == nil {
 		return false

@@ -146,14 +146,14 @@ func (g *keyedOp) expireUnboundedWindows() {
 			g.expiryCursor, paused = k+1, g.op.shouldPause()
 			return !g.op.Failed() && !paused
 		})
-		if g.evictExcess(); paused { // tombstones of removed keys also use memory
+		if g.evictExcess(); paused { // evict even though keys were only removed, because their tombstones use memory
 			return
 		}
 		if g.expiryCursor = 0; g.op.shouldPause() {
 			return
 		}
 	}
-	if !g.op.Failed() && g.onExpiry == nil { // no callback needs the spilled keys
+	if !g.op.Failed() && g.onExpiry == nil { // without an expiry callback, spilled keys can be deleted without being loaded
 		g.keys.DeleteSpilled()
 	}
 }

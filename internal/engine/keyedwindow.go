@@ -181,7 +181,7 @@ func (g *keyedOp) findOrMergeWindow(w model.Window) *keyedWindow {
 		o = g.windows.at(g.windows.openWindows(k)[i])
 	}
 	switch {
-	case g.strategy.Expiry(o.window) > g.watermark: // perhaps because it was merged with an open window
+	case g.strategy.Expiry(o.window) > g.watermark: // the window is live, perhaps because it was merged with an open window
 		return o
 	case g.isInKeyWindowList(o):
 		g.detachWindow(o)

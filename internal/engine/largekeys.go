@@ -19,13 +19,13 @@ import (
 
 // Journal record types. Each record starts with one of these bytes.
 const (
-	recordRemoved  = iota // bounds: the window was removed
-	recordDetached        // bounds: the window is detached until a recordMoved gives it new bounds
-	recordSmall           // a window with its collections; replaces any window with the same bounds
-	recordBig             // a window header; keeps the collections of any window with the same bounds
-	recordMoved           // a window header; takes the collections of the oldest detached window
-	recordClear           // collection index: clears that collection in the window of the last header
-	recordChunk           // collection index, number of values in four bytes, chunk as a []byte
+	recordRemoved  = iota // followed by the bounds of a removed window
+	recordDetached        // followed by the bounds of a window that is detached until a recordMoved gives it new bounds
+	recordSmall           // followed by a window and its collections, which replace any window with the same bounds
+	recordBig             // followed by a window header; any window with the same bounds keeps its collections
+	recordMoved           // followed by a window header; the window takes the collections of the oldest detached window
+	recordClear           // followed by the index of a collection to clear, in the window of the last header
+	recordChunk           // followed by a collection index, a four-byte value count, and the chunk as a []byte
 )
 
 // A chunkedStateOwner is an operator whose windows have collections that can be saved in chunks. Windows are identified by number.
@@ -65,7 +65,7 @@ type largeKey struct {
 	// These totals estimate the key's size: the total size of the windows that are saved in chunks, plus the average size
 	// of a small window times the number of small windows.
 	bigWindows, bigBytes     int
-	smallWindows, smallBytes int // totals over all small windows ever written
+	smallWindows, smallBytes int // count and total size of all small windows ever written
 }
 
 type modifiedWindow struct {
@@ -318,7 +318,7 @@ func (l *largeKeyJournals) writeCollectionChanges(w *backend.JournalChunkWriter,
 	if values == 0 {
 		return nil
 	}
-	limit := values // reduced after an oversized chunk
+	limit := values // maximum values per chunk; reduced after an oversized chunk
 	for _, span := range log.DrainSpans(end) {
 		for span.From < span.To {
 			// Limit the number of values so that this part of the collection fills about an eighth of a journal chunk,
@@ -374,7 +374,7 @@ func (l *largeKeyJournals) estimateSize(b *chunkedWindow, n backend.Entry) {
 // measureCollection returns the number of values in a collection and the position after the last one.
 func (l *largeKeyJournals) measureCollection(n backend.Entry, column int) (values int, end int64) {
 	l.piece = binding.ChunkRequest{}
-	_, _ = l.owner.appendCollectionChunk(nil, n, column, &l.piece) // cannot fail: measuring encodes nothing
+	_, _ = l.owner.appendCollectionChunk(nil, n, column, &l.piece) // cannot fail, because an empty request encodes no values
 	return l.piece.Count, l.piece.To
 }
 

@@ -27,7 +27,7 @@ type liftedCombiner[K comparable, V, A any] struct {
 
 	open             []*liftedWindow[K, A] // buffered windows, in order of creation
 	current          *liftedWindow[K, A]
-	recent           [256]*liftedWindow[K, A] // direct-mapped cache of open, indexed by windowHash
+	recent           [256]*liftedWindow[K, A] // direct-mapped cache of the buffered windows, indexed by windowHash
 	accumulatorCount int
 	free             []*liftedWindow[K, A]
 

@@ -29,7 +29,7 @@ type Op struct {
 	flush             func()
 	close             func() error
 	async             AsyncOperator
-	loadChecked       bool // loadChecked and newestInitialCall are used only by hasEmittedInitialAsyncResults
+	loadChecked       bool // hasEmittedInitialAsyncResults has set newestInitialCall
 	newestInitialCall uint64
 	// inFlight holds the elements whose results are outstanding, during checkpoint and restore only. It is nil if
 	// every step waits for all results.
@@ -130,7 +130,7 @@ func (o *Op) OnPrepare(shard sink.Shard, f func() ([]byte, error)) { o.shard, o.
 
 // Fail fails the task with an error that user code returned for element v. Only the first error is kept.
 func (o *Op) Fail(m *model.Meta, v any, err error) {
-	o.collector.flush()             // an earlier element may fail downstream
+	o.collector.flush()             // flush first: if an earlier, buffered element fails downstream, its error takes precedence
 	if !o.SideInputLookupFailed() { // a failed side input lookup is the root cause and takes precedence
 		o.task.err = o.userError(m, v, err)
 	}

@@ -48,7 +48,7 @@ type interruptedWatermarkAdvance struct {
 	requested                  bool // the runner called YieldToBarrier
 	yielded                    bool // the task has yielded but not yet processed the barrier
 	progress                   PartialWatermarkAdvance
-	ended                      bool // the input ended while yielding
+	ended                      bool // the input ended while the advance was interrupted
 	mustFinishWatermarkAdvance bool // the watermark advance must complete before the next message
 	timersDue                  bool // processing time advanced, but some due timers have not fired
 }
@@ -107,7 +107,7 @@ func (t *Task) pauseAgainAfterBarrier() {
 // that had finished firing, At must be their watermark and Fired must equal End. The task starts paused, and advances
 // to the given watermark when the runner resumes it.
 func (t *Task) RestoreMidWatermarkAdvance(groups []PartialWatermarkAdvance, watermark, out, now model.Timestamp) {
-	if _, yields := t.receiver.(interruptibleReceiver); !yields { // an upgrade gave the name to a different transform
+	if _, yields := t.receiver.(interruptibleReceiver); !yields { // after an upgrade, the saved name belongs to a different kind of transform
 		t.Restore(watermark, out, now)
 		return
 	}

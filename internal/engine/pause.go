@@ -11,9 +11,9 @@ package engine
 // pauseState records whether a task may pause and, if it has paused, its remaining work.
 type pauseState struct {
 	allowed             bool // the runner called AllowPauses
-	barrierPending      bool // a barrier is approaching the task
-	inResumableCall     bool // the receiver is firing due work, and may pause
-	work                int  // due keys processed in this step
+	barrierPending      bool // a checkpoint barrier is on its way to the task
+	inResumableCall     bool // the receiver is firing due windows or timers, and may pause
+	work                int  // number of keys whose due windows or timers were processed in this scheduling step
 	workAtLastTimeCheck int  // value of work at the last call of Config.StepTooLong
 
 	paused   bool

@@ -205,7 +205,7 @@ func (t *Task) readFromSplit(r *openSplit, limit int) (st source.Status, err err
 		t.recordSourcePosition(t.poison.quarantined[known:], r, position)
 		some := t.head.Counts.Read > read
 		if some {
-			t.cfg.Observe = nil // the runner times the batch as a whole
+			t.cfg.Observe = nil // report no more timing events, because the runner times the batch as a whole
 		}
 		if st.Done || st.ResumeAfter > 0 || !some && !bounded {
 			break
@@ -219,7 +219,7 @@ func (t *Task) recordSourcePosition(elements []QuarantinedElement, r *openSplit,
 	for i := range elements {
 		a := &elements[i]
 		a.Source, a.Split, a.Next = t.cfg.Stage.Head.Name, r.id, r.Position().Position
-		if r.Progress().Done > position { // otherwise the reader does not report progress
+		if r.Progress().Done > position { // if Done did not advance, the reader does not report positions
 			a.Position = position
 		}
 	}

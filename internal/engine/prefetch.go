@@ -115,7 +115,7 @@ func (s *intervalJoinSide) prefetch(l *prefetcher, from, to model.Timestamp) {
 			if t.HasSpilledKeys() {
 				l.checksum = t.PrefetchStored(l.nonResident)
 			}
-			if t.Len() > cpuCachedKeys/8 { // several slices share the caches, and lists are large
+			if t.Len() > cpuCachedKeys/8 { // a lower threshold, because several time slices share the CPU caches and their lists are large
 				entries := l.prefetchKeys(t)
 				l.checksum = backend.PrefetchSlab(t.Values, entries) + s.prefetchChunks(t.Values, entries)
 			}

@@ -154,7 +154,7 @@ func (g *triggerOp) recomputeBounds(k backend.Entry, i int) {
 	torn := g.splitWindow(k, i, spans)
 	g.op.task.beginUpdate(model.MinTimestamp)
 	g.sharedUpdate = true
-	for j := 0; j < len(spans) && !g.op.Failed(); j++ { // none has expired, so none is removed
+	for j := 0; j < len(spans) && !g.op.Failed(); j++ { // the indexes stay valid: none of the split windows has expired, so none is removed
 		if torn {
 			g.emitPane(k, g.windows.windowAt(k, i+j), false)
 		}
@@ -301,7 +301,7 @@ func (g *triggerOp) restorePreMergeWindows(src []byte, w *savedWindow, o *openWi
 		return src, nil
 	}
 	if accs == nil {
-		accs = &preMergeAccumulators{AccumulatorSlab: g.accs.Like()} // windows can no longer split, but the saved data must still be consumed
+		accs = &preMergeAccumulators{AccumulatorSlab: g.accs.Like()} // windows can no longer split, but their saved accumulators must still be read
 		accs.New(0)
 	}
 	p := new(preMergeWindows)

@@ -40,7 +40,7 @@ type QueryableTable struct {
 
 func newQueryableTable(op *Op, publication *QueryableTableInfo, keys backend.Keys, rows backend.Values, row reflect.Type) *QueryableTable {
 	s := &QueryableTable{op: op, publication: publication, watermark: model.MinTimestamp, expiryClock: model.MinTimestamp}
-	takes := backend.EntrySize{Memory: int(row.Size()) + 8, Encoded: 26} // memory includes the sort index; the encoding includes the timestamps
+	takes := backend.EntrySize{Memory: int(row.Size()) + 8, Encoded: 26} // Memory includes the sort index, and Encoded includes the timestamps
 	s.table = backend.OpenOrdered(op.store(), op.declareState("rows", backend.PlainCodec(row)), keys, rows, s, takes, publication.Rank)
 	return s
 }

@@ -29,10 +29,10 @@ type queuedKey = queueEntry[backend.Entry]
 // packs field), or in the buffer of entries decoded from those blocks (the unpacked field).
 type keyQueue struct {
 	windowHeap[backend.Entry]
-	maxHeap  int                 // maximum heap size; 0 disables packing
-	unpacked []queuedKey         // sorted, and earlier than all packed entries; empty only if there are no packs
-	packs    []compressedWakeups // min-heap ordered by first entry
-	packed   int                 // number of entries in unpacked and packs
+	maxHeap  int                 // maximum number of entries in the heap; 0 disables compression
+	unpacked []queuedKey         // sorted, and earlier than all compressed entries; empty only if no compressed block exists
+	packs    []compressedWakeups // compressed blocks, as a min-heap ordered by each block's first entry
+	packed   int                 // total number of entries in the unpacked and packs fields
 
 	unpackedBuf []queuedKey // backing array of unpacked
 	bytes       []byte      // scratch
@@ -75,7 +75,7 @@ func (q *keyQueue) popDue(t model.Timestamp) (first queuedKey, ok bool) {
 
 // compressLatestWakeups moves the latest three quarters of the heap's entries into a delta-encoded block.
 func (q *keyQueue) compressLatestWakeups() {
-	q.addDeltaEncodedRun(q.unpacked) // the new pack may begin before the unpacked entries
+	q.addDeltaEncodedRun(q.unpacked) // recompress the decoded entries, because the new block may begin before them
 	slices.SortFunc(q.items, func(a, b queuedKey) int {
 		if a.at != b.at {
 			return cmp.Compare(a.at, b.at)

@@ -21,7 +21,7 @@ type ReshuffleSpec struct {
 	// Turn is the number of consecutive records sent to each task in round-robin order; 0 selects a small default.
 	Turn int
 
-	batch  any // a nil *Records
+	batch  any // a nil *Records, which identifies the batch type
 	sender func(op *Op, port int, d *partitioner) any
 	rows   func(op *Op, outs [][]any) func(batch any)
 }
@@ -88,7 +88,7 @@ type partitioner struct {
 	op        *Op
 	taskCount int // number of destination tasks
 
-	byOrigin bool // route by origin key group, because elements may be retracted
+	byOrigin bool // route by the key group that produced the element (its origin), so that retractions follow it
 	byWindow bool // the windows of one origin key group may go to different tasks
 	origin   int  // origin key group of the last element
 

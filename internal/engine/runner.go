@@ -43,7 +43,7 @@ type Envelope struct {
 
 // A Pool keeps batches of one edge for reuse.
 type Pool interface {
-	Get() any // nil if there is none
+	Get() any // returns nil if the pool is empty
 	Put(batch any)
 }
 

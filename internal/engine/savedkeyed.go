@@ -147,7 +147,7 @@ func (g *keyedOp) restoreWindow(from *cellMapping, s *savedKeyedWindow) (backend
 			}
 			set := timer{cell: cell, tag: t.Tag, at: t.At, output: t.Output, fixedOutput: t.Fixed}
 			if t.Holds {
-				set.hold = 1 // placeholder until PageIn queues the hold
+				set.hold = 1 // any nonzero value; PageIn assigns the real sequence number when it queues the hold
 			}
 			g.mutableTimersAndTTLs(w).timers[c].set(set)
 		}

@@ -47,7 +47,7 @@ func (s *sideInputOp) saveWatermarks() {
 		p.Released = append(p.Released, max(t.releasedUntil, p.Main.Add(-t.lateness)))
 		over = over && t.currentWatermark() == model.MaxTimestamp
 	}
-	if over { // the upstream tasks will send these watermarks again
+	if over { // all inputs have ended; after a restore, the upstream tasks resend these final watermarks
 		s.progress.Drop(model.GlobalWindow)
 	}
 }

@@ -32,7 +32,7 @@ type sideInputOp struct {
 	byWindow           map[model.Window]*blockedWindow
 	hold               model.Timestamp // earliest timestamp of a buffered element
 	groupsCreated      uint64          // number of blockedWindows created
-	loadChecked        bool            // loadChecked and newestInitialGroup are used only by initialWindowsProcessed
+	loadChecked        bool            // initialWindowsProcessed has set newestInitialGroup
 	newestInitialGroup uint64
 
 	// These fields cache the decision to process, buffer or drop the elements of the most recent main input window. They

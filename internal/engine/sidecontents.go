@@ -79,7 +79,7 @@ type singleValue[V any] struct {
 	pane       int64
 	n          int
 	v          V
-	duplicates []V // the other n-1 values
+	duplicates []V // the n-1 values other than v
 }
 
 func (s *singleValue[V]) add(v *V, pane int64) {
@@ -332,7 +332,7 @@ func (m *SideMultimap[K, V]) add(v any, pane int64) {
 	kv := v.(*model.KV[K, V])
 	c, i := m.keyed.upsert(&kv.Key)
 	switch {
-	case pane == newestPane: // the values that it replaces cannot be identified
+	case pane == newestPane: // keep the existing values, because it is unknown which of them the new value replaces
 	case pane < c.pane:
 		return
 	case pane > c.pane:

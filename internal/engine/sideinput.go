@@ -137,7 +137,7 @@ type sideInputReplica struct {
 
 	watermark     model.Timestamp
 	mainWatermark model.Timestamp    // watermark of the main input
-	releasedUntil model.Timestamp    // end of the last window dropped before the restore, possibly under a smaller allowed lateness
+	releasedUntil model.Timestamp    // end of the last window dropped before the restore, when the allowed lateness may have been shorter
 	cells         *backend.TaskCells // a sideWindowState by window
 	emptyContents SideContents       // contents of windows without elements
 	pins          map[model.Window]int

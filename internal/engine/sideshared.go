@@ -16,7 +16,7 @@ import (
 func (t *sideInputReplica) openState(port int) {
 	op, in := t.op, t.in
 	how := backend.SharedKind{Freezes: t.publishReleasedWindows, Single: in.Single, RowBytes: int(in.element.Size())}
-	if t.byKey = in.Keyed && !in.Whole; t.byKey { // a whole pane changes all keys
+	if t.byKey = in.Keyed && !in.Whole; t.byKey { // an element that holds a whole pane replaces all keys, so saving by key would not help
 		how.Key = in.element.Field(0).Type
 	}
 	t.cells = backend.OpenBroadcastState(op.store(), op.declareState(fmt.Sprintf("side input %d", port), t.codec()), backend.TaskKind{

@@ -221,7 +221,7 @@ func savedSideOf[E any]() savedSideType {
 		},
 		load: func(saved any, c *sideWindowState) {
 			s := saved.(*savedSide[E])
-			c.hasPane, c.early = c.hasPane || s.Paned, c.early || s.Early // a chunk may have been saved before these flags were set
+			c.hasPane, c.early = c.hasPane || s.Paned, c.early || s.Early // combine the flags of all chunks, because a chunk may have been saved before a flag was set
 			for i := range s.Rows {
 				c.contents.add(&s.Rows[i].Value, s.Rows[i].Pane)
 			}

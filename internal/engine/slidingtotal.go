@@ -36,7 +36,7 @@ type slidingTotal struct {
 type sliceInRunningTotal struct {
 	window       model.Window
 	table        *backend.Table  // nil after removal
-	entries      []backend.Entry // maps each key's index in table to its index in the total
+	entries      []backend.Entry // maps each key's index in the slice's table to its index in the running total
 	inNextWindow bool            // during slideTo: the new window also contains the slice
 }
 
@@ -89,7 +89,7 @@ func (t *slidingTotal) slideTo(parts []model.Window, pending *backend.Windows) (
 		load += len(s.entries)
 	}
 	for _, s := range former {
-		if !s.inNextWindow && s.table != nil { // a later window needs it, but not this one
+		if !s.inNextWindow && s.table != nil { // the slice is not part of the new window, but a later window still needs it
 			t.removeSlice(s)
 		}
 		s.inNextWindow = false
@@ -194,7 +194,7 @@ func (t *slidingTotal) keyIndexesInFiringOrder() []backend.Entry {
 			seen[j/64] |= bit
 			all = append(all, j)
 		}
-		if len(all) == t.table.Len() { // often after the first slice
+		if len(all) == t.table.Len() { // all keys were found, often in the first slice
 			break
 		}
 	}

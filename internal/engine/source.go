@@ -102,13 +102,13 @@ func newSplitOpener[T any](src source.Source[T], op *Op, outs [][]any) SplitOpen
 			op.Counts.Read++
 			m.Timestamp = ts
 			next(m, v)
-			op.task.cursor.op = nil // attribute later panics to the reader
+			op.task.cursor.op = nil // attribute later panics to the source reader
 		}
 		read := func(ctx context.Context, max int) (source.Status, error) {
 			first = op.Counts.Read
 			return typed.Read(ctx, max, emit)
 		}
-		filler, fills := r.(source.Filler[T]) // not source.As: a wrapper must see each element
+		filler, fills := r.(source.Filler[T]) // not source.As, which would bypass a wrapping reader that must see each element
 		wrapper, wraps := r.(conditionalBatchReader[T])
 		if !fills && !wraps {
 			return &SplitReader{r, read}, nil
@@ -250,7 +250,7 @@ func (t *Task) poll(limit, batch int) (status source.Status) {
 				t.err = t.sourceError(r.id, fmt.Errorf("closing: %w", err))
 				return status
 			}
-			status.ResumeAfter = 0 // the other splits were not read
+			status.ResumeAfter = 0 // do not wait, because the task's other splits have not been polled yet
 			break
 		}
 		if n := int(t.head.Counts.Read - before); n == limit && st.ResumeAfter <= 0 && t.readSinceWatermark+n < batch {

@@ -12,10 +12,10 @@ import (
 type openSplit struct {
 	*SplitReader
 	id         string
-	timekeeper source.Timekeeper // timekeeper, clocked and splitter are the reader's optional interfaces, or nil
+	timekeeper source.Timekeeper // this field and the next two hold the reader's optional interfaces; nil if not implemented
 	clocked    source.Clocked
 	splitter   source.Splitter
-	progress   source.Progress // progress and watermark cache the values that the reader last reported
+	progress   source.Progress // this field and the next cache the values that the reader last reported
 	watermark  model.Timestamp
 	// emptySince is the processing time since which the split has returned no elements, or MaxTimestamp if the last
 	// read returned some.

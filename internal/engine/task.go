@@ -40,9 +40,9 @@ type Task struct {
 	ceiling           model.Timestamp // upper limit on the watermark; see SetWatermarkCap
 	uncappedWatermark model.Timestamp // the watermark before SetWatermarkCap is applied
 	sentWatermark     model.Timestamp // last output watermark
-	lateBefore        model.Timestamp // earlier timestamps are late in some downstream task; at least sentWatermark
-	idle              bool            // idleness last reported downstream
-	loaded            bool            // initial load reported downstream; see Message.Loaded
+	lateBefore        model.Timestamp // elements before this time are late in some downstream task; never less than sentWatermark
+	idle              bool            // the idle status last reported downstream
+	loaded            bool            // the end of the initial load has been reported downstream; see Message.Loaded
 	senders           []sender
 	outbox            []Envelope
 	now               model.Timestamp
@@ -66,7 +66,7 @@ type Task struct {
 	firstKeyGroup   int             // the first key group that the task owns
 	hasAsync        bool            // the task has an AsyncOperator
 	steps           uint64          // calls of Settle
-	inputWatermark  model.Timestamp // firstOperatorWatermark as of the last step, if hasAsync is set
+	inputWatermark  model.Timestamp // result of firstOperatorWatermark in the last scheduling step; valid if hasAsync is set
 
 	snapshot       *Snapshot
 	droppedSamples []DroppedSample // samples awaiting TakeDroppedSamples
@@ -113,7 +113,7 @@ func (t *Task) build() error {
 		t.cursor.op = op
 		built[n] = fusedOp{op, op.WithPoisonFilter(spec.Fuse(op, outs))}
 	}
-	t.cursor.op = nil // nil stands for the stage's first operator
+	t.cursor.op = nil // with a nil op, panics are attributed to the stage's first operator
 	switch spec := s.Head.Spec.(type) {
 	case SourceSpec:
 		t.head = t.op(s.Head)
@@ -260,7 +260,7 @@ func (t *Task) advancePortWatermark(port int, rose bool) {
 func (t *Task) AdvanceProcessingTime(now model.Timestamp) error {
 	switch {
 	case t.err != nil || now <= t.now:
-	case t.yieldState.yielded && t.in.mainWatermarks().min >= model.EndOfGlobalWindow: // timers do not fire after the end
+	case t.yieldState.yielded && t.in.mainWatermarks().min >= model.EndOfGlobalWindow: // processing-time timers do not fire after the input has ended
 	case t.receiver == nil || t.yieldState.yielded:
 		t.now = now
 	default:
@@ -343,7 +343,7 @@ func (t *Task) forwardWatermark() {
 		}
 		t.sentWatermark, t.lateBefore = w, max(t.lateBefore, w)
 		if !t.idle {
-			return // the watermark messages already carried the status
+			return // the watermark messages already carried the idle and initial-load status
 		}
 	}
 	if t.idle != was || load {

@@ -39,12 +39,12 @@ type TraceKind uint8
 // The kinds of events. Each drop, timer or pane follows the element or time advance that caused it.
 const (
 	TraceRestored  TraceKind = iota // the task starts from a checkpoint
-	TraceElement                    // Meta, Port, Value, Update
+	TraceElement                    // an element arrives; Meta, Port, Value and Update are set
 	TraceWatermark                  // the input watermark advances to Watermark
 	TraceClock                      // processing time advances to Now
 	TraceDropped                    // the transform drops the preceding element
-	TraceTimer                      // Meta has the window and the timer's time; Value.Text describes it
-	TracePane                       // Meta, Port, Value
+	TraceTimer                      // a timer fires; Meta has its window and time, and Value.Text describes the timer
+	TracePane                       // a pane is emitted; Meta, Port and Value are set
 )
 
 // A TraceEvent is an event of the traced key.
@@ -104,7 +104,7 @@ type senderTrace struct {
 	out    *exchangeWriter
 	tracer Tracer
 
-	open       *TracedElements // traced elements that are still in the batch for the key's task; nil if there are none
+	open       *TracedElements // traced elements in the unsent batch for the task that owns the key; nil if there are none
 	owner      int
 	sending    bool // the sender is processing a traced element
 	lateBefore model.Timestamp
@@ -163,7 +163,7 @@ func (s *senderTrace) beforeElement(m *model.Meta, v any) {
 	t := s.op.task
 	if s.open == nil {
 		s.open, s.owner = &TracedElements{key: key}, s.out.taskOf(key.partitionHash(s.op.Node))
-		if !s.op.InUpdate() { // the message then has only this element, which identifies the output of an interval join
+		if !s.op.InUpdate() { // flush, so that the element is sent alone and interval join output can be attributed to it
 			if b, rows := s.out.takeBatch(s.owner); b != nil {
 				s.out.sendMessage(s.owner, Message{Batch: b, Rows: rows, Watermark: model.MinTimestamp})
 			}
@@ -194,7 +194,7 @@ func (s *senderTrace) send() {
 	if s.open == nil {
 		return
 	}
-	if b, rows := s.out.takeBatch(s.owner); b != nil || !s.op.QuarantineEnabled() { // a quarantined element never arrives
+	if b, rows := s.out.takeBatch(s.owner); b != nil || !s.op.QuarantineEnabled() { // with no records, the element may have been quarantined, and must not be traced as arriving
 		s.out.sendMessage(s.owner, Message{Batch: b, Rows: rows, Watermark: model.MinTimestamp, Traced: s.open})
 	}
 	s.open, s.out.traced = nil, false
@@ -229,7 +229,7 @@ func (t *Task) traceReceiver(head *Op, outs [][]any) [][]any {
 			})))
 		}
 	}
-	var inOutput SelectedKey // r.key for the output's type, so that integer keys are found without reflection
+	var inOutput SelectedKey // r.key adapted to the output type, so that integer keys are found without reflection
 	if len(outs) > 0 && KeyTypeOf(head.Node.Outputs[0].Type) != nil {
 		inOutput.integerKeyField = peek.FieldOf(reflect.SliceOf(head.Node.Outputs[0].Type), "Key")
 	}
@@ -238,7 +238,7 @@ func (t *Task) traceReceiver(head *Op, outs [][]any) [][]any {
 			return
 		}
 		inOutput.key, inOutput.integerKey = r.key.key, r.key.integerKey
-		for i := inOutput.nextMatchIndex(e, 0); i >= 0; i = inOutput.nextMatchIndex(e, i+1) { // only a combine gets here; see canFireBatched
+		for i := inOutput.nextMatchIndex(e, 0); i >= 0; i = inOutput.nextMatchIndex(e, i+1) { // only a combine emits batches here; see canFireBatched
 			r.recordPane(0, e.MetaOf(i), reflect.ValueOf(e.Values).Index(i))
 		}
 	}})

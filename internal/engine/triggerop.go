@@ -28,8 +28,8 @@ type triggerOp struct {
 	keys                *backend.Table
 	windows             triggerOpWindows        // the open windows of all keys
 	accs                backend.AccumulatorSlab // indexed by window number
-	eventTimeQueue      keyQueue                // event time
-	processingTimeQueue keyQueue                // processing time
+	eventTimeQueue      keyQueue                // windows ordered by their next event-time wakeup
+	processingTimeQueue keyQueue                // windows ordered by their next processing-time wakeup
 	holds               keyQueue                // watermark holds
 	mayHoldWatermark    bool                    // whether windows may hold the watermark
 	usesDefaultTrigger  bool                    // the trigger is the default one, and windows need no windowFiringState
@@ -37,7 +37,7 @@ type triggerOp struct {
 	ctx                 *model.TriggerContext
 	wakeups             model.Wakeups
 	partialUpdates      []windowInAtomicUpdate
-	targetWindow        *openWindow // window last returned by admitElement; targetIndex is its index
+	targetWindow        *openWindow // window last returned by admitElement; targetIndex is its position in the key's window list
 	targetIndex         int
 	lastWindow          model.Window    // window that accepted or dropped the last element
 	updateAt            model.Timestamp // the event time of the atomic update that the element belongs to
@@ -134,7 +134,7 @@ func (g *triggerOp) admitElement(w model.Window, k backend.Entry, known bool, n 
 	if !g.usesDefaultTrigger && g.triggerContext(o).Cell().Finished {
 		g.op.Counts.Dropped += count
 		g.wakeups = model.Wakeups{}
-		g.scheduleWakeups(k, o) // it may have merged
+		g.scheduleWakeups(k, o) // the window may have changed in a merge, even though the element is dropped
 		if g.mayHoldWatermark {
 			g.updateHold(k, o)
 		}
@@ -183,7 +183,7 @@ func (g *triggerOp) admitToOnlyWindow(w model.Window, k backend.Entry, n int64) 
 // updateFiringState updates the windowFiringState of o for an element.
 func (g *triggerOp) updateFiringState(o *openWindow, n int64, at model.Timestamp) {
 	if n < 0 && o.window == model.GlobalWindow && g.strategy.Timestamps == model.Latest {
-		at = max(at, g.updateAt) // use the time of the retraction
+		at = max(at, g.updateAt) // use the time at which the retraction occurred, if later than the retracted element's timestamp
 	}
 	if at >= g.watermark {
 		g.updatePaneTimestamp(o, at)
@@ -232,14 +232,14 @@ func (g *triggerOp) afterElement(k backend.Entry) {
 // update is complete.
 type windowInAtomicUpdate struct {
 	k      backend.Entry
-	window model.Window // the window may have been merged since
+	window model.Window // may have been merged into a larger window since it was recorded
 }
 
 // afterAtomicUpdateElement is afterElement for an element of an atomic update. It defers trigger evaluation to finishAtomicUpdate.
 func (g *triggerOp) afterAtomicUpdateElement(k backend.Entry) {
 	g.ctx.Trigger().OnElement(g.ctx)
 	g.wakeups = model.Wakeups{}
-	g.scheduleWakeups(k, g.targetWindow) // merging treats only queued windows as non-empty
+	g.scheduleWakeups(k, g.targetWindow) // schedule now, because merging treats a window without a queued wakeup as empty
 	if !g.targetWindow.inPartialUpdate {
 		g.windows.ensureMutableFiringState(g.targetWindow)
 		g.targetWindow.inPartialUpdate = true
@@ -292,7 +292,7 @@ func (g *triggerOp) evaluateTrigger(k backend.Entry, i int, o *openWindow) {
 		g.wakeups = model.Wakeups{}
 		finished := ctx.Cell().Finished
 		if !finished {
-			ctx.Trigger().ShouldFire(ctx) // called only to collect its wakeups
+			ctx.Trigger().ShouldFire(ctx) // called only so that the trigger requests its next wakeups
 		}
 		g.fireIfNeeded(k, o, expired || finished)
 	}
@@ -359,7 +359,7 @@ func (g *triggerOp) compactQueue(q *keyQueue, last uint32, at func(*openWindow) 
 	if q != &g.processingTimeQueue && !g.needsCompaction() || !isMostlyStale(q.len(), q.lenAfterCompaction) {
 		return
 	}
-	globalQueued := map[backend.Entry]bool{} // keys whose global window already has an entry; a removed and reopened window may have duplicates
+	globalQueued := map[backend.Entry]bool{} // keys whose global window was seen in q; a reopened window may be queued twice
 	q.retain(func(u *queueEntry[backend.Entry]) bool {
 		if u.seq == last {
 			return true

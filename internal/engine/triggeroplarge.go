@@ -92,7 +92,7 @@ func (g *chunkedAccumulators) discardWindow(n backend.Entry) { g.releaseWindow(g
 func (f triggerOpCodec) JournalDecoderFor(history []*schema.Schema) (_ backend.JournalDecoder, err error) {
 	r, said := accumulatorWithHeaderDecoders{f.value.Decode, decodeSavedWindow}, f.decodePane
 	if history != nil {
-		if r, said, err = f.decodersFrom(history, new(schema.Upgrade)); err != nil { // From has already recorded the schema differences
+		if r, said, err = f.decodersFrom(history, new(schema.Upgrade)); err != nil { // discard the schema differences, which the From method has already recorded
 			return nil, err
 		}
 	}

@@ -102,7 +102,7 @@ func (g *triggerOp) extendWindow(n backend.Entry, target model.Window) {
 // mergeWindows implements [windowOwner].
 func (g *triggerOp) mergeWindows(first, second backend.Entry) backend.Entry {
 	n, o := g.windows.at(first), g.windows.at(second)
-	if o.window == n.window { // o keeps its bounds, so the windows before it are merged into o
+	if o.window == n.window { // o's bounds are those of the merge result, so merge the earlier windows into o
 		n, o = o, n
 	}
 	g.windows.journals.recordMerge(n.acc, o.acc)

@@ -19,7 +19,7 @@ type openWindow struct {
 	*windowFiringState
 	acc            backend.Entry // window number, which also indexes its accumulator
 	hasAccumulator bool          // the accumulator is not empty
-	onTime         bool          // an element since the last pane arrived before the watermark reached the window end
+	onTime         bool          // since the last pane, an element arrived before the watermark reached the window's end
 	changedByMerge bool          // modified by a merge
 	nextWakeup     wakeupKind
 }

@@ -255,7 +255,7 @@ func triggerOpBatchHandler[K comparable, A, P any](add, remove func(into *A, par
 				}
 			}
 			o, reason := g.admitElement(r.Window, k, known, r.N, r.At)
-			g.op.setCurrentRecord(r.Window, r) // repeated because admitElement may have fired a merged window
+			g.op.setCurrentRecord(r.Window, r) // set the record again, because admitElement may have fired a merged window
 			switch {
 			case o == nil:
 				g.op.reportDroppedRecord(r, g.watermark)

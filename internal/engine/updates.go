@@ -131,8 +131,8 @@ func (t *Task) beginUpdate(at model.Timestamp) {
 
 // endUpdate completes the current atomic update. It is not called if the task fails first.
 func (t *Task) endUpdate() {
-	for _, f := range slices.Backward(t.updateCallbacks) { // upstream operators registered last
-		if t.checkLookupFailure(); t.err == nil { // a row that is missing for an unreadable key would look like a deletion
+	for _, f := range slices.Backward(t.updateCallbacks) { // run upstream operators first; they registered their callbacks last
+		if t.checkLookupFailure(); t.err == nil { // stop after a failed state read, because the missing row would look like a deletion
 			f()
 		}
 	}

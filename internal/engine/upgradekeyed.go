@@ -128,7 +128,7 @@ func (e keyedCodec) mapSavedCell(part schema.StateCellSchema, history []*schema.
 	for _, h := range history[1:] {
 		i := slices.IndexFunc(h.Cells, func(c schema.StateCellSchema) bool { return c.Name == part.Name })
 		if i < 0 {
-			return mappedCell{}, nil // already reported by an earlier upgrade
+			return mappedCell{}, nil // an earlier upgrade removed the state cell and reported the removal
 		}
 		later = append(later, h.Cells[i].Types)
 	}

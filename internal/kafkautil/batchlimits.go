@@ -51,7 +51,7 @@ func (l *BatchLimits) Fetch(ctx context.Context, cl *kgo.Client, topic string) {
 		}
 		config, err := configs.On(topic, nil)
 		if err != nil || config.Err != nil {
-			return kerr.UnknownTopicOrPartition // producing will report the cause
+			return kerr.UnknownTopicOrPartition // the producer reports the actual cause later
 		}
 		for _, c := range config.Configs {
 			if n, err := strconv.ParseInt(c.MaybeValue(), 10, 32); c.Key == "max.message.bytes" && err == nil {

@@ -45,7 +45,7 @@ func parseOAuth(lines []string) (sasl.Mechanism, error) {
 	if (file == "") == (endpoint.TokenURL == "") {
 		return nil, errors.New("OAUTHBEARER needs either token-file or token-url")
 	} else if file != "" {
-		token = func(context.Context) (string, error) { return readToken(file) } // for each connection, because tokens rotate
+		token = func(context.Context) (string, error) { return readToken(file) } // reread the file for each connection, because tokens rotate
 		_, err = readToken(file)
 	}
 	if err != nil {

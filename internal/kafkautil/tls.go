@@ -31,7 +31,7 @@ func UseCertificateFile(config *tls.Config, path string) error {
 		} else if last.Leaf != nil && time.Now().After(last.Leaf.NotAfter) {
 			return nil, fmt.Errorf("the client certificate has expired, and %s has no usable replacement: %w", path, err)
 		}
-		if request.SupportsCertificate(&last) != nil { // as for Certificates, the server decides whether it needs one
+		if request.SupportsCertificate(&last) != nil { // send no certificate and let the server decide, as crypto/tls does for Config.Certificates
 			return new(tls.Certificate), nil
 		}
 		return new(last), nil

@@ -86,7 +86,7 @@ func (s *moduleImporter) typeCheck(dir string, info *types.Info) *types.Package 
 	cfg := types.Config{
 		Importer:         s,
 		IgnoreFuncBodies: info == nil,
-		Error:            func(error) {}, // errors about imported packages
+		Error:            func(error) {}, // ignore errors, such as those about imported packages
 	}
 	p, _ := cfg.Check(Module+"/"+dir, s.fset, s.files[dir], info)
 	s.checked[dir] = p

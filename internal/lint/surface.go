@@ -21,7 +21,7 @@ func exportedAPI(fset *token.FileSet, files []sourceFile) string {
 				if err := printer.Fprint(&b, fset, part); err != nil {
 					b.WriteString(err.Error())
 				}
-				decls = append(decls, strings.ReplaceAll(b.String(), "\n\n", "\n")) // comments leave empty lines
+				decls = append(decls, strings.ReplaceAll(b.String(), "\n\n", "\n")) // remove the empty lines left by omitted comments
 			}
 		}
 	}

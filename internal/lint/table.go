@@ -41,13 +41,13 @@ var Table = []Layer{
 	{Packages: []string{"internal/runner/totals"}, Only: []string{"internal/engine"}},
 	{Packages: []string{"internal/runner/blocks"}}, // uses tasks, but not transforms
 	{Packages: []string{"transforms"}},
-	{Packages: []string{"sketches"}, Only: []string{"model", "model/coder", "transforms"}},                   // separate because most programs need none of them
+	{Packages: []string{"sketches"}, Only: []string{"model", "model/coder", "transforms"}},                   // a separate package, because most programs need no sketches
 	{Packages: []string{"internal/state/checkpoint"}, Only: []string{"model", "model/source", "model/sink"}}, // independent of the engine
 	{Packages: []string{"internal/state/inspect"}, Only: []string{"model", "model/coder", "internal/state/binding", "internal/state/schema", "internal/state/backend", "internal/state/checkpoint"}},
 	{Packages: []string{"internal/state/msglog"}, Only: []string{"model", "model/source"}},
 	{Packages: []string{"internal/state/msglog/locallog"}, Only: []string{"model/source", "internal/state/checkpoint", "internal/state/msglog"}},
 	{Packages: []string{"objectstore"}, Only: []string{}},                                                     // independent of object contents
-	{Packages: []string{"objectstore/blobs"}, Only: []string{"objectstore"}},                                  // separate because most programs do not need it
+	{Packages: []string{"objectstore/blobs"}, Only: []string{"objectstore"}},                                  // a separate package, because most programs do not need it
 	{Packages: []string{"internal/state/remote"}, Only: []string{"internal/state/checkpoint", "objectstore"}}, // independent of file contents
 	{Packages: []string{"internal/runner/env"}, Only: []string{"model"}},                                      // independent of the runners
 	{Packages: []string{"internal/runner/control", "internal/util/httpauth", "internal/util/httplimit"}, Only: []string{}},
@@ -90,8 +90,8 @@ var Table = []Layer{
 	{Packages: []string{"io/message/avrocodec", "io/message/protocodec"}, Only: []string{"io/message"}},
 	{Packages: []string{"io/inbox", "io/outbox"}, Except: []string{"runners/direct"}},
 	{Packages: []string{"io/..."}, Except: []string{"runners/direct"}},
-	{Packages: []string{"io/kafkaio/payload"}, Only: []string{"model", "transforms", "io/kafkaio", "io/internal/jsondecode", "io/message", "io/message/avrocodec", "internal/util/ctxlog"}}, // separate because most programs need none of its formats
-	{Packages: []string{"io/kafkaio/awsiam"}, Only: []string{"internal/kafkautil"}},                                                                                                         // separate because it links the AWS SDK
+	{Packages: []string{"io/kafkaio/payload"}, Only: []string{"model", "transforms", "io/kafkaio", "io/internal/jsondecode", "io/message", "io/message/avrocodec", "internal/util/ctxlog"}}, // a separate package, because most programs need none of its formats
+	{Packages: []string{"io/kafkaio/awsiam"}, Only: []string{"internal/kafkautil"}},                                                                                                         // a separate package, because it links the AWS SDK
 	// The test oracles share no code with the packages whose results they check.
 	{Packages: []string{"testing/nexmark"}, Only: []string{}},
 	{Packages: []string{"testing/nexmark/loop", "testing/nexmark/oracle"}, Only: []string{"testing/nexmark"}},
@@ -104,7 +104,7 @@ var Table = []Layer{
 	{Packages: []string{"internal/cli"}, Only: []string{"model", "internal/rehearsal", "internal/rehearsal/protocol", "internal/util/httplimit", "runners", "runners/direct", "runners/metrics", "runners/restart", "runners/status"}},
 	{Packages: []string{"local"}, Only: []string{"model", "internal/cli", "runners", "runners/direct", "runners/restart", "runners/status"}},
 	{Packages: []string{"."}}, // package millrace
-	{Packages: []string{"testing/internal/lives", "testing/internal/members", "testing/internal/s3", "testing/internal/kafkaproxy", "testing/internal/kafkasecurity", "testing/endtoend"}}, // run programs as their users do
+	{Packages: []string{"testing/internal/lives", "testing/internal/members", "testing/internal/s3", "testing/internal/kafkaproxy", "testing/internal/kafkasecurity", "testing/endtoend"}}, // these packages run programs the way a user would
 	{Packages: []string{"cmd/...", "examples/...", "testing/databases/...", "testing/promises/..."}, Together: true},
 	{Packages: []string{"internal/testutil/browser"}, Only: []string{}}, // for web page tests
 	{Packages: []string{"internal/lint"}, Only: []string{}},

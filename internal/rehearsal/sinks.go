@@ -136,7 +136,7 @@ func (r *recorder) keyOf(v reflect.Value) string {
 		key := r.appendKey.Call([]reflect.Value{reflect.ValueOf([]byte(nil)), v.Addr()})[0]
 		return strconv.Quote(string(key.Bytes()))
 	}
-	text, _ := canonicalText(guessKeyField(v)) // part of a value whose text is valid
+	text, _ := canonicalText(guessKeyField(v)) // cannot fail, because the whole value was already converted to text
 	return text
 }
 

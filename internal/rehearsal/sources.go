@@ -190,7 +190,7 @@ func (r *reader) Read(ctx context.Context, limit int, emit func(*reflect.Value, 
 	if r.left <= 0 {
 		return source.Status{Done: true}, nil
 	}
-	if !r.marked { // not in Open, because a reader may need the processing time
+	if !r.marked { // mark the backlog here rather than in Open, because the reader may need the processing time
 		if r.marked, r.total = true, r.Progress().Total; r.backlog != nil {
 			if err := r.backlog.MarkBacklog(ctx); err != nil {
 				return status, fmt.Errorf("finding the end of the backlog: %w", err)

@@ -54,7 +54,7 @@ func (w *textWriter) text(v reflect.Value, depth int) string {
 	var parts []string
 	switch v.Kind() {
 	case reflect.Struct:
-		_, isProto := v.Addr().Type().MethodByName("ProtoReflect") // its unexported fields are caches
+		_, isProto := v.Addr().Type().MethodByName("ProtoReflect") // skip a protobuf message's unexported fields, which are caches
 		for i := range v.NumField() {
 			if f := v.Type().Field(i); f.IsExported() || !isProto {
 				parts = append(parts, f.Name+": "+w.text(makeAddressable(v.Field(i)), depth+1))

@@ -124,7 +124,7 @@ func confirmByAppName(ctx context.Context, app string, prompt io.Writer) bool {
 	fmt.Fprintf(prompt, "This cannot be undone. Type %s to continue: ", app)
 	typed, from := make(chan string, 1), bufio.NewReader(stdin)
 	go func() {
-		line, _ := from.ReadString('\n') // EOF without the name counts as "no"
+		line, _ := from.ReadString('\n') // input that ends before the name is typed counts as "no"
 		typed <- line
 	}()
 	select {

@@ -42,7 +42,7 @@ func runRehearse(args []string, stdout, stderr io.Writer) error {
 	}
 	r.Old, r.New, r.Args = words[0], words[1], words[2:]
 	r.CopyCheckpoint = func(to string) error { return copyCheckpoint(dir, to) }
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM) // to delete checkpoint copies
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM) // catch signals so that checkpoint copies are deleted on exit
 	defer stop()
 	switch outcome, err := r.Run(ctx, stdout, stderr); {
 	case err != nil:

@@ -156,7 +156,7 @@ func exportStates(states []*inspect.State, stdout io.Writer) error {
 	e.SetEscapeHTML(false)
 	for _, s := range states {
 		if err := s.Export(func(r *inspect.Record) error { return e.Encode(r) }); err != nil {
-			_ = w.Flush() // end on a complete line
+			_ = w.Flush() // flush so that the output ends with a complete line
 			return err
 		}
 	}

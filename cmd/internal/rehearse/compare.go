@@ -9,7 +9,7 @@ type diffKind int
 const (
 	changed          diffKind = iota
 	timingDependent           // the group has early or late panes
-	nondeterministic          // the old and control runs differ too
+	nondeterministic          // the control run, a repeat of the old program, also differs from the old run
 	numKinds
 )
 

@@ -87,7 +87,7 @@ func (r Rehearsal) Run(ctx context.Context, stdout, stderr io.Writer) (outcome O
 		q.Repeat = rep.results[oldRun]
 		fmt.Fprintf(stderr, "rehearsal: %s run: %s\n", runNames[run], program)
 		if rep.results[run], err = r.runProgram(ctx, program, base, dir, q, stderr); err != nil {
-			return 0, fmt.Errorf("the %s run (%s) failed: %v", runNames[run], program, err) // not %w, to hide its exit code
+			return 0, fmt.Errorf("the %s run (%s) failed: %v", runNames[run], program, err) // not %w, so that millrace does not exit with the program's exit code
 		}
 		if err := errors.Join(records.loadRecordFile(ctx, run, protocol.RecordsFile(dir)), os.RemoveAll(dir)); err != nil {
 			return 0, err

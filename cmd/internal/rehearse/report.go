@@ -19,7 +19,7 @@ type report struct {
 	checkpoint *checkpoint.Manifest
 	request    protocol.Request
 	results    [numRuns]*protocol.Result // nil for a run that did not take place
-	sinks      map[string]*sinkDiff      // lacks the sinks that received nothing
+	sinks      map[string]*sinkDiff      // omits sinks that received no elements
 }
 
 func (r *report) countDiffs(k diffKind) (n int) {

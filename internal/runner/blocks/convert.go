@@ -77,7 +77,7 @@ func (t *Task) ExportState(groups int) (e ExportedState, err error) {
 // currentState returns the state as of the last Finish.
 func (t *Task) currentState() (savedState, error) {
 	if s := t.spill; s != nil {
-		header := newLogEntry(t.loggedTimes, t.pendingHeader, &backend.Changes{}) // the task may not have logged its identity yet
+		header := newLogEntry(t.loggedTimes, t.pendingHeader, &backend.Changes{}) // include the pending logIdentity, which the task may not have logged yet
 		if err := errors.Join(ApplyLog(s.finished, s.table), ApplyLog(header, s.table)); err != nil {
 			return savedState{}, err
 		}

@@ -108,7 +108,7 @@ func (of *logIdentity) checkCompatible(current *logIdentity, upgrades []schema.U
 		dropped = append(dropped, u.Dropped...)
 	}
 	for _, cell := range of.cellsMissingFrom(current) {
-		if _, isIndex := backend.IndexedStateName(cell, of.Cells[cell]); !isIndex { // only a task that spills has indexes
+		if _, isIndex := backend.IndexedStateName(cell, of.Cells[cell]); !isIndex { // a missing index is not lost state: only a task that spills has indexes
 			dropped = append(dropped, cell)
 		}
 	}

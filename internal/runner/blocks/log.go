@@ -52,7 +52,7 @@ const (
 	opDeleteRange byte = iota // removes a range of keys
 	opDelete                  // removes a key
 	opPut                     // sets a key
-	opIdentity                // its key is the encoded identity
+	opIdentity                // records a logIdentity, which is encoded in the key
 )
 
 // A logState is the result of replaying a log.
@@ -98,7 +98,7 @@ func replayLog(pieces ...[]byte) (*logState, error) {
 		if i == len(all)-1 {
 			s.times = times
 		}
-		for _, c := range slices.Backward(changes) { // puts come last in an entry, so they are seen first
+		for _, c := range slices.Backward(changes) { // iterate backwards, so that an entry's puts take precedence over its deletions
 			switch {
 			case c.kind == opIdentity:
 				if s.savedIdentity != nil { // superseded by a later identity

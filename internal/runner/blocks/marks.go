@@ -33,7 +33,7 @@ func (t *Task) Mark() Mark {
 // false before delivering that task's next [Block].
 func (t *Task) ReceiveMark(feed, group int, m Mark) error {
 	channel, out := feed*t.job.Groups+group, t.task.Watermark()
-	if channel == 0 { // all blocks are attributed to channel 0
+	if channel == 0 { // remember the status of channel 0, because all blocks are delivered on that channel
 		t.firstIdle = m.Idle
 	}
 	if err := t.task.Receive(engine.Message{Channel: channel, Watermark: m.Watermark, Idle: m.Idle, Loaded: m.Loaded}); err != nil {

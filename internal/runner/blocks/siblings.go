@@ -12,7 +12,7 @@ import (
 // A siblingSignature distinguishes a stage's first transform (its head) from other unnamed transforms that could be
 // assigned its default name.
 type siblingSignature struct {
-	headSignature lineage.Signature // signature of the head
+	headSignature lineage.Signature // signature of the stage's first transform
 	// featuresByName maps the name of each of these transforms, including the stage's first transform, to its
 	// distinguishing features. It is nil if the user named the first transform.
 	featuresByName map[string][]string
@@ -51,7 +51,7 @@ func siblingsByStage(pl *plan.Plan) map[*plan.Stage]siblingSignature {
 // checkStateNotSwapped returns an error if the state saved under this transform's name probably belongs to another
 // transform.
 func (of *logIdentity) checkStateNotSwapped(current *logIdentity) error {
-	if of.Alike == nil || current.Alike == nil { // explicitly named, or saved by an older version
+	if of.Alike == nil || current.Alike == nil { // the transform has an explicit name, or an older version saved the state
 		return nil
 	}
 	if was, are := len(of.Alike), len(current.Alike); was < are {

@@ -215,7 +215,7 @@ func (t *Task) NotifyCommitted() error {
 	s.addUncommittedBytes(-s.uncommitted)
 	s.table.DiscardOverlay()
 	s.unapplied = slices.Clone(s.evicted)
-	for _, entry := range s.evicted { // these evictions are newer than the committed bundle
+	for _, entry := range s.evicted { // these evictions happened after the committed bundle, so they are still uncommitted
 		s.addUncommittedBytes(len(entry))
 		err = cmp.Or(err, s.updateCache(entry))
 	}

@@ -46,7 +46,7 @@ type Task struct {
 	snapshotHeader, pendingHeader []byte
 	out                           []Block
 	watermarkCap                  model.Timestamp // caps a source task's watermark during Finish
-	firstIdle                     bool            // the sender on channel 0 is idle; see [Task.ReceiveMark]
+	firstIdle                     bool            // the upstream task on input channel 0 is idle; see [Task.ReceiveMark]
 }
 
 // TaskTimes holds a task's input watermark, output watermark and processing time. A reopened task resumes from them.

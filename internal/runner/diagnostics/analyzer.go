@@ -68,7 +68,7 @@ type Analyzer struct {
 	calls           map[[2]int]oldestPendingCall
 	splits          map[splitID]*splitThroughput
 	lags            lagHistory
-	bursts          map[[2]int]*burstRateEstimator // by (from, to) stage IDs; (s, s) is the rate of stage s itself
+	bursts          map[[2]int]*burstRateEstimator // keyed by source and target stage IDs; the key (s, s) holds the rate of stage s itself
 }
 
 // A counterSample holds the counters of one observation.
@@ -211,7 +211,7 @@ func (t *analysisPass) recordSample() {
 	for _, s := range r.Sources {
 		x.read[s.Name] = source.Progress{Done: s.Done, Total: s.Total}
 	}
-	if t.samples == nil && (r.Member == nil || r.Elapsed < rateWindow) { // a worker may have had no key groups for a while
+	if t.samples == nil && (r.Member == nil || r.Elapsed < rateWindow) { // do not date the first sample back if a Kafka worker may have long had no key groups
 		t.samples = []counterSample{x.initialSample(t.now.Add(-r.Elapsed))}
 	}
 	for len(t.samples) > 1 && t.now.Sub(t.samples[1].at) >= time.Minute {
@@ -295,7 +295,7 @@ func (t *analysisPass) trackWatermarks() {
 		at := t.outputWatermark(id)
 		if s.Head.Class != model.Source {
 			in := t.Tasks[id][t.taskWithMinInputWatermark(id)].In
-			if !s.Head.Traits.LooksUp || at > in { // otherwise keep the output watermark: elements may wait for a side input
+			if !s.Head.Traits.LooksUp || at > in { // a stage whose elements may wait for a side input uses the lower of the two watermarks
 				at = in
 			}
 		}
@@ -332,11 +332,11 @@ func (t *analysisPass) trackSplits() {
 		// A split is not reported as silent (producing no elements) if its source is bounded or cannot read because of
 		// backpressure or a hang.
 		reads := isUnbounded(t.plan.Stages[stage].Head) && t.Report.Stages[stage].Blocked == 0 && t.hungTaskHoldLink(stage) == nil &&
-			(t.Report.Member == nil || t.lastHungTaskHoldLink() == nil) // all stages of a key group share one goroutine
+			(t.Report.Member == nil || t.lastHungTaskHoldLink() == nil) // on Kafka, any hang blocks the source: all stages of a key group share one goroutine
 		for i := range src.Splits {
 			x := &src.Splits[i]
 			w := t.splits[splitID{src.Name, x.ID}]
-			if w == nil || x.Elements < w.counts[len(w.counts)-1].n { // newly assigned to a task
+			if w == nil || x.Elements < w.counts[len(w.counts)-1].n { // the split is new, or was reassigned to a task, which restarts its element count
 				w = &splitThroughput{last: t.now}
 			}
 			watched[splitID{src.Name, x.ID}] = w

@@ -267,7 +267,7 @@ func (t *analysisPass) describeStalledSource(f *runners.Diagnostic, waits *model
 		f.What = src.Name + " sends nothing"
 		f.Why = "Its watermark is derived from its elements, and none arrive. The open windows fire when the watermark advances. Nothing is lost."
 		f.ToDo = []string{"No action is needed if " + where + " is just quiet. Otherwise check its producers and the connection.", "For results without the watermark, give the windows an early trigger by processing time."}
-		if others || waits.Traits.AwaitsTime { // a join waits for this input, and a trigger may not help
+		if others || waits.Traits.AwaitsTime { // a join is waiting for this input, so an early trigger may not help
 			f.ToDo = []string{idleSourceAdvice(where), "Otherwise, check the producers of " + where + " and the connection."}
 		} else {
 			f.ToDo = append(f.ToDo, idleSourceAdvice(where))
@@ -366,7 +366,7 @@ func (t *analysisPass) describeBacklog(src runners.SourceReport, stage int) stri
 	if !known || passed < stallThreshold {
 		return ""
 	}
-	if s := t.Report.Stages[stage]; s.Blocked > 0 && s.Elements == was.elements[stage] { // only a read updates the backlog
+	if s := t.Report.Stages[stage]; s.Blocked > 0 && s.Elements == was.elements[stage] { // the reported backlog is stale, because only a read updates it
 		return "Backpressure has kept it from reading for " + formatDuration(passed) + "."
 	}
 	now, between := source.Progress{Done: src.Done, Total: src.Total}, t.sampleOlderThan(stallThreshold / 2).read[src.Name]

@@ -75,7 +75,7 @@ func (t *analysisPass) watermarkHold(s *plan.Stage, name string) runners.Hold {
 		h.Stands = true
 	case runners.PaneLink, runners.TransformLink: // an expected delay
 		h.Stands = false
-	case runners.SourceLink, runners.SplitLink, runners.MemberLink: // if the source's watermark advances, elements only wait for a side-input window or a rate limit
+	case runners.SourceLink, runners.SplitLink, runners.MemberLink: // not a stall if the source's watermark advances: elements just await a side input or a rate limit
 		h.Stands = h.Stands && t.now.Sub(t.watermarkStalledSince(cause.Stage)) >= stallThreshold
 	}
 	return h
@@ -128,7 +128,7 @@ func (t *analysisPass) firstLinkOfWatermarkChain(s *plan.Stage, name string) (l 
 	case len(inputs) == 0 && next.Due >= model.EndOfGlobalWindow:
 		l.Text = "Its results do not wait for the watermark."
 		return l, false
-	case next.Window.IsZero() && s.Head.Traits.AwaitsWindows: // a combine receives its accumulators only just before they are due
+	case next.Window.IsZero() && s.Head.Traits.AwaitsWindows: // the window is not known yet: a combine receives its accumulators just before they are due
 		l.Kind, l.Name, l.Text = runners.WindowLink, displayName(s.Head)+", the next window", "It fires when the watermark reaches its end."
 	case next.Window.IsZero():
 		l.Text = "It continues when the watermark advances."
@@ -139,7 +139,7 @@ func (t *analysisPass) firstLinkOfWatermarkChain(s *plan.Stage, name string) (l 
 	if l.Watermark > model.MinTimestamp {
 		l.Text += fmt.Sprintf(" The watermark is at %s.", t.formatEventTime(l.Watermark))
 	}
-	if len(inputs) == 0 && next.Window.IsZero() { // timers of a DoFn
+	if len(inputs) == 0 && next.Window.IsZero() { // the stage is a DoFn that waits for its timers
 		inputs = s.Head.Inputs
 	}
 	return l, len(unboundedSources(inputs)) > 0

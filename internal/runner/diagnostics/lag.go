@@ -66,7 +66,7 @@ func (t *analysisPass) resultLagDiagnostics(existing []runners.Diagnostic) (list
 	}) {
 		return nil
 	}
-	return list[:min(1, len(list))] // the metrics and the log need one cause, not each stage that it delays
+	return list[:min(1, len(list))] // report only the first cause, instead of one diagnostic per delayed stage
 }
 
 func (t *analysisPass) lagDiagnostic(stage int, what, why string, todo ...string) *runners.Diagnostic {

@@ -26,7 +26,7 @@ type Bundle struct {
 	port        *Port                  // the port of the current block, if it has elements
 	family      *TimerFamily           // the timer family of the current block, if it has timers
 	unread      []byte                 // the unread bytes of the current block
-	blockOffset int                    // offset of unread in the block
+	blockOffset int                    // offset in the current block of the first unread byte
 	input       Input
 	readPos     readPosition
 

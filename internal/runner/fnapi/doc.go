@@ -5,7 +5,7 @@
 // descriptor of a fused stage into a [Processor], which processes each [Bundle], possibly concurrently. There are
 // five gRPC services:
 //
-//   - control: requests to process, split and finalize bundles, and for their progress (worker.go, control.go);
+//   - control: requests to process, split and finalize bundles and to report their progress (worker.go, control.go);
 //   - data: blocks of elements and timers, in both directions (data.go, inbox.go);
 //   - state: reads and asynchronous writes (state.go);
 //   - logging and worker status (logging.go, status.go).

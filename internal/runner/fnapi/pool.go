@@ -19,7 +19,7 @@ type Pool struct {
 
 	mu      sync.Mutex
 	workers map[workerKey]*pooledWorker
-	control map[string]string // control endpoint by worker ID; "" if the ID was used with several
+	control map[string]string // control endpoint by worker ID; "" if the ID was used with several endpoints
 	running sync.WaitGroup
 }
 
@@ -65,7 +65,7 @@ func (p *Pool) StartWorker(ctx context.Context, r *fnpb.StartWorkerRequest) (*fn
 			<-before.done
 		}
 		if at := r.GetProvisionEndpoint().GetUrl(); at != "" {
-			_, _ = o.Provision(wctx, at) // only supplies the optional status endpoint
+			_, _ = o.Provision(wctx, at) // ignore errors, because provisioning only supplies the optional status endpoint
 		}
 		err := Run(wctx, o)
 		if err != nil && o.Log != nil {

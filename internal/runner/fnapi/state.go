@@ -18,7 +18,7 @@ type Bag struct {
 
 func (g Bag) toStateKey() *fnpb.StateKey {
 	return &fnpb.StateKey{Type: &fnpb.StateKey_BagUserState_{BagUserState: &fnpb.StateKey_BagUserState{
-		TransformId: g.Transform, UserStateId: g.Cell, Key: g.Key, // the global window has no bytes
+		TransformId: g.Transform, UserStateId: g.Cell, Key: g.Key, // Window is omitted, because the global window's encoding is empty
 	}}}
 }
 

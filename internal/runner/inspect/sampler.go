@@ -70,7 +70,7 @@ func windowsOf(w *model.Windowing, m *model.Meta) string {
 	case w.Strategy.Windows == nil:
 		windows[0] = model.GlobalWindow
 	case engine.CallWithRecover(func() error { windows = w.Strategy.Windows.AssignWindows(nil, m.Timestamp); return nil }) != nil:
-		return "unknown" // the WindowFn panicked; the transform that assigns the windows reports that
+		return "unknown" // the WindowFn panicked; the transform that assigns the windows reports the panic
 	}
 	const listed = 2
 	var names []string

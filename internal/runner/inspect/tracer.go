@@ -66,9 +66,9 @@ func (t *tracer) Record(key *engine.SelectedKey, from engine.TraceEvent) {
 	}
 	e := ToTraceEvent(t.node, from)
 	if n := len(t.events); e.Kind == trace.Dropped && n > 0 && t.events[n-1].Kind == trace.Dropped {
-		return // another window of the same element
+		return // the same element was dropped from another window; record only one drop
 	}
-	if e.IsCause() { // a new cause, so the pending time advances had no effect on the key
+	if e.IsCause() { // a new input arrived, so the pending time advances produced no events for the key
 		t.advances = dropSupersededAdvance(t.advances)
 	}
 	if e.Kind == trace.Watermark || e.Kind == trace.Clock {

@@ -169,7 +169,7 @@ func keyText(key reflect.Value) string {
 	}
 	_ = engine.CallWithRecover(func() error {
 		if s, err := marshal(key); err == nil && len(s) <= maxText && json.Unmarshal([]byte(s), &text) != nil {
-			text = s // a JSON string is instead unquoted into text by the condition above
+			text = s // the JSON is not a string; for a string, Unmarshal has already stored the unquoted text
 		}
 		return nil
 	})

@@ -27,7 +27,7 @@ type Rule struct {
 	Failures int
 
 	matched atomic.Bool
-	armedAt int // the job's checkpoint count when the rule was armed
+	armedAt int // the job's checkpoint count when the rule was activated
 }
 
 // Matched reports whether an element has matched the rule, in any attempt.

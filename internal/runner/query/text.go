@@ -85,7 +85,7 @@ func parseKeyText(text string, p reflect.Value) error {
 		p.Elem().SetString(text)
 		return nil
 	}
-	if !json.Valid([]byte(text)) || strings.TrimSpace(text) == "null" { // the decoder would accept null, and read 1x as 1
+	if !json.Valid([]byte(text)) || strings.TrimSpace(text) == "null" { // check first, because json.Decoder would accept null and would read "1x" as 1
 		return errors.New("invalid JSON value")
 	}
 	d := json.NewDecoder(strings.NewReader(text))
@@ -98,7 +98,7 @@ func parseKeyText(text string, p reflect.Value) error {
 func leadingStringFunc(t reflect.Type) func(key any) string {
 	var path []int
 	for t.Kind() == reflect.Struct && t.NumField() > 0 {
-		if _, byParts := keyComponentsOf(t); !byParts { // keys with a common prefix would not be contiguous
+		if _, byParts := keyComponentsOf(t); !byParts { // the struct is not sorted by field, so keys with a common prefix would not be adjacent
 			return nil
 		}
 		t, path = t.Field(0).Type, append(path, 0)

@@ -56,10 +56,10 @@ func (d *Store) shrinkCompressedPages() {
 	r, paging := &d.budget, d.spillConfig
 	most := compressedBudget(max(0, paging.Bytes-r.filters))
 	if given := paging.Compressed + paging.Evicted; given >= r.noRaiseUntil {
-		r.pagesBudget, r.noRaiseUntil = most, given+paging.Bytes/4 // enough to fill the pages about four times
+		r.pagesBudget, r.noRaiseUntil = most, given+paging.Bytes/4 // raise the limit again only after enough evictions to fill the pages about four times
 	}
 	left := most - gcOverheadFactor*decodedSizeFactor*r.survivingCacheBytes*3/2
-	r.pagesBudget, r.survivingCacheBytes = min(r.pagesBudget, most, max(left, r.pagesBudget/2)), 0 // a single burst can at most halve the limit
+	r.pagesBudget, r.survivingCacheBytes = min(r.pagesBudget, most, max(left, r.pagesBudget/2)), 0 // lower the limit by at most half, so that one burst of cache use has a bounded effect
 	r.pages.shrinkTo(r.pagesBudget)
 }
 
@@ -100,7 +100,7 @@ func (d *Store) EvictExcessWindows() (lost bool) {
 		}
 	}
 	n, budget := r.bytes(), d.spillConfig.Bytes
-	r.raisedThreshold = min(r.raisedThreshold, n+max(n/4, budget/8)) // windows may have been dropped
+	r.raisedThreshold = min(r.raisedThreshold, n+max(n/4, budget/8)) // lower the threshold if memory use fell, as when windows are dropped
 	switch {
 	case n <= max(budget, r.raisedThreshold) || d.commitPending:
 	case r.fetchedBytes > thrashBytes*r.elementsSinceEviction:
@@ -116,7 +116,7 @@ func (d *Store) EvictExcessWindows() (lost bool) {
 		d.evictWindows(most)
 		n, lost = r.bytes(), true
 		r.raisedThreshold, r.elementsSinceEviction, r.fetchedBytes = 0, 0, 0
-		if n-(r.filters-filters) > budget-budget/8 && r.pages.bytes == 0 { // tables being read by a WindowMerger could not be evicted
+		if n-(r.filters-filters) > budget-budget/8 && r.pages.bytes == 0 { // too little was freed, because tables that a WindowMerger is reading cannot be evicted
 			r.raisedThreshold = n + budget/8
 		}
 	}
@@ -151,7 +151,7 @@ func (d *Store) evictWindows(most int64) {
 	})
 	for _, p := range r.all {
 		if p.preloader != nil && p.preloader.table.segmented {
-			p.preloader.discardReadAhead() // those keys may now be in a segment
+			p.preloader.discardReadAhead() // the keys that were read ahead may now be in a segment
 		} else {
 			p.preloader = nil // the preloader may already be past an evicted key
 		}

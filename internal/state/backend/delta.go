@@ -19,9 +19,9 @@ type deltaBase []byte
 // [deltaBase]). The "shift" is the varint-encoded difference between the timer time of the value and that of the
 // pattern.
 const (
-	stepLiteral     = iota << 6 // replaced by the next operand
+	stepLiteral     = iota << 6 // the next operand
 	stepShifted                 // the pattern's varint plus the shift
-	stepDelta                   // like stepShifted, plus the next signed operand
+	stepDelta                   // like stepShifted, plus the next operand, which is signed
 	stepRepeatDelta             // like stepShifted, plus the operand of the last stepDelta
 )
 

@@ -320,7 +320,7 @@ func (t *Table) LoadDueKeys(what int, queued, now model.Timestamp) bool {
 		case p.state.failed != nil:
 		case !found:
 			p.state.fail(fmt.Errorf("reading %s of key %s: the key is in the timer index but missing from the state", p.state.name, p.keyText(i)))
-		case p.indexed[what].at(i) != at: // otherwise the key would be reloaded forever
+		case p.indexed[what].at(i) != at: // fail on a mismatch, because the key would otherwise be reloaded forever
 			p.state.fail(fmt.Errorf("reading %s of key %s: the key is due at %v, but the timer index has %v", p.state.name, p.keyText(i), p.indexed[what].at(i), at))
 		default:
 			t.MarkDirty(i) // a due entry is about to be modified

@@ -28,7 +28,7 @@ func (p *spillableTable) recordEncodedSize(i Entry, n int) {
 	of := min(math.MaxUint32, int64(max(0, n-p.entrySize.Encoded)))
 	p.values += of - int64(p.sizes[i])
 	p.sizes[i] = uint32(of)
-	switch step := p.medianSize/16 + 1; { // approach the median, which is robust against a few large entries
+	switch step := p.medianSize/16 + 1; { // move the estimate toward the median, which a few large entries cannot skew
 	case of > p.medianSize:
 		p.medianSize += step
 	case of < p.medianSize:
@@ -101,7 +101,7 @@ func (t *Table) EvictExcess() {
 		p.sampleEntrySize()
 	}
 	d.spillConfig.Resident = p.bytes()
-	p.raisedThreshold = min(p.raisedThreshold, d.spillConfig.Resident+d.spillConfig.Bytes/8) // a large entry may have been removed
+	p.raisedThreshold = min(p.raisedThreshold, d.spillConfig.Resident+d.spillConfig.Bytes/8) // lower the threshold if memory use fell, as when a large entry is removed
 	switch over := d.spillConfig.Resident > max(d.spillConfig.Bytes, p.raisedThreshold); {
 	case d.commitPending && over && p.pages.bytes > 0 && p.order == nil: // not for ordered tables: queries need the sort index, which is not readable yet
 		p.compressColdEntries()

@@ -84,7 +84,7 @@ func (m *growthEstimator) recordSample(after int) (missed float64) {
 // encodedSize returns the encoded size of an entry. Errors are ignored here and surface at the next checkpoint.
 func (t *Table) encodedSize(i Entry) int {
 	b, _ := t.appendValueWithoutValueChunks(t.owner.value[:0], i)
-	if cap(b) <= batchBytes || t.owner.kind.Appends && cap(b) <= 3*t.state.immediateValueChunkThreshold() { // keep the buffer, because such a value is measured repeatedly
+	if cap(b) <= batchBytes || t.owner.kind.Appends && cap(b) <= 3*t.state.immediateValueChunkThreshold() { // keep the buffer for reuse, because values of this size are measured repeatedly
 		t.owner.value = b
 	}
 	return len(b)

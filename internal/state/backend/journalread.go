@@ -106,7 +106,7 @@ func (t *Table) loadJournalChunk(key, value []byte) error {
 	if !isChunkKey(key, r.key, r.next) {
 		return t.wrapReadError(r.i, r.missingChunkError())
 	}
-	if d.sourceKeyGroups == 0 { // a conversion writes to a new store, so there is nothing to delete
+	if d.sourceKeyGroups == 0 { // a key group conversion writes to a new store, so there is nothing to delete
 		start := d.next.beginKey()
 		d.next.bytes = append(append(d.next.bytes, t.state.prefix...), key...)
 		d.next.deletes = append(d.next.deletes, byteSpan{start, len(d.next.bytes)})

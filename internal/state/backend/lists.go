@@ -36,7 +36,7 @@ func (p *spillableWindows) newSpillState() spillState {
 
 // A valueChunkCache caches the elements of an entry's leading value chunks.
 type valueChunkCache struct {
-	valueMerger        // holds the cached elements in a one-entry table, which is nil after an eviction
+	valueMerger        // holds the cached elements in a one-entry table; the table is nil after an eviction
 	chunkCount  uint32 // number of value chunks cached
 	bytes       int64  // encoded size of the cached chunks
 	// idle counts the eviction passes since the list was last read. The cache is dropped when the count reaches maxIdle.
@@ -173,7 +173,7 @@ func (t *Table) convertLongListsToValueChunks() {
 		if t.entryEpochs[i]&^entrySavedBit == 0 || t.listBytes(i) < long || d.failed != nil {
 			continue
 		}
-		if c := t.valueChunkCaches[i]; c == nil || c.into == nil { // skip cached lists, because the next read would reload the new chunk
+		if c := t.valueChunkCaches[i]; c == nil || c.into == nil { // do not spill a cached list, because the next read would reload the newly written chunk
 			if t.accountBytes(-t.spillEntry(i, 1)); len(d.next.full) > 0 {
 				d.writePendingChanges(t.state.name)
 			}

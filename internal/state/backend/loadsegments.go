@@ -16,7 +16,7 @@ type segmentLoader struct {
 	err error
 
 	table          *Table // window whose segments are being read, or nil
-	older          *Table // in-memory table with the segments' values
+	older          *Table // in-memory table that receives the values read from the segments
 	merger         valueMerger
 	blocksExpected uint64 // number of blocks still expected
 }
@@ -61,7 +61,7 @@ func (l *segmentLoader) consumeEntry(group int, key, value []byte) {
 		l.table, _ = l.ws.Window(w)
 		keys, values := l.ws.newTable()
 		l.older, l.merger.state = OpenTable(nil, Declaration{}, keys, values), c
-		if c.sourceKeyGroups == 0 { // a conversion writes to a new store, so there is nothing to delete
+		if c.sourceKeyGroups == 0 { // a key group conversion writes to a new store, so there is nothing to delete
 			c.dropSegments(&c.next, w)
 		}
 	}

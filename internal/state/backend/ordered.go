@@ -14,8 +14,9 @@ import (
 // This file supports scanning a spillable table in key order. The spill store sorts by key group and encoded key, so
 // the table's index gets two more kinds of entries:
 //
-//   - (index, rankKind, key group, sort key, key, key size), without a value, for each stored key (the sort index);
-//   - (index, countKind, key group), holding the number of keys.
+//   - (index, rankKind, key group, sort key, key, key size) for each stored key, with no value; these entries form the
+//     sort index;
+//   - (index, countKind, key group), whose value is the number of keys in the key group.
 //
 // A table writes both kinds of entries from its first eviction onward. A key group's count is committed in the same
 // checkpoint as its sort index, so a stored count also shows that the sort index is complete.

@@ -27,7 +27,7 @@ type compressedPages struct {
 
 	due      [3]minTree // earliest due time per shard
 	first    [3]earliestDueCache
-	saving   recordLocation // position at which save resumes
+	saving   recordLocation // position at which the save method resumes
 	next     recordLocation // position at which anyRecordLocation resumes
 	draining bool           // anyRecordLocation was called since the last record was added
 }
@@ -237,7 +237,7 @@ func (p *compressedPages) spillOldest(at recordLocation, slots, size int) {
 	if page.hasSpace(slots, size) {
 		return
 	}
-	slots, size = slots-(page.slotCount()-len(page.tags())), size-(len(page.data())-page.usedBytes()) // the shortfall
+	slots, size = slots-(page.slotCount()-len(page.tags())), size-(len(page.data())-page.usedBytes()) // the number of slots and bytes that must be freed
 	for at.slot = 0; slots > 0 || size > 0; at.slot++ {
 		r := page.record(at.slot)
 		p.owner.spill(r)
@@ -340,7 +340,7 @@ func (p *compressedPages) save(interval entryEpoch, budget int, visit func(r com
 			if spent >= budget {
 				return spent
 			}
-			if at.page%256 == 255 { // charge for scanning clean pages too
+			if at.page%256 == 255 { // scanning pages without dirty records also counts against the budget
 				spent++
 			}
 			if marks[at.page]&interval == 0 {

@@ -197,7 +197,7 @@ func (t *Table) evictToSegments(from Entry) {
 		}
 	}
 	for n := Entry(t.Len()); n > from && c.failed == nil; n-- {
-		if c.spillConfig.Evicted++; t.valueChunkCounts != nil && t.valueChunkCounts[n-1] > 0 { // segment values would be merged before its value chunks
+		if c.spillConfig.Evicted++; t.valueChunkCounts != nil && t.valueChunkCounts[n-1] > 0 { // not into a segment, whose values would be merged ahead of the entry's older value chunks
 			t.spillEntryWithValueChunks(n - 1)
 			continue
 		}

@@ -99,7 +99,7 @@ type replicatedState struct {
 	seekKey []byte // key to seek to during loading, or nil
 	size    sharedSize
 
-	scratchCell TaskCell // this and the following fields are scratch space
+	scratchCell TaskCell // this field and the following ones are scratch space
 	key, value  []byte
 	packed      any
 }
@@ -175,7 +175,7 @@ type ReplicaTracker struct {
 	evictCursor              int
 	fetched                  map[string]any  // entries read by Fetch, by encoded key, until they are added to the value
 	savedKeys                int             // key count at the last checkpoint
-	lastResyncEpoch          checkpointEpoch // interval in which savedKeys was last compared with the stored copy
+	lastResyncEpoch          checkpointEpoch // checkpoint interval in which savedKeys was last compared with the stored key count
 
 	// For unkeyed rows, the number of rows and chunks saved:
 	savedRows, savedChunks int

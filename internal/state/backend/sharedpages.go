@@ -21,7 +21,7 @@ type pageTableRef struct {
 	owner     *spillableWindows
 	table     *Table // nil after the table is dropped
 	window    model.Window
-	droppedIn checkpointEpoch // interval in which the table was dropped; the preceding checkpoint includes its records
+	droppedIn checkpointEpoch // checkpoint interval in which the table was dropped; the preceding checkpoint still saves its records
 	pattern   deltaBase
 	bytes     int64 // total size of the table's compressed records
 }
@@ -39,7 +39,7 @@ type sharedPages struct {
 	liveBytes, deadBytes int64
 	shardsToPurge        int // number of shards still to be swept for dead records
 	frozenWriter         frozenRecordWriter
-	record               compressedRecord // record and hashes are scratch space
+	record               compressedRecord // this field and the next are scratch space
 	hashes               []uint64
 	prefetchSum          int // accumulates prefetched bytes, so that the compiler keeps the loads
 }
@@ -85,7 +85,7 @@ func (t *Table) tryCompress(i Entry) (size int64, stored bool) {
 	if !p.hasListValues() || d.budget.pagesBudget == 0 || t.values > 4*maxRecordBytes*int64(t.Len()) || t.listBytes(i) > 2*maxRecordBytes {
 		return 0, false
 	}
-	if t.pageRef == nil && t.valueChunkCounts[i] > 0 { // this value would be a poor delta base for the others
+	if t.pageRef == nil && t.valueChunkCounts[i] > 0 { // a table's first compressed value is the base for delta encoding, and this one would be a poor base
 		return 0, false
 	}
 	r := &d.budget.sharedPages

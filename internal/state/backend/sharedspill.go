@@ -115,7 +115,7 @@ func (d *Store) EvictExcessShared() {
 		d.forEachReplica((*ReplicaTracker).dropCommittedTombstones)
 	}
 	n, budget := d.sharedStateBytes(), d.spillConfig.Bytes
-	r.raisedThreshold = min(r.raisedThreshold, n+max(n, budget)/8) // windows may have been dropped
+	r.raisedThreshold = min(r.raisedThreshold, n+max(n, budget)/8) // lower the threshold if memory use fell, as when windows are dropped
 	if n > max(budget, r.raisedThreshold) {
 		d.evictSharedState(n, budget-budget/8)
 		n = d.sharedStateBytes()
@@ -172,7 +172,7 @@ func (c *ReplicaTracker) evict(n int64) {
 		c.evictCursor = (c.evictCursor + 1) % len(c.entries)
 		n -= c.evictEntry(c.evictCursor)
 	}
-	for i := len(c.entries) - 1; i >= 0 && n > 0; i-- { // the round-robin pass skipped the entries that moved
+	for i := len(c.entries) - 1; i >= 0 && n > 0; i-- { // also evict the entries that moved into freed positions, which the first loop skipped
 		n -= c.evictEntry(i)
 	}
 }

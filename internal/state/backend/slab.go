@@ -57,7 +57,7 @@ func (s *Slab[A]) New(i Entry) {
 		s.at[i] = zero
 		return
 	}
-	if n := len(s.at); n < cap(s.at) { // already emptied by Clear
+	if n := len(s.at); n < cap(s.at) { // Clear has already zeroed the spare capacity
 		s.at = s.at[:n+1]
 		return
 	}

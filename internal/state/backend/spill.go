@@ -54,7 +54,7 @@ func (d *Store) EnableSpilling(p *SpillConfig) {
 
 // get reads a value from the spill store. The changes argument is true if the entry is about to be modified.
 func (d *Store) get(key, dst []byte, changes bool) (value []byte, found bool, err error) {
-	if d.takingStore != nil && changes && !d.commitPending { // a checkpoint in progress needs the stored value
+	if d.takingStore != nil && changes && !d.commitPending { // no Take during a checkpoint, which still needs the stored value
 		return d.takingStore.Take(key, dst)
 	}
 	return d.spillConfig.Store.Get(key, dst)

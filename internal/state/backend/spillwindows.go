@@ -45,9 +45,9 @@ type spillableWindows struct {
 	sizeEstimator     growthEstimator
 	preloader         *storedEntryReader
 	drainingTable     *Table       // table whose spilled entries are being reloaded for eviction into segments
-	compactionCredit  int64        // compaction allowance in bytes
+	compactionCredit  int64        // number of bytes that segment compaction may still rewrite
 	large             []largeEntry // entries to convert to value chunks
-	hasOversizedEntry bool         // one of the large entries must not grow any further
+	hasOversizedEntry bool         // an entry listed in the large field has reached the size limit and must not grow further
 	// dropped lists dropped windows that are still in the stored state. Range deletions are expensive, so they are
 	// deferred to the next checkpoint.
 	dropped   []droppedWindow
@@ -80,7 +80,7 @@ type spillState struct {
 	// individually instead, and this set holds the hashes of those keys. A key whose hash is not in the set needs no
 	// spill store read.
 	spilledWithValueChunks map[uint64]bool
-	evictedFilter          bloomFilter   // evicted keys; valid while stored is set
+	evictedFilter          bloomFilter   // filter of the evicted keys; valid while the stored field is true
 	pageRef                *pageTableRef // nil until the table compresses an entry
 	*listState                           // nil unless the table is spillable
 }
@@ -228,7 +228,7 @@ func (t *Table) accountAndLoadNewEntry(i Entry) (found bool) {
 // be true. The result is valid until the next use of any table in the store.
 func (t *Table) Fetch(hash uint64, key any) (in Values, i Entry, found bool) {
 	if p := t.owner; t.hasCompressedRecord(hash, key) {
-		if _, parts := cutChunkCount(p.value); parts > 0 { // the cache of value chunks needs a real entry
+		if _, parts := cutChunkCount(p.value); parts > 0 { // an entry with value chunks must be loaded into the table, so that its chunks can be cached
 			return t.fetchCompressedRecord(hash, key)
 		}
 		p.scratchTable.Values.New(0)
@@ -307,7 +307,7 @@ func (t *Table) decodeIntoEntry(i Entry, value []byte, grows bool) bool {
 	switch {
 	case t.owner.hasListValues() && parts > 0 && len(own) == 0:
 		t.Values.(AccumulatorSlab).Start(i)
-	case t.owner.hasListValues() && grows && t.state.budget.hasEvicted && len(own) >= t.state.minInlineChunkBytes(): // state that has never spilled keeps the older format
+	case t.owner.hasListValues() && grows && t.state.budget.hasEvicted && len(own) >= t.state.minInlineChunkBytes(): // use inline chunks only after an eviction, so that state that never spills keeps the older format
 		t.attachInlineChunks(i, own)
 	default:
 		if err := t.decodeValue(i, own); err != nil {
@@ -348,7 +348,7 @@ func (t *Table) evictLast(i Entry) {
 	size, taken := t.tryCompress(i)
 	if !taken {
 		parts := t.valueChunkCounts[i]
-		if size = t.writeIfChanged(i); t.valueChunkCounts[i] > parts { // the remainder is small enough to compress
+		if size = t.writeIfChanged(i); t.valueChunkCounts[i] > parts { // values moved into a new chunk, so the rest of the entry may now be small enough to compress
 			if _, taken = t.tryCompress(i); !taken {
 				t.writeIfChanged(i)
 			}

@@ -138,7 +138,7 @@ func (d *Store) Freeze() {
 	d.epoch, d.currentEntryEpoch = (d.frozen+1)|epochSavedBit, d.currentEntryEpoch^3
 	d.saving, d.next = d.next, Changes{}
 	d.saveCursor, d.commitPending = 0, true
-	d.budget.frozenWriter.freeze(d, &d.budget.pages) // before windows add their range deletions, which are cheapest as part of the commit
+	d.budget.frozenWriter.freeze(d, &d.budget.pages) // must run before the windows add their range deletions, which are cheapest as part of the commit
 	for _, c := range d.states {
 		c.freeze()
 	}

@@ -28,7 +28,7 @@ type Table struct {
 	changed, frozen []Entry
 	saveCursor      int
 
-	older, newer *Table // links to the declaration's other windows
+	older, newer *Table // links to the tables of the same state's other windows
 }
 
 // OpenTable opens keyed state. If d is nil, the state is not checkpointed.

@@ -48,7 +48,7 @@ type TaskCell struct {
 	taskCellID
 	stamp   checkpointEpoch
 	saved   bool
-	tracker *ReplicaTracker // nil unless one task saves for all
+	tracker *ReplicaTracker // nil unless a single task saves the replicated state for all tasks
 
 	older, newer *TaskCell
 }
@@ -268,7 +268,7 @@ func (t *TaskCells) load(key, value []byte) error {
 	if !t.kind.Replicated {
 		if c, fresh := t.WindowInGroup(w, group); fresh {
 			c.V, c.saved = read.V, true
-		} else { // a conversion mapped several key groups to this one
+		} else { // a key group conversion mapped several old key groups to this one
 			t.kind.Merge(c.V, read.V)
 		}
 		return nil

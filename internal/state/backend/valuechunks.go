@@ -250,7 +250,7 @@ func (ws *Windows) loadValueChunk(key, value []byte) error {
 	if !isChunkKey(key, j.key, j.next) {
 		return j.missingChunkError(j.next, j.chunkCount)
 	}
-	if d.sourceKeyGroups == 0 { // a conversion writes to a new store, so there is nothing to delete
+	if d.sourceKeyGroups == 0 { // a key group conversion writes to a new store, so there is nothing to delete
 		start := d.next.beginKey()
 		d.next.bytes = append(append(d.next.bytes, ws.state.prefix...), key...)
 		d.next.deletes = append(d.next.deletes, byteSpan{start, len(d.next.bytes)})

@@ -71,7 +71,7 @@ func newVersionedCodec(form ValueCodec, current *schema.Schema, stored []string,
 		}
 		history = append(history, parsed)
 	}
-	if n := len(history); n > 0 { // the last schema's keys are compatible with all earlier ones
+	if n := len(history); n > 0 { // compare only with the last schema, whose key type is compatible with all earlier ones
 		renamed, err := coder.CompareKeys(history[n-1].Key, current.Key)
 		if err != nil {
 			return nil, nil, err

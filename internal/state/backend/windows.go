@@ -228,7 +228,7 @@ func (ws *Windows) save(budget int) (spent int) {
 		t := ws.nextToSave
 		if spent += t.save(budget - spent); t.saveCursor >= len(t.frozen) {
 			ws.nextToSave = t.newer
-			spent++ // charge for empty tables too
+			spent++ // an empty table also counts against the budget
 		}
 	}
 	return spent

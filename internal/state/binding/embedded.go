@@ -64,7 +64,7 @@ func (r *Recoder) MayCollide() bool { return r != nil && r.mayCollide }
 func dropsAnyField(schemas []*coder.Schema) bool {
 	lacks := func(was, now *coder.Schema) bool { return slices.ContainsFunc(coder.Compare(was, now), isFieldRemoval) }
 	for i := 1; i < len(schemas); i++ {
-		if lacks(schemas[i-1], schemas[i]) && lacks(schemas[0], schemas[i]) { // otherwise the field was only renamed, or was added after the first schema
+		if lacks(schemas[i-1], schemas[i]) && lacks(schemas[0], schemas[i]) { // if only one test holds, the field was just renamed, or was added after the first schema
 			return true
 		}
 	}

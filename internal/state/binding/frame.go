@@ -49,7 +49,7 @@ type Frame struct {
 	access Access
 	inCall bool
 	err    error
-	logs   []ChangeLog // nil unless the host saves the current cell states incrementally
+	logs   []ChangeLog // nil unless the operator saves the current cell states incrementally
 }
 
 // NewFrame returns a Frame for a DoFn with layout l, whose cells access the host through a.

@@ -38,7 +38,7 @@ type Spec struct {
 	// Slots implements the operations on the state of this kind of cell. It is nil for a timer.
 	Slots CellStateType
 
-	embedded []EmbeddedType // embedded and recode are set by DeclareEmbeddedTypes
+	embedded []EmbeddedType // this field and the next are set by DeclareEmbeddedTypes
 	recode   func(v any, by []*Recoder) error
 }
 

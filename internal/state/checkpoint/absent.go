@@ -15,7 +15,7 @@ func (d directory) confirmAbsent(names ...string) error {
 	for n := len(names); n > 0; n-- {
 		list, err := d.fs.List(d.join(names[:n-1]...))
 		switch {
-		case errors.Is(err, os.ErrNotExist): // then confirm that the parent is missing
+		case errors.Is(err, os.ErrNotExist): // the next iteration confirms that the parent directory is missing
 		case err != nil:
 			return err
 		case slices.Contains(list, names[n-1]):

@@ -12,7 +12,7 @@ type compactionScheduler struct {
 	db pebble.DBForCompaction
 
 	mu       sync.Mutex
-	granted  sync.Cond // broadcast when grant or a compaction finishes
+	granted  sync.Cond // broadcast when a granting loop ends or a compaction finishes
 	running  bool
 	granting bool
 	paused   bool

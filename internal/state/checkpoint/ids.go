@@ -29,7 +29,7 @@ func (s *Store) findLastID(notes []commitRecord) error {
 	if errors.Is(err, os.ErrNotExist) {
 		return nil
 	}
-	slices.Sort(names) // a crash may leave two, and the last one is higher
+	slices.Sort(names) // a crash may leave two last-ID files; the one that sorts last has the higher ID
 	for _, n := range names {
 		number, ok := strings.CutPrefix(n, lastIDPrefix)
 		if id, err := strconv.ParseUint(number, 10, 64); ok && err == nil {

@@ -41,7 +41,7 @@ func (c *KeyCache) IsNewState(key []byte) bool {
 func (c *KeyCache) Enable(key []byte, scanKeys func(start, end []byte, visit func(key []byte) bool) error) error {
 	state := stateIDOf(key)
 	c.known, c.cached = insertSorted(c.known, state), insertSorted(c.cached, state)
-	few := min(len(c.log.slots)/bucketBytes*bucketSlots/2, maxScannedKeys) // more would saturate the filters
+	few := min(len(c.log.slots)/bucketBytes*bucketSlots/2, maxScannedKeys) // more keys would saturate the hash buckets' filters
 	err := scanKeys(firstKeyOfState(state), firstKeyOfState(state+1), func(key []byte) bool {
 		c.log.markInDatabase(key)
 		few--
@@ -86,7 +86,7 @@ func (c *KeyCache) change(key, value []byte, deleted bool) error {
 		return nil
 	}
 	l := &c.log
-	l.flushedOffset = l.size() // any record may lose its slot
+	l.flushedOffset = l.size() // the database has every record, so any record's index slot may be reused
 	_, err := l.appendChange(key, value, deleted, &c.buf)
 	if err == nil && l.size() > 4*l.compactedSize+minCompactBytes {
 		if err = l.flushWriteBuffer(); err == nil {

@@ -30,8 +30,8 @@ type keyLog struct {
 	// pending range deletion may have been left out.
 	flushedOffset      int64
 	compactedSize      int64  // size after the last compaction
-	bufferBytesWritten int    // bytes of the write buffer (tail) already in the file after a partial write
-	out                []byte // copy of tail, because a vfs.File may modify the buffer
+	bufferBytesWritten int    // bytes of writeBuffer that are already in the file after a partial write
+	out                []byte // copy of writeBuffer, because a vfs.File may modify the buffer that it writes
 	cache              readCache
 
 	mu    sync.Mutex // guards slots, and writes to the fields below
@@ -112,7 +112,7 @@ func (l *keyLog) readAt(buf []byte, at int64, n int) ([]byte, error) {
 	n = int(min(int64(n), l.written-at))
 	buf = slices.Grow(buf[:0], n)[:n]
 	got, err := l.file.ReadAt(buf, at)
-	if errors.Is(err, io.EOF) { // the caller detects short reads
+	if errors.Is(err, io.EOF) { // ignore EOF, because the caller detects short reads
 		err = nil
 	}
 	return buf[:got], err
@@ -332,7 +332,7 @@ func (l *keyLog) compact(buf *[]byte) (err error) {
 	}
 	var moves []move
 	to := keyLog{fs: l.fs, name: l.name, number: l.number + 1}
-	defer to.removeFile() // on success, the files have been swapped and this removes the old one
+	defer to.removeFile() // removes the new file on failure; on success the files are swapped, so it removes the old file
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for at := int64(0); at < l.written; {

@@ -34,7 +34,7 @@ func (s *Store) Last() (*LastCheckpointReader, error) {
 
 func (s *Store) openBaseCheckpoint() (*workingDB, error) {
 	b, err := readFile(s.fs, s.join(checkpointsName, s.base.dir, manifestName))
-	if errors.Is(err, os.ErrNotExist) || err == nil && storedChecksum(b) != s.base.sum { // a recreated directory restarts its IDs at 1
+	if errors.Is(err, os.ErrNotExist) || err == nil && storedChecksum(b) != s.base.sum { // compare checksums, because a recreated directory reuses checkpoint IDs
 		return nil, ErrRemoved
 	}
 	if err != nil {

@@ -30,7 +30,7 @@ type memoryMapping struct {
 func (m *memoryMapping) free() {
 	m.cleanup.Stop()
 	unmap(m.bytes)
-	runtime.KeepAlive(m) // otherwise the cleanup could be queued before Stop
+	runtime.KeepAlive(m) // keep m reachable, or the GC could queue the cleanup before Stop cancels it
 }
 
 func unmap(b []byte) { _ = syscall.Munmap(b) } // fails only for unmapped memory

@@ -105,7 +105,7 @@ func (e *ReaderEntries) Close() error {
 
 // A pinnedFilesFS presents open files as its root directory. Anything that Pebble creates, such as its lock, is in memory.
 type pinnedFilesFS struct {
-	*vfs.MemFS // has an empty placeholder for each held file, so that List finds it
+	*vfs.MemFS // has an empty placeholder for each open file, so that List includes the file
 	held       map[string]vfs.File
 }
 

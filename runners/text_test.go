@@ -21,7 +21,7 @@ func TestSpareWorkerReportsNoStalledWatermark(t *testing.T) {
 
 func TestWatermarkIsReportedIfKnown(t *testing.T) {
 	for watermark, want := range map[model.Timestamp]string{
-		0:                  "Flights: 3 elements; 1s", // on an engine
+		0:                  "Flights: 3 elements; 1s", // a portable runner reports no watermark
 		model.MinTimestamp: "Flights: 3 elements, watermark has not moved; 1s",
 		1_000_000:          "Flights: 3 elements, watermark 1970-01-01T00:00:01Z; 1s",
 		model.MaxTimestamp: "Flights: 3 elements; 1s",

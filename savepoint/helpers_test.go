@@ -80,7 +80,7 @@ func runAndSave(t *testing.T, c direct.Checkpoints, end int, build func(model.PC
 	case <-job.Done():
 	}
 	path, err := job.StopWithSavepoint(t.Context(), fmt.Sprint("at-", end), false)
-	job.Stop() // in case that failed
+	job.Stop() // in case StopWithSavepoint failed
 	if _, ended := job.Wait(); err != nil || !errors.Is(ended, runners.ErrStopped) {
 		t.Fatal(err, ended)
 	}

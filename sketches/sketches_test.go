@@ -53,7 +53,7 @@ func folded[V, A, O any](t *testing.T, by model.Combiner[V, A, O], values []V) O
 		parts[i] = by.New()
 	}
 	for i, v := range values {
-		parts[i%6] = by.Add(parts[i%6], v) // the last one stays empty
+		parts[i%6] = by.Add(parts[i%6], v) // the last accumulator stays empty
 	}
 	all := by.New()
 	for _, a := range parts {

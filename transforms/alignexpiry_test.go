@@ -186,7 +186,7 @@ func TestAllCoexistingRowsAreJoined(t *testing.T) {
 		last := []int{100, 101, 102}
 		for range rapid.IntRange(1, 25).Draw(rt, "rows") {
 			i := rapid.IntRange(0, 2).Draw(rt, "input")
-			last[i] += 12 + 3*rapid.IntRange(0, 3).Draw(rt, "gap") // the seconds of each input have another remainder
+			last[i] += 12 + 3*rapid.IntRange(0, 3).Draw(rt, "gap") // each input's timestamps have a different remainder modulo 3
 			inputs[i].Watermark(model.Timestamp(last[i])*second).Add(model.Timestamp(last[i])*second, buy("tea", last[i]))
 			rows[i] = append(rows[i], last[i])
 		}

@@ -57,7 +57,7 @@ func TestCallsRunConcurrently(t *testing.T) {
 			var sum int64
 			transforms.ForEach(transforms.CombineGlobally(squares, transforms.Sum), func(s int64) { sum = s })
 			begun := time.Now()
-			if _, err := (direct.Runner{Parallelism: 2}).Run(t.Context(), &p); err != nil { // each task has its part of the 50
+			if _, err := (direct.Runner{Parallelism: 2}).Run(t.Context(), &p); err != nil { // the two tasks share the limit of 50 concurrent calls
 				t.Fatal(err)
 			}
 			if took := time.Since(begun); sum != 332_833_500 || most.Load() > 50 || took > 30*time.Second {
@@ -136,7 +136,7 @@ const sumOfAll = 500 * 499 / 2
 // stopped four times, each after 50 more numbers, and resumes from its checkpoint.
 func sumAfterStops(t *testing.T, verb func(model.PCollection[int64]) model.PCollection[int64]) int64 {
 	dir := t.TempDir()
-	sum := int64(-1) // a run may come to its end before it stops
+	sum := int64(-1) // declared outside the loop, because a stopped job may already have emitted the sum
 	for runs := 1; ; runs++ {
 		var p model.Pipeline
 		var seen atomic.Int64

@@ -21,7 +21,7 @@ import (
 )
 
 func ExampleAsyncBatches() {
-	ask := func(_ context.Context, cities []string) ([]int, error) { // one query for all of them
+	ask := func(_ context.Context, cities []string) ([]int, error) { // one query for all cities in the batch
 		sizes := make([]int, len(cities))
 		for i, city := range cities {
 			sizes[i] = len(city)
@@ -107,7 +107,7 @@ func TestCallsUnderLoadTakeManyElements(t *testing.T) {
 			most.Store(max(most.Load(), now.Add(1)))
 			defer now.Add(-1)
 			time.Sleep(time.Second)
-			for i, n := range ns { // the slice is the function's own
+			for i, n := range ns { // the function may modify the slice
 				ns[i] = n * n
 			}
 			return ns, nil
@@ -232,7 +232,7 @@ func TestBatchesThatFailTheJob(t *testing.T) {
 		"too few results": {
 			func(ns []int) ([]int, error) { return ns[1:], nil },
 			[]string{"the function returned 1 result for 2 elements", "one result per element"},
-			1, // another attempt would not help
+			1, // a retry would not help
 		},
 		"an error that makes no dead letter": {
 			func([]int) ([]int, error) { return nil, transforms.NoDeadLetter(errors.New("it does not answer")) },

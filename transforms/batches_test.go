@@ -38,9 +38,9 @@ func TestBatchesComeWhenFullOrAfterAWait(t *testing.T) {
 		Add(10*second, buy("ann", 1), buy("ann", 2), buy("bob", 3), buy("ann", 4)).
 		Add(5*second, buy("ann", 5)).
 		Elapse(4*time.Second).
-		Add(20*second, buy("ann", 6), buy("bob", 7)). // the wait of bob's first is not over
+		Add(20*second, buy("ann", 6), buy("bob", 7)). // bob's first value has waited only four seconds
 		Elapse(time.Second).
-		Elapse(4*time.Second). // ann's next one has waited for five seconds
+		Elapse(4*time.Second). // ann's second batch has waited five seconds
 		Add(30*second, buy("cid", 8)).
 		End(), transforms.Batches{Values: 3, Wait: 5 * time.Second}))
 	streamtest.Replay(t, &p, func(t testing.TB) {
@@ -75,7 +75,7 @@ func TestBatchesOfAWindow(t *testing.T) {
 			streamtest.Unfired(fromTo(60, 120), batchOf("ann", 5)).AtStep(8),
 		}
 		wantValues := []streamtest.Pane[order]{
-			streamtest.OnTime(firstMinute, buy("ann", 3), buy("bob", 1)), // none became late
+			streamtest.OnTime(firstMinute, buy("ann", 3), buy("bob", 1)), // batching made no value late
 			streamtest.Late(firstMinute, buy("ann", 4)),
 			streamtest.OnTime(fromTo(60, 120), buy("ann", 1)),
 		}
@@ -108,10 +108,10 @@ func TestBatchesRespectTheSizeLimit(t *testing.T) {
 	var p model.Pipeline
 	texts := streamtest.NewStream[model.KV[string, string]](&p).
 		Add(1*second, text(40), text(40)).
-		Add(9*second, text(21)). // one byte too many
-		Add(3*second, text(79)). // the last one that fits
+		Add(9*second, text(21)). // exceeds the batch size by one byte
+		Add(3*second, text(79)). // fills the batch exactly
 		Add(4*second, text(10)).
-		Add(2*second, text(500)). // more than a batch may have
+		Add(2*second, text(500)). // exceeds the batch size on its own
 		Add(6*second, text(90)).
 		Elapse(5 * time.Second).
 		End()
@@ -122,7 +122,7 @@ func TestBatchesRespectTheSizeLimit(t *testing.T) {
 		return bytes
 	})
 	streamtest.Collect(t, lengths).WantPanes(t,
-		streamtest.Unfired(everything, "40 40 ").AtStep(2).Stamped(9*second), // when it was complete
+		streamtest.Unfired(everything, "40 40 ").AtStep(2).Stamped(9*second), // the timestamp of the element that closed the batch
 		streamtest.Unfired(everything, "21 79 ").AtStep(3).Stamped(9*second),
 		streamtest.Unfired(everything, "10 ", "500 ").AtStep(5),
 		streamtest.Unfired(everything, "90 ").AtStep(7).Stamped(6*second))

@@ -105,7 +105,7 @@ func TestATableOfATableHasNoGaps(t *testing.T) {
 		Add(10*second, model.KVOf("a", 10)).
 		Add(20*second, model.KVOf("b", 3)).
 		Add(30*second, model.KVOf("a", 12)).
-		Add(15*second, model.KVOf("a", 99)). // older than what is known
+		Add(15*second, model.KVOf("a", 99)). // older than the key's current row
 		Add(40*second, model.KVOf("b", 0)).
 		End()
 	present := transforms.Filter(transforms.Table(s), func(kv model.KV[string, int]) bool { return kv.Value > 0 })

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"testing"
 	"time"
-	_ "time/tzdata" // for machines without time zones
+	_ "time/tzdata" // for machines without a time zone database
 
 	"pgregory.net/rapid"
 
@@ -72,7 +72,7 @@ func TestALateElementCorrectsLaterResults(t *testing.T) {
 		Add(30*second, buy("tea", 2)).
 		Add(90*second, buy("tea", 4)).
 		Watermark(100*second).
-		Add(20*second, buy("tea", 10)). // counts for the one at 30 s only
+		Add(20*second, buy("tea", 10)). // of the earlier results, updates only the one at 30 s
 		Add(35*second, buy("salt", 7)).
 		Watermark(160*second).
 		Add(99*second, buy("tea", 100)). // 61 s late
@@ -91,7 +91,7 @@ func TestALateElementCorrectsLaterResults(t *testing.T) {
 	wantChanges(t, log,
 		"10 s: insert : {0 0} tea: {1 1}",
 		"30 s: insert : {0 0} tea: {2 3}",
-		"90 s: insert : {0 0} tea: {4 6}", // 30 s is exactly a minute before
+		"90 s: insert : {0 0} tea: {4 6}", // includes the value at 30 s, exactly a minute earlier
 		"30 s: update tea: {2 3} tea: {2 13}",
 		"20 s: insert : {0 0} tea: {10 11}",
 		"35 s: insert : {0 0} salt: {7 7}",

@@ -39,7 +39,7 @@ func TestDeduplicateDropsRepeatsForATime(t *testing.T) {
 		Watermark(159*second).
 		Add(30*second, buy("ann", 4)). // late
 		Add(159*second, buy("ann", 5)).
-		Watermark(160*second). // a minute after the first
+		Watermark(160*second). // a minute after ann's first order
 		Add(160*second, buy("ann", 6)).
 		Add(170*second, buy("bob", 2)).
 		Add(219*second, buy("ann", 7)).
@@ -49,7 +49,7 @@ func TestDeduplicateDropsRepeatsForATime(t *testing.T) {
 			streamtest.Unfired(everything, buy("ann", 1), buy("bob", 1)).AtStep(1),
 			streamtest.Unfired(everything, buy("ann", 6)).AtStep(8),
 			streamtest.Unfired(everything, buy("bob", 2)).AtStep(9))
-		first.WantDropped(t, 0) // repeats are not too late
+		first.WantDropped(t, 0) // duplicates are not counted as dropped late data
 	})
 }
 
@@ -108,7 +108,7 @@ func TestDeduplicateByProcessingTimeUsesTheClock(t *testing.T) {
 		Elapse(30*time.Second).
 		Add(900*second, buy("ann", 2), buy("bob", 1)).
 		Watermark(900*second).
-		Elapse(30*time.Second). // a minute after the first
+		Elapse(30*time.Second). // a minute after ann's first order
 		Add(10*second, buy("ann", 3), buy("bob", 2)).
 		Elapse(59*time.Second).
 		Add(10*second, buy("ann", 4), buy("bob", 3)).
@@ -200,7 +200,7 @@ func TestDeduplicateWithRandomScripts(t *testing.T) {
 		first := streamtest.Capture(deduplicate(c, func(o order) string { return o.Key }, time.Duration(within)*time.Microsecond))
 		streamtest.Run(t, &p, streamtest.Parallelism(rapid.IntRange(1, 3).Draw(rt, "tasks")))
 		var got []order
-		for _, e := range first.Elements() { // one a step, so they are in order
+		for _, e := range first.Elements() { // each step adds one element, so the output is in order
 			got = append(got, e.Value)
 		}
 		if !slices.Equal(got, want) {

@@ -45,7 +45,7 @@ func TestDistinctWithRandomScripts(t *testing.T) {
 			each := triggers.Repeatedly{Trigger: triggers.AfterCount{N: 1}}
 			strategy.Trigger = triggers.AfterWatermark{Early: each, Late: each}
 		}
-		want := map[once]int{} // the step of each
+		want := map[once]int{} // the step at which each result is expected
 		watermark := model.MinTimestamp
 		steps := rapid.IntRange(1, 25).Draw(rt, "steps")
 		watermarks := make([]model.Timestamp, steps+1) // after each step

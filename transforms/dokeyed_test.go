@@ -97,9 +97,9 @@ func TestStateExpiresWithItsWindow(t *testing.T) {
 		Add(1*second, buy("ann", 1)).
 		Watermark(60*second).
 		Add(2*second, buy("ann", 2)).   // late
-		Watermark(69*second).           // the window is still there
+		Watermark(69*second).           // the window has not expired yet
 		Add(3*second, buy("ann", 3)).   // late
-		Watermark(70*second).           // now it expires
+		Watermark(70*second).           // the window expires
 		Add(4*second, buy("ann", 4)).   // dropped
 		Add(61*second, buy("ann", 10)). // in the next window
 		End(), 10*time.Second), closing{remembering{[]state.Cell{count}, func(e *keyedOrder, _ lines) {
@@ -141,11 +141,11 @@ func TestExpiryByEventTime(t *testing.T) {
 		seen := state.NewValue[int]("seen", state.ExpireAfterEventTime(10*time.Second))
 		return transforms.ParDoKeyed(orderScript(p).
 			Add(0, buy("ann", 1)).
-			Add(9*second, buy("ann", 2)).  // sees the first
-			Add(20*second, buy("ann", 3)). // sees nothing, though the watermark is far behind
-			Add(19*second, buy("ann", 4)). // sees the one before
+			Add(9*second, buy("ann", 2)).  // reads the first value
+			Add(20*second, buy("ann", 3)). // the state has expired, although the watermark is far behind
+			Add(19*second, buy("ann", 4)). // reads the previous value
 			Watermark(40*second).
-			Add(21*second, buy("ann", 5)). // late: the watermark's time counts
+			Add(21*second, buy("ann", 5)). // late, so expiry is checked against the watermark
 			Add(21*second, buy("ann", 6)).
 			End(), remembering{[]state.Cell{seen}, func(e *keyedOrder, out lines) {
 			out.Emit(fmt.Sprintf("%d after %d", e.Value, seen.Get(e)))
@@ -169,7 +169,7 @@ func TestExpiryByProcessingTime(t *testing.T) {
 			Add(0, buy("ann", 2)).
 			Elapse(5*time.Second).
 			Add(0, buy("ann", 3)).
-			Watermark(1000*second). // event time does not count
+			Watermark(1000*second). // event time does not affect expiry
 			Add(0, buy("ann", 4)).
 			End(), remembering{[]state.Cell{seen}, func(e *keyedOrder, out lines) {
 			out.Emit(fmt.Sprintf("%d after %v", e.Value, slices.Collect(seen.All(e))))
@@ -189,7 +189,7 @@ func TestSessionsMergeTheirState(t *testing.T) {
 		sessions := inWindows(orderScript(p).
 			Add(0, buy("ann", 1)).
 			Add(15*second, buy("ann", 2), buy("bob", 7)).
-			Add(8*second, buy("ann", 3)). // connects the two
+			Add(8*second, buy("ann", 3)). // merges ann's two sessions
 			Watermark(30*second).
 			Add(40*second, buy("ann", 4)).
 			End(), windowing.Sessions{Gap: 10 * time.Second})

@@ -71,7 +71,7 @@ func TestTimersFireInTheOrderOfTheirTimes(t *testing.T) {
 		unfired(3, everything,
 			"2. ann family/z at 15s, emits at 15s",
 			"3. ann family/nearer at 16s, emits at 16s",
-			"4. ann b at 20s, emits at 20s", // in the order of Cells
+			"4. ann b at 20s, emits at 20s", // timers with equal times fire in the order of Cells
 			"5. ann a at 20s, emits at 20s",
 			"6. ann family/x at 20s, emits at 20s",
 			"7. ann family/y at 20s, emits at 20s",
@@ -83,9 +83,9 @@ func TestTimerBehindTheWatermarkFiresImmediately(t *testing.T) {
 		timer := state.NewEventTimer("timer")
 		return transforms.ParDoKeyed(orderScript(p).
 			Watermark(10*second).
-			Add(5*second, buy("ann", 3)).  // before the element
-			Add(5*second, buy("ann", 7)).  // between the element and the watermark
-			Add(5*second, buy("ann", 10)). // at the watermark
+			Add(5*second, buy("ann", 3)).  // sets the timer before the element's timestamp
+			Add(5*second, buy("ann", 7)).  // sets the timer between the element's timestamp and the watermark
+			Add(5*second, buy("ann", 10)). // sets the timer at the watermark
 			Add(5*second, buy("ann", 11)).
 			Watermark(11*second).
 			End(), timed{remembering{[]state.Cell{timer}, func(e *keyedOrder, out lines) {
@@ -121,7 +121,7 @@ func TestTimersSetByTimersComeInOrder(t *testing.T) {
 				family.Set(f, "behind", 5*second)
 				family.Clear(f, "d")
 			case "c":
-				family.Set(f, "e", 30*second) // at its own time
+				family.Set(f, "e", 30*second) // the same time as the timer that is firing
 			}
 		}})
 	}, unfired(2, everything,
@@ -194,9 +194,9 @@ func TestLoopingTimerOfTheGlobalWindow(t *testing.T) {
 	},
 		unfired(3, everything, "ann tick 20s", "bob tick 20s", "cid tick 20s"),
 		unfired(4, everything,
-			"ann tick 30s", "ann tick 40s", "ann tick 50s", // until its last element
-			"bob tick 30s",                                   // only the timer that was set
-			"cid tick 30s", "cid tick 40s", "cid alarm 45s")) // until its last timer
+			"ann tick 30s", "ann tick 40s", "ann tick 50s", // repeats until ann's last element
+			"bob tick 30s",                                   // only the timer that was already set fires
+			"cid tick 30s", "cid tick 40s", "cid alarm 45s")) // repeats until cid's last other timer
 }
 
 func TestProcessingTimers(t *testing.T) {
@@ -317,7 +317,7 @@ func TestLateElementsDoNotHoldTheWatermark(t *testing.T) {
 		Add(2*second, buy("late", 250)).
 		Add(71*second, buy("early", 100)).
 		Watermark(119*second).
-		Watermark(130*second). // the minute of "early" is over
+		Watermark(130*second). // the window of "early" has ended
 		Watermark(255*second).
 		End(), 200*time.Second), batching{[]state.Cell{flush, held}, held, func(e *keyedOrder) {
 		flush.SetWithOutput(e, model.Timestamp(e.Value)*second, e.Timestamp)

@@ -225,5 +225,5 @@ func TestASinglePaneIsNoChangelog(t *testing.T) {
 	perHour := streamtest.Capture(transforms.CombinePerKey(transforms.Window(perMinute, hours), transforms.Sum))
 	streamtest.Run(t, &p)
 	perHour.Want(t, of("a", 3)[0], of("b", 5)[0])
-	perHour.WantDropped(t, 1) // in the windows of a minute
+	perHour.WantDropped(t, 1) // dropped by the per-minute aggregation
 }

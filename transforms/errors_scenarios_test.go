@@ -86,7 +86,7 @@ var panicking = map[string]func(orders){
 		merged(transforms.CombinePerKey(sliding, by(faultyCombiner{merge: broken})))
 	},
 	"CombinePerKey-Merge-of-sessions": func(c orders) {
-		bridged := transforms.Flatten(aMinuteApart(c), later(c, 30*time.Second)) // the last joins the others
+		bridged := transforms.Flatten(aMinuteApart(c), later(c, 30*time.Second)) // the element at 30 s merges the other two sessions
 		sessions := inWindows(bridged, windowing.Sessions{Gap: 40 * time.Second})
 		merged(transforms.CombinePerKey(sessions, by(faultyCombiner{merge: broken})))
 	},

@@ -18,7 +18,7 @@ import (
 // minute.
 func ExampleExpiringTable() {
 	var p model.Pipeline
-	heartbeats := streamtest.NewStream[model.KV[string, int]](&p). // with the version of the app
+	heartbeats := streamtest.NewStream[model.KV[string, int]](&p). // the value is the user's app version
 									Add(0, model.KVOf("ann", 7), model.KVOf("bob", 6)).
 									Add(50*second, model.KVOf("ann", 7)).
 									Watermark(70 * second).

@@ -74,9 +74,9 @@ func TestRowsOfAForeignKeyJoinAreReplaced(t *testing.T) {
 	s, people, places, l, r := peopleAndPlaces(&p)
 	places.Add(10*second, set("1", 100), set("2", 200))
 	people.Add(20*second, set("ann", 11))
-	people.Add(30*second, set("ann", 12)) // refers to another row
-	people.Add(40*second, set("ann", 22)) // still refers to that
-	places.Add(50*second, set("1", 101))  // nobody refers to it
+	people.Add(30*second, set("ann", 12)) // refers to place 2 instead of place 1
+	people.Add(40*second, set("ann", 22)) // still refers to place 2
+	places.Add(50*second, set("1", 101))  // no person refers to place 1 anymore
 	places.Add(60*second, set("2", 201))
 	people.Add(70*second, set("ann", 23)) // to none
 	places.Add(80*second, set("3", 300))
@@ -182,7 +182,7 @@ func sumsByRemainder(l map[string]int) map[string]int {
 // time, each result row changes at most once per step.
 func TestForeignKeyJoinsWithRandomScripts(t *testing.T) {
 	thorough.LimitCases(t, 25)
-	to := func(_ string, n int) string { return string("abcd"[n%4]) } // there is never a d
+	to := func(_ string, n int) string { return string("abcd"[n%4]) } // the table never has the key "d"
 	inner := func(_ string, a, b int) string { return sides(a, b, true, true) }
 	outer := func(_ string, a, b int, found bool) string { return sides(a, b, true, found) }
 	rapid.Check(t, func(rt *rapid.T) {

@@ -23,7 +23,7 @@ type slowJoin struct {
 	left     engine.Emit[Change[model.KV[string, reference[string, int]]]]
 	right    engine.Emit[Change[model.KV[string, int]]]
 	said     []string
-	toldGone bool // there was a moment without a result after the first
+	toldGone bool // the result was temporarily missing after it first appeared
 	empty    func() bool
 }
 
@@ -163,7 +163,7 @@ func TestAForeignKeyJoinWithSlowMessages(t *testing.T) {
 		}
 		changeRight("x", new(0))
 		changeRight("y", new(0))
-		for j.deliver(pick) { // so that both are known
+		for j.deliver(pick) { // deliver both right rows before the random steps
 		}
 		for i := range rapid.IntRange(1, 30).Draw(rt, "steps") {
 			key := rapid.SampledFrom([]string{"x", "y"}).Draw(rt, "key")

@@ -33,7 +33,7 @@ func TestFunctions(t *testing.T) {
 		if d.MaybeScanArgs(t, "less", &less) {
 			n -= counts[less]
 		}
-		t.Logf("%s: %d functions, of at most %d", verb, n, most)
+		t.Logf("%s: %d functions, limit %d", verb, n, most)
 		switch {
 		case counts[verb] == 0:
 			t.Errorf("%s: no functions; is the transform in testdata/functions/main.go?", verb)

@@ -35,11 +35,11 @@ func TestJoinAsOfUsesTheVersionAtEventTime(t *testing.T) {
 		sales.Add(30*second, buy("tea", 3))
 		sales.Add(5*second, buy("tea", 1)) // before the first price
 		sales.Add(20*second, buy("tea", 2), buy("cocoa", 9))
-		prices.Add(20*second, buy("tea", 200)) // valid from then on
+		prices.Add(20*second, buy("tea", 200)) // valid from 20 s
 		prices.Add(10*second, buy("tea", 100), buy("coffee", 700))
-		prices.Add(30*second+1, buy("tea", 300)) // a moment too late
+		prices.Add(30*second+1, buy("tea", 300)) // 1 µs too late for the sale at 30 s
 		sales.Watermark(60 * second)             // the prices may still change
-		prices.Watermark(20 * second)            // and that of this moment, too
+		prices.Watermark(20 * second)            // the price at exactly 20 s may still change
 		prices.Watermark(20*second + 1)
 		s.End()
 		return asOf(sales.Collection(), prices.Collection())
@@ -65,11 +65,11 @@ func TestJoinAsOfOfLateElements(t *testing.T) {
 	prices.Add(10*second, buy("tea", 100))
 	prices.Add(20*second, buy("tea", 200))
 	s.Watermark(30 * second)
-	sales.Add(25*second, buy("tea", 1))    // its price is still known
-	sales.Add(15*second, buy("tea", 2))    // that of then is gone
-	sales.Add(15*second, buy("coffee", 3)) // never had one
-	prices.Add(15*second, buy("tea", 150)) // no sale needs it
-	prices.Add(25*second, buy("tea", 250)) // good for what comes
+	sales.Add(25*second, buy("tea", 1))    // the price at 25 s is still in state
+	sales.Add(15*second, buy("tea", 2))    // the price at 15 s has been discarded
+	sales.Add(15*second, buy("coffee", 3)) // coffee never had a price
+	prices.Add(15*second, buy("tea", 150)) // dropped, because a newer price has already replaced it
+	prices.Add(25*second, buy("tea", 250)) // late, but applies to later sales
 	sales.Add(40*second, buy("tea", 4))
 	s.End()
 
@@ -95,7 +95,7 @@ func TestJoinAsOfKeepsVersionsForTheLateness(t *testing.T) {
 	sales.Add(15*second, buy("tea", 1))
 	sales.Add(5*second, buy("tea", 2)) // before the first price
 	s.Watermark(80 * second)
-	sales.Add(19*second, buy("tea", 3)) // its price was replaced a minute ago
+	sales.Add(19*second, buy("tea", 3)) // the price at 19 s was replaced a minute ago
 	s.End()
 	joined := streamtest.Capture(asOf(withLateness(sales.Collection(), time.Minute), prices.Collection()))
 	streamtest.Run(t, &p)
@@ -113,9 +113,9 @@ func TestVersionsOfJoinAsOfMayEnd(t *testing.T) {
 	prices.Add(30*second, buy("tea", 300))
 	sales.Add(35*second, buy("tea", 3))
 	s.Watermark(50 * second)
-	sales.Add(36*second, buy("tea", 4))      // there was a price, but it is forgotten
-	prices.Add(40*second, buy("tea", 400))   // its time is over already
-	prices.Add(40*second+1, buy("tea", 500)) // its time is almost over
+	sales.Add(36*second, buy("tea", 4))      // the price at 36 s has been discarded
+	prices.Add(40*second, buy("tea", 400))   // already expired
+	prices.Add(40*second+1, buy("tea", 500)) // expires in 1 µs
 	sales.Add(50*second, buy("tea", 5))
 	s.End()
 
@@ -139,7 +139,7 @@ func TestJoinAsOfOfDeletedRows(t *testing.T) {
 		sales.Add(at*second, buy("tea", int(at)))
 	}
 	s.Watermark(30 * second)
-	sales.Add(16*second, buy("tea", 16)) // there was a price, but it is forgotten
+	sales.Add(16*second, buy("tea", 16)) // the price at 16 s has been discarded
 	s.End()
 	joined := transforms.JoinAsOf(sales.Collection(), prices.Collection(), func(_ string, at int, price *int, found bool) string {
 		if found != (price != nil) {

@@ -30,7 +30,7 @@ func TestLeftJoinWithinWaitsForTheLastMatch(t *testing.T) {
 		b.Add(15*second, buy("ann", 3)) // five seconds after
 		b.Add(15*second+1, buy("ann", 4), buy("bob", 5))
 		s.Watermark(15 * second)
-		b.Add(15*second, buy("cid", 6)) // at the last moment
+		b.Add(15*second, buy("cid", 6)) // the latest timestamp that can match
 		s.Watermark(15*second + 1)
 		s.End()
 		return transforms.LeftJoinWithin(a.Collection(), b.Collection(), transforms.Within{Before: 2 * time.Second, After: 5 * time.Second}, paidOrNot)
@@ -71,9 +71,9 @@ func TestFullJoinWithinWaitsForTheLastMatchOfEach(t *testing.T) {
 		s, a, b := salesAndPrices(p)
 		a.Add(10*second, buy("ann", 100), buy("bob", 200))
 		b.Add(10*second, buy("cid", 1), buy("dan", 2))
-		b.Add(15*second, buy("ann", 3)) // ann's last moment
+		b.Add(15*second, buy("ann", 3)) // the latest timestamp that can match ann
 		s.Watermark(12 * second)
-		a.Add(12*second, buy("cid", 300)) // cid's last moment
+		a.Add(12*second, buy("cid", 300)) // the latest timestamp that can match cid
 		s.Watermark(12*second + 1)
 		s.Watermark(40 * second)
 		b.Add(50*second, buy("ann", 4))
@@ -93,7 +93,7 @@ func TestFullJoinWithinOfANegativeDistance(t *testing.T) {
 	plays(t, func(p *model.Pipeline) model.PCollection[string] {
 		s, a, b := salesAndPrices(p)
 		s.Watermark(9 * second)
-		b.Add(10*second, buy("ann", 1), buy("bob", 2)) // an a may have come until 8, and none has
+		b.Add(10*second, buy("ann", 1), buy("bob", 2)) // a match needs a timestamp of at most 8 s, which the watermark has passed
 		a.Add(10*second, buy("ann", 100))
 		b.Add(12*second, buy("ann", 3))
 		s.End()
@@ -173,7 +173,7 @@ func nestedLoop(steps []joinStep, before, after int, left, right bool) (want []s
 					continue
 				}
 				matched[a.value], matched[b.value] = true, true
-				if max(a.value, b.value) == step-1 { // one of them has just come
+				if max(a.value, b.value) == step-1 { // one of the two elements arrived in this step
 					want = append(want, joinResult(step, max(a.at, b.at), paidOrNot(a.key, a.value, b.value, true)))
 				}
 			}

@@ -168,7 +168,7 @@ type besideTable struct {
 
 // A besideRow represents a record on one of the inputs, or the end of both inputs.
 type besideRow struct {
-	cells []string // as they were read; the last two are ours, and why it differs
+	cells []string // the parsed columns; the last two hold Millrace's result and why it differs
 	at    int      // in milliseconds; -1 at the end
 	out   []record
 }

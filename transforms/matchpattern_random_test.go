@@ -75,7 +75,7 @@ func (p *plainPattern) each(i int, m []plainTaken, try func([]plainTaken)) {
 				p.each(i+1, append(m[:len(m):len(m)], plainTaken{i, step}), try)
 			}
 		}
-		if len(m) == 0 { // a match begins at the first i
+		if len(m) == 0 { // a match must begin at the initial value of i
 			return
 		}
 	}
@@ -214,7 +214,7 @@ func TestMatchPatternMatchesExhaustiveSearch(t *testing.T) {
 		}
 		came := drawValues(rt)
 		want := plain.all(came, ties)
-		var times [2]map[string]int // the same values come twice, in different order
+		var times [2]map[string]int // the same values are fed twice, in different orders
 		for i := range times {
 			var p model.Pipeline
 			found := transforms.MatchPattern(playedInAnyOrder(rt, &p, came), plain.pattern(ties), func(key string, m transforms.Match[int]) string {

@@ -183,8 +183,8 @@ func TestMatchesAreEmittedOnceCertain(t *testing.T) {
 		s := streamtest.NewStream[model.KV[string, string]](p).
 			Add(10*second, model.KVOf("k", "a1"), model.KVOf("l", "a2")).
 			Watermark(15*second).
-			Add(20*second, model.KVOf("k", "c")). // at the last moment
-			Watermark(20*second).                 // something may still come at 20
+			Add(20*second, model.KVOf("k", "c")). // exactly at the Within limit
+			Watermark(20*second).                 // an element with timestamp 20 s may still arrive
 			Watermark(20*second+1).
 			Add(70*second, model.KVOf("k", "a3")).
 			End()

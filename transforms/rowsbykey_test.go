@@ -194,7 +194,7 @@ func TestRowsThatChangeTheirKeysAreAllWritten(t *testing.T) {
 		}
 		var lockers []int
 		for i := range owners {
-			lockers = append(lockers, max(0, i-1)) // two have none
+			lockers = append(lockers, max(0, i-1)) // the first two owners get no locker
 		}
 		for i, locker := range rapid.Permutation(lockers).Draw(rt, "last") {
 			moves = append(moves, move{i + 1, locker})
@@ -225,7 +225,7 @@ func TestTheLatestRowOfAKeyIsSeen(t *testing.T) {
 		"10 insert :  7: ann", "20 update 7: ann 7: bob", "30 insert :  8: bob", "30 update 7: bob 7: ann",
 		"40 delete 7: ann : ", "40 update 8: bob 8: ann",
 	}
-	slices.Sort(got) // the changes of different keys come in any order
+	slices.Sort(got) // changes to different keys may arrive in any order
 	if strings.Join(got, "\n") != strings.Join(want, "\n") {
 		t.Errorf("got\n%s\nwant\n%s", strings.Join(got, "\n"), strings.Join(want, "\n"))
 	}
@@ -363,7 +363,7 @@ func TestRowsAreAllWrittenThoughTheJobIsStopped(t *testing.T) {
 	const n = 300
 	var moves []move
 	for owner := 1; owner <= n; owner++ {
-		moves = append(moves, move{owner, 1 + owner%7}) // many in each
+		moves = append(moves, move{owner, 1 + owner%7}) // many owners share each locker
 	}
 	for owner := 1; owner <= n; owner++ {
 		moves = append(moves, move{owner, owner})

@@ -69,7 +69,7 @@ var runScenarios = map[string]struct {
 }{
 	"straight into the sink": {build: func(x *runTrial, c trialNumbers) { writeTrial(x, c) }},
 	"filters and maps": {build: func(x *runTrial, c trialNumbers) {
-		some := transforms.Filter(c, func(i int) bool { return i%7 != 0 && i/400 != 3 }) // some runs are dropped whole
+		some := transforms.Filter(c, func(i int) bool { return i%7 != 0 && i/400 != 3 }) // some batches are dropped entirely
 		writeTrial(x, transforms.Map(transforms.FilterMap(some, trialThirds), func(i int) int { return -i }))
 	}},
 	"TryMap, FlatMap and Do": {build: func(x *runTrial, c trialNumbers) {
@@ -335,7 +335,7 @@ func TestFailureInABatchNamesItsElement(t *testing.T) {
 			for _, bad := range []int{1, 65, 127, 128, 200, 499} {
 				failure := func(inRuns bool) model.UserError {
 					x := &runTrial{inRuns: inRuns, n: 500}
-					c := transforms.Filter(x.numbers(), func(i int) bool { return i != 50 }) // so that index and number differ
+					c := transforms.Filter(x.numbers(), func(i int) bool { return i != 50 }) // so that an element's index differs from its value
 					build(x, c, func(i int) {
 						if i == bad {
 							panic(errInARun)
@@ -375,9 +375,9 @@ func TestBatchWriterWithoutAPositionBlamesNoElement(t *testing.T) {
 
 func TestAFillerThatFails(t *testing.T) {
 	for name, c := range map[string]struct {
-		full    func(n int) (int, error) // what the first Fill with room for a whole run returns
+		full    func(n int) (int, error) // the result of the first Fill call with capacity for a full batch
 		says    string
-		written int // of that Fill
+		written int // the number of elements from that Fill call that reach the sink
 	}{
 		"an error behind some elements": {func(int) (int, error) { return 5, errInARun }, "Read: reading all: this one is bad", 5},
 		"a panic":                       {func(int) (int, error) { panic(errInARun) }, "Read: panic: this one is bad", 0},
@@ -528,7 +528,7 @@ func TestBatchesDoNotAllocatePerElement(t *testing.T) {
 		})
 	}
 	const n = 100_000
-	if more := allocations(2*n) - allocations(n); more > n/100 { // batches and lists grow, and steps have a cost
+	if more := allocations(2*n) - allocations(n); more > n/100 { // allow for growing buffers and for allocations per scheduling step
 		t.Errorf("%d more elements cost %v more allocations", n, more)
 	}
 }

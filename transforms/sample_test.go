@@ -28,7 +28,7 @@ func ExampleSamplePerKey() {
 	var p model.Pipeline
 	paid := transforms.Create(&p, model.KVOf("ann", 120), model.KVOf("bob", 80), model.KVOf("ann", 120))
 
-	printAll(transforms.SamplePerKey(paid, 5)) // there are fewer, so all of them come
+	printAll(transforms.SamplePerKey(paid, 5)) // each key has fewer than 5 values, so all are returned
 	// Unordered output:
 	// ann: [120 120]
 	// bob: [80]
@@ -96,7 +96,7 @@ func TestEqualElementsAreSampledIndependently(t *testing.T) {
 			return yes
 		}))
 		streamtest.Run(t, &p, streamtest.Parallelism(tasks))
-		if yes := yeses.Elements()[0].Value; yes < 180 || yes > 320 { // five deviations are 67
+		if yes := yeses.Elements()[0].Value; yes < 180 || yes > 320 { // five standard deviations are 67
 			t.Errorf("with %d tasks, %d of %d are yes, want about %d", tasks, yes, n, n/4)
 		}
 	}

@@ -52,8 +52,8 @@ func TestLateValuesOfSessions(t *testing.T) {
 		Add(12*second, buy("a", 1)).
 		Add(20*second, buy("a", 0)).
 		Add(22*second, buy("a", 2)).
-		Watermark(30*second).        // the first session has come
-		Add(19*second, buy("a", 3)). // and this was in it
+		Watermark(30*second).        // the first session is emitted
+		Add(19*second, buy("a", 3)). // belongs to the session that was already emitted
 		Add(21*second, buy("a", 4)).
 		Add(24*second, buy("a", 0)). // late, and ends the second session
 		Add(25*second, buy("a", 5)).
@@ -186,7 +186,7 @@ type sessionList struct {
 
 type waitingValues struct {
 	values []timedValue
-	ended  model.Timestamp // when a value has ended a session that has come
+	ended  model.Timestamp // the end of the last emitted session that was closed by a zero value
 }
 
 func (l *sessionList) add(key string, v timedValue) {

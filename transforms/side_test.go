@@ -78,7 +78,7 @@ func TestElementsThatWaitHoldTheWatermark(t *testing.T) {
 	var p model.Pipeline
 	words := streamtest.NewStream[string](&p).
 		Add(10*sec, "a").    // step 1
-		Watermark(60 * sec). // step 3: the minute is over, for the main input
+		Watermark(60 * sec). // step 3: the main input's first window ends
 		Watermark(180 * sec).
 		End() // step 7
 	limits := streamtest.NewStream[int](&p).
@@ -105,7 +105,7 @@ func TestLaggingSideInputDoesNotBlockReadyWindows(t *testing.T) {
 		End()
 	limits := streamtest.NewStream[int](&p).
 		Add(50*sec, 7).
-		Watermark(60 * sec). // step 4: stays there for long
+		Watermark(60 * sec). // step 4: the side input's watermark stalls here
 		Watermark(60 * sec).
 		Watermark(60 * sec).
 		Watermark(60 * sec).
@@ -161,7 +161,7 @@ func TestSideInputWindowsMapToMainInputWindows(t *testing.T) {
 	for _, tt := range []struct {
 		name       string
 		main, side model.WindowFn
-		want       []string // of elements at 10 s, 70 s and 130 s; the side input has one every 20 s
+		want       []string // results for elements at 10 s, 70 s and 130 s; the side input has an element every 20 s
 	}{
 		{"global for all", windowing.Fixed{Size: time.Minute}, windowing.Global{}, []string{"10 sees 0 20 40 60 80 100 120 140", "70 sees 0 20 40 60 80 100 120 140", "130 sees 0 20 40 60 80 100 120 140"}},
 		{"the one around it", windowing.Fixed{Size: time.Minute}, windowing.Fixed{Size: 2 * time.Minute}, []string{"10 sees 0 20 40 60 80 100", "70 sees 0 20 40 60 80 100", "130 sees 120 140"}},

@@ -176,7 +176,7 @@ func TestLateElementsOfTheSideInputJoinTheView(t *testing.T) {
 		streamtest.Unfired(span(0, 60), "f sees late on time").AtStep(11))
 	raw.WantDropped(t, 1)
 	grouped.Want(t, "a sees 1", "b sees 1", "c sees 1", "d sees 2", "e sees 2", "f sees 2")
-	grouped.WantDropped(t, 1) // by the combine
+	grouped.WantDropped(t, 1) // dropped by the combine
 }
 
 // A trigger that ignores the end of a window may not have fired yet when the window ends.
@@ -195,7 +195,7 @@ func TestWindowUnderATriggerThatDoesNotFireAtItsEnd(t *testing.T) {
 		Add(70*sec, "y1", "y2"). // step 4
 		Watermark(60*sec).       // step 6
 		Add(135*sec, "z").       // step 8
-		Watermark(120*sec).      // step 9: the first minute's lateness is over
+		Watermark(120*sec).      // step 9: the first window's allowed lateness ends
 		Watermark(180*sec).      // step 10
 		Add(140*sec, "late").    // step 11
 		End()
@@ -292,7 +292,7 @@ func TestElementsThatWaitKeepTheirSideWindow(t *testing.T) {
 		Add(10*sec, "x").
 		Watermark(0).
 		Add(20*sec, "y").    // step 6
-		Add(70*sec, "z").    // step 8: no element will ask for it
+		Add(70*sec, "z").    // step 8: no main input element reads this window
 		Watermark(60 * sec). // step 9
 		End()
 	out := streamtest.Capture(beside(transforms.Window(words, every(60)), transforms.AsIterable(transforms.Window(notes, every(60)))))

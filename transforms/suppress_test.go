@@ -41,7 +41,7 @@ func TestSuppressByTime(t *testing.T) {
 		Elapse(time.Minute). // tea is 3
 		Add(3*second, gone("tea")).
 		Add(4*second, set("milk", 2)).
-		Elapse(time.Minute). // there is only milk
+		Elapse(time.Minute). // only milk remains
 		Add(5*second, gone("milk")).
 		Add(6*second, set("milk", 2)).
 		Elapse(time.Minute). // nothing has changed

@@ -126,8 +126,8 @@ type tableScript struct {
 	plain     [2]plainTable
 	asOf      plainAsOf
 	watermark model.Timestamp
-	rows      [][2]map[string]int // of both tables, after each step
-	joined    []string            // by asOf, with the step
+	rows      [][2]map[string]int // the rows of both tables after each step
+	joined    []string            // the results of asOf, each with its step
 }
 
 func drawTables(rt *rapid.T, p *model.Pipeline, lateness time.Duration) *tableScript {
@@ -229,7 +229,7 @@ func TestTablesWithRandomScripts(t *testing.T) {
 		var p model.Pipeline
 		lateness := time.Duration(rapid.SampledFrom([]int{0, 10, 1000}).Draw(rt, "lateness")) * time.Second
 		table := func(c model.PCollection[upsert]) orders { return transforms.UpsertTable(c, lateness) }
-		if rapid.IntRange(0, 3).Draw(rt, "table") == 0 { // a Table, in which a value stands for deletions
+		if rapid.IntRange(0, 3).Draw(rt, "table") == 0 { // use Table instead, with -1 representing a deletion
 			lateness = math.MaxInt64
 			table = func(c model.PCollection[upsert]) orders {
 				values := transforms.Map(c, func(kv upsert) order {

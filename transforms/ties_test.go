@@ -44,7 +44,7 @@ func TestOfEqualTimestampsTheOrderOfArrivalDecides(t *testing.T) {
 	for _, tt := range []struct {
 		name string
 		of   func(doors) doors
-		want map[int]int // by the last value; nil wants that
+		want map[int]int // the expected result for each last value; nil expects the last value itself
 	}{
 		{"MatchPattern", func(c doors) doors {
 			return transforms.MatchPattern(c, stays, func(k string, m transforms.Match[int]) model.KV[string, int] { return model.KVOf(k, m.Last("open")) })

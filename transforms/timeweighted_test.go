@@ -79,7 +79,7 @@ func irregular(rt *rapid.T, p *model.Pipeline) (model.PCollection[model.KV[strin
 		key := rapid.SampledFrom([]string{"a", "b"}).Draw(rt, "key")
 		v := float64(i * rapid.SampledFrom([]int{-1, 1}).Draw(rt, "sign"))
 		script.Add(at, model.KVOf(key, v))
-		came[key] = slices.DeleteFunc(came[key], func(v timedValue) bool { return v.at == at }) // the last one counts
+		came[key] = slices.DeleteFunc(came[key], func(v timedValue) bool { return v.at == at }) // of values with equal timestamps, the last wins
 		came[key] = append(came[key], timedValue{at, v})
 	}
 	return script.End(), came

@@ -80,7 +80,7 @@ func TestChangesOfSessionsAfterAReshuffle(t *testing.T) {
 		Add(10*second, of("ann", 1)...).
 		Add(100*second, of("ann", 1)...).
 		Watermark(300*second).
-		Add(55*second, of("ann", 1)...). // joins the two
+		Add(55*second, of("ann", 1)...). // merges the two sessions
 		End()
 	sessions := transforms.Window(s, model.WindowingStrategy{Windows: windowing.Sessions{Gap: time.Minute}, Lateness: time.Hour, Panes: model.Retracting})
 	sums := transforms.Reshuffle(transforms.CombinePerKey(sessions, transforms.Sum))

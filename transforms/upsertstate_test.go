@@ -30,7 +30,7 @@ func TestUpsertTableForgetsDeletions(t *testing.T) {
 	for _, step := range []struct {
 		what      string
 		watermark model.Timestamp
-		at        model.Timestamp // of the change; 0 is none
+		at        model.Timestamp // the timestamp of the change; 0 means no change
 		value     *int
 		kept      bool
 		timers    int

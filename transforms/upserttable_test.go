@@ -74,10 +74,10 @@ func TestALateValueDoesNotBringADeletedRowBack(t *testing.T) {
 		Add(10*second, set("salt", 1)).
 		Add(50*second, gone("tea")).
 		Watermark(79*second).
-		Add(49*second, set("tea", 2)). // from before the deletion
+		Add(49*second, set("tea", 2)). // older than the deletion
 		Watermark(80*second).
-		Add(49*second, set("tea", 3)).  // too late to know of a deletion
-		Add(11*second, set("salt", 4)). // there is a row, so nothing is too late
+		Add(49*second, set("tea", 3)).  // dropped, because the deletion is no longer in state
+		Add(11*second, set("salt", 4)). // the key has a row, so the change is not too late
 		Add(50*second, set("tea", 5)).
 		Add(12*second, gone("salt")).
 		End()
@@ -94,7 +94,7 @@ func TestADeletionMayOvertakeItsValue(t *testing.T) {
 	s := streamtest.NewStream[upsert](&p).
 		Add(20*second, gone("tea")).
 		Add(10*second, set("tea", 1)).
-		Add(20*second, set("tea", 2)). // of the same time, the last one counts
+		Add(20*second, set("tea", 2)). // of changes with equal timestamps, the last wins
 		Add(20*second, gone("tea")).
 		Add(20*second, gone("tea")).
 		End()

@@ -39,7 +39,7 @@ func plainWait(steps []joinStep, size, lateness int) (results []string, dropped 
 			continue
 		}
 		end := s.at/10*10 + 10
-		end = (end + size - 1) / size * size // of the right window with the end of the left one
+		end = (end + size - 1) / size * size // the end of the right window that contains the left window's end
 		if end+lateness <= reached(steps[:i], false) {
 			dropped = append(dropped, s.value)
 			continue

@@ -16,7 +16,7 @@ func ExampleWait() {
 	customers := transforms.Create(&p, "ann", "bob", "cid")
 	orders := transforms.Create(&p, "tea for bob")
 
-	var known atomic.Int64 // stands for a database
+	var known atomic.Int64 // simulates a database
 	saved := transforms.Map(customers, func(string) int64 { return known.Add(1) })
 	checked := transforms.Map(transforms.Wait(orders, saved), func(order string) string {
 		return fmt.Sprintf("%s, one of %d customers", order, known.Load())
@@ -34,7 +34,7 @@ func TestWaitIsPerWindow(t *testing.T) {
 	orders, signal := streamtest.Input[order](s, "orders"), streamtest.Input[order](s, "signal")
 	orders.Add(10*second, buy("ann", 1))
 	orders.Add(70*second, buy("bob", 2))
-	signal.Add(20*second, buy("", 0)) // says nothing about the rest of the minute
+	signal.Add(20*second, buy("", 0)) // an element does not mark the signal's window as complete
 	signal.Watermark(60 * second)     // step 4
 	signal.Watermark(120 * second)
 	orders.Add(80*second, buy("cid", 3))

@@ -20,7 +20,7 @@ import (
 type shelf struct {
 	mu    sync.Mutex
 	log   []string
-	dated bool // the log has "tea at 10" for a key that is deleted, with the second
+	dated bool // log deletions with their timestamp in seconds, as in "tea at 10"
 }
 
 func (*shelf) Changelog() (sink.Changelog, string) { return sink.Upserts, "" }

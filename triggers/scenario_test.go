@@ -99,7 +99,7 @@ type window struct {
 	bounds model.Window
 	cells  []model.TriggerCell
 	wake   model.Wakeups
-	fresh  int // elements since it fired
+	fresh  int // the number of elements since the window last fired
 }
 
 func newScenario(t *testing.T, trigger string) *scenario {
@@ -174,7 +174,7 @@ func (s *scenario) merge(names []string, into string) {
 		delete(s.windows, name)
 	}
 	s.windows[into] = merged
-	if merged.fresh > 0 { // windows merge as an element comes
+	if merged.fresh > 0 { // merges are caused by an arriving element, so evaluate the trigger
 		s.look(into, merged)
 	}
 }

@@ -59,7 +59,7 @@ func TestWhichTriggersFinishWhileWindowsTakeElements(t *testing.T) {
 	count := triggers.AfterCount{N: 1}
 	for _, tt := range []struct {
 		trigger      model.Trigger
-		strict, late bool // without lateness and with
+		strict, late bool // whether the trigger finishes without and with allowed lateness
 	}{
 		{triggers.Default{}, false, false},
 		{triggers.Always{}, false, false},

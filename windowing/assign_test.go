@@ -64,7 +64,7 @@ func sliding() *rapid.Generator[windowing.Sliding] {
 		s.Size = max(s.Size, time.Microsecond)
 		s.Offset = offsets(s.Every).Draw(t, "offset")
 		return s
-	}).Filter(func(s windowing.Sliding) bool { return s.Validate() == nil }) // as its ratio may be too large
+	}).Filter(func(s windowing.Sliding) bool { return s.Validate() == nil }) // Size/Every may exceed the limit
 }
 
 // windowsOf is the reference implementation of window assignment. Windows have the given size and start at offset +

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"testing"
 	"time"
-	_ "time/tzdata" // for machines without time zones
+	_ "time/tzdata" // for machines without a time zone database
 
 	"pgregory.net/rapid"
 
@@ -31,12 +31,12 @@ func TestDaysWithAnotherStartHourMatchLocalTime(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		zone := load(t, rapid.SampledFrom(append(zones, "America/St_Johns")).Draw(t, "zone"))
 		at := time.Unix(rapid.Int64Range(0, 2_500_000_000).Draw(t, "at"), 0).In(zone)
-		if change, _ := at.ZoneBounds(); change.Year() > 1950 && // before, clocks were off by seconds
+		if change, _ := at.ZoneBounds(); change.Year() > 1950 && // earlier zone offsets were not always whole minutes
 			rapid.Bool().Draw(t, "near a change") {
 			at = change.Add(time.Duration(rapid.Int64Range(-50*3600, 50*3600).Draw(t, "by")) * time.Second)
 		}
 		offset := time.Duration(rapid.IntRange(-23*4, 23*4).Draw(t, "quarters")) * 15 * time.Minute
-		begun := func(t time.Time) time.Time { // the latest day that had begun a moment before or at t, by a search through what clocks show
+		begun := func(t time.Time) time.Time { // returns the latest day that has started by t, found by scanning local times
 			var last time.Time
 			for s := t.Add(-26 * time.Hour).Truncate(time.Minute); !s.After(t); s = s.Add(time.Minute) {
 				y, m, d := s.Date()
@@ -109,7 +109,7 @@ func TestCalendarWindowsMatchLocalTime(t *testing.T) {
 		}
 		for _, c := range []struct {
 			fn   model.SlicingWindowFn
-			name func(time.Time) string // of the window that a time is in
+			name func(time.Time) string // returns the name of the window that contains the given time
 		}{
 			{windowing.Days{Zone: zone}, func(t time.Time) string { return t.Format(time.DateOnly) }},
 			{windowing.Weeks{Zone: zone}, func(t time.Time) string { y, w := t.ISOWeek(); return fmt.Sprint(y, w) }},
@@ -170,7 +170,7 @@ func TestCalendarsWithoutAZone(t *testing.T) {
 // BenchmarkWindows assigns windows to elements that arrive in order, one second apart.
 func BenchmarkWindows(b *testing.B) {
 	newYork := load(b, "America/New_York")
-	var fixed time.Duration // for an element
+	var fixed time.Duration // the cost of Fixed per element, as the baseline
 	for _, fn := range []model.WindowFn{windowing.Fixed{Size: 24 * time.Hour}, windowing.Days{Zone: newYork}, windowing.Days{Zone: newYork, Offset: 6 * time.Hour}, windowing.Weeks{Zone: newYork}, windowing.Months{Zone: newYork}} {
 		b.Run(fn.String(), func(b *testing.B) {
 			var ws []model.Window

@@ -3,7 +3,7 @@ package windowing_test
 import (
 	"testing"
 	"time"
-	_ "time/tzdata" // for machines without zones
+	_ "time/tzdata" // for machines without a time zone database
 
 	"github.com/millrace/millrace/model"
 )

@@ -25,7 +25,7 @@ import (
 type launcher struct {
 	*fnengine.Engine
 	job     *job
-	boots   bool // it starts Beam's boot program
+	boots   bool // workers are started through Beam's boot program
 	running sync.WaitGroup
 }
 

@@ -47,7 +47,7 @@ func TestLostOutputFailsTheJob(t *testing.T) {
 
 // While commits fail, a job on Flink prepares only a bounded amount of sink output.
 func TestPendingSinkOutputIsBounded(t *testing.T) {
-	for seed := range thorough.Size[uint64](2, 4) { // seed 1 is the first on Flink
+	for seed := range thorough.Size[uint64](2, 4) { // seed 1 is the first seed that simulates Flink
 		luck := rand.New(rand.NewPCG(seed, 1))
 		f, l := events(luck, some(luck)), ledger{refusals: 400}
 		var p model.Pipeline

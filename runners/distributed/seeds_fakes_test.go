@@ -169,9 +169,9 @@ type ledger struct {
 	mu        sync.Mutex
 	prepared  int
 	committed map[string]string
-	refusals  int                      // how many of the next commits fail
-	refused   []int                    // how many entries were prepared when a commit failed
-	gone      *sink.MissingOutputError // what all others return
+	refusals  int                      // the number of upcoming commits that will fail
+	refused   []int                    // the number of prepared batches at each failed commit
+	gone      *sink.MissingOutputError // if set, Commit returns this error once refusals is 0
 	asked     int                      // how often
 }
 

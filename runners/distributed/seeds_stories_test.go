@@ -29,7 +29,7 @@ type story struct {
 	unsaved bool
 	// plain makes the job use the unsalted keys of older versions.
 	plain    bool
-	restarts int // see fnengine.Job
+	restarts int // the number of bundle failures that the job tolerates; see fnengine.Job
 }
 
 var stories = []story{
@@ -95,7 +95,7 @@ var stories = []story{
 	{name: "new partitions are not late", endless: true, want: endlessWant, build: func(p *model.Pipeline, luck *rand.Rand) model.PCollection[string] {
 		f := events(luck, some(luck))
 		last := f.splits[len(f.splits)-1]
-		f.splits = append(f.splits[:len(f.splits)-1], last[len(last)/2:], last[:len(last)/2]) // the earlier half is found later
+		f.splits = append(f.splits[:len(f.splits)-1], last[len(last)/2:], last[:len(last)/2]) // the split with the earlier events is discovered later
 		f.later, f.partitioned = 1, true
 		return endlessSums(p, f)
 	}},

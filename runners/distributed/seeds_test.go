@@ -25,7 +25,7 @@ import (
 
 var (
 	seeds     = flag.Int("seeds", 50, "how many seeds TestArbitraryPortableRunnerBehavior tries")
-	firstSeed = flag.Int("first-seed", 0, "the first of them")
+	firstSeed = flag.Int("first-seed", 0, "the first seed to try")
 )
 
 // A portable runner may run bundles in any order, retry them, and reassign keys when workers crash. The results must
@@ -39,7 +39,7 @@ func TestArbitraryPortableRunnerBehavior(t *testing.T) {
 			tried, failed = tried+j.Tried, failed+j.Failed
 		})
 	}
-	t.Logf("%d bundles, and %d in vain", tried, failed)
+	t.Logf("%d bundles attempted, %d failed", tried, failed)
 }
 
 // check compares the results of the fake portable runner with those of the direct runner.
@@ -47,7 +47,7 @@ func (s story) check(t *testing.T, seed uint64) *fnengine.Job {
 	results := func(run func(*model.Pipeline, *ledger)) []string {
 		var p model.Pipeline
 		var l ledger
-		if s.endless { // else the job fails with it
+		if s.endless { // a failed commit would fail a bounded job
 			l.refusals = int(seed % 4)
 		}
 		transforms.Write(s.build(&p, rand.New(rand.NewPCG(seed, 1))), &l, model.WithRetractions())
@@ -61,7 +61,7 @@ func (s story) check(t *testing.T, seed uint64) *fnengine.Job {
 	}
 	want := results(func(p *model.Pipeline, l *ledger) {
 		if s.endless {
-			return // the next run knows
+			return // an unbounded pipeline gets its expected results from s.want
 		}
 		if _, err := (direct.Runner{Logger: slog.New(slog.DiscardHandler)}).Run(t.Context(), p); err != nil {
 			t.Fatal(err)
@@ -76,7 +76,7 @@ func (s story) check(t *testing.T, seed uint64) *fnengine.Job {
 	var job *fnengine.Job
 	got := results(func(p *model.Pipeline, l *ledger) {
 		var until func() bool
-		if s.endless { // some rounds more, in which nothing is committed again
+		if s.endless { // run extra rounds to check that no output is committed twice
 			s.restarts = 3
 			rounds := 0
 			until = func() bool {

@@ -29,7 +29,7 @@ type jobService struct {
 	jobpb.UnimplementedJobServiceServer
 	jobpb.UnimplementedArtifactStagingServiceServer
 	address string
-	files   []*pipepb.ArtifactInformation // that the workers need
+	files   []*pipepb.ArtifactInformation // the artifacts that the workers need
 	fetched [][]byte
 	// described lists the pipeline options that the service reports as supported.
 	described []*jobpb.PipelineOptionDescriptor
@@ -164,7 +164,7 @@ func TestTheEngineGetsTheProgramForItsWorkers(t *testing.T) {
 	if len(s.files) != 1 || len(s.fetched) != 2 {
 		t.Fatalf("the workers need %d files, and the job service fetched %d; want 1 and 2", len(s.files), len(s.fetched))
 	}
-	for i, got := range s.fetched { // the second time, the engine wanted another file
+	for i, got := range s.fetched { // the second request named another file, but must also return the program
 		if !bytes.Equal(got, content) {
 			t.Errorf("file %d is not the program", i)
 		}

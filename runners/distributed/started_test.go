@@ -96,7 +96,7 @@ func bootCounts(t *testing.T, folder, boot string) {
 	if filepath.Base(string(program)) != "worker" {
 		t.Fatalf("the worker runs %s, which is not a staged copy", program)
 	}
-	if err := os.RemoveAll(filepath.Dir(string(program))); err != nil { // the boot program leaves it
+	if err := os.RemoveAll(filepath.Dir(string(program))); err != nil { // the boot program does not delete the staged copy
 		t.Error(err)
 	}
 }
@@ -146,7 +146,7 @@ func killLaunched(t *testing.T, folder string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for worker.Signal(syscall.SIGKILL) == nil { // until its parent has seen it
+	for worker.Signal(syscall.SIGKILL) == nil { // wait until the parent process has reaped the worker
 		time.Sleep(time.Millisecond)
 	}
 }

@@ -83,7 +83,7 @@ func hottest(numbers model.PCollection[model.KV[int64, int64]], began model.Time
 	windows := transforms.Window(numbers, model.WindowingStrategy{Windows: windowing.Sliding{Size: 3 * time.Second, Every: time.Second}})
 	ranked := transforms.CombineGlobally(transforms.CombinePerKey(windows, transforms.Sum), transforms.Top(10, func(a, b model.KV[int64, int64]) int { return cmp.Compare(a.Value, b.Value) }))
 	return transforms.Do(ranked, func(_ context.Context, e model.Element[[]model.KV[int64, int64]], out transforms.Output[string]) error {
-		if e.Window.Start < began { // it has only a part of the numbers
+		if e.Window.Start < began { // the window starts before the input, so it is incomplete
 			return nil
 		}
 		for rank, kv := range e.Value {
@@ -101,8 +101,8 @@ func hottestOf(second, digit int64) int64 {
 
 type totaling struct {
 	began   model.Timestamp
-	total   state.Value[int64]      // of the seconds that are over
-	waiting state.Map[int64, int64] // the sums of others, by second
+	total   state.Value[int64]      // the sum over all completed seconds
+	waiting state.Map[int64, int64] // the sum for each incomplete second
 	over    state.EventTimerFamily  // by second
 }
 

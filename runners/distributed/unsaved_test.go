@@ -25,7 +25,7 @@ func TestJobsWithoutCheckpointsWriteNoLogs(t *testing.T) {
 				}
 				for g, key := range evenlySpreadKeys(3) {
 					log := job.Engine.Bag(fnengine.Bag{Transform: id, Cell: logStateID, Key: string(key)})
-					if len(log) == 0 { // there are fewer groups
+					if len(log) == 0 { // the job has fewer than three key groups
 						continue
 					}
 					logs++

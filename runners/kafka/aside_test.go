@@ -81,14 +81,14 @@ func setsAside(t *testing.T, picky func(model.PCollection[int64]) model.PCollect
 }
 
 func TestWorkerLearnsOfItsCommitDespiteAUserError(t *testing.T) {
-	w := newWorld(t, kafka3()) // whose Produce requests name their topics
+	w := newWorld(t, kafka3()) // in Kafka 3, Produce requests identify topics by name
 	w.feed.each = 200
 	w.feed.release(1) // only the first bad element
 	failed, fail := context.WithCancel(t.Context())
 	w.runs(func(p *model.Pipeline, f *feed) model.PCollection[string] {
 		return tagged("number", transforms.Do(transforms.Read(p, f), func(ctx context.Context, e model.Element[int64], out transforms.Output[int64]) error {
 			if e.Value == 401 {
-				context.AfterFunc(ctx, fail) // when its session has ended
+				context.AfterFunc(ctx, fail) // call fail when the worker's session ends
 			}
 			return pick(e.Value, out)
 		}))

@@ -11,7 +11,7 @@ import (
 
 func TestBatchesAreCompressedAsByJava(t *testing.T) {
 	var batch []byte
-	for _, size := range []int{1000, 1 << 20, 1 << 20} { // a writer is used again
+	for _, size := range []int{1000, 1 << 20, 1 << 20} { // repeated calls reuse an LZ4 writer
 		for i := 0; len(batch) < size; i++ {
 			batch = fmt.Append(batch, "record ", i)
 		}

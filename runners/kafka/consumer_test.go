@@ -39,7 +39,7 @@ func TestAConsumerThatClosesBeginsNoFetch(t *testing.T) {
 		switch r := request.(*kmsg.FetchRequest); {
 		case r.SessionEpoch == -1 && !sleeps.Swap(true):
 			close(goodbye)
-			cluster.SleepControl(func() { time.Sleep(50 * time.Millisecond) }) // time for the client to go wrong
+			cluster.SleepControl(func() { time.Sleep(50 * time.Millisecond) }) // give the client time to start an unwanted fetch
 		case sleeps.Load() && len(r.Topics) > 0 && r.Topics[0].Partitions[0].Partition == 1:
 			fetches.Store(true)
 		}

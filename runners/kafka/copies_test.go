@@ -76,7 +76,7 @@ func TestARestartReadsOnlyTheTail(t *testing.T) {
 	}
 	second.stop()
 
-	elsewhere := w.start(nil) // so the copies lack their tail
+	elsewhere := w.start(nil) // this worker advances the changelog, so the local copies become stale
 	w.takes(900, elsewhere)
 	elsewhere.stop()
 	w.finishAs(heavy, w.start(local))
@@ -209,7 +209,7 @@ func (s *slowStore) Put(ctx context.Context, name string, r io.Reader) error {
 }
 
 func TestALogStaysUntilItsSnapshotIsInTheStore(t *testing.T) {
-	w := newWorld(t, kfake.NumBrokers(1)) // so one request purges all partitions
+	w := newWorld(t, kfake.NumBrokers(1)) // with one broker, a single request purges all partitions
 	w.feed.each = 1300
 	w.runs(heavy)
 	files, err := objectstore.Open(t.Context(), "file://"+t.TempDir())

@@ -80,7 +80,7 @@ func TestANearlyIdleApplicationWritesLittle(t *testing.T) {
 	w.start(func(r *kafka.Runner) { r.KeyGroups, r.TransactionEvery, r.CommitEvery = 32, 0, 0 }).has(32)
 	producer, tick := w.client(kgo.RecordPartitioner(kgo.ManualPartitioner())), time.NewTicker(100*time.Millisecond)
 	defer tick.Stop()
-	const warmup, measured, windowEnd = 50, 600, 330 // in records
+	const warmup, measured, windowEnd = 50, 600, 330 // all three are record counts
 	var before int64
 	var began, closed time.Time
 	var latency time.Duration

@@ -22,7 +22,7 @@ import (
 type feed struct {
 	each     int64
 	released atomic.Int64
-	slow     atomic.Bool // a service does not answer for the last elements
+	slow     atomic.Bool // asynchronous calls block on the last released elements
 }
 
 const splits = 4

@@ -32,7 +32,7 @@ func WaitsToSave(of runners.Job) bool {
 	if s == nil {
 		return false
 	}
-	for range 3 { // the signal has room for one, and a whole look lies between the other two
+	for range 3 { // the channel buffers one signal, so three sends guarantee one complete recheck
 		select {
 		case s.script.idle <- struct{}{}:
 		case <-j.Done():

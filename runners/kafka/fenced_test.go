@@ -63,7 +63,7 @@ func TestWorkerFailsOnTheSecondCheckIfBlocksWereDeleted(t *testing.T) {
 	w.reads(500)
 	a.hold(kmsg.Fetch)
 	a.waitsWith(kmsg.Fetch)
-	for _, n := range []int64{750, 1000} { // a fetch that had already reached the broker may still get the first blocks
+	for _, n := range []int64{750, 1000} { // send twice, because a fetch already at the broker may still return the first blocks
 		end := w.cluster.PartitionInfo("app-blocks", 0).HighWatermark
 		w.feed.release(n)
 		w.until("more blocks are sent", func() bool { return w.cluster.PartitionInfo("app-blocks", 0).LastStableOffset > end })

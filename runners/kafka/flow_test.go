@@ -40,7 +40,7 @@ func TestAKeyGroupThatMovesGetsCreditUntilItHasCaughtUp(t *testing.T) {
 	var f flowController
 	f.initWindows(2, time.Second, maxWindow)
 	at, next, taken := time.Unix(0, 0), int64(0), int64(0)
-	fill := func() (windows int) { // of key group 0
+	fill := func() (windows int) { // sends to key group 0 until its credit runs out
 		for ; f.canRead(); windows, next = windows+1, next+1 {
 			f.recordSent([]*kgo.Record{{Offset: next}, nil}, []int{minWindow, 0}, at)
 		}

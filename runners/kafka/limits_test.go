@@ -107,7 +107,7 @@ func TestLimitRateIsEvenAcrossWorkers(t *testing.T) {
 		transforms.Write(results, w.ledger)
 	}
 	w.startWorkers(3, 6)
-	w.feed.release(w.feed.each) // a backlog of 90 s
+	w.feed.release(w.feed.each) // at the rate limit, this backlog takes 90 s
 	w.until("results are committed during the backlog", func() bool { return len(w.ledger.lines()) >= calls })
 	mu.Lock()
 	defer mu.Unlock()

@@ -63,6 +63,6 @@ func TestAppResumesFromListsThatWereSavedInParts(t *testing.T) {
 	a.has(groups / 2)
 	b.has(groups / 2)
 	w.reads(1700)
-	a.stop() // so the lists go through the logs of the app, too
+	a.stop() // b must then restore the lists from the application's changelog
 	w.finishAs(longLists, b)
 }

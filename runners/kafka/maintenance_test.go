@@ -124,7 +124,7 @@ func TestMigrationFromDirectToKafkaAndBack(t *testing.T) {
 	if diff, err := r.Diff(t.Context(), w.pipeline()); err != nil || !strings.Contains(diff.String(), "keep    state   Async/waiting") {
 		t.Errorf("the diff is %v: %v", diff, err)
 	}
-	a, b := w.start(restoring), w.start(restoring) // as a deployment starts them
+	a, b := w.start(restoring), w.start(restoring) // a deployment starts all workers with the same options
 	a.has(groups / 2)
 	b.has(groups / 2)
 	w.reads(880)
@@ -136,7 +136,7 @@ func TestMigrationFromDirectToKafkaAndBack(t *testing.T) {
 	saver.fails("stopped before the application was saved")
 	saver = w.start(func(r *kafka.Runner) { r.SaveTo = between })
 	a.stop()
-	b.stalls(kmsg.Fetch, 1030) // so blocks are on their way
+	b.stalls(kmsg.Fetch, 1030) // leave shuffle blocks in flight
 	b.Stop()
 	b.release()
 	saver.endsWell()
@@ -146,7 +146,7 @@ func TestMigrationFromDirectToKafkaAndBack(t *testing.T) {
 	w.reads(1490)
 	c.stop()
 	w.must(os.RemoveAll(between))
-	w.start(func(r *kafka.Runner) { next(r); r.Restore, r.SaveTo = between, home }).endsWell() // it has begun with that
+	w.start(func(r *kafka.Runner) { next(r); r.Restore, r.SaveTo = between, home }).endsWell() // the deleted directory is not read, because the application was already restored from it
 	w.alone(home, w.feed.each, 3)
 	w.finishAs(everything)
 }
@@ -208,7 +208,7 @@ func TestRestoreAndSaveErrorsAreReported(t *testing.T) {
 	w.alone(dir, 100, 2)
 	w.start(func(r *kafka.Runner) { r.SaveTo = ended }).fails("app has not run")
 	w.start(func(r *kafka.Runner) { r.Restore = ended }).fails("no checkpoint found")
-	w.start(func(r *kafka.Runner) { r.KeyGroups, r.Restore = 3, dir }).fails("3 key groups cannot take over the 128") // and that does not fix their number
+	w.start(func(r *kafka.Runner) { r.KeyGroups, r.Restore = 3, dir }).fails("3 key groups cannot take over the 128") // the failed start must not set the application's key group count
 	w.start(func(r *kafka.Runner) { r.Restore = "." }).fails("neither a state directory")
 	running := direct.Runner{Checkpoints: direct.Checkpoints{Dir: dir}, Logger: slog.New(slog.DiscardHandler)}.Start(t.Context(), w.pipeline())
 	w.until("the direct runner runs", func() bool { return running.Report().State == runners.Running })

@@ -26,7 +26,7 @@ func TestSourcesContinueWhileOtherKeyGroupsAreRestored(t *testing.T) {
 	b := w.start(nil)
 	a.has(groups / 2)
 	w.until("the other member restores", func() bool { return len(b.about().KeyGroups) == groups/2 })
-	for n := int64(50); n <= 400; n += 50 { // together, many windows of blocks
+	for n := int64(50); n <= 400; n += 50 { // in total, these blocks fill the flow control window many times
 		w.feed.release(n)
 		a.hasRead(n, 1)
 	}
@@ -57,7 +57,7 @@ func TestRevokedKeyGroupsContinueWhileOneIsBusy(t *testing.T) {
 	w.feed.release(501)
 	<-busy
 	m.Stop()
-	for n := int64(510); n < 560; n += 10 { // each takes a step
+	for n := int64(510); n < 560; n += 10 { // each release needs another transaction
 		w.feed.release(n)
 		m.hasRead(n, 1)
 	}
@@ -87,7 +87,7 @@ func TestALargeLogIsReadApartFromTheOthers(t *testing.T) {
 	w.cluster.ControlKey(kmsg.Fetch.Int16(), func(req kmsg.Request) (kmsg.Response, error, bool) {
 		r := req.(*kmsg.FetchRequest)
 		if r.SessionEpoch == 0 && slices.ContainsFunc(r.Topics, func(t kmsg.FetchRequestTopic) bool { return t.TopicID == state && len(t.Partitions) == 1 }) {
-			apart.Add(1) // the first fetch of a client
+			apart.Add(1) // session epoch 0 marks a client's first fetch
 		}
 		return nil, nil, false
 	})

@@ -33,7 +33,7 @@ func TestApplicationReportCoversAllWorkers(t *testing.T) {
 	w.produce(0, 25)
 	w.until("two windows have fired", func() bool { return len(w.ledger.lines()) == 2 })
 	cl := w.client(kgo.RecordPartitioner(kgo.ManualPartitioner()))
-	for _, second := range []int{3, 60} { // one is late, and the other leaves partition 1 behind
+	for _, second := range []int{3, 60} { // the first record is late, and the second makes partition 1 lag
 		w.must(cl.ProduceSync(t.Context(), &kgo.Record{Topic: "input", Timestamp: w.at(second)}).FirstErr())
 	}
 	if w.cluster.TopicInfo("app-queries") != nil {

@@ -28,7 +28,7 @@ func TestSlowCodeGetsSmallerBatches(t *testing.T) {
 	g, err := keygroup.Open(plan, keygroup.Host{Context: t.Context(), Owner: "test", Enter: func(int) {}, Taken: func(int, int64) {}, Wake: func() {}}, 0, changelog.RecoveredState{})
 	must(err)
 	defer g.Close()
-	must(g.Read(0)) // deals the splits
+	must(g.Read(0)) // the first read assigns the splits
 	if g.RecordReadDuration(time.Millisecond); g.ShouldProcessBlocksFirst(0) {
 		t.Error("blocks go first after a quick read")
 	}

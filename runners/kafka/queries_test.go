@@ -124,7 +124,7 @@ func TestAnAppWorksWithoutItsTopicOfQueries(t *testing.T) {
 	table := w.publishes()
 	dropping := func(r *kafka.Runner) { r.AllowDropped = true }
 	m := w.start(dropping)
-	m.hasRows(table, 40) // they are all its own
+	m.hasRows(table, 40) // the only worker owns all rows
 	w.start(dropping)
 	m.has(groups / 2)
 	w.until("the member warns", func() bool { return strings.Contains(m.said(), "queries may not reach other workers") })

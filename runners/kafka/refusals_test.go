@@ -88,7 +88,7 @@ func TestAClusterThatIsTooOld(t *testing.T) {
 }
 
 func TestAClusterWithTLSAndPasswords(t *testing.T) {
-	server := httptest.NewTLSServer(nil) // for its certificate
+	server := httptest.NewTLSServer(nil) // started only to obtain a certificate
 	server.Close()
 	w := newWorld(t, kfake.TLS(&tls.Config{Certificates: server.TLS.Certificates}), kfake.EnableSASL(), kfake.Superuser("SCRAM-SHA-512", "ann", "secret"))
 	w.build = func(p *model.Pipeline) { transforms.Write(sums(p, w.feed), w.ledger) }

@@ -46,7 +46,7 @@ func TestRule2AMemberThatWakesFromAPauseCommitsNothing(t *testing.T) {
 	a := w.start(mortal)
 	w.reads(500)
 	a.stalls(kmsg.EndTxn, 700)
-	a.hold(kmsg.AddPartitionsToTxn) // the first request of its next step, so there is no transaction that somebody could abort
+	a.hold(kmsg.AddPartitionsToTxn) // block the first request of a's next transaction, so that b finds no open transaction to abort
 	a.release(kmsg.EndTxn)
 	a.stalls(kmsg.AddPartitionsToTxn, 1000)
 	w.noFunerals()
@@ -84,7 +84,7 @@ func TestRule3ANewOwnerWaitsForTheLastTransactionOfTheOld(t *testing.T) {
 	w.reads(1500)
 	a.stop()
 	b.stop()
-	w.finish(w.start(nil)) // which would find a step twice in the log
+	w.finish(w.start(nil)) // this worker would detect a duplicated transaction in the changelog
 }
 
 // If a worker sent its offsets before its changelog records, the offsets would be accepted while it still owned its key
@@ -143,7 +143,7 @@ func TestRule5TenMembersStartAtOnce(t *testing.T) {
 		members = append(members, w.start(nil))
 	}
 	w.reads(500)
-	w.finish(members...) // six are spares, and end all the same
+	w.finish(members...) // six workers own no key groups, but must also finish
 	for _, m := range members {
 		if r := m.Report().Restart; r.Restarts > 0 {
 			t.Errorf("a worker restarted: %s", r.LastFailure)
@@ -222,7 +222,7 @@ func failEachRequest(w *world, requests []kmsg.Key) {
 	a, n := w.start(nil), int64(300)
 	w.reads(n)
 	for _, key := range requests {
-		for _, err := range []*kerr.Error{kerr.InvalidTxnState, kerr.RequestTimedOut} { // the broker has done the second all the same
+		for _, err := range []*kerr.Error{kerr.InvalidTxnState, kerr.RequestTimedOut} { // with RequestTimedOut, the broker has still executed the request
 			fault := w.cluster.Fault(kfake.Fault{Keys: []kmsg.Key{key}, Err: err})
 			n += 300
 			w.reads(n)

@@ -49,7 +49,7 @@ func TestAKeyGroupWhoseSinkWaitsIsNotReadyForASave(t *testing.T) {
 		}
 	}
 	var news [][]byte
-	steps := func() { // commits enough of them, and keeps their news back
+	steps := func() { // commits five rounds of batches, and withholds their broadcasts
 		for range 5 {
 			for _, u := range units {
 				must(u.group.Read(s.now()))

@@ -244,7 +244,7 @@ func TestStoredTopicsOfFormat1WithShards(t *testing.T) {
 	}
 }
 
-var store = flag.Bool("store", false, "write the sample of stored topics anew; only a new format may do that, to a new file")
+var store = flag.Bool("store", false, "regenerate the sample of stored topics; use only for a new format, and with a new file")
 
 // stored contains the topics and outputs of an application at the time it crashed.
 type stored struct {

@@ -181,9 +181,9 @@ type member struct {
 
 	mu   sync.Mutex
 	log  bytes.Buffer
-	held map[kmsg.Key]chan struct{} // requests wait until that is closed
-	hits map[kmsg.Key]int           // how many have waited
-	cuts map[kmsg.Key]bool          // the next such request gets no answer
+	held map[kmsg.Key]chan struct{} // requests of each type block until the channel is closed
+	hits map[kmsg.Key]int           // the number of requests of each type that have been blocked
+	cuts map[kmsg.Key]bool          // the next request of this type gets no response
 	dead bool
 }
 
@@ -224,7 +224,7 @@ func (w *world) start(change func(*kafka.Runner)) *member {
 		m.release()
 		cancel()
 		if <-m.Done(); w.t.Failed() {
-			w.t.Logf("a member's log:\n%s", m.said())
+			w.t.Logf("worker log:\n%s", m.said())
 		}
 	})
 	return m

@@ -92,7 +92,7 @@ func TestTheDashboardShowsARecordedRun(t *testing.T) {
 	for _, p := range readDashboard(t).Panels {
 		for _, q := range p.Targets {
 			result := []string{"{}"}
-			if strings.Contains(q.Expr, "_shipping_") || strings.Contains(q.Expr, "_windowless_") { // this run has neither
+			if strings.Contains(q.Expr, "_shipping_") || strings.Contains(q.Expr, "_windowless_") { // the recorded job exports neither kind of metric
 				result = nil
 			}
 			if !elsewhere(q.Expr) {

@@ -41,15 +41,15 @@ const (
 // trouble describes the fault that is injected after the initial healthy period. The zero value injects no fault.
 type trouble struct {
 	silent      []string      // these partitions get no more orders
-	late        bool          // each tenth order is an hour old
-	poison      bool          // parse fails at one order, each time
+	late        bool          // every tenth order is an hour old
+	poison      bool          // parse always fails on one particular order
 	hiccup      bool          // parse fails once
 	parseTakes  time.Duration //
 	callTakes   time.Duration //
 	commitTakes time.Duration //
 	commitsFail bool          //
-	killed      bool          // nothing answers a scrape
-	customers   int64         // orders come from so many in turn, and each has state
+	killed      bool          // metrics scrapes get no response
+	customers   int64         // the number of customers, who order in rotation and each have keyed state
 
 	// These settings apply from the start of the job.
 	idleAfter time.Duration
@@ -91,7 +91,7 @@ func (n *night) pipeline() *model.Pipeline {
 			n.hiccup = false
 			return 0, errors.New("not an order")
 		}
-		time.Sleep(20 * time.Millisecond) // so that the stage is a little busy, and takes small steps
+		time.Sleep(20 * time.Millisecond) // keep the stage slightly busy, so that its scheduling steps stay small
 		return o.Number, n.take(ctx, n.parseTakes)
 	}, model.Name("parse"))
 	if n.customers > 0 {
@@ -148,7 +148,7 @@ type partition struct {
 func (p *partition) Read(_ context.Context, _ int, emit func(*order, model.Timestamp)) (source.Status, error) {
 	written := time.Since(p.start)
 	if slices.Contains(p.silent, p.id) {
-		written = min(written, calm+3*time.Second) // a window is open then
+		written = min(written, calm+3*time.Second) // the partition goes silent while a window is open
 	}
 	p.end = int64(written / time.Second)
 	if p.next == p.end {

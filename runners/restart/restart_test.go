@@ -9,7 +9,7 @@ import (
 func TestDelaysOfEachStrategy(t *testing.T) {
 	type failure struct {
 		ran  time.Duration
-		want string // the delay, or part of why there is none
+		want string // the delay, or a substring of the reason for not restarting
 	}
 	s, m := time.Second, time.Minute
 	for strategy, failures := range map[string][]failure{

@@ -65,7 +65,7 @@ func TestListenErrors(t *testing.T) {
 		access  Access
 		want    string
 	}{
-		{":" + port, Access{}, "listen on localhost:" + port}, // not "in use": it refuses before it listens
+		{":" + port, Access{}, "listen on localhost:" + port}, // the address is rejected before listening, so the error is not "in use"
 		{taken, Access{}, "another address"},
 		{"8080", Access{}, "such as localhost:8080"},
 		{taken, Access{Token: "secret\n"}, "line break"},

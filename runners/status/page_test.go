@@ -109,7 +109,7 @@ func TestChromiumShowsEachKindOfRun(t *testing.T) {
 		name         string
 		seconds      int
 		story        func(time.Time) runners.Report
-		says, spares string // each is a list, parted by |
+		says, spares string // strings that the page must and must not contain, separated by |
 	}{
 		{"busy", 3604, busy, "Healthy|complete up to 03:12:41|Lost in the hour|exactly once", "■|▲"},
 		{"stalled", 3604, stalled, "Error since 02:49:44|23 min behind|payments-2 is silent|Also: One key|stalled since 02:49:44", "Healthy"},
@@ -179,7 +179,7 @@ func TestChromiumShowsEachKindOfRun(t *testing.T) {
 			var weight, shown float64
 			b.Eval(`performance.getEntries().reduce((n, e) => n + (e.decodedBodySize ?? 0), 0)`, &weight)
 			b.Eval(`performance.getEntriesByName("shown")[0].startTime`, &shown)
-			t.Logf("the page weighs %.0f kB, and shows after %.0f ms", weight/1000, shown)
+			t.Logf("the page is %.0f kB and renders after %.0f ms", weight/1000, shown)
 			b.WaitUntil(`[...document.querySelectorAll(".stage.cause")].map(s => s.id).join() === "stage1"`)
 		}
 		wantSound(t, b, c.name)
@@ -212,7 +212,7 @@ func TestChromiumFollowsTheJobAndTheKeyboard(t *testing.T) {
 	tabTo("#stage3 button")
 	b.PressKey(" ")
 	b.WaitForText("40 keys wait")
-	b.Eval(`document.querySelector("#stage0 .meter").click()`, nil) // a source has no results: the nearest are shown
+	b.Eval(`document.querySelector("#stage0 .meter").click()`, nil) // a source has no results, so the page shows the nearest stage's
 	b.WaitForText("Orders wait here")
 	if errors := b.Errors(); len(errors) > 0 {
 		t.Error(errors)

@@ -167,7 +167,7 @@ func TestCloseSendsTheEndAndLeavesNoGoroutine(t *testing.T) {
 		t.Error("the server still answers")
 	}
 	stacks := make([]byte, 1<<20)
-	for deadline := time.Now().Add(time.Minute); ; runtime.Gosched() { // a goroutine ends a moment after it says so
+	for deadline := time.Now().Add(time.Minute); ; runtime.Gosched() { // a goroutine exits shortly after it signals completion
 		all := string(stacks[:runtime.Stack(stacks, true)])
 		if !strings.Contains(all, "status.(*") && !strings.Contains(all, "http.(*Server)") {
 			break
@@ -235,8 +235,8 @@ func TestHistoryCountsAcrossRestarts(t *testing.T) {
 		elapsed         time.Duration
 	}{
 		{runners.Running, 0, 100, 1}, {runners.Running, 0, 150, 2},
-		{runners.Restarting, 1, 160, 3}, {runners.Restarting, 1, 160, 3}, // the counts of the attempt that failed
-		{runners.Running, 1, 200, 1}, // more than before, and yet from zero
+		{runners.Restarting, 1, 160, 3}, {runners.Restarting, 1, 160, 3}, // the counts of the failed attempt
+		{runners.Running, 1, 200, 1}, // the count restarted from zero, but already exceeds the previous one
 		{runners.Running, 2, 30, 1},  // a restart between two reports
 		{runners.Stopped, 2, 40, 2}, {runners.Stopped, 2, 40, 2},
 	} {

@@ -15,7 +15,7 @@ import (
 // severed is a driver whose commits succeed, but whose connection breaks before the response arrives.
 type severed struct {
 	driver.Driver
-	times int // that it does so
+	times int // the number of commit responses to lose
 }
 
 func (d *severed) Open(name string) (driver.Conn, error) {

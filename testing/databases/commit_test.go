@@ -111,7 +111,7 @@ func TestAFunctionThatCommitsIsCalledOnce(t *testing.T) {
 	everyDatabase(t, func(t *testing.T, db *sql.DB) {
 		do(t, db, "CREATE TABLE lines (line VARCHAR(100))")
 		s := sqlio.Sink(db, "lines", func(ctx context.Context, tx *sql.Tx, lines []string) error {
-			return errors.Join(insert(ctx, tx, lines), tx.Commit(), insert(ctx, tx, lines)) // as in a loop
+			return errors.Join(insert(ctx, tx, lines), tx.Commit(), insert(ctx, tx, lines)) // like a loop that commits after each batch
 		}, sqlio.WriteOptions{MaxRows: 1})
 		err := s.Commit(t.Context(), prepared(t, s, "a", "b"))
 		if permanent := model.PermanentError(nil); !errors.As(err, &permanent) || !permanent.Permanent() {
@@ -216,11 +216,11 @@ func TestTokensAreRemovedAfterDays(t *testing.T) {
 		second := prepared(t, s, "b")
 		commit(second, 2)
 		time.Sleep(2 * 24 * time.Hour)
-		commit(first, 2) // again, as nothing came after it in its checkpoint
+		commit(first, 2) // a replayed commit that writes nothing new removes no tokens
 		third := prepared(t, s, "c")
 		commit(append(first, third...), 3)
 		commit(append(first, third...), 3)
-		commit(prepared(t, s, "d"), 3) // without the first
+		commit(prepared(t, s, "d"), 3) // this commit omits the first batch, so that batch's expired token is removed
 		wantLines(t, db, "a", "b", "c", "d")
 		db.Close()
 	})

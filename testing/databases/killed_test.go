@@ -29,7 +29,7 @@ var inserts = killtest.Program{
 	Name: "inserts",
 	Prepare: func(folder string) error {
 		n := 400_000
-		if *kills >= 20 { // then some processes must take several checkpoints, also on a busy machine
+		if *kills >= 20 { // enlarge the input, so that some processes take several checkpoints even on a busy machine
 			n = 1_500_000
 		}
 		var lines strings.Builder

@@ -14,7 +14,7 @@ import (
 	"github.com/millrace/millrace/transforms"
 )
 
-type locker = model.KV[int, int] // its number, and that of its owner
+type locker = model.KV[int, int] // the locker's number and its owner's number
 
 // keep applies the changes to the table "lockers" by key, as docs/connectors/databases.md shows.
 func keep(ctx context.Context, tx *sql.Tx, changes []transforms.Change[locker]) error {
@@ -36,7 +36,7 @@ func keep(ctx context.Context, tx *sql.Tx, changes []transforms.Change[locker]) 
 // row's primary key.
 func TestRowsThatSwapKeysAreAllWritten(t *testing.T) {
 	const n = 2000
-	for name, moves := range map[string]func(owner int) [][2]int{ // owner and locker; 0 is none
+	for name, moves := range map[string]func(owner int) [][2]int{ // each move is an owner and a locker; locker 0 means no locker
 		"others take the lockers of those who leave": func(owner int) [][2]int { return [][2]int{{owner, 0}, {n + owner, owner}} },
 		"all move on by one":                         func(owner int) [][2]int { return [][2]int{{owner, owner + 1}} },
 	} {

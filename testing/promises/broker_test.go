@@ -125,7 +125,7 @@ func (b *broker) content() (c content) {
 		fetches := cl.PollFetches(ctx)
 		b.p.must(fetches.Err())
 		for _, r := range fetches.Records() {
-			if r.Offset >= ends["out"][r.Partition].Offset { // a running job has added it since
+			if r.Offset >= ends["out"][r.Partition].Offset { // a running job wrote this record after the end offsets were listed
 				continue
 			}
 			left--

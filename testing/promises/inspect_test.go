@@ -38,7 +38,7 @@ func TestEverySampleCanBeInspected(t *testing.T) {
 			checkpoints, _ := filepath.Glob(p.path("state/checkpoints/0*"))
 			records := p.inspect(p.path("state"))
 			for _, path := range checkpoints {
-				if !strings.Contains(filepath.Base(path), ".") { // otherwise it is unfinished
+				if !strings.Contains(filepath.Base(path), ".") { // a name with a dot marks an incomplete checkpoint
 					p.inspect(path)
 				}
 			}

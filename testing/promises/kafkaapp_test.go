@@ -115,7 +115,7 @@ func (p place) startApp(s appSample) (stop func() int) {
 	p.must(cmd.Start())
 	p.Cleanup(func() {
 		if cmd.Wait(); p.Failed() { // the test's context has ended it by now
-			p.Logf("its log:\n%s", cmd.Stderr)
+			p.Logf("process log:\n%s", cmd.Stderr)
 		}
 	})
 	return func() int {

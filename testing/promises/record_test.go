@@ -25,8 +25,8 @@ import (
 )
 
 var (
-	checkout = flag.String("record", "", "record samples with the library in this `folder`")
-	version  = flag.String("version", "", "with -record: the `commit` that is checked out there")
+	checkout = flag.String("record", "", "record samples with the library in this `directory`")
+	version  = flag.String("version", "", "with -record: the `commit` checked out in that directory")
 )
 
 // rows is the size of the input.
@@ -127,7 +127,7 @@ func (p place) runHalf() {
 	p.must(cmd.Start())
 	p.await("half of the input", func() bool { _, err := os.Stat(p.path("half")); return err == nil })
 	p.end(cmd)
-	p.Logf("it ended with %v\n%s", cmd.Wait(), cmd.Stderr)
+	p.Logf("the process exited with %v\n%s", cmd.Wait(), cmd.Stderr)
 	if p.ending == byLoss {
 		p.must(os.RemoveAll(p.path("state")))
 	}
@@ -197,7 +197,7 @@ func (p place) forgetMachine() {
 	for _, claim := range claims {
 		content, err := os.ReadFile(claim)
 		p.must(err)
-		content = content[:len(content)-2*sha256.Size-1] // its last line is a checksum
+		content = content[:len(content)-2*sha256.Size-1] // remove the last line, which is a checksum
 		content = regexp.MustCompile(`process \d+ on [^"]*`).ReplaceAll(content, []byte(somebody))
 		p.must(writeFile(claim, fmt.Appendf(content, "%x\n", sha256.Sum256(content))))
 	}

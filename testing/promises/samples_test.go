@@ -15,7 +15,7 @@ import (
 type ending int
 
 const (
-	bySignal      ending = iota // gracefully
+	bySignal      ending = iota // stopped gracefully by a signal
 	bySavepoint                 // millrace stop -savepoint
 	byLoss                      // killed, and only the uploaded checkpoints remain
 	inCommit                    // crashed after a checkpoint, before its sinks committed

@@ -26,7 +26,7 @@ type dumpedOffset struct {
 
 type dumpedTopic struct {
 	Name       string
-	ID         []byte // source positions and the names of snapshots contain it
+	ID         []byte // source positions and snapshot names contain the topic ID
 	Partitions []dumpedPartition
 }
 

@@ -140,7 +140,7 @@ func eventually(t testing.TB, what string, holds func() bool) {
 type process struct {
 	t       testing.TB
 	command func() *exec.Cmd
-	address string // if set, start waits until it accepts connections
+	address string // if set, start waits until this address accepts connections
 	log     string
 	cmd     *exec.Cmd
 }
@@ -191,7 +191,7 @@ func (p *process) kill() {
 	if p.cmd == nil {
 		return
 	}
-	_ = syscall.Kill(-p.cmd.Process.Pid, syscall.SIGKILL) // fails if it has ended
+	_ = syscall.Kill(-p.cmd.Process.Pid, syscall.SIGKILL) // fails if the process has already exited
 	_ = p.cmd.Wait()
 	if p.cmd = nil; p.address != "" {
 		eventually(p.t, "the server to end", func() bool { return !p.listening() })
@@ -215,7 +215,7 @@ func executable(t testing.TB, variable, example string) string {
 type killTest struct {
 	source  string
 	batch   int                  // messages per kill
-	publish func([]string) error // returns once the server has acknowledged them
+	publish func([]string) error // returns once the server has acknowledged the messages
 	// restartServer is nil for an emulator that has no storage.
 	restartServer func()
 	// drained reports whether the server has no messages left to redeliver.
@@ -266,7 +266,7 @@ func (k killTest) run(t *testing.T) {
 	}
 	eventually(t, "all messages", func() bool { return len(slices.Compact(slices.Sorted(slices.Values(committed(t, dir))))) >= len(want) })
 	eventually(t, "redeliveries", k.drained)
-	must(t, publish(1)) // follows all redeliveries
+	must(t, publish(1)) // this message arrives after all redeliveries
 	eventually(t, "the last message", func() bool { return slices.Contains(committed(t, dir), want[len(want)-1]) })
 	program.kill()
 	sameElements(t, committed(t, dir), want)

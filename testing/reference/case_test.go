@@ -89,7 +89,7 @@ func (d draw) around(strategy model.WindowingStrategy, shape shape) testCase {
 	case c.exactOnly():
 		c.layout.drained = d.upTo(2, "drained") == 0
 	case c.shape == chained:
-		c.layout.batch += 12 // so that all windows of an element are in one batch; otherwise a hold that one releases may make the others late
+		c.layout.batch += 12 // keep an element's windows in one batch; otherwise one window's released hold may make the others late
 	}
 	c.steps = d.steps(c)
 	c.layout.restart = d.upTo(len(c.steps), "restart")
@@ -138,7 +138,7 @@ func (d draw) steps(c testCase) []reference.Step {
 	var steps []reference.Step
 	keys := pick(d, "keys", 1, 2, 4)
 	if c.shape == chained && c.layout.parallelism > 1 {
-		keys = 1 // with more keys, a hold that one task releases may make panes of another late
+		keys = 1 // with more keys, a hold released by one task may make another task's panes late
 	}
 	front, now, value := model.Timestamp(-d.upTo(20, "front")), model.Timestamp(0), 0
 	add := func() reference.Element {

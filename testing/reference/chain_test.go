@@ -29,8 +29,8 @@ func TestRetractionsEndAsBatch(t *testing.T) {
 // A chain is a test case with two chained aggregations whose triggers never finish.
 type chain struct {
 	testCase
-	fold  int                      // the keys of the second grouping are the sums of the first modulo fold
-	again *model.WindowingStrategy // of the second grouping; nil if its windows are those of the first
+	fold  int                      // the second aggregation's keys are the first one's sums modulo fold
+	again *model.WindowingStrategy // the second aggregation's strategy; nil keeps the windows of the first
 	// reshuffled reports whether a Reshuffle redistributes the panes of the first aggregation before they reach the
 	// second.
 	reshuffled bool
@@ -68,7 +68,7 @@ func drawChain(t *rapid.T) chain {
 	if s.Trigger != nil && s.Trigger.Finishes(s.Lateness) {
 		s.Trigger = triggers.Repeatedly{Trigger: s.Trigger}
 	}
-	draws := c.testCase // either trigger may need steps in processing time
+	draws := c.testCase // either trigger may need input steps that advance processing time
 	if c.again != nil && goesByTime(c.again.Trigger) {
 		draws.strategy.Trigger = c.again.Trigger
 	}

@@ -9,7 +9,7 @@ import (
 	"github.com/millrace/millrace/testing/internal/mutant"
 )
 
-var mutate = flag.Bool("mutate", false, "break the engine in each way that is listed, and ask whether the comparison notices")
+var mutate = flag.Bool("mutate", false, "apply each listed mutation to the engine, and check that the comparison detects it")
 
 // root is the path of the module root, relative to this directory.
 const root = "../.."
@@ -73,14 +73,14 @@ func areNoticed(t *testing.T, tests *mutant.Tests, by string, mutations []mutati
 			t.Parallel()
 			out, err := tests.Run(m.name, "-test.run=^"+by+"$", "-test.timeout=30m", "-cases=100000", "-rapid.seed=1", "-rapid.shrinktime=0s")
 			if how := mutant.AbnormalExit(out); how != "" {
-				t.Log("noticed: " + how)
+				t.Log("detected: " + how)
 				return
 			}
 			found := noticed.FindStringSubmatch(string(out))
 			if err == nil || found == nil {
 				t.Fatalf("the comparison did not detect the mutation: %v\n%s", err, tail(string(out)))
 			}
-			t.Logf("noticed after %s cases", found[1])
+			t.Logf("detected after %s cases", found[1])
 		})
 	}
 }

@@ -15,7 +15,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/millrace/millrace/internal/engine"
-	_ "github.com/millrace/millrace/internal/testutil/ballast" // fewer collections
+	_ "github.com/millrace/millrace/internal/testutil/ballast" // reduces garbage collection
 	"github.com/millrace/millrace/internal/testutil/thorough"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/testing/internal/mutant"
@@ -23,7 +23,7 @@ import (
 	"github.com/millrace/millrace/windowing"
 )
 
-var cases = flag.Int("cases", 1000, "how many random cases the engine is compared with the reference on")
+var cases = flag.Int("cases", 1000, "number of random cases on which to compare the engine with the reference")
 
 // TestEngineAgreesWithReference runs random pipelines with random scripts and layouts. It
 // compares the panes, drops and watermarks with those of the reference.
@@ -214,7 +214,7 @@ func (c testCase) sameCounts(want reference.Result, got engine.Counts) error {
 			counts.Panes++
 		}
 	}
-	if _, sliding := c.strategy.Windows.(windowing.Sliding); sliding { // an element with several windows may count once
+	if _, sliding := c.strategy.Windows.(windowing.Sliding); sliding { // an element in several windows may be counted only once
 		counts.OnTime, got.OnTime = 0, 0
 	}
 	return same("counts", []engine.Counts{counts}, []engine.Counts{got})

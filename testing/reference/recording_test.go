@@ -19,7 +19,7 @@ type output struct {
 
 // A recording collects the output of a pipeline.
 type recording struct {
-	step    *int // the current one
+	step    *int // the current input step
 	outputs []output
 	drops   []reference.Drop
 }

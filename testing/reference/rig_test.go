@@ -40,7 +40,7 @@ func (s *script) Open(_ context.Context, split source.Split) (source.Reader[numb
 type player struct {
 	left      []reference.Step
 	watermark model.Timestamp
-	now       model.Timestamp // of the last step
+	now       model.Timestamp // the processing time of the latest input step
 }
 
 // Now implements source.Timekeeper. A rig never calls it.
@@ -85,13 +85,13 @@ type rig struct {
 	layout
 	rng   *rand.Rand
 	tasks [][]*engine.Task // by stage
-	lanes [][][]lane       // by stage, task and channel
+	lanes [][][]lane       // in-flight messages, indexed by stage, task and channel
 	pools map[any]*stack
-	step  int // the current step
+	step  int // the current input step
 	now   model.Timestamp
 
 	pipeline *model.Pipeline
-	before   map[string]engine.Counts // by node, the counts of tasks from before the restart
+	before   map[string]engine.Counts // the counts from before the restart, by node
 	saved    map[string][]byte
 }
 

@@ -26,7 +26,7 @@ type second uint8
 const (
 	groupedAgain second = iota
 	inverted            // a combiner with an inverse
-	recomputed          // a combiner without one
+	recomputed          // a combiner without an inverse
 	seconds
 )
 

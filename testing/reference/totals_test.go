@@ -23,7 +23,7 @@ func TestTotalsAgreeWithReference(t *testing.T) {
 		}, combined)
 		c.combiner = pick(d, "unmerger", unmerging, unmerging, summing, tallying)
 		crowd(c.steps, pick(d, "crowd", 6, 12, 24))
-		c.layout.room *= pick(d, "more room", int64(1), 4, 8, 16) // or slices would be evicted before they have a total
+		c.layout.room *= pick(d, "more room", int64(1), 4, 8, 16) // otherwise window slices would be evicted before they have a total
 		var err error
 		if d.upTo(3, "host") < 3 {
 			err = c.check()

@@ -20,7 +20,7 @@ type text = model.KV[string, string]
 type part struct {
 	label string // prefix of the output lines
 	panes *streamtest.Captured[text]
-	drops *streamtest.Captured[model.LateElement[text]] // nil if the drops are not read
+	drops *streamtest.Captured[model.LateElement[text]] // nil if the pipeline does not consume dropped elements
 	out   model.PCollection[text]
 	// dropped contains the dropped elements. It is set only if the pipeline consumes them.
 	dropped model.PCollection[text]

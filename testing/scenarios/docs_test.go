@@ -126,7 +126,7 @@ func cells(t *testing.T, trigger model.Trigger, steps []string) []string {
 		}
 		pane, values, _ := strings.Cut(what, ": ")
 		words := strings.Fields(pane)
-		cell := words[2] + " " + values // [0s, 1m) on-time #0: a b
+		cell := words[2] + " " + values // a pane line looks like "[0s, 1m) on-time #0: a b"
 		if words[0] == "drop" {
 			cell = "drops " + words[1]
 		}

@@ -21,7 +21,7 @@ type scenario struct {
 type grouping struct {
 	strategy  model.WindowingStrategy
 	transform string
-	keys      string // of the second grouping; "dropped" groups the drops of the first
+	keys      string // how the second aggregation is keyed; "dropped" aggregates the first one's dropped elements
 }
 
 var transformNames = []string{"group", "sum", "count", "max", "join", "left-join", "cogroup"}
@@ -35,7 +35,7 @@ func (g grouping) joins() bool {
 type step struct {
 	text     string
 	verb     string
-	input    string // "" is the only input, or all
+	input    string // the input's name; "" means the only input, or all inputs
 	at       model.Timestamp
 	elapse   time.Duration
 	elements []text

@@ -131,9 +131,9 @@ type line struct {
 	step, part int
 	drop       bool
 	key        string
-	heirs      int // 0 if it retracts a pane of a window that was merged into another
+	heirs      int // 0 for a retraction from a window that was merged away, which sorts first; otherwise 1
 	window     model.Window
-	place      int64 // among the panes of the window
+	place      int64 // the sort position among the window's panes
 	text       string
 }
 
@@ -172,7 +172,7 @@ func (p part) panesTold(i int) (lines []line) {
 			l.heirs = 1
 		}
 		if e.Pane.Retraction {
-			l.place++ // after the pane, and before the next one
+			l.place++ // a retraction sorts between the pane that it retracts and the next pane
 		}
 		title := p.label + title(e)
 		if n := len(lines) - 1; n >= 0 && strings.HasPrefix(lines[n].text, title+": ") && lines[n].step == l.step {

@@ -14,7 +14,7 @@ import (
 // TestScenarios runs the scenarios in testdata/scenarios.
 func TestScenarios(t *testing.T) {
 	if !thorough.Enabled() {
-		t.Logf("one story in %d is played on Kafka, too; all are with -run TestScenarios, or MILLRACE_THOROUGH=1", quickOnKafka)
+		t.Logf("one scenario in %d also runs on the Kafka runner; to run all, use -run TestScenarios or MILLRACE_THOROUGH=1", quickOnKafka)
 	}
 	titles := map[string]string{} // the file of each title
 	datadriven.Walk(t, "testdata/scenarios", func(t *testing.T, path string) {

@@ -9,8 +9,8 @@ import (
 
 // The flags are defined here because both the internal and the external test package read them.
 var (
-	seedsFlag  = flag.Int("seeds", 0, "how many schedules each test draws, over all its pipelines; 0 is 200 in a thorough run, and else 30")
-	ReplayFlag = flag.String("replay", "", "the one `schedule` that is played; choose the pipeline by -run")
+	seedsFlag  = flag.Int("seeds", 0, "number of random schedules per test, across all its pipelines; 0 means 200 in a thorough run and 30 otherwise")
+	ReplayFlag = flag.String("replay", "", "replay only this `schedule`; select the pipeline with -run")
 )
 
 // Schedules returns the number of random schedules that a test generates, across all its pipelines.

@@ -9,7 +9,7 @@ import (
 	"github.com/millrace/millrace/testing/internal/mutant"
 )
 
-var mutate = flag.Bool("mutate", false, "break what keeps results from being lost in each way that is listed, and ask whether the simulation notices")
+var mutate = flag.Bool("mutate", false, "apply each listed mutation to the fault tolerance code, and check that the simulation detects it")
 
 // root is the path of the module root, relative to this directory.
 const root = "../.."

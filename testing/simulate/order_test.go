@@ -83,7 +83,7 @@ func lastOfTies(p *model.Pipeline) {
 		return fmt.Sprint(word, " in ", at/model.Timestamp(length*time.Second/time.Microsecond))
 	}
 	for i := range n {
-		at := model.Timestamp(0).Add(time.Duration(i/length*length) * time.Second) // the same in all of a window
+		at := model.Timestamp(0).Add(time.Duration(i/length*length) * time.Second) // all elements of a window have the same timestamp
 		s := sighting{Word: fmt.Sprint("w", i%3), N: i * 7 % n, At: at}
 		last[of(s.Word, at)] = s.N
 		list = append(list, simulate.At(at, s))

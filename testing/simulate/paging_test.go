@@ -116,7 +116,7 @@ func TestAlwaysDueTimersDoNotStarveTheInput(t *testing.T) {
 // consumed at one message per scheduling step.
 type heart struct {
 	next  state.ProcessingTimer
-	beats int // since the last element
+	beats int // the number of timer firings since the last element
 }
 
 const beat = 450 * time.Microsecond

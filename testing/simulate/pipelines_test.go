@@ -23,7 +23,7 @@ import (
 type pipeline struct {
 	name  string
 	build func(*model.Pipeline)
-	later func(*model.Pipeline) // the version that takes over, or nil
+	later func(*model.Pipeline) // the upgraded version of the pipeline, or nil
 }
 
 // pipelines together cover every kind of state.

@@ -58,7 +58,7 @@ func TestPoisonIsQuarantinedOnceInEverySchedule(t *testing.T) {
 			}
 			l.quarantineAfter = 1
 			err := l.run(withPoison(false), true)
-			if err != nil && !l.mayFail() && !errors.Is(err, errInjectedFailure) { // which ends a run in its pause
+			if err != nil && !l.mayFail() && !errors.Is(err, errInjectedFailure) { // a failure injected during the restart delay ends the job
 				t.Fatalf("seed %d: %v", seed, err)
 			}
 			disk, ended = l.finalDisk(), err == nil

@@ -50,7 +50,7 @@ func TestSimulatedPublishedTablesHaveTheRowsOfAMap(t *testing.T) {
 					}
 				})
 			}
-			t.Logf("%v; %d tables ended with rows on the disk", &v.sum, v.onDisk)
+			t.Logf("%v; %d tables ended with spilled rows", &v.sum, v.onDisk)
 			if v.onDisk == 0 || v.sum.loaded == 0 || v.sum.resumed == 0 {
 				t.Error("insufficient coverage: the schedules must spill and reload rows, and resume processes from checkpoints")
 			}
@@ -63,9 +63,9 @@ type visits struct {
 	keys        []int // the input keys, indexed by timestamp
 	retractions bool  // if set, every third occurrence retracts the key's row
 
-	wrong  error // the first wrong answer
+	wrong  error // the first incorrect query result
 	sum    simulationStats
-	onDisk int // tables that had rows on the disk in the end
+	onDisk int // the number of tables that ended with spilled rows
 }
 
 const visitedKeys = 40
@@ -124,7 +124,7 @@ func (v *visits) play(s schedule, t *replayLogger) error {
 			return fmt.Errorf("process %d: %w", l.number, v.wrong)
 		case err == nil:
 			return v.ended(l, job)
-		case !l.mayFail() && !errors.Is(err, errInjectedFailure): // which ends a run in its pause
+		case !l.mayFail() && !errors.Is(err, errInjectedFailure): // a failure injected during the restart delay ends the job
 			return fmt.Errorf("process %d failed, and the simulation did not cause it: %w", l.number, err)
 		case err == runners.ErrStopped && !l.hasFaulted() && l.failed == 0:
 			if err := v.check(job, model.MinTimestamp); err != nil {
@@ -139,7 +139,7 @@ func (v *visits) play(s schedule, t *replayLogger) error {
 
 // ended checks the final rows, and records whether any of them were spilled to disk.
 func (v *visits) ended(l *process, job runners.Job) error {
-	if l.Dead() { // while it cleaned up
+	if l.Dead() { // the process crashed during cleanup
 		return nil
 	}
 	err := v.check(job, model.MaxTimestamp)
@@ -189,7 +189,7 @@ func (a *asker) Next(m env.SchedulingChoices) (env.Action, error) {
 	<-a.started
 	due := m.Phase != a.phase || a.steps%50 == 0
 	a.phase = m.Phase
-	if due && !a.Dead() && m.Phase != env.Committing && m.Phase != env.Failed && a.visits.wrong == nil { // else a query would wait
+	if due && !a.Dead() && m.Phase != env.Committing && m.Phase != env.Failed && a.visits.wrong == nil { // a query would block in the excluded phases
 		if err := a.visits.check(a.job, model.MinTimestamp); err != nil && (!a.hasFaulted() || !ofDisk(err)) {
 			a.visits.wrong = fmt.Errorf("at step %d: %w", a.steps, err)
 		}

@@ -28,7 +28,7 @@ var samplePipelines = []pipeline{
 		outputText(transforms.CombinePerKey(all, sketches.Quantiles[int](0.01, 0, 0.5, 1)))
 		simulate.Output(transforms.Map(transforms.SamplePerKey(all, 3), func(kv model.KV[string, []int]) string {
 			distinct := slices.Compact(slices.Sorted(slices.Values(kv.Value)))
-			return fmt.Sprint(kv.Key, ": ", len(distinct)) // which ones they are depends on what a task has read before
+			return fmt.Sprint(kv.Key, ": ", len(distinct)) // which values are sampled depends on what the task read earlier
 		}))
 	}},
 	{name: "repeats by processing time", build: func(p *model.Pipeline) {
@@ -62,7 +62,7 @@ var samplePipelines = []pipeline{
 			return list, many.refuses(list...)
 		}, alone.To())
 		outputText(same)
-		simulate.Output(transforms.Map(alone.Collection(), func(d transforms.DeadLetter[sighting]) string { return fmt.Sprint(d.Element) })) // the attempts depend on the batch
+		simulate.Output(transforms.Map(alone.Collection(), func(d transforms.DeadLetter[sighting]) string { return fmt.Sprint(d.Element) })) // omit the attempt count, which depends on the batch
 	}},
 }
 

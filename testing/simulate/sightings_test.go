@@ -56,7 +56,7 @@ func apart(n int, seed uint64) []simulate.Timed[sighting] {
 // inOneSplit generates sightings such that each word occurs in only one split. The sightings of a word therefore arrive
 // in the same order under every schedule, although not in timestamp order.
 func inOneSplit(n int, seed uint64) []simulate.Timed[sighting] {
-	const splits = 3 // of a Stream
+	const splits = 3 // the number of splits of a Stream
 	list := apart(n, seed)
 	for i := range list {
 		list[i].Value.Word = fmt.Sprintf("w%d", i%splits+i/splits%2*splits)

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"testing"
 
-	_ "github.com/millrace/millrace/internal/testutil/ballast" // fewer collections
+	_ "github.com/millrace/millrace/internal/testutil/ballast" // reduces garbage collection
 	"github.com/millrace/millrace/testing/internal/mutant"
 	"github.com/millrace/millrace/testing/simulate"
 )
@@ -29,7 +29,7 @@ func TestSimulatedTransformsAreExactlyOnce(t *testing.T) {
 // argument, and each pipeline's number determines its seeds.
 func simulated(t *testing.T, list []pipeline, first uint64) {
 	n := simulate.Schedules()
-	if testing.Short() { // the race detector makes them many times slower
+	if testing.Short() { // CI combines -short with the race detector, which is many times slower
 		n /= 2
 	}
 	each := (n + len(list) - 1) / len(list)

@@ -25,7 +25,7 @@ func (t *table) read() ([]string, error) {
 type flawed struct {
 	flaw   string
 	to     *table
-	memory map[string][]string // of this process
+	memory map[string][]string // in-memory data, private to this process
 }
 
 func (s flawed) has(flaw string) bool { return s.flaw == flaw }

@@ -23,7 +23,7 @@ func (s filled) Open(ctx context.Context, split source.Split) (source.Reader[int
 
 type flawedFiller struct {
 	*flawedReader
-	filled int // where the last Fill has ended
+	filled int // the position at which the last Fill ended
 }
 
 func (r *flawedFiller) Fill(_ context.Context, vs []int, times []model.Timestamp) (n int, _ source.Status, _ error) {

@@ -60,7 +60,7 @@ type flawedReader struct {
 	flawed
 	id                       string
 	first, opened, next, end int
-	oldEnd                   int // the end before the split was cut
+	oldEnd                   int // the end position before the split was divided
 	buffer                   []byte
 	reads                    int
 }

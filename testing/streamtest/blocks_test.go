@@ -3,7 +3,7 @@ package streamtest_test
 import (
 	"testing"
 
-	_ "github.com/millrace/millrace/internal/testutil/ballast" // fewer collections
+	_ "github.com/millrace/millrace/internal/testutil/ballast" // reduces garbage collection
 	"github.com/millrace/millrace/internal/testutil/thorough"
 	"github.com/millrace/millrace/testing/blockengine"
 	"github.com/millrace/millrace/testing/otherengine"

@@ -22,7 +22,7 @@ func TestOnTimeAndLatePanesFlowThroughASecondAggregation(t *testing.T) {
 		Watermark(60*second).
 		Add(20*second, "c").
 		Watermark(120*second).
-		Add(30*second, "d"). // too late for both
+		Add(30*second, "d"). // too late for both aggregations
 		End()
 	counts := count(words, minutes(time.Minute, model.Discarding))
 	first, second := streamtest.Capture(counts), streamtest.Capture(total(counts))
@@ -98,7 +98,7 @@ func TestWindowingAgainMergesSessionsAgain(t *testing.T) {
 		Add(0, "ann").
 		Add(5*second, "bob").
 		End()
-	perVisitor := count(visits, sessions(10*time.Second, 0, 0)) // stamped 10 s and 15 s, less a µs
+	perVisitor := count(visits, sessions(10*time.Second, 0, 0)) // the results have timestamps 1 µs before 10 s and 15 s
 	all := total(transforms.Window(perVisitor, sessions(20*time.Second, 0, 0)))
 	streamtest.Collect(t, all).WantPanes(t,
 		streamtest.OnTime(model.Window{Start: 10*second - tick, End: 35*second - tick}, int64(2)))

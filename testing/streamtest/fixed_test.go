@@ -57,7 +57,7 @@ func TestElementIsDroppedOnceTheWatermarkHasPassedTheLateness(t *testing.T) {
 	words := streamtest.NewStream[string](&p).
 		Add(10*second, "a").
 		Watermark(90*second-tick).
-		Add(10*second, "a"). // the last element that is taken
+		Add(10*second, "a"). // the last element that is accepted
 		Watermark(90*second).
 		Add(10*second, "a").
 		Add(59*second, "a").
@@ -119,9 +119,9 @@ func TestEachLateElementIsAPane(t *testing.T) {
 		End()
 	counts := streamtest.Capture(count(words, minutes(time.Minute, model.Accumulating)))
 	streamtest.Run(t, &p)
-	counts.WantPanes(t, // by step, window and timing
+	counts.WantPanes(t, // match by step, window and timing
 		streamtest.Late(between(0, 60), of("a", 1), of("a", 2), of("b", 1)))
-	counts.WantPanes(t, // and by index
+	counts.WantPanes(t, // also match by pane index
 		streamtest.Late(between(0, 60), of("a", 1), of("b", 1)).Index(0),
 		streamtest.Late(between(0, 60), of("a", 2)).Index(1))
 }
@@ -183,7 +183,7 @@ func TestProcessingTimeDoesNotFireTheDefaultTrigger(t *testing.T) {
 		Add(10*second, "a").
 		Elapse(24*time.Hour).
 		Watermark(60*second).
-		Elapse(24*time.Hour). // allowed lateness is event time
+		Elapse(24*time.Hour). // allowed lateness is measured in event time
 		Add(10*second, "a").
 		Elapse(24 * time.Hour).
 		End()

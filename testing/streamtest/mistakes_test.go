@@ -47,7 +47,7 @@ func TestErrorsInAScript(t *testing.T) {
 		Elapse(-time.Second).
 		Elapse(1500 * time.Nanosecond).
 		End()
-	transforms.Count(words) // reports no mistake about the global window: only those of the script are reported
+	transforms.Count(words) // adds no error about the global window, because only the script's errors are reported
 	wantMistakes(t, &p,
 		here(-11, "Stream: Watermark(00:00:30) moves backward: it is already at 00:01:00; to add a late element, call Add without lowering the watermark"),
 		here(-11, "Stream: Watermark(9223372036854775001) is beyond the end of time, 9223372036854775000"),

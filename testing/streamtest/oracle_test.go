@@ -50,7 +50,7 @@ func TestPanesWithRandomScripts(t *testing.T) {
 			streamtest.Run(t, &p, streamtest.Parallelism(n))
 			first.WantPanes(t, o.panes()...)
 			first.WantDropped(t, o.dropped)
-			disguised.WantPanes(t, first.Panes()...) // indices, too
+			disguised.WantPanes(t, first.Panes()...) // also compares pane indexes
 			disguised.WantDropped(t, o.dropped)
 			unfolded.WantPanes(t, folded.Panes()...)
 			folded.WantDropped(t, o.dropped)
@@ -165,7 +165,7 @@ func newOracle(s model.WindowingStrategy, scripts [][]line) *oracle {
 
 type openWindow struct {
 	model.Window
-	all, fresh []int // all values, and those that no pane has had yet
+	all, fresh []int // all values, and the values not yet emitted in a pane
 }
 
 type oraclePane struct {

@@ -24,7 +24,7 @@ func TestRetractingPanesRetractThePreviousPane(t *testing.T) {
 		streamtest.Late(between(0, 60), of("a", 2)).Index(1).AtStep(3),
 		streamtest.Late(between(0, 60), of("a", 2)).Retracted().Index(1).AtStep(4),
 		streamtest.Late(between(0, 60), of("a", 3)).Index(2).AtStep(4))
-	counts.Want(t, of("a", 3), of("b", 1)) // what is left in the end, without the retracted values
+	counts.Want(t, of("a", 3), of("b", 1)) // the final contents, without the retracted values
 }
 
 func TestMergedSessionsTakeBackTheirParts(t *testing.T) {

@@ -44,7 +44,7 @@ func TestInputsOfAScriptHaveWatermarksOfTheirOwn(t *testing.T) {
 	clicks.Add(10*second, "a")    // step 1
 	clicks.Watermark(60 * second) // step 2
 	views.Add(20*second, "a")     // step 3
-	clicks.Add(30*second, "a")    // step 4: late for this input, but not for both together
+	clicks.Add(30*second, "a")    // step 4: late for clicks, but not for the flattened inputs
 	s.Watermark(60 * second)      // step 5
 	s.End()
 	each := minutes(time.Minute, model.Accumulating)
@@ -66,7 +66,7 @@ func TestInputThatEndsBeforeTheOthers(t *testing.T) {
 	rows := table.End()         // step 2
 	clicks.Add(10*second, "c")  // step 3
 	s.Elapse(time.Minute)       // step 4
-	s.Watermark(60 * second)    // step 5: of clicks alone
+	s.Watermark(60 * second)    // step 5: affects only clicks, because table has ended
 	clicks.Add(70*second, "c")  // step 6
 	s.End()                     // step 7
 	s2 := count(clicks.Collection(), minutes(0, 0))
@@ -110,7 +110,7 @@ func TestScriptsAndStreamsOfOnePipelineTakeTurns(t *testing.T) {
 	s := streamtest.NewScript(&p)
 	a := streamtest.Input[string](s, "a")
 	b := streamtest.Input[string](s, "b")
-	late := a.Collection() // before any step of a is written
+	late := a.Collection() // obtained before any step is added to the input
 	a.Add(0, "a1")         // step 1
 	b.Add(0, "b1")         // step 3
 	a.Add(0, "a2")         // step 5

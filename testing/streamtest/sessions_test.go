@@ -89,7 +89,7 @@ func TestLateElementThatExtendsASessionShortOfTheWatermarkIsLate(t *testing.T) {
 		End()
 	streamtest.Collect(t, count(visits, sessions(10*time.Second, time.Minute, model.Accumulating))).WantPanes(t,
 		streamtest.OnTime(between(0, 10), of("ann", 1)),
-		streamtest.Late(between(0, 15), of("ann", 2)).Index(0).AtStep(3)) // the first of a new window
+		streamtest.Late(between(0, 15), of("ann", 2)).Index(0).AtStep(3)) // index 0, because the merged session is a new window
 }
 
 func TestLateElementThatMergesTwoSessionsThatFired(t *testing.T) {
@@ -126,8 +126,8 @@ func TestElementThatIsTooLateAloneIsTakenByASessionThatIsOpen(t *testing.T) {
 		Add(0, "ann").
 		Add(9*second, "ann").
 		Watermark(15*second).
-		Add(1*second, "ann"). // alone it would be a session until 11 s, and dropped
-		Add(1*second, "bob"). // stays alone
+		Add(1*second, "ann"). // on its own, this session would end at 11 s and be dropped
+		Add(1*second, "bob"). // has no session to merge with
 		End()
 	visitors := streamtest.Capture(count(visits, sessions(10*time.Second, 0, 0)))
 	streamtest.Run(t, &p)
@@ -140,10 +140,10 @@ func TestSessionIsDroppedOnceTheWatermarkHasPassedItsLateness(t *testing.T) {
 	visits := streamtest.NewStream[string](&p).
 		Add(0, "ann").
 		Watermark(15*second-tick).
-		Add(0, "ann"). // the last element that is taken
+		Add(0, "ann"). // the last element that is accepted
 		Watermark(15*second).
 		Add(0, "ann").
-		Add(5*second, "ann"). // a session until 15 s, which may be late until 20 s
+		Add(5*second, "ann"). // this session ends at 15 s, and accepts late data until 20 s
 		End()
 	visitors := streamtest.Capture(count(visits, sessions(10*time.Second, 5*time.Second, model.Accumulating)))
 	streamtest.Run(t, &p)

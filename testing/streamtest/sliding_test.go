@@ -69,7 +69,7 @@ func TestSlidingWindowsWithGapsLeaveElementsOut(t *testing.T) {
 	counts.WantPanes(t,
 		streamtest.OnTime(between(0, 10), of("in", 1)),
 		streamtest.OnTime(between(60, 70), of("in", 1)))
-	counts.WantDropped(t, 2) // they were not late, but had no window
+	counts.WantDropped(t, 2) // these elements were not late, but belong to no window
 }
 
 func TestSlidingWindowsOfUnevenSlices(t *testing.T) {

@@ -84,9 +84,9 @@ func TestReaderDoesNothingOutOfTurn(t *testing.T) {
 		r     source.Reader[int]
 		plays bool
 	}{
-		{second, false}, // the first stream has the first step
+		{second, false}, // the first step belongs to the first stream
 		{first, true},
-		{first, false}, // it is the turn of the second stream
+		{first, false}, // the next step belongs to the second stream
 		{second, true},
 		{second, false},
 		{first, true}, // the end of the first stream

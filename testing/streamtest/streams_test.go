@@ -27,7 +27,7 @@ func TestStreamsTakeTurns(t *testing.T) {
 	all.WantPanes(t,
 		streamtest.Unfired(model.GlobalWindow, "short 1").AtStep(1),
 		streamtest.Unfired(model.GlobalWindow, "long 1").AtStep(2),
-		streamtest.Unfired(model.GlobalWindow, "long 2").AtStep(4), // 3 was the end of Short
+		streamtest.Unfired(model.GlobalWindow, "long 2").AtStep(4), // step 3 ended the short stream
 		streamtest.Unfired(model.GlobalWindow, "long 3").AtStep(5))
 }
 
@@ -38,11 +38,11 @@ func TestWatermarkOfFlattenedStreamsIsTheLower(t *testing.T) {
 		Watermark(60*second).  // step 3
 		Watermark(120*second). // step 5
 		Watermark(120*second). // step 7
-		Add(50*second, "a").   // step 9: late for both
+		Add(50*second, "a").   // step 9: late for both streams
 		End()
 	slow := streamtest.NewStream[string](&p).
 		Watermark(30*second).   // step 2
-		Add(20*second, "a").    // step 4: late for the other stream only
+		Add(20*second, "a").    // step 4: behind only the fast stream's watermark
 		Watermark(59 * second). // step 6
 		Watermark(60 * second). // step 8
 		End()
@@ -56,7 +56,7 @@ func TestStreamThatEndsHoldsNothingBack(t *testing.T) {
 	short := streamtest.NewStream[string](&p).Add(0, "a").End()
 	long := streamtest.NewStream[string](&p).
 		Add(0, "a").            // step 2
-		Watermark(60 * second). // step 4, after the end of the other
+		Watermark(60 * second). // step 4, after the other stream has ended
 		End()
 	streamtest.Collect(t, count(transforms.Flatten(short, long), minutes(0, 0))).WantPanes(t,
 		streamtest.OnTime(between(0, 60), of("a", 2)).AtStep(4))
@@ -89,7 +89,7 @@ func TestElapseMovesProcessingTimeForAllStreams(t *testing.T) {
 		End()
 	other := streamtest.NewStream[string](&p).
 		Add(0, "b").             // step 2
-		Elapse(4 * time.Second). // step 4: the tenth second is over
+		Elapse(4 * time.Second). // step 4: ten seconds have elapsed in total
 		End()
 	s := model.WindowingStrategy{Windows: fixed(time.Minute), Trigger: triggers.AfterWatermark{Early: triggers.AfterProcessingTime{Delay: 10 * time.Second}}, Panes: model.Accumulating}
 	streamtest.Collect(t, count(transforms.Flatten(words, other), s)).WantPanes(t,

@@ -22,7 +22,7 @@ func TestOnTimeDataDoesNotBecomeLate(t *testing.T) {
 	for _, tt := range []struct {
 		name   string
 		stamps model.TimestampCombiner
-		adds   []model.Timestamp // one value each: 1, 2, 4, and so on
+		adds   []model.Timestamp // the timestamps of the values 1, 2, 4, and so on
 		stamp  model.Timestamp
 	}{
 		{"one behind the watermark, one not", model.Earliest, []model.Timestamp{2 * ms, 5 * ms}, 5 * ms},
@@ -65,7 +65,7 @@ func TestTheWatermarkWaitsForScriptedElements(t *testing.T) {
 	var p model.Pipeline
 	in := streamtest.NewStream[model.KV[string, int]](&p).
 		Watermark(4*ms).
-		Add(2*ms, model.KVOf("a", 1)). // behind the watermark: it holds nothing
+		Add(2*ms, model.KVOf("a", 1)). // already behind the watermark, so it sets no hold
 		Add(5*ms, model.KVOf("b", 1)).
 		Watermark(8 * ms).
 		Elapse(time.Second).

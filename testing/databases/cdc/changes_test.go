@@ -293,7 +293,7 @@ func TestLostSlotOrTable(t *testing.T) {
 			eventually(t, "reading fails", func() bool { _, err = c.Read(ctx, 1, nil); return err != nil })
 			wantError(t, err, want)
 			d.Publication = "another"
-			consume[item](d).take(all) // the remedy
+			consume[item](d).take(all) // reading from scratch with a new publication recovers
 		})
 	}
 }

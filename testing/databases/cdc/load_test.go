@@ -88,7 +88,7 @@ func TestLoad(t *testing.T) {
 	<-done
 	must(t, drain())
 	updates := d.int("SELECT count(*) FROM pgbench_history")
-	t.Logf("%.0f transactions a second", float64(updates)/duration.Seconds())
+	t.Logf("%.0f transactions per second", float64(updates)/duration.Seconds())
 	if got := events.Load() - total; got != updates {
 		t.Errorf("read %d updates, want %d", got, updates)
 	}

@@ -35,7 +35,7 @@ func TestTheTableFollowsTheStockWithFewStatements(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer db.Close()
-	db.SetMaxOpenConns(1) // which has the temporary tables
+	db.SetMaxOpenConns(1) // temporary tables are visible to only one connection
 	if _, err := db.Exec(`SET search_path TO pg_temp`); err != nil {
 		t.Fatal(err)
 	}

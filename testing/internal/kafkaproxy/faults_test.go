@@ -202,7 +202,7 @@ func (in *injector) handle(c *kafkaproxy.Call) {
 	delay := rand.N(400 * time.Millisecond)
 	later := func() { time.AfterFunc(delay, c.Replay) }
 	switch fault := rand.N(4); {
-	case fault == 0: // requests on other connections overtake it
+	case fault == 0: // a delay, so requests on other connections overtake this one
 		time.Sleep(delay)
 		c.Forward()
 	case fault == 1: // the response is lost, so the retry is a duplicate
@@ -231,7 +231,7 @@ func TestRandomFaults(t *testing.T) {
 		for _, start := range starters {
 			workers = append(workers, s.start(start, tolerated))
 		}
-		for round := 1; round <= 4; round++ { // each restart causes the requests of leaving, joining and restoring
+		for round := 1; round <= 4; round++ { // each restart adds requests to leave the group, rejoin and restore
 			s.writeUntil("enough faults are injected", func() bool {
 				time.Sleep(20 * time.Millisecond)
 				in.mu.Lock()

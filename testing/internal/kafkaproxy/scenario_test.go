@@ -37,16 +37,16 @@ const hangLimit = 100 * time.Second
 // MILLRACE_KAFKA, which must have two brokers, or an in-process cluster if that variable is unset.
 type scenario struct {
 	t                  *testing.T
-	brokers            []string // without the proxy
+	brokers            []string // the direct addresses, which bypass the proxy
 	proxy              *kafkaproxy.Proxy
 	client             *kgo.Client
 	app, input, output string
 
-	partitions atomic.Int32 // to which numbers are written
+	partitions atomic.Int32 // the number of partitions that receive input
 	written    int64        // numbers
 
 	mu      sync.Mutex
-	results []string // committed so far
+	results []string // the results committed so far
 }
 
 // eachProtocol runs a test with the current Kafka protocol and with that of Kafka 3.7, in which consecutive
@@ -169,7 +169,7 @@ func (s *scenario) pipeline() *model.Pipeline {
 
 // A worker runs the pipeline until it is stopped.
 type worker struct {
-	stop func() // returns when it has ended
+	stop func() // blocks until the worker has exited
 }
 
 // A starter starts the pipeline on one of the runners.

@@ -26,7 +26,7 @@ import (
 
 // A WordCount is a row of the output table: the number of occurrences of a word in a window.
 type WordCount struct {
-	Window int64 `csv:"window"` // its start in seconds
+	Window int64 `csv:"window"` // the window's start, in seconds
 	Word   string
 	Count  int64
 }
@@ -194,7 +194,7 @@ func wantSum(t *testing.T, parts [][]changedCount, want map[WordCount]int) {
 // wantApplied applies the changes in order to a table keyed by window and word, and compares the table with want.
 func wantApplied(t *testing.T, parts [][]changedCount, want map[WordCount]int) {
 	t.Helper()
-	table := map[WordCount]int64{} // by the row without its count
+	table := map[WordCount]int64{} // keyed by the row with Count set to 0
 	for _, c := range slices.Concat(parts...) {
 		key := c.WordCount
 		key.Count = 0

@@ -230,7 +230,7 @@ func TestUnencodableStateIsRejectedAtStart(t *testing.T) {
 	folder := fixture(t, 10)
 	var p model.Pipeline
 	words := crashInput(&p, folder)
-	funcs := transforms.Map(words, func(w string) func() string { return func() string { return w } }) // cannot be encoded, and have to wait for total
+	funcs := transforms.Map(words, func(w string) func() string { return func() string { return w } }) // functions cannot be encoded, but must be buffered until the side input is ready
 	total := transforms.CombineGlobally(transforms.Create(&p, 1, 2), transforms.Sum)
 	put(folder, transforms.MapWith(funcs, transforms.AsSingleton(total), func(f func() string, n int) string { return fmt.Sprint(f(), n) }))
 	_, err := millrace.Run(t.Context(), &p, saved(folder))
@@ -250,7 +250,7 @@ func listing(t *testing.T, folder string) (names []string) {
 			return err
 		}
 		changed := info.ModTime()
-		if d.Name() == "LOCK" { // reading the state changes it
+		if d.Name() == "LOCK" { // reading the state updates this file's modification time
 			changed = time.Time{}
 		}
 		names = append(names, fmt.Sprint(path, " ", info.Size(), " ", changed.UnixNano()))

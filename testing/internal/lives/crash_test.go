@@ -18,7 +18,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace"
-	_ "github.com/millrace/millrace/internal/testutil/ballast" // fewer collections
+	_ "github.com/millrace/millrace/internal/testutil/ballast" // reduces garbage collection
 	"github.com/millrace/millrace/internal/testutil/thorough"
 	"github.com/millrace/millrace/io/textio"
 	"github.com/millrace/millrace/model"
@@ -30,7 +30,7 @@ import (
 	"github.com/millrace/millrace/windowing"
 )
 
-var kills = flag.Int("kills", 3, "how many processes are killed at most, for each pipeline")
+var kills = flag.Int("kills", 3, "maximum number of processes to kill per pipeline")
 
 // The killed processes are child processes of this test binary. These environment variables pass the pipeline name, the
 // directory and the crash point.
@@ -226,7 +226,7 @@ func TestKilledProcessesAreExactlyOnce(t *testing.T) {
 			if resumed < min(3, *kills/2) {
 				t.Errorf("of %d killed processes, only %d had resumed from a checkpoint", killed, resumed)
 			}
-			t.Logf("%d kills, %d of processes that had gone on from a checkpoint", killed, resumed)
+			t.Logf("%d kills, %d of them after resuming from a checkpoint", killed, resumed)
 		})
 	}
 }

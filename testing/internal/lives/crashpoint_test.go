@@ -18,16 +18,16 @@ import (
 // elements. A nil crashPoint never kills the process.
 type crashPoint struct {
 	mu   sync.Mutex
-	left map[string]int // by step, how many times are left
+	left map[string]int // for each event, the occurrences remaining until the crash
 }
 
 // These are the events at which a process can kill itself.
 const (
 	atElement   = "element"
-	atLater     = "later" // an element that is read when a checkpoint is durable
+	atLater     = "later" // an element is read after a checkpoint has become durable
 	atPrepare   = "prepare"
 	atCommit    = "commit"    // the checkpoint is durable, but its output is not visible yet
-	atCommitted = "committed" // the output is visible, but this is not noted yet
+	atCommitted = "committed" // the output is visible, but the commit is not recorded yet
 )
 
 // drawCrashPoint picks a random crash point for the ith process. Every second process survives until a checkpoint is
@@ -85,14 +85,14 @@ func (p *crashPoint) reach(at string) {
 	if err != nil {
 		panic(err)
 	}
-	select {} // until it is dead
+	select {} // block until the kill takes effect
 }
 
 // gated is a source for crash tests. It pauses after reading many elements without a barrier, which ensures that
 // checkpoints are taken mid-input even on a fast machine.
 type gated struct {
 	source.Source[string]
-	closed <-chan struct{} // no more elements come once it is closed
+	closed <-chan struct{} // the source emits no more elements once this channel is closed
 }
 
 const gateElements = 10_000

@@ -24,7 +24,7 @@ import (
 type agedRun struct {
 	lateness time.Duration
 	until    int64
-	trigger  model.Trigger // if it is another one than that of the strategy
+	trigger  model.Trigger // if set, overrides the strategy's trigger
 }
 
 // run runs the job and returns the number of dropped elements.
@@ -108,7 +108,7 @@ func TestAnotherLatenessOrTrigger(t *testing.T) {
 			want: []string{"a=1", "b=1", "c=1", "c=2", "c=3", "d=1", "e=1"}, dropped: 1,
 		},
 		{
-			name:     "lowered, with sessions that wait for late words", // those of a and b end when the second run begins
+			name:     "lowered, with sessions that wait for late words", // the sessions of a and b expire when the second job starts
 			strategy: model.WindowingStrategy{Windows: windowing.Sessions{Gap: 5 * time.Second}, Trigger: triggers.Never{}},
 			runs:     []agedRun{{time.Minute, 4, nil}, {20 * time.Second, 2, nil}, {20 * time.Second, 0, nil}},
 			late:     "6 a, 26 c, 7 a, 27 c",
@@ -116,7 +116,7 @@ func TestAnotherLatenessOrTrigger(t *testing.T) {
 		},
 		{
 			name: "new", strategy: fixed, runs: []agedRun{{0, 4, nil}, {time.Minute, 0, nil}},
-			late: "26 c, 42 d, 55 e, 43 d", // the window of c is gone, that of d is not
+			late: "26 c, 42 d, 55 e, 43 d", // c's window has expired, but d's has not
 			want: []string{"a=1", "b=1", "c=1", "d=2", "d=3", "e=1"}, dropped: 1,
 		},
 		{
@@ -126,7 +126,7 @@ func TestAnotherLatenessOrTrigger(t *testing.T) {
 		},
 		{
 			name: "another trigger", strategy: fixed, runs: []agedRun{{0, 5, earlyAfter(100)}, {0, 0, earlyAfter(2)}},
-			late: "42 d, 43 d, 52 e", // the first two d count as one, so it fires after the third, and has nothing new at the end
+			late: "42 d, 43 d, 52 e", // the first two d's count as one, so the trigger fires after the third and the final pane is omitted
 			want: []string{"a=1", "b=1", "c=1", "d=3", "e=1"},
 		},
 		{

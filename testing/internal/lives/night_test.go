@@ -28,7 +28,7 @@ import (
 // This file injects faults in real time, and observes them through the flags and HTTP routes that a user would use. The
 // tests in runners/direct inject the same faults with a fake clock.
 
-var badNight = flag.Bool("night", false, "play a bad night; it takes three minutes")
+var badNight = flag.Bool("night", false, "run the test that injects a series of operational faults; takes three minutes")
 
 // service is the faultapp application, run as a command-line program.
 type service struct {
@@ -145,7 +145,7 @@ var troubles = []struct {
 	kind    runners.DiagnosticKind
 	logged  string // a pattern
 	remedy  string
-	mend    func(s *service) // nil: the trouble passes
+	mend    func(s *service) // applies the remedy; nil if the fault clears by itself
 	missing int
 }{
 	{faultapp.SlowSink, runners.FallsBehind, `msg="The job falls behind[^"]*"`, "-parallelism 16", func(s *service) { s.stop(); s.start(0, "-parallelism", "16") }, 0},
@@ -200,7 +200,7 @@ func TestSequenceOfFaults(t *testing.T) {
 				flows := len(r.Commits) > 0 && r.Commits[0].Complete.Time().After(begun)
 				return flows && !slices.ContainsFunc(r.Findings, func(f runners.Diagnostic) bool { return f.Kind == c.kind && f.Severity == found.Severity })
 			})
-			t.Logf("mended by %s after %v", c.remedy, time.Since(begun).Round(time.Second))
+			t.Logf("recovered after the remedy (%s) in %v", c.remedy, time.Since(begun).Round(time.Second))
 			s.closes(c.missing)
 		})
 	}

@@ -25,7 +25,7 @@ type (
 		N     int32
 		Total int64
 	}
-	sizes2 struct { // a field is renamed and widened
+	sizes2 struct { // one field is renamed and widened
 		Count int64 `millrace:"was=N"`
 		Total int64
 	}

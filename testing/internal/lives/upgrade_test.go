@@ -26,7 +26,7 @@ type tally1 struct {
 	Note string
 }
 
-type tally2 struct { // one field is removed, one is new, one is wider
+type tally2 struct { // one field is removed, one is added, and one is widened
 	Longest int
 	N       int64
 }

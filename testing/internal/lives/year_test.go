@@ -17,7 +17,7 @@ import (
 	"github.com/millrace/millrace/windowing"
 )
 
-type tallyLonger struct { // a field is new
+type tallyLonger struct { // one field is added
 	N       int32
 	Note    string
 	Longest int32

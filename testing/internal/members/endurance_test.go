@@ -67,8 +67,8 @@ func TestEndurance(t *testing.T) {
 	}
 	seed := cmp.Or(*seed, rand.Uint64())
 	a := newApp(t)
-	t.Logf("-seed=%d; the app is %s; if the test fails, its topics stay, and so does %s", seed, a.name, a.folder)
-	keys := int64(endurance.Seconds()) * int64(*rate) / 12 // each is written twelve times
+	t.Logf("-seed=%d; application %s; if the test fails, its topics and %s are kept", seed, a.name, a.folder)
+	keys := int64(endurance.Seconds()) * int64(*rate) / 12 // each key is written twelve times
 	a.programArgs = []string{"-large-values", fmt.Sprint(keys)}
 	a.runnerArgs = func(i int) []string {
 		local := []string{"-local-dir", filepath.Join(a.folder, "local"), "-standby", "1"}

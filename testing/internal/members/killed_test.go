@@ -19,12 +19,12 @@ import (
 )
 
 var (
-	kills   = flag.Int("kills", 10, "how many members are killed")
-	pauses  = flag.Int("pauses", 3, "how many members are paused for longer than their session")
-	outages = flag.Int("outages", 0, "how often the command of -outage is run")
+	kills   = flag.Int("kills", 10, "number of workers to kill")
+	pauses  = flag.Int("pauses", 3, "number of workers to pause for longer than the session timeout")
+	outages = flag.Int("outages", 0, "number of times to run the -outage command")
 	outage  = flag.String("outage", "", "a shell `command` that kills a broker, and starts it again")
-	seed    = flag.Uint64("seed", 0, "the seed of the events and the faults; 0 draws one")
-	rate    = flag.Int("rate", 500, "events a second")
+	seed    = flag.Uint64("seed", 0, "the seed for events and faults; 0 picks a random seed")
+	rate    = flag.Int("rate", 500, "events per second")
 )
 
 const (
@@ -43,7 +43,7 @@ func TestMembersThatAreKilledAndPausedCommitWhatTheDirectRunnerDoes(t *testing.T
 	}
 	seed := cmp.Or(*seed, rand.Uint64())
 	a := newApp(t)
-	t.Logf("-seed=%d; the app is %s; if the test fails, its topics stay, and so does %s", seed, a.name, a.folder)
+	t.Logf("-seed=%d; application %s; if the test fails, its topics and %s are kept", seed, a.name, a.folder)
 	input := fill(t, a.input, seed)
 	for i := range a.members {
 		a.start(i)
@@ -80,7 +80,7 @@ type app struct {
 	got, want           place
 	members             [3]*process
 	all                 []*process // including those that have exited
-	programArgs         []string   // also for the direct runner
+	programArgs         []string   // passed to both the workers and the direct runner
 	runnerArgs          func(worker int) []string
 }
 
@@ -175,7 +175,7 @@ func (a *app) disturb(r *rand.Rand) {
 			a.t.Logf("fault %d of %d, after %.0f s: %s", n+1, len(faults), time.Since(began).Seconds(), kind)
 		}
 	}
-	a.t.Logf("%d kills, %d pauses and %d outages in %.0f s; %d kills and %d pauses met a member that had committed",
+	a.t.Logf("%d kills, %d pauses and %d outages in %.0f s; %d kills and %d pauses hit a worker that had already committed",
 		*kills, *pauses, *outages, time.Since(began).Seconds(), working["kill"], working["pause"])
 }
 
@@ -209,7 +209,7 @@ func (a *app) direct(events int64) results {
 	}
 	want := a.want.results(t, newTail(t, a.want.topic))
 	count := kinds(want["topic"])
-	t.Logf("the direct runner has these lines in each of three sinks: %v; and %d rows in the table", count, len(want["table"]))
+	t.Logf("direct runner results: line counts in each of three sinks: %v; table rows: %d", count, len(want["table"]))
 	if count["event"] != int(events) || len(count) < 6 || len(want["table"]) == 0 {
 		t.Fatalf("the direct runner's results are incomplete for %d events", events)
 	}
@@ -224,7 +224,7 @@ func (a *app) await(topic *tail, want results) {
 		a.mustRun()
 		switch d := a.got.results(a.t, topic).difference(want); {
 		case d == "":
-			a.t.Logf("the members have the same, %.0f s later", time.Since(began).Seconds())
+			a.t.Logf("the workers' results match after %.0f s", time.Since(began).Seconds())
 			return
 		case d != last:
 			last, changed = d, time.Now()
@@ -246,6 +246,6 @@ func (a *app) readLogs() {
 		}
 	}
 	count := func(s string) int { return strings.Count(all.String(), s) }
-	a.t.Logf("members got key groups %d times, joined again %d times, were taken for dead %d times, and aborted %d transactions of others",
+	a.t.Logf("workers were assigned key groups %d times, rejoined %d times, were evicted %d times, and aborted %d transactions of departed workers",
 		count("the worker is assigned key groups"), count("and rejoins"), count("evicted this worker"), count("aborted the transaction of a departed worker"))
 }

@@ -136,7 +136,7 @@ func probes(t *testing.T, url string) (status int) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	req.Host = "192.0.2.1:8080" // only the header
+	req.Host = "192.0.2.1:8080" // sets only the Host header; the request still goes to url
 	resp, err := http.DefaultClient.Do(req)
 	if err != nil {
 		t.Fatal(err)

@@ -31,8 +31,8 @@ import (
 )
 
 var (
-	megabytes = flag.Int("megabytes", 1000, "the state of the key group that moves")
-	traffic   = flag.Int("traffic", 1000, "the kB that each key group gets in a second, while one moves")
+	megabytes = flag.Int("megabytes", 1000, "state size of the key group that moves, in MB")
+	traffic   = flag.Int("traffic", 1000, "input per key group during the move, in kB per second")
 )
 
 const (
@@ -141,8 +141,8 @@ func move(b *testing.B, folder string, crash bool, options []string) {
 	await(b, members, func() bool {
 		return !last(b, members[0], saysProbe, heavyOne).Equal(last(b, members[1], saysProbe, heavyOne))
 	})
-	busy.Store(true)             // not earlier, or the input would have a backlog
-	time.Sleep(10 * time.Second) // its last snapshot may take longer
+	busy.Store(true)             // starting the traffic earlier would create an input backlog
+	time.Sleep(10 * time.Second) // the large key group's last snapshot may still be in progress
 	settle()
 	if last(b, members[1], saysProbe, heavyOne).After(last(b, members[0], saysProbe, heavyOne)) {
 		slices.Reverse(members)

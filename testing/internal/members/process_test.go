@@ -16,7 +16,7 @@ const programVariable = "MILLRACE_MEMBERS_PROGRAM"
 
 func TestMain(m *testing.M) {
 	if os.Getenv(programVariable) != "" {
-		go func() { // the test holds the other end, so no member outlives it
+		go func() { // exit when the test closes stdin, so that no worker outlives the test
 			_, _ = os.Stdin.Read(make([]byte, 1))
 			os.Exit(1)
 		}()
@@ -38,7 +38,7 @@ type process struct {
 	cmd   *exec.Cmd
 	log   string
 	ended chan struct{}
-	wakes time.Time // the end of its last pause
+	wakes time.Time // when the process's latest pause ends
 }
 
 func start(t testing.TB, log string, args ...string) *process {
@@ -110,7 +110,7 @@ func (p *process) mustEndWell(t testing.TB) {
 	select {
 	case <-p.ended:
 	case <-time.After(patience):
-		p.signal(syscall.SIGQUIT) // dump its stack traces
+		p.signal(syscall.SIGQUIT) // dump the process's stack traces
 		<-p.ended
 	}
 	if !p.cmd.ProcessState.Success() {

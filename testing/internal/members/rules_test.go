@@ -13,7 +13,7 @@ import (
 	"github.com/millrace/millrace/testing/internal/mutant"
 )
 
-var mutate = flag.Bool("mutate", false, "break each rule of the runner, and see that its tests fail")
+var mutate = flag.Bool("mutate", false, "violate each of the Kafka runner's rules, and check that the rule's tests fail")
 
 const root = "../../.."
 
@@ -76,13 +76,13 @@ func TestTheTestsOfARuleFailWhenItIsBroken(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	var all sync.WaitGroup // most of them only wait
+	var all sync.WaitGroup // run the mutants concurrently, because they mostly wait
 	for _, b := range breaches {
 		all.Go(func() {
 			rule, _, _ := strings.Cut(b.Name, ":")
 			out, err := tests.Run(b.Name, "-test.run=^TestRule"+rule+"[A-Z]", "-test.timeout=5m")
 			if _, failure, failed := bytes.Cut(out, []byte("--- FAIL")); failed {
-				t.Logf("%s: noticed by%s", b.Name, bytes.Join(bytes.SplitN(failure, []byte("\n"), 3)[:2], nil))
+				t.Logf("%s: detected by%s", b.Name, bytes.Join(bytes.SplitN(failure, []byte("\n"), 3)[:2], nil))
 			} else {
 				t.Errorf("%s: mutation not detected: %v\n%s", b.Name, err, out[max(0, len(out)-2000):])
 			}

@@ -84,7 +84,7 @@ type feeder struct {
 
 // fill writes events in the background until the feeder's finish is called.
 func fill(t *testing.T, topic string, seed uint64) *feeder {
-	var added atomic.Int64 // partitions
+	var added atomic.Int64 // the number of partitions added
 	cl := connect(t, kgo.DefaultProduceTopic(topic), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.UnknownTopicRetries(-1), kgo.MaxBufferedRecords(1<<20))
 	failed := make(chan error, 1)
 	put := func(partition int64, e event) {

@@ -82,7 +82,7 @@ func TestEachOperationSurvivesATransientFault(t *testing.T) {
 
 func TestAFailedUploadLeavesNoObject(t *testing.T) {
 	p, unreadable := newPlace(t), errors.New("unreadable")
-	for _, size := range []int{100, 20 << 20} { // one request, and several
+	for _, size := range []int{100, 20 << 20} { // a single-request upload and a multipart upload
 		partial := io.MultiReader(strings.NewReader(strings.Repeat("x", size)), iotest.ErrReader(unreadable))
 		if err := p.Put(t.Context(), "a", partial); !errors.Is(err, unreadable) {
 			t.Errorf("after %d bytes: %v", size, err)

@@ -21,9 +21,9 @@ func through(t *testing.T, choose func(*http.Request) fault) string {
 	server := &httputil.ReverseProxy{
 		Rewrite: func(r *httputil.ProxyRequest) {
 			r.SetURL(&url.URL{Scheme: "http", Host: address})
-			r.Out.Host = r.In.Host // which S3 requests sign
+			r.Out.Host = r.In.Host // S3 request signatures cover the Host header
 		},
-		ErrorLog: log.New(io.Discard, "", 0), // canceled requests
+		ErrorLog: log.New(io.Discard, "", 0), // suppress errors about canceled requests
 	}
 	proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if inject := choose(r); inject != nil {

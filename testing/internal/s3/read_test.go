@@ -249,7 +249,7 @@ func TestABucketThatFillsUpIsFollowedThroughCrashes(t *testing.T) {
 		<-done
 		crash()
 	}
-	ctx, end := context.WithTimeout(t.Context(), 30*time.Second) // less than Settle
+	ctx, end := context.WithTimeout(t.Context(), 30*time.Second) // shorter than the default Follow.Settle, which must not apply to objects
 	done, wait := p.copying(ctx, t, state, opts)
 	var got []string
 	for running := true; running && len(got) < 2000*rounds; got, _ = p.read(t) {

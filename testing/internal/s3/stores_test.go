@@ -131,7 +131,7 @@ func ownCredentials(dir, address string) {
 	for name, value := range map[string]string{
 		"AWS_ACCESS_KEY_ID": "writer", "AWS_SECRET_ACCESS_KEY": "secret", "AWS_REGION": "us-east-1", "AWS_EC2_METADATA_DISABLED": "true",
 		"AWS_CONFIG_FILE": none, "AWS_SHARED_CREDENTIALS_FILE": none, "AWS_ENDPOINT_URL": "http://" + address,
-		"AWS_RESPONSE_CHECKSUM_VALIDATION": "when_required", // or the SDK warns at each read that the server sends none
+		"AWS_RESPONSE_CHECKSUM_VALIDATION": "when_required", // otherwise the SDK warns on every read that the server sent no checksum
 
 		"AZURE_STORAGE_ACCOUNT": "writer", "AZURE_STORAGE_KEY": key, "AZURITE_ACCOUNTS": "writer:" + key,
 		"AZURE_STORAGE_DOMAIN": address, "AZURE_STORAGE_PROTOCOL": "http",

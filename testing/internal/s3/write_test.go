@@ -127,7 +127,7 @@ func TestErrorsGiveARemedy(t *testing.T) {
 // is lost.
 func TestACommitOverALostConnection(t *testing.T) {
 	p := newPlace(t)
-	var left atomic.Int64 // requests until the loss
+	var left atomic.Int64 // the number of requests until the connection is dropped
 	left.Store(1000)
 	proxy := through(t, func(*http.Request) fault {
 		switch n := left.Add(-1); {

@@ -14,7 +14,7 @@ import (
 	"github.com/millrace/millrace/testing/nexmark/oracle"
 )
 
-var full = flag.Bool("full", false, "divide the long streams among each number of workers, too")
+var full = flag.Bool("full", false, "also run the long streams with every worker count")
 
 // loops lists all loop implementations and the query that each computes.
 var loops = []struct {

@@ -8,7 +8,7 @@ import (
 )
 
 func TestEventsSatisfyTheSourceContract(t *testing.T) {
-	want := make([]nexmark.Event, nexmark.CycleLength+5) // a person follows a bid
+	want := make([]nexmark.Event, nexmark.CycleLength+5) // exceeds one cycle, so that a person event follows a bid
 	for i := range want {
 		nexmark.At(int64(i), &want[i])
 	}

@@ -176,7 +176,7 @@ func BenchmarkAMillionRows(b *testing.B) {
 	}
 	rest := func() { time.Sleep(5 * time.Second) }
 	for b.Loop() {
-		b.Logf("alone: %.3f cores", cores(rest))
+		b.Logf("without clients: %.3f cores", cores(rest))
 		for _, c := range []crowd{{Viewers: 200}, {Reads: 10_000, Keys: rows}} {
 			leave := c.visit(b, job)
 			time.Sleep(time.Second)
@@ -195,7 +195,7 @@ func BenchmarkAMillionRows(b *testing.B) {
 					b.Fatal(err)
 				}
 			}
-			b.Logf("one goroutine, %d rows a read: %d reads a second", n, reads)
+			b.Logf("one goroutine, %d rows per read: %d reads per second", n, reads)
 		}
 	}
 }

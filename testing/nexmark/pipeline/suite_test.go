@@ -60,11 +60,11 @@ func TestEachQueryOnItsLimits(t *testing.T) {
 		e := &events[i]
 		e.Time, e.Price = now, prices[e.Price%int64(len(prices))]
 		if e.Kind != nexmark.Person {
-			e.ID += 8_900 // some are beyond the list of Q13
+			e.ID += 8_900 // some IDs then exceed the size of Q13's side input
 		}
 	}
 	listed := func(p *model.Pipeline, _ int64) model.PCollection[nexmark.Event] {
-		backwards := slices.Clone(events) // a list has no watermark, so none of them is late
+		backwards := slices.Clone(events) // a list source does not advance the watermark, so no event is late
 		slices.Reverse(backwards)
 		return transforms.WithTimestamps(transforms.CreateList(p, backwards), func(e nexmark.Event) model.Timestamp { return model.Timestamp(e.Time * 1000) })
 	}

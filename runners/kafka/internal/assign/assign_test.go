@@ -12,7 +12,7 @@ type app struct {
 	groups  int
 	members []Member
 	shares  []Assignment
-	cold    int // key groups that were opened without a current copy, though some member had one
+	cold    int // the number of key groups opened without a current copy, although some worker had one
 }
 
 func (a *app) round() (moved bool) {
@@ -87,7 +87,7 @@ func TestAMemberThatComesBackGetsTheKeyGroupsOfItsDisk(t *testing.T) {
 	a.settle()
 	a.members = append(a.members, Member{Copies: had})
 	a.settle()
-	if others := slices.DeleteFunc(slices.Clone(a.members[2].Owned), func(g int) bool { return slices.Contains(had, g) }); len(others) > 2 { // which even out the first few
+	if others := slices.DeleteFunc(slices.Clone(a.members[2].Owned), func(g int) bool { return slices.Contains(had, g) }); len(others) > 2 { // up to two other key groups may be assigned for balance
 		t.Errorf("the member owns %v, but previously owned %v", a.members[2].Owned, had)
 	}
 }

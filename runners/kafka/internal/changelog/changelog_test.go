@@ -15,7 +15,7 @@ import (
 type history struct {
 	records []Record
 	values  map[string][]byte
-	begins  []int // of the snapshots that are whole
+	begins  []int // the start offsets of the complete snapshots
 	objects map[string]Entry
 }
 

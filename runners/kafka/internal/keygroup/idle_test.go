@@ -28,7 +28,7 @@ func TestTheFirstKeyGroupThatWakesDoesNotOvertakeTheOthers(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer g.Close()
-	const first, second = 1, 2 // the stages of the groupings
+	const first, second = 1, 2 // the stage indexes of the two aggregations
 	for i, c := range []struct {
 		group int
 		says  blocks.Mark

@@ -241,7 +241,7 @@ func TestFlagsSecurePortableRunnerConnections(t *testing.T) {
 	own, token, empty := ownCertificate(t), written(t, "s3cret\n"), written(t, "\n")
 	for _, tt := range []struct {
 		args []string
-		err  string // "" if there is none
+		err  string // "" if no error is expected
 	}{
 		{[]string{"-tls-ca", own, "-tls-cert", own, "-token-file", token}, ""},
 		{[]string{"-tls-ca", "system", "-token-file", token}, ""},

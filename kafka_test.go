@@ -50,7 +50,7 @@ func TestProgramsShareTheWorkOnKafka(t *testing.T) {
 		members.Go(func() { run(ExitOK, "the worker is assigned key groups") })
 	}
 	members.Wait()
-	run(ExitOK, "Read: 0 elements") // it has ended, and stays so
+	run(ExitOK, "Read: 0 elements") // the application has finished, so starting it again reads nothing
 	files, _ := filepath.Glob(filepath.Join(dir, "*counts*"))
 	text, _ := os.ReadFile(filepath.Join(dir, "counts.txt"))
 	if got := slices.Sorted(strings.FieldsSeq(string(text))); len(files) != 1 || fmt.Sprint(got) != "[be=14 not=7 or=7 to=14]" {

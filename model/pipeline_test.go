@@ -200,7 +200,7 @@ func TestConstructionErrorIsReportedOnceAtItsLine(t *testing.T) {
 	bad := transforms.Map(a, nilFunction)
 	mapped(mapped(bad))
 	zipped(a, bad)
-	transforms.Map(bad, nilFunction) // not reported, since its input is a mistake
+	transforms.Map(bad, nilFunction) // not reported, because its input already has a construction error
 
 	wantMistakes(t, &p, line+": Map: the function is nil")
 	wantNames(t, &p, "Read")

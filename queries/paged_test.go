@@ -31,7 +31,7 @@ import (
 // A tap is a source of table changes. It emits change n with timestamp n, for each n below the limit in its open field.
 type tap struct {
 	keys  int
-	every time.Duration // between checkpoints, unless 0
+	every time.Duration // the checkpoint interval, if nonzero
 	open  atomic.Int64
 	// acknowledged, if set, is called after each checkpoint.
 	acknowledged func()
@@ -216,7 +216,7 @@ func TestAfterAStopRowsOnTheDiskAreAsNewAsThoseInMemory(t *testing.T) {
 	src.acknowledged = func() {
 		if stopping.Load() {
 			src.open.Add(3000)
-			time.Sleep(50 * time.Millisecond) // for the tasks to take some; the result must be right however many
+			time.Sleep(50 * time.Millisecond) // let the tasks process some changes; the result must be correct for any number
 		}
 	}
 	job, table := src.publish(t.Context(), t.TempDir(), 1, 200<<10)

@@ -75,7 +75,7 @@ func TestAKeyHasTheLastPaneOfItsLatestWindow(t *testing.T) {
 			Add(at(10*time.Second), "a", "b").
 			Add(at(70*time.Second), "a", "a").
 			Watermark(at(2*time.Minute)).
-			Add(at(20*time.Second), "a", "a", "a", "b"). // late, and a has a later window
+			Add(at(20*time.Second), "a", "a", "a", "b"). // late elements; key "a" already has a later window
 			End()
 		panes.Windows, panes.Lateness = windowing.Fixed{Size: time.Minute}, time.Hour
 		counts := queries.Publish(transforms.Count(transforms.Window(words, panes)), "counts")

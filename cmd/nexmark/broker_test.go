@@ -16,7 +16,7 @@ import (
 func TestBrokerCPUExcludesIdleUsage(t *testing.T) {
 	const ms = time.Millisecond
 	for name, c := range map[string]struct {
-		clock []time.Duration // before the two looks, after each, and after a run of 10 s
+		clock []time.Duration // broker CPU time: initially, after each of two idle samples, and after a 10 s job
 		want  time.Duration
 	}{
 		"busy in the first look":  {[]time.Duration{9000 * ms, 9500 * ms, 9625 * ms, 12875 * ms}, 2000 * ms},
@@ -45,11 +45,11 @@ func TestProcessCPUTime(t *testing.T) {
 	before, _ := processUsage()
 	got, err := processCPUTime(os.Getpid())
 	after, _ := processUsage()
-	const rounding = 20 * time.Millisecond // running threads are accounted for at the kernel's ticks
+	const rounding = 20 * time.Millisecond // the kernel updates a running thread's CPU time only on timer ticks
 	if slack := rounding * time.Duration(runtime.NumCPU()); err != nil || got <= 0 || got < before.cpu-slack || got > after.cpu+slack {
 		t.Errorf("got %v (%v), want from %v to %v", got, err, before.cpu, after.cpu)
 	}
-	const none = "4194305" // above the highest id of a process
+	const none = "4194305" // above the highest possible process ID
 	if code, _, stderr := nexmarkCommand("-events 10 -broker-pid " + none); code != exitFailed || !strings.Contains(stderr, "CPU time of process "+none) {
 		t.Errorf("exit code %d, %s", code, stderr)
 	}

@@ -40,7 +40,7 @@ func nexmarkCommand(args string) (code int, stdout, stderr string) {
 func allowChildren(t *testing.T) {
 	t.Helper()
 	t.Setenv(asCommand, "1")
-	t.Setenv("GORACE", "atexit_sleep_ms=0") // otherwise each child sleeps for a second at its end under -race
+	t.Setenv("GORACE", "atexit_sleep_ms=0") // with -race, each child process would otherwise sleep for a second before exiting
 }
 
 // withRunner registers a runner for the duration of the test.

@@ -71,7 +71,7 @@ func TestAHugeGroupIsWrittenInSmallPartsThoughItFitsIntoMemory(t *testing.T) {
 	}
 	disk.Save(t, 1<<30, false)
 	task.receiver = g
-	if err := task.EvictExcess(); err != nil || task.Store().HasOversizedValue() { // or each later checkpoint would make the task wait, until more elements come
+	if err := task.EvictExcess(); err != nil || task.Store().HasOversizedValue() { // a group left in memory would stall the task at every checkpoint until more elements arrive
 		t.Fatalf("the group is still in memory: %v", err)
 	}
 	for sent < values {

@@ -45,7 +45,7 @@ func drawWindows(rng *rand.Rand) (fn model.WindowFn, anytime bool) {
 	switch rng.IntN(14) {
 	case 0, 1:
 		return windowing.Fixed{Size: size, Offset: us(rng.IntN(int(size/1000))) * one(rng, time.Duration(-1), 1)}, true
-	case 2, 3, 4, 5: // with gaps, or without
+	case 2, 3, 4, 5: // sliding windows, with or without gaps between them
 		return windowing.Sliding{Size: size, Every: every, Offset: us(rng.IntN(int(every/1000))) * one(rng, time.Duration(-1), 1)}, true
 	case 6, 7, 8:
 		return windowing.Sessions{Gap: us(int(gap))}, true
@@ -99,7 +99,7 @@ func drawCase(seed uint64) testCase {
 	for range 1 + rng.IntN(5) {
 		c.splits = append(c.splits, drawEvents(rng, base, rng.IntN(15), late))
 	}
-	for i, events := range c.splits { // values are unique
+	for i, events := range c.splits { // make the values unique across splits
 		for j := range events {
 			events[j].value += 1000 * i
 		}
@@ -127,7 +127,7 @@ func drawEvents(rng *rand.Rand, base model.Timestamp, n int, late bool) (events 
 			continue
 		}
 		at := shifted(now, one(rng, 0, 0, 0, 3, 10, -3, -10, -25))
-		at = max(at, model.MinTimestamp+1) // MinTimestamp means that there is none
+		at = max(at, model.MinTimestamp+1) // MinTimestamp would mean that the element has no timestamp
 		if !late {
 			at = max(at, watermark)
 		}

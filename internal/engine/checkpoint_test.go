@@ -57,16 +57,16 @@ func liveThrough(t *testing.T, prepare func(l *life)) {
 type life struct {
 	testCase
 	rng     *rand.Rand
-	saved   map[string][]byte      // the state as the process sees it
-	durable map[string][]byte      // the state as the last checkpoint has it
-	splits  map[int][]engine.Split // left to read, by stage
+	saved   map[string][]byte      // the running process's current state
+	durable map[string][]byte      // the state in the last checkpoint
+	splits  map[int][]engine.Split // the unread splits, by stage
 	stages  map[int]stageSnapshot
 	out     []output // committed
 	written []writtenShard
 	crashes int
 	stores  map[*engine.Task]*backend.Store
-	sides   *sideCase // replaces the testCase's pipeline; mostly nil
-	room    int64     // of a task's cells; 0 is without limit
+	sides   *sideCase // if set, replaces the testCase's pipeline
+	room    int64     // the memory budget for each task's state; 0 means unlimited
 	pages   []*backend.SpillConfig
 	count   func(*backend.SpillConfig)
 }

@@ -31,7 +31,7 @@ type harness struct {
 type lane struct {
 	stage, task, channel int
 	queue                []engine.Message
-	watermark            model.Timestamp // the last one that was sent
+	watermark            model.Timestamp // the last watermark sent on this channel
 	ended                bool
 }
 
@@ -39,10 +39,10 @@ type lane struct {
 type feeder struct {
 	tasks   []*engine.Task
 	dealt   [][]engine.Split // by task
-	waiting []engine.Split   // to be pulled by tasks
-	stopped bool             // the source does not end, and is stopped
-	limit   int              // elements per step
-	batch   int              // elements of a split between two watermarks; 0 is as many as limit
+	waiting []engine.Split   // unassigned splits, which tasks pull on demand
+	stopped bool             // the source is unbounded, so the harness stops it
+	limit   int              // the maximum number of elements per scheduling step
+	batch   int              // elements read from a split between watermarks; 0 means the same as the limit field
 }
 
 type poolKey struct {
@@ -312,7 +312,7 @@ func (h *harness) run(drained bool) error {
 
 // drain does all work that is possible without reading more elements.
 func (h *harness) drain() error {
-	for range h.tasks { // each round moves everything by one stage
+	for range h.tasks { // each round moves all pending messages one stage downstream
 		h.flushAll()
 		if err := h.settle(); err != nil {
 			return err

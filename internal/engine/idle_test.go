@@ -134,7 +134,7 @@ func newIdleBench(t *testing.T, d *datadriven.TestData) *idleBench {
 	d.MaybeScanArgs(t, "shape", &shape)
 	var p model.Pipeline
 	var inputs []model.PCollection[number]
-	for _, names := range d.CmdArgs[0].Vals { // one source for each
+	for _, names := range d.CmdArgs[0].Vals { // each value describes one source
 		s := taps{idleAfter: us(after)}
 		for _, name := range strings.Split(names, "+") {
 			b.taps[name] = &tap{name: name, watermark: model.MinTimestamp}
@@ -145,7 +145,7 @@ func newIdleBench(t *testing.T, d *datadriven.TestData) *idleBench {
 	switch shape {
 	case "reshuffled":
 		inputs[0] = transforms.Reshuffle(inputs[0])
-	case "held": // at the earliest element of each window of the first source
+	case "held": // hold the watermark at the earliest element in each window of the first source
 		sums := transforms.CombinePerKey(transforms.Window(inputs[0], model.WindowingStrategy{
 			Windows: windowing.Fixed{Size: us(10)}, Timestamps: model.Earliest, Panes: model.Discarding,
 		}), bags)

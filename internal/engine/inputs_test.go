@@ -44,7 +44,7 @@ func TestAnInputEndsWithItsLastChannel(t *testing.T) {
 	in := newInputChannels(&plan.Stage{Head: &model.Node{}, Feeds: []plan.StageInput{{}}}, 3, false)
 	for i, want := range []int{2, 1, 0} {
 		in.markEnded(i)
-		in.markEnded(i) // which it may say again
+		in.markEnded(i) // a channel may report its end twice
 		if in.openChannels != want {
 			t.Errorf("%d channels are open, want %d", in.openChannels, want)
 		}

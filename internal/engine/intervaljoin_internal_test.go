@@ -16,7 +16,7 @@ func TestJoinSideDropsUnmatchableElements(t *testing.T) {
 	const second = model.Timestamp(1_000_000)
 	for _, c := range []struct {
 		reach time.Duration
-		open  map[model.Timestamp]int // slices by watermark, in seconds
+		open  map[model.Timestamp]int // the expected number of open slices at each watermark, given in seconds
 	}{
 		{5 * time.Second, map[model.Timestamp]int{0: 3, 8: 3, 9: 2, 16: 2, 17: 1, 26: 1, 27: 0}},
 		{-3 * time.Second, map[model.Timestamp]int{0: 3, 1: 2, 8: 2, 9: 1, 18: 1, 19: 0}},

@@ -102,8 +102,8 @@ func (c testCase) inOrder(out []output) error {
 	for _, o := range out {
 		at := cell{o.key, o.meta.Window}
 		p := o.meta.Pane
-		skips := p.Index > next[at] && c.shape == twice && c.strategy.Panes == model.Retracting // a pane without elements was left out
-		if p.Index != next[at] && p.Index != 0 && !skips {                                      // a session that was merged may come back
+		skips := p.Index > next[at] && c.shape == twice && c.strategy.Panes == model.Retracting // an empty pane was not emitted
+		if p.Index != next[at] && p.Index != 0 && !skips {                                      // a session that was merged away may reappear, starting at index 0
 			return fmt.Errorf("pane %d of %v comes where pane %d should", p.Index, at, next[at])
 		}
 		if p.Timing == model.OnTime && p.Index > 0 {
@@ -176,18 +176,18 @@ func (c testCase) lowest() model.Timestamp {
 // output must exactly match the reference.
 func (c testCase) punctual(out []output) error {
 	_, cap := c.strategy.Windows.(capped)
-	if cap || c.late() { // the elements that are merged first may fill a capped session
+	if cap || c.late() { // the contents of a capped session depend on the merge order
 		return nil
 	}
 	if c.shape == twice && c.layout.stopped && c.strategy.Timestamps != model.EndOfWindow {
-		return nil // windows that never fire hold back the watermark of the second grouping
+		return nil // windows that never fire hold back the watermark of the second aggregation
 	}
 	if c.strategy.Timestamps != model.EndOfWindow && c.behind() {
-		return nil // whether an element counts for the timestamp depends on the other splits
+		return nil // whether an element affects the pane's timestamp depends on the progress of other splits
 	}
 	one := c
 	one.splits = [][]event{c.together()}
-	one.layout.stopped = false // the last event gives the watermark
+	one.layout.stopped = false // the last event sets the final watermark
 	want, _ := one.reference()
 	if c.layout.stopped {
 		want = slices.DeleteFunc(want, func(p pane) bool { return p.window.End > c.lowest() })

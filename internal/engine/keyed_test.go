@@ -123,7 +123,7 @@ func TestKeysWithoutStateAreNotKept(t *testing.T) {
 		{"by clock", 0, 1},
 		{"time", 9, 1},
 		{"time", 10, 0},
-		{"timer", 2, 0}, // behind the watermark: it fires at once
+		{"timer", 2, 0}, // a timer set before the watermark fires immediately
 	} {
 		switch step.do {
 		case "watermark":
@@ -343,18 +343,18 @@ func TestMergedWindowsKeepTheHoldsOfTheirParts(t *testing.T) {
 	add("a", 0, 1)
 	add("a", 18, 2)
 	add("b", 18, 3)
-	add("a", 9, 4) // connects them
+	add("a", 9, 4) // bridges the two sessions of key a
 	expect("a0-10", "a18-28", "b18-28", "a0-28")
-	k.Advance(0, 15) // the first one's end and lateness, had it not been merged
+	k.Advance(0, 15) // the first session would expire now if it had not been merged
 	expect()
-	add("a", 2, 5) // late by itself, but not in its session
+	add("a", 2, 5) // its own window has expired, but the merged session has not
 	expect("a0-28")
 	add("c", 2, 6) // late, since its session has no other element
 	k.Advance(0, 17)
 	expect("c2-12", "c2-12[6]17")
 	add("c", 2, 7)
 	add("a", 40, 8)
-	add("a", 60, 0) // nothing is kept
+	add("a", 60, 0) // the value 0 is not stored, so this session has no state
 	expect("a40-50", "a60-70")
 	k.Advance(0, 50)
 	expect("a0-28[1 2 4 5]33", "b18-28[3]33")

@@ -66,7 +66,7 @@ func TestExpiredStateIsRemovedWithItsWindow(t *testing.T) {
 	})
 	w := model.Window{End: 100}
 	for key, second := range map[string]model.Timestamp{"a": 19, "b": 20, "c": 21} {
-		k.element(key, 14, w, 1) // expires at 94, and is looked at again at 104
+		k.element(key, 14, w, 1) // this value expires at 94, but the next expiry check is at 104
 		k.element(key, second, w, 2)
 	}
 	k.Advance(0, 100)
@@ -99,7 +99,7 @@ func TestExpiryCountsFromTheWatermarkForLateElements(t *testing.T) {
 // A timer must fire before its window expires. Setting a later timer is an error, in both Process and OnTimer.
 func TestTimersAtTheExpiryOfTheirWindow(t *testing.T) {
 	for name, tt := range map[string]struct {
-		element, timer model.Timestamp // what they set the timer to; 0 if they do not set it
+		element, timer model.Timestamp // the times to which Process and OnTimer set the timer; 0 means not set
 		fails          bool
 	}{
 		"the last":           {element: 104},
@@ -189,7 +189,7 @@ func TestStateAtEndOfInput(t *testing.T) {
 			},
 			OnExpiry: func(m *model.Meta, f *KeyedFiring) error {
 				k.log = append(k.log, fmt.Sprintf("%s%d at %v", FiringKey[string](f), value.Get(s), m.Timestamp == model.GlobalWindow.MaxTimestamp()))
-				value.Set(s, 0) // is removed, too
+				value.Set(s, 0) // state written during expiry must also be removed
 				return nil
 			},
 		}
@@ -222,7 +222,7 @@ func TestMergedWindowsReleaseExpiredState(t *testing.T) {
 	}
 	add(0, kept)
 	add(15, brief)
-	add(8, kept) // connects them
+	add(8, kept) // bridges the two sessions
 	for _, at := range []model.Timestamp{34, 35} {
 		k.Advance(0, at)
 		if k.err() != nil || k.openWindowCount != 1 {

@@ -33,7 +33,7 @@ func TestManyKeysFireTheirTimersInOrder(t *testing.T) {
 	for range 2 {
 		var batch Records[KeyedElement[string, model.Timestamp]]
 		for i := range model.Timestamp(keys) {
-			at := i*7919%keys + 1 // each time once, in no order
+			at := i*7919%keys + 1 // visits each timestamp once, in scrambled order
 			key := fmt.Sprint(at)
 			batch.Rows = append(batch.Rows, KeyedElement[string, model.Timestamp]{Hash: hashOfString(key), Key: key, Meta: model.Meta{Window: model.GlobalWindow, Pane: model.NoPane}, Value: at})
 		}

@@ -18,10 +18,10 @@ import (
 // An order is an operation on a timer.
 type order struct {
 	clear  bool
-	cell   int // of the family's timers, those with a tag
+	cell   int // the timer's index in timerNames; only the timer family uses a tag
 	tag    string
-	at     model.Timestamp // after the time of the call, or before it
-	output model.Timestamp // after the timestamp of the call; -1 is none
+	at     model.Timestamp // the firing time, relative to the time of the call; may be negative
+	output model.Timestamp // the output timestamp, relative to the call's timestamp; negative means none
 }
 
 // clockwork applies the same timer operations to an operator and to a sorted list, which is the reference model.
@@ -29,9 +29,9 @@ type clockwork struct {
 	*rapid.T
 	k        *keyedTest[[]order]
 	operator func(*backend.Store) *keyedTest[[]order]
-	pages    *backendtest.State // of the operator's cells; nil if they are all in memory
+	pages    *backendtest.State // the operator's spill store; nil if all state is in memory
 	timers   [4]func(s state.Scope, tag string, at, output model.Timestamp, clear bool)
-	byTag    [][]order // what to do when a timer fires, by the length of its tag
+	byTag    [][]order // the operations to perform when a timer fires, indexed by the length of its tag
 	strategy model.WindowingStrategy
 
 	watermark, now model.Timestamp
@@ -167,7 +167,7 @@ func drawOrders(t *rapid.T, most int) (out []order) {
 		}
 		if o.cell == family {
 			o.tag = "tttttttttttttttttttt"[:rapid.IntRange(0, 12).Draw(t, "tag")]
-			o.at = max(o.at, 1) // or it would set itself for ever
+			o.at = max(o.at, 1) // otherwise the timer could set itself and fire forever
 		}
 		out = append(out, o)
 	}

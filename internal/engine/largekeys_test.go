@@ -18,14 +18,14 @@ import (
 	"github.com/millrace/millrace/windowing"
 )
 
-var journalSeeds = flag.Int("journals", 6, "how many lives each operator with large keys has")
+var journalSeeds = flag.Int("journals", 6, "the number of random seeds for each operator with large keys")
 
 // A subject is an operator under test, whose elements are numbers.
 type subject struct {
 	Receiver
 	op                  *Op
 	keys                *backend.Table
-	whole               func(k backend.Entry) ([]byte, error) // the encoding of a key that is not in parts
+	whole               func(k backend.Entry) ([]byte, error) // encodes a key's entire state as a single value
 	rebuildAfterRestore func(watermark, now model.Timestamp)
 	element             func(key string, at model.Timestamp, w model.Window, v int, n int64)
 }
@@ -98,7 +98,7 @@ func allCells(w model.WindowingStrategy, opts ...state.Option) func(testing.TB, 
 				list.Add(s, at, v)
 			case n < 175:
 				list.ClearRange(s, at-30, at-model.Timestamp(k))
-			case n < 190: // values are changed where they lie
+			case n < 190: // modify values in place
 				changeFirst(k, [...]func(func([]int) bool){
 					bag.All(s), multi.Values(s, k),
 					func(yield func([]int) bool) { multi.All(s)(func(_ int, v []int) bool { return yield(v) }) },
@@ -288,12 +288,12 @@ func (kind subjectKind) live(t *testing.T, seed uint64, steps int, visit func(sa
 		case n < 98:
 			save(1+r.IntN(4), r.IntN(5) == 0)
 		default:
-			for range 2 { // the first may have begun earlier
+			for range 2 { // the first checkpoint may have started before the latest changes
 				for save(100, false); dir.Frozen; {
 					save(100, false)
 				}
 			}
-			if s, d = kind.reopen(t, dir, room, watermark); r.IntN(3) == 0 { // the clock was ahead
+			if s, d = kind.reopen(t, dir, room, watermark); r.IntN(3) == 0 { // simulate a clock that was ahead before the restart
 				s.Receiver.(clockRewinder).rewindClock(watermark, ticks(3))
 				twin.Receiver.(clockRewinder).rewindClock(watermark, ticks(3))
 			}

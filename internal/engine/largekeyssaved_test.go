@@ -176,7 +176,7 @@ func TestLargeKeyIsCheckpointedIncrementally(t *testing.T) {
 	group := subjectKinds[5]
 	bags := subjectKind{name: "a Bag in sessions", open: oneCell(model.WindowingStrategy{Windows: shortSessions}, growingBag), window: inSession}
 	apart := func(i int) int { return 10 * i }
-	later := func(i int) int { return i + 100*min(i, 1) } // behind a session of one element
+	later := func(i int) int { return i + 100*min(i, 1) } // element 0 forms its own session, and all other elements form a later one
 	earlier := func(i int) int { return -max(i-values, 0) - 100*min(i, 1) }
 	for _, c := range []struct {
 		kind subjectKind

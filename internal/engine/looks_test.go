@@ -16,7 +16,7 @@ import (
 // A checkpoint writes only entries that have changed since the previous checkpoint. It skips entries that were only
 // read, whether to compute a watermark hold, to find their queue position, or during a search for other entries.
 func TestReadingStateWritesNothing(t *testing.T) {
-	sessions := model.WindowingStrategy{Windows: windowing.Sessions{Gap: time.Hour}, Timestamps: model.Earliest} // this holds the watermark
+	sessions := model.WindowingStrategy{Windows: windowing.Sessions{Gap: time.Hour}, Timestamps: model.Earliest} // Earliest makes open sessions hold the watermark
 	for name, open := range map[string]func(*Op) Receiver{
 		"combine": func(op *Op) Receiver { return summing().Receiver(op, [][]any{{dropping[model.KV[int, int]]()}}) },
 		"DoKeyed": func(op *Op) Receiver { return reminding(t).Receiver(op, [][]any{{dropping[int]()}}) },
@@ -26,7 +26,7 @@ func TestReadingStateWritesNothing(t *testing.T) {
 			d := saved.open()
 			node := &model.Node{Name: name, Class: model.Exchange, Outputs: make([]*model.Collection, 1)}
 			windowing := &model.Windowing{Strategy: sessions}
-			if name == "DoKeyed" { // timers do not merge
+			if name == "DoKeyed" { // timers do not support merging windows
 				windowing.Strategy.Windows = nil
 			}
 			node.Inputs = []*model.Collection{{Windowing: windowing}}

@@ -20,7 +20,7 @@ import (
 // A merging is one task of an aggregation with merging windows. Its elements are runes that all have the same key.
 type merging struct {
 	*triggerOp
-	said []string // the panes since wants was last called
+	said []string // the panes emitted since the last call to the wants method
 }
 
 func newMerging(s model.WindowingStrategy) *merging {

@@ -48,7 +48,7 @@ func (b backing) Scan(start, end []byte) (iter.Seq2[[]byte, []byte], func() erro
 			if !yield(k, v) {
 				return
 			}
-			clear(k) // the caller must not keep it
+			clear(k) // detects a caller that retains the key
 		}
 	}, func() error { return nil }
 }

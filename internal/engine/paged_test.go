@@ -71,7 +71,7 @@ func (b *brittle) UnmarshalBinary(from []byte) error {
 func TestAPanicOfACoderOfStateIsBlamedOnNoElement(t *testing.T) {
 	const keys = 200
 	for name, c := range map[string]struct {
-		value          int // of the key "1"
+		value          int // the value stored under the key "1"
 		room           int64
 		frozen, blamed bool
 	}{
@@ -102,7 +102,7 @@ func TestAPanicOfACoderOfStateIsBlamedOnNoElement(t *testing.T) {
 			}
 			k.element("1", 0, model.GlobalWindow, 0)
 		}()
-		err := cmp.Or(k.err(), k.op.store().Err()) // the second fails the checkpoint
+		err := cmp.Or(k.err(), k.op.store().Err()) // a store error fails the checkpoint
 		if err == nil || !strings.Contains(err.Error(), "brittle") || (k.op.task.FailedElement() != nil) != c.blamed {
 			t.Errorf("%s: %v, because of %v", name, err, k.op.task.FailedElement())
 		}

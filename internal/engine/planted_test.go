@@ -127,7 +127,7 @@ func swapped(h *harness) {
 		case !seen && !m.End:
 			held[to] = &m
 			return
-		case first != nil && m.End: // no second message comes
+		case first != nil && m.End: // the channel ends before a second message arrives
 			to.queue = append(to.queue, *first)
 			first = nil
 		}

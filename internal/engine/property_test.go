@@ -12,14 +12,14 @@ import (
 	"github.com/google/go-cmp/cmp/cmpopts"
 
 	"github.com/millrace/millrace/internal/engine"
-	_ "github.com/millrace/millrace/internal/testutil/ballast" // fewer collections
+	_ "github.com/millrace/millrace/internal/testutil/ballast" // reduces GC frequency
 	"github.com/millrace/millrace/internal/testutil/thorough"
 	"github.com/millrace/millrace/model"
 )
 
 var (
-	cases     = flag.Int("cases", 4000, "how many random cases the engine is compared with its reference on")
-	firstSeed = flag.Uint64("seed", 1, "the first of their seeds")
+	cases     = flag.Int("cases", 4000, "the number of random cases that compare the engine with the reference model")
+	firstSeed = flag.Uint64("seed", 1, "the seed of the first random case")
 )
 
 // someCases returns the number of random cases to generate.
@@ -162,7 +162,7 @@ func (c testCase) reference() (panes []pane, counts engine.Counts) {
 	}
 	for _, e := range c.splits[0] {
 		if c.shape != carried && !e.mark && len(c.strategy.Windows.AssignWindows(nil, e.at)) == 0 {
-			counts.Windowless++ // counted at the grouping, unless elements carry their windows to it
+			counts.Windowless++ // the aggregation counts these elements only if it assigns the windows itself
 		}
 	}
 	for _, f := range verdicts[len(verdicts)-1].panes {

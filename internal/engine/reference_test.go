@@ -24,7 +24,7 @@ type pane struct {
 
 // An arrival is an input element of an aggregation, together with the watermark when it arrived.
 type arrival struct {
-	event     int // the event that brought it
+	event     int // the index of the script event that delivered the element
 	at        model.Timestamp
 	key       int
 	values    []int
@@ -44,7 +44,7 @@ type verdict struct {
 // A firing is a pane, together with the watermark just before it fired.
 type firing struct {
 	pane
-	event     int // the event that caused it
+	event     int // the index of the script event that fired the pane
 	watermark model.Timestamp
 }
 
@@ -121,7 +121,7 @@ func latePane(s model.WindowingStrategy, c cell, onTime, late []arrival) pane {
 	if s.Panes != model.Discarding {
 		p.values = append(valuesOf(onTime), valuesOf(late)...)
 	}
-	if c.window == model.GlobalWindow && s.Panes == model.Retracting && s.Timestamps == model.Latest { // it is not older than those it replaces
+	if c.window == model.GlobalWindow && s.Panes == model.Retracting && s.Timestamps == model.Latest { // the pane's timestamp must not precede that of any pane it retracts
 		if len(onTime) > 0 {
 			p.at = max(p.at, stamp(s, c.window, onTime))
 		}
@@ -196,7 +196,7 @@ type merger struct {
 
 type session struct {
 	window     model.Window
-	all, fresh []arrival // fresh since the last pane
+	all, fresh []arrival // all elements, and the elements added since the last pane
 	panes      int64
 }
 
@@ -247,7 +247,7 @@ func (m *merger) merge(w model.Window) (added model.Window) {
 		n := &merged[at]
 		n.all = append(n.all, o.all...)
 		n.fresh = append(n.fresh, o.fresh...)
-		if o.window == n.window { // its panes go on; other windows are new ones
+		if o.window == n.window { // pane numbering continues only if the merge leaves the window unchanged
 			n.panes = o.panes
 		}
 	}

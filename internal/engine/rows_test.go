@@ -50,7 +50,7 @@ func TestARowThatWasNeverSentIsForgotten(t *testing.T) {
 	delay := triggers.AfterProcessingTime{Delay: ten}
 	for _, c := range []struct {
 		trigger model.Trigger
-		kept    int // keys, until the delay is over
+		kept    int // the number of keys retained until the delay elapses
 	}{
 		{triggers.AfterCount{N: 5}, 0},
 		{triggers.AfterAny{triggers.AfterCount{N: 5}, triggers.AfterWatermark{}}, 0}, // the window never ends

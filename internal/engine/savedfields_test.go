@@ -65,7 +65,7 @@ func writesAgain(t *rapid.T, form backend.ValueCodec, want []byte) {
 	if rest, err := form.Decode(src, nil, 0); err != nil || string(rest) != "next" {
 		t.Fatalf("Decode left %q unread: %v", rest, err)
 	}
-	clear(src) // nothing may point into it
+	clear(src) // the decoded value must not alias src
 	got, err := form.Append([]byte("before"), nil, 0)
 	if err != nil || !bytes.Equal(got, append([]byte("before"), want...)) {
 		t.Fatalf("Append returned %x: %v; want %x", got, err, want)

@@ -16,7 +16,7 @@ type number = model.KV[int, int]
 // An event is one line of a split's script: an element, or a watermark for the elements that follow.
 type event struct {
 	mark  bool
-	at    model.Timestamp // of the element, or the watermark
+	at    model.Timestamp // the element's timestamp, or the new watermark
 	key   int
 	value int
 }

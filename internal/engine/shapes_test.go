@@ -15,10 +15,10 @@ import (
 type shape int
 
 const (
-	combined   shape = iota // folded before the exchange if possible
-	grouped                 // never folded before
-	cogroup                 // even values on the left, odd ones on the right
-	carried                 // windows assigned in front of the combine
+	combined   shape = iota // pre-aggregated before the shuffle if possible
+	grouped                 // never pre-aggregated
+	cogroup                 // even values in the left input, odd values in the right
+	carried                 // windows are assigned upstream of the combine
 	reshuffled              // spread over the tasks before the combine
 	twice                   // combined by key, and again by half as many keys
 	rewindowed              // combined by key, and again in windows that follow from the panes' timestamps

@@ -42,12 +42,12 @@ func drawSideCase(seed uint64) sideCase {
 			anytime = anytime && any
 		}
 	}
-	base := drawBase(rng, anytime && !isGlobal(c.side)) // the global window ends before time does
+	base := drawBase(rng, anytime && !isGlobal(c.side)) // the global window ends before MaxTimestamp
 	for range 1 + rng.IntN(3) {
 		c.mainSplits = append(c.mainSplits, drawEvents(rng, base, rng.IntN(12), c.late))
 		c.sideSplits = append(c.sideSplits, drawEvents(rng, shifted(base, rng.IntN(20)-10), rng.IntN(12), c.late))
 	}
-	for i := range c.mainSplits { // values are unique
+	for i := range c.mainSplits { // make the values unique across splits
 		for j := range c.mainSplits[i] {
 			c.mainSplits[i][j].value += 1000 * i
 		}

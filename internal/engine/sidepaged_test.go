@@ -163,7 +163,7 @@ func TestTaskSeesConcurrentLookupErrorWhileEmitting(t *testing.T) {
 	byKey, _, _ := viewsOf(s.tasks[0])
 	var lookup sync.WaitGroup
 	lookup.Go(func() { byKey.Get(1) })
-	s.tasks[0].op.SideInputLookupFailed() // for the race detector
+	s.tasks[0].op.SideInputLookupFailed() // races with the lookup, so that the race detector checks this call
 	if lookup.Wait(); !s.tasks[0].op.SideInputLookupFailed() {
 		t.Error("the task did not fail")
 	}

@@ -27,8 +27,8 @@ func TestARestoredRunSeesItsSideInputs(t *testing.T) {
 		if c.late {
 			continue
 		}
-		c.layout.pulled = false                   // a life does not support it
-		c.layout.groups = max(4, c.layout.groups) // each task needs one
+		c.layout.pulled = false                   // the crash-and-restart harness does not support pulling splits
+		c.layout.groups = max(4, c.layout.groups) // each task needs at least one key group
 		l := newLife(testCase{seed: c.seed, layout: c.layout, drained: c.seed%2 == 0})
 		l.sides = &c
 		if err := l.live(); err != nil {

@@ -33,7 +33,7 @@ type sideStage struct {
 	schemas map[string][]string
 	tasks   []*sideInputOp
 	paging  []*backend.SpillConfig
-	saved   []backend.Changes // by checkpoints that are not committed
+	saved   []backend.Changes // the changes saved by uncommitted checkpoints
 }
 
 const plenty = 1 << 30
@@ -220,7 +220,7 @@ func TestSharedSideInputsMatchInMemorySideInputs(t *testing.T) {
 			memories = rapid.SliceOfN(rapid.Just[int64](plenty), 1, 3)
 		}
 		var rows [][3]int
-		var frozen, durable int // how many of rows
+		var frozen, durable int // the number of rows in the pending checkpoint and in the last durable checkpoint
 		var want *sideInputOp
 		paged, crossed, saved := false, false, false
 		start := func() {
@@ -304,7 +304,7 @@ func TestSideInputsGoFromWholeValuesToPiecesAndBack(t *testing.T) {
 		t.Errorf("%d entries are saved", n)
 	}
 	s.mustStart(-1, -1, -1, -1)
-	s.disk.Now = map[string][]byte{} // a conversion makes new state
+	s.disk.Now = map[string][]byte{} // converting the storage format writes the state from scratch
 	s.checkpoint()
 	if n := len(s.disk.Now); n != 4*3 {
 		t.Errorf("%d entries are saved", n)

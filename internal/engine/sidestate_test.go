@@ -18,10 +18,10 @@ import (
 type rig struct {
 	*sideInputOp
 	seen  [][]int
-	quiet bool // the rig does not record what was seen
+	quiet bool // disables recording in the seen field
 }
 
-const tick = 10 // the size of its windows
+const tick = 10 // the size of a rig's windows, in microseconds
 
 func newRig(lateness time.Duration, side model.WindowingStrategy) *rig {
 	main := model.WindowingStrategy{Windows: windowing.Fixed{Size: tick * time.Microsecond}, Lateness: lateness}
@@ -147,7 +147,7 @@ func TestReadySideInputDoesNotAllocate(t *testing.T) {
 	r.quiet = true
 	var at []model.Timestamp
 	for i := range model.Timestamp(4 * tick) {
-		at = append(at, i*7%(4*tick)) // rarely two of the same window in a row
+		at = append(at, i*7%(4*tick)) // consecutive elements are rarely in the same window
 	}
 	b := &Records[shuffled[int]]{}
 	for _, t := range at {
@@ -264,7 +264,7 @@ func TestPanesReplaceEarlierOnes(t *testing.T) {
 	kv := model.KVOf("a", 1)
 	byKey, multi := NewSideMap[string, int](nil), NewSideMultimap[string, int](nil)
 	value := NewSideValue[model.KV[string, int]](nil)
-	for i, pane := range []int64{0, 2, 1, 2, 3} { // 1 comes too late; 2 comes twice
+	for i, pane := range []int64{0, 2, 1, 2, 3} { // pane 1 arrives out of order, and pane 2 is duplicated
 		kv.Value = i
 		byKey.add(&kv, pane)
 		multi.add(&kv, pane)

@@ -126,7 +126,7 @@ func checkUpdates[S any](seed uint64, view func(model.PCollection[number]) trans
 	rng := rand.New(rand.NewPCG(seed, 5))
 	var p model.Pipeline
 	var sideRead []number
-	due := map[int][]number{} // what the elements that were read should see
+	due := map[int][]number{} // the side input contents that each main element should see
 	got := map[int][]number{}
 	var waiting []int
 	main := &logged{script{splits: [][]event{unmarked(rng)}}, func(n number) {
@@ -156,7 +156,7 @@ func checkUpdates[S any](seed uint64, view func(model.PCollection[number]) trans
 	if err := h.run(true); err != nil {
 		return err
 	}
-	for _, v := range waiting { // the side input has ended without an element
+	for _, v := range waiting { // these elements were still waiting when the side input ended empty
 		due[v] = nil
 	}
 	less := func(a, b number) bool { return fmt.Sprint(a) < fmt.Sprint(b) }

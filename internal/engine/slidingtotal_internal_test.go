@@ -156,7 +156,7 @@ func TestTotalsAreUsedOnlyWhereTheySaveWork(t *testing.T) {
 			g.add(at, 1, keysFrom(0, c.keys)...)
 		}
 		g.Advance(0, 200)
-		g.add(199, 1, 0) // a late element costs the next window nothing
+		g.add(199, 1, 0) // a late element must not add work for the next window
 		calls = 0
 		if g.Advance(0, model.Timestamp(200+c.every)); calls != c.want*c.keys {
 			t.Errorf("%d every %d: a window has merged and unmerged %d times, want %d for each of %d keys", c.size, c.every, calls, c.want, c.keys)
@@ -169,12 +169,12 @@ func TestTotalsReleaseExpiredKeys(t *testing.T) {
 	for at := range 100 { // each key is in one slice
 		g.add(model.Timestamp(at), 1, keysFrom(100*at, 100)...)
 		g.Advance(0, model.Timestamp(at+1))
-		g.add(model.Timestamp(at), 1, 100*at) // late, and its slice has the key: counted twice, it would never leave
+		g.add(model.Timestamp(at), 1, 100*at) // late, for a key already in this slice; counting the key twice would leak it
 	}
 	if keys, room := g.total.table.Len(), len(g.total.refCounts); keys != 400 || room != 500 {
 		t.Errorf("the total has %d keys and capacity for %d, want 400 and 500", keys, room)
 	}
-	for at := range model.Timestamp(10) { // a few keys stay
+	for at := range model.Timestamp(10) { // only a few keys remain active
 		g.add(100+at, 1, keysFrom(0, 20)...)
 		g.Advance(0, 101+at)
 	}

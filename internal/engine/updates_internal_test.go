@@ -14,7 +14,7 @@ func TestBatchMarksUpdates(t *testing.T) {
 	if err := got.decode(u.encode(nil), 300); err != nil || !reflect.DeepEqual(got, u) {
 		t.Errorf("got %v, %v, want %v", got, err, u)
 	}
-	without := binary.AppendUvarint(binary.AppendUvarint(nil, 3), 2) // as older versions wrote it
+	without := binary.AppendUvarint(binary.AppendUvarint(nil, 3), 2) // the encoding used by older versions
 	got = Updates{}
 	if err := got.decode(without, 5); err != nil || !reflect.DeepEqual(got.Runs, []UpdateRange{{3, 5, model.MinTimestamp}}) {
 		t.Errorf("got %v, %v", got, err)

@@ -46,7 +46,7 @@ func TestWatermarkIsTheMinimumOverTheChannels(t *testing.T) {
 		t.Repeat(map[string]func(*rapid.T){
 			"advance": func(t *rapid.T) {
 				i, to := channel.Draw(t, "channel"), drawTime(t, "to")
-				channels[i] = max(channels[i], to) // a watermark that goes back is ignored
+				channels[i] = max(channels[i], to) // a regressing watermark is ignored
 				if rose, should := w.advance(i, to), expect(); rose != should {
 					t.Fatalf("advance(%d, %v) returned rose=%t; the minimum is %v", i, to, rose, want)
 				}

@@ -68,7 +68,7 @@ func TestStagesContainAllFusedTransforms(t *testing.T) {
 	eachPlan(t, func(t *testing.T, pl *plan.Plan) {
 		for _, s := range pl.Stages {
 			reached := []*model.Node{s.Head}
-			for _, n := range s.Body { // a transform comes after what it reads
+			for _, n := range s.Body { // a transform must follow the producers of its inputs
 				if !slices.ContainsFunc(n.Inputs, func(c *model.Collection) bool { return slices.Contains(reached, c.Producer) }) {
 					t.Errorf("stage %d: %s has no input from an earlier transform", s.ID, n.Name)
 				}

@@ -375,7 +375,7 @@ func TestEachRowIsReadOnceInEveryDialect(t *testing.T) {
 		opts := habitsOf(rapid.Uint16().Draw(rt, "habits"))
 		want := readtest.ReadAll(rt, csvio.OutcomeSource(write(rt, path, content), opts), 1)
 		if rapid.Bool().Draw(rt, "UTF-16") {
-			if write(rt, path, inUTF16(content)); opts.MaxRecordBytes != 0 { // the limit counts bytes as they are stored
+			if write(rt, path, inUTF16(content)); opts.MaxRecordBytes != 0 { // the limit counts the file's bytes before decoding
 				want = readtest.ReadAll(rt, csvio.OutcomeSource(path, opts), 1)
 			}
 		}

@@ -21,7 +21,7 @@ func TestInvalidLayouts(t *testing.T) {
 		{"%Y-%m-%d %H:%M:%S", "is not a Go layout; write layout=2006-01-02 15:04:05: " + advice},
 		{"%d.%m.%y %H:%M", "is not a Go layout; write layout=02.01.06 15:04: " + advice},
 		{"%s", "is not a Go layout; " + advice},
-		{"%I:%M", "is not a Go layout; " + advice}, // of 12 hours
+		{"%I:%M", "is not a Go layout; " + advice}, // a 12-hour clock
 		{"yyyy-MM-dd", "is not a Go layout; write layout=2006-01-02: " + advice},
 		{"yyyy-MM-dd'T'HH:mm:ss.SSSXXX", "is not a Go layout; write layout=2006-01-02T15:04:05.000Z07:00: " + advice},
 		{"YYYY-MM-DD HH:mm:ss", "is not a Go layout; write layout=2006-01-02 15:04:05: " + advice},

@@ -141,8 +141,8 @@ type wide struct {
 	Ms   time.Time  `csv:",layout=unixms"`
 	Us   time.Time  `csv:",layout=unixus"`
 	Day  time.Time  `csv:"day,layout=Mon, 02 Jan 2006"`
-	Addr netip.Addr // AppendText
-	Big  *big.Int   // MarshalText by pointer
+	Addr netip.Addr // encoded with AppendText
+	Big  *big.Int   // has MarshalText with a pointer receiver
 	PS   *string
 	PI   *int
 	PT   *time.Time `csv:",optional"`

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 	"time"
-	_ "time/tzdata" // for machines without time zones
+	_ "time/tzdata" // for machines without a time zone database
 
 	"github.com/millrace/millrace/io/csvio"
 	"github.com/millrace/millrace/io/internal/readtest"
@@ -38,7 +38,7 @@ func TestTimesWithoutAZoneInBerlin(t *testing.T) {
 		{"2026-03-29 03:00:00", "2026-03-29T03:00:00+02:00"},
 		{"2026-07-15 12:00:00", "2026-07-15T12:00:00+02:00"},
 		{"2026-10-25 01:59:59", "2026-10-25T01:59:59+02:00"},
-		{"2026-10-25 02:30:00", "2026-10-25T02:30:00+02:00"}, // and once more, an hour later
+		{"2026-10-25 02:30:00", "2026-10-25T02:30:00+02:00"}, // this local time occurs again an hour later
 		{"2026-10-25 03:00:00", "2026-10-25T03:00:00+01:00"},
 	} {
 		opts := csvio.Options[local]{Zone: zone(t, "Europe/Berlin")}
@@ -141,8 +141,8 @@ func TestTimesAreWrittenForAZone(t *testing.T) {
 	berlin, path := zone(t, "Europe/Berlin"), filepath.Join(t.TempDir(), "f")
 	var rows []row
 	for _, at := range []time.Time{
-		time.Date(2026, 3, 29, 0, 30, 0, 0, time.UTC), time.Date(2026, 3, 29, 1, 30, 0, 0, time.UTC), // an hour is skipped in between
-		time.Date(2026, 10, 25, 0, 30, 0, 0, time.UTC), time.Date(2026, 10, 25, 1, 30, 0, 0, time.UTC), // and comes twice
+		time.Date(2026, 3, 29, 0, 30, 0, 0, time.UTC), time.Date(2026, 3, 29, 1, 30, 0, 0, time.UTC), // the clocks skip an hour between these times
+		time.Date(2026, 10, 25, 0, 30, 0, 0, time.UTC), time.Date(2026, 10, 25, 1, 30, 0, 0, time.UTC), // the clocks repeat an hour between these times
 	} {
 		rows = append(rows, row{at, &at, at, at, at, at, at})
 	}
@@ -159,7 +159,7 @@ func TestTimesAreWrittenForAZone(t *testing.T) {
 	for i, r := range rowsOf(t, path, csvio.Options[row]{Zone: berlin}) {
 		at := rows[i].Local
 		if i == 3 {
-			at = at.Add(-time.Hour) // the first of the two
+			at = at.Add(-time.Hour) // an ambiguous local time is read as its first occurrence
 		}
 		if !r.Local.Equal(at) || !r.Maybe.Equal(at) {
 			t.Errorf("%v is read as %v and %v", at, r.Local, r.Maybe)

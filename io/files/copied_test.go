@@ -17,7 +17,7 @@ func TestALongerVersionIsCopiedSlowlyOverAFile(t *testing.T) {
 		for _, part := range []string{text[:3], text[3:7], text[7:9], text[9 : len(text)-1]} {
 			w.add("app.log", part)
 			w.reads()
-			w.after(40 * time.Second) // all parts take longer than Settle
+			w.after(40 * time.Second) // together, the parts take longer than Settle
 		}
 		w.add("app.log", "\nnew\n")
 		w.reads("new")
@@ -28,7 +28,7 @@ func TestAShortFileInPlaceOfALongOne(t *testing.T) {
 	sizes(t, func(w *world, _ []string, _ string) {
 		w.truncate("app.log")
 		w.add("app.log", "new\n")
-		w.reads("new") // its content shows that it is new
+		w.reads("new") // the content identifies the file as new
 		w.settles()
 		w.warned("truncated or replaced")
 	})
@@ -116,7 +116,7 @@ func TestASmallFileThatBeginsLikeARemovedOne(t *testing.T) {
 		w.remove("sales.csv")
 		w.reads()
 		w.add("sales-2.csv", "city,temp\nUlm,1\nEms,2\n")
-		if w.restarts { // the new reader cannot tell which was first
+		if w.restarts { // a restarted reader cannot tell whether the removal preceded the new file
 			w.reads("{Ems 2}")
 			w.warned("has the content of a missing file", "sales-2.csv")
 		} else {

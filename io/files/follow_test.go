@@ -53,7 +53,7 @@ func TestHalfALineIsWaitedFor(t *testing.T) {
 		w.add("a", "o\nthree")
 		w.reads("two")
 		w.settles("three")
-		w.add("a", "\r\nfo") // its end makes no empty line
+		w.add("a", "\r\nfo") // the delayed line ending must not produce an empty line
 		w.reads()
 		w.settles("fo")
 		w.warned()
@@ -99,7 +99,7 @@ func TestCompressedDataIsAwaitedQuarantinedAndRepaired(t *testing.T) {
 		w.warnedAtAStart("a.gz is truncated")
 		if w.restarts {
 			w.add("a.gz", rest)
-		} else { // compressed anew, in another file
+		} else { // replace the file with a recompressed one
 			w.add(".new", gz("1\n2\nthree\n4\n"))
 			w.move(".new", "a.gz")
 		}
@@ -218,7 +218,7 @@ func TestACopyThatLacksTheLastLines(t *testing.T) {
 
 func TestTruncationWithoutACopy(t *testing.T) {
 	sizes(t, func(w *world, _ []string, _ string) {
-		w.truncate("app.log") // as if its inode were used again
+		w.truncate("app.log") // indistinguishable from a new file that reuses the inode
 		lines, longer := numbered("new", 3000)
 		w.add("app.log", longer)
 		w.reads(lines...)
@@ -314,7 +314,7 @@ func TestIdleFilesAreClosed(t *testing.T) {
 	}
 	w.after(time.Second)
 	open, err := os.ReadDir("/proc/self/fd")
-	if err != nil || runtime.GOOS == "windows" { // Wine lists the files of its server
+	if err != nil || runtime.GOOS == "windows" { // under Wine, /proc lists the open files of the Wine server
 		t.Skip("enable with: Linux, which lists the open files in /proc")
 	}
 	if len(w.got) != 100 || len(open) > 50 {
@@ -327,7 +327,7 @@ func TestIdleFilesAreClosed(t *testing.T) {
 
 func TestOldFilesAreForgotten(t *testing.T) {
 	both(t, func(w *world) {
-		w.now = time.Now().AddDate(1, 0, 0) // the file system has made all files long ago
+		w.now = time.Now().AddDate(1, 0, 0) // makes the creation times of all files appear old
 		w.text("*", textio.Options{Follow: &files.Follow{Forget: time.Hour}})
 		w.add("backlog", "1\n")
 		w.touch("backlog", noon)
@@ -345,7 +345,7 @@ func TestOldFilesAreForgotten(t *testing.T) {
 		w.warned()
 		w.add("a", "4\n")
 		w.reads("2", "4")
-		if strings.Contains(string(w.reader.Position().Position), "@") { // the file system knows times of birth
+		if strings.Contains(string(w.reader.Position().Position), "@") { // the file system records creation times
 			w.warned("read and then forgotten", w.path("a"))
 		}
 	})
@@ -448,7 +448,7 @@ func TestHalfALineIsWaitedForInEveryEncoding(t *testing.T) {
 		}
 		both(t, func(w *world) {
 			w.text("*", textio.Options{})
-			w.add("a", utf16("\ufeffone\n上ਅ")) // each of the two has the byte of a "\n"
+			w.add("a", utf16("\ufeffone\n上ਅ")) // each of the last two characters contains the byte 0x0A ("\n")
 			w.reads("one")
 			w.add("a", utf16("!\n")[:3])
 			w.reads()

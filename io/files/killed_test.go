@@ -19,7 +19,7 @@ import (
 	"github.com/millrace/millrace/runners/direct"
 )
 
-var kills = flag.Int("kills", 5, "how many processes are killed")
+var kills = flag.Int("kills", 5, "the number of processes to kill")
 
 const folderVariable = "MILLRACE_FOLLOWED_FOLDER"
 
@@ -95,11 +95,11 @@ func (f *filler) plan() []func() {
 		return append(f.slowly(copied, f.content("all/copied.log")), func() { f.truncate("all/copied.log") })
 	case 2:
 		return f.slowly(name+".gz", gz(f.some()))
-	case 3: // late, with an old time
+	case 3: // a file that appears late, with an old modification time
 		f.write("hidden", f.some())
 		f.touch("hidden", noon)
 		return []func(){func() { f.move("hidden", name) }}
-	case 4: // truncated, and long at rest
+	case 4: // a truncated file with an old modification time
 		first, rest := gzipped(f.some(), f.some())
 		f.write("hidden", first)
 		f.touch("hidden", noon)
@@ -168,7 +168,7 @@ func TestKilledWhileADirectoryFillsUp(t *testing.T) {
 	f.must(os.Mkdir(f.path("all"), 0o777))
 	f.must(os.Mkdir(f.path("one"), 0o777))
 	f.write("one/app.log", f.some())
-	log := f.life(f.untilAllIsCommitted) // what is rotated before the first checkpoint is not the run's
+	log := f.life(f.untilAllIsCommitted) // the job would not read files that are rotated before its first checkpoint
 	for range *kills {
 		log += f.life(func() {
 			for range rand.IntN(60) {
@@ -184,7 +184,7 @@ func TestKilledWhileADirectoryFillsUp(t *testing.T) {
 		step()
 	}
 	log += f.life(f.untilAllIsCommitted)
-	log += f.life(func() { // a line that came twice would come before this one
+	log += f.life(func() { // any duplicate line would be committed before these final lines
 		time.Sleep(time.Second)
 		f.write("one/app.log", f.next(1))
 		f.write("all/app.log", f.next(1))
@@ -201,6 +201,6 @@ func TestKilledWhileADirectoryFillsUp(t *testing.T) {
 	if wrong > 0 || len(counts) != f.lines {
 		t.Fatalf("%d of %d lines were not written exactly once; the output has %d distinct lines:\n%s", wrong, f.lines, len(counts), log)
 	}
-	t.Logf("%d kills, %d starts from a checkpoint, %d lines once each, rotations %v, %d truncated files, %d warnings, %d of them of files set aside",
+	t.Logf("%d kills, %d restores, %d lines read exactly once, rotations %v, %d truncated files, %d warnings (%d about quarantined files)",
 		*kills, strings.Count(log, "restoring from a checkpoint"), f.lines, f.rotations, len(f.cut), strings.Count(log, "WARN a "), strings.Count(log, "quarantined a file"))
 }

@@ -48,7 +48,7 @@ type cost struct{ wall, cpu, fetched float64 }
 
 // add calls read, which must read n files, and adds its cost per file to c.
 func (c *cost) add(n int, read func()) {
-	runtime.GC() // no side pays for the garbage of another
+	runtime.GC() // exclude the cost of collecting an earlier measurement's garbage
 	var before, after unix.Rusage
 	unix.Getrusage(unix.RUSAGE_SELF, &before)
 	began := time.Now()
@@ -74,7 +74,7 @@ func uncache(b *testing.B, folder string) {
 		if err != nil {
 			return err
 		}
-		if !synced { // pages that are not written yet would stay
+		if !synced { // dirty pages would stay in the page cache
 			synced, err = true, unix.Syncfs(int(f.Fd()))
 		}
 		return errors.Join(err, unix.Fadvise(int(f.Fd()), 0, 0, unix.FADV_DONTNEED), f.Close())

@@ -24,7 +24,7 @@ import (
 	"github.com/millrace/millrace/transforms"
 )
 
-var many = flag.Int("files", 200_000, "how many files BenchmarkManyFiles reads, beside a tenth of that")
+var many = flag.Int("files", 200_000, "the number of files that BenchmarkManyFiles reads; it also reads a tenth as many, for comparison")
 
 // fill creates n one-line files in folder.
 func fill(t testing.TB, folder string, n int) {

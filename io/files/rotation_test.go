@@ -19,8 +19,8 @@ import (
 type rotation struct {
 	*world
 	log     string // the active file
-	size    int    // lines for each write
-	offset  int    // of a writer without O_APPEND
+	size    int    // the number of lines per write
+	offset  int    // the file offset of a writer that does not use O_APPEND
 	written []string
 	pause   func() // runs between two operations
 }

@@ -49,13 +49,13 @@ func TestBacklogIsOnTimeAndThenTheWatermarkFollowsTheClock(t *testing.T) {
 		w.reads("no time", "08:00", "09:10", "09:00", "09:30", "09:40")
 		w.watermarkIs(clockTime("09:40").Add(-time.Second))
 		w.settles()
-		w.behindTheClock(time.Minute + time.Second) // the quiet files do not hold it
+		w.behindTheClock(time.Minute + time.Second) // idle files do not hold back the watermark
 
 		w.restart()
 		w.now = noon.Add(5 * time.Hour)
 		w.add("a", "15:00\n15:30\n16:00\n")
 		w.add("c", "13:00\n")
-		w.reads("15:00", "15:30", "16:00", "13:00") // and none is late
+		w.reads("15:00", "15:30", "16:00", "13:00") // none of these lines is late
 	})
 }
 
@@ -170,7 +170,7 @@ func TestUnidentifiedFileHoldsTheWatermark(t *testing.T) {
 		w.reads()
 		w.settles()
 		w.add("b.gz", gz("12:00 b\n")[1:])
-		w.reads("12:00 b") // and it is not late
+		w.reads("12:00 b") // this line is not late
 	})
 }
 

@@ -29,7 +29,7 @@ type world struct {
 	now      time.Time
 	ctx      context.Context
 	log      bytes.Buffer
-	restarts bool // the reader is opened anew at its position whenever the test reads
+	restarts bool // reopen the reader at its saved position before every read
 	open     func(source.Split) (reader, func() (source.Status, error))
 	reader   reader
 	step     func() (source.Status, error)

@@ -95,7 +95,7 @@ func BenchmarkBesideALoop(b *testing.B) {
 	spent := map[string]float64{}
 	for b.Loop() {
 		for name, way := range ways {
-			runtime.GC() // no way pays for the garbage of another
+			runtime.GC() // exclude the cost of collecting another variant's garbage
 			before := cpuSeconds()
 			if failed := way(); failed != n/1000 {
 				b.Fatalf("%s finds %d failed requests", name, failed)

@@ -289,7 +289,7 @@ func TestAFollowedFileIsReadAsItGrows(t *testing.T) {
 		}
 		var got []item
 		position, now := splits[0], model.TimestampOf(time.Now())
-		read := func() { // with a new reader
+		read := func() { // each call opens a new reader
 			r, err := src.Open(t.Context(), position)
 			if err != nil {
 				t.Fatal(err)
@@ -330,7 +330,7 @@ func FuzzLines(f *testing.F) {
 		if err := os.WriteFile(path, []byte(text), 0o666); err != nil {
 			t.Fatal(err)
 		}
-		_, _ = readtest.TryReadAll(jsonio.Source(path, jsonio.Options[item]{RefuseMissing: true}), 1) // must end, and not panic
+		_, _ = readtest.TryReadAll(jsonio.Source(path, jsonio.Options[item]{RefuseMissing: true}), 1) // must terminate without panicking
 		got, _ := readtest.TryReadAll(jsonio.Source(path, jsonio.Options[item]{Layout: jsonio.Lines}), 1)
 		if len(got) == 0 || !strings.HasPrefix(text, "{") {
 			return

@@ -23,9 +23,9 @@ func TestAPartitionThatIsIdleAndOneThatIsAnHourBehind(t *testing.T) {
 	everyBroker(t, func(t *testing.T, c *testCluster) {
 		const minutes, hour, drift, batch = 180, 60, 10, 5
 		topic := c.topic(t, 3)
-		var behind, ahead []string // of each minute a record
+		var behind, ahead []string // one record per simulated minute
 		for range hour {
-			ahead = append(ahead, "before the hour") // so that put stamps the next ones an hour later
+			ahead = append(ahead, "before the hour") // padding, so that later records get timestamps an hour ahead
 		}
 		for range minutes {
 			behind, ahead = append(behind, "behind"), append(ahead, "ahead")
@@ -41,14 +41,14 @@ func TestAPartitionThatIsIdleAndOneThatIsAnHourBehind(t *testing.T) {
 		stop := make(chan struct{})
 		closed := 0
 		transforms.ForEach(transforms.Count(windows), func(kv model.KV[string, int64]) {
-			want := int64(1) // of one partition
+			want := int64(1) // only one partition has a record in this window
 			if hour <= closed && closed < minutes {
 				want = 2
 			}
 			if kv.Value != want {
 				t.Errorf("window %d has %d records, want %d", closed, kv.Value, want)
 			}
-			if closed++; closed == minutes-1 { // the last one waits for the next record
+			if closed++; closed == minutes-1 { // the last window cannot close until another record arrives
 				close(stop)
 			}
 		})

@@ -69,7 +69,7 @@ func TestBatchesOfEachCompressionAndOfTransactions(t *testing.T) {
 		}
 		opts := kafkaio.ReadOptions{Cluster: c.Cluster, Topics: []string{topic}, ToEnd: true}
 		got := read(t, kafkaio.Source(opts))
-		for len(got) < len(committed) && slices.Equal(got, committed[:len(got)]) && len(got)%100 == 0 { // a broker ends a transaction when it gets to
+		for len(got) < len(committed) && slices.Equal(got, committed[:len(got)]) && len(got)%100 == 0 { // retry, because brokers write transaction markers asynchronously
 			got = read(t, kafkaio.Source(opts))
 		}
 		want(t, got, committed...)
@@ -118,7 +118,7 @@ func TestTheLeaderMovesDuringABacklog(t *testing.T) {
 }
 
 func TestTheClientDecodesNoRecordsOverTLSEither(t *testing.T) {
-	server := httptest.NewTLSServer(nil) // for its certificate
+	server := httptest.NewTLSServer(nil) // used only for its certificate
 	defer server.Close()
 	trusting := &tls.Config{RootCAs: x509.NewCertPool()}
 	trusting.RootCAs.AddCert(server.Certificate())

@@ -80,7 +80,7 @@ func (c *testCluster) create(t testing.TB, name string, partitions int32) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { c.admin.DeleteTopics(context.Background(), name) })
-	for { // until those who ask for it see it
+	for { // wait until the topic appears in metadata responses
 		topics, err := c.admin.ListTopics(context.Background(), name)
 		if err != nil {
 			t.Fatal(err)

@@ -29,7 +29,7 @@ func TestAReaderKnowsWhetherItHasCaughtUp(t *testing.T) {
 	waitFor(t, func() bool { _, known := caught.CaughtUp(); return known })
 	c.fake.Close()
 	waitFor(t, func() bool { ago, known := caught.CaughtUp(); return known && ago > 2*time.Second })
-	waitFor(t, func() bool { // since nobody knows, the partition does not pass for idle
+	waitFor(t, func() bool { // the backlog is unknown, so the partition must not be treated as idle
 		status, err := r.Read(t.Context(), 1, func(*kafkaio.Record, model.Timestamp) {})
 		if err != nil {
 			t.Fatal(err)

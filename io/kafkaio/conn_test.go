@@ -52,7 +52,7 @@ func TestOnlyTheBatchesOfAResponseChange(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		var requests []kmsg.Request
 		var sent, want []byte
-		var same batchStore // it issues the same tickets
+		var same batchStore // a second store, which assigns the same batch tickets as the store under test
 		for id := range rapid.IntRange(1, 3).Draw(t, "answers") {
 			version := rapid.Int16Range(4, new(kmsg.FetchRequest).MaxVersion()).Draw(t, "version")
 			var plain, with []kmsg.FetchResponseTopicPartition
@@ -66,7 +66,7 @@ func TestOnlyTheBatchesOfAResponseChange(t *testing.T) {
 				for _, p := range plain {
 					with = append(with, envelopedBy(&same, p))
 				}
-			} else { // it only looks like the answer to a fetch
+			} else { // a metadata response whose bytes look like a fetch response
 				requests, with = append(requests, new(kmsg.MetadataRequest)), plain
 			}
 			token := rapid.SampledFrom([]string{"", "\x00\x00\x00\x00", "\x00\x00\x00\x02ok"}).Draw(t, "token of SASL")

@@ -30,7 +30,7 @@ const transactionBit = 0x10
 
 func encodeRecords(records ...kmsg.Record) (b []byte) {
 	for _, r := range records {
-		body := r.AppendTo(nil)[1:] // without its length, which is 0
+		body := r.AppendTo(nil)[1:] // strip the length prefix, which is 0
 		b = append(kbin.AppendVarint(b, int32(len(body))), body...)
 	}
 	return b
@@ -141,7 +141,7 @@ func envelopedBy(d *batchStore, p kmsg.FetchResponseTopicPartition) kmsg.FetchRe
 
 // modest returns a decompressor with a low limit, since a fuzzed batch may claim gigabytes.
 var modest = sync.OnceValue(func() kgo.Decompressor {
-	client, err := kgo.NewClient(kgo.MaxDecompressBatchBytes(4 << 20)) // it connects to nothing
+	client, err := kgo.NewClient(kgo.MaxDecompressBatchBytes(4 << 20)) // this client never connects
 	if err != nil {
 		panic(err)
 	}
@@ -173,7 +173,7 @@ func readerOf(p kgo.FetchPartition, from, end int64) *reader {
 	f.decompressor = modest()
 	f.deliver(kgo.FetchTopicPartition{Topic: "t", FetchPartition: kgo.FetchPartition{Records: p.Records}})
 	r := &reader{partitionCursor: partitionCursor{topic: "t", next: from, end: end}, fetcher: f, queue: f.queues[partitionKey{"t", 0}]}
-	never := time.Now().Add(time.Hour) // so that it waits for nothing
+	never := time.Now().Add(time.Hour) // a future poll time keeps the reader from waiting for the end offset
 	r.queue.endPolledAt.Store(&never)
 	return r
 }
@@ -278,7 +278,7 @@ func FuzzEnvelopesGiveWhatTheClientGives(f *testing.F) {
 		got, _ := process(with, from, kgo.ReadCommitted())
 		all, err := readAll(t, readerOf(got, from, -1), 3)
 		want := decodedByClient(plain, -1)
-		if err != nil { // the client may pass over damage in silence
+		if err != nil { // the client may silently skip corrupt data
 			if want = want[:min(len(all), len(want))]; isSound(p) {
 				t.Fatalf("a valid batch failed with %v", err)
 			}

@@ -22,7 +22,7 @@ import (
 	"github.com/millrace/millrace/runners/restart"
 )
 
-var seeds = flag.Int("seeds", 20, "how many runs have connections that fail; with -short or in a quick test, a quarter of them")
+var seeds = flag.Int("seeds", 20, "the number of seeds to test with failing connections; -short and quick tests use a quarter as many")
 
 // Connections fail before a request is sent, or after the broker has executed it but before the response arrives. Jobs
 // are canceled midway, and new jobs resume from their checkpoints. The output must be unaffected.
@@ -31,7 +31,7 @@ func TestEachRecordIsWrittenOnceWhateverFails(t *testing.T) {
 	if thorough.Quick() {
 		runs = max(1, runs/4)
 	}
-	const perBroker = 20 // it becomes slow with what it remembers of earlier runs
+	const perBroker = 20 // the fake broker slows down as it accumulates state from earlier seeds
 	for first := 0; first < runs; first += perBroker {
 		t.Run(fmt.Sprint("from seed ", first), func(t *testing.T) {
 			t.Parallel()
@@ -85,7 +85,7 @@ func sortedLines(t *testing.T, c *testCluster, topic string) []string {
 
 // runWithFaults restarts the job until it reaches the end of the input.
 func runWithFaults(t *testing.T, c *testCluster, topic string, random *rand.Rand) {
-	faults := &faults{random: rand.New(rand.NewPCG(random.Uint64(), 0)), rate: 0.02} // connections may outlive their run
+	faults := &faults{random: rand.New(rand.NewPCG(random.Uint64(), 0)), rate: 0.02} // a separate generator, because connections may outlive their job
 	cluster := c.Cluster.With(kgo.Dialer(faults.dial), kgo.MetadataMinAge(10*time.Millisecond), kgo.RetryBackoffFn(func(int) time.Duration { return time.Millisecond }))
 	runner := direct.Runner{
 		Parallelism: 2, SourceBatch: 16, Logger: slog.New(slog.DiscardHandler),
@@ -94,13 +94,13 @@ func runWithFaults(t *testing.T, c *testCluster, topic string, random *rand.Rand
 	}
 	for runs := 1; ; runs++ {
 		limit := time.Duration(20+random.IntN(200)) * time.Millisecond
-		ctx, cancel := context.WithTimeout(ctx, limit*time.Duration(1+runs/10)) // so that a slow machine comes to the end, too
+		ctx, cancel := context.WithTimeout(ctx, limit*time.Duration(1+runs/10)) // the timeout grows, so that the job also finishes on a slow machine
 		_, err := runner.Run(ctx, countAndCopy(cluster, topic))
 		cancel()
 		switch {
 		case err == nil:
 			return
-		case errors.As(err, new(*sink.MissingOutputError)) || runs == 200: // otherwise the next run mends it
+		case errors.As(err, new(*sink.MissingOutputError)) || runs == 200: // the next attempt should recover from any other error
 			t.Fatal(err)
 		}
 		faults.calm()

@@ -227,7 +227,7 @@ func TestTopicRecreatedSinceTheCheckpoint(t *testing.T) {
 		if _, err := c.admin.DeleteTopics(t.Context(), topic); err != nil {
 			t.Fatal(err)
 		}
-		again := connect(t, c.fake, c.Brokers...) // as a client does not take the new for the old
+		again := connect(t, c.fake, c.Brokers...) // use a new client, because the existing client would reject the recreated topic
 		again.create(t, topic, 1)
 		again.put(t, topic, 0, numbered("b", 5)...)
 		_, err := kafkaio.Source(opts).Open(t.Context(), position)
@@ -277,7 +277,7 @@ func TestTopicRecreatedWhileReading(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	want(t, got) // as the position knows that the topic is the new one
+	want(t, got) // nothing is reread, because the position identifies the recreated topic
 }
 
 // The reader's next offset is also valid in the new topic, so only the topic ID reveals that the topic was recreated.
@@ -359,7 +359,7 @@ func TestResumingAtLatestAfterAnElection(t *testing.T) {
 		t.Fatal(err)
 	}
 	position := r.Position()
-	if err := c.fake.MoveTopicPartition(topic, 0, c.fake.LeaderFor(topic, 0)); err != nil { // which begins an epoch
+	if err := c.fake.MoveTopicPartition(topic, 0, c.fake.LeaderFor(topic, 0)); err != nil { // starts a new leader epoch
 		t.Fatal(err)
 	}
 	c.put(t, topic, 0, numbered("b", 4)...)

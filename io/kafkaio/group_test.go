@@ -71,7 +71,7 @@ func TestNewRecordsWakeTheReader(t *testing.T) {
 		}
 		c.put(t, topic, 0, "a")
 		for {
-			<-woken // may come for an empty answer of the broker, too
+			<-woken // an empty fetch response may also cause a wakeup
 			if got, err := drain(r); len(got) > 0 || err != nil {
 				want(t, got, "a")
 				return

@@ -57,7 +57,7 @@ func startReading(t *testing.T, opts kafkaio.ReadOptions, dir string) *pipeline 
 	})
 	runner := direct.Runner{Parallelism: 2, Stop: r.stop, Logger: slog.New(slog.DiscardHandler)}
 	if dir != "" {
-		runner.Checkpoints = direct.Checkpoints{Dir: dir, Every: time.Hour} // the last one is taken all the same
+		runner.Checkpoints = direct.Checkpoints{Dir: dir, Every: time.Hour} // the final checkpoint is taken regardless of the interval
 	}
 	go func() {
 		_, err := runner.Run(t.Context(), &p)
@@ -144,7 +144,7 @@ func TestAPartitionThatIsAddedWhileThePipelineIsStoppedIsRead(t *testing.T) {
 		c = c.grow(t, topic, 2)
 		c.put(t, topic, 0, "d")
 		c.put(t, topic, 1, numbered("b", 3)...)
-		opts.Start = kafkaio.Latest() // which is for runs without a checkpoint
+		opts.Start = kafkaio.Latest() // Start applies only to jobs without a checkpoint
 		r = startReading(t, opts, dir)
 		r.reads(t, "b 0", "b 1", "b 2", "d")
 		r.ends(t)

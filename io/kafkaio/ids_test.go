@@ -14,8 +14,8 @@ func TestUnusedTransactionalIDsAreReleased(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		ids := &transactionalIDs{prefix: "p", freedOnCommit: map[string][]string{}}
 		now := 0
-		open := map[string]int{}      // by ID: when its transaction began
-		committed := map[string]int{} // by ID: when it was committed
+		open := map[string]int{}      // the start time of each ID's open transaction
+		committed := map[string]int{} // the time of each ID's last commit
 		fenced := map[string]bool{}
 		pick := func(t *rapid.T, from map[string]int) string {
 			if len(from) == 0 {

@@ -30,7 +30,7 @@ import (
 )
 
 var (
-	kills   = flag.Int("kills", 5, "how many processes are killed")
+	kills   = flag.Int("kills", 5, "the number of processes to kill")
 	records = flag.Int("records", 100_000, "how many records the killed processes read")
 )
 
@@ -58,7 +58,7 @@ func TestKilledProcessesWriteEachRecordOnce(t *testing.T) {
 func fillTopic(folder string) error {
 	address := os.Getenv("MILLRACE_KAFKA")
 	if address == "" {
-		broker, err := kfake.NewCluster(kfake.NumBrokers(1)) // until the test process ends
+		broker, err := kfake.NewCluster(kfake.NumBrokers(1)) // runs until the test process exits
 		if err != nil {
 			return err
 		}
@@ -134,7 +134,7 @@ func countTopic(folder string) error {
 	if _, err := (direct.Runner{
 		Parallelism: 2,
 		Checkpoints: direct.Checkpoints{Dir: filepath.Join(folder, "state"), Every: 20 * time.Millisecond},
-		Restart:     restart.FixedDelay{Attempts: 60, Delay: time.Second}, // while the broker is started again
+		Restart:     restart.FixedDelay{Attempts: 60, Delay: time.Second}, // long enough for the broker to restart
 	}).Run(context.Background(), p); err != nil {
 		return err
 	}

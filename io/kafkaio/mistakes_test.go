@@ -30,7 +30,7 @@ func TestInvalidOptionsAreReported(t *testing.T) {
 }
 
 func TestABrokerThatDoesNotAnswer(t *testing.T) {
-	const address = "127.0.0.1:1" // a port that nobody is given
+	const address = "127.0.0.1:1" // a port that is never assigned automatically
 	_, err := kafkaio.Source(kafkaio.ReadOptions{Cluster: kafkaio.Cluster{Brokers: []string{address}}, Topics: []string{"t"}}).Splits(t.Context(), 1)
 	wantError(t, err, "no response from brokers "+address, "check the addresses")
 }

@@ -38,11 +38,11 @@ func TestAKeyIsPlacedAsOtherClientsDo(t *testing.T) {
 	const n = 17
 	for _, tc := range []struct {
 		partitioner kafkaio.Partitioner
-		hashes      map[string]uint32 // without a sign
+		hashes      map[string]uint32 // non-negative hashes, by key
 	}{
 		{kafkaio.Murmur2, map[string]uint32{"21": (1<<32 - 973932308) & (1<<31 - 1), "foobar": (1<<32 - 790332482) & (1<<31 - 1)}},
 		{kafkaio.CRC32, map[string]uint32{"23456": 0xb1b451d7, "this is another string with more length to it perhaps": 0xb0150df7}},
-		{kafkaio.FNV1a, map[string]uint32{"23456": 0x27e6f469, "": 1<<32 - 0x811c9dc5}}, // the second one is below 0 as an int32
+		{kafkaio.FNV1a, map[string]uint32{"23456": 0x27e6f469, "": 1<<32 - 0x811c9dc5}}, // the hash of "" is negative as an int32, so it is negated
 	} {
 		t.Run(tc.partitioner.String(), func(t *testing.T) {
 			everyBroker(t, func(t *testing.T, c *testCluster) {
@@ -78,7 +78,7 @@ func TestATombstoneFollowsItsKey(t *testing.T) {
 		}
 		p.commit(p.prepare())
 		for partition, info := range c.fake.PartitionInfos(topic) {
-			if records := info.HighWatermark; records%2 == 0 && records > 0 { // a commit takes an offset, too
+			if records := info.HighWatermark; records%2 == 0 && records > 0 { // the commit marker also occupies an offset
 				t.Errorf("%v: partition %d has a record without its tombstone", partitioner, partition)
 			}
 		}

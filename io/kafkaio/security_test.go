@@ -29,7 +29,7 @@ func ExampleCluster_credentials() {
 }
 
 func TestCredentialsAndTLS(t *testing.T) {
-	server := httptest.NewTLSServer(nil) // for its certificate
+	server := httptest.NewTLSServer(nil) // used only for its certificate
 	defer server.Close()
 	trusted := x509.NewCertPool()
 	trusted.AddCert(server.Certificate())
@@ -45,7 +45,7 @@ func TestCredentialsAndTLS(t *testing.T) {
 		name string
 		tls  *tls.Config
 		sasl sasl.Mechanism
-		want string // "" if it may read
+		want string // part of the error, or "" if reading succeeds
 	}{
 		{"plain", trusting, plain.Auth{User: "ann", Pass: "s3cret"}.AsMechanism(), ""},
 		{"scram", trusting, scram.Auth{User: "bob", Pass: "s3cret"}.AsSha512Mechanism(), ""},

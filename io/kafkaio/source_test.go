@@ -145,7 +145,7 @@ func TestATimeBefore1970IsBeforeAllRecords(t *testing.T) {
 		for _, at := range []time.Time{{}, time.UnixMilli(-1000), time.UnixMilli(-5), time.UnixMilli(-3), time.UnixMilli(-2), time.UnixMilli(-1), time.Unix(0, -1), time.Unix(0, 0)} {
 			from := kafkaio.ReadOptions{Cluster: c.Cluster, Topics: []string{topic}, Start: kafkaio.At(at), ToEnd: true}
 			want(t, read(t, kafkaio.Source(from)), numbered("a", 3)...)
-			if !at.IsZero() { // which means no Until
+			if !at.IsZero() { // the zero time would leave Until unset
 				until := kafkaio.ReadOptions{Cluster: c.Cluster, Topics: []string{topic}, ToEnd: true, Until: at}
 				want(t, read(t, kafkaio.Source(until)))
 			}
@@ -216,11 +216,11 @@ func TestOpenAndAbortedTransactionsAreNotRead(t *testing.T) {
 		opts := kafkaio.ReadOptions{Cluster: c.Cluster, Topics: []string{topic}, ToEnd: true}
 		transaction("first")
 		end(kgo.TryCommit)
-		for len(read(t, kafkaio.Source(opts))) == 0 { // a broker ends a transaction in a partition when it gets to
+		for len(read(t, kafkaio.Source(opts))) == 0 { // wait, because brokers write transaction markers asynchronously
 		}
 		transaction("second")
 		end(kgo.TryAbort)
-		want(t, read(t, kafkaio.Source(opts)), "first") // whether or not the broker has got to it
+		want(t, read(t, kafkaio.Source(opts)), "first") // the result is the same before and after the broker writes the abort marker
 		transaction("third")
 		want(t, read(t, kafkaio.Source(opts)), "first")
 		opts.Uncommitted = true
@@ -261,7 +261,7 @@ func TestTheEndDoesNotWaitForATransactionThatIsOpen(t *testing.T) {
 			t.Fatal(err)
 		}
 		opts := kafkaio.ReadOptions{Cluster: c.Cluster, Topics: []string{topic}, ToEnd: true}
-		waitFor(t, func() bool { // until the broker has got to the abort
+		waitFor(t, func() bool { // wait until the broker has written the abort marker
 			ends, err := c.admin.ListCommittedOffsets(t.Context(), topic)
 			end, _ := ends.Lookup(topic, 0)
 			return err == nil && end.Offset == 2
@@ -278,7 +278,7 @@ func TestTheEndDoesNotWaitForATransactionThatIsOpen(t *testing.T) {
 		want(t, got, "a")
 		opts.ToEnd = false
 		_, r = open(t, opts)
-		waitFor(t, func() bool { // otherwise the partition would hold the watermark back
+		waitFor(t, func() bool { // the reader must catch up, or the partition would hold back the watermark
 			if _, err := drain(r); err != nil {
 				t.Fatal(err)
 			}
@@ -325,7 +325,7 @@ func TestUnreadPartitionDoesNotBlockOthers(t *testing.T) {
 	everyBroker(t, func(t *testing.T, c *testCluster) {
 		const n, limit = 300, 64 << 10
 		topic := c.topic(t, 2)
-		noise := make([]byte, 1000) // as what is fetched is compressed
+		noise := make([]byte, 1000) // incompressible, because fetched batches are compressed
 		rand.NewChaCha8([32]byte{}).Read(noise)
 		for range 10 { // batches
 			for p := range int32(2) {

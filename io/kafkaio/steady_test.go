@@ -25,8 +25,8 @@ import (
 )
 
 var (
-	steady = flag.Duration("steady", 0, "how long TestASteadyStream writes to the real broker; 0 writes some thousand records at once")
-	rate   = flag.Int("rate", 20_000, "with -steady: how many records it writes in a second")
+	steady = flag.Duration("steady", 0, "how long TestASteadyStream writes to the real broker; 0 writes a few thousand records at once")
+	rate   = flag.Int("rate", 20_000, "the number of records written per second with -steady")
 )
 
 // A steadyStream writes records to a topic while a pipeline counts them.
@@ -35,8 +35,8 @@ type steadyStream struct {
 	topic      string
 	partitions int
 	written    int
-	perSecond  int           // of event time
-	pause      time.Duration // each time that a second's records are written; 0 for none
+	perSecond  int           // records per second of event time
+	pause      time.Duration // the pause after writing each second's records; 0 for none
 	heaps      []uint64
 }
 
@@ -99,7 +99,7 @@ func (s *steadyStream) run(t *testing.T, n int) {
 		s.heaps = append(s.heaps, heap.HeapAlloc)
 		if s.pause > 0 {
 			src := job.Report().Sources[0]
-			t.Logf("%d records written, %d behind; heap: %d MB, resident: %d MB", s.written, src.Total-src.Done, heap.HeapAlloc>>20, resident()>>20)
+			t.Logf("%d records written, backlog %d; heap: %d MB, resident: %d MB", s.written, src.Total-src.Done, heap.HeapAlloc>>20, resident()>>20)
 		}
 	}
 	begun := time.Now()
@@ -117,7 +117,7 @@ func (s *steadyStream) run(t *testing.T, n int) {
 		}
 		break
 	}
-	t.Logf("all is read %v after the last record was written", time.Since(begun).Round(time.Millisecond))
+	t.Logf("reading finished %v after the last record was written", time.Since(begun).Round(time.Millisecond))
 	if _, err := job.StopWithSavepoint(t.Context(), "end", true); err != nil {
 		t.Fatal(err)
 	}
@@ -166,7 +166,7 @@ func (s *steadyStream) move(t *testing.T, partition int32) {
 	next := ids[(slices.Index(ids, leader)+1)%len(ids)]
 	switch {
 	case next == leader:
-		t.Log("there is one broker, so the partitions stay; for two: go run ./testing/services/kafka up -nodes 2")
+		t.Log("partitions cannot move with only one broker; to start two brokers: go run ./testing/services/kafka up -nodes 2")
 		return
 	case s.fake != nil:
 		err = s.fake.MoveTopicPartition(s.topic, partition, next)

@@ -119,7 +119,7 @@ func TestRecordsAreSeenOnceCommitted(t *testing.T) {
 		c.want(t, topic, "the first is committed", "a", "b", "c")
 		second := p.prepare()
 
-		other := kafkaio.Sink(kafkaio.WriteOptions{Cluster: c.Cluster, Topic: topic}) // of a process that is started after the first has died
+		other := kafkaio.Sink(kafkaio.WriteOptions{Cluster: c.Cluster, Topic: topic}) // simulates the sink of a process that starts after the first has crashed
 		for range 2 {
 			if err := other.Commit(ctx, append(first, second...)); err != nil {
 				t.Fatal(err)
@@ -136,7 +136,7 @@ func TestUnfinishedTransactionsDoNotHoldReadersBack(t *testing.T) {
 	everyBroker(t, func(t *testing.T, c *testCluster) {
 		topic := c.topic(t, 1)
 		opts := kafkaio.WriteOptions{Cluster: c.Cluster, Topic: topic}
-		if _, err := kafkaio.Sink(opts).(sink.Sweeper).Sweep(ctx, owner); err != nil { // what other tests have left at the same broker
+		if _, err := kafkaio.Sink(opts).(sink.Sweeper).Sweep(ctx, owner); err != nil { // abort transactions that other tests left on this broker
 			t.Fatal(err)
 		}
 		dead := start(t, opts)
@@ -199,7 +199,7 @@ func TestTransactionsThatTheClusterHasAbortedAreLost(t *testing.T) {
 		p := start(t, kafkaio.WriteOptions{Cluster: c.Cluster, Topic: topic})
 		p.write("a", "b")
 		prepared := p.prepare()
-		if n, err := p.Sink.(sink.Sweeper).Sweep(ctx, owner); n != 1 || err != nil { // as the cluster does when their time is up
+		if n, err := p.Sink.(sink.Sweeper).Sweep(ctx, owner); n != 1 || err != nil { // abort the transaction, as the cluster does after a timeout
 			t.Fatal(n, err)
 		}
 		err := p.Commit(ctx, prepared)
@@ -352,7 +352,7 @@ func TestOlderUploadedCheckpointsNeedNoCommit(t *testing.T) {
 	go func() {
 		ended <- run(direct.Checkpoints{Storage: "file://" + filepath.ToSlash(shipped), CommitAfterUpload: true}, stop)
 	}()
-	for i := int32(0); ; i++ { // until checkpoint 2 is an older one
+	for i := int32(0); ; i++ { // wait until checkpoint 3 is uploaded, so that checkpoint 2 is not the newest
 		if newer, err := filepath.Glob(filepath.Join(shipped, "checkpoints", "*-000000000003")); err != nil || len(newer) > 0 {
 			break
 		}

@@ -114,7 +114,7 @@ func TestOtherLinesAreRejectedWithTheirCause(t *testing.T) {
 }
 
 func TestAFollowedLogPassesNewYear(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) { // its clock begins with the year 2000
+	synctest.Test(t, func(t *testing.T) { // the fake clock starts on January 1, 2000
 		want := func(line, at string) {
 			t.Helper()
 			if got := (logs.Syslog{}).Time(line).String(); got != at {
@@ -126,7 +126,7 @@ func TestAFollowedLogPassesNewYear(t *testing.T) {
 		want("Feb 29 00:00:00 h", "1996-02-29T00:00:00Z")
 		time.Sleep(366*24*time.Hour - time.Second)
 		want("Dec 31 23:59:59 h", "2000-12-31T23:59:59Z")
-		want("Jan  1 00:00:03 h", "2001-01-01T00:00:03Z") // its machine is ahead
+		want("Jan  1 00:00:03 h", "2001-01-01T00:00:03Z") // the clock of the logging machine is ahead
 	})
 }
 
@@ -139,7 +139,7 @@ func TestTimesWithoutAnOffsetAreInTheZone(t *testing.T) {
 	for line, want := range map[string]string{
 		"Jan  1 00:30:00": "2023-12-31T23:30:00Z",
 		"Mar 26 03:00:00": "2023-03-26T01:00:00Z",
-		"Oct 29 02:30:00": "2023-10-29T00:30:00Z", // shown twice
+		"Oct 29 02:30:00": "2023-10-29T00:30:00Z", // this local time occurs twice, because daylight saving time ends
 		"Oct 29 03:00:00": "2023-10-29T02:00:00Z",
 	} {
 		if got := f.Time(line).String(); got != want {

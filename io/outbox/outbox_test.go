@@ -20,7 +20,7 @@ import (
 // An endpoint receives elements, and can be configured to reject some.
 type endpoint struct {
 	mu       sync.Mutex
-	received []string // "key value", as it came
+	received []string // "key value" strings, in order of arrival
 	refuse   func(v string) error
 }
 

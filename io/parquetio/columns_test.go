@@ -126,7 +126,7 @@ func TestValueFitsItsFieldOrIsRejected(t *testing.T) {
 	for _, c := range []struct {
 		file, tag string
 		field     any
-		want      string // the first two values, or words of the error
+		want      string // the first two values, or part of the error
 	}{
 		{all, "price", "", "[12.34 -0.05]"},
 		{all, "price", 0.0, "[12.34 -0.05]"},

@@ -131,7 +131,7 @@ func TestARangeOfEventTimeHasItsRowsWithOrWithoutStatistics(t *testing.T) {
 
 func TestRowGroupsOutsideOfTheRangeAreNotDecoded(t *testing.T) {
 	b := content(t, "testdata/hours.parquet")
-	clear(b[4:100]) // the first row group
+	clear(b[4:100]) // corrupt the first row group
 	path := put(t, t.TempDir(), "a.parquet", b)
 	same(t, readtest.ReadAll(t, parquetio.Source(path, options{TimeColumn: "at", From: hour(3)}), 1), hours(3, 12))
 	_, err := readtest.TryReadAll(parquetio.Source(path, options{TimeColumn: "at", From: hour(2)}), 1)
@@ -173,7 +173,7 @@ func TestOnlyNeededColumnsAreReadInLargeRequests(t *testing.T) {
 	lost := errors.New("the connection is lost")
 	for _, fail := range []func() error{func() error { return lost }, func() error { panic("oops") }} {
 		_, err := parquetio.Scan(reflect.TypeFor[event](), parquetio.Options[any]{}, readerFunc(func(b []byte, at int64) (int, error) {
-			if len(b) > 1<<20 { // the library asks for this
+			if len(b) > 1<<20 { // fail only the large reads, which the Parquet library makes
 				return 0, fail()
 			}
 			return counting(b, at)

@@ -88,7 +88,7 @@ func TestAStatementThatCommitsIsAnError(t *testing.T) {
 			}, WriteOptions{})
 			all := prepared(t, s, "a", "b")
 			var err error
-			for range 3 { // as by later runs
+			for range 3 { // simulates retries by later jobs
 				err = s.Commit(t.Context(), all)
 				if !isPermanent(err) || !strings.Contains(err.Error(), "CREATE, ALTER") {
 					t.Errorf("the commit returned %v", err)

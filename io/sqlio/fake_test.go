@@ -18,15 +18,15 @@ import (
 // TABLE commits, and DEADLOCK, which represents any deadlocked statement, rolls back. Later statements are committed
 // immediately, unless autocommit is off.
 type fake struct {
-	versions map[string]string // the answers to questions for the version; to others, it has none
-	most     int               // parameters of a statement
+	versions map[string]string // the results of the supported version queries, by query text
+	most     int               // the maximum number of parameters per statement
 	mu       sync.Mutex
 	saved    content
 }
 
 type content struct {
 	lines  []string
-	tokens map[string]string // when they were committed
+	tokens map[string]string // the commit time of each token
 }
 
 func (c content) clone() *content { return &content{slices.Clone(c.lines), maps.Clone(c.tokens)} }

@@ -84,7 +84,7 @@ func TestEachConvertedLineIsReadOnceAcrossSplitsAndRestarts(t *testing.T) {
 			func(s string) string { return "\ufeff" + s }, func(s string) string { return inUTF16(s, false) }, func(s string) string { return inUTF16(s, true) },
 		}).Draw(rt, "encoding")
 		want := textsOf(text, opts.LineEnd)
-		if rapid.Bool().Draw(rt, "tight") { // the buffer ends in the middle of line ends
+		if rapid.Bool().Draw(rt, "tight") { // use the smallest line limit, so that the buffer may end within a line ending
 			for _, line := range want {
 				opts.MaxLineBytes = max(opts.MaxLineBytes, len(store(line+"\r"))-len(store("")))
 			}
@@ -104,7 +104,7 @@ func FuzzConvertedLines(f *testing.F) {
 	f.Add("\r", uint8(1), false, true)
 	path := filepath.Join(f.TempDir(), "f")
 	f.Fuzz(func(t *testing.T, text string, hint uint8, cr, big bool) {
-		text = "x" + string([]rune(text)) // a zero behind the mark would make it that of UTF-32
+		text = "x" + string([]rune(text)) // a leading NUL would turn the UTF-16 byte order mark into a UTF-32 mark
 		if err := os.WriteFile(path, []byte(inUTF16(text, big)), 0o666); err != nil {
 			t.Fatal(err)
 		}

@@ -119,7 +119,7 @@ func TestTrailingDataIsDistinguishedFromTruncation(t *testing.T) {
 			for _, garbage := range f.garbage {
 				d := dir(t, map[string]string{"f": stored + garbage})
 				_, err := readtest.TryReadAll(textio.Source(d+"/f", textio.Options{}), 1)
-				if garbage == "\x1f" { // may be a header that was cut
+				if garbage == "\x1f" { // this byte could be a truncated gzip header
 					if err == nil || !strings.Contains(err.Error(), "f is truncated") {
 						t.Errorf("%q: %v", garbage, err)
 					}

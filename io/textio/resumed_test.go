@@ -55,7 +55,7 @@ const manyLines = 50_000
 var oldContent = strings.Repeat("0123456789abcde\n", manyLines)
 
 func TestFileChangedBeforeResuming(t *testing.T) {
-	for _, at := range []int64{100_000, 400_000, 700_000} { // read, both, and not read
+	for _, at := range []int64{100_000, 400_000, 700_000} { // offsets before, at and after the resume position
 		d := dir(t, map[string]string{"f": oldContent})
 		src, left := half(t, d)
 		edit(t, d+"/f", 0, at, "x")
@@ -75,7 +75,7 @@ func TestCopiedFileResumesWithTheOriginalModificationTime(t *testing.T) {
 	if _, err := src.Open(t.Context(), left); err == nil || !strings.Contains(err.Error(), "touch -d") {
 		t.Errorf("got %v", err)
 	}
-	for _, at := range []time.Time{written, written.Truncate(time.Second)} { // as archives keep it
+	for _, at := range []time.Time{written, written.Truncate(time.Second)} { // archives may store only whole seconds
 		setTime(t, d+"/f", at)
 		r, err := src.Open(t.Context(), left)
 		if err != nil {

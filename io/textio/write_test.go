@@ -231,7 +231,7 @@ func TestCommitDetectsChangedFiles(t *testing.T) {
 	for _, c := range []struct {
 		name    string
 		meddle  func(temporary, final string)
-		recover bool // it was committed before
+		recover bool // the output was already committed once
 		want    string
 	}{
 		{"the prepared file was cut", func(temporary, _ string) { os.Truncate(temporary, 1) }, false,

@@ -11,7 +11,7 @@ import (
 func allocs(t *testing.T, what string, want float64, f func()) {
 	t.Helper()
 	if raceEnabled {
-		return // the race detector makes pools forget
+		return // sync.Pool drops items under the race detector
 	}
 	if got := testing.AllocsPerRun(1000, f); got != want {
 		t.Errorf("%s allocates %v times, not %v", what, got, want)

@@ -147,7 +147,7 @@ func decoders() []contender {
 			return len(own), err
 		}},
 		{"gob", func() (int, error) {
-			decoded = description{} // else gob fills the old slices
+			decoded = description{} // otherwise gob would reuse the existing slices
 			return len(source.value), gobs.Decode(&decoded)
 		}},
 		{"proto", func() (int, error) {

@@ -93,9 +93,9 @@ func TestEveryTruncationIsAnError(t *testing.T) {
 func TestDeclaredLengthsAllocateLittle(t *testing.T) {
 	const inputs = 30_000
 	claim := string(binary.AppendUvarint(nil, inputs-10))
-	nested := strings.Repeat("\xf0\x01", inputs/2) // each level claims 239 more
+	nested := strings.Repeat("\xf0\x01", inputs/2) // each nesting level declares 239 elements
 	wide := strings.Repeat(string(binary.AppendUvarint(nil, inputs/4)), inputs/2)
-	keyed := strings.Repeat(string(binary.AppendUvarint(nil, inputs/6))+"\x00", inputs/3) // each map claims as much, under the key ""
+	keyed := strings.Repeat(string(binary.AppendUvarint(nil, inputs/6))+"\x00", inputs/3) // each map declares a huge length, and nests the next map under the key ""
 	type big struct {
 		_ [1 << 16]byte
 		N int

@@ -64,7 +64,7 @@ func sameHash[I int | int8 | int16 | int32 | uint | uint8 | uint16 | uint32 | ui
 	t.Helper()
 	k := I(n)
 	if int64(k) != n || (k < 0) != (n < 0) {
-		return // it does not fit
+		return // n is not representable in type I
 	}
 	if got, want := must(coder.ForKey[I]()).Hash(&k), must(coder.ForKey[int64]()).Hash(&n); got != want {
 		t.Errorf("%T(%d): %x, but of an int64 %x", k, k, got, want)

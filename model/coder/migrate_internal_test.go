@@ -205,7 +205,7 @@ func convert(from, to reflect.Value) {
 func schemaFor(t *rapid.T, typ reflect.Type) *Schema {
 	c, err := codecOf(codecRequest{typ, asValue})
 	if err != nil {
-		t.Skip(err) // an array in a slice that encodes to nothing
+		t.Skip(err) // the type contains a slice of arrays whose encoding is empty
 	}
 	text, err := (&Schema{root: c.node}).MarshalText()
 	if err != nil {
@@ -259,7 +259,7 @@ func TestMigrationMatchesStepwiseConversion(t *testing.T) {
 		if g, w := encodeValue(t, got), encodeValue(t, want); !bytes.Equal(g, w) {
 			t.Fatalf("%+v\nas %v\nby %v\nto %v\nis %+v\nand not %+v", v, first, second, third, got, want)
 		}
-		for n := range b[:len(b)-len("rest")] { // no panic, nor a value of what is cut short
+		for n := range b[:len(b)-len("rest")] { // truncated input must return an error, not panic
 			if _, err := dec(b[:n:n], reflect.New(third).UnsafePointer(), 0); err == nil && n < len(b)-len("rest") {
 				t.Fatalf("truncated input of %d of %d bytes was accepted", n, len(b)-len("rest"))
 			}

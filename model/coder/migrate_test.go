@@ -9,7 +9,7 @@ import (
 )
 
 func ExampleCoder_From() {
-	type stored struct { // as last year's program had it
+	type stored struct { // the type in an earlier version of the program
 		Name  string
 		Count int32
 		Note  string

@@ -121,7 +121,7 @@ func referenceElements(enc []byte, v reflect.Value) []byte {
 			continue
 		}
 		if v.Type().Elem().Size() == 0 {
-			break // nor do its elements encode to anything, in the types tested
+			break // in the tested types, zero-size elements have an empty encoding
 		}
 		enc = append(enc, reference(v.Index(i))...)
 	}

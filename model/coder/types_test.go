@@ -157,7 +157,7 @@ func (u *uuid) UnmarshalBinary(b []byte) error { copy(u[:], b); return nil }
 // interned is comparable and marshals itself, but cannot be encoded field by field.
 type interned struct {
 	handle unique.Handle[string]
-	_      *int // == does not look at it
+	_      *int // == ignores blank fields
 }
 
 func (i interned) MarshalBinary() ([]byte, error) { return []byte(i.handle.Value()), nil }
@@ -268,12 +268,12 @@ func (*noCopy) Unlock() {}
 type (
 	refusedOrder struct {
 		Items []refusedItem
-		Again []refusedItem // its fields are told of once
+		Again []refusedItem // the fields of refusedItem are reported only once
 		First any
-		Next  any // not the same field as First
+		Next  any // reported separately from First
 		Kids  []refusedOrder
 		One   struct{ Meta any }
-		Other struct{ Meta any } // nor are these the same field
+		Other struct{ Meta any } // Other.Meta is reported separately from One.Meta
 	}
 	refusedItem struct {
 		Meta any

@@ -89,7 +89,7 @@ func TestImplausibleTimeIsNotUsedForOtherElements(t *testing.T) {
 		want []string
 	}{
 		"read again": {repeated{e}, []string{"-1 at 10s", "90000 at 25h0m0s", "-1 at 10s", "10 at 10s"}},
-		"held":       {e, []string{"-1 at 1m0s", "90000 at 25h0m0s", "-1 at 1m0s", "10 at 10s"}}, // the clock's
+		"held":       {e, []string{"-1 at 1m0s", "90000 at 25h0m0s", "-1 at 1m0s", "10 at 10s"}}, // elements without an event time get the processing time
 	} {
 		src := source.WithEventTime(c.src, seconds, source.Monotonic().MaxAhead(time.Hour))
 		r := needing(t, src, only(t, src))

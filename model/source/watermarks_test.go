@@ -30,7 +30,7 @@ func TestWallTimeTrailsProcessingTime(t *testing.T) {
 		t.Errorf("before the time is known, the watermark is %v", w)
 	}
 	var stamps []model.Timestamp
-	for _, now := range []int{20, 30, 25} { // the last one does not count
+	for _, now := range []int{20, 30, 25} { // 25 is ignored, because processing time never goes back
 		tell(t, r, seconds(now))
 		if _, err := r.Read(context.Background(), 1, func(_ *int, at model.Timestamp) { stamps = append(stamps, at) }); err != nil {
 			t.Fatal(err)
@@ -136,7 +136,7 @@ func (r promisingReader) TrySplit(float64) (source.Split, bool, error) {
 func TestManualUsesTheReadersWatermark(t *testing.T) {
 	src := source.WithEventTime(promising{events{10, 20, 30}, []int{none, 5, 3, 8}}, seconds, source.Manual())
 	r := open(t, src, only(t, src))
-	for i, want := range []int{none, 5, 5, 8} { // it fell to 3
+	for i, want := range []int{none, 5, 5, 8} { // the watermark stays at 5 when the reader reports 3
 		if w := r.Watermark(); w != seconds(want) {
 			t.Errorf("after %d elements, the watermark is %v, want %v", i, w, seconds(want))
 		}
@@ -330,7 +330,7 @@ func TestWatermarkFollowsTheClockWhileIdle(t *testing.T) {
 	r := open(t, src, only(t, src))
 	for _, step := range []struct{ now, want int }{
 		{101, 95},  // the first element
-		{110, 95},  // nothing: by the clock, it would be at 50
+		{110, 95},  // no element; following the clock would give only 50
 		{170, 110}, //
 		{399, 339}, //
 		{401, 395}, // the second element

@@ -15,7 +15,7 @@ type host struct {
 	layout *binding.Layout
 	slots  []binding.CellState
 	clocks [2]model.Timestamp
-	wakes  [2]model.Timestamp // by clock, when the next contents expire; 0 is unset
+	wakes  [2]model.Timestamp // the next expiry time in each time domain; 0 means unset
 }
 
 func newHost(t interface{ Fatal(...any) }, cells ...state.Cell) *host {

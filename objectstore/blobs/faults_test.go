@@ -59,7 +59,7 @@ func TestADroppedConnectionIsNotTheEndOfAListing(t *testing.T) {
 
 func TestADownloadResumesOnlyTheSameContent(t *testing.T) {
 	for _, tt := range []struct {
-		responses []string // "|" is a cut connection
+		responses []string // "|" marks a dropped connection
 		want      string
 		ok        bool
 	}{

@@ -39,10 +39,10 @@ func (r timelineReader) Watermark() model.Timestamp {
 
 // A race reads a fast and a slow source. The slow source takes ten times as long per number.
 type race struct {
-	still bool         // the watermark of the slow one
-	read  atomic.Int64 // of the slow one
-	most  int64        // by which the fast one was ahead
-	left  int64        // of the slow one, when the fast one came to its end
+	still bool         // the slow source's watermark never advances
+	read  atomic.Int64 // the number of elements read from the slow source
+	most  int64        // the fast source's largest lead, in elements
+	left  int64        // the slow source's unread elements when the fast source finished
 }
 
 const laps = 30000

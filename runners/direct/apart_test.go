@@ -20,7 +20,7 @@ import (
 // separate cache lines, even if one worker opens them all.
 func TestReadersAndWritersShareNoCacheLine(t *testing.T) {
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
-	defer debug.SetGCPercent(debug.SetGCPercent(-1)) // what it frees would be filled in any order
+	defer debug.SetGCPercent(debug.SetGCPercent(-1)) // disable GC, because freed memory would be reused in arbitrary order
 	readers, writers := &places{}, &places{}
 	var p model.Pipeline
 	transforms.Write(transforms.Read(&p, source.Source[int](placedSource{&numbers{n: 8, splits: 8}, readers})), sink.Sink[int](placedSink{&book{}, writers}))

@@ -69,7 +69,7 @@ func BenchmarkSessions(b *testing.B) {
 		rng := rand.New(rand.NewPCG(1, 2))
 		for k := range keys {
 			for s := range perKey {
-				for i := range perSession { // 8 s apart: each overlaps the next
+				for i := range perSession { // 8 s apart, so each element's window overlaps the next
 					at := model.Timestamp(s*60+i*8) * 1_000_000
 					elements = append(elements, timedKey{at, int64(k)})
 				}

@@ -21,8 +21,8 @@ import (
 
 // A service responds after ten milliseconds, and does not respond while it is down.
 type service struct {
-	up   chan struct{} // closed when it is up
-	fine int           // numbers below this one are answered all the same
+	up   chan struct{} // closed when the service becomes available
+	fine int           // numbers below this limit get a response even while the service is down
 }
 
 func (s *service) ask(ctx context.Context, v int) (int, error) {
@@ -212,7 +212,7 @@ func TestTimersPauseWhileAServiceIsDown(t *testing.T) {
 		s, timed := &service{up: make(chan struct{})}, ticks{state.NewProcessingTimer("tick"), new(atomic.Int64)}
 		var p model.Pipeline
 		ticking := transforms.ParDoKeyed(transforms.KeyBy(transforms.Read(&p, one), func(v int) int { return v }), timed)
-		var most atomic.Int64 // ticks behind one whose call begins
+		var most atomic.Int64 // the largest backlog of ticks at the start of any call
 		ask := func(ctx context.Context, tick int) (int, error) {
 			most.Store(max(most.Load(), timed.fired.Load()-int64(tick)))
 			return s.ask(ctx, tick)

@@ -240,12 +240,12 @@ func TestProcessingTimeNeverGoesBack(t *testing.T) {
 	}{
 		{0, 0, 0, 0},
 		{10, 10, 10, 0},
-		{20, -80, 20, 1},  // back by 100
+		{20, -80, 20, 1},  // the wall clock is set back by 100 s
 		{30, -70, 30, 1},  // and on
-		{40, -90, 40, 2},  // back by 30
-		{50, 0, 50, 2},    // forward by 80
-		{60, 60, 60, 2},   // forward by 50: it is right again
-		{70, 200, 200, 2}, // and by 130, which is followed
+		{40, -90, 40, 2},  // set back by another 30 s
+		{50, 0, 50, 2},    // set forward by 80 s
+		{60, 60, 60, 2},   // set forward by 50 s, so the wall clock is correct again
+		{70, 200, 200, 2}, // set forward by 130 s, and processing time follows
 		{80, 210, 210, 2},
 	} {
 		at, passed = epoch.Add(tc.wall*time.Second), tc.passed*time.Second

@@ -43,7 +43,7 @@ func TestResumedJobFinishesItsDrain(t *testing.T) {
 			ctx, cancel := context.WithTimeoutCause(t.Context(), 10*time.Second, errBroken)
 			defer cancel()
 			job := r.Start(ctx, build())
-			time.Sleep(5500 * time.Millisecond) // in a bubble, where it takes no time
+			time.Sleep(5500 * time.Millisecond) // instant under synctest's fake clock
 			if _, err := job.StopWithSavepoint(ctx, "", true); !errors.Is(err, errBroken) {
 				t.Errorf("the drain that was interrupted returned %v", err)
 			}
@@ -57,7 +57,7 @@ func TestResumedJobFinishesItsDrain(t *testing.T) {
 			if _, err := job.Checkpoint(t.Context(), "v2"); err == nil || !strings.Contains(err.Error(), "a drain is already in progress") {
 				t.Errorf("slow %t: a savepoint in the middle of a drain: %v", slow, err)
 			}
-			if slow { // whoever asked for the drain may ask again, and learns when it is over
+			if slow { // a repeated drain request returns when the drain is complete
 				if path, err := job.StopWithSavepoint(t.Context(), "end", true); err != nil || !strings.HasSuffix(path, "-end") {
 					t.Errorf("the repeated drain returned %q, %v", path, err)
 				}
@@ -67,7 +67,7 @@ func TestResumedJobFinishesItsDrain(t *testing.T) {
 			}
 			got := slices.Sorted(slices.Values(out.numbers()))
 			want := []int{0, 1, 2, 3, 4, 5, 10, 11, 12, 13, 14, 15}
-			if slow { // the step goes on with what has come meanwhile
+			if slow { // the slow task's current read includes the elements that arrived in the meantime
 				want = slices.Insert(want, 6, 6, 7, 8)
 			}
 			if !slices.Equal(got, want) {

@@ -284,7 +284,7 @@ type failingFS struct {
 	vfs.FS
 	mu    sync.Mutex
 	err   error
-	count int // of the operations that failed
+	count int // the number of failed operations
 	// syncErr is returned by the next sync of a directory whose path has the suffix in the unsynced field.
 	unsynced string
 	syncErr  error
@@ -323,7 +323,7 @@ func (f *failingFS) fail(err error) {
 func (f *failingFS) check(op, name string) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if f.err == nil || f.err == syscall.ENOSPC && op == "remove" { // which needs no space
+	if f.err == nil || f.err == syscall.ENOSPC && op == "remove" { // removing a file needs no disk space
 		return nil
 	}
 	f.count++

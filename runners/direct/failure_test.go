@@ -114,7 +114,7 @@ func TestPanicNamesItsTransform(t *testing.T) {
 	for _, c := range []struct {
 		name  string
 		build func(c model.PCollection[int])
-		want  string // the transform
+		want  string // the transform that the error must name
 	}{
 		{"a window", func(c model.PCollection[int]) {
 			counted(transforms.Window(c, model.WindowingStrategy{Windows: brokenWindows{}}))

@@ -13,7 +13,7 @@ import (
 
 // A ledger is a sink that records every call. Its hooks inject faults.
 type ledger struct {
-	shards int // what it asks for
+	shards int // the number of shards that the sink requests
 
 	openErr, writeErr, prepareErr, commitErr, abortErr, closeErr error
 	panicAt                                                      string // "Open", "Write", "Prepare", "Close", "Commit", "Abort"
@@ -24,7 +24,7 @@ type ledger struct {
 	open      []sink.Shard
 	writing   int // writers that are open
 	prepared  map[sink.Shard][]int
-	commits   []sink.Shard // in the order in which Commit was given them
+	commits   []sink.Shard // in the order passed to Commit
 	aborts    []sink.Shard
 	committed []int
 }

@@ -14,8 +14,8 @@ import (
 // microseconds after the epoch. Its hooks inject faults.
 type numbers struct {
 	n, splits int
-	unbounded bool // after the last number it is idle
-	promises  bool // the watermark follows the numbers
+	unbounded bool // the source is idle after the last number, instead of ending
+	promises  bool // the watermark advances as numbers are read
 
 	// onRead, if set, is called before each Read with the next number. If it returns a Status, Read returns that Status.
 	onRead     func(ctx context.Context, next int) (*source.Status, error)
@@ -77,7 +77,7 @@ func (r *numbersReader) Read(ctx context.Context, limit int, emit func(*int, mod
 			return *status, err
 		}
 	}
-	var v int // one for all
+	var v int // reused for all elements
 	for ; limit > 0 && r.next < r.end; limit-- {
 		v = r.next
 		r.next++

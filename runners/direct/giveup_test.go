@@ -29,7 +29,7 @@ func TestJobContinuesWhileTheDiskIsFull(t *testing.T) {
 		r := savedIn(fs)
 		r.Logger = log.Logger
 		r.Checkpoints.Tolerate = 10
-		r.ProgressEvery = 310 * time.Millisecond // never at the moment of a checkpoint
+		r.ProgressEvery = 310 * time.Millisecond // never coincides with a checkpoint
 		var full, after runners.Report
 		r.Progress = func(rep runners.Report) {
 			if rep.Checkpoints.InARow == 3 {
@@ -212,7 +212,7 @@ func TestThePauseBetweenCheckpoints(t *testing.T) {
 			t.Fatal(err)
 		}
 		out.want(t, 250)
-		for i := 1; i < len(begun)-1; i++ { // the last is that of the end
+		for i := 1; i < len(begun)-1; i++ { // skip the final checkpoint, which is taken at the end of the input
 			if pause := (begun[i] - ended[i-1]).Round(100 * time.Millisecond); pause != 2*time.Second {
 				t.Errorf("pause %d took %v", i, pause)
 			}
@@ -229,7 +229,7 @@ func TestFailedSinkCommitIsRetried(t *testing.T) {
 	for name, c := range map[string]struct {
 		fails    func(commit int, allRead bool) bool
 		tolerate int
-		ends     bool // the run, with the failure
+		ends     bool // the failure ends the job
 	}{
 		"by the next checkpoint":     {func(i int, _ bool) bool { return i == 2 || i == 3 }, 2, false},
 		"by the next run":            {func(i int, _ bool) bool { return i == 2 }, 0, true},
@@ -352,11 +352,11 @@ func TestASinkThatCannotCommitDelaysNoOther(t *testing.T) {
 func TestSinkThatBlocksForever(t *testing.T) {
 	for name, c := range map[string]struct {
 		cancelled, unsaved bool
-		want               time.Duration // with 10 s to abort
+		want               time.Duration // the job's expected duration, including 10 s for the abort
 		text               string
 		warnings           int
 	}{
-		"until its time is over":         {false, false, time.Minute + 10*time.Second, "committing: timed out after 1m0s", 2}, // after 10 s and 30 s
+		"until its time is over":         {false, false, time.Minute + 10*time.Second, "committing: timed out after 1m0s", 2}, // warnings are logged after 10 s and 30 s
 		"until a little after a failure": {true, false, 5*time.Second + 10*time.Second + 10*time.Second, "cancelled by the test", 1},
 		"without a state directory":      {false, true, 10 * time.Minute, "committing: timed out after 10m0s", 0},
 	} {

@@ -27,12 +27,12 @@ import (
 // first number is available when the part is added, and another arrives every second. A number's event time is its
 // arrival time.
 type growing struct {
-	every time.Duration // for RefreshEvery
+	every time.Duration // returned by RefreshEvery
 	begun time.Time
-	size  int                   // of a part, if it is not 10
-	added []time.Duration       // when each part is added, counted from begun
+	size  int                   // if nonzero, overrides the part size of 10
+	added []time.Duration       // when each part is added, relative to the begun field
 	ends  bool                  // a part is done after its last number
-	fails func(time.Time) error // of NewSplits, if it is set
+	fails func(time.Time) error // if set, supplies the error that NewSplits returns
 }
 
 func (*growing) Bounded() bool                 { return false }
@@ -142,7 +142,7 @@ func TestSplitsThatAppearAreReadFromTheirBeginning(t *testing.T) {
 func TestElementsOfANewSplitAreLateByTheNormalRule(t *testing.T) {
 	for _, parallelism := range []int{1, 2} {
 		synctest.Test(t, func(t *testing.T) {
-			src := &growing{every: 31500 * time.Millisecond, begun: time.Now(), size: 60, added: []time.Duration{0, 10 * time.Second}} // at a full minute
+			src := &growing{every: 31500 * time.Millisecond, begun: time.Now(), size: 60, added: []time.Duration{0, 10 * time.Second}} // the fake clock starts on a minute boundary
 			var p model.Pipeline
 			c := transforms.Read(&p, source.WithWatermarks(src, source.Monotonic().IdleAfter(3*time.Second)))
 			counts := transforms.CombineGlobally(transforms.Window(c, model.WindowingStrategy{Windows: windowing.Fixed{Size: 10 * time.Second}}), transforms.Counting)
@@ -177,7 +177,7 @@ func TestSplitsThatAppearedWhileThePipelineWasStoppedAreRead(t *testing.T) {
 				if _, err := r.Run(t.Context(), src.copied(out)); !errors.Is(err, runners.ErrStopped) {
 					t.Fatal(err)
 				}
-				time.Sleep(time.Second) // in a bubble, where it takes no time
+				time.Sleep(time.Second) // instant under synctest's fake clock
 			}
 			out.want(t, 40)
 		})
@@ -247,7 +247,7 @@ func TestASourceThatCannotListItsNewSplits(t *testing.T) {
 		if err := run(time.Minute); !errors.As(err, &failed) || failed.Transform != "Growing" || !strings.Contains(err.Error(), "listing its new splits") {
 			t.Errorf("the job that resumed from the checkpoint returned %v", err)
 		}
-		time.Sleep(5 * time.Second) // in a bubble, where it takes no time
+		time.Sleep(5 * time.Second) // instant under synctest's fake clock
 		if err := run(time.Minute); !errors.Is(err, runners.ErrStopped) {
 			t.Fatal(err)
 		}

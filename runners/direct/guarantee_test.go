@@ -100,7 +100,7 @@ func TestJobReportsItsGuarantees(t *testing.T) {
 // Without checkpoints, the output of an unbounded input is never committed. A warning explains why no output appears.
 func TestJobWarnsOfSinksWithoutVisibleOutput(t *testing.T) {
 	stop := make(chan struct{})
-	close(stop) // what the log says comes first
+	close(stop) // the warning is logged before the job handles the stop
 	for _, endless := range []bool{true, false} {
 		for _, dir := range []string{"", "/state"} {
 			var p model.Pipeline

@@ -62,7 +62,7 @@ type numbered = model.PCollection[model.KV[int64, int64]]
 // hotVerbs lists the transforms that BenchmarkHotKey measures. Input b contains each key once per window of input a.
 var hotVerbs = []struct {
 	name  string
-	n     int64 // elements of a
+	n     int64 // the number of elements in input a
 	build func(a, b numbered)
 }{
 	{"Count", 4_000_000, func(a, _ numbered) {

@@ -51,7 +51,7 @@ func (r *gustsReader) Close() error               { return nil }
 func TestHotKeyIsLogged(t *testing.T) {
 	for _, c := range []struct {
 		what string
-		each int64 // of so many elements, one has the key 7
+		each int64 // the key 7 occurs once per this many elements
 		verb func(numbered)
 		want []string
 	}{
@@ -59,7 +59,7 @@ func TestHotKeyIsLogged(t *testing.T) {
 			few := transforms.Filter(c, func(kv model.KV[int64, int64]) bool { return kv.Value%10_000 == 0 })
 			transforms.Join(c, few, sumOfBoth)
 		}, []string{"key=7 ", "transform=Join ", "hotkeys_test.go:", "SpreadHotKeys"}},
-		{"a join whose windows have late panes", 2, func(c numbered) { // SpreadHotKeys would refuse them
+		{"a join whose windows have late panes", 2, func(c numbered) { // SpreadHotKeys would reject such windows
 			late := transforms.Window(c, model.WindowingStrategy{Windows: windowing.Fixed{Size: 100 * time.Millisecond}, Lateness: time.Second, Panes: model.Accumulating})
 			few := transforms.Filter(late, func(kv model.KV[int64, int64]) bool { return kv.Value%10_000 == 0 })
 			transforms.Join(late, few, sumOfBoth)

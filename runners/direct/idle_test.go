@@ -141,7 +141,7 @@ func TestPeriodicInstantsComeWhenTheyAreDue(t *testing.T) {
 		if _, err := (direct.Runner{Parallelism: 2}).Run(t.Context(), &p); err != nil {
 			t.Fatal(err)
 		}
-		if len(came) != 5 { // at -10, -6 and -2 min, caught up with, and at 2 and 6
+		if len(came) != 5 { // ticks at -10, -6 and -2 min arrive immediately, and ticks at 2 and 6 min on time
 			t.Errorf("instants arrived after %v, want 5", came)
 		}
 	})

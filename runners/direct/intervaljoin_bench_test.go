@@ -17,7 +17,7 @@ import (
 	"github.com/millrace/millrace/transforms"
 )
 
-var joinRecords = flag.Int64("join-records", 250_000, "how many records BenchmarkIntervalJoin has in an hour of event time, in both inputs together; it has a key for five of them")
+var joinRecords = flag.Int64("join-records", 250_000, "records per hour of event time in BenchmarkIntervalJoin, across both inputs; there is one key per five records")
 
 // BenchmarkIntervalJoin joins elements of two streams that are at most ten minutes apart. The streams span 1, 4 and 16
 // hours of event time, at the same rate. For each length it reports the throughput, the peak live heap, and the ratio
@@ -76,7 +76,7 @@ func joinHours(b *testing.B, r direct.Runner, hours int64) time.Duration {
 // watchLiveHeap samples the live heap, with GOGC set to 10 so that collections are frequent. The stop function returns
 // the peak.
 func watchLiveHeap() (stop func() uint64) {
-	liveHeap() // of what ran before, nothing is left
+	liveHeap() // collect the garbage of earlier benchmarks
 	usual := debug.SetGCPercent(10)
 	done, most := make(chan struct{}), make(chan uint64)
 	go func() {

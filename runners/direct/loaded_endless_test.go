@@ -22,7 +22,7 @@ import (
 // event time. It reports either an unknown total or a constant backlog.
 type tap struct {
 	ahead int64
-	lag   time.Duration // how far the event times are behind
+	lag   time.Duration // how far the watermark lags behind the next number's event time
 }
 
 func (tap) Bounded() bool { return false }

@@ -50,7 +50,7 @@ func TestATableIsReadBeforeItIsLookedUp(t *testing.T) {
 	}
 	for name, tc := range map[string]struct {
 		names  *numbers
-		before func(model.PCollection[int]) model.PCollection[int] // in front of the table
+		before func(model.PCollection[int]) model.PCollection[int] // if set, a transform applied upstream of the table
 	}{
 		"a topic":                       {&numbers{n: 50_000, splits: 3, unbounded: true, onRead: slow}, nil},
 		"a topic that is empty in part": {&numbers{n: 2, splits: 3, unbounded: true, onRead: slow}, nil},

@@ -88,7 +88,7 @@ func TestAlignedOperationsWaitForALongStep(t *testing.T) {
 			job := r.Start(t.Context(), slowEnd(keys, allAtTheEnd["timers"], b))
 			time.Sleep(time.Second)
 			begun := time.Now()
-			_, _ = job.Checkpoint(t.Context(), "wanted") // the run may end first
+			_, _ = job.Checkpoint(t.Context(), "wanted") // the job may end before the savepoint is taken
 			if took := time.Since(begun); took < 3*time.Second {
 				t.Errorf("it took %v", took)
 			}

@@ -15,7 +15,7 @@ import (
 	"github.com/millrace/millrace/transforms"
 )
 
-var manyKeys = flag.Int64("many-keys", 1_000_000, "how many keys BenchmarkManyKeys has; it has two records for each")
+var manyKeys = flag.Int64("many-keys", 1_000_000, "the number of keys in BenchmarkManyKeys, with two records per key")
 
 // manyKeysVerbs lists transforms that use keyed state and timers.
 var manyKeysVerbs = []struct {
@@ -48,7 +48,7 @@ func BenchmarkManyKeys(b *testing.B) {
 					}
 					var p model.Pipeline
 					verb.build(hourOfKeys(&p, 0), hourOfKeys(&p, 1))
-					liveHeap() // of what ran before, nothing is left
+					liveHeap() // collect the garbage of earlier iterations
 					used := cpuTime()
 					if _, err := r.Run(context.Background(), &p); err != nil {
 						b.Fatal(err)

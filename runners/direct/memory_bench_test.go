@@ -16,7 +16,7 @@ import (
 	"github.com/millrace/millrace/windowing"
 )
 
-var memoryKeys = flag.Int("memory-keys", 500_000, "how many keys BenchmarkBytesPerKey has")
+var memoryKeys = flag.Int("memory-keys", 500_000, "the number of keys in BenchmarkBytesPerKey")
 
 // BenchmarkBytesPerKey puts one element for each of many int64 keys into one window. It reports the live heap per key
 // after all elements have been processed.
@@ -47,7 +47,7 @@ func BenchmarkBytesPerKey(b *testing.B) {
 					kind.build(transforms.Read(&p, source.Source[model.KV[int64, int64]](src)))
 					r := direct.Runner{Logger: quietly, Parallelism: 2}
 					if durable {
-						src.checkpoints = 3 // the changes of the first are gone when the second is durable
+						src.checkpoints = 3 // the first checkpoint's changes are released once the second is durable
 						r.Checkpoints = direct.Checkpoints{Dir: b.TempDir(), Every: time.Second, Memory: 64 << 30}
 					}
 					if _, err := r.Run(context.Background(), &p); err != nil {
@@ -116,7 +116,7 @@ func (s *countedKeys) Close() error               { return nil }
 
 func liveHeap() uint64 {
 	runtime.GC()
-	runtime.GC() // what pools kept
+	runtime.GC() // the second collection frees the contents of sync.Pools
 	var m runtime.MemStats
 	runtime.ReadMemStats(&m)
 	return m.HeapAlloc

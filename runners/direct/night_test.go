@@ -45,7 +45,7 @@ func openShop(t *testing.T, r direct.Runner, idleAfter time.Duration) *shop {
 		s.Set(faultapp.None)
 		<-s.Done()
 	})
-	time.Sleep(30*time.Second + 500*time.Millisecond) // the run looks at itself at full seconds
+	time.Sleep(30*time.Second + 500*time.Millisecond) // avoid whole seconds, when the job runs its diagnostics
 	return s
 }
 
@@ -110,9 +110,9 @@ func TestEachTroubleIsNamedInTimeAndNothingElseIs(t *testing.T) {
 		kind     runners.DiagnosticKind
 		within   time.Duration
 		severity runners.Severity
-		words    []string // of the finding
+		words    []string // expected in the diagnostic's text
 		logged   string
-		chain    []string // of Revenue
+		chain    []string // the expected chain of watermark holds, starting at Revenue
 	}{
 		{
 			faultapp.SilentPartition, runners.WatermarkStalled, 35 * time.Second, runners.SeverityError,
@@ -389,7 +389,7 @@ func TestAStopEndsInTime(t *testing.T) {
 				t.Fatalf("%s: %s after %v: %v", trouble, report.State, took, err)
 			}
 			wantIn(t, "the error", err.Error(), "-stop-timeout", waits, "resumes from checkpoint", "the input since 2000-01-01T00:00:2")
-			time.Sleep(15 * time.Second) // the context of a commit ends
+			time.Sleep(15 * time.Second) // wait for a pending commit's context to expire
 			world.Set(faultapp.None)
 			synctest.Wait()
 			start().closes(0)

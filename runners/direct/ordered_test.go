@@ -22,8 +22,8 @@ import (
 // lanes is a source in which each split is an ascending sequence with its own start and stride. The event time of
 // number i is i microseconds.
 type lanes struct {
-	list  [][3]int // from, step, to
-	whole bool     // readers cannot be cut
+	list  [][3]int // the start, stride and end of each split
+	whole bool     // readers do not support dynamic splitting
 }
 
 func (lanes) Bounded() bool { return true }
@@ -94,20 +94,20 @@ func (inTurn) Dead() bool                                     { return false }
 // Otherwise windows would stay open until the end of the input.
 func TestABoundedSourceIsReadInTheOrderOfEventTime(t *testing.T) {
 	const n, batch, turn = 64_000, 4, 64
-	const looks = 8 * batch // at the beginnings of as many splits
+	const looks = 8 * batch // one batch is read from the start of each of the 8 splits
 	one := lanes{list: [][3]int{{0, 1, n}}}
 	var days, servers lanes
 	for i := range 8 {
 		days.list = append(days.list, [3]int{n / 8 * i, 1, n / 8 * (i + 1)})
 		servers.list = append(servers.list, [3]int{i, 8, n})
 	}
-	slices.Reverse(days.list) // as a listing may have them
+	slices.Reverse(days.list) // a file listing may return the days in any order
 	daysWhole := lanes{list: days.list, whole: true}
 	for _, c := range []struct {
 		name  string
 		src   lanes
 		tasks int
-		want  int // read at most before others that are earlier
+		want  int // the maximum number of elements read ahead of an earlier, unread element
 	}{
 		{"one file, alone", one, 1, 0},
 		{"one file", one, 2, 2 * turn},

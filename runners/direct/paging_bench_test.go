@@ -23,8 +23,8 @@ import (
 )
 
 var (
-	memoryShare = flag.Int64("memory-share", 10, "BenchmarkStateLargerThanMemory has memory for one key in so many")
-	pagingEvery = flag.Duration("paging-every", 5*time.Second, "the time between two of its checkpoints")
+	memoryShare = flag.Int64("memory-share", 10, "the ratio of state size to memory budget in BenchmarkStateLargerThanMemory")
+	pagingEvery = flag.Duration("paging-every", 5*time.Second, "the checkpoint interval in BenchmarkStateLargerThanMemory")
 )
 
 // BenchmarkStateLargerThanMemory counts four million elements over a million keys, first with a memory budget for all
@@ -46,10 +46,10 @@ func BenchmarkStateLargerThanMemory(b *testing.B) {
 			{"count by sliding window", sumBy(windowing.Sliding{Size: 2 * time.Second, Every: 500 * time.Millisecond})},
 			{"group by fixed window", groupBy(model.WindowingStrategy{Windows: windowing.Fixed{Size: 2 * time.Second}})},
 			{"published table", func(c keyedInts) keyedInts { queries.Publish(c, "latest"); return c }},
-			{"JoinWithin", func(c keyedInts) keyedInts { // the other side has even keys, or there would be too many pairs
+			{"JoinWithin", func(c keyedInts) keyedInts { // the other input's keys are uniform, to limit the number of joined pairs
 				return joinWithin(c, keyedDraws(c.Pipeline(), draws{n: 4_000_000, keys: 1_000_003}), 500*time.Millisecond)
 			}},
-			{"JoinWithin of like sides", func(c keyedInts) keyedInts { // with other frequent keys, for the same reason
+			{"JoinWithin of like sides", func(c keyedInts) keyedInts { // the inputs have different hot keys, to limit the number of joined pairs
 				return joinWithin(c, keyedDraws(c.Pipeline(), draws{n: 4_000_000, keys: 1_000_003, skew: skew.by, shift: 500_000}), 500*time.Millisecond)
 			}},
 		} {

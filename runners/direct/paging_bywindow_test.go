@@ -145,7 +145,7 @@ func TestAWindowOnTheDiskFiresAsFastAsItsResultsAreTaken(t *testing.T) {
 
 // The group is well within the memory budget, so no memory warning would explain the wait.
 func TestLogReportsThatAHugeGroupWaitsForACheckpoint(t *testing.T) {
-	d, value := draws{n: 900_000, keys: 1}, int64(1)<<62+1 // each takes 10 bytes
+	d, value := draws{n: 900_000, keys: 1}, int64(1)<<62+1 // each value encodes to 10 bytes
 	var p model.Pipeline
 	large := transforms.Map(keyedDraws(&p, d), func(kv model.KV[int64, int64]) model.KV[int64, int64] { return model.KVOf(kv.Key, value) })
 	got := sums(groupBy(model.WindowingStrategy{Windows: windowing.Fixed{Size: time.Hour}})(large))

@@ -70,7 +70,7 @@ func TestATimerThatIsDroppedHoldsNothing(t *testing.T) {
 	build := func(p *model.Pipeline, d draws, dofn func(in model.PCollection[model.KV[int64, int64]]) model.PCollection[model.KV[int64, int64]], stop chan struct{}) map[int64]int64 {
 		read := int64(0)
 		in := transforms.Map(transforms.Read(p, source.Source[int64](d)), func(k int64) int64 {
-			if read++; stop != nil && read == long(10_000) { // as many as there are
+			if read++; stop != nil && read == long(10_000) { // all available elements have been read
 				close(stop)
 			}
 			return k

@@ -24,7 +24,7 @@ type dawdler struct {
 	fs       *failingFS
 	now      time.Time
 	begins   bool
-	failures int // of commits, which are still to come
+	failures int // the number of upcoming commits that will fail
 }
 
 func (d *dawdler) FS() vfs.FS     { return d.fs }

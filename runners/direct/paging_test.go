@@ -15,7 +15,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
-	_ "github.com/millrace/millrace/internal/testutil/ballast" // fewer collections
+	_ "github.com/millrace/millrace/internal/testutil/ballast" // reduces GC frequency
 	"github.com/millrace/millrace/internal/testutil/thorough"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/source"
@@ -31,9 +31,9 @@ import (
 type draws struct {
 	n, keys int64
 	skew    float64
-	shift   int64           // makes other keys the frequent ones
-	waits   int64           // if it is more than 0, no more of them are there yet
-	closed  <-chan struct{} // nothing comes any more, once it is closed
+	shift   int64           // changes which keys are the most frequent
+	waits   int64           // if positive, only this many elements are available so far
+	closed  <-chan struct{} // the source emits nothing after this channel is closed
 }
 
 func (draws) Bounded() bool { return true }
@@ -63,9 +63,9 @@ func (d draws) keyOf(i int64) int64 {
 	if d.skew <= 1 {
 		return int64(u * float64(d.keys))
 	}
-	a := 1 - d.skew // by the inverse of the integral
+	a := 1 - d.skew // inverse transform sampling
 	k := math.Pow(1+u*(math.Pow(float64(d.keys), a)-1), 1/a)
-	return (int64(k-1)*7919 + d.shift) % d.keys // the frequent ones are not side by side
+	return (int64(k-1)*7919 + d.shift) % d.keys // scatter the frequent keys across the range
 }
 
 func (r *drawsReader) Read(_ context.Context, max int, emit func(*int64, model.Timestamp)) (source.Status, error) {
@@ -225,14 +225,14 @@ var quietly = slog.New(slog.DiscardHandler)
 func TestStateIsPagedInAfterARestart(t *testing.T) {
 	d := draws{n: long(40_000), keys: 4000}
 	fs := vfs.NewMem()
-	told := map[int64]int64{} // in the end, which may come more than once
+	told := map[int64]int64{} // the final count of each key, which may be emitted more than once
 	r := rand.New(rand.NewPCG(1, 1))
 	for stops := 0; ; stops++ {
 		var p model.Pipeline
 		stop := make(chan struct{})
 		read, at := int64(0), long(5_000+r.Int64N(5_000))
 		d := d
-		d.closed = stop // so that nothing but the stop ends the run
+		d.closed = stop // keeps the job from reaching the end of the input after the stop request
 		in := transforms.Map(transforms.Read(&p, source.Source[int64](d)), func(k int64) int64 {
 			if read++; read == at {
 				close(stop)

@@ -20,9 +20,9 @@ import (
 type handTask struct {
 	*engine.Task
 	t      *testing.T
-	outbox int  // the most messages of a step
+	outbox int  // the largest number of messages sent in one scheduling step
 	steps  int  // so far
-	slow   bool // each step takes long
+	slow   bool // makes every scheduling step slow
 }
 
 func newHandTask(t *testing.T, build func(tallies) tallies) *handTask {

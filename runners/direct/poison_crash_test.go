@@ -59,7 +59,7 @@ func TestRecordsAreWrittenOnceWhereverTheMachineCrashes(t *testing.T) {
 		mem, luck := vfs.NewCrashableMem(), rand.New(rand.NewPCG(1, 2))
 		var left []*vfs.MemFS
 		fs := intercepted(mem, func() error {
-			for _, percent := range []int{0, 100} { // of what was not synced
+			for _, percent := range []int{0, 100} { // the percentage of unsynced data that survives the crash
 				left = append(left, mem.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: percent, RNG: luck}))
 			}
 			return nil
@@ -69,7 +69,7 @@ func TestRecordsAreWrittenOnceWhereverTheMachineCrashes(t *testing.T) {
 		}
 		for i, disk := range left {
 			r := settingAside(disk, 1)
-			r.Checkpoints.Every = 700 * time.Millisecond // so that the elements are in other checkpoints
+			r.Checkpoints.Every = 700 * time.Millisecond // a different interval puts the elements in different checkpoints
 			if _, err := r.Run(t.Context(), twoPoisons()); err != nil {
 				t.Fatalf("after crash %d: %v", i, err)
 			}
@@ -93,7 +93,7 @@ func TestRecordsAreWrittenOnceWhereverTheDiskFails(t *testing.T) {
 				}), 1)
 				r.Checkpoints.Tolerate = tolerate
 				job := r.Start(t.Context(), twoPoisons())
-				if _, err := job.Wait(); err != nil { // a first run that fails before it reads is not started again
+				if _, err := job.Wait(); err != nil { // a job that fails on its first attempt before reading is not restarted automatically
 					job = r.Start(t.Context(), twoPoisons())
 				}
 				_, err := job.Wait()

@@ -251,7 +251,7 @@ func TestQuarantineRecordHasTheSourcePosition(t *testing.T) {
 		}
 	}
 	run("state", "", "out.txt")
-	run("state", "", "out.txt") // the directory opens with the folder in it, and can be copied
+	run("state", "", "out.txt") // a state directory that contains quarantined records can be reopened and copied
 	run("copy", filepath.Join(dir, "state"), "out.txt")
 	records := recordsIn(t, vfs.Default, filepath.Join(dir, "state", "set-aside"))
 	if len(records) != 1 {
@@ -362,7 +362,7 @@ func TestAlternatingPoisonElementsAreBothQuarantined(t *testing.T) {
 		})
 		fs := vfs.NewMem()
 		r := settingAside(fs, 3)
-		r.Restart = restart.FixedDelay{Attempts: 2, Delay: time.Second} // just enough for one
+		r.Restart = restart.FixedDelay{Attempts: 2, Delay: time.Second} // just enough attempts to quarantine one element
 		if _, err := r.Run(t.Context(), &p); err != nil {
 			t.Fatal(err)
 		}

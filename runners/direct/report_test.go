@@ -224,7 +224,7 @@ func TestAReportDoesNotWaitForACheckpoint(t *testing.T) {
 		}()
 		select {
 		case <-reported:
-		case <-time.After(20 * time.Second): // only if it fails
+		case <-time.After(20 * time.Second): // reached only if the test fails
 			t.Error("there is no report before the checkpoint is written")
 		}
 	})}

@@ -17,7 +17,7 @@ import (
 	"github.com/millrace/millrace/windowing"
 )
 
-var restartMB = flag.Int64("restart-mb", 500, "how much state BenchmarkFirstResultAfterARestart has")
+var restartMB = flag.Int64("restart-mb", 500, "the state size in BenchmarkFirstResultAfterARestart, in MB")
 
 // BenchmarkFirstResultAfterARestart stores incompressible 1 kB values, half in a windowed GroupByKey and half in a
 // JoinWithin. After a restart, an element arrives on the other side of the join. The benchmark reports the time from
@@ -38,7 +38,7 @@ func BenchmarkFirstResultAfterARestart(b *testing.B) {
 			return model.KVOf(k, value)
 		})
 		transforms.GroupByKey(transforms.Window(values, model.WindowingStrategy{Windows: windowing.Fixed{Size: time.Hour}}))
-		questions := draws{n: 3, keys: 1 << 60, waits: 1} // of the first keys
+		questions := draws{n: 3, keys: 1 << 60, waits: 1} // looks up the first keys that were stored
 		if asks {
 			questions.waits++
 		}

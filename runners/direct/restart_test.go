@@ -224,7 +224,7 @@ func TestJobIsCanceledDuringBackoff(t *testing.T) {
 type numbering struct {
 	next uint64
 	n    int
-	bad  []uint64 // numbers with which a writer began, though an earlier one had used them
+	bad  []uint64 // sequence numbers that a writer started at, although an earlier writer had used them
 }
 
 func (*numbering) Shards() int { return 1 }

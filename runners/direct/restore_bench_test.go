@@ -16,7 +16,7 @@ import (
 	"github.com/millrace/millrace/windowing"
 )
 
-var restoreKeys = flag.Int64("restore-keys", 500_000, "how many keys BenchmarkRestore has")
+var restoreKeys = flag.Int64("restore-keys", 500_000, "the number of keys in BenchmarkRestore")
 
 // BenchmarkRestore resumes from a checkpoint with many keys, for each kind of state. It reports the time until the
 // source is first read, with one task and with two.
@@ -64,7 +64,7 @@ func BenchmarkRestore(b *testing.B) {
 // untilStopped is a source of a given number of keys. After the last key, it either ends or stops the job.
 type untilStopped struct {
 	keys   int64
-	stop   chan struct{} // nil: it ends
+	stop   chan struct{} // if nil, the source ends instead of stopping the job
 	opened time.Time
 }
 

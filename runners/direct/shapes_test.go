@@ -17,7 +17,7 @@ import (
 	"github.com/millrace/millrace/windowing"
 )
 
-var full = flag.Bool("full", false, "give the tests of paging and of many open windows their largest inputs")
+var full = flag.Bool("full", false, "use the largest inputs in the tests of spilling and of many open windows")
 
 // scaled returns n, or n/20 in a quick test or under the race detector.
 func scaled(n int) int {
@@ -41,7 +41,7 @@ func live() uint64 {
 }
 
 func newGauge() *gauge {
-	live() // what pools hold goes with the second collection
+	live() // freeing the contents of sync.Pools takes two collections
 	return &gauge{base: live()}
 }
 
@@ -70,7 +70,7 @@ func (g *gauge) every(n, times int) func(context.Context, int) (*source.Status, 
 func (g *gauge) within(t *testing.T, most float64) {
 	t.Helper()
 	mb := float64(g.peak-min(g.base, g.peak)) / 1e6
-	t.Logf("the heap peaked at %.1f MB above what it was; the bound is %.0f MB", mb, most)
+	t.Logf("the heap peaked at %.1f MB above the baseline; the bound is %.0f MB", mb, most)
 	if mb > most && !raceDetector {
 		t.Errorf("the heap peaked at %.1f MB, want at most %.0f MB", mb, most)
 	}
@@ -157,7 +157,7 @@ func TestOneHugeKey(t *testing.T) {
 	if want := int64(n) * int64(n-1) / 2; sum.Load() != want {
 		t.Fatalf("the sum is %d, want %d", sum.Load(), want)
 	}
-	g.within(t, 3*8*float64(n)/1e6+16) // the values, what append keeps in reserve and copies from, and batches
+	g.within(t, 3*8*float64(n)/1e6+16) // the values, append's spare capacity and previous array, and 16 MB for batches
 }
 
 func TestAMillionTinyWindows(t *testing.T) {

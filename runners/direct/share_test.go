@@ -61,7 +61,7 @@ func (r *divisibleReader) TrySplit(fraction float64) (source.Split, bool, error)
 func afterTheOthers() func(context.Context, int) (*source.Status, error) {
 	return func(_ context.Context, next int) (*source.Status, error) {
 		if next == 0 {
-			time.Sleep(time.Nanosecond) // in a bubble, where it takes no time
+			time.Sleep(time.Nanosecond) // instant under synctest's fake clock
 		}
 		return nil, nil
 	}

@@ -101,7 +101,7 @@ func TestReplacedMachineIsFenced(t *testing.T) {
 		if next < numbers-1 {
 			return nil
 		}
-		select { // it does not come to its end before the other has taken over
+		select { // keep this job from finishing until the second machine has taken over
 		case <-slow:
 		case <-ctx.Done():
 		}
@@ -211,7 +211,7 @@ func TestMissingSavepointDoesNotStopUploads(t *testing.T) {
 		r := savedIn(fs)
 		r.Logger, r.Checkpoints.Storage = log.Logger, "outage://"+folder
 		job := r.Start(t.Context(), copied(&counter{n: 200, pause: 100 * time.Millisecond}, nil, &book{}))
-		time.Sleep(2500 * time.Millisecond) // in a bubble, where it takes no time
+		time.Sleep(2500 * time.Millisecond) // instant under synctest's fake clock
 		path, err := job.Checkpoint(t.Context(), "v1")
 		if err != nil {
 			t.Fatal(err)

@@ -35,7 +35,7 @@ func BenchmarkSideInputLargerThanMemory(b *testing.B) {
 				if i := looked.Add(1); i == n {
 					first.Store(int64(cpuTime()) - first.Load())
 					close(stop)
-				} else if i == 1 && n > 1 { // the restart does not count
+				} else if i == 1 && n > 1 { // exclude the restart from the measurement
 					first.Store(int64(cpuTime()))
 				}
 				return v
@@ -53,7 +53,7 @@ func BenchmarkSideInputLargerThanMemory(b *testing.B) {
 		inMemory, report := run(all, 64<<30, main, 1)
 		room := report.Paging.Most / 10
 		paged, report := run(some, room, main, 1)
-		b.Logf("loading: %v, with %d MB %v; %+v", inMemory, room>>20, paged, report)
+		b.Logf("loading: %v in memory; with a budget of %d MB, %v; %+v", inMemory, room>>20, paged, report)
 		b.ReportMetric(float64(inMemory)/float64(paged), "x_of_loading")
 		b.ReportMetric(float64(report.Paging.Most)/float64(room), "x_of_memory")
 		for _, skew := range []struct {
@@ -63,7 +63,7 @@ func BenchmarkSideInputLargerThanMemory(b *testing.B) {
 			main.skew, main.waits = skew.by, main.waits+lookups
 			inMemory, _ = run(all, 64<<30, main, lookups)
 			paged, report = run(some, room, main, lookups)
-			b.Logf("%s: %v, with a tenth %v; %+v", skew.name, inMemory, paged, report.Paging)
+			b.Logf("%s: %v in memory; with a tenth of the memory, %v; %+v", skew.name, inMemory, paged, report.Paging)
 			b.ReportMetric(float64(inMemory)/float64(paged), "x_of_rate_"+skew.name)
 		}
 	}

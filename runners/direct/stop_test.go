@@ -17,7 +17,7 @@ import (
 // stopAt returns a channel and a read hook that closes the channel once the source's position exceeds n.
 func stopAt(n int) (stop chan struct{}, onRead func(context.Context, int) (*source.Status, error)) {
 	stop = make(chan struct{})
-	var once sync.Once // readers of several splits call it side by side
+	var once sync.Once // readers of several splits call the hook concurrently
 	return stop, func(_ context.Context, next int) (*source.Status, error) {
 		if next > n {
 			once.Do(func() { close(stop) })
@@ -52,7 +52,7 @@ func TestStoppingAnUnboundedInputKeepsWhatWasRead(t *testing.T) {
 		out := &ledger{}
 		transforms.Write(transforms.Reshuffle(src.read(&p)), out)
 		go func() {
-			synctest.Wait() // until all is read
+			synctest.Wait() // wait until all input is read
 			close(stop)
 		}()
 		report, err := direct.Runner{Parallelism: 2, Stop: stop}.Run(t.Context(), &p)
@@ -129,7 +129,7 @@ func TestStoppingAfterTheInputHasEndedChangesNothing(t *testing.T) {
 		}
 		transforms.Write(transforms.Reshuffle(src.read(&p)), out)
 		go func() {
-			synctest.Wait() // until the run has noticed
+			synctest.Wait() // wait until the job has noticed the stop request
 			close(written)
 		}()
 		if _, err := (direct.Runner{Parallelism: 1, Stop: stop}).Run(t.Context(), &p); err != nil {
@@ -199,7 +199,7 @@ func TestStoppingEndsAJobUnderBackpressure(t *testing.T) {
 		var p model.Pipeline
 		transforms.Write(transforms.Reshuffle(src.read(&p)), out)
 		go func() {
-			synctest.Wait() // until the sink is blocked, and the source by it
+			synctest.Wait() // wait until the sink is blocked and the source is backpressured
 			close(stop)
 			synctest.Wait()
 			close(open)

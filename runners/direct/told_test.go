@@ -153,7 +153,7 @@ func TestWindowsThatDoNotFireAreLogged(t *testing.T) {
 		name  string
 		src   *numbers
 		build func(model.PCollection[int])
-		where string // "" if nothing is to be told
+		where string // the transform named in the log, or "" if nothing should be logged
 	}{
 		{"counts by the minute", &numbers{n: 10, unbounded: true}, func(c model.PCollection[int]) {
 			transforms.Count(transforms.Window(c, minutes), model.Name("Counts"))

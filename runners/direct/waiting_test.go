@@ -87,7 +87,7 @@ func (s threeSplits) Splits(context.Context, int) ([]source.Split, error) {
 func (s threeSplits) Open(ctx context.Context, split source.Split) (source.Reader[int], error) {
 	r, err := s.numbers.Open(ctx, split)
 	if split.ID == "brief" {
-		r.(*numbersReader).numbers = &numbers{} // it is done after its last number
+		r.(*numbersReader).numbers = &numbers{} // makes this split end after its last number
 	}
 	return r, err
 }

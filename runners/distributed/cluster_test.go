@@ -24,9 +24,9 @@ import (
 
 // A cluster is a multi-process Flink cluster started by testing/services/flink.
 type cluster struct {
-	program   string // testing/services/flink
+	program   string // the path of the testing/services/flink binary
 	dir, rest string
-	port      string // of the job service
+	port      string // the job service's port
 }
 
 // aCluster returns the Flink test cluster, or skips the test if none is configured.
@@ -249,7 +249,7 @@ func TestTheStateOfAClusterDoesNotGrow(t *testing.T) {
 	}
 	before := size(30)
 	after := size(60)
-	t.Logf("a checkpoint has %d bytes, and a minute later %d", before, after)
+	t.Logf("checkpoint size: %d bytes, and %d bytes a minute later", before, after)
 	if after > before+500_000 {
 		t.Errorf("the state grows")
 	}
@@ -325,12 +325,12 @@ func TestAPartitionOfTheNetworkChangesNothing(t *testing.T) {
 		c.ask(t, "GET", "/overview", nil, &cluster)
 		return cluster.TaskManagers == 1
 	})
-	time.Sleep(time.Until(began.Add(time.Duration(cut+20) * time.Second))) // for as long as the hosts are apart
+	time.Sleep(time.Until(began.Add(time.Duration(cut+20) * time.Second))) // keep the network partitioned for 20 s
 	lost := got.newest(t)
 	c.do(t, "join", "-dir", c.dir)
 	until := int(time.Since(began)/time.Second) + 5
 	waitFor(t, job, "all results until now", func() bool { return len(got.upTo(t, until)) >= 10*until })
 	job.Stop()
 	got.check(t, "totals", until)
-	t.Logf("the hosts were apart from second %d to %d; the newest result was then of second %d", cut, cut+20, lost)
+	t.Logf("the network was partitioned from second %d to %d; the newest result at that point was for second %d", cut, cut+20, lost)
 }

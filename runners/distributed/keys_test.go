@@ -27,7 +27,7 @@ func flinkGroup(key []byte, groups int) int {
 	h ^= h >> 16
 	hash := int32(h)
 	if hash < 0 {
-		hash = max(-hash, 0) // the lowest number has no counterpart
+		hash = max(-hash, 0) // negating MinInt32 overflows, so it maps to 0
 	}
 	return int(hash) % groups
 }
@@ -67,11 +67,11 @@ func TestKeyGroupsAreSpreadOverFlinksTasks(t *testing.T) {
 		for tasks := 1; tasks <= n; tasks++ {
 			groups := flinkGroups(tasks)
 			even := up(n, tasks)
-			if n > groups { // a task has whole groups of Flink, with several keys each
+			if n > groups { // tasks own whole Flink key groups, each of which has several keys
 				even = up(n, groups) * up(groups, tasks)
 			}
 			if n&(n-1) != 0 {
-				even += 2 // a number that is no power of two leaves gaps
+				even += 2 // the spread is less even if n is not a power of two
 			}
 			if most := busiest(keys, tasks, groups); most > even {
 				t.Errorf("with %d keys and %d tasks, one task has %d keys, want at most %d", n, tasks, most, even)

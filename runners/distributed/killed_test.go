@@ -20,8 +20,8 @@ import (
 )
 
 var (
-	kills    = flag.Int("kills", 0, "how many processes are killed, on an engine that starts a job again")
-	killSeed = flag.Uint64("kill-seed", 0, "what decides which processes are killed, and when; 0 is a new number")
+	kills    = flag.Int("kills", 0, "the number of processes to kill; requires a portable runner that restarts jobs")
+	killSeed = flag.Uint64("kill-seed", 0, "the seed that determines which processes are killed, and when; 0 picks a new seed")
 )
 
 // These environment variables make the test binary run as a worker. workStory contains the worker's arguments, one per
@@ -39,7 +39,7 @@ func TestMain(m *testing.M) {
 	case launch != nil:
 		err = workLaunched(launch)
 	case at != "":
-		go func() { // it ends with the test, however that ends
+		go func() { // exit when the parent test process ends, even if it is killed
 			_, _ = io.Copy(io.Discard, os.Stdin)
 			os.Exit(1)
 		}()
@@ -160,7 +160,7 @@ type process struct{ *exec.Cmd }
 
 // kill kills the process and waits for it to exit.
 func (p process) kill() {
-	_ = p.Process.Kill() // fails if it was killed before
+	_ = p.Process.Kill() // fails if the process was already killed
 	_ = p.Wait()
 }
 
@@ -182,7 +182,7 @@ func startWorker(t *testing.T, address, name, folder string, began time.Time, by
 	t.Cleanup(func() {
 		process{cmd}.kill()
 		if t.Failed() {
-			t.Logf("a worker said:\n%s", out.String())
+			t.Logf("worker output:\n%s", out.String())
 		}
 	})
 	return process{cmd}

@@ -70,7 +70,7 @@ func (*wordReader) Close() error                 { return nil }
 type job struct {
 	folder, state string
 	till          atomic.Int64
-	seen          chan int64 // the number of words read, each time that the source has reached till
+	seen          chan int64 // receives the number of words read whenever the source reaches the limit in the till field
 	ended         chan error
 }
 
@@ -84,7 +84,7 @@ func start(t *testing.T, folder string, till int64, o millrace.Options) *job {
 	var p model.Pipeline
 	j.build(&p)
 	o.Parallelism, o.CheckpointEvery, o.Restart = 2, time.Hour, nil
-	o.AllowChangedIO = o.Restore != "" // each job writes to a folder of its own
+	o.AllowChangedIO = o.Restore != "" // each job writes to a different directory
 	go func() {
 		_, err := millrace.Run(context.Background(), &p, o)
 		j.ended <- err
@@ -178,7 +178,7 @@ func TestRestoreFromAnotherJobsSavepoint(t *testing.T) {
 	if got := millraceSays(t, exitFailed, "savepoint", "-state-dir", state, "-name", "../x"); !strings.Contains(got, "must have only letters") {
 		t.Error(got)
 	}
-	for range 3 { // they replace each other, but not the savepoint
+	for range 3 { // unnamed checkpoints replace each other, but not the named savepoint
 		millraceSays(t, exitOK, "savepoint", "-state-dir", state)
 	}
 	j.till.Store(1500)

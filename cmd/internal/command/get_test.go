@@ -48,7 +48,7 @@ func TestGetPrintsRowsOfARunningProcess(t *testing.T) {
 		}
 		rows = len(page.Rows)
 	}
-	if _, err := job.Checkpoint(t.Context(), ""); err != nil { // the report follows the step
+	if _, err := job.Checkpoint(t.Context(), ""); err != nil { // wait for the report, which is updated only after the task's scheduling step
 		t.Fatal(err)
 	}
 	for _, c := range []struct {

@@ -70,7 +70,7 @@ func TestStateOfAMovedTransformIsRejected(t *testing.T) {
 	for _, c := range []struct {
 		what string
 		now  *blocks.Job
-		want string // "" if it goes on
+		want string // part of the error, or "" if the restore succeeds
 	}{
 		{"the same", twoCounts(t, byKey, byValue), ""},
 		{"the other order", twoCounts(t, byValue, byKey), "used to feed Count#2/CombinePerKey"},
@@ -114,7 +114,7 @@ func TestStateOfAnotherPipelineIsRejected(t *testing.T) {
 	for _, c := range []struct {
 		what string
 		now  *blocks.Job
-		want string // "" if it goes on
+		want string // part of the error, or "" if the restore succeeds
 	}{
 		{"the same", sums(t, 1, "sums", 1, same, transforms.Sum[int]), ""},
 		{"a wider type", sums(t, 1, "sums", 1, wide, transforms.Sum[int64]), ""},

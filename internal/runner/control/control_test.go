@@ -61,7 +61,7 @@ func TestTheSocketOfAKilledProcessIsIgnored(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	next, err := Listen(dir, none) // the next process does this, too
+	next, err := Listen(dir, none) // simulates the next process, which listens in the same directory
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -74,7 +74,7 @@ func TestTheSocketOfAKilledProcessIsIgnored(t *testing.T) {
 	if err := next.Close(); err != nil {
 		t.Error(err)
 	}
-	_ = killed.Close() // its files are gone already
+	_ = killed.Close() // this server's files were already removed
 }
 
 // A crowded is a listener whose Accept fails for lack of file descriptors until a given time.

@@ -12,7 +12,7 @@ func TestLaggingJobReportsStateBeyondMemory(t *testing.T) {
 		{Budget: 100, Resident: 90}:                false,
 		{Budget: 100, Resident: 90, Evicted: 1}:    true,
 		{Budget: 100, Resident: 90, Compressed: 1}: true,
-		{Budget: 100, Resident: 10, Evicted: 1}:    false, // it fits again
+		{Budget: 100, Resident: 10, Evicted: 1}:    false, // the state fits in memory again
 	} {
 		var run analysisPass
 		run.Observation = Observation{Report: runners.Report{

@@ -72,7 +72,7 @@ func whereWorkersLook(t *testing.T, pool, manager string) []string {
 	engine.Logs(1)
 	mu.Lock()
 	defer mu.Unlock()
-	delete(looked, fnengine.Address) // the data, in the stage's descriptor
+	delete(looked, fnengine.Address) // ignore the data endpoint, which comes from the stage's descriptor
 	return slices.Sorted(maps.Keys(looked))
 }
 

@@ -219,7 +219,7 @@ func TestDataForNoBundleEndsTheWorker(t *testing.T) {
 	}()
 	w := engine.Worker("w1")
 	engine.Describe(fnengine.Stage{ID: "copy", Transform: "t"}.Descriptor())
-	w.Begin("copy", nil) // the bundle waits for input, so all data is read
+	w.Begin("copy", nil) // the bundle waits for input, so the worker keeps reading the data stream
 	data := fnengine.Encode(fnengine.KV{Value: strings.Repeat("x", 1<<10)})
 	for i := 0; ; i++ {
 		if err := w.Send(&fnpb.Elements{Data: []*fnpb.Elements_Data{{InstructionId: fmt.Sprint("never ", i), Data: data}}}); err != nil {
@@ -261,11 +261,11 @@ func TestSplitting(t *testing.T) {
 	for _, tc := range []struct {
 		what      string
 		elements  []string // keys
-		standing  int      // stop in the element with this number; -1 is before the first
+		standing  int      // the index of the element to block in; -1 means before the first element
 		fraction  float64
 		estimated int64
-		last      int64 // of the primary; -2 means that the split is refused
-		first     int64 // of the residual
+		last      int64 // the index of the primary's last element; -2 means that the split is rejected
+		first     int64 // the index of the residual's first element
 		out       int
 	}{
 		{"half of what is left", []string{"a", "b", "c", "d", "e", "f"}, 1, 0.5, 6, 3, 4, 4},

@@ -24,7 +24,7 @@ import (
 // token is valid. It is a minimal example of a stateful stage.
 type summing struct {
 	mu     sync.Mutex
-	copies map[string]int // token and key
+	copies map[string]int // the cached sums, by cache token and key
 }
 
 // errPoison is the error that the summing stage returns for the value "poison".
@@ -117,9 +117,9 @@ type trial struct {
 	engine  *fnengine.Engine
 	workers []*fnengine.Worker
 	start   func(id string) *fnengine.Worker
-	refuse  bool // make requests of state fail in the current attempt
+	refuse  bool // make state requests fail in the current attempt
 
-	owner   *fnengine.Worker // the worker that has all keys
+	owner   *fnengine.Worker // the worker that owns all keys
 	token   []byte
 	tokens  int
 	want    map[string]int
@@ -241,7 +241,7 @@ func (tr *trial) attempt(todo []fnengine.KV) (left []fnengine.KV) {
 		tr.t.Errorf("a bundle failed: %v", err)
 	}
 	if err != nil || how == discard {
-		tr.move() // after a failure, engines begin anew, with another token
+		tr.move() // after a failure, a portable runner restarts with a new cache token
 		return todo
 	}
 	a.Commit()

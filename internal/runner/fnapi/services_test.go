@@ -199,7 +199,7 @@ func TestPoolReplacesAWorkerWithADuplicateID(t *testing.T) {
 	}
 	first := begin()
 	engine.Describe(fnengine.Stage{ID: "copy", Transform: "t"}.Descriptor())
-	stuck := first.Begin("copy", nil) // never gets its input
+	stuck := first.Begin("copy", nil) // this bundle never receives its input
 	begin()
 	if _, err := stuck.Result(); err == nil {
 		t.Error("the first worker's bundle succeeded")
@@ -225,7 +225,7 @@ func TestPoolServesSeveralProcessesOfAPortableRunner(t *testing.T) {
 	engines := map[string]*fnengine.Engine{"one": fnengine.New(), "two": fnengine.New()}
 	ctx, stop := context.WithCancel(t.Context())
 	p := fnapi.NewPool(ctx, fnapi.Options{Handler: handler{"copy": copies}, Dial: func(ctx context.Context, at string) (net.Conn, error) {
-		if at == fnengine.Address { // for data, of which there are none
+		if at == fnengine.Address { // the data endpoint; either runner will do, because no data is sent
 			at = "one"
 		}
 		return engines[at].Dial(ctx, at)
@@ -241,7 +241,7 @@ func TestPoolServesSeveralProcessesOfAPortableRunner(t *testing.T) {
 		workers[at] = engine.Worker("1-1")
 		engine.Describe(fnengine.Stage{ID: "copy", Transform: "t"}.Descriptor())
 	}
-	if _, err := p.StopWorker(ctx, &fnpb.StopWorkerRequest{WorkerId: "1-1"}); err != nil { // of which engine?
+	if _, err := p.StopWorker(ctx, &fnpb.StopWorkerRequest{WorkerId: "1-1"}); err != nil { // ambiguous, because both runners have a worker with this ID
 		t.Error(err)
 	}
 	for at, w := range workers {

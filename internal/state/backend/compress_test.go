@@ -52,7 +52,7 @@ func countAllocations(s *backendtest.State) (bytes *int64) {
 // With compression, three times as many keys fit in memory without spilling. The keys become due in order, and their
 // memory is released.
 func TestSmallEntriesAreCompressedBeforeTheyLeaveMemory(t *testing.T) {
-	const room, keys = 9 << 20, 100_000 // two shards
+	const room, keys = 9 << 20, 100_000 // the memory budget is large enough for two shards
 	s := backendtest.New()
 	d := s.Open(room)
 	allocated := countAllocations(s)
@@ -102,7 +102,7 @@ func TestShrinkingPagesAreWrittenIncrementally(t *testing.T) {
 	if c.EvictExcess(); s.Paging.Evicted < 100_000 || backing.largest > 2<<20 {
 		t.Errorf("%d entries were evicted, with up to %d bytes per write", s.Paging.Evicted, backing.largest)
 	}
-	if key := backend.KeyOf(c.keys, 5000); key != 0 { // an error may still name such an entry
+	if key := backend.KeyOf(c.keys, 5000); key != 0 { // an error message may still ask for the key of a removed entry
 		t.Errorf("a removed entry still has the key %v", key)
 	}
 }

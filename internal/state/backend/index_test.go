@@ -66,7 +66,7 @@ func TestIndexIsAMapOfNumbers(t *testing.T) {
 		}
 		t.Repeat(map[string]func(*rapid.T){
 			"place":       place,
-			"place again": place, // often enough that indexes need their hash table
+			"place again": place, // weights insertion, so that indexes grow large enough to use a hash table
 			"place more":  place,
 			"remove": func(t *rapid.T) {
 				k := key.Draw(t, "key")
@@ -120,7 +120,7 @@ func checkIndex(t *rapid.T, index *Index[int], want *numbered, hash badHash, key
 
 // Wrong guesses from FindLikelyEntries affect only performance, so no other test would detect them.
 func TestMostIndexGuessesAreCorrect(t *testing.T) {
-	const keys = 1000 // the table is almost as full as it gets
+	const keys = 1000 // close to the hash table's maximum load
 	hash, random := make([]uint64, keys), rand.New(rand.NewPCG(1, 2))
 	var index Index[int]
 	for k := range keys {

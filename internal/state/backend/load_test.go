@@ -77,7 +77,7 @@ func TestTasksLoadTheirOwnKeyGroups(t *testing.T) {
 		v, _ = in(table).Upsert(k)
 		*v = rng.Int()
 	}
-	sparse, _ := one.windows.Window(model.Window{End: windows}) // has no keys of most tasks
+	sparse, _ := one.windows.Window(model.Window{End: windows}) // most tasks will have no keys in this window
 	v, _ := in(sparse).Upsert(1)
 	*v = 1
 	want, entries := map[string]int{}, map[string][]byte{}

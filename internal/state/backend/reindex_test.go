@@ -20,7 +20,7 @@ func TestStateWithoutAnIndexGetsOne(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		s := backendtest.New()
 		d := s.Open(1)
-		keys := openInts(d, "cells") // these do not page
+		keys := openInts(d, "cells") // this state does not spill
 		want := rapid.MapOf(rapid.IntRange(0, 100), rapid.IntRange(-50, 50)).Draw(t, "cells")
 		for k, v := range want {
 			p, _ := keys.Upsert(k)

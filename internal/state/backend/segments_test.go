@@ -140,7 +140,7 @@ func TestALargeKeyKeepsItsOrderAmongKeysThatGoIntoSegments(t *testing.T) {
 		add(1, 600)
 		add(64<<10, 1400)
 		commit(t, s)
-		add(64<<10, 4) // what the checkpoint wrote becomes a part
+		add(64<<10, 4) // the values written by the checkpoint become a separate part of the key's list
 	}
 	if add(1, 600); l.Lookup(nth(0)).HasSpilledKeys() {
 		t.Error("each new key is looked up in the spill store")

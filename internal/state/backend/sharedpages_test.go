@@ -124,7 +124,7 @@ func TestARestartDoesNotReadKeysThatAreCompressedMeanwhile(t *testing.T) {
 	}
 	l.fill(all, nth(0), keys)
 	s.Paging.Bytes = 1 << 20
-	for range 20_000 { // so it knows that the room stays free
+	for range 20_000 { // enough operations for the store to conclude that the spare memory will stay free
 		l.add(nth(1), 0)
 	}
 	for range 100 {

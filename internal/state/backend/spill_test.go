@@ -20,7 +20,7 @@ const eventTime = backend.EventTime
 type countdown struct {
 	*ints
 	d     *backend.Store
-	queue map[int]int // the keys that were paged in and are in memory, with their values
+	queue map[int]int // the keys that were loaded from the spill store and are in memory, with their values
 }
 
 func (c *countdown) DueAt(i backend.Entry) backend.DueTimes {
@@ -50,7 +50,7 @@ func TestSpilledCellsMatchAMap(t *testing.T) {
 		room := int64(rapid.IntRange(1, 3000).Draw(t, "room"))
 		c := newCountdown(t, s.Open(room))
 		want, atFreeze, durable := map[int]int{}, map[int]int{}, map[int]int{}
-		first := func() model.Timestamp { // when the first key is due that is not in memory
+		first := func() model.Timestamp { // returns the earliest due time of any spilled key
 			at := model.MaxTimestamp
 			for k, v := range want {
 				if !c.has(k) {
@@ -216,7 +216,7 @@ func TestDeletionsSurviveAFailedCheckpoint(t *testing.T) {
 		}
 		s.Freeze()
 		s.Save(t, 1<<62, false)
-		if c.Get(deleted) != nil || len(s.Durable) != 6 { // three keys, each with an entry in the index
+		if c.Get(deleted) != nil || len(s.Durable) != 6 { // three keys, plus a time index entry for each
 			t.Fatalf("the deleted key reappeared in the table or in the checkpoint, which has %d entries", len(s.Durable))
 		}
 		if c.d.Failure() != nil {

@@ -32,8 +32,8 @@ type savedModel struct {
 	d       *backend.Store
 	keys    *ints
 	windows *backend.Windows
-	now     map[string]int // the contents of the cells, by name
-	frozen  map[string]int // the contents at the freeze; nil if no checkpoint is under way
+	now     map[string]int // the current state, by entry name
+	frozen  map[string]int // the state when it was frozen; nil if no checkpoint is in progress
 	saved   map[string]int // all saved changes, applied one after another
 }
 

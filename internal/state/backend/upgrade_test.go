@@ -133,7 +133,7 @@ func TestCellsAreRewrittenWhenChanged(t *testing.T) {
 	d = saved.open()
 	again := openCounts[v3](d)
 	saved.load(t, d)
-	if u := d.Upgrades()[0]; u.Changes == nil { // some cells are still in the form of v1 and v2
+	if u := d.Upgrades()[0]; u.Changes == nil { // some entries still use the v1 and v2 encodings
 		t.Errorf("%+v", u)
 	}
 	want := map[string]v3{"a": {"", 1}, "b": {"", 2}, "c": {"", 1}, "d": {"new", 9}}

@@ -65,7 +65,7 @@ func BenchmarkCommit(b *testing.B) {
 				err = errors.Join(err, s.Commit(&Manifest{ID: s.NextID()}))
 				committed := time.Now()
 				for _, t := range tasks {
-					for some := range slices.Chunk(t, 1000) { // larger ones are not taken into the memtable
+					for some := range slices.Chunk(t, 1000) { // larger batches would bypass the memtable
 						batch := db.NewBatch()
 						for k, v := range some.Puts() {
 							err = errors.Join(err, batch.Set(k, v, nil))

@@ -85,7 +85,7 @@ func TestSinkCommitsAreRecorded(t *testing.T) {
 	l.wantCommitted(true)
 	l.commit(false)
 	l.reopen()
-	l.wantCommitted(false) // the note is of the one before
+	l.wantCommitted(false) // the commit record refers to the previous checkpoint
 	if err := l.RecordCommitted(l.Recovered().ID); err != nil {
 		t.Fatal(err)
 	}
@@ -387,7 +387,7 @@ func TestInterruptedCopyIsNotACheckpoint(t *testing.T) {
 	if err == nil {
 		err = from.CopyTo("copy")
 	}
-	if err == nil { // as before the last step of the copy
+	if err == nil { // undo the copy's final rename
 		err = l.fs.Rename("copy/checkpoints/000000000001", "copy/checkpoints/000000000001.tmp")
 	}
 	if err != nil {

@@ -25,12 +25,12 @@ type wreck struct {
 // records three crash images: one with only synced data, one with all data, and one with part of the unsynced data.
 type journey struct {
 	rand    *rand.Rand
-	luck    *rand.Rand // of crashes, which also come while Pebble compacts
+	luck    *rand.Rand // a separate generator for crash images, which are also taken during Pebble compactions
 	disk    *disk
 	store   *Store
-	state   state  // with all that was applied
-	durable point  // the last one that was committed
-	trying  *point // the one that is being committed
+	state   state  // includes all applied changes
+	durable point  // the last committed checkpoint
+	trying  *point // the checkpoint being committed, if any
 	wrecks  []wreck
 }
 

@@ -11,7 +11,7 @@ import (
 // An op is an operation that modifies a disk.
 type op struct {
 	kind string // create, link, remove, remove all, rename, mkdir, lock, write, sync
-	path string // the new one of a rename or link
+	path string // for a rename or link, the new path
 }
 
 // A disk is a crashable file system that serializes its mutating operations and calls a test hook before each one.

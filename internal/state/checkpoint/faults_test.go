@@ -19,7 +19,7 @@ type fault struct {
 	from, until int
 	err         error
 	count       int
-	first       op // that failed
+	first       op // the first operation that failed
 }
 
 func (f *fault) before(o op) error {
@@ -52,7 +52,7 @@ func endure(f *fault) error {
 	j.disk.between(func() { j.disk.before = f.before })
 	failed := 0
 	try := func() error {
-		_ = step(randomChanges(r)) // what fails is tried again
+		_ = step(randomChanges(r)) // the commit retries any changes that fail here
 		err := j.commit("")
 		if err == nil {
 			return nil
@@ -121,7 +121,7 @@ func TestAFaultOfTheDiskAnywhereIsAnErrorAndLosesNothing(t *testing.T) {
 					t.Fatalf("%d faults from operation %d on, %s of %s: %v", length, n, f.first.kind, f.first.path, err)
 				}
 				if f.first == (op{}) {
-					t.Logf("%d operations, with a fault at every %d", n, every)
+					t.Logf("%d operations, with a fault injected every %d operations", n, every)
 					return
 				}
 			}

@@ -24,7 +24,7 @@ func BenchmarkGet(b *testing.B) {
 		for range part {
 			p = append(p, r.Uint64N(n)*2)
 		}
-		err = errors.Join(err, s.Apply(p), s.ingestPending()) // not Write, whose logs would answer
+		err = errors.Join(err, s.Apply(p), s.ingestPending()) // with Write, reads would be served from the spill logs instead of the tables
 	}
 	if err = errors.Join(err, s.Commit(&Manifest{ID: s.NextID()})); err != nil {
 		b.Fatal(err)

@@ -64,7 +64,7 @@ func TestKeyCacheAgreesWithItsDatabase(t *testing.T) {
 		m := newCachedMap(t, []int{1, 1 << 10, 1 << 16}[seed%3])
 		for step := range 6000 {
 			key := cacheKey(byte(random.IntN(3)), random.IntN(300))
-			if step >= int(seed)*50 { // some keys precede the cache
+			if step >= int(seed)*50 { // write some keys before the first lookup enables the cache
 				m.get(key, false)
 				if random.IntN(2) == 0 {
 					m.get(key, true)
@@ -75,7 +75,7 @@ func TestKeyCacheAgreesWithItsDatabase(t *testing.T) {
 				end := cacheKey(key[3], 300)
 				maps.DeleteFunc(m.values, func(k string, _ []byte) bool { return k >= string(key) && k < string(end) })
 				_ = m.cache.DeleteRange(key, end)
-				m.set(key, []byte{1}) // a key that was taken must be written
+				m.set(key, []byte{1}) // a key read with take set must be written again
 			case n < 1000:
 				delete(m.values, string(key))
 				_ = m.cache.Delete(key)

@@ -15,7 +15,7 @@ import (
 	"github.com/millrace/millrace/internal/testutil/thorough"
 )
 
-var ordeals = flag.Int("ordeals", 6, "how many seeds the test of paging on a failing disk takes")
+var ordeals = flag.Int("ordeals", 6, "the number of seeds for the test of spilling to a failing disk")
 
 // A halvingDisk writes the first half of the data when a log write fails, as a real disk may when it fills up.
 type halvingDisk struct{ *disk }
@@ -129,13 +129,13 @@ func (o *ordeal) step() {
 	}
 	o.disk.between(func() { o.disk.before = f.before })
 	defer o.disk.between(func() { o.disk.before = nil })
-	if o.IntN(10) == 0 && o.store.live != nil { // as after an error of Pebble's own
+	if o.IntN(10) == 0 && o.store.live != nil { // simulate an internal Pebble error
 		o.store.live.failed.Store(true)
 	}
 	var err error
 	switch o.IntN(6) {
 	case 0:
-		_ = o.hand(o.store.Apply, o.next(true)) // Commit tries again what fails
+		_ = o.hand(o.store.Apply, o.next(true)) // Commit retries a failed Apply
 		err = o.commit()
 	case 1:
 		err = o.scanAll(1 + o.IntN(3))
@@ -218,7 +218,7 @@ func TestCheckpointsThatFailLeaveNoCopiesOfTheLogs(t *testing.T) {
 	}
 	tables := 0
 	d.between(func() {
-		d.before = func(o op) error { // there is room for one of the two tables
+		d.before = func(o op) error { // the disk has space for only one of the two tables
 			if o.kind == "create" && strings.HasSuffix(o.path, ".sst") {
 				if tables++; tables == 2 {
 					return syscall.ENOSPC

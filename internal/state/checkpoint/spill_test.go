@@ -31,7 +31,7 @@ type pager struct {
 	want, durable state
 }
 
-const pagedKeys = 150 // of each cell
+const pagedKeys = 150 // the number of keys in each state
 
 // newPager opens a store with a small budget, so that buckets overflow, sorted runs are written, and logs are
 // compacted.
@@ -154,7 +154,7 @@ func TestSpilledCellsReadLikeAMap(t *testing.T) {
 				p.must(p.commit())
 			case 1, 2:
 				p.must(errors.Join(p.store.Apply(p.changes()), p.commit()))
-			case 3: // what was written since the checkpoint is lost
+			case 3: // a restart loses all writes since the last checkpoint
 				p.must(p.store.Close())
 				p.open()
 			case 4:
@@ -163,7 +163,7 @@ func TestSpilledCellsReadLikeAMap(t *testing.T) {
 				p.must(p.store.Write(p.takeSome()))
 			case 8:
 				p.must(errors.Join(p.store.Apply(p.takeSome()), p.commit()))
-			case 5: // as after an error of Pebble's own
+			case 5: // simulate an internal Pebble error
 				p.store.live.failed.Store(true)
 				fallthrough
 			default:
@@ -253,7 +253,7 @@ func TestRepeatedlyEvictedKeysDoNotFillTheDisk(t *testing.T) {
 	if small("evictions"); s.tables > 0 {
 		t.Errorf("%d tables", s.tables)
 	}
-	for range 10 { // the keys are in memory again, and nothing leaves it any more
+	for range 10 { // simulate keys that are back in memory and are never evicted again
 		if err := errors.Join(s.Apply(c), s.Commit(&Manifest{ID: s.NextID()})); err != nil {
 			t.Fatal(err)
 		}

@@ -46,7 +46,7 @@ func TestGetSeesWhatWasWritten(t *testing.T) {
 					t.Fatal(err)
 				}
 				want = maps.Clone(durable)
-			case 2: // as after an error of Pebble's own
+			case 2: // simulate an internal Pebble error
 				s.live.failed.Store(true)
 				if err := s.Write(changes{}); err != nil {
 					t.Fatal(err)

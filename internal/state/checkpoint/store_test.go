@@ -19,7 +19,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"pgregory.net/rapid"
 
-	_ "github.com/millrace/millrace/internal/testutil/ballast" // fewer collections
+	_ "github.com/millrace/millrace/internal/testutil/ballast" // reduces GC frequency
 	"github.com/millrace/millrace/internal/testutil/thorough"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/sink"
@@ -430,7 +430,7 @@ func TestMain(m *testing.M) {
 			fmt.Fprintln(os.Stderr, err)
 			os.Exit(1)
 		}
-		os.Exit(0) // without Close
+		os.Exit(0) // exit without closing the store
 	}
 	os.Exit(m.Run())
 }
@@ -471,7 +471,7 @@ func TestStateDirectoryIsExclusive(t *testing.T) {
 	if want := fmt.Sprintf("state directory %s: the directory is in use by process %d on ", dir, holder.Process.Pid); !errors.Is(err, ErrLocked) || !strings.HasPrefix(err.Error(), want) {
 		t.Errorf("got %v, want %s", err, want)
 	}
-	_ = in.Close() // so that it ends soon
+	_ = in.Close() // makes the child process exit soon
 	s, err := Open(vfs.Default, dir, Options{KeyGroups: 8, Logger: quiet, Wait: time.Minute})
 	if werr := holder.Wait(); werr != nil {
 		t.Fatal(werr)

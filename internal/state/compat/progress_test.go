@@ -18,7 +18,7 @@ func TestTasksResumeFromTheirOwnWatermarks(t *testing.T) {
 	}{
 		{two, 0, 2, 25, 25},
 		{two, 1, 2, 11, 11},
-		{two, 0, 1, 11, 25}, // its windows up to 25 fire at once
+		{two, 0, 1, 11, 25}, // the single task immediately fires its windows that end by 25
 		{two, 1, 4, 25, 25},
 		{two, 2, 4, 11, 11},
 		{checkpoint.Stage{Watermark: 11}, 1, 2, 11, 11},

@@ -12,7 +12,7 @@ func TestNamesInACheckpointAreReplacedByTheirSuccessors(t *testing.T) {
 		name      string
 		there     []string
 		renamings []model.Renaming
-		want      map[string]string // of those that change
+		want      map[string]string // the new names, by old name; unchanged names are omitted
 	}{
 		{"a transform", []string{"count", "counts", "Read"}, []model.Renaming{{Name: "tally", Was: []string{"count"}}}, map[string]string{"count": "tally"}},
 		{"something that it is made of", []string{"orders/left", "orders/right", "orders2/left"}, []model.Renaming{{Name: "sales", Was: []string{"orders"}, Composite: true}},

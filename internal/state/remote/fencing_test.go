@@ -95,7 +95,7 @@ func TestReplacedOwnerIsFenced(t *testing.T) {
 			over = first.shipper(own, 1)
 			r, id, err := restored(t, own, "", over)
 			if err != nil {
-				return // nothing was shipped yet
+				return // nothing has been uploaded yet
 			}
 			r.saved[id] = maps.Clone(r.now)
 			owned = r.checkpoint("", some(3, 77))
@@ -230,11 +230,11 @@ func TestUploadMatchesTheLocalCheckpoint(t *testing.T) {
 		})
 		faults = 0
 		id := m.checkpoint("", nil)
-		for range 3 { // a claim may be gone, or have failed
+		for range 3 { // retry, because an earlier claim on the prefix may be missing or may have failed
 			if err := m.ship(s, id); err == nil {
 				break
 			} else if remote.IsPermanent(err) && shipped == 0 {
-				return // taken over in vain
+				return // fenced by a takeover that found nothing to restore
 			}
 		}
 		m.wantState(b.seen(), id)

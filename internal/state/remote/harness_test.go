@@ -19,7 +19,7 @@ import (
 
 	"github.com/millrace/millrace/internal/state/checkpoint"
 	"github.com/millrace/millrace/internal/state/remote"
-	_ "github.com/millrace/millrace/internal/testutil/ballast" // fewer collections
+	_ "github.com/millrace/millrace/internal/testutil/ballast" // reduces GC frequency
 	"github.com/millrace/millrace/model/sink"
 	"github.com/millrace/millrace/objectstore"
 	"github.com/millrace/millrace/objectstore/blobs"

@@ -30,7 +30,7 @@ func TestASavepointThatCannotBeReadStays(t *testing.T) {
 	whole := b.content(t, list)
 	for _, hurt := range []func(){
 		func() { refuse(b, savepoint) },
-		func() { b.replace(t, list, []byte("<html>Log in first</html>")) }, // as a proxy answers
+		func() { b.replace(t, list, []byte("<html>Log in first</html>")) }, // simulates a proxy's response
 	} {
 		hurt()
 		for i := range 3 {

@@ -137,7 +137,7 @@ func TestInterruptedCommitInABucket(t *testing.T) {
 		t.Errorf("after %d copies, the bucket has %q", store.copies.Load(), got)
 	}
 
-	check(t, b.Delete(t.Context(), "out")) // as a reader does
+	check(t, b.Delete(t.Context(), "out")) // simulates a consumer that deletes the output
 	fails("prepared, and not found now", true)
 }
 
@@ -149,7 +149,7 @@ func TestOverwritingAndSweepingABucket(t *testing.T) {
 		byTurns(t, w, keys, keys)
 		check(t, s.Commit(t.Context(), prepare(t, w)))
 		byTurns(t, w, 2, 1)
-		prepare(t, w) // and the process dies
+		prepare(t, w) // simulates a crash before the commit
 		if n, err := s.Sweep(t.Context(), "0123456789abcdef"); n != 2 || err != nil {
 			t.Errorf("%d files were swept: %v", n, err)
 		}

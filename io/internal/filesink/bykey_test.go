@@ -246,7 +246,7 @@ func TestFilesEndAtASize(t *testing.T) {
 			byTurns(t, w, 1, rounds)
 			check(t, s.Commit(t.Context(), prepare(t, w)))
 		}
-		byTurns(t, w, 1, 5) // never prepared
+		byTurns(t, w, 1, 5) // these records are never prepared
 		check(t, w.Close())
 		want := map[string]string{
 			in + "out": "h\n0 0\n0 1\n", in + "out-part-00000_00001": "h\n0 2\n0 3\n", in + "out-part-00000_00002": "h\n0 4\n",

@@ -56,7 +56,7 @@ func TestASourceFindsWhatAWildcardFinds(t *testing.T) {
 		{"./data//*.txt", here + "/data/a.txt", true},
 		{here + "/data/*.txt", "data/a.txt", true},
 		{"data/*.txt", "out/a.txt", false},
-		{"data/a.txt", "data/a.txt", false}, // it may be replaced
+		{"data/a.txt", "data/a.txt", false}, // no match without a wildcard, because the user may intend to replace the file
 		{`data/\[a].txt`, "data/[a].txt", false},
 	} {
 		if got := (&Files{Pattern: c.pattern}).Finds(c.file); got != c.want {

@@ -32,7 +32,7 @@ func TestASASLFileUsesTheCredentialsOfAProfile(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, message, err := mechanism.Authenticate(t.Context(), "b-1.test.kafka.eu-west-1.amazonaws.com:9098") // only signs
+	_, message, err := mechanism.Authenticate(t.Context(), "b-1.test.kafka.eu-west-1.amazonaws.com:9098") // only signs a request, without connecting
 	for _, want := range []string{"TESTKEY/", "/eu-west-1/kafka-cluster/", "testtoken"} {
 		if err != nil || !strings.Contains(string(message), want) {
 			t.Errorf("the message lacks %q: %s, %v", want, message, err)

@@ -20,7 +20,7 @@ func TestTasksShareNoCacheLine(t *testing.T) {
 			_ = s[0]
 		})
 	}
-	for _, size := range sizeClasses[1:] { // smaller ones share a place of 16 bytes
+	for _, size := range sizeClasses[1:] { // Go packs smaller objects into shared 16-byte blocks
 		check(fmt.Sprintf("%d bytes", size), func() unsafe.Pointer { return unsafe.Pointer(unsafe.SliceData(make([]byte, size))) })
 	}
 	check("a counter", func() unsafe.Pointer { return unsafe.Pointer(new(int64)) })

@@ -27,7 +27,7 @@ func (r Report) String() string {
 			fmt.Fprintf(&b, ", %d of %s idle", n, plural.Format(len(s.Splits), "split"))
 		}
 		switch {
-		case s.Watermark == 0, r.Member != nil && s.Watermark <= model.MinTimestamp && len(s.Splits) == 0: // unknown, or read by another worker
+		case s.Watermark == 0, r.Member != nil && s.Watermark <= model.MinTimestamp && len(s.Splits) == 0: // the watermark is unknown, or another worker reads the source
 		case s.Watermark <= model.MinTimestamp:
 			b.WriteString(", watermark has not moved")
 		case s.Watermark < model.MaxTimestamp:

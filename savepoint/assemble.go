@@ -79,7 +79,7 @@ func (t Target) manifestWithBuiltState(built *inspect.Checkpoint) (*checkpoint.M
 	now := states[0].Transform
 	i := slices.IndexFunc(m.Transforms, func(was checkpoint.Transform) bool { return was.Name == t.Transform })
 	if i < 0 {
-		now.Marks, now.Inputs = nil, nil // they describe the pipeline of the build function
+		now.Marks, now.Inputs = nil, nil // clear the lineage fields, which describe the build function's pipeline
 		m.Transforms, m.Stages = append(slices.Clip(m.Transforms), now), append(slices.Clip(m.Stages), stage)
 		return m, nil
 	}

@@ -46,7 +46,7 @@ func (w *spoolWriter[T]) Write(_ context.Context, v *T, m *model.Meta) (err erro
 		return err
 	}
 	w.header = binary.AppendUvarint(binary.AppendVarint(w.header[:0], int64(m.Timestamp)), uint64(len(w.value)))
-	_, _ = w.buffer.Write(w.header) // an error is sticky
+	_, _ = w.buffer.Write(w.header) // the next Write returns the same error
 	_, err = w.buffer.Write(w.value)
 	return err
 }
@@ -121,7 +121,7 @@ func (s *spoolSource[T]) Watermark() model.Timestamp {
 }
 
 func (s *spoolSource[T]) Read(_ context.Context, limit int, emit func(*T, model.Timestamp)) (source.Status, error) {
-	if s.ended { // the pause after the previous Read has sent the watermark
+	if s.ended { // the final watermark was sent during the pause after the previous Read
 		if !s.stopped {
 			close(s.read)
 		}

@@ -98,7 +98,7 @@ func (t Target) watermark() (model.Timestamp, error) {
 }
 
 func (s *stateSink[T]) Open(_ context.Context, shard sink.Shard) (sink.Writer[T], error) {
-	if shard.Owner != "" { // every checkpoint would commit a part of the input
+	if shard.Owner != "" { // with checkpoints enabled, each checkpoint would commit only part of the input
 		return nil, errors.New("savepoint.Write cannot run with checkpoints; run this pipeline on the direct runner without -state-dir")
 	}
 	for _, n := range s.pipeline.Nodes() {

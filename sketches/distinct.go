@@ -57,7 +57,7 @@ func (distinct[T]) Merge(a, b Registers) Registers {
 		return Registers{b.s.Clone()}
 	}
 	if err := a.s.Merge(b.s); err != nil {
-		panic(err) // both have the same precision
+		panic(err) // unreachable: both sketches have the same precision
 	}
 	return a
 }

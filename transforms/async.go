@@ -125,7 +125,7 @@ func (m resultCountError) Error() string {
 func addAsync[T, U any](c model.PCollection[T], kind string, calls Calls, n int, missing bool, fn func(context.Context, []T) ([]U, error), opts []model.Option) model.PCollection[U] {
 	asked, opts := model.PartRequests[deadLetterRequest](opts)
 	if len(asked) > 0 {
-		kind += "WithDeadLetters" // stored in checkpoints
+		kind += "WithDeadLetters" // checkpoints store this name, so it must not change
 	}
 	d := asyncDefinition(c, kind, calls, n, missing, opts)
 	d.Spec = asyncSpec[T, U]{calls, n, fn}

@@ -62,7 +62,7 @@ type asyncCall struct {
 	origins  []int           // origin of each element; see engine.Op.Origin
 	hold     model.Timestamp // lowest watermark hold of the elements
 	tried    int             // attempts of this call
-	attempts int             // tried, plus the attempts of the failed batch that this call was split from
+	attempts int             // like tried, but including the attempts of the failed batch that this call was split from
 	stop     func() bool     // cancels the backoff timer
 	err      error
 	done     bool
@@ -102,7 +102,7 @@ func newAsync[T, U any](op *engine.Op, calls Calls, n int, impl asyncFunction[T,
 		list := into.(*[]asyncElement[T])
 		*list = append(*list, asyncElement[T]{*m, elements.(*asyncBatch[T, U]).in[i]})
 	}
-	resume := op.WithPoisonFilter(engine.Emit[T](take)).(engine.Emit[T]) // restored elements bypass the input's poison filter
+	resume := op.WithPoisonFilter(engine.Emit[T](take)).(engine.Emit[T]) // filter poison elements here, because restored elements bypass the input's filter
 	a.take = func(from any) {
 		list := *from.(*[]asyncElement[T])
 		for i := range list {
@@ -176,7 +176,7 @@ func (a *asyncCalls) recordElementMeta(q *asyncCall, m *model.Meta) {
 	a.setBusy(true)
 	q.metas, q.origins = append(q.metas, *m), append(q.origins, a.op.Origin())
 	q.hold = min(q.hold, max(m.Timestamp, a.op.InputWatermark()))
-	for n := len(a.minHolds); n > 0 && a.minHolds[n-1].hold >= q.hold; n-- { // q itself may be the last
+	for n := len(a.minHolds); n > 0 && a.minHolds[n-1].hold >= q.hold; n-- { // this also removes q itself if it is the last entry
 		a.minHolds = a.minHolds[:n-1]
 	}
 	a.minHolds = append(a.minHolds, q)

@@ -109,7 +109,7 @@ func (b batches[K, V]) emit(f *Firing[K], out Output[model.KV[K, []V]]) error {
 		batch = batch[:last:last]
 	}
 	at := max(f.Timestamp, latest)
-	uncounted := b.limits.Bytes > 0 && size.Bytes == 0 // restored from a job without a byte limit
+	uncounted := b.limits.Bytes > 0 && size.Bytes == 0 // the batch was restored from a job without a byte limit
 	if uncounted || !b.isWithinLimits(len(batch), size.Bytes) {
 		first, bytes := 0, 0
 		for i := range batch {
@@ -143,7 +143,7 @@ type batchLimiter struct {
 // A batchSize tracks the encoded size of a batch.
 type batchSize struct {
 	Bytes int
-	Waits bool // the due timer is set
+	Waits bool // the processing-time timer that emits the batch is set
 	// Over reports that the last value added does not fit in the batch. The At field is that value's timestamp, and the
 	// Last field is its encoded size.
 	Over bool
@@ -185,7 +185,7 @@ func (b *batchLimiter) isWithinLimits(n, bytes int) bool {
 func (b *batchLimiter) recordValue(s state.Scope, w model.Window, at model.Timestamp, n, bytes int) {
 	latest, waiting := b.latest.Lookup(s)
 	size := b.size.Get(s)
-	uncounted := size.Bytes == 0 && bytes > 0 // restored from a job without a byte limit
+	uncounted := size.Bytes == 0 && bytes > 0 // the batch was restored from a job without a byte limit
 	if waiting && b.limits.Bytes > 0 && (uncounted || size.Bytes+bytes > b.limits.Bytes) {
 		size.Over, size.At, size.Last = true, at, bytes
 		b.size.Set(s, size)
@@ -194,7 +194,7 @@ func (b *batchLimiter) recordValue(s state.Scope, w model.Window, at model.Times
 	}
 	before := size
 	if size.Bytes += bytes; b.limits.Bytes == 0 {
-		size.Bytes = 0 // forces a recount if an upgrade restores the limit
+		size.Bytes = 0 // forces a recount if a later upgrade adds a byte limit
 	}
 	if b.limits.Wait > 0 && !size.Waits { // a restored batch may have no timer yet
 		size.Waits = true

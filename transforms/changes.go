@@ -243,7 +243,7 @@ func (p *changeMatcher) matchPairs(olds, nows int) {
 		rows[r] = append(rows[r], i)
 	}
 	replaces := make([]int, nows)  // index of the replaced element, or -1
-	replaced := make([]bool, olds) // not derivable from the rows map, where keys with a NaN never match
+	replaced := make([]bool, olds) // cannot be derived from the rows map, because lookups of keys with a NaN always fail
 	for i := range nows {
 		replaces[i] = -1
 		if r := changedRowIDOf(p.now(i)); !said[i] && len(rows[r]) > 0 {

@@ -100,7 +100,7 @@ func (o *combineOver[K, V, A, O]) calls(op *engine.Op, s state.Scope, next engin
 				t.applyLateElement(k, at, watermark, e)
 			default:
 				drop(at, model.KV[K, V]{Key: e.Key, Value: e.Value})
-				known = true // no state to store
+				known = true // skip storing state for a dropped element
 			}
 			if !known {
 				o.keys.Set(s, k)

@@ -25,7 +25,7 @@ func (t *combineOverTask[K, V, A, O]) applyLateElement(k *overKey[V, A, O], at, 
 		}
 	}
 	k.Results[own] = overResult[O]{1, t.now[own-first]}
-	t.emit(&k.Elements[own], &k.Results[own], false) // last, so that Changes pairs each retraction with its correction
+	t.emit(&k.Elements[own], &k.Results[own], false) // emit the new result last, so that Changes pairs each retraction with its correction
 	t.op.EndUpdate()
 	clear(t.now)
 	if own == len(k.Elements)-1 {
@@ -54,5 +54,5 @@ func (t *combineOverTask[K, V, A, O]) recomputeResults(k *overKey[V, A, O], firs
 			t.now = append(t.now, now)
 		}
 	}
-	k.Fold = foldedKey[V, A]{} // the accumulator now covers an earlier frame
+	k.Fold = foldedKey[V, A]{} // discard the accumulator, which now covers an earlier range of elements
 }

@@ -116,7 +116,7 @@ func tryMapDeadLetters[T, U any](c model.PCollection[T], requests []deadLetterRe
 	}
 	p := c.Pipeline()
 	n := addWithDeadLetters(p, model.Definition{
-		Kind:    "TryMapWithDeadLetters", // stored in checkpoints
+		Kind:    "TryMapWithDeadLetters", // checkpoints store this name, so it must not change
 		Class:   model.Fused,
 		Spec:    deadLetterSpec[T, U]{attempts, fn},
 		Inputs:  inputList(c),

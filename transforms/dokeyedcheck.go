@@ -24,7 +24,7 @@ func checkKeyed[K comparable, V, U any](c model.PCollection[model.KV[K, V]], fn 
 // keyedDoFnTypes holds the reflected types of a KeyedDoFn.
 type keyedDoFnTypes struct {
 	key, value, firing, output reflect.Type
-	timer, expiry, instancer   reflect.Type // its optional interfaces
+	timer, expiry, instancer   reflect.Type // the optional interfaces that a KeyedDoFn may implement
 }
 
 //go:noinline

@@ -25,7 +25,7 @@ const (
 
 	exactBits        = 12
 	exactMinExponent = -1074   // the exponent of the smallest float
-	exactCarry       = 1 << 20 // the limit of a count's low word; a float32 is exact up to 1<<24
+	exactCarry       = 1 << 20 // limit of a count's low word; below 1<<24, up to which a float32 is exact
 )
 
 // floatSum is the combiner of Sum for floats. It implements engine.Retractor instead of [model.Inverter].
@@ -265,7 +265,7 @@ func exactMean[N Number](of *[]N) float64 {
 }
 
 func divideToFloat64(total *big.Float, n int64) float64 {
-	precision := total.Prec() + 128 // enough to round only once: no quotient is closer to a tie
+	precision := total.Prec() + 128 // the extra bits prevent double rounding in the conversion to float64
 	f, _ := new(big.Float).SetPrec(precision).Quo(total, new(big.Float).SetInt64(n)).Float64()
 	return f
 }

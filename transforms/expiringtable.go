@@ -66,7 +66,7 @@ func (t expiringTable[K, V]) calls(op *engine.Op, s state.Scope, next engine.Emi
 				old.Pane = noRow
 			case now.At < old.At:
 				return nil
-			case now.At >= old.At.Add(t.after): // expired by the new value's timestamp, ahead of the watermark
+			case now.At >= old.At.Add(t.after): // the old row expired before the new value's timestamp, though the watermark lags
 				replace(e.Key, old, tableRow[V]{Said: old.At.Add(t.after), Pane: noRow})
 				old, some = tableRow[V]{Pane: noRow}, false
 			}

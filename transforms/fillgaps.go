@@ -181,7 +181,7 @@ func (g *fillGaps[K, V]) scheduleNextPoint(s state.Scope, last, after model.Time
 	if g.between != nil {
 		fires, until = until+1, until-1
 	}
-	if at <= after || at > until || fires >= model.EndOfGlobalWindow { // at <= after on overflow
+	if at <= after || at > until || fires >= model.EndOfGlobalWindow { // at <= after means that the timestamp overflowed
 		g.last.Clear(s)
 		g.point.Clear(s)
 		return

@@ -20,7 +20,7 @@ type reference[F comparable, A any] struct {
 type referral[K comparable, B any] struct {
 	Right Change[B]
 	From  K
-	Refer int // +1 if a row of From subscribes, -1 if one unsubscribes
+	Refer int // +1 if a row of the left key From subscribes, -1 if it unsubscribes
 }
 
 // rightRows holds the current rows of a right-table key. It is sent to each left-table key that subscribes to that key.

@@ -25,7 +25,7 @@ func CoGroup[K comparable, A, B, R any](a model.PCollection[model.KV[K, A]], b m
 // A joinConfig describes the transform that calls coGroup.
 type joinConfig struct {
 	kind  string
-	pairs bool    // whether it pairs the values of a key
+	pairs bool    // the transform is a join, which pairs the two inputs' values by key
 	outer [2]bool // per input, whether unmatched values produce results
 }
 

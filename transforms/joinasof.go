@@ -162,7 +162,7 @@ func (j *asOf[A, B]) processLeft(s state.Scope, at, watermark model.Timestamp, a
 		return false
 	}
 	if first, ok := j.waiting.Earliest(s); !ok || at < first {
-		j.setJoinTimer(s, at) // for a late element, due fires at once
+		j.setJoinTimer(s, at) // for a late element, the timer fires at once
 	}
 	j.waiting.Add(s, at, a)
 	return true
@@ -293,7 +293,7 @@ func (j *asOf[A, B]) joinWaitingBefore(s state.Scope, before model.Timestamp, li
 	last := model.MinTimestamp
 	var valid B
 	found := false
-	changes := model.MinTimestamp // earlier elements reuse the previous element's version
+	changes := model.MinTimestamp // the version found last remains valid until this time
 	for at, a := range j.waiting.Range(s, model.MinTimestamp, before) {
 		if limit--; limit < 0 && at > last {
 			before = at

@@ -174,7 +174,7 @@ func lateElementDropper[K comparable, V any](op *engine.Op, outs [][]any) func(a
 		}
 	}
 	return func(at model.Timestamp, kv model.KV[K, V]) {
-		op.Counts.OnTime-- // it was counted as on time, because the global window has not ended
+		op.Counts.OnTime-- // the element was counted as on time, because the global window has not ended
 		op.Counts.Dropped++
 		op.TraceDropped()
 		if op.NeedsDroppedSample() {

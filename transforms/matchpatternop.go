@@ -157,7 +157,7 @@ func (p *patternSteps) setTimer(s state.Scope, progress state.Value[patternState
 		if st.Pattern == p.id && p.deadline(&st) <= at {
 			return
 		}
-		if st.Pattern != p.id && st.Pattern != 0 { // invalidate the state for the old pattern too, in case of a rollback
+		if st.Pattern != p.id && st.Pattern != 0 { // invalidate the state, so that a rollback to the old pattern does not reuse it
 			st.Pattern = 0
 			progress.Set(s, st)
 		}

@@ -90,7 +90,7 @@ type singleTaskRouter struct {
 func (g *singleTaskRouter) key(key []byte) string {
 	for n := uint64(0); ; n++ {
 		g.with = append(binary.AppendUvarint(g.with[:0], n), key...)
-		k := unsafe.String(&g.with[0], len(g.with)) // no copy: a hundred numbers are tried on average
+		k := unsafe.String(&g.with[0], len(g.with)) // avoid a copy, because the loop tries about a hundred prefixes per key
 		if backend.KeyGroup(g.hash(&k), backend.DefaultKeyGroups) == 0 {
 			return string(g.with)
 		}
@@ -190,7 +190,7 @@ type remainingRowEmitter struct {
 // that differ only in their timestamps.
 type moreRows struct {
 	N    int
-	Last writtenRow // metadata of the last such row; its Row field is empty
+	Last writtenRow // metadata of the last counted row; its Row field is empty
 }
 
 // maxOrderedRows is the number of rows per key that are kept in order. A key with more rows is unlikely to be a
@@ -278,7 +278,7 @@ func (r remainingRowEmitter) findReplacedRow(s state.Scope, rows []writtenRow, o
 		}
 	}
 	i := findMostSimilarRow(all, old, samePane)
-	if i < 0 { // a changelog omits updates to an equal value, so the stored row may be from an earlier pane
+	if i < 0 { // the stored row may be from an earlier pane, because a changelog omits no-op updates
 		i = findMostSimilarRow(all, old, func(row, old *writtenRow) bool { return row.At < old.At && row.Pane.Index < old.Pane.Index })
 	}
 	if i >= len(rows) {

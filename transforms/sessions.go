@@ -139,10 +139,10 @@ func (g *sessions[K, V]) calls(_ *engine.Op, s state.Scope, next engine.Emit[mod
 // earliest timestamp among the values that were already buffered.
 func (g *sessions[K, V]) recordValue(s state.Scope, reached, start, at model.Timestamp, ends bool) {
 	switch first := g.first.Get(s); {
-	case at > first.At && (first.Final || at >= first.At.Add(g.gap)): // in a later session
+	case at > first.At && (first.Final || at >= first.At.Add(g.gap)): // the value is in a later session
 	case at > first.At, ends:
 		g.scheduleSessionEnd(s, reached, g.findSessionEnd(s, at))
-	case at.Add(g.gap) <= start: // in a session before the others
+	case at.Add(g.gap) <= start: // the value starts a session before all pending sessions
 		g.scheduleSessionEnd(s, reached, sessionEnd{At: at})
 	}
 }
@@ -168,7 +168,7 @@ func (g *sessions[K, V]) scheduleSessionEnd(s state.Scope, reached model.Timesta
 	if end.Final {
 		over = end.At + 1
 	}
-	over = min(max(over, reached+1), model.EndOfGlobalWindow-1) // the input has ended by then
+	over = min(max(over, reached+1), model.EndOfGlobalWindow-1) // by the end of the global window, the input has ended
 	g.first.Set(s, end)
 	g.over.SetWithOutput(s, over, max(over-1, end.At)) // a value may have the maximum timestamp
 }

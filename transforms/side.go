@@ -48,18 +48,19 @@ import (
 //
 //   - If the collection does not come from an aggregation, a window contains its latest pane: all elements if
 //     Accumulating, only the new ones if Discarding.
-//   - If it comes from an aggregation, each pane belongs to one key. In a map or multimap, a pane replaces only the
-//     earlier panes of its key, so keep the aggregation's keys. An iterable cannot identify the elements that a pane
-//     replaces, nor can a singleton unless it comes from [CombineGlobally]; both are construction errors unless the
-//     panes are Retracting.
-//   - In a changelog from [Changes], each change replaces the value of its key in a map, or the value of a
-//     singleton, whose table should therefore have one row. A multimap is a construction error. Prefer the table
-//     itself, which also reflects deletions.
-//   - Downstream of a [Reshuffle], or [Async] with Calls.Unordered, a changelog may be reordered, so the highest
-//     pane index wins. Pane indexes restart at 0 when a row is deleted and reinserted, so a map may keep the old
-//     row. Use the table itself here too.
-//   - A retraction removes its element atomically with the arrival of the replacement, or immediately if there is
-//     none.
+//   - If the collection comes from an aggregation, each pane belongs to one key. In a map or multimap, a pane
+//     replaces only the earlier panes of its key, so do not change the keys after the aggregation. An iterable
+//     cannot identify the elements that a pane replaces, so it is a construction error unless the panes are
+//     Retracting. The same applies to a singleton that does not come from [CombineGlobally].
+//   - If the collection is a changelog from [Changes], each change replaces the value of its key in a map. In a
+//     singleton, each change replaces the only value, so the table should have one row. A multimap is a
+//     construction error. Prefer the table to its changelog as a side input, because the table also reflects
+//     deletions.
+//   - Downstream of a [Reshuffle], or [Async] with Calls.Unordered, a changelog may be reordered, so the change with
+//     the highest pane index wins. Pane indexes restart at 0 when a row is deleted and reinserted, so a map may keep
+//     the old row. To avoid this, use the table as the side input.
+//   - A retracted element is removed atomically with the arrival of its replacement, or immediately if it has no
+//     replacement.
 //
 // # Cost
 //
@@ -220,7 +221,7 @@ func newSideCollection(c model.Input, kind string, err error, element reflect.Ty
 	if !w.Grouped && normalizeStrategy(w.Strategy).Trigger != nil {
 		in.Whole = true
 	} else if w.Retractions {
-		in.Encode, in.Empty = encode, kind != "AsSingleton" && emitsImmediately(c.Collection()) // a singleton fails without a row
+		in.Encode, in.Empty = encode, kind != "AsSingleton" && emitsImmediately(c.Collection()) // a singleton cannot be empty: reading it would fail
 	}
 	in.Keyed, in.Single, in.Appends = kind == "AsMap" || kind == "AsMultimap", kind == "AsMap", kind == "AsIterable"
 	in.Log = isChangelog(w)
@@ -266,7 +267,7 @@ func mayBeReordered(c *model.Collection) bool {
 	if n.Class == model.Fused {
 		return slices.ContainsFunc(n.Inputs, mayBeReordered)
 	}
-	return mayBeReordered(n.Inputs[0]) // the others may be side inputs
+	return mayBeReordered(n.Inputs[0]) // the remaining inputs may be side inputs
 }
 
 // rejectChangelog returns an error if c derives from a table's changelog without a stateful transform in between.

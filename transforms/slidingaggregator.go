@@ -20,7 +20,7 @@ type slidingAggregator[V, A, O any] struct {
 	keeps   accumulatorMode         // kind of accumulator stored per key, if any
 	now     *V                      // input of the combiner, for error messages
 	end     int                     // index after the last element of the range
-	newer   int                     // the index of the first of the newer elements
+	newer   int                     // index of the first element in the newer part of the range
 	older   []A
 }
 

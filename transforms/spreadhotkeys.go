@@ -108,7 +108,7 @@ func checkTransformsAfterSpread(key any, c model.Input, reportsUnmatched bool) e
 		return nil
 	}
 	var moves, drops *model.Node
-	split := false // elements dropped from one input of a Flatten may be in another
+	split := false // true upstream of a Flatten, where another input may still supply dropped elements
 	for n := c.Collection().Producer; len(n.Inputs) > 0; n = n.Inputs[0].Producer {
 		switch t := n.Traits; {
 		case t.PartsKeys && moves != nil:

@@ -82,7 +82,7 @@ func (t upsertTable[K, V]) calls(op *engine.Op, s state.Scope, next engine.Emit[
 				return nil
 			}
 			if e.Value == nil {
-				setOrClearTimer(t.forgets, s, forgets) // fires at once if the deletion is too late itself
+				setOrClearTimer(t.forgets, s, forgets) // fires at once if the deletion is beyond the allowed lateness
 			} else {
 				v := *e.Value // copy, because the pointee may change
 				now.Pane, now.Value = old.Pane+1, &v

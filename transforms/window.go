@@ -90,7 +90,7 @@ func checkWindowedTable(c model.Input, s model.WindowingStrategy) error {
 	}
 	for rows := c.Collection(); rows.Windowing.TakenBack == from; rows = rows.Producer.Inputs[0] {
 		switch traits := rows.Producer.Traits; {
-		case traits.Retimes: // rows may have stable timestamps
+		case traits.Retimes: // the reassigned timestamps may stay the same when a row is updated
 			return nil
 		case traits.AwaitsTime: // a CombineOver, whose output is not a table
 			return fmt.Errorf("late elements correct the results in the input (created at %v), and a closed window would keep the stale ones; set Lateness to at least that of transforms.Preceding, or remove the latter if late elements may be dropped", from.Site)

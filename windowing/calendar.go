@@ -231,7 +231,7 @@ func (c *calendarWindowCache) startInstant(y int, m time.Month, d int) time.Time
 	shown := time.Date(y, m, d, 0, 0, 0, 0, time.UTC).Add(c.offset) // the local time, expressed in UTC
 	for t := shown.Add(-48 * time.Hour).In(c.zone); ; {             // start early enough for every zone
 		from, to := t.ZoneBounds()
-		if !to.IsZero() && !to.After(t) { // ZoneBounds can return this on the last day of a leap year
+		if !to.IsZero() && !to.After(t) { // on the last day of a leap year, ZoneBounds can return an end that is not after t
 			to = t.Add(24 * time.Hour)
 		}
 		_, east := t.Zone()

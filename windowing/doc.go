@@ -35,7 +35,7 @@ func clampTimestamp(t model.Timestamp) model.Timestamp {
 // timeSinceBoundary returns the time from the last window boundary to t. Boundaries are at the given offset plus each
 // multiple of the given period.
 func timeSinceBoundary(t, every, offset model.Timestamp) model.Timestamp {
-	r := (t%every - offset%every) % every // neither of the two differences overflows
+	r := (t%every - offset%every) % every // reduce t and offset first, so that the subtraction cannot overflow
 	if r < 0 {
 		r += every
 	}

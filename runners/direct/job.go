@@ -108,7 +108,7 @@ func (j *job) run(ctx context.Context, p *model.Pipeline) {
 	defer func() {
 		close(j.attemptsDone)
 		stopWatching()
-		if j.server != nil { // before unlocking the directory, because the next process creates its own socket
+		if j.server != nil { // close the socket before unlocking the directory, where the next process creates its own
 			err = checkpointer.JoinShutdownError(err, j.server.Close())
 		}
 		if writing := j.cfg.Debug.writeTrace(j.recorder); writing != nil {

@@ -62,10 +62,10 @@ func (j *job) lastQuarantined() (transform string, at time.Time) {
 // poisonElementTracker tracks the elements on which a job has failed. Except for Tally, it is owned by the job's goroutine.
 type poisonElementTracker struct {
 	poison.Tracker
-	countedFailures []countedFailure   // the failures that count against the strategy
-	delay           time.Duration      // the strategy's last delay
+	countedFailures []countedFailure   // the failures that count against the restart strategy
+	delay           time.Duration      // the last delay chosen by the restart strategy
 	reported        map[string]bool    // reasons already reported for not quarantining
-	recent          []*model.UserError // recent failures on elements, if quarantine is disabled
+	recent          []*model.UserError // recent failures caused by an element; kept only if quarantine is disabled
 }
 
 // A countedFailure is a failure that was counted against the restart strategy.

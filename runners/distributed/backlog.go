@@ -17,7 +17,7 @@ func (b *committerBundle) commitOversizedBacklog(bag fnapi.Bag) error {
 		return err
 	}
 	if totalBytes(entries) > b.w.maxPendingBytes {
-		b.finalizeMu.Lock() // a worker may outlive a job and still be committing for it
+		b.finalizeMu.Lock() // the worker may still be committing output of an earlier job
 		defer b.finalizeMu.Unlock()
 		for totalBytes(entries) > b.w.maxPendingBytes/2 {
 			n := nextCommitBatchLen(entries, b.w.maxPendingBytes/32)

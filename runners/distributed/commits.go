@@ -75,7 +75,7 @@ type committerBundle struct {
 	*sinkCommitter
 	bundle                 *bundleContext
 	added                  []byte
-	entries                [][]byte // the bundle's new committables, which added holds in encoded form
+	entries                [][]byte // the bundle's new committables; the field named added has their combined encoding
 	isFirstBundle          bool
 	clockFired, inputEnded bool
 }
@@ -204,7 +204,7 @@ func (b *committerBundle) commitAll(bag fnapi.Bag) error {
 		return err
 	}
 	b.bundle.Clear(bag)
-	return b.commit(list, !b.w.unbounded) // with unbounded input, some may already be committed
+	return b.commit(list, !b.w.unbounded) // with unbounded input, some committables may already be committed
 }
 
 // commit commits the given committables in shard order. If first is true, this is the first commit attempt for all of
@@ -215,7 +215,7 @@ func (b *committerBundle) commit(list []sink.Committable, first bool) error {
 	}
 	slices.SortStableFunc(list, func(a, b sink.Committable) int { return cmp.Compare(a.Shard.Index, b.Shard.Index) })
 	ctx := b.bundle.Context()
-	if b.w.unbounded { // later commits wait for this one
+	if b.w.unbounded { // limit the commit's duration, because it blocks later commits
 		limited, cancel := context.WithTimeout(ctx, maxCommitFailure)
 		defer cancel()
 		ctx = limited
@@ -339,7 +339,7 @@ func (b *committerBundle) commitCheckpointedCommittables(question int, entries [
 		return err
 	}
 	fresh, missed, others := b.classifyByCommitAttempt(entries, due)
-	errs := []error{try(others, false), try(missed, true)} // these are older than the unattempted committables
+	errs := []error{try(others, false), try(missed, true)} // retry earlier attempts first, because their committables are older
 	if errors.Join(errs...) != nil {
 		// A shard's newer committables must not be committed before its older ones.
 		waits := map[int]bool{}

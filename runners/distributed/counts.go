@@ -73,5 +73,5 @@ func reportedMetrics(m *jobpb.MetricResults) []*pipepb.MonitoringInfo {
 	if list := m.GetCommitted(); len(list) > 0 {
 		return list
 	}
-	return m.GetAttempted() // some runners report only these
+	return m.GetAttempted() // some runners report only attempted metrics
 }

@@ -168,7 +168,7 @@ func (b *splitEnumeratorBundle) finish() error {
 		return err
 	}
 	if b.isFirstBundle || len(list) > 0 && len(state.known) == 0 {
-		hold := int64(beforeEndOfInput) // the readers of the split groups hold the watermark
+		hold := int64(beforeEndOfInput) // once there are splits, their readers hold back the watermark instead
 		if growing != nil && len(list) == 0 {
 			hold = fnapi.MinTime
 		}

@@ -126,7 +126,7 @@ func (f *flinkClient) findJob(ctx context.Context) (path string, ended bool, err
 		}
 		err := f.request(ctx, http.MethodGet, "/jobs/overview", nil, &all)
 		for _, j := range all.Jobs {
-			if j.Name == f.name && (path == "" || ended) { // an ended job may have been resubmitted
+			if j.Name == f.name && (path == "" || ended) { // prefer a running job, because an ended job may have been resubmitted under its name
 				path, ended = "/jobs/"+j.Jid, j.State == "CANCELED" || j.State == "FINISHED" || j.State == "FAILED"
 			}
 		}

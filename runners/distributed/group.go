@@ -13,7 +13,7 @@ import (
 // stores for the key group.
 type keyGroupTask struct {
 	*blocks.Task
-	token string // cache token under which the task is cached
+	token string // the runner's state cache token for which this cached task is valid
 	// size is the length of the group's state log in bytes, and compactedSize its last known length after compaction.
 	size, compactedSize int
 	reportedCounts      map[*model.Node]engine.Counts // counts already reported
@@ -44,7 +44,7 @@ func (t *keyGroupTask) reportCounts(r *bundleContext, transform string, n *model
 // that the task has yet to emit.
 func (t *keyGroupTask) setTimers(b *keyedBundle, g int, result *blocks.BundleResult) {
 	key := b.bundle.encodedKey(g)
-	setClock := func(at int64) { // the end-of-input timer holds the watermark
+	setClock := func(at int64) { // this timer needs no watermark hold, because the end-of-input timer carries the hold
 		b.bundle.Set(b.id, processingTimeFamily, &fnapi.Timer{Key: key, Tag: []byte("clock"), Fire: at, Hold: fnapi.EndOfGlobalWindow})
 	}
 	rung := func(tag string, watermark int64) {

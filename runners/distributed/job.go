@@ -28,7 +28,7 @@ type job struct {
 	plan        *blocks.Job
 	conn        *grpc.ClientConn
 	client      jobpb.JobServiceClient
-	workers     *workerPool // in this process, or nil
+	workers     *workerPool // the workers that run in this process, or nil
 	binary      string      // path of the worker binary to stage, or ""
 	optionTypes optionTypes
 	flink       bool             // the runner is Flink
@@ -136,7 +136,7 @@ func (j *job) monitor() {
 			err = j.readMessageStream()
 		}
 	}
-	stop() // do not cancel a job that outlives its job service
+	stop() // do not cancel the job, which may keep running after its job service has exited
 	j.awaitStopWithSavepoint()
 	if cause := context.Cause(j.ctx); cause != nil {
 		err = cause
@@ -165,7 +165,7 @@ func (j *job) awaitStopWithSavepoint() {
 	if left == nil {
 		return
 	}
-	defer time.AfterFunc(requestTimeout, leaving).Stop() // the job has ended, and Flink's REST API may have shut down
+	defer time.AfterFunc(requestTimeout, leaving).Stop() // limit the wait, because Flink's REST API may have shut down with the job
 	<-left
 }
 

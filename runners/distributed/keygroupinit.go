@@ -13,7 +13,7 @@ type keyGroupInitStep struct {
 func (s *keyGroupInitStep) processElement(r *bundleContext, _ int64, _ []byte) error {
 	for _, name := range sortedKeys(s.outs) {
 		groups := s.w.job.Groups
-		if strings.HasPrefix(name, "commit") { // a committer has one key
+		if strings.HasPrefix(name, "commit") { // a sink's committer uses only key group 0
 			groups = 1
 		}
 		for group := range groups {

@@ -105,7 +105,7 @@ func invertMurmurHash(hash uint32) uint32 {
 
 // modularInverse returns the inverse of an odd number modulo 1<<32. Each iteration doubles the number of correct bits.
 func modularInverse(n uint32) uint32 {
-	inverse := n // correct to 3 bits
+	inverse := n // the lowest 3 bits are already correct
 	for range 4 {
 		inverse *= 2 - n*inverse
 	}

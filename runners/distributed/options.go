@@ -28,7 +28,7 @@ type optionTypes map[string]jobpb.PipelineOptionType_Enum
 // fetchRunnerOptions fetches the runner's pipeline options and detects Flink.
 func (j *job) fetchRunnerOptions() {
 	options, err := j.client.DescribePipelineOptions(j.ctx, &jobpb.DescribePipelineOptionsRequest{})
-	if err != nil { // not all runners implement this
+	if err != nil { // not all runners implement DescribePipelineOptions
 		return
 	}
 	j.optionTypes = optionTypes{}

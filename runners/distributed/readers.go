@@ -20,7 +20,7 @@ type splitReaderCache struct {
 	id          string // transform ID
 	outs        outputCollections
 	mu          sync.Mutex
-	cached      map[string]*multiSplitReader // idle readers, by encoded remaining splits
+	cached      map[string]*multiSplitReader // idle readers, keyed by the encoding of their remaining splits
 	readerCount int
 }
 
@@ -49,7 +49,7 @@ const (
 
 // A residual is the unread remainder of some splits.
 type residual struct {
-	splits    []byte // concatenated encodings; empty if all have ended
+	splits    []byte // the concatenated encodings of the splits; empty if all splits have ended
 	after     time.Duration
 	watermark model.Timestamp // lower bound for the remaining elements
 }
@@ -84,7 +84,7 @@ func (s *splitReaderCache) readWithinBudget(r *bundleContext, splits []byte, fre
 	for _, split := range result.Splits {
 		left.splits = appendSplit(left.splits, split)
 	}
-	if result.NextNow < model.MaxTimestamp { // a split becomes idle at that time
+	if result.NextNow < model.MaxTimestamp { // read again by NextNow, the time at which a split becomes idle
 		left.after = min(left.after, max(0, result.NextNow.Sub(s.w.now())))
 	}
 	t.expiresAt = time.Now().Add(left.after + readerIdleTimeout)

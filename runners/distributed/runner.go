@@ -51,9 +51,9 @@ type Runner struct {
 	//
 	//   - "HOST:PORT" is the address of a process that has called [Runner.Work].
 	//   - "process:PATH" makes the portable runner start a process on each of its machines. PATH must be this
-	//     program, or Beam's boot program, which fetches it.
+	//     program, or Beam's boot program, which downloads and runs this program.
 	//   - "docker:IMAGE" makes the portable runner start a container on each of its machines. The entry point must
-	//     be one of those two programs. The apache/beam_go_sdk images use Beam's.
+	//     be this program or Beam's boot program. The apache/beam_go_sdk images use the boot program.
 	Workers string
 	// WorkerBinary is the path of the binary to stage for launched workers, where Beam's boot program runs it. "" means
 	// this program, which must then be built for linux/amd64. "none" skips staging, for workers that already have

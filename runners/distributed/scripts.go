@@ -146,7 +146,7 @@ type scriptedSourceDriver struct {
 	began   bool
 	sources []*scriptedSource
 	now     model.Timestamp
-	next    func(*bundleContext) error // work deferred to the next tick
+	next    func(*bundleContext) error // work deferred to the next TestStream tick
 }
 
 // A scriptedSource is a source that the scriptedSourceDriver reads.
@@ -180,7 +180,7 @@ func (c *scriptedSourceDriver) processElement(r *bundleContext, _ int64, _ []byt
 			return err
 		}
 		if p.Done == s.played && !s.done {
-			continue // another source has the next step
+			continue // the test script's next step belongs to another source
 		}
 		s.played = p.Done
 		send := func(r *bundleContext) error { return c.sendToEmitter(r, s) }

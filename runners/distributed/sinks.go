@@ -27,7 +27,7 @@ func isolateSinks(p *model.Pipeline) *model.Pipeline {
 		}
 		return nil
 	})
-	for _, m := range p.Metrics() { // Spread copies only the graph
+	for _, m := range p.Metrics() { // Spread copies the graph but not the metrics
 		q.AddMetric(m)
 	}
 	return q

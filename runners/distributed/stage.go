@@ -268,7 +268,7 @@ func (s *stage) process(b *fnapi.Bundle) error {
 			r.unsaltedKeys = hasUnsaltedKey(in.Timer.Key)
 			err = r.stepBundles[in.Transform].onTimer(&in.Timer, in.Family)
 		default:
-			if len(s.statefulSteps) > 0 { // otherwise the element is not a block
+			if len(s.statefulSteps) > 0 { // only stateful stages receive keyed blocks of elements
 				r.unsaltedKeys = hasUnsaltedKey(in.Value)
 			}
 			err = r.emit(s.in[in.Transform], in.Time, in.Value)

@@ -21,12 +21,12 @@ import (
 const (
 	urnKeyGroupInit    = "millrace:begin:v1"  // sends an empty block to each key group of all stages
 	urnSource          = "millrace:source:v1" // reads the splits of a bounded source
-	urnKeepAlive       = "millrace:anchor:v1" // keeps the input open
+	urnKeepAlive       = "millrace:anchor:v1" // keeps an unbounded source's input open, so that timers keep firing
 	urnSplitEnumerator = "millrace:list:v1"   // discovers the splits of an unbounded source
 	urnUnboundedRead   = "millrace:follow:v1" // reads the splits of an unbounded source
 	urnStage           = "millrace:stage:v1"  // runs the key groups of a stage
 	urnSideInput       = "millrace:side:v1"   // forwards a side input and its watermark
-	urnWrite           = "millrace:write:v1"  // buffers blocks for a sink and prepares them
+	urnWrite           = "millrace:write:v1"  // buffers a sink's elements, then writes and pre-commits them
 	urnCommit          = "millrace:commit:v1" // commits what a sink has prepared
 )
 
@@ -80,7 +80,7 @@ type translator struct {
 	job       *blocks.Job
 	unbounded bool
 	every     time.Duration    // how often sinks write
-	ticks     int              // number of TestStream ticks for scripted sources
+	ticks     int              // number of TestStream ticks that drive the scripted test sources
 	common    transformPayload // payload fields shared by all transforms
 	out       *pipepb.Pipeline
 	// collectionsByStageInput maps each stage input, named by stageOutputName, to the collections that feed it.

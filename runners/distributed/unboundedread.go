@@ -22,7 +22,7 @@ type unboundedReadStep struct {
 	mu sync.Mutex
 	// busy records, for each split group that this worker has read, whether input remained after the last read.
 	busy        map[int]bool
-	holds       map[int]*unconfirmedWatermarks // by group, if the source is source.Partitioned
+	holds       map[int]*unconfirmedWatermarks // by split group; used only if the source is source.Partitioned
 	lateBundles int                            // consecutive bundles that started at least a second late
 }
 
@@ -147,7 +147,7 @@ func (b *unboundedReadBundle) finish() error {
 		}
 	}
 	pause = max(pause, minReadPause, min(late, maxReadPause))
-	for _, g := range sortedKeys(after) { // set timers last, so that none fires before the bundle ends
+	for _, g := range sortedKeys(after) { // set the timers after all reads, so that no timer fires before the bundle ends
 		next := after[g]
 		if next <= maxSharedPause {
 			next = pause

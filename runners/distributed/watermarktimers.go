@@ -16,7 +16,7 @@ import (
 //
 // Tasks need the watermark to identify late elements. The estimate is never too high, so an element counts as on
 // time slightly longer than on the direct runner.
-type watermarkTimerSet struct{ tick int64 } // in milliseconds
+type watermarkTimerSet struct{ tick int64 } // tick is the shortest timer interval, in milliseconds
 
 const (
 	timerIntervalFactor = 4

@@ -84,7 +84,7 @@ func (a *application) openStorage(ctx context.Context) (err error) {
 		a.memory = &blocks.MemoryPool{Bytes: a.StateMemory / 16 * 5, Allocate: checkpoint.Allocate, NewCache: func(indexBytes int) blocks.KeyCache {
 			return checkpoint.NewKeyCache(a.local.NewCachePath(), indexBytes)
 		}}
-		a.blocks.BatchSize = int(min(max(a.StateMemory/int64(a.KeyGroups*a.KeyGroups)>>12, 32), int64(a.blocks.BatchSize))) // each pair of key groups has a batch
+		a.blocks.BatchSize = int(min(max(a.StateMemory/int64(a.KeyGroups*a.KeyGroups)>>12, 32), int64(a.blocks.BatchSize))) // each pair of sending and receiving key groups buffers one batch
 	}
 	return a.openBucket(ctx)
 }

@@ -52,7 +52,7 @@ func (b keyGroupBalancer) MemberBalancer(members []kmsg.JoinGroupResponseMember)
 func (b keyGroupBalancer) Balance(all *kgo.ConsumerBalancer, _ map[string]int32) kgo.IntoSyncAssignment {
 	topic, members := b.s.blocksTopic(), make([]assign.Member, len(all.Members()))
 	type claim struct{ member, generation int }
-	claims := map[int]claim{} // an evicted member may still claim a key group that was reassigned
+	claims := map[int]claim{} // by key group; a member evicted from the consumer group may still claim a reassigned one
 	for i := range members {
 		_, meta := all.MemberAt(i)
 		if _, own, ok := bytes.Cut(meta.UserData, userDataSeparator); ok {
@@ -71,7 +71,7 @@ func (b keyGroupBalancer) Balance(all *kgo.ConsumerBalancer, _ map[string]int32)
 	}
 	var moving []int
 	for g := range b.s.KeyGroups {
-		if _, ok := claims[g]; !ok && len(claims) > 0 { // without any claim, the application is just starting
+		if _, ok := claims[g]; !ok && len(claims) > 0 { // if no member claims any key group, the application is just starting
 			moving = append(moving, g)
 		}
 	}
@@ -113,7 +113,7 @@ func (b keyGroupBalancer) ParseSyncAssignment(assignment []byte) (map[string][]i
 	var a kmsg.ConsumerMemberAssignment
 	var share assign.Assignment
 	if a.ReadFrom(assignment) == nil {
-		_ = json.Unmarshal(a.UserData, &share) // on error, the leader does not support standbys
+		_ = json.Unmarshal(a.UserData, &share) // an error means that the group leader does not support standby replicas
 	}
 	b.s.setStandbys(share)
 	b.s.onKeyGroupsMoving(share.Moving)

@@ -16,17 +16,20 @@
 // in rules_test.go, and package testing/internal/members checks that breaking the rule fails that test:
 //
 //  1. A watermark is written after all blocks that it could overtake, in the same transaction.
-//  2. Each transaction commits an offset with the consumer group's generation, which Kafka rejects from a
-//     worker that has lost its key groups. The offset's metadata is the key group's position (rule 11).
-//  3. The changelog is flushed before that offset. A new owner replays it to its end, waiting for open transactions.
+//  2. Each transaction commits a consumer offset together with the consumer group's generation, so Kafka rejects the
+//     commit if the worker has lost its key groups. The offset's metadata holds the key group's position (rule 11).
+//  3. The changelog is flushed before that offset is committed. A new owner waits for open transactions to end, and
+//     replays the whole changelog.
 //  4. A worker releases a key group only between transactions.
-//  5. An offset that is rejected during a rebalance is retried, unless the worker has lost its key groups.
+//  5. An offset commit that is rejected during a rebalance is retried, unless the worker has lost its key groups.
 //  6. Workers abort the transactions of departed members, because open transactions block readers.
-//  7. Records are deleted only before a committed snapshot, which contains all of a key group's state.
+//  7. Changelog records are deleted only if they precede a committed snapshot, which contains all of a key group's state.
 //  8. After any error, a worker discards all uncommitted state and rejoins under a new name.
-//  9. Sink commits may be repeated. An earlier owner's leftovers are removed only after the new one has committed a batch.
-//  10. A transaction never shares a producer epoch with a request that got no response.
-//  11. A new owner restores at least up to the committed position, whatever end offset a broker reports.
+//  9. Sink commits may be repeated. A new owner removes an earlier owner's uncommitted sink output only after it has
+//     committed a transaction itself.
+//  10. If a request gets no response, no later transaction uses the same producer epoch.
+//  11. A new owner replays the changelog at least up to the committed position, even if a broker reports an earlier end
+//     offset.
 //
 // To read the code, start with internal/keygroup, which has no goroutines or clients. A job (job.go) runs a sequence
 // of sessions (session.go). In a session, each key group has a goroutine (groupworker.go), which replays its

@@ -33,7 +33,7 @@ func (s *session) runFetchLoop() error {
 		})
 		for _, e := range errs {
 			u := fetched[e.Partition]
-			if u != nil && u.ctx.Err() != nil { // the key group has moved, and its next owner deletes blocks
+			if u != nil && u.ctx.Err() != nil { // ignore the error: the key group's new owner may have deleted the records
 				continue
 			}
 			if !errors.Is(e.Err, context.Canceled) {

@@ -34,7 +34,7 @@ type inFlightBlocks struct {
 	ackedOffset   int64
 	measured      bool // the key group has acknowledged a batch, so the window reflects its throughput
 	credit        int
-	movedAt       time.Time // reset once the new owner has acknowledged a batch
+	movedAt       time.Time // when the key group moved to another worker; zeroed once the new owner acknowledges a batch
 }
 
 func (l *inFlightBlocks) isFull(more int) bool { return l.bytes+more >= l.window+l.credit }
@@ -106,7 +106,7 @@ func (f *flowController) acknowledge(group int, offset int64, now time.Time) (op
 		s := l.sent[0]
 		if l.bytes -= s.bytes; now.Sub(s.at) < f.promptAckLimit {
 			l.window = min(l.window+3*s.bytes, f.windowLimit)
-		} else if l.credit == 0 { // otherwise the key group's move to another worker caused the delay
+		} else if l.credit == 0 { // with credit left, the delay is due to the key group's move to another worker
 			l.window = max(l.window/2, minWindow)
 		}
 		// A batch sent before the key group moved may have been acknowledged by the previous owner. For later batches,

@@ -29,8 +29,8 @@ type groupWorker struct {
 
 	// Communication with other goroutines.
 	log          chan *changelog.Reader
-	localStore   *localstate.KeyGroupStore // may be nil; set before log is sent
-	minPosition  keyGroupPosition          // set before log is sent; the changelog must reach this position
+	localStore   *localstate.KeyGroupStore // may be nil; set before the send on the log channel
+	minPosition  keyGroupPosition          // the changelog must reach this position; set before the send on the log channel
 	inbox        fetchedRecordQueue
 	wake         wakeSignal
 	pendingCalls chan func()
@@ -47,7 +47,7 @@ type groupWorker struct {
 	// Guarded by the session's lock.
 	open                bool
 	announced           bool                 // a transaction has announced the new owner to the other key groups
-	commitBatch         *keyGroupCommitBatch // for the next transaction
+	commitBatch         *keyGroupCommitBatch // the key group's writes for the next transaction
 	snapshot            *pendingSnapshot     // in progress, or nil
 	committed           keyGroupPosition
 	unapplied           []*kgo.Record // committed changelog records that the local store lacks
@@ -61,8 +61,8 @@ type groupWorker struct {
 	group                  *keygroup.Group
 	workedAt               model.Timestamp // when the key group last did work; set only if state spills
 	outlet                 kafkautil.RecordCollector
-	commitPending          bool         // the key group's last commit batch is not committed yet
-	claim                  *atomic.Bool // keyGroupCommitBatch.claim of the uncommitted batch
+	commitPending          bool         // the writes last handed to a transaction are not committed yet
+	claim                  *atomic.Bool // shared with the uncommitted batch; see keyGroupCommitBatch.claim
 	commitRequested        bool
 	firstBlockAt           time.Time // when the first block of the next commit batch was produced, or zero
 	releasing              bool      // the key group is about to be released, so no snapshot is started
@@ -121,14 +121,14 @@ func (u *groupWorker) run() {
 	err = u.openKeyGroup(saved)
 	readsCopy := u.localStore != nil && (err != nil || u.s.memory != nil)
 	if saved = (changelog.RecoveredState{}); err == nil { // release the changelog's memory
-		defer u.discardPreparedOutput() // runs after the key group's error has ended the session
+		defer u.discardPreparedOutput() // deferred so that it runs after any error has ended the session below
 		err = u.runLoop()
 		u.updateStats()
 		element, err = u.group.FailedElement(), errors.Join(err, u.group.Close())
 	}
 	switch {
 	case err == nil || u.ctx.Err() != nil:
-	case readsCopy && !u.localStore.IsHeld(): // the pipeline is not at fault
+	case readsCopy && !u.localStore.IsHeld(): // losing the local store is not a pipeline error
 		u.s.end(fmt.Errorf("key group %d has lost its local store: %v", u.index, err))
 	default:
 		u.s.end(pipelineError{err, element})
@@ -315,7 +315,7 @@ const maxDeferredTransactions = 20
 // handleCommitAndBatchRequest notifies the key group if its last commit batch was committed. It then takes the next
 // commit batch if a transaction has requested one.
 func (u *groupWorker) handleCommitAndBatchRequest() (err error) {
-	s, asked := u.s, u.batchRequested.Load() // load before batchCommitted, which the previous transaction set earlier
+	s, asked := u.s, u.batchRequested.Load() // load before batchCommitted, so that the previous transaction's commit is not missed
 	if u.batchCommitted.Load() || u.hasUnapplied.Load() {
 		err = u.handleCommit()
 	}
@@ -375,7 +375,7 @@ func (u *groupWorker) takeCommittedRecords() (records []*kgo.Record, part bool, 
 // goroutine, so a task that spills never sees the local store change during a read.
 func (u *groupWorker) handleCommit() error {
 	records, part, snapshot := u.takeCommittedRecords()
-	if err := u.applyToLocalStore(records); u.s.memory != nil { // otherwise the key group does not need the local store
+	if err := u.applyToLocalStore(records); u.s.memory != nil { // errors matter only if tasks spill to the local store
 		if err != nil {
 			return err
 		}

@@ -29,14 +29,14 @@ type job struct {
 	done             chan struct{}
 	processedElement atomic.Bool // the worker has processed an element, so the pipeline is not simply misconfigured
 
-	gaps     map[missingBlocks]bool // missing blocks that earlier sessions encountered; used only by run
+	gaps     map[missingBlocks]bool // missing records that earlier sessions encountered; used only by the run method
 	poison   quarantineState
 	warnings *diagnostics.WarningLogger
 
 	mu            sync.Mutex
 	session       *session       // the current session, or nil
 	changed       chan struct{}  // closed when session changes
-	last          runners.Report // reported between sessions
+	last          runners.Report // the report returned while there is no session
 	restart       runners.RestartReport
 	failures      []runners.Failure
 	analysis      *diagnostics.Analysis

@@ -32,7 +32,7 @@ type maintenanceOp struct {
 	// If beforeKeyGroups is true, the operation runs before any key group is opened. If frozen is true, processing time
 	// does not advance and no source is read.
 	beforeKeyGroups, frozen bool
-	run                     func(*session) error // nil if the key groups finish by themselves
+	run                     func(*session) error // nil if the key groups complete the operation without further calls
 	// alreadyDone, if set, reports whether another worker has completed the operation.
 	alreadyDone func() bool
 }
@@ -109,7 +109,7 @@ func (s *session) writeSavepoint() error {
 				return err
 			}
 		}
-		return context.Cause(s.ctx) // while this is nil, no key group has been revoked
+		return context.Cause(s.ctx) // a nil cause proves that no key group has been revoked
 	})
 	if err != nil {
 		return keygroup.MarkPermanent(fmt.Errorf("saving %s to %s: %w", s.App, s.SaveTo, err))

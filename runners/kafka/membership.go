@@ -124,7 +124,7 @@ func (s *session) leaveGroup() {
 	ctx, cancel := context.WithTimeout(context.Background(), s.SessionTimeout)
 	defer cancel()
 	if err := s.group.LeaveGroupContext(ctx); errors.Is(err, context.DeadlineExceeded) {
-		go s.group.Close() // Close would wait for the same response
+		go s.group.Close() // close in the background, because Close would wait for the response that just timed out
 		return
 	}
 	s.group.Close()
@@ -134,7 +134,7 @@ func (s *session) leaveGroup() {
 func (s *session) abortOrphanTransactions() error {
 	ctx, cancel := context.WithTimeout(s.ctx, kafkautil.RequestTimeout)
 	defer cancel()
-	open, err := s.admin.ListTransactions(ctx, nil, []string{"Ongoing"}) // list first, or a member that joins in between would appear departed
+	open, err := s.admin.ListTransactions(ctx, nil, []string{"Ongoing"}) // list transactions before members, or a member that joins in between would appear departed
 	if err != nil && len(open) == 0 {
 		return err
 	}

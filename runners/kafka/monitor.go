@@ -94,7 +94,7 @@ func (j *job) Report() runners.Report {
 // nil if no key group is open. The caller holds s.mu.
 func (s *session) taskStatuses(r *runners.Report, units []*groupWorker) (all [][]diagnostics.TaskSnapshot) {
 	units = slices.DeleteFunc(slices.Clone(units), func(u *groupWorker) bool { return !u.open })
-	if len(units) == 0 || s.script != nil { // scripted jobs have no real time
+	if len(units) == 0 || s.script != nil { // jobs driven by a test script do not run in real time
 		return nil
 	}
 	for id := range s.blocks.Plan.Stages {

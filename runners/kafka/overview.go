@@ -32,7 +32,7 @@ func (s *session) workerReport() workerReport {
 	for _, st := range s.blocks.Plan.Stages {
 		switch {
 		case len(st.Tails) > 0:
-		case engine.IsRedistributionOnly(st.Head): // a sink's buffer does not account for idle key groups
+		case engine.IsRedistributionOnly(st.Head): // use the upstream stages, because a sink buffer's watermark ignores idleness
 			for _, f := range st.Feeds {
 				r.Outputs = append(r.Outputs, f.From.ID)
 			}
@@ -198,7 +198,7 @@ func traceWatermarkHold(name string, workers []runners.ApplicationWorker, report
 	}
 	hold := runners.ApplicationHold{Name: name, Since: chains[worker].Since, Stalled: chains[worker].Stands}
 	for links := chains[worker].Links; len(links) > 0; {
-		delete(chains, worker) // reports from different times may point at each other
+		delete(chains, worker) // visit each worker once, because reports taken at different times may form a cycle
 		for _, l := range links {
 			hold.Links = append(hold.Links, runners.ApplicationLink{Link: l, Worker: worker})
 		}
@@ -256,4 +256,4 @@ func endHoldAtSlowestSplit(links []runners.ApplicationLink, reports []workerRepo
 		runners.ApplicationLink{Worker: worker, Link: runners.Link{Kind: runners.SplitLink, Name: slowest.ID, Stage: cause.Stage, Watermark: slowest.Watermark, Text: text}})
 }
 
-var _ runners.ApplicationReporter = (*job)(nil) // through its Runner
+var _ runners.ApplicationReporter = (*job)(nil) // implemented by the embedded Runner

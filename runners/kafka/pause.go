@@ -210,7 +210,7 @@ func (j *job) awaitSavepointWorker(ctx context.Context, a *application, paused p
 			return
 		case <-time.After(pausePollInterval):
 		}
-		group, _ := a.describeGroup(ctx) // after an error, the timeout applies
+		group, _ := a.describeGroup(ctx) // errors are ignored, because the timeout ends the wait
 		if end, _ := a.versionsTopicEndOffset(ctx); a.isInMaintenance(group) || end > paused.plansEnd {
 			return
 		}

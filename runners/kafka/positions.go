@@ -47,7 +47,7 @@ func (a *application) parsePosition(offset int64, metadata *string) keyGroupPosi
 // committedPositions returns the committed positions of some key groups. If stable is set, it first waits for the outcome of
 // transactions that contain their offsets.
 func (s *session) committedPositions(ctx context.Context, groups []int32, stable bool) (map[int32]keyGroupPosition, error) {
-	ctx, cancel := context.WithTimeout(ctx, 2*transactionTimeout) // by then the cluster has aborted an abandoned transaction
+	ctx, cancel := context.WithTimeout(ctx, 2*transactionTimeout) // long enough for the cluster to abort an abandoned transaction
 	defer cancel()
 	found := map[int32]keyGroupPosition{}
 	err := kafkautil.Retry(ctx, func() error {

@@ -40,7 +40,7 @@ func (a *application) readCommitted(ctx context.Context, topic string, spans map
 		return nil
 	}
 	cl, err := a.newConsumer(topic, kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.FetchMaxWait(50*time.Millisecond), kgo.FetchMaxPartitionBytes(8<<20),
-		kgo.KeepControlRecords(), // the last offset may be a control record
+		kgo.KeepControlRecords(), // the record at the last offset may be a control record
 		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
 	if err != nil {
 		return err

@@ -118,7 +118,7 @@ type savedSplit struct {
 }
 
 func (x savedSplit) sourcePosition() kafkaSourcePosition {
-	c, _ := parseKafkaSourcePosition(x.source.Splits[x.index]) // selectSources has checked it
+	c, _ := parseKafkaSourcePosition(x.source.Splits[x.index]) // selectSources has validated the position
 	return c
 }
 
@@ -328,7 +328,7 @@ func (r Runner) appendChangelogEntries(ctx context.Context, id, done string, gro
 	excluded := false
 	err = newJob(a.Runner, new(model.Pipeline)).runSessions(ctx, a, pipelineVersion{}, &maintenanceOp{
 		activity: "moves its sources", pastParticiple: done, beforeKeyGroups: true, run: func(s *session) error { return s.commitChangelogEntries(groups) },
-		alreadyDone: func() bool { excluded = true; return true }, // do not wait for workers to leave
+		alreadyDone: func() bool { excluded = true; return true }, // give up instead of waiting for other workers to leave
 	})
 	if excluded {
 		return errors.New("a worker has started meanwhile; stop all workers, and try again")

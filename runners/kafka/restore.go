@@ -31,7 +31,7 @@ func (s *session) readChangelogs(units []*groupWorker) error {
 	for _, u := range units {
 		all[int32(u.index)] = restoringKeyGroup{u, new(changelog.Reader)}
 	}
-	positions, err := s.committedPositions(s.ctx, slices.Collect(maps.Keys(all)), true) // rules 3 and 11
+	positions, err := s.committedPositions(s.ctx, slices.Collect(maps.Keys(all)), true) // see rules 3 and 11 in doc.go
 	if err != nil {
 		return err
 	}
@@ -76,7 +76,7 @@ func (s *session) readRemainingChangelogs(all map[int32]restoringKeyGroup, spans
 			take = u.localStore.Append
 		}
 		switch err := take(r.Offset, record); {
-		case u.ctx.Err() != nil: // the next holder may have taken the local store
+		case u.ctx.Err() != nil: // the key group was revoked, and its local store may have a new lease holder
 			return errStopPartition
 		case err != nil:
 			return u.corruptionError(err)

@@ -62,7 +62,7 @@ func (s *session) runScriptedSources() (err error) {
 		switch {
 		case !ok:
 			return nil
-		case s.now() < until: // advance from timer to timer, so that timers set along the way fire in order
+		case s.now() < until: // advance the clock one timer at a time, so that newly set timers also fire in order
 			s.script.now.Store(int64(min(due, until)))
 		case len(over) < len(s.script.stages):
 			stage, done, reached := s.script.stages[turn%len(s.script.stages)], false, until

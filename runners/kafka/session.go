@@ -41,14 +41,14 @@ type session struct {
 	flow        flowController
 	shares      []*quota.Share // by stage
 	queries     pendingQueries
-	script      *scriptedInput // nil unless the pipeline has a lockstep source, or the session saves the application
+	script      *scriptedInput // nil unless the pipeline has a scripted test source, or the session takes a savepoint
 	maintenance *maintenanceOp // nil in a normal session
 
 	commitNow        wakeSignal // start a transaction now
 	commitBatchReady wakeSignal // a groupWorker has responded to the request for its commit batch
 	fetchesChanged   wakeSignal // the partitions to fetch have changed
 	standbysChanged  wakeSignal // the standbys have changed
-	membersLost      wakeSignal // members may have died
+	membersLost      wakeSignal // other members of the consumer group may have died
 	ended            wakeSignal // the job has finished
 	// transaction is locked from the time that the key groups' pending writes are collected until they are committed.
 	transaction      sync.Mutex
@@ -195,7 +195,7 @@ func (s *session) ownedGroupWorkers() (list []*groupWorker) {
 
 // openKeyGroups opens newly assigned key groups in the background, while the others keep running.
 func (s *session) openKeyGroups(groups []int32) error {
-	if s.plan == nil { // only this goroutine sets it
+	if s.plan == nil { // no lock is needed, because only this goroutine sets s.plan
 		s.transaction.Lock()
 		err := s.initProducerEpoch(s.ctx)
 		s.transaction.Unlock()
@@ -292,7 +292,7 @@ func (s *session) releaseKeyGroups(units []*groupWorker, last bool) {
 		select {
 		case <-u.done: // the local store may lack the last records of a snapshot
 			records, _, _ := u.takeCommittedRecords()
-			_ = u.applyToLocalStore(records) // otherwise the next restore fetches them
+			_ = u.applyToLocalStore(records) // on error, the next restore fetches these records from Kafka
 		default:
 		}
 	}

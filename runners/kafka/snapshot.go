@@ -28,7 +28,7 @@ type pendingSnapshot struct {
 	stored  bool               // the snapshot goes to the object store
 	records []changelog.Record // still to be written
 	hasMore bool               // a goroutine supplies further records
-	written wakeSignal         // records has become empty
+	written wakeSignal         // signaled when the records field becomes empty
 	first   *kgo.Record        // the snapshot's first record; nil until that record is in a transaction
 	started bool               // the goroutine that supplies the records was started
 }

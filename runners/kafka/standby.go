@@ -20,7 +20,7 @@ import (
 // A standbyReplica is a key group that the worker replicates. Its first three fields are guarded by the session's lock.
 type standbyReplica struct {
 	current bool // the replica has reached the end of the changelog
-	awaited bool // the key group moves to this worker once the replica is current
+	awaited bool // the key group moves to this worker once the replica has caught up
 	lag     int64
 
 	localStore *localstate.KeyGroupStore // nil until fetching of the changelog starts
@@ -162,7 +162,7 @@ func (s *session) acquireStandbyStore(g int) (_ *standbyReplica, err error) {
 // replicas have caught up.
 func (s *session) catchUpStandbys(cl *consumer, followed map[int32]*standbyReplica) (all error) {
 	for g, b := range followed {
-		if b.err == nil && b.next >= b.end { // before the end, a later snapshot may still fill a gap
+		if b.err == nil && b.next >= b.end { // check for gaps only at the end of the changelog, because a later snapshot may fill them
 			_, b.err = b.localStore.Progress()
 		}
 		if b.err == nil {

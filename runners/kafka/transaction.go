@@ -161,7 +161,7 @@ func (t *transaction) run() error {
 	defer cancel()
 	err := t.commit(ctx)
 	if err != nil {
-		t.end(err) // before another transaction can begin
+		t.end(err) // end the session before another transaction can begin
 		t.abortTransaction()
 	}
 	return err
@@ -257,7 +257,7 @@ func (t *transaction) requestCommit() error {
 // produceRecords hands all records to the client.
 func (t *transaction) produceRecords(ctx context.Context) {
 	written, blocks, state := t.onProduced, t.blocksTopic(), t.stateTopic()
-	var since time.Time // the client treats zero as now
+	var since time.Time // the record timestamp; the client replaces zero with the current time
 	var buffered int64
 	put := func(topic string, group int, key, value []byte) *kgo.Record {
 		r := &kgo.Record{Topic: topic, Partition: int32(group), Key: key, Value: value, Timestamp: since}
@@ -424,6 +424,6 @@ func (s *session) abortTransaction() {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 	defer cancel()
 	if s.producer.AbortBufferedRecords(ctx) == nil && s.producer.EndTransaction(ctx, kgo.TryAbort) != nil {
-		_ = s.fenceMember(ctx, s.name) // the client refuses to abort a commit that is in doubt
+		_ = s.fenceMember(ctx, s.name) // fence the producer, because the client cannot abort a commit whose outcome is unknown
 	}
 }

@@ -44,7 +44,7 @@ func (s sampleWriter) exportWorker(r runners.Report, l *splitSeriesLimiter) {
 	if len(m.KeyGroups) > 0 {
 		s.addBool(catchingUp, r.CatchingUp || restoring > 0)
 	}
-	works := restoring < len(m.KeyGroups) // otherwise stages and splits are not measured
+	works := restoring < len(m.KeyGroups) // stage and split metrics require at least one restored key group
 	for _, x := range r.Stages {
 		if len(x.Transforms) > 0 {
 			s.exportWorkerStage(x, works)

@@ -179,7 +179,7 @@ func unhealthyReason(r runners.Report) string {
 	case runners.Failed:
 		return string(r.State)
 	case runners.Starting, runners.Restarting:
-		if r.Member == nil { // restarting the process would not end the wait; on Kafka, though, user code may hang while a worker rejoins
+		if r.Member == nil { // a starting job counts as healthy, except on Kafka, where user code may hang during a rejoin
 			return ""
 		}
 	}
@@ -193,7 +193,7 @@ func unhealthyReason(r runners.Report) string {
 
 func unreadyReason(r runners.Report) string {
 	switch {
-	case isWaitingToJoin(r): // a rolling deployment stops the old workers only when the new ones are ready
+	case isWaitingToJoin(r): // report ready, because a rolling deployment stops old workers only once new ones are ready
 		return ""
 	case r.State != runners.Running:
 		return string(r.State)

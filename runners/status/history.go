@@ -52,7 +52,7 @@ func (h *sampleHistory) add(now time.Time, r runners.Report) {
 	} else if r.Elapsed < time.Minute {
 		s.seconds = r.Elapsed.Seconds()
 	} else {
-		before = r // the interval covered by its counts is unknown
+		before = r // use the report as the baseline, because its counts cover an unknown interval
 	}
 	s.restarts = float64(max(0, r.Restart.Restarts-before.Restart.Restarts))
 	if isJobRestart(before, r) {

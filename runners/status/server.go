@@ -57,7 +57,7 @@ func listen(address string, access Access, c clock) (*Server, error) {
 	s.http.TLSConfig, s.http.ErrorLog = httpauth.ServerTLS(access.TLS), log.New(handshakeErrorFilter{}, "status: ", 0)
 	served := make(chan error, 1)
 	go func() {
-		defer listener.Close() // ServeTLS leaves it open if it rejects the configuration
+		defer listener.Close() // ServeTLS does not close the listener if the TLS configuration is invalid
 		if s.secure {
 			served <- s.http.ServeTLS(listener, "", "")
 		} else {

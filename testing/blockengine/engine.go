@@ -67,7 +67,7 @@ type stage struct {
 	*plan.Stage
 	reader *sourceReader
 	groups []*keyGroup
-	in     []model.Timestamp // input watermarks; usually one is shared by all inputs
+	in     []model.Timestamp // input watermarks; usually a single watermark for all inputs
 	out    model.Timestamp   // output watermark
 }
 
@@ -88,7 +88,7 @@ func (r *execution) openStage(s *plan.Stage) error {
 	}
 	for g := range r.Groups {
 		st.groups = append(st.groups, &keyGroup{next: model.MaxTimestamp, nextNow: model.MaxTimestamp, hold: model.MaxTimestamp})
-		if err := r.runBundle(st, g, nil); err != nil { // a task may request every watermark advance
+		if err := r.runBundle(st, g, nil); err != nil { // run an empty bundle, in which the task can subscribe to all watermark advances
 			return err
 		}
 	}

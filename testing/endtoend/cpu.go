@@ -87,7 +87,7 @@ func brokerCPU() (cpu time.Duration) {
 	if len(pid) == 0 || err != nil {
 		return 0
 	}
-	const userField, tick = 11, 10 * time.Millisecond // fields are counted from the end of the command's name
+	const userField, tick = 11, 10 * time.Millisecond // userField is the index of utime among the fields after the command name
 	for _, field := range strings.Fields(string(stat[bytes.LastIndexByte(stat, ')')+1:]))[userField : userField+2] {
 		ticks, _ := strconv.Atoi(field)
 		cpu += time.Duration(ticks) * tick

@@ -31,7 +31,7 @@ const partitions = 4
 // A job is one run of a system.
 type job struct {
 	system, in, out string
-	shuffles        int // 0 for the job that sums orders
+	shuffles        int // number of shuffles that count each order; 0 selects the job that sums orders
 	commitEvery     time.Duration
 }
 

@@ -24,7 +24,7 @@ type Attempt struct {
 	// Guarded by the engine's mu.
 	out       map[endpoint][]byte
 	closed    map[endpoint]bool
-	bags      map[Bag][]byte // the bags that the attempt wrote
+	bags      map[Bag][]byte // the bag state that the attempt wrote
 	responded bool
 }
 

@@ -22,7 +22,7 @@ import (
 //   - Elements with the same key and producer stay in order.
 //   - The watermark does not pass a pending element or a timer's hold.
 //   - A key's timers fire in timestamp order.
-//   - Two bundles have the same cache token only if no other worker has written the state.
+//   - Two bundles have the same cache token only if no other worker has written the state between them.
 //
 // The pipeline may contain impulses, flattens, stateful DoFns and splittable DoFns. All collections must be in the
 // global window.

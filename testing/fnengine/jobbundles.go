@@ -16,7 +16,7 @@ type bundle struct {
 	timers   []*pendingTimer
 	fault    injectedFault
 	a        *Attempt
-	size     int // number of elements kept after a split
+	size     int // number of elements to process; lowered if the bundle is split
 }
 
 // An injectedFault is the fault, if any, that is injected into a bundle.
@@ -185,7 +185,7 @@ func (j *Job) processBundles(list []*bundle) error {
 			}
 		case err != nil || b.fault == faultDiscardResult:
 			j.Failed++
-			if b.fault == faultDiscardResult || j.Luck.IntN(2) == 0 { // otherwise the worker must handle its own failed bundle without a new token
+			if b.fault == faultDiscardResult || j.Luck.IntN(2) == 0 { // otherwise keep the cache token, to test that the worker recovers from its own failed bundle
 				j.renewCacheTokens(b.e)
 			}
 		default:

@@ -137,7 +137,7 @@ func killOrWait(cmd *exec.Cmd, dir string, ended <-chan error) error {
 	if rand.IntN(4) > 0 {
 		awaited = latestCheckpoint(dir) + 1 + rand.Uint64N(2)
 	} else {
-		after *= 3 // allow for process startup
+		after *= 3 // wait longer, to allow for process startup
 	}
 	look := time.NewTicker(500 * time.Microsecond)
 	defer look.Stop()

@@ -15,10 +15,15 @@
 // sample's want.json holds the output of an uninterrupted job at that version. The test resumes from the sample with
 // the current code and compares the output.
 //
-//   - 15d1c06: manifest formats 2 and 3, state directory layout 1, and remote storage format 1.
-//   - 6fe4480: manifest format 4, with segments, parts, journals and chunked side inputs.
-//   - ae5e195: manifest format 5, a checkpoint taken during a watermark advance.
-//   - 7604610: manifest format 6, with JoinWithin lists in parts and chunks.
+// Each VERSION is a commit, and its samples cover these storage formats:
+//
+//   - 15d1c06: checkpoint format 2 (the default) and format 3 (a checkpoint taken while the job drains). These samples
+//     also cover version 1 of the state directory layout and of the remote checkpoint storage layout.
+//   - 6fe4480: checkpoint format 4, which stores large state in pieces. Accumulators are spilled to disk in sorted
+//     batches, large values and side inputs are split into chunks, and a large state entry is saved as a log of its
+//     changes.
+//   - ae5e195: checkpoint format 5, for a checkpoint taken while a task is partway through a watermark advance.
+//   - 7604610: checkpoint format 6, which stores the elements that JoinWithin buffers for a key in several chunks.
 //
 // A Kafka runner sample holds a cluster's contents, in cluster.json, after ./kafkaapp has processed half of its
 // input. The 5304bab sample has topic format 1. The e30cf164 sample has format 2, in which the state log refers to

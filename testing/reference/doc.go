@@ -24,24 +24,25 @@
 //   - Triggers are evaluated after every element and at the times they requested, never at the end of a batch. If a
 //     WindowFn merges windows other than the element's, their triggers are evaluated too.
 //   - A pane's timestamp is the maximum timestamp of its window, or the earliest or latest timestamp of its new
-//     elements. Pending panes hold the watermark, unless their elements were late.
+//     elements. A pane that has not fired yet holds back the watermark, unless its elements were late.
 //
 // # Retractions
 //
-//   - Each pane is preceded by a retraction of the previous pane, with that pane's index. The two form one update
-//     and travel in one batch. An aggregation applies a whole update before it evaluates triggers, so it never emits
-//     a half-replaced value.
-//   - A pane is suppressed if it would replace an equal one with the same window and timestamp. In a table, the
-//     timestamp is ignored. The exceptions are strategies with FireAlways, and non-table windows with Earliest or
-//     Latest timestamps, whose late panes take the watermark's time.
+//   - Each pane is preceded by a retraction of the previous pane, which carries the previous pane's index. The
+//     retraction and the new pane form one update and are sent in one batch. An aggregation applies a whole update
+//     before it evaluates triggers, so it never emits a result that reflects only part of an update.
+//   - A pane is suppressed if it would replace an equal pane with the same window and timestamp. In a table, the
+//     timestamp is ignored. There are two exceptions: strategies with FireAlways, and windows that are not tables and
+//     have Earliest or Latest timestamps, because their late panes use the watermark as their timestamp.
 //   - An empty window emits no pane. A table then deletes the row.
-//   - The first pane of a merged window is preceded by retractions of the original windows' panes. Until then, the
-//     window holds the watermark just before the first original window expires, so that a downstream aggregation can
-//     still apply the retractions. It emits that pane even without a new element: when its trigger next fires, or
-//     else when it expires.
+//   - The first pane of a merged window is preceded by retractions of the original windows' panes. Until that pane
+//     fires, the merged window holds the watermark just before the earliest expiry of an original window, so that a
+//     downstream aggregation can still apply the retractions. The pane is emitted even if no new element arrives:
+//     when the trigger next fires, or else when the merged window expires.
 //   - A session shrinks or splits when elements that extended it are retracted, unless the smaller session would
-//     have expired. If it has emitted panes, each remaining session emits a pane right after the retractions. To support
-//     this, the engine keeps an accumulator for each timestamp of such a session.
+//     have expired. If the original session has emitted panes, they are retracted, and each resulting session emits
+//     a pane immediately afterwards. To support this, the engine keeps an accumulator for each timestamp of such a
+//     session.
 //   - A combine subtracts a retracted value from its accumulator if its combiner is a model.Inverter; floating-point
 //     sums and means are then exact. Otherwise the aggregation stores the values. Two values are equal if their
 //     encodings are equal.

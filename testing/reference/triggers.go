@@ -188,7 +188,7 @@ func compositeAfterFiring(t model.Trigger, own []history, h event) (left []histo
 			_, byEnd = triggerFinishState(f.Main, main)
 			return []history{main, nil}, true, byEnd
 		}
-		return []history{main, own[1]}, false, false // Until does not observe Main's firings
+		return []history{main, own[1]}, false, false // a firing of f.Main is not added to the history of f.Until
 	}
 	_, all := t.(triggers.AfterAll)
 	for i, part := range subtriggers(t) {
@@ -283,7 +283,7 @@ func watermarkTriggerPhase(t triggers.AfterWatermark, s history) (past bool, act
 				h.preMergeHistories = late
 			}
 			active = append(active, h)
-		case h.kind == eventGrew && past && h.isOnTime(): // the window now ends after the watermark, so t is early again
+		case h.kind == eventGrew && past && h.isOnTime(): // the window now ends after the watermark, so the trigger returns to its early phase
 			past, active = false, nil
 		case h.kind == eventFired && !past && !h.isOnTime():
 			past, active = true, nil

@@ -32,8 +32,8 @@ type simulatedDisk struct {
 	events     []event // scheduled faults at disk operations, in order
 	nameOps    int     // number of renames and directory syncs
 	nameEvents []event // scheduled faults at renames and directory syncs, in order
-	failUntil  int     // operations before this number fail
-	fullUntil  int     // the disk is full before this operation number
+	failUntil  int     // all operations fail until the operation count reaches this value
+	fullUntil  int     // the disk is full until the operation count reaches this value
 	torn       bool    // crash after the current operation
 	dead       bool
 	faults     int               // number of operations that failed

@@ -40,7 +40,7 @@ type process struct {
 	clockOffset                 time.Duration // wall clock offset
 	timers                      []*timer
 	pendingCheckpoints          []event // requested checkpoints that have not started
-	commitDelay                 int     // steps until the current checkpoint is committed
+	commitDelay                 int     // scheduling steps until the current checkpoint is committed
 	randomStepsLeft             int     // number of remaining steps that pick a random task
 	rng                         *rand.Rand
 	pausedUntil                 map[int]time.Duration // by split, the time until which it is paused

@@ -113,7 +113,7 @@ type checker struct {
 
 // A checkpoint is the durable state from which the next process resumes.
 type checkpoint struct {
-	id       uint64             // 0 if there is none
+	id       uint64             // 0 if no checkpoint has been taken
 	elements int                // number of elements written before the checkpoint
 	prepared []sink.Committable // possibly not committed yet
 }

@@ -52,7 +52,7 @@ func (c *checker) checkNewSplit(s, added source.Split) error {
 	if err != nil {
 		return err
 	}
-	unlimited := *c // Splits may start at a later position, so added may have more elements
+	unlimited := *c // lift the element limit, because the NewSplits version may start earlier
 	unlimited.maxElements = math.MaxInt
 	all, err := unlimited.readAll(added)
 	if err != nil {

@@ -135,7 +135,7 @@ func (r *checkedReader) readRemaining() error {
 		}
 	}
 	if r.ended {
-		return r.readBatch(3) // one more Read must change nothing
+		return r.readBatch(3) // check that a Read after Done changes nothing
 	}
 	return nil
 }

@@ -39,7 +39,7 @@ func (c *checker) checkSplit(s source.Split) error {
 	if err := c.checkZeroRead(s); err != nil {
 		return err
 	}
-	for _, p := range places { // after all positions were taken, to check that later reads do not change them
+	for _, p := range places { // resume only now, to check that later reads did not modify the saved positions
 		if err := c.checkResume(p, r.read); err != nil {
 			return fmt.Errorf("resumed after %s: %w", plural.Format(p.read, "element"), err)
 		}

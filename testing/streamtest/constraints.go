@@ -8,7 +8,7 @@ type paneConstraints struct {
 	first, last           *bool
 	retracted             bool
 	step                  *int
-	stepName              string // replaces step until the script is known
+	stepName              string // name of a script step; resolved to the step number once the script is known
 	timestamp             *model.Timestamp
 }
 

@@ -65,7 +65,7 @@ func alignBlocks(want, got []diffBlock, pair []int) (rows []diffRow) {
 // longestIncreasingSubsequence marks the longest increasing subsequence of the numbers, ignoring negative
 // ones.
 func longestIncreasingSubsequence(numbers []int) []bool {
-	var ends []int // ends[l] ends the subsequence of length l+1 whose last number is lowest
+	var ends []int // ends[l] is the index of the lowest number that ends a subsequence of length l+1
 	before := make([]int, len(numbers))
 	for i, n := range numbers {
 		if n < 0 {
@@ -115,7 +115,7 @@ func diffSign(s string, same bool) string {
 // alignTexts returns a two-column diff of two sorted lists, with equal texts on the same row.
 func alignTexts(want, got []string) (rows []diffRow) {
 	for len(want)+len(got) > 0 {
-		var left, right []string // up to the next common text
+		var left, right []string // the texts of want and of got that precede their next common text
 		for len(want)+len(got) > 0 {
 			if len(got) == 0 || len(want) > 0 && want[0] < got[0] {
 				left, want = append(left, want[0]), want[1:]

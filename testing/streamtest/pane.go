@@ -11,7 +11,7 @@ type Pane[T any] struct {
 	Timing model.Timing
 	Values []T // in any order
 
-	optional *paneConstraints // nil if there are none
+	optional *paneConstraints // nil if the pane has no further constraints
 }
 
 // Early expects a pane that fires before the watermark passes the end of w.

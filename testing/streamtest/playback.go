@@ -17,7 +17,7 @@ const processingStart model.Timestamp = 0
 // from the read positions of the inputs, so a reader can be reopened at any position.
 type playback struct {
 	scripts []*Script      // in the order of their End calls
-	tracks  []*scriptInput // the inputs of these scripts
+	tracks  []*scriptInput // the inputs of all scripts
 
 	mu        sync.Mutex
 	step      int    // the current or latest step; 0 before the first

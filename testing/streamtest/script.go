@@ -26,7 +26,7 @@ type Script struct {
 
 // A step is one action of a test script, such as adding elements or advancing a watermark.
 type step struct {
-	number int          // among the steps of all scripts, from 1; set when the script ends
+	number int          // position among the steps of all scripts, starting at 1; set when the script ends
 	owner  *scriptInput // nil if the step applies to the whole script
 	text   string
 	name   string // set by Named
@@ -49,7 +49,7 @@ type scriptInput struct {
 type event struct {
 	kind   eventKind
 	at     model.Timestamp // the elements' timestamp, or the new watermark
-	values int             // the index in the stream's values
+	values int             // index into the stream's values field
 	count  int             // the number of values
 	elapse time.Duration
 	step   *step

@@ -65,7 +65,7 @@ func (c *checker) check(target string, patterns []string) error {
 		return fmt.Errorf("go list: %w", err)
 	}
 	var errs []error
-	reported := map[string]bool{} // a package is checked with and without its tests
+	reported := map[string]bool{} // avoids duplicate errors, because a package is checked with and without its tests
 	checked := map[string]*types.Package{"unsafe": types.Unsafe}
 	for listing := json.NewDecoder(bytes.NewReader(out)); listing.More(); { // dependencies come first
 		var p listedPackage

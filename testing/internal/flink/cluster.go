@@ -121,7 +121,7 @@ func (c Cluster) configure() error {
 		return err
 	}
 	bind := "localhost"
-	if c.Hosts { // Flink also fetches the job manager's files through localhost
+	if c.Hosts { // bind all interfaces, because Flink also fetches the job manager's files through localhost
 		bind = "0.0.0.0"
 	}
 	text := fmt.Sprintf(`rest.address: localhost

@@ -132,7 +132,7 @@ func (c *Call) Forward() {
 	if hasResponseTags(resp) {
 		kmsg.SkipTags(&r)
 	}
-	if c.Key() == kmsg.ApiVersions && binary.BigEndian.Uint16(r.Src) != 0 { // a version mismatch is reported in version 0
+	if c.Key() == kmsg.ApiVersions && binary.BigEndian.Uint16(r.Src) != 0 { // an ApiVersions error response is encoded in version 0
 		resp.SetVersion(0)
 	}
 	if err := resp.ReadFrom(r.Src); err != nil {

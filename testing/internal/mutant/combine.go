@@ -111,7 +111,7 @@ type parsedFunction struct {
 	text   string
 	nameAt int    // offset in text
 	bodyAt int    // file offset after the opening brace
-	call   string // format of a call that forwards the parameters to the function named by %s; "" if impossible
+	call   string // format string of a call that forwards the parameters to function %s; "" if there is none
 }
 
 // parseFunctions parses a file that is known to be valid Go.

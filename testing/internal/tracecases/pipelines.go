@@ -146,7 +146,7 @@ func (c *Case) randomWindowing() model.WindowingStrategy {
 		Lateness: seconds(pickRandom(c, 0, 0, 3, 20)),
 		Panes:    pickRandom(c, model.Discarding, model.Accumulating),
 	}
-	if c.IntN(3) == 0 { // the default trigger, which has its own operator and combiner lifting
+	if c.IntN(3) == 0 { // keep the default trigger, which uses a separate operator and allows combiner lifting
 		return s
 	}
 	once := func() model.Trigger {

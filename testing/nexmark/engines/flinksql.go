@@ -26,7 +26,7 @@ func prepareFlinkSQL() (jars, classes string, err error) {
 	if jars, err = jvm.Jars(dataStreamVersion+"-sql-kafka", pom); err != nil {
 		return "", "", err
 	}
-	shared, err := jvm.Classes("Queries", stream, jars) // contains the generator
+	shared, err := jvm.Classes("Queries", stream, jars) // the Queries classes include the event generator
 	if err != nil {
 		return "", "", err
 	}

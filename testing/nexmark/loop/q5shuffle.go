@@ -52,7 +52,7 @@ func q5Shuffle(ctx context.Context, n int64, p int) nexmark.Result {
 	found := make([]map[int64]hotItem, p)
 	runParallel(p, func(j int) { found[j] = countShuffledBids(inboxes[j], p, &pool) })
 
-	best := map[int64]hotItem{} // by the window's last slice
+	best := map[int64]hotItem{} // keyed by the last time slice of the window
 	for _, windows := range found {
 		for w, item := range windows {
 			if item.ranksAbove(best[w]) {

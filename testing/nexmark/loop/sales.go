@@ -46,7 +46,7 @@ func q6(ctx context.Context, n int64, p int) nexmark.Result {
 // forEachSale emits the sales in order of auction start.
 func forEachSale(ctx context.Context, n int64, p int, emit func(*sale)) {
 	var inOrder []*sale
-	open := map[int64]*sale{} // inOrder, indexed by auction
+	open := map[int64]*sale{} // the sales of the inOrder slice, keyed by auction ID
 	closeBefore := func(end int64) {
 		for ; len(inOrder) > 0 && inOrder[0].opened+salesOpen < end; inOrder = inOrder[1:] {
 			delete(open, inOrder[0].auction)

@@ -23,7 +23,7 @@ import (
 // result.
 type Pace struct {
 	Rate   int64         // events per second
-	Warmup time.Duration // results due during the warm-up are not timed
+	Warmup time.Duration // results scheduled within this initial period are not timed
 }
 
 // Latency holds a job's latency percentiles. They are rounded up by less than 1%; Max is exact.
@@ -110,7 +110,7 @@ type latencyRecorder struct {
 	totals   *totals
 
 	mu         sync.Mutex
-	histograms []*histogram // one per writer, which owns it until the job ends
+	histograms []*histogram // one per writer; only that writer may access it until the job ends
 }
 
 // percentiles returns the latency percentiles over all writers. Call it after the job has ended.

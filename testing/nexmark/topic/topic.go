@@ -139,7 +139,7 @@ func recreateTopic(ctx context.Context, admin *kadm.Client, name string, partiti
 			return err
 		}
 	}
-	keep := "-1" // the events' timestamps are old enough to expire
+	keep := "-1" // retain forever, because the events' old timestamps would otherwise expire them
 	for {
 		made, err := admin.CreateTopic(ctx, partitions, 1, map[string]*string{"retention.ms": &keep}, name)
 		if err == nil {
@@ -172,7 +172,7 @@ func decode(r *kafkaio.Record, e *nexmark.Event) bool {
 	if stringEndOffset(b, first) != len(b) {
 		panic(fmt.Errorf("offset %d of partition %d of topic %s is not a valid event: %q", r.Offset, r.Partition, r.Topic, r.Value))
 	}
-	texts := string(b[headerSize+1:]) // one allocation for both
+	texts := string(b[headerSize+1:]) // one allocation for both strings
 	e.Kind, e.Time, e.ID, e.Ref, e.Price = nexmark.Kind(b[0]), decodeInt64(b[1:]), decodeInt64(b[9:]), decodeInt64(b[17:]), decodeInt64(b[25:])
 	e.S1, e.S2 = texts[:first-headerSize-1], texts[first-headerSize:]
 	return true

@@ -98,7 +98,7 @@ func run(args []string) error {
 		}
 		return brokers[*node-1].up()
 	case "down":
-		const most = 10 // nodes that are not running are skipped
+		const most = 10 // maximum number of nodes; nodes that are not running are skipped
 		for _, b := range slices.Backward(clusterBrokers(folder, host, *port, most, *replicas)) {
 			if err := b.down(); err != nil {
 				return err

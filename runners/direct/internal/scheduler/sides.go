@@ -28,7 +28,7 @@ type sideInputDependencies struct {
 
 // linkSideInputs fills in the side-input dependencies of all stages.
 func (s *Scheduler) linkSideInputs() {
-	if s.scripted { // the script determines the order
+	if s.scripted { // the test script determines the order of the inputs
 		return
 	}
 	lookups := slices.DeleteFunc(slices.Clone(s.stages), func(st *stage) bool { return !engine.IsSideInputLookupOnly(st.Head) })

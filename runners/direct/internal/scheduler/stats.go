@@ -40,11 +40,11 @@ type spillStats struct{ compressed, evicted, loaded, resident, budget int64 }
 
 // taskStats holds the statistics that the scheduler keeps per task, for reports.
 type taskStats struct {
-	last, spare *stepStats   // last is nil before the first step
-	restored    []nodeCounts // used before the first step
+	last, spare *stepStats   // last is nil before the task's first scheduling step
+	restored    []nodeCounts // counters from the checkpoint, reported until the first scheduling step
 	rows        int64
 	busy        time.Duration
-	began       time.Time // start of the current or last step
+	began       time.Time // start of the current or last scheduling step
 	// The longest checkpoint pause in one step, and the longest barrier alignment.
 	pause, alignment time.Duration
 	overBudgetCount  int64 // times that the task exceeded its memory budget
@@ -53,7 +53,7 @@ type taskStats struct {
 	// For hot-key detection: the element count at the last check, and the decayed count of recent elements.
 	checkedRows int64
 	recentRows  float64
-	sample      bool // the task's next step samples keys
+	sample      bool // sample keys in the task's next scheduling step
 	topKey      *mostFrequentKey
 }
 
@@ -68,7 +68,7 @@ func (b *taskStats) nextStepStats() *stepStats {
 // recordStep adds the measurements of a step.
 func (b *taskStats) recordStep(r *stepResult) {
 	if r.err != nil && b.last != nil {
-		r.stats.read, r.stats.status = b.last.read, b.last.status // a failed step does not update these
+		r.stats.read, r.stats.status = b.last.read, b.last.status // a failed scheduling step leaves these two fields stale
 	}
 	b.last, b.spare = r.stats, b.last
 	b.rows += r.measured.rows
@@ -96,7 +96,7 @@ type StatsSnapshot struct {
 	Counts  map[*model.Node]engine.Counts
 	Stages  []runners.StageReport // by ID
 	Edges   []runners.EdgeReport
-	Sources map[string]runners.SourceReport // by name; without name, elements and watermark
+	Sources map[string]runners.SourceReport // by source name; the name, element count and watermark are not filled in
 	// Checkpoints holds the tasks' statistics on spilling, checkpoint pauses and barrier alignment.
 	Checkpoints runners.CheckpointReport
 	Dropped     []runners.DroppedElement

@@ -19,7 +19,7 @@ type task struct {
 	*engine.Task
 	lock            taskLock
 	index           int
-	timeBounded     bool                    // the task's steps are bounded by time
+	timeBounded     bool                    // the task's scheduling steps are limited by elapsed time
 	spillConfig     *backend.SpillConfig    // nil if the task's state never spills
 	began           time.Time               // start of the current step, if the task's state can spill
 	measured        stepMeasurements        // measurements of the current step, including engine events
@@ -32,9 +32,9 @@ type task struct {
 	splits          *splits.Assigner
 	bounded         bool
 	batch           int             // maximum elements per step
-	probing         bool            // the task is probing the start of a split
+	probing         bool            // the task is reading a split's first elements to learn their event times
 	starved         bool            // the task has nothing to read until it gets splits
-	stoppedEarly    bool            // the task was stopped before its end
+	stoppedEarly    bool            // the task was stopped before the end of its input
 	progress        source.Progress // as of the task's last read
 	watermarkSentAt time.Time       // the last periodic watermark emission
 	// If padded is true, readerPadding is allocated before and after the task's readers, to prevent false sharing.
@@ -53,20 +53,20 @@ type stepInput struct {
 	read         bool
 	elements     int             // maximum elements to read
 	watermarkCap model.Timestamp // upper bound for a source's watermark
-	backlog      bool            // report whether the backlog has been read
+	backlog      bool            // if true, report whether the source has read its backlog
 	stopping     bool
 	draining     bool // treat the input as ended
 
 	barrier        uint64 // the barrier to inject, or 0
 	saveEntries    int    // state entries to save at a time
 	saveOnly       bool   // only save state, because the task is backpressured
-	resumeEviction bool   // the task's frozen state is durable, so it may evict again
+	resumeEviction bool   // the task's last snapshot is durable, so the task may evict state again
 	barrierPending bool   // the task has yet to process the pending barrier
 	yieldToBarrier bool   // the pending barrier interrupts a long watermark advance
 	memory         int64  // memory limit for spillable state
 
 	stats  *stepStats // buffer to fill
-	sample bool       // find the most common key of the next elements
+	sample bool       // if true, sample the next elements to find the most common key
 }
 
 // A stepResult is the outcome of a scheduling step. After an error, only the fields outbox, measured and stats are
@@ -83,9 +83,9 @@ type stepResult struct {
 	backlogRead bool
 
 	// Wake-up conditions.
-	wakeAt      model.Timestamp // processing time
-	scriptAt    model.Timestamp // the time to which the task's scripted source advances
-	resumeAfter time.Duration   // the task's readers have no input for this long
+	wakeAt      model.Timestamp // the next processing time at which the task must run
+	scriptAt    model.Timestamp // the processing time requested by the task's scripted test source
+	resumeAfter time.Duration   // how long to wait before polling the task's readers again
 	starved     bool            // the task waits for splits
 	skippedRead bool            // a source task did not read, so its wait state is unchanged
 	outOfWork   bool            // the task has no work until messages arrive
@@ -94,12 +94,12 @@ type stepResult struct {
 	saturated         bool // the task's asynchronous calls are at capacity
 	alignmentBuffered int  // messages buffered for barrier alignment
 	overBudget        bool // the task's state exceeds the memory budget
-	needsCheckpoint   bool // the task's memory is full of changes that only a checkpoint can release
+	needsCheckpoint   bool // the task's memory is full of modified state that can be evicted only after a checkpoint
 	paused            bool // the task has paused while advancing its watermark or firing timers
 
 	barrierProcessed bool          // the task processed the barrier in this step
 	snapshot         *TaskSnapshot // set once all the task's state is saved
-	inputEnded       bool          // the task's input has ended, and only call results remain
+	inputEnded       bool          // the task's input has ended, and only the results of asynchronous calls are pending
 }
 
 // A TaskSnapshot is a task's contribution to a checkpoint.
@@ -157,7 +157,7 @@ func (t *task) step(o stepInput) (r stepResult) {
 
 // execute runs one scheduling step of the task. It reports whether the step has completed the task's checkpoint snapshot.
 func (t *task) execute(o stepInput, r *stepResult) (saved bool, err error) {
-	if t.Done() { // no timer may run any more
+	if t.Done() { // a finished task must not fire timers
 		if r.barrierProcessed = o.barrier != 0; r.barrierProcessed {
 			if err := t.beginFinalSnapshot(o.barrier); err != nil {
 				return false, err
@@ -218,7 +218,7 @@ func (t *task) processMessages(o stepInput) error {
 			}
 		}
 	}
-	if !o.saveOnly { // timers would emit elements, even while the task only advances to a barrier
+	if !o.saveOnly { // a backpressured task must not fire timers, because they would emit elements
 		// Alternate between timers and messages. Otherwise timers that are always due would starve messages and barriers.
 		messagesFirst := t.PausedInTimers() && len(o.messages) > 0
 		err := t.Resume()
@@ -272,7 +272,7 @@ func (t *task) receiveMessages(messages []engine.Message, sample bool) error {
 // processBarrier processes the injected barrier, if any. It reports whether the task has processed a barrier in this
 // step, which may also have come from a message.
 func (t *task) processBarrier(barrier uint64) (crossed bool, err error) {
-	if barrier != 0 && !t.Done() { // otherwise the next step processes it
+	if barrier != 0 && !t.Done() { // a finished task processes the barrier in its next scheduling step
 		if err := t.InjectBarrier(barrier); err != nil {
 			return false, err
 		}
@@ -327,11 +327,11 @@ func (t *task) canSpill() bool { return t.spillConfig != nil && t.Store().IsSpil
 // stepMeasurements holds the measurements of a scheduling step.
 type stepMeasurements struct {
 	rows        int64            // elements received or read
-	time        time.Duration    // time spent on those elements
+	time        time.Duration    // time spent on the elements counted in rows
 	opened      int              // splits opened
 	unprocessed int              // unprocessed messages
 	pause       time.Duration    // time spent on the checkpoint
-	alignment   time.Duration    // from the barrier's first arrival to its last
+	alignment   time.Duration    // time between the barrier's arrival on the first and on the last channel
 	topKey      *mostFrequentKey // set if the step sampled keys
 	dropped     []engine.DroppedSample
 	// The times at which the reader emitted its first element and at which barrier processing began.

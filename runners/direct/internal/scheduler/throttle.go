@@ -27,7 +27,7 @@ type watermarkRateTracker struct {
 	stride       time.Duration // decaying maximum of the watermark advance per step
 	stalledSteps int           // steps since the task's watermark moved
 	yielded      bool          // the task gave its turn to a lagging task, and has not run since
-	throttled    bool          // the task was ahead when its last step began
+	throttled    bool          // the task was ahead of a joined source when its last scheduling step began
 }
 
 // recordStep records the watermark that a step ended with.

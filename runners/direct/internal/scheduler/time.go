@@ -37,7 +37,7 @@ func (s *Scheduler) scheduleTaskWakeup(t *taskState, r *stepResult) {
 	}
 	if r.resumeAfter > 0 {
 		t.parked = !t.stage.splits.HasNewSplits(t.index) && !t.woken
-		if s.scripted || t.wakeAt > s.now.Add(r.resumeAfter) { // otherwise the processing-time timer wakes it
+		if s.scripted || t.wakeAt > s.now.Add(r.resumeAfter) { // otherwise the processing-time timer wakes the task in time
 			s.scheduleSourceUnpark(t, r.resumeAfter)
 		}
 	}

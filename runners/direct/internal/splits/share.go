@@ -18,7 +18,7 @@ import (
 // A readerState is the assigner's record of a task.
 type readerState struct {
 	reading          bool            // the task has a split to read
-	mayShare         bool            // the task's split is splittable, or may be
+	mayShare         bool            // the task's split is not known to be unsplittable
 	needsWork        bool            // the task waits for another task to share work
 	watermark        model.Timestamp // watermark of the task's current split
 	initialWatermark model.Timestamp // the split's watermark when it was assigned
@@ -65,7 +65,7 @@ func (d *Assigner) RebalanceSplit(t *engine.Task, task, batch int) error {
 	}
 	read := t.ReadCount()
 	pieces, turnOver := d.recordProgressAndRequestResiduals(task, read, t.ReadersWatermark())
-	turn := 0 // how many elements the task may keep; 0 means all
+	turn := 0 // how many more elements the task may keep of its split; 0 means all
 	if turnOver {
 		turn = turnBatches * batch
 	}

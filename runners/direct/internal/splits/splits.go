@@ -38,8 +38,8 @@ type Assigner struct {
 	// These fields are used if tasks take one split at a time.
 	unstarted          []source.Split   // not read by any task so far
 	splitRanges        []SplitRange     // the unstarted splits as compact split ranges, in order
-	size               int64            // total size of unstarted and started
-	started            startedSplitHeap // other unassigned splits
+	size               int64            // total size of all unassigned splits, started or not
+	started            startedSplitHeap // unassigned splits that a task has already started
 	seq                int              // sequence number of the last started split
 	readers            []readerState    // by task
 	requestedResiduals int              // residual splits requested from tasks
@@ -278,7 +278,7 @@ func (d *Assigner) UnassignedSize() (size int64, n int) {
 // UnreadSplits is the checkpointed state of a source, apart from the splits being read.
 type UnreadSplits struct {
 	Splits   []source.Split
-	Assigned [][]source.Split // by task, if splits stay with their tasks
+	Assigned [][]source.Split // by task; used only if splits are permanently assigned to tasks
 	Known    []string         // the IDs of all splits that an unbounded source ever had
 	Listed   time.Time
 }

@@ -24,8 +24,8 @@ type Progress struct {
 
 // A Reader replays the committed records of a changelog, in order. The zero value is ready to use.
 type Reader struct {
-	saved   RecoveredState // without values and sizes
-	stored  *SnapshotRef   // the last snapshot, unless entries begins with it
+	saved   RecoveredState // the recovered state so far, with its values and sizes not yet filled in
+	stored  *SnapshotRef   // location of the last snapshot; nil unless the snapshot is in an object store
 	entries []Entry
 	// firstMissingStep is the number of the first missing transaction, or 0. The gap is harmless if a later snapshot
 	// includes that transaction.
@@ -133,7 +133,7 @@ func (r *Reader) ReplayRecord(offset int64, rec Record) error {
 	}
 	if r.snapshot.step != 0 {
 		if k.step != r.snapshot.step+uint64(len(r.entriesAfterSnapshot))+1 {
-			r.snapshot, r.entriesAfterSnapshot = EntryAssembler{}, nil // the snapshot cannot cover this gap
+			r.snapshot, r.entriesAfterSnapshot = EntryAssembler{}, nil // a later transaction is missing, so abandon the snapshot being assembled
 		} else {
 			r.entriesAfterSnapshot = append(r.entriesAfterSnapshot, e)
 		}

@@ -116,7 +116,7 @@ func (g *Group) finishBundles(p *CommitBatch, last bool) (err error) {
 		// A key group that receives elements marks the sender as active. An idle stage that has sent elements must
 		// therefore announce its idleness again.
 		changed := s.out != s.announced || s.reader != nil && s.reader.opened != s.reader.announcedOpened
-		reweighs := s.out.Idle != s.announced.Idle && g.batchSizeForRateLimits(s) > 0 // see limits.go
+		reweighs := s.out.Idle != s.announced.Idle && g.batchSizeForRateLimits(s) > 0 // a change in idleness redistributes the rate limits; see limits.go
 		if changed && (s.out.hasEnded() || s.out.begun || reweighs || g.hasRemoteConsumers(s)) || s.sent && s.out.Idle {
 			body := appendWatermarkStatuses(nil, s.out)
 			if s.reader != nil {
@@ -182,7 +182,7 @@ func (g *Group) snapshot() (*Snapshot, error) {
 			e.Set(s.valueName("state"), log)
 		}
 	}
-	if tables != nil { // the changelog has every live key, and the rest is room for headers
+	if tables != nil { // estimate the size as that of the changelog, which has every live key, plus 1/64 for headers
 		return &Snapshot{g.log.step, e, tables, int(g.ChangelogBytes() + g.ChangelogBytes()/64)}, nil
 	}
 	g.log.snapshotBytes, g.log.bytesSinceSnapshot = len(e), 0

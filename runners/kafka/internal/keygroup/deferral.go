@@ -22,7 +22,7 @@ const maxDeferredElements, maxDeferredBytes = 1000, 16 << 10
 
 // A transactionDeferral tracks a key group's work since its last commit batch.
 type transactionDeferral struct {
-	windows         []model.WindowFn // nil if the pipeline cannot defer
+	windows         []model.WindowFn // nil if the pipeline's commits cannot be deferred
 	lastBatchAt     model.Timestamp
 	elements, bytes int // read from sources, and received from key groups
 }
@@ -76,7 +76,7 @@ func (g *Group) canSkipTransaction(c CommitBatchOptions) (bool, error) {
 	d, period := &g.deferral, model.Timestamp(0).Add(c.DeferFor)
 	if d.windows == nil || period <= 0 || c.Last || g.urgent || !g.ownershipConfirmed || g.quarantined != nil ||
 		d.elements >= maxDeferredElements || d.bytes+g.bytes >= maxDeferredBytes ||
-		g.now/period != d.lastBatchAt/period { // all key groups take commit batches at the same times, and so share their broadcasts
+		g.now/period != d.lastBatchAt/period { // all key groups commit at the same period boundaries, so they can share broadcast records
 		return false, nil
 	}
 	for _, s := range g.stages {

@@ -60,16 +60,16 @@ type Group struct {
 	partialFrames      map[int][]byte // incomplete frames, by sender
 	versions           map[uint64]stageTranslation
 	previousOwners     []string              // earlier owners, which may have left uncommitted output
-	ownershipConfirmed bool                  // a commit batch is committed, which proves exclusive ownership
+	ownershipConfirmed bool                  // this owner has committed a transaction, which proves exclusive ownership
 	failedElement      *engine.FailedElement // the element on which a sink failed
 
-	restored, copied totals.ByTransform // see totals.go
+	restored, copied totals.ByTransform // counters restored from the changelog, and counters copied from key group 0
 
 	// Contents of the next commit batch.
 	sent        [][][]byte // records by key group
 	bytes       int
 	quarantined []engine.QuarantinedElement
-	needsAck    bool // the key group has processed a record other than a broadcast
+	needsAck    bool // the key group has processed a non-broadcast record, and must acknowledge it
 	dirty       bool
 	urgent      bool
 }
@@ -84,8 +84,8 @@ type stage struct {
 	marks               []watermarkStatus // the last watermark status received from each key group
 	out                 watermarkStatus   // this key group's watermark status at the last commit batch
 	announced           watermarkStatus
-	propagated          blocks.Mark // last watermark status passed downstream, except for sources
-	outAtCommitBatch    blocks.Mark // with inputAtCommitBatch, the progress at the last commit batch; see deferral.go
+	propagated          blocks.Mark // the combined watermark status last passed downstream; unused for source stages
+	outAtCommitBatch    blocks.Mark // output watermark status at the last commit batch; see deferral.go
 	inputAtCommitBatch  model.Timestamp
 	marksChanged        bool // a received watermark status has changed since the last commit batch
 	ranSinceCommitBatch bool // the task has run since the last commit batch
@@ -101,7 +101,7 @@ func Open(p *Plan, host Host, index int, saved changelog.RecoveredState) (*Group
 		plan: p, host: host, index: index, now: model.MinTimestamp, log: newChangelogState(saved), readSize: readSizeController{limit: pollElements, blocksFirstUntil: model.MinTimestamp},
 		deferral:      transactionDeferral{windows: aggregationWindows(p.Plan)},
 		partialFrames: map[int][]byte{}, versions: map[uint64]stageTranslation{}, sent: make([][][]byte, p.Groups),
-		needsAck: true, dirty: true, urgent: true, // resend acknowledgements and watermark statuses, which this version may not have seen
+		needsAck: true, dirty: true, urgent: true, // resend acknowledgements and watermark statuses, which this pipeline version may have missed
 	}
 	if err := engine.CallWithRecover(g.open); err != nil {
 		return nil, errors.Join(err, g.Close())

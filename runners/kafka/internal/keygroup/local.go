@@ -13,7 +13,7 @@ func (g *Group) openTask(job *blocks.Job, s *stage) (*blocks.Task, error) {
 	ctx, name := g.stageContext(s), s.valueName("state")
 	log, saved := g.log.saved[name]
 	delete(g.log.saved, name)
-	inTable := saved && log == nil // otherwise the stage is new or was just renamed
+	inTable := saved && log == nil // the state is in the local store's table, unless the stage is new or was just renamed
 	switch {
 	case g.host.Memory != nil:
 		table := g.host.Table(name)

@@ -22,7 +22,7 @@ const (
 // A readSizeController adapts the number of elements that a key group reads from a source at once.
 type readSizeController struct {
 	limit  int
-	polled int // the most elements from any source in the last read
+	polled int // the largest number of elements that one source returned in the last read
 	// Until blocksFirstUntil, processing received records has priority over reading sources. If the key group processed
 	// only one record between two long reads, its lag would keep growing.
 	blocksFirstUntil model.Timestamp
@@ -51,7 +51,7 @@ func (g *Group) ShouldProcessBlocksFirst(now model.Timestamp) bool {
 func (g *Group) RecordReadDuration(d time.Duration) {
 	p := &g.readSize
 	if d > readTime/4 {
-		p.blocksFirstUntil = g.now.Add(2 * d) // g.now is from before the read
+		p.blocksFirstUntil = g.now.Add(2 * d) // g.now predates the read, so the priority lasts for d after the read
 	}
 	if p.polled == 0 {
 		return

@@ -89,7 +89,7 @@ func bufferedSinkOf(s *plan.Stage) (n *model.Node, local bool) {
 		return nil, false
 	}
 	local = spec.Spread(1) != nil
-	if local && s.Head.Name != s.Body[0].Name+versions.SinkStageSuffix { // a user's reshuffle upstream of a sink that writes in the transaction
+	if local && s.Head.Name != s.Body[0].Name+versions.SinkStageSuffix { // the user's own Reshuffle precedes a sink that writes within the transaction
 		return nil, false
 	}
 	return s.Body[0], local

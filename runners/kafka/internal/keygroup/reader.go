@@ -32,7 +32,7 @@ type sourceReader struct {
 	// When the reader last listed new splits, and last logged that a listing failed.
 	listedAt, warnedAt model.Timestamp
 	// State for holding the source's watermark until a split listing confirms it; see discovery.go.
-	listEvery               time.Duration // 0 unless this key group holds the source's watermark
+	listEvery               time.Duration // split discovery interval; 0 unless this key group holds back the source's watermark
 	ownMark, confirmed      blocks.Mark
 	opened, announcedOpened int
 
@@ -278,7 +278,7 @@ func (g *Group) assignSplits(s *stage) error {
 
 // ownerOfSplit returns the key group for the nth split of a source.
 func ownerOfSplit(spec engine.SourceSpec, n, groups int) int {
-	if spec.Lockstep() || engine.MaxWatermarkDrift(spec) > 0 { // such splits are aligned element by element
+	if spec.Lockstep() || engine.MaxWatermarkDrift(spec) > 0 { // one reader must align the watermarks of all these splits, element by element
 		return 0
 	}
 	return n % groups

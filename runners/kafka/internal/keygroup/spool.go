@@ -30,7 +30,7 @@ type sinkBuffer struct {
 	blocks               blockBuffer
 	saved                savedSinkState
 	due                  model.Timestamp // the time of the next flush; MaxTimestamp until the next commit batch sets it
-	lossErr              error           // fails the key group once the changelog records the loss
+	lossErr              error           // reports lost sink output; returned only once the changelog has recorded the loss
 	hasUncommittedWrites bool            // the sink has written since the last committed batch
 	counts               map[*model.Node]engine.Counts
 }
@@ -60,7 +60,7 @@ const sinkBufferFlushBytes, maxSinkBufferBytes = 16 << 20, 32 << 20
 
 func (g *Group) openSinkBuffer(s *stage, n *model.Node, local bool) error {
 	sp := &sinkBuffer{sink: n, local: local, blocks: restoreBlockBuffer(g.log.takeRestoredValue(s.valueName("spool"))), due: model.MaxTimestamp, counts: map[*model.Node]engine.Counts{}}
-	if s.sinkBuf = sp; sp.blocks.size > 0 { // flush now, or a key group that moves often would never write
+	if s.sinkBuf = sp; sp.blocks.size > 0 { // flush restored elements now, or a key group that moves often would never write them
 		sp.due = model.MinTimestamp
 	}
 	if err := g.log.readValue(s.valueName("sink"), &sp.saved); err != nil || sp.saved.Written || g.index > 0 {
@@ -121,7 +121,7 @@ func (g *Group) flushSinkBuffer(s *stage, last bool) error {
 func (g *Group) writeToSink(s *stage) (err error) {
 	sp := s.sinkBuf
 	sp.hasUncommittedWrites = true
-	if sp.saved.Written { // derive the number from the clock, so that it also exceeds the numbers of uncommitted writers
+	if sp.saved.Written { // base the sequence number on the clock, so that it exceeds those of uncommitted writers
 		sp.saved.Number = max(sp.saved.Number+1, uint64(max(0, g.now))/1000)
 	}
 	t, err := g.plan.NewSinkTask(g.host.Context, s.ID, g.index, blocks.Attempt{Resumed: sp.saved.Written || g.index > 0, FirstPrepare: sp.saved.Number, Owner: g.host.Owner})

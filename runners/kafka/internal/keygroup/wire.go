@@ -32,10 +32,10 @@ const (
 
 // Kinds of frames.
 const (
-	blockFrame      byte = iota // a block for stage, from the stage given by number
+	blockFrame      byte = iota // a batch of elements; the frame's number field is the sending stage
 	splitsFrame                 // splits assigned for a source stage
-	watermarkFrame              // the watermark status of the frame's stage in the key group given by number
-	ackFrame                    // the key group given by number has processed the records before an offset
+	watermarkFrame              // a stage's watermark status; the number field is the key group
+	ackFrame                    // acknowledges all records before an offset; the number field is the key group
 	ackRequestFrame             // a worker's sources are paused until its records are acknowledged
 )
 

@@ -105,7 +105,7 @@ func (db *database) release() {
 		return
 	}
 	if err := db.Close(); err != nil || failed {
-		_ = db.options.FS.RemoveAll(db.path) // otherwise the next Open fails, and tries again
+		_ = db.options.FS.RemoveAll(db.path) // if removal fails, the next Open fails too and retries the removal
 	}
 	db.mu.Lock()
 	defer db.mu.Unlock()

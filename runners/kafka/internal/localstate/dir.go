@@ -91,7 +91,7 @@ func Open(path string, o Options) (*Dir, error) {
 func (d *Dir) open() (err error) {
 	for g := range d.groups {
 		d.groups[g].lastUsed = time.Now()
-		_ = os.RemoveAll(filepath.Join(d.Path, strconv.Itoa(g))) // the cache of earlier versions
+		_ = os.RemoveAll(filepath.Join(d.Path, strconv.Itoa(g))) // remove the cache directory that earlier releases created
 	}
 	caches := filepath.Join(d.Path, cachesName)
 	_ = os.RemoveAll(caches) // leftovers only take space

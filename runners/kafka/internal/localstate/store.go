@@ -53,7 +53,7 @@ type KeyGroupStore struct {
 // A snapshotLoadProgress tracks the loading of a snapshot into a local store that has missed changelog records.
 type snapshotLoadProgress struct {
 	nextPart uint64
-	partial  changelog.Entry // an incomplete change
+	partial  changelog.Entry // the bytes of a state change that continues in the snapshot's next record
 	lastStep uint64          // the last transaction buffered in the database until the snapshot is complete
 }
 
@@ -77,7 +77,7 @@ func (d *Dir) acquireLocked(group int, open SnapshotOpener) (*KeyGroupStore, err
 	defer db.release()
 	c := &KeyGroupStore{db: db, lease: slot, group: group, open: open}
 	if c.position, err = readPosition(db, group); err == nil && c.position.Next == 0 && c.hasKeys() {
-		err = c.clear() // an earlier holder was reading a snapshot
+		err = c.clear() // the previous lease holder left a partly loaded snapshot
 	}
 	if err != nil {
 		return nil, err
@@ -125,7 +125,7 @@ func (c *KeyGroupStore) write(f func(b *pebble.Batch) error) error {
 
 // Clear removes all values, and ends the lease.
 func (c *KeyGroupStore) Clear() {
-	_ = c.write(c.deleteAll) // after an error, the values belong to another holder or are discarded anyway
+	_ = c.write(c.deleteAll) // on error, the values belong to another lease holder or are discarded anyway
 	c.revoked.Store(true)
 }
 
@@ -271,7 +271,7 @@ func (c *KeyGroupStore) loadSnapshotRecord(h changelog.Header, value []byte, ref
 		}
 	} else if err := c.open(*ref, func(r io.Reader) error { _, err := io.Copy(snapshotWriter{c}, r); return err }); err != nil {
 		if c.incompleteErr, c.loading = err, nil; c.IsHeld() {
-			return nil // a later snapshot may have replaced the object
+			return nil // not fatal, because a later snapshot may have replaced this one in the object store
 		}
 		return ErrLost
 	}

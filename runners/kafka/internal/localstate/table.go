@@ -38,7 +38,7 @@ func (w *batchWriter) DeleteRange(start, end []byte) error {
 type table struct {
 	copy    *KeyGroupStore
 	base    reader
-	overlay batchWriter // the batch is nil while the overlay is empty
+	overlay batchWriter // its Pebble batch is nil while the overlay is empty
 }
 
 // Table returns the table with the given name, which is empty if the local store has none.
@@ -126,6 +126,6 @@ func (s *Snapshot) WriteTables(w io.Writer, names []string) (err error) {
 
 // Close releases the snapshot.
 func (s *Snapshot) Close() {
-	_ = s.snapshot.Close() // fails only if it is closed
+	_ = s.snapshot.Close() // fails only if the snapshot is already closed
 	s.copy.db.release()
 }

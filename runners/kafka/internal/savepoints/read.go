@@ -63,7 +63,7 @@ func LocateCheckpoint(ctx context.Context, place string, p *model.Pipeline, o co
 func (f *LocatedCheckpoint) locateCheckpoint(ctx context.Context, place string, log *slog.Logger) (err error) {
 	if !objectstore.IsURL(place) {
 		c, err := checkpoint.Find(vfs.Default, place, backend.DefaultKeyGroups)
-		if errors.Is(err, checkpoint.ErrForeign) { // that error's advice applies only to a new state directory
+		if errors.Is(err, checkpoint.ErrForeign) { // replace ErrForeign, whose advice applies only to a new state directory
 			return errors.New("the path is neither a state directory of the direct runner, nor a checkpoint in one")
 		} else if err == nil {
 			f.manifest, f.committed, f.copyTo = c.Manifest, c.SinksCommitted, c.CopyTo
@@ -97,7 +97,7 @@ func (f *LocatedCheckpoint) Name() string {
 }
 
 func (f *LocatedCheckpoint) restorePlan() *compat.RestorePlan {
-	return compat.New(f.plan, f.manifest, f.Diff, model.MaxTimestamp) // tasks rewind their own clocks
+	return compat.New(f.plan, f.manifest, f.Diff, model.MaxTimestamp) // MaxTimestamp keeps the saved processing times, because tasks rewind their own clocks
 }
 
 // CheckNotInUse returns an error if the direct runner is still running on the checkpoint's directory. Savepoints are exempt.

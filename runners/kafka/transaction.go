@@ -161,7 +161,7 @@ func (t *transaction) run() error {
 	defer cancel()
 	err := t.commit(ctx)
 	if err != nil {
-		t.end(err) // end the session before another transaction can begin
+		t.end(err) // before another transaction can begin
 		t.abortTransaction()
 	}
 	return err

@@ -49,7 +49,7 @@ func NewJob(p *model.Pipeline, groups int, inStep func(*model.Node) bool) (*bloc
 		}
 		return nil
 	})
-	for _, m := range metrics { // Spread copies only the graph
+	for _, m := range metrics { // Spread copies the graph but not the metrics
 		p.AddMetric(m)
 	}
 	// A sharded sink already has its own stage, whose generated name contains a number. Name the stage after the sink

@@ -20,7 +20,7 @@ type liftedCombiner[K comparable, V, A any] struct {
 	out  *exchangeOutput[Record[K, A]]
 	hash func(*K) uint64
 	// localHash indexes the buffered keys. It is hash, unless hasLocalHash is set: a function that need not be stable
-	// across processes and versions can be faster.
+	// across versions can be faster.
 	localHash    func(*K) uint64
 	hasLocalHash bool
 	adder        valueAdder[V, A]

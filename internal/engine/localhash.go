@@ -1,31 +1,32 @@
 package engine
 
-import (
-	"hash/maphash"
-	"math/bits"
-)
+import "math/bits"
 
-// localStringHash hashes a string key for a liftedCombiner's buffer. It is faster than the partitioning hash, but differs
-// between processes. That does not affect the output, because the buffer sends its keys in order of arrival.
+// localStringHash hashes a string key for a liftedCombiner's buffer. It is faster than the partitioning hash, which cannot
+// change because it determines the key groups of stored state.
 func localStringHash(key *string) uint64 {
 	s := *key
-	n := len(s)
-	if n < 4 || n > 16 {
-		return maphash.String(localHashSeed, s)
+	h := uint64(len(s))
+	for ; len(s) > 16; s = s[16:] {
+		h = mixWords(uint32At(s, 0)<<32|uint32At(s, 4), uint32At(s, 8)<<32|uint32At(s, 12)) ^ h*hashMultiplier
 	}
-	// Four overlapping words cover the string, so that no branch depends on its length.
-	offset := n / 8 * 4
-	a := uint32At(s, 0)<<32 | uint32At(s, offset)
-	b := uint32At(s, n-4)<<32 | uint32At(s, n-4-offset)
-	high, low := bits.Mul64(a^localHashKeys[0], b^localHashKeys[1])
-	high, low = bits.Mul64(low^localHashKeys[0]^uint64(n), high^localHashKeys[1])
-	return high ^ low
+	var a, b uint64
+	if n := len(s); n >= 4 { // four overlapping words cover the rest, so that no branch depends on its exact length
+		offset := n / 8 * 4
+		a, b = uint32At(s, 0)<<32|uint32At(s, offset), uint32At(s, n-4)<<32|uint32At(s, n-4-offset)
+	} else if n > 0 {
+		a = uint64(s[0])<<16 | uint64(s[n/2])<<8 | uint64(s[n-1])
+	}
+	return mixWords(mixWords(a, b), h)
 }
 
-var (
-	localHashSeed = maphash.MakeSeed()
-	localHashKeys = [2]uint64{maphash.String(localHashSeed, "0"), maphash.String(localHashSeed, "1")}
-)
+const hashMultiplier = 0x9e3779b97f4a7c15
+
+// mixWords hashes two words by folding their 128-bit product.
+func mixWords(a, b uint64) uint64 {
+	high, low := bits.Mul64(a^hashMultiplier, b^0xbf58476d1ce4e5b9)
+	return high ^ low
+}
 
 func uint32At(s string, i int) uint64 {
 	s = s[i : i+4]

@@ -150,7 +150,7 @@ var mutations = []mutation{
 	{"what merged windows said is never said again where nothing new came", []change{{retracting,
 		"return o.newElements > 0 || len(o.emitted) > 0 && o.hasMergedPanes()", "return o.newElements > 0"}}},
 	{"a dropped element that merges windows leaves their wakeups", []change{{paned,
-		"\t\tg.scheduleWakeups(k, o) // it may have merged\n", ""}}},
+		"\t\tg.scheduleWakeups(k, o) // the window may have changed in a merge, even though the element is dropped\n", ""}}},
 	{"a dropped element that merges windows lets go of what they hold", []change{{paned,
 		"\t\t\tg.updateHold(k, o)\n\t\t}\n\t\treturn nil, model.TriggerFinished", "		}\n		return nil, model.TriggerFinished"}}},
 	{"the earliest timestamp is the first that came", []change{{paned,

@@ -46,7 +46,7 @@ func TestProgramStartedByPortableRunner(t *testing.T) {
 			var stderr bytes.Buffer
 			ended := make(chan int)
 			go func() {
-				ended <- counting(t).Run([]string{"--id=w", "--provision_endpoint=" + address}, &stderr, &stderr)
+				ended <- programWithCountFlag(t).Run([]string{"--id=w", "--provision_endpoint=" + address}, &stderr, &stderr)
 			}()
 			worker := engine.Worker("w")
 			attempt := worker.Begin("stage", nil)
@@ -62,9 +62,9 @@ func TestProgramStartedByPortableRunner(t *testing.T) {
 	}
 }
 
-// counting returns a program that defines its own flag. The test fails if the program's Then function is called in a
+// programWithCountFlag returns a program that defines its own flag. The test fails if the program's Then function is called in a
 // worker.
-func counting(t *testing.T) Program {
+func programWithCountFlag(t *testing.T) Program {
 	fs := flag.NewFlagSet("numbers", flag.ExitOnError)
 	count := fs.Int("count", 0, "how many numbers")
 	return Program{

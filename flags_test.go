@@ -208,8 +208,8 @@ func TestProgramDefaultsCauseNoStateDirectoryWarning(t *testing.T) {
 	}
 }
 
-// ownCertificate returns the path of a file that contains a self-signed certificate and its key.
-func ownCertificate(t *testing.T) string {
+// selfSignedCertFile returns the path of a file that contains a self-signed certificate and its key.
+func selfSignedCertFile(t *testing.T) string {
 	t.Helper()
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
@@ -238,7 +238,7 @@ func written(t *testing.T, text string) string {
 }
 
 func TestFlagsSecurePortableRunnerConnections(t *testing.T) {
-	own, token, empty := ownCertificate(t), written(t, "s3cret\n"), written(t, "\n")
+	own, token, empty := selfSignedCertFile(t), written(t, "s3cret\n"), written(t, "\n")
 	for _, tt := range []struct {
 		args []string
 		err  string // "" if no error is expected
@@ -267,8 +267,8 @@ func TestFlagsSecurePortableRunnerConnections(t *testing.T) {
 	}
 }
 
-// described returns the flags that -h lists with a description, and the flags that it lists by name only.
-func described(t *testing.T, args ...string) (described, named []string) {
+// flagsInHelpOutput returns the flags that -h lists with a description, and the flags that it lists by name only.
+func flagsInHelpOutput(t *testing.T, args ...string) (described, named []string) {
 	for _, m := range regexp.MustCompile(`(?m)^  -([a-z-]+).*\n(    \t)?`).FindAllStringSubmatch(main_(t, sums, nil, args...).stderr, -1) {
 		if m[2] != "" {
 			described = append(described, m[1])
@@ -280,7 +280,7 @@ func described(t *testing.T, args ...string) (described, named []string) {
 }
 
 func TestHelpDescribesTheFlagsOfTheSelectedRunner(t *testing.T) {
-	shown, named := described(t, "-h")
+	shown, named := flagsInHelpOutput(t, "-h")
 	fixed, yielding := Program{}.cliProgram(nil).DefineFlags()
 	for _, fs := range []*flag.FlagSet{fixed, yielding} {
 		fs.VisitAll(func(f *flag.Flag) {
@@ -292,7 +292,7 @@ func TestHelpDescribesTheFlagsOfTheSelectedRunner(t *testing.T) {
 	if !slices.Contains(shown, "quarantine-after") || slices.Contains(shown, "brokers") || slices.Contains(shown, "checkpoint-ship") {
 		t.Errorf("-h describes %v", shown)
 	}
-	if shown, _ := described(t, "-h", "-runner", "kafka"); !slices.Contains(shown, "brokers") || slices.Contains(shown, "endpoint") {
+	if shown, _ := flagsInHelpOutput(t, "-h", "-runner", "kafka"); !slices.Contains(shown, "brokers") || slices.Contains(shown, "endpoint") {
 		t.Errorf("-h -runner kafka describes %v", shown)
 	}
 }

@@ -24,20 +24,20 @@ import (
 	"github.com/millrace/millrace/windowing"
 )
 
-// outcome holds a program's captured output and exit code.
-type outcome struct {
+// programResult holds a program's captured output and exit code.
+type programResult struct {
 	code           int
 	stdout, stderr string
 }
 
-func main_(t *testing.T, build func(*model.Pipeline) error, signals <-chan os.Signal, args ...string) outcome {
+func main_(t *testing.T, build func(*model.Pipeline) error, signals <-chan os.Signal, args ...string) programResult {
 	t.Helper()
 	var stdout, stderr bytes.Buffer
 	fs := flag.NewFlagSet("prog", flag.ContinueOnError)
 	fs.SetOutput(&stderr)
 	notify := func() (<-chan os.Signal, func()) { return signals, func() {} }
 	code := Program{Build: build, Flags: fs}.run(args, notify, &stdout, &stderr)
-	return outcome{code, stdout.String(), stderr.String()}
+	return programResult{code, stdout.String(), stderr.String()}
 }
 
 func sums(p *model.Pipeline) error {
@@ -137,17 +137,17 @@ func TestExplainPrintsThePlan(t *testing.T) {
 	}
 }
 
-// ticking is a source that never ends. It calls its first function on the initial read.
-type ticking struct {
+// endlessTickSource is a source that never ends. It calls its first function on the initial read.
+type endlessTickSource struct {
 	bounded bool
 	first   func()
 }
 
-func (s ticking) Bounded() bool { return s.bounded }
-func (ticking) Splits(context.Context, int) ([]source.Split, error) {
+func (s endlessTickSource) Bounded() bool { return s.bounded }
+func (endlessTickSource) Splits(context.Context, int) ([]source.Split, error) {
 	return []source.Split{{ID: "only"}}, nil
 }
-func (s ticking) Open(context.Context, source.Split) (source.Reader[int], error) {
+func (s endlessTickSource) Open(context.Context, source.Split) (source.Reader[int], error) {
 	return &tickReader{first: s.first}, nil
 }
 
@@ -180,7 +180,7 @@ func TestSignals(t *testing.T) {
 		t.Run(tc.name, func(t *testing.T) {
 			signals := make(chan os.Signal, 1)
 			got := main_(t, func(p *model.Pipeline) error {
-				transforms.Read(p, source.Source[int](ticking{tc.bounded, func() { signals <- syscall.SIGTERM }}))
+				transforms.Read(p, source.Source[int](endlessTickSource{tc.bounded, func() { signals <- syscall.SIGTERM }}))
 				return nil
 			}, signals)
 			if got.code != tc.code || !strings.Contains(got.stderr, "stopping gracefully") {
@@ -190,9 +190,9 @@ func TestSignals(t *testing.T) {
 	}
 }
 
-// twice sends pairs of duplicate signals, as the timeout command does, and sleeps for a second after each pair. It is
+// sendDuplicateSignals sends pairs of duplicate signals, as the timeout command does, and sleeps for a second after each pair. It is
 // meant for the fake clock of a synctest bubble.
-func twice(signals chan<- os.Signal, times int) {
+func sendDuplicateSignals(signals chan<- os.Signal, times int) {
 	for range times {
 		signals <- os.Interrupt
 		signals <- os.Interrupt
@@ -206,8 +206,8 @@ func secondSignal(t *testing.T) {
 	signals := make(chan os.Signal, 2)
 	begun := time.Now()
 	got := main_(t, func(p *model.Pipeline) error {
-		ticks := transforms.Read(p, source.Source[int](ticking{false, func() {
-			go twice(signals, 2)
+		ticks := transforms.Read(p, source.Source[int](endlessTickSource{false, func() {
+			go sendDuplicateSignals(signals, 2)
 		}}))
 		transforms.TryMap(ticks, func(ctx context.Context, n int) (int, error) {
 			<-ctx.Done() // user code hangs until it is cancelled
@@ -249,8 +249,8 @@ func hangingCode(t *testing.T) {
 		if listening {
 			t.Error("signals are intercepted while the pipeline is built")
 		}
-		ticks := transforms.Read(p, source.Source[int](ticking{false, func() {
-			go twice(signals, 2)
+		ticks := transforms.Read(p, source.Source[int](endlessTickSource{false, func() {
+			go sendDuplicateSignals(signals, 2)
 		}}))
 		transforms.Map(ticks, func(n int) int {
 			<-second // ignores the context
@@ -276,7 +276,7 @@ func TestMainWithoutBuild(t *testing.T) {
 func TestAProgramServesMetrics(t *testing.T) {
 	signals := make(chan os.Signal, 1)
 	build := func(p *model.Pipeline) error {
-		transforms.Read(p, source.Source[int](ticking{false, func() {}}), model.Name("ticks"))
+		transforms.Read(p, source.Source[int](endlessTickSource{false, func() {}}), model.Name("ticks"))
 		return nil
 	}
 	stderr, log := io.Pipe()

@@ -21,7 +21,7 @@ import (
 
 func publishes(p *model.Pipeline) error {
 	queries.Publish(transforms.Create(p, model.KVOf("a/b", 7)), "sevens")
-	transforms.Read(p, ticking{false, func() {}})
+	transforms.Read(p, endlessTickSource{false, func() {}})
 	return nil
 }
 

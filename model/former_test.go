@@ -27,23 +27,23 @@ func TestFormerNames(t *testing.T) {
 
 func TestInvalidFormerNames(t *testing.T) {
 	var p model.Pipeline
-	line := below(1)
+	line := positionLinesBelow(1)
 	c := transforms.Map(read(&p), double, model.Name("in"))
-	same := below(1)
+	same := positionLinesBelow(1)
 	transforms.Map(c, double, model.Name("same"), model.FormerName("same"))
-	another := below(1)
+	another := positionLinesBelow(1)
 	transforms.Map(c, double, model.Name("now"), model.FormerName("in"))
-	fine := below(1)
+	fine := positionLinesBelow(1)
 	transforms.Map(c, double, model.Name("fine"), model.FormerName("Map"), model.FormerName("older"))
-	twice := below(1)
+	twice := positionLinesBelow(1)
 	transforms.Map(c, double, model.Name("twice"), model.FormerName("older"))
-	kind := below(1)
+	kind := positionLinesBelow(1)
 	transforms.Map(c, double)
-	older := below(1)
+	older := positionLinesBelow(1)
 	transforms.Map(c, double, model.Name("older"))
-	empty := below(1)
+	empty := positionLinesBelow(1)
 	transforms.Map(c, double, model.Name("empty"), model.FormerName(""))
-	wantMistakes(t, &p,
+	wantConstructionErrors(t, &p,
 		same+`: same: former name "same" is also the current name; remove the option model.FormerName`,
 		another+`: now: former name "in" is now the name of the transform at `+line+`; rename that transform with model.Name, or remove the option model.FormerName here`,
 		twice+`: twice: former name "older" is also claimed by the transform at `+fine+`, and only one of them can restore the saved state; remove the option model.FormerName from the other`,

@@ -58,7 +58,7 @@ type Definition struct {
 	// Instead is the remedy to suggest in the construction error for an input with retractions (see Appends). If the
 	// field is empty, the error suggests another pane mode or WithRetractions.
 	Instead     string
-	late        []lateOutput // set by the option LateData.To
+	lateOutputs []lateOutput // set by the option LateData.To
 	formerNames []string     // set by the option FormerName
 	requests    []Request    // options added by Requesting that the transform has not consumed
 }
@@ -88,7 +88,7 @@ func (p *Pipeline) Add(d Definition) *Node {
 	n := &Node{ID: len(p.nodes), Kind: d.Kind, Class: d.Class, Detail: d.Detail, Spec: d.Spec, Site: site, Traits: d.Traits, Functions: d.Functions}
 	outputs := len(d.Outputs)
 	if !p.validateDefinition(&d, n) {
-		for _, l := range d.late {
+		for _, l := range d.lateOutputs {
 			l.attach(p, nil, 0)
 		}
 		return nil
@@ -102,7 +102,7 @@ func (p *Pipeline) Add(d Definition) *Node {
 		n.Outputs = append(n.Outputs, c)
 		p.collections = append(p.collections, c)
 	}
-	for i, l := range d.late {
+	for i, l := range d.lateOutputs {
 		l.attach(p, n, outputs+i)
 	}
 	for port, c := range n.Inputs {
@@ -250,7 +250,7 @@ func PartLate(opts []Option) (late, others []Option) {
 		if o != nil {
 			o(&d)
 		}
-		if len(d.late) > 0 {
+		if len(d.lateOutputs) > 0 {
 			late = append(late, o)
 		} else {
 			others = append(others, o)
@@ -291,7 +291,7 @@ func unboundLateOutputs(late []Option, t reflect.Type) (to []lateOutput, err err
 	for _, o := range late {
 		o(&d)
 	}
-	for _, l := range d.late {
+	for _, l := range d.lateOutputs {
 		switch {
 		case l.bound:
 			err = errors.Join(err, errLateDataInUse)

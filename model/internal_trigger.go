@@ -15,9 +15,9 @@ type Wakeups struct {
 //
 // Not for users.
 type TriggerTree struct {
-	nodes    []Trigger
-	children [][]int
-	end      []int // end[i] is the index after the last descendant of node i
+	nodes       []Trigger
+	children    [][]int
+	subtreeEnds []int // end[i] is the index after the last descendant of node i
 }
 
 // NewTriggerTree flattens t and its subtriggers in preorder.
@@ -33,12 +33,12 @@ func (tree *TriggerTree) addSubtree(t Trigger) int {
 	i := len(tree.nodes)
 	tree.nodes = append(tree.nodes, t)
 	tree.children = append(tree.children, nil)
-	tree.end = append(tree.end, 0)
+	tree.subtreeEnds = append(tree.subtreeEnds, 0)
 	for _, s := range t.Subtriggers() {
 		c := tree.addSubtree(s)
 		tree.children[i] = append(tree.children[i], c)
 	}
-	tree.end[i] = len(tree.nodes)
+	tree.subtreeEnds[i] = len(tree.nodes)
 	return i
 }
 
@@ -50,7 +50,7 @@ func (tree *TriggerTree) Size() int { return len(tree.nodes) }
 func (tree *TriggerTree) Root(w Window, watermark, now Timestamp, cells []TriggerCell, wake *Wakeups) *TriggerContext {
 	all := make([]TriggerContext, tree.Size())
 	for i := range all {
-		all[i] = TriggerContext{tree: tree, node: i, all: all}
+		all[i] = TriggerContext{tree: tree, node: i, nodeContexts: all}
 	}
 	all[0].Set(w, watermark, now, cells, wake)
 	return &all[0]
@@ -60,8 +60,8 @@ func (tree *TriggerTree) Root(w Window, watermark, now Timestamp, cells []Trigge
 //
 // Not for users.
 func (c *TriggerContext) Set(w Window, watermark, now Timestamp, cells []TriggerCell, wake *Wakeups) {
-	for i := range c.all {
-		s := &c.all[i]
-		s.Window, s.Watermark, s.Now, s.cells, s.wake = w, watermark, now, cells, wake
+	for i := range c.nodeContexts {
+		s := &c.nodeContexts[i]
+		s.Window, s.Watermark, s.Now, s.cells, s.wakeups = w, watermark, now, cells, wake
 	}
 }

@@ -80,11 +80,11 @@ func (l *LateData[T]) To() Option {
 //go:noinline
 func (l *lateDataBinding) option(typ, element reflect.Type) Option {
 	return func(d *Definition) {
-		d.late = append(d.late, lateOutput{
-			typ:     typ,
-			element: element,
-			bound:   l.pipeline != nil,
-			attach:  func(p *Pipeline, n *Node, port int) { *l = lateDataBinding{p, n, port} },
+		d.lateOutputs = append(d.lateOutputs, lateOutput{
+			typ:         typ,
+			elementType: element,
+			bound:       l.pipeline != nil,
+			attach:      func(p *Pipeline, n *Node, port int) { *l = lateDataBinding{p, n, port} },
 		})
 	}
 }
@@ -99,14 +99,14 @@ func (l *LateData[T]) Collection() PCollection[LateElement[T]] {
 
 // A lateOutput is a LateData without its type parameter.
 type lateOutput struct {
-	typ, element reflect.Type
-	bound        bool // already bound to another transform
-	attach       func(p *Pipeline, n *Node, port int)
+	typ, elementType reflect.Type
+	bound            bool // already bound to another transform
+	attach           func(p *Pipeline, n *Node, port int)
 }
 
 // addLateOutputs gives d an output for each LateData.
 func (d *Definition) addLateOutputs(n *Node) error {
-	for i, l := range d.late {
+	for i, l := range d.lateOutputs {
 		switch {
 		case !d.TakesLate:
 			return errors.New("this transform never drops late elements, so it does not accept a LateData; pass the option to one that does, such as an aggregation or a join")
@@ -114,10 +114,10 @@ func (d *Definition) addLateOutputs(n *Node) error {
 			return errLateDataInUse
 		case !slices.ContainsFunc(n.Inputs[:len(d.Inputs)], func(c *Collection) bool { return c.Type == l.typ }):
 			return lateDataTypeError(l.typ, n.Inputs[0].Type)
-		case slices.ContainsFunc(d.late[:i], func(o lateOutput) bool { return o.typ == l.typ }):
+		case slices.ContainsFunc(d.lateOutputs[:i], func(o lateOutput) bool { return o.typ == l.typ }):
 			return fmt.Errorf("two LateData options have element type %v, and one would stay empty; remove one, as the other collects the late elements of all inputs", l.typ)
 		}
-		d.Outputs = append(d.Outputs, l.element)
+		d.Outputs = append(d.Outputs, l.elementType)
 	}
 	return nil
 }

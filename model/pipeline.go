@@ -109,9 +109,9 @@ func (p *Pipeline) ScopeName(kind string, opts []Option) string {
 	site := UserSite()
 	name, err := p.transformNameFor(d, site)
 	err = errors.Join(d.Err, err, p.recordFormerNames(&d, name, site, true))
-	if len(d.late) > 0 {
-		err = errors.Join(err, (&Definition{Kind: kind, late: d.late}).addLateOutputs(nil))
-		for _, l := range d.late {
+	if len(d.lateOutputs) > 0 {
+		err = errors.Join(err, (&Definition{Kind: kind, lateOutputs: d.lateOutputs}).addLateOutputs(nil))
+		for _, l := range d.lateOutputs {
 			l.attach(p, nil, 0)
 		}
 	}

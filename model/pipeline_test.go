@@ -35,9 +35,9 @@ var nilFunction func(int) int
 // never is a WindowFn that always fails validation.
 type never struct{ model.WindowFn }
 
-var errNever = errors.New("never is no way to cut time")
+var errInvalidWindowFn = errors.New("never is no way to cut time")
 
-func (never) Validate() error { return errNever }
+func (never) Validate() error { return errInvalidWindowFn }
 
 func names(p *model.Pipeline) []string {
 	var out []string
@@ -54,8 +54,8 @@ func wantNames(t *testing.T, p *model.Pipeline, want ...string) {
 	}
 }
 
-// wantMistakes compares the lines of the pipeline's error with want.
-func wantMistakes(t *testing.T, p *model.Pipeline, want ...string) {
+// wantConstructionErrors compares the lines of the pipeline's error with want.
+func wantConstructionErrors(t *testing.T, p *model.Pipeline, want ...string) {
 	t.Helper()
 	var got []string
 	if err := p.Err(); err != nil {
@@ -66,8 +66,8 @@ func wantMistakes(t *testing.T, p *model.Pipeline, want ...string) {
 	}
 }
 
-// below returns the file:line position n lines below its call site.
-func below(n int) string {
+// positionLinesBelow returns the file:line position n lines below its call site.
+func positionLinesBelow(n int) string {
 	_, file, line, _ := runtime.Caller(1)
 	return fmt.Sprintf("%s:%d", file[strings.LastIndexByte(file, '/')+1:], line+n)
 }
@@ -112,7 +112,7 @@ func TestGraphIsListedInTheOrderOfBuilding(t *testing.T) {
 func TestCollectionsInheritTheWindowsOfTheFirstInput(t *testing.T) {
 	var p model.Pipeline
 	plain := read(&p)
-	line := below(1)
+	line := positionLinesBelow(1)
 	cut := model.Add1[int](&p, model.Definition{
 		Kind: "Window", Inputs: []model.Input{plain},
 		Windowing: &model.Windowing{Strategy: model.WindowingStrategy{Windows: every(60)}},
@@ -175,20 +175,20 @@ func TestDuplicateScopeNamesAreNumbered(t *testing.T) {
 		p.InScope(p.ScopeName("Count", nil), func() { mapped(a) })
 	})
 	wantNames(t, &p, "Read", "Count/Map", "Count#2/Map", "daily/visits/Map", "clean/Count/Map")
-	wantMistakes(t, &p)
+	wantConstructionErrors(t, &p)
 }
 
 func TestGivenNamesMustDiffer(t *testing.T) {
 	var p model.Pipeline
 	a := read(&p)
-	first, second, third := below(1), below(2), below(4)
+	first, second, third := positionLinesBelow(1), positionLinesBelow(2), positionLinesBelow(4)
 	transforms.Map(a, double, model.Name("total"))
 	transforms.Map(a, double, model.Name("total"))
 	p.InScope("eu", func() { transforms.Map(a, double, model.Name("total")) })
 	p.ScopeName("Count", []model.Option{model.Name("total")})
 
 	wantNames(t, &p, "Read", "total", "eu/total")
-	wantMistakes(t, &p,
+	wantConstructionErrors(t, &p,
 		second+`: total: the transform at `+first+` is also named "total"; state is saved by name, so rename one of them with model.Name`,
 		third+`: total: the transform at `+first+` is also named "total"; state is saved by name, so rename one of them with model.Name`)
 }
@@ -196,13 +196,13 @@ func TestGivenNamesMustDiffer(t *testing.T) {
 func TestConstructionErrorIsReportedOnceAtItsLine(t *testing.T) {
 	var p model.Pipeline
 	a := read(&p)
-	line := below(1)
+	line := positionLinesBelow(1)
 	bad := transforms.Map(a, nilFunction)
 	mapped(mapped(bad))
 	zipped(a, bad)
 	transforms.Map(bad, nilFunction) // not reported, because its input already has a construction error
 
-	wantMistakes(t, &p, line+": Map: the function is nil")
+	wantConstructionErrors(t, &p, line+": Map: the function is nil")
 	wantNames(t, &p, "Read")
 	if bad.Collection() != nil {
 		t.Error("the invalid transform returned a valid collection")
@@ -212,11 +212,11 @@ func TestConstructionErrorIsReportedOnceAtItsLine(t *testing.T) {
 func TestConstructionErrorsAreCollected(t *testing.T) {
 	var p model.Pipeline
 	a := read(&p)
-	first, second := below(1), below(2)
+	first, second := positionLinesBelow(1), positionLinesBelow(2)
 	transforms.Map(a, nilFunction)
 	transforms.Partition(mapped(a), 0, nilFunction)
 
-	wantMistakes(t, &p,
+	wantConstructionErrors(t, &p,
 		first+": Map: the function is nil",
 		second+": Partition: the number of parts is 0; it must be at least 1",
 		"\tthe function is nil")
@@ -225,7 +225,7 @@ func TestConstructionErrorsAreCollected(t *testing.T) {
 
 func TestConstructionErrorCanBeUnwrapped(t *testing.T) {
 	var p model.Pipeline
-	line := below(1)
+	line := positionLinesBelow(1)
 	transforms.Window(read(&p), model.WindowingStrategy{Windows: never{}})
 
 	var e *model.BuildError
@@ -235,7 +235,7 @@ func TestConstructionErrorCanBeUnwrapped(t *testing.T) {
 	if e.Transform != "Window" || e.Site.String() != line {
 		t.Errorf("got %s at %v, want Window at %v", e.Transform, e.Site, line)
 	}
-	if !errors.Is(p.Err(), errNever) {
+	if !errors.Is(p.Err(), errInvalidWindowFn) {
 		t.Error("the cause is lost")
 	}
 }
@@ -243,13 +243,13 @@ func TestConstructionErrorCanBeUnwrapped(t *testing.T) {
 func TestInputsMustBeOfOnePipeline(t *testing.T) {
 	var p, q model.Pipeline
 	a, b := read(&p), read(&q)
-	line := below(1)
+	line := positionLinesBelow(1)
 	transforms.Flatten(a, b)
 
 	// Both pipelines must be rejected.
 	mistake := line + ": Flatten: inputs belong to different pipelines; build all of them in one model.Pipeline"
-	wantMistakes(t, &p, mistake)
-	wantMistakes(t, &q, mistake)
+	wantConstructionErrors(t, &p, mistake)
+	wantConstructionErrors(t, &q, mistake)
 }
 
 func TestZeroPCollectionPanicsClearly(t *testing.T) {

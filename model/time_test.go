@@ -11,8 +11,8 @@ import (
 	"github.com/millrace/millrace/model"
 )
 
-// instants generates timestamps, many of them at or near the minimum and maximum.
-func instants() *rapid.Generator[model.Timestamp] {
+// timestampGenerator generates timestamps, many of them at or near the minimum and maximum.
+func timestampGenerator() *rapid.Generator[model.Timestamp] {
 	return rapid.Custom(func(t *rapid.T) model.Timestamp {
 		from := rapid.SampledFrom([]model.Timestamp{model.MinTimestamp, 0, model.EndOfGlobalWindow, model.MaxTimestamp}).Draw(t, "from")
 		by := rapid.Int64Range(-3_000_000, 3_000_000).Draw(t, "by")
@@ -20,12 +20,12 @@ func instants() *rapid.Generator[model.Timestamp] {
 			by = rapid.Int64().Draw(t, "by")
 		}
 		sum := new(big.Int).Add(big.NewInt(int64(from)), big.NewInt(by))
-		return model.Timestamp(saturated(sum, int64(model.MinTimestamp), int64(model.MaxTimestamp)))
+		return model.Timestamp(clampToRange(sum, int64(model.MinTimestamp), int64(model.MaxTimestamp)))
 	})
 }
 
-// saturated returns n clamped to [lo, hi].
-func saturated(n *big.Int, lo, hi int64) int64 {
+// clampToRange returns n clamped to [lo, hi].
+func clampToRange(n *big.Int, lo, hi int64) int64 {
 	switch {
 	case n.Cmp(big.NewInt(lo)) < 0:
 		return lo
@@ -37,11 +37,11 @@ func saturated(n *big.Int, lo, hi int64) int64 {
 
 func TestAddIsExactUntilItSaturates(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		at := instants().Draw(t, "at")
+		at := timestampGenerator().Draw(t, "at")
 		d := time.Duration(rapid.Int64().Draw(t, "d"))
 
 		sum := new(big.Int).Add(big.NewInt(int64(at)), big.NewInt(d.Microseconds()))
-		want := model.Timestamp(saturated(sum, int64(model.MinTimestamp), int64(model.MaxTimestamp)))
+		want := model.Timestamp(clampToRange(sum, int64(model.MinTimestamp), int64(model.MaxTimestamp)))
 
 		if got := at.Add(d); got != want {
 			t.Fatalf("%d.Add(%v) = %d, want %d", at, d, got, want)
@@ -51,11 +51,11 @@ func TestAddIsExactUntilItSaturates(t *testing.T) {
 
 func TestSubIsExactUntilItSaturates(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		a, b := instants().Draw(t, "a"), instants().Draw(t, "b")
+		a, b := timestampGenerator().Draw(t, "a"), timestampGenerator().Draw(t, "b")
 
 		nanos := new(big.Int).Sub(big.NewInt(int64(a)), big.NewInt(int64(b)))
 		nanos.Mul(nanos, big.NewInt(1000))
-		want := time.Duration(saturated(nanos, math.MinInt64, math.MaxInt64))
+		want := time.Duration(clampToRange(nanos, math.MinInt64, math.MaxInt64))
 
 		if got := a.Sub(b); got != want {
 			t.Fatalf("%d.Sub(%d) = %d, want %d", a, b, got, want)
@@ -71,7 +71,7 @@ func TestTimestampOfIsExactUntilItSaturates(t *testing.T) {
 
 		micros := new(big.Int).Mul(big.NewInt(sec), big.NewInt(1_000_000))
 		micros.Add(micros, big.NewInt(nsec/1000))
-		want := model.Timestamp(saturated(micros, int64(model.MinTimestamp), int64(model.MaxTimestamp)))
+		want := model.Timestamp(clampToRange(micros, int64(model.MinTimestamp), int64(model.MaxTimestamp)))
 
 		if got := model.TimestampOf(time.Unix(sec, nsec)); got != want {
 			t.Fatalf("TimestampOf(%ds %dns) = %d, want %d", sec, nsec, got, want)
@@ -81,7 +81,7 @@ func TestTimestampOfIsExactUntilItSaturates(t *testing.T) {
 
 func TestTimestampRoundTripsThroughTime(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		at := instants().Draw(t, "at")
+		at := timestampGenerator().Draw(t, "at")
 		if back := model.TimestampOf(at.Time()); back != at {
 			t.Fatalf("%d became %v and then %d", at, at.Time(), back)
 		}
@@ -142,7 +142,7 @@ func TestTimestampReadsAsATime(t *testing.T) {
 
 func TestTimestampsAsText(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		want := instants().Draw(t, "at")
+		want := timestampGenerator().Draw(t, "at")
 		text, err := want.MarshalText()
 		if err != nil {
 			t.Fatal(err)

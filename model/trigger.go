@@ -43,44 +43,46 @@ type TriggerContext struct {
 	// Watermark is the operator's input watermark, Now its processing time.
 	Watermark, Now Timestamp
 
-	tree  *TriggerTree
-	node  int
-	all   []TriggerContext // contexts of the whole tree, by node
-	cells []TriggerCell
-	wake  *Wakeups
+	tree         *TriggerTree
+	node         int
+	nodeContexts []TriggerContext // contexts of the whole tree, by node
+	cells        []TriggerCell
+	wakeups      *Wakeups
 }
 
 // Cell returns the state of this trigger; changes to it are kept.
 func (c *TriggerContext) Cell() *TriggerCell { return &c.cells[c.node] }
 
 // Sub returns the context of the i'th subtrigger.
-func (c *TriggerContext) Sub(i int) *TriggerContext { return &c.all[c.tree.children[c.node][i]] }
+func (c *TriggerContext) Sub(i int) *TriggerContext {
+	return &c.nodeContexts[c.tree.children[c.node][i]]
+}
 
 // SubCells returns the state of the i'th subtrigger and its descendants. The cells argument is the state of this
 // trigger and its descendants, as passed to OnMerge.
 func (c *TriggerContext) SubCells(cells []TriggerCell, i int) []TriggerCell {
 	child := c.tree.children[c.node][i]
-	return cells[child-c.node : c.tree.end[child]-c.node]
+	return cells[child-c.node : c.tree.subtreeEnds[child]-c.node]
 }
 
 // Reset clears the state of this trigger and its descendants.
 func (c *TriggerContext) Reset() {
-	for i := c.node; i < c.tree.end[c.node]; i++ {
+	for i := c.node; i < c.tree.subtreeEnds[c.node]; i++ {
 		c.cells[i] = TriggerCell{}
 	}
 }
 
 // WakeAtEventTime requests a call of ShouldFire when the watermark reaches t.
 func (c *TriggerContext) WakeAtEventTime(t Timestamp) {
-	if !c.wake.HasEvent || t < c.wake.EventTime {
-		c.wake.EventTime, c.wake.HasEvent = t, true
+	if !c.wakeups.HasEvent || t < c.wakeups.EventTime {
+		c.wakeups.EventTime, c.wakeups.HasEvent = t, true
 	}
 }
 
 // WakeAtProcessingTime requests a call of ShouldFire when processing time reaches t.
 func (c *TriggerContext) WakeAtProcessingTime(t Timestamp) {
-	if !c.wake.HasProcessing || t < c.wake.ProcessingTime {
-		c.wake.ProcessingTime, c.wake.HasProcessing = t, true
+	if !c.wakeups.HasProcessing || t < c.wakeups.ProcessingTime {
+		c.wakeups.ProcessingTime, c.wakeups.HasProcessing = t, true
 	}
 }
 
@@ -89,21 +91,21 @@ func (c *TriggerContext) WakeAtProcessingTime(t Timestamp) {
 // trigger fired only because the window ended, it must become active again when the window merges into one that ends
 // later.
 func (c *TriggerContext) FiresBeforeEnd() bool {
-	watermark, wake := c.Watermark, *c.wake
+	watermark, wake := c.Watermark, *c.wakeups
 	if watermark < c.Window.End {
 		return true
 	}
 	c.setWatermark(c.Window.End - 1)
 	fires := c.Trigger().ShouldFire(c)
 	c.setWatermark(watermark)
-	*c.wake = wake
+	*c.wakeups = wake
 	return fires
 }
 
 // setWatermark sets the watermark for this trigger and its descendants.
 func (c *TriggerContext) setWatermark(t Timestamp) {
-	for i := c.node; i < c.tree.end[c.node]; i++ {
-		c.all[i].Watermark = t
+	for i := c.node; i < c.tree.subtreeEnds[c.node]; i++ {
+		c.nodeContexts[i].Watermark = t
 	}
 }
 

@@ -143,17 +143,17 @@ func TestTriggerIsWokenAtTheEarliestTimeThatAnyPartAskedFor(t *testing.T) {
 	}
 }
 
-// ended fires once the watermark has reached the end of the window, or processing time has
+// endOrDeadlineTrigger fires once the watermark has reached the end of the window, or processing time has
 // reached 10.
-type ended struct{ named }
+type endOrDeadlineTrigger struct{ named }
 
-func (ended) ShouldFire(c *model.TriggerContext) bool {
+func (endOrDeadlineTrigger) ShouldFire(c *model.TriggerContext) bool {
 	c.WakeAtEventTime(c.Window.End)
 	return c.Watermark >= c.Window.End || c.Now >= 10
 }
 
 func TestTriggerIsAskedWhetherItFiresBeforeTheEndOfItsWindow(t *testing.T) {
-	tree := model.NewTriggerTree(branch("any", ended{}))
+	tree := model.NewTriggerTree(branch("any", endOrDeadlineTrigger{}))
 	for _, tt := range []struct {
 		watermark, now model.Timestamp
 		want           bool

@@ -54,8 +54,8 @@ type dirBucket struct {
 // tempSuffix is the suffix of temporary files that are still being written.
 const tempSuffix = ".unfinished"
 
-// abandonedAge is the age at which a temporary file is assumed to have no writer.
-const abandonedAge = 24 * time.Hour
+// abandonedTempFileAge is the age at which a temporary file is assumed to have no writer.
+const abandonedTempFileAge = 24 * time.Hour
 
 // removeAbandonedTempFiles removes temporary files left by killed processes. It ignores errors, because the files only waste
 // space.
@@ -64,7 +64,7 @@ func (f *dirBucket) removeAbandonedTempFiles() {
 		if err != nil || d.IsDir() || !tempNamePattern.MatchString(d.Name()) {
 			return nil
 		}
-		if info, err := d.Info(); err == nil && time.Since(info.ModTime()) > abandonedAge {
+		if info, err := d.Info(); err == nil && time.Since(info.ModTime()) > abandonedTempFileAge {
 			_ = os.Remove(path)
 		}
 		return nil

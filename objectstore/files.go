@@ -37,9 +37,9 @@ type File struct {
 
 // Schemes returns the schemes of the URLs that [Open] can open in this program, sorted.
 func Schemes() (schemes []string) {
-	registered.Lock()
-	drivers := slices.Clone(registered.drivers)
-	registered.Unlock()
+	driverRegistry.Lock()
+	drivers := slices.Clone(driverRegistry.drivers)
+	driverRegistry.Unlock()
 	for _, d := range drivers {
 		schemes = append(schemes, d.Schemes()...)
 	}

@@ -52,7 +52,7 @@ type Driver interface {
 	Open(ctx context.Context, u *url.URL) (Bucket, error)
 }
 
-var registered struct {
+var driverRegistry struct {
 	sync.Mutex
 	drivers []Driver
 }
@@ -60,9 +60,9 @@ var registered struct {
 // Register adds a driver for Open. Packages call it when they are initialized; a later
 // driver takes precedence.
 func Register(d Driver) {
-	registered.Lock()
-	defer registered.Unlock()
-	registered.drivers = slices.Insert(registered.drivers, 0, d)
+	driverRegistry.Lock()
+	defer driverRegistry.Unlock()
+	driverRegistry.drivers = slices.Insert(driverRegistry.drivers, 0, d)
 }
 
 // ErrUnknown is returned by [Open] if no driver supports the URL's scheme.
@@ -81,9 +81,9 @@ func Open(ctx context.Context, rawURL string) (Bucket, error) {
 	if err != nil {
 		return nil, fmt.Errorf("object store: %w", err)
 	}
-	registered.Lock()
-	drivers := slices.Clone(registered.drivers)
-	registered.Unlock()
+	driverRegistry.Lock()
+	drivers := slices.Clone(driverRegistry.drivers)
+	driverRegistry.Unlock()
 	var known []string
 	for _, d := range drivers {
 		schemes := d.Schemes()

@@ -21,7 +21,7 @@ func TestPagingThroughKeysThatAreNotUTF8(t *testing.T) {
 	}
 	queries.Publish(transforms.Create(&p, byString...), "strings")
 	queries.Publish(transforms.Create(&p, byStruct...), "structs")
-	job := ended(t, &p, 2).(runners.Querier)
+	job := runToCompletion(t, &p, 2).(runners.Querier)
 	for _, table := range []string{"strings", "structs"} {
 		var got []int
 		for q := (runners.Query{Table: table, Limit: 1}); len(got) < 10; {

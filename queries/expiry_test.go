@@ -30,8 +30,8 @@ func TestASilentKeyLeavesASlidingWindowTable(t *testing.T) {
 		}
 		words.Add(at(65*time.Second), "a", "y", "z").Watermark(at(watermark))
 		counts := queries.Publish(transforms.Count(transforms.Window(words.End(), lastMinute)), "counts")
-		job := ended(t, &p, 2)
-		want(t, "the first page", text(counts.First(t.Context(), job, 2)), rows)
+		job := runToCompletion(t, &p, 2)
+		want(t, "the first page", formatPage(counts.First(t.Context(), job, 2)), rows)
 		if _, found, err := counts.Get(t.Context(), job, "silent 000"); err != nil || found != (watermark < 70*time.Second) {
 			t.Errorf("at %v, a silent key is found: %v, %v", watermark, found, err)
 		}
@@ -40,11 +40,11 @@ func TestASilentKeyLeavesASlidingWindowTable(t *testing.T) {
 
 func TestRangesSkipExpiredRowsThatHaveSpilled(t *testing.T) {
 	const n, size = 5000, 20
-	input := &tap{keys: 1 << 20}
+	input := &gatedChangeSource{keys: 1 << 20}
 	input.open.Store(n)
 	var p model.Pipeline
 	windows := model.WindowingStrategy{Windows: windowing.Sliding{Size: size * time.Microsecond, Every: size / 2 * time.Microsecond}}
-	counts := queries.Publish(transforms.Count(transforms.Window(transforms.Keys(transforms.Read(&p, source.Source[owned](input))), windows)), "counts")
+	counts := queries.Publish(transforms.Count(transforms.Window(transforms.Keys(transforms.Read(&p, source.Source[optionalIntKV](input))), windows)), "counts")
 	job := direct.Runner{Parallelism: 2, Logger: silent, Checkpoints: direct.Checkpoints{Dir: t.TempDir(), Memory: 64 << 10}}.Start(t.Context(), &p)
 	var page queries.Page[int, int64]
 	for err := error(nil); page.Watermark < n; {
@@ -60,7 +60,7 @@ func TestRangesSkipExpiredRowsThatHaveSpilled(t *testing.T) {
 	for i := int64(n - size); i < n; i++ {
 		last[input.change(i).Key]++
 	}
-	want(t, "the rows", text(page, nil), rangeOf(last, -input.keys, input.keys, size))
+	want(t, "the rows", formatPage(page, nil), expectedPageText(last, -input.keys, input.keys, size))
 }
 
 func TestExpireAfterAppliesToFixedWindows(t *testing.T) {
@@ -68,9 +68,9 @@ func TestExpireAfterAppliesToFixedWindows(t *testing.T) {
 	words := streamtest.NewStream[string](&p).Add(at(time.Second), "a").Add(at(61*time.Second), "b").Watermark(at(62 * time.Second)).End()
 	counts := transforms.Count(transforms.Window(words, model.WindowingStrategy{Windows: windowing.Fixed{Size: time.Minute}}))
 	current, recent := queries.Publish(counts, "current", queries.ExpireAfter(0)), queries.Publish(counts, "recent", queries.ExpireAfter(time.Minute))
-	job := ended(t, &p, 2)
-	want(t, "windows in progress", text(current.First(t.Context(), job, 0)), "b=1")
-	want(t, "recent windows", text(recent.First(t.Context(), job, 0)), "a=1 b=1")
+	job := runToCompletion(t, &p, 2)
+	want(t, "windows in progress", formatPage(current.First(t.Context(), job, 0)), "b=1")
+	want(t, "recent windows", formatPage(recent.First(t.Context(), job, 0)), "a=1 b=1")
 }
 
 func TestExpireAfterNeedsWindows(t *testing.T) {

@@ -28,8 +28,8 @@ import (
 	"github.com/millrace/millrace/transforms"
 )
 
-// A tap is a source of table changes. It emits change n with timestamp n, for each n below the limit in its open field.
-type tap struct {
+// A gatedChangeSource is a source of table changes. It emits change n with timestamp n, for each n below the limit in its open field.
+type gatedChangeSource struct {
 	keys  int
 	every time.Duration // the checkpoint interval, if nonzero
 	open  atomic.Int64
@@ -38,10 +38,10 @@ type tap struct {
 }
 
 // change returns change n. A third of the changes are deletions.
-func (t *tap) change(n int64) owned {
+func (t *gatedChangeSource) change(n int64) optionalIntKV {
 	mixed := uint64(n+1) * 0x9E3779B97F4A7C15
 	mixed = (mixed ^ mixed>>29) * 0xBF58476D1CE4E5B9 >> 32
-	c := owned{Key: int(mixed/3)%t.keys - t.keys/2}
+	c := optionalIntKV{Key: int(mixed/3)%t.keys - t.keys/2}
 	if mixed%3 > 0 {
 		c.Value = new(int(n))
 	}
@@ -49,7 +49,7 @@ func (t *tap) change(n int64) owned {
 }
 
 // rows returns the expected table contents after the changes released so far.
-func (t *tap) rows() map[int]int {
+func (t *gatedChangeSource) rows() map[int]int {
 	rows := map[int]int{}
 	for n := range t.open.Load() {
 		c := t.change(n)
@@ -60,30 +60,30 @@ func (t *tap) rows() map[int]int {
 	return rows
 }
 
-func (*tap) Bounded() bool { return false }
+func (*gatedChangeSource) Bounded() bool { return false }
 
-func (t *tap) Acknowledges() bool { return t.acknowledged != nil }
+func (t *gatedChangeSource) Acknowledges() bool { return t.acknowledged != nil }
 
-func (t *tap) Acknowledge(context.Context, []source.Split) error {
+func (t *gatedChangeSource) Acknowledge(context.Context, []source.Split) error {
 	t.acknowledged()
 	return nil
 }
 
-func (*tap) Splits(context.Context, int) ([]source.Split, error) {
+func (*gatedChangeSource) Splits(context.Context, int) ([]source.Split, error) {
 	return []source.Split{{ID: "all", Position: []byte("0")}}, nil
 }
 
-func (t *tap) Open(_ context.Context, s source.Split) (source.Reader[owned], error) {
+func (t *gatedChangeSource) Open(_ context.Context, s source.Split) (source.Reader[optionalIntKV], error) {
 	at, err := strconv.ParseInt(string(s.Position), 10, 64)
-	return &tapReader{t, at}, err
+	return &gatedChangeReader{t, at}, err
 }
 
-type tapReader struct {
-	tap *tap
+type gatedChangeReader struct {
+	tap *gatedChangeSource
 	at  int64
 }
 
-func (r *tapReader) Read(_ context.Context, most int, emit func(*owned, model.Timestamp)) (source.Status, error) {
+func (r *gatedChangeReader) Read(_ context.Context, most int, emit func(*optionalIntKV, model.Timestamp)) (source.Status, error) {
 	for ; r.at < r.tap.open.Load(); r.at++ {
 		if most--; most < 0 {
 			return source.Status{}, nil
@@ -93,15 +93,15 @@ func (r *tapReader) Read(_ context.Context, most int, emit func(*owned, model.Ti
 	return source.Status{ResumeAfter: time.Millisecond}, nil
 }
 
-func (r *tapReader) Position() source.Split {
+func (r *gatedChangeReader) Position() source.Split {
 	return source.Split{ID: "all", Position: strconv.AppendInt(nil, r.at, 10)}
 }
-func (r *tapReader) Watermark() model.Timestamp { return model.Timestamp(r.at) }
-func (*tapReader) Progress() source.Progress    { return source.Progress{} }
-func (*tapReader) Close() error                 { return nil }
+func (r *gatedChangeReader) Watermark() model.Timestamp { return model.Timestamp(r.at) }
+func (*gatedChangeReader) Progress() source.Progress    { return source.Progress{} }
+func (*gatedChangeReader) Close() error                 { return nil }
 
 // publish starts a job that publishes the table, with the given memory budget.
-func (t *tap) publish(ctx context.Context, dir string, parallelism int, memory int64) (runners.Job, queries.Table[int, int]) {
+func (t *gatedChangeSource) publish(ctx context.Context, dir string, parallelism int, memory int64) (runners.Job, queries.Table[int, int]) {
 	var p model.Pipeline
 	table := queries.Publish(transforms.UpsertTable(transforms.Read(&p, t, model.Name("changes")), time.Hour, model.Name("table")), "rows")
 	r := direct.Runner{Parallelism: parallelism, Logger: silent, Restart: restart.None{}, Checkpoints: direct.Checkpoints{Dir: dir, Every: cmp.Or(t.every, 20*time.Millisecond), Memory: memory}}
@@ -109,7 +109,7 @@ func (t *tap) publish(ctx context.Context, dir string, parallelism int, memory i
 }
 
 // flow releases more changes, and polls until the table has applied them.
-func (t *tap) flow(f failer, job runners.Job, table queries.Table[int, int], more int) {
+func (t *gatedChangeSource) flow(f failer, job runners.Job, table queries.Table[int, int], more int) {
 	for end := model.Timestamp(t.open.Add(int64(more))); ; time.Sleep(time.Millisecond) {
 		page, err := table.First(context.Background(), job, 1)
 		if err != nil {
@@ -130,8 +130,8 @@ func stop(t failer, job runners.Job) runners.Report {
 	return r
 }
 
-// rangeOf returns the expected text of a page of up to n rows with keys in [from, to).
-func rangeOf(all map[int]int, from, to, n int) string {
+// expectedPageText returns the expected text of a page of up to n rows with keys in [from, to).
+func expectedPageText(all map[int]int, from, to, n int) string {
 	var rows []string
 	for _, k := range slices.Sorted(maps.Keys(all)) {
 		switch {
@@ -156,7 +156,7 @@ func TestATableLargerThanMemoryHasTheRowsOfAMap(t *testing.T) {
 	} {
 		t.Run(fmt.Sprint(i), func(t *testing.T) {
 			t.Parallel()
-			src, dir := &tap{keys: 500}, t.TempDir()
+			src, dir := &gatedChangeSource{keys: 500}, t.TempDir()
 			for _, life := range lives {
 				ctx, crash := context.WithCancel(t.Context())
 				job, table := src.publish(ctx, dir, life.tasks, life.memory)
@@ -185,7 +185,7 @@ func TestATableLargerThanMemoryHasTheRowsOfAMap(t *testing.T) {
 func hasRows(t *testing.T, job runners.Job, table queries.Table[int, int], rows map[int]int) {
 	t.Helper()
 	for _, r := range [][3]int{{-1000, 1000, 1000}, {-100, 50, 7}, {-3, 20, 100}, {200, 1000, 1}, {1000, 2000, 5}} {
-		want(t, fmt.Sprint("the range ", r), text(table.Range(t.Context(), job, r[0], r[1], r[2])), rangeOf(rows, r[0], r[1], r[2]))
+		want(t, fmt.Sprint("the range ", r), formatPage(table.Range(t.Context(), job, r[0], r[1], r[2])), expectedPageText(rows, r[0], r[1], r[2]))
 	}
 	for key := -10; key < 10; key++ {
 		row, found, err := table.Get(t.Context(), job, key)
@@ -196,7 +196,7 @@ func hasRows(t *testing.T, job runners.Job, table queries.Table[int, int], rows 
 }
 
 func TestRowsOnTheDiskSurviveTheirJobUntilTheirCheckpointIsRemoved(t *testing.T) {
-	src, dir := &tap{keys: 500}, t.TempDir()
+	src, dir := &gatedChangeSource{keys: 500}, t.TempDir()
 	first, table := src.publish(t.Context(), dir, 2, 20<<10)
 	src.flow(t, first, table, 1000)
 	stop(t, first)
@@ -204,14 +204,14 @@ func TestRowsOnTheDiskSurviveTheirJobUntilTheirCheckpointIsRemoved(t *testing.T)
 	if err := os.RemoveAll(dir); err != nil {
 		t.Fatal(err)
 	}
-	if got := text(table.First(t.Context(), first, 0)); !strings.Contains(got, "the checkpoint has since been removed; query the job that resumed from it") {
+	if got := formatPage(table.First(t.Context(), first, 0)); !strings.Contains(got, "the checkpoint has since been removed; query the job that resumed from it") {
 		t.Errorf("without its checkpoint: %s", got)
 	}
 }
 
 // Tasks continue processing while the final checkpoint is committed.
 func TestAfterAStopRowsOnTheDiskAreAsNewAsThoseInMemory(t *testing.T) {
-	src := &tap{keys: 3000}
+	src := &gatedChangeSource{keys: 3000}
 	var stopping atomic.Bool
 	src.acknowledged = func() {
 		if stopping.Load() {
@@ -253,7 +253,7 @@ func TestAPrefixFindsRowsOnTheDisk(t *testing.T) {
 	}
 	page, err := stalls.Prefix(t.Context(), job, "bo", 1000)
 	if err != nil || !slices.EqualFunc(page.Rows, all[200:500], func(r queries.Row[stall, float64], kv model.KV[stall, float64]) bool { return r.Key == kv.Key }) {
-		t.Errorf("the prefix has %s", text(page, err))
+		t.Errorf("the prefix has %s", formatPage(page, err))
 	}
 	a, err := job.(runners.Querier).Query(t.Context(), runners.Query{Table: "stalls", Prefix: "bo", From: stall{"bonn", 48}})
 	if err != nil || len(a.Rows) != 2 {
@@ -297,7 +297,7 @@ func TestRanksSortAsTheirKeys(t *testing.T) {
 // that fits only some.
 func BenchmarkRowsOnTheDisk(b *testing.B) {
 	for _, memory := range []int64{1 << 30, 64 << 20} {
-		src := &tap{keys: 1_000_000, every: 5 * time.Second}
+		src := &gatedChangeSource{keys: 1_000_000, every: 5 * time.Second}
 		job, table := src.publish(b.Context(), b.TempDir(), 2, memory)
 		src.flow(b, job, table, 1_000_000)
 		for _, rows := range []int{1, 100} {

@@ -37,8 +37,8 @@ var (
 
 type failer interface{ Fatal(...any) }
 
-// ended runs p to completion and returns the job, which can still be queried.
-func ended(t failer, p *model.Pipeline, parallelism int) runners.Job {
+// runToCompletion runs p to completion and returns the job, which can still be queried.
+func runToCompletion(t failer, p *model.Pipeline, parallelism int) runners.Job {
 	job := direct.Runner{Parallelism: parallelism, Logger: silent}.Start(context.Background(), p)
 	if _, err := job.Wait(); err != nil {
 		t.Fatal(err)
@@ -46,8 +46,8 @@ func ended(t failer, p *model.Pipeline, parallelism int) runners.Job {
 	return job
 }
 
-// text formats the rows of a page as key=value.
-func text[K comparable, V any](page queries.Page[K, V], err error) string {
+// formatPage formats the rows of a page as key=value.
+func formatPage[K comparable, V any](page queries.Page[K, V], err error) string {
 	if err != nil {
 		return err.Error()
 	}
@@ -79,8 +79,8 @@ func TestAKeyHasTheLastPaneOfItsLatestWindow(t *testing.T) {
 			End()
 		panes.Windows, panes.Lateness = windowing.Fixed{Size: time.Minute}, time.Hour
 		counts := queries.Publish(transforms.Count(transforms.Window(words, panes)), "counts")
-		job := ended(t, &p, 2)
-		want(t, "all rows", text(counts.First(t.Context(), job, 0)), "a=2 b=2")
+		job := runToCompletion(t, &p, 2)
+		want(t, "all rows", formatPage(counts.First(t.Context(), job, 0)), "a=2 b=2")
 		row, found, err := counts.Get(t.Context(), job, "a")
 		if !found || err != nil || row.Window != streamtest.Between(time.Minute, 2*time.Minute) || row.Watermark != model.MaxTimestamp {
 			t.Errorf("%+v, %v, %v", row, found, err)
@@ -97,7 +97,7 @@ func TestAMergedSessionReplacesItsParts(t *testing.T) {
 		clicks := streamtest.NewStream[string](&p).Add(at(time.Minute), "a").Watermark(at(3*time.Minute)).Add(at(30*time.Second), "a").End()
 		s.Windows, s.Lateness = windowing.Sessions{Gap: time.Minute}, time.Hour
 		visits := queries.Publish(transforms.Count(transforms.Window(clicks, s)), "visits")
-		want(t, "the rows", text(visits.First(t.Context(), ended(t, &p, 2), 0)), "a=2")
+		want(t, "the rows", formatPage(visits.First(t.Context(), runToCompletion(t, &p, 2), 0)), "a=2")
 	}
 }
 
@@ -105,10 +105,10 @@ func TestLatestTimestampWinsForPlainElements(t *testing.T) {
 	var p model.Pipeline
 	quotes := streamtest.NewStream[model.KV[string, int]](&p).Add(at(2), model.KVOf("x", 1)).Add(at(time.Hour), model.KVOf("x", 2)).Add(at(time.Minute), model.KVOf("x", 3)).End()
 	prices := queries.Publish(quotes, "prices")
-	want(t, "the rows", text(prices.First(t.Context(), ended(t, &p, 2), 0)), "x=2")
+	want(t, "the rows", formatPage(prices.First(t.Context(), runToCompletion(t, &p, 2), 0)), "x=2")
 }
 
-type owned = model.KV[int, *int]
+type optionalIntKV = model.KV[int, *int]
 
 // Owners acquire and release lockers, and a locker may have several owners. The tables are compared with a reference
 // map.
@@ -116,7 +116,7 @@ func TestRowsOfATableMatchAMap(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		var p model.Pipeline
 		keys := rapid.IntRange(-8, 8)
-		stream, lockers := streamtest.NewStream[owned](&p), map[int]int{}
+		stream, lockers := streamtest.NewStream[optionalIntKV](&p), map[int]int{}
 		for i := range rapid.IntRange(0, 60).Draw(t, "changes") {
 			owner, locker := keys.Draw(t, "owner"), rapid.Ptr(keys, true).Draw(t, "locker")
 			stream.Add(model.Timestamp(i), model.KVOf(owner, locker))
@@ -126,10 +126,10 @@ func TestRowsOfATableMatchAMap(t *testing.T) {
 		}
 		table := transforms.UpsertTable(stream.End(), time.Hour)
 		byOwner, byLocker := queries.Publish(table, "lockers"), queries.Publish(transforms.Swap(table), "owners")
-		job := ended(t, &p, rapid.IntRange(1, 4).Draw(t, "parallelism"))
+		job := runToCompletion(t, &p, rapid.IntRange(1, 4).Draw(t, "parallelism"))
 
 		from, to, n := keys.Draw(t, "from"), keys.Draw(t, "to"), rapid.IntRange(1, 8).Draw(t, "limit")
-		if got, rows := text(byOwner.Range(t.Context(), job, from, to, n)), rangeOf(lockers, from, to, n); got != rows {
+		if got, rows := formatPage(byOwner.Range(t.Context(), job, from, to, n)), expectedPageText(lockers, from, to, n); got != rows {
 			t.Fatalf("the range is %s, want %s", got, rows)
 		}
 		for locker := -8; locker <= 8; locker++ {
@@ -146,15 +146,15 @@ func TestPagesOfALargeTableFollowEachOther(t *testing.T) {
 	const n = 5000
 	var p model.Pipeline
 	changes := transforms.MapElement(transforms.WithTimestamps(transforms.GenerateSequence(&p, source.Sequence{To: 2 * n}), func(i int64) model.Timestamp { return model.Timestamp(i) }),
-		func(e model.Element[int64]) owned {
+		func(e model.Element[int64]) optionalIntKV {
 			key := int(e.Value * 7919 % n)
 			if e.Value >= n && (key%3 == 0 || key > 1000 && key < 3000) {
-				return owned{Key: key}
+				return optionalIntKV{Key: key}
 			}
 			return model.KVOf(key, &key)
 		})
 	table := queries.Publish(transforms.UpsertTable(changes, time.Hour), "numbers")
-	job := ended(t, &p, 2)
+	job := runToCompletion(t, &p, 2)
 	var got, left []int
 	for page := (queries.Page[int, int]{More: true}); page.More; {
 		var err error
@@ -185,9 +185,9 @@ func TestKeysHaveAnOrderAndAText(t *testing.T) {
 	stalls := queries.Publish(transforms.Create(&p, model.KVOf(stall{"bonn", 2}, 1.5), model.KVOf(stall{"berlin", 0}, math.NaN()), model.KVOf(stall{"bonn", -1}, 3.0), model.KVOf(stall{"ulm", 0}, 4.0)), "stalls")
 	hosts := queries.Publish(transforms.Create(&p, model.KVOf(netip.MustParseAddr("10.0.0.10"), 1), model.KVOf(netip.MustParseAddr("10.0.0.9"), 2)), "hosts")
 	queries.Publish(transforms.Create(&p, model.KVOf(int8(-3), true)), "small")
-	job := ended(t, &p, 3)
-	want(t, "a prefix", text(stalls.Prefix(t.Context(), job, "bo", 0)), "{bonn -1}=3 {bonn 2}=1.5")
-	want(t, "addresses", text(hosts.First(t.Context(), job, 0)), "10.0.0.9=2 10.0.0.10=1")
+	job := runToCompletion(t, &p, 3)
+	want(t, "a prefix", formatPage(stalls.Prefix(t.Context(), job, "bo", 0)), "{bonn -1}=3 {bonn 2}=1.5")
+	want(t, "addresses", formatPage(hosts.First(t.Context(), job, 0)), "10.0.0.9=2 10.0.0.10=1")
 	for _, c := range []struct {
 		q    runners.Query
 		err  error
@@ -220,25 +220,25 @@ func TestKeysHaveAnOrderAndAText(t *testing.T) {
 func TestQueryResultIsACopy(t *testing.T) {
 	var p model.Pipeline
 	lists := queries.Publish(transforms.Create(&p, model.KVOf("a", []int{1, 2})), "lists")
-	job := ended(t, &p, 1)
+	job := runToCompletion(t, &p, 1)
 	row, _, _ := lists.Get(t.Context(), job, "a")
 	row.Value[0] = 99
-	want(t, "the rows", text(lists.First(t.Context(), job, 0)), "a=[1 2]")
+	want(t, "the rows", formatPage(lists.First(t.Context(), job, 0)), "a=[1 2]")
 }
 
-// counting returns a pipeline that publishes the latest number of an unbounded sequence for each of ten keys. Each
+// latestNumberPipeline returns a pipeline that publishes the latest number of an unbounded sequence for each of ten keys. Each
 // number passes through the step function.
-func counting(step func(context.Context, int64) (int64, error)) (*model.Pipeline, queries.Table[int64, int64]) {
+func latestNumberPipeline(step func(context.Context, int64) (int64, error)) (*model.Pipeline, queries.Table[int64, int64]) {
 	p := new(model.Pipeline)
 	numbers := transforms.TryMap(transforms.GenerateSequence(p, source.Sequence{Unbounded: true, Count: 20_000, Per: time.Second}, model.Name("Numbers")), step)
 	return p, queries.Publish(transforms.Table(transforms.KeyBy(numbers, func(n int64) int64 { return n % 10 }), model.Name("Latest")), "latest")
 }
 
-func passes(_ context.Context, n int64) (int64, error) { return n, nil }
+func passThrough(_ context.Context, n int64) (int64, error) { return n, nil }
 
 // A row is never missing while it is being replaced, and never reverts to an older value.
 func TestReadersSeeWholeUpdatesWhileTheJobWrites(t *testing.T) {
-	p, latest := counting(passes)
+	p, latest := latestNumberPipeline(passThrough)
 	job := direct.Runner{Parallelism: 3, Logger: silent, Checkpoints: direct.Checkpoints{Dir: t.TempDir(), Every: 10 * time.Millisecond}}.Start(t.Context(), p)
 	var readers sync.WaitGroup
 	for key := range int64(3) {
@@ -262,7 +262,7 @@ func TestReadersSeeWholeUpdatesWhileTheJobWrites(t *testing.T) {
 
 func TestTheFirstAnswerAfterARestartHasTheRestoredRows(t *testing.T) {
 	dir := t.TempDir()
-	p, latest := counting(passes)
+	p, latest := latestNumberPipeline(passThrough)
 	job := direct.Runner{Parallelism: 2, Logger: silent, Checkpoints: direct.Checkpoints{Dir: dir}}.Start(t.Context(), p)
 	var seen queries.Page[int64, int64]
 	for len(seen.Rows) < 10 {
@@ -275,7 +275,7 @@ func TestTheFirstAnswerAfterARestartHasTheRestoredRows(t *testing.T) {
 	// row.
 	var attempts atomic.Int64
 	hangs := make(chan struct{})
-	p, _ = counting(func(ctx context.Context, n int64) (int64, error) {
+	p, _ = latestNumberPipeline(func(ctx context.Context, n int64) (int64, error) {
 		if attempts.Add(1) == 2 {
 			close(hangs)
 			<-ctx.Done()
@@ -293,7 +293,7 @@ func TestTheFirstAnswerAfterARestartHasTheRestoredRows(t *testing.T) {
 		page, err := latest.First(t.Context(), job, 0)
 		older := func(a, b queries.Row[int64, int64]) bool { return a.Key == b.Key && a.Value <= b.Value }
 		if !slices.EqualFunc(seen.Rows, page.Rows, older) || page.Watermark < seen.Watermark {
-			t.Errorf("the rows are %s at %v, and were %s at %v", text(page, err), page.Watermark, text(seen, nil), seen.Watermark)
+			t.Errorf("the rows are %s at %v, and were %s at %v", formatPage(page, err), page.Watermark, formatPage(seen, nil), seen.Watermark)
 		}
 	}
 	cancel()

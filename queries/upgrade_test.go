@@ -78,5 +78,5 @@ func TestRetractionsMatchRowsPublishedBeforeAnUpgrade(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	want(t, "the rows", text(table.First(t.Context(), job, 0)), "2=bob@1 4=joe@2")
+	want(t, "the rows", formatPage(table.First(t.Context(), job, 0)), "2=bob@1 4=joe@2")
 }

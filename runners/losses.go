@@ -59,19 +59,19 @@ func (d *PlanDiff) Lost() error {
 	if n.removedFields+n.addedFields > 0 {
 		b.WriteString("\nif a field was renamed, give its former name in a tag: `millrace:\"was=OldName\"`")
 	}
-	if n.dropped > 0 {
+	if n.droppedParts > 0 {
 		b.WriteString("\nif a transform was renamed, give its former name with model.FormerName; a state cell or timer must keep its name")
 	}
 	return fmt.Errorf("this pipeline would lose values of checkpoint %d:%s\nif the loss is acceptable, take a savepoint and continue without this check (-strict)", d.Checkpoint, b.String())
 }
 
 // lostStateCounts counts saved fields without a counterpart, new fields that start at zero, and dropped state.
-type lostStateCounts struct{ removedFields, addedFields, dropped int }
+type lostStateCounts struct{ removedFields, addedFields, droppedParts int }
 
 func (d *PlanDiff) countLostState() (n lostStateCounts) {
 	for _, c := range d.Changes {
 		if c.Verdict == Dropped {
-			n.dropped++
+			n.droppedParts++
 		}
 		for _, l := range c.Lost {
 			if l.StartsAtZero {
@@ -97,6 +97,6 @@ func (n lostStateCounts) String() string {
 	}
 	add(n.removedFields, "saved field without a counterpart", "saved fields without a counterpart")
 	add(n.addedFields, "new field that starts at zero", "new fields that start at zero")
-	add(n.dropped, "dropped part of the checkpoint", "dropped parts of the checkpoint")
+	add(n.droppedParts, "dropped part of the checkpoint", "dropped parts of the checkpoint")
 	return strings.Join(parts, ", ")
 }

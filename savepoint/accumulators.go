@@ -40,7 +40,7 @@ func ReadAccumulators[K comparable, A any](p *model.Pipeline, from *Savepoint, t
 	return transforms.Do(src.readWindows(p, opts), func(_ context.Context, e model.Element[*storedWindow], out transforms.Output[Accumulator[K, A]]) error {
 		w := e.Value
 		acc := Accumulator[K, A]{Window: w.Bounds, Panes: w.Panes}
-		if err := checkNoTrailingBytes(src.keys.Decode(w.key, &acc.Key)); err != nil || len(w.Values) == 0 {
+		if err := checkNoTrailingBytes(src.keyCoder.Decode(w.key, &acc.Key)); err != nil || len(w.Values) == 0 {
 			return err
 		}
 		for i, v := range w.Values {

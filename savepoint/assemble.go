@@ -31,7 +31,7 @@ func (t Target) assembleSavepoint(ctx context.Context, builtPath, scratch string
 	if err != nil {
 		return err
 	}
-	store, err := checkpoint.Open(vfs.Default, scratch, checkpoint.Options{KeyGroups: backend.DefaultKeyGroups, Logger: quietLog})
+	store, err := checkpoint.Open(vfs.Default, scratch, checkpoint.Options{KeyGroups: backend.DefaultKeyGroups, Logger: discardLogger})
 	if err != nil {
 		return err
 	}
@@ -103,7 +103,7 @@ func (t Target) replaceState(ctx context.Context, store *checkpoint.Store, m *ch
 	var lastID uint32
 	for _, c := range m.Cells {
 		if lastID = max(lastID, c.ID); isTarget(c) {
-			if err := store.Apply(stateChanges{id: c.ID}); err != nil {
+			if err := store.Apply(stateChanges{stateID: c.ID}); err != nil {
 				return err
 			}
 		}
@@ -146,7 +146,7 @@ func stateKeyPrefix(id uint32) []byte { return binary.BigEndian.AppendUint32(nil
 // replacement entries, if any.
 type stateChanges struct {
 	ctx     context.Context
-	id      uint32
+	stateID uint32
 	entries backend.Entries
 	format  int
 }
@@ -155,12 +155,14 @@ func (c stateChanges) Format() int                 { return c.format }
 func (stateChanges) DeletedKeys() iter.Seq[[]byte] { return func(func([]byte) bool) {} }
 
 func (c stateChanges) Drops() iter.Seq2[[]byte, []byte] {
-	return func(yield func(start, end []byte) bool) { yield(stateKeyPrefix(c.id), stateKeyPrefix(c.id+1)) }
+	return func(yield func(start, end []byte) bool) {
+		yield(stateKeyPrefix(c.stateID), stateKeyPrefix(c.stateID+1))
+	}
 }
 
 func (c stateChanges) Puts() iter.Seq2[[]byte, []byte] {
 	return func(yield func(key, value []byte) bool) {
-		key := stateKeyPrefix(c.id)
+		key := stateKeyPrefix(c.stateID)
 		for n := len(key); c.entries != nil && c.ctx.Err() == nil && c.entries.Next(); {
 			if key = append(key[:n], c.entries.Key()[n:]...); !yield(key, c.entries.Value()) {
 				return

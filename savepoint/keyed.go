@@ -53,7 +53,7 @@ func ReadKeyed[K comparable, T any](p *model.Pipeline, from *Savepoint, transfor
 	return transforms.Do(src.readWindows(p, opts), func(_ context.Context, e model.Element[*storedWindow], out transforms.Output[T]) error {
 		w := e.Value
 		k := &Keyed[K]{Window: w.Bounds}
-		if err := checkNoTrailingBytes(src.keys.Decode(w.key, &k.Key)); err != nil {
+		if err := checkNoTrailingBytes(src.keyCoder.Decode(w.key, &k.Key)); err != nil {
 			return err
 		}
 		slots, err := reader.decode(w.Cells)
@@ -63,7 +63,7 @@ func ReadKeyed[K comparable, T any](p *model.Pipeline, from *Savepoint, transfor
 		for _, t := range w.Timers {
 			k.Timers = append(k.Timers, Timer{t.Name, t.Tag, t.At, t.Output})
 		}
-		access := &savedStateAccess{specs: reader.layout.Specs, cellStates: slots, clocks: [2]model.Timestamp{src.watermark, src.now}, expiry: w.Bounds.End.Add(src.states[0].Transform.Lateness)}
+		access := &savedStateAccess{specs: reader.layout.Specs, cellStates: slots, timeByClock: [2]model.Timestamp{src.watermark, src.now}, expiry: w.Bounds.End.Add(src.states[0].Transform.Lateness)}
 		frame := binding.NewFrame(reader.layout, access)
 		frame.Begin()
 		k.Scope = frame
@@ -151,11 +151,11 @@ func (r *cellReader) decode(cells []inspect.Cell) (slots []binding.CellState, er
 // savedStateAccess implements [binding.Access] for a saved window. Saved state is read-only, so it records whether the
 // user's function tried to modify the state.
 type savedStateAccess struct {
-	specs      []*binding.Spec
-	cellStates []binding.CellState
-	clocks     [2]model.Timestamp
-	expiry     model.Timestamp
-	modified   bool
+	specs       []*binding.Spec
+	cellStates  []binding.CellState
+	timeByClock [2]model.Timestamp
+	expiry      model.Timestamp
+	modified    bool
 }
 
 func (a *savedStateAccess) Change(i int) binding.CellState {
@@ -168,7 +168,7 @@ func (a *savedStateAccess) Change(i int) binding.CellState {
 func (a *savedStateAccess) CellState(i int) binding.CellState              { return a.cellStates[i] }
 func (a *savedStateAccess) Drop(int)                                       { a.modified = true }
 func (*savedStateAccess) Wake(binding.Clock, model.Timestamp)              {}
-func (a *savedStateAccess) Time(c binding.Clock) model.Timestamp           { return a.clocks[c] }
+func (a *savedStateAccess) Time(c binding.Clock) model.Timestamp           { return a.timeByClock[c] }
 func (a *savedStateAccess) Expiry() model.Timestamp                        { return a.expiry }
 func (*savedStateAccess) SetTimer(int, string, binding.TimerSetting) error { return errReadOnly }
 func (a *savedStateAccess) ClearTimer(int, string)                         { a.modified = true }

@@ -29,7 +29,7 @@ type storedWindow struct {
 type entrySource struct {
 	description    string
 	states         []*inspect.State
-	keys           *coder.Untyped
+	keyCoder       *coder.Untyped
 	watermark, now model.Timestamp
 	err            error // the construction error
 }
@@ -51,8 +51,8 @@ func newEntrySource(from *Savepoint, transform string, key reflect.Type, functio
 		s.err = fmt.Errorf("%s cannot read the state of %q, a %s; ReadKeyed reads state cells, ReadAccumulators reads aggregations, and millrace state -export prints any state", function, transform, s.states[0].Transform.Kind)
 		return s
 	}
-	if s.keys, s.err = coder.ForKeyType(key); s.err == nil {
-		_, s.err = coder.CompareKeys(s.states[0].LatestSchema().Key, s.keys.Schema())
+	if s.keyCoder, s.err = coder.ForKeyType(key); s.err == nil {
+		_, s.err = coder.CompareKeys(s.states[0].LatestSchema().Key, s.keyCoder.Schema())
 	}
 	if s.err != nil {
 		s.err = fmt.Errorf("the keys of %q cannot be read as %v: %w", transform, key, s.err)
@@ -106,26 +106,26 @@ func (s *entrySource) Splits(_ context.Context, hint int) (splits []source.Split
 
 func (s *entrySource) Open(_ context.Context, split source.Split) (source.Reader[[]storedWindow], error) {
 	r := &entryReader{states: s.states}
-	if err := json.Unmarshal(split.Position, &r.at); err != nil || r.at.State < 0 || r.at.State >= len(s.states) {
+	if err := json.Unmarshal(split.Position, &r.position); err != nil || r.position.State < 0 || r.position.State >= len(s.states) {
 		return nil, fmt.Errorf("invalid position %q", split.Position)
 	}
 	return r, nil
 }
 
 type entryReader struct {
-	states []*inspect.State
-	at     splitPosition
+	states   []*inspect.State
+	position splitPosition
 }
 
 var errBatchFull = errors.New("the batch is full")
 
 func (r *entryReader) Read(_ context.Context, limit int, emit func(*[]storedWindow, model.Timestamp)) (source.Status, error) {
 	var from *backend.StoredEntry
-	if last := r.at.Last; last != nil {
+	if last := r.position.Last; last != nil {
 		from = &backend.StoredEntry{Window: last.Window, Group: last.Group, Key: last.Key}
 	}
-	s := r.states[r.at.State]
-	err := s.Scan(r.at.First, r.at.End, from, false, func(e *backend.StoredEntry) error {
+	s := r.states[r.position.State]
+	err := s.Scan(r.position.First, r.position.End, from, false, func(e *backend.StoredEntry) error {
 		if limit--; limit < 0 {
 			return errBatchFull
 		}
@@ -133,10 +133,10 @@ func (r *entryReader) Read(_ context.Context, limit int, emit func(*[]storedWind
 		if err != nil {
 			return err
 		}
-		r.at.Last = &lastReadEntry{e.Window, e.Group, bytes.Clone(e.Key)}
+		r.position.Last = &lastReadEntry{e.Window, e.Group, bytes.Clone(e.Key)}
 		element := make([]storedWindow, len(windows))
 		for i, w := range windows {
-			element[i] = storedWindow{w, r.at.State, r.at.Last.Key}
+			element[i] = storedWindow{w, r.position.State, r.position.Last.Key}
 		}
 		emit(&element, model.MinTimestamp)
 		return nil
@@ -147,7 +147,7 @@ func (r *entryReader) Read(_ context.Context, limit int, emit func(*[]storedWind
 	return source.Status{Done: err == nil}, s.WrapError(err)
 }
 
-func (r *entryReader) Position() source.Split   { return r.at.toSplit() }
+func (r *entryReader) Position() source.Split   { return r.position.toSplit() }
 func (*entryReader) Watermark() model.Timestamp { return model.MinTimestamp }
 func (*entryReader) Progress() source.Progress  { return source.Progress{} }
 func (*entryReader) Close() error               { return nil }

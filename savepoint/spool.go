@@ -17,13 +17,13 @@ import (
 )
 
 // A spool is a temporary file of elements. Each element is a varint timestamp, a uvarint size and the encoded value.
-const spoolName = "elements"
+const spoolFileName = "elements"
 
 // A spoolWriter is the writer of a stateSink. It writes the elements to a temporary file, and its committable is that
 // file's directory.
 type spoolWriter[T any] struct {
 	dir           string
-	elements      *coder.Coder[T]
+	elementCoder  *coder.Coder[T]
 	file          *os.File
 	buffer        *bufio.Writer
 	header, value []byte
@@ -31,18 +31,18 @@ type spoolWriter[T any] struct {
 }
 
 func newSpoolWriter[T any](dir string, elements *coder.Coder[T]) (*spoolWriter[T], error) {
-	f, err := os.Create(filepath.Join(dir, spoolName))
+	f, err := os.Create(filepath.Join(dir, spoolFileName))
 	if err != nil {
 		return nil, errors.Join(err, os.RemoveAll(dir))
 	}
-	return &spoolWriter[T]{dir: dir, elements: elements, file: f, buffer: bufio.NewWriter(f)}, nil
+	return &spoolWriter[T]{dir: dir, elementCoder: elements, file: f, buffer: bufio.NewWriter(f)}, nil
 }
 
 func (w *spoolWriter[T]) Write(_ context.Context, v *T, m *model.Meta) (err error) {
 	if w.prepared {
 		return errors.New("an element arrived after the end of the input")
 	}
-	if w.value, err = w.elements.Append(w.value[:0], v); err != nil {
+	if w.value, err = w.elementCoder.Append(w.value[:0], v); err != nil {
 		return err
 	}
 	w.header = binary.AppendUvarint(binary.AppendVarint(w.header[:0], int64(m.Timestamp)), uint64(len(w.value)))
@@ -72,13 +72,13 @@ func (w *spoolWriter[T]) Close() error {
 }
 
 // A spoolSource reads the temporary file written by a spoolWriter, and serves as its own reader. After the last
-// element, it advances to the given watermark and closes the channel s.read. It never ends its input, because that
+// element, it advances to the given watermark and closes the channel s.allElementsRead. It never ends its input, because that
 // would fire all windows and release their state.
 type spoolSource[T any] struct {
-	dir       string
-	elements  *coder.Coder[T]
-	watermark model.Timestamp
-	read      chan struct{}
+	dir             string
+	elementCoder    *coder.Coder[T]
+	watermark       model.Timestamp
+	allElementsRead chan struct{}
 
 	file           *os.File
 	buffer         *bufio.Reader
@@ -90,7 +90,7 @@ type spoolSource[T any] struct {
 // Bounded returns true, although the source never ends, so that the pipeline may use any aggregation, including one in
 // the global window.
 func (*spoolSource[T]) Bounded() bool             { return true }
-func (*spoolSource[T]) Position() source.Split    { return source.Split{ID: spoolName} }
+func (*spoolSource[T]) Position() source.Split    { return source.Split{ID: spoolFileName} }
 func (*spoolSource[T]) Progress() source.Progress { return source.Progress{} }
 func (s *spoolSource[T]) Close() error            { return s.file.Close() }
 
@@ -106,7 +106,7 @@ func (s *spoolSource[T]) Open(context.Context, source.Split) (_ source.Reader[T]
 	if s.file != nil {
 		return nil, errors.New("the spool cannot be read twice")
 	}
-	if s.file, err = os.Open(filepath.Join(s.dir, spoolName)); err != nil {
+	if s.file, err = os.Open(filepath.Join(s.dir, spoolFileName)); err != nil {
 		return nil, err
 	}
 	s.buffer = bufio.NewReader(s.file)
@@ -123,7 +123,7 @@ func (s *spoolSource[T]) Watermark() model.Timestamp {
 func (s *spoolSource[T]) Read(_ context.Context, limit int, emit func(*T, model.Timestamp)) (source.Status, error) {
 	if s.ended { // the final watermark was sent during the pause after the previous Read
 		if !s.stopped {
-			close(s.read)
+			close(s.allElementsRead)
 		}
 		s.stopped = true
 		return source.Status{ResumeAfter: time.Hour}, nil
@@ -157,5 +157,5 @@ func (s *spoolSource[T]) readValue() error {
 	if _, err := io.ReadFull(s.buffer, s.encoded); err != nil {
 		return err
 	}
-	return checkNoTrailingBytes(s.elements.Decode(s.encoded, &s.value))
+	return checkNoTrailingBytes(s.elementCoder.Decode(s.encoded, &s.value))
 }

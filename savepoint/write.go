@@ -47,34 +47,34 @@ type Target struct {
 // The pipeline must be bounded and run without a state directory. The savepoint is created when the pipeline succeeds.
 // Temporary files, including a copy of Target.From, are kept in the parent directory of Target.Dir.
 func Write[T any](c model.PCollection[T], to Target, build func(model.PCollection[T]), opts ...model.Option) {
-	s := &stateSink[T]{to: to, pipeline: c.Pipeline(), build: build}
-	s.elements, s.err = coder.For[T]()
+	s := &stateSink[T]{target: to, pipeline: c.Pipeline(), build: build}
+	s.elementCoder, s.err = coder.For[T]()
 	transforms.Write(c, sink.Sink[T](s), opts...)
 }
 
 // A stateSink writes its input to a temporary file. On commit, it runs the user's transform over that file as a
 // separate job, so that the engine produces the state. It then moves that state into a copy of the original savepoint.
 type stateSink[T any] struct {
-	to       Target
-	pipeline *model.Pipeline
-	build    func(model.PCollection[T])
-	elements *coder.Coder[T]
-	err      error
+	target       Target
+	pipeline     *model.Pipeline
+	build        func(model.PCollection[T])
+	elementCoder *coder.Coder[T]
+	err          error
 }
 
 func (s *stateSink[T]) Shards() int    { return 1 }
-func (s *stateSink[T]) String() string { return "savepoint " + s.to.Dir }
+func (s *stateSink[T]) String() string { return "savepoint " + s.target.Dir }
 
 func (s *stateSink[T]) Validate() error {
 	switch {
 	case s.err != nil:
 		return fmt.Errorf("the elements cannot be encoded: %w", s.err)
-	case s.to.Dir == "" || s.to.Transform == "":
+	case s.target.Dir == "" || s.target.Transform == "":
 		return errors.New("the savepoint.Target needs a Dir and a Transform")
 	case s.build == nil:
 		return errors.New("the build function is nil")
 	}
-	_, err := s.to.watermark()
+	_, err := s.target.watermark()
 	return err
 }
 
@@ -106,10 +106,10 @@ func (s *stateSink[T]) Open(_ context.Context, shard sink.Shard) (sink.Writer[T]
 			return nil, fmt.Errorf("savepoint.Write needs a bounded pipeline, but %s is unbounded", n.Name)
 		}
 	}
-	if err := checkpoint.CheckCopyDestination(vfs.Default, s.to.Dir); err != nil {
+	if err := checkpoint.CheckCopyDestination(vfs.Default, s.target.Dir); err != nil {
 		return nil, err
 	}
-	dir, err := filepath.Abs(s.to.Dir)
+	dir, err := filepath.Abs(s.target.Dir)
 	if err == nil {
 		err = os.MkdirAll(filepath.Dir(dir), 0o755)
 	}
@@ -119,7 +119,7 @@ func (s *stateSink[T]) Open(_ context.Context, shard sink.Shard) (sink.Writer[T]
 	if err != nil {
 		return nil, err
 	}
-	return newSpoolWriter(dir, s.elements)
+	return newSpoolWriter(dir, s.elementCoder)
 }
 
 func (s *stateSink[T]) Abort(_ context.Context, prepared []sink.Committable) (err error) {
@@ -135,24 +135,24 @@ func (s *stateSink[T]) Commit(ctx context.Context, prepared []sink.Committable) 
 	}
 	defer func() { err = errors.Join(err, s.Abort(ctx, prepared)) }()
 	work := string(prepared[0].Data)
-	watermark, err := s.to.watermark()
+	watermark, err := s.target.watermark()
 	if err != nil {
 		return err
 	}
-	src := &spoolSource[T]{dir: work, elements: s.elements, watermark: watermark, read: make(chan struct{})}
+	src := &spoolSource[T]{dir: work, elementCoder: s.elementCoder, watermark: watermark, allElementsRead: make(chan struct{})}
 	var p model.Pipeline
 	s.build(transforms.Read(&p, source.Source[T](src), model.Name("savepoint input")))
-	if !slices.ContainsFunc(p.Nodes(), func(n *model.Node) bool { return n.Name == s.to.Transform }) {
-		return fmt.Errorf("the build function added no transform named %q; name it with model.Name", s.to.Transform)
+	if !slices.ContainsFunc(p.Nodes(), func(n *model.Node) bool { return n.Name == s.target.Transform }) {
+		return fmt.Errorf("the build function added no transform named %q; name it with model.Name", s.target.Transform)
 	}
-	built, err := runJobUntilInputRead(ctx, &p, filepath.Join(work, "built"), src.read)
+	built, err := runJobUntilInputRead(ctx, &p, filepath.Join(work, "built"), src.allElementsRead)
 	if err != nil {
-		return fmt.Errorf("building the state of %q: %w", s.to.Transform, err)
+		return fmt.Errorf("building the state of %q: %w", s.target.Transform, err)
 	}
-	return s.to.assembleSavepoint(ctx, built, filepath.Join(work, "assembled"))
+	return s.target.assembleSavepoint(ctx, built, filepath.Join(work, "assembled"))
 }
 
-var quietLog = slog.New(slog.DiscardHandler)
+var discardLogger = slog.New(slog.DiscardHandler)
 
 // savepointName is the name of every savepoint that Write creates.
 const savepointName = "written"
@@ -160,7 +160,7 @@ const savepointName = "written"
 // runJobUntilInputRead runs p until the channel argument is closed, which signals that all input has been read. It then
 // stops the job with a savepoint and returns the savepoint's path.
 func runJobUntilInputRead(ctx context.Context, p *model.Pipeline, dir string, read <-chan struct{}) (path string, err error) {
-	job := direct.Runner{Logger: quietLog, Checkpoints: direct.Checkpoints{Dir: dir, Retain: 1}}.Start(ctx, p)
+	job := direct.Runner{Logger: discardLogger, Checkpoints: direct.Checkpoints{Dir: dir, Retain: 1}}.Start(ctx, p)
 	select {
 	case <-read:
 		if path, err = job.StopWithSavepoint(ctx, savepointName, false); err != nil {

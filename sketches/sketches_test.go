@@ -41,8 +41,8 @@ func ExampleCountDistinct() {
 	// Output: 2
 }
 
-// folded adds values to several accumulators, encodes and decodes them, and returns the merged result.
-func folded[V, A, O any](t *testing.T, by model.Combiner[V, A, O], values []V) O {
+// combineWithRoundTrip adds values to several accumulators, encodes and decodes them, and returns the merged result.
+func combineWithRoundTrip[V, A, O any](t *testing.T, by model.Combiner[V, A, O], values []V) O {
 	t.Helper()
 	c, err := coder.For[A]()
 	if err != nil {
@@ -80,7 +80,7 @@ func TestDistinctIsClose(t *testing.T) {
 		for i := range n {
 			numbers[i], texts[i] = i, fmt.Sprint("user ", i)
 		}
-		for what, got := range map[string]int64{"numbers": folded(t, sketches.CountDistinct[int](), numbers), "texts": folded(t, sketches.CountDistinct[string](), texts)} {
+		for what, got := range map[string]int64{"numbers": combineWithRoundTrip(t, sketches.CountDistinct[int](), numbers), "texts": combineWithRoundTrip(t, sketches.CountDistinct[string](), texts)} {
 			if off := math.Abs(float64(got) - float64(n)); off > 0.03*float64(n) {
 				t.Errorf("%d distinct %s were counted as %d", n, what, got)
 			}
@@ -94,7 +94,7 @@ func TestQuantilesOfFewValues(t *testing.T) {
 		values   []float64
 		p50, p99 float64
 	}{{[]float64{100}, 100, 100}, {[]float64{300, 100}, 100, 300}, {[]float64{100, 500, 300}, 300, 500}, {[]float64{1, 2, 3, 4}, 2, 4}} {
-		got := folded(t, sketches.Quantiles[float64](0.001, 0.5, 0.99)(), c.values)
+		got := combineWithRoundTrip(t, sketches.Quantiles[float64](0.001, 0.5, 0.99)(), c.values)
 		if math.Abs(got[0]/c.p50-1) > 0.002 || math.Abs(got[1]/c.p99-1) > 0.002 {
 			t.Errorf("%v: the quantiles are %v, want %v and %v", c.values, got, c.p50, c.p99)
 		}
@@ -103,7 +103,7 @@ func TestQuantilesOfFewValues(t *testing.T) {
 	for i := range hundred {
 		hundred[i] = float64(i + 1)
 	}
-	if got := folded(t, sketches.Quantiles[float64](0.001, 0.99)(), hundred); math.Round(got[0]) != 99 {
+	if got := combineWithRoundTrip(t, sketches.Quantiles[float64](0.001, 0.99)(), hundred); math.Round(got[0]) != 99 {
 		t.Errorf("of 1 to 100, the quantile 0.99 is %v, want 99", got[0])
 	}
 }
@@ -122,7 +122,7 @@ func TestQuantilesAreClose(t *testing.T) {
 		for i := range values {
 			values[i] = draw()
 		}
-		got := folded(t, sketches.Quantiles[float64](0.01, asked...)(), values)
+		got := combineWithRoundTrip(t, sketches.Quantiles[float64](0.01, asked...)(), values)
 		slices.SortFunc(values, cmp.Compare)
 		for i, q := range asked {
 			want := values[int(q*float64(len(values)-1))]

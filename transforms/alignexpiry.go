@@ -93,7 +93,7 @@ func addExpiryAlignment(cs []model.Input, edges []rowAdapter) (rows []*model.Nod
 	}
 	all := Flatten(changes...)
 	impl := expiryAligner{state.NewValue[[]rowChange]("waiting"), state.NewEventTimer("due")}
-	declareEncodedRows(impl.waiting, encode...)
+	declareEncodedRows(impl.delayedChanges, encode...)
 	layout, errCells := binding.Bind(reflect.TypeOf(impl), impl.Cells())
 	hash, errKey := hashOf[string]()
 	n := p.Add(model.Definition{
@@ -101,7 +101,7 @@ func addExpiryAlignment(cs []model.Input, edges []rowAdapter) (rows []*model.Nod
 		Class:  model.Exchange,
 		Detail: layout.String(),
 		Spec: engine.NewKeyedExchange(&engine.KeyedSpec[string, rowChange]{Hash: hash, Layout: layout, Calls: func(op *engine.Op, outs [][]any, s binding.Scope) engine.KeyedCalls[string, rowChange] {
-			return impl.calls(op, s, outs)
+			return impl.callbacks(op, s, outs)
 		}}),
 		Inputs:    inputList(all),
 		Windowing: preservedWindowing(cs[0]),
@@ -121,22 +121,22 @@ func addExpiryAlignment(cs []model.Input, edges []rowAdapter) (rows []*model.Nod
 //
 // Invariant: the queue of a key is in time order, and the timer is set for the first queued change.
 type expiryAligner struct {
-	waiting state.Value[[]rowChange]
-	due     state.EventTimer
+	delayedChanges state.Value[[]rowChange]
+	releaseTimer   state.EventTimer
 }
 
-func (l expiryAligner) Cells() []state.Cell { return []state.Cell{l.waiting, l.due} }
+func (l expiryAligner) Cells() []state.Cell { return []state.Cell{l.delayedChanges, l.releaseTimer} }
 
-func (l expiryAligner) calls(op *engine.Op, s state.Scope, outs [][]any) engine.KeyedCalls[string, rowChange] {
+func (l expiryAligner) callbacks(op *engine.Op, s state.Scope, outs [][]any) engine.KeyedCalls[string, rowChange] {
 	out := &alignedJoinOutput{op: op}
 	for i := range outs {
 		out.next = append(out.next, engine.Tee[writtenRow](outs[i]))
 	}
-	out.buffered = make([]bool, len(outs))
+	out.mayHaveBufferedInserts = make([]bool, len(outs))
 	return engine.KeyedCalls[string, rowChange]{
 		Process: func(_ *model.Meta, e *engine.KeyedElement[string, rowChange]) error {
 			c := &e.Value
-			waiting := l.waiting.Get(s)
+			waiting := l.delayedChanges.Get(s)
 			behind := slices.ContainsFunc(waiting, func(w rowChange) bool { return w.Side == c.Side })
 			if early := c.At > op.FirstInputWatermark() && !inputEnded(s); !behind && (len(c.New) > 0 || !early) {
 				return out.emit(c)
@@ -146,12 +146,12 @@ func (l expiryAligner) calls(op *engine.Op, s state.Scope, outs [][]any) engine.
 				i--
 			}
 			waiting = slices.Insert(slices.Clone(waiting), i, *c)
-			l.waiting.Set(s, waiting)
-			l.due.Set(s, waiting[0].At)
+			l.delayedChanges.Set(s, waiting)
+			l.releaseTimer.Set(s, waiting[0].At)
 			return nil
 		},
 		OnTimer: func(_ *model.Meta, f *engine.KeyedFiring) error {
-			waiting := l.waiting.Get(s)
+			waiting := l.delayedChanges.Get(s)
 			for len(waiting) > 0 && (waiting[0].At <= f.At || inputEnded(s)) {
 				if err := out.emit(&waiting[0]); err != nil {
 					return err
@@ -159,11 +159,11 @@ func (l expiryAligner) calls(op *engine.Op, s state.Scope, outs [][]any) engine.
 				waiting = waiting[1:]
 			}
 			if len(waiting) == 0 {
-				l.waiting.Clear(s)
+				l.delayedChanges.Clear(s)
 				return nil
 			}
-			l.waiting.Set(s, waiting)
-			l.due.Set(s, waiting[0].At)
+			l.delayedChanges.Set(s, waiting)
+			l.releaseTimer.Set(s, waiting[0].At)
 			return nil
 		},
 	}
@@ -174,19 +174,19 @@ func (l expiryAligner) calls(op *engine.Op, s state.Scope, outs [][]any) engine.
 // Each input is buffered in its own channel. A deletion must not overtake an insert buffered in another channel,
 // because the two rows may join.
 type alignedJoinOutput struct {
-	op       *engine.Op
-	next     []engine.Emit[writtenRow]
-	buffered []bool // per input, whether inserts may still be buffered
+	op                     *engine.Op
+	next                   []engine.Emit[writtenRow]
+	mayHaveBufferedInserts []bool // per input, whether inserts may still be buffered
 }
 
 func (o *alignedJoinOutput) emit(c *rowChange) error {
 	if c.Side >= len(o.next) { // possible after an upgrade from state without row schemas
 		return fmt.Errorf("restored state has a change for input %d, but there are now %d inputs; restore with all inputs, or rename the transform to start it with empty state (-allow-dropped-state)", c.Side+1, len(o.next))
 	}
-	for side, fresh := range o.buffered {
+	for side, fresh := range o.mayHaveBufferedInserts {
 		if fresh && side != c.Side && len(c.Old) > 0 {
 			o.op.FlushBatches()
-			clear(o.buffered)
+			clear(o.mayHaveBufferedInserts)
 			break
 		}
 	}
@@ -202,6 +202,6 @@ func (o *alignedJoinOutput) emit(c *rowChange) error {
 		next(&m, &c.New[i])
 	}
 	o.op.EndUpdate()
-	o.buffered[c.Side] = o.buffered[c.Side] || len(c.New) > 0
+	o.mayHaveBufferedInserts[c.Side] = o.mayHaveBufferedInserts[c.Side] || len(c.New) > 0
 	return nil
 }

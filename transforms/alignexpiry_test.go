@@ -20,30 +20,30 @@ import (
 // joinsOfTwo are the transforms that join two tables. Each one formats the joined pairs as strings.
 var joinsOfTwo = map[string]func(a, b orders) model.PCollection[record]{
 	"Join": func(a, b orders) model.PCollection[record] {
-		return transforms.Join(a, b, func(k string, a, b int) record { return model.KVOf(k, sides(a, b, true, true)) })
+		return transforms.Join(a, b, func(k string, a, b int) record { return model.KVOf(k, formatJoinSides(a, b, true, true)) })
 	},
 	"FullJoin": func(a, b orders) model.PCollection[record] {
-		return transforms.FullJoin(a, b, func(k string, a, b int, inA, inB bool) record { return model.KVOf(k, sides(a, b, inA, inB)) })
+		return transforms.FullJoin(a, b, func(k string, a, b int, inA, inB bool) record { return model.KVOf(k, formatJoinSides(a, b, inA, inB)) })
 	},
 	"CoGroup3": func(a, b orders) model.PCollection[record] {
 		return transforms.CoGroup3(a, b, b, func(k string, as, bs, _ []int, emit func(record)) {
 			for _, a := range as {
 				for _, b := range bs {
-					emit(model.KVOf(k, sides(a, b, true, true)))
+					emit(model.KVOf(k, formatJoinSides(a, b, true, true)))
 				}
 			}
 		})
 	},
 	"JoinByForeignKey": func(a, b orders) model.PCollection[record] {
-		return transforms.JoinByForeignKey(a, b, func(k string, _ int) string { return k }, func(_ string, a, b int) string { return sides(a, b, true, true) })
+		return transforms.JoinByForeignKey(a, b, func(k string, _ int) string { return k }, func(_ string, a, b int) string { return formatJoinSides(a, b, true, true) })
 	},
 	"LeftJoinByForeignKey with other keys": func(a, b orders) model.PCollection[record] {
 		a = transforms.Map(a, func(o order) order { return buy(fmt.Sprint("order ", o.Value%3), o.Value) })
-		return transforms.LeftJoinByForeignKey(a, b, func(string, int) string { return "tea" }, func(_ string, a, b int, found bool) string { return sides(a, b, true, found) })
+		return transforms.LeftJoinByForeignKey(a, b, func(string, int) string { return "tea" }, func(_ string, a, b int, found bool) string { return formatJoinSides(a, b, true, found) })
 	},
 	"a join of what was made of them": func(a, b orders) model.PCollection[record] {
 		sum := transforms.CombinePerKey(transforms.Filter(a, func(order) bool { return true }), transforms.Sum)
-		return transforms.Join(sum, b, func(k string, a, b int) record { return model.KVOf(k, sides(a, b, true, true)) })
+		return transforms.Join(sum, b, func(k string, a, b int) record { return model.KVOf(k, formatJoinSides(a, b, true, true)) })
 	},
 }
 
@@ -79,7 +79,7 @@ func TestAJoinHasThePairsOfRowsThatExpire(t *testing.T) {
 			log := loggedPairs(join, fast, slow)
 			streamtest.Replay(t, &p, func(t testing.TB) {
 				left, came := pairsOf(valuesOf(log))
-				if pair := sides(1, 3, true, true); !slices.Equal(came, []string{pair}) || left[pair] != 0 {
+				if pair := formatJoinSides(1, 3, true, true); !slices.Equal(came, []string{pair}) || left[pair] != 0 {
 					t.Errorf("inserted %q, and %v remain; want %q, and its deletion", came, left, pair)
 				}
 			})
@@ -131,7 +131,7 @@ func TestAJoinLosesNoPairToTheInputThatIsReadFaster(t *testing.T) {
 		left, came := pairsOf(valuesOf(log))
 		for _, a := range rows[0] {
 			for _, b := range rows[1] {
-				if pair := sides(int(a), int(b), true, true); a < b+10 && b < a+10 && !slices.Contains(came, pair) {
+				if pair := formatJoinSides(int(a), int(b), true, true); a < b+10 && b < a+10 && !slices.Contains(came, pair) {
 					rt.Fatalf("%q is missing among %q", pair, came)
 				}
 			}

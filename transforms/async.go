@@ -163,15 +163,15 @@ func (c Calls) mayReorderResults() bool { return c.Unordered }
 // asyncSpec is the FusedSpec of Async and AsyncBatches. Its second output, if any, takes dead letters.
 type asyncSpec[T, U any] struct {
 	Calls
-	n  int
-	fn func(context.Context, []T) ([]U, error)
+	batchSize int
+	fn        func(context.Context, []T) ([]U, error)
 }
 
 // Fuse creates a task's async operator and returns its input function. It implements engine.FusedSpec.
 func (a asyncSpec[T, U]) Fuse(op *engine.Op, outs [][]any) any {
 	impl := asyncFunction[T, U]{op: op, fn: a.fn, next: engine.Tee[U](outs[0])}
 	if len(outs) > 1 {
-		impl.dead = engine.Tee[DeadLetter[T]](outs[1])
+		impl.deadLetterOutput = engine.Tee[DeadLetter[T]](outs[1])
 	}
-	return newAsync(op, a.Calls, a.n, impl)
+	return newAsync(op, a.Calls, a.batchSize, impl)
 }

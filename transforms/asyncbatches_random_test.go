@@ -50,8 +50,8 @@ func TestAsyncBatchesEmitWhatAMapDoes(t *testing.T) {
 				}
 				return ns, nil
 			})
-			noteTimes(transforms.Map(all, func(n int64) int64 { return n * n }), &want)
-			noteTimes(squares, &got)
+			recordTimestamps(transforms.Map(all, func(n int64) int64 { return n * n }), &want)
+			recordTimestamps(squares, &got)
 			transforms.CombineGlobally(transforms.Window(squares, model.WindowingStrategy{Windows: windowing.Fixed{Size: time.Second}}), transforms.Counting)
 			report, err := direct.Runner{Parallelism: 1}.Run(t.Context(), &p)
 			if err != nil {
@@ -72,8 +72,8 @@ func TestAsyncBatchesEmitWhatAMapDoes(t *testing.T) {
 	})
 }
 
-// noteTimes records the elements and their timestamps. The job must have a single task.
-func noteTimes(c model.PCollection[int64], to *[]string) {
+// recordTimestamps records the elements and their timestamps. The job must have a single task.
+func recordTimestamps(c model.PCollection[int64], to *[]string) {
 	transforms.ForEach(transforms.MapElement(c, func(e model.Element[int64]) string {
 		return fmt.Sprint(e.Value, " at ", e.Timestamp)
 	}), func(text string) { *to = append(*to, text) })

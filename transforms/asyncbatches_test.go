@@ -86,8 +86,8 @@ func TestCallTakesAllWaitingElements(t *testing.T) {
 	})
 }
 
-// noteOrder records the numbers in arrival order. The job must have a single task.
-func noteOrder(c model.PCollection[int64], came *[]int64) model.PCollection[int64] {
+// recordArrivalOrder records the numbers in arrival order. The job must have a single task.
+func recordArrivalOrder(c model.PCollection[int64], came *[]int64) model.PCollection[int64] {
 	return transforms.Map(c, func(n int64) int64 {
 		*came = append(*came, n)
 		return n
@@ -101,7 +101,7 @@ func TestCallsUnderLoadTakeManyElements(t *testing.T) {
 		var p model.Pipeline
 		var now, most, calls atomic.Int64
 		var came, got []int64
-		numbers := noteOrder(transforms.GenerateSequence(&p, source.Sequence{To: 1000}), &came)
+		numbers := recordArrivalOrder(transforms.GenerateSequence(&p, source.Sequence{To: 1000}), &came)
 		squares := transforms.AsyncBatches(numbers, transforms.Calls{AtOnce: 4}, 50, func(_ context.Context, ns []int64) ([]int64, error) {
 			calls.Add(1)
 			most.Store(max(most.Load(), now.Add(1)))
@@ -170,7 +170,7 @@ func TestOnlyBadElementsOfABatchBecomeDeadLetters(t *testing.T) {
 					var came, good, bad []int64
 					var random atomic.Uint64
 					calls := transforms.Calls{AtOnce: atOnce, Attempts: 2, Pause: time.Second, Unordered: unordered}
-					numbers := noteOrder(transforms.GenerateSequence(&p, source.Sequence{To: all}), &came)
+					numbers := recordArrivalOrder(transforms.GenerateSequence(&p, source.Sequence{To: all}), &came)
 					var letters transforms.DeadLetters[int64]
 					same := transforms.AsyncBatches(numbers, calls, n, func(_ context.Context, ns []int64) ([]int64, error) {
 						time.Sleep(time.Duration(rand.New(rand.NewPCG(1, random.Add(1))).Int64N(int64(time.Second))))

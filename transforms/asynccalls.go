@@ -22,50 +22,50 @@ import (
 // runner asks it to wait for the pending calls.
 type asyncCalls struct {
 	op             *engine.Op
-	calls          Calls
+	config         Calls
 	hasDeadLetters bool // failures produce dead letters instead of failing the job
 	rateLimited    bool // the calls only wait for a rate limiter (LimitRate)
 	ctx            context.Context
-	ready          func()
-	after          func(time.Duration, func()) (stop func() bool)
+	notifyReady    func()
+	afterFunc      func(time.Duration, func()) (stop func() bool)
 	random         func(int64) int64
 	started        bool // the task has started
-	// save appends element i of a call to a checkpoint's list of pending elements. The take function resubmits the
+	// snapshotElement appends element i of a call to a checkpoint's list of pending elements. The take function resubmits the
 	// elements of such a list when the checkpoint is restored.
-	save func(elements asyncElements, i int, m *model.Meta, into any)
-	take func(from any)
-	// waiting holds the calls that have not started, in input order. The last call may still receive elements.
-	waiting       []*asyncCall
-	minHolds      []*asyncCall // waiting calls with a lower watermark hold than every later call, in order
-	queued        int          // number of elements in the waiting calls
-	lastInputStep uint64       // scheduling step in which the last element arrived
+	snapshotElement func(elements asyncElements, i int, m *model.Meta, into any)
+	restoreElements func(from any)
+	// unstarted holds the calls that have not started, in input order. The last call may still receive elements.
+	unstarted      []*asyncCall
+	minHoldQueue   []*asyncCall // waiting calls with a lower watermark hold than every later call, in order
+	queuedElements int          // number of elements in the waiting calls
+	lastInputStep  uint64       // scheduling step in which the last element arrived
 	// unemitted holds the started calls whose results have not been emitted, in input order. A failed batch may be split
 	// into single-element calls; retries holds the calls in unemitted that were created this way and are waiting for the
 	// concurrency limit to let them run.
 	unemitted, retries  []*asyncCall
-	number              uint64          // sequence number of the last call
-	open                int             // calls in progress or in backoff
+	lastSequenceNumber  uint64          // sequence number of the last call
+	callsInFlight       int             // calls in progress or in backoff
 	maxCalls, batchSize int             // limits on concurrent calls and on elements per call
-	finished            chan *asyncCall // finished attempts; buffered so that sends never block
-	// pool, if not nil, limits the concurrent calls of all tasks in this process. It is set on runners that have many
+	finishedAttempts    chan *asyncCall // finished attempts; buffered so that sends never block
+	// concurrencyQuota, if not nil, limits the concurrent calls of all tasks in this process. It is set on runners that have many
 	// more tasks than processes, because dividing the limit equally among so many tasks would leave most of it unused.
-	pool *quota.Pool
-	busy bool // the pool counts this task as busy
+	concurrencyQuota *quota.Pool
+	busy             bool // the pool counts this task as busy
 }
 
 // An asyncCall is a batch of elements passed to one call. During an attempt, the attempt's goroutine owns err and
 // the results.
 type asyncCall struct {
-	number   uint64 // sequence number; a call split from a failed batch inherits it
-	elements asyncElements
-	metas    []model.Meta
-	origins  []int           // origin of each element; see engine.Op.Origin
-	hold     model.Timestamp // lowest watermark hold of the elements
-	tried    int             // attempts of this call
-	attempts int             // like tried, but including the attempts of the failed batch that this call was split from
-	stop     func() bool     // cancels the backoff timer
-	err      error
-	done     bool
+	sequenceNumber uint64 // sequence number; a call split from a failed batch inherits it
+	elements       asyncElements
+	metas          []model.Meta
+	origins        []int           // origin of each element; see engine.Op.OriginKeyGroup
+	hold           model.Timestamp // lowest watermark hold of the elements
+	ownAttempts    int             // attempts of this call
+	totalAttempts  int             // like tried, but including the attempts of the failed batch that this call was split from
+	cancelBackoff  func() bool     // cancels the backoff timer
+	err            error
+	done           bool
 }
 
 // asyncElements holds the elements of a call and, later, their results.
@@ -84,7 +84,7 @@ type asyncElements interface {
 
 // newAsync returns the input function of a task's async operator, with batch size n.
 func newAsync[T, U any](op *engine.Op, calls Calls, n int, impl asyncFunction[T, U]) engine.Emit[T] {
-	a := newAsyncCalls(op, calls, n, impl.dead != nil, reflect.TypeFor[[]asyncElement[T]]())
+	a := newAsyncCalls(op, calls, n, impl.deadLetterOutput != nil, reflect.TypeFor[[]asyncElement[T]]())
 	a.rateLimited = impl.rateLimited
 	take := func(m *model.Meta, v *T) {
 		if op.Failed() {
@@ -98,12 +98,12 @@ func newAsync[T, U any](op *engine.Op, calls Calls, n int, impl asyncFunction[T,
 		elements.in = append(elements.in, *v)
 		a.recordElementMeta(q, m)
 	}
-	a.save = func(elements asyncElements, i int, m *model.Meta, into any) {
+	a.snapshotElement = func(elements asyncElements, i int, m *model.Meta, into any) {
 		list := into.(*[]asyncElement[T])
 		*list = append(*list, asyncElement[T]{*m, elements.(*asyncBatch[T, U]).in[i]})
 	}
 	resume := op.WithPoisonFilter(engine.Emit[T](take)).(engine.Emit[T]) // filter poison elements here, because restored elements bypass the input's filter
-	a.take = func(from any) {
+	a.restoreElements = func(from any) {
 		list := *from.(*[]asyncElement[T])
 		for i := range list {
 			resume(&list[i].Meta, &list[i].Value)
@@ -122,13 +122,13 @@ func newAsyncCalls(op *engine.Op, calls Calls, n int, hasDeadLetters bool, saved
 	if share := quota.ShareFromContext(op.Context()); share != nil {
 		most, pool = calls.AtOnce, share.Pool(op.Node.Name, calls.AtOnce, n)
 	}
-	a := &asyncCalls{op: op, calls: calls, hasDeadLetters: hasDeadLetters, maxCalls: most, batchSize: n, finished: make(chan *asyncCall, most), pool: pool}
-	if a.after, a.random = op.AsyncEnv(); a.after == nil {
-		a.after, a.random = runAfter, rand.Int64N
+	a := &asyncCalls{op: op, config: calls, hasDeadLetters: hasDeadLetters, maxCalls: most, batchSize: n, finishedAttempts: make(chan *asyncCall, most), concurrencyQuota: pool}
+	if a.afterFunc, a.random = op.AsyncEnv(); a.afterFunc == nil {
+		a.afterFunc, a.random = runAfter, rand.Int64N
 	}
 	var cancel context.CancelFunc
 	a.ctx, cancel = context.WithCancel(op.Context())
-	a.ready = op.RegisterAsync(a, saved)
+	a.notifyReady = op.RegisterAsync(a, saved)
 	op.OnBegin(func() error {
 		a.started = true
 		return nil
@@ -136,12 +136,12 @@ func newAsyncCalls(op *engine.Op, calls Calls, n int, hasDeadLetters bool, saved
 	op.OnClose(func() error {
 		cancel()
 		for _, q := range a.unemitted {
-			if q.stop != nil && q.stop() {
-				a.open--
+			if q.cancelBackoff != nil && q.cancelBackoff() {
+				a.callsInFlight--
 			}
 		}
-		for ; a.open > 0; a.open-- { // no call may outlive the job
-			<-a.finished
+		for ; a.callsInFlight > 0; a.callsInFlight-- { // no call may outlive the job
+			<-a.finishedAttempts
 		}
 		a.setBusy(false)
 		return nil
@@ -160,28 +160,28 @@ func runAfter(d time.Duration, f func()) (stop func() bool) {
 
 // callForNextElement returns the call to which the next element is added.
 func (a *asyncCalls) callForNextElement() *asyncCall {
-	if n := len(a.waiting); n > 0 && len(a.waiting[n-1].metas) < a.batchSize {
-		return a.waiting[n-1]
+	if n := len(a.unstarted); n > 0 && len(a.unstarted[n-1].metas) < a.batchSize {
+		return a.unstarted[n-1]
 	}
-	a.number++
-	q := &asyncCall{number: a.number, hold: model.MaxTimestamp}
-	a.waiting = append(a.waiting, q)
+	a.lastSequenceNumber++
+	q := &asyncCall{sequenceNumber: a.lastSequenceNumber, hold: model.MaxTimestamp}
+	a.unstarted = append(a.unstarted, q)
 	return q
 }
 
 // recordElementMeta records the metadata of an element that was added to q.
 func (a *asyncCalls) recordElementMeta(q *asyncCall, m *model.Meta) {
 	a.lastInputStep = a.op.StepCount()
-	a.queued++
+	a.queuedElements++
 	a.setBusy(true)
-	q.metas, q.origins = append(q.metas, *m), append(q.origins, a.op.Origin())
+	q.metas, q.origins = append(q.metas, *m), append(q.origins, a.op.OriginKeyGroup())
 	q.hold = min(q.hold, max(m.Timestamp, a.op.InputWatermark()))
-	for n := len(a.minHolds); n > 0 && a.minHolds[n-1].hold >= q.hold; n-- { // this also removes q itself if it is the last entry
-		a.minHolds = a.minHolds[:n-1]
+	for n := len(a.minHoldQueue); n > 0 && a.minHoldQueue[n-1].hold >= q.hold; n-- { // this also removes q itself if it is the last entry
+		a.minHoldQueue = a.minHoldQueue[:n-1]
 	}
-	a.minHolds = append(a.minHolds, q)
+	a.minHoldQueue = append(a.minHoldQueue, q)
 	if len(q.metas) == a.batchSize { // start only full batches; a partial one waits for more input
-		if a.pool != nil && len(a.finished) > 0 {
+		if a.concurrencyQuota != nil && len(a.finishedAttempts) > 0 {
 			// The task may be blocked in an upstream LimitRate, and then does not collect finished calls. Collect them here
 			// to free their concurrency slots. Otherwise rate-limited elements would queue up, and their calls would start in
 			// a burst.
@@ -193,8 +193,8 @@ func (a *asyncCalls) recordElementMeta(q *asyncCall, m *model.Meta) {
 
 // collectFinished handles the attempts that have finished, and emits their results.
 func (a *asyncCalls) collectFinished() {
-	for len(a.finished) > 0 {
-		a.handleAttemptResult(<-a.finished)
+	for len(a.finishedAttempts) > 0 {
+		a.handleAttemptResult(<-a.finishedAttempts)
 	}
 	a.emitFinished()
 	a.setBusy(a.Waits())
@@ -202,13 +202,13 @@ func (a *asyncCalls) collectFinished() {
 
 // setBusy reports to the shared concurrency pool whether the task has calls outstanding.
 func (a *asyncCalls) setBusy(busy bool) {
-	if a.pool == nil || a.busy == busy {
+	if a.concurrencyQuota == nil || a.busy == busy {
 		return
 	}
 	if a.busy = busy; busy {
-		a.pool.AddBusyTasks(1)
+		a.concurrencyQuota.AddBusyTasks(1)
 	} else {
-		a.pool.AddBusyTasks(-1)
+		a.concurrencyQuota.AddBusyTasks(-1)
 	}
 }
 
@@ -218,15 +218,15 @@ func (a *asyncCalls) Settle(all bool) {
 		a.collectFinished()
 		a.startCalls(false)
 		if !all && a.shouldWaitForInput() {
-			a.ready() // request another scheduling step
+			a.notifyReady() // request another scheduling step
 		} else {
 			a.startCalls(true)
 		}
-		if !all || a.open == 0 || a.op.Failed() {
+		if !all || a.callsInFlight == 0 || a.op.Failed() {
 			return
 		}
 		select {
-		case q := <-a.finished:
+		case q := <-a.finishedAttempts:
 			a.handleAttemptResult(q)
 		case <-a.ctx.Done(): // do not wait out a backoff
 			q := a.unemitted[0]
@@ -240,21 +240,21 @@ func (a *asyncCalls) Settle(all bool) {
 // batch waits until the task completes a scheduling step without receiving an element. This keeps batches large under
 // load.
 func (a *asyncCalls) shouldWaitForInput() bool {
-	return len(a.waiting) > 0 && a.open > 0 && len(a.unemitted) < a.maxCalls && a.op.StepCount() < a.lastInputStep+2
+	return len(a.unstarted) > 0 && a.callsInFlight > 0 && len(a.unemitted) < a.maxCalls && a.op.StepCount() < a.lastInputStep+2
 }
 
 // Waits reports whether any results are outstanding. It implements [engine.AsyncOperator].
-func (a *asyncCalls) Waits() bool { return len(a.unemitted)+len(a.waiting) > 0 }
+func (a *asyncCalls) Waits() bool { return len(a.unemitted)+len(a.unstarted) > 0 }
 
 // Outstanding returns the sequence numbers of the oldest and newest outstanding calls. It implements
 // [engine.AsyncOperator].
 func (a *asyncCalls) Outstanding() (oldest, newest uint64) {
-	for _, calls := range [][]*asyncCall{a.unemitted, a.waiting} {
+	for _, calls := range [][]*asyncCall{a.unemitted, a.unstarted} {
 		if n := len(calls); n > 0 {
 			if oldest == 0 {
-				oldest = calls[0].number
+				oldest = calls[0].sequenceNumber
 			}
-			newest = calls[n-1].number
+			newest = calls[n-1].sequenceNumber
 		}
 	}
 	return oldest, newest
@@ -262,21 +262,21 @@ func (a *asyncCalls) Outstanding() (oldest, newest uint64) {
 
 // Limits returns the timeout and attempt limits of the calls. It implements [engine.AsyncOperator].
 func (a *asyncCalls) Limits() engine.CallLimits {
-	return engine.CallLimits{Paced: a.rateLimited, Timeout: a.calls.Timeout, Attempts: max(1, a.calls.Attempts)}
+	return engine.CallLimits{Paced: a.rateLimited, Timeout: a.config.Timeout, Attempts: max(1, a.config.Attempts)}
 }
 
 // Room returns the remaining queue capacity, in elements. It implements [engine.AsyncOperator]. The queue holds one
 // full batch per call slot, so that a new call can start as soon as another finishes.
 func (a *asyncCalls) Room() int {
 	const many = 1 << 20 // caps an unlimited batch size
-	return max(0, a.maxCalls*min(a.batchSize, many)-a.queued)
+	return max(0, a.maxCalls*min(a.batchSize, many)-a.queuedElements)
 }
 
 // Hold returns the watermark hold of the pending elements. It implements [engine.AsyncOperator].
 func (a *asyncCalls) Hold() model.Timestamp {
 	at := model.MaxTimestamp
-	if len(a.minHolds) > 0 {
-		at = a.minHolds[0].hold
+	if len(a.minHoldQueue) > 0 {
+		at = a.minHoldQueue[0].hold
 	}
 	for _, q := range a.unemitted {
 		at = min(at, q.hold)
@@ -287,68 +287,68 @@ func (a *asyncCalls) Hold() model.Timestamp {
 // Save adds the pending elements to a checkpoint. It implements [engine.AsyncOperator].
 func (a *asyncCalls) Save(into func(origin int) any) {
 	last, list := -1, any(nil)
-	for _, calls := range [][]*asyncCall{a.unemitted, a.waiting} {
+	for _, calls := range [][]*asyncCall{a.unemitted, a.unstarted} {
 		for _, q := range calls {
 			for i := range q.metas {
 				if origin := q.origins[i]; origin != last {
 					last, list = origin, into(origin)
 				}
-				a.save(q.elements, i, &q.metas[i], list)
+				a.snapshotElement(q.elements, i, &q.metas[i], list)
 			}
 		}
 	}
 }
 
 // Resume resubmits elements restored from a checkpoint. It implements [engine.AsyncOperator].
-func (a *asyncCalls) Resume(from any) { a.take(from) }
+func (a *asyncCalls) Resume(from any) { a.restoreElements(from) }
 
 // startCalls starts queued calls up to the concurrency limit. It starts a partial batch only if allowPartial is set.
 func (a *asyncCalls) startCalls(allowPartial bool) {
 	if !a.started || a.op.Failed() {
 		return
 	}
-	free := min(a.maxCalls-a.open, len(a.retries))
+	free := min(a.maxCalls-a.callsInFlight, len(a.retries))
 	for _, q := range a.retries[:free] {
-		a.open++
+		a.callsInFlight++
 		a.scheduleAttempt(q, 0)
 	}
 	a.retries = slices.Delete(a.retries, 0, free)
-	for len(a.waiting) > 0 && len(a.unemitted) < a.maxCalls {
-		q := a.waiting[0]
+	for len(a.unstarted) > 0 && len(a.unemitted) < a.maxCalls {
+		q := a.unstarted[0]
 		if len(q.metas) < a.batchSize && !allowPartial {
 			return
 		}
-		a.waiting[0] = nil
-		a.waiting = a.waiting[1:]
-		if a.minHolds[0] == q {
-			a.minHolds = a.minHolds[1:]
+		a.unstarted[0] = nil
+		a.unstarted = a.unstarted[1:]
+		if a.minHoldQueue[0] == q {
+			a.minHoldQueue = a.minHoldQueue[1:]
 		}
-		a.queued -= len(q.metas)
+		a.queuedElements -= len(q.metas)
 		a.unemitted = append(a.unemitted, q)
-		a.open++
+		a.callsInFlight++
 		a.scheduleAttempt(q, 0)
 	}
 }
 
 // scheduleAttempt runs an attempt of call q in another goroutine, after the given pause.
 func (a *asyncCalls) scheduleAttempt(q *asyncCall, pause time.Duration) {
-	q.stop = a.after(pause, func() { a.runAttempt(q) })
+	q.cancelBackoff = a.afterFunc(pause, func() { a.runAttempt(q) })
 }
 
 // handleAttemptResult processes a finished attempt, retrying or splitting the call if it failed.
 func (a *asyncCalls) handleAttemptResult(q *asyncCall) {
-	q.tried++
-	q.attempts++
+	q.ownAttempts++
+	q.totalAttempts++
 	if q.err != nil && a.ctx.Err() == nil && !errors.As(q.err, new(resultCountError)) {
-		if q.tried < a.calls.Attempts && !errors.As(q.err, new(permanentError)) {
-			a.scheduleAttempt(q, a.retryBackoff(q.tried))
+		if q.ownAttempts < a.config.Attempts && !errors.As(q.err, new(permanentError)) {
+			a.scheduleAttempt(q, a.retryBackoff(q.ownAttempts))
 			return
 		}
-		if q.tried > 1 {
-			q.err = fmt.Errorf("attempt %d: %w", q.tried, q.err)
+		if q.ownAttempts > 1 {
+			q.err = fmt.Errorf("attempt %d: %w", q.ownAttempts, q.err)
 		}
 	}
-	a.open--
+	a.callsInFlight--
 	q.done = true
 	if q.err == nil || len(q.metas) == 1 || !a.hasDeadLetters && !a.op.QuarantineEnabled() || a.isFatal(q.err) {
 		return
@@ -356,7 +356,7 @@ func (a *asyncCalls) handleAttemptResult(q *asyncCall) {
 	// Retry the elements individually to find the one that caused the failure.
 	alone := make([]*asyncCall, len(q.metas))
 	for i := range q.metas {
-		alone[i] = &asyncCall{number: q.number, elements: q.elements.singleElementBatch(i), metas: q.metas[i : i+1], origins: q.origins[i : i+1], hold: q.hold, attempts: q.attempts}
+		alone[i] = &asyncCall{sequenceNumber: q.sequenceNumber, elements: q.elements.singleElementBatch(i), metas: q.metas[i : i+1], origins: q.origins[i : i+1], hold: q.hold, totalAttempts: q.totalAttempts}
 	}
 	at := slices.Index(a.unemitted, q)
 	a.unemitted = slices.Replace(a.unemitted, at, at+1, alone...)
@@ -368,7 +368,7 @@ const maxBackoff = time.Minute
 
 // retryBackoff returns the backoff after the nth attempt, with jitter.
 func (a *asyncCalls) retryBackoff(n int) time.Duration {
-	d := a.calls.Pause
+	d := a.config.Pause
 	for ; n > 1 && d < maxBackoff; n-- {
 		d = min(2*d, maxBackoff)
 	}
@@ -386,14 +386,14 @@ func (a *asyncCalls) emitFinished() {
 	left := a.unemitted[:0]
 	for _, q := range a.unemitted {
 		switch {
-		case !q.done, a.op.Failed(), len(left) > 0 && !a.calls.Unordered:
+		case !q.done, a.op.Failed(), len(left) > 0 && !a.config.Unordered:
 			left = append(left, q)
 		case q.err == nil:
 			q.elements.emit(q.metas, q.origins)
 		case a.hasDeadLetters && !a.isFatal(q.err):
-			before := a.op.SetOrigin(q.origins[0])
-			q.elements.emitDeadLetter(&q.metas[0], q.err.Error(), q.attempts)
-			a.op.RestoreOrigin(before)
+			before := a.op.SetOriginKeyGroup(q.origins[0])
+			q.elements.emitDeadLetter(&q.metas[0], q.err.Error(), q.totalAttempts)
+			a.op.RestoreOriginKeyGroup(before)
 		default:
 			if n := len(q.metas); n > 1 {
 				q.err = fmt.Errorf("in a batch of %d elements starting with this one: %w", n, q.err)
@@ -408,25 +408,25 @@ func (a *asyncCalls) emitFinished() {
 // runAttempt runs one attempt of q and reports its completion to the task.
 func (a *asyncCalls) runAttempt(q *asyncCall) {
 	defer func() {
-		a.finished <- q
-		a.ready()
+		a.finishedAttempts <- q
+		a.notifyReady()
 	}()
-	if a.pool != nil {
-		if q.err = a.pool.Acquire(a.ctx); q.err != nil {
+	if a.concurrencyQuota != nil {
+		if q.err = a.concurrencyQuota.Acquire(a.ctx); q.err != nil {
 			return
 		}
-		defer a.pool.Release()
+		defer a.concurrencyQuota.Release()
 	}
-	q.err = errExited // overwritten unless the function calls runtime.Goexit
+	q.err = errGoexitCalled // overwritten unless the function calls runtime.Goexit
 	q.err = a.invokeWithRecover(q)
 }
 
-var errExited = errors.New("the function called runtime.Goexit, as FailNow, Fatal and Skip of package testing do; return an error instead")
+var errGoexitCalled = errors.New("the function called runtime.Goexit, as FailNow, Fatal and Skip of package testing do; return an error instead")
 
 // invokeWithRecover calls the function, and turns a panic into an error.
 func (a *asyncCalls) invokeWithRecover(q *asyncCall) (err error) {
 	ctx := a.ctx
-	if limit := a.calls.Timeout; limit > 0 {
+	if limit := a.config.Timeout; limit > 0 {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeoutCause(ctx, limit, fmt.Errorf("call timed out after %v: %w", limit, context.DeadlineExceeded))
 		defer cancel()
@@ -441,11 +441,11 @@ func (a *asyncCalls) invokeWithRecover(q *asyncCall) (err error) {
 
 // An asyncFunction holds the function and outputs shared by all calls of an operator.
 type asyncFunction[T, U any] struct {
-	rateLimited bool // calls only wait for a rate limiter
-	op          *engine.Op
-	fn          func(context.Context, []T) ([]U, error) // returns one result for each element
-	next        engine.Emit[U]
-	dead        engine.Emit[DeadLetter[T]] // nil if a failure fails the job
+	rateLimited      bool // calls only wait for a rate limiter
+	op               *engine.Op
+	fn               func(context.Context, []T) ([]U, error) // returns one result for each element
+	next             engine.Emit[U]
+	deadLetterOutput engine.Emit[DeadLetter[T]] // nil if a failure fails the job
 }
 
 // asyncBatch implements asyncElements for an asyncFunction.
@@ -468,13 +468,13 @@ func (a *asyncBatch[T, U]) invoke(ctx context.Context) (err error) {
 
 func (a *asyncBatch[T, U]) emit(metas []model.Meta, origins []int) {
 	op := a.impl.op
-	before := op.SetOrigin(origins[0])
-	defer op.RestoreOrigin(before)
+	before := op.SetOriginKeyGroup(origins[0])
+	defer op.RestoreOriginKeyGroup(before)
 	for i := range metas {
 		if a.impl.op.Failed() {
 			return
 		}
-		op.SetOrigin(origins[i])
+		op.SetOriginKeyGroup(origins[i])
 		a.impl.op.Enter(&metas[i], &a.in[i])
 		a.impl.next(&metas[i], &a.out[i])
 	}
@@ -482,7 +482,7 @@ func (a *asyncBatch[T, U]) emit(metas []model.Meta, origins []int) {
 
 func (a *asyncBatch[T, U]) emitDeadLetter(m *model.Meta, cause string, attempts int) {
 	a.impl.op.Enter(m, &a.in[0])
-	a.impl.dead(m, &DeadLetter[T]{a.in[0], cause, attempts})
+	a.impl.deadLetterOutput(m, &DeadLetter[T]{a.in[0], cause, attempts})
 }
 
 func (a *asyncBatch[T, U]) firstElement() any { return a.in[0] }

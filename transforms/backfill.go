@@ -45,16 +45,16 @@ func Backfill[H, L any](p *model.Pipeline, history source.Source[H], live source
 // filter is a separate transform, so that its metrics show how many elements were discarded.
 func readPeriod[T any](p *model.Pipeline, src source.Source[T], span period) model.PCollection[T] {
 	name, filter := "History", "BeforeCutover"
-	if span.live {
+	if span.afterCutover {
 		name, filter = "Live", "SinceCutover"
 	}
 	cutover := model.TimestampOf(span.cutover)
 	all := read[T](p, name, &periodSource[T]{span, src}, nil)
 	return Do(all, func(_ context.Context, e model.Element[T], out Output[T]) error {
-		if span.live && e.Timestamp == model.NoTimestamp {
+		if span.afterCutover && e.Timestamp == model.NoTimestamp {
 			return errors.New("an element of the live source has no event time, so it cannot be compared with the cut-over time; assign event times with source.WithEventTime")
 		}
-		if (e.Timestamp >= cutover) == span.live {
+		if (e.Timestamp >= cutover) == span.afterCutover {
 			out.Emit(e.Value)
 		}
 		return nil
@@ -69,8 +69,8 @@ type period struct {
 		Bounded() bool
 		Splits(ctx context.Context, hint int) ([]source.Split, error)
 	}
-	cutover time.Time
-	live    bool
+	cutover      time.Time
+	afterCutover bool
 }
 
 // Unwrap lets [source.As] find the optional interfaces of the wrapped source.
@@ -93,7 +93,7 @@ func (s *period) Validate() error {
 		}
 	}
 	switch {
-	case s.live:
+	case s.afterCutover:
 	case !s.inner.Bounded():
 		return errors.New("the history source is unbounded, so the watermark would never pass the cut-over time; pass a bounded source first and the live source second")
 	case s.cutover.IsZero():
@@ -110,7 +110,7 @@ func (s *period) String() string {
 }
 
 func (s *period) describeCutover() string {
-	if s.live {
+	if s.afterCutover {
 		return "since " + s.cutover.UTC().Format(time.RFC3339Nano)
 	}
 	return "before " + s.cutover.UTC().Format(time.RFC3339Nano)
@@ -141,7 +141,7 @@ func (s *period) Continues(was string) (bool, error) {
 // IdleAfter implements [source.Idling]. The history source is never marked idle, because the watermark could then
 // advance past its unread elements.
 func (s *period) IdleAfter() time.Duration {
-	if i, ok := source.As[source.Idling](s.inner); ok && s.live {
+	if i, ok := source.As[source.Idling](s.inner); ok && s.afterCutover {
 		return i.IdleAfter()
 	}
 	return 0
@@ -158,20 +158,20 @@ func (s *periodSource[T]) Open(ctx context.Context, split source.Split) (source.
 	if err != nil || r == nil {
 		return nil, err
 	}
-	return &periodReader[T]{r, model.TimestampOf(s.cutover), s.live}, nil
+	return &periodReader[T]{r, model.TimestampOf(s.cutover), s.afterCutover}, nil
 }
 
 type periodReader[T any] struct {
 	source.Reader[T]
-	cutover model.Timestamp
-	live    bool
+	cutover      model.Timestamp
+	afterCutover bool
 }
 
 // Unwrap lets [source.As] find the optional interfaces of the wrapped reader.
 func (r *periodReader[T]) Unwrap() any { return r.Reader }
 
 func (r *periodReader[T]) Watermark() model.Timestamp {
-	if r.live {
+	if r.afterCutover {
 		return max(r.Reader.Watermark(), r.cutover)
 	}
 	return min(r.Reader.Watermark(), r.cutover)

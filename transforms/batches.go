@@ -72,7 +72,7 @@ type batches[K comparable, V any] struct {
 }
 
 func (b batches[K, V]) Cells() []state.Cell {
-	return []state.Cell{b.values, b.latest, b.due, b.end, b.size}
+	return []state.Cell{b.values, b.maxTimestamp, b.flushTimer, b.windowEndTimer, b.size}
 }
 
 func (b batches[K, V]) Process(_ context.Context, e *Keyed[K, V], _ Output[model.KV[K, []V]]) error {
@@ -95,7 +95,7 @@ func (b batches[K, V]) OnWindowExpiration(_ context.Context, f *Firing[K], out O
 
 // emit emits the buffered values. If the last value overflowed the batch, that value starts the next batch.
 func (b batches[K, V]) emit(f *Firing[K], out Output[model.KV[K, []V]]) error {
-	latest, waiting := b.latest.Lookup(f)
+	latest, waiting := b.maxTimestamp.Lookup(f)
 	if !waiting {
 		return nil
 	}
@@ -131,13 +131,13 @@ func (b batches[K, V]) emit(f *Firing[K], out Output[model.KV[K, []V]]) error {
 
 // batchLimiter enforces the batch limits. It is the non-generic part of batches. All tasks share it.
 type batchLimiter struct {
-	limits Batches
-	encode *coder.Untyped
-	buffer sync.Pool                    // of *[]byte
-	latest state.Value[model.Timestamp] // latest timestamp in the batch
-	due    state.ProcessingTimer        // fires when the batch is full or Wait has elapsed
-	end    state.EventTimer             // fires at the end of a window that has an allowed lateness
-	size   state.Value[batchSize]       // used only if Bytes or Wait is set
+	limits         Batches
+	valueCoder     *coder.Untyped
+	buffer         sync.Pool                    // of *[]byte
+	maxTimestamp   state.Value[model.Timestamp] // latest timestamp in the batch
+	flushTimer     state.ProcessingTimer        // fires when the batch is full or Wait has elapsed
+	windowEndTimer state.EventTimer             // fires at the end of a window that has an allowed lateness
+	size           state.Value[batchSize]       // used only if Bytes or Wait is set
 }
 
 // A batchSize tracks the encoded size of a batch.
@@ -153,13 +153,13 @@ type batchSize struct {
 
 func newBatchLimiter(limits Batches, encode *coder.Untyped) *batchLimiter {
 	return &batchLimiter{
-		limits: limits,
-		encode: encode,
-		buffer: sync.Pool{New: func() any { return new([]byte) }},
-		latest: state.NewValue[model.Timestamp]("latest"),
-		due:    state.NewProcessingTimer("due"),
-		end:    state.NewEventTimer("end"),
-		size:   state.NewValue[batchSize]("size"),
+		limits:         limits,
+		valueCoder:     encode,
+		buffer:         sync.Pool{New: func() any { return new([]byte) }},
+		maxTimestamp:   state.NewValue[model.Timestamp]("latest"),
+		flushTimer:     state.NewProcessingTimer("due"),
+		windowEndTimer: state.NewEventTimer("end"),
+		size:           state.NewValue[batchSize]("size"),
 	}
 }
 
@@ -171,7 +171,7 @@ func (b *batchLimiter) encodedSize(v any) (int, error) {
 	buffer := b.buffer.Get().(*[]byte)
 	defer b.buffer.Put(buffer)
 	var err error
-	*buffer, err = b.encode.Append((*buffer)[:0], v)
+	*buffer, err = b.valueCoder.Append((*buffer)[:0], v)
 	return len(*buffer), err
 }
 
@@ -183,13 +183,13 @@ func (b *batchLimiter) isWithinLimits(n, bytes int) bool {
 
 // recordValue updates the size and timers after a value of the given size was added. The batch now has n values.
 func (b *batchLimiter) recordValue(s state.Scope, w model.Window, at model.Timestamp, n, bytes int) {
-	latest, waiting := b.latest.Lookup(s)
+	latest, waiting := b.maxTimestamp.Lookup(s)
 	size := b.size.Get(s)
 	uncounted := size.Bytes == 0 && bytes > 0 // the batch was restored from a job without a byte limit
 	if waiting && b.limits.Bytes > 0 && (uncounted || size.Bytes+bytes > b.limits.Bytes) {
 		size.Over, size.At, size.Last = true, at, bytes
 		b.size.Set(s, size)
-		b.due.Set(s, state.Now(s))
+		b.flushTimer.Set(s, state.Now(s))
 		return
 	}
 	before := size
@@ -198,28 +198,28 @@ func (b *batchLimiter) recordValue(s state.Scope, w model.Window, at model.Times
 	}
 	if b.limits.Wait > 0 && !size.Waits { // a restored batch may have no timer yet
 		size.Waits = true
-		b.due.SetAfter(s, b.limits.Wait)
+		b.flushTimer.SetAfter(s, b.limits.Wait)
 	}
 	if size != before {
 		b.size.Set(s, size)
 	}
 	if !waiting || latest < at {
-		b.latest.Set(s, at)
+		b.maxTimestamp.Set(s, at)
 	}
 	if !waiting && w != model.GlobalWindow && w.End < state.Expiry(s) {
-		b.end.Set(s, w.End)
+		b.windowEndTimer.Set(s, w.End)
 	}
 	if b.limits.Values > 0 && n >= b.limits.Values || b.limits.Bytes > 0 && size.Bytes >= b.limits.Bytes {
 		// The batch is full. Emit it from a timer, which fires as soon as this call returns and uses the watermark as its
 		// output timestamp. If the current value is late, emitting directly from here would also make the batch's on-time
 		// values late.
-		b.due.Set(s, state.Now(s))
+		b.flushTimer.Set(s, state.Now(s))
 	}
 }
 
 func (b *batchLimiter) clear(s state.Scope) {
-	b.latest.Clear(s)
-	b.due.Clear(s)
-	b.end.Clear(s)
+	b.maxTimestamp.Clear(s)
+	b.flushTimer.Clear(s)
+	b.windowEndTimer.Clear(s)
 	b.size.Clear(s)
 }

@@ -122,14 +122,14 @@ func changelog[T any](c model.PCollection[T], opts []model.Option) model.PCollec
 
 // A changeBuffer buffers the retractions and replacements of one atomic update, to pair them into changes.
 type changeBuffer[T any] struct {
-	op       *engine.Op
-	next     engine.Emit[Change[T]]
-	old, now []bufferedElement[T]
-	out      Change[T]
+	op                        *engine.Op
+	next                      engine.Emit[Change[T]]
+	retractions, replacements []bufferedElement[T]
+	out                       Change[T]
 }
 
-// maxRetainedUpdate is the largest buffer capacity, in elements, that is reused for the next update.
-const maxRetainedUpdate = 4096
+// maxReusedBufferCapacity is the largest buffer capacity, in elements, that is reused for the next update.
+const maxReusedBufferCapacity = 4096
 
 type bufferedElement[T any] struct {
 	meta   model.Meta
@@ -140,28 +140,28 @@ type bufferedElement[T any] struct {
 func newChangeBuffer[T any](op *engine.Op, encode *coder.Untyped, next engine.Emit[Change[T]]) engine.Emit[T] {
 	c := &changeBuffer[T]{op: op, next: next}
 	pairs := changeMatcher{
-		op: op, encode: encode, emit: c.emit,
-		old: func(i int) (any, *model.Meta) { return &c.old[i].value, &c.old[i].meta },
-		now: func(i int) (any, *model.Meta) { return &c.now[i].value, &c.now[i].meta },
+		op: op, elementCoder: encode, emit: c.emit,
+		retractionAt:  func(i int) (any, *model.Meta) { return &c.retractions[i].value, &c.retractions[i].meta },
+		replacementAt: func(i int) (any, *model.Meta) { return &c.replacements[i].value, &c.replacements[i].meta },
 	}
 	op.OnUpdateEnd(func() {
-		if len(c.old)+len(c.now) == 0 {
+		if len(c.retractions)+len(c.replacements) == 0 {
 			return
 		}
-		pairs.matchPairs(len(c.old), len(c.now))
-		clear(c.old)
-		clear(c.now)
-		c.old, c.now = c.old[:0], c.now[:0]
-		if cap(c.old)+cap(c.now) > maxRetainedUpdate {
-			c.old, c.now = nil, nil
+		pairs.matchPairs(len(c.retractions), len(c.replacements))
+		clear(c.retractions)
+		clear(c.replacements)
+		c.retractions, c.replacements = c.retractions[:0], c.replacements[:0]
+		if cap(c.retractions)+cap(c.replacements) > maxReusedBufferCapacity {
+			c.retractions, c.replacements = nil, nil
 		}
 	})
 	return func(m *model.Meta, v *T) {
 		switch {
 		case m.Pane.Retraction:
-			c.old = append(c.old, bufferedElement[T]{*m, op.Origin(), *v})
+			c.retractions = append(c.retractions, bufferedElement[T]{*m, op.OriginKeyGroup(), *v})
 		case op.InUpdate():
-			c.now = append(c.now, bufferedElement[T]{*m, op.Origin(), *v})
+			c.replacements = append(c.replacements, bufferedElement[T]{*m, op.OriginKeyGroup(), *v})
 		default:
 			c.out = Change[T]{Kind: Insert, New: *v}
 			next(m, &c.out)
@@ -169,44 +169,44 @@ func newChangeBuffer[T any](op *engine.Op, encode *coder.Untyped, next engine.Em
 	}
 }
 
-// emit emits the change from the retracted element c.old[old] to the new element c.now[now]. An index of -1 means that
+// emit emits the change from the retracted element c.retractions[old] to the new element c.replacements[now]. An index of -1 means that
 // there is no such element, so the change is an Insert or a Delete.
 func (c *changeBuffer[T]) emit(old, now int) {
 	var m model.Meta
 	var origin int
 	if now < 0 {
-		origin = c.old[old].origin
+		origin = c.retractions[old].origin
 	} else {
-		origin = c.now[now].origin
+		origin = c.replacements[now].origin
 	}
 	switch {
 	case old < 0:
-		c.out, m = Change[T]{Kind: Insert, New: c.now[now].value}, c.now[now].meta
+		c.out, m = Change[T]{Kind: Insert, New: c.replacements[now].value}, c.replacements[now].meta
 	case now < 0:
-		c.out, m = Change[T]{Kind: Delete, Old: c.old[old].value}, c.old[old].meta
+		c.out, m = Change[T]{Kind: Delete, Old: c.retractions[old].value}, c.retractions[old].meta
 		m.Pane.Retraction = false
 		m.Timestamp = min(max(m.Timestamp, c.op.UpdateTime(), c.op.Watermark()), m.Window.MaxTimestamp())
 	default:
-		c.out, m = Change[T]{Update, c.old[old].value, c.now[now].value}, c.now[now].meta
+		c.out, m = Change[T]{Update, c.retractions[old].value, c.replacements[now].value}, c.replacements[now].meta
 	}
-	before := c.op.SetOrigin(origin)
+	before := c.op.SetOriginKeyGroup(origin)
 	if old >= 0 {
-		c.op.SetReplacedMeta(&c.old[old].meta)
+		c.op.SetReplacedMeta(&c.retractions[old].meta)
 	}
 	c.next(&m, &c.out)
 	c.op.SetReplacedMeta(nil)
-	c.op.RestoreOrigin(before)
+	c.op.RestoreOriginKeyGroup(before)
 }
 
 // changeMatcher matches the retractions of an update with their replacements. To avoid generic instantiation, it
 // accesses elements by index through two functions: the old field returns a pointer to a retracted element, and the now
 // field returns a pointer to a new element.
 type changeMatcher struct {
-	op       *engine.Op
-	encode   *coder.Untyped
-	old, now func(i int) (any, *model.Meta)
-	emit     func(old, now int)
-	a, b     []byte
+	op                          *engine.Op
+	elementCoder                *coder.Untyped
+	retractionAt, replacementAt func(i int) (any, *model.Meta)
+	emit                        func(old, now int)
+	a, b                        []byte
 }
 
 // A changedRowID is the key and window that identify the row replaced by an update.
@@ -225,10 +225,10 @@ func changedRowIDOf(v any, m *model.Meta) changedRowID {
 
 func (p *changeMatcher) matchPairs(olds, nows int) {
 	if olds == 1 && nows == 1 {
-		p.a, p.b = p.encodeElement(p.a, p.old, 0), p.encodeElement(p.b, p.now, 0)
+		p.a, p.b = p.encodeElement(p.a, p.retractionAt, 0), p.encodeElement(p.b, p.replacementAt, 0)
 		switch {
 		case bytes.Equal(p.a, p.b):
-		case changedRowIDOf(p.old(0)) == changedRowIDOf(p.now(0)):
+		case changedRowIDOf(p.retractionAt(0)) == changedRowIDOf(p.replacementAt(0)):
 			p.emit(0, 0)
 		default:
 			p.emit(0, -1)
@@ -239,14 +239,14 @@ func (p *changeMatcher) matchPairs(olds, nows int) {
 	said, gone := p.findUnchanged(olds, nows)
 	rows := map[changedRowID][]int{} // indexes of the removed elements
 	for _, i := range gone {
-		r := changedRowIDOf(p.old(i))
+		r := changedRowIDOf(p.retractionAt(i))
 		rows[r] = append(rows[r], i)
 	}
 	replaces := make([]int, nows)  // index of the replaced element, or -1
 	replaced := make([]bool, olds) // cannot be derived from the rows map, because lookups of keys with a NaN always fail
 	for i := range nows {
 		replaces[i] = -1
-		if r := changedRowIDOf(p.now(i)); !said[i] && len(rows[r]) > 0 {
+		if r := changedRowIDOf(p.replacementAt(i)); !said[i] && len(rows[r]) > 0 {
 			replaces[i], rows[r] = rows[r][0], rows[r][1:]
 			replaced[replaces[i]] = true
 		}
@@ -268,12 +268,12 @@ func (p *changeMatcher) matchPairs(olds, nows int) {
 func (p *changeMatcher) findUnchanged(olds, nows int) (unchanged []bool, removed []int) {
 	again := map[string][]int{} // indexes of the new elements, by encoding
 	for i := range nows {
-		p.a = p.encodeElement(p.a, p.now, i)
+		p.a = p.encodeElement(p.a, p.replacementAt, i)
 		again[string(p.a)] = append(again[string(p.a)], i)
 	}
 	unchanged = make([]bool, nows)
 	for i := range olds {
-		p.a = p.encodeElement(p.a, p.old, i)
+		p.a = p.encodeElement(p.a, p.retractionAt, i)
 		if same := again[string(p.a)]; len(same) > 0 {
 			unchanged[same[0]], again[string(p.a)] = true, same[1:]
 			continue
@@ -288,7 +288,7 @@ func (p *changeMatcher) encodeElement(dst []byte, at func(int) (any, *model.Meta
 	v, m := at(i)
 	dst = binary.BigEndian.AppendUint64(dst[:0], uint64(m.Window.Start))
 	dst = binary.BigEndian.AppendUint64(dst, uint64(m.Window.End))
-	dst, err := p.encode.Append(dst, v)
+	dst, err := p.elementCoder.Append(dst, v)
 	if err != nil {
 		p.op.Fail(m, reflect.ValueOf(v).Elem().Interface(), fmt.Errorf("encoding the element to compare it with its previous value: %w", err))
 	}

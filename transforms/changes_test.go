@@ -124,7 +124,7 @@ func TestALateValueChangesATableNow(t *testing.T) {
 		Add(20*second, model.KVOf("tea", 2)).
 		Watermark(120 * second).
 		End()
-	changes := transforms.Window(kinds(transforms.Table(s)), model.WindowingStrategy{Windows: minutes})
+	changes := transforms.Window(changeKinds(transforms.Table(s)), model.WindowingStrategy{Windows: minutes})
 	streamtest.Collect(t, transforms.CombineGlobally(changes, transforms.Counting)).WantPanes(t,
 		streamtest.OnTime(firstMinute, int64(1)).AtStep(2),
 		streamtest.OnTime(fromTo(60, 120), int64(1)).AtStep(4))
@@ -204,14 +204,14 @@ func TestChangelogHasTheDeletionTime(t *testing.T) {
 				prices.Add(5*second, set("sample", 0))
 			}
 			prices.Add(10*second, set("tea", 100))
-			prices.Add(20*second, gone("tea"))
+			prices.Add(20*second, deletionOf("tea"))
 			sales.Add(15*second, buy("tea", 1))
 			sales.Add(25*second, buy("tea", 2))
 			s.Watermark(100 * second)
 			s.End()
 			log := transforms.Map(transforms.Changes(table(prices.Collection())), func(c transforms.Change[order]) upsert {
 				if c.Kind == transforms.Delete {
-					return gone(c.Old.Key)
+					return deletionOf(c.Old.Key)
 				}
 				return set(c.New.Key, c.New.Value)
 			})
@@ -229,9 +229,9 @@ func TestChangelogHasTheDeletionTime(t *testing.T) {
 // A row whose key is NaN is deleted, even though NaN is not equal to itself.
 func TestRowWithNaNKeyIsDeleted(t *testing.T) {
 	var p model.Pipeline
-	s := streamtest.NewStream[upsert](&p).Add(10*second, set("tea", 1)).Add(20*second, gone("tea")).End()
+	s := streamtest.NewStream[upsert](&p).Add(10*second, set("tea", 1)).Add(20*second, deletionOf("tea")).End()
 	rows := transforms.KeyBy(transforms.UpsertTable(s, time.Hour), func(order) float64 { return math.NaN() })
-	streamtest.Collect(t, kinds(rows)).Want(t, "insert", "delete")
+	streamtest.Collect(t, changeKinds(rows)).Want(t, "insert", "delete")
 }
 
 // pricesOnly filters out the deletions.

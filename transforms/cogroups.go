@@ -108,18 +108,18 @@ func (l *valuesByInput[A, B, C, D, E]) add(v oneOf[A, B, C, D, E]) {
 
 // A multiCoGroupConfig holds the non-generic arguments of addMultiCoGroup.
 type multiCoGroupConfig struct {
-	kind    string
-	inputs  []model.Input
-	missing bool           // the user's function is nil
-	values  []reflect.Type // value type of each input
-	opts    []model.Option
+	kind       string
+	inputs     []model.Input
+	fnIsNil    bool           // the user's function is nil
+	valueTypes []reflect.Type // value type of each input
+	opts       []model.Option
 }
 
 // validate checks for construction errors before the inner transforms are added, so that the error messages do not
 // mention this file's internal types.
 func (g multiCoGroupConfig) validate() error {
-	err := errors.Join(checkJoin(g.inputs[0], g.missing), rejectSeparatelyMerged(g.inputs...))
-	for _, t := range g.values {
+	err := errors.Join(checkJoin(g.inputs[0], g.fnIsNil), rejectSeparatelyMerged(g.inputs...))
+	for _, t := range g.valueTypes {
 		err = errors.Join(err, checkEncodable(t, "value"))
 	}
 	if late, _ := model.PartLate(g.opts); len(late) > 0 {

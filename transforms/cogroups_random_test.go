@@ -41,7 +41,7 @@ func TestCoGroupsWithRandomScripts(t *testing.T) {
 			}
 			i, key := rapid.IntRange(0, len(inputs)-1).Draw(rt, "input"), rapid.SampledFrom([]string{"a", "b"}).Draw(rt, "key")
 			inputs[i].Add(at, buy(key, n))
-			for _, w := range takenBy(strategy, at, watermark) {
+			for _, w := range unexpiredWindows(strategy, at, watermark) {
 				g := group{key, w}
 				if lists[g] == nil {
 					lists[g] = make([][]int, len(inputs))

@@ -44,7 +44,7 @@ func combine[K comparable, V, A, O any](c model.PCollection[model.KV[K, V]], kin
 		spec.Combiner = by()
 	}
 	p, n := addCombine(c, kind, opts, combineConfig{
-		spec: engine.NewCombine(spec), encode: &spec.Encode, combiner: spec.Combiner, missing: by == nil, keyErr: err,
+		spec: engine.NewCombine(spec), valueCoder: &spec.Encode, combiner: spec.Combiner, combinerIsNil: by == nil, keyErr: err,
 		value: reflect.TypeFor[V](), accumulator: reflect.TypeFor[A](), out: reflect.TypeFor[model.KV[K, O]](),
 	})
 	return model.OutputOf[model.KV[K, O]](p, n, 0)
@@ -53,19 +53,19 @@ func combine[K comparable, V, A, O any](c model.PCollection[model.KV[K, V]], kin
 // A combineConfig holds the type-dependent arguments of addCombine.
 type combineConfig struct {
 	spec                    any
-	encode                  **coder.Untyped // points to the value coder field of spec
+	valueCoder              **coder.Untyped // points to the value coder field of spec
 	combiner                any
-	missing                 bool // the combiner constructor is nil
+	combinerIsNil           bool // the combiner constructor is nil
 	keyErr                  error
 	value, accumulator, out reflect.Type
 }
 
 //go:noinline
 func addCombine(c model.Input, kind string, opts []model.Option, config combineConfig) (*model.Pipeline, *model.Node) {
-	err := errors.Join(validateCombiner(config.missing, config.combiner), config.keyErr, checkEncodable(config.accumulator, "accumulator"), checkGroupable(c))
+	err := errors.Join(validateCombiner(config.combinerIsNil, config.combiner), config.keyErr, checkEncodable(config.accumulator, "accumulator"), checkGroupable(c))
 	if col := c.Collection(); col != nil && !engine.UsesCombinerLifting(col.Windowing) { // values are shuffled instead of accumulators
 		var errV error
-		*config.encode, errV = coderForType(config.value, "value")
+		*config.valueCoder, errV = coderForType(config.value, "value")
 		err = errors.Join(err, errV)
 	}
 	p, n := addSingleOutput(c.Pipeline(), config.out, model.Definition{

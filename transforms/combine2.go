@@ -17,9 +17,9 @@ func Field[T, V, A, O any](value func(T) V, by func() model.Combiner[V, A, O]) f
 	return func() model.Combiner[T, A, O] {
 		o := field[T, V, A, O]{value: value}
 		if by != nil {
-			o.by = by()
+			o.combiner = by()
 		}
-		if inverse, ok := o.by.(model.Inverter[V, A]); ok {
+		if inverse, ok := o.combiner.(model.Inverter[V, A]); ok {
 			return invertibleField[T, V, A, O]{o, inverse}
 		}
 		return o
@@ -27,19 +27,19 @@ func Field[T, V, A, O any](value func(T) V, by func() model.Combiner[V, A, O]) f
 }
 
 type field[T, V, A, O any] struct {
-	value func(T) V
-	by    model.Combiner[V, A, O]
+	value    func(T) V
+	combiner model.Combiner[V, A, O]
 }
 
 // Validate reports a nil function or an invalid combiner.
 func (o field[T, V, A, O]) Validate() error {
-	return errors.Join(checkFunctionNotNil(o.value == nil), validateCombiner(o.by == nil, o.by))
+	return errors.Join(checkFunctionNotNil(o.value == nil), validateCombiner(o.combiner == nil, o.combiner))
 }
 
-func (o field[T, V, A, O]) New() A         { return o.by.New() }
-func (o field[T, V, A, O]) Add(a A, v T) A { return o.by.Add(a, o.value(v)) }
-func (o field[T, V, A, O]) Merge(a, b A) A { return o.by.Merge(a, b) }
-func (o field[T, V, A, O]) Result(a A) O   { return o.by.Result(a) }
+func (o field[T, V, A, O]) New() A         { return o.combiner.New() }
+func (o field[T, V, A, O]) Add(a A, v T) A { return o.combiner.Add(a, o.value(v)) }
+func (o field[T, V, A, O]) Merge(a, b A) A { return o.combiner.Merge(a, b) }
+func (o field[T, V, A, O]) Result(a A) O   { return o.combiner.Result(a) }
 
 type invertibleField[T, V, A, O any] struct {
 	field[T, V, A, O]

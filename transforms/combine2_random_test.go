@@ -42,7 +42,7 @@ func TestAggregatesOfOnePass(t *testing.T) {
 			}
 			o := buy(rapid.SampledFrom([]string{"a", "b"}).Draw(rt, "key"), rapid.IntRange(-9, 9).Draw(rt, "value"))
 			script.Add(at, o)
-			for _, w := range takenBy(ten, at, watermark) {
+			for _, w := range unexpiredWindows(ten, at, watermark) {
 				parts[part{o.Key, w}] = append(parts[part{o.Key, w}], o.Value)
 			}
 		}

@@ -51,17 +51,17 @@ func CombineOver[K comparable, V, A, O any](c model.PCollection[model.KV[K, V]],
 		return model.Add1[model.KV[K, Pair[V, O]]](c.Pipeline(), model.Definition{Kind: "CombineOver", Inputs: inputList(c), Err: err, Options: opts})
 	}
 	impl := &combineOver[K, V, A, O]{
-		over:    over,
-		results: newEncodingComparer(encode),
-		by:      combiner,
-		keys:    state.NewValue[*overKey[V, A, O]]("elements"),
-		due:     state.NewEventTimer("due"),
+		frame:          over,
+		resultComparer: newEncodingComparer(encode),
+		combiner:       combiner,
+		keyState:       state.NewValue[*overKey[V, A, O]]("elements"),
+		timer:          state.NewEventTimer("due"),
 	}
 	late, opts := model.PartLate(opts)
 	inCompositeScope(c, "CombineOver", opts, func() {
 		d := model.Definition{Kind: "Results", Windowing: preservedWindowing(c), Traits: model.Traits{KeepsAll: true, KeepsKeys: true, AwaitsTime: true}, Options: late}
 		if over.Lateness > 0 {
-			c = Window(c, tableWindows)
+			c = Window(c, tableWindowing)
 			d.Windowing = windowingAfterGrouping(c)
 		}
 		out = addKeyed(c, impl, d)
@@ -71,48 +71,48 @@ func CombineOver[K comparable, V, A, O any](c model.PCollection[model.KV[K, V]],
 
 // combineOver is the keyedTransform of CombineOver.
 type combineOver[K comparable, V, A, O any] struct {
-	over    Preceding
-	results *encodingComparer
-	by      model.Combiner[V, A, O]
-	// keys stores a pointer to each key's state, so that a callback needs one lookup and no copy. A pointer also reduces
+	frame          Preceding
+	resultComparer *encodingComparer
+	combiner       model.Combiner[V, A, O]
+	// keyState stores a pointer to each key's state, so that a callback needs one lookup and no copy. A pointer also reduces
 	// code size, because Go shares one instantiation of state.Value among all pointer types.
-	keys state.Value[*overKey[V, A, O]]
-	due  state.EventTimer // fires when the watermark passes the earliest waiting element, or when the state can be released
+	keyState state.Value[*overKey[V, A, O]]
+	timer    state.EventTimer // fires when the watermark passes the earliest waiting element, or when the state can be released
 }
 
-func (o *combineOver[K, V, A, O]) Cells() []state.Cell { return []state.Cell{o.keys, o.due} }
+func (o *combineOver[K, V, A, O]) Cells() []state.Cell { return []state.Cell{o.keyState, o.timer} }
 
-func (o *combineOver[K, V, A, O]) calls(op *engine.Op, s state.Scope, next engine.Emit[model.KV[K, Pair[V, O]]], drop func(model.Timestamp, model.KV[K, V])) engine.KeyedCalls[K, V] {
-	t := &combineOverTask[K, V, A, O]{over: o.over, results: o.results, due: o.due, op: op, gate: op.QuarantineGate(), s: s, next: next}
+func (o *combineOver[K, V, A, O]) callbacks(op *engine.Op, s state.Scope, next engine.Emit[model.KV[K, Pair[V, O]]], drop func(model.Timestamp, model.KV[K, V])) engine.KeyedCalls[K, V] {
+	t := &combineOverTask[K, V, A, O]{frame: o.frame, resultComparer: o.resultComparer, timer: o.timer, op: op, quarantineGate: op.QuarantineGate(), s: s, next: next}
 	t.meta = model.Meta{Window: model.GlobalWindow, Pane: model.NoPane}
-	t.aggregator = newSlidingAggregator(o.by, o.over, &t.element.Value)
+	t.aggregator = newSlidingAggregator(o.combiner, o.frame, &t.element.Value)
 	return engine.KeyedCalls[K, V]{
 		Process: func(m *model.Meta, e *engine.KeyedElement[K, V]) error {
 			at, watermark := m.Timestamp, op.FirstInputWatermark()
-			k, known := o.keys.Lookup(s)
+			k, known := o.keyState.Lookup(s)
 			if !known {
 				k = new(overKey[V, A, O])
 			}
 			switch {
 			case at >= watermark:
 				t.bufferElement(k, at, &e.Value)
-			case at.Add(o.over.Lateness) >= watermark:
+			case at.Add(o.frame.Lateness) >= watermark:
 				t.applyLateElement(k, at, watermark, e)
 			default:
 				drop(at, model.KV[K, V]{Key: e.Key, Value: e.Value})
 				known = true // skip storing state for a dropped element
 			}
 			if !known {
-				o.keys.Set(s, k)
+				o.keyState.Set(s, k)
 			}
 			return requireEventTime(at, "a running aggregate")
 		},
 		OnTimer: func(_ *model.Meta, f *engine.KeyedFiring) error {
-			k := o.keys.Get(s)
+			k := o.keyState.Get(s)
 			t.out.Key = engine.FiringKey[K](f)
 			t.element.Key = t.out.Key
 			if k.Passed == len(k.Elements) || !t.emitReadyResults(k) {
-				o.keys.Clear(s)
+				o.keyState.Clear(s)
 			}
 			return nil
 		},

@@ -12,23 +12,23 @@ import (
 //
 // Invariant: an element that is waiting for the watermark is not late and has no result yet.
 type combineOverTask[K comparable, V, A, O any] struct {
-	over       Preceding
-	results    *encodingComparer
-	due        state.EventTimer
-	op         *engine.Op
-	gate       *engine.QuarantineGate
-	s          state.Scope
-	next       engine.Emit[model.KV[K, Pair[V, O]]]
-	aggregator slidingAggregator[V, A, O]
-	meta       model.Meta
-	out        model.KV[K, Pair[V, O]]
-	element    model.KV[K, V] // input of the combiner, for error messages
-	now        []O            // scratch buffer for recomputed results
+	frame             Preceding
+	resultComparer    *encodingComparer
+	timer             state.EventTimer
+	op                *engine.Op
+	quarantineGate    *engine.QuarantineGate
+	s                 state.Scope
+	next              engine.Emit[model.KV[K, Pair[V, O]]]
+	aggregator        slidingAggregator[V, A, O]
+	meta              model.Meta
+	out               model.KV[K, Pair[V, O]]
+	element           model.KV[K, V] // input of the combiner, for error messages
+	recomputedResults []O            // scratch buffer for recomputed results
 }
 
 // retainsElements reports whether elements are kept after their result is emitted.
 func (t *combineOverTask[K, V, A, O]) retainsElements() bool {
-	return t.over.Window == nil || t.over.Lateness > 0
+	return t.frame.Window == nil || t.frame.Lateness > 0
 }
 
 // bufferElement buffers an element until the watermark passes it.
@@ -38,17 +38,17 @@ func (t *combineOverTask[K, V, A, O]) bufferElement(k *overKey[V, A, O], at mode
 	}
 }
 
-// setTimer sets t.due to fire when the watermark passes the given timestamp of the earliest waiting element, and holds
+// setTimer sets t.timer to fire when the watermark passes the given timestamp of the earliest waiting element, and holds
 // the output watermark at that timestamp. The firing time is capped at the end of the global window, after which no
 // element can arrive.
 func (t *combineOverTask[K, V, A, O]) setTimer(first model.Timestamp) {
-	t.due.SetWithOutput(t.s, min(first+1, model.GlobalWindow.MaxTimestamp()), first)
+	t.timer.SetWithOutput(t.s, min(first+1, model.GlobalWindow.MaxTimestamp()), first)
 }
 
 // initFrame initializes the aggregator with the elements of k.Elements[:end] that are in the OVER frame of an element
 // with the given timestamp.
 func (t *combineOverTask[K, V, A, O]) initFrame(k *overKey[V, A, O], at model.Timestamp, end int) {
-	since := t.over.frameStart(at)
+	since := t.frame.frameStart(at)
 	first := min(k.indexAtOrAfter(since), end)
 	t.aggregator.resetRange(&k.Fold, since, first)
 	for _, e := range k.Elements[first:end] {
@@ -66,17 +66,17 @@ func (t *combineOverTask[K, V, A, O]) emitReadyResults(k *overKey[V, A, O]) bool
 	}
 	t.op.Enter(&t.meta, &t.element)
 	t.aggregator.end = k.Passed
-	if k.Fold.Mode == accumulateNone || k.Fold.Mode != t.aggregator.keeps || t.retainsElements() && t.over.frameStart(first) < k.Fold.Since {
+	if k.Fold.Mode == accumulateNone || k.Fold.Mode != t.aggregator.mode || t.retainsElements() && t.frame.frameStart(first) < k.Fold.Since {
 		t.initFrame(k, first, k.Passed)
 	}
 	last := first
 	for k.Passed < len(k.Elements) && k.Elements[k.Passed].At < passed {
 		last = k.Elements[k.Passed].At
-		if !t.gate.Armed() || !t.removePoisonElements(k) {
+		if !t.quarantineGate.Armed() || !t.removePoisonElements(k) {
 			t.emitEarliestResults(k)
 		}
 	}
-	t.discardBefore(k, t.over.frameStart(min(passed, model.MaxTimestamp).Add(-t.over.Lateness)))
+	t.discardBefore(k, t.frame.frameStart(min(passed, model.MaxTimestamp).Add(-t.frame.Lateness)))
 	switch {
 	case k.Passed < len(k.Elements):
 		t.setTimer(k.Elements[k.Passed].At)
@@ -94,7 +94,7 @@ func (t *combineOverTask[K, V, A, O]) emitReadyResults(k *overKey[V, A, O]) bool
 func (t *combineOverTask[K, V, A, O]) removePoisonElements(k *overKey[V, A, O]) (removed bool) {
 	at := k.Elements[k.Passed].At
 	for i := k.Passed; i < len(k.Elements) && k.Elements[i].At == at; {
-		if t.element.Value = k.Elements[i].Value; t.gate.Rejects(at, &t.element) {
+		if t.element.Value = k.Elements[i].Value; t.quarantineGate.QuarantineIfMatched(at, &t.element) {
 			k.Elements, removed = slices.Delete(k.Elements, i, i+1), true
 		} else {
 			i++
@@ -108,8 +108,8 @@ func (t *combineOverTask[K, V, A, O]) emitEarliestResults(k *overKey[V, A, O]) {
 	first, at := k.Passed, k.Elements[k.Passed].At
 	t.meta.Timestamp = at
 	t.op.Enter(&t.meta, &t.element)
-	t.aggregator.removeBefore(&k.Fold, t.over.frameStart(at), k.Elements)
-	t.gate.Enter(at, &t.element)
+	t.aggregator.removeBefore(&k.Fold, t.frame.frameStart(at), k.Elements)
+	t.quarantineGate.Enter(at, &t.element)
 	for ; k.Passed < len(k.Elements) && k.Elements[k.Passed].At == at; k.Passed++ {
 		t.aggregator.add(&k.Fold, k.Elements[k.Passed].Value)
 	}
@@ -117,7 +117,7 @@ func (t *combineOverTask[K, V, A, O]) emitEarliestResults(k *overKey[V, A, O]) {
 		t.op.Enter(&t.meta, &t.element)
 	}
 	r := overResult[O]{Result: t.aggregator.result(&k.Fold)}
-	if t.over.Lateness > 0 {
+	if t.frame.Lateness > 0 {
 		r.Said = 1
 	}
 	for i := first; i < k.Passed; i++ {
@@ -140,7 +140,7 @@ func (t *combineOverTask[K, V, A, O]) emit(e *overElement[V], r *overResult[O], 
 
 // discardBefore discards the elements earlier than the given time, which no future frame includes.
 func (t *combineOverTask[K, V, A, O]) discardBefore(k *overKey[V, A, O], before model.Timestamp) {
-	if t.aggregator.keeps == accumulateNone {
+	if t.aggregator.mode == accumulateNone {
 		k.Fold = foldedKey[V, A]{}
 	} else {
 		t.op.Enter(&t.meta, &t.element)
@@ -153,8 +153,8 @@ func (t *combineOverTask[K, V, A, O]) discardBefore(k *overKey[V, A, O], before 
 	k.removeFirst(n)
 }
 
-// scheduleCleanup sets the timer t.due to fire once an element with the given timestamp can no longer be in the OVER
+// scheduleCleanup sets the timer t.timer to fire once an element with the given timestamp can no longer be in the OVER
 // frame of any future element.
 func (t *combineOverTask[K, V, A, O]) scheduleCleanup(last model.Timestamp) {
-	setOrClearTimer(t.due, t.s, t.over.lastIncludingTime(last).Add(t.over.Lateness)+1)
+	setOrClearTimer(t.timer, t.s, t.frame.lastFrameContaining(last).Add(t.frame.Lateness)+1)
 }

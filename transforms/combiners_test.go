@@ -12,9 +12,9 @@ import (
 	"github.com/millrace/millrace/transforms"
 )
 
-// folded combines values the way a job might: into partial accumulators, which are merged in random order. It also
+// combineInRandomParts combines values the way a job might: into partial accumulators, which are merged in random order. It also
 // reads intermediate results.
-func folded[V, A, O any](t *rapid.T, c model.Combiner[V, A, O], values []V) O {
+func combineInRandomParts[V, A, O any](t *rapid.T, c model.Combiner[V, A, O], values []V) O {
 	accs := []A{c.New()}
 	for _, v := range drawOrder(t, "order", values) {
 		if rapid.Bool().Draw(t, "cut") {
@@ -47,30 +47,30 @@ func TestCombiners(t *testing.T) {
 		for _, v := range values {
 			want += v
 		}
-		wantSame(t, folded(t, transforms.Sum[int](), values), want)
+		wantSame(t, combineInRandomParts(t, transforms.Sum[int](), values), want)
 	})
 	check("Counting", func(t *rapid.T, values []int) {
-		wantSame(t, folded(t, transforms.Counting[int](), values), int64(len(values)))
+		wantSame(t, combineInRandomParts(t, transforms.Counting[int](), values), int64(len(values)))
 	})
 	check("Mean", func(t *rapid.T, values []int) {
 		sum := 0
 		for _, v := range values {
 			sum += v
 		}
-		wantSame(t, folded(t, transforms.Mean[int](), values), float64(sum)/float64(len(values)))
+		wantSame(t, combineInRandomParts(t, transforms.Mean[int](), values), float64(sum)/float64(len(values)))
 	})
 	check("Min", func(t *rapid.T, values []int) {
-		wantSame(t, folded(t, transforms.Min[int](), values), slices.Min(values))
+		wantSame(t, combineInRandomParts(t, transforms.Min[int](), values), slices.Min(values))
 	})
 	check("Max", func(t *rapid.T, values []int) {
-		wantSame(t, folded(t, transforms.Max[int](), values), slices.Max(values))
+		wantSame(t, combineInRandomParts(t, transforms.Max[int](), values), slices.Max(values))
 	})
 	check("Top", func(t *rapid.T, values []int) {
 		n := rapid.IntRange(1, 14).Draw(t, "n")
 		largestFirst := func(a, b int) int { return cmp.Compare(b, a) }
 		want := slices.SortedFunc(slices.Values(values), largestFirst)
 		want = want[:min(n, len(want))]
-		if got := folded(t, transforms.Top(n, cmp.Compare[int])(), values); !slices.Equal(got, want) {
+		if got := combineInRandomParts(t, transforms.Top(n, cmp.Compare[int])(), values); !slices.Equal(got, want) {
 			t.Fatalf("got %v, want %v", got, want)
 		}
 	})

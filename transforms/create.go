@@ -124,7 +124,7 @@ func indexSplits(values, hint int) []source.Split {
 
 func (c *created[T]) Open(_ context.Context, s source.Split) (source.Reader[T], error) {
 	r := &createdReader[T]{values: *c}
-	if err := r.at.seek(s, len(*c)); err != nil {
+	if err := r.valueRange.seek(s, len(*c)); err != nil {
 		return nil, err
 	}
 	return r, nil
@@ -151,24 +151,24 @@ func (r *createValueRange) position() source.Split {
 }
 
 type createdReader[T any] struct {
-	values []T
-	at     createValueRange
+	values     []T
+	valueRange createValueRange
 }
 
 func (r *createdReader[T]) Read(_ context.Context, max int, emit func(*T, model.Timestamp)) (source.Status, error) {
-	at := &r.at
+	at := &r.valueRange
 	for stop := min(at.end, at.next+max); at.next < stop; at.next++ {
 		emit(&r.values[at.next], model.MinTimestamp)
 	}
 	return source.Status{Done: at.next >= at.end}, nil
 }
 
-func (r *createdReader[T]) Position() source.Split { return r.at.position() }
+func (r *createdReader[T]) Position() source.Split { return r.valueRange.position() }
 
 func (r *createdReader[T]) Watermark() model.Timestamp { return model.MinTimestamp }
 
 func (r *createdReader[T]) Progress() source.Progress {
-	return source.Progress{Done: int64(r.at.next - r.at.start), Total: int64(r.at.end - r.at.start)}
+	return source.Progress{Done: int64(r.valueRange.next - r.valueRange.start), Total: int64(r.valueRange.end - r.valueRange.start)}
 }
 
 func (r *createdReader[T]) Close() error { return nil }

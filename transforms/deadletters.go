@@ -36,26 +36,26 @@ type DeadLetter[T any] struct {
 // AsyncWithDeadLetters or AsyncBatchesWithDeadLetters.
 //
 // A [DoFn] does not accept DeadLetters, because output emitted before a failure cannot be undone.
-type DeadLetters[T any] struct{ to deadLetterOutput }
+type DeadLetters[T any] struct{ output deadLetterOutput }
 
 // To returns the option that sends dead letters to l. [TryMap] then makes one attempt per element; [Async] and
 // [AsyncBatches] use the Attempts of their [Calls].
 func (l *DeadLetters[T]) To() model.Option {
-	return model.Requesting(deadLetterRequest{to: &l.to, element: reflect.TypeFor[T](), attempts: 1})
+	return model.Requesting(deadLetterRequest{to: &l.output, element: reflect.TypeFor[T](), attempts: 1})
 }
 
 // AfterAttempts is like [DeadLetters.To], but makes [TryMap] call its function up to n times for each element. There is
 // no backoff between attempts; if a delay is needed, the function itself must wait.
 func (l *DeadLetters[T]) AfterAttempts(n int) model.Option {
-	return model.Requesting(deadLetterRequest{to: &l.to, element: reflect.TypeFor[T](), attempts: n})
+	return model.Requesting(deadLetterRequest{to: &l.output, element: reflect.TypeFor[T](), attempts: n})
 }
 
 // Collection returns the dead letters. Call it after the transform was built.
 func (l *DeadLetters[T]) Collection() model.PCollection[DeadLetter[T]] {
-	if l.to.pipeline == nil {
+	if l.output.pipeline == nil {
 		panic("millrace: DeadLetters is not attached to a transform; pass its To() as an option before calling Collection")
 	}
-	return model.OutputOf[DeadLetter[T]](l.to.pipeline, l.to.node, 1)
+	return model.OutputOf[DeadLetter[T]](l.output.pipeline, l.output.node, 1)
 }
 
 // A deadLetterOutput identifies the transform that a DeadLetters is attached to. Its node is nil after a construction

@@ -13,14 +13,14 @@ import (
 //
 // A nil deletionDelayer delays nothing and has no state.
 type deletionDelayer[K comparable, V any] struct {
-	// deletes reports whether a change removes a row. sameRow reports whether two changes must stay in order.
-	deletes func(s state.Scope, change *V) bool
-	sameRow func(a, b *V) bool
-	// commutes reports whether a change is independent of all others, so that the queue need not be scanned. It may be nil.
-	commutes func(change *V) bool
+	// isDeletion reports whether a change removes a row. sameRow reports whether two changes must stay in order.
+	isDeletion func(s state.Scope, change *V) bool
+	sameRow    func(a, b *V) bool
+	// isOrderIndependent reports whether a change is independent of all others, so that the queue need not be scanned. It may be nil.
+	isOrderIndependent func(change *V) bool
 
-	queue state.OrderedList[V]
-	due   state.EventTimer
+	queue        state.OrderedList[V]
+	releaseTimer state.EventTimer
 }
 
 // cells returns the given state cells of the operator, followed by the delayer's own state cells.
@@ -28,13 +28,13 @@ func (h *deletionDelayer[K, V]) cells(others ...state.Cell) []state.Cell {
 	if h == nil {
 		return others
 	}
-	h.queue, h.due = state.NewOrderedList[V]("delayed"), state.NewEventTimer("due")
-	return append(others, h.queue, h.due)
+	h.queue, h.releaseTimer = state.NewOrderedList[V]("delayed"), state.NewEventTimer("due")
+	return append(others, h.queue, h.releaseTimer)
 }
 
-// calls returns operator callbacks that pass each change to the process function, either immediately or when the
+// callbacks returns operator callbacks that pass each change to the process function, either immediately or when the
 // change's delay ends.
-func (h *deletionDelayer[K, V]) calls(s state.Scope, process func(*model.Meta, *engine.KeyedElement[K, V])) engine.KeyedCalls[K, V] {
+func (h *deletionDelayer[K, V]) callbacks(s state.Scope, process func(*model.Meta, *engine.KeyedElement[K, V])) engine.KeyedCalls[K, V] {
 	calls := engine.KeyedCalls[K, V]{Process: func(m *model.Meta, e *engine.KeyedElement[K, V]) error {
 		if h == nil || !h.delayIfNeeded(s, m.Timestamp, &e.Value) {
 			process(m, e)
@@ -65,8 +65,8 @@ func (h *deletionDelayer[K, V]) calls(s state.Scope, process func(*model.Meta, *
 // delayIfNeeded queues a deletion, or a change that must follow a queued change of the same row. It reports whether it
 // queued the change.
 func (h *deletionDelayer[K, V]) delayIfNeeded(s state.Scope, at model.Timestamp, change *V) bool {
-	waits := h.deletes(s, change) && !inputEnded(s)
-	if h.commutes == nil || !h.commutes(change) {
+	waits := h.isDeletion(s, change) && !inputEnded(s)
+	if h.isOrderIndependent == nil || !h.isOrderIndependent(change) {
 		for due, queued := range h.queue.All(s) {
 			if h.sameRow(&queued, change) {
 				waits, at = true, max(at, due)
@@ -82,6 +82,6 @@ func (h *deletionDelayer[K, V]) delayIfNeeded(s state.Scope, at model.Timestamp,
 
 func (h *deletionDelayer[K, V]) resetTimer(s state.Scope) {
 	if first, ok := h.queue.Earliest(s); ok {
-		h.due.Set(s, first)
+		h.releaseTimer.Set(s, first)
 	}
 }

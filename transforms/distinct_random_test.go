@@ -24,8 +24,8 @@ func drawWindows(rt *rapid.T, panes ...model.PaneMode) model.WindowingStrategy {
 	}
 }
 
-// takenBy returns the windows of an element that have not expired at the given watermark.
-func takenBy(s model.WindowingStrategy, at, watermark model.Timestamp) []model.Window {
+// unexpiredWindows returns the windows of an element that have not expired at the given watermark.
+func unexpiredWindows(s model.WindowingStrategy, at, watermark model.Timestamp) []model.Window {
 	return slices.DeleteFunc(s.Windows.AssignWindows(nil, at), func(w model.Window) bool { return w.End.Add(s.Lateness) <= watermark })
 }
 
@@ -57,7 +57,7 @@ func TestDistinctWithRandomScripts(t *testing.T) {
 			} else {
 				value := rapid.IntRange(0, 2).Draw(rt, "value")
 				script.Add(at, value)
-				for _, w := range takenBy(strategy, at, watermark) {
+				for _, w := range unexpiredWindows(strategy, at, watermark) {
 					if _, came := want[once{value, w}]; !came {
 						want[once{value, w}] = step
 					}

@@ -26,26 +26,26 @@ type currentElement struct {
 	meta *model.Meta // nil when emitting is not allowed
 	v    any         // points to the element's value
 	err  error       // error from Emit or EmitAt
-	// The flushed field is true if the DoFn is a Flusher. In that case the last field holds a copy of the latest
+	// The isFlusher field is true if the DoFn is a Flusher. In that case the last field holds a copy of the latest
 	// element's metadata, because the meta field is valid only during the call. The given field reports whether such a
 	// copy has been stored.
-	flushed, given bool
-	last           model.Meta
+	isFlusher, hasLastMeta bool
+	lastMeta               model.Meta
 }
 
 // set records the element of a new call.
 func (in *currentElement) set(m *model.Meta, v any) {
 	in.meta, in.v, in.err = m, v, nil
-	if in.flushed {
-		in.last, in.given = *m, true
+	if in.isFlusher {
+		in.lastMeta, in.hasLastMeta = *m, true
 	}
 }
 
 // flush calls f.Flush. Flush may emit elements only if the last element processed was in the global window.
 func (in *currentElement) flush(ctx context.Context, f Flusher) error {
 	in.meta, in.v, in.err = nil, nil, nil
-	if in.given && in.last.Window == model.GlobalWindow {
-		in.meta = &in.last
+	if in.hasLastMeta && in.lastMeta.Window == model.GlobalWindow {
+		in.meta = &in.lastMeta
 	}
 	return firstError(f.Flush(ctx), in)
 }
@@ -309,7 +309,7 @@ func registerLifecycleMethods(op *engine.Op, fn any, in *currentElement) {
 		})
 	}
 	if f, ok := fn.(Flusher); ok {
-		in.flushed = true
+		in.isFlusher = true
 		op.OnFlush(func() {
 			if err := in.flush(ctx, f); err != nil {
 				op.Fail(&model.Meta{}, nil, fmt.Errorf("flushing: %w", err))

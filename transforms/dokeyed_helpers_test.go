@@ -94,8 +94,8 @@ func unfired(step int, w model.Window, values ...string) streamtest.Pane[string]
 	return streamtest.Unfired(w, values...).AtStep(step)
 }
 
-// plays builds a pipeline and checks its output at several parallelism levels.
-func plays(t *testing.T, build func(p *model.Pipeline) model.PCollection[string], want ...streamtest.Pane[string]) {
+// wantPanesAtEachParallelism builds a pipeline and checks its output at several parallelism levels.
+func wantPanesAtEachParallelism(t *testing.T, build func(p *model.Pipeline) model.PCollection[string], want ...streamtest.Pane[string]) {
 	t.Helper()
 	for _, n := range []int{1, 2, 4} {
 		var p model.Pipeline

@@ -53,21 +53,21 @@ func (d *flushing) Flush(context.Context) error {
 	return nil
 }
 
-// failing is a DoFn whose methods return the configured errors.
-type failing struct {
+// failingKeyedDoFn is a DoFn whose methods return the configured errors.
+type failingKeyedDoFn struct {
 	whole
 	process, timer, expiry error
 }
 
-func (d failing) Process(ctx context.Context, e *keyedOrder, out lines) error {
+func (d failingKeyedDoFn) Process(ctx context.Context, e *keyedOrder, out lines) error {
 	_ = d.whole.Process(ctx, e, out)
 	return d.process
 }
 
-func (d failing) OnTimer(context.Context, *firing, lines) error            { return d.timer }
-func (d failing) OnWindowExpiration(context.Context, *firing, lines) error { return d.expiry }
+func (d failingKeyedDoFn) OnTimer(context.Context, *firing, lines) error            { return d.timer }
+func (d failingKeyedDoFn) OnWindowExpiration(context.Context, *firing, lines) error { return d.expiry }
 
-func rememberIn(c orders, cells []state.Cell, process func(e *keyedOrder, out lines)) {
+func applyKeyedFunc(c orders, cells []state.Cell, process func(e *keyedOrder, out lines)) {
 	transforms.ParDoKeyed(c, remembering{cells, process})
 }
 
@@ -76,11 +76,11 @@ func timerIn(c orders, t state.Cell, process func(e *keyedOrder)) {
 	transforms.ParDoKeyed(c, whole{timed{remembering{[]state.Cell{t}, func(e *keyedOrder, _ lines) { process(e) }}, nothing}, nothing})
 }
 
-// keyedMistakes are pipelines whose DoFn fails or misuses the API.
-var keyedMistakes = map[string]func(orders){
+// faultyKeyedPipelines are pipelines whose DoFn fails or misuses the API.
+var faultyKeyedPipelines = map[string]func(orders){
 	"unlisted": func(c orders) {
 		v := state.NewValue[int]("count")
-		rememberIn(c, nil, func(e *keyedOrder, _ lines) { v.Set(e, 1) })
+		applyKeyedFunc(c, nil, func(e *keyedOrder, _ lines) { v.Set(e, 1) })
 	},
 	"not in the list": func(c orders) {
 		v := state.NewValue[int]("count")
@@ -91,7 +91,7 @@ var keyedMistakes = map[string]func(orders){
 	},
 	"another of the name": func(c orders) {
 		v := state.NewValue[int]("count")
-		rememberIn(c, []state.Cell{state.NewValue[int]("count")}, func(e *keyedOrder, _ lines) { v.Set(e, 1) })
+		applyKeyedFunc(c, []state.Cell{state.NewValue[int]("count")}, func(e *keyedOrder, _ lines) { v.Set(e, 1) })
 	},
 	"outside a call": func(c orders) {
 		v := state.NewValue[int]("count")
@@ -127,20 +127,20 @@ var keyedMistakes = map[string]func(orders){
 		t := state.NewProcessingTimerFamily("soon")
 		timerIn(c, t, func(e *keyedOrder) { t.SetWithOutput(e, "a", 0, e.Window.End) })
 	},
-	"error in Process": func(c orders) { transforms.ParDoKeyed(c, failing{process: errBroken}) },
+	"error in Process": func(c orders) { transforms.ParDoKeyed(c, failingKeyedDoFn{process: errBroken}) },
 	"error in OnTimer": func(c orders) {
 		t := state.NewEventTimerFamily("alarms")
-		d := failing{timer: errBroken}
+		d := failingKeyedDoFn{timer: errBroken}
 		d.cells, d.whole.process = []state.Cell{t}, func(e *keyedOrder, _ lines) { t.Set(e, "first", e.Timestamp+second) }
 		transforms.ParDoKeyed(c, d)
 	},
 	"error in OnWindowExpiration": func(c orders) {
 		v := state.NewValue[int]("count")
-		d := failing{expiry: errBroken}
+		d := failingKeyedDoFn{expiry: errBroken}
 		d.cells, d.whole.process = []state.Cell{v}, func(e *keyedOrder, _ lines) { v.Set(e, 1) }
 		transforms.ParDoKeyed(c, d)
 	},
-	"panic in Process": func(c orders) { rememberIn(c, nil, func(*keyedOrder, lines) { broken() }) },
+	"panic in Process": func(c orders) { applyKeyedFunc(c, nil, func(*keyedOrder, lines) { broken() }) },
 	"panic in OnTimer": func(c orders) {
 		t := state.NewEventTimer("alarm")
 		transforms.ParDoKeyed(c, timed{remembering{[]state.Cell{t}, func(e *keyedOrder, _ lines) { t.Set(e, e.Timestamp) }}, func(*firing, lines) { broken() }})
@@ -150,10 +150,10 @@ var keyedMistakes = map[string]func(orders){
 		transforms.Map(emitted, func(s string) string { return s })
 	},
 	"panic downstream": func(c orders) {
-		boom(transforms.ParDoKeyed(c, remembering{nil, func(_ *keyedOrder, out lines) { out.Emit("x") }}))
+		addPanickingMap(transforms.ParDoKeyed(c, remembering{nil, func(_ *keyedOrder, out lines) { out.Emit("x") }}))
 	},
 	"EmitAt": func(c orders) {
-		rememberIn(c, nil, func(e *keyedOrder, out lines) { out.EmitAt(e.Timestamp-1, "x") })
+		applyKeyedFunc(c, nil, func(e *keyedOrder, out lines) { out.EmitAt(e.Timestamp-1, "x") })
 	},
 }
 
@@ -166,7 +166,7 @@ func TestKeyedMistakes(t *testing.T) {
 			name = append(name, a.Key)
 		}
 		what := strings.Join(name, " ")
-		build := keyedMistakes[what]
+		build := faultyKeyedPipelines[what]
 		if build == nil {
 			d.Fatalf(t, "no such test case")
 		}
@@ -180,7 +180,7 @@ func TestKeyedMistakes(t *testing.T) {
 		said, _, _ := strings.Cut(err.Error(), "\ngoroutine ")
 		return userLine.ReplaceAllString(said, "LINE")
 	})
-	for name := range keyedMistakes {
+	for name := range faultyKeyedPipelines {
 		if !seen[name] {
 			t.Errorf("testdata/dokeyed has no case for %q", name)
 		}
@@ -207,8 +207,8 @@ func TestOneDoFnInSeveralPlaces(t *testing.T) {
 func TestInstancesOfAKeyedDoFn(t *testing.T) {
 	count := state.NewValue[int]("count")
 	var p model.Pipeline
-	life := &lifelog{}
-	out := transforms.ParDoKeyed(orderScript(&p).Add(0, buy("ann", 1)).Add(0, buy("ann", 2)).End(), living{
+	life := &lifecycleLog{}
+	out := transforms.ParDoKeyed(orderScript(&p).Add(0, buy("ann", 1)).Add(0, buy("ann", 2)).End(), lifecycleDoFn{
 		remembering{[]state.Cell{count}, func(e *keyedOrder, _ lines) { count.Set(e, e.Value) }}, life, 0,
 	})
 	k := streamtest.Capture(out)
@@ -219,24 +219,24 @@ func TestInstancesOfAKeyedDoFn(t *testing.T) {
 	}
 }
 
-type lifelog struct {
+type lifecycleLog struct {
 	made int
 	log  []string
 }
 
-type living struct {
+type lifecycleDoFn struct {
 	remembering
-	*lifelog
+	*lifecycleLog
 	n int
 }
 
-func (d living) Instance() transforms.KeyedDoFn[string, int, string] {
+func (d lifecycleDoFn) Instance() transforms.KeyedDoFn[string, int, string] {
 	d.made++
 	d.n = d.made
 	return d
 }
 
-func (d living) note(what string) error {
+func (d lifecycleDoFn) note(what string) error {
 	if d.n == 0 {
 		return errors.New("the original is called")
 	}
@@ -244,11 +244,11 @@ func (d living) note(what string) error {
 	return nil
 }
 
-func (d living) Open(context.Context) error  { return d.note("open") }
-func (d living) Flush(context.Context) error { return d.note("flush") }
-func (d living) Close() error                { return d.note("close") }
+func (d lifecycleDoFn) Open(context.Context) error  { return d.note("open") }
+func (d lifecycleDoFn) Flush(context.Context) error { return d.note("flush") }
+func (d lifecycleDoFn) Close() error                { return d.note("close") }
 
 var (
-	_ transforms.KeyedInstancer[string, int, string] = living{}
-	_ transforms.Opener                              = living{}
+	_ transforms.KeyedInstancer[string, int, string] = lifecycleDoFn{}
+	_ transforms.Opener                              = lifecycleDoFn{}
 )

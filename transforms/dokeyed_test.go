@@ -14,7 +14,7 @@ import (
 )
 
 func TestStateIsByKeyAndWindow(t *testing.T) {
-	plays(t, func(p *model.Pipeline) model.PCollection[string] {
+	wantPanesAtEachParallelism(t, func(p *model.Pipeline) model.PCollection[string] {
 		count := state.NewValue[int]("count")
 		return transforms.ParDoKeyed(byMinute(orderScript(p).
 			Add(1*second, buy("ann", 1), buy("bob", 1)).
@@ -55,7 +55,7 @@ func TestDoKeyedKeepsTheElementsTimestampAndWindow(t *testing.T) {
 
 // A single DoFn uses every kind of state cell, in overlapping windows.
 func TestEveryKindOfCell(t *testing.T) {
-	plays(t, func(p *model.Pipeline) model.PCollection[string] {
+	wantPanesAtEachParallelism(t, func(p *model.Pipeline) model.PCollection[string] {
 		value := state.NewValue[int]("last")
 		bag := state.NewBag[int]("all")
 		dict := state.NewMap[string, int]("by parity")
@@ -118,7 +118,7 @@ func TestStateExpiresWithItsWindow(t *testing.T) {
 
 // OnWindowExpiration is called only for keys that still have state.
 func TestKeyWithoutStateGetsNoExpiryCallback(t *testing.T) {
-	plays(t, func(p *model.Pipeline) model.PCollection[string] {
+	wantPanesAtEachParallelism(t, func(p *model.Pipeline) model.PCollection[string] {
 		count := state.NewValue[int]("count")
 		timer := state.NewEventTimer("timer")
 		return transforms.ParDoKeyed(orderScript(p).
@@ -137,7 +137,7 @@ func TestKeyWithoutStateGetsNoExpiryCallback(t *testing.T) {
 }
 
 func TestExpiryByEventTime(t *testing.T) {
-	plays(t, func(p *model.Pipeline) model.PCollection[string] {
+	wantPanesAtEachParallelism(t, func(p *model.Pipeline) model.PCollection[string] {
 		seen := state.NewValue[int]("seen", state.ExpireAfterEventTime(10*time.Second))
 		return transforms.ParDoKeyed(orderScript(p).
 			Add(0, buy("ann", 1)).
@@ -161,7 +161,7 @@ func TestExpiryByEventTime(t *testing.T) {
 }
 
 func TestExpiryByProcessingTime(t *testing.T) {
-	plays(t, func(p *model.Pipeline) model.PCollection[string] {
+	wantPanesAtEachParallelism(t, func(p *model.Pipeline) model.PCollection[string] {
 		seen := state.NewSet[int]("seen", state.ExpireAfterProcessingTime(10*time.Second))
 		return transforms.ParDoKeyed(orderScript(p).
 			Add(0, buy("ann", 1)).
@@ -183,7 +183,7 @@ func TestExpiryByProcessingTime(t *testing.T) {
 }
 
 func TestSessionsMergeTheirState(t *testing.T) {
-	plays(t, func(p *model.Pipeline) model.PCollection[string] {
+	wantPanesAtEachParallelism(t, func(p *model.Pipeline) model.PCollection[string] {
 		bag := state.NewBag[int]("values")
 		total := state.NewCombining("total", transforms.Sum[int]())
 		sessions := inWindows(orderScript(p).
@@ -214,7 +214,7 @@ func TestSessionsMergeBehindDoKeyed(t *testing.T) {
 	var p model.Pipeline
 	sessions := inWindows(orderScript(&p).Add(0, buy("ann", 1)).Add(15*second, buy("ann", 2)).Add(8*second, buy("ann", 3)).End(), windowing.Sessions{Gap: 10 * time.Second})
 	all := state.NewBag[int]("all")
-	passed := transforms.ParDoKeyed(sessions, rememberAll{all})
+	passed := transforms.ParDoKeyed(sessions, storeAndEmitDoFn{all})
 	streamtest.Collect(t, transforms.CombinePerKey(passed, transforms.Sum)).WantPanes(t, streamtest.OnTime(fromTo(0, 25), buy("ann", 6)))
 }
 

@@ -13,19 +13,19 @@ import (
 	"github.com/millrace/millrace/windowing"
 )
 
-// rememberAll stores every order in state and emits it.
-type rememberAll struct{ all state.Bag[int] }
+// storeAndEmitDoFn stores every order in state and emits it.
+type storeAndEmitDoFn struct{ all state.Bag[int] }
 
-func (d rememberAll) Cells() []state.Cell { return []state.Cell{d.all} }
+func (d storeAndEmitDoFn) Cells() []state.Cell { return []state.Cell{d.all} }
 
-func (d rememberAll) Process(_ context.Context, e *keyedOrder, out transforms.Output[order]) error {
+func (d storeAndEmitDoFn) Process(_ context.Context, e *keyedOrder, out transforms.Output[order]) error {
 	d.all.Add(e, e.Value)
 	out.Emit(buy(e.Key, e.Value))
 	return nil
 }
 
-// toldOf formats a timer firing.
-func toldOf(f *firing) string {
+// formatFiring formats a timer firing.
+func formatFiring(f *firing) string {
 	name := f.Timer
 	if f.Tag != "" {
 		name += "/" + f.Tag
@@ -33,18 +33,18 @@ func toldOf(f *firing) string {
 	return fmt.Sprintf("%s %s at %s, emits at %s", f.Key, name, at(f.At), at(f.Timestamp))
 }
 
-func sayFiring(f *firing, out lines) { out.Emit(toldOf(f)) }
+func emitFiring(f *firing, out lines) { out.Emit(formatFiring(f)) }
 
-// inTurn returns a timer callback that emits each firing with a per-key sequence number.
-func inTurn(count state.Value[int]) func(*firing, lines) {
+// emitNumberedFirings returns a timer callback that emits each firing with a per-key sequence number.
+func emitNumberedFirings(count state.Value[int]) func(*firing, lines) {
 	return func(f *firing, out lines) {
 		count.Set(f, count.Get(f)+1)
-		out.Emit(fmt.Sprintf("%d. %s", count.Get(f), toldOf(f)))
+		out.Emit(fmt.Sprintf("%d. %s", count.Get(f), formatFiring(f)))
 	}
 }
 
 func TestTimersFireInTheOrderOfTheirTimes(t *testing.T) {
-	plays(t, func(p *model.Pipeline) model.PCollection[string] {
+	wantPanesAtEachParallelism(t, func(p *model.Pipeline) model.PCollection[string] {
 		count := state.NewValue[int]("count")
 		b, a := state.NewEventTimer("b"), state.NewEventTimer("a")
 		family := state.NewEventTimerFamily("family")
@@ -65,7 +65,7 @@ func TestTimersFireInTheOrderOfTheirTimes(t *testing.T) {
 			family.Set(e, "moved", 25*second)
 			family.Set(e, "nearer", 50*second)
 			family.Set(e, "nearer", 16*second)
-		}}, inTurn(count)})
+		}}, emitNumberedFirings(count)})
 	},
 		unfired(2, everything, "1. ann family/first at 10s, emits at 10s"),
 		unfired(3, everything,
@@ -79,7 +79,7 @@ func TestTimersFireInTheOrderOfTheirTimes(t *testing.T) {
 }
 
 func TestTimerBehindTheWatermarkFiresImmediately(t *testing.T) {
-	plays(t, func(p *model.Pipeline) model.PCollection[string] {
+	wantPanesAtEachParallelism(t, func(p *model.Pipeline) model.PCollection[string] {
 		timer := state.NewEventTimer("timer")
 		return transforms.ParDoKeyed(orderScript(p).
 			Watermark(10*second).
@@ -91,7 +91,7 @@ func TestTimerBehindTheWatermarkFiresImmediately(t *testing.T) {
 			End(), timed{remembering{[]state.Cell{timer}, func(e *keyedOrder, out lines) {
 			timer.Set(e, model.Timestamp(e.Value)*second)
 			out.Emit("set")
-		}}, sayFiring})
+		}}, emitFiring})
 	},
 		unfired(2, everything, "set", "ann timer at 3s, emits at 5s"),
 		unfired(3, everything, "set", "ann timer at 7s, emits at 7s"),
@@ -103,10 +103,10 @@ func TestTimerBehindTheWatermarkFiresImmediately(t *testing.T) {
 // When the watermark jumps, timers set by OnTimer still fire in timestamp order, interleaved with the timers set
 // earlier.
 func TestTimersSetByTimersComeInOrder(t *testing.T) {
-	plays(t, func(p *model.Pipeline) model.PCollection[string] {
+	wantPanesAtEachParallelism(t, func(p *model.Pipeline) model.PCollection[string] {
 		count := state.NewValue[int]("count")
 		family := state.NewEventTimerFamily("t")
-		say := inTurn(count)
+		say := emitNumberedFirings(count)
 		return transforms.ParDoKeyed(orderScript(p).
 			Add(0, buy("ann", 1)).
 			Watermark(100*second).
@@ -132,7 +132,7 @@ func TestTimersSetByTimersComeInOrder(t *testing.T) {
 }
 
 func TestTimersBelongToTheirWindows(t *testing.T) {
-	plays(t, func(p *model.Pipeline) model.PCollection[string] {
+	wantPanesAtEachParallelism(t, func(p *model.Pipeline) model.PCollection[string] {
 		timer := state.NewEventTimer("timer")
 		return transforms.ParDoKeyed(byMinute(orderScript(p).
 			Add(1*second, buy("ann", 50)).
@@ -142,7 +142,7 @@ func TestTimersBelongToTheirWindows(t *testing.T) {
 			End(), 20*time.Second), timed{remembering{[]state.Cell{timer}, func(e *keyedOrder, _ lines) {
 			timer.Set(e, model.Timestamp(e.Value)*second)
 		}}, func(f *firing, out lines) {
-			sayFiring(f, out)
+			emitFiring(f, out)
 			if f.At == 50*second {
 				timer.Set(f, 75*second) // within the allowed lateness
 			}
@@ -155,7 +155,7 @@ func TestTimersBelongToTheirWindows(t *testing.T) {
 
 // A timer that reschedules itself keeps firing until its window ends.
 func TestLoopingTimerOfAWindow(t *testing.T) {
-	plays(t, func(p *model.Pipeline) model.PCollection[string] {
+	wantPanesAtEachParallelism(t, func(p *model.Pipeline) model.PCollection[string] {
 		tick := state.NewEventTimer("tick")
 		return transforms.ParDoKeyed(byMinute(orderScript(p).Add(5*second, buy("ann", 1)).End(), 0),
 			timed{remembering{[]state.Cell{tick}, func(e *keyedOrder, _ lines) {
@@ -172,7 +172,7 @@ func TestLoopingTimerOfAWindow(t *testing.T) {
 // In the global window, a timer that reschedules itself keeps firing after the input ends, as long as its key has an
 // element or another timer with a later timestamp.
 func TestLoopingTimerOfTheGlobalWindow(t *testing.T) {
-	plays(t, func(p *model.Pipeline) model.PCollection[string] {
+	wantPanesAtEachParallelism(t, func(p *model.Pipeline) model.PCollection[string] {
 		tick, alarm := state.NewEventTimer("tick"), state.NewEventTimer("alarm")
 		return transforms.ParDoKeyed(orderScript(p).
 			Add(5*second, buy("ann", 1), buy("bob", 1), buy("cid", 2)).
@@ -200,7 +200,7 @@ func TestLoopingTimerOfTheGlobalWindow(t *testing.T) {
 }
 
 func TestProcessingTimers(t *testing.T) {
-	plays(t, func(p *model.Pipeline) model.PCollection[string] {
+	wantPanesAtEachParallelism(t, func(p *model.Pipeline) model.PCollection[string] {
 		soon := state.NewProcessingTimer("soon")
 		family := state.NewProcessingTimerFamily("family")
 		return transforms.ParDoKeyed(byMinute(orderScript(p).
@@ -225,7 +225,7 @@ func TestProcessingTimers(t *testing.T) {
 				family.Clear(e, "x")
 				soon.SetAfter(e, 20*time.Second)
 			}
-		}}, sayFiring}, func(f *firing, out lines) { out.Emit("expired " + f.Key) }})
+		}}, emitFiring}, func(f *firing, out lines) { out.Emit("expired " + f.Key) }})
 	},
 		unfired(1, firstMinute, "ann family/now at 0s, emits at 1s"),
 		unfired(3, firstMinute, "ann family/y at 5s, emits at 1s"),
@@ -271,7 +271,7 @@ func TestOutputTimestampHoldsTheWatermark(t *testing.T) {
 				Watermark(85*second).
 				Elapse(5*time.Second).
 				Watermark(95*second).
-				End(), batching{cells, held, tt.set})
+				End(), bufferingDoFn{cells, held, tt.set})
 			// The timer is the only watermark hold.
 			minutes := transforms.CombinePerKey(byMinute(batched, 0), transforms.Sum)
 			streamtest.Collect(t, minutes).WantPanes(t, tt.want...)
@@ -279,22 +279,22 @@ func TestOutputTimestampHoldsTheWatermark(t *testing.T) {
 	}
 }
 
-// batching buffers elements until a timer fires.
-type batching struct {
+// bufferingDoFn buffers elements until a timer fires.
+type bufferingDoFn struct {
 	cells []state.Cell
 	held  state.Bag[int]
 	set   func(*keyedOrder)
 }
 
-func (d batching) Cells() []state.Cell { return d.cells }
+func (d bufferingDoFn) Cells() []state.Cell { return d.cells }
 
-func (d batching) Process(_ context.Context, e *keyedOrder, _ transforms.Output[order]) error {
+func (d bufferingDoFn) Process(_ context.Context, e *keyedOrder, _ transforms.Output[order]) error {
 	d.held.Add(e, e.Value)
 	d.set(e)
 	return nil
 }
 
-func (d batching) OnTimer(_ context.Context, f *firing, out transforms.Output[order]) error {
+func (d bufferingDoFn) OnTimer(_ context.Context, f *firing, out transforms.Output[order]) error {
 	for v := range d.held.All(f) {
 		out.Emit(buy(f.Key, v))
 	}
@@ -302,7 +302,7 @@ func (d batching) OnTimer(_ context.Context, f *firing, out transforms.Output[or
 	return nil
 }
 
-func (d batching) OnWindowExpiration(context.Context, *firing, transforms.Output[order]) error {
+func (d bufferingDoFn) OnWindowExpiration(context.Context, *firing, transforms.Output[order]) error {
 	return nil
 }
 
@@ -319,7 +319,7 @@ func TestLateElementsDoNotHoldTheWatermark(t *testing.T) {
 		Watermark(119*second).
 		Watermark(130*second). // the window of "early" has ended
 		Watermark(255*second).
-		End(), 200*time.Second), batching{[]state.Cell{flush, held}, held, func(e *keyedOrder) {
+		End(), 200*time.Second), bufferingDoFn{[]state.Cell{flush, held}, held, func(e *keyedOrder) {
 		flush.SetWithOutput(e, model.Timestamp(e.Value)*second, e.Timestamp)
 	}})
 	streamtest.Collect(t, transforms.CombinePerKey(batched, transforms.Sum)).WantPanes(t,
@@ -337,7 +337,7 @@ func TestTimersThatSetOthersAfterTheInput(t *testing.T) {
 				timed{remembering{[]state.Cell{steps}, func(e *keyedOrder, _ lines) {
 					steps.Set(e, "a", 10*second)
 				}}, func(f *firing, out lines) {
-					out.Emit(toldOf(f))
+					out.Emit(formatFiring(f))
 					if next := string(f.Tag[0] + 1); next < "e" {
 						steps.Set(f, next, f.At.Add(10*time.Second))
 					}
@@ -350,7 +350,7 @@ func TestTimersThatSetOthersAfterTheInput(t *testing.T) {
 
 // A timer may release its watermark hold or pass it to another timer. The hold is released with the last such timer.
 func TestHoldsEnd(t *testing.T) {
-	plays(t, func(p *model.Pipeline) model.PCollection[string] {
+	wantPanesAtEachParallelism(t, func(p *model.Pipeline) model.PCollection[string] {
 		a, b := state.NewEventTimer("a"), state.NewEventTimer("b")
 		held := transforms.ParDoKeyed(orderScript(p).
 			Add(1*second, buy("ann", 1)).

@@ -22,10 +22,10 @@ import (
 // second pane. Either the final output must equal the output for a single pane, or the pipeline must have a
 // construction error.
 
-// A following is a transform under test that turns keyed numbers into lines.
-type following func(keyed) model.PCollection[string]
+// A downstreamTransform is a transform under test that turns keyed numbers into lines.
+type downstreamTransform func(keyed) model.PCollection[string]
 
-var followings = map[string]following{
+var downstreamTransforms = map[string]downstreamTransform{
 	"Count": func(c keyed) model.PCollection[string] { return asLines(transforms.Count(transforms.Values(c))) },
 	"CombinePerKey": func(c keyed) model.PCollection[string] {
 		return asLines(transforms.CombinePerKey(c, transforms.Sum))
@@ -37,7 +37,7 @@ var followings = map[string]following{
 		return asLines(transforms.Reduce(c, func(a, b int) int { return max(a, b) }))
 	},
 	"LatestPerKey": func(c keyed) model.PCollection[string] { return asLines(transforms.LatestPerKey(c)) },
-	"GroupByKey":   gathered,
+	"GroupByKey":   groupAndFormat,
 	"Sample": func(c keyed) model.PCollection[string] {
 		return asLines(transforms.Map(transforms.Sample(transforms.Values(c), 10), sorted))
 	},
@@ -164,9 +164,9 @@ func countedPerHour(c keyed, mode model.PaneMode) keyed {
 
 var hours = windowing.Fixed{Size: time.Hour}
 
-// said formats the elements of c by step, with retractions in parentheses. It returns "a mistake" if the pipeline has a
+// formatOutputBySteps formats the elements of c by step, with retractions in parentheses. It returns "a mistake" if the pipeline has a
 // construction error.
-func said(t *testing.T, p *model.Pipeline, c model.PCollection[string]) string {
+func formatOutputBySteps(t *testing.T, p *model.Pipeline, c model.PCollection[string]) string {
 	if p.Err() != nil {
 		return "a mistake"
 	}
@@ -196,7 +196,7 @@ func TestPanesOfEachTransform(t *testing.T) {
 			mode = map[string]model.PaneMode{"discarding": model.Discarding, "accumulating": model.Accumulating, "retracting": model.Retracting}[d.CmdArgs[0].Key]
 		}
 		var out strings.Builder
-		for _, verb := range slices.Sorted(maps.Keys(followings)) {
+		for _, verb := range slices.Sorted(maps.Keys(downstreamTransforms)) {
 			var p model.Pipeline
 			in := streamtest.NewStream[model.KV[string, int]](&p)
 			if d.Cmd == "global" {
@@ -209,7 +209,7 @@ func TestPanesOfEachTransform(t *testing.T) {
 			case "behind":
 				c = countedPerHour(c, mode)
 			}
-			fmt.Fprintf(&out, "%s: %s\n", verb, said(t, &p, followings[verb](c)))
+			fmt.Fprintf(&out, "%s: %s\n", verb, formatOutputBySteps(t, &p, downstreamTransforms[verb](c)))
 		}
 		return out.String()
 	})

@@ -83,12 +83,12 @@ var panicking = map[string]func(orders){
 	"CombinePerKey-Result": func(c orders) { transforms.CombinePerKey(c, by(faultyCombiner{result: broken})) },
 	"CombinePerKey-Merge-of-slices": func(c orders) {
 		sliding := inWindows(aMinuteApart(c), windowing.Sliding{Size: 2 * time.Minute, Every: time.Minute})
-		merged(transforms.CombinePerKey(sliding, by(faultyCombiner{merge: broken})))
+		addDownstreamMap(transforms.CombinePerKey(sliding, by(faultyCombiner{merge: broken})))
 	},
 	"CombinePerKey-Merge-of-sessions": func(c orders) {
-		bridged := transforms.Flatten(aMinuteApart(c), later(c, 30*time.Second)) // the element at 30 s merges the other two sessions
+		bridged := transforms.Flatten(aMinuteApart(c), shiftTimestamps(c, 30*time.Second)) // the element at 30 s merges the other two sessions
 		sessions := inWindows(bridged, windowing.Sessions{Gap: 40 * time.Second})
-		merged(transforms.CombinePerKey(sessions, by(faultyCombiner{merge: broken})))
+		addDownstreamMap(transforms.CombinePerKey(sessions, by(faultyCombiner{merge: broken})))
 	},
 	"CoGroup":       func(c orders) { transforms.CoGroup(c, c, func(string, []int, []int, func(int)) { broken() }) },
 	"Join":          func(c orders) { transforms.Join(c, c, func(string, int, int) int { broken(); return 0 }) },
@@ -116,42 +116,48 @@ var panicking = map[string]func(orders){
 	"Close": func(c orders) { transforms.ParDo(c, &faultyDo{onClose: broken}) },
 }
 
-// merged adds a transform downstream of c. Errors must not name that transform.
-func merged(c orders) { transforms.Map(c, func(o order) order { return o }, model.Name("behind")) }
+// addDownstreamMap adds a transform downstream of c. Errors must not name that transform.
+func addDownstreamMap(c orders) {
+	transforms.Map(c, func(o order) order { return o }, model.Name("behind"))
+}
 
-// boom adds a Map named "boom" that panics.
-func boom[T any](c model.PCollection[T]) {
+// addPanickingMap adds a Map named "boom" that panics.
+func addPanickingMap[T any](c model.PCollection[T]) {
 	transforms.Map(c, func(T) int { broken(); return 0 }, model.Name("boom"))
 }
 
 var followedByAPanic = map[string]func(orders){
-	"Create": func(c orders) { boom(c) },
-	"Map":    func(c orders) { boom(transforms.Map(c, func(o order) order { return o })) },
+	"Create": func(c orders) { addPanickingMap(c) },
+	"Map":    func(c orders) { addPanickingMap(transforms.Map(c, func(o order) order { return o })) },
 	"TryMap": func(c orders) {
-		boom(transforms.TryMap(c, func(_ context.Context, o order) (order, error) { return o, nil }))
+		addPanickingMap(transforms.TryMap(c, func(_ context.Context, o order) (order, error) { return o, nil }))
 	},
-	"Filter":    func(c orders) { boom(transforms.Filter(c, func(order) bool { return true })) },
-	"FilterMap": func(c orders) { boom(transforms.FilterMap(c, func(in, out *order) bool { *out = *in; return true })) },
+	"Filter": func(c orders) { addPanickingMap(transforms.Filter(c, func(order) bool { return true })) },
+	"FilterMap": func(c orders) {
+		addPanickingMap(transforms.FilterMap(c, func(in, out *order) bool { *out = *in; return true }))
+	},
 	"FlatMap": func(c orders) {
-		boom(transforms.FlatMap(c, func(o order) iter.Seq[order] { return slices.Values([]order{o}) }))
+		addPanickingMap(transforms.FlatMap(c, func(o order) iter.Seq[order] { return slices.Values([]order{o}) }))
 	},
-	"Partition": func(c orders) { boom(transforms.Partition(c, 2, func(order) int { return 1 })[1]) },
-	"Do":        func(c orders) { boom(do(c, func(e element, out ints) error { out.Emit(e.Value.Value); return nil })) },
+	"Partition": func(c orders) { addPanickingMap(transforms.Partition(c, 2, func(order) int { return 1 })[1]) },
+	"Do": func(c orders) {
+		addPanickingMap(do(c, func(e element, out ints) error { out.Emit(e.Value.Value); return nil }))
+	},
 	"Do-EmitAt": func(c orders) {
-		boom(do(c, func(e element, out ints) error { out.EmitAt(e.Timestamp.Add(time.Second), e.Value.Value); return nil }))
+		addPanickingMap(do(c, func(e element, out ints) error { out.EmitAt(e.Timestamp.Add(time.Second), e.Value.Value); return nil }))
 	},
-	"WithTimestamps": func(c orders) { boom(transforms.WithTimestamps(c, halfPast)) },
+	"WithTimestamps": func(c orders) { addPanickingMap(transforms.WithTimestamps(c, halfPast)) },
 	"Window": func(c orders) {
-		boom(transforms.Window(c, model.WindowingStrategy{Windows: windowing.Fixed{Size: time.Hour}}))
+		addPanickingMap(transforms.Window(c, model.WindowingStrategy{Windows: windowing.Fixed{Size: time.Hour}}))
 	},
-	"Flatten":       func(c orders) { boom(transforms.Flatten(c, c)) },
-	"Reshuffle":     func(c orders) { boom(transforms.Reshuffle(c)) },
-	"GroupByKey":    func(c orders) { boom(transforms.GroupByKey(c)) },
-	"CombinePerKey": func(c orders) { boom(transforms.CombinePerKey(c, transforms.Sum)) },
-	"Join":          func(c orders) { boom(transforms.Join(c, c, func(_ string, a, b int) int { return a + b })) },
+	"Flatten":       func(c orders) { addPanickingMap(transforms.Flatten(c, c)) },
+	"Reshuffle":     func(c orders) { addPanickingMap(transforms.Reshuffle(c)) },
+	"GroupByKey":    func(c orders) { addPanickingMap(transforms.GroupByKey(c)) },
+	"CombinePerKey": func(c orders) { addPanickingMap(transforms.CombinePerKey(c, transforms.Sum)) },
+	"Join":          func(c orders) { addPanickingMap(transforms.Join(c, c, func(_ string, a, b int) int { return a + b })) },
 	"branch": func(c orders) {
 		transforms.Map(c, func(order) int { return 1 })
-		boom(c)
+		addPanickingMap(c)
 		transforms.Map(c, func(order) int { return 2 })
 	},
 }

@@ -54,14 +54,14 @@ func TestErrors(t *testing.T) {
 		}
 		var p model.Pipeline
 		build(annsOrder(&p))
-		return failure(t, &p)
+		return jobErrorMessage(t, &p)
 	})
 }
 
 var userLine = regexp.MustCompile(`\b\w+_test\.go:\d+`)
 
-// failure runs p and returns its error message.
-func failure(t *testing.T, p *model.Pipeline) string {
+// jobErrorMessage runs p and returns its error message.
+func jobErrorMessage(t *testing.T, p *model.Pipeline) string {
 	t.Helper()
 	_, err := direct.Runner{Parallelism: 1}.Run(context.Background(), p)
 	if err == nil {

@@ -16,16 +16,16 @@ import (
 // values in base 4096: first the position of the least significant digit, then the digits, least significant first. A
 // digit d at position p represents d*2^(12p-1074) and is between -4096 and 4096.
 const (
-	exactNaNs = 2 * iota
-	exactPositiveInfs
-	exactNegativeInfs
-	exactCount
-	exactPlace
-	exactDigits = exactPlace + 1
+	nanCountIndex = 2 * iota
+	positiveInfCountIndex
+	negativeInfCountIndex
+	valueCountIndex
+	lowestDigitPositionIndex
+	firstDigitIndex = lowestDigitPositionIndex + 1
 
-	exactBits        = 12
-	exactMinExponent = -1074   // the exponent of the smallest float
-	exactCarry       = 1 << 20 // limit of a count's low word; below 1<<24, up to which a float32 is exact
+	bitsPerDigit      = 12
+	exactMinExponent  = -1074   // the exponent of the smallest float
+	countLowWordLimit = 1 << 20 // limit of a count's low word; below 1<<24, up to which a float32 is exact
 )
 
 // floatSum is the combiner of Sum for floats. It implements engine.Retractor instead of [model.Inverter].
@@ -67,17 +67,17 @@ func exceedsFloat64Precision[N Number]() bool {
 // exactAdd adds v to an exact accumulator, or subtracts it if sign is -1.
 func exactAdd[N Number](acc *[]N, v N, sign int64) {
 	if *acc == nil {
-		*acc = make([]N, exactDigits, exactDigits+6)
+		*acc = make([]N, firstDigitIndex, firstDigitIndex+6)
 	}
 	f := float64(v)
-	exactAddToCount(*acc, exactCount, N(1), sign)
+	exactAddToCount(*acc, valueCountIndex, N(1), sign)
 	switch {
 	case math.IsNaN(f):
-		exactAddToCount(*acc, exactNaNs, N(1), sign)
+		exactAddToCount(*acc, nanCountIndex, N(1), sign)
 	case math.IsInf(f, 1):
-		exactAddToCount(*acc, exactPositiveInfs, N(1), sign)
+		exactAddToCount(*acc, positiveInfCountIndex, N(1), sign)
 	case math.IsInf(f, -1):
-		exactAddToCount(*acc, exactNegativeInfs, N(1), sign)
+		exactAddToCount(*acc, negativeInfCountIndex, N(1), sign)
 	case f != 0:
 		if f < 0 {
 			f, sign = -f, -sign
@@ -86,9 +86,9 @@ func exactAdd[N Number](acc *[]N, v N, sign int64) {
 		mantissa := uint64(fraction * (1 << 53))
 		zeros := bits.TrailingZeros64(mantissa)
 		mantissa, exp = mantissa>>zeros, exp-53+zeros-exactMinExponent
-		place := exp / exactBits
-		for m := mantissa << (exp % exactBits); m != 0; m >>= exactBits { // 53 bits, shifted by up to 11
-			exactAddToDigit(acc, place, float64(sign)*float64(m%(1<<exactBits)))
+		place := exp / bitsPerDigit
+		for m := mantissa << (exp % bitsPerDigit); m != 0; m >>= bitsPerDigit { // 53 bits, shifted by up to 11
+			exactAddToDigit(acc, place, float64(sign)*float64(m%(1<<bitsPerDigit)))
 			place++
 		}
 		exactTrimZeros(acc)
@@ -96,7 +96,7 @@ func exactAdd[N Number](acc *[]N, v N, sign int64) {
 }
 
 // exactAddToCount adds n to the count at index i, or subtracts it if sign is -1. The value n must be less than
-// exactCarry.
+// countLowWordLimit.
 func exactAddToCount[N Number](acc []N, i int, n N, sign int64) {
 	if sign < 0 {
 		acc[i+1] -= n
@@ -108,9 +108,9 @@ func exactAddToCount[N Number](acc []N, i int, n N, sign int64) {
 	acc[i+1] -= carry * exactCarryUnit[N]()
 }
 
-// exactCarryUnit returns exactCarry converted to type N.
+// exactCarryUnit returns countLowWordLimit converted to type N.
 func exactCarryUnit[N Number]() N {
-	n := exactCarry
+	n := countLowWordLimit
 	return N(n)
 }
 
@@ -132,10 +132,10 @@ func exactAddToDigit[N Number](acc *[]N, place int, d float64) {
 		sum := float64((*acc)[i]) + d
 		d = 0
 		switch {
-		case sum >= 1<<exactBits:
-			sum, d = sum-(1<<exactBits), 1
-		case sum <= -(1 << exactBits):
-			sum, d = sum+(1<<exactBits), -1
+		case sum >= 1<<bitsPerDigit:
+			sum, d = sum-(1<<bitsPerDigit), 1
+		case sum <= -(1 << bitsPerDigit):
+			sum, d = sum+(1<<bitsPerDigit), -1
 		}
 		(*acc)[i] = N(sum)
 		place++
@@ -145,21 +145,21 @@ func exactAddToDigit[N Number](acc *[]N, place int, d float64) {
 // exactDigitIndex returns the index in acc of the digit at the given position, growing acc if needed.
 func exactDigitIndex[N Number](acc *[]N, place int) int {
 	a := *acc
-	if len(a) == exactDigits {
-		a[exactPlace] = N(place)
+	if len(a) == firstDigitIndex {
+		a[lowestDigitPositionIndex] = N(place)
 	}
-	first := int(a[exactPlace])
+	first := int(a[lowestDigitPositionIndex])
 	if more := first - place; more > 0 {
 		had := len(a)
 		for range more {
 			a = append(a, 0)
 		}
-		copy(a[exactDigits+more:], a[exactDigits:had])
-		clear(a[exactDigits:][:more])
+		copy(a[firstDigitIndex+more:], a[firstDigitIndex:had])
+		clear(a[firstDigitIndex:][:more])
 		first = place
-		a[exactPlace] = N(first)
+		a[lowestDigitPositionIndex] = N(first)
 	}
-	i := exactDigits + place - first
+	i := firstDigitIndex + place - first
 	for len(a) <= i {
 		a = append(a, 0)
 	}
@@ -170,16 +170,16 @@ func exactDigitIndex[N Number](acc *[]N, place int) int {
 // exactTrimZeros removes the accumulator's leading and trailing zero digits.
 func exactTrimZeros[N Number](acc *[]N) {
 	a := *acc
-	for len(a) > exactDigits && a[len(a)-1] == 0 {
+	for len(a) > firstDigitIndex && a[len(a)-1] == 0 {
 		a = a[:len(a)-1]
 	}
 	zeros := 0
-	for exactDigits+zeros < len(a) && a[exactDigits+zeros] == 0 {
+	for firstDigitIndex+zeros < len(a) && a[firstDigitIndex+zeros] == 0 {
 		zeros++
 	}
 	if zeros > 0 {
-		a = append(a[:exactDigits], a[exactDigits+zeros:]...)
-		a[exactPlace] += N(zeros)
+		a = append(a[:firstDigitIndex], a[firstDigitIndex+zeros:]...)
+		a[lowestDigitPositionIndex] += N(zeros)
 	}
 	*acc = a
 }
@@ -194,24 +194,24 @@ func exactMerge[N Number](into, other *[]N) {
 		*into = append([]N(nil), from...)
 		return
 	}
-	for _, i := range []int{exactNaNs, exactPositiveInfs, exactNegativeInfs, exactCount} {
+	for _, i := range []int{nanCountIndex, positiveInfCountIndex, negativeInfCountIndex, valueCountIndex} {
 		(*into)[i] += from[i]
 		exactAddToCount(*into, i, from[i+1], 1)
 	}
-	for i, d := range from[exactDigits:] {
-		exactAddToDigit(into, int(from[exactPlace])+i, float64(d))
+	for i, d := range from[firstDigitIndex:] {
+		exactAddToDigit(into, int(from[lowestDigitPositionIndex])+i, float64(d))
 	}
 	exactTrimZeros(into)
 }
 
 // exactCountAt returns the count stored at index i of the accumulator.
 func exactCountAt[N Number](acc []N, i int) int64 {
-	return int64(acc[i])*exactCarry + int64(acc[i+1])
+	return int64(acc[i])*countLowWordLimit + int64(acc[i+1])
 }
 
 // exactNonFiniteSum returns the sum of all infinities and NaNs, and whether there are any.
 func exactNonFiniteSum[N Number](acc []N) (sum float64, any bool) {
-	nan, plus, minus := exactCountAt(acc, exactNaNs) > 0, exactCountAt(acc, exactPositiveInfs) > 0, exactCountAt(acc, exactNegativeInfs) > 0
+	nan, plus, minus := exactCountAt(acc, nanCountIndex) > 0, exactCountAt(acc, positiveInfCountIndex) > 0, exactCountAt(acc, negativeInfCountIndex) > 0
 	switch {
 	case nan || plus && minus:
 		return math.NaN(), true
@@ -226,11 +226,11 @@ func exactNonFiniteSum[N Number](acc []N) (sum float64, any bool) {
 // exactFiniteSum returns the sum of all finite values.
 func exactFiniteSum[N Number](acc []N) *big.Float {
 	sum := new(big.Int)
-	for i := len(acc) - 1; i >= exactDigits; i-- {
-		sum.Lsh(sum, exactBits).Add(sum, big.NewInt(int64(acc[i])))
+	for i := len(acc) - 1; i >= firstDigitIndex; i-- {
+		sum.Lsh(sum, bitsPerDigit).Add(sum, big.NewInt(int64(acc[i])))
 	}
 	total := new(big.Float).SetInt(sum)
-	return total.SetMantExp(total, int(acc[exactPlace])*exactBits+exactMinExponent)
+	return total.SetMantExp(total, int(acc[lowestDigitPositionIndex])*bitsPerDigit+exactMinExponent)
 }
 
 // exactSum returns the sum in an exact accumulator, rounded only once.
@@ -255,13 +255,13 @@ func exactSum[N Number](of *[]N) N {
 // exactMean returns the mean of an exact accumulator, even if the sum would overflow a float.
 func exactMean[N Number](of *[]N) float64 {
 	acc := *of
-	if acc == nil || exactCountAt(acc, exactCount) == 0 {
+	if acc == nil || exactCountAt(acc, valueCountIndex) == 0 {
 		return math.NaN()
 	}
 	if f, special := exactNonFiniteSum(acc); special {
 		return f
 	}
-	return divideToFloat64(exactFiniteSum(acc), exactCountAt(acc, exactCount))
+	return divideToFloat64(exactFiniteSum(acc), exactCountAt(acc, valueCountIndex))
 }
 
 func divideToFloat64(total *big.Float, n int64) float64 {

@@ -15,9 +15,9 @@ import (
 	"github.com/millrace/millrace/windowing"
 )
 
-// corrected returns the sum and the mean of two numbers. The first number is wrong at first,
+// correctedSumAndMean returns the sum and the mean of two numbers. The first number is wrong at first,
 // and then corrected to 6.5.
-func corrected(t *testing.T, wrong float64) (sum, mean *streamtest.Captured[float64]) {
+func correctedSumAndMean(t *testing.T, wrong float64) (sum, mean *streamtest.Captured[float64]) {
 	const second = model.Timestamp(1_000_000)
 	var p model.Pipeline
 	rates := streamtest.NewStream[model.KV[string, float64]](&p).
@@ -36,7 +36,7 @@ func corrected(t *testing.T, wrong float64) (sum, mean *streamtest.Captured[floa
 // A retracted number has no lasting effect on a sum or a mean.
 func TestRetractedValuesLeaveASum(t *testing.T) {
 	for _, wrong := range []float64{math.Inf(1), math.Inf(-1), math.NaN(), 1e17, math.MaxFloat64, 0.1} {
-		sum, mean := corrected(t, wrong)
+		sum, mean := correctedSumAndMean(t, wrong)
 		sum.Want(t, 9.5)
 		mean.Want(t, 4.75)
 	}
@@ -47,9 +47,9 @@ func retracting[V, A, O any](c model.Combiner[V, A, O]) engine.Retracting[V, O] 
 	return c.(engine.Retractor[V, O]).Retracting()
 }
 
-// leftOver adds values and retracts some of them, in random order and across partial accumulators that it then merges.
+// addAndRetractRandomly adds values and retracts some of them, in random order and across partial accumulators that it then merges.
 // It returns the result and the remaining values.
-func leftOver[V, O any](t *rapid.T, r engine.Retracting[V, O], value *rapid.Generator[V]) (O, []V) {
+func addAndRetractRandomly[V, O any](t *rapid.T, r engine.Retracting[V, O], value *rapid.Generator[V]) (O, []V) {
 	type change struct {
 		v    V
 		take bool
@@ -106,7 +106,7 @@ func TestSumsWithRetractionsMatchTheRemainingValues(t *testing.T) {
 	sum32 := retracting(transforms.Sum[float32]())
 	singles := rapid.OneOf(rapid.Float32(), rapid.SampledFrom([]float32{math.MaxFloat32, math.SmallestNonzeroFloat32, 0.1, 1e10, float32(math.Inf(1))}))
 	rapid.Check(t, func(t *rapid.T) {
-		got, left := leftOver(t, sum64, doubles())
+		got, left := addAndRetractRandomly(t, sum64, doubles())
 		total, special := sumOf(left)
 		want, _ := total.Float64()
 		if want += special; special != 0 {
@@ -117,7 +117,7 @@ func TestSumsWithRetractionsMatchTheRemainingValues(t *testing.T) {
 		}
 	})
 	rapid.Check(t, func(t *rapid.T) {
-		got, left := leftOver(t, mean64, doubles())
+		got, left := addAndRetractRandomly(t, mean64, doubles())
 		total, special := sumOf(left)
 		want := math.NaN()
 		switch {
@@ -131,7 +131,7 @@ func TestSumsWithRetractionsMatchTheRemainingValues(t *testing.T) {
 		}
 	})
 	rapid.Check(t, func(t *rapid.T) {
-		got, left := leftOver(t, sum32, singles)
+		got, left := addAndRetractRandomly(t, sum32, singles)
 		total, special := sumOf(left)
 		want, _ := total.Float32()
 		if special != 0 {
@@ -155,7 +155,7 @@ func TestMeansOfLargeIntegersWithRetractionsMatchTheRemainingValues(t *testing.T
 		}
 	}
 	rapid.Check(t, func(t *rapid.T) {
-		got, left := leftOver(t, signed, rapid.Int64())
+		got, left := addAndRetractRandomly(t, signed, rapid.Int64())
 		sum := new(big.Int)
 		for _, v := range left {
 			sum.Add(sum, big.NewInt(v))
@@ -163,7 +163,7 @@ func TestMeansOfLargeIntegersWithRetractionsMatchTheRemainingValues(t *testing.T
 		check(t, got, sum, len(left))
 	})
 	rapid.Check(t, func(t *rapid.T) {
-		got, left := leftOver(t, unsigned, rapid.Uint64())
+		got, left := addAndRetractRandomly(t, unsigned, rapid.Uint64())
 		sum := new(big.Int)
 		for _, v := range left {
 			sum.Add(sum, new(big.Int).SetUint64(v))

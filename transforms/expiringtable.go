@@ -34,7 +34,7 @@ func ExpiringTable[K comparable, V any](c model.PCollection[model.KV[K, V]], aft
 	}
 	late, opts := model.PartLate(opts)
 	inCompositeScope(c, "ExpiringTable", opts, func() {
-		rows := Window(c, tableWindows)
+		rows := Window(c, tableWindowing)
 		out = addKeyed(rows, expiringTable[K, V]{after, newEncodingComparer(encode), state.NewValue[tableRow[V]]("row"), state.NewEventTimer("expires")},
 			model.Definition{Kind: "Rows", Windowing: windowingAfterGrouping(rows), Traits: model.Traits{KeepsKeys: true, OneRow: true, Expires: true}, Options: late})
 	})
@@ -43,20 +43,20 @@ func ExpiringTable[K comparable, V any](c model.PCollection[model.KV[K, V]], aft
 
 // expiringTable is the keyedTransform of ExpiringTable.
 type expiringTable[K comparable, V any] struct {
-	after   time.Duration
-	values  *encodingComparer
-	row     state.Value[tableRow[V]]
-	expires state.EventTimer
+	ttl           time.Duration
+	valueComparer *encodingComparer
+	row           state.Value[tableRow[V]]
+	expiryTimer   state.EventTimer
 }
 
-func (t expiringTable[K, V]) Cells() []state.Cell { return []state.Cell{t.row, t.expires} }
+func (t expiringTable[K, V]) Cells() []state.Cell { return []state.Cell{t.row, t.expiryTimer} }
 
-func (t expiringTable[K, V]) calls(op *engine.Op, s state.Scope, next engine.Emit[model.KV[K, V]], drop func(model.Timestamp, model.KV[K, V])) engine.KeyedCalls[K, V] {
+func (t expiringTable[K, V]) callbacks(op *engine.Op, s state.Scope, next engine.Emit[model.KV[K, V]], drop func(model.Timestamp, model.KV[K, V])) engine.KeyedCalls[K, V] {
 	replace := newRowReplacer(op, next)
 	return engine.KeyedCalls[K, V]{
 		Process: func(m *model.Meta, e *engine.KeyedElement[K, V]) error {
 			now := tableRow[V]{At: m.Timestamp, Said: binding.CurrentEventTime(s), Value: e.Value}
-			expires := now.At.Add(t.after)
+			expires := now.At.Add(t.ttl)
 			old, some := t.row.Lookup(s)
 			switch {
 			case expires <= now.Said:
@@ -66,12 +66,12 @@ func (t expiringTable[K, V]) calls(op *engine.Op, s state.Scope, next engine.Emi
 				old.Pane = noRow
 			case now.At < old.At:
 				return nil
-			case now.At >= old.At.Add(t.after): // the old row expired before the new value's timestamp, though the watermark lags
-				replace(e.Key, old, tableRow[V]{Said: old.At.Add(t.after), Pane: noRow})
+			case now.At >= old.At.Add(t.ttl): // the old row expired before the new value's timestamp, though the watermark lags
+				replace(e.Key, old, tableRow[V]{Said: old.At.Add(t.ttl), Pane: noRow})
 				old, some = tableRow[V]{Pane: noRow}, false
 			}
-			setOrClearTimer(t.expires, s, expires)
-			if some && t.values.equal(&old.Value, &now.Value) {
+			setOrClearTimer(t.expiryTimer, s, expires)
+			if some && t.valueComparer.equal(&old.Value, &now.Value) {
 				old.At = now.At // same value: only extend the lifetime
 				t.row.Set(s, old)
 				return nil
@@ -86,8 +86,8 @@ func (t expiringTable[K, V]) calls(op *engine.Op, s state.Scope, next engine.Emi
 				return nil
 			}
 			old := t.row.Get(s)
-			if expires := old.At.Add(t.after); expires > f.At { // the timer was set before an upgrade raised the lifetime
-				setOrClearTimer(t.expires, s, expires)
+			if expires := old.At.Add(t.ttl); expires > f.At { // the timer was set before an upgrade raised the lifetime
+				setOrClearTimer(t.expiryTimer, s, expires)
 				return nil
 			}
 			t.row.Clear(s)

@@ -25,13 +25,13 @@ func call(f func()) {
 // fromTwoSources adds an order from another source to c.
 func fromTwoSources(c orders) orders { return transforms.Flatten(c, annsOrder(c.Pipeline())) }
 
-// later shifts the timestamps of the orders in c by d.
-func later(c orders, d time.Duration) orders {
+// shiftTimestamps shifts the timestamps of the orders in c by d.
+func shiftTimestamps(c orders, d time.Duration) orders {
 	return transforms.WithTimestamps(c, func(o order) model.Timestamp { return halfPast(o).Add(d) })
 }
 
 // aMinuteApart returns each order in c twice, one minute apart.
-func aMinuteApart(c orders) orders { return transforms.Flatten(c, later(c, time.Minute)) }
+func aMinuteApart(c orders) orders { return transforms.Flatten(c, shiftTimestamps(c, time.Minute)) }
 
 func inWindows(c orders, fn model.WindowFn) orders {
 	return transforms.Window(c, model.WindowingStrategy{Windows: fn})

@@ -51,12 +51,12 @@ func FillGaps[K comparable, V any](c model.PCollection[model.KV[K, V]], grid Gri
 	_, err := coderForType(reflect.TypeFor[V](), "value")
 	err = errors.Join(err, grid.validate(c))
 	return addKeyed(c, &fillGaps[K, V]{
-		every:   model.Timestamp(grid.Every / time.Microsecond),
-		maxGap:  model.Timestamp(grid.MaxGap / time.Microsecond),
-		between: between,
-		ahead:   newTimeOrderedBuffer[V](),
-		last:    state.NewValue[stamped[V]]("last"),
-		point:   state.NewEventTimer("point"),
+		gridInterval:   model.Timestamp(grid.Every / time.Microsecond),
+		maxGap:         model.Timestamp(grid.MaxGap / time.Microsecond),
+		interpolate:    between,
+		pendingValues:  newTimeOrderedBuffer[V](),
+		previousValue:  state.NewValue[stamped[V]]("last"),
+		gridPointTimer: state.NewEventTimer("point"),
 	}, model.Definition{Kind: "FillGaps", Windowing: preservedWindowing(c), Traits: model.Traits{KeepsAll: true, KeepsKeys: true, AwaitsTime: true}, Err: err, Options: opts})
 }
 
@@ -85,23 +85,23 @@ func Linear[N Number](before, after N, part float64) N {
 // fillGaps is the keyedTransform of FillGaps. It processes the values of a key in timestamp order as the watermark
 // passes them.
 type fillGaps[K comparable, V any] struct {
-	every, maxGap model.Timestamp
-	between       func(before, after V, part float64) V
-	ahead         timeOrderedBuffer[V]
-	last          state.Value[stamped[V]] // the last value that the watermark passed, if a grid point may need it
-	// point is a timer that holds the output watermark at the next grid point that may need the last value. It fires when
+	gridInterval, maxGap model.Timestamp
+	interpolate          func(before, after V, part float64) V
+	pendingValues        timeOrderedBuffer[V]
+	previousValue        state.Value[stamped[V]] // the last value that the watermark passed, if a grid point may need it
+	// gridPointTimer is a timer that holds the output watermark at the next grid point that may need the last value. It fires when
 	// the watermark has passed that grid point. When interpolating, it fires instead when the watermark is more than
 	// MaxGap past the last value, so that no further value can arrive in time.
-	point state.EventTimer
+	gridPointTimer state.EventTimer
 }
 
 // Cells lists the buffer's timer before the grid point timer, because timers set for the same time fire in the listed
 // order. A value is thus applied before a grid point with the same timestamp is emitted.
 func (g *fillGaps[K, V]) Cells() []state.Cell {
-	return []state.Cell{g.last, g.ahead.values, g.ahead.passed, g.point}
+	return []state.Cell{g.previousValue, g.pendingValues.values, g.pendingValues.releaseTimer, g.gridPointTimer}
 }
 
-func (g *fillGaps[K, V]) calls(op *engine.Op, s state.Scope, next engine.Emit[model.KV[K, V]], drop func(model.Timestamp, model.KV[K, V])) engine.KeyedCalls[K, V] {
+func (g *fillGaps[K, V]) callbacks(op *engine.Op, s state.Scope, next engine.Emit[model.KV[K, V]], drop func(model.Timestamp, model.KV[K, V])) engine.KeyedCalls[K, V] {
 	meta := model.Meta{Window: model.GlobalWindow, Pane: model.NoPane}
 	var out model.KV[K, V]
 	emit := func(at model.Timestamp, v V) {
@@ -114,21 +114,21 @@ func (g *fillGaps[K, V]) calls(op *engine.Op, s state.Scope, next engine.Emit[mo
 				drop(m.Timestamp, model.KV[K, V]{Key: e.Key, Value: e.Value})
 				return nil
 			}
-			g.ahead.add(s, m.Timestamp, e.Value)
+			g.pendingValues.add(s, m.Timestamp, e.Value)
 			g.dropUnneededValue(s, m.Timestamp)
 			return requireEventTime(m.Timestamp, "a time grid")
 		},
 		OnTimer: func(m *model.Meta, f *engine.KeyedFiring) error {
 			out.Key = engine.FiringKey[K](f)
-			if f.Timer == g.point.Name() {
+			if f.Timer == g.gridPointTimer.Name() {
 				g.emitPoint(s, m.Timestamp, emit)
 				return nil
 			}
-			at, v := g.ahead.popEarliest(s)
-			if g.between != nil {
+			at, v := g.pendingValues.popEarliest(s)
+			if g.interpolate != nil {
 				g.emitPointsBetween(s, at, v, func(at model.Timestamp, before V, part float64) {
 					op.Enter(m, f)
-					emit(at, g.between(before, v, part))
+					emit(at, g.interpolate(before, v, part))
 				})
 			}
 			g.processReadyValue(s, at, v, emit)
@@ -140,61 +140,61 @@ func (g *fillGaps[K, V]) calls(op *engine.Op, s state.Scope, next engine.Emit[mo
 // dropUnneededValue removes a buffered value that no grid point needs. A point needs only the nearest values on both sides, so
 // only the first and the last value between two points are kept.
 func (g *fillGaps[K, V]) dropUnneededValue(s state.Scope, at model.Timestamp) {
-	to := nextGridPoint(g.every, at) + 1
+	to := nextGridPoint(g.gridInterval, at) + 1
 	n, second := 0, at
-	for t := range g.ahead.values.Range(s, to-g.every, to) {
+	for t := range g.pendingValues.values.Range(s, to-g.gridInterval, to) {
 		if n++; n == 2 {
 			second = t
 		}
 	}
 	if n > 2 {
-		g.ahead.values.ClearRange(s, second, second+1)
+		g.pendingValues.values.ClearRange(s, second, second+1)
 	}
 }
 
 // emitPointsBetween calls emit for each grid point between the key's last value and its next value, v, which has the
 // given timestamp.
 func (g *fillGaps[K, V]) emitPointsBetween(s state.Scope, to model.Timestamp, v V, emit func(at model.Timestamp, before V, part float64)) {
-	last, some := g.last.Lookup(s)
+	last, some := g.previousValue.Lookup(s)
 	if !some || to-last.At > g.maxGap {
 		return
 	}
-	for at := nextGridPoint(g.every, last.At+1); at < to; at += g.every {
+	for at := nextGridPoint(g.gridInterval, last.At+1); at < to; at += g.gridInterval {
 		emit(at, last.Value, float64(at-last.At)/float64(to-last.At))
 	}
 }
 
 // processReadyValue records a value that the watermark has passed, and emits it if it is on a grid point.
 func (g *fillGaps[K, V]) processReadyValue(s state.Scope, at model.Timestamp, v V, emit func(model.Timestamp, V)) {
-	if nextGridPoint(g.every, at) == at {
+	if nextGridPoint(g.gridInterval, at) == at {
 		emit(at, v)
 	}
-	g.last.Set(s, stamped[V]{true, at, v})
+	g.previousValue.Set(s, stamped[V]{true, at, v})
 	g.scheduleNextPoint(s, at, at)
 }
 
 // scheduleNextPoint sets the timer for the next grid point. If no further grid point needs the key's last value, it
 // clears that value instead.
 func (g *fillGaps[K, V]) scheduleNextPoint(s state.Scope, last, after model.Timestamp) {
-	at := nextGridPoint(g.every, after+1)
+	at := nextGridPoint(g.gridInterval, after+1)
 	fires, until := at+1, last+g.maxGap
-	if g.between != nil {
+	if g.interpolate != nil {
 		fires, until = until+1, until-1
 	}
 	if at <= after || at > until || fires >= model.EndOfGlobalWindow { // at <= after means that the timestamp overflowed
-		g.last.Clear(s)
-		g.point.Clear(s)
+		g.previousValue.Clear(s)
+		g.gridPointTimer.Clear(s)
 		return
 	}
-	g.point.SetWithOutput(s, fires, at)
+	g.gridPointTimer.SetWithOutput(s, fires, at)
 }
 
 // emitPoint emits the last value at a grid point that the watermark has passed. When interpolating it emits nothing,
 // because no value arrived within MaxGap.
 func (g *fillGaps[K, V]) emitPoint(s state.Scope, at model.Timestamp, emit func(model.Timestamp, V)) {
-	last := g.last.Get(s)
-	if g.between != nil {
-		g.last.Clear(s)
+	last := g.previousValue.Get(s)
+	if g.interpolate != nil {
+		g.previousValue.Clear(s)
 		return
 	}
 	emit(at, last.Value)
@@ -204,11 +204,11 @@ func (g *fillGaps[K, V]) emitPoint(s state.Scope, at model.Timestamp, emit func(
 	}
 	// The input has ended, so emit the remaining points directly rather than with a timer each.
 	until := last.At + g.maxGap
-	if next, waits := g.ahead.values.Earliest(s); waits {
+	if next, waits := g.pendingValues.values.Earliest(s); waits {
 		until = min(until, next-1)
 	}
-	for at += g.every; at <= until; at += g.every {
+	for at += g.gridInterval; at <= until; at += g.gridInterval {
 		emit(at, last.Value)
 	}
-	g.last.Clear(s)
+	g.previousValue.Clear(s)
 }

@@ -114,8 +114,8 @@ type timedValue struct {
 	v  float64
 }
 
-// filled is a reference implementation of FillGaps for one key. It computes each grid point separately.
-func filled(values []timedValue, every, most model.Timestamp, linear bool) (out []timedValue) {
+// referenceFillGaps is a reference implementation of FillGaps for one key. It computes each grid point separately.
+func referenceFillGaps(values []timedValue, every, most model.Timestamp, linear bool) (out []timedValue) {
 	for at := model.Timestamp(0); at <= 2000*second; at += every {
 		var before, after *timedValue
 		for i := range values {
@@ -143,7 +143,7 @@ func TestFillGapsWithRandomScripts(t *testing.T) {
 	thorough.LimitCases(t, 25)
 	rapid.Check(t, func(rt *rapid.T) {
 		var p model.Pipeline
-		c, came := irregular(rt, &p)
+		c, came := drawIrregularSeries(rt, &p)
 		every, most := rapid.IntRange(1, 12).Draw(rt, "every"), rapid.IntRange(1, 40).Draw(rt, "most")
 		grid := transforms.Grid{Every: time.Duration(every) * time.Second, MaxGap: time.Duration(most) * time.Second}
 		linear := rapid.Bool().Draw(rt, "linear")
@@ -152,7 +152,7 @@ func TestFillGapsWithRandomScripts(t *testing.T) {
 			between = nil
 		}
 		wantTimes(t, rt, &p, transforms.FillGaps(c, grid, between), came, func(values []timedValue) []timedValue {
-			return filled(values, model.Timestamp(every)*second, model.Timestamp(most)*second, linear)
+			return referenceFillGaps(values, model.Timestamp(every)*second, model.Timestamp(most)*second, linear)
 		})
 	})
 }

@@ -89,25 +89,25 @@ func joinByForeignKey[K, F comparable, A, B, R any](left model.PCollection[model
 		references := Map(left, func(kv model.KV[K, A]) model.KV[K, reference[F, A]] {
 			return model.KV[K, reference[F, A]]{Key: kv.Key, Value: reference[F, A]{foreignKey(kv.Key, kv.Value), kv.Value}}
 		})
-		lefts, rights := Window(changelog(references, nil), tableWindows), Window(changelog(right, nil), tableWindows)
+		lefts, rights := Window(changelog(references, nil), tableWindowing), Window(changelog(right, nil), tableWindowing)
 		bothExpire := hasRowTTL(left) && hasRowTTL(right)
 
 		referred := foreignKeyRightOperator[K, F, A, B]{newEncodingComparer(encodeB), state.NewValue[[]B]("rows"), state.NewMap[K, int]("referrers"), nil}
 		if bothExpire {
-			referred.delayed = referred.newDeletionDelayer()
+			referred.deletionDelayer = referred.newDeletionDelayer()
 		}
-		answers := addTwoInputExchange[model.KV[K, rightRows[F, B]]](inputList(lefts, rights), "Referred", model.Traits{AwaitsTime: bothExpire}, preservedWindowing(rights), referred, referred.delayed.cells(referred.rows, referred.referrers), engine.KeyedSpec[F, referral[K, B]]{
+		answers := addTwoInputExchange[model.KV[K, rightRows[F, B]]](inputList(lefts, rights), "Referred", model.Traits{AwaitsTime: bothExpire}, preservedWindowing(rights), referred, referred.deletionDelayer.cells(referred.rows, referred.subscriberCounts), engine.KeyedSpec[F, referral[K, B]]{
 			Hash:  hashF,
-			Calls: referred.calls,
+			Calls: referred.callbacks,
 		}, referred.inputAdapters())
 
 		referring := foreignKeyLeftOperator[K, F, A, B, R]{newEncodingComparer(encodeA), newEncodingComparer(encodeR), join, state.NewValue[referrer[F, A, B, R]]("row"), nil}
 		if bothExpire {
-			referring.delayed = referring.newDeletionDelayer()
+			referring.deletionDelayer = referring.newDeletionDelayer()
 		}
-		out = addTwoInputExchange[model.KV[K, R]](inputList(lefts, answers), "Rows", model.Traits{KeepsKeys: true, OneRow: hasOneRowPerKey(left) && hasOneRowPerKey(right), Expires: hasRowTTL(left) || hasRowTTL(right)}, windowingAfterGrouping(lefts), referring, referring.delayed.cells(referring.row), engine.KeyedSpec[K, leftNews[F, A, B]]{
+		out = addTwoInputExchange[model.KV[K, R]](inputList(lefts, answers), "Rows", model.Traits{KeepsKeys: true, OneRow: hasOneRowPerKey(left) && hasOneRowPerKey(right), Expires: hasRowTTL(left) || hasRowTTL(right)}, windowingAfterGrouping(lefts), referring, referring.deletionDelayer.cells(referring.row), engine.KeyedSpec[K, leftNews[F, A, B]]{
 			Hash:  hashK,
-			Calls: referring.calls,
+			Calls: referring.callbacks,
 		}, referring.inputAdapters())
 	})
 	return out
@@ -125,7 +125,7 @@ func requireBoundedOrTable(c model.Input, side string) error {
 // A twoInputSpec is the exchange of a KeyedSpec with two differently typed inputs.
 type twoInputSpec struct {
 	*engine.Exchange
-	side func(port int, next any) any
+	adaptInput func(port int, next any) any
 }
 
 // newTwoInputSpec returns a twoInputSpec. The sides argument has one adapter per input. Each adapter converts its
@@ -136,7 +136,7 @@ func newTwoInputSpec[K comparable, V any](spec *engine.KeyedSpec[K, V], sides [2
 
 // Sender returns the function that converts and shuffles the elements of one input. It implements engine.ExchangeSpec.
 func (s *twoInputSpec) Sender(op *engine.Op, port int) any {
-	return s.side(port, s.Exchange.Sender(op, port))
+	return s.adaptInput(port, s.Exchange.Sender(op, port))
 }
 
 // addTwoInputExchange adds a shuffle with two inputs. The owner argument is used only for its type name, which appears

@@ -80,9 +80,9 @@ func TestRowsOfAForeignKeyJoinAreReplaced(t *testing.T) {
 	places.Add(60*second, set("2", 201))
 	people.Add(70*second, set("ann", 23)) // to none
 	places.Add(80*second, set("3", 300))
-	places.Add(90*second, gone("3"))
+	places.Add(90*second, deletionOf("3"))
 	people.Add(100*second, set("ann", 11))
-	people.Add(110*second, gone("ann"))
+	people.Add(110*second, deletionOf("ann"))
 	s.End()
 	inner := transforms.JoinByForeignKey(l, r, byLastDigit, func(_ string, a, b int) int { return a + b })
 	wantChanges(t, changesOf(t, &p, inner),
@@ -159,12 +159,12 @@ func TestTimestampsOfAForeignKeyJoin(t *testing.T) {
 	}
 }
 
-// referring returns the expected result of a foreign-key join, computed from plain maps.
-func referring(l, r map[string]int, to func(string, int) string, outer bool) map[string]string {
+// referenceForeignKeyJoin returns the expected result of a foreign-key join, computed from plain maps.
+func referenceForeignKeyJoin(l, r map[string]int, to func(string, int) string, outer bool) map[string]string {
 	rows := map[string]string{}
 	for key, a := range l {
 		if b, found := r[to(key, a)]; found || outer {
-			rows[key] = sides(a, b, true, found)
+			rows[key] = formatJoinSides(a, b, true, found)
 		}
 	}
 	return rows
@@ -183,8 +183,8 @@ func sumsByRemainder(l map[string]int) map[string]int {
 func TestForeignKeyJoinsWithRandomScripts(t *testing.T) {
 	thorough.LimitCases(t, 25)
 	to := func(_ string, n int) string { return string("abcd"[n%4]) } // the table never has the key "d"
-	inner := func(_ string, a, b int) string { return sides(a, b, true, true) }
-	outer := func(_ string, a, b int, found bool) string { return sides(a, b, true, found) }
+	inner := func(_ string, a, b int) string { return formatJoinSides(a, b, true, true) }
+	outer := func(_ string, a, b int, found bool) string { return formatJoinSides(a, b, true, found) }
 	rapid.Check(t, func(rt *rapid.T) {
 		var p model.Pipeline
 		s := drawTables(rt, &p, time.Hour)
@@ -207,10 +207,10 @@ func TestForeignKeyJoinsWithRandomScripts(t *testing.T) {
 		for _, c := range []*streamtest.Captured[transforms.Change[record]]{joined, leftJoined} {
 			wantOneChangeEach(rt, c.Elements())
 		}
-		wantRows(rt, "the join", joined.Elements(), s.rows, func(l, r map[string]int) map[string]string { return referring(l, r, to, false) })
-		wantRows(rt, "the left join", leftJoined.Elements(), s.rows, func(l, r map[string]int) map[string]string { return referring(l, r, to, true) })
+		wantRows(rt, "the join", joined.Elements(), s.rows, func(l, r map[string]int) map[string]string { return referenceForeignKeyJoin(l, r, to, false) })
+		wantRows(rt, "the left join", leftJoined.Elements(), s.rows, func(l, r map[string]int) map[string]string { return referenceForeignKeyJoin(l, r, to, true) })
 		wantRows(rt, "the join with sums", withSums.Elements(), s.rows, func(l, _ map[string]int) map[string]string {
-			return referring(l, sumsByRemainder(l), remainder, false)
+			return referenceForeignKeyJoin(l, sumsByRemainder(l), remainder, false)
 		})
 		wantRows(rt, "the join of rows that move", ofMoving.Elements(), s.rows, func(l, r map[string]int) map[string]string {
 			all := map[string]int{}

@@ -41,21 +41,21 @@ type leftNews[F comparable, A, B any] struct {
 // foreignKeyRightOperator is the foreign-key join's operator that is partitioned by right key. It stores the right rows, and sends
 // them to the left keys that subscribe to them.
 type foreignKeyRightOperator[K, F comparable, A, B any] struct {
-	comparer  *encodingComparer
-	rows      state.Value[[]B]
-	referrers state.Map[K, int]                   // number of referencing rows per left key
-	delayed   *deletionDelayer[F, referral[K, B]] // nil unless both inputs expire
+	comparer         *encodingComparer
+	rows             state.Value[[]B]
+	subscriberCounts state.Map[K, int]                   // number of referencing rows per left key
+	deletionDelayer  *deletionDelayer[F, referral[K, B]] // nil unless both inputs expire
 }
 
 // newDeletionDelayer returns a delayer for deletions of right rows and for requests to unsubscribe. Subscriptions are
 // only counted, so requests to subscribe and unsubscribe need not stay in order.
 func (foreignKeyRightOperator[K, F, A, B]) newDeletionDelayer() *deletionDelayer[F, referral[K, B]] {
 	return &deletionDelayer[F, referral[K, B]]{
-		deletes: func(_ state.Scope, c *referral[K, B]) bool {
+		isDeletion: func(_ state.Scope, c *referral[K, B]) bool {
 			return c.Right.Kind == Delete || c.Right.Kind == 0 && c.Refer < 0
 		},
-		sameRow:  func(a, b *referral[K, B]) bool { return a.Right.Kind != 0 && b.Right.Kind != 0 },
-		commutes: func(c *referral[K, B]) bool { return c.Right.Kind == 0 },
+		sameRow:            func(a, b *referral[K, B]) bool { return a.Right.Kind != 0 && b.Right.Kind != 0 },
+		isOrderIndependent: func(c *referral[K, B]) bool { return c.Right.Kind == 0 },
 	}
 }
 
@@ -89,12 +89,12 @@ func (r foreignKeyRightOperator[K, F, A, B]) inputAdapters() [2]func(next engine
 	}
 }
 
-func (r foreignKeyRightOperator[K, F, A, B]) calls(_ *engine.Op, outs [][]any, s binding.Scope) engine.KeyedCalls[F, referral[K, B]] {
+func (r foreignKeyRightOperator[K, F, A, B]) callbacks(_ *engine.Op, outs [][]any, s binding.Scope) engine.KeyedCalls[F, referral[K, B]] {
 	next := engine.Tee[model.KV[K, rightRows[F, B]]](outs[0])
 	meta := model.Meta{Window: model.GlobalWindow, Pane: model.NoPane}
 	var out model.KV[K, rightRows[F, B]]
-	return r.delayed.calls(s, func(m *model.Meta, e *engine.KeyedElement[F, referral[K, B]]) {
-		if meta.Timestamp = m.Timestamp; r.delayed == nil { // a downstream deletionDelayer orders the responses by their original times
+	return r.deletionDelayer.callbacks(s, func(m *model.Meta, e *engine.KeyedElement[F, referral[K, B]]) {
+		if meta.Timestamp = m.Timestamp; r.deletionDelayer == nil { // a downstream deletionDelayer orders the responses by their original times
 			meta.Timestamp = binding.CurrentEventTime(s)
 		}
 		rows := r.rows.Get(s)
@@ -106,22 +106,22 @@ func (r foreignKeyRightOperator[K, F, A, B]) calls(_ *engine.Op, outs [][]any, s
 				r.rows.Clear(s)
 			}
 			out.Value = rightRows[F, B]{e.Key, true, rows}
-			for from := range r.referrers.All(s) {
+			for from := range r.subscriberCounts.All(s) {
 				out.Key = from
 				next(&meta, &out)
 			}
 			return
 		}
 		out.Key, out.Value = e.Value.From, rightRows[F, B]{Key: e.Key}
-		before := r.referrers.Get(s, out.Key)
+		before := r.subscriberCounts.Get(s, out.Key)
 		if n := before + e.Value.Refer; n > 0 {
-			r.referrers.Put(s, out.Key, n)
+			r.subscriberCounts.Put(s, out.Key, n)
 			if before > 0 {
 				return // already subscribed
 			}
 			out.Value.Refers, out.Value.Rows = true, rows
 		} else {
-			r.referrers.Remove(s, out.Key)
+			r.subscriberCounts.Remove(s, out.Key)
 		}
 		next(&meta, &out)
 	})
@@ -150,7 +150,7 @@ type foreignKeyLeftOperator[K, F comparable, A, B, R any] struct {
 	rowComparer, resultComparer *encodingComparer
 	join                        func(to []R, k K, a A, bs []B) []R
 	row                         state.Value[referrer[F, A, B, R]]
-	delayed                     *deletionDelayer[K, leftNews[F, A, B]] // nil unless both inputs expire
+	deletionDelayer             *deletionDelayer[K, leftNews[F, A, B]] // nil unless both inputs expire
 }
 
 // newDeletionDelayer returns a delayer for deletions of left rows and for responses that remove right rows. Left rows
@@ -158,7 +158,7 @@ type foreignKeyLeftOperator[K, F comparable, A, B, R any] struct {
 // that is still in transit on the other.
 func (r foreignKeyLeftOperator[K, F, A, B, R]) newDeletionDelayer() *deletionDelayer[K, leftNews[F, A, B]] {
 	return &deletionDelayer[K, leftNews[F, A, B]]{
-		deletes: func(s state.Scope, c *leftNews[F, A, B]) bool {
+		isDeletion: func(s state.Scope, c *leftNews[F, A, B]) bool {
 			if c.Left.Kind != 0 {
 				return c.Left.Kind == Delete
 			}
@@ -198,12 +198,12 @@ func (r foreignKeyLeftOperator[K, F, A, B, R]) inputAdapters() [2]func(next engi
 	}
 }
 
-// calls returns the operator's callbacks. A change recomputes only the affected rows, because many rows may share a
+// callbacks returns the operator's callbacks. A change recomputes only the affected rows, because many rows may share a
 // key.
-func (r foreignKeyLeftOperator[K, F, A, B, R]) calls(op *engine.Op, outs [][]any, s binding.Scope) engine.KeyedCalls[K, leftNews[F, A, B]] {
+func (r foreignKeyLeftOperator[K, F, A, B, R]) callbacks(op *engine.Op, outs [][]any, s binding.Scope) engine.KeyedCalls[K, leftNews[F, A, B]] {
 	var of referrer[F, A, B, R] // state of the current key
 	replace, renew := r.resultUpdaters(op, outs, &of)
-	return r.delayed.calls(s, func(m *model.Meta, e *engine.KeyedElement[K, leftNews[F, A, B]]) {
+	return r.deletionDelayer.callbacks(s, func(m *model.Meta, e *engine.KeyedElement[K, leftNews[F, A, B]]) {
 		var some bool
 		of, some = r.row.Lookup(s)
 		if at := binding.CurrentEventTime(s); !some || at > of.Heard {

@@ -45,7 +45,7 @@ func newSlowJoin(t testing.TB) *slowJoin {
 		return to
 	}, state.NewValue[referrer[string, int, int, string]]("row"), nil}
 	ofLeft := state.NewLocal(lefts.row)
-	toLeft := lefts.calls(engine.StandaloneOp(), [][]any{{engine.Emit[model.KV[string, string]](j.say)}}, ofLeft)
+	toLeft := lefts.callbacks(engine.StandaloneOp(), [][]any{{engine.Emit[model.KV[string, string]](j.say)}}, ofLeft)
 	takeLeft := func(from string) engine.Emit[model.KV[string, slowNews]] {
 		return func(m *model.Meta, kv *model.KV[string, slowNews]) {
 			send(j, from+" to k", kv.Key, kv.Value, func(k string, v slowNews) error {
@@ -61,13 +61,13 @@ func newSlowJoin(t testing.TB) *slowJoin {
 	empty := []func() bool{func() bool { _, some := lefts.row.Lookup(ofLeft); return !some }}
 	for _, key := range []string{"x", "y"} {
 		rights := foreignKeyRightOperator[string, string, int, int]{newEncodingComparer(encodeInt), state.NewValue[[]int]("rows"), state.NewMap[string, int]("referrers"), nil}
-		ofRight := state.NewLocal(rights.rows, rights.referrers)
+		ofRight := state.NewLocal(rights.rows, rights.subscriberCounts)
 		answer := lefts.inputAdapters()[1](takeLeft(key)).(engine.Emit[model.KV[string, rightRows[string, int]]])
-		calls := rights.calls(engine.StandaloneOp(), [][]any{{answer}}, ofRight)
+		calls := rights.callbacks(engine.StandaloneOp(), [][]any{{answer}}, ofRight)
 		toRight[key] = func(k string, v slowReferral) error {
 			return calls.Process(&model.Meta{}, &engine.KeyedElement[string, slowReferral]{Key: k, Value: v})
 		}
-		empty = append(empty, func() bool { return len(rights.rows.Get(ofRight))+rights.referrers.Len(ofRight) == 0 })
+		empty = append(empty, func() bool { return len(rights.rows.Get(ofRight))+rights.subscriberCounts.Len(ofRight) == 0 })
 	}
 	takeRight := func(from string) engine.Emit[model.KV[string, slowReferral]] {
 		return func(m *model.Meta, kv *model.KV[string, slowReferral]) {

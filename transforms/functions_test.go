@@ -23,7 +23,7 @@ func TestFunctions(t *testing.T) {
 	if testing.Short() {
 		t.Skip("builds a program; go test without -short does")
 	}
-	counts := functionsByVerb(t)
+	counts := functionsByTransform(t)
 	datadriven.RunTest(t, "testdata/functions.txt", func(t *testing.T, d *datadriven.TestData) string {
 		var verb, less string
 		var most int
@@ -46,9 +46,9 @@ func TestFunctions(t *testing.T) {
 	})
 }
 
-// functionsByVerb compiles testdata/functions and counts, for each transform, the functions whose symbol names contain
+// functionsByTransform compiles testdata/functions and counts, for each transform, the functions whose symbol names contain
 // a field of that transform's types.
-func functionsByVerb(t *testing.T) map[string]int {
+func functionsByTransform(t *testing.T) map[string]int {
 	// The archive contains all compiled code, including functions that the linker drops. Debug information is disabled
 	// because it slows the build and does not affect the counts.
 	archive := strings.TrimSpace(goTool(t, "list", "-export", "-f={{.Export}}", "-gcflags=-dwarf=false", "./testdata/functions"))

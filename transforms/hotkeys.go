@@ -15,8 +15,8 @@ import (
 // The choice of hot keys does not affect results, so it is not checkpointed. After a restart, a task detects hot
 // keys and announces their salts again.
 type spreadSpec[K comparable, A any] struct {
-	hash     func(*K) uint64
-	hashPart func(*KeyPart[K]) uint64
+	hash          func(*K) uint64
+	hashSaltedKey func(*KeyPart[K]) uint64
 }
 
 // Fuse returns a task's function that adds a salt to the key of each element. It implements engine.FusedSpec.
@@ -24,7 +24,7 @@ func (s spreadSpec[K, A]) Fuse(op *engine.Op, outs [][]any) any {
 	next, tell := engine.Tee[model.KV[KeyPart[K], A]](outs[0]), engine.Tee[model.KV[K, partNumber]](outs[1])
 	keys := map[K]*hotKey{}
 	finder := newHotKeyFinder(op)
-	finder.forget = func(watermark model.Timestamp) {
+	finder.pruneHotKeys = func(watermark model.Timestamp) {
 		maps.DeleteFunc(keys, func(_ K, h *hotKey) bool { return h.dropPassedWindows(watermark) })
 	}
 	var out model.KV[KeyPart[K], A]
@@ -33,10 +33,10 @@ func (s spreadSpec[K, A]) Fuse(op *engine.Op, outs [][]any) any {
 		out.Key.Key, out.Key.Part, out.Value = kv.Key, 0, kv.Value
 		// An element that may be late keeps salt 0. The other join input's values for its window may have expired, so they
 		// could not be replicated for a new salt.
-		if finder.parts > 1 && finder.countAndCheckHot(s.hash(&kv.Key)) && m.Window.End > op.Watermark() {
+		if finder.saltsPerKey > 1 && finder.countAndCheckHot(s.hash(&kv.Key)) && m.Window.End > op.Watermark() {
 			h := keys[kv.Key]
 			if h == nil {
-				h = &hotKey{turn: consecutivePerSalt - 1, parts: finder.chooseSalts(func(part uint32) uint64 { return s.hashPart(&KeyPart[K]{kv.Key, part}) })}
+				h = &hotKey{roundRobinCounter: consecutiveElementsPerSalt - 1, salts: finder.chooseSalts(func(part uint32) uint64 { return s.hashSaltedKey(&KeyPart[K]{kv.Key, part}) })}
 				keys[kv.Key] = h
 			}
 			part, fresh := h.nextSalt(m.Window)
@@ -57,43 +57,43 @@ const (
 	minHotCount = 32
 	// hotDecayInterval is the total count at which a hotKeyFinder halves its counters.
 	hotDecayInterval = 4096
-	// consecutivePerSalt is the number of consecutive elements that get the same salt, which keeps batches full.
-	consecutivePerSalt = 16
+	// consecutiveElementsPerSalt is the number of consecutive elements that get the same salt, which keeps batches full.
+	consecutiveElementsPerSalt = 16
 )
 
 // A hotKeyFinder detects keys that account for more than 1/(4n) of the recent elements, where n is the number of tasks,
 // capped at maxSalts. It counts by hash bucket, so false positives are possible.
 type hotKeyFinder struct {
-	op     *engine.Op
-	counts [1024]uint32
-	seen   uint32 // the sum of counts
-	parts  uint32 // number of salts per hot key
-	forget func(watermark model.Timestamp)
+	op           *engine.Op
+	counts       [1024]uint32
+	totalCount   uint32 // the sum of counts
+	saltsPerKey  uint32 // number of salts per hot key
+	pruneHotKeys func(watermark model.Timestamp)
 }
 
 func newHotKeyFinder(op *engine.Op) *hotKeyFinder {
 	_, tasks := op.TaskIndexAndCount()
-	return &hotKeyFinder{op: op, parts: uint32(min(tasks, maxSalts))}
+	return &hotKeyFinder{op: op, saltsPerKey: uint32(min(tasks, maxSalts))}
 }
 
 // countAndCheckHot counts an element, and reports whether its key is hot.
 func (f *hotKeyFinder) countAndCheckHot(hash uint64) bool {
-	if f.seen >= hotDecayInterval {
+	if f.totalCount >= hotDecayInterval {
 		f.halveCounts()
 	}
-	f.seen++
+	f.totalCount++
 	n := &f.counts[hash%uint64(len(f.counts))]
 	*n++
-	return *n >= minHotCount && *n*4*f.parts > f.seen
+	return *n >= minHotCount && *n*4*f.saltsPerKey > f.totalCount
 }
 
 func (f *hotKeyFinder) halveCounts() {
-	f.seen = 0
+	f.totalCount = 0
 	for i := range f.counts {
 		f.counts[i] /= 2
-		f.seen += f.counts[i]
+		f.totalCount += f.counts[i]
 	}
-	f.forget(f.op.Watermark())
+	f.pruneHotKeys(f.op.Watermark())
 }
 
 // chooseSalts returns the salts of a hot key. The first is 0. The others are chosen so that each salted key goes to a
@@ -104,7 +104,7 @@ func (f *hotKeyFinder) chooseSalts(hash func(part uint32) uint64) []uint32 {
 	taken := make([]bool, tasks)
 	taken[f.op.OwnerTaskOf(hash(0))] = true
 	tries := uint32(64 * tasks) // there may be more tasks than key groups
-	for part := uint32(1); part < tries && len(parts) < int(f.parts); part++ {
+	for part := uint32(1); part < tries && len(parts) < int(f.saltsPerKey); part++ {
 		if owner := f.op.OwnerTaskOf(hash(part)); !taken[owner] {
 			taken[owner] = true
 			parts = append(parts, part)
@@ -117,34 +117,34 @@ func (f *hotKeyFinder) chooseSalts(hash func(part uint32) uint64) []uint32 {
 //
 // The first element of each window gets salt 0, so salt 0 is in use in every window in which another salt is.
 type hotKey struct {
-	parts []uint32
-	turn  uint32
-	// announced has, per window, one bit for each salt that has been used.
-	announced map[model.Window]uint32
+	salts             []uint32
+	roundRobinCounter uint32
+	// usedSaltsByWindow has, per window, one bit for each salt that has been used.
+	usedSaltsByWindow map[model.Window]uint32
 }
 
 // nextSalt returns the salt for the next element in window w, and whether this is the first use of a nonzero salt in w.
 func (h *hotKey) nextSalt(w model.Window) (part uint32, fresh bool) {
-	told, known := h.announced[w]
+	told, known := h.usedSaltsByWindow[w]
 	if !known {
-		if h.announced == nil {
-			h.announced = map[model.Window]uint32{}
+		if h.usedSaltsByWindow == nil {
+			h.usedSaltsByWindow = map[model.Window]uint32{}
 		}
-		h.announced[w] = 1
+		h.usedSaltsByWindow[w] = 1
 		return 0, false
 	}
-	h.turn++
-	i := h.turn / consecutivePerSalt % uint32(len(h.parts))
+	h.roundRobinCounter++
+	i := h.roundRobinCounter / consecutiveElementsPerSalt % uint32(len(h.salts))
 	if fresh = told&(1<<i) == 0; fresh {
-		h.announced[w] = told | 1<<i
+		h.usedSaltsByWindow[w] = told | 1<<i
 	}
-	return h.parts[i], fresh
+	return h.salts[i], fresh
 }
 
 // dropPassedWindows drops the windows that the watermark has passed, and reports whether none remain.
 func (h *hotKey) dropPassedWindows(watermark model.Timestamp) bool {
-	maps.DeleteFunc(h.announced, func(w model.Window, _ uint32) bool { return w.End <= watermark })
-	return len(h.announced) == 0
+	maps.DeleteFunc(h.usedSaltsByWindow, func(w model.Window, _ uint32) bool { return w.End <= watermark })
+	return len(h.usedSaltsByWindow) == 0
 }
 
 // distinctSalts returns salt 0 and the given salts without duplicates. Several tasks may announce the same salt.

@@ -24,9 +24,9 @@ func CoGroup[K comparable, A, B, R any](a model.PCollection[model.KV[K, A]], b m
 
 // A joinConfig describes the transform that calls coGroup.
 type joinConfig struct {
-	kind  string
-	pairs bool    // the transform is a join, which pairs the two inputs' values by key
-	outer [2]bool // per input, whether unmatched values produce results
+	kind   string
+	isJoin bool    // the transform is a join, which pairs the two inputs' values by key
+	outer  [2]bool // per input, whether unmatched values produce results
 }
 
 func coGroup[K comparable, A, B, R any](a model.PCollection[model.KV[K, A]], b model.PCollection[model.KV[K, B]], config joinConfig, err error, fn func(k K, a []A, b []B, emit func(R)), opts []model.Option) model.PCollection[R] {
@@ -48,7 +48,7 @@ func coGroup[K comparable, A, B, R any](a model.PCollection[model.KV[K, A]], b m
 		Spec:      engine.NewCoGroup(&engine.CoGroupSpec[K, A, B, R]{Hash: hash, EncodeA: encodeA, EncodeB: encodeB, Fire: fn, Outer: config.outer}),
 		Inputs:    inputs,
 		Windowing: windowingAfterGrouping(inputs[0]),
-		Traits:    model.Traits{KeepsAll: config.outer[0], AwaitsWindows: true, Pairs: config.pairs},
+		Traits:    model.Traits{KeepsAll: config.outer[0], AwaitsWindows: true, Pairs: config.isJoin},
 		Err:       err,
 		Options:   opts,
 	})
@@ -77,7 +77,7 @@ func addTableStreamHint(a, b model.Input, err error) error {
 // State: every value of both inputs, until the window expires. A retracted value is released immediately, so a join
 // of two tables stores only their current rows.
 func Join[K comparable, A, B, R any](a model.PCollection[model.KV[K, A]], b model.PCollection[model.KV[K, B]], fn func(K, A, B) R, opts ...model.Option) model.PCollection[R] {
-	return coGroup(a, b, joinConfig{kind: "Join", pairs: true}, checkJoin(a, fn == nil), func(k K, as []A, bs []B, emit func(R)) {
+	return coGroup(a, b, joinConfig{kind: "Join", isJoin: true}, checkJoin(a, fn == nil), func(k K, as []A, bs []B, emit func(R)) {
 		for _, x := range as {
 			for _, y := range bs {
 				emit(fn(k, x, y))
@@ -109,7 +109,7 @@ func rejectFinishingTrigger(c model.Input) error {
 //
 // State: every value of both inputs, until the window expires.
 func LeftJoin[K comparable, A, B, R any](a model.PCollection[model.KV[K, A]], b model.PCollection[model.KV[K, B]], fn func(k K, a A, b B, found bool) R, opts ...model.Option) model.PCollection[R] {
-	return coGroup(a, b, joinConfig{kind: "LeftJoin", pairs: true, outer: [2]bool{true, false}}, checkJoin(a, fn == nil), func(k K, as []A, bs []B, emit func(R)) {
+	return coGroup(a, b, joinConfig{kind: "LeftJoin", isJoin: true, outer: [2]bool{true, false}}, checkJoin(a, fn == nil), func(k K, as []A, bs []B, emit func(R)) {
 		for _, x := range as {
 			for _, y := range bs {
 				emit(fn(k, x, y, true))

@@ -75,7 +75,7 @@ func TestJoinsInWindowsWithRandomScripts(t *testing.T) {
 		for _, e := range joined.Elements() {
 			got = append(got, fmt.Sprint(e.Window, " ", e.Value))
 		}
-		wantAlike(rt, "results", got, joinedInLoops(verb, windows, s.came))
+		wantSameUnordered(rt, "results", got, joinedInLoops(verb, windows, s.came))
 	})
 }
 
@@ -111,7 +111,7 @@ func TestJoinsInSeveralPanesWithRandomScripts(t *testing.T) {
 		for text, n := range times {
 			got = append(got, slices.Repeat([]string{text}, n)...)
 		}
-		wantAlike(rt, "results", got, joinedInLoops(verb, strategy.Windows, s.came))
+		wantSameUnordered(rt, "results", got, joinedInLoops(verb, strategy.Windows, s.came))
 	})
 }
 

@@ -122,18 +122,18 @@ func extractValidFor(opts []model.Option) (limit time.Duration, others []model.O
 // watermark jumps past several of them, so a version is never discarded before the waiting elements that need it are
 // joined.
 type asOf[A, B any] struct {
-	waiting state.OrderedList[A]
+	pendingElements state.OrderedList[A]
 	// versions holds the key's versions by timestamp. Only the oldest may precede the history retention.
 	versions state.OrderedList[B]
-	// complete is the time from which the key's version history is complete, that is, no version has been discarded. It
+	// historyCompleteFrom is the time from which the key's version history is complete, that is, no version has been discarded. It
 	// is needed after an upgrade lengthens the history retention. This state is declared only if the job has a history
 	// retention, so it is unset for keys restored from a job that had none.
-	complete state.Value[model.Timestamp]
-	history  time.Duration    // how long a version is kept after its end
-	due      state.EventTimer // fires when the watermark passes the earliest waiting element
-	replaced state.EventTimer // fires when the first version can be discarded
-	valid    time.Duration    // maximum lifetime of a version; 0 means unlimited
-	deletes  bool             // a nil version is a deletion
+	historyCompleteFrom state.Value[model.Timestamp]
+	historyRetention    time.Duration    // how long a version is kept after its end
+	joinTimer           state.EventTimer // fires when the watermark passes the earliest waiting element
+	versionCleanupTimer state.EventTimer // fires when the first version can be discarded
+	maxVersionLifetime  time.Duration    // maximum lifetime of a version; 0 means unlimited
+	nilMeansDeletion    bool             // a nil version is a deletion
 }
 
 func newAsOf[A, B any](valid, history time.Duration) *asOf[A, B] {
@@ -145,12 +145,12 @@ func newAsOf[A, B any](valid, history time.Duration) *asOf[A, B] {
 	}
 }
 
-// Cells lists the join timer, j.due, before the cleanup timer, j.replaced, so that the join timer fires first when both
+// Cells lists the join timer, j.joinTimer, before the cleanup timer, j.versionCleanupTimer, so that the join timer fires first when both
 // are set for the same time.
 func (j *asOf[A, B]) Cells() []state.Cell {
-	cells := []state.Cell{j.waiting, j.versions, j.due, j.replaced}
-	if j.history > 0 {
-		cells = append(cells, j.complete)
+	cells := []state.Cell{j.pendingElements, j.versions, j.joinTimer, j.versionCleanupTimer}
+	if j.historyRetention > 0 {
+		cells = append(cells, j.historyCompleteFrom)
 	}
 	return cells
 }
@@ -158,22 +158,22 @@ func (j *asOf[A, B]) Cells() []state.Cell {
 func (*asOf[A, B]) lateRule() engine.LateRule { return engine.DropsAfterHistory }
 
 func (j *asOf[A, B]) processLeft(s state.Scope, at, watermark model.Timestamp, a A, _ emitJoined[A, B]) bool {
-	if j.isBeforeHistory(s, at, watermark) || at < watermark.Add(-j.history) && j.versionMayBeDiscarded(s, at) {
+	if j.isBeforeHistory(s, at, watermark) || at < watermark.Add(-j.historyRetention) && j.versionMayBeDiscarded(s, at) {
 		return false
 	}
-	if first, ok := j.waiting.Earliest(s); !ok || at < first {
+	if first, ok := j.pendingElements.Earliest(s); !ok || at < first {
 		j.setJoinTimer(s, at) // for a late element, the timer fires at once
 	}
-	j.waiting.Add(s, at, a)
+	j.pendingElements.Add(s, at, a)
 	return true
 }
 
 func (j *asOf[A, B]) processRight(s state.Scope, at, watermark model.Timestamp, b B, _ emitJoined[A, B]) bool {
-	if j.isBeforeHistory(s, at, watermark) || j.versionExpiry(at, b) <= watermark.Add(-j.history) && !j.isDeletion(b) {
+	if j.isBeforeHistory(s, at, watermark) || j.versionExpiry(at, b) <= watermark.Add(-j.historyRetention) && !j.isDeletion(b) {
 		return false
 	}
-	if j.history > 0 && j.versions.Len(s) == 0 {
-		j.complete.Set(s, model.MinTimestamp)
+	if j.historyRetention > 0 && j.versions.Len(s) == 0 {
+		j.historyCompleteFrom.Set(s, model.MinTimestamp)
 	}
 	j.versions.ClearRange(s, at, at+1)
 	j.versions.Add(s, at, b)
@@ -190,30 +190,30 @@ func (j *asOf[A, B]) isBeforeHistory(s state.Scope, at, watermark model.Timestam
 	if !ok || at >= first || first > watermark {
 		return false
 	}
-	if first <= watermark.Add(-j.history) {
+	if first <= watermark.Add(-j.historyRetention) {
 		return true
 	}
-	since, known := j.complete.Lookup(s)
+	since, known := j.historyCompleteFrom.Lookup(s)
 	return !known || at < since
 }
 
-// setJoinTimer sets j.due to fire just after the given timestamp of the earliest waiting element, because a version
+// setJoinTimer sets j.joinTimer to fire just after the given timestamp of the earliest waiting element, because a version
 // with the same timestamp may arrive until the watermark passes that timestamp. Elements at the end of the global
 // window are handled by onInputEnd.
 func (j *asOf[A, B]) setJoinTimer(s state.Scope, first model.Timestamp) {
 	if first < model.GlobalWindow.MaxTimestamp() {
-		j.due.Set(s, first+1)
+		j.joinTimer.Set(s, first+1)
 	}
 }
 
 // versionMayBeDiscarded reports whether a version valid at the given time may have been discarded.
 func (j *asOf[A, B]) versionMayBeDiscarded(s state.Scope, at model.Timestamp) bool {
 	first, ok := j.versions.Earliest(s)
-	return (j.deletes || j.valid > 0) && !(ok && first <= at)
+	return (j.nilMeansDeletion || j.maxVersionLifetime > 0) && !(ok && first <= at)
 }
 
 // isDeletion reports whether b deletes its key.
-func (j *asOf[A, B]) isDeletion(b B) bool { return j.deletes && reflect.ValueOf(b).IsNil() }
+func (j *asOf[A, B]) isDeletion(b B) bool { return j.nilMeansDeletion && reflect.ValueOf(b).IsNil() }
 
 // versionExpiry returns the time at which version b, with timestamp at, expires if no newer version replaces it. A
 // deletion expires immediately.
@@ -221,13 +221,13 @@ func (j *asOf[A, B]) versionExpiry(at model.Timestamp, b B) model.Timestamp {
 	switch {
 	case j.isDeletion(b):
 		return at
-	case j.valid > 0:
-		return at.Add(j.valid)
+	case j.maxVersionLifetime > 0:
+		return at.Add(j.maxVersionLifetime)
 	}
 	return model.MaxTimestamp + 1
 }
 
-// scheduleVersionCleanup sets the cleanup timer, j.replaced, to the time at which the oldest version stops being valid,
+// scheduleVersionCleanup sets the cleanup timer, j.versionCleanupTimer, to the time at which the oldest version stops being valid,
 // plus the history retention.
 func (j *asOf[A, B]) scheduleVersionCleanup(s state.Scope) {
 	ends := model.EndOfGlobalWindow
@@ -239,7 +239,7 @@ func (j *asOf[A, B]) scheduleVersionCleanup(s state.Scope) {
 		}
 		ends = j.versionExpiry(at, b)
 	}
-	setOrClearTimer(j.replaced, s, ends.Add(j.history))
+	setOrClearTimer(j.versionCleanupTimer, s, ends.Add(j.historyRetention))
 }
 
 // removeExpiredVersions removes the versions that are no longer valid at now.
@@ -253,23 +253,23 @@ func (j *asOf[A, B]) removeExpiredVersions(s state.Scope, now model.Timestamp) {
 	kept := j.versions.Len(s)
 	j.versions.ClearRange(s, model.MinTimestamp, before)
 	switch left := j.versions.Len(s); {
-	case j.history == 0 || left == kept:
+	case j.historyRetention == 0 || left == kept:
 	case left == 0:
-		j.complete.Clear(s)
+		j.historyCompleteFrom.Clear(s)
 	default:
-		j.complete.Set(s, now)
+		j.historyCompleteFrom.Set(s, now)
 	}
 }
 
 func (j *asOf[A, B]) onTimer(s state.Scope, timer string, at, watermark model.Timestamp, emit emitJoined[A, B]) {
-	if timer == j.replaced.Name() {
-		j.removeExpiredVersions(s, at.Add(-j.history))
+	if timer == j.versionCleanupTimer.Name() {
+		j.removeExpiredVersions(s, at.Add(-j.historyRetention))
 		j.scheduleVersionCleanup(s)
 		return
 	}
 	// All versions before the watermark have arrived, so one firing can serve the elements of many timestamps.
 	j.joinWaitingBefore(s, max(at, watermark), maxJoinedPerTimer, emit)
-	if first, ok := j.waiting.Earliest(s); ok {
+	if first, ok := j.pendingElements.Earliest(s); ok {
 		j.setJoinTimer(s, first)
 	}
 }
@@ -281,7 +281,7 @@ const maxJoinedPerTimer = 256
 // versionSearchStart returns a time at or shortly before the version that is valid at the given time, so that a
 // lookup does not scan the whole history.
 func (j *asOf[A, B]) versionSearchStart(s state.Scope, at model.Timestamp) model.Timestamp {
-	for span := time.Millisecond; span < j.history/8; span *= 8 {
+	for span := time.Millisecond; span < j.historyRetention/8; span *= 8 {
 		for from := range j.versions.Range(s, at.Add(-span), at+1) {
 			return from
 		}
@@ -296,7 +296,7 @@ func (j *asOf[A, B]) joinWaitingBefore(s state.Scope, before model.Timestamp, li
 	var valid B
 	found := false
 	changes := model.MinTimestamp // the version found last remains valid until this time
-	for at, a := range j.waiting.Range(s, model.MinTimestamp, before) {
+	for at, a := range j.pendingElements.Range(s, model.MinTimestamp, before) {
 		if limit--; limit < 0 && at > last {
 			before = at
 			break
@@ -319,7 +319,7 @@ func (j *asOf[A, B]) joinWaitingBefore(s state.Scope, before model.Timestamp, li
 		}
 		emit(at, a, valid, true, found)
 	}
-	j.waiting.ClearRange(s, model.MinTimestamp, before)
+	j.pendingElements.ClearRange(s, model.MinTimestamp, before)
 }
 
 func (j *asOf[A, B]) onInputEnd(s state.Scope, _ model.Timestamp, emit emitJoined[A, B]) {

@@ -59,7 +59,7 @@ func TestElementsWithinTheHistoryRetentionJoinAsIfOnTime(t *testing.T) {
 		s.End()
 		joined := streamtest.Capture(asOf(sales.Collection(), prices.Collection(), transforms.HistoryRetention(retention*time.Second), transforms.ValidFor(time.Duration(validFor)*time.Second)))
 		streamtest.Run(t, &p)
-		wantAlike(rt, "results", valuesOf(joined), want)
+		wantSameUnordered(rt, "results", valuesOf(joined), want)
 	})
 }
 
@@ -70,7 +70,7 @@ func TestALongerHistoryRetentionDoesNotInventAMissingVersion(t *testing.T) {
 	run := func(stops bool, opts ...model.Option) (results []string, dropped int64, err error) {
 		var p model.Pipeline
 		stop := make(chan struct{})
-		seconds := transforms.Read(&p, source.Source[int](&turns{waits: stops}))
+		seconds := transforms.Read(&p, source.Source[int](&ownerSequenceSource{waits: stops}))
 		prices := transforms.Map(seconds, func(i int) order {
 			if i == owners-1 {
 				close(stop)

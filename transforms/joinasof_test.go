@@ -30,7 +30,7 @@ func salesAndPrices(p *model.Pipeline) (s *streamtest.Script, sales, prices *str
 }
 
 func TestJoinAsOfUsesTheVersionAtEventTime(t *testing.T) {
-	plays(t, func(p *model.Pipeline) model.PCollection[string] {
+	wantPanesAtEachParallelism(t, func(p *model.Pipeline) model.PCollection[string] {
 		s, sales, prices := salesAndPrices(p)
 		sales.Add(30*second, buy("tea", 3))
 		sales.Add(5*second, buy("tea", 1)) // before the first price
@@ -133,7 +133,7 @@ func TestJoinAsOfOfDeletedRows(t *testing.T) {
 	s := streamtest.NewScript(&p)
 	sales, prices := streamtest.Input[order](s, "sales"), streamtest.Input[upsert](s, "prices")
 	prices.Add(10*second, set("tea", 100))
-	prices.Add(20*second, gone("tea"))
+	prices.Add(20*second, deletionOf("tea"))
 	prices.Add(40*second, set("tea", 400))
 	for at := model.Timestamp(15); at <= 45; at += 10 {
 		sales.Add(at*second, buy("tea", int(at)))
@@ -242,14 +242,14 @@ func TestJoinAsOfMatchesALinearSearch(t *testing.T) {
 			}
 			waiting = still
 		})
-		got, gone := played(t, rt, steps, func(a, b orders, late model.Option) model.PCollection[string] {
+		got, gone := runJoinSteps(t, rt, steps, func(a, b orders, late model.Option) model.PCollection[string] {
 			if validFor > endOfSteps {
 				return asOf(a, b, late)
 			}
 			return asOf(a, b, late, transforms.ValidFor(time.Duration(validFor)*time.Second))
 		})
-		wantAlike(rt, "results", got, want)
-		wantAlike(rt, "dropped", gone, dropped)
+		wantSameUnordered(rt, "results", got, want)
+		wantSameUnordered(rt, "dropped", gone, dropped)
 	})
 }
 

@@ -62,9 +62,9 @@ func replay(steps []joinStep, element func(s joinStep, watermark int), passed fu
 	passed(len(steps)+1, endOfSteps)
 }
 
-// played runs the steps through the join that build creates. It returns the join's results, each with its step and
+// runJoinSteps runs the steps through the join that build creates. It returns the join's results, each with its step and
 // timestamp, and the dropped values.
-func played(t *testing.T, rt *rapid.T, steps []joinStep, build func(a, b orders, late model.Option) model.PCollection[string]) (results []string, dropped []int) {
+func runJoinSteps(t *testing.T, rt *rapid.T, steps []joinStep, build func(a, b orders, late model.Option) model.PCollection[string]) (results []string, dropped []int) {
 	var p model.Pipeline
 	s := streamtest.NewScript(&p)
 	inputs := []*streamtest.Stream[order]{streamtest.Input[order](s, "left"), streamtest.Input[order](s, "right")}
@@ -94,8 +94,8 @@ func joinResult(step, at int, what string) string {
 	return fmt.Sprintf("step %d: %s at %d", step, what, at)
 }
 
-// wantAlike checks that two lists are equal, ignoring order.
-func wantAlike[T interface{ ~int | ~string }](rt rapid.TB, what string, got, want []T) {
+// wantSameUnordered checks that two lists are equal, ignoring order.
+func wantSameUnordered[T interface{ ~int | ~string }](rt rapid.TB, what string, got, want []T) {
 	got, want = slices.Sorted(slices.Values(got)), slices.Sorted(slices.Values(want))
 	if !slices.Equal(got, want) {
 		rt.Fatalf("%s\n     %v\nwant %v", what, got, want)

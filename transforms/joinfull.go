@@ -8,7 +8,7 @@ import "github.com/millrace/millrace/model"
 //
 // State: every value of both inputs, until the window expires.
 func FullJoin[K comparable, A, B, R any](a model.PCollection[model.KV[K, A]], b model.PCollection[model.KV[K, B]], fn func(k K, a A, b B, inA, inB bool) R, opts ...model.Option) model.PCollection[R] {
-	return coGroup(a, b, joinConfig{kind: "FullJoin", pairs: true, outer: [2]bool{true, true}}, checkJoin(a, fn == nil), func(k K, as []A, bs []B, emit func(R)) {
+	return coGroup(a, b, joinConfig{kind: "FullJoin", isJoin: true, outer: [2]bool{true, true}}, checkJoin(a, fn == nil), func(k K, as []A, bs []B, emit func(R)) {
 		var noA A
 		var noB B
 		for _, x := range as {

@@ -52,7 +52,7 @@ func TestJoinAsOfKeepsTheVersionsThatMayBeNeeded(t *testing.T) {
 		versions, waiting int
 	}{{0, 5, 2}, {19, 5, 2}, {20, 4, 2}, {25, 4, 2}, {26, 4, 1}, {49, 2, 0}, {50, 1, 0}, {1000, 1, 0}} {
 		k.advance(step.watermark)
-		if v, w := by.versions.Len(k), by.waiting.Len(k); v != step.versions || w != step.waiting {
+		if v, w := by.versions.Len(k), by.pendingElements.Len(k); v != step.versions || w != step.waiting {
 			t.Errorf("at %d: %d versions and %d elements, want %d and %d", step.watermark, v, w, step.versions, step.waiting)
 		}
 	}
@@ -123,7 +123,7 @@ func TestLeftJoinWithinReleasesWhatCannotMatch(t *testing.T) {
 
 func kept[T any](w *intervalJoinSide[T], s state.Scope) int {
 	if w.outer {
-		return w.kept.Len(s) + w.unmatched.Len(s)
+		return w.elements.Len(s) + w.unmatched.Len(s)
 	}
-	return w.kept.Len(s)
+	return w.elements.Len(s)
 }

@@ -94,7 +94,7 @@ func (j *joinWithin[A, B]) processLeft(s state.Scope, at, watermark model.Timest
 	from, to := at.Add(-j.Before), at.Add(j.After)+1
 	j.rights.markMatched(s, from, to)
 	matched := false
-	for t, b := range j.rights.kept.Range(s, from, to) {
+	for t, b := range j.rights.elements.Range(s, from, to) {
 		matched = true
 		emit(max(at, t), a, b, true, true)
 	}
@@ -109,7 +109,7 @@ func (j *joinWithin[A, B]) processRight(s state.Scope, at, watermark model.Times
 	from, to := at.Add(-j.After), at.Add(j.Before)+1
 	j.lefts.markMatched(s, from, to)
 	matched := false
-	for t, a := range j.lefts.kept.Range(s, from, to) {
+	for t, a := range j.lefts.elements.Range(s, from, to) {
 		matched = true
 		emit(max(at, t), a, b, true, true)
 	}
@@ -121,7 +121,7 @@ func (j *joinWithin[A, B]) onTimer(s state.Scope, timer string, at, _ model.Time
 	switch {
 	case state.Expiry(s) < model.EndOfGlobalWindow: // the input has ended: nothing more can match
 		j.onInputEnd(s, at, emit)
-	case timer == j.lefts.done.Name():
+	case timer == j.lefts.cleanupTimer.Name():
 		j.releaseLeftElements(s, at.Add(-j.After), at, emit)
 		j.lefts.resetTimer(s)
 	default:
@@ -135,7 +135,7 @@ func (j *joinWithin[A, B]) onTimer(s state.Scope, timer string, at, _ model.Time
 func (j *joinWithin[A, B]) releaseLeftElements(s state.Scope, before, now model.Timestamp, emit emitJoined[A, B]) {
 	var none B
 	for at, a := range j.lefts.unmatched.Range(s, model.MinTimestamp, before) {
-		emit(j.lefts.unmatchedTime(at, now), a, none, true, false)
+		emit(j.lefts.unmatchedOutputTimestamp(at, now), a, none, true, false)
 	}
 	j.lefts.removeBefore(s, before)
 }
@@ -145,7 +145,7 @@ func (j *joinWithin[A, B]) releaseRightElements(s state.Scope, before, now model
 	if j.rights.outer {
 		var none A
 		for at, b := range j.rights.unmatched.Range(s, model.MinTimestamp, before) {
-			emit(j.rights.unmatchedTime(at, now), none, b, false, true)
+			emit(j.rights.unmatchedOutputTimestamp(at, now), none, b, false, true)
 		}
 	}
 	j.rights.removeBefore(s, before)
@@ -155,6 +155,6 @@ func (j *joinWithin[A, B]) onInputEnd(s state.Scope, at model.Timestamp, emit em
 	const all = model.MaxTimestamp + 1 // timestamps may exceed the end of the global window
 	j.releaseLeftElements(s, all, at, emit)
 	j.releaseRightElements(s, all, at, emit)
-	j.lefts.done.Clear(s)
-	j.rights.done.Clear(s)
+	j.lefts.cleanupTimer.Clear(s)
+	j.rights.cleanupTimer.Clear(s)
 }

@@ -22,7 +22,7 @@ func paidOrNot(k string, a, b int, found bool) string {
 }
 
 func TestLeftJoinWithinWaitsForTheLastMatch(t *testing.T) {
-	plays(t, func(p *model.Pipeline) model.PCollection[string] {
+	wantPanesAtEachParallelism(t, func(p *model.Pipeline) model.PCollection[string] {
 		s, a, b := salesAndPrices(p)
 		b.Add(8*second, buy("ann", 1)) // two seconds before
 		b.Add(8*second-1, buy("ann", 2))
@@ -67,7 +67,7 @@ func bothOrOne(k string, a, b int, inA, inB bool) string {
 }
 
 func TestFullJoinWithinWaitsForTheLastMatchOfEach(t *testing.T) {
-	plays(t, func(p *model.Pipeline) model.PCollection[string] {
+	wantPanesAtEachParallelism(t, func(p *model.Pipeline) model.PCollection[string] {
 		s, a, b := salesAndPrices(p)
 		a.Add(10*second, buy("ann", 100), buy("bob", 200))
 		b.Add(10*second, buy("cid", 1), buy("dan", 2))
@@ -90,7 +90,7 @@ func TestFullJoinWithinWaitsForTheLastMatchOfEach(t *testing.T) {
 // The matching interval excludes the element's own timestamp, so an unmatched result may be due as soon as its element
 // arrives.
 func TestFullJoinWithinOfANegativeDistance(t *testing.T) {
-	plays(t, func(p *model.Pipeline) model.PCollection[string] {
+	wantPanesAtEachParallelism(t, func(p *model.Pipeline) model.PCollection[string] {
 		s, a, b := salesAndPrices(p)
 		s.Watermark(9 * second)
 		b.Add(10*second, buy("ann", 1), buy("bob", 2)) // a match needs a timestamp of at most 8 s, which the watermark has passed
@@ -136,7 +136,7 @@ func TestJoinWithinMatchesANestedLoop(t *testing.T) {
 		after := rapid.IntRange(-before, 10).Draw(rt, "after")
 		verb := rapid.SampledFrom([]string{"JoinWithin", "LeftJoinWithin", "FullJoinWithin"}).Draw(rt, "verb")
 		want, dropped := nestedLoop(steps, before, after, verb != "JoinWithin", verb == "FullJoinWithin")
-		got, gone := played(t, rt, steps, func(a, b orders, late model.Option) model.PCollection[string] {
+		got, gone := runJoinSteps(t, rt, steps, func(a, b orders, late model.Option) model.PCollection[string] {
 			within := transforms.Within{Before: time.Duration(before) * time.Second, After: time.Duration(after) * time.Second}
 			switch verb {
 			case "LeftJoinWithin":
@@ -146,8 +146,8 @@ func TestJoinWithinMatchesANestedLoop(t *testing.T) {
 			}
 			return transforms.JoinWithin(a, b, within, func(k string, a, b int) string { return paidOrNot(k, a, b, true) }, late)
 		})
-		wantAlike(rt, "results", got, want)
-		wantAlike(rt, "dropped", gone, dropped)
+		wantSameUnordered(rt, "results", got, want)
+		wantSameUnordered(rt, "dropped", gone, dropped)
 	})
 }
 

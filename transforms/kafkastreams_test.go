@@ -28,7 +28,7 @@ import (
 //	references join=VERB                   joins two tables by a key that is in the left value, after ">"
 func TestJoinsMatchKafkaStreams(t *testing.T) {
 	datadriven.RunTest(t, "testdata/kafkastreams", func(t *testing.T, d *datadriven.TestData) string {
-		table := parseBeside(t, d.Expected)
+		table := parseComparisonTable(t, d.Expected)
 		for _, tasks := range []int{1, 3} {
 			before := table.ours()
 			table.run(t, d, streamtest.Parallelism(tasks))
@@ -56,8 +56,8 @@ func kTable(c model.PCollection[record]) model.PCollection[record] {
 	}), time.Hour)
 }
 
-// dashed concatenates two values with a dash, as Kafka's test scripts do.
-func dashed(a, b string) string { return orNull(a) + "-" + orNull(b) }
+// joinWithDash concatenates two values with a dash, as Kafka's test scripts do.
+func joinWithDash(a, b string) string { return orNull(a) + "-" + orNull(b) }
 
 func orNull(s string) string {
 	if s == "" {
@@ -81,7 +81,7 @@ func joinAsKafka(t *testing.T, d *datadriven.TestData, left, right model.PCollec
 		joined := joinStreams(verbs[0], transforms.Filter(left, hasValue), transforms.Filter(right, hasValue), transforms.Within{Before: reach, After: reach})
 		return transforms.Map(joined, func(text string) record { return model.KVOf("", text) })
 	case "lookup":
-		found := transforms.JoinAsOf(transforms.Filter(left, hasValue), right, func(_, a, b string, _ bool) record { return model.KVOf(b, dashed(a, b)) })
+		found := transforms.JoinAsOf(transforms.Filter(left, hasValue), right, func(_, a, b string, _ bool) record { return model.KVOf(b, joinWithDash(a, b)) })
 		if verbs[0] == "JoinAsOf+Filter" {
 			found = transforms.Filter(found, func(r record) bool { return r.Key != "" })
 		}
@@ -111,29 +111,29 @@ func joinAsKafka(t *testing.T, d *datadriven.TestData, left, right model.PCollec
 }
 
 func joinStreams(verb string, l, r model.PCollection[record], within transforms.Within) model.PCollection[string] {
-	inner := func(_, a, b string) string { return dashed(a, b) }
+	inner := func(_, a, b string) string { return joinWithDash(a, b) }
 	switch verb {
 	case "JoinWithin":
 		return transforms.JoinWithin(l, r, within, inner)
 	case "itself":
 		return transforms.JoinWithin(l, l, within, inner)
 	case "twice":
-		pairs := transforms.JoinWithin(l, r, within, func(k, a, b string) record { return model.KVOf(k, dashed(a, b)) })
+		pairs := transforms.JoinWithin(l, r, within, func(k, a, b string) record { return model.KVOf(k, joinWithDash(a, b)) })
 		return transforms.JoinWithin(pairs, r, within, inner)
 	case "LeftJoinWithin":
-		return transforms.LeftJoinWithin(l, r, within, func(_, a, b string, _ bool) string { return dashed(a, b) })
+		return transforms.LeftJoinWithin(l, r, within, func(_, a, b string, _ bool) string { return joinWithDash(a, b) })
 	}
-	return transforms.FullJoinWithin(l, r, within, func(_, a, b string, _, _ bool) string { return dashed(a, b) })
+	return transforms.FullJoinWithin(l, r, within, func(_, a, b string, _, _ bool) string { return joinWithDash(a, b) })
 }
 
 func joinTables(verb string, l, r model.PCollection[record]) model.PCollection[record] {
 	switch verb {
 	case "Join":
-		return transforms.Join(l, r, func(k, a, b string) record { return model.KVOf(k, dashed(a, b)) })
+		return transforms.Join(l, r, func(k, a, b string) record { return model.KVOf(k, joinWithDash(a, b)) })
 	case "LeftJoin":
-		return transforms.LeftJoin(l, r, func(k, a, b string, _ bool) record { return model.KVOf(k, dashed(a, b)) })
+		return transforms.LeftJoin(l, r, func(k, a, b string, _ bool) record { return model.KVOf(k, joinWithDash(a, b)) })
 	}
-	return transforms.FullJoin(l, r, func(k, a, b string, _, _ bool) record { return model.KVOf(k, dashed(a, b)) })
+	return transforms.FullJoin(l, r, func(k, a, b string, _, _ bool) record { return model.KVOf(k, joinWithDash(a, b)) })
 }
 
 // joinReferences joins each left row with the right row that its value refers to.
@@ -143,9 +143,9 @@ func joinReferences(verb string, l, r model.PCollection[record]) model.PCollecti
 		return to
 	}
 	if verb == "JoinByForeignKey" {
-		return transforms.JoinByForeignKey(l, r, reference, func(_, a, b string) string { return dashed(a, b) })
+		return transforms.JoinByForeignKey(l, r, reference, func(_, a, b string) string { return joinWithDash(a, b) })
 	}
-	return transforms.LeftJoinByForeignKey(l, r, reference, func(_, a, b string, _ bool) string { return dashed(a, b) })
+	return transforms.LeftJoinByForeignKey(l, r, reference, func(_, a, b string, _ bool) string { return joinWithDash(a, b) })
 }
 
 func durationArg(t *testing.T, d *datadriven.TestData, name string) time.Duration {
@@ -160,21 +160,21 @@ func durationArg(t *testing.T, d *datadriven.TestData, name string) time.Duratio
 	return v
 }
 
-// A besideTable holds a script and its results in Kafka Streams and in Millrace, side by side.
-type besideTable struct {
+// A comparisonTable holds a script and its results in Kafka Streams and in Millrace, side by side.
+type comparisonTable struct {
 	head []string
-	rows []besideRow
+	rows []comparisonRow
 }
 
-// A besideRow represents a record on one of the inputs, or the end of both inputs.
-type besideRow struct {
+// A comparisonRow represents a record on one of the inputs, or the end of both inputs.
+type comparisonRow struct {
 	cells []string // the parsed columns; the last two hold Millrace's result and why it differs
 	at    int      // in milliseconds; -1 at the end
 	out   []record
 }
 
-func parseBeside(t *testing.T, text string) *besideTable {
-	table := &besideTable{}
+func parseComparisonTable(t *testing.T, text string) *comparisonTable {
+	table := &comparisonTable{}
 	for i, line := range strings.Split(strings.TrimSpace(text), "\n") {
 		cells := strings.Split(line, "|")
 		for i := range cells {
@@ -191,13 +191,13 @@ func parseBeside(t *testing.T, text string) *besideTable {
 		if err != nil {
 			at = -1
 		}
-		table.rows = append(table.rows, besideRow{cells: cells, at: at})
+		table.rows = append(table.rows, comparisonRow{cells: cells, at: at})
 	}
 	return table
 }
 
 // run runs the script and fills in its results.
-func (b *besideTable) run(t *testing.T, d *datadriven.TestData, how streamtest.Option) {
+func (b *comparisonTable) run(t *testing.T, d *datadriven.TestData, how streamtest.Option) {
 	var p model.Pipeline
 	s := streamtest.NewScript(&p)
 	inputs := []*streamtest.Stream[record]{streamtest.Input[record](s, "left"), streamtest.Input[record](s, "right")}
@@ -256,13 +256,13 @@ func recordOf(cell string) record {
 }
 
 // rowOf returns the row that contains the left value of result.
-func (b *besideTable) rowOf(result string) *besideRow {
+func (b *comparisonTable) rowOf(result string) *comparisonRow {
 	left, _, _ := strings.Cut(result, "-")
-	return &b.rows[slices.IndexFunc(b.rows, func(r besideRow) bool { return r.cells[1] == left })]
+	return &b.rows[slices.IndexFunc(b.rows, func(r comparisonRow) bool { return r.cells[1] == left })]
 }
 
 // results returns the results of the row, in an order that does not depend on the parallelism.
-func (r *besideRow) results() (texts []string) {
+func (r *comparisonRow) results() (texts []string) {
 	for _, result := range r.out {
 		texts = append(texts, result.Value)
 	}
@@ -271,22 +271,22 @@ func (r *besideRow) results() (texts []string) {
 }
 
 // told appends the timestamp to a result, unless it equals the row's timestamp.
-func (r *besideRow) told(result string, at int) string {
+func (r *comparisonRow) told(result string, at int) string {
 	if at == r.at {
 		return result
 	}
 	return fmt.Sprintf("%s@%d", result, at)
 }
 
-// listed formats a list of results, or only their number if the list is long.
-func listed(results []string) string {
+// formatResultList formats a list of results, or only their number if the list is long.
+func formatResultList(results []string) string {
 	if len(results) > 6 {
 		return fmt.Sprintf("%d pairs", len(results))
 	}
 	return strings.Join(results, ", ")
 }
 
-func (b *besideTable) ours() string {
+func (b *comparisonTable) ours() string {
 	var s strings.Builder
 	for _, r := range b.rows {
 		fmt.Fprintf(&s, "%s: %s\n", r.cells[0], strings.Join(r.results(), ", "))
@@ -296,7 +296,7 @@ func (b *besideTable) ours() string {
 
 // check verifies that a row gives a reason if and only if its results differ. "..." in a Kafka Streams column means
 // that Kafka's test checks the results of this record and the next one together.
-func (b *besideTable) check(t *testing.T, pos string) {
+func (b *comparisonTable) check(t *testing.T, pos string) {
 	n := len(b.head)
 	differs := make([]bool, len(b.rows))
 	for column := 3; column < n-2; column++ {
@@ -322,7 +322,7 @@ func (b *besideTable) check(t *testing.T, pos string) {
 }
 
 // stamped returns a result with its timestamp.
-func (r *besideRow) stamped(result string) string {
+func (r *comparisonRow) stamped(result string) string {
 	if strings.Contains(result, "@") {
 		return result
 	}
@@ -331,9 +331,9 @@ func (r *besideRow) stamped(result string) string {
 
 // agrees reports whether the Millrace results equal those in the table cell, ignoring order. It ignores duplicates in
 // the cell, because Kafka Streams emits some table changes twice.
-func (r *besideRow) agrees(cell string, ours []string) bool {
+func (r *comparisonRow) agrees(cell string, ours []string) bool {
 	if strings.HasSuffix(cell, " pairs") {
-		return cell == listed(ours)
+		return cell == formatResultList(ours)
 	}
 	var theirs []string
 	for result := range strings.SplitSeq(cell, ", ") {
@@ -346,11 +346,11 @@ func (r *besideRow) agrees(cell string, ours []string) bool {
 	return slices.Equal(slices.Compact(theirs), ours)
 }
 
-func (b *besideTable) String() string {
+func (b *comparisonTable) String() string {
 	lines := [][]string{b.head}
 	for _, r := range b.rows {
 		cells := slices.Clone(r.cells)
-		cells[len(cells)-2] = listed(r.results())
+		cells[len(cells)-2] = formatResultList(r.results())
 		lines = append(lines, cells)
 	}
 	widths := make([]int, len(b.head))

@@ -16,9 +16,9 @@ import (
 // late, and emit at any timestamp at which one of its timers holds the watermark. All tasks share one instance.
 type keyedTransform[K comparable, V, U any] interface {
 	Cells() []state.Cell
-	// calls returns the callbacks of one task. The callbacks emit their results by calling the next function, and discard
+	// callbacks returns the callbacks of one task. The callbacks emit their results by calling the next function, and discard
 	// late elements by calling the drop function.
-	calls(op *engine.Op, s state.Scope, next engine.Emit[U], drop func(at model.Timestamp, kv model.KV[K, V])) engine.KeyedCalls[K, V]
+	callbacks(op *engine.Op, s state.Scope, next engine.Emit[U], drop func(at model.Timestamp, kv model.KV[K, V])) engine.KeyedCalls[K, V]
 }
 
 // addKeyed adds a keyedTransform. The definition d supplies its kind, options, output windowing and any construction
@@ -36,7 +36,7 @@ func addKeyed[K comparable, V, U any](c model.PCollection[model.KV[K, V]], impl 
 		Hash:   hash,
 		Layout: layout,
 		Calls: func(op *engine.Op, outs [][]any, s binding.Scope) engine.KeyedCalls[K, V] {
-			return impl.calls(op, s, engine.Tee[U](outs[0]), lateElementDropper[K, V](op, outs))
+			return impl.callbacks(op, s, engine.Tee[U](outs[0]), lateElementDropper[K, V](op, outs))
 		},
 	})
 	return model.Add1[U](c.Pipeline(), d)

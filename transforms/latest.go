@@ -78,8 +78,8 @@ func (latest[V]) Merge(a, b stamped[V]) stamped[V] {
 
 // encodingComparer compares values of a type by their encodings. All tasks share it.
 type encodingComparer struct {
-	encode  *coder.Untyped
-	scratch sync.Pool // of *[2][]byte
+	valueCoder *coder.Untyped
+	scratch    sync.Pool // of *[2][]byte
 }
 
 func newEncodingComparer(encode *coder.Untyped) *encodingComparer {
@@ -92,7 +92,7 @@ func (e *encodingComparer) equal(a, b any) bool {
 	defer e.scratch.Put(s)
 	for i, v := range [2]any{a, b} {
 		var err error
-		if s[i], err = e.encode.Append(s[i][:0], v); err != nil {
+		if s[i], err = e.valueCoder.Append(s[i][:0], v); err != nil {
 			panic(err)
 		}
 	}

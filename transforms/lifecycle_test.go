@@ -15,21 +15,21 @@ import (
 	"github.com/millrace/millrace/transforms"
 )
 
-// A diary records the method calls on all instances of a DoFn, in order.
-type diary struct {
+// A doFnCallLog records the method calls on all instances of a DoFn, in order.
+type doFnCallLog struct {
 	mu      sync.Mutex
 	entries []string
 	made    int
 }
 
-func (d *diary) note(who, what string) {
+func (d *doFnCallLog) note(who, what string) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.entries = append(d.entries, who+" "+what)
 }
 
 // lives returns one string per instance that lists its calls. The strings are sorted.
-func (d *diary) lives() []string {
+func (d *doFnCallLog) lives() []string {
 	byWho := map[string][]string{}
 	for _, e := range d.entries {
 		who, what, _ := strings.Cut(e, " ")
@@ -43,14 +43,14 @@ func (d *diary) lives() []string {
 	return out
 }
 
-// A diarist is a DoFn that forwards its elements and logs its method calls. It returns the configured errors.
-type diarist struct {
-	diary             *diary
+// A callLoggingDoFn is a DoFn that forwards its elements and logs its method calls. It returns the configured errors.
+type callLoggingDoFn struct {
+	diary             *doFnCallLog
 	name              string
 	failOpen, failAny error
 }
 
-func (d *diarist) Instance() transforms.DoFn[int, int] {
+func (d *callLoggingDoFn) Instance() transforms.DoFn[int, int] {
 	d.diary.mu.Lock()
 	defer d.diary.mu.Unlock()
 	d.diary.made++
@@ -59,23 +59,23 @@ func (d *diarist) Instance() transforms.DoFn[int, int] {
 	return &i
 }
 
-func (d *diarist) Open(context.Context) error {
+func (d *callLoggingDoFn) Open(context.Context) error {
 	d.diary.note(d.name, "open")
 	return d.failOpen
 }
 
-func (d *diarist) Process(_ context.Context, e model.Element[int], out transforms.Output[int]) error {
+func (d *callLoggingDoFn) Process(_ context.Context, e model.Element[int], out transforms.Output[int]) error {
 	d.diary.note(d.name, "process")
 	out.Emit(e.Value)
 	return d.failAny
 }
 
-func (d *diarist) Flush(context.Context) error {
+func (d *callLoggingDoFn) Flush(context.Context) error {
 	d.diary.note(d.name, "flush")
 	return nil
 }
 
-func (d *diarist) Close() error {
+func (d *callLoggingDoFn) Close() error {
 	d.diary.note(d.name, "close")
 	return nil
 }
@@ -91,8 +91,8 @@ func run(p *model.Pipeline, parallelism int) error {
 
 func TestEveryTaskHasAnInstanceThatLivesFromOpenToClose(t *testing.T) {
 	var p model.Pipeline
-	d := &diary{}
-	transforms.ParDo(hundred(&p), &diarist{diary: d})
+	d := &doFnCallLog{}
+	transforms.ParDo(hundred(&p), &callLoggingDoFn{diary: d})
 	if err := run(&p, 3); err != nil {
 		t.Fatal(err)
 	}
@@ -113,8 +113,8 @@ func TestEveryTaskHasAnInstanceThatLivesFromOpenToClose(t *testing.T) {
 
 func TestDownstreamTransformsWorkDuringFlush(t *testing.T) {
 	var p model.Pipeline
-	d := &diary{}
-	transforms.ParDo(transforms.ParDo(transforms.Create(&p, 1), &diarist{diary: d, name: "up"}), &diarist{diary: d, name: "down"})
+	d := &doFnCallLog{}
+	transforms.ParDo(transforms.ParDo(transforms.Create(&p, 1), &callLoggingDoFn{diary: d, name: "up"}), &callLoggingDoFn{diary: d, name: "down"})
 	if err := run(&p, 1); err != nil {
 		t.Fatal(err)
 	}
@@ -128,8 +128,8 @@ func TestDownstreamTransformsWorkDuringFlush(t *testing.T) {
 
 func TestFailedRunClosesButDoesNotFlush(t *testing.T) {
 	var p model.Pipeline
-	d := &diary{}
-	transforms.ParDo(transforms.Create(&p, 1), &diarist{diary: d, failAny: errBroken})
+	d := &doFnCallLog{}
+	transforms.ParDo(transforms.Create(&p, 1), &callLoggingDoFn{diary: d, failAny: errBroken})
 	if err := run(&p, 1); !errors.Is(err, errBroken) {
 		t.Fatalf("got %v", err)
 	}
@@ -140,9 +140,9 @@ func TestFailedRunClosesButDoesNotFlush(t *testing.T) {
 
 func TestUnopenedDoFnIsNotClosed(t *testing.T) {
 	var p model.Pipeline
-	d := &diary{}
-	opened := transforms.ParDo(transforms.Create(&p, 1), &diarist{diary: d})
-	transforms.ParDo(transforms.Reshuffle(opened), &diarist{diary: d, failOpen: errBroken})
+	d := &doFnCallLog{}
+	opened := transforms.ParDo(transforms.Create(&p, 1), &callLoggingDoFn{diary: d})
+	transforms.ParDo(transforms.Reshuffle(opened), &callLoggingDoFn{diary: d, failOpen: errBroken})
 	if err := run(&p, 1); !errors.Is(err, errBroken) {
 		t.Fatalf("got %v", err)
 	}

@@ -41,8 +41,8 @@ func LimitRate[T any](c model.PCollection[T], n int, per time.Duration, opts ...
 		d.Err = fmt.Errorf("input has retractions (its Panes are model.Retracting: %v, set at %v), which throttling would separate from their replacements; move LimitRate upstream of that aggregation, or insert transforms.Changes", from.Strategy, from.Site)
 	}
 	d.Detail = fmt.Sprintf("%d per %v", n, per)
-	turns := &rateLimiter{every: max(1, per/time.Duration(n))}
-	calls := Calls{AtOnce: int(max(1, min(time.Second/10/turns.every, 1000)))}
+	turns := &rateLimiter{interval: max(1, per/time.Duration(n))}
+	calls := Calls{AtOnce: int(max(1, min(time.Second/10/turns.interval, 1000)))}
 	d.Spec = singleOutputFusedSpec[T, T](func(op *engine.Op, next engine.Emit[T]) engine.Emit[T] {
 		return newAsync(op, calls, 1, asyncFunction[T, T]{op: op, rateLimited: true, fn: func(ctx context.Context, in []T) ([]T, error) { return in, turns.wait(ctx) }, next: next})
 	})
@@ -51,24 +51,24 @@ func LimitRate[T any](c model.PCollection[T], n int, per time.Duration, opts ...
 
 // A rateLimiter admits one caller per interval. All tasks share it.
 type rateLimiter struct {
-	every time.Duration
-	mu    sync.Mutex
-	next  time.Time // when the next caller may pass
+	interval       time.Duration
+	mu             sync.Mutex
+	nextPermitTime time.Time // when the next caller may pass
 }
 
 // wait blocks until the caller is admitted, or returns an error if ctx is done first.
 func (t *rateLimiter) wait(ctx context.Context) error {
-	every := t.every
+	every := t.interval
 	if share := quota.ShareFromContext(ctx); share != nil {
 		every = time.Duration(float64(every) / share.Fraction())
 	}
 	t.mu.Lock()
 	now := time.Now()
-	at := t.next
+	at := t.nextPermitTime
 	if at.Before(now) {
 		at = now
 	}
-	t.next = at.Add(every)
+	t.nextPermitTime = at.Add(every)
 	t.mu.Unlock()
 	if !at.After(now) {
 		return nil
@@ -80,7 +80,7 @@ func (t *rateLimiter) wait(ctx context.Context) error {
 		return nil
 	case <-ctx.Done():
 		t.mu.Lock()
-		t.next = t.next.Add(-every) // cancel the reservation, so that a restarted job does not wait for it
+		t.nextPermitTime = t.nextPermitTime.Add(-every) // cancel the reservation, so that a restarted job does not wait for it
 		t.mu.Unlock()
 		return errors.Join(errors.New("job ended while an element was waiting for the rate limit"), context.Cause(ctx))
 	}

@@ -60,17 +60,17 @@ type open struct {
 	dry func()
 }
 
-type openReader struct {
+type neverEndingReader struct {
 	source.Reader[int64]
 	dry func()
 }
 
 func (o open) Open(ctx context.Context, s source.Split) (source.Reader[int64], error) {
 	r, err := o.Sequence.Open(ctx, s)
-	return openReader{r, o.dry}, err
+	return neverEndingReader{r, o.dry}, err
 }
 
-func (r openReader) Read(ctx context.Context, limit int, emit func(*int64, model.Timestamp)) (source.Status, error) {
+func (r neverEndingReader) Read(ctx context.Context, limit int, emit func(*int64, model.Timestamp)) (source.Status, error) {
 	status, err := r.Reader.Read(ctx, limit, emit)
 	if status.Done {
 		r.dry()

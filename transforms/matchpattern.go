@@ -136,17 +136,17 @@ func MatchPattern[K comparable, V, R any](c model.PCollection[model.KV[K, V]], p
 	_, err := coderForType(reflect.TypeFor[V](), "value")
 	steps := &patternSteps{within: pattern.Within, overlapping: pattern.Overlapping}
 	impl := &matchPattern[K, V, R]{
-		steps:    steps,
-		fn:       fn,
-		compare:  pattern.Ties,
-		waiting:  state.NewOrderedList[V]("waiting"),
-		kept:     state.NewOrderedList[V]("kept"),
-		progress: state.NewValue[patternState]("progress"),
-		due:      state.NewEventTimer("due"),
+		steps:          steps,
+		fn:             fn,
+		compare:        pattern.Ties,
+		pendingValues:  state.NewOrderedList[V]("waiting"),
+		retainedValues: state.NewOrderedList[V]("kept"),
+		matcherState:   state.NewValue[patternState]("progress"),
+		timer:          state.NewEventTimer("due"),
 	}
 	for _, s := range pattern.Steps {
 		steps.add(s.Name, s.Min, s.Max, s.Next, s.Not)
-		impl.where = append(impl.where, s.Where)
+		impl.predicates = append(impl.predicates, s.Where)
 	}
 	return addKeyed(c, impl, model.Definition{
 		Kind:      "MatchPattern",

@@ -36,15 +36,15 @@ type plainPattern struct {
 
 type plainValue struct{ at, v int }
 
-// A plainTaken is a matched value and the step that matched it.
-type plainTaken struct{ value, step int }
+// A matchedValue is a matched value and the step that matched it.
+type matchedValue struct{ value, step int }
 
 // matches returns all matches, each as a list of values and their steps.
-func (p *plainPattern) matches() (found [][]plainTaken) {
+func (p *plainPattern) matches() (found [][]matchedValue) {
 	for i := 0; i < len(p.values); i++ {
-		var best []plainTaken
-		p.each(i, nil, func(m []plainTaken) {
-			if p.valid(m) && (best == nil || slices.CompareFunc(m, best, func(a, b plainTaken) int { return cmp.Compare(a.step, b.step) }) < 0) {
+		var best []matchedValue
+		p.each(i, nil, func(m []matchedValue) {
+			if p.valid(m) && (best == nil || slices.CompareFunc(m, best, func(a, b matchedValue) int { return cmp.Compare(a.step, b.step) }) < 0) {
 				best = slices.Clone(m)
 			}
 		})
@@ -61,7 +61,7 @@ func (p *plainPattern) matches() (found [][]plainTaken) {
 
 // each calls try with every candidate match that extends m with values from index i onward, assigned to steps in
 // non-decreasing order.
-func (p *plainPattern) each(i int, m []plainTaken, try func([]plainTaken)) {
+func (p *plainPattern) each(i int, m []matchedValue, try func([]matchedValue)) {
 	if len(m) > 0 {
 		try(m)
 	}
@@ -72,7 +72,7 @@ func (p *plainPattern) each(i int, m []plainTaken, try func([]plainTaken)) {
 		}
 		for step := from; step < len(p.steps); step++ {
 			if !p.steps[step].not {
-				p.each(i+1, append(m[:len(m):len(m)], plainTaken{i, step}), try)
+				p.each(i+1, append(m[:len(m):len(m)], matchedValue{i, step}), try)
 			}
 		}
 		if len(m) == 0 { // a match must begin at the initial value of i
@@ -82,7 +82,7 @@ func (p *plainPattern) each(i int, m []plainTaken, try func([]plainTaken)) {
 }
 
 // valid reports whether m is a match: each value may follow the previous ones, and no eligible value is skipped.
-func (p *plainPattern) valid(m []plainTaken) bool {
+func (p *plainPattern) valid(m []matchedValue) bool {
 	for i, taken := range m {
 		if !p.follows(m[:i], taken.value, taken.step) {
 			return false
@@ -103,7 +103,7 @@ func (p *plainPattern) valid(m []plainTaken) bool {
 }
 
 // follows reports whether the step can match the value after the partial match m, if all values in between are skipped.
-func (p *plainPattern) follows(m []plainTaken, value, step int) bool {
+func (p *plainPattern) follows(m []matchedValue, value, step int) bool {
 	s := p.steps[step]
 	if s.not || !p.fits(m, value, step) {
 		return false
@@ -118,7 +118,7 @@ func (p *plainPattern) follows(m []plainTaken, value, step int) bool {
 
 // reaches reports whether the step, or the end of the pattern, can follow the partial match m if all values before the
 // given one are skipped.
-func (p *plainPattern) reaches(m []plainTaken, step, value int) bool {
+func (p *plainPattern) reaches(m []matchedValue, step, value int) bool {
 	last, count := -1, 0
 	if len(m) > 0 {
 		last = m[len(m)-1].step
@@ -156,7 +156,7 @@ func (p *plainPattern) reaches(m []plainTaken, step, value int) bool {
 	return true
 }
 
-func (p *plainPattern) fits(m []plainTaken, value, step int) bool {
+func (p *plainPattern) fits(m []matchedValue, value, step int) bool {
 	s, v := p.steps[step], p.values[value].v
 	first := 0
 	for _, t := range m {
@@ -217,8 +217,8 @@ func TestMatchPatternMatchesExhaustiveSearch(t *testing.T) {
 		var times [2]map[string]int // the same values are fed twice, in different orders
 		for i := range times {
 			var p model.Pipeline
-			found := transforms.MatchPattern(playedInAnyOrder(rt, &p, came), plain.pattern(ties), func(key string, m transforms.Match[int]) string {
-				return key + toldMatch(len(plain.steps), m.All)
+			found := transforms.MatchPattern(shuffledStream(rt, &p, came), plain.pattern(ties), func(key string, m transforms.Match[int]) string {
+				return key + formatMatch(len(plain.steps), m.All)
 			})
 			all := streamtest.Capture(found)
 			each := transforms.Window(found, model.WindowingStrategy{Windows: windowing.Fixed{Size: time.Second}})
@@ -230,7 +230,7 @@ func TestMatchPatternMatchesExhaustiveSearch(t *testing.T) {
 				got = append(got, e.Value)
 				times[i][fmt.Sprint(e.Timestamp/second, e.Value)]++
 			}
-			wantAlike(rt, fmt.Sprintf("matches of %+v in %v", plain.steps, came), got, want)
+			wantSameUnordered(rt, fmt.Sprintf("matches of %+v in %v", plain.steps, came), got, want)
 			inTime := 0
 			for _, e := range counted.Elements() {
 				inTime += int(e.Value)
@@ -255,7 +255,7 @@ func (p *plainPattern) all(came map[string][]plainValue, ties func(a, b int) int
 			return cmp.Or(cmp.Compare(a.at, b.at), ties(a.v, b.v))
 		})
 		for _, m := range p.matches() {
-			want = append(want, key+toldPlain(p, m))
+			want = append(want, key+formatReferenceMatch(p, m))
 		}
 	}
 	return want
@@ -273,9 +273,9 @@ func drawValues(rt *rapid.T) map[string][]plainValue {
 	return came
 }
 
-// playedInAnyOrder returns a stream of the values in random order, with watermarks that make none of them late. Values
+// shuffledStream returns a stream of the values in random order, with watermarks that make none of them late. Values
 // with the same key and timestamp keep their relative order.
-func playedInAnyOrder(rt *rapid.T, p *model.Pipeline, came map[string][]plainValue) model.PCollection[order] {
+func shuffledStream(rt *rapid.T, p *model.Pipeline, came map[string][]plainValue) model.PCollection[order] {
 	type timed struct {
 		at int
 		kv order
@@ -303,8 +303,8 @@ func playedInAnyOrder(rt *rapid.T, p *model.Pipeline, came map[string][]plainVal
 	return s.End()
 }
 
-// toldMatch formats the values matched by each step, with their timestamps.
-func toldMatch(steps int, all func(step string) iter.Seq2[model.Timestamp, int]) (out string) {
+// formatMatch formats the values matched by each step, with their timestamps.
+func formatMatch(steps int, all func(step string) iter.Seq2[model.Timestamp, int]) (out string) {
 	for step := range steps {
 		out += fmt.Sprintf(" %d:", step)
 		for at, v := range all(fmt.Sprint(step)) {
@@ -314,8 +314,8 @@ func toldMatch(steps int, all func(step string) iter.Seq2[model.Timestamp, int])
 	return out
 }
 
-func toldPlain(p *plainPattern, m []plainTaken) string {
-	return toldMatch(len(p.steps), func(step string) iter.Seq2[model.Timestamp, int] {
+func formatReferenceMatch(p *plainPattern, m []matchedValue) string {
+	return formatMatch(len(p.steps), func(step string) iter.Seq2[model.Timestamp, int] {
 		return func(yield func(model.Timestamp, int) bool) {
 			for _, t := range m {
 				if v := p.values[t.value]; fmt.Sprint(t.step) == step && !yield(model.Timestamp(v.at)*second, v.v) {

@@ -110,13 +110,13 @@ func letter(name string) step {
 	return step{Name: name, Where: func(v string, _ letters) bool { return strings.HasPrefix(v, name) }}
 }
 
-func right(s step) step                  { s.Next = true; return s }
+func immediatelyNext(s step) step        { s.Next = true; return s }
 func not(s step) step                    { s.Not = true; return s }
 func times(s step, least, most int) step { s.Min, s.Max = least, most; return s }
 func renamed(s step, name string) step   { s.Name = name; return s }
 
-// taken returns a function that formats the values of a match.
-func taken(steps []step) func(string, letters) string {
+// matchValuesFormatter returns a function that formats the values of a match.
+func matchValuesFormatter(steps []step) func(string, letters) string {
 	return func(_ string, m letters) string {
 		var out []string
 		for _, s := range steps {
@@ -140,7 +140,7 @@ func TestWhatMatches(t *testing.T) {
 		want        []string
 	}{
 		{"others are skipped", steps(a, b), false, "a x b", []string{"3: a b"}},
-		{"the very next", steps(a, right(b)), false, "a x b a b", []string{"5: a b"}},
+		{"the very next", steps(a, immediatelyNext(b)), false, "a x b a b", []string{"5: a b"}},
 		{"the first that fits is taken", steps(a, b), false, "a b1 b2", []string{"2: a b1"}},
 		{"nothing that fits is shared", steps(a, b), false, "a1 a2 b", []string{"3: a1 b"}},
 		{"everything may be shared", steps(a, b), true, "a1 a2 b", []string{"3: a1 b", "3: a2 b"}},
@@ -152,8 +152,8 @@ func TestWhatMatches(t *testing.T) {
 		{"exactly two", steps(times(a, 2, 0)), false, "a1 a2 a3 a4 a5", []string{"2: a1 a2", "4: a3 a4"}},
 		{"exactly two, shared", steps(times(a, 2, 0)), true, "a1 a2 a3", []string{"2: a1 a2", "3: a2 a3"}},
 		{"as many as there are", steps(a, times(b, 1, transforms.Unlimited)), false, "a b1 x b2", []string{"11: a b1 b2"}},
-		{"without a pause", steps(a, right(times(b, 1, transforms.Unlimited))), false, "a b1 b2 x b3", []string{"4: a b1 b2"}},
-		{"the second try", steps(a, right(renamed(a, "b")), right(renamed(b, "c"))), false, "a1 a2 a3 b", []string{"4: a2 a3 b"}},
+		{"without a pause", steps(a, immediatelyNext(times(b, 1, transforms.Unlimited))), false, "a b1 b2 x b3", []string{"4: a b1 b2"}},
+		{"the second try", steps(a, immediatelyNext(renamed(a, "b")), immediatelyNext(renamed(b, "c"))), false, "a1 a2 a3 b", []string{"4: a2 a3 b"}},
 		{"too late", steps(a, b), false, "a x x x x x x x x x x b", nil},
 		{"just in time", steps(a, b), false, "a x x x x x x x x x b", []string{"11: a b"}},
 	} {
@@ -164,7 +164,7 @@ func TestWhatMatches(t *testing.T) {
 				s.Add(model.Timestamp(i+1)*second, model.KVOf("key", v))
 			}
 			pattern := transforms.Pattern[string]{Steps: tt.steps, Within: 10 * time.Second, Overlapping: tt.overlapping}
-			found := streamtest.Capture(transforms.MatchPattern(s.End(), pattern, taken(tt.steps)))
+			found := streamtest.Capture(transforms.MatchPattern(s.End(), pattern, matchValuesFormatter(tt.steps)))
 			streamtest.Run(t, &p)
 			var got []string
 			for _, e := range found.Elements() {
@@ -179,7 +179,7 @@ func TestWhatMatches(t *testing.T) {
 
 // A match is emitted only once the watermark guarantees that it is final.
 func TestMatchesAreEmittedOnceCertain(t *testing.T) {
-	plays(t, func(p *model.Pipeline) model.PCollection[string] {
+	wantPanesAtEachParallelism(t, func(p *model.Pipeline) model.PCollection[string] {
 		s := streamtest.NewStream[model.KV[string, string]](p).
 			Add(10*second, model.KVOf("k", "a1"), model.KVOf("l", "a2")).
 			Watermark(15*second).

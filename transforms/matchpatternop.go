@@ -13,52 +13,52 @@ import (
 // matchPattern is the keyedTransform of MatchPattern. It feeds the values of a key to a patternMatcher in timestamp
 // order as the watermark passes them. The matcher sees only their sequence numbers.
 type matchPattern[K comparable, V, R any] struct {
-	steps    *patternSteps
-	where    []func(V, Match[V]) bool
-	fn       func(K, Match[V]) R
-	compare  func(a, b V) int
-	waiting  state.OrderedList[V] // values ahead of the watermark
-	kept     state.OrderedList[V] // values the watermark has passed, indexed by sequence number
-	progress state.Value[patternState]
-	// due is a timer that fires when the watermark passes the earliest waiting value's timestamp or the oldest partial
+	steps          *patternSteps
+	predicates     []func(V, Match[V]) bool
+	fn             func(K, Match[V]) R
+	compare        func(a, b V) int
+	pendingValues  state.OrderedList[V] // values ahead of the watermark
+	retainedValues state.OrderedList[V] // values the watermark has passed, indexed by sequence number
+	matcherState   state.Value[patternState]
+	// timer is a timer that fires when the watermark passes the earliest waiting value's timestamp or the oldest partial
 	// match's deadline, whichever is earlier. It holds the output watermark at that time.
-	due state.EventTimer
+	timer state.EventTimer
 }
 
 func (v *matchPattern[K, V, R]) Cells() []state.Cell {
-	return []state.Cell{v.waiting, v.kept, v.progress, v.due}
+	return []state.Cell{v.pendingValues, v.retainedValues, v.matcherState, v.timer}
 }
 
 // patternValues resolves sequence numbers to values during a call.
 type patternValues[V any] struct {
-	steps *patternSteps
-	scope state.Scope
-	kept  state.OrderedList[V]
-	state patternState
-	// The passed field holds the values that the watermark has just passed, and the first field is the sequence number of
+	steps          *patternSteps
+	scope          state.Scope
+	retainedValues state.OrderedList[V]
+	state          patternState
+	// The readyValues field holds the values that the watermark has just passed, and the first field is the sequence number of
 	// passed[0].
-	passed []V
-	first  int64
+	readyValues              []V
+	firstReadySequenceNumber int64
 }
 
 func (p *patternValues[V]) valueAt(n int64) (v V) {
-	if n >= p.first {
-		return p.passed[n-p.first]
+	if n >= p.firstReadySequenceNumber {
+		return p.readyValues[n-p.firstReadySequenceNumber]
 	}
-	for _, v = range p.kept.Range(p.scope, model.Timestamp(n), model.Timestamp(n+1)) {
+	for _, v = range p.retainedValues.Range(p.scope, model.Timestamp(n), model.Timestamp(n+1)) {
 		break
 	}
 	return v
 }
 
-func (v *matchPattern[K, V, R]) calls(op *engine.Op, s state.Scope, next engine.Emit[R], drop func(model.Timestamp, model.KV[K, V])) engine.KeyedCalls[K, V] {
-	values := &patternValues[V]{steps: v.steps, scope: s, kept: v.kept}
+func (v *matchPattern[K, V, R]) callbacks(op *engine.Op, s state.Scope, next engine.Emit[R], drop func(model.Timestamp, model.KV[K, V])) engine.KeyedCalls[K, V] {
+	values := &patternValues[V]{steps: v.steps, scope: s, retainedValues: v.retainedValues}
 	meta := model.Meta{Window: model.GlobalWindow, Pane: model.NoPane}
 	var row model.KV[K, V] // input of the user function, for error messages
 	var out R
 	matcher := &patternMatcher{patternSteps: v.steps}
-	matcher.accepts = func(step int, n int64, p *patternPath) bool {
-		where := v.where[step]
+	matcher.matchesStep = func(step int, n int64, p *patternPath) bool {
+		where := v.predicates[step]
 		if where == nil {
 			return true
 		}
@@ -66,7 +66,7 @@ func (v *matchPattern[K, V, R]) calls(op *engine.Op, s state.Scope, next engine.
 		op.Enter(&meta, &row)
 		return where(row.Value, Match[V]{meta.Timestamp, values, p})
 	}
-	matcher.found = func(at model.Timestamp, p *patternPath) {
+	matcher.onMatch = func(at model.Timestamp, p *patternPath) {
 		meta.Timestamp, row.Value = at, values.valueAt(p.endSequenceNumber()-1)
 		op.Enter(&meta, &row)
 		out = v.fn(row.Key, Match[V]{at, values, p})
@@ -78,10 +78,10 @@ func (v *matchPattern[K, V, R]) calls(op *engine.Op, s state.Scope, next engine.
 				drop(m.Timestamp, model.KV[K, V]{Key: e.Key, Value: e.Value})
 				return nil
 			}
-			first, waits := v.waiting.Earliest(s)
-			v.waiting.Add(s, m.Timestamp, e.Value)
+			first, waits := v.pendingValues.Earliest(s)
+			v.pendingValues.Add(s, m.Timestamp, e.Value)
 			if !waits || m.Timestamp < first {
-				v.steps.setTimer(s, v.progress, v.due, m.Timestamp)
+				v.steps.setTimer(s, v.matcherState, v.timer, m.Timestamp)
 			}
 			return requireEventTime(m.Timestamp, "a pattern")
 		},
@@ -89,10 +89,10 @@ func (v *matchPattern[K, V, R]) calls(op *engine.Op, s state.Scope, next engine.
 			row.Key = engine.FiringKey[K](f)
 			for at, more := m.Timestamp, true; more; {
 				v.feedReadyValues(values, at, matcher)
-				first, waits := v.waiting.Earliest(s)
+				first, waits := v.pendingValues.Earliest(s)
 				at, more = v.steps.nextWakeup(&values.state, first, waits)
 				if more && !inputEnded(s) {
-					setTimerWithHold(s, v.due, at)
+					setTimerWithHold(s, v.timer, at)
 					break
 				}
 			}
@@ -104,30 +104,30 @@ func (v *matchPattern[K, V, R]) calls(op *engine.Op, s state.Scope, next engine.
 // feedReadyValues feeds the values with timestamp at, which the watermark has passed, to the matcher.
 func (v *matchPattern[K, V, R]) feedReadyValues(values *patternValues[V], at model.Timestamp, matcher *patternMatcher) {
 	s := values.scope
-	values.passed = values.passed[:0]
-	for _, value := range v.waiting.Range(s, at, at+1) {
-		values.passed = append(values.passed, value)
+	values.readyValues = values.readyValues[:0]
+	for _, value := range v.pendingValues.Range(s, at, at+1) {
+		values.readyValues = append(values.readyValues, value)
 	}
-	v.waiting.ClearRange(s, at, at+1)
-	if v.compare != nil && len(values.passed) > 1 {
-		v.sortTies(values.passed)
+	v.pendingValues.ClearRange(s, at, at+1)
+	if v.compare != nil && len(values.readyValues) > 1 {
+		v.sortTies(values.readyValues)
 	}
 
 	// The matcher modifies this state in place. That is safe because any checkpoint in progress has already taken its
 	// snapshot of the state.
-	values.state = v.progress.Get(s)
+	values.state = v.matcherState.Get(s)
 	before := values.state.First
-	values.first = values.state.nextSequenceNumber()
-	matcher.processValues(&values.state, len(values.passed), at)
+	values.firstReadySequenceNumber = values.state.nextSequenceNumber()
+	matcher.processValues(&values.state, len(values.readyValues), at)
 	after := values.state.First
 	if after > before {
-		v.kept.ClearRange(s, model.Timestamp(before), model.Timestamp(after))
+		v.retainedValues.ClearRange(s, model.Timestamp(before), model.Timestamp(after))
 	}
-	for n := max(after, values.first); n < values.state.nextSequenceNumber(); n++ {
-		v.kept.Add(s, model.Timestamp(n), values.valueAt(n))
+	for n := max(after, values.firstReadySequenceNumber); n < values.state.nextSequenceNumber(); n++ {
+		v.retainedValues.Add(s, model.Timestamp(n), values.valueAt(n))
 	}
-	clear(values.passed)
-	matcher.saveState(s, v.progress, &values.state)
+	clear(values.readyValues)
+	matcher.saveState(s, v.matcherState, &values.state)
 }
 
 // sortTies orders values with equal timestamps by Ties. Ties are rare, so it uses package sort to avoid generic
@@ -143,7 +143,7 @@ func (m *patternMatcher) saveState(s state.Scope, progress state.Value[patternSt
 		*st = patternState{}
 		return
 	}
-	if m.borrowed {
+	if m.stateAliasesTimes {
 		st.Times = slices.Clone(st.Times)
 	}
 	progress.Set(s, *st)
@@ -154,10 +154,10 @@ func (m *patternMatcher) saveState(s state.Scope, progress state.Value[patternSt
 // timer unconditionally.
 func (p *patternSteps) setTimer(s state.Scope, progress state.Value[patternState], due state.EventTimer, at model.Timestamp) {
 	if st, some := progress.Lookup(s); some {
-		if st.Pattern == p.id && p.deadline(&st) <= at {
+		if st.Pattern == p.fingerprint && p.deadline(&st) <= at {
 			return
 		}
-		if st.Pattern != p.id && st.Pattern != 0 { // invalidate the state, so that a rollback to the old pattern does not reuse it
+		if st.Pattern != p.fingerprint && st.Pattern != 0 { // invalidate the state, so that a rollback to the old pattern does not reuse it
 			st.Pattern = 0
 			progress.Set(s, st)
 		}

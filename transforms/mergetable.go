@@ -30,7 +30,7 @@ func MergeTable[K comparable, V any](c model.PCollection[model.KV[K, *V]], laten
 	}
 	late, opts := model.PartLate(opts)
 	inCompositeScope(c, "UpsertTable", opts, func() {
-		rows := Window(c, tableWindows)
+		rows := Window(c, tableWindowing)
 		table := upsertTable[K, V]{lateness, newEncodingComparer(encode), state.NewValue[tableRow[*V]]("row"), state.NewEventTimer("forgets")}
 		out = addKeyed(rows, mergeTable[K, V]{table, merge}, model.Definition{Kind: "Rows", Windowing: windowingAfterGrouping(rows), Traits: rowTraits, Options: late})
 	})
@@ -43,8 +43,8 @@ type mergeTable[K comparable, V any] struct {
 	merge func(stored, update *V)
 }
 
-func (t mergeTable[K, V]) calls(op *engine.Op, s state.Scope, next engine.Emit[model.KV[K, V]], drop func(model.Timestamp, model.KV[K, *V])) engine.KeyedCalls[K, *V] {
-	calls := t.upsertTable.calls(op, s, next, drop)
+func (t mergeTable[K, V]) callbacks(op *engine.Op, s state.Scope, next engine.Emit[model.KV[K, V]], drop func(model.Timestamp, model.KV[K, *V])) engine.KeyedCalls[K, *V] {
+	calls := t.upsertTable.callbacks(op, s, next, drop)
 	upsert := calls.Process
 	var merged engine.KeyedElement[K, *V]
 	calls.Process = func(m *model.Meta, e *engine.KeyedElement[K, *V]) error {

@@ -25,13 +25,13 @@ import (
 // c is not a changelog of keyed rows.
 func prepareForMirroringSink(c model.Input, edge rowAdapter, s any, opts []model.Option) (last *model.Node) {
 	sharded, ok := s.(sink.Sharded)
-	return addRemainingRowEmitter(c, edge, remainingRowConfig{oneTask: ok && sharded.Shards() == 1}, opts)
+	return addRemainingRowEmitter(c, edge, remainingRowConfig{routeToSingleTask: ok && sharded.Shards() == 1}, opts)
 }
 
 // remainingRowConfig configures [addRemainingRowEmitter].
 type remainingRowConfig struct {
-	oneTask   bool // route all keys to one task, to preserve the order across keys
-	perWindow bool // rows of different windows are independent, as in the output of Changes
+	routeToSingleTask bool // route all keys to one task, to preserve the order across keys
+	perWindow         bool // rows of different windows are independent, as in the output of Changes
 }
 
 // remainingRowSpec is the spec of the last transform that [Changes] adds for a rekeyed table, which re-emits a key's
@@ -39,7 +39,7 @@ type remainingRowConfig struct {
 // Such a sink re-emits remaining rows itself, and may need the changes in order across keys.
 type remainingRowSpec struct {
 	rowFusedSpec
-	plain *model.Node
+	unmodifiedChangelog *model.Node
 }
 
 // addRemainingRowEmitter adds the transforms that re-emit a key's remaining row after each deletion in the changelog c, and
@@ -61,8 +61,8 @@ func addRemainingRowEmitter(c model.Input, edge rowAdapter, config remainingRowC
 			if len(last.Outputs[0].Consumers) == 0 { // only mirroring sinks read the changelog
 				return func(*model.Meta, any) {}
 			}
-			log := &changeEncoder{op: op, encode: encode, key: key, perWindow: config.perWindow, next: next}
-			if config.oneTask {
+			log := &changeEncoder{op: op, rowCoder: encode, key: key, perWindow: config.perWindow, next: next}
+			if config.routeToSingleTask {
 				hash, _ := hashOf[string]()
 				log.router = &singleTaskRouter{hash: hash}
 			}
@@ -70,7 +70,7 @@ func addRemainingRowEmitter(c model.Input, edge rowAdapter, config remainingRowC
 		})
 		w := preservedWindowing(c)
 		impl := remainingRowEmitter{newLatestRowSelector(w, encode), state.NewMap[string, moreRows]("more"), config.perWindow}
-		declareEncodedRows(impl.more, encode)
+		declareEncodedRows(impl.overflowRows, encode)
 		rows := addKeyed(changes, impl, model.Definition{Kind: "Rows", Windowing: w})
 		last = addRowDecodingTransform(rows, edge, model.Traits{KeepsAll: true, OneRow: !config.perWindow}, func(c *loggedChange, to any) error { return c.decode(encode, to.(untypedChange)) })
 		if last != nil && config.perWindow {
@@ -83,16 +83,16 @@ func addRemainingRowEmitter(c model.Input, edge rowAdapter, config remainingRowC
 // A singleTaskRouter routes all keys to one task. It prefixes each key with a number chosen so that the prefixed key
 // hashes to key group 0.
 type singleTaskRouter struct {
-	hash func(*string) uint64
-	with []byte
+	hash        func(*string) uint64
+	prefixedKey []byte
 }
 
 func (g *singleTaskRouter) key(key []byte) string {
 	for n := uint64(0); ; n++ {
-		g.with = append(binary.AppendUvarint(g.with[:0], n), key...)
-		k := unsafe.String(&g.with[0], len(g.with)) // avoid a copy, because the loop tries about a hundred prefixes per key
+		g.prefixedKey = append(binary.AppendUvarint(g.prefixedKey[:0], n), key...)
+		k := unsafe.String(&g.prefixedKey[0], len(g.prefixedKey)) // avoid a copy, because the loop tries about a hundred prefixes per key
 		if backend.KeyGroup(g.hash(&k), backend.DefaultKeyGroups) == 0 {
-			return string(g.with)
+			return string(g.prefixedKey)
 		}
 	}
 }
@@ -131,7 +131,7 @@ func (c *loggedChange) decode(row *coder.Untyped, to untypedChange) error {
 // A changeEncoder encodes each [Change] of a changelog as a loggedChange, keyed by the encoded key of its row.
 type changeEncoder struct {
 	op        *engine.Op
-	encode    *coder.Untyped
+	rowCoder  *coder.Untyped
 	key       appendKeyFunc
 	perWindow bool              // the window is part of the key
 	router    *singleTaskRouter // nil if the keys are distributed across all tasks
@@ -152,7 +152,7 @@ func (l *changeEncoder) encodeChange(m *model.Meta, v any) {
 			continue
 		}
 		*side.to = writtenRow{Some: true, At: m.Timestamp, Said: m.Timestamp, Window: m.Window, Pane: m.Pane}
-		if side.to.Row, err = l.encode.Append(nil, side.v); err == nil {
+		if side.to.Row, err = l.rowCoder.Append(nil, side.v); err == nil {
 			l.scratch, err = l.key(l.scratch[:0], side.v)
 		}
 	}
@@ -177,10 +177,10 @@ func (l *changeEncoder) encodeChange(m *model.Meta, v any) {
 // remainingRowEmitter is the keyedTransform that forwards changes and, after a deletion, re-emits the key's remaining row.
 //
 // Invariant: if a key has any rows, at least one is in the ordered list, r.rows, rather than in the overflow map,
-// r.more.
+// r.overflowRows.
 type remainingRowEmitter struct {
 	latestRowSelector
-	more state.Map[string, moreRows] // overflow rows: those beyond maxOrderedRows, keyed by their encoding
+	overflowRows state.Map[string, moreRows] // overflow rows: those beyond maxOrderedRows, keyed by their encoding
 	// perWindow is set if all rows of a key have the same window. If it is not set, only rows in the global window may be
 	// moved to the overflow map.
 	perWindow bool
@@ -197,9 +197,11 @@ type moreRows struct {
 // primary key.
 const maxOrderedRows = 16
 
-func (r remainingRowEmitter) Cells() []state.Cell { return append(r.latestRowSelector.Cells(), r.more) }
+func (r remainingRowEmitter) Cells() []state.Cell {
+	return append(r.latestRowSelector.Cells(), r.overflowRows)
+}
 
-func (r remainingRowEmitter) calls(op *engine.Op, s state.Scope, next engine.Emit[loggedChange], _ func(model.Timestamp, model.KV[string, loggedChange])) engine.KeyedCalls[string, loggedChange] {
+func (r remainingRowEmitter) callbacks(op *engine.Op, s state.Scope, next engine.Emit[loggedChange], _ func(model.Timestamp, model.KV[string, loggedChange])) engine.KeyedCalls[string, loggedChange] {
 	forget := r.expiryCallback(s)
 	var replaced model.Meta
 	return engine.KeyedCalls[string, loggedChange]{
@@ -223,7 +225,7 @@ func (r remainingRowEmitter) calls(op *engine.Op, s state.Scope, next engine.Emi
 		OnTimer: func(m *model.Meta, f *engine.KeyedFiring) error {
 			err := forget(m, f)
 			if r.perWindow && len(r.rows.Get(s)) == 0 {
-				r.more.Clear(s)
+				r.overflowRows.Clear(s)
 			}
 			return err
 		},
@@ -271,8 +273,8 @@ func (r remainingRowEmitter) findReplacedRow(s state.Scope, rows []writtenRow, o
 		return i
 	}
 	all := slices.Clip(rows)
-	if r.more.Len(s) <= maxSearchedRows {
-		for k, m := range r.more.All(s) {
+	if r.overflowRows.Len(s) <= maxSearchedRows {
+		for k, m := range r.overflowRows.All(s) {
 			m.Last.Row = []byte(k)
 			all = append(all, m.Last)
 		}
@@ -291,28 +293,28 @@ func (r remainingRowEmitter) findReplacedRow(s state.Scope, rows []writtenRow, o
 func (r remainingRowEmitter) putOverflowRow(s state.Scope, row writtenRow) {
 	k := string(row.Row)
 	row.Row = nil
-	r.more.Put(s, k, moreRows{r.more.Get(s, k).N + 1, row})
+	r.overflowRows.Put(s, k, moreRows{r.overflowRows.Get(s, k).N + 1, row})
 }
 
 // removeOverflowRow removes an overflow row, and reports whether it existed.
 func (r remainingRowEmitter) removeOverflowRow(s state.Scope, row *writtenRow) bool {
 	k := string(row.Row)
-	m, ok := r.more.Lookup(s, k)
+	m, ok := r.overflowRows.Lookup(s, k)
 	switch {
 	case !ok || row.Window != m.Last.Window:
 		return false
 	case m.N > 1:
 		m.N--
-		r.more.Put(s, k, m)
+		r.overflowRows.Put(s, k, m)
 	default:
-		r.more.Remove(s, k)
+		r.overflowRows.Remove(s, k)
 	}
 	return true
 }
 
 // popOverflowRows removes up to maxOrderedRows overflow rows and returns them in timestamp order.
 func (r remainingRowEmitter) popOverflowRows(s state.Scope) (rows []writtenRow) {
-	for k, m := range r.more.All(s) {
+	for k, m := range r.overflowRows.All(s) {
 		if len(rows) == maxOrderedRows {
 			break
 		}

@@ -29,8 +29,8 @@ func words(d *datadriven.TestData) string {
 	return strings.Join(out, " ")
 }
 
-// relative replaces line numbers with their offsets from the first line of the build function.
-func relative(told string, build func(*model.Pipeline)) string {
+// relativizeLineNumbers replaces line numbers with their offsets from the first line of the build function.
+func relativizeLineNumbers(told string, build func(*model.Pipeline)) string {
 	file, first := runtime.FuncForPC(reflect.ValueOf(build).Pointer()).FileLine(reflect.ValueOf(build).Pointer())
 	file = file[strings.LastIndexByte(file, '/')+1:]
 	return userLine.ReplaceAllStringFunc(told, func(site string) string {

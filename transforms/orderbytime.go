@@ -31,16 +31,16 @@ func OrderByTime[K comparable, V any](c model.PCollection[model.KV[K, V]], ties 
 
 // orderByTime is the KeyedDoFn of OrderByTime.
 type orderByTime[K comparable, V any] struct {
-	ties    func(a, b V) int
-	waiting state.OrderedList[V]
-	passed  state.EventTimer // fires when the watermark passes the earliest buffered value
+	compareTies   func(a, b V) int
+	pendingValues state.OrderedList[V]
+	releaseTimer  state.EventTimer // fires when the watermark passes the earliest buffered value
 }
 
-func (o orderByTime[K, V]) Cells() []state.Cell { return []state.Cell{o.waiting, o.passed} }
+func (o orderByTime[K, V]) Cells() []state.Cell { return []state.Cell{o.pendingValues, o.releaseTimer} }
 
 func (o orderByTime[K, V]) Process(_ context.Context, e *Keyed[K, V], _ Output[model.KV[K, V]]) error {
-	first, waits := o.waiting.Earliest(e)
-	o.waiting.Add(e, e.Timestamp, e.Value)
+	first, waits := o.pendingValues.Earliest(e)
+	o.pendingValues.Add(e, e.Timestamp, e.Value)
 	if !waits || e.Timestamp < first {
 		o.resetTimer(e, e.Window, e.Timestamp)
 	}
@@ -51,19 +51,19 @@ func (o orderByTime[K, V]) Process(_ context.Context, e *Keyed[K, V], _ Output[m
 func (o orderByTime[K, V]) resetTimer(s state.Scope, w model.Window, at model.Timestamp) {
 	switch {
 	case at+1 < state.Expiry(s):
-		o.passed.SetWithOutput(s, at+1, at)
+		o.releaseTimer.SetWithOutput(s, at+1, at)
 	case w == model.GlobalWindow: // the input has ended, so no other value has this timestamp
-		o.passed.SetWithOutput(s, at, at)
+		o.releaseTimer.SetWithOutput(s, at, at)
 	default: // the value is at the window's last instant, so OnWindowExpiration emits it
-		o.passed.Clear(s)
+		o.releaseTimer.Clear(s)
 	}
 }
 
 func (o orderByTime[K, V]) OnTimer(_ context.Context, f *Firing[K], out Output[model.KV[K, V]]) error {
-	if at, ok := o.waiting.Earliest(f); ok {
+	if at, ok := o.pendingValues.Earliest(f); ok {
 		o.emit(f, at, out)
 	}
-	if next, ok := o.waiting.Earliest(f); ok {
+	if next, ok := o.pendingValues.Earliest(f); ok {
 		o.resetTimer(f, f.Window, next)
 	}
 	return nil
@@ -71,7 +71,7 @@ func (o orderByTime[K, V]) OnTimer(_ context.Context, f *Firing[K], out Output[m
 
 func (o orderByTime[K, V]) OnWindowExpiration(_ context.Context, f *Firing[K], out Output[model.KV[K, V]]) error {
 	for {
-		at, ok := o.waiting.Earliest(f)
+		at, ok := o.pendingValues.Earliest(f)
 		if !ok {
 			return nil
 		}
@@ -82,12 +82,12 @@ func (o orderByTime[K, V]) OnWindowExpiration(_ context.Context, f *Firing[K], o
 // emit emits and removes the values with timestamp at.
 func (o orderByTime[K, V]) emit(f *Firing[K], at model.Timestamp, out Output[model.KV[K, V]]) {
 	values := make([]V, 0, 4) // small enough to be allocated on the stack
-	for _, v := range o.waiting.Range(f, at, at+1) {
+	for _, v := range o.pendingValues.Range(f, at, at+1) {
 		values = append(values, v)
 	}
-	o.waiting.ClearRange(f, at, at+1)
-	if o.ties != nil {
-		slices.SortStableFunc(values, o.ties)
+	o.pendingValues.ClearRange(f, at, at+1)
+	if o.compareTies != nil {
+		slices.SortStableFunc(values, o.compareTies)
 	}
 	for _, v := range values {
 		out.EmitAt(at, model.KV[K, V]{Key: f.Key, Value: v})

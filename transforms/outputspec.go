@@ -9,10 +9,10 @@ import (
 // An outputTransformMarker marks the spec of a transform that passes elements out of the pipeline. A dry run replaces
 // such a transform with one that only records its input. The dry run builds the replacement by reflection, which avoids
 // a generic instantiation for each element type.
-type outputTransformMarker struct{ emit reflect.Type }
+type outputTransformMarker struct{ emitType reflect.Type }
 
 // EmitType returns the type engine.Emit[T] of the transform's input.
-func (o outputTransformMarker) EmitType() reflect.Type { return o.emit }
+func (o outputTransformMarker) EmitType() reflect.Type { return o.emitType }
 
 // A writeSpec is the spec of [Write].
 type writeSpec struct {

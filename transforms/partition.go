@@ -39,7 +39,7 @@ func Partition[T any](c model.PCollection[T], n int, part func(T) int, opts ...m
 	return out
 }
 
-type partition[T any] struct{ part func(T) int }
+type partition[T any] struct{ partitionFn func(T) int }
 
 // Fuse returns a task's function that routes each element to its output. It implements engine.FusedSpec.
 func (s partition[T]) Fuse(op *engine.Op, outs [][]any) any {
@@ -49,7 +49,7 @@ func (s partition[T]) Fuse(op *engine.Op, outs [][]any) any {
 	}
 	return engine.Emit[T](func(m *model.Meta, v *T) {
 		op.Enter(m, v)
-		i := s.part(*v)
+		i := s.partitionFn(*v)
 		if i < 0 || i >= len(nexts) {
 			op.Fail(m, *v, fmt.Errorf("the function returned %d, and there are %d parts, numbered from 0", i, len(nexts)))
 			return

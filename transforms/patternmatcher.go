@@ -15,16 +15,16 @@ import (
 // may have to process again.
 type patternMatcher struct {
 	*patternSteps
-	// accepts calls the user's predicate for a step on the value with sequence number n; p is the partial match so far.
-	accepts func(step int, n int64, p *patternPath) bool
-	// found receives a match that became final at the given time.
-	found func(at model.Timestamp, p *patternPath)
+	// matchesStep calls the user's predicate for a step on the value with sequence number n; p is the partial match so far.
+	matchesStep func(step int, n int64, p *patternPath) bool
+	// onMatch receives a match that became final at the given time.
+	onMatch func(at model.Timestamp, p *patternPath)
 
 	// Scratch buffers.
-	open, notSteps, matchingSteps []int // step indexes
-	paths                         []patternPath
-	times                         []model.Timestamp
-	borrowed                      bool // patternState.Times aliases the times buffer, and must be copied before it is stored
+	candidateSteps, negatedSteps, matchingSteps []int // step indexes
+	paths                                       []patternPath
+	times                                       []model.Timestamp
+	stateAliasesTimes                           bool // patternState.Times aliases the times buffer, and must be copied before it is stored
 }
 
 // emptyPath is the path of a partial match before its first value.
@@ -33,16 +33,16 @@ var emptyPath = patternPath{Step: -1}
 // processValues processes n new values with timestamp at, and reports the matches that are final once the watermark
 // passes at.
 func (m *patternMatcher) processValues(s *patternState, n int, at model.Timestamp) {
-	if m.borrowed = len(s.Runs) == 0; m.borrowed {
+	if m.stateAliasesTimes = len(s.Runs) == 0; m.stateAliasesTimes {
 		s.Times = m.times[:0]
 	}
-	if s.Pattern != m.id { // an upgrade changed the pattern
-		s.Pattern, s.Fed, s.Runs = m.id, s.First, nil
+	if s.Pattern != m.fingerprint { // an upgrade changed the pattern
+		s.Pattern, s.Fed, s.Runs = m.fingerprint, s.First, nil
 	}
 	for range n {
 		s.Times = append(s.Times, at)
 	}
-	if m.borrowed {
+	if m.stateAliasesTimes {
 		m.times = s.Times
 	}
 	for {
@@ -113,8 +113,8 @@ func (m *patternMatcher) appendSuccessors(p *patternPath, n int64) {
 	}
 	m.findCandidateSteps(p)
 	m.matchingSteps = m.matchingSteps[:0]
-	for _, step := range m.open {
-		if m.accepts(step, n, p) {
+	for _, step := range m.candidateSteps {
+		if m.matchesStep(step, n, p) {
 			m.matchingSteps = append(m.matchingSteps, step)
 		}
 	}
@@ -139,8 +139,8 @@ func (m *patternMatcher) skipValue(p *patternPath, n int64) {
 	}
 	after := *p
 	after.Skipped = true
-	for _, step := range m.notSteps {
-		if m.accepts(step, n, p) {
+	for _, step := range m.negatedSteps {
+		if m.matchesStep(step, n, p) {
 			after.Barred = step
 			break
 		}
@@ -151,23 +151,23 @@ func (m *patternMatcher) skipValue(p *patternPath, n int64) {
 // keepPathIfViable adds path p to m.paths, unless p can never become a complete match.
 func (m *patternMatcher) keepPathIfViable(p patternPath) {
 	complete := m.findCandidateSteps(&p)
-	if len(m.open) == 0 {
+	if len(m.candidateSteps) == 0 {
 		if !complete {
 			return
 		}
-		p.Whole = len(m.notSteps) == 0
+		p.Whole = len(m.negatedSteps) == 0
 	}
 	m.paths = append(m.paths, p)
 }
 
-// findCandidateSteps sets m.open to the steps that may match the next value of p, and m.nots to the Not steps that a
+// findCandidateSteps sets m.candidateSteps to the steps that may match the next value of p, and m.nots to the Not steps that a
 // skipped value must not satisfy. It reports whether p is already a valid match.
 func (m *patternMatcher) findCandidateSteps(p *patternPath) (complete bool) {
-	m.open, m.notSteps = m.open[:0], m.notSteps[:0]
+	m.candidateSteps, m.negatedSteps = m.candidateSteps[:0], m.negatedSteps[:0]
 	if p.Step >= 0 {
 		s := &m.steps[p.Step]
-		if p.Count < s.max && !(s.next && p.Skipped) {
-			m.open = append(m.open, p.Step)
+		if p.Count < s.max && !(s.strictContiguity && p.Skipped) {
+			m.candidateSteps = append(m.candidateSteps, p.Step)
 		}
 		if p.Count < s.min {
 			return false
@@ -175,15 +175,15 @@ func (m *patternMatcher) findCandidateSteps(p *patternPath) (complete bool) {
 	}
 	for i := p.Step + 1; i < len(m.steps); i++ {
 		s := &m.steps[i]
-		if s.not {
+		if s.negated {
 			if p.Barred == i {
 				return false
 			}
-			m.notSteps = append(m.notSteps, i)
+			m.negatedSteps = append(m.negatedSteps, i)
 			continue
 		}
-		if !(s.next && p.Skipped) {
-			m.open = append(m.open, i)
+		if !(s.strictContiguity && p.Skipped) {
+			m.candidateSteps = append(m.candidateSteps, i)
 		}
 		if s.min > 0 {
 			return false
@@ -203,7 +203,7 @@ func (m *patternMatcher) finishDecidedMatches(s *patternState, until, now model.
 			continue
 		}
 		if match != nil {
-			m.found(now, match)
+			m.onMatch(now, match)
 		}
 		if m.overlapping {
 			continue

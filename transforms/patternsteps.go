@@ -15,20 +15,20 @@ type patternSteps struct {
 	steps       []patternStep
 	within      time.Duration
 	overlapping bool
-	id          uint64
+	fingerprint uint64
 }
 
 // A patternStep is a [Step] in which unset Min and Max fields have been replaced by their defaults.
 type patternStep struct {
-	name      string
-	min, max  int
-	next, not bool
-	err       error
+	name                      string
+	min, max                  int
+	strictContiguity, negated bool
+	err                       error
 }
 
 // add validates a step and appends it to the pattern.
 func (p *patternSteps) add(name string, minCount, maxCount int, next, not bool) {
-	s := patternStep{name: name, min: minCount, max: maxCount, next: next, not: not}
+	s := patternStep{name: name, min: minCount, max: maxCount, strictContiguity: next, negated: not}
 	switch {
 	case minCount < 0 || maxCount < 0 || maxCount > 0 && maxCount < minCount:
 		s.err = fmt.Errorf("step %q has Min: %d and Max: %d; neither may be negative, and Max must not be below Min", name, minCount, maxCount)
@@ -59,10 +59,10 @@ func (p *patternSteps) check() error {
 		errs = append(errs, errors.New("the pattern has no Steps; add at least one"))
 	}
 	for _, s := range p.steps {
-		fmt.Fprintf(h, "%q %d %d %t %t", s.name, s.min, s.max, s.next, s.not)
+		fmt.Fprintf(h, "%q %d %d %t %t", s.name, s.min, s.max, s.strictContiguity, s.negated)
 		errs = append(errs, s.err)
 	}
-	p.id = h.Sum64()
+	p.fingerprint = h.Sum64()
 	return errors.Join(errs...)
 }
 

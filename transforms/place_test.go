@@ -33,8 +33,8 @@ var (
 	sessions = windowing.Sessions{Gap: time.Minute}
 )
 
-// placed formats each element of c with its timestamp, window and pane.
-func placed[T any](c model.PCollection[T]) model.PCollection[string] {
+// formatWithMetadata formats each element of c with its timestamp, window and pane.
+func formatWithMetadata[T any](c model.PCollection[T]) model.PCollection[string] {
 	return transforms.Do(c, func(_ context.Context, e model.Element[T], out transforms.Output[string]) error {
 		out.Emit(fmt.Sprintf("%v at %d in %s, %v", e.Value, e.Timestamp/second, seconds(e.Window), e.Pane))
 		return nil
@@ -54,8 +54,8 @@ func passOn[T any](_ context.Context, e model.Element[T], out transforms.Output[
 	return nil
 }
 
-// gathered groups c by key and formats each key with its sorted values.
-func gathered(c model.PCollection[model.KV[string, int]]) model.PCollection[string] {
+// groupAndFormat groups c by key and formats each key with its sorted values.
+func groupAndFormat(c model.PCollection[model.KV[string, int]]) model.PCollection[string] {
 	return transforms.Map(transforms.GroupByKey(c), inOrder)
 }
 
@@ -74,13 +74,13 @@ func of(key string, values ...int) []model.KV[string, int] {
 func TestElementOfASourceIsInTheGlobalWindowAndOfNoPane(t *testing.T) {
 	var p model.Pipeline
 	numbers := streamtest.NewStream[int](&p).Add(10*second, 1).End()
-	streamtest.Collect(t, placed(numbers)).Want(t, "1 at 10 in global, unknown #0 last")
+	streamtest.Collect(t, formatWithMetadata(numbers)).Want(t, "1 at 10 in global, unknown #0 last")
 }
 
 func TestDoSeesTheWindowThatFollowsFromTheTimestamp(t *testing.T) {
 	var p model.Pipeline
 	numbers := streamtest.NewStream[int](&p).Add(10*second, 1).Add(70*second, 2).End()
-	streamtest.Collect(t, placed(windowed(numbers, minutes))).Want(t,
+	streamtest.Collect(t, formatWithMetadata(windowed(numbers, minutes))).Want(t,
 		"1 at 10 in 0-60, unknown #0 last",
 		"2 at 70 in 60-120, unknown #0 last")
 }
@@ -88,7 +88,7 @@ func TestDoSeesTheWindowThatFollowsFromTheTimestamp(t *testing.T) {
 func TestDoProcessesAnElementOnceInEachOfItsWindows(t *testing.T) {
 	var p model.Pipeline
 	numbers := streamtest.NewStream[int](&p).Add(40*second, 1).End()
-	streamtest.Collect(t, placed(windowed(numbers, sliding))).Want(t,
+	streamtest.Collect(t, formatWithMetadata(windowed(numbers, sliding))).Want(t,
 		"1 at 40 in 0-60, unknown #0 last",
 		"1 at 40 in 30-90, unknown #0 last")
 }
@@ -115,7 +115,7 @@ func TestDoAfterAnAggregationSeesItsWindowsAndPanes(t *testing.T) {
 		Watermark(180*second).
 		Add(30*second, of("a", 4)...). // dropped
 		End()
-	streamtest.Collect(t, placed(gathered(windowed(numbers, minutes)))).Want(t,
+	streamtest.Collect(t, formatWithMetadata(groupAndFormat(windowed(numbers, minutes)))).Want(t,
 		"a[1 2] at 59 in 0-60, on-time #0",
 		"a[3] at 59 in 0-60, late #1")
 }
@@ -136,13 +136,13 @@ func TestElementsKeepTheirTimestampAndWindow(t *testing.T) {
 		transforms.Reshuffle(numbers),
 		transforms.Values(transforms.KeyBy(numbers, same)),
 		first)
-	streamtest.Collect(t, placed(all)).Want(t, slices.Repeat([]string{"7 at 10 in 0-60, unknown #0 last"}, 7)...)
+	streamtest.Collect(t, formatWithMetadata(all)).Want(t, slices.Repeat([]string{"7 at 10 in 0-60, unknown #0 last"}, 7)...)
 }
 
 func TestWithTimestampsBeforeWindowChoosesTheWindow(t *testing.T) {
 	var p model.Pipeline
 	numbers := transforms.WithTimestamps(transforms.Create(&p, 10, 70), secondsSinceEpoch)
-	streamtest.Collect(t, placed(windowed(numbers, minutes))).Want(t,
+	streamtest.Collect(t, formatWithMetadata(windowed(numbers, minutes))).Want(t,
 		"10 at 10 in 0-60, unknown #0 last",
 		"70 at 70 in 60-120, unknown #0 last")
 }
@@ -150,15 +150,15 @@ func TestWithTimestampsBeforeWindowChoosesTheWindow(t *testing.T) {
 func TestWithTimestampsBehindWindowKeepsTheWindow(t *testing.T) {
 	var p model.Pipeline
 	numbers := windowed(streamtest.NewStream[int](&p).Add(10*second, 20, 70).End(), minutes)
-	streamtest.Collect(t, placed(transforms.WithTimestamps(numbers, secondsSinceEpoch))).Want(t,
+	streamtest.Collect(t, formatWithMetadata(transforms.WithTimestamps(numbers, secondsSinceEpoch))).Want(t,
 		"20 at 20 in 0-60, unknown #0 last",
 		"70 at 70 in 0-60, unknown #0 last")
 }
 
 func secondsSinceEpoch(n int) model.Timestamp { return model.Timestamp(n) * 1_000_000 }
 
-// emitting emits each element in upper case, with the timestamp computed by the at function.
-func emitting(c model.PCollection[string], at func(model.Timestamp) model.Timestamp) model.PCollection[string] {
+// emitWithTimestamps emits each element in upper case, with the timestamp computed by the at function.
+func emitWithTimestamps(c model.PCollection[string], at func(model.Timestamp) model.Timestamp) model.PCollection[string] {
 	return transforms.Do(c, func(_ context.Context, e model.Element[string], out transforms.Output[string]) error {
 		out.EmitAt(at(e.Timestamp), strings.ToUpper(e.Value))
 		return nil
@@ -176,15 +176,15 @@ func TestEmitAtMovesTheTimestampAndKeepsTheWindow(t *testing.T) {
 	} {
 		var p model.Pipeline
 		words := streamtest.NewStream[string](&p).Add(10*second, "a").End()
-		moved := emitting(windowed(words, minutes), func(at model.Timestamp) model.Timestamp { return at + tt.by*second })
-		streamtest.Collect(t, placed(moved)).Want(t, tt.want)
+		moved := emitWithTimestamps(windowed(words, minutes), func(at model.Timestamp) model.Timestamp { return at + tt.by*second })
+		streamtest.Collect(t, formatWithMetadata(moved)).Want(t, tt.want)
 	}
 }
 
 func TestEmitAtAnEarlierTimeFails(t *testing.T) {
 	var p model.Pipeline
 	words := streamtest.NewStream[string](&p).Add(10*second, "a").End()
-	emitting(windowed(words, minutes), func(at model.Timestamp) model.Timestamp { return at - second })
+	emitWithTimestamps(windowed(words, minutes), func(at model.Timestamp) model.Timestamp { return at - second })
 	wantFailure(t, &p, `Do: EmitAt(1970-01-01T00:00:09Z) is before the element's own timestamp, 1970-01-01T00:00:10Z; output must not be earlier, because the watermark may have passed it
   element: a
   timestamp: 1970-01-01T00:00:10Z

@@ -50,8 +50,8 @@ func (p Preceding) frameStart(at model.Timestamp) model.Timestamp {
 	return at.Add(-p.Time)
 }
 
-// lastIncludingTime returns the latest timestamp whose frame includes an element with timestamp at.
-func (p Preceding) lastIncludingTime(at model.Timestamp) model.Timestamp {
+// lastFrameContaining returns the latest timestamp whose frame includes an element with timestamp at.
+func (p Preceding) lastFrameContaining(at model.Timestamp) model.Timestamp {
 	if p.Window != nil {
 		return max(at, p.Window.Slice(at).End-1)
 	}

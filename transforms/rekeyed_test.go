@@ -69,12 +69,12 @@ func TestRetractionsMatchRowsComputedBeforeAnUpgrade(t *testing.T) {
 	for _, lockers := range []int{owners, 4, 1} {
 		t.Run(fmt.Sprint(lockers, " lockers"), func(t *testing.T) {
 			dir := t.TempDir()
-			var database, latest register
-			var topic shelf
+			var database, latest fakeDatabaseTable
+			var topic upsertLogSink
 			run := func(version int) error {
 				var p model.Pipeline
 				stop := make(chan struct{})
-				lockerOf := transforms.Map(transforms.Read(&p, source.Source[int](&turns{waits: version == 0})), func(i int) model.KV[int, int] {
+				lockerOf := transforms.Map(transforms.Read(&p, source.Source[int](&ownerSequenceSource{waits: version == 0})), func(i int) model.KV[int, int] {
 					if i == owners-1 {
 						close(stop)
 					}
@@ -118,7 +118,7 @@ func TestChangesResumesFromACheckpointWithoutItsState(t *testing.T) {
 	run := func(stops bool, opts ...model.Option) error {
 		var p model.Pipeline
 		stop := make(chan struct{})
-		seats := transforms.Map(transforms.Read(&p, source.Source[int](&turns{waits: stops})), func(i int) model.KV[int, int] {
+		seats := transforms.Map(transforms.Read(&p, source.Source[int](&ownerSequenceSource{waits: stops})), func(i int) model.KV[int, int] {
 			if i == owners-1 {
 				close(stop)
 			}

@@ -47,7 +47,7 @@ func TestWindowingAgainCutsPanesByTheEndOfTheirWindow(t *testing.T) {
 		End()
 	perMinute := summed(windowed(sales, minutes))
 	perTwo := windowed(perMinute, windowing.Fixed{Size: 2 * time.Minute})
-	streamtest.Collect(t, gathered(perTwo)).WantPanes(t,
+	streamtest.Collect(t, groupAndFormat(perTwo)).WantPanes(t,
 		streamtest.OnTime(between(0, 120), "a[1 2]"),
 		streamtest.OnTime(between(120, 240), "a[4]"))
 }
@@ -61,7 +61,7 @@ func TestWindowingAgainMergesAgain(t *testing.T) {
 	// With a 60 s gap, the sessions end at 60 s and 160 s, less than 120 s apart.
 	once := windowed(visits, sessions)
 	again := windowed(summed(once), windowing.Sessions{Gap: 120 * time.Second})
-	streamtest.Collect(t, gathered(again)).Want(t, "a[1 2]")
+	streamtest.Collect(t, groupAndFormat(again)).Want(t, "a[1 2]")
 }
 
 func TestWindowIntoTheGlobalOneForgetsWindows(t *testing.T) {
@@ -71,7 +71,7 @@ func TestWindowIntoTheGlobalOneForgetsWindows(t *testing.T) {
 		Add(70*second, of("a", 2)...).
 		End()
 	all := transforms.Window(summed(windowed(sales, minutes)), model.WindowingStrategy{Windows: windowing.Global{}})
-	streamtest.Collect(t, gathered(all)).WantPanes(t, streamtest.OnTime(model.GlobalWindow, "a[1 2]"))
+	streamtest.Collect(t, groupAndFormat(all)).WantPanes(t, streamtest.OnTime(model.GlobalWindow, "a[1 2]"))
 }
 
 // visits returns two visits for key a, 30 s apart, and one for key b. The one-minute session gap merges the visits of
@@ -86,7 +86,7 @@ func visits(p *model.Pipeline) keyed {
 
 func TestSessionsMergeAfterADo(t *testing.T) {
 	var p model.Pipeline
-	streamtest.Collect(t, gathered(asIs(visits(&p)))).WantPanes(t,
+	streamtest.Collect(t, groupAndFormat(asIs(visits(&p)))).WantPanes(t,
 		streamtest.OnTime(between(0, 90), "a[1 2]"),
 		streamtest.OnTime(between(45, 105), "b[4]"))
 }
@@ -94,14 +94,14 @@ func TestSessionsMergeAfterADo(t *testing.T) {
 func TestSessionsMergeAfterADoAndNewKeys(t *testing.T) {
 	var p model.Pipeline
 	all := transforms.KeyBy(transforms.Values(asIs(visits(&p))), func(int) string { return "all" })
-	streamtest.Collect(t, gathered(all)).WantPanes(t, streamtest.OnTime(between(0, 105), "all[1 2 4]"))
+	streamtest.Collect(t, groupAndFormat(all)).WantPanes(t, streamtest.OnTime(between(0, 105), "all[1 2 4]"))
 }
 
 func TestSessionsThatWereGroupedDoNotMergeAgain(t *testing.T) {
 	var p model.Pipeline
 	// The sessions of a and b overlap, but do not merge under their new common key.
 	all := transforms.KeyBy(transforms.Values(summed(visits(&p))), func(int) string { return "all" })
-	streamtest.Collect(t, gathered(all)).WantPanes(t,
+	streamtest.Collect(t, groupAndFormat(all)).WantPanes(t,
 		streamtest.OnTime(between(0, 90), "all[3]"),
 		streamtest.OnTime(between(45, 105), "all[4]"))
 }
@@ -109,7 +109,7 @@ func TestSessionsThatWereGroupedDoNotMergeAgain(t *testing.T) {
 func TestSessionsThatWereGroupedDoNotMergeAgainAfterADo(t *testing.T) {
 	var p model.Pipeline
 	all := transforms.KeyBy(transforms.Values(asIs(summed(visits(&p)))), func(int) string { return "all" })
-	streamtest.Collect(t, gathered(all)).WantPanes(t,
+	streamtest.Collect(t, groupAndFormat(all)).WantPanes(t,
 		streamtest.OnTime(between(0, 90), "all[3]"),
 		streamtest.OnTime(between(45, 105), "all[4]"))
 }
@@ -123,7 +123,7 @@ func TestFlattenOfCarriedAndUncarriedWindows(t *testing.T) {
 				Add(70*second, of("a", 4)...).
 				End(), sliding)
 			both := order.flatten(sales, asIs(sales))
-			streamtest.Collect(t, gathered(both)).WantPanes(t,
+			streamtest.Collect(t, groupAndFormat(both)).WantPanes(t,
 				streamtest.OnTime(between(-30, 30), "a[1 1 2 2]"),
 				streamtest.OnTime(between(0, 60), "a[1 1 2 2]"),
 				streamtest.OnTime(between(30, 90), "a[4 4]"),
@@ -139,7 +139,7 @@ func TestFlattenOfGroupedAndUngroupedWindows(t *testing.T) {
 			sales := windowed(streamtest.NewStream[model.KV[string, int]](&p).
 				Add(10*second, of("a", 1, 2)...).
 				End(), minutes)
-			streamtest.Collect(t, gathered(order.flatten(sales, summed(sales)))).WantPanes(t,
+			streamtest.Collect(t, groupAndFormat(order.flatten(sales, summed(sales)))).WantPanes(t,
 				streamtest.OnTime(between(0, 60), "a[1 2 3]"))
 		})
 	}
@@ -150,7 +150,7 @@ func TestFlattenOfGroupedAndUngroupedSessionsMergesThem(t *testing.T) {
 	for _, order := range bothOrders {
 		t.Run(order.name, func(t *testing.T) {
 			var p model.Pipeline
-			streamtest.Collect(t, gathered(order.flatten(visits(&p), summed(visits(&p))))).WantPanes(t,
+			streamtest.Collect(t, groupAndFormat(order.flatten(visits(&p), summed(visits(&p))))).WantPanes(t,
 				streamtest.OnTime(between(0, 90), "a[1 2 3]"),
 				streamtest.OnTime(between(45, 105), "b[4 4]"))
 		})
@@ -162,7 +162,7 @@ func TestFlattenOfGroupedSessionsLeavesThemAlone(t *testing.T) {
 	all := func() keyed {
 		return transforms.KeyBy(transforms.Values(summed(visits(&p))), func(int) string { return "all" })
 	}
-	streamtest.Collect(t, gathered(transforms.Flatten(all(), all()))).WantPanes(t,
+	streamtest.Collect(t, groupAndFormat(transforms.Flatten(all(), all()))).WantPanes(t,
 		streamtest.OnTime(between(0, 90), "all[3 3]"),
 		streamtest.OnTime(between(45, 105), "all[4 4]"))
 }

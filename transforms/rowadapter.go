@@ -12,11 +12,11 @@ import (
 // A rowAdapter adapts a table's row type to non-generic code, which handles rows as pointers.
 type rowAdapter struct {
 	typ reflect.Type
-	// take returns a typed engine.Emit that passes a pointer to each row to f.
-	take func(f func(m *model.Meta, v any)) any
-	// give returns a function that takes a pointer to a row and passes it to the given typed engine.Emit functions of an
+	// toTypedEmit returns a typed engine.Emit that passes a pointer to each row to f.
+	toTypedEmit func(f func(m *model.Meta, v any)) any
+	// toUntypedEmit returns a function that takes a pointer to a row and passes it to the given typed engine.Emit functions of an
 	// output.
-	give func(next []any) func(m *model.Meta, v any)
+	toUntypedEmit func(next []any) func(m *model.Meta, v any)
 }
 
 //go:noinline
@@ -52,9 +52,9 @@ type rowFusedSpec func(op *engine.Op, outs [][]any) any
 // Fuse returns a task's function that processes the rows. It implements engine.FusedSpec.
 func (f rowFusedSpec) Fuse(op *engine.Op, outs [][]any) any { return f(op, outs) }
 
-// rowWindows is the windowing strategy of encoded rows. They are all in the global window, because a row may replace a
+// encodedRowWindowing is the windowing strategy of encoded rows. They are all in the global window, because a row may replace a
 // row of another window. Each encoded row records its original window.
-var rowWindows = model.WindowingStrategy{Windows: windowing.Global{}}
+var encodedRowWindowing = model.WindowingStrategy{Windows: windowing.Global{}}
 
 // addRowEncodingTransform adds a transform that converts the elements of c to keyed values of type V. The make argument returns a task's
 // per-element function.
@@ -64,10 +64,10 @@ func addRowEncodingTransform[V any](c model.Input, edge rowAdapter, make func(op
 		Class:     model.Fused,
 		Inputs:    inputList(c),
 		Settles:   true,
-		Windowing: &model.Windowing{Strategy: rowWindows, Assigned: true},
+		Windowing: &model.Windowing{Strategy: encodedRowWindowing, Assigned: true},
 		Spec: rowFusedSpec(func(op *engine.Op, outs [][]any) any {
 			take := make(op, engine.Tee[model.KV[string, V]](outs[0]))
-			return edge.take(func(m *model.Meta, v any) {
+			return edge.toTypedEmit(func(m *model.Meta, v any) {
 				op.Enter(m, v)
 				take(m, v)
 			})
@@ -84,7 +84,7 @@ func addRowDecodingTransform[V any](rows model.PCollection[V], edge rowAdapter, 
 		Outputs: []reflect.Type{edge.typ},
 		Traits:  traits,
 		Spec: rowFusedSpec(func(op *engine.Op, outs [][]any) any {
-			next := edge.give(outs[0])
+			next := edge.toUntypedEmit(outs[0])
 			return engine.Emit[V](func(m *model.Meta, r *V) {
 				v := reflect.New(edge.typ).Interface() // a consumer may have retained the previous value
 				if err := decode(r, v); err != nil {

@@ -134,25 +134,25 @@ func addRowDecoder(rows model.PCollection[writtenRow], edge rowAdapter, encode *
 
 // rowChangeCollector groups the rows and retractions of each atomic table update into one rowChange per key.
 type rowChangeCollector struct {
-	op      *engine.Op
-	encode  *coder.Untyped
-	key     appendKeyFunc
-	side    int
-	next    engine.Emit[model.KV[string, rowChange]]
-	scratch []byte
-	all     []model.KV[string, rowChange] // changes of the current update
-	at      map[string]int                // index into all, by key
+	op         *engine.Op
+	rowCoder   *coder.Untyped
+	key        appendKeyFunc
+	inputIndex int
+	next       engine.Emit[model.KV[string, rowChange]]
+	scratch    []byte
+	changes    []model.KV[string, rowChange] // changes of the current update
+	indexByKey map[string]int                // index into all, by key
 }
 
 func newRowChangeCollector(op *engine.Op, encode *coder.Untyped, key appendKeyFunc, side int, next engine.Emit[model.KV[string, rowChange]]) *rowChangeCollector {
-	r := &rowChangeCollector{op: op, encode: encode, key: key, side: side, next: next, at: map[string]int{}}
+	r := &rowChangeCollector{op: op, rowCoder: encode, key: key, inputIndex: side, next: next, indexByKey: map[string]int{}}
 	op.OnUpdateEnd(r.flush)
 	return r
 }
 
 // addRow processes a row or a retraction. v points to the row.
 func (r *rowChangeCollector) addRow(m *model.Meta, v any) {
-	encoded, err := r.encode.Append(nil, v)
+	encoded, err := r.rowCoder.Append(nil, v)
 	if err == nil {
 		r.scratch, err = r.key(r.scratch[:0], v)
 	}
@@ -175,24 +175,24 @@ func (r *rowChangeCollector) addRow(m *model.Meta, v any) {
 
 // changeForKey returns the current update's rowChange for key, creating it if needed.
 func (r *rowChangeCollector) changeForKey(key []byte) *rowChange {
-	i, known := r.at[string(key)]
+	i, known := r.indexByKey[string(key)]
 	if !known {
-		i = len(r.all)
-		r.all = append(r.all, model.KV[string, rowChange]{Key: string(key), Value: rowChange{Side: r.side, At: model.MinTimestamp}})
-		r.at[r.all[i].Key] = i
+		i = len(r.changes)
+		r.changes = append(r.changes, model.KV[string, rowChange]{Key: string(key), Value: rowChange{Side: r.inputIndex, At: model.MinTimestamp}})
+		r.indexByKey[r.changes[i].Key] = i
 	}
-	return &r.all[i].Value
+	return &r.changes[i].Value
 }
 
 func (r *rowChangeCollector) flush() {
-	for i := range r.all {
-		kv := &r.all[i]
+	for i := range r.changes {
+		kv := &r.changes[i]
 		r.next(&model.Meta{Timestamp: kv.Value.At, Window: model.GlobalWindow, Pane: model.NoPane}, kv)
 	}
-	clear(r.all)
-	clear(r.at)
-	if r.all = r.all[:0]; cap(r.all) > maxRetainedUpdate {
-		r.all, r.at = nil, map[string]int{}
+	clear(r.changes)
+	clear(r.indexByKey)
+	if r.changes = r.changes[:0]; cap(r.changes) > maxReusedBufferCapacity {
+		r.changes, r.indexByKey = nil, map[string]int{}
 	}
 }
 
@@ -200,9 +200,9 @@ func (r *rowChangeCollector) flush() {
 //
 // Invariant: the last row is the only one emitted and not retracted.
 type latestRowSelector struct {
-	strategy model.WindowingStrategy // windowing of the table
-	rows     state.Value[[]writtenRow]
-	forgets  state.EventTimer // set if a row is in a non-global window
+	strategy     model.WindowingStrategy // windowing of the table
+	rows         state.Value[[]writtenRow]
+	cleanupTimer state.EventTimer // set if a row is in a non-global window
 }
 
 func newLatestRowSelector(table *model.Windowing, encode *coder.Untyped) latestRowSelector {
@@ -211,9 +211,9 @@ func newLatestRowSelector(table *model.Windowing, encode *coder.Untyped) latestR
 	return p
 }
 
-func (p latestRowSelector) Cells() []state.Cell { return []state.Cell{p.rows, p.forgets} }
+func (p latestRowSelector) Cells() []state.Cell { return []state.Cell{p.rows, p.cleanupTimer} }
 
-func (p latestRowSelector) calls(op *engine.Op, s state.Scope, next engine.Emit[writtenRow], _ func(model.Timestamp, model.KV[string, rowChange])) engine.KeyedCalls[string, rowChange] {
+func (p latestRowSelector) callbacks(op *engine.Op, s state.Scope, next engine.Emit[writtenRow], _ func(model.Timestamp, model.KV[string, rowChange])) engine.KeyedCalls[string, rowChange] {
 	return engine.KeyedCalls[string, rowChange]{
 		Process: func(_ *model.Meta, e *engine.KeyedElement[string, rowChange]) error {
 			c := &e.Value
@@ -236,7 +236,7 @@ func (p latestRowSelector) calls(op *engine.Op, s state.Scope, next engine.Emit[
 func (p latestRowSelector) saveRows(s state.Scope, rows []writtenRow) {
 	if len(rows) == 0 {
 		p.rows.Clear(s)
-		p.forgets.Clear(s)
+		p.cleanupTimer.Clear(s)
 		return
 	}
 	p.rows.Set(s, rows)
@@ -270,7 +270,7 @@ func (p latestRowSelector) resetTimer(s state.Scope, rows []writtenRow) {
 			first = min(first, p.strategy.Expiry(rows[i].Window))
 		}
 	}
-	setOrClearTimer(p.forgets, s, first)
+	setOrClearTimer(p.cleanupTimer, s, first)
 }
 
 // applyRowChange returns the rows of a key after a change, and the row that was the latest, and thus visible

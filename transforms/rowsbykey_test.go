@@ -67,23 +67,23 @@ func TestALogHasAllRowsOfAKey(t *testing.T) {
 		"insertann", "insertbob", "deleteann", "updatebobbob")
 }
 
-// A register is a fake database table that is updated by key, as described in docs/connectors/databases.md. It logs
+// A fakeDatabaseTable is a fake database table that is updated by key, as described in docs/connectors/databases.md. It logs
 // "tea 3" for an insert or an update, and "tea" for a deletion.
-type register struct{ shelf }
+type fakeDatabaseTable struct{ upsertLogSink }
 
-func (*register) Changelog() (sink.Changelog, string) { return sink.Appends, "" }
+func (*fakeDatabaseTable) Changelog() (sink.Changelog, string) { return sink.Appends, "" }
 
-func (*register) Shards() int { return 1 }
+func (*fakeDatabaseTable) Shards() int { return 1 }
 
-func (*register) Mirrors() {}
+func (*fakeDatabaseTable) Mirrors() {}
 
-func (r *register) Open(context.Context, sink.Shard) (sink.Writer[transforms.Change[order]], error) {
-	return &registerWriter{}, nil
+func (r *fakeDatabaseTable) Open(context.Context, sink.Shard) (sink.Writer[transforms.Change[order]], error) {
+	return &fakeDatabaseWriter{}, nil
 }
 
-type registerWriter struct{ shelfWriter }
+type fakeDatabaseWriter struct{ upsertLogWriter }
 
-func (w *registerWriter) Write(_ context.Context, c *transforms.Change[order], _ *model.Meta) error {
+func (w *fakeDatabaseWriter) Write(_ context.Context, c *transforms.Change[order], _ *model.Meta) error {
 	line := c.Old.Key
 	if c.Kind != transforms.Delete {
 		line = fmt.Sprint(c.New.Key, " ", c.New.Value)
@@ -120,8 +120,8 @@ func writeLockers(t testing.TB, moves []move) (database, topic map[string]string
 	lockerOf := transforms.Map(inOrder, func(i int) model.KV[int, int] { return model.KVOf(moves[i].owner, moves[i].locker) })
 	taken := transforms.Filter(transforms.Table(lockerOf), func(kv model.KV[int, int]) bool { return kv.Value != 0 })
 	byLocker := transforms.Map(taken, func(kv model.KV[int, int]) order { return buy(fmt.Sprint("locker", kv.Value), kv.Key) })
-	var db register
-	var records shelf
+	var db fakeDatabaseTable
+	var records upsertLogSink
 	transforms.Write(transforms.Changes(byLocker), &db)
 	transforms.Write(byLocker, &records)
 	if _, err := (direct.Runner{Parallelism: 4}).Run(t.Context(), &p); err != nil {
@@ -241,8 +241,8 @@ func TestOnlyRowsThatMayCollideAreKept(t *testing.T) {
 		{"a table", func(c orders) orders { return c }, false},
 		{"a part of a table", func(c orders) orders { return transforms.Filter(c, func(order) bool { return true }) }, false},
 		{"a table that changes less often", func(c orders) orders { return transforms.Suppress(c, triggers.AfterCount{N: 2}) }, false},
-		{"a sum", func(c orders) orders { return transforms.CombinePerKey(other(c), transforms.Sum) }, false},
-		{"other keys", other, true},
+		{"a sum", func(c orders) orders { return transforms.CombinePerKey(rekeyByValue(c), transforms.Sum) }, false},
+		{"other keys", rekeyByValue, true},
 		{"other keys that stay apart", func(c orders) orders {
 			return transforms.Map(c, func(o order) order { return buy("a "+o.Key, o.Value) }, transforms.KeepsKeys())
 		}, false},
@@ -250,9 +250,9 @@ func TestOnlyRowsThatMayCollideAreKept(t *testing.T) {
 			return transforms.Join(c, c, func(k string, a, b int) order { return buy(k, a+b) })
 		}, true},
 		{"two tables in one", func(c orders) orders { return transforms.Flatten(c, c) }, true},
-		{"minutes", func(c orders) orders { return transforms.CombinePerKey(backMinutes(c), transforms.Sum) }, true},
+		{"minutes", func(c orders) orders { return transforms.CombinePerKey(retractingMinutes(c), transforms.Sum) }, true},
 		{"minutes of elements that stay", func(c orders) orders {
-			return transforms.CombinePerKey(backMinutes(transforms.Create(c.Pipeline(), buy("tea", 3))), transforms.Sum)
+			return transforms.CombinePerKey(retractingMinutes(transforms.Create(c.Pipeline(), buy("tea", 3))), transforms.Sum)
 		}, false},
 		{"hours without their windows", func(c orders) orders {
 			hours := transforms.Window(transforms.WithTimestamps(c, func(order) model.Timestamp { return 0 }), model.WindowingStrategy{Windows: minutes, Lateness: time.Hour, Panes: model.Retracting})
@@ -261,8 +261,8 @@ func TestOnlyRowsThatMayCollideAreKept(t *testing.T) {
 	} {
 		var p model.Pipeline
 		rows := tc.build(transforms.Table(transforms.Create(&p, buy("tea", 3))))
-		transforms.Write(transforms.Changes(rows), &register{}, model.Name("database"))
-		transforms.Write(rows, &shelf{}, model.Name("topic"))
+		transforms.Write(transforms.Changes(rows), &fakeDatabaseTable{}, model.Name("database"))
+		transforms.Write(rows, &upsertLogSink{}, model.Name("topic"))
 		if err := p.Err(); err != nil {
 			t.Errorf("%s: %v", tc.name, err)
 		}
@@ -275,8 +275,8 @@ func TestOnlyRowsThatMayCollideAreKept(t *testing.T) {
 	}
 }
 
-// other rekeys each row by its value.
-func other(c orders) orders {
+// rekeyByValue rekeys each row by its value.
+func rekeyByValue(c orders) orders {
 	return transforms.Map(c, func(o order) order { return buy(fmt.Sprint(o.Value), o.Value) })
 }
 
@@ -332,8 +332,8 @@ func TestADeletionInOneWindowLeavesTheRowOfTheNext(t *testing.T) {
 		End()
 	sums := transforms.CombinePerKey(transforms.Window(s, model.WindowingStrategy{Windows: minutes, Lateness: time.Hour, Panes: model.Retracting}), transforms.Sum)
 	sold := transforms.Filter(sums, func(o order) bool { return o.Value > 0 })
-	var db register
-	var records shelf
+	var db fakeDatabaseTable
+	var records upsertLogSink
 	transforms.Write(transforms.Changes(sold), &db)
 	transforms.Write(sold, &records)
 	streamtest.Run(t, &p)
@@ -341,20 +341,20 @@ func TestADeletionInOneWindowLeavesTheRowOfTheNext(t *testing.T) {
 	wantAll(t, "topic", kept(records.log), map[string]string{"tea": "7"})
 }
 
-// A wideRegister requests several shards, which would not preserve the order of a key's changes.
-type wideRegister struct{ register }
+// A multiShardDatabaseTable requests several shards, which would not preserve the order of a key's changes.
+type multiShardDatabaseTable struct{ fakeDatabaseTable }
 
-func (*wideRegister) Shards() int { return 3 }
+func (*multiShardDatabaseTable) Shards() int { return 3 }
 
 func TestMirrorWithSeveralShardsIsAnError(t *testing.T) {
 	var p model.Pipeline
-	transforms.Write(transforms.Changes(transforms.Table(transforms.Create(&p, buy("tea", 3)))), &wideRegister{})
+	transforms.Write(transforms.Changes(transforms.Table(transforms.Create(&p, buy("tea", 3)))), &multiShardDatabaseTable{})
 	if err := p.Err(); err == nil || !strings.Contains(err.Error(), "its Shards method must return 0 or 1") {
 		t.Errorf("got %v", err)
 	}
 }
 
-func backMinutes(c orders) orders {
+func retractingMinutes(c orders) orders {
 	return transforms.Window(c, model.WindowingStrategy{Windows: minutes, Lateness: time.Hour, Panes: model.Retracting})
 }
 
@@ -368,8 +368,8 @@ func TestRowsAreAllWrittenThoughTheJobIsStopped(t *testing.T) {
 	for owner := 1; owner <= n; owner++ {
 		moves = append(moves, move{owner, owner})
 	}
-	var db register
-	var records shelf
+	var db fakeDatabaseTable
+	var records upsertLogSink
 	build := func(stopAt int, stop chan struct{}) *model.Pipeline {
 		var p model.Pipeline
 		var numbers []int

@@ -25,51 +25,51 @@ type (
 	}
 )
 
-// An ownerRegister is a fake database table for rows of any type.
-type ownerRegister[V any] struct {
-	*register
+// An ownerDatabaseTable is a fake database table for rows of any type.
+type ownerDatabaseTable[V any] struct {
+	*fakeDatabaseTable
 	id func(V) int
 }
 
-func (r ownerRegister[V]) Open(context.Context, sink.Shard) (sink.Writer[transforms.Change[model.KV[string, V]]], error) {
+func (r ownerDatabaseTable[V]) Open(context.Context, sink.Shard) (sink.Writer[transforms.Change[model.KV[string, V]]], error) {
 	return &ownerWriter[V]{id: r.id}, nil
 }
 
 type ownerWriter[V any] struct {
-	registerWriter
+	fakeDatabaseWriter
 	id func(V) int
 }
 
 func (w *ownerWriter[V]) Write(ctx context.Context, c *transforms.Change[model.KV[string, V]], m *model.Meta) error {
-	return w.registerWriter.Write(ctx, &transforms.Change[order]{Kind: c.Kind, Old: buy(c.Old.Key, 0), New: buy(c.New.Key, w.id(c.New.Value))}, m)
+	return w.fakeDatabaseWriter.Write(ctx, &transforms.Change[order]{Kind: c.Kind, Old: buy(c.Old.Key, 0), New: buy(c.New.Key, w.id(c.New.Value))}, m)
 }
 
 // owners is the number of owners. They all start in one locker, and then all but the second move to their own lockers.
 const owners = 40
 
-// turns is both a source and its reader. It emits two numbers per owner, with timestamps one second apart. If waits is
+// ownerSequenceSource is both a source and its reader. It emits two numbers per owner, with timestamps one second apart. If waits is
 // set, it stalls after the first half.
-type turns struct {
+type ownerSequenceSource struct {
 	waits bool
 	next  int
 }
 
-func (*turns) Bounded() bool { return true }
-func (*turns) Splits(context.Context, int) ([]source.Split, error) {
-	return []source.Split{new(turns).Position()}, nil
+func (*ownerSequenceSource) Bounded() bool { return true }
+func (*ownerSequenceSource) Splits(context.Context, int) ([]source.Split, error) {
+	return []source.Split{new(ownerSequenceSource).Position()}, nil
 }
-func (r *turns) Position() source.Split {
+func (r *ownerSequenceSource) Position() source.Split {
 	return source.Split{ID: "all", Position: []byte{byte(r.next)}}
 }
-func (r *turns) Watermark() model.Timestamp { return model.Timestamp(r.next) * second }
-func (*turns) Progress() source.Progress    { return source.Progress{} }
-func (*turns) Close() error                 { return nil }
+func (r *ownerSequenceSource) Watermark() model.Timestamp { return model.Timestamp(r.next) * second }
+func (*ownerSequenceSource) Progress() source.Progress    { return source.Progress{} }
+func (*ownerSequenceSource) Close() error                 { return nil }
 
-func (r *turns) Open(_ context.Context, s source.Split) (source.Reader[int], error) {
-	return &turns{r.waits, int(s.Position[0])}, nil
+func (r *ownerSequenceSource) Open(_ context.Context, s source.Split) (source.Reader[int], error) {
+	return &ownerSequenceSource{r.waits, int(s.Position[0])}, nil
 }
 
-func (r *turns) Read(_ context.Context, _ int, emit func(*int, model.Timestamp)) (source.Status, error) {
+func (r *ownerSequenceSource) Read(_ context.Context, _ int, emit func(*int, model.Timestamp)) (source.Status, error) {
 	if r.waits && r.next == owners {
 		return source.Status{ResumeAfter: time.Millisecond}, nil
 	}
@@ -80,10 +80,10 @@ func (r *turns) Read(_ context.Context, _ int, emit func(*int, model.Timestamp))
 }
 
 // mirrorOwners runs the job to completion or, if stops is set, until all owners have arrived.
-func mirrorOwners[V any](t *testing.T, dir string, db *register, stops bool, row func(id int) V, id func(V) int) error {
+func mirrorOwners[V any](t *testing.T, dir string, db *fakeDatabaseTable, stops bool, row func(id int) V, id func(V) int) error {
 	var p model.Pipeline
 	stop := make(chan struct{})
-	inOrder := transforms.Read(&p, source.Source[int](&turns{waits: stops}))
+	inOrder := transforms.Read(&p, source.Source[int](&ownerSequenceSource{waits: stops}))
 	lockerOf := transforms.Map(inOrder, func(i int) model.KV[int, int] {
 		if i == owners-1 && stops {
 			close(stop)
@@ -96,13 +96,13 @@ func mirrorOwners[V any](t *testing.T, dir string, db *register, stops bool, row
 	byLocker := transforms.Map(transforms.Table(lockerOf, model.Name("lockers")), func(kv model.KV[int, int]) model.KV[string, V] {
 		return model.KVOf(fmt.Sprint("locker", kv.Value), row(kv.Key))
 	})
-	transforms.Write(transforms.Changes(byLocker, model.Name("log")), ownerRegister[V]{db, id}, model.Name("db"))
+	transforms.Write(transforms.Changes(byLocker, model.Name("log")), ownerDatabaseTable[V]{db, id}, model.Name("db"))
 	_, err := direct.Runner{Parallelism: 2, Stop: stop, Checkpoints: direct.Checkpoints{Dir: dir, Every: time.Hour}}.Run(t.Context(), &p)
 	return err
 }
 
-func firstOwners(t *testing.T) (dir string, db *register) {
-	dir, db = t.TempDir(), new(register)
+func firstOwners(t *testing.T) (dir string, db *fakeDatabaseTable) {
+	dir, db = t.TempDir(), new(fakeDatabaseTable)
 	err := mirrorOwners(t, dir, db, true, func(id int) ownerV1 { return ownerV1{id, 2 * id} }, func(o ownerV1) int { return o.ID })
 	if !errors.Is(err, runners.ErrStopped) {
 		t.Fatal(err)
@@ -141,14 +141,14 @@ func TestManyRememberedRowsOfAKeyCannotLoseAField(t *testing.T) {
 	}
 }
 
-// A laggard is a source that emits nothing. It stalls if waits is set, and otherwise finishes immediately.
-type laggard struct{ turns }
+// An emptyStallingSource is a source that emits nothing. It stalls if waits is set, and otherwise finishes immediately.
+type emptyStallingSource struct{ ownerSequenceSource }
 
-func (l *laggard) Open(context.Context, source.Split) (source.Reader[int], error) {
-	return &laggard{l.turns}, nil
+func (l *emptyStallingSource) Open(context.Context, source.Split) (source.Reader[int], error) {
+	return &emptyStallingSource{l.ownerSequenceSource}, nil
 }
 
-func (l *laggard) Read(context.Context, int, func(*int, model.Timestamp)) (source.Status, error) {
+func (l *emptyStallingSource) Read(context.Context, int, func(*int, model.Timestamp)) (source.Status, error) {
 	if l.waits {
 		return source.Status{ResumeAfter: time.Millisecond}, nil
 	}
@@ -171,7 +171,7 @@ func TestACoGroupOfExpiringTablesCannotLoseAnInput(t *testing.T) {
 				return model.KVOf(i, none{})
 			}), time.Second, model.Name(name+" rows"))
 		}
-		slow, fast := present("slow", &laggard{turns{waits: stops}}), present("fast", &turns{waits: stops})
+		slow, fast := present("slow", &emptyStallingSource{ownerSequenceSource{waits: stops}}), present("fast", &ownerSequenceSource{waits: stops})
 		if inputs == 4 {
 			transforms.CoGroup4(slow, slow, slow, fast, func(int, []none, []none, []none, []none, func(int)) {}, model.Name("all"))
 		} else {

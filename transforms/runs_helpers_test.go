@@ -16,9 +16,9 @@ import (
 	"github.com/millrace/millrace/runners/direct"
 )
 
-// A runTrial is a pipeline over the numbers below n, with connectors that may support batches. It has one task per
+// A batchTrial is a pipeline over the numbers below n, with connectors that may support batches. It has one task per
 // stage, and records its sinks' input.
-type runTrial struct {
+type batchTrial struct {
 	model.Pipeline
 	inRuns bool
 	n      int
@@ -41,14 +41,14 @@ func trialTime(i int) model.Timestamp {
 }
 
 // run runs the pipeline with a frozen clock, so that SourceBatch alone determines which elements are late.
-func (x *runTrial) run(t *testing.T) (report runners.Report, err error) {
+func (x *batchTrial) run(t *testing.T) (report runners.Report, err error) {
 	synctest.Test(t, func(t *testing.T) {
 		report, err = direct.Runner{Parallelism: 1, SourceBatch: 300, Logger: slog.New(slog.DiscardHandler)}.Run(t.Context(), &x.Pipeline)
 	})
 	return report, err
 }
 
-type trialSource struct{ x *runTrial }
+type trialSource struct{ x *batchTrial }
 
 func (trialSource) Bounded() bool { return true }
 
@@ -66,7 +66,7 @@ func (s trialSource) Open(_ context.Context, at source.Split) (source.Reader[int
 }
 
 type trialReader struct {
-	x    *runTrial
+	x    *batchTrial
 	next int
 }
 
@@ -103,7 +103,7 @@ func (r trialFiller) Fill(_ context.Context, vs []int, times []model.Timestamp) 
 
 // A trialSink is both a sink and its writer.
 type trialSink[T any] struct {
-	x *runTrial
+	x *batchTrial
 	// bulk prevents WriteAll from reporting the index of the element it is writing.
 	bulk bool
 }

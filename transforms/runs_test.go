@@ -28,9 +28,11 @@ type (
 	trialPair    = model.KV[int, int]
 )
 
-func (x *runTrial) numbers() trialNumbers { return transforms.Read(&x.Pipeline, trialSource{x}) }
+func (x *batchTrial) numbers() trialNumbers { return transforms.Read(&x.Pipeline, trialSource{x}) }
 
-func writeTrial[T any](x *runTrial, c model.PCollection[T]) { transforms.Write(c, trialSink[T]{x: x}) }
+func writeTrial[T any](x *batchTrial, c model.PCollection[T]) {
+	transforms.Write(c, trialSink[T]{x: x})
+}
 
 var trialSeconds = model.WindowingStrategy{Windows: windowing.Fixed{Size: time.Second}}
 
@@ -59,20 +61,20 @@ func trialThirds(i, out *int) bool {
 	return *i%3 == 0
 }
 
-var runScenarios = map[string]struct {
-	build func(x *runTrial, c trialNumbers)
+var batchScenarios = map[string]struct {
+	build func(x *batchTrial, c trialNumbers)
 	// n is the number of input elements. The default is 5000.
 	n int
 	// reads and writes are set if the source or the sink is called per element, although it supports batches.
 	reads, writes bool
 	anyOrder      bool
 }{
-	"straight into the sink": {build: func(x *runTrial, c trialNumbers) { writeTrial(x, c) }},
-	"filters and maps": {build: func(x *runTrial, c trialNumbers) {
+	"straight into the sink": {build: func(x *batchTrial, c trialNumbers) { writeTrial(x, c) }},
+	"filters and maps": {build: func(x *batchTrial, c trialNumbers) {
 		some := transforms.Filter(c, func(i int) bool { return i%7 != 0 && i/400 != 3 }) // some batches are dropped entirely
 		writeTrial(x, transforms.Map(transforms.FilterMap(some, trialThirds), func(i int) int { return -i }))
 	}},
-	"TryMap, FlatMap and Do": {build: func(x *runTrial, c trialNumbers) {
+	"TryMap, FlatMap and Do": {build: func(x *batchTrial, c trialNumbers) {
 		some := transforms.TryMap(c, func(_ context.Context, i int) (int, error) {
 			if i%7 == 0 {
 				return 0, transforms.ErrSkip
@@ -87,12 +89,12 @@ var runScenarios = map[string]struct {
 			return nil
 		}))
 	}},
-	"dead letters": {anyOrder: true, build: func(x *runTrial, c trialNumbers) {
+	"dead letters": {anyOrder: true, build: func(x *batchTrial, c trialNumbers) {
 		var bad transforms.DeadLetters[int]
 		writeTrial(x, transforms.TryMap(c, func(_ context.Context, i int) (int, error) { return 1000 / (i % 50), nil }, bad.To()))
 		writeTrial(x, bad.Collection())
 	}},
-	"a FlatMap that reuses the memory of its results": {writes: true, build: func(x *runTrial, c trialNumbers) {
+	"a FlatMap that reuses the memory of its results": {writes: true, build: func(x *batchTrial, c trialNumbers) {
 		writeTrial(x, transforms.FlatMap(c, func(i int) iter.Seq[[]int] {
 			return func(yield func([]int) bool) {
 				for one := []int{i}; one[0] < i+3 && yield(one); one[0]++ {
@@ -100,57 +102,57 @@ var runScenarios = map[string]struct {
 			}
 		}))
 	}},
-	"a Do in overlapping windows": {reads: true, writes: true, build: func(x *runTrial, c trialNumbers) {
+	"a Do in overlapping windows": {reads: true, writes: true, build: func(x *batchTrial, c trialNumbers) {
 		windows := transforms.Window(c, model.WindowingStrategy{Windows: windowing.Sliding{Size: 2 * time.Second, Every: time.Second}})
 		writeTrial(x, transforms.MapElement(windows, func(e model.Element[int]) int64 { return int64(e.Window.End) }))
 	}},
-	"branches that meet again": {anyOrder: true, build: func(x *runTrial, c trialNumbers) {
+	"branches that meet again": {anyOrder: true, build: func(x *batchTrial, c trialNumbers) {
 		writeTrial(x, transforms.Flatten(c, transforms.FilterMap(c, trialThirds), transforms.Map(c, func(i int) int { return -i })))
 	}},
-	"each verb in front of one that takes single elements": {writes: true, anyOrder: true, build: func(x *runTrial, c trialNumbers) {
+	"each verb in front of one that takes single elements": {writes: true, anyOrder: true, build: func(x *batchTrial, c trialNumbers) {
 		all := transforms.Flatten(transforms.Filter(c, func(i int) bool { return i%2 == 0 }), transforms.FilterMap(c, trialThirds), transforms.Map(c, func(i int) int { return -i }))
 		writeTrial(x, transforms.Window(all, model.WindowingStrategy{Windows: windowing.Global{}}))
 	}},
-	"one branch takes single elements": {reads: true, writes: true, build: func(x *runTrial, c trialNumbers) {
+	"one branch takes single elements": {reads: true, writes: true, build: func(x *batchTrial, c trialNumbers) {
 		transforms.ForEach(c, func(int) {})
 		writeTrial(x, c)
 	}},
-	"a sink behind windows that are not assigned yet": {reads: true, writes: true, build: func(x *runTrial, c trialNumbers) {
+	"a sink behind windows that are not assigned yet": {reads: true, writes: true, build: func(x *batchTrial, c trialNumbers) {
 		writeTrial(x, transforms.Window(c, trialSeconds))
 	}},
-	"fixed windows that drop late elements": {build: func(x *runTrial, c trialNumbers) { writeTrial(x, trialSums(c, 301, trialSeconds)) }},
-	"late panes": {writes: true, build: func(x *runTrial, c trialNumbers) {
+	"fixed windows that drop late elements": {build: func(x *batchTrial, c trialNumbers) { writeTrial(x, trialSums(c, 301, trialSeconds)) }},
+	"late panes": {writes: true, build: func(x *batchTrial, c trialNumbers) {
 		writeTrial(x, trialSums(c, 301, model.WindowingStrategy{Windows: trialSeconds.Windows, Lateness: time.Second, Panes: model.Accumulating}))
 	}},
-	"windows with gaps": {build: func(x *runTrial, c trialNumbers) {
+	"windows with gaps": {build: func(x *batchTrial, c trialNumbers) {
 		writeTrial(x, trialSums(c, 301, model.WindowingStrategy{Windows: windowing.Sliding{Size: 70 * time.Millisecond, Every: 100 * time.Millisecond}}))
 	}},
-	"more keys than a sender holds": {n: 70_000, build: func(x *runTrial, c trialNumbers) {
+	"more keys than a sender holds": {n: 70_000, build: func(x *batchTrial, c trialNumbers) {
 		writeTrial(x, transforms.Filter(trialSums(c, 66_000, model.WindowingStrategy{Windows: windowing.Fixed{Size: time.Hour}}), func(kv trialPair) bool { return kv.Key%50 == 0 }))
 	}},
-	"a join that drops late elements": {anyOrder: true, build: func(x *runTrial, c trialNumbers) { writeTrial(x, trialJoin(c, trialSeconds)) }},
-	"a join in windows that overlap, or have gaps": {anyOrder: true, build: func(x *runTrial, c trialNumbers) {
+	"a join that drops late elements": {anyOrder: true, build: func(x *batchTrial, c trialNumbers) { writeTrial(x, trialJoin(c, trialSeconds)) }},
+	"a join in windows that overlap, or have gaps": {anyOrder: true, build: func(x *batchTrial, c trialNumbers) {
 		for _, every := range []time.Duration{300 * time.Millisecond, 700 * time.Millisecond} {
 			writeTrial(x, trialJoin(c, model.WindowingStrategy{Windows: windowing.Sliding{Size: 600 * time.Millisecond, Every: every}}))
 		}
 	}},
-	"sessions, which have no slices": {writes: true, build: func(x *runTrial, c trialNumbers) {
+	"sessions, which have no slices": {writes: true, build: func(x *batchTrial, c trialNumbers) {
 		writeTrial(x, trialSums(c, 301, model.WindowingStrategy{Windows: windowing.Sessions{Gap: 400 * time.Millisecond}}))
 	}},
-	"a global combine, and a global count": {anyOrder: true, writes: true, build: func(x *runTrial, c trialNumbers) {
+	"a global combine, and a global count": {anyOrder: true, writes: true, build: func(x *batchTrial, c trialNumbers) {
 		windows := transforms.Window(c, trialSeconds)
 		writeTrial(x, transforms.CombineGlobally(windows, func() model.Combiner[int, int, int] { return trialResults{func(int) {}} }))
 		writeTrial(x, transforms.Map(transforms.CombineGlobally(windows, transforms.Counting), func(n int64) int { return int(n) }))
 	}},
-	"a join by time": {writes: true, anyOrder: true, build: func(x *runTrial, c trialNumbers) {
+	"a join by time": {writes: true, anyOrder: true, build: func(x *batchTrial, c trialNumbers) {
 		keyed := transforms.KeyBy(c, func(i int) string { return fmt.Sprint(i % 100) })
 		writeTrial(x, transforms.JoinWithin(keyed, keyed, transforms.Within{After: 250 * time.Millisecond}, func(_ string, a, b int) int { return a*10_000 + b }))
 	}},
-	"groups of what a combine fires": {writes: true, build: func(x *runTrial, c trialNumbers) {
+	"groups of what a combine fires": {writes: true, build: func(x *batchTrial, c trialNumbers) {
 		groups := transforms.GroupByKey(transforms.Map(trialSums(c, 301, trialSeconds), func(kv trialPair) trialPair { return model.KVOf(kv.Key%7, kv.Value*1000+kv.Key) }))
 		writeTrial(x, transforms.Map(groups, func(kv model.KV[int, iter.Seq[int]]) []int { return slices.Collect(kv.Value) }))
 	}},
-	"a CoGroup that reuses the memory of its results": {writes: true, anyOrder: true, build: func(x *runTrial, c trialNumbers) {
+	"a CoGroup that reuses the memory of its results": {writes: true, anyOrder: true, build: func(x *batchTrial, c trialNumbers) {
 		left, right := trialSides(c, trialSeconds)
 		writeTrial(x, transforms.CoGroup(left, right, func(_ int, _, bs []int, emit func([]int)) {
 			one := make([]int, 1)
@@ -159,7 +161,7 @@ var runScenarios = map[string]struct {
 			}
 		}))
 	}},
-	"sliding counts, and the top of each window": {anyOrder: true, build: func(x *runTrial, c trialNumbers) {
+	"sliding counts, and the top of each window": {anyOrder: true, build: func(x *batchTrial, c trialNumbers) {
 		windows := transforms.Window(c, model.WindowingStrategy{Windows: windowing.Sliding{Size: time.Second, Every: 200 * time.Millisecond}})
 		counts := transforms.Count(transforms.Map(windows, func(i int) int { return i * i % 1009 }))
 		writeTrial(x, counts)
@@ -170,10 +172,10 @@ var runScenarios = map[string]struct {
 }
 
 func TestBatchesMatchSingleCalls(t *testing.T) {
-	for name, s := range runScenarios {
+	for name, s := range batchScenarios {
 		t.Run(name, func(t *testing.T) {
-			result := func(inRuns bool) (*runTrial, []any) {
-				x := &runTrial{inRuns: inRuns, n: cmp.Or(s.n, 5000)}
+			result := func(inRuns bool) (*batchTrial, []any) {
+				x := &batchTrial{inRuns: inRuns, n: cmp.Or(s.n, 5000)}
 				s.build(x, x.numbers())
 				report, err := x.run(t)
 				if err != nil {
@@ -201,7 +203,7 @@ func TestBatchesMatchSingleCalls(t *testing.T) {
 
 // If the batch path hashed a key differently from the single-element path, that key would have two results.
 func TestBatchesHashIntegersLikeSingleCalls(t *testing.T) {
-	x := &runTrial{inRuns: true, n: 500}
+	x := &batchTrial{inRuns: true, n: 500}
 	negative := func(i int) int { return -(i % 5) }
 	singly := transforms.Map(transforms.Partition(x.numbers(), 1, func(int) int { return 0 })[0], negative)
 	writeTrial(x, transforms.Count(transforms.Flatten(transforms.Map(x.numbers(), negative), singly)))
@@ -210,7 +212,7 @@ func TestBatchesHashIntegersLikeSingleCalls(t *testing.T) {
 	}
 }
 
-var errInARun = errors.New("this one is bad")
+var errInBatch = errors.New("this one is bad")
 
 // trialResults is a combiner that keeps the last value, and checks it when the window fires.
 type trialResults struct{ check func(int) }
@@ -246,29 +248,29 @@ func groupSingly(c model.PCollection[trialPair]) {
 	transforms.ForEach(c, func(trialPair) {})
 }
 
-// failingInRuns contains pipelines that call check with each number. The check function panics on one of the numbers.
-var failingInRuns = map[string]func(x *runTrial, c trialNumbers, check func(int)){
-	"Map": func(x *runTrial, c trialNumbers, check func(int)) {
+// failingBatchPipelines contains pipelines that call check with each number. The check function panics on one of the numbers.
+var failingBatchPipelines = map[string]func(x *batchTrial, c trialNumbers, check func(int)){
+	"Map": func(x *batchTrial, c trialNumbers, check func(int)) {
 		writeTrial(x, transforms.Map(c, func(i int) int { check(i); return i }))
 	},
-	"Filter": func(x *runTrial, c trialNumbers, check func(int)) {
+	"Filter": func(x *batchTrial, c trialNumbers, check func(int)) {
 		writeTrial(x, transforms.Filter(c, func(i int) bool { check(i); return i%2 == 0 }))
 	},
-	"FilterMap": func(x *runTrial, c trialNumbers, check func(int)) {
+	"FilterMap": func(x *batchTrial, c trialNumbers, check func(int)) {
 		writeTrial(x, transforms.FilterMap(c, func(i, out *int) bool { check(*i); return trialThirds(i, out) }))
 	},
-	"TryMap": func(x *runTrial, c trialNumbers, check func(int)) {
+	"TryMap": func(x *batchTrial, c trialNumbers, check func(int)) {
 		writeTrial(x, transforms.TryMap(c, func(_ context.Context, i int) (_ int, err error) {
 			defer func() { err, _ = recover().(error) }()
 			check(i)
 			return i, nil
 		}))
 	},
-	"a Map downstream of a FlatMap": func(x *runTrial, c trialNumbers, check func(int)) {
+	"a Map downstream of a FlatMap": func(x *batchTrial, c trialNumbers, check func(int)) {
 		thrice := transforms.FlatMap(c, func(i int) iter.Seq[int] { return slices.Values([]int{i, i, i}) })
 		writeTrial(x, transforms.Map(thrice, func(i int) int { check(i); return i }))
 	},
-	"a Do that has emitted a full batch": func(x *runTrial, c trialNumbers, check func(int)) {
+	"a Do that has emitted a full batch": func(x *batchTrial, c trialNumbers, check func(int)) {
 		writeTrial(x, transforms.Do(c, func(_ context.Context, e model.Element[int], out transforms.Output[int]) error {
 			for range 1 + 128/(1+e.Value%200) {
 				out.Emit(-1)
@@ -277,49 +279,49 @@ var failingInRuns = map[string]func(x *runTrial, c trialNumbers, check func(int)
 			return nil
 		}))
 	},
-	"KeyBy in windows": func(x *runTrial, c trialNumbers, check func(int)) {
+	"KeyBy in windows": func(x *batchTrial, c trialNumbers, check func(int)) {
 		transforms.KeyBy(transforms.Window(c, trialSeconds), func(i int) int { check(i); return i })
 	},
-	"a single call behind a run": func(x *runTrial, c trialNumbers, check func(int)) {
+	"a single call behind a run": func(x *batchTrial, c trialNumbers, check func(int)) {
 		transforms.ForEach(transforms.Map(c, func(i int) int { return i }), check)
 	},
-	"Reduce": func(x *runTrial, c trialNumbers, check func(int)) {
+	"Reduce": func(x *batchTrial, c trialNumbers, check func(int)) {
 		transforms.Reduce(transforms.KeyBy(c, func(int) int { return 7 }), func(a, b int) int { check(a); check(b); return b })
 	},
-	"a global combine": func(x *runTrial, c trialNumbers, check func(int)) {
+	"a global combine": func(x *batchTrial, c trialNumbers, check func(int)) {
 		transforms.CombineGlobally(c, transforms.Top(1, func(a, b int) int { check(a); return cmp.Compare(a, b) }))
 	},
-	"the result of a combiner": func(x *runTrial, c trialNumbers, check func(int)) {
+	"the result of a combiner": func(x *batchTrial, c trialNumbers, check func(int)) {
 		writeTrial(x, transforms.CombinePerKey(transforms.KeyBy(c, func(i int) int { return i }), func() model.Combiner[int, int, int] { return trialResults{check} }))
 	},
-	"the function of a join, behind results that were passed on": func(x *runTrial, c trialNumbers, check func(int)) {
+	"the function of a join, behind results that were passed on": func(x *batchTrial, c trialNumbers, check func(int)) {
 		keyed := transforms.KeyBy(c, func(i int) int { return i })
 		writeTrial(x, transforms.Join(keyed, transforms.Flatten(keyed, keyed, keyed), func(k, _, _ int) int { check(k); return k }))
 	},
-	"a sink behind a join": func(x *runTrial, c trialNumbers, check func(int)) {
+	"a sink behind a join": func(x *batchTrial, c trialNumbers, check func(int)) {
 		x.put = func(v any) error { check(v.(int)); return nil }
 		keyed := transforms.KeyBy(c, func(i int) int { return i })
 		writeTrial(x, transforms.Join(keyed, keyed, func(k, _, _ int) int { return k }))
 	},
-	"a sender that gets single elements of a Map": func(x *runTrial, c trialNumbers, check func(int)) {
+	"a sender that gets single elements of a Map": func(x *batchTrial, c trialNumbers, check func(int)) {
 		groupSingly(transforms.KeyBy(sliceChecked(c, check), func(i int) int { return i }))
 	},
-	"a sender that gets single elements of a FilterMap": func(x *runTrial, c trialNumbers, check func(int)) {
+	"a sender that gets single elements of a FilterMap": func(x *batchTrial, c trialNumbers, check func(int)) {
 		groupSingly(transforms.FilterMap(sliceChecked(c, check), func(i *int, out *trialPair) bool { out.Key = -*i; return *i%10 != 3 }))
 	},
-	"a sender that gets single elements of a Filter": func(x *runTrial, c trialNumbers, check func(int)) {
+	"a sender that gets single elements of a Filter": func(x *batchTrial, c trialNumbers, check func(int)) {
 		keyed := transforms.KeyBy(sliceChecked(c, check), func(i int) int { return i })
 		groupSingly(transforms.Filter(keyed, func(kv trialPair) bool { return kv.Key%10 != 3 }))
 	},
-	"a sink behind a window that fires": func(x *runTrial, c trialNumbers, check func(int)) {
+	"a sink behind a window that fires": func(x *batchTrial, c trialNumbers, check func(int)) {
 		x.put = func(v any) error { check(v.(trialPair).Key); return nil }
 		writeTrial(x, trialSums(c, 1000, model.WindowingStrategy{Windows: windowing.Global{}}))
 	},
-	"a sink that panics": func(x *runTrial, c trialNumbers, check func(int)) {
+	"a sink that panics": func(x *batchTrial, c trialNumbers, check func(int)) {
 		x.put = func(v any) error { check(v.(int)); return nil }
 		writeTrial(x, c)
 	},
-	"a sink that returns an error": func(x *runTrial, c trialNumbers, check func(int)) {
+	"a sink that returns an error": func(x *batchTrial, c trialNumbers, check func(int)) {
 		x.put = func(v any) (err error) {
 			defer func() { err, _ = recover().(error) }()
 			check(v.(int))
@@ -330,20 +332,20 @@ var failingInRuns = map[string]func(x *runTrial, c trialNumbers, check func(int)
 }
 
 func TestFailureInABatchNamesItsElement(t *testing.T) {
-	for name, build := range failingInRuns {
+	for name, build := range failingBatchPipelines {
 		t.Run(name, func(t *testing.T) {
 			for _, bad := range []int{1, 65, 127, 128, 200, 499} {
 				failure := func(inRuns bool) model.UserError {
-					x := &runTrial{inRuns: inRuns, n: 500}
+					x := &batchTrial{inRuns: inRuns, n: 500}
 					c := transforms.Filter(x.numbers(), func(i int) bool { return i != 50 }) // so that an element's index differs from its value
 					build(x, c, func(i int) {
 						if i == bad {
-							panic(errInARun)
+							panic(errInBatch)
 						}
 					})
 					_, err := x.run(t)
 					e, ok := errors.AsType[*model.UserError](err)
-					if !ok || !errors.Is(err, errInARun) || inRuns == (x.fills == 0) {
+					if !ok || !errors.Is(err, errInBatch) || inRuns == (x.fills == 0) {
 						t.Fatalf("at %d, after %d calls of Fill: got %v", bad, x.fills, err)
 					}
 					e.Stack = ""
@@ -359,16 +361,16 @@ func TestFailureInABatchNamesItsElement(t *testing.T) {
 }
 
 func TestBatchWriterWithoutAPositionBlamesNoElement(t *testing.T) {
-	x := &runTrial{inRuns: true, n: 500}
+	x := &batchTrial{inRuns: true, n: 500}
 	x.put = func(v any) error {
 		if v == 200 {
-			return errInARun
+			return errInBatch
 		}
 		return nil
 	}
 	transforms.Write(x.numbers(), trialSink[int]{x: x, bulk: true})
 	_, err := x.run(t)
-	if e, ok := errors.AsType[*model.UserError](err); !ok || e.Transform != "Write" || e.Element != "" || e.Err != errInARun {
+	if e, ok := errors.AsType[*model.UserError](err); !ok || e.Transform != "Write" || e.Element != "" || e.Err != errInBatch {
 		t.Errorf("got %v", err)
 	}
 }
@@ -379,13 +381,13 @@ func TestAFillerThatFails(t *testing.T) {
 		says    string
 		written int // the number of elements from that Fill call that reach the sink
 	}{
-		"an error behind some elements": {func(int) (int, error) { return 5, errInARun }, "Read: reading all: this one is bad", 5},
-		"a panic":                       {func(int) (int, error) { panic(errInARun) }, "Read: panic: this one is bad", 0},
+		"an error behind some elements": {func(int) (int, error) { return 5, errInBatch }, "Read: reading all: this one is bad", 5},
+		"a panic":                       {func(int) (int, error) { panic(errInBatch) }, "Read: panic: this one is bad", 0},
 		"too many elements":             {func(n int) (int, error) { return n + 1, nil }, "space for 128 elements but returned 129", 0},
 		"fewer than none":               {func(int) (int, error) { return -1, nil }, "but returned -1", 0},
 	} {
 		t.Run(name, func(t *testing.T) {
-			x := &runTrial{inRuns: true, n: 500}
+			x := &batchTrial{inRuns: true, n: 500}
 			before := 0
 			x.fill = func(next, n int) (int, error) {
 				if n == 128 {
@@ -403,7 +405,7 @@ func TestAFillerThatFails(t *testing.T) {
 }
 
 func TestPlainReaderMayReuseItsElementAfterEmit(t *testing.T) {
-	x := &runTrial{n: 300}
+	x := &batchTrial{n: 300}
 	var steps []string
 	first := transforms.Map(x.numbers(), func(i int) int { steps = append(steps, "first"); return i })
 	writeTrial(x, transforms.Map(first, func(i int) int { steps = append(steps, "second"); return i }))
@@ -413,7 +415,7 @@ func TestPlainReaderMayReuseItsElementAfterEmit(t *testing.T) {
 }
 
 func TestAWrapperSeesEachElementOfAFiller(t *testing.T) {
-	x := &runTrial{inRuns: true, n: 300}
+	x := &batchTrial{inRuns: true, n: 300}
 	timed := source.WithEventTime(trialSource{x}, func(int) model.Timestamp { return 42 }, source.Monotonic())
 	writeTrial(x, transforms.Read(&x.Pipeline, timed))
 	if _, err := x.run(t); err != nil || len(x.written) != 300 || !strings.HasPrefix(x.written[299], "299 at 42 ") {
@@ -432,7 +434,7 @@ func TestBatchesGetTheSameEventTimesAsSingleElements(t *testing.T) {
 	}
 	var written [2][]string
 	for i, inRuns := range []bool{false, true} {
-		x := &runTrial{inRuns: inRuns, n: 5000}
+		x := &batchTrial{inRuns: inRuns, n: 5000}
 		timed := source.WithEventTime(trialSource{x}, at, source.BoundedOutOfOrderness(300*time.Millisecond))
 		writeTrial(x, trialSums(transforms.Read(&x.Pipeline, timed), 301, trialSeconds))
 		if _, err := x.run(t); err != nil || len(x.written) == 0 || inRuns != (x.fills > 0) {
@@ -448,22 +450,22 @@ func TestBatchesGetTheSameEventTimesAsSingleElements(t *testing.T) {
 func TestElementOfAFillerIsQuarantined(t *testing.T) {
 	check := func(i int) int {
 		if i == 200 {
-			panic(errInARun)
+			panic(errInBatch)
 		}
 		return i
 	}
-	for name, read := range map[string]func(*runTrial) trialNumbers{
-		"Map": func(x *runTrial) trialNumbers { return transforms.Map(x.numbers(), check) },
-		"TryMap": func(x *runTrial) trialNumbers {
+	for name, read := range map[string]func(*batchTrial) trialNumbers{
+		"Map": func(x *batchTrial) trialNumbers { return transforms.Map(x.numbers(), check) },
+		"TryMap": func(x *batchTrial) trialNumbers {
 			return transforms.TryMap(x.numbers(), func(_ context.Context, i int) (int, error) { return check(i), nil })
 		},
-		"event time": func(x *runTrial) trialNumbers {
+		"event time": func(x *batchTrial) trialNumbers {
 			at := func(i int) model.Timestamp { return trialTime(check(i)) }
 			return transforms.Read(&x.Pipeline, source.WithEventTime(trialSource{x}, at, source.AtEnd()))
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			x := &runTrial{inRuns: true, n: 500}
+			x := &batchTrial{inRuns: true, n: 500}
 			writeTrial(x, transforms.CombineGlobally(read(x), transforms.Sum[int]))
 			report, err := direct.Runner{
 				Parallelism: 1, Checkpoints: direct.Checkpoints{Dir: t.TempDir()}, Restart: restart.FixedDelay{Attempts: 3}, QuarantineAfter: 1,
@@ -482,7 +484,7 @@ func TestElementOfAFillerIsQuarantined(t *testing.T) {
 // A join emits the same results whether it fires in batches or, because a downstream transform lacks batch support, one
 // element at a time.
 func TestJoinFiresTheSameInBatchesAndSingly(t *testing.T) {
-	x, singly := &runTrial{inRuns: true, n: 5000}, &runTrial{inRuns: true, n: 5000}
+	x, singly := &batchTrial{inRuns: true, n: 5000}, &batchTrial{inRuns: true, n: 5000}
 	writeTrial(x, trialJoin(x.numbers(), trialSeconds))
 	pairs := trialJoin(singly.numbers(), trialSeconds)
 	writeTrial(singly, pairs)
@@ -513,7 +515,7 @@ func (s countingSink) WriteAll(_ context.Context, vs []int, _ *sink.Metas) error
 func TestBatchesDoNotAllocatePerElement(t *testing.T) {
 	allocations := func(n int) float64 {
 		return testing.AllocsPerRun(1, func() {
-			x, written := &runTrial{inRuns: true, n: n}, 0
+			x, written := &batchTrial{inRuns: true, n: n}, 0
 			thirds := transforms.FilterMap(transforms.Filter(x.numbers(), func(i int) bool { return i >= 0 }), trialThirds)
 			transforms.Write(transforms.Map(thirds, func(i int) int { return -i }), countingSink{trialSink[int]{x: x}, &written})
 			keyed := transforms.KeyBy(thirds, func(i int) int { return i % 20 })

@@ -57,13 +57,13 @@ func TestSamplesAreUniform(t *testing.T) {
 		}
 	}
 	pairs = slices.DeleteFunc(pairs, func(n int) bool { return n == 0 })
-	wantEven(t, "firsts", firsts, values, keys)
-	wantEven(t, "pairs", pairs, values*(values-1)/2, keys*n*(n-1)/2)
+	wantUniformCounts(t, "firsts", firsts, values, keys)
+	wantUniformCounts(t, "pairs", pairs, values*(values-1)/2, keys*n*(n-1)/2)
 }
 
-// wantEven uses a chi-squared test to check that counts, which sum to total, are spread evenly over the given number of
+// wantUniformCounts uses a chi-squared test to check that counts, which sum to total, are spread evenly over the given number of
 // groups.
-func wantEven(t *testing.T, what string, counts []int, groups, total int) {
+func wantUniformCounts(t *testing.T, what string, counts []int, groups, total int) {
 	t.Helper()
 	mean, chi := float64(total)/float64(groups), 0.0
 	for _, c := range counts {

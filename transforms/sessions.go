@@ -44,27 +44,27 @@ func GroupIntoSessions[K comparable, V any](c model.PCollection[model.KV[K, V]],
 		ends = func(V) bool { return false }
 	}
 	return addKeyed(c, &sessions[K, V]{
-		gap:    gap,
-		ends:   ends,
-		values: state.NewOrderedList[V]("values"),
-		first:  state.NewValue[sessionEnd]("first"),
-		over:   state.NewEventTimer("over"),
-		ended:  state.NewValue[model.Timestamp]("ended", state.ExpireAfterEventTime(max(gap, time.Microsecond))),
+		gap:                gap,
+		closesSession:      ends,
+		values:             state.NewOrderedList[V]("values"),
+		earliestSessionEnd: state.NewValue[sessionEnd]("first"),
+		sessionEndTimer:    state.NewEventTimer("over"),
+		lastClosedAt:       state.NewValue[model.Timestamp]("ended", state.ExpireAfterEventTime(max(gap, time.Microsecond))),
 	}, model.Definition{Kind: "GroupIntoSessions", Windowing: preservedWindowing(c), Traits: model.Traits{KeepsAll: true, KeepsKeys: true, AwaitsTime: true}, Err: errors.Join(checkDuration("the gap", gap), requireUnwindowed(c, "a session")), Options: opts})
 }
 
 // sessions is the keyedTransform of GroupIntoSessions. For each key, it tracks only the end of the earliest pending
 // session. After emitting that session, it scans the buffered values to find the end of the next session.
 type sessions[K comparable, V any] struct {
-	gap    time.Duration
-	ends   func(V) bool
-	values state.OrderedList[V]
-	first  state.Value[sessionEnd]
-	over   state.EventTimer // fires when the watermark passes the end of the first session
-	// ended is the timestamp of the last emitted value that closed a session. Values at or before that time must not
+	gap                time.Duration
+	closesSession      func(V) bool
+	values             state.OrderedList[V]
+	earliestSessionEnd state.Value[sessionEnd]
+	sessionEndTimer    state.EventTimer // fires when the watermark passes the end of the first session
+	// lastClosedAt is the timestamp of the last emitted value that closed a session. Values at or before that time must not
 	// start a new session. This state expires after the gap duration, because such values are then dropped as late
 	// anyway.
-	ended state.Value[model.Timestamp]
+	lastClosedAt state.Value[model.Timestamp]
 }
 
 // A sessionEnd is the timestamp of a session's last value. Final is set if that value closes the session; otherwise
@@ -75,10 +75,10 @@ type sessionEnd struct {
 }
 
 func (g *sessions[K, V]) Cells() []state.Cell {
-	return []state.Cell{g.values, g.first, g.over, g.ended}
+	return []state.Cell{g.values, g.earliestSessionEnd, g.sessionEndTimer, g.lastClosedAt}
 }
 
-func (g *sessions[K, V]) calls(_ *engine.Op, s state.Scope, next engine.Emit[model.KV[K, Session[V]]], drop func(model.Timestamp, model.KV[K, V])) engine.KeyedCalls[K, V] {
+func (g *sessions[K, V]) callbacks(_ *engine.Op, s state.Scope, next engine.Emit[model.KV[K, Session[V]]], drop func(model.Timestamp, model.KV[K, V])) engine.KeyedCalls[K, V] {
 	meta := model.Meta{Window: model.GlobalWindow, Pane: model.NoPane}
 	var out model.KV[K, Session[V]]
 	// emit emits the earliest pending session. Its arguments are the output timestamp and the timestamp of the session's
@@ -95,8 +95,8 @@ func (g *sessions[K, V]) calls(_ *engine.Op, s state.Scope, next engine.Emit[mod
 		if start, more := g.values.Earliest(s); more {
 			g.scheduleSessionEnd(s, at, g.findSessionEnd(s, start))
 		} else {
-			g.first.Clear(s)
-			g.over.Clear(s)
+			g.earliestSessionEnd.Clear(s)
+			g.sessionEndTimer.Clear(s)
 		}
 		meta.Timestamp = at
 		next(&meta, &out)
@@ -106,14 +106,14 @@ func (g *sessions[K, V]) calls(_ *engine.Op, s state.Scope, next engine.Emit[mod
 			at, reached := m.Timestamp, binding.CurrentEventTime(s)
 			start, some := g.values.Earliest(s)
 			begun := some && start <= at // a late value falls into a pending session
-			if ended, was := g.ended.Lookup(s); was && at <= ended || !begun && at.Add(g.gap) <= reached {
+			if ended, was := g.lastClosedAt.Lookup(s); was && at <= ended || !begun && at.Add(g.gap) <= reached {
 				drop(at, model.KV[K, V]{Key: e.Key, Value: e.Value})
 				return nil
 			}
 			g.values.Add(s, at, e.Value)
-			switch ends := g.ends(e.Value); {
+			switch ends := g.closesSession(e.Value); {
 			case ends && at < reached:
-				g.ended.Set(s, at)
+				g.lastClosedAt.Set(s, at)
 				out.Key = e.Key
 				emit(reached, at)
 			case !some:
@@ -124,9 +124,9 @@ func (g *sessions[K, V]) calls(_ *engine.Op, s state.Scope, next engine.Emit[mod
 			return requireEventTime(at, "a session")
 		},
 		OnTimer: func(m *model.Meta, f *engine.KeyedFiring) error {
-			first := g.first.Get(s)
+			first := g.earliestSessionEnd.Get(s)
 			if first.Final {
-				g.ended.Set(s, first.At)
+				g.lastClosedAt.Set(s, first.At)
 			}
 			out.Key = engine.FiringKey[K](f)
 			emit(m.Timestamp, first.At)
@@ -138,7 +138,7 @@ func (g *sessions[K, V]) calls(_ *engine.Op, s state.Scope, next engine.Emit[mod
 // recordValue updates the end of the earliest pending session after a new value was buffered. The start argument is the
 // earliest timestamp among the values that were already buffered.
 func (g *sessions[K, V]) recordValue(s state.Scope, reached, start, at model.Timestamp, ends bool) {
-	switch first := g.first.Get(s); {
+	switch first := g.earliestSessionEnd.Get(s); {
 	case at > first.At && (first.Final || at >= first.At.Add(g.gap)): // the value is in a later session
 	case at > first.At, ends:
 		g.scheduleSessionEnd(s, reached, g.findSessionEnd(s, at))
@@ -155,7 +155,7 @@ func (g *sessions[K, V]) findSessionEnd(s state.Scope, from model.Timestamp) ses
 		if at > end.At && (end.Final || at >= end.At.Add(g.gap)) {
 			break
 		}
-		end = sessionEnd{at, end.Final || g.ends(v)}
+		end = sessionEnd{at, end.Final || g.closesSession(v)}
 	}
 	return end
 }
@@ -169,6 +169,6 @@ func (g *sessions[K, V]) scheduleSessionEnd(s state.Scope, reached model.Timesta
 		over = end.At + 1
 	}
 	over = min(max(over, reached+1), model.EndOfGlobalWindow-1) // by the end of the global window, the input has ended
-	g.first.Set(s, end)
-	g.over.SetWithOutput(s, over, max(over-1, end.At)) // a value may have the maximum timestamp
+	g.earliestSessionEnd.Set(s, end)
+	g.sessionEndTimer.SetWithOutput(s, over, max(over-1, end.At)) // a value may have the maximum timestamp
 }

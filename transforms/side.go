@@ -77,8 +77,8 @@ import (
 // Waiting elements are buffered in memory, in some cases without limit (see docs/guide/side-inputs.md). The job's
 // report includes their number.
 type Side[S any] struct {
-	leaves sideCollections
-	view   engine.SideView[S] // has no inputs in the zero Side
+	collections sideCollections
+	view        engine.SideView[S] // has no inputs in the zero Side
 }
 
 // sideCollections lists the collections of a Side.
@@ -86,11 +86,11 @@ type sideCollections []sideCollection
 
 // A sideCollection is one collection of a Side.
 type sideCollection struct {
-	in   model.Input
-	what string // description for error messages, such as "AsMap at main.go:12"
-	kind string
-	// changes reports whether a window may be updated after it is ready.
-	changes bool
+	in          model.Input
+	description string // description for error messages, such as "AsMap at main.go:12"
+	kind        string
+	// mayUpdateAfterReady reports whether a window may be updated after it is ready.
+	mayUpdateAfterReady bool
 }
 
 // AsSingleton returns a side input with the only element of each window of c: PCollection[T] -> Side[T]. Reading a
@@ -174,7 +174,7 @@ type Pair[A, B any] struct {
 // Both combines two side inputs: Side[A], Side[B] -> Side[Pair[A, B]]. Each keeps its own windows and panes. Nest
 // calls for three or more.
 func Both[A, B any](a Side[A], b Side[B]) Side[Pair[A, B]] {
-	both := Side[Pair[A, B]]{leaves: slices.Concat(a.leaves, b.leaves)}
+	both := Side[Pair[A, B]]{collections: slices.Concat(a.collections, b.collections)}
 	if len(a.view.Inputs) > 0 && len(b.view.Inputs) > 0 {
 		both.view = engine.CombineViews(a.view, b.view, func(a A, b B) Pair[A, B] { return Pair[A, B]{a, b} })
 	}
@@ -200,7 +200,7 @@ func newSide[E, Q any, C engine.SideContents, S any](c model.PCollection[E], kin
 func newSideCollection(c model.Input, kind string, err error, element reflect.Type, in *engine.SideInput, none model.Input) sideCollection {
 	site := model.UserSite()
 	in.What = fmt.Sprintf("%s at %v", kind, site)
-	leaf := sideCollection{in: c, what: in.What, kind: kind}
+	leaf := sideCollection{in: c, description: in.What, kind: kind}
 	w := windowingOf(c)
 	if w == nil {
 		return leaf
@@ -217,7 +217,7 @@ func newSideCollection(c model.Input, kind string, err error, element reflect.Ty
 		leaf.in = none
 		return leaf
 	}
-	leaf.changes = normalizeStrategy(w.Strategy).Trigger != nil || w.Strategy.Lateness > 0
+	leaf.mayUpdateAfterReady = normalizeStrategy(w.Strategy).Trigger != nil || w.Strategy.Lateness > 0
 	if !w.Grouped && normalizeStrategy(w.Strategy).Trigger != nil {
 		in.Whole = true
 	} else if w.Retractions {
@@ -375,11 +375,11 @@ func (l sideCollection) checkMainInput(main, side *model.Windowing) error {
 	_, byElement := of.(model.ElementAware)
 	switch {
 	case of != nil && to == nil:
-		return fmt.Errorf("the main input is in the global window, but the side input %s is windowed (%v, set at %v); window the main input too, or put the side input into windowing.Global", l.what, of, side.Site)
+		return fmt.Errorf("the main input is in the global window, but the side input %s is windowed (%v, set at %v); window the main input too, or put the side input into windowing.Global", l.description, of, side.Site)
 	case byElement && !reflect.DeepEqual(of, to):
-		return fmt.Errorf("the side input %s has element-dependent windows (%v, set at %v) that differ from the main input's; give both the same windows with transforms.Window", l.what, of, side.Site)
-	case main.Retractions && l.changes:
-		return fmt.Errorf("the main input has retractions, and the side input %s may change between an element and its retraction (%v, set at %v); give the side input single-pane windows, without Trigger and Lateness", l.what, side.Strategy, side.Site)
+		return fmt.Errorf("the side input %s has element-dependent windows (%v, set at %v) that differ from the main input's; give both the same windows with transforms.Window", l.description, of, side.Site)
+	case main.Retractions && l.mayUpdateAfterReady:
+		return fmt.Errorf("the main input has retractions, and the side input %s may change between an element and its retraction (%v, set at %v); give the side input single-pane windows, without Trigger and Lateness", l.description, side.Strategy, side.Site)
 	}
 	return nil
 }

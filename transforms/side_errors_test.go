@@ -17,8 +17,8 @@ import (
 	"github.com/millrace/millrace/windowing"
 )
 
-// helper matches a line reference into a function that several scenarios share.
-var helper = regexp.MustCompile(`LINE-\d+`)
+// helperLinePattern matches a line reference into a function that several scenarios share.
+var helperLinePattern = regexp.MustCompile(`LINE-\d+`)
 
 // TestSideErrors runs pipelines with side inputs that fail, and prints the errors, as
 // [TestErrors] does.
@@ -36,13 +36,13 @@ func TestSideErrors(t *testing.T) {
 			var p model.Pipeline
 			build(&p)
 			if d.Cmd == "panic" {
-				return failure(t, &p)
+				return jobErrorMessage(t, &p)
 			}
 			_, err := direct.Runner{Parallelism: 1}.Run(context.Background(), &p)
 			if err == nil {
 				return "ok"
 			}
-			return helper.ReplaceAllString(relative(err.Error(), build), "HELPER")
+			return helperLinePattern.ReplaceAllString(relativizeLineNumbers(err.Error(), build), "HELPER")
 		}
 	})
 }
@@ -54,39 +54,39 @@ func inMinutes[T any](c model.PCollection[T]) model.PCollection[T] {
 	return transforms.Window(c, every(60))
 }
 
-// needed adds a trivial transform that reads the given side input.
-func needed[S any](p *model.Pipeline, side transforms.Side[S]) {
+// consumeSideInput adds a trivial transform that reads the given side input.
+func consumeSideInput[S any](p *model.Pipeline, side transforms.Side[S]) {
 	timed := transforms.WithTimestamps(ones(p), func(int) model.Timestamp { return 30_000_000 })
 	transforms.MapWith(inMinutes(timed), side, func(n int, _ S) int { return n })
 }
 
 var sideErrors = map[string]func(*model.Pipeline){
 	"empty singleton": func(p *model.Pipeline) {
-		needed(p, transforms.AsSingleton(inMinutes(transforms.Create[int](p))))
+		consumeSideInput(p, transforms.AsSingleton(inMinutes(transforms.Create[int](p))))
 	},
 	"singleton without a window": func(p *model.Pipeline) {
 		side := transforms.Window(transforms.Create[int](p), model.WindowingStrategy{Windows: windowing.Sliding{Size: time.Second, Every: time.Hour}})
-		needed(p, transforms.AsSingleton(side))
+		consumeSideInput(p, transforms.AsSingleton(side))
 	},
 	"singleton of two": func(p *model.Pipeline) {
-		needed(p, transforms.AsSingleton(transforms.Create(p, 1, 2)))
+		consumeSideInput(p, transforms.AsSingleton(transforms.Create(p, 1, 2)))
 	},
 	"singleton of two with a default": func(p *model.Pipeline) {
-		needed(p, transforms.AsSingletonOr(transforms.Create(p, 1, 2), 3))
+		consumeSideInput(p, transforms.AsSingletonOr(transforms.Create(p, 1, 2), 3))
 	},
 	"singleton of panes that add up": func(p *model.Pipeline) {
-		needed(p, transforms.AsSingleton(transforms.Window(transforms.Create(p, 1, 2), model.WindowingStrategy{
+		consumeSideInput(p, transforms.AsSingleton(transforms.Window(transforms.Create(p, 1, 2), model.WindowingStrategy{
 			Windows: windowing.Global{}, Trigger: triggers.Repeatedly{Trigger: triggers.AfterCount{N: 2}}, Panes: model.Accumulating,
 		})))
 	},
 	"map of two": func(p *model.Pipeline) {
-		needed(p, transforms.AsMap(transforms.Create(p, model.KVOf("a", 1), model.KVOf("b", 2), model.KVOf("b", 3))))
+		consumeSideInput(p, transforms.AsMap(transforms.Create(p, model.KVOf("a", 1), model.KVOf("b", 2), model.KVOf("b", 3))))
 	},
 	"second of Both": func(p *model.Pipeline) {
-		needed(p, transforms.Both(transforms.AsSingleton(ones(p)), transforms.AsSingleton(transforms.Create[int](p))))
+		consumeSideInput(p, transforms.Both(transforms.AsSingleton(ones(p)), transforms.AsSingleton(transforms.Create[int](p))))
 	},
 	"first of Both": func(p *model.Pipeline) {
-		needed(p, transforms.Both(transforms.AsSingleton(transforms.Create[int](p)), transforms.AsSingleton(ones(p))))
+		consumeSideInput(p, transforms.Both(transforms.AsSingleton(transforms.Create[int](p)), transforms.AsSingleton(ones(p))))
 	},
 	"DoWith": func(p *model.Pipeline) {
 		transforms.DoWith(ones(p), transforms.AsSingleton(ones(p)), func(context.Context, model.Element[int], int, ints) error {
@@ -129,7 +129,7 @@ var sidePanics = map[string]func(*model.Pipeline){
 		transforms.FilterWith(annsOrder(p), transforms.AsSingleton(ones(p)), func(order, int) bool { broken(); return true })
 	},
 	"downstream": func(p *model.Pipeline) {
-		boom(transforms.FilterWith(annsOrder(p), transforms.AsSingleton(ones(p)), func(order, int) bool { return true }))
+		addPanickingMap(transforms.FilterWith(annsOrder(p), transforms.AsSingleton(ones(p)), func(order, int) bool { return true }))
 	},
 	"windows of the main input": func(p *model.Pipeline) {
 		side := transforms.AsSingleton(ones(p))

@@ -24,10 +24,10 @@ func TestSideInputsWithRandomScripts(t *testing.T) {
 		windows := drawOne(rt, "windows", []model.WindowFn{windowing.Fixed{Size: 10 * time.Second}, windowing.Sliding{Size: 20 * time.Second, Every: 10 * time.Second}})
 		main, side := transforms.Window(s.left, model.WindowingStrategy{Windows: windows}), transforms.Window(s.right, model.WindowingStrategy{Windows: windows})
 		views := map[string]*streamtest.Captured[string]{
-			"total": streamtest.Capture(beside(main, transforms.AsSingletonOr(transforms.CombineGlobally(transforms.Values(side), transforms.Sum), -1))),
-			"keys":  streamtest.Capture(beside(main, transforms.AsIterable(transforms.Keys(side)))),
-			"sums":  streamtest.Capture(beside(main, transforms.AsMap(transforms.CombinePerKey(side, transforms.Sum)))),
-			"lists": streamtest.Capture(beside(main, transforms.AsMultimap(side))),
+			"total": streamtest.Capture(formatWithSideInput(main, transforms.AsSingletonOr(transforms.CombineGlobally(transforms.Values(side), transforms.Sum), -1))),
+			"keys":  streamtest.Capture(formatWithSideInput(main, transforms.AsIterable(transforms.Keys(side)))),
+			"sums":  streamtest.Capture(formatWithSideInput(main, transforms.AsMap(transforms.CombinePerKey(side, transforms.Sum)))),
+			"lists": streamtest.Capture(formatWithSideInput(main, transforms.AsMultimap(side))),
 		}
 		streamtest.Run(t, &p, streamtest.Parallelism(rapid.IntRange(1, 3).Draw(rt, "tasks")))
 
@@ -47,7 +47,7 @@ func TestSideInputsWithRandomScripts(t *testing.T) {
 			for _, e := range k.Elements() {
 				got = append(got, e.Value)
 			}
-			wantAlike(rt, view, got, want[view])
+			wantSameUnordered(rt, view, got, want[view])
 		}
 	})
 }
@@ -65,5 +65,5 @@ func sideOf(values []joinValue, w model.Window) map[string]string {
 		lists[v.key] = append(lists[v.key], v.n)
 	}
 	slices.Sort(keys)
-	return map[string]string{"total": fmt.Sprint(total), "keys": seen(keys), "sums": fmt.Sprint(sums), "lists": fmt.Sprint(lists)}
+	return map[string]string{"total": fmt.Sprint(total), "keys": formatSideInput(keys), "sums": fmt.Sprint(sums), "lists": fmt.Sprint(lists)}
 }

@@ -28,18 +28,18 @@ func every(n int) model.WindowingStrategy {
 	return model.WindowingStrategy{Windows: windowing.Fixed{Size: time.Duration(n) * time.Second}}
 }
 
-// updates returns a strategy for the global window that fires a pane for each element.
-func updates(panes model.PaneMode) model.WindowingStrategy {
+// globalPanePerElement returns a strategy for the global window that fires a pane for each element.
+func globalPanePerElement(panes model.PaneMode) model.WindowingStrategy {
 	return model.WindowingStrategy{Windows: windowing.Global{}, Trigger: triggers.Always{}, Panes: panes}
 }
 
-// beside formats each element with the side input that it sees.
-func beside[T, S any](c model.PCollection[T], side transforms.Side[S]) model.PCollection[string] {
-	return transforms.MapWith(c, side, func(v T, s S) string { return fmt.Sprint(v, " sees ", seen(s)) })
+// formatWithSideInput formats each element with the side input that it sees.
+func formatWithSideInput[T, S any](c model.PCollection[T], side transforms.Side[S]) model.PCollection[string] {
+	return transforms.MapWith(c, side, func(v T, s S) string { return fmt.Sprint(v, " sees ", formatSideInput(s)) })
 }
 
-// seen formats the side input s in sorted order.
-func seen(s any) string {
+// formatSideInput formats the side input s in sorted order.
+func formatSideInput(s any) string {
 	switch s := s.(type) {
 	case []string:
 		return strings.Join(slices.Sorted(slices.Values(s)), " ")
@@ -68,7 +68,7 @@ func TestElementsWaitUntilTheirSideWindowIsReady(t *testing.T) {
 		Watermark(60*sec). // step 6
 		Add(119*sec, "z"). // step 8
 		End()
-	out := beside(transforms.Window(words, every(60)), transforms.AsIterable(transforms.Window(notes, every(60))))
+	out := formatWithSideInput(transforms.Window(words, every(60)), transforms.AsIterable(transforms.Window(notes, every(60))))
 	streamtest.Collect(t, out).WantPanes(t,
 		streamtest.Unfired(span(0, 60), "a sees x y", "b sees x y").AtStep(6),
 		streamtest.Unfired(span(60, 120), "c sees z").AtStep(9))
@@ -111,7 +111,7 @@ func TestLaggingSideInputDoesNotBlockReadyWindows(t *testing.T) {
 		Watermark(60 * sec).
 		Watermark(60 * sec).
 		End()
-	joined := beside(transforms.Window(words, every(60)), transforms.AsSingleton(transforms.Window(limits, every(60))))
+	joined := formatWithSideInput(transforms.Window(words, every(60)), transforms.AsSingleton(transforms.Window(limits, every(60))))
 	streamtest.Collect(t, transforms.Count(joined)).WantPanes(t,
 		streamtest.OnTime(span(0, 60), model.KVOf("a sees 7", int64(1))).AtStep(5))
 }
@@ -127,11 +127,11 @@ func TestEachViewShowsItsWindow(t *testing.T) {
 	sums := transforms.CombineGlobally(transforms.Values(side), transforms.Sum)
 	names := transforms.Keys(side)
 	captured := map[*streamtest.Captured[string]][]string{
-		streamtest.Capture(beside(c, transforms.AsSingleton(sums))):      {"w sees 1", "v sees 5"},
-		streamtest.Capture(beside(c, transforms.AsSingletonOr(sums, 9))): {"w sees 1", "v sees 5"},
-		streamtest.Capture(beside(c, transforms.AsIterable(names))):      {"w sees ann", "v sees ann bob"},
-		streamtest.Capture(beside(c, transforms.AsMap(side))):            {"w sees map[ann:1]", "v sees map[ann:2 bob:3]"},
-		streamtest.Capture(beside(c, transforms.AsMultimap(side))):       {"w sees map[ann:[1]]", "v sees map[ann:[2] bob:[3]]"},
+		streamtest.Capture(formatWithSideInput(c, transforms.AsSingleton(sums))):      {"w sees 1", "v sees 5"},
+		streamtest.Capture(formatWithSideInput(c, transforms.AsSingletonOr(sums, 9))): {"w sees 1", "v sees 5"},
+		streamtest.Capture(formatWithSideInput(c, transforms.AsIterable(names))):      {"w sees ann", "v sees ann bob"},
+		streamtest.Capture(formatWithSideInput(c, transforms.AsMap(side))):            {"w sees map[ann:1]", "v sees map[ann:2 bob:3]"},
+		streamtest.Capture(formatWithSideInput(c, transforms.AsMultimap(side))):       {"w sees map[ann:[1]]", "v sees map[ann:[2] bob:[3]]"},
 	}
 	for _, tasks := range []int{1, 2, 3, 4} {
 		streamtest.Run(t, &p, streamtest.Parallelism(tasks))
@@ -146,10 +146,10 @@ func TestEmptyViews(t *testing.T) {
 	words := transforms.Create(&p, "w")
 	none := transforms.Create[order](&p)
 	captured := map[*streamtest.Captured[string]]string{
-		streamtest.Capture(beside(words, transforms.AsSingletonOr(transforms.Values(none), 9))): "w sees 9",
-		streamtest.Capture(beside(words, transforms.AsIterable(transforms.Keys(none)))):         "w sees ",
-		streamtest.Capture(beside(words, transforms.AsMap(none))):                               "w sees map[]",
-		streamtest.Capture(beside(words, transforms.AsMultimap(none))):                          "w sees map[]",
+		streamtest.Capture(formatWithSideInput(words, transforms.AsSingletonOr(transforms.Values(none), 9))): "w sees 9",
+		streamtest.Capture(formatWithSideInput(words, transforms.AsIterable(transforms.Keys(none)))):         "w sees ",
+		streamtest.Capture(formatWithSideInput(words, transforms.AsMap(none))):                               "w sees map[]",
+		streamtest.Capture(formatWithSideInput(words, transforms.AsMultimap(none))):                          "w sees map[]",
 	}
 	streamtest.Run(t, &p)
 	for k, want := range captured {

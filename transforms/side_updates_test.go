@@ -28,7 +28,7 @@ func TestEachPaneReplacesASingleton(t *testing.T) {
 		Add(0, 7).  // step 4
 		Add(10, 8). // step 6
 		End()
-	out := beside(words, transforms.AsSingleton(transforms.Window(limits, updates(model.Discarding))))
+	out := formatWithSideInput(words, transforms.AsSingleton(transforms.Window(limits, globalPanePerElement(model.Discarding))))
 	streamtest.Collect(t, out).WantPanes(t,
 		streamtest.Unfired(model.GlobalWindow, "a sees 7", "b sees 7").AtStep(4),
 		streamtest.Unfired(model.GlobalWindow, "c sees 7").AtStep(5),
@@ -57,7 +57,7 @@ func TestEachPaneReplacesAMapWhole(t *testing.T) {
 		Elapse(time.Minute).                                // step 8
 		End()
 	for _, tasks := range []int{1, 4} {
-		side := streamtest.Capture(beside(words, transforms.AsMap(transforms.Window(rows, table))))
+		side := streamtest.Capture(formatWithSideInput(words, transforms.AsMap(transforms.Window(rows, table))))
 		streamtest.Run(t, &p, streamtest.Parallelism(tasks))
 		side.WantPanes(t,
 			streamtest.Unfired(model.GlobalWindow, "a sees map[ann:1 bob:2]").AtStep(4),
@@ -71,7 +71,7 @@ func TestAccumulatingPanesShowAllOfTheWindow(t *testing.T) {
 	var p model.Pipeline
 	words := streamtest.NewStream[string](&p).Watermark(0).Add(0, "a").Add(0, "b").Add(0, "c").End()
 	notes := streamtest.NewStream[string](&p).Add(0, "x").Add(0, "y").End()
-	out := beside(words, transforms.AsIterable(transforms.Window(notes, updates(model.Accumulating))))
+	out := formatWithSideInput(words, transforms.AsIterable(transforms.Window(notes, globalPanePerElement(model.Accumulating))))
 	streamtest.Collect(t, out).WantPanes(t,
 		streamtest.Unfired(model.GlobalWindow, "a sees x").AtStep(3),
 		streamtest.Unfired(model.GlobalWindow, "b sees x y").AtStep(5),
@@ -90,8 +90,8 @@ func TestPaneOfAKeyReplacesTheOnesBefore(t *testing.T) {
 	main := streamtest.NewStream[string](&p).Watermark(0).Add(0, "1").Add(0, "2").Add(0, "3").End()
 	words := streamtest.NewStream[string](&p).Add(0, "x").Add(0, "y", "x").End()
 	for _, panes := range []model.PaneMode{model.Accumulating, model.Retracting} {
-		c := counts(words, updates(panes))
-		ofMap, ofMultimap := streamtest.Capture(beside(main, transforms.AsMap(c))), streamtest.Capture(beside(main, transforms.AsMultimap(c)))
+		c := counts(words, globalPanePerElement(panes))
+		ofMap, ofMultimap := streamtest.Capture(formatWithSideInput(main, transforms.AsMap(c))), streamtest.Capture(formatWithSideInput(main, transforms.AsMultimap(c)))
 		streamtest.Run(t, &p)
 		ofMap.Want(t, "1 sees map[x:1]", "2 sees map[x:2 y:1]", "3 sees map[x:2 y:1]")
 		ofMultimap.Want(t, "1 sees map[x:[1]]", "2 sees map[x:[2] y:[1]]", "3 sees map[x:[2] y:[1]]")
@@ -102,8 +102,8 @@ func TestRetractionsRemoveFromAnIterable(t *testing.T) {
 	var p model.Pipeline
 	main := streamtest.NewStream[string](&p).Watermark(0).Add(0, "1").Add(0, "2").End()
 	words := streamtest.NewStream[string](&p).Add(0, "x").Add(0, "y", "x").End()
-	texts := transforms.Map(counts(words, updates(model.Retracting)), order.String)
-	streamtest.Collect(t, beside(main, transforms.AsIterable(texts))).Want(t, "1 sees x: 1", "2 sees x: 2 y: 1")
+	texts := transforms.Map(counts(words, globalPanePerElement(model.Retracting)), order.String)
+	streamtest.Collect(t, formatWithSideInput(main, transforms.AsIterable(texts))).Want(t, "1 sees x: 1", "2 sees x: 2 y: 1")
 }
 
 // A deleted row is removed from a side input immediately, even though no watermark advances.
@@ -113,10 +113,10 @@ func TestADeletedRowLeavesASideInput(t *testing.T) {
 	words, rows := streamtest.Input[string](s, "words"), streamtest.Input[upsert](s, "rows")
 	rows.Add(0, set("ann", 1), set("bob", 2))
 	words.Add(0, "1")
-	rows.Add(0, gone("ann"))
+	rows.Add(0, deletionOf("ann"))
 	words.Add(0, "2")
 	s.End()
-	streamtest.Collect(t, beside(words.Collection(), transforms.AsMap(transforms.UpsertTable(rows.Collection(), 0)))).Want(t,
+	streamtest.Collect(t, formatWithSideInput(words.Collection(), transforms.AsMap(transforms.UpsertTable(rows.Collection(), 0)))).Want(t,
 		"1 sees map[ann:1 bob:2]", "2 sees map[bob:2]")
 }
 
@@ -125,13 +125,13 @@ func TestRetractionsWithoutReplacement(t *testing.T) {
 	var p model.Pipeline
 	main := streamtest.NewStream[string](&p).Watermark(0).Add(0, "1").Watermark(1).Watermark(2).Add(0, "3").End()
 	words := streamtest.NewStream[string](&p).Add(0, "x").Add(0, "x").Watermark(1).End()
-	once := transforms.Filter(counts(words, updates(model.Retracting)), func(o order) bool { return o.Value == 1 })
+	once := transforms.Filter(counts(words, globalPanePerElement(model.Retracting)), func(o order) bool { return o.Value == 1 })
 	captured := map[*streamtest.Captured[string]][]string{
-		streamtest.Capture(beside(main, transforms.AsMap(once))):                                       {"1 sees map[x:1]", "3 sees map[]"},
-		streamtest.Capture(beside(main, transforms.AsMultimap(once))):                                  {"1 sees map[x:[1]]", "3 sees map[]"},
-		streamtest.Capture(beside(main, transforms.AsSingletonOr(transforms.Values(once), 9))):         {"1 sees 1", "3 sees 9"},
-		streamtest.Capture(beside(main, transforms.AsIterable(transforms.Keys(once)))):                 {"1 sees x", "3 sees "},
-		streamtest.Capture(beside(main, transforms.AsSingletonOr(anew(transforms.Values(once)), "9"))): {"1 sees 1", "3 sees 9"},
+		streamtest.Capture(formatWithSideInput(main, transforms.AsMap(once))):                                                   {"1 sees map[x:1]", "3 sees map[]"},
+		streamtest.Capture(formatWithSideInput(main, transforms.AsMultimap(once))):                                              {"1 sees map[x:[1]]", "3 sees map[]"},
+		streamtest.Capture(formatWithSideInput(main, transforms.AsSingletonOr(transforms.Values(once), 9))):                     {"1 sees 1", "3 sees 9"},
+		streamtest.Capture(formatWithSideInput(main, transforms.AsIterable(transforms.Keys(once)))):                             {"1 sees x", "3 sees "},
+		streamtest.Capture(formatWithSideInput(main, transforms.AsSingletonOr(rewindowGlobally(transforms.Values(once)), "9"))): {"1 sees 1", "3 sees 9"},
 	}
 	streamtest.Run(t, &p)
 	for k, want := range captured {
@@ -139,9 +139,9 @@ func TestRetractionsWithoutReplacement(t *testing.T) {
 	}
 }
 
-// anew assigns c to the global window, with a pane for each element.
-func anew(c model.PCollection[int]) model.PCollection[string] {
-	return transforms.Map(transforms.Window(c, updates(model.Retracting)), func(n int) string { return fmt.Sprint(n) })
+// rewindowGlobally assigns c to the global window, with a pane for each element.
+func rewindowGlobally(c model.PCollection[int]) model.PCollection[string] {
+	return transforms.Map(transforms.Window(c, globalPanePerElement(model.Retracting)), func(n int) string { return fmt.Sprint(n) })
 }
 
 func TestLateElementsOfTheSideInputJoinTheView(t *testing.T) {
@@ -163,10 +163,10 @@ func TestLateElementsOfTheSideInputJoinTheView(t *testing.T) {
 		Watermark(120*sec).
 		Add(30*sec, "too late"). // step 10
 		End()
-	raw := streamtest.Capture(beside(transforms.Window(words, every(60)), transforms.AsIterable(transforms.Window(notes, late))))
+	raw := streamtest.Capture(formatWithSideInput(transforms.Window(words, every(60)), transforms.AsIterable(transforms.Window(notes, late))))
 	ones := transforms.Map(notes, func(string) int { return 1 })
 	total := transforms.CombineGlobally(transforms.Window(ones, late), transforms.Sum)
-	grouped := streamtest.Capture(beside(transforms.Window(words, every(60)), transforms.AsSingleton(total)))
+	grouped := streamtest.Capture(formatWithSideInput(transforms.Window(words, every(60)), transforms.AsSingleton(total)))
 	streamtest.Run(t, &p)
 	raw.WantPanes(t,
 		streamtest.Unfired(span(0, 60), "a sees on time", "b sees on time").AtStep(4),
@@ -199,7 +199,7 @@ func TestWindowUnderATriggerThatDoesNotFireAtItsEnd(t *testing.T) {
 		Watermark(180*sec).      // step 10
 		Add(140*sec, "late").    // step 11
 		End()
-	out := beside(transforms.Window(words, every(60)), transforms.AsIterable(transforms.Window(notes, pairs)))
+	out := formatWithSideInput(transforms.Window(words, every(60)), transforms.AsIterable(transforms.Window(notes, pairs)))
 	streamtest.Collect(t, out).WantPanes(t,
 		streamtest.Unfired(span(60, 120), "b sees y1 y2").AtStep(4),
 		streamtest.Unfired(span(0, 60), "a sees x").AtStep(9),
@@ -221,7 +221,7 @@ func TestEarlyPanesMakeAWindowReady(t *testing.T) {
 		Watermark(120 * sec). // step 6
 		End()
 	sum := transforms.CombineGlobally(transforms.Window(amounts, early), transforms.Sum)
-	out := beside(transforms.Window(words, every(60)), transforms.AsSingletonOr(sum, 9))
+	out := formatWithSideInput(transforms.Window(words, every(60)), transforms.AsSingletonOr(sum, 9))
 	streamtest.Collect(t, out).WantPanes(t,
 		streamtest.Unfired(span(0, 60), "a sees 1").AtStep(2),
 		streamtest.Unfired(span(0, 60), "c sees 3").AtStep(5),
@@ -265,10 +265,10 @@ func TestSideInputWindowsAreReleased(t *testing.T) {
 		Watermark(60 * sec).
 		Watermark(120 * sec).
 		End()
-	global := streamtest.Capture(beside(transforms.Window(words, mainWindows), transforms.AsIterable(transforms.Create(&p, "ever"))))
+	global := streamtest.Capture(formatWithSideInput(transforms.Window(words, mainWindows), transforms.AsIterable(transforms.Create(&p, "ever"))))
 	var late model.LateData[string]
 	out := streamtest.Capture(transforms.MapWith(transforms.Window(words, mainWindows), transforms.AsIterable(transforms.Window(notes, every(60))), func(w string, s []string) string {
-		return w + " sees " + seen(s)
+		return w + " sees " + formatSideInput(s)
 	}, late.To()))
 	dropped := streamtest.Capture(transforms.Map(late.Collection(), func(e model.LateElement[string]) string {
 		return fmt.Sprintf("%s: %v at %d s", e.Value, e.Reason, e.Watermark/sec)
@@ -295,7 +295,7 @@ func TestElementsThatWaitKeepTheirSideWindow(t *testing.T) {
 		Add(70*sec, "z").    // step 8: no main input element reads this window
 		Watermark(60 * sec). // step 9
 		End()
-	out := streamtest.Capture(beside(transforms.Window(words, every(60)), transforms.AsIterable(transforms.Window(notes, every(60)))))
+	out := streamtest.Capture(formatWithSideInput(transforms.Window(words, every(60)), transforms.AsIterable(transforms.Window(notes, every(60)))))
 	streamtest.Run(t, &p)
 	out.WantPanes(t, streamtest.Unfired(span(0, 60), "a sees x y").AtStep(9))
 	out.WantDropped(t, 1)
@@ -309,17 +309,17 @@ func TestAMapOfALogHasARowThatComesBack(t *testing.T) {
 	rows.Add(0, set("ann", 1))
 	rows.Add(0, set("ann", 2))
 	words.Add(0, "1")
-	rows.Add(0, gone("ann"))
+	rows.Add(0, deletionOf("ann"))
 	rows.Add(0, set("ann", 3))
 	words.Add(0, "2")
-	rows.Add(0, gone("ann"))
+	rows.Add(0, deletionOf("ann"))
 	rows.Add(0, set("ann", 4))
 	words.Add(0, "3")
 	s.End()
 	log := transforms.Changes(transforms.UpsertTable(rows.Collection(), time.Hour))
 	there := transforms.Filter(log, func(c transforms.Change[order]) bool { return c.Kind != transforms.Delete })
 	latest := transforms.Map(there, func(c transforms.Change[order]) order { return c.New })
-	streamtest.Collect(t, beside(words.Collection(), transforms.AsMap(latest))).Want(t, "1 sees map[ann:2]", "2 sees map[ann:3]", "3 sees map[ann:4]")
+	streamtest.Collect(t, formatWithSideInput(words.Collection(), transforms.AsMap(latest))).Want(t, "1 sees map[ann:2]", "2 sees map[ann:3]", "3 sees map[ann:4]")
 }
 
 // Each pane replaces the previous one, but the elements within a pane do not replace each other.
@@ -330,9 +330,9 @@ func TestASingletonOfAPaneWithTwoElementsIsAnError(t *testing.T) {
 	amounts.Add(0, 1)
 	words.Add(0, "1")
 	s.End()
-	sums := transforms.CombineGlobally(transforms.Window(amounts.Collection(), updates(model.Accumulating)), transforms.Sum)
+	sums := transforms.CombineGlobally(transforms.Window(amounts.Collection(), globalPanePerElement(model.Accumulating)), transforms.Sum)
 	twice := transforms.FlatMap(sums, func(n int) iter.Seq[int] { return slices.Values([]int{n, n}) })
-	beside(words.Collection(), transforms.AsSingleton(twice))
+	formatWithSideInput(words.Collection(), transforms.AsSingleton(twice))
 	streamtest.WantError(t, &p, "the window has 2 elements")
 }
 
@@ -351,9 +351,9 @@ func TestResultsAfterALogMakeASideInputReady(t *testing.T) {
 	pattern := transforms.Pattern[int]{Within: time.Hour, Steps: []transforms.Step[int]{{Name: "low"}, {Name: "high", Next: true}}}
 	matches := transforms.MatchPattern(log, pattern, func(k string, m transforms.Match[int]) order { return buy(k, m.Last("high")) })
 	alarm := state.NewEventTimer("alarm")
-	alarms := transforms.ParDoKeyed(log, timed{remembering{[]state.Cell{alarm}, func(e *keyedOrder, _ lines) { alarm.Set(e, 50*second) }}, sayFiring})
-	byPattern := streamtest.Capture(beside(words.Collection(), transforms.AsMultimap(matches)))
-	byTimer := streamtest.Capture(beside(words.Collection(), transforms.AsSingleton(alarms)))
+	alarms := transforms.ParDoKeyed(log, timed{remembering{[]state.Cell{alarm}, func(e *keyedOrder, _ lines) { alarm.Set(e, 50*second) }}, emitFiring})
+	byPattern := streamtest.Capture(formatWithSideInput(words.Collection(), transforms.AsMultimap(matches)))
+	byTimer := streamtest.Capture(formatWithSideInput(words.Collection(), transforms.AsSingleton(alarms)))
 	streamtest.Run(t, &p)
 	byPattern.WantPanes(t, streamtest.Unfired(model.GlobalWindow, "w sees map[ann:[5]]").AtStep(4))
 	byTimer.WantPanes(t, streamtest.Unfired(model.GlobalWindow, "w sees ann alarm at 50s, emits at 50s").AtStep(4))
@@ -372,7 +372,7 @@ func TestResultsWithoutAPaneWaitForTheEnd(t *testing.T) {
 	s.End()
 	log := transforms.Map(transforms.Changes(transforms.Table(rows.Collection())), func(c transforms.Change[order]) order { return c.New })
 	alarm := state.NewEventTimer("alarm")
-	alarms := transforms.ParDoKeyed(log, timed{remembering{[]state.Cell{alarm}, func(e *keyedOrder, _ lines) { alarm.Set(e, model.Timestamp(e.Value)*second) }}, sayFiring})
+	alarms := transforms.ParDoKeyed(log, timed{remembering{[]state.Cell{alarm}, func(e *keyedOrder, _ lines) { alarm.Set(e, model.Timestamp(e.Value)*second) }}, emitFiring})
 	byText := transforms.AsMap(transforms.KeyBy(alarms, func(text string) string { return text[:3] }))
 	streamtest.Collect(t, transforms.MapWith(words.Collection(), byText, func(_ string, m transforms.MapView[string, string]) int { return m.Len() })).Want(t, 2)
 }

@@ -14,14 +14,14 @@ import (
 //
 // One type handles all combiners, because an interface would make Go instantiate each method several times.
 type slidingAggregator[V, A, O any] struct {
-	by      model.Combiner[V, A, O]
-	inverse model.Inverter[V, A]    // nil unless the combiner is an Inverter
-	exact   engine.Retracting[V, O] // zero unless the combiner is an engine.Retractor
-	keeps   accumulatorMode         // kind of accumulator stored per key, if any
-	now     *V                      // input of the combiner, for error messages
-	end     int                     // index after the last element of the range
-	newer   int                     // index of the first element in the newer part of the range
-	older   []A
+	combiner         model.Combiner[V, A, O]
+	inverse          model.Inverter[V, A]    // nil unless the combiner is an Inverter
+	retractor        engine.Retracting[V, O] // zero unless the combiner is an engine.Retractor
+	mode             accumulatorMode         // kind of accumulator stored per key, if any
+	currentInput     *V                      // input of the combiner, for error messages
+	end              int                     // index after the last element of the range
+	newerPartStart   int                     // index of the first element in the newer part of the range
+	suffixAggregates []A
 }
 
 // A foldedKey is the per-key state of a slidingAggregator.
@@ -44,67 +44,67 @@ const (
 )
 
 func newSlidingAggregator[V, A, O any](by model.Combiner[V, A, O], over Preceding, now *V) slidingAggregator[V, A, O] {
-	f := slidingAggregator[V, A, O]{by: by, now: now}
+	f := slidingAggregator[V, A, O]{combiner: by, currentInput: now}
 	f.inverse, _ = by.(model.Inverter[V, A])
 	if r, ok := by.(engine.Retractor[V, O]); ok {
-		f.exact = r.Retracting()
+		f.retractor = r.Retracting()
 	}
 	switch {
 	case over.Window != nil:
-		f.keeps = accumulateWindow
-	case f.inverse != nil || f.exact.Put != nil:
-		f.keeps = accumulateTimeRange
+		f.mode = accumulateWindow
+	case f.inverse != nil || f.retractor.Put != nil:
+		f.mode = accumulateTimeRange
 	}
 	return f
 }
 
 // resetRange empties the aggregated range, and restarts it at the given time and element index.
 func (f *slidingAggregator[V, A, O]) resetRange(k *foldedKey[V, A], since model.Timestamp, first int) {
-	clear(f.older)
-	f.older = f.older[:0]
-	*k = foldedKey[V, A]{Mode: f.keeps, Since: since, First: first, Sum: f.by.New()}
-	f.end, f.newer = first, first
+	clear(f.suffixAggregates)
+	f.suffixAggregates = f.suffixAggregates[:0]
+	*k = foldedKey[V, A]{Mode: f.mode, Since: since, First: first, Sum: f.combiner.New()}
+	f.end, f.newerPartStart = first, first
 }
 
 // add extends the aggregated range with v, the value of the next element.
 func (f *slidingAggregator[V, A, O]) add(k *foldedKey[V, A], v V) {
-	*f.now = v
-	if f.exact.Put != nil {
-		f.exact.Put(&k.Exact, f.now)
+	*f.currentInput = v
+	if f.retractor.Put != nil {
+		f.retractor.Put(&k.Exact, f.currentInput)
 	} else {
-		k.Sum = f.by.Add(k.Sum, v)
+		k.Sum = f.combiner.Add(k.Sum, v)
 	}
 	f.end++
 }
 
 // removeFirst removes the first element from the range.
 func (f *slidingAggregator[V, A, O]) removeFirst(k *foldedKey[V, A], elements []overElement[V]) {
-	*f.now = elements[k.First].Value
+	*f.currentInput = elements[k.First].Value
 	switch {
-	case f.exact.Take != nil:
-		f.exact.Take(&k.Exact, f.now)
+	case f.retractor.Take != nil:
+		f.retractor.Take(&k.Exact, f.currentInput)
 	case f.inverse != nil:
-		k.Sum = f.inverse.Subtract(k.Sum, *f.now)
+		k.Sum = f.inverse.Subtract(k.Sum, *f.currentInput)
 	default:
-		if len(f.older) == 0 {
+		if len(f.suffixAggregates) == 0 {
 			f.rebuildSuffixAggregates(elements[k.First:f.end])
-			k.Sum, f.newer = f.by.New(), f.end
+			k.Sum, f.newerPartStart = f.combiner.New(), f.end
 		}
-		f.older = f.older[:len(f.older)-1]
+		f.suffixAggregates = f.suffixAggregates[:len(f.suffixAggregates)-1]
 	}
 	k.First++
 }
 
 // rebuildSuffixAggregates computes the aggregate of each suffix of the given elements, and appends the results to
-// f.older, shortest suffix first.
+// f.suffixAggregates, shortest suffix first.
 func (f *slidingAggregator[V, A, O]) rebuildSuffixAggregates(elements []overElement[V]) {
 	for i := len(elements) - 1; i >= 0; i-- {
-		*f.now = elements[i].Value
-		sum := f.by.Add(f.by.New(), *f.now)
-		if n := len(f.older); n > 0 {
-			sum = f.by.Merge(sum, f.older[n-1])
+		*f.currentInput = elements[i].Value
+		sum := f.combiner.Add(f.combiner.New(), *f.currentInput)
+		if n := len(f.suffixAggregates); n > 0 {
+			sum = f.combiner.Merge(sum, f.suffixAggregates[n-1])
 		}
-		f.older = append(f.older, sum)
+		f.suffixAggregates = append(f.suffixAggregates, sum)
 	}
 }
 
@@ -112,7 +112,7 @@ func (f *slidingAggregator[V, A, O]) rebuildSuffixAggregates(elements []overElem
 func (f *slidingAggregator[V, A, O]) removeBefore(k *foldedKey[V, A], since model.Timestamp, elements []overElement[V]) {
 	switch {
 	case since <= k.Since:
-	case f.keeps == accumulateWindow || f.end == 0 || elements[f.end-1].At < since:
+	case f.mode == accumulateWindow || f.end == 0 || elements[f.end-1].At < since:
 		f.resetRange(k, since, f.end)
 	default:
 		for elements[k.First].At < since {
@@ -123,16 +123,16 @@ func (f *slidingAggregator[V, A, O]) removeBefore(k *foldedKey[V, A], since mode
 }
 
 func (f *slidingAggregator[V, A, O]) result(k *foldedKey[V, A]) O {
-	if f.exact.Read != nil {
-		return f.exact.Read(&k.Exact)
+	if f.retractor.Read != nil {
+		return f.retractor.Read(&k.Exact)
 	}
-	n := len(f.older)
+	n := len(f.suffixAggregates)
 	if n == 0 {
-		return f.by.Result(k.Sum)
+		return f.combiner.Result(k.Sum)
 	}
-	all := f.by.Merge(f.by.New(), f.older[n-1])
-	if f.newer < f.end {
-		all = f.by.Merge(all, k.Sum)
+	all := f.combiner.Merge(f.combiner.New(), f.suffixAggregates[n-1])
+	if f.newerPartStart < f.end {
+		all = f.combiner.Merge(all, k.Sum)
 	}
-	return f.by.Result(all)
+	return f.combiner.Result(all)
 }

@@ -30,8 +30,8 @@ func ExampleSpreadHotKeys() {
 	// 5 of salt for 20
 }
 
-// several returns n elements with the given key and the values first, first+1, and so on.
-func several(key string, first, n int) (all []order) {
+// ordersForKey returns n elements with the given key and the values first, first+1, and so on.
+func ordersForKey(key string, first, n int) (all []order) {
 	for i := range n {
 		all = append(all, buy(key, first+i))
 	}
@@ -42,7 +42,7 @@ func TestAHotKeyIsSpreadOverTheTasks(t *testing.T) {
 	const n = 2000
 	var p model.Pipeline
 	s, a, b := salesAndPrices(&p)
-	a.Add(10*second, several("hot", 0, n)...)
+	a.Add(10*second, ordersForKey("hot", 0, n)...)
 	for i := range 50 {
 		a.Add(10*second, buy(fmt.Sprint(i), i))
 	}
@@ -95,7 +95,7 @@ func TestTransformsBetweenSpreadHotKeysAndAJoin(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			var p model.Pipeline
 			s, a, b := salesAndPrices(&p)
-			a.Add(10*second, several("hot", 0, 200)...)
+			a.Add(10*second, ordersForKey("hot", 0, 200)...)
 			b.Add(10*second, buy("hot", 1), buy("cold", 2))
 			s.End()
 			as, bs := byMinute(a.Collection(), 0), byMinute(b.Collection(), 0)
@@ -107,7 +107,7 @@ func TestTransformsBetweenSpreadHotKeysAndAJoin(t *testing.T) {
 			again := transforms.Map(some, func(kv part) order { return buy(kv.Key.Key, kv.Value) })
 			few := streamtest.Capture(joinedAs("FullJoin", again, bs, func(k string) string { return k }))
 			streamtest.Run(t, &p, streamtest.Parallelism(3))
-			wantAlike(t, "results", values(got), values(want))
+			wantSameUnordered(t, "results", values(got), values(want))
 			if n := len(few.Elements()); n != 10 {
 				t.Errorf("the join by whole keys has %d results, want 9 pairs and one without a match", n)
 			}
@@ -160,7 +160,7 @@ func drawBursts(rt *rapid.T, p *model.Pipeline) (a, b orders) {
 		case step.advances:
 			in.Watermark(at)
 		case !step.right && rapid.IntRange(0, 3).Draw(rt, "burst") == 0:
-			in.Add(at, several(step.key, step.value*1000, 60)...)
+			in.Add(at, ordersForKey(step.key, step.value*1000, 60)...)
 		default:
 			in.Add(at, buy(step.key, step.value*1000))
 		}
@@ -188,7 +188,7 @@ func TestSpreadHotKeysChangesNoResult(t *testing.T) {
 		gotLeft := streamtest.Capture(transforms.Map(latePart.Collection(), func(l model.LateElement[model.KV[transforms.KeyPart[string], int]]) int { return l.Value.Value }))
 		streamtest.Run(t, &p, streamtest.Parallelism(rapid.SampledFrom([]int{1, 3, 8}).Draw(rt, "parallelism")))
 
-		wantAlike(rt, "results", elementLines(got), elementLines(want))
+		wantSameUnordered(rt, "results", elementLines(got), elementLines(want))
 		var dropped, wantDropped []int
 		for _, e := range wantLate.Elements() {
 			wantDropped = append(wantDropped, e.Value.Value.Value)
@@ -199,7 +199,7 @@ func TestSpreadHotKeysChangesNoResult(t *testing.T) {
 		for _, e := range gotLeft.Elements() {
 			dropped = append(dropped, e.Value)
 		}
-		wantAlike(rt, "dropped", dropped, wantDropped)
+		wantSameUnordered(rt, "dropped", dropped, wantDropped)
 	})
 }
 

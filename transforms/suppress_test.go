@@ -37,12 +37,12 @@ func TestSuppressByTime(t *testing.T) {
 	var p model.Pipeline
 	s := streamtest.NewStream[upsert](&p).
 		Add(1*second, set("tea", 3), set("salt", 1)).
-		Add(2*second, gone("salt")).
+		Add(2*second, deletionOf("salt")).
 		Elapse(time.Minute). // tea is 3
-		Add(3*second, gone("tea")).
+		Add(3*second, deletionOf("tea")).
 		Add(4*second, set("milk", 2)).
 		Elapse(time.Minute). // only milk remains
-		Add(5*second, gone("milk")).
+		Add(5*second, deletionOf("milk")).
 		Add(6*second, set("milk", 2)).
 		Elapse(time.Minute). // nothing has changed
 		Add(7*second, set("tea", 5)).
@@ -55,13 +55,13 @@ func TestSuppressByTime(t *testing.T) {
 func TestSuppressByCount(t *testing.T) {
 	var p model.Pipeline
 	s := streamtest.NewStream[upsert](&p).
-		Add(1*second, set("tea", 3)).  // 1
-		Add(2*second, set("tea", 4)).  // 3: sent
-		Add(3*second, set("tea", 5)).  // 2
-		Add(4*second, set("tea", 6)).  // 4: sent
-		Add(5*second, set("salt", 1)). // another key
-		Add(6*second, set("tea", 7)).  // 2
-		Add(7*second, gone("tea")).    // 3: sent
+		Add(1*second, set("tea", 3)).     // 1
+		Add(2*second, set("tea", 4)).     // 3: sent
+		Add(3*second, set("tea", 5)).     // 2
+		Add(4*second, set("tea", 6)).     // 4: sent
+		Add(5*second, set("salt", 1)).    // another key
+		Add(6*second, set("tea", 7)).     // 2
+		Add(7*second, deletionOf("tea")). // 3: sent
 		End()
 	few := transforms.Suppress(transforms.UpsertTable(s, time.Hour), triggers.AfterCount{N: 3})
 	wantChanges(t, changesOf(t, &p, few), "insert : 0 tea: 4; ", "update tea: 4 tea: 6; ", "delete tea: 6 : 0; ", "insert : 0 salt: 1; ")
@@ -90,7 +90,7 @@ func TestSuppressOfAJoin(t *testing.T) {
 	stock.Add(2*second, set("tea", 10))
 	stock.Add(3*second, set("tea", 20))
 	s.Elapse(time.Minute) // 60
-	stock.Add(4*second, gone("tea"))
+	stock.Add(4*second, deletionOf("tea"))
 	price.Add(5*second, set("tea", 4))
 	s.Elapse(time.Minute) // nothing is left
 	s.End()

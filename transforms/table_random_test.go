@@ -47,8 +47,8 @@ func (t *plainTable) rows() map[string]int {
 	return rows
 }
 
-// behindTables lists transforms to apply to two tables, with their expected rows.
-var behindTables = []struct {
+// downstreamTableCases lists transforms to apply to two tables, with their expected rows.
+var downstreamTableCases = []struct {
 	name  string
 	build func(l, r orders) model.PCollection[record]
 	want  func(l, r map[string]int) map[string]string
@@ -63,13 +63,13 @@ var behindTables = []struct {
 		return rows
 	}},
 	{"Join", func(l, r orders) model.PCollection[record] {
-		return transforms.Join(l, r, func(k string, a, b int) record { return model.KVOf(k, sides(a, b, true, true)) })
+		return transforms.Join(l, r, func(k string, a, b int) record { return model.KVOf(k, formatJoinSides(a, b, true, true)) })
 	}, func(l, r map[string]int) map[string]string { return plainJoin(l, r, false, false) }},
 	{"LeftJoin", func(l, r orders) model.PCollection[record] {
-		return transforms.LeftJoin(l, r, func(k string, a, b int, found bool) record { return model.KVOf(k, sides(a, b, true, found)) })
+		return transforms.LeftJoin(l, r, func(k string, a, b int, found bool) record { return model.KVOf(k, formatJoinSides(a, b, true, found)) })
 	}, func(l, r map[string]int) map[string]string { return plainJoin(l, r, true, false) }},
 	{"FullJoin", func(l, r orders) model.PCollection[record] {
-		return transforms.FullJoin(l, r, func(k string, a, b int, inA, inB bool) record { return model.KVOf(k, sides(a, b, inA, inB)) })
+		return transforms.FullJoin(l, r, func(k string, a, b int, inA, inB bool) record { return model.KVOf(k, formatJoinSides(a, b, inA, inB)) })
 	}, func(l, r map[string]int) map[string]string { return plainJoin(l, r, true, true) }},
 	{"a sum of the rows with the same remainder", func(l, _ orders) model.PCollection[record] {
 		byRemainder := transforms.Map(l, func(o order) order { return buy(fmt.Sprint(o.Value%3), o.Value) })
@@ -102,18 +102,18 @@ var behindTables = []struct {
 	}},
 }
 
-func sides(a, b int, inA, inB bool) string { return fmt.Sprint(a, inA, " and ", b, inB) }
+func formatJoinSides(a, b int, inA, inB bool) string { return fmt.Sprint(a, inA, " and ", b, inB) }
 
 func plainJoin(l, r map[string]int, lefts, rights bool) map[string]string {
 	rows := map[string]string{}
 	for key, a := range l {
 		if b, found := r[key]; found || lefts {
-			rows[key] = sides(a, b, true, found)
+			rows[key] = formatJoinSides(a, b, true, found)
 		}
 	}
 	for key, b := range r {
 		if _, found := l[key]; !found && rights {
-			rows[key] = sides(0, b, false, true)
+			rows[key] = formatJoinSides(0, b, false, true)
 		}
 	}
 	return rows
@@ -245,7 +245,7 @@ func TestTablesWithRandomScripts(t *testing.T) {
 		l, r := s.inputs[0].Collection(), s.inputs[1].Collection()
 		var changes []*streamtest.Captured[transforms.Change[record]]
 		lefts, rights := table(l), table(r)
-		for _, b := range behindTables {
+		for _, b := range downstreamTableCases {
 			changes = append(changes, streamtest.Capture(transforms.Changes(b.build(lefts, rights))))
 		}
 		joined := streamtest.Capture(transforms.JoinAsOf(pricesOnly(l), r, func(key string, a int, b *int, found bool) string {
@@ -255,14 +255,14 @@ func TestTablesWithRandomScripts(t *testing.T) {
 			return fmt.Sprint(key, a, " with ", *b)
 		}))
 		streamtest.Run(t, &p, streamtest.Parallelism(rapid.IntRange(1, 3).Draw(rt, "tasks")))
-		for i, b := range behindTables {
+		for i, b := range downstreamTableCases {
 			wantRows(rt, b.name, changes[i].Elements(), s.rows, b.want)
 		}
 		var got []string
 		for _, e := range joined.Elements() {
 			got = append(got, fmt.Sprintf("%d: %s", e.Step, e.Value))
 		}
-		wantAlike(rt, "results of JoinAsOf", got, s.joined)
+		wantSameUnordered(rt, "results of JoinAsOf", got, s.joined)
 	})
 }
 

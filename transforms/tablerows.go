@@ -11,9 +11,9 @@ import (
 	"github.com/millrace/millrace/windowing"
 )
 
-// tableWindows is the windowing strategy of tables: each new row is emitted immediately and retracts the previous
+// tableWindowing is the windowing strategy of tables: each new row is emitted immediately and retracts the previous
 // one.
-var tableWindows = model.WindowingStrategy{
+var tableWindowing = model.WindowingStrategy{
 	Windows:    windowing.Global{},
 	Trigger:    triggers.Always{},
 	Panes:      model.Retracting,
@@ -25,7 +25,7 @@ var rowTraits = model.Traits{KeepsKeys: true, OneRow: true}
 
 // isTable reports whether s is the windowing strategy of a table.
 func isTable(s model.WindowingStrategy) bool {
-	return reflect.DeepEqual(normalizeStrategy(s), normalizeStrategy(tableWindows))
+	return reflect.DeepEqual(normalizeStrategy(s), normalizeStrategy(tableWindowing))
 }
 
 // tableInputError returns the error for a transform that does not accept a table. The first string is the reason, and

@@ -10,8 +10,8 @@ import (
 // A timeOrderedBuffer holds the values of a key until the watermark passes them, and releases them in timestamp order.
 // It keeps only the last value to arrive for each timestamp.
 type timeOrderedBuffer[V any] struct {
-	values state.OrderedList[V]
-	passed state.EventTimer // fires when the watermark has passed the first value
+	values       state.OrderedList[V]
+	releaseTimer state.EventTimer // fires when the watermark has passed the first value
 }
 
 func newTimeOrderedBuffer[V any]() timeOrderedBuffer[V] {
@@ -31,7 +31,7 @@ func (a *timeOrderedBuffer[V]) add(s state.Scope, at model.Timestamp, v V) {
 // setTimer sets the timer for the earliest value and holds the watermark at its timestamp. The timer is capped at the
 // end of the global window, after which no value can arrive.
 func (a *timeOrderedBuffer[V]) setTimer(s state.Scope, at model.Timestamp) {
-	a.passed.SetWithOutput(s, min(at+1, model.GlobalWindow.MaxTimestamp()), at)
+	a.releaseTimer.SetWithOutput(s, min(at+1, model.GlobalWindow.MaxTimestamp()), at)
 }
 
 // popEarliest removes and returns the earliest value after its timer has fired.

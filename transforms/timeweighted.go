@@ -30,21 +30,21 @@ import (
 func TimeWeightedMean[K comparable, N Number](c model.PCollection[model.KV[K, N]], grid Grid, opts ...model.Option) model.PCollection[model.KV[K, float64]] {
 	_, err := coderForType(reflect.TypeFor[N](), "value")
 	return addKeyed(c, &timeWeighted[K, N]{
-		every:  model.Timestamp(grid.Every / time.Microsecond),
-		maxGap: model.Timestamp(grid.MaxGap / time.Microsecond),
-		ahead:  newTimeOrderedBuffer[N](),
-		sum:    state.NewValue[lasting]("sum"),
-		step:   state.NewEventTimer("step"),
+		gridInterval:     model.Timestamp(grid.Every / time.Microsecond),
+		maxGap:           model.Timestamp(grid.MaxGap / time.Microsecond),
+		pendingValues:    newTimeOrderedBuffer[N](),
+		sum:              state.NewValue[lasting]("sum"),
+		intervalEndTimer: state.NewEventTimer("step"),
 	}, model.Definition{Kind: "TimeWeightedMean", Windowing: preservedWindowing(c), Traits: model.Traits{KeepsKeys: true, AwaitsTime: true}, Err: errors.Join(err, grid.validate(c)), Options: opts})
 }
 
 // timeWeighted is the keyedTransform of TimeWeightedMean. It processes the values of a key in timestamp order as the
 // watermark passes them.
 type timeWeighted[K comparable, N Number] struct {
-	every, maxGap model.Timestamp
-	ahead         timeOrderedBuffer[N]
-	sum           state.Value[lasting]
-	step          state.EventTimer // fires when the watermark passes the current interval
+	gridInterval, maxGap model.Timestamp
+	pendingValues        timeOrderedBuffer[N]
+	sum                  state.Value[lasting]
+	intervalEndTimer     state.EventTimer // fires when the watermark passes the current interval
 }
 
 // A lasting accumulates the time-weighted sum of a key's values in one grid interval. The At field is the time up to
@@ -65,13 +65,13 @@ func (l *lasting) integrateUntil(to model.Timestamp) {
 	l.At = to
 }
 
-// Cells lists the buffer's timer before the end-of-interval timer, w.step, so that the buffer's timer fires first. An
+// Cells lists the buffer's timer before the end-of-interval timer, w.intervalEndTimer, so that the buffer's timer fires first. An
 // interval thus includes a value whose timestamp is the interval's last instant.
 func (w *timeWeighted[K, N]) Cells() []state.Cell {
-	return []state.Cell{w.ahead.values, w.sum, w.ahead.passed, w.step}
+	return []state.Cell{w.pendingValues.values, w.sum, w.pendingValues.releaseTimer, w.intervalEndTimer}
 }
 
-func (w *timeWeighted[K, N]) calls(_ *engine.Op, s state.Scope, next engine.Emit[model.KV[K, float64]], drop func(model.Timestamp, model.KV[K, N])) engine.KeyedCalls[K, N] {
+func (w *timeWeighted[K, N]) callbacks(_ *engine.Op, s state.Scope, next engine.Emit[model.KV[K, float64]], drop func(model.Timestamp, model.KV[K, N])) engine.KeyedCalls[K, N] {
 	meta := model.Meta{Window: model.GlobalWindow, Pane: model.NoPane}
 	var out model.KV[K, float64]
 	emit := func(at model.Timestamp, mean float64) {
@@ -84,21 +84,21 @@ func (w *timeWeighted[K, N]) calls(_ *engine.Op, s state.Scope, next engine.Emit
 				drop(m.Timestamp, model.KV[K, N]{Key: e.Key, Value: e.Value})
 				return nil
 			}
-			w.ahead.add(s, m.Timestamp, e.Value)
+			w.pendingValues.add(s, m.Timestamp, e.Value)
 			return requireEventTime(m.Timestamp, "a time grid")
 		},
 		OnTimer: func(_ *model.Meta, f *engine.KeyedFiring) error {
-			if f.Timer == w.step.Name() {
+			if f.Timer == w.intervalEndTimer.Name() {
 				out.Key = engine.FiringKey[K](f)
 				w.finishInterval(s, f.At, emit)
 				return nil
 			}
-			at, v := w.ahead.popEarliest(s)
+			at, v := w.pendingValues.popEarliest(s)
 			sum, some := w.sum.Lookup(s)
 			if some {
 				sum.integrateUntil(at)
 			} else {
-				w.scheduleIntervalEnd(s, nextGridPoint(w.every, at+1))
+				w.scheduleIntervalEnd(s, nextGridPoint(w.gridInterval, at+1))
 			}
 			sum.At, sum.Until, sum.Value = at, at+w.maxGap, float64(v)
 			w.sum.Set(s, sum)
@@ -111,15 +111,15 @@ func (w *timeWeighted[K, N]) calls(_ *engine.Op, s state.Scope, next engine.Emit
 // last timestamp.
 func (w *timeWeighted[K, N]) scheduleIntervalEnd(s state.Scope, end model.Timestamp) {
 	if end < model.EndOfGlobalWindow {
-		w.step.SetWithOutput(s, end, end-1)
+		w.intervalEndTimer.SetWithOutput(s, end, end-1)
 	}
 }
 
 // finishInterval emits the mean of an interval, and starts the next one if the current value extends into it.
 func (w *timeWeighted[K, N]) finishInterval(s state.Scope, end model.Timestamp, emit func(model.Timestamp, float64)) {
 	sum := w.sum.Get(s)
-	_, more := w.ahead.values.Earliest(s)
-	for last := !more && inputEnded(s); ; end += w.every {
+	_, more := w.pendingValues.values.Earliest(s)
+	for last := !more && inputEnded(s); ; end += w.gridInterval {
 		sum.integrateUntil(end)
 		if sum.Time > 0 {
 			emit(end-1, sum.Sum/sum.Time)
@@ -131,7 +131,7 @@ func (w *timeWeighted[K, N]) finishInterval(s state.Scope, end model.Timestamp, 
 			return
 		case !last: // at the end of the input, loop instead of setting a timer per interval
 			w.sum.Set(s, sum)
-			w.scheduleIntervalEnd(s, end+w.every)
+			w.scheduleIntervalEnd(s, end+w.gridInterval)
 			return
 		}
 	}

@@ -28,8 +28,8 @@ func ExampleTimeWeightedMean() {
 	// 01:59 oven: 50
 }
 
-// means is a reference implementation of TimeWeightedMean for one key.
-func means(values []timedValue, every, most model.Timestamp) (out []timedValue) {
+// referenceTimeWeightedMeans is a reference implementation of TimeWeightedMean for one key.
+func referenceTimeWeightedMeans(values []timedValue, every, most model.Timestamp) (out []timedValue) {
 	slices.SortFunc(values, func(a, b timedValue) int { return int(a.at - b.at) })
 	for from := model.Timestamp(0); from <= 2000*second; from += every {
 		sum, all := 0.0, 0.0
@@ -55,17 +55,17 @@ func TestTimeWeightedMeanWithRandomScripts(t *testing.T) {
 	thorough.LimitCases(t, 25)
 	rapid.Check(t, func(rt *rapid.T) {
 		var p model.Pipeline
-		c, came := irregular(rt, &p)
+		c, came := drawIrregularSeries(rt, &p)
 		every, most := rapid.IntRange(1, 40).Draw(rt, "every"), rapid.IntRange(1, 40).Draw(rt, "most")
 		grid := transforms.Grid{Every: time.Duration(every) * time.Second, MaxGap: time.Duration(most) * time.Second}
 		wantTimes(t, rt, &p, transforms.TimeWeightedMean(c, grid), came, func(values []timedValue) []timedValue {
-			return means(values, model.Timestamp(every)*second, model.Timestamp(most)*second)
+			return referenceTimeWeightedMeans(values, model.Timestamp(every)*second, model.Timestamp(most)*second)
 		})
 	})
 }
 
-// irregular returns a stream of values at random times, and the same values grouped by key. No value is late.
-func irregular(rt *rapid.T, p *model.Pipeline) (model.PCollection[model.KV[string, float64]], map[string][]timedValue) {
+// drawIrregularSeries returns a stream of values at random times, and the same values grouped by key. No value is late.
+func drawIrregularSeries(rt *rapid.T, p *model.Pipeline) (model.PCollection[model.KV[string, float64]], map[string][]timedValue) {
 	script := streamtest.NewStream[model.KV[string, float64]](p)
 	came := map[string][]timedValue{}
 	watermark := model.Timestamp(0)

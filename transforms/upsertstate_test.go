@@ -19,7 +19,7 @@ func TestUpsertTableForgetsDeletions(t *testing.T) {
 	}
 	table := upsertTable[string, int]{20 * time.Microsecond, newEncodingComparer(encode), state.NewValue[tableRow[*int]]("row"), state.NewEventTimer("forgets")}
 	key := state.NewLocal(table.Cells()...)
-	calls := table.calls(engine.StandaloneOp(), key, func(*model.Meta, *model.KV[string, int]) {}, func(model.Timestamp, model.KV[string, *int]) {})
+	calls := table.callbacks(engine.StandaloneOp(), key, func(*model.Meta, *model.KV[string, int]) {}, func(model.Timestamp, model.KV[string, *int]) {})
 	advance := func(to model.Timestamp) {
 		for range key.AdvanceWatermark(to) {
 			if err := calls.OnTimer(nil, nil); err != nil {

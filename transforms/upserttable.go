@@ -41,7 +41,7 @@ func UpsertTable[K comparable, V any](c model.PCollection[model.KV[K, *V]], late
 	}
 	late, opts := model.PartLate(opts)
 	inCompositeScope(c, "UpsertTable", opts, func() {
-		rows := Window(c, tableWindows)
+		rows := Window(c, tableWindowing)
 		out = addKeyed(rows, upsertTable[K, V]{lateness, newEncodingComparer(encode), state.NewValue[tableRow[*V]]("row"), state.NewEventTimer("forgets")},
 			model.Definition{Kind: "Rows", Windowing: windowingAfterGrouping(rows), Traits: rowTraits, Options: late})
 	})
@@ -53,15 +53,15 @@ func UpsertTable[K comparable, V any](c model.PCollection[model.KV[K, *V]], late
 // Invariant: a key's row is never older than a discarded tombstone of that key. This holds because a tombstone is
 // discarded only when any older value would be dropped as late.
 type upsertTable[K comparable, V any] struct {
-	lateness time.Duration
-	values   *encodingComparer
-	row      state.Value[tableRow[*V]] // a tombstone if Pane is noRow
-	forgets  state.EventTimer          // set only for a tombstone
+	lateness              time.Duration
+	valueComparer         *encodingComparer
+	row                   state.Value[tableRow[*V]] // a tombstone if Pane is noRow
+	tombstoneCleanupTimer state.EventTimer          // set only for a tombstone
 }
 
-func (t upsertTable[K, V]) Cells() []state.Cell { return []state.Cell{t.row, t.forgets} }
+func (t upsertTable[K, V]) Cells() []state.Cell { return []state.Cell{t.row, t.tombstoneCleanupTimer} }
 
-func (t upsertTable[K, V]) calls(op *engine.Op, s state.Scope, next engine.Emit[model.KV[K, V]], drop func(model.Timestamp, model.KV[K, *V])) engine.KeyedCalls[K, *V] {
+func (t upsertTable[K, V]) callbacks(op *engine.Op, s state.Scope, next engine.Emit[model.KV[K, V]], drop func(model.Timestamp, model.KV[K, *V])) engine.KeyedCalls[K, *V] {
 	replace := newRowReplacer(op, next)
 	return engine.KeyedCalls[K, *V]{
 		Process: func(m *model.Meta, e *engine.KeyedElement[K, *V]) error {
@@ -76,18 +76,18 @@ func (t upsertTable[K, V]) calls(op *engine.Op, s state.Scope, next engine.Emit[
 				old.Pane = noRow
 			case now.At < old.At:
 				return nil
-			case e.Value != nil && old.Value != nil && t.values.equal(old.Value, e.Value):
+			case e.Value != nil && old.Value != nil && t.valueComparer.equal(old.Value, e.Value):
 				old.At = now.At // same value: only update the timestamp
 				t.row.Set(s, old)
 				return nil
 			}
 			if e.Value == nil {
-				setOrClearTimer(t.forgets, s, forgets) // fires at once if the deletion is beyond the allowed lateness
+				setOrClearTimer(t.tombstoneCleanupTimer, s, forgets) // fires at once if the deletion is beyond the allowed lateness
 			} else {
 				v := *e.Value // copy, because the pointee may change
 				now.Pane, now.Value = old.Pane+1, &v
 				if known && old.Pane == noRow {
-					t.forgets.Clear(s)
+					t.tombstoneCleanupTimer.Clear(s)
 				}
 			}
 			t.row.Set(s, now)

@@ -63,7 +63,7 @@ func ExampleMergeTable() {
 type upsert = model.KV[string, *int]
 
 func set(key string, n int) upsert { return upsert{Key: key, Value: &n} }
-func gone(key string) upsert       { return upsert{Key: key} }
+func deletionOf(key string) upsert { return upsert{Key: key} }
 
 // The deletion of tea at 50 s is retained until the watermark reaches 80 s.
 func TestALateValueDoesNotBringADeletedRowBack(t *testing.T) {
@@ -72,14 +72,14 @@ func TestALateValueDoesNotBringADeletedRowBack(t *testing.T) {
 	s := streamtest.NewStream[upsert](&p).
 		Add(10*second, set("tea", 1)).
 		Add(10*second, set("salt", 1)).
-		Add(50*second, gone("tea")).
+		Add(50*second, deletionOf("tea")).
 		Watermark(79*second).
 		Add(49*second, set("tea", 2)). // older than the deletion
 		Watermark(80*second).
 		Add(49*second, set("tea", 3)).  // dropped, because the deletion is no longer in state
 		Add(11*second, set("salt", 4)). // the key has a row, so the change is not too late
 		Add(50*second, set("tea", 5)).
-		Add(12*second, gone("salt")).
+		Add(12*second, deletionOf("salt")).
 		End()
 	table := transforms.UpsertTable(s, 30*time.Second, late.To())
 	dropped := streamtest.CaptureDropped(late.Collection())
@@ -92,11 +92,11 @@ func TestALateValueDoesNotBringADeletedRowBack(t *testing.T) {
 func TestADeletionMayOvertakeItsValue(t *testing.T) {
 	var p model.Pipeline
 	s := streamtest.NewStream[upsert](&p).
-		Add(20*second, gone("tea")).
+		Add(20*second, deletionOf("tea")).
 		Add(10*second, set("tea", 1)).
 		Add(20*second, set("tea", 2)). // of changes with equal timestamps, the last wins
-		Add(20*second, gone("tea")).
-		Add(20*second, gone("tea")).
+		Add(20*second, deletionOf("tea")).
+		Add(20*second, deletionOf("tea")).
 		End()
 	wantChanges(t, changesOf(t, &p, transforms.UpsertTable(s, 0)), "insert : 0 tea: 2; ", "delete tea: 2 : 0; ")
 }
@@ -109,11 +109,11 @@ func TestDeletedRowsAreRemovedDownstream(t *testing.T) {
 	price.Add(10*second, set("tea", 3), set("salt", 1))
 	stock.Add(10*second, set("tea", 100))
 	stock.Add(20*second, set("salt", 50))
-	price.Add(30*second, gone("salt"))
+	price.Add(30*second, deletionOf("salt"))
 	s.Watermark(60 * second)
 	price.Add(70*second, set("salt", 2))
-	stock.Add(80*second, gone("tea"))
-	stock.Add(90*second, gone("salt"))
+	stock.Add(80*second, deletionOf("tea"))
+	stock.Add(90*second, deletionOf("salt"))
 	s.End()
 	products := transforms.Join(transforms.UpsertTable(price.Collection(), 0), transforms.UpsertTable(stock.Collection(), 0),
 		func(name string, price, pieces int) order { return buy(name, price*pieces) })
@@ -130,11 +130,11 @@ func TestALateDeletionChangesTheTotalNow(t *testing.T) {
 		Add(10*second, set("tea", 3)).
 		Add(20*second, set("salt", 1)).
 		Watermark(90*second).
-		Add(30*second, gone("salt")).
+		Add(30*second, deletionOf("salt")).
 		Watermark(150 * second).
 		End()
 	total := transforms.CombineGlobally(transforms.Values(transforms.UpsertTable(s, time.Hour)), transforms.Sum)
-	minutes := transforms.Window(kinds(total), model.WindowingStrategy{Windows: windowing.Fixed{Size: time.Minute}})
+	minutes := transforms.Window(changeKinds(total), model.WindowingStrategy{Windows: windowing.Fixed{Size: time.Minute}})
 	out := streamtest.Capture(transforms.CombineGlobally(minutes, transforms.Counting))
 	streamtest.Replay(t, &p, func(t testing.TB) {
 		out.WantFinal(t, model.Window{Start: 0, End: 60 * second}, 2)

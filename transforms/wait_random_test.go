@@ -22,12 +22,12 @@ func TestWaitWithRandomScripts(t *testing.T) {
 		windows := func(c orders, size, lateness int) orders {
 			return transforms.Window(c, model.WindowingStrategy{Windows: windowing.Fixed{Size: time.Duration(size) * time.Second}, Lateness: time.Duration(lateness) * time.Second, Panes: model.Accumulating})
 		}
-		results, dropped := played(t, rt, steps, func(a, b orders, late model.Option) model.PCollection[string] {
+		results, dropped := runJoinSteps(t, rt, steps, func(a, b orders, late model.Option) model.PCollection[string] {
 			return asLines(transforms.Wait(windows(a, 10, lateness), windows(b, size, 0), late))
 		})
 		want, tooLate := plainWait(steps, size, lateness)
-		wantAlike(rt, "results", results, want)
-		wantAlike(rt, "dropped", dropped, tooLate)
+		wantSameUnordered(rt, "results", results, want)
+		wantSameUnordered(rt, "dropped", dropped, tooLate)
 	})
 }
 
@@ -40,12 +40,12 @@ func plainWait(steps []joinStep, size, lateness int) (results []string, dropped 
 		}
 		end := s.at/10*10 + 10
 		end = (end + size - 1) / size * size // the end of the right window that contains the left window's end
-		if end+lateness <= reached(steps[:i], false) {
+		if end+lateness <= watermarkAfterSteps(steps[:i], false) {
 			dropped = append(dropped, s.value)
 			continue
 		}
 		step := i + 1
-		for step <= len(steps) && reached(steps[:step], true) < end {
+		for step <= len(steps) && watermarkAfterSteps(steps[:step], true) < end {
 			step++
 		}
 		results = append(results, joinResult(step, s.at, fmt.Sprint(buy(s.key, s.value))))
@@ -53,8 +53,8 @@ func plainWait(steps []joinStep, size, lateness int) (results []string, dropped 
 	return results, dropped
 }
 
-// reached returns the watermark of an input after the given steps.
-func reached(steps []joinStep, right bool) int {
+// watermarkAfterSteps returns the watermark of an input after the given steps.
+func watermarkAfterSteps(steps []joinStep, right bool) int {
 	watermark := -endOfSteps
 	for _, s := range steps {
 		if s.advances && s.right == right {

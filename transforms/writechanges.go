@@ -61,7 +61,7 @@ func appendOnlyRemedy(option string) string {
 // checkUpsertSink returns an error if s takes upserts or mirrors a table but cannot receive the changes in order. keyed
 // reports whether s implements sink.Keyed.
 func checkUpsertSink(s any, keyed bool) error {
-	if !takesUpserts(s) {
+	if !sinkAcceptsUpserts(s) {
 		return checkMirroringSink(s)
 	}
 	if !keyed {
@@ -86,7 +86,7 @@ func checkMirroringSink(s any) error {
 // may share a key. The options are those of the Write.
 func resolveRekeyedRows[T any](c model.PCollection[T], s any, opts []model.Option) model.PCollection[T] {
 	_, mirrors := s.(sink.Mirroring)
-	if !mirrors && !takesUpserts(s) || c.Collection() == nil || hasOneRowPerKey(c) {
+	if !mirrors && !sinkAcceptsUpserts(s) || c.Collection() == nil || hasOneRowPerKey(c) {
 		return c
 	}
 	edge, p := rowAdapterFor[T](), c.Pipeline()
@@ -97,7 +97,7 @@ func resolveRekeyedRows[T any](c model.PCollection[T], s any, opts []model.Optio
 		last = addLatestRowByKey(c, edge, "RowsByKey", beside, func(dst []byte, v any) ([]byte, error) { return keyed.AppendKey(dst, v.(*T)), nil })
 	} else if mirrors {
 		if spec, ok := c.Collection().Producer.Spec.(remainingRowSpec); ok {
-			c = model.OutputOf[T](p, spec.plain, 0)
+			c = model.OutputOf[T](p, spec.unmodifiedChangelog, 0)
 		}
 		last = prepareForMirroringSink(c, edge, s, beside)
 	}
@@ -107,7 +107,7 @@ func resolveRekeyedRows[T any](c model.PCollection[T], s any, opts []model.Optio
 	return model.OutputOf[T](p, last, 0)
 }
 
-func takesUpserts(s any) bool {
+func sinkAcceptsUpserts(s any) bool {
 	changing, ok := s.(sink.Changing)
 	if !ok {
 		return false

@@ -16,22 +16,24 @@ import (
 	"github.com/millrace/millrace/transforms"
 )
 
-// A shelf is an upsert sink. It logs "tea 3" for a new value, and "tea" for a deleted key.
-type shelf struct {
+// A upsertLogSink is an upsert sink. It logs "tea 3" for a new value, and "tea" for a deleted key.
+type upsertLogSink struct {
 	mu    sync.Mutex
 	log   []string
 	dated bool // log deletions with their timestamp in seconds, as in "tea at 10"
 }
 
-func (*shelf) Changelog() (sink.Changelog, string) { return sink.Upserts, "" }
+func (*upsertLogSink) Changelog() (sink.Changelog, string) { return sink.Upserts, "" }
 
-func (*shelf) AppendKey(dst []byte, kv *model.KV[string, int]) []byte { return append(dst, kv.Key...) }
-
-func (s *shelf) Open(context.Context, sink.Shard) (sink.Writer[model.KV[string, int]], error) {
-	return &shelfWriter{dated: s.dated}, nil
+func (*upsertLogSink) AppendKey(dst []byte, kv *model.KV[string, int]) []byte {
+	return append(dst, kv.Key...)
 }
 
-func (s *shelf) Commit(_ context.Context, prepared []sink.Committable) error {
+func (s *upsertLogSink) Open(context.Context, sink.Shard) (sink.Writer[model.KV[string, int]], error) {
+	return &upsertLogWriter{dated: s.dated}, nil
+}
+
+func (s *upsertLogSink) Commit(_ context.Context, prepared []sink.Committable) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, p := range prepared {
@@ -40,20 +42,20 @@ func (s *shelf) Commit(_ context.Context, prepared []sink.Committable) error {
 	return nil
 }
 
-func (*shelf) Abort(context.Context, []sink.Committable) error { return nil }
+func (*upsertLogSink) Abort(context.Context, []sink.Committable) error { return nil }
 
 // take returns the log and clears it.
-func (s *shelf) take() (log []string) {
+func (s *upsertLogSink) take() (log []string) {
 	log, s.log = s.log, nil
 	return log
 }
 
-type shelfWriter struct {
+type upsertLogWriter struct {
 	lines []string
 	dated bool
 }
 
-func (w *shelfWriter) Write(_ context.Context, kv *model.KV[string, int], m *model.Meta) error {
+func (w *upsertLogWriter) Write(_ context.Context, kv *model.KV[string, int], m *model.Meta) error {
 	line := kv.Key
 	if !m.Pane.Retraction {
 		line += fmt.Sprint(" ", kv.Value)
@@ -64,7 +66,7 @@ func (w *shelfWriter) Write(_ context.Context, kv *model.KV[string, int], m *mod
 	return nil
 }
 
-func (w *shelfWriter) Prepare(context.Context) (data []byte, err error) {
+func (w *upsertLogWriter) Prepare(context.Context) (data []byte, err error) {
 	if len(w.lines) > 0 {
 		data = []byte(strings.Join(w.lines, "\n"))
 	}
@@ -72,7 +74,7 @@ func (w *shelfWriter) Prepare(context.Context) (data []byte, err error) {
 	return data, nil
 }
 
-func (*shelfWriter) Close() error { return nil }
+func (*upsertLogWriter) Close() error { return nil }
 
 // The second price replaces the first without a deletion. Then the filter removes tea from the table.
 func TestASinkOfUpsertsGetsARetractionOnlyForADeletion(t *testing.T) {
@@ -84,7 +86,7 @@ func TestASinkOfUpsertsGetsARetractionOnlyForADeletion(t *testing.T) {
 		Add(40*second, model.KVOf("tea", 5)).
 		End()
 	sold := transforms.Filter(transforms.Table(s), func(kv model.KV[string, int]) bool { return kv.Value > 0 })
-	var to shelf
+	var to upsertLogSink
 	transforms.Write(sold, &to)
 	streamtest.Replay(t, &p, func(t testing.TB) {
 		if got, want := to.take(), []string{"tea 3", "tea 4", "tea", "tea 5"}; !slices.Equal(got, want) {
@@ -95,8 +97,8 @@ func TestASinkOfUpsertsGetsARetractionOnlyForADeletion(t *testing.T) {
 
 func TestUpsertHasTheDeletionTime(t *testing.T) {
 	var p model.Pipeline
-	rows := streamtest.NewStream[upsert](&p).Add(10*second, set("tea", 100)).Add(20*second, gone("tea")).End()
-	to := shelf{dated: true}
+	rows := streamtest.NewStream[upsert](&p).Add(10*second, set("tea", 100)).Add(20*second, deletionOf("tea")).End()
+	to := upsertLogSink{dated: true}
 	transforms.Write(transforms.UpsertTable(rows, time.Hour), &to)
 	streamtest.Replay(t, &p, func(t testing.TB) {
 		if got, want := to.take(), []string{"tea 100", "tea at 20"}; !slices.Equal(got, want) {
@@ -120,7 +122,7 @@ func TestUpsertsOfPanesWithSeveralElements(t *testing.T) {
 	perShop := transforms.Join(open, latest, func(_ string, shop, price int) model.KV[string, int] {
 		return model.KVOf(fmt.Sprint("shop", shop), price)
 	})
-	var to shelf
+	var to upsertLogSink
 	transforms.Write(perShop, &to)
 	streamtest.Replay(t, &p, func(t testing.TB) {
 		got := to.take()
@@ -148,7 +150,7 @@ func TestUpsertsMakeTheFinalTable(t *testing.T) {
 			delete(want, kv.Key)
 		}
 	}
-	var to shelf
+	var to upsertLogSink
 	table := transforms.Table(s.End())
 	transforms.Write(transforms.Filter(table, func(kv model.KV[string, int]) bool { return kv.Value > 0 }), &to)
 	streamtest.Replay(t, &p, func(t testing.TB) {

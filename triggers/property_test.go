@@ -48,10 +48,10 @@ func steps() *rapid.Generator[[]step] {
 	}), 1, 20)
 }
 
-// play runs a trigger for the window [0, 10) as the engine does, and lists its firings with their times. It evaluates
+// runTriggerSteps runs a trigger for the window [0, 10) as the engine does, and lists its firings with their times. It evaluates
 // the trigger when elements arrive and at the wake-up times that the trigger requests. If polling is set, it also
 // evaluates the trigger at every instant while the window has unfired elements.
-func play(trigger model.Trigger, story []step, polling bool) (fired []string) {
+func runTriggerSteps(trigger model.Trigger, story []step, polling bool) (fired []string) {
 	s := &scenario{tree: model.NewTriggerTree(trigger)}
 	w := &window{bounds: model.Window{Start: 0, End: 10}, cells: make([]model.TriggerCell, s.tree.Size())}
 	s.windows = map[string]*window{"a": w}
@@ -83,7 +83,7 @@ func play(trigger model.Trigger, story []step, polling bool) (fired []string) {
 func TestTriggersAskToBeWokenInTime(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		trigger, story := anyTrigger(2).Draw(t, "trigger"), steps().Draw(t, "story")
-		woken, polled := play(trigger, story, false), play(trigger, story, true)
+		woken, polled := runTriggerSteps(trigger, story, false), runTriggerSteps(trigger, story, true)
 		if !slices.Equal(woken, polled) {
 			t.Fatalf("%v, when evaluated only at its wake-up times:\n%q, when polled:\n%q", trigger, woken, polled)
 		}
@@ -122,7 +122,7 @@ func TestNonFinishingTriggerNeverFinishes(t *testing.T) {
 		if trigger.Finishes(late) {
 			return
 		}
-		for _, told := range play(trigger, story, true) {
+		for _, told := range runTriggerSteps(trigger, story, true) {
 			if told[len(told)-len("finishes"):] == "finishes" {
 				t.Fatalf("%v reports that it never finishes, but %s", trigger, told)
 			}
@@ -134,7 +134,7 @@ func TestMergingOneWindowChangesNothing(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		trigger, story := anyTrigger(2).Draw(t, "trigger"), steps().Draw(t, "story")
 		cut := rapid.IntRange(0, len(story)).Draw(t, "cut")
-		whole, merged := newStory(trigger), newStory(trigger)
+		whole, merged := newScenarioForTrigger(trigger), newScenarioForTrigger(trigger)
 		for i, st := range story {
 			if i == cut && merged.windows["a"] != nil {
 				merged.merge([]string{"a"}, "a")
@@ -147,7 +147,7 @@ func TestMergingOneWindowChangesNothing(t *testing.T) {
 	})
 }
 
-func newStory(trigger model.Trigger) *scenario {
+func newScenarioForTrigger(trigger model.Trigger) *scenario {
 	return &scenario{tree: model.NewTriggerTree(trigger), windows: map[string]*window{}}
 }
 

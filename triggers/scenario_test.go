@@ -13,8 +13,8 @@ import (
 	"github.com/millrace/millrace/triggers"
 )
 
-// known lists the triggers that scenarios can use. They are looked up by their String result.
-var known = []model.Trigger{
+// scenarioTriggers lists the triggers that scenarios can use. They are looked up by their String result.
+var scenarioTriggers = []model.Trigger{
 	triggers.Default{},
 	triggers.Always{},
 	triggers.Never{},
@@ -104,11 +104,11 @@ type window struct {
 
 func newScenario(t *testing.T, trigger string) *scenario {
 	t.Helper()
-	i := slices.IndexFunc(known, func(k model.Trigger) bool { return k.String() == strings.TrimSpace(trigger) })
+	i := slices.IndexFunc(scenarioTriggers, func(k model.Trigger) bool { return k.String() == strings.TrimSpace(trigger) })
 	if i < 0 {
 		t.Fatalf("unknown trigger %q", trigger)
 	}
-	return &scenario{tree: model.NewTriggerTree(known[i]), watermark: model.MinTimestamp, windows: map[string]*window{}}
+	return &scenario{tree: model.NewTriggerTree(scenarioTriggers[i]), watermark: model.MinTimestamp, windows: map[string]*window{}}
 }
 
 func (s *scenario) window(name string) *window {

@@ -34,7 +34,7 @@ func sessionSteps() *rapid.Generator[[]sessionStep] {
 
 // playSessions runs a trigger for the sessions of one key, as the engine does, and lists the events of each step.
 func playSessions(trigger model.Trigger, steps []sessionStep) (told []string) {
-	s := newStory(trigger)
+	s := newScenarioForTrigger(trigger)
 	s.watermark = 0
 	for i, st := range steps {
 		if st.element {

@@ -32,7 +32,7 @@ func TestMistakes(t *testing.T) {
 			t.Errorf("%v:\n got %v\nwant %s", tt.trigger, err, tt.want)
 		}
 	}
-	for _, trigger := range known {
+	for _, trigger := range scenarioTriggers {
 		if err := trigger.Validate(); err != nil {
 			t.Errorf("%v: %v", trigger, err)
 		}

@@ -85,12 +85,12 @@ func windowsOf(t model.Timestamp, size, every, offset time.Duration) []model.Win
 			return out
 		}
 		if end := new(big.Int).Add(start, sz); at.Cmp(end) < 0 {
-			out = append(out, model.Window{Start: cut(start, lo, hi), End: cut(end, lo, hi)})
+			out = append(out, model.Window{Start: clampBigToTimestamp(start, lo, hi), End: clampBigToTimestamp(end, lo, hi)})
 		}
 	}
 }
 
-func cut(n, lo, hi *big.Int) model.Timestamp {
+func clampBigToTimestamp(n, lo, hi *big.Int) model.Timestamp {
 	switch {
 	case n.Cmp(lo) < 0:
 		n = lo

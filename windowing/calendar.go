@@ -144,25 +144,25 @@ type calendarWindowCache struct {
 	zone   *time.Location
 	unit   calendarUnit
 	offset time.Duration
-	// recent is a direct-mapped cache of windows, indexed by the hour of the timestamp.
-	recent [256]atomic.Pointer[model.Window]
+	// recentWindows is a direct-mapped cache of windows, indexed by the hour of the timestamp.
+	recentWindows [256]atomic.Pointer[model.Window]
 	// next is the cache for the same zone and unit with a different offset.
 	next atomic.Pointer[calendarWindowCache]
 }
 
-// calendars holds the few window caches in use, by unit and zone. latest holds each unit's most recently used cache.
+// cachesByZone holds the few window caches in use, by unit and zone. latest holds each unit's most recently used cache.
 var (
-	calendars [3]sync.Map // from *time.Location to *calendarWindowCache
-	latest    [3]atomic.Pointer[calendarWindowCache]
+	cachesByZone   [3]sync.Map // from *time.Location to *calendarWindowCache
+	lastUsedCaches [3]atomic.Pointer[calendarWindowCache]
 )
 
 func windowCacheFor(zone *time.Location, u calendarUnit, offset time.Duration) *calendarWindowCache {
-	if c := latest[u].Load(); c != nil && c.zone == zone && c.offset == offset {
+	if c := lastUsedCaches[u].Load(); c != nil && c.zone == zone && c.offset == offset {
 		return c
 	}
-	found, ok := calendars[u].Load(zone)
+	found, ok := cachesByZone[u].Load(zone)
 	if !ok {
-		found, _ = calendars[u].LoadOrStore(zone, &calendarWindowCache{zone: zone, unit: u, offset: offset})
+		found, _ = cachesByZone[u].LoadOrStore(zone, &calendarWindowCache{zone: zone, unit: u, offset: offset})
 	}
 	c := found.(*calendarWindowCache)
 	for c.offset != offset {
@@ -171,14 +171,14 @@ func windowCacheFor(zone *time.Location, u calendarUnit, offset time.Duration) *
 		}
 		c = c.next.Load()
 	}
-	latest[u].Store(c)
+	lastUsedCaches[u].Store(c)
 	return c
 }
 
 // windowContaining returns the window that contains t.
 func (c *calendarWindowCache) windowContaining(t model.Timestamp) model.Window {
 	t = clampTimestamp(t)
-	slot := &c.recent[uint64(t)/3_600_000_000%256]
+	slot := &c.recentWindows[uint64(t)/3_600_000_000%256]
 	if w := slot.Load(); w != nil && w.Contains(t) {
 		return *w
 	}

@@ -10,8 +10,8 @@ import (
 	"github.com/millrace/millrace/windowing"
 )
 
-// sorted draws distinct windows, sorted in the order that the engine uses.
-func sorted() *rapid.Generator[[]model.Window] {
+// sortedWindowLists draws distinct windows, sorted in the order that the engine uses.
+func sortedWindowLists() *rapid.Generator[[]model.Window] {
 	window := rapid.Custom(func(t *rapid.T) model.Window {
 		start := model.Timestamp(rapid.IntRange(-30, 30).Draw(t, "start"))
 		return model.Window{Start: start, End: start + model.Timestamp(rapid.IntRange(1, 12).Draw(t, "size"))}
@@ -27,8 +27,8 @@ func sorted() *rapid.Generator[[]model.Window] {
 	})
 }
 
-// merged is the reference implementation: it merges overlapping pairs of windows until none overlap.
-func merged(windows []model.Window) []model.Window {
+// referenceMerge is the reference implementation: it merges overlapping pairs of windows until none overlap.
+func referenceMerge(windows []model.Window) []model.Window {
 	into := slices.Clone(windows)
 	for again := true; again; {
 		again = false
@@ -45,10 +45,10 @@ func merged(windows []model.Window) []model.Window {
 
 func TestMergeOverlappingLeavesNoOverlap(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		windows := sorted().Draw(t, "windows")
+		windows := sortedWindowLists().Draw(t, "windows")
 		got := make([]model.Window, len(windows))
 		windowing.MergeOverlapping(windows, got)
-		if want := merged(windows); !slices.Equal(got, want) {
+		if want := referenceMerge(windows); !slices.Equal(got, want) {
 			t.Fatalf("%v became\n%v, want\n%v", windows, got, want)
 		}
 	})
@@ -56,7 +56,7 @@ func TestMergeOverlappingLeavesNoOverlap(t *testing.T) {
 
 func TestMergingTwiceChangesNothing(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		windows := sorted().Draw(t, "windows")
+		windows := sortedWindowLists().Draw(t, "windows")
 		once := make([]model.Window, len(windows))
 		windowing.MergeOverlapping(windows, once)
 		once = slices.Compact(once)

@@ -11,8 +11,8 @@ import (
 	"github.com/millrace/millrace/windowing"
 )
 
-// sliced draws window functions that divide each window into a small number of slices.
-func sliced() *rapid.Generator[model.SlicingWindowFn] {
+// slicingWindowFns draws window functions that divide each window into a small number of slices.
+func slicingWindowFns() *rapid.Generator[model.SlicingWindowFn] {
 	return rapid.OneOf(
 		rapid.Map(fixed(), func(f windowing.Fixed) model.SlicingWindowFn { return f }),
 		rapid.Map(sliding().Filter(fewSlices), func(s windowing.Sliding) model.SlicingWindowFn { return s }),
@@ -29,19 +29,19 @@ func fewSlices(s windowing.Sliding) bool {
 	return s.Size/slice < 400
 }
 
-// inside clamps at to the range of timestamps that have a window, which excludes the maximum timestamp.
-func inside(at model.Timestamp) model.Timestamp {
+// clampToWindowRange clamps at to the range of timestamps that have a window, which excludes the maximum timestamp.
+func clampToWindowRange(at model.Timestamp) model.Timestamp {
 	return min(max(at, model.MinTimestamp), model.MaxTimestamp-1)
 }
 
 func TestSliceHoldsItsInstants(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		fn, at := sliced().Draw(t, "windows"), instants().Draw(t, "at")
+		fn, at := slicingWindowFns().Draw(t, "windows"), instants().Draw(t, "at")
 		if (fn == windowing.Global{}) {
 			at = min(at, model.EndOfGlobalWindow-1)
 		}
 		s := fn.Slice(at)
-		for _, in := range []model.Timestamp{inside(at), s.Start, s.MaxTimestamp()} {
+		for _, in := range []model.Timestamp{clampToWindowRange(at), s.Start, s.MaxTimestamp()} {
 			if !s.Contains(in) || fn.Slice(in) != s {
 				t.Fatalf("%v: %d is in slice [%d, %d), and %d, of the same slice, in [%d, %d)",
 					fn, at, s.Start, s.End, in, fn.Slice(in).Start, fn.Slice(in).End)
@@ -52,7 +52,7 @@ func TestSliceHoldsItsInstants(t *testing.T) {
 
 func TestSliceIsInTheWindowsOfEachOfItsInstants(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		fn, at := sliced().Draw(t, "windows"), instants().Draw(t, "at")
+		fn, at := slicingWindowFns().Draw(t, "windows"), instants().Draw(t, "at")
 		s := fn.Slice(at)
 		windows := fn.SliceWindows(nil, s)
 		if got := fn.AssignWindows(nil, at); !slices.Equal(got, windows) {
@@ -66,7 +66,7 @@ func TestSliceIsInTheWindowsOfEachOfItsInstants(t *testing.T) {
 
 func TestWindowIsExactlyItsSlices(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		fn, at := sliced().Draw(t, "windows"), instants().Draw(t, "at")
+		fn, at := slicingWindowFns().Draw(t, "windows"), instants().Draw(t, "at")
 		for _, w := range fn.AssignWindows(nil, at) {
 			end := w.Start
 			for _, s := range fn.WindowSlices(nil, w) {
@@ -90,7 +90,7 @@ func TestWindowIsExactlyItsSlices(t *testing.T) {
 
 func TestSliceIsInsideAWindowOrOutside(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		fn := sliced().Draw(t, "windows")
+		fn := slicingWindowFns().Draw(t, "windows")
 		at := instants().Draw(t, "at")
 		near := at.Add(time.Duration(rapid.IntRange(-100, 100).Draw(t, "near")) * time.Microsecond)
 		s := fn.Slice(at)

@@ -38,18 +38,18 @@ func (s Sliding) Validate() error {
 	if err := checkPositive("Sliding.Every", s.Every); err != nil {
 		return err
 	}
-	if n := s.Size / s.Every; n > maxSliding {
-		return fmt.Errorf("Sliding puts each element into %d windows (Size %v, Every %v); the limit is %d: choose a longer Every", n, s.Size, s.Every, maxSliding)
+	if n := s.Size / s.Every; n > maxWindowsPerElement {
+		return fmt.Errorf("Sliding puts each element into %d windows (Size %v, Every %v); the limit is %d: choose a longer Every", n, s.Size, s.Every, maxWindowsPerElement)
 	}
-	if n := s.Size / gcd(s.Size, s.Every); n > maxSlices {
-		return fmt.Errorf("Sliding keeps each window in %d slices (Size %v, Every %v); the limit is %d: choose an Every that divides Size", n, s.Size, s.Every, maxSlices)
+	if n := s.Size / gcd(s.Size, s.Every); n > maxSlicesPerWindow {
+		return fmt.Errorf("Sliding keeps each window in %d slices (Size %v, Every %v); the limit is %d: choose an Every that divides Size", n, s.Size, s.Every, maxSlicesPerWindow)
 	}
 	return checkOffset("Sliding.Offset", s.Offset, "Every", s.Every)
 }
 
 const (
-	maxSliding = 100_000
-	maxSlices  = 100_000
+	maxWindowsPerElement = 100_000
+	maxSlicesPerWindow   = 100_000
 )
 
 func (s Sliding) String() string {

@@ -17,23 +17,23 @@ const allQueries nexmark.Query = "all"
 
 // supportedQueries returns the queries that both the runner and the -compare runner support.
 func (o options) supportedQueries() []nexmark.Query {
-	if o.latency {
+	if o.measureLatency {
 		return pipeline.PacedQueries()
 	}
 	return slices.DeleteFunc(nexmark.AllQueries(), func(q nexmark.Query) bool {
-		return !runnerSupportsQuery(o.runner, q) || !runnerSupportsQuery(o.compare, q)
+		return !runnerSupportsQuery(o.runner, q) || !runnerSupportsQuery(o.comparisonRunner, q)
 	})
 }
 
 // checkQuery checks that the runners support the query.
 func (o options) checkQuery() error {
 	switch {
-	case o.query != allQueries && o.latency && !slices.Contains(o.supportedQueries(), o.query):
+	case o.query != allQueries && o.measureLatency && !slices.Contains(o.supportedQueries(), o.query):
 		return fmt.Errorf("-query: -latency does not support %s, allowed: %v", o.query, o.supportedQueries())
 	case o.query != allQueries && !slices.Contains(o.supportedQueries(), o.query):
 		runner := o.runner
 		if runnerSupportsQuery(runner, o.query) {
-			runner = o.compare
+			runner = o.comparisonRunner
 		}
 		return fmt.Errorf("-query: runner %s does not support %s, allowed: %v", runner, o.query, o.supportedQueries())
 	case o.query != allQueries:
@@ -52,7 +52,7 @@ func measureAll(ctx context.Context, o options) printableResult {
 	var s suiteResults
 	for _, o.query = range o.supportedQueries() {
 		measure := measureRepeatedly
-		if o.compare != "" {
+		if o.comparisonRunner != "" {
 			measure = compareRunners
 		}
 		if out, err := measure(ctx, o); err != nil {

@@ -45,28 +45,28 @@ func (s suiteResults) bars() (groups [][]chartBar) {
 
 // checkChartPath validates the -picture path, so that a wrong path is reported before the long measurements.
 func (o options) checkChartPath() error {
-	if o.picture == "" {
+	if o.chartPath == "" {
 		return nil
 	}
-	if !strings.EqualFold(filepath.Ext(o.picture), ".svg") {
-		return fmt.Errorf("-picture: %q, allowed: a name that ends in .svg", o.picture)
+	if !strings.EqualFold(filepath.Ext(o.chartPath), ".svg") {
+		return fmt.Errorf("-picture: %q, allowed: a name that ends in .svg", o.chartPath)
 	}
-	if info, err := os.Stat(filepath.Dir(o.picture)); err != nil || !info.IsDir() {
-		return fmt.Errorf("-picture: directory %q does not exist", filepath.Dir(o.picture))
+	if info, err := os.Stat(filepath.Dir(o.chartPath)); err != nil || !info.IsDir() {
+		return fmt.Errorf("-picture: directory %q does not exist", filepath.Dir(o.chartPath))
 	}
 	return nil
 }
 
 func (o options) writeChart(out printableResult) error {
-	setting := fmt.Sprintf("-events %d -parallelism %d -state %s", o.config.Events, o.config.Parallelism, o.state)
-	if o.state == "pebble" {
+	setting := fmt.Sprintf("-events %d -parallelism %d -state %s", o.config.Events, o.config.Parallelism, o.stateBackend)
+	if o.stateBackend == "pebble" {
 		setting += fmt.Sprint(" -checkpoint ", o.config.CheckpointEvery)
 	}
 	if o.source != "generator" {
 		setting += " -source " + o.source
 	}
 	setting += fmt.Sprintf("; %s, %s/%s", runtime.Version(), runtime.GOOS, runtime.GOARCH)
-	if err := os.WriteFile(o.picture, drawChart(out.bars(), setting), 0o666); err != nil {
+	if err := os.WriteFile(o.chartPath, drawChart(out.bars(), setting), 0o666); err != nil {
 		return fmt.Errorf("-picture: %w", err)
 	}
 	return nil

@@ -37,18 +37,18 @@ type comparison struct {
 // compareRunners runs the query on both runners in turn. The order alternates between rounds, so that background load
 // affects both equally.
 func compareRunners(ctx context.Context, o options) (printableResult, error) {
-	c := comparison{Query: o.query, Events: o.config.Events, Runner: o.runner, Compare: o.compare}
+	c := comparison{Query: o.query, Events: o.config.Events, Runner: o.runner, Compare: o.comparisonRunner}
 	cores := [2]int{o.config.Parallelism, o.compareParallelism}
 	if cores[1] == 0 {
 		cores[1] = cores[0]
 	}
 	if cores[0] != cores[1] {
 		c.Runner = fmt.Sprintf("%s with %d", o.runner, cores[0])
-		c.Compare = fmt.Sprintf("%s with %d", o.compare, cores[1])
+		c.Compare = fmt.Sprintf("%s with %d", o.comparisonRunner, cores[1])
 	}
 	for round := range o.rounds {
 		var pair [2]report
-		names := [2]string{o.runner, o.compare}
+		names := [2]string{o.runner, o.comparisonRunner}
 		for turn := range pair {
 			i := (round + turn) % 2
 			var err error
@@ -58,7 +58,7 @@ func compareRunners(ctx context.Context, o options) (printableResult, error) {
 		}
 		c.Runs = append(c.Runs, pair[:]...)
 	}
-	if o.check {
+	if o.verifyResults {
 		if err := c.Runs.checkAgainstOracle(o.query, o.config.Events); err != nil {
 			return nil, err
 		}
@@ -110,12 +110,12 @@ func measureInChild(ctx context.Context, o options, runner string, cores int) (r
 	args := []string{
 		"-runner", runner,
 		"-parallelism", strconv.Itoa(cores),
-		"-state", o.state,
+		"-state", o.stateBackend,
 		"-checkpoint", o.config.CheckpointEvery.String(),
 		"-check=false",
 		"-json",
 	}
-	if o.latency {
+	if o.measureLatency {
 		args = append(args, "-latency", "-rate", strconv.FormatInt(o.pace.Rate, 10), "-warmup", o.pace.Warmup.String())
 	}
 	printed, err := o.runInSubprocess(ctx, args...)

@@ -10,11 +10,11 @@ import (
 func init() {
 	for name, e := range engines.All() {
 		runners[name], runnerSetups[name] = e.Run, e.Prepare
-		queriesOf[name] = engines.Queries(name)
+		supportedQueriesByRunner[name] = engines.Queries(name)
 	}
-	topicReaders["flink-datastream"] = func(at topic.Place) Runner { return engines.DataStreamsFrom(at) }
+	externalKafkaRunners["flink-datastream"] = func(at topic.Place) Runner { return engines.DataStreamsFrom(at) }
 
 	const streams = "kafka-streams"
-	topicReaders[streams] = func(at topic.Place) Runner { return engines.KafkaStreamsFrom(at).Run }
-	runnerSetups[streams], queriesOf[streams] = engines.KafkaStreamsFrom(topic.Place{}).Prepare, engines.Queries(streams)
+	externalKafkaRunners[streams] = func(at topic.Place) Runner { return engines.KafkaStreamsFrom(at).Run }
+	runnerSetups[streams], supportedQueriesByRunner[streams] = engines.KafkaStreamsFrom(topic.Place{}).Prepare, engines.Queries(streams)
 }

@@ -25,7 +25,7 @@ type latencyReport struct {
 // checkLatency validates -latency and related flags. The map argument holds the names of the flags that were set on the
 // command line.
 func (o options) checkLatency(given map[string]bool) error {
-	if !o.latency {
+	if !o.measureLatency {
 		if given["rate"] || given["warmup"] {
 			return errors.New("-rate and -warmup require -latency")
 		}
@@ -44,10 +44,10 @@ func (o options) checkLatency(given map[string]bool) error {
 		return errors.New("-latency requires -source generator")
 	case o.config.StateDir != "":
 		return errors.New("-latency cannot resume from a -state-dir; set TMPDIR to choose the state location")
-	case o.picture != "":
+	case o.chartPath != "":
 		return errors.New("-picture shows throughput and cannot be used with -latency")
 	}
-	for _, runner := range []string{o.runner, o.compare} {
+	for _, runner := range []string{o.runner, o.comparisonRunner} {
 		if runner != "" && runner != "direct" && runner != "direct-in-memory" {
 			return fmt.Errorf("-latency: runner %s is not supported, allowed: direct, direct-in-memory", runner)
 		}
@@ -57,7 +57,7 @@ func (o options) checkLatency(given map[string]bool) error {
 
 // runQuery runs the query in this process. The latency is nil without -latency.
 func (o options) runQuery(ctx context.Context) (nexmark.Result, *latencyReport, error) {
-	if !o.latency {
+	if !o.measureLatency {
 		result, err := o.supportedRunners()[o.runner](ctx, o.query, o.config)
 		return result, nil, err
 	}

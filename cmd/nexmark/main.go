@@ -44,7 +44,7 @@ func run(args []string, stdout, stderr io.Writer) int {
 	}
 
 	ctx := context.Background()
-	if o.fill {
+	if o.fillTopicOnly {
 		if err := o.inputTopicLocation().Fill(ctx, o.config.Events); err != nil {
 			fmt.Fprintln(stderr, "nexmark:", err)
 			return exitFailed
@@ -55,9 +55,9 @@ func run(args []string, stdout, stderr io.Writer) int {
 	switch {
 	case o.query == allQueries:
 		out = measureAll(ctx, o)
-	case o.compare != "":
+	case o.comparisonRunner != "":
 		out, err = compareRunners(ctx, o)
-	case o.repeat > 1:
+	case o.repetitions > 1:
 		out, err = measureRepeatedly(ctx, o)
 	default:
 		out, err = measureOnce(ctx, o)
@@ -68,7 +68,7 @@ func run(args []string, stdout, stderr io.Writer) int {
 	if err == nil {
 		err = out.mismatchError()
 	}
-	if err == nil && o.picture != "" {
+	if err == nil && o.chartPath != "" {
 		err = o.writeChart(out)
 	}
 	if err != nil {
@@ -85,7 +85,7 @@ func measureOnce(ctx context.Context, o options) (printableResult, error) {
 		return nil, err
 	}
 	runs := reports{r}
-	if o.check {
+	if o.verifyResults {
 		err = runs.checkAgainstOracle(o.query, o.config.Events)
 	}
 	return runs, err
@@ -94,14 +94,14 @@ func measureOnce(ctx context.Context, o options) (printableResult, error) {
 // measureRepeatedly takes several measurements in turn, each in its own process.
 func measureRepeatedly(ctx context.Context, o options) (printableResult, error) {
 	var runs reports
-	for range o.repeat {
+	for range o.repetitions {
 		r, err := measureInChild(ctx, o, o.runner, o.config.Parallelism)
 		if err != nil {
 			return nil, err
 		}
 		runs = append(runs, r)
 	}
-	if o.check {
+	if o.verifyResults {
 		if err := runs.checkAgainstOracle(o.query, o.config.Events); err != nil {
 			return nil, err
 		}

@@ -120,7 +120,7 @@ func (o options) prepareRunner(ctx context.Context) error {
 
 // ensureStateDir creates a temporary state directory, unless one was specified or state is kept in memory.
 func (o *options) ensureStateDir() (remove func(), err error) {
-	if o.state != "pebble" || o.config.StateDir != "" {
+	if o.stateBackend != "pebble" || o.config.StateDir != "" {
 		return func() {}, nil
 	}
 	if o.config.StateDir, err = os.MkdirTemp("", "nexmark-state-"); err != nil {

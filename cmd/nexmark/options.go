@@ -20,26 +20,26 @@ type options struct {
 	config nexmark.Config
 	runner string
 
-	source  string   // "generator" or "kafka"
-	brokers []string // for -source kafka
-	fill    bool     // only fill the topic
+	source        string   // "generator" or "kafka"
+	brokers       []string // for -source kafka
+	fillTopicOnly bool     // only fill the topic
 
 	partitions int // number of partitions in the topic
 	brokerPID  int // broker process whose CPU time is included; 0 for none
 
-	state string // "mem" or "pebble"
+	stateBackend string // "mem" or "pebble"
 
-	check bool // compare the result with the oracle's
-	json  bool
+	verifyResults bool // compare the result with the oracle's
+	json          bool
 
-	latency bool // pace the input and time the results
-	pace    pipeline.Pace
+	measureLatency bool // pace the input and time the results
+	pace           pipeline.Pace
 
-	cpuProfile, memProfile, picture string // files; empty for none
+	cpuProfile, memProfile, chartPath string // files; empty for none
 
-	repeat  int    // number of measurements
-	compare string // the runner to compare with; empty for none
-	rounds  int    // rounds of a comparison; each runs both runners once
+	repetitions      int    // number of measurements
+	comparisonRunner string // the runner to compare with; empty for none
+	rounds           int    // rounds of a comparison; each runs both runners once
 	// compareParallelism is the number of cores for the -compare runner; 0 means the same as -parallelism.
 	compareParallelism int
 }
@@ -57,26 +57,26 @@ func parseOptions(args []string, stderr io.Writer) (options, error) {
 	flags.Int64Var(&o.config.Events, "events", 10_000_000, "number of `events` to read")
 	flags.StringVar(&o.runner, "runner", "direct", "the `runner` to use: "+runnerNames(runners))
 	flags.IntVar(&o.config.Parallelism, "parallelism", 2, "number of `cores` to use")
-	flags.StringVar(&o.state, "state", "mem", "state backend of the direct runner: mem, or pebble with checkpoints")
+	flags.StringVar(&o.stateBackend, "state", "mem", "state backend of the direct runner: mem, or pebble with checkpoints")
 	flags.DurationVar(&o.config.CheckpointEvery, "checkpoint", 5*time.Second, "checkpoint interval for -state pebble, Flink and Kafka Streams")
 	flags.StringVar(&o.config.StateDir, "state-dir", "", "with -state pebble: the state `directory` to use and resume from (default: a temporary one)")
 	flags.StringVar(&o.config.Endpoint, "endpoint", "", "`address` of the job service for -runner distributed, or of a broker for -runner kafka")
 	flags.StringVar(&o.source, "source", "generator", "event source: generator or kafka")
 	brokers := flags.String("brokers", "", "with -source kafka: comma-separated broker `addresses`; a topic with the events is created there")
-	flags.BoolVar(&o.fill, "fill", false, "with -source kafka: only populate the topic, unless it is complete")
+	flags.BoolVar(&o.fillTopicOnly, "fill", false, "with -source kafka: only populate the topic, unless it is complete")
 	o.addKafkaFlags(flags)
 	flags.BoolVar(&o.json, "json", false, "print JSON instead of a table")
-	flags.BoolVar(&o.check, "check", true, "compare the result with the oracle's, after the measurement")
+	flags.BoolVar(&o.verifyResults, "check", true, "compare the result with the oracle's, after the measurement")
 	flags.StringVar(&o.cpuProfile, "cpuprofile", "", "write a CPU profile to this `file`")
 	flags.StringVar(&o.memProfile, "memprofile", "", "write an allocation profile to this `file`")
-	flags.IntVar(&o.repeat, "repeat", 1, "number of `times` to run, each in its own process")
-	flags.StringVar(&o.compare, "compare", "", "also run this `runner`, and compare the events per CPU-second")
+	flags.IntVar(&o.repetitions, "repeat", 1, "number of `times` to run, each in its own process")
+	flags.StringVar(&o.comparisonRunner, "compare", "", "also run this `runner`, and compare the events per CPU-second")
 	flags.IntVar(&o.compareParallelism, "compare-parallelism", 0, "with -compare: number of `cores` for the other runner (default: -parallelism)")
 	flags.IntVar(&o.rounds, "rounds", 5, "with -compare: number of `times` to run both runners")
-	flags.BoolVar(&o.latency, "latency", false, "generate events at -rate, and report result latency from each event's scheduled time")
+	flags.BoolVar(&o.measureLatency, "latency", false, "generate events at -rate, and report result latency from each event's scheduled time")
 	flags.Int64Var(&o.pace.Rate, "rate", 0, "with -latency: `events` per second")
 	flags.DurationVar(&o.pace.Warmup, "warmup", time.Second, "with -latency: initial period during which results are not timed")
-	flags.StringVar(&o.picture, "picture", "", "write a bar chart of events per CPU-second to this SVG `file`")
+	flags.StringVar(&o.chartPath, "picture", "", "write a bar chart of events per CPU-second to this SVG `file`")
 	switch err := flags.Parse(args); {
 	case errors.Is(err, flag.ErrHelp):
 		return o, err
@@ -114,36 +114,36 @@ func (o options) validate() error {
 	if o.config.Parallelism < 1 {
 		return fmt.Errorf("-parallelism: %d, allowed: 1 or more", o.config.Parallelism)
 	}
-	if o.state != "mem" && o.state != "pebble" {
-		return fmt.Errorf("-state: %q, allowed: mem, pebble", o.state)
+	if o.stateBackend != "mem" && o.stateBackend != "pebble" {
+		return fmt.Errorf("-state: %q, allowed: mem, pebble", o.stateBackend)
 	}
-	if o.config.StateDir != "" && o.state != "pebble" {
+	if o.config.StateDir != "" && o.stateBackend != "pebble" {
 		return errors.New("-state-dir requires -state pebble")
 	}
 	if o.config.CheckpointEvery < time.Millisecond {
 		return fmt.Errorf("-checkpoint: %v, allowed: 1ms or more", o.config.CheckpointEvery)
 	}
-	if o.repeat < 1 {
-		return fmt.Errorf("-repeat: %d, allowed: 1 or more", o.repeat)
+	if o.repetitions < 1 {
+		return fmt.Errorf("-repeat: %d, allowed: 1 or more", o.repetitions)
 	}
 	if o.compareParallelism < 0 {
 		return fmt.Errorf("-compare-parallelism: %d, allowed: 0 or more", o.compareParallelism)
 	}
-	if o.compareParallelism > 0 && o.compare == "" {
+	if o.compareParallelism > 0 && o.comparisonRunner == "" {
 		return errors.New("-compare-parallelism requires -compare")
 	}
 	if o.rounds < 1 {
 		return fmt.Errorf("-rounds: %d, allowed: 1 or more", o.rounds)
 	}
-	if o.compare != "" {
-		if err := o.checkRunner(o.compare); err != nil {
+	if o.comparisonRunner != "" {
+		if err := o.checkRunner(o.comparisonRunner); err != nil {
 			return fmt.Errorf("-compare: %w", err)
 		}
-		if o.repeat > 1 {
+		if o.repetitions > 1 {
 			return errors.New("-repeat cannot be used with -compare; use -rounds")
 		}
 	}
-	if (o.cpuProfile != "" || o.memProfile != "") && (o.compare != "" || o.repeat > 1) {
+	if (o.cpuProfile != "" || o.memProfile != "") && (o.comparisonRunner != "" || o.repetitions > 1) {
 		return errors.New("-cpuprofile and -memprofile cannot be used with -repeat or -compare")
 	}
 	return o.checkQuery()
@@ -166,9 +166,9 @@ func (o options) checkKafka() error {
 		return fmt.Errorf("-broker-pid: %d, allowed: a process ID", o.brokerPID)
 	case o.config.App == "":
 		return nil
-	case o.runner != "kafka" || o.compare != "" || o.repeat > 1 || o.query == allQueries:
+	case o.runner != "kafka" || o.comparisonRunner != "" || o.repetitions > 1 || o.query == allQueries:
 		return errors.New("-app requires a single job on -runner kafka, because an application cannot rerun finished input")
-	case o.check:
+	case o.verifyResults:
 		return errors.New("-app requires -check=false, because each worker has only part of the result; sum the results of all workers")
 	}
 	return nil
@@ -182,7 +182,7 @@ func (o options) checkSource() error {
 		return errors.New("-source kafka requires -brokers")
 	case o.source != "kafka" && o.brokers != nil:
 		return errors.New("-brokers requires -source kafka")
-	case o.source != "kafka" && o.fill:
+	case o.source != "kafka" && o.fillTopicOnly:
 		return errors.New("-fill requires -source kafka")
 	}
 	return nil

@@ -15,8 +15,8 @@ import (
 
 var rewrite = flag.Bool("rewrite", false, "write testdata/picture.svg instead of comparing with it")
 
-// textsOf parses an SVG image and returns the contents of its text elements.
-func textsOf(t *testing.T, svg []byte) []string {
+// svgTextElements parses an SVG image and returns the contents of its text elements.
+func svgTextElements(t *testing.T, svg []byte) []string {
 	t.Helper()
 	var picture struct {
 		Texts []string `xml:"text"`
@@ -47,7 +47,7 @@ func TestComparisonChart(t *testing.T) {
 	if want, err := os.ReadFile(golden); err != nil || string(got) != string(want) {
 		t.Errorf("the image differs from %s (%v); if the change is intended, use -rewrite:\n%s", golden, err, got)
 	}
-	if texts, want := textsOf(t, got), []string{"hare", "tortoise", "q1", "20.0", "10.0", "within", "2.00", "0.0400"}; !slices.Equal(texts[3:], want) {
+	if texts, want := svgTextElements(t, got), []string{"hare", "tortoise", "q1", "20.0", "10.0", "within", "2.00", "0.0400"}; !slices.Equal(texts[3:], want) {
 		t.Errorf("got %q, want %q", texts[3:], want)
 	}
 }
@@ -55,7 +55,7 @@ func TestComparisonChart(t *testing.T) {
 func TestChartEscapesText(t *testing.T) {
 	const text = `</text><script>"a" & 'b'</script>`
 	svg := drawChart(reports{{Query: text, Runner: text}}.bars(), text)
-	if texts := textsOf(t, svg); !slices.Equal(texts[1:], []string{text, "A bar is one run.", text, text, "0"}) || strings.Contains(string(svg), "NaN") {
+	if texts := svgTextElements(t, svg); !slices.Equal(texts[1:], []string{text, "A bar is one run.", text, text, "0"}) || strings.Contains(string(svg), "NaN") {
 		t.Errorf("got %q of\n%s", texts, svg)
 	}
 }
@@ -68,7 +68,7 @@ func TestChartMatchesPrintedResults(t *testing.T) {
 	if code != exitOK || err != nil || !strings.Contains(stdout, "direct / loop") {
 		t.Fatalf("exit code %d, %v\n%s%s", code, err, stdout, stderr)
 	}
-	texts := textsOf(t, svg)
+	texts := svgTextElements(t, svg)
 	if len(texts) != 8 || !strings.HasPrefix(texts[1], "-events 5000 -parallelism 2 -state mem; ") || !slices.Equal(texts[3:6], []string{"direct", "loop", "q11"}) {
 		t.Errorf("got %q", texts)
 	}

@@ -21,11 +21,11 @@ var runners = runnersForInput(pipeline.Generated)
 
 func init() { runners["loop"] = loop.Run }
 
-// queriesOf lists the supported queries by runner name. Unlisted runners support all queries.
-var queriesOf = map[string][]nexmark.Query{"loop": loop.Queries()}
+// supportedQueriesByRunner lists the supported queries by runner name. Unlisted runners support all queries.
+var supportedQueriesByRunner = map[string][]nexmark.Query{"loop": loop.Queries()}
 
 func runnerSupportsQuery(runner string, q nexmark.Query) bool {
-	some, listed := queriesOf[runner]
+	some, listed := supportedQueriesByRunner[runner]
 	return !listed || slices.Contains(some, q)
 }
 
@@ -49,15 +49,15 @@ func (o options) supportedRunners() map[string]Runner {
 		return runners
 	}
 	all := runnersForInput(o.inputTopicLocation().Events)
-	for name, reader := range topicReaders {
+	for name, reader := range externalKafkaRunners {
 		all[name] = reader(o.inputTopicLocation())
 	}
 	return all
 }
 
-// topicReaders holds the stream processors other than Millrace that can read the events from a Kafka topic, keyed by
+// externalKafkaRunners holds the stream processors other than Millrace that can read the events from a Kafka topic, keyed by
 // name.
-var topicReaders = map[string]func(topic.Place) Runner{}
+var externalKafkaRunners = map[string]func(topic.Place) Runner{}
 
 func (o options) inputTopicLocation() topic.Place {
 	return topic.Place{Brokers: o.brokers, Partitions: o.partitions}
@@ -70,7 +70,7 @@ func runnerNames(runners map[string]Runner) string {
 func (o options) checkRunner(name string) error {
 	known := o.supportedRunners()
 	if _, ok := known[name]; !ok {
-		if topicReaders[name] != nil {
+		if externalKafkaRunners[name] != nil {
 			return fmt.Errorf("%s reads only from a topic, so it needs -source kafka", name)
 		}
 		return fmt.Errorf("unknown runner %q, allowed: %s", name, runnerNames(known))

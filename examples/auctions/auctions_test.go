@@ -30,18 +30,18 @@ import (
 
 var eventCount = flag.Int64("events", 30_000, "how many events the questions are about")
 
-// most returns the number of events to generate. Quick test runs, such as those under the race detector, use a third as
+// testEventCount returns the number of events to generate. Quick test runs, such as those under the race detector, use a third as
 // many.
-func most() int64 {
+func testEventCount() int64 {
 	if thorough.Quick() {
 		return *eventCount / 3
 	}
 	return *eventCount
 }
 
-// A question pairs a pipeline with a naive reference implementation. Both produce lines of text in any order. The
+// A queryTestCase pairs a pipeline with a naive reference implementation. Both produce lines of text in any order. The
 // pipeline may retract lines.
-type question struct {
+type queryTestCase struct {
 	program func(auctions.Events) model.PCollection[string]
 	answer  func(events []nexmark.Event) []string
 }
@@ -50,7 +50,7 @@ func lines[T any](c model.PCollection[T]) model.PCollection[string] {
 	return transforms.Map(c, func(v T) string { return fmt.Sprintf("%+v", v) })
 }
 
-var questions = map[string]question{
+var queryTestCases = map[string]queryTestCase{
 	"q3": {func(e auctions.Events) model.PCollection[string] { return lines(auctions.Suggestions(e)) }, suggestions},
 	"q4": {func(e auctions.Events) model.PCollection[string] {
 		return lines(auctions.AveragePrices(auctions.Sales(e)))
@@ -68,23 +68,25 @@ var questions = map[string]question{
 	"q20": {func(e auctions.Events) model.PCollection[string] { return lines(auctions.Offers(e)) }, offers},
 
 	"q3 of corrected events": {func(e auctions.Events) model.PCollection[string] {
-		return lines(auctions.SuggestionTable(corrected(e)))
+		return lines(auctions.SuggestionTable(withCorrectedEvents(e)))
 	}, suggestions},
 	"q6 of leaders": {func(e auctions.Events) model.PCollection[string] {
 		return lines(auctions.SellerTable(auctions.Leaders(e)))
 	}, lastSellerPrices},
 	"q7 of corrected events": {func(e auctions.Events) model.PCollection[string] {
-		return lines(auctions.HighestBids(transforms.WithTimestamps(corrected(e), func(e nexmark.Event) model.Timestamp { return model.Timestamp(e.Time * 1000) })))
+		return lines(auctions.HighestBids(transforms.WithTimestamps(withCorrectedEvents(e), func(e nexmark.Event) model.Timestamp { return model.Timestamp(e.Time * 1000) })))
 	}, highestBids},
 	"q13 of corrected events": {func(e auctions.Events) model.PCollection[string] {
-		return lines(auctions.Named(corrected(e), names(e.Pipeline())))
+		return lines(auctions.Named(withCorrectedEvents(e), names(e.Pipeline())))
 	}, named},
-	"q20 of corrected events": {func(e auctions.Events) model.PCollection[string] { return lines(auctions.OfferTable(corrected(e))) }, offers},
+	"q20 of corrected events": {func(e auctions.Events) model.PCollection[string] {
+		return lines(auctions.OfferTable(withCorrectedEvents(e)))
+	}, offers},
 }
 
-// corrected builds a table of events. One event in seven first arrives with wrong numbers and names, and is then
+// withCorrectedEvents builds a table of events. One event in seven first arrives with wrong numbers and names, and is then
 // corrected.
-func corrected(events auctions.Events) auctions.Events {
+func withCorrectedEvents(events auctions.Events) auctions.Events {
 	rows := transforms.FlatMap(events, func(e nexmark.Event) iter.Seq[model.KV[nexmark.Event, nexmark.Event]] {
 		return func(yield func(model.KV[nexmark.Event, nexmark.Event]) bool) {
 			wrong := e
@@ -97,8 +99,8 @@ func corrected(events auctions.Events) auctions.Events {
 	return transforms.Values(transforms.Table(rows))
 }
 
-// steps returns the changelog of c. Inserted lines are prefixed with "+" and retracted lines with "-".
-func steps(c model.PCollection[string]) model.PCollection[string] {
+// changelogLines returns the changelog of c. Inserted lines are prefixed with "+" and retracted lines with "-".
+func changelogLines(c model.PCollection[string]) model.PCollection[string] {
 	return transforms.FlatMap(transforms.Changes(c), func(c transforms.Change[string]) iter.Seq[string] {
 		switch c.Kind {
 		case transforms.Insert:
@@ -110,8 +112,8 @@ func steps(c model.PCollection[string]) model.PCollection[string] {
 	})
 }
 
-// left applies the changelog in steps and returns the remaining lines, in unspecified order.
-func left(t *testing.T, steps []string) (lines []string) {
+// applyChangelog applies the changelog in steps and returns the remaining lines, in unspecified order.
+func applyChangelog(t *testing.T, steps []string) (lines []string) {
 	t.Helper()
 	n := map[string]int{}
 	for _, s := range steps {
@@ -132,7 +134,7 @@ func left(t *testing.T, steps []string) (lines []string) {
 	return lines
 }
 
-func generated(n int64) []nexmark.Event {
+func generateEvents(n int64) []nexmark.Event {
 	events := make([]nexmark.Event, n)
 	for i := range events {
 		nexmark.At(int64(i), &events[i])
@@ -143,37 +145,37 @@ func generated(n int64) []nexmark.Event {
 func read(p *model.Pipeline, n int64) auctions.Events { return transforms.Read(p, pipeline.Events(n)) }
 
 func TestResultsMatchNaivePrograms(t *testing.T) {
-	events := generated(most())
-	for name, q := range questions {
+	events := generateEvents(testEventCount())
+	for name, q := range queryTestCases {
 		t.Run(name, func(t *testing.T) {
 			var p model.Pipeline
-			got, err := direct.Collect(t.Context(), steps(q.program(read(&p, most()))))
+			got, err := direct.Collect(t.Context(), changelogLines(q.program(read(&p, testEventCount()))))
 			if err != nil {
 				t.Fatal(err)
 			}
-			wantSame(t, left(t, got), q.answer(events))
+			wantSame(t, applyChangelog(t, got), q.answer(events))
 		})
 	}
 }
 
 // The job is stopped after reading half of the events, and then resumes from its last checkpoint.
 func TestAnswersAreTheSameAfterARestart(t *testing.T) {
-	events := generated(most())
-	for name, q := range questions {
+	events := generateEvents(testEventCount())
+	for name, q := range queryTestCases {
 		t.Run(name, func(t *testing.T) {
 			dir := t.TempDir()
 			run := func(n int64) error {
-				src := &pausing{Source: pipeline.Events(most()), paused: make(chan struct{})}
+				src := &pausingSource{Source: pipeline.Events(testEventCount()), paused: make(chan struct{})}
 				src.left.Store(n)
 				var p model.Pipeline
-				textio.Write(steps(q.program(transforms.Read(&p, src))), filepath.Join(dir, "answers"), textio.WriteOptions{})
+				textio.Write(changelogLines(q.program(transforms.Read(&p, src))), filepath.Join(dir, "answers"), textio.WriteOptions{})
 				_, err := direct.Runner{Stop: src.paused, Checkpoints: direct.Checkpoints{Dir: filepath.Join(dir, "state"), Every: 50 * time.Millisecond}}.Run(t.Context(), &p)
 				return err
 			}
-			if err := run(most() / 2); !errors.Is(err, runners.ErrStopped) {
+			if err := run(testEventCount() / 2); !errors.Is(err, runners.ErrStopped) {
 				t.Fatalf("the job was not stopped: %v", err)
 			}
-			if err := run(most()); err != nil {
+			if err := run(testEventCount()); err != nil {
 				t.Fatal(err)
 			}
 			var p model.Pipeline
@@ -181,29 +183,29 @@ func TestAnswersAreTheSameAfterARestart(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			wantSame(t, left(t, got), q.answer(events))
+			wantSame(t, applyChangelog(t, got), q.answer(events))
 		})
 	}
 }
 
-// A pausing source pauses after some events, so that the job cannot finish before it is stopped.
-type pausing struct {
+// A pausingSource source pauses after some events, so that the job cannot finish before it is stopped.
+type pausingSource struct {
 	source.Source[nexmark.Event]
 	left   atomic.Int64 // events before the pause
 	paused chan struct{}
 	once   sync.Once
 }
 
-func (*pausing) Concurrent() {}
+func (*pausingSource) Concurrent() {}
 
-func (s *pausing) Open(ctx context.Context, split source.Split) (source.Reader[nexmark.Event], error) {
+func (s *pausingSource) Open(ctx context.Context, split source.Split) (source.Reader[nexmark.Event], error) {
 	r, err := s.Source.Open(ctx, split)
 	return pausingReader{r, s}, err
 }
 
 type pausingReader struct {
 	source.Reader[nexmark.Event]
-	of *pausing
+	of *pausingSource
 }
 
 func (r pausingReader) Read(ctx context.Context, limit int, emit func(*nexmark.Event, model.Timestamp)) (source.Status, error) {
@@ -222,7 +224,7 @@ func TestAveragePrices(t *testing.T) {
 	var p model.Pipeline
 	var mu sync.Mutex
 	table := map[int64]float64{}
-	transforms.ForEachElement(transforms.Changes(auctions.AveragePrices(auctions.Sales(read(&p, most())))), func(_ context.Context, e model.Element[transforms.Change[model.KV[int64, float64]]]) error {
+	transforms.ForEachElement(transforms.Changes(auctions.AveragePrices(auctions.Sales(read(&p, testEventCount())))), func(_ context.Context, e model.Element[transforms.Change[model.KV[int64, float64]]]) error {
 		mu.Lock()
 		defer mu.Unlock()
 		c := e.Value
@@ -235,7 +237,7 @@ func TestAveragePrices(t *testing.T) {
 	if err := direct.Run(t.Context(), &p); err != nil {
 		t.Fatal(err)
 	}
-	if want := averagePrices(generated(most())); !maps.Equal(table, want) {
+	if want := averagePrices(generateEvents(testEventCount())); !maps.Equal(table, want) {
 		t.Errorf("got %v, want %v", table, want)
 	}
 }

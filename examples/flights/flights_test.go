@@ -40,9 +40,9 @@ func writeTable(path string) error {
 	return os.WriteFile(path, table[:bytes.LastIndexByte(table, '\n')+1], 0o600)
 }
 
-// input returns a value for -input. In a thorough test run it is empty, which selects the whole year. In a quick run it
+// inputFlagValue returns a value for -input. In a thorough test run it is empty, which selects the whole year. In a quick run it
 // is the path of a file with the first weeks.
-func input(t *testing.T) (path string) {
+func inputFlagValue(t *testing.T) (path string) {
 	t.Helper()
 	if thorough.Enabled() {
 		return ""
@@ -95,8 +95,8 @@ func buildHours(p *model.Pipeline, s Settings) model.PCollection[Results] {
 	return mergePartialResults(partialResultsForAllRows(Hourly(departed, s), cancelled, bad)...)
 }
 
-// sorted returns hours formatted and ordered as in the CSV file.
-func sorted(t *testing.T, hours []report.Hour) string {
+// hoursAsCSV returns hours formatted and ordered as in the CSV file.
+func hoursAsCSV(t *testing.T, hours []report.Hour) string {
 	t.Helper()
 	var b bytes.Buffer
 	if err := report.WriteCSV(&b, hours); err != nil {
@@ -106,7 +106,7 @@ func sorted(t *testing.T, hours []report.Hour) string {
 }
 
 func TestEveryFlightIsInItsHourWhateverTheParallelism(t *testing.T) {
-	want := sorted(t, expect.Hours(rows(t, ""), time.Hour))
+	want := hoursAsCSV(t, expect.Hours(rows(t, ""), time.Hour))
 	parallelisms := []int{1, 2, 5}
 	if thorough.Quick() {
 		parallelisms = parallelisms[1:2]
@@ -117,7 +117,7 @@ func TestEveryFlightIsInItsHourWhateverTheParallelism(t *testing.T) {
 		if len(found.Hours) != 19_434 {
 			t.Errorf("parallelism %d: %d hours, want 19,434", parallelism, len(found.Hours))
 		}
-		if diff := cmp.Diff(strings.Split(want, "\n"), strings.Split(sorted(t, found.Hours), "\n")); diff != "" {
+		if diff := cmp.Diff(strings.Split(want, "\n"), strings.Split(hoursAsCSV(t, found.Hours), "\n")); diff != "" {
 			t.Errorf("parallelism %d: hours differ from the plain computation's (-want +got):\n%.2000s", parallelism, diff)
 		}
 		if delays.Dropped != 0 || delays.OnTime+delays.Late != 328_521 {
@@ -135,7 +135,7 @@ func TestWatermarkAfterEveryFlight(t *testing.T) {
 	if testing.Short() {
 		t.Skip("reads a whole year one flight at a time; run without -short to enable")
 	}
-	in := input(t)
+	in := inputFlagValue(t)
 	all := rows(t, in)
 	bound, lateness := time.Hour, 3*time.Hour
 	found, delays := runWith(t, direct.Runner{Parallelism: 1, SourceBatch: 1},
@@ -153,19 +153,19 @@ func TestWatermarkAfterEveryFlight(t *testing.T) {
 	if delays.OnTime != n[expect.OnTime] || delays.Late != n[expect.Late] || delays.Dropped != n[expect.Dropped] || delays.Dropped == 0 {
 		t.Errorf("%d on time, %d late, %d dropped; the lateness rules predict %v", delays.OnTime, delays.Late, delays.Dropped, n)
 	}
-	want := sorted(t, expect.Hours(kept, time.Hour))
-	if diff := cmp.Diff(strings.Split(want, "\n"), strings.Split(sorted(t, found.Hours), "\n")); diff != "" {
+	want := hoursAsCSV(t, expect.Hours(kept, time.Hour))
+	if diff := cmp.Diff(strings.Split(want, "\n"), strings.Split(hoursAsCSV(t, found.Hours), "\n")); diff != "" {
 		t.Errorf("hours differ from those of the flights that were not dropped (-want +got):\n%.2000s", diff)
 	}
 }
 
-// A text is a buffer for a program's output that is safe for concurrent writes.
-type text struct {
+// A lockedBuffer is a buffer for a program's output that is safe for concurrent writes.
+type lockedBuffer struct {
 	mu sync.Mutex
 	bytes.Buffer
 }
 
-func (t *text) Write(b []byte) (int, error) {
+func (t *lockedBuffer) Write(b []byte) (int, error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.Buffer.Write(b)
@@ -173,7 +173,7 @@ func (t *text) Write(b []byte) (int, error) {
 
 func TestProgramPrintsAndWritesResults(t *testing.T) {
 	out := filepath.Join(t.TempDir(), "made", "by the program")
-	var stdout, stderr text
+	var stdout, stderr lockedBuffer
 	if code := program(&stdout, &stderr).Run([]string{"-out", out, "-parallelism", "2"}, &stdout, &stderr); code != local.ExitOK {
 		t.Fatalf("exit code %d:\n%s", code, stderr.String())
 	}

@@ -23,15 +23,15 @@ import (
 
 // Each result for the year must match the result of a plain loop over the tables.
 func TestResultsOfTheYear(t *testing.T) {
-	in := input(t)
+	in := inputFlagValue(t)
 	all := rows(t, in)
 	found, _ := runWith(t, direct.Runner{Parallelism: 2}, Settings{Input: in, Window: time.Hour, Bound: time.Hour, Lateness: 24 * time.Hour}, Build)
 	for _, tc := range []struct {
 		name      string
 		got, want []Delays
 	}{
-		{"rain", found.Rain, sums(all, rainOf(t))},
-		{"airlines", found.Airlines, sums(all, airlineOf(t))},
+		{"rain", found.Rain, delaysByName(all, rainOf(t))},
+		{"airlines", found.Airlines, delaysByName(all, airlineOf(t))},
 		{"routes", found.Routes, worstRoutes(all)},
 	} {
 		slices.SortFunc(tc.got, func(a, b Delays) int { return compareByMeanDelay(b, a) })
@@ -41,8 +41,8 @@ func TestResultsOfTheYear(t *testing.T) {
 	}
 }
 
-// sums aggregates the delays of rows by name, and returns them in descending order of mean delay.
-func sums(rows []expect.Row, name func(expect.Row) string) (delays []Delays) {
+// delaysByName aggregates the delays of rows by name, and returns them in descending order of mean delay.
+func delaysByName(rows []expect.Row, name func(expect.Row) string) (delays []Delays) {
 	for name, d := range expect.By(rows, name) {
 		delays = append(delays, model.KVOf(name, Delay(d)))
 	}
@@ -51,7 +51,7 @@ func sums(rows []expect.Row, name func(expect.Row) string) (delays []Delays) {
 }
 
 func worstRoutes(rows []expect.Row) []Delays {
-	routes := sums(rows, func(r expect.Row) string { return r.Origin + " to " + r.Dest })
+	routes := delaysByName(rows, func(r expect.Row) string { return r.Origin + " to " + r.Dest })
 	return slices.DeleteFunc(routes, func(d Delays) bool { return d.Value.Flights < 100 })[:10]
 }
 

@@ -23,13 +23,13 @@ func TestResultsMatchALoop(t *testing.T) {
 		t.Fatalf("%v\n%s", err, out.String())
 	}
 	lines := strings.Split(strings.TrimSpace(out.String()), "\n")
-	want := looped(t, n)
+	want := referenceMeans(t, n)
 	if got := lines[1 : len(lines)-1]; !slices.Equal(got, want) {
 		t.Errorf("printed\n%s\nwant\n%s", strings.Join(got, "\n"), strings.Join(want, "\n"))
 	}
 }
 
-func looped(t *testing.T, n int) (lines []string) {
+func referenceMeans(t *testing.T, n int) (lines []string) {
 	table, err := data.Open("")
 	if err != nil {
 		t.Fatal(err)

@@ -17,8 +17,8 @@ import (
 	"github.com/millrace/millrace/transforms"
 )
 
-// prepared writes lines to the directory and returns the writer's committables.
-func prepared(t *testing.T, f spool.Folder, lines ...string) []sink.Committable {
+// writeAndPrepare writes lines to the directory and returns the writer's committables.
+func writeAndPrepare(t *testing.T, f spool.Folder, lines ...string) []sink.Committable {
 	t.Helper()
 	w, err := f.Open(t.Context(), sink.Shard{Of: 1})
 	if err != nil {
@@ -36,8 +36,8 @@ func prepared(t *testing.T, f spool.Folder, lines ...string) []sink.Committable 
 	return []sink.Committable{{Data: data}}
 }
 
-// visible returns the lines in the directory that are visible to other programs.
-func visible(t testing.TB, f spool.Folder) (lines []string) {
+// visibleLines returns the lines in the directory that are visible to other programs.
+func visibleLines(t testing.TB, f spool.Folder) (lines []string) {
 	t.Helper()
 	files, err := filepath.Glob(filepath.Join(string(f), "[^.]*"))
 	if err != nil {
@@ -60,14 +60,14 @@ func TestEachLineIsThereOnce(t *testing.T) {
 		f := spool.Folder(t.TempDir())
 		return sinktest.Place[string]{
 			Sink: func() sink.Sink[string] { return f },
-			Read: func() ([]string, error) { return visible(t, f), nil },
+			Read: func() ([]string, error) { return visibleLines(t, f), nil },
 		}
 	})
 }
 
 func TestConsumedFilesAreNotRecreated(t *testing.T) {
 	f := spool.Folder(t.TempDir())
-	lines := prepared(t, f, "a")
+	lines := writeAndPrepare(t, f, "a")
 	if err := f.Commit(t.Context(), lines); err != nil {
 		t.Fatal(err)
 	}
@@ -82,7 +82,7 @@ func TestConsumedFilesAreNotRecreated(t *testing.T) {
 
 func TestAbortLeavesNoFiles(t *testing.T) {
 	f := spool.Folder(t.TempDir())
-	if err := f.Abort(t.Context(), prepared(t, f, "a")); err != nil {
+	if err := f.Abort(t.Context(), writeAndPrepare(t, f, "a")); err != nil {
 		t.Fatal(err)
 	}
 	if files, err := os.ReadDir(string(f)); err != nil || len(files) > 0 {
@@ -98,7 +98,7 @@ func TestPipelineWritesIntoTheDirectory(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if got := visible(t, out); !slices.Equal(got, []string{"a", "b", "c"}) {
+	if got := visibleLines(t, out); !slices.Equal(got, []string{"a", "b", "c"}) {
 		t.Errorf("the directory contains %v", got)
 	}
 	if len(report.Guarantees) != 1 || report.Guarantees[0].Level != runners.ExactlyOnce {

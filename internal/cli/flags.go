@@ -15,14 +15,14 @@ import (
 )
 
 // If the program and Millrace both define a flag with the same name, the program's flag keeps the name, and Millrace's
-// flag is renamed with YieldPrefix.
+// flag is renamed with ConflictingFlagPrefix.
 //
 // Millrace has two kinds of flags. Fixed flags are added to the program's flag set after parsing, because programs look
 // them up there. Overridable flags (called "yielding" in the code) are not added, so a program may define flags with
 // the same names in its Build function. Every new flag must be overridable.
 
-// YieldPrefix is prepended to the name of a Millrace flag if the program defines a flag with the same name.
-const YieldPrefix = "millrace-"
+// ConflictingFlagPrefix is prepended to the name of a Millrace flag if the program defines a flag with the same name.
+const ConflictingFlagPrefix = "millrace-"
 
 // AddFixedFlags defines the flags whose names a program must not reuse in its Build function. The flags set the fields
 // of o, and their defaults are the current values of those fields.
@@ -104,7 +104,7 @@ func FileFlag(fs *flag.FlagSet, ignored bool, name, usage string, read func(path
 // DefineFlagAlias defines a deprecated flag in fs as an alias of the flag that replaced it. The old argument is the
 // deprecated name. The replacement is looked up in the second flag set.
 func DefineFlagAlias(fs, from *flag.FlagSet, old string) {
-	f := from.Lookup(Renamed[old])
+	f := from.Lookup(DeprecatedFlagAliases[old])
 	fs.Var(f.Value, old, f.Usage)
 }
 
@@ -122,8 +122,8 @@ func parseFlags(fs, fixed, yielding *flag.FlagSet, args []string, runner string)
 	ours, defined := map[string]flag.Flag{}, map[string]string{}
 	add := func(own *flag.Flag) {
 		f := *own
-		if fs.Lookup(f.Name) != nil || named(YieldPrefix+f.Name) && !named(f.Name) {
-			f.Name = YieldPrefix + f.Name
+		if fs.Lookup(f.Name) != nil || named(ConflictingFlagPrefix+f.Name) && !named(f.Name) {
+			f.Name = ConflictingFlagPrefix + f.Name
 		}
 		if ours[own.Name] = f; fs.Lookup(f.Name) == nil && named(f.Name) {
 			fs.Var(f.Value, f.Name, f.Usage)
@@ -151,7 +151,7 @@ func parseFlags(fs, fixed, yielding *flag.FlagSet, args []string, runner string)
 	given = map[string]bool{}
 	fs.Visit(func(f *flag.Flag) {
 		if own, ok := defined[f.Name]; ok {
-			given[cmp.Or(Renamed[own], own)] = true
+			given[cmp.Or(DeprecatedFlagAliases[own], own)] = true
 		}
 	})
 	return given, func(name string) bool { return yielding.Lookup(defined[name]) != nil }, nil

@@ -40,10 +40,10 @@ type Program struct {
 	Launched bool
 
 	// Set by flags:
-	explain, planDiff, strict, logJSON bool
-	progress                           time.Duration
-	level                              slog.Level
-	metrics, rehearse                  string
+	explain, planDiff, strictPlanDiff, logJSON bool
+	progressInterval                           time.Duration
+	logLevel                                   slog.Level
+	metricsAddr, rehearse                      string
 }
 
 // DefineFlags returns all of Millrace's flags, in two flag sets. A program's Build function must not reuse the flag
@@ -56,12 +56,12 @@ func (p *Program) DefineFlags() (fixed, yielding *flag.FlagSet) {
 	p.Backend.AddFlags(fixed, yielding)
 	fixed.BoolVar(&p.explain, "explain", false, "print the execution plan and the guarantee of each sink, and exit")
 	fixed.BoolVar(&p.planDiff, "plan-diff", false, "print which stored state the pipeline would keep, migrate or drop, and exit")
-	yielding.BoolVar(&p.strict, "strict", false, "with -plan-diff: also exit with 1 if stored values would be lost, or fields would start at zero")
+	yielding.BoolVar(&p.strictPlanDiff, "strict", false, "with -plan-diff: also exit with 1 if stored values would be lost, or fields would start at zero")
 	yielding.StringVar(&p.rehearse, protocol.Flag, "", protocol.FlagUsage)
-	fixed.DurationVar(&p.progress, "progress", cmp.Or(*p.Options.ProgressEvery, 10*time.Second), "`interval` of progress lines in the log; 0 disables them")
-	fixed.TextVar(&p.level, "log-level", slog.LevelInfo, "minimum `level` to log: debug, info, warn or error")
+	fixed.DurationVar(&p.progressInterval, "progress", cmp.Or(*p.Options.ProgressEvery, 10*time.Second), "`interval` of progress lines in the log; 0 disables them")
+	fixed.TextVar(&p.logLevel, "log-level", slog.LevelInfo, "minimum `level` to log: debug, info, warn or error")
 	fixed.BoolVar(&p.logJSON, "log-json", false, "log as JSON, including the error of a failed job")
-	fixed.StringVar(&p.metrics, "metrics", "", "serve Prometheus metrics under /metrics at this `address`, such as localhost:9464 (default none)")
+	fixed.StringVar(&p.metricsAddr, "metrics", "", "serve Prometheus metrics under /metrics at this `address`, such as localhost:9464 (default none)")
 	return fixed, yielding
 }
 
@@ -83,7 +83,7 @@ func (p *Program) Run(args []string, stdout, stderr io.Writer) int {
 	} else if err != nil {
 		return ExitUsage
 	}
-	logger := p.logger(stderr, p.level)
+	logger := p.logger(stderr, p.logLevel)
 	fail := func(code int, err error) int {
 		if p.logJSON { // log the error as one JSON line, regardless of -log-level
 			p.logger(stderr, slog.LevelError).Error("the program failed", "error", err.Error())
@@ -98,7 +98,7 @@ func (p *Program) Run(args []string, stdout, stderr io.Writer) int {
 		}
 	}
 	err = cmp.Or(checkMisplacedFlags(fs, args, func(name string) bool { return !yields(name) }), p.Backend.Configure(given, args))
-	if err == nil && p.strict && !p.planDiff {
+	if err == nil && p.strictPlanDiff && !p.planDiff {
 		err = errors.New("-strict requires -plan-diff; it does not prevent a job from starting when state fields would be lost")
 	}
 	if err != nil {
@@ -173,7 +173,7 @@ func (p *Program) printDiff(pipeline *model.Pipeline, stdout io.Writer) (int, er
 		return ExitFailed, err
 	}
 	fmt.Fprint(stdout, diff)
-	if err = diff.Err(*o.AllowDroppedState); err == nil && p.strict {
+	if err = diff.Err(*o.AllowDroppedState); err == nil && p.strictPlanDiff {
 		if err = diff.Lost(); diff.Checkpoint == 0 {
 			err = errors.New("-strict: there is no checkpoint, so a job would start without any state; check the path")
 		}
@@ -186,12 +186,12 @@ func (p *Program) runWithSignalHandling(pipeline *model.Pipeline, logger *slog.L
 	role := p.Backend.Role()
 	p.reportProgress(role, logger)
 	var l net.Listener
-	if p.metrics != "" {
+	if p.metricsAddr != "" {
 		if role.Worker {
 			return ExitUsage, errors.New("-metrics: a worker process has no metrics of its own; query the process that submits the job, or the portable runner")
 		}
 		var err error
-		if l, err = net.Listen("tcp", p.metrics); err != nil {
+		if l, err = net.Listen("tcp", p.metricsAddr); err != nil {
 			return ExitUsage, fmt.Errorf("the address of -metrics: %w", err)
 		}
 	}
@@ -219,8 +219,8 @@ func (p *Program) runWithSignalHandling(pipeline *model.Pipeline, logger *slog.L
 
 func (p *Program) reportProgress(role Role, logger *slog.Logger) {
 	o := p.Options
-	switch *o.ProgressEvery = p.progress; {
-	case p.progress <= 0:
+	switch *o.ProgressEvery = p.progressInterval; {
+	case p.progressInterval <= 0:
 		*o.Progress = nil
 	case *o.Progress == nil:
 		*o.Progress = func(r runners.Report) {

@@ -22,9 +22,9 @@ func NotifyShutdownSignals() (signals <-chan os.Signal, restore func()) {
 	return c, func() { signal.Stop(c) }
 }
 
-// signalWindow is the time within which several signals count as one. The timeout command, for example, signals both
+// signalDebounceInterval is the time within which several signals count as one. The timeout command, for example, signals both
 // the process and its group.
-const signalWindow = 100 * time.Millisecond
+const signalDebounceInterval = 100 * time.Millisecond
 
 // signalHandler implements a two-stage shutdown. The first signal closes the stop channel to request a graceful stop,
 // and the second signal cancels ctx.
@@ -50,7 +50,7 @@ func watchSignals(ctx context.Context, logger *slog.Logger, incoming <-chan os.S
 			case <-s.ctx.Done():
 				return
 			case sig := <-incoming:
-				if n > 1 && time.Since(last) < signalWindow {
+				if n > 1 && time.Since(last) < signalDebounceInterval {
 					continue
 				}
 				last = time.Now()
@@ -72,10 +72,10 @@ func watchSignals(ctx context.Context, logger *slog.Logger, incoming <-chan os.S
 }
 
 // restoreAfterSecondSignal arranges for default signal handling to be reinstated, by a call to restore, once
-// signalWindow has elapsed after the second signal. Calling the returned function before the second signal cancels
+// signalDebounceInterval has elapsed after the second signal. Calling the returned function before the second signal cancels
 // this.
 func (s *signalHandler) restoreAfterSecondSignal(restore func()) (stop func() bool) {
-	return context.AfterFunc(s.ctx, func() { time.AfterFunc(signalWindow, restore) })
+	return context.AfterFunc(s.ctx, func() { time.AfterFunc(signalDebounceInterval, restore) })
 }
 
 // firstSignal returns the first signal, or nil.

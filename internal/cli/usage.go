@@ -25,8 +25,8 @@ var usageSections = []struct {
 	{"Kafka and portable runners", []string{Kafka, Distributed}, "key-groups tls-ca tls-cert"},
 }
 
-// Renamed maps deprecated flag names to their current ones.
-var Renamed = map[string]string{
+// DeprecatedFlagAliases maps deprecated flag names to their current ones.
+var DeprecatedFlagAliases = map[string]string{
 	"checkpoint-ship": "checkpoint-storage",
 	"commit-shipped":  "commit-after-upload",
 	"set-aside":       "quarantine-after",
@@ -34,7 +34,7 @@ var Renamed = map[string]string{
 	"step-every":      "transaction-every",
 }
 
-// printUsage prints Millrace's flags by topic. The flags map is keyed by the original flag names, without YieldPrefix.
+// printUsage prints Millrace's flags by topic. The flags map is keyed by the original flag names, without ConflictingFlagPrefix.
 // For deprecated flags and the flags of other runners, it prints only the names, so that users can avoid those names in
 // their own programs.
 func printUsage(fs *flag.FlagSet, flags map[string]flag.Flag, runner string) {
@@ -59,9 +59,9 @@ func printUsage(fs *flag.FlagSet, flags map[string]flag.Flag, runner string) {
 		}
 	}
 	title := "\nDeprecated:\n"
-	for _, old := range slices.Sorted(maps.Keys(Renamed)) {
+	for _, old := range slices.Sorted(maps.Keys(DeprecatedFlagAliases)) {
 		if f, ok := flags[old]; ok && fs.Lookup(f.Name) == nil {
-			fmt.Fprintf(w, "%s  -%s (use -%s)\n", title, f.Name, flags[Renamed[old]].Name)
+			fmt.Fprintf(w, "%s  -%s (use -%s)\n", title, f.Name, flags[DeprecatedFlagAliases[old]].Name)
 			title = ""
 		}
 	}

@@ -19,36 +19,36 @@ import (
 // updating a running total (slidingTotal).
 type alignedWindowOp struct {
 	op       *Op
-	strategy windowLifetime
+	lifetime windowLifetime
 	slicing  model.SlicingWindowFn // nil if windows are not divided into slices
 	acc      aggregator
 	ports    []portHandler
 
 	watermark model.Timestamp
-	// groupWatermarks holds, per key group, the watermark up to which windows have fired. It is nil unless key groups are
+	// keyGroupWatermarks holds, per key group, the watermark up to which windows have fired. It is nil unless key groups are
 	// at different watermarks (see alignedwindowoppartial.go).
-	groupWatermarks   []model.Timestamp
-	maxGroupWatermark model.Timestamp  // maximum of groupWatermarks; no element may be processed at a lower watermark
-	lastFiredEnd      model.Timestamp  // end of the last window that fired for all keys
-	unfiredSlices     *backend.Windows // accumulators of unfired slices
-	firedWindows      *backend.Windows // state kept for late panes, as firedWindowValues
-	due               windowQueue      // windows to fire at their end
-	expiring          windowQueue      // fired windows to drop at their expiry
-	queued            map[model.Window]struct{}
-	slicesToDrop      map[model.Window][]model.Window // the slices to drop after a window has fired
-	total             *slidingTotal                   // nil if the combiner cannot unmerge a slice
-	accumulatorLoad   int                             // total accumulators in the slices of the last sliding window fired
+	keyGroupWatermarks         []model.Timestamp
+	maxKeyGroupWatermark       model.Timestamp  // maximum of keyGroupWatermarks; no element may be processed at a lower watermark
+	lastFiredEnd               model.Timestamp  // end of the last window that fired for all keys
+	unfiredSlices              *backend.Windows // accumulators of unfired slices
+	firedWindows               *backend.Windows // state kept for late panes, as firedWindowValues
+	firingQueue                windowQueue      // windows to fire at their end
+	expiryQueue                windowQueue      // fired windows to drop at their expiry
+	queuedWindows              map[model.Window]struct{}
+	slicesToDrop               map[model.Window][]model.Window // the slices to drop after a window has fired
+	runningTotal               *slidingTotal                   // nil if the combiner cannot unmerge a slice
+	lastWindowAccumulatorCount int                             // total accumulators in the slices of the last sliding window fired
 
 	lastSlice model.Window // most recently used window slice; lastTable holds its accumulators
 	lastTable *backend.Table
 
-	windows, slices []model.Window // scratch
-	merged          *backend.Table // scratch
-	meta            model.Meta     // metadata of the pane being fired
-	firing          firingKey
-	batch           *paneBatch // nil until a window fires in batches
-	spilledFiring   spilledWindowIterator
-	prefetcher      prefetcher
+	windows, slices  []model.Window // scratch
+	mergeScratch     *backend.Table // scratch
+	meta             model.Meta     // metadata of the pane being fired
+	currentFiringKey firingKey
+	batch            *paneBatch // nil until a window fires in batches
+	spilledFiring    spilledWindowIterator
+	prefetcher       prefetcher
 }
 
 // A slowPathRecord is an input record that needs special handling, either because it arrived after the end of its
@@ -125,30 +125,30 @@ func newAlignedWindowOp(op *Op, w *model.Windowing, acc aggregator, ports ...por
 		return acc.keys.Like(), &firedWindowValues{accs: acc.accs.Like()}
 	}
 	g := &alignedWindowOp{
-		op:                op,
-		strategy:          windowLifetimeOf(op, w),
-		slicing:           slicingWindowFnOf(w),
-		acc:               acc,
-		ports:             ports,
-		watermark:         model.MinTimestamp,
-		maxGroupWatermark: model.MinTimestamp,
-		lastFiredEnd:      model.MinTimestamp,
-		unfiredSlices:     backend.OpenSpillableWindows(op.store(), op.declareState("pending", backend.PlainCodec(acc.value)), accs, sliceValueKind(&acc, slicingWindowFnOf(w) != nil)),
-		firedWindows:      backend.OpenSpillableWindows(op.store(), op.declareState("closed", firedWindowCodecOf(acc.value)), closed, backend.ValueKind{Type: acc.value, Overhead: 16}),
-		queued:            map[model.Window]struct{}{},
-		slicesToDrop:      map[model.Window][]model.Window{},
+		op:                   op,
+		lifetime:             windowLifetimeOf(op, w),
+		slicing:              slicingWindowFnOf(w),
+		acc:                  acc,
+		ports:                ports,
+		watermark:            model.MinTimestamp,
+		maxKeyGroupWatermark: model.MinTimestamp,
+		lastFiredEnd:         model.MinTimestamp,
+		unfiredSlices:        backend.OpenSpillableWindows(op.store(), op.declareState("pending", backend.PlainCodec(acc.value)), accs, sliceValueKind(&acc, slicingWindowFnOf(w) != nil)),
+		firedWindows:         backend.OpenSpillableWindows(op.store(), op.declareState("closed", firedWindowCodecOf(acc.value)), closed, backend.ValueKind{Type: acc.value, Overhead: 16}),
+		queuedWindows:        map[model.Window]struct{}{},
+		slicesToDrop:         map[model.Window][]model.Window{},
 	}
-	g.unfiredSlices.Reuses = acc.reuses
+	g.unfiredSlices.Reuses = acc.reusesAccumulators
 	g.unfiredSlices.BeforeMerge = g.setCurrentWindow // otherwise a panic would be attributed to the last element, which might be quarantined
 	keys, values := accs()
-	g.merged = backend.OpenTable(nil, backend.Declaration{}, keys, values)
-	g.total = newSlidingTotal(&g.acc)
+	g.mergeScratch = backend.OpenTable(nil, backend.Declaration{}, keys, values)
+	g.runningTotal = newSlidingTotal(&g.acc)
 	return g
 }
 
 // Receive implements [Receiver].
 func (g *alignedWindowOp) Receive(port int, batch any) {
-	g.ports[port].aligned(g, batch)
+	g.ports[port].feedAlignedWindowOp(g, batch)
 	g.op.preloadSpilledState()
 }
 
@@ -160,7 +160,7 @@ func (*alignedWindowOp) NextProcessingTime() model.Timestamp { return model.MaxT
 
 // NextWatermark implements [Receiver].
 func (g *alignedWindowOp) NextWatermark() model.Timestamp {
-	return min(g.due.earliestTime(), g.expiring.earliestTime())
+	return min(g.firingQueue.earliestTime(), g.expiryQueue.earliestTime())
 }
 
 // Hold implements [Receiver]. This operator needs no watermark hold, because a pane's timestamp is the last instant of
@@ -194,7 +194,7 @@ func (g *alignedWindowOp) openSlice(s model.Window) {
 // scheduleWindowsOf queues the windows that contain slice s, and arranges for s to be dropped after the last one fires.
 func (g *alignedWindowOp) scheduleWindowsOf(s model.Window) {
 	for _, w := range g.windowsOf(s) {
-		if w.End > g.watermark || w.End == g.watermark && g.groupWatermarks != nil {
+		if w.End > g.watermark || w.End == g.watermark && g.keyGroupWatermarks != nil {
 			g.enqueueWindow(w)
 		}
 	}
@@ -207,12 +207,12 @@ func (g *alignedWindowOp) scheduleWindowsOf(s model.Window) {
 // enqueueWindow schedules w to fire. A window with several slices is queued only for the first one.
 func (g *alignedWindowOp) enqueueWindow(w model.Window) {
 	if g.slicing != nil {
-		if _, ok := g.queued[w]; ok {
+		if _, ok := g.queuedWindows[w]; ok {
 			return
 		}
-		g.queued[w] = struct{}{}
+		g.queuedWindows[w] = struct{}{}
 	}
-	g.due.add(w.End, w)
+	g.firingQueue.add(w.End, w)
 }
 
 func (g *alignedWindowOp) windowsOf(s model.Window) []model.Window {
@@ -244,7 +244,7 @@ func (g *alignedWindowOp) addLateElements(s model.Window, n int64, row *slowPath
 		switch {
 		case w.End > g.watermark || g.isUnfiredForKey(w, row):
 			kept = true
-		case g.strategy.Expiry(w) <= g.watermark:
+		case g.lifetime.Expiry(w) <= g.watermark:
 			g.op.Counts.Dropped += n
 			if row.drop != nil {
 				row.drop(row.row, w, g.watermark, model.WindowExpired)
@@ -261,8 +261,8 @@ func (g *alignedWindowOp) addLateElements(s model.Window, n int64, row *slowPath
 		g.op.Counts.OnTime += n
 		g.openSlice(s)
 		i := addRecordToTable(g.unfiredSlices, g.lastTable, row, initOpenAccumulator)
-		if g.total != nil {
-			g.total.addLateRecord(s, i, row)
+		if g.runningTotal != nil {
+			g.runningTotal.addLateRecord(s, i, row)
 		}
 	}
 }
@@ -270,7 +270,7 @@ func (g *alignedWindowOp) addLateElements(s model.Window, n int64, row *slowPath
 func (g *alignedWindowOp) fireLatePane(w model.Window, row *slowPathRecord) {
 	t, fresh := g.firedWindows.Window(w)
 	if fresh {
-		g.expiring.add(g.strategy.Expiry(w), w)
+		g.expiryQueue.add(g.lifetime.Expiry(w), w)
 	}
 	i := addRecordToTable(g.firedWindows, t, row, initFiredAccumulator)
 	if g.op.task.checkStoreFailure() { // after a failed state read, the pane would lack earlier elements
@@ -286,7 +286,7 @@ func (g *alignedWindowOp) fireLatePane(w model.Window, row *slowPathRecord) {
 
 // discardFiredAccumulator frees the accumulator of an emitted pane, unless panes are accumulating.
 func (g *alignedWindowOp) discardFiredAccumulator(values *firedWindowValues, i backend.Entry) {
-	if g.strategy.Panes != model.Accumulating {
+	if g.lifetime.Panes != model.Accumulating {
 		values.accs.Free(i)
 		values.panes[i].Live = false
 	}
@@ -295,9 +295,9 @@ func (g *alignedWindowOp) discardFiredAccumulator(values *firedWindowValues, i b
 // emitPane emits the pane of one key. The index i selects both the key in keys and its accumulator in accs.
 func (g *alignedWindowOp) emitPane(w model.Window, pane model.Pane, keys backend.Keys, i backend.Entry, accs backend.AccumulatorSlab) {
 	g.meta = model.Meta{Timestamp: w.MaxTimestamp(), Window: w, Pane: pane}
-	g.firing = firingKey{keys, i}
+	g.currentFiringKey = firingKey{keys, i}
 	g.op.Counts.Panes++
-	g.op.Enter(&g.meta, &g.firing)
+	g.op.Enter(&g.meta, &g.currentFiringKey)
 	g.acc.out.fire(&g.meta, keys, i, accs, i)
 }
 
@@ -306,8 +306,8 @@ func (g *alignedWindowOp) Advance(_ int, watermark model.Timestamp) {
 	for !g.op.Failed() {
 		if g.spilledFiring.WindowMerger != nil {
 			g.fireNextKeys()
-		} else if w, ok := g.due.popDue(watermark); ok {
-			delete(g.queued, w)
+		} else if w, ok := g.firingQueue.popDue(watermark); ok {
+			delete(g.queuedWindows, w)
 			g.watermark = max(g.watermark, w.End)
 			g.fireWindow(w)
 		} else {
@@ -317,9 +317,9 @@ func (g *alignedWindowOp) Advance(_ int, watermark model.Timestamp) {
 			return
 		}
 	}
-	g.watermark, g.groupWatermarks = watermark, nil
+	g.watermark, g.keyGroupWatermarks = watermark, nil
 	for {
-		w, ok := g.expiring.popDue(watermark)
+		w, ok := g.expiryQueue.popDue(watermark)
 		if !ok {
 			break
 		}
@@ -342,8 +342,8 @@ func (g *alignedWindowOp) fireWindow(w model.Window) {
 	if shared { // shared slices must keep their accumulators
 		g.setCurrentWindow(w)
 		if g.selectRunningTotal(parts) {
-			g.accumulatorLoad = g.total.slideTo(parts, g.unfiredSlices)
-			t, order = g.total.accumulatorsToFire(), g.total
+			g.lastWindowAccumulatorCount = g.runningTotal.slideTo(parts, g.unfiredSlices)
+			t, order = g.runningTotal.accumulatorsToFire(), g.runningTotal
 		} else {
 			t = g.mergeSlices(parts)
 		}
@@ -358,10 +358,10 @@ func (g *alignedWindowOp) fireWindow(w model.Window) {
 // dropFinishedSlices drops the slices that no later window needs.
 func (g *alignedWindowOp) dropFinishedSlices(w model.Window) {
 	g.lastFiredEnd = w.End
-	if g.total != nil && g.total.inUse() {
+	if g.runningTotal != nil && g.runningTotal.inUse() {
 		g.setCurrentWindow(w)
-		g.firing = firingKey{} // release the reference to the running total's keys
-		g.total.afterWindowFired(g.slicesToDrop[w])
+		g.currentFiringKey = firingKey{} // release the reference to the running total's keys
+		g.runningTotal.afterWindowFired(g.slicesToDrop[w])
 	}
 	if g.slicing == nil {
 		g.dropSlice(w)
@@ -374,10 +374,10 @@ func (g *alignedWindowOp) dropFinishedSlices(w model.Window) {
 }
 
 func (g *alignedWindowOp) clearMergedSlices() {
-	if g.acc.reuses {
-		g.merged.ClearForReuse()
+	if g.acc.reusesAccumulators {
+		g.mergeScratch.ClearForReuse()
 	} else {
-		g.merged.Clear()
+		g.mergeScratch.Clear()
 	}
 }
 
@@ -391,12 +391,12 @@ func (g *alignedWindowOp) setCurrentWindow(w model.Window) {
 // not, it resets the total. The decision is based on the number of accumulators in the previously fired window, so a
 // task that fires only one window never builds a total.
 func (g *alignedWindowOp) selectRunningTotal(parts []model.Window) bool {
-	if g.total == nil {
+	if g.runningTotal == nil {
 		return false
 	}
-	pays := g.accumulatorLoad >= slidingTotalOverhead/2 && g.total.isCheaperThanMerging(g.accumulatorLoad, max(1, len(g.windowsOf(parts[0]))))
-	if !pays && g.total.inUse() {
-		g.total.reset()
+	pays := g.lastWindowAccumulatorCount >= slidingTotalOverhead/2 && g.runningTotal.isCheaperThanMerging(g.lastWindowAccumulatorCount, max(1, len(g.windowsOf(parts[0]))))
+	if !pays && g.runningTotal.inUse() {
+		g.runningTotal.reset()
 	}
 	return pays
 }
@@ -419,27 +419,27 @@ func (g *alignedWindowOp) dropSlice(s model.Window) {
 }
 
 func (g *alignedWindowOp) mergeSlices(parts []model.Window) *backend.Table {
-	g.accumulatorLoad = 0
+	g.lastWindowAccumulatorCount = 0
 	for _, s := range parts {
 		if t := g.unfiredSlices.Lookup(s); t != nil {
-			g.acc.tables.merge(g.merged, t, nil)
-			g.accumulatorLoad += t.Len()
+			g.acc.tables.merge(g.mergeScratch, t, nil)
+			g.lastWindowAccumulatorCount += t.Len()
 		}
 	}
-	return g.merged
+	return g.mergeScratch
 }
 
 // fireOnTimePanes emits the on-time panes of w and retains the state needed for late panes. If table t was computed
 // from a running total, that total is passed as the last argument and determines the order in which keys fire.
 // Otherwise the last argument is nil.
 func (g *alignedWindowOp) fireOnTimePanes(w model.Window, t *backend.Table, order *slidingTotal) {
-	expiry := g.strategy.Expiry(w)
+	expiry := g.lifetime.Expiry(w)
 	var keep *backend.Table
 	var kept *firedWindowValues
 	if expiry > w.End {
 		fresh := false
 		if keep, fresh = g.firedWindows.Window(w); fresh {
-			g.expiring.add(expiry, w)
+			g.expiryQueue.add(expiry, w)
 		}
 		kept = keep.Values.(*firedWindowValues)
 	}
@@ -450,7 +450,7 @@ func (g *alignedWindowOp) fireOnTimePanes(w model.Window, t *backend.Table, orde
 		return
 	}
 	fire := func(i backend.Entry) bool {
-		if g.groupWatermarks != nil && g.hasFiredForKey(w, backend.HashOf(t.Keys, i)) {
+		if g.keyGroupWatermarks != nil && g.hasFiredForKey(w, backend.HashOf(t.Keys, i)) {
 			return true
 		}
 		g.emitPane(w, pane, t.Keys, i, accs)

@@ -27,7 +27,7 @@ func (g *alignedWindowOp) canFireBatched(t *backend.Table) bool {
 	if g.op.Node.Traits.Pairs && g.op.task.isTracing() {
 		return false
 	}
-	return g.acc.out.fireBatch != nil && t.Len() >= minBatchedPanes && g.groupWatermarks == nil && g.op.isBatchedToEndOfStage()
+	return g.acc.out.fireBatch != nil && t.Len() >= minBatchedPanes && g.keyGroupWatermarks == nil && g.op.isBatchedToEndOfStage()
 }
 
 // fireBatched emits a pane for each key of table t. If t was computed from a running total, that total is passed as the
@@ -43,11 +43,11 @@ func (g *alignedWindowOp) fireBatched(w model.Window, pane model.Pane, t *backen
 		r.out.Times[i] = g.meta.Timestamp
 	}
 	fire := func(entries []backend.Entry) {
-		g.firing = firingKey{t.Keys, entries[0]}
+		g.currentFiringKey = firingKey{t.Keys, entries[0]}
 		g.op.Counts.Panes += int64(len(entries))
-		g.op.Enter(&g.meta, &g.firing)
+		g.op.Enter(&g.meta, &g.currentFiringKey)
 		r.out.Times = r.out.Times[:len(entries)]
-		g.acc.out.fireBatch(&r.out, &g.firing, accs, entries)
+		g.acc.out.fireBatch(&r.out, &g.currentFiringKey, accs, entries)
 	}
 	if order != nil {
 		for entries := range slices.Chunk(order.keyIndexesInFiringOrder(), MaxBatchLen) {

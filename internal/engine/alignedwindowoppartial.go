@@ -16,23 +16,23 @@ import (
 // only by its end time.
 func (g *alignedWindowOp) watermarkAdvanceProgress() (PartialWatermarkAdvance, bool) {
 	m := g.op.uniformWatermarkProgress(g.watermark)
-	if g.due.earliestTime() <= g.watermark || g.maxGroupWatermark > g.watermark {
+	if g.firingQueue.earliestTime() <= g.watermark || g.maxKeyGroupWatermark > g.watermark {
 		return m, false
 	}
 	if g.spilledFiring.WindowMerger == nil {
 		m.Fired = m.End
 		return m, true
 	}
-	group, between := g.spilledFiring.AtGroupBoundary()
+	group, between := g.spilledFiring.AtKeyGroupBoundary()
 	m.Fired = group
-	ahead := g.groupWatermarks != nil && between && slices.Max(g.groupWatermarks[group:m.End]) >= g.watermark
+	ahead := g.keyGroupWatermarks != nil && between && slices.Max(g.keyGroupWatermarks[group:m.End]) >= g.watermark
 	return m, between && !ahead && g.lastFiredEnd < g.watermark
 }
 
-// yield suspends the firing of a window that is spilled to disk, because incoming elements will modify the window's
+// suspendForBarrier suspends the firing of a window that is spilled to disk, because incoming elements will modify the window's
 // accumulator tables. The window is requeued and later fires for the remaining key groups.
-func (g *alignedWindowOp) yield(m PartialWatermarkAdvance) {
-	g.groupWatermarks = nil
+func (g *alignedWindowOp) suspendForBarrier(m PartialWatermarkAdvance) {
+	g.keyGroupWatermarks = nil
 	if g.spilledFiring.WindowMerger != nil {
 		g.spilledFiring.Stop()
 		g.enqueueWindow(g.spilledFiring.window)
@@ -48,38 +48,38 @@ func (g *alignedWindowOp) receiveAheadOfBarrier(port int, batch any) bool {
 
 // setKeyGroupWatermarks records the watermark up to which each key group has fired its windows.
 func (g *alignedWindowOp) setKeyGroupWatermarks(groups ...PartialWatermarkAdvance) {
-	g.groupWatermarks = make([]model.Timestamp, g.op.task.cfg.KeyGroups)
+	g.keyGroupWatermarks = make([]model.Timestamp, g.op.task.cfg.KeyGroups)
 	for _, m := range groups {
-		g.maxGroupWatermark = max(g.maxGroupWatermark, m.At)
+		g.maxKeyGroupWatermark = max(g.maxKeyGroupWatermark, m.At)
 		for group := m.First; group < m.End; group++ {
-			g.groupWatermarks[group] = m.keyGroupWatermark(group)
+			g.keyGroupWatermarks[group] = m.keyGroupWatermark(group)
 		}
 	}
 }
 
-// sharesSlices reports whether any unfired window shares slices.
-func (g *alignedWindowOp) sharesSlices() bool {
-	return slices.ContainsFunc(g.due.items, func(q queueEntry[struct{}]) bool { return g.hasSharedSlices(q.window, g.slicesOf(q.window)) })
+// anyWindowSharesSlices reports whether any unfired window shares slices.
+func (g *alignedWindowOp) anyWindowSharesSlices() bool {
+	return slices.ContainsFunc(g.firingQueue.items, func(q queueEntry[struct{}]) bool { return g.hasSharedSlices(q.window, g.slicesOf(q.window)) })
 }
 
-// hasFiredForKey reports whether w has fired for the key with the given hash. g.groupWatermarks must not be nil.
+// hasFiredForKey reports whether w has fired for the key with the given hash. g.keyGroupWatermarks must not be nil.
 func (g *alignedWindowOp) hasFiredForKey(w model.Window, hash uint64) bool {
-	return g.groupWatermarks[backend.KeyGroup(hash, len(g.groupWatermarks))] >= w.End
+	return g.keyGroupWatermarks[backend.KeyGroup(hash, len(g.keyGroupWatermarks))] >= w.End
 }
 
 // isUnfiredForKey reports whether w has yet to fire for the record's key although the watermark has reached its end.
 func (g *alignedWindowOp) isUnfiredForKey(w model.Window, row *slowPathRecord) bool {
-	return g.groupWatermarks != nil && !g.hasFiredForKey(w, reflect.ValueOf(row.row).Elem().FieldByName("Hash").Uint())
+	return g.keyGroupWatermarks != nil && !g.hasFiredForKey(w, reflect.ValueOf(row.row).Elem().FieldByName("Hash").Uint())
 }
 
 // firstUnfiredKeyGroup returns the task's first key group for which w has not fired, or the end of its key group range.
 // It returns 0 if all key groups are at the same watermark.
 func (g *alignedWindowOp) firstUnfiredKeyGroup(w model.Window) int {
-	if g.groupWatermarks == nil {
+	if g.keyGroupWatermarks == nil {
 		return 0
 	}
 	m := g.op.uniformWatermarkProgress(w.End)
-	for m.Fired < m.End && g.groupWatermarks[m.Fired] >= w.End {
+	for m.Fired < m.End && g.keyGroupWatermarks[m.Fired] >= w.End {
 		m.Fired++
 	}
 	return m.Fired
@@ -87,10 +87,10 @@ func (g *alignedWindowOp) firstUnfiredKeyGroup(w model.Window) int {
 
 // resetKeyGroupWatermarksBefore discards the per-key-group watermarks if none of them has reached the end of w.
 func (g *alignedWindowOp) resetKeyGroupWatermarksBefore(w model.Window) {
-	if g.groupWatermarks == nil {
+	if g.keyGroupWatermarks == nil {
 		return
 	}
-	if m := g.op.uniformWatermarkProgress(w.End); m.First == m.End || slices.Max(g.groupWatermarks[m.First:m.End]) < w.End {
-		g.groupWatermarks = nil
+	if m := g.op.uniformWatermarkProgress(w.End); m.First == m.End || slices.Max(g.keyGroupWatermarks[m.First:m.End]) < w.End {
+		g.keyGroupWatermarks = nil
 	}
 }

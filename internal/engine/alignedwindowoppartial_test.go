@@ -11,11 +11,11 @@ import (
 	"github.com/millrace/millrace/model"
 )
 
-// yieldsOf fires spilled windows. For each point at which the operator could pause, it returns the first key group that
+// keyGroupsAtPausePoints fires spilled windows. For each point at which the operator could pause, it returns the first key group that
 // has not fired yet.
-func yieldsOf(t *testing.T, windows ...model.Window) (yields []int) {
+func keyGroupsAtPausePoints(t *testing.T, windows ...model.Window) (yields []int) {
 	const keys, groups = 2000, 4
-	spec := NewCombine(&CombineSpec[int, int, int, int]{Combiner: adding{}, Hash: hashInt})
+	spec := NewCombine(&CombineSpec[int, int, int, int]{Combiner: intSumCombiner{}, Hash: hashInt})
 	input := &model.Collection{Type: reflect.TypeFor[model.KV[int, int]](), Windowing: &model.Windowing{Assigned: true, Strategy: model.WindowingStrategy{Windows: tenTicks}}}
 	node := &model.Node{Name: "Sum", Class: model.Exchange, Spec: spec, Inputs: []*model.Collection{input}, Outputs: []*model.Collection{{}}}
 	task := &Task{cfg: Config{Store: backendtest.New().Open(16 << 10), Stage: &plan.Stage{Head: node}, KeyGroups: groups, Of: 1}}
@@ -32,7 +32,7 @@ func yieldsOf(t *testing.T, windows ...model.Window) (yields []int) {
 	g.Receive(0, &batch)
 	all := unfired
 	for task.pause.paused = true; task.pause.paused; {
-		task.pause = pauseState{inResumableCall: true, work: maxStepWork}
+		task.pause = pauseState{inResumableCall: true, keysProcessed: maxStepWork}
 		g.Advance(0, 10)
 		if m, ok := g.watermarkAdvanceProgress(); ok && task.pause.paused {
 			if slices.Max(append(unfired[:m.Fired:m.Fired], 0)) > 0 || !slices.Equal(unfired[m.Fired:], all[m.Fired:]) {
@@ -45,13 +45,13 @@ func yieldsOf(t *testing.T, windows ...model.Window) (yields []int) {
 }
 
 func TestSpilledWindowYieldsBetweenKeyGroups(t *testing.T) {
-	if got, want := yieldsOf(t, model.Window{End: 10}), []int{0, 1, 2, 3, 4}; !slices.Equal(got, want) {
+	if got, want := keyGroupsAtPausePoints(t, model.Window{End: 10}), []int{0, 1, 2, 3, 4}; !slices.Equal(got, want) {
 		t.Errorf("got %v, want %v", got, want)
 	}
 }
 
 func TestSpilledWindowsWithOneEndYieldOnlyAfterTheLast(t *testing.T) {
-	if got, want := yieldsOf(t, model.Window{End: 10}, model.Window{Start: 5, End: 10}), []int{4}; !slices.Equal(got, want) {
+	if got, want := keyGroupsAtPausePoints(t, model.Window{End: 10}, model.Window{Start: 5, End: 10}), []int{4}; !slices.Equal(got, want) {
 		t.Errorf("got %v, want %v", got, want)
 	}
 }

@@ -17,7 +17,7 @@ type spilledWindowIterator struct {
 // sliceValueKind describes the accumulators of window slices to the state backend. For sliding windows, it adds the
 // per-key memory overhead of keeping a running total or merging slices.
 func sliceValueKind(acc *aggregator, slides bool) backend.ValueKind {
-	kind := backend.ValueKind{Type: acc.value, Merges: true, Appends: acc.appends}
+	kind := backend.ValueKind{Type: acc.value, Merges: true, Appends: acc.retainsAllValues}
 	if slides {
 		kind.Overhead = 8 + int(acc.value.Size())
 	}
@@ -54,9 +54,9 @@ func addRecordToTable(ws *backend.Windows, t *backend.Table, row *slowPathRecord
 func (g *alignedWindowOp) fireNextKeys() {
 	w := g.spilledFiring.window
 	g.setCurrentWindow(w)
-	if g.spilledFiring.Next(g.merged) {
-		g.op.addToStepWork(g.merged.Len())
-		g.fireOnTimePanes(w, g.merged, nil)
+	if g.spilledFiring.Next(g.mergeScratch) {
+		g.op.addToStepWork(g.mergeScratch.Len())
+		g.fireOnTimePanes(w, g.mergeScratch, nil)
 		g.clearMergedSlices()
 		return
 	}
@@ -74,8 +74,8 @@ func (g *alignedWindowOp) evictExcess() {
 }
 
 func (g *alignedWindowOp) resetRunningTotal() {
-	if g.total != nil && g.total.inUse() {
-		g.total.reset()
+	if g.runningTotal != nil && g.runningTotal.inUse() {
+		g.runningTotal.reset()
 	}
 }
 

@@ -12,7 +12,7 @@ import (
 )
 
 // unmergeable is a sum whose Merge panics.
-type unmergeable struct{ adding }
+type unmergeable struct{ intSumCombiner }
 
 func (unmergeable) Merge(int, int) int { panic("no merge") }
 

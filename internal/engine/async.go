@@ -65,10 +65,10 @@ func (o *Op) AsyncEnv() (after func(time.Duration, func()) (stop func() bool), r
 	return o.task.cfg.After, o.task.cfg.Random
 }
 
-// Settle emits the asynchronous results that have arrived since the previous call. The runner calls it once each time
+// EmitCompletedAsyncResults emits the asynchronous results that have arrived since the previous call. The runner calls it once each time
 // it schedules the task.
-func (t *Task) Settle() error {
-	t.steps++
+func (t *Task) EmitCompletedAsyncResults() error {
+	t.schedulingStepCount++
 	if t.err == nil && t.hasAsync && !t.done {
 		t.emitAsyncResults()
 	}
@@ -102,7 +102,7 @@ func (t *Task) Waits() bool {
 // asynchronous results are outstanding, or the task interrupted the firing of windows and timers to process a barrier.
 // No more barriers arrive on the input of such a task, so the runner must call [Task.InjectBarrier].
 func (t *Task) IsAwaitingFinalResults() bool {
-	return t.awaitingAsync || t.yieldState.yielded && t.yieldState.ended
+	return t.awaitingAsync || t.interruptedAdvance.awaitingBarrier && t.interruptedAdvance.inputEnded
 }
 
 // AsyncCapacity returns the number of elements that the task can accept before the next Settle. If it returns 0, the
@@ -128,7 +128,7 @@ func (t *Task) AsyncCapacity() int {
 func (o *Op) InputWatermark() model.Timestamp { return o.task.inputWatermark }
 
 // StepCount returns the number of steps the task has started. It is valid only if Config.Ready is set.
-func (o *Op) StepCount() uint64 { return o.task.steps }
+func (o *Op) StepCount() uint64 { return o.task.schedulingStepCount }
 
 // fireTimersWhileAsyncHasCapacity advances processing time one timer at a time, and stops when the asynchronous
 // operators have no capacity left. Otherwise, after a long delay, a repeating timer would emit all of its overdue
@@ -166,10 +166,10 @@ func (t *Task) pendingWatermarkHold() model.Timestamp {
 	return w
 }
 
-// freezeState marks the current contents of store d as the state to checkpoint, and returns the value for
+// captureStateForCheckpoint marks the current contents of store d as the state to checkpoint, and returns the value for
 // Snapshot.Waiting. In-flight asynchronous elements are copied into the store only for the duration of this call. They
 // are encoded immediately, because downstream operators may modify them.
-func (t *Task) freezeState(d *backend.Store) (waiting map[string]bool) {
+func (t *Task) captureStateForCheckpoint(d *backend.Store) (waiting map[string]bool) {
 	for _, o := range t.ops {
 		if o.inFlight == nil {
 			continue

@@ -8,10 +8,10 @@ import (
 
 // A drainBacklog tracks the data that a split held when a drain began, which must be read before the job stops.
 type drainBacklog struct {
-	marked       bool
-	reader       source.Backlogged // nil if the end of the backlog is given by the total field
-	total        int64             // Progress().Total when the end of the backlog was recorded
-	ranOutOfData bool              // the reader has run out of data since the end of the backlog was recorded
+	endRecorded       bool
+	reader            source.Backlogged // nil if the end of the backlog is given by the total field
+	totalAtDrainStart int64             // Progress().Total when the end of the backlog was recorded
+	ranOutOfData      bool              // the reader has run out of data since the end of the backlog was recorded
 }
 
 // HasReadBacklog reports whether the task has read its backlog. The backlog of a split is the data that the split
@@ -34,8 +34,8 @@ func (t *Task) HasReadBacklog() (all bool, err error) {
 
 func (t *Task) isBacklogRead(r *openSplit, bounded bool) (bool, error) {
 	b := &r.backlog
-	if !b.marked {
-		b.marked, b.total, r.noDataAvailable = true, r.Progress().Total, false
+	if !b.endRecorded {
+		b.endRecorded, b.totalAtDrainStart, r.noDataAvailable = true, r.Progress().Total, false
 		if b.reader, _ = source.As[source.Backlogged](r.untypedReader); b.reader != nil {
 			t.syncReaderClock(r)
 			if err := b.reader.MarkBacklog(t.cfg.Context); err != nil {
@@ -47,5 +47,5 @@ func (t *Task) isBacklogRead(r *openSplit, bounded bool) (bool, error) {
 		return b.reader.BacklogRead(), nil
 	}
 	b.ranOutOfData = b.ranOutOfData || r.noDataAvailable
-	return b.ranOutOfData || !bounded && r.Progress().Done >= b.total, nil
+	return b.ranOutOfData || !bounded && r.Progress().Done >= b.totalAtDrainStart, nil
 }

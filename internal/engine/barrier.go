@@ -148,13 +148,13 @@ func (t *Task) takeSnapshot(id uint64) {
 		s.Splits = append(s.Splits, r.Position())
 	}
 	s.Ended, t.finishedSplits = t.finishedSplits, nil
-	s.Quarantined, t.poison.quarantined = t.poison.quarantined, nil
+	s.Quarantined, t.quarantine.quarantined = t.quarantine.quarantined, nil
 	var err error
 	if s.Prepared, err = t.Prepare(); err != nil {
 		t.err = err
 	}
 	if d := t.Store(); d != nil {
-		s.Waiting = t.freezeState(d)
+		s.Waiting = t.captureStateForCheckpoint(d)
 	}
 	t.snapshot = s
 }
@@ -194,7 +194,7 @@ type restorableReceiver interface {
 // moved a watermark hold to another task.
 func (t *Task) Restore(watermark, out, now model.Timestamp) {
 	defer t.recover()
-	t.sentWatermark, t.lateBefore, t.now = out, out, now
+	t.sentWatermark, t.lateThreshold, t.now = out, out, now
 	if t.in != nil {
 		t.in.restore(watermark)
 		t.traceRestore()
@@ -213,14 +213,14 @@ func (t *Task) Restore(watermark, out, now model.Timestamp) {
 	}
 }
 
-// AlignWatermark raises the watermark of a rescaled task to the highest watermark among the old tasks whose key groups
-// it inherited. The callback returns the checkpointed watermark of a key group. AlignWatermark must be called after
+// RaiseWatermarkAfterRescale raises the watermark of a rescaled task to the highest watermark among the old tasks whose key groups
+// it inherited. The callback returns the checkpointed watermark of a key group. RaiseWatermarkAfterRescale must be called after
 // Restore, at a point where the task is allowed to emit elements.
-func (t *Task) AlignWatermark(watermark model.Timestamp, reached func(group int) model.Timestamp) error {
-	if g, ok := t.receiver.(*alignedWindowOp); ok && g.sharesSlices() { // only shared slices outlive a fired window and could make it fire again
-		g.groupWatermarks = make([]model.Timestamp, t.cfg.KeyGroups)
-		for group := range g.groupWatermarks {
-			g.groupWatermarks[group] = reached(group)
+func (t *Task) RaiseWatermarkAfterRescale(watermark model.Timestamp, reached func(group int) model.Timestamp) error {
+	if g, ok := t.receiver.(*alignedWindowOp); ok && g.anyWindowSharesSlices() { // only shared slices outlive a fired window and could make it fire again
+		g.keyGroupWatermarks = make([]model.Timestamp, t.cfg.KeyGroups)
+		for group := range g.keyGroupWatermarks {
+			g.keyGroupWatermarks[group] = reached(group)
 		}
 	}
 	return t.Advance(0, watermark)
@@ -230,5 +230,5 @@ func (t *Task) AlignWatermark(watermark model.Timestamp, reached func(group int)
 // elements with earlier timestamps are late for those tasks. This task still sends lower watermarks, for the downstream
 // tasks that were not as far ahead.
 func (t *Task) SetDownstreamWatermark(watermark model.Timestamp) {
-	t.lateBefore = max(t.lateBefore, watermark)
+	t.lateThreshold = max(t.lateThreshold, watermark)
 }

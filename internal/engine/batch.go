@@ -57,21 +57,21 @@ func NewBatchCoder(n *model.Node, port int) (BatchCoder, error) {
 
 // A recordBatchCoder encodes Records.
 type recordBatchCoder struct {
-	records reflect.Type
-	rows    *coder.Untyped // coder for the Rows slice
-	decode  decoder
+	recordsType reflect.Type
+	rowsCoder   *coder.Untyped // coder for the Rows slice
+	decode      decoder
 }
 
-func (c *recordBatchCoder) Schema() *coder.Schema { return c.rows.Schema() }
+func (c *recordBatchCoder) Schema() *coder.Schema { return c.rowsCoder.Schema() }
 
 func (c *recordBatchCoder) From(stored *coder.Schema) (BatchCoder, error) {
-	decode, err := migratingDecoder(c.rows, stored)
-	return &recordBatchCoder{c.records, c.rows, decode}, err
+	decode, err := migratingDecoder(c.rowsCoder, stored)
+	return &recordBatchCoder{c.recordsType, c.rowsCoder, decode}, err
 }
 
 func (c *recordBatchCoder) Append(dst []byte, batch any) ([]byte, error) {
 	records := reflect.ValueOf(batch).Elem()
-	dst, err := c.rows.Append(dst, records.Field(0).Addr().Interface())
+	dst, err := c.rowsCoder.Append(dst, records.Field(0).Addr().Interface())
 	if err != nil {
 		return dst, err
 	}
@@ -81,7 +81,7 @@ func (c *recordBatchCoder) Append(dst []byte, batch any) ([]byte, error) {
 func (c *recordBatchCoder) Decode(src []byte, spare any) (batch any, rows int, err error) {
 	v := reflect.ValueOf(spare)
 	if spare == nil {
-		v = reflect.New(c.records)
+		v = reflect.New(c.recordsType)
 	}
 	list := v.Elem().Field(0)
 	rest, err := c.decode(src, list.Addr().Interface())
@@ -100,16 +100,16 @@ type sideInputBatchType struct{ element reflect.Type }
 
 // A sideInputBatchCoder encodes the Records of a side input.
 type sideInputBatchCoder struct {
-	head   *coder.Untyped // coder for sideHead
-	value  *coder.Untyped
-	decode decoder // decodes one value
+	headerCoder *coder.Untyped // coder for sideHead
+	valueCoder  *coder.Untyped
+	decode      decoder // decodes one value
 }
 
-func (c *sideInputBatchCoder) Schema() *coder.Schema { return c.value.Schema() }
+func (c *sideInputBatchCoder) Schema() *coder.Schema { return c.valueCoder.Schema() }
 
 func (c *sideInputBatchCoder) From(stored *coder.Schema) (BatchCoder, error) {
-	decode, err := migratingDecoder(c.value, stored)
-	return &sideInputBatchCoder{c.head, c.value, decode}, err
+	decode, err := migratingDecoder(c.valueCoder, stored)
+	return &sideInputBatchCoder{c.headerCoder, c.valueCoder, decode}, err
 }
 
 // A sideHead is the header that precedes each side input value on the wire.
@@ -135,19 +135,19 @@ func (c *sideInputBatchCoder) Append(dst []byte, batch any) (_ []byte, err error
 	rows := batch.(*Records[sideInputRecord]).Rows
 	for i := range rows {
 		r := &rows[i]
-		if dst, err = c.head.Append(dst, &sideHead{r.hasElement, len(r.retractions), r.meta}); err != nil {
+		if dst, err = c.headerCoder.Append(dst, &sideHead{r.hasElement, len(r.retractions), r.meta}); err != nil {
 			return dst, err
 		}
 		for j := range r.retractions {
-			if dst, err = c.head.Append(dst, &sideHead{Has: true, Meta: r.retractions[j].meta}); err != nil {
+			if dst, err = c.headerCoder.Append(dst, &sideHead{Has: true, Meta: r.retractions[j].meta}); err != nil {
 				return dst, err
 			}
-			if dst, err = c.value.Append(dst, r.retractions[j].v); err != nil {
+			if dst, err = c.valueCoder.Append(dst, r.retractions[j].v); err != nil {
 				return dst, err
 			}
 		}
 		if r.hasElement {
-			if dst, err = c.value.Append(dst, r.v); err != nil {
+			if dst, err = c.valueCoder.Append(dst, r.v); err != nil {
 				return dst, err
 			}
 		}
@@ -162,13 +162,13 @@ func (c *sideInputBatchCoder) Decode(src []byte, spare any) (batch any, n int, e
 	}
 	for len(src) > 0 {
 		var h sideHead
-		if src, err = c.head.Decode(src, &h); err != nil {
+		if src, err = c.headerCoder.Decode(src, &h); err != nil {
 			return nil, 0, err
 		}
 		r := sideInputRecord{hasElement: h.Has, sideInputElement: sideInputElement{meta: h.Meta}}
 		for range h.Back {
 			var b sideHead
-			if src, err = c.head.Decode(src, &b); err != nil {
+			if src, err = c.headerCoder.Decode(src, &b); err != nil {
 				return nil, 0, err
 			}
 			e := sideInputElement{meta: b.Meta}
@@ -188,7 +188,7 @@ func (c *sideInputBatchCoder) Decode(src []byte, spare any) (batch any, n int, e
 }
 
 func (c *sideInputBatchCoder) decodeValue(src []byte) (v any, rest []byte, err error) {
-	v = reflect.New(c.value.Type()).Interface()
+	v = reflect.New(c.valueCoder.Type()).Interface()
 	rest, err = c.decode(src, v)
 	return v, rest, err
 }

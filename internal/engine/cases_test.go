@@ -31,8 +31,8 @@ func (c testCase) String() string {
 		c.seed, c.shape, c.strategy, c.exact, c.sources, c.drained, c.layout, printScript(c.splits))
 }
 
-// one returns a random element of list.
-func one[T any](rng *rand.Rand, list ...T) T { return list[rng.IntN(len(list))] }
+// randomChoice returns a random element of list.
+func randomChoice[T any](rng *rand.Rand, list ...T) T { return list[rng.IntN(len(list))] }
 
 func us(n int) time.Duration { return time.Duration(n) * time.Microsecond }
 
@@ -44,9 +44,9 @@ func drawWindows(rng *rand.Rand) (fn model.WindowFn, anytime bool) {
 	gap := model.Timestamp(1 + rng.IntN(8))
 	switch rng.IntN(14) {
 	case 0, 1:
-		return windowing.Fixed{Size: size, Offset: us(rng.IntN(int(size/1000))) * one(rng, time.Duration(-1), 1)}, true
+		return windowing.Fixed{Size: size, Offset: us(rng.IntN(int(size/1000))) * randomChoice(rng, time.Duration(-1), 1)}, true
 	case 2, 3, 4, 5: // sliding windows, with or without gaps between them
-		return windowing.Sliding{Size: size, Every: every, Offset: us(rng.IntN(int(every/1000))) * one(rng, time.Duration(-1), 1)}, true
+		return windowing.Sliding{Size: size, Every: every, Offset: us(rng.IntN(int(every/1000))) * randomChoice(rng, time.Duration(-1), 1)}, true
 	case 6, 7, 8:
 		return windowing.Sessions{Gap: us(int(gap))}, true
 	case 9:
@@ -56,7 +56,7 @@ func drawWindows(rng *rand.Rand) (fn model.WindowFn, anytime bool) {
 	case 11:
 		return nested{gap, model.Timestamp(2 + rng.IntN(3))}, false
 	case 12:
-		return one[model.WindowFn](rng, searched{gap}, capped{gap, gap + model.Timestamp(rng.IntN(12))}), false
+		return randomChoice[model.WindowFn](rng, searched{gap}, capped{gap, gap + model.Timestamp(rng.IntN(12))}), false
 	}
 	return stars{gap, model.Timestamp(rng.IntN(6)), model.Timestamp(rng.IntN(20))}, false
 }
@@ -67,7 +67,7 @@ func drawBase(rng *rand.Rand, anytime bool) model.Timestamp {
 	if !anytime || rng.IntN(4) > 0 {
 		return model.Timestamp(rng.IntN(100) - 50)
 	}
-	return one(rng, model.MinTimestamp, model.EndOfGlobalWindow-30, model.MaxTimestamp-60)
+	return randomChoice(rng, model.MinTimestamp, model.EndOfGlobalWindow-30, model.MaxTimestamp-60)
 }
 
 func drawCase(seed uint64) testCase {
@@ -76,15 +76,15 @@ func drawCase(seed uint64) testCase {
 	fn, anytime := drawWindows(rng)
 	c.strategy.Windows = fn
 	if rng.IntN(3) > 0 {
-		c.strategy.Lateness = one(rng, us(1), us(5), us(20), us(60), 250*365*24*time.Hour)
+		c.strategy.Lateness = randomChoice(rng, us(1), us(5), us(20), us(60), 250*365*24*time.Hour)
 	}
-	c.strategy.Panes = one(rng, model.Discarding, model.Accumulating, model.Accumulating, model.Retracting)
-	c.strategy.Timestamps = one(rng, model.EndOfWindow, model.EndOfWindow, model.EndOfWindow, model.Earliest, model.Latest)
+	c.strategy.Panes = randomChoice(rng, model.Discarding, model.Accumulating, model.Accumulating, model.Retracting)
+	c.strategy.Timestamps = randomChoice(rng, model.EndOfWindow, model.EndOfWindow, model.EndOfWindow, model.Earliest, model.Latest)
 	c.shape = shape(rng.IntN(int(shapes)))
 	if c.shape == rewindowed {
 		c.strategy.Panes = model.Discarding
 	}
-	c.layout = layout{parallelism: 1 + rng.IntN(4), batch: 1 + rng.IntN(6), groups: one(rng, 1, 3, 128), limit: 1 + rng.IntN(8)}
+	c.layout = layout{parallelism: 1 + rng.IntN(4), batch: 1 + rng.IntN(6), groups: randomChoice(rng, 1, 3, 128), limit: 1 + rng.IntN(8)}
 	base := drawBase(rng, anytime)
 	if c.exact = rng.IntN(2) == 0 && !c.shape.held(c.strategy); c.exact {
 		c.splits = [][]event{drawEvents(rng, base, rng.IntN(40), true)}
@@ -118,15 +118,15 @@ func drawEvents(rng *rand.Rand, base model.Timestamp, n int, late bool) (events 
 	now := base
 	for i := range n {
 		if rng.IntN(2) == 0 {
-			now = shifted(now, rng.IntN(6))
+			now = addMicros(now, rng.IntN(6))
 		}
 		if rng.IntN(3) == 0 {
-			to := shifted(now, rng.IntN(20)-12)
+			to := addMicros(now, rng.IntN(20)-12)
 			watermark = max(watermark, to)
 			events = append(events, event{mark: true, at: to})
 			continue
 		}
-		at := shifted(now, one(rng, 0, 0, 0, 3, 10, -3, -10, -25))
+		at := addMicros(now, randomChoice(rng, 0, 0, 0, 3, 10, -3, -10, -25))
 		at = max(at, model.MinTimestamp+1) // MinTimestamp would mean that the element has no timestamp
 		if !late {
 			at = max(at, watermark)
@@ -136,5 +136,5 @@ func drawEvents(rng *rand.Rand, base model.Timestamp, n int, late bool) (events 
 	return events
 }
 
-// shifted returns t plus n microseconds, clamped to the range of valid timestamps.
-func shifted(t model.Timestamp, n int) model.Timestamp { return t.Add(us(n)) }
+// addMicros returns t plus n microseconds, clamped to the range of valid timestamps.
+func addMicros(t model.Timestamp, n int) model.Timestamp { return t.Add(us(n)) }

@@ -78,7 +78,7 @@ func (c perKeyWatermarkAdvancer) fireDueWorkForKey(k backend.Entry, clock int, t
 	// The loop above runs again after every pause, and can by itself use up the time limit of the scheduling step. To
 	// guarantee progress, postpone the next time check until a fraction of the windows have been processed.
 	p := &c.op.task.pause
-	p.workAtLastTimeCheck = max(p.workAtLastTimeCheck, p.work+len(open)/16)
+	p.keysAtLastTimeCheck = max(p.keysAtLastTimeCheck, p.keysProcessed+len(open)/16)
 	for due, ok := q.popDue(to); ok && !c.op.Failed(); due, ok = q.popDue(to) {
 		if clock == backend.EventTime {
 			*c.watermark = max(*c.watermark, due.at)

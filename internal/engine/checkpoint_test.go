@@ -23,11 +23,11 @@ import (
 // discards them. New pipelines resume from the checkpoint with any parallelism. The committed output must equal the
 // reference's result for an uninterrupted job.
 func TestRestoredJobMatchesUninterruptedJob(t *testing.T) {
-	liveThrough(t, func(*life) {})
+	runRandomRestartingJobs(t, func(*restartingJob) {})
 }
 
-func liveThrough(t *testing.T, prepare func(l *life)) {
-	n := someCases() / 2
+func runRandomRestartingJobs(t *testing.T, prepare func(l *restartingJob)) {
+	n := randomCaseCount() / 2
 	if testing.Short() {
 		n /= 2
 	}
@@ -37,7 +37,7 @@ func liveThrough(t *testing.T, prepare func(l *life)) {
 		if !c.exact {
 			continue
 		}
-		l := newLife(c)
+		l := newRestartingJob(c)
 		prepare(l)
 		if err := l.live(); err != nil {
 			t.Fatalf("%v\n%v", c, err)
@@ -53,8 +53,8 @@ func liveThrough(t *testing.T, prepare func(l *life)) {
 	}
 }
 
-// A life tracks the execution of one pipeline across crashes and restarts.
-type life struct {
+// A restartingJob tracks the execution of one pipeline across crashes and restarts.
+type restartingJob struct {
 	testCase
 	rng     *rand.Rand
 	saved   map[string][]byte      // the running process's current state
@@ -76,11 +76,11 @@ type stageSnapshot struct{ watermark, out, now model.Timestamp }
 // A writtenShard is the output that a sink writer prepared. Its Committable contains the shard's index.
 type writtenShard []output
 
-func newLife(c testCase) *life {
-	return &life{testCase: c, rng: rand.New(rand.NewPCG(c.seed, 3)), saved: map[string][]byte{}, durable: map[string][]byte{}}
+func newRestartingJob(c testCase) *restartingJob {
+	return &restartingJob{testCase: c, rng: rand.New(rand.NewPCG(c.seed, 3)), saved: map[string][]byte{}, durable: map[string][]byte{}}
 }
 
-func (l *life) live() error {
+func (l *restartingJob) live() error {
 	for {
 		h, err := l.begin()
 		if err != nil {
@@ -98,7 +98,7 @@ func (l *life) live() error {
 }
 
 // begin starts the pipeline from scratch, or from the last checkpoint.
-func (l *life) begin() (*harness, error) {
+func (l *restartingJob) begin() (*harness, error) {
 	var p model.Pipeline
 	l.buildWith(&p)
 	layout := l.layout
@@ -149,7 +149,7 @@ func (l *life) begin() (*harness, error) {
 	return h, h.endEmpty()
 }
 
-func (l *life) resume(h *harness) {
+func (l *restartingJob) resume(h *harness) {
 	for _, f := range h.feeds {
 		stage := slices.IndexFunc(h.tasks, func(tasks []*engine.Task) bool { return tasks[0] == f.tasks[0] })
 		f.waiting = nil
@@ -162,7 +162,7 @@ func (l *life) resume(h *harness) {
 	}
 }
 
-func (l *life) scan(start, end []byte) iter.Seq2[[]byte, []byte] {
+func (l *restartingJob) scan(start, end []byte) iter.Seq2[[]byte, []byte] {
 	return func(yield func(k, v []byte) bool) {
 		for _, k := range slices.Sorted(maps.Keys(l.saved)) {
 			if k >= string(start) && k < string(end) && !yield([]byte(k), l.saved[k]) {
@@ -173,11 +173,11 @@ func (l *life) scan(start, end []byte) iter.Seq2[[]byte, []byte] {
 }
 
 // run runs the pipeline until it finishes, or until a simulated crash after a checkpoint.
-func (l *life) run(h *harness) (ended bool, err error) {
+func (l *restartingJob) run(h *harness) (ended bool, err error) {
 	if err := l.steps(h, l.rng.IntN(60)); err != nil || l.over(h) {
 		return true, l.end(h, err)
 	}
-	c := &checkpoint{life: l, h: h, id: uint64(l.crashes + 1), snapshots: map[*engine.Task]*engine.Snapshot{}, complete: map[*engine.Task]bool{}, unread: map[*feeder][]engine.Split{}}
+	c := &checkpoint{restartingJob: l, h: h, id: uint64(l.crashes + 1), snapshots: map[*engine.Task]*engine.Snapshot{}, complete: map[*engine.Task]bool{}, unread: map[*harnessSplitAssigner][]engine.Split{}}
 	if err := c.take(); err != nil {
 		return false, err
 	}
@@ -188,10 +188,10 @@ func (l *life) run(h *harness) (ended bool, err error) {
 	return false, l.steps(h, l.rng.IntN(40))
 }
 
-func (l *life) over(h *harness) bool { return len(h.reading()) == 0 && len(h.waiting()) == 0 }
+func (l *restartingJob) over(h *harness) bool { return len(h.reading()) == 0 && len(h.waiting()) == 0 }
 
 // end commits the remaining output.
-func (l *life) end(h *harness, err error) error {
+func (l *restartingJob) end(h *harness, err error) error {
 	if err == nil {
 		err = h.ended()
 	}
@@ -225,7 +225,7 @@ func (l *life) end(h *harness, err error) error {
 	return nil
 }
 
-func (l *life) commit(prepared []engine.PreparedOutput) {
+func (l *restartingJob) commit(prepared []engine.PreparedOutput) {
 	for _, p := range prepared {
 		i, err := strconv.Atoi(string(p.Data))
 		if err != nil {
@@ -236,7 +236,7 @@ func (l *life) commit(prepared []engine.PreparedOutput) {
 }
 
 // steps executes up to n random scheduling steps.
-func (l *life) steps(h *harness, n int) error {
+func (l *restartingJob) steps(h *harness, n int) error {
 	for range n {
 		feeds, waiting := h.reading(), h.waiting()
 		if len(feeds)+len(waiting) == 0 {
@@ -263,12 +263,12 @@ func (l *life) steps(h *harness, n int) error {
 
 // A checkpoint holds the data of a checkpoint in progress.
 type checkpoint struct {
-	*life
+	*restartingJob
 	h         *harness
 	id        uint64
 	snapshots map[*engine.Task]*engine.Snapshot
 	complete  map[*engine.Task]bool
-	unread    map[*feeder][]engine.Split // the splits that no task had opened at the barrier
+	unread    map[*harnessSplitAssigner][]engine.Split // the splits that no task had opened at the barrier
 }
 
 // take takes the checkpoint while the pipeline continues.
@@ -337,7 +337,7 @@ func (c *checkpoint) visit(t *engine.Task) error {
 
 // store commits the checkpoint, so that the next restart resumes from it.
 func (c *checkpoint) store() {
-	l := c.life
+	l := c.restartingJob
 	l.stages, l.splits = map[int]stageSnapshot{}, map[int][]engine.Split{}
 	for stage, tasks := range c.h.tasks {
 		for i, t := range tasks {
@@ -371,7 +371,7 @@ func (c *checkpoint) store() {
 	}
 }
 
-func (l *life) apply(ch backend.Changes) {
+func (l *restartingJob) apply(ch backend.Changes) {
 	for start, end := range ch.Drops() {
 		for k := range l.saved {
 			if k >= string(start) && k < string(end) {
@@ -391,7 +391,7 @@ func (l *life) apply(ch backend.Changes) {
 }
 
 // verify compares the committed output with the reference.
-func (l *life) verify() error {
+func (l *restartingJob) verify() error {
 	if l.sides != nil {
 		return l.sides.verify(l.out)
 	}
@@ -408,7 +408,7 @@ func (l *life) verify() error {
 }
 
 // buildWith builds the pipeline with a sink that commits to l.
-func (l *life) buildWith(p *model.Pipeline) {
+func (l *restartingJob) buildWith(p *model.Pipeline) {
 	if l.sides != nil {
 		transforms.Write(l.sides.build(p), outputs{l}, model.WithRetractions())
 		return
@@ -417,7 +417,7 @@ func (l *life) buildWith(p *model.Pipeline) {
 }
 
 // outputs is a sink for the pipeline's output.
-type outputs struct{ l *life }
+type outputs struct{ l *restartingJob }
 
 func (s outputs) Open(context.Context, sink.Shard) (sink.Writer[lists], error) {
 	return &outputWriter{l: s.l}, nil
@@ -426,7 +426,7 @@ func (outputs) Commit(context.Context, []sink.Committable) error { return nil }
 func (outputs) Abort(context.Context, []sink.Committable) error  { return nil }
 
 type outputWriter struct {
-	l   *life
+	l   *restartingJob
 	out writtenShard
 }
 

@@ -8,8 +8,8 @@ import (
 // In retracting mode, each pane of a key and window is retracted before the next pane is emitted. The panes that were
 // never retracted are the final result.
 
-// A claim identifies a pane that may be retracted.
-type claim struct {
+// A retractablePaneID identifies a pane that may be retracted.
+type retractablePaneID struct {
 	cell
 	index int64
 }
@@ -17,9 +17,9 @@ type claim struct {
 // withoutRetractions returns the output without its retractions. It checks that each retraction matches an unretracted
 // pane.
 func withoutRetractions(out []output) (panes []output, err error) {
-	standing := map[claim][]int{}
+	standing := map[retractablePaneID][]int{}
 	for _, o := range out {
-		c := claim{cell{o.key, o.meta.Window}, o.meta.Pane.Index}
+		c := retractablePaneID{cell{o.key, o.meta.Window}, o.meta.Pane.Index}
 		values, stands := standing[c]
 		switch {
 		case !o.meta.Pane.Retraction:
@@ -34,8 +34,8 @@ func withoutRetractions(out []output) (panes []output, err error) {
 	return panes, nil
 }
 
-// standing returns the values of the unretracted panes in out, by key and window.
-func standing(out []output) map[cell]map[int]int {
+// unretractedValues returns the values of the unretracted panes in out, by key and window.
+func unretractedValues(out []output) map[cell]map[int]int {
 	claims := map[cell]map[int]int{}
 	for _, o := range out {
 		at := cell{o.key, o.meta.Window}

@@ -128,7 +128,7 @@ func (g *keyedOp) rewindClock(now model.Timestamp, by time.Duration) {
 			g.rewindWindow(g.windows.at(n), by)
 		}
 	})
-	g.due[clock].retain(func(e *queuedKey) bool {
+	g.wakeupQueues[clock].retain(func(e *queuedKey) bool {
 		e.at = shiftBack(e.at, by) // preserves the order
 		return true
 	})
@@ -138,11 +138,11 @@ func (g *keyedOp) rewindClock(now model.Timestamp, by time.Duration) {
 func (g *keyedOp) rewindWindow(w *keyedWindow, offset time.Duration) {
 	const clock = binding.ProcessingTime
 	turn := func(t *model.Timestamp) { *t = shiftBack(*t, offset) }
-	if w.extra != nil {
-		turn(&w.extra.processingWakeup)
-		turn(&w.extra.expires[clock])
-		for i := range w.extra.timers[clock].items {
-			turn(&w.extra.timers[clock].items[i].at)
+	if w.timerState != nil {
+		turn(&w.timerState.processingWakeup)
+		turn(&w.timerState.nextTTLExpiry[clock])
+		for i := range w.timerState.timers[clock].items {
+			turn(&w.timerState.timers[clock].items[i].at)
 		}
 	}
 	slots := g.cellStates(w)

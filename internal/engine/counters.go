@@ -20,8 +20,8 @@ type WithheldDelta struct {
 // CheckpointedCounters returns the counts since the task was built. It omits operators whose counts are all zero.
 func (t *Task) CheckpointedCounters() (all []OperatorCounters) {
 	for _, op := range t.ops {
-		if op.Counts.Dropped > 0 || op.Counts.Windowless > 0 || len(op.withheld) > 0 {
-			all = append(all, OperatorCounters{op.Node.Name, op.Counts.Dropped, op.Counts.Windowless, slices.Clip(op.withheld)})
+		if op.Counts.Dropped > 0 || op.Counts.Windowless > 0 || len(op.quarantineCountDeltas) > 0 {
+			all = append(all, OperatorCounters{op.Node.Name, op.Counts.Dropped, op.Counts.Windowless, slices.Clip(op.quarantineCountDeltas)})
 		}
 	}
 	return all
@@ -30,5 +30,5 @@ func (t *Task) CheckpointedCounters() (all []OperatorCounters) {
 // CountPendingRetractions records that the number of quarantined elements awaiting a retraction changed by delta.
 // The change is checkpointed in the operator's [OperatorCounters].
 func (o *Op) CountPendingRetractions(key string, delta int64) {
-	o.withheld = append(o.withheld, WithheldDelta{key, delta})
+	o.quarantineCountDeltas = append(o.quarantineCountDeltas, WithheldDelta{key, delta})
 }

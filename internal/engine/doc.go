@@ -18,7 +18,7 @@
 //     watermarks either in the received messages or through [Task.Advance]. A source task gets splits through
 //     [Task.AddSplit] and reads them in [Task.Poll]. Both kinds of task get the processing time through
 //     [Task.AdvanceProcessingTime], no later than [Task.NextProcessingTime]. If Config.Ready is set, the runner calls
-//     [Task.Settle] in every step, schedules a step when an [AsyncOperator] calls Ready, and applies backpressure
+//     [Task.EmitCompletedAsyncResults] in every step, schedules a step when an [AsyncOperator] calls Ready, and applies backpressure
 //     according to [Task.AsyncCapacity]. Otherwise every step blocks until the asynchronous results arrive.
 //  5. After each step, the runner drains [Task.Outbox] and delivers each [Message], preserving the order between
 //     each pair of tasks. Ownership of a batch passes to the runner and then to the receiving task. A [BatchCoder]

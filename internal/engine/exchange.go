@@ -58,7 +58,7 @@ type exchangeOutput[R any] struct {
 //go:noinline
 func newExchangeOutput[R any](op *Op, port int) *exchangeOutput[R] {
 	o := &exchangeOutput[R]{writer: newExchangeWriter(op, port)}
-	o.batches = make([]*Records[R], o.writer.tasks)
+	o.batches = make([]*Records[R], o.writer.downstreamTaskCount)
 	o.writer.takeBatch = func(task int) (any, int) {
 		b := o.batches[task]
 		if b == nil || len(b.Rows) == 0 {
@@ -100,7 +100,7 @@ func batchWithCapacity[R any](o *exchangeOutput[R], task int, b *Records[R]) *Re
 // the batch and returns false. The rows argument points to the batch's slice of n records.
 func (l *exchangeWriter) growOrSend(task int, rows any, n int, updates *Updates) bool {
 	limit := l.batchLimit()
-	if l.task.update != 0 && updates.last == l.task.update || l.traced {
+	if l.task.atomicUpdateSeq != 0 && updates.last == l.task.atomicUpdateSeq || l.hasTracedRecords {
 		limit = 2 * n // grow, to keep an atomic update or the records of a traced element in one batch
 	}
 	if n >= limit {
@@ -118,7 +118,7 @@ func (l *exchangeWriter) resizeBatch(rows any, capacity int) {
 	switch limit := l.batchLimit(); {
 	case capacity == 0:
 		reallocate(rows, min(l.initialCapacity, limit))
-	case capacity > 2*l.limit: // release the memory left by a large update
+	case capacity > 2*l.maxBatchRecords: // release the memory left by a large update
 		reallocate(rows, limit)
 	case capacity > limit:
 		reflect.ValueOf(rows).Elem().SetCap(limit)
@@ -138,16 +138,16 @@ func reallocate(rows any, n int) {
 type exchangeWriter struct {
 	task *Task
 	// takeBatch removes and returns the batch for a task and its record count. The batch is nil if it is empty.
-	takeBatch       func(task int) (batch any, rows int)
-	stage           int
-	channel         int
-	port            int
-	tasks           int   // parallelism of the downstream stage
-	groupOwners     []int // owning task of each key group
-	initialCapacity int   // initial capacity of a new batch
-	limit           int
-	pool            Pool
-	traced          bool // a batch has records of traced elements; see senderTrace
+	takeBatch           func(task int) (batch any, rows int)
+	stage               int
+	channel             int
+	port                int
+	downstreamTaskCount int   // parallelism of the downstream stage
+	keyGroupOwners      []int // owning task of each key group
+	initialCapacity     int   // initial capacity of a new batch
+	maxBatchRecords     int
+	pool                Pool
+	hasTracedRecords    bool // a batch has records of traced elements; see senderTrace
 	// beforeWatermark, if set, is called before a watermark is sent.
 	beforeWatermark func(watermark model.Timestamp)
 }
@@ -171,18 +171,18 @@ func newExchangeWriter(op *Op, port int) *exchangeWriter {
 		}
 	}
 	l := &exchangeWriter{
-		task:            t,
-		stage:           to.ID,
-		channel:         feed*t.cfg.Of + t.cfg.Index,
-		port:            port,
-		tasks:           t.cfg.Of,
-		groupOwners:     make([]int, t.cfg.KeyGroups),
-		initialCapacity: min(initialBatchCapacity, t.cfg.BatchSize),
-		limit:           t.cfg.BatchSize,
-		pool:            t.cfg.Pool(op.Node, port),
+		task:                t,
+		stage:               to.ID,
+		channel:             feed*t.cfg.Of + t.cfg.Index,
+		port:                port,
+		downstreamTaskCount: t.cfg.Of,
+		keyGroupOwners:      make([]int, t.cfg.KeyGroups),
+		initialCapacity:     min(initialBatchCapacity, t.cfg.BatchSize),
+		maxBatchRecords:     t.cfg.BatchSize,
+		pool:                t.cfg.Pool(op.Node, port),
 	}
-	for g := range l.groupOwners {
-		l.groupOwners[g] = backend.OwnerOfGroup(g, t.cfg.KeyGroups, t.cfg.Of)
+	for g := range l.keyGroupOwners {
+		l.keyGroupOwners[g] = backend.OwnerOfGroup(g, t.cfg.KeyGroups, t.cfg.Of)
 	}
 	t.senders = append(t.senders, l)
 	return l
@@ -190,7 +190,7 @@ func newExchangeWriter(op *Op, port int) *exchangeWriter {
 
 // taskOf returns the task that owns hash.
 func (l *exchangeWriter) taskOf(hash uint64) int {
-	return l.groupOwners[backend.KeyGroup(hash, len(l.groupOwners))]
+	return l.keyGroupOwners[backend.KeyGroup(hash, len(l.keyGroupOwners))]
 }
 
 func (l *exchangeWriter) send(task int, watermark model.Timestamp, end bool) {
@@ -201,13 +201,13 @@ func (l *exchangeWriter) send(task int, watermark model.Timestamp, end bool) {
 // batchLimit returns the current maximum number of records in a batch.
 func (l *exchangeWriter) batchLimit() int {
 	if l.task.cfg.BatchLimit == nil {
-		return l.limit
+		return l.maxBatchRecords
 	}
-	return max(1, min(l.limit, l.task.cfg.BatchLimit(l.stage)))
+	return max(1, min(l.maxBatchRecords, l.task.cfg.BatchLimit(l.stage)))
 }
 
 func (l *exchangeWriter) sendMessage(task int, m Message) {
-	m.Channel, m.Port, m.Idle, m.Loaded = l.channel, l.port, l.task.idle, l.task.loaded
+	m.Channel, m.Port, m.Idle, m.Loaded = l.channel, l.port, l.task.idle, l.task.initialLoadReported
 	l.task.outbox = append(l.task.outbox, Envelope{Stage: l.stage, Task: task, Message: m})
 }
 
@@ -215,23 +215,23 @@ func (l *exchangeWriter) flush(watermark model.Timestamp) {
 	if l.beforeWatermark != nil {
 		l.beforeWatermark(watermark)
 	}
-	for task := range l.tasks {
+	for task := range l.downstreamTaskCount {
 		l.send(task, watermark, false)
 	}
 }
 
-func (l *exchangeWriter) flushIdle() {
+func (l *exchangeWriter) flushWithoutWatermark() {
 	l.flushIfIdle()
-	for task := range l.tasks {
+	for task := range l.downstreamTaskCount {
 		if b, rows := l.takeBatch(task); b != nil {
 			l.sendMessage(task, Message{Batch: b, Rows: rows, Watermark: model.MinTimestamp})
 		}
 	}
 }
 
-func (l *exchangeWriter) announceStatus() {
+func (l *exchangeWriter) broadcastStatus() {
 	l.flushIfIdle()
-	for task := range l.tasks {
+	for task := range l.downstreamTaskCount {
 		l.send(task, model.MinTimestamp, false)
 	}
 }
@@ -248,7 +248,7 @@ func (l *exchangeWriter) sendBarrier(id uint64) {
 	if l.beforeWatermark != nil {
 		l.beforeWatermark(model.MaxTimestamp)
 	}
-	for task := range l.tasks {
+	for task := range l.downstreamTaskCount {
 		batch, rows := l.takeBatch(task)
 		l.sendMessage(task, Message{Batch: batch, Rows: rows, Watermark: model.MinTimestamp, Barrier: id})
 	}
@@ -258,7 +258,7 @@ func (l *exchangeWriter) sendEndOfInput() {
 	if l.beforeWatermark != nil {
 		l.beforeWatermark(model.MaxTimestamp)
 	}
-	for task := range l.tasks {
+	for task := range l.downstreamTaskCount {
 		l.send(task, model.MinTimestamp, true)
 	}
 }

@@ -71,7 +71,7 @@ func windowingOf(n *model.Node) *model.Windowing {
 //go:noinline
 func NewCombine[K comparable, V, A, O any](s *CombineSpec[K, V, A, O]) *Exchange {
 	return &Exchange{
-		sender:      func(op *Op, port int) any { return combineSender(s, op, port) },
+		sender:      func(op *Op, port int) any { return newCombineSender(s, op, port) },
 		receiver:    func(op *Op, outs [][]any) Receiver { return newCombineReceiver(s, op, outs) },
 		batches:     [2]any{(*Records[Record[K, V]])(nil)},
 		liftedBatch: (*Records[Record[K, A]])(nil),
@@ -113,7 +113,7 @@ func newCombineReceiver[K comparable, V, A, O any](s *CombineSpec[K, V, A, O], o
 		}
 	}
 	if usesCombinerLifting(op.Node) {
-		return newAggregationReceiver(op, acc, portHandler{aligned: alignedWindowBatchHandler[K](fold.Merge, nil)})
+		return newAggregationReceiver(op, acc, portHandler{feedAlignedWindowOp: alignedWindowBatchHandler[K](fold.Merge, nil)})
 	}
 	add := func(into *A, part *V) { *into = c.Add(*into, *part) }
 	remove := func(into *A, part *V) { *into = inverse.Subtract(*into, *part) }
@@ -138,7 +138,7 @@ func newRecomputingReceiver[K comparable, V, A, O any](s *CombineSpec[K, V, A, O
 		by := r.Retracting()
 		fold.Merge, add, remove, read = by.Join, by.Put, by.Take, by.Read
 	}
-	return newAggregationReceiver(op, newAggregator[K](fold, singleResultEmitter(next, read)), portHandler{triggered: triggerOpBatchHandler[K](add, remove, newDroppedEmitter[K, V](op, outs))})
+	return newAggregationReceiver(op, newAggregator[K](fold, singleResultEmitter(next, read)), portHandler{feedTriggerOp: triggerOpBatchHandler[K](add, remove, newDroppedEmitter[K, V](op, outs))})
 }
 
 // A Retractor is a [model.Combiner] with an alternative accumulator for inputs that have retractions.
@@ -252,14 +252,14 @@ type GroupSpec[K comparable, V any] struct {
 func NewGroupByKey[K comparable, V any](s *GroupSpec[K, V]) *Exchange {
 	return &Exchange{
 		sender:       func(op *Op, port int) any { return newUnliftedSender[K, V](op, port, s.Hash) },
-		receiver:     func(op *Op, outs [][]any) Receiver { return groupReceiver(s, op, outs) },
+		receiver:     func(op *Op, outs [][]any) Receiver { return newGroupByKeyReceiver(s, op, outs) },
 		batches:      [2]any{(*Records[Record[K, V]])(nil)},
 		hash:         s.Hash,
 		isGroupByKey: true,
 	}
 }
 
-func groupReceiver[K comparable, V any](s *GroupSpec[K, V], op *Op, outs [][]any) Receiver {
+func newGroupByKeyReceiver[K comparable, V any](s *GroupSpec[K, V], op *Op, outs [][]any) Receiver {
 	next := Tee[model.KV[K, iter.Seq[V]]](outs[0])
 	out := singleResultEmitter(next, func(values *[]V) iter.Seq[V] {
 		// Clip the slice, so that values appended later do not appear in a sequence that user code retained.
@@ -267,7 +267,7 @@ func groupReceiver[K comparable, V any](s *GroupSpec[K, V], op *Op, outs [][]any
 	})
 	fold := listAccumulatorOps[V]()
 	acc := newAggregator[K](fold, out)
-	acc.tables, acc.appends = tableOpsFor[K](fold), true
+	acc.tables, acc.retainsAllValues = tableOpsFor[K](fold), true
 	// An emitted pane holds an iter.Seq, which is checkpointed as a slice of its values.
 	acc.paneCodec = paneCodec{
 		typ: reflect.TypeFor[model.KV[K, []V]](),
@@ -309,7 +309,7 @@ const maxReusedJoinValues = 4
 
 // NewCoGroup returns the exchange that s describes.
 func NewCoGroup[K comparable, A, B, O any](s *CoGroupSpec[K, A, B, O]) *Exchange {
-	return newTwoInputExchange[K, A, B](s.Hash, func(op *Op, outs [][]any) Receiver { return coGroupReceiver(s, op, outs) })
+	return newTwoInputExchange[K, A, B](s.Hash, func(op *Op, outs [][]any) Receiver { return newCoGroupReceiver(s, op, outs) })
 }
 
 // newTwoInputExchange returns an exchange that shuffles the elements of two inputs without pre-aggregation.
@@ -329,7 +329,7 @@ func newTwoInputExchange[K comparable, A, B any](hash func(*K) uint64, receiver 
 	}
 }
 
-func coGroupReceiver[K comparable, A, B, O any](s *CoGroupSpec[K, A, B, O], op *Op, outs [][]any) Receiver {
+func newCoGroupReceiver[K comparable, A, B, O any](s *CoGroupSpec[K, A, B, O], op *Op, outs [][]any) Receiver {
 	// The slices can be reused because a join function never sees them and a single-pane window does not retain
 	// them.
 	reuses := op.Node.Traits.Pairs && EmitsSinglePane(windowingOf(op.Node))
@@ -350,7 +350,7 @@ func coGroupReceiver[K comparable, A, B, O any](s *CoGroupSpec[K, A, B, O], op *
 	}
 	out := multiResultEmitter(op, Tee[O](outs[0]), func(k K, acc *Both[A, B], emit func(O)) { s.Fire(k, acc.A, acc.B, emit) })
 	acc := newAggregator[K](fold, out)
-	acc.tables, acc.appends = tableOpsFor[K](fold), true
+	acc.tables, acc.retainsAllValues = tableOpsFor[K](fold), true
 	if s.Outer != [2]bool{} {
 		acc.hasUnmatched = func(accs backend.AccumulatorSlab, a backend.Entry) bool {
 			both := accs.(*backend.Slab[Both[A, B]]).At(a)

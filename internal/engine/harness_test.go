@@ -19,8 +19,8 @@ type harness struct {
 	tasks  [][]*engine.Task // by stage
 	lanes  []*lane
 	stages []*plan.Stage
-	feeds  []*feeder
-	pools  map[poolKey]*stack
+	feeds  []*harnessSplitAssigner
+	pools  map[poolKey]*lifoBatchPool
 	// tamper, if set, intercepts each message and queues it or a replacement. Mutation tests use it.
 	tamper func(to *lane, m engine.Message)
 	// delivered, if set, is called after each message is delivered.
@@ -35,8 +35,8 @@ type lane struct {
 	ended                bool
 }
 
-// A feeder assigns the splits of a source to its tasks.
-type feeder struct {
+// A harnessSplitAssigner assigns the splits of a source to its tasks.
+type harnessSplitAssigner struct {
 	tasks   []*engine.Task
 	dealt   [][]engine.Split // by task
 	waiting []engine.Split   // unassigned splits, which tasks pull on demand
@@ -50,13 +50,13 @@ type poolKey struct {
 	port int
 }
 
-// A stack is a Pool that reuses the most recently returned batch, so that a batch that is still in use is soon
+// A lifoBatchPool is a Pool that reuses the most recently returned batch, so that a batch that is still in use is soon
 // overwritten.
-type stack []any
+type lifoBatchPool []any
 
-func (s *stack) Put(b any) { *s = append(*s, b) }
+func (s *lifoBatchPool) Put(b any) { *s = append(*s, b) }
 
-func (s *stack) Get() any {
+func (s *lifoBatchPool) Get() any {
 	n := len(*s)
 	if n == 0 {
 		return nil
@@ -87,7 +87,7 @@ func (l layout) storeOf(s *plan.Stage, task int) *backend.Store {
 }
 
 func newHarness(p *model.Pipeline, l layout, rng *rand.Rand) (*harness, error) {
-	h := &harness{rng: rng, pools: map[poolKey]*stack{}}
+	h := &harness{rng: rng, pools: map[poolKey]*lifoBatchPool{}}
 	pl, err := plan.New(p)
 	if err != nil {
 		return nil, err
@@ -126,7 +126,7 @@ func newHarness(p *model.Pipeline, l layout, rng *rand.Rand) (*harness, error) {
 func (h *harness) pool(n *model.Node, port int) engine.Pool {
 	k := poolKey{n, port}
 	if h.pools[k] == nil {
-		h.pools[k] = &stack{}
+		h.pools[k] = &lifoBatchPool{}
 	}
 	return h.pools[k]
 }
@@ -136,7 +136,7 @@ func (h *harness) feed(spec engine.SourceSpec, tasks []*engine.Task, l layout) e
 	if err != nil {
 		return err
 	}
-	f := &feeder{tasks: tasks, dealt: make([][]engine.Split, len(tasks)), stopped: l.stopped, limit: l.limit}
+	f := &harnessSplitAssigner{tasks: tasks, dealt: make([][]engine.Split, len(tasks)), stopped: l.stopped, limit: l.limit}
 	if l.pulled {
 		f.waiting = splits
 	} else {
@@ -149,7 +149,7 @@ func (h *harness) feed(spec engine.SourceSpec, tasks []*engine.Task, l layout) e
 }
 
 // read executes one scheduling step of source task i, as a runner would.
-func (f *feeder) read(i, limit int) error {
+func (f *harnessSplitAssigner) read(i, limit int) error {
 	t := f.tasks[i]
 	floor := model.MaxTimestamp
 	if t.OpenSplitCount() == 0 {
@@ -321,25 +321,25 @@ func (h *harness) drain() error {
 	return nil
 }
 
-// A reading identifies a source task that has input left to read.
-type reading struct {
-	*feeder
+// A readableSourceTask identifies a source task that has input left to read.
+type readableSourceTask struct {
+	*harnessSplitAssigner
 	task int
 }
 
-func (h *harness) reading() (out []reading) {
+func (h *harness) reading() (out []readableSourceTask) {
 	for _, f := range h.feeds {
 		for i, t := range f.tasks {
 			if !t.Done() {
-				out = append(out, reading{f, i})
+				out = append(out, readableSourceTask{f, i})
 			}
 		}
 	}
 	return out
 }
 
-func (h *harness) read(r reading) error {
-	err := r.feeder.read(r.task, 1+h.rng.IntN(r.limit))
+func (h *harness) read(r readableSourceTask) error {
+	err := r.harnessSplitAssigner.read(r.task, 1+h.rng.IntN(r.limit))
 	h.post(r.tasks[r.task])
 	return err
 }

@@ -24,11 +24,11 @@ import (
 // line.
 func TestIdleness(t *testing.T) {
 	datadriven.Walk(t, "testdata/idleness", func(t *testing.T, path string) {
-		var b *idleBench
+		var b *idlenessFixture
 		datadriven.RunTest(t, path, func(t *testing.T, d *datadriven.TestData) string {
 			switch d.Cmd {
 			case "pipeline":
-				b = newIdleBench(t, d)
+				b = newIdlenessFixture(t, d)
 				return b.state()
 			case "play":
 				return b.play(t, d.Input)
@@ -43,7 +43,7 @@ func TestIdleness(t *testing.T) {
 func TestIdlenessTestDetectsMutations(t *testing.T) {
 	pipeline := &datadriven.TestData{CmdArgs: []datadriven.CmdArg{{Key: "splits", Vals: []string{"a+b"}}, {Key: "tasks", Vals: []string{"2"}}}}
 	const script = "add a 3\nmark a 4\nadd b 5\nmark b 30\npass 9\nadd b 31\npass 1\nadd a 33\nmark b 50\nmark a 45"
-	want := newIdleBench(t, pipeline).play(t, script)
+	want := newIdlenessFixture(t, pipeline).play(t, script)
 	for name, change := range map[string]func(*engine.Message){
 		"nobody says that it is idle": func(m *engine.Message) { m.Idle = false },
 		"who was idle is so for ever": func() func(*engine.Message) {
@@ -56,8 +56,8 @@ func TestIdlenessTestDetectsMutations(t *testing.T) {
 		"all are idle from the start":   func(m *engine.Message) { m.Idle = true },
 		"what is sent last is left out": func(m *engine.Message) { m.Batch = batchUnless(m.Batch, m.Idle) },
 	} {
-		b := newIdleBench(t, pipeline)
-		each(func(_ *harness, to *lane, m engine.Message) {
+		b := newIdlenessFixture(t, pipeline)
+		mutateEachMessage(func(_ *harness, to *lane, m engine.Message) {
 			change(&m)
 			to.queue = append(to.queue, m)
 		})(b.h)
@@ -74,40 +74,40 @@ func batchUnless(batch any, gone bool) any {
 	return batch
 }
 
-// A tap is a split whose elements the test supplies.
-type tap struct {
+// A manualSplit is a split whose elements the test supplies.
+type manualSplit struct {
 	name      string
 	waiting   []model.Timestamp
 	watermark model.Timestamp
 	ends      bool
 }
 
-// taps is a source whose splits are of type tap.
-type taps struct {
-	list      []*tap
+// manualSource is a source whose splits are of type tap.
+type manualSource struct {
+	list      []*manualSplit
 	idleAfter time.Duration
 }
 
-func (taps) Bounded() bool                   { return false }
-func (s taps) IdleAfter() time.Duration      { return s.idleAfter }
-func (t *tap) Position() source.Split        { return source.Split{ID: t.name} }
-func (t *tap) Watermark() model.Timestamp    { return t.watermark }
-func (t *tap) Progress() (p source.Progress) { return p }
-func (t *tap) Close() error                  { return nil }
+func (manualSource) Bounded() bool                   { return false }
+func (s manualSource) IdleAfter() time.Duration      { return s.idleAfter }
+func (t *manualSplit) Position() source.Split        { return source.Split{ID: t.name} }
+func (t *manualSplit) Watermark() model.Timestamp    { return t.watermark }
+func (t *manualSplit) Progress() (p source.Progress) { return p }
+func (t *manualSplit) Close() error                  { return nil }
 
-func (s taps) Splits(context.Context, int) (splits []source.Split, err error) {
+func (s manualSource) Splits(context.Context, int) (splits []source.Split, err error) {
 	for _, t := range s.list {
 		splits = append(splits, t.Position())
 	}
 	return splits, nil
 }
 
-func (s taps) Open(_ context.Context, split source.Split) (source.Reader[number], error) {
-	i := slices.IndexFunc(s.list, func(t *tap) bool { return t.name == split.ID })
+func (s manualSource) Open(_ context.Context, split source.Split) (source.Reader[number], error) {
+	i := slices.IndexFunc(s.list, func(t *manualSplit) bool { return t.name == split.ID })
 	return s.list[i], nil
 }
 
-func (t *tap) Read(_ context.Context, limit int, emit func(*number, model.Timestamp)) (source.Status, error) {
+func (t *manualSplit) Read(_ context.Context, limit int, emit func(*number, model.Timestamp)) (source.Status, error) {
 	if len(t.waiting) == 0 {
 		return source.Status{Done: t.ends, ResumeAfter: time.Microsecond}, nil
 	}
@@ -118,16 +118,16 @@ func (t *tap) Read(_ context.Context, limit int, emit func(*number, model.Timest
 	return source.Status{}, nil
 }
 
-// An idleBench is a test fixture that runs an idleness script against a pipeline.
-type idleBench struct {
-	taps  map[string]*tap
+// An idlenessFixture is a test fixture that runs an idleness script against a pipeline.
+type idlenessFixture struct {
+	taps  map[string]*manualSplit
 	h     *harness
 	fired []string
 	now   model.Timestamp
 }
 
-func newIdleBench(t *testing.T, d *datadriven.TestData) *idleBench {
-	b := &idleBench{taps: map[string]*tap{}, now: 100}
+func newIdlenessFixture(t *testing.T, d *datadriven.TestData) *idlenessFixture {
+	b := &idlenessFixture{taps: map[string]*manualSplit{}, now: 100}
 	after, tasks, shape := 10, 1, "counted"
 	d.MaybeScanArgs(t, "idle-after", &after)
 	d.MaybeScanArgs(t, "tasks", &tasks)
@@ -135,9 +135,9 @@ func newIdleBench(t *testing.T, d *datadriven.TestData) *idleBench {
 	var p model.Pipeline
 	var inputs []model.PCollection[number]
 	for _, names := range d.CmdArgs[0].Vals { // each value describes one source
-		s := taps{idleAfter: us(after)}
+		s := manualSource{idleAfter: us(after)}
 		for _, name := range strings.Split(names, "+") {
-			b.taps[name] = &tap{name: name, watermark: model.MinTimestamp}
+			b.taps[name] = &manualSplit{name: name, watermark: model.MinTimestamp}
 			s.list = append(s.list, b.taps[name])
 		}
 		inputs = append(inputs, transforms.Read(&p, s))
@@ -169,7 +169,7 @@ func newIdleBench(t *testing.T, d *datadriven.TestData) *idleBench {
 }
 
 // play executes each line of the script, and returns its effects.
-func (b *idleBench) play(t *testing.T, script string) string {
+func (b *idlenessFixture) play(t *testing.T, script string) string {
 	var out strings.Builder
 	for line := range strings.Lines(script) {
 		line = strings.TrimSpace(line)
@@ -177,13 +177,13 @@ func (b *idleBench) play(t *testing.T, script string) string {
 		before := b.state()
 		switch f[0] {
 		case "add":
-			b.taps[f[1]].waiting = append(b.taps[f[1]].waiting, number10(t, f[2]))
+			b.taps[f[1]].waiting = append(b.taps[f[1]].waiting, parseScriptTime(t, f[2]))
 		case "mark":
-			b.taps[f[1]].watermark = number10(t, f[2])
+			b.taps[f[1]].watermark = parseScriptTime(t, f[2])
 		case "end":
 			b.taps[f[1]].ends = true
 		case "pass":
-			b.now += number10(t, f[1])
+			b.now += parseScriptTime(t, f[1])
 		default:
 			t.Fatalf("unknown script line %q", line)
 		}
@@ -200,7 +200,7 @@ func (b *idleBench) play(t *testing.T, script string) string {
 	return out.String()
 }
 
-func number10(t *testing.T, s string) model.Timestamp {
+func parseScriptTime(t *testing.T, s string) model.Timestamp {
 	n, err := strconv.Atoi(s)
 	if err != nil {
 		t.Fatal(err)
@@ -209,7 +209,7 @@ func number10(t *testing.T, s string) model.Timestamp {
 }
 
 // settle reads all available input and processes all of its effects.
-func (b *idleBench) settle(t *testing.T) {
+func (b *idlenessFixture) settle(t *testing.T) {
 	for _, f := range b.h.feeds {
 		for i, task := range f.tasks {
 			for range len(b.taps) + 2 {
@@ -232,7 +232,7 @@ func (b *idleBench) settle(t *testing.T) {
 }
 
 // state returns the output watermark of the aggregation, and the idle splits.
-func (b *idleBench) state() string {
+func (b *idlenessFixture) state() string {
 	low := model.MaxTimestamp
 	for _, task := range b.h.tasks[len(b.h.tasks)-1] {
 		low = min(low, task.Watermark())

@@ -28,11 +28,11 @@ func (t *Task) markChannelLoaded(channel int) {
 func (t *Task) hasFinishedInitialLoad() bool {
 	if t.receiver == nil {
 		for _, r := range t.readers {
-			if !r.loaded {
+			if !r.initialLoadDone {
 				return false
 			}
 		}
-		if t.floor < model.MaxTimestamp || len(t.readers) == 0 && !t.expectsMoreSplits {
+		if t.unassignedSplitsWatermark < model.MaxTimestamp || len(t.readers) == 0 && !t.expectsMoreSplits {
 			return false // either more splits may follow, or the end-of-input message will report that the load is finished
 		}
 		return t.hasEmittedInitialAsyncResults()
@@ -50,10 +50,10 @@ func (t *Task) hasFinishedInitialLoad() bool {
 // have been processed. Later
 // windows are ignored, because with unbounded inputs some window may always be waiting.
 func (s *sideInputOp) initialWindowsProcessed() bool {
-	if !s.loadChecked {
-		s.loadChecked, s.newestInitialGroup = true, s.groupsCreated
+	if !s.initialWindowsRecorded {
+		s.initialWindowsRecorded, s.lastInitialLoadWindow = true, s.blockedWindowsCreated
 	}
-	return len(s.groups) == 0 || s.groups[0].number > s.newestInitialGroup
+	return len(s.blockedWindows) == 0 || s.blockedWindows[0].creationSeq > s.lastInitialLoadWindow
 }
 
 // hasEmittedInitialAsyncResults reports whether the asynchronous operators have emitted the results of all calls that were
@@ -68,10 +68,10 @@ func (t *Task) hasEmittedInitialAsyncResults() bool {
 			continue
 		}
 		oldest, newest := o.async.Outstanding()
-		if !o.loadChecked {
-			o.loadChecked, o.newestInitialCall = true, newest
+		if !o.initialCallsRecorded {
+			o.initialCallsRecorded, o.lastInitialLoadCall = true, newest
 		}
-		if oldest > 0 && oldest <= o.newestInitialCall {
+		if oldest > 0 && oldest <= o.lastInitialLoadCall {
 			return false
 		}
 	}
@@ -85,7 +85,7 @@ const loadPollInterval = 100 * time.Millisecond
 // Poll that returned n elements. If the source does not report its size, the split counts as loaded once it returns any
 // element.
 func (r *openSplit) updateLoaded(n int64, waits, done bool) {
-	if r.loaded {
+	if r.initialLoadDone {
 		return
 	}
 	p := r.Progress()
@@ -94,11 +94,11 @@ func (r *openSplit) updateLoaded(n int64, waits, done bool) {
 	}
 	switch {
 	case done, r.totalAtStart > 0 && p.Done >= r.totalAtStart, r.totalAtStart == 0 && n > 0:
-		r.loaded = true
+		r.initialLoadDone = true
 	case waits:
-		r.loaded = true
+		r.initialLoadDone = true
 		if r.caughtUp != nil { // an empty read may just mean a slow server
-			_, r.loaded = r.caughtUp.CaughtUp()
+			_, r.initialLoadDone = r.caughtUp.CaughtUp()
 		}
 	}
 }

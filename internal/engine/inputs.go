@@ -12,17 +12,17 @@ import (
 // requests one per port.
 type inputChannels struct {
 	ports           []*watermarkTracker // the main input first
-	port            []int               // per channel: index into ports
-	index           []int               // per channel: index within its port
+	portByChannel   []int               // per channel: index into ports
+	indexInPort     []int               // per channel: index within its port
 	ended           []bool              // by channel
-	loaded          []bool              // by channel
+	initialLoadDone []bool              // by channel
 	loadingChannels []int               // per port: number of channels still in their initial load
 	openChannels    int                 // number of channels that have not ended
 }
 
 func newInputChannels(s *plan.Stage, parallelism int, perPortWatermarks bool) *inputChannels {
 	in := &inputChannels{openChannels: len(s.Feeds) * parallelism}
-	in.ended, in.loaded = make([]bool, in.openChannels), make([]bool, in.openChannels)
+	in.ended, in.initialLoadDone = make([]bool, in.openChannels), make([]bool, in.openChannels)
 	channels := make([]int, 1)
 	if perPortWatermarks {
 		channels = make([]int, len(s.Head.Inputs))
@@ -33,8 +33,8 @@ func newInputChannels(s *plan.Stage, parallelism int, perPortWatermarks bool) *i
 			port = f.Port
 		}
 		for range parallelism {
-			in.port = append(in.port, port)
-			in.index = append(in.index, channels[port])
+			in.portByChannel = append(in.portByChannel, port)
+			in.indexInPort = append(in.indexInPort, channels[port])
 			channels[port]++
 		}
 	}
@@ -46,15 +46,15 @@ func newInputChannels(s *plan.Stage, parallelism int, perPortWatermarks bool) *i
 
 // advance records a channel's watermark. It returns the channel's port and whether that port's watermark advanced.
 func (in *inputChannels) advance(channel int, t model.Timestamp) (port int, rose bool) {
-	port = in.port[channel]
-	return port, in.ports[port].advance(in.index[channel], t)
+	port = in.portByChannel[channel]
+	return port, in.ports[port].advance(in.indexInPort[channel], t)
 }
 
 // watermarkAfter returns the input watermark that the task would have after message m. The task must have a single
 // input watermark.
 func (in *inputChannels) watermarkAfter(m Message) model.Timestamp {
 	w := *in.mainWatermarks()
-	w.channel, w.idle = slices.Clone(w.channel), slices.Clone(w.idle)
+	w.channelWatermarks, w.idle = slices.Clone(w.channelWatermarks), slices.Clone(w.idle)
 	w.advance(m.Channel, m.Watermark)
 	if m.Idle {
 		w.setIdle(m.Channel, true)
@@ -64,25 +64,25 @@ func (in *inputChannels) watermarkAfter(m Message) model.Timestamp {
 
 // setIdle records whether a channel is idle. It returns the channel's port and whether that port's watermark advanced.
 func (in *inputChannels) setIdle(channel int, idle bool) (port int, rose bool) {
-	port = in.port[channel]
-	return port, in.ports[port].setIdle(in.index[channel], idle)
+	port = in.portByChannel[channel]
+	return port, in.ports[port].setIdle(in.indexInPort[channel], idle)
 }
 
 // markLoaded records that a channel has delivered all data that its sources contained when the job started. It returns
 // the channel's input port, and whether this was the last channel of that port to do so.
 func (in *inputChannels) markLoaded(channel int) (port int, loaded bool) {
-	port = in.port[channel]
-	if in.loaded[channel] {
+	port = in.portByChannel[channel]
+	if in.initialLoadDone[channel] {
 		return port, false
 	}
-	in.loaded[channel] = true
+	in.initialLoadDone[channel] = true
 	in.loadingChannels[port]--
 	return port, in.loadingChannels[port] == 0
 }
 
 // isExhausted reports whether a channel reached the end of its input, as opposed to being stopped.
 func (in *inputChannels) isExhausted(channel int) bool {
-	return in.ports[in.port[channel]].channel[in.index[channel]] == model.MaxTimestamp
+	return in.ports[in.portByChannel[channel]].channelWatermarks[in.indexInPort[channel]] == model.MaxTimestamp
 }
 
 // allLoaded reports whether all ports have finished their initial load.

@@ -19,10 +19,10 @@ type IntervalJoinSpec[K comparable, A, B, O any] struct {
 
 // NewIntervalJoin returns the exchange that s describes.
 func NewIntervalJoin[K comparable, A, B, O any](s *IntervalJoinSpec[K, A, B, O]) *Exchange {
-	return newTwoInputExchange[K, A, B](s.Hash, func(op *Op, outs [][]any) Receiver { return intervalJoinReceiver(s, op, outs) })
+	return newTwoInputExchange[K, A, B](s.Hash, func(op *Op, outs [][]any) Receiver { return newIntervalJoinReceiver(s, op, outs) })
 }
 
-func intervalJoinReceiver[K comparable, A, B, O any](s *IntervalJoinSpec[K, A, B, O], op *Op, outs [][]any) Receiver {
+func newIntervalJoinReceiver[K comparable, A, B, O any](s *IntervalJoinSpec[K, A, B, O], op *Op, outs [][]any) Receiver {
 	j := &intervalJoin{op: op, watermark: model.MinTimestamp}
 	j.sides[0] = newIntervalJoinSide(op, "left", s.After, sliceLength(s.Before, s.After), listValueKind[A](), newSliceTable[K, A])
 	j.sides[1] = newIntervalJoinSide(op, "right", s.Before, sliceLength(s.Before, s.After), listValueKind[B](), newSliceTable[K, B])
@@ -37,8 +37,8 @@ func intervalJoinReceiver[K comparable, A, B, O any](s *IntervalJoinSpec[K, A, B
 		out = s.Pair(*k, *a, *b)
 		next(&meta, &out)
 	}
-	j.rows[0] = intervalJoinBatchHandler(j, 0, newDroppedEmitter[K, A](op, outs), pair)
-	j.rows[1] = intervalJoinBatchHandler(j, 1, newDroppedEmitter[K, B](op, outs), func(at model.Timestamp, k *K, b *B, a *A) { pair(at, k, a, b) })
+	j.batchHandlers[0] = intervalJoinBatchHandler(j, 0, newDroppedEmitter[K, A](op, outs), pair)
+	j.batchHandlers[1] = intervalJoinBatchHandler(j, 1, newDroppedEmitter[K, B](op, outs), func(at model.Timestamp, k *K, b *B, a *A) { pair(at, k, a, b) })
 	return j
 }
 
@@ -234,7 +234,7 @@ func intervalJoinBatchHandler[K comparable, T, U any](j *intervalJoin, side int,
 			from, to := r.At.Add(-other.maxMatchOffset), r.At.Add(own.maxMatchOffset)
 			if i%prefetchKeys == 0 {
 				j.prefetcher.loadKeyHashes(batch, i)
-				j.prefetcher.collectNonResidentKeys(own.last)
+				j.prefetcher.collectNonResidentKeys(own.lastUsedSlice)
 				other.prefetch(&j.prefetcher, from, to)
 				own.prefetch(&j.prefetcher, r.At, r.At)
 			}
@@ -243,8 +243,8 @@ func intervalJoinBatchHandler[K comparable, T, U any](j *intervalJoin, side int,
 				continue
 			}
 			j.op.Counts.OnTime++
-			for l := range other.lengths {
-				for _, t := range other.lengths[l].slicesFrom(from) {
+			for l := range other.slicesByLength {
+				for _, t := range other.slicesByLength[l].slicesFrom(from) {
 					if t.Window().Start > to {
 						break
 					}
@@ -282,11 +282,11 @@ func intervalJoinBatchHandler[K comparable, T, U any](j *intervalJoin, side int,
 // once none of its elements can match. This needs no per-key timers and deletes a whole slice from the saved state
 // at once, at the cost of retaining elements for up to one extra slice length.
 type intervalJoin struct {
-	op         *Op
-	watermark  model.Timestamp
-	sides      [2]intervalJoinSide
-	rows       [2]func(batch any) // by port
-	prefetcher prefetcher
+	op            *Op
+	watermark     model.Timestamp
+	sides         [2]intervalJoinSide
+	batchHandlers [2]func(batch any) // by port
+	prefetcher    prefetcher
 }
 
 // minSliceLength is the minimum slice length, which limits the number of slices.
@@ -296,20 +296,20 @@ type intervalJoinSide struct {
 	// maxMatchOffset is the maximum amount by which the timestamp of a match may exceed the timestamp of an element on
 	// this side. It is negative if all matches precede the element.
 	maxMatchOffset time.Duration
-	size           time.Duration // length of new time slices, while fewer than maxSlices slices have this length
+	newSliceLength time.Duration // length of new time slices, while fewer than maxSlices slices have this length
 	slices         *backend.Windows
-	// lengths groups the time slices by length. A slice can be longer than the size field if the watermark lags far
+	// slicesByLength groups the time slices by length. A slice can be longer than the size field if the watermark lags far
 	// behind the elements, as when reading a file, or if an earlier pipeline version created the slice.
-	lengths []equalLengthSlices
-	last    *backend.Table // the slice that was used last, or nil
+	slicesByLength []equalLengthSlices
+	lastUsedSlice  *backend.Table // the slice that was used last, or nil
 	// prefetchChunks prefetches the first chunk of each of the given lists.
 	prefetchChunks func(lists backend.Values, entries []backend.Entry) (seen int)
 }
 
 type equalLengthSlices struct {
-	size  time.Duration
-	open  []*backend.Table
-	found int // index in open that the last search returned; the next search tries it first
+	sliceLength    time.Duration
+	open           []*backend.Table
+	lastFoundIndex int // index in open that the last search returned; the next search tries it first
 }
 
 const (
@@ -324,13 +324,13 @@ const (
 func newIntervalJoinSide(op *Op, name string, reach, size time.Duration, kind backend.ValueKind, table func() (backend.Keys, backend.Values)) intervalJoinSide {
 	tables := backend.OpenSpillableWindows(op.store(), op.declareState(name, backend.PlainCodec(kind.Type)), table, kind)
 	tables.Reuses = true
-	return intervalJoinSide{maxMatchOffset: reach, size: size, slices: tables}
+	return intervalJoinSide{maxMatchOffset: reach, newSliceLength: size, slices: tables}
 }
 
 // slicesFrom returns the time slices that may hold elements at or after the given timestamp.
 func (s *equalLengthSlices) slicesFrom(from model.Timestamp) []*backend.Table {
 	from = min(from, model.MaxTimestamp-1) // the last slice also holds the elements at MaxTimestamp
-	if i := s.found; i < len(s.open) && s.open[i].Window().Contains(from) {
+	if i := s.lastFoundIndex; i < len(s.open) && s.open[i].Window().Contains(from) {
 		return s.open[i:]
 	}
 	lo, hi := 0, len(s.open)
@@ -341,27 +341,27 @@ func (s *equalLengthSlices) slicesFrom(from model.Timestamp) []*backend.Table {
 			hi = mid
 		}
 	}
-	s.found = lo
+	s.lastFoundIndex = lo
 	return s.open[lo:]
 }
 
 // sliceFor returns the time slice that stores an element. It is nil if nothing can match the element any more.
 func (s *intervalJoinSide) sliceFor(at, watermark model.Timestamp) *backend.Table {
-	if s.last != nil && s.last.Window().Contains(at) {
-		return s.last
+	if s.lastUsedSlice != nil && s.lastUsedSlice.Window().Contains(at) {
+		return s.lastUsedSlice
 	}
-	for size := s.size; ; size = min(size, maxSliceLength/sliceGrowthFactor) * sliceGrowthFactor {
+	for size := s.newSliceLength; ; size = min(size, maxSliceLength/sliceGrowthFactor) * sliceGrowthFactor {
 		w := sliceAt(at, size)
 		if s.sliceExpiry(w) <= watermark {
 			return nil
 		}
-		if s.last = s.slices.Lookup(w); s.last != nil {
-			return s.last
+		if s.lastUsedSlice = s.slices.Lookup(w); s.lastUsedSlice != nil {
+			return s.lastUsedSlice
 		}
 		if of := s.slicesWithLength(size); len(of.open) < maxSlices || size >= maxSliceLength {
-			s.last, _ = s.slices.Window(w)
-			of.add(s.last)
-			return s.last
+			s.lastUsedSlice, _ = s.slices.Window(w)
+			of.add(s.lastUsedSlice)
+			return s.lastUsedSlice
 		}
 	}
 }
@@ -377,13 +377,13 @@ func sliceAt(at model.Timestamp, length time.Duration) model.Window {
 
 // slicesWithLength returns the slices of the given length.
 func (s *intervalJoinSide) slicesWithLength(size time.Duration) *equalLengthSlices {
-	for i := range s.lengths {
-		if s.lengths[i].size == size {
-			return &s.lengths[i]
+	for i := range s.slicesByLength {
+		if s.slicesByLength[i].sliceLength == size {
+			return &s.slicesByLength[i]
 		}
 	}
-	s.lengths = append(s.lengths, equalLengthSlices{size: size})
-	return &s.lengths[len(s.lengths)-1]
+	s.slicesByLength = append(s.slicesByLength, equalLengthSlices{sliceLength: size})
+	return &s.slicesByLength[len(s.slicesByLength)-1]
 }
 
 func (s *equalLengthSlices) add(t *backend.Table) {
@@ -399,8 +399,8 @@ func (s *intervalJoinSide) sliceExpiry(w model.Window) model.Timestamp {
 // nextExpiry returns the watermark at which the next time slice is dropped.
 func (s *intervalJoinSide) nextExpiry() model.Timestamp {
 	at := model.MaxTimestamp
-	for i := range s.lengths {
-		if open := s.lengths[i].open; len(open) > 0 {
+	for i := range s.slicesByLength {
+		if open := s.slicesByLength[i].open; len(open) > 0 {
 			at = min(at, s.sliceExpiry(open[0].Window()))
 		}
 	}
@@ -408,20 +408,20 @@ func (s *intervalJoinSide) nextExpiry() model.Timestamp {
 }
 
 func (s *intervalJoinSide) dropExpiredSlices(watermark model.Timestamp) {
-	for i := range s.lengths {
-		open := s.lengths[i].open
+	for i := range s.slicesByLength {
+		open := s.slicesByLength[i].open
 		n := 0
 		for ; n < len(open) && s.sliceExpiry(open[n].Window()) <= watermark; n++ {
 			s.slices.Drop(open[n].Window())
-			s.last = nil
+			s.lastUsedSlice = nil
 		}
-		s.lengths[i].open = slices.Delete(open, 0, n)
+		s.slicesByLength[i].open = slices.Delete(open, 0, n)
 	}
 }
 
 // Receive implements [Receiver].
 func (j *intervalJoin) Receive(port int, batch any) {
-	j.rows[port](batch)
+	j.batchHandlers[port](batch)
 	j.evictExcess() // looking up matches loads spilled keys, even if the element itself is not stored
 	j.op.preloadSpilledState()
 }

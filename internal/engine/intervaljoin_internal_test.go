@@ -55,7 +55,7 @@ func TestJoinSideHandlesExtremeTimestamps(t *testing.T) {
 
 // count returns the number of open slices.
 func (s *intervalJoinSide) count() (n int) {
-	for _, l := range s.lengths {
+	for _, l := range s.slicesByLength {
 		n += len(l.open)
 	}
 	return n

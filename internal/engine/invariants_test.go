@@ -26,7 +26,7 @@ func (c testCase) invariants(h *harness, panes, all []output) error {
 		return err
 	}
 	if c.strategy.Panes == model.Retracting {
-		seen = standing(all)
+		seen = unretractedValues(all)
 	}
 	check := c.accountedFor
 	if _, merging := c.strategy.Windows.(model.MergingWindowFn); merging {

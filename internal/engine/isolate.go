@@ -45,7 +45,7 @@ func IsolateTransform(ctx context.Context, n *model.Node, tracer Tracer) (*Isola
 		return nil, err
 	}
 	cfg.Stage = from
-	x := &IsolatedTransform{sender: &Task{cfg: cfg, lateBefore: model.MinTimestamp}, receiver: receiver}
+	x := &IsolatedTransform{sender: &Task{cfg: cfg, lateThreshold: model.MinTimestamp}, receiver: receiver}
 	for port := range n.Inputs {
 		op := x.sender.op(&head)
 		op.isSender = true

@@ -70,18 +70,18 @@ func (f KeyedFiring) String() string {
 //go:noinline
 func NewKeyedExchange[K comparable, V any](s *KeyedSpec[K, V]) *Exchange {
 	return &Exchange{
-		sender:   func(op *Op, port int) any { return keyedSender[K, V](op, port, s.Hash) },
-		receiver: func(op *Op, outs [][]any) Receiver { return keyedReceiver(s, op, outs) },
+		sender:   func(op *Op, port int) any { return newKeyedSender[K, V](op, port, s.Hash) },
+		receiver: func(op *Op, outs [][]any) Receiver { return newKeyedReceiver(s, op, outs) },
 		batches:  [2]any{(*Records[KeyedElement[K, V]])(nil)},
 		layout:   s.Layout,
 		hash:     s.Hash,
 	}
 }
 
-// keyedSender sends an element once for each of its windows, since state is kept by window.
+// newKeyedSender sends an element once for each of its windows, since state is kept by window.
 //
 //go:noinline
-func keyedSender[K comparable, V any](op *Op, port int, hash func(*K) uint64) any {
+func newKeyedSender[K comparable, V any](op *Op, port int, hash func(*K) uint64) any {
 	out := newExchangeOutput[KeyedElement[K, V]](op, port)
 	return ExplodeWindows(op, op.Node.Inputs[port].Windowing, Emit[model.KV[K, V]](func(m *model.Meta, kv *model.KV[K, V]) {
 		h := hash(&kv.Key)
@@ -90,7 +90,7 @@ func keyedSender[K comparable, V any](op *Op, port int, hash func(*K) uint64) an
 	}))
 }
 
-func keyedReceiver[K comparable, V any](s *KeyedSpec[K, V], op *Op, outs [][]any) Receiver {
+func newKeyedReceiver[K comparable, V any](s *KeyedSpec[K, V], op *Op, outs [][]any) Receiver {
 	g, drop := newKeyedOp(op, s.Layout, new(backend.Index[K])), newDroppedEmitter[K, V](op, outs)
 	calls := s.Calls(op, outs, g.frame)
 	g.processBatch = func(batch any) { processKeyedRecords(g, batch, calls.Process, drop) }
@@ -105,7 +105,7 @@ func keyedReceiver[K comparable, V any](s *KeyedSpec[K, V], op *Op, outs [][]any
 func (g *keyedOp) setCallbacks(onTimer, onExpiry func(m *model.Meta, f *KeyedFiring) error) {
 	op := g.op
 	g.onTimer, g.onExpiry = onTimer, onExpiry
-	flush := op.flush
+	flush := op.onFlush
 	op.OnFlush(func() {
 		if flush != nil {
 			flush()
@@ -169,14 +169,14 @@ func newKeyedOp(op *Op, layout *binding.Layout, keys backend.Keys) *keyedOp {
 	g := &keyedOp{
 		op:             op,
 		layout:         layout,
-		strategy:       windowLifetimeOf(op, w),
+		lifetime:       windowLifetimeOf(op, w),
 		watermark:      model.MinTimestamp,
 		now:            model.MinTimestamp,
 		freeCellStates: make([][]binding.CellState, len(layout.Specs)),
 	}
-	g.windows.windowLists, g.windows.cells = newWindowLists(g, w, false), len(layout.Specs)
+	g.windows.windowLists, g.windows.cellsPerWindow = newWindowLists(g, w, false), len(layout.Specs)
 	g.keys = backend.OpenSpillable(op.store(), op.declareState("cells", g.newCodec), keys, g, g, keyedEntrySize)
-	g.due[0].maxHeap, g.due[1].maxHeap = maxHeapLen, maxHeapLen
+	g.wakeupQueues[0].heapLimit, g.wakeupQueues[1].heapLimit = maxHeapLen, maxHeapLen
 	g.keys.BeforeSave = g.prefetch
 	for _, spec := range layout.Specs {
 		if spec.TTL > 0 {

@@ -36,7 +36,7 @@ func newKeyedTestIn[V any](store *engcells.Store, t interface{ Fatal(...any) }, 
 	}
 	k := &keyedTest[V]{}
 	op := &Op{
-		task: &Task{cfg: Config{Store: store, Stage: &plan.Stage{Head: &model.Node{}}}, lateBefore: model.MinTimestamp},
+		task: &Task{cfg: Config{Store: store, Stage: &plan.Stage{Head: &model.Node{}}}, lateThreshold: model.MinTimestamp},
 		Node: &model.Node{Name: "DoKeyed", Inputs: []*model.Collection{{Windowing: &model.Windowing{Strategy: s}}}},
 	}
 	spec := KeyedSpec[string, V]{Layout: layout, Calls: func(_ *Op, _ [][]any, scope binding.Scope) KeyedCalls[string, V] {
@@ -175,17 +175,17 @@ func TestQueuesDoNotGrow(t *testing.T) {
 	if k.err() != nil {
 		t.Fatal(k.err())
 	}
-	for what, n := range map[string]int{"event": len(k.due[0].items), "processing": len(k.due[1].items), "holds": len(k.holds.items)} {
+	for what, n := range map[string]int{"event": len(k.wakeupQueues[0].items), "processing": len(k.wakeupQueues[1].items), "holds": len(k.holds.items)} {
 		if n > 100 {
 			t.Errorf("%s: %d entries for three keys", what, n)
 		}
 	}
-	if k.holds.live > 3 || k.holds.live < 1 {
-		t.Errorf("%d holds for up to three timers", k.holds.live)
+	if k.holds.liveCount > 3 || k.holds.liveCount < 1 {
+		t.Errorf("%d holds for up to three timers", k.holds.liveCount)
 	}
 	k.Advance(0, 2e9)
-	if k.holds.live != 0 || k.Hold() != model.MaxTimestamp || k.keys.Len() != 0 {
-		t.Errorf("in the end: %d holds, %v, %d keys", k.holds.live, k.Hold(), k.keys.Len())
+	if k.holds.liveCount != 0 || k.Hold() != model.MaxTimestamp || k.keys.Len() != 0 {
+		t.Errorf("in the end: %d holds, %v, %d keys", k.holds.liveCount, k.Hold(), k.keys.Len())
 	}
 }
 

@@ -12,12 +12,12 @@ type keyedAccess keyedOp
 
 // CellState implements [binding.Access]. It returns the contents of state cell i for reading, or nil if the cell is empty.
 func (a *keyedAccess) CellState(i int) binding.CellState {
-	return a.call.slots[i]
+	return a.call.cellStates[i]
 }
 
 // Change implements [binding.Access]. It returns the contents of state cell i for writing, allocating them if necessary.
 func (a *keyedAccess) Change(i int) binding.CellState {
-	slots := a.call.slots
+	slots := a.call.cellStates
 	if slots[i] == nil {
 		slots[i] = (*keyedOp)(a).newCellState(i)
 	}
@@ -26,7 +26,7 @@ func (a *keyedAccess) Change(i int) binding.CellState {
 
 // Drop implements [binding.Access]. It clears state cell i.
 func (a *keyedAccess) Drop(i int) {
-	if slots := a.call.slots; slots[i] != nil {
+	if slots := a.call.cellStates; slots[i] != nil {
 		(*keyedOp)(a).recycleCellState(i, slots[i])
 		slots[i] = nil
 		a.windows.journals.markCollectionForRewrite(a.call.w.number, i)
@@ -38,7 +38,7 @@ func (a *keyedAccess) Wake(c binding.Clock, t model.Timestamp) {
 	// A value added to an OrderedList may already be expired. If this key was advanced to the input watermark ahead of
 	// the other keys (catchup.go), schedule the removal just after that watermark. Otherwise the key would be visited
 	// again while the other keys catch up, and its timers would see the watermark move backward.
-	if t <= a.watermark && c == binding.EventTime && a.op.task.yieldState.yielded && a.watermark == a.op.FirstInputWatermark() {
+	if t <= a.watermark && c == binding.EventTime && a.op.task.interruptedAdvance.awaitingBarrier && a.watermark == a.op.FirstInputWatermark() {
 		t = min(a.watermark, never-1) + 1
 	}
 	(*keyedOp)(a).scheduleTTLExpiry(a.call.w, int(c), t)
@@ -55,8 +55,8 @@ func (a *keyedAccess) Time(c binding.Clock) model.Timestamp {
 // Expiry implements [binding.Access]. It returns when the current window's state expires.
 func (a *keyedAccess) Expiry() model.Timestamp {
 	w := a.call.w
-	e := a.strategy.Expiry(w.window)
-	return min(e, w.readTimersAndTTLs().horizon)
+	e := a.lifetime.Expiry(w.window)
+	return min(e, w.readTimersAndTTLs().effectiveEnd)
 }
 
 // SetTimer implements [binding.Access].
@@ -66,13 +66,13 @@ func (a *keyedAccess) SetTimer(i int, tag string, s binding.TimerSetting) error 
 		return err
 	}
 	c := &a.call
-	t := timer{cell: i, tag: tag, at: s.At, output: s.Output, fixedOutput: true}
+	t := timer{declarationIndex: i, tag: tag, at: s.At, outputTimestamp: s.Output, hasFixedOutputTimestamp: true}
 	switch {
 	case s.HasOutput:
 	case spec.Clock == binding.ProcessingTime:
-		t.output, t.fixedOutput = c.meta.Timestamp, false
+		t.outputTimestamp, t.hasFixedOutputTimestamp = c.meta.Timestamp, false
 	default:
-		t.output = max(min(s.At, c.w.window.MaxTimestamp()), c.meta.Timestamp)
+		t.outputTimestamp = max(min(s.At, c.w.window.MaxTimestamp()), c.meta.Timestamp)
 	}
 	g := (*keyedOp)(a)
 	h := &g.mutableTimersAndTTLs(c.w).timers[spec.Clock]
@@ -81,11 +81,11 @@ func (a *keyedAccess) SetTimer(i int, tag string, s binding.TimerSetting) error 
 	if j := h.find(i, tag); j >= 0 {
 		old := h.remove(j)
 		switch {
-		case old.hold == 0:
-		case holds && old.output == t.output: // keep the existing hold
-			t.hold, holds = old.hold, false
+		case old.holdSeq == 0:
+		case holds && old.outputTimestamp == t.outputTimestamp: // keep the existing hold
+			t.holdSeq, holds = old.holdSeq, false
 		default:
-			a.holds.live--
+			a.holds.liveCount--
 		}
 	}
 	if holds {
@@ -102,8 +102,8 @@ func (a *keyedAccess) validateTimer(spec binding.TimerSpec, s binding.TimerSetti
 	switch {
 	case c.windowExpiring:
 		return fmt.Errorf("the timer %q cannot be set in OnWindowExpiration: its window has expired", spec.Name)
-	case spec.Clock == binding.EventTime && s.At >= a.strategy.Expiry(w):
-		return fmt.Errorf("the timer %q cannot be set for %v: its window %v expires at %v, and its state is removed then; set timers for times before state.Expiry, and do the remaining work in OnWindowExpiration", spec.Name, s.At, w, a.strategy.Expiry(w))
+	case spec.Clock == binding.EventTime && s.At >= a.lifetime.Expiry(w):
+		return fmt.Errorf("the timer %q cannot be set for %v: its window %v expires at %v, and its state is removed then; set timers for times before state.Expiry, and do the remaining work in OnWindowExpiration", spec.Name, s.At, w, a.lifetime.Expiry(w))
 	case s.HasOutput && s.Output < c.meta.Timestamp:
 		return fmt.Errorf("the timer %q cannot emit at %v, before the timestamp of the call that sets it, %v: the watermark may already have passed that time", spec.Name, s.Output, c.meta.Timestamp)
 	case s.HasOutput && s.Output > max(w.MaxTimestamp(), c.meta.Timestamp):
@@ -116,8 +116,8 @@ func (a *keyedAccess) validateTimer(spec binding.TimerSpec, s binding.TimerSetti
 func (a *keyedAccess) ClearTimer(i int, tag string) {
 	h := &a.call.w.readTimersAndTTLs().timers[a.layout.Timers[i].Clock]
 	if j := h.find(i, tag); j >= 0 {
-		if h.remove(j).hold != 0 {
-			a.holds.live--
+		if h.remove(j).holdSeq != 0 {
+			a.holds.liveCount--
 		}
 	}
 }

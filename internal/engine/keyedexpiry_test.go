@@ -39,7 +39,7 @@ func TestManyValuesExpireInFewScans(t *testing.T) {
 			var gone model.Timestamp
 			for k.keys.Len() > 0 {
 				looks++
-				gone = k.due[clock].earliestTime()
+				gone = k.wakeupQueues[clock].earliestTime()
 				advance(gone)
 			}
 			if most := model.Timestamp(2*values + values/8); k.err() != nil || looks > 12 || gone > most {
@@ -308,7 +308,7 @@ func TestExpiredValueStaysExpiredAcrossABarrier(t *testing.T) {
 		}
 		err := errors.Join(task.AdvanceProcessingTime(1), send("early"))
 		if task.AllowPauses(true); passes {
-			task.YieldToBarrier()
+			task.RequestInterruptForBarrier()
 		}
 		err = errors.Join(err, task.Receive(Message{Watermark: 100}), task.Resume(), send("late"), task.AdvanceProcessingTime(10), send("other"),
 			task.Receive(Message{Watermark: model.MinTimestamp, Barrier: 1}))

@@ -62,7 +62,7 @@ func (e keyedCodec) JournalDecoderFor(history []*schema.Schema) (_ backend.Journ
 		}
 	}
 	d := windowDecoder{
-		window: func(src []byte) (n backend.Entry, rest []byte, err error) {
+		decodeWindow: func(src []byte) (n backend.Entry, rest []byte, err error) {
 			r := fieldReader{src: src}
 			if e.window.read(&r); r.err == nil {
 				n, r.err = g.restoreWindow(places, e.window)
@@ -70,7 +70,7 @@ func (e keyedCodec) JournalDecoderFor(history []*schema.Schema) (_ backend.Journ
 			e.window.releaseBuffers()
 			return n, r.rest(), r.err
 		},
-		piece: func(src []byte, n backend.Entry, column int) ([]byte, error) {
+		decodeChunk: func(src []byte, n backend.Entry, column int) ([]byte, error) {
 			to, slots := places.cells[column], g.windows.cellStatesOf(n)
 			if !to.spec.SupportsChunks() {
 				return src, errCorruptJournal
@@ -85,7 +85,7 @@ func (e keyedCodec) JournalDecoderFor(history []*schema.Schema) (_ backend.Journ
 		if c.spec == nil {
 			c.index = -1
 		}
-		d.columns = append(d.columns, c.index)
+		d.collectionMapping = append(d.collectionMapping, c.index)
 	}
 	return e.decoder(d), nil
 }

@@ -18,27 +18,27 @@ import (
 type keyedOp struct {
 	op           *Op
 	layout       *binding.Layout
-	strategy     windowLifetime
+	lifetime     windowLifetime
 	hasTTL       [2]bool // per clock: whether any state cell has a TTL
 	onTimer      func(*model.Meta, *KeyedFiring) error
 	onExpiry     func(*model.Meta, *KeyedFiring) error
 	frame        *binding.Frame
 	processBatch func(batch any) // calls processKeyedRecords
 
-	watermark, now    model.Timestamp
-	inputEnded        bool          // the watermark has passed the expiry of the global window
-	justRestored      bool          // no batch has arrived since the restore
-	expiryCursor      backend.Entry // index of the key at which expireUnboundedWindows resumes
-	keys              *backend.Table
-	windows           keyedWindows
-	unstoredWindow    backend.Entry // window not yet added to its key's list, or 0
-	openWindowCount   int           // number of open windows
-	timersPastHorizon int           // number of timers fired past the horizon, the effective end of an unbounded window
-	due               [2]keyQueue   // by clock
-	holds             timerHoldQueue
+	watermark, now          model.Timestamp
+	inputEnded              bool          // the watermark has passed the expiry of the global window
+	justRestored            bool          // no batch has arrived since the restore
+	expiryCursor            backend.Entry // index of the key at which expireUnboundedWindows resumes
+	keys                    *backend.Table
+	windows                 keyedWindows
+	unstoredWindow          backend.Entry // window not yet added to its key's list, or 0
+	openWindowCount         int           // number of open windows
+	firingsPastEffectiveEnd int           // number of timers fired past the horizon, the effective end of an unbounded window
+	wakeupQueues            [2]keyQueue   // by clock
+	holds                   timerHoldQueue
 
 	call              keyedCall
-	firing            KeyedFiring
+	currentFiring     KeyedFiring
 	freeCellStates    [][]binding.CellState // free list of cell states, per state cell
 	freeTimersAndTTLs []*timersAndTTLs      // free list
 
@@ -59,7 +59,7 @@ type keyedWindow struct {
 	eventWakeup   model.Timestamp
 	eventQueueSeq uint32
 	number        backend.Entry
-	extra         *timersAndTTLs // allocated on demand
+	timerState    *timersAndTTLs // allocated on demand
 }
 
 // nextWakeup returns w's next wakeup on the given clock, or never.
@@ -86,7 +86,7 @@ func (g *keyedOp) setWakeup(w *keyedWindow, clock int, at model.Timestamp, numbe
 	switch {
 	case clock == backend.EventTime:
 		w.eventWakeup, w.eventQueueSeq = at, number
-	case at < never || w.extra != nil:
+	case at < never || w.timerState != nil:
 		r := g.mutableTimersAndTTLs(w)
 		r.processingWakeup, r.processingQueueSeq = at, number
 	}
@@ -95,12 +95,12 @@ func (g *keyedOp) setWakeup(w *keyedWindow, clock int, at model.Timestamp, numbe
 // A timersAndTTLs holds a window's timers and TTL deadlines. It is allocated separately because many windows have neither.
 type timersAndTTLs struct {
 	timers [2]timerHeap // by clock
-	// expires is the next TTL expiry in any state cell, per clock.
-	expires [2]model.Timestamp
-	// horizon is the effective end of an unbounded window, which is determined when the input ends. Until then it holds
-	// the sentinel value `never`. firingsPastHorizon counts the timer firings at or after that end.
-	horizon            model.Timestamp
-	firingsPastHorizon int32
+	// nextTTLExpiry is the next TTL expiry in any state cell, per clock.
+	nextTTLExpiry [2]model.Timestamp
+	// effectiveEnd is the effective end of an unbounded window, which is determined when the input ends. Until then it holds
+	// the sentinel value `never`. firingsPastEffectiveEnd counts the timer firings at or after that end.
+	effectiveEnd            model.Timestamp
+	firingsPastEffectiveEnd int32
 	// processingQueueSeq and processingWakeup are the processing-time equivalents of eventQueueSeq and eventWakeup.
 	processingQueueSeq uint32
 	processingWakeup   model.Timestamp
@@ -108,29 +108,29 @@ type timersAndTTLs struct {
 
 // isEmpty reports whether r is equivalent to emptyTimersAndTTLs.
 func (r *timersAndTTLs) isEmpty() bool {
-	return len(r.timers[0].items)+len(r.timers[1].items) == 0 && min(r.expires[0], r.expires[1], r.horizon, r.processingWakeup) == never
+	return len(r.timers[0].items)+len(r.timers[1].items) == 0 && min(r.nextTTLExpiry[0], r.nextTTLExpiry[1], r.effectiveEnd, r.processingWakeup) == never
 }
 
 // emptyTimersAndTTLs stands in for windows that have no timersAndTTLs. It must not be modified.
 var emptyTimersAndTTLs = newTimersAndTTLs()
 
 func newTimersAndTTLs() *timersAndTTLs {
-	return &timersAndTTLs{expires: [2]model.Timestamp{never, never}, horizon: never, processingWakeup: never}
+	return &timersAndTTLs{nextTTLExpiry: [2]model.Timestamp{never, never}, effectiveEnd: never, processingWakeup: never}
 }
 
 // readTimersAndTTLs returns w's timersAndTTLs for read-only use.
 func (w *keyedWindow) readTimersAndTTLs() *timersAndTTLs {
-	if w.extra == nil {
+	if w.timerState == nil {
 		return emptyTimersAndTTLs
 	}
-	return w.extra
+	return w.timerState
 }
 
 // A keyedCall holds the key, window and time of the current user callback.
 type keyedCall struct {
 	k              backend.Entry
 	w              *keyedWindow
-	slots          []binding.CellState // w's cell states, cached to avoid a lookup on each state access
+	cellStates     []binding.CellState // w's cell states, cached to avoid a lookup on each state access
 	meta           model.Meta
 	at             model.Timestamp // event time
 	windowExpiring bool            // the window is expiring
@@ -138,7 +138,7 @@ type keyedCall struct {
 
 // setCurrentWindow makes w the window of the current callback.
 func (g *keyedOp) setCurrentWindow(w *keyedWindow) {
-	g.call.w, g.call.slots = w, g.windows.cellStatesOf(w.number)
+	g.call.w, g.call.cellStates = w, g.windows.cellStatesOf(w.number)
 	if g.windows.journals.isTracking() {
 		g.trackCallbackStateChanges(w)
 	}
@@ -146,7 +146,7 @@ func (g *keyedOp) setCurrentWindow(w *keyedWindow) {
 
 // isEmpty reports whether the callback's window has neither state nor timers.
 func (c *keyedCall) isEmpty() bool {
-	for _, s := range c.slots {
+	for _, s := range c.cellStates {
 		if s != nil {
 			return false
 		}
@@ -192,10 +192,10 @@ func (g *keyedOp) beginElement(m *model.Meta) *keyedWindow {
 // findOrCreateWindow returns the state of window w for the current key, creating it if necessary. It returns nil if w
 // has expired.
 func (g *keyedOp) findOrCreateWindow(w model.Window) *keyedWindow {
-	if g.windows.merging != nil {
+	if g.windows.mergingFn != nil {
 		return g.findOrMergeWindow(w)
 	}
-	if w.End <= g.watermark && g.strategy.Expiry(w) <= g.watermark {
+	if w.End <= g.watermark && g.lifetime.Expiry(w) <= g.watermark {
 		return nil
 	}
 	if n := g.windows.singleWindow(g.call.k); n != 0 && g.windows.at(n).window == w {
@@ -217,7 +217,7 @@ const (
 
 // fireDueTimers fires the due timers of w, the current window, in order.
 func (g *keyedOp) fireDueTimers(w *keyedWindow) {
-	r := w.extra
+	r := w.timerState
 	if r == nil || r.timers[binding.EventTime].earliestTime() > g.watermark && r.timers[binding.ProcessingTime].earliestTime() > g.now {
 		return
 	}
@@ -237,7 +237,7 @@ func (g *keyedOp) fireDueTimers(w *keyedWindow) {
 		}
 		g.fireTimer(w, clock, t)
 		if n == limit {
-			g.op.Fail(&g.call.meta, g.firing, fmt.Errorf("OnTimer was called %d times for one key without time advancing; it must not keep setting timers for a time that has already passed", limit))
+			g.op.Fail(&g.call.meta, g.currentFiring, fmt.Errorf("OnTimer was called %d times for one key without time advancing; it must not keep setting timers for a time that has already passed", limit))
 		}
 	}
 }
@@ -245,42 +245,42 @@ func (g *keyedOp) fireDueTimers(w *keyedWindow) {
 func (g *keyedOp) fireTimer(w *keyedWindow, clock binding.Clock, t timer) {
 	c := &g.call
 	c.windowExpiring = false
-	c.meta = model.Meta{Timestamp: t.output, Window: w.window, Pane: model.NoPane}
+	c.meta = model.Meta{Timestamp: t.outputTimestamp, Window: w.window, Pane: model.NoPane}
 	c.at = t.at
 	if clock == binding.ProcessingTime {
-		if !t.fixedOutput {
-			c.meta.Timestamp = max(t.output, min(g.watermark, w.window.MaxTimestamp()))
+		if !t.hasFixedOutputTimestamp {
+			c.meta.Timestamp = max(t.outputTimestamp, min(g.watermark, w.window.MaxTimestamp()))
 		}
 		c.at = c.meta.Timestamp
 	}
-	if t.hold != 0 {
-		g.holds.live--
+	if t.holdSeq != 0 {
+		g.holds.liveCount--
 	}
-	g.firing = KeyedFiring{keys: g.keys.Keys, k: c.k, Timer: g.layout.Timers[t.cell].Name, Tag: t.tag, At: t.at}
+	g.currentFiring = KeyedFiring{keys: g.keys.Keys, k: c.k, Timer: g.layout.Timers[t.declarationIndex].Name, Tag: t.tag, At: t.at}
 	g.invokeFiringCallback(g.onTimer)
-	if r := w.extra; clock == binding.EventTime && t.at >= r.horizon {
-		g.timersPastHorizon++
-		r.firingsPastHorizon++
-		if r.firingsPastHorizon > maxKeyTimerFirings && g.timersPastHorizon > maxTimerFirings {
-			g.op.Fail(&c.meta, g.firing, fmt.Errorf("timers for this key have fired %d times since the input ended and keep setting new timers; a repeating timer must stop at state.Expiry, which for this key is %v", r.firingsPastHorizon, r.horizon))
+	if r := w.timerState; clock == binding.EventTime && t.at >= r.effectiveEnd {
+		g.firingsPastEffectiveEnd++
+		r.firingsPastEffectiveEnd++
+		if r.firingsPastEffectiveEnd > maxKeyTimerFirings && g.firingsPastEffectiveEnd > maxTimerFirings {
+			g.op.Fail(&c.meta, g.currentFiring, fmt.Errorf("timers for this key have fired %d times since the input ended and keep setting new timers; a repeating timer must stop at state.Expiry, which for this key is %v", r.firingsPastEffectiveEnd, r.effectiveEnd))
 		}
 	}
 }
 
-// invokeFiringCallback invokes a timer or expiration callback with g.firing.
+// invokeFiringCallback invokes a timer or expiration callback with g.currentFiring.
 func (g *keyedOp) invokeFiringCallback(f func(*model.Meta, *KeyedFiring) error) {
 	c := &g.call
 	if trace := g.op.task.trace; trace != nil {
-		trace.traceTimer(c.meta.Window, &g.firing)
+		trace.traceTimer(c.meta.Window, &g.currentFiring)
 	}
-	g.op.Enter(&c.meta, &g.firing)
+	g.op.Enter(&c.meta, &g.currentFiring)
 	g.frame.Begin()
-	err := f(&c.meta, &g.firing)
+	err := f(&c.meta, &g.currentFiring)
 	if misuse := g.frame.End(); err == nil {
 		err = misuse
 	}
 	if err != nil {
-		g.op.Fail(&c.meta, g.firing, err)
+		g.op.Fail(&c.meta, g.currentFiring, err)
 	}
 }
 
@@ -292,7 +292,7 @@ func (g *keyedOp) storeOrRemoveWindow(w *keyedWindow) {
 		if !g.isInKeyWindowList(w) {
 			g.storeWindow(w)
 		}
-		if g.scheduleWakeups(w); w.extra != nil && w.extra.isEmpty() { // otherwise a key that once had a timer would keep the memory forever
+		if g.scheduleWakeups(w); w.timerState != nil && w.timerState.isEmpty() { // otherwise a key that once had a timer would keep the memory forever
 			g.releaseTimersAndTTLs(w)
 		}
 	case g.isInKeyWindowList(w):

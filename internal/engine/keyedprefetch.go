@@ -9,7 +9,7 @@ import (
 
 // shouldPrefetch reports whether the state is large enough for prefetching to help.
 func (g *keyedOp) shouldPrefetch() bool {
-	return g.keys.Len() > cpuCachedKeys || g.keys.HasCompressedKeys()
+	return g.keys.Len() > keysFittingCPUCache || g.keys.HasCompressedKeys()
 }
 
 // prefetch loads the windows, timers and state cells of the given keys into the CPU caches.
@@ -26,8 +26,8 @@ func (g *keyedOp) prefetch(keys []backend.Entry) {
 		seen += int(w.window.Start) + int(w.number)
 	}
 	for _, w := range windows {
-		if r := w.extra; r != nil && len(r.timers[0].items) > 0 {
-			seen += r.timers[0].items[0].cell
+		if r := w.timerState; r != nil && len(r.timers[0].items) > 0 {
+			seen += r.timers[0].items[0].declarationIndex
 		}
 	}
 	for _, w := range windows {
@@ -44,7 +44,7 @@ func (g *keyedOp) prefetch(keys []backend.Entry) {
 // of the heap and among the most recently decompressed queue entries, where most such keys are.
 func (g *keyedOp) prefetchDueKeys(q *keyQueue, now model.Timestamp) {
 	g.prefetchBuf = g.prefetchBuf[:0]
-	for _, next := range [][]queuedKey{q.unpacked, q.items} {
+	for _, next := range [][]queuedKey{q.decodedEntries, q.items} {
 		for i := range next[:min(prefetchKeys-len(g.prefetchBuf), len(next))] {
 			if next[i].at <= now {
 				g.prefetchBuf = append(g.prefetchBuf, next[i].payload)

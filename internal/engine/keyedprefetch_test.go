@@ -11,7 +11,7 @@ import (
 // The test uses enough keys to make the operator prefetch. Each key gets two elements and a timer. The timers fire in
 // time order and see the state of their own key.
 func TestManyKeysFireTheirTimersInOrder(t *testing.T) {
-	const keys = 2 * cpuCachedKeys
+	const keys = 2 * keysFittingCPUCache
 	count, timer := state.NewValue[int]("count"), state.NewEventTimer("timer")
 	var fired model.Timestamp
 	k := newKeyedTest(t, global(), []state.Cell{count, timer}, func(_ *keyedTest[model.Timestamp], s state.Scope) KeyedCalls[string, model.Timestamp] {

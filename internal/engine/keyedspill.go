@@ -26,7 +26,7 @@ func (g *keyedOp) Free(k backend.Entry) {
 func (g *keyedOp) Clear(bool) {
 	g.windows.clearLists()
 	g.windows.clearChunks()
-	g.due, g.holds, g.call = [2]keyQueue{}, timerHoldQueue{}, keyedCall{}
+	g.wakeupQueues, g.holds, g.call = [2]keyQueue{}, timerHoldQueue{}, keyedCall{}
 }
 
 // DueAt implements [backend.SpillListener]. It returns when a key next has work due, and so must be reloaded.
@@ -38,8 +38,8 @@ func (g *keyedOp) DueAt(k backend.Entry) backend.DueTimes {
 		for c := range timers {
 			t[c] = min(t[c], w.nextWakeup(c))
 			for i := range timers[c].items {
-				if s := &timers[c].items[i]; s.hold != 0 {
-					t[backend.Held] = min(t[backend.Held], s.output)
+				if s := &timers[c].items[i]; s.holdSeq != 0 {
+					t[backend.WatermarkHold] = min(t[backend.WatermarkHold], s.outputTimestamp)
 				}
 			}
 		}
@@ -52,14 +52,14 @@ func (g *keyedOp) PageOut(k backend.Entry) {
 	open := g.windows.openWindows(k)
 	g.openWindowCount -= len(open)
 	for _, n := range open {
-		g.holds.live -= g.windows.at(n).holdCount()
+		g.holds.liveCount -= g.windows.at(n).holdCount()
 	}
 }
 
 // PagedOut implements [backend.SpillListener]. It removes evicted keys from the queues.
 func (g *keyedOp) PagedOut() {
-	for c := range g.due {
-		g.due[c].retainResidentKeys(g.keys)
+	for c := range g.wakeupQueues {
+		g.wakeupQueues[c].retainResidentKeys(g.keys)
 	}
 	g.holds.retain(func(h *queueEntry[holdingTimer]) bool { return g.keys.Has(h.payload.k) })
 }

@@ -10,13 +10,13 @@ import (
 
 // Advance implements [Receiver]. It processes every window that is due at or before watermark.
 func (g *keyedOp) Advance(_ int, watermark model.Timestamp) {
-	g.inputEnded = watermark >= g.strategy.Expiry(model.GlobalWindow)
+	g.inputEnded = watermark >= g.lifetime.Expiry(model.GlobalWindow)
 	for n := 0; !g.op.Failed(); n++ {
-		loadDueKeys(&g.due[binding.EventTime], g.keys, backend.EventTime, watermark)
+		loadDueKeys(&g.wakeupQueues[binding.EventTime], g.keys, backend.EventTime, watermark)
 		if n%(prefetchKeys/2) == 0 && g.shouldPrefetch() {
-			g.prefetchDueKeys(&g.due[binding.EventTime], watermark)
+			g.prefetchDueKeys(&g.wakeupQueues[binding.EventTime], watermark)
 		}
-		due, ok := g.due[binding.EventTime].popDue(watermark)
+		due, ok := g.wakeupQueues[binding.EventTime].popDue(watermark)
 		if !ok {
 			break
 		}
@@ -38,8 +38,8 @@ func (g *keyedOp) Advance(_ int, watermark model.Timestamp) {
 // AdvanceProcessingTime implements [Receiver]. It processes every window that is due at or before now.
 func (g *keyedOp) AdvanceProcessingTime(now model.Timestamp) {
 	for !g.op.Failed() {
-		loadDueKeys(&g.due[binding.ProcessingTime], g.keys, backend.ProcessingTime, now)
-		due, ok := g.due[binding.ProcessingTime].popDue(now)
+		loadDueKeys(&g.wakeupQueues[binding.ProcessingTime], g.keys, backend.ProcessingTime, now)
+		due, ok := g.wakeupQueues[binding.ProcessingTime].popDue(now)
 		if !ok {
 			break
 		}
@@ -54,12 +54,12 @@ func (g *keyedOp) AdvanceProcessingTime(now model.Timestamp) {
 
 // NextProcessingTime implements [Receiver]. It is when the next timer or expiry is due.
 func (g *keyedOp) NextProcessingTime() model.Timestamp {
-	return min(g.due[binding.ProcessingTime].earliestTime(), g.keys.NextDue(backend.ProcessingTime))
+	return min(g.wakeupQueues[binding.ProcessingTime].earliestTime(), g.keys.NextDue(backend.ProcessingTime))
 }
 
 // NextWatermark implements [Receiver]. It is when the next timer or expiry is due.
 func (g *keyedOp) NextWatermark() model.Timestamp {
-	return min(g.due[binding.EventTime].earliestTime(), g.keys.NextDue(backend.EventTime))
+	return min(g.wakeupQueues[binding.EventTime].earliestTime(), g.keys.NextDue(backend.EventTime))
 }
 
 // processDueWindow runs the timers and expirations that are due in a queue entry's window. It skips stale entries.
@@ -75,7 +75,7 @@ func (g *keyedOp) processDueWindow(due *queueEntry[backend.Entry], clock binding
 	g.setEffectiveWindowEnd(w)
 	g.fireDueTimers(w)
 	g.purgeExpiredValues(w, false)
-	if !g.op.Failed() && g.strategy.Expiry(w.window) <= g.watermark && !isUnboundedWindow(w.window) {
+	if !g.op.Failed() && g.lifetime.Expiry(w.window) <= g.watermark && !isUnboundedWindow(w.window) {
 		g.expireWindow(w)
 		return
 	}
@@ -85,8 +85,8 @@ func (g *keyedOp) processDueWindow(due *queueEntry[backend.Entry], clock binding
 // setEffectiveWindowEnd gives an unbounded window a finite end once the input has ended. The end is just after the
 // window's latest element or event-time timer, and is stored in the horizon field.
 func (g *keyedOp) setEffectiveWindowEnd(w *keyedWindow) {
-	if r := w.readTimersAndTTLs(); g.inputEnded && r.horizon == never && isUnboundedWindow(w.window) {
-		g.mutableTimersAndTTLs(w).horizon = max(w.latestTimestamp, r.timers[binding.EventTime].latestTime()) + 1
+	if r := w.readTimersAndTTLs(); g.inputEnded && r.effectiveEnd == never && isUnboundedWindow(w.window) {
+		g.mutableTimersAndTTLs(w).effectiveEnd = max(w.latestTimestamp, r.timers[binding.EventTime].latestTime()) + 1
 	}
 }
 
@@ -95,7 +95,7 @@ func (g *keyedOp) setEffectiveWindowEnd(w *keyedWindow) {
 func (g *keyedOp) purgeExpiredValues(w *keyedWindow, last bool) {
 	times := [2]model.Timestamp{g.watermark, g.now}
 	for clock, now := range times {
-		if !g.hasTTL[clock] || !last && w.readTimersAndTTLs().expires[clock] > now {
+		if !g.hasTTL[clock] || !last && w.readTimersAndTTLs().nextTTLExpiry[clock] > now {
 			continue
 		}
 		expires, slots := never, g.cellStates(w)
@@ -113,8 +113,8 @@ func (g *keyedOp) purgeExpiredValues(w *keyedWindow, last bool) {
 			// Purging is linear in the size of the cell, so limit its frequency.
 			expires = min(expires, max(next, now.Add(spec.TTL/8)))
 		}
-		if w.extra != nil {
-			w.extra.expires[clock] = never
+		if w.timerState != nil {
+			w.timerState.nextTTLExpiry[clock] = never
 		}
 		g.scheduleTTLExpiry(w, clock, expires)
 	}
@@ -128,7 +128,7 @@ func (g *keyedOp) expireWindow(w *keyedWindow) {
 		c.windowExpiring = true
 		c.at = w.window.MaxTimestamp()
 		c.meta = model.Meta{Timestamp: c.at, Window: w.window, Pane: model.NoPane}
-		g.firing = KeyedFiring{keys: g.keys.Keys, k: c.k, At: g.strategy.Expiry(w.window), expiry: true}
+		g.currentFiring = KeyedFiring{keys: g.keys.Keys, k: c.k, At: g.lifetime.Expiry(w.window), expiry: true}
 		g.invokeFiringCallback(g.onExpiry)
 		if g.op.Failed() {
 			return
@@ -174,12 +174,12 @@ func (g *keyedOp) watermarkAdvanceProgress() (PartialWatermarkAdvance, bool) {
 	return g.op.uniformWatermarkProgress(g.watermark), true
 }
 
-func (g *keyedOp) yield(PartialWatermarkAdvance) {
+func (g *keyedOp) suspendForBarrier(PartialWatermarkAdvance) {
 	g.justRestored, g.now = false, max(g.now, g.op.task.now)
 }
 
 func (g *keyedOp) receiveAheadOfBarrier(port int, batch any) bool {
-	g.now, g.inputEnded = max(g.now, g.op.task.now), g.op.FirstInputWatermark() >= g.strategy.Expiry(model.GlobalWindow)
+	g.now, g.inputEnded = max(g.now, g.op.task.now), g.op.FirstInputWatermark() >= g.lifetime.Expiry(model.GlobalWindow)
 	return perKeyWatermarkAdvancer{g, g.op, g.keys, &g.windows.windowLists, &g.watermark}.receive(port, batch)
 }
 
@@ -187,7 +187,7 @@ func (g *keyedOp) receiveAheadOfBarrier(port int, batch any) bool {
 // switch to a higher one (to). The switch must not cross the end of the global window, because timers would then see
 // the end of the input too early.
 func (g *keyedOp) canRaiseTargetWatermark(from, to model.Timestamp) bool {
-	end := g.strategy.Expiry(model.GlobalWindow)
+	end := g.lifetime.Expiry(model.GlobalWindow)
 	return from >= end || to < end
 }
 

@@ -3,25 +3,25 @@ package engine
 import "github.com/millrace/millrace/model"
 
 type timer struct {
-	cell        int // index of the timer's declaration in Layout.Timers
-	tag         string
-	at          model.Timestamp
-	output      model.Timestamp // output timestamp; a lower bound unless fixedOutput is set
-	fixedOutput bool
-	hold        uint32 // sequence number of the timer's watermark hold; 0 if none
+	declarationIndex        int // index of the timer's declaration in Layout.Timers
+	tag                     string
+	at                      model.Timestamp
+	outputTimestamp         model.Timestamp // output timestamp; a lower bound unless hasFixedOutputTimestamp is set
+	hasFixedOutputTimestamp bool
+	holdSeq                 uint32 // sequence number of the timer's watermark hold; 0 if none
 }
 
 type timerID struct {
-	cell int
-	tag  string
+	declarationIndex int
+	tag              string
 }
 
 func (t *timer) before(o *timer) bool {
 	switch {
 	case t.at != o.at:
 		return t.at < o.at
-	case t.cell != o.cell:
-		return t.cell < o.cell
+	case t.declarationIndex != o.declarationIndex:
+		return t.declarationIndex < o.declarationIndex
 	}
 	return t.tag < o.tag
 }
@@ -44,7 +44,7 @@ func (h *timerHeap) find(cell int, tag string) int {
 		return -1
 	}
 	for i := range h.items {
-		if t := &h.items[i]; t.cell == cell && t.tag == tag {
+		if t := &h.items[i]; t.declarationIndex == cell && t.tag == tag {
 			return i
 		}
 	}
@@ -72,11 +72,11 @@ func (h *timerHeap) set(t timer) {
 	last := len(h.items) - 1
 	switch {
 	case h.index != nil:
-		h.index[timerID{t.cell, t.tag}] = last
+		h.index[timerID{t.declarationIndex, t.tag}] = last
 	case len(h.items) > maxTimersWithoutIndex:
 		h.index = make(map[timerID]int, 2*len(h.items))
 		for i := range h.items {
-			h.index[timerID{h.items[i].cell, h.items[i].tag}] = i
+			h.index[timerID{h.items[i].declarationIndex, h.items[i].tag}] = i
 		}
 	}
 	h.up(last)
@@ -92,7 +92,7 @@ func (h *timerHeap) remove(i int) timer {
 	h.items[last] = timer{}
 	h.items = h.items[:last]
 	if h.index != nil {
-		delete(h.index, timerID{t.cell, t.tag})
+		delete(h.index, timerID{t.declarationIndex, t.tag})
 		if last == 0 {
 			h.index = nil
 		}
@@ -108,8 +108,8 @@ func (h *timerHeap) swap(i, j int) {
 	a, b := &h.items[i], &h.items[j]
 	*a, *b = *b, *a
 	if h.index != nil {
-		h.index[timerID{a.cell, a.tag}] = i
-		h.index[timerID{b.cell, b.tag}] = j
+		h.index[timerID{a.declarationIndex, a.tag}] = i
+		h.index[timerID{b.declarationIndex, b.tag}] = j
 	}
 }
 

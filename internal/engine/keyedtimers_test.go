@@ -24,8 +24,8 @@ type order struct {
 	output model.Timestamp // the output timestamp, relative to the call's timestamp; negative means none
 }
 
-// clockwork applies the same timer operations to an operator and to a sorted list, which is the reference model.
-type clockwork struct {
+// timerModelTest applies the same timer operations to an operator and to a sorted list, which is the reference model.
+type timerModelTest struct {
 	*rapid.T
 	k        *keyedTest[[]order]
 	operator func(*backend.Store) *keyedTest[[]order]
@@ -63,8 +63,8 @@ const (
 
 var timerNames = [...]string{"event 1", "event 2", "family", "soon"}
 
-func newClockwork(t *rapid.T) *clockwork {
-	c := &clockwork{T: t, watermark: model.MinTimestamp, now: model.MinTimestamp, sent: model.MinTimestamp}
+func newTimerModelTest(t *rapid.T) *timerModelTest {
+	c := &timerModelTest{T: t, watermark: model.MinTimestamp, now: model.MinTimestamp, sent: model.MinTimestamp}
 	c.strategy = model.WindowingStrategy{Windows: windowing.Fixed{Size: ticks(40)}, Lateness: ticks(model.Timestamp(rapid.IntRange(0, 15).Draw(t, "lateness")))}
 	a, b := state.NewEventTimer(timerNames[event1]), state.NewEventTimer(timerNames[event2])
 	f, p := state.NewEventTimerFamily(timerNames[family]), state.NewProcessingTimer(timerNames[soon])
@@ -84,7 +84,7 @@ func newClockwork(t *rapid.T) *clockwork {
 		soon: func(s state.Scope, _ string, at, output model.Timestamp, clear bool) { turn(s, p, at, output, clear) },
 	}
 	for range 3 {
-		c.byTag = append(c.byTag, drawOrders(t, 2))
+		c.byTag = append(c.byTag, drawTimerOperations(t, 2))
 	}
 	calls := func(k *keyedTest[[]order], s state.Scope) KeyedCalls[string, []order] {
 		obey := func(m *model.Meta, now, clock model.Timestamp, orders []order) {
@@ -137,7 +137,7 @@ func turn(s state.Scope, t interface {
 }
 
 // times converts the relative times in o to an absolute firing time and output timestamp, for a call at time now.
-func (c *clockwork) times(o order, now, clock model.Timestamp, m *model.Meta) (at, output model.Timestamp) {
+func (c *timerModelTest) times(o order, now, clock model.Timestamp, m *model.Meta) (at, output model.Timestamp) {
 	at = now + o.at
 	if o.cell == soon {
 		at = clock + o.at
@@ -150,14 +150,14 @@ func (c *clockwork) times(o order, now, clock model.Timestamp, m *model.Meta) (a
 }
 
 // reaction returns the operations to perform when a timer fires. Most timers have none, so that the test terminates.
-func (c *clockwork) reaction(timer, tag string) []order {
+func (c *timerModelTest) reaction(timer, tag string) []order {
 	if timer == timerNames[family] {
 		return c.byTag[len(tag)%3]
 	}
 	return nil
 }
 
-func drawOrders(t *rapid.T, most int) (out []order) {
+func drawTimerOperations(t *rapid.T, most int) (out []order) {
 	for range rapid.IntRange(0, most).Draw(t, "orders") {
 		o := order{
 			clear:  rapid.IntRange(0, 4).Draw(t, "clear") == 0,
@@ -176,7 +176,7 @@ func drawOrders(t *rapid.T, most int) (out []order) {
 
 // The rest of this file is the reference model.
 
-func (c *clockwork) find(key string, w model.Window) *expectedWindow {
+func (c *timerModelTest) find(key string, w model.Window) *expectedWindow {
 	for _, e := range c.windows {
 		if e.key == key && e.window == w {
 			return e
@@ -188,7 +188,7 @@ func (c *clockwork) find(key string, w model.Window) *expectedWindow {
 }
 
 // obey applies the timer operations of one call to window e.
-func (c *clockwork) obey(e *expectedWindow, m *model.Meta, now, clock model.Timestamp, orders []order) {
+func (c *timerModelTest) obey(e *expectedWindow, m *model.Meta, now, clock model.Timestamp, orders []order) {
 	for _, o := range orders {
 		at, output := c.times(o, now, clock, m)
 		if !o.clear && o.cell != soon && at >= c.strategy.Expiry(e.window) {
@@ -222,7 +222,7 @@ func btoi(b bool) int {
 }
 
 // fire fires the due timers of window e.
-func (c *clockwork) fire(e *expectedWindow) {
+func (c *timerModelTest) fire(e *expectedWindow) {
 	for {
 		i := slices.IndexFunc(e.pending, func(t expectedTimer) bool {
 			return !t.processing && t.at <= c.watermark || t.processing && t.at <= c.now
@@ -242,7 +242,7 @@ func (c *clockwork) fire(e *expectedWindow) {
 }
 
 // advance advances the watermark to t, stopping at each time at which a timer is due.
-func (c *clockwork) advance(t model.Timestamp) {
+func (c *timerModelTest) advance(t model.Timestamp) {
 	for {
 		var next *expectedWindow
 		var at model.Timestamp
@@ -272,7 +272,7 @@ func (c *clockwork) advance(t model.Timestamp) {
 	}
 }
 
-func (c *clockwork) advanceProcessingTime(t model.Timestamp) {
+func (c *timerModelTest) advanceProcessingTime(t model.Timestamp) {
 	for {
 		var next *expectedWindow
 		var at model.Timestamp
@@ -293,7 +293,7 @@ func (c *clockwork) advanceProcessingTime(t model.Timestamp) {
 }
 
 // hold returns the watermark hold of the timers, and the number of timers that hold the watermark.
-func (c *clockwork) hold() (hold model.Timestamp, timers int) {
+func (c *timerModelTest) hold() (hold model.Timestamp, timers int) {
 	hold = model.MaxTimestamp
 	for _, e := range c.windows {
 		for _, t := range e.pending {
@@ -306,7 +306,7 @@ func (c *clockwork) hold() (hold model.Timestamp, timers int) {
 	return hold, timers
 }
 
-// byKey sorts log entries by key, preserving the order within each key.
+// savedPerKey sorts log entries by key, preserving the order within each key.
 func byKey(log []string) []string {
 	slices.SortStableFunc(log, func(a, b string) int { return cmp.Compare(a[:1], b[:1]) })
 	return log
@@ -314,13 +314,13 @@ func byKey(log []string) []string {
 
 func TestTimersFireInSortedOrder(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		c := newClockwork(t)
+		c := newTimerModelTest(t)
 		t.Repeat(c.actions("a", "b"))
 	})
 }
 
 // actions returns the state machine actions for the given keys, including a check of the result.
-func (c *clockwork) actions(keys ...string) map[string]func(*rapid.T) {
+func (c *timerModelTest) actions(keys ...string) map[string]func(*rapid.T) {
 	return map[string]func(*rapid.T){
 		"element": func(t *rapid.T) {
 			key := rapid.SampledFrom(keys).Draw(t, "key")
@@ -329,7 +329,7 @@ func (c *clockwork) actions(keys ...string) map[string]func(*rapid.T) {
 				at += max(c.watermark-20, 0)
 			}
 			m := &model.Meta{Timestamp: at, Window: model.Window{Start: at / 40 * 40, End: at/40*40 + 40}}
-			orders := drawOrders(t, 4)
+			orders := drawTimerOperations(t, 4)
 			c.k.element(key, at, m.Window, orders)
 			if c.strategy.Expiry(m.Window) > c.watermark {
 				e := c.find(key, m.Window)
@@ -357,11 +357,11 @@ func (c *clockwork) actions(keys ...string) map[string]func(*rapid.T) {
 				t.Fatalf("fired:\n%q, want\n%q", got, want)
 			}
 			hold, timers := c.hold()
-			if got := c.k.Hold(); got != hold || c.pages == nil && c.k.holds.live != timers {
-				t.Fatalf("the watermark is held at %d by %d timers, want %d by %d", got, c.k.holds.live, hold, timers)
+			if got := c.k.Hold(); got != hold || c.pages == nil && c.k.holds.liveCount != timers {
+				t.Fatalf("the watermark is held at %d by %d timers, want %d by %d", got, c.k.holds.liveCount, hold, timers)
 			}
 			c.sent = max(c.sent, min(c.watermark, hold))
-			c.k.op.task.lateBefore = c.sent
+			c.k.op.task.lateThreshold = c.sent
 			c.windows = slices.DeleteFunc(c.windows, func(e *expectedWindow) bool { return len(e.pending) == 0 })
 			if c.pages == nil && c.k.openWindowCount != len(c.windows) {
 				t.Fatalf("%d windows are open, want %d", c.k.openWindowCount, len(c.windows))
@@ -382,18 +382,18 @@ func TestTimerHeapIsASortedSlice(t *testing.T) {
 		}
 		inOrder := func() {
 			slices.SortFunc(m, func(a, b timer) int {
-				return cmp.Or(cmp.Compare(a.at, b.at), cmp.Compare(a.cell, b.cell), cmp.Compare(a.tag, b.tag))
+				return cmp.Or(cmp.Compare(a.at, b.at), cmp.Compare(a.declarationIndex, b.declarationIndex), cmp.Compare(a.tag, b.tag))
 			})
 		}
 		inOrder()
 		t.Repeat(map[string]func(*rapid.T){
 			"set": func(t *rapid.T) {
-				n := timer{cell: rapid.IntRange(0, 1).Draw(t, "cell"), tag: fmt.Sprint(rapid.IntRange(0, 20).Draw(t, "tag")), at: model.Timestamp(rapid.IntRange(0, 50).Draw(t, "at"))}
-				if i := h.find(n.cell, n.tag); i >= 0 {
+				n := timer{declarationIndex: rapid.IntRange(0, 1).Draw(t, "cell"), tag: fmt.Sprint(rapid.IntRange(0, 20).Draw(t, "tag")), at: model.Timestamp(rapid.IntRange(0, 50).Draw(t, "at"))}
+				if i := h.find(n.declarationIndex, n.tag); i >= 0 {
 					h.remove(i)
 				}
 				h.set(n)
-				m = slices.DeleteFunc(m, func(o timer) bool { return o.cell == n.cell && o.tag == n.tag })
+				m = slices.DeleteFunc(m, func(o timer) bool { return o.declarationIndex == n.declarationIndex && o.tag == n.tag })
 				m = append(m, n)
 				inOrder()
 			},
@@ -412,7 +412,7 @@ func TestTimerHeapIsASortedSlice(t *testing.T) {
 					return
 				}
 				i := rapid.IntRange(0, len(m)-1).Draw(t, "which")
-				h.remove(h.find(m[i].cell, m[i].tag))
+				h.remove(h.find(m[i].declarationIndex, m[i].tag))
 				m = slices.Delete(m, i, i+1)
 			},
 			"": func(t *rapid.T) {
@@ -423,7 +423,7 @@ func TestTimerHeapIsASortedSlice(t *testing.T) {
 					if parent := (i - 1) / 2; i > 0 && h.items[i].before(&h.items[parent]) {
 						t.Fatalf("%v sorts before its parent %v", h.items[i], h.items[parent])
 					}
-					if at := h.find(h.items[i].cell, h.items[i].tag); at != i {
+					if at := h.find(h.items[i].declarationIndex, h.items[i].tag); at != i {
 						t.Fatalf("%v is found at %d, and is at %d", h.items[i], at, i)
 					}
 				}

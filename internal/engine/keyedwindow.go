@@ -68,7 +68,7 @@ func (g *keyedOp) detachWindow(w *keyedWindow) {
 
 // removeWindow removes the current window, which must be stored, and the key if this was its last window.
 func (g *keyedOp) removeWindow(w *keyedWindow) {
-	g.holds.live -= w.holdCount()
+	g.holds.liveCount -= w.holdCount()
 	g.detachWindow(w)
 	g.removeIfEmpty(g.call.k)
 }
@@ -76,7 +76,7 @@ func (g *keyedOp) removeWindow(w *keyedWindow) {
 func (w *keyedWindow) holdCount() (n int) {
 	for _, h := range w.readTimersAndTTLs().timers {
 		for i := range h.items {
-			if h.items[i].hold != 0 {
+			if h.items[i].holdSeq != 0 {
 				n++
 			}
 		}
@@ -96,7 +96,7 @@ func (g *keyedOp) freeWindow(w *keyedWindow) {
 
 // recycleWindow recycles w and its timersAndTTLs.
 func (g *keyedOp) recycleWindow(w *keyedWindow) {
-	if w.extra != nil {
+	if w.timerState != nil {
 		g.releaseTimersAndTTLs(w)
 	}
 	if !g.isInKeyWindowList(w) {
@@ -109,8 +109,8 @@ func (g *keyedOp) recycleWindow(w *keyedWindow) {
 
 // releaseTimersAndTTLs detaches and recycles w's timersAndTTLs.
 func (g *keyedOp) releaseTimersAndTTLs(w *keyedWindow) {
-	rest := w.extra
-	if w.extra = nil; len(g.freeTimersAndTTLs) == maxFreeListLen {
+	rest := w.timerState
+	if w.timerState = nil; len(g.freeTimersAndTTLs) == maxFreeListLen {
 		return
 	}
 	timers := rest.timers
@@ -123,21 +123,21 @@ func (g *keyedOp) releaseTimersAndTTLs(w *keyedWindow) {
 
 // mutableTimersAndTTLs returns w's timersAndTTLs for modification, allocating it if necessary.
 func (g *keyedOp) mutableTimersAndTTLs(w *keyedWindow) *timersAndTTLs {
-	if w.extra != nil {
-		return w.extra
+	if w.timerState != nil {
+		return w.timerState
 	}
 	if n := len(g.freeTimersAndTTLs); n > 0 {
-		w.extra, g.freeTimersAndTTLs = g.freeTimersAndTTLs[n-1], g.freeTimersAndTTLs[:n-1]
+		w.timerState, g.freeTimersAndTTLs = g.freeTimersAndTTLs[n-1], g.freeTimersAndTTLs[:n-1]
 	} else {
-		w.extra = newTimersAndTTLs()
+		w.timerState = newTimersAndTTLs()
 	}
-	return w.extra
+	return w.timerState
 }
 
 // scheduleTTLExpiry lowers w's next TTL expiry on the given clock to t.
 func (g *keyedOp) scheduleTTLExpiry(w *keyedWindow, clock int, t model.Timestamp) {
-	if t < w.readTimersAndTTLs().expires[clock] {
-		g.mutableTimersAndTTLs(w).expires[clock] = t
+	if t < w.readTimersAndTTLs().nextTTLExpiry[clock] {
+		g.mutableTimersAndTTLs(w).nextTTLExpiry[clock] = t
 	}
 }
 
@@ -176,12 +176,12 @@ func (g *keyedOp) findOrMergeWindow(w model.Window) *keyedWindow {
 			g.op.failCurrentElement(err)
 		}
 		for _, m := range merged {
-			g.scheduleWakeups(g.windows.at(m.n))
+			g.scheduleWakeups(g.windows.at(m.windowNumber))
 		}
 		o = g.windows.at(g.windows.openWindows(k)[i])
 	}
 	switch {
-	case g.strategy.Expiry(o.window) > g.watermark: // the window is live, perhaps because it was merged with an open window
+	case g.lifetime.Expiry(o.window) > g.watermark: // the window is live, perhaps because it was merged with an open window
 		return o
 	case g.isInKeyWindowList(o):
 		g.detachWindow(o)
@@ -219,7 +219,7 @@ func (g *keyedOp) mergeWindows(first, second backend.Entry) backend.Entry {
 		}
 	}
 	n.latestTimestamp = max(n.latestTimestamp, o.latestTimestamp)
-	for c, at := range o.readTimersAndTTLs().expires {
+	for c, at := range o.readTimersAndTTLs().nextTTLExpiry {
 		g.scheduleTTLExpiry(n, c, at)
 	}
 	g.openWindowCount--

@@ -19,13 +19,13 @@ import (
 
 // Journal record types. Each record starts with one of these bytes.
 const (
-	recordRemoved  = iota // followed by the bounds of a removed window
-	recordDetached        // followed by the bounds of a window that is detached until a recordMoved gives it new bounds
-	recordSmall           // followed by a window and its collections, which replace any window with the same bounds
-	recordBig             // followed by a window header; any window with the same bounds keeps its collections
-	recordMoved           // followed by a window header; the window takes the collections of the oldest detached window
-	recordClear           // followed by the index of a collection to clear, in the window of the last header
-	recordChunk           // followed by a collection index, a four-byte value count, and the chunk as a []byte
+	recordRemoved       = iota // followed by the bounds of a removed window
+	recordDetached             // followed by the bounds of a window that is detached until a recordMoved gives it new bounds
+	recordInlineWindow         // followed by a window and its collections, which replace any window with the same bounds
+	recordChunkedWindow        // followed by a window header; any window with the same bounds keeps its collections
+	recordMoved                // followed by a window header; the window takes the collections of the oldest detached window
+	recordClear                // followed by the index of a collection to clear, in the window of the last header
+	recordChunk                // followed by a collection index, a four-byte value count, and the chunk as a []byte
 )
 
 // A chunkedStateOwner is an operator whose windows have collections that can be saved in chunks. Windows are identified by number.
@@ -47,41 +47,41 @@ type chunkedStateOwner interface {
 // largeKeyJournals checkpoints an operator's large keys incrementally, as journals of changes to their windows. It
 // implements [backend.JournalCodec].
 type largeKeyJournals struct {
-	owner   chunkedStateOwner
-	lists   *windowLists
-	columns int // collections per window; some may always be empty
+	owner                chunkedStateOwner
+	lists                *windowLists
+	collectionsPerWindow int // collections per window; some may always be empty
 	// keys holds the keys whose changes are tracked. If no key is tracked, this map and the two below are nil.
-	keys      map[backend.Entry]*largeKey
-	touched   map[backend.Entry]*modifiedWindow // by window number
-	piecewise map[backend.Entry]*chunkedWindow  // by window number
-	piece     binding.ChunkRequest              // scratch
+	keys            map[backend.Entry]*largeKey
+	modifiedWindows map[backend.Entry]*modifiedWindow // by window number
+	chunkedWindows  map[backend.Entry]*chunkedWindow  // by window number
+	chunkRequest    binding.ChunkRequest              // scratch
 }
 
 // A largeKey is the change-tracking state of one key.
 type largeKey struct {
-	touched []*modifiedWindow // windows modified since the last journal write
-	windows int               // window count at the last journal write
-	reading bool
+	modifiedWindows  []*modifiedWindow // windows modified since the last journal write
+	savedWindowCount int               // window count at the last journal write
+	replayingJournal bool
 	// These totals estimate the key's size: the total size of the windows that are saved in chunks, plus the average size
 	// of a small window times the number of small windows.
-	bigWindows, bigBytes     int
-	smallWindows, smallBytes int // count and total size of all small windows ever written
+	chunkedWindowCount, chunkedWindowBytes int
+	inlineWindowCount, inlineWindowBytes   int // count and total size of all small windows ever written
 }
 
 type modifiedWindow struct {
-	key         *largeKey
-	index       int           // index in key.touched
-	n           backend.Entry // 0 if the window was removed
-	saved       bool          // the journal contains the window, under the bounds savedBounds
-	savedBounds model.Window
+	key          *largeKey
+	index        int           // index in key.touched
+	windowNumber backend.Entry // 0 if the window was removed
+	inJournal    bool          // the journal contains the window, under the bounds savedBounds
+	savedBounds  model.Window
 }
 
 // A chunkedWindow is a window whose collections are saved in chunks.
 type chunkedWindow struct {
-	key          *largeKey
-	logs         []binding.ChangeLog // one change log per collection
-	pieces       []chunkTotals
-	frame, bytes int // encoded size of the header and of the whole window
+	key                     *largeKey
+	logs                    []binding.ChangeLog // one change log per collection
+	collectionTotals        []chunkTotals
+	headerBytes, totalBytes int // encoded size of the header and of the whole window
 }
 
 // A chunkTotals counts the values and bytes written in a collection's chunks since the collection was last cleared.
@@ -106,11 +106,11 @@ func (l *largeKeyJournals) recordWindowAdded(k, n backend.Entry) {
 
 func (l *largeKeyJournals) trackWindow(k, n backend.Entry, saved bool) {
 	key := l.keys[k]
-	if key == nil || key.reading || l.touched[n] != nil {
+	if key == nil || key.replayingJournal || l.modifiedWindows[n] != nil {
 		return
 	}
-	t := &modifiedWindow{key: key, index: len(key.touched), n: n, saved: saved, savedBounds: l.owner.boundsOf(n)}
-	key.touched, l.touched[n] = append(key.touched, t), t
+	t := &modifiedWindow{key: key, index: len(key.modifiedWindows), windowNumber: n, inJournal: saved, savedBounds: l.owner.boundsOf(n)}
+	key.modifiedWindows, l.modifiedWindows[n] = append(key.modifiedWindows, t), t
 }
 
 // markMergeCandidatesModified marks as modified the windows of key k that may merge with w, whose insertion index is i.
@@ -129,15 +129,15 @@ func (l *largeKeyJournals) markMergeCandidatesModified(k backend.Entry, i int, w
 // empty window of an incoming element, it inherits the source window's change-tracking state, and recordMerge returns
 // true.
 func (l *largeKeyJournals) recordMerge(into, from backend.Entry) (replaces bool) {
-	if !l.isTracking() || l.touched[from] == nil || l.touched[into] != nil {
+	if !l.isTracking() || l.modifiedWindows[from] == nil || l.modifiedWindows[into] != nil {
 		return false
 	}
-	t := l.touched[from]
-	delete(l.touched, from)
-	t.n, l.touched[into] = into, t
-	if b := l.piecewise[from]; b != nil {
-		delete(l.piecewise, from)
-		l.piecewise[into] = b
+	t := l.modifiedWindows[from]
+	delete(l.modifiedWindows, from)
+	t.windowNumber, l.modifiedWindows[into] = into, t
+	if b := l.chunkedWindows[from]; b != nil {
+		delete(l.chunkedWindows, from)
+		l.chunkedWindows[into] = b
 	}
 	return true
 }
@@ -150,25 +150,25 @@ func (l *largeKeyJournals) recordWindowClosed(n backend.Entry) {
 }
 
 func (l *largeKeyJournals) untrackWindow(n backend.Entry) {
-	if b := l.piecewise[n]; b != nil {
-		b.key.bigWindows, b.key.bigBytes = b.key.bigWindows-1, b.key.bigBytes-b.bytes
-		delete(l.piecewise, n)
+	if b := l.chunkedWindows[n]; b != nil {
+		b.key.chunkedWindowCount, b.key.chunkedWindowBytes = b.key.chunkedWindowCount-1, b.key.chunkedWindowBytes-b.totalBytes
+		delete(l.chunkedWindows, n)
 	}
-	t := l.touched[n]
+	t := l.modifiedWindows[n]
 	if t == nil {
 		return
 	}
-	delete(l.touched, n)
-	if t.n = 0; !t.saved { // never saved, so no removal record is needed
-		list := t.key.touched
+	delete(l.modifiedWindows, n)
+	if t.windowNumber = 0; !t.inJournal { // never saved, so no removal record is needed
+		list := t.key.modifiedWindows
 		last := list[len(list)-1]
-		list[t.index], last.index, t.key.touched = last, t.index, list[:len(list)-1]
+		list[t.index], last.index, t.key.modifiedWindows = last, t.index, list[:len(list)-1]
 	}
 }
 
 // changeLogs returns the change logs of window n's collections, or nil if the window is not saved in chunks.
 func (l *largeKeyJournals) changeLogs(n backend.Entry) []binding.ChangeLog {
-	if b := l.piecewise[n]; b != nil {
+	if b := l.chunkedWindows[n]; b != nil {
 		return b.logs
 	}
 	return nil
@@ -177,14 +177,14 @@ func (l *largeKeyJournals) changeLogs(n backend.Entry) []binding.ChangeLog {
 // markCollectionForRewrite records that a collection of window n must be rewritten in full, because its change log cannot
 // represent the latest change.
 func (l *largeKeyJournals) markCollectionForRewrite(n backend.Entry, column int) {
-	if l.isTracking() && l.piecewise[n] != nil {
-		l.piecewise[n].logs[column].Reset()
+	if l.isTracking() && l.chunkedWindows[n] != nil {
+		l.chunkedWindows[n].logs[column].Reset()
 	}
 }
 
 func (l *largeKeyJournals) trackKey(k backend.Entry) *largeKey {
 	if l.keys == nil {
-		l.keys, l.touched, l.piecewise = map[backend.Entry]*largeKey{}, map[backend.Entry]*modifiedWindow{}, map[backend.Entry]*chunkedWindow{}
+		l.keys, l.modifiedWindows, l.chunkedWindows = map[backend.Entry]*largeKey{}, map[backend.Entry]*modifiedWindow{}, map[backend.Entry]*chunkedWindow{}
 	}
 	l.keys[k] = new(largeKey)
 	return l.keys[k]
@@ -196,7 +196,7 @@ func (l *largeKeyJournals) Unwatch(k backend.Entry) {
 		return
 	}
 	if delete(l.keys, k); len(l.keys) == 0 {
-		l.keys, l.touched, l.piecewise = nil, nil, nil
+		l.keys, l.modifiedWindows, l.chunkedWindows = nil, nil, nil
 		return
 	}
 	for _, n := range l.lists.openWindows(k) {
@@ -220,47 +220,47 @@ func (l *largeKeyJournals) WriteJournalChunks(w *backend.JournalChunkWriter, k b
 	} else {
 		key = l.trackKey(k)
 		for i := 0; i < len(open) && err == nil; i++ {
-			err = l.writeWindow(w, key, open[i], recordBig)
+			err = l.writeWindow(w, key, open[i], recordChunkedWindow)
 		}
 	}
-	key.windows = len(open)
+	key.savedWindowCount = len(open)
 	return key.size(), err
 }
 
 func (key *largeKey) size() int {
-	return key.bigBytes + int(float64(key.windows-key.bigWindows)*float64(key.smallBytes)/float64(max(1, key.smallWindows)))
+	return key.chunkedWindowBytes + int(float64(key.savedWindowCount-key.chunkedWindowCount)*float64(key.inlineWindowBytes)/float64(max(1, key.inlineWindowCount)))
 }
 
 // writeModifiedWindows writes the key's modified windows to its journal. The open argument is the key's current window count.
 func (l *largeKeyJournals) writeModifiedWindows(w *backend.JournalChunkWriter, key *largeKey, open int) error {
-	for _, t := range key.touched { // write removals first, because another window may now have the same bounds
-		if !t.saved {
+	for _, t := range key.modifiedWindows { // write removals first, because another window may now have the same bounds
+		if !t.inJournal {
 			open--
-		} else if t.n == 0 {
+		} else if t.windowNumber == 0 {
 			open++
 		}
 		if record, leaves := l.removalRecord(t); leaves {
 			w.Records = appendWindow(append(w.Records, record), t.savedBounds)
-			w.Cut()
+			w.EndChunkIfFull()
 		}
 	}
-	if open != key.windows {
+	if open != key.savedWindowCount {
 		return backend.ErrTrackingInconsistent
 	}
-	for _, t := range key.touched {
-		if t.n == 0 {
+	for _, t := range key.modifiedWindows {
+		if t.windowNumber == 0 {
 			continue
 		}
-		record := byte(recordBig)
+		record := byte(recordChunkedWindow)
 		if r, leaves := l.removalRecord(t); leaves && r == recordDetached {
 			record = recordMoved
 		}
-		if err := l.writeWindow(w, key, t.n, record); err != nil {
+		if err := l.writeWindow(w, key, t.windowNumber, record); err != nil {
 			return err
 		}
-		delete(l.touched, t.n)
+		delete(l.modifiedWindows, t.windowNumber)
 	}
-	key.touched = nil
+	key.modifiedWindows = nil
 	return nil
 }
 
@@ -268,9 +268,9 @@ func (l *largeKeyJournals) writeModifiedWindows(w *backend.JournalChunkWriter, k
 // written to the journal. If so, it also returns the type of journal record that invalidates the old bounds.
 func (l *largeKeyJournals) removalRecord(t *modifiedWindow) (record byte, leaves bool) {
 	switch {
-	case !t.saved || t.n != 0 && l.owner.boundsOf(t.n) == t.savedBounds:
+	case !t.inJournal || t.windowNumber != 0 && l.owner.boundsOf(t.windowNumber) == t.savedBounds:
 		return 0, false
-	case l.piecewise[t.n] != nil:
+	case l.chunkedWindows[t.windowNumber] != nil:
 		return recordDetached, true
 	}
 	return recordRemoved, true
@@ -278,13 +278,13 @@ func (l *largeKeyJournals) removalRecord(t *modifiedWindow) (record byte, leaves
 
 // writeWindow writes window n. If the window is saved in chunks, record is the record type of its header.
 func (l *largeKeyJournals) writeWindow(w *backend.JournalChunkWriter, key *largeKey, n backend.Entry, record byte) (err error) {
-	b, start := l.piecewise[n], len(w.Records)
+	b, start := l.chunkedWindows[n], len(w.Records)
 	if b == nil {
 		if values := l.countValues(n); values < max(4, w.Bytes>>10) {
-			w.Records, err = l.owner.appendOpenWindow(append(w.Records, recordSmall), n, true)
+			w.Records, err = l.owner.appendOpenWindow(append(w.Records, recordInlineWindow), n, true)
 			if size := len(w.Records) - start; err != nil || values < 2 || size < max(128, w.Bytes>>6) {
-				key.smallWindows, key.smallBytes = key.smallWindows+1, key.smallBytes+size
-				w.Cut()
+				key.inlineWindowCount, key.inlineWindowBytes = key.inlineWindowCount+1, key.inlineWindowBytes+size
+				w.EndChunkIfFull()
 				return err
 			}
 			w.Records = w.Records[:start]
@@ -292,9 +292,9 @@ func (l *largeKeyJournals) writeWindow(w *backend.JournalChunkWriter, key *large
 		b = l.startChunkingWindow(key, n)
 	}
 	w.Records, err = l.owner.appendOpenWindow(append(w.Records, record), n, false)
-	b.frame = len(w.Records) - start
-	w.Cut()
-	for c := 0; c < l.columns && err == nil; c++ {
+	b.headerBytes = len(w.Records) - start
+	w.EndChunkIfFull()
+	for c := 0; c < l.collectionsPerWindow && err == nil; c++ {
 		err = l.writeCollectionChanges(w, b, n, c)
 	}
 	l.estimateSize(b, n)
@@ -302,14 +302,14 @@ func (l *largeKeyJournals) writeWindow(w *backend.JournalChunkWriter, key *large
 }
 
 func (l *largeKeyJournals) startChunkingWindow(key *largeKey, n backend.Entry) *chunkedWindow {
-	key.bigWindows++
-	l.piecewise[n] = &chunkedWindow{key: key, logs: make([]binding.ChangeLog, l.columns), pieces: make([]chunkTotals, l.columns)}
-	return l.piecewise[n]
+	key.chunkedWindowCount++
+	l.chunkedWindows[n] = &chunkedWindow{key: key, logs: make([]binding.ChangeLog, l.collectionsPerWindow), collectionTotals: make([]chunkTotals, l.collectionsPerWindow)}
+	return l.chunkedWindows[n]
 }
 
 // writeCollectionChanges writes the changes to one collection of a chunked window.
 func (l *largeKeyJournals) writeCollectionChanges(w *backend.JournalChunkWriter, b *chunkedWindow, n backend.Entry, c int) error {
-	log, size := &b.logs[c], &b.pieces[c]
+	log, size := &b.logs[c], &b.collectionTotals[c]
 	values, end := l.measureCollection(n, c)
 	if !log.Kept || values == 0 {
 		w.Records = binary.AppendUvarint(append(w.Records, recordClear), uint64(c))
@@ -324,22 +324,22 @@ func (l *largeKeyJournals) writeCollectionChanges(w *backend.JournalChunkWriter,
 			// Limit the number of values so that this part of the collection fills about an eighth of a journal chunk,
 			// judging by the average value size so far. Raise the limit gradually while that average is based on few values.
 			most := max(1, min(limit, size.values+1, w.Bytes/8*(size.values+1)/(size.bytes+1)))
-			l.piece = binding.ChunkRequest{Span: span, MaxValues: most}
+			l.chunkRequest = binding.ChunkRequest{Span: span, MaxValues: most}
 			start := len(w.Records)
 			if err := l.writeCollectionChunk(w, n, c); err != nil {
 				return err
 			}
 			bytes := len(w.Records) - start
 			if most > 1 && bytes > maxChunkSizeMultiple*w.Bytes {
-				w.Records, limit = w.Records[:start], min(most, l.piece.Count)/(bytes/w.Bytes)
+				w.Records, limit = w.Records[:start], min(most, l.chunkRequest.Count)/(bytes/w.Bytes)
 				continue
 			}
 			if bytes < w.Bytes {
 				limit = max(limit, 2*most)
 			}
-			size.values, size.bytes = size.values+l.piece.Count, size.bytes+bytes
-			span = l.piece.Span
-			w.Cut()
+			size.values, size.bytes = size.values+l.chunkRequest.Count, size.bytes+bytes
+			span = l.chunkRequest.Span
+			w.EndChunkIfFull()
 		}
 	}
 	return nil
@@ -349,12 +349,12 @@ func (l *largeKeyJournals) writeCollectionChanges(w *backend.JournalChunkWriter,
 // values that follow many small ones could produce a chunk that the spill store rejects.
 const maxChunkSizeMultiple = 16
 
-// writeCollectionChunk writes the journal record for the current chunk (l.piece) of collection c of window n.
+// writeCollectionChunk writes the journal record for the current chunk (l.chunkRequest) of collection c of window n.
 func (l *largeKeyJournals) writeCollectionChunk(w *backend.JournalChunkWriter, n backend.Entry, c int) (err error) {
 	w.Records = append(binary.AppendUvarint(append(w.Records, recordChunk), uint64(c)), 0, 0, 0, 0)
 	at := len(w.Records)
-	if w.Records, err = l.owner.appendCollectionChunk(append(w.Records, 0), n, c, &l.piece); err == nil {
-		binary.BigEndian.PutUint32(w.Records[at-4:], uint32(l.piece.Count))
+	if w.Records, err = l.owner.appendCollectionChunk(append(w.Records, 0), n, c, &l.chunkRequest); err == nil {
+		binary.BigEndian.PutUint32(w.Records[at-4:], uint32(l.chunkRequest.Count))
 		w.Records = writeBytesLength(w.Records, at)
 	}
 	return err
@@ -362,25 +362,25 @@ func (l *largeKeyJournals) writeCollectionChunk(w *backend.JournalChunkWriter, n
 
 // estimateSize recomputes the estimated size of a chunked window.
 func (l *largeKeyJournals) estimateSize(b *chunkedWindow, n backend.Entry) {
-	size := b.frame
-	for c, p := range b.pieces {
+	size := b.headerBytes
+	for c, p := range b.collectionTotals {
 		values, _ := l.measureCollection(n, c)
 		size += int(float64(values) * float64(p.bytes) / float64(max(1, p.values)))
 	}
-	b.key.bigBytes += size - b.bytes
-	b.bytes = size
+	b.key.chunkedWindowBytes += size - b.totalBytes
+	b.totalBytes = size
 }
 
 // measureCollection returns the number of values in a collection and the position after the last one.
 func (l *largeKeyJournals) measureCollection(n backend.Entry, column int) (values int, end int64) {
-	l.piece = binding.ChunkRequest{}
-	_, _ = l.owner.appendCollectionChunk(nil, n, column, &l.piece) // cannot fail, because an empty request encodes no values
-	return l.piece.Count, l.piece.To
+	l.chunkRequest = binding.ChunkRequest{}
+	_, _ = l.owner.appendCollectionChunk(nil, n, column, &l.chunkRequest) // cannot fail, because an empty request encodes no values
+	return l.chunkRequest.Count, l.chunkRequest.To
 }
 
 // countValues returns the number of values in all collections of a window.
 func (l *largeKeyJournals) countValues(n backend.Entry) (sum int) {
-	for c := range l.columns {
+	for c := range l.collectionsPerWindow {
 		values, _ := l.measureCollection(n, c)
 		sum += values
 	}

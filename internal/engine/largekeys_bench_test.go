@@ -11,13 +11,13 @@ import (
 )
 
 // oneCell returns a constructor for a DoFn that updates one state cell for each element.
-func oneCell(w model.WindowingStrategy, declare func() (state.Cell, func(s state.Scope, v int))) func(testing.TB, *backend.Store) *subject {
-	return func(t testing.TB, d *backend.Store) *subject {
+func oneCell(w model.WindowingStrategy, declare func() (state.Cell, func(s state.Scope, v int))) func(testing.TB, *backend.Store) *operatorUnderTest {
+	return func(t testing.TB, d *backend.Store) *operatorUnderTest {
 		cell, change := declare()
 		k := newKeyedTestIn(d, t, w, []state.Cell{cell}, func(_ *keyedTest[int], s state.Scope) KeyedCalls[string, int] {
 			return KeyedCalls[string, int]{Process: func(_ *model.Meta, e *KeyedElement[string, int]) error { change(s, e.Value); return nil }}
 		})
-		return &subject{
+		return &operatorUnderTest{
 			keys:                k.keys,
 			rebuildAfterRestore: k.rebuildAfterRestore,
 			whole:               func(key backend.Entry) ([]byte, error) { return k.appendKey(nil, key) },
@@ -38,11 +38,11 @@ func BenchmarkLargeKey(b *testing.B) {
 		c := state.NewOrderedList[[]int]("list")
 		return c, func(s state.Scope, v int) { c.Add(s, model.Timestamp(v*7919%values), []int{v}) }
 	}
-	for _, kind := range []subjectKind{
+	for _, kind := range []testOperatorKind{
 		{name: "Bag", open: oneCell(global(), growingBag), window: inGlobal},
 		{name: "Map", open: oneCell(global(), table), window: inGlobal},
 		{name: "OrderedList", open: oneCell(global(), list), window: inGlobal},
-		{name: "session", open: groups(model.Windowing{Strategy: model.WindowingStrategy{Windows: shortSessions}}, false), window: inSession},
+		{name: "session", open: groupingOperatorFactory(model.Windowing{Strategy: model.WindowingStrategy{Windows: shortSessions}}, false), window: inSession},
 		{name: "windows", open: oneCell(model.WindowingStrategy{Windows: tenTicks}, growingBag), window: func(at model.Timestamp) model.Window { return inFixed(10)(10 * at) }},
 	} {
 		b.Run(kind.name, func(b *testing.B) {

@@ -20,8 +20,8 @@ import (
 
 var journalSeeds = flag.Int("journals", 6, "the number of random seeds for each operator with large keys")
 
-// A subject is an operator under test, whose elements are numbers.
-type subject struct {
+// An operatorUnderTest is an operator under test, whose elements are numbers.
+type operatorUnderTest struct {
 	Receiver
 	op                  *Op
 	keys                *backend.Table
@@ -30,10 +30,10 @@ type subject struct {
 	element             func(key string, at model.Timestamp, w model.Window, v int, n int64)
 }
 
-// A subjectKind describes how to create an operator under test. Its window function returns the window of an element.
-type subjectKind struct {
+// A testOperatorKind describes how to create an operator under test. Its window function returns the window of an element.
+type testOperatorKind struct {
 	name     string
-	open     func(t testing.TB, d *backend.Store) *subject
+	open     func(t testing.TB, d *backend.Store) *operatorUnderTest
 	window   func(at model.Timestamp) model.Window
 	retracts bool
 }
@@ -55,24 +55,24 @@ var (
 	tenTicks      = windowing.Fixed{Size: ticks(10)}
 )
 
-var subjectKinds = []subjectKind{
+var testOperatorKinds = []testOperatorKind{
 	{name: "cells", open: allCells(global()), window: inGlobal},
 	{name: "cells that expire", open: allCells(global(), state.ExpireAfterEventTime(ticks(160))), window: inGlobal},
 	{name: "cells that expire by the clock", open: allCells(global(), state.ExpireAfterProcessingTime(ticks(400))), window: inGlobal},
 	{name: "cells in many windows", open: allCells(model.WindowingStrategy{Windows: tenTicks, Lateness: ticks(100)}), window: inFixed(10)},
 	{name: "cells in sessions", open: allCells(model.WindowingStrategy{Windows: shortSessions, Lateness: ticks(30)}), window: inSession},
-	{name: "a group in sessions", open: groups(model.Windowing{Strategy: model.WindowingStrategy{Windows: shortSessions, Lateness: ticks(30), Panes: model.Accumulating}}, false), window: inSession},
-	{name: "a group with panes that discard", open: groups(model.Windowing{Strategy: model.WindowingStrategy{Windows: windowing.Fixed{Size: ticks(50)}, Lateness: ticks(100),
+	{name: "a group in sessions", open: groupingOperatorFactory(model.Windowing{Strategy: model.WindowingStrategy{Windows: shortSessions, Lateness: ticks(30), Panes: model.Accumulating}}, false), window: inSession},
+	{name: "a group with panes that discard", open: groupingOperatorFactory(model.Windowing{Strategy: model.WindowingStrategy{Windows: windowing.Fixed{Size: ticks(50)}, Lateness: ticks(100),
 		Trigger: triggers.Repeatedly{Trigger: triggers.AfterCount{N: 12}}}}, false), window: inFixed(50)},
-	{name: "a group with retractions", open: groups(model.Windowing{Retractions: true, Strategy: model.WindowingStrategy{Windows: windowing.Global{}, Trigger: triggers.Never{}, Panes: model.Accumulating}}, false), window: inGlobal, retracts: true},
-	{name: "sessions that come apart", open: groups(model.Windowing{Retractions: true, Strategy: model.WindowingStrategy{Windows: shortSessions, Lateness: ticks(30), Trigger: everyFifth, Panes: model.Retracting}}, false), window: inSession, retracts: true},
-	{name: "two sides that are sorted", open: groups(model.Windowing{Strategy: model.WindowingStrategy{Windows: windowing.Global{}, Trigger: everyFifth, Panes: model.Accumulating}}, true), window: inGlobal},
+	{name: "a group with retractions", open: groupingOperatorFactory(model.Windowing{Retractions: true, Strategy: model.WindowingStrategy{Windows: windowing.Global{}, Trigger: triggers.Never{}, Panes: model.Accumulating}}, false), window: inGlobal, retracts: true},
+	{name: "sessions that come apart", open: groupingOperatorFactory(model.Windowing{Retractions: true, Strategy: model.WindowingStrategy{Windows: shortSessions, Lateness: ticks(30), Trigger: everyFifth, Panes: model.Retracting}}, false), window: inSession, retracts: true},
+	{name: "two sides that are sorted", open: groupingOperatorFactory(model.Windowing{Strategy: model.WindowingStrategy{Windows: windowing.Global{}, Trigger: everyFifth, Panes: model.Accumulating}}, true), window: inGlobal},
 }
 
 // allCells returns a constructor for a DoFn with state cells of every kind. Each element is the seed for a set of state
 // changes.
-func allCells(w model.WindowingStrategy, opts ...state.Option) func(testing.TB, *backend.Store) *subject {
-	return func(t testing.TB, d *backend.Store) *subject {
+func allCells(w model.WindowingStrategy, opts ...state.Option) func(testing.TB, *backend.Store) *operatorUnderTest {
+	return func(t testing.TB, d *backend.Store) *operatorUnderTest {
 		bag, set := state.NewBag[[]int]("bag", opts...), state.NewSet[int]("set", opts...)
 		multi, list := state.NewMultimap[int, []int]("multimap", opts...), state.NewOrderedList[[]int]("list", opts...)
 		table, value, timer := state.NewMap[int, []int]("map", opts...), state.NewValue[int]("value", opts...), state.NewEventTimer("timer")
@@ -139,7 +139,7 @@ func allCells(w model.WindowingStrategy, opts ...state.Option) func(testing.TB, 
 				OnTimer: func(*model.Meta, *KeyedFiring) error { bag.Add(s, []int{-1}); return nil },
 			}
 		})
-		return &subject{
+		return &operatorUnderTest{
 			Receiver: k.keyedOp, op: k.op, keys: k.keys, rebuildAfterRestore: k.rebuildAfterRestore,
 			whole:   func(key backend.Entry) ([]byte, error) { return k.appendKey(nil, key) },
 			element: func(key string, at model.Timestamp, w model.Window, v int, _ int64) { k.element(key, at, w, v) },
@@ -152,12 +152,12 @@ func changeFirst(n int, values func(func([]int) bool)) {
 	values(func(v []int) bool { v[0]++; n -= 8; return n > 0 })
 }
 
-// groups returns a constructor for a GroupByKey or, if two is set, for a CoGroup that receives the odd numbers on its
+// groupingOperatorFactory returns a constructor for a GroupByKey or, if two is set, for a CoGroup that receives the odd numbers on its
 // second input.
-func groups(w model.Windowing, two bool) func(testing.TB, *backend.Store) *subject {
-	return func(t testing.TB, d *backend.Store) *subject {
+func groupingOperatorFactory(w model.Windowing, two bool) func(testing.TB, *backend.Store) *operatorUnderTest {
+	return func(t testing.TB, d *backend.Store) *operatorUnderTest {
 		op := &Op{
-			task: &Task{cfg: Config{Store: d, Stage: &plan.Stage{Head: &model.Node{}}}, lateBefore: model.MinTimestamp},
+			task: &Task{cfg: Config{Store: d, Stage: &plan.Stage{Head: &model.Node{}}}, lateThreshold: model.MinTimestamp},
 			Node: &model.Node{Name: "Group", Inputs: []*model.Collection{{Windowing: &w}}},
 		}
 		ints, _ := coder.ForType(reflect.TypeFor[int]())
@@ -170,7 +170,7 @@ func groups(w model.Windowing, two bool) func(testing.TB, *backend.Store) *subje
 		if err != nil {
 			t.Fatal(err)
 		}
-		return &subject{
+		return &operatorUnderTest{
 			Receiver: g, op: op, keys: g.keys, rebuildAfterRestore: g.rebuildAfterRestore,
 			whole: func(k backend.Entry) ([]byte, error) { return form.Append(nil, nil, k) },
 			element: func(key string, at model.Timestamp, w model.Window, v int, n int64) {
@@ -181,7 +181,7 @@ func groups(w model.Windowing, two bool) func(testing.TB, *backend.Store) *subje
 }
 
 // contents returns the complete encoded state of each key in memory.
-func (s *subject) contents(t *testing.T) map[string][]byte {
+func (s *operatorUnderTest) contents(t *testing.T) map[string][]byte {
 	all := map[string][]byte{}
 	s.keys.Each(func(k backend.Entry) bool {
 		b, err := s.whole(k)
@@ -195,7 +195,7 @@ func (s *subject) contents(t *testing.T) map[string][]byte {
 }
 
 // postponed is like contents, but first postpones the window wakeups as evicting the keys would.
-func (s *subject) postponed(t *testing.T) map[string][]byte {
+func (s *operatorUnderTest) postponed(t *testing.T) map[string][]byte {
 	if g, ok := s.Receiver.(*triggerOp); ok {
 		wakes := map[*openWindow]model.Timestamp{}
 		s.keys.Each(func(k backend.Entry) bool {
@@ -215,14 +215,14 @@ func (s *subject) postponed(t *testing.T) map[string][]byte {
 }
 
 // loadAll loads saved state into an operator with spilling disabled.
-func (kind subjectKind) loadAll(t *testing.T, saved map[string][]byte) (*subject, *backend.Store, error) {
+func (kind testOperatorKind) loadAll(t *testing.T, saved map[string][]byte) (*operatorUnderTest, *backend.Store, error) {
 	d := backend.NewStore(func(string) uint32 { return 1 }, 4, 0, 1)
 	s := kind.open(t, d)
 	return s, d, d.Load(backendtest.SortedEntries(saved, nil), backendtest.NeverCanceled)
 }
 
 // reopen creates a spilling operator that resumes from the last checkpoint.
-func (kind subjectKind) reopen(t *testing.T, dir *backendtest.State, room int64, watermark model.Timestamp) (*subject, *backend.Store) {
+func (kind testOperatorKind) reopen(t *testing.T, dir *backendtest.State, room int64, watermark model.Timestamp) (*operatorUnderTest, *backend.Store) {
 	d := dir.Open(room)
 	s := kind.open(t, d)
 	if err := d.Load(nil, backendtest.NeverCanceled); err != nil {
@@ -242,7 +242,7 @@ func sameContents(t *testing.T, got, want map[string][]byte) {
 // live runs a spilling operator through restarts and checkpoints, some of which fail. Each checkpoint must equal the
 // state that an identical in-memory operator had when the checkpoint began. After each checkpoint, visit is called with
 // both states.
-func (kind subjectKind) live(t *testing.T, seed uint64, steps int, visit func(saved, contents map[string][]byte)) {
+func (kind testOperatorKind) live(t *testing.T, seed uint64, steps int, visit func(saved, contents map[string][]byte)) {
 	r, dir := rand.New(rand.NewPCG(seed, 1)), backendtest.New()
 	room := []int64{1, 8000, 40_000}[seed%3]
 	now, watermark := model.Timestamp(100), model.Timestamp(0)
@@ -281,7 +281,7 @@ func (kind subjectKind) live(t *testing.T, seed uint64, steps int, visit func(sa
 		case n < 78:
 			now += model.Timestamp(r.IntN(5) * r.IntN(5))
 			watermark = now - 10
-			for _, s := range []*subject{s, twin} {
+			for _, s := range []*operatorUnderTest{s, twin} {
 				s.Advance(0, watermark)
 				s.AdvanceProcessingTime(watermark)
 			}
@@ -323,7 +323,7 @@ func partsIn(saved map[string][]byte) (keys []string) {
 }
 
 func TestLargeKeysAreSavedAsTheyAre(t *testing.T) {
-	for _, kind := range subjectKinds {
+	for _, kind := range testOperatorKinds {
 		t.Run(kind.name, func(t *testing.T) {
 			most := 0
 			for seed := range uint64(*journalSeeds) {

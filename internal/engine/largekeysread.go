@@ -13,11 +13,11 @@ import (
 
 // A windowDecoder decodes windows and collection chunks saved with one particular schema.
 type windowDecoder struct {
-	// window decodes a window without adding it to any key's window list.
-	window func(src []byte) (n backend.Entry, rest []byte, err error)
-	piece  func(src []byte, n backend.Entry, column int) (rest []byte, err error)
-	// columns maps each saved collection to its current index, or to -1 if an upgrade removed the collection.
-	columns []int
+	// decodeWindow decodes a window without adding it to any key's window list.
+	decodeWindow func(src []byte) (n backend.Entry, rest []byte, err error)
+	decodeChunk  func(src []byte, n backend.Entry, column int) (rest []byte, err error)
+	// collectionMapping maps each saved collection to its current index, or to -1 if an upgrade removed the collection.
+	collectionMapping []int
 }
 
 var errCorruptJournal = errors.New("corrupt journal: record is inconsistent with the preceding records")
@@ -25,18 +25,18 @@ var errCorruptJournal = errors.New("corrupt journal: record is inconsistent with
 // A journalReader rebuilds one key's windows from its journal. It implements [backend.JournalChunkReader].
 type journalReader struct {
 	*largeKeyJournals
-	decode   windowDecoder
-	k        backend.Entry
-	key      *largeKey
-	last     backend.Entry   // the chunked window whose header was read last, or 0
-	detached []backend.Entry // detached windows awaiting a recordMoved
+	decode           windowDecoder
+	k                backend.Entry
+	key              *largeKey
+	lastHeaderWindow backend.Entry   // the chunked window whose header was read last, or 0
+	detached         []backend.Entry // detached windows awaiting a recordMoved
 }
 
 // decoder returns a journal decoder that uses d to decode windows.
 func (l *largeKeyJournals) decoder(d windowDecoder) backend.JournalDecoder {
 	return func(k backend.Entry) backend.JournalChunkReader {
 		key := l.trackKey(k)
-		key.reading = true
+		key.replayingJournal = true
 		return &journalReader{largeKeyJournals: l, decode: d, k: k, key: key}
 	}
 }
@@ -47,7 +47,7 @@ func (j *journalReader) Read(src []byte) (err error) {
 		switch record := src[0]; record {
 		case recordRemoved, recordDetached:
 			src, err = j.readRemoval(src[1:], record)
-		case recordSmall, recordBig, recordMoved:
+		case recordInlineWindow, recordChunkedWindow, recordMoved:
 			src, err = j.readWindow(src[1:], record)
 		case recordClear, recordChunk:
 			src, err = j.readCollectionRecord(src[1:], record)
@@ -66,7 +66,7 @@ func (j *journalReader) readRemoval(src []byte, record byte) (rest []byte, err e
 	}
 	n := j.lists.openWindows(j.k)[i]
 	j.lists.removeRange(j.k, i, i+1)
-	if j.last = 0; record == recordDetached {
+	if j.lastHeaderWindow = 0; record == recordDetached {
 		j.detached = append(j.detached, n)
 	} else {
 		j.owner.discardWindow(n)
@@ -75,7 +75,7 @@ func (j *journalReader) readRemoval(src []byte, record byte) (rest []byte, err e
 }
 
 func (j *journalReader) readWindow(src []byte, record byte) (rest []byte, err error) {
-	n, rest, err := j.decode.window(src)
+	n, rest, err := j.decode.decodeWindow(src)
 	if err != nil {
 		return src, err
 	}
@@ -94,10 +94,10 @@ func (j *journalReader) readWindow(src []byte, record byte) (rest []byte, err er
 		j.lists.insert(j.k, i, n, w)
 	}
 	size := 1 + len(src) - len(rest)
-	if j.last = 0; record == recordSmall {
-		j.key.smallWindows, j.key.smallBytes = j.key.smallWindows+1, j.key.smallBytes+size
+	if j.lastHeaderWindow = 0; record == recordInlineWindow {
+		j.key.inlineWindowCount, j.key.inlineWindowBytes = j.key.inlineWindowCount+1, j.key.inlineWindowBytes+size
 	} else {
-		j.inheritChunkedCollections(n, old).frame, j.last = size, n
+		j.inheritChunkedCollections(n, old).headerBytes, j.lastHeaderWindow = size, n
 	}
 	if old != 0 {
 		j.owner.discardWindow(old)
@@ -108,27 +108,27 @@ func (j *journalReader) readWindow(src []byte, record byte) (rest []byte, err er
 // inheritChunkedCollections marks window n as saved in chunks. Window n replaces the window numbered old. If the
 // replaced window was also saved in chunks, its collections are moved to n.
 func (j *journalReader) inheritChunkedCollections(n, old backend.Entry) *chunkedWindow {
-	b := j.piecewise[old]
+	b := j.chunkedWindows[old]
 	if b == nil {
 		return j.startChunkingWindow(j.key, n)
 	}
 	j.owner.moveCollections(n, old)
-	delete(j.piecewise, old)
-	j.piecewise[n] = b
+	delete(j.chunkedWindows, old)
+	j.chunkedWindows[n] = b
 	return b
 }
 
 func (j *journalReader) readCollectionRecord(src []byte, record byte) (rest []byte, err error) {
 	r := fieldReader{src: src}
 	saved := r.readUint()
-	if r.err != nil || j.last == 0 || saved >= uint64(len(j.decode.columns)) {
+	if r.err != nil || j.lastHeaderWindow == 0 || saved >= uint64(len(j.decode.collectionMapping)) {
 		return src, errors.Join(r.err, errCorruptJournal)
 	}
-	c, b := j.decode.columns[saved], j.piecewise[j.last]
+	c, b := j.decode.collectionMapping[saved], j.chunkedWindows[j.lastHeaderWindow]
 	if record == recordClear {
 		if c >= 0 {
-			j.owner.clearCollection(j.last, c)
-			b.pieces[c] = chunkTotals{}
+			j.owner.clearCollection(j.lastHeaderWindow, c)
+			b.collectionTotals[c] = chunkTotals{}
 		}
 		return r.rest(), nil
 	}
@@ -136,9 +136,9 @@ func (j *journalReader) readCollectionRecord(src []byte, record byte) (rest []by
 	if r.err != nil || c < 0 {
 		return r.rest(), r.err
 	}
-	b.pieces[c].values += int(binary.BigEndian.Uint32(count))
-	b.pieces[c].bytes += 1 + r.at
-	if piece, err = j.decode.piece(piece, j.last, int(saved)); err == nil && len(piece) > 0 {
+	b.collectionTotals[c].values += int(binary.BigEndian.Uint32(count))
+	b.collectionTotals[c].bytes += 1 + r.at
+	if piece, err = j.decode.decodeChunk(piece, j.lastHeaderWindow, int(saved)); err == nil && len(piece) > 0 {
 		err = errors.New("unexpected trailing bytes")
 	}
 	return r.rest(), err
@@ -151,7 +151,7 @@ func (j *journalReader) Close() (size int, err error) {
 	}
 	open := j.lists.openWindows(j.k)
 	for _, n := range open {
-		b := j.piecewise[n]
+		b := j.chunkedWindows[n]
 		if b == nil {
 			continue
 		}
@@ -161,6 +161,6 @@ func (j *journalReader) Close() (size int, err error) {
 		}
 		j.estimateSize(b, n)
 	}
-	j.key.reading, j.key.windows = false, len(open)
+	j.key.replayingJournal, j.key.savedWindowCount = false, len(open)
 	return j.key.size(), nil
 }

@@ -22,7 +22,7 @@ type journalSample struct {
 }
 
 // sample returns the stored sample for this kind of operator. It records a new sample only if none exists.
-func (kind subjectKind) sample(t *testing.T) (saved, contents map[string][]byte) {
+func (kind testOperatorKind) sample(t *testing.T) (saved, contents map[string][]byte) {
 	path := "testdata/journals/" + strings.ReplaceAll(kind.name, " ", "_") + ".json"
 	var s journalSample
 	b, err := os.ReadFile(path)
@@ -50,7 +50,7 @@ func (kind subjectKind) sample(t *testing.T) (saved, contents map[string][]byte)
 }
 
 func TestStoredJournalsOpen(t *testing.T) {
-	for _, kind := range subjectKinds {
+	for _, kind := range testOperatorKinds {
 		t.Run(kind.name, func(t *testing.T) {
 			dir := backendtest.New()
 			saved, want := kind.sample(t)
@@ -67,7 +67,7 @@ func TestStoredJournalsOpen(t *testing.T) {
 }
 
 func TestNonSpillingStoreReplacesJournals(t *testing.T) {
-	kind := subjectKinds[0]
+	kind := testOperatorKinds[0]
 	saved, want := kind.sample(t)
 	_, d, err := kind.loadAll(t, saved)
 	d.Freeze()
@@ -89,7 +89,7 @@ func TestNonSpillingStoreReplacesJournals(t *testing.T) {
 }
 
 func TestJournalsAreConvertedToOtherKeyGroups(t *testing.T) {
-	for _, kind := range subjectKinds {
+	for _, kind := range testOperatorKinds {
 		t.Run(kind.name, func(t *testing.T) {
 			saved, want := kind.sample(t)
 			converted, got := map[string][]byte{}, map[string][]byte{}
@@ -128,7 +128,7 @@ func TestJournalsAreConvertedToOtherKeyGroups(t *testing.T) {
 
 func TestLargeValuesAfterManySmallOnesMakeNoHugePart(t *testing.T) {
 	const room, small, large = 1 << 20, 2000, 300
-	kind := subjectKind{open: oneCell(global(), func() (state.Cell, func(state.Scope, int)) {
+	kind := testOperatorKind{open: oneCell(global(), func() (state.Cell, func(state.Scope, int)) {
 		c := state.NewBag[[]int]("bag")
 		return c, func(s state.Scope, n int) { c.Add(s, make([]int, n)) }
 	})}
@@ -155,7 +155,7 @@ func TestLargeValuesAfterManySmallOnesMakeNoHugePart(t *testing.T) {
 }
 
 func TestAMissingPartIsAnError(t *testing.T) {
-	kind := subjectKinds[0]
+	kind := testOperatorKinds[0]
 	whole, _ := kind.sample(t)
 	for _, part := range partsIn(whole) {
 		dir := backendtest.New()
@@ -173,17 +173,17 @@ func TestAMissingPartIsAnError(t *testing.T) {
 
 func TestLargeKeyIsCheckpointedIncrementally(t *testing.T) {
 	const values = 10_000
-	group := subjectKinds[5]
-	bags := subjectKind{name: "a Bag in sessions", open: oneCell(model.WindowingStrategy{Windows: shortSessions}, growingBag), window: inSession}
+	group := testOperatorKinds[5]
+	bags := testOperatorKind{name: "a Bag in sessions", open: oneCell(model.WindowingStrategy{Windows: shortSessions}, growingBag), window: inSession}
 	apart := func(i int) int { return 10 * i }
 	later := func(i int) int { return i + 100*min(i, 1) } // element 0 forms its own session, and all other elements form a later one
 	earlier := func(i int) int { return -max(i-values, 0) - 100*min(i, 1) }
 	for _, c := range []struct {
-		kind subjectKind
+		kind testOperatorKind
 		at   func(i int) int
 	}{
-		{subjectKind{name: "cells", open: growingCells, window: inGlobal}, later},
-		{subjectKinds[3], apart}, {group, apart}, {group, later}, {group, earlier}, {bags, later}, {bags, earlier},
+		{testOperatorKind{name: "cells", open: growingCells, window: inGlobal}, later},
+		{testOperatorKinds[3], apart}, {group, apart}, {group, later}, {group, earlier}, {bags, later}, {bags, earlier},
 		{group, func(i int) int { return i }},
 	} {
 		dir := backendtest.New()
@@ -216,7 +216,7 @@ func growingBag() (state.Cell, func(state.Scope, int)) {
 }
 
 // growingCells returns a DoFn that adds a value to its state cells for each element, and removes some values.
-func growingCells(t testing.TB, d *backend.Store) *subject {
+func growingCells(t testing.TB, d *backend.Store) *operatorUnderTest {
 	bag, set, table := state.NewBag[[]int]("bag"), state.NewSet[int]("set"), state.NewMap[int, []int]("map")
 	multi, list := state.NewMultimap[int, []int]("multimap"), state.NewOrderedList[[]int]("list")
 	k := newKeyedTestIn(d, t, global(), []state.Cell{bag, set, table, multi, list}, func(_ *keyedTest[int], s state.Scope) KeyedCalls[string, int] {
@@ -234,7 +234,7 @@ func growingCells(t testing.TB, d *backend.Store) *subject {
 			return nil
 		}}
 	})
-	return &subject{rebuildAfterRestore: k.rebuildAfterRestore, element: func(key string, at model.Timestamp, w model.Window, v int, _ int64) { k.element(key, at, w, v) }}
+	return &operatorUnderTest{rebuildAfterRestore: k.rebuildAfterRestore, element: func(key string, at model.Timestamp, w model.Window, v int, _ int64) { k.element(key, at, w, v) }}
 }
 
 func TestAJournalOutlivesACellThatIsDropped(t *testing.T) {

@@ -16,7 +16,7 @@ import (
 func TestWindowsThatHaveFiredDoNotFireAgain(t *testing.T) {
 	var said []string
 	fold := &backend.AccumulatorOps[string]{Init: func(into *string) { *into = "" }, Merge: func(into, from *string) { *into += *from }}
-	acc := newAggregator[string](fold, sayer(func(at *model.Meta, what string) {
+	acc := newAggregator[string](fold, callbackPaneEmitter(func(at *model.Meta, what string) {
 		said = append(said, fmt.Sprintf("%d-%d %s", at.Window.Start, at.Window.End, what))
 	}))
 	acc.tables = tableOpsFor[string](fold)
@@ -32,7 +32,7 @@ func TestWindowsThatHaveFiredDoNotFireAgain(t *testing.T) {
 		initOpenAccumulator(slice, k, slice.PrepareForUpdate(k, fresh))
 		*slice.Values.(*backend.Slab[string]).At(k) = key
 	}
-	g.groupWatermarks = []model.Timestamp{97, 90}
+	g.keyGroupWatermarks = []model.Timestamp{97, 90}
 	g.Advance(0, 97)
 	g.Advance(0, 100)
 	slices.Sort(said)

@@ -25,9 +25,9 @@ type liftedCombiner[K comparable, V, A any] struct {
 	hasLocalHash bool
 	adder        valueAdder[V, A]
 
-	open             []*liftedWindow[K, A] // buffered windows, in order of creation
+	bufferedWindows  []*liftedWindow[K, A] // buffered windows, in order of creation
 	current          *liftedWindow[K, A]
-	recent           [256]*liftedWindow[K, A] // direct-mapped cache of the buffered windows, indexed by windowHash
+	windowCache      [256]*liftedWindow[K, A] // direct-mapped cache of the buffered windows, indexed by windowHash
 	accumulatorCount int
 	free             []*liftedWindow[K, A]
 
@@ -36,7 +36,7 @@ type liftedCombiner[K comparable, V, A any] struct {
 	accumulatorFromCount func(n int64) A
 	integerKeyField      *peek.Field // accessor for a batch's keys, if hashIntegers supports them
 	sumsInt64s           bool        // the combiner adds int64 values, so that batches can skip Add
-	oneKey               bool        // all keys are equal, as in a global combine
+	hasSingleKey         bool        // all keys are equal, as in a global combine
 }
 
 // A valueAdder is the subset of [model.Combiner] that a liftedCombiner needs.
@@ -66,9 +66,9 @@ type liftedAccumulator[A any] struct {
 // maxLiftedAccumulators is the maximum number of accumulators that a liftedCombiner buffers.
 const maxLiftedAccumulators = 1 << 16
 
-// combineSender returns the Emit for the upstream side of a combine's shuffle. The operations on a liftedCombiner are
+// newCombineSender returns the Emit for the upstream side of a combine's shuffle. The operations on a liftedCombiner are
 // functions instead of methods, to reduce generic instantiations; see [Exchange].
-func combineSender[K comparable, V, A, O any](s *CombineSpec[K, V, A, O], op *Op, port int) any {
+func newCombineSender[K comparable, V, A, O any](s *CombineSpec[K, V, A, O], op *Op, port int) any {
 	if !usesCombinerLifting(op.Node) {
 		return newUnliftedSender[K, V](op, port, s.Hash)
 	}
@@ -85,7 +85,7 @@ func combineSender[K comparable, V, A, O any](s *CombineSpec[K, V, A, O], op *Op
 	if s.CodersHash {
 		l.integerKeyField = peek.FieldOf(reflect.TypeFor[[]model.KV[K, V]](), "Key")
 	}
-	l.oneKey = reflect.TypeFor[K]().Size() == 0
+	l.hasSingleKey = reflect.TypeFor[K]().Size() == 0
 	assign := newWindowAssigner(windowingOf(op.Node))
 	take := func(m *model.Meta, kv *model.KV[K, V]) {
 		op.Enter(m, kv)
@@ -108,13 +108,13 @@ func combineSender[K comparable, V, A, O any](s *CombineSpec[K, V, A, O], op *Op
 		kvs := in.Values.([]model.KV[K, V])[:len(in.Times)]
 		for i := 0; i < len(kvs); {
 			w, end := assign.windowSpan(op, in, i)
-			if end == i || w.End <= op.task.lateBefore {
+			if end == i || w.End <= op.task.lateThreshold {
 				for end = max(end, i+1); i < end; i++ {
 					take(in.MetaOf(i), &kvs[i])
 				}
 				continue
 			}
-			if c := l.current; l.oneKey && c != nil && c.window == w && len(c.accumulators) > 0 {
+			if c := l.current; l.hasSingleKey && c != nil && c.window == w && len(c.accumulators) > 0 {
 				acc, by := c.accumulators[0].acc, l.adder
 				for k := i; k < end && l.accumulatorFromCount == nil; k++ {
 					in.At = k
@@ -180,7 +180,7 @@ func preAggregateBatch[K comparable, V, A any](l *liftedCombiner[K, V, A], w mod
 }
 
 func preAggregateElement[K comparable, V, A any](l *liftedCombiner[K, V, A], w model.Window, kv *model.KV[K, V]) {
-	if w.End <= l.op.task.lateBefore {
+	if w.End <= l.op.task.lateThreshold {
 		hash := l.hash(&kv.Key)
 		r := appendRecordForTask(l.out, l.out.writer.taskOf(hash))
 		*r = Record[K, A]{Hash: hash, Key: kv.Key, Window: w, N: 1, Part: l.adder.Add(l.adder.New(), kv.Value)}
@@ -206,18 +206,18 @@ func preAggregateElement[K comparable, V, A any](l *liftedCombiner[K, V, A], w m
 // liftedWindowOf returns the buffer for w. If there are many windows, the search may miss an older buffer for w and
 // create a second one. That is harmless, because buffers are sent in order of creation and the receiver merges them.
 func liftedWindowOf[K comparable, V, A any](l *liftedCombiner[K, V, A], w model.Window) *liftedWindow[K, A] {
-	cached := &l.recent[windowHash(w)]
+	cached := &l.windowCache[windowHash(w)]
 	if o := *cached; o != nil && o.window == w {
 		l.current = o
 		return o
 	}
-	for i := len(l.open) - 1; i >= max(0, len(l.open)-searchedLiftedWindows); i-- {
-		if o := l.open[i]; o.window == w {
+	for i := len(l.bufferedWindows) - 1; i >= max(0, len(l.bufferedWindows)-liftedWindowSearchLimit); i-- {
+		if o := l.bufferedWindows[i]; o.window == w {
 			l.current, *cached = o, o
 			return o
 		}
 	}
-	if len(l.open) >= maxLiftedWindows {
+	if len(l.bufferedWindows) >= maxLiftedWindows {
 		flushLiftedWindows(l, model.MaxTimestamp)
 	}
 	var o *liftedWindow[K, A]
@@ -227,7 +227,7 @@ func liftedWindowOf[K comparable, V, A any](l *liftedCombiner[K, V, A], w model.
 		o = &liftedWindow[K, A]{}
 	}
 	o.window = w
-	l.open = append(l.open, o)
+	l.bufferedWindows = append(l.bufferedWindows, o)
 	l.current, *cached = o, o
 	return o
 }
@@ -239,15 +239,15 @@ func windowHash(w model.Window) uint8 {
 const (
 	// maxLiftedWindows is the maximum number of windows that a liftedCombiner buffers.
 	maxLiftedWindows = 1024
-	// searchedLiftedWindows is how many of the newest windows are searched after a cache miss.
-	searchedLiftedWindows = 16
+	// liftedWindowSearchLimit is how many of the newest windows are searched after a cache miss.
+	liftedWindowSearchLimit = 16
 )
 
 // flushLiftedWindows sends downstream the pre-aggregated accumulators of the windows that end at or before the given
 // watermark.
 func flushLiftedWindows[K comparable, V, A any](l *liftedCombiner[K, V, A], watermark model.Timestamp) {
-	kept := l.open[:0]
-	for _, o := range l.open {
+	kept := l.bufferedWindows[:0]
+	for _, o := range l.bufferedWindows {
 		if o.window.End > watermark {
 			kept = append(kept, o)
 			continue
@@ -272,7 +272,7 @@ func flushLiftedWindows[K comparable, V, A any](l *liftedCombiner[K, V, A], wate
 		o.window = model.Window{} // invalidates the entry in l.recent
 		l.free = append(l.free, o)
 	}
-	clear(l.open[len(kept):])
-	l.open = kept
+	clear(l.bufferedWindows[len(kept):])
+	l.bufferedWindows = kept
 	l.current = nil
 }

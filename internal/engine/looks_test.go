@@ -18,8 +18,10 @@ import (
 func TestReadingStateWritesNothing(t *testing.T) {
 	sessions := model.WindowingStrategy{Windows: windowing.Sessions{Gap: time.Hour}, Timestamps: model.Earliest} // Earliest makes open sessions hold the watermark
 	for name, open := range map[string]func(*Op) Receiver{
-		"combine": func(op *Op) Receiver { return summing().Receiver(op, [][]any{{dropping[model.KV[int, int]]()}}) },
-		"DoKeyed": func(op *Op) Receiver { return reminding(t).Receiver(op, [][]any{{dropping[int]()}}) },
+		"combine": func(op *Op) Receiver {
+			return sumCombineExchange().Receiver(op, [][]any{{discardingEmit[model.KV[int, int]]()}})
+		},
+		"DoKeyed": func(op *Op) Receiver { return timerResettingExchange(t).Receiver(op, [][]any{{discardingEmit[int]()}}) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			saved := &savedCells{entries: map[string][]byte{}}
@@ -30,7 +32,7 @@ func TestReadingStateWritesNothing(t *testing.T) {
 				windowing.Strategy.Windows = nil
 			}
 			node.Inputs = []*model.Collection{{Windowing: windowing}}
-			op := &Op{Node: node, task: &Task{lateBefore: model.MinTimestamp, cfg: Config{Context: context.Background(), Of: 1, KeyGroups: 4, Store: d, Stage: &plan.Stage{Head: node}}}}
+			op := &Op{Node: node, task: &Task{lateThreshold: model.MinTimestamp, cfg: Config{Context: context.Background(), Of: 1, KeyGroups: 4, Store: d, Stage: &plan.Stage{Head: node}}}}
 			r := open(op)
 			const keys = 20_000
 			send := func(k, n int) {
@@ -54,21 +56,21 @@ func TestReadingStateWritesNothing(t *testing.T) {
 	}
 }
 
-func dropping[T any]() Emit[T] { return func(*model.Meta, *T) {} }
+func discardingEmit[T any]() Emit[T] { return func(*model.Meta, *T) {} }
 
-type adding struct{}
+type intSumCombiner struct{}
 
-func (adding) New() int           { return 0 }
-func (adding) Add(a, v int) int   { return a + v }
-func (adding) Merge(a, b int) int { return a + b }
-func (adding) Result(a int) int   { return a }
+func (intSumCombiner) New() int           { return 0 }
+func (intSumCombiner) Add(a, v int) int   { return a + v }
+func (intSumCombiner) Merge(a, b int) int { return a + b }
+func (intSumCombiner) Result(a int) int   { return a }
 
-func summing() *Exchange {
-	return NewCombine(&CombineSpec[int, int, int, int]{Combiner: adding{}, Hash: hashInt})
+func sumCombineExchange() *Exchange {
+	return NewCombine(&CombineSpec[int, int, int, int]{Combiner: intSumCombiner{}, Hash: hashInt})
 }
 
-// reminding returns a DoFn that resets its key's timer on each element. The timer holds the watermark.
-func reminding(t *testing.T) *Exchange {
+// timerResettingExchange returns a DoFn that resets its key's timer on each element. The timer holds the watermark.
+func timerResettingExchange(t *testing.T) *Exchange {
 	timer := state.NewEventTimer("timer")
 	layout, err := binding.Bind(nil, []state.Cell{timer})
 	if err != nil {

@@ -12,8 +12,8 @@ import (
 
 // A mergedWindow is a window that results from a merge.
 type mergedWindow struct {
-	window model.Window
-	n      backend.Entry
+	window       model.Window
+	windowNumber backend.Entry
 }
 
 // insertMerging inserts window number n, with bounds w, at index i of key k's open windows, and merges windows as the
@@ -37,7 +37,7 @@ func (p *windowLists) insertMerging(k backend.Entry, i int, n backend.Entry, w m
 		return i, nil, err
 	}
 	merged := p.merged[:0]
-	for j, target := range p.targets {
+	for j, target := range p.mergeTargets {
 		o := n
 		if lo+j < i {
 			o = l.open[lo+j]
@@ -45,7 +45,7 @@ func (p *windowLists) insertMerging(k backend.Entry, i int, n backend.Entry, w m
 			o = l.open[lo+j-1]
 		}
 		if at := slices.IndexFunc(merged, func(m mergedWindow) bool { return m.window == target }); at >= 0 {
-			merged[at].n = p.owner.mergeWindows(merged[at].n, o)
+			merged[at].windowNumber = p.owner.mergeWindows(merged[at].windowNumber, o)
 			continue
 		}
 		if was[j] != target {
@@ -57,13 +57,13 @@ func (p *windowLists) insertMerging(k backend.Entry, i int, n backend.Entry, w m
 		slices.SortFunc(merged, func(a, b mergedWindow) int { return compareWindowStarts(a.window, b.window) })
 	}
 	p.replace(k, lo, hi, merged)
-	added := p.targets[i-lo]
+	added := p.mergeTargets[i-lo]
 	return lo + slices.IndexFunc(merged, func(m mergedWindow) bool { return m.window == added }), merged, nil
 }
 
 // mergeableRange returns the range of windows that w, whose insertion index is i, may merge with.
 func (p *windowLists) mergeableRange(l *windowList, i int, w model.Window) (lo, hi int) {
-	if !p.overlapping {
+	if !p.mergesByOverlap {
 		return 0, len(l.open)
 	}
 	// Windows that overlapped were merged before, so only neighbours matter.
@@ -75,7 +75,7 @@ func (p *windowLists) mergeableRange(l *windowList, i int, w model.Window) (lo, 
 }
 
 // callMergeWindows calls the WindowFn's MergeWindows on the windows of l in [lo, hi), with w inserted at index i. It
-// returns the bounds of those windows before merging, and stores each window's merge target in p.targets.
+// returns the bounds of those windows before merging, and stores each window's merge target in p.mergeTargets.
 func (p *windowLists) callMergeWindows(l *windowList, lo, hi, i int, w model.Window) ([]model.Window, error) {
 	from := max(lo-1, 0) // include one neighbor on each side for validation
 	near := p.neighbors[:0]
@@ -87,18 +87,18 @@ func (p *windowLists) callMergeWindows(l *windowList, lo, hi, i int, w model.Win
 		near = append(near, p.boundsAt(l, j))
 	}
 	was := near[lo-from : hi-from+1]
-	p.neighbors, p.parts, p.targets = near, append(p.parts[:0], was...), append(p.targets[:0], was...)
-	p.merging.MergeWindows(p.parts, p.targets)
-	return was, validateMerge(p.windowing, p.merging, near, lo-from, p.targets)
+	p.neighbors, p.mergeInputs, p.mergeTargets = near, append(p.mergeInputs[:0], was...), append(p.mergeTargets[:0], was...)
+	p.mergingFn.MergeWindows(p.mergeInputs, p.mergeTargets)
+	return was, validateMerge(p.windowing, p.mergingFn, near, lo-from, p.mergeTargets)
 }
 
 // replace replaces k's windows in [lo, hi) with merged, which must be sorted.
 func (p *windowLists) replace(k backend.Entry, lo, hi int, merged []mergedWindow) {
 	for _, m := range merged {
 		if lo < hi {
-			p.set(k, lo, m.n, m.window)
+			p.set(k, lo, m.windowNumber, m.window)
 		} else {
-			p.insert(k, lo, m.n, m.window)
+			p.insert(k, lo, m.windowNumber, m.window)
 		}
 		lo++
 	}
@@ -110,14 +110,14 @@ func (p *windowLists) replace(k backend.Entry, lo, hi int, merged []mergedWindow
 // mergeCandidates returns the index range of key k's open windows in which to look for w or for the window that w was
 // merged into. The range may include unrelated windows, so callers must check each one with containsWindow.
 func (p *windowLists) mergeCandidates(k backend.Entry, w model.Window) (lo, hi int) {
-	if p.merging != nil && (!p.overlapping || p.singleWindow(k) != 0) {
+	if p.mergingFn != nil && (!p.mergesByOverlap || p.singleWindow(k) != 0) {
 		return 0, len(p.openWindows(k))
 	}
 	i, found := p.search(k, w)
 	switch {
 	case found:
 		return i, i + 1
-	case p.merging == nil:
+	case p.mergingFn == nil:
 		return 0, 0
 	}
 	return max(i-1, 0), min(i+1, len(p.openWindows(k))) // open windows are disjoint, so only w's neighbors can cover it

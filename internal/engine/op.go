@@ -23,19 +23,19 @@ type Op struct {
 	// changelog entry for that change.
 	replacedMeta *model.Meta
 
-	isSender          bool // the op is the sending side of an exchange
-	perPortWatermarks bool // each input port has its own watermark
-	begin             func() error
-	flush             func()
-	close             func() error
-	async             AsyncOperator
-	loadChecked       bool // hasEmittedInitialAsyncResults has set newestInitialCall
-	newestInitialCall uint64
+	isSender             bool // the op is the sending side of an exchange
+	perPortWatermarks    bool // each input port has its own watermark
+	onBegin              func() error
+	onFlush              func()
+	onClose              func() error
+	async                AsyncOperator
+	initialCallsRecorded bool // hasEmittedInitialAsyncResults has set lastInitialLoadCall
+	lastInitialLoadCall  uint64
 	// inFlight holds the elements whose results are outstanding, during checkpoint and restore only. It is nil if
 	// every step waits for all results.
-	inFlight *backend.TaskCells
-	prepare  func() ([]byte, error)
-	shard    sink.Shard // the sink shard that the prepare callback pre-commits
+	inFlight  *backend.TaskCells
+	onPrepare func() ([]byte, error)
+	shard     sink.Shard // the sink shard that the prepare callback pre-commits
 
 	consumers       []*Op           // consumers of the first output
 	processBatch    func(*Elements) // nil if the op accepts only single elements or forwards batches
@@ -43,8 +43,8 @@ type Op struct {
 	unpacksBatches  bool            // see AcceptBatches
 	collector       *outputBatcher  // see CollectOutput; may be nil
 
-	gate     *QuarantineGate // nil until Op.QuarantineGate is called
-	withheld []WithheldDelta // changes in the number of quarantined elements that await a retraction
+	quarantineGate        *QuarantineGate // nil until Op.QuarantineGate is called
+	quarantineCountDeltas []WithheldDelta // changes in the number of quarantined elements that await a retraction
 }
 
 // Counts holds an operator's element counters. An element that belongs to several windows counts as on time if at least
@@ -103,7 +103,7 @@ func (o *Op) OwnerTaskOf(hash uint64) int {
 // Watermark returns the task's output watermark. After a restart, it returns the watermark that a downstream task had
 // already reached, if that is higher. Elements emitted now arrive downstream before any watermark higher than the
 // result.
-func (o *Op) Watermark() model.Timestamp { return o.task.lateBefore }
+func (o *Op) Watermark() model.Timestamp { return o.task.lateThreshold }
 
 // FlushBatches flushes partially filled batches, so that elements emitted later cannot overtake them on any input.
 func (o *Op) FlushBatches() { o.task.Flush() }
@@ -117,16 +117,16 @@ func (o *Op) Clock() (now model.Timestamp, known bool) {
 }
 
 // OnBegin makes the task call f before its first element.
-func (o *Op) OnBegin(f func() error) { o.begin = f }
+func (o *Op) OnBegin(f func() error) { o.onBegin = f }
 
 // OnFlush makes the task call f before it forwards a barrier and at the end of its input. f may emit elements.
-func (o *Op) OnFlush(f func()) { o.flush = f }
+func (o *Op) OnFlush(f func()) { o.onFlush = f }
 
 // OnClose makes the task call f when the task is closed, even after a failure.
-func (o *Op) OnClose(f func() error) { o.close = f }
+func (o *Op) OnClose(f func() error) { o.onClose = f }
 
 // OnPrepare registers f to make the data written to a sink shard durable.
-func (o *Op) OnPrepare(shard sink.Shard, f func() ([]byte, error)) { o.shard, o.prepare = shard, f }
+func (o *Op) OnPrepare(shard sink.Shard, f func() ([]byte, error)) { o.shard, o.onPrepare = shard, f }
 
 // Fail fails the task with an error that user code returned for element v. Only the first error is kept.
 func (o *Op) Fail(m *model.Meta, v any, err error) {

@@ -26,8 +26,8 @@ const (
 // values of type C (its cell states). These values do not move while the window is open. W and C are always engine
 // types, never user types.
 type windowAllocator[W, C any] struct {
-	cells  int                 // cell states per window
-	chunks []windowChunk[W, C] // indexed by window number / windowsPerChunk
+	cellsPerWindow int                 // cell states per window
+	chunks         []windowChunk[W, C] // indexed by window number / windowsPerChunk
 	// nonFull lists the chunks with unused window numbers. The last one is filled first, so that a few windows cannot each
 	// pin a chunk.
 	nonFull []backend.Entry
@@ -35,10 +35,10 @@ type windowAllocator[W, C any] struct {
 }
 
 type windowChunk[W, C any] struct {
-	windows *[windowsPerChunk]W // nil if no window is open
-	cells   []C                 // cell states of all windows, concatenated
-	open    int                 // number of open windows
-	free    [3]uint64           // bitmap of unused windows
+	windows    *[windowsPerChunk]W // nil if no window is open
+	cells      []C                 // cell states of all windows, concatenated
+	openCount  int                 // number of open windows
+	freeBitmap [3]uint64           // bitmap of unused windows
 }
 
 // at returns window n.
@@ -48,8 +48,8 @@ func (p *windowAllocator[W, C]) at(n backend.Entry) *W {
 
 // cellStatesOf returns the cell states of window n.
 func (p *windowAllocator[W, C]) cellStatesOf(n backend.Entry) []C {
-	from := int(n%windowsPerChunk) * p.cells
-	return p.chunks[n/windowsPerChunk].cells[from : from+p.cells]
+	from := int(n%windowsPerChunk) * p.cellsPerWindow
+	return p.chunks[n/windowsPerChunk].cells[from : from+p.cellsPerWindow]
 }
 
 // allocate allocates a window with empty state, and returns its number. Numbers that have never been used are handed
@@ -60,28 +60,28 @@ func (p *windowAllocator[W, C]) allocate() (backend.Entry, *W) {
 		if len(p.chunks) == 0 {
 			free[0] &^= 1
 		}
-		if len(p.chunks) == int(listFlag/windowsPerChunk) {
+		if len(p.chunks) == int(listIndexBit/windowsPerChunk) {
 			panic("a task has reached the limit of two billion open windows in memory; increase the parallelism, or limit the memory for state")
 		}
 		p.nonFull = append(p.nonFull, backend.Entry(len(p.chunks)))
-		p.chunks = append(p.chunks, windowChunk[W, C]{free: free})
+		p.chunks = append(p.chunks, windowChunk[W, C]{freeBitmap: free})
 	}
 	last := len(p.nonFull) - 1
 	i := p.nonFull[last]
 	c := &p.chunks[i]
-	if c.open++; c.windows == nil {
+	if c.openCount++; c.windows == nil {
 		if p.spare.windows == nil {
-			p.spare.windows, p.spare.cells = new([windowsPerChunk]W), make([]C, windowsPerChunk*p.cells)
+			p.spare.windows, p.spare.cells = new([windowsPerChunk]W), make([]C, windowsPerChunk*p.cellsPerWindow)
 		}
 		c.windows, c.cells = p.spare.windows, p.spare.cells
 		p.spare.windows, p.spare.cells = nil, nil
 	}
 	word := 0
-	for c.free[word] == 0 {
+	for c.freeBitmap[word] == 0 {
 		word++
 	}
-	at := 64*word + bits.TrailingZeros64(c.free[word])
-	if c.free[word] &= c.free[word] - 1; c.free[0]|c.free[1]|c.free[2] == 0 {
+	at := 64*word + bits.TrailingZeros64(c.freeBitmap[word])
+	if c.freeBitmap[word] &= c.freeBitmap[word] - 1; c.freeBitmap[0]|c.freeBitmap[1]|c.freeBitmap[2] == 0 {
 		p.nonFull = p.nonFull[:last]
 	}
 	return i*windowsPerChunk + backend.Entry(at), &c.windows[at]
@@ -91,21 +91,23 @@ func (p *windowAllocator[W, C]) allocate() (backend.Entry, *W) {
 func (p *windowAllocator[W, C]) deallocate(n backend.Entry) {
 	i, at := n/windowsPerChunk, n%windowsPerChunk
 	c := &p.chunks[i]
-	if p.cells > 0 {
-		clear(c.cells[int(at)*p.cells:][:p.cells])
+	if p.cellsPerWindow > 0 {
+		clear(c.cells[int(at)*p.cellsPerWindow:][:p.cellsPerWindow])
 	}
-	if c.free[0]|c.free[1]|c.free[2] == 0 {
+	if c.freeBitmap[0]|c.freeBitmap[1]|c.freeBitmap[2] == 0 {
 		p.nonFull = append(p.nonFull, i)
 	}
-	c.free[at/64] |= 1 << (at % 64)
-	if c.open--; c.open == 0 {
+	c.freeBitmap[at/64] |= 1 << (at % 64)
+	if c.openCount--; c.openCount == 0 {
 		p.spare.windows, p.spare.cells = c.windows, c.cells
 		c.windows, c.cells = nil, nil
 	}
 }
 
 // clearChunks releases all memory. No window may be open.
-func (p *windowAllocator[W, C]) clearChunks() { *p = windowAllocator[W, C]{cells: p.cells} }
+func (p *windowAllocator[W, C]) clearChunks() {
+	*p = windowAllocator[W, C]{cellsPerWindow: p.cellsPerWindow}
+}
 
 // A windowOwner is the operator that manages the contents of the windows.
 type windowOwner interface {
@@ -120,7 +122,7 @@ type windowOwner interface {
 // windowLists holds the numbers of each key's open windows, sorted by start and end. A key with a single window
 // needs no list.
 type windowLists struct {
-	// byKey holds, per key, 0 for no window, the number of its only window, or listFlag plus the index of its list.
+	// savedPerKey holds, per key, 0 for no window, the number of its only window, or listIndexBit plus the index of its list.
 	byKey     []backend.Entry
 	lists     []windowList
 	freeLists []backend.Entry
@@ -128,19 +130,19 @@ type windowLists struct {
 	// lines. Otherwise the bounds come from the owner.
 	cachesBounds bool
 
-	owner       windowOwner
-	windowing   *model.Windowing
-	merging     model.MergingWindowFn // nil if windows never merge
-	overlapping bool                  // the WindowFn merges exactly the overlapping windows
+	owner           windowOwner
+	windowing       *model.Windowing
+	mergingFn       model.MergingWindowFn // nil if windows never merge
+	mergesByOverlap bool                  // the WindowFn merges exactly the overlapping windows
 
 	journals largeKeyJournals // initialized by the owner's codec
 
-	neighbors, parts, targets []model.Window // scratch
-	merged                    []mergedWindow // scratch
+	neighbors, mergeInputs, mergeTargets []model.Window // scratch
+	merged                               []mergedWindow // scratch
 }
 
-// listFlag marks a byKey value as a list index. It exceeds every window number.
-const listFlag backend.Entry = 1 << 31
+// listIndexBit marks a savedPerKey value as a list index. It exceeds every window number.
+const listIndexBit backend.Entry = 1 << 31
 
 // A windowList holds the open windows of a key that has more than one.
 type windowList struct {
@@ -151,16 +153,16 @@ type windowList struct {
 func newWindowLists(owner windowOwner, w *model.Windowing, bounded bool) windowLists {
 	p := windowLists{cachesBounds: bounded, owner: owner, windowing: w}
 	if !w.Grouped {
-		p.merging, _ = w.Strategy.Windows.(model.MergingWindowFn)
+		p.mergingFn, _ = w.Strategy.Windows.(model.MergingWindowFn)
 	}
-	_, p.overlapping = p.merging.(model.OverlapMerging)
+	_, p.mergesByOverlap = p.mergingFn.(model.OverlapMerging)
 	return p
 }
 
 // clearLists releases all memory. No keys may remain.
 func (p *windowLists) clearLists() { p.byKey, p.lists, p.freeLists = nil, nil, nil }
 
-// newKey allocates the element of byKey for key k.
+// newKey allocates the element of savedPerKey for key k.
 func (p *windowLists) newKey(k backend.Entry) {
 	if int(k) == len(p.byKey) {
 		p.byKey = append(p.byKey, 0)
@@ -169,7 +171,7 @@ func (p *windowLists) newKey(k backend.Entry) {
 
 // singleWindow returns the number of k's open window, or 0 if it has none or several.
 func (p *windowLists) singleWindow(k backend.Entry) backend.Entry {
-	if n := p.byKey[k]; n < listFlag {
+	if n := p.byKey[k]; n < listIndexBit {
 		return n
 	}
 	return 0
@@ -177,8 +179,8 @@ func (p *windowLists) singleWindow(k backend.Entry) backend.Entry {
 
 // listOf returns the list of k's open windows, or nil if it has none or one.
 func (p *windowLists) listOf(k backend.Entry) *windowList {
-	if n := p.byKey[k]; n >= listFlag {
-		return &p.lists[n-listFlag]
+	if n := p.byKey[k]; n >= listIndexBit {
+		return &p.lists[n-listIndexBit]
 	}
 	return nil
 }
@@ -186,8 +188,8 @@ func (p *windowLists) listOf(k backend.Entry) *windowList {
 // openWindows returns the numbers of k's open windows. The slice is valid until a window of k is added or removed.
 func (p *windowLists) openWindows(k backend.Entry) []backend.Entry {
 	switch n := p.byKey[k]; {
-	case n >= listFlag:
-		return p.lists[n-listFlag].open
+	case n >= listIndexBit:
+		return p.lists[n-listIndexBit].open
 	case n != 0:
 		return p.byKey[k : k+1 : k+1]
 	}
@@ -264,7 +266,7 @@ func (p *windowLists) newList(k backend.Entry) *windowList {
 	if l.open = append(l.open, p.byKey[k]); p.cachesBounds {
 		l.bounds = append(l.bounds, p.owner.boundsOf(p.byKey[k]))
 	}
-	p.byKey[k] = listFlag + i
+	p.byKey[k] = listIndexBit + i
 	return l
 }
 
@@ -294,7 +296,7 @@ func (p *windowLists) removeRange(k backend.Entry, lo, hi int) {
 	if len(l.open) > 1 {
 		return
 	}
-	p.freeLists = append(p.freeLists, p.byKey[k]-listFlag)
+	p.freeLists = append(p.freeLists, p.byKey[k]-listIndexBit)
 	if p.byKey[k] = 0; len(l.open) == 1 {
 		p.byKey[k] = l.open[0]
 	}

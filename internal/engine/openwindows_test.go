@@ -21,7 +21,7 @@ func TestAKeyedWindowIsSmall(t *testing.T) {
 // only chunks with open windows use memory.
 func TestChunksAllocateEachWindowOnce(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		p := windowAllocator[backend.Entry, backend.Entry]{cells: 2}
+		p := windowAllocator[backend.Entry, backend.Entry]{cellsPerWindow: 2}
 		var out []backend.Entry
 		var last backend.Entry
 		for range rapid.IntRange(1, 20).Draw(t, "steps") {

@@ -17,18 +17,18 @@ type perKeyEmitter interface {
 }
 
 func (g *alignedWindowOp) currentOutputKey() (backend.Keys, backend.Entry) {
-	return g.firing.keys, g.firing.k
+	return g.currentFiringKey.keys, g.currentFiringKey.k
 }
 
 func (g *triggerOp) currentOutputKey() (backend.Keys, backend.Entry) {
-	return g.firing.keys, g.firing.k
+	return g.currentFiringKey.keys, g.currentFiringKey.k
 }
 
 func (g *keyedOp) currentOutputKey() (backend.Keys, backend.Entry) { return g.keys.Keys, g.call.k }
 
-// origin returns the origin key group of the element that the task emits. If no key is known, it is the first key group
+// originKeyGroup returns the origin key group of the element that the task emits. If no key is known, it is the first key group
 // of the task.
-func (t *Task) origin() int {
+func (t *Task) originKeyGroup() int {
 	if t.originOverride != 0 {
 		return t.originOverride - 1
 	}
@@ -54,16 +54,16 @@ func (c *Config) firstKeyGroup() int {
 	return 0
 }
 
-// Origin returns the origin of o's current input element: the key group that produced it.
-func (o *Op) Origin() int { return o.task.origin() }
+// OriginKeyGroup returns the origin of o's current input element: the key group that produced it.
+func (o *Op) OriginKeyGroup() int { return o.task.originKeyGroup() }
 
-// SetOrigin sets the origin key group of the buffered elements that o emits next. The caller must pass the result to
-// RestoreOrigin afterwards.
-func (o *Op) SetOrigin(origin int) (before int) {
+// SetOriginKeyGroup sets the origin key group of the buffered elements that o emits next. The caller must pass the result to
+// RestoreOriginKeyGroup afterwards.
+func (o *Op) SetOriginKeyGroup(origin int) (before int) {
 	before = o.task.originOverride
 	o.task.setOriginKeyGroup(origin)
 	return before
 }
 
-// RestoreOrigin undoes SetOrigin.
-func (o *Op) RestoreOrigin(before int) { o.task.originOverride = before }
+// RestoreOriginKeyGroup undoes SetOriginKeyGroup.
+func (o *Op) RestoreOriginKeyGroup(before int) { o.task.originOverride = before }

@@ -16,15 +16,15 @@ func (g *triggerOp) hasUnmatchedJoinValues(o *openWindow) bool {
 
 // retractWithoutReplacement retracts the panes that window o has emitted, without emitting a new pane.
 func (g *triggerOp) retractWithoutReplacement(k backend.Entry, o *openWindow) {
-	if len(o.emitted) == 0 {
+	if len(o.panesToRetract) == 0 {
 		return
 	}
-	g.firing = firingKey{g.keys.Keys, k}
-	if !g.sharedUpdate {
+	g.currentFiringKey = firingKey{g.keys.Keys, k}
+	if !g.windowsShareAtomicUpdate {
 		g.op.task.beginUpdate(model.MinTimestamp)
 	}
 	g.retractPanes(o)
-	if !g.sharedUpdate {
+	if !g.windowsShareAtomicUpdate {
 		g.op.task.endUpdate()
 	}
 }

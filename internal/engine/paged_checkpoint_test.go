@@ -12,7 +12,7 @@ import (
 // or none, which spill constantly.
 func TestSpillingJobMatchesUninterruptedJob(t *testing.T) {
 	var sum backend.SpillConfig
-	liveThrough(t, func(l *life) {
+	runRandomRestartingJobs(t, func(l *restartingJob) {
 		l.room = int64(1 + l.rng.IntN(4)*1500)
 		l.count = func(p *backend.SpillConfig) {
 			sum.Evicted += p.Evicted
@@ -26,22 +26,22 @@ func TestSpillingJobMatchesUninterruptedJob(t *testing.T) {
 }
 
 // page enables spilling for d if the memory budget is small.
-func (l *life) page(d *backend.Store) {
+func (l *restartingJob) page(d *backend.Store) {
 	if l.room > 0 {
-		l.pages = append(l.pages, &backend.SpillConfig{Store: backing{l}, Bytes: l.room})
+		l.pages = append(l.pages, &backend.SpillConfig{Store: jobSpillStore{l}, Bytes: l.room})
 		d.EnableSpilling(l.pages[len(l.pages)-1])
 	}
 }
 
-// backing is the current process's view of the spill store.
-type backing struct{ *life }
+// jobSpillStore is the current process's view of the spill store.
+type jobSpillStore struct{ *restartingJob }
 
-func (b backing) Get(key, dst []byte) ([]byte, bool, error) {
+func (b jobSpillStore) Get(key, dst []byte) ([]byte, bool, error) {
 	v, ok := b.saved[string(key)]
 	return append(dst, v...), ok, nil
 }
 
-func (b backing) Scan(start, end []byte) (iter.Seq2[[]byte, []byte], func() error) {
+func (b jobSpillStore) Scan(start, end []byte) (iter.Seq2[[]byte, []byte], func() error) {
 	return func(yield func(k, v []byte) bool) {
 		for k, v := range b.scan(start, end) {
 			k = slices.Clone(k)
@@ -53,7 +53,7 @@ func (b backing) Scan(start, end []byte) (iter.Seq2[[]byte, []byte], func() erro
 	}, func() error { return nil }
 }
 
-func (b backing) Write(c *backend.Changes) error {
+func (b jobSpillStore) Write(c *backend.Changes) error {
 	b.apply(*c)
 	return nil
 }

@@ -17,7 +17,7 @@ import (
 // with checkpoints and restarts.
 func TestTimersOfSpilledKeysFireInSortedOrder(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		c := newClockwork(t)
+		c := newTimerModelTest(t)
 		c.pages = backendtest.New()
 		room := int64(rapid.IntRange(1, 5000).Draw(t, "room"))
 		c.k = c.operator(c.pages.Open(room))
@@ -77,7 +77,7 @@ func TestAPanicOfACoderOfStateIsBlamedOnNoElement(t *testing.T) {
 	}{
 		"evicted":             {value: 1, room: 2000},
 		"read back":           {value: 2, room: 2000},
-		"saved for a change":  {value: 1, room: plenty, frozen: true},
+		"saved for a change":  {value: 1, room: ampleMemoryBudget, frozen: true},
 		"the element's fault": {value: 3, room: 2000, blamed: true},
 	} {
 		disk, value := backendtest.New(), state.NewValue[brittle]("value")

@@ -36,8 +36,8 @@ type interruptibleReceiver interface {
 	// watermarkAdvanceProgress returns the progress of the watermark advance, and whether the receiver can accept elements at this
 	// point.
 	watermarkAdvanceProgress() (m PartialWatermarkAdvance, ok bool)
-	// yield suspends firing so that the receiver can accept elements. m is the latest result of watermarkAdvanceProgress.
-	yield(m PartialWatermarkAdvance)
+	// suspendForBarrier suspends firing so that the receiver can accept elements. m is the latest result of watermarkAdvanceProgress.
+	suspendForBarrier(m PartialWatermarkAdvance)
 	// receiveAheadOfBarrier is called instead of Receive while firing is suspended for a barrier. It returns false,
 	// without having processed the batch, if the task must pause first.
 	receiveAheadOfBarrier(port int, batch any) (taken bool)
@@ -45,23 +45,23 @@ type interruptibleReceiver interface {
 
 // interruptedWatermarkAdvance is the state of a task that interrupts a watermark or processing-time advance to process a barrier.
 type interruptedWatermarkAdvance struct {
-	requested                  bool // the runner called YieldToBarrier
-	yielded                    bool // the task has yielded but not yet processed the barrier
+	requested                  bool // the runner called RequestInterruptForBarrier
+	awaitingBarrier            bool // the task has yielded but not yet processed the barrier
 	progress                   PartialWatermarkAdvance
-	ended                      bool // the input ended while the advance was interrupted
+	inputEnded                 bool // the input ended while the advance was interrupted
 	mustFinishWatermarkAdvance bool // the watermark advance must complete before the next message
 	timersDue                  bool // processing time advanced, but some due timers have not fired
 }
 
-// YieldToBarrier asks a paused task to interrupt its watermark or processing-time advance, if possible, so that an
-// approaching barrier can be processed. The runner calls YieldToBarrier after [Task.AllowPauses].
-func (t *Task) YieldToBarrier() { t.yieldState.requested = true }
+// RequestInterruptForBarrier asks a paused task to interrupt its watermark or processing-time advance, if possible, so that an
+// approaching barrier can be processed. The runner calls RequestInterruptForBarrier after [Task.AllowPauses].
+func (t *Task) RequestInterruptForBarrier() { t.interruptedAdvance.requested = true }
 
 // canInterruptForBarrier reports whether the task was asked to suspend firing windows and timers for a barrier, and is
 // able to. A task with asynchronous operators is not, because it would have to wait for their results. Nor is a task
 // that is tracing a key, because the traced events would be out of order.
 func (t *Task) canInterruptForBarrier() (m PartialWatermarkAdvance, ok bool) {
-	if !t.yieldState.requested || t.yieldState.mustFinishWatermarkAdvance || t.hasAsync || t.isTracing() {
+	if !t.interruptedAdvance.requested || t.interruptedAdvance.mustFinishWatermarkAdvance || t.hasAsync || t.isTracing() {
 		return m, false
 	}
 	if y, yields := t.receiver.(interruptibleReceiver); yields {
@@ -76,8 +76,8 @@ func (t *Task) tryInterruptForBarrier() bool {
 	if !ok {
 		return false
 	}
-	t.receiver.(interruptibleReceiver).yield(m)
-	t.pause.paused, t.yieldState.yielded, t.yieldState.progress, t.yieldState.timersDue = false, true, m, true
+	t.receiver.(interruptibleReceiver).suspendForBarrier(m)
+	t.pause.paused, t.interruptedAdvance.awaitingBarrier, t.interruptedAdvance.progress, t.interruptedAdvance.timersDue = false, true, m, true
 	t.replayDeferred()
 	return true
 }
@@ -86,19 +86,19 @@ func (t *Task) tryInterruptForBarrier() bool {
 // possible, the task pauses.
 func (t *Task) processBatchAheadOfBarrier(m Message) {
 	g, ends := t.receiver.(*keyedOp)
-	t.yieldState.mustFinishWatermarkAdvance = ends && !g.canRaiseTargetWatermark(t.in.mainWatermarks().min, t.in.watermarkAfter(m))
-	if t.yieldState.mustFinishWatermarkAdvance || m.Batch != nil && !t.receiver.(interruptibleReceiver).receiveAheadOfBarrier(m.Port, m.Batch) {
-		t.yieldState.yielded, t.pause.paused, t.pause.port = false, true, 0
+	t.interruptedAdvance.mustFinishWatermarkAdvance = ends && !g.canRaiseTargetWatermark(t.in.mainWatermarks().min, t.in.watermarkAfter(m))
+	if t.interruptedAdvance.mustFinishWatermarkAdvance || m.Batch != nil && !t.receiver.(interruptibleReceiver).receiveAheadOfBarrier(m.Port, m.Batch) {
+		t.interruptedAdvance.awaitingBarrier, t.pause.paused, t.pause.port = false, true, 0
 	}
 }
 
 // pauseAgainAfterBarrier records the progress of an interrupted watermark advance in the task's snapshot, and pauses the task
 // again.
 func (t *Task) pauseAgainAfterBarrier() {
-	if t.yieldState.requested = false; t.yieldState.yielded {
-		at := t.yieldState.progress
+	if t.interruptedAdvance.requested = false; t.interruptedAdvance.awaitingBarrier {
+		at := t.interruptedAdvance.progress
 		t.snapshot.PartialAdvance = &at
-		t.yieldState.yielded, t.pause.paused, t.pause.port = false, true, 0
+		t.interruptedAdvance.awaitingBarrier, t.pause.paused, t.pause.port = false, true, 0
 	}
 }
 
@@ -112,7 +112,7 @@ func (t *Task) RestoreMidWatermarkAdvance(groups []PartialWatermarkAdvance, wate
 		return
 	}
 	least := watermark
-	t.yieldState.timersDue, t.pause.paused, t.pause.port = true, true, 0
+	t.interruptedAdvance.timersDue, t.pause.paused, t.pause.port = true, true, 0
 	for _, m := range groups {
 		least = min(least, m.keyGroupWatermark(m.End-1))
 	}

@@ -6,15 +6,15 @@ package engine
 // amount of work or output, so that downstream stages can consume the output and the task can save its state.
 //
 // Invariant: a paused task sends no watermark, so downstream stages never see a watermark whose windows and timers have
-// only partly fired. A paused task processes a barrier only if the runner calls [Task.YieldToBarrier].
+// only partly fired. A paused task processes a barrier only if the runner calls [Task.RequestInterruptForBarrier].
 
 // pauseState records whether a task may pause and, if it has paused, its remaining work.
 type pauseState struct {
 	allowed             bool // the runner called AllowPauses
 	barrierPending      bool // a checkpoint barrier is on its way to the task
 	inResumableCall     bool // the receiver is firing due windows or timers, and may pause
-	work                int  // number of keys whose due windows or timers were processed in this scheduling step
-	workAtLastTimeCheck int  // value of work at the last call of Config.StepTooLong
+	keysProcessed       int  // number of keys whose due windows or timers were processed in this scheduling step
+	keysAtLastTimeCheck int  // value of work at the last call of Config.StepTooLong
 
 	paused   bool
 	port     int       // port whose watermark advanced, or processingTimePort
@@ -35,8 +35,8 @@ const processingTimePort = -1
 // Such a pause ends only when a checkpoint completes, and the checkpoint cannot complete before the task processes the
 // barrier.
 func (t *Task) AllowPauses(barrierPending bool) {
-	t.pause.allowed, t.pause.barrierPending, t.pause.work, t.pause.workAtLastTimeCheck = true, barrierPending, 0, 0
-	t.yieldState.requested = false
+	t.pause.allowed, t.pause.barrierPending, t.pause.keysProcessed, t.pause.keysAtLastTimeCheck = true, barrierPending, 0, 0
+	t.interruptedAdvance.requested = false
 }
 
 // EvictExcess evicts state that exceeds the memory budget. The runner calls it after reducing the task's budget.
@@ -54,14 +54,14 @@ func (t *Task) evictExcess(relieve func()) {
 }
 
 // Paused reports whether the task is paused. Until [Task.Resume] ends the pause, the runner may only save the task's
-// state or call [Task.YieldToBarrier].
+// state or call [Task.RequestInterruptForBarrier].
 func (t *Task) Paused() bool { return t.pause.paused }
 
 // PausedInTimers reports whether the task paused during a processing-time advance.
 func (t *Task) PausedInTimers() bool { return t.pause.paused && t.pause.port == processingTimePort }
 
 // Resume continues a paused task, unless the task is still over its memory budget. The task may pause again, or suspend
-// firing to process a barrier (see [Task.YieldToBarrier]).
+// firing to process a barrier (see [Task.RequestInterruptForBarrier]).
 func (t *Task) Resume() error {
 	if t.err == nil && t.pause.paused && !t.mustPause() {
 		t.resume()
@@ -77,18 +77,18 @@ func (t *Task) resume() {
 	if t.advanceReceiverTime(t.pause.port); t.pause.paused {
 		return
 	}
-	if t.yieldState.timersDue && t.err == nil && !t.hasAsync {
-		t.yieldState.timersDue = false
+	if t.interruptedAdvance.timersDue && t.err == nil && !t.hasAsync {
+		t.interruptedAdvance.timersDue = false
 		t.forwardWatermark() // otherwise a persistent timer backlog would stall the watermark
 		if t.advanceReceiverTime(processingTimePort); t.pause.paused {
 			return
 		}
 	}
-	if t.forwardWatermark(); t.yieldState.ended && t.err == nil {
-		t.yieldState.ended = false
+	if t.forwardWatermark(); t.interruptedAdvance.inputEnded && t.err == nil {
+		t.interruptedAdvance.inputEnded = false
 		t.finish()
 	}
-	t.yieldState.mustFinishWatermarkAdvance = false
+	t.interruptedAdvance.mustFinishWatermarkAdvance = false
 	t.replayDeferred()
 }
 
@@ -132,9 +132,9 @@ func (t *Task) mustPause() bool {
 // call later.
 func (o *Op) shouldPause() bool {
 	t := o.task
-	t.pause.work++
+	t.pause.keysProcessed++
 	t.pause.paused = t.pause.inResumableCall && (t.mustPause() || t.workLimitReached())
-	if t.yieldState.requested && t.pause.inResumableCall && !t.pause.paused {
+	if t.interruptedAdvance.requested && t.pause.inResumableCall && !t.pause.paused {
 		_, t.pause.paused = t.canInterruptForBarrier()
 	}
 	return t.pause.paused
@@ -142,18 +142,18 @@ func (o *Op) shouldPause() bool {
 
 // addToStepWork counts n more fired keys toward the work limit of the current scheduling step, in addition to the keys
 // that shouldPause counts.
-func (o *Op) addToStepWork(n int) { o.task.pause.work += n }
+func (o *Op) addToStepWork(n int) { o.task.pause.keysProcessed += n }
 
 // workLimitReached reports whether the step has hit a work, output or time limit. It is always false once the input
 // has ended, because the runner may then inject a barrier at any time.
 func (t *Task) workLimitReached() bool {
-	return !t.awaitingAsync && (t.pause.work >= maxStepWork || t.cfg.Outbox > 0 && len(t.outbox) >= t.cfg.Outbox || t.isOverTimeLimit())
+	return !t.awaitingAsync && (t.pause.keysProcessed >= maxStepWork || t.cfg.Outbox > 0 && len(t.outbox) >= t.cfg.Outbox || t.isOverTimeLimit())
 }
 
 func (t *Task) isOverTimeLimit() bool {
-	if t.cfg.StepTooLong == nil || t.pause.work < t.pause.workAtLastTimeCheck+timeLimitCheckInterval {
+	if t.cfg.StepTooLong == nil || t.pause.keysProcessed < t.pause.keysAtLastTimeCheck+timeLimitCheckInterval {
 		return false
 	}
-	t.pause.workAtLastTimeCheck = t.pause.work
+	t.pause.keysAtLastTimeCheck = t.pause.keysProcessed
 	return t.cfg.StepTooLong()
 }

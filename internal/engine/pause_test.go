@@ -10,20 +10,22 @@ import (
 	"github.com/millrace/millrace/model"
 )
 
-// A diarist is a Receiver that records its calls and pauses at every opportunity.
-type diarist struct {
+// A callRecordingReceiver is a Receiver that records its calls and pauses at every opportunity.
+type callRecordingReceiver struct {
 	passThroughReceiver
 	op    *Op
 	calls []string
 }
 
-type diaryBatch string
+type callRecordingBatch string
 
-func (diaryBatch) Reset() {}
+func (callRecordingBatch) Reset() {}
 
-func (d *diarist) Receive(_ int, batch any) { d.calls = append(d.calls, fmt.Sprint(batch)) }
+func (d *callRecordingReceiver) Receive(_ int, batch any) {
+	d.calls = append(d.calls, fmt.Sprint(batch))
+}
 
-func (d *diarist) Advance(_ int, watermark model.Timestamp) {
+func (d *callRecordingReceiver) Advance(_ int, watermark model.Timestamp) {
 	d.calls = append(d.calls, fmt.Sprintf("%d:%t", int64(watermark), d.op.shouldPause()))
 }
 
@@ -32,15 +34,15 @@ func TestTaskPausedAtABarrierProcessesEachBufferedMessageOnce(t *testing.T) {
 	store.EnableSpilling(&backend.SpillConfig{Bytes: 1, Resident: 100})
 	stage := &plan.Stage{Head: &model.Node{}, Feeds: make([]plan.StageInput, 2)}
 	task := &Task{cfg: Config{Stage: stage, Store: store}, in: newInputChannels(stage, 1, false), pools: []Pool{new(sync.Pool)}}
-	d := &diarist{op: task.op(stage.Head)}
+	d := &callRecordingReceiver{op: task.op(stage.Head)}
 	task.receiver = d
 	task.AllowPauses(true)
 	const none = model.MinTimestamp
 	for _, m := range []Message{
 		{Channel: 1, Watermark: 100},
 		{Channel: 0, Watermark: none, Barrier: 1},
-		{Channel: 0, Watermark: 10, Batch: diaryBatch("a")},
-		{Channel: 0, Watermark: 20, Batch: diaryBatch("b")},
+		{Channel: 0, Watermark: 10, Batch: callRecordingBatch("a")},
+		{Channel: 0, Watermark: 20, Batch: callRecordingBatch("b")},
 		{Channel: 1, Watermark: none, Barrier: 1},
 	} {
 		if err := task.Receive(m); err != nil {

@@ -12,7 +12,7 @@ import (
 // that the comparison with the reference detects each one.
 func TestReferenceDetectsMutations(t *testing.T) {
 	const most = 3000
-	for name, plant := range plantedBugs {
+	for name, plant := range engineMutations {
 		t.Run(name, func(t *testing.T) {
 			for seed := range uint64(most) {
 				c := drawCase(seed + 1)
@@ -32,8 +32,8 @@ func TestReferenceDetectsMutations(t *testing.T) {
 
 const fastestSplit = "the watermark follows the fastest split"
 
-var plantedBugs = map[string]tampering{
-	"the watermark overtakes a batch": each(func(h *harness, to *lane, m engine.Message) {
+var engineMutations = map[string]harnessMutation{
+	"the watermark overtakes a batch": mutateEachMessage(func(h *harness, to *lane, m engine.Message) {
 		batch := m
 		m.Batch = nil
 		batch.Watermark, batch.End = model.MinTimestamp, false
@@ -42,27 +42,27 @@ var plantedBugs = map[string]tampering{
 			to.queue = append(to.queue, engine.Message{Channel: m.Channel, Port: m.Port, Watermark: model.MinTimestamp, End: true})
 		}
 	}),
-	"a batch is lost":      once(func(m *engine.Message) { m.Batch = nil }),
-	"a watermark is early": each(func(_ *harness, to *lane, m engine.Message) { m.Watermark++; to.queue = append(to.queue, m) }),
-	"the last batch is never flushed": each(func(_ *harness, to *lane, m engine.Message) {
+	"a batch is lost":      mutateFirstBatch(func(m *engine.Message) { m.Batch = nil }),
+	"a watermark is early": mutateEachMessage(func(_ *harness, to *lane, m engine.Message) { m.Watermark++; to.queue = append(to.queue, m) }),
+	"the last batch is never flushed": mutateEachMessage(func(_ *harness, to *lane, m engine.Message) {
 		if m.End {
 			m.Batch = nil
 		}
 		to.queue = append(to.queue, m)
 	}),
-	"watermarks wait for the end of the channel": each(func(_ *harness, to *lane, m engine.Message) {
+	"watermarks wait for the end of the channel": mutateEachMessage(func(_ *harness, to *lane, m engine.Message) {
 		if m.Watermark < model.MaxTimestamp {
 			m.Watermark = model.MinTimestamp
 		}
 		to.queue = append(to.queue, m)
 	}),
-	"a batch arrives twice": each(func(_ *harness, to *lane, m engine.Message) {
+	"a batch arrives twice": mutateEachMessage(func(_ *harness, to *lane, m engine.Message) {
 		if m.Batch != nil {
 			to.queue = append(to.queue, engine.Message{Channel: m.Channel, Port: m.Port, Batch: copied(m.Batch), Watermark: model.MinTimestamp})
 		}
 		to.queue = append(to.queue, m)
 	}),
-	"a batch is reused while it is under way": each(func(h *harness, to *lane, m engine.Message) {
+	"a batch is reused while it is under way": mutateEachMessage(func(h *harness, to *lane, m engine.Message) {
 		for _, s := range h.pools {
 			if m.Batch != nil {
 				s.Put(m.Batch)
@@ -71,20 +71,20 @@ var plantedBugs = map[string]tampering{
 		to.queue = append(to.queue, m)
 	}),
 	"a key group belongs to two tasks":             wrongOwner,
-	"two messages of a channel change places":      swapped,
-	"the highest of the channels' watermarks wins": highest,
+	"two messages of a channel change places":      swapFirstTwoMessages,
+	"the highest of the channels' watermarks wins": broadcastHighestWatermark,
 	fastestSplit: nil,
 }
 
-// each returns a mutation that passes every message through f.
-func each(f func(h *harness, to *lane, m engine.Message)) tampering {
+// mutateEachMessage returns a mutation that passes every message through f.
+func mutateEachMessage(f func(h *harness, to *lane, m engine.Message)) harnessMutation {
 	return func(h *harness) {
 		h.tamper = func(to *lane, m engine.Message) { f(h, to, m) }
 	}
 }
 
-// once returns a mutation that modifies the first message that contains a batch.
-func once(change func(*engine.Message)) tampering {
+// mutateFirstBatch returns a mutation that modifies the first message that contains a batch.
+func mutateFirstBatch(change func(*engine.Message)) harnessMutation {
 	return func(h *harness) {
 		changed := false
 		h.tamper = func(to *lane, m engine.Message) {
@@ -118,8 +118,8 @@ func wrongOwner(h *harness) {
 	}
 }
 
-// swapped holds the first message of each channel back until the second one was sent.
-func swapped(h *harness) {
+// swapFirstTwoMessages holds the first message of each channel back until the second one was sent.
+func swapFirstTwoMessages(h *harness) {
 	held := map[*lane]*engine.Message{}
 	h.tamper = func(to *lane, m engine.Message) {
 		first, seen := held[to]
@@ -140,8 +140,8 @@ func swapped(h *harness) {
 	}
 }
 
-// highest is a mutation that sends every watermark on all input channels of the receiving task.
-func highest(h *harness) {
+// broadcastHighestWatermark is a mutation that sends every watermark on all input channels of the receiving task.
+func broadcastHighestWatermark(h *harness) {
 	type address struct{ stage, task int }
 	high := map[address]model.Timestamp{}
 	h.tamper = func(to *lane, m engine.Message) {

@@ -67,7 +67,7 @@ type quarantineState struct {
 }
 
 // FailedElement returns the element on which the task failed, or nil if no user code has failed.
-func (t *Task) FailedElement() *FailedElement { return t.poison.failed }
+func (t *Task) FailedElement() *FailedElement { return t.quarantine.failed }
 
 // QuarantineEnabled reports whether quarantine is enabled. If so, operators must attribute failures to single elements.
 func (o *Op) QuarantineEnabled() bool { return o.task.cfg.PoisonFilter != nil }
@@ -110,7 +110,7 @@ func (o *Op) Quarantine(m *model.Meta, digest string, note any) {
 	if o.canQuarantineRetractions() {
 		o.task.cfg.Ledger.Add(o, m, digest)
 	}
-	o.task.poison.quarantined = append(o.task.poison.quarantined, a)
+	o.task.quarantine.quarantined = append(o.task.quarantine.quarantined, a)
 }
 
 // recordFailedElement records v as the cause of e, if e is the task's first error.
@@ -120,9 +120,9 @@ func (o *Op) recordFailedElement(e *model.UserError, m *model.Meta, v any) {
 		return
 	}
 	c := &FailedElement{Err: e, Node: o.Node, Timestamp: e.Timestamp}
-	t.poison.failed = c
+	t.quarantine.failed = c
 	element := o.inputElement(v, &c.Timestamp)
-	if g := o.gate; g != nil && m == &g.meta {
+	if g := o.quarantineGate; g != nil && m == &g.meta {
 		element = reflect.ValueOf(g.element)
 	}
 	switch {
@@ -197,13 +197,13 @@ func (t *Task) readFromSplit(r *openSplit, limit int) (st source.Status, err err
 	}
 	observe, bounded := t.cfg.Observe, t.cfg.Stage.Head.Spec.(SourceSpec).Bounded()
 	defer func() { t.cfg.Observe = observe }()
-	for end, calls := t.head.Counts.Read+int64(limit), 0; calls < limit && t.head.Counts.Read < end; calls++ {
-		read, known, position := t.head.Counts.Read, len(t.poison.quarantined), r.Progress().Done
+	for end, calls := t.sourceOp.Counts.Read+int64(limit), 0; calls < limit && t.sourceOp.Counts.Read < end; calls++ {
+		read, known, position := t.sourceOp.Counts.Read, len(t.quarantine.quarantined), r.Progress().Done
 		if st, err = r.Poll(t.cfg.Context, 1); err != nil || t.err != nil {
 			break
 		}
-		t.recordSourcePosition(t.poison.quarantined[known:], r, position)
-		some := t.head.Counts.Read > read
+		t.recordSourcePosition(t.quarantine.quarantined[known:], r, position)
+		some := t.sourceOp.Counts.Read > read
 		if some {
 			t.cfg.Observe = nil // report no more timing events, because the runner times the batch as a whole
 		}

@@ -19,15 +19,15 @@ import (
 const (
 	// prefetchKeys is the number of keys prefetched together.
 	prefetchKeys = 32
-	// cpuCachedKeys is the number of keys that probably fit in the CPU caches without prefetching.
-	cpuCachedKeys = 1 << 14
+	// keysFittingCPUCache is the number of keys that probably fit in the CPU caches without prefetching.
+	keysFittingCPUCache = 1 << 14
 )
 
 // A prefetcher holds an operator's scratch buffers for prefetching.
 type prefetcher struct {
-	fields      []*peek.Field // accessor for the Hash field of each record type
+	hashFields  []*peek.Field // accessor for the Hash field of each record type
 	hashes      [prefetchKeys]uint64
-	rows        int // number of valid hashes
+	hashCount   int // number of valid hashes
 	entries     [prefetchKeys]backend.Entry
 	nonResident []uint64 // a subset of hashes; see collectNonResidentKeys
 	// checksum receives the sum of the values read, so that the compiler cannot eliminate the loads.
@@ -38,20 +38,20 @@ type prefetcher struct {
 // because the records were written by another core and are not yet in this core's cache.
 func (l *prefetcher) loadKeyHashes(batch any, i int) {
 	rows := reflect.ValueOf(batch).Elem().Field(0)
-	at := slices.IndexFunc(l.fields, func(f *peek.Field) bool { return f.BelongsTo(rows.Type()) })
+	at := slices.IndexFunc(l.hashFields, func(f *peek.Field) bool { return f.BelongsTo(rows.Type()) })
 	if at < 0 {
-		at, l.fields = len(l.fields), append(l.fields, peek.FieldOf(rows.Type(), "Hash"))
+		at, l.hashFields = len(l.hashFields), append(l.hashFields, peek.FieldOf(rows.Type(), "Hash"))
 	}
-	l.rows = len(l.fields[at].Copy(l.hashes[:], rows, i))
+	l.hashCount = len(l.hashFields[at].Copy(l.hashes[:], rows, i))
 }
 
 // prefetchKeys prefetches the hash slots of table t for the hashes that loadKeyHashes loaded, and returns the likely
 // table index of each key. It returns nil if t has too few uncompressed keys for prefetching to help.
 func (l *prefetcher) prefetchKeys(t *backend.Table) []backend.Entry {
-	if l.checksum = t.PrefetchCompressed(l.hashes[:l.rows]); t.Len() <= cpuCachedKeys/8 {
+	if l.checksum = t.PrefetchCompressed(l.hashes[:l.hashCount]); t.Len() <= keysFittingCPUCache/8 {
 		return nil
 	}
-	entries := l.entries[:l.rows]
+	entries := l.entries[:l.hashCount]
 	backend.FindLikelyEntries(t.Keys, l.hashes[:], entries)
 	l.checksum = backend.PrefetchKeys(t.Keys, entries)
 	return entries
@@ -60,7 +60,7 @@ func (l *prefetcher) prefetchKeys(t *backend.Table) []backend.Entry {
 // prefetch loads the keys and accumulators of upcoming records, assuming that they fall in the previous record's window
 // slice.
 func (g *alignedWindowOp) prefetch(batch any, i int) {
-	if t := g.lastTable; t != nil && t.Len() > cpuCachedKeys {
+	if t := g.lastTable; t != nil && t.Len() > keysFittingCPUCache {
 		g.prefetcher.loadKeyHashes(batch, i)
 		entries := g.prefetcher.prefetchKeys(t)
 		g.prefetcher.checksum = t.Prefetch(entries) + backend.PrefetchSlab(t.Values, entries)
@@ -70,7 +70,7 @@ func (g *alignedWindowOp) prefetch(batch any, i int) {
 // prefetch loads the keys, windows and accumulators of upcoming records.
 func (g *triggerOp) prefetch(batch any, i int) {
 	l := &g.prefetcher
-	if l.loadKeyHashes(batch, i); g.keys.Len() <= cpuCachedKeys && !g.keys.HasCompressedKeys() {
+	if l.loadKeyHashes(batch, i); g.keys.Len() <= keysFittingCPUCache && !g.keys.HasCompressedKeys() {
 		return
 	}
 	entries := l.prefetchKeys(g.keys)
@@ -91,10 +91,10 @@ func (g *triggerOp) prefetch(batch any, i int) {
 // which may be nil. The other keys need no prefetching: they were used recently, so the data needed to look them up is
 // already in the CPU caches.
 func (l *prefetcher) collectNonResidentKeys(t *backend.Table) {
-	if l.nonResident = append(l.nonResident[:0], l.hashes[:l.rows]...); t == nil || !t.HasSpilledKeys() {
+	if l.nonResident = append(l.nonResident[:0], l.hashes[:l.hashCount]...); t == nil || !t.HasSpilledKeys() {
 		return
 	}
-	backend.FindLikelyEntries(t.Keys, l.nonResident, l.entries[:l.rows])
+	backend.FindLikelyEntries(t.Keys, l.nonResident, l.entries[:l.hashCount])
 	n := 0
 	for i, hash := range l.nonResident {
 		if l.nonResident[n] = hash; l.entries[i] == 0 {
@@ -107,15 +107,15 @@ func (l *prefetcher) collectNonResidentKeys(t *backend.Table) {
 // prefetch loads upcoming keys and their element lists into the CPU caches, for the time slices that overlap [from,
 // to]. The prefetcher l holds the hashes of the keys.
 func (s *intervalJoinSide) prefetch(l *prefetcher, from, to model.Timestamp) {
-	for i := range s.lengths {
-		for _, t := range s.lengths[i].slicesFrom(from) {
+	for i := range s.slicesByLength {
+		for _, t := range s.slicesByLength[i].slicesFrom(from) {
 			if t.Window().Start > to {
 				break
 			}
 			if t.HasSpilledKeys() {
 				l.checksum = t.PrefetchStored(l.nonResident)
 			}
-			if t.Len() > cpuCachedKeys/8 { // a lower threshold, because several time slices share the CPU caches and their lists are large
+			if t.Len() > keysFittingCPUCache/8 { // a lower threshold, because several time slices share the CPU caches and their lists are large
 				entries := l.prefetchKeys(t)
 				l.checksum = backend.PrefetchSlab(t.Values, entries) + s.prefetchChunks(t.Values, entries)
 			}

@@ -19,9 +19,9 @@ import (
 // preMergeAccumulators holds the accumulators of all pre-merge windows. The index 0 is invalid.
 type preMergeAccumulators struct {
 	backend.AccumulatorSlab
-	free     []backend.Entry // stack of free indexes
-	last     backend.Entry   // highest index allocated
-	selected backend.Entry   // accumulator of the current element's pre-merge window; 0 if there is none
+	free               []backend.Entry // stack of free indexes
+	highestIndex       backend.Entry   // highest index allocated
+	currentAccumulator backend.Entry   // accumulator of the current element's pre-merge window; 0 if there is none
 }
 
 // newPreMergeAccumulators returns the accumulators for the pre-merge windows of w, or nil if its windows cannot split.
@@ -54,11 +54,11 @@ type preMergeWindow struct {
 
 // add inserts a pre-merge window at index i, with an uninitialized accumulator.
 func (a *preMergeAccumulators) add(p *preMergeWindows, i int, w model.Window) *preMergeWindow {
-	n := a.last + 1
+	n := a.highestIndex + 1
 	if last := len(a.free) - 1; last >= 0 {
 		n, a.free = a.free[last], a.free[:last]
 	} else {
-		a.last = n
+		a.highestIndex = n
 		a.New(n)
 	}
 	p.list = slices.Insert(p.list, i, preMergeWindow{window: w, at: never, acc: n})
@@ -80,22 +80,22 @@ func (p *preMergeWindows) search(w model.Window) (int, bool) {
 // movePreMergeWindows moves the pre-merge windows of window o to window n. It is called when o is merged into n.
 func (p *triggerOpWindows) movePreMergeWindows(n, o *openWindow) {
 	switch {
-	case n.parts == nil && o.parts == nil:
+	case n.preMerge == nil && o.preMerge == nil:
 		return
-	case n.parts == nil:
-		p.preMergeAccs.release(o.parts.list...)
-	case o.parts == nil:
-		p.preMergeAccs.release(n.parts.list...)
-		n.parts = nil
+	case n.preMerge == nil:
+		p.preMergeAccs.release(o.preMerge.list...)
+	case o.preMerge == nil:
+		p.preMergeAccs.release(n.preMerge.list...)
+		n.preMerge = nil
 	default:
-		if len(o.parts.list) > 0 {
-			at, _ := n.parts.search(o.parts.list[0].window)
-			n.parts.list = slices.Insert(n.parts.list, at, o.parts.list...) // the windows did not overlap
+		if len(o.preMerge.list) > 0 {
+			at, _ := n.preMerge.search(o.preMerge.list[0].window)
+			n.preMerge.list = slices.Insert(n.preMerge.list, at, o.preMerge.list...) // the windows did not overlap
 		}
-		n.parts.emptied = append(n.parts.emptied, o.parts.emptied...)
-		n.parts.boundsNeedShrinking = n.parts.boundsNeedShrinking || o.parts.boundsNeedShrinking
+		n.preMerge.emptied = append(n.preMerge.emptied, o.preMerge.emptied...)
+		n.preMerge.boundsNeedShrinking = n.preMerge.boundsNeedShrinking || o.preMerge.boundsNeedShrinking
 	}
-	o.parts = nil
+	o.preMerge = nil
 }
 
 // coveringWindow returns the index of k's window that contains w.
@@ -113,11 +113,11 @@ func (g *triggerOp) coveringWindow(k backend.Entry, w model.Window) (int, bool) 
 // accumulator for the next update. It returns false if n is negative and w does not exist, which means that the
 // retracted element had been dropped.
 func (g *triggerOp) selectPreMergeWindow(o *openWindow, w model.Window, n int64, at model.Timestamp) bool {
-	accs, p := g.windows.preMergeAccs, o.parts
+	accs, p := g.windows.preMergeAccs, o.preMerge
 	if accs == nil {
 		return true
 	}
-	if accs.selected = 0; p == nil {
+	if accs.currentAccumulator = 0; p == nil {
 		return true
 	}
 	i, found := p.search(w)
@@ -134,13 +134,13 @@ func (g *triggerOp) selectPreMergeWindow(o *openWindow, w model.Window, n int64,
 	if at >= g.watermark {
 		into.at = g.combineTimestamps(into.at, at)
 	}
-	accs.selected = into.acc
+	accs.currentAccumulator = into.acc
 	return true
 }
 
 // needsResize reports whether o's bounds may no longer match its pre-merge windows.
 func (o *openWindow) needsResize() bool {
-	return o.parts != nil && (o.parts.boundsNeedShrinking || len(o.parts.emptied) > 0)
+	return o.preMerge != nil && (o.preMerge.boundsNeedShrinking || len(o.preMerge.emptied) > 0)
 }
 
 // recomputeBounds recomputes the bounds of k's i'th window from its pre-merge windows, splitting it if necessary, and
@@ -153,14 +153,14 @@ func (g *triggerOp) recomputeBounds(k backend.Entry, i int) {
 	}
 	torn := g.splitWindow(k, i, spans)
 	g.op.task.beginUpdate(model.MinTimestamp)
-	g.sharedUpdate = true
+	g.windowsShareAtomicUpdate = true
 	for j := 0; j < len(spans) && !g.op.Failed(); j++ { // the indexes stay valid: none of the split windows has expired, so none is removed
 		if torn {
 			g.emitPane(k, g.windows.windowAt(k, i+j), false)
 		}
 		g.reevaluateTrigger(k, i+j)
 	}
-	g.sharedUpdate = false
+	g.windowsShareAtomicUpdate = false
 	g.op.task.endUpdate()
 }
 
@@ -171,7 +171,7 @@ func (g *triggerOp) boundsAfterRetractions(o *openWindow) (spans []model.Window)
 	if !o.needsResize() {
 		return nil
 	}
-	p := o.parts
+	p := o.preMerge
 	if p.dropEmpty(g.windows.preMergeAccs); !p.boundsNeedShrinking || len(p.list) == 0 {
 		return nil
 	}
@@ -184,7 +184,7 @@ func (g *triggerOp) boundsAfterRetractions(o *openWindow) (spans []model.Window)
 			spans = append(spans, w)
 		}
 	}
-	if spans[0] == o.window || slices.ContainsFunc(spans, func(w model.Window) bool { return g.strategy.Expiry(w) <= g.watermark }) {
+	if spans[0] == o.window || slices.ContainsFunc(spans, func(w model.Window) bool { return g.lifetime.Expiry(w) <= g.watermark }) {
 		return nil
 	}
 	return spans
@@ -223,8 +223,8 @@ func (g *triggerOp) splitWindow(k backend.Entry, i int, spans []model.Window) (t
 	if o.hasReceivedElement() {
 		remembered = slices.Clone(g.windows.triggerState(o))
 	}
-	o.emitted = nil
-	left := extra.parts.list
+	o.panesToRetract = nil
+	left := extra.preMerge.list
 	for j, span := range spans {
 		n := o
 		if j == 0 {
@@ -237,16 +237,16 @@ func (g *triggerOp) splitWindow(k backend.Entry, i int, spans []model.Window) (t
 		if len(spans) > 1 {
 			left = g.assignPreMergeWindows(n, left)
 		}
-		for _, s := range extra.emitted {
+		for _, s := range extra.panesToRetract {
 			if containsWindow(span, s.meta.Window) {
-				n.emitted = append(n.emitted, s)
+				n.panesToRetract = append(n.panesToRetract, s)
 			}
 		}
 		g.resetWindow(n, &was, remembered)
 	}
-	for _, s := range extra.emitted {
+	for _, s := range extra.panesToRetract {
 		if !slices.ContainsFunc(spans, func(w model.Window) bool { return containsWindow(w, s.meta.Window) }) {
-			o.emitted = append(o.emitted, s)
+			o.panesToRetract = append(o.panesToRetract, s)
 			torn = torn || len(spans) > 1 || !s.meta.Window.Overlaps(o.window)
 		}
 	}
@@ -264,30 +264,30 @@ func (g *triggerOp) assignPreMergeWindows(n *openWindow, from []preMergeWindow) 
 		n.netCount += from[to].netCount
 	}
 	n.newElements = n.netCount
-	n.parts.list = slices.Clone(from[:to])
+	n.preMerge.list = slices.Clone(from[:to])
 	return from[to:]
 }
 
 // resetWindow reinitializes o after a split; the argument `was` is the original window. The pane indexes restart at 0,
 // and the trigger restarts from the given state.
 func (g *triggerOp) resetWindow(o, was *openWindow, remembered []model.TriggerCell) {
-	o.closed = false
-	o.panes, o.nonEarlyPanes, o.pastWakeups = 0, 0, 0
+	o.finalPaneEmitted = false
+	o.paneCount, o.nonEarlyPanes, o.overdueWakeupRequests = 0, 0, 0
 	o.eventWakeup, o.processingWakeup = never, never
 	o.watermarkHold, o.queuedHold = model.MaxTimestamp, model.MaxTimestamp
 	// Take the earlier of the input watermark and the timestamp of the original window's pending on-time pane. The output
 	// watermark has not passed that time, so a pane at or after it is not late.
 	since := g.watermark
-	if was.onTime {
+	if was.hasOnTimeElement {
 		since = min(since, was.paneTime)
 	}
 	o.paneTime = never
-	for i := range o.parts.list {
-		if at := o.parts.list[i].at; g.strategy.Timestamps != model.EndOfWindow && since <= at && at < never {
+	for i := range o.preMerge.list {
+		if at := o.preMerge.list[i].at; g.lifetime.Timestamps != model.EndOfWindow && since <= at && at < never {
 			g.updatePaneTimestamp(o, at)
 		}
 	}
-	o.onTime = o.window.End > g.watermark || was.onTime && o.paneTime < never
+	o.hasOnTimeElement = o.window.End > g.watermark || was.hasOnTimeElement && o.paneTime < never
 	clear(g.windows.triggerState(o))
 	if remembered != nil {
 		g.mergeTriggerState(o, remembered)
@@ -314,8 +314,8 @@ func (g *triggerOp) restorePreMergeWindows(src []byte, w *savedWindow, o *openWi
 	}
 	if g.windows.preMergeAccs != nil {
 		p.boundsNeedShrinking = len(p.list) == 0
-		if o.parts = p; p.boundsNeedShrinking && w.Net != 0 { // the window was saved without pre-merge windows
-			o.parts = nil
+		if o.preMerge = p; p.boundsNeedShrinking && w.Net != 0 { // the window was saved without pre-merge windows
+			o.preMerge = nil
 		}
 	}
 	return src, nil

@@ -22,13 +22,13 @@ var (
 	firstSeed = flag.Uint64("seed", 1, "the seed of the first random case")
 )
 
-// someCases returns the number of random cases to generate.
-func someCases() int { return thorough.Size(*cases/4, *cases) }
+// randomCaseCount returns the number of random cases to generate.
+func randomCaseCount() int { return thorough.Size(*cases/4, *cases) }
 
 // TestEngineAgreesWithReference runs random pipelines over random scripts, in a random scheduling order. It compares
 // the output with that of a brute-force reference implementation.
 func TestEngineAgreesWithReference(t *testing.T) {
-	n := someCases()
+	n := randomCaseCount()
 	if testing.Short() {
 		n /= 2
 	}
@@ -41,11 +41,11 @@ func TestEngineAgreesWithReference(t *testing.T) {
 	}
 }
 
-// A tampering injects a bug into a harness.
-type tampering func(*harness)
+// A harnessMutation injects a bug into a harness.
+type harnessMutation func(*harness)
 
 // check runs c, and returns an error if the output is wrong.
-func (c testCase) check(tamper tampering) error {
+func (c testCase) check(tamper harnessMutation) error {
 	var p model.Pipeline
 	var out []output
 	c.build(&p, &out)
@@ -149,7 +149,7 @@ func sorted(panes []pane) {
 // reference returns the expected output and counters for c.
 func (c testCase) reference() (panes []pane, counts engine.Counts) {
 	first, end := c.firstVerdict()
-	verdicts := []verdict{first}
+	verdicts := []referenceResult{first}
 	if c.shape == twice {
 		verdicts = append(verdicts, groupReference(c.strategy, again(first.panes), end))
 	}
@@ -178,7 +178,7 @@ func (c testCase) sliced() bool {
 	return slicing && c.shape != carried && c.strategy.Panes != model.Retracting && c.strategy.Timestamps == model.EndOfWindow
 }
 
-func (c testCase) firstVerdict() (v verdict, end model.Timestamp) {
+func (c testCase) firstVerdict() (v referenceResult, end model.Timestamp) {
 	events := c.splits[0]
 	if !c.layout.stopped {
 		events = append(slices.Clone(events), event{mark: true, at: model.MaxTimestamp})

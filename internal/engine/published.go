@@ -26,7 +26,7 @@ type QueryableTableInfo struct {
 
 // QueryableTableInfoOf returns the table that n publishes, or nil.
 func QueryableTableInfoOf(n *model.Node) *QueryableTableInfo {
-	return exchangeOf(n).publication
+	return exchangeOf(n).tableInfo
 }
 
 // NewQueryableTableExchange returns the exchange for a queryable table. Elements are shuffled as for a stateful DoFn.
@@ -34,10 +34,10 @@ func QueryableTableInfoOf(n *model.Node) *QueryableTableInfo {
 //go:noinline
 func NewQueryableTableExchange[K comparable, V any](p *QueryableTableInfo, hash func(*K) uint64) *Exchange {
 	return &Exchange{
-		sender:      func(op *Op, port int) any { return keyedSender[K, V](op, port, hash) },
-		receiver:    func(op *Op, _ [][]any) Receiver { return publishReceiver[K, V](op, p, hash) },
-		batches:     [2]any{(*Records[KeyedElement[K, V]])(nil)},
-		publication: p,
+		sender:    func(op *Op, port int) any { return newKeyedSender[K, V](op, port, hash) },
+		receiver:  func(op *Op, _ [][]any) Receiver { return newQueryableTableReceiver[K, V](op, p, hash) },
+		batches:   [2]any{(*Records[KeyedElement[K, V]])(nil)},
+		tableInfo: p,
 	}
 }
 
@@ -54,13 +54,13 @@ type publishedResult[V any] struct {
 	Window    model.Window
 }
 
-func publishReceiver[K comparable, V any](op *Op, s *QueryableTableInfo, hash func(*K) uint64) Receiver {
+func newQueryableTableReceiver[K comparable, V any](op *Op, s *QueryableTableInfo, hash func(*K) uint64) Receiver {
 	keys, rows, stored := new(backend.Index[K]), backend.NewSlab[publishedRow[V]](nil), backend.NewSlab[publishedRow[V]](nil)
 	table := newQueryableTable(op, s, keys, rows, reflect.TypeFor[publishedRow[V]]())
-	table.order.compare = func(a, b backend.Entry) int { return s.Compare(keys.At(a), keys.At(b)) }
+	table.sortedKeys.compare = func(a, b backend.Entry) int { return s.Compare(keys.At(a), keys.At(b)) }
 	table.find = func(key any) (backend.Entry, bool) { return keys.Find(hash(key.(*K)), key.(*K)) }
 	table.spilledRow = stored
-	table.row = func(key any, of backend.Values, i backend.Entry) Row {
+	table.buildRow = func(key any, of backend.Values, i backend.Entry) Row {
 		k, latest := *key.(*K), of.(*backend.Slab[publishedRow[V]]).At(i).Latest
 		return Row{&k, &latest.Value, latest.Timestamp, latest.Window}
 	}
@@ -79,7 +79,7 @@ func publishReceiver[K comparable, V any](op *Op, s *QueryableTableInfo, hash fu
 			switch retraction := e.Meta.Pane.Retraction; {
 			case retraction && known:
 				if values.setTarget(&e.Value); !rows.At(i).retract(&e.Meta, &values) {
-					table.order.remove(i)
+					table.sortedKeys.remove(i)
 					table.table.Remove(i)
 				}
 			case retraction:
@@ -88,7 +88,7 @@ func publishReceiver[K comparable, V any](op *Op, s *QueryableTableInfo, hash fu
 				rows.At(i).addResult(&result, e.Meta.Pane.Timing != model.Unknown, retractions)
 			default:
 				rows.At(i).Latest = result
-				table.order.insert(i)
+				table.sortedKeys.insert(i)
 			}
 			table.evictExcess()
 		}

@@ -17,20 +17,20 @@ type QuarantineGate struct {
 
 // QuarantineGate returns the operator's quarantine gate.
 func (o *Op) QuarantineGate() *QuarantineGate {
-	if o.gate == nil {
-		o.gate = &QuarantineGate{op: o, meta: model.Meta{Window: model.GlobalWindow, Pane: model.NoPane}}
+	if o.quarantineGate == nil {
+		o.quarantineGate = &QuarantineGate{op: o, meta: model.Meta{Window: model.GlobalWindow, Pane: model.NoPane}}
 		if o.QuarantineEnabled() {
-			o.gate.matchesPoison = o.task.cfg.PoisonFilter.Sieve(o)
+			o.quarantineGate.matchesPoison = o.task.cfg.PoisonFilter.Sieve(o)
 		}
 	}
-	return o.gate
+	return o.quarantineGate
 }
 
 // Armed reports whether any quarantine rule is active, so that Rejects can return true.
 func (g *QuarantineGate) Armed() bool { return g.matchesPoison != nil }
 
-// Rejects quarantines the element that v points to, if a rule matches it. The caller must then discard the element.
-func (g *QuarantineGate) Rejects(at model.Timestamp, v any) bool {
+// QuarantineIfMatched quarantines the element that v points to, if a rule matches it. The caller must then discard the element.
+func (g *QuarantineGate) QuarantineIfMatched(at model.Timestamp, v any) bool {
 	g.meta.Timestamp = at
 	return g.matchesPoison != nil && g.matchesPoison(&g.meta, reflect.ValueOf(v))
 }
@@ -45,7 +45,7 @@ func (g *QuarantineGate) Enter(at model.Timestamp, v any) {
 type readerQuarantineGate struct{ *QuarantineGate }
 
 func (g readerQuarantineGate) Admit(v any) bool {
-	if g.Rejects(model.NoTimestamp, v) {
+	if g.QuarantineIfMatched(model.NoTimestamp, v) {
 		g.op.Counts.Read++
 		return false
 	}

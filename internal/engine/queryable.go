@@ -23,23 +23,23 @@ type Row struct {
 // A QueryableTable holds one task's rows of a published table. It is the Receiver of [NewQueryableTableExchange]. Its exported
 // query methods are read-only; a runner may call them between steps and after Close.
 type QueryableTable struct {
-	op          *Op
-	publication *QueryableTableInfo
-	table       *backend.Table
-	order       sortedKeyIndex // table indexes of the in-memory rows, in key order
-	spilledRow  backend.Values // scratch space for a row read from the spill store
-	watermark   model.Timestamp
-	prefetcher  prefetcher
-	// expiryClock is the watermark by which rows expire. It does not jump to the end of time when the input ends.
-	expiryClock model.Timestamp
+	op         *Op
+	tableInfo  *QueryableTableInfo
+	table      *backend.Table
+	sortedKeys sortedKeyIndex // table indexes of the in-memory rows, in key order
+	spilledRow backend.Values // scratch space for a row read from the spill store
+	watermark  model.Timestamp
+	prefetcher prefetcher
+	// expiryWatermark is the watermark by which rows expire. It does not jump to the end of time when the input ends.
+	expiryWatermark model.Timestamp
 
-	receive func(batch any)
-	find    func(key any) (backend.Entry, bool)
-	row     func(key any, of backend.Values, i backend.Entry) Row
+	receive  func(batch any)
+	find     func(key any) (backend.Entry, bool)
+	buildRow func(key any, of backend.Values, i backend.Entry) Row
 }
 
 func newQueryableTable(op *Op, publication *QueryableTableInfo, keys backend.Keys, rows backend.Values, row reflect.Type) *QueryableTable {
-	s := &QueryableTable{op: op, publication: publication, watermark: model.MinTimestamp, expiryClock: model.MinTimestamp}
+	s := &QueryableTable{op: op, tableInfo: publication, watermark: model.MinTimestamp, expiryWatermark: model.MinTimestamp}
 	takes := backend.EntrySize{Memory: int(row.Size()) + 8, Encoded: 26} // Memory includes the sort index, and Encoded includes the timestamps
 	s.table = backend.OpenOrdered(op.store(), op.declareState("rows", backend.PlainCodec(row)), keys, rows, s, takes, publication.Rank)
 	return s
@@ -62,16 +62,16 @@ func (s *QueryableTable) Get(key any) (row Row, found bool, err error) {
 
 // isExpired reports whether a row is hidden from readers. Filtering on read needs no timers, and works for spilled rows.
 func (s *QueryableTable) isExpired(r Row) bool {
-	return s.publication.Expires && r.Window.End.Add(s.publication.ExpiresAfter) <= s.expiryClock
+	return s.tableInfo.Expires && r.Window.End.Add(s.tableInfo.ExpiresAfter) <= s.expiryWatermark
 }
 
 func (s *QueryableTable) get(key any) (row Row, found bool, err error) {
 	if i, found := s.find(key); found {
-		return s.row(key, s.table.Values, i), true, nil
+		return s.buildRow(key, s.table.Values, i), true, nil
 	}
 	defer s.spilledRow.Clear(true)
 	if found, err = s.table.ReadStored(key, s.spilledRow); found {
-		row = s.row(key, s.spilledRow, 0)
+		row = s.buildRow(key, s.spilledRow, 0)
 	}
 	return row, found, err
 }
@@ -87,7 +87,7 @@ type KeyRange struct {
 
 // Scan returns up to n rows in the order of their keys.
 func (s *QueryableTable) Scan(r KeyRange, n int) (rows []Row, err error) {
-	for limit, seen := n, 0; ; limit, seen = max(n, minRescan)+1, 1 {
+	for limit, seen := n, 0; ; limit, seen = max(n, minExtraScanRows)+1, 1 {
 		page, err := s.scan(r, limit)
 		if err != nil {
 			return nil, err
@@ -101,13 +101,13 @@ func (s *QueryableTable) Scan(r KeyRange, n int) (rows []Row, err error) {
 			return rows, nil
 		}
 		last := page[len(page)-1].Key // the next page begins with this key again
-		r.From, r.Before = s.publication.Rank(nil, last), func(key any) bool { return s.publication.Compare(key, last) < 0 }
+		r.From, r.Before = s.tableInfo.Rank(nil, last), func(key any) bool { return s.tableInfo.Compare(key, last) < 0 }
 	}
 }
 
-// minRescan is the minimum number of additional rows that Scan reads at a time when it has skipped expired rows and
+// minExtraScanRows is the minimum number of additional rows that Scan reads at a time when it has skipped expired rows and
 // needs more.
-const minRescan = 256
+const minExtraScanRows = 256
 
 // scan is Scan including expired rows.
 func (s *QueryableTable) scan(r KeyRange, n int) (rows []Row, err error) {
@@ -116,11 +116,11 @@ func (s *QueryableTable) scan(r KeyRange, n int) (rows []Row, err error) {
 		return nil, err
 	}
 	key := s.table.Keys.Key
-	s.order.visitFrom(func(i backend.Entry) bool { return r.Before(key(i)) }, func(i backend.Entry) bool {
+	s.sortedKeys.visitFrom(func(i backend.Entry) bool { return r.Before(key(i)) }, func(i backend.Entry) bool {
 		if len(rows) == n || !r.Within(key(i)) {
 			return false
 		}
-		rows = append(rows, s.row(key(i), s.table.Values, i))
+		rows = append(rows, s.buildRow(key(i), s.table.Values, i))
 		return true
 	})
 	if len(keys) == 0 {
@@ -136,7 +136,7 @@ func (s *QueryableTable) mergeSpilledRows(rows []Row, keys []any, n int) ([]Row,
 			rows = append(rows, Row{Key: key})
 		}
 	}
-	slices.SortFunc(rows, func(a, b Row) int { return s.publication.Compare(a.Key, b.Key) })
+	slices.SortFunc(rows, func(a, b Row) int { return s.tableInfo.Compare(a.Key, b.Key) })
 	rows = rows[:min(n, len(rows))]
 	for i := range rows {
 		if rows[i].Value != nil {
@@ -160,10 +160,10 @@ func (s *QueryableTable) Watermark() model.Timestamp { return s.watermark }
 func (*QueryableTable) DueAt(backend.Entry) backend.DueTimes { return backend.NotDue }
 
 // PageIn implements [backend.SpillListener]. It adds a reloaded row to the in-memory sort order.
-func (s *QueryableTable) PageIn(i backend.Entry) { s.order.insert(i) }
+func (s *QueryableTable) PageIn(i backend.Entry) { s.sortedKeys.insert(i) }
 
 // PageOut implements [backend.SpillListener]. It is called for a row that is being evicted.
-func (s *QueryableTable) PageOut(i backend.Entry) { s.order.remove(i) }
+func (s *QueryableTable) PageOut(i backend.Entry) { s.sortedKeys.remove(i) }
 
 // PagedOut implements [backend.SpillListener]. It is called after rows have been evicted.
 func (*QueryableTable) PagedOut() {}
@@ -190,7 +190,7 @@ func (s *QueryableTable) rebuildAfterRestore(watermark, _ model.Timestamp) {
 		all = append(all, i)
 		return true
 	})
-	s.order.replaceAll(all)
+	s.sortedKeys.replaceAll(all)
 	s.op.Counts.Rows = s.table.Count()
 }
 
@@ -205,9 +205,9 @@ func (s *QueryableTable) Advance(_ int, watermark model.Timestamp) {
 	s.watermark = watermark
 	switch {
 	case watermark < model.EndOfGlobalWindow:
-		s.expiryClock = watermark
+		s.expiryWatermark = watermark
 	case !s.op.Node.Inputs[0].Unbounded: // the result of a bounded input must not depend on how its watermark advanced
-		s.expiryClock = model.MinTimestamp
+		s.expiryWatermark = model.MinTimestamp
 	}
 }
 

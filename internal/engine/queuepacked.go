@@ -16,8 +16,8 @@ import (
 const (
 	// maxHeapLen is the heap size at which the latest entries are moved into a compressed block.
 	maxHeapLen = 1 << 14
-	// unpackBatchSize is the number of queue entries that are decoded at a time from the compressed blocks.
-	unpackBatchSize = 32
+	// decompressBatchSize is the number of queue entries that are decoded at a time from the compressed blocks.
+	decompressBatchSize = 32
 )
 
 type queuedKey = queueEntry[backend.Entry]
@@ -29,13 +29,13 @@ type queuedKey = queueEntry[backend.Entry]
 // packs field), or in the buffer of entries decoded from those blocks (the unpacked field).
 type keyQueue struct {
 	windowHeap[backend.Entry]
-	maxHeap  int                 // maximum number of entries in the heap; 0 disables compression
-	unpacked []queuedKey         // sorted, and earlier than all compressed entries; empty only if no compressed block exists
-	packs    []compressedWakeups // compressed blocks, as a min-heap ordered by each block's first entry
-	packed   int                 // total number of entries in the unpacked and packs fields
+	heapLimit          int                 // maximum number of entries in the heap; 0 disables compression
+	decodedEntries     []queuedKey         // sorted, and earlier than all compressed entries; empty only if no compressed block exists
+	compressedBlocks   []compressedWakeups // compressed blocks, as a min-heap ordered by each block's first entry
+	entriesOutsideHeap int                 // total number of entries in the unpacked and packs fields
 
-	unpackedBuf []queuedKey // backing array of unpacked
-	bytes       []byte      // scratch
+	decodedBuf    []queuedKey // backing array of unpacked
+	encodeScratch []byte      // scratch
 }
 
 // A compressedWakeups is a sorted, delta-encoded sequence of queue entries.
@@ -44,11 +44,11 @@ type compressedWakeups struct {
 	rest  []byte
 }
 
-func (q *keyQueue) len() int { return len(q.items) + q.packed }
+func (q *keyQueue) len() int { return len(q.items) + q.entriesOutsideHeap }
 
 // add queues a window of key k, and returns the queue entry's sequence number.
 func (q *keyQueue) add(at model.Timestamp, w model.Window, k backend.Entry) uint32 {
-	if q.maxHeap > 0 && len(q.items) >= q.maxHeap {
+	if q.heapLimit > 0 && len(q.items) >= q.heapLimit {
 		q.compressLatestWakeups()
 	}
 	return q.windowHeap.add(at, w, k)
@@ -56,18 +56,18 @@ func (q *keyQueue) add(at model.Timestamp, w model.Window, k backend.Entry) uint
 
 // popDue removes and returns the first entry, if it is due at t.
 func (q *keyQueue) popDue(t model.Timestamp) (first queuedKey, ok bool) {
-	if q.packed == 0 || q.items[0].at > t {
+	if q.entriesOutsideHeap == 0 || q.items[0].at > t {
 		return q.windowHeap.popDue(t)
 	}
-	next := &q.unpacked[0]
+	next := &q.decodedEntries[0]
 	for i := 1; i <= heapArity && i < len(q.items); i++ {
 		if q.items[i].before(next) {
 			return q.windowHeap.popDue(t)
 		}
 	}
 	first, q.items[0] = q.items[0], *next
-	q.packed--
-	if q.unpacked = q.unpacked[1:]; len(q.unpacked) == 0 {
+	q.entriesOutsideHeap--
+	if q.decodedEntries = q.decodedEntries[1:]; len(q.decodedEntries) == 0 {
 		q.decompressEarliestWakeups()
 	}
 	return first, true
@@ -75,7 +75,7 @@ func (q *keyQueue) popDue(t model.Timestamp) (first queuedKey, ok bool) {
 
 // compressLatestWakeups moves the latest three quarters of the heap's entries into a delta-encoded block.
 func (q *keyQueue) compressLatestWakeups() {
-	q.addDeltaEncodedRun(q.unpacked) // recompress the decoded entries, because the new block may begin before them
+	q.addDeltaEncodedRun(q.decodedEntries) // recompress the decoded entries, because the new block may begin before them
 	slices.SortFunc(q.items, func(a, b queuedKey) int {
 		if a.at != b.at {
 			return cmp.Compare(a.at, b.at)
@@ -87,7 +87,7 @@ func (q *keyQueue) compressLatestWakeups() {
 	})
 	kept := max(len(q.items)/4, 1)
 	q.addDeltaEncodedRun(q.items[kept:])
-	q.packed += len(q.items) - kept
+	q.entriesOutsideHeap += len(q.items) - kept
 	q.items = q.items[:kept] // a sorted slice is a valid heap
 	q.decompressEarliestWakeups()
 }
@@ -97,7 +97,7 @@ func (q *keyQueue) addDeltaEncodedRun(entries []queuedKey) {
 	if len(entries) == 0 {
 		return
 	}
-	b := q.bytes[:0]
+	b := q.encodeScratch[:0]
 	for i := 1; i < len(entries); i++ {
 		e, last := &entries[i], &entries[i-1]
 		b = binary.AppendVarint(b, int64(e.at-last.at)) // overflow is harmless: decoding wraps around too
@@ -106,9 +106,9 @@ func (q *keyQueue) addDeltaEncodedRun(entries []queuedKey) {
 		b = binary.AppendVarint(b, int64(int32(e.payload-last.payload)))
 		b = binary.AppendVarint(b, int64(int32(e.seq-last.seq)))
 	}
-	q.bytes = b
-	q.packs = append(q.packs, compressedWakeups{entries[0], slices.Clone(b)})
-	for h, i := q.packs, len(q.packs)-1; i > 0 && h[i].first.before(&h[(i-1)/2].first); i = (i - 1) / 2 {
+	q.encodeScratch = b
+	q.compressedBlocks = append(q.compressedBlocks, compressedWakeups{entries[0], slices.Clone(b)})
+	for h, i := q.compressedBlocks, len(q.compressedBlocks)-1; i > 0 && h[i].first.before(&h[(i-1)/2].first); i = (i - 1) / 2 {
 		h[i], h[(i-1)/2] = h[(i-1)/2], h[i]
 	}
 }
@@ -128,16 +128,16 @@ func (p *compressedWakeups) dropFirst() bool {
 	return true
 }
 
-// decompressEarliestWakeups refills q.unpacked by decoding the earliest entries of the compressed blocks.
+// decompressEarliestWakeups refills q.decodedEntries by decoding the earliest entries of the compressed blocks.
 func (q *keyQueue) decompressEarliestWakeups() {
-	q.unpackedBuf = q.unpackedBuf[:0]
-	for len(q.unpackedBuf) < unpackBatchSize && len(q.packs) > 0 {
-		h := q.packs
-		q.unpackedBuf = append(q.unpackedBuf, h[0].first)
+	q.decodedBuf = q.decodedBuf[:0]
+	for len(q.decodedBuf) < decompressBatchSize && len(q.compressedBlocks) > 0 {
+		h := q.compressedBlocks
+		q.decodedBuf = append(q.decodedBuf, h[0].first)
 		if last := len(h) - 1; !h[0].dropFirst() {
 			h[0], h[last] = h[last], compressedWakeups{}
 			h = h[:last]
-			q.packs = h
+			q.compressedBlocks = h
 		}
 		for i, c := 0, 1; c < len(h); i, c = c, 2*c+1 {
 			if c+1 < len(h) && h[c+1].first.before(&h[c].first) {
@@ -149,18 +149,18 @@ func (q *keyQueue) decompressEarliestWakeups() {
 			h[i], h[c] = h[c], h[i]
 		}
 	}
-	q.unpacked = q.unpackedBuf
+	q.decodedEntries = q.decodedBuf
 }
 
 // retain keeps the entries for which keep returns true. keep may change their times if it preserves their order.
 func (q *keyQueue) retain(keep func(*queuedKey) bool) {
 	q.windowHeap.retain(keep)
-	if q.packed == 0 {
+	if q.entriesOutsideHeap == 0 {
 		return
 	}
-	q.addDeltaEncodedRun(q.unpacked)
-	packs := q.packs
-	q.packs, q.packed = nil, 0
+	q.addDeltaEncodedRun(q.decodedEntries)
+	packs := q.compressedBlocks
+	q.compressedBlocks, q.entriesOutsideHeap = nil, 0
 	var kept []queuedKey
 	for i := range packs {
 		kept = kept[:0]
@@ -171,14 +171,14 @@ func (q *keyQueue) retain(keep func(*queuedKey) bool) {
 		}
 		packs[i] = compressedWakeups{}
 		q.addDeltaEncodedRun(kept)
-		q.packed += len(kept)
+		q.entriesOutsideHeap += len(kept)
 	}
-	if q.decompressEarliestWakeups(); q.packed == 0 {
+	if q.decompressEarliestWakeups(); q.entriesOutsideHeap == 0 {
 		return
 	}
-	q.push(q.unpacked[0]) // it may now be the earliest entry
-	q.packed--
-	if q.unpacked = q.unpacked[1:]; len(q.unpacked) == 0 {
+	q.push(q.decodedEntries[0]) // it may now be the earliest entry
+	q.entriesOutsideHeap--
+	if q.decodedEntries = q.decodedEntries[1:]; len(q.decodedEntries) == 0 {
 		q.decompressEarliestWakeups()
 	}
 }
@@ -186,6 +186,6 @@ func (q *keyQueue) retain(keep func(*queuedKey) bool) {
 // retainResidentKeys removes the queue entries of keys that are not in memory. It also disables compression of the
 // queue, because all compressed blocks would otherwise be rebuilt after every eviction.
 func (q *keyQueue) retainResidentKeys(keys *backend.Table) {
-	q.maxHeap = 0
+	q.heapLimit = 0
 	q.retain(func(e *queuedKey) bool { return keys.Has(e.payload) })
 }

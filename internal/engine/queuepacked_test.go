@@ -12,7 +12,7 @@ import (
 // A queue that stores entries in encoded blocks returns the same entries in the same order as a plain heap.
 func TestPackingPreservesOrder(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		q := keyQueue{maxHeap: rapid.SampledFrom([]int{1, 3, 8, 2 * unpackBatchSize}).Draw(t, "most")}
+		q := keyQueue{heapLimit: rapid.SampledFrom([]int{1, 3, 8, 2 * decompressBatchSize}).Draw(t, "most")}
 		var want windowHeap[backend.Entry]
 		t.Repeat(map[string]func(*rapid.T){
 			"add": func(t *rapid.T) {
@@ -52,13 +52,13 @@ func TestPackingPreservesOrder(t *testing.T) {
 
 func TestManyWakeupsTakeFewBytes(t *testing.T) {
 	const many = 16 * maxHeapLen
-	q := keyQueue{maxHeap: maxHeapLen}
+	q := keyQueue{heapLimit: maxHeapLen}
 	for k := range backend.Entry(many) {
 		w := windowAt(int(k * 7919 % many)) // in no order
 		q.add(w.End, w, k)
 	}
-	size := 32*cap(q.items) + cap(q.bytes)
-	for _, p := range q.packs {
+	size := 32*cap(q.items) + cap(q.encodeScratch)
+	for _, p := range q.compressedBlocks {
 		size += cap(p.rest)
 	}
 	if size > 14*many {

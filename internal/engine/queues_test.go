@@ -118,8 +118,8 @@ func TestOutdatedWakeupsAreRemoved(t *testing.T) {
 	trigger := triggers.Repeatedly{Trigger: triggers.AfterAny{triggers.AfterCount{N: 2}, triggers.AfterProcessingTime{Delay: time.Hour}}}
 	node := &model.Node{Name: "combine", Class: model.Exchange, Outputs: make([]*model.Collection, 1)}
 	node.Inputs = []*model.Collection{{Windowing: &model.Windowing{Strategy: model.WindowingStrategy{Trigger: trigger}}}}
-	op := &Op{Node: node, task: &Task{lateBefore: model.MinTimestamp, cfg: Config{Context: context.Background(), Of: 1, KeyGroups: 4, Stage: &plan.Stage{Head: node}}}}
-	r := summing().Receiver(op, [][]any{{dropping[model.KV[int, int]]()}}).(*triggerOp)
+	op := &Op{Node: node, task: &Task{lateThreshold: model.MinTimestamp, cfg: Config{Context: context.Background(), Of: 1, KeyGroups: 4, Stage: &plan.Stage{Head: node}}}}
+	r := sumCombineExchange().Receiver(op, [][]any{{discardingEmit[model.KV[int, int]]()}}).(*triggerOp)
 	most := 0
 	for now := range 10_000 {
 		r.AdvanceProcessingTime(model.Timestamp(now))

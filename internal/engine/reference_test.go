@@ -32,11 +32,11 @@ type arrival struct {
 	watermark model.Timestamp
 }
 
-// A verdict contains the expected panes and counters.
-type verdict struct {
+// A referenceResult contains the expected panes and counters.
+type referenceResult struct {
 	panes []firing
 	// late and dropped count an element once for each window in which it is late or
-	// dropped. onTime counts it once for each window that has not fired. unfired counts it
+	// dropped. hasOnTimeElement counts it once for each window that has not fired. unfired counts it
 	// once if there is any such window.
 	onTime, unfired, late, dropped int64
 }
@@ -69,7 +69,7 @@ type cell struct {
 
 // groupReference returns the expected result for non-merging windows. It needs only the watermark at which each element
 // arrived.
-func groupReference(s model.WindowingStrategy, list []arrival, end model.Timestamp) (v verdict) {
+func groupReference(s model.WindowingStrategy, list []arrival, end model.Timestamp) (v referenceResult) {
 	onTime, late := map[cell][]arrival{}, map[cell][]arrival{}
 	for _, a := range list {
 		unfired := int64(0)
@@ -106,14 +106,14 @@ func groupReference(s model.WindowingStrategy, list []arrival, end model.Timesta
 func onTimePane(s model.WindowingStrategy, c cell, list []arrival) pane {
 	return pane{
 		key: c.key, window: c.window, timing: model.OnTime, first: true, last: c.window.End.Add(s.Lateness) == c.window.End,
-		at: stamp(s, c.window, list), values: valuesOf(list),
+		at: referencePaneTimestamp(s, c.window, list), values: valuesOf(list),
 	}
 }
 
 // latePane returns the pane triggered by the last element in the late slice.
 func latePane(s model.WindowingStrategy, c cell, onTime, late []arrival) pane {
 	fresh := late[len(late)-1:]
-	p := pane{key: c.key, window: c.window, timing: model.Late, index: int64(len(late) - 1), at: stamp(s, c.window, fresh), values: valuesOf(fresh)}
+	p := pane{key: c.key, window: c.window, timing: model.Late, index: int64(len(late) - 1), at: referencePaneTimestamp(s, c.window, fresh), values: valuesOf(fresh)}
 	if len(onTime) > 0 {
 		p.index++
 	}
@@ -123,18 +123,18 @@ func latePane(s model.WindowingStrategy, c cell, onTime, late []arrival) pane {
 	}
 	if c.window == model.GlobalWindow && s.Panes == model.Retracting && s.Timestamps == model.Latest { // the pane's timestamp must not precede that of any pane it retracts
 		if len(onTime) > 0 {
-			p.at = max(p.at, stamp(s, c.window, onTime))
+			p.at = max(p.at, referencePaneTimestamp(s, c.window, onTime))
 		}
 		for i := range late {
-			p.at = max(p.at, stamp(s, c.window, late[i:i+1]))
+			p.at = max(p.at, referencePaneTimestamp(s, c.window, late[i:i+1]))
 		}
 	}
 	return p
 }
 
-// stamp returns the timestamp of a pane of w, given the pane's new elements in fresh. The timestamp is derived from the
+// referencePaneTimestamp returns the timestamp of a pane of w, given the pane's new elements in fresh. The timestamp is derived from the
 // elements that were not below the watermark, if there are any.
-func stamp(s model.WindowingStrategy, w model.Window, fresh []arrival) model.Timestamp {
+func referencePaneTimestamp(s model.WindowingStrategy, w model.Window, fresh []arrival) model.Timestamp {
 	var times []model.Timestamp
 	for _, a := range fresh {
 		if a.at >= a.watermark {
@@ -159,7 +159,7 @@ func valuesOf(list []arrival) (values []int) {
 
 // mergeReference returns the expected result for merging windows, given the events of one split. It processes each key
 // separately.
-func mergeReference(fn model.MergingWindowFn, s model.WindowingStrategy, events []event) (v verdict) {
+func mergeReference(fn model.MergingWindowFn, s model.WindowingStrategy, events []event) (v referenceResult) {
 	keys := map[int]bool{}
 	for _, e := range events {
 		if !e.mark {
@@ -191,7 +191,7 @@ type merger struct {
 	event     int
 	watermark model.Timestamp
 	open      []session
-	out       *verdict
+	out       *referenceResult
 }
 
 type session struct {
@@ -274,7 +274,7 @@ func (m *merger) fire(o *session, timing model.Timing) {
 	p := pane{
 		key: m.key, window: o.window, timing: timing, index: o.panes, first: o.panes == 0,
 		last: timing == model.OnTime && o.window.End.Add(m.strategy.Lateness) == o.window.End,
-		at:   stamp(m.strategy, o.window, o.fresh), values: valuesOf(o.fresh),
+		at:   referencePaneTimestamp(m.strategy, o.window, o.fresh), values: valuesOf(o.fresh),
 	}
 	if m.strategy.Panes != model.Discarding {
 		p.values = valuesOf(o.all)

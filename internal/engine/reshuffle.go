@@ -21,9 +21,9 @@ type ReshuffleSpec struct {
 	// Turn is the number of consecutive records sent to each task in round-robin order; 0 selects a small default.
 	Turn int
 
-	batch  any // a nil *Records, which identifies the batch type
-	sender func(op *Op, port int, d *partitioner) any
-	rows   func(op *Op, outs [][]any) func(batch any)
+	batch           any // a nil *Records, which identifies the batch type
+	sender          func(op *Op, port int, d *partitioner) any
+	newBatchHandler func(op *Op, outs [][]any) func(batch any)
 }
 
 // NewReshuffleSpec returns the spec for elements of type T.
@@ -44,7 +44,7 @@ func NewReshuffleSpec[T any]() *ReshuffleSpec {
 				}
 			})
 		},
-		rows: func(op *Op, outs [][]any) func(any) {
+		newBatchHandler: func(op *Op, outs [][]any) func(any) {
 			next := Tee[T](outs[0])
 			return func(batch any) {
 				b := batch.(*Records[shuffled[T]])
@@ -101,7 +101,7 @@ type partitioner struct {
 func (d *partitioner) taskOf(m *model.Meta, sent bool) int {
 	if d.byOrigin {
 		groups := d.op.task.cfg.KeyGroups
-		if d.origin = d.op.Origin(); d.byWindow {
+		if d.origin = d.op.OriginKeyGroup(); d.byWindow {
 			d.origin = keyGroupForWindow(d.origin, m.Window, groups)
 		}
 		return backend.OwnerOfGroup(d.origin, groups, d.taskCount)
@@ -141,13 +141,13 @@ func (s *ReshuffleSpec) Batch(*model.Node, int) any { return s.batch }
 
 // Receiver implements [ExchangeSpec].
 func (s *ReshuffleSpec) Receiver(op *Op, outs [][]any) Receiver {
-	return &passThroughReceiver{s.rows(op, outs)}
+	return &passThroughReceiver{s.newBatchHandler(op, outs)}
 }
 
 // passThroughReceiver is the Receiver of a ReshuffleSpec. It has no state.
-type passThroughReceiver struct{ rows func(batch any) }
+type passThroughReceiver struct{ processBatch func(batch any) }
 
-func (p *passThroughReceiver) Receive(_ int, batch any) { p.rows(batch) }
+func (p *passThroughReceiver) Receive(_ int, batch any) { p.processBatch(batch) }
 
 func (p *passThroughReceiver) Advance(int, model.Timestamp)          {}
 func (p *passThroughReceiver) AdvanceProcessingTime(model.Timestamp) {}

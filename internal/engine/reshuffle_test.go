@@ -9,13 +9,13 @@ import (
 	"github.com/millrace/millrace/model"
 )
 
-// A shuffling is the upstream side of a Reshuffle to three tasks.
-type shuffling struct {
+// A reshuffleFixture is the upstream side of a Reshuffle to three tasks.
+type reshuffleFixture struct {
 	task *Task
 	emit Emit[int]
 }
 
-func newShuffling(w model.Windowing) *shuffling {
+func newReshuffleFixture(w model.Windowing) *reshuffleFixture {
 	n := &model.Node{Class: model.Exchange, Inputs: []*model.Collection{{Windowing: &w}}}
 	from, to := &plan.Stage{}, &plan.Stage{ID: 1}
 	from.Tails = []plan.StageOutput{{Node: n, To: to}}
@@ -25,11 +25,11 @@ func newShuffling(w model.Windowing) *shuffling {
 		Pool: func(*model.Node, int) Pool { return noPool{} },
 	}}
 	op := &Op{task: t, Node: n}
-	return &shuffling{t, NewReshuffleSpec[int]().Sender(op, 0).(Emit[int])}
+	return &reshuffleFixture{t, NewReshuffleSpec[int]().Sender(op, 0).(Emit[int])}
 }
 
 // sent returns the destination task of each element sent since the previous call.
-func (s *shuffling) sent() (tasks []int) {
+func (s *reshuffleFixture) sent() (tasks []int) {
 	s.task.Flush()
 	for _, e := range s.task.Outbox() {
 		for range e.Message.Batch.(*Records[shuffled[int]]).Rows {
@@ -41,7 +41,7 @@ func (s *shuffling) sent() (tasks []int) {
 
 // If a stream is so slow that each element is sent on its own, elements still go to every task.
 func TestReshuffleSpreadsASlowStream(t *testing.T) {
-	s := newShuffling(model.Windowing{})
+	s := newReshuffleFixture(model.Windowing{})
 	var got []int
 	for v := range 6 {
 		s.emit(&model.Meta{}, &v)
@@ -53,7 +53,7 @@ func TestReshuffleSpreadsASlowStream(t *testing.T) {
 }
 
 func TestReshuffleSpreadsAFastStream(t *testing.T) {
-	s := newShuffling(model.Windowing{})
+	s := newReshuffleFixture(model.Windowing{})
 	for v := range 3 * 1000 {
 		s.emit(&model.Meta{}, &v)
 	}
@@ -71,7 +71,7 @@ func TestReshuffleSpreadsAFastStream(t *testing.T) {
 // A retraction is sent to the same task as its element, regardless of the elements between them. Different windows are
 // spread over the tasks.
 func TestReshuffleKeepsRetractionsAfterTheirElements(t *testing.T) {
-	s := newShuffling(model.Windowing{Retractions: true})
+	s := newReshuffleFixture(model.Windowing{Retractions: true})
 	used := map[int]bool{}
 	for i := range model.Timestamp(20) {
 		m := model.Meta{Window: model.Window{Start: i * 60, End: i*60 + 60}}

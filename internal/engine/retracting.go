@@ -23,15 +23,15 @@ func (g *triggerOp) replacePanes(k backend.Entry, o *openWindow, last bool) {
 	at := g.replacementPaneTimestamp(o)
 	if o.netCount > 0 {
 		g.meta = model.Meta{Timestamp: at, Window: o.window}
-		g.op.Enter(&g.meta, &g.firing)
+		g.op.Enter(&g.meta, &g.currentFiringKey)
 		what = g.acc.out.buildPane(g.keys.Keys, k, g.accs, o.acc)
 		if g.equalsLastPane(o, what) {
-			o.newElements, o.onTime, o.paneTime = 0, false, never
+			o.newElements, o.hasOnTimeElement, o.paneTime = 0, false, never
 			return
 		}
 	}
 	pane := g.nextPane(o, last)
-	if !g.sharedUpdate {
+	if !g.windowsShareAtomicUpdate {
 		g.op.task.beginUpdate(at)
 	}
 	g.retractPanes(o)
@@ -39,10 +39,10 @@ func (g *triggerOp) replacePanes(k backend.Entry, o *openWindow, last bool) {
 	if what != nil {
 		g.meta.Timestamp = at
 		g.op.Counts.Panes++
-		o.emitted = append(o.emitted, emittedPane{g.meta, what})
+		o.panesToRetract = append(o.panesToRetract, emittedPane{g.meta, what})
 		g.acc.out.emitPane(&g.meta, what)
 	}
-	if !g.sharedUpdate {
+	if !g.windowsShareAtomicUpdate {
 		g.op.task.endUpdate() // not deferred: after a panic, the update is incomplete
 	}
 }
@@ -52,28 +52,28 @@ func (g *triggerOp) replacePanes(k backend.Entry, o *openWindow, last bool) {
 // changelog would move backward in time.
 func (g *triggerOp) replacementPaneTimestamp(o *openWindow) model.Timestamp {
 	at := g.paneTimestamp(o)
-	if o.window == model.GlobalWindow && g.strategy.Timestamps == model.Latest && len(o.emitted) == 1 {
-		at = max(at, o.emitted[0].meta.Timestamp)
+	if o.window == model.GlobalWindow && g.lifetime.Timestamps == model.Latest && len(o.panesToRetract) == 1 {
+		at = max(at, o.panesToRetract[0].meta.Timestamp)
 	}
 	return at
 }
 
 // retractPanes emits retractions for all of o's retained panes.
 func (g *triggerOp) retractPanes(o *openWindow) {
-	for _, s := range o.emitted {
+	for _, s := range o.panesToRetract {
 		g.meta = s.meta
 		g.meta.Pane.Retraction = true
-		g.op.Enter(&g.meta, &g.firing)
+		g.op.Enter(&g.meta, &g.currentFiringKey)
 		g.acc.out.emitPane(&g.meta, s.contents)
 	}
-	clear(o.emitted)
-	o.emitted = o.emitted[:0]
+	clear(o.panesToRetract)
+	o.panesToRetract = o.panesToRetract[:0]
 }
 
 // isUpdatingTableWindow reports whether o represents a table row, which is fully described by its last pane. A pane with unchanged
 // content is then redundant whatever its timestamp, and no final pane is needed at the end of the input.
 func (g *triggerOp) isUpdatingTableWindow(o *openWindow) bool {
-	return g.windowsAreRows && o.window == model.GlobalWindow
+	return g.windowsAreTableRows && o.window == model.GlobalWindow
 }
 
 // isReclaimable reports whether o is a global window that can be removed because it is equivalent to a newly created
@@ -81,7 +81,7 @@ func (g *triggerOp) isUpdatingTableWindow(o *openWindow) bool {
 // A window whose elements were all retracted counts as empty, unless the trigger is still scheduled to fire for those
 // elements. The caller must have just evaluated the trigger.
 func (g *triggerOp) isReclaimable(o *openWindow) bool {
-	return o.window == model.GlobalWindow && o.netCount == 0 && len(o.emitted) == 0 && (g.windowsAreRows || g.triggerResets && (o.newElements == 0 || !g.hasWakeupBeforeEnd(o)))
+	return o.window == model.GlobalWindow && o.netCount == 0 && len(o.panesToRetract) == 0 && (g.windowsAreTableRows || g.triggerResets && (o.newElements == 0 || !g.hasWakeupBeforeEnd(o)))
 }
 
 // hasWakeupBeforeEnd reports whether the last trigger evaluation requested a wakeup before the end of o.
@@ -98,25 +98,25 @@ func (l *windowLifetime) emitsUnchangedPanes() bool {
 
 // equalsLastPane reports whether the given pane contents equal those of o's last pane.
 func (g *triggerOp) equalsLastPane(o *openWindow, what any) bool {
-	if len(o.emitted) != 1 || !g.canComparePanes || g.strategy.emitsUnchangedPanes() {
+	if len(o.panesToRetract) != 1 || !g.canComparePanes || g.lifetime.emitsUnchangedPanes() {
 		return false
 	}
-	s := &o.emitted[0]
+	s := &o.panesToRetract[0]
 	if s.meta.Window != o.window || s.meta.Timestamp != g.meta.Timestamp && !g.isUpdatingTableWindow(o) {
 		return false
 	}
 	var err, errWas error
-	g.encoded[0], err = g.paneValue.Append(g.encoded[0][:0], g.acc.paneCodec.storedForm(what))
-	g.encoded[1], errWas = g.paneValue.Append(g.encoded[1][:0], g.acc.paneCodec.storedForm(s.contents))
-	return err == nil && errWas == nil && bytes.Equal(g.encoded[0], g.encoded[1])
+	g.encodedPaneScratch[0], err = g.paneValueCodec.Append(g.encodedPaneScratch[0][:0], g.acc.paneCodec.storedForm(what))
+	g.encodedPaneScratch[1], errWas = g.paneValueCodec.Append(g.encodedPaneScratch[1][:0], g.acc.paneCodec.storedForm(s.contents))
+	return err == nil && errWas == nil && bytes.Equal(g.encodedPaneScratch[0], g.encodedPaneScratch[1])
 }
 
 // hasChanges reports whether o has anything to emit: new elements since its last pane, or unretracted panes of
 // windows merged into it.
 func (o *openWindow) hasChanges() bool {
-	return o.newElements > 0 || len(o.emitted) > 0 && o.hasMergedPanes()
+	return o.newElements > 0 || len(o.panesToRetract) > 0 && o.hasMergedPanes()
 }
 
 func (o *openWindow) hasMergedPanes() bool {
-	return slices.ContainsFunc(o.emitted, func(s emittedPane) bool { return s.meta.Window != o.window })
+	return slices.ContainsFunc(o.panesToRetract, func(s emittedPane) bool { return s.meta.Window != o.window })
 }

@@ -11,7 +11,7 @@ import (
 
 // A key's state in a window is kept until the allowed lateness has passed, and is then removed completely.
 func TestAWindowThatHasExpiredIsForgotten(t *testing.T) {
-	m := newMerging(model.WindowingStrategy{Windows: windowing.Fixed{Size: ten}, Lateness: ten, Trigger: pairs(), Panes: model.Retracting})
+	m := newMergingWindowFixture(model.WindowingStrategy{Windows: windowing.Fixed{Size: ten}, Lateness: ten, Trigger: pairs(), Panes: model.Retracting})
 	m.add("a", 1, 3)
 	m.add("b", 1, 4)
 	for _, step := range []struct {
@@ -28,7 +28,7 @@ func TestAWindowThatHasExpiredIsForgotten(t *testing.T) {
 // A key with pending changes is removed once it is empty and its deletion has been emitted. Repeating this does not
 // grow the timer queue.
 func TestRowWithPendingChangesIsRemoved(t *testing.T) {
-	m := newMerging(model.WindowingStrategy{Windows: windowing.Global{}, Trigger: pairs(), Panes: model.Retracting, Timestamps: model.Latest})
+	m := newMergingWindowFixture(model.WindowingStrategy{Windows: windowing.Global{}, Trigger: pairs(), Panes: model.Retracting, Timestamps: model.Latest})
 	for i := range 10_000 {
 		m.add("a", 1, 10)
 		if m.add("b", 1, 10); m.keys.Len() != 1 {
@@ -57,7 +57,7 @@ func TestARowThatWasNeverSentIsForgotten(t *testing.T) {
 		{triggers.AfterAny{triggers.AfterCount{N: 5}, delay}, 1},
 		{delay, 1},
 	} {
-		m := newMerging(model.WindowingStrategy{Windows: windowing.Global{}, Trigger: triggers.Repeatedly{Trigger: c.trigger}, Panes: model.Retracting, Timestamps: model.Latest})
+		m := newMergingWindowFixture(model.WindowingStrategy{Windows: windowing.Global{}, Trigger: triggers.Repeatedly{Trigger: c.trigger}, Panes: model.Retracting, Timestamps: model.Latest})
 		m.AdvanceProcessingTime(0)
 		m.add("a", 1, 10)
 		m.add("a", -1, 11)
@@ -71,7 +71,7 @@ func TestARowThatWasNeverSentIsForgotten(t *testing.T) {
 
 // A retracted row leaves no key, window or timer. A later row with the same key is treated as new.
 func TestRetractedRowIsRemoved(t *testing.T) {
-	m := newMerging(model.WindowingStrategy{Windows: windowing.Global{}, Trigger: triggers.Always{}, Panes: model.Retracting, Timestamps: model.Latest})
+	m := newMergingWindowFixture(model.WindowingStrategy{Windows: windowing.Global{}, Trigger: triggers.Always{}, Panes: model.Retracting, Timestamps: model.Latest})
 	wantKept := func(when string, keys int) {
 		t.Helper()
 		if kept, due := m.keys.Len(), len(m.eventTimeQueue.items)+len(m.processingTimeQueue.items)+len(m.holds.items); kept != keys || due > 0 {
@@ -81,10 +81,10 @@ func TestRetractedRowIsRemoved(t *testing.T) {
 	global := fmt.Sprintf("[%d,%d)", model.GlobalWindow.Start, model.GlobalWindow.End)
 	for range 3 {
 		m.add("a", 1, 10)
-		m.wants(t, "a row comes", free, "+"+global+" a")
+		m.wants(t, "a row comes", noWatermarkHold, "+"+global+" a")
 		wantKept("there is a row", 1)
 		m.add("a", -1, 10)
-		m.wants(t, "it is taken back", free, "-"+global+" a")
+		m.wants(t, "it is taken back", noWatermarkHold, "-"+global+" a")
 		wantKept("it is taken back", 0)
 	}
 }

@@ -67,7 +67,7 @@ type Config struct {
 	Inspector Inspector
 	// Wake, if set, signals that the task has new elements to read. It may be called from any goroutine.
 	Wake func()
-	// Ready, if set, signals that an [AsyncOperator] has results and the runner should call [Task.Settle]. It may
+	// Ready, if set, signals that an [AsyncOperator] has results and the runner should call [Task.EmitCompletedAsyncResults]. It may
 	// be called from any goroutine. If Ready is nil, every step waits for all results.
 	Ready func()
 	// Resumes is a state store that holds in-flight asynchronous elements from a checkpoint written by another runner. It

@@ -38,7 +38,7 @@ func (o *Op) stateName(cell string) string {
 
 // accumulatorWithHeaderCodec is the shared part of the codecs that encode each accumulator together with a header. The
 // header is a struct of engine metadata, and is described by the Frame field of the schema.
-type accumulatorWithHeaderCodec struct{ value, frame backend.Value }
+type accumulatorWithHeaderCodec struct{ value, headerCodec backend.Value }
 
 func newAccumulatorWithHeaderCodec(acc, frame reflect.Type) (accumulatorWithHeaderCodec, error) {
 	value, err := backend.ValueOf(acc)
@@ -48,19 +48,19 @@ func newAccumulatorWithHeaderCodec(acc, frame reflect.Type) (accumulatorWithHead
 
 // Describe implements [backend.ValueCodec].
 func (f accumulatorWithHeaderCodec) Describe(s *schema.Schema) {
-	s.Value, s.Frame = f.value.Schema(), f.frame.Schema()
+	s.Value, s.Frame = f.value.Schema(), f.headerCodec.Schema()
 }
 
 // accumulatorWithHeaderDecoders decodes a window header and its accumulator.
-type accumulatorWithHeaderDecoders struct{ value, frame backend.ValueDecoder }
+type accumulatorWithHeaderDecoders struct{ value, headerDecoder backend.ValueDecoder }
 
 func (f accumulatorWithHeaderCodec) currentDecoders() accumulatorWithHeaderDecoders {
-	return accumulatorWithHeaderDecoders{f.value.Decode, f.frame.Decode}
+	return accumulatorWithHeaderDecoders{f.value.Decode, f.headerCodec.Decode}
 }
 
 func (f accumulatorWithHeaderCodec) decodersForHistory(history []*schema.Schema, u *schema.Upgrade) (r accumulatorWithHeaderDecoders, err error) {
 	if r.value, err = f.value.From(history, backend.ValueSchemaOf, u, ""); err == nil {
-		r.frame, err = f.frame.From(history, backend.FrameSchemaOf, u, "")
+		r.headerDecoder, err = f.headerCodec.From(history, backend.FrameSchemaOf, u, "")
 	}
 	return r, err
 }
@@ -80,7 +80,7 @@ type firedWindowCodec struct{ accumulatorWithHeaderCodec }
 
 func (f firedWindowCodec) Append(dst []byte, values backend.Values, i backend.Entry) ([]byte, error) {
 	c := values.(*firedWindowValues)
-	dst, err := f.frame.Append(dst, &c.panes[i])
+	dst, err := f.headerCodec.Append(dst, &c.panes[i])
 	if err != nil || !c.panes[i].Live {
 		return dst, err
 	}
@@ -98,7 +98,7 @@ func (f firedWindowCodec) From(history []*schema.Schema, u *schema.Upgrade) (bac
 
 func (r accumulatorWithHeaderDecoders) decodeFiredWindow(src []byte, values backend.Values, i backend.Entry) ([]byte, error) {
 	c := values.(*firedWindowValues)
-	src, err := r.frame(src, &c.panes[i])
+	src, err := r.headerDecoder(src, &c.panes[i])
 	if err != nil || !c.panes[i].Live {
 		return src, err
 	}
@@ -109,7 +109,7 @@ func (r accumulatorWithHeaderDecoders) decodeFiredWindow(src []byte, values back
 func (g *alignedWindowOp) rebuildAfterRestore(watermark, _ model.Timestamp) {
 	g.watermark = watermark
 	g.unfiredSlices.EachCheckpointed(g.scheduleWindowsOf)
-	g.firedWindows.EachCheckpointed(func(w model.Window) { g.expiring.add(g.strategy.Expiry(w), w) })
+	g.firedWindows.EachCheckpointed(func(w model.Window) { g.expiryQueue.add(g.lifetime.Expiry(w), w) })
 }
 
 // savedWindow is the stored form of an openWindow, excluding its accumulator. Its fields are encoded and decoded by
@@ -148,10 +148,10 @@ type savedPane struct {
 type triggerOpCodec struct {
 	accumulatorWithHeaderCodec
 	*largeKeyJournals
-	g          *triggerOp
-	paneValue  backend.Value // codec for panes retained for retraction
-	decodePane paneDecoder   // nil unless panes are retracting
-	window     *savedWindow  // scratch
+	g              *triggerOp
+	paneValueCodec backend.Value // codec for panes retained for retraction
+	decodePane     paneDecoder   // nil unless panes are retracting
+	window         *savedWindow  // scratch
 }
 
 // newCodec returns the codec for a key's windows.
@@ -161,20 +161,20 @@ func (g *triggerOp) newCodec() (backend.ValueCodec, error) {
 		return nil, err
 	}
 	f := triggerOpCodec{accumulatorWithHeaderCodec: framed, largeKeyJournals: &g.windows.journals, g: g, window: new(savedWindow)}
-	if g.strategy.Panes == model.Retracting { // in other modes, pane elements need no coder
-		if f.paneValue, err = backend.ValueOf(g.acc.paneCodec.typ); err != nil {
+	if g.lifetime.Panes == model.Retracting { // in other modes, pane elements need no coder
+		if f.paneValueCodec, err = backend.ValueOf(g.acc.paneCodec.typ); err != nil {
 			return nil, err
 		}
-		f.decodePane = g.acc.paneCodec.newDecoder(f.paneValue.Decode)
+		f.decodePane = g.acc.paneCodec.newDecoder(f.paneValueCodec.Decode)
 	}
-	g.windows.journals = largeKeyJournals{owner: &chunkedAccumulators{g, f}, lists: &g.windows.windowLists, columns: accumulatorValueListCount(&g.acc)}
+	g.windows.journals = largeKeyJournals{owner: &chunkedAccumulators{g, f}, lists: &g.windows.windowLists, collectionsPerWindow: accumulatorValueListCount(&g.acc)}
 	return f, nil
 }
 
 func (f triggerOpCodec) Describe(s *schema.Schema) {
 	f.accumulatorWithHeaderCodec.Describe(s)
 	if f.decodePane != nil {
-		s.EmittedPanes = f.paneValue.Schema()
+		s.EmittedPanes = f.paneValueCodec.Schema()
 	}
 }
 
@@ -191,8 +191,8 @@ func (f triggerOpCodec) Append(dst []byte, _ backend.Values, k backend.Entry) (_
 func (f *triggerOpCodec) appendOpenWindow(dst []byte, n backend.Entry, acc any) (_ []byte, err error) {
 	o := f.g.windows.at(n)
 	var parts []preMergeWindow
-	if o.parts != nil {
-		parts = o.parts.list
+	if o.preMerge != nil {
+		parts = o.preMerge.list
 	}
 	if dst, err = f.appendWindowHeader(dst, o, parts); err == nil && o.hasAccumulator {
 		dst, err = f.value.Append(dst, acc)
@@ -221,7 +221,7 @@ func (f triggerOpCodec) decodersFrom(history []*schema.Schema, u *schema.Upgrade
 	if err != nil || f.decodePane == nil {
 		return r, nil, err
 	}
-	read, err := f.paneValue.From(history, func(s *schema.Schema) *coder.Schema { return s.EmittedPanes }, u, "the values emitted last: ")
+	read, err := f.paneValueCodec.From(history, func(s *schema.Schema) *coder.Schema { return s.EmittedPanes }, u, "the values emitted last: ")
 	if err != nil {
 		return r, nil, fmt.Errorf("the values emitted last: %w", err)
 	}
@@ -247,7 +247,7 @@ func (f triggerOpCodec) decode(src []byte, k backend.Entry, r accumulatorWithHea
 // be decoded.
 func (f *triggerOpCodec) decodeWindow(src []byte, r accumulatorWithHeaderDecoders, decodePane paneDecoder) (n backend.Entry, rest []byte, err error) {
 	w := f.window
-	if src, err = r.frame(src, w); err != nil {
+	if src, err = r.headerDecoder(src, w); err != nil {
 		return 0, src, err
 	}
 	o := f.g.windows.newWindow(w.Window, f.g.accs)
@@ -266,14 +266,14 @@ func (f *triggerOpCodec) decodeWindow(src []byte, r accumulatorWithHeaderDecoder
 
 // restoreWindow fills o from a saved window.
 func (f triggerOpCodec) restoreWindow(w *savedWindow, o *openWindow, read paneDecoder) error {
-	o.hasAccumulator, o.newElements, o.onTime = w.Live, w.Fresh, w.OnTime
-	expiry := f.g.strategy.Expiry(w.Window) // earlier than the saved wakeup if the allowed lateness was reduced
+	o.hasAccumulator, o.newElements, o.hasOnTimeElement = w.Live, w.Fresh, w.OnTime
+	expiry := f.g.lifetime.Expiry(w.Window) // earlier than the saved wakeup if the allowed lateness was reduced
 	o.eventWakeup = min(w.Wake, expiry)
 	f.g.setNextEvaluationTime(o, min(w.Next, expiry))
 	if w.Panes > 0 {
 		f.g.windows.ensureMutableFiringState(o)
-		o.closed = w.Closed
-		o.panes, o.nonEarlyPanes = w.Panes, w.Settled
+		o.finalPaneEmitted = w.Closed
+		o.paneCount, o.nonEarlyPanes = w.Panes, w.Settled
 	}
 	if f.g.windows.needsFiringState {
 		o.netCount, o.processingWakeup, o.watermarkHold = w.Net, w.WakeNow, w.Held
@@ -287,7 +287,7 @@ func (f triggerOpCodec) restoreWindow(w *savedWindow, o *openWindow, read paneDe
 		if err != nil {
 			return err
 		}
-		o.emitted = append(o.emitted, emittedPane{p.Meta, what})
+		o.panesToRetract = append(o.panesToRetract, emittedPane{p.Meta, what})
 	}
 	return nil
 }
@@ -309,7 +309,7 @@ func (g *triggerOp) restoreTriggerState(w *savedWindow, o *openWindow) {
 		copy(g.windows.triggerState(o), w.Cells)
 		return
 	}
-	if g.windows.cells > 0 && len(w.Cells) > 0 {
+	if g.windows.cellsPerWindow > 0 && len(w.Cells) > 0 {
 		g.windows.triggerState(o)[0].Finished = w.Cells[0].Finished
 	}
 	o.eventWakeup = model.MinTimestamp

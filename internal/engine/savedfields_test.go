@@ -42,9 +42,9 @@ func coded[T any](t *rapid.T, dst []byte, v T) []byte {
 	return dst
 }
 
-// readsAs checks that read decodes the encoding of want, and rejects truncated input. It reuses one struct, as the
+// checkFieldDecoding checks that read decodes the encoding of want, and rejects truncated input. It reuses one struct, as the
 // engine does.
-func readsAs[S any](t *rapid.T, want S, into *S, read func(*S, *fieldReader)) {
+func checkFieldDecoding[S any](t *rapid.T, want S, into *S, read func(*S, *fieldReader)) {
 	b := coded(t, nil, want)
 	r := fieldReader{src: b[:rapid.IntRange(0, len(b)-1).Draw(t, "cut")]}
 	if read(into, &r); r.err == nil {
@@ -59,8 +59,8 @@ func readsAs[S any](t *rapid.T, want S, into *S, read func(*S, *fieldReader)) {
 // fieldsOf wraps v in an unexported field, so that fmt does not call any String methods in v.
 func fieldsOf[T any](v T) any { return struct{ v T }{v} }
 
-// writesAgain checks that decoding want into entry 0 and encoding it again yields the same bytes.
-func writesAgain(t *rapid.T, form backend.ValueCodec, want []byte) {
+// checkCodecRoundTrip checks that decoding want into entry 0 and encoding it again yields the same bytes.
+func checkCodecRoundTrip(t *rapid.T, form backend.ValueCodec, want []byte) {
 	src := append(slices.Clone(want), "next"...)
 	if rest, err := form.Decode(src, nil, 0); err != nil || string(rest) != "next" {
 		t.Fatalf("Decode left %q unread: %v", rest, err)
@@ -99,24 +99,24 @@ func TestSavedDoFnWindowsMatchTheirSchema(t *testing.T) {
 		saved, scratch := []savedKeyedWindow{}, new(savedKeyedWindow)
 		for i := range rapid.IntRange(0, 3).Draw(r, "windows") {
 			saved = append(saved, drawKeyedWindow(r, []model.Window{model.GlobalWindow, windowAt(-100), windowAt(1 << 50)}[i]))
-			readsAs(r, saved[i], scratch, (*savedKeyedWindow).read)
+			checkFieldDecoding(r, saved[i], scratch, (*savedKeyedWindow).read)
 		}
 		form, err := g.newCodec()
 		if err != nil {
 			r.Fatal(err)
 		}
 		g.New(0)
-		writesAgain(r, form, coded(r, nil, saved))
+		checkCodecRoundTrip(r, form, coded(r, nil, saved))
 	})
 }
 
 // drawSavedWindow returns a random window that g could have saved, and the accumulators that follow it in the encoding.
 func drawSavedWindow(t *rapid.T, g *triggerOp, w model.Window) (s savedWindow, accs []string) {
-	expiry := g.strategy.Expiry(w)
+	expiry := g.lifetime.Expiry(w)
 	due := rapid.OneOf(anyTime, rapid.SampledFrom([]model.Timestamp{w.End, expiry}))
 	s = savedWindow{
 		Window: w, Live: rapid.Bool().Draw(t, "live"), Fresh: rapid.Int64Min(0).Draw(t, "fresh"), OnTime: rapid.Bool().Draw(t, "on time"),
-		Panes: rapid.Int64Min(0).Draw(t, "panes"), Cells: make([]model.TriggerCell, g.tree.Size()), Trigger: g.triggerHash,
+		Panes: rapid.Int64Min(0).Draw(t, "panes"), Cells: make([]model.TriggerCell, g.triggerTree.Size()), Trigger: g.triggerHash,
 		At: never, Wake: min(due.Draw(t, "wake"), expiry), WakeNow: never, Held: model.MaxTimestamp, Next: min(due.Draw(t, "next"), expiry),
 	}
 	if s.Live {
@@ -161,7 +161,7 @@ func TestSavedAggregationWindowsMatchTheirSchema(t *testing.T) {
 		want, scratch := binary.AppendUvarint(nil, uint64(n)), new(savedWindow)
 		for i := range n {
 			s, accs := drawSavedWindow(t, g, windowAt([]int{-100, 0, 1 << 50}[i]))
-			readsAs(t, s, scratch, (*savedWindow).read)
+			checkFieldDecoding(t, s, scratch, (*savedWindow).read)
 			want = coded(t, want, s)
 			for _, acc := range accs {
 				want = coded(t, want, acc)
@@ -172,13 +172,13 @@ func TestSavedAggregationWindowsMatchTheirSchema(t *testing.T) {
 			t.Fatal(err)
 		}
 		g.New(0)
-		writesAgain(t, form, want)
+		checkCodecRoundTrip(t, form, want)
 	})
 }
 
-// refusesAlike corrupts one byte in the encoding of s. The read function must reject the result if and only if the
+// checkRejectsLikeCoder corrupts one byte in the encoding of s. The read function must reject the result if and only if the
 // coder does.
-func refusesAlike[S any](t *rapid.T, s S, read func(*S, *fieldReader)) {
+func checkRejectsLikeCoder[S any](t *rapid.T, s S, read func(*S, *fieldReader)) {
 	b := coded(t, nil, s)
 	b[rapid.IntRange(0, len(b)-1).Draw(t, "where")] = rapid.Byte().Draw(t, "damage")
 	c, _ := coder.For[S]()
@@ -191,7 +191,7 @@ func refusesAlike[S any](t *rapid.T, s S, read func(*S, *fieldReader)) {
 
 func TestCorruptWindowsAreRejectedAsByTheCoder(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		refusesAlike(t, rapid.Make[savedWindow]().Draw(t, "of a grouping"), (*savedWindow).read)
-		refusesAlike(t, rapid.Make[savedKeyedWindow]().Draw(t, "of a DoFn"), (*savedKeyedWindow).read)
+		checkRejectsLikeCoder(t, rapid.Make[savedWindow]().Draw(t, "of a grouping"), (*savedWindow).read)
+		checkRejectsLikeCoder(t, rapid.Make[savedKeyedWindow]().Draw(t, "of a DoFn"), (*savedKeyedWindow).read)
 	})
 }

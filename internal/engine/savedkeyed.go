@@ -34,7 +34,7 @@ type savedTimer struct {
 
 func (g *keyedOp) newCodec() (backend.ValueCodec, error) {
 	value, err := backend.ValueOf(reflect.TypeFor[[]savedKeyedWindow]())
-	g.windows.journals = largeKeyJournals{owner: g, lists: &g.windows.windowLists, columns: len(g.layout.Specs)}
+	g.windows.journals = largeKeyJournals{owner: g, lists: &g.windows.windowLists, collectionsPerWindow: len(g.layout.Specs)}
 	return keyedCodec{&g.windows.journals, g, value, identityMapping(g.layout), new(savedKeyedWindow)}, err
 }
 
@@ -66,7 +66,7 @@ func (g *keyedOp) appendOpenWindow(dst []byte, n backend.Entry, columns bool) (_
 	for c := range r.timers {
 		dst = appendTimers(dst, r.timers[c].items)
 	}
-	for _, t := range [...]model.Timestamp{w.latestTimestamp, r.horizon, w.eventWakeup, r.processingWakeup, r.expires[0], r.expires[1]} {
+	for _, t := range [...]model.Timestamp{w.latestTimestamp, r.effectiveEnd, w.eventWakeup, r.processingWakeup, r.nextTTLExpiry[0], r.nextTTLExpiry[1]} {
 		dst = appendTime(dst, t)
 	}
 	return dst, nil
@@ -76,10 +76,10 @@ func appendTimers(dst []byte, timers []timer) []byte {
 	dst = appendLenOrNil(dst, len(timers))
 	for i := range timers {
 		t := &timers[i]
-		dst = binary.AppendVarint(dst, int64(t.cell))
+		dst = binary.AppendVarint(dst, int64(t.declarationIndex))
 		dst = append(binary.AppendUvarint(dst, uint64(len(t.tag))), t.tag...)
-		dst = appendTime(appendTime(dst, t.at), t.output)
-		dst = appendBool(appendBool(dst, t.fixedOutput), t.hold != 0)
+		dst = appendTime(appendTime(dst, t.at), t.outputTimestamp)
+		dst = appendBool(appendBool(dst, t.hasFixedOutputTimestamp), t.holdSeq != 0)
 	}
 	return dst
 }
@@ -123,12 +123,12 @@ func (g *keyedOp) restoreWindow(from *cellMapping, s *savedKeyedWindow) (backend
 	w := g.newWindow(s.Window)
 	w.latestTimestamp, w.eventWakeup = s.Latest, s.Wake[backend.EventTime]
 	if !isUnboundedWindow(s.Window) {
-		w.eventWakeup = min(w.eventWakeup, g.strategy.Expiry(s.Window)) // the expiry is earlier if the allowed lateness was reduced
+		w.eventWakeup = min(w.eventWakeup, g.lifetime.Expiry(s.Window)) // the expiry is earlier if the allowed lateness was reduced
 	}
 	g.setWakeup(w, backend.ProcessingTime, s.Wake[backend.ProcessingTime], 0)
 	g.unstoredWindow = 0
 	if s.Horizon != never {
-		g.mutableTimersAndTTLs(w).horizon = s.Horizon
+		g.mutableTimersAndTTLs(w).effectiveEnd = s.Horizon
 	}
 	for c, at := range s.Expires {
 		g.scheduleTTLExpiry(w, c, at)
@@ -145,9 +145,9 @@ func (g *keyedOp) restoreWindow(from *cellMapping, s *savedKeyedWindow) (backend
 			if cell < 0 {
 				continue
 			}
-			set := timer{cell: cell, tag: t.Tag, at: t.At, output: t.Output, fixedOutput: t.Fixed}
+			set := timer{declarationIndex: cell, tag: t.Tag, at: t.At, outputTimestamp: t.Output, hasFixedOutputTimestamp: t.Fixed}
 			if t.Holds {
-				set.hold = 1 // any nonzero value; PageIn assigns the real sequence number when it queues the hold
+				set.holdSeq = 1 // any nonzero value; PageIn assigns the real sequence number when it queues the hold
 			}
 			g.mutableTimersAndTTLs(w).timers[c].set(set)
 		}
@@ -182,7 +182,7 @@ func (g *keyedOp) restoreCellStates(from *cellMapping, saved [][]byte, w *keyedW
 // rebuildAfterRestore rebuilds the queues from the loaded state.
 func (g *keyedOp) rebuildAfterRestore(watermark, now model.Timestamp) {
 	g.watermark, g.now, g.justRestored = watermark, now, true
-	g.inputEnded = watermark >= g.strategy.Expiry(model.GlobalWindow)
+	g.inputEnded = watermark >= g.lifetime.Expiry(model.GlobalWindow)
 	g.keys.Each(func(k backend.Entry) bool {
 		g.PageIn(k)
 		return true
@@ -197,11 +197,11 @@ func (g *keyedOp) PageIn(k backend.Entry) {
 		timers := &w.readTimersAndTTLs().timers
 		for c := range timers {
 			if at := w.nextWakeup(c); at < never {
-				g.setWakeup(w, c, at, g.due[c].add(at, w.window, k))
+				g.setWakeup(w, c, at, g.wakeupQueues[c].add(at, w.window, k))
 			}
 			for i := range timers[c].items {
 				t := &timers[c].items[i]
-				if t.hold == 0 {
+				if t.holdSeq == 0 {
 					continue
 				}
 				g.holds.add(k, w.window, c, t)

@@ -42,7 +42,7 @@ func (s *sideInputOp) saveWatermarks() {
 	p := cell.V.(*sideProgress)
 	p.Main, p.Sides, p.Released = s.watermark, p.Sides[:0], p.Released[:0]
 	over := p.Main == model.MaxTimestamp
-	for _, t := range s.tables {
+	for _, t := range s.replicas {
 		p.Sides = append(p.Sides, t.currentWatermark())
 		p.Released = append(p.Released, max(t.releasedUntil, p.Main.Add(-t.lateness)))
 		over = over && t.currentWatermark() == model.MaxTimestamp
@@ -59,7 +59,7 @@ func (s *sideInputOp) rebuildAfterRestore(_, _ model.Timestamp) {
 		p = cell.V.(*sideProgress)
 	}
 	s.watermark = p.Main
-	for i, t := range s.tables {
+	for i, t := range s.replicas {
 		at := model.MinTimestamp
 		if i < len(p.Sides) {
 			at = p.Sides[i]
@@ -68,13 +68,13 @@ func (s *sideInputOp) rebuildAfterRestore(_, _ model.Timestamp) {
 			t.releasedUntil = p.Released[i]
 		}
 	}
-	s.waiting.EachCheckpointed(func(c *backend.TaskCell) {
+	s.bufferedElements.EachCheckpointed(func(c *backend.TaskCell) {
 		g := s.blockedWindowOf(c.Window(), func(t *sideInputReplica, _ int) model.Window { return t.sideWindowFor(c.Window()) })
-		g.recordArrival(c, s.cellOps.len(c.V))
-		s.hold = min(s.hold, *s.cellOps.earliest(c.V))
-		s.op.Counts.Waiting += int64(s.cellOps.len(c.V))
+		g.recordArrival(c, s.bufferOps.len(c.V))
+		s.hold = min(s.hold, *s.bufferOps.earliest(c.V))
+		s.op.Counts.Waiting += int64(s.bufferOps.len(c.V))
 	})
-	for _, t := range s.tables {
+	for _, t := range s.replicas {
 		t.dropObsoleteWindows(s.watermark)
 	}
 	s.publishReleasedWindows()
@@ -94,7 +94,7 @@ func (t *sideInputReplica) codec() func() (backend.ValueCodec, error) {
 		}
 		return v
 	}
-	return backend.ConvertingCodec(t.in.saved.typ, pack, func(packed, v any) {
+	return backend.ConvertingCodec(t.sideInput.saved.typ, pack, func(packed, v any) {
 		if c, ok := v.(*sideWindowState); ok {
 			c.Unpack(packed)
 		} else {
@@ -110,7 +110,7 @@ func (t *sideInputReplica) currentWatermark() model.Timestamp { return t.waterma
 // checkpoint. It queues the windows that were loaded.
 func (t *sideInputReplica) rebuildAfterRestore(watermark, main model.Timestamp) {
 	t.watermark, t.mainWatermark = watermark, main
-	t.cells.EachCheckpointed(func(c *backend.TaskCell) { t.expiring.add(c.Window().End.Add(t.lateness), c.Window()) })
+	t.windowStates.EachCheckpointed(func(c *backend.TaskCell) { t.expiryQueue.add(c.Window().End.Add(t.lateness), c.Window()) })
 }
 
 func (l *SideList[E]) each(from, to int, visit func(v any, pane int64)) int {
@@ -154,5 +154,5 @@ func (m *SideMultimap[K, V]) each(from, to int, visit func(v any, pane int64)) i
 	return len(m.keyed.entries)
 }
 
-func (m *SideMap[K, V]) track(c *backend.ReplicaTracker)      { m.keyed.tracker = c }
-func (m *SideMultimap[K, V]) track(c *backend.ReplicaTracker) { m.keyed.tracker = c }
+func (m *SideMap[K, V]) track(c *backend.BroadcastStateTracker)      { m.keyed.tracker = c }
+func (m *SideMultimap[K, V]) track(c *backend.BroadcastStateTracker) { m.keyed.tracker = c }

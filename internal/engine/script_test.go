@@ -53,7 +53,7 @@ func (s *script) Open(_ context.Context, split source.Split) (source.Reader[numb
 	if err != nil {
 		return nil, err
 	}
-	r := &player{script: s, events: s.splits[i], id: split.ID, watermark: model.MinTimestamp}
+	r := &scriptSplitReader{script: s, events: s.splits[i], id: split.ID, watermark: model.MinTimestamp}
 	if len(split.Position) > 0 { // resumed
 		left := 0
 		if _, err := fmt.Sscan(string(split.Position), &left, &r.watermark); err != nil {
@@ -64,14 +64,14 @@ func (s *script) Open(_ context.Context, split source.Split) (source.Reader[numb
 	return r, nil
 }
 
-type player struct {
+type scriptSplitReader struct {
 	script    *script
 	events    []event
 	id        string
 	watermark model.Timestamp
 }
 
-func (r *player) Read(_ context.Context, limit int, emit func(*number, model.Timestamp)) (source.Status, error) {
+func (r *scriptSplitReader) Read(_ context.Context, limit int, emit func(*number, model.Timestamp)) (source.Status, error) {
 	for range limit {
 		if len(r.events) == 0 {
 			break
@@ -91,7 +91,7 @@ func (r *player) Read(_ context.Context, limit int, emit func(*number, model.Tim
 	return status, nil
 }
 
-func (r *player) Watermark() model.Timestamp {
+func (r *scriptSplitReader) Watermark() model.Timestamp {
 	if fastest := r.script.fastest; fastest != nil {
 		*fastest = max(*fastest, r.watermark)
 		return *fastest
@@ -99,12 +99,12 @@ func (r *player) Watermark() model.Timestamp {
 	return r.watermark
 }
 
-func (r *player) Position() source.Split {
+func (r *scriptSplitReader) Position() source.Split {
 	return source.Split{ID: r.id, Position: fmt.Append(nil, len(r.events), int64(r.watermark))}
 }
 
-func (r *player) Progress() source.Progress { return source.Progress{} }
-func (r *player) Close() error              { return nil }
+func (r *scriptSplitReader) Progress() source.Progress { return source.Progress{} }
+func (r *scriptSplitReader) Close() error              { return nil }
 
 func printScript(splits [][]event) string {
 	var b strings.Builder

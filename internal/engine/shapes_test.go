@@ -86,16 +86,16 @@ func (s shape) of(c model.PCollection[number]) model.PCollection[lists] {
 	case reshuffled:
 		c = transforms.Reshuffle(c)
 	case twice:
-		return transforms.CombinePerKey(halved(c), bagsOfLists)
+		return transforms.CombinePerKey(combineAndHalveKeys(c), bagsOfLists)
 	case rewindowed:
 		small := model.WindowingStrategy{Windows: windowing.Fixed{Size: us(4)}}
-		return transforms.CombinePerKey(transforms.Window(halved(c), small), bagsOfLists)
+		return transforms.CombinePerKey(transforms.Window(combineAndHalveKeys(c), small), bagsOfLists)
 	}
 	return transforms.CombinePerKey(c, bags)
 }
 
-// halved combines c by key, and then maps the results to half as many keys.
-func halved(c model.PCollection[number]) model.PCollection[lists] {
+// combineAndHalveKeys combines c by key, and then maps the results to half as many keys.
+func combineAndHalveKeys(c model.PCollection[number]) model.PCollection[lists] {
 	return transforms.Map(transforms.EachPane(transforms.CombinePerKey(c, bags)), func(g lists) lists { return model.KVOf(g.Key%2, g.Value) })
 }
 
@@ -111,33 +111,33 @@ func joinSides(k int, even, odd []int, emit func(lists)) {
 // A bag counts values. Its combiner invalidates the first argument of Add and Merge, as a combiner may.
 type bag = map[int]int
 
-// spoiled marks a bag that must not be used again.
-const spoiled = -1 << 40
+// invalidBagMarker marks a bag that must not be used again.
+const invalidBagMarker = -1 << 40
 
 func renewed(a bag) bag {
-	if _, bad := a[spoiled]; bad {
+	if _, bad := a[invalidBagMarker]; bad {
 		panic("an accumulator was used after it had been given away")
 	}
 	n := maps.Clone(a)
-	a[spoiled] = 1
+	a[invalidBagMarker] = 1
 	return n
 }
 
-type bagging struct{}
+type bagCombiner struct{}
 
-func bags() model.Combiner[int, bag, []int] { return bagging{} }
+func bags() model.Combiner[int, bag, []int] { return bagCombiner{} }
 
-func (bagging) New() bag { return bag{} }
+func (bagCombiner) New() bag { return bag{} }
 
-func (bagging) Add(a bag, v int) bag {
+func (bagCombiner) Add(a bag, v int) bag {
 	n := renewed(a)
 	n[v]++
 	return n
 }
 
-func (bagging) Merge(a, b bag) bag {
+func (bagCombiner) Merge(a, b bag) bag {
 	n := renewed(a)
-	if _, bad := b[spoiled]; bad {
+	if _, bad := b[invalidBagMarker]; bad {
 		panic("an accumulator was merged after it had been given away")
 	}
 	for v, times := range b {
@@ -146,8 +146,8 @@ func (bagging) Merge(a, b bag) bag {
 	return n
 }
 
-func (bagging) Result(a bag) (values []int) {
-	if _, bad := a[spoiled]; bad {
+func (bagCombiner) Result(a bag) (values []int) {
+	if _, bad := a[invalidBagMarker]; bad {
 		panic("an accumulator was read after it had been given away")
 	}
 	for v, times := range a {
@@ -157,13 +157,13 @@ func (bagging) Result(a bag) (values []int) {
 }
 
 // bagsOfLists returns a combiner that puts the elements of lists into bags.
-func bagsOfLists() model.Combiner[[]int, bag, []int] { return listBagging{} }
+func bagsOfLists() model.Combiner[[]int, bag, []int] { return listBagCombiner{} }
 
-type listBagging struct{ bagging }
+type listBagCombiner struct{ bagCombiner }
 
-func (l listBagging) Add(a bag, values []int) bag {
+func (l listBagCombiner) Add(a bag, values []int) bag {
 	for _, v := range values {
-		a = l.bagging.Add(a, v)
+		a = l.bagCombiner.Add(a, v)
 	}
 	return a
 }

@@ -15,32 +15,32 @@ import (
 // Batches are accepted on all ports as they arrive, so buffered elements never block the side inputs that they wait
 // for.
 type sideInputOp struct {
-	op     *Op
-	tables []*sideInputReplica
+	op       *Op
+	replicas []*sideInputReplica
 	// These callbacks contain the operator's generic code. The rows callback processes a batch of the main input,
 	// loadView reads the side inputs for the next elements, and the resume callback processes a range of the buffered
 	// elements in a waitingCell.
-	rows     func(batch any)
-	loadView func(windows []model.Window)
-	resume   func(waiting any, from, to int)
+	processMainBatch func(batch any)
+	loadView         func(windows []model.Window)
+	processBuffered  func(waiting any, from, to int)
 
-	watermark          model.Timestamp // main input watermark
-	cellOps            bufferedElementsOps
-	waiting            *backend.TaskCells // a waitingCell per main input window
-	progress           *backend.TaskCells // a sideProgress in the global window
-	groups             []*blockedWindow   // windows with buffered elements, ordered by arrival of their first element
-	byWindow           map[model.Window]*blockedWindow
-	hold               model.Timestamp // earliest timestamp of a buffered element
-	groupsCreated      uint64          // number of blockedWindows created
-	loadChecked        bool            // initialWindowsProcessed has set newestInitialGroup
-	newestInitialGroup uint64
+	watermark              model.Timestamp // main input watermark
+	bufferOps              bufferedElementsOps
+	bufferedElements       *backend.TaskCells // a waitingCell per main input window
+	progress               *backend.TaskCells // a sideProgress in the global window
+	blockedWindows         []*blockedWindow   // windows with buffered elements, ordered by arrival of their first element
+	byWindow               map[model.Window]*blockedWindow
+	hold                   model.Timestamp // earliest timestamp of a buffered element
+	blockedWindowsCreated  uint64          // number of blockedWindows created
+	initialWindowsRecorded bool            // initialWindowsProcessed has set lastInitialLoadWindow
+	lastInitialLoadWindow  uint64
 
 	// These fields cache the decision to process, buffer or drop the elements of the most recent main input window. They
 	// are valid only if dispositionCached is set.
 	cachedWindow      model.Window
 	dispositionCached bool
 	disposition       elementDisposition
-	windows           []model.Window // matching window of each side input
+	sideWindows       []model.Window // matching window of each side input
 	lastDroppedMeta   model.Meta     // metadata of the last dropped element
 }
 
@@ -48,18 +48,18 @@ func newSideInputOp(op *Op, inputs []*SideInput, kind bufferedElementsOps) *side
 	s := &sideInputOp{
 		op:        op,
 		watermark: model.MinTimestamp,
-		cellOps:   kind,
+		bufferOps: kind,
 		hold:      model.MaxTimestamp,
 		byWindow:  map[model.Window]*blockedWindow{},
 	}
-	s.waiting = openTaskCells(op, "waiting", kind.codec, backend.TaskKind{New: kind.empty, Merge: kind.merge})
+	s.bufferedElements = openTaskCells(op, "waiting", kind.codec, backend.TaskKind{New: kind.empty, Merge: kind.merge})
 	s.progress = openTaskCells(op, "watermarks", backend.PlainCodec(reflect.TypeFor[sideProgress]()), backend.TaskKind{
 		New: func() any { return new(sideProgress) }, Replicated: true, Merge: mergeSideInputWatermarks,
 	})
 	for i, in := range inputs {
-		s.tables = append(s.tables, in.newReplica(op, i+1))
+		s.replicas = append(s.replicas, in.newReplica(op, i+1))
 	}
-	s.windows = make([]model.Window, len(s.tables))
+	s.sideWindows = make([]model.Window, len(s.replicas))
 	return s
 }
 
@@ -74,37 +74,37 @@ const (
 
 // A blockedWindow is a main input window with buffered elements, and the side input windows that they wait for.
 type blockedWindow struct {
-	window model.Window
-	number uint64 // increases with creation order
-	sides  []model.Window
-	cells  []*backend.TaskCell // buffered elements, one waitingCell per origin key group
-	// order records, in run-length encoded form, the order in which elements arrived in the per-key-group buffers above.
-	order []arrivalSpan
+	window          model.Window
+	creationSeq     uint64 // increases with creation order
+	sideWindows     []model.Window
+	keyGroupBuffers []*backend.TaskCell // buffered elements, one waitingCell per origin key group
+	// arrivalOrder records, in run-length encoded form, the order in which elements arrived in the per-key-group buffers above.
+	arrivalOrder []arrivalSpan
 }
 
 type arrivalSpan struct{ cell, n int }
 
 func (g *blockedWindow) recordArrival(c *backend.TaskCell, n int) {
-	last := len(g.order) - 1
-	if last >= 0 && g.cells[g.order[last].cell] == c {
-		g.order[last].n += n
+	last := len(g.arrivalOrder) - 1
+	if last >= 0 && g.keyGroupBuffers[g.arrivalOrder[last].cell] == c {
+		g.arrivalOrder[last].n += n
 		return
 	}
-	i := slices.Index(g.cells, c)
+	i := slices.Index(g.keyGroupBuffers, c)
 	if i < 0 {
-		i, g.cells = len(g.cells), append(g.cells, c)
+		i, g.keyGroupBuffers = len(g.keyGroupBuffers), append(g.keyGroupBuffers, c)
 	}
-	g.order = append(g.order, arrivalSpan{i, n})
+	g.arrivalOrder = append(g.arrivalOrder, arrivalSpan{i, n})
 }
 
 // Receive implements [Receiver].
 func (s *sideInputOp) Receive(port int, batch any) {
 	if port > 0 {
-		s.tables[port-1].receive(batch)
+		s.replicas[port-1].receive(batch)
 		s.releaseReadyElements()
 		return
 	}
-	s.rows(batch)
+	s.processMainBatch(batch)
 	s.evictExcess()
 }
 
@@ -127,17 +127,17 @@ func (s *sideInputOp) admitElement(m *model.Meta) elementDisposition {
 // classifyWindow determines the disposition of elements in main input window w.
 func (s *sideInputOp) classifyWindow(w model.Window) {
 	s.cachedWindow, s.dispositionCached, s.disposition = w, true, dispositionProcess
-	for i, t := range s.tables {
-		s.windows[i] = t.sideWindowFor(w)
+	for i, t := range s.replicas {
+		s.sideWindows[i] = t.sideWindowFor(w)
 		switch {
-		case t.isObsolete(s.windows[i]):
+		case t.isObsolete(s.sideWindows[i]):
 			s.disposition = dispositionDrop
-		case s.disposition == dispositionProcess && !t.isReady(s.windows[i]):
+		case s.disposition == dispositionProcess && !t.isReady(s.sideWindows[i]):
 			s.disposition = dispositionBuffer
 		}
 	}
 	if s.disposition == dispositionProcess {
-		s.loadView(s.windows)
+		s.loadView(s.sideWindows)
 	}
 }
 
@@ -151,9 +151,9 @@ func (s *sideInputOp) droppedMeta(m *model.Meta) *model.Meta {
 // bufferFor returns the buffer, a *waitingCell, for an element that must wait for its side inputs. The caller must
 // append the element to the buffer.
 func (s *sideInputOp) bufferFor(m *model.Meta) (waiting any) {
-	cell, _ := s.waiting.WindowInGroup(m.Window, s.op.Origin())
-	s.blockedWindowOf(m.Window, func(_ *sideInputReplica, i int) model.Window { return s.windows[i] }).recordArrival(cell, 1)
-	if earliest := s.cellOps.earliest(cell.V); m.Timestamp < *earliest {
+	cell, _ := s.bufferedElements.WindowInGroup(m.Window, s.op.OriginKeyGroup())
+	s.blockedWindowOf(m.Window, func(_ *sideInputReplica, i int) model.Window { return s.sideWindows[i] }).recordArrival(cell, 1)
+	if earliest := s.bufferOps.earliest(cell.V); m.Timestamp < *earliest {
 		*earliest = m.Timestamp
 		s.hold = min(s.hold, m.Timestamp)
 	}
@@ -166,13 +166,13 @@ func (s *sideInputOp) bufferFor(m *model.Meta) (waiting any) {
 func (s *sideInputOp) blockedWindowOf(w model.Window, side func(t *sideInputReplica, i int) model.Window) *blockedWindow {
 	g := s.byWindow[w]
 	if g == nil {
-		s.groupsCreated++
-		g = &blockedWindow{window: w, number: s.groupsCreated}
-		for i, t := range s.tables {
-			g.sides = append(g.sides, side(t, i))
-			t.pin(g.sides[i])
+		s.blockedWindowsCreated++
+		g = &blockedWindow{window: w, creationSeq: s.blockedWindowsCreated}
+		for i, t := range s.replicas {
+			g.sideWindows = append(g.sideWindows, side(t, i))
+			t.pin(g.sideWindows[i])
 		}
-		s.groups, s.byWindow[w] = append(s.groups, g), g
+		s.blockedWindows, s.byWindow[w] = append(s.blockedWindows, g), g
 	}
 	return g
 }
@@ -188,32 +188,32 @@ func (s *sideInputOp) releaseReadyElements() {
 }
 
 func (s *sideInputOp) processReadyWindows() {
-	kept := s.groups[:0]
+	kept := s.blockedWindows[:0]
 	hold := model.MaxTimestamp
-	for _, g := range s.groups {
-		if s.op.Failed() || !s.areWindowsReady(g.sides) {
+	for _, g := range s.blockedWindows {
+		if s.op.Failed() || !s.areWindowsReady(g.sideWindows) {
 			kept = append(kept, g)
-			for _, c := range g.cells {
-				hold = min(hold, *s.cellOps.earliest(c.V))
+			for _, c := range g.keyGroupBuffers {
+				hold = min(hold, *s.bufferOps.earliest(c.V))
 			}
-			for i, t := range s.tables {
-				t.scheduleReadinessCheck(g.sides[i])
+			for i, t := range s.replicas {
+				t.scheduleReadinessCheck(g.sideWindows[i])
 			}
 			continue
 		}
 		s.processBlockedWindow(g)
 	}
-	clear(s.groups[len(kept):])
-	s.groups, s.hold = kept, hold
+	clear(s.blockedWindows[len(kept):])
+	s.blockedWindows, s.hold = kept, hold
 }
 
 // readinessChanged reports whether a side input window may have become ready since the previous call.
 func (s *sideInputOp) readinessChanged() (changed bool) {
-	for _, t := range s.tables {
+	for _, t := range s.replicas {
 		changed = changed || t.readinessChanged
 	}
 	if changed {
-		for _, t := range s.tables {
+		for _, t := range s.replicas {
 			t.readinessChanged, t.nextReadyCheck, t.earliestAwaitedEnd = false, model.MaxTimestamp, model.MaxTimestamp
 		}
 	}
@@ -221,7 +221,7 @@ func (s *sideInputOp) readinessChanged() (changed bool) {
 }
 
 func (s *sideInputOp) areWindowsReady(windows []model.Window) bool {
-	for i, t := range s.tables {
+	for i, t := range s.replicas {
 		if !t.isReady(windows[i]) {
 			return false
 		}
@@ -234,18 +234,18 @@ const resumeBatchSize = 1024
 
 // processBlockedWindow processes the buffered elements of g.
 func (s *sideInputOp) processBlockedWindow(g *blockedWindow) {
-	s.loadView(g.sides)
+	s.loadView(g.sideWindows)
 	back := s.op.Node.Inputs[0].Windowing.Retractions
 	if back { // emit one atomic update, because the intermediate states were never visible downstream
 		s.op.task.beginUpdate(model.MinTimestamp)
 	}
-	done := make([]int, len(g.cells))
-	for _, r := range g.order {
-		c, from := g.cells[r.cell], done[r.cell]
+	done := make([]int, len(g.keyGroupBuffers))
+	for _, r := range g.arrivalOrder {
+		c, from := g.keyGroupBuffers[r.cell], done[r.cell]
 		done[r.cell] += r.n
 		s.op.task.setOriginKeyGroup(c.Group())
 		for ; from < done[r.cell]; from += resumeBatchSize {
-			s.resume(c.V, from, min(from+resumeBatchSize, done[r.cell]))
+			s.processBuffered(c.V, from, min(from+resumeBatchSize, done[r.cell]))
 			s.evictExcess()
 		}
 	}
@@ -253,13 +253,13 @@ func (s *sideInputOp) processBlockedWindow(g *blockedWindow) {
 		s.op.task.endUpdate()
 	}
 	s.op.task.clearOriginKeyGroup()
-	for _, c := range g.cells {
-		s.op.Counts.Waiting -= int64(s.cellOps.len(c.V))
-		s.waiting.Remove(c)
+	for _, c := range g.keyGroupBuffers {
+		s.op.Counts.Waiting -= int64(s.bufferOps.len(c.V))
+		s.bufferedElements.Remove(c)
 	}
 	delete(s.byWindow, g.window)
-	for i, t := range s.tables {
-		t.unpin(g.sides[i])
+	for i, t := range s.replicas {
+		t.unpin(g.sideWindows[i])
 	}
 }
 
@@ -267,7 +267,7 @@ func (s *sideInputOp) processBlockedWindow(g *blockedWindow) {
 func (s *sideInputOp) Loaded(port int) {
 	if port > 0 {
 		s.dispositionCached = false
-		s.tables[port-1].markLoaded()
+		s.replicas[port-1].markLoaded()
 		s.releaseReadyElements()
 	}
 }
@@ -276,14 +276,14 @@ func (s *sideInputOp) Loaded(port int) {
 func (s *sideInputOp) Advance(port int, watermark model.Timestamp) {
 	s.dispositionCached = false
 	if port > 0 {
-		s.tables[port-1].advance(watermark)
+		s.replicas[port-1].advance(watermark)
 		s.saveWatermarks()
 		s.releaseReadyElements()
 		return
 	}
 	s.watermark = max(s.watermark, watermark)
 	s.saveWatermarks()
-	for _, t := range s.tables {
+	for _, t := range s.replicas {
 		t.dropObsoleteWindows(s.watermark)
 	}
 	s.publishReleasedWindows()
@@ -297,8 +297,8 @@ func (s *sideInputOp) Hold() model.Timestamp { return s.hold }
 // input contents can be dropped.
 func (s *sideInputOp) NextWatermark() model.Timestamp {
 	next := model.MaxTimestamp
-	for _, t := range s.tables {
-		next = min(next, t.expiring.earliestTime(), t.nextReadyCheck)
+	for _, t := range s.replicas {
+		next = min(next, t.expiryQueue.earliestTime(), t.nextReadyCheck)
 	}
 	return next
 }

@@ -45,7 +45,7 @@ func drawSideCase(seed uint64) sideCase {
 	base := drawBase(rng, anytime && !isGlobal(c.side)) // the global window ends before MaxTimestamp
 	for range 1 + rng.IntN(3) {
 		c.mainSplits = append(c.mainSplits, drawEvents(rng, base, rng.IntN(12), c.late))
-		c.sideSplits = append(c.sideSplits, drawEvents(rng, shifted(base, rng.IntN(20)-10), rng.IntN(12), c.late))
+		c.sideSplits = append(c.sideSplits, drawEvents(rng, addMicros(base, rng.IntN(20)-10), rng.IntN(12), c.late))
 	}
 	for i := range c.mainSplits { // make the values unique across splits
 		for j := range c.mainSplits[i] {
@@ -55,7 +55,7 @@ func drawSideCase(seed uint64) sideCase {
 			c.sideSplits[i][j].value += 1000 * i
 		}
 	}
-	c.layout = layout{parallelism: 1 + rng.IntN(4), batch: 1 + rng.IntN(6), groups: one(rng, 1, 3, 128), limit: 1 + rng.IntN(8), pulled: rng.IntN(3) == 0}
+	c.layout = layout{parallelism: 1 + rng.IntN(4), batch: 1 + rng.IntN(6), groups: randomChoice(rng, 1, 3, 128), limit: 1 + rng.IntN(8), pulled: rng.IntN(3) == 0}
 	return c
 }
 
@@ -68,8 +68,8 @@ func isGlobal(fn model.WindowFn) bool {
 	return slices.Equal(fn.AssignWindows(nil, 0), []model.Window{model.GlobalWindow})
 }
 
-// A sight is a main input element together with the side input values that it observed.
-type sight struct {
+// A sideInputObservation is a main input element together with the side input values that it observed.
+type sideInputObservation struct {
 	Value int
 	Meta  model.Meta
 	Seen  []int
@@ -79,7 +79,7 @@ type sight struct {
 // with a brute-force search of the side input. An element that was on time must not become late in a downstream
 // aggregation.
 func TestSideInputsAgreeWithReference(t *testing.T) {
-	n := someCases() / 4
+	n := randomCaseCount() / 4
 	if testing.Short() {
 		n /= 2
 	}
@@ -93,7 +93,7 @@ func TestSideInputsAgreeWithReference(t *testing.T) {
 
 func (c sideCase) check() error {
 	var p model.Pipeline
-	var got []sight
+	var got []sideInputObservation
 	main := transforms.Window(transforms.Read(&p, &script{splits: c.mainSplits}), model.WindowingStrategy{Windows: c.main})
 	side := transforms.Window(transforms.Read(&p, &script{splits: c.sideSplits}), model.WindowingStrategy{Windows: c.side})
 	type seen = transforms.Pair[[]number, transforms.MultimapView[int, int]]
@@ -109,7 +109,7 @@ func (c sideCase) check() error {
 		if slices.Sort(values); !c.late && !slices.Equal(all, values) {
 			return fmt.Errorf("the iterable holds %v, the multimap %v", all, values)
 		}
-		got = append(got, sight{e.Value.Value, e.Meta, all})
+		got = append(got, sideInputObservation{e.Value.Value, e.Meta, all})
 		out.Emit(e.Value)
 		return nil
 	})
@@ -121,7 +121,7 @@ func (c sideCase) check() error {
 	if err := h.run(c.seed%3 == 0); err != nil {
 		return err
 	}
-	slices.SortFunc(got, bySight)
+	slices.SortFunc(got, compareObservations)
 	want := c.reference()
 	if c.late {
 		return c.within(want, got, h.counts("DoWith").Dropped)
@@ -139,7 +139,7 @@ func (c sideCase) check() error {
 	return nil
 }
 
-func bySight(a, b sight) int {
+func compareObservations(a, b sideInputObservation) int {
 	if a.Value != b.Value {
 		return a.Value - b.Value
 	}
@@ -148,8 +148,8 @@ func bySight(a, b sight) int {
 
 // within checks conditions that also hold for late elements: each element is either processed or dropped, and observes
 // only the side input values for its window.
-func (c sideCase) within(want, got []sight, dropped int64) error {
-	all := map[string]sight{}
+func (c sideCase) within(want, got []sideInputObservation, dropped int64) error {
+	all := map[string]sideInputObservation{}
 	for _, w := range want {
 		all[fmt.Sprint(w.Value, w.Meta)] = w
 	}
@@ -178,14 +178,14 @@ func (c sideCase) within(want, got []sight, dropped int64) error {
 }
 
 // reference returns the side input values that each element must observe.
-func (c sideCase) reference() (want []sight) {
+func (c sideCase) reference() (want []sideInputObservation) {
 	for _, events := range c.mainSplits {
 		for _, e := range events {
 			if e.mark {
 				continue
 			}
 			for _, w := range c.main.AssignWindows(nil, e.at) {
-				s := sight{Value: e.value, Meta: model.Meta{Timestamp: e.at, Window: w, Pane: model.NoPane}}
+				s := sideInputObservation{Value: e.value, Meta: model.Meta{Timestamp: e.at, Window: w, Pane: model.NoPane}}
 				if sw, ok := c.goesWith(w); ok {
 					s.Seen = c.valuesIn(sw)
 				}
@@ -193,7 +193,7 @@ func (c sideCase) reference() (want []sight) {
 			}
 		}
 	}
-	slices.SortFunc(want, bySight)
+	slices.SortFunc(want, compareObservations)
 	return want
 }
 

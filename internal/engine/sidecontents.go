@@ -26,7 +26,7 @@ type SideContents interface {
 // keyedSideContents is implemented by map and multimap contents.
 type keyedSideContents interface {
 	// track makes the map report changed keys to c.
-	track(c *backend.ReplicaTracker)
+	track(c *backend.BroadcastStateTracker)
 }
 
 // An evictedKeyIndex is the index of a key to evict. Eviction passes it to the remove method in place of an element,
@@ -129,7 +129,7 @@ func (s *SideValue[E]) remove(v any)          { s.single.remove(v.(*E), s.equal)
 type orderedMap[K comparable, C any] struct {
 	index   map[K]int
 	entries []orderedMapEntry[K, C]
-	tracker *backend.ReplicaTracker // may be nil
+	tracker *backend.BroadcastStateTracker // may be nil
 }
 
 type orderedMapEntry[K comparable, C any] struct {
@@ -181,7 +181,7 @@ func (m *SideMap[K, V]) Get(k K) (v V, ok bool) {
 	}
 	if m.keyed.tracker.HasSpilledKeys() {
 		key := k // copy, so that k does not escape on the fast path
-		if saved, ok := m.keyed.tracker.Fetch(&key).(*savedSide[model.KV[K, V]]); ok {
+		if saved, ok := m.keyed.tracker.FetchSpilledEntry(&key).(*savedSide[model.KV[K, V]]); ok {
 			return saved.Rows[0].Value.Value, true
 		}
 	}
@@ -286,7 +286,7 @@ func (m *SideMultimap[K, V]) Get(k K) []V {
 	}
 	if m.keyed.tracker.HasSpilledKeys() {
 		key := k // copy, so that k does not escape on the fast path
-		if saved, ok := m.keyed.tracker.Fetch(&key).(*savedSide[model.KV[K, V]]); ok {
+		if saved, ok := m.keyed.tracker.FetchSpilledEntry(&key).(*savedSide[model.KV[K, V]]); ok {
 			return valuesOf(saved)
 		}
 	}

@@ -105,7 +105,7 @@ func (b *sideInputBroadcaster) broadcastElement(m *model.Meta, v any) {
 
 func (b *sideInputBroadcaster) send(r sideInputRecord) {
 	r.retractions, b.retractions = b.retractions, nil
-	for task := range b.out.writer.tasks {
+	for task := range b.out.writer.downstreamTaskCount {
 		*appendRecordForTask(b.out, task) = r
 		if to := b.out.batches[task]; b.op.InUpdate() {
 			to.Updates.add(len(to.Rows), b.op)
@@ -117,12 +117,12 @@ func (b *sideInputBroadcaster) send(r sideInputRecord) {
 // all main input windows that read it have expired, including their allowed lateness, and no buffered element is
 // waiting for it.
 type sideInputReplica struct {
-	op        *Op
-	in        *SideInput
-	windowing *model.Windowing
-	windows   windowExploder // assigns windows to the side input's elements
-	mapping   func(main model.Window) model.Window
-	lateness  time.Duration // allowed lateness of the main input
+	op              *Op
+	sideInput       *SideInput
+	windowing       *model.Windowing
+	windows         windowExploder // assigns windows to the side input's elements
+	windowMappingFn func(main model.Window) model.Window
+	lateness        time.Duration // allowed lateness of the main input
 	// panesReplace is set if an element replaces those of earlier panes.
 	panesReplace bool
 	// completeAtEnd is set if a window is complete when the watermark reaches its end.
@@ -130,36 +130,36 @@ type sideInputReplica struct {
 	// unbounded is set if the side input is unbounded and in the global window. That window might otherwise never become
 	// ready, so an element that is not part of a pane makes it ready, as an early pane would.
 	unbounded bool
-	// loaded is set once the side input has finished its initial load.
-	loaded bool
+	// initialLoadDone is set once the side input has finished its initial load.
+	initialLoadDone bool
 	// readyIfEmpty is set once the initial load of a possibly empty table has finished.
 	readyIfEmpty bool
 
-	watermark     model.Timestamp
-	mainWatermark model.Timestamp    // watermark of the main input
-	releasedUntil model.Timestamp    // end of the last window dropped before the restore, when the allowed lateness may have been shorter
-	cells         *backend.TaskCells // a sideWindowState by window
-	emptyContents SideContents       // contents of windows without elements
-	pins          map[model.Window]int
-	expiring      windowQueue
+	watermark       model.Timestamp
+	mainWatermark   model.Timestamp    // watermark of the main input
+	releasedUntil   model.Timestamp    // end of the last window dropped before the restore, when the allowed lateness may have been shorter
+	windowStates    *backend.TaskCells // a sideWindowState by window
+	emptyContents   SideContents       // contents of windows without elements
+	windowRefCounts map[model.Window]int
+	expiryQueue     windowQueue
 	// readinessChanged is set if a window may have become ready since releaseReadyElements last ran. nextReadyCheck is the
 	// watermark at which the next window may become ready.
 	readinessChanged bool
 	nextReadyCheck   model.Timestamp
 
-	byKey bool // the contents are saved key by key
+	savedPerKey bool // the contents are saved key by key
 	// earliestAwaitedEnd is the earliest end time among the side input windows that buffered elements are waiting for.
-	// peerProgress is the time up to which all other tasks have finished with side input windows, by window end.
+	// releasedByPeersUntil is the time up to which all other tasks have finished with side input windows, by window end.
 	// retainedForPeers holds the windows that are kept only because other tasks may still need them, ordered by end time.
-	earliestAwaitedEnd, peerProgress model.Timestamp
-	retainedForPeers                 windowQueue
+	earliestAwaitedEnd, releasedByPeersUntil model.Timestamp
+	retainedForPeers                         windowQueue
 }
 
 // A sideWindowState holds the contents of one side input window.
 type sideWindowState struct {
 	contents SideContents
 	table    *sideInputReplica
-	tracker  *backend.ReplicaTracker
+	tracker  *backend.BroadcastStateTracker
 	// hasPane is set once any pane has arrived. The early field is set once an early pane has arrived.
 	hasPane, early bool
 }
@@ -169,24 +169,24 @@ func (in *SideInput) newReplica(op *Op, port int) *sideInputReplica {
 	w := side.Windowing
 	t := &sideInputReplica{
 		op:               op,
-		in:               in,
+		sideInput:        in,
 		windowing:        w,
 		windows:          windowExploder{op: op, w: w},
-		mapping:          sideWindowMapping(main, w),
+		windowMappingFn:  sideWindowMapping(main, w),
 		lateness:         main.Strategy.Lateness,
 		panesReplace:     w.Grouped && !w.Retractions,
 		completeAtEnd:    !w.Grouped || firesAtEnd(w.Strategy.Trigger),
 		unbounded:        side.Unbounded && isGlobalWindowFn(w.Strategy.Windows),
-		loaded:           !op.task.cfg.TracksInitialLoad || !isGlobalWindowFn(w.Strategy.Windows) || sharesSource(op.Node.Inputs[0].Producer, side.Producer),
+		initialLoadDone:  !op.task.cfg.TracksInitialLoad || !isGlobalWindowFn(w.Strategy.Windows) || sharesSource(op.Node.Inputs[0].Producer, side.Producer),
 		watermark:        model.MinTimestamp,
 		mainWatermark:    model.MinTimestamp,
 		releasedUntil:    model.MinTimestamp,
-		pins:             map[model.Window]int{},
+		windowRefCounts:  map[model.Window]int{},
 		readinessChanged: true,
 		nextReadyCheck:   model.MaxTimestamp,
 
-		earliestAwaitedEnd: model.MaxTimestamp,
-		peerProgress:       model.MinTimestamp,
+		earliestAwaitedEnd:   model.MaxTimestamp,
+		releasedByPeersUntil: model.MinTimestamp,
 	}
 	t.openState(port)
 	t.emptyContents = t.newContents()
@@ -226,18 +226,18 @@ func (t *sideInputReplica) applyElement(m *model.Meta, v any) {
 	if c == nil {
 		return
 	}
-	if !t.byKey && (t.in.Whole || !t.in.Appends || m.Pane.Retraction) {
+	if !t.savedPerKey && (t.sideInput.Whole || !t.sideInput.Appends || m.Pane.Retraction) {
 		c.tracker.RequireFullRewrite()
 	}
 	switch {
-	case t.in.Whole:
+	case t.sideInput.Whole:
 		c.contents = t.newContents()
 		if !m.Pane.Retraction {
-			t.in.forEachInPane(v, func(v any) { c.contents.add(v, 0) })
+			t.sideInput.forEachInPane(v, func(v any) { c.contents.add(v, 0) })
 		}
 	case m.Pane.Retraction:
 		c.contents.remove(v)
-	case t.in.Newest, t.in.Log && m.Pane.Timing == model.Unknown:
+	case t.sideInput.Newest, t.sideInput.Log && m.Pane.Timing == model.Unknown:
 		c.contents.add(v, newestPane)
 	case t.panesReplace:
 		c.contents.add(v, m.Pane.Index)
@@ -256,16 +256,16 @@ func (t *sideInputReplica) openWindowState(m *model.Meta) *sideWindowState {
 		}
 		return nil
 	}
-	unneeded := t.isObsolete(w) && t.pins[w] == 0
-	if unneeded && w.End <= t.peerProgress {
+	unneeded := t.isObsolete(w) && t.windowRefCounts[w] == 0
+	if unneeded && w.End <= t.releasedByPeersUntil {
 		return nil
 	}
-	cell, fresh := t.cells.Window(w)
+	cell, fresh := t.windowStates.Window(w)
 	c := cell.V.(*sideWindowState)
 	if fresh && unneeded {
 		t.dropWindow(w)
 	} else if fresh {
-		t.expiring.add(w.End.Add(t.lateness), w)
+		t.expiryQueue.add(w.End.Add(t.lateness), w)
 	}
 	if t.windowing.Grouped && (m.Pane.Timing != model.Unknown || t.unbounded) {
 		early := c.early || m.Pane.Timing == model.Early || m.Pane.Timing == model.Unknown
@@ -276,10 +276,10 @@ func (t *sideInputReplica) openWindowState(m *model.Meta) *sideWindowState {
 }
 
 func (t *sideInputReplica) newContents() SideContents {
-	if t.in.Encode == nil {
-		return t.in.newContents(nil)
+	if t.sideInput.Encode == nil {
+		return t.sideInput.newContents(nil)
 	}
-	return t.in.newContents(equalByEncoding(t.op, t.in.Encode))
+	return t.sideInput.newContents(equalByEncoding(t.op, t.sideInput.Encode))
 }
 
 // contents returns the contents of window w.
@@ -291,7 +291,7 @@ func (t *sideInputReplica) contents(w model.Window) SideContents {
 }
 
 func (t *sideInputReplica) windowState(w model.Window) *sideWindowState {
-	if cell := t.cells.Lookup(w); cell != nil {
+	if cell := t.windowStates.Lookup(w); cell != nil {
 		return cell.V.(*sideWindowState)
 	}
 	return nil
@@ -305,7 +305,9 @@ func (t *sideInputReplica) advance(watermark model.Timestamp) {
 
 // sideWindowFor returns the side input's window for a window of the main input. It is zero if
 // there is none.
-func (t *sideInputReplica) sideWindowFor(main model.Window) model.Window { return t.mapping(main) }
+func (t *sideInputReplica) sideWindowFor(main model.Window) model.Window {
+	return t.windowMappingFn(main)
+}
 
 // isReady reports whether side input window w can be read.
 func (t *sideInputReplica) isReady(w model.Window) bool {
@@ -316,12 +318,12 @@ func (t *sideInputReplica) isReady(w model.Window) bool {
 		return false
 	}
 	c := t.windowState(w)
-	return c == nil && t.readyIfEmpty || c != nil && (c.early && t.loaded || c.hasPane && w.End <= t.watermark)
+	return c == nil && t.readyIfEmpty || c != nil && (c.early && t.initialLoadDone || c.hasPane && w.End <= t.watermark)
 }
 
 // markLoaded records that the initial load has finished.
 func (t *sideInputReplica) markLoaded() {
-	t.loaded, t.readyIfEmpty, t.readinessChanged = true, t.in.Empty && t.unbounded, true
+	t.initialLoadDone, t.readyIfEmpty, t.readinessChanged = true, t.sideInput.Empty && t.unbounded, true
 }
 
 // sharesSource reports whether nodes a and b have a common upstream source. If a main input and a side input share a
@@ -350,7 +352,7 @@ func (t *sideInputReplica) isObsolete(w model.Window) bool {
 
 // pin keeps side input window w from being dropped while buffered elements need it. Each call must be paired with unpin.
 func (t *sideInputReplica) pin(w model.Window) {
-	t.pins[w]++
+	t.windowRefCounts[w]++
 	t.scheduleReadinessCheck(w)
 }
 
@@ -363,10 +365,10 @@ func (t *sideInputReplica) scheduleReadinessCheck(w model.Window) {
 }
 
 func (t *sideInputReplica) unpin(w model.Window) {
-	if t.pins[w]--; t.pins[w] > 0 {
+	if t.windowRefCounts[w]--; t.windowRefCounts[w] > 0 {
 		return
 	}
-	delete(t.pins, w)
+	delete(t.windowRefCounts, w)
 	if t.isObsolete(w) {
 		t.dropWindow(w)
 	}
@@ -376,11 +378,11 @@ func (t *sideInputReplica) unpin(w model.Window) {
 func (t *sideInputReplica) dropObsoleteWindows(watermark model.Timestamp) {
 	t.mainWatermark = watermark
 	for {
-		w, ok := t.expiring.popDue(watermark)
+		w, ok := t.expiryQueue.popDue(watermark)
 		if !ok {
 			return
 		}
-		if t.pins[w] == 0 {
+		if t.windowRefCounts[w] == 0 {
 			t.dropWindow(w)
 		}
 	}

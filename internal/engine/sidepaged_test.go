@@ -43,12 +43,12 @@ func TestSideInputKeysAreEvictedOnceSaved(t *testing.T) {
 
 // addValue adds a row to the multimap view only.
 func addValue(task *sideInputOp, key, value int) {
-	task.tables[1].applyElement(&model.Meta{Window: model.GlobalWindow}, &intPair{Key: key, Value: value})
+	task.replicas[1].applyElement(&model.Meta{Window: model.GlobalWindow}, &intPair{Key: key, Value: value})
 	task.evictExcess()
 }
 
 func TestRoundRobinKeysRequestFewCheckpoints(t *testing.T) {
-	s, checkpoints := filled(t, 0, 20_000), 0
+	s, checkpoints := sideStageWithKeys(t, 0, 20_000), 0
 	for n := range 40 * 200 {
 		if addValue(s.tasks[0], n%40, n); s.tasks[0].op.store().NeedsCheckpointToEvict() {
 			s.checkpoint()
@@ -62,7 +62,7 @@ func TestRoundRobinKeysRequestFewCheckpoints(t *testing.T) {
 
 func TestKeysWithVeryManyValuesAreNotReadForEachLookup(t *testing.T) {
 	const large, values, memory = 3, 5000, 20_000
-	s := filled(t, 0, memory)
+	s := sideStageWithKeys(t, 0, memory)
 	look := func(when string, reads int64) {
 		t.Helper()
 		_, multi, _ := viewsOf(s.tasks[0])
@@ -94,7 +94,7 @@ func TestKeysWithVeryManyValuesAreNotReadForEachLookup(t *testing.T) {
 }
 
 func TestTaskReleasesExpiredSideInputWindows(t *testing.T) {
-	s := filled(t, 100, plenty, plenty)
+	s := sideStageWithKeys(t, 100, ampleMemoryBudget, ampleMemoryBudget)
 	before := s.paging[1].Resident
 	s.tasks[1].Advance(0, model.MaxTimestamp)
 	if after := s.paging[1].Resident; before == 0 || after != 0 {
@@ -106,7 +106,7 @@ func TestUnreadableSideInputKeyFailsTheTask(t *testing.T) {
 	lookUp := func(task *sideInputOp) { byKey, _, _ := viewsOf(task); byKey.Get(1) }
 	for name, read := range map[string]func(*sideInputOp){
 		"lookup":       func(task *sideInputOp) { lookUp(task); task.evictExcess() },
-		"all":          func(task *sideInputOp) { shown(task, false); task.evictExcess() },
+		"all":          func(task *sideInputOp) { formatSideInputViews(task, false); task.evictExcess() },
 		"change":       func(task *sideInputOp) { takePair(task, 1, 1, false) },
 		"and an error": func(task *sideInputOp) { lookUp(task); task.op.Fail(&model.Meta{}, 1, errors.New("no such key")) },
 		"and a panic": func(task *sideInputOp) {
@@ -116,7 +116,7 @@ func TestUnreadableSideInputKeyFailsTheTask(t *testing.T) {
 			panic("no such key")
 		},
 	} {
-		s := filled(t, 5, 0)
+		s := sideStageWithKeys(t, 5, 0)
 		s.disk.Fails = errors.New("the disk is gone")
 		read(s.tasks[0])
 		if task := s.tasks[0].op.task; !errors.Is(task.err, s.disk.Fails) || task.FailedElement() != nil {
@@ -128,7 +128,7 @@ func TestUnreadableSideInputKeyFailsTheTask(t *testing.T) {
 // Suppose that a filter passes the old row of an update, and the side input lookup for the new row fails. The update
 // must not complete, or a keyed sink would delete the row.
 func TestAnUpdateDoesNotEndAfterAKeyCouldNotBeRead(t *testing.T) {
-	s := filled(t, 5, 0)
+	s := sideStageWithKeys(t, 5, 0)
 	s.disk.Fails = errors.New("the disk is gone")
 	op := s.tasks[0].op
 	op.OnUpdateEnd(func() { t.Error("the update completed despite the failed lookup") })
@@ -140,7 +140,7 @@ func TestAnUpdateDoesNotEndAfterAKeyCouldNotBeRead(t *testing.T) {
 
 // The task's goroutine reads the task's error without a lock, and may emit while other goroutines look up keys.
 func TestALookupInAnotherGoroutineLeavesTheErrorToTheTask(t *testing.T) {
-	s := filled(t, 5, 0)
+	s := sideStageWithKeys(t, 5, 0)
 	s.disk.Fails = errors.New("the disk is gone")
 	op := s.tasks[0].op
 	byKey, _, _ := viewsOf(s.tasks[0])
@@ -158,7 +158,7 @@ func TestALookupInAnotherGoroutineLeavesTheErrorToTheTask(t *testing.T) {
 }
 
 func TestTaskSeesConcurrentLookupErrorWhileEmitting(t *testing.T) {
-	s := filled(t, 5, 0)
+	s := sideStageWithKeys(t, 5, 0)
 	s.disk.Fails = errors.New("the disk is gone")
 	byKey, _, _ := viewsOf(s.tasks[0])
 	var lookup sync.WaitGroup
@@ -171,7 +171,7 @@ func TestTaskSeesConcurrentLookupErrorWhileEmitting(t *testing.T) {
 
 func TestSpillingTaskUsesTheSavedCopyIfARowWasLateForOneTask(t *testing.T) {
 	for only := range 2 {
-		s := filled(t, 5, plenty, 0)
+		s := sideStageWithKeys(t, 5, ampleMemoryBudget, 0)
 		takePair(s.tasks[only], 9, 9, false)
 		s.checkpoint()
 		saved, _, _ := viewsOf(s.tasks[0])
@@ -187,7 +187,7 @@ func TestSpillingTaskUsesTheSavedCopyIfARowWasLateForOneTask(t *testing.T) {
 }
 
 func TestMissingKeyLookupDoesNotAllocateInMemory(t *testing.T) {
-	byKey, multi, _ := viewsOf(filled(t, 5, plenty).tasks[0])
+	byKey, multi, _ := viewsOf(sideStageWithKeys(t, 5, ampleMemoryBudget).tasks[0])
 	if n := testing.AllocsPerRun(10, func() { byKey.Get(1000); multi.Get(1000) }); n > 0 {
 		t.Errorf("%v allocations", n)
 	}

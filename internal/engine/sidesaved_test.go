@@ -17,7 +17,7 @@ import (
 // discards the pipelines. New pipelines resume with the same or a different parallelism. Each element must be processed
 // once and observe the same values as in an uninterrupted job.
 func TestARestoredRunSeesItsSideInputs(t *testing.T) {
-	n := someCases() / 4
+	n := randomCaseCount() / 4
 	if testing.Short() {
 		n /= 2
 	}
@@ -29,7 +29,7 @@ func TestARestoredRunSeesItsSideInputs(t *testing.T) {
 		}
 		c.layout.pulled = false                   // the crash-and-restart harness does not support pulling splits
 		c.layout.groups = max(4, c.layout.groups) // each task needs at least one key group
-		l := newLife(testCase{seed: c.seed, layout: c.layout, drained: c.seed%2 == 0})
+		l := newRestartingJob(testCase{seed: c.seed, layout: c.layout, drained: c.seed%2 == 0})
 		l.sides = &c
 		if err := l.live(); err != nil {
 			t.Fatalf("%v\n%v", c, err)
@@ -65,11 +65,11 @@ func (c *sideCase) build(p *model.Pipeline) model.PCollection[lists] {
 }
 
 func (c *sideCase) verify(out []output) error {
-	var got []sight
+	var got []sideInputObservation
 	for _, o := range out {
-		got = append(got, sight{o.key, o.meta, o.values})
+		got = append(got, sideInputObservation{o.key, o.meta, o.values})
 	}
-	slices.SortFunc(got, bySight)
+	slices.SortFunc(got, compareObservations)
 	if diff := gocmp.Diff(c.reference(), got, cmpopts.EquateEmpty()); diff != "" {
 		return fmt.Errorf("what is seen (-want +got):\n%s", diff)
 	}

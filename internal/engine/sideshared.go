@@ -14,12 +14,12 @@ import (
 
 // openState opens the state of the side input at the given port.
 func (t *sideInputReplica) openState(port int) {
-	op, in := t.op, t.in
+	op, in := t.op, t.sideInput
 	how := backend.SharedKind{Freezes: t.publishReleasedWindows, Single: in.Single, RowBytes: int(in.element.Size())}
-	if t.byKey = in.Keyed && !in.Whole; t.byKey { // an element that holds a whole pane replaces all keys, so saving by key would not help
+	if t.savedPerKey = in.Keyed && !in.Whole; t.savedPerKey { // an element that holds a whole pane replaces all keys, so saving by key would not help
 		how.Key = in.element.Field(0).Type
 	}
-	t.cells = backend.OpenBroadcastState(op.store(), op.declareState(fmt.Sprintf("side input %d", port), t.codec()), backend.TaskKind{
+	t.windowStates = backend.OpenBroadcastState(op.store(), op.declareState(fmt.Sprintf("side input %d", port), t.codec()), backend.TaskKind{
 		New:        func() any { return &sideWindowState{contents: t.newContents(), table: t} },
 		Replicated: true,
 		// A window has the same contents in every task that has not dropped it.
@@ -52,7 +52,7 @@ func (t *Task) checkLookupFailure() {
 }
 
 func (s *sideInputOp) publishReleasedWindows() {
-	for _, t := range s.tables {
+	for _, t := range s.replicas {
 		t.publishReleasedWindows()
 	}
 }
@@ -67,25 +67,25 @@ func (t *sideInputReplica) publishReleasedWindows() {
 	if t.earliestAwaitedEnd < model.MaxTimestamp {
 		end = min(end, t.earliestAwaitedEnd-1)
 	}
-	t.peerProgress = t.cells.AdvanceExpiredUntil(end)
-	for w, ok := t.retainedForPeers.popDue(t.peerProgress); ok; w, ok = t.retainedForPeers.popDue(t.peerProgress) {
-		t.cells.Drop(w)
+	t.releasedByPeersUntil = t.windowStates.AdvanceExpiredUntil(end)
+	for w, ok := t.retainedForPeers.popDue(t.releasedByPeersUntil); ok; w, ok = t.retainedForPeers.popDue(t.releasedByPeersUntil) {
+		t.windowStates.Drop(w)
 	}
 }
 
 // dropWindow drops a side input window that this task no longer needs. If other tasks may still need the window, it is
 // queued and dropped later.
 func (t *sideInputReplica) dropWindow(w model.Window) {
-	if w.End <= t.peerProgress {
-		t.cells.Drop(w)
+	if w.End <= t.releasedByPeersUntil {
+		t.windowStates.Drop(w)
 	} else {
 		t.retainedForPeers.add(w.End, w)
 	}
 }
 
 // Track implements [backend.ChunkableValue]. It makes the window report its changes to the given tracker.
-func (c *sideWindowState) Track(to *backend.ReplicaTracker) {
-	if c.tracker = to; c.table.byKey {
+func (c *sideWindowState) Track(to *backend.BroadcastStateTracker) {
+	if c.tracker = to; c.table.savedPerKey {
 		c.contents.(keyedSideContents).track(to)
 	}
 }
@@ -94,9 +94,9 @@ func (c *sideWindowState) Forget(i int) { c.contents.remove(evictedKeyIndex(i)) 
 
 func (c *sideWindowState) Len() int { return c.contents.each(0, 0, nil) }
 
-func (c *sideWindowState) Pack(from, to int) any { return c.table.in.saved.save(c, from, to) }
+func (c *sideWindowState) Pack(from, to int) any { return c.table.sideInput.saved.save(c, from, to) }
 
-func (c *sideWindowState) Unpack(packed any) { c.table.in.saved.load(packed, c) }
+func (c *sideWindowState) Unpack(packed any) { c.table.sideInput.saved.load(packed, c) }
 
 func (*sideWindowState) Rows(packed any) int { return reflect.ValueOf(packed).Elem().Field(0).Len() }
 

@@ -36,12 +36,14 @@ type sideStage struct {
 	saved   []backend.Changes // the changes saved by uncommitted checkpoints
 }
 
-const plenty = 1 << 30
+const ampleMemoryBudget = 1 << 30
 
-// neverPast simulates peer tasks whose watermarks never pass a window, so they need all windows.
-type neverPast struct{ sync.Mutex }
+// peersNeedingAllWindows simulates peer tasks whose watermarks never pass a window, so they need all windows.
+type peersNeedingAllWindows struct{ sync.Mutex }
 
-func (*neverPast) Passed(uint32, int, model.Timestamp) model.Timestamp { return model.MinTimestamp }
+func (*peersNeedingAllWindows) Passed(uint32, int, model.Timestamp) model.Timestamp {
+	return model.MinTimestamp
+}
 
 func newSideStage(t interface{ Fatalf(string, ...any) }) *sideStage {
 	return &sideStage{t: t, disk: backendtest.New(), schemas: map[string][]string{}}
@@ -82,7 +84,7 @@ func (s *sideStage) start(memory ...int64) error {
 		}
 		s.tasks = append(s.tasks, newTableTask(d, i, len(memory)))
 		if n >= 0 {
-			d.SetPeers(&neverPast{})
+			d.SetPeers(&peersNeedingAllWindows{})
 		}
 		if err := errors.Join(d.Err(), d.Load(s.entries, func() error { return nil })); err != nil {
 			return err
@@ -120,7 +122,7 @@ func (e *sortedKeys) Seek(key []byte) (ok bool) {
 }
 
 func takePair(task *sideInputOp, key, value int, back bool) {
-	for _, t := range task.tables {
+	for _, t := range task.replicas {
 		t.applyElement(&model.Meta{Window: model.GlobalWindow, Pane: model.Pane{Retraction: back}}, &intPair{Key: key, Value: value})
 	}
 	task.evictExcess()
@@ -142,7 +144,7 @@ func (s *sideStage) freeze() {
 func (s *sideStage) save() (n int) {
 	for _, task := range s.tasks {
 		d := task.op.store()
-		if _, err := d.Save(plenty); err != nil {
+		if _, err := d.Save(ampleMemoryBudget); err != nil {
 			s.t.Fatalf("%v", err)
 		}
 		c := d.Changes()
@@ -184,12 +186,12 @@ func (s *sideStage) checkpoint() (changes int) {
 }
 
 func viewsOf(task *sideInputOp) (*SideMap[int, int], *SideMultimap[int, int], *SideList[intPair]) {
-	at := func(i int) SideContents { return task.tables[i].contents(model.GlobalWindow) }
+	at := func(i int) SideContents { return task.replicas[i].contents(model.GlobalWindow) }
 	return at(0).(*SideMap[int, int]), at(1).(*SideMultimap[int, int]), at(2).(*SideList[intPair])
 }
 
-// shown returns a task's view of the side input, for the given keys.
-func shown(task *sideInputOp, inOrder bool, keys ...int) string {
+// formatSideInputViews returns a task's view of the side input, for the given keys.
+func formatSideInputViews(task *sideInputOp, inOrder bool, keys ...int) string {
 	byKey, multi, list := viewsOf(task)
 	var one, many, asked []string
 	for k, v := range byKey.All() {
@@ -215,9 +217,9 @@ func shown(task *sideInputOp, inOrder bool, keys ...int) string {
 func TestSharedSideInputsMatchInMemorySideInputs(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		s, key := newSideStage(t), rapid.IntRange(0, 11)
-		memories := rapid.SliceOfN(rapid.SampledFrom([]int64{plenty, plenty, 0, 3000}), 1, 3)
+		memories := rapid.SliceOfN(rapid.SampledFrom([]int64{ampleMemoryBudget, ampleMemoryBudget, 0, 3000}), 1, 3)
 		if rapid.Bool().Draw(t, "all fits") {
-			memories = rapid.SliceOfN(rapid.Just[int64](plenty), 1, 3)
+			memories = rapid.SliceOfN(rapid.Just[int64](ampleMemoryBudget), 1, 3)
 		}
 		var rows [][3]int
 		var frozen, durable int // the number of rows in the pending checkpoint and in the last durable checkpoint
@@ -226,7 +228,7 @@ func TestSharedSideInputsMatchInMemorySideInputs(t *testing.T) {
 		start := func() {
 			memory := memories.Draw(t, "memory")
 			s.mustStart(memory...)
-			paged = paged || slices.Min(memory) < plenty
+			paged = paged || slices.Min(memory) < ampleMemoryBudget
 			rows, want, crossed, saved = rows[:durable], newTableTask(nil, 0, 1), false, false
 			for _, r := range rows {
 				takePair(want, r[0], r[1], r[2] == 0)
@@ -258,7 +260,7 @@ func TestSharedSideInputsMatchInMemorySideInputs(t *testing.T) {
 			}
 			keys := rapid.SliceOfN(key, 0, 3).Draw(t, "asked")
 			for i, task := range s.tasks {
-				if got, want := shown(task, !paged, keys...), shown(want, !paged, keys...); got != want || task.op.Failed() {
+				if got, want := formatSideInputViews(task, !paged, keys...), formatSideInputViews(want, !paged, keys...); got != want || task.op.Failed() {
 					t.Fatalf("task %d shows\n%s, want\n%s; %v", i, got, want, task.op.task.err)
 				}
 			}
@@ -266,8 +268,8 @@ func TestSharedSideInputsMatchInMemorySideInputs(t *testing.T) {
 	})
 }
 
-// filled returns a stage whose tasks have checkpointed n keys.
-func filled(t *testing.T, n int, memory ...int64) *sideStage {
+// sideStageWithKeys returns a stage whose tasks have checkpointed n keys.
+func sideStageWithKeys(t *testing.T, n int, memory ...int64) *sideStage {
 	s := newSideStage(t)
 	s.mustStart(memory...)
 	for k := range n {
@@ -278,7 +280,7 @@ func filled(t *testing.T, n int, memory ...int64) *sideStage {
 }
 
 func TestSideInputsAreCheckpointedIncrementallyAndOnce(t *testing.T) {
-	s := filled(t, 100, plenty, plenty, plenty)
+	s := sideStageWithKeys(t, 100, ampleMemoryBudget, ampleMemoryBudget, ampleMemoryBudget)
 	if n := len(s.disk.Now); n != 101+101+2 {
 		t.Errorf("%d entries are saved", n)
 	}
@@ -289,16 +291,16 @@ func TestSideInputsAreCheckpointedIncrementallyAndOnce(t *testing.T) {
 	if n := s.checkpoint(); n != 0 {
 		t.Errorf("got %d changes without a new row", n)
 	}
-	s.mustStart(plenty, plenty)
+	s.mustStart(ampleMemoryBudget, ampleMemoryBudget)
 	if n := s.checkpoint(); n != 3 {
 		t.Errorf("a restart makes %d changes, want the heads", n)
 	}
 }
 
 func TestSideInputsGoFromWholeValuesToPiecesAndBack(t *testing.T) {
-	s := filled(t, 20, -1, -1, -1)
-	want := shown(s.tasks[0], true)
-	s.mustStart(plenty, plenty)
+	s := sideStageWithKeys(t, 20, -1, -1, -1)
+	want := formatSideInputViews(s.tasks[0], true)
+	s.mustStart(ampleMemoryBudget, ampleMemoryBudget)
 	s.checkpoint()
 	if n := len(s.disk.Now); n != 21+21+2 {
 		t.Errorf("%d entries are saved", n)
@@ -310,18 +312,18 @@ func TestSideInputsGoFromWholeValuesToPiecesAndBack(t *testing.T) {
 		t.Errorf("%d entries are saved", n)
 	}
 	s.mustStart(-1, -1)
-	if got := shown(s.tasks[1], true); got != want {
+	if got := formatSideInputViews(s.tasks[1], true); got != want {
 		t.Errorf("got\n%s, want\n%s", got, want)
 	}
 }
 
 func TestSideInputThatLacksAPieceIsRejected(t *testing.T) {
-	s := filled(t, 3, plenty)
+	s := sideStageWithKeys(t, 3, ampleMemoryBudget)
 	all := s.disk.Durable
 	for k := range all {
 		s.disk.Durable = maps.Clone(all)
 		delete(s.disk.Durable, k)
-		if err := s.start(plenty); err == nil || !strings.Contains(err.Error(), "chunk") {
+		if err := s.start(ampleMemoryBudget); err == nil || !strings.Contains(err.Error(), "chunk") {
 			t.Errorf("without %x: %v", k, err)
 		}
 	}
@@ -344,8 +346,8 @@ func TestStoredPiecesOfSideInputsOpen(t *testing.T) {
 		key, _ := hex.DecodeString(k)
 		s.disk.Durable[string(key)], _ = hex.DecodeString(v)
 	}
-	s.mustStart(plenty, plenty, plenty)
-	if got := shown(s.tasks[2], true); got != sample.Shown {
+	s.mustStart(ampleMemoryBudget, ampleMemoryBudget, ampleMemoryBudget)
+	if got := formatSideInputViews(s.tasks[2], true); got != sample.Shown {
 		t.Errorf("got\n%s, want\n%s", got, sample.Shown)
 	}
 }

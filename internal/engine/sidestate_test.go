@@ -14,8 +14,8 @@ import (
 	"github.com/millrace/millrace/windowing"
 )
 
-// A rig holds one task of a transform with an iterable side input, and that task's output.
-type rig struct {
+// A sideInputFixture holds one task of a transform with an iterable side input, and that task's output.
+type sideInputFixture struct {
 	*sideInputOp
 	seen  [][]int
 	quiet bool // disables recording in the seen field
@@ -23,11 +23,11 @@ type rig struct {
 
 const tick = 10 // the size of a rig's windows, in microseconds
 
-func newRig(lateness time.Duration, side model.WindowingStrategy) *rig {
+func newSideInputFixture(lateness time.Duration, side model.WindowingStrategy) *sideInputFixture {
 	main := model.WindowingStrategy{Windows: windowing.Fixed{Size: tick * time.Microsecond}, Lateness: lateness}
 	n := &model.Node{Class: model.Exchange, Inputs: []*model.Collection{{Windowing: &model.Windowing{Strategy: main}}, {Windowing: &model.Windowing{Strategy: side}}}}
 	op := &Op{Node: n, task: &Task{cfg: Config{Context: context.Background(), Of: 1, KeyGroups: backend.DefaultKeyGroups, Store: nil}}}
-	r := &rig{}
+	r := &sideInputFixture{}
 	spec := &SideSpec[int, []int]{
 		View: NewSideView[int](reflect.TypeFor[int](), NewSideList[int], func(l *SideList[int]) ([]int, error) { return l.Values(), nil }),
 		Process: func(*Op, [][]any) func(*model.Meta, *int, *[]int) {
@@ -46,7 +46,7 @@ func fixedTicks(n int) model.WindowingStrategy {
 	return model.WindowingStrategy{Windows: windowing.Fixed{Size: time.Duration(n*tick) * time.Microsecond}}
 }
 
-func (r *rig) add(at ...model.Timestamp) {
+func (r *sideInputFixture) add(at ...model.Timestamp) {
 	b := &Records[shuffled[int]]{}
 	for _, t := range at {
 		b.Rows = append(b.Rows, shuffled[int]{meta: model.Meta{Timestamp: t}, v: 1})
@@ -54,17 +54,17 @@ func (r *rig) add(at ...model.Timestamp) {
 	r.Receive(0, b)
 }
 
-func (r *rig) addSide(at model.Timestamp) {
+func (r *sideInputFixture) addSide(at model.Timestamp) {
 	r.Receive(1, &Records[sideInputRecord]{Rows: []sideInputRecord{{hasElement: true, sideInputElement: sideInputElement{model.Meta{Timestamp: at}, new(int)}}}})
 }
 
 // kept returns the number of retained side input windows and the number of waiting main input windows.
-func (r *rig) kept() (side, waiting int) {
-	return r.tables[0].cells.Len(), r.waiting.Len()
+func (r *sideInputFixture) kept() (side, waiting int) {
+	return r.replicas[0].windowStates.Len(), r.bufferedElements.Len()
 }
 
 // want checks the task's output watermark, the number of processed elements, and the number of retained windows.
-func (r *rig) want(t *testing.T, when string, watermark model.Timestamp, seen, side, waiting int) {
+func (r *sideInputFixture) want(t *testing.T, when string, watermark model.Timestamp, seen, side, waiting int) {
 	t.Helper()
 	is := min(r.watermark, r.Hold())
 	keptSide, keptWaiting := r.kept()
@@ -75,7 +75,7 @@ func (r *rig) want(t *testing.T, when string, watermark model.Timestamp, seen, s
 }
 
 func TestSidedHoldsTheWatermarkAtTheEarliestThatWaits(t *testing.T) {
-	r := newRig(0, fixedTicks(1))
+	r := newSideInputFixture(0, fixedTicks(1))
 	r.Advance(0, 5)
 	r.add(25, 15, 12, 8, 9)
 	r.want(t, "elements of three windows", 5, 0, 0, 3)
@@ -90,7 +90,7 @@ func TestSidedHoldsTheWatermarkAtTheEarliestThatWaits(t *testing.T) {
 }
 
 func TestUnreachableSideInputWindowsAreReleased(t *testing.T) {
-	r := newRig(3*time.Microsecond, fixedTicks(2))
+	r := newSideInputFixture(3*time.Microsecond, fixedTicks(2))
 	r.addSide(4)
 	r.addSide(18)
 	r.addSide(22)
@@ -110,7 +110,7 @@ func TestUnreachableSideInputWindowsAreReleased(t *testing.T) {
 }
 
 func TestAwaitedSideInputWindowsAreKept(t *testing.T) {
-	r := newRig(0, fixedTicks(2))
+	r := newSideInputFixture(0, fixedTicks(2))
 	r.addSide(4)
 	r.add(3, 13)
 	r.Advance(0, 100)
@@ -128,7 +128,7 @@ func TestAwaitedSideInputWindowsAreKept(t *testing.T) {
 // A side input window is opened for waiting elements after the main input's watermark has already passed it. The window
 // is released together with those elements.
 func TestLateSideInputWindowsAreReleased(t *testing.T) {
-	r := newRig(0, fixedTicks(1))
+	r := newSideInputFixture(0, fixedTicks(1))
 	r.add(3)
 	r.Advance(0, 100)
 	r.addSide(5)
@@ -139,7 +139,7 @@ func TestLateSideInputWindowsAreReleased(t *testing.T) {
 }
 
 func TestReadySideInputDoesNotAllocate(t *testing.T) {
-	r := newRig(0, fixedTicks(1))
+	r := newSideInputFixture(0, fixedTicks(1))
 	for at := range model.Timestamp(4 * tick) {
 		r.addSide(at)
 	}

@@ -19,7 +19,7 @@ type SideSpec[T, S any] struct {
 }
 
 // IsSideInputLookupOnly reports whether n is an exchange that reads side inputs, and does nothing else. Its elements keep their order.
-func IsSideInputLookupOnly(n *model.Node) bool { return exchangeOf(n).sides != nil }
+func IsSideInputLookupOnly(n *model.Node) bool { return exchangeOf(n).sideInputs != nil }
 
 // A SideView is a transform's view of one or more side inputs.
 type SideView[S any] struct {
@@ -38,9 +38,9 @@ func NewSideView[E any, C SideContents, S any](equal reflect.Type, empty func(Eq
 	in.newContents = func(same EqualFunc) SideContents { return empty(same) }
 	in.newSender = func(op *Op, port int) any {
 		if in.Whole {
-			return broadcastSender[[]E](op, port, 1)
+			return newBroadcastSender[[]E](op, port, 1)
 		}
-		return broadcastSender[E](op, port, sideElementsPerAlloc)
+		return newBroadcastSender[E](op, port, sideElementsPerAlloc)
 	}
 	in.forEachInPane = func(pane any, add func(v any)) {
 		elements := *pane.(*[]E)
@@ -48,7 +48,7 @@ func NewSideView[E any, C SideContents, S any](equal reflect.Type, empty func(Eq
 			add(&elements[i])
 		}
 	}
-	in.saved = savedSideOf[E]()
+	in.saved = savedSideTypeOf[E]()
 	return SideView[S]{[]*SideInput{in}, func(tables []*sideInputReplica, windows []model.Window) (S, error) {
 		s, err := toView(tables[0].contents(windows[0]).(C))
 		return s, in.annotateError(windows[0], err)
@@ -74,9 +74,9 @@ func CombineViews[A, B, S any](a SideView[A], b SideView[B], pair func(A, B) S) 
 // sideElementsPerAlloc is the number of side input elements allocated at a time.
 const sideElementsPerAlloc = 32
 
-// broadcastSender returns the Emit for the upstream side of a side input. Records point to copies
+// newBroadcastSender returns the Emit for the upstream side of a side input. Records point to copies
 // of the elements. All tasks share these copies, and none changes them.
-func broadcastSender[P any](op *Op, port, chunk int) any {
+func newBroadcastSender[P any](op *Op, port, chunk int) any {
 	b := newSideInputBroadcaster(op, port)
 	var copies []P
 	return Emit[P](func(m *model.Meta, v *P) {
@@ -93,36 +93,36 @@ func broadcastSender[P any](op *Op, port, chunk int) any {
 //go:noinline
 func NewSideInputExchange[T, S any](s *SideSpec[T, S]) *Exchange {
 	return &Exchange{
-		sender:   func(op *Op, port int) any { return mainInputSender[T](op, port) },
-		receiver: func(op *Op, outs [][]any) Receiver { return sideInputReceiver(s, op, outs) },
-		batches:  [2]any{(*Records[shuffled[T]])(nil)},
-		sides:    s.View.Inputs,
+		sender:     func(op *Op, port int) any { return newMainInputSender[T](op, port) },
+		receiver:   func(op *Op, outs [][]any) Receiver { return newSideInputReceiver(s, op, outs) },
+		batches:    [2]any{(*Records[shuffled[T]])(nil)},
+		sideInputs: s.View.Inputs,
 	}
 }
 
-// mainInputSender returns the Emit for the main input.
+// newMainInputSender returns the Emit for the main input.
 //
 //go:noinline
-func mainInputSender[T any](op *Op, port int) any {
+func newMainInputSender[T any](op *Op, port int) any {
 	out := newExchangeOutput[shuffled[T]](op, port)
 	task, _ := op.TaskIndexAndCount()
 	return Emit[T](func(m *model.Meta, v *T) {
 		r := appendRecordForTask(out, task)
 		r.meta, r.v = *m, *v
 		b := out.batches[task]
-		if b.Updates.noteOriginKeyGroup(len(b.Rows), op.Origin()); op.InUpdate() {
+		if b.Updates.noteOriginKeyGroup(len(b.Rows), op.OriginKeyGroup()); op.InUpdate() {
 			b.Updates.add(len(b.Rows), op)
 		}
 	})
 }
 
-func sideInputReceiver[T, S any](s *SideSpec[T, S], op *Op, outs [][]any) Receiver {
+func newSideInputReceiver[T, S any](s *SideSpec[T, S], op *Op, outs [][]any) Receiver {
 	op.perPortWatermarks = true
 	g := newSideInputOp(op, s.View.Inputs, bufferedElementsOpsFor[T]())
 	process := s.Process(op, outs)
 	var side S
 	var unseen error
-	g.loadView = func(windows []model.Window) { side, unseen = s.View.read(g.tables, windows) }
+	g.loadView = func(windows []model.Window) { side, unseen = s.View.read(g.replicas, windows) }
 	hand := func(m *model.Meta, v *T) {
 		switch {
 		case op.SideInputLookupFailed():
@@ -132,7 +132,7 @@ func sideInputReceiver[T, S any](s *SideSpec[T, S], op *Op, outs [][]any) Receiv
 			process(m, v, &side)
 		}
 	}
-	g.resume = func(waiting any, from, to int) {
+	g.processBuffered = func(waiting any, from, to int) {
 		elements := waiting.(*waitingCell[T]).Elements[from:to]
 		for i := range elements {
 			hand(&elements[i].Meta, &elements[i].Value)
@@ -157,7 +157,7 @@ func sideInputReceiver[T, S any](s *SideSpec[T, S], op *Op, outs [][]any) Receiv
 			}
 		}
 	})
-	g.rows = func(batch any) {
+	g.processMainBatch = func(batch any) {
 		b := batch.(*Records[shuffled[T]])
 		op.forEachRecord(&b.Updates, len(b.Rows), func(i int) { each(&b.Rows[i].meta, &b.Rows[i].v) })
 	}
@@ -211,7 +211,7 @@ type savedSideType struct {
 	load func(saved any, c *sideWindowState)
 }
 
-func savedSideOf[E any]() savedSideType {
+func savedSideTypeOf[E any]() savedSideType {
 	return savedSideType{
 		typ: reflect.TypeFor[savedSide[E]](),
 		save: func(c *sideWindowState, from, to int) any {

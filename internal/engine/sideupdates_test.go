@@ -18,13 +18,13 @@ import (
 	"github.com/millrace/millrace/windowing"
 )
 
-// A logged is a script that records the elements it reads, in order.
-type logged struct {
+// A readLoggingScript is a script that records the elements it reads, in order.
+type readLoggingScript struct {
 	script
 	log func(number)
 }
 
-func (l *logged) Open(ctx context.Context, split source.Split) (source.Reader[number], error) {
+func (l *readLoggingScript) Open(ctx context.Context, split source.Split) (source.Reader[number], error) {
 	r, err := l.script.Open(ctx, split)
 	return loggedReader{r, l.log}, err
 }
@@ -55,8 +55,8 @@ func triggered(c model.PCollection[number], panes model.PaneMode) model.PCollect
 
 func all(read []number) []number { return read }
 
-// latest returns the sum of each key.
-func latest(read []number) (sums []number) {
+// sumsPerKey returns the sum of each key.
+func sumsPerKey(read []number) (sums []number) {
 	byKey := map[int]int{}
 	for _, n := range read {
 		byKey[n.Key] += n.Value
@@ -76,11 +76,11 @@ var sideUpdates = []update{
 	}, func(read []number) []number { return read[len(read)-1:] }},
 	{"retracting sums", func(c model.PCollection[number]) transforms.Side[[]number] {
 		return transforms.AsIterable(transforms.CombinePerKey(triggered(c, model.Retracting), transforms.Sum))
-	}, latest},
+	}, sumsPerKey},
 	{"retracting sums, cut anew", func(c model.PCollection[number]) transforms.Side[[]number] {
 		sums := transforms.CombinePerKey(triggered(c, model.Retracting), transforms.Sum)
 		return transforms.AsIterable(triggered(sums, model.Retracting))
-	}, latest},
+	}, sumsPerKey},
 	{"updates of many rows", func(c model.PCollection[number]) transforms.Side[[]number] {
 		lists := transforms.CombineGlobally(triggered(c, model.Retracting), transforms.Top(1000, func(a, b number) int { return cmp.Compare(a.Value, b.Value) }))
 		return transforms.AsIterable(transforms.FlatMap(lists, slices.Values[[]number]))
@@ -119,7 +119,7 @@ func checkMap(seed uint64) error {
 			list = append(list, model.KVOf(k, v))
 		}
 		return list
-	}, latest)
+	}, sumsPerKey)
 }
 
 func checkUpdates[S any](seed uint64, view func(model.PCollection[number]) transforms.Side[S], read func(S) []number, want func([]number) []number) error {
@@ -129,14 +129,14 @@ func checkUpdates[S any](seed uint64, view func(model.PCollection[number]) trans
 	due := map[int][]number{} // the side input contents that each main element should see
 	got := map[int][]number{}
 	var waiting []int
-	main := &logged{script{splits: [][]event{unmarked(rng)}}, func(n number) {
+	main := &readLoggingScript{script{splits: [][]event{drawEventsWithoutWatermarks(rng)}}, func(n number) {
 		if len(sideRead) == 0 {
 			waiting = append(waiting, n.Value)
 			return
 		}
 		due[n.Value] = want(sideRead)
 	}}
-	side := &logged{script{splits: [][]event{unmarked(rng), unmarked(rng)}}, func(n number) {
+	side := &readLoggingScript{script{splits: [][]event{drawEventsWithoutWatermarks(rng), drawEventsWithoutWatermarks(rng)}}, func(n number) {
 		sideRead = append(sideRead, n)
 		for _, v := range waiting {
 			due[v] = want(sideRead)
@@ -166,8 +166,8 @@ func checkUpdates[S any](seed uint64, view func(model.PCollection[number]) trans
 	return nil
 }
 
-// unmarked returns random elements without watermarks.
-func unmarked(rng *rand.Rand) (events []event) {
+// drawEventsWithoutWatermarks returns random elements without watermarks.
+func drawEventsWithoutWatermarks(rng *rand.Rand) (events []event) {
 	for i := range rng.IntN(10) {
 		events = append(events, event{at: 0, key: rng.IntN(3), value: i})
 	}

@@ -18,18 +18,18 @@ const slidingTotalOverhead = 32
 // every change to those slices. The total is derived state: it is never checkpointed and may be reset at any time.
 type slidingTotal struct {
 	acc *aggregator
-	// copies holds the accumulator copies passed to panes. It is nil if the accumulator type contains no references.
-	copies backend.AccumulatorSlab
+	// paneAccumulatorCopies holds the accumulator copies passed to panes. It is nil if the accumulator type contains no references.
+	paneAccumulatorCopies backend.AccumulatorSlab
 
-	table     *backend.Table
-	refCounts []uint32 // per table entry: number of slices that contain the key
-	slices    map[model.Window]*sliceInRunningTotal
-	order     []*sliceInRunningTotal // slices of the last window; some may have been removed since
+	table            *backend.Table
+	refCounts        []uint32 // per table entry: number of slices that contain the key
+	slices           map[model.Window]*sliceInRunningTotal
+	lastWindowSlices []*sliceInRunningTotal // slices of the last window; some may have been removed since
 
-	previousOrder  []*sliceInRunningTotal // scratch
-	orderedScratch []backend.Entry        // scratch
-	spare          []backend.Entry        // reusable buffer from the last removed slice
-	seen           []uint64               // scratch: a bit for each entry of table
+	previousWindowSlices []*sliceInRunningTotal // scratch
+	orderedScratch       []backend.Entry        // scratch
+	spareEntries         []backend.Entry        // reusable buffer from the last removed slice
+	seen                 []uint64               // scratch: a bit for each entry of table
 }
 
 // A sliceInRunningTotal is a slice that was merged into a slidingTotal.
@@ -58,7 +58,7 @@ func (t *slidingTotal) reset() {
 		slices: map[model.Window]*sliceInRunningTotal{},
 	}
 	if !isReferenceFree(t.acc.value) {
-		t.copies = t.acc.accs.Like()
+		t.paneAccumulatorCopies = t.acc.accs.Like()
 	}
 }
 
@@ -74,8 +74,8 @@ func (t *slidingTotal) inUse() bool { return len(t.slices) > 0 }
 
 // slideTo makes t the total of the window with these slices. It returns the number of accumulators in those slices.
 func (t *slidingTotal) slideTo(parts []model.Window, pending *backend.Windows) (load int) {
-	former := t.order
-	t.order = t.previousOrder[:0]
+	former := t.lastWindowSlices
+	t.lastWindowSlices = t.previousWindowSlices[:0]
 	for _, w := range parts {
 		s := t.slices[w]
 		if s != nil {
@@ -85,7 +85,7 @@ func (t *slidingTotal) slideTo(parts []model.Window, pending *backend.Windows) (
 		} else {
 			continue
 		}
-		t.order = append(t.order, s)
+		t.lastWindowSlices = append(t.lastWindowSlices, s)
 		load += len(s.entries)
 	}
 	for _, s := range former {
@@ -95,13 +95,13 @@ func (t *slidingTotal) slideTo(parts []model.Window, pending *backend.Windows) (
 		s.inNextWindow = false
 	}
 	clear(former)
-	t.previousOrder = former
+	t.previousWindowSlices = former
 	return load
 }
 
 func (t *slidingTotal) addSlice(w model.Window, from *backend.Table) *sliceInRunningTotal {
-	s := &sliceInRunningTotal{window: w, table: from, entries: slices.Grow(t.spare[:0], from.Len())[:from.Len()]}
-	t.spare = nil
+	s := &sliceInRunningTotal{window: w, table: from, entries: slices.Grow(t.spareEntries[:0], from.Len())[:from.Len()]}
+	t.spareEntries = nil
 	t.slices[w] = s
 	t.acc.tables.merge(t.table, from, s.entries)
 	for _, j := range s.entries {
@@ -128,7 +128,7 @@ func (t *slidingTotal) removeSlice(s *sliceInRunningTotal) {
 		}
 	}
 	delete(t.slices, s.window)
-	t.spare = s.entries
+	t.spareEntries = s.entries
 	s.table, s.entries = nil, nil
 }
 
@@ -147,8 +147,8 @@ func (t *slidingTotal) addLateRecord(w model.Window, i backend.Entry, row *slowP
 
 // afterWindowFired is called after a window fires. It unmerges the slices that are about to be dropped.
 func (t *slidingTotal) afterWindowFired(ending []model.Window) {
-	if t.copies != nil {
-		t.copies.Clear(true)
+	if t.paneAccumulatorCopies != nil {
+		t.paneAccumulatorCopies.Clear(true)
 	}
 	for _, w := range ending {
 		if s := t.slices[w]; s != nil {
@@ -164,17 +164,17 @@ func (t *slidingTotal) afterWindowFired(ending []model.Window) {
 // accumulatorsToFire returns the keys and accumulators for a window's panes. The caller may modify the accumulators or
 // retain them for late panes, as it may with the result of merging slices.
 func (t *slidingTotal) accumulatorsToFire() *backend.Table {
-	if t.copies == nil {
+	if t.paneAccumulatorCopies == nil {
 		return t.table
 	}
 	accs := t.table.Values.(backend.AccumulatorSlab)
 	for j := range backend.Entry(len(t.refCounts)) {
-		if t.copies.New(j); t.refCounts[j] > 0 {
-			t.copies.Start(j)
-			t.copies.Merge(j, accs, j)
+		if t.paneAccumulatorCopies.New(j); t.refCounts[j] > 0 {
+			t.paneAccumulatorCopies.Start(j)
+			t.paneAccumulatorCopies.Merge(j, accs, j)
 		}
 	}
-	return backend.OpenTable(nil, backend.Declaration{}, t.table.Keys, t.copies)
+	return backend.OpenTable(nil, backend.Declaration{}, t.table.Keys, t.paneAccumulatorCopies)
 }
 
 // keyIndexesInFiringOrder returns the table indexes of the keys, ordered by their first occurrence in the window's
@@ -185,7 +185,7 @@ func (t *slidingTotal) keyIndexesInFiringOrder() []backend.Entry {
 	t.seen = slices.Grow(t.seen[:0], words)[:words]
 	clear(t.seen)
 	seen, all := t.seen, t.orderedScratch[:0]
-	for _, s := range t.order {
+	for _, s := range t.lastWindowSlices {
 		for _, j := range s.entries {
 			bit := uint64(1) << (j % 64)
 			if seen[j/64]&bit != 0 {

@@ -39,9 +39,9 @@ func BenchmarkTotals(b *testing.B) {
 				}
 				var with, without time.Duration
 				for b.Loop() {
-					took, got := slideOver(b, stream, size, true)
+					took, got := timeSlidingSum(b, stream, size, true)
 					with += took
-					took, want := slideOver(b, stream, size, false)
+					took, want := timeSlidingSum(b, stream, size, false)
 					if without += took; got != want {
 						b.Fatalf("the panes add up to %d with the total, and to %d without", got, want)
 					}
@@ -53,12 +53,12 @@ func BenchmarkTotals(b *testing.B) {
 	}
 }
 
-// slideOver processes stream, which lists the keys of each slice. It returns the CPU time and the sum of all panes.
-func slideOver(b *testing.B, stream [][]int, size int, total bool) (took time.Duration, sum int64) {
+// timeSlidingSum processes stream, which lists the keys of each slice. It returns the CPU time and the sum of all panes.
+func timeSlidingSum(b *testing.B, stream [][]int, size int, total bool) (took time.Duration, sum int64) {
 	used := cpuTime(b)
-	g := newSlider[int64](sliding(size, 1), exactSum{}, func(_ *model.Meta, kv *model.KV[int, int64]) { sum += kv.Value })
+	g := newSlidingCombineFixture[int64](sliding(size, 1), exactSum{}, func(_ *model.Meta, kv *model.KV[int, int64]) { sum += kv.Value })
 	if !total {
-		g.total = nil // a wrapper that hides Unmerge would slow down Merge
+		g.runningTotal = nil // a wrapper that hides Unmerge would slow down Merge
 	}
 	for at, keys := range stream {
 		g.add(model.Timestamp(at), 1, keys...)

@@ -27,37 +27,37 @@ func (c exactSum) Merge(a, b int64) int64 {
 
 func (c exactSum) Unmerge(a, b int64) int64 { return c.Merge(a, -b) }
 
-// boxing sums integers in place. Its Result method corrupts the accumulator, which is harmless if each window merges
+// inPlaceSumCombiner sums integers in place. Its Result method corrupts the accumulator, which is harmless if each window merges
 // its slices into a new accumulator.
-type boxing struct{}
+type inPlaceSumCombiner struct{}
 
-func (boxing) New() *int64                  { return new(int64) }
-func (boxing) Add(a *int64, v int64) *int64 { *a += v; return a }
-func (boxing) Merge(a, b *int64) *int64     { *a += *b; return a }
-func (boxing) Unmerge(a, b *int64) *int64   { *a -= *b; return a }
-func (boxing) Result(a *int64) int64        { *a *= 3; return *a }
+func (inPlaceSumCombiner) New() *int64                  { return new(int64) }
+func (inPlaceSumCombiner) Add(a *int64, v int64) *int64 { *a += v; return a }
+func (inPlaceSumCombiner) Merge(a, b *int64) *int64     { *a += *b; return a }
+func (inPlaceSumCombiner) Unmerge(a, b *int64) *int64   { *a -= *b; return a }
+func (inPlaceSumCombiner) Result(a *int64) int64        { *a *= 3; return *a }
 
 // withoutUnmerge exposes only the Combiner methods, which hides Unmerge.
 type withoutUnmerge[A any] struct {
 	model.Combiner[int64, A, int64]
 }
 
-// A slider is the post-shuffle operator of a combine over sliced windows.
-type slider[A any] struct {
+// A slidingCombineFixture is the post-shuffle operator of a combine over sliced windows.
+type slidingCombineFixture[A any] struct {
 	*alignedWindowOp
 	by   model.Combiner[int64, A, int64]
 	rows Records[Record[int, A]]
 }
 
-func newSlider[A any](s model.WindowingStrategy, by model.Combiner[int64, A, int64], out Emit[model.KV[int, int64]]) *slider[A] {
+func newSlidingCombineFixture[A any](s model.WindowingStrategy, by model.Combiner[int64, A, int64], out Emit[model.KV[int, int64]]) *slidingCombineFixture[A] {
 	task := &Task{cfg: Config{Context: context.Background(), Of: 1, KeyGroups: 1}, in: &inputChannels{}}
 	node := &model.Node{Name: "sum", Inputs: []*model.Collection{{Windowing: &model.Windowing{Strategy: s}}}, Outputs: []*model.Collection{{}}}
 	spec := NewCombine(&CombineSpec[int, int64, A, int64]{Combiner: by})
-	return &slider[A]{alignedWindowOp: spec.Receiver(&Op{Node: node, task: task}, [][]any{{out}}).(*alignedWindowOp), by: by}
+	return &slidingCombineFixture[A]{alignedWindowOp: spec.Receiver(&Op{Node: node, task: task}, [][]any{{out}}).(*alignedWindowOp), by: by}
 }
 
 // add sends a value for each of the keys.
-func (s *slider[A]) add(at model.Timestamp, v int64, keys ...int) {
+func (s *slidingCombineFixture[A]) add(at model.Timestamp, v int64, keys ...int) {
 	slice := s.slicing.Slice(at)
 	if len(s.windowsOf(slice)) == 0 {
 		return
@@ -108,7 +108,7 @@ func randomPanes[A any](seed uint64, by model.Combiner[int64, A, int64]) (panes 
 		s.Windows = twoSizes{windowing.Sliding{Size: ticks(1), Every: ticks(1)}}
 	}
 	s.Lateness, s.Panes = ticks(model.Timestamp(5*rng.IntN(3))), []model.PaneMode{model.Discarding, model.Accumulating}[rng.IntN(2)]
-	g := newSlider(s, by, func(m *model.Meta, kv *model.KV[int, int64]) {
+	g := newSlidingCombineFixture(s, by, func(m *model.Meta, kv *model.KV[int, int64]) {
 		panes = append(panes, fmt.Sprint(int64(m.Window.Start), int64(m.Window.End), m.Pane.Index, *kv))
 	})
 	front, crowd := model.Timestamp(0), 4+rng.IntN(30)
@@ -142,7 +142,7 @@ func samePanes[A any](t *testing.T, by model.Combiner[int64, A, int64]) {
 
 func TestTotalsChangeNeitherPanesNorTheirOrder(t *testing.T) {
 	t.Run("numbers", func(t *testing.T) { samePanes[int64](t, exactSum{}) })
-	t.Run("pointers", func(t *testing.T) { samePanes[*int64](t, boxing{}) })
+	t.Run("pointers", func(t *testing.T) { samePanes[*int64](t, inPlaceSumCombiner{}) })
 }
 
 func TestTotalsAreUsedOnlyWhereTheySaveWork(t *testing.T) {
@@ -151,7 +151,7 @@ func TestTotalsAreUsedOnlyWhereTheySaveWork(t *testing.T) {
 		{3, 1, 40, 2}, {5, 1, 40, 2}, {60, 1, 2, 2}, {60, 7, 40, 14},
 	} {
 		calls := 0
-		g := newSlider[int64](sliding(c.size, c.every), exactSum{&calls}, ignorePane)
+		g := newSlidingCombineFixture[int64](sliding(c.size, c.every), exactSum{&calls}, ignorePane)
 		for at := range model.Timestamp(500) {
 			g.add(at, 1, keysFrom(0, c.keys)...)
 		}
@@ -165,24 +165,24 @@ func TestTotalsAreUsedOnlyWhereTheySaveWork(t *testing.T) {
 }
 
 func TestTotalsReleaseExpiredKeys(t *testing.T) {
-	g := newSlider[*int64](sliding(5, 1), boxing{}, ignorePane)
+	g := newSlidingCombineFixture[*int64](sliding(5, 1), inPlaceSumCombiner{}, ignorePane)
 	for at := range 100 { // each key is in one slice
 		g.add(model.Timestamp(at), 1, keysFrom(100*at, 100)...)
 		g.Advance(0, model.Timestamp(at+1))
 		g.add(model.Timestamp(at), 1, 100*at) // late, for a key already in this slice; counting the key twice would leak it
 	}
-	if keys, room := g.total.table.Len(), len(g.total.refCounts); keys != 400 || room != 500 {
+	if keys, room := g.runningTotal.table.Len(), len(g.runningTotal.refCounts); keys != 400 || room != 500 {
 		t.Errorf("the total has %d keys and capacity for %d, want 400 and 500", keys, room)
 	}
 	for at := range model.Timestamp(10) { // only a few keys remain active
 		g.add(100+at, 1, keysFrom(0, 20)...)
 		g.Advance(0, 101+at)
 	}
-	if keys, room := g.total.table.Len(), cap(g.total.refCounts); keys != 20 || room > 64 {
+	if keys, room := g.runningTotal.table.Len(), cap(g.runningTotal.refCounts); keys != 20 || room > 64 {
 		t.Errorf("the total has %d keys and capacity for %d, want 20 keys and a small capacity", keys, room)
 	}
-	if g.Advance(0, 200); g.total.table.Len()+len(g.total.slices) > 0 {
-		t.Errorf("after the last window, the total has %d keys and %d slices", g.total.table.Len(), len(g.total.slices))
+	if g.Advance(0, 200); g.runningTotal.table.Len()+len(g.runningTotal.slices) > 0 {
+		t.Errorf("after the last window, the total has %d keys and %d slices", g.runningTotal.table.Len(), len(g.runningTotal.slices))
 	}
 }
 
@@ -192,7 +192,7 @@ func (panicsToUnmerge) Unmerge(_, _ int64) int64 { panic("no") }
 
 func TestAPanicOfUnmergeIsBlamedOnTheCombine(t *testing.T) {
 	var next Op
-	g := newSlider[int64](sliding(5, 1), panicsToUnmerge{}, func(m *model.Meta, kv *model.KV[int, int64]) { next.Enter(m, kv) })
+	g := newSlidingCombineFixture[int64](sliding(5, 1), panicsToUnmerge{}, func(m *model.Meta, kv *model.KV[int, int64]) { next.Enter(m, kv) })
 	next.task = g.op.task
 	g.add(0, 1, keysFrom(0, 100)...)
 	g.add(1, 1, 7)

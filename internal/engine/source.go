@@ -32,8 +32,8 @@ type untypedReader interface {
 
 // ReadSpec is the SourceSpec of a [source.Source].
 type ReadSpec struct {
-	source untypedSource
-	head   func(op *Op, outs [][]any) SplitOpener
+	source         untypedSource
+	newSplitOpener func(op *Op, outs [][]any) SplitOpener
 }
 
 // An untypedSource is the part of a [source.Source] that does not depend on the type of elements.
@@ -65,7 +65,7 @@ func (s *ReadSpec) Splits(ctx context.Context, hint int) ([]Split, error) {
 }
 
 // Head implements [SourceSpec]. It returns the operator that opens the splits of one task.
-func (s *ReadSpec) Head(op *Op, outs [][]any) SplitOpener { return s.head(op, outs) }
+func (s *ReadSpec) Head(op *Op, outs [][]any) SplitOpener { return s.newSplitOpener(op, outs) }
 
 // checkOpenedReader validates the result of a source's Open method. If the timed argument is true, it also notifies the
 // reader that the pipeline needs event times.
@@ -182,17 +182,19 @@ func (t *Task) OpenSplitCount() int { return len(t.readers) }
 // SetUnassignedSplitsWatermark sets an upper limit on the task's watermark. The limit should be the lowest watermark of
 // the splits that the task may be assigned later, including residuals of other tasks' splits, so that the elements of
 // those splits are not late. MaxTimestamp removes the limit. A limit below the current watermark stalls the watermark.
-func (t *Task) SetUnassignedSplitsWatermark(floor model.Timestamp) { t.floor = floor }
+func (t *Task) SetUnassignedSplitsWatermark(floor model.Timestamp) {
+	t.unassignedSplitsWatermark = floor
+}
 
 // SetWatermarkCap limits the watermark of a source's task until the input ends. Unlike
 // [Task.SetUnassignedSplitsWatermark], it does not keep the task from becoming idle.
-func (t *Task) SetWatermarkCap(ceiling model.Timestamp) { t.ceiling = ceiling }
+func (t *Task) SetWatermarkCap(ceiling model.Timestamp) { t.watermarkCap = ceiling }
 
 // UncappedWatermark returns the watermark that a source's task would have last emitted without [Task.SetWatermarkCap].
 func (t *Task) UncappedWatermark() model.Timestamp { return t.uncappedWatermark }
 
-// ReadersWatermark returns the minimum watermark of the task's non-idle splits, as of the last watermark emission.
-func (t *Task) ReadersWatermark() model.Timestamp {
+// MinActiveSplitWatermark returns the minimum watermark of the task's non-idle splits, as of the last watermark emission.
+func (t *Task) MinActiveSplitWatermark() model.Timestamp {
 	w := model.MaxTimestamp
 	for _, r := range t.readers {
 		if !r.idle {
@@ -232,7 +234,7 @@ func (t *Task) poll(limit, batch int) (status source.Status) {
 			i++
 			continue
 		}
-		before := t.head.Counts.Read
+		before := t.sourceOp.Counts.Read
 		st, err := t.pollSplit(r, limit)
 		if err != nil && t.err == nil {
 			t.err = t.sourceError(r.id, err)
@@ -253,7 +255,7 @@ func (t *Task) poll(limit, batch int) (status source.Status) {
 			status.ResumeAfter = 0 // do not wait, because the task's other splits have not been polled yet
 			break
 		}
-		if n := int(t.head.Counts.Read - before); n == limit && st.ResumeAfter <= 0 && t.readSinceWatermark+n < batch {
+		if n := int(t.sourceOp.Counts.Read - before); n == limit && st.ResumeAfter <= 0 && t.readSinceWatermark+n < batch {
 			t.readSinceWatermark += n
 			return source.Status{}
 		}
@@ -315,7 +317,7 @@ func (t *Task) Drain() error {
 func (t *Task) endSource(stopped bool) {
 	defer t.recover()
 	if !stopped {
-		t.floor, t.ceiling, t.expectsMoreSplits = model.MaxTimestamp, model.MaxTimestamp, false
+		t.unassignedSplitsWatermark, t.watermarkCap, t.expectsMoreSplits = model.MaxTimestamp, model.MaxTimestamp, false
 		t.forwardWatermark()
 	}
 	if t.err == nil {
@@ -327,7 +329,7 @@ func (t *Task) endSource(stopped bool) {
 func (t *Task) StopExpectingSplits() { t.expectsMoreSplits = false }
 
 // ReadCount is how many elements the task has read.
-func (t *Task) ReadCount() int64 { return t.head.Counts.Read }
+func (t *Task) ReadCount() int64 { return t.sourceOp.Counts.Read }
 
 // Now returns the processing time set by the task's readers that implement [source.Timekeeper], as test sources do. The
 // second result is false if the task has no such reader.
@@ -376,7 +378,7 @@ type SplitProgress struct {
 // last call of Progress.
 func (t *Task) AppendSplits(dst []SplitProgress) []SplitProgress {
 	for _, r := range t.readers {
-		dst = append(dst, SplitProgress{r.id, r.progress, r.watermark, r.idle, r.read})
+		dst = append(dst, SplitProgress{r.id, r.progress, r.watermark, r.idle, r.elementsRead})
 	}
 	return dst
 }

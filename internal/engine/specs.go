@@ -11,7 +11,7 @@ import (
 
 // A FusedSpec is the Spec of a [model.Fused] node. It builds the code that processes the node's elements.
 type FusedSpec interface {
-	// Fuse returns the Emit that processes the node's input. outs[port] lists the Emits that consume each output
+	// Fuse returns the Emit that processes the node's input. outs[portByChannel] lists the Emits that consume each output
 	// port.
 	Fuse(op *Op, outs [][]any) any
 }
@@ -43,9 +43,9 @@ type Exchange struct {
 	batches  [2]any // batch type per port; the second is nil if all ports use the first
 
 	liftedBatch  any             // batch type for a lifted combine's accumulators
-	sides        []*SideInput    // side inputs, starting at port 1
+	sideInputs   []*SideInput    // side inputs, starting at port 1
 	layout       *binding.Layout // state layout of a DoFn
-	publication  *QueryableTableInfo
+	tableInfo    *QueryableTableInfo
 	hash         any  // the func(*K) uint64 that partitions the keys; nil if the exchange cannot be traced
 	isGroupByKey bool // the exchange is a GroupByKey
 
@@ -55,8 +55,8 @@ type Exchange struct {
 
 // Sender implements [ExchangeSpec].
 func (x *Exchange) Sender(op *Op, port int) any {
-	if x.sides != nil && port > 0 {
-		return x.sides[port-1].newSender(op, port)
+	if x.sideInputs != nil && port > 0 {
+		return x.sideInputs[port-1].newSender(op, port)
 	}
 	return x.sender(op, port)
 }
@@ -69,8 +69,8 @@ func (x *Exchange) Batch(n *model.Node, port int) any {
 	switch {
 	case x.liftedBatch != nil && usesCombinerLifting(n):
 		return x.liftedBatch
-	case x.sides != nil && port > 0:
-		return sideInputBatchType{x.sides[port-1].sentType()}
+	case x.sideInputs != nil && port > 0:
+		return sideInputBatchType{x.sideInputs[port-1].sentType()}
 	case x.batches[1] != nil && port > 0:
 		return x.batches[1]
 	}

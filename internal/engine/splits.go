@@ -25,10 +25,10 @@ type openSplit struct {
 	resumeAt        model.Timestamp
 	idle            bool
 	caughtUp        source.CaughtUp // optional interface, or nil
-	loaded          bool            // the initial contents have been read
+	initialLoadDone bool            // the initial contents have been read
 	totalAtStart    int64           // Progress().Total at the start, or 0 if unknown
 	noDataAvailable bool            // the last read returned a ResumeAfter delay
-	read            int64           // number of elements read
+	elementsRead    int64           // number of elements read
 	doneAtOpen      int64           // Progress().Done when the split was opened
 	backlog         drainBacklog
 	alreadyCounted  int64 // portion of doneAtOpen already included in other tasks' progress
@@ -47,23 +47,23 @@ func (t *Task) syncReaderClock(r *openSplit) {
 // pollSplit reads from r and updates its idleness.
 func (t *Task) pollSplit(r *openSplit, limit int) (source.Status, error) {
 	t.syncReaderClock(r)
-	before := t.head.Counts.Read
+	before := t.sourceOp.Counts.Read
 	st, err := t.readFromSplit(r, limit)
-	r.read += t.head.Counts.Read - before
+	r.elementsRead += t.sourceOp.Counts.Read - before
 	r.resumeAt, r.noDataAvailable = model.MaxTimestamp, st.ResumeAfter > 0
 	if r.clocked != nil && st.ResumeAfter > 0 {
 		r.resumeAt = t.now.Add(max(st.ResumeAfter, time.Microsecond))
 	}
 	switch {
-	case t.head.Counts.Read > before || st.ResumeAfter <= 0:
+	case t.sourceOp.Counts.Read > before || st.ResumeAfter <= 0:
 		r.emptySince, r.idle = model.MaxTimestamp, false
 	case t.now > model.MinTimestamp:
 		r.emptySince = min(r.emptySince, t.now)
 		r.idle = t.idleTimeout > 0 && t.now >= r.emptySince.Add(t.idleTimeout)
 	}
 	if err == nil {
-		r.updateLoaded(t.head.Counts.Read-before, st.ResumeAfter > 0, st.Done)
-		if !r.loaded && r.caughtUp != nil && t.cfg.TracksInitialLoad && st.ResumeAfter > 0 {
+		r.updateLoaded(t.sourceOp.Counts.Read-before, st.ResumeAfter > 0, st.Done)
+		if !r.initialLoadDone && r.caughtUp != nil && t.cfg.TracksInitialLoad && st.ResumeAfter > 0 {
 			st.ResumeAfter = min(st.ResumeAfter, loadPollInterval)
 		}
 	}
@@ -78,7 +78,7 @@ func (t *Task) hasOnlyIdleSplits() bool {
 			return false
 		}
 	}
-	return (len(t.readers) > 0 || t.expectsMoreSplits) && t.floor == model.MaxTimestamp
+	return (len(t.readers) > 0 || t.expectsMoreSplits) && t.unassignedSplitsWatermark == model.MaxTimestamp
 }
 
 // nextReaderWakeup is the next processing time at which a reader has elements or a split becomes idle.
@@ -153,11 +153,11 @@ func (t *Task) splitAtFraction(s *SplitResult, fraction float64) {
 // the average size of those read so far. If there is no basis for an estimate, known is false.
 func (r *openSplit) estimateFraction(elements int) (fraction float64, known bool) {
 	p := r.Progress()
-	left, size := p.Total-p.Done, float64(p.Done-r.doneAtOpen)/float64(r.read)
+	left, size := p.Total-p.Done, float64(p.Done-r.doneAtOpen)/float64(r.elementsRead)
 	switch {
 	case left <= 0:
 		return 1, true
-	case r.read == 0 || size <= 0:
+	case r.elementsRead == 0 || size <= 0:
 		return 1, false
 	}
 	return min(1, float64(elements)*size/float64(left)), true
@@ -171,7 +171,7 @@ func (t *Task) EventTimesKnown(enough int64) (known bool) {
 		return true
 	}
 	r := t.readers[0]
-	return r.read >= enough || r.Watermark() > model.MinTimestamp
+	return r.elementsRead >= enough || r.Watermark() > model.MinTimestamp
 }
 
 // ReleaseSplitIfAhead releases the task's split if the split's watermark exceeds the given timestamp. It returns the
@@ -212,7 +212,7 @@ func (t *Task) alignmentLimit() model.Timestamp {
 	if t.maxDrift <= 0 {
 		return model.MaxTimestamp
 	}
-	return min(t.slowestPeer, t.SlowestWatermark()).Add(t.maxDrift)
+	return min(t.slowestPeerWatermark, t.SlowestWatermark()).Add(t.maxDrift)
 }
 
 // SlowestWatermark returns the lowest watermark of the task's splits, or MaxTimestamp if there is none. It ignores splits with
@@ -220,7 +220,7 @@ func (t *Task) alignmentLimit() model.Timestamp {
 func (t *Task) SlowestWatermark() model.Timestamp {
 	w := model.MaxTimestamp
 	for _, r := range t.readers {
-		if !r.noDataAvailable && (r.watermark > model.MinTimestamp || r.read == 0) {
+		if !r.noDataAvailable && (r.watermark > model.MinTimestamp || r.elementsRead == 0) {
 			w = min(w, r.watermark)
 		}
 	}
@@ -228,14 +228,14 @@ func (t *Task) SlowestWatermark() model.Timestamp {
 }
 
 // SetSlowestWatermark sets the lowest value of [Task.SlowestWatermark] among the other tasks, for watermark alignment.
-func (t *Task) SetSlowestWatermark(others model.Timestamp) { t.slowestPeer = others }
+func (t *Task) SetSlowestWatermark(others model.Timestamp) { t.slowestPeerWatermark = others }
 
 // IsAlignmentEnabled reports whether watermark alignment is enabled.
 func (t *Task) IsAlignmentEnabled() bool { return t.maxDrift > 0 }
 
 // recordFinishedSplit records a finished split if its source requires acknowledgments.
 func (t *Task) recordFinishedSplit(r *openSplit) {
-	if t.acknowledges {
+	if t.sourceNeedsAcks {
 		t.finishedSplits = append(t.finishedSplits, r.Position())
 	}
 }

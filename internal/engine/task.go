@@ -19,58 +19,58 @@ func (t *Task) notifyObserver(e Event) {
 // steps the task from one goroutine at a time and drains the outbox after each step. A task that has returned an
 // error must not be stepped again.
 type Task struct {
-	cfg                Config
-	ops                []*Op
-	receiver           Receiver
-	source             SplitOpener
-	head               *Op // set only for a source
-	readers            []*openSplit
-	readSinceWatermark int             // elements read from the current split since the last watermark emission
-	idleTimeout        time.Duration   // idle timeout of splits; 0 means never
-	expectsMoreSplits  bool            // the task may be assigned more splits after finishing its current ones
-	maxDrift           time.Duration   // maximum event-time skew between splits; 0 means no limit
-	slowestPeer        model.Timestamp // lowest split watermark among the other tasks
-	acknowledges       bool            // the source requires acknowledgments
-	finishedSplits     []Split         // splits finished since the last checkpoint, if the source requires acknowledgments
-	finishedProgress   source.Progress // total progress of finished splits
-	pools              []Pool          // batch pool of each input port
+	cfg                  Config
+	ops                  []*Op
+	receiver             Receiver
+	source               SplitOpener
+	sourceOp             *Op // set only for a source
+	readers              []*openSplit
+	readSinceWatermark   int             // elements read from the current split since the last watermark emission
+	idleTimeout          time.Duration   // idle timeout of splits; 0 means never
+	expectsMoreSplits    bool            // the task may be assigned more splits after finishing its current ones
+	maxDrift             time.Duration   // maximum event-time skew between splits; 0 means no limit
+	slowestPeerWatermark model.Timestamp // lowest split watermark among the other tasks
+	sourceNeedsAcks      bool            // the source requires acknowledgments
+	finishedSplits       []Split         // splits finished since the last checkpoint, if the source requires acknowledgments
+	finishedProgress     source.Progress // total progress of finished splits
+	pools                []Pool          // batch pool of each input port
 
-	in                *inputChannels  // nil for a source
-	floor             model.Timestamp // lower bound on the timestamps in unassigned splits
-	ceiling           model.Timestamp // upper limit on the watermark; see SetWatermarkCap
-	uncappedWatermark model.Timestamp // the watermark before SetWatermarkCap is applied
-	sentWatermark     model.Timestamp // last output watermark
-	lateBefore        model.Timestamp // elements before this time are late in some downstream task; never less than sentWatermark
-	idle              bool            // the idle status last reported downstream
-	loaded            bool            // the end of the initial load has been reported downstream; see Message.Loaded
-	senders           []sender
-	outbox            []Envelope
-	now               model.Timestamp
-	clockSkew         time.Duration // how far now is ahead of the wall clock
-	err               error
-	cursor            userCodeCursor
-	rowMeta           model.Meta // cursor metadata while an aggregation processes a record
-	done              bool
-	awaitingAsync     bool // the input has ended, but asynchronous results are outstanding
-	aligner           barrierAligner
-	pause             pauseState
+	in                        *inputChannels  // nil for a source
+	unassignedSplitsWatermark model.Timestamp // lower bound on the timestamps in unassigned splits
+	watermarkCap              model.Timestamp // upper limit on the watermark; see SetWatermarkCap
+	uncappedWatermark         model.Timestamp // the watermark before SetWatermarkCap is applied
+	sentWatermark             model.Timestamp // last output watermark
+	lateThreshold             model.Timestamp // elements before this time are late in some downstream task; never less than sentWatermark
+	idle                      bool            // the idle status last reported downstream
+	initialLoadReported       bool            // the end of the initial load has been reported downstream; see Message.Loaded
+	senders                   []sender
+	outbox                    []Envelope
+	now                       model.Timestamp
+	clockSkew                 time.Duration // how far now is ahead of the wall clock
+	err                       error
+	cursor                    userCodeCursor
+	rowMeta                   model.Meta // cursor metadata while an aggregation processes a record
+	done                      bool
+	awaitingAsync             bool // the input has ended, but asynchronous results are outstanding
+	aligner                   barrierAligner
+	pause                     pauseState
 
-	yieldState interruptedWatermarkAdvance
+	interruptedAdvance interruptedWatermarkAdvance
 
-	update          uint64          // sequence number of the atomic update being emitted; 0 if none
-	updateAt        model.Timestamp // event time of that atomic update
-	updates         uint64          // number of atomic updates started
-	updateCallbacks []func()        // callbacks for the end of each atomic update
-	emitter         perKeyEmitter   // the stage's first operator, or nil if it is not keyed
-	originOverride  int             // 1 + the key group passed to setOriginKeyGroup, or 0
-	firstKeyGroup   int             // the first key group that the task owns
-	hasAsync        bool            // the task has an AsyncOperator
-	steps           uint64          // calls of Settle
-	inputWatermark  model.Timestamp // result of firstOperatorWatermark in the last scheduling step; valid if hasAsync is set
+	atomicUpdateSeq     uint64          // sequence number of the atomic update being emitted; 0 if none
+	atomicUpdateTime    model.Timestamp // event time of that atomic update
+	atomicUpdateCount   uint64          // number of atomic updates started
+	updateCallbacks     []func()        // callbacks for the end of each atomic update
+	emitter             perKeyEmitter   // the stage's first operator, or nil if it is not keyed
+	originOverride      int             // 1 + the key group passed to setOriginKeyGroup, or 0
+	firstKeyGroup       int             // the first key group that the task owns
+	hasAsync            bool            // the task has an AsyncOperator
+	schedulingStepCount uint64          // calls of Settle
+	inputWatermark      model.Timestamp // result of firstOperatorWatermark in the last scheduling step; valid if hasAsync is set
 
 	snapshot       *Snapshot
 	droppedSamples []DroppedSample // samples awaiting TakeDroppedSamples
-	poison         quarantineState
+	quarantine     quarantineState
 	trace          *receiverTrace // nil unless the stage's first operator can be traced
 }
 
@@ -79,11 +79,11 @@ type sender interface {
 	// flush sends everything that must arrive before watermark. Then it sends the watermark
 	// to every downstream task.
 	flush(watermark model.Timestamp)
-	// flushIdle sends the partially filled batches. It is used when the task has nothing else to do.
-	flushIdle()
-	// announceStatus sends the task's idleness downstream. An idle task first flushes all buffered output, because
+	// flushWithoutWatermark sends the partially filled batches. It is used when the task has nothing else to do.
+	flushWithoutWatermark()
+	// broadcastStatus sends the task's idleness downstream. An idle task first flushes all buffered output, because
 	// downstream watermarks do not wait for it.
-	announceStatus()
+	broadcastStatus()
 	// sendBarrier flushes all buffered output and then sends the barrier.
 	sendBarrier(id uint64)
 	// sendEndOfInput flushes all buffered output and then signals the end of the channel.
@@ -92,7 +92,7 @@ type sender interface {
 
 // NewTask builds a task, converting a panic in user code into an error. After an error, there is nothing to close.
 func NewTask(cfg Config) (*Task, error) {
-	t := &Task{cfg: cfg, sentWatermark: model.MinTimestamp, lateBefore: model.MinTimestamp, inputWatermark: model.MinTimestamp, floor: model.MinTimestamp, ceiling: model.MaxTimestamp, uncappedWatermark: model.MinTimestamp, now: model.MinTimestamp, slowestPeer: model.MaxTimestamp, firstKeyGroup: cfg.firstKeyGroup()}
+	t := &Task{cfg: cfg, sentWatermark: model.MinTimestamp, lateThreshold: model.MinTimestamp, inputWatermark: model.MinTimestamp, unassignedSplitsWatermark: model.MinTimestamp, watermarkCap: model.MaxTimestamp, uncappedWatermark: model.MinTimestamp, now: model.MinTimestamp, slowestPeerWatermark: model.MaxTimestamp, firstKeyGroup: cfg.firstKeyGroup()}
 	if err := t.callWithRecover(nil, t.build); err != nil {
 		return nil, err
 	}
@@ -116,12 +116,12 @@ func (t *Task) build() error {
 	t.cursor.op = nil // with a nil op, panics are attributed to the stage's first operator
 	switch spec := s.Head.Spec.(type) {
 	case SourceSpec:
-		t.head = t.op(s.Head)
-		t.source = spec.Head(t.head, t.outputConsumers(t.head, built))
+		t.sourceOp = t.op(s.Head)
+		t.source = spec.Head(t.sourceOp, t.outputConsumers(t.sourceOp, built))
 		t.idleTimeout = IdleTimeout(spec)
 		t.expectsMoreSplits = GrowingSourceOf(spec) != nil
 		t.maxDrift = MaxWatermarkDrift(spec)
-		t.acknowledges = AcknowledgingSourceOf(spec) != nil
+		t.sourceNeedsAcks = AcknowledgingSourceOf(spec) != nil
 	case ExchangeSpec:
 		op := t.op(s.Head)
 		t.receiver = spec.Receiver(op, t.traceReceiver(op, t.outputConsumers(op, built)))
@@ -196,7 +196,7 @@ func (t *Task) processMessage(m Message) {
 	if !m.Idle && !m.End && !t.pause.paused {
 		t.advancePortWatermark(t.in.setIdle(m.Channel, false))
 	}
-	midway := t.yieldState.yielded
+	midway := t.interruptedAdvance.awaitingBarrier
 	if midway {
 		t.processBatchAheadOfBarrier(m)
 	}
@@ -242,7 +242,7 @@ func (t *Task) processMessage(m Message) {
 	}
 	if m.End {
 		t.in.markEnded(m.Channel)
-		if t.yieldState.ended = t.in.openChannels == 0 && t.yieldState.yielded; t.in.openChannels == 0 && !t.yieldState.yielded && t.err == nil {
+		if t.interruptedAdvance.inputEnded = t.in.openChannels == 0 && t.interruptedAdvance.awaitingBarrier; t.in.openChannels == 0 && !t.interruptedAdvance.awaitingBarrier && t.err == nil {
 			t.finish()
 		}
 	}
@@ -251,7 +251,7 @@ func (t *Task) processMessage(m Message) {
 // advancePortWatermark passes a port's watermark to the receiver if it rose. A task that has interrupted a watermark
 // advance for a barrier defers the call.
 func (t *Task) advancePortWatermark(port int, rose bool) {
-	if rose && !t.yieldState.yielded {
+	if rose && !t.interruptedAdvance.awaitingBarrier {
 		t.advanceReceiverTime(port)
 	}
 }
@@ -260,8 +260,8 @@ func (t *Task) advancePortWatermark(port int, rose bool) {
 func (t *Task) AdvanceProcessingTime(now model.Timestamp) error {
 	switch {
 	case t.err != nil || now <= t.now:
-	case t.yieldState.yielded && t.in.mainWatermarks().min >= model.EndOfGlobalWindow: // processing-time timers do not fire after the input has ended
-	case t.receiver == nil || t.yieldState.yielded:
+	case t.interruptedAdvance.awaitingBarrier && t.in.mainWatermarks().min >= model.EndOfGlobalWindow: // processing-time timers do not fire after the input has ended
+	case t.receiver == nil || t.interruptedAdvance.awaitingBarrier:
 		t.now = now
 	default:
 		t.advanceProcessingTime(now)
@@ -314,7 +314,7 @@ func (t *Task) Hold() model.Timestamp { return t.receiver.Hold() }
 // NextProcessingTime returns the task's next processing-time wakeup, or MaxTimestamp if there is none.
 func (t *Task) NextProcessingTime() model.Timestamp {
 	switch {
-	case t.done || t.yieldState.yielded:
+	case t.done || t.interruptedAdvance.awaitingBarrier:
 		return model.MaxTimestamp
 	case t.receiver == nil:
 		return t.nextReaderWakeup()
@@ -325,14 +325,14 @@ func (t *Task) NextProcessingTime() model.Timestamp {
 // forwardWatermark sends the watermark and the task's idleness downstream if they changed. It does nothing during an
 // unfinished watermark or processing-time advance.
 func (t *Task) forwardWatermark() {
-	if t.pause.paused || t.yieldState.yielded {
+	if t.pause.paused || t.interruptedAdvance.awaitingBarrier {
 		return
 	}
 	if t.emitPendingResults(); t.err != nil {
 		return
 	}
-	was, load := t.idle, t.cfg.TracksInitialLoad && !t.loaded && t.hasFinishedInitialLoad()
-	t.idle, t.loaded = t.isIdle(), t.loaded || load
+	was, load := t.idle, t.cfg.TracksInitialLoad && !t.initialLoadReported && t.hasFinishedInitialLoad()
+	t.idle, t.initialLoadReported = t.isIdle(), t.initialLoadReported || load
 	w := t.watermark()
 	if t.checkStoreFailure() {
 		return
@@ -341,14 +341,14 @@ func (t *Task) forwardWatermark() {
 		for _, s := range t.senders {
 			s.flush(w)
 		}
-		t.sentWatermark, t.lateBefore = w, max(t.lateBefore, w)
+		t.sentWatermark, t.lateThreshold = w, max(t.lateThreshold, w)
 		if !t.idle {
 			return // the watermark messages already carried the idle and initial-load status
 		}
 	}
 	if t.idle != was || load {
 		for _, s := range t.senders {
-			s.announceStatus()
+			s.broadcastStatus()
 		}
 	}
 }
@@ -369,7 +369,7 @@ func (t *Task) firstOperatorWatermark() model.Timestamp {
 	if t.receiver != nil {
 		return min(t.in.mainWatermarks().min, t.receiver.Hold())
 	}
-	w, highest := t.floor, model.MinTimestamp
+	w, highest := t.unassignedSplitsWatermark, model.MinTimestamp
 	for _, r := range t.readers {
 		r.watermark = r.Watermark()
 		highest = max(highest, r.watermark)
@@ -381,7 +381,7 @@ func (t *Task) firstOperatorWatermark() model.Timestamp {
 		w = highest
 	}
 	t.uncappedWatermark = w
-	return min(w, t.ceiling)
+	return min(w, t.watermarkCap)
 }
 
 // isIdle reports whether the task will emit nothing until an idle split, in this task or upstream, becomes active. The
@@ -400,7 +400,7 @@ func (t *Task) isIdle() bool {
 // flushOps makes the operators emit output that is buffered only in memory, in topological order.
 func (t *Task) flushOps() {
 	for i := len(t.ops) - 1; i >= 0 && t.err == nil; i-- {
-		if f := t.ops[i].flush; f != nil {
+		if f := t.ops[i].onFlush; f != nil {
 			t.ops[i].Enter(&model.Meta{}, nil)
 			f()
 		}
@@ -431,7 +431,7 @@ func (t *Task) Flush() {
 		return
 	}
 	for _, s := range t.senders {
-		s.flushIdle()
+		s.flushWithoutWatermark()
 	}
 }
 
@@ -462,7 +462,7 @@ func (t *Task) Close() error {
 	}
 	t.readers = nil
 	for i := len(t.ops) - 1; i >= 0; i-- {
-		if c := t.ops[i].close; c != nil {
+		if c := t.ops[i].onClose; c != nil {
 			if err := t.callWithRecover(t.ops[i], c); err != nil && first == nil {
 				first = err
 			}

@@ -49,14 +49,14 @@ type CallLimits struct {
 
 // Status returns the task's current status. It is cheaper than processing a message.
 func (t *Task) Status() TaskStatus {
-	s := TaskStatus{In: model.MaxTimestamp, Held: model.MaxTimestamp, Due: model.MaxTimestamp, Idle: t.idle, Loaded: t.loaded || t.done || !t.cfg.TracksInitialLoad}
+	s := TaskStatus{In: model.MaxTimestamp, Held: model.MaxTimestamp, Due: model.MaxTimestamp, Idle: t.idle, Loaded: t.initialLoadReported || t.done || !t.cfg.TracksInitialLoad}
 	if t.receiver != nil && !t.done {
 		s.In, s.Held, s.Due = t.in.mainWatermarks().min, t.receiver.Hold(), t.receiver.NextWatermark()
 	}
 	switch g := t.receiver.(type) {
 	case *alignedWindowOp:
-		if s.Due = g.due.earliestTime(); len(g.due.items) > 0 { // ignore expirations, which produce no output
-			s.Window = g.due.items[0].window
+		if s.Due = g.firingQueue.earliestTime(); len(g.firingQueue.items) > 0 { // ignore expirations, which produce no output
+			s.Window = g.firingQueue.items[0].window
 		}
 	case *triggerOp:
 		if len(g.eventTimeQueue.items) > 0 && g.eventTimeQueue.items[0].at == s.Due {
@@ -134,10 +134,10 @@ func (t *Task) HoldCause() (h HoldCause) {
 		}
 		first := &g.holds.items[0]
 		name(g.keys, first.payload.k, first.window)
-		h.Timer, h.ByClock = g.layout.Timers[first.payload.cell].Name, first.payload.clock == backend.ProcessingTime
+		h.Timer, h.ByClock = g.layout.Timers[first.payload.declarationIndex].Name, first.payload.clock == backend.ProcessingTime
 		if w := g.windows.find(first.payload.k, first.window); w != nil {
 			timers := &w.readTimersAndTTLs().timers[first.payload.clock]
-			h.Due = timers.items[timers.find(first.payload.cell, first.payload.tag)].at
+			h.Due = timers.items[timers.find(first.payload.declarationIndex, first.payload.tag)].at
 		}
 	}
 	return h

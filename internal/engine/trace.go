@@ -104,10 +104,10 @@ type senderTrace struct {
 	out    *exchangeWriter
 	tracer Tracer
 
-	open       *TracedElements // traced elements in the unsent batch for the task that owns the key; nil if there are none
-	owner      int
-	sending    bool // the sender is processing a traced element
-	lateBefore model.Timestamp
+	pendingElements *TracedElements // traced elements in the unsent batch for the task that owns the key; nil if there are none
+	keyOwnerTask    int
+	sending         bool // the sender is processing a traced element
+	lateThreshold   model.Timestamp
 }
 
 // newSenderTrace returns the senderTrace for the operator that sends elements to the given consumer, or nil if the
@@ -157,47 +157,47 @@ func (s *senderTrace) processBatch(e, part *Elements, process func(*Elements), e
 
 func (s *senderTrace) beforeElement(m *model.Meta, v any) {
 	key := s.tracer.Key()
-	if key == nil || !key.Matches(reflect.ValueOf(v).Elem()) || s.open != nil && s.open.key != key {
+	if key == nil || !key.Matches(reflect.ValueOf(v).Elem()) || s.pendingElements != nil && s.pendingElements.key != key {
 		return
 	}
 	t := s.op.task
-	if s.open == nil {
-		s.open, s.owner = &TracedElements{key: key}, s.out.taskOf(key.partitionHash(s.op.Node))
+	if s.pendingElements == nil {
+		s.pendingElements, s.keyOwnerTask = &TracedElements{key: key}, s.out.taskOf(key.partitionHash(s.op.Node))
 		if !s.op.InUpdate() { // flush, so that the element is sent alone and interval join output can be attributed to it
-			if b, rows := s.out.takeBatch(s.owner); b != nil {
-				s.out.sendMessage(s.owner, Message{Batch: b, Rows: rows, Watermark: model.MinTimestamp})
+			if b, rows := s.out.takeBatch(s.keyOwnerTask); b != nil {
+				s.out.sendMessage(s.keyOwnerTask, Message{Batch: b, Rows: rows, Watermark: model.MinTimestamp})
 			}
 		}
 	}
 	e := TraceEvent{Kind: TraceElement, Meta: *m, Port: s.out.port, Value: s.tracer.Input(reflect.ValueOf(v).Elem())}
 	if s.op.InUpdate() {
-		e.Update, e.UpdateAt = len(s.open.events)+1, t.updateAt
+		e.Update, e.UpdateAt = len(s.pendingElements.events)+1, t.atomicUpdateTime
 	}
-	s.open.events = append(s.open.events, e)
-	// A lifted combine does not pre-aggregate elements that may be late. Raising lateBefore makes it treat the traced
+	s.pendingElements.events = append(s.pendingElements.events, e)
+	// A lifted combine does not pre-aggregate elements that may be late. Raising lateThreshold makes it treat the traced
 	// element that way.
-	s.sending, s.out.traced, s.lateBefore, t.lateBefore = true, true, t.lateBefore, model.MaxTimestamp
+	s.sending, s.out.hasTracedRecords, s.lateThreshold, t.lateThreshold = true, true, t.lateThreshold, model.MaxTimestamp
 }
 
 func (s *senderTrace) afterElement(*model.Meta, any) {
 	if !s.sending {
 		return
 	}
-	s.sending, s.op.task.lateBefore = false, s.lateBefore
+	s.sending, s.op.task.lateThreshold = false, s.lateThreshold
 	if !s.op.InUpdate() {
 		s.send()
 	}
 }
 
-// send sends the pending records of the traced key, together with their descriptions, which are in s.open.
+// send sends the pending records of the traced key, together with their descriptions, which are in s.pendingElements.
 func (s *senderTrace) send() {
-	if s.open == nil {
+	if s.pendingElements == nil {
 		return
 	}
-	if b, rows := s.out.takeBatch(s.owner); b != nil || !s.op.QuarantineEnabled() { // with no records, the element may have been quarantined, and must not be traced as arriving
-		s.out.sendMessage(s.owner, Message{Batch: b, Rows: rows, Watermark: model.MinTimestamp, Traced: s.open})
+	if b, rows := s.out.takeBatch(s.keyOwnerTask); b != nil || !s.op.QuarantineEnabled() { // with no records, the element may have been quarantined, and must not be traced as arriving
+		s.out.sendMessage(s.keyOwnerTask, Message{Batch: b, Rows: rows, Watermark: model.MinTimestamp, Traced: s.pendingElements})
 	}
-	s.open, s.out.traced = nil, false
+	s.pendingElements, s.out.hasTracedRecords = nil, false
 }
 
 // A receiverTrace records the events in a task whose first operator is traced.
@@ -207,7 +207,7 @@ type receiverTrace struct {
 
 	key            *SelectedKey // the latest result of Tracer.Key
 	hash           uint64
-	owns           bool // the task owns key
+	ownsKey        bool // the task owns key
 	watermark, now model.Timestamp
 	receiving      bool // the receiver is processing a message with traced elements
 }
@@ -234,7 +234,7 @@ func (t *Task) traceReceiver(head *Op, outs [][]any) [][]any {
 		inOutput.integerKeyField = peek.FieldOf(reflect.SliceOf(head.Node.Outputs[0].Type), "Key")
 	}
 	head.consumers = slices.Insert(head.consumers, 0, &Op{task: t, Node: head.Node, processBatch: func(e *Elements) {
-		if !r.owns {
+		if !r.ownsKey {
 			return
 		}
 		inOutput.key, inOutput.integerKey = r.key.key, r.key.integerKey
@@ -246,18 +246,18 @@ func (t *Task) traceReceiver(head *Op, outs [][]any) [][]any {
 }
 
 // isTracing reports whether the task owns a key that is being traced.
-func (t *Task) isTracing() bool { return t.trace != nil && t.trace.owns }
+func (t *Task) isTracing() bool { return t.trace != nil && t.trace.ownsKey }
 
 // refreshSelectedKey reloads the selected key from the Tracer, and reports whether the task owns that key.
 func (r *receiverTrace) refreshSelectedKey() bool {
 	if key := r.tracer.Key(); key != r.key {
-		r.key, r.owns, r.watermark, r.now = key, false, model.MinTimestamp, model.MinTimestamp
+		r.key, r.ownsKey, r.watermark, r.now = key, false, model.MinTimestamp, model.MinTimestamp
 		if cfg := &r.task.cfg; key != nil {
 			r.hash = key.partitionHash(cfg.Stage.Head)
-			r.owns = backend.OwnerOfGroup(backend.KeyGroup(r.hash, cfg.KeyGroups), cfg.KeyGroups, cfg.Of) == cfg.Index
+			r.ownsKey = backend.OwnerOfGroup(backend.KeyGroup(r.hash, cfg.KeyGroups), cfg.KeyGroups, cfg.Of) == cfg.Index
 		}
 	}
-	return r.owns
+	return r.ownsKey
 }
 
 func (r *receiverTrace) record(e TraceEvent) {
@@ -291,7 +291,7 @@ func (t *Task) traceRestore() {
 // traceElements records the elements that the receiver is about to process.
 func (t *Task) traceElements(elements *TracedElements) {
 	t.traceTime()
-	if r := t.trace; r.owns && r.key == elements.key {
+	if r := t.trace; r.ownsKey && r.key == elements.key {
 		r.receiving = true
 		for _, e := range elements.events {
 			r.record(e)
@@ -301,8 +301,8 @@ func (t *Task) traceElements(elements *TracedElements) {
 
 // isEmittingKey reports whether the receiver's current output or callback belongs to the traced key.
 func (r *receiverTrace) isEmittingKey() bool {
-	if !r.owns || r.task.emitter == nil {
-		return r.owns && r.receiving
+	if !r.ownsKey || r.task.emitter == nil {
+		return r.ownsKey && r.receiving
 	}
 	keys, k := r.task.emitter.currentOutputKey()
 	return keys != nil && backend.HashOf(keys, k) == max(r.hash, 1) && reflect.ValueOf(keys.Key(k)).Elem().Equal(r.key.key)

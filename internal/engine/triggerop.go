@@ -18,8 +18,8 @@ import (
 // late it is.
 type triggerOp struct {
 	op          *Op
-	strategy    windowLifetime
-	tree        *model.TriggerTree
+	lifetime    windowLifetime
+	triggerTree *model.TriggerTree
 	triggerHash uint32 // result of triggerID
 	acc         aggregator
 	ports       []portHandler
@@ -40,26 +40,26 @@ type triggerOp struct {
 	targetWindow        *openWindow // window last returned by admitElement; targetIndex is its position in the key's window list
 	targetIndex         int
 	lastWindow          model.Window    // window that accepted or dropped the last element
-	updateAt            model.Timestamp // the event time of the atomic update that the element belongs to
+	atomicUpdateTime    model.Timestamp // the event time of the atomic update that the element belongs to
 
-	triggerState    []model.TriggerCell // scratch
-	meta            model.Meta          // metadata of the pane being fired
-	firing          firingKey
-	sharedUpdate    bool // output of all windows belongs to one atomic update
-	windowsAreRows  bool // global windows are table rows; see isUpdatingTableWindow
-	triggerResets   bool // the trigger resets after each pane; see isReclaimable
-	sessions        bool // the windows are windowing.Sessions and never split
-	canComparePanes bool // panes can be compared by their encodings
-	paneValue       backend.Value
-	encoded         [2][]byte // scratch
-	prefetcher      prefetcher
+	triggerState             []model.TriggerCell // scratch
+	meta                     model.Meta          // metadata of the pane being fired
+	currentFiringKey         firingKey
+	windowsShareAtomicUpdate bool // output of all windows belongs to one atomic update
+	windowsAreTableRows      bool // global windows are table rows; see isUpdatingTableWindow
+	triggerResets            bool // the trigger resets after each pane; see isReclaimable
+	usesSessionWindows       bool // the windows are windowing.Sessions and never split
+	canComparePanes          bool // panes can be compared by their encodings
+	paneValueCodec           backend.Value
+	encodedPaneScratch       [2][]byte // scratch
+	prefetcher               prefetcher
 }
 
 func newTriggerOp(op *Op, w *model.Windowing, trigger model.Trigger, acc aggregator, ports ...portHandler) *triggerOp {
 	g := &triggerOp{
 		op:          op,
-		strategy:    windowLifetimeOf(op, w),
-		tree:        model.NewTriggerTree(trigger),
+		lifetime:    windowLifetimeOf(op, w),
+		triggerTree: model.NewTriggerTree(trigger),
 		triggerHash: triggerID(trigger),
 		acc:         acc,
 		ports:       ports,
@@ -70,30 +70,30 @@ func newTriggerOp(op *Op, w *model.Windowing, trigger model.Trigger, acc aggrega
 	g.accs.New(0) // reserve the invalid window number 0
 	if w.Strategy.Panes == model.Retracting {
 		var err error
-		g.paneValue, err = backend.ValueOf(acc.paneCodec.typ)
+		g.paneValueCodec, err = backend.ValueOf(acc.paneCodec.typ)
 		g.canComparePanes = err == nil
 	}
-	none := make([]model.TriggerCell, g.tree.Size())
-	g.ctx = g.tree.Root(model.Window{}, 0, 0, none, &g.wakeups)
+	none := make([]model.TriggerCell, g.triggerTree.Size())
+	g.ctx = g.triggerTree.Root(model.Window{}, 0, 0, none, &g.wakeups)
 	g.windows = triggerOpWindows{windowLists: newWindowLists(g, w, true), statelessCells: none, defaultFiringState: new(windowFiringState)}
 	*g.windows.defaultFiringState = emptyFiringState
 	g.keys = backend.OpenSpillable(op.store(), op.declareState("windows", g.newCodec), acc.keys.Like(), g, g, triggerOpEntrySize)
 	_, always := trigger.(triggers.Always)
 	_, repeats := trigger.(triggers.Repeatedly)
-	changes := w.Strategy.Panes == model.Retracting && !g.strategy.emitsUnchangedPanes()
-	g.windowsAreRows, g.triggerResets = always && changes, repeats && changes
+	changes := w.Strategy.Panes == model.Retracting && !g.lifetime.emitsUnchangedPanes()
+	g.windowsAreTableRows, g.triggerResets = always && changes, repeats && changes
 	_, plain := trigger.(triggers.Default)
-	g.mayHoldWatermark = !plain || w.Strategy.Timestamps != model.EndOfWindow || g.windows.merging != nil && w.Strategy.Panes == model.Retracting
+	g.mayHoldWatermark = !plain || w.Strategy.Timestamps != model.EndOfWindow || g.windows.mergingFn != nil && w.Strategy.Panes == model.Retracting
 	g.windows.preMergeAccs = newPreMergeAccumulators(w, acc.accs)
-	_, g.sessions = g.windows.merging.(windowing.Sessions)
-	g.sessions = g.sessions && g.windows.preMergeAccs == nil
+	_, g.usesSessionWindows = g.windows.mergingFn.(windowing.Sessions)
+	g.usesSessionWindows = g.usesSessionWindows && g.windows.preMergeAccs == nil
 	g.windows.needsFiringState = g.mayHoldWatermark || w.Strategy.Panes == model.Retracting
 	g.usesDefaultTrigger = !g.windows.needsFiringState
 	if !g.needsCompaction() {
-		g.eventTimeQueue.maxHeap, g.holds.maxHeap = maxHeapLen, maxHeapLen
+		g.eventTimeQueue.heapLimit, g.holds.heapLimit = maxHeapLen, maxHeapLen
 	}
 	if !plain { // the default trigger is stateless
-		g.windows.cells = g.tree.Size()
+		g.windows.cellsPerWindow = g.triggerTree.Size()
 	}
 	return g
 }
@@ -105,7 +105,7 @@ func (g *triggerOp) Receive(port int, batch any) {
 		g.justRestored = false
 		g.Advance(0, g.watermark)
 	}
-	g.ports[port].triggered(g, batch)
+	g.ports[port].feedTriggerOp(g, batch)
 }
 
 // admitElement returns the open window for an element of key k that was assigned to window w. A negative n indicates a
@@ -119,7 +119,7 @@ func (g *triggerOp) admitElement(w model.Window, k backend.Entry, known bool, n 
 			g.trackElementInJournal(k, g.windows.openWindows(k)[i], n < 0)
 		}
 		g.lastWindow = g.windows.windowAt(k, i).window
-		if open = g.strategy.Expiry(g.lastWindow) > g.watermark; !open { // the element's window was not merged into a live window
+		if open = g.lifetime.Expiry(g.lastWindow) > g.watermark; !open { // the element's window was not merged into a live window
 			g.removeWindow(k, i)
 		}
 	}
@@ -148,7 +148,7 @@ func (g *triggerOp) admitElement(w model.Window, k backend.Entry, known bool, n 
 		g.op.Counts.Late += count
 	} else {
 		g.op.Counts.OnTime += count
-		o.onTime = true
+		o.hasOnTimeElement = true
 	}
 	if !o.hasAccumulator {
 		g.accs.Start(o.acc)
@@ -167,14 +167,14 @@ func (g *triggerOp) admitElement(w model.Window, k backend.Entry, known bool, n 
 // In all other cases, admitToSession changes nothing and returns nil.
 func (g *triggerOp) admitToSession(w model.Window, k backend.Entry, n int64) *openWindow {
 	number := g.windows.singleWindow(k)
-	if !g.sessions || !g.usesDefaultTrigger || number == 0 || n < 0 || g.windows.journals.isTracking() {
+	if !g.usesSessionWindows || !g.usesDefaultTrigger || number == 0 || n < 0 || g.windows.journals.isTracking() {
 		return nil
 	}
 	o := g.windows.at(number)
-	if !o.window.Overlaps(w) || o.window.End <= g.watermark || o.eventWakeup > o.window.End || !o.hasAccumulator || o.panes > 0 {
+	if !o.window.Overlaps(w) || o.window.End <= g.watermark || o.eventWakeup > o.window.End || !o.hasAccumulator || o.paneCount > 0 {
 		return nil
 	}
-	o.window, o.onTime, o.nextWakeup = o.window.Span(w), true, wakeAtWindowEnd
+	o.window, o.hasOnTimeElement, o.nextWakeup = o.window.Span(w), true, wakeAtWindowEnd
 	o.newElements += n
 	g.op.Counts.OnTime += n
 	return o
@@ -182,14 +182,14 @@ func (g *triggerOp) admitToSession(w model.Window, k backend.Entry, n int64) *op
 
 // updateFiringState updates the windowFiringState of o for an element.
 func (g *triggerOp) updateFiringState(o *openWindow, n int64, at model.Timestamp) {
-	if n < 0 && o.window == model.GlobalWindow && g.strategy.Timestamps == model.Latest {
-		at = max(at, g.updateAt) // use the time at which the retraction occurred, if later than the retracted element's timestamp
+	if n < 0 && o.window == model.GlobalWindow && g.lifetime.Timestamps == model.Latest {
+		at = max(at, g.atomicUpdateTime) // use the time at which the retraction occurred, if later than the retracted element's timestamp
 	}
 	if at >= g.watermark {
 		g.updatePaneTimestamp(o, at)
 	}
 	o.netCount += n
-	o.pastWakeups = 0
+	o.overdueWakeupRequests = 0
 }
 
 // updatePaneTimestamp combines an element's timestamp into the timestamp of window o's next pane. The element's
@@ -202,8 +202,8 @@ func (g *triggerOp) updatePaneTimestamp(o *openWindow, at model.Timestamp) {
 func (g *triggerOp) combineTimestamps(pane, at model.Timestamp) model.Timestamp {
 	switch {
 	case pane == never,
-		g.strategy.Timestamps == model.Earliest && at < pane,
-		g.strategy.Timestamps == model.Latest && at > pane:
+		g.lifetime.Timestamps == model.Earliest && at < pane,
+		g.lifetime.Timestamps == model.Latest && at > pane:
 		return at
 	}
 	return pane
@@ -284,7 +284,7 @@ func (g *triggerOp) reevaluateTrigger(k backend.Entry, i int) {
 // evaluateTrigger fires o, which is k's i'th window, if its trigger is ready. The trigger context must be set to o.
 // It then removes the window if it has expired, or schedules its next wakeup.
 func (g *triggerOp) evaluateTrigger(k backend.Entry, i int, o *openWindow) {
-	expired := g.strategy.Expiry(o.window) <= g.watermark
+	expired := g.lifetime.Expiry(o.window) <= g.watermark
 	g.wakeups = model.Wakeups{}
 	ctx := g.ctx
 	if !ctx.Cell().Finished && ctx.Trigger().ShouldFire(ctx) {
@@ -317,12 +317,12 @@ func (g *triggerOp) scheduleWakeups(k backend.Entry, o *openWindow) {
 	}
 	if w := &g.wakeups; w.HasEvent && w.EventTime <= g.watermark || w.HasProcessing && w.ProcessingTime <= g.now {
 		g.windows.ensureMutableFiringState(o)
-		if o.pastWakeups++; o.pastWakeups > maxPastWakeups {
+		if o.overdueWakeupRequests++; o.overdueWakeupRequests > maxOverdueWakeupRequests {
 			g.failOnWakeupLoop(k, o)
 			return
 		}
 	}
-	next := g.strategy.Expiry(o.window)
+	next := g.lifetime.Expiry(o.window)
 	if g.wakeups.HasEvent {
 		next = min(next, max(g.wakeups.EventTime, g.watermark+1))
 	}
@@ -377,21 +377,21 @@ func (g *triggerOp) compactQueue(q *keyQueue, last uint32, at func(*openWindow) 
 	q.lenAfterCompaction = q.len()
 }
 
-// maxPastWakeups is how often a window's trigger may request a wakeup in the past before the task fails on a
+// maxOverdueWakeupRequests is how often a window's trigger may request a wakeup in the past before the task fails on a
 // presumed infinite loop.
-const maxPastWakeups = 1 << 16
+const maxOverdueWakeupRequests = 1 << 16
 
 func (g *triggerOp) failOnWakeupLoop(k backend.Entry, o *openWindow) {
-	g.firing = firingKey{g.keys.Keys, k}
-	g.op.Fail(&model.Meta{Timestamp: o.window.MaxTimestamp(), Window: o.window}, g.firing,
-		fmt.Errorf("the trigger %v requested a wakeup in the past %d times; it must request a time after the TriggerContext's Watermark or Now", g.strategy.Trigger, o.pastWakeups))
+	g.currentFiringKey = firingKey{g.keys.Keys, k}
+	g.op.Fail(&model.Meta{Timestamp: o.window.MaxTimestamp(), Window: o.window}, g.currentFiringKey,
+		fmt.Errorf("the trigger %v requested a wakeup in the past %d times; it must request a time after the TriggerContext's Watermark or Now", g.lifetime.Trigger, o.overdueWakeupRequests))
 }
 
 // expireWindow removes k's i'th window. It first emits a final pane if the window has unemitted changes or the strategy
 // requires one.
 func (g *triggerOp) expireWindow(k backend.Entry, i int) {
 	o := g.windows.windowAt(k, i)
-	if o.hasChanges() || g.strategy.Closing == model.FireAlways && !o.closed {
+	if o.hasChanges() || g.lifetime.Closing == model.FireAlways && !o.finalPaneEmitted {
 		g.emitPane(k, o, true)
 	}
 	g.removeWindowAndEmptyKey(k, i)
@@ -406,7 +406,7 @@ func (g *triggerOp) removeWindowAndEmptyKey(k backend.Entry, i int) {
 
 // fireIfNeeded emits a pane if o has unemitted changes or the strategy requires an on-time pane.
 func (g *triggerOp) fireIfNeeded(k backend.Entry, o *openWindow, last bool) {
-	onTime := g.strategy.OnTime == model.FireAlways && o.nonEarlyPanes == 0 && o.window.End <= g.watermark
+	onTime := g.lifetime.OnTime == model.FireAlways && o.nonEarlyPanes == 0 && o.window.End <= g.watermark
 	switch {
 	case !o.hasChanges() && !onTime:
 	case !last && g.hasUnmatchedJoinValues(o):
@@ -417,7 +417,7 @@ func (g *triggerOp) fireIfNeeded(k backend.Entry, o *openWindow, last bool) {
 }
 
 func (g *triggerOp) emitPane(k backend.Entry, o *openWindow, last bool) {
-	g.firing = firingKey{g.keys.Keys, k}
+	g.currentFiringKey = firingKey{g.keys.Keys, k}
 	if g.windows.journals.isTracking() {
 		g.trackPaneInJournal(o)
 	}
@@ -425,14 +425,14 @@ func (g *triggerOp) emitPane(k backend.Entry, o *openWindow, last bool) {
 		g.accs.Start(o.acc)
 		o.hasAccumulator = true
 	}
-	if g.strategy.Panes == model.Retracting {
+	if g.lifetime.Panes == model.Retracting {
 		g.replacePanes(k, o, last)
 		return
 	}
 	g.beginPane(o, g.nextPane(o, last))
 	g.op.Counts.Panes++
 	g.acc.out.fire(&g.meta, g.keys.Keys, k, g.accs, o.acc)
-	if g.strategy.Panes != model.Accumulating {
+	if g.lifetime.Panes != model.Accumulating {
 		g.accs.Free(o.acc)
 		o.hasAccumulator = false
 	}
@@ -441,18 +441,18 @@ func (g *triggerOp) emitPane(k backend.Entry, o *openWindow, last bool) {
 // beginPane sets up the metadata of o's next pane and resets its count of new elements.
 func (g *triggerOp) beginPane(o *openWindow, pane model.Pane) {
 	g.meta = model.Meta{Timestamp: g.paneTimestamp(o), Window: o.window, Pane: pane}
-	o.newElements, o.onTime, o.paneTime = 0, false, never
-	g.op.Enter(&g.meta, &g.firing)
+	o.newElements, o.hasOnTimeElement, o.paneTime = 0, false, never
+	g.op.Enter(&g.meta, &g.currentFiringKey)
 }
 
 // nextPane returns the index and timing of o's next pane, and advances the pane counters.
 func (g *triggerOp) nextPane(o *openWindow, last bool) model.Pane {
 	g.windows.ensureMutableFiringState(o)
-	pane := model.Pane{Index: o.panes, NonSpeculativeIndex: -1, First: o.panes == 0, Last: last}
+	pane := model.Pane{Index: o.paneCount, NonSpeculativeIndex: -1, First: o.paneCount == 0, Last: last}
 	switch {
 	case o.window.End > g.watermark:
 		pane.Timing = model.Early
-	case o.nonEarlyPanes == 0 && (o.onTime || o.newElements == 0):
+	case o.nonEarlyPanes == 0 && (o.hasOnTimeElement || o.newElements == 0):
 		pane.Timing = model.OnTime
 	default:
 		pane.Timing = model.Late
@@ -461,15 +461,15 @@ func (g *triggerOp) nextPane(o *openWindow, last bool) model.Pane {
 		pane.NonSpeculativeIndex = o.nonEarlyPanes
 		o.nonEarlyPanes++
 	}
-	o.panes++
-	o.closed = o.closed || last
+	o.paneCount++
+	o.finalPaneEmitted = o.finalPaneEmitted || last
 	return pane
 }
 
 // paneTimestamp returns the timestamp that a pane of window o would have if it fired now. If every element of the pane
 // was behind the watermark on arrival, the result is the current watermark, so that the pane is not late downstream.
 func (g *triggerOp) paneTimestamp(o *openWindow) model.Timestamp {
-	if g.strategy.Timestamps != model.EndOfWindow && o.paneTime == never {
+	if g.lifetime.Timestamps != model.EndOfWindow && o.paneTime == never {
 		return min(max(g.watermark, o.window.Start), o.window.MaxTimestamp())
 	}
 	return g.heldTimestamp(o)
@@ -478,7 +478,7 @@ func (g *triggerOp) paneTimestamp(o *openWindow) model.Timestamp {
 // heldTimestamp returns the timestamp that window o's next pane will have if the pane fires at or after the end of the
 // window. The operator may set a watermark hold at this timestamp until the pane fires.
 func (g *triggerOp) heldTimestamp(o *openWindow) model.Timestamp {
-	if g.strategy.Timestamps == model.EndOfWindow || o.paneTime == never {
+	if g.lifetime.Timestamps == model.EndOfWindow || o.paneTime == never {
 		return o.window.MaxTimestamp()
 	}
 	return o.paneTime

@@ -12,7 +12,7 @@ import (
 
 // Hold implements [Receiver]. It returns the earliest watermark hold of any open window.
 func (g *triggerOp) Hold() model.Timestamp {
-	return min(g.queuedHold(), g.keys.NextDue(backend.Held))
+	return min(g.queuedHold(), g.keys.NextDue(backend.WatermarkHold))
 }
 
 // updateHold sets window o's watermark hold to the timestamp of its next pane, if that pane contains an on-time
@@ -20,12 +20,12 @@ func (g *triggerOp) Hold() model.Timestamp {
 // downstream. The hold is then also kept before the expiry of the original windows.
 func (g *triggerOp) updateHold(k backend.Entry, o *openWindow) {
 	at := model.MaxTimestamp
-	if o.onTime {
+	if o.hasOnTimeElement {
 		at = g.heldTimestamp(o)
 	}
-	for _, s := range o.emitted {
+	for _, s := range o.panesToRetract {
 		if s.meta.Window != o.window {
-			at = min(at, g.strategy.Expiry(s.meta.Window)-1)
+			at = min(at, g.lifetime.Expiry(s.meta.Window)-1)
 		}
 	}
 	o.watermarkHold = at

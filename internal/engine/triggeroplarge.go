@@ -18,7 +18,7 @@ import (
 
 func accumulatorValueListCount(acc *aggregator) int {
 	switch {
-	case !acc.appends:
+	case !acc.retainsAllValues:
 		return 0
 	case acc.value.Kind() == reflect.Struct:
 		return acc.value.NumField()
@@ -39,7 +39,7 @@ func accumulatorValueList(acc any, c int) reflect.Value {
 // GroupByKey that retains its values after a pane. They are reset for a CoGroup, because its function receives the
 // values as slices and may sort them.
 func (g *triggerOp) trackPaneInJournal(o *openWindow) {
-	if g.strategy.Panes != model.Accumulating && g.strategy.Panes != model.Retracting || g.acc.value.Kind() == reflect.Struct {
+	if g.lifetime.Panes != model.Accumulating && g.lifetime.Panes != model.Retracting || g.acc.value.Kind() == reflect.Struct {
 		clear(g.windows.journals.changeLogs(o.acc))
 	}
 }
@@ -98,8 +98,8 @@ func (f triggerOpCodec) JournalDecoderFor(history []*schema.Schema) (_ backend.J
 	}
 	g, piece := f.g, f.g.accs.Like()
 	d := windowDecoder{
-		window: func(src []byte) (backend.Entry, []byte, error) { return f.decodeWindow(src, r, said) },
-		piece: func(src []byte, n backend.Entry, _ int) (rest []byte, err error) {
+		decodeWindow: func(src []byte) (backend.Entry, []byte, error) { return f.decodeWindow(src, r, said) },
+		decodeChunk: func(src []byte, n backend.Entry, _ int) (rest []byte, err error) {
 			piece.New(0)
 			if rest, err = r.value(src, piece.Value(0)); err == nil {
 				g.accs.Merge(n, piece, 0)
@@ -108,8 +108,8 @@ func (f triggerOpCodec) JournalDecoderFor(history []*schema.Schema) (_ backend.J
 			return rest, err
 		},
 	}
-	for c := range f.columns {
-		d.columns = append(d.columns, c)
+	for c := range f.collectionsPerWindow {
+		d.collectionMapping = append(d.collectionMapping, c)
 	}
 	return f.decoder(d), nil
 }

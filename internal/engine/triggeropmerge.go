@@ -27,7 +27,7 @@ func (g *triggerOp) findOrCreateWindow(k backend.Entry, w model.Window) int {
 		if o.window == w {
 			return 0
 		}
-		if g.sessions && o.window.Overlaps(w) { // the merge result is known, so skip allocating a window for w
+		if g.usesSessionWindows && o.window.Overlaps(w) { // the merge result is known, so skip allocating a window for w
 			if target := o.window.Span(w); target != o.window {
 				g.windows.journals.markWindowModified(k, n)
 				g.extendWindow(n, target)
@@ -41,7 +41,7 @@ func (g *triggerOp) findOrCreateWindow(k backend.Entry, w model.Window) int {
 		return i
 	}
 	o := g.windows.newWindow(w, g.accs)
-	if g.windows.merging == nil {
+	if g.windows.mergingFn == nil {
 		g.windows.insert(k, i, o.acc, w)
 		return i
 	}
@@ -50,7 +50,7 @@ func (g *triggerOp) findOrCreateWindow(k backend.Entry, w model.Window) int {
 	if err != nil {
 		g.op.failCurrentElement(err)
 	}
-	if !g.windows.overlapping {
+	if !g.windows.mergesByOverlap {
 		g.reevaluateMergedWindows(k, i)
 	}
 	return i
@@ -84,10 +84,10 @@ func (g *triggerOp) boundsOf(n backend.Entry) model.Window { return g.windows.at
 func (g *triggerOp) extendWindow(n backend.Entry, target model.Window) {
 	o := g.windows.at(n)
 	o.window, o.changedByMerge = target, true
-	if o.panes > 0 {
-		o.panes, o.nonEarlyPanes, o.closed = 0, 0, false
+	if o.paneCount > 0 {
+		o.paneCount, o.nonEarlyPanes, o.finalPaneEmitted = 0, 0, false
 	}
-	o.onTime = o.onTime || o.newElements > 0 && target.End > g.watermark
+	o.hasOnTimeElement = o.hasOnTimeElement || o.newElements > 0 && target.End > g.watermark
 	if g.usesDefaultTrigger {
 		return
 	}
@@ -129,7 +129,7 @@ func (g *triggerOp) mergeWindowInto(n, o *openWindow) {
 	}
 	n.changedByMerge = true
 	n.newElements += o.newElements
-	n.onTime = n.onTime || o.onTime || o.newElements > 0 && n.window.End > g.watermark
+	n.hasOnTimeElement = n.hasOnTimeElement || o.hasOnTimeElement || o.newElements > 0 && n.window.End > g.watermark
 	n.eventWakeup = min(n.eventWakeup, o.eventWakeup)
 	if o.hasReceivedElement() {
 		g.mergeTriggerState(n, g.windows.triggerState(o))
@@ -142,7 +142,7 @@ func (g *triggerOp) mergeFiringState(n, o *openWindow) {
 		g.updatePaneTimestamp(n, o.paneTime)
 	}
 	g.windows.movePreMergeWindows(n, o)
-	n.emitted = append(n.emitted, o.emitted...)
+	n.panesToRetract = append(n.panesToRetract, o.panesToRetract...)
 	n.netCount += o.netCount
 	n.processingWakeup = min(n.processingWakeup, o.processingWakeup)
 	n.watermarkHold, n.queuedHold = min(n.watermarkHold, o.watermarkHold), min(n.queuedHold, o.queuedHold)

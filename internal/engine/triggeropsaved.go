@@ -12,19 +12,19 @@ import (
 // appendWindowHeader appends the header of window o, including its pre-merge windows, as a savedWindow.
 func (f triggerOpCodec) appendWindowHeader(dst []byte, o *openWindow, parts []preMergeWindow) (_ []byte, err error) {
 	dst = appendBool(appendWindow(dst, o.window), o.hasAccumulator)
-	dst = appendBool(binary.AppendVarint(binary.AppendVarint(dst, o.netCount), o.newElements), o.onTime)
-	dst = appendBool(binary.AppendVarint(binary.AppendVarint(dst, o.panes), o.nonEarlyPanes), o.closed)
+	dst = appendBool(binary.AppendVarint(binary.AppendVarint(dst, o.netCount), o.newElements), o.hasOnTimeElement)
+	dst = appendBool(binary.AppendVarint(binary.AppendVarint(dst, o.paneCount), o.nonEarlyPanes), o.finalPaneEmitted)
 	remembered := f.g.windows.triggerState(o)
 	dst = appendLen(dst, len(remembered))
 	for _, c := range remembered {
 		dst = appendTime(binary.AppendVarint(appendBool(dst, c.Finished), c.Count), c.At)
 	}
 	dst = binary.AppendUvarint(dst, uint64(f.g.triggerHash))
-	dst = appendLenOrNil(dst, len(o.emitted))
-	for i := range o.emitted {
-		dst = appendMeta(dst, &o.emitted[i].meta)
+	dst = appendLenOrNil(dst, len(o.panesToRetract))
+	for i := range o.panesToRetract {
+		dst = appendMeta(dst, &o.panesToRetract[i].meta)
 		at := len(dst)
-		if dst, err = f.paneValue.Append(append(dst, 0), f.g.acc.paneCodec.storedForm(o.emitted[i].contents)); err != nil {
+		if dst, err = f.paneValueCodec.Append(append(dst, 0), f.g.acc.paneCodec.storedForm(o.panesToRetract[i].contents)); err != nil {
 			return dst, err
 		}
 		if len(dst) > at+1 { // an empty encoding is stored as nil

@@ -22,13 +22,13 @@ func (g *triggerOp) Clear(bool) {
 	p := &g.windows
 	p.clearLists()
 	p.clearChunks()
-	p.last, g.targetWindow = 0, nil
+	p.highestWindowNumber, g.targetWindow = 0, nil
 	g.accs.Clear(false)
 	g.accs.New(0)
 	g.eventTimeQueue, g.processingTimeQueue, g.holds = keyQueue{}, keyQueue{}, keyQueue{}
 }
 
-// Postpone implements [backend.WakeupPostponer]. It moves the event-time wakeup of each of the key's windows to the
+// Postpone implements [backend.TimerPostponer]. It moves the event-time wakeup of each of the key's windows to the
 // time at which the window's trigger must next be evaluated. Without this, a session that was extended and then spilled
 // would be reloaded at its old end, only to be rescheduled.
 func (g *triggerOp) Postpone(k backend.Entry) {
@@ -47,7 +47,7 @@ func (g *triggerOp) DueAt(k backend.Entry) backend.DueTimes {
 		t[backend.EventTime] = min(t[backend.EventTime], o.eventWakeup)
 		t[backend.ProcessingTime] = min(t[backend.ProcessingTime], o.processingWakeup)
 		if o.watermarkHold < model.MaxTimestamp {
-			t[backend.Held] = min(t[backend.Held], o.watermarkHold)
+			t[backend.WatermarkHold] = min(t[backend.WatermarkHold], o.watermarkHold)
 		}
 	}
 	return t

@@ -85,7 +85,7 @@ func (g *triggerOp) watermarkAdvanceProgress() (PartialWatermarkAdvance, bool) {
 	return g.op.uniformWatermarkProgress(g.watermark), true
 }
 
-func (g *triggerOp) yield(PartialWatermarkAdvance) {
+func (g *triggerOp) suspendForBarrier(PartialWatermarkAdvance) {
 	g.justRestored, g.now = false, max(g.now, g.op.task.now)
 }
 

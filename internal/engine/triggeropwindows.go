@@ -17,11 +17,11 @@ type openWindow struct {
 	// Windows that need no windowFiringState of their own share a default instance. Call ensureMutableFiringState before
 	// changing any of its fields.
 	*windowFiringState
-	acc            backend.Entry // window number, which also indexes its accumulator
-	hasAccumulator bool          // the accumulator is not empty
-	onTime         bool          // since the last pane, an element arrived before the watermark reached the window's end
-	changedByMerge bool          // modified by a merge
-	nextWakeup     wakeupKind
+	acc              backend.Entry // window number, which also indexes its accumulator
+	hasAccumulator   bool          // the accumulator is not empty
+	hasOnTimeElement bool          // since the last pane, an element arrived before the watermark reached the window's end
+	changedByMerge   bool          // modified by a merge
+	nextWakeup       wakeupKind
 }
 
 // A wakeupKind encodes when a window's trigger must next be evaluated. That time may be later than the window's
@@ -29,7 +29,7 @@ type openWindow struct {
 type wakeupKind uint8
 
 const (
-	wakeAtOtherTime wakeupKind = iota // see windowFiringState.otherTime
+	wakeAtCustomTime wakeupKind = iota // see windowFiringState.customEvaluationTime
 	wakeAtWindowEnd
 	wakeAtExpiry
 )
@@ -40,9 +40,9 @@ func (g *triggerOp) nextEvaluationTime(o *openWindow) model.Timestamp {
 	case wakeAtWindowEnd:
 		return o.window.End
 	case wakeAtExpiry:
-		return g.strategy.Expiry(o.window)
+		return g.lifetime.Expiry(o.window)
 	}
-	return o.otherTime
+	return o.customEvaluationTime
 }
 
 // setNextEvaluationTime sets the event time at which o's trigger must next be evaluated. It must be called again when
@@ -51,22 +51,22 @@ func (g *triggerOp) setNextEvaluationTime(o *openWindow, at model.Timestamp) {
 	switch at {
 	case o.window.End:
 		o.nextWakeup = wakeAtWindowEnd
-	case g.strategy.Expiry(o.window):
+	case g.lifetime.Expiry(o.window):
 		o.nextWakeup = wakeAtExpiry
 	default:
 		g.windows.ensureMutableFiringState(o)
-		o.nextWakeup, o.otherTime = wakeAtOtherTime, at
+		o.nextWakeup, o.customEvaluationTime = wakeAtCustomTime, at
 	}
 }
 
 // A windowFiringState holds the fields that a window under the default trigger does not need before its first pane.
 type windowFiringState struct {
-	netCount int64 // elements minus retractions
-	panes    int64
+	netCount  int64 // elements minus retractions
+	paneCount int64
 	// nonEarlyPanes counts the panes that were not early.
 	nonEarlyPanes int64
-	// pastWakeups counts the trigger's requests for a wakeup in the past since the last element.
-	pastWakeups int
+	// overdueWakeupRequests counts the trigger's requests for a wakeup in the past since the last element.
+	overdueWakeupRequests int
 	// paneTime is the timestamp of the next pane, if that depends on element timestamps. It equals the constant never if
 	// every element was behind the watermark on arrival.
 	paneTime model.Timestamp
@@ -74,12 +74,12 @@ type windowFiringState struct {
 	processingWakeup, watermarkHold model.Timestamp
 	// queuedHold is the time of the window's entry in the hold queue. It may be earlier than watermarkHold, because a hold
 	// that rises with each element is not requeued every time.
-	queuedHold      model.Timestamp
-	otherTime       model.Timestamp  // next trigger evaluation, if at neither the window's end nor its expiry
-	emitted         []emittedPane    // panes to retract before the next pane
-	parts           *preMergeWindows // pre-merge windows; nil if the window cannot split
-	inPartialUpdate bool             // the window has received only some elements of an atomic update
-	closed          bool             // the final pane was emitted
+	queuedHold           model.Timestamp
+	customEvaluationTime model.Timestamp  // next trigger evaluation, if at neither the window's end nor its expiry
+	panesToRetract       []emittedPane    // panes to retract before the next pane
+	preMerge             *preMergeWindows // pre-merge windows; nil if the window cannot split
+	inPartialUpdate      bool             // the window has received only some elements of an atomic update
+	finalPaneEmitted     bool             // the final pane was emitted
 }
 
 var emptyFiringState = windowFiringState{paneTime: never, processingWakeup: never, watermarkHold: model.MaxTimestamp, queuedHold: never}
@@ -89,7 +89,7 @@ var emptyFiringState = windowFiringState{paneTime: never, processingWakeup: neve
 type triggerOpWindows struct {
 	windowLists
 	windowAllocator[openWindow, model.TriggerCell]
-	last backend.Entry // highest window number with an allocated accumulator
+	highestWindowNumber backend.Entry // highest window number with an allocated accumulator
 
 	statelessCells     []model.TriggerCell   // placeholder trigger state for stateless triggers
 	defaultFiringState *windowFiringState    // shared default windowFiringState
@@ -105,7 +105,7 @@ func (p *triggerOpWindows) windowAt(k backend.Entry, i int) *openWindow {
 
 // triggerState returns the trigger state of o.
 func (p *triggerOpWindows) triggerState(o *openWindow) []model.TriggerCell {
-	if p.cells == 0 {
+	if p.cellsPerWindow == 0 {
 		return p.statelessCells
 	}
 	return p.cellStatesOf(o.acc)
@@ -127,8 +127,8 @@ func (p *triggerOpWindows) ensureMutableFiringState(o *openWindow) {
 // newWindow returns a new open window, with a new accumulator in accs.
 func (p *triggerOpWindows) newWindow(w model.Window, accs backend.AccumulatorSlab) *openWindow {
 	n, o := p.allocate()
-	if n > p.last {
-		p.last = n
+	if n > p.highestWindowNumber {
+		p.highestWindowNumber = n
 		accs.New(n)
 	}
 	*o = openWindow{acc: n, window: w, eventWakeup: never, windowFiringState: p.defaultFiringState}
@@ -136,24 +136,24 @@ func (p *triggerOpWindows) newWindow(w model.Window, accs backend.AccumulatorSla
 		p.ensureMutableFiringState(o)
 	}
 	if p.preMergeAccs != nil {
-		o.parts = new(preMergeWindows)
+		o.preMerge = new(preMergeWindows)
 	}
 	return o
 }
 
 func (p *triggerOpWindows) release(o *openWindow, accs backend.AccumulatorSlab) {
 	accs.Free(o.acc)
-	if p.cells == 0 {
+	if p.cellsPerWindow == 0 {
 		clear(p.statelessCells)
 	}
-	if o.parts != nil {
-		p.preMergeAccs.release(o.parts.list...)
+	if o.preMerge != nil {
+		p.preMergeAccs.release(o.preMerge.list...)
 	}
 	if x := o.windowFiringState; x != p.defaultFiringState && len(p.freeFiringStates) < maxFreeListLen {
-		clear(x.emitted)
-		said := x.emitted[:0]
+		clear(x.panesToRetract)
+		said := x.panesToRetract[:0]
 		*x = emptyFiringState
-		x.emitted = said
+		x.panesToRetract = said
 		p.freeFiringStates = append(p.freeFiringStates, x)
 	}
 	o.windowFiringState = p.defaultFiringState

@@ -51,7 +51,7 @@ func newManyWindows(size int, extra bool) *manyWindows {
 		windowLists: newWindowLists(m, &model.Windowing{}, true), defaultFiringState: new(windowFiringState),
 		statelessCells: make([]model.TriggerCell, max(size, 1)), needsFiringState: extra,
 	}
-	m.byKey, m.cells = make([]backend.Entry, len(m.want)), size
+	m.byKey, m.cellsPerWindow = make([]backend.Entry, len(m.want)), size
 	*m.defaultFiringState = emptyFiringState
 	return m
 }
@@ -67,12 +67,12 @@ func (m *manyWindows) add(t *rapid.T, k backend.Entry, w model.Window) {
 		return
 	}
 	o := m.newWindow(w, m.accs)
-	if v := *m.accs.At(o.acc); v != 0 || o.hasReceivedElement() || o.hasAccumulator || o.netCount != 0 || len(o.emitted) > 0 {
+	if v := *m.accs.At(o.acc); v != 0 || o.hasReceivedElement() || o.hasAccumulator || o.netCount != 0 || len(o.panesToRetract) > 0 {
 		t.Fatalf("a new window is %+v with %d", *o, v)
 	}
 	m.made++
 	*m.accs.At(o.acc) = m.made
-	if cells := m.triggerState(o); m.cells > 0 {
+	if cells := m.triggerState(o); m.cellsPerWindow > 0 {
 		if slices.ContainsFunc(cells, func(c model.TriggerCell) bool { return c != model.TriggerCell{} }) {
 			t.Fatalf("a new window has the trigger state %v", cells)
 		}
@@ -91,7 +91,7 @@ func (m *manyWindows) say(k backend.Entry, i int) {
 	m.ensureMutableFiringState(o)
 	w := &m.want[k][i]
 	w.extra = true
-	o.netCount, o.emitted = int64(w.mark), append(o.emitted[:0], emittedPane{contents: w.mark})
+	o.netCount, o.panesToRetract = int64(w.mark), append(o.panesToRetract[:0], emittedPane{contents: w.mark})
 }
 
 // merge merges the windows of key k at indexes [lo, hi) into one window that covers them all.
@@ -125,19 +125,19 @@ func (m *manyWindows) check(t *rapid.T) {
 			if l := m.listOf(k); o.window != w.Window || l != nil && l.bounds[i] != w.Window || *m.accs.At(o.acc) != w.mark {
 				t.Fatalf("window %d of key %d is %v with %d, want %v", i, k, o.window, *m.accs.At(o.acc), w)
 			}
-			if cells := m.triggerState(o); m.cells > 0 && (cells[0].Count != int64(w.mark) || cells[len(cells)-1].At != model.Timestamp(w.mark)) {
+			if cells := m.triggerState(o); m.cellsPerWindow > 0 && (cells[0].Count != int64(w.mark) || cells[len(cells)-1].At != model.Timestamp(w.mark)) {
 				t.Fatalf("window %d of key %d has the trigger state %v, want %d", i, k, cells, w.mark)
 			}
-			if own := o.windowFiringState != m.defaultFiringState; own != w.extra || own && (o.netCount != int64(w.mark) || o.emitted[0].contents != w.mark) {
+			if own := o.windowFiringState != m.defaultFiringState; own != w.extra || own && (o.netCount != int64(w.mark) || o.panesToRetract[0].contents != w.mark) {
 				t.Fatalf("window %d of key %d has %+v, want %v", i, k, *o.windowFiringState, w)
 			}
 		}
 	}
 	for i, c := range m.chunks {
-		if (c.windows == nil) != (c.open == 0) {
-			t.Fatalf("chunk %d has %d open windows; allocated: %t", i, c.open, c.windows != nil)
+		if (c.windows == nil) != (c.openCount == 0) {
+			t.Fatalf("chunk %d has %d open windows; allocated: %t", i, c.openCount, c.windows != nil)
 		}
-		open -= c.open
+		open -= c.openCount
 	}
 	if open != 0 || !reflect.DeepEqual(*m.defaultFiringState, emptyFiringState) {
 		t.Fatalf("%d windows are not in any chunk, and the shared default firing state is %+v", open, *m.defaultFiringState)
@@ -198,7 +198,7 @@ func TestSharedWindowStateIsImmutable(t *testing.T) {
 			OnTime:   rapid.SampledFrom([]model.PaneBehavior{model.IfNotEmpty, model.FireAlways}).Draw(t, "on time"),
 			Closing:  rapid.SampledFrom([]model.PaneBehavior{model.IfNotEmpty, model.FireAlways}).Draw(t, "closing"),
 		}
-		m := newMerging(s)
+		m := newMergingWindowFixture(s)
 		t.Repeat(map[string]func(*rapid.T){
 			"add": func(t *rapid.T) { m.add("a", 1, model.Timestamp(rapid.IntRange(0, 99).Draw(t, "at"))) },
 			"advance": func(t *rapid.T) {

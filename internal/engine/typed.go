@@ -26,9 +26,9 @@ type aggregator struct {
 	out       paneEmitter
 	tables    tableOps // used only by alignedWindowOp
 	paneCodec paneCodec
-	// appends is set if an accumulator retains all of its values.
-	appends bool
-	reuses  bool // see backend.AccumulatorOps
+	// retainsAllValues is set if an accumulator retains all of its values.
+	retainsAllValues   bool
+	reusesAccumulators bool // see backend.AccumulatorOps
 	// hasUnmatched reports whether an outer join would emit unmatched values from this accumulator. It is nil for
 	// other aggregations.
 	hasUnmatched func(accs backend.AccumulatorSlab, a backend.Entry) bool
@@ -39,12 +39,12 @@ type aggregator struct {
 //go:noinline
 func newAggregator[K comparable, A any](fold *backend.AccumulatorOps[A], out paneEmitter) aggregator {
 	return aggregator{
-		keys:      new(backend.Index[K]),
-		accs:      backend.NewSlab(fold),
-		value:     reflect.TypeFor[A](),
-		out:       out,
-		paneCodec: paneCodec{typ: out.paneType},
-		reuses:    fold.Reuses,
+		keys:               new(backend.Index[K]),
+		accs:               backend.NewSlab(fold),
+		value:              reflect.TypeFor[A](),
+		out:                out,
+		paneCodec:          paneCodec{typ: out.paneType},
+		reusesAccumulators: fold.Reuses,
 	}
 }
 
@@ -170,8 +170,8 @@ func tableOpsFor[K comparable, A any](fold *backend.AccumulatorOps[A]) tableOps 
 
 // A portHandler feeds the batches of one input port to alignedWindowOp or triggerOp.
 type portHandler struct {
-	aligned   func(*alignedWindowOp, any)
-	triggered func(*triggerOp, any)
+	feedAlignedWindowOp func(*alignedWindowOp, any)
+	feedTriggerOp       func(*triggerOp, any)
 }
 
 // alignedWindowBatchHandler returns the alignedWindowOp handler for records with values of type P. The handler accumulates values
@@ -235,7 +235,7 @@ func triggerOpBatchHandler[K comparable, A, P any](add, remove func(into *A, par
 				if update {
 					g.finishAtomicUpdate()
 				}
-				to, g.updateAt, update = b.Updates.nextUpdateOrPlainRange(i, len(b.Rows))
+				to, g.atomicUpdateTime, update = b.Updates.nextUpdateOrPlainRange(i, len(b.Rows))
 			}
 			if g.op.Failed() {
 				return
@@ -268,12 +268,12 @@ func triggerOpBatchHandler[K comparable, A, P any](add, remove func(into *A, par
 			default:
 				add(accs.At(o.acc), &r.Part)
 			}
-			if parts != nil && parts.selected != 0 {
+			if parts != nil && parts.currentAccumulator != 0 {
 				fold := add
 				if r.N < 0 {
 					fold = remove
 				}
-				fold(parts.AccumulatorSlab.(*backend.Slab[A]).At(parts.selected), &r.Part)
+				fold(parts.AccumulatorSlab.(*backend.Slab[A]).At(parts.currentAccumulator), &r.Part)
 			}
 			if update {
 				g.afterAtomicUpdateElement(k)

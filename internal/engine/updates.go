@@ -40,11 +40,11 @@ type UpdateRange struct {
 // add marks the record that was just appended to the batch as part of the task's current atomic update. The rows
 // argument is the new length of the batch.
 func (u *Updates) add(rows int, op *Op) {
-	if n := len(u.Runs); n > 0 && u.last == op.task.update {
+	if n := len(u.Runs); n > 0 && u.last == op.task.atomicUpdateSeq {
 		u.Runs[n-1].To = rows
 		return
 	}
-	u.Runs, u.last = append(u.Runs, UpdateRange{rows - 1, rows, op.task.updateAt}), op.task.update
+	u.Runs, u.last = append(u.Runs, UpdateRange{rows - 1, rows, op.task.atomicUpdateTime}), op.task.atomicUpdateSeq
 }
 
 // noteOriginKeyGroup stores the key group that produced the record that was just appended to the batch. The rows
@@ -125,8 +125,8 @@ var errCorruptUpdates = errors.New("engine: corrupt batch: invalid update ranges
 // beginUpdate starts an atomic update that includes all output until endUpdate. Its event time is at, or MinTimestamp if
 // unknown.
 func (t *Task) beginUpdate(at model.Timestamp) {
-	t.updates++
-	t.update, t.updateAt = t.updates, at
+	t.atomicUpdateCount++
+	t.atomicUpdateSeq, t.atomicUpdateTime = t.atomicUpdateCount, at
 }
 
 // endUpdate completes the current atomic update. It is not called if the task fails first.
@@ -136,7 +136,7 @@ func (t *Task) endUpdate() {
 			f()
 		}
 	}
-	t.update = 0
+	t.atomicUpdateSeq = 0
 }
 
 // forEachRecord calls the given function with the index of each record of a batch. The output produced from the records
@@ -193,7 +193,7 @@ func (o *Op) ReplacedMeta() *model.Meta {
 
 // InUpdate reports whether the op's current input element is part of an atomic update: a group of retractions and
 // their replacements.
-func (o *Op) InUpdate() bool { return o.task.update != 0 }
+func (o *Op) InUpdate() bool { return o.task.atomicUpdateSeq != 0 }
 
 // UpdateTime returns the event time of the current atomic update, or MinTimestamp if that is not known.
-func (o *Op) UpdateTime() model.Timestamp { return o.task.updateAt }
+func (o *Op) UpdateTime() model.Timestamp { return o.task.atomicUpdateTime }

@@ -96,8 +96,8 @@ func TestCellsOfADoFnAreMatchedByName(t *testing.T) {
 	if first.cellStates(w)[0], _, err = first.layout.Specs[0].Decode([]byte{14}); err != nil { // a value of 7
 		t.Fatal(err)
 	}
-	first.mutableTimersAndTTLs(w).timers[binding.EventTime].set(timer{cell: 0, at: 10})
-	first.mutableTimersAndTTLs(w).timers[binding.EventTime].set(timer{cell: 1, at: 20})
+	first.mutableTimersAndTTLs(w).timers[binding.EventTime].set(timer{declarationIndex: 0, at: 10})
+	first.mutableTimersAndTTLs(w).timers[binding.EventTime].set(timer{declarationIndex: 1, at: 20})
 	key := "k"
 	k, fresh := first.keys.Keys.(*engcells.Index[string]).FindOrInsert(hashSaved(key), &key)
 	first.keys.PrepareForUpdate(k, fresh)
@@ -113,7 +113,7 @@ func TestCellsOfADoFnAreMatchedByName(t *testing.T) {
 	}
 	got := second.windows.at(second.windows.singleWindow(0))
 	timers := got.readTimersAndTTLs().timers[binding.EventTime].items
-	if second.cellStates(got)[0] != nil || len(timers) != 1 || timers[0].cell != 0 || timers[0].at != 20 {
+	if second.cellStates(got)[0] != nil || len(timers) != 1 || timers[0].declarationIndex != 0 || timers[0].at != 20 {
 		t.Errorf("%+v", got)
 	}
 	want, err := coder.For[visit2]()
@@ -178,7 +178,7 @@ func hashSaved(k string) uint64 {
 // no further element arrives.
 func TestChangedTriggerEmitsPendingElements(t *testing.T) {
 	saved := &savedCells{entries: map[string][]byte{}}
-	open := func(delay model.Timestamp) *merging {
+	open := func(delay model.Timestamp) *mergingWindowFixture {
 		d := saved.open()
 		m := mergingIn(d, &model.Windowing{Strategy: model.WindowingStrategy{
 			Windows: windowing.Global{}, Trigger: triggers.Repeatedly{Trigger: triggers.AfterProcessingTime{Delay: ticks(delay)}},

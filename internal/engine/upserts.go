@@ -29,7 +29,7 @@ func convertToUpserts[T any](op *Op, key func([]byte, *T) []byte, next Emit[T]) 
 		}
 		clear(rows)
 		rows = rows[:0]
-		if keys.reset(); cap(rows) > maxReusedUpdate {
+		if keys.reset(); cap(rows) > maxReusedUpdateLen {
 			rows, keys = nil, atomicUpdateKeys{}
 		}
 	})
@@ -44,8 +44,8 @@ func convertToUpserts[T any](op *Op, key func([]byte, *T) []byte, next Emit[T]) 
 	}
 }
 
-// maxReusedUpdate is the largest update buffer, in elements, that is kept for reuse.
-const maxReusedUpdate = 4096
+// maxReusedUpdateLen is the largest update buffer, in elements, that is kept for reuse.
+const maxReusedUpdateLen = 4096
 
 // atomicUpdateKeys are the keys of the elements of an atomic update, in order.
 type atomicUpdateKeys struct {

@@ -8,28 +8,28 @@ import "github.com/millrace/millrace/model"
 // If all channels are idle, the watermark is their maximum, so that it does not depend on which became idle last.
 // Idle channels at MaxTimestamp are excluded from that maximum, or the watermark would jump to the end of time.
 type watermarkTracker struct {
-	channel   []model.Timestamp
-	idle      []bool
-	idleCount int // number of idle channels
-	min       model.Timestamp
+	channelWatermarks []model.Timestamp
+	idle              []bool
+	idleCount         int // number of idle channels
+	min               model.Timestamp
 }
 
 func newWatermarkTracker(channels int) *watermarkTracker {
 	w := &watermarkTracker{
-		channel: make([]model.Timestamp, channels),
-		idle:    make([]bool, channels),
-		min:     model.MinTimestamp,
+		channelWatermarks: make([]model.Timestamp, channels),
+		idle:              make([]bool, channels),
+		min:               model.MinTimestamp,
 	}
-	for i := range w.channel {
-		w.channel[i] = model.MinTimestamp
+	for i := range w.channelWatermarks {
+		w.channelWatermarks[i] = model.MinTimestamp
 	}
 	return w
 }
 
 // restore sets all channels to the checkpointed watermark.
 func (w *watermarkTracker) restore(t model.Timestamp) {
-	for i := range w.channel {
-		w.channel[i] = t
+	for i := range w.channelWatermarks {
+		w.channelWatermarks[i] = t
 	}
 	w.min = t
 }
@@ -37,11 +37,11 @@ func (w *watermarkTracker) restore(t model.Timestamp) {
 // advance records channel i's watermark and reports whether the minimum rose. A watermark lower than the current one
 // is ignored.
 func (w *watermarkTracker) advance(i int, t model.Timestamp) bool {
-	old := w.channel[i]
+	old := w.channelWatermarks[i]
 	if t <= old {
 		return false
 	}
-	w.channel[i] = t
+	w.channelWatermarks[i] = t
 	if old > w.min { // only a channel that holds the minimum back can raise it
 		return false
 	}
@@ -53,8 +53,8 @@ func (w *watermarkTracker) advanceAll(t model.Timestamp) bool {
 	if t <= w.min {
 		return false
 	}
-	for i, c := range w.channel {
-		w.channel[i] = max(c, t)
+	for i, c := range w.channelWatermarks {
+		w.channelWatermarks[i] = max(c, t)
 	}
 	return w.recomputeMinimum()
 }
@@ -87,7 +87,7 @@ func (w *watermarkTracker) recomputeMinimum() bool {
 // minActive is the minimum over the channels that are not idle.
 func (w *watermarkTracker) minActive() model.Timestamp {
 	lo := model.MaxTimestamp
-	for i, c := range w.channel {
+	for i, c := range w.channelWatermarks {
 		if !w.idle[i] {
 			lo = min(lo, c)
 		}
@@ -99,7 +99,7 @@ func (w *watermarkTracker) minActive() model.Timestamp {
 // MaxTimestamp if there are none.
 func (w *watermarkTracker) maxIdle() model.Timestamp {
 	hi, all := model.MinTimestamp, true
-	for i, c := range w.channel {
+	for i, c := range w.channelWatermarks {
 		if w.idle[i] && c < model.MaxTimestamp {
 			hi, all = max(hi, c), false
 		}

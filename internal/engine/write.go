@@ -150,7 +150,7 @@ type shardWriter struct {
 	shard   sink.Shard
 	upserts bool // the sink takes upserts, and its input has retractions
 	open    func() (untypedWriter, error)
-	to      untypedWriter
+	writer  untypedWriter
 }
 
 // An untypedWriter is the part of a [sink.Writer] that does not depend on the type of elements.
@@ -184,15 +184,15 @@ func (w *shardWriter) begin() error {
 	if err != nil {
 		return fmt.Errorf("%s: %s: opening shard %d of %d: %w", w.op.Node.Site, w.op.Node.Name, w.shard.Index, w.shard.Of, err)
 	}
-	w.to = to
+	w.writer = to
 	return nil
 }
 
 func (w *shardWriter) prepare() ([]byte, error) {
-	if w.to == nil {
+	if w.writer == nil {
 		return nil, nil
 	}
-	data, err := w.to.Prepare(w.op.Context())
+	data, err := w.writer.Prepare(w.op.Context())
 	if err != nil {
 		return nil, fmt.Errorf("%s: %s: preparing shard %d of %d: %w", w.op.Node.Site, w.op.Node.Name, w.shard.Index, w.shard.Of, err)
 	}
@@ -200,11 +200,11 @@ func (w *shardWriter) prepare() ([]byte, error) {
 }
 
 func (w *shardWriter) close() error {
-	if w.to == nil {
+	if w.writer == nil {
 		return nil
 	}
-	to := w.to
-	w.to = nil
+	to := w.writer
+	w.writer = nil
 	if err := to.Close(); err != nil {
 		return fmt.Errorf("%s: %s: closing shard %d of %d: %w", w.op.Node.Site, w.op.Node.Name, w.shard.Index, w.shard.Of, err)
 	}
@@ -214,10 +214,10 @@ func (w *shardWriter) close() error {
 // Begin runs the callbacks registered with [Op.OnBegin]. The runner calls it before the task processes any input.
 func (t *Task) Begin() error {
 	for _, op := range t.ops {
-		if op.begin == nil {
+		if op.onBegin == nil {
 			continue
 		}
-		if err := t.callWithRecover(op, op.begin); err != nil {
+		if err := t.callWithRecover(op, op.onBegin); err != nil {
 			t.err = err
 			return err
 		}
@@ -234,12 +234,12 @@ type PreparedOutput struct {
 // Prepare makes the data written to the task's sinks durable and returns their committables.
 func (t *Task) Prepare() (prepared []PreparedOutput, err error) {
 	for _, op := range t.ops {
-		if op.prepare == nil {
+		if op.onPrepare == nil {
 			continue
 		}
 		var data []byte
 		err = t.callWithRecover(op, func() (err error) {
-			data, err = op.prepare()
+			data, err = op.onPrepare()
 			return err
 		})
 		if err != nil {
@@ -264,7 +264,7 @@ func (t *Task) Counts(visit func(*model.Node, Counts)) {
 		if op.isSender {
 			continue
 		}
-		if op.Node.Class != model.Fused || op.prepare != nil {
+		if op.Node.Class != model.Fused || op.onPrepare != nil {
 			visit(op.Node, op.Counts)
 		}
 	}

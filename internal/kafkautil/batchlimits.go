@@ -16,15 +16,15 @@ const defaultBatchLimit = 1_000_012
 
 // BatchLimits caches the maximum batch size of each topic. It is safe for concurrent use.
 type BatchLimits struct {
-	mu    sync.Mutex
-	bytes map[string]int32 // by topic
+	mu              sync.Mutex
+	maxBytesByTopic map[string]int32 // by topic
 }
 
 // Limit returns the maximum batch size of a topic.
 func (l *BatchLimits) Limit(topic string) int32 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if bytes, ok := l.bytes[topic]; ok {
+	if bytes, ok := l.maxBytesByTopic[topic]; ok {
 		return bytes
 	}
 	return defaultBatchLimit
@@ -34,7 +34,7 @@ func (l *BatchLimits) Limit(topic string) int32 {
 func (l *BatchLimits) IsCached(topic string) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	_, ok := l.bytes[topic]
+	_, ok := l.maxBytesByTopic[topic]
 	return ok
 }
 
@@ -62,8 +62,8 @@ func (l *BatchLimits) Fetch(ctx context.Context, cl *kgo.Client, topic string) {
 	})
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.bytes == nil {
-		l.bytes = map[string]int32{}
+	if l.maxBytesByTopic == nil {
+		l.maxBytesByTopic = map[string]int32{}
 	}
-	l.bytes[topic] = bytes
+	l.maxBytesByTopic[topic] = bytes
 }

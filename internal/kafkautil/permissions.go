@@ -24,9 +24,9 @@ func (e *PermissionError) Unwrap() error { return e.Err }
 // IsPermissionError reports whether err is or wraps a [PermissionError].
 func IsPermissionError(err error) bool { return errors.As(err, new(*PermissionError)) }
 
-// WithPermission wraps err in a [PermissionError] if err matches the given Kafka error and is not already a
+// WrapPermissionError wraps err in a [PermissionError] if err matches the given Kafka error and is not already a
 // PermissionError. Otherwise it returns err.
-func WithPermission(err error, denied *kerr.Error, operation, resource string) error {
+func WrapPermissionError(err error, denied *kerr.Error, operation, resource string) error {
 	if !errors.Is(err, denied) || IsPermissionError(err) {
 		return err
 	}

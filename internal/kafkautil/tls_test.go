@@ -12,7 +12,7 @@ import (
 )
 
 func TestCertificateFileIsReloaded(t *testing.T) {
-	authority, err := certs.Authority()
+	authority, err := certs.NewCA()
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -34,7 +34,7 @@ func ConstructionErrorTexts(module fs.FS, dirs []string) ([]ErrorText, error) {
 	for _, f := range all {
 		src.files[f.dir] = append(src.files[f.dir], f.ast)
 	}
-	r := &reachability{funcs: map[string]*ast.FuncDecl{}, vars: map[token.Pos]string{}, info: &types.Info{Uses: map[*ast.Ident]types.Object{}}, seen: map[string]bool{}}
+	r := &reachabilityAnalysis{funcs: map[string]*ast.FuncDecl{}, errorVarTexts: map[token.Pos]string{}, info: &types.Info{Uses: map[*ast.Ident]types.Object{}}, seen: map[string]bool{}}
 	var roots []string
 	for dir, of := range src.files {
 		src.typeCheck(dir, r.info)
@@ -58,16 +58,16 @@ func ConstructionErrorTexts(module fs.FS, dirs []string) ([]ErrorText, error) {
 	return slices.Compact(r.texts), nil
 }
 
-// reachability tracks the functions that are reachable during pipeline construction.
-type reachability struct {
-	funcs map[string]*ast.FuncDecl
-	vars  map[token.Pos]string // texts of error variables, by declaration position
-	info  *types.Info
-	seen  map[string]bool
-	texts []ErrorText
+// reachabilityAnalysis tracks the functions that are reachable during pipeline construction.
+type reachabilityAnalysis struct {
+	funcs         map[string]*ast.FuncDecl
+	errorVarTexts map[token.Pos]string // texts of error variables, by declaration position
+	info          *types.Info
+	seen          map[string]bool
+	texts         []ErrorText
 }
 
-func (r *reachability) markReachable(name string) {
+func (r *reachabilityAnalysis) markReachable(name string) {
 	fn := r.funcs[name]
 	if fn == nil || r.seen[name] {
 		return
@@ -86,7 +86,7 @@ func (r *reachability) markReachable(name string) {
 			case *types.Func:
 				r.markReachable(qualifiedFuncName(of.Origin()))
 			case *types.Var:
-				if t, ok := r.vars[of.Pos()]; ok {
+				if t, ok := r.errorVarTexts[of.Pos()]; ok {
 					r.texts = append(r.texts, ErrorText{name, t})
 				}
 			}
@@ -139,7 +139,7 @@ func errorTextOf(e ast.Expr) (string, bool) {
 
 // recordDeclaration records the function or the package-level error variables that d declares. The boolean result
 // reports whether d is a function that programs call during pipeline construction.
-func (r *reachability) recordDeclaration(dir string, d ast.Decl) (name string, building bool) {
+func (r *reachabilityAnalysis) recordDeclaration(dir string, d ast.Decl) (name string, building bool) {
 	switch d := d.(type) {
 	case *ast.FuncDecl:
 		if d.Body == nil {
@@ -154,7 +154,7 @@ func (r *reachability) recordDeclaration(dir string, d ast.Decl) (name string, b
 			if v, ok := s.(*ast.ValueSpec); ok && len(v.Values) == len(v.Names) {
 				for i, n := range v.Names {
 					if t, ok := errorTextOf(v.Values[i]); ok {
-						r.vars[n.Pos()] = t
+						r.errorVarTexts[n.Pos()] = t
 					}
 				}
 			}

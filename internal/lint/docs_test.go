@@ -38,7 +38,7 @@ func TestDocCodeMatchesSource(t *testing.T) {
 				t.Errorf("%s: %v", page, err)
 				continue
 			}
-			if !strings.Contains(flush(string(source)), flush(block)) {
+			if !strings.Contains(stripIndentation(string(source)), stripIndentation(block)) {
 				t.Errorf("%s: %s does not contain the code that begins with %q", page, file, firstLine(block))
 			}
 		}
@@ -48,8 +48,8 @@ func TestDocCodeMatchesSource(t *testing.T) {
 	}
 }
 
-// flush removes the indentation from each line of code.
-func flush(code string) string {
+// stripIndentation removes the indentation from each line of code.
+func stripIndentation(code string) string {
 	lines := strings.Split(code, "\n")
 	for i, line := range lines {
 		lines[i] = strings.TrimLeft(line, "\t ")
@@ -104,9 +104,9 @@ func brokenLinks(module fs.FS) (problems []string, err error) {
 		if err != nil || d.IsDir() || path.Ext(page) != ".md" {
 			return err
 		}
-		text, err := prose(module, page)
+		text, err := pageWithoutCodeBlocks(module, page)
 		for _, m := range link.FindAllStringSubmatch(codeSpan.ReplaceAllString(text, ""), -1) {
-			if err := follow(module, page, m[1]+m[2]); err != nil {
+			if err := checkLinkTarget(module, page, m[1]+m[2]); err != nil {
 				problems = append(problems, fmt.Sprintf("%s: the link to %s is broken: %v", page, m[1]+m[2], err))
 			}
 		}
@@ -115,14 +115,14 @@ func brokenLinks(module fs.FS) (problems []string, err error) {
 	return problems, err
 }
 
-// prose returns a page without its code blocks, in which brackets and # are not Markdown syntax.
-func prose(module fs.FS, page string) (string, error) {
+// pageWithoutCodeBlocks returns a page without its code blocks, in which brackets and # are not Markdown syntax.
+func pageWithoutCodeBlocks(module fs.FS, page string) (string, error) {
 	text, err := fs.ReadFile(module, page)
 	return codeBlock.ReplaceAllString(string(text), ""), err
 }
 
-// follow returns an error if a link in the page is broken. Links to other sites are not checked.
-func follow(module fs.FS, page, target string) error {
+// checkLinkTarget returns an error if a link in the page is broken. Links to other sites are not checked.
+func checkLinkTarget(module fs.FS, page, target string) error {
 	u, err := url.Parse(target)
 	if err != nil || u.Scheme != "" || u.Host != "" {
 		return err
@@ -136,7 +136,7 @@ func follow(module fs.FS, page, target string) error {
 	if _, err := fs.Stat(module, file); err != nil || u.Fragment == "" || path.Ext(file) != ".md" {
 		return err
 	}
-	text, err := prose(module, file)
+	text, err := pageWithoutCodeBlocks(module, file)
 	if err == nil && !anchors(text)[u.Fragment] {
 		return fmt.Errorf("%s has no such heading", file)
 	}

@@ -16,7 +16,7 @@ func TestPackagesImportOnlyLowerLayers(t *testing.T) {
 }
 
 func TestCoreIsPure(t *testing.T) {
-	problems, err := PurityViolations(module, Pure)
+	problems, err := PurityViolations(module, PurePackages)
 	wantNone(t, problems, err)
 }
 
@@ -55,8 +55,8 @@ func TestTableNamesRowsThatAreAbove(t *testing.T) {
 	}
 }
 
-// planted returns a module with one file.
-func planted(name, src string) fstest.MapFS {
+// singleFileModule returns a module with one file.
+func singleFileModule(name, src string) fstest.MapFS {
 	return fstest.MapFS{name: {Data: []byte(src)}}
 }
 
@@ -91,7 +91,7 @@ func TestForbiddenImportsAreDetected(t *testing.T) {
 		{"model/a_test.go", m + "/runners/direct", ""},
 		{"model/testdata/a.go", m + "/runners/direct", ""},
 	} {
-		got, err := ImportViolations(planted(tt.name, "package a\nimport \""+tt.imports+"\"\n"), Table)
+		got, err := ImportViolations(singleFileModule(tt.name, "package a\nimport \""+tt.imports+"\"\n"), Table)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -123,7 +123,7 @@ func TestImpuritiesAreDetected(t *testing.T) {
 		{`import "time"; func f(t time.Time) bool { return t.After(t) }`, ""},
 		{`import "` + Module + `/model"`, ""},
 	} {
-		got, err := PurityViolations(planted("triggers/a.go", "package a; "+tt.code), Pure)
+		got, err := PurityViolations(singleFileModule("triggers/a.go", "package a; "+tt.code), PurePackages)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -148,7 +148,7 @@ func TestPlantedKindNamesAreFound(t *testing.T) {
 		`err = fmt.Errorf("%s: %w", n.Kind, err)`:                    0,
 		`if n.Traits.Pairs && strings.HasPrefix(n.Name, "Count") {}`: 0,
 	} {
-		got, err := KindStringComparisons(planted("transforms/a.go", "package a; func f() { "+code+" }"))
+		got, err := KindStringComparisons(singleFileModule("transforms/a.go", "package a; func f() { "+code+" }"))
 		if err != nil {
 			t.Fatal(err)
 		}

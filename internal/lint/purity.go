@@ -12,8 +12,8 @@ import (
 	"strings"
 )
 
-// Pure lists the packages that must be deterministic and free of I/O.
-var Pure = []string{"internal/engine", "internal/state/backend", "internal/state/binding", "internal/state/compat", "internal/state/schema", "model/state", "windowing", "triggers"}
+// PurePackages lists the packages that must be deterministic and free of I/O.
+var PurePackages = []string{"internal/engine", "internal/state/backend", "internal/state/binding", "internal/state/compat", "internal/state/schema", "model/state", "windowing", "triggers"}
 
 // pureImports lists the standard library packages that pure packages may import. Package maps is excluded because it
 // iterates over maps.
@@ -28,8 +28,8 @@ var extraImports = map[string][]string{
 	"windowing":              {"sync", "sync/atomic"}, // tasks share a cache of calendar windows
 }
 
-// impure lists the functions of allowed packages that perform I/O, use the clock or are random.
-var impure = map[string][]string{
+// impureFuncs lists the functions of allowed packages that perform I/O, use the clock or are random.
+var impureFuncs = map[string][]string{
 	"context": {"AfterFunc", "WithDeadline", "WithDeadlineCause", "WithTimeout", "WithTimeoutCause"},
 	"fmt":     {"Print", "Printf", "Println", "Scan", "Scanf", "Scanln"},
 	"time": {
@@ -83,7 +83,7 @@ func checkImports(f sourceFile, report reportFunc) map[string]string {
 		case strings.HasPrefix(p, Module):
 		case !slices.Contains(pureImports, p) && !slices.Contains(extraImports[f.dir], p):
 			report(i.Pos(), "imports %s", p)
-		case name == "." && impure[p] != nil:
+		case name == "." && impureFuncs[p] != nil:
 			report(i.Pos(), "imports %s without a name", p)
 		}
 	}
@@ -106,7 +106,7 @@ func checkNode(n ast.Node, names map[string]string, report reportFunc) {
 		}
 	case *ast.SelectorExpr:
 		if x, ok := n.X.(*ast.Ident); ok {
-			if p := names[x.Name]; slices.Contains(impure[p], n.Sel.Name) {
+			if p := names[x.Name]; slices.Contains(impureFuncs[p], n.Sel.Name) {
 				report(n.Pos(), "uses %s.%s", p, n.Sel.Name)
 			}
 		}

@@ -41,7 +41,7 @@ func (pl *Plan) Explain() string {
 		if i > 0 {
 			b.WriteByte('\n')
 		}
-		e := stagePrinter{Builder: &b, stage: s, stages: stages}
+		e := stagePrinter{Builder: &b, stage: s, stagesByNode: stages}
 		e.printStage()
 	}
 	return b.String()
@@ -50,9 +50,9 @@ func (pl *Plan) Explain() string {
 // A stagePrinter prints one stage.
 type stagePrinter struct {
 	*strings.Builder
-	stage  *Stage
-	stages map[*model.Node][]*Stage // the stages that contain each node
-	above  *model.Node              // the node printed on the previous line
+	stage        *Stage
+	stagesByNode map[*model.Node][]*Stage // the stages that contain each node
+	previousNode *model.Node              // the node printed on the previous line
 }
 
 func (e *stagePrinter) printStage() {
@@ -90,7 +90,7 @@ func (e *stagePrinter) printTransform(n *model.Node, inputs []*model.Collection)
 	if d := transformDetails(n); d != "" {
 		fmt.Fprintf(e, " (%s)", d)
 	}
-	if len(inputs) > 1 || len(inputs) == 1 && (inputs[0].Producer != e.above || len(e.above.Outputs) > 1) {
+	if len(inputs) > 1 || len(inputs) == 1 && (inputs[0].Producer != e.previousNode || len(e.previousNode.Outputs) > 1) {
 		for i, c := range inputs {
 			if i == 0 {
 				e.WriteString(" of ")
@@ -110,7 +110,7 @@ func (e *stagePrinter) printTransform(n *model.Node, inputs []*model.Collection)
 	}
 	e.printWindows(n)
 	e.WriteByte('\n')
-	e.above = n
+	e.previousNode = n
 }
 
 // transformDetails returns the parenthesized description of a transform.
@@ -129,7 +129,7 @@ func (e *stagePrinter) describeOutput(c *model.Collection) string {
 	if len(c.Producer.Outputs) > 1 {
 		name = fmt.Sprintf("%s[%d]", name, c.Port)
 	}
-	if in := e.stages[c.Producer]; !slices.Contains(in, e.stage) {
+	if in := e.stagesByNode[c.Producer]; !slices.Contains(in, e.stage) {
 		name += fmt.Sprintf(" in stage %d", in[0].ID)
 	}
 	return name

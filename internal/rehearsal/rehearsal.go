@@ -59,7 +59,7 @@ func replaceSourcesAndSinks(p *model.Pipeline, q protocol.Request, out *recordFi
 		name := nameInEarlierRun(p, n.Name, q.Repeat)
 		switch spec := n.Spec.(type) {
 		case engine.SourceSpec:
-			if why := readSideEffects(spec); why != "" {
+			if why := readSideEffectReason(spec); why != "" {
 				reject("%s; compare the versions on a copy of the input instead", why)
 				continue
 			}

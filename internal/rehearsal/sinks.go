@@ -25,13 +25,13 @@ type outputSpec interface {
 
 // A recorder replaces a Write, ForEach or Print during a rehearsal, and writes the transform's input to the record file.
 type recorder struct {
-	name string
-	emit reflect.Type
-	out  *recordFile
+	name     string
+	emitType reflect.Type
+	out      *recordFile
 	// appendKey is the sink's AppendKey method ([sink.Keyed]), which has no side effects, or the zero Value.
 	appendKey reflect.Value
-	// replaces is set if each pane replaces the earlier ones of its key and window.
-	replaces bool
+	// panesReplaceEarlier is set if each pane replaces the earlier ones of its key and window.
+	panesReplaceEarlier bool
 }
 
 // A sinkRecorder replaces a real sink. It reports the real sink's description and target, so that the checkpoint passes
@@ -49,7 +49,7 @@ func (s sinkRecorder) Target() string                                 { return s
 
 // newRecorder returns the spec that records the input of n under the given name.
 func newRecorder(n *model.Node, name string, out *recordFile) engine.FusedSpec {
-	r := &recorder{name: name, emit: n.Spec.(outputSpec).EmitType(), out: out}
+	r := &recorder{name: name, emitType: n.Spec.(outputSpec).EmitType(), out: out}
 	in := n.Inputs[0]
 	w, isSink := n.Spec.(interface {
 		Writes() any
@@ -62,7 +62,7 @@ func newRecorder(n *model.Node, name string, out *recordFile) engine.FusedSpec {
 			r.appendKey = m
 		}
 	}
-	r.replaces = (r.appendKey.IsValid() || in.Type.Implements(reflect.TypeFor[keyedElement]())) && hasAccumulatingPanes(in)
+	r.panesReplaceEarlier = (r.appendKey.IsValid() || in.Type.Implements(reflect.TypeFor[keyedElement]())) && hasAccumulatingPanes(in)
 	if isSink {
 		return sinkRecorder{r, engine.Describe(n), w.Target()}
 	}
@@ -99,7 +99,7 @@ func (r *recorder) Fuse(op *engine.Op, _ [][]any) any {
 	_, merging := windowing.Strategy.Windows.(model.MergingWindowFn)
 	// The final result does not depend on firing times if each pane is retracted by the next pane, or if it is replaced
 	// by the next pane and windows do not merge.
-	settles := windowing.TakenBack != nil || r.replaces && !merging
+	settles := windowing.TakenBack != nil || r.panesReplaceEarlier && !merging
 	record := engine.ExplodeWindows(op, windowing, func(m *model.Meta, v *reflect.Value) {
 		if op.Failed() {
 			return
@@ -110,7 +110,7 @@ func (r *recorder) Fuse(op *engine.Op, _ [][]any) any {
 			err = r.out.write(protocol.Record{
 				Sink: r.name, Key: r.keyOf(*v), Value: value, Window: m.Window, Retraction: m.Pane.Retraction,
 				Speculative: !settles && (m.Pane.Timing == model.Early || m.Pane.Timing == model.Late || !m.Pane.First),
-				Replaces:    r.replaces, Pane: m.Pane.Index,
+				Replaces:    r.panesReplaceEarlier, Pane: m.Pane.Index,
 			})
 		}
 		if err != nil {
@@ -119,7 +119,7 @@ func (r *recorder) Fuse(op *engine.Op, _ [][]any) any {
 		}
 		op.Counts.Written++
 	})
-	return reflect.MakeFunc(r.emit, func(args []reflect.Value) []reflect.Value {
+	return reflect.MakeFunc(r.emitType, func(args []reflect.Value) []reflect.Value {
 		v := args[1].Elem()
 		record(args[0].Interface().(*model.Meta), &v)
 		return nil

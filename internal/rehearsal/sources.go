@@ -18,8 +18,8 @@ import (
 	"github.com/millrace/millrace/model/source"
 )
 
-// readSideEffects returns the reason why a rehearsal must not read the source, or "".
-func readSideEffects(spec engine.SourceSpec) string {
+// readSideEffectReason returns the reason why a rehearsal must not read the source, or "".
+func readSideEffectReason(spec engine.SourceSpec) string {
 	if why := engine.NotReplayableReason(spec); why != "" {
 		return "the source is not replayable: " + why
 	}
@@ -36,21 +36,21 @@ func readSideEffects(spec engine.SourceSpec) string {
 // summarizes the elements read. The first rehearsal ends a split at the end of its backlog. Later rehearsals end the
 // split after the same number of elements as the first.
 type boundedSource struct {
-	real    engine.SourceSpec
+	wrapped engine.SourceSpec
 	request protocol.Request
-	// repeat maps each [splitKey] to the number of elements to read. It is nil if no earlier run had this source.
-	repeat map[string]int64
+	// elementCountBySplit maps each [splitKey] to the number of elements to read. It is nil if no earlier run had this source.
+	elementCountBySplit map[string]int64
 
-	mu         sync.Mutex
-	summary    protocol.Input
-	discovered bool // NewSplits has been called
+	mu               sync.Mutex
+	summary          protocol.Input
+	splitsDiscovered bool // NewSplits has been called
 }
 
 func newBoundedSource(n *model.Node, name string, q protocol.Request) *boundedSource {
-	in := &boundedSource{real: n.Spec.(engine.SourceSpec), request: q}
+	in := &boundedSource{wrapped: n.Spec.(engine.SourceSpec), request: q}
 	in.summary = protocol.Input{Splits: map[string]int64{}, Type: describeTypeStructure(n.Outputs[0].Type, map[reflect.Type]bool{})}
 	if q.Repeat != nil {
-		in.repeat = q.Repeat.Inputs[name].Splits
+		in.elementCountBySplit = q.Repeat.Inputs[name].Splits
 	}
 	return in
 }
@@ -75,18 +75,18 @@ func (s boundedSourceSpec) Head(op *engine.Op, outs [][]any) engine.SplitOpener 
 	return s.ReadSpec.Head(op, [][]any{{forward}})
 }
 
-func (in *boundedSource) Bounded() bool { return in.real.Bounded() }
+func (in *boundedSource) Bounded() bool { return in.wrapped.Bounded() }
 
 func (in *boundedSource) Splits(ctx context.Context, hint int) ([]source.Split, error) {
-	return in.real.Splits(ctx, hint)
+	return in.wrapped.Splits(ctx, hint)
 }
 
 // Unwrap exposes the optional interfaces of the real source that boundedSource does not override.
 func (in *boundedSource) Unwrap() any {
-	if inbox, ok := source.As[msglog.Source](in.real.Reads()); ok {
-		return nonReceivingInbox{inbox, in.real.Reads()}
+	if inbox, ok := source.As[msglog.Source](in.wrapped.Reads()); ok {
+		return nonReceivingInbox{inbox, in.wrapped.Reads()}
 	}
-	return in.real.Reads()
+	return in.wrapped.Reads()
 }
 
 // Acknowledges implements [source.Acknowledging]. It returns false, so that the real source never acknowledges its
@@ -101,7 +101,7 @@ func (*boundedSource) IdleAfter() time.Duration { return 0 }
 
 // RefreshEvery implements [source.Growing]. It returns the real source's split discovery interval, or 0 if it has none.
 func (in *boundedSource) RefreshEvery() time.Duration {
-	if g := engine.GrowingSourceOf(in.real); g != nil {
+	if g := engine.GrowingSourceOf(in.wrapped); g != nil {
 		return g.RefreshEvery()
 	}
 	return 0
@@ -110,16 +110,16 @@ func (in *boundedSource) RefreshEvery() time.Duration {
 // NewSplits implements [source.Growing]. Only the first call, during the restore, discovers splits.
 func (in *boundedSource) NewSplits(ctx context.Context, known func(id string) bool) ([]source.Split, error) {
 	in.mu.Lock()
-	again := in.discovered
-	in.discovered = true
+	again := in.splitsDiscovered
+	in.splitsDiscovered = true
 	in.mu.Unlock()
 	if again {
 		return nil, nil
 	}
-	splits, err := engine.GrowingSourceOf(in.real).NewSplits(ctx, known)
+	splits, err := engine.GrowingSourceOf(in.wrapped).NewSplits(ctx, known)
 	return slices.DeleteFunc(splits, func(s source.Split) bool {
-		_, read := in.repeat[splitKey(s.ID)]
-		return in.repeat != nil && !read
+		_, read := in.elementCountBySplit[splitKey(s.ID)]
+		return in.elementCountBySplit != nil && !read
 	}), err
 }
 
@@ -127,10 +127,10 @@ func (in *boundedSource) NewSplits(ctx context.Context, known func(id string) bo
 // of that log, but does not start receiving, so the rehearsal neither listens on a port nor consumes a queue.
 type nonReceivingInbox struct {
 	msglog.Source
-	real any
+	wrapped any
 }
 
-func (c nonReceivingInbox) Unwrap() any { return c.real }
+func (c nonReceivingInbox) Unwrap() any { return c.wrapped }
 
 func (c nonReceivingInbox) Attach(ctx context.Context, log msglog.Log, _ bool) (func(), error) {
 	return c.Source.Attach(ctx, log, false)
@@ -138,19 +138,19 @@ func (c nonReceivingInbox) Attach(ctx context.Context, log msglog.Log, _ bool) (
 
 // Open implements [source.Source]. The reader emits pointers to the real source's elements, as reflect.Values.
 func (in *boundedSource) Open(ctx context.Context, split source.Split) (source.Reader[reflect.Value], error) {
-	opened := reflect.ValueOf(in.real.Reads()).MethodByName("Open").Call([]reflect.Value{reflect.ValueOf(ctx), reflect.ValueOf(split)})
+	opened := reflect.ValueOf(in.wrapped.Reads()).MethodByName("Open").Call([]reflect.Value{reflect.ValueOf(ctx), reflect.ValueOf(split)})
 	if err, _ := opened[1].Interface().(error); err != nil || opened[0].IsNil() {
 		return nil, err
 	}
-	r := &reader{untypedReader: opened[0].Interface().(untypedReader), read: opened[0].MethodByName("Read"), in: in, key: splitKey(split.ID)}
+	r := &reader{untypedReader: opened[0].Interface().(untypedReader), readMethod: opened[0].MethodByName("Read"), parent: in, key: splitKey(split.ID)}
 	r.backlog, _ = source.As[source.Backlogged](r.untypedReader)
 	in.mu.Lock()
 	defer in.mu.Unlock()
-	r.left = in.request.Limit
-	if in.repeat != nil {
-		r.left = in.repeat[r.key]
+	r.remainingElements = in.request.Limit
+	if in.elementCountBySplit != nil {
+		r.remainingElements = in.elementCountBySplit[r.key]
 	}
-	r.left -= in.summary.Splits[r.key] // the runner may close a split and open its remainder
+	r.remainingElements -= in.summary.Splits[r.key] // the runner may close a split and open its remainder
 	return r, nil
 }
 
@@ -165,39 +165,39 @@ type untypedReader interface {
 // A reader reads one split of a boundedSource.
 type reader struct {
 	untypedReader
-	read reflect.Value // the real reader's Read method
-	in   *boundedSource
-	key  string
-	left int64 // the maximum number of elements still to read
+	readMethod        reflect.Value // the real reader's Read method
+	parent            *boundedSource
+	key               string
+	remainingElements int64 // the maximum number of elements still to read
 
-	marked     bool
-	backlog    source.Backlogged // nil if the real reader cannot report its backlog; total is used instead
-	total      int64
-	emptySince time.Time // zero unless the last Read found no data
+	backlogMarked        bool
+	backlog              source.Backlogged // nil if the real reader cannot report its backlog; total is used instead
+	initialProgressTotal int64
+	emptySince           time.Time // zero unless the last Read found no data
 }
 
-// repeatTimeout is how long a reader waits for elements that an earlier run has read. It applies only to readers that
+// replayReadTimeout is how long a reader waits for elements that an earlier run has read. It applies only to readers that
 // cannot report the end of their backlog.
-const repeatTimeout = 10 * time.Second
+const replayReadTimeout = 10 * time.Second
 
-// maxPause is the longest pause between two reads of a split, as in a drain.
-const maxPause = 10 * time.Millisecond
+// maxPollInterval is the longest pause between two reads of a split, as in a drain.
+const maxPollInterval = 10 * time.Millisecond
 
 func (r *reader) Read(ctx context.Context, limit int, emit func(*reflect.Value, model.Timestamp)) (status source.Status, err error) {
 	var count int64
 	var digest uint64
-	defer func() { r.in.addToSummary(r.key, count, digest) }()
-	if r.left <= 0 {
+	defer func() { r.parent.addToSummary(r.key, count, digest) }()
+	if r.remainingElements <= 0 {
 		return source.Status{Done: true}, nil
 	}
-	if !r.marked { // mark the backlog here rather than in Open, because the reader may need the processing time
-		if r.marked, r.total = true, r.Progress().Total; r.backlog != nil {
+	if !r.backlogMarked { // mark the backlog here rather than in Open, because the reader may need the processing time
+		if r.backlogMarked, r.initialProgressTotal = true, r.Progress().Total; r.backlog != nil {
 			if err := r.backlog.MarkBacklog(ctx); err != nil {
 				return status, fmt.Errorf("finding the end of the backlog: %w", err)
 			}
 		}
 	}
-	typedEmit := reflect.MakeFunc(r.read.Type().In(2), func(args []reflect.Value) []reflect.Value {
+	typedEmit := reflect.MakeFunc(r.readMethod.Type().In(2), func(args []reflect.Value) []reflect.Value {
 		text, textErr := canonicalText(args[0].Elem())
 		if textErr != nil {
 			err = fmt.Errorf("recording an element: %w", textErr)
@@ -207,15 +207,15 @@ func (r *reader) Read(ctx context.Context, limit int, emit func(*reflect.Value, 
 		emit(&args[0], model.Timestamp(args[1].Int()))
 		return nil
 	})
-	results := r.read.Call([]reflect.Value{reflect.ValueOf(ctx), reflect.ValueOf(int(min(int64(limit), r.left))), typedEmit})
+	results := r.readMethod.Call([]reflect.Value{reflect.ValueOf(ctx), reflect.ValueOf(int(min(int64(limit), r.remainingElements))), typedEmit})
 	if readErr, _ := results[1].Interface().(error); readErr != nil {
 		return status, readErr
 	}
 	status = results[0].Interface().(source.Status)
-	if r.left -= count; status.Done || r.left <= 0 || r.atEndOfBacklog(count, status) {
+	if r.remainingElements -= count; status.Done || r.remainingElements <= 0 || r.atEndOfBacklog(count, status) {
 		return source.Status{Done: true}, err
 	}
-	return source.Status{ResumeAfter: min(status.ResumeAfter, maxPause)}, err
+	return source.Status{ResumeAfter: min(status.ResumeAfter, maxPollInterval)}, err
 }
 
 // atEndOfBacklog reports whether the backlog has been read, given the result of the last Read.
@@ -224,14 +224,14 @@ func (r *reader) atEndOfBacklog(count int64, status source.Status) bool {
 	switch {
 	case r.backlog != nil:
 		return r.backlog.BacklogRead()
-	case r.in.repeat == nil:
-		return waits || !r.in.Bounded() && r.total > 0 && r.Progress().Done >= r.total
+	case r.parent.elementCountBySplit == nil:
+		return waits || !r.parent.Bounded() && r.initialProgressTotal > 0 && r.Progress().Done >= r.initialProgressTotal
 	case count > 0 || !waits:
 		r.emptySince = time.Time{}
 	case r.emptySince.IsZero():
 		r.emptySince = time.Now()
 	default:
-		return time.Since(r.emptySince) > repeatTimeout
+		return time.Since(r.emptySince) > replayReadTimeout
 	}
 	return false
 }
@@ -249,7 +249,7 @@ func (in *boundedSource) addToSummary(split string, count int64, digest uint64) 
 // With an advancing watermark, the set of late elements would depend on the clock and on the order in which splits are
 // read.
 func (r *reader) Watermark() model.Timestamp {
-	if r.in.request.AdvanceWatermarks {
+	if r.parent.request.AdvanceWatermarks {
 		return r.untypedReader.Watermark()
 	}
 	return model.MinTimestamp

@@ -29,17 +29,17 @@ const (
 	UTF16BE
 )
 
-var names = [...]string{"auto", "bytes", "Latin-1", "Windows-1252", "UTF-16LE", "UTF-16BE"}
+var encodingNames = [...]string{"auto", "bytes", "Latin-1", "Windows-1252", "UTF-16LE", "UTF-16BE"}
 
 func (e Encoding) String() string {
 	if e.Valid() {
-		return names[e]
+		return encodingNames[e]
 	}
 	return fmt.Sprintf("Encoding(%d)", uint8(e))
 }
 
 // Valid reports whether e is one of the encodings of this package.
-func (e Encoding) Valid() bool { return int(e) < len(names) }
+func (e Encoding) Valid() bool { return int(e) < len(encodingNames) }
 
 // OfHead returns the encoding indicated by the byte order mark in a file's first bytes, and the length of that mark.
 // The length is 0 if the file has no mark. UTF-8 is reported as Auto. The first three bytes are enough.

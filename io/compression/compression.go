@@ -25,21 +25,21 @@ const (
 	Zstd
 )
 
-var names = [...]string{"auto", "none", "gzip", "zstd"}
+var formatNames = [...]string{"auto", "none", "gzip", "zstd"}
 
 func (f Format) String() string {
-	if int(f) < len(names) {
-		return names[f]
+	if int(f) < len(formatNames) {
+		return formatNames[f]
 	}
 	return fmt.Sprintf("Format(%d)", uint8(f))
 }
 
 // Valid reports whether f is one of the formats of this package.
-func (f Format) Valid() bool { return int(f) < len(names) }
+func (f Format) Valid() bool { return int(f) < len(formatNames) }
 
 // Parse returns the format that String prints as name.
 func Parse(name string) (Format, error) {
-	for f, n := range names {
+	for f, n := range formatNames {
 		if n == name {
 			return Format(f), nil
 		}

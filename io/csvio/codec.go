@@ -14,22 +14,22 @@ import (
 // A codec converts between a CSV cell and a struct field. Its functions are bound once to a field of a row variable
 // that is reused for every row, which avoids per-row reflection.
 type codec struct {
-	set func(field reflect.Value) cellSetter   // nil if the type cannot be read
-	get func(field reflect.Value) cellAppender // nil if the type cannot be written
-	// text is set if cells hold arbitrary text, which may be empty or need quotes.
-	text bool
-	// pointer is set if the field may be nil.
-	pointer bool
-	// zoneless is set for times without a zone.
-	zoneless bool
-	// yearless is set for dates without a year.
-	yearless bool
-	// verbatim is set if the cell's bytes are passed on unmodified.
-	verbatim bool
-	// custom is set if the type's own methods convert the cell.
-	custom bool
-	// number is set for numeric fields, and integer for integer fields.
-	number, integer bool
+	newSetter   func(field reflect.Value) cellSetter   // nil if the type cannot be read
+	newAppender func(field reflect.Value) cellAppender // nil if the type cannot be written
+	// isText is set if cells hold arbitrary text, which may be empty or need quotes.
+	isText bool
+	// isPointer is set if the field may be nil.
+	isPointer bool
+	// lacksZone is set for times without a zone.
+	lacksZone bool
+	// lacksYear is set for dates without a year.
+	lacksYear bool
+	// keepsRawBytes is set if the cell's bytes are passed on unmodified.
+	keepsRawBytes bool
+	// usesTextMethods is set if the type's own methods convert the cell.
+	usesTextMethods bool
+	// isNumber is set for numeric fields, and integer for integer fields.
+	isNumber, isInteger bool
 }
 
 // A cellSetter parses a CSV cell into the struct field that the setter is bound to. A nil slice represents an empty,
@@ -73,9 +73,9 @@ func codecFor(t reflect.Type, layout string, cal timeDefaults) (codec, error) {
 		plain = c.pointer
 	}
 	zero := reflect.Zero(base)
-	plain.verbatim = base.Kind() == reflect.String
-	plain.integer = zero.CanInt() && base != durationType || zero.CanUint()
-	plain.number = plain.integer || zero.CanFloat()
+	plain.keepsRawBytes = base.Kind() == reflect.String
+	plain.isInteger = zero.CanInt() && base != durationType || zero.CanUint()
+	plain.isNumber = plain.isInteger || zero.CanFloat()
 	return plain, nil
 }
 
@@ -129,15 +129,15 @@ func builtinTypeCodecs(t reflect.Type) (codecPair, bool) {
 // layout.
 func codecsOf[V any](parse func([]byte) (V, error), format func([]byte, V) ([]byte, error), text bool) codecPair {
 	value := codec{
-		text: text,
-		set: func(field reflect.Value) cellSetter {
+		isText: text,
+		newSetter: func(field reflect.Value) cellSetter {
 			p := (*V)(field.Addr().UnsafePointer())
 			return func(cell []byte) (err error) {
 				*p, err = parse(cell)
 				return err
 			}
 		},
-		get: func(field reflect.Value) cellAppender {
+		newAppender: func(field reflect.Value) cellAppender {
 			p := (*V)(field.Addr().UnsafePointer())
 			return func(dst []byte) ([]byte, bool, error) {
 				dst, err := format(dst, *p)
@@ -146,8 +146,8 @@ func codecsOf[V any](parse func([]byte) (V, error), format func([]byte, V) ([]by
 		},
 	}
 	pointer := codec{
-		text: text, pointer: true,
-		set: func(field reflect.Value) cellSetter {
+		isText: text, isPointer: true,
+		newSetter: func(field reflect.Value) cellSetter {
 			p := (**V)(field.Addr().UnsafePointer())
 			return func(cell []byte) error {
 				*p = nil
@@ -161,7 +161,7 @@ func codecsOf[V any](parse func([]byte) (V, error), format func([]byte, V) ([]by
 				return err
 			}
 		},
-		get: func(field reflect.Value) cellAppender {
+		newAppender: func(field reflect.Value) cellAppender {
 			p := (**V)(field.Addr().UnsafePointer())
 			return func(dst []byte) ([]byte, bool, error) {
 				if *p == nil {
@@ -189,7 +189,7 @@ func hasTextMethods(t reflect.Type) bool {
 // textCodec returns a codec that uses the type's text marshaling methods. Only pointer fields need per-row
 // reflection, to allocate the value.
 func textCodec(t reflect.Type, pointer bool) codec {
-	c := codec{text: true, pointer: pointer, verbatim: true, custom: true}
+	c := codec{isText: true, isPointer: pointer, keepsRawBytes: true, usesTextMethods: true}
 	methods := reflect.PointerTo(t)
 	if pointer {
 		methods = t
@@ -202,7 +202,7 @@ func textCodec(t reflect.Type, pointer bool) codec {
 		return field.Addr().Interface()
 	}
 	if methods.Implements(unmarshalerType) {
-		c.set = func(field reflect.Value) cellSetter {
+		c.newSetter = func(field reflect.Value) cellSetter {
 			if !pointer {
 				return target(field).(encoding.TextUnmarshaler).UnmarshalText
 			}
@@ -221,7 +221,7 @@ func textCodec(t reflect.Type, pointer bool) codec {
 		}
 	}
 	if methods.Implements(marshalerType) || methods.Implements(appenderType) {
-		c.get = func(field reflect.Value) cellAppender {
+		c.newAppender = func(field reflect.Value) cellAppender {
 			if !pointer {
 				return textAppenderFor(target(field))
 			}

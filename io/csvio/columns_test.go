@@ -81,8 +81,8 @@ func TestAnEmptyOptionalTimeIsNoEventTime(t *testing.T) {
 	}
 	want := []string{"a at -9223372036854", "b at 100", "c at 80", "d at 120", "e at 100"}
 	var got, outcomes []string
-	stamps(t, csvio.Source(path, opts), func(e *event, at model.Timestamp) { got = append(got, fmt.Sprintf("%s at %d", e.What, at/1e6)) })
-	stamps(t, csvio.OutcomeSource(path, opts), func(o *csvio.Outcome[event], at model.Timestamp) {
+	readWithTimestamps(t, csvio.Source(path, opts), func(e *event, at model.Timestamp) { got = append(got, fmt.Sprintf("%s at %d", e.What, at/1e6)) })
+	readWithTimestamps(t, csvio.OutcomeSource(path, opts), func(o *csvio.Outcome[event], at model.Timestamp) {
 		outcomes = append(outcomes, fmt.Sprintf("%s at %d", o.Row.What, at/1e6))
 	})
 	if diff := cmp.Diff(want, got); diff != "" {
@@ -93,8 +93,8 @@ func TestAnEmptyOptionalTimeIsNoEventTime(t *testing.T) {
 	}
 }
 
-// stamps reads the only split of src one element at a time, and passes each element and its timestamp to emit.
-func stamps[T any](t *testing.T, src source.Source[T], emit func(*T, model.Timestamp)) {
+// readWithTimestamps reads the only split of src one element at a time, and passes each element and its timestamp to emit.
+func readWithTimestamps[T any](t *testing.T, src source.Source[T], emit func(*T, model.Timestamp)) {
 	t.Helper()
 	splits, err := src.Splits(t.Context(), 1)
 	if err != nil {

@@ -19,19 +19,19 @@ import (
 // A decoder converts the records of one split to rows. It is bound to the fields of one reused row variable. It is
 // not generic, so it is compiled only once.
 type decoder struct {
-	parser     parser
-	cells      []columnBinding
-	partitions []partitionFieldBinding
-	row        reflect.Value
+	parser         parser
+	columnBindings []columnBinding
+	partitions     []partitionFieldBinding
+	row            reflect.Value
 }
 
 // A columnBinding binds a column to a field of the row.
 type columnBinding struct {
-	column                    int
-	name                      string
-	optional, pointer         bool
-	verbatim, number, integer bool // copied from the codec
-	set                       cellSetter
+	column                             int
+	name                               string
+	optional, isPointer                bool
+	keepsRawBytes, isNumber, isInteger bool // copied from the codec
+	set                                cellSetter
 }
 
 // newDecoder returns a decoder that reads from in and stores each record in row.
@@ -55,22 +55,22 @@ func newDecoder(ctx context.Context, s *schema, d dialect, in *filesource.Input,
 	if err != nil {
 		return nil, err
 	}
-	dec.parser.used = []int{}
+	dec.parser.neededFields = []int{}
 	for i, f := range s.fields {
 		if columns[i] < 0 {
 			continue
 		}
-		dec.parser.used = append(dec.parser.used, columns[i])
-		set := f.codec.set(row.FieldByIndex(f.index))
-		if f.codec.number {
-			set = d.numbers.wrapSetter(set, f.codec.integer)
+		dec.parser.neededFields = append(dec.parser.neededFields, columns[i])
+		set := f.codec.newSetter(row.FieldByIndex(f.index))
+		if f.codec.isNumber {
+			set = d.numberFormat.wrapSetter(set, f.codec.isInteger)
 		}
-		dec.cells = append(dec.cells, columnBinding{columns[i], names[columns[i]], f.optional, f.codec.pointer, f.codec.verbatim, f.codec.number, f.codec.integer, set})
+		dec.columnBindings = append(dec.columnBindings, columnBinding{columns[i], names[columns[i]], f.optional, f.codec.isPointer, f.codec.keepsRawBytes, f.codec.isNumber, f.codec.isInteger, set})
 	}
 	if dec.partitions, err = s.bindPartitionFields(in.File.Path, columns, row); err != nil {
 		return nil, err
 	}
-	dec.parser.width, dec.parser.skipEmpty = len(names), !d.keepEmpty && d.columns == nil && !s.hasOnlyTextPointers()
+	dec.parser.expectedFieldCount, dec.parser.skipEmptyRows = len(names), !d.keepEmptyRows && d.columns == nil && !s.hasOnlyTextPointers()
 	return dec, nil
 }
 
@@ -81,11 +81,11 @@ func (d *decoder) next() error {
 		if err := d.parser.next(); err != nil {
 			return err
 		}
-		if len(d.parser.fields) != d.parser.width && len(bytes.Trim(d.parser.record, " \x1a")) == 0 {
+		if len(d.parser.fields) != d.parser.expectedFieldCount && len(bytes.Trim(d.parser.record, " \x1a")) == 0 {
 			continue // a blank line, or the DOS end-of-file marker Ctrl-Z
 		}
 		err := d.decodeRecord()
-		if err == nil || d.parser.keepEmpty || !d.parser.hasOnlySeparators(d.parser.record) {
+		if err == nil || d.parser.keepEmptyRows || !d.parser.hasOnlySeparators(d.parser.record) {
 			return err
 		}
 		d.row.SetZero() // a line of only commas that fails to decode is skipped, not reported
@@ -94,7 +94,7 @@ func (d *decoder) next() error {
 
 // decodeRecord decodes the current record into the row.
 func (d *decoder) decodeRecord() error {
-	if len(d.parser.fields) != d.parser.width {
+	if len(d.parser.fields) != d.parser.expectedFieldCount {
 		if err := d.adjustFieldCount(); err != nil {
 			return err
 		}
@@ -105,10 +105,10 @@ func (d *decoder) decodeRecord() error {
 		}
 	}
 	fields := d.parser.fields
-	for i := range d.cells {
-		c := &d.cells[i]
+	for i := range d.columnBindings {
+		c := &d.columnBindings[i]
 		field := fields[c.column]
-		if len(field) == 0 && c.optional && (field == nil || !c.pointer) {
+		if len(field) == 0 && c.optional && (field == nil || !c.isPointer) {
 			continue
 		}
 		if err := c.set(field); err != nil {
@@ -128,35 +128,35 @@ func (d *decoder) adjustFieldCount() error {
 	p := &d.parser
 	n, at, advice := len(p.fields), len(p.record), "if trailing cells may be omitted, set AllowShortRows"
 	switch {
-	case n > p.width && p.allowLongRows:
+	case n > p.expectedFieldCount && p.allowLongRows:
 		return nil
-	case n < p.width && p.allowShortRows:
-		for len(p.fields) < p.width {
-			p.fields, p.starts = append(p.fields, nil), append(p.starts, at)
+	case n < p.expectedFieldCount && p.allowShortRows:
+		for len(p.fields) < p.expectedFieldCount {
+			p.fields, p.fieldOffsets = append(p.fields, nil), append(p.fieldOffsets, at)
 		}
 		return nil
-	case n > p.width:
-		at, advice = p.starts[p.width], "quote cells that contain a comma, or set AllowLongRows to drop the extra fields"
+	case n > p.expectedFieldCount:
+		at, advice = p.fieldOffsets[p.expectedFieldCount], "quote cells that contain a comma, or set AllowLongRows to drop the extra fields"
 	}
-	switch other := p.separatorAdvice(p.record, p.width); {
-	case other != "" && n < p.width:
+	switch other := p.separatorAdvice(p.record, p.expectedFieldCount); {
+	case other != "" && n < p.expectedFieldCount:
 		advice = other
-	case n > p.width && bytes.IndexByte(p.record, '\r') >= 0 && bytes.IndexByte(p.record, p.quote) < 0:
+	case n > p.expectedFieldCount && bytes.IndexByte(p.record, '\r') >= 0 && bytes.IndexByte(p.record, p.quote) < 0:
 		advice = `if "\r" ends lines in this file, set LineEnd to charset.CR`
-	case n > p.width && p.escape == 0 && bytes.Contains(p.record, []byte{'\\', p.comma}):
+	case n > p.expectedFieldCount && p.escape == 0 && bytes.Contains(p.record, []byte{'\\', p.comma}):
 		advice = `if backslashes escape commas in this file, set Escape to '\\'`
 	default:
 		advice = strings.TrimPrefix(p.quoteAdvice(advice), "; ")
 	}
-	return p.rowError(at, "", fmt.Errorf("record has %s, want %d; %s", plural.Format(n, "field"), p.width, advice))
+	return p.rowError(at, "", fmt.Errorf("record has %s, want %d; %s", plural.Format(n, "field"), p.expectedFieldCount, advice))
 }
 
 // checkUTF8 returns an error for the first cell that is not valid UTF-8. Unmapped columns are not checked.
 func (d *decoder) checkUTF8() error {
-	for i := range d.cells {
-		c := &d.cells[i]
+	for i := range d.columnBindings {
+		c := &d.columnBindings[i]
 		if field := d.parser.fields[c.column]; !utf8.Valid(field) {
-			return d.parser.rowError(d.parser.starts[c.column], c.name, errors.New(quoteCell(field)+" "+notUTF8Message))
+			return d.parser.rowError(d.parser.fieldOffsets[c.column], c.name, errors.New(quoteCell(field)+" "+notUTF8Message))
 		}
 	}
 	return nil
@@ -172,7 +172,7 @@ func (d *decoder) cellError(c *columnBinding, field []byte) error {
 	if advice := d.optionAdvice(c, field); advice != "" {
 		err = fmt.Errorf("%w%s", err, advice)
 	}
-	return d.parser.rowError(d.parser.starts[c.column], c.name, err)
+	return d.parser.rowError(d.parser.fieldOffsets[c.column], c.name, err)
 }
 
 // optionAdvice returns advice on the option that would make the given cell valid for column c, or "" if there is no
@@ -184,14 +184,14 @@ func (d *decoder) optionAdvice(c *columnBinding, field []byte) string {
 		return ""
 	case normalizeName(string(field)) == normalizeName(c.name):
 		return "; the line looks like a header: remove it, or skip leading lines with SkipLines"
-	case c.verbatim:
+	case c.keepsRawBytes:
 		return ""
-	case !p.trim && len(trimmed) < len(field):
+	case !p.trimsWhitespace && len(trimmed) < len(field):
 		return "; set TrimSpace to trim whitespace around cells"
-	case slices.Contains([]string{"NULL", "NA", "N/A", "#N/A", `\N`, "NONE", "NAN", "-", "?"}, strings.ToUpper(string(field))) && !slices.Contains(p.nulls, string(field)):
+	case slices.Contains([]string{"NULL", "NA", "N/A", "#N/A", `\N`, "NONE", "NAN", "-", "?"}, strings.ToUpper(string(field))) && !slices.Contains(p.nullMarkers, string(field)):
 		return "; if it stands for an empty cell, add it to Null"
-	case c.number && p.numbers == numberFormat{}:
-		return numberAdvice(field, c.integer)
+	case c.isNumber && p.numberFormat == numberFormat{}:
+		return numberAdvice(field, c.isInteger)
 	}
 	return ""
 }

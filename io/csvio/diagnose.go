@@ -22,7 +22,7 @@ func (d dialect) inspectFileStart(head []byte) (cr bool, err error) {
 		return false, errors.New("is a Parquet file, not CSV; read it as Parquet, or export it as CSV")
 	case text == "\xd0\xcf\x11\xe0\xa1\xb1\x1a\xe1":
 		return false, errors.New("is an Excel or other Office file (.xls), not CSV; save the sheet as CSV")
-	case d.text.Encoding != charset.Auto || len(text) < 8:
+	case d.textOptions.Encoding != charset.Auto || len(text) < 8:
 	case hasAlternatingNULs(text, 1):
 		return false, errors.New("looks like UTF-16 without a byte order mark; set Encoding to charset.UTF16LE, or to charset.Bytes if the zero bytes are text")
 	case hasAlternatingNULs(text, 0):
@@ -49,13 +49,13 @@ func (d dialect) usesCRLineEnds(head []byte) bool {
 	lines, quoted := 0, false
 	for i := 0; i < len(head); i++ {
 		switch c := head[i]; {
-		case c == d.quote && !d.noQuotes && lines >= d.skip:
+		case c == d.quote && !d.noQuotes && lines >= d.skipLines:
 			quoted = !quoted
 		case quoted:
 		case c == '\n':
 			return false
 		case c != '\r' || i+1 == len(head) || head[i+1] == '\n':
-		case d.columns == nil && lines >= d.skip, bytes.HasPrefix(head[i:], []byte("\r\r\n")): // Python on Windows writes "\r\r\n"
+		case d.columns == nil && lines >= d.skipLines, bytes.HasPrefix(head[i:], []byte("\r\r\n")): // Python on Windows writes "\r\r\n"
 			return true
 		default:
 			lines++
@@ -77,7 +77,7 @@ func (d dialect) explainHeaderMismatch(ctx context.Context, s *schema, f filesou
 	if what := detectNonCSVFormat([]byte(lines[0])); what != "" {
 		return fmt.Errorf("%s looks like %s, not CSV: it begins with %s; read it in its own format, or export it as CSV", f.Path, what, quoteCell([]byte(lines[0])))
 	}
-	header := d.skip
+	header := d.skipLines
 	for header < len(lines) && (d.hasOnlySeparators([]byte(lines[header])) || d.comment != 0 && lines[header][0] == d.comment) {
 		header++
 	}
@@ -93,15 +93,15 @@ func (d dialect) explainHeaderMismatch(ctx context.Context, s *schema, f filesou
 	if g.comma != d.comma {
 		causes, options = append(causes, fmt.Sprintf("fields are separated by %q", g.comma)), append(options, fmt.Sprintf("Comma to %q", g.comma))
 	}
-	if g.apostrophes {
+	if g.usesSingleQuotes {
 		causes, options = append(causes, "fields are quoted with apostrophes"), append(options, `Quote to '\''`)
 	}
 	switch {
 	case causes != nil:
 		return fmt.Errorf("%s: %s; set %s", f.Path, strings.Join(causes, ", and "), strings.Join(options, " and "))
-	case header < len(lines) && !utf8.ValidString(lines[header]) && d.text.Encoding == charset.Auto:
+	case header < len(lines) && !utf8.ValidString(lines[header]) && d.textOptions.Encoding == charset.Auto:
 		return fmt.Errorf("%s: its header, %s, %s", f.Path, quoteCell([]byte(lines[header])), notUTF8Message)
-	case g.matched == 0 && header < len(lines) && strings.ContainsAny(lines[header], "0123456789"):
+	case g.matchedFields == 0 && header < len(lines) && strings.ContainsAny(lines[header], "0123456789"):
 		return fmt.Errorf("%w\nif the file has no header, name its columns in Options.Columns", err)
 	}
 	return err
@@ -111,10 +111,10 @@ const notUTF8Message = "is not UTF-8; set Encoding to the file's encoding (chars
 
 // A dialectGuess is a candidate header line and dialect, with the number of fields it matches.
 type dialectGuess struct {
-	line        int // zero-based
-	comma       byte
-	apostrophes bool
-	matched     int
+	line             int // zero-based
+	comma            byte
+	usesSingleQuotes bool
+	matchedFields    int
 }
 
 // guessDialect returns the header line and dialect that match the most fields of the schema. The configured dialect and
@@ -122,10 +122,10 @@ type dialectGuess struct {
 func (d dialect) guessDialect(s *schema, lines []string, header int) dialectGuess {
 	best := dialectGuess{line: header, comma: d.comma}
 	if header < len(lines) {
-		best.matched = best.countMatchingFields(s, lines[header], d.quote)
+		best.matchedFields = best.countMatchingFields(s, lines[header], d.quote)
 	}
 	for i, line := range lines {
-		if i < header && i >= d.skip { // lines before the header are comments or empty
+		if i < header && i >= d.skipLines { // lines before the header are comments or empty
 			continue
 		}
 		for _, comma := range []byte(string(rune(d.comma)) + separators) {
@@ -133,9 +133,9 @@ func (d dialect) guessDialect(s *schema, lines []string, header int) dialectGues
 				continue
 			}
 			for _, apostrophes := range []bool{false, true} {
-				g := dialectGuess{line: i, comma: comma, apostrophes: apostrophes}
-				g.matched = g.countMatchingFields(s, line, d.quote)
-				if g.matched > best.matched && (2*g.matched >= len(s.fields) || i == header) {
+				g := dialectGuess{line: i, comma: comma, usesSingleQuotes: apostrophes}
+				g.matchedFields = g.countMatchingFields(s, line, d.quote)
+				if g.matchedFields > best.matchedFields && (2*g.matchedFields >= len(s.fields) || i == header) {
 					best = g
 				}
 			}
@@ -145,7 +145,7 @@ func (d dialect) guessDialect(s *schema, lines []string, header int) dialectGues
 }
 
 func (g dialectGuess) countMatchingFields(s *schema, line string, quote byte) (known int) {
-	if g.apostrophes {
+	if g.usesSingleQuotes {
 		quote = '\''
 	}
 	names := strings.Split(line, string(rune(g.comma)))
@@ -163,7 +163,7 @@ func (g dialectGuess) countMatchingFields(s *schema, line string, quote byte) (k
 // firstLines returns prefixes of the first lines of f, stopping at the first error.
 func (d dialect) firstLines(ctx context.Context, f filesource.File) (lines []string) {
 	const some, longest = 100, 16 << 10
-	in, err := filesource.OpenFirstLines(ctx, f, d.text, d.maxRecordBytes)
+	in, err := filesource.OpenFirstLines(ctx, f, d.textOptions, d.maxRecordBytes)
 	if err != nil {
 		return nil
 	}
@@ -220,7 +220,7 @@ func (s *schema) hasSpaceAfterCommas(names []string, columns []int) bool {
 		}
 	}
 	for i, f := range s.fields {
-		if c := columns[i]; c >= 0 && f.codec.verbatim && strings.HasPrefix(names[c], " ") && !strings.EqualFold(names[c], f.name) {
+		if c := columns[i]; c >= 0 && f.codec.keepsRawBytes && strings.HasPrefix(names[c], " ") && !strings.EqualFold(names[c], f.name) {
 			return len(names) > 1
 		}
 	}

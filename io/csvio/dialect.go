@@ -12,28 +12,28 @@ import (
 
 // A dialect holds the options that define the CSV grammar.
 type dialect struct {
-	comma          byte
-	quote          byte
-	noQuotes       bool // quotes are ordinary text
-	escape         byte // 0 if unset
-	comment        byte // 0 if unset
-	inlineComments bool // a comment may begin anywhere
-	oneLine        bool
-	columns        []string // nil if the names come from a header
-	maxRecordBytes int
-	maxColumns     int
-	skip           int      // leading lines to skip
-	nulls          []string // null markers
-	lazyQuotes     bool     // misplaced quotes are accepted
-	trim           bool     // whitespace around fields is trimmed
+	comma             byte
+	quote             byte
+	noQuotes          bool // quotes are ordinary text
+	escape            byte // 0 if unset
+	comment           byte // 0 if unset
+	inlineComments    bool // a comment may begin anywhere
+	singleLineRecords bool
+	columns           []string // nil if the names come from a header
+	maxRecordBytes    int
+	maxColumns        int
+	skipLines         int      // leading lines to skip
+	nullMarkers       []string // null markers
+	lazyQuotes        bool     // misplaced quotes are accepted
+	trimsWhitespace   bool     // whitespace around fields is trimmed
 	// allowShortRows and allowLongRows allow records with fewer or more fields than there are columns.
 	allowShortRows, allowLongRows bool
-	keepEmpty                     bool // a line of commas is a row
-	numbers                       numberFormat
+	keepEmptyRows                 bool // a line of commas is a row
+	numberFormat                  numberFormat
 	timeDefaults
-	text filesource.Text
-	// allowEmpty allows an input in which no file has a header.
-	allowEmpty bool
+	textOptions filesource.Text
+	// allowEmptyInput allows an input in which no file has a header.
+	allowEmptyInput bool
 }
 
 const defaultMaxColumns = 100_000
@@ -42,16 +42,16 @@ func dialectOf(o Options[any]) (dialect, error) {
 	comma, err := separatorByte(o.Comma)
 	d := dialect{
 		comma: comma, quote: byte(cmp.Or(o.Quote, '"')), noQuotes: o.NoQuotes, escape: byte(o.Escape),
-		comment: byte(o.Comment), inlineComments: o.InlineComments, oneLine: o.SingleLineRecords, columns: o.Columns,
-		maxRecordBytes: cmp.Or(o.MaxRecordBytes, filesource.DefaultMaxLineBytes), allowEmpty: o.AllowNoFiles,
+		comment: byte(o.Comment), inlineComments: o.InlineComments, singleLineRecords: o.SingleLineRecords, columns: o.Columns,
+		maxRecordBytes: cmp.Or(o.MaxRecordBytes, filesource.DefaultMaxLineBytes), allowEmptyInput: o.AllowNoFiles,
 		maxColumns: cmp.Or(o.MaxColumns, max(defaultMaxColumns, len(o.Columns))),
-		skip:       o.SkipLines, nulls: o.Null, lazyQuotes: o.LazyQuotes, trim: o.TrimSpace,
-		allowShortRows: o.AllowShortRows, allowLongRows: o.AllowLongRows, keepEmpty: o.KeepEmptyRows,
-		numbers: numberFormat{o.Decimal, o.Thousands}, timeDefaults: timeDefaults{zone: o.Zone, lastDay: o.LastDay},
-		text: filesource.Text{Encoding: o.Encoding, LineEnd: o.LineEnd, CheckUTF8: true},
+		skipLines:  o.SkipLines, nullMarkers: o.Null, lazyQuotes: o.LazyQuotes, trimsWhitespace: o.TrimSpace,
+		allowShortRows: o.AllowShortRows, allowLongRows: o.AllowLongRows, keepEmptyRows: o.KeepEmptyRows,
+		numberFormat: numberFormat{o.Decimal, o.Thousands}, timeDefaults: timeDefaults{zone: o.Zone, yearReferenceDate: o.LastDay},
+		textOptions: filesource.Text{Encoding: o.Encoding, LineEnd: o.LineEnd, CheckUTF8: true},
 	}
-	d.text.Sniff = func(head []byte) (bool, error) { return d.inspectFileStart(head) }
-	errs := []error{err, d.numbers.validate()}
+	d.textOptions.Sniff = func(head []byte) (bool, error) { return d.inspectFileStart(head) }
+	errs := []error{err, d.numberFormat.validate()}
 	refuse := func(is bool, format string, args ...any) {
 		if is {
 			errs = append(errs, fmt.Errorf(format, args...))
@@ -91,22 +91,22 @@ func (d dialect) String() string {
 	add(d.comma != ',', "comma %q", d.comma)
 	add(d.comment != 0, "comment %q", d.comment)
 	add(d.columns != nil, "columns %q", d.columns)
-	add(d.skip != 0, "%d lines skipped", d.skip)
-	add(len(d.nulls) > 0, "null %q", d.nulls)
+	add(d.skipLines != 0, "%d lines skipped", d.skipLines)
+	add(len(d.nullMarkers) > 0, "null %q", d.nullMarkers)
 	add(d.lazyQuotes, "lazy quotes")
-	add(d.trim, "trimmed")
+	add(d.trimsWhitespace, "trimmed")
 	add(d.zone != nil, "times in %v", d.zone)
-	add(d.oneLine, "single-line records")
+	add(d.singleLineRecords, "single-line records")
 	add(d.quote != '"', "quote %q", d.quote)
 	add(d.noQuotes, "no quotes")
 	add(d.escape != 0, "escape %q", d.escape)
 	add(d.inlineComments, "inline comments")
 	add(d.allowShortRows, "short rows")
 	add(d.allowLongRows, "long rows")
-	add(d.keepEmpty, "empty rows")
-	add(d.numbers.decimal != 0, "decimal %q", d.numbers.decimal)
-	add(d.numbers.thousands != 0, "thousands %q", d.numbers.thousands)
-	add(!d.lastDay.IsZero(), "last day %s", d.lastDay.Format(time.DateOnly))
+	add(d.keepEmptyRows, "empty rows")
+	add(d.numberFormat.decimal != 0, "decimal %q", d.numberFormat.decimal)
+	add(d.numberFormat.thousands != 0, "thousands %q", d.numberFormat.thousands)
+	add(!d.yearReferenceDate.IsZero(), "last day %s", d.yearReferenceDate.Format(time.DateOnly))
 	return text
 }
 
@@ -126,7 +126,7 @@ func (d *dialect) isSpace(c byte) bool { return (c == ' ' || c == '\t') && c != 
 // hasOnlySeparators reports whether line has only commas, like an empty spreadsheet row.
 func (d *dialect) hasOnlySeparators(line []byte) bool {
 	for _, c := range line {
-		if c != d.comma && !(d.trim && d.isSpace(c)) {
+		if c != d.comma && !(d.trimsWhitespace && d.isSpace(c)) {
 			return false
 		}
 	}

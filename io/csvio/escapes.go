@@ -3,16 +3,16 @@ package csvio
 import "bytes"
 
 // parseEscapedRecord splits a record that may contain escapes or a trailing comment. It is slow, because it inspects
-// every byte and copies every field to p.unescaped. Records without escapes or comments use the fast paths in
+// every byte and copies every field to p.unescapeBuffer. Records without escapes or comments use the fast paths in
 // parser.go.
 func (p *parser) parseEscapedRecord() error {
-	p.spans, p.starts, p.unescaped = p.spans[:0], p.starts[:0], p.unescaped[:0]
+	p.spans, p.fieldOffsets, p.unescapeBuffer = p.spans[:0], p.fieldOffsets[:0], p.unescapeBuffer[:0]
 	for at := 0; ; at++ { // the increment skips the comma
-		if len(p.starts) == p.maxColumns {
+		if len(p.fieldOffsets) == p.maxColumns {
 			return p.rejectRecord(0, p.tooManyFieldsMessage())
 		}
-		p.starts = append(p.starts, at)
-		if p.trim {
+		p.fieldOffsets = append(p.fieldOffsets, at)
+		if p.trimsWhitespace {
 			at = p.skipSpace(at)
 		}
 		var err error
@@ -48,16 +48,16 @@ func (p *parser) isCommentAt(at int) bool {
 
 // parseEscapedUnquotedField reads the unquoted field at offset at and returns its end offset.
 func (p *parser) parseEscapedUnquotedField(at int) (int, error) {
-	s := fieldSpan{from: len(p.unescaped), unescaped: true}
+	s := fieldSpan{from: len(p.unescapeBuffer), inUnescapeBuffer: true}
 	for ; at < len(p.record) && p.record[at] != p.comma; at++ {
 		switch c := p.record[at]; {
 		case p.inlineComments && c == p.comment:
-			for len(p.unescaped) > s.from && p.isSpace(p.unescaped[len(p.unescaped)-1]) {
-				p.unescaped = p.unescaped[:len(p.unescaped)-1]
+			for len(p.unescapeBuffer) > s.from && p.isSpace(p.unescapeBuffer[len(p.unescapeBuffer)-1]) {
+				p.unescapeBuffer = p.unescapeBuffer[:len(p.unescapeBuffer)-1]
 			}
 			return p.finishFieldSpan(s, at)
 		case c == p.escape && c != 0 && at+1 == len(p.record):
-			if p.oneLine || p.in.ExtendRecord() != nil {
+			if p.singleLineRecords || p.in.ExtendRecord() != nil {
 				p.record = p.in.Raw()
 				return 0, p.rejectRecord(at, "the Escape character ends the line, but the record cannot continue on another line; double it if it is literal")
 			}
@@ -65,18 +65,18 @@ func (p *parser) parseEscapedUnquotedField(at int) (int, error) {
 			continue
 		case c == p.escape && c != 0 && p.isEscapable(p.record[at+1]):
 			at++
-			s.escaped = true
+			s.hasEscapes = true
 		case c == p.quote && !p.noQuotes && !p.lazyQuotes:
 			return 0, p.strayQuoteError(at)
 		}
-		p.unescaped = append(p.unescaped, p.record[at])
+		p.unescapeBuffer = append(p.unescapeBuffer, p.record[at])
 	}
 	return p.finishFieldSpan(s, at)
 }
 
 // parseEscapedQuotedField reads the field whose opening quote is at offset open and returns its end offset.
 func (p *parser) parseEscapedQuotedField(open int) (int, error) {
-	s := fieldSpan{from: len(p.unescaped), quoted: true, unescaped: true}
+	s := fieldSpan{from: len(p.unescapeBuffer), quoted: true, inUnescapeBuffer: true}
 	stray := false
 	for at := open + 1; ; at++ {
 		for at == len(p.record) {
@@ -92,7 +92,7 @@ func (p *parser) parseEscapedQuotedField(open int) (int, error) {
 			at++
 		case c == p.quote:
 			end := at + 1
-			if p.trim {
+			if p.trimsWhitespace {
 				end = p.skipSpace(end)
 			}
 			if end == len(p.record) || p.record[end] == p.comma || p.isCommentAt(end) {
@@ -102,14 +102,14 @@ func (p *parser) parseEscapedQuotedField(open int) (int, error) {
 				return 0, p.textAfterQuoteError(open, at+1)
 			}
 		}
-		p.unescaped = append(p.unescaped, p.record[at])
+		p.unescapeBuffer = append(p.unescapeBuffer, p.record[at])
 	}
 }
 
-// finishFieldSpan completes the span s, whose text ends at the end of p.unescaped, and appends s to p.spans. The second
+// finishFieldSpan completes the span s, whose text ends at the end of p.unescapeBuffer, and appends s to p.spans. The second
 // argument is the field's end offset in the record, and is returned unchanged.
 func (p *parser) finishFieldSpan(s fieldSpan, at int) (int, error) {
-	s.to = len(p.unescaped)
+	s.to = len(p.unescapeBuffer)
 	p.spans = append(p.spans, s)
 	return at, nil
 }

@@ -25,9 +25,9 @@ func OutcomeSource[T any](pattern string, opts Options[T]) source.Source[Outcome
 	return sourceWithBadRows(pattern, opts)
 }
 
-// Untyped is like OutcomeSource, but returns rows as values of type any and does not support EventTime. It instantiates
+// UntypedOutcomeSource is like OutcomeSource, but returns rows as values of type any and does not support EventTime. It instantiates
 // little generic code per row type, which shortens the compilation of tests with many types.
-func Untyped[T any](pattern string, opts Options[T]) source.Source[Outcome[any]] {
+func UntypedOutcomeSource[T any](pattern string, opts Options[T]) source.Source[Outcome[any]] {
 	if opts.EventTime != nil {
 		panic("EventTime is set; use Source or OutcomeSource")
 	}
@@ -85,8 +85,8 @@ func UntypedSink(typ reflect.Type, path string, opts WriteOptions) sink.Sink[any
 	})
 }
 
-// LayoutMistake returns the error message for a time field with the given layout, or "" if the layout is valid.
-func LayoutMistake(layout string) string {
+// LayoutErrorText returns the error message for a time field with the given layout, or "" if the layout is valid.
+func LayoutErrorText(layout string) string {
 	var f field
 	tag := "at"
 	if layout != "" {

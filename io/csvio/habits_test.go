@@ -154,7 +154,7 @@ func TestInvalidDialectOptions(t *testing.T) {
 		{csvio.Options[triple]{Null: []string{"a,b"}}, `csvio: Null contains "a,b"` + never},
 		{csvio.Options[triple]{Null: []string{" NA"}, TrimSpace: true}, `csvio: Null contains " NA"` + never},
 	} {
-		if got := sourceMistake(c.opts); got != c.want {
+		if got := sourceErrorText(c.opts); got != c.want {
 			t.Errorf("\n got %s\nwant %s", got, c.want)
 		}
 	}

@@ -18,7 +18,7 @@ import (
 // readHeader returns a copy of the column names and advances p past the header and any skipped lines. p must be at the
 // start of a file. It returns io.EOF if the file or split ends first.
 func (p *parser) readHeader() ([]string, error) {
-	for skipped, before := 0, ""; skipped < p.skip; before = p.in.LineEnding() {
+	for skipped, before := 0, ""; skipped < p.skipLines; before = p.in.LineEnding() {
 		if err := p.skipLine(); err != nil {
 			return nil, err
 		}
@@ -29,10 +29,10 @@ func (p *parser) readHeader() ([]string, error) {
 	if p.columns != nil {
 		return p.columns, nil
 	}
-	nulls := p.nulls
-	p.nulls, p.skipEmpty = nil, !p.keepEmpty
+	nulls := p.nullMarkers
+	p.nullMarkers, p.skipEmptyRows = nil, !p.keepEmptyRows
 	err := p.next()
-	p.nulls = nulls
+	p.nullMarkers = nulls
 	switch {
 	case err == io.EOF:
 		return nil, err
@@ -48,10 +48,10 @@ func (p *parser) readHeader() ([]string, error) {
 
 // headerOf returns the header of f and the offset of the first row, or io.EOF if f has no header.
 func (d dialect) headerOf(ctx context.Context, f filesource.File) (names []string, rows int64, err error) {
-	if d.columns != nil && d.skip == 0 {
+	if d.columns != nil && d.skipLines == 0 {
 		return d.columns, 0, nil
 	}
-	in, err := filesource.OpenFirstLines(ctx, f, d.text, d.maxRecordBytes)
+	in, err := filesource.OpenFirstLines(ctx, f, d.textOptions, d.maxRecordBytes)
 	if err != nil {
 		return nil, 0, err
 	}
@@ -83,14 +83,14 @@ func (d dialect) matchColumns(ctx context.Context, s *schema, f filesource.File,
 		return columns, nil
 	case err != nil:
 		return nil, d.explainHeaderMismatch(ctx, s, f, fmt.Errorf("%s: %w", f.Path, err))
-	case !d.trim && s.hasSpaceAfterCommas(names, columns):
+	case !d.trimsWhitespace && s.hasSpaceAfterCommas(names, columns):
 		return nil, fmt.Errorf("%s: header names have surrounding whitespace (%s), and cells may too; set TrimSpace, or include the whitespace in the field tags to keep it", f.Path, quoteAll(names))
 	}
 	// With the wrong encoding, a non-ASCII column name does not match its field. If the field is optional, it would
 	// silently stay empty.
 	garbled := slices.IndexFunc(names, func(name string) bool { return !utf8.ValidString(name) })
 	for i, field := range s.fields {
-		if garbled >= 0 && columns[i] < 0 && d.text.Encoding == charset.Auto && utf8.RuneCountInString(field.name) < len(field.name) {
+		if garbled >= 0 && columns[i] < 0 && d.textOptions.Encoding == charset.Auto && utf8.RuneCountInString(field.name) < len(field.name) {
 			return nil, fmt.Errorf("%s: the name %q in its header %s", f.Path, names[garbled], notUTF8Message)
 		}
 	}
@@ -122,7 +122,7 @@ func (d dialect) checkHeaders(ctx context.Context, s *schema, files []filesource
 			return err
 		}
 	}
-	if empty == 0 || empty < len(files) || d.allowEmpty {
+	if empty == 0 || empty < len(files) || d.allowEmptyInput {
 		return nil
 	}
 	const advice = "name the columns in Options.Columns, or set AllowNoFiles if this is expected"

@@ -100,7 +100,7 @@ const layoutAdvice = `a layout shows how the file writes the time 2006-01-02 15:
 
 // checkLayout returns an error if a layout does not round-trip or its meaning depends on the machine.
 func checkLayout(layout string, all []layoutToken) error {
-	if named, ok := layoutNames[strings.ToLower(strings.TrimPrefix(layout, "time."))]; ok {
+	if named, ok := adviceByLayoutName[strings.ToLower(strings.TrimPrefix(layout, "time."))]; ok {
 		return fmt.Errorf("layout %q is a name, not a layout; %s", layout, named)
 	}
 	if looksLikeNonGoLayout(all) {
@@ -156,8 +156,8 @@ func checkRoundTrip(layout string) error {
 	return nil
 }
 
-// layoutNames maps lower-case names commonly mistaken for layouts to advice.
-var layoutNames = func() map[string]string {
+// adviceByLayoutName maps lower-case names commonly mistaken for layouts to advice.
+var adviceByLayoutName = func() map[string]string {
 	const none, count = "omit the layout; the default is RFC 3339", `epoch layouts are "unix", "unixms" and "unixus", in lower case, for seconds, milliseconds and microseconds; for other units, make the field an int64`
 	names := map[string]string{
 		"rfc3339": none, "rfc3339nano": none, "rfc 3339": none, "iso8601": none, "iso 8601": none, "iso": none,
@@ -215,14 +215,14 @@ func isJavaPattern(word string) bool {
 // A layoutMapping pairs a token of another language's layouts with its Go equivalent.
 type layoutMapping struct{ foreignToken, goToken string }
 
-var strftime = []layoutMapping{
+var strftimeMappings = []layoutMapping{
 	{"%Y", "2006"}, {"%y", "06"}, {"%m", "01"}, {"%-m", "1"}, {"%d", "02"}, {"%-d", "2"}, {"%e", "_2"}, {"%j", "002"},
 	{"%H", "15"}, {"%I", "03"}, {"%-I", "3"}, {"%M", "04"}, {"%S", "05"}, {"%p", "PM"}, {".%f", ".000000"}, {".%L", ".000"},
 	{"%b", "Jan"}, {"%h", "Jan"}, {"%B", "January"}, {"%a", "Mon"}, {"%A", "Monday"}, {"%z", "-0700"}, {"%Z", "MST"},
 	{"%F", "2006-01-02"}, {"%T", "15:04:05"}, {"%R", "15:04"}, {"%D", "01/02/06"},
 }
 
-var javaPatterns = []layoutMapping{
+var javaPatternMappings = []layoutMapping{
 	{"yyyy", "2006"}, {"YYYY", "2006"}, {"uuuu", "2006"}, {"yy", "06"}, {"YY", "06"},
 	{"MMMM", "January"}, {"MMM", "Jan"}, {"MM", "01"}, {"M", "1"}, {"dd", "02"}, {"DD", "02"}, {"d", "2"}, {"D", "2"},
 	{"EEEE", "Monday"}, {"EEE", "Mon"}, {"dddd", "Monday"}, {"ddd", "Mon"}, {"HH", "15"}, {"hh", "03"}, {"h", "3"},
@@ -233,9 +233,9 @@ var javaPatterns = []layoutMapping{
 
 // toGoLayout converts a strftime or Java-style layout to a Go layout, or returns "" if it cannot.
 func toGoLayout(layout string) string {
-	words, percent := javaPatterns, strings.Contains(layout, "%")
+	words, percent := javaPatternMappings, strings.Contains(layout, "%")
 	if percent {
-		words = strftime
+		words = strftimeMappings
 	}
 	var out strings.Builder
 	for at := 0; at < len(layout); {

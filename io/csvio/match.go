@@ -23,7 +23,7 @@ func (s *schema) matchColumns(names []string, partitions hive.Partitions) ([]int
 	}
 	found, taken := make([][]int, len(s.fields)), make([]bool, len(names))
 	for i, f := range s.fields {
-		if found[i] = exact[f.name]; len(found[i]) == 0 && !f.tagged {
+		if found[i] = exact[f.name]; len(found[i]) == 0 && !f.nameFromTag {
 			found[i] = lower[strings.ToLower(f.name)]
 		}
 		for _, c := range found[i] {

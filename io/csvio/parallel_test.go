@@ -33,8 +33,8 @@ func setChunkSizes(t *testing.T) func(chunk, sequential int64) {
 	return func(chunk, sequential int64) { filesource.ChunkBytes, filesource.SequentialBytes = chunk, sequential }
 }
 
-// transcript returns the elements of src, the position after each read of the given size, and the final error.
-func transcript[T any](t *testing.T, src source.Source[T], size int, format func(*T) string) (lines []string) {
+// readTranscript returns the elements of src, the position after each read of the given size, and the final error.
+func readTranscript[T any](t *testing.T, src source.Source[T], size int, format func(*T) string) (lines []string) {
 	splits, err := src.Splits(t.Context(), 4)
 	if err != nil || len(splits) != 1 {
 		t.Fatalf("got %d splits and %v", len(splits), err)
@@ -70,8 +70,8 @@ func TestParallelParsingMatchesSequentialParsing(t *testing.T) {
 		}
 		size, opts := rapid.IntRange(1, 40).Draw(rt, "size"), Options[note]{MaxRecordBytes: rapid.SampledFrom([]int{0, 100}).Draw(rt, "limit")}
 		read := func() []string {
-			return append(transcript(t, Source(path, opts), size, func(n *note) string { return fmt.Sprint(*n) }),
-				transcript(t, sourceWithBadRows(path, opts), size, func(o *outcome[note]) string { return fmt.Sprintf("%v %+v", o.Row, o.Bad) })...)
+			return append(readTranscript(t, Source(path, opts), size, func(n *note) string { return fmt.Sprint(*n) }),
+				readTranscript(t, sourceWithBadRows(path, opts), size, func(o *outcome[note]) string { return fmt.Sprintf("%v %+v", o.Row, o.Bad) })...)
 		}
 		setSizes(1<<20, 1<<20)
 		want := read()
@@ -108,7 +108,7 @@ func TestLargeFileIsParsedAheadByOtherDecoders(t *testing.T) {
 			return nil
 		}, nil
 	})
-	transcript(t, src, 5, func(*int) string { return "" })
+	readTranscript(t, src, 5, func(*int) string { return "" })
 	if len(rows) != 7 || rows[reader] > 10 {
 		t.Errorf("%d decoders were used, and the reader's own decoded %d rows; want 7, and at most 10", len(rows), rows[reader])
 	}

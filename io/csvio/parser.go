@@ -25,23 +25,23 @@ type parser struct {
 	record []byte
 	// fields holds the unquoted field values; an empty field that was not quoted is nil.
 	fields [][]byte
-	// used, if not nil, lists the only fields that are needed. The others may hold stale data.
-	used   []int
-	starts []int // offset of each field in record
-	spans  []fieldSpan
-	// unescaped holds the fields that contained doubled quotes or escapes.
-	unescaped []byte
-	// width is the expected number of fields, or 0 if not yet known.
-	width int
-	// skipEmpty is set if lines of only commas are skipped.
-	skipEmpty bool
+	// neededFields, if not nil, lists the only fields that are needed. The others may hold stale data.
+	neededFields []int
+	fieldOffsets []int // offset of each field in record
+	spans        []fieldSpan
+	// unescapeBuffer holds the fields that contained doubled quotes or escapes.
+	unescapeBuffer []byte
+	// expectedFieldCount is the expected number of fields, or 0 if not yet known.
+	expectedFieldCount int
+	// skipEmptyRows is set if lines of only commas are skipped.
+	skipEmptyRows bool
 }
 
-// A fieldSpan locates a field of a quoted record, either in parser.record or in parser.unescaped.
+// A fieldSpan locates a field of a quoted record, either in parser.record or in parser.inUnescapeBuffer.
 type fieldSpan struct {
-	from, to          int
-	quoted, unescaped bool
-	escaped           bool // never treated as a null marker
+	from, to                 int
+	quoted, inUnescapeBuffer bool
+	hasEscapes               bool // never treated as a null marker
 }
 
 // next advances to the next record, skipping empty lines and comments. It returns io.EOF at the end, and a *RowError
@@ -52,10 +52,10 @@ func (p *parser) next() error {
 		if err != nil {
 			return p.inputError(err)
 		}
-		if len(line) == 0 || line[0] == p.comment && p.comment != 0 || p.trim && len(p.trimSpace(line)) == 0 {
+		if len(line) == 0 || line[0] == p.comment && p.comment != 0 || p.trimsWhitespace && len(p.trimSpace(line)) == 0 {
 			continue
 		}
-		if (line[0] == p.comma || p.trim) && p.skipEmpty && p.hasOnlySeparators(line) {
+		if (line[0] == p.comma || p.trimsWhitespace) && p.skipEmptyRows && p.hasOnlySeparators(line) {
 			continue
 		}
 		p.record = line
@@ -121,7 +121,7 @@ func (p *parser) inputError(err error) error {
 // parseUnquotedRecord splits a record without quotes.
 func (p *parser) parseUnquotedRecord() {
 	record := p.record
-	starts := append(p.starts[:0], 0)
+	starts := append(p.fieldOffsets[:0], 0)
 	for at := 0; at < len(record); at += 64 {
 		for found := matchingByteBitmap(record[at:], p.comma); found != 0; found &= found - 1 {
 			starts = append(starts, at+bits.TrailingZeros64(found)+1)
@@ -129,13 +129,13 @@ func (p *parser) parseUnquotedRecord() {
 	}
 	n := len(starts)
 	starts = append(starts, len(record)+1)
-	fields, columns := slices.Grow(p.fields[:0], n)[:n], p.used
+	fields, columns := slices.Grow(p.fields[:0], n)[:n], p.neededFields
 	if columns == nil {
 		for i := range n {
 			columns = append(columns, i)
 		}
 	}
-	normalize := p.trim || len(p.nulls) > 0
+	normalize := p.trimsWhitespace || len(p.nullMarkers) > 0
 	for _, i := range columns {
 		if i >= n {
 			continue
@@ -146,7 +146,7 @@ func (p *parser) parseUnquotedRecord() {
 			fields[i] = nilIfEmpty(field)
 		}
 	}
-	p.fields, p.starts = fields, starts[:n]
+	p.fields, p.fieldOffsets = fields, starts[:n]
 }
 
 // matchingByteBitmap returns a bitmap in which bit i is set if b[i] == c, for the first 64 bytes of b. Its branches
@@ -172,10 +172,10 @@ func matchingByteBitmap(b []byte, c byte) (found uint64) {
 
 // normalizeUnquoted applies trimming and null markers to an unquoted field.
 func (p *parser) normalizeUnquoted(field []byte) []byte {
-	if p.trim {
+	if p.trimsWhitespace {
 		field = p.trimSpace(field)
 	}
-	for _, word := range p.nulls {
+	for _, word := range p.nullMarkers {
 		if string(field) == word {
 			return nil
 		}
@@ -192,14 +192,14 @@ func nilIfEmpty(field []byte) []byte {
 
 // parseQuotedRecord splits a record with quotes, extending it by further lines while a quote is open.
 func (p *parser) parseQuotedRecord() error {
-	p.spans, p.starts, p.unescaped = p.spans[:0], p.starts[:0], p.unescaped[:0]
+	p.spans, p.fieldOffsets, p.unescapeBuffer = p.spans[:0], p.fieldOffsets[:0], p.unescapeBuffer[:0]
 	for at := 0; ; at++ { // the increment skips the comma
-		if len(p.starts) == p.maxColumns {
+		if len(p.fieldOffsets) == p.maxColumns {
 			return p.rejectRecord(0, p.tooManyFieldsMessage())
 		}
-		p.starts = append(p.starts, at)
+		p.fieldOffsets = append(p.fieldOffsets, at)
 		var err error
-		if p.trim {
+		if p.trimsWhitespace {
 			if quote := p.skipSpace(at); quote < len(p.record) && p.record[quote] == p.quote {
 				at = quote
 			}
@@ -222,11 +222,11 @@ func (p *parser) parseQuotedRecord() error {
 // buildFields fills p.fields from the byte ranges in p.spans, applying trimming and null markers.
 func (p *parser) buildFields() {
 	p.fields = p.fields[:0]
-	habits := p.trim || len(p.nulls) > 0
+	habits := p.trimsWhitespace || len(p.nullMarkers) > 0
 	for _, s := range p.spans {
 		from := p.record
-		if s.unescaped {
-			from = p.unescaped
+		if s.inUnescapeBuffer {
+			from = p.unescapeBuffer
 		}
 		field := from[s.from:s.to]
 		switch {
@@ -236,9 +236,9 @@ func (p *parser) buildFields() {
 			}
 		case !habits:
 			field = nilIfEmpty(field)
-		case !s.escaped:
+		case !s.hasEscapes:
 			field = p.normalizeUnquoted(field)
-		case p.trim:
+		case p.trimsWhitespace:
 			field = p.trimSpace(field)
 		}
 		p.fields = append(p.fields, field)
@@ -263,8 +263,8 @@ func (p *parser) parseUnquotedField(at int) (int, error) {
 // parseQuotedField reads the field whose opening quote is at the given offset. It returns the offset after the closing
 // quote and any trimmed whitespace.
 func (p *parser) parseQuotedField(at int) (int, error) {
-	unescapedStart := len(p.unescaped) // start of the field in p.unescaped, if the field is copied there
-	from := at + 1                     // offset after the last doubled quote
+	unescapedStart := len(p.unescapeBuffer) // start of the field in p.inUnescapeBuffer, if the field is copied there
+	from := at + 1                          // offset after the last doubled quote
 	for look, strays := from, false; ; {
 		i := bytes.IndexByte(p.record[look:], p.quote)
 		if i < 0 {
@@ -276,12 +276,12 @@ func (p *parser) parseQuotedField(at int) (int, error) {
 		}
 		i += look
 		if i+1 < len(p.record) && p.record[i+1] == p.quote {
-			p.unescaped = append(p.unescaped, p.record[from:i+1]...)
+			p.unescapeBuffer = append(p.unescapeBuffer, p.record[from:i+1]...)
 			from, look = i+2, i+2
 			continue
 		}
 		end := i + 1
-		if p.trim {
+		if p.trimsWhitespace {
 			end = p.skipSpace(end)
 		}
 		if stray := end < len(p.record) && p.record[end] != p.comma; stray && p.lazyQuotes {
@@ -291,9 +291,9 @@ func (p *parser) parseQuotedField(at int) (int, error) {
 			return 0, p.textAfterQuoteError(at, i+1)
 		}
 		s := fieldSpan{from: from, to: i, quoted: true}
-		if len(p.unescaped) > unescapedStart {
-			p.unescaped = append(p.unescaped, p.record[from:i]...)
-			s = fieldSpan{from: unescapedStart, to: len(p.unescaped), quoted: true, unescaped: true}
+		if len(p.unescapeBuffer) > unescapedStart {
+			p.unescapeBuffer = append(p.unescapeBuffer, p.record[from:i]...)
+			s = fieldSpan{from: unescapedStart, to: len(p.unescapeBuffer), quoted: true, inUnescapeBuffer: true}
 		}
 		p.spans = append(p.spans, s)
 		return end, nil
@@ -312,10 +312,10 @@ func (p *parser) skipSpace(at int) int {
 // argument is true if the field contains an odd number of misplaced quotes, in which case one of those quotes may have
 // been meant to close the field.
 func (p *parser) extendRecord(at int, strays bool) error {
-	if strays && p.width > 1 && !bytes.ContainsAny(p.record, "\r\n") && bytes.Count(p.record, []byte{p.comma}) == p.width-1 {
+	if strays && p.expectedFieldCount > 1 && !bytes.ContainsAny(p.record, "\r\n") && bytes.Count(p.record, []byte{p.comma}) == p.expectedFieldCount-1 {
 		return p.rejectRecord(at, "the quote would join this line with the next, although the line already has all fields; if quotes are text in this file, set NoQuotes instead of LazyQuotes")
 	}
-	if p.oneLine {
+	if p.singleLineRecords {
 		return p.rejectRecord(at, "the quote is not closed on its line, as SingleLineRecords requires")
 	}
 	err := p.in.ExtendRecord()
@@ -344,7 +344,7 @@ func (p *parser) textAfterQuoteError(at, stray int) error {
 
 // strayQuoteError returns the error for a quote within an unquoted field. The argument is the quote's offset.
 func (p *parser) strayQuoteError(at int) error {
-	blanks := p.skipSpace(p.starts[len(p.starts)-1]) == at
+	blanks := p.skipSpace(p.fieldOffsets[len(p.fieldOffsets)-1]) == at
 	return p.rejectRecord(at, "quote in an unquoted field"+p.quoteAdvice("; quote the field, and double any quotes within it"+p.strayQuoteAdvice(blanks)))
 }
 
@@ -369,7 +369,7 @@ func (p *parser) quoteAdvice(usual string) string {
 	if p.escape == 0 && bytes.Contains(line, []byte{'\\', p.quote}) {
 		return "; " + escapeAdvice
 	}
-	if advice := p.separatorAdvice(line, p.width); advice != "" && bytes.Count(line, []byte{p.comma}) < p.width-1 {
+	if advice := p.separatorAdvice(line, p.expectedFieldCount); advice != "" && bytes.Count(line, []byte{p.comma}) < p.expectedFieldCount-1 {
 		return "; " + advice
 	}
 	return usual

@@ -34,7 +34,7 @@ func (s *schema) bindPartitionFields(path string, columns []int, row reflect.Val
 			continue
 		}
 		field := row.FieldByIndex(f.index)
-		c := partitionFieldBinding{nilIfEmpty([]byte(value)), f.codec.set(field)}
+		c := partitionFieldBinding{nilIfEmpty([]byte(value)), f.codec.newSetter(field)}
 		if t := field.Type(); f.layout == "" && (t == timeType || t == reflect.PointerTo(timeType)) {
 			if at, err := hive.ParseTime(value, cmp.Or(s.zone, time.UTC)); err == nil {
 				c.text = at.AppendFormat(nil, time.RFC3339Nano)

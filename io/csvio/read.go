@@ -178,7 +178,7 @@ type readPlan struct {
 // if event times are checked for a missing year, or if a field has an UnmarshalText method, which could have side
 // effects.
 func (p *readPlan) allowsParallelDecoding() bool {
-	return p.files.Err == nil && !p.checksYear && !slices.ContainsFunc(p.schema.fields, func(f field) bool { return f.codec.custom })
+	return p.files.Err == nil && !p.checksYear && !slices.ContainsFunc(p.schema.fields, func(f field) bool { return f.codec.usesTextMethods })
 }
 
 // newDecoder returns a decoder that reads records from the input into *row. The last argument returns the event time of
@@ -193,7 +193,7 @@ func (p *readPlan) newDecoder(ctx context.Context, in *filesource.Input, row any
 }
 
 func newReadPlan(row reflect.Type, pattern string, opts Options[any]) *readPlan {
-	s, err := schemaOf(row, timeDefaults{zone: opts.Zone, lastDay: opts.LastDay})
+	s, err := schemaOf(row, timeDefaults{zone: opts.Zone, yearReferenceDate: opts.LastDay})
 	if err == nil {
 		err = errors.Join(s.checkReadable(), s.checkTimeDefaults())
 	}
@@ -202,9 +202,9 @@ func newReadPlan(row reflect.Type, pattern string, opts Options[any]) *readPlan 
 		_, err = s.matchColumns(d.columns, s.possiblePartitions(pattern))
 	}
 	files := &filesource.Files{
-		Name: "csvio", Pattern: pattern, Options: fileSourceOptions(opts, d.text), Format: d.String(), Err: errors.Join(err, dialectErr),
+		Name: "csvio", Pattern: pattern, Options: fileSourceOptions(opts, d.textOptions), Format: d.String(), Err: errors.Join(err, dialectErr),
 		DatesByFile: opts.LastDay.IsZero(),
 		Check:       func(ctx context.Context, files []filesource.File) error { return d.checkHeaders(ctx, s, files) },
 	}
-	return &readPlan{files, s, d, err == nil && opts.EventTime != nil && opts.Follow == nil && s.hasLayoutWithoutYear() && s.lastDay.IsZero()}
+	return &readPlan{files, s, d, err == nil && opts.EventTime != nil && opts.Follow == nil && s.hasLayoutWithoutYear() && s.yearReferenceDate.IsZero()}
 }

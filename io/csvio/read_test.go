@@ -36,8 +36,8 @@ func write(t readtest.TB, path, content string) string {
 	return path
 }
 
-// messy generates file contents full of parsing edge cases. Most of the records are malformed.
-func messy() *rapid.Generator[string] {
+// messyCSVGenerator generates file contents full of parsing edge cases. Most of the records are malformed.
+func messyCSVGenerator() *rapid.Generator[string] {
 	piece := rapid.OneOf(
 		rapid.SampledFrom([]string{",", ",", `"`, `""`, "\n", "\n", "\r\n", "\r", "x", "#", " ", "é", "\ufeff"}),
 		rapid.SampledFrom([]string{"a,b,c\n", "1,\"2\",3\n", "\"p\nq\",,\n", "x,\"open\n", "\n\n", "# a comment\n", "a,b\n"}),
@@ -52,7 +52,7 @@ func messy() *rapid.Generator[string] {
 func TestEachRowIsReadOnceAcrossSplitsAndRestarts(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "f")
 	rapid.Check(t, func(rt *rapid.T) {
-		content := messy().Draw(rt, "content")
+		content := messyCSVGenerator().Draw(rt, "content")
 		opts := csvio.Options[triple]{
 			Comment:           rapid.SampledFrom([]rune{0, '#'}).Draw(rt, "comment"),
 			SingleLineRecords: rapid.Bool().Draw(rt, "single line"),
@@ -82,12 +82,12 @@ func TestEachRowIsReadOnceAcrossSplitsAndRestarts(t *testing.T) {
 	})
 }
 
-// asBytes disables all format detection, to match encoding/csv.
-var asBytes = csvio.Options[triple]{Columns: abc, Compression: compression.None, Encoding: charset.Bytes, LineEnd: charset.LF}
+// noDetectionOptions disables all format detection, to match encoding/csv.
+var noDetectionOptions = csvio.Options[triple]{Columns: abc, Compression: compression.None, Encoding: charset.Bytes, LineEnd: charset.LF}
 
-// compare reads content with the connector and with encoding/csv. They must agree if the
+// compareWithEncodingCSV reads content with the connector and with encoding/csv. They must agree if the
 // latter accepts all of it.
-func compare(t readtest.TB, path, content string) {
+func compareWithEncodingCSV(t readtest.TB, path, content string) {
 	t.Helper()
 	write(t, path, content)
 	theirs := csv.NewReader(strings.NewReader(strings.TrimPrefix(content, "\ufeff")))
@@ -100,7 +100,7 @@ func compare(t readtest.TB, path, content string) {
 	for _, r := range records {
 		want = append(want, triple{r[0], r[1], r[2]})
 	}
-	got := readtest.ReadAll(t, csvio.Source(path, asBytes), 1)
+	got := readtest.ReadAll(t, csvio.Source(path, noDetectionOptions), 1)
 	for i := range got { // encoding/csv turns line ends in fields into "\n"
 		for _, s := range []*string{&got[i].A, &got[i].B, &got[i].C} {
 			*s = strings.ReplaceAll(*s, "\r\n", "\n")
@@ -120,7 +120,7 @@ func TestAgreesWithEncodingCSV(t *testing.T) {
 			fmt.Fprintf(&content, "%s,%s,%s", cell.Draw(rt, "a"), cell.Draw(rt, "b"), cell.Draw(rt, "c"))
 			content.WriteString(rapid.SampledFrom([]string{"\n", "\r\n", "\n\n"}).Draw(rt, "end"))
 		}
-		compare(rt, path, content.String())
+		compareWithEncodingCSV(rt, path, content.String())
 	})
 }
 
@@ -130,8 +130,8 @@ func FuzzRead(f *testing.F) {
 	f.Add("a,\"b\n,,\n\"")
 	path := filepath.Join(f.TempDir(), "f")
 	f.Fuzz(func(t *testing.T, content string) {
-		compare(t, path, content)
-		for _, o := range readtest.ReadAll(t, csvio.OutcomeSource(path, asBytes), 1) {
+		compareWithEncodingCSV(t, path, content)
+		for _, o := range readtest.ReadAll(t, csvio.OutcomeSource(path, noDetectionOptions), 1) {
 			if o.Bad != nil && (o.Bad.Line < 1 || o.Bad.Column < 1 || o.Bad.Reason == "") {
 				t.Errorf("%q: %+v", content, o.Bad)
 			}

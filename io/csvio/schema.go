@@ -17,13 +17,13 @@ type schema struct {
 
 // A field maps a struct field to a column.
 type field struct {
-	path     string // "Order.Amount", for messages
-	name     string // column name
-	tagged   bool   // the name is from the tag
-	optional bool
-	layout   string // from the tag, or ""
-	index    []int
-	codec    codec
+	path        string // "Order.Amount", for messages
+	name        string // column name
+	nameFromTag bool   // the name is from the tag
+	optional    bool
+	layout      string // from the tag, or ""
+	index       []int
+	codec       codec
 }
 
 // schemaOf derives the columns of t and reports all errors together.
@@ -91,7 +91,7 @@ func isFlattenedEmbedding(t reflect.Type) bool {
 func (f *field) parseTag(tag string) (layout string, err error) {
 	name, options := cutColumnName(tag)
 	if name != "" {
-		f.name, f.tagged = name, true
+		f.name, f.nameFromTag = name, true
 	}
 	for options != "" {
 		if l, ok := strings.CutPrefix(options, "layout="); ok {
@@ -138,17 +138,17 @@ func cutColumnName(tag string) (name, options string) {
 // hasOnlyTextPointers reports whether all fields are pointers to text. A row of nil pointers can then only be written as
 // a line of commas.
 func (s *schema) hasOnlyTextPointers() bool {
-	return !slices.ContainsFunc(s.fields, func(f field) bool { return !f.codec.pointer || !f.codec.text })
+	return !slices.ContainsFunc(s.fields, func(f field) bool { return !f.codec.isPointer || !f.codec.isText })
 }
 
 // checkReadable returns an error for each field that cannot be read.
 func (s *schema) checkReadable() error {
-	return s.checkEachField(func(f field) bool { return f.codec.set != nil }, "MarshalText but no UnmarshalText, so it cannot be read")
+	return s.checkEachField(func(f field) bool { return f.codec.newSetter != nil }, "MarshalText but no UnmarshalText, so it cannot be read")
 }
 
 // checkWritable returns an error for each field that cannot be written.
 func (s *schema) checkWritable() error {
-	return s.checkEachField(func(f field) bool { return f.codec.get != nil }, "UnmarshalText but no MarshalText, so it cannot be written")
+	return s.checkEachField(func(f field) bool { return f.codec.newAppender != nil }, "UnmarshalText but no MarshalText, so it cannot be written")
 }
 
 func (s *schema) checkEachField(ok func(field) bool, lack string) error {

@@ -35,51 +35,51 @@ func timeCodecs(layout string, cal timeDefaults) (codecPair, error) {
 	if err := checkLayout(layout, elements); err != nil {
 		return codecPair{}, err
 	}
-	t := timeLayout{layout: layout, resolution: zoneResolution(elements), zone: time.UTC, millis: millis}
-	zoneless := t.resolution == 0 && !impliesUTC(elements)
+	t := timeLayout{layout: layout, zoneResolution: zoneResolution(elements), zone: time.UTC, hasColonMillis: millis}
+	zoneless := t.zoneResolution == 0 && !impliesUTC(elements)
 	if zoneless && cal.zone != nil {
-		t.zone, t.lastPeriod = cal.zone, new(atomic.Pointer[zonePeriod])
+		t.zone, t.cachedZonePeriod = cal.zone, new(atomic.Pointer[zonePeriod])
 	}
 	kinds := map[string]bool{}
 	for _, e := range elements {
 		kinds[e.kind] = true
-		t.shortYear = t.shortYear || e.text == "06"
-		t.longYear = t.longYear || e.text == "2006"
+		t.hasTwoDigitYear = t.hasTwoDigitYear || e.text == "06"
+		t.hasFourDigitYear = t.hasFourDigitYear || e.text == "2006"
 		t.hasZoneName = t.hasZoneName || e.text == "MST"
 		t.hasHour = t.hasHour || strings.HasPrefix(e.kind, "hour")
 	}
 	yearless := kinds["month"] && kinds["day"] && !kinds["year"]
 	if yearless {
-		t.lastDay = cal.lastDay
+		t.yearReferenceDate = cal.yearReferenceDate
 	}
 	c := codecsOf(t.parse, t.append, true)
-	c.value.yearless, c.pointer.yearless = yearless, yearless
-	c.value.zoneless, c.pointer.zoneless = zoneless, zoneless
+	c.value.lacksYear, c.pointer.lacksYear = yearless, yearless
+	c.value.lacksZone, c.pointer.lacksZone = zoneless, zoneless
 	return c, nil
 }
 
 // A timeLayout parses and formats times with a validated layout.
 type timeLayout struct {
 	layout string
-	// resolution is the precision of the layout's zone offset. If it is 0, the layout has no offset, and the zone field
+	// zoneResolution is the precision of the layout's zone offset. If it is 0, the layout has no offset, and the zone field
 	// supplies the time zone.
-	resolution time.Duration
-	zone       *time.Location
-	// lastPeriod caches the zone period of the last parsed time. It is nil for UTC.
-	lastPeriod *atomic.Pointer[zonePeriod]
+	zoneResolution time.Duration
+	zone           *time.Location
+	// cachedZonePeriod caches the zone period of the last parsed time. It is nil for UTC.
+	cachedZonePeriod *atomic.Pointer[zonePeriod]
 	// These fields report whether the layout has a two-digit year, a four-digit year, a zone name and an hour,
 	// respectively.
-	shortYear, longYear, hasZoneName, hasHour bool
-	// millis is set if a colon and milliseconds follow the layout.
-	millis bool
-	// lastDay, if not zero, supplies the year for dates without one.
-	lastDay time.Time
+	hasTwoDigitYear, hasFourDigitYear, hasZoneName, hasHour bool
+	// hasColonMillis is set if a colon and milliseconds follow the layout.
+	hasColonMillis bool
+	// yearReferenceDate, if not zero, supplies the year for dates without one.
+	yearReferenceDate time.Time
 }
 
 // parse parses a cell as a time. It ignores the machine's time zone, so that results are the same on every machine.
 func (l *timeLayout) parse(cell []byte) (time.Time, error) {
 	text, millis, whole := cell, int64(0), true
-	if l.millis {
+	if l.hasColonMillis {
 		text, millis, whole = cutMillis(cell)
 	}
 	t, err := time.ParseInLocation(l.layout, unsafeString(text), time.UTC) // unsafeString is safe: package time copies the zone name that it retains
@@ -92,13 +92,13 @@ func (l *timeLayout) parse(cell []byte) (time.Time, error) {
 	}
 	if err != nil || !whole {
 		layout := l.layout
-		if l.millis {
+		if l.hasColonMillis {
 			layout += ":000"
 		}
 		return time.Time{}, invalidTimeError(cell, "a time like "+strconv.Quote(layout), err)
 	}
-	if !l.lastDay.IsZero() {
-		t = filesource.WithYear(t, l.lastDay)
+	if !l.yearReferenceDate.IsZero() {
+		t = filesource.WithYear(t, l.yearReferenceDate)
 	}
 	if nextDay {
 		t = t.Add(24 * time.Hour)
@@ -113,15 +113,15 @@ func (l *timeLayout) parse(cell []byte) (time.Time, error) {
 }
 
 func (l *timeLayout) append(dst []byte, t time.Time) ([]byte, error) {
-	if l.resolution == 0 {
+	if l.zoneResolution == 0 {
 		t = t.In(l.zone)
 	} else {
-		t = inRepresentableZone(t, l.resolution)
+		t = inRepresentableZone(t, l.zoneResolution)
 	}
 	switch year := t.Year(); {
-	case l.shortYear && !l.longYear && (year < 1969 || year > 2068):
+	case l.hasTwoDigitYear && !l.hasFourDigitYear && (year < 1969 || year > 2068):
 		return dst, fmt.Errorf("year %d does not fit the two-digit year of layout %q, which covers 1969 to 2068; write 2006 in the layout instead of 06", year, l.layout)
-	case l.longYear && (year < 0 || year > 9999):
+	case l.hasFourDigitYear && (year < 0 || year > 9999):
 		return dst, fmt.Errorf("year %d does not fit the four-digit year of layout %q", year, l.layout)
 	}
 	from := len(dst)
@@ -136,7 +136,7 @@ func (l *timeLayout) append(dst []byte, t time.Time) ([]byte, error) {
 
 func (l *timeLayout) format(dst []byte, t time.Time) []byte {
 	dst = t.AppendFormat(dst, l.layout)
-	if l.millis {
+	if l.hasColonMillis {
 		dst = t.AppendFormat(dst, ".000")
 		dst[len(dst)-len(".000")] = ':'
 	}
@@ -244,9 +244,9 @@ func invalidTimeError(cell []byte, kind string, err error) error {
 	return parseError[time.Time](cell, kind, err)
 }
 
-// firstSecond and lastSecond bound the years 0 to 9999 in Unix seconds, with a day's margin for zone offsets. An epoch
+// minUnixSeconds and maxUnixSeconds bound the years 0 to 9999 in Unix seconds, with a day's margin for zone offsets. An epoch
 // value outside this range has the wrong unit.
-const firstSecond, lastSecond = -62167219200 - secondsPerDay, 253402300799 + secondsPerDay
+const minUnixSeconds, maxUnixSeconds = -62167219200 - secondsPerDay, 253402300799 + secondsPerDay
 
 // epochUnitError returns the error for an epoch value n that is too large for its unit.
 func epochUnitError(cell []byte, n, perSecond int64) error {
@@ -254,7 +254,7 @@ func epochUnitError(cell []byte, n, perSecond int64) error {
 		perSecond    int64
 		name, advice string
 	}{{1e3, "milliseconds", "write layout=unixms"}, {1e6, "microseconds", "write layout=unixus"}, {1e9, "nanoseconds", "make the field an int64"}} {
-		if seconds := n / u.perSecond; u.perSecond > perSecond && seconds <= lastSecond && seconds >= firstSecond {
+		if seconds := n / u.perSecond; u.perSecond > perSecond && seconds <= maxUnixSeconds && seconds >= minUnixSeconds {
 			return fmt.Errorf("%s is outside of the years 0 to 9999; if it counts %s, it is %s: %s", quoteCell(cell), u.name, time.Unix(seconds, 0).UTC().Format(time.RFC3339), u.advice)
 		}
 	}
@@ -274,7 +274,7 @@ func epochCodecs(perSecond int64) codecPair {
 			return time.Time{}, parseError[time.Time](cell, "a Unix timestamp", err)
 		}
 		seconds, nanoseconds := n/perSecond, int64(0)
-		if seconds > lastSecond || seconds < firstSecond {
+		if seconds > maxUnixSeconds || seconds < minUnixSeconds {
 			return time.Time{}, epochUnitError(cell, n, perSecond)
 		}
 		for i, worth := 0, part/10; i < len(fraction) && worth > 0; i, worth = i+1, worth/10 {

@@ -45,7 +45,7 @@ func TestInvalidLayouts(t *testing.T) {
 		if strings.HasPrefix(c.want, "tag has") {
 			want = c.want
 		}
-		if got := csvio.LayoutMistake(c.layout); got != want {
+		if got := csvio.LayoutErrorText(c.layout); got != want {
 			t.Errorf("%s\n got %s\nwant %s", c.layout, got, want)
 		}
 	}
@@ -58,7 +58,7 @@ func TestValidLayouts(t *testing.T) {
 		"20060102", "20060102T150405Z", "2/1/06", "02.01.2006 15h04", "2006-002", "2006-01-02 15:04:05,000", "02/Jan/2006:15:04:05 -0700",
 		"2006-01-02 15:04:05.999999999 -0700 MST", "Monday, January 2, 2006 at 3:04 PM", "Messung 2006-01-02", "2006-01", "15:04", "Z07:00 2006",
 	} {
-		if got := csvio.LayoutMistake(layout); got != "" {
+		if got := csvio.LayoutErrorText(layout); got != "" {
 			t.Errorf("%q: %s", layout, got)
 		}
 	}
@@ -78,10 +78,10 @@ func TestALayoutIsCheckedBeforeAnythingIsRead(t *testing.T) {
 			t.Errorf("the pipeline: %v", err)
 		}
 	}
-	if got := sourceMistake(csvio.Options[row]{}); !strings.HasPrefix(got, want) {
+	if got := sourceErrorText(csvio.Options[row]{}); !strings.HasPrefix(got, want) {
 		t.Errorf("the source: %s", got)
 	}
-	if got := sinkMistake[row](csvio.WriteOptions{}); !strings.HasPrefix(got, want) {
+	if got := sinkErrorText[row](csvio.WriteOptions{}); !strings.HasPrefix(got, want) {
 		t.Errorf("the sink: %s", got)
 	}
 }
@@ -198,7 +198,7 @@ func TestTheRareFormsOfRFC3339(t *testing.T) {
 		{"2024-01-01T24:00:00Z", "2024-01-02T00:00:00Z"},
 		{"2024-01-01T00:00:00", ""}, {"2024-01-01", ""}, {"2024-01-02x03:04:05Z", ""}, {"2024-01-02t03:04:0éz", ""},
 	} {
-		rows := readtest.ReadAll(t, csvio.Untyped(write(t, path, "at\n"+c.cell+"\n"), csvio.Options[row]{}), 1)
+		rows := readtest.ReadAll(t, csvio.UntypedOutcomeSource(write(t, path, "at\n"+c.cell+"\n"), csvio.Options[row]{}), 1)
 		read, _ := rows[0].Row.(row)
 		got := read.At.Format(time.RFC3339Nano)
 		want := c.want
@@ -220,7 +220,7 @@ func TestNonexistentDayIsExplained(t *testing.T) {
 	type row struct {
 		At time.Time `csv:",layout=2006-01-02"`
 	}
-	rows := readtest.ReadAll(t, csvio.Untyped(write(t, filepath.Join(t.TempDir(), "f"), "at\n2024-02-30\n30.02.2024\n"), csvio.Options[row]{}), 1)
+	rows := readtest.ReadAll(t, csvio.UntypedOutcomeSource(write(t, filepath.Join(t.TempDir(), "f"), "at\n2024-02-30\n30.02.2024\n"), csvio.Options[row]{}), 1)
 	for i, want := range []string{`"2024-02-30" is not a valid time: day out of range`, `"30.02.2024" is not a time like "2006-01-02"`} {
 		if rows[i].Bad == nil || rows[i].Bad.Reason != want {
 			t.Errorf("%+v", rows[i])

@@ -108,17 +108,17 @@ func encodeHeader(names []string, comma byte, spreadsheet bool) []byte {
 type recordEncoder struct {
 	cells []cellEncoder
 	comma byte
-	// quotedIfEmpty is the index of the cell to quote if all cells of a row are empty. It is -1 if the row has several
+	// emptyRowQuoteIndex is the index of the cell to quote if all cells of a row are empty. It is -1 if the row has several
 	// cells and all are pointers to text, because quoting any cell would turn nil into an empty string.
-	quotedIfEmpty int
+	emptyRowQuoteIndex int
 }
 
 func newRecordEncoder(s *schema, row reflect.Value, comma byte, spreadsheet bool) *recordEncoder {
 	cells := make([]cellEncoder, len(s.fields))
 	for i, f := range s.fields {
-		cells[i] = cellEncoder{f.path, f.codec.text, f.codec.pointer, spreadsheet, isString(row.FieldByIndex(f.index).Type()), f.codec.get(row.FieldByIndex(f.index))}
+		cells[i] = cellEncoder{f.path, f.codec.isText, f.codec.isPointer, spreadsheet, isString(row.FieldByIndex(f.index).Type()), f.codec.newAppender(row.FieldByIndex(f.index))}
 	}
-	marked := slices.IndexFunc(cells, func(c cellEncoder) bool { return !c.text || !c.pointer })
+	marked := slices.IndexFunc(cells, func(c cellEncoder) bool { return !c.isText || !c.isPointer })
 	if len(cells) == 1 {
 		marked = 0
 	}
@@ -139,32 +139,32 @@ func (r *recordEncoder) append(dst []byte) (_ []byte, err error) {
 			return dst, err
 		}
 	}
-	if len(dst)-start == len(r.cells)-1 && r.quotedIfEmpty >= 0 { // a line of nothing but commas would be skipped
-		dst = slices.Insert(dst, start+r.quotedIfEmpty, '"', '"')
+	if len(dst)-start == len(r.cells)-1 && r.emptyRowQuoteIndex >= 0 { // a line of nothing but commas would be skipped
+		dst = slices.Insert(dst, start+r.emptyRowQuoteIndex, '"', '"')
 	}
 	return append(dst, '\n'), nil
 }
 
 // A cellEncoder writes one field of the row as a column.
 type cellEncoder struct {
-	path          string
-	text, pointer bool
-	// spreadsheet enables formula escaping; isString escapes even text that looks like a number.
-	spreadsheet, isString bool
-	get                   cellAppender
+	fieldPath         string
+	isText, isPointer bool
+	// escapeFormulas enables formula escaping; isString escapes even text that looks like a number.
+	escapeFormulas, isString bool
+	appendValue              cellAppender
 }
 
 func (c *cellEncoder) append(dst []byte, comma byte) ([]byte, error) {
 	from := len(dst)
-	dst, present, err := c.get(dst)
+	dst, present, err := c.appendValue(dst)
 	switch {
 	case err != nil:
-		return dst, fmt.Errorf("cannot format %s: %w", c.path, err)
-	case c.spreadsheet && len(dst) > from:
+		return dst, fmt.Errorf("cannot format %s: %w", c.fieldPath, err)
+	case c.escapeFormulas && len(dst) > from:
 		return escapeSpreadsheetCell(dst, from, comma, c.isString), nil
-	case !c.text:
+	case !c.isText:
 		return dst, nil
-	case len(dst) == from && c.pointer && present:
+	case len(dst) == from && c.isPointer && present:
 		return append(dst, `""`...), nil // an empty string, as opposed to nil
 	}
 	return quoteCellIfNeeded(dst, from, comma), nil

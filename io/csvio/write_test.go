@@ -268,16 +268,16 @@ type (
 func (*onlyIn) UnmarshalText([]byte) error   { return nil }
 func (onlyOut) MarshalText() ([]byte, error) { return nil, fmt.Errorf("out of order") }
 
-func sourceMistake[T any](opts csvio.Options[T]) string {
-	return mistakeOf(csvio.Untyped("nothing", opts))
+func sourceErrorText[T any](opts csvio.Options[T]) string {
+	return errorTextOf(csvio.UntypedOutcomeSource("nothing", opts))
 }
 
-func mistakeOf[T any](src source.Source[T]) string {
+func errorTextOf[T any](src source.Source[T]) string {
 	_, err := src.Splits(context.Background(), 1)
 	return fmt.Sprint(err)
 }
 
-func sinkMistake[T any](opts csvio.WriteOptions) string {
+func sinkErrorText[T any](opts csvio.WriteOptions) string {
 	_, err := csvio.UntypedSink(reflect.TypeFor[T](), "nothing", opts).Open(context.Background(), sink.Shard{Of: 1})
 	return fmt.Sprint(err)
 }
@@ -285,36 +285,36 @@ func sinkMistake[T any](opts csvio.WriteOptions) string {
 func TestErrorsInRowTypesAndOptions(t *testing.T) {
 	const forms = "; use a string, bool, number, time.Time, time.Duration, a type with UnmarshalText and MarshalText, or a pointer to one of those"
 	for _, c := range []struct{ got, want string }{
-		{sourceMistake(csvio.Options[int]{}), "csvio: row type int is not a struct; use a struct with a field for each column"},
-		{sourceMistake(csvio.Options[struct{ a int }]{}), "csvio: struct { a int } has no exported field; it needs one for each column"},
-		{sourceMistake(csvio.Options[unexported]{}), "csvio: unexported.c has a csv tag but is not exported; export it, or remove the tag"},
-		{sourceMistake(csvio.Options[struct {
+		{sourceErrorText(csvio.Options[int]{}), "csvio: row type int is not a struct; use a struct with a field for each column"},
+		{sourceErrorText(csvio.Options[struct{ a int }]{}), "csvio: struct { a int } has no exported field; it needs one for each column"},
+		{sourceErrorText(csvio.Options[unexported]{}), "csvio: unexported.c has a csv tag but is not exported; export it, or remove the tag"},
+		{sourceErrorText(csvio.Options[struct {
 			A []string
 			B map[string]int
 			C any
 			D **int
 		}]{}), "csvio: .A: unsupported column type []string" + forms + "\n.B: unsupported column type map[string]int" + forms + "\n.C: unsupported column type interface {}" + forms + "\n.D: unsupported column type **int" + forms},
-		{sourceMistake(csvio.Options[struct {
+		{sourceErrorText(csvio.Options[struct {
 			A int `csv:"x,omitempty"`
 		}]{}), `csvio: .A: tag has the unknown option "omitempty"; valid options are "optional" and "layout="`},
-		{sourceMistake(csvio.Options[struct {
+		{sourceErrorText(csvio.Options[struct {
 			A int `csv:"x,layout=2006"`
 		}]{}), `csvio: .A: tag specifies a layout, but int is not a time type; remove the layout`},
-		{sourceMistake(csvio.Options[struct {
+		{sourceErrorText(csvio.Options[struct {
 			A time.Time `csv:"x,layout="`
 		}]{}), `csvio: .A: tag has an empty layout`},
-		{sourceMistake(csvio.Options[struct {
+		{sourceErrorText(csvio.Options[struct {
 			A int `csv:"B"`
 			B int
 		}]{}), `csvio: .A and .B both map to column "B"; change one field's tag`},
-		{sourceMistake(csvio.Options[struct{ A onlyOut }]{}), `csvio: .A: its type has MarshalText but no UnmarshalText, so it cannot be read; add that method, or omit the field with the tag csv:"-"`},
-		{sinkMistake[struct{ A onlyIn }](csvio.WriteOptions{}), `csvio: .A: its type has UnmarshalText but no MarshalText, so it cannot be written; add that method, or omit the field with the tag csv:"-"`},
-		{sourceMistake(csvio.Options[triple]{Comma: 'x'}), `csvio: Comma is 'x'; it must be an ASCII character other than a letter, digit, quote, or numeric sign or point`},
-		{sourceMistake(csvio.Options[triple]{Comma: '§'}), `csvio: Comma is '§'; it must be an ASCII character other than a letter, digit, quote, or numeric sign or point`},
-		{sinkMistake[triple](csvio.WriteOptions{Comma: '"'}), `csvio: Comma is '"'; it must be an ASCII character other than a letter, digit, quote, or numeric sign or point`},
-		{sourceMistake(csvio.Options[triple]{Comment: ','}), `csvio: Comment is ','; it must be an ASCII character other than a letter, digit, quote or Comma`},
-		{sourceMistake(csvio.Options[triple]{OutOfOrderness: 1}), `csvio: OutOfOrderness is set and EventTime is not; set EventTime, too`},
-		{mistakeOf(csvio.Source("nothing", csvio.Options[triple]{OutOfOrderness: -1, EventTime: func(triple) model.Timestamp { return 0 }})), `source.BoundedOutOfOrderness(-1ns): the duration must not be negative`},
+		{sourceErrorText(csvio.Options[struct{ A onlyOut }]{}), `csvio: .A: its type has MarshalText but no UnmarshalText, so it cannot be read; add that method, or omit the field with the tag csv:"-"`},
+		{sinkErrorText[struct{ A onlyIn }](csvio.WriteOptions{}), `csvio: .A: its type has UnmarshalText but no MarshalText, so it cannot be written; add that method, or omit the field with the tag csv:"-"`},
+		{sourceErrorText(csvio.Options[triple]{Comma: 'x'}), `csvio: Comma is 'x'; it must be an ASCII character other than a letter, digit, quote, or numeric sign or point`},
+		{sourceErrorText(csvio.Options[triple]{Comma: '§'}), `csvio: Comma is '§'; it must be an ASCII character other than a letter, digit, quote, or numeric sign or point`},
+		{sinkErrorText[triple](csvio.WriteOptions{Comma: '"'}), `csvio: Comma is '"'; it must be an ASCII character other than a letter, digit, quote, or numeric sign or point`},
+		{sourceErrorText(csvio.Options[triple]{Comment: ','}), `csvio: Comment is ','; it must be an ASCII character other than a letter, digit, quote or Comma`},
+		{sourceErrorText(csvio.Options[triple]{OutOfOrderness: 1}), `csvio: OutOfOrderness is set and EventTime is not; set EventTime, too`},
+		{errorTextOf(csvio.Source("nothing", csvio.Options[triple]{OutOfOrderness: -1, EventTime: func(triple) model.Timestamp { return 0 }})), `source.BoundedOutOfOrderness(-1ns): the duration must not be negative`},
 	} {
 		if c.got != c.want {
 			t.Errorf("\n got %s\nwant %s", c.got, c.want)

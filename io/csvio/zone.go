@@ -15,13 +15,13 @@ import (
 // A timeDefaults supplies the zone and year that a layout may lack.
 type timeDefaults struct {
 	zone *time.Location // nil means UTC
-	// lastDay supplies the year for dates that lack one: each date is placed in the twelve months ending on lastDay. If
-	// lastDay is zero, such dates stay in year 0.
-	lastDay time.Time
+	// yearReferenceDate supplies the year for dates that lack one: each date is placed in the twelve months ending on yearReferenceDate. If
+	// yearReferenceDate is zero, such dates stay in year 0.
+	yearReferenceDate time.Time
 }
 
 func (s *schema) hasLayoutWithoutYear() bool {
-	return slices.ContainsFunc(s.fields, func(f field) bool { return f.codec.yearless })
+	return slices.ContainsFunc(s.fields, func(f field) bool { return f.codec.lacksYear })
 }
 
 // newYearChecker returns a function that returns an error if the event time of the current row of file f has no year.
@@ -48,7 +48,7 @@ const secondsPerDay = 24 * 60 * 60
 // occurrence; a nonexistent time is an error. cell is used in the error message.
 func (l *timeLayout) interpretInZone(cell []byte, t time.Time) (time.Time, error) {
 	shown := t.Unix()
-	if p := l.lastPeriod.Load(); p != nil && p.from <= shown && shown < p.to { // fast path
+	if p := l.cachedZonePeriod.Load(); p != nil && p.from <= shown && shown < p.to { // fast path
 		return time.Unix(shown-p.offset, int64(t.Nanosecond())).In(l.zone), nil
 	}
 	year, month, day := t.Date()
@@ -57,7 +57,7 @@ func (l *timeLayout) interpretInZone(cell []byte, t time.Time) (time.Time, error
 	_, offset := at.Zone()
 	switch ahead := at.Unix() + int64(offset) - shown; {
 	case ahead == 0:
-		l.lastPeriod.Store(zonePeriodOf(from, next, int64(offset)))
+		l.cachedZonePeriod.Store(zonePeriodOf(from, next, int64(offset)))
 		if from.IsZero() {
 			return at, nil
 		}
@@ -102,13 +102,13 @@ func impliesUTC(all []layoutToken) bool {
 // checkTimeDefaults returns an error if the Zone or LastDay of s is invalid or applies to no field.
 func (s *schema) checkTimeDefaults() error {
 	switch {
-	case !s.lastDay.IsZero() && !s.hasLayoutWithoutYear():
+	case !s.yearReferenceDate.IsZero() && !s.hasLayoutWithoutYear():
 		return errors.New("LastDay is set, but no field has a layout without a year; specify the layout in the field's tag, or unset LastDay")
 	case s.zone == nil:
 		return nil
 	case s.zone.String() == "Local":
 		return errors.New("Zone is time.Local, which varies between machines; load the zone by name with time.LoadLocation")
-	case !slices.ContainsFunc(s.fields, func(f field) bool { return f.codec.zoneless }):
+	case !slices.ContainsFunc(s.fields, func(f field) bool { return f.codec.lacksZone }):
 		return fmt.Errorf("Zone is %v, but no field has a layout without a zone; specify the layout in the field's tag, or unset Zone", s.zone)
 	}
 	return nil

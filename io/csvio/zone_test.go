@@ -42,7 +42,7 @@ func TestTimesWithoutAZoneInBerlin(t *testing.T) {
 		{"2026-10-25 03:00:00", "2026-10-25T03:00:00+01:00"},
 	} {
 		opts := csvio.Options[local]{Zone: zone(t, "Europe/Berlin")}
-		o := readtest.ReadAll(t, csvio.Untyped(write(t, path, "at\n"+c.cell+"\n"), opts), 1)[0]
+		o := readtest.ReadAll(t, csvio.UntypedOutcomeSource(write(t, path, "at\n"+c.cell+"\n"), opts), 1)[0]
 		var got string
 		if o.Bad != nil {
 			got = o.Bad.Reason
@@ -91,7 +91,7 @@ func TestAmbiguousLocalTimeIsTheFirstOccurrence(t *testing.T) {
 		}
 		write(t, path, "at\n"+strings.Join(cells, "\n")+"\n")
 		skipped := 0
-		for i, o := range readtest.ReadAll(t, csvio.Untyped(path, csvio.Options[local]{Zone: z}), 1) {
+		for i, o := range readtest.ReadAll(t, csvio.UntypedOutcomeSource(path, csvio.Options[local]{Zone: z}), 1) {
 			want, shown := first[cells[i]]
 			if !shown {
 				skipped++
@@ -178,10 +178,10 @@ func TestErrorsInZones(t *testing.T) {
 	const none = "csvio: Zone is Europe/Berlin, but no field has a layout without a zone; specify the layout in the field's tag, or unset Zone"
 	const machine = "csvio: Zone is time.Local, which varies between machines; load the zone by name with time.LoadLocation"
 	for _, c := range []struct{ got, want string }{
-		{sourceMistake(csvio.Options[row]{Zone: berlin}), none},
-		{sinkMistake[row](csvio.WriteOptions{Zone: berlin}), none},
-		{sourceMistake(csvio.Options[local]{Zone: time.Local}), machine},
-		{sinkMistake[local](csvio.WriteOptions{Zone: time.Local}), machine},
+		{sourceErrorText(csvio.Options[row]{Zone: berlin}), none},
+		{sinkErrorText[row](csvio.WriteOptions{Zone: berlin}), none},
+		{sourceErrorText(csvio.Options[local]{Zone: time.Local}), machine},
+		{sinkErrorText[local](csvio.WriteOptions{Zone: time.Local}), machine},
 	} {
 		if c.got != c.want {
 			t.Errorf("\n got %s\nwant %s", c.got, c.want)

@@ -16,7 +16,7 @@ import (
 )
 
 // warnedAtAStart checks that a file is quarantined again if and only if the reader was reopened.
-func (w *world) warnedAtAStart(cause string) {
+func (w *followFixture) warnedAtAStart(cause string) {
 	w.Helper()
 	if w.restarts {
 		w.warned("quarantined", cause)
@@ -25,7 +25,7 @@ func (w *world) warnedAtAStart(cause string) {
 }
 
 func TestRestartRetriesQuarantinedFiles(t *testing.T) {
-	w := newWorld(t)
+	w := newFollowFixture(t)
 	w.text("*", textio.Options{MaxLineBytes: 5})
 	w.add("a", "1\ntoo long\n2\n")
 	w.settles("1")
@@ -41,7 +41,7 @@ func TestRestartRetriesQuarantinedFiles(t *testing.T) {
 }
 
 // runUntil runs a job with a state directory until the first row arrives, and returns that row.
-func (w *world) runUntil(pattern string, opts csvio.Options[row], allow bool) (row, error) {
+func (w *followFixture) runUntil(pattern string, opts csvio.Options[row], allow bool) (row, error) {
 	var p model.Pipeline
 	rows, stop := make(chan row, 10), make(chan struct{})
 	transforms.ForEachElement(csvio.Read(&p, w.path(pattern), opts, model.Name("read")), func(_ context.Context, e model.Element[row]) error {
@@ -60,7 +60,7 @@ func (w *world) runUntil(pattern string, opts csvio.Options[row], allow bool) (r
 }
 
 func TestJobResumesWithAnotherEncodingButNotOtherFiles(t *testing.T) {
-	w := newWorld(t)
+	w := newFollowFixture(t)
 	w.add("a.csv", "city,temp\nUlm,1\nK\xf6ln,2\n")
 	if got, err := w.runUntil("*.csv", csvio.Options[row]{Follow: &files.Follow{}}, false); got.City != "Ulm" {
 		t.Fatal(got, err)

@@ -12,7 +12,7 @@ import (
 )
 
 func TestALongerVersionIsCopiedSlowlyOverAFile(t *testing.T) {
-	sizes(t, func(w *world, _ []string, text string) {
+	forEachFileSize(t, func(w *followFixture, _ []string, text string) {
 		w.truncate("app.log")
 		for _, part := range []string{text[:3], text[3:7], text[7:9], text[9 : len(text)-1]} {
 			w.add("app.log", part)
@@ -25,14 +25,14 @@ func TestALongerVersionIsCopiedSlowlyOverAFile(t *testing.T) {
 }
 
 func TestAShortFileInPlaceOfALongOne(t *testing.T) {
-	sizes(t, func(w *world, _ []string, _ string) {
+	forEachFileSize(t, func(w *followFixture, _ []string, _ string) {
 		w.truncate("app.log")
 		w.add("app.log", "new\n")
 		w.reads("new") // the content identifies the file as new
 		w.settles()
 		w.warned("truncated or replaced")
 	})
-	sizes(t, func(w *world, lines []string, _ string) {
+	forEachFileSize(t, func(w *followFixture, lines []string, _ string) {
 		w.truncate("app.log")
 		w.add("app.log", lines[0]+"\n")
 		w.reads()
@@ -41,7 +41,7 @@ func TestAShortFileInPlaceOfALongOne(t *testing.T) {
 	})
 }
 
-func (w *world) writeAt(name string, at int, text string) {
+func (w *followFixture) writeAt(name string, at int, text string) {
 	f, err := os.OpenFile(w.path(name), os.O_CREATE|os.O_WRONLY, 0o666)
 	w.must(err)
 	defer f.Close()
@@ -51,7 +51,7 @@ func (w *world) writeAt(name string, at int, text string) {
 }
 
 // fills preallocates a file, and then writes its content in parts, with directory scans in between.
-func (w *world) fills(name, text string, want []string) {
+func (w *followFixture) fills(name, text string, want []string) {
 	w.Helper()
 	w.writeAt(name, 0, strings.Repeat("\x00", len(text)))
 	for at := 0; at < len(text); {
@@ -70,19 +70,19 @@ func TestACopyWhoseSizeIsSetFirst(t *testing.T) {
 	lines, text := numbered("line", 5000)
 	little, big := "\xff\xfe"+strings.Join(strings.Split(text, ""), "\x00")+"\x00", "\xfe\xff\x00"+strings.Join(strings.Split(text, ""), "\x00")
 	for _, stored := range []string{text, little, big} {
-		both(t, func(w *world) {
+		withAndWithoutRestarts(t, func(w *followFixture) {
 			w.text("*", textio.Options{})
 			w.fills("a", stored, lines)
 		})
 	}
-	sizes(t, func(w *world, _ []string, old string) {
+	forEachFileSize(t, func(w *followFixture, _ []string, old string) {
 		w.truncate("app.log")
 		w.fills("app.log", old+text, lines)
 	})
 }
 
 func TestNULsAtTheEndOfASettledFileAreContent(t *testing.T) {
-	both(t, func(w *world) {
+	withAndWithoutRestarts(t, func(w *followFixture) {
 		w.text("*", textio.Options{})
 		w.add("a", "1\n2\x00\x00")
 		w.reads("1")
@@ -93,7 +93,7 @@ func TestNULsAtTheEndOfASettledFileAreContent(t *testing.T) {
 }
 
 func TestTruncationUnderAWriterThatDoesNotAppend(t *testing.T) {
-	sizes(t, func(w *world, _ []string, text string) {
+	forEachFileSize(t, func(w *followFixture, _ []string, text string) {
 		for _, name := range []string{"app.log.1", "app.log.2"} {
 			old := w.content("app.log")
 			w.add(name, old)
@@ -106,7 +106,7 @@ func TestTruncationUnderAWriterThatDoesNotAppend(t *testing.T) {
 }
 
 func TestASmallFileThatBeginsLikeARemovedOne(t *testing.T) {
-	both(t, func(w *world) {
+	withAndWithoutRestarts(t, func(w *followFixture) {
 		w.csv("*")
 		w.add("sales.csv", "city,temp\nUlm,1\n")
 		w.reads("{Ulm 1}")

@@ -11,7 +11,7 @@ import (
 )
 
 // unprivileged makes file permissions apply to the calling goroutine, even if the test runs as root.
-func (w *world) unprivileged() {
+func (w *followFixture) unprivileged() {
 	if os.Geteuid() != 0 {
 		return
 	}
@@ -27,7 +27,7 @@ func (w *world) unprivileged() {
 
 func TestAnUnreadableDirectoryDoesNotStopOtherInput(t *testing.T) {
 	for _, pattern := range []string{"*/*.log", "**/*.log", "*/app.log"} {
-		both(t, func(w *world) {
+		withAndWithoutRestarts(t, func(w *followFixture) {
 			w.unprivileged()
 			w.mkdir("a", "b")
 			w.text(pattern, textio.Options{})

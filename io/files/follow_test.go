@@ -26,12 +26,12 @@ type row struct {
 	Temp int    `csv:"temp"`
 }
 
-func (w *world) csv(pattern string) {
+func (w *followFixture) csv(pattern string) {
 	follow(w, csvio.Source(w.path(pattern), csvio.Options[row]{AllowNoFiles: true, Follow: &files.Follow{}}))
 }
 
 func TestNewAndGrowingFiles(t *testing.T) {
-	both(t, func(w *world) {
+	withAndWithoutRestarts(t, func(w *followFixture) {
 		w.text("**/*.log", textio.Options{})
 		w.reads()
 		w.add("a.log", "1\n2\n3\n")
@@ -46,7 +46,7 @@ func TestNewAndGrowingFiles(t *testing.T) {
 }
 
 func TestHalfALineIsWaitedFor(t *testing.T) {
-	both(t, func(w *world) {
+	withAndWithoutRestarts(t, func(w *followFixture) {
 		w.text("*", textio.Options{})
 		w.add("a", "one\ntw")
 		w.reads("one")
@@ -64,7 +64,7 @@ func TestHalfALineIsWaitedFor(t *testing.T) {
 }
 
 func TestHalfAHeaderAndHalfARecordAreWaitedFor(t *testing.T) {
-	both(t, func(w *world) {
+	withAndWithoutRestarts(t, func(w *followFixture) {
 		w.csv("*")
 		w.add("a", "city,te")
 		w.reads()
@@ -84,7 +84,7 @@ func TestHalfAHeaderAndHalfARecordAreWaitedFor(t *testing.T) {
 }
 
 func TestCompressedDataIsAwaitedQuarantinedAndRepaired(t *testing.T) {
-	both(t, func(w *world) {
+	withAndWithoutRestarts(t, func(w *followFixture) {
 		w.text("*", textio.Options{})
 		first, rest := gzipped("1\n2\nthr", "ee\n4\n")
 		w.add("a.gz", first[:1])
@@ -109,7 +109,7 @@ func TestCompressedDataIsAwaitedQuarantinedAndRepaired(t *testing.T) {
 }
 
 func TestCorruptFilesAreQuarantined(t *testing.T) {
-	both(t, func(w *world) {
+	withAndWithoutRestarts(t, func(w *followFixture) {
 		w.text("*", textio.Options{MaxLineBytes: 10})
 		w.add("a", "1\nfar more than ten bytes\n2\n")
 		w.add("b", "3\n")
@@ -126,7 +126,7 @@ func TestCorruptFilesAreQuarantined(t *testing.T) {
 		w.settles()
 		w.warned("quarantined", "c.gz is named like gzip")
 	})
-	both(t, func(w *world) {
+	withAndWithoutRestarts(t, func(w *followFixture) {
 		w.csv("*")
 		w.add("a", "town,temp\nUlm,1\n")
 		w.add("b", "city,temp\nBonn,2\n")
@@ -139,12 +139,12 @@ func TestCorruptFilesAreQuarantined(t *testing.T) {
 	})
 }
 
-// sizes runs a scenario with files that are shorter and longer than the fingerprint that identifies them.
-func sizes(t *testing.T, play func(w *world, lines []string, text string)) {
+// forEachFileSize runs a scenario with files that are shorter and longer than the fingerprint that identifies them.
+func forEachFileSize(t *testing.T, play func(w *followFixture, lines []string, text string)) {
 	for _, pattern := range []string{"app.log", "app.log*"} {
 		for _, n := range []int{2, 2000} {
 			t.Run(fmt.Sprint(pattern, " ", n), func(t *testing.T) {
-				both(t, func(w *world) {
+				withAndWithoutRestarts(t, func(w *followFixture) {
 					w.text(pattern, textio.Options{})
 					lines, text := numbered("old", n)
 					w.add("app.log", text)
@@ -158,7 +158,7 @@ func sizes(t *testing.T, play func(w *world, lines []string, text string)) {
 }
 
 func TestRotationByRenamingAndCompressing(t *testing.T) {
-	sizes(t, func(w *world, _ []string, _ string) {
+	forEachFileSize(t, func(w *followFixture, _ []string, _ string) {
 		w.add("app.log", "last\n")
 		w.move("app.log", "app.log.1")
 		w.add("app.log", "new\n")
@@ -178,7 +178,7 @@ func TestRotationByRenamingAndCompressing(t *testing.T) {
 }
 
 func TestTwoRotationsBetweenScans(t *testing.T) {
-	sizes(t, func(w *world, _ []string, text string) {
+	forEachFileSize(t, func(w *followFixture, _ []string, text string) {
 		w.add("app.log.2.gz", gz(text+"last\n"))
 		w.remove("app.log")
 		w.now = w.now.Add(time.Hour)
@@ -190,7 +190,7 @@ func TestTwoRotationsBetweenScans(t *testing.T) {
 }
 
 func TestCopyAndTruncate(t *testing.T) {
-	sizes(t, func(w *world, _ []string, text string) {
+	forEachFileSize(t, func(w *followFixture, _ []string, text string) {
 		w.add("app.log.1", text[:8])
 		w.reads()
 		w.add("app.log", "last\n")
@@ -203,7 +203,7 @@ func TestCopyAndTruncate(t *testing.T) {
 }
 
 func TestACopyThatLacksTheLastLines(t *testing.T) {
-	both(t, func(w *world) {
+	withAndWithoutRestarts(t, func(w *followFixture) {
 		w.text("*", textio.Options{})
 		lines, text := numbered("old", 2000)
 		w.add("app.log", text+"between\n")
@@ -217,7 +217,7 @@ func TestACopyThatLacksTheLastLines(t *testing.T) {
 }
 
 func TestTruncationWithoutACopy(t *testing.T) {
-	sizes(t, func(w *world, _ []string, _ string) {
+	forEachFileSize(t, func(w *followFixture, _ []string, _ string) {
 		w.truncate("app.log") // indistinguishable from a new file that reuses the inode
 		lines, longer := numbered("new", 3000)
 		w.add("app.log", longer)
@@ -228,7 +228,7 @@ func TestTruncationWithoutACopy(t *testing.T) {
 }
 
 func TestTruncationWhileAFileIsRead(t *testing.T) {
-	w := newWorld(t)
+	w := newFollowFixture(t)
 	w.text("*", textio.Options{})
 	old, text := numbered(strings.Repeat("old", 20), 10_000)
 	w.add("app.log", text)
@@ -242,7 +242,7 @@ func TestTruncationWhileAFileIsRead(t *testing.T) {
 }
 
 func TestFilesWithEqualPrefixesAreDistinguished(t *testing.T) {
-	both(t, func(w *world) {
+	withAndWithoutRestarts(t, func(w *followFixture) {
 		w.csv("*")
 		header := "city,temp," + strings.Repeat("x", 5000) + "\n"
 		w.add("day.csv", header+"Ulm,1,\n")
@@ -259,7 +259,7 @@ func TestFilesWithEqualPrefixesAreDistinguished(t *testing.T) {
 }
 
 func TestACopyThatStaysIsReadWithAWarning(t *testing.T) {
-	both(t, func(w *world) {
+	withAndWithoutRestarts(t, func(w *followFixture) {
 		w.text("*", textio.Options{})
 		w.add("a", "1\n")
 		w.add("a.gz", gz("1\n"))
@@ -270,7 +270,7 @@ func TestACopyThatStaysIsReadWithAWarning(t *testing.T) {
 }
 
 func TestReappearingFileIsNotReadAgain(t *testing.T) {
-	both(t, func(w *world) {
+	withAndWithoutRestarts(t, func(w *followFixture) {
 		w.text("*", textio.Options{})
 		lines, text := numbered("line", 2000)
 		w.add("a", text)
@@ -287,7 +287,7 @@ func TestReappearingFileIsNotReadAgain(t *testing.T) {
 }
 
 func TestRemovedFiles(t *testing.T) {
-	w := newWorld(t)
+	w := newFollowFixture(t)
 	w.text("*", textio.Options{})
 	lines, text := numbered("open", 40_000)
 	w.add("a", text)
@@ -307,7 +307,7 @@ func TestRemovedFiles(t *testing.T) {
 }
 
 func TestIdleFilesAreClosed(t *testing.T) {
-	w := newWorld(t)
+	w := newFollowFixture(t)
 	w.text("*", textio.Options{})
 	for i := range 100 {
 		w.add(fmt.Sprint(i), "line\nhalf")
@@ -326,7 +326,7 @@ func TestIdleFilesAreClosed(t *testing.T) {
 }
 
 func TestOldFilesAreForgotten(t *testing.T) {
-	both(t, func(w *world) {
+	withAndWithoutRestarts(t, func(w *followFixture) {
 		w.now = time.Now().AddDate(1, 0, 0) // makes the creation times of all files appear old
 		w.text("*", textio.Options{Follow: &files.Follow{Forget: time.Hour}})
 		w.add("backlog", "1\n")
@@ -349,7 +349,7 @@ func TestOldFilesAreForgotten(t *testing.T) {
 			w.warned("read and then forgotten", w.path("a"))
 		}
 	})
-	w := newWorld(t)
+	w := newFollowFixture(t)
 	w.text("*", textio.Options{Follow: &files.Follow{Forget: time.Hour}})
 	w.reads()
 	w.add("late", "1\n")
@@ -359,7 +359,7 @@ func TestOldFilesAreForgotten(t *testing.T) {
 }
 
 func TestFollowingSourceContract(t *testing.T) {
-	w := newWorld(t)
+	w := newFollowFixture(t)
 	w.add("a.log", "\ufeff10:00 a\r\n\n10:02 a\n10:04 a")
 	w.add("b.log.gz", gz("10:01 b\n10:03 b\n"))
 	w.add("a.csv", "city,temp\n\"New\nYork\",1\nUlm,2\n")
@@ -374,7 +374,7 @@ func TestFollowingSourceContract(t *testing.T) {
 // The stored position is after two lines of app.log and one line of old.gz. The files created here are copies, with
 // different file IDs.
 func TestStoredPositionResumes(t *testing.T) {
-	w := newWorld(t)
+	w := newFollowFixture(t)
 	w.add("app.log", "one\ntwo\nthree\n")
 	w.add("old.gz", gz("first\nsecond\n"))
 	w.text("*", textio.Options{})
@@ -384,7 +384,7 @@ func TestStoredPositionResumes(t *testing.T) {
 
 // Older checkpoints from Windows use the path as the file ID, with the same separators as the pattern.
 func TestPositionWithPathsAsIDsResumes(t *testing.T) {
-	w := newWorld(t)
+	w := newFollowFixture(t)
 	w.text("*.log", textio.Options{})
 	for _, name := range []string{"grown", "rotated", "unchanged"} {
 		w.add(name+".log", name+"\n")
@@ -407,7 +407,7 @@ func TestPositionWithPathsAsIDsResumes(t *testing.T) {
 }
 
 func TestAFormatThatIsReadWholeWaitsUntilTheFileHasSettled(t *testing.T) {
-	both(t, func(w *world) {
+	withAndWithoutRestarts(t, func(w *followFixture) {
 		whole := &filesource.Files{Pattern: w.path("*"), Options: filesource.Options{AllowNoFiles: true, Follow: &files.Follow{}, OnlyComplete: true}}
 		follow(w, filesource.New(whole, func(_ context.Context, in *filesource.Input) (filesource.Decoder[string], error) {
 			return func(_ int, emit func(*string, model.Timestamp)) error {
@@ -446,7 +446,7 @@ func TestHalfALineIsWaitedForInEveryEncoding(t *testing.T) {
 			}
 			return string(b)
 		}
-		both(t, func(w *world) {
+		withAndWithoutRestarts(t, func(w *followFixture) {
 			w.text("*", textio.Options{})
 			w.add("a", utf16("\ufeffone\n上ਅ")) // each of the last two characters contains the byte 0x0A ("\n")
 			w.reads("one")
@@ -457,7 +457,7 @@ func TestHalfALineIsWaitedForInEveryEncoding(t *testing.T) {
 			w.settles()
 		})
 	}
-	both(t, func(w *world) {
+	withAndWithoutRestarts(t, func(w *followFixture) {
 		w.text("*", textio.Options{LineEnd: charset.CR})
 		w.add("a", "one\rtwo\r")
 		w.reads("one")

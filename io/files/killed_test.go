@@ -47,16 +47,16 @@ func copyLines(folder string) error {
 	return err
 }
 
-// A filler fills the directory in small steps, so that scans and kills occur between them.
-type filler struct {
-	*world
+// A directoryFiller fills the directory in small steps, so that scans and kills occur between them.
+type directoryFiller struct {
+	*followFixture
 	lines, files int
 	todo         []func()
 	cut          []func() // each repairs a truncated file
 	rotations    map[string]int
 }
 
-func (f *filler) next(n int) string {
+func (f *directoryFiller) next(n int) string {
 	var b strings.Builder
 	for range n {
 		f.lines++
@@ -65,17 +65,17 @@ func (f *filler) next(n int) string {
 	return b.String()
 }
 
-func (f *filler) some() string { return f.next(1 + rand.IntN([]int{5, 1500}[rand.IntN(2)])) }
+func (f *directoryFiller) some() string { return f.next(1 + rand.IntN([]int{5, 1500}[rand.IntN(2)])) }
 
-func (f *filler) write(name, text string) { f.must(appendTo(f.path(name), text)) }
+func (f *directoryFiller) write(name, text string) { f.must(appendTo(f.path(name), text)) }
 
 // slowly returns two steps that each write part of text.
-func (f *filler) slowly(name, text string) []func() {
+func (f *directoryFiller) slowly(name, text string) []func() {
 	n := rand.IntN(len(text) + 1)
 	return []func(){func() { f.write(name, text[:n]) }, func() { f.write(name, text[n:]) }}
 }
 
-func (f *filler) step() {
+func (f *directoryFiller) step() {
 	if len(f.todo) == 0 {
 		f.todo = f.plan()
 	}
@@ -83,7 +83,7 @@ func (f *filler) step() {
 	f.todo = f.todo[1:]
 }
 
-func (f *filler) plan() []func() {
+func (f *directoryFiller) plan() []func() {
 	f.files++
 	name := fmt.Sprint("all/file", f.files)
 	switch rand.IntN(10) {
@@ -112,7 +112,7 @@ func (f *filler) plan() []func() {
 }
 
 // rotate does what logrotate does with compress and delaycompress.
-func (f *filler) rotate(log string) (steps []func()) {
+func (f *directoryFiller) rotate(log string) (steps []func()) {
 	at := func(n int, suffix string) string { return fmt.Sprint(log, ".", n, suffix) }
 	f.write(log, f.some())
 	for n := f.rotations[log]; n >= 2; n-- {
@@ -126,7 +126,7 @@ func (f *filler) rotate(log string) (steps []func()) {
 }
 
 // committed counts the occurrences of each line in the committed output.
-func (w *world) committed() map[string]int {
+func (w *followFixture) committed() map[string]int {
 	counts := map[string]int{}
 	paths, _ := filepath.Glob(w.path("out/[^.]*"))
 	for _, path := range paths {
@@ -139,7 +139,7 @@ func (w *world) committed() map[string]int {
 }
 
 // life starts the program, calls meanwhile, and then kills the program. It returns the program's log.
-func (f *filler) life(meanwhile func()) string {
+func (f *directoryFiller) life(meanwhile func()) string {
 	cmd := exec.Command(os.Args[0])
 	var log strings.Builder
 	cmd.Env, cmd.Stderr = append(os.Environ(), folderVariable+"="+f.dir), &log
@@ -153,7 +153,7 @@ func (f *filler) life(meanwhile func()) string {
 	return log.String()
 }
 
-func (f *filler) untilAllIsCommitted() {
+func (f *directoryFiller) untilAllIsCommitted() {
 	for end := time.Now().Add(30 * time.Second); len(f.committed()) < f.lines && time.Now().Before(end); {
 		time.Sleep(50 * time.Millisecond)
 	}
@@ -164,7 +164,7 @@ func TestKilledWhileADirectoryFillsUp(t *testing.T) {
 	if testing.Short() {
 		t.Skip("enable with: go test -run Killed . (it starts and kills processes, and is left out by -short; -kills=N says how many)")
 	}
-	f := &filler{world: newWorld(t), rotations: map[string]int{}}
+	f := &directoryFiller{followFixture: newFollowFixture(t), rotations: map[string]int{}}
 	f.must(os.Mkdir(f.path("all"), 0o777))
 	f.must(os.Mkdir(f.path("one"), 0o777))
 	f.write("one/app.log", f.some())

@@ -15,9 +15,9 @@ import (
 // neither is. Otherwise, the kernel might cache the small directory and evict the large one. A plain read loop provides
 // a baseline for the kernel's own cost.
 func BenchmarkFilesByCache(b *testing.B) {
-	counts, folders := [2]int{*many / 10, *many}, [2]string{b.TempDir(), b.TempDir()}
+	counts, folders := [2]int{*benchFileCount / 10, *benchFileCount}, [2]string{b.TempDir(), b.TempDir()}
 	for i, n := range counts {
-		fill(b, folders[i], n)
+		createOneLineFiles(b, folders[i], n)
 	}
 	for _, cache := range []struct {
 		name    string

@@ -24,10 +24,10 @@ import (
 	"github.com/millrace/millrace/transforms"
 )
 
-var many = flag.Int("files", 200_000, "the number of files that BenchmarkManyFiles reads; it also reads a tenth as many, for comparison")
+var benchFileCount = flag.Int("files", 200_000, "the number of files that BenchmarkManyFiles reads; it also reads a tenth as many, for comparison")
 
-// fill creates n one-line files in folder.
-func fill(t testing.TB, folder string, n int) {
+// createOneLineFiles creates n one-line files in folder.
+func createOneLineFiles(t testing.TB, folder string, n int) {
 	for i := range n {
 		path := filepath.Join(folder, fmt.Sprintf("%03d/%06d.txt", i/1000, i))
 		if i%1000 == 0 {
@@ -57,8 +57,8 @@ func TestCheckpointsDoNotListManyFiles(t *testing.T) {
 			if opts.EventTime == nil && thorough.Quick() {
 				t.Skip("the test with timestamped files covers the same code; enable with MILLRACE_THOROUGH=1")
 			}
-			w := newWorld(t)
-			fill(t, w.path("in"), n)
+			w := newFollowFixture(t)
+			createOneLineFiles(t, w.path("in"), n)
 			for life := 1; ; life++ {
 				var p model.Pipeline
 				var read atomic.Int64
@@ -97,8 +97,8 @@ func TestCheckpointsDoNotListManyFiles(t *testing.T) {
 }
 
 func TestFoldedSplits(t *testing.T) {
-	w := newWorld(t)
-	fill(t, w.path("in"), 20)
+	w := newFollowFixture(t)
+	createOneLineFiles(t, w.path("in"), 20)
 	folding := func(folder string) (source.Folding, []source.Split) {
 		src := textio.Source(w.path(folder+"/*/*"), textio.Options{})
 		splits, err := src.Splits(w.ctx, 1)
@@ -136,11 +136,11 @@ func TestFoldedSplits(t *testing.T) {
 // BenchmarkManyFiles compares the time per file in a large directory with that in a directory a tenth the size.
 func BenchmarkManyFiles(b *testing.B) {
 	folder := b.TempDir()
-	fill(b, folder, *many/10)
-	few, _ := readMany(b, folder, *many/10)
-	fill(b, folder, *many)
+	createOneLineFiles(b, folder, *benchFileCount/10)
+	few, _ := readMany(b, folder, *benchFileCount/10)
+	createOneLineFiles(b, folder, *benchFileCount)
 	for b.Loop() {
-		each, manifest := readMany(b, folder, *many)
+		each, manifest := readMany(b, folder, *benchFileCount)
 		b.ReportMetric(each, "µs/file")
 		b.ReportMetric(each/few, "ratio")
 		b.ReportMetric(float64(manifest), "manifest-bytes")

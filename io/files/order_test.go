@@ -38,8 +38,8 @@ func secondsOfLine(line string) model.Timestamp {
 	return unixSeconds(n)
 }
 
-// export writes a file with one row for each second, in the order given.
-func export(t *testing.T, header, format string, seconds []int) string {
+// writeExportFile writes a file with one row for each second, in the order given.
+func writeExportFile(t *testing.T, header, format string, seconds []int) string {
 	b := bytes.NewBufferString(header)
 	for _, s := range seconds {
 		fmt.Fprintf(b, format+"\n", exportStart+s)
@@ -64,8 +64,8 @@ func countByMinute(c model.PCollection[string], total *atomic.Int64) {
 	transforms.ForEach(transforms.Count(minutes), func(kv model.KV[string, int64]) { total.Add(kv.Value) })
 }
 
-// counted returns how many rows reach a windowed count, and the log.
-func counted(t *testing.T, parallelism int, read func(*model.Pipeline) model.PCollection[string]) (int64, string) {
+// countWindowedRows returns how many rows reach a windowed count, and the log.
+func countWindowedRows(t *testing.T, parallelism int, read func(*model.Pipeline) model.PCollection[string]) (int64, string) {
 	t.Helper()
 	var p model.Pipeline
 	var total atomic.Int64
@@ -83,16 +83,16 @@ func TestABoundedFileMayBeInAnyOrder(t *testing.T) {
 	for order, seconds := range map[string][]int{"newest first": newestFirst(20_000), "shuffled": shuffled} {
 		for format, read := range map[string]func(*model.Pipeline) model.PCollection[string]{
 			"text": func(p *model.Pipeline) model.PCollection[string] {
-				return textio.Read(p, export(t, "", "%d", seconds), textio.Options{EventTime: secondsOfLine})
+				return textio.Read(p, writeExportFile(t, "", "%d", seconds), textio.Options{EventTime: secondsOfLine})
 			},
 			"CSV": func(p *model.Pipeline) model.PCollection[string] {
-				return transforms.Map(csvio.Read(p, export(t, "at\n", "%d", seconds), csvio.Options[exportRow]{EventTime: at}), text)
+				return transforms.Map(csvio.Read(p, writeExportFile(t, "at\n", "%d", seconds), csvio.Options[exportRow]{EventTime: at}), text)
 			},
 			"JSON": func(p *model.Pipeline) model.PCollection[string] {
-				return transforms.Map(jsonio.Read(p, export(t, "", `{"at":%d}`, seconds), jsonio.Options[exportRow]{EventTime: at}), text)
+				return transforms.Map(jsonio.Read(p, writeExportFile(t, "", `{"at":%d}`, seconds), jsonio.Options[exportRow]{EventTime: at}), text)
 			},
 		} {
-			if n, log := counted(t, 2, read); n != 20_000 || strings.Contains(log, "implausible") {
+			if n, log := countWindowedRows(t, 2, read); n != 20_000 || strings.Contains(log, "implausible") {
 				t.Errorf("%s, %s: %d of 20000 rows were counted\n%s", format, order, n, log)
 			}
 		}
@@ -100,10 +100,10 @@ func TestABoundedFileMayBeInAnyOrder(t *testing.T) {
 }
 
 func TestDroppedRowsAreReportedWithTheOutOfOrdernessThatKeepsThem(t *testing.T) {
-	path := export(t, "", "%d", newestFirst(20_000))
+	path := writeExportFile(t, "", "%d", newestFirst(20_000))
 	for _, parallelism := range []int{1, 3} { // with 3, the file is read in pieces
 		read := func(allowed time.Duration) (int64, string) {
-			return counted(t, parallelism, func(p *model.Pipeline) model.PCollection[string] {
+			return countWindowedRows(t, parallelism, func(p *model.Pipeline) model.PCollection[string] {
 				return textio.Read(p, path, textio.Options{EventTime: secondsOfLine, OutOfOrderness: allowed, MinSplitBytes: 60_000})
 			})
 		}
@@ -119,7 +119,7 @@ func TestDroppedRowsAreReportedWithTheOutOfOrdernessThatKeepsThem(t *testing.T) 
 }
 
 func TestEventTimesInTheWrongUnitAreReported(t *testing.T) {
-	path := export(t, "", "%d", []int{0, 1, 2})
+	path := writeExportFile(t, "", "%d", []int{0, 1, 2})
 	for cause, scale := range map[string]func(model.Timestamp) model.Timestamp{
 		"seconds are read as milliseconds": func(t model.Timestamp) model.Timestamp { return t / 1e3 },
 		"seconds are read as microseconds": func(t model.Timestamp) model.Timestamp { return t / 1e6 },
@@ -134,7 +134,7 @@ func TestEventTimesInTheWrongUnitAreReported(t *testing.T) {
 				return transforms.WithTimestamps(textio.Read(p, path, textio.Options{}), at)
 			},
 		} {
-			if _, log := counted(t, 2, read); strings.Count(log, cause) != 1 {
+			if _, log := countWindowedRows(t, 2, read); strings.Count(log, cause) != 1 {
 				t.Errorf("the log does not mention once that %s:\n%s", cause, log)
 			}
 		}
@@ -145,7 +145,7 @@ func TestADrainReadsWhatFollowedFilesHadWhenItWasRequested(t *testing.T) {
 	seconds := newestFirst(30_000)
 	slices.Reverse(seconds)
 	for _, skip := range []bool{false, true} {
-		path := export(t, "", "%d", seconds[:10])
+		path := writeExportFile(t, "", "%d", seconds[:10])
 		var p model.Pipeline
 		var total atomic.Int64
 		began := make(chan struct{}, 1)
@@ -160,7 +160,7 @@ func TestADrainReadsWhatFollowedFilesHadWhenItWasRequested(t *testing.T) {
 		job := direct.Runner{Checkpoints: direct.Checkpoints{Dir: t.TempDir()}, SkipBacklog: skip, Logger: slog.New(slog.DiscardHandler)}.Start(t.Context(), &p)
 		<-began
 		// No scan has seen this file yet.
-		if err := os.Rename(export(t, "", "%d", seconds[10:]), path+".2"); err != nil {
+		if err := os.Rename(writeExportFile(t, "", "%d", seconds[10:]), path+".2"); err != nil {
 			t.Fatal(err)
 		}
 		if _, err := job.StopWithSavepoint(t.Context(), "", true); err != nil {

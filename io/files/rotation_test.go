@@ -17,7 +17,7 @@ import (
 
 // A rotation runs a rotation scheme one file operation at a time.
 type rotation struct {
-	*world
+	*followFixture
 	log     string // the active file
 	size    int    // the number of lines per write
 	offset  int    // the file offset of a writer that does not use O_APPEND
@@ -188,24 +188,24 @@ var schemes = []struct {
 }
 
 func TestRotationSchemesDeliverEachLineOnce(t *testing.T) {
-	paces := map[string]func(w *world){
-		"running":    func(w *world) { w.after(time.Second); w.after(time.Second); w.after(time.Second) },
-		"restarting": func(w *world) { w.restart(); w.after(time.Second) },
-		"down":       func(w *world) { w.restart(); w.now = w.now.Add(time.Second) },
+	paces := map[string]func(w *followFixture){
+		"running":    func(w *followFixture) { w.after(time.Second); w.after(time.Second); w.after(time.Second) },
+		"restarting": func(w *followFixture) { w.restart(); w.after(time.Second) },
+		"down":       func(w *followFixture) { w.restart(); w.now = w.now.Add(time.Second) },
 	}
 	for _, scheme := range schemes {
 		for _, pattern := range scheme.patterns {
 			for pace, pause := range paces {
 				for _, size := range []int{2, 600} {
 					t.Run(fmt.Sprint(scheme.name, " ", pattern, " ", pace, " ", size), func(t *testing.T) {
-						w := newWorld(t)
+						w := newFollowFixture(t)
 						w.mkdir("old", "pods", "containers")
 						// Windows may not support symbolic links, and the patterns under pods/ do not need one.
 						if strings.HasPrefix(scheme.log, "pods/") && (runtime.GOOS != "windows" || !strings.HasPrefix(pattern, "pods/")) {
 							w.link("containers/web.log", "../"+scheme.log)
 						}
 						w.text(pattern, textio.Options{})
-						r := &rotation{world: w, log: scheme.log, size: size, pause: func() { pause(w) }}
+						r := &rotation{followFixture: w, log: scheme.log, size: size, pause: func() { pause(w) }}
 						r.write()
 						w.after(time.Second)
 						for n := 1; n <= 3; n++ {
@@ -229,19 +229,19 @@ func TestRotationSchemesDeliverEachLineOnce(t *testing.T) {
 	}
 }
 
-func (w *world) mkdir(names ...string) {
+func (w *followFixture) mkdir(names ...string) {
 	for _, name := range names {
 		w.must(os.Mkdir(w.path(name), 0o777))
 	}
 }
 
-func (w *world) link(name, target string) {
+func (w *followFixture) link(name, target string) {
 	os.Remove(w.path(name))
 	readtest.Symlink(w.T, target, w.path(name))
 }
 
 func TestLinesBehindALinkKeepTheNameOfTheLink(t *testing.T) {
-	both(t, func(w *world) {
+	withAndWithoutRestarts(t, func(w *followFixture) {
 		w.mkdir("pods", "containers")
 		w.link("containers/web.log", "../pods/0.log")
 		w.add("pods/0.log", "1\n")
@@ -259,7 +259,7 @@ func TestLinesBehindALinkKeepTheNameOfTheLink(t *testing.T) {
 }
 
 func TestALinkIsPointedAtAnotherFile(t *testing.T) {
-	both(t, func(w *world) {
+	withAndWithoutRestarts(t, func(w *followFixture) {
 		w.mkdir("v1", "v2", "v3")
 		w.add("v1/a", "1\n")
 		w.link("current", "v1/a")
@@ -277,7 +277,7 @@ func TestALinkIsPointedAtAnotherFile(t *testing.T) {
 }
 
 func TestLogsOfOtherInstancesAreNotTakenForArchives(t *testing.T) {
-	both(t, func(w *world) {
+	withAndWithoutRestarts(t, func(w *followFixture) {
 		w.text("app.log", textio.Options{})
 		w.add("app.log", "1\n")
 		w.reads("1")
@@ -290,7 +290,7 @@ func TestLogsOfOtherInstancesAreNotTakenForArchives(t *testing.T) {
 }
 
 func TestAFollowedFileWithOnlyCRLineEnds(t *testing.T) {
-	both(t, func(w *world) {
+	withAndWithoutRestarts(t, func(w *followFixture) {
 		w.text("*", textio.Options{})
 		w.add("short", "1\r2\r")
 		w.reads()
@@ -304,7 +304,7 @@ func TestAFollowedFileWithOnlyCRLineEnds(t *testing.T) {
 }
 
 func TestAnArchiveThatIsDatedBeforeTheCopyItReplaces(t *testing.T) {
-	sizes(t, func(w *world, _ []string, text string) {
+	forEachFileSize(t, func(w *followFixture, _ []string, text string) {
 		written := w.now
 		w.after(time.Hour)
 		w.add("app.log.1", text)
@@ -318,7 +318,7 @@ func TestAnArchiveThatIsDatedBeforeTheCopyItReplaces(t *testing.T) {
 }
 
 func TestJSONLinesAfterLeadingNULs(t *testing.T) {
-	both(t, func(w *world) {
+	withAndWithoutRestarts(t, func(w *followFixture) {
 		follow(w, jsonio.Source(w.path("*"), jsonio.Options[row]{AllowNoFiles: true, Follow: &files.Follow{}}))
 		w.writeAt("a", 100_000, `{"City":"Ulm","Temp":1}`+"\n")
 		w.reads("{Ulm 1}")

@@ -27,20 +27,20 @@ func clockTime(line string) model.Timestamp {
 	return model.TimestampOf(at)
 }
 
-func (w *world) watermarkIs(want model.Timestamp) {
+func (w *followFixture) watermarkIs(want model.Timestamp) {
 	w.Helper()
 	if got := w.reader.Watermark(); got != want {
 		w.Fatalf("the watermark is %v, want %v", got, want)
 	}
 }
 
-func (w *world) behindTheClock(d time.Duration) {
+func (w *followFixture) behindTheClock(d time.Duration) {
 	w.Helper()
 	w.watermarkIs(model.TimestampOf(w.now.Add(-d)))
 }
 
 func TestBacklogIsOnTimeAndThenTheWatermarkFollowsTheClock(t *testing.T) {
-	both(t, func(w *world) {
+	withAndWithoutRestarts(t, func(w *followFixture) {
 		w.text("*", textio.Options{EventTime: clockTime, OutOfOrderness: time.Second})
 		w.settles()
 		w.watermarkIs(model.MinTimestamp) // old files may still be copied in
@@ -60,7 +60,7 @@ func TestBacklogIsOnTimeAndThenTheWatermarkFollowsTheClock(t *testing.T) {
 }
 
 func TestIncompleteInputHoldsTheWatermark(t *testing.T) {
-	both(t, func(w *world) {
+	withAndWithoutRestarts(t, func(w *followFixture) {
 		w.text("*", textio.Options{EventTime: clockTime, Follow: &files.Follow{Settle: time.Hour}})
 		first, rest := gzipped("11:00\n", "11:01\n")
 		w.add("a.gz", first)
@@ -76,7 +76,7 @@ func TestIncompleteInputHoldsTheWatermark(t *testing.T) {
 }
 
 func TestATimeInTheFutureMakesNothingLate(t *testing.T) {
-	both(t, func(w *world) {
+	withAndWithoutRestarts(t, func(w *followFixture) {
 		w.text("*", textio.Options{EventTime: clockTime})
 		w.add("a", "23:00\n")
 		w.reads("23:00")
@@ -85,7 +85,7 @@ func TestATimeInTheFutureMakesNothingLate(t *testing.T) {
 }
 
 func TestTheClockCanBeIgnored(t *testing.T) {
-	both(t, func(w *world) {
+	withAndWithoutRestarts(t, func(w *followFixture) {
 		w.text("*", textio.Options{EventTime: clockTime, Follow: &files.Follow{IgnoreClock: true}})
 		w.add("a", "09:00\n")
 		w.settles("09:00")
@@ -95,7 +95,7 @@ func TestTheClockCanBeIgnored(t *testing.T) {
 
 func TestLastWindowOfAJobFiresAndItsLogHasTheWarnings(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
+		w := newFollowFixture(t)
 		w.now = time.Now()
 		w.add("a", "one\none\n")
 		w.add("b.gz", "no gzip")
@@ -126,18 +126,18 @@ func TestLastWindowOfAJobFiresAndItsLogHasTheWarnings(t *testing.T) {
 }
 
 func TestBusyDirectoryDoesNotStopTheWatermark(t *testing.T) {
-	for name, each := range map[string]func(w *world, i int, line string){
-		"a cleaner removes a file before each look": func(w *world, i int, line string) {
+	for name, each := range map[string]func(w *followFixture, i int, line string){
+		"a cleaner removes a file before each look": func(w *followFixture, i int, line string) {
 			if w.add(fmt.Sprint("f", i), line+"\n"); i >= 3 {
 				w.remove(fmt.Sprint("f", i-3))
 			}
 		},
-		"each look finds the first byte of a compressed file": func(w *world, i int, line string) {
+		"each look finds the first byte of a compressed file": func(w *followFixture, i int, line string) {
 			if w.add(fmt.Sprint("f", i, ".gz"), gz("")[:1]); i > 0 {
 				w.add(fmt.Sprint("f", i-1, ".gz"), gz(line + "\n")[1:])
 			}
 		},
-		"each look finds half a line": func(w *world, i int, line string) {
+		"each look finds half a line": func(w *followFixture, i int, line string) {
 			if w.add(fmt.Sprint("f", i), "?"); i > 0 {
 				w.add(fmt.Sprint("f", i-1), "\n")
 			}
@@ -145,7 +145,7 @@ func TestBusyDirectoryDoesNotStopTheWatermark(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			w := newWorld(t)
+			w := newFollowFixture(t)
 			w.text("*", textio.Options{EventTime: clockTime, Follow: &files.Follow{Forget: 5 * time.Minute}})
 			for i := range 60 {
 				each(w, i, fmt.Sprint(w.now.Format("15:04 "), i))
@@ -162,7 +162,7 @@ func TestBusyDirectoryDoesNotStopTheWatermark(t *testing.T) {
 }
 
 func TestUnidentifiedFileHoldsTheWatermark(t *testing.T) {
-	both(t, func(w *world) {
+	withAndWithoutRestarts(t, func(w *followFixture) {
 		w.text("*", textio.Options{EventTime: clockTime, Follow: &files.Follow{Settle: time.Hour}})
 		w.add("a", "12:00\n")
 		w.reads("12:00")
@@ -175,20 +175,20 @@ func TestUnidentifiedFileHoldsTheWatermark(t *testing.T) {
 }
 
 func TestDatesWithoutAYearGetItFromTheirFile(t *testing.T) {
-	latest := func(w *world, layout string) {
+	latest := func(w *followFixture, layout string) {
 		w.text("*", textio.Options{Follow: &files.Follow{IgnoreClock: true}, EventTime: func(line string) model.Timestamp {
 			at, err := time.Parse(layout, line)
 			w.must(err)
 			return model.TimestampOf(at)
 		}})
 	}
-	comes := func(w *world, line string, year int, month time.Month, day, hour int) {
+	comes := func(w *followFixture, line string, year int, month time.Month, day, hour int) {
 		w.Helper()
 		w.add("a", line+"\n")
 		w.reads(line)
 		w.watermarkIs(model.TimestampOf(time.Date(year, month, day, hour, 0, 0, 0, time.UTC)))
 	}
-	both(t, func(w *world) {
+	withAndWithoutRestarts(t, func(w *followFixture) {
 		latest(w, time.Stamp)
 		comes(w, "Feb  1 13:00:00", 2023, 2, 1, 13)
 		comes(w, "Dec 31 23:00:00", 2023, 12, 31, 23)
@@ -196,11 +196,11 @@ func TestDatesWithoutAYearGetItFromTheirFile(t *testing.T) {
 		w.now = time.Date(2025, 1, 1, 1, 0, 0, 0, time.UTC)
 		comes(w, "Jan  1 01:00:00", 2025, 1, 1, 1)
 	})
-	both(t, func(w *world) {
+	withAndWithoutRestarts(t, func(w *followFixture) {
 		latest(w, time.TimeOnly)
 		comes(w, "11:00:00", 0, 1, 1, 11)
 	})
-	both(t, func(w *world) {
+	withAndWithoutRestarts(t, func(w *followFixture) {
 		type entry struct {
 			At time.Time `csv:",layout=Jan _2 15:04"`
 		}

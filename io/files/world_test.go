@@ -22,8 +22,8 @@ import (
 
 var noon = time.Date(2024, 1, 31, 12, 0, 0, 0, time.UTC)
 
-// A world is a test fixture with a directory, a fake clock, and a reader that monitors the directory.
-type world struct {
+// A followFixture is a test fixture with a directory, a fake clock, and a reader that monitors the directory.
+type followFixture struct {
 	*testing.T
 	dir      string
 	now      time.Time
@@ -43,11 +43,11 @@ type reader interface {
 	Close() error
 }
 
-// both runs a scenario twice: once with a single reader, and once with reader restarts.
-func both(t *testing.T, play func(w *world)) {
+// withAndWithoutRestarts runs a scenario twice: once with a single reader, and once with reader restarts.
+func withAndWithoutRestarts(t *testing.T, play func(w *followFixture)) {
 	for _, restarts := range []bool{false, true} {
 		t.Run(fmt.Sprint("restarts ", restarts), func(t *testing.T) {
-			w := newWorld(t)
+			w := newFollowFixture(t)
 			w.restarts = restarts
 			play(w)
 			w.warned()
@@ -58,37 +58,37 @@ func both(t *testing.T, play func(w *world)) {
 	}
 }
 
-func newWorld(t *testing.T) *world {
-	w := &world{T: t, dir: t.TempDir(), now: noon}
+func newFollowFixture(t *testing.T) *followFixture {
+	w := &followFixture{T: t, dir: t.TempDir(), now: noon}
 	w.ctx = ctxlog.WithLogger(t.Context(), slog.New(slog.NewTextHandler(&w.log, &slog.HandlerOptions{Level: slog.LevelWarn})))
 	return w
 }
 
-func (w *world) must(err error) {
+func (w *followFixture) must(err error) {
 	w.Helper()
 	if err != nil {
 		w.Fatal(err)
 	}
 }
 
-func (w *world) path(name string) string { return filepath.Join(w.dir, name) }
+func (w *followFixture) path(name string) string { return filepath.Join(w.dir, name) }
 
 // sample returns a stored position from testdata, with dir replaced by w's directory.
-func (w *world) sample(name, dir string) []byte {
+func (w *followFixture) sample(name, dir string) []byte {
 	b, err := os.ReadFile(filepath.Join("testdata", name))
 	w.must(err)
 	return bytes.ReplaceAll(b, []byte(dir+"/"), []byte(strings.ReplaceAll(w.dir+string(filepath.Separator), `\`, `\\`)))
 }
 
 // text starts a text source that monitors the files matching pattern.
-func (w *world) text(pattern string, opts textio.Options) {
+func (w *followFixture) text(pattern string, opts textio.Options) {
 	if opts.AllowNoFiles = true; opts.Follow == nil {
 		opts.Follow = &files.Follow{}
 	}
 	follow(w, textio.Source(w.path(pattern), opts))
 }
 
-func follow[T any](w *world, src source.Source[T]) {
+func follow[T any](w *followFixture, src source.Source[T]) {
 	w.open = func(split source.Split) (reader, func() (source.Status, error)) {
 		r, err := src.Open(w.ctx, split)
 		w.must(err)
@@ -108,14 +108,14 @@ func follow[T any](w *world, src source.Source[T]) {
 	w.Cleanup(func() { w.reader.Close() })
 }
 
-func (w *world) restart() {
+func (w *followFixture) restart() {
 	at := w.reader.Position()
 	w.must(w.reader.Close())
 	w.reader, w.step = w.open(at)
 }
 
 // after advances the clock by d, and reads all available elements.
-func (w *world) after(d time.Duration) {
+func (w *followFixture) after(d time.Duration) {
 	w.Helper()
 	w.now = w.now.Add(d)
 	for range 100_000 {
@@ -129,7 +129,7 @@ func (w *world) after(d time.Duration) {
 }
 
 // reads checks the lines that the next three scans return.
-func (w *world) reads(want ...string) {
+func (w *followFixture) reads(want ...string) {
 	w.Helper()
 	if w.restarts {
 		w.restart()
@@ -141,7 +141,7 @@ func (w *world) reads(want ...string) {
 }
 
 // settles checks the lines that are read while the files stay unchanged for two minutes.
-func (w *world) settles(want ...string) {
+func (w *followFixture) settles(want ...string) {
 	w.Helper()
 	for range 4 {
 		w.after(31 * time.Second)
@@ -149,7 +149,7 @@ func (w *world) settles(want ...string) {
 	w.has(want...)
 }
 
-func (w *world) has(want ...string) {
+func (w *followFixture) has(want ...string) {
 	w.Helper()
 	if !slices.Equal(w.got, want) {
 		w.Fatalf("got %d: %.300q\nwant %d: %.300q\n%s", len(w.got), fmt.Sprint(w.got), len(want), fmt.Sprint(want), &w.log)
@@ -159,7 +159,7 @@ func (w *world) has(want ...string) {
 
 // warned checks that the log contains exactly one warning, which includes every string in parts. If parts is empty, the
 // log must be empty.
-func (w *world) warned(parts ...string) {
+func (w *followFixture) warned(parts ...string) {
 	w.Helper()
 	log := w.log.String()
 	if strings.Count(log, "\n") != min(len(parts), 1) || slices.ContainsFunc(parts, func(p string) bool { return !strings.Contains(log, p) }) {
@@ -168,7 +168,7 @@ func (w *world) warned(parts ...string) {
 	w.log.Reset()
 }
 
-func (w *world) add(name, text string) {
+func (w *followFixture) add(name, text string) {
 	w.Helper()
 	w.must(appendTo(w.path(name), text))
 	w.touch(name, w.now)
@@ -184,12 +184,12 @@ func appendTo(path, text string) error {
 	return err
 }
 
-func (w *world) touch(name string, at time.Time) { w.must(os.Chtimes(w.path(name), at, at)) }
-func (w *world) move(from, to string)            { w.must(os.Rename(w.path(from), w.path(to))) }
-func (w *world) remove(name string)              { w.must(os.Remove(w.path(name))) }
-func (w *world) truncate(name string)            { w.must(os.Truncate(w.path(name), 0)) }
+func (w *followFixture) touch(name string, at time.Time) { w.must(os.Chtimes(w.path(name), at, at)) }
+func (w *followFixture) move(from, to string)            { w.must(os.Rename(w.path(from), w.path(to))) }
+func (w *followFixture) remove(name string)              { w.must(os.Remove(w.path(name))) }
+func (w *followFixture) truncate(name string)            { w.must(os.Truncate(w.path(name), 0)) }
 
-func (w *world) content(name string) string {
+func (w *followFixture) content(name string) string {
 	b, err := os.ReadFile(w.path(name))
 	w.must(err)
 	return string(b)

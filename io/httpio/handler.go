@@ -37,7 +37,7 @@ type requestBuffers struct {
 	messages []message.Message
 }
 
-var requests = sync.Pool{New: func() any { return new(requestBuffers) }}
+var requestBufferPool = sync.Pool{New: func() any { return new(requestBuffers) }}
 
 // smallBodyBytes is the size limit for a small request body. The buffers of small requests are reused. A small,
 // uncompressed request does not acquire the largeRequestSlots semaphore.
@@ -46,7 +46,7 @@ const smallBodyBytes = 128 << 10
 // ServeHTTP stores the events of a request. It responds with 202 and {"accepted":N}, or with an error status and
 // {"error":TEXT}. The sender should retry after 429 and 503.
 func (e *Endpoint) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	q := requests.Get().(*requestBuffers)
+	q := requestBufferPool.Get().(*requestBuffers)
 	rejected := e.storeRequest(w, r, q)
 	w.Header().Set("Content-Type", "application/json")
 	if rejected == nil {
@@ -68,18 +68,18 @@ func (e *Endpoint) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		clear(q.messages)
 		q.body.Reset()
 		q.messages = q.messages[:0]
-		requests.Put(q)
+		requestBufferPool.Put(q)
 	}
 }
 
-var crossOrigin http.CrossOriginProtection
+var crossOriginProtection http.CrossOriginProtection
 
 // hasCredentials reports whether r can be authenticated without reading its body, which only a signature check
 // requires.
 func (e *Endpoint) hasCredentials(r *http.Request) bool {
 	o := &e.opts
 	if !o.requiresAuth() && !o.Authenticated { // any web page could otherwise post through a local browser
-		return httpauth.IsLocalRequest(r) && crossOrigin.Check(r) == nil
+		return httpauth.IsLocalRequest(r) && crossOriginProtection.Check(r) == nil
 	}
 	return o.Authenticated || o.Token != "" && httpauth.HasToken(r, o.Token) || httpauth.HasCertificate(r, o.TLS)
 }

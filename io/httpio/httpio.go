@@ -99,7 +99,7 @@ func (o *Options) validate() error {
 		return errors.New("httpio: MaxBodyBytes, MaxDecompressedBytes and Timeout must not be negative")
 	case !httpauth.IsValidToken(o.Token):
 		return errors.New("httpio: Token has a control character or surrounding whitespace, so no client could send it; trim it")
-	case o.Signature.invalid:
+	case o.Signature.invalidSecret:
 		return errors.New("httpio: the secret of Signature is empty or invalid; check that it was loaded")
 	case o.Listen == "":
 		return nil

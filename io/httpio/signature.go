@@ -15,8 +15,8 @@ import (
 // A Signature verifies the HMAC-SHA256 signature of a webhook. It covers the body as sent, before decompression. The
 // zero value accepts nothing.
 type Signature struct {
-	verify  func(h http.Header, body []byte, now time.Time) bool
-	invalid bool // the secret is unusable
+	verify        func(h http.Header, body []byte, now time.Time) bool
+	invalidSecret bool // the secret is unusable
 }
 
 // maxSignatureAge limits how long a captured request with a signed timestamp can be replayed.

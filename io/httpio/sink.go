@@ -51,7 +51,7 @@ func Sink[T any](o SinkOptions[T]) sink.Sink[T] {
 		o.Codec = message.JSON[T]()
 	}
 	o.Concurrency = cmp.Or(o.Concurrency, 16)
-	p := &poster{url: o.URL, header: o.Header, retryFor: cmp.Or(o.RetryFor, time.Minute)}
+	p := &postClient{url: o.URL, header: o.Header, retryTimeout: cmp.Or(o.RetryFor, time.Minute)}
 	if o.Client != nil {
 		p.client = *o.Client
 	} else {
@@ -106,23 +106,23 @@ func validateURL(text string) error {
 // A rejectedError is a failure that is specific to the element, so a retry cannot succeed.
 type rejectedError struct{ error }
 
-// A poster makes the requests of a sink.
-type poster struct {
-	url      string
-	header   http.Header
-	client   http.Client
-	retryFor time.Duration
-	// notBefore is the end of the last Retry-After, in Unix nanoseconds. It also applies to later commits.
-	notBefore atomic.Int64
+// A postClient makes the requests of a sink.
+type postClient struct {
+	url          string
+	header       http.Header
+	client       http.Client
+	retryTimeout time.Duration
+	// retryAfterUnixNanos is the end of the last Retry-After, in Unix nanoseconds. It also applies to later commits.
+	retryAfterUnixNanos atomic.Int64
 }
 
-func (p *poster) post(ctx context.Context, key string, body []byte) error {
-	deadline := time.Now().Add(p.retryFor)
+func (p *postClient) post(ctx context.Context, key string, body []byte) error {
+	deadline := time.Now().Add(p.retryTimeout)
 	err := errors.New("the server's Retry-After has not elapsed")
 	for backoff := time.Duration(0); ; backoff = min(max(2*backoff, 100*time.Millisecond), 10*time.Second) {
-		delay := max(backoff/2+rand.N(backoff/2+1), time.Until(time.Unix(0, p.notBefore.Load())))
+		delay := max(backoff/2+rand.N(backoff/2+1), time.Until(time.Unix(0, p.retryAfterUnixNanos.Load())))
 		if delay > time.Until(deadline) {
-			return fmt.Errorf("still failing after retries for up to %v: %w", p.retryFor, err)
+			return fmt.Errorf("still failing after retries for up to %v: %w", p.retryTimeout, err)
 		}
 		if delay > 0 {
 			select {
@@ -138,7 +138,7 @@ func (p *poster) post(ctx context.Context, key string, body []byte) error {
 	}
 }
 
-func (p *poster) postOnce(ctx context.Context, key string, body []byte) (retry bool, err error) {
+func (p *postClient) postOnce(ctx context.Context, key string, body []byte) (retry bool, err error) {
 	r, err := http.NewRequestWithContext(ctx, http.MethodPost, p.url, bytes.NewReader(body))
 	if err != nil {
 		return false, validateURL("")
@@ -171,7 +171,7 @@ func (p *poster) postOnce(ctx context.Context, key string, body []byte) (retry b
 }
 
 // applyRetryAfter delays further requests as a Retry-After header specifies, by at most an hour.
-func (p *poster) applyRetryAfter(retryAfter string) {
+func (p *postClient) applyRetryAfter(retryAfter string) {
 	var delay time.Duration
 	if seconds, err := strconv.ParseUint(retryAfter, 10, 32); err == nil {
 		delay = time.Duration(seconds) * time.Second
@@ -179,6 +179,6 @@ func (p *poster) applyRetryAfter(retryAfter string) {
 		delay = time.Until(at)
 	}
 	if delay > 0 {
-		p.notBefore.Store(time.Now().Add(min(delay, time.Hour)).UnixNano())
+		p.retryAfterUnixNanos.Store(time.Now().Add(min(delay, time.Hour)).UnixNano())
 	}
 }

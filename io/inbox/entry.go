@@ -59,13 +59,13 @@ func appendString[S string | []byte](b []byte, s S) []byte {
 // A messageDecoder decodes the messages of one entry of the inbox's log.
 type messageDecoder struct {
 	rest    []byte
-	last    message.Message
+	current message.Message
 	corrupt bool
 }
 
-// next decodes the next message into u.last. The message's Time is zero if none was stored.
+// next decodes the next message into u.current. The message's Time is zero if none was stored.
 func (u *messageDecoder) next() error {
-	m, flags := &u.last, u.rest[0]
+	m, flags := &u.current, u.rest[0]
 	u.rest = u.rest[1:]
 	for bit, s := range [...]*string{&m.ID, &m.Topic, &m.Key} {
 		if flags&(1<<bit) != 0 {

@@ -69,7 +69,7 @@ type Inbox struct {
 
 type attachedLog struct {
 	msglog.Log
-	receive bool
+	acceptsMessages bool
 }
 
 // New returns an inbox. It does no I/O.
@@ -78,14 +78,14 @@ func New(opts Options, r Receiver) *Inbox {
 	return &Inbox{opts: opts, receiver: r, now: time.Now}
 }
 
-var validName = regexp.MustCompile(`^[a-z0-9_-]{1,64}$`)
+var validNamePattern = regexp.MustCompile(`^[a-z0-9_-]{1,64}$`)
 
 // Validate implements [source.Validator].
 func (in *Inbox) Validate() error {
 	switch o := in.opts; {
 	case in.receiver.Err != nil:
 		return in.receiver.Err
-	case !validName.MatchString(o.Name):
+	case !validNamePattern.MatchString(o.Name):
 		return fmt.Errorf("inbox: Name is %q; it must have 1 to 64 lowercase letters, digits, hyphens and underscores", o.Name)
 	case o.DeduplicateFor < 0 || o.MaxBytes < 0:
 		return fmt.Errorf("inbox: DeduplicateFor is %v and MaxBytes is %d; neither may be negative", o.DeduplicateFor, o.MaxBytes)
@@ -127,7 +127,7 @@ func (in *Inbox) Append(ctx context.Context, messages ...message.Message) error 
 // same batchID must contain the same messages.
 func (in *Inbox) TryAppend(ctx context.Context, batchID string, messages []message.Message) error {
 	log := in.attached.Load()
-	if log == nil || !log.receive {
+	if log == nil || !log.acceptsMessages {
 		return ErrUnavailable
 	}
 	if len(messages) == 0 {
@@ -153,8 +153,8 @@ func (in *Inbox) TryAppend(ctx context.Context, batchID string, messages []messa
 	return log.Append(ctx, entries)
 }
 
-// entryBytes is the size up to which messages share a log entry. It keeps a large batch within Kafka's record limit.
-const entryBytes = 1 << 20
+// targetEntryBytes is the size up to which messages share a log entry. It keeps a large batch within Kafka's record limit.
+const targetEntryBytes = 1 << 20
 
 // countMessagesFittingLogEntry returns how many leading messages fit into one log entry.
 func countMessagesFittingLogEntry(messages []message.Message, withIDs bool) (n int) {
@@ -164,7 +164,7 @@ func countMessagesFittingLogEntry(messages []message.Message, withIDs bool) (n i
 		for k, v := range m.Attributes {
 			size += len(k) + len(v) + 4
 		}
-		if size > entryBytes && n > 0 {
+		if size > targetEntryBytes && n > 0 {
 			break
 		}
 	}

@@ -15,11 +15,11 @@ import (
 // tenth of the deduplication period per entry. The cap keeps IDs from expiring during downtime, which matters because a
 // queue redelivers its unacknowledged messages however long the downtime was.
 type recentIDs struct {
-	period time.Duration
-	counts map[idHash]uint32
-	queue  []recentID // oldest first
-	clock  time.Duration
-	latest model.Timestamp // time of the newest entry
+	retention       time.Duration
+	counts          map[idHash]uint32
+	queue           []recentID // oldest first
+	elapsed         time.Duration
+	latestEntryTime model.Timestamp // time of the newest entry
 }
 
 // An idHash is the hash of an ID of any length. Senders choose IDs, so it must resist deliberate collisions.
@@ -27,8 +27,8 @@ type idHash [16]byte
 
 type recentID struct {
 	idHash
-	offset int64
-	clock  time.Duration
+	offset  int64
+	addedAt time.Duration
 }
 
 // add remembers e's ID, and reports whether it was remembered already. A duplicate postpones the ID's expiry.
@@ -37,10 +37,10 @@ func (s *recentIDs) add(e *msglog.Entry) (duplicate bool) {
 		return false
 	}
 	if len(s.queue) > 0 {
-		s.clock += min(max(e.Time.Sub(s.latest), 0), s.period/10)
+		s.elapsed += min(max(e.Time.Sub(s.latestEntryTime), 0), s.retention/10)
 	}
-	s.latest = e.Time
-	for len(s.queue) > 0 && s.clock-s.queue[0].clock > s.period {
+	s.latestEntryTime = e.Time
+	for len(s.queue) > 0 && s.elapsed-s.queue[0].addedAt > s.retention {
 		old := s.queue[0].idHash
 		if s.counts[old]--; s.counts[old] == 0 {
 			delete(s.counts, old)
@@ -49,7 +49,7 @@ func (s *recentIDs) add(e *msglog.Entry) (duplicate bool) {
 	}
 	sum := sha256.Sum256([]byte(e.ID))
 	d := idHash(sum[:])
-	s.queue = append(s.queue, recentID{d, e.Offset, s.clock})
+	s.queue = append(s.queue, recentID{d, e.Offset, s.elapsed})
 	s.counts[d]++
 	return s.counts[d] > 1
 }

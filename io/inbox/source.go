@@ -69,19 +69,21 @@ func (in *Inbox) Splits(ctx context.Context, _ int) ([]source.Split, error) {
 // Unwrap lets [source.As] find the methods that only runners call.
 func (in *Inbox) Unwrap() any { return runnerFacade{in} }
 
-type runnerFacade struct{ in *Inbox }
+type runnerFacade struct{ inbox *Inbox }
 
-func (r runnerFacade) Log() (name string, maxBytes int64) { return r.in.opts.Name, r.in.opts.MaxBytes }
-func (r runnerFacade) Duplicates() string                 { return r.in.receiver.Duplicates }
-func (runnerFacade) Acknowledges() bool                   { return true }
-func (runnerFacade) Replayable() bool                     { return true }
+func (r runnerFacade) Log() (name string, maxBytes int64) {
+	return r.inbox.opts.Name, r.inbox.opts.MaxBytes
+}
+func (r runnerFacade) Duplicates() string { return r.inbox.receiver.Duplicates }
+func (runnerFacade) Acknowledges() bool   { return true }
+func (runnerFacade) Replayable() bool     { return true }
 
 // ReadSideEffects implements [source.SideEffecting]. It reports no side effects, because only the inbox's [Receiver]
 // has any, and the runner enables or disables the Receiver through Attach.
 func (runnerFacade) ReadSideEffects() string { return "" }
 
 func (r runnerFacade) Attach(ctx context.Context, log msglog.Log, receive bool) (detach func(), err error) {
-	in, stop := r.in, func() {}
+	in, stop := r.inbox, func() {}
 	if !in.attached.CompareAndSwap(nil, &attachedLog{log, receive}) {
 		return nil, errors.New("the inbox is in use by another job; create one for each job")
 	}
@@ -99,7 +101,7 @@ func (r runnerFacade) Attach(ctx context.Context, log msglog.Log, receive bool) 
 
 func (r runnerFacade) Acknowledge(ctx context.Context, left []source.Split) error {
 	for _, s := range left {
-		log, p, err := r.in.resolvePosition(s)
+		log, p, err := r.inbox.resolvePosition(s)
 		if err == nil {
 			err = log.Release(ctx, p.Position)
 		}
@@ -124,8 +126,8 @@ func (in *Inbox) Open(ctx context.Context, s source.Split) (source.Reader[messag
 	if err != nil {
 		return nil, err
 	}
-	r := &reader{in: in, log: log, cursor: cursor, at: p, end: end, poll: 10 * time.Millisecond, seen: recentIDs{period: in.opts.DeduplicateFor, counts: map[idHash]uint32{}}}
-	if log.receive && in.receiver.Consume != nil {
+	r := &reader{inbox: in, log: log, cursor: cursor, position: p, endOffset: end, pollInterval: 10 * time.Millisecond, recentIDs: recentIDs{retention: in.opts.DeduplicateFor, counts: map[idHash]uint32{}}}
+	if log.acceptsMessages && in.receiver.Consume != nil {
 		r.consume(ctx, in)
 	}
 	return r, nil
@@ -133,44 +135,44 @@ func (in *Inbox) Open(ctx context.Context, s source.Split) (source.Reader[messag
 
 // A reader emits the messages of a log, except for duplicates.
 type reader struct {
-	in      *Inbox
-	log     msglog.Log
-	cursor  msglog.Cursor
-	at      position
-	end     int64 // the last known end of the log
-	backlog int64
-	poll    time.Duration
-	seen    recentIDs
+	inbox            *Inbox
+	log              msglog.Log
+	cursor           msglog.Cursor
+	position         position
+	endOffset        int64 // the last known end of the log
+	backlogEndOffset int64
+	pollInterval     time.Duration
+	recentIDs        recentIDs
 
 	entries []msglog.Entry // polled, and not yet fully emitted
-	// unpacker holds the remaining messages of entries[0], once the reader has begun to emit them.
-	unpacker messageDecoder
-	message  message.Message
+	// decoder holds the remaining messages of entries[0], once the reader has begun to emit them.
+	decoder messageDecoder
+	message message.Message
 
-	stop  context.CancelFunc // nil without a Consume function
-	ended chan struct{}      // closed when Consume has returned
-	err   error              // the result of Consume
+	cancelConsume context.CancelFunc // nil without a Consume function
+	consumeDone   chan struct{}      // closed when Consume has returned
+	consumeErr    error              // the result of Consume
 }
 
 func (r *reader) consume(ctx context.Context, in *Inbox) {
-	ctx, r.stop = context.WithCancel(context.WithoutCancel(ctx))
-	r.ended = make(chan struct{})
+	ctx, r.cancelConsume = context.WithCancel(context.WithoutCancel(ctx))
+	r.consumeDone = make(chan struct{})
 	in.lastActiveNanos.Store(in.now().UnixNano())
 	go func() {
-		defer close(r.ended)
+		defer close(r.consumeDone)
 		defer func() {
 			if p := recover(); p != nil {
-				r.err = fmt.Errorf("panic: %v", p)
+				r.consumeErr = fmt.Errorf("panic: %v", p)
 			}
 		}()
-		r.err = cmp.Or(in.receiver.Consume(ctx, in), errors.New("the Consume function returned before the job ended"))
+		r.consumeErr = cmp.Or(in.receiver.Consume(ctx, in), errors.New("the Consume function returned before the job ended"))
 	}()
 }
 
 func (r *reader) Read(ctx context.Context, limit int, emit func(*message.Message, model.Timestamp)) (source.Status, error) {
 	select {
-	case <-r.ended:
-		err := fmt.Errorf("receiving messages: %w", r.err)
+	case <-r.consumeDone:
+		err := fmt.Errorf("receiving messages: %w", r.consumeErr)
 		if _, end, failed := r.log.Bounds(ctx); failed == nil && end == 0 {
 			err = transforms.Permanent(err)
 		}
@@ -179,32 +181,32 @@ func (r *reader) Read(ctx context.Context, limit int, emit func(*message.Message
 	}
 	if len(r.entries) == 0 {
 		entries, end, err := r.cursor.Poll()
-		if r.entries, r.end = entries, max(r.end, end); err != nil || len(entries) == 0 {
-			return source.Status{ResumeAfter: r.poll}, err
+		if r.entries, r.endOffset = entries, max(r.endOffset, end); err != nil || len(entries) == 0 {
+			return source.Status{ResumeAfter: r.pollInterval}, err
 		}
 	}
 	for limit > 0 && len(r.entries) > 0 {
 		e := &r.entries[0]
-		if r.unpacker.rest == nil {
+		if r.decoder.rest == nil {
 			if err := r.beginLogEntry(e); err != nil {
 				return source.Status{}, err
 			}
 		}
-		for ; limit > 0 && len(r.unpacker.rest) > 0; limit-- {
-			if err := r.unpacker.next(); err != nil {
+		for ; limit > 0 && len(r.decoder.rest) > 0; limit-- {
+			if err := r.decoder.next(); err != nil {
 				return source.Status{}, fmt.Errorf("offset %d: %w", e.Offset, err)
 			}
-			if r.message = r.unpacker.last; r.message.Time.IsZero() {
+			if r.message = r.decoder.current; r.message.Time.IsZero() {
 				r.message.Time = e.Time.Time()
 			}
-			r.at.emitted++
+			r.position.emitted++
 			emit(&r.message, model.TimestampOf(r.message.Time))
 		}
-		if len(r.unpacker.rest) == 0 {
-			if e.Offset >= r.at.Next {
-				r.at.Position, r.at.emitted = msglog.Position{IDs: r.seen.oldestOffset(e.Next), Next: e.Next}, 0
+		if len(r.decoder.rest) == 0 {
+			if e.Offset >= r.position.Next {
+				r.position.Position, r.position.emitted = msglog.Position{IDs: r.recentIDs.oldestOffset(e.Next), Next: e.Next}, 0
 			}
-			r.entries, r.unpacker = r.entries[1:], messageDecoder{}
+			r.entries, r.decoder = r.entries[1:], messageDecoder{}
 		}
 	}
 	return source.Status{}, nil
@@ -214,12 +216,12 @@ func (r *reader) Read(ctx context.Context, limit int, emit func(*message.Message
 // already processed and is being reread only to rebuild the set of recent IDs.
 func (r *reader) beginLogEntry(e *msglog.Entry) error {
 	// An entry that was partly emitted before a restart is completed even if DeduplicateFor has changed.
-	if duplicate := r.seen.add(e); e.Offset < r.at.Next || duplicate && r.at.emitted == 0 {
+	if duplicate := r.recentIDs.add(e); e.Offset < r.position.Next || duplicate && r.position.emitted == 0 {
 		return nil
 	}
-	r.unpacker.rest = e.Data
-	for range r.at.emitted {
-		if len(r.unpacker.rest) == 0 || r.unpacker.next() != nil {
+	r.decoder.rest = e.Data
+	for range r.position.emitted {
+		if len(r.decoder.rest) == 0 || r.decoder.next() != nil {
 			return fmt.Errorf("offset %d: %w", e.Offset, msglog.ErrCorrupt)
 		}
 	}
@@ -227,48 +229,48 @@ func (r *reader) beginLogEntry(e *msglog.Entry) error {
 }
 
 func (r *reader) Position() source.Split {
-	r.cursor.Reported(r.at.Position)
-	return r.at.toSplit()
+	r.cursor.Reported(r.position.Position)
+	return r.position.toSplit()
 }
 
 func (*reader) Watermark() model.Timestamp { return model.MinTimestamp }
 
 // Progress is in bytes on the direct runner, and in records on the Kafka runner.
 func (r *reader) Progress() source.Progress {
-	return source.Progress{Done: r.at.Next, Total: max(r.end, r.at.Next)}
+	return source.Progress{Done: r.position.Next, Total: max(r.endOffset, r.position.Next)}
 }
 
 // WakeBy implements [source.Waking]. The reader still polls, to notice a failure of Consume.
 func (r *reader) WakeBy(wake func()) {
 	if r.cursor.WakeBy(wake) {
-		r.poll = 200 * time.Millisecond
+		r.pollInterval = 200 * time.Millisecond
 	}
 }
 
 // MarkBacklog implements [source.Backlogged]. It marks the end of the backlog that a drain must read.
 func (r *reader) MarkBacklog(ctx context.Context) (err error) {
-	_, r.backlog, err = r.log.Bounds(ctx)
+	_, r.backlogEndOffset, err = r.log.Bounds(ctx)
 	return err
 }
 
 // BacklogRead implements [source.Backlogged]. It reports whether the backlog marked by MarkBacklog has been read.
-func (r *reader) BacklogRead() bool { return r.at.Next >= r.backlog }
+func (r *reader) BacklogRead() bool { return r.position.Next >= r.backlogEndOffset }
 
-// queueQuietFor is how long a queue must deliver nothing to count as empty.
-const queueQuietFor = 5 * time.Second
+// queueIdleThreshold is how long a queue must deliver nothing to count as empty.
+const queueIdleThreshold = 5 * time.Second
 
 // CaughtUp implements [source.CaughtUp]. An empty inbox is not enough, because the external queue that feeds it may
 // still hold messages. After downtime, the watermark must not advance with the wall clock until that queue has
 // delivered its backlog.
 func (r *reader) CaughtUp() (ago time.Duration, known bool) {
-	quiet := r.stop == nil || r.in.now().Sub(time.Unix(0, r.in.lastActiveNanos.Load())) >= queueQuietFor
-	return 0, quiet && r.at.Next >= r.end
+	quiet := r.cancelConsume == nil || r.inbox.now().Sub(time.Unix(0, r.inbox.lastActiveNanos.Load())) >= queueIdleThreshold
+	return 0, quiet && r.position.Next >= r.endOffset
 }
 
 func (r *reader) Close() error {
-	if r.stop != nil {
-		r.stop()
-		<-r.ended
+	if r.cancelConsume != nil {
+		r.cancelConsume()
+		<-r.consumeDone
 	}
 	return r.cursor.Close()
 }

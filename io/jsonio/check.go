@@ -9,12 +9,12 @@ import (
 // The functions in this file assume syntactically valid JSON.
 
 // strictFieldChecks specifies whether unknown and missing fields make a row bad.
-type strictFieldChecks struct{ unknown, missing bool }
+type strictFieldChecks struct{ rejectUnknown, rejectMissing bool }
 
 // check returns the first unknown or missing field in the JSON value b, or nil.
 func (r strictFieldChecks) check(s *jsondecode.Shape, b []byte) *fieldError {
 	switch {
-	case b[0] == 'n' && r.missing && !s.Nilable:
+	case b[0] == 'n' && r.rejectMissing && !s.Nilable:
 		return fieldErrorf("", "value is null and RefuseMissing is set; make the field a pointer to allow null")
 	case b[0] == '{' && s.Kind == jsondecode.Struct:
 		return r.checkFields(s, b)
@@ -32,7 +32,7 @@ func (r strictFieldChecks) checkFields(s *jsondecode.Shape, b []byte) *fieldErro
 	seen := append(make([]bool, 0, 64), make([]bool, len(s.Fields))...)
 	for i, m := range s.Match(b) {
 		key, value := m.Key, m.Value
-		if i < 0 && r.unknown {
+		if i < 0 && r.rejectUnknown {
 			return fieldErrorf(string(key), "%v has no such field, and RefuseUnknown is set; it has %s", s.Type, s.FieldNames())
 		}
 		if i < 0 || value[0] == 'n' && s.Fields[i].Optional {
@@ -44,7 +44,7 @@ func (r strictFieldChecks) checkFields(s *jsondecode.Shape, b []byte) *fieldErro
 		seen[i] = true
 	}
 	for i := range s.Fields {
-		if f := &s.Fields[i]; r.missing && !seen[i] && !f.Optional {
+		if f := &s.Fields[i]; r.rejectMissing && !seen[i] && !f.Optional {
 			return fieldErrorf(f.Name, "value is missing and RefuseMissing is set; to allow this, make the field a pointer or tag it omitempty")
 		}
 	}

@@ -21,10 +21,10 @@ type decoder struct {
 	in     *filesource.Input
 	values *valueReader // nil for Lines
 	// The following fields all refer to the variable into which rows are decoded.
-	pointer any
-	value   reflect.Value
-	address unsafe.Pointer
-	memory  []byte // the variable's bytes; nil if the variable is a pointer
+	rowPointer any
+	rowValue   reflect.Value
+	rowAddress unsafe.Pointer
+	rowMemory  []byte // the variable's bytes; nil if the variable is a pointer
 }
 
 func (p *readPlan) newDecoder(ctx context.Context, in *filesource.Input, pointer any) (*decoder, error) {
@@ -33,12 +33,12 @@ func (p *readPlan) newDecoder(ctx context.Context, in *filesource.Input, pointer
 		return nil, err
 	}
 	v := reflect.ValueOf(pointer)
-	d := &decoder{readPlan: p, ctx: ctx, in: in, pointer: pointer, value: v.Elem(), address: v.UnsafePointer()}
-	if d.value.Kind() == reflect.Struct {
-		d.memory = unsafe.Slice((*byte)(d.address), d.value.Type().Size())
+	d := &decoder{readPlan: p, ctx: ctx, in: in, rowPointer: pointer, rowValue: v.Elem(), rowAddress: v.UnsafePointer()}
+	if d.rowValue.Kind() == reflect.Struct {
+		d.rowMemory = unsafe.Slice((*byte)(d.rowAddress), d.rowValue.Type().Size())
 	}
 	if layout != Lines {
-		d.values = newValueReader(in, layout, encoding, p.limit)
+		d.values = newValueReader(in, layout, encoding, p.maxRecordBytes)
 		in.Unsplittable = true // only the Lines layout can be split
 	}
 	return d, nil
@@ -94,7 +94,7 @@ func (d *decoder) inputError(err error) error {
 	if _, long := errors.AsType[*filesource.TooLongError](err); !long {
 		return err
 	}
-	bad := d.rowError(d.in.Raw(), fieldErrorf("", "line is longer than %d bytes; raise MaxRecordBytes if this is expected", d.limit))
+	bad := d.rowError(d.in.Raw(), fieldErrorf("", "line is longer than %d bytes; raise MaxRecordBytes if this is expected", d.maxRecordBytes))
 	if err := d.in.Discard(); err != nil {
 		return err
 	}
@@ -115,7 +115,7 @@ func (d *decoder) decode(b []byte, doubtful bool) *fieldError {
 	if doubtful && !utf8.Valid(b) {
 		return fieldErrorf("", "row is not UTF-8; set Encoding, for example to charset.Windows1252")
 	}
-	if err := d.json.Decode(b, d.pointer); err != nil {
+	if err := d.jsonDecoder.Decode(b, d.rowPointer); err != nil {
 		return d.toFieldError(b, err)
 	}
 	if b[0] == 'n' {
@@ -128,21 +128,21 @@ func (d *decoder) decode(b []byte, doubtful bool) *fieldError {
 			return f
 		}
 	}
-	if d.strict != (strictFieldChecks{}) && !d.hasAllRequiredFields(b) {
-		if f := d.strict.check(d.shape, b); f != nil {
+	if d.strictChecks != (strictFieldChecks{}) && !d.hasAllRequiredFields(b) {
+		if f := d.strictChecks.check(d.shape, b); f != nil {
 			return f
 		}
 	}
 	d.fieldMonitor.Observe(d.ctx, b)
-	if d.time != nil {
-		return d.time.check(d.address, d.shape, b)
+	if d.eventTimeField != nil {
+		return d.eventTimeField.check(d.rowAddress, d.shape, b)
 	}
 	return nil
 }
 
 // isZero reports whether the row is zero. It inspects the memory directly, which is faster than reflection.
 func (d *decoder) isZero() bool {
-	return allZero(d.memory) && (d.memory != nil || reflect.Indirect(d.value).IsZero())
+	return allZero(d.rowMemory) && (d.rowMemory != nil || reflect.Indirect(d.rowValue).IsZero())
 }
 
 // toFieldError converts a JSON decoding error to a fieldError.
@@ -167,7 +167,7 @@ func (d *decoder) toFieldError(b []byte, err error) *fieldError {
 			}
 			key := m.Key
 			name, _ := json.Marshal(string(key))
-			if err := d.json.Decode(fmt.Appendf(nil, "{%s:%s}", name, m.Value), reflect.New(d.value.Type()).Interface()); err != nil {
+			if err := d.jsonDecoder.Decode(fmt.Appendf(nil, "{%s:%s}", name, m.Value), reflect.New(d.rowValue.Type()).Interface()); err != nil {
 				return &fieldError{string(key), err}
 			}
 		}

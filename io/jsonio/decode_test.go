@@ -21,22 +21,22 @@ import (
 )
 
 func TestAnExactKeyWinsOverOneThatDiffersInCase(t *testing.T) {
-	got, err := try(t, `{"text":"a","TEXT":"b","N":1,"next":{"Text":7,"text":"c","n":2}}`, jsonio.Options[item]{RefuseMissing: true})
-	same(t, err, nil)
-	same(t, got, []item{{N: 1, Text: "a", Next: &item{N: 2, Text: "c"}}})
-	says(t, errorOf(try(t, `{"text":"a","TEXT":"b"}`, jsonio.Options[item]{RefuseUnknown: true})), `"TEXT": jsonio_test.item has no such field`)
+	got, err := tryReadRows(t, `{"text":"a","TEXT":"b","N":1,"next":{"Text":7,"text":"c","n":2}}`, jsonio.Options[item]{RefuseMissing: true})
+	wantEqual(t, err, nil)
+	wantEqual(t, got, []item{{N: 1, Text: "a", Next: &item{N: 2, Text: "c"}}})
+	wantErrorContaining(t, errorOf(tryReadRows(t, `{"text":"a","TEXT":"b"}`, jsonio.Options[item]{RefuseUnknown: true})), `"TEXT": jsonio_test.item has no such field`)
 }
 
 func TestLargeIntegersKeepTheirDigits(t *testing.T) {
-	got, err := tryRare[map[string]any](t, `{"id":9007199254740993,"n":[1,0.1]}`)
-	same(t, err, nil)
-	same(t, got, []map[string]any{{"id": json.Number("9007199254740993"), "n": []any{1.0, 0.1}}})
+	got, err := tryReadRowsUntyped[map[string]any](t, `{"id":9007199254740993,"n":[1,0.1]}`)
+	wantEqual(t, err, nil)
+	wantEqual(t, got, []map[string]any{{"id": json.Number("9007199254740993"), "n": []any{1.0, 0.1}}})
 }
 
 func TestRowsThatWouldExpandTooMuchAreRejected(t *testing.T) {
-	says(t, errorOf(tryRare[map[string]any](t, `{"a":[`+strings.Repeat(`{"a":0},`, 300_000)+`0]}`)), "raise MaxDecodedBytes")
-	says(t, errorOf(tryRare[struct{ A [][4096]int }](t, `{"A":[`+strings.Repeat(`[],`, 3000)+`[]]}`)), "raise MaxDecodedBytes")
-	says(t, errorOf(tryRare[map[string]any](t, `{"a":`+strings.Repeat(`[`, 20_000))), "maximum nesting depth of 10000")
+	wantErrorContaining(t, errorOf(tryReadRowsUntyped[map[string]any](t, `{"a":[`+strings.Repeat(`{"a":0},`, 300_000)+`0]}`)), "raise MaxDecodedBytes")
+	wantErrorContaining(t, errorOf(tryReadRowsUntyped[struct{ A [][4096]int }](t, `{"A":[`+strings.Repeat(`[],`, 3000)+`[]]}`)), "raise MaxDecodedBytes")
+	wantErrorContaining(t, errorOf(tryReadRowsUntyped[map[string]any](t, `{"a":`+strings.Repeat(`[`, 20_000))), "maximum nesting depth of 10000")
 }
 
 func TestAFieldThatNoRowHasIsReported(t *testing.T) {
@@ -50,7 +50,7 @@ func TestAFieldThatNoRowHasIsReported(t *testing.T) {
 	var log bytes.Buffer
 	jsonio.Write(jsonio.Read(&p, dir+"/*", jsonio.Options[item]{}), t.TempDir()+"/out", jsonio.WriteOptions{})
 	_, err := direct.Runner{Parallelism: 1, Logger: slog.New(slog.NewTextHandler(&log, nil))}.Run(t.Context(), &p)
-	same(t, err, nil)
+	wantEqual(t, err, nil)
 	if got := log.String(); strings.Count(got, "WARN") != 1 || !strings.Contains(got, "field=text") || !strings.Contains(got, "txet") {
 		t.Errorf("the log is: %s", got)
 	}
@@ -85,30 +85,30 @@ func TestOrdinaryTimestampsNeedNoLayout(t *testing.T) {
 	for text, want := range map[string]string{
 		"2024-03-01 12:00:00 UTC": "2024-03-01T12:00:00Z", "2024-03-01T12:00:00.123456": "2024-03-01T12:00:00.123456Z", "2024-03-01T12:00:00+0100": "2024-03-01T11:00:00Z",
 	} {
-		got, err := tryRare(t, fmt.Sprintf(`{"at":%q,"text":%[1]q,"inner":{"list":[null,%[1]q],"at":%[1]q}}`, text), jsonio.Options[stamps]{TimeField: "text"})
-		same(t, err, nil)
+		got, err := tryReadRowsUntyped(t, fmt.Sprintf(`{"at":%q,"text":%[1]q,"inner":{"list":[null,%[1]q],"at":%[1]q}}`, text), jsonio.Options[stamps]{TimeField: "text"})
+		wantEqual(t, err, nil)
 		for _, at := range []time.Time{got[0].At, *got[0].Inner.List[1], got[0].Inner.At.Time()} {
-			same(t, at.UTC().Format(time.RFC3339Nano), want)
+			wantEqual(t, at.UTC().Format(time.RFC3339Nano), want)
 		}
 	}
-	says(t, errorOf(tryRare[stamps](t, `{"inner":{"list":["2024-03-01 12:00:00 CST"]}}`)), `field "Inner.List": parsing time "2024-03-01 12:00:00 CST": the time zone "CST" is ambiguous`)
+	wantErrorContaining(t, errorOf(tryReadRowsUntyped[stamps](t, `{"inner":{"list":["2024-03-01 12:00:00 CST"]}}`)), `field "Inner.List": parsing time "2024-03-01 12:00:00 CST": the time zone "CST" is ambiguous`)
 }
 
 func TestContainerLogsAreRead(t *testing.T) {
 	const prefix = "2024-03-01T12:00:00.123456789Z stdout "
-	got, err := try[item](t, prefix+`F {"n":1,"text":"a b"}`+"\n"+prefix+"F \n"+prefix+`F {"n":2}`)
-	same(t, err, nil)
-	same(t, got, []item{{N: 1, Text: "a b"}, {N: 2}})
-	says(t, errorOf(try[item](t, prefix+`P {"n":1,"te`)), "partial line (tag P) in a CRI container log")
-	says(t, errorOf(try[item](t, prefix+`F started, ok`)), "CRI container log")
+	got, err := tryReadRows[item](t, prefix+`F {"n":1,"text":"a b"}`+"\n"+prefix+"F \n"+prefix+`F {"n":2}`)
+	wantEqual(t, err, nil)
+	wantEqual(t, got, []item{{N: 1, Text: "a b"}, {N: 2}})
+	wantErrorContaining(t, errorOf(tryReadRows[item](t, prefix+`P {"n":1,"te`)), "partial line (tag P) in a CRI container log")
+	wantErrorContaining(t, errorOf(tryReadRows[item](t, prefix+`F started, ok`)), "CRI container log")
 }
 
 func TestCloudTrailFilesAreNamed(t *testing.T) {
 	const content = `{"Records":[{"n":1},{"n":2}]}`
-	says(t, errorOf(try[item](t, content)), "AWS CloudTrail files; read it as struct{ Rows []jsonio_test.item `json:\"Records\"` }")
-	got, err := tryRare[struct {
+	wantErrorContaining(t, errorOf(tryReadRows[item](t, content)), "AWS CloudTrail files; read it as struct{ Rows []jsonio_test.item `json:\"Records\"` }")
+	got, err := tryReadRowsUntyped[struct {
 		Rows []item `json:"Records"`
 	}](t, content)
-	same(t, err, nil)
-	same(t, got[0].Rows, []item{{N: 1}, {N: 2}})
+	wantEqual(t, err, nil)
+	wantEqual(t, got[0].Rows, []item{{N: 1}, {N: 2}})
 }

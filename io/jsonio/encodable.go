@@ -60,7 +60,7 @@ func (e *encoder) checkEncodableContainer(s *jsondecode.Shape, v reflect.Value, 
 }
 
 func (e *encoder) checkEncodableText(text string) *fieldError {
-	if e.replace || utf8.ValidString(text) {
+	if e.replaceInvalidUTF8 || utf8.ValidString(text) {
 		return nil
 	}
 	return fieldErrorf("", "%.40q is not UTF-8, which JSON requires; read it with the right Encoding, make it a []byte, or set ReplaceInvalidUTF8", text)

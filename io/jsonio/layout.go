@@ -12,15 +12,15 @@ import (
 	"github.com/millrace/millrace/io/internal/jsondecode"
 )
 
-// headBytes is the maximum file prefix used to detect the layout.
-const headBytes = 1 << 20
+// maxLayoutDetectionBytes is the maximum file prefix used to detect the layout.
+const maxLayoutDetectionBytes = 1 << 20
 
 // detectLayout returns the layout and encoding of a file. All readers of the file get the same result.
 func (p *readPlan) detectLayout(ctx context.Context, f filesource.File) (Layout, charset.Encoding, error) {
 	if p.layout == Lines {
 		return Lines, charset.Auto, nil // filesource.Cursor detects the encoding and transcodes each line
 	}
-	in, err := filesource.OpenFirstLines(ctx, f, filesource.Text{Encoding: charset.Bytes}, headBytes)
+	in, err := filesource.OpenFirstLines(ctx, f, filesource.Text{Encoding: charset.Bytes}, maxLayoutDetectionBytes)
 	if err != nil {
 		return 0, 0, err
 	}
@@ -28,7 +28,7 @@ func (p *readPlan) detectLayout(ctx context.Context, f filesource.File) (Layout,
 	for {
 		// A read error need not be reported here: the row reader encounters it again after emitting the intact rows.
 		head, last, readErr := in.ReadAhead()
-		if last = last || readErr != nil || len(head) >= headBytes; !last && len(head) < 4 {
+		if last = last || readErr != nil || len(head) >= maxLayoutDetectionBytes; !last && len(head) < 4 {
 			continue
 		}
 		encoding, mark := charset.OfHead(head)
@@ -57,7 +57,7 @@ func detectLayoutFromPrefix(s *jsondecode.Shape, head []byte) (_ Layout, sure bo
 	if len(head) == 0 || head[0] != '{' && head[0] != '[' {
 		return Lines, len(head) > 0
 	}
-	scan := valueBoundaryScanner{unit: 1}
+	scan := valueBoundaryScanner{codeUnitBytes: 1}
 	end, _ := scan.findValueEnd(head)
 	layout, followed := Lines, end > 0 && len(jsondecode.TrimLeft(head[end:])) > 0
 	line, _, _ := bytes.Cut(head, []byte("\n"))

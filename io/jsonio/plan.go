@@ -18,22 +18,22 @@ import (
 type readPlan struct {
 	files            *filesource.Files
 	shape            *jsondecode.Shape
-	json             *jsondecode.Decoder
+	jsonDecoder      *jsondecode.Decoder
 	fieldMonitor     *jsondecode.FieldMonitor // nil with RefuseMissing
 	layout           Layout
 	encoding         charset.Encoding
 	cursorChecksUTF8 bool // the cursor flags lines that may not be UTF-8
-	limit            int
-	strict           strictFieldChecks
-	required         []fieldMemoryRange // memory ranges of the required fields; nil if ranges cannot cover them all
-	time             *timeField         // may be nil
+	maxRecordBytes   int
+	strictChecks     strictFieldChecks
+	requiredRanges   []fieldMemoryRange // memory ranges of the required fields; nil if ranges cannot cover them all
+	eventTimeField   *timeField         // may be nil
 	outOfOrderness   time.Duration
 	// unsplittable is set if an input file is large enough to split, but does not have one row per line and so cannot be
 	// split.
 	unsplittable atomic.Bool
 
-	mu     sync.Mutex
-	unread map[string]bool // paths of listed files not yet read to the end
+	mu              sync.Mutex
+	unfinishedPaths map[string]bool // paths of listed files not yet read to the end
 }
 
 // describeFormat describes the file format. It includes the layout, because positions are not portable between layouts.
@@ -42,8 +42,8 @@ func (p *readPlan) describeFormat() string {
 	if p.layout != Auto {
 		format += " " + p.layout.String()
 	}
-	if p.time != nil {
-		format += fmt.Sprintf(", time in %q", p.time.name)
+	if p.eventTimeField != nil {
+		format += fmt.Sprintf(", time in %q", p.eventTimeField.name)
 	}
 	return format
 }
@@ -51,10 +51,10 @@ func (p *readPlan) describeFormat() string {
 // onFilesListed is called with all files of a bounded input before any is read.
 func (p *readPlan) onFilesListed(ctx context.Context, files []filesource.File) error {
 	p.mu.Lock()
-	p.unread = map[string]bool{}
+	p.unfinishedPaths = map[string]bool{}
 	for _, f := range files {
 		if f.Size > 0 {
-			p.unread[f.Path] = true
+			p.unfinishedPaths[f.Path] = true
 		}
 	}
 	p.mu.Unlock()
@@ -69,9 +69,9 @@ func (p *readPlan) onSplitEnded(ctx context.Context, in *filesource.Input) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if in.File.Format != compression.None || in.Offset() >= in.File.Size {
-		delete(p.unread, in.File.Path)
+		delete(p.unfinishedPaths, in.File.Path)
 	}
-	if len(p.unread) == 0 {
+	if len(p.unfinishedPaths) == 0 {
 		p.fieldMonitor.Report(ctx)
 	}
 }

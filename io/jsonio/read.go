@@ -37,14 +37,14 @@ func Read[T any](p *model.Pipeline, pattern string, opts Options[T], more ...mod
 // one row in memory and can resume after any row. Rows do not share memory.
 func Source[T any](pattern string, opts Options[T]) source.Source[T] {
 	p := readPlanOf(pattern, &opts)
-	return newSource(p, eventTimeFunc(p, opts.EventTime), func(row *T) any { return row }, func(_ *T, bad *RowError) error { return withRowAdvice(bad) })
+	return newSource(p, eventTimeFunc(p, opts.EventTime), func(row *T) any { return row }, func(_ *T, bad *RowError) error { return withRowErrorRemedy(bad) })
 }
 
-// withRowAdvice appends a remedy to a row error. In this package, go:noinline avoids compiling a copy of a function for
+// withRowErrorRemedy appends a remedy to a row error. In this package, go:noinline avoids compiling a copy of a function for
 // each row type.
 //
 //go:noinline
-func withRowAdvice(bad *RowError) error {
+func withRowErrorRemedy(bad *RowError) error {
 	return fmt.Errorf("%w; correct the row, or collect such rows with a jsonio.BadRows", bad)
 }
 
@@ -77,7 +77,7 @@ func sourceWithBadRows[T any](pattern string, opts Options[T]) source.Source[out
 //
 //go:noinline
 func eventTimeFunc[T any](p *readPlan, at func(T) model.Timestamp) func(T) model.Timestamp {
-	if field := p.time; field != nil {
+	if field := p.eventTimeField; field != nil {
 		return func(row T) model.Timestamp { return field.validatedTimestamp(unsafe.Pointer(&row)) }
 	}
 	if at != nil {
@@ -128,26 +128,26 @@ func readPlanOf[T any](pattern string, o *Options[T]) *readPlan {
 
 func newReadPlan(row reflect.Type, pattern string, hasEventTime bool, o Options[any]) *readPlan {
 	p := &readPlan{
-		layout: o.Layout, encoding: o.Encoding, strict: strictFieldChecks{o.RefuseUnknown, o.RefuseMissing}, outOfOrderness: o.OutOfOrderness,
-		limit: cmp.Or(o.MaxRecordBytes, filesource.DefaultMaxLineBytes), cursorChecksUTF8: o.Encoding != charset.Bytes,
+		layout: o.Layout, encoding: o.Encoding, strictChecks: strictFieldChecks{o.RefuseUnknown, o.RefuseMissing}, outOfOrderness: o.OutOfOrderness,
+		maxRecordBytes: cmp.Or(o.MaxRecordBytes, filesource.DefaultMaxLineBytes), cursorChecksUTF8: o.Encoding != charset.Bytes,
 	}
 	var shapeErr, timeErr, layoutErr error
 	p.shape, shapeErr = jsondecode.ShapeOf(row, false)
 	times := timetext.Parser{Layout: o.TimeLayout, Zone: o.Zone}
-	p.json = jsondecode.New(row, jsondecode.Options{
-		Times: times, MaxDecodedBytes: cmp.Or(o.MaxDecodedBytes, max(jsondecode.DefaultMaxDecodedBytes, 4*min(p.limit, math.MaxInt/4))),
+	p.jsonDecoder = jsondecode.New(row, jsondecode.Options{
+		Times: times, MaxDecodedBytes: cmp.Or(o.MaxDecodedBytes, max(jsondecode.DefaultMaxDecodedBytes, 4*min(p.maxRecordBytes, math.MaxInt/4))),
 	})
 	if !o.RefuseMissing {
-		p.fieldMonitor = p.json.NewFieldMonitor(pattern, o.Follow == nil)
+		p.fieldMonitor = p.jsonDecoder.NewFieldMonitor(pattern, o.Follow == nil)
 	}
-	if p.strict == (strictFieldChecks{missing: true}) {
-		p.required, _ = requiredFieldRanges(p.shape, 0)
+	if p.strictChecks == (strictFieldChecks{rejectMissing: true}) {
+		p.requiredRanges, _ = requiredFieldRanges(p.shape, 0)
 	}
 	switch {
 	case o.TimeField != "" && hasEventTime:
 		timeErr = errors.New("both TimeField and EventTime are set; set only one")
 	case o.TimeField != "":
-		p.time, timeErr = timeFieldOf(row, p.shape, o.TimeField, o.TimeUnit, times)
+		p.eventTimeField, timeErr = timeFieldOf(row, p.shape, o.TimeField, o.TimeUnit, times)
 	case o.TimeUnit != 0:
 		timeErr = errors.New("TimeUnit is set and TimeField is not; set TimeField, too")
 	case o.OutOfOrderness != 0 && !hasEventTime:
@@ -157,7 +157,7 @@ func newReadPlan(row reflect.Type, pattern string, hasEventTime bool, o Options[
 		layoutErr = fmt.Errorf("Layout is %v; use a jsonio constant, such as jsonio.Lines", o.Layout)
 	}
 	p.files = &filesource.Files{
-		Name: "jsonio", Pattern: pattern, Format: p.describeFormat(), Err: errors.Join(shapeErr, p.json.Err(), timeErr, layoutErr), Check: p.onFilesListed, AnyUnsplittable: p.unsplittable.Load,
+		Name: "jsonio", Pattern: pattern, Format: p.describeFormat(), Err: errors.Join(shapeErr, p.jsonDecoder.Err(), timeErr, layoutErr), Check: p.onFilesListed, AnyUnsplittable: p.unsplittable.Load,
 		Options: filesource.Options{
 			Compression: o.Compression, AllowNoFiles: o.AllowNoFiles, MaxLineBytes: o.MaxRecordBytes, MinSplitBytes: o.MinSplitBytes,
 			Unsplittable: o.Layout > Lines, Follow: o.Follow, Text: filesource.Text{Encoding: o.Encoding, Sniff: p.rejectNonJSON, CheckUTF8: true},

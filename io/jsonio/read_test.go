@@ -44,14 +44,14 @@ func file(t testing.TB, content string) string {
 	return path
 }
 
-func same[T any](t readtest.TB, got, want T) {
+func wantEqual[T any](t readtest.TB, got, want T) {
 	t.Helper()
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Fatalf("-want +got:\n%s", diff)
 	}
 }
 
-func says(t *testing.T, err error, want string) {
+func wantErrorContaining(t *testing.T, err error, want string) {
 	t.Helper()
 	if err == nil || !strings.Contains(err.Error(), want) {
 		t.Errorf("got %v, want an error with %q", err, want)
@@ -112,7 +112,7 @@ func TestEachRowIsReadOnceInEachLayout(t *testing.T) {
 				// The buffer is smaller than the file.
 				src := jsonio.Source(file(t, store(text)), jsonio.Options[item]{MinSplitBytes: 16, MaxRecordBytes: 160})
 				sourcetest.Check(t, src, items)
-				readtest.CheckWithFewerCases(t, func(t *rapid.T) { same(t, readtest.ReadWithRestarts(t, src), items) })
+				readtest.CheckWithFewerCases(t, func(t *rapid.T) { wantEqual(t, readtest.ReadWithRestarts(t, src), items) })
 			})
 		}
 	}
@@ -128,17 +128,17 @@ func TestLargeLineFilesAreSplit(t *testing.T) {
 func TestTruncatedArrayIsAnError(t *testing.T) {
 	text := layouts()["array"]
 	for n := 1; n < len(text); n++ {
-		_, err := try[item](t, text[:n])
-		says(t, err, "truncated")
+		_, err := tryReadRows[item](t, text[:n])
+		wantErrorContaining(t, err, "truncated")
 	}
 }
 
-func try[T any](t testing.TB, content string, opts ...jsonio.Options[T]) ([]T, error) {
+func tryReadRows[T any](t testing.TB, content string, opts ...jsonio.Options[T]) ([]T, error) {
 	return readtest.TryReadAll(jsonio.Source(file(t, content), append(opts, jsonio.Options[T]{})[0]), 1)
 }
 
-// tryRare is like try, for row types that few test cases use. It avoids compiling a source for the type.
-func tryRare[T any](t testing.TB, content string, opts ...jsonio.Options[T]) ([]T, error) {
+// tryReadRowsUntyped is like try, for row types that few test cases use. It avoids compiling a source for the type.
+func tryReadRowsUntyped[T any](t testing.TB, content string, opts ...jsonio.Options[T]) ([]T, error) {
 	return jsonio.Rows(file(t, content), append(opts, jsonio.Options[T]{})[0])
 }
 
@@ -148,15 +148,15 @@ func TestRowsThatAreArrays(t *testing.T) {
 	for content, want := range map[string][][]int{
 		"[1,2]\n[3]\n": {{1, 2}, {3}}, "[[1,2],[3]]": {{1, 2}, {3}}, "[1,2]": {{1, 2}}, "[]\n[3]": {{}, {3}}, "[\n[]\n]": {{}},
 	} {
-		got, err := tryRare[[]int](t, content)
-		same(t, err, nil)
-		same(t, got, want)
+		got, err := tryReadRowsUntyped[[]int](t, content)
+		wantEqual(t, err, nil)
+		wantEqual(t, got, want)
 	}
-	says(t, errorOf(tryRare[[]int](t, "[]")), "set Layout")
-	says(t, errorOf(tryRare[any](t, "[1,2]")), "set Layout")
-	got, err := tryRare(t, "[1,2]", jsonio.Options[any]{Layout: jsonio.Array})
-	same(t, err, nil)
-	same(t, got, []any{1.0, 2.0})
+	wantErrorContaining(t, errorOf(tryReadRowsUntyped[[]int](t, "[]")), "set Layout")
+	wantErrorContaining(t, errorOf(tryReadRowsUntyped[any](t, "[1,2]")), "set Layout")
+	got, err := tryReadRowsUntyped(t, "[1,2]", jsonio.Options[any]{Layout: jsonio.Array})
+	wantEqual(t, err, nil)
+	wantEqual(t, got, []any{1.0, 2.0})
 }
 
 func TestRowsShareNoMemory(t *testing.T) {
@@ -175,7 +175,7 @@ func TestRowsShareNoMemory(t *testing.T) {
 		line, _ := json.Marshal(want[i])
 		text = append(append(text, line...), '\n')
 	}
-	if got, err := try(t, string(text), jsonio.Options[row]{MaxRecordBytes: 1000}); err != nil || !reflect.DeepEqual(got, want) {
+	if got, err := tryReadRows(t, string(text), jsonio.Options[row]{MaxRecordBytes: 1000}); err != nil || !reflect.DeepEqual(got, want) {
 		t.Errorf("%d rows differ from those written, %v", len(got), err)
 	}
 }
@@ -189,36 +189,36 @@ func TestErrorsNameTheCause(t *testing.T) {
 	type o = jsonio.Options[item]
 	type at = jsonio.Options[timed]
 	for want, err := range map[string]error{
-		`in:2: the row at byte 8: row is null`:                      errorOf(try[item](t, "{\"n\":1}\nnull")),
-		`which are n, text, tags, next; it has `:                    errorOf(tryRare[*item](t, `{"data":[{"n":1}]}`)),
-		`none of the fields`:                                        errorOf(try[item](t, `{}`)),
-		`"next.n": the number 300 of JSON does not fit`:             errorOf(try[item](t, `{"next":{"n":300}}`)),
-		`the number 1.5 of JSON does not fit into`:                  errorOf(try[item](t, `{"n":1.5}`)),
-		`the number 28446744073709551616 of JSON does not fit into`: errorOf(tryRare[uint64](t, `28446744073709551616`)),
-		`invalid character '\x00'`:                                  errorOf(try[item](t, "{\"n\":1}\x00\x00{\"n\":2}")),
-		`not UTF-8; set Encoding`:                                   errorOf(try[item](t, "{\"text\":\"\xe4\"}")),
-		`set Layout to jsonio.Sequence`:                             errorOf(try[item](t, "{\"n\":1}\n{\n\"n\":2}")),
-		`looks like CSV`:                                            errorOf(try[item](t, "\"n\",\"text\"\n1,a\n")),
-		`is a Parquet file`:                                         errorOf(try[item](t, "PAR1\x15\x04")),
-		`charset.UTF16LE`:                                           errorOf(try[item](t, "{\x00}\x00")),
-		`in:2: at byte 10: expected an array`:                       errorOf(try[item](t, "[{\"n\":1}]\n,{\"n\":2}]")),
-		`do not match`:                                              errorOf(try[item](t, `[{"n":1}},{"n":2}]`)),
-		`raise MaxRecordBytes`:                                      errorOf(try(t, layouts()["array"], o{MaxRecordBytes: 20})),
-		`"next.x": jsonio_test.item has no such`:                    errorOf(try(t, `{"N":1,"\u006eext":{"x":2}}`, o{RefuseUnknown: true})),
-		`"next.text": value is missing`:                             errorOf(try(t, `{"n":1,"text":"}","next":{"n":2}}`, o{RefuseMissing: true})),
-		`"n": value is null`:                                        errorOf(try(t, `{"tags":null, "n" : null }`, o{RefuseMissing: true})),
-		`field "at": parsing time`:                                  errorOf(tryRare[timed](t, `{"ms":1,"at":"noon"}`)),
-		`its fields in JSON are at, text, ms`:                       errorOf(tryRare(t, "", at{TimeField: "At"})),
-		`is a number; set TimeUnit`:                                 errorOf(tryRare(t, "", at{TimeField: "ms"})),
-		`check TimeUnit`:                                            errorOf(tryRare(t, `{"ms":1709208010000}`, at{TimeField: "ms", TimeUnit: time.Second})),
-		`"ms": the event time is missing`:                           errorOf(tryRare(t, `{"text":"a"}`, at{TimeField: "ms", TimeUnit: time.Second})),
-		`"text": parsing time "noon"`:                               errorOf(tryRare(t, `{"text":"noon"}`, at{TimeField: "text"})),
-		`has no field that JSON can encode`:                         errorOf(tryRare[struct{ n int }](t, "")),
+		`in:2: the row at byte 8: row is null`:                      errorOf(tryReadRows[item](t, "{\"n\":1}\nnull")),
+		`which are n, text, tags, next; it has `:                    errorOf(tryReadRowsUntyped[*item](t, `{"data":[{"n":1}]}`)),
+		`none of the fields`:                                        errorOf(tryReadRows[item](t, `{}`)),
+		`"next.n": the number 300 of JSON does not fit`:             errorOf(tryReadRows[item](t, `{"next":{"n":300}}`)),
+		`the number 1.5 of JSON does not fit into`:                  errorOf(tryReadRows[item](t, `{"n":1.5}`)),
+		`the number 28446744073709551616 of JSON does not fit into`: errorOf(tryReadRowsUntyped[uint64](t, `28446744073709551616`)),
+		`invalid character '\x00'`:                                  errorOf(tryReadRows[item](t, "{\"n\":1}\x00\x00{\"n\":2}")),
+		`not UTF-8; set Encoding`:                                   errorOf(tryReadRows[item](t, "{\"text\":\"\xe4\"}")),
+		`set Layout to jsonio.Sequence`:                             errorOf(tryReadRows[item](t, "{\"n\":1}\n{\n\"n\":2}")),
+		`looks like CSV`:                                            errorOf(tryReadRows[item](t, "\"n\",\"text\"\n1,a\n")),
+		`is a Parquet file`:                                         errorOf(tryReadRows[item](t, "PAR1\x15\x04")),
+		`charset.UTF16LE`:                                           errorOf(tryReadRows[item](t, "{\x00}\x00")),
+		`in:2: at byte 10: expected an array`:                       errorOf(tryReadRows[item](t, "[{\"n\":1}]\n,{\"n\":2}]")),
+		`do not match`:                                              errorOf(tryReadRows[item](t, `[{"n":1}},{"n":2}]`)),
+		`raise MaxRecordBytes`:                                      errorOf(tryReadRows(t, layouts()["array"], o{MaxRecordBytes: 20})),
+		`"next.x": jsonio_test.item has no such`:                    errorOf(tryReadRows(t, `{"N":1,"\u006eext":{"x":2}}`, o{RefuseUnknown: true})),
+		`"next.text": value is missing`:                             errorOf(tryReadRows(t, `{"n":1,"text":"}","next":{"n":2}}`, o{RefuseMissing: true})),
+		`"n": value is null`:                                        errorOf(tryReadRows(t, `{"tags":null, "n" : null }`, o{RefuseMissing: true})),
+		`field "at": parsing time`:                                  errorOf(tryReadRowsUntyped[timed](t, `{"ms":1,"at":"noon"}`)),
+		`its fields in JSON are at, text, ms`:                       errorOf(tryReadRowsUntyped(t, "", at{TimeField: "At"})),
+		`is a number; set TimeUnit`:                                 errorOf(tryReadRowsUntyped(t, "", at{TimeField: "ms"})),
+		`check TimeUnit`:                                            errorOf(tryReadRowsUntyped(t, `{"ms":1709208010000}`, at{TimeField: "ms", TimeUnit: time.Second})),
+		`"ms": the event time is missing`:                           errorOf(tryReadRowsUntyped(t, `{"text":"a"}`, at{TimeField: "ms", TimeUnit: time.Second})),
+		`"text": parsing time "noon"`:                               errorOf(tryReadRowsUntyped(t, `{"text":"noon"}`, at{TimeField: "text"})),
+		`has no field that JSON can encode`:                         errorOf(tryReadRowsUntyped[struct{ n int }](t, "")),
 	} {
-		says(t, err, want)
+		wantErrorContaining(t, err, want)
 	}
-	got, err := try(t, "[{\"n\":0,\"text\":\"\xe4\",\"next\":null}]", o{RefuseMissing: true, RefuseUnknown: true, Encoding: charset.Windows1252})
-	same(t, fmt.Sprint(got, err), "[{0 ä [] <nil>}] <nil>")
+	got, err := tryReadRows(t, "[{\"n\":0,\"text\":\"\xe4\",\"next\":null}]", o{RefuseMissing: true, RefuseUnknown: true, Encoding: charset.Windows1252})
+	wantEqual(t, fmt.Sprint(got, err), "[{0 ä [] <nil>}] <nil>")
 }
 
 func TestBadRowsHaveTheirPosition(t *testing.T) {
@@ -231,7 +231,7 @@ func TestBadRowsHaveTheirPosition(t *testing.T) {
 		var ignored, bad jsonio.BadRows
 		opts := jsonio.Options[item]{MaxRecordBytes: 30}
 		rows, err := direct.Collect(t.Context(), jsonio.Read(&p, path, opts, ignored.To()))
-		same(t, fmt.Sprint(rows, err), "[{2  [] <nil>} {4  [] <nil>}] <nil>")
+		wantEqual(t, fmt.Sprint(rows, err), "[{2  [] <nil>} {4  [] <nil>}] <nil>")
 		jsonio.Read(&q, path, opts, bad.To())
 		letters, err := direct.Collect(t.Context(), bad.Collection())
 		got := ""
@@ -240,7 +240,7 @@ func TestBadRowsHaveTheirPosition(t *testing.T) {
 				t.Errorf("%+v", b)
 			}
 		}
-		same(t, fmt.Sprint(got, err), want+"<nil>")
+		wantEqual(t, fmt.Sprint(got, err), want+"<nil>")
 	}
 }
 
@@ -275,7 +275,7 @@ func TestEventTimeByTheNameOfAField(t *testing.T) {
 		var got model.Timestamp
 		_, err = r.Read(t.Context(), 9, func(_ *row, at model.Timestamp) { got = at })
 		r.Close()
-		same(t, fmt.Sprint(name, got, err), name+"2024-02-29T12:00:10.25Z <nil>")
+		wantEqual(t, fmt.Sprint(name, got, err), name+"2024-02-29T12:00:10.25Z <nil>")
 	}
 }
 
@@ -315,7 +315,7 @@ func TestAFollowedFileIsReadAsItGrows(t *testing.T) {
 			f.Close()
 			read()
 		}
-		same(t, got, items)
+		wantEqual(t, got, items)
 	}
 }
 

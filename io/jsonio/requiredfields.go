@@ -48,11 +48,11 @@ func mayHaveStruct(s *jsondecode.Shape) bool {
 // hasAllRequiredFields is a fast check that the row decoded from b has no missing field and no null. A false result is
 // inconclusive.
 func (d *decoder) hasAllRequiredFields(b []byte) bool {
-	if d.required == nil || d.memory == nil {
+	if d.requiredRanges == nil || d.rowMemory == nil {
 		return false
 	}
-	for _, s := range d.required {
-		if allZero(d.memory[s.from:s.to]) {
+	for _, s := range d.requiredRanges {
+		if allZero(d.rowMemory[s.from:s.to]) {
 			return false
 		}
 	}

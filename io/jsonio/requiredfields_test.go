@@ -7,7 +7,7 @@ import (
 )
 
 func refusal[T any](t *testing.T, content string) error {
-	return errorOf(tryRare(t, content, jsonio.Options[T]{RefuseMissing: true}))
+	return errorOf(tryReadRowsUntyped(t, content, jsonio.Options[T]{RefuseMissing: true}))
 }
 
 func TestRefuseMissingSeesEachFieldAmongFilledOnes(t *testing.T) {
@@ -29,17 +29,17 @@ func TestRefuseMissingSeesEachFieldAmongFilledOnes(t *testing.T) {
 		`"Tags": value is null`:    `{"N":1,"ID":"a","Name":"b","At":{"X":2,"Y":3},"Tags":["c",null]}`,
 		`"N": value is null`:       `{"N":1,"ID":"a","Name":"b","At":{"X":2,"Y":3},"Tags":["c"],"N":null}`,
 	} {
-		says(t, refusal[row](t, whole+line), want)
-		says(t, refusal[*row](t, whole+line), want)
+		wantErrorContaining(t, refusal[row](t, whole+line), want)
+		wantErrorContaining(t, refusal[*row](t, whole+line), want)
 	}
-	same(t, refusal[row](t, whole+`{"N":0,"ID":"","Name":"null","At":{"X":0,"Y":0},"Tags":[]}`), nil)
+	wantEqual(t, refusal[row](t, whole+`{"N":0,"ID":"","Name":"null","At":{"X":0,"Y":0},"Tags":[]}`), nil)
 
 	const lacksY = `"P.Y": value is missing`
-	says(t, refusal[struct{ P []point }](t, `{"P":[{"X":1}]}`), lacksY)
-	says(t, refusal[struct{ P map[string][]point }](t, `{"P":{"a":[{"X":1}]}}`), lacksY)
-	says(t, refusal[struct {
+	wantErrorContaining(t, refusal[struct{ P []point }](t, `{"P":[{"X":1}]}`), lacksY)
+	wantErrorContaining(t, refusal[struct{ P map[string][]point }](t, `{"P":{"a":[{"X":1}]}}`), lacksY)
+	wantErrorContaining(t, refusal[struct {
 		N int
 		P *point
 	}](t, `{"N":1,"P":{"X":1}}`), lacksY)
-	says(t, errorOf(tryRare(t, `{"X":1,"Y":2,"Z":3}`, jsonio.Options[point]{RefuseMissing: true, RefuseUnknown: true})), "no such field")
+	wantErrorContaining(t, errorOf(tryReadRowsUntyped(t, `{"X":1,"Y":2,"Z":3}`, jsonio.Options[point]{RefuseMissing: true, RefuseUnknown: true})), "no such field")
 }

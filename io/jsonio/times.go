@@ -20,7 +20,7 @@ var (
 	timeType      = reflect.TypeFor[time.Time]()
 	timestampType = reflect.TypeFor[model.Timestamp]()
 
-	// zeroTime is the event time of a [time.Time] that was never set.
+	// zeroTime is the event time of a [eventTimeField.Time] that was never set.
 	zeroTime  = model.TimestampOf(time.Time{})
 	year10000 = model.TimestampOf(time.Date(10000, 1, 1, 0, 0, 0, 0, time.UTC))
 )
@@ -36,22 +36,22 @@ func timestampOrNone(t model.Timestamp) model.Timestamp {
 // A timeField extracts the event time from a row field. It uses offsets because reflection would move each row to
 // the heap.
 type timeField struct {
-	name     string
-	path     []int // indexes into Shape.Fields
-	optional bool
-	// zeroIsNone is set for an optional non-pointer number, where 0 is indistinguishable from a missing value.
-	zeroIsNone bool
+	name           string
+	fieldIndexPath []int // indexes into Shape.Fields
+	optional       bool
+	// zeroMeansMissing is set for an optional non-pointer number, where 0 is indistinguishable from a missing value.
+	zeroMeansMissing bool
 	// To find the field, start at the row. For each element of pointerOffsets, add it to the address and follow the
 	// pointer there. Then add f.offset.
 	pointerOffsets []uintptr
 	offset         uintptr
 	kind           reflect.Kind // Struct means time.Time
 	unit           time.Duration
-	text           timetext.Parser // for a string field without a unit
+	textParser     timetext.Parser // for a string field without a unit
 }
 
 func timeFieldOf(row reflect.Type, s *jsondecode.Shape, name string, unit time.Duration, text timetext.Parser) (*timeField, error) {
-	f := &timeField{name: name, unit: unit, text: text}
+	f := &timeField{name: name, unit: unit, textParser: text}
 	t := f.followPointers(row)
 	for rest := name; rest != ""; {
 		if s.Kind != jsondecode.Struct {
@@ -65,15 +65,15 @@ func timeFieldOf(row reflect.Type, s *jsondecode.Shape, name string, unit time.D
 			return nil, fmt.Errorf("TimeField is %q, but %v has no field %q; its fields in JSON are %s", name, s.Type, rest, s.FieldNames())
 		}
 		next := s.Fields[i]
-		f.text.Layout = cmp.Or(next.Layout, f.text.Layout)
+		f.textParser.Layout = cmp.Or(next.Layout, f.textParser.Layout)
 		for _, j := range next.Index {
 			f.offset += t.Field(j).Offset
 			t = f.followPointers(t.Field(j).Type)
 		}
-		f.path, f.optional = append(f.path, i), f.optional || next.Optional
+		f.fieldIndexPath, f.optional = append(f.fieldIndexPath, i), f.optional || next.Optional
 		s, rest = next.Shape, strings.TrimPrefix(rest[len(next.Name):], ".")
 	}
-	f.zeroIsNone = f.optional && !s.Nilable && unit != 0 && t.Kind() != reflect.String
+	f.zeroMeansMissing = f.optional && !s.Nilable && unit != 0 && t.Kind() != reflect.String
 	return f, f.setKind(t)
 }
 
@@ -161,7 +161,7 @@ func (f *timeField) timestampOfText(s string) (model.Timestamp, bool) {
 		return model.NoTimestamp, true
 	}
 	if f.unit == 0 {
-		t, err := f.text.Parse(s)
+		t, err := f.textParser.Parse(s)
 		return timestampOrNone(model.TimestampOf(t)), err == nil
 	}
 	if n, err := strconv.ParseInt(s, 10, 64); err == nil {
@@ -175,7 +175,7 @@ func (f *timeField) timestampOfText(s string) (model.Timestamp, bool) {
 // validatedTimestamp returns the event time of a row that [timeField.check] has accepted.
 func (f *timeField) validatedTimestamp(row unsafe.Pointer) model.Timestamp {
 	t, _ := f.timestampOf(row)
-	if t == 0 && f.zeroIsNone {
+	if t == 0 && f.zeroMeansMissing {
 		return model.NoTimestamp
 	}
 	return t
@@ -188,11 +188,11 @@ func (f *timeField) check(row unsafe.Pointer, s *jsondecode.Shape, b []byte) *fi
 	}
 	switch t, ok := f.timestampOf(row); {
 	case !ok && f.unit == 0:
-		_, err := f.text.Parse(*(*string)(f.address(row)))
+		_, err := f.textParser.Parse(*(*string)(f.address(row)))
 		return &fieldError{f.name, err}
 	case !ok:
 		return fieldErrorf(f.name, "value is outside the years 1 to 9999 in units of %v; check TimeUnit", f.unit)
-	case !f.optional && (t == model.NoTimestamp || t == 0 && !hasValue(s, b, f.path)):
+	case !f.optional && (t == model.NoTimestamp || t == 0 && !hasValue(s, b, f.fieldIndexPath)):
 		return fieldErrorf(f.name, "the event time is missing; to allow this, make the field a pointer")
 	}
 	return nil

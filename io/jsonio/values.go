@@ -13,41 +13,41 @@ import (
 // A valueBoundaryScanner finds the end of a JSON value by matching brackets and quotes. It is incremental: it resumes when more
 // input is available.
 type valueBoundaryScanner struct {
-	unit, low int // code unit size, and the index of the unit's ASCII byte
+	codeUnitBytes, asciiByteIndex int // code unit size, and the index of the unit's ASCII byte
 	// inArray is set if a comma or "]" terminates the value.
 	inArray bool
 
-	at, depth       int
-	lines           int64
-	quoted, escaped bool
+	scanOffset, depth int
+	newlineCount      int64
+	inString, escaped bool
 	// malformed is set if the value is malformed and its end cannot be found.
 	malformed bool
 }
 
 // asciiAt returns the character at i, or a placeholder letter if the character is not ASCII.
 func (s *valueBoundaryScanner) asciiAt(b []byte, i int) byte {
-	if s.unit == 2 && b[i+1-s.low] != 0 {
+	if s.codeUnitBytes == 2 && b[i+1-s.asciiByteIndex] != 0 {
 		return 'x'
 	}
-	return b[i+s.low]
+	return b[i+s.asciiByteIndex]
 }
 
 // findValueEnd returns the end offset of the JSON value at the start of b. The result ok is false if the value is
 // incomplete.
 func (s *valueBoundaryScanner) findValueEnd(b []byte) (end int, ok bool) {
-	i := s.at
-	for ; i+s.unit <= len(b) && !s.malformed; i += s.unit {
-		if s.unit == 1 && s.depth > 0 && !s.quoted {
+	i := s.scanOffset
+	for ; i+s.codeUnitBytes <= len(b) && !s.malformed; i += s.codeUnitBytes {
+		if s.codeUnitBytes == 1 && s.depth > 0 && !s.inString {
 			i = skipNonStructuralBytes(b, i)
 		}
-		for s.unit == 1 && !s.escaped && i < len(b)-1 && !isDelimiter[b[i]] {
+		for s.codeUnitBytes == 1 && !s.escaped && i < len(b)-1 && !isDelimiter[b[i]] {
 			i++
 		}
 		switch c := s.asciiAt(b, i); {
-		case s.quoted:
-			s.quoted, s.escaped, s.malformed = s.escaped || c != '"', !s.escaped && c == '\\', c == '\n'
+		case s.inString:
+			s.inString, s.escaped, s.malformed = s.escaped || c != '"', !s.escaped && c == '\\', c == '\n'
 		case c == '"':
-			s.quoted = true
+			s.inString = true
 		case s.depth == 0 && (s.inArray && (c == ',' || c == ']') || !s.inArray && jsondecode.IsSpace(c)):
 			return i, true
 		case c == '{' || c == '[':
@@ -55,13 +55,13 @@ func (s *valueBoundaryScanner) findValueEnd(b []byte) (end int, ok bool) {
 		case c == '}' || c == ']':
 			s.depth--
 			if s.malformed = s.depth < 0; s.depth == 0 && !s.inArray {
-				return i + s.unit, true
+				return i + s.codeUnitBytes, true
 			}
 		case c == '\n':
-			s.lines++
+			s.newlineCount++
 		}
 	}
-	s.at = i
+	s.scanOffset = i
 	return 0, false
 }
 
@@ -69,13 +69,13 @@ func (s *valueBoundaryScanner) findValueEnd(b []byte) (end int, ok bool) {
 // state. It stops at a bracket, a newline, an escaped or unterminated string, or the last byte.
 func skipNonStructuralBytes(b []byte, i int) int {
 	for ; i < len(b)-1; i++ {
-		if c := b[i]; !endsPlain[c] {
+		if c := b[i]; !isSpecialOutsideString[c] {
 			continue
 		} else if c != '"' {
 			break
 		}
 		end := i + 1
-		for end < len(b)-1 && !endsText[b[end]] {
+		for end < len(b)-1 && !isSpecialInsideString[b[end]] {
 			end++
 		}
 		if end == len(b)-1 || b[end] != '"' {
@@ -87,8 +87,8 @@ func skipNonStructuralBytes(b []byte, i int) int {
 }
 
 var (
-	endsPlain = [256]bool{'"': true, '{': true, '}': true, '[': true, ']': true, '\n': true}
-	endsText  = [256]bool{'"': true, '\\': true, '\n': true}
+	isSpecialOutsideString = [256]bool{'"': true, '{': true, '}': true, '[': true, ']': true, '\n': true}
+	isSpecialInsideString  = [256]bool{'"': true, '\\': true, '\n': true}
 )
 
 var isDelimiter = [256]bool{'"': true, '\\': true, ',': true, '{': true, '}': true, '[': true, ']': true, ' ': true, '\t': true, '\r': true, '\n': true}
@@ -100,24 +100,24 @@ var isDelimiter = [256]bool{'"': true, '\\': true, ',': true, '{': true, '}': tr
 type valueReader struct {
 	in             *filesource.Input
 	encoding       charset.Encoding
-	limit          int
+	maxRecordBytes int
 	initialScanner valueBoundaryScanner // initial state for each value
 
 	buffered []byte // buffered input after the cursor
 	atEOF    bool   // buffered extends to the end of the input
 	// The byte size and newline count of the current row.
-	size  int
-	lines int64
-	text  []byte
+	currentRowBytes    int
+	currentRowNewlines int64
+	text               []byte
 }
 
 func newValueReader(in *filesource.Input, layout Layout, encoding charset.Encoding, limit int) *valueReader {
-	v := &valueReader{in: in, encoding: encoding, limit: limit, initialScanner: valueBoundaryScanner{unit: 1, inArray: layout == Array}}
+	v := &valueReader{in: in, encoding: encoding, maxRecordBytes: limit, initialScanner: valueBoundaryScanner{codeUnitBytes: 1, inArray: layout == Array}}
 	switch encoding {
 	case charset.UTF16LE:
-		v.initialScanner.unit = 2
+		v.initialScanner.codeUnitBytes = 2
 	case charset.UTF16BE:
-		v.initialScanner.unit, v.initialScanner.low = 2, 1
+		v.initialScanner.codeUnitBytes, v.initialScanner.asciiByteIndex = 2, 1
 	}
 	return v
 }
@@ -138,7 +138,7 @@ func (v *valueReader) next() ([]byte, error) {
 		if c != '[' && (closed || c != ',' && c != ']' || v.in.AtFileStart) {
 			return nil, v.corruptError("expected an array or the end of the file; correct the file, or set another Layout")
 		}
-		v.advance(v.initialScanner.unit, 0)
+		v.advance(v.initialScanner.codeUnitBytes, 0)
 		if v.in.AtFileStart, closed = false, c == ']'; closed {
 			continue
 		}
@@ -153,7 +153,7 @@ func (v *valueReader) next() ([]byte, error) {
 }
 
 // consumeRow advances the cursor past the row returned by next.
-func (v *valueReader) consumeRow() { v.advance(v.size, v.lines) }
+func (v *valueReader) consumeRow() { v.advance(v.currentRowBytes, v.currentRowNewlines) }
 
 func (v *valueReader) advance(n int, lines int64) {
 	v.in.Advance(n, lines)
@@ -162,7 +162,7 @@ func (v *valueReader) advance(n int, lines int64) {
 
 // peek skips whitespace and returns the next character.
 func (v *valueReader) peek() (c byte, err error) {
-	for unit := v.initialScanner.unit; ; {
+	for unit := v.initialScanner.codeUnitBytes; ; {
 		for len(v.buffered) >= unit {
 			if c = v.initialScanner.asciiAt(v.buffered, 0); !jsondecode.IsSpace(c) {
 				return c, nil
@@ -184,20 +184,20 @@ func (v *valueReader) peek() (c byte, err error) {
 func (v *valueReader) readRow() (_ []byte, err error) {
 	for s := v.initialScanner; ; {
 		end, ok := s.findValueEnd(v.buffered)
-		if !ok && v.atEOF && !s.inArray && s.depth == 0 && !s.quoted {
+		if !ok && v.atEOF && !s.inArray && s.depth == 0 && !s.inString {
 			end, ok = len(v.buffered), true
 		}
 		switch {
 		case s.malformed:
 			return nil, v.corruptError("the quotes or brackets of this row do not match, so the next row cannot be found; correct it")
-		case ok && end <= v.limit:
-			if v.size, v.lines = end, s.lines; v.encoding == charset.Auto {
+		case ok && end <= v.maxRecordBytes:
+			if v.currentRowBytes, v.currentRowNewlines = end, s.newlineCount; v.encoding == charset.Auto {
 				return jsondecode.Trim(v.buffered[:end]), nil
 			}
 			v.text = v.encoding.AppendUTF8(v.text[:0], v.buffered[:end])
 			return jsondecode.Trim(v.text), nil
-		case ok, s.at > v.limit:
-			return nil, v.corruptError(fmt.Sprintf("row is longer than %d bytes or unterminated; raise MaxRecordBytes if this size is expected", v.limit))
+		case ok, s.scanOffset > v.maxRecordBytes:
+			return nil, v.corruptError(fmt.Sprintf("row is longer than %d bytes or unterminated; raise MaxRecordBytes if this size is expected", v.maxRecordBytes))
 		case v.atEOF:
 			return nil, v.truncatedError()
 		}

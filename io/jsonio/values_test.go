@@ -14,14 +14,14 @@ func TestScannerIsIndependentOfChunking(t *testing.T) {
 		for _, piece := range rapid.SliceOfN(pieces, 4, 30).Draw(t, "pieces") {
 			b = append(b, piece...)
 		}
-		fresh := valueBoundaryScanner{unit: 1, inArray: rapid.Bool().Draw(t, "inArray")}
+		fresh := valueBoundaryScanner{codeUnitBytes: 1, inArray: rapid.Bool().Draw(t, "inArray")}
 		scan := func(step int) (s valueBoundaryScanner, end int) {
 			s = fresh
 			for n, ok := 0, false; n < len(b) && !ok && !s.malformed; {
 				n = min(n+step, len(b))
 				end, ok = s.findValueEnd(b[:n])
 			}
-			s.at = 0
+			s.scanOffset = 0
 			return s, end
 		}
 		want, wantEnd := scan(1)

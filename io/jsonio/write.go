@@ -65,7 +65,7 @@ func planOutput(row reflect.Type, path string, opts WriteOptions) (*filesink.Fil
 		Options: filesink.Options{Suffix: opts.Suffix, Shards: opts.Shards, Compression: opts.Compression, Overwrite: opts.Overwrite, MaxFileBytes: opts.MaxFileBytes, MaxOpenFiles: opts.MaxOpenFiles},
 	}
 	if opts.Array {
-		out.Format, out.Begin = "JSON array", func(file io.Writer) (filesink.Body, error) { return &jsonArrayBody{to: file}, nil }
+		out.Format, out.Begin = "JSON array", func(file io.Writer) (filesink.Body, error) { return &jsonArrayBody{out: file}, nil }
 	}
 	if opts.ChangeColumn != "" {
 		name, _ := json.Marshal(opts.ChangeColumn) // marshaling a string cannot fail
@@ -80,17 +80,17 @@ func planOutput(row reflect.Type, path string, opts WriteOptions) (*filesink.Fil
 
 // An encoder encodes rows as JSON lines.
 type encoder struct {
-	shape   *jsondecode.Shape
-	replace bool
-	end     string
-	line    bytes.Buffer
-	json    *quick.Encoder
+	shape              *jsondecode.Shape
+	replaceInvalidUTF8 bool
+	lineSuffix         string
+	line               bytes.Buffer
+	json               *quick.Encoder
 }
 
 func newEncoder(s *jsondecode.Shape, opts WriteOptions) *encoder {
-	e := &encoder{shape: s, replace: opts.ReplaceInvalidUTF8, end: "\n"}
+	e := &encoder{shape: s, replaceInvalidUTF8: opts.ReplaceInvalidUTF8, lineSuffix: "\n"}
 	if opts.ChangeColumn != "" {
-		e.end = "}\n"
+		e.lineSuffix = "}\n"
 	}
 	e.json = quick.NewEncoder(&e.line)
 	e.json.SetEscapeHTML(false)
@@ -103,7 +103,7 @@ func (e *encoder) append(dst []byte, row any) ([]byte, error) {
 	line := bytes.TrimSuffix(e.line.Bytes(), []byte("\n"))
 	// The JSON encoder silently replaces invalid UTF-8, so inspect the row if its encoding contains a replacement
 	// character.
-	if err != nil || !e.replace && (bytes.Contains(line, []byte(`\ufffd`)) || bytes.Contains(line, []byte("\ufffd"))) {
+	if err != nil || !e.replaceInvalidUTF8 && (bytes.Contains(line, []byte(`\ufffd`)) || bytes.Contains(line, []byte("\ufffd"))) {
 		if f := e.checkEncodable(e.shape, reflect.ValueOf(row), 0); f != nil && f.field != "" {
 			return dst, fmt.Errorf("field %q of %v: %w", f.field, e.shape.Type, f.err)
 		} else if f != nil {
@@ -113,12 +113,12 @@ func (e *encoder) append(dst []byte, row any) ([]byte, error) {
 	if err != nil {
 		return dst, fmt.Errorf("encoding %v: %w", e.shape.Type, err)
 	}
-	return append(append(dst, line...), e.end...), nil
+	return append(append(dst, line...), e.lineSuffix...), nil
 }
 
 // A jsonArrayBody writes a file as one JSON array, with one row per line.
 type jsonArrayBody struct {
-	to   io.Writer
+	out  io.Writer
 	size int64
 	buf  []byte
 }
@@ -133,7 +133,7 @@ func (a *jsonArrayBody) Write(rows []byte) (int, error) {
 		a.buf = append(append(a.buf, before...), row[:len(row)-1]...)
 	}
 	a.size += int64(len(a.buf))
-	_, err := a.to.Write(a.buf)
+	_, err := a.out.Write(a.buf)
 	return len(rows), err
 }
 
@@ -144,6 +144,6 @@ func (a *jsonArrayBody) End() error {
 	if a.size == 0 {
 		end = "[]\n"
 	}
-	_, err := io.WriteString(a.to, end)
+	_, err := io.WriteString(a.out, end)
 	return err
 }

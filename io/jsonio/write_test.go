@@ -47,8 +47,8 @@ func TestFilesHaveEachRowOnce(t *testing.T) {
 	}
 }
 
-// written writes the rows to a file and returns its content.
-func written[T any](t *testing.T, opts jsonio.WriteOptions, rows ...T) (string, error) {
+// writeAndReadFile writes the rows to a file and returns its content.
+func writeAndReadFile[T any](t *testing.T, opts jsonio.WriteOptions, rows ...T) (string, error) {
 	var p model.Pipeline
 	path := filepath.Join(t.TempDir(), "out")
 	opts.Shards = 1
@@ -68,10 +68,10 @@ func TestWrittenJSON(t *testing.T) {
 		}
 	}
 	array := jsonio.WriteOptions{Array: true}
-	want("{\"n\":0,\"text\":\"<a&b> ä\\\"\\n\\\\ufffd\"}\n")(written(t, jsonio.WriteOptions{}, item{Text: "<a&b> ä\"\n\\ufffd"}))
-	want("[\n{\"a\":1},\n2\n]\n")(written(t, array, json.RawMessage("{\n\"a\": 1}"), json.RawMessage("2")))
-	want("[]\n")(written[item](t, array))
-	want("\"a\\ufffd\"\n")(written(t, jsonio.WriteOptions{ReplaceInvalidUTF8: true}, "a\xff"))
+	want("{\"n\":0,\"text\":\"<a&b> ä\\\"\\n\\\\ufffd\"}\n")(writeAndReadFile(t, jsonio.WriteOptions{}, item{Text: "<a&b> ä\"\n\\ufffd"}))
+	want("[\n{\"a\":1},\n2\n]\n")(writeAndReadFile(t, array, json.RawMessage("{\n\"a\": 1}"), json.RawMessage("2")))
+	want("[]\n")(writeAndReadFile[item](t, array))
+	want("\"a\\ufffd\"\n")(writeAndReadFile(t, jsonio.WriteOptions{ReplaceInvalidUTF8: true}, "a\xff"))
 }
 
 func TestUnencodableValueIsAPermanentError(t *testing.T) {
@@ -85,8 +85,8 @@ func TestUnencodableValueIsAPermanentError(t *testing.T) {
 		`"Small.1" of jsonio_test.row: value is +Inf`: {Small: []float32{1, float32(math.Inf(1))}},
 		`"More.a.text" of jsonio_test.row: "\xff"`:    {More: map[string]*item{"a": {Text: "\xff"}}},
 	} {
-		_, err := written(t, jsonio.WriteOptions{}, r)
-		says(t, err, want)
+		_, err := writeAndReadFile(t, jsonio.WriteOptions{}, r)
+		wantErrorContaining(t, err, want)
 		if _, ok := errors.AsType[model.PermanentError](err); !ok {
 			t.Errorf("%v is not permanent", err)
 		}
@@ -101,7 +101,7 @@ func TestTableRowsIncludeTheChangeKind(t *testing.T) {
 		return direct.Run(t.Context(), &p)
 	}
 	dir := t.TempDir()
-	says(t, run(dir, jsonio.WriteOptions{}), "jsonio.WriteOptions.ChangeColumn")
+	wantErrorContaining(t, run(dir, jsonio.WriteOptions{}), "jsonio.WriteOptions.ChangeColumn")
 	err := run(dir, jsonio.WriteOptions{ChangeColumn: "change", Array: true, Shards: 1})
 	content, _ := os.ReadFile(dir + "/k=v/out")
 	if want := "[\n{\"change\":\"insert\",\"row\":3},\n{\"change\":\"delete\",\"row\":3},\n{\"change\":\"insert\",\"row\":4}\n]\n"; string(content) != want || err != nil {

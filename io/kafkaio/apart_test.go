@@ -34,9 +34,9 @@ func TestAPartitionThatIsIdleAndOneThatIsAnHourBehind(t *testing.T) {
 		c.put(t, topic, 1, behind...)
 
 		// One second of record time represents one minute of the scenario.
-		records := transforms.Filter(transforms.Read(new(model.Pipeline), minutely(kafkaio.Source(kafkaio.ReadOptions{
+		records := transforms.Filter(transforms.Read(new(model.Pipeline), withAlignedWatermarks(kafkaio.Source(kafkaio.ReadOptions{
 			Cluster: c.Cluster, Topics: []string{topic}, Start: kafkaio.Offsets(map[string]map[int32]int64{topic: {0: hour}}),
-		}), drift)), spread(t, batch, drift+2*batch))
+		}), drift)), checkPartitionDrift(t, batch, drift+2*batch))
 		windows := transforms.Window(transforms.Map(records, func(kafkaio.Record) string { return "" }), model.WindowingStrategy{Windows: windowing.Fixed{Size: time.Second}})
 		stop := make(chan struct{})
 		closed := 0
@@ -62,13 +62,13 @@ func TestAPartitionThatIsIdleAndOneThatIsAnHourBehind(t *testing.T) {
 	})
 }
 
-func minutely(src source.Source[kafkaio.Record], drift int) source.Source[kafkaio.Record] {
+func withAlignedWatermarks(src source.Source[kafkaio.Record], drift int) source.Source[kafkaio.Record] {
 	return source.WithWatermarks(src, source.Monotonic().IdleAfter(100*time.Millisecond).MaxDrift(time.Duration(drift)*time.Second))
 }
 
-// spread returns a filter that accepts all records. After partition 0's first batch, and while partition 1 has unread
+// checkPartitionDrift returns a filter that accepts all records. After partition 0's first batch, and while partition 1 has unread
 // records, it checks that partition 0's lead over partition 1 stays within the given limit.
-func spread(t *testing.T, batch, most int) func(kafkaio.Record) bool {
+func checkPartitionDrift(t *testing.T, batch, most int) func(kafkaio.Record) bool {
 	var mu sync.Mutex
 	var read [3]int
 	return func(r kafkaio.Record) bool {

@@ -15,28 +15,28 @@ import (
 // A batchDecoder decodes the records of a raw Kafka record batch one at a time. It replaces the Kafka client's slower
 // decoder (see envelope.go) and yields the same records.
 type batchDecoder struct {
-	records []byte // never reused, because users may retain keys and values
-	at      int    // index of the next record
-	left    int    // number of records not yet decoded
+	records          []byte // never reused, because users may retain keys and values
+	nextRecordPos    int    // index of the next record
+	remainingRecords int    // number of records not yet decoded
 
-	first, last int64 // first and last offset of the batch; compaction may have removed those records
-	epoch       int32
-	// millis is the base timestamp to which each record's timestamp delta is added. If appendTime is set, millis is the
+	baseOffset, lastOffset int64 // first and last offset of the batch; compaction may have removed those records
+	leaderEpoch            int32
+	// baseTimestampMillis is the base timestamp to which each record's timestamp delta is added. If usesLogAppendTime is set, millis is the
 	// timestamp of every record.
-	millis     int64
-	appendTime bool
+	baseTimestampMillis int64
+	usesLogAppendTime   bool
 }
 
 // openEnvelope parses the header of a raw record batch, which the client passed through undecoded (see envelope.go),
 // and decompresses its records.
 func openEnvelope(batch []byte, d kgo.Decompressor) (b batchDecoder, err error) {
 	b = batchDecoder{
-		records: batch[recordsAt:], left: int(int32At(batch, countAt)),
-		first: int64At(batch, 0), epoch: int32At(batch, epochAt), millis: int64At(batch, firstTimeAt),
+		records: batch[firstRecordPos:], remainingRecords: int(int32At(batch, recordCountPos)),
+		baseOffset: int64At(batch, 0), leaderEpoch: int32At(batch, leaderEpochPos), baseTimestampMillis: int64At(batch, baseTimestampPos),
 	}
-	b.last = b.first + int64(int32At(batch, lastDeltaAt))
+	b.lastOffset = b.baseOffset + int64(int32At(batch, lastOffsetDeltaPos))
 	if attributesOf(batch)&appendTimeBit != 0 {
-		b.millis, b.appendTime = int64At(batch, latestTimeAt), true
+		b.baseTimestampMillis, b.usesLogAppendTime = int64At(batch, maxTimestampPos), true
 	}
 	if codec := codecOf(batch); codec != kgo.CodecNone {
 		b.records, err = d.Decompress(b.records, codec)
@@ -48,7 +48,7 @@ func openEnvelope(batch []byte, d kgo.Decompressor) (b batchDecoder, err error) 
 // record.
 func (b *batchDecoder) next(r *Record) (at model.Timestamp, ok bool) {
 	in := b.records
-	size, i := decodeShortVarint(in, b.at)
+	size, i := decodeShortVarint(in, b.nextRecordPos)
 	if size < 0 || size > len(in)-i {
 		return b.nextSlow(r)
 	}
@@ -58,37 +58,37 @@ func (b *batchDecoder) next(r *Record) (at model.Timestamp, ok bool) {
 	keySize, key := decodeShortVarint(in, i)
 	valueSize, value := decodeShortVarint(in, key+max(keySize, 0))
 	end := value + max(valueSize, 0)
-	if end >= len(in) || in[end] != 0 || uint64(delta) > uint64(b.last-b.first) {
+	if end >= len(in) || in[end] != 0 || uint64(delta) > uint64(b.lastOffset-b.baseOffset) {
 		return b.nextSlow(r)
 	}
-	r.Offset, r.Key, r.Value, r.Headers = b.first+int64(delta), nil, nil, nil
+	r.Offset, r.Key, r.Value, r.Headers = b.baseOffset+int64(delta), nil, nil, nil
 	if keySize >= 0 {
 		r.Key = in[key : key+keySize : key+keySize]
 	}
 	if valueSize >= 0 {
 		r.Value = in[value:end:end]
 	}
-	b.at, b.left = len(in), b.left-1
+	b.nextRecordPos, b.remainingRecords = len(in), b.remainingRecords-1
 	return b.timestampOf(int64(millis)), true
 }
 
 // nextSlow is the slow path of next. It handles headers, long varints and corrupt records.
 func (b *batchDecoder) nextSlow(r *Record) (at model.Timestamp, ok bool) {
-	rest := kbin.Reader{Src: b.records[b.at:]}
+	rest := kbin.Reader{Src: b.records[b.nextRecordPos:]}
 	in := kbin.Reader{Src: rest.VarintBytes()}
 	in.Int8()
 	millis, delta := in.Varlong(), int64(in.Varint())
-	r.Offset, r.Key, r.Value, r.Headers = b.first+delta, in.VarintBytes(), in.VarintBytes(), nil
+	r.Offset, r.Key, r.Value, r.Headers = b.baseOffset+delta, in.VarintBytes(), in.VarintBytes(), nil
 	if n := in.VarintArrayLen(); n > 0 {
 		r.Headers = make([]Header, n)
 		for i := range r.Headers {
 			r.Headers[i] = Header{Key: in.VarintString(), Value: in.VarintBytes()}
 		}
 	}
-	if !in.Ok() || delta < 0 || delta > b.last-b.first {
+	if !in.Ok() || delta < 0 || delta > b.lastOffset-b.baseOffset {
 		return 0, false
 	}
-	b.at, b.left = len(b.records)-len(rest.Src), b.left-1
+	b.nextRecordPos, b.remainingRecords = len(b.records)-len(rest.Src), b.remainingRecords-1
 	return b.timestampOf(millis), true
 }
 
@@ -110,8 +110,8 @@ func decodeShortVarint(in []byte, i int) (v, behind int) {
 }
 
 func (b *batchDecoder) timestampOf(delta int64) model.Timestamp {
-	millis := b.millis
-	if !b.appendTime {
+	millis := b.baseTimestampMillis
+	if !b.usesLogAppendTime {
 		millis += delta
 	}
 	if uint64(millis) <= math.MaxInt64/1_000_000 {
@@ -126,7 +126,7 @@ func (r *reader) openEnvelopedBatch(envelope *kgo.Record) error {
 	if err != nil {
 		return r.batchError(&b, fmt.Errorf("decompression failed: %w", err))
 	}
-	if r.opened = b; codecOf(envelope.Value) != kgo.CodecNone {
+	if r.openBatch = b; codecOf(envelope.Value) != kgo.CodecNone {
 		putBatchBuffer(envelope.Value)
 	}
 	return nil
@@ -134,20 +134,20 @@ func (r *reader) openEnvelopedBatch(envelope *kgo.Record) error {
 
 // readOpenBatch emits records from the record batch that is being decoded.
 func (r *reader) readOpenBatch(to *recordOutput) error {
-	b := &r.opened
-	for to.n < to.limit && b.left > 0 && !r.hasEnded() {
+	b := &r.openBatch
+	for to.n < to.limit && b.remainingRecords > 0 && !r.hasEnded() {
 		rec := to.nextRecordBuffer()
 		at, ok := b.next(rec)
 		switch {
 		case !ok:
 			return r.batchError(b, errCorruptRecord)
-		case r.advancePast(rec.Offset, b.epoch):
+		case r.advancePast(rec.Offset, b.leaderEpoch):
 			rec.Topic, rec.Partition = r.topic, r.partition
 			to.emitBufferedRecord(at)
 		}
 	}
-	if b.left == 0 {
-		r.advancePast(b.last, b.epoch) // compaction may have removed the record at the last offset
+	if b.remainingRecords == 0 {
+		r.advancePast(b.lastOffset, b.leaderEpoch) // compaction may have removed the record at the last offset
 		b.records = nil
 	}
 	return nil
@@ -157,5 +157,5 @@ var errCorruptRecord = errors.New("the batch contains a corrupt record")
 
 func (r *reader) batchError(b *batchDecoder, err error) error {
 	return fmt.Errorf("kafkaio: reading the batch at offsets %d to %d of partition %d of topic %q: %w: check its producer; to skip the batch, delete the records before offset %d and set OnGap",
-		b.first, b.last, r.partition, r.topic, err, b.last+1)
+		b.baseOffset, b.lastOffset, r.partition, r.topic, err, b.lastOffset+1)
 }

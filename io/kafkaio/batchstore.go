@@ -22,17 +22,17 @@ import (
 type batchStore struct {
 	mu      sync.Mutex
 	batches map[storedBatchID][]byte
-	last    storedBatchID
-	// probes counts the in-flight fetches that look for offsets without records (tail.go). Unlike a regular fetch, such a
+	lastID  storedBatchID
+	// probeFetchesInFlight counts the in-flight fetches that look for offsets without records (tail.go). Unlike a regular fetch, such a
 	// fetch does not imply that the client has consumed earlier responses.
-	probes atomic.Int32
+	probeFetchesInFlight atomic.Int32
 }
 
 type storedBatchID uint64
 
-const ticketBytes = 8
+const storedBatchIDBytes = 8
 
-var errDiscarded = errors.New("a batch was discarded before the client had read its envelope")
+var errBatchDiscarded = errors.New("a batch was discarded before the client had read its envelope")
 
 var _ kgo.HookFetchRecordBuffered = (*batchStore)(nil)
 
@@ -45,11 +45,11 @@ func (d *batchStore) put(batch []byte) storedBatchID {
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if d.last++; d.batches == nil {
+	if d.lastID++; d.batches == nil {
 		d.batches = map[storedBatchID][]byte{}
 	}
-	d.batches[d.last] = batch
-	return d.last
+	d.batches[d.lastID] = batch
+	return d.lastID
 }
 
 // OnFetchRecordBuffered is a Kafka client hook. It replaces the batch ID in an envelope (a placeholder record) with the

@@ -70,7 +70,7 @@ func BenchmarkBesideAPlainClient(b *testing.B) {
 func fillForBench(b *testing.B, c *testCluster, topic string, partitions, n int) {
 	value := make([]byte, 100)
 	for i := range n {
-		r := &kgo.Record{Topic: topic, Partition: int32(i % partitions), Key: []byte{byte(i % 251)}, Value: value, Timestamp: second(i / 1000)}
+		r := &kgo.Record{Topic: topic, Partition: int32(i % partitions), Key: []byte{byte(i % 251)}, Value: value, Timestamp: timestampAtSecond(i / 1000)}
 		c.client.Produce(ctx, r, func(_ *kgo.Record, err error) {
 			if err != nil {
 				b.Error(err)

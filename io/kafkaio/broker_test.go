@@ -103,8 +103,8 @@ func (c *testCluster) configure(t testing.TB, topic, name, value string) {
 	}
 }
 
-// second returns the record timestamp n seconds after a fixed base time.
-func second(n int) time.Time { return time.Unix(1_700_000_000+int64(n), 0) }
+// timestampAtSecond returns the record timestamp n seconds after a fixed base time.
+func timestampAtSecond(n int) time.Time { return time.Unix(1_700_000_000+int64(n), 0) }
 
 // put writes values to a partition. The record at offset n has the timestamp second(n).
 func (c *testCluster) put(t testing.TB, topic string, partition int32, values ...string) {
@@ -118,7 +118,7 @@ func (c *testCluster) put(t testing.TB, topic string, partition int32, values ..
 	for i, v := range values {
 		key, _, _ := strings.Cut(v, " ")
 		records = append(records, &kgo.Record{
-			Topic: topic, Partition: partition, Key: []byte(key), Value: []byte(v), Timestamp: second(at + i),
+			Topic: topic, Partition: partition, Key: []byte(key), Value: []byte(v), Timestamp: timestampAtSecond(at + i),
 		})
 	}
 	if err := c.client.ProduceSync(context.Background(), records...).FirstErr(); err != nil {

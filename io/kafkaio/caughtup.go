@@ -26,12 +26,12 @@ const (
 func (f *fetcher) pollEndOffsets() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if f.closing || f.pollingEnds || time.Since(f.lastEndPoll) < endPollInterval {
+	if f.closing || f.pollingEndOffsets || time.Since(f.lastEndOffsetPoll) < endPollInterval {
 		return
 	}
-	f.pollingEnds, f.lastEndPoll = true, time.Now()
+	f.pollingEndOffsets, f.lastEndOffsetPoll = true, time.Now()
 	req := f.endOffsetsRequest()
-	f.background.Go(func() { f.updateEndOffsets(req) })
+	f.backgroundRequests.Go(func() { f.updateEndOffsets(req) })
 }
 
 // endOffsetsRequest builds a request for the end offsets of all partitions that have readers.
@@ -45,7 +45,7 @@ func (f *fetcher) endOffsetsRequest() *kmsg.ListOffsetsRequest {
 	}
 	req := kmsg.NewPtrListOffsetsRequest()
 	req.ReplicaID = -1 // a consumer, not a replica
-	if !f.uncommitted {
+	if !f.readUncommitted {
 		req.IsolationLevel = 1
 	}
 	for name, partitions := range topics {
@@ -65,7 +65,7 @@ func (f *fetcher) updateEndOffsets(req *kmsg.ListOffsetsRequest) {
 	f.failUnknownPartitions(shards)
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.pollingEnds = false
+	f.pollingEndOffsets = false
 	for _, shard := range shards {
 		resp, ok := shard.Resp.(*kmsg.ListOffsetsResponse)
 		if shard.Err != nil || !ok {
@@ -75,7 +75,7 @@ func (f *fetcher) updateEndOffsets(req *kmsg.ListOffsetsRequest) {
 			for _, p := range t.Partitions {
 				if q := f.queues[partitionKey{t.Topic, p.Partition}]; q != nil && p.ErrorCode == 0 && p.Offset >= 0 {
 					q.advanceEndOffset(p.Offset)
-					q.endPolledAt.Store(&asked)
+					q.endOffsetPolledAt.Store(&asked)
 				}
 			}
 		}
@@ -84,7 +84,7 @@ func (f *fetcher) updateEndOffsets(req *kmsg.ListOffsetsRequest) {
 
 // isLagging reports whether the partition is known to have records after the reader's position.
 func (r *reader) isLagging() bool {
-	return r.opened.left > 0 || len(r.batch) > 0 || r.next < r.queue.end.Load()
+	return r.openBatch.remainingRecords > 0 || len(r.batch) > 0 || r.next < r.queue.endOffset.Load()
 }
 
 // mayHaveUnreadRecords reports whether the partition has unread records or its end offset is out of date. In either case
@@ -93,35 +93,35 @@ func (r *reader) mayHaveUnreadRecords() bool {
 	if r.queue == nil {
 		return false
 	}
-	looked := r.queue.endPolledAt.Load()
+	looked := r.queue.endOffsetPolledAt.Load()
 	return looked == nil || time.Since(*looked) > endOffsetTTL || r.isLagging()
 }
 
 // MarkBacklog implements source.Backlogged. It records the end offset up to which a drain must read.
 func (r *reader) MarkBacklog(ctx context.Context) error {
-	if r.backlogEnd = r.end; r.end >= 0 || r.queue == nil { // the reader is bounded, or the topic was deleted
+	if r.backlogEndOffset = r.end; r.end >= 0 || r.queue == nil { // the reader is bounded, or the topic was deleted
 		return nil
 	}
 	b, err := r.src.currentOffsetBounds(ctx, r.partitionCursor)
 	if err != nil {
 		return err
 	}
-	if r.backlogEnd, err = lookupListedOffset(b.to, &r.partitionCursor); err != nil {
+	if r.backlogEndOffset, err = lookupListedOffset(b.endOffsets, &r.partitionCursor); err != nil {
 		return r.src.withRemedy(err)
 	}
-	r.queue.advanceEndOffset(r.backlogEnd)
+	r.queue.advanceEndOffset(r.backlogEndOffset)
 	return nil
 }
 
 // BacklogRead implements source.Backlogged. It reports whether the reader has reached the offset set by MarkBacklog.
-func (r *reader) BacklogRead() bool { return r.next >= r.backlogEnd || r.queue == nil }
+func (r *reader) BacklogRead() bool { return r.next >= r.backlogEndOffset || r.queue == nil }
 
 // CaughtUp implements source.CaughtUp. It returns how long ago the reader was known to be at the partition's end.
 func (r *reader) CaughtUp() (ago time.Duration, known bool) {
 	if r.queue == nil { // the topic was deleted
 		return time.Since(r.deletedAt), true
 	}
-	looked := r.queue.endPolledAt.Load() // load before the end offset, so that the offset is at least as recent
+	looked := r.queue.endOffsetPolledAt.Load() // load before the end offset, so that the offset is at least as recent
 	if looked == nil || r.isLagging() {
 		return 0, false
 	}

@@ -23,7 +23,7 @@ func TestAReaderKnowsWhetherItHasCaughtUp(t *testing.T) {
 	if _, known := caught.CaughtUp(); known {
 		t.Error("the reader is caught up despite an unread record")
 	}
-	if _, err := until(t, r); err != nil {
+	if _, err := pollUntilRecords(t, r); err != nil {
 		t.Fatal(err)
 	}
 	waitFor(t, func() bool { _, known := caught.CaughtUp(); return known })
@@ -44,7 +44,7 @@ func TestEmptyResponseDoesNotMeanCaughtUp(t *testing.T) {
 	topic := c.topic(t, 1)
 	c.put(t, topic, 0, "a 1")
 	_, r := open(t, kafkaio.ReadOptions{Cluster: c.Cluster, Topics: []string{topic}})
-	if _, err := until(t, r); err != nil {
+	if _, err := pollUntilRecords(t, r); err != nil {
 		t.Fatal(err)
 	}
 	var over atomic.Bool
@@ -84,7 +84,7 @@ func TestEmptyResponseDoesNotMeanCaughtUp(t *testing.T) {
 		}
 	}
 	over.Store(false)
-	got, err := until(t, r)
+	got, err := pollUntilRecords(t, r)
 	if err != nil {
 		t.Fatal(err)
 	}

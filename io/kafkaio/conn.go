@@ -43,10 +43,10 @@ type envelopingConn struct {
 	net.Conn
 	store *batchStore
 
-	mu      sync.Mutex
-	fetches map[int32]int16 // API versions of in-flight fetches, by correlation ID
-	tickets []storedBatchID // batches stored for the last response; also for earlier ones during a probe (tail.go)
-	closed  bool
+	mu               sync.Mutex
+	fetchAPIVersions map[int32]int16 // API versions of in-flight fetches, by correlation ID
+	storedBatchIDs   []storedBatchID // batches stored for the last response; also for earlier ones during a probe (tail.go)
+	closed           bool
 
 	// The remaining fields are used only by Read.
 	in               *bufio.Reader
@@ -57,23 +57,23 @@ type envelopingConn struct {
 // A fetchResponse is a buffered response to a fetch request. A connection keeps the buffer only while the client is
 // reading the response.
 type fetchResponse struct {
-	sent       []byte // as sent by the broker
-	byteSlices        // as rewritten for the client
-	read       int    // number of slices that the client has read
+	originalBytes []byte // as sent by the broker
+	byteSlices           // as rewritten for the client
+	slicesRead    int    // number of slices that the client has read
 }
 
 var responsePool = sync.Pool{New: func() any { return new(fetchResponse) }}
 
 const (
-	// sizeBytes is the length of the size prefix of each request and response.
-	sizeBytes = 4
+	// sizePrefixBytes is the length of the size prefix of each request and response.
+	sizePrefixBytes = 4
 	// maxRewrittenBytes limits the memory used by one response. A rewritten response stays far below the client's
 	// size limit.
 	maxRewrittenBytes = 2 * maxFetchBytes
 )
 
 func newEnvelopingConn(conn net.Conn, d *batchStore) *envelopingConn {
-	return &envelopingConn{Conn: conn, store: d, fetches: map[int32]int16{}, in: bufio.NewReader(conn)}
+	return &envelopingConn{Conn: conn, store: d, fetchAPIVersions: map[int32]int16{}, in: bufio.NewReader(conn)}
 }
 
 // Close discards the batches that the client has not claimed.
@@ -90,21 +90,21 @@ func (c *envelopingConn) Close() error {
 func (c *envelopingConn) recordStoredBatchIDs(tickets []storedBatchID) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.store.probes.Load() == 0 {
-		c.store.discard(c.tickets)
-		c.tickets = c.tickets[:0]
+	if c.store.probeFetchesInFlight.Load() == 0 {
+		c.store.discard(c.storedBatchIDs)
+		c.storedBatchIDs = c.storedBatchIDs[:0]
 	}
-	if c.tickets = append(c.tickets, tickets...); c.closed {
-		c.store.discard(c.tickets)
+	if c.storedBatchIDs = append(c.storedBatchIDs, tickets...); c.closed {
+		c.store.discard(c.storedBatchIDs)
 	}
 }
 
 // Write records fetch requests. The client writes each request in one call, starting with its size, key, version and
 // correlation ID.
 func (c *envelopingConn) Write(p []byte) (int, error) {
-	if len(p) >= 12 && int(int32At(p, 0)) == len(p)-sizeBytes && kmsg.Key(binary.BigEndian.Uint16(p[4:])) == kmsg.Fetch {
+	if len(p) >= 12 && int(int32At(p, 0)) == len(p)-sizePrefixBytes && kmsg.Key(binary.BigEndian.Uint16(p[4:])) == kmsg.Fetch {
 		c.mu.Lock()
-		c.fetches[int32At(p, 8)] = int16(binary.BigEndian.Uint16(p[6:]))
+		c.fetchAPIVersions[int32At(p, 8)] = int16(binary.BigEndian.Uint16(p[6:]))
 		c.mu.Unlock()
 	}
 	return c.Conn.Write(p)
@@ -122,15 +122,15 @@ func (c *envelopingConn) Read(p []byte) (n int, err error) {
 		return n, err
 	}
 	a := c.response
-	for n < len(p) && a.read < len(a.list) {
-		copied := copy(p[n:], a.list[a.read])
-		if a.list[a.read] = a.list[a.read][copied:]; len(a.list[a.read]) == 0 {
-			a.list[a.read] = nil
-			a.read++
+	for n < len(p) && a.slicesRead < len(a.list) {
+		copied := copy(p[n:], a.list[a.slicesRead])
+		if a.list[a.slicesRead] = a.list[a.slicesRead][copied:]; len(a.list[a.slicesRead]) == 0 {
+			a.list[a.slicesRead] = nil
+			a.slicesRead++
 		}
 		n += copied
 	}
-	if a.read == len(a.list) {
+	if a.slicesRead == len(a.list) {
 		c.response = nil
 		responsePool.Put(a)
 	}
@@ -139,36 +139,36 @@ func (c *envelopingConn) Read(p []byte) (n int, err error) {
 
 // nextResponse waits for the start of a response. If it is a fetch response, nextResponse buffers and rewrites it.
 func (c *envelopingConn) nextResponse() error {
-	head, err := c.in.Peek(sizeBytes)
+	head, err := c.in.Peek(sizePrefixBytes)
 	if err != nil {
 		return err
 	}
-	size := sizeBytes + int64(binary.BigEndian.Uint32(head))
-	if size < sizeBytes+4 { // a SASL token may be this short
+	size := sizePrefixBytes + int64(binary.BigEndian.Uint32(head))
+	if size < sizePrefixBytes+4 { // a SASL token may be this short
 		c.passthroughBytes = size
 		return nil
 	}
-	if head, err = c.in.Peek(sizeBytes + 4); err != nil {
+	if head, err = c.in.Peek(sizePrefixBytes + 4); err != nil {
 		return err
 	}
-	id := int32At(head, sizeBytes)
+	id := int32At(head, sizePrefixBytes)
 	c.mu.Lock()
-	version, fetch := c.fetches[id]
-	delete(c.fetches, id)
+	version, fetch := c.fetchAPIVersions[id]
+	delete(c.fetchAPIVersions, id)
 	c.mu.Unlock()
 	if !fetch || size > maxRewrittenBytes {
 		c.passthroughBytes = size
 		return nil
 	}
 	a := responsePool.Get().(*fetchResponse)
-	*a = fetchResponse{sent: slices.Grow(a.sent[:0], int(size)), byteSlices: byteSlices{list: a.list[:0], added: a.added[:0], store: c.store, tickets: a.tickets[:0]}}
-	n, err := io.ReadFull(c.in, a.sent[:size]) // on error, the client reads the partial response and then hits the error itself
-	a.sent, c.response, c.passthroughBytes = a.sent[:n], a, size-int64(n)
+	*a = fetchResponse{originalBytes: slices.Grow(a.originalBytes[:0], int(size)), byteSlices: byteSlices{list: a.list[:0], insertedBytes: a.insertedBytes[:0], store: c.store, storedBatchIDs: a.storedBatchIDs[:0]}}
+	n, err := io.ReadFull(c.in, a.originalBytes[:size]) // on error, the client reads the partial response and then hits the error itself
+	a.originalBytes, c.response, c.passthroughBytes = a.originalBytes[:n], a, size-int64(n)
 	if err != nil || !a.wrapBatches(version) {
 		clear(a.list)
-		a.list = append(a.list[:0], a.sent)
+		a.list = append(a.list[:0], a.originalBytes)
 	}
-	c.recordStoredBatchIDs(a.tickets)
+	c.recordStoredBatchIDs(a.storedBatchIDs)
 	a.store = nil // a pooled response must not retain the store
 	return nil
 }
@@ -177,18 +177,18 @@ func (c *envelopingConn) nextResponse() error {
 // It returns false if the response cannot be parsed.
 func (a *fetchResponse) wrapBatches(version int16) bool {
 	resp := kmsg.FetchResponse{Version: version}
-	body := sizeBytes + 4
+	body := sizePrefixBytes + 4
 	if resp.IsFlexible() { // the header ends with tagged fields, which no broker sends
-		if len(a.sent) == body || a.sent[body] != 0 {
+		if len(a.originalBytes) == body || a.originalBytes[body] != 0 {
 			return false
 		}
 		body++
 	}
-	if version > resp.MaxVersion() || resp.ReadFrom(a.sent[body:]) != nil {
+	if version > resp.MaxVersion() || resp.ReadFrom(a.originalBytes[body:]) != nil {
 		return false
 	}
 	a.list = append(a.list, nil) // placeholder for the size
-	done := sizeBytes
+	done := sizePrefixBytes
 	for _, t := range resp.Topics {
 		for i := range t.Partitions {
 			batches := t.Partitions[i].RecordBatches
@@ -196,34 +196,34 @@ func (a *fetchResponse) wrapBatches(version int16) bool {
 				continue
 			}
 			at := done
-			for at < len(a.sent) && &a.sent[at] != &batches[0] { // batches aliases a.sent
+			for at < len(a.originalBytes) && &a.originalBytes[at] != &batches[0] { // batches aliases a.originalBytes
 				at++
 			}
-			before, ok := bytes.CutSuffix(a.sent[done:at], a.lengthPrefix(len(batches), resp.IsFlexible()))
-			if !ok || at == len(a.sent) {
+			before, ok := bytes.CutSuffix(a.originalBytes[done:at], a.lengthPrefix(len(batches), resp.IsFlexible()))
+			if !ok || at == len(a.originalBytes) {
 				return false
 			}
 			a.add(before)
 			a.list = append(a.list, nil) // placeholder for the length of the batches
-			slot, begin := len(a.list)-1, a.size
+			slot, begin := len(a.list)-1, a.totalBytes
 			a.addPartitionBatches(batches)
-			a.list[slot] = a.lengthPrefix(a.size-begin, resp.IsFlexible())
-			a.size += len(a.list[slot])
+			a.list[slot] = a.lengthPrefix(a.totalBytes-begin, resp.IsFlexible())
+			a.totalBytes += len(a.list[slot])
 			done = at + len(batches)
 		}
 	}
-	a.add(a.sent[done:])
-	a.list[0] = a.lengthPrefix(a.size, false)
+	a.add(a.originalBytes[done:])
+	a.list[0] = a.lengthPrefix(a.totalBytes, false)
 	return true
 }
 
 // lengthPrefix encodes the length prefix for n bytes. Flexible protocol versions use the compact encoding.
 func (a *fetchResponse) lengthPrefix(n int, compact bool) []byte {
-	begin := len(a.added)
+	begin := len(a.insertedBytes)
 	if compact {
-		a.added = binary.AppendUvarint(a.added, uint64(n)+1)
+		a.insertedBytes = binary.AppendUvarint(a.insertedBytes, uint64(n)+1)
 	} else {
-		a.added = binary.BigEndian.AppendUint32(a.added, uint32(n))
+		a.insertedBytes = binary.BigEndian.AppendUint32(a.insertedBytes, uint32(n))
 	}
-	return a.added[begin:]
+	return a.insertedBytes[begin:]
 }

@@ -48,7 +48,7 @@ func (s *topicSource) recheckInterval() time.Duration {
 	if s.ReadOptions.RefreshEvery > 0 {
 		return s.ReadOptions.RefreshEvery
 	}
-	return defaultRefresh
+	return defaultDiscoveryInterval
 }
 
 // resumeIfRecreated checks whether a deleted topic exists again and, if so, starts fetching it.
@@ -116,7 +116,7 @@ func (f *fetcher) isEndOffsetStale(k partitionKey) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if q := f.queues[k]; q != nil {
-		looked := q.endPolledAt.Load()
+		looked := q.endOffsetPolledAt.Load()
 		return looked != nil && time.Since(*looked) > endOffsetTTL
 	}
 	return false
@@ -126,17 +126,17 @@ func (f *fetcher) isEndOffsetStale(k partitionKey) bool {
 func (f *fetcher) hasStaleTopic(p partitionCursor) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	id := f.ids[p.topic]
+	id := f.topicIDs[p.topic]
 	return f.queues[partitionKey{p.topic, p.partition}] != nil && id != p.id && id != kadm.TopicID{} && p.id != kadm.TopicID{}
 }
 
 // resetToRecreatedTopic moves the position to the first record of a recreated topic.
 func (r *reader) resetToRecreatedTopic(id kadm.TopicID, from int64) {
 	r.src.logger().Warn("topic was deleted and recreated", "topic", r.topic, "partition", r.partition, "read", r.next, "goingOnAt", from)
-	r.partitionCursor.id, r.epoch = id, -1
+	r.partitionCursor.id, r.leaderEpoch = id, -1
 	if r.end >= 0 {
 		r.next = r.end // the bounded range no longer exists
 		return
 	}
-	r.first, r.next = from, from
+	r.startOffset, r.next = from, from
 }

@@ -14,12 +14,12 @@ import (
 // This file discovers partitions and topics that are added while a job runs.
 
 const (
-	// defaultRefresh is the interval between checks for new partitions while the watermark does not advance.
-	defaultRefresh = 30 * time.Second
+	// defaultDiscoveryInterval is the interval between checks for new partitions while the watermark does not advance.
+	defaultDiscoveryInterval = 30 * time.Second
 	// These are the intervals between checks for new partitions while the watermark advances; each advance waits for a
 	// check. Checks for a topic pattern are less frequent, because they list all topics of the cluster.
-	listTopicsEvery  = 100 * time.Millisecond
-	listPatternEvery = time.Second
+	topicDiscoveryInterval   = 100 * time.Millisecond
+	patternDiscoveryInterval = time.Second
 )
 
 // RefreshEvery implements source.Growing. It returns the partition discovery interval.
@@ -29,7 +29,7 @@ func (s *topicSource) RefreshEvery() time.Duration {
 	case s.ToEnd, len(s.Partitions) > 0, every < 0:
 		return 0
 	case every == 0:
-		return defaultRefresh
+		return defaultDiscoveryInterval
 	}
 	return every
 }
@@ -38,9 +38,9 @@ func (s *topicSource) RefreshEvery() time.Duration {
 // advance is waiting for discovery.
 func (s *topicSource) ListEvery() time.Duration {
 	if s.Pattern != "" {
-		return min(s.RefreshEvery(), listPatternEvery)
+		return min(s.RefreshEvery(), patternDiscoveryInterval)
 	}
-	return min(s.RefreshEvery(), listTopicsEvery)
+	return min(s.RefreshEvery(), topicDiscoveryInterval)
 }
 
 // NewSplits implements source.Growing. It returns a split for each newly discovered partition.

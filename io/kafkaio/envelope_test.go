@@ -44,12 +44,12 @@ func encodeBatch(b kmsg.RecordBatch, codec kgo.CompressionCodec) []byte {
 		b.Attributes |= int16(used)
 	}
 	b.Magic = 2
-	return sealed(b.AppendTo(nil))
+	return withLengthAndChecksum(b.AppendTo(nil))
 }
 
-func sealed(batch []byte) []byte {
-	binary.BigEndian.PutUint32(batch[lengthAt:], uint32(len(batch)-epochAt))
-	binary.BigEndian.PutUint32(batch[checksumAt:], crc32.Checksum(batch[attributesAt:], castagnoli))
+func withLengthAndChecksum(batch []byte) []byte {
+	binary.BigEndian.PutUint32(batch[batchLengthPos:], uint32(len(batch)-leaderEpochPos))
+	binary.BigEndian.PutUint32(batch[checksumPos:], crc32.Checksum(batch[attributesPos:], castagnoli))
 	return batch
 }
 
@@ -112,7 +112,7 @@ func drawPartition(t *rapid.T) (p kmsg.FetchResponseTopicPartition, offsets []in
 			batch[len(batch)-1]++
 		case 18:
 			old := kmsg.MessageV1{Offset: next, Magic: 1, Value: make([]byte, 60)}
-			old.MessageSize, old.CRC = int32(len(old.AppendTo(nil))-epochAt), int32(crc32.ChecksumIEEE(old.AppendTo(nil)[magicAt:]))
+			old.MessageSize, old.CRC = int32(len(old.AppendTo(nil))-leaderEpochPos), int32(crc32.ChecksumIEEE(old.AppendTo(nil)[magicBytePos:]))
 			batch = old.AppendTo(nil)
 		}
 		p.RecordBatches = append(p.RecordBatches, batch...)
@@ -125,11 +125,11 @@ func drawPartition(t *rapid.T) (p kmsg.FetchResponseTopicPartition, offsets []in
 	return p, offsets
 }
 
-// inTransit stores the record batches that enveloped replaces with placeholder records (envelopes).
-var inTransit batchStore
+// testBatchStore stores the record batches that enveloped replaces with placeholder records (envelopes).
+var testBatchStore batchStore
 
 func enveloped(p kmsg.FetchResponseTopicPartition) kmsg.FetchResponseTopicPartition {
-	return envelopedBy(&inTransit, p)
+	return envelopedBy(&testBatchStore, p)
 }
 
 func envelopedBy(d *batchStore, p kmsg.FetchResponseTopicPartition) kmsg.FetchResponseTopicPartition {
@@ -139,8 +139,8 @@ func envelopedBy(d *batchStore, p kmsg.FetchResponseTopicPartition) kmsg.FetchRe
 	return p
 }
 
-// modest returns a decompressor with a low limit, since a fuzzed batch may claim gigabytes.
-var modest = sync.OnceValue(func() kgo.Decompressor {
+// limitedDecompressor returns a decompressor with a low limit, since a fuzzed batch may claim gigabytes.
+var limitedDecompressor = sync.OnceValue(func() kgo.Decompressor {
 	client, err := kgo.NewClient(kgo.MaxDecompressBatchBytes(4 << 20)) // this client never connects
 	if err != nil {
 		panic(err)
@@ -152,9 +152,9 @@ var modest = sync.OnceValue(func() kgo.Decompressor {
 // process handles a partition's fetch response as the fetcher's client would.
 func process(p kmsg.FetchResponseTopicPartition, from int64, level kgo.IsolationLevel) (kgo.FetchPartition, int64) {
 	opts := kgo.ProcessFetchPartitionOpts{KeepControlRecords: true, Offset: from, IsolationLevel: level, Topic: "t"}
-	got, next := kgo.ProcessFetchPartition(opts, &p, modest(), nil)
+	got, next := kgo.ProcessFetchPartition(opts, &p, limitedDecompressor(), nil)
 	for _, r := range got.Records {
-		inTransit.OnFetchRecordBuffered(r)
+		testBatchStore.OnFetchRecordBuffered(r)
 	}
 	return got, next
 }
@@ -167,21 +167,21 @@ type seen struct {
 	epoch int32
 }
 
-// readerOf returns a reader for the offsets [from, end), with the records of p already fetched.
+// readerOf returns a reader for the offsets [startOffsets, end), with the records of p already fetched.
 func readerOf(p kgo.FetchPartition, from, end int64) *reader {
-	f := fetching("t")
-	f.decompressor = modest()
+	f := newTestFetcher("t")
+	f.decompressor = limitedDecompressor()
 	f.deliver(kgo.FetchTopicPartition{Topic: "t", FetchPartition: kgo.FetchPartition{Records: p.Records}})
 	r := &reader{partitionCursor: partitionCursor{topic: "t", next: from, end: end}, fetcher: f, queue: f.queues[partitionKey{"t", 0}]}
 	never := time.Now().Add(time.Hour) // a future poll time keeps the reader from waiting for the end offset
-	r.queue.endPolledAt.Store(&never)
+	r.queue.endOffsetPolledAt.Store(&never)
 	return r
 }
 
 func readAll(t fataler, r *reader, most int) (all []seen, err error) {
 	for n := 1; n > 0 && err == nil; {
 		before := len(all)
-		to := recordOutput{limit: most, one: new(Record), emit: func(rec *Record, at model.Timestamp) { all = append(all, seen{*rec, at, r.next, r.epoch}) }}
+		to := recordOutput{limit: most, emitBuffer: new(Record), emit: func(rec *Record, at model.Timestamp) { all = append(all, seen{*rec, at, r.next, r.leaderEpoch}) }}
 		err = r.readFetched(context.Background(), &to)
 		if n = to.n; n > most || n != len(all)-before {
 			t.Fatalf("asked for %d records, it emits %d and counts %d", most, len(all)-before, n)
@@ -265,12 +265,12 @@ func FuzzEnvelopesGiveWhatTheClientGives(f *testing.F) {
 	odd := kmsg.Record{OffsetDelta: 1 << 28, TimestampDelta64: math.MinInt64, Headers: []kmsg.Header{{Key: "h"}}}
 	f.Add(encodeBatch(kmsg.RecordBatch{NumRecords: 4, LastOffsetDelta: 1 << 29, Records: encodeRecords(kmsg.Record{}, odd, odd, kmsg.Record{})}, codecs[0]), int64(0))
 	f.Fuzz(func(t *testing.T, batch []byte, from int64) {
-		if len(batch) < recordsAt || from < 0 {
+		if len(batch) < firstRecordPos || from < 0 {
 			return
 		}
-		p := kmsg.FetchResponseTopicPartition{RecordBatches: sealed(bytes.Clone(batch))}
+		p := kmsg.FetchResponseTopicPartition{RecordBatches: withLengthAndChecksum(bytes.Clone(batch))}
 		with := enveloped(p)
-		defer clear(inTransit.batches)
+		defer clear(testBatchStore.batches)
 		if bytes.Equal(with.RecordBatches, p.RecordBatches) {
 			return
 		}
@@ -279,7 +279,7 @@ func FuzzEnvelopesGiveWhatTheClientGives(f *testing.F) {
 		all, err := readAll(t, readerOf(got, from, -1), 3)
 		want := decodedByClient(plain, -1)
 		if err != nil { // the client may silently skip corrupt data
-			if want = want[:min(len(all), len(want))]; isSound(p) {
+			if want = want[:min(len(all), len(want))]; isValidBatch(p) {
 				t.Fatalf("a valid batch failed with %v", err)
 			}
 		}
@@ -289,13 +289,13 @@ func FuzzEnvelopesGiveWhatTheClientGives(f *testing.F) {
 	})
 }
 
-// isSound reports whether the client decodes all records of a batch, with offsets inside the batch's range.
-func isSound(p kmsg.FetchResponseTopicPartition) bool {
+// isValidBatch reports whether the client decodes all records of a batch, with offsets inside the batch's range.
+func isValidBatch(p kmsg.FetchResponseTopicPartition) bool {
 	batch := p.RecordBatches
 	all, _ := process(p, math.MinInt64, kgo.ReadUncommitted())
 	first := int64At(batch, 0)
-	return len(all.Records) == int(int32At(batch, countAt)) && !slices.ContainsFunc(all.Records, func(r *kgo.Record) bool {
-		return r.Offset < first || r.Offset > first+int64(int32At(batch, lastDeltaAt))
+	return len(all.Records) == int(int32At(batch, recordCountPos)) && !slices.ContainsFunc(all.Records, func(r *kgo.Record) bool {
+		return r.Offset < first || r.Offset > first+int64(int32At(batch, lastOffsetDeltaPos))
 	})
 }
 
@@ -308,7 +308,7 @@ func TestCorruptBatchIsNeverSkipped(t *testing.T) {
 		"the batch contains a corrupt record": {plain[:len(plain)-2], 14},
 		"decompression failed":                {zipped[:len(zipped)-9], 10},
 	} {
-		p := kmsg.FetchResponseTopicPartition{RecordBatches: append(sealed(c.batch), plainBatch(15, 5, kgo.NoCompression())...)}
+		p := kmsg.FetchResponseTopicPartition{RecordBatches: append(withLengthAndChecksum(c.batch), plainBatch(15, 5, kgo.NoCompression())...)}
 		got, _ := process(enveloped(p), 10, kgo.ReadCommitted())
 		r := readerOf(got, 10, -1)
 		for range 2 {
@@ -322,8 +322,8 @@ func TestCorruptBatchIsNeverSkipped(t *testing.T) {
 
 func TestCompactedOffsetsAreSkipped(t *testing.T) {
 	batch := plainBatch(0, 5, kgo.NoCompression())
-	binary.BigEndian.PutUint32(batch[lastDeltaAt:], 9)
-	got, _ := process(enveloped(kmsg.FetchResponseTopicPartition{RecordBatches: sealed(batch)}), 0, kgo.ReadCommitted())
+	binary.BigEndian.PutUint32(batch[lastOffsetDeltaPos:], 9)
+	got, _ := process(enveloped(kmsg.FetchResponseTopicPartition{RecordBatches: withLengthAndChecksum(batch)}), 0, kgo.ReadCommitted())
 	r := readerOf(got, 0, 10)
 	if all, err := readAll(t, r, 2); len(all) != 5 || err != nil || !r.hasEnded() {
 		t.Errorf("after %d records, the reader is at %d with %v", len(all), r.next, err)
@@ -367,13 +367,13 @@ func TestQueuedCompressedTransactionsRetainNoResponse(t *testing.T) {
 func TestDiscardedBatchEndsItsQueueAndIsNotSkipped(t *testing.T) {
 	p := enveloped(kmsg.FetchResponseTopicPartition{RecordBatches: slices.Concat(
 		plainBatch(0, 5, kgo.SnappyCompression()), plainBatch(5, 5, kgo.SnappyCompression()), plainBatch(10, 5, kgo.SnappyCompression()))})
-	inTransit.discard([]storedBatchID{inTransit.last - 1})
+	testBatchStore.discard([]storedBatchID{testBatchStore.lastID - 1})
 	got, _ := process(p, 0, kgo.ReadCommitted())
 	r := readerOf(got, 0, -1)
 	if first, err := r.fetcher.takeBatch(r.queue); len(first) != 1 || first[0].Offset != 4 || err != nil {
 		t.Fatalf("the queue begins with %d envelopes and %v", len(first), err)
 	}
-	if rest, err := r.fetcher.takeBatch(r.queue); len(rest) > 0 || !errors.Is(err, errDiscarded) {
+	if rest, err := r.fetcher.takeBatch(r.queue); len(rest) > 0 || !errors.Is(err, errBatchDiscarded) {
 		t.Errorf("the queue continues with %d envelopes and %v", len(rest), err)
 	}
 }

@@ -67,16 +67,16 @@ func (s *topicSource) withRemedy(err error) error {
 	} else if len(names) == 1 {
 		resource = "the topic " + names[0]
 	}
-	err = kafkautil.WithPermission(err, kerr.TopicAuthorizationFailed, "READ and DESCRIBE", resource)
-	return s.Cluster.withRemedy(kafkautil.WithPermission(err, kerr.GroupAuthorizationFailed, "READ and DESCRIBE", "the group "+s.Group))
+	err = kafkautil.WrapPermissionError(err, kerr.TopicAuthorizationFailed, "READ and DESCRIBE", resource)
+	return s.Cluster.withRemedy(kafkautil.WrapPermissionError(err, kerr.GroupAuthorizationFailed, "READ and DESCRIBE", "the group "+s.Group))
 }
 
 // withRemedy adds a remedy to a client error of the sink.
 func (s *topicSink) withRemedy(err error) error {
 	resource := "the topic " + cmp.Or(s.Topic, "of each record")
-	err = kafkautil.WithPermission(err, kerr.TopicAuthorizationFailed, "WRITE and DESCRIBE", resource)
+	err = kafkautil.WrapPermissionError(err, kerr.TopicAuthorizationFailed, "WRITE and DESCRIBE", resource)
 	// A broker refuses a producer ID with this error if the user may not write to any topic.
-	err = kafkautil.WithPermission(err, kerr.ClusterAuthorizationFailed, "WRITE", resource+", and before Kafka 2.8 IDEMPOTENT_WRITE on the cluster")
-	err = kafkautil.WithPermission(err, kerr.TransactionalIDAuthorizationFailed, "WRITE and DESCRIBE", "the transactional IDs that begin with "+s.Transactions+"- (WriteOptions.Transactions)")
+	err = kafkautil.WrapPermissionError(err, kerr.ClusterAuthorizationFailed, "WRITE", resource+", and before Kafka 2.8 IDEMPOTENT_WRITE on the cluster")
+	err = kafkautil.WrapPermissionError(err, kerr.TransactionalIDAuthorizationFailed, "WRITE and DESCRIBE", "the transactional IDs that begin with "+s.Transactions+"- (WriteOptions.Transactions)")
 	return s.Cluster.withRemedy(err)
 }

@@ -18,7 +18,7 @@ func Buffered(src source.Source[Record]) (n int64) {
 	defer s.mu.Unlock()
 	for _, f := range s.fetchers {
 		f.mu.Lock()
-		n += f.buffered
+		n += f.bufferedBytes
 		f.mu.Unlock()
 	}
 	return n
@@ -33,8 +33,10 @@ func (c Cluster) With(opts ...kgo.Opt) Cluster {
 	return c
 }
 
-// Age backdates the start of w's transaction.
-func Age(w sink.Writer[Record], by time.Duration) { w.(*writer).began = w.(*writer).began.Add(-by) }
+// BackdateTransaction backdates the start of w's transaction.
+func BackdateTransaction(w sink.Writer[Record], by time.Duration) {
+	w.(*writer).txnStartedAt = w.(*writer).txnStartedAt.Add(-by)
+}
 
 // AskingAgain returns a copy of c with the given interval between checks for whether a topic was deleted.
 func (c Cluster) AskingAgain(every time.Duration) Cluster {
@@ -42,11 +44,11 @@ func (c Cluster) AskingAgain(every time.Duration) Cluster {
 	return c
 }
 
-// Discarding is a client hook that removes the batch from the next Left placeholder records (envelopes). It simulates a
+// BatchDiscardHook is a client hook that removes the batch from the next Left placeholder records (envelopes). It simulates a
 // batchStore whose connection closes too early.
-type Discarding struct{ Left atomic.Int32 }
+type BatchDiscardHook struct{ Left atomic.Int32 }
 
-func (d *Discarding) OnFetchRecordUnbuffered(r *kgo.Record, polled bool) {
+func (d *BatchDiscardHook) OnFetchRecordUnbuffered(r *kgo.Record, polled bool) {
 	if polled && isEnvelope(r) && d.Left.Add(-1) >= 0 {
 		r.Value = nil
 	}

@@ -41,7 +41,7 @@ func TestEachRecordIsWrittenOnceWhateverFails(t *testing.T) {
 }
 
 func runAllWithFaults(t *testing.T, c *testCluster, first, end int) {
-	topic := fillAgain(t, c)
+	topic := createFilledTopics(t, c)
 	if err := direct.Run(ctx, countAndCopy(c.Cluster, topic)); err != nil {
 		t.Fatal(err)
 	}
@@ -50,7 +50,7 @@ func runAllWithFaults(t *testing.T, c *testCluster, first, end int) {
 		t.Fatalf("the job without faults wrote only %q", want)
 	}
 	for seed := first; seed < end; seed++ {
-		topic := fillAgain(t, c)
+		topic := createFilledTopics(t, c)
 		runWithFaults(t, c, topic, rand.New(rand.NewPCG(uint64(seed), 0)))
 		if got := sortedLines(t, c, topic); !slices.Equal(got, want) {
 			t.Fatalf("seed %d: %d records were written, want %d:\n%q\nwant\n%q", seed, len(got), len(want), got, want)
@@ -58,8 +58,8 @@ func runAllWithFaults(t *testing.T, c *testCluster, first, end int) {
 	}
 }
 
-// fillAgain creates new topics, with the same input records on every call.
-func fillAgain(t *testing.T, c *testCluster) (topic string) {
+// createFilledTopics creates new topics, with the same input records on every call.
+func createFilledTopics(t *testing.T, c *testCluster) (topic string) {
 	topic = c.topic(t, 2)
 	c.create(t, topic+".counts", 2)
 	c.create(t, topic+".copies", 1)
@@ -75,7 +75,7 @@ func fillAgain(t *testing.T, c *testCluster) (topic string) {
 
 func sortedLines(t *testing.T, c *testCluster, topic string) []string {
 	t.Helper()
-	lines, err := written(c.Cluster, topic)
+	lines, err := readCommittedOutput(c.Cluster, topic)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -131,22 +131,22 @@ func (f *faults) dial(ctx context.Context, network, address string) (net.Conn, e
 		return nil, &net.OpError{Op: "dial", Net: network, Err: syscall.ECONNREFUSED}
 	}
 	conn, err := new(net.Dialer).DialContext(ctx, network, address)
-	return &faulty{conn, f}, err
+	return &faultyConn{conn, f}, err
 }
 
-type faulty struct {
+type faultyConn struct {
 	net.Conn
 	faults *faults
 }
 
-func (c *faulty) Write(b []byte) (int, error) {
+func (c *faultyConn) Write(b []byte) (int, error) {
 	if c.faults.strikes() {
 		c.Close()
 	}
 	return c.Conn.Write(b)
 }
 
-func (c *faulty) Read(b []byte) (int, error) {
+func (c *faultyConn) Read(b []byte) (int, error) {
 	if c.faults.strikes() {
 		c.Close()
 	}

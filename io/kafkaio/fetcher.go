@@ -17,41 +17,41 @@ import (
 // A fetcher fetches the partitions of several readers with one client. Its goroutine exits when the last reader
 // closes.
 //
-// Invariant: the partition queues together hold fewer bytes than f.limit, with two exceptions: the last fetch may
+// Invariant: the partition queues together hold fewer bytes than f.maxBufferedBytes, with two exceptions: the last fetch may
 // exceed the limit, and a partition with an empty queue is fetched even above the limit. Above the limit, partitions
 // with queued records are paused until those records are read.
 type fetcher struct {
-	client *kgo.Client
-	store  *batchStore
-	limit  int64
+	client           *kgo.Client
+	store            *batchStore
+	maxBufferedBytes int64
 	// decompressor is shared with the client and enforces its batch size limit.
 	decompressor kgo.Decompressor
-	// uncommitted is set if the fetcher reads past the last stable offset.
-	uncommitted bool
-	ctx         context.Context // canceled when the last reader closes
-	cancel      context.CancelFunc
-	done        chan struct{}
-	background  sync.WaitGroup // background requests that no reader waits for
+	// readUncommitted is set if the fetcher reads past the last stable offset.
+	readUncommitted    bool
+	ctx                context.Context // canceled when the last reader closes
+	cancel             context.CancelFunc
+	done               chan struct{}
+	backgroundRequests sync.WaitGroup // background requests that no reader waits for
 
-	mu      sync.Mutex
-	drained sync.Cond // signaled when queues are drained
-	queues  map[partitionKey]*partitionQueue
-	// assigned holds every partition that was ever added to this fetcher. A partition is never added twice, because
+	mu            sync.Mutex
+	queuesDrained sync.Cond // signaled when queues are drained
+	queues        map[partitionKey]*partitionQueue
+	// everAssigned holds every partition that was ever added to this fetcher. A partition is never added twice, because
 	// records in flight for its old reader could be delivered to its new reader.
-	assigned map[partitionKey]bool
-	// ids holds the ID of every topic that was ever added. It is used to detect a recreated topic, which the same client
+	everAssigned map[partitionKey]bool
+	// topicIDs holds the ID of every topic that was ever added. It is used to detect a recreated topic, which the same client
 	// cannot fetch.
-	ids         map[string]kadm.TopicID
-	buffered    int64 // bytes in queues
-	paused      int   // number of paused queues
-	closing     bool
-	pollingEnds bool      // an end offset request is in flight
-	lastEndPoll time.Time // start of the last end offset request
+	topicIDs          map[string]kadm.TopicID
+	bufferedBytes     int64 // bytes in queues
+	pausedQueueCount  int   // number of paused queues
+	closing           bool
+	pollingEndOffsets bool      // an end offset request is in flight
+	lastEndOffsetPoll time.Time // start of the last end offset request
 
-	// borrowed counts the callers of borrowFetcher that still use the client. If the fetcher has ended, the last such
+	// borrowerCount counts the callers of borrowFetcher that still use the client. If the fetcher has ended, the last such
 	// caller closes the client. The source's mu guards borrowed and ended.
-	borrowed int
-	ended    bool
+	borrowerCount int
+	loopExited    bool
 }
 
 type partitionKey struct {
@@ -62,16 +62,16 @@ type partitionKey struct {
 // A partitionQueue holds the fetched but unread records of a partition. The fetcher's mu guards all fields except the atomics
 // and the channel.
 type partitionQueue struct {
-	key     partitionKey
-	start   int64 // the first offset to fetch, or -1 once records have arrived
-	batches [][]*kgo.Record
-	sizes   []int64 // bytes per batch
-	paused  bool
-	err     error // returned after the last batch
-	// end is the latest known end offset at this reader's isolation level.
-	end atomic.Int64
-	// endPolledAt is the time of the last successful end offset request, or nil.
-	endPolledAt atomic.Pointer[time.Time]
+	key         partitionKey
+	startOffset int64 // the first offset to fetch, or -1 once records have arrived
+	batches     [][]*kgo.Record
+	batchSizes  []int64 // bytes per batch
+	paused      bool
+	err         error // returned after the last batch
+	// endOffset is the latest known end offset at this reader's isolation level.
+	endOffset atomic.Int64
+	// endOffsetPolledAt is the time of the last successful end offset request, or nil.
+	endOffsetPolledAt atomic.Pointer[time.Time]
 	// emptyOffsets is a range of offsets at the end of the partition that has no visible records. The reader has not
 	// skipped the range yet.
 	emptyOffsets        atomic.Pointer[trailingEmptyOffsets]
@@ -108,7 +108,7 @@ func (s *topicSource) newFetcher(ctx context.Context) (*fetcher, error) {
 		kgo.ConsumeResetOffset(kgo.NoResetOffset()),
 		kgo.FetchIsolationLevel(s.isolationLevel()),
 		kgo.KeepControlRecords(), // control records also occupy offsets
-		kgo.WithPools(&slabs),
+		kgo.WithPools(&sharedRecordSlicePool),
 		kgo.FetchMaxWait(maxFetchWait),
 		kgo.FetchMaxBytes(int32(min(limit, maxFetchBytes))),
 		kgo.FetchMaxPartitionBytes(int32(min(limit, maxPartitionBytes))),
@@ -119,13 +119,13 @@ func (s *topicSource) newFetcher(ctx context.Context) (*fetcher, error) {
 	}
 	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	f := &fetcher{
-		client: client, store: batches, limit: limit, uncommitted: s.Uncommitted, ctx: ctx, cancel: cancel, done: make(chan struct{}),
-		queues: map[partitionKey]*partitionQueue{}, assigned: map[partitionKey]bool{}, ids: map[string]kadm.TopicID{},
+		client: client, store: batches, maxBufferedBytes: limit, readUncommitted: s.Uncommitted, ctx: ctx, cancel: cancel, done: make(chan struct{}),
+		queues: map[partitionKey]*partitionQueue{}, everAssigned: map[partitionKey]bool{}, topicIDs: map[string]kadm.TopicID{},
 	}
 	if f.decompressor, _ = client.OptValue(kgo.WithDecompressor).(kgo.Decompressor); f.decompressor == nil {
 		f.decompressor = kgo.DefaultDecompressor()
 	}
-	f.drained.L = &f.mu
+	f.queuesDrained.L = &f.mu
 	go f.run(ctx)
 	return f, nil
 }
@@ -153,14 +153,14 @@ func (f *fetcher) addPartition(p partitionCursor) *partitionQueue {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	k := partitionKey{p.topic, p.partition}
-	if id, ok := f.ids[p.topic]; f.assigned[k] || ok && id != p.id {
+	if id, ok := f.topicIDs[p.topic]; f.everAssigned[k] || ok && id != p.id {
 		return nil
 	}
-	f.assigned[k], f.ids[p.topic] = true, p.id
-	q := &partitionQueue{key: k, start: p.next, ready: make(chan struct{}, 1)}
+	f.everAssigned[k], f.topicIDs[p.topic] = true, p.id
+	q := &partitionQueue{key: k, startOffset: p.next, ready: make(chan struct{}, 1)}
 	f.queues[k] = q
-	f.drained.Broadcast() // q is empty, so the fetcher must not wait for other queues to drain
-	f.client.AddConsumePartitions(map[string]map[int32]kgo.Offset{p.topic: {p.partition: kgo.NewOffset().At(p.next).WithEpoch(p.epoch)}})
+	f.queuesDrained.Broadcast() // q is empty, so the fetcher must not wait for other queues to drain
+	f.client.AddConsumePartitions(map[string]map[int32]kgo.Offset{p.topic: {p.partition: kgo.NewOffset().At(p.next).WithEpoch(p.leaderEpoch)}})
 	return q
 }
 
@@ -171,12 +171,12 @@ func (s *topicSource) removeQueue(f *fetcher, q *partitionQueue) {
 	f.mu.Lock()
 	f.resumePartition(q)
 	delete(f.queues, q.key)
-	for _, size := range q.sizes {
-		f.buffered -= size
+	for _, size := range q.batchSizes {
+		f.bufferedBytes -= size
 	}
 	f.closing = len(f.queues) == 0
 	last := f.closing
-	f.drained.Broadcast()
+	f.queuesDrained.Broadcast()
 	f.mu.Unlock()
 	// Remove the partition even if the client is about to be closed. A client that still has partitions may reassign them
 	// after a metadata request, and fetch while it is closing.
@@ -192,8 +192,8 @@ func (s *topicSource) removeQueue(f *fetcher, q *partitionQueue) {
 	}
 	f.cancel()
 	<-f.done
-	f.background.Wait()
-	f.ended = true
+	f.backgroundRequests.Wait()
+	f.loopExited = true
 	f.closeIfUnused()
 }
 
@@ -204,7 +204,7 @@ func (s *topicSource) borrowFetcher() *fetcher {
 	if len(s.fetchers) == 0 {
 		return nil
 	}
-	s.fetchers[0].borrowed++
+	s.fetchers[0].borrowerCount++
 	return s.fetchers[0]
 }
 
@@ -212,12 +212,12 @@ func (s *topicSource) borrowFetcher() *fetcher {
 func (s *topicSource) releaseFetcher(f *fetcher) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	f.borrowed--
+	f.borrowerCount--
 	f.closeIfUnused()
 }
 
 func (f *fetcher) closeIfUnused() {
-	if f.ended && f.borrowed == 0 {
+	if f.loopExited && f.borrowerCount == 0 {
 		f.client.Close()
 	}
 }
@@ -250,7 +250,7 @@ func (f *fetcher) deliverFetches(fetches kgo.Fetches) {
 func (f *fetcher) waitForCapacity() bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	for !f.closing && f.buffered >= f.limit {
+	for !f.closing && f.bufferedBytes >= f.maxBufferedBytes {
 		anyEmpty := false
 		for _, q := range f.queues {
 			anyEmpty = anyEmpty || len(q.batches) == 0
@@ -259,7 +259,7 @@ func (f *fetcher) waitForCapacity() bool {
 			f.pauseNonEmptyQueues()
 			break
 		}
-		f.drained.Wait()
+		f.queuesDrained.Wait()
 	}
 	return !f.closing
 }
@@ -269,7 +269,7 @@ func (f *fetcher) pauseNonEmptyQueues() {
 	for _, q := range f.queues {
 		if len(q.batches) > 0 && !q.paused {
 			q.paused = true
-			f.paused++
+			f.pausedQueueCount++
 			f.client.PauseFetchPartitions(map[string][]int32{q.key.topic: {q.key.partition}})
 		}
 	}
@@ -281,7 +281,7 @@ func (f *fetcher) resumePartition(q *partitionQueue) {
 		return
 	}
 	q.paused = false
-	f.paused--
+	f.pausedQueueCount--
 	f.client.ResumeFetchPartitions(map[string][]int32{q.key.topic: {q.key.partition}})
 }
 
@@ -297,7 +297,7 @@ func (f *fetcher) enqueue(p kgo.FetchTopicPartition) (wake []func()) {
 	var size int64
 	for n, r := range p.Records {
 		if isEnvelope(r) && r.Value == nil {
-			p.Records, p.Err = p.Records[:n], errDiscarded
+			p.Records, p.Err = p.Records[:n], errBatchDiscarded
 			break
 		}
 		if r.Attrs.IsControl() { // avoid retaining the whole response while queued
@@ -323,21 +323,21 @@ func (f *fetcher) enqueue(p kgo.FetchTopicPartition) (wake []func()) {
 	if q == nil { // the reader has closed
 		return nil
 	}
-	if len(p.Records) > 0 && q.start >= 0 {
-		if err := kafkautil.CheckStartOffset(p.FetchPartition, q.start); err != nil {
+	if len(p.Records) > 0 && q.startOffset >= 0 {
+		if err := kafkautil.CheckStartOffset(p.FetchPartition, q.startOffset); err != nil {
 			q.fail(err)
 		}
-		q.start = -1
+		q.startOffset = -1
 	}
 	if len(p.Records) > 0 && q.err == nil { // drop records that the client fetched after a gap
-		q.batches, q.sizes = append(q.batches, p.Records), append(q.sizes, size)
-		f.buffered += size
+		q.batches, q.batchSizes = append(q.batches, p.Records), append(q.batchSizes, size)
+		f.bufferedBytes += size
 	}
 	if p.Err != nil {
 		q.fail(p.Err)
 	}
 	end := p.LastStableOffset
-	if end < 0 || f.uncommitted {
+	if end < 0 || f.readUncommitted {
 		end = p.HighWatermark
 	}
 	q.advanceEndOffset(end)
@@ -346,7 +346,7 @@ func (f *fetcher) enqueue(p kgo.FetchTopicPartition) (wake []func()) {
 
 // advanceEndOffset raises the known end offset to end.
 func (q *partitionQueue) advanceEndOffset(end int64) {
-	for was := q.end.Load(); end > was && !q.end.CompareAndSwap(was, end); was = q.end.Load() {
+	for was := q.endOffset.Load(); end > was && !q.endOffset.CompareAndSwap(was, end); was = q.endOffset.Load() {
 	}
 }
 
@@ -391,17 +391,17 @@ func (f *fetcher) takeBatch(q *partitionQueue) ([]*kgo.Record, error) {
 	}
 	batch := q.batches[0]
 	q.batches[0] = nil
-	f.buffered -= q.sizes[0]
-	q.batches, q.sizes = q.batches[1:], q.sizes[1:]
-	if f.buffered < f.limit/2 && f.paused > 0 {
+	f.bufferedBytes -= q.batchSizes[0]
+	q.batches, q.batchSizes = q.batches[1:], q.batchSizes[1:]
+	if f.bufferedBytes < f.maxBufferedBytes/2 && f.pausedQueueCount > 0 {
 		for _, other := range f.queues {
 			f.resumePartition(other)
 		}
 	}
 	if len(q.batches) == 0 {
-		q.batches, q.sizes = nil, nil
+		q.batches, q.batchSizes = nil, nil
 		f.resumePartition(q)
 	}
-	f.drained.Broadcast()
+	f.queuesDrained.Broadcast()
 	return batch, nil
 }

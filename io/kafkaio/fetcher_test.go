@@ -11,8 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// fetching returns a fetcher, without a client, for partition 0 of each topic.
-func fetching(topics ...string) *fetcher {
+// newTestFetcher returns a fetcher, without a client, for partition 0 of each topic.
+func newTestFetcher(topics ...string) *fetcher {
 	f := &fetcher{queues: map[partitionKey]*partitionQueue{}}
 	for _, topic := range topics {
 		k := partitionKey{topic, 0}
@@ -21,8 +21,8 @@ func fetching(topics ...string) *fetcher {
 	return f
 }
 
-// fetched returns a client fetch result for one partition.
-func fetched(topic string, partition int32, err error, offsets ...int64) kgo.Fetch {
+// newFetchResult returns a client fetch result for one partition.
+func newFetchResult(topic string, partition int32, err error, offsets ...int64) kgo.Fetch {
 	p := kgo.FetchPartition{Partition: partition, Err: err}
 	for _, o := range offsets {
 		p.Records = append(p.Records, &kgo.Record{Topic: topic, Partition: partition, Offset: o})
@@ -37,11 +37,11 @@ func TestAnErrorEndsOnlyTheQueuesThatItConcerns(t *testing.T) {
 		fetch        kgo.Fetch
 		endsA, endsB bool
 	}{
-		{"of a partition that nobody reads any more", fetched("a", 1, kerr.OffsetOutOfRange), false, false},
-		{"of a topic", fetched("a", -1, kerr.TopicAuthorizationFailed), true, false},
-		{"of the client", fetched("", -1, errors.New("it is too large")), true, true},
+		{"of a partition that nobody reads any more", newFetchResult("a", 1, kerr.OffsetOutOfRange), false, false},
+		{"of a topic", newFetchResult("a", -1, kerr.TopicAuthorizationFailed), true, false},
+		{"of the client", newFetchResult("", -1, errors.New("it is too large")), true, true},
 	} {
-		f := fetching("a", "b")
+		f := newTestFetcher("a", "b")
 		f.deliverFetches(kgo.Fetches{tc.fetch})
 		for topic, ends := range map[string]bool{"a": tc.endsA, "b": tc.endsB} {
 			if _, err := f.takeBatch(f.queues[partitionKey{topic, 0}]); (err != nil) != ends {
@@ -54,11 +54,11 @@ func TestAnErrorEndsOnlyTheQueuesThatItConcerns(t *testing.T) {
 // The log was truncated at offset 80, and has grown again. The client reports the data loss only after the records that
 // it has fetched since the truncation. The reader, which is at offset 100, must not receive those records.
 func TestDataLossIsReportedBeforeLaterRecords(t *testing.T) {
-	f := fetching("a")
+	f := newTestFetcher("a")
 	q := f.queues[partitionKey{"a", 0}]
-	f.deliverFetches(kgo.Fetches{fetched("a", 0, nil, 98, 99)})
+	f.deliverFetches(kgo.Fetches{newFetchResult("a", 0, nil, 98, 99)})
 	loss := &kgo.ErrDataLoss{Topic: "a", ConsumedTo: 100, ResetTo: 80}
-	f.deliverFetches(kgo.Fetches{fetched("a", 0, nil, 80, 100), fetched("a", 0, loss)})
+	f.deliverFetches(kgo.Fetches{newFetchResult("a", 0, nil, 80, 100), newFetchResult("a", 0, loss)})
 	if batch, err := f.takeBatch(q); err != nil || len(batch) != 2 || batch[0].Offset != 98 {
 		t.Fatalf("before the data loss, got %v, %v", batch, err)
 	}
@@ -67,13 +67,13 @@ func TestDataLossIsReportedBeforeLaterRecords(t *testing.T) {
 	}
 }
 
-// A sleeper is a lock that signals when its holder starts waiting.
-type sleeper struct {
+// A signalingLock is a lock that signals when its holder starts waiting.
+type signalingLock struct {
 	*sync.Mutex
 	sleeps chan struct{}
 }
 
-func (s sleeper) Unlock() {
+func (s signalingLock) Unlock() {
 	s.Mutex.Unlock()
 	s.sleeps <- struct{}{}
 }
@@ -85,12 +85,12 @@ func TestANewPartitionIsFetchedThoughTheBufferIsFull(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer client.Close()
-	f := fetching("old")
-	f.client, f.assigned, f.ids = client, map[partitionKey]bool{}, map[string]kadm.TopicID{}
-	f.limit, f.buffered = 1, 1
+	f := newTestFetcher("old")
+	f.client, f.everAssigned, f.topicIDs = client, map[partitionKey]bool{}, map[string]kadm.TopicID{}
+	f.maxBufferedBytes, f.bufferedBytes = 1, 1
 	f.queues[partitionKey{"old", 0}].batches = [][]*kgo.Record{{{}}}
 	sleeps := make(chan struct{})
-	f.drained.L = sleeper{&f.mu, sleeps}
+	f.queuesDrained.L = signalingLock{&f.mu, sleeps}
 	fetches := make(chan bool)
 	go func() { fetches <- f.waitForCapacity() }()
 	<-sleeps

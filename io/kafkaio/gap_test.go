@@ -35,8 +35,8 @@ func open(t testing.TB, opts kafkaio.ReadOptions) (source.Source[kafkaio.Record]
 	return src, r
 }
 
-// until polls r until it returns records or an error.
-func until(t testing.TB, r source.Reader[kafkaio.Record]) (values []string, err error) {
+// pollUntilRecords polls r until it returns records or an error.
+func pollUntilRecords(t testing.TB, r source.Reader[kafkaio.Record]) (values []string, err error) {
 	t.Helper()
 	for deadline := time.Now().Add(time.Minute); len(values) == 0 && err == nil; {
 		if time.Now().After(deadline) {
@@ -128,7 +128,7 @@ func TestRecordsThatAreDeletedWhileReading(t *testing.T) {
 				}
 				c.put(t, topic, 0, "b")
 			}
-			got, err := until(t, r)
+			got, err := pollUntilRecords(t, r)
 			switch g {
 			case kafkaio.GapFails:
 				wantError(t, err, topic+", partition 0", "offset 0", "offsets 5 to 8", "set OnGap")
@@ -160,7 +160,7 @@ func TestATopicThatIsDeletedWhileReading(t *testing.T) {
 				t.Fatal(err)
 			}
 			defer r.Close()
-			got, err := until(t, r)
+			got, err := pollUntilRecords(t, r)
 			if err != nil || len(got) != 1 {
 				t.Fatal(got, err)
 			}
@@ -169,10 +169,10 @@ func TestATopicThatIsDeletedWhileReading(t *testing.T) {
 		if _, err := c.admin.DeleteTopics(t.Context(), topic); err != nil {
 			t.Fatal(err)
 		}
-		_, err = until(t, readers["a 0"])
+		_, err = pollUntilRecords(t, readers["a 0"])
 		wantError(t, err, "there is no such topic", "deleted")
 		c.put(t, other, 0, "b 1")
-		got, err := until(t, readers["b 0"])
+		got, err := pollUntilRecords(t, readers["b 0"])
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -191,7 +191,7 @@ func TestATopicThatIsDeletedWhileReadingAndComesBack(t *testing.T) {
 		_, r := open(t, kafkaio.ReadOptions{
 			Cluster: c.Cluster, Topics: []string{topic}, OnGap: kafkaio.GapToEarliest, RefreshEvery: time.Second, Logger: slog.New(slog.NewTextHandler(log, nil)),
 		})
-		if got, err := until(t, r); err != nil || len(got) != 1 {
+		if got, err := pollUntilRecords(t, r); err != nil || len(got) != 1 {
 			t.Fatal(got, err)
 		}
 		if _, err := c.admin.DeleteTopics(t.Context(), topic); err != nil {
@@ -205,7 +205,7 @@ func TestATopicThatIsDeletedWhileReadingAndComesBack(t *testing.T) {
 		again := connect(t, nil, c.Brokers...)
 		again.create(t, topic, 1)
 		again.put(t, topic, 0, "b 0")
-		got, err := until(t, r)
+		got, err := pollUntilRecords(t, r)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -220,7 +220,7 @@ func TestTopicRecreatedSinceTheCheckpoint(t *testing.T) {
 		c.put(t, topic, 0, numbered("a", 3)...)
 		opts := kafkaio.ReadOptions{Cluster: c.Cluster, Topics: []string{topic}, Logger: slog.New(slog.DiscardHandler)}
 		_, r := open(t, opts)
-		if _, err := until(t, r); err != nil {
+		if _, err := pollUntilRecords(t, r); err != nil {
 			t.Fatal(err)
 		}
 		position := r.Position()
@@ -238,7 +238,7 @@ func TestTopicRecreatedSinceTheCheckpoint(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer anew.Close()
-		got, err := until(t, anew)
+		got, err := pollUntilRecords(t, anew)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -254,7 +254,7 @@ func TestTopicRecreatedWhileReading(t *testing.T) {
 	c.put(t, topic, 0, numbered("a", 10)...)
 	opts := kafkaio.ReadOptions{Cluster: c.Cluster, Topics: []string{topic}, OnGap: kafkaio.GapToEarliest, Logger: slog.New(slog.DiscardHandler)}
 	_, r := open(t, opts)
-	if got, err := until(t, r); err != nil || len(got) != 10 {
+	if got, err := pollUntilRecords(t, r); err != nil || len(got) != 10 {
 		t.Fatal(got, err)
 	}
 	if _, err := c.admin.DeleteTopics(t.Context(), topic); err != nil {
@@ -263,7 +263,7 @@ func TestTopicRecreatedWhileReading(t *testing.T) {
 	again := connect(t, c.fake, c.Brokers...)
 	again.create(t, topic, 1)
 	again.put(t, topic, 0, numbered("b", 5)...)
-	got, err := until(t, r)
+	got, err := pollUntilRecords(t, r)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -288,7 +288,7 @@ func TestLongerTopicRecreatedWhileReading(t *testing.T) {
 	src, r := open(t, kafkaio.ReadOptions{
 		Cluster: c.Cluster, Topics: []string{topic}, OnGap: kafkaio.GapToEarliest, RefreshEvery: 10 * time.Millisecond, Logger: slog.New(slog.DiscardHandler),
 	})
-	if got, err := until(t, r); err != nil || len(got) != 3 {
+	if got, err := pollUntilRecords(t, r); err != nil || len(got) != 3 {
 		t.Fatal(got, err)
 	}
 	if _, err := c.admin.DeleteTopics(t.Context(), topic); err != nil {
@@ -302,7 +302,7 @@ func TestLongerTopicRecreatedWhileReading(t *testing.T) {
 	}
 	var got []string
 	for !slices.Contains(got, "b 0") {
-		more, err := until(t, r)
+		more, err := pollUntilRecords(t, r)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -339,7 +339,7 @@ func TestTopicRecreatedWithFewerPartitions(t *testing.T) {
 			}
 		}
 		again.grow(t, topic, 2).put(t, topic, 1, numbered("b", 3)...)
-		got, err := until(t, r)
+		got, err := pollUntilRecords(t, r)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -373,7 +373,7 @@ func TestResumingAtLatestAfterAnElection(t *testing.T) {
 		t.Fatal(got, err)
 	}
 	c.put(t, topic, 0, "c")
-	got, err := until(t, next)
+	got, err := pollUntilRecords(t, next)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -423,7 +423,7 @@ func TestATopicThatWasDeletedSinceTheCheckpoint(t *testing.T) {
 		again := connect(t, c.fake, c.Brokers...)
 		again.create(t, topic, 1)
 		again.put(t, topic, 0, numbered("b", 5)...)
-		got, err := until(t, r)
+		got, err := pollUntilRecords(t, r)
 		if err != nil {
 			t.Fatal(err)
 		}

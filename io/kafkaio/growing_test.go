@@ -176,7 +176,7 @@ func TestNewPartitionsAreReadFromTheirFirstRecord(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer r.Close()
-	got, err := until(t, r)
+	got, err := pollUntilRecords(t, r)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -15,10 +15,10 @@ import (
 type transactionalIDs struct {
 	prefix string // prefix of all IDs
 
-	mu        sync.Mutex
-	created   int      // number of IDs created
-	free      []string // available for reuse
-	committed []string // committed, but not yet reusable
+	mu           sync.Mutex
+	createdCount int      // number of IDs created
+	reusableIDs  []string // available for reuse
+	committedIDs []string // committed, but not yet reusable
 	// freedOnCommit maps the ID of an open transaction to the IDs that its commit makes reusable.
 	freedOnCommit map[string][]string
 }
@@ -27,13 +27,13 @@ type transactionalIDs struct {
 func (ids *transactionalIDs) acquire() (id string) {
 	ids.mu.Lock()
 	defer ids.mu.Unlock()
-	if n := len(ids.free); n > 0 {
-		id, ids.free = ids.free[n-1], ids.free[:n-1]
+	if n := len(ids.reusableIDs); n > 0 {
+		id, ids.reusableIDs = ids.reusableIDs[n-1], ids.reusableIDs[:n-1]
 	} else {
-		ids.created++
-		id = fmt.Sprintf("%s-%d", ids.prefix, ids.created)
+		ids.createdCount++
+		id = fmt.Sprintf("%s-%d", ids.prefix, ids.createdCount)
 	}
-	ids.freedOnCommit[id], ids.committed = ids.committed, nil
+	ids.freedOnCommit[id], ids.committedIDs = ids.committedIDs, nil
 	return id
 }
 
@@ -48,11 +48,11 @@ func (ids *transactionalIDs) recordTransactionEnded(id string, committed bool) {
 	}
 	delete(ids.freedOnCommit, id)
 	if committed {
-		ids.free = append(ids.free, frees...)
-		ids.committed = append(ids.committed, id)
+		ids.reusableIDs = append(ids.reusableIDs, frees...)
+		ids.committedIDs = append(ids.committedIDs, id)
 	} else {
-		ids.committed = append(ids.committed, frees...)
-		ids.free = append(ids.free, id) // no checkpoint refers to this ID
+		ids.committedIDs = append(ids.committedIDs, frees...)
+		ids.reusableIDs = append(ids.reusableIDs, id) // no checkpoint refers to this ID
 	}
 }
 
@@ -61,6 +61,6 @@ func (ids *transactionalIDs) recordTransactionEnded(id string, committed bool) {
 func (ids *transactionalIDs) recordFenced(id string) {
 	ids.mu.Lock()
 	defer ids.mu.Unlock()
-	ids.committed = append(ids.committed, ids.freedOnCommit[id]...)
+	ids.committedIDs = append(ids.committedIDs, ids.freedOnCommit[id]...)
 	delete(ids.freedOnCommit, id)
 }

@@ -53,8 +53,8 @@ func TestUnusedTransactionalIDsAreReleased(t *testing.T) {
 			},
 			"": func(*rapid.T) { now++ },
 		})
-		if most := 400; ids.created-len(fenced) > most {
-			t.Fatalf("there are %d IDs", ids.created)
+		if most := 400; ids.createdCount-len(fenced) > most {
+			t.Fatalf("there are %d IDs", ids.createdCount)
 		}
 	})
 }

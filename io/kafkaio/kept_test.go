@@ -24,7 +24,7 @@ func TestRetainedRecordsAreNotOverwritten(t *testing.T) {
 			if i%7 == 0 {
 				r.Headers = []kafkaio.Header{{Key: "number", Value: fmt.Append(nil, i)}}
 			}
-			want, batch = append(want, r), append(batch, &kgo.Record{Topic: topic, Key: r.Key, Value: r.Value, Headers: r.Headers, Timestamp: second(i)})
+			want, batch = append(want, r), append(batch, &kgo.Record{Topic: topic, Key: r.Key, Value: r.Value, Headers: r.Headers, Timestamp: timestampAtSecond(i)})
 		}
 		if err := c.client.ProduceSync(t.Context(), batch...).FirstErr(); err != nil {
 			t.Fatal(err)
@@ -42,7 +42,7 @@ func TestRetainedRecordsAreNotOverwritten(t *testing.T) {
 	defer r.Close()
 	for done := false; !done; {
 		status, err := r.Read(t.Context(), 10, func(rec *kafkaio.Record, at model.Timestamp) {
-			if at != model.TimestampOf(second(len(got))) {
+			if at != model.TimestampOf(timestampAtSecond(len(got))) {
 				t.Fatalf("record %d has the timestamp %v", len(got), at)
 			}
 			got = append(got, *rec)

@@ -34,24 +34,24 @@ var (
 	records = flag.Int("records", 100_000, "how many records the killed processes read")
 )
 
-// counting counts the records of a topic by key and minute, and writes the counts to a second topic. It copies some
+// countingProgram counts the records of a topic by key and minute, and writes the counts to a second topic. It copies some
 // records to a third topic. Finally, it writes the records that read_committed consumers see in both output topics to a
 // file.
-var counting = killtest.Program{
+var countingProgram = killtest.Program{
 	Name:    "counting",
 	Prepare: fillTopic,
 	Run:     countTopic,
 	Outputs: []string{"seen"},
 }
 
-func TestMain(m *testing.M) { os.Exit(killtest.Main(m, counting)) }
+func TestMain(m *testing.M) { os.Exit(killtest.Main(m, countingProgram)) }
 
 func TestKilledProcessesWriteEachRecordOnce(t *testing.T) {
 	n := *kills
 	if thorough.Quick() {
 		n = 1
 	}
-	counting.Test(t, n)
+	countingProgram.Test(t, n)
 }
 
 // fillTopic creates and fills the topics, and records their location in folder.
@@ -85,7 +85,7 @@ func fillTopic(folder string) error {
 // which can happen if the broker restarts meanwhile.
 func fill(client *kgo.Client, topic string) (whole bool, err error) {
 	admin := kadm.NewClient(client)
-	if err := patiently(func() error {
+	if err := retryOnNetworkError(func() error {
 		made, err := admin.CreateTopics(context.Background(), 2, 1, nil, topic, topic+".counts", topic+".copies")
 		if err == nil {
 			err = made.Error()
@@ -97,7 +97,7 @@ func fill(client *kgo.Client, topic string) (whole bool, err error) {
 	var failed atomic.Pointer[error]
 	for i := range *records {
 		client.Produce(context.Background(), &kgo.Record{
-			Topic: topic, Key: fmt.Append(nil, "key ", i%97), Value: fmt.Append(nil, i), Timestamp: second(i / 100),
+			Topic: topic, Key: fmt.Append(nil, "key ", i%97), Value: fmt.Append(nil, i), Timestamp: timestampAtSecond(i / 100),
 		}, func(_ *kgo.Record, err error) {
 			if err != nil {
 				failed.Store(&err)
@@ -111,7 +111,7 @@ func fill(client *kgo.Client, topic string) (whole bool, err error) {
 		return false, *err
 	}
 	var ends kadm.ListedOffsets
-	err = patiently(func() (err error) {
+	err = retryOnNetworkError(func() (err error) {
 		ends, err = admin.ListEndOffsets(context.Background(), topic)
 		return err
 	})
@@ -139,7 +139,7 @@ func countTopic(folder string) error {
 		return err
 	}
 
-	lines, err := written(cluster, topic)
+	lines, err := readCommittedOutput(cluster, topic)
 	if err != nil {
 		return err
 	}
@@ -165,9 +165,9 @@ func countAndCopy(cluster kafkaio.Cluster, topic string) *model.Pipeline {
 	return &p
 }
 
-// written returns the pipeline's output, as read_committed consumers see it.
-func written(cluster kafkaio.Cluster, topic string) ([]string, error) {
-	if err := settled(cluster, topic+".counts", topic+".copies"); err != nil {
+// readCommittedOutput returns the pipeline's output, as read_committed consumers see it.
+func readCommittedOutput(cluster kafkaio.Cluster, topic string) ([]string, error) {
+	if err := waitUntilVisible(cluster, topic+".counts", topic+".copies"); err != nil {
 		return nil, err
 	}
 	var p model.Pipeline
@@ -176,8 +176,8 @@ func written(cluster kafkaio.Cluster, topic string) ([]string, error) {
 	}))
 }
 
-// settled waits until all committed records are visible, which may be shortly after the broker acknowledges the commit.
-func settled(cluster kafkaio.Cluster, topics ...string) error {
+// waitUntilVisible waits until all committed records are visible, which may be shortly after the broker acknowledges the commit.
+func waitUntilVisible(cluster kafkaio.Cluster, topics ...string) error {
 	client, err := kgo.NewClient(kgo.SeedBrokers(cluster.Brokers...))
 	if err != nil {
 		return err
@@ -186,7 +186,7 @@ func settled(cluster kafkaio.Cluster, topics ...string) error {
 	admin := kadm.NewClient(client)
 	for {
 		var ends, shown kadm.ListedOffsets
-		if err := patiently(func() (err error) {
+		if err := retryOnNetworkError(func() (err error) {
 			if ends, err = admin.ListEndOffsets(context.Background(), topics...); err == nil {
 				shown, err = admin.ListCommittedOffsets(context.Background(), topics...)
 			}
@@ -200,8 +200,8 @@ func settled(cluster kafkaio.Cluster, topics ...string) error {
 	}
 }
 
-// patiently retries ask on network errors, because the broker may still be starting.
-func patiently(ask func() error) error {
+// retryOnNetworkError retries ask on network errors, because the broker may still be starting.
+func retryOnNetworkError(ask func() error) error {
 	for deadline := time.Now().Add(time.Minute); ; {
 		err := ask()
 		var network net.Error

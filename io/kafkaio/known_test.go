@@ -118,7 +118,7 @@ func TestStaleMetadataDoesNotImplyARecreatedTopic(t *testing.T) {
 		Cluster: c.Cluster, Topics: []string{topic}, OnGap: kafkaio.GapToEarliest, RefreshEvery: time.Millisecond, Logger: slog.New(slog.DiscardHandler),
 	}
 	_, r := open(t, opts)
-	if got, err := until(t, r); err != nil || len(got) != 3 {
+	if got, err := pollUntilRecords(t, r); err != nil || len(got) != 3 {
 		t.Fatal(got, err)
 	}
 	var answers atomic.Int64
@@ -137,7 +137,7 @@ func TestStaleMetadataDoesNotImplyARecreatedTopic(t *testing.T) {
 	}
 	defer next.Close()
 	again.put(t, topic, 0, "b")
-	got, err := until(t, next)
+	got, err := pollUntilRecords(t, next)
 	if err != nil || answers.Load() < 3 {
 		t.Fatal(answers.Load(), err)
 	}

@@ -19,8 +19,8 @@ func (c *testCluster) topicThatTakes(t *testing.T, bytes string) string {
 	return topic
 }
 
-// noise returns n incompressible bytes.
-func noise(n int) []byte {
+// incompressibleBytes returns n incompressible bytes.
+func incompressibleBytes(n int) []byte {
 	b := make([]byte, n)
 	rand.NewChaCha8([32]byte{}).Read(b)
 	return b
@@ -33,7 +33,7 @@ func writeNoise(t *testing.T, opts kafkaio.WriteOptions, n, times int, topics ..
 	defer p.w.Close()
 	for range times {
 		for _, topic := range topics {
-			if err := p.w.Write(ctx, &kafkaio.Record{Topic: topic, Value: noise(n)}, &model.Meta{}); err != nil {
+			if err := p.w.Write(ctx, &kafkaio.Record{Topic: topic, Value: incompressibleBytes(n)}, &model.Meta{}); err != nil {
 				return err
 			}
 		}

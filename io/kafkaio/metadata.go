@@ -108,17 +108,17 @@ func (s *topicSource) confirmDeleted(ctx context.Context, u *unknownPartitionErr
 	s.deletionMu.Lock()
 	defer s.deletionMu.Unlock()
 	which := topicKey{u.topic, u.id}
-	if j := s.deletions[which]; time.Since(j.at) < deletionTTL && int(u.partition) >= j.count {
+	if j := s.deletionChecks[which]; time.Since(j.observedAt) < deletionTTL && int(u.partition) >= j.count {
 		return true, nil
 	}
 	most, err := s.maxPartitions(ctx, u, deletionConfirmations)
 	if err != nil || int(u.partition) < most {
 		return false, err
 	}
-	if s.deletions == nil {
-		s.deletions = map[topicKey]partitionCount{}
+	if s.deletionChecks == nil {
+		s.deletionChecks = map[topicKey]partitionCount{}
 	}
-	s.deletions[which] = partitionCount{time.Now(), most}
+	s.deletionChecks[which] = partitionCount{time.Now(), most}
 	return true, nil
 }
 
@@ -129,8 +129,8 @@ type topicKey struct {
 
 // A partitionCount is the largest number of partitions that any broker reported for a topic at a given time.
 type partitionCount struct {
-	at    time.Time
-	count int
+	observedAt time.Time
+	count      int
 }
 
 // maxPartitions returns the largest partition count that any broker reports for u's topic. It polls all brokers until

@@ -6,8 +6,8 @@ import "github.com/millrace/millrace/model"
 type recordOutput struct {
 	n, limit int
 	// Used by Read.
-	emit func(*Record, model.Timestamp)
-	one  *Record
+	emit       func(*Record, model.Timestamp)
+	emitBuffer *Record
 	// Used by Fill.
 	records []Record
 	times   []model.Timestamp
@@ -16,7 +16,7 @@ type recordOutput struct {
 // nextRecordBuffer returns the Record into which the next record is decoded.
 func (t *recordOutput) nextRecordBuffer() *Record {
 	if t.emit != nil {
-		return t.one
+		return t.emitBuffer
 	}
 	return &t.records[t.n]
 }
@@ -24,7 +24,7 @@ func (t *recordOutput) nextRecordBuffer() *Record {
 // emitBufferedRecord emits the Record that nextRecordBuffer returned, with the given event time.
 func (t *recordOutput) emitBufferedRecord(at model.Timestamp) {
 	if t.emit != nil {
-		t.emit(t.one, at)
+		t.emit(t.emitBuffer, at)
 	} else {
 		t.times[t.n] = at
 	}

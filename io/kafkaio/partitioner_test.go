@@ -69,7 +69,7 @@ func TestATombstoneFollowsItsKey(t *testing.T) {
 		p := start(t, kafkaio.WriteOptions{Cluster: c.Cluster, Topic: topic, Upserts: true, Partitioner: partitioner})
 		for _, key := range []string{"", "a", "b"} {
 			for _, retracted := range []bool{false, true} {
-				m := &model.Meta{Timestamp: model.TimestampOf(second(0))}
+				m := &model.Meta{Timestamp: model.TimestampOf(timestampAtSecond(0))}
 				m.Pane.Retraction = retracted
 				if err := p.w.Write(ctx, &kafkaio.Record{Key: []byte(key), Value: []byte("1")}, m); err != nil {
 					t.Fatal(err)

@@ -24,20 +24,20 @@ type reader struct {
 	queue     *partitionQueue // nil if there is nothing to fetch
 	deletedAt time.Time       // when the topic was last seen to be deleted
 	batch     []*kgo.Record   // remainder of the current batch
-	opened    batchDecoder    // the batch being decoded from an envelope (envelope.go); read before r.batch
+	openBatch batchDecoder    // the batch being decoded from an envelope (envelope.go); read before r.batch
 	record    Record          // reused, because emit takes its address
-	// emptyWaits counts consecutive waits that timed out although records were expected.
-	emptyWaits int
-	backlogEnd int64 // the end offset that MarkBacklog recorded
-	rejected   int64 // one more than the last offset that a broker rejected as out of range
-	timer      *time.Timer
-	wake       func() // nil if no callback is registered
+	// consecutiveWaitTimeouts counts consecutive waits that timed out although records were expected.
+	consecutiveWaitTimeouts int
+	backlogEndOffset        int64 // the end offset that MarkBacklog recorded
+	rejectedOffsetPlusOne   int64 // one more than the last offset that a broker rejected as out of range
+	timer                   *time.Timer
+	wake                    func() // nil if no callback is registered
 }
 
 const (
-	// recordWait is how long Read waits for expected records.
-	recordWait = 5 * time.Millisecond
-	// maxEmptyWaits is the number of consecutive recordWait timeouts after which the reader checks whether the remaining
+	// recordWaitTimeout is how long Read waits for expected records.
+	recordWaitTimeout = 5 * time.Millisecond
+	// maxEmptyWaits is the number of consecutive recordWaitTimeout timeouts after which the reader checks whether the remaining
 	// offsets of the partition have no visible records (see tail.go).
 	maxEmptyWaits = 400
 	// pollInterval is the polling interval of a reader without records. With a wake callback, pollIntervalWithWake applies instead.
@@ -80,7 +80,7 @@ func (r *reader) attachQueue(ctx context.Context, end int64, asked time.Time) (e
 		return err
 	}
 	r.queue.advanceEndOffset(end)
-	r.queue.endPolledAt.CompareAndSwap(nil, &asked)
+	r.queue.endOffsetPolledAt.CompareAndSwap(nil, &asked)
 	r.fetcher.setWakeCallback(r.queue, r.wake)
 	return nil
 }
@@ -112,9 +112,9 @@ func (r *reader) checkOffsetsAvailable(ctx context.Context) (end int64, asked ti
 // position. A broker that is no longer the leader may report a stale end offset. Mistaking it for log truncation would
 // fail the job or, if OnGap allows gaps, duplicate records.
 func (r *reader) awaitFreshEndOffset(ctx context.Context, b topicOffsetRanges) (_ topicOffsetRanges, err error) {
-	for range staleRetries {
-		end, ok := b.to.Lookup(r.topic, r.partition)
-		newLeader := r.epoch >= 0 && end.LeaderEpoch > r.epoch // newer than the leader of the last record read
+	for range maxStaleOffsetRetries {
+		end, ok := b.endOffsets.Lookup(r.topic, r.partition)
+		newLeader := r.leaderEpoch >= 0 && end.LeaderEpoch > r.leaderEpoch // newer than the leader of the last record read
 		if !ok || end.Err != nil || end.Offset >= r.next || b.id != r.partitionCursor.id || newLeader {
 			break
 		}
@@ -128,9 +128,9 @@ func (r *reader) awaitFreshEndOffset(ctx context.Context, b topicOffsetRanges) (
 	return b, err
 }
 
-// staleRetries is the number of times that a possibly stale end offset is requested again. At one retry per
+// maxStaleOffsetRetries is the number of times that a possibly stale end offset is requested again. At one retry per
 // metadataRetryInterval, this takes longer than the 9 seconds that a cluster needs to replace an unreachable leader.
-const staleRetries = 12
+const maxStaleOffsetRetries = 12
 
 // resolveOffsetRange looks up the offset range of the reader's partition in b. If the topic was recreated, it moves the
 // reader's position to the first record of the new topic.
@@ -148,8 +148,8 @@ func (r *reader) resolveOffsetRange(ctx context.Context, b topicOffsetRanges) (f
 	if recreated && r.src.OnGap == GapFails {
 		return 0, 0, recreated, fmt.Errorf("kafkaio: topic %q was deleted and recreated; to read the new topic from its first record, set OnGap or start without the checkpoint", r.topic)
 	}
-	from, ferr := lookupListedOffset(b.from, &r.partitionCursor)
-	to, terr := lookupListedOffset(b.to, &r.partitionCursor)
+	from, ferr := lookupListedOffset(b.startOffsets, &r.partitionCursor)
+	to, terr := lookupListedOffset(b.endOffsets, &r.partitionCursor)
 	if err := errors.Join(ferr, terr); err != nil {
 		return 0, 0, recreated, r.src.withRemedy(err)
 	}
@@ -171,8 +171,8 @@ func (r *reader) skipGap(from, to int64) error {
 	if r.end >= 0 {
 		next = min(next, r.end)
 	}
-	r.next, r.epoch = next, -1 // the epoch belonged to the record before the gap
-	r.first = min(r.first, next)
+	r.next, r.leaderEpoch = next, -1 // the epoch belonged to the record before the gap
+	r.startOffset = min(r.startOffset, next)
 	return nil
 }
 
@@ -183,7 +183,7 @@ const boundsCacheTTL = time.Second
 // recent and includes p's partition.
 func (s *topicSource) offsetBounds(ctx context.Context, p partitionCursor) (topicOffsetRanges, error) {
 	s.mu.Lock()
-	b := s.ends[p.topic]
+	b := s.offsetRangesByTopic[p.topic]
 	s.mu.Unlock()
 	if b.hasPartition(p) && time.Since(b.requestedAt) < boundsCacheTTL {
 		return b, nil
@@ -202,7 +202,7 @@ func (s *topicSource) offsetBounds(ctx context.Context, p partitionCursor) (topi
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.ends[p.topic] = b
+	s.offsetRangesByTopic[p.topic] = b
 	return b, nil
 }
 
@@ -219,10 +219,10 @@ func (s *topicSource) requestOffsetBounds(ctx context.Context, admin *kadm.Clien
 		return b, fmt.Errorf("topic %q: %w", topic, s.withRemedy(t.Err))
 	}
 	b.id = t.ID
-	if b.from, err = listOffsets(ctx, func() (kadm.ListedOffsets, error) { return admin.ListStartOffsets(ctx, topic) }); err != nil {
+	if b.startOffsets, err = listOffsets(ctx, func() (kadm.ListedOffsets, error) { return admin.ListStartOffsets(ctx, topic) }); err != nil {
 		return b, s.withRemedy(err)
 	}
-	if b.to, err = s.listEndOffsets(ctx, admin, topic); err != nil {
+	if b.endOffsets, err = s.listEndOffsets(ctx, admin, topic); err != nil {
 		return b, s.withRemedy(err)
 	}
 	return b, nil
@@ -230,7 +230,7 @@ func (s *topicSource) requestOffsetBounds(ctx context.Context, admin *kadm.Clien
 
 // Read implements source.Reader.
 func (r *reader) Read(ctx context.Context, max int, emit func(*Record, model.Timestamp)) (source.Status, error) {
-	return r.read(ctx, &recordOutput{limit: max, emit: emit, one: &r.record})
+	return r.read(ctx, &recordOutput{limit: max, emit: emit, emitBuffer: &r.record})
 }
 
 // Fill implements source.Filler. It is like Read, but decodes into the caller's slices.
@@ -270,7 +270,7 @@ func (r *reader) read(ctx context.Context, to *recordOutput) (source.Status, err
 func (r *reader) readFetched(ctx context.Context, to *recordOutput) (err error) {
 	for to.n < to.limit && !r.hasEnded() && err == nil {
 		switch {
-		case r.opened.left > 0:
+		case r.openBatch.remainingRecords > 0:
 			err = r.readOpenBatch(to)
 		case len(r.batch) > 0:
 			err = r.readFirstRecord(to)
@@ -278,7 +278,7 @@ func (r *reader) readFetched(ctx context.Context, to *recordOutput) (err error) 
 			if r.batch, err = r.nextBatch(ctx, to.n == 0); len(r.batch) == 0 {
 				return err
 			}
-			r.emptyWaits = 0
+			r.consecutiveWaitTimeouts = 0
 		}
 	}
 	return err
@@ -314,7 +314,7 @@ func (r *reader) advancePast(offset int64, epoch int32) bool {
 		r.next = r.end
 		return false
 	}
-	r.next, r.epoch = offset+1, epoch
+	r.next, r.leaderEpoch = offset+1, epoch
 	return true
 }
 
@@ -328,7 +328,7 @@ func eventTime(t time.Time) model.Timestamp {
 
 func (r *reader) hasEnded() bool { return r.end >= 0 && r.next >= r.end }
 
-// nextBatch returns the next fetched batch. If wait is set and records are expected, it waits up to recordWait.
+// nextBatch returns the next fetched batch. If wait is set and records are expected, it waits up to recordWaitTimeout.
 func (r *reader) nextBatch(ctx context.Context, wait bool) ([]*kgo.Record, error) {
 	for {
 		batch, err := r.fetcher.takeBatch(r.queue)
@@ -340,9 +340,9 @@ func (r *reader) nextBatch(ctx context.Context, wait bool) ([]*kgo.Record, error
 		}
 		wait = false
 		if r.timer == nil {
-			r.timer = time.NewTimer(recordWait)
+			r.timer = time.NewTimer(recordWaitTimeout)
 		} else {
-			r.timer.Reset(recordWait)
+			r.timer.Reset(recordWaitTimeout)
 		}
 		select {
 		case <-ctx.Done():
@@ -350,7 +350,7 @@ func (r *reader) nextBatch(ctx context.Context, wait bool) ([]*kgo.Record, error
 		case <-r.queue.ready:
 			r.timer.Stop()
 		case <-r.timer.C:
-			r.emptyWaits++
+			r.consecutiveWaitTimeouts++
 		}
 	}
 }
@@ -358,7 +358,7 @@ func (r *reader) nextBatch(ctx context.Context, wait bool) ([]*kgo.Record, error
 // handleFetchError skips a gap if OnGap allows it. Otherwise it returns the error with a remedy.
 func (r *reader) handleFetchError(ctx context.Context, err error) error {
 	var lost *kgo.ErrDataLoss
-	if isUnknownTopic(err) || errors.Is(err, errDiscarded) {
+	if isUnknownTopic(err) || errors.Is(err, errBatchDiscarded) {
 		return r.reopen(ctx)
 	}
 	if !errors.Is(err, kerr.OffsetOutOfRange) && !errors.As(err, &lost) {
@@ -387,8 +387,8 @@ func (r *reader) handleFetchError(ctx context.Context, err error) error {
 	}
 	// If the rejected offset is within the partition's range, assume that the error came from a former leader, and fetch
 	// again. If the same offset is rejected twice, treat it as lost records.
-	stale := lost == nil && from <= r.next && r.next <= to && r.rejected != r.next+1
-	if r.rejected = r.next + 1; !recreated && !stale {
+	stale := lost == nil && from <= r.next && r.next <= to && r.rejectedOffsetPlusOne != r.next+1
+	if r.rejectedOffsetPlusOne = r.next + 1; !recreated && !stale {
 		if err := r.skipGap(from, to); err != nil {
 			return err
 		}
@@ -427,9 +427,9 @@ func (s *topicSource) currentOffsetBounds(ctx context.Context, p partitionCursor
 	b, err := s.requestOffsetBounds(ctx, kadm.NewClient(own), p.topic)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	delete(s.ends, p.topic)
+	delete(s.offsetRangesByTopic, p.topic)
 	if err == nil {
-		s.ends[p.topic] = b
+		s.offsetRangesByTopic[p.topic] = b
 	}
 	return b, err
 }
@@ -446,10 +446,10 @@ func (r *reader) Progress() source.Progress {
 	if end < 0 {
 		end = r.next
 		if r.queue != nil {
-			end = max(end, r.queue.end.Load())
+			end = max(end, r.queue.endOffset.Load())
 		}
 	}
-	return source.Progress{Done: r.next - r.first, Total: end - r.first}
+	return source.Progress{Done: r.next - r.startOffset, Total: end - r.startOffset}
 }
 
 // Close implements source.Reader.

@@ -35,26 +35,26 @@ func (s *topicSink) ClusterID(ctx context.Context) (string, error) {
 
 // A kafkaRunnerWriter passes the records of one key group to the Kafka runner.
 type kafkaRunnerWriter struct {
-	to      *topicSink
-	outlet  *kafkautil.RecordCollector
-	route   context.Context
-	byKey   kgo.TopicPartitioner
-	keyless atomic.Uint32 // counts records without a key
+	sink               *topicSink
+	collector          *kafkautil.RecordCollector
+	routingCtx         context.Context
+	keyPartitioner     kgo.TopicPartitioner
+	keylessRecordCount atomic.Uint32 // counts records without a key
 }
 
 func (s *topicSink) newKafkaRunnerWriter(outlet *kafkautil.RecordCollector) *kafkaRunnerWriter {
-	w := &kafkaRunnerWriter{to: s, outlet: outlet, byKey: kgo.StickyKeyPartitioner(s.Partitioner.hashFunc()).ForTopic("")}
-	w.keyless.Store(rand.Uint32())
-	w.route = kafkautil.NewRouteContext(w.partition, s.withRemedy)
+	w := &kafkaRunnerWriter{sink: s, collector: outlet, keyPartitioner: kgo.StickyKeyPartitioner(s.Partitioner.hashFunc()).ForTopic("")}
+	w.keylessRecordCount.Store(rand.Uint32())
+	w.routingCtx = kafkautil.NewRouteContext(w.partition, s.withRemedy)
 	return w
 }
 
 func (w *kafkaRunnerWriter) partition(r *kgo.Record, n int) (partition int, err error) {
 	const run = 256 // consecutive keyless records per partition
 	switch {
-	case w.to.Partition != nil:
+	case w.sink.Partition != nil:
 		err = engine.CallWithRecover(func() error {
-			partition = w.to.Partition(&Record{Topic: r.Topic, Key: r.Key, Value: r.Value, Headers: r.Headers}, n)
+			partition = w.sink.Partition(&Record{Topic: r.Topic, Key: r.Key, Value: r.Value, Headers: r.Headers}, n)
 			if partition < 0 || partition >= n {
 				return fmt.Errorf("returned partition %d, but the topic has %d partitions", partition, n)
 			}
@@ -65,19 +65,19 @@ func (w *kafkaRunnerWriter) partition(r *kgo.Record, n int) (partition int, err 
 		}
 		return partition, err
 	case r.Key != nil:
-		return w.byKey.Partition(r, n), nil
+		return w.keyPartitioner.Partition(r, n), nil
 	}
-	return int(w.keyless.Add(1)/run) % n, nil
+	return int(w.keylessRecordCount.Add(1)/run) % n, nil
 }
 
 // Write implements [sink.Writer].
 func (w *kafkaRunnerWriter) Write(_ context.Context, r *Record, m *model.Meta) error {
-	out, err := w.to.toClientRecord(r, m)
+	out, err := w.sink.toClientRecord(r, m)
 	if err != nil {
 		return err
 	}
-	out.Context = w.route
-	w.outlet.Add(out)
+	out.Context = w.routingCtx
+	w.collector.Add(out)
 	return nil
 }
 

@@ -14,23 +14,23 @@ import (
 	"github.com/millrace/millrace/transforms"
 )
 
-// prompt wraps a sink so that no requests are in flight at a simulated crash. Otherwise, the crashed sink's client
+// flushingSink wraps a sink so that no requests are in flight at a simulated crash. Otherwise, the crashed sink's client
 // would keep sending.
-type prompt struct {
+type flushingSink struct {
 	sink.Sink[kafkaio.Record]
 	sink.Sweeper
 }
 
-func (prompt) Immediate() bool { return true }
+func (flushingSink) Immediate() bool { return true }
 
-func (s prompt) Open(ctx context.Context, shard sink.Shard) (sink.Writer[kafkaio.Record], error) {
+func (s flushingSink) Open(ctx context.Context, shard sink.Shard) (sink.Writer[kafkaio.Record], error) {
 	w, err := s.Sink.Open(ctx, shard)
-	return promptWriter{w}, err
+	return flushingWriter{w}, err
 }
 
-type promptWriter struct{ sink.Writer[kafkaio.Record] }
+type flushingWriter struct{ sink.Writer[kafkaio.Record] }
 
-func (w promptWriter) Write(ctx context.Context, r *kafkaio.Record, m *model.Meta) error {
+func (w flushingWriter) Write(ctx context.Context, r *kafkaio.Record, m *model.Meta) error {
 	if err := w.Writer.Write(ctx, r, m); err != nil {
 		return err
 	}
@@ -53,7 +53,7 @@ func TestTopicsHaveEachRecordOnce(t *testing.T) {
 		return sinktest.Place[kafkaio.Record]{
 			Sink: func() sink.Sink[kafkaio.Record] {
 				s := kafkaio.Sink(kafkaio.WriteOptions{Cluster: c.Cluster, Topic: topic})
-				return prompt{s, s.(sink.Sweeper)}
+				return flushingSink{s, s.(sink.Sweeper)}
 			},
 			Read: func() ([]kafkaio.Record, error) {
 				var p model.Pipeline

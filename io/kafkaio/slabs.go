@@ -7,12 +7,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// slabs pools the record slices into which Kafka clients decode fetched batches. A reader returns each record to the
+// sharedRecordSlicePool pools the record slices into which Kafka clients decode fetched batches. A reader returns each record to the
 // pool after copying its fields. This avoids much garbage, because a kgo.Record struct is larger than most record
 // values.
 //
 // Invariant: only the record structs are reused. Keys, values and headers are not, so users may retain them.
-var slabs recordSlicePool
+var sharedRecordSlicePool recordSlicePool
 
 // A recordSlicePool recycles slices of kgo.Record, with one sync.Pool per size class.
 type recordSlicePool [numSizeClasses]sync.Pool

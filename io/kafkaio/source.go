@@ -77,19 +77,19 @@ func Read(p *model.Pipeline, opts ReadOptions, more ...model.Option) model.PColl
 // Prefetched records are held in memory, up to MaxBufferedBytes. Above that limit, only partitions with an empty
 // queue are fetched. Reading a record does not allocate, except for its headers.
 func Source(opts ReadOptions) source.Source[Record] {
-	return &topicSource{ReadOptions: opts, ends: map[string]topicOffsetRanges{}}
+	return &topicSource{ReadOptions: opts, offsetRangesByTopic: map[string]topicOffsetRanges{}}
 }
 
 // topicSource implements the source. Its readers in this process share the fields below, which mu guards.
 type topicSource struct {
 	ReadOptions
 
-	mu       sync.Mutex
-	fetchers []*fetcher
-	ends     map[string]topicOffsetRanges
+	mu                  sync.Mutex
+	fetchers            []*fetcher
+	offsetRangesByTopic map[string]topicOffsetRanges
 
-	deletionMu sync.Mutex // held while confirming a topic's deletion with the brokers
-	deletions  map[topicKey]partitionCount
+	deletionMu     sync.Mutex // held while confirming a topic's deletion with the brokers
+	deletionChecks map[topicKey]partitionCount
 }
 
 // Validate implements source.Validator.

@@ -109,8 +109,8 @@ func TestWhereReadingStarts(t *testing.T) {
 		}
 		want(t, read(t, kafkaio.Source(from(kafkaio.Earliest()))), numbered("a", 5)...)
 		want(t, read(t, kafkaio.Source(from(kafkaio.Latest()))))
-		want(t, read(t, kafkaio.Source(from(kafkaio.At(second(3))))), "a 3", "a 4")
-		want(t, read(t, kafkaio.Source(from(kafkaio.At(second(9))))))
+		want(t, read(t, kafkaio.Source(from(kafkaio.At(timestampAtSecond(3))))), "a 3", "a 4")
+		want(t, read(t, kafkaio.Source(from(kafkaio.At(timestampAtSecond(9))))))
 		want(t, read(t, kafkaio.Source(from(kafkaio.Offsets(map[string]map[int32]int64{topic: {0: 4}})))), "a 4")
 		want(t, read(t, kafkaio.Source(from(kafkaio.Committed()))), numbered("a", 5)...)
 		committed := kadm.Offsets{}
@@ -128,9 +128,9 @@ func TestBoundedReadEndOffsets(t *testing.T) {
 		topic := c.topic(t, 1)
 		c.put(t, topic, 0, numbered("a", 5)...)
 		until := func(s kafkaio.Start, until int) source.Source[kafkaio.Record] {
-			return kafkaio.Source(kafkaio.ReadOptions{Cluster: c.Cluster, Topics: []string{topic}, Start: s, ToEnd: true, Until: second(until)})
+			return kafkaio.Source(kafkaio.ReadOptions{Cluster: c.Cluster, Topics: []string{topic}, Start: s, ToEnd: true, Until: timestampAtSecond(until)})
 		}
-		want(t, read(t, until(kafkaio.At(second(1)), 3)), "a 1", "a 2")
+		want(t, read(t, until(kafkaio.At(timestampAtSecond(1)), 3)), "a 1", "a 2")
 		want(t, read(t, until(kafkaio.Earliest(), 2)), "a 0", "a 1")
 		want(t, read(t, until(kafkaio.Earliest(), 9)), numbered("a", 5)...)
 		want(t, read(t, until(kafkaio.Latest(), 3)))
@@ -159,7 +159,7 @@ func TestATimeWithinAMillisecond(t *testing.T) {
 	everyBroker(t, func(t *testing.T, c *testCluster) {
 		topic := c.topic(t, 1)
 		c.put(t, topic, 0, numbered("a", 3)...)
-		at := second(1).Add(time.Microsecond)
+		at := timestampAtSecond(1).Add(time.Microsecond)
 		opts := kafkaio.ReadOptions{Cluster: c.Cluster, Topics: []string{topic}, ToEnd: true, Until: at}
 		want(t, read(t, kafkaio.Source(opts)), "a 0", "a 1")
 		opts.Until, opts.Start = time.Time{}, kafkaio.At(at)
@@ -378,7 +378,7 @@ func TestBatchesThatWereDiscardedAreFetchedAgain(t *testing.T) {
 	for batch := range slices.Chunk(want, 10) {
 		c.put(t, topic, 0, batch...)
 	}
-	var d kafkaio.Discarding
+	var d kafkaio.BatchDiscardHook
 	d.Left.Store(2)
 	got := read(t, kafkaio.Source(kafkaio.ReadOptions{Cluster: c.Cluster.With(kgo.WithHooks(&d)), Topics: []string{topic}, ToEnd: true}))
 	if !slices.Equal(got, want) || d.Left.Load() > 0 {

@@ -25,18 +25,18 @@ type partitionCursor struct {
 	// no topic IDs.
 	id kadm.TopicID
 	// The field first is the offset at which reading began. Progress is measured from that offset.
-	first, next int64
-	end         int64 // unbounded if negative
-	// epoch is the leader epoch of the last record, or -1. The client uses it to detect log truncation, even if the
+	startOffset, next int64
+	end               int64 // unbounded if negative
+	// leaderEpoch is the leader epoch of the last record, or -1. The client uses it to detect log truncation, even if the
 	// log has grown since.
-	epoch int32
+	leaderEpoch int32
 }
 
 // positionFormat is the stored encoding of a partitionCursor; the topic and partition are in the split ID. Format 1 has no
 // epoch.
 const (
-	positionFormat  = "kafka 2 %s %d %d %d %d"
-	positionFormat1 = "kafka 1 %s %d %d %d"
+	positionFormat   = "kafka 2 %s %d %d %d %d"
+	positionFormatV1 = "kafka 1 %s %d %d %d"
 )
 
 func (p partitionCursor) splitID() string { return p.topic + "/" + strconv.Itoa(int(p.partition)) }
@@ -44,7 +44,7 @@ func (p partitionCursor) splitID() string { return p.topic + "/" + strconv.Itoa(
 func (p partitionCursor) toSplit() source.Split {
 	s := source.Split{
 		ID:       p.splitID(),
-		Position: fmt.Appendf(nil, positionFormat, hex.EncodeToString(p.id[:]), p.first, p.next, p.end, p.epoch),
+		Position: fmt.Appendf(nil, positionFormat, hex.EncodeToString(p.id[:]), p.startOffset, p.next, p.end, p.leaderEpoch),
 	}
 	if p.end >= 0 {
 		s.Size = p.end - p.next
@@ -61,15 +61,15 @@ func decodePartitionCursor(s source.Split) (p partitionCursor, err error) {
 		}
 	}
 	var id string
-	if _, err = fmt.Sscanf(string(s.Position), positionFormat, &id, &p.first, &p.next, &p.end, &p.epoch); err != nil {
-		p.epoch = -1
-		_, err = fmt.Sscanf(string(s.Position), positionFormat1, &id, &p.first, &p.next, &p.end)
+	if _, err = fmt.Sscanf(string(s.Position), positionFormat, &id, &p.startOffset, &p.next, &p.end, &p.leaderEpoch); err != nil {
+		p.leaderEpoch = -1
+		_, err = fmt.Sscanf(string(s.Position), positionFormatV1, &id, &p.startOffset, &p.next, &p.end)
 	}
 	n := 0
 	if err == nil {
 		n, err = hex.Decode(p.id[:], []byte(id[:min(len(id), 2*len(p.id))]))
 	}
-	if err != nil || n != len(p.id) || number < 0 || p.first < 0 || p.next < p.first || p.end >= 0 && p.next > p.end {
+	if err != nil || n != len(p.id) || number < 0 || p.startOffset < 0 || p.next < p.startOffset || p.end >= 0 && p.next > p.end {
 		return p, fmt.Errorf("kafkaio: split %q with position %.60q is not a Kafka partition; use the source that the checkpoint was taken with, or start without the checkpoint", s.ID, s.Position)
 	}
 	p.topic, p.partition = s.ID[:slash], int32(number)
@@ -153,7 +153,7 @@ func (s *topicSource) listPartitions(ctx context.Context, admin *kadm.Client, de
 		}
 		for _, p := range t.Partitions.Sorted() {
 			if chosen := s.Partitions[t.Topic]; chosen == nil || slices.Contains(chosen, p.Partition) {
-				places = append(places, partitionCursor{topic: t.Topic, partition: p.Partition, id: t.ID, end: -1, epoch: -1})
+				places = append(places, partitionCursor{topic: t.Topic, partition: p.Partition, id: t.ID, end: -1, leaderEpoch: -1})
 			}
 		}
 		for _, chosen := range s.Partitions[t.Topic] {
@@ -202,7 +202,7 @@ func (s *topicSource) resolveOffsets(ctx context.Context, admin *kadm.Client, pl
 				return err
 			}
 		}
-		p.first = p.next
+		p.startOffset = p.next
 		if s.ToEnd {
 			p.end = to
 		}
@@ -281,7 +281,7 @@ func ceilMillis(t time.Time) int64 {
 	return milli
 }
 
-// offsetAfterGap returns the offset at which to resume when p.next is outside the available range [from, to).
+// offsetAfterGap returns the offset at which to resume when p.next is outside the available range [startOffsets, to).
 func (s *topicSource) offsetAfterGap(p *partitionCursor, from, to int64) (int64, error) {
 	next := to // the end is also the right offset if the log was truncated to before p.next
 	switch {
@@ -314,15 +314,15 @@ func topicsOf(places []partitionCursor) (topics []string) {
 
 // topicOffsetRanges holds a topic's offset ranges as of requestedAt.
 type topicOffsetRanges struct {
-	requestedAt time.Time
-	id          kadm.TopicID
-	from, to    kadm.ListedOffsets
+	requestedAt              time.Time
+	id                       kadm.TopicID
+	startOffsets, endOffsets kadm.ListedOffsets
 }
 
 // hasPartition reports whether b has both the start and the end offset of p's partition. The two are listed by separate
 // requests, so a newly discovered partition may have only one.
 func (b *topicOffsetRanges) hasPartition(p partitionCursor) bool {
-	_, from := b.from.Lookup(p.topic, p.partition)
-	_, to := b.to.Lookup(p.topic, p.partition)
+	_, from := b.startOffsets.Lookup(p.topic, p.partition)
+	_, to := b.endOffsets.Lookup(p.topic, p.partition)
 	return from && to
 }

@@ -99,7 +99,7 @@ func (s *steadyStream) run(t *testing.T, n int) {
 		s.heaps = append(s.heaps, heap.HeapAlloc)
 		if s.pause > 0 {
 			src := job.Report().Sources[0]
-			t.Logf("%d records written, backlog %d; heap: %d MB, resident: %d MB", s.written, src.Total-src.Done, heap.HeapAlloc>>20, resident()>>20)
+			t.Logf("%d records written, backlog %d; heap: %d MB, resident: %d MB", s.written, src.Total-src.Done, heap.HeapAlloc>>20, residentMemoryBytes()>>20)
 		}
 	}
 	begun := time.Now()
@@ -196,7 +196,7 @@ func (s *steadyStream) write(t *testing.T, n int) {
 			<-tick
 		}
 		s.client.Produce(t.Context(), &kgo.Record{
-			Topic: s.topic, Partition: int32(s.written % s.partitions), Key: steadyKey(s.written), Timestamp: second(s.written / s.perSecond),
+			Topic: s.topic, Partition: int32(s.written % s.partitions), Key: steadyKey(s.written), Timestamp: timestampAtSecond(s.written / s.perSecond),
 		}, func(_ *kgo.Record, err error) {
 			if err != nil {
 				t.Error(err)
@@ -216,10 +216,10 @@ func (s *steadyStream) checkCounts(t *testing.T) {
 	want := map[string]int{}
 	minute := windowing.Fixed{Size: time.Minute}
 	for i := range s.written {
-		w := minute.AssignWindows(nil, model.TimestampOf(second(i/s.perSecond)))[0]
+		w := minute.AssignWindows(nil, model.TimestampOf(timestampAtSecond(i/s.perSecond)))[0]
 		want[fmt.Sprintf("%d %s", w.MaxTimestamp(), steadyKey(i))]++
 	}
-	if err := settled(s.Cluster, s.topic+".counts"); err != nil {
+	if err := waitUntilVisible(s.Cluster, s.topic+".counts"); err != nil {
 		t.Fatal(err)
 	}
 	var p model.Pipeline
@@ -246,8 +246,8 @@ func (s *steadyStream) checkCounts(t *testing.T) {
 	}
 }
 
-// resident returns the process's resident memory, or 0 if it is unknown.
-func resident() int {
+// residentMemoryBytes returns the process's resident memory, or 0 if it is unknown.
+func residentMemoryBytes() int {
 	var all, pages int
 	if f, err := os.Open("/proc/self/statm"); err == nil {
 		defer f.Close()

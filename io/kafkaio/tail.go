@@ -9,7 +9,7 @@ import (
 	"github.com/millrace/millrace/internal/kafkautil"
 )
 
-// A trailingEmptyOffsets is an offset range [from, to) at the end of a partition that has no visible records, for
+// A trailingEmptyOffsets is an offset range [startOffsets, to) at the end of a partition that has no visible records, for
 // example because their transaction was aborted.
 type trailingEmptyOffsets struct{ from, to int64 }
 
@@ -24,10 +24,10 @@ func (r *reader) skipTrailingEmptyOffsets() {
 			r.next = min(r.next, r.end)
 		}
 	}
-	if r.emptyWaits < maxEmptyWaits || !r.isLagging() {
+	if r.consecutiveWaitTimeouts < maxEmptyWaits || !r.isLagging() {
 		return
 	}
-	r.emptyWaits = 0 // restart the count, to give the client time to fetch records before the next probe
+	r.consecutiveWaitTimeouts = 0 // restart the count, to give the client time to fetch records before the next probe
 	f, q, from := r.fetcher, r.queue, r.partitionCursor
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -35,8 +35,8 @@ func (r *reader) skipTrailingEmptyOffsets() {
 		return
 	}
 	q.probingEmptyOffsets = true
-	f.background.Go(func() {
-		to := f.offsetAfterEmptyRange(from, q.end.Load())
+	f.backgroundRequests.Go(func() {
+		to := f.offsetAfterEmptyRange(from, q.endOffset.Load())
 		f.mu.Lock()
 		defer f.mu.Unlock()
 		q.probingEmptyOffsets = false
@@ -77,11 +77,11 @@ func (f *fetcher) probeNextOffset(ctx context.Context, p partitionCursor) int64 
 	req.MaxWaitMillis, req.MinBytes, req.MaxBytes = int32(maxFetchWait.Milliseconds()), 1, maxPartitionBytes
 	req.Topics = append(req.Topics, topic)
 	isolation := kgo.ReadUncommitted()
-	if !f.uncommitted {
+	if !f.readUncommitted {
 		req.IsolationLevel, isolation = 1, kgo.ReadCommitted()
 	}
-	f.store.probes.Add(1)
-	defer f.store.probes.Add(-1)
+	f.store.probeFetchesInFlight.Add(1)
+	defer f.store.probeFetchesInFlight.Add(-1)
 	resp, err := req.RequestWith(ctx, f.client.Broker(int(leader)))
 	if err != nil || len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
 		return p.next

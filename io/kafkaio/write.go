@@ -148,7 +148,7 @@ func (s *topicSink) Open(ctx context.Context, shard sink.Shard) (sink.Writer[Rec
 		return nil, err
 	}
 	s.clusterUnreachable.Store(false)
-	return &writer{to: s, owner: shard.Owner, nonTransactional: s.AtLeastOnce || shard.Owner == ""}, nil
+	return &writer{sink: s, ownerID: shard.Owner, nonTransactional: s.AtLeastOnce || shard.Owner == ""}, nil
 }
 
 // checkTopic verifies that the cluster is reachable and, if Topic is set, that the topic exists. If access is denied,
@@ -171,7 +171,7 @@ func (s *topicSink) checkTopic(ctx context.Context, operations string) error {
 			err = found[s.Topic].Err
 		}
 		if err != nil {
-			err = kafkautil.WithPermission(err, kerr.TopicAuthorizationFailed, operations, "the topic "+s.Topic)
+			err = kafkautil.WrapPermissionError(err, kerr.TopicAuthorizationFailed, operations, "the topic "+s.Topic)
 			return wrapUnknownPartition(s.Topic, 0, fmt.Errorf("topic %s: %w", s.Topic, s.withRemedy(err)))
 		}
 		return nil

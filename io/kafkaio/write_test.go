@@ -51,7 +51,7 @@ func start(t *testing.T, opts kafkaio.WriteOptions) *process {
 func (p *process) write(values ...string) {
 	p.t.Helper()
 	for i, v := range values {
-		m := &model.Meta{Timestamp: model.TimestampOf(second(i))}
+		m := &model.Meta{Timestamp: model.TimestampOf(timestampAtSecond(i))}
 		if err := p.w.Write(ctx, &kafkaio.Record{Key: []byte(v), Value: []byte(v)}, m); err != nil {
 			p.t.Fatal(err)
 		}
@@ -307,7 +307,7 @@ func TestATransactionThatIsTooOldIsNotPrepared(t *testing.T) {
 	c := inProcess(t)
 	p := start(t, kafkaio.WriteOptions{Cluster: c.Cluster, Topic: c.topic(t, 1)})
 	p.write("a")
-	kafkaio.Age(p.w, 15*time.Minute)
+	kafkaio.BackdateTransaction(p.w, 15*time.Minute)
 	if _, err := p.w.Prepare(ctx); err == nil || !strings.Contains(err.Error(), "take checkpoints more often") {
 		t.Errorf("got %v", err)
 	}
@@ -379,7 +379,7 @@ func TestRecordsHaveTheirPartitionHeadersAndTime(t *testing.T) {
 		{Topic: topic, Key: []byte("k"), Value: nil, Headers: []kafkaio.Header{{Key: "h", Value: []byte("v")}}}, // a tombstone
 	}
 	future := model.TimestampOf(time.Now().Add(24 * time.Hour)) // such as the end of a window that is not over
-	for i, at := range []model.Timestamp{model.TimestampOf(second(7)), future} {
+	for i, at := range []model.Timestamp{model.TimestampOf(timestampAtSecond(7)), future} {
 		if err := p.w.Write(ctx, &records[i], &model.Meta{Timestamp: at}); err != nil {
 			t.Fatal(err)
 		}
@@ -405,7 +405,7 @@ func TestRecordsHaveTheirPartitionHeadersAndTime(t *testing.T) {
 	slices.Sort(got)
 	want := []string{
 		`0 "k" "" true [{h [118]}] now`,
-		`2 "" "12345" false [] ` + second(7).UTC().Format(time.DateTime),
+		`2 "" "12345" false [] ` + timestampAtSecond(7).UTC().Format(time.DateTime),
 	}
 	if !slices.Equal(got, want) {
 		t.Errorf("got\n%s\nwant\n%s", strings.Join(got, "\n"), strings.Join(want, "\n"))

@@ -18,25 +18,25 @@ import (
 // A writer writes the records of one task. Each transaction has its own client, so that a new transaction can begin
 // while the previous one waits for its checkpoint to complete. A non-transactional writer keeps one client.
 type writer struct {
-	to               *topicSink
-	owner            string
+	sink             *topicSink
+	ownerID          string
 	nonTransactional bool // records are written without transactions
 
-	client *kgo.Client           // nil until there is a record to write
-	open   transaction           // the transaction in progress
-	began  time.Time             // wall clock only, because the monotonic clock may stop during suspend
-	failed atomic.Pointer[error] // the first produce error
+	client          *kgo.Client           // nil until there is a record to write
+	currentTxn      transaction           // the transaction in progress
+	txnStartedAt    time.Time             // wall clock only, because the monotonic clock may stop during suspend
+	firstProduceErr atomic.Pointer[error] // the first produce error
 
 	batchLimits kafkautil.BatchLimits
-	topic       string // the last topic written, whose size limit is known
+	lastTopic   string // the last topic written, whose size limit is known
 }
 
 // Write implements [sink.Writer]. It blocks while too many records are unacknowledged.
 func (w *writer) Write(ctx context.Context, r *Record, m *model.Meta) error {
-	if err := w.failed.Load(); err != nil {
+	if err := w.firstProduceErr.Load(); err != nil {
 		return w.withRemedy(*err)
 	}
-	out, err := w.to.toClientRecord(r, m)
+	out, err := w.sink.toClientRecord(r, m)
 	if err != nil {
 		return err
 	}
@@ -45,13 +45,13 @@ func (w *writer) Write(ctx context.Context, r *Record, m *model.Meta) error {
 			return err
 		}
 	}
-	if out.Topic != w.topic {
+	if out.Topic != w.lastTopic {
 		if !w.batchLimits.IsCached(out.Topic) {
 			w.batchLimits.Fetch(ctx, w.client, out.Topic)
 		}
-		w.topic = out.Topic
+		w.lastTopic = out.Topic
 	}
-	w.open.Records++
+	w.currentTxn.Records++
 	w.client.Produce(ctx, out, w.onProduced)
 	return nil
 }
@@ -100,23 +100,23 @@ func (w *writer) onProduced(r *kgo.Record, err error) {
 
 func (w *writer) fail(r *kgo.Record, err error) {
 	err = fmt.Errorf("writing the record with the key %.40q for topic %s: %w", r.Key, r.Topic, err)
-	w.failed.CompareAndSwap(nil, &err)
+	w.firstProduceErr.CompareAndSwap(nil, &err)
 }
 
 // begin creates the client and, for a transactional writer, begins a transaction.
 func (w *writer) begin(ctx context.Context) (err error) {
-	opts := w.to.producerOptions(w)
+	opts := w.sink.producerOptions(w)
 	if w.nonTransactional {
-		w.client, err = w.to.newLazyClient(opts...)
+		w.client, err = w.sink.newLazyClient(opts...)
 		return err
 	}
-	for ids := w.to.transactionalIDsOf(w.owner); ; {
-		w.open = transaction{Version: transactionVersion, ID: ids.acquire()}
-		w.began = time.Now().Round(0)
+	for ids := w.sink.transactionalIDsOf(w.ownerID); ; {
+		w.currentTxn = transaction{Version: transactionVersion, ID: ids.acquire()}
+		w.txnStartedAt = time.Now().Round(0)
 		unanswered := new(kafkautil.UnansweredRequests)
-		w.client, err = w.to.newLazyClient(slices.Concat(opts, transactionalOptions(w.open.ID, w.to.TransactionTimeout), []kgo.Opt{kgo.WithHooks(unanswered)})...)
+		w.client, err = w.sink.newLazyClient(slices.Concat(opts, transactionalOptions(w.currentTxn.ID, w.sink.TransactionTimeout), []kgo.Opt{kgo.WithHooks(unanswered)})...)
 		if err == nil { // BeginTransaction would also request the producer ID, but ignores ctx
-			w.open.Producer, w.open.Epoch, err = w.client.ProducerID(ctx)
+			w.currentTxn.Producer, w.currentTxn.Epoch, err = w.client.ProducerID(ctx)
 		}
 		if err != nil || !unanswered.Any() {
 			break
@@ -124,7 +124,7 @@ func (w *writer) begin(ctx context.Context) (err error) {
 		// Abandon this transactional ID, because an InitProducerID request may still be in flight. That request would abort
 		// a transaction with the ID, even a prepared one.
 		w.client.Close()
-		ids.recordFenced(w.open.ID)
+		ids.recordFenced(w.currentTxn.ID)
 	}
 	if err == nil {
 		err = w.client.BeginTransaction()
@@ -140,7 +140,7 @@ func (w *writer) Prepare(ctx context.Context) ([]byte, error) {
 	if err := w.client.Flush(ctx); err != nil {
 		return nil, w.withRemedy(err)
 	}
-	if err := w.failed.Load(); err != nil {
+	if err := w.firstProduceErr.Load(); err != nil {
 		return nil, w.withRemedy(*err)
 	}
 	if w.nonTransactional {
@@ -149,23 +149,23 @@ func (w *writer) Prepare(ctx context.Context) ([]byte, error) {
 	if err := w.checkNotAborted(ctx); err != nil {
 		return nil, err
 	}
-	prepared := w.open.encode()
+	prepared := w.currentTxn.encode()
 	w.client.Close() // leaves the transaction open
-	w.client, w.open = nil, transaction{}
+	w.client, w.currentTxn = nil, transaction{}
 	return prepared, nil
 }
 
 // checkNotAborted returns an error if the cluster may have aborted all or part of the transaction.
 func (w *writer) checkNotAborted(ctx context.Context) error {
-	if age := time.Now().Round(0).Sub(w.began); age >= w.to.TransactionTimeout {
-		return fmt.Errorf("kafkaio: transaction %s began %v ago, and the cluster aborts it after %v: take checkpoints more often, or increase WriteOptions.TransactionTimeout", w.open.ID, age.Round(time.Second), w.to.TransactionTimeout)
+	if age := time.Now().Round(0).Sub(w.txnStartedAt); age >= w.sink.TransactionTimeout {
+		return fmt.Errorf("kafkaio: transaction %s began %v ago, and the cluster aborts it after %v: take checkpoints more often, or increase WriteOptions.TransactionTimeout", w.currentTxn.ID, age.Round(time.Second), w.sink.TransactionTimeout)
 	}
 	producer, epoch, err := w.client.ProducerID(ctx)
 	if err != nil {
 		return w.withRemedy(err)
 	}
-	if producer != w.open.Producer || epoch != w.open.Epoch {
-		return fmt.Errorf("kafkaio: the cluster has lost the producer state of transaction %s, and possibly some of its records", w.open.ID)
+	if producer != w.currentTxn.Producer || epoch != w.currentTxn.Epoch {
+		return fmt.Errorf("kafkaio: the cluster has lost the producer state of transaction %s, and possibly some of its records", w.currentTxn.ID)
 	}
 	return w.checkTransactionOpen(ctx)
 }
@@ -174,13 +174,13 @@ func (w *writer) checkNotAborted(ctx context.Context) error {
 // cluster or an administrator would be noticed only at the commit, too late to write the records again. Clusters older
 // than Kafka 3.0 do not support the request.
 func (w *writer) checkTransactionOpen(ctx context.Context) error {
-	known, err := kadm.NewClient(w.client).DescribeTransactions(ctx, w.open.ID)
-	t, ok := known[w.open.ID]
+	known, err := kadm.NewClient(w.client).DescribeTransactions(ctx, w.currentTxn.ID)
+	t, ok := known[w.currentTxn.ID]
 	if err != nil || !ok || t.Err != nil {
 		return ctx.Err()
 	}
-	if t.State != "Ongoing" || t.ProducerID != w.open.Producer || t.ProducerEpoch != w.open.Epoch {
-		return fmt.Errorf("kafkaio: the cluster has aborted the transaction %s before it was prepared", w.open.ID)
+	if t.State != "Ongoing" || t.ProducerID != w.currentTxn.Producer || t.ProducerEpoch != w.currentTxn.Epoch {
+		return fmt.Errorf("kafkaio: the cluster has aborted the transaction %s before it was prepared", w.currentTxn.ID)
 	}
 	return nil
 }
@@ -192,14 +192,14 @@ func (w *writer) Close() error {
 		return nil
 	}
 	defer w.client.Close()
-	if w.to.clusterUnreachable.Load() {
+	if w.sink.clusterUnreachable.Load() {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), kafkautil.RequestTimeout)
 	defer cancel()
 	if w.nonTransactional {
 		err := w.client.Flush(ctx)
-		w.to.clusterUnreachable.Store(err != nil)
+		w.sink.clusterUnreachable.Store(err != nil)
 		return w.withRemedy(err)
 	}
 	err := w.client.AbortBufferedRecords(ctx)
@@ -207,9 +207,9 @@ func (w *writer) Close() error {
 		err = w.client.EndTransaction(ctx, kgo.TryAbort)
 	}
 	if err == nil {
-		w.to.recordTransactionEnded(w.open, false)
+		w.sink.recordTransactionEnded(w.currentTxn, false)
 	}
-	w.to.clusterUnreachable.Store(ctx.Err() != nil)
+	w.sink.clusterUnreachable.Store(ctx.Err() != nil)
 	return nil
 }
 
@@ -219,7 +219,7 @@ func (w *writer) withRemedy(err error) error {
 		return nil
 	}
 	if wasAborted(err) {
-		return fmt.Errorf("kafkaio: the cluster has aborted the transaction %s: %w: take checkpoints more often than every %v, or increase WriteOptions.TransactionTimeout", w.open.ID, err, w.to.TransactionTimeout)
+		return fmt.Errorf("kafkaio: the cluster has aborted the transaction %s: %w: take checkpoints more often than every %v, or increase WriteOptions.TransactionTimeout", w.currentTxn.ID, err, w.sink.TransactionTimeout)
 	}
-	return w.to.withRemedy(err)
+	return w.sink.withRemedy(err)
 }

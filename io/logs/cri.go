@@ -43,21 +43,21 @@ func (f CRI) Parse(_ context.Context, line string) (ContainerEntry, error) {
 	e, ok := parseContainerEntry(line)
 	switch {
 	case !ok && isBlank(line):
-		return ContainerEntry{}, errBlank
+		return ContainerEntry{}, errBlankLine
 	case !ok && strings.HasPrefix(line, `{"log":`):
 		return ContainerEntry{}, formatError("in the CRI format", "it is in Docker's json-file format; read the file with jsonio")
 	case !ok:
 		return ContainerEntry{}, formatError("in the CRI format", "it does not begin like 2024-03-01T12:00:00.000000000Z stdout F")
 	case e.Partial && !f.KeepPartial:
-		return ContainerEntry{}, errPartial
+		return ContainerEntry{}, errPartialCRILine
 	}
 	return e, nil
 }
 
 var (
-	errPartial = transforms.Permanent(errors.New("logs: the line is a fragment (tag P) of a message that the container runtime split, and the next F line of its stream is the last fragment; " +
+	errPartialCRILine = transforms.Permanent(errors.New("logs: the line is a fragment (tag P) of a message that the container runtime split, and the next F line of its stream is the last fragment; " +
 		"set CRI.KeepPartial to receive fragments, or raise the runtime's limit (max_container_log_line_size in containerd)"))
-	errContainer = transforms.Permanent(errors.New("logs: the line is from a CRI container log; parse it with logs.CRI first, and then parse its Text"))
+	errUnexpectedCRILine = transforms.Permanent(errors.New("logs: the line is from a CRI container log; parse it with logs.CRI first, and then parse its Text"))
 )
 
 func parseContainerEntry(line string) (e ContainerEntry, ok bool) {

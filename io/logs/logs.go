@@ -25,7 +25,7 @@ func formatError(format, why string, args ...any) error {
 	return transforms.Permanent(fmt.Errorf("logs: the line is not %s: %s", format, fmt.Sprintf(why, args...)))
 }
 
-var errBlank = transforms.Permanent(fmt.Errorf("logs: the line is blank: %w", transforms.ErrSkip))
+var errBlankLine = transforms.Permanent(fmt.Errorf("logs: the line is blank: %w", transforms.ErrSkip))
 
 func isBlank(line string) bool { return skipBlanks(line) == "" }
 
@@ -33,10 +33,10 @@ func isBlank(line string) bool { return skipBlanks(line) == "" }
 // misread as fields of the log format.
 func rejectBlankOrCRILine(line string) error {
 	if isBlank(line) {
-		return errBlank
+		return errBlankLine
 	}
 	if _, ok := parseContainerEntry(line); ok {
-		return errContainer
+		return errUnexpectedCRILine
 	}
 	return nil
 }

@@ -43,8 +43,8 @@ var messages = map[string]logs.Message{
 
 var syslog = logs.Syslog{LastDay: noon}
 
-// reads checks the results of a format's parser and timestamp function for a line logged at noon.
-func reads[T any](t *testing.T, line string, timeOf func(string) model.Timestamp, parse func(context.Context, string) (T, error), want T) {
+// checkParsedLine checks the results of a format's parser and timestamp function for a line logged at noon.
+func checkParsedLine[T any](t *testing.T, line string, timeOf func(string) model.Timestamp, parse func(context.Context, string) (T, error), want T) {
 	t.Helper()
 	got, err := parse(t.Context(), line)
 	if diff := cmp.Diff(want, got); err != nil || diff != "" {
@@ -61,14 +61,14 @@ func reads[T any](t *testing.T, line string, timeOf func(string) model.Timestamp
 func TestLinesOfWebServers(t *testing.T) {
 	for line, want := range accesses {
 		want.Time = noon
-		reads(t, line, logs.AccessTime, logs.ParseAccess, want)
+		checkParsedLine(t, line, logs.AccessTime, logs.ParseAccess, want)
 	}
 }
 
 func TestLinesOfSyslog(t *testing.T) {
 	for line, want := range messages {
 		want.Time = noon
-		reads(t, line, syslog.Time, syslog.Parse, want)
+		checkParsedLine(t, line, syslog.Time, syslog.Parse, want)
 	}
 }
 
@@ -80,7 +80,7 @@ func TestLinesOfLogfmt(t *testing.T) {
 		"1707480010000000000":  {TimeUnit: time.Nanosecond},
 	} {
 		want := logs.Record{Time: noon, Pairs: []logs.Pair{{Key: "msg", Value: "a ts=1\n"}, {Key: "t", Value: "5ms"}, {Key: "ts", Value: value}, {Key: "flag"}, {Key: "url", Value: "/?a=b"}}}
-		reads(t, `msg="a ts=1\n" t=5ms  ts="`+value+`" flag url=/?a=b`, f.Time, f.Parse, want)
+		checkParsedLine(t, `msg="a ts=1\n" t=5ms  ts="`+value+`" flag url=/?a=b`, f.Time, f.Parse, want)
 	}
 }
 
@@ -148,8 +148,8 @@ func TestTimesWithoutAnOffsetAreInTheZone(t *testing.T) {
 	}
 }
 
-// agree checks that the timestamp function and the parser return the same time.
-func agree(t *testing.T, got model.Timestamp, parsed time.Time, err error) {
+// checkTimesAgree checks that the timestamp function and the parser return the same time.
+func checkTimesAgree(t *testing.T, got model.Timestamp, parsed time.Time, err error) {
 	if want := model.TimestampOf(parsed); err == nil && got != want && !(parsed.IsZero() && got == model.NoTimestamp) {
 		t.Errorf("the time is %v, and the parser found %v", got, want)
 	}
@@ -161,7 +161,7 @@ func FuzzAccess(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, line string) {
 		a, err := logs.ParseAccess(t.Context(), line)
-		agree(t, logs.AccessTime(line), a.Time, err)
+		checkTimesAgree(t, logs.AccessTime(line), a.Time, err)
 	})
 }
 
@@ -171,7 +171,7 @@ func FuzzSyslog(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, line string) {
 		m, err := syslog.Parse(t.Context(), line)
-		agree(t, syslog.Time(line), m.Time, err)
+		checkTimesAgree(t, syslog.Time(line), m.Time, err)
 	})
 }
 
@@ -181,7 +181,7 @@ func FuzzLogfmt(f *testing.F) {
 	f.Fuzz(func(t *testing.T, text string) {
 		format := logs.Logfmt{TimeUnit: time.Second}
 		r, err := format.Parse(t.Context(), text)
-		agree(t, format.Time(text), r.Time, err)
+		checkTimesAgree(t, format.Time(text), r.Time, err)
 
 		var line bytes.Buffer
 		slog.NewTextHandler(&line, nil).Handle(t.Context(), slog.NewRecord(noon, slog.LevelInfo, text, 0))

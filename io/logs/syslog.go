@@ -231,7 +231,7 @@ func parseStructuredData(s string) (data []Element, rest string, ok bool) {
 			}
 			text := value[1 : n-1]
 			if strings.Contains(text, `\`) {
-				text = dataEscapes.Replace(text)
+				text = structuredDataUnescaper.Replace(text)
 			}
 			e.Pairs, s = append(e.Pairs, Pair{key, text}), value[n:]
 		}
@@ -243,4 +243,4 @@ func parseStructuredData(s string) (data []Element, rest string, ok bool) {
 	return data, s, data != nil
 }
 
-var dataEscapes = strings.NewReplacer(`\"`, `"`, `\\`, `\`, `\]`, `]`)
+var structuredDataUnescaper = strings.NewReplacer(`\"`, `"`, `\\`, `\`, `\]`, `]`)

@@ -49,9 +49,9 @@ func JSONWith[T any](o JSONOptions) Codec[T] {
 }
 
 type jsonCodec[T any] struct {
-	decoder  *jsondecode.Decoder
-	fields   *jsondecode.FieldMonitor
-	nullable bool
+	decoder      *jsondecode.Decoder
+	fieldMonitor *jsondecode.FieldMonitor
+	nullable     bool
 }
 
 func (c *jsonCodec[T]) Unmarshal(ctx context.Context, data []byte, v *T) error {
@@ -61,7 +61,7 @@ func (c *jsonCodec[T]) Unmarshal(ctx context.Context, data []byte, v *T) error {
 	if err := c.decoder.Decode(data, v); err != nil {
 		return err
 	}
-	c.fields.Observe(ctx, data)
+	c.fieldMonitor.Observe(ctx, data)
 	return nil
 }
 

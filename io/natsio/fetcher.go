@@ -16,17 +16,17 @@ import (
 )
 
 const (
-	prefetch   = 512         // messages buffered between the fetcher and the reader
-	checkEvery = time.Second // how often the stream's state is polled
-	stallLimit = 10          // checks without an expected delivery before the consumer is replaced
+	prefetchMessages   = 512         // messages buffered between the fetcher and the reader
+	streamPollInterval = time.Second // how often the stream's state is polled
+	maxStalledPolls    = 10          // checks without an expected delivery before the consumer is replaced
 )
 
 // A delivery is a message that the fetcher passes to the reader. If msg is nil, the delivery reports that no unread message
 // exists up to its sequence number.
 type delivery struct {
-	msg      jetstream.Msg
-	sequence uint64
-	stored   int64
+	msg           jetstream.Msg
+	sequence      uint64
+	storedAtNanos int64
 }
 
 // A fetcher receives messages in the background, through an ephemeral consumer without acknowledgements. After any
@@ -39,19 +39,19 @@ type fetcher struct {
 	deliveries chan delivery // closed when err is set
 	err        error
 
-	last      atomic.Uint64             // the stream's last sequence number
-	checked   atomic.Pointer[time.Time] // when the last sequence number was requested
-	connected atomic.Bool
-	needsWake atomic.Bool // the reader needs a notification
-	wake      atomic.Pointer[func()]
+	lastStreamSequence atomic.Uint64             // the stream's last sequence number
+	lastPolledAt       atomic.Pointer[time.Time] // when the last sequence number was requested
+	connected          atomic.Bool
+	needsWake          atomic.Bool // the reader needs a notification
+	wake               atomic.Pointer[func()]
 
-	mu sync.Mutex // held while sending on deliveries
-	at position   // the position after the last delivery
+	mu                sync.Mutex // held while sending on deliveries
+	deliveredPosition position   // the position after the last delivery
 }
 
 // startFetcher starts receiving messages after the given position. It returns once the first JetStream consumer exists.
 func startFetcher(ctx context.Context, s *stream, at position) (*fetcher, error) {
-	f := &fetcher{stream: s, at: at, deliveries: make(chan delivery, prefetch)}
+	f := &fetcher{stream: s, deliveredPosition: at, deliveries: make(chan delivery, prefetchMessages)}
 	f.ctx, f.cancel = context.WithCancel(context.WithoutCancel(ctx))
 	started := make(chan error, 1)
 	go func() {
@@ -91,7 +91,7 @@ func (f *fetcher) runSession(ctx context.Context, connected func()) error {
 	// Create the consumer before verifying the stream. If the stream is recreated after the verification, the server
 	// deletes the consumer, so it cannot read the wrong stream.
 	consumer, err := st.CreateConsumer(ctx, jetstream.ConsumerConfig{
-		DeliverPolicy: jetstream.DeliverByStartSequencePolicy, OptStartSeq: f.at.read + 1,
+		DeliverPolicy: jetstream.DeliverByStartSequencePolicy, OptStartSeq: f.deliveredPosition.lastReadSequence + 1,
 		AckPolicy: jetstream.AckNonePolicy, MemoryStorage: true, Replicas: 1, InactiveThreshold: inactiveThreshold(st),
 	})
 	if err != nil {
@@ -151,7 +151,7 @@ func inactiveThreshold(st jetstream.Stream) time.Duration {
 func (f *fetcher) sendDelivery(ctx context.Context, d delivery) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if ctx.Err() != nil || d.sequence <= f.at.read {
+	if ctx.Err() != nil || d.sequence <= f.deliveredPosition.lastReadSequence {
 		return
 	}
 	select {
@@ -163,40 +163,40 @@ func (f *fetcher) sendDelivery(ctx context.Context, d delivery) {
 			return
 		}
 	}
-	f.at.read, f.at.stored = d.sequence, d.stored
+	f.deliveredPosition.lastReadSequence, f.deliveredPosition.lastStoredAtNanos = d.sequence, d.storedAtNanos
 	if wake := f.wake.Load(); wake != nil && f.needsWake.Swap(false) {
 		(*wake)()
 	}
 }
 
 func (f *fetcher) recordStreamInfo(info *jetstream.StreamInfo, asked time.Time) {
-	f.last.Store(info.State.LastSeq)
-	f.checked.Store(&asked)
+	f.lastStreamSequence.Store(info.State.LastSeq)
+	f.lastPolledAt.Store(&asked)
 }
 
 // verifyStreamHistory checks that the stream was not recreated and has not lost messages that were already read.
 func (f *fetcher) verifyStreamHistory(ctx context.Context, js jetstream.JetStream, info *jetstream.StreamInfo) error {
 	const remedy = "to read it as a new input, rename the transform (model.Name) and restore with -allow-dropped-state"
-	sameCreation := info.Created.UnixNano() == f.at.created
-	same := sameCreation && info.State.LastSeq >= f.at.read
+	sameCreation := info.Created.UnixNano() == f.deliveredPosition.streamCreatedNanos
+	same := sameCreation && info.State.LastSeq >= f.deliveredPosition.lastReadSequence
 	// If possible, identify the stream by the timestamp of the last message read, not by its creation time. A stream
 	// restored from a backup may have a new creation time, and a server that lost unsynced messages reuses their sequence
 	// numbers.
-	if f.at.stored != 0 {
-		sequence, stored, err := f.firstMessageFrom(ctx, js, f.at.read)
+	if f.deliveredPosition.lastStoredAtNanos != 0 {
+		sequence, stored, err := f.firstMessageFrom(ctx, js, f.deliveredPosition.lastReadSequence)
 		if err != nil {
 			return err
 		}
-		if sequence == f.at.read {
-			same = stored.UnixNano() == f.at.stored
+		if sequence == f.deliveredPosition.lastReadSequence {
+			same = stored.UnixNano() == f.deliveredPosition.lastStoredAtNanos
 		}
 	}
 	switch {
 	case same:
-		f.at.created = info.Created.UnixNano()
+		f.deliveredPosition.streamCreatedNanos = info.Created.UnixNano()
 		return nil
 	case sameCreation:
-		return fmt.Errorf("%w: the server lost messages that were already read, up to sequence number %d; %s", source.ErrChanged, f.at.read, remedy)
+		return fmt.Errorf("%w: the server lost messages that were already read, up to sequence number %d; %s", source.ErrChanged, f.deliveredPosition.lastReadSequence, remedy)
 	}
 	return fmt.Errorf("%w: the stream was recreated at %s; %s", source.ErrChanged, info.Created.UTC().Format(time.RFC3339), remedy)
 }
@@ -204,21 +204,21 @@ func (f *fetcher) verifyStreamHistory(ctx context.Context, js jetstream.JetStrea
 // pollStreamState polls the stream's state to measure the reader's lag. If expected messages do not arrive, it
 // determines whether they were removed or the consumer has stalled.
 func (f *fetcher) pollStreamState(ctx context.Context, js jetstream.JetStream, st jetstream.Stream) error {
-	tick := time.NewTicker(checkEvery)
+	tick := time.NewTicker(streamPollInterval)
 	defer tick.Stop()
 	var previous uint64
-	for stalls := 0; stalls < stallLimit; {
+	for stalls := 0; stalls < maxStalledPolls; {
 		select {
 		case <-ctx.Done():
 			return context.Cause(ctx)
 		case <-tick.C:
 		}
-		asked, expected := time.Now(), f.last.Load()
+		asked, expected := time.Now(), f.lastStreamSequence.Load()
 		info, err := st.Info(ctx)
 		if err != nil {
 			return err
 		}
-		if info.Created.UnixNano() != f.at.created || info.State.LastSeq < expected {
+		if info.Created.UnixNano() != f.deliveredPosition.streamCreatedNanos || info.State.LastSeq < expected {
 			return errors.New("the stream's state was reset")
 		}
 		f.recordStreamInfo(info, asked)
@@ -226,7 +226,7 @@ func (f *fetcher) pollStreamState(ctx context.Context, js jetstream.JetStream, s
 			stalls = 0
 			continue
 		}
-		read := f.at.read
+		read := f.deliveredPosition.lastReadSequence
 		f.mu.Unlock()
 		if read != previous || read >= expected {
 			previous, stalls = read, 0

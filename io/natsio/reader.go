@@ -16,15 +16,15 @@ import (
 
 // A reader emits the deliveries of a fetcher, and checks that their sequence numbers are consecutive.
 type reader struct {
-	stream  *stream
-	fetcher *fetcher
-	at      position
-	backlog uint64
-	message message.Message
-	err     error // permanent, because the delivery that caused the error was consumed
+	stream             *stream
+	fetcher            *fetcher
+	pos                position
+	backlogEndSequence uint64
+	message            message.Message
+	err                error // permanent, because the delivery that caused the error was consumed
 
-	skipped uint64 // removed messages that are not logged yet
-	warned  time.Time
+	unloggedSkippedCount uint64 // removed messages that are not logged yet
+	lastWarnedAt         time.Time
 }
 
 func (r *reader) Read(ctx context.Context, limit int, emit func(*message.Message, model.Timestamp)) (source.Status, error) {
@@ -32,13 +32,13 @@ func (r *reader) Read(ctx context.Context, limit int, emit func(*message.Message
 	emitted := 0
 	// Limit the messages examined, not only those emitted, so that Read returns promptly if the subject filters reject
 	// most messages.
-	for seen := 0; r.err == nil && emitted < limit && seen < limit+prefetch; seen++ {
+	for seen := 0; r.err == nil && emitted < limit && seen < limit+prefetchMessages; seen++ {
 		d, ok := r.nextDelivery(ctx, emitted == 0)
 		if !ok {
 			break
 		}
 		if r.advancePosition(d) && r.stream.matchesSubjects(d.msg.Subject()) {
-			r.message = message.Message{ID: strconv.FormatUint(d.sequence, 10), Topic: d.msg.Subject(), Data: d.msg.Data(), Time: time.Unix(0, d.stored).UTC()}
+			r.message = message.Message{ID: strconv.FormatUint(d.sequence, 10), Topic: d.msg.Subject(), Data: d.msg.Data(), Time: time.Unix(0, d.storedAtNanos).UTC()}
 			if headers := d.msg.Headers(); len(headers) > 0 {
 				r.message.Attributes = make(map[string]string, len(headers))
 				for name, values := range headers {
@@ -71,14 +71,14 @@ func (r *reader) nextDelivery(ctx context.Context, wait bool) (d delivery, ok bo
 	select {
 	case d, open = <-f.deliveries:
 	default:
-		if !wait || r.at.read >= f.last.Load() || !f.connected.Load() {
+		if !wait || r.pos.lastReadSequence >= f.lastStreamSequence.Load() || !f.connected.Load() {
 			return d, false
 		}
 		select {
 		case d, open = <-f.deliveries:
 		case <-ctx.Done():
 			return d, false
-		case <-time.After(checkEvery):
+		case <-time.After(streamPollInterval):
 			return d, false
 		}
 	}
@@ -90,38 +90,38 @@ func (r *reader) nextDelivery(ctx context.Context, wait bool) (d delivery, ok bo
 
 // advancePosition moves the position past d, and reports whether d is a new message.
 func (r *reader) advancePosition(d delivery) bool {
-	if d.sequence <= r.at.read {
+	if d.sequence <= r.pos.lastReadSequence {
 		return false
 	}
-	at, missing := r.at, d.sequence
+	at, missing := r.pos, d.sequence
 	if d.msg != nil {
 		missing--
 	}
 	if lost := at.skipMissingSequences(missing); r.stream.SkipRemoved {
-		r.skipped += lost
+		r.unloggedSkippedCount += lost
 	} else if lost > 0 {
 		r.err = fmt.Errorf("%w: %s removed before being read, by retention, a purge or a delete (sequence numbers %d to %d are missing); "+
-			"to accept the loss, set Options.SkipRemoved", source.ErrChanged, plural.Format(int(lost), "message"), r.at.read+1, missing)
+			"to accept the loss, set Options.SkipRemoved", source.ErrChanged, plural.Format(int(lost), "message"), r.pos.lastReadSequence+1, missing)
 		return false
 	}
-	r.at = at
-	r.at.read, r.at.stored = d.sequence, d.stored
+	r.pos = at
+	r.pos.lastReadSequence, r.pos.lastStoredAtNanos = d.sequence, d.storedAtNanos
 	return d.msg != nil
 }
 
 func (r *reader) warnAboutSkippedMessages(ctx context.Context) {
-	if r.skipped > 0 && time.Since(r.warned) > 10*time.Second {
-		ctxlog.FromContext(ctx).Warn("skipped messages that were removed before being read", "stream", r.stream.Stream, "messages", r.skipped, "sequence", r.at.read)
-		r.skipped, r.warned = 0, time.Now()
+	if r.unloggedSkippedCount > 0 && time.Since(r.lastWarnedAt) > 10*time.Second {
+		ctxlog.FromContext(ctx).Warn("skipped messages that were removed before being read", "stream", r.stream.Stream, "messages", r.unloggedSkippedCount, "sequence", r.pos.lastReadSequence)
+		r.unloggedSkippedCount, r.lastWarnedAt = 0, time.Now()
 	}
 }
 
-func (r *reader) Position() source.Split   { return r.at.toSplit() }
+func (r *reader) Position() source.Split   { return r.pos.toSplit() }
 func (*reader) Watermark() model.Timestamp { return model.MinTimestamp }
 
 // Progress is measured in sequence numbers.
 func (r *reader) Progress() source.Progress {
-	return source.Progress{Done: int64(r.at.read), Total: int64(max(r.at.read, r.fetcher.last.Load()))}
+	return source.Progress{Done: int64(r.pos.lastReadSequence), Total: int64(max(r.pos.lastReadSequence, r.fetcher.lastStreamSequence.Load()))}
 }
 
 // WakeBy implements [source.Waking]: it registers the callback that signals new messages. The reader still polls, to
@@ -132,21 +132,21 @@ func (r *reader) WakeBy(wake func()) { r.fetcher.wake.Store(&wake) }
 func (r *reader) MarkBacklog(ctx context.Context) error {
 	info, err := r.stream.fetchInfo(ctx)
 	if err == nil {
-		r.backlog = info.State.LastSeq
+		r.backlogEndSequence = info.State.LastSeq
 	}
 	return err
 }
 
 // BacklogRead implements [source.Backlogged]. It reports whether the reader has reached the mark set by MarkBacklog.
-func (r *reader) BacklogRead() bool { return r.at.read >= r.backlog }
+func (r *reader) BacklogRead() bool { return r.pos.lastReadSequence >= r.backlogEndSequence }
 
 // CaughtUp implements [source.CaughtUp]. It returns how long ago the reader was known to have no unread messages.
 func (r *reader) CaughtUp() (ago time.Duration, known bool) {
-	return time.Since(*r.fetcher.checked.Load()), r.at.read >= r.fetcher.last.Load()
+	return time.Since(*r.fetcher.lastPolledAt.Load()), r.pos.lastReadSequence >= r.fetcher.lastStreamSequence.Load()
 }
 
 func (r *reader) Close() error {
-	r.warned = time.Time{}
+	r.lastWarnedAt = time.Time{}
 	r.warnAboutSkippedMessages(r.fetcher.ctx)
 	r.fetcher.close()
 	return nil

@@ -76,39 +76,39 @@ func (s *stream) wrapError(err error) error {
 
 // A position is the checkpointed progress from which a reader resumes.
 type position struct {
-	created int64  // the stream's creation time, in nanoseconds
-	read    uint64 // the last sequence number that was processed; 0 starts at the oldest message
-	stored  int64  // the timestamp of that message, or 0 if unknown
+	streamCreatedNanos int64  // the stream's creation time, in nanoseconds
+	lastReadSequence   uint64 // the last sequence number that was processed; 0 starts at the oldest message
+	lastStoredAtNanos  int64  // the timestamp of that message, or 0 if unknown
 	// Sequence numbers that were already missing when the job first started do not count as lost messages. The field
 	// initial is the stream's last sequence number at that time. The field gaps is how many more of the numbers up to
 	// that one may be missing.
-	initial, gaps uint64
+	initialLastSequence, remainingAllowedGaps uint64
 }
 
 const positionFormat = "nats 1 %d %d %d %d %d"
 
 func parsePosition(b []byte) (p position, err error) {
-	_, err = fmt.Sscanf(string(b), positionFormat, &p.created, &p.read, &p.stored, &p.initial, &p.gaps)
+	_, err = fmt.Sscanf(string(b), positionFormat, &p.streamCreatedNanos, &p.lastReadSequence, &p.lastStoredAtNanos, &p.initialLastSequence, &p.remainingAllowedGaps)
 	return p, err
 }
 
 func (p position) toSplit() source.Split {
-	return source.Split{ID: "stream", Position: fmt.Appendf(nil, positionFormat, p.created, p.read, p.stored, p.initial, p.gaps)}
+	return source.Split{ID: "stream", Position: fmt.Appendf(nil, positionFormat, p.streamCreatedNanos, p.lastReadSequence, p.lastStoredAtNanos, p.initialLastSequence, p.remainingAllowedGaps)}
 }
 
 // skipMissingSequences advances p over missing sequence numbers, up to and including the given one. It returns how many
 // of them are lost messages, as opposed to gaps that predate the job.
 func (p *position) skipMissingSequences(last uint64) (lost uint64) {
-	lost = last - p.read
-	if p.read < p.initial {
-		old := min(last, p.initial) - p.read
-		if p.read > 0 {
-			old = min(old, p.gaps)
-			p.gaps -= old
+	lost = last - p.lastReadSequence
+	if p.lastReadSequence < p.initialLastSequence {
+		old := min(last, p.initialLastSequence) - p.lastReadSequence
+		if p.lastReadSequence > 0 {
+			old = min(old, p.remainingAllowedGaps)
+			p.remainingAllowedGaps -= old
 		}
 		lost -= old
 	}
-	p.read, p.stored = last, 0
+	p.lastReadSequence, p.lastStoredAtNanos = last, 0
 	return lost
 }
 
@@ -149,9 +149,9 @@ func (s *stream) Splits(ctx context.Context, _ int) ([]source.Split, error) {
 	if err != nil {
 		return nil, err
 	}
-	p := position{created: info.Created.UnixNano(), initial: info.State.LastSeq, gaps: uint64(max(info.State.NumDeleted, 0))}
+	p := position{streamCreatedNanos: info.Created.UnixNano(), initialLastSequence: info.State.LastSeq, remainingAllowedGaps: uint64(max(info.State.NumDeleted, 0))}
 	if s.Latest {
-		p.read, p.gaps = p.initial, 0
+		p.lastReadSequence, p.remainingAllowedGaps = p.initialLastSequence, 0
 	}
 	return []source.Split{p.toSplit()}, nil
 }
@@ -165,5 +165,5 @@ func (s *stream) Open(ctx context.Context, split source.Split) (source.Reader[me
 	if err != nil {
 		return nil, s.wrapError(err)
 	}
-	return &reader{stream: s, fetcher: f, at: p}, nil
+	return &reader{stream: s, fetcher: f, pos: p}, nil
 }

@@ -21,9 +21,9 @@ import (
 
 var kills = flag.Int("kills", 5, "how many processes are killed")
 
-// letters delivers lines to a directory. The directory accepts each idempotency key once, like a receiver that
+// deliveryProgram delivers lines to a directory. The directory accepts each idempotency key once, like a receiver that
 // deduplicates by key.
-var letters = killtest.Program{
+var deliveryProgram = killtest.Program{
 	Name: "letters",
 	Prepare: func(folder string) error {
 		var lines strings.Builder
@@ -36,14 +36,14 @@ var letters = killtest.Program{
 	Outputs: []string{"inbox/*"},
 }
 
-func TestMain(m *testing.M) { os.Exit(killtest.Main(m, letters)) }
+func TestMain(m *testing.M) { os.Exit(killtest.Main(m, deliveryProgram)) }
 
 func TestMessagesOfKilledProcessesArriveOnce(t *testing.T) {
 	n := *kills
 	if thorough.Quick() {
 		n = 1
 	}
-	letters.Test(t, n)
+	deliveryProgram.Test(t, n)
 }
 
 func deliverLines(folder string) error {

@@ -38,7 +38,7 @@ type Deliver[T any] func(ctx context.Context, key string, v T) error
 // Without a state directory, all elements are buffered and delivered at the end of the input.
 func Sink[T any](name string, deliver Deliver[T]) sink.Sink[T] {
 	box, err := commitbuffer.NewCodec[T]()
-	return &outbox[T]{name: name, deliver: deliver, codec: box, err: err, delivered: map[string][]atomic.Bool{}}
+	return &outbox[T]{name: name, deliver: deliver, codec: box, err: err, deliveredByBatch: map[string][]atomic.Bool{}}
 }
 
 // SinkByKey is like [Sink], but delivers elements in parallel, up to the limit in the concurrency argument. Elements
@@ -46,23 +46,23 @@ func Sink[T any](name string, deliver Deliver[T]) sink.Sink[T] {
 // follows a transform with the same key, this is the order in which the transform emitted them.
 func SinkByKey[T any](name string, orderingKey func(T) string, concurrency int, deliver Deliver[T]) sink.Sink[T] {
 	o := Sink(name, deliver).(*outbox[T])
-	o.key, o.lanes = orderingKey, max(concurrency, 1)
+	o.orderingKey, o.concurrency = orderingKey, max(concurrency, 1)
 	return o
 }
 
 type outbox[T any] struct {
-	name    string
-	deliver Deliver[T]
-	codec   commitbuffer.Codec[T]
-	err     error
-	key     func(T) string // nil to deliver by shard
-	lanes   int
+	name        string
+	deliver     Deliver[T]
+	codec       commitbuffer.Codec[T]
+	err         error
+	orderingKey func(T) string // nil to deliver by shard
+	concurrency int
 
 	mu sync.Mutex
-	// delivered records, for each batch, which elements a failed Commit has already delivered. A retry skips those
+	// deliveredByBatch records, for each batch, which elements a failed Commit has already delivered. A retry skips those
 	// elements; otherwise a large Commit might never succeed. The flags are not persisted, so a new process redelivers
 	// whole batches.
-	delivered map[string][]atomic.Bool
+	deliveredByBatch map[string][]atomic.Bool
 }
 
 // Validate implements [sink.Validator].
@@ -139,7 +139,7 @@ func (o *outbox[T]) Commit(ctx context.Context, prepared []sink.Committable) err
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	for _, token := range tokens {
-		delete(o.delivered, token)
+		delete(o.deliveredByBatch, token)
 	}
 	return nil
 }
@@ -154,7 +154,7 @@ type elementRef struct {
 // deliveryLaneOf returns the index of the ordered delivery queue (lane) for an element. The index is derived from the
 // hash of the element's key or, without a key function, from its shard.
 func (o *outbox[T]) deliveryLaneOf(shard sink.Shard, encoded []byte) (lane int, err error) {
-	if o.key == nil {
+	if o.orderingKey == nil {
 		return shard.Index, nil
 	}
 	var v T
@@ -162,7 +162,7 @@ func (o *outbox[T]) deliveryLaneOf(shard sink.Shard, encoded []byte) (lane int, 
 		return 0, err
 	}
 	err = commitbuffer.CallWithRecover("the key function", func() error {
-		lane = int(crc32.ChecksumIEEE([]byte(o.key(v))) % uint32(o.lanes))
+		lane = int(crc32.ChecksumIEEE([]byte(o.orderingKey(v))) % uint32(o.concurrency))
 		return nil
 	})
 	return lane, err
@@ -191,8 +191,8 @@ func (o *outbox[T]) deliverAll(ctx context.Context, lane []elementRef) error {
 func (o *outbox[T]) deliveryProgress(b *commitbuffer.Batch) []atomic.Bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	if o.delivered[b.Token] == nil {
-		o.delivered[b.Token] = make([]atomic.Bool, len(b.Elements))
+	if o.deliveredByBatch[b.Token] == nil {
+		o.deliveredByBatch[b.Token] = make([]atomic.Bool, len(b.Elements))
 	}
-	return o.delivered[b.Token]
+	return o.deliveredByBatch[b.Token]
 }

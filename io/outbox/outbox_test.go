@@ -38,8 +38,8 @@ func (e *endpoint) deliver(_ context.Context, key, v string) error {
 	return nil
 }
 
-// prepared writes values to one shard of s, and returns the committable.
-func prepared(t *testing.T, s sink.Sink[string], shard int, values ...string) sink.Committable {
+// prepareCommittable writes values to one shard of s, and returns the committable.
+func prepareCommittable(t *testing.T, s sink.Sink[string], shard int, values ...string) sink.Committable {
 	t.Helper()
 	at := sink.Shard{Index: shard, Of: 2}
 	w, err := s.Open(t.Context(), at)
@@ -61,8 +61,8 @@ func prepared(t *testing.T, s sink.Sink[string], shard int, values ...string) si
 func TestNothingIsDeliveredBeforeItIsCommitted(t *testing.T) {
 	e := &endpoint{}
 	s := outbox.Sink("mail", e.deliver)
-	a := prepared(t, s, 0, "one", "two")
-	b := prepared(t, s, 1, "three")
+	a := prepareCommittable(t, s, 0, "one", "two")
+	b := prepareCommittable(t, s, 1, "three")
 	if len(e.received) > 0 {
 		t.Fatalf("%v was delivered before the commit", e.received)
 	}
@@ -81,7 +81,7 @@ func TestNothingIsDeliveredBeforeItIsCommitted(t *testing.T) {
 func TestARepeatedCommitHasTheSameKeys(t *testing.T) {
 	first, again := &endpoint{}, &endpoint{}
 	s := outbox.Sink("mail", first.deliver)
-	all := []sink.Committable{prepared(t, s, 0, "one", "two"), prepared(t, s, 1, "one")}
+	all := []sink.Committable{prepareCommittable(t, s, 0, "one", "two"), prepareCommittable(t, s, 1, "one")}
 	if err := errors.Join(s.Commit(t.Context(), all), outbox.Sink("mail", again.deliver).Commit(t.Context(), all)); err != nil {
 		t.Fatal(err)
 	}
@@ -113,7 +113,7 @@ func TestFailedDeliveryResumes(t *testing.T) {
 		return nil
 	}
 	s := outbox.Sink("mail", e.deliver)
-	all := []sink.Committable{prepared(t, s, 0, "one", "two", "three", "four"), prepared(t, s, 0, "five")}
+	all := []sink.Committable{prepareCommittable(t, s, 0, "one", "two", "three", "four"), prepareCommittable(t, s, 0, "five")}
 	for range 2 {
 		err := s.Commit(t.Context(), all)
 		if !errors.Is(err, errDown) || !strings.Contains(err.Error(), "after 2 of the 4 elements of its batch") {
@@ -146,7 +146,7 @@ func TestABatchThatIsDoneIsNotDeliveredAgain(t *testing.T) {
 	s := outbox.Sink("mail", e.deliver)
 	var all []sink.Committable
 	for range 20 {
-		all = append(all, prepared(t, s, 0, "one", "two", "three"))
+		all = append(all, prepareCommittable(t, s, 0, "one", "two", "three"))
 	}
 	for tries := 0; s.Commit(t.Context(), all) != nil; tries++ {
 		if tries == 10 {
@@ -165,7 +165,7 @@ func TestAFunctionThatPanicsOrEndsItsGoroutineHasDeliveredNothing(t *testing.T) 
 		"delivering mail-":     func(context.Context, string, string) error { return errDown },
 	} {
 		s := outbox.Sink("mail", deliver)
-		if err := s.Commit(t.Context(), []sink.Committable{prepared(t, s, 0, "one")}); err == nil || !strings.Contains(err.Error(), name) {
+		if err := s.Commit(t.Context(), []sink.Committable{prepareCommittable(t, s, 0, "one")}); err == nil || !strings.Contains(err.Error(), name) {
 			t.Errorf("the commit returned %v, want %q", err, name)
 		}
 	}
@@ -174,7 +174,7 @@ func TestAFunctionThatPanicsOrEndsItsGoroutineHasDeliveredNothing(t *testing.T) 
 // A batch that another version of the program wrote with a different element type is rejected, not misread.
 func TestBatchOfAnotherTypeIsRejected(t *testing.T) {
 	s := outbox.Sink("mail", (&endpoint{}).deliver)
-	c := prepared(t, s, 0, "one")
+	c := prepareCommittable(t, s, 0, "one")
 	other := outbox.Sink("mail", func(context.Context, string, int) error { return nil })
 	if err := other.Commit(t.Context(), []sink.Committable{c}); err == nil || !strings.Contains(err.Error(), "root string") {
 		t.Errorf("the commit returned %v", err)

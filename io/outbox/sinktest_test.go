@@ -13,8 +13,8 @@ import (
 	"github.com/millrace/millrace/testing/sinktest"
 )
 
-// exact is an outbox whose receiver deduplicates by key, so that each element takes effect once.
-type exact struct{ sink.Sink[string] }
+// deduplicatedSink is an outbox whose receiver deduplicates by key, so that each element takes effect once.
+type deduplicatedSink struct{ sink.Sink[string] }
 
 func TestIdempotentReceiverGetsEachElementOnce(t *testing.T) {
 	var letters []string
@@ -31,7 +31,7 @@ func TestIdempotentReceiverGetsEachElementOnce(t *testing.T) {
 			return nil
 		}
 		return sinktest.Place[string]{
-			Sink: func() sink.Sink[string] { return exact{outbox.Sink("mail", deliver)} },
+			Sink: func() sink.Sink[string] { return deduplicatedSink{outbox.Sink("mail", deliver)} },
 			Read: func() ([]string, error) { return slices.Collect(maps.Values(received)), nil },
 		}
 	}, sinktest.Zombies())

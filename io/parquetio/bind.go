@@ -20,10 +20,10 @@ type fieldReader func(p unsafe.Pointer) error
 // A columnBinder maps the fields of a struct to the columns of one file.
 type columnBinder struct {
 	columns []*columnReader // the columns to read
-	// leaves maps each scalar field to its column.
-	leaves map[*typeShape]*schemaNode
-	limits readLimits
-	// rowBytes is the memory that the strings, bytes, lists and maps of the current row take so far.
+	// columnByField maps each scalar field to its column.
+	columnByField map[*typeShape]*schemaNode
+	limits        readLimits
+	// maxRowBytes is the memory that the strings, bytes, lists and maps of the current row take so far.
 	rowBytes int64
 }
 
@@ -41,7 +41,7 @@ func (b *columnBinder) bindRow(s *typeShape, root *schemaNode, partitions hive.P
 		}
 		counted := &columnReader{schemaNode: leaf}
 		b.columns = append(b.columns, counted)
-		fields = append(fields, boundField{fill: func(unsafe.Pointer) error { return counted.skipRows(1) }})
+		fields = append(fields, boundField{readInto: func(unsafe.Pointer) error { return counted.skipRows(1) }})
 	}
 	return newRowReader(b, fields), nil
 }
@@ -49,7 +49,7 @@ func (b *columnBinder) bindRow(s *typeShape, root *schemaNode, partitions hive.P
 // addRowBytes adds the size of a value of column n to the memory used by the current row. It returns an error if the
 // row exceeds its limit.
 func (b *columnBinder) addRowBytes(n *schemaNode, size int) error {
-	if b.rowBytes += int64(size); b.rowBytes > b.limits.rowBytes {
+	if b.rowBytes += int64(size); b.rowBytes > b.limits.maxRowBytes {
 		return b.limits.rowTooLargeError(n.path)
 	}
 	return nil
@@ -70,7 +70,7 @@ func (b *columnBinder) bind(s *typeShape, n *schemaNode, element bool) (fieldRea
 		switch {
 		case err != nil:
 			return err
-		case v.DefinitionLevel() >= n.def:
+		case v.DefinitionLevel() >= n.definitionLevel:
 			return fill(p)
 		case !allowed:
 			return fmt.Errorf("column %q is null, but %s is a %v; make it a pointer, or tag it optional", n.path, s.path, s.typ)
@@ -86,7 +86,7 @@ func skipNullOrEmpty(columns []*columnReader) error {
 		if _, err := c.peek(); err != nil {
 			return err
 		}
-		c.at++
+		c.nextValueIndex++
 	}
 	return nil
 }
@@ -101,14 +101,14 @@ func (b *columnBinder) bindNonNull(s *typeShape, n *schemaNode, element bool) (f
 	case bare && s.kind == listShape:
 		return b.bindList(s, n, n)
 	case bare:
-		return nil, typeMismatchError(s, &schemaNode{path: n.path, class: logicalList})
-	case s.kind == listShape && n.class == logicalList && wrapped:
+		return nil, typeMismatchError(s, &schemaNode{path: n.path, logical: logicalList})
+	case s.kind == listShape && n.logical == logicalList && wrapped:
 		return b.bindList(s, n.children[0], listElementOf(n))
-	case s.kind == listShape && n.class == logicalMap && wrapped:
+	case s.kind == listShape && n.logical == logicalMap && wrapped:
 		return b.bindList(s, n.children[0], n.children[0])
-	case s.kind == mapShape && n.class == logicalMap && wrapped && len(n.children[0].children) == 2:
+	case s.kind == mapShape && n.logical == logicalMap && wrapped && len(n.children[0].children) == 2:
 		return b.bindMap(s, n.children[0])
-	case s.kind == structShape && n.class == logicalStruct:
+	case s.kind == structShape && n.logical == logicalStruct:
 		fields, err := b.bindFields(s, n, nil)
 		return func(p unsafe.Pointer) error { return readFields(fields, p) }, err
 	}
@@ -117,11 +117,11 @@ func (b *columnBinder) bindNonNull(s *typeShape, n *schemaNode, element bool) (f
 		return nil, typeMismatchError(s, n)
 	}
 	c := &columnReader{schemaNode: n}
-	b.columns, b.leaves[s] = append(b.columns, c), n
-	if s.kind == stringShape && (n.class == logicalText || n.class == logicalBinary) {
-		c.strings = new(dictionaryStringCache)
+	b.columns, b.columnByField[s] = append(b.columns, c), n
+	if s.kind == stringShape && (n.logical == logicalText || n.logical == logicalBinary) {
+		c.stringCache = new(dictionaryStringCache)
 		set = func(v *parquet.Value, p unsafe.Pointer) error {
-			*(*string)(p) = c.strings.stringOf(c.at-1, v)
+			*(*string)(p) = c.stringCache.stringOf(c.nextValueIndex-1, v)
 			return nil
 		}
 	}
@@ -131,7 +131,7 @@ func (b *columnBinder) bindNonNull(s *typeShape, n *schemaNode, element bool) (f
 		if err != nil {
 			return err
 		}
-		if c.at++; v.IsNull() {
+		if c.nextValueIndex++; v.IsNull() {
 			return corruptError(fmt.Errorf("required column %q has a null", n.path))
 		}
 		if variable {
@@ -139,7 +139,7 @@ func (b *columnBinder) bindNonNull(s *typeShape, n *schemaNode, element bool) (f
 			if err := b.addRowBytes(n, size); err != nil {
 				return err
 			}
-			if size > maxDecimalBytes && n.class == logicalDecimal {
+			if size > maxDecimalBytes && n.logical == logicalDecimal {
 				return limitErrorf("column %q has a decimal of %d bytes, which exceeds the limit of %d; remove the field from the struct", n.path, size, maxDecimalBytes)
 			}
 		}
@@ -190,14 +190,14 @@ func pointerFieldReader(s *typeShape, fill fieldReader) fieldReader {
 // A boundField is a field of a struct, bound to its columns.
 type boundField struct {
 	field
-	fill fieldReader
+	readInto fieldReader
 	// column is set if the field maps to a single column with exactly one value per row.
 	column *columnReader
 }
 
 func readFields(fields []boundField, p unsafe.Pointer) error {
 	for i := range fields {
-		if err := fields[i].fill(unsafe.Add(p, fields[i].offset)); err != nil {
+		if err := fields[i].readInto(unsafe.Add(p, fields[i].offset)); err != nil {
 			return err
 		}
 	}
@@ -218,7 +218,7 @@ func (b *columnBinder) bindFields(s *typeShape, n *schemaNode, partitions hive.P
 				if err != nil {
 					return nil, err
 				}
-				fields = append(fields, boundField{field: f, fill: fill})
+				fields = append(fields, boundField{field: f, readInto: fill})
 			case !f.optional:
 				return nil, fmt.Errorf(`no column %q for %s; the columns are %s; name one in the tag, as in parquet:"name", or tag the field optional`, f.name, f.path, n.childNames())
 			}
@@ -232,7 +232,7 @@ func (b *columnBinder) bindFields(s *typeShape, n *schemaNode, partitions hive.P
 		if err != nil {
 			return nil, err
 		}
-		bound := boundField{field: f, fill: fill}
+		bound := boundField{field: f, readInto: fill}
 		if len(child.children) == 0 && !child.repeated {
 			bound.column = b.columns[len(b.columns)-1]
 		}
@@ -342,19 +342,19 @@ func forEachElement(columns []*columnReader, repeated *schemaNode, take func() e
 	if err != nil {
 		return err
 	}
-	if v.DefinitionLevel() < repeated.def {
+	if v.DefinitionLevel() < repeated.definitionLevel {
 		return skipNullOrEmpty(columns)
 	}
 	for more := true; more && err == nil; {
 		if err = take(); err == nil {
-			more, err = columns[0].continuesList(repeated.rep)
+			more, err = columns[0].continuesList(repeated.repetitionLevel)
 		}
 	}
 	return err
 }
 
-// typeAdvice suggests a compatible field type for each logical column type.
-var typeAdvice = map[logicalType]string{
+// suggestedFieldTypes suggests a compatible field type for each logical column type.
+var suggestedFieldTypes = map[logicalType]string{
 	logicalBoolean: "make it a bool", logicalFloat: "make it a float32 or a float64", logicalDouble: "make it a float64",
 	logicalInteger: "make it an integer without a scale, or a time or a duration with the option unit=s, ms, us or ns",
 	logicalText:    "make it a string", logicalBinary: "make it a []byte or a string", logicalUUID: "make it a string or a [16]byte",
@@ -363,11 +363,11 @@ var typeAdvice = map[logicalType]string{
 }
 
 func typeMismatchError(s *typeShape, n *schemaNode) error {
-	advice, ok := typeAdvice[n.class]
-	if n.class == logicalDecimal {
+	advice, ok := suggestedFieldTypes[n.logical]
+	if n.logical == logicalDecimal {
 		advice = fmt.Sprintf("make it a string, a float64, or an int64 with the option scale=%d", n.scale)
 	} else if !ok {
 		advice = `omit it with the tag parquet:"-"`
 	}
-	return fmt.Errorf("column %q has %s, but %s is a %v; %s", n.path, n.class, s.path, s.typ, advice)
+	return fmt.Errorf("column %q has %s, but %s is a %v; %s", n.path, n.logical, s.path, s.typ, advice)
 }

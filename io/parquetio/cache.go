@@ -14,10 +14,10 @@ func (r byteRange) contains(s byteRange) bool { return r.from <= s.from && s.to 
 
 // A cachedReader reads a file and caches byte ranges, to serve the many small reads that parquet-go makes.
 type cachedReader struct {
-	from   io.ReaderAt
+	source io.ReaderAt
 	cached []cachedRange
-	// failure is the last I/O error, as opposed to a decoding error.
-	failure error
+	// lastIOErr is the last I/O error, as opposed to a decoding error.
+	lastIOErr error
 }
 
 type cachedRange struct {
@@ -60,9 +60,9 @@ func (p *cachedReader) ReadAt(b []byte, at int64) (int, error) {
 			return copy(b, h.bytes[at-h.from:]), nil
 		}
 	}
-	n, err := p.from.ReadAt(b, at)
+	n, err := p.source.ReadAt(b, at)
 	if err != nil && err != io.EOF {
-		p.failure = err
+		p.lastIOErr = err
 	}
 	return n, err
 }

@@ -8,42 +8,42 @@ import (
 	"github.com/parquet-go/parquet-go"
 )
 
-const batchValues = 512
+const valuesPerBatch = 512
 
 // A columnReader iterates over the values of one leaf column in one row group. A value's bytes are owned by parquet-go
 // and valid until the next value is read.
 type columnReader struct {
 	*schemaNode
-	stored *cachedReader
-	limits readLimits
-	pages  parquet.Pages
-	page   parquet.Page
-	from   parquet.ValueReader // reads the current page; nil when the page is exhausted
-	// values[at:] are decoded but not yet consumed.
-	values []parquet.Value
-	at     int
-	// first is true until a value of the row group has been decoded.
-	first bool
+	fileReader *cachedReader
+	limits     readLimits
+	pages      parquet.Pages
+	page       parquet.Page
+	pageValues parquet.ValueReader // reads the current page; nil when the page is exhausted
+	// values[nextValueIndex:] are decoded but not yet consumed.
+	values         []parquet.Value
+	nextValueIndex int
+	// atRowGroupStart is true until a value of the row group has been decoded.
+	atRowGroupStart bool
 	// The string cache is non-nil only if the column is read into a string field.
-	strings *dictionaryStringCache
-	// dense holds the unread values of the current page if a rowReader reads them in bulk. In that case, c.from is nil.
-	dense nullFreePage
+	stringCache *dictionaryStringCache
+	// bulkPage holds the unread values of the current page if a rowReader reads them in bulk. In that case, c.pageValues is nil.
+	bulkPage nullFreePage
 }
 
 var errTooFewValues = corruptError(errors.New("a column has fewer values than its row group has rows"))
 
 func (c *columnReader) beginRowGroup(pages parquet.Pages) {
 	if c.values == nil {
-		c.values = make([]parquet.Value, batchValues)
+		c.values = make([]parquet.Value, valuesPerBatch)
 	}
-	c.pages, c.from, c.values, c.at = pages, nil, c.values[:0], 0
-	c.first, c.dense = true, nullFreePage{}
+	c.pages, c.pageValues, c.values, c.nextValueIndex = pages, nil, c.values[:0], 0
+	c.atRowGroupStart, c.bulkPage = true, nullFreePage{}
 }
 
 // peek returns the next value. The error is errTooFewValues at the end of the row group.
 func (c *columnReader) peek() (*parquet.Value, error) {
-	if c.at < len(c.values) {
-		return &c.values[c.at], nil
+	if c.nextValueIndex < len(c.values) {
+		return &c.values[c.nextValueIndex], nil
 	}
 	return c.refillAndPeek()
 }
@@ -60,28 +60,28 @@ func (c *columnReader) refillAndPeek() (*parquet.Value, error) {
 
 // decodeMoreValues refills c.values, which stays empty at the end of the row group.
 func (c *columnReader) decodeMoreValues() (err error) {
-	defer c.stored.recoverCorruption(&err)
-	for c.values, c.at = c.values[:0], 0; len(c.values) == 0 && c.pages != nil; {
-		if c.from == nil {
+	defer c.fileReader.recoverCorruption(&err)
+	for c.values, c.nextValueIndex = c.values[:0], 0; len(c.values) == 0 && c.pages != nil; {
+		if c.pageValues == nil {
 			if err := c.nextPage(); err != nil || c.pages == nil {
 				return err
 			}
 		}
-		n, err := c.from.ReadValues(c.values[:batchValues])
+		n, err := c.pageValues.ReadValues(c.values[:valuesPerBatch])
 		switch c.values = c.values[:n]; {
 		case err == io.EOF:
-			c.from = nil
+			c.pageValues = nil
 		case err != nil:
 			return err
 		case n == 0:
 			return io.ErrNoProgress
 		}
 	}
-	if c.first && len(c.values) > 0 && c.values[0].RepetitionLevel() != 0 {
+	if c.atRowGroupStart && len(c.values) > 0 && c.values[0].RepetitionLevel() != 0 {
 		return errors.New("a row group begins in the middle of a list")
 	}
-	if c.first = false; c.strings != nil {
-		c.strings.loadBatchIndexes(c.values)
+	if c.atRowGroupStart = false; c.stringCache != nil {
+		c.stringCache.loadBatchIndexes(c.values)
 	}
 	return nil
 }
@@ -96,8 +96,8 @@ func (c *columnReader) nextPage() (err error) {
 	} else if err != nil {
 		return err
 	}
-	if c.from = c.page.Values(); c.strings != nil {
-		c.strings.beginPage(c.page)
+	if c.pageValues = c.page.Values(); c.stringCache != nil {
+		c.stringCache.beginPage(c.page)
 	}
 	return nil
 }
@@ -119,7 +119,7 @@ func (c *columnReader) skipRows(n int64) error {
 		}
 		for more := true; more; {
 			var err error
-			c.at++
+			c.nextValueIndex++
 			if more, err = c.continuesList(1); err != nil {
 				return err
 			}
@@ -131,7 +131,7 @@ func (c *columnReader) skipRows(n int64) error {
 // checkFullyConsumed checks that all values of the row group were consumed.
 func (c *columnReader) checkFullyConsumed() error {
 	var err error
-	if c.dense.len == 0 {
+	if c.bulkPage.len == 0 {
 		_, err = c.peek()
 	}
 	switch err {

@@ -65,14 +65,14 @@ func must(t testing.TB, err error) {
 	}
 }
 
-func same(t testing.TB, got, want any) {
+func wantEqual(t testing.TB, got, want any) {
 	t.Helper()
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Errorf("-want +got:\n%.3000s", diff)
 	}
 }
 
-func says(t testing.TB, err error, words ...string) {
+func wantErrorContaining(t testing.TB, err error, words ...string) {
 	t.Helper()
 	for _, w := range words {
 		if err == nil || !strings.Contains(err.Error(), w) {
@@ -91,7 +91,7 @@ func content(t testing.TB, path string) []byte {
 func TestFilesOfOtherProgramsAreRead(t *testing.T) {
 	for _, writer := range []string{"arrow", "int96", "v2", "duckdb"} {
 		t.Run(writer, func(t *testing.T) {
-			same(t, readtest.ReadAll(t, parquetio.Source("testdata/kinds-"+writer+".parquet", parquetio.Options[kinds]{}), 1), allKinds())
+			wantEqual(t, readtest.ReadAll(t, parquetio.Source("testdata/kinds-"+writer+".parquet", parquetio.Options[kinds]{}), 1), allKinds())
 		})
 	}
 }
@@ -106,11 +106,11 @@ func TestDuckDBsWideDeltasAreRejected(t *testing.T) {
 	for i := range want {
 		want[i].Near = i * i * 7
 	}
-	same(t, readtest.ReadAll(t, parquetio.Source(path, parquetio.Options[near]{}), 1), want)
+	wantEqual(t, readtest.ReadAll(t, parquetio.Source(path, parquetio.Options[near]{}), 1), want)
 	_, err := readtest.TryReadAll(parquetio.Source(path, parquetio.Options[struct{ Far int }]{}), 1)
-	says(t, err, `column "far"`, "without parquet_version v2")
+	wantErrorContaining(t, err, `column "far"`, "without parquet_version v2")
 	_, err = readtest.TryReadAll(parquetio.Source(path, parquetio.Options[struct{ High int }]{}), 1)
-	says(t, err, `column "high"`, "without parquet_version v2")
+	wantErrorContaining(t, err, `column "high"`, "without parquet_version v2")
 }
 
 func rowOf(field any, tag string) reflect.Type {
@@ -170,7 +170,7 @@ func TestValueFitsItsFieldOrIsRejected(t *testing.T) {
 		{all, "gone,optional", 0, "no column matches any field"},
 	} {
 		b := content(t, "testdata/"+c.file+".parquet")
-		rows, err := parquetio.First(rowOf(c.field, c.tag), bytes.NewReader(b), int64(len(b)), 2)
+		rows, err := parquetio.ReadFirstRows(rowOf(c.field, c.tag), bytes.NewReader(b), int64(len(b)), 2)
 		got := fmt.Sprint(err)
 		if err == nil {
 			got = fmt.Sprint([]any{rows[0].Field(0).Interface(), rows[1].Field(0).Interface()})
@@ -205,10 +205,10 @@ func TestAnnotationsOfOlderWritersAreRead(t *testing.T) {
 			m.Schema[i].LogicalType = format.LogicalType{}
 		}
 	})
-	rows, err := parquetio.First(reflect.TypeFor[row](), bytes.NewReader(b), int64(len(b)), 2)
+	rows, err := parquetio.ReadFirstRows(reflect.TypeFor[row](), bytes.NewReader(b), int64(len(b)), 2)
 	must(t, err)
 	want := allKinds()[1]
-	same(t, rows[1].Interface(), row{want.Huge, want.At, want.Day, "-0.05", []struct{ Name string }{}})
+	wantEqual(t, rows[1].Interface(), row{want.Huge, want.At, want.Day, "-0.05", []struct{ Name string }{}})
 }
 
 func TestListsOfOlderWritersAreRead(t *testing.T) {
@@ -224,11 +224,11 @@ func TestListsOfOlderWritersAreRead(t *testing.T) {
 		m.RowGroups[0].Columns[0].MetaData.PathInSchema = []string{"f", "array"}
 	})
 	for _, file := range [][]byte{b.Bytes(), twoLevels} {
-		rows, err := parquetio.First(rowOf([]int{}, "f"), bytes.NewReader(file), int64(len(file)), 2)
+		rows, err := parquetio.ReadFirstRows(rowOf([]int{}, "f"), bytes.NewReader(file), int64(len(file)), 2)
 		must(t, err)
-		same(t, fmt.Sprint(rows[0], rows[1]), "{[1 2]} {[]}")
-		_, err = parquetio.First(rowOf(0, "f"), bytes.NewReader(file), int64(len(file)), 2)
-		says(t, err, "make it a slice")
+		wantEqual(t, fmt.Sprint(rows[0], rows[1]), "{[1 2]} {[]}")
+		_, err = parquetio.ReadFirstRows(rowOf(0, "f"), bytes.NewReader(file), int64(len(file)), 2)
+		wantErrorContaining(t, err, "make it a slice")
 	}
 }
 
@@ -282,6 +282,6 @@ func TestConstructionErrorsGiveARemedy(t *testing.T) {
 		"choose another name":           {row: timed, write: &parquetio.WriteOptions{ChangeColumn: "At"}},
 		"such as parquetio.Zstd":        {row: timed, write: &parquetio.WriteOptions{Compression: 9}},
 	} {
-		says(t, parquetio.Mistake(c.row, c.read, c.write), "parquetio: ", want)
+		wantErrorContaining(t, parquetio.ValidationError(c.row, c.read, c.write), "parquetio: ", want)
 	}
 }

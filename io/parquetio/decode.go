@@ -28,19 +28,19 @@ type boundFile struct {
 }
 
 func (p *readPlan) openAndBindFile(path string, from io.ReaderAt, size int64) (t *boundFile, err error) {
-	t = &boundFile{plan: p, columnBinder: columnBinder{leaves: map[*typeShape]*schemaNode{}, limits: p.limits}}
+	t = &boundFile{plan: p, columnBinder: columnBinder{columnByField: map[*typeShape]*schemaNode{}, limits: p.limits}}
 	if t.file, err = openFile(from, size, &p.lastFooter); err != nil {
 		return nil, err
 	}
 	partitions := hive.PartitionsOf(path)
-	if t.rows, err = t.bindRow(p.row, t.root, partitions); err != nil {
+	if t.rows, err = t.bindRow(p.rowShape, t.root, partitions); err != nil {
 		return nil, err
 	}
-	if _, partitioned := partitions.Find(p.timeField.name); p.time != nil && t.leaves[p.time] == nil && !partitioned {
-		return nil, fmt.Errorf("no column for the TimeColumn field %s; the columns are %s", p.time.path, t.root.childNames())
+	if _, partitioned := partitions.Find(p.timeField.name); p.timeFieldShape != nil && t.columnByField[p.timeFieldShape] == nil && !partitioned {
+		return nil, fmt.Errorf("no column for the TimeColumn field %s; the columns are %s", p.timeFieldShape.path, t.root.childNames())
 	}
 	for _, c := range t.columns {
-		c.stored, c.limits = t.stored, p.limits
+		c.fileReader, c.limits = t.fileReader, p.limits
 		for _, group := range t.Metadata().RowGroups {
 			if err := t.checkReadable(c, group.Columns); err != nil {
 				return nil, err
@@ -51,10 +51,10 @@ func (p *readPlan) openAndBindFile(path string, from io.ReaderAt, size int64) (t
 }
 
 func (t *boundFile) checkReadable(c *columnReader, chunks []format.ColumnChunk) error {
-	if c.index >= len(chunks) {
+	if c.leafIndex >= len(chunks) {
 		return corruptError(fmt.Errorf("a row group lacks the column %q", c.path))
 	}
-	chunk := &chunks[c.index]
+	chunk := &chunks[c.leafIndex]
 	if chunk.FilePath != "" {
 		return fmt.Errorf("file only references rows in other files, such as %q; use a pattern that excludes it", chunk.FilePath)
 	}
@@ -64,7 +64,7 @@ func (t *boundFile) checkReadable(c *columnReader, chunks []format.ColumnChunk) 
 	if strings.HasPrefix(t.Metadata().CreatedBy, "DuckDB") && c.mayHaveWideDeltas(&chunk.MetaData) {
 		return fmt.Errorf("column %q has widely spaced 32-bit integers, which DuckDB delta-encodes in a way that other readers misread; write the file again without parquet_version v2, or cast the column to BIGINT", c.path)
 	}
-	if first := t.Metadata().RowGroups[0].Columns[c.index].MetaData.Codec; chunk.MetaData.Codec != first { // the library uses the first codec for all row groups
+	if first := t.Metadata().RowGroups[0].Columns[c.leafIndex].MetaData.Codec; chunk.MetaData.Codec != first { // the library uses the first codec for all row groups
 		return fmt.Errorf("column %q is compressed with %v in one row group and with %v in another, which is not supported; write the file again with one codec", c.path, chunk.MetaData.Codec, first)
 	}
 	switch codec := chunk.MetaData.Codec; codec {
@@ -97,16 +97,16 @@ func chunkByteRange(chunk *format.ColumnChunk) byteRange {
 
 // isOutsideTimeRange reports whether a row group's statistics show that none of its rows is in the event time range.
 func (t *boundFile) isOutsideTimeRange(group int) (outside bool, err error) {
-	n := t.leaves[t.plan.time]
-	if n == nil || !t.plan.hasTimeRange || n.physical == format.Int96 || n.class == logicalNull { // INT96 has no defined order
+	n := t.columnByField[t.plan.timeFieldShape]
+	if n == nil || !t.plan.hasTimeRange || n.physical == format.Int96 || n.logical == logicalNull { // INT96 has no defined order
 		return false, nil
 	}
-	defer t.stored.recoverCorruption(&err)
-	least, most, ok := t.RowGroups()[group].ColumnChunks()[n.index].(*parquet.FileColumnChunk).Bounds()
+	defer t.fileReader.recoverCorruption(&err)
+	least, most, ok := t.RowGroups()[group].ColumnChunks()[n.leafIndex].(*parquet.FileColumnChunk).Bounds()
 	if !ok {
 		return false, nil
 	}
-	clock := timeDecoderOf(n, t.plan.time.unit)
+	clock := timeDecoderOf(n, t.plan.timeFieldShape.unit)
 	first, badFirst := clock(&least)
 	last, badLast := clock(&most)
 	if badFirst != nil || badLast != nil || last.Before(first) {
@@ -117,7 +117,7 @@ func (t *boundFile) isOutsideTimeRange(group int) (outside bool, err error) {
 
 // seekToRow positions the columns at a row of a row group.
 func (t *boundFile) seekToRow(group int, row int64) error {
-	if err := t.stored.prefetch(t.smallColumnRanges(group)); err != nil {
+	if err := t.fileReader.prefetch(t.smallColumnRanges(group)); err != nil {
 		return err
 	}
 	if err := t.openColumnPages(group); err != nil {
@@ -125,7 +125,7 @@ func (t *boundFile) seekToRow(group int, row int64) error {
 	}
 	for _, c := range t.columns {
 		skip := c.skipRows
-		if slices.ContainsFunc(t.rows.byColumn, func(f vectorizedField) bool { return f.column == c }) {
+		if slices.ContainsFunc(t.rows.vectorizedFields, func(f vectorizedField) bool { return f.column == c }) {
 			skip = c.skipRowsByPage
 		}
 		if err := skip(row - t.firstRows[group]); err != nil {
@@ -136,12 +136,12 @@ func (t *boundFile) seekToRow(group int, row int64) error {
 }
 
 func (t *boundFile) openColumnPages(group int) (err error) {
-	defer t.stored.recoverCorruption(&err)
+	defer t.fileReader.recoverCorruption(&err)
 	chunks := t.RowGroups()[group].ColumnChunks()
 	for _, c := range t.columns {
-		chunk := &t.Metadata().RowGroups[group].Columns[c.index]
-		checker := &pageChecker{columnReader: c, codec: chunk.MetaData.Codec, next: chunkByteRange(chunk).from, end: chunkByteRange(chunk).to}
-		c.beginRowGroup(chunks[c.index].(*parquet.FileColumnChunk).PagesFrom(checker))
+		chunk := &t.Metadata().RowGroups[group].Columns[c.leafIndex]
+		checker := &pageChecker{columnReader: c, codec: chunk.MetaData.Codec, uncheckedOffset: chunkByteRange(chunk).from, chunkEndOffset: chunkByteRange(chunk).to}
+		c.beginRowGroup(chunks[c.leafIndex].(*parquet.FileColumnChunk).PagesFrom(checker))
 	}
 	return nil
 }
@@ -151,7 +151,7 @@ func (t *boundFile) openColumnPages(group int) (err error) {
 func (t *boundFile) smallColumnRanges(group int) (joined []byteRange) {
 	var spans []byteRange
 	for _, c := range t.columns {
-		if s := chunkByteRange(&t.Metadata().RowGroups[group].Columns[c.index]); s.to-s.from < columnReadBytes/2 {
+		if s := chunkByteRange(&t.Metadata().RowGroups[group].Columns[c.leafIndex]); s.to-s.from < columnReadBytes/2 {
 			spans = append(spans, s)
 		}
 	}
@@ -180,8 +180,8 @@ func (t *boundFile) finishRowGroup() error {
 type splitDecoder struct {
 	*boundFile
 	in *filesource.Input
-	// row is the next row to read, and groupEnd the end of the open row group. They are equal if no group is open.
-	row, groupEnd int64
+	// nextRow is the next row to read, and rowGroupEnd the end of the open row group. They are equal if no group is open.
+	nextRow, rowGroupEnd int64
 }
 
 func newDecoder(p *readPlan, in *filesource.Input) (d *splitDecoder, err error) {
@@ -196,7 +196,7 @@ func newDecoder(p *readPlan, in *filesource.Input) (d *splitDecoder, err error) 
 	if row > d.rowCount() {
 		return nil, d.wrapError(fmt.Errorf("file has %s, but %d were already read from it; restore the original file, or rename the new file", plural.Format(d.rowCount(), "row"), row))
 	}
-	d.row, d.groupEnd = row, row
+	d.nextRow, d.rowGroupEnd = row, row
 	return d, nil
 }
 
@@ -208,27 +208,27 @@ func (d *splitDecoder) wrapError(err error) error {
 // availableRows returns the number of rows left in the row group, up to the given maximum. It returns io.EOF at the end
 // of the split.
 func (d *splitDecoder) availableRows(most int) (int, error) {
-	for d.row == d.groupEnd {
-		group := sort.Search(len(d.firstRows), func(g int) bool { return d.firstRows[g] > d.row }) - 1
-		if d.row == d.rowCount() || d.nominalOffsetOfRow(d.firstRows[group]) >= d.in.Stop() {
+	for d.nextRow == d.rowGroupEnd {
+		group := sort.Search(len(d.firstRows), func(g int) bool { return d.firstRows[g] > d.nextRow }) - 1
+		if d.nextRow == d.rowCount() || d.nominalOffsetOfRow(d.firstRows[group]) >= d.in.Stop() {
 			d.in.ClaimUpTo(d.in.Stop())
-			return 0, cmp.Or(d.stored.prefetch(nil), io.EOF) // recycles the buffers
+			return 0, cmp.Or(d.fileReader.prefetch(nil), io.EOF) // recycles the buffers
 		}
-		d.in.ClaimUpTo(d.nominalOffsetOfRow(d.row) + 1)
-		d.groupEnd = d.firstRows[group+1]
+		d.in.ClaimUpTo(d.nominalOffsetOfRow(d.nextRow) + 1)
+		d.rowGroupEnd = d.firstRows[group+1]
 		outside, err := d.isOutsideTimeRange(group)
 		if outside {
-			d.row = d.groupEnd
+			d.nextRow = d.rowGroupEnd
 		} else if err == nil {
-			err = d.seekToRow(group, d.row)
+			err = d.seekToRow(group, d.nextRow)
 		}
 		if err != nil {
 			return 0, d.wrapError(err)
 		}
-		d.in.SetNextRowIndex(d.row)
+		d.in.SetNextRowIndex(d.nextRow)
 	}
-	d.in.ClaimUpTo(d.nominalOffsetOfRow(d.row) + 1)
-	return int(min(int64(most), d.groupEnd-d.row)), nil
+	d.in.ClaimUpTo(d.nominalOffsetOfRow(d.nextRow) + 1)
+	return int(min(int64(most), d.rowGroupEnd-d.nextRow)), nil
 }
 
 // read fills the destination structs, which must be zero, with as many rows as are available and fit. It returns the
@@ -237,14 +237,14 @@ func (d *splitDecoder) read(to stridedRows) (n int, err error) {
 	if to.len, err = d.availableRows(to.len); err != nil {
 		return 0, err
 	}
-	if n, err = d.rows.read(to); err == nil && d.row+int64(n) == d.groupEnd {
+	if n, err = d.rows.read(to); err == nil && d.nextRow+int64(n) == d.rowGroupEnd {
 		if err = d.finishRowGroup(); err != nil {
 			n-- // attribute the error to the row group's last row
 		}
 	}
-	d.row += int64(n)
-	if d.in.SetNextRowIndex(d.row); err != nil {
-		err = d.wrapError(fmt.Errorf("row %d: %w", d.row+1, err))
+	d.nextRow += int64(n)
+	if d.in.SetNextRowIndex(d.nextRow); err != nil {
+		err = d.wrapError(fmt.Errorf("row %d: %w", d.nextRow+1, err))
 	}
 	return n, err
 }

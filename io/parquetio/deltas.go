@@ -37,7 +37,7 @@ func (c *pageChecker) checkDeltaPage(h *format.PageHeader, stored []byte, values
 	for _, length := range prefixes {
 		size += int64(max(length, 0))
 	}
-	if size > c.limits.pageBytes {
+	if size > c.limits.maxPageBytes {
 		return c.limits.pageTooLargeError(values, size)
 	}
 	return err
@@ -64,7 +64,7 @@ func (c *pageChecker) encodedValues(h *format.PageHeader, data []byte) (_ []byte
 			}
 		}
 	}
-	for _, maxLevel := range []int{c.rep, c.def} {
+	for _, maxLevel := range []int{c.repetitionLevel, c.definitionLevel} {
 		if h.Type == format.DataPageV2 || maxLevel == 0 {
 			continue
 		}

@@ -31,11 +31,11 @@ type outputLayout struct {
 	schema *parquet.Schema
 	leaves []leafColumn
 	encode fieldEncoder
-	// topLevel lists the top-level fields of the row type. Only these can be omitted from a file as partition columns
+	// topLevelFields lists the top-level fields of the row type. Only these can be omitted from a file as partition columns
 	// (omit.go).
-	topLevel             []topLevelField
+	topLevelFields       []topLevelField
 	keepPartitionColumns bool
-	warning              sync.Once
+	warnOnce             sync.Once
 }
 
 type topLevelField struct {
@@ -45,8 +45,8 @@ type topLevelField struct {
 }
 
 type leafColumn struct {
-	kind parquet.Kind
-	def  byte // definition level of a non-null value
+	kind            parquet.Kind
+	definitionLevel byte // definition level of a non-null value
 }
 
 // nestingLevels holds the repetition and definition levels at a position in the schema.
@@ -91,7 +91,7 @@ func appendNumber(dst []byte, i int64) []byte {
 	return binary.LittleEndian.AppendUint64(dst, uint64(i))
 }
 
-// appendNullOrEmpty appends a null or empty marker to each column in [first, end).
+// appendNullOrEmpty appends a null or empty marker to each column in [atRowGroupStart, end).
 func appendNullOrEmpty(dst []byte, first, end int, rep, def byte) []byte {
 	for column := first; column < end; column++ {
 		dst = appendValueHeader(dst, column, rep, def)
@@ -123,7 +123,7 @@ func (l *outputLayout) addStruct(s *typeShape, group *orderedGroup, at nestingLe
 		group.add(f.name, n)
 		encoders[i] = encode
 		if s == l.row {
-			l.topLevel = append(l.topLevel, topLevelField{f, first, encode})
+			l.topLevelFields = append(l.topLevelFields, topLevelField{f, first, encode})
 		}
 	}
 	return func(dst []byte, p unsafe.Pointer, rep byte) (_ []byte, err error) {
@@ -288,21 +288,21 @@ func rawBitsAppender(s *typeShape) valueAppender {
 func intAppender(s *typeShape) (parquet.Node, valueAppender) {
 	const tooLarge = 1_000_000_000_000_000_000
 	from, n := intFieldOf(s.typ), parquet.Int(s.typ.Bits())
-	if s.scaled {
-		n = parquet.Decimal(s.scale, maxDigits, parquet.Int64Type)
+	if s.hasScale {
+		n = parquet.Decimal(s.scale, maxInt64Digits, parquet.Int64Type)
 	} else if from.unsigned {
 		n = parquet.Uint(s.typ.Bits())
 	}
 	return n, func(dst []byte, p unsafe.Pointer) ([]byte, error) {
 		i := from.load(p)
-		if s.scaled && (i >= tooLarge || i <= -tooLarge) {
-			return dst, fmt.Errorf("%s is %d, but a decimal column holds at most %d digits; remove the tag option scale", s.path, i, maxDigits)
+		if s.hasScale && (i >= tooLarge || i <= -tooLarge) {
+			return dst, fmt.Errorf("%s is %d, but a decimal column holds at most %d digits; remove the tag option scale", s.path, i, maxInt64Digits)
 		}
 		return appendNumber(dst, i), nil
 	}
 }
 
-var firstInNanoseconds, lastInNanoseconds = time.Unix(0, math.MinInt64), time.Unix(0, math.MaxInt64)
+var minNanosecondTime, maxNanosecondTime = time.Unix(0, math.MinInt64), time.Unix(0, math.MaxInt64)
 
 func timeAppender(s *typeShape) (parquet.Node, valueAppender) {
 	n, count := parquet.Timestamp(parquet.Microsecond), time.Time.UnixMicro
@@ -326,10 +326,10 @@ func timeAppender(s *typeShape) (parquet.Node, valueAppender) {
 		} else {
 			t = (*(*model.Timestamp)(p)).Time().UTC()
 		}
-		if second := t.Unix(); second < firstSecond || second >= endSecond {
+		if second := t.Unix(); second < minUnixSecond || second >= endUnixSecond {
 			return dst, fmt.Errorf("%s is %v, outside of the years 0 to 9999; use a nil pointer for a missing time", s.path, t)
 		}
-		if s.unit == time.Nanosecond && (t.Before(firstInNanoseconds) || t.After(lastInNanoseconds)) {
+		if s.unit == time.Nanosecond && (t.Before(minNanosecondTime) || t.After(maxNanosecondTime)) {
 			return dst, fmt.Errorf("%s is %v, but nanosecond timestamps cover only 1677 to 2262; use unit=us, or a nil pointer for a missing time", s.path, t)
 		}
 		return appendNumber(dst, count(t)), nil

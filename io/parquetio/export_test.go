@@ -37,8 +37,8 @@ func (t *boundFile) readOne(pointer reflect.Value) error {
 	return err
 }
 
-// Mistake returns the validation error for reading rows of the given type, or for writing them if write is not nil.
-func Mistake(row reflect.Type, opts Options[any], write *WriteOptions) error {
+// ValidationError returns the validation error for reading rows of the given type, or for writing them if write is not nil.
+func ValidationError(row reflect.Type, opts Options[any], write *WriteOptions) error {
 	if write != nil {
 		files, _ := planOutput(row, "out", *write)
 		return files.Validate()
@@ -47,8 +47,8 @@ func Mistake(row reflect.Type, opts Options[any], write *WriteOptions) error {
 	return files.Validate()
 }
 
-// First returns the first n rows of a file.
-func First(row reflect.Type, from io.ReaderAt, size int64, n int) (rows []reflect.Value, err error) {
+// ReadFirstRows returns the first n rows of a file.
+func ReadFirstRows(row reflect.Type, from io.ReaderAt, size int64, n int) (rows []reflect.Value, err error) {
 	_, p := readPlanOf(row, "", false, Options[any]{})
 	t, err := p.openAndBindFile("", from, size)
 	if err == nil {

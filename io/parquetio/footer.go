@@ -21,8 +21,8 @@ import (
 const (
 	// columnReadBytes is the read size for a column. In an object store, each read is a request.
 	columnReadBytes = 2 << 20
-	// tailBytes is large enough for most footers.
-	tailBytes = 64 << 10
+	// footerPrefetchBytes is large enough for most footers.
+	footerPrefetchBytes = 64 << 10
 	// A file ends with the footer length and the magic number.
 	magic        = "PAR1"
 	trailerBytes = 8
@@ -31,8 +31,8 @@ const (
 // A file is an open Parquet file. Its errors do not include the file name.
 type file struct {
 	*metadata
-	stored *cachedReader
-	root   *schemaNode
+	fileReader *cachedReader
+	root       *schemaNode
 }
 
 // metadata is a decoded footer. It is immutable. The embedded [parquet.File] provides only metadata and cannot be used
@@ -47,22 +47,22 @@ type metadata struct {
 // openFile opens a Parquet file. It reuses the most recently decoded footer if this file's footer is identical. A large
 // file has both a large footer and many splits, so decoding the footer for each split would take quadratic time.
 func openFile(from io.ReaderAt, size int64, last *atomic.Pointer[metadata]) (f *file, err error) {
-	f = &file{stored: &cachedReader{from: from}}
-	tail := byteRange{max(0, size-tailBytes), size}
-	if err := f.stored.prefetch([]byteRange{tail}); err != nil {
+	f = &file{fileReader: &cachedReader{source: from}}
+	tail := byteRange{max(0, size-footerPrefetchBytes), size}
+	if err := f.fileReader.prefetch([]byteRange{tail}); err != nil {
 		return nil, err
 	}
-	end := f.stored.cached[0].bytes
+	end := f.fileReader.cached[0].bytes
 	if !bytes.HasSuffix(end, []byte(magic)) || size < 12 {
-		return nil, notParquetError(f.stored, size)
+		return nil, notParquetError(f.fileReader, size)
 	}
-	defer f.stored.recoverCorruption(&err)
-	footer, err := readFooter(f.stored, size, int64(binary.LittleEndian.Uint32(end[len(end)-trailerBytes:])))
+	defer f.fileReader.recoverCorruption(&err)
+	footer, err := readFooter(f.fileReader, size, int64(binary.LittleEndian.Uint32(end[len(end)-trailerBytes:])))
 	if err != nil {
 		return nil, err
 	}
 	if f.metadata = last.Load(); f.metadata == nil || f.Size() != size || !bytes.Equal(f.encoded, footer) {
-		if f.metadata, err = decodeFooter(f.stored, size, footer); err != nil {
+		if f.metadata, err = decodeFooter(f.fileReader, size, footer); err != nil {
 			return nil, err
 		}
 		last.Store(f.metadata)
@@ -98,14 +98,14 @@ func decodeFooter(from io.ReaderAt, size int64, footer []byte) (m *metadata, err
 
 var errEncrypted = unsupportedError{errors.New("encrypted files are not supported; write the file again without encryption")}
 
-// earlyParquetMR matches parquet-mr before 1.2.9. The earliest releases wrote no version.
-var earlyParquetMR = regexp.MustCompile(`^parquet-mr($| version 1\.([01]\.|2\.[0-8]\b))`)
+// earlyParquetMRPattern matches parquet-mr before 1.2.9. The earliest releases wrote no version.
+var earlyParquetMRPattern = regexp.MustCompile(`^parquet-mr($| version 1\.([01]\.|2\.[0-8]\b))`)
 
 // correctChunkSizes corrects the column chunk sizes written by early versions of parquet-mr, which omitted the
 // dictionary page header from them (PARQUET-816). Those versions write chunks contiguously, so each chunk ends where
 // the next chunk or the footer begins.
 func correctChunkSizes(m *format.FileMetaData, footerStart int64) {
-	if !earlyParquetMR.MatchString(m.CreatedBy) {
+	if !earlyParquetMRPattern.MatchString(m.CreatedBy) {
 		return
 	}
 	const maxDictionaryHeaderBytes = 100
@@ -161,7 +161,7 @@ func (p *cachedReader) recoverCorruption(err *error) {
 	if unsupported, ok := errors.AsType[unsupportedError](*err); ok {
 		*err = unsupported
 	} else if *err != nil {
-		*err = cmp.Or(p.failure, corruptError(*err))
+		*err = cmp.Or(p.lastIOErr, corruptError(*err))
 	}
 }
 
@@ -172,7 +172,7 @@ func corruptError(cause error) error {
 // A schemaNode is a column of a file, or a group of them.
 type schemaNode struct {
 	name, path string
-	class      logicalType
+	logical    logicalType
 	physical   format.Type
 	// The following fields are parameters of the logical type. Each is set only for the types to which it applies.
 	unsigned      bool
@@ -180,11 +180,11 @@ type schemaNode struct {
 	scale, length int
 
 	optional, repeated bool
-	// def is the Parquet definition level at which this node is present. For a repeated node, rep is the repetition level
+	// definitionLevel is the Parquet definition level at which this node is present. For a repeated node, rep is the repetition level
 	// of each element after the first.
-	def, rep int
-	index    int // leaf index
-	children []*schemaNode
+	definitionLevel, repetitionLevel int
+	leafIndex                        int // leaf index
+	children                         []*schemaNode
 }
 
 // A logicalType is the logical type of a column, worded for error messages.
@@ -219,24 +219,24 @@ type schemaTreeBuilder struct {
 func (t *schemaTreeBuilder) buildNode(parent *schemaNode) *schemaNode {
 	e := &t.remaining[0]
 	t.remaining = t.remaining[1:]
-	n := &schemaNode{physical: e.Type.V, length: int(e.TypeLength.V), class: logicalStruct}
+	n := &schemaNode{physical: e.Type.V, length: int(e.TypeLength.V), logical: logicalStruct}
 	if parent != nil {
-		n.name, n.path, n.def, n.rep = e.Name, e.Name, parent.def, parent.rep
+		n.name, n.path, n.definitionLevel, n.repetitionLevel = e.Name, e.Name, parent.definitionLevel, parent.repetitionLevel
 		if parent.path != "" {
 			n.path = parent.path + "." + e.Name
 		}
 		n.optional, n.repeated = e.RepetitionType.V == format.Optional, e.RepetitionType.V == format.Repeated
 		if e.Type.Valid && e.NumChildren.V == 0 {
-			n.index, n.class = t.leaves, physicalClasses[e.Type.V]
+			n.leafIndex, n.logical = t.leaves, logicalTypeByPhysical[e.Type.V]
 			t.leaves++
 		}
 		n.applyLogicalType(e)
 	}
 	if n.optional || n.repeated {
-		n.def++
+		n.definitionLevel++
 	}
 	if n.repeated {
-		n.rep++
+		n.repetitionLevel++
 	}
 	for range e.NumChildren.V {
 		n.children = append(n.children, t.buildNode(n))
@@ -244,7 +244,7 @@ func (t *schemaTreeBuilder) buildNode(parent *schemaNode) *schemaNode {
 	return n
 }
 
-var physicalClasses = map[format.Type]logicalType{
+var logicalTypeByPhysical = map[format.Type]logicalType{
 	format.Boolean: logicalBoolean, format.Int32: logicalInteger, format.Int64: logicalInteger, format.Int96: logicalTimestamp,
 	format.Float: logicalFloat, format.Double: logicalDouble, format.ByteArray: logicalBinary, format.FixedLenByteArray: logicalBinary,
 }
@@ -252,10 +252,10 @@ var physicalClasses = map[format.Type]logicalType{
 // refineLogicalType changes the logical type of n to the first argument, provided that the current type is one of the
 // remaining arguments. Otherwise it marks n as logicalUnsupported.
 func (n *schemaNode) refineLogicalType(to logicalType, from ...logicalType) {
-	if !slices.Contains(from, n.class) {
+	if !slices.Contains(from, n.logical) {
 		to = logicalUnsupported
 	}
-	n.class = to
+	n.logical = to
 }
 
 func (n *schemaNode) applyLogicalType(e *format.SchemaElement) {
@@ -269,7 +269,7 @@ func (n *schemaNode) applyLogicalType(e *format.SchemaElement) {
 	case *format.BsonType, *format.GeometryType, *format.GeographyType:
 	case *format.UUIDType:
 		if n.refineLogicalType(logicalUUID, logicalBinary); n.length != 16 {
-			n.class = logicalUnsupported
+			n.logical = logicalUnsupported
 		}
 	case *format.IntType:
 		n.refineLogicalType(logicalInteger, logicalInteger)
@@ -283,19 +283,19 @@ func (n *schemaNode) applyLogicalType(e *format.SchemaElement) {
 	case *format.TimeType:
 		n.setUnit(logicalTimeOfDay, l.Unit)
 	case *format.NullType:
-		n.class = logicalNull
+		n.logical = logicalNull
 	case *format.ListType:
 		n.refineLogicalType(logicalList, logicalStruct)
 	case *format.MapType:
 		n.refineLogicalType(logicalMap, logicalStruct)
 	default:
-		n.class = logicalUnsupported
+		n.logical = logicalUnsupported
 	}
 }
 
 func (n *schemaNode) setUnit(to logicalType, unit format.TimeUnit) {
 	if n.refineLogicalType(to, logicalInteger); unit.Value == nil {
-		n.class = logicalUnsupported
+		n.logical = logicalUnsupported
 	} else {
 		n.unit = unit.Value.Duration()
 	}
@@ -304,7 +304,7 @@ func (n *schemaNode) setUnit(to logicalType, unit format.TimeUnit) {
 func (n *schemaNode) setDecimal(scale int32) {
 	const largest = 1000 // far above what any writer uses; stops a corrupt footer from requesting a huge number
 	if n.refineLogicalType(logicalDecimal, logicalInteger, logicalBinary); scale < 0 || scale > largest {
-		n.class = logicalUnsupported
+		n.logical = logicalUnsupported
 	}
 	n.scale = int(scale)
 }
@@ -337,6 +337,6 @@ func (n *schemaNode) applyConvertedType(e *format.SchemaElement) {
 			n.refineLogicalType(logicalMap, logicalStruct)
 		}
 	default:
-		n.class = logicalUnsupported
+		n.logical = logicalUnsupported
 	}
 }

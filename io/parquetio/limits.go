@@ -30,7 +30,7 @@ const (
 )
 
 // readLimits holds the configurable limits.
-type readLimits struct{ rowBytes, pageBytes int64 }
+type readLimits struct{ maxRowBytes, maxPageBytes int64 }
 
 // An unsupportedError reports a file that exceeds a limit or needs a missing feature. It may well be valid.
 type unsupportedError struct{ error }
@@ -40,11 +40,11 @@ func limitErrorf(format string, args ...any) error {
 }
 
 func (l readLimits) rowTooLargeError(column string) error {
-	return limitErrorf("row exceeds the limit of %d bytes at column %q; raise MaxRowBytes, or remove the field from the struct", l.rowBytes, column)
+	return limitErrorf("row exceeds the limit of %d bytes at column %q; raise MaxRowBytes, or remove the field from the struct", l.maxRowBytes, column)
 }
 
 func (l readLimits) pageTooLargeError(values, size int64) error {
-	return limitErrorf("a page of %s needs %d bytes of memory, and the limit is %d; raise MaxPageBytes, or write the file again with smaller pages", plural.Format(values, "value"), size, l.pageBytes)
+	return limitErrorf("a page of %s needs %d bytes of memory, and the limit is %d; raise MaxPageBytes, or write the file again with smaller pages", plural.Format(values, "value"), size, l.maxPageBytes)
 }
 
 const footerLimitRemedy = "write the file again with fewer columns or larger row groups, or split it"
@@ -104,34 +104,34 @@ func checkFooter(footer []byte) error {
 // the requested bytes.
 type pageChecker struct {
 	*columnReader
-	// next is the offset of the first unchecked byte, and end is the end of the chunk.
-	next, end int64
-	codec     format.CompressionCodec
-	// deltas is the header of the delta-encoded page whose bytes are being accumulated in c.page, or nil.
-	deltas        *format.PageHeader
-	page, scratch []byte
+	// uncheckedOffset is the offset of the first unchecked byte, and end is the end of the chunk.
+	uncheckedOffset, chunkEndOffset int64
+	codec                           format.CompressionCodec
+	// deltaPageHeader is the header of the delta-encoded page whose bytes are being accumulated in c.page, or nil.
+	deltaPageHeader *format.PageHeader
+	page, scratch   []byte
 }
 
 func (c *pageChecker) ReadAt(b []byte, at int64) (int, error) {
-	n, err := c.stored.ReadAt(b, at)
-	for at <= c.next && c.next < min(at+int64(n), c.end) {
+	n, err := c.fileReader.ReadAt(b, at)
+	for at <= c.uncheckedOffset && c.uncheckedOffset < min(at+int64(n), c.chunkEndOffset) {
 		check := c.checkHeader
-		if c.deltas != nil {
+		if c.deltaPageHeader != nil {
 			check = c.collectDeltaPage
 		}
-		if err := check(b[c.next-at : n]); err != nil {
+		if err := check(b[c.uncheckedOffset-at : n]); err != nil {
 			return 0, err
 		}
 	}
 	return n, err
 }
 
-// checkHeader checks the header of the page at c.next, whose first bytes are head.
+// checkHeader checks the header of the page at c.uncheckedOffset, whose first bytes are head.
 func (c *pageChecker) checkHeader(head []byte) error {
 	scan := thriftScanner{rest: head}
 	err := scan.skip(thrift.STRUCT, 0)
-	for most := min(c.end-c.next, maxPageHeaderBytes); err == io.ErrUnexpectedEOF && int64(len(head)) < most; {
-		if head, err = c.readBytes(c.next, min(most, 4*int64(len(head))+4096)); err != nil {
+	for most := min(c.chunkEndOffset-c.uncheckedOffset, maxPageHeaderBytes); err == io.ErrUnexpectedEOF && int64(len(head)) < most; {
+		if head, err = c.readBytes(c.uncheckedOffset, min(most, 4*int64(len(head))+4096)); err != nil {
 			return err
 		}
 		scan = thriftScanner{rest: head}
@@ -142,29 +142,29 @@ func (c *pageChecker) checkHeader(head []byte) error {
 		err = thrift.Unmarshal(new(thrift.CompactProtocol), head, &h)
 	}
 	if err != nil {
-		return fmt.Errorf("invalid page header at byte %d: %v", c.next, err) // not %w: an EOF would end the column
+		return fmt.Errorf("invalid page header at byte %d: %v", c.uncheckedOffset, err) // not %w: an EOF would end the column
 	}
-	if h.CompressedPageSize < 0 || c.next+int64(len(head))+int64(h.CompressedPageSize) > c.end {
-		return fmt.Errorf("the page at byte %d extends beyond its column chunk", c.next)
+	if h.CompressedPageSize < 0 || c.uncheckedOffset+int64(len(head))+int64(h.CompressedPageSize) > c.chunkEndOffset {
+		return fmt.Errorf("the page at byte %d extends beyond its column chunk", c.uncheckedOffset)
 	}
 	values := pageValueCount(&h)
 	width := int64(4) // size of an offset, a dictionary index or a small value
 	if c.physical == format.FixedLenByteArray && !isDictionaryEncoded(&h) {
 		width = max(width, int64(c.length))
 	}
-	if size := max(int64(h.CompressedPageSize), int64(h.UncompressedPageSize), values*width); size > c.limits.pageBytes {
+	if size := max(int64(h.CompressedPageSize), int64(h.UncompressedPageSize), values*width); size > c.limits.maxPageBytes {
 		return c.limits.pageTooLargeError(values, size)
 	}
 	// If the average value exceeds the row limit, some value must exceed it, so fail without decompressing the page.
 	const overhead = 4096
-	if int64(h.UncompressedPageSize)/max(values, 1)-overhead > c.limits.rowBytes {
+	if int64(h.UncompressedPageSize)/max(values, 1)-overhead > c.limits.maxRowBytes {
 		return c.limits.rowTooLargeError(c.path)
 	}
-	c.next += int64(len(head))
+	c.uncheckedOffset += int64(len(head))
 	if isDeltaEncoded(&h) {
-		c.deltas, c.page = &h, c.page[:0]
+		c.deltaPageHeader, c.page = &h, c.page[:0]
 	} else {
-		c.next += int64(h.CompressedPageSize)
+		c.uncheckedOffset += int64(h.CompressedPageSize)
 	}
 	return nil
 }
@@ -172,12 +172,12 @@ func (c *pageChecker) checkHeader(head []byte) error {
 // collectDeltaPage accumulates the next bytes of a delta-encoded page, and checks the page once it is complete. That is
 // early enough, because parquet-go cannot decode an incomplete page.
 func (c *pageChecker) collectDeltaPage(b []byte) error {
-	h := c.deltas
+	h := c.deltaPageHeader
 	b = b[:min(len(b), int(h.CompressedPageSize)-len(c.page))]
-	if c.page, c.next = append(c.page, b...), c.next+int64(len(b)); len(c.page) < int(h.CompressedPageSize) {
+	if c.page, c.uncheckedOffset = append(c.page, b...), c.uncheckedOffset+int64(len(b)); len(c.page) < int(h.CompressedPageSize) {
 		return nil
 	}
-	c.deltas = nil
+	c.deltaPageHeader = nil
 	return c.checkDeltaPage(h, c.page, pageValueCount(h))
 }
 
@@ -187,8 +187,8 @@ func pageValueCount(h *format.PageHeader) int64 {
 
 func (c *pageChecker) readBytes(at, length int64) ([]byte, error) {
 	b := make([]byte, length)
-	if n, err := c.stored.ReadAt(b, at); n < len(b) {
-		return nil, cmp.Or(c.stored.failure, fmt.Errorf("reading a page: %v", err))
+	if n, err := c.fileReader.ReadAt(b, at); n < len(b) {
+		return nil, cmp.Or(c.fileReader.lastIOErr, fmt.Errorf("reading a page: %v", err))
 	}
 	return b, nil
 }

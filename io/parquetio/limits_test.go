@@ -56,7 +56,7 @@ func TestACompressedPageOfOnlyNullsMayBeEmpty(t *testing.T) {
 	})
 	rows, err := readNotes(t, file, parquetio.Options[note]{})
 	must(t, err)
-	same(t, rows, []note{{}})
+	wantEqual(t, rows, []note{{}})
 }
 
 func TestChunkSizesOfEarlyParquetMRAreCorrected(t *testing.T) {
@@ -67,11 +67,11 @@ func TestChunkSizesOfEarlyParquetMRAreCorrected(t *testing.T) {
 		})
 		rows, err := readtest.TryReadAll(parquetio.Source(put(t, t.TempDir(), "a.parquet", file), options{}), 1)
 		if !readable {
-			says(t, err, "corrupt")
+			wantErrorContaining(t, err, "corrupt")
 			continue
 		}
 		must(t, err)
-		same(t, rows, hours(0, 12))
+		wantEqual(t, rows, hours(0, 12))
 	}
 }
 
@@ -90,7 +90,7 @@ func TestTheDeprecatedLZ4CodecIsRead(t *testing.T) {
 		file = withFooter(t, file, func(m *format.FileMetaData) { m.RowGroups[0].Columns[0].MetaData.Codec = format.Lz4 })
 		rows, err := readNotes(t, file, parquetio.Options[note]{})
 		must(t, err)
-		same(t, rows, []note{{&text}})
+		wantEqual(t, rows, []note{{&text}})
 	}
 }
 
@@ -104,7 +104,7 @@ func TestAPageCannotDecompressBeyondItsDeclaredSize(t *testing.T) {
 			h.UncompressedPageSize = 100
 			return content
 		}), parquetio.Options[note]{})
-		says(t, err, "decompressing")
+		wantErrorContaining(t, err, "decompressing")
 	}
 }
 
@@ -131,7 +131,7 @@ func TestDeclaredSizesAreLimited(t *testing.T) {
 		})},
 	} {
 		_, err := readNotes(t, c.file, parquetio.Options[note]{})
-		says(t, err, c.want)
+		wantErrorContaining(t, err, c.want)
 	}
 
 	const size = 1 << 30
@@ -139,7 +139,7 @@ func TestDeclaredSizesAreLimited(t *testing.T) {
 		copy(b[len(b)-8:], append(binary.LittleEndian.AppendUint32(nil, size/2), "PAR1"...))
 		return len(b), nil
 	}), size)
-	says(t, err, "footer has 536870912 bytes")
+	wantErrorContaining(t, err, "footer has 536870912 bytes")
 }
 
 func TestTheLimitsOfRowsAndPagesCanBeRaised(t *testing.T) {
@@ -147,10 +147,10 @@ func TestTheLimitsOfRowsAndPagesCanBeRaised(t *testing.T) {
 		large.At = hour(0)
 		path := put(t, t.TempDir(), "a.parquet", fileOf(t, []event{large, large}, 9, 1<<20))
 		_, err := readtest.TryReadAll(parquetio.Source(path, options{MaxRowBytes: 1999}), 1)
-		says(t, err, "row 1", "raise MaxRowBytes")
+		wantErrorContaining(t, err, "row 1", "raise MaxRowBytes")
 		_, err = readtest.TryReadAll(parquetio.Source(path, options{MaxPageBytes: 1999}), 1)
-		says(t, err, "raise MaxPageBytes")
-		same(t, len(readtest.ReadAll(t, parquetio.Source(path, options{MaxRowBytes: 2000, MaxPageBytes: 5000}), 1)), 2)
+		wantErrorContaining(t, err, "raise MaxPageBytes")
+		wantEqual(t, len(readtest.ReadAll(t, parquetio.Source(path, options{MaxRowBytes: 2000, MaxPageBytes: 5000}), 1)), 2)
 	}
 }
 
@@ -164,9 +164,9 @@ func TestTheExpansionOfDeltaEncodingsIsLimited(t *testing.T) {
 		must(t, w.Close())
 		rows, err := readNotes(t, b.Bytes(), parquetio.Options[note]{})
 		must(t, err)
-		same(t, len(rows), 1000)
+		wantEqual(t, len(rows), 1000)
 		_, err = readNotes(t, b.Bytes(), parquetio.Options[note]{MaxPageBytes: 100_000})
-		says(t, err, "raise MaxPageBytes")
+		wantErrorContaining(t, err, "raise MaxPageBytes")
 	}
 	_, err := readNotes(t, withPage(t, noteFile(t, new("a"), &parquet.Uncompressed), func(h *format.PageHeader, content []byte) []byte {
 		h.DataPageHeaderV2.V.Encoding = format.DeltaLengthByteArray
@@ -176,5 +176,5 @@ func TestTheExpansionOfDeltaEncodingsIsLimited(t *testing.T) {
 		}
 		return content
 	}), parquetio.Options[note]{})
-	says(t, err, "a delta stream of 1073741824 values")
+	wantErrorContaining(t, err, "a delta stream of 1073741824 values")
 }

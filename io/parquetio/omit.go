@@ -23,25 +23,25 @@ import (
 // A partitionColumn is a column with the same name as a partition directory above its file.
 type partitionColumn struct {
 	name string
-	// cell is the column value that a reader would derive from the directory name, encoded as in encode.go. It is nil if
+	// encodedValue is the column value that a reader would derive from the directory name, encoded as in encode.go. It is nil if
 	// the name yields no valid value, or once a row with a different value has been written.
-	cell []byte
+	encodedValue []byte
 }
 
 // SetDirectory implements [filesink.PartitionedBody]. It finds the columns that are named after partition directories.
 func (b *fileWriter) SetDirectory(directory string) {
 	for _, partition := range hive.PartitionsOf(directory) {
-		for _, f := range b.layout.topLevel {
+		for _, f := range b.layout.topLevelFields {
 			if f.name != partition.Name || b.layout.keepPartitionColumns {
 				continue
 			}
 			c, value := &partitionColumn{name: f.name}, reflect.New(f.typ).UnsafePointer()
 			if fill, err := partitionFieldReader(f.typeShape, partition); err == nil && f.isScalar() && fill(value) == nil {
 				if cell, err := f.encode(nil, value, 0); err == nil {
-					c.cell = cell
+					c.encodedValue = cell
 				}
 			}
-			b.partitions[f.firstLeaf] = c
+			b.partitionColumns[f.firstLeaf] = c
 		}
 	}
 }
@@ -49,13 +49,13 @@ func (b *fileWriter) SetDirectory(directory string) {
 // redundantColumns returns, in descending order, the indexes of the leaf columns whose values can be recovered from the
 // partition directory names. It warns once if a column is named after a partition directory but must stay in the file.
 func (b *fileWriter) redundantColumns() (leaves []int) {
-	for leaf, c := range slices.Backward(b.partitions) {
+	for leaf, c := range slices.Backward(b.partitionColumns) {
 		switch {
 		case c == nil:
-		case c.cell != nil && len(leaves) < len(b.partitions)-1: // a file needs one column
+		case c.encodedValue != nil && len(leaves) < len(b.partitionColumns)-1: // a file needs one column
 			leaves = append(leaves, leaf)
 		default:
-			b.layout.warning.Do(func() {
+			b.layout.warnOnce.Do(func() {
 				slog.Warn("parquetio: a column has the name of a directory level and must stay in the files, because its values differ from the directory's or it is the only column; "+
 					"pyarrow and pandas cannot open the output directory; give the level another Name", "column", c.name)
 			})
@@ -66,13 +66,13 @@ func (b *fileWriter) redundantColumns() (leaves []int) {
 
 // closeWithoutColumns ends the file with a footer that lacks the given top-level leaf columns, in descending order.
 func (b *fileWriter) closeWithoutColumns(leaves []int) error {
-	if err := b.to.Flush(); err != nil {
+	if err := b.parquetWriter.Flush(); err != nil {
 		return err
 	}
 	var tail bytes.Buffer
 	file := b.out.Writer
 	b.out.Writer = &tail
-	if err := b.to.Close(); err != nil {
+	if err := b.parquetWriter.Close(); err != nil {
 		return err
 	}
 	end := tail.Len() - trailerBytes

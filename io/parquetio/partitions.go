@@ -53,35 +53,35 @@ func partitionFieldReader(s *typeShape, partition hive.Partition) (fieldReader, 
 	return fill, nil
 }
 
-var plainDecimal = regexp.MustCompile(`^[-+]?\d+(\.\d+)?$`)
+var plainDecimalPattern = regexp.MustCompile(`^[-+]?\d+(\.\d+)?$`)
 
 // parsePartitionValue converts the text of a partition directory's value to a Parquet value and column type compatible
 // with s. Partition values can then go through the same range checks as column values.
 func parsePartitionValue(s *typeShape, text string) (v parquet.Value, n schemaNode, err error) {
 	switch {
 	case s.kind == stringShape, s.kind == bytesShape, s.kind == byteArrayShape:
-		return parquet.ByteArrayValue([]byte(text)), schemaNode{class: logicalText}, nil
+		return parquet.ByteArrayValue([]byte(text)), schemaNode{logical: logicalText}, nil
 	case s.kind == boolShape:
 		var b bool
 		b, err = strconv.ParseBool(text)
-		v, n = parquet.BooleanValue(b), schemaNode{class: logicalBoolean}
+		v, n = parquet.BooleanValue(b), schemaNode{logical: logicalBoolean}
 	case s.kind == floatShape:
 		var f float64
 		f, err = strconv.ParseFloat(text, s.typ.Bits())
-		if v, n = parquet.DoubleValue(f), (schemaNode{class: logicalDouble}); s.typ.Kind() == reflect.Float32 {
-			v, n = parquet.FloatValue(float32(f)), schemaNode{class: logicalFloat}
+		if v, n = parquet.DoubleValue(f), (schemaNode{logical: logicalDouble}); s.typ.Kind() == reflect.Float32 {
+			v, n = parquet.FloatValue(float32(f)), schemaNode{logical: logicalFloat}
 		}
-	case s.kind == timeShape && (s.unit == 0 || !plainDecimal.MatchString(text)):
+	case s.kind == timeShape && (s.unit == 0 || !plainDecimalPattern.MatchString(text)):
 		var t time.Time
 		t, err = hive.ParseTime(text, time.UTC)
-		v, n = parquet.Int64Value(t.UnixMicro()), schemaNode{class: logicalTimestamp, physical: format.Int64, unit: time.Microsecond}
-		if t.After(firstInNanoseconds) && t.Before(lastInNanoseconds) {
+		v, n = parquet.Int64Value(t.UnixMicro()), schemaNode{logical: logicalTimestamp, physical: format.Int64, unit: time.Microsecond}
+		if t.After(minNanosecondTime) && t.Before(maxNanosecondTime) {
 			v, n.unit = parquet.Int64Value(t.UnixNano()), time.Nanosecond
 		}
 	case s.kind == intShape, s.unit != 0 && (s.kind == timeShape || s.kind == durationShape):
 		v, n, err = parseScaledDecimal(text, s)
-		if s.scaled {
-			n.class, n.scale = logicalDecimal, s.scale
+		if s.hasScale {
+			n.logical, n.scale = logicalDecimal, s.scale
 		}
 	default:
 		err = errors.New("partition values cannot be converted to this type")
@@ -96,13 +96,13 @@ func parsePartitionValue(s *typeShape, text string) (v parquet.Value, n schemaNo
 func parseScaledDecimal(text string, s *typeShape) (parquet.Value, schemaNode, error) {
 	scale := s.scale
 	whole, fraction, _ := strings.Cut(text, ".")
-	if fraction = strings.TrimRight(fraction, "0"); plainDecimal.MatchString(text) && len(fraction) <= scale {
+	if fraction = strings.TrimRight(fraction, "0"); plainDecimalPattern.MatchString(text) && len(fraction) <= scale {
 		i, _ := new(big.Int).SetString(whole+fraction+strings.Repeat("0", scale-len(fraction)), 10)
 		switch {
 		case i.IsInt64():
-			return parquet.Int64Value(i.Int64()), schemaNode{class: logicalInteger, physical: format.Int64}, nil
-		case i.IsUint64() && !s.scaled:
-			return parquet.Int64Value(int64(i.Uint64())), schemaNode{class: logicalInteger, physical: format.Int64, unsigned: true}, nil
+			return parquet.Int64Value(i.Int64()), schemaNode{logical: logicalInteger, physical: format.Int64}, nil
+		case i.IsUint64() && !s.hasScale:
+			return parquet.Int64Value(int64(i.Uint64())), schemaNode{logical: logicalInteger, physical: format.Int64, unsigned: true}, nil
 		}
 	}
 	return parquet.Value{}, schemaNode{}, fmt.Errorf("%q is not a 64-bit number with at most %d decimal places", text, scale)

@@ -43,9 +43,9 @@ func TestPartitionDirectoriesFillFields(t *testing.T) {
 		{1, time.Date(2024, 3, 2, 10, 30, 0, 5e8, time.UTC), "", nil, 0, false},
 		{2, time.Date(2024, 3, 3, 0, 0, 0, 0, time.UTC), "inner", new(int16(1)), 0, false},
 	}
-	same(t, readtest.ReadAll(t, parquetio.Source(dir+"/**/*.parquet", partitionedOptions{}), 1), want)
-	same(t, readtest.ReadAll(t, parquetio.Source(dir+"/day=2024-03-01/**", partitionedOptions{}), 1), want[:1])
-	same(t, readtest.ReadAll(t, parquetio.Source(dir+"/**", partitionedOptions{TimeColumn: "day", From: want[1].Day}), 1), want[1:])
+	wantEqual(t, readtest.ReadAll(t, parquetio.Source(dir+"/**/*.parquet", partitionedOptions{}), 1), want)
+	wantEqual(t, readtest.ReadAll(t, parquetio.Source(dir+"/day=2024-03-01/**", partitionedOptions{}), 1), want[:1])
+	wantEqual(t, readtest.ReadAll(t, parquetio.Source(dir+"/**", partitionedOptions{TimeColumn: "day", From: want[1].Day}), 1), want[1:])
 }
 
 func TestAPartitionValueThatDoesNotFitIsAnError(t *testing.T) {
@@ -59,14 +59,14 @@ func TestAPartitionValueThatDoesNotFitIsAnError(t *testing.T) {
 	} {
 		path := put(t, t.TempDir(), name+"/a.parquet", fileOf(t, hours(0, 1), 9, 99))
 		_, err := readtest.TryReadAll(parquetio.Source(path, partitionedOptions{}), 1)
-		says(t, err, path, want)
+		wantErrorContaining(t, err, path, want)
 	}
 }
 
 func TestARowMayConsistOfPartitionColumns(t *testing.T) {
 	type row struct{ Region string }
 	path := put(t, t.TempDir(), "region=eu/a.parquet", fileOf(t, hours(0, 3), 2, 99))
-	same(t, readtest.ReadAll(t, parquetio.Source(path, parquetio.Options[row]{}), 1), []row{{"eu"}, {"eu"}, {"eu"}})
+	wantEqual(t, readtest.ReadAll(t, parquetio.Source(path, parquetio.Options[row]{}), 1), []row{{"eu"}, {"eu"}, {"eu"}})
 }
 
 func TestDataFilesOfTableFormatsAreRejected(t *testing.T) {
@@ -88,9 +88,9 @@ func TestDataFilesOfTableFormatsAreRejected(t *testing.T) {
 			if _, err := readtest.TryReadAll(parquetio.Source(pattern, options{}), 1); format == "" {
 				must(t, err)
 			} else {
-				says(t, err, format, "IgnoreTableLog")
+				wantErrorContaining(t, err, format, "IgnoreTableLog")
 			}
-			same(t, len(readtest.ReadAll(t, parquetio.Source(pattern, options{IgnoreTableLog: true}), 1)), 2)
+			wantEqual(t, len(readtest.ReadAll(t, parquetio.Source(pattern, options{IgnoreTableLog: true}), 1)), 2)
 		}
 	}
 }
@@ -107,7 +107,7 @@ func TestFollowingATableFails(t *testing.T) {
 	defer r.Close()
 	r.(interface{ AdvanceProcessingTime(model.Timestamp) }).AdvanceProcessingTime(model.TimestampOf(hour(0)))
 	_, err = r.Read(t.Context(), 1, func(*event, model.Timestamp) {})
-	says(t, err, "Delta Lake")
+	wantErrorContaining(t, err, "Delta Lake")
 }
 
 type purchase struct {
@@ -135,7 +135,7 @@ var (
 func writePurchases(t *testing.T, by folders.By[purchase], opts parquetio.WriteOptions) (dir, columns string) {
 	dir, opts.Shards = t.TempDir(), 1
 	write(t, parquetio.SinkBy(dir+"/p", by, opts), purchases)
-	same(t, readtest.ReadAll(t, parquetio.Source(dir+"/**", parquetio.Options[purchase]{}), 1), purchases)
+	wantEqual(t, readtest.ReadAll(t, parquetio.Source(dir+"/**", parquetio.Options[purchase]{}), 1), purchases)
 	paths, err := filepath.Glob(dir + strings.Repeat("/*", len(by)) + "/p.parquet")
 	must(t, err)
 	for _, f := range footer(t, paths[len(paths)-1]).Schema().Fields() {
@@ -146,11 +146,11 @@ func writePurchases(t *testing.T, by folders.By[purchase], opts parquetio.WriteO
 
 func TestFilesOmitTheColumnsThatTheirDirectoriesReproduce(t *testing.T) {
 	_, columns := writePurchases(t, byPurchase, parquetio.WriteOptions{})
-	same(t, columns, "items cents")
+	wantEqual(t, columns, "items cents")
 	_, columns = writePurchases(t, byPurchase, parquetio.WriteOptions{ChangeColumn: "change", RowGroupBytes: 1})
-	same(t, columns, "change items cents")
+	wantEqual(t, columns, "change items cents")
 	_, columns = writePurchases(t, byPurchase, parquetio.WriteOptions{KeepPartitionColumns: true})
-	same(t, columns, "customer items day shop cents")
+	wantEqual(t, columns, "customer items day shop cents")
 }
 
 func TestAColumnThatDiffersFromItsDirectoryIsKept(t *testing.T) {
@@ -158,8 +158,8 @@ func TestAColumnThatDiffersFromItsDirectoryIsKept(t *testing.T) {
 	defer slog.SetDefault(slog.Default())
 	slog.SetDefault(slog.New(slog.NewTextHandler(&log, nil)))
 	_, columns := writePurchases(t, folders.By[purchase]{{Name: "cents", Key: func(purchase) string { return "100" }}}, parquetio.WriteOptions{})
-	same(t, columns, "customer items day shop cents")
-	same(t, strings.Count(log.String(), "give the level another Name"), 1)
+	wantEqual(t, columns, "customer items day shop cents")
+	wantEqual(t, strings.Count(log.String(), "give the level another Name"), 1)
 }
 
 func TestOtherProgramsReadPartitionedOutput(t *testing.T) {

@@ -23,8 +23,8 @@ import (
 
 // Options configure how rows of type T are read. The zero value reads all rows once, without event times.
 type Options[T any] struct {
-	// TimeColumn names the event time column. T must have a matching field of type [time.Time] or [model.Timestamp],
-	// or a pointer to one. A null or the zero [time.Time] means no event time.
+	// TimeColumn names the event time column. T must have a matching field of type [timeFieldShape.Time] or [model.Timestamp],
+	// or a pointer to one. A null or the zero [timeFieldShape.Time] means no event time.
 	TimeColumn string
 	// EventTime returns the event time of a row, or [model.NoTimestamp]. It is an alternative to TimeColumn.
 	EventTime func(T) model.Timestamp
@@ -80,7 +80,7 @@ func Source[T any](pattern string, opts Options[T]) source.Source[T] {
 		MaxRowBytes: opts.MaxRowBytes, MaxPageBytes: opts.MaxPageBytes, IgnoreTableLog: opts.IgnoreTableLog,
 	})
 	var at func(T) model.Timestamp
-	if p.time != nil {
+	if p.timeFieldShape != nil {
 		at = func(row T) model.Timestamp { return p.eventTime(unsafe.Pointer(&row)) }
 	} else if opts.EventTime != nil {
 		at = func(row T) model.Timestamp { return timestampOrNone(opts.EventTime(row)) }
@@ -92,7 +92,7 @@ func Source[T any](pattern string, opts Options[T]) source.Source[T] {
 		d, err := newDecoder(p, in)
 		return func(rows []T) (int, error) {
 			clear(rows)
-			n, err := d.read(stridedRows{unsafe.Pointer(unsafe.SliceData(rows)), p.row.typ.Size(), len(rows)})
+			n, err := d.read(stridedRows{unsafe.Pointer(unsafe.SliceData(rows)), p.rowShape.typ.Size(), len(rows)})
 			if !p.hasTimeRange {
 				return n, err
 			}
@@ -116,12 +116,12 @@ func Source[T any](pattern string, opts Options[T]) source.Source[T] {
 type readPlan struct {
 	pattern      string
 	allowNoFiles bool
-	row          *typeShape
+	rowShape     *typeShape
 	limits       readLimits
 	// The field time describes the type of timeField, without its pointer if it has one. It is nil if TimeColumn is not
 	// set.
-	time      *typeShape
-	timeField field
+	timeFieldShape *typeShape
+	timeField      field
 	// If hasTimeRange is set, only event times in [from, until) are read.
 	hasTimeRange bool
 	from, until  model.Timestamp
@@ -133,7 +133,7 @@ func readPlanOf(row reflect.Type, pattern string, timed bool, o Options[any]) (*
 	p := &readPlan{pattern: pattern, allowNoFiles: o.AllowNoFiles, from: model.NoTimestamp + 1, until: model.MaxTimestamp + 1}
 	p.limits = readLimits{cmp.Or(o.MaxRowBytes, defaultMaxRowBytes), cmp.Or(o.MaxPageBytes, defaultMaxPageBytes)}
 	var err error
-	if p.row, err = shapeOfRow(row); err == nil && o.TimeColumn != "" {
+	if p.rowShape, err = shapeOfRow(row); err == nil && o.TimeColumn != "" {
 		err = p.findTimeColumn(o.TimeColumn)
 	}
 	if o.MaxRowBytes < 0 || o.MaxPageBytes < 0 {
@@ -170,14 +170,14 @@ func readPlanOf(row reflect.Type, pattern string, timed bool, o Options[any]) (*
 }
 
 func (p *readPlan) findTimeColumn(column string) error {
-	f, found := p.row.fieldNamed(column)
-	for _, other := range p.row.fields {
+	f, found := p.rowShape.fieldNamed(column)
+	for _, other := range p.rowShape.fields {
 		if !found && normalizeColumnName(other.name) == normalizeColumnName(column) {
 			f, found = other, true
 		}
 	}
 	if !found {
-		return fmt.Errorf("TimeColumn is %q, and %s has no field for that column; add a time.Time with the tag parquet:%[1]q", column, p.row.path)
+		return fmt.Errorf("TimeColumn is %q, and %s has no field for that column; add a time.Time with the tag parquet:%[1]q", column, p.rowShape.path)
 	}
 	s := f.typeShape
 	if s.kind == pointerShape {
@@ -189,7 +189,7 @@ func (p *readPlan) findTimeColumn(column string) error {
 	if f.optional && f.typ == timestampType {
 		return fmt.Errorf("TimeColumn is %q, but a null would leave %s at the year 1970; make it a pointer, or a time.Time", column, f.path)
 	}
-	p.time, p.timeField = s, f
+	p.timeFieldShape, p.timeField = s, f
 	return nil
 }
 
@@ -201,7 +201,7 @@ func (p *readPlan) eventTime(row unsafe.Pointer) model.Timestamp {
 			return model.NoTimestamp
 		}
 	}
-	if p.time.typ == timeType {
+	if p.timeFieldShape.typ == timeType {
 		return timestampOrNone(model.TimestampOf(*(*time.Time)(at)))
 	}
 	return *(*model.Timestamp)(at)
@@ -209,7 +209,7 @@ func (p *readPlan) eventTime(row unsafe.Pointer) model.Timestamp {
 
 func (p *readPlan) isInTimeRange(t model.Timestamp) bool { return p.from <= t && t < p.until }
 
-// zeroTime is the event time of a [time.Time] that was never set.
+// zeroTime is the event time of a [timeFieldShape.Time] that was never set.
 var zeroTime = model.TimestampOf(time.Time{})
 
 func timestampOrNone(t model.Timestamp) model.Timestamp {

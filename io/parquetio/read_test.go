@@ -101,14 +101,14 @@ func TestEachRowGroupCanBeASplit(t *testing.T) {
 	must(t, err)
 	var groups [][]event
 	for _, split := range splits {
-		if rows := rest(t, src, split); rows != nil {
+		if rows := readRemainingRows(t, src, split); rows != nil {
 			groups = append(groups, rows)
 		}
 	}
-	same(t, groups, [][]event{hours(0, 3), hours(3, 6), hours(6, 9), hours(9, 12)})
+	wantEqual(t, groups, [][]event{hours(0, 3), hours(3, 6), hours(6, 9), hours(9, 12)})
 }
 
-func rest(t *testing.T, src source.Source[event], split source.Split) (rows []event) {
+func readRemainingRows(t *testing.T, src source.Source[event], split source.Split) (rows []event) {
 	r, err := src.Open(t.Context(), split)
 	must(t, err)
 	defer r.Close()
@@ -123,7 +123,7 @@ func TestARangeOfEventTimeHasItsRowsWithOrWithoutStatistics(t *testing.T) {
 		for _, o := range []options{{TimeColumn: "at"}, {EventTime: func(e event) model.Timestamp { return model.TimestampOf(e.At) }}} {
 			for from := range 12 {
 				o.From, o.Until = hour(from), hour(from+2)
-				same(t, readtest.ReadAll(t, parquetio.Source("testdata/"+name+".parquet", o), 1), hours(from, min(from+2, 12)))
+				wantEqual(t, readtest.ReadAll(t, parquetio.Source("testdata/"+name+".parquet", o), 1), hours(from, min(from+2, 12)))
 			}
 		}
 	}
@@ -133,9 +133,9 @@ func TestRowGroupsOutsideOfTheRangeAreNotDecoded(t *testing.T) {
 	b := content(t, "testdata/hours.parquet")
 	clear(b[4:100]) // corrupt the first row group
 	path := put(t, t.TempDir(), "a.parquet", b)
-	same(t, readtest.ReadAll(t, parquetio.Source(path, options{TimeColumn: "at", From: hour(3)}), 1), hours(3, 12))
+	wantEqual(t, readtest.ReadAll(t, parquetio.Source(path, options{TimeColumn: "at", From: hour(3)}), 1), hours(3, 12))
 	_, err := readtest.TryReadAll(parquetio.Source(path, options{TimeColumn: "at", From: hour(2)}), 1)
-	says(t, err, "corrupt")
+	wantErrorContaining(t, err, "corrupt")
 }
 
 func TestOnlyNeededColumnsAreReadInLargeRequests(t *testing.T) {
@@ -207,7 +207,7 @@ func TestAFileThatCannotBeReadIsNamed(t *testing.T) {
 		put(t, dir, "a.parquet", good)
 		path := put(t, dir, "b.parquet", bad)
 		_, err := readtest.TryReadAll(parquetio.Source(dir+"/*", options{}), 1)
-		says(t, err, "parquetio: "+path, want)
+		wantErrorContaining(t, err, "parquetio: "+path, want)
 	}
 }
 
@@ -219,10 +219,10 @@ func TestSparkAuxiliaryFilesAreIgnored(t *testing.T) {
 	} {
 		put(t, dir, name, b)
 	}
-	same(t, readtest.ReadAll(t, parquetio.Source(dir+"/**/*", options{}), 1), hours(0, 12))
-	same(t, readtest.ReadAll(t, parquetio.Source(dir+"/_temporary/*/*", options{}), 1), hours(0, 12))
+	wantEqual(t, readtest.ReadAll(t, parquetio.Source(dir+"/**/*", options{}), 1), hours(0, 12))
+	wantEqual(t, readtest.ReadAll(t, parquetio.Source(dir+"/_temporary/*/*", options{}), 1), hours(0, 12))
 	_, err := readtest.TryReadAll(parquetio.Source(dir+"/*", options{}), 1)
-	says(t, err, "**/*.parquet")
+	wantErrorContaining(t, err, "**/*.parquet")
 }
 
 func TestFilesMayMoveAndMustNotChange(t *testing.T) {
@@ -241,7 +241,7 @@ func TestFilesMayMoveAndMustNotChange(t *testing.T) {
 	moved := parquetio.Source(dir+"/new/*", options{})
 	split, err := moved.(source.Movable).Moved(r.Position())
 	must(t, err)
-	same(t, rest(t, moved, split), hours(2, 12))
+	wantEqual(t, readRemainingRows(t, moved, split), hours(2, 12))
 
 	put(t, dir, "old/a.parquet", content(t, "testdata/hours-bare.parquet"))
 	if _, err := src.Open(t.Context(), r.Position()); !errors.Is(err, source.ErrChanged) {
@@ -292,28 +292,28 @@ func TestFollowedFilesAreReadOnceTheyAreComplete(t *testing.T) {
 	arrive("a.parquet", fileOf(t, events[:10], 3, 16))
 	arrive("_SUCCESS", nil)
 	after(time.Second)
-	same(t, len(got), 0)
+	wantEqual(t, len(got), 0)
 	after(time.Minute)
-	same(t, got, events[:10])
+	wantEqual(t, got, events[:10])
 
 	// Trailing NULs would make the file look like a copy in progress, and each restart would wait for it again.
 	arrive("b.parquet", bytes.TrimRight(second[:len(second)/2], "\x00"))
 	after(2 * time.Minute)
-	says(t, errors.New(log.String()), "quarantined", "b.parquet", "truncated")
+	wantErrorContaining(t, errors.New(log.String()), "quarantined", "b.parquet", "truncated")
 	arrive("b.parquet", second)
 	arrive("c.parquet", fileOf(t, events[20:], 3, 16))
 	after(2 * time.Minute)
 	after(2 * time.Minute)
-	same(t, got, events)
+	wantEqual(t, got, events)
 
 	// A file is quarantined at its second row. A replacement with the same name may begin with a different row.
 	later := tagged(36)[30:]
 	got = nil
 	arrive("d.parquet", withFooter(t, fileOf(t, later[:3], 1, 16), func(m *format.FileMetaData) { m.RowGroups[1].Columns[0].MetaData.TotalCompressedSize = 0 }))
 	after(2 * time.Minute)
-	same(t, got, later[:1])
+	wantEqual(t, got, later[:1])
 	arrive("d.parquet", fileOf(t, later[1:], 1, 16))
 	after(2 * time.Minute)
 	after(2 * time.Minute)
-	same(t, got, later)
+	wantEqual(t, got, later)
 }

@@ -26,11 +26,11 @@ func (s stridedRows) at(i int) unsafe.Pointer { return unsafe.Add(s.first, uintp
 // A rowReader reads batches of rows. It reads the common scalar fields column by column, from the arrays of a page
 // straight into the structs, and other fields row by row.
 type rowReader struct {
-	binder   *columnBinder
-	byRow    []boundField
-	byColumn []vectorizedField
-	rowBytes []int64 // memory used by each row of the batch; see columnBinder.rowBytes
-	numbers  []int64 // scratch space
+	binder           *columnBinder
+	rowWiseFields    []boundField
+	vectorizedFields []vectorizedField
+	rowBytes         []int64 // memory used by each row of the batch; see columnBinder.maxRowBytes
+	numberScratch    []int64 // scratch space
 }
 
 // A vectorizedField is a field that is read column by column.
@@ -56,13 +56,13 @@ func newRowReader(b *columnBinder, fields []boundField) *rowReader {
 	r := &rowReader{binder: b}
 	for _, f := range fields {
 		if f.column == nil {
-			r.byRow = append(r.byRow, f)
+			r.rowWiseFields = append(r.rowWiseFields, f)
 		} else if store := vectorizedSetterOf(f.typeShape, f.column.schemaNode); store != nil {
-			r.byColumn = append(r.byColumn, vectorizedField{f, store})
-		} else if f.kind == stringShape && f.column.strings != nil && f.column.physical == format.ByteArray {
-			r.byColumn = append(r.byColumn, vectorizedField{f, nil})
+			r.vectorizedFields = append(r.vectorizedFields, vectorizedField{f, store})
+		} else if f.kind == stringShape && f.column.stringCache != nil && f.column.physical == format.ByteArray {
+			r.vectorizedFields = append(r.vectorizedFields, vectorizedField{f, nil})
 		} else {
-			r.byRow = append(r.byRow, f)
+			r.rowWiseFields = append(r.rowWiseFields, f)
 		}
 	}
 	return r
@@ -73,15 +73,15 @@ func newRowReader(b *columnBinder, fields []boundField) *rowReader {
 func vectorizedSetterOf(s *typeShape, n *schemaNode) func([]int64, stridedRows) int {
 	integers := (n.physical == format.Int32 || n.physical == format.Int64) && !n.unsigned
 	switch {
-	case n.class == logicalInteger && integers && s.kind == intShape && intFieldOf(s.typ) == intField{size: 8},
-		n.class == logicalDouble && s.typ.Kind() == reflect.Float64:
+	case n.logical == logicalInteger && integers && s.kind == intShape && intFieldOf(s.typ) == intField{size: 8},
+		n.logical == logicalDouble && s.typ.Kind() == reflect.Float64:
 		return func(numbers []int64, to stridedRows) int {
 			for i, v := range numbers {
 				*(*int64)(to.at(i)) = v
 			}
 			return len(numbers)
 		}
-	case n.class == logicalInteger && integers && s.kind == intShape:
+	case n.logical == logicalInteger && integers && s.kind == intShape:
 		field := intFieldOf(s.typ)
 		return func(numbers []int64, to stridedRows) int {
 			for i, v := range numbers {
@@ -91,7 +91,7 @@ func vectorizedSetterOf(s *typeShape, n *schemaNode) func([]int64, stridedRows) 
 			}
 			return len(numbers)
 		}
-	case n.class == logicalTimestamp && integers && s.kind == timeShape:
+	case n.logical == logicalTimestamp && integers && s.kind == timeShape:
 		return func(numbers []int64, to stridedRows) int { return storeTimes(numbers, n.unit, s.typ == timeType, to) }
 	}
 	return nil
@@ -101,7 +101,7 @@ func vectorizedSetterOf(s *typeShape, n *schemaNode) func([]int64, stridedRows) 
 func storeTimes(numbers []int64, unit time.Duration, asTime bool, to stridedRows) int {
 	if unit == time.Microsecond && asTime { // fast path for the most common unit and type
 		for i, v := range numbers {
-			if v < firstSecond*1e6 || v >= endSecond*1e6 {
+			if v < minUnixSecond*1e6 || v >= endUnixSecond*1e6 {
 				return i
 			}
 			*(*time.Time)(to.at(i)) = time.UnixMicro(v).UTC()
@@ -118,7 +118,7 @@ func storeTimes(numbers []int64, unit time.Duration, asTime bool, to stridedRows
 		default:
 			seconds, nanoseconds = v/1e9, v%1e9
 		}
-		if seconds < firstSecond || seconds >= endSecond {
+		if seconds < minUnixSecond || seconds >= endUnixSecond {
 			return i
 		}
 		if t := time.Unix(seconds, nanoseconds).UTC(); asTime {
@@ -134,7 +134,7 @@ func storeTimes(numbers []int64, unit time.Duration, asTime bool, to stridedRows
 // read completely. An error refers to the row after those.
 func (r *rowReader) read(to stridedRows) (n int, err error) {
 	n = to.len
-	for _, f := range r.byColumn {
+	for _, f := range r.vectorizedFields {
 		ready, err := f.column.readableRowsInPage()
 		if err != nil {
 			return 0, err
@@ -142,9 +142,9 @@ func (r *rowReader) read(to stridedRows) (n int, err error) {
 		n = min(n, ready)
 	}
 	r.rowBytes = append(r.rowBytes[:0], make([]int64, n)...)
-	for i, total := 0, int64(0); i < n && len(r.byRow) > 0; i++ {
+	for i, total := 0, int64(0); i < n && len(r.rowWiseFields) > 0; i++ {
 		r.binder.rowBytes = 0
-		if err = readFields(r.byRow, to.at(i)); err != nil {
+		if err = readFields(r.rowWiseFields, to.at(i)); err != nil {
 			n = i
 			break
 		}
@@ -153,8 +153,8 @@ func (r *rowReader) read(to stridedRows) (n int, err error) {
 			n = i + 1
 		}
 	}
-	for i := range r.byColumn {
-		f := &r.byColumn[i]
+	for i := range r.vectorizedFields {
+		f := &r.vectorizedFields[i]
 		if read, fieldErr := r.readColumn(f, stridedRows{unsafe.Add(to.first, f.offset), to.stride, n}); fieldErr != nil {
 			n, err = read, fieldErr
 		}
@@ -165,24 +165,24 @@ func (r *rowReader) read(to stridedRows) (n int, err error) {
 // readColumn reads field f of each destination row. All the values must be in the current page. It returns the number
 // of values read, even after an error.
 func (r *rowReader) readColumn(f *vectorizedField, to stridedRows) (n int, err error) {
-	page := &f.column.dense
+	page := &f.column.bulkPage
 	switch {
 	case page.len == 0:
 		for ; n < to.len; n++ {
 			r.binder.rowBytes = r.rowBytes[n]
-			if err := f.fill(to.at(n)); err != nil {
+			if err := f.readInto(to.at(n)); err != nil {
 				return n, err
 			}
 			r.rowBytes[n] = r.binder.rowBytes
 		}
 		return n, nil
 	case f.store == nil:
-		if n = page.takeStrings(f.column.strings.entries, to, r.rowBytes, r.binder.limits.rowBytes); n < to.len {
+		if n = page.takeStrings(f.column.stringCache.entries, to, r.rowBytes, r.binder.limits.maxRowBytes); n < to.len {
 			err = r.binder.limits.rowTooLargeError(f.column.path)
 		}
 		return n, err
 	}
-	numbers := page.takeNumbers(to.len, &r.numbers)
+	numbers := page.takeNumbers(to.len, &r.numberScratch)
 	if n = f.store(numbers, to); n < to.len { // the single-value setter produces the error message
 		v := parquet.Int64Value(numbers[n])
 		if f.column.physical == format.Int32 {
@@ -196,21 +196,21 @@ func (r *rowReader) readColumn(f *vectorizedField, to stridedRows) (n int, err e
 // readableRowsInPage returns how many rows can be read from the current page. Ending each batch of rows at a page
 // boundary limits its memory. If the page is exhausted, readableRowsInPage opens the next page.
 func (c *columnReader) readableRowsInPage() (int, error) {
-	if c.dense.len == 0 && c.at == len(c.values) && c.from == nil && c.pages != nil {
+	if c.bulkPage.len == 0 && c.nextValueIndex == len(c.values) && c.pageValues == nil && c.pages != nil {
 		if err := c.nextNullFreePage(); err != nil {
 			return 0, fmt.Errorf("column %q: %w", c.path, err)
 		}
 	}
-	if c.dense.len > 0 {
-		return c.dense.len, nil
+	if c.bulkPage.len > 0 {
+		return c.bulkPage.len, nil
 	}
 	if _, err := c.peek(); err != nil {
 		return 0, err
 	}
-	n := len(c.values) - c.at
-	if c.strings != nil && !c.strings.indexed { // each row gets a copy, possibly of the same dictionary entry
+	n := len(c.values) - c.nextValueIndex
+	if c.stringCache != nil && !c.stringCache.pageUsesDictionary { // each row gets a copy, possibly of the same dictionary entry
 		for i, size := 0, 0; i < n; i++ {
-			if size += len(c.values[c.at+i].ByteArray()); size >= filesource.MaxBatchBytes {
+			if size += len(c.values[c.nextValueIndex+i].ByteArray()); size >= filesource.MaxBatchBytes {
 				n = i + 1
 			}
 		}
@@ -227,25 +227,25 @@ func (c *columnReader) skipRowsByPage(rows int64) error {
 			return err
 		}
 		n := int(min(int64(ready), rows))
-		if rows -= int64(n); c.dense.len > 0 {
-			c.dense.skip(n)
+		if rows -= int64(n); c.bulkPage.len > 0 {
+			c.bulkPage.skip(n)
 		} else {
-			c.at += n
+			c.nextValueIndex += n
 		}
 	}
 	return nil
 }
 
-// nextNullFreePage opens the next page, and sets c.dense if the page can be read in bulk. Otherwise the page's values
+// nextNullFreePage opens the next page, and sets c.bulkPage if the page can be read in bulk. Otherwise the page's values
 // are read one by one later, and any corruption is reported then.
 func (c *columnReader) nextNullFreePage() (err error) {
-	defer c.stored.recoverCorruption(&err)
+	defer c.fileReader.recoverCorruption(&err)
 	if err := c.nextPage(); err != nil || c.pages == nil || c.page.NumNulls() > 0 {
 		return err
 	}
 	p, data := nullFreePage{len: int(c.page.NumValues())}, c.page.Data()
 	if dictionary := c.page.Dictionary(); dictionary != nil {
-		if c.strings != nil && !c.strings.indexed {
+		if c.stringCache != nil && !c.stringCache.pageUsesDictionary {
 			return nil
 		}
 		p.indexes, data = data.Int32(), dictionary.Page().Data()
@@ -273,7 +273,7 @@ func (c *columnReader) nextNullFreePage() (err error) {
 		count = len(p.indexes)
 	}
 	if count >= p.len && p.len > 0 {
-		c.dense, c.from, c.first = p, nil, false
+		c.bulkPage, c.pageValues, c.atRowGroupStart = p, nil, false
 	}
 	return nil
 }
@@ -316,7 +316,7 @@ func (p *nullFreePage) takeNumbers(n int, scratch *[]int64) []int64 {
 	return numbers
 }
 
-// takeStrings stores the page's next strings in the destination rows and adds their sizes to rowBytes. It stops at a
+// takeStrings stores the page's next strings in the destination rows and adds their sizes to maxRowBytes. It stops at a
 // row whose size exceeds the limit, and returns the number of strings stored. The first argument caches the
 // dictionary's strings, so that rows can share them.
 func (p *nullFreePage) takeStrings(shared []string, to stridedRows, rowBytes []int64, limit int64) int {

@@ -46,18 +46,18 @@ type field struct {
 
 // A fieldTag holds a field's options, which also apply to list elements and map values.
 type fieldTag struct {
-	optional, date, scaled bool
-	unit                   time.Duration // 0 if unset
-	scale                  int
+	optional, date, hasScale bool
+	unit                     time.Duration // 0 if unset
+	scale                    int
 }
 
-// maxDigits is the number of decimal digits that always fit in an int64.
-const maxDigits = 18
+// maxInt64Digits is the number of decimal digits that always fit in an int64.
+const maxInt64Digits = 18
 
 var (
-	timeType      = reflect.TypeFor[time.Time]()
-	timestampType = reflect.TypeFor[model.Timestamp]()
-	units         = map[string]time.Duration{"s": time.Second, "ms": time.Millisecond, "us": time.Microsecond, "ns": time.Nanosecond}
+	timeType        = reflect.TypeFor[time.Time]()
+	timestampType   = reflect.TypeFor[model.Timestamp]()
+	timeUnitsByName = map[string]time.Duration{"s": time.Second, "ms": time.Millisecond, "us": time.Microsecond, "ns": time.Nanosecond}
 )
 
 func shapeOfRow(t reflect.Type) (*typeShape, error) {
@@ -203,12 +203,12 @@ func parseTag(text string) (name string, t fieldTag, err error) {
 			t.optional = true
 		case option == "date":
 			t.date = true
-		case key == "unit" && units[value] != 0:
-			t.unit = units[value]
+		case key == "unit" && timeUnitsByName[value] != 0:
+			t.unit = timeUnitsByName[value]
 		case key == "scale":
-			t.scaled = true
-			if t.scale, err = strconv.Atoi(value); err != nil || t.scale < 0 || t.scale > maxDigits {
-				return "", t, fmt.Errorf("tag has the scale %q; it must be from 0 to %d", value, maxDigits)
+			t.hasScale = true
+			if t.scale, err = strconv.Atoi(value); err != nil || t.scale < 0 || t.scale > maxInt64Digits {
+				return "", t, fmt.Errorf("tag has the scale %q; it must be from 0 to %d", value, maxInt64Digits)
 			}
 		default:
 			return "", t, fmt.Errorf("tag has the unknown option %q; valid options are optional, date, scale=N, and unit=s, ms, us or ns", option)
@@ -226,7 +226,7 @@ func (s *typeShape) checkTag() error {
 		option = "date, which is for times"
 	case s.unit != 0 && s.kind != timeShape && s.kind != durationShape:
 		option = "unit, which is for times and durations"
-	case s.scaled && s.typ.Kind() != reflect.Int64 && s.typ.Kind() != reflect.Int, s.scaled && s.kind != intShape:
+	case s.hasScale && s.typ.Kind() != reflect.Int64 && s.typ.Kind() != reflect.Int, s.hasScale && s.kind != intShape:
 		option = "scale, which is for int64 and int"
 	default:
 		return nil

@@ -11,39 +11,39 @@ const maxSharedStrings = 1 << 17
 type dictionaryStringCache struct {
 	dictionary parquet.Dictionary
 	entries    []string // by dictionary index; "" until first used
-	// pending has the dictionary indexes of the page's remaining non-null values.
-	pending []int32
-	indexed bool // the page uses the dictionary
-	batch   [batchValues]int32
+	// remainingIndexes has the dictionary indexes of the page's remaining non-null values.
+	remainingIndexes   []int32
+	pageUsesDictionary bool // the page uses the dictionary
+	batchIndexes       [valuesPerBatch]int32
 }
 
 func (s *dictionaryStringCache) beginPage(page parquet.Page) {
 	dictionary := page.Dictionary()
-	if s.indexed = dictionary != nil && dictionary.Len() <= maxSharedStrings; !s.indexed {
+	if s.pageUsesDictionary = dictionary != nil && dictionary.Len() <= maxSharedStrings; !s.pageUsesDictionary {
 		return
 	}
 	if s.dictionary != dictionary {
 		s.dictionary, s.entries = dictionary, make([]string, dictionary.Len())
 	}
 	data := page.Data()
-	s.pending = data.Int32()
+	s.remainingIndexes = data.Int32()
 }
 
 // loadBatchIndexes finds the dictionary indexes of the page's next values.
 func (s *dictionaryStringCache) loadBatchIndexes(values []parquet.Value) {
-	for i := 0; s.indexed && i < len(values); i++ {
+	for i := 0; s.pageUsesDictionary && i < len(values); i++ {
 		if !values[i].IsNull() {
-			s.batch[i], s.pending = s.pending[0], s.pending[1:]
+			s.batchIndexes[i], s.remainingIndexes = s.remainingIndexes[0], s.remainingIndexes[1:]
 		}
 	}
 }
 
 // stringOf converts v, which is the i'th value of the batch.
 func (s *dictionaryStringCache) stringOf(i int, v *parquet.Value) string {
-	if !s.indexed {
+	if !s.pageUsesDictionary {
 		return string(v.ByteArray())
 	}
-	entry := &s.entries[s.batch[i]]
+	entry := &s.entries[s.batchIndexes[i]]
 	if *entry == "" {
 		*entry = string(v.ByteArray())
 	}

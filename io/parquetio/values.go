@@ -23,17 +23,17 @@ type fieldSetter func(v *parquet.Value, p unsafe.Pointer) error
 
 // fieldSetterOf returns the function that stores values of column n in a field of shape s, or nil if their types are incompatible.
 func fieldSetterOf(s *typeShape, n *schemaNode) fieldSetter {
-	raw := n.class == logicalText || n.class == logicalBinary || n.class == logicalUUID
+	raw := n.logical == logicalText || n.logical == logicalBinary || n.logical == logicalUUID
 	switch {
-	case n.class == logicalNull:
+	case n.logical == logicalNull:
 		return func(*parquet.Value, unsafe.Pointer) error {
 			return errors.New("column of null type has a value")
 		}
-	case n.class == logicalDecimal:
+	case n.logical == logicalDecimal:
 		return decimalSetter(s, n)
-	case s.kind == boolShape && n.class == logicalBoolean:
+	case s.kind == boolShape && n.logical == logicalBoolean:
 		return func(v *parquet.Value, p unsafe.Pointer) error { *(*bool)(p) = v.Boolean(); return nil }
-	case s.kind == intShape && !s.scaled:
+	case s.kind == intShape && !s.hasScale:
 		return intSetter(s, n)
 	case s.kind == floatShape:
 		return floatSetter(s, n)
@@ -41,7 +41,7 @@ func fieldSetterOf(s *typeShape, n *schemaNode) fieldSetter {
 		return timeSetter(s, n)
 	case s.kind == durationShape:
 		return durationSetter(s, n)
-	case s.kind == stringShape && n.class == logicalUUID:
+	case s.kind == stringShape && n.logical == logicalUUID:
 		return func(v *parquet.Value, p unsafe.Pointer) error {
 			h := hex.EncodeToString(v.ByteArray())
 			*(*string)(p) = h[:8] + "-" + h[8:12] + "-" + h[12:16] + "-" + h[16:20] + "-" + h[20:]
@@ -133,7 +133,7 @@ func (f intField) store(p unsafe.Pointer, i int64, huge bool) error {
 
 func intSetter(s *typeShape, n *schemaNode) fieldSetter {
 	to := intFieldOf(s.typ)
-	switch n.class {
+	switch n.logical {
 	case logicalInteger:
 		return func(v *parquet.Value, p unsafe.Pointer) error {
 			i, huge := n.integerValue(v)
@@ -142,7 +142,7 @@ func intSetter(s *typeShape, n *schemaNode) fieldSetter {
 	case logicalDouble: // pandas converts integer columns with nulls to doubles
 		return func(v *parquet.Value, p unsafe.Pointer) error {
 			f := v.Double()
-			if f != math.Trunc(f) || math.Abs(f) > exactInFloat64 {
+			if f != math.Trunc(f) || math.Abs(f) > maxExactFloat64Int {
 				return fmt.Errorf("value %v is not an exact integer; make the field a float64", f)
 			}
 			return to.store(p, int64(f), false)
@@ -151,21 +151,21 @@ func intSetter(s *typeShape, n *schemaNode) fieldSetter {
 	return nil
 }
 
-// exactInFloat64 is the bound up to which float64 represents every integer.
-const exactInFloat64 = 1 << 53
+// maxExactFloat64Int is the bound up to which float64 represents every integer.
+const maxExactFloat64Int = 1 << 53
 
 func floatSetter(s *typeShape, n *schemaNode) fieldSetter {
 	switch wide := s.typ.Kind() == reflect.Float64; {
-	case n.class == logicalFloat && !wide:
+	case n.logical == logicalFloat && !wide:
 		return func(v *parquet.Value, p unsafe.Pointer) error { *(*float32)(p) = v.Float(); return nil }
-	case n.class == logicalFloat:
+	case n.logical == logicalFloat:
 		return func(v *parquet.Value, p unsafe.Pointer) error { *(*float64)(p) = float64(v.Float()); return nil }
-	case n.class == logicalDouble && wide:
+	case n.logical == logicalDouble && wide:
 		return func(v *parquet.Value, p unsafe.Pointer) error { *(*float64)(p) = v.Double(); return nil }
-	case n.class == logicalInteger && wide:
+	case n.logical == logicalInteger && wide:
 		return func(v *parquet.Value, p unsafe.Pointer) error {
 			i, huge := n.integerValue(v)
-			if huge || i > exactInFloat64 || i < -exactInFloat64 {
+			if huge || i > maxExactFloat64Int || i < -maxExactFloat64Int {
 				return fmt.Errorf("value %s may lose precision; make the field an integer", formatInteger(i, huge))
 			}
 			*(*float64)(p) = float64(i)
@@ -179,24 +179,24 @@ const (
 	secondsPerDay = 24 * 60 * 60
 	// The Unix times at which the years 0 and 10000 start. A column value outside this range is assumed to have the wrong
 	// unit or to be a sentinel.
-	firstSecond, endSecond = -62167219200, 253402300800
-	julianDayOf1970        = 2440588
+	minUnixSecond, endUnixSecond = -62167219200, 253402300800
+	julianDayOf1970              = 2440588
 )
 
 // timeDecoderOf returns a function that converts values of n to times, or nil. unit is the unit of a plain integer
 // column, or 0.
 func timeDecoderOf(n *schemaNode, unit time.Duration) func(*parquet.Value) (time.Time, error) {
 	switch {
-	case n.class == logicalTimestamp && n.physical == format.Int96:
+	case n.logical == logicalTimestamp && n.physical == format.Int96:
 		return func(v *parquet.Value) (time.Time, error) {
 			i := v.Int96()
 			return timeOf((int64(i[2])-julianDayOf1970)*secondsPerDay, int64(i[1])<<32|int64(i[0]))
 		}
-	case n.class == logicalDate && n.physical == format.Int32:
+	case n.logical == logicalDate && n.physical == format.Int32:
 		return func(v *parquet.Value) (time.Time, error) { return timeOf(int64(v.Int32())*secondsPerDay, 0) }
-	case n.class == logicalTimestamp:
+	case n.logical == logicalTimestamp:
 		unit = n.unit
-	case n.class != logicalInteger || unit == 0:
+	case n.logical != logicalInteger || unit == 0:
 		return nil
 	}
 	if unit == time.Microsecond && n.physical == format.Int64 && !n.unsigned { // the usual type; a constant divisor is much faster
@@ -215,7 +215,7 @@ func timeDecoderOf(n *schemaNode, unit time.Duration) func(*parquet.Value) (time
 var errYearOutOfRange = errors.New("time is outside of the years 0 to 9999; correct the value, or the unit in the field's tag")
 
 func timeOf(seconds, nanoseconds int64) (time.Time, error) {
-	if seconds < firstSecond || seconds >= endSecond {
+	if seconds < minUnixSecond || seconds >= endUnixSecond {
 		return time.Time{}, errYearOutOfRange
 	}
 	return time.Unix(seconds, nanoseconds).UTC(), nil
@@ -241,9 +241,9 @@ func timeSetter(s *typeShape, n *schemaNode) fieldSetter {
 
 func durationSetter(s *typeShape, n *schemaNode) fieldSetter {
 	unit := int64(s.unit)
-	if n.class == logicalTimeOfDay {
+	if n.logical == logicalTimeOfDay {
 		unit = int64(n.unit)
-	} else if n.class != logicalInteger || unit == 0 {
+	} else if n.logical != logicalInteger || unit == 0 {
 		return nil
 	}
 	return func(v *parquet.Value, p unsafe.Pointer) error {
@@ -307,14 +307,14 @@ func decimalSetter(s *typeShape, n *schemaNode) fieldSetter {
 		const exactPowers = 22
 		power := math.Pow10(n.scale)
 		return func(v *parquet.Value, p unsafe.Pointer) (err error) {
-			if i, large := n.unscaledDecimal(v); large == nil && -exactInFloat64 <= i && i <= exactInFloat64 && n.scale <= exactPowers {
+			if i, large := n.unscaledDecimal(v); large == nil && -maxExactFloat64Int <= i && i <= maxExactFloat64Int && n.scale <= exactPowers {
 				*(*float64)(p) = float64(i) / power // both are exact, so the quotient is correctly rounded
 			} else {
 				*(*float64)(p), err = strconv.ParseFloat(n.decimalText(v), 64)
 			}
 			return err
 		}
-	case s.kind == intShape && (s.scaled || n.scale == 0):
+	case s.kind == intShape && (s.hasScale || n.scale == 0):
 		return scaledIntSetter(s, n)
 	}
 	return nil

@@ -60,8 +60,8 @@ func TestWriteReadRoundTrip(t *testing.T) {
 	for name, codec := range map[string]parquetio.Codec{"SNAPPY": parquetio.Snappy, "ZSTD": parquetio.Zstd, "GZIP": parquetio.Gzip, "UNCOMPRESSED": parquetio.Uncompressed} {
 		path := filepath.Join(t.TempDir(), "out")
 		write(t, parquetio.Sink[kinds](path, parquetio.WriteOptions{Shards: 1, Compression: codec}), allKinds())
-		same(t, readtest.ReadAll(t, parquetio.Source(path+".parquet", parquetio.Options[kinds]{}), 1), allKinds())
-		same(t, footer(t, path+".parquet").Metadata().RowGroups[0].Columns[0].MetaData.Codec.String(), name)
+		wantEqual(t, readtest.ReadAll(t, parquetio.Source(path+".parquet", parquetio.Options[kinds]{}), 1), allKinds())
+		wantEqual(t, footer(t, path+".parquet").Metadata().RowGroups[0].Columns[0].MetaData.Codec.String(), name)
 	}
 }
 
@@ -69,9 +69,9 @@ func TestRowsKeepTheirValuesWhileLaterPagesAreRead(t *testing.T) {
 	path, want := filepath.Join(t.TempDir(), "out"), manyKinds()
 	write(t, parquetio.Sink[kinds](path, parquetio.WriteOptions{Shards: 1}), want)
 	got := readtest.ReadAll(t, parquetio.Source(path+".parquet", parquetio.Options[kinds]{}), 1)
-	same(t, len(got), len(want))
+	wantEqual(t, len(got), len(want))
 	for i := 0; i < len(got); i += 499 {
-		same(t, got[i], want[i])
+		wantEqual(t, got[i], want[i])
 	}
 }
 
@@ -102,8 +102,8 @@ func TestFilesAndRowGroupsEndAtTheirSizes(t *testing.T) {
 			t.Errorf("%s has %d bytes in %d row groups", path, f.Size(), len(f.RowGroups()))
 		}
 	}
-	same(t, len(readtest.ReadAll(t, parquetio.Source(dir+"/*", options{}), 1)), len(want))
-	same(t, readtest.ReadAll(t, parquetio.Source(dir+"/*", options{TimeColumn: "at", From: hour(20_000), Until: hour(20_005)}), 1), want[20_000:20_005])
+	wantEqual(t, len(readtest.ReadAll(t, parquetio.Source(dir+"/*", options{}), 1)), len(want))
+	wantEqual(t, readtest.ReadAll(t, parquetio.Source(dir+"/*", options{TimeColumn: "at", From: hour(20_000), Until: hour(20_005)}), 1), want[20_000:20_005])
 }
 
 var byNote = folders.By[event]{{Name: "note", Key: func(e event) string { return e.Note[:min(1, len(e.Note))] }}}
@@ -138,23 +138,23 @@ func TestKeysBeyondTheOpenFilesGetOneFileEach(t *testing.T) {
 	dir, want := t.TempDir(), tagged(20_000)
 	write(t, parquetio.SinkBy(dir+"/out", byNote, parquetio.WriteOptions{MaxOpenFiles: 1}), want)
 	paths, _ := filepath.Glob(dir + "/*/*.parquet")
-	same(t, len(paths), 27)
+	wantEqual(t, len(paths), 27)
 	got := readtest.ReadAll(t, parquetio.Source(dir+"/*/*", options{}), 1)
 	slices.SortFunc(got, func(a, b event) int { return cmp.Compare(a.ID, b.ID) })
-	same(t, fmt.Sprint(got) == fmt.Sprint(want), true)
+	wantEqual(t, fmt.Sprint(got) == fmt.Sprint(want), true)
 }
 
 func TestRetractionsNeedAChangeColumn(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "out")
 	takes, option := parquetio.Sink[event](path, parquetio.WriteOptions{}).(sink.Changing).Changelog()
-	same(t, []any{takes, option}, []any{sink.Appends, "parquetio.WriteOptions.ChangeColumn"})
+	wantEqual(t, []any{takes, option}, []any{sink.Appends, "parquetio.WriteOptions.ChangeColumn"})
 
 	write(t, parquetio.Sink[event](path, parquetio.WriteOptions{Shards: 1, ChangeColumn: "change"}), append(hours(1, 2), hours(1, 3)...), 1)
 	b := content(t, path+".parquet")
-	rows, err := parquetio.First(rowOf("", "change"), bytes.NewReader(b), int64(len(b)), 3)
+	rows, err := parquetio.ReadFirstRows(rowOf("", "change"), bytes.NewReader(b), int64(len(b)), 3)
 	must(t, err)
-	same(t, fmt.Sprint(rows[0], rows[1], rows[2]), "{insert} {delete} {insert}")
-	same(t, readtest.ReadAll(t, parquetio.Source(path+".parquet", options{}), 1), append(hours(1, 2), hours(1, 3)...))
+	wantEqual(t, fmt.Sprint(rows[0], rows[1], rows[2]), "{insert} {delete} {insert}")
+	wantEqual(t, readtest.ReadAll(t, parquetio.Source(path+".parquet", options{}), 1), append(hours(1, 2), hours(1, 3)...))
 }
 
 func TestValueThatNoColumnHoldsIsRejected(t *testing.T) {
@@ -166,9 +166,9 @@ func TestValueThatNoColumnHoldsIsRejected(t *testing.T) {
 	} {
 		row := allKinds()[0]
 		edit(&row)
-		says(t, parquetio.Encode(&row), want)
+		wantErrorContaining(t, parquetio.Encode(&row), want)
 	}
-	says(t, parquetio.Encode(&struct {
+	wantErrorContaining(t, parquetio.Encode(&struct {
 		D time.Duration `parquet:",unit=s"`
 	}{time.Millisecond}), "not a multiple of its unit")
 }

@@ -49,10 +49,10 @@ func (f field) columnIndex(columns []string) int {
 // A decoder converts PostgreSQL rows in text format, with a fixed list of columns, to values of T. It always scans into
 // the same variable, so that reflection is needed only once, to find the field addresses.
 type decoder[T any] struct {
-	row     T
-	targets []scanTarget
-	key     []int    // columns of the primary key
-	absent  []string // optional fields without a column
+	row                 T
+	targets             []scanTarget
+	keyColumnIndexes    []int    // columns of the primary key
+	fieldsWithoutColumn []string // optional fields without a column
 }
 
 type scanTarget struct {
@@ -71,15 +71,15 @@ func newDecoder[T any](fields []field, t *table, columns []string, oids []uint32
 			pointer := reflect.ValueOf(&d.row).Elem().FieldByIndex(f.index).Addr().Interface()
 			d.targets = append(d.targets, scanTarget{f.name, columns[i], i, types.PlanScan(oids[i], pgtype.TextFormatCode, pointer), pointer})
 		case f.optional:
-			d.absent = append(d.absent, f.name)
+			d.fieldsWithoutColumn = append(d.fieldsWithoutColumn, f.name)
 		default:
 			return nil, fmt.Errorf("field %s has no column among %v, because it was dropped, renamed or added later; tag the field db:\"-\" to read past these changes, or %s", f.name, columns, resnapshotAdvice)
 		}
 	}
 	for _, k := range t.key {
-		d.key = append(d.key, slices.Index(columns, k.name))
+		d.keyColumnIndexes = append(d.keyColumnIndexes, slices.Index(columns, k.name))
 	}
-	if slices.Contains(d.key, -1) {
+	if slices.Contains(d.keyColumnIndexes, -1) {
 		return nil, fmt.Errorf("the primary key is not among the replicated columns %v; %s", columns, resnapshotAdvice)
 	}
 	return d, nil
@@ -104,7 +104,7 @@ func (d *decoder[T]) decode(values [][]byte, omitted []bool) (row T, missing []s
 
 // appendKey appends a row's primary key: the text of each column followed by a NUL, which text cannot contain.
 func (d *decoder[T]) appendKey(b []byte, values [][]byte) []byte {
-	for _, i := range d.key {
+	for _, i := range d.keyColumnIndexes {
 		b = append(append(b, values[i]...), 0)
 	}
 	return b

@@ -15,10 +15,10 @@ import (
 )
 
 const (
-	batchRows, batchBytes = 256, 256 << 10
-	pollEvery             = 250 * time.Millisecond
-	reconnectAfter        = 500 * time.Millisecond
-	maxReconnects         = 120 // limit on consecutive reconnection attempts
+	maxBatchRows, maxBatchBytes = 256, 256 << 10
+	pollInterval                = 250 * time.Millisecond
+	reconnectDelay              = 500 * time.Millisecond
+	maxReconnects               = 120 // limit on consecutive reconnection attempts
 )
 
 // A batch is a group of changes that a session (the background PostgreSQL client) passes to the source's reader.
@@ -31,17 +31,17 @@ type batch[T any] struct {
 
 type changeWithPosition[T any] struct {
 	Change[T]
-	at       model.Timestamp
-	skip     int64
-	from, to int // range of the row's key in batch.keys
+	timestamp        model.Timestamp
+	changesToSkip    int64
+	keyStart, keyEnd int // range of the row's key in batch.keys
 }
 
 func (b *batch[T]) positionAfter(i int) position {
 	p, it := b.base, &b.items[i]
 	if it.Op == Snapshot {
-		p.Last = string(b.keys[it.from:it.to])
+		p.Last = string(b.keys[it.keyStart:it.keyEnd])
 	} else if it.LSN != 0 {
-		p.LSN, p.Skip, p.Time = pglogrepl.LSN(it.LSN), it.skip, it.at
+		p.LSN, p.Skip, p.Time = pglogrepl.LSN(it.LSN), it.changesToSkip, it.timestamp
 	}
 	return p
 }
@@ -49,13 +49,13 @@ func (b *batch[T]) positionAfter(i int) position {
 // A session reads snapshot rows and changes from PostgreSQL in the background, ahead of its reader, until the first error.
 type session[T any] struct {
 	*capture
-	table   *table
-	batches chan *batch[T] // closed after err is set
-	err     error
-	cancel  func()
-	wake    func()
-	backlog atomic.Uint64              // end of the WAL when the session began
-	latest  atomic.Pointer[slotStatus] // nil until connected
+	table            *table
+	batches          chan *batch[T] // closed after err is set
+	err              error
+	cancel           func()
+	wake             func()
+	backlogEndLSN    atomic.Uint64              // end of the WAL when the session began
+	latestSlotStatus atomic.Pointer[slotStatus] // nil until connected
 }
 
 func (s *session[T]) run(ctx context.Context, p position) error {
@@ -67,14 +67,14 @@ func (s *session[T]) run(ctx context.Context, p position) error {
 	if s.table, err = s.describeTable(ctx, db); err != nil {
 		return err
 	}
-	if s.table.cluster != p.Cluster || s.table.oid != p.Table {
+	if s.table.clusterID != p.Cluster || s.table.oid != p.Table {
 		return fmt.Errorf("the checkpoint belongs to another server, or the table was recreated; %s (%w)", resnapshotAdvice, source.ErrChanged)
 	}
 	status, err := s.checkSlot(ctx, db, p)
 	if err != nil {
 		return err
 	}
-	s.backlog.Store(uint64(status.flushed))
+	s.backlogEndLSN.Store(uint64(status.walFlushLSN))
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() error { return s.pollSlotStatus(ctx, db) })
 	g.Go(func() (err error) {
@@ -100,16 +100,16 @@ func (s *session[T]) pollSlotStatus(ctx context.Context, db conn) error {
 		if err != nil {
 			return err
 		}
-		s.latest.Store(&status)
-		if retained := int64(status.flushed - status.restart); retained > s.WarnRetainedBytes && status.at.Sub(warned) > time.Minute {
-			warned = status.at
+		s.latestSlotStatus.Store(&status)
+		if retained := int64(status.walFlushLSN - status.restartLSN); retained > s.WarnRetainedBytes && status.serverTime.Sub(warned) > time.Minute {
+			warned = status.serverTime
 			ctxlog.FromContext(ctx).Warn("the replication slot retains WAL, which can fill the server's disk; it advances only after checkpoints, so check that the job has a state directory and keeps up",
-				"slot", s.Slot, "retained_bytes", retained, "unconfirmed_bytes", int64(status.flushed-status.confirmed))
+				"slot", s.Slot, "retained_bytes", retained, "unconfirmed_bytes", int64(status.walFlushLSN-status.confirmedFlushLSN))
 		}
 		select {
 		case <-ctx.Done():
 			return ctx.Err()
-		case <-time.After(pollEvery):
+		case <-time.After(pollInterval):
 		}
 	}
 }
@@ -137,7 +137,7 @@ type reader[T any] struct {
 func (r *reader[T]) Read(ctx context.Context, limit int, emit func(*Change[T], model.Timestamp)) (source.Status, error) {
 	if !r.started {
 		r.started = true
-		r.reading.Add(1)
+		r.activeReaders.Add(1)
 	}
 	if r.session == nil {
 		background, cancel := context.WithCancel(context.WithoutCancel(ctx))
@@ -156,7 +156,7 @@ func (r *reader[T]) Read(ctx context.Context, limit int, emit func(*Change[T], m
 			case !open:
 				return r.reconnect(ctx)
 			case b == nil && n == 0 && r.caughtUp():
-				return source.Status{ResumeAfter: pollEvery}, nil
+				return source.Status{ResumeAfter: pollInterval}, nil
 			case b == nil:
 				return source.Status{}, nil
 			}
@@ -168,7 +168,7 @@ func (r *reader[T]) Read(ctx context.Context, limit int, emit func(*Change[T], m
 			if r.next == len(b.items)-1 || n == limit-1 {
 				r.pos = b.positionAfter(r.next) // before emit, which may modify the element
 			}
-			emit(&c.Change, c.at)
+			emit(&c.Change, c.timestamp)
 		}
 		if r.next == len(b.items) {
 			if r.batch = nil; b.end != nil {
@@ -199,7 +199,7 @@ func (r *reader[T]) receiveBatch(wait bool) (b *batch[T], open bool) {
 
 // caughtUp reports whether the reader has emitted everything that existed when the session began.
 func (r *reader[T]) caughtUp() bool {
-	backlog := r.session.backlog.Load()
+	backlog := r.session.backlogEndLSN.Load()
 	return r.pos.Streaming && backlog != 0 && uint64(r.pos.LSN) >= backlog
 }
 
@@ -213,7 +213,7 @@ func (r *reader[T]) reconnect(ctx context.Context) (source.Status, error) {
 	if r.reconnects%20 == 1 {
 		ctxlog.FromContext(ctx).Warn("reading from PostgreSQL failed; reconnecting", "slot", r.Slot, "error", err)
 	}
-	return source.Status{ResumeAfter: reconnectAfter}, nil
+	return source.Status{ResumeAfter: reconnectDelay}, nil
 }
 
 func (r *reader[T]) WakeBy(wake func())         { r.wake = wake }
@@ -223,8 +223,8 @@ func (r *reader[T]) Watermark() model.Timestamp { return r.pos.Time }
 // Progress is measured in bytes of WAL.
 func (r *reader[T]) Progress() source.Progress {
 	if r.session != nil {
-		if status := r.session.latest.Load(); status != nil {
-			r.walEnd = status.flushed
+		if status := r.session.latestSlotStatus.Load(); status != nil {
+			r.walEnd = status.walFlushLSN
 		}
 	}
 	return source.Progress{Done: int64(r.pos.LSN), Total: int64(max(r.pos.LSN, r.walEnd))}
@@ -237,7 +237,7 @@ func (r *reader[T]) MarkBacklog(ctx context.Context) error {
 	}
 	defer db.close()
 	status, err := r.querySlotStatus(ctx, db)
-	r.backlogEnd = status.flushed
+	r.backlogEnd = status.walFlushLSN
 	return r.wrapError(err)
 }
 
@@ -256,7 +256,7 @@ func (r *reader[T]) Close() error {
 	}
 	if r.started {
 		r.started = false
-		r.reading.Add(-1)
+		r.activeReaders.Add(-1)
 	}
 	return nil
 }

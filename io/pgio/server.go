@@ -20,13 +20,13 @@ import (
 
 const resnapshotAdvice = "start the job with an empty state directory to take a new snapshot"
 
-// timeout limits connection attempts and status queries.
-const timeout = 30 * time.Second
+// requestTimeout limits connection attempts and status queries.
+const requestTimeout = 30 * time.Second
 
-// settings are the PostgreSQL session parameters. They make values have the same text format on every connection. They
+// sessionParameters are the PostgreSQL session parameters. They make values have the same text format on every connection. They
 // also override any timeouts and row security configured for the role, which could interrupt the snapshot or hide rows
 // from it.
-var settings = map[string]string{
+var sessionParameters = map[string]string{
 	"client_encoding": "UTF8", "DateStyle": "ISO", "IntervalStyle": "postgres", "TimeZone": "UTC",
 	"extra_float_digits": "3", "bytea_output": "hex", "row_security": "off", "synchronous_commit": "local",
 	"statement_timeout": "0", "idle_in_transaction_session_timeout": "0",
@@ -39,12 +39,12 @@ func (c *capture) connect(ctx context.Context, replication bool) (conn, error) {
 	if err != nil { // the parser's error may quote the password
 		return conn{}, errors.New("Options.URL is invalid or names an unreadable file; use postgres://user:password@host:port/database, with special characters percent-encoded")
 	}
-	maps.Copy(config.RuntimeParams, settings)
+	maps.Copy(config.RuntimeParams, sessionParameters)
 	delete(config.RuntimeParams, "replication")
 	if replication {
 		config.RuntimeParams["replication"] = "database"
 	}
-	ctx, cancel := context.WithTimeout(ctx, timeout)
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	pg, err := pgconn.ConnectConfig(ctx, config)
 	return conn{pg}, err
@@ -110,11 +110,11 @@ func isTransient(err error) bool {
 
 // A table is the catalog's description of the captured table.
 type table struct {
-	cluster string
-	oid     uint32
-	name    string   // quoted
-	columns []string // the columns that logical replication sends
-	key     []keyColumn
+	clusterID string
+	oid       uint32
+	name      string   // quoted
+	columns   []string // the columns that logical replication sends
+	key       []keyColumn
 }
 
 type keyColumn struct {
@@ -138,7 +138,7 @@ func (c *capture) describeTable(ctx context.Context, db conn) (*table, error) {
 		return nil, fmt.Errorf("wal_level is %s; run ALTER SYSTEM SET wal_level = logical, and restart the server", r[4])
 	}
 	oid, _ := strconv.ParseUint(r[0], 10, 32)
-	t := &table{cluster: r[5], oid: uint32(oid), name: r[1]}
+	t := &table{clusterID: r[5], oid: uint32(oid), name: r[1]}
 	columns, err := db.queryRows(ctx, `SELECT attname, k.n, format_type(atttypid, atttypmod) || coalesce(' COLLATE ' || nullif(attcollation, 0)::regcollation::text, '')
 		FROM pg_attribute LEFT JOIN (SELECT u.* FROM pg_constraint, unnest(conkey) WITH ORDINALITY u(num, n)
 			WHERE conrelid = $1 AND contype = 'p' AND NOT condeferrable) k ON k.num = attnum
@@ -197,7 +197,7 @@ func (c *capture) createPublicationAndSlot(ctx context.Context) (p position, err
 	if err != nil {
 		return p, err
 	}
-	if s.confirmed == 0 {
+	if s.confirmedFlushLSN == 0 {
 		return p, errors.New("another connection is still creating the slot, and waits for open transactions; retry when they have ended")
 	}
 	// Transactions that committed before the start LSN are not streamed, so the snapshot must see them. However, a commit
@@ -211,7 +211,7 @@ func (c *capture) createPublicationAndSlot(ctx context.Context) (p position, err
 		}
 		time.Sleep(20 * time.Millisecond)
 	}
-	return position{Cluster: t.cluster, Table: t.oid, LSN: max(s.flushed, s.confirmed)}, err
+	return position{Cluster: t.clusterID, Table: t.oid, LSN: max(s.walFlushLSN, s.confirmedFlushLSN)}, err
 }
 
 func (c *capture) checkPublication(ctx context.Context, db conn, t *table) error {
@@ -227,12 +227,12 @@ func (c *capture) checkPublication(ctx context.Context, db conn, t *table) error
 
 // A slotStatus is the state of the replication slot and the WAL at one instant of the server's clock.
 type slotStatus struct {
-	at                          time.Time
-	flushed, confirmed, restart pglogrepl.LSN
+	serverTime                                 time.Time
+	walFlushLSN, confirmedFlushLSN, restartLSN pglogrepl.LSN
 }
 
 func (c *capture) querySlotStatus(ctx context.Context, db conn) (s slotStatus, err error) {
-	ctx, cancel := context.WithTimeout(ctx, timeout)
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	r, err := db.queryRow(ctx, `SELECT (extract(epoch FROM now()) * 1e6)::bigint, pg_current_wal_flush_lsn(), confirmed_flush_lsn, restart_lsn,
 		wal_status, plugin = 'pgoutput' AND database = current_database() FROM pg_replication_slots WHERE slot_name = $1`, c.Slot)
@@ -256,19 +256,19 @@ func (c *capture) checkSlot(ctx context.Context, db conn, p position) (slotStatu
 	s, err := c.querySlotStatus(ctx, db)
 	switch {
 	case err != nil:
-	case s.confirmed == 0:
+	case s.confirmedFlushLSN == 0:
 		err = fmt.Errorf("the slot is being recreated, so changes may be lost; %s (%w)", resnapshotAdvice, source.ErrChanged)
-	case s.confirmed > p.LSN:
-		err = fmt.Errorf("the slot is confirmed up to %s, ahead of the checkpoint at %s, because the checkpoint is old, the slot was recreated or another job uses it; restore the latest checkpoint, or %s (%w)", s.confirmed, p.LSN, resnapshotAdvice, source.ErrChanged)
-	case s.flushed < p.LSN:
-		err = fmt.Errorf("the server's WAL ends at %s, before the checkpoint at %s, as after a restore from a backup; %s (%w)", s.flushed, p.LSN, resnapshotAdvice, source.ErrChanged)
+	case s.confirmedFlushLSN > p.LSN:
+		err = fmt.Errorf("the slot is confirmed up to %s, ahead of the checkpoint at %s, because the checkpoint is old, the slot was recreated or another job uses it; restore the latest checkpoint, or %s (%w)", s.confirmedFlushLSN, p.LSN, resnapshotAdvice, source.ErrChanged)
+	case s.walFlushLSN < p.LSN:
+		err = fmt.Errorf("the server's WAL ends at %s, before the checkpoint at %s, as after a restore from a backup; %s (%w)", s.walFlushLSN, p.LSN, resnapshotAdvice, source.ErrChanged)
 	}
 	return s, err
 }
 
 // advanceSlot confirms the LSN of p to the server while no reader is streaming.
 func (c *capture) advanceSlot(ctx context.Context, p position) error {
-	ctx, cancel := context.WithTimeout(ctx, timeout)
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	db, err := c.connect(ctx, false)
 	if err != nil {

@@ -12,8 +12,8 @@ import (
 	"github.com/millrace/millrace/internal/util/ctxlog"
 )
 
-// chunkRows is the number of rows per query of the snapshot.
-const chunkRows = 32 * batchRows
+// snapshotChunkRows is the number of rows per query of the snapshot.
+const snapshotChunkRows = 32 * maxBatchRows
 
 // A keyRange is a range of primary keys that was read in one MVCC snapshot. It ends where the next range begins.
 type keyRange struct {
@@ -47,8 +47,8 @@ func (r keyRange) seesTransaction(xid uint32) bool {
 // A snapshotChunk is one query of the initial snapshot. It covers the primary keys between its two bounds, excluding
 // the lower and including the upper bound. An empty bound means no limit.
 type snapshotChunk[T any] struct {
-	after, last string
-	batches     chan *batch[T]
+	afterKey, lastKey string
+	batches           chan *batch[T]
 }
 
 // readSnapshot sends the rows after p.Last in key order, and returns the position at which streaming starts. One
@@ -150,13 +150,13 @@ func sendOrCancel[V any](ctx context.Context, c chan<- V, v V) error {
 func (s *session[T]) planSnapshotChunks(ctx context.Context, db conn, after string, queues ...chan snapshotChunk[T]) error {
 	for {
 		sql, args := s.table.chunkQuery(nil, after, "")
-		last, err := db.queryRow(ctx, fmt.Sprintf("%s OFFSET %d LIMIT 1", sql, chunkRows-1), args...)
+		last, err := db.queryRow(ctx, fmt.Sprintf("%s OFFSET %d LIMIT 1", sql, snapshotChunkRows-1), args...)
 		if err != nil {
 			return err
 		}
-		c := snapshotChunk[T]{after: after, batches: make(chan *batch[T], chunkRows/batchRows)}
+		c := snapshotChunk[T]{afterKey: after, batches: make(chan *batch[T], snapshotChunkRows/maxBatchRows)}
 		if last != nil {
-			c.last = strings.Join(last, "\x00") + "\x00"
+			c.lastKey = strings.Join(last, "\x00") + "\x00"
 		}
 		for _, q := range queues {
 			if err := sendOrCancel(ctx, q, c); err != nil {
@@ -166,7 +166,7 @@ func (s *session[T]) planSnapshotChunks(ctx context.Context, db conn, after stri
 				close(q)
 			}
 		}
-		if after = c.last; last == nil {
+		if after = c.lastKey; last == nil {
 			return nil
 		}
 	}
@@ -181,7 +181,7 @@ func (s *session[T]) readSnapshotChunks(ctx context.Context, db conn, base posit
 	}
 	var d *decoder[T]
 	return receiveEach(ctx, work, func(c snapshotChunk[T]) (err error) {
-		sql, args := s.table.chunkQuery(columns, c.after, c.last)
+		sql, args := s.table.chunkQuery(columns, c.afterKey, c.lastKey)
 		result := db.startQuery(ctx, sql, args...)
 		var b *batch[T]
 		for size := 0; result.NextRow(); {
@@ -196,7 +196,7 @@ func (s *session[T]) readSnapshotChunks(ctx context.Context, db conn, base posit
 				}
 			}
 			if b == nil {
-				b, size = &batch[T]{base: base, items: make([]changeWithPosition[T], 0, batchRows), keys: make([]byte, 0, 12*batchRows)}, 0
+				b, size = &batch[T]{base: base, items: make([]changeWithPosition[T], 0, maxBatchRows), keys: make([]byte, 0, 12*maxBatchRows)}, 0
 			}
 			values, from := result.Values(), len(b.keys)
 			row, _, err := d.decode(values, nil)
@@ -204,11 +204,11 @@ func (s *session[T]) readSnapshotChunks(ctx context.Context, db conn, base posit
 				return err
 			}
 			b.keys = d.appendKey(b.keys, values)
-			b.items = append(b.items, changeWithPosition[T]{Change: Change[T]{Op: Snapshot, Row: row, KeyHash: hashKey(b.keys[from:])}, from: from, to: len(b.keys)})
+			b.items = append(b.items, changeWithPosition[T]{Change: Change[T]{Op: Snapshot, Row: row, KeyHash: hashKey(b.keys[from:])}, keyStart: from, keyEnd: len(b.keys)})
 			for _, v := range values {
 				size += len(v)
 			}
-			if len(b.items) == batchRows || size >= batchBytes {
+			if len(b.items) == maxBatchRows || size >= maxBatchBytes {
 				if err := sendOrCancel(ctx, c.batches, b); err != nil {
 					return err
 				}

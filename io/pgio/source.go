@@ -22,14 +22,14 @@ type capture struct {
 	Options
 	fields    []field
 	configErr error
-	// streaming points to the LSN that this process's replication connection confirms to the server. It is nil if there
+	// streamConfirmedLSN points to the LSN that this process's replication connection confirms to the server. It is nil if there
 	// is no such connection. While that connection holds the replication slot, no other connection can confirm an LSN.
-	streaming atomic.Pointer[atomic.Uint64]
-	reading   atomic.Int32 // readers that have started and are not closed
+	streamConfirmedLSN atomic.Pointer[atomic.Uint64]
+	activeReaders      atomic.Int32 // readers that have started and are not closed
 }
 
 var (
-	slotName         = regexp.MustCompile(`^[a-z0-9_]{1,63}$`)
+	slotNamePattern  = regexp.MustCompile(`^[a-z0-9_]{1,63}$`)
 	invalidSlotChars = regexp.MustCompile(`[^a-z0-9_]+`)
 )
 
@@ -43,7 +43,7 @@ func newCapture[T any](o Options) *capture {
 	switch {
 	case o.URL == "" || o.Table == "":
 		c.configErr = errors.New("pgio: Options.URL and Options.Table are required")
-	case !slotName.MatchString(o.Slot):
+	case !slotNamePattern.MatchString(o.Slot):
 		c.configErr = fmt.Errorf("pgio: invalid slot name %q; set Options.Slot to at most 63 lowercase letters, digits and underscores", o.Slot)
 	case o.SnapshotConnections < 0 || o.WarnRetainedBytes < 0:
 		c.configErr = errors.New("pgio: Options.SnapshotConnections and Options.WarnRetainedBytes must not be negative")
@@ -125,9 +125,9 @@ func (c *capture) Acknowledge(ctx context.Context, left []source.Split) error {
 		if err != nil {
 			return c.wrapError(err)
 		}
-		if flush := c.streaming.Load(); flush != nil {
+		if flush := c.streamConfirmedLSN.Load(); flush != nil {
 			flush.Store(max(flush.Load(), uint64(p.LSN)))
-		} else if p.Streaming && c.reading.Load() == 0 { // if a reader is reconnecting, a later checkpoint advances the slot instead
+		} else if p.Streaming && c.activeReaders.Load() == 0 { // if a reader is reconnecting, a later checkpoint advances the slot instead
 			return c.wrapError(c.advanceSlot(ctx, p))
 		}
 	}

@@ -18,57 +18,57 @@ import (
 )
 
 const (
-	reportEvery = 100 * time.Millisecond
-	// idleMargin is how far the watermark trails the server's clock while there are no changes. The margin is needed
+	standbyStatusInterval = 100 * time.Millisecond
+	// idleWatermarkLag is how far the watermark trails the server's clock while there are no changes. The margin is needed
 	// because a transaction's commit time is assigned before its commit record is flushed, up to 600 ms earlier with
 	// asynchronous commit.
-	idleMargin = time.Second
+	idleWatermarkLag = time.Second
 )
 
 // A stream converts the messages of a replication connection into batches.
 type stream[T any] struct {
 	*session[T]
-	repl, db conn
-	flush    atomic.Uint64 // the acknowledged LSN; never 0, which pglogrepl would replace with the write position
-	reportAt time.Time
-	probe    *slotStatus // a polled slot status; the watermark advances to its time once the stream reaches its LSN
+	replicationConn, db conn
+	acknowledgedLSN     atomic.Uint64 // the acknowledged LSN; never 0, which pglogrepl would replace with the write position
+	nextStandbyStatusAt time.Time
+	pendingSlotStatus   *slotStatus // a polled slot status; the watermark advances to its time once the stream reaches its LSN
 
-	pos     position // position after the pending changes
-	sent    position // position after the last batch sent
-	pending []changeWithPosition[T]
-	size    int
+	pos          position // position after the pending changes
+	sentPosition position // position after the last batch sent
+	pending      []changeWithPosition[T]
+	pendingBytes int
 
 	relation      *pglogrepl.RelationMessage
 	decoder       *decoder[T] // nil until a row change of the current relation is decoded
 	before, after tuple
 
-	inTransaction bool
-	xid           uint32
-	index         int64 // number of changes so far in the transaction
+	inTransaction  bool
+	xid            uint32
+	txnChangeCount int64 // number of changes so far in the transaction
 }
 
 func (s *session[T]) streamChanges(ctx context.Context, p position) (err error) {
-	st := &stream[T]{session: s, pos: p, sent: p}
+	st := &stream[T]{session: s, pos: p, sentPosition: p}
 	if st.db, err = s.connect(ctx, false); err != nil {
 		return err
 	}
 	defer st.db.close()
-	if st.repl, err = s.connect(ctx, true); err != nil {
+	if st.replicationConn, err = s.connect(ctx, true); err != nil {
 		return err
 	}
-	defer st.repl.close()
+	defer st.replicationConn.close()
 	args := []string{"proto_version '1'", "publication_names " + quoteLiteral(quoteIdentifier(s.Publication))}
-	if err := pglogrepl.StartReplication(ctx, st.repl.PgConn, quoteIdentifier(s.Slot), p.LSN, pglogrepl.StartReplicationOptions{PluginArgs: args}); err != nil {
+	if err := pglogrepl.StartReplication(ctx, st.replicationConn.PgConn, quoteIdentifier(s.Slot), p.LSN, pglogrepl.StartReplicationOptions{PluginArgs: args}); err != nil {
 		return err
 	}
 	status, err := s.checkSlot(ctx, st.db, p) // check again, now that no other client can advance the slot
 	if err != nil {
 		return err
 	}
-	st.flush.Store(uint64(status.confirmed))
-	s.streaming.Store(&st.flush)
+	st.acknowledgedLSN.Store(uint64(status.confirmedFlushLSN))
+	s.streamConfirmedLSN.Store(&st.acknowledgedLSN)
 	defer func() {
-		s.streaming.CompareAndSwap(&st.flush, nil)
+		s.streamConfirmedLSN.CompareAndSwap(&st.acknowledgedLSN, nil)
 		_ = st.sendStandbyStatus() // best effort: an LSN that is not confirmed only retains WAL
 	}()
 	for err == nil && ctx.Err() == nil {
@@ -83,23 +83,23 @@ func (s *session[T]) streamChanges(ctx context.Context, p position) (err error) 
 // sendStandbyStatus confirms the acknowledged LSN, and requests a keepalive with the server's position.
 func (s *stream[T]) sendStandbyStatus() error {
 	now := time.Now()
-	s.reportAt = now.Add(reportEvery)
-	if err := s.repl.Conn().SetReadDeadline(s.reportAt); err != nil {
+	s.nextStandbyStatusAt = now.Add(standbyStatusInterval)
+	if err := s.replicationConn.Conn().SetReadDeadline(s.nextStandbyStatusAt); err != nil {
 		return err
 	}
-	flush := pglogrepl.LSN(s.flush.Load())
-	return pglogrepl.SendStandbyStatusUpdate(context.Background(), s.repl.PgConn, pglogrepl.StandbyStatusUpdate{
+	flush := pglogrepl.LSN(s.acknowledgedLSN.Load())
+	return pglogrepl.SendStandbyStatusUpdate(context.Background(), s.replicationConn.PgConn, pglogrepl.StandbyStatusUpdate{
 		WALWritePosition: s.pos.LSN, WALFlushPosition: flush, WALApplyPosition: flush, ClientTime: now, ReplyRequested: true})
 }
 
 func (s *stream[T]) receiveMessages(ctx context.Context) error {
-	if !time.Now().Before(s.reportAt) {
+	if !time.Now().Before(s.nextStandbyStatusAt) {
 		if err := s.sendStandbyStatus(); err != nil {
 			return err
 		}
 	}
-	message, err := s.repl.ReceiveMessage(context.Background()) // limited by the read deadline
-	if err != nil && (!pgconn.Timeout(err) || s.repl.IsClosed()) {
+	message, err := s.replicationConn.ReceiveMessage(context.Background()) // limited by the read deadline
+	if err != nil && (!pgconn.Timeout(err) || s.replicationConn.IsClosed()) {
 		return err
 	}
 	switch m := message.(type) {
@@ -112,7 +112,7 @@ func (s *stream[T]) receiveMessages(ctx context.Context) error {
 			return err
 		}
 	}
-	if len(s.pending) >= batchRows || s.size >= batchBytes || s.repl.Frontend().ReadBufferLen() == 0 {
+	if len(s.pending) >= maxBatchRows || s.pendingBytes >= maxBatchBytes || s.replicationConn.Frontend().ReadBufferLen() == 0 {
 		return s.sendPendingChanges(ctx)
 	}
 	return nil
@@ -120,12 +120,12 @@ func (s *stream[T]) receiveMessages(ctx context.Context) error {
 
 // sendPendingChanges sends the pending changes. It keeps sending status updates during backpressure, or the server would disconnect.
 func (s *stream[T]) sendPendingChanges(ctx context.Context) error {
-	if len(s.pending) == 0 && s.pos.LSN == s.sent.LSN && s.pos.Time == s.sent.Time {
+	if len(s.pending) == 0 && s.pos.LSN == s.sentPosition.LSN && s.pos.Time == s.sentPosition.Time {
 		return nil
 	}
 	end := s.pos
-	b := &batch[T]{items: s.pending, base: s.sent, end: &end}
-	s.sent, s.pending, s.size = end, nil, 0
+	b := &batch[T]{items: s.pending, base: s.sentPosition, end: &end}
+	s.sentPosition, s.pending, s.pendingBytes = end, nil, 0
 	for {
 		select {
 		case s.batches <- b:
@@ -133,7 +133,7 @@ func (s *stream[T]) sendPendingChanges(ctx context.Context) error {
 			return nil
 		case <-ctx.Done():
 			return ctx.Err()
-		case <-time.After(reportEvery):
+		case <-time.After(standbyStatusInterval):
 			if err := s.sendStandbyStatus(); err != nil {
 				return err
 			}
@@ -160,11 +160,11 @@ func (s *stream[T]) handleMessage(ctx context.Context, data []byte) error {
 		s.advanceToLSN(k.ServerWALEnd)
 		// Advance the watermark to the time of an earlier slot status poll, once the stream has reached that poll's LSN.
 		// The keepalive's timestamp cannot be used, because the server may still be decoding old WAL.
-		if s.probe != nil && s.pos.LSN >= s.probe.flushed && s.pos.Skip == 0 {
-			s.pos.Time, s.probe = max(s.pos.Time, model.TimestampOf(s.probe.at.Add(-idleMargin))), nil
+		if s.pendingSlotStatus != nil && s.pos.LSN >= s.pendingSlotStatus.walFlushLSN && s.pos.Skip == 0 {
+			s.pos.Time, s.pendingSlotStatus = max(s.pos.Time, model.TimestampOf(s.pendingSlotStatus.serverTime.Add(-idleWatermarkLag))), nil
 		}
-		if s.probe == nil {
-			s.probe = s.latest.Load()
+		if s.pendingSlotStatus == nil {
+			s.pendingSlotStatus = s.latestSlotStatus.Load()
 		}
 		return nil
 	}
@@ -176,14 +176,14 @@ func (s *stream[T]) handleMessage(ctx context.Context, data []byte) error {
 	if err != nil {
 		return err
 	}
-	s.size += len(data)
+	s.pendingBytes += len(data)
 	switch m := message.(type) {
 	case *pglogrepl.BeginMessage:
 		s.advanceToLSN(m.FinalLSN)
 		// Concurrent commits can appear in the WAL out of commit time order. Keep event times monotonic, so that a later
 		// version of a row never has an earlier time.
 		s.pos.Time = max(s.pos.Time, model.TimestampOf(m.CommitTime))
-		s.inTransaction, s.xid, s.index = true, m.Xid, 0
+		s.inTransaction, s.xid, s.txnChangeCount = true, m.Xid, 0
 	case *pglogrepl.CommitMessage:
 		s.inTransaction = false
 		s.advanceToLSN(m.TransactionEndLSN)
@@ -207,13 +207,13 @@ func (s *stream[T]) handleMessage(ctx context.Context, data []byte) error {
 
 // countChangeAndCheckUnread counts a change of the current transaction, and reports whether the change has yet to be emitted.
 func (s *stream[T]) countChangeAndCheckUnread() bool {
-	s.index++
-	return s.index > s.pos.Skip
+	s.txnChangeCount++
+	return s.txnChangeCount > s.pos.Skip
 }
 
 func (s *stream[T]) addChange(c Change[T]) {
-	c.LSN, s.pos.Skip = uint64(s.pos.LSN), s.index
-	s.pending = append(s.pending, changeWithPosition[T]{Change: c, at: s.pos.Time, skip: s.index})
+	c.LSN, s.pos.Skip = uint64(s.pos.LSN), s.txnChangeCount
+	s.pending = append(s.pending, changeWithPosition[T]{Change: c, timestamp: s.pos.Time, changesToSkip: s.txnChangeCount})
 }
 
 // inAllSnapshotRanges reports whether the snapshots of all key ranges include the current transaction.
@@ -252,10 +252,10 @@ func (s *stream[T]) buildRelationDecoder(ctx context.Context) (err error) {
 	if s.decoder, err = newDecoder[T](s.fields, s.table, names, oids); err != nil {
 		return err
 	}
-	if len(s.decoder.absent) > 0 {
-		ctxlog.FromContext(ctx).Warn("the table has no columns for some optional fields, which stay nil", "table", s.Table, "fields", s.decoder.absent)
+	if len(s.decoder.fieldsWithoutColumn) > 0 {
+		ctxlog.FromContext(ctx).Warn("the table has no columns for some optional fields, which stay nil", "table", s.Table, "fields", s.decoder.fieldsWithoutColumn)
 	}
-	for _, i := range s.decoder.key {
+	for _, i := range s.decoder.keyColumnIndexes {
 		if s.relation.Columns[i].Flags&1 == 0 {
 			return fmt.Errorf("the primary key or the replica identity has changed; %s", resnapshotAdvice)
 		}

@@ -30,10 +30,10 @@ func Upserts[K comparable, T any](p *model.Pipeline, o Options, key func(T) K, o
 	return out
 }
 
-// shards is the number of state keys among which rows are divided. With a fixed set of state keys, a TRUNCATE can reach
+// numStateShards is the number of state keys among which rows are divided. With a fixed set of state keys, a TRUNCATE can reach
 // all rows without knowing their primary keys. The number is large because a checkpoint may rewrite all rows of a
 // changed shard. Changing it would invalidate existing checkpoints.
-const shards = 1 << 16
+const numStateShards = 1 << 16
 
 func upserts[K comparable, T any](p *model.Pipeline, o Options, key func(T) K) model.PCollection[model.KV[K, *T]] {
 	o.PartialUpdates = true
@@ -45,10 +45,10 @@ func upserts[K comparable, T any](p *model.Pipeline, o Options, key func(T) K) m
 		c := e.Value
 		c.Before = nil
 		if c.Op != Truncate {
-			out.Emit(model.KVOf(c.KeyHash%shards, c))
+			out.Emit(model.KVOf(c.KeyHash%numStateShards, c))
 			return nil
 		}
-		for shard := range uint32(shards) {
+		for shard := range uint32(numStateShards) {
 			out.Emit(model.KVOf(shard, c))
 		}
 		return nil

@@ -40,14 +40,14 @@ func Source(opts Options) source.Source[message.Message] {
 		u.RawQuery = q.Encode()
 	}
 	s := subscription{u, opts.ID}
-	if s.id == nil && hasStableIDs(u.Scheme) {
-		s.id = func(m *pubsub.Message) string { return m.LoggableID }
+	if s.messageID == nil && hasStableIDs(u.Scheme) {
+		s.messageID = func(m *pubsub.Message) string { return m.LoggableID }
 	}
 	r := inbox.Receiver{Consume: s.consumeIntoInbox}
 	if err != nil {
 		r.Err = fmt.Errorf("pubsubio: %w", err)
 	}
-	if s.id == nil {
+	if s.messageID == nil {
 		r.Duplicates = "the " + u.Scheme + " driver provides no stable message ID, so redelivered messages are duplicated; set pubsubio.Options.ID"
 	}
 	return inbox.New(opts.Inbox, r)
@@ -61,8 +61,8 @@ func hasStableIDs(scheme string) bool {
 }
 
 type subscription struct {
-	url *url.URL
-	id  func(*pubsub.Message) string
+	url       *url.URL
+	messageID func(*pubsub.Message) string
 }
 
 func (s subscription) consumeIntoInbox(ctx context.Context, in *inbox.Inbox) error {
@@ -106,8 +106,8 @@ func (s subscription) runSession(ctx context.Context, in *inbox.Inbox, connected
 		messages = messages[:0]
 		for _, m := range batch {
 			next := message.Message{Topic: topic, Key: m.Metadata[KeyAttribute], Data: m.Body, Attributes: m.Metadata}
-			if s.id != nil {
-				if next.ID = s.id(m); next.ID == "" {
+			if s.messageID != nil {
+				if next.ID = s.messageID(m); next.ID == "" {
 					warning.Do(func() { broker.WarnNoID(ctx, in.String()) })
 				}
 			}

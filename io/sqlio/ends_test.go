@@ -13,7 +13,7 @@ import (
 	"github.com/millrace/millrace/model/sink"
 )
 
-func prepared(t *testing.T, s sink.Sink[string], lines ...string) []sink.Committable {
+func prepareCommittables(t *testing.T, s sink.Sink[string], lines ...string) []sink.Committable {
 	t.Helper()
 	w, err := s.Open(t.Context(), sink.Shard{Of: 1, Owner: "0123456789abcdef"})
 	if err != nil {
@@ -43,7 +43,7 @@ func isPermanent(err error) bool {
 
 // The write function ignores a deadlock error and continues, although the database has rolled back the preceding rows.
 func TestIgnoredDeadlockLosesNothing(t *testing.T) {
-	f := &fake{versions: mysqlAnswers, most: 65_535}
+	f := &fakeDatabase{versions: mysqlAnswers, most: 65_535}
 	db, deadlocks := open(t, f), 2
 	s := Sink(db, "lines", func(ctx context.Context, tx *sql.Tx, lines []string) error {
 		for _, line := range lines {
@@ -57,7 +57,7 @@ func TestIgnoredDeadlockLosesNothing(t *testing.T) {
 		}
 		return nil
 	}, WriteOptions{})
-	all := prepared(t, s, "a", "b", "c")
+	all := prepareCommittables(t, s, "a", "b", "c")
 	for range 2 {
 		if err := s.Commit(t.Context(), all); err != nil {
 			t.Error(err)
@@ -76,7 +76,7 @@ func TestIgnoredDeadlockLosesNothing(t *testing.T) {
 func TestAStatementThatCommitsIsAnError(t *testing.T) {
 	for _, then := range []error{nil, errors.New("no")} {
 		t.Run(fmt.Sprint("then ", then), func(t *testing.T) {
-			f := &fake{versions: mysqlAnswers, most: 65_535}
+			f := &fakeDatabase{versions: mysqlAnswers, most: 65_535}
 			creates := true
 			s := Sink(open(t, f), "lines", func(ctx context.Context, tx *sql.Tx, lines []string) error {
 				err := insert(ctx, tx, lines[0])
@@ -86,7 +86,7 @@ func TestAStatementThatCommitsIsAnError(t *testing.T) {
 				}
 				return errors.Join(err, insert(ctx, tx, lines[1]))
 			}, WriteOptions{})
-			all := prepared(t, s, "a", "b")
+			all := prepareCommittables(t, s, "a", "b")
 			var err error
 			for range 3 { // simulates retries by later jobs
 				err = s.Commit(t.Context(), all)
@@ -114,7 +114,7 @@ func TestAStatementThatCommitsIsAnError(t *testing.T) {
 // With the default options, a function that writes all its rows in one statement stays within each database's parameter
 // limit.
 func TestRowsFitIntoAStatement(t *testing.T) {
-	for name, f := range map[string]*fake{
+	for name, f := range map[string]*fakeDatabase{
 		"SQL Server": {versions: map[string]string{"SELECT @@VERSION": "Microsoft SQL Server 2022 (RTM)"}, most: 2100},
 		"PostgreSQL": {versions: map[string]string{"SELECT VERSION()": "PostgreSQL 16.4"}, most: 65_535},
 		"SQLite":     {most: 32_766},
@@ -130,7 +130,7 @@ func TestRowsFitIntoAStatement(t *testing.T) {
 				_, err := tx.ExecContext(ctx, "INSERT INTO lines", columns...)
 				return err
 			}, WriteOptions{})
-			if err := s.Commit(t.Context(), prepared(t, s, make([]string, 2500)...)); err != nil || len(f.saved.lines) != 20*2500 {
+			if err := s.Commit(t.Context(), prepareCommittables(t, s, make([]string, 2500)...)); err != nil || len(f.saved.lines) != 20*2500 {
 				t.Errorf("there are %d values: %v", len(f.saved.lines), err)
 			}
 		})

@@ -14,10 +14,10 @@ import (
 	"testing"
 )
 
-// A fake is an in-memory database that supports one connection at a time. It ends transactions as MySQL does: CREATE
+// A fakeDatabase is an in-memory database that supports one connection at a time. It ends transactions as MySQL does: CREATE
 // TABLE commits, and DEADLOCK, which represents any deadlocked statement, rolls back. Later statements are committed
 // immediately, unless autocommit is off.
-type fake struct {
+type fakeDatabase struct {
 	versions map[string]string // the results of the supported version queries, by query text
 	most     int               // the maximum number of parameters per statement
 	mu       sync.Mutex
@@ -33,7 +33,7 @@ func (c content) clone() *content { return &content{slices.Clone(c.lines), maps.
 
 var mysqlAnswers = map[string]string{"SELECT VERSION()": "8.0.36", "SELECT @@VERSION": "8.0.36"}
 
-func open(t *testing.T, f *fake) *sql.DB {
+func open(t *testing.T, f *fakeDatabase) *sql.DB {
 	f.saved.tokens = map[string]string{}
 	db := sql.OpenDB(f)
 	db.SetMaxOpenConns(1)
@@ -41,12 +41,14 @@ func open(t *testing.T, f *fake) *sql.DB {
 	return db
 }
 
-func (f *fake) Connect(context.Context) (driver.Conn, error) { return &session{fake: f}, nil }
-func (f *fake) Driver() driver.Driver                        { return nil }
+func (f *fakeDatabase) Connect(context.Context) (driver.Conn, error) {
+	return &session{fakeDatabase: f}, nil
+}
+func (f *fakeDatabase) Driver() driver.Driver { return nil }
 
 // A session is a connection to a fake database.
 type session struct {
-	*fake
+	*fakeDatabase
 	manual    bool     // autocommit is off
 	now       *content // what the transaction sees; nil outside of one
 	savepoint bool
@@ -113,7 +115,7 @@ func (s *session) QueryContext(_ context.Context, query string, _ []driver.Named
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if strings.HasPrefix(query, "SELECT COUNT(*)") {
-		return &answer{"0"}, nil
+		return &fakeResultSet{"0"}, nil
 	}
 	if strings.HasPrefix(query, "SELECT committed_at") {
 		sees := s.saved
@@ -121,22 +123,22 @@ func (s *session) QueryContext(_ context.Context, query string, _ []driver.Named
 			sees = *s.now
 		}
 		if at, ok := sees.tokens[values.FindStringSubmatch(query)[1]]; ok {
-			return &answer{at}, nil
+			return &fakeResultSet{at}, nil
 		}
-		return &answer{}, nil
+		return &fakeResultSet{}, nil
 	}
 	if version, ok := s.versions[query]; ok {
-		return &answer{version}, nil
+		return &fakeResultSet{version}, nil
 	}
 	return nil, errors.New("syntax error")
 }
 
-// An answer is a result set with one row per value.
-type answer []string
+// A fakeResultSet is a result set with one row per value.
+type fakeResultSet []string
 
-func (a *answer) Columns() []string { return []string{"value"} }
-func (a *answer) Close() error      { return nil }
-func (a *answer) Next(to []driver.Value) error {
+func (a *fakeResultSet) Columns() []string { return []string{"value"} }
+func (a *fakeResultSet) Close() error      { return nil }
+func (a *fakeResultSet) Next(to []driver.Value) error {
 	if len(*a) == 0 {
 		return io.EOF
 	}

@@ -19,13 +19,13 @@ type cursor []any
 // A keysetPaginator generates the queries of keyset pagination over a relation.
 type keysetPaginator struct {
 	*relation
-	db      *sql.DB
-	names   []string // names of the ordering columns
-	order   []string // the same columns as SQL
-	casts   []string // format of each column's placeholder
-	cursors string   // select list for a cursor
-	// skipsNull is set if rows whose first ordering column is NULL are excluded.
-	skipsNull bool
+	db                 *sql.DB
+	orderColumnNames   []string // names of the ordering columns
+	orderColumnsSQL    []string // the same columns as SQL
+	placeholderFormats []string // format of each column's placeholder
+	cursorSelectList   string   // select list for a cursor
+	// excludesNullKeys is set if rows whose first ordering column is NULL are excluded.
+	excludesNullKeys bool
 }
 
 func newKeysetPaginator(db *sql.DB, r *relation, names []string) (*keysetPaginator, error) {
@@ -37,7 +37,7 @@ func newKeysetPaginator(db *sql.DB, r *relation, names []string) (*keysetPaginat
 			return nil, fmt.Errorf("finding the ordering columns: %w", err)
 		}
 		column := "t." + r.dialect.quote(c.Name())
-		if slices.Contains(k.order, column) {
+		if slices.Contains(k.orderColumnsSQL, column) {
 			continue
 		}
 		// Select the cursor value in a form that the driver does not convert. When the value is later passed as a query
@@ -54,36 +54,36 @@ func newKeysetPaginator(db *sql.DB, r *relation, names []string) (*keysetPaginat
 			_, scale, _ := c.DecimalSize()
 			cast = fmt.Sprintf("CAST(%%s AS DECIMAL(65, %d))", scale)
 		}
-		k.names, k.order, k.casts = append(k.names, c.Name()), append(k.order, column), append(k.casts, cast)
+		k.orderColumnNames, k.orderColumnsSQL, k.placeholderFormats = append(k.orderColumnNames, c.Name()), append(k.orderColumnsSQL, column), append(k.placeholderFormats, cast)
 		selected = append(selected, value)
 	}
-	k.cursors = strings.Join(selected, ", ")
+	k.cursorSelectList = strings.Join(selected, ", ")
 	return k, nil
 }
 
 // cursorCondition returns the SQL condition that compares a row's ordering columns with c; op is ">", "<=" or "=".
 func (k *keysetPaginator) cursorCondition(p *statementArgs, op string, c cursor) string {
-	bind := func(i int) string { return fmt.Sprintf(k.casts[i], p.bind(c[i])) }
+	bind := func(i int) string { return fmt.Sprintf(k.placeholderFormats[i], p.bind(c[i])) }
 	if k.dialect != mysql || op == "=" {
 		values := make([]string, len(c))
 		for i := range c {
 			values[i] = bind(i)
 		}
-		return "(" + strings.Join(k.order, ", ") + ") " + op + " (" + strings.Join(values, ", ") + ")"
+		return "(" + strings.Join(k.orderColumnsSQL, ", ") + ") " + op + " (" + strings.Join(values, ", ") + ")"
 	}
 	// MySQL does not use an index range for an inequality of row values.
 	condition, last := "", len(c)-1
-	for i, column := range k.order[:last] {
+	for i, column := range k.orderColumnsSQL[:last] {
 		condition += fmt.Sprintf("(%s %s %s OR %s = %s AND ", column, op[:1], bind(i), column, bind(i))
 	}
-	return condition + k.order[last] + " " + op + " " + bind(last) + strings.Repeat(")", last)
+	return condition + k.orderColumnsSQL[last] + " " + op + " " + bind(last) + strings.Repeat(")", last)
 }
 
 // rangeQuery returns a query for the rows between two cursors, excluding the lower bound and including the upper bound.
 func (k *keysetPaginator) rangeQuery(selected string, after, through cursor) (string, []any) {
 	p, conditions := statementArgs{dialect: k.dialect}, []string{"1 = 1"}
-	if k.skipsNull {
-		conditions[0] = k.order[0] + " IS NOT NULL"
+	if k.excludesNullKeys {
+		conditions[0] = k.orderColumnsSQL[0] + " IS NOT NULL"
 	}
 	if after != nil {
 		conditions = append(conditions, k.cursorCondition(&p, ">", after))
@@ -91,7 +91,7 @@ func (k *keysetPaginator) rangeQuery(selected string, after, through cursor) (st
 	if through != nil {
 		conditions = append(conditions, k.cursorCondition(&p, "<=", through))
 	}
-	return "SELECT " + selected + " FROM " + k.from + " t WHERE " + strings.Join(conditions, " AND "), p.args
+	return "SELECT " + selected + " FROM " + k.fromClause + " t WHERE " + strings.Join(conditions, " AND "), p.args
 }
 
 func (k *keysetPaginator) countRows(ctx context.Context, after, through cursor) (n int64, err error) {
@@ -102,18 +102,18 @@ func (k *keysetPaginator) countRows(ctx context.Context, after, through cursor) 
 
 // lastCursor returns the highest cursor that is greater than the given one, or nil.
 func (k *keysetPaginator) lastCursor(ctx context.Context, after cursor) (cursor, error) {
-	query, args := k.rangeQuery(k.cursors, after, nil)
-	return k.queryCursor(ctx, query+" ORDER BY "+strings.Join(k.order, " DESC, ")+" DESC LIMIT 1", args)
+	query, args := k.rangeQuery(k.cursorSelectList, after, nil)
+	return k.queryCursor(ctx, query+" ORDER BY "+strings.Join(k.orderColumnsSQL, " DESC, ")+" DESC LIMIT 1", args)
 }
 
 // nthCursor returns the cursor of the nth row in (after, through], counting from 1, or nil.
 func (k *keysetPaginator) nthCursor(ctx context.Context, after, through cursor, n int64) (cursor, error) {
-	query, args := k.rangeQuery(k.cursors, after, through)
-	return k.queryCursor(ctx, fmt.Sprintf("%s ORDER BY %s LIMIT 1 OFFSET %d", query, strings.Join(k.order, ", "), n-1), args)
+	query, args := k.rangeQuery(k.cursorSelectList, after, through)
+	return k.queryCursor(ctx, fmt.Sprintf("%s ORDER BY %s LIMIT 1 OFFSET %d", query, strings.Join(k.orderColumnsSQL, ", "), n-1), args)
 }
 
 func (k *keysetPaginator) queryCursor(ctx context.Context, query string, args []any) (cursor, error) {
-	c := make(cursor, len(k.order))
+	c := make(cursor, len(k.orderColumnsSQL))
 	err := k.db.QueryRowContext(ctx, query, args...).Scan(c.scanDestinations()...)
 	if errors.Is(err, sql.ErrNoRows) {
 		return nil, nil
@@ -132,7 +132,7 @@ func (k *keysetPaginator) checkCursorStorable(c cursor) error {
 		case nil:
 			return k.nullKeyError()
 		default:
-			return fmt.Errorf("the driver returns column %q as %T, which cannot be stored in a position; order by another column", k.names[i], v)
+			return fmt.Errorf("the driver returns column %q as %T, which cannot be stored in a position; order by another column", k.orderColumnNames[i], v)
 		}
 	}
 	return nil
@@ -142,7 +142,7 @@ func (k *keysetPaginator) checkCursorStorable(c cursor) error {
 // those rows. The check is a database query, because values that differ in Go may be equal in the database's collation.
 func (k *keysetPaginator) checkUnique(ctx context.Context, c cursor) error {
 	p, n := statementArgs{dialect: k.dialect}, 0
-	query := "SELECT COUNT(*) FROM " + k.from + " t WHERE " + k.cursorCondition(&p, "=", c)
+	query := "SELECT COUNT(*) FROM " + k.fromClause + " t WHERE " + k.cursorCondition(&p, "=", c)
 	if err := k.db.QueryRowContext(ctx, query, p.args...).Scan(&n); err != nil || n <= 1 {
 		return err
 	}
@@ -150,11 +150,11 @@ func (k *keysetPaginator) checkUnique(ctx context.Context, c cursor) error {
 }
 
 func (k *keysetPaginator) duplicateKeyError() error {
-	return misuseError{fmt.Errorf("several rows have the same values in %q, so rows could be skipped; set Key to unique columns, such as the primary key, and start without the checkpoint", k.names)}
+	return misuseError{fmt.Errorf("several rows have the same values in %q, so rows could be skipped; set Key to unique columns, such as the primary key, and start without the checkpoint", k.orderColumnNames)}
 }
 
 func (k *keysetPaginator) nullKeyError() error {
-	return misuseError{fmt.Errorf("a row has NULL in %q, so it cannot be ordered; set Key to NOT NULL columns, or exclude such rows with Query", k.names)}
+	return misuseError{fmt.Errorf("a row has NULL in %q, so it cannot be ordered; set Key to NOT NULL columns, or exclude such rows with Query", k.orderColumnNames)}
 }
 
 func (c cursor) scanDestinations() []any {

@@ -69,7 +69,7 @@ func (s *lookupSource[K, T]) Splits(context.Context, int) ([]source.Split, error
 }
 
 func (s *lookupSource[K, T]) Open(_ context.Context, split source.Split) (source.Reader[map[K]T], error) {
-	return &lookupReader[K, T]{source: s, split: split, now: model.MinTimestamp, next: model.MinTimestamp}, nil
+	return &lookupReader[K, T]{source: s, split: split, now: model.MinTimestamp, nextRefresh: model.MinTimestamp}, nil
 }
 
 func (s *lookupSource[K, T]) loadRows(ctx context.Context) (map[K]T, error) {
@@ -78,7 +78,7 @@ func (s *lookupSource[K, T]) loadRows(ctx context.Context) (map[K]T, error) {
 		return nil, err
 	}
 	limit := cmp.Or(s.opts.MaxRows, 100_000)
-	rows, err := s.db.QueryContext(ctx, fmt.Sprintf("SELECT %s FROM %s t LIMIT %d", strings.Join(r.mapped, ", "), r.from, min(limit, 1<<30)+1))
+	rows, err := s.db.QueryContext(ctx, fmt.Sprintf("SELECT %s FROM %s t LIMIT %d", strings.Join(r.quotedFieldColumns, ", "), r.fromClause, min(limit, 1<<30)+1))
 	if err != nil {
 		return nil, err
 	}
@@ -103,28 +103,28 @@ func (s *lookupSource[K, T]) loadRows(ctx context.Context) (map[K]T, error) {
 }
 
 type lookupReader[K comparable, T any] struct {
-	source    *lookupSource[K, T]
-	split     source.Split
-	now, next model.Timestamp
-	loaded    bool // the last Read loaded the rows, so the next Read starts the refresh interval
+	source           *lookupSource[K, T]
+	split            source.Split
+	now, nextRefresh model.Timestamp
+	justLoaded       bool // the last Read loaded the rows, so the next Read starts the refresh interval
 }
 
 // AdvanceProcessingTime implements [source.Clocked].
 func (r *lookupReader[K, T]) AdvanceProcessingTime(now model.Timestamp) { r.now = now }
 
 func (r *lookupReader[K, T]) Read(ctx context.Context, limit int, emit func(*map[K]T, model.Timestamp)) (source.Status, error) {
-	if r.loaded {
-		r.loaded, r.next = false, r.now.Add(cmp.Or(r.source.opts.Every, time.Minute))
+	if r.justLoaded {
+		r.justLoaded, r.nextRefresh = false, r.now.Add(cmp.Or(r.source.opts.Every, time.Minute))
 	}
-	if r.now >= r.next && limit > 0 {
+	if r.now >= r.nextRefresh && limit > 0 {
 		rows, err := r.source.loadRows(ctx)
 		if err != nil {
 			return source.Status{}, r.source.wrapError(err)
 		}
-		r.loaded = true
+		r.justLoaded = true
 		emit(&rows, r.now)
 	}
-	return source.Status{ResumeAfter: max(max(r.next, r.now).Sub(r.now), time.Millisecond)}, nil
+	return source.Status{ResumeAfter: max(max(r.nextRefresh, r.now).Sub(r.now), time.Millisecond)}, nil
 }
 
 func (r *lookupReader[K, T]) Position() source.Split     { return r.split }

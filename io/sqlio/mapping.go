@@ -54,11 +54,11 @@ func isSingleColumnStruct(t reflect.Type) bool {
 
 // A relation is a table or query in a database, with its columns matched to the fields of a row type.
 type relation struct {
-	dialect dialect
-	from    string // SQL for a FROM clause
-	columns []*sql.ColumnType
-	fields  []field
-	mapped  []string // quoted column of each field
+	dialect            dialect
+	fromClause         string // SQL for a FROM clause
+	columns            []*sql.ColumnType
+	fields             []field
+	quotedFieldColumns []string // quoted column of each field
 }
 
 // inspectRelation reads the columns of a table or, if table is empty, of a query.
@@ -70,10 +70,10 @@ func inspectRelation(ctx context.Context, q executor, table, query string, row r
 	if r.dialect, err = detectDialect(ctx, q); err != nil {
 		return nil, err
 	}
-	if r.from = r.dialect.quoteTable(table); table == "" {
-		r.from = "(" + strings.TrimRight(query, "; \t\r\n") + "\n)" // the newline ends a trailing comment
+	if r.fromClause = r.dialect.quoteTable(table); table == "" {
+		r.fromClause = "(" + strings.TrimRight(query, "; \t\r\n") + "\n)" // the newline ends a trailing comment
 	}
-	rows, err := q.QueryContext(ctx, "SELECT * FROM "+r.from+" t WHERE 1 = 0")
+	rows, err := q.QueryContext(ctx, "SELECT * FROM "+r.fromClause+" t WHERE 1 = 0")
 	if err != nil {
 		return nil, fmt.Errorf("listing the columns: %w", err)
 	}
@@ -87,10 +87,10 @@ func inspectRelation(ctx context.Context, q executor, table, query string, row r
 			return nil, fmt.Errorf("field %s of %v: %w; name its column with a tag such as `db:\"name\"`, or skip it with `db:\"-\"`", f.name, row, err)
 		}
 		quoted := r.dialect.quote(c.Name())
-		if i := slices.Index(r.mapped, quoted); i >= 0 {
+		if i := slices.Index(r.quotedFieldColumns, quoted); i >= 0 {
 			return nil, fmt.Errorf("fields %s and %s of %v both map to column %q; skip one with `db:\"-\"`", r.fields[i].name, f.name, row, c.Name())
 		}
-		r.mapped = append(r.mapped, quoted)
+		r.quotedFieldColumns = append(r.quotedFieldColumns, quoted)
 	}
 	return r, nil
 }

@@ -32,17 +32,17 @@ func (p position) toSplit(id string, size int64) source.Split {
 // A pageReader reads a key range with one query per page. It holds no connection between calls, so backpressure
 // never leaves a transaction open.
 type pageReader[T any] struct {
-	input sourceInput
-	keys  *keysetPaginator
-	id    string
-	limit int
+	input     sourceInput
+	paginator *keysetPaginator
+	id        string
+	pageRows  int
 	position
 	progress source.Progress
 
-	rows     []T
-	cursors  []any // the cursors of rows, concatenated
-	next     int   // index in rows
-	lastPage bool  // no rows remain in the range after this page
+	rows         []T
+	cursors      []any // the cursors of rows, concatenated
+	nextRowIndex int   // index in rows
+	isLastPage   bool  // no rows remain in the range after this page
 }
 
 func openPageReader[T any](ctx context.Context, in sourceInput, order []string, pageRows int, s source.Split) (*pageReader[T], error) {
@@ -50,33 +50,33 @@ func openPageReader[T any](ctx context.Context, in sourceInput, order []string, 
 	if err != nil {
 		return nil, in.wrapError(err)
 	}
-	r := &pageReader[T]{input: in, keys: k, id: s.ID, limit: cmp.Or(pageRows, defaultPageRows)}
-	fits := func(c cursor) bool { return c == nil || len(c) == len(k.order) }
+	r := &pageReader[T]{input: in, paginator: k, id: s.ID, pageRows: cmp.Or(pageRows, defaultPageRows)}
+	fits := func(c cursor) bool { return c == nil || len(c) == len(k.orderColumnsSQL) }
 	if json.Unmarshal(s.Position, &r.position) != nil || r.Version != positionVersion || !fits(r.After) || !fits(r.Through) {
-		return nil, in.wrapError(misuseError{fmt.Errorf("the position of split %q was not written by a source ordered by %q; use the source that wrote it, or start without the checkpoint", s.ID, k.names)})
+		return nil, in.wrapError(misuseError{fmt.Errorf("the position of split %q was not written by a source ordered by %q; use the source that wrote it, or start without the checkpoint", s.ID, k.orderColumnNames)})
 	}
-	r.lastPage = r.Through == nil
+	r.isLastPage = r.Through == nil
 	return r, nil
 }
 
 // isExhausted reports whether all rows of the range have been emitted.
-func (r *pageReader[T]) isExhausted() bool { return r.lastPage && r.next == len(r.rows) }
+func (r *pageReader[T]) isExhausted() bool { return r.isLastPage && r.nextRowIndex == len(r.rows) }
 
 // emitRows emits up to limit rows, and fetches at most one page.
 func (r *pageReader[T]) emitRows(ctx context.Context, limit int, emit func(*T, model.Timestamp)) error {
-	if r.next == len(r.rows) && !r.lastPage {
+	if r.nextRowIndex == len(r.rows) && !r.isLastPage {
 		if err := r.fetchPage(ctx); err != nil {
-			r.rows, r.next = nil, 0
+			r.rows, r.nextRowIndex = nil, 0
 			return r.input.wrapError(err)
 		}
 	}
-	n := min(limit, len(r.rows)-r.next)
+	n := min(limit, len(r.rows)-r.nextRowIndex)
 	for range n {
-		r.next++
-		emit(&r.rows[r.next-1], model.NoTimestamp)
+		r.nextRowIndex++
+		emit(&r.rows[r.nextRowIndex-1], model.NoTimestamp)
 	}
-	if width := len(r.keys.order); n > 0 {
-		r.After = slices.Clone(r.cursors[(r.next-1)*width : r.next*width])
+	if width := len(r.paginator.orderColumnsSQL); n > 0 {
+		r.After = slices.Clone(r.cursors[(r.nextRowIndex-1)*width : r.nextRowIndex*width])
 	}
 	r.progress.Done += int64(n)
 	r.progress.Total = max(r.progress.Total, r.progress.Done)
@@ -84,22 +84,22 @@ func (r *pageReader[T]) emitRows(ctx context.Context, limit int, emit func(*T, m
 }
 
 func (r *pageReader[T]) fetchPage(ctx context.Context) error {
-	k := r.keys
+	k := r.paginator
 	if r.After != nil {
 		if err := k.checkUnique(ctx, r.After); err != nil {
 			return err
 		}
 	}
-	query, args := k.rangeQuery(strings.Join(k.mapped, ", ")+", "+k.cursors, r.After, r.Through)
-	rows, err := k.db.QueryContext(ctx, fmt.Sprintf("%s ORDER BY %s LIMIT %d", query, strings.Join(k.order, ", "), r.limit), args...)
+	query, args := k.rangeQuery(strings.Join(k.quotedFieldColumns, ", ")+", "+k.cursorSelectList, r.After, r.Through)
+	rows, err := k.db.QueryContext(ctx, fmt.Sprintf("%s ORDER BY %s LIMIT %d", query, strings.Join(k.orderColumnsSQL, ", "), r.pageRows), args...)
 	if err != nil {
 		return err
 	}
 	defer rows.Close()
 	var row, zero T
-	at := make(cursor, len(k.order))
+	at := make(cursor, len(k.orderColumnsSQL))
 	destinations := append(k.scanDestinations(&row), at.scanDestinations()...)
-	r.rows, r.cursors, r.next = r.rows[:0], r.cursors[:0], 0
+	r.rows, r.cursors, r.nextRowIndex = r.rows[:0], r.cursors[:0], 0
 	for rows.Next() {
 		row = zero // a Scanner could otherwise overwrite memory of the previous row
 		if err := rows.Scan(destinations...); err != nil {
@@ -116,7 +116,7 @@ func (r *pageReader[T]) fetchPage(ctx context.Context) error {
 	if err := rows.Err(); err != nil {
 		return err
 	}
-	r.lastPage = len(r.rows) < r.limit
+	r.isLastPage = len(r.rows) < r.pageRows
 	return nil
 }
 

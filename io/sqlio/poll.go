@@ -58,8 +58,8 @@ func PollSource[T any](db *sql.DB, opts PollOptions) source.Source[T] {
 
 type pollSource[T any] struct {
 	sourceInput
-	opts  PollOptions
-	order []string
+	opts         PollOptions
+	orderColumns []string
 }
 
 // Validate implements [source.Validator].
@@ -73,7 +73,7 @@ func (s *pollSource[T]) Validate() error {
 
 // Describe implements [source.Described].
 func (s *pollSource[T]) Describe() string {
-	return fmt.Sprintf("sql: %v polled by %s", s.sourceInput, strings.Join(s.order, ", "))
+	return fmt.Sprintf("sql: %v polled by %s", s.sourceInput, strings.Join(s.orderColumns, ", "))
 }
 
 func (s *pollSource[T]) Bounded() bool { return false }
@@ -86,14 +86,14 @@ func (s *pollSource[T]) Splits(context.Context, int) ([]source.Split, error) {
 }
 
 func (s *pollSource[T]) Open(ctx context.Context, split source.Split) (source.Reader[T], error) {
-	pages, err := openPageReader[T](ctx, s.sourceInput, s.order, s.opts.PageRows, split)
+	pages, err := openPageReader[T](ctx, s.sourceInput, s.orderColumns, s.opts.PageRows, split)
 	if err != nil {
 		return nil, err
 	}
-	pages.keys.skipsNull = true
+	pages.paginator.excludesNullKeys = true
 	return &pollReader[T]{
-		pageReader: pages, every: cmp.Or(s.opts.Every, time.Second), delay: cmp.Or(s.opts.Delay, 5*time.Second),
-		highest: pages.After, now: model.MinTimestamp, nextPoll: model.MinTimestamp,
+		pageReader: pages, pollInterval: cmp.Or(s.opts.Every, time.Second), delay: cmp.Or(s.opts.Delay, 5*time.Second),
+		highestCursor: pages.After, now: model.MinTimestamp, nextPoll: model.MinTimestamp,
 	}, nil
 }
 
@@ -101,30 +101,30 @@ func (s *pollSource[T]) Open(ctx context.Context, split source.Split) (source.Re
 // committed once PollOptions.Delay has passed.
 // Because the delay is measured on the reader's clock alone, it works for columns of any type.
 type polledUpperBound struct {
-	poll    int // sequence number, from 1
-	highest cursor
-	at      model.Timestamp // first processing time after the poll; MaxTimestamp until the clock advances
+	pollNumber    int // sequence number, from 1
+	highestCursor cursor
+	polledAt      model.Timestamp // first processing time after the poll; MaxTimestamp until the clock advances
 }
 
 // A pollReader reads a growing table. It polls for the highest cursor, waits for PollOptions.Delay, and then extends
 // its pageReader's key range up to that cursor.
 type pollReader[T any] struct {
 	*pageReader[T]
-	every, delay  time.Duration
-	now, nextPoll model.Timestamp
+	pollInterval, delay time.Duration
+	now, nextPoll       model.Timestamp
 
-	polls         int
-	highest       cursor
-	pending       []polledUpperBound // oldest first
-	reading, read polledUpperBound   // the end of the current range, and of the last exhausted range
-	backlog       int                // sequence number of the poll made by MarkBacklog
+	pollCount                        int
+	highestCursor                    cursor
+	pendingBounds                    []polledUpperBound // oldest first
+	currentBound, lastExhaustedBound polledUpperBound   // the end of the current range, and of the last exhausted range
+	backlogPollNumber                int                // sequence number of the poll made by MarkBacklog
 }
 
 // AdvanceProcessingTime implements [source.Clocked].
 func (r *pollReader[T]) AdvanceProcessingTime(now model.Timestamp) {
 	if now > r.now { // if the clock has not advanced, now may be earlier than the last poll
-		for i := len(r.pending) - 1; i >= 0 && r.pending[i].at == model.MaxTimestamp; i-- {
-			r.pending[i].at = now
+		for i := len(r.pendingBounds) - 1; i >= 0 && r.pendingBounds[i].polledAt == model.MaxTimestamp; i-- {
+			r.pendingBounds[i].polledAt = now
 		}
 	}
 	r.now = now
@@ -132,32 +132,32 @@ func (r *pollReader[T]) AdvanceProcessingTime(now model.Timestamp) {
 
 // poll queries the highest cursor, queues it as a polledUpperBound, and adds the number of new rows to the lag.
 func (r *pollReader[T]) poll(ctx context.Context) error {
-	highest, err := r.keys.lastCursor(ctx, r.highest)
+	highest, err := r.paginator.lastCursor(ctx, r.highestCursor)
 	if err != nil {
 		return r.input.wrapError(err)
 	}
 	if highest != nil {
-		n, err := r.keys.countRows(ctx, r.highest, highest)
+		n, err := r.paginator.countRows(ctx, r.highestCursor, highest)
 		if err != nil {
 			return r.input.wrapError(err)
 		}
-		r.highest, r.progress.Total = highest, r.progress.Total+n
+		r.highestCursor, r.progress.Total = highest, r.progress.Total+n
 	}
-	r.polls++
-	m := polledUpperBound{r.polls, r.highest, model.MaxTimestamp}
+	r.pollCount++
+	m := polledUpperBound{r.pollCount, r.highestCursor, model.MaxTimestamp}
 	if r.delay < 0 {
-		m.at = r.now
+		m.polledAt = r.now
 	}
-	r.pending, r.nextPoll = append(r.pending, m), r.now.Add(r.every)
+	r.pendingBounds, r.nextPoll = append(r.pendingBounds, m), r.now.Add(r.pollInterval)
 	return nil
 }
 
 // nextBoundReadableAt returns when the oldest pending polledUpperBound may be read.
 func (r *pollReader[T]) nextBoundReadableAt() model.Timestamp {
-	if len(r.pending) == 0 || r.pending[0].at == model.MaxTimestamp {
+	if len(r.pendingBounds) == 0 || r.pendingBounds[0].polledAt == model.MaxTimestamp {
 		return model.MaxTimestamp
 	}
-	return r.pending[0].at.Add(max(r.delay, 0))
+	return r.pendingBounds[0].polledAt.Add(max(r.delay, 0))
 }
 
 func (r *pollReader[T]) Read(ctx context.Context, limit int, emit func(*T, model.Timestamp)) (source.Status, error) {
@@ -168,23 +168,23 @@ func (r *pollReader[T]) Read(ctx context.Context, limit int, emit func(*T, model
 	}
 	if r.isExhausted() {
 		for r.nextBoundReadableAt() <= r.now {
-			r.reading, r.pending = r.pending[0], r.pending[1:]
+			r.currentBound, r.pendingBounds = r.pendingBounds[0], r.pendingBounds[1:]
 		}
-		if r.reading.highest != nil && !r.reading.highest.equal(r.Through) {
-			r.Through, r.lastPage = r.reading.highest, false
+		if r.currentBound.highestCursor != nil && !r.currentBound.highestCursor.equal(r.Through) {
+			r.Through, r.isLastPage = r.currentBound.highestCursor, false
 		}
 	}
 	if err := r.emitRows(ctx, limit, emit); err != nil || !r.isExhausted() {
 		return source.Status{}, err
 	}
-	if r.read = r.reading; r.highest.equal(r.Through) {
+	if r.lastExhaustedBound = r.currentBound; r.highestCursor.equal(r.Through) {
 		r.progress.Total = r.progress.Done // counted rows may have been updated or deleted since
 	}
 	if r.nextBoundReadableAt() <= r.now {
 		return source.Status{}, nil
 	}
 	wait := min(r.nextPoll, r.nextBoundReadableAt()).Sub(r.now)
-	if n := len(r.pending); n > 0 && r.pending[n-1].at == model.MaxTimestamp {
+	if n := len(r.pendingBounds); n > 0 && r.pendingBounds[n-1].polledAt == model.MaxTimestamp {
 		wait = 0 // poll again soon: PollOptions.Delay starts only once the clock advances
 	}
 	return source.Status{ResumeAfter: max(wait, time.Millisecond)}, nil
@@ -192,17 +192,19 @@ func (r *pollReader[T]) Read(ctx context.Context, limit int, emit func(*T, model
 
 // CaughtUp implements [source.CaughtUp]. It returns how long ago the reader was known to have no unread rows.
 func (r *pollReader[T]) CaughtUp() (time.Duration, bool) {
-	if r.read.poll == 0 || !r.isExhausted() {
+	if r.lastExhaustedBound.pollNumber == 0 || !r.isExhausted() {
 		return 0, false
 	}
-	return r.now.Sub(r.read.at), true
+	return r.now.Sub(r.lastExhaustedBound.polledAt), true
 }
 
 // MarkBacklog implements [source.Backlogged]. It marks the current last row, up to which a drain reads.
 func (r *pollReader[T]) MarkBacklog(ctx context.Context) error {
-	r.backlog = r.polls + 1
+	r.backlogPollNumber = r.pollCount + 1
 	return r.poll(ctx)
 }
 
 // BacklogRead implements [source.Backlogged]. It reports whether the reader has reached the mark set by MarkBacklog.
-func (r *pollReader[T]) BacklogRead() bool { return r.read.poll >= r.backlog }
+func (r *pollReader[T]) BacklogRead() bool {
+	return r.lastExhaustedBound.pollNumber >= r.backlogPollNumber
+}

@@ -47,14 +47,14 @@ func Source[T any](db *sql.DB, opts ReadOptions) source.Source[T] {
 
 type rangeSource[T any] struct {
 	sourceInput
-	key      []string
-	pageRows int
+	keyColumns []string
+	pageRows   int
 }
 
 // Validate implements [source.Validator].
 func (s *rangeSource[T]) Validate() error {
 	var noKey error
-	if len(s.key) == 0 {
+	if len(s.keyColumns) == 0 {
 		noKey = errors.New("the option Key is empty; set it to the columns of the primary key")
 	}
 	return s.validate(noKey, checkNotNegative("PageRows", s.pageRows))
@@ -62,7 +62,7 @@ func (s *rangeSource[T]) Validate() error {
 
 // Describe implements [source.Described].
 func (s *rangeSource[T]) Describe() string {
-	return fmt.Sprintf("sql: %v by %s", s.sourceInput, strings.Join(s.key, ", "))
+	return fmt.Sprintf("sql: %v by %s", s.sourceInput, strings.Join(s.keyColumns, ", "))
 }
 
 func (s *rangeSource[T]) Bounded() bool { return true }
@@ -71,7 +71,7 @@ func (s *rangeSource[T]) Splits(ctx context.Context, hint int) ([]source.Split, 
 	if err := s.Validate(); err != nil {
 		return nil, err
 	}
-	k, err := s.newPaginator(ctx, s.key)
+	k, err := s.newPaginator(ctx, s.keyColumns)
 	if err != nil {
 		return nil, s.wrapError(err)
 	}
@@ -83,7 +83,7 @@ func (s *rangeSource[T]) Splits(ctx context.Context, hint int) ([]source.Split, 
 // every key type and distribution.
 func splitIntoKeyRanges(ctx context.Context, k *keysetPaginator, n, minRows int64) (splits []source.Split, err error) {
 	var left, nulls int64
-	query, _ := k.rangeQuery("COUNT(*), COUNT(CASE WHEN "+strings.Join(k.order, " IS NULL OR ")+" IS NULL THEN 1 END)", nil, nil)
+	query, _ := k.rangeQuery("COUNT(*), COUNT(CASE WHEN "+strings.Join(k.orderColumnsSQL, " IS NULL OR ")+" IS NULL THEN 1 END)", nil, nil)
 	if err := k.db.QueryRowContext(ctx, query).Scan(&left, &nulls); err != nil {
 		return nil, err
 	}
@@ -110,7 +110,7 @@ func splitIntoKeyRanges(ctx context.Context, k *keysetPaginator, n, minRows int6
 }
 
 func (s *rangeSource[T]) Open(ctx context.Context, split source.Split) (source.Reader[T], error) {
-	r, err := openPageReader[T](ctx, s.sourceInput, s.key, s.pageRows, split)
+	r, err := openPageReader[T](ctx, s.sourceInput, s.keyColumns, s.pageRows, split)
 	if err != nil {
 		return nil, err
 	}

@@ -12,16 +12,16 @@ import (
 type serverTraits struct {
 	// defaultMaxRows is the default for WriteOptions.MaxRows.
 	defaultMaxRows int
-	// endsImplicitly is set if the database can end a transaction silently and keep executing statements. In MySQL,
+	// endsTransactionsImplicitly is set if the database can end a transaction silently and keep executing statements. In MySQL,
 	// a deadlock rolls the transaction back, and statements such as CREATE TABLE commit it.
-	endsImplicitly bool
+	endsTransactionsImplicitly bool
 }
 
 const (
-	defaultRows = 1000
-	// sqlServerRows is the default for WriteOptions.MaxRows on SQL Server, which allows only 2,100 parameters per
+	genericDefaultMaxRows = 1000
+	// sqlServerMaxRows is the default for WriteOptions.MaxRows on SQL Server, which allows only 2,100 parameters per
 	// statement.
-	sqlServerRows = 100
+	sqlServerMaxRows = 100
 )
 
 // detectServer detects the database type. The table of commit tokens must exist.
@@ -31,14 +31,14 @@ func detectServer(ctx context.Context, db *sql.DB) (*serverTraits, error) {
 		return nil, err
 	}
 	defer conn.Close()
-	s := &serverTraits{defaultMaxRows: defaultRows}
+	s := &serverTraits{defaultMaxRows: genericDefaultMaxRows}
 	version := ""
 	if conn.QueryRowContext(ctx, "SELECT VERSION()").Scan(&version) == nil {
 		// MySQL and its derivatives report a bare version number. The sink uses a savepoint to detect that they ended a
 		// transaction implicitly, so the check is disabled for derivatives without savepoints.
-		s.endsImplicitly = version != "" && '0' <= version[0] && version[0] <= '9' && hasSavepoints(ctx, conn)
+		s.endsTransactionsImplicitly = version != "" && '0' <= version[0] && version[0] <= '9' && hasSavepoints(ctx, conn)
 	} else if conn.QueryRowContext(ctx, "SELECT @@VERSION").Scan(&version) == nil && strings.HasPrefix(version, "Microsoft") {
-		s.defaultMaxRows = sqlServerRows
+		s.defaultMaxRows = sqlServerMaxRows
 	}
 	// The errors above mean either an unsupported statement or a broken connection. A successful query rules out the
 	// latter.
@@ -48,9 +48,9 @@ func detectServer(ctx context.Context, db *sql.DB) (*serverTraits, error) {
 	return s, nil
 }
 
-// setSavepoint sets a savepoint by which the sink later recognizes its transaction. The savepoint disappears if the
+// setSavepointSQL sets a savepoint by which the sink later recognizes its transaction. The savepoint disappears if the
 // transaction ends, even if another transaction starts.
-const setSavepoint = "SAVEPOINT millrace_sink"
+const setSavepointSQL = "SAVEPOINT millrace_sink"
 
 func hasSavepoints(ctx context.Context, conn *sql.Conn) bool {
 	tx, err := conn.BeginTx(ctx, nil)
@@ -58,22 +58,22 @@ func hasSavepoints(ctx context.Context, conn *sql.Conn) bool {
 		return false
 	}
 	defer tx.Rollback()
-	_, err = tx.ExecContext(ctx, setSavepoint)
+	_, err = tx.ExecContext(ctx, setSavepointSQL)
 	return err == nil && checkSameTransaction(ctx, tx) == nil
 }
 
 // checkSameTransaction returns an error if the transaction that set the savepoint has ended.
 func checkSameTransaction(ctx context.Context, tx *sql.Tx) error {
-	_, err := tx.ExecContext(ctx, "RELEASE "+setSavepoint)
+	_, err := tx.ExecContext(ctx, "RELEASE "+setSavepointSQL)
 	if err == nil {
-		_, err = tx.ExecContext(ctx, setSavepoint)
+		_, err = tx.ExecContext(ctx, setSavepointSQL)
 	}
 	return err
 }
 
 // beginTransaction starts a transaction. The caller must call end after committing or rolling back.
 func (s *serverTraits) beginTransaction(ctx context.Context, db *sql.DB) (tx *sql.Tx, end func(), err error) {
-	if !s.endsImplicitly {
+	if !s.endsTransactionsImplicitly {
 		tx, err = db.BeginTx(ctx, nil)
 		return tx, func() {}, err
 	}
@@ -89,7 +89,7 @@ func (s *serverTraits) beginTransaction(ctx context.Context, db *sql.DB) (tx *sq
 		tx, err = conn.BeginTx(ctx, nil)
 	}
 	if err == nil {
-		_, err = tx.ExecContext(ctx, setSavepoint)
+		_, err = tx.ExecContext(ctx, setSavepointSQL)
 	}
 	if err != nil {
 		end()

@@ -83,20 +83,20 @@ type database[T any] struct {
 	codec commitbuffer.Codec[T]
 	err   error
 
-	// allOrNothing is set if the job cannot be restored. The sink then writes all rows in a single transaction.
-	allOrNothing atomic.Bool
-	// server describes the database. It is nil until the table of commit tokens is known to exist.
-	server atomic.Pointer[serverTraits]
+	// useSingleTransaction is set if the job cannot be restored. The sink then writes all rows in a single transaction.
+	useSingleTransaction atomic.Bool
+	// traits describes the database. It is nil until the table of commit tokens is known to exist.
+	traits atomic.Pointer[serverTraits]
 
 	mu sync.Mutex
 	// lastCleanup is when old tokens were last removed. It is only an optimization.
 	lastCleanup time.Time
-	// committing is closed when the Commit in progress ends. It is nil if there is none.
-	committing chan struct{}
+	// commitDone is closed when the Commit in progress ends. It is nil if there is none.
+	commitDone chan struct{}
 }
 
-// safeName matches names that need no escaping in a statement.
-var safeName = regexp.MustCompile(`^[A-Za-z0-9_.-]{1,100}$`)
+// safeNamePattern matches names that need no escaping in a statement.
+var safeNamePattern = regexp.MustCompile(`^[A-Za-z0-9_.-]{1,100}$`)
 
 // Validate implements [sink.Validator].
 func (d *database[T]) Validate() error {
@@ -104,7 +104,7 @@ func (d *database[T]) Validate() error {
 	if d.db == nil {
 		errs = append(errs, errors.New("the database is nil; open it with sql.Open"))
 	}
-	if !safeName.MatchString(d.name) {
+	if !safeNamePattern.MatchString(d.name) {
 		errs = append(errs, fmt.Errorf("the name is %.120q; it must have 1 to 100 letters, digits, dots, dashes and underscores", d.name))
 	}
 	if d.apply == nil {
@@ -139,7 +139,7 @@ func (d *database[T]) Open(ctx context.Context, shard sink.Shard) (sink.Writer[T
 	if err := d.ensureTokenTable(ctx); err != nil {
 		return nil, fmt.Errorf("sqlio: %s: %w", d.name, err)
 	}
-	d.allOrNothing.Store(shard.Owner == "")
+	d.useSingleTransaction.Store(shard.Owner == "")
 	return &writer[T]{d.codec.Writer(), d}, nil
 }
 
@@ -155,7 +155,7 @@ func (d *database[T]) Commit(ctx context.Context, prepared []sink.Committable) e
 	var batches []commitbuffer.Batch
 	for _, c := range prepared {
 		b, err := d.codec.Open(c.Data)
-		if err == nil && !safeName.MatchString(b.Token) { // the token is interpolated into SQL
+		if err == nil && !safeNamePattern.MatchString(b.Token) { // the token is interpolated into SQL
 			err = fmt.Errorf("the checkpoint contains a batch with the invalid token %.120q; restore an earlier checkpoint", b.Token)
 		}
 		if err != nil {
@@ -166,7 +166,7 @@ func (d *database[T]) Commit(ctx context.Context, prepared []sink.Committable) e
 	if len(batches) == 0 {
 		return nil
 	}
-	if d.server.Load() == nil { // a restored job commits before it opens a writer, possibly to a new database
+	if d.traits.Load() == nil { // a restored job commits before it opens a writer, possibly to a new database
 		if err := d.ensureTokenTable(ctx); err != nil {
 			return fmt.Errorf("sqlio: %s: %w", d.name, err)
 		}

@@ -11,8 +11,8 @@ import (
 // The statements in this file inline their values, because placeholder syntax differs between databases. Tokens, sink
 // names and times contain no characters that need escaping.
 
-// createTokens creates the token table, which records a unique ID (the token) for each committed batch.
-const createTokens = `CREATE TABLE millrace_commits (token VARCHAR(40) PRIMARY KEY, sink VARCHAR(100) NOT NULL, committed_at VARCHAR(20) NOT NULL)`
+// createTokenTableSQL creates the token table, which records a unique ID (the token) for each committed batch.
+const createTokenTableSQL = `CREATE TABLE millrace_commits (token VARCHAR(40) PRIMARY KEY, sink VARCHAR(100) NOT NULL, committed_at VARCHAR(20) NOT NULL)`
 
 const (
 	// tokenRetention is the minimum time for which a commit token is kept. Once a later batch is committed, a token is
@@ -43,16 +43,16 @@ func (d *database[T]) ensureTokenTable(ctx context.Context) error {
 		return fmt.Errorf("connecting to the database: %w", err)
 	}
 	if checkTokenTable(ctx, d.db) != nil {
-		_, created := d.db.ExecContext(ctx, createTokens)
+		_, created := d.db.ExecContext(ctx, createTokenTableSQL)
 		if created != nil {
 			if err := checkTokenTable(ctx, d.db); err != nil { // another process may have created it concurrently
-				return fmt.Errorf("the table millrace_commits can neither be read (%w) nor created (%w); have an administrator create it and grant this user SELECT, INSERT and DELETE on it:\n%s", err, created, createTokens)
+				return fmt.Errorf("the table millrace_commits can neither be read (%w) nor created (%w); have an administrator create it and grant this user SELECT, INSERT and DELETE on it:\n%s", err, created, createTokenTableSQL)
 			}
 		}
 	}
 	server, err := detectServer(ctx, d.db)
 	if err == nil {
-		d.server.Store(server)
+		d.traits.Store(server)
 	}
 	return err
 }

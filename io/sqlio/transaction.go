@@ -23,10 +23,10 @@ const maxTransactionRows = 100_000
 
 // A batchChunk is the portion of a batch that one transaction writes. It has its own commit token.
 type batchChunk struct {
-	token     string
-	first     int // index of its first row in the batch
-	batchRows int // number of rows in the batch
-	rows      [][]byte
+	token          string
+	firstRowIndex  int // index of its first row in the batch
+	totalBatchRows int // number of rows in the batch
+	rows           [][]byte
 }
 
 func splitBatch(b commitbuffer.Batch, most int) (parts []batchChunk) {
@@ -43,7 +43,7 @@ func splitBatch(b commitbuffer.Batch, most int) (parts []batchChunk) {
 // writeBatches writes the batches, usually in one transaction.
 func (d *database[T]) writeBatches(ctx context.Context, batches []commitbuffer.Batch) error {
 	most := maxTransactionRows
-	if d.allOrNothing.Load() {
+	if d.useSingleTransaction.Load() {
 		most = math.MaxInt / 2
 	}
 	var parts []batchChunk
@@ -76,7 +76,7 @@ func (d *database[T]) writeBatches(ctx context.Context, batches []commitbuffer.B
 // may be unknown. If *tidies is true, it may also remove old commit tokens. It sets *tidies to false if a chunk was
 // already committed, because another Commit may look up that chunk's token again.
 func (d *database[T]) tryTransaction(ctx context.Context, parts []batchChunk, tidies *bool) error {
-	tx, end, err := d.server.Load().beginTransaction(ctx, d.db)
+	tx, end, err := d.traits.Load().beginTransaction(ctx, d.db)
 	if err != nil {
 		return fmt.Errorf("beginning a transaction: %w", err)
 	}
@@ -132,7 +132,7 @@ func (d *database[T]) writeBatchChunk(ctx context.Context, tx *sql.Tx, p batchCh
 	}
 	most := d.MaxRows
 	if most == 0 {
-		most = d.server.Load().defaultMaxRows
+		most = d.traits.Load().defaultMaxRows
 	}
 	for from := 0; from < len(p.rows); from += most {
 		some := p.rows[from:min(from+most, len(p.rows))]
@@ -147,7 +147,7 @@ func (d *database[T]) writeBatchChunk(ctx context.Context, tx *sql.Tx, p batchCh
 			err = d.verifyTransaction(ctx, tx, p.token)
 		}
 		if err != nil {
-			return asMisuseIfTxDone(ctx, fmt.Errorf("writing rows %d to %d of %d: %w", p.first+from+1, p.first+from+len(some), p.batchRows, err))
+			return asMisuseIfTxDone(ctx, fmt.Errorf("writing rows %d to %d of %d: %w", p.firstRowIndex+from+1, p.firstRowIndex+from+len(some), p.totalBatchRows, err))
 		}
 	}
 	return asMisuseIfTxDone(ctx, markCommitted(ctx, tx, d.name, p.token, time.Now()))
@@ -156,7 +156,7 @@ func (d *database[T]) writeBatchChunk(ctx context.Context, tx *sql.Tx, p batchCh
 // verifyTransaction returns an error unless tx is still the transaction that inserted the token. The user's function
 // may have ignored an error that rolled the transaction back, or executed a statement that committed it.
 func (d *database[T]) verifyTransaction(ctx context.Context, tx *sql.Tx, token string) error {
-	if d.server.Load().endsImplicitly {
+	if d.traits.Load().endsTransactionsImplicitly {
 		if err := checkSameTransaction(ctx, tx); err != nil {
 			return fmt.Errorf("the database ended the transaction prematurely, and the function did not return an error: %w", err)
 		}

@@ -22,7 +22,7 @@ import (
 // In MySQL, a conflict in any unique index causes an update, so a table with a second unique index on written columns
 // is rejected.
 func Upsert[T any](table string, key ...string) Apply[T] {
-	u := &upserter{table: table, key: slices.Clone(key), row: reflect.TypeFor[T]()}
+	u := &upserter{table: table, keyColumns: slices.Clone(key), rowType: reflect.TypeFor[T]()}
 	return func(ctx context.Context, tx *sql.Tx, rows []T) error {
 		return u.apply(ctx, tx, func(b *upsertBatch) error {
 			for i := range rows {
@@ -41,7 +41,7 @@ func UpsertChanges[T, R any](table string, row func(T) R, key ...string) Apply[t
 	if row == nil {
 		return nil // the sink reports a construction error
 	}
-	u := &upserter{table: table, key: slices.Clone(key), row: reflect.TypeFor[R]()}
+	u := &upserter{table: table, keyColumns: slices.Clone(key), rowType: reflect.TypeFor[R]()}
 	return func(ctx context.Context, tx *sql.Tx, changes []transforms.Change[T]) error {
 		return u.apply(ctx, tx, func(b *upsertBatch) (err error) {
 			for _, c := range changes {
@@ -65,17 +65,17 @@ func UpsertChanges[T, R any](table string, row func(T) R, key ...string) Apply[t
 }
 
 type upserter struct {
-	table string
-	key   []string
-	row   reflect.Type
-	plan  atomic.Pointer[upsertPlan] // cleared after an error, because the table may have changed
+	table      string
+	keyColumns []string
+	rowType    reflect.Type
+	plan       atomic.Pointer[upsertPlan] // cleared after an error, because the table may have changed
 }
 
 // An upsertPlan holds the SQL fragments of the upsert statements for one table.
 type upsertPlan struct {
 	*relation
-	key        []int // indexes in fields
-	onConflict string
+	keyFieldIndexes []int // indexes in fields
+	onConflict      string
 }
 
 func (u *upserter) apply(ctx context.Context, tx *sql.Tx, add func(*upsertBatch) error) (err error) {
@@ -84,7 +84,7 @@ func (u *upserter) apply(ctx context.Context, tx *sql.Tx, add func(*upsertBatch)
 		plan, err = u.buildPlan(ctx, tx)
 	}
 	if err == nil {
-		b := &upsertBatch{upsertPlan: plan, tx: tx, params: statementArgs{dialect: plan.dialect}, keys: map[string]bool{}}
+		b := &upsertBatch{upsertPlan: plan, tx: tx, params: statementArgs{dialect: plan.dialect}, bufferedKeys: map[string]bool{}}
 		if err = add(b); err == nil {
 			err = b.flush(ctx)
 		}
@@ -98,38 +98,38 @@ func (u *upserter) apply(ctx context.Context, tx *sql.Tx, add func(*upsertBatch)
 }
 
 func (u *upserter) buildPlan(ctx context.Context, tx *sql.Tx) (*upsertPlan, error) {
-	if u.table == "" || len(u.key) == 0 {
+	if u.table == "" || len(u.keyColumns) == 0 {
 		return nil, misuseError{errors.New("the table or key is missing; pass the table's name and the columns of its primary key")}
 	}
-	r, err := inspectRelation(ctx, tx, u.table, "", u.row)
+	r, err := inspectRelation(ctx, tx, u.table, "", u.rowType)
 	if err != nil {
 		return nil, err
 	}
 	p := &upsertPlan{relation: r}
 	var key, updates []string
-	for _, name := range u.key {
+	for _, name := range u.keyColumns {
 		c, err := r.findColumn(name)
 		if err != nil {
 			return nil, fmt.Errorf("finding the key: %w", err)
 		}
-		i := slices.Index(r.mapped, r.dialect.quote(c.Name()))
+		i := slices.Index(r.quotedFieldColumns, r.dialect.quote(c.Name()))
 		if i < 0 {
-			return nil, fmt.Errorf("%v has no field for the key column %q; add one", u.row, c.Name())
+			return nil, fmt.Errorf("%v has no field for the key column %q; add one", u.rowType, c.Name())
 		}
-		p.key, key = append(p.key, i), append(key, r.mapped[i])
+		p.keyFieldIndexes, key = append(p.keyFieldIndexes, i), append(key, r.quotedFieldColumns[i])
 	}
 	assignment := "%[1]s = excluded.%[1]s"
 	if r.dialect == mysql {
 		assignment = "%[1]s = VALUES(%[1]s)" // MariaDB lacks the row alias of MySQL 8
 	}
-	for _, column := range r.mapped {
-		if !slices.Contains(key, column) || len(key) == len(r.mapped) { // the update list must not be empty, even if all columns are keys
+	for _, column := range r.quotedFieldColumns {
+		if !slices.Contains(key, column) || len(key) == len(r.quotedFieldColumns) { // the update list must not be empty, even if all columns are keys
 			updates = append(updates, fmt.Sprintf(assignment, column))
 		}
 	}
 	if r.dialect == mysql {
 		p.onConflict = " ON DUPLICATE KEY UPDATE " + strings.Join(updates, ", ")
-		return p, checkUniqueIndexes(ctx, tx, u.table, key, r.mapped)
+		return p, checkUniqueIndexes(ctx, tx, u.table, key, r.quotedFieldColumns)
 	}
 	p.onConflict = " ON CONFLICT (" + strings.Join(key, ", ") + ") DO UPDATE SET " + strings.Join(updates, ", ")
 	return p, nil
@@ -189,10 +189,10 @@ const maxParameters = 1000
 // An upsertBatch combines consecutive upserts into multi-row statements. Rows are passed as pointers to structs.
 type upsertBatch struct {
 	*upsertPlan
-	tx     *sql.Tx
-	params statementArgs
-	tuples []string
-	keys   map[string]bool // keys of the buffered rows
+	tx           *sql.Tx
+	params       statementArgs
+	tuples       []string
+	bufferedKeys map[string]bool // keys of the buffered rows
 }
 
 func (b *upsertBatch) fieldValue(row any, field int) any {
@@ -206,7 +206,7 @@ func (b *upsertBatch) fieldValue(row any, field int) any {
 // keyOf returns a text that identifies the key of a row.
 func (b *upsertBatch) keyOf(row any) (string, error) {
 	var text []byte
-	for _, i := range b.key {
+	for _, i := range b.keyFieldIndexes {
 		v, err := driver.DefaultParameterConverter.ConvertValue(b.fieldValue(row, i))
 		if err != nil { // use the raw value, whose type the driver itself may support
 			v = b.fieldValue(row, i)
@@ -225,7 +225,7 @@ func (b *upsertBatch) keyOf(row any) (string, error) {
 func (b *upsertBatch) upsert(ctx context.Context, row any) error {
 	key, err := b.keyOf(row)
 	// PostgreSQL rejects a statement that affects a row twice.
-	if err == nil && (b.dialect == postgres && b.keys[key] || len(b.params.args) >= maxParameters) {
+	if err == nil && (b.dialect == postgres && b.bufferedKeys[key] || len(b.params.args) >= maxParameters) {
 		err = b.flush(ctx)
 	}
 	if err != nil {
@@ -235,7 +235,7 @@ func (b *upsertBatch) upsert(ctx context.Context, row any) error {
 	for i := range b.fields {
 		placeholders[i] = b.params.bind(b.fieldValue(row, i))
 	}
-	b.keys[key], b.tuples = true, append(b.tuples, "("+strings.Join(placeholders, ", ")+")")
+	b.bufferedKeys[key], b.tuples = true, append(b.tuples, "("+strings.Join(placeholders, ", ")+")")
 	return nil
 }
 
@@ -257,10 +257,10 @@ func (b *upsertBatch) delete(ctx context.Context, row any) error {
 	}
 	p := statementArgs{dialect: b.dialect}
 	var conditions []string
-	for _, i := range b.key {
-		conditions = append(conditions, b.mapped[i]+" = "+p.bind(b.fieldValue(row, i)))
+	for _, i := range b.keyFieldIndexes {
+		conditions = append(conditions, b.quotedFieldColumns[i]+" = "+p.bind(b.fieldValue(row, i)))
 	}
-	_, err := b.tx.ExecContext(ctx, "DELETE FROM "+b.from+" WHERE "+strings.Join(conditions, " AND "), p.args...)
+	_, err := b.tx.ExecContext(ctx, "DELETE FROM "+b.fromClause+" WHERE "+strings.Join(conditions, " AND "), p.args...)
 	return err
 }
 
@@ -268,9 +268,9 @@ func (b *upsertBatch) flush(ctx context.Context) error {
 	if len(b.tuples) == 0 {
 		return nil
 	}
-	statement := "INSERT INTO " + b.from + " (" + strings.Join(b.mapped, ", ") + ") VALUES " + strings.Join(b.tuples, ", ") + b.onConflict
+	statement := "INSERT INTO " + b.fromClause + " (" + strings.Join(b.quotedFieldColumns, ", ") + ") VALUES " + strings.Join(b.tuples, ", ") + b.onConflict
 	_, err := b.tx.ExecContext(ctx, statement, b.params.args...)
 	b.params.args, b.tuples = nil, nil
-	clear(b.keys)
+	clear(b.bufferedKeys)
 	return err
 }

@@ -13,13 +13,13 @@ const maxPendingBytes = 32 << 20
 
 type writer[T any] struct {
 	*commitbuffer.Writer[T]
-	to *database[T]
+	sink *database[T]
 }
 
 // Write implements [sink.Writer].
 func (w *writer[T]) Write(ctx context.Context, v *T, m *model.Meta) error {
 	if w.Bytes >= maxPendingBytes {
-		if err := w.to.awaitCommits(ctx); err != nil {
+		if err := w.sink.awaitCommits(ctx); err != nil {
 			return err
 		}
 	}
@@ -30,7 +30,7 @@ func (w *writer[T]) Write(ctx context.Context, v *T, m *model.Meta) error {
 // the Commit for the next checkpoint starts only after the writer's Prepare call.
 func (d *database[T]) awaitCommits(ctx context.Context) error {
 	d.mu.Lock()
-	committing := d.committing
+	committing := d.commitDone
 	d.mu.Unlock()
 	if committing == nil {
 		return nil
@@ -48,12 +48,12 @@ func (d *database[T]) beginCommit() (ended func()) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	committing := make(chan struct{})
-	d.committing = committing
+	d.commitDone = committing
 	return func() {
 		d.mu.Lock()
 		defer d.mu.Unlock()
-		if d.committing == committing {
-			d.committing = nil
+		if d.commitDone == committing {
+			d.commitDone = nil
 		}
 		close(committing)
 	}

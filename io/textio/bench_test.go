@@ -47,7 +47,7 @@ func benchmarkReadLines(b *testing.B, width int) {
 	b.ReportMetric(scanner.Seconds()/ours.Seconds(), "x-Scanner")
 }
 
-var kept string
+var benchLastLine string
 
 func readAll(b *testing.B, path string) int {
 	src := textio.Source(path, textio.Options{})
@@ -63,7 +63,7 @@ func readAll(b *testing.B, path string) int {
 		}
 		for {
 			status, err := r.Read(context.Background(), 1024, func(s *string, _ model.Timestamp) {
-				kept = *s
+				benchLastLine = *s
 				n++
 			})
 			if err != nil {
@@ -88,7 +88,7 @@ func scanAll(b *testing.B, path string) int {
 	s.Buffer(make([]byte, 256<<10), 16<<20)
 	n := 0
 	for s.Scan() {
-		kept = s.Text()
+		benchLastLine = s.Text()
 		n++
 	}
 	if s.Err() != nil {

@@ -121,9 +121,9 @@ func TestACompressedFileThatIsAppendedToWhileItIsRead(t *testing.T) {
 		for i := range 100_000 {
 			fmt.Fprintln(&text, i*i%7919)
 		}
-		d := dir(t, map[string]string{"f": pack(format, text.String())})
+		d := dir(t, map[string]string{"f": compressPieces(format, text.String())})
 		_, err := readWhile(t, textio.Source(d+"/f", textio.Options{}), d+"/f", 100, func() {
-			edit(t, d+"/f", os.O_APPEND, 0, pack(format, "more\n"))
+			edit(t, d+"/f", os.O_APPEND, 0, compressPieces(format, "more\n"))
 		})
 		if err == nil || !strings.Contains(err.Error(), "f has changed: it had ") {
 			t.Errorf("%v: %v", format, err)

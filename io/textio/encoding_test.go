@@ -90,7 +90,7 @@ func TestEachConvertedLineIsReadOnceAcrossSplitsAndRestarts(t *testing.T) {
 			}
 		}
 		format := rapid.SampledFrom([]compression.Format{compression.None, compression.None, compression.Gzip}).Draw(rt, "format")
-		if err := os.WriteFile(path, []byte(pack(format, store(text))), 0o666); err != nil {
+		if err := os.WriteFile(path, []byte(compressPieces(format, store(text))), 0o666); err != nil {
 			rt.Fatal(err)
 		}
 		if diff := cmp.Diff(want, readtest.ReadWithRestarts(rt, textio.Source(path, opts))); diff != "" {

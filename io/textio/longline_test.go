@@ -23,7 +23,7 @@ const defaultLimit, hugeLine = 16 << 20, 200_000_000
 func oneLine(t testing.TB, format compression.Format, size int) (path string) {
 	t.Helper()
 	const piece = 1_000_000
-	content := strings.Repeat(pack(format, strings.Repeat("x", piece)), size/piece) + pack(format, "\n")
+	content := strings.Repeat(compressPieces(format, strings.Repeat("x", piece)), size/piece) + compressPieces(format, "\n")
 	return filepath.Join(dir(t, map[string]string{"line": content}), "line")
 }
 
@@ -84,7 +84,7 @@ func TestLongLinesStayAsTheyWereRead(t *testing.T) {
 	long := func(s string) string { return strings.Repeat(s, defaultLimit/len(s)+1000) }
 	pieces := []string{"first\n", long("abc"), "\r\n", strings.Repeat(strings.Repeat("short", 200)+"\n", 1000), long("defg"), "\n", long("hijkl")}
 	for _, format := range []compression.Format{compression.None, compression.Zstd} {
-		path := filepath.Join(dir(t, map[string]string{"lines": pack(format, pieces...)}), "lines")
+		path := filepath.Join(dir(t, map[string]string{"lines": compressPieces(format, pieces...)}), "lines")
 		want := linesOf(path, strings.Join(pieces, ""))
 		for _, splits := range []int{1, 4} {
 			got := readtest.ReadAll(t, textio.LineSource(path, textio.Options{MaxLineBytes: 1 << 30}), splits)

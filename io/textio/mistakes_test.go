@@ -97,7 +97,7 @@ func TestTruncatedFilesAreErrors(t *testing.T) {
 	whole := linesOf("", text.String())
 	for _, format := range []compression.Format{compression.Gzip, compression.Zstd} {
 		for _, pieces := range [][]string{{text.String()}, {"first\n", text.String()}} {
-			stored := pack(format, pieces...)
+			stored := compressPieces(format, pieces...)
 			for _, cut := range []int{1, 5, 9, len(stored) / 2} {
 				path := filepath.Join(dir(t, map[string]string{"f": stored[:len(stored)-cut]}), "f")
 				lines, err := readtest.TryReadAll(textio.Source(path, textio.Options{}), 1)
@@ -124,7 +124,7 @@ func TestEveryTruncationIsAnError(t *testing.T) {
 		format compression.Format
 		name   string
 	}{{compression.Gzip, "f.gz"}, {compression.Zstd, "f.zst"}} {
-		stored, boundary := pack(f.format, pieces...), len(pack(f.format, pieces[0]))
+		stored, boundary := compressPieces(f.format, pieces...), len(compressPieces(f.format, pieces[0]))
 		for n := range len(stored) {
 			path := filepath.Join(dir(t, map[string]string{f.name: stored[:n]}), f.name)
 			lines, err := readtest.TryReadAll(textio.Source(path, textio.Options{}), 1)
@@ -138,14 +138,14 @@ func TestEveryTruncationIsAnError(t *testing.T) {
 func TestCorruptFilesAreErrors(t *testing.T) {
 	text := strings.Repeat("some text that repeats\n", 5000)
 	for _, format := range []compression.Format{compression.Gzip, compression.Zstd} {
-		stored := []byte(pack(format, text))
+		stored := []byte(compressPieces(format, text))
 		stored[len(stored)/2] ^= 0x40
 		path := filepath.Join(dir(t, map[string]string{"f": string(stored)}), "f")
 		_, err := readtest.TryReadAll(textio.Source(path, textio.Options{}), 1)
 		if err == nil || !strings.Contains(err.Error(), "f is ") {
 			t.Errorf("%v with a flipped bit: %v", format, err)
 		}
-		path = filepath.Join(dir(t, map[string]string{"f": pack(format, text) + "garbage"}), "f")
+		path = filepath.Join(dir(t, map[string]string{"f": compressPieces(format, text) + "garbage"}), "f")
 		_, err = readtest.TryReadAll(textio.Source(path, textio.Options{}), 1)
 		if err == nil || !strings.Contains(err.Error(), "f has trailing data: ") {
 			t.Errorf("%v with trailing garbage: %v", format, err)
@@ -153,8 +153,8 @@ func TestCorruptFilesAreErrors(t *testing.T) {
 	}
 }
 
-// halfway reads the first two lines of src and returns the reader's position.
-func halfway(t *testing.T, src source.Source[string]) source.Split {
+// positionAfterTwoLines reads the first two lines of src and returns the reader's position.
+func positionAfterTwoLines(t *testing.T, src source.Source[string]) source.Split {
 	t.Helper()
 	splits, err := src.Splits(t.Context(), 1)
 	if err != nil {
@@ -181,14 +181,14 @@ func TestResumingInAFileThatChanged(t *testing.T) {
 	} {
 		d := dir(t, map[string]string{"f": c.was})
 		src := textio.Source(d+"/f", textio.Options{})
-		at := halfway(t, src)
+		at := positionAfterTwoLines(t, src)
 		os.WriteFile(d+"/f", []byte(c.is), 0o666)
 		_, err := src.Open(t.Context(), at)
 		wantError(t, d, err, c.want)
 	}
 	d := dir(t, map[string]string{"f": "1\n2\n"})
 	src := textio.Source(d+"/f", textio.Options{})
-	at := halfway(t, src)
+	at := positionAfterTwoLines(t, src)
 	os.Remove(d + "/f")
 	_, err := src.Open(t.Context(), at)
 	if !errors.Is(err, fs.ErrNotExist) {
@@ -199,16 +199,16 @@ func TestResumingInAFileThatChanged(t *testing.T) {
 
 // In a compressed file, a position beyond the end is detected only by decompressing.
 func TestResumingBeyondTheContent(t *testing.T) {
-	d := dir(t, map[string]string{"f": pack(compression.Gzip, "1\n2\n3\n")})
+	d := dir(t, map[string]string{"f": compressPieces(compression.Gzip, "1\n2\n3\n")})
 	src := textio.Source(d+"/f", textio.Options{})
-	at := halfway(t, src)
+	at := positionAfterTwoLines(t, src)
 	at.Position = bytes.Replace(at.Position, []byte(`"offset":4`), []byte(`"offset":400`), 1)
 	_, err := src.Open(t.Context(), at)
 	wantError(t, d, err, "textio: f has 6 bytes of content, but the position is at 400: the file has changed; restore the old file, or start without the checkpoint")
 }
 
 func TestACanceledRunStopsReading(t *testing.T) {
-	d := dir(t, map[string]string{"f": "1\n", "g": pack(compression.Gzip, "1\n2\n3\n")})
+	d := dir(t, map[string]string{"f": "1\n", "g": compressPieces(compression.Gzip, "1\n2\n3\n")})
 	ctx, cancel := context.WithCancel(t.Context())
 	plain := textio.Source(d+"/f", textio.Options{})
 	splits, err := plain.Splits(ctx, 1)
@@ -221,7 +221,7 @@ func TestACanceledRunStopsReading(t *testing.T) {
 	}
 	defer r.Close()
 	packed := textio.Source(d+"/g", textio.Options{})
-	at := halfway(t, packed)
+	at := positionAfterTwoLines(t, packed)
 	cancel()
 	if _, err := r.Read(ctx, 1, func(*string, model.Timestamp) {}); !errors.Is(err, context.Canceled) {
 		t.Errorf("Read: %v", err)
@@ -238,7 +238,7 @@ func TestACanceledRunStopsReading(t *testing.T) {
 func TestResumingInACopy(t *testing.T) {
 	d := dir(t, map[string]string{"f": "1\n2\n3\n"})
 	src := textio.Source(d+"/f", textio.Options{})
-	at := halfway(t, src)
+	at := positionAfterTwoLines(t, src)
 	os.Remove(d + "/f")
 	os.WriteFile(d+"/f", []byte("1\n2\n3\n"), 0o666)
 	r, err := src.Open(t.Context(), at)

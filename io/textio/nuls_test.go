@@ -19,7 +19,7 @@ func TestLeadingNULsAreSkippedHoweverTheFileIsSplit(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		hole, text := rapid.IntRange(4, 300).Draw(rt, "NULs"), "first\n"+content().Draw(rt, "text")
 		format := rapid.SampledFrom([]compression.Format{compression.None, compression.None, compression.Gzip, compression.Zstd}).Draw(rt, "format")
-		if err := os.WriteFile(path, []byte(pack(format, strings.Repeat("\x00", hole)+text)), 0o666); err != nil {
+		if err := os.WriteFile(path, []byte(compressPieces(format, strings.Repeat("\x00", hole)+text)), 0o666); err != nil {
 			rt.Fatal(err)
 		}
 		want := linesOf(path, text)
@@ -34,7 +34,7 @@ func TestLeadingNULsAreSkippedHoweverTheFileIsSplit(t *testing.T) {
 
 func TestLeadingNULsDoNotCountTowardTheLineLimit(t *testing.T) {
 	for _, format := range []compression.Format{compression.None, compression.Gzip} {
-		path := dir(t, map[string]string{"f": pack(format, strings.Repeat("\x00", 1<<20)+"a\nb\n")}) + "/f"
+		path := dir(t, map[string]string{"f": compressPieces(format, strings.Repeat("\x00", 1<<20)+"a\nb\n")}) + "/f"
 		if diff := cmp.Diff([]string{"a", "b"}, readtest.ReadAll(t, textio.Source(path, textio.Options{MaxLineBytes: 10}), 1)); diff != "" {
 			t.Errorf("%v: %s", format, diff)
 		}

@@ -17,9 +17,9 @@ import (
 	"github.com/millrace/millrace/model/sink"
 )
 
-// foreignFiles contains the first bytes of files in unsupported compression formats. The file names do not indicate the
+// unsupportedFormatHeaders contains the first bytes of files in unsupported compression formats. The file names do not indicate the
 // format.
-var foreignFiles = map[string]string{
+var unsupportedFormatHeaders = map[string]string{
 	"bzip2":    "BZh91AY&SY\xdd\xc6\x0f\x32\x00\x00\x02\x5f",
 	"bzip2 0":  "BZh9\x17rE8P\x90\x00\x00\x00\x00",
 	"xz":       "\xfd7zXZ\x00\x00\x04\xe6\xd6\xb4F",
@@ -39,7 +39,7 @@ var foreignFiles = map[string]string{
 }
 
 func TestOtherCompressionsAreRejectedByTheirFirstBytes(t *testing.T) {
-	for kind, head := range foreignFiles {
+	for kind, head := range unsupportedFormatHeaders {
 		d := dir(t, map[string]string{"f": head})
 		want := "f contains " + strings.Fields(kind)[0] + " data; only plain text, gzip and zstd are supported: unpack or recompress it; if it is plain text, set compression.None"
 		lines, err := readtest.TryReadAll(textio.Source(d+"/f", textio.Options{}), 1)
@@ -70,7 +70,7 @@ func TestOtherCompressionsAreRejectedByTheirNames(t *testing.T) {
 			}
 		}
 	}
-	d := dir(t, map[string]string{"a.tar.gz": pack(compression.Gzip, "a\n"), "b.bz2": pack(compression.Gzip, "b\n")})
+	d := dir(t, map[string]string{"a.tar.gz": compressPieces(compression.Gzip, "a\n"), "b.bz2": compressPieces(compression.Gzip, "b\n")})
 	_, err := readtest.TryReadAll(textio.Source(d+"/a.tar.gz", textio.Options{}), 1)
 	wantError(t, d, err, "textio: a.tar.gz is named like tar data; only plain text, gzip and zstd are supported: unpack or recompress it; if it is actually gzip-compressed text, set compression.Gzip")
 	if lines := readtest.ReadAll(t, textio.Source(d+"/a.tar.gz", textio.Options{Compression: compression.Gzip}), 1); len(lines) != 1 {
@@ -115,7 +115,7 @@ func TestTrailingDataIsDistinguishedFromTruncation(t *testing.T) {
 		{compression.Zstd, []string{"garbage", "x", "xyz", "more than a zstd header has", "\x00\x00\x00", "\x28\xb5\x2f\xfc"}},
 	} {
 		for _, pieces := range [][]string{{"1\n2\n"}, {"1\n", "2\n"}, {strings.Repeat("a long text\n", 50_000)}} {
-			stored := pack(f.format, pieces...)
+			stored := compressPieces(f.format, pieces...)
 			for _, garbage := range f.garbage {
 				d := dir(t, map[string]string{"f": stored + garbage})
 				_, err := readtest.TryReadAll(textio.Source(d+"/f", textio.Options{}), 1)
@@ -136,7 +136,7 @@ func TestTrailingDataIsDistinguishedFromTruncation(t *testing.T) {
 func TestZerosAfterAGzipMemberAreSkipped(t *testing.T) {
 	for _, zeros := range []int{1, 3, 7, 10, 512, 100_000} {
 		path := filepath.Join(t.TempDir(), "f.gz")
-		if err := os.WriteFile(path, []byte(pack(compression.Gzip, "1\n", "2\n")+strings.Repeat("\x00", zeros)), 0o666); err != nil {
+		if err := os.WriteFile(path, []byte(compressPieces(compression.Gzip, "1\n", "2\n")+strings.Repeat("\x00", zeros)), 0o666); err != nil {
 			t.Fatal(err)
 		}
 		if diff := cmp.Diff([]string{"1", "2"}, readtest.ReadAll(t, textio.Source(path, textio.Options{}), 1)); diff != "" {

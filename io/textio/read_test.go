@@ -37,8 +37,8 @@ func dir(t testing.TB, files map[string]string) string {
 	return d
 }
 
-// pack compresses each piece separately and concatenates the results.
-func pack(format compression.Format, pieces ...string) string {
+// compressPieces compresses each piece separately and concatenates the results.
+func compressPieces(format compression.Format, pieces ...string) string {
 	var out bytes.Buffer
 	for _, piece := range pieces {
 		switch format {
@@ -90,7 +90,7 @@ func TestEachLineIsReadOnceAcrossSplitsAndRestarts(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		pieces := rapid.SliceOfN(content(), 1, 3).Draw(rt, "content")
 		format := rapid.SampledFrom(formats).Draw(rt, "format")
-		if err := os.WriteFile(path, []byte(pack(format, pieces...)), 0o666); err != nil {
+		if err := os.WriteFile(path, []byte(compressPieces(format, pieces...)), 0o666); err != nil {
 			rt.Fatal(err)
 		}
 		want := linesOf(path, strings.Join(pieces, ""))
@@ -174,7 +174,7 @@ func TestLongLines(t *testing.T) {
 	}
 	text.WriteString(strings.Repeat("z", 700_000))
 	for _, format := range []compression.Format{compression.None, compression.Gzip, compression.Zstd} {
-		path := filepath.Join(dir(t, map[string]string{"f": pack(format, text.String())}), "f")
+		path := filepath.Join(dir(t, map[string]string{"f": compressPieces(format, text.String())}), "f")
 		got := readtest.ReadAll(t, textio.LineSource(path, textio.Options{MinSplitBytes: 1}), 5)
 		if want := linesOf(path, text.String()); !slices.Equal(got, want) {
 			t.Errorf("%v: got %d lines, want %d", format, len(got), len(want))
@@ -188,7 +188,7 @@ func TestOddNames(t *testing.T) {
 	for _, name := range onWindows([]string{"é", "[x]", " a"}, []string{"latin-\xe9", "base64:eA==", "a\nb", "[x]", "*", `b\c`, " "}) {
 		d := dir(t, map[string]string{name: "1\n2\n3"})
 		src := textio.Source(d+"/?*", textio.Options{})
-		r, err := src.Open(t.Context(), halfway(t, src))
+		r, err := src.Open(t.Context(), positionAfterTwoLines(t, src))
 		if err != nil {
 			t.Errorf("%q: %v", name, err)
 			continue
@@ -208,7 +208,7 @@ func TestOddNames(t *testing.T) {
 
 func TestProgressCountsStoredBytes(t *testing.T) {
 	text := strings.Repeat("a line like any other\n", 1000)
-	for name, stored := range map[string]string{"plain": text, "a.gz": pack(compression.Gzip, text)} {
+	for name, stored := range map[string]string{"plain": text, "a.gz": compressPieces(compression.Gzip, text)} {
 		path := filepath.Join(dir(t, map[string]string{name: stored}), name)
 		src := textio.Source(path, textio.Options{})
 		splits, err := src.Splits(t.Context(), 1)

@@ -13,13 +13,13 @@ import (
 	"github.com/millrace/millrace/model/source"
 )
 
-// written is the modification time of the unchanged files in these tests.
-var written = time.Unix(1_000_000_000, 250_000_000)
+// originalModTime is the modification time of the unchanged files in these tests.
+var originalModTime = time.Unix(1_000_000_000, 250_000_000)
 
-// half backdates the file "f" in d and reads half of it. It returns the source and the remaining split.
-func half(t *testing.T, d string) (source.Source[string], source.Split) {
+// readFirstHalf backdates the file "f" in d and reads half of it. It returns the source and the remaining split.
+func readFirstHalf(t *testing.T, d string) (source.Source[string], source.Split) {
 	t.Helper()
-	setTime(t, d+"/f", written)
+	setTime(t, d+"/f", originalModTime)
 	src := textio.Source(d+"/f", textio.Options{})
 	splits, err := src.Splits(t.Context(), 1)
 	if err != nil || len(splits) != 1 {
@@ -57,9 +57,9 @@ var oldContent = strings.Repeat("0123456789abcde\n", manyLines)
 func TestFileChangedBeforeResuming(t *testing.T) {
 	for _, at := range []int64{100_000, 400_000, 700_000} { // offsets before, at and after the resume position
 		d := dir(t, map[string]string{"f": oldContent})
-		src, left := half(t, d)
+		src, left := readFirstHalf(t, d)
 		edit(t, d+"/f", 0, at, "x")
-		setTime(t, d+"/f", written.Add(time.Hour))
+		setTime(t, d+"/f", originalModTime.Add(time.Hour))
 		_, err := src.Open(t.Context(), left)
 		wantError(t, d, err, "textio: f has changed: its modification time was 2001-09-09T01:46:40.25Z when splits were planned and is 2001-09-09T02:46:40.25Z now, at the same size; files must not change while a job runs; restore the old file, or start without the checkpoint; if the content is unchanged, as in a copy, restore the time: touch -d 2001-09-09T01:46:40.25Z 'f'")
 	}
@@ -67,7 +67,7 @@ func TestFileChangedBeforeResuming(t *testing.T) {
 
 func TestCopiedFileResumesWithTheOriginalModificationTime(t *testing.T) {
 	d := dir(t, map[string]string{"f": oldContent})
-	src, left := half(t, d)
+	src, left := readFirstHalf(t, d)
 	if err := os.Remove(d + "/f"); err != nil {
 		t.Fatal(err)
 	}
@@ -75,7 +75,7 @@ func TestCopiedFileResumesWithTheOriginalModificationTime(t *testing.T) {
 	if _, err := src.Open(t.Context(), left); err == nil || !strings.Contains(err.Error(), "touch -d") {
 		t.Errorf("got %v", err)
 	}
-	for _, at := range []time.Time{written, written.Truncate(time.Second)} { // archives may store only whole seconds
+	for _, at := range []time.Time{originalModTime, originalModTime.Truncate(time.Second)} { // archives may store only whole seconds
 		setTime(t, d+"/f", at)
 		r, err := src.Open(t.Context(), left)
 		if err != nil {
@@ -88,13 +88,13 @@ func TestCopiedFileResumesWithTheOriginalModificationTime(t *testing.T) {
 // Positions written by an older version have no modification time.
 func TestPositionWithoutAModificationTimeResumes(t *testing.T) {
 	d := dir(t, map[string]string{"f": oldContent})
-	src, left := half(t, d)
+	src, left := readFirstHalf(t, d)
 	head, _, ok := strings.Cut(string(left.Position), `,"modified"`)
 	if !ok {
 		t.Fatalf("the position is %s", left.Position)
 	}
 	left.Position = []byte(strings.Replace(head, `"v":2`, `"v":1`, 1) + "}")
-	setTime(t, d+"/f", written.Add(time.Hour))
+	setTime(t, d+"/f", originalModTime.Add(time.Hour))
 	r, err := src.Open(t.Context(), left)
 	if err != nil {
 		t.Fatal(err)

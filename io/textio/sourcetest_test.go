@@ -23,7 +23,7 @@ func TestSourceContract(t *testing.T) {
 		})
 	}
 	t.Run("compressed", func(t *testing.T) {
-		d := dir(t, map[string]string{"a.gz": pack(compression.Gzip, plain), "b.zst": pack(compression.Zstd, more)})
+		d := dir(t, map[string]string{"a.gz": compressPieces(compression.Gzip, plain), "b.zst": compressPieces(compression.Zstd, more)})
 		src := textio.Source(filepath.Join(d, "*"), textio.Options{MinSplitBytes: 16})
 		sourcetest.Check(t, src, want)
 	})

@@ -19,7 +19,7 @@ import (
 	"github.com/millrace/millrace/testing/sinktest"
 )
 
-func asItIs(line string) string { return line }
+func identityFormat(line string) string { return line }
 
 func TestDirectoriesOfKeysHaveEachLineOnce(t *testing.T) {
 	places := 8
@@ -49,7 +49,7 @@ func TestDirectoriesOfKeysHaveEachLineOnce(t *testing.T) {
 						if tt.pattern == "/out*" {
 							return textio.Sink(dir+"/out", tt.opts)
 						}
-						return textio.SinkBy(dir+"/out", by, asItIs, tt.opts)
+						return textio.SinkBy(dir+"/out", by, identityFormat, tt.opts)
 					},
 					Read: func() ([]string, error) {
 						var p model.Pipeline
@@ -70,7 +70,7 @@ func TestLatePaneIsAnotherFileInTheDirectoryOfItsWindow(t *testing.T) {
 	m := &model.Meta{Window: model.Window{Start: start, End: start + 24*3600e6}}
 	var names []string
 	for _, shard := range []sink.Shard{{Of: 1}, {Of: 2, Resumed: true, FirstPrepare: 7}} {
-		s, line := textio.SinkBy(dir+"/sum", by, asItIs, textio.WriteOptions{}), "a pane"
+		s, line := textio.SinkBy(dir+"/sum", by, identityFormat, textio.WriteOptions{}), "a pane"
 		w, err := s.Open(t.Context(), shard)
 		if err == nil {
 			err = w.Write(t.Context(), &line, m)
@@ -102,13 +102,13 @@ func TestErrorsInDirectories(t *testing.T) {
 	for want, by := range map[string]folders.By[string]{
 		"has 0 levels":                  nil,
 		"exactly one of":                {{Name: "day"}},
-		"level 2 of folders.By: set":    {{Key: asItIs}, {Key: asItIs, Time: "2006"}},
-		"must begin with a letter":      {{Name: "../a", Key: asItIs}},
+		"level 2 of folders.By: set":    {{Key: identityFormat}, {Key: identityFormat, Time: "2006"}},
+		"must begin with a letter":      {{Name: "../a", Key: identityFormat}},
 		"use one level per directory":   {{Time: "2006/01/02"}},
 		"has no date or time component": {{Time: "yyyy-mm-dd"}},
-		"duplicate level name":          {{Name: "a", Key: asItIs}, {Name: "A", Key: asItIs}},
+		"duplicate level name":          {{Name: "a", Key: identityFormat}, {Name: "A", Key: identityFormat}},
 	} {
-		if err := textio.SinkBy("out/x", by, asItIs, textio.WriteOptions{}).(sink.Validator).Validate(); err == nil || !strings.Contains(err.Error(), want) {
+		if err := textio.SinkBy("out/x", by, identityFormat, textio.WriteOptions{}).(sink.Validator).Validate(); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("got %v, want %s", err, want)
 		}
 	}

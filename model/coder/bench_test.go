@@ -71,20 +71,20 @@ func (d *description) message() *typepb.Type {
 	return t
 }
 
-// A contender is one codec under comparison. Its run function encodes or decodes the value once.
-type contender struct {
+// A benchmarkedCodec is one codec under comparison. Its run function encodes or decodes the value once.
+type benchmarkedCodec struct {
 	name string
 	run  func() (bytes int, err error)
 }
 
-func encoders() []contender {
+func encoders() []benchmarkedCodec {
 	c := must(coder.For[description]())
 	v := benchmarkValue()
 	message := v.message()
 	var buf []byte
 	var stream bytes.Buffer
 	gobs := gob.NewEncoder(&stream)
-	return []contender{
+	return []benchmarkedCodec{
 		{"coder", func() (n int, err error) {
 			buf, err = c.Append(buf[:0], v)
 			return len(buf), err
@@ -101,31 +101,31 @@ func encoders() []contender {
 	}
 }
 
-// A repeater gives a gob decoder the type descriptions once, and then the same value repeatedly.
-type repeater struct {
+// A repeatingGobStream gives a gob decoder the type descriptions once, and then the same value repeatedly.
+type repeatingGobStream struct {
 	first, value []byte
 	next         bytes.Reader
 }
 
-func (r *repeater) Read(p []byte) (int, error) {
+func (r *repeatingGobStream) Read(p []byte) (int, error) {
 	if r.next.Len() == 0 {
 		r.next.Reset(r.value)
 	}
 	return r.next.Read(p)
 }
 
-func (r *repeater) ReadByte() (byte, error) {
+func (r *repeatingGobStream) ReadByte() (byte, error) {
 	if r.next.Len() == 0 {
 		r.next.Reset(r.value)
 	}
 	return r.next.ReadByte()
 }
 
-func gobRepeater(v any) *repeater {
+func gobRepeater(v any) *repeatingGobStream {
 	var stream bytes.Buffer
 	e := gob.NewEncoder(&stream)
 	e.Encode(v)
-	r := &repeater{first: bytes.Clone(stream.Bytes())}
+	r := &repeatingGobStream{first: bytes.Clone(stream.Bytes())}
 	stream.Reset()
 	e.Encode(v)
 	r.value = bytes.Clone(stream.Bytes())
@@ -133,7 +133,7 @@ func gobRepeater(v any) *repeater {
 	return r
 }
 
-func decoders() []contender {
+func decoders() []benchmarkedCodec {
 	c := must(coder.For[description]())
 	v := benchmarkValue()
 	own := must(c.Append(nil, v))
@@ -141,7 +141,7 @@ func decoders() []contender {
 	source := gobRepeater(v)
 	gobs := gob.NewDecoder(source)
 	var decoded description
-	return []contender{
+	return []benchmarkedCodec{
 		{"coder", func() (int, error) {
 			_, err := c.Decode(own, &decoded)
 			return len(own), err
@@ -159,7 +159,7 @@ func decoders() []contender {
 func BenchmarkEncode(b *testing.B) { benchmarkEach(b, encoders()) }
 func BenchmarkDecode(b *testing.B) { benchmarkEach(b, decoders()) }
 
-func benchmarkEach(b *testing.B, all []contender) {
+func benchmarkEach(b *testing.B, all []benchmarkedCodec) {
 	for _, c := range all {
 		b.Run(c.name, func(b *testing.B) {
 			b.ReportAllocs()
@@ -181,7 +181,7 @@ func benchmarkEach(b *testing.B, all []contender) {
 func BenchmarkRatio(b *testing.B) {
 	for _, direction := range []struct {
 		name string
-		all  []contender
+		all  []benchmarkedCodec
 	}{{"Encode", encoders()}, {"Decode", decoders()}} {
 		b.Run(direction.name, func(b *testing.B) {
 			const turn = 200

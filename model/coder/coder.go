@@ -37,13 +37,13 @@ func checkEncodable(t reflect.Type, m codecMode) error {
 	return err
 }
 
-// coders caches each Coder by its type and by whether it encodes keys or values.
-var coders sync.Map
+// coderCache caches each Coder by its type and by whether it encodes keys or values.
+var coderCache sync.Map
 
 //go:noinline
 func coderOf[T any](m codecMode) (*Coder[T], error) {
 	r := codecRequest{reflect.TypeFor[T](), m}
-	if known, ok := coders.Load(r); ok {
+	if known, ok := coderCache.Load(r); ok {
 		return known.(*Coder[T]), nil
 	}
 	u, err := cachedUntypedCoder(r.typ, m)
@@ -52,7 +52,7 @@ func coderOf[T any](m codecMode) (*Coder[T], error) {
 	}
 	c := &Coder[T]{untyped: u}
 	c.scratch.New = func() any { return new(T) }
-	shared, _ := coders.LoadOrStore(r, c)
+	shared, _ := coderCache.LoadOrStore(r, c)
 	return shared.(*Coder[T]), nil
 }
 
@@ -82,7 +82,7 @@ func (c *Coder[T]) Decode(src []byte, v *T) (rest []byte, err error) {
 // Hash does not allocate. It panics if the coder came from [For] instead of [ForKey], because equal values might then
 // hash differently.
 func (c *Coder[T]) Hash(v *T) uint64 {
-	if c.untyped.key {
+	if c.untyped.isKeyCoder {
 		if h, ok := hashScalar(c.untyped.typ.Kind(), unsafe.Pointer(v)); ok {
 			return h
 		}

@@ -113,7 +113,7 @@ func withArticle(typ string) string {
 func Compare(stored, current *Schema) []Difference {
 	c := schemaComparison{seen: map[comparedNodePair]bool{}}
 	c.compare("", schemaRoot(stored), schemaRoot(current))
-	return c.found
+	return c.differences
 }
 
 func schemaRoot(s *Schema) *schemaNode {
@@ -127,7 +127,7 @@ func schemaRoot(s *Schema) *schemaNode {
 func equalTypes(a, b *schemaNode) bool {
 	c := schemaComparison{seen: map[comparedNodePair]bool{}}
 	c.compare("", a, b)
-	return len(c.found) == 0 && !c.retagged
+	return len(c.differences) == 0 && !c.renameTagsChanged
 }
 
 // SameEncoding reports whether the current coder can read the stored data without migration, because the schemas
@@ -154,19 +154,19 @@ func withoutRenamedFields(changes []Difference) []Difference {
 func compareStrictly(stored, current *schemaNode) []Difference {
 	c := schemaComparison{seen: map[comparedNodePair]bool{}, disjointStructsDiffer: true}
 	c.compare("", stored, current)
-	return c.found
+	return c.differences
 }
 
 // A schemaComparison walks two schemas in parallel and collects their differences. It visits each pair of types only
 // once, so no difference is listed twice.
 type schemaComparison struct {
-	seen  map[comparedNodePair]bool
-	inKey bool // inside a map key
+	seen     map[comparedNodePair]bool
+	inMapKey bool // inside a map key
 	// disjointStructsDiffer makes structs without a common field count as different types.
 	disjointStructsDiffer bool
-	found                 []Difference
-	// retagged is set if the former names in a field's rename tag differ from those recorded in the stored schema.
-	retagged bool
+	differences           []Difference
+	// renameTagsChanged is set if the former names in a field's rename tag differ from those recorded in the stored schema.
+	renameTagsChanged bool
 	// renameHints receives the likely former name of each added field, by path. It is nil unless hints are
 	// requested.
 	renameHints map[string]string
@@ -174,11 +174,11 @@ type schemaComparison struct {
 
 type comparedNodePair struct {
 	stored, current *schemaNode
-	inKey           bool
+	inMapKey        bool
 }
 
 func (c *schemaComparison) compare(path string, stored, current *schemaNode) {
-	if pair := (comparedNodePair{stored, current, c.inKey}); stored.isComposite() {
+	if pair := (comparedNodePair{stored, current, c.inMapKey}); stored.isComposite() {
 		if c.seen[pair] {
 			return
 		}
@@ -196,10 +196,10 @@ func (c *schemaComparison) compare(path string, stored, current *schemaNode) {
 	case kindSlice, kindArray:
 		c.compare(path+"[]", stored.elem, current.elem)
 	case kindMap:
-		outer := c.inKey
-		c.inKey = true
+		outer := c.inMapKey
+		c.inMapKey = true
 		c.compare(path+"[key]", stored.key, current.key)
-		c.inKey = outer
+		c.inMapKey = outer
 		c.compare(path+"[value]", stored.elem, current.elem)
 	}
 }
@@ -219,13 +219,13 @@ func (c *schemaComparison) compareFields(path string, stored, current *schemaNod
 	for at, f := range current.fields {
 		place, i := joinFieldPath(path, f.name), from[at]
 		if i < 0 {
-			c.found = append(c.found, Difference{Path: place, Kind: FieldAdded, Current: shortTypeName(f.node)})
+			c.differences = append(c.differences, Difference{Path: place, Kind: FieldAdded, Current: shortTypeName(f.node)})
 			continue
 		}
 		old := stored.fields[i]
-		c.retagged = c.retagged || !slices.Equal(old.formerNames, f.formerNames)
+		c.renameTagsChanged = c.renameTagsChanged || !slices.Equal(old.formerNames, f.formerNames)
 		if old.name != f.name {
-			c.found = append(c.found, Difference{Path: place, Kind: FieldRenamed, Stored: shortTypeName(old.node), Current: shortTypeName(f.node), Former: old.name})
+			c.differences = append(c.differences, Difference{Path: place, Kind: FieldRenamed, Stored: shortTypeName(old.node), Current: shortTypeName(f.node), Former: old.name})
 		}
 		if i < last {
 			c.addDifference(place, FieldMoved, old.node, f.node)
@@ -235,13 +235,13 @@ func (c *schemaComparison) compareFields(path string, stored, current *schemaNod
 	}
 	for i, f := range stored.fields {
 		if !f.dropped && !slices.Contains(from, i) {
-			c.found = append(c.found, Difference{Path: joinFieldPath(path, f.name), Kind: FieldRemoved, Stored: shortTypeName(f.node)})
+			c.differences = append(c.differences, Difference{Path: joinFieldPath(path, f.name), Kind: FieldRemoved, Stored: shortTypeName(f.node)})
 		}
 	}
 }
 
 func (c *schemaComparison) addDifference(path string, k DifferenceKind, stored, current *schemaNode) {
-	c.found = append(c.found, Difference{Path: path, Kind: k, Stored: shortTypeName(stored), Current: shortTypeName(current)})
+	c.differences = append(c.differences, Difference{Path: path, Kind: k, Stored: shortTypeName(stored), Current: shortTypeName(current)})
 }
 
 // shortTypeName returns a short name of a type for error messages. The path distinguishes types with the same name.

@@ -42,18 +42,18 @@ type codecRequest struct {
 	mode codecMode
 }
 
-// compiled caches the codec or error of each request.
-var compiled sync.Map
+// codecCache caches the codec or error of each request.
+var codecCache sync.Map
 
 func codecOf(r codecRequest) (*codec, error) {
-	found, ok := compiled.Load(r)
+	found, ok := codecCache.Load(r)
 	if !ok {
-		b := codecBuilder{done: map[codecRequest]*codec{}}
+		b := codecBuilder{codecsByRequest: map[codecRequest]*codec{}}
 		var made any = b.compile(r.typ, r.mode, "")
-		if len(b.rejected) > 0 {
-			made = &RefusedError{Type: r.typ, Key: r.mode == asKey, Refused: b.rejected}
+		if len(b.unsupportedTypes) > 0 {
+			made = &RefusedError{Type: r.typ, Key: r.mode == asKey, Refused: b.unsupportedTypes}
 		}
-		found, _ = compiled.LoadOrStore(r, made)
+		found, _ = codecCache.LoadOrStore(r, made)
 	}
 	if err, ok := found.(*RefusedError); ok {
 		return nil, err
@@ -64,13 +64,13 @@ func codecOf(r codecRequest) (*codec, error) {
 // A codecBuilder compiles one type and its components. It continues after an unsupported component, so that all such
 // components are reported, but the resulting codec is then unusable.
 type codecBuilder struct {
-	done     map[codecRequest]*codec
-	rejected []Refusal
-	probe    bool // only tests whether a type can be encoded structurally; ignores tags
+	codecsByRequest    map[codecRequest]*codec
+	unsupportedTypes   []Refusal
+	checkEncodableOnly bool // only tests whether a type can be encoded structurally; ignores tags
 }
 
 func (b *codecBuilder) rejectType(path string, r unsupportedReason) {
-	b.rejected = append(b.rejected, Refusal{Path: path, What: r.what, Fix: r.fix})
+	b.unsupportedTypes = append(b.unsupportedTypes, Refusal{Path: path, What: r.problem, Fix: r.remedy})
 }
 
 // compile returns the codec of a type. It compiles each named type once, so recursion terminates and unsupported
@@ -83,12 +83,12 @@ func (b *codecBuilder) compile(t reflect.Type, m codecMode, path string) *codec 
 	c := &codec{node: &schemaNode{}}
 	if t.Name() != "" {
 		r := codecRequest{t, m}
-		if known, ok := b.done[r]; ok && known.enc == nil {
+		if known, ok := b.codecsByRequest[r]; ok && known.enc == nil {
 			return recursiveCodec(known, t)
 		} else if ok {
 			return known
 		}
-		b.done[r] = c
+		b.codecsByRequest[r] = c
 	}
 	if marshalsItself(t) && t != timeType && usesOwnMarshaling(t, m) {
 		compileSelfMarshaling(c, t)
@@ -158,7 +158,7 @@ func usesOwnMarshaling(t reflect.Type, m codecMode) bool {
 	if _, bad := checkStructurallyEncodable(t, m); bad {
 		return true // checkSupported has accepted its methods
 	}
-	probe := codecBuilder{done: map[codecRequest]*codec{}, probe: true}
+	probe := codecBuilder{codecsByRequest: map[codecRequest]*codec{}, checkEncodableOnly: true}
 	probe.compileByKind(&codec{node: &schemaNode{}}, t, m, "")
-	return len(probe.rejected) > 0 && t.Comparable()
+	return len(probe.unsupportedTypes) > 0 && t.Comparable()
 }

@@ -170,7 +170,7 @@ func TestDepthIsBounded(t *testing.T) {
 	fits := 0
 	for depth := 9_990; depth < 10_010; depth++ {
 		v := *chain
-		v.Next = lengthen(depth)
+		v.Next = treeChainOfDepth(depth)
 		encoded, err := must(coder.For[tree]()).Append(nil, &v)
 		if err != nil {
 			continue
@@ -186,7 +186,7 @@ func TestDepthIsBounded(t *testing.T) {
 	}
 }
 
-func lengthen(n int) (chain *tree) {
+func treeChainOfDepth(n int) (chain *tree) {
 	for range n {
 		chain = &tree{Next: chain}
 	}

@@ -10,9 +10,9 @@ import (
 	"google.golang.org/protobuf/types/known/structpb"
 )
 
-// subjects holds one function per type that FuzzDecode tests. Each function decodes one value and, if that succeeds,
+// fuzzRoundTrips holds one function per type that FuzzDecode tests. Each function decodes one value and, if that succeeds,
 // re-encodes it.
-var subjects = []func(src []byte) (again []byte, err error){
+var fuzzRoundTrips = []func(src []byte) (again []byte, err error){
 	reencode[order],
 	reencode[tree],
 	reencode[nest],
@@ -44,7 +44,7 @@ func reencode[T any](src []byte) ([]byte, error) {
 // FuzzDecode checks the guarantees of decoding for arbitrary input: it does not panic, it allocates in proportion to
 // the input size, and decoded values survive a round trip.
 func FuzzDecode(f *testing.F) {
-	for i := range subjects {
+	for i := range fuzzRoundTrips {
 		f.Add(byte(i), []byte{})
 		f.Add(byte(i), bytes.Repeat([]byte{1}, 40))
 		f.Add(byte(i), bytes.Repeat([]byte{3}, 40))
@@ -55,7 +55,7 @@ func FuzzDecode(f *testing.F) {
 	v := tree{Value: 1, Next: &tree{Named: map[string]tree{"a": {}}}, Kids: []tree{{}, {Value: 2}}}
 	f.Add(byte(1), must(must(coder.For[tree]()).Append(nil, &v)))
 	f.Fuzz(func(t *testing.T, which byte, src []byte) {
-		subject := subjects[int(which)%len(subjects)]
+		subject := fuzzRoundTrips[int(which)%len(fuzzRoundTrips)]
 		var first []byte
 		var err error
 		// Protobuf messages allocate the most: a few hundred bytes for a field encoded in two bytes.

@@ -117,22 +117,22 @@ func TestHashesOfPrefixesDiffer(t *testing.T) {
 }
 
 func TestHashOfUnmarshalableKey(t *testing.T) {
-	c := must(coder.ForKey[refusing]())
-	if h := c.Hash(&refusing{}); h != 0 {
+	c := must(coder.ForKey[failingMarshalKey]())
+	if h := c.Hash(&failingMarshalKey{}); h != 0 {
 		t.Errorf("the hash is %x", h)
 	}
-	if _, err := c.Append(nil, &refusing{}); err == nil {
+	if _, err := c.Append(nil, &failingMarshalKey{}); err == nil {
 		t.Error("the key was encoded")
 	}
 }
 
-// refusing is a key type that always fails to marshal.
-type refusing struct {
+// failingMarshalKey is a key type that always fails to marshal.
+type failingMarshalKey struct {
 	f float64 //lint:ignore U1000 it makes the type no key by its structure
 }
 
-func (r refusing) MarshalBinary() ([]byte, error)  { return nil, errFickle }
-func (r *refusing) UnmarshalBinary(b []byte) error { return nil }
+func (r failingMarshalKey) MarshalBinary() ([]byte, error)  { return nil, errMarshalFault }
+func (r *failingMarshalKey) UnmarshalBinary(b []byte) error { return nil }
 
 func TestHashNeedsKey(t *testing.T) {
 	defer func() {

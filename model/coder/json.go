@@ -38,13 +38,13 @@ func (s *Schema) AppendJSON(dst, src []byte) (out, rest []byte, err error) {
 
 // A jsonWriter converts the encoding in src to JSON.
 type jsonWriter struct {
-	out, src []byte
-	empty    int // number of zero-size elements so far, which the input size does not bound
+	out, src         []byte
+	zeroSizeElements int // number of zero-size elements so far, which the input size does not bound
 }
 
-// maxEmptyJSON limits the number of elements in a value that encode to zero bytes. Such elements take no space in the
+// maxZeroSizeJSONElements limits the number of elements in a value that encode to zero bytes. Such elements take no space in the
 // input, but do in the JSON output.
-const maxEmptyJSON = 1 << 24
+const maxZeroSizeJSONElements = 1 << 24
 
 func (w *jsonWriter) writeRaw(s string) { w.out = append(w.out, s...) }
 
@@ -171,8 +171,8 @@ func (w *jsonWriter) writeList(size int, element func() error) error {
 			return wrapWithIndex(i, err)
 		}
 		if len(w.src) == before {
-			if w.empty++; w.empty > maxEmptyJSON {
-				return fmt.Errorf("more than %d zero-size elements", maxEmptyJSON)
+			if w.zeroSizeElements++; w.zeroSizeElements > maxZeroSizeJSONElements {
+				return fmt.Errorf("more than %d zero-size elements", maxZeroSizeJSONElements)
 			}
 		}
 	}

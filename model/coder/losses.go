@@ -16,7 +16,7 @@ func Losses(stored, current *Schema) []Loss {
 	c := schemaComparison{seen: map[comparedNodePair]bool{}, renameHints: map[string]string{}}
 	c.compare("", schemaRoot(stored), schemaRoot(current))
 	var lost []Loss
-	for _, d := range c.found {
+	for _, d := range c.differences {
 		if d.Kind != FieldAdded && d.Kind != FieldRemoved {
 			continue
 		}

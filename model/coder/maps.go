@@ -11,11 +11,11 @@ import (
 // A mapCodec is the codec of one map type. Entries are copied through its scratch variables, because map entries are
 // not addressable.
 type mapCodec struct {
-	key, value *codec
-	minSize    int     // minimum encoded size of an entry
-	size       uintptr // approximate memory size of an entry
-	clear      bool    // zero the scratch key and value before decoding each entry
-	scratch    sync.Pool
+	key, value       *codec
+	minSize          int     // minimum encoded size of an entry
+	entryMemoryBytes uintptr // approximate memory size of an entry
+	zeroBeforeDecode bool    // zero the scratch key and value before decoding each entry
+	scratch          sync.Pool
 }
 
 func (b *codecBuilder) compileMap(c *codec, t reflect.Type, m codecMode, path string) {
@@ -24,14 +24,14 @@ func (b *codecBuilder) compileMap(c *codec, t reflect.Type, m codecMode, path st
 		keyMode = asMapKey
 	}
 	mp := &mapCodec{
-		key:   b.compile(t.Key(), keyMode, path+"[key]"),
-		value: b.compile(t.Elem(), m, path+"[value]"),
-		size:  t.Key().Size() + t.Elem().Size() + 1,
+		key:              b.compile(t.Key(), keyMode, path+"[key]"),
+		value:            b.compile(t.Elem(), m, path+"[value]"),
+		entryMemoryBytes: t.Key().Size() + t.Elem().Size() + 1,
 	}
 	mp.minSize = clampToInt(uint64(mp.key.minSize) + uint64(mp.value.minSize))
 	c.node.kind, c.node.key, c.node.elem = kindMap, mp.key.node, mp.value.node
 	c.minSize = 1
-	if typed, ok := typedMaps[reflect.MapOf(t.Key(), t.Elem())]; ok {
+	if typed, ok := specializedMapCodecs[reflect.MapOf(t.Key(), t.Elem())]; ok {
 		c.enc, c.dec = typed(mp)
 		return
 	}
@@ -47,7 +47,7 @@ func (m *mapCodec) readLen(src []byte, depth int) (n, hint int, rest []byte, err
 	if m.minSize == 0 && n > 1 { // a key type with an empty encoding has only one value
 		return 0, 0, nil, errDuplicateKey
 	}
-	return n, initialCap(n, m.size, len(rest), depth), rest, nil
+	return n, initialCap(n, m.entryMemoryBytes, len(rest), depth), rest, nil
 }
 
 func (m *mapCodec) decodeEntry(src []byte, k, v unsafe.Pointer, depth int) ([]byte, error) {
@@ -105,8 +105,8 @@ func (e *encodedMapEntries) reset() {
 	e.buf, e.spans = e.buf[:0], e.spans[:0]
 }
 
-// typedMaps holds specialized codecs for the most common map types.
-var typedMaps = func() map[reflect.Type]mapCodecFactory {
+// specializedMapCodecs holds specialized codecs for the most common map types.
+var specializedMapCodecs = func() map[reflect.Type]mapCodecFactory {
 	all := map[reflect.Type]mapCodecFactory{}
 	registerMapCodecsForKey[string](all)
 	registerMapCodecsForKey[int](all)
@@ -242,7 +242,7 @@ func reflectMapFuncs(m *mapCodec, t reflect.Type) (encodeFunc, decodeFunc) {
 		s := m.scratch.Get().(*reflectMapScratch)
 		defer s.release(m)
 		for range n {
-			if m.clear {
+			if m.zeroBeforeDecode {
 				s.key.SetZero()
 				s.value.SetZero()
 			}

@@ -11,10 +11,10 @@ import (
 )
 
 var (
-	appenderType    = reflect.TypeFor[encoding.BinaryAppender]()
-	marshalerType   = reflect.TypeFor[encoding.BinaryMarshaler]()
-	unmarshalerType = reflect.TypeFor[encoding.BinaryUnmarshaler]()
-	messageType     = reflect.TypeFor[proto.Message]()
+	appenderType     = reflect.TypeFor[encoding.BinaryAppender]()
+	marshalerType    = reflect.TypeFor[encoding.BinaryMarshaler]()
+	unmarshalerType  = reflect.TypeFor[encoding.BinaryUnmarshaler]()
+	protoMessageType = reflect.TypeFor[proto.Message]()
 )
 
 // marshalsItself reports whether t is encoded by its own binary marshaling methods.
@@ -30,7 +30,7 @@ func marshalsItself(t reflect.Type) bool {
 
 // isProtoMessage reports whether a pointer to t is a protobuf message.
 func isProtoMessage(t reflect.Type) bool {
-	return t.Kind() != reflect.Interface && reflect.PointerTo(t).Implements(messageType) && !mayInheritMethods(t, messageType)
+	return t.Kind() != reflect.Interface && reflect.PointerTo(t).Implements(protoMessageType) && !mayInheritMethods(t, protoMessageType)
 }
 
 // mayInheritMethods reports whether t may have the methods of iface from an embedded field.

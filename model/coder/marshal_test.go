@@ -12,18 +12,18 @@ import (
 )
 
 func TestErrorsOfMarshalers(t *testing.T) {
-	type holder struct{ List []fickle }
+	type holder struct{ List []faultyMarshaler }
 	for text, want := range map[string]string{
 		"fail":        "coder: encoding coder_test.holder: List[1]: AppendBinary: out of sorts",
 		"panic":       "coder: encoding coder_test.holder: List[1]: AppendBinary panicked: no mood",
 		"panic error": "coder: encoding coder_test.holder: List[1]: AppendBinary panicked: out of sorts",
 		"shrink":      "coder: encoding coder_test.holder: List[1]: AppendBinary: returned a slice shorter than its argument",
 	} {
-		err := appendError(holder{[]fickle{{"fine"}, {text}}})
+		err := appendError(holder{[]faultyMarshaler{{"fine"}, {text}}})
 		if err == nil || err.Error() != want {
 			t.Errorf("%s: got %v, want %s", text, err, want)
 		}
-		if (strings.Contains(text, "fail") || strings.Contains(text, "error")) && !errors.Is(err, errFickle) {
+		if (strings.Contains(text, "fail") || strings.Contains(text, "error")) && !errors.Is(err, errMarshalFault) {
 			t.Errorf("%s: the cause is lost", text)
 		}
 	}
@@ -33,7 +33,7 @@ func TestErrorsOfMarshalers(t *testing.T) {
 		"read panic error": "coder: decoding coder_test.holder: List[0]: UnmarshalBinary panicked: out of sorts",
 	} {
 		c := must(coder.For[holder]())
-		v := holder{[]fickle{{text}}}
+		v := holder{[]faultyMarshaler{{text}}}
 		_, err := c.Decode(must(c.Append(nil, &v)), &v)
 		if err == nil || err.Error() != want {
 			t.Errorf("%s: got %v, want %s", text, err, want)
@@ -46,19 +46,19 @@ func TestErrorsOfMarshalers(t *testing.T) {
 
 // An unmarshaler that appends to its input slice cannot overwrite the bytes that follow it.
 func TestUnmarshalersSeeTheirPartOnly(t *testing.T) {
-	c := must(coder.For[[2]grasping]())
+	c := must(coder.For[[2]appendingUnmarshaler]())
 	src := []byte("\x01a\x01b")
-	var v [2]grasping
+	var v [2]appendingUnmarshaler
 	must(c.Decode(src, &v))
 	if string(src) != "\x01a\x01b" {
 		t.Errorf("the input has become %q", src)
 	}
 }
 
-type grasping struct{ seen byte }
+type appendingUnmarshaler struct{ seen byte }
 
-func (g grasping) MarshalBinary() ([]byte, error) { return []byte{g.seen}, nil }
-func (g *grasping) UnmarshalBinary(b []byte) error {
+func (g appendingUnmarshaler) MarshalBinary() ([]byte, error) { return []byte{g.seen}, nil }
+func (g *appendingUnmarshaler) UnmarshalBinary(b []byte) error {
 	g.seen = b[0]
 	_ = append(b, '!')
 	return nil

@@ -93,10 +93,10 @@ func compileMigration(stored *Schema, later []*Schema, r codecRequest) (decodeFu
 	if err := checkMigratable(changes); err != nil {
 		return nil, changes, err
 	}
-	b := migrator{decoders: map[migrationTypePair]*decodeFunc{}, skips: map[*schemaNode]*skipFunc{}, minSizes: map[*schemaNode]int{}}
+	b := migrator{decoders: map[migrationTypePair]*decodeFunc{}, skipFuncs: map[*schemaNode]*skipFunc{}, minSizes: map[*schemaNode]int{}}
 	dec := b.decoderFor(from.root, r.typ, r.mode, "")
-	if b.rejected != nil {
-		return nil, changes, &MigrationError{Refused: b.rejected}
+	if b.rejectedDifferences != nil {
+		return nil, changes, &MigrationError{Refused: b.rejectedDifferences}
 	}
 	return dec, changes, nil
 }

@@ -22,7 +22,7 @@ var scalars = []reflect.Type{
 	reflect.TypeFor[float32](), reflect.TypeFor[float64](), reflect.TypeFor[complex64](),
 }
 
-var wider = map[reflect.Kind][]reflect.Type{
+var widerTypes = map[reflect.Kind][]reflect.Type{
 	reflect.Int8:      {reflect.TypeFor[int16](), reflect.TypeFor[int32](), reflect.TypeFor[int64](), reflect.TypeFor[int]()},
 	reflect.Int16:     {reflect.TypeFor[int32](), reflect.TypeFor[int64]()},
 	reflect.Int32:     {reflect.TypeFor[int64](), reflect.TypeFor[int]()},
@@ -64,7 +64,7 @@ func drawStruct(t *rapid.T, depth int) reflect.Type {
 
 // evolve returns typ with random changes that migration supports.
 func evolve(t *rapid.T, typ reflect.Type, inKey bool) reflect.Type {
-	if to := wider[typ.Kind()]; to != nil && rapid.Bool().Draw(t, "widen") {
+	if to := widerTypes[typ.Kind()]; to != nil && rapid.Bool().Draw(t, "widen") {
 		return rapid.SampledFrom(to).Draw(t, "wider")
 	}
 	switch typ.Kind() {

@@ -49,30 +49,30 @@ type empty struct{}
 
 func TestUnsupportedMigrationsAreRejected(t *testing.T) {
 	for _, c := range []struct{ got, want string }{
-		{refusal[struct{ A, B int }, struct{ A, B string }](false),
+		{migrationErrorText[struct{ A, B int }, struct{ A, B string }](false),
 			"the field A was an int64 and is now a string, which cannot hold its values\nthe field B was an int64 and is now a string, which cannot hold its values"},
-		{refusal[struct{ A []struct{ B int64 } }, struct{ A []struct{ B int32 } }](false), "the field A[].B was an int64 and is now an int32, which may not hold its values"},
-		{refusal[[]struct{ A, B int }, []struct{ C, D int }](false), "[] was a struct{…} and is now a struct{…}, which cannot hold its values"},
-		{refusal[int64, uint64](false), "the value was an int64 and is now a uint64, which may not hold its values"},
-		{refusal[struct{ A *int }, struct{ A int }](false), "the field A was a *int64 and is now an int64, which cannot hold its values"},
-		{refusal[[]byte, []uint16](false), "the value was bytes and is now a []uint16, which cannot hold its values"},
-		{refusal[map[[2]int8]int, map[[3]int8]int](false), "[key] was a [2]int8 and is now a [3]int8, which cannot hold its values"},
-		{refusal[map[struct{ A, B int }]int, map[struct{ A int }]int](false),
+		{migrationErrorText[struct{ A []struct{ B int64 } }, struct{ A []struct{ B int32 } }](false), "the field A[].B was an int64 and is now an int32, which may not hold its values"},
+		{migrationErrorText[[]struct{ A, B int }, []struct{ C, D int }](false), "[] was a struct{…} and is now a struct{…}, which cannot hold its values"},
+		{migrationErrorText[int64, uint64](false), "the value was an int64 and is now a uint64, which may not hold its values"},
+		{migrationErrorText[struct{ A *int }, struct{ A int }](false), "the field A was a *int64 and is now an int64, which cannot hold its values"},
+		{migrationErrorText[[]byte, []uint16](false), "the value was bytes and is now a []uint16, which cannot hold its values"},
+		{migrationErrorText[map[[2]int8]int, map[[3]int8]int](false), "[key] was a [2]int8 and is now a [3]int8, which cannot hold its values"},
+		{migrationErrorText[map[struct{ A, B int }]int, map[struct{ A int }]int](false),
 			"the field [key].B (int64) was removed; distinct map keys could become equal"},
-		{refusal[struct {
+		{migrationErrorText[struct {
 			A struct{ A, B int }
 			M map[struct{ A, B int }]int
 		}, struct {
 			A struct{ A int }
 			M map[struct{ A int }]int
 		}](false), "the field M[key].B (int64) was removed; distinct map keys could become equal"},
-		{refusal[[]empty, []struct{ A int }](false),
+		{migrationErrorText[[]empty, []struct{ A int }](false),
 			"[] was a coder_test.empty, stored as nothing, and is now a struct{…}, which cannot hold its values"},
-		{refusal[struct{ A int32 }, struct{ A int64 }](true),
+		{migrationErrorText[struct{ A int32 }, struct{ A int64 }](true),
 			"the field A of the key was an int32 and is now an int64; the type of a key must not change"},
-		{refusal[int32, int64](false), "taken"},
-		{refusal[map[int8]string, map[int]string](false), "taken"},
-		{refusal[struct{ A int }, struct{ A int }](true), "taken"},
+		{migrationErrorText[int32, int64](false), "taken"},
+		{migrationErrorText[map[int8]string, map[int]string](false), "taken"},
+		{migrationErrorText[struct{ A int }, struct{ A int }](true), "taken"},
 	} {
 		if c.got != c.want {
 			t.Errorf("got\n%s\nwant\n%s", c.got, c.want)
@@ -80,9 +80,9 @@ func TestUnsupportedMigrationsAreRejected(t *testing.T) {
 	}
 }
 
-// refusal returns the error text from migrating a stored A to a B. It uses key coders if keys is true, and value coders
+// migrationErrorText returns the error text from migrating a stored A to a B. It uses key coders if keys is true, and value coders
 // otherwise.
-func refusal[A, B any](keys bool) string {
+func migrationErrorText[A, B any](keys bool) string {
 	stored, current := coder.For[A], coder.For[B]
 	if keys {
 		stored, current = coder.ForKey[A], coder.ForKey[B]

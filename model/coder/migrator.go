@@ -13,7 +13,7 @@ import (
 // A migrationTypePair pairs a type in the stored schema with the Go type that it is read into.
 type migrationTypePair struct {
 	stored *schemaNode
-	into   codecRequest
+	target codecRequest
 }
 
 // A skipFunc skips one encoded value.
@@ -22,10 +22,10 @@ type skipFunc func(src []byte, depth int) ([]byte, error)
 // A migrator compiles decoders for stored schemas whose differences are all migratable. Its decoders expect zeroed
 // memory, and do not touch fields that are not stored.
 type migrator struct {
-	decoders map[migrationTypePair]*decodeFunc // a nil function is still being compiled
-	skips    map[*schemaNode]*skipFunc
-	minSizes map[*schemaNode]int
-	rejected []Difference
+	decoders            map[migrationTypePair]*decodeFunc // a nil function is still being compiled
+	skipFuncs           map[*schemaNode]*skipFunc
+	minSizes            map[*schemaNode]int
+	rejectedDifferences []Difference
 }
 
 // decoderFor returns the decoder that reads a stored value into t.
@@ -114,7 +114,7 @@ func (b *migrator) sliceDecoder(stored *schemaNode, t reflect.Type, m codecMode,
 	elem := &codec{dec: b.decoderFor(stored.elem, t.Elem(), m, path), minSize: b.minSize(stored.elem)}
 	if elem.minSize == 0 && t.Elem().Size() > 0 {
 		// Without this check, one byte of input could cause an arbitrarily large allocation.
-		b.rejected = append(b.rejected, Difference{Path: path, Kind: Incompatible, Stored: shortTypeName(stored.elem) + ", stored as nothing,", Current: typename.Of(t.Elem())})
+		b.rejectedDifferences = append(b.rejectedDifferences, Difference{Path: path, Kind: Incompatible, Stored: shortTypeName(stored.elem) + ", stored as nothing,", Current: typename.Of(t.Elem())})
 	}
 	return decodeSlice(elem, t, false)
 }
@@ -136,10 +136,10 @@ func (b *migrator) mapDecoder(stored *schemaNode, t reflect.Type, m codecMode, p
 		keyMode = asMapKey
 	}
 	mp := &mapCodec{
-		key:   &codec{dec: b.decoderFor(stored.key, t.Key(), keyMode, path+"[key]"), minSize: b.minSize(stored.key)},
-		value: &codec{dec: b.decoderFor(stored.elem, t.Elem(), m, path+"[value]"), minSize: b.minSize(stored.elem)},
-		size:  t.Key().Size() + t.Elem().Size() + 1,
-		clear: true,
+		key:              &codec{dec: b.decoderFor(stored.key, t.Key(), keyMode, path+"[key]"), minSize: b.minSize(stored.key)},
+		value:            &codec{dec: b.decoderFor(stored.elem, t.Elem(), m, path+"[value]"), minSize: b.minSize(stored.elem)},
+		entryMemoryBytes: t.Key().Size() + t.Elem().Size() + 1,
+		zeroBeforeDecode: true,
 	}
 	mp.minSize = clampToInt(uint64(mp.key.minSize) + uint64(mp.value.minSize))
 	_, dec := reflectMapFuncs(mp, t)
@@ -232,7 +232,7 @@ func signedWideningDecoder(bits int, store func(unsafe.Pointer, uint64)) decodeF
 		}
 		i := unzigzag(u)
 		if i<<spare>>spare != i {
-			return nil, errRange
+			return nil, errNumberOutOfRange
 		}
 		store(p, uint64(i))
 		return rest, nil
@@ -246,7 +246,7 @@ func unsignedWideningDecoder(bits int, store func(unsafe.Pointer, uint64)) decod
 			return nil, err
 		}
 		if u>>bits != 0 {
-			return nil, errRange
+			return nil, errNumberOutOfRange
 		}
 		store(p, u)
 		return rest, nil

@@ -152,10 +152,10 @@ func TestConcatenatedValuesDecode(t *testing.T) {
 func anyOrder() *rapid.Generator[*order] {
 	text := rapid.SampledFrom([]string{"", "a", "mill", "größe", "a longer text, of more bytes than a varint's first can count: " + string(make([]byte, 100))})
 	float := rapid.OneOf(rapid.Float64(), rapid.SampledFrom([]float64{math.NaN(), math.Inf(1), math.Copysign(0, -1)}))
-	items := maybe(rapid.SliceOfN(rapid.Custom(func(t *rapid.T) item {
+	items := orZeroValue(rapid.SliceOfN(rapid.Custom(func(t *rapid.T) item {
 		return item{
 			Name: text.Draw(t, "name"), Price: rapid.Int32().Draw(t, "price"), Gone: rapid.Bool().Draw(t, "gone"),
-			Sizes: maybe(rapid.SliceOfN(rapid.Uint16(), 0, 3)).Draw(t, "sizes"),
+			Sizes: orZeroValue(rapid.SliceOfN(rapid.Uint16(), 0, 3)).Draw(t, "sizes"),
 		}
 	}), 0, 3))
 	addr := rapid.Custom(func(t *rapid.T) netip.Addr {
@@ -166,14 +166,14 @@ func anyOrder() *rapid.Generator[*order] {
 			ID:      text.Draw(t, "id"),
 			Placed:  drawTime(t),
 			Items:   items.Draw(t, "items"),
-			Labels:  maybe(rapid.MapOfN(text, text, 0, 4)).Draw(t, "labels"),
-			Weights: maybe(rapid.MapOfN(rapid.Custom(func(t *rapid.T) grade { return grade(rapid.Int8().Draw(t, "g")) }), float, 0, 4)).Draw(t, "weights"),
+			Labels:  orZeroValue(rapid.MapOfN(text, text, 0, 4)).Draw(t, "labels"),
+			Weights: orZeroValue(rapid.MapOfN(rapid.Custom(func(t *rapid.T) grade { return grade(rapid.Int8().Draw(t, "g")) }), float, 0, 4)).Draw(t, "weights"),
 			Note:    rapid.Ptr(text, true).Draw(t, "note"),
-			Raw:     maybe(rapid.SliceOfN(rapid.Byte(), 0, 4)).Draw(t, "raw"),
+			Raw:     orZeroValue(rapid.SliceOfN(rapid.Byte(), 0, 4)).Draw(t, "raw"),
 			Trace:   [16]byte(rapid.SliceOfN(rapid.Byte(), 16, 16).Draw(t, "trace")),
 			Origin:  addr.Draw(t, "origin"),
 			Timeout: time.Duration(rapid.Int64().Draw(t, "timeout")),
-			Parents: maybe(rapid.MapOfN(addr, items, 0, 3)).Draw(t, "parents"),
+			Parents: orZeroValue(rapid.MapOfN(addr, items, 0, 3)).Draw(t, "parents"),
 			total:   acc{rapid.Int().Draw(t, "sum"), rapid.Int().Draw(t, "n")},
 			Pair:    pair[string, item]{Key: text.Draw(t, "key")},
 			Signal:  [2]complex64{complex(rapid.Float32().Draw(t, "re"), 0), 0},
@@ -216,8 +216,8 @@ func drawTree(t *rapid.T, depth int) tree {
 	return v
 }
 
-// maybe returns a generator that yields either a value from gen or the zero value (nil for slices and maps).
-func maybe[T any](gen *rapid.Generator[T]) *rapid.Generator[T] {
+// orZeroValue returns a generator that yields either a value from gen or the zero value (nil for slices and maps).
+func orZeroValue[T any](gen *rapid.Generator[T]) *rapid.Generator[T] {
 	var zero T
 	return rapid.OneOf(gen, rapid.Just(zero))
 }

@@ -15,18 +15,18 @@ import (
 // tags. Each field has a permanent number in a tag that the coder ignores. The reference copies values by that number,
 // never by name.
 
-// A lineage generates the versions and assigns the permanent field numbers.
-type lineage struct {
+// A versionGenerator generates the versions and assigns the permanent field numbers.
+type versionGenerator struct {
 	t    *rapid.T
 	last int
 }
 
-func (l *lineage) field(name string, typ reflect.Type) reflect.StructField {
+func (l *versionGenerator) field(name string, typ reflect.Type) reflect.StructField {
 	l.last++
 	return reflect.StructField{Name: name, Type: typ, Tag: reflect.StructTag(fmt.Sprintf(`id:"%d"`, l.last))}
 }
 
-func (l *lineage) first(depth int) reflect.Type {
+func (l *versionGenerator) first(depth int) reflect.Type {
 	var fields []reflect.StructField
 	for _, name := range rapid.SliceOfNDistinct(rapid.SampledFrom(fieldNames), 1, 4, rapid.ID).Draw(l.t, "fields") {
 		typ := rapid.SampledFrom([]reflect.Type{reflect.TypeFor[int8](), reflect.TypeFor[int64](), reflect.TypeFor[string]()}).Draw(l.t, "scalar")
@@ -39,7 +39,7 @@ func (l *lineage) first(depth int) reflect.Type {
 	return reflect.StructOf(fields)
 }
 
-func (l *lineage) next(typ reflect.Type) reflect.Type {
+func (l *versionGenerator) next(typ reflect.Type) reflect.Type {
 	switch typ.Kind() {
 	case reflect.Pointer:
 		return reflect.PointerTo(l.next(typ.Elem()))
@@ -59,7 +59,7 @@ func formerOf(f reflect.StructField) []string {
 	return strings.FieldsFunc(strings.TrimPrefix(f.Tag.Get("millrace"), "was="), func(r rune) bool { return r == ',' })
 }
 
-func (l *lineage) nextStruct(typ reflect.Type) reflect.Type {
+func (l *versionGenerator) nextStruct(typ reflect.Type) reflect.Type {
 	var kept []reflect.StructField
 	var used, claimed []string // names that no new field may have; names in tags
 	for i := range typ.NumField() {
@@ -104,7 +104,7 @@ func (l *lineage) nextStruct(typ reflect.Type) reflect.Type {
 
 // names returns the field names for the next version. It avoids any rename that would need a tag already present in
 // typ.
-func (l *lineage) names(typ reflect.Type, fields []reflect.StructField) (names []string) {
+func (l *versionGenerator) names(typ reflect.Type, fields []reflect.StructField) (names []string) {
 	drawn := rapid.Permutation(fieldNames).Draw(l.t, "names")[:len(fields)]
 	rename := rapid.IntRange(0, 2).Draw(l.t, "rename") > 0
 	for i, f := range fields {
@@ -155,7 +155,7 @@ func copyByNumber(from, to reflect.Value) {
 
 func TestValuesFollowTheirFieldsThroughAllVersions(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		l := lineage{t: t}
+		l := versionGenerator{t: t}
 		types := []reflect.Type{l.first(2)}
 		for i := range rapid.IntRange(1, 4).Draw(t, "upgrades") {
 			types = append(types, l.next(types[i]))

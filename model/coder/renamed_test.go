@@ -23,8 +23,8 @@ func structOf(fields string) *coder.Untyped {
 	return must(coder.ForType(reflect.StructOf(list)))
 }
 
-// reread marshals and parses s, as happens when a later program version loads a saved schema.
-func reread(s *coder.Schema) *coder.Schema {
+// reparseSchema marshals and parses s, as happens when a later program version loads a saved schema.
+func reparseSchema(s *coder.Schema) *coder.Schema {
 	parsed := new(coder.Schema)
 	return must(parsed, parsed.UnmarshalText(must(s.MarshalText())))
 }
@@ -56,7 +56,7 @@ func TestFieldMatching(t *testing.T) {
 		var versions []*coder.Untyped
 		for fields := range strings.SplitSeq(c.versions, "|") {
 			versions = append(versions, structOf(fields))
-			schemas = append(schemas, reread(structOf(fields).Schema()))
+			schemas = append(schemas, reparseSchema(structOf(fields).Schema()))
 		}
 		last := len(versions) - 1
 		saved, got := reflect.New(versions[0].Type()), reflect.New(versions[last].Type())
@@ -88,7 +88,7 @@ func TestRenamedFieldsAtAnyDepth(t *testing.T) {
 	}
 	old := must(coder.For[before]())
 	b := must(old.Append(nil, &before{base{1}, map[base]*base{{2}: {3}}, &before{base: base{4}}}))
-	m := must(must(coder.For[after]()).From(reread(old.Schema())))
+	m := must(must(coder.For[after]()).From(reparseSchema(old.Schema())))
 	var got after
 	must(m.Decode(b, &got))
 	if want := (after{common{1}, map[common]*common{{2}: {3}}, &after{common: common{4}}}); !reflect.DeepEqual(got, want) {
@@ -120,14 +120,14 @@ func TestAFieldOfAKeyMayBeRenamedInItsPlace(t *testing.T) {
 		B int32 `millrace:"was=A"`
 	}
 	for got, want := range map[string]string{
-		refusal[before, wider](true):   "the field C of the key was an int32 and is now an int64; the type of a key must not change",
-		refusal[before, swapped](true): "the field B of the key has moved; the type of a key must not change",
+		migrationErrorText[before, wider](true):   "the field C of the key was an int32 and is now an int64; the type of a key must not change",
+		migrationErrorText[before, swapped](true): "the field B of the key has moved; the type of a key must not change",
 	} {
 		if got != want {
 			t.Errorf("got %q, want %q", got, want)
 		}
 	}
-	if a, b := old.Schema(), must(coder.ForKey[swapped]()).Schema(); a.Equal(b) || b.Equal(a) || !b.Equal(reread(b)) {
+	if a, b := old.Schema(), must(coder.ForKey[swapped]()).Schema(); a.Equal(b) || b.Equal(a) || !b.Equal(reparseSchema(b)) {
 		t.Error("a swap must produce a different schema that equals itself")
 	}
 }
@@ -167,7 +167,7 @@ func TestErrorsInTags(t *testing.T) {
 // This text is part of the stored state format. It uses the same grammar as schemas without tags.
 func TestTheTextOfFormerNames(t *testing.T) {
 	const want = "millrace schema 1\nroot struct{…}\n\nstruct{…} struct\n  A int64\n  D int64\n\nstruct{…}#was struct\n  D binary \"C,B\"\n"
-	if got := reread(structOf("A D=C,B").Schema()).String(); got != want {
+	if got := reparseSchema(structOf("A D=C,B").Schema()).String(); got != want {
 		t.Errorf("got\n%s", got)
 	}
 	if err := new(coder.Schema).UnmarshalText([]byte(strings.Replace(want, "D binary", "E binary", 1))); err == nil {

@@ -22,7 +22,7 @@ func renameTagFor(name string) string {
 
 // formerNames returns the former names of f, newest first. The before argument holds the struct fields that precede f.
 func (b *codecBuilder) formerNames(f reflect.StructField, before []nodeField, path string) []string {
-	if b.probe {
+	if b.checkEncodableOnly {
 		return nil
 	}
 	names, ok := parseRenameTag(f.Tag)

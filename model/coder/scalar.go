@@ -89,7 +89,7 @@ func decodeInt[I int | int8 | int16 | int32 | int64](src []byte, p unsafe.Pointe
 	}
 	i := unzigzag(u)
 	if int64(I(i)) != i {
-		return nil, errRange
+		return nil, errNumberOutOfRange
 	}
 	*(*I)(p) = I(i)
 	return rest, nil
@@ -105,7 +105,7 @@ func decodeUint[U uint | uint8 | uint16 | uint32 | uint64](src []byte, p unsafe.
 		return nil, err
 	}
 	if uint64(U(u)) != u {
-		return nil, errRange
+		return nil, errNumberOutOfRange
 	}
 	*(*U)(p) = U(u)
 	return rest, nil
@@ -224,22 +224,22 @@ func decodeTime(src []byte, p unsafe.Pointer, _ int) ([]byte, error) {
 	return src, nil
 }
 
-// zones caches the zones with quarter-hour offsets of up to a day, which covers all real ones, so that decoding a
+// fixedZoneCache caches the zones with quarter-hour offsets of up to a day, which covers all real ones, so that decoding a
 // time does not allocate.
-var zones [2*24*4 + 1]atomic.Pointer[time.Location]
+var fixedZoneCache [2*24*4 + 1]atomic.Pointer[time.Location]
 
 func zoneForOffset(east int) *time.Location {
 	const quarter = 15 * 60
 	if east == 0 {
 		return time.UTC
 	}
-	i := east/quarter + len(zones)/2
-	if east%quarter != 0 || i < 0 || i >= len(zones) {
+	i := east/quarter + len(fixedZoneCache)/2
+	if east%quarter != 0 || i < 0 || i >= len(fixedZoneCache) {
 		return time.FixedZone("", east)
 	}
-	if z := zones[i].Load(); z != nil {
+	if z := fixedZoneCache[i].Load(); z != nil {
 		return z
 	}
-	zones[i].CompareAndSwap(nil, time.FixedZone("", east))
-	return zones[i].Load()
+	fixedZoneCache[i].CompareAndSwap(nil, time.FixedZone("", east))
+	return fixedZoneCache[i].Load()
 }

@@ -47,11 +47,11 @@ func (s *Schema) MarshalText() ([]byte, error) {
 	if s == nil || s.root == nil {
 		return nil, errors.New("coder: the schema is empty")
 	}
-	w := schemaWriter{names: map[*schemaNode]string{}, taken: map[string]*schemaNode{}}
+	w := schemaWriter{names: map[*schemaNode]string{}, nodesByName: map[string]*schemaNode{}}
 	w.out.WriteString(schemaHeader + "\n" + rootPrefix + w.typeText(s.root) + "\n")
-	for len(w.queue) > 0 {
-		n := w.queue[0]
-		w.queue = w.queue[1:]
+	for len(w.pendingDefinitions) > 0 {
+		n := w.pendingDefinitions[0]
+		w.pendingDefinitions = w.pendingDefinitions[1:]
 		w.writeDefinition(n)
 	}
 	return w.out.Bytes(), nil
@@ -59,10 +59,10 @@ func (s *Schema) MarshalText() ([]byte, error) {
 
 // A schemaWriter writes the text form, naming each defined type on first use.
 type schemaWriter struct {
-	out   bytes.Buffer
-	names map[*schemaNode]string
-	taken map[string]*schemaNode
-	queue []*schemaNode // types that have been named but not yet defined
+	out                bytes.Buffer
+	names              map[*schemaNode]string
+	nodesByName        map[string]*schemaNode
+	pendingDefinitions []*schemaNode // types that have been named but not yet defined
 }
 
 func (w *schemaWriter) writeDefinition(n *schemaNode) {
@@ -94,7 +94,7 @@ func (w *schemaWriter) typeText(n *schemaNode) string {
 	}
 	name := n.label
 	for i := 2; ; i++ {
-		other, clash := w.taken[name]
+		other, clash := w.nodesByName[name]
 		if !clash {
 			break
 		}
@@ -104,8 +104,8 @@ func (w *schemaWriter) typeText(n *schemaNode) string {
 		}
 		name = n.label + "#" + strconv.Itoa(i)
 	}
-	w.names[n], w.taken[name] = name, n
-	w.queue = append(w.queue, n)
+	w.names[n], w.nodesByName[name] = name, n
+	w.pendingDefinitions = append(w.pendingDefinitions, n)
 	return name
 }
 

@@ -4,7 +4,7 @@ package coder
 
 // skipFuncFor returns a function that skips a stored value.
 func (b *migrator) skipFuncFor(n *schemaNode) skipFunc {
-	if known, ok := b.skips[n]; ok {
+	if known, ok := b.skipFuncs[n]; ok {
 		return func(src []byte, depth int) ([]byte, error) {
 			if depth >= maxDepth {
 				return nil, errTooDeep
@@ -13,7 +13,7 @@ func (b *migrator) skipFuncFor(n *schemaNode) skipFunc {
 		}
 	}
 	skip := new(skipFunc)
-	b.skips[n] = skip
+	b.skipFuncs[n] = skip
 	*skip = b.skipByKind(n)
 	return *skip
 }

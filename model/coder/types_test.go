@@ -122,26 +122,28 @@ func (v *version) UnmarshalBinary(b []byte) error {
 	return nil
 }
 
-// fickle fails, panics or truncates the buffer during marshaling, depending on its text.
-type fickle struct{ text string }
+// faultyMarshaler fails, panics or truncates the buffer during marshaling, depending on its text.
+type faultyMarshaler struct{ text string }
 
-var errFickle = errors.New("out of sorts")
+var errMarshalFault = errors.New("out of sorts")
 
-func (f *fickle) AppendBinary(b []byte) ([]byte, error) { return fickleAct(f.text, b) }
-func (f *fickle) UnmarshalBinary(b []byte) error {
+func (f *faultyMarshaler) AppendBinary(b []byte) ([]byte, error) {
+	return injectMarshalFault(f.text, b)
+}
+func (f *faultyMarshaler) UnmarshalBinary(b []byte) error {
 	f.text = string(b)
-	_, err := fickleAct(strings.TrimPrefix(f.text, "read "), b)
+	_, err := injectMarshalFault(strings.TrimPrefix(f.text, "read "), b)
 	return err
 }
 
-func fickleAct(text string, b []byte) ([]byte, error) {
+func injectMarshalFault(text string, b []byte) ([]byte, error) {
 	switch text {
 	case "fail":
-		return nil, errFickle
+		return nil, errMarshalFault
 	case "panic":
 		panic("no mood")
 	case "panic error":
-		panic(errFickle)
+		panic(errMarshalFault)
 	case "shrink":
 		return b[:0], nil
 	}

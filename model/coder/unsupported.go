@@ -44,17 +44,17 @@ func (e *RefusedError) Error() string {
 }
 
 // An unsupportedReason describes why a type is unsupported, and the remedy.
-type unsupportedReason struct{ what, fix string }
+type unsupportedReason struct{ problem, remedy string }
 
 // maxArrayBytes limits the minimum encoded size of an array.
 const maxArrayBytes = math.MaxInt32
 
 var (
-	timeType     = reflect.TypeFor[time.Time]()
-	locationType = reflect.TypeFor[time.Location]()
-	seedType     = reflect.TypeFor[maphash.Seed]()
-	builderType  = reflect.TypeFor[strings.Builder]()
-	lockerType   = reflect.TypeFor[sync.Locker]()
+	timeType           = reflect.TypeFor[time.Time]()
+	locationType       = reflect.TypeFor[time.Location]()
+	seedType           = reflect.TypeFor[maphash.Seed]()
+	stringsBuilderType = reflect.TypeFor[strings.Builder]()
+	lockerType         = reflect.TypeFor[sync.Locker]()
 )
 
 // checkSupported reports whether t itself is unsupported in mode m, and why. It does not check t's components.
@@ -89,7 +89,7 @@ func checkValueType(t reflect.Type) (unsupportedReason, bool) {
 	switch {
 	case isLock(t):
 		return unsupportedLockReason(t), true
-	case t == builderType:
+	case t == stringsBuilderType:
 		return unsupportedReason{"must not be copied (strings.Builder)", "store its String()"}, true
 	case t == locationType:
 		return unsupportedReason{"is a location (time.Location)", "store its name, or a time.Time, which keeps the offset"}, true

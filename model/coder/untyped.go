@@ -15,12 +15,12 @@ import (
 //
 // It is immutable and safe for concurrent use.
 type Untyped struct {
-	codec  *codec
-	schema *Schema
-	name   string
-	typ    reflect.Type
-	ptr    reflect.Type
-	key    bool
+	codec       *codec
+	schema      *Schema
+	name        string
+	typ         reflect.Type
+	pointerType reflect.Type
+	isKeyCoder  bool
 }
 
 // ForType is [For] for a type that is known only at run time.
@@ -29,12 +29,12 @@ func ForType(t reflect.Type) (*Untyped, error) { return cachedUntypedCoder(t, as
 // ForKeyType is [ForKey] for a type that is known only at run time.
 func ForKeyType(t reflect.Type) (*Untyped, error) { return cachedUntypedCoder(t, asKey) }
 
-// untyped caches Untyped coders by request.
-var untyped sync.Map
+// untypedCoderCache caches Untyped coders by request.
+var untypedCoderCache sync.Map
 
 func cachedUntypedCoder(t reflect.Type, m codecMode) (*Untyped, error) {
 	r := codecRequest{t, m}
-	if known, ok := untyped.Load(r); ok {
+	if known, ok := untypedCoderCache.Load(r); ok {
 		return known.(*Untyped), nil
 	}
 	if err := checkEncodable(t, m); err != nil {
@@ -44,13 +44,13 @@ func cachedUntypedCoder(t reflect.Type, m codecMode) (*Untyped, error) {
 	if err != nil {
 		return nil, err
 	}
-	shared, _ := untyped.LoadOrStore(r, &Untyped{
-		codec:  compiled,
-		schema: &Schema{root: compiled.node},
-		name:   typename.Of(t),
-		typ:    t,
-		ptr:    reflect.PointerTo(t),
-		key:    m == asKey,
+	shared, _ := untypedCoderCache.LoadOrStore(r, &Untyped{
+		codec:       compiled,
+		schema:      &Schema{root: compiled.node},
+		name:        typename.Of(t),
+		typ:         t,
+		pointerType: reflect.PointerTo(t),
+		isKeyCoder:  m == asKey,
 	})
 	return shared.(*Untyped), nil
 }
@@ -75,8 +75,8 @@ func (u *Untyped) Hash(v any) uint64 { return u.hash(u.pointerOf(v)) }
 // pointerOf returns the pointer in v.
 func (u *Untyped) pointerOf(v any) unsafe.Pointer {
 	p := reflect.ValueOf(v)
-	if !p.IsValid() || p.Type() != u.ptr {
-		panic(fmt.Sprintf("coder: got a %T, want a %v", v, u.ptr))
+	if !p.IsValid() || p.Type() != u.pointerType {
+		panic(fmt.Sprintf("coder: got a %T, want a %v", v, u.pointerType))
 	}
 	return p.UnsafePointer()
 }
@@ -102,7 +102,7 @@ func (u *Untyped) setZero(p unsafe.Pointer) { reflect.NewAt(u.typ, p).Elem().Set
 
 // hash hashes the key at p, which escapes to the heap.
 func (u *Untyped) hash(p unsafe.Pointer) uint64 {
-	if !u.key {
+	if !u.isKeyCoder {
 		panic("coder: Hash of " + u.name + " requires a key coder")
 	}
 	if h, ok := hashScalar(u.typ.Kind(), p); ok {
@@ -196,7 +196,7 @@ type UntypedMigration struct {
 // From is [Coder.From].
 func (u *Untyped) From(stored *Schema, later ...*Schema) (*UntypedMigration, error) {
 	m := asValue
-	if u.key {
+	if u.isKeyCoder {
 		m = asKey
 	}
 	dec, changes, err := compileMigration(stored, later, codecRequest{u.typ, m})
@@ -231,6 +231,6 @@ func ForFirstField(t reflect.Type) (*Untyped, error) {
 		return nil, err
 	}
 	of := *field // the first field has the struct's address
-	of.ptr = reflect.PointerTo(t)
+	of.pointerType = reflect.PointerTo(t)
 	return &of, nil
 }

@@ -25,7 +25,7 @@ const (
 var (
 	errTruncated            = errors.New("unexpected end of input")
 	errOverflow             = errors.New("varint overflows 64 bits")
-	errRange                = errors.New("number out of range for its type")
+	errNumberOutOfRange     = errors.New("number out of range for its type")
 	errInvalidBool          = errors.New("a boolean or presence byte is neither 0 nor 1")
 	errTimeOutOfRange       = errors.New("a time is out of range")
 	errDuplicateKey         = errors.New("duplicate map key")

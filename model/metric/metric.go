@@ -55,8 +55,8 @@ func (g Gauge) Set(v int64) {
 // A Histogram counts values in buckets, and sums them. Create one with [NewHistogram].
 type Histogram struct{ m *usermetric.Metric }
 
-// maxBounds limits the number of Prometheus series of a histogram.
-const maxBounds = 100
+// maxHistogramBounds limits the number of Prometheus series of a histogram.
+const maxHistogramBounds = 100
 
 // NewHistogram declares a histogram with a bucket for each of 1 to 100 increasing, inclusive upper bounds, and one for
 // larger values. All declarations of a name in p share one histogram.
@@ -98,8 +98,8 @@ func validateMetric(m *usermetric.Metric) error {
 		return errors.New(`the name is empty; give the metric a name such as "malformed_orders"`)
 	}
 	increasing := slices.IsSorted(m.Bounds) && len(slices.Compact(slices.Clone(m.Bounds))) == len(m.Bounds)
-	if m.Kind == usermetric.Histogram && (len(m.Bounds) == 0 || len(m.Bounds) > maxBounds || !increasing) {
-		return fmt.Errorf("the histogram %q needs 1 to %d increasing bounds, such as 10, 100, 1000; it has %v", m.Name, maxBounds, m.Bounds)
+	if m.Kind == usermetric.Histogram && (len(m.Bounds) == 0 || len(m.Bounds) > maxHistogramBounds || !increasing) {
+		return fmt.Errorf("the histogram %q needs 1 to %d increasing bounds, such as 10, 100, 1000; it has %v", m.Name, maxHistogramBounds, m.Bounds)
 	}
 	return nil
 }

@@ -14,8 +14,8 @@ import (
 	"github.com/millrace/millrace/transforms"
 )
 
-// measured returns a pipeline that records the numbers 1 to 1,000.
-func measured() *model.Pipeline {
+// pipelineWithMetrics returns a pipeline that records the numbers 1 to 1,000.
+func pipelineWithMetrics() *model.Pipeline {
 	p := new(model.Pipeline)
 	var numbers []int64
 	for n := range int64(1000) {
@@ -34,7 +34,7 @@ func measured() *model.Pipeline {
 }
 
 func TestEachTestRunStartsAtZero(t *testing.T) {
-	p := measured()
+	p := pipelineWithMetrics()
 	for range 2 {
 		streamtest.Run(t, p, streamtest.Parallelism(4))
 		streamtest.WantMetric(t, p, "total", 3000)
@@ -45,7 +45,7 @@ func TestEachTestRunStartsAtZero(t *testing.T) {
 }
 
 func TestPrometheusExport(t *testing.T) {
-	report, err := direct.Runner{}.Run(t.Context(), measured())
+	report, err := direct.Runner{}.Run(t.Context(), pipelineWithMetrics())
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -18,8 +18,8 @@ type repeated struct{ events }
 
 func (repeated) Repeats() bool { return true }
 
-// needing opens a split and calls NeedTimes on the reader, as the engine does upstream of event-time windows.
-func needing(t testing.TB, src source.Source[int], s source.Split) source.Reader[int] {
+// openNeedingTimes opens a split and calls NeedTimes on the reader, as the engine does upstream of event-time windows.
+func openNeedingTimes(t testing.TB, src source.Source[int], s source.Split) source.Reader[int] {
 	t.Helper()
 	r := open(t, src, s)
 	n, ok := source.As[interface{ NeedTimes() }](r)
@@ -52,7 +52,7 @@ func TestElementsBeforeTheFirstEventTimeGetItsWatermark(t *testing.T) {
 	want := []string{"-1 at 5s", "-1 at 5s", "10 at 10s", "-1 at 5s", "30 at 30s"}
 	for name, src := range map[string]source.Source[int]{"read again": repeated{e}, "held": e} {
 		src = source.WithEventTime(src, seconds, source.BoundedOutOfOrderness(5*time.Second))
-		if diff := cmp.Diff(want, emitted(t, needing(t, src, only(t, src)), 9)); diff != "" {
+		if diff := cmp.Diff(want, emitted(t, openNeedingTimes(t, src, onlySplit(t, src)), 9)); diff != "" {
 			t.Errorf("%s: %s", name, diff)
 		}
 	}
@@ -68,13 +68,13 @@ func TestElementsBeforeTheFirstEventTimeStayAfterARestart(t *testing.T) {
 			src = repeated{e}
 		}
 		src = source.WithEventTime(src, seconds, source.BoundedOutOfOrderness(5*time.Second))
-		want := emitted(t, needing(t, src, only(t, src)), len(e)+1)
+		want := emitted(t, openNeedingTimes(t, src, onlySplit(t, src)), len(e)+1)
 		if len(want) != len(e) {
 			rt.Fatalf("%d of %d elements were emitted", len(want), len(e))
 		}
-		first := needing(t, src, only(t, src))
+		first := openNeedingTimes(t, src, onlySplit(t, src))
 		got := emitted(t, first, rapid.IntRange(0, len(e)).Draw(rt, "stop"))
-		got = append(got, emitted(t, needing(t, src, first.Position()), len(e)+1)...)
+		got = append(got, emitted(t, openNeedingTimes(t, src, first.Position()), len(e)+1)...)
 		if diff := cmp.Diff(want, got); diff != "" {
 			rt.Error(diff)
 		}
@@ -92,7 +92,7 @@ func TestImplausibleTimeIsNotUsedForOtherElements(t *testing.T) {
 		"held":       {e, []string{"-1 at 1m0s", "90000 at 25h0m0s", "-1 at 1m0s", "10 at 10s"}}, // elements without an event time get the processing time
 	} {
 		src := source.WithEventTime(c.src, seconds, source.Monotonic().MaxAhead(time.Hour))
-		r := needing(t, src, only(t, src))
+		r := openNeedingTimes(t, src, onlySplit(t, src))
 		clock, _ := source.As[source.Clocked](r)
 		clock.AdvanceProcessingTime(seconds(60))
 		if diff := cmp.Diff(c.want, emitted(t, r, 9)); diff != "" {

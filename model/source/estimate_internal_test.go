@@ -16,9 +16,9 @@ func TestBatchesAndSingleElementsGiveTheSameEstimate(t *testing.T) {
 		rapid.SampledFrom([]int64{int64(model.NoTimestamp), int64(model.MaxTimestamp), int64(model.MaxTimestamp) + 1}))
 	rapid.Check(t, func(t *rapid.T) {
 		single := watermarkEstimator{
-			basis: eventTimes, latest: model.MinTimestamp, seen: timestats.EmptyRange(),
-			maxTime: rapid.SampledFrom([]model.Timestamp{15, model.MaxTimestamp}).Draw(t, "maxTime"),
-			delays:  timestats.DelayHistogram{Allowed: model.Timestamp(rapid.IntRange(0, 20).Draw(t, "allowed delay"))},
+			basis: eventTimes, latestObserved: model.MinTimestamp, eventTimeRange: timestats.EmptyRange(),
+			maxPlausibleTime: rapid.SampledFrom([]model.Timestamp{15, model.MaxTimestamp}).Draw(t, "maxTime"),
+			delayHistogram:   timestats.DelayHistogram{Allowed: model.Timestamp(rapid.IntRange(0, 20).Draw(t, "allowed delay"))},
 		}
 		batched := single
 		for _, batch := range rapid.SliceOf(rapid.SliceOfN(eventTime, 0, 5)).Draw(t, "batches") {

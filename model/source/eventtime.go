@@ -47,24 +47,24 @@ func WithWatermarks[T any](src Source[T], w Watermarks) Source[T] {
 
 type eventTime[T any] struct {
 	eventTimeConfig
-	src Source[T]
-	at  func(T) model.Timestamp // nil to keep the timestamps of src
+	src         Source[T]
+	timestampOf func(T) model.Timestamp // nil to keep the timestamps of src
 }
 
 //go:noinline
 func newEventTime[T any](src Source[T], at func(T) model.Timestamp, w Watermarks, nilTimeFunc bool) Source[T] {
-	s := &eventTime[T]{src: src, at: at}
+	s := &eventTime[T]{src: src, timestampOf: at}
 	s.inner, s.watermarks, s.nilTimeFunc = src, w, nilTimeFunc
 	return s
 }
 
 // An eventTimeConfig is the non-generic part of an eventTime.
 type eventTimeConfig struct {
-	inner       untypedSource
-	watermarks  Watermarks
-	nilTimeFunc bool // WithEventTime was passed a nil function
-	first       firstEventTimeCache
-	stats       timestats.Source
+	inner          untypedSource
+	watermarks     Watermarks
+	nilTimeFunc    bool // WithEventTime was passed a nil function
+	firstTimeCache firstEventTimeCache
+	stats          timestats.Source
 }
 
 // An untypedSource is a [Source] without Open.
@@ -127,7 +127,7 @@ func wrapNewSplits(inner []Split, err error) ([]Split, error) {
 
 func (s *eventTime[T]) Open(ctx context.Context, split Split) (Reader[T], error) {
 	clocked := new(clockedReader[T])
-	r, e, at := &clocked.eventTimeReader, &clocked.estimate, s.at
+	r, e, at := &clocked.eventTimeReader, &clocked.estimator, s.timestampOf
 	err := e.restoreFromSplit(&s.eventTimeConfig, &split)
 	if err == nil {
 		r.inner, err = s.src.Open(ctx, e.initialSplit)
@@ -143,9 +143,9 @@ func (s *eventTime[T]) Open(ctx context.Context, split Split) (Reader[T], error)
 		held = nil
 	}
 	gate := stamping.GateFromContext(ctx)
-	r.at, r.gate = at, gate
+	r.timestampOf, r.quarantineGate = at, gate
 	r.filler, e.isFiller = r.inner.(Filler[T])
-	r.stamp = func(v *T, t model.Timestamp) {
+	r.assignTimestamp = func(v *T, t model.Timestamp) {
 		if at != nil {
 			var admitted bool
 			if t, admitted = stamping.CallEventTimeFunc(gate, at, v); !admitted {
@@ -176,18 +176,18 @@ func (s *eventTime[T]) Open(ctx context.Context, split Split) (Reader[T], error)
 // An eventTimeReader assigns timestamps to the elements of the wrapped reader.
 type eventTimeReader[T any] struct {
 	eventTimeReaderBase
-	inner Reader[T]
-	stamp func(*T, model.Timestamp) // callback that assigns a timestamp to each element of the wrapped reader
-	emit  func(*T, model.Timestamp) // callback of the Read in progress
+	inner           Reader[T]
+	assignTimestamp func(*T, model.Timestamp) // callback that assigns a timestamp to each element of the wrapped reader
+	emit            func(*T, model.Timestamp) // callback of the Read in progress
 
-	at     func(T) model.Timestamp
-	gate   stamping.Gate // nil unless quarantine is enabled
-	filler Filler[T]     // the wrapped reader if it is a Filler, or else nil
+	timestampOf    func(T) model.Timestamp
+	quarantineGate stamping.Gate // nil unless quarantine is enabled
+	filler         Filler[T]     // the wrapped reader if it is a Filler, or else nil
 }
 
 func (r *eventTimeReader[T]) Read(ctx context.Context, limit int, emit func(*T, model.Timestamp)) (Status, error) {
-	r.emit, r.estimate.ctx = emit, ctx
-	status, err := r.estimate.afterRead(r.inner.Read(ctx, limit, r.stamp))
+	r.emit, r.estimator.ctx = emit, ctx
+	status, err := r.estimator.afterRead(r.inner.Read(ctx, limit, r.assignTimestamp))
 	r.emit = nil
 	return status, err
 }
@@ -200,24 +200,24 @@ func (r *eventTimeReader[T]) FillWrapped(ctx context.Context, vs []T, times []mo
 		return n, status, err
 	}
 	switch {
-	case r.at == nil:
-	case r.gate == nil:
+	case r.timestampOf == nil:
+	case r.quarantineGate == nil:
 		for i := range n {
-			times[i] = r.at(vs[i])
+			times[i] = r.timestampOf(vs[i])
 		}
 	default:
 		read := vs[:n]
 		n = 0
 		for i := range read {
-			if t, admitted := stamping.CallEventTimeFunc(r.gate, r.at, &read[i]); admitted {
+			if t, admitted := stamping.CallEventTimeFunc(r.quarantineGate, r.timestampOf, &read[i]); admitted {
 				vs[n], times[n] = read[i], t
 				n++
 			}
 		}
 	}
-	r.estimate.ctx = ctx
-	r.estimate.observeBatch(times[:n])
-	status, err = r.estimate.afterRead(status, err)
+	r.estimator.ctx = ctx
+	r.estimator.observeBatch(times[:n])
+	status, err = r.estimator.afterRead(status, err)
 	return n, status, err
 }
 
@@ -226,37 +226,37 @@ type clockedReader[T any] struct{ eventTimeReader[T] }
 
 // AdvanceProcessingTime implements [Clocked].
 func (r *clockedReader[T]) AdvanceProcessingTime(now model.Timestamp) {
-	r.estimate.advanceProcessingTime(now)
+	r.estimator.advanceProcessingTime(now)
 }
 
 // SetAhead implements [Corrected]. It records how far processing time is ahead of the wall clock.
-func (r *clockedReader[T]) SetAhead(by time.Duration) { r.estimate.setClockSkew(by) }
+func (r *clockedReader[T]) SetAhead(by time.Duration) { r.estimator.setClockSkew(by) }
 
 // An eventTimeReaderBase provides the non-generic methods of an eventTimeReader.
-type eventTimeReaderBase struct{ estimate watermarkEstimator }
+type eventTimeReaderBase struct{ estimator watermarkEstimator }
 
 // Unwrap lets [As] find the optional interfaces of the wrapped reader.
-func (r *eventTimeReaderBase) Unwrap() any { return r.estimate.reader }
+func (r *eventTimeReaderBase) Unwrap() any { return r.estimator.reader }
 
 // Fills reports whether elements can be read in batches. The wrapped reader must be a [Filler], and assigning
 // timestamps must require neither that reader's watermark nor a wait for the first event time.
 func (r *eventTimeReaderBase) Fills() bool {
-	e := &r.estimate
+	e := &r.estimator
 	return e.isFiller && !e.awaitingFirstTime && e.basis != readerWatermarks
 }
 
 func (r *eventTimeReaderBase) Watermark() model.Timestamp {
-	if r.estimate.source.watermarks.atEnd {
+	if r.estimator.source.watermarks.atEnd {
 		return model.MinTimestamp
 	}
-	return r.estimate.watermark()
+	return r.estimator.watermark()
 }
 
-func (r *eventTimeReaderBase) Close() error       { return r.estimate.reader.Close() }
-func (r *eventTimeReaderBase) Progress() Progress { return r.estimate.reader.Progress() }
+func (r *eventTimeReaderBase) Close() error       { return r.estimator.reader.Close() }
+func (r *eventTimeReaderBase) Progress() Progress { return r.estimator.reader.Progress() }
 
 func (r *eventTimeReaderBase) Position() Split {
-	e := &r.estimate
+	e := &r.estimator
 	e.watermark() // updates e.latest
 	if e.bufferedCount > 0 {
 		return e.wrapSplit(e.initialSplit)
@@ -266,7 +266,7 @@ func (r *eventTimeReaderBase) Position() Split {
 
 // TrySplit implements [Splitter]. The residual inherits the watermark of the whole split.
 func (r *eventTimeReaderBase) TrySplit(fraction float64) (Split, bool, error) {
-	e := &r.estimate
+	e := &r.estimator
 	if e.splitter == nil || e.bufferedCount > 0 {
 		return Split{}, false, nil
 	}

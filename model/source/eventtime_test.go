@@ -72,7 +72,7 @@ func open[T any](t testing.TB, src source.Source[T], s source.Split) source.Read
 	return r
 }
 
-func only[T any](t testing.TB, src source.Source[T]) source.Split {
+func onlySplit[T any](t testing.TB, src source.Source[T]) source.Split {
 	t.Helper()
 	splits, err := src.Splits(context.Background(), 1)
 	if err != nil || len(splits) != 1 {
@@ -81,8 +81,8 @@ func only[T any](t testing.TB, src source.Source[T]) source.Split {
 	return splits[0]
 }
 
-// story reads r to the end, one element at a time, and returns a trace of the elements and watermarks.
-func story[T any](t testing.TB, r source.Reader[T]) (lines []string) {
+// readTrace reads r to the end, one element at a time, and returns a trace of the elements and watermarks.
+func readTrace[T any](t testing.TB, r source.Reader[T]) (lines []string) {
 	t.Helper()
 	for {
 		status, err := r.Read(context.Background(), 1, func(v *T, at model.Timestamp) {
@@ -113,7 +113,7 @@ func TestTheWatermarkTrailsTheLatestEventTime(t *testing.T) {
 		"30 at 30s", "  watermark 25s",
 		"12 at 12s", "  watermark 25s",
 	}
-	if diff := cmp.Diff(want, story(t, open(t, src, only(t, src)))); diff != "" {
+	if diff := cmp.Diff(want, readTrace(t, open(t, src, onlySplit(t, src)))); diff != "" {
 		t.Error(diff)
 	}
 }
@@ -125,7 +125,7 @@ func TestMonotonicIsTheLatestEventTime(t *testing.T) {
 		"10 at 10s", "  watermark 10s",
 		"20 at 20s", "  watermark 20s",
 	}
-	if diff := cmp.Diff(want, story(t, open(t, src, only(t, src)))); diff != "" {
+	if diff := cmp.Diff(want, readTrace(t, open(t, src, onlySplit(t, src)))); diff != "" {
 		t.Error(diff)
 	}
 }
@@ -137,8 +137,8 @@ func TestResumingKeepsTheWatermark(t *testing.T) {
 		stop := rapid.IntRange(0, len(e)).Draw(rt, "stop")
 		src := source.WithEventTime(e, seconds, w)
 
-		whole := open(t, src, only(t, src))
-		first := open(t, src, only(t, src))
+		whole := open(t, src, onlySplit(t, src))
+		first := open(t, src, onlySplit(t, src))
 		var before model.Timestamp = model.MinTimestamp
 		for i := range stop {
 			emit := func(*int, model.Timestamp) {}
@@ -157,7 +157,7 @@ func TestResumingKeepsTheWatermark(t *testing.T) {
 		if got, want := second.Watermark(), whole.Watermark(); got != want {
 			rt.Errorf("resumed after %d elements, the watermark is %v; it was %v", stop, got, want)
 		}
-		if diff := cmp.Diff(story(t, whole), story(t, second)); diff != "" {
+		if diff := cmp.Diff(readTrace(t, whole), readTrace(t, second)); diff != "" {
 			rt.Error(diff)
 		}
 		if stop < len(e) && first.Position().Size != int64(len(e)-stop) {
@@ -169,7 +169,7 @@ func TestResumingKeepsTheWatermark(t *testing.T) {
 func TestEventTimesAreClamped(t *testing.T) {
 	far := func(int) model.Timestamp { return model.MaxTimestamp + 1 }
 	src := source.WithEventTime(events{0}, far, source.BoundedOutOfOrderness(1<<63-1))
-	r := open(t, src, only(t, src))
+	r := open(t, src, onlySplit(t, src))
 	r.Read(context.Background(), 1, func(_ *int, at model.Timestamp) {
 		if at != model.MaxTimestamp {
 			t.Errorf("timestamp %d exceeds the maximum", at)
@@ -182,7 +182,7 @@ func TestEventTimesAreClamped(t *testing.T) {
 
 func TestSlackIsRoundedUp(t *testing.T) {
 	src := source.WithEventTime(events{10}, seconds, source.BoundedOutOfOrderness(1500*time.Nanosecond))
-	r := open(t, src, only(t, src))
+	r := open(t, src, onlySplit(t, src))
 	r.Read(context.Background(), 1, func(*int, model.Timestamp) {})
 	if got, want := r.Watermark(), seconds(10)-2; got != want {
 		t.Errorf("watermark %d; 1.5 µs before 10 s is %d at the latest", got, want)
@@ -255,11 +255,11 @@ func TestSourceDescriptionIsPreserved(t *testing.T) {
 	if _, ok := source.As[source.Lockstep](src); !ok {
 		t.Error("the source is no longer read in lockstep")
 	}
-	k, ok := source.As[source.Timekeeper](open(t, src, only(t, src)))
+	k, ok := source.As[source.Timekeeper](open(t, src, onlySplit(t, src)))
 	if !ok || k.Now() != 42 {
 		t.Error("its readers no longer implement Timekeeper")
 	}
-	side := source.WithEventTime(sideBySide{events{1}}, seconds, source.Monotonic())
+	side := source.WithEventTime(concurrentEvents{events{1}}, seconds, source.Monotonic())
 	if _, ok := source.As[source.Concurrent](side); !ok {
 		t.Error("the source is no longer concurrent")
 	}
@@ -270,14 +270,14 @@ func TestSourceDescriptionIsPreserved(t *testing.T) {
 	if _, ok := source.As[source.Lockstep](plain); ok {
 		t.Error("a plain source is read in lockstep")
 	}
-	if _, ok := source.As[source.Timekeeper](open(t, plain, only(t, plain))); ok {
+	if _, ok := source.As[source.Timekeeper](open(t, plain, onlySplit(t, plain))); ok {
 		t.Error("readers of a plain source implement Timekeeper")
 	}
 }
 
-type sideBySide struct{ events }
+type concurrentEvents struct{ events }
 
-func (sideBySide) Concurrent() {}
+func (concurrentEvents) Concurrent() {}
 
 type broken struct{ events }
 
@@ -297,7 +297,7 @@ func TestErrorsOfTheSourcePassThrough(t *testing.T) {
 
 func TestNoAllocationPerElement(t *testing.T) {
 	src := source.WithEventTime(make(events, 10_000), seconds, source.Monotonic())
-	r := open(t, src, only(t, src))
+	r := open(t, src, onlySplit(t, src))
 	n := 0
 	emit := func(*int, model.Timestamp) { n++ }
 	if allocs := testing.AllocsPerRun(50, func() { r.Read(context.Background(), 100, emit) }); allocs != 0 {

@@ -21,11 +21,11 @@ import (
 type reopenableSource interface{ Repeats() bool }
 
 const (
-	// maxLookAhead limits the number of elements scanned for an event time. If all scanned elements lack an event time,
+	// maxLookAheadElements limits the number of elements scanned for an event time. If all scanned elements lack an event time,
 	// the timestamp function is probably wrong, and the error should be reported promptly.
-	maxLookAhead = 1_000_000
-	// maxBuffered limits the number of elements buffered until the first event time.
-	maxBuffered = 10_000
+	maxLookAheadElements = 1_000_000
+	// maxBufferedElements limits the number of elements buffered until the first event time.
+	maxBufferedElements = 10_000
 )
 
 // A firstEventTimeSearch is the state of a reader that has not yet seen its first event time.
@@ -51,8 +51,8 @@ type firstEventTimeScanner interface {
 //
 //go:noinline
 func (r *eventTimeReaderBase) NeedTimes() {
-	e := &r.estimate
-	e.awaitingFirstTime = e.basis == eventTimes && e.latest == model.MinTimestamp
+	e := &r.estimator
+	e.awaitingFirstTime = e.basis == eventTimes && e.latestObserved == model.MinTimestamp
 }
 
 // shouldBuffer reports whether an element without an event time must be buffered.
@@ -60,7 +60,7 @@ func (s *firstEventTimeSearch) shouldBuffer() bool { return s.awaitingFirstTime 
 
 // findFirstEventTime looks ahead for the first event time. It returns false after an error.
 func (e *watermarkEstimator) findFirstEventTime() bool {
-	e.latest = e.scanForFirstEventTime(e.maxTime)
+	e.latestObserved = e.scanForFirstEventTime(e.maxPlausibleTime)
 	e.awaitingFirstTime = e.err != nil
 	return !e.awaitingFirstTime
 }
@@ -69,7 +69,7 @@ func (e *watermarkEstimator) findFirstEventTime() bool {
 // and emits the buffered elements. A reader that can look ahead keeps searching if the element did not advance the
 // watermark.
 func (e *watermarkEstimator) flushIfTimeKnown() {
-	if e.scanner == nil || e.latest > model.MinTimestamp {
+	if e.scanner == nil || e.latestObserved > model.MinTimestamp {
 		e.flushBuffered()
 	}
 }
@@ -89,17 +89,17 @@ type firstEventTimeCache struct {
 	known bool
 }
 
-// scanForFirstEventTime returns the split's first event time that does not exceed maxTime. If the split has none, such as a
+// scanForFirstEventTime returns the split's first event time that does not exceed maxPlausibleTime. If the split has none, such as a
 // file of comments, it returns the source's first event time, or MinTimestamp.
 func (s *firstEventTimeSearch) scanForFirstEventTime(maxTime model.Timestamp) (t model.Timestamp) {
 	if s.err != nil {
 		return model.MinTimestamp
 	}
-	left := maxLookAhead
+	left := maxLookAheadElements
 	if t, s.err = s.scanner.firstEventTimeIn(s.ctx, s.initialSplit, maxTime, &left); s.err != nil || t > model.MinTimestamp {
 		return t
 	}
-	first := &s.source.first
+	first := &s.source.firstTimeCache
 	first.mu.Lock()
 	defer first.mu.Unlock()
 	if first.known {
@@ -131,8 +131,8 @@ func (s *eventTime[T]) firstEventTimeIn(ctx context.Context, split Split, maxTim
 		if first > model.MinTimestamp {
 			return
 		}
-		if s.at != nil {
-			t = stamping.PeekEventTime(s.at, v)
+		if s.timestampOf != nil {
+			t = stamping.PeekEventTime(s.timestampOf, v)
 		}
 		if t = min(t, model.MaxTimestamp); t > model.MinTimestamp && t <= maxTime {
 			first = t

@@ -50,10 +50,10 @@ func (p Periodic) Splits(context.Context, int) ([]Split, error) {
 	if err := p.Validate(); err != nil {
 		return nil, err
 	}
-	r := &periodicReader{Periodic: p, next: model.MinTimestamp, first: model.MinTimestamp, id: "instants"}
+	r := &periodicReader{Periodic: p, nextTick: model.MinTimestamp, firstTick: model.MinTimestamp, id: "instants"}
 	if !p.Start.IsZero() {
-		r.next = model.TimestampOf(p.Start)
-		r.first = r.next
+		r.nextTick = model.TimestampOf(p.Start)
+		r.firstTick = r.nextTick
 	}
 	return []Split{r.Position()}, nil
 }
@@ -64,35 +64,35 @@ func (p Periodic) Open(_ context.Context, s Split) (Reader[model.Timestamp], err
 		return nil, err
 	}
 	r := &periodicReader{Periodic: p, id: s.ID, now: model.MinTimestamp}
-	if _, err := fmt.Sscanf(string(s.Position), periodicPosition, &r.first, &r.next); err != nil || r.next < r.first {
+	if _, err := fmt.Sscanf(string(s.Position), periodicPositionFormat, &r.firstTick, &r.nextTick); err != nil || r.nextTick < r.firstTick {
 		return nil, fmt.Errorf("split %q: the position %s was not written by source.Periodic: use the source that wrote it, or start without the checkpoint", s.ID, quotePositionPrefix(s.Position))
 	}
 	return r, nil
 }
 
-// periodicPosition is the format of a Periodic split's position, which holds the first instant and the next one to
+// periodicPositionFormat is the format of a Periodic split's position, which holds the first instant and the next one to
 // emit. Both are MinTimestamp until they are known.
-const periodicPosition = "periodic 1 %d %d"
+const periodicPositionFormat = "periodic 1 %d %d"
 
 type periodicReader struct {
 	Periodic
-	id               string
-	first, next, now model.Timestamp
-	clock            rewindTolerantClock
+	id                       string
+	firstTick, nextTick, now model.Timestamp
+	clock                    rewindTolerantClock
 }
 
 // AdvanceProcessingTime implements [Clocked].
 func (r *periodicReader) AdvanceProcessingTime(now model.Timestamp) {
 	last := model.MinTimestamp // the last instant known to have passed
 	switch {
-	case r.next > r.first:
-		last = r.next.Add(-r.Interval)
+	case r.nextTick > r.firstTick:
+		last = r.nextTick.Add(-r.Interval)
 	case r.Start.IsZero():
-		last = r.first
+		last = r.firstTick
 	}
 	r.now = max(r.now, r.clock.readerTime(now, last))
-	if r.next == model.MinTimestamp {
-		r.first, r.next = now, now
+	if r.nextTick == model.MinTimestamp {
+		r.firstTick, r.nextTick = now, now
 	}
 }
 
@@ -105,26 +105,26 @@ func (r *periodicReader) endTimestamp() model.Timestamp {
 
 func (r *periodicReader) Read(_ context.Context, max int, emit func(*model.Timestamp, model.Timestamp)) (Status, error) {
 	var v model.Timestamp
-	for ; max > 0 && r.next < r.endTimestamp() && r.next > model.MinTimestamp && r.next <= r.now; max-- {
-		v = r.next
-		r.next = r.next.Add(r.Interval)
+	for ; max > 0 && r.nextTick < r.endTimestamp() && r.nextTick > model.MinTimestamp && r.nextTick <= r.now; max-- {
+		v = r.nextTick
+		r.nextTick = r.nextTick.Add(r.Interval)
 		emit(&v, v)
 	}
 	switch {
-	case r.next >= r.endTimestamp():
+	case r.nextTick >= r.endTimestamp():
 		return Status{Done: true}, nil
-	case r.next == model.MinTimestamp: // processing time is not set yet
+	case r.nextTick == model.MinTimestamp: // processing time is not set yet
 		return Status{ResumeAfter: r.Interval}, nil
-	case r.next > r.now:
-		return Status{ResumeAfter: r.next.Sub(r.now)}, nil
+	case r.nextTick > r.now:
+		return Status{ResumeAfter: r.nextTick.Sub(r.now)}, nil
 	}
 	return Status{}, nil
 }
 
 func (r *periodicReader) Position() Split {
-	s := Split{ID: r.id, Position: fmt.Appendf(nil, periodicPosition, r.first, r.next)}
+	s := Split{ID: r.id, Position: fmt.Appendf(nil, periodicPositionFormat, r.firstTick, r.nextTick)}
 	if r.Bounded() {
-		s.Size = r.countTicks(r.next, r.endTimestamp())
+		s.Size = r.countTicks(r.nextTick, r.endTimestamp())
 	}
 	return s
 }
@@ -137,12 +137,12 @@ func (r *periodicReader) countTicks(from, to model.Timestamp) int64 {
 	return (int64(to)-int64(from)-1)/every + 1
 }
 
-func (r *periodicReader) Watermark() model.Timestamp { return r.next }
+func (r *periodicReader) Watermark() model.Timestamp { return r.nextTick }
 
 func (r *periodicReader) Progress() Progress {
-	p := Progress{Done: r.countTicks(r.first, r.next)}
+	p := Progress{Done: r.countTicks(r.firstTick, r.nextTick)}
 	if r.Bounded() {
-		p.Total = r.countTicks(r.first, r.endTimestamp())
+		p.Total = r.countTicks(r.firstTick, r.endTimestamp())
 	}
 	return p
 }

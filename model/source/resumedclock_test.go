@@ -9,9 +9,9 @@ import (
 	"github.com/millrace/millrace/model/source"
 )
 
-// told sets a reader's processing time and reads once. It returns the number of elements read and the delay until the
+// readAtTime sets a reader's processing time and reads once. It returns the number of elements read and the delay until the
 // next one is due.
-func told[T any](t *testing.T, r source.Reader[T], now model.Timestamp) (n int, next time.Duration) {
+func readAtTime[T any](t *testing.T, r source.Reader[T], now model.Timestamp) (n int, next time.Duration) {
 	t.Helper()
 	r.(source.Clocked).AdvanceProcessingTime(now)
 	status, err := r.Read(context.Background(), 100, func(*T, model.Timestamp) { n++ })
@@ -41,15 +41,15 @@ func wantOnTime[T any](t *testing.T, s source.Source[T]) {
 	right := model.TimestampOf(time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC))
 	wrong := right.Add(365 * 24 * time.Hour)
 	before := open(splits[0])
-	told(t, before, wrong)
-	if n, _ := told(t, before, wrong+2*minute); n != 2 {
+	readAtTime(t, before, wrong)
+	if n, _ := readAtTime(t, before, wrong+2*minute); n != 2 {
 		t.Fatalf("%d elements in two minutes", n)
 	}
 	after := open(before.Position())
-	if n, next := told(t, after, right); n != 0 || next != time.Minute {
+	if n, next := readAtTime(t, after, right); n != 0 || next != time.Minute {
 		t.Errorf("with the correct clock, %d elements arrive at once, and the next one after %v; want one after a minute", n, next)
 	}
-	if n, next := told(t, after, right+3*minute); n != 3 || next != time.Minute {
+	if n, next := readAtTime(t, after, right+3*minute); n != 3 || next != time.Minute {
 		t.Errorf("in three minutes, %d elements arrive, and the next one after %v", n, next)
 	}
 }
@@ -81,7 +81,7 @@ func wantWaiting[T any](t *testing.T, s source.Source[T], now time.Time) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if n, next := told(t, r, model.TimestampOf(now)); n != 0 || next != time.Hour {
+	if n, next := readAtTime(t, r, model.TimestampOf(now)); n != 0 || next != time.Hour {
 		t.Errorf("an hour before its start, it has %d elements, and the next one after %v", n, next)
 	}
 }

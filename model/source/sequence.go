@@ -114,7 +114,7 @@ func (s Sequence) Open(_ context.Context, split Split) (Reader[int64], error) {
 		return nil, err
 	}
 	r := &sequenceReader{Sequence: s, id: split.ID, now: model.MinTimestamp}
-	if _, err := fmt.Sscanf(string(split.Position), sequencePosition, &r.first, &r.next, &r.end, &r.step, &r.start); err != nil {
+	if _, err := fmt.Sscanf(string(split.Position), sequencePositionFormat, &r.first, &r.next, &r.end, &r.step, &r.start); err != nil {
 		return nil, fmt.Errorf("split %q: the position %s was not written by source.Sequence: use the source that wrote it, or start without the checkpoint", split.ID, quotePositionPrefix(split.Position))
 	}
 	if r.step < 1 || uint64(r.step) > uint64(s.upperBound())-uint64(s.From) || r.first < s.From || r.next < r.first || r.end > s.upperBound() {
@@ -126,10 +126,10 @@ func (s Sequence) Open(_ context.Context, split Split) (Reader[int64], error) {
 	return r, nil
 }
 
-// sequencePosition is the stored format of a sequenceRange.
-const sequencePosition = "sequence 1 %d %d %d %d %d"
+// sequencePositionFormat is the stored format of a sequenceRange.
+const sequencePositionFormat = "sequence 1 %d %d %d %d %d"
 
-// sequenceRange is the unread part of a split: the numbers in [next, end), in increments of step. The field first is
+// sequenceRange is the unread part of a split: the numbers in [nextTick, end), in increments of step. The field first is
 // the number with which the split began. The field start is when [Sequence.From] is scheduled to be emitted, or
 // MinTimestamp if that is not known yet.
 type sequenceRange struct {
@@ -138,7 +138,7 @@ type sequenceRange struct {
 }
 
 func (n sequenceRange) toSplit(id string) Split {
-	s := Split{ID: id, Position: fmt.Appendf(nil, sequencePosition, n.first, n.next, n.end, n.step, n.start)}
+	s := Split{ID: id, Position: fmt.Appendf(nil, sequencePositionFormat, n.first, n.next, n.end, n.step, n.start)}
 	if n.end < math.MaxInt64 {
 		s.Size = n.countBetween(n.next, n.end)
 	}

@@ -12,9 +12,9 @@ import (
 	"github.com/millrace/millrace/model/source"
 )
 
-func skip(*int, model.Timestamp) {}
+func discardElement(*int, model.Timestamp) {}
 
-func tell[T any](t *testing.T, r source.Reader[T], now model.Timestamp) {
+func setProcessingTime[T any](t *testing.T, r source.Reader[T], now model.Timestamp) {
 	t.Helper()
 	k, ok := r.(source.Clocked)
 	if !ok {
@@ -25,13 +25,13 @@ func tell[T any](t *testing.T, r source.Reader[T], now model.Timestamp) {
 
 func TestWallTimeTrailsProcessingTime(t *testing.T) {
 	src := source.WithEventTime(events{10, none, 99}, seconds, source.WallTime(5*time.Second))
-	r := open(t, src, only(t, src))
+	r := open(t, src, onlySplit(t, src))
 	if w := r.Watermark(); w != model.MinTimestamp {
 		t.Errorf("before the time is known, the watermark is %v", w)
 	}
 	var stamps []model.Timestamp
 	for _, now := range []int{20, 30, 25} { // 25 is ignored, because processing time never goes back
-		tell(t, r, seconds(now))
+		setProcessingTime(t, r, seconds(now))
 		if _, err := r.Read(context.Background(), 1, func(_ *int, at model.Timestamp) { stamps = append(stamps, at) }); err != nil {
 			t.Fatal(err)
 		}
@@ -52,19 +52,19 @@ func TestWallTimeTrailsProcessingTime(t *testing.T) {
 // without waiting for its own clock to catch up.
 func TestWallTimeAdvancesAfterTheClockIsSetBack(t *testing.T) {
 	src := source.WithEventTime(events{none}, seconds, source.WallTime(0))
-	ahead := open(t, src, only(t, src))
-	tell(t, ahead, seconds(1000))
+	ahead := open(t, src, onlySplit(t, src))
+	setProcessingTime(t, ahead, seconds(1000))
 	resumed := open(t, src, ahead.Position())
 	for _, now := range []int{20, 30, 25} {
-		tell(t, resumed, seconds(now))
+		setProcessingTime(t, resumed, seconds(now))
 	}
 	if w := resumed.Watermark(); w != seconds(1010) {
 		t.Errorf("ten seconds after it was at 1000 s, the watermark is at %v", w)
 	}
 	// One task of a job may receive a processing-time update slightly later than another.
 	part := open(t, src, resumed.Position())
-	tell(t, part, seconds(1010)-1000)
-	tell(t, part, seconds(1020))
+	setProcessingTime(t, part, seconds(1010)-1000)
+	setProcessingTime(t, part, seconds(1020))
 	if w := part.Watermark(); w != seconds(1020) {
 		t.Errorf("at 1020 s, it is at %v", w)
 	}
@@ -73,23 +73,23 @@ func TestWallTimeAdvancesAfterTheClockIsSetBack(t *testing.T) {
 // Elements that carry their own event times are late only until the clock catches up with the watermark.
 func TestWallTimeWaitsWhereElementsHaveEventTimes(t *testing.T) {
 	src := source.WithEventTime(events{20, 21, 22}, seconds, source.WallTime(0))
-	ahead := open(t, src, only(t, src))
-	tell(t, ahead, seconds(1000))
+	ahead := open(t, src, onlySplit(t, src))
+	setProcessingTime(t, ahead, seconds(1000))
 	read := func(r source.Reader[int]) {
-		if _, err := r.Read(t.Context(), 1, skip); err != nil {
+		if _, err := r.Read(t.Context(), 1, discardElement); err != nil {
 			t.Fatal(err)
 		}
 	}
 	wantAt := func(r source.Reader[int], now, want int) {
 		t.Helper()
-		tell(t, r, seconds(now))
+		setProcessingTime(t, r, seconds(now))
 		if w := r.Watermark(); w != seconds(want) {
 			t.Errorf("at %d s, the watermark is at %v, want %d s", now, w, want)
 		}
 	}
 	// The clock is set back by 980 s between two jobs.
 	resumed := open(t, src, ahead.Position())
-	tell(t, resumed, seconds(20))
+	setProcessingTime(t, resumed, seconds(20))
 	read(resumed)
 	wantAt(resumed, 500, 1000)
 	wantAt(resumed, 1001, 1001)
@@ -104,26 +104,26 @@ func TestWallTimeWaitsWhereElementsHaveEventTimes(t *testing.T) {
 	wantAt(again, 1500, 1200)
 }
 
-// promising is an events source whose reader takes its watermarks from a list.
-type promising struct {
+// listedWatermarkSource is an events source whose reader takes its watermarks from a list.
+type listedWatermarkSource struct {
 	events
 	watermarks []int
 }
 
-func (s promising) Open(ctx context.Context, split source.Split) (source.Reader[int], error) {
+func (s listedWatermarkSource) Open(ctx context.Context, split source.Split) (source.Reader[int], error) {
 	r, err := s.events.Open(ctx, split)
-	return promisingReader{r.(*eventsReader), s.watermarks}, err
+	return listedWatermarkReader{r.(*eventsReader), s.watermarks}, err
 }
 
-type promisingReader struct {
+type listedWatermarkReader struct {
 	*eventsReader
 	watermarks []int
 }
 
-func (r promisingReader) Watermark() model.Timestamp { return seconds(r.watermarks[r.next]) }
+func (r listedWatermarkReader) Watermark() model.Timestamp { return seconds(r.watermarks[r.next]) }
 
 // TrySplit moves all but one of the remaining elements to the residual.
-func (r promisingReader) TrySplit(float64) (source.Split, bool, error) {
+func (r listedWatermarkReader) TrySplit(float64) (source.Split, bool, error) {
 	if len(r.events)-r.next < 2 {
 		return source.Split{}, false, nil
 	}
@@ -134,8 +134,8 @@ func (r promisingReader) TrySplit(float64) (source.Split, bool, error) {
 }
 
 func TestManualUsesTheReadersWatermark(t *testing.T) {
-	src := source.WithEventTime(promising{events{10, 20, 30}, []int{none, 5, 3, 8}}, seconds, source.Manual())
-	r := open(t, src, only(t, src))
+	src := source.WithEventTime(listedWatermarkSource{events{10, 20, 30}, []int{none, 5, 3, 8}}, seconds, source.Manual())
+	r := open(t, src, onlySplit(t, src))
 	for i, want := range []int{none, 5, 5, 8} { // the watermark stays at 5 when the reader reports 3
 		if w := r.Watermark(); w != seconds(want) {
 			t.Errorf("after %d elements, the watermark is %v, want %v", i, w, seconds(want))
@@ -144,7 +144,7 @@ func TestManualUsesTheReadersWatermark(t *testing.T) {
 		if w := resumed.Watermark(); w != seconds(want) {
 			t.Errorf("resumed after %d elements, the watermark is %v, want %v", i, w, seconds(want))
 		}
-		if _, err := r.Read(context.Background(), 1, skip); err != nil {
+		if _, err := r.Read(context.Background(), 1, discardElement); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -153,12 +153,12 @@ func TestManualUsesTheReadersWatermark(t *testing.T) {
 // A residual inherits the watermark of the original split, under every watermark strategy.
 func TestAResidualHasTheWatermarkOfTheWhole(t *testing.T) {
 	for _, w := range []source.Watermarks{source.Monotonic(), source.BoundedOutOfOrderness(time.Second), source.Manual(), source.WallTime(time.Minute)} {
-		src := source.WithEventTime(promising{events{10, 20, 30, 40}, []int{none, 5, 7, 9, 11}}, seconds, w)
-		r := open(t, src, only(t, src))
+		src := source.WithEventTime(listedWatermarkSource{events{10, 20, 30, 40}, []int{none, 5, 7, 9, 11}}, seconds, w)
+		r := open(t, src, onlySplit(t, src))
 		if k, ok := r.(source.Clocked); ok {
 			k.AdvanceProcessingTime(seconds(100))
 		}
-		r.Read(context.Background(), 2, skip)
+		r.Read(context.Background(), 2, discardElement)
 		before := r.Watermark()
 		residual, ok, err := r.(source.Splitter).TrySplit(0.5)
 		if !ok || err != nil {
@@ -168,7 +168,7 @@ func TestAResidualHasTheWatermarkOfTheWhole(t *testing.T) {
 		if got := rest.Watermark(); w != source.Manual() && got != before || got < before {
 			t.Errorf("%v: the watermark of the residual is %v, and was %v before the cut", w, got, before)
 		}
-		if got := story(t, rest); len(got) != 2 || !strings.HasPrefix(got[0], "40 ") {
+		if got := readTrace(t, rest); len(got) != 2 || !strings.HasPrefix(got[0], "40 ") {
 			t.Errorf("%v: the residual is %v, want the last element", w, got)
 		}
 	}
@@ -176,7 +176,7 @@ func TestAResidualHasTheWatermarkOfTheWhole(t *testing.T) {
 
 func TestWrappingAnUnsplittableReaderKeepsItUnsplittable(t *testing.T) {
 	src := source.WithEventTime(events{1, 2, 3}, seconds, source.Monotonic())
-	r := open(t, src, only(t, src))
+	r := open(t, src, onlySplit(t, src))
 	if _, ok, err := r.(source.Splitter).TrySplit(0); ok || err != nil {
 		t.Errorf("TrySplit: %t, %v", ok, err)
 	}
@@ -185,10 +185,10 @@ func TestWrappingAnUnsplittableReaderKeepsItUnsplittable(t *testing.T) {
 	}
 }
 
-// silent is an events source that declares an idle timeout.
-type silent struct{ events }
+// idleTimeoutSource is an events source that declares an idle timeout.
+type idleTimeoutSource struct{ events }
 
-func (silent) IdleAfter() time.Duration { return time.Minute }
+func (idleTimeoutSource) IdleAfter() time.Duration { return time.Minute }
 
 func TestIdlenessIsThatOfTheWatermarksOrOfTheSource(t *testing.T) {
 	for _, c := range []struct {
@@ -197,8 +197,8 @@ func TestIdlenessIsThatOfTheWatermarksOrOfTheSource(t *testing.T) {
 	}{
 		{source.WithWatermarks[int](events{}, source.Monotonic()), 0},
 		{source.WithWatermarks[int](events{}, source.Monotonic().IdleAfter(time.Hour)), time.Hour},
-		{source.WithWatermarks[int](silent{}, source.Monotonic()), time.Minute},
-		{source.WithWatermarks[int](silent{}, source.Monotonic().IdleAfter(time.Hour)), time.Hour},
+		{source.WithWatermarks[int](idleTimeoutSource{}, source.Monotonic()), time.Minute},
+		{source.WithWatermarks[int](idleTimeoutSource{}, source.Monotonic().IdleAfter(time.Hour)), time.Hour},
 	} {
 		if i, ok := source.As[source.Idling](c.src); !ok || i.IdleAfter() != c.want {
 			t.Errorf("%v is idle after %v, want %v", c.src, i.IdleAfter(), c.want)
@@ -307,9 +307,9 @@ func TestRateIsRespected(t *testing.T) {
 // The third element has a timestamp in the year 2096. It must not make the following elements late.
 func TestTimesFarAheadDoNotMoveTheWatermark(t *testing.T) {
 	src := source.WithEventTime(events{10, 3620, 4_000_000_000, 3590, 3700}, seconds, source.Monotonic().MaxAhead(time.Hour))
-	r := open(t, src, only(t, src))
+	r := open(t, src, onlySplit(t, src))
 	for i, want := range []int{10, 3620, 3620, 3620, 3700} {
-		tell(t, r, seconds(20+100*(i/4)))
+		setProcessingTime(t, r, seconds(20+100*(i/4)))
 		if _, err := r.Read(t.Context(), 1, func(_ *int, at model.Timestamp) {
 			if i == 2 && at != seconds(4_000_000_000) {
 				t.Errorf("the element of 2096 is stamped %v", at)
@@ -326,8 +326,8 @@ func TestTimesFarAheadDoNotMoveTheWatermark(t *testing.T) {
 // As with a quiet topic, the reader is idle after each element. After a restart, the watermark resumes from its
 // previous value.
 func TestWatermarkFollowsTheClockWhileIdle(t *testing.T) {
-	src := source.WithEventTime(letters{100, 400}, seconds, source.BoundedOutOfOrderness(5*time.Second).FollowClock(time.Minute))
-	r := open(t, src, only(t, src))
+	src := source.WithEventTime(clockPacedSource{100, 400}, seconds, source.BoundedOutOfOrderness(5*time.Second).FollowClock(time.Minute))
+	r := open(t, src, onlySplit(t, src))
 	for _, step := range []struct{ now, want int }{
 		{101, 95},  // the first element
 		{110, 95},  // no element; following the clock would give only 50
@@ -336,8 +336,8 @@ func TestWatermarkFollowsTheClockWhileIdle(t *testing.T) {
 		{401, 395}, // the second element
 		{500, 440}, //
 	} {
-		tell(t, r, seconds(step.now))
-		status, err := r.Read(t.Context(), 1, skip)
+		setProcessingTime(t, r, seconds(step.now))
+		status, err := r.Read(t.Context(), 1, discardElement)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -353,26 +353,26 @@ func TestWatermarkFollowsTheClockWhileIdle(t *testing.T) {
 	}
 }
 
-// letters is a source that emits each element when the clock passes its event time.
-type letters []int
+// clockPacedSource is a source that emits each element when the clock passes its event time.
+type clockPacedSource []int
 
-func (letters) Bounded() bool { return false }
-func (l letters) Splits(ctx context.Context, n int) ([]source.Split, error) {
+func (clockPacedSource) Bounded() bool { return false }
+func (l clockPacedSource) Splits(ctx context.Context, n int) ([]source.Split, error) {
 	return events(l).Splits(ctx, n)
 }
-func (l letters) Open(ctx context.Context, s source.Split) (source.Reader[int], error) {
+func (l clockPacedSource) Open(ctx context.Context, s source.Split) (source.Reader[int], error) {
 	r, err := events(l).Open(ctx, s)
-	return &lettersReader{eventsReader: r.(*eventsReader)}, err
+	return &clockPacedReader{eventsReader: r.(*eventsReader)}, err
 }
 
-type lettersReader struct {
+type clockPacedReader struct {
 	*eventsReader
 	now model.Timestamp
 }
 
-func (r *lettersReader) AdvanceProcessingTime(now model.Timestamp) { r.now = now }
+func (r *clockPacedReader) AdvanceProcessingTime(now model.Timestamp) { r.now = now }
 
-func (r *lettersReader) Read(ctx context.Context, max int, emit func(*int, model.Timestamp)) (source.Status, error) {
+func (r *clockPacedReader) Read(ctx context.Context, max int, emit func(*int, model.Timestamp)) (source.Status, error) {
 	if r.next < len(r.events) && seconds(r.events[r.next]) <= r.now {
 		_, err := r.eventsReader.Read(ctx, 1, emit)
 		return source.Status{}, err
@@ -380,17 +380,17 @@ func (r *lettersReader) Read(ctx context.Context, max int, emit func(*int, model
 	return source.Status{ResumeAfter: time.Hour}, nil
 }
 
-// A boxed source is a wrapper that does not forward optional interfaces.
-type boxed struct{ source.Source[int] }
+// An opaqueSourceWrapper source is a wrapper that does not forward optional interfaces.
+type opaqueSourceWrapper struct{ source.Source[int] }
 
-func (b boxed) Unwrap() any { return b.Source }
+func (b opaqueSourceWrapper) Unwrap() any { return b.Source }
 
 func TestWrappersForwardOptionalInterfaces(t *testing.T) {
-	src := boxed{source.WithWatermarks(boxed{silent{}}, source.Monotonic())}
+	src := opaqueSourceWrapper{source.WithWatermarks(opaqueSourceWrapper{idleTimeoutSource{}}, source.Monotonic())}
 	if i, ok := source.As[source.Idling](src); !ok || i.IdleAfter() != time.Minute {
 		t.Error("the wrapped source lost its idle timeout")
 	}
-	if _, ok := source.As[source.Growing](boxed{silent{}}); ok {
+	if _, ok := source.As[source.Growing](opaqueSourceWrapper{idleTimeoutSource{}}); ok {
 		t.Error("a source that does not grow is a Growing one")
 	}
 	if _, ok := source.As[source.Idling](nil); ok {
@@ -398,32 +398,32 @@ func TestWrappersForwardOptionalInterfaces(t *testing.T) {
 	}
 }
 
-// unsure is a source whose reader has no data, and reports that it was last caught up 30 seconds ago or, if known is
+// caughtUpSource is a source whose reader has no data, and reports that it was last caught up 30 seconds ago or, if known is
 // false, never.
-type unsure struct {
-	letters
+type caughtUpSource struct {
+	clockPacedSource
 	known bool
 }
 
-func (u unsure) Open(ctx context.Context, s source.Split) (source.Reader[int], error) {
-	r, err := u.letters.Open(ctx, s)
-	return &unsureReader{r.(*lettersReader), u.known}, err
+func (u caughtUpSource) Open(ctx context.Context, s source.Split) (source.Reader[int], error) {
+	r, err := u.clockPacedSource.Open(ctx, s)
+	return &caughtUpReader{r.(*clockPacedReader), u.known}, err
 }
 
-type unsureReader struct {
-	*lettersReader
+type caughtUpReader struct {
+	*clockPacedReader
 	known bool
 }
 
-func (r *unsureReader) CaughtUp() (time.Duration, bool) { return 30 * time.Second, r.known }
+func (r *caughtUpReader) CaughtUp() (time.Duration, bool) { return 30 * time.Second, r.known }
 
 func TestWatermarkWaitsUntilTheReaderIsCaughtUp(t *testing.T) {
 	for known, want := range map[bool]int{true: 970, false: 100} {
-		src := source.WithEventTime[int](unsure{letters{100}, known}, seconds, source.Monotonic().FollowClock(time.Minute))
-		r := open(t, src, only(t, src))
+		src := source.WithEventTime[int](caughtUpSource{clockPacedSource{100}, known}, seconds, source.Monotonic().FollowClock(time.Minute))
+		r := open(t, src, onlySplit(t, src))
 		for _, now := range []int{101, 1060} {
-			tell(t, r, seconds(now))
-			if _, err := r.Read(t.Context(), 1, skip); err != nil {
+			setProcessingTime(t, r, seconds(now))
+			if _, err := r.Read(t.Context(), 1, discardElement); err != nil {
 				t.Fatal(err)
 			}
 		}

@@ -23,7 +23,7 @@ func (w sourceForwarder) Unwrap() any { return w.src }
 // DisorderBound implements [timestats.OutOfOrdernessReporter]. It returns the configured out-of-orderness and the name of the option
 // that sets it. A connector that calls WithEventTime itself supplies the name of its own option.
 func (w sourceForwarder) DisorderBound() (timestats.OutOfOrdernessBound, bool) {
-	b := w.stats.Bound("source.BoundedOutOfOrderness", w.watermarks.delay)
+	b := w.stats.OutOfOrdernessStats("source.BoundedOutOfOrderness", w.watermarks.delay)
 	if c, ok := As[interface{ DisorderOption() string }](w.src); ok && c.DisorderOption() != "" {
 		b.Option = c.DisorderOption()
 	}

@@ -101,7 +101,7 @@ func (b *bag[T]) countUnexpired(now model.Timestamp) int {
 
 // removeExpired removes the values that have expired at now, and returns the next expiry time.
 func (b *bag[T]) removeExpired(now model.Timestamp) (next model.Timestamp) {
-	next = never
+	next = neverExpires
 	if b.expires == nil {
 		return next
 	}
@@ -164,7 +164,7 @@ func (b *bag[T]) decode(d *cellDeclaration, c codec[T], src []byte) (rest []byte
 }
 
 type bagCell[T any] struct {
-	d     *cellDeclaration
+	decl  *cellDeclaration
 	codec codec[T]
 }
 
@@ -172,11 +172,11 @@ func (c *bagCell[T]) NewCellState() binding.CellState     { return &bag[T]{} }
 func (c *bagCell[T]) RecycleState(binding.CellState) bool { return false }
 
 func (c *bagCell[T]) AppendEncodedState(dst []byte, s binding.CellState, p *binding.ChunkRequest) ([]byte, error) {
-	return s.(*bag[T]).appendEncoded(c.d, c.codec, dst, p)
+	return s.(*bag[T]).appendEncoded(c.decl, c.codec, dst, p)
 }
 
 func (c *bagCell[T]) DecodeState(src []byte, s binding.CellState, _ bool) ([]byte, error) {
-	return s.(*bag[T]).decode(c.d, c.codec, src)
+	return s.(*bag[T]).decode(c.decl, c.codec, src)
 }
 
 func (c *bagCell[T]) MergeStates(into, from binding.CellState) { into.(*bag[T]).merge(from.(*bag[T])) }

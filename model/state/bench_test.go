@@ -16,7 +16,7 @@ type element struct {
 // BenchmarkValue measures a read and a write of a Value.
 func BenchmarkValue(b *testing.B) {
 	sum := state.NewValue[int]("sum")
-	h := newHost(b, sum)
+	h := newFakeStateHost(b, sum)
 	e := &element{h.Frame, 1}
 	b.ReportAllocs()
 	for b.Loop() {
@@ -30,7 +30,7 @@ func BenchmarkValue(b *testing.B) {
 // BenchmarkCombining measures an Add.
 func BenchmarkCombining(b *testing.B) {
 	sum := state.NewCombining("sum", sums{})
-	h := newHost(b, sum)
+	h := newFakeStateHost(b, sum)
 	e := &element{h.Frame, 1}
 	b.ReportAllocs()
 	for b.Loop() {

@@ -73,6 +73,6 @@ func declareCell(name string, k binding.Kind, opts []Option) *cellDeclaration {
 }
 
 const (
-	never = binding.Never
-	dead  = binding.Dead
+	neverExpires   = binding.Never
+	alreadyExpired = binding.AlreadyExpired
 )

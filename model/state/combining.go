@@ -59,7 +59,7 @@ func (c Combining[V, A, O]) Add(s Scope, v V) {
 		return
 	}
 	if !slot.live || slot.expires <= d.TTLTime(f) {
-		slot.acc, slot.live, slot.expires = c.combiner.New(), true, dead
+		slot.acc, slot.live, slot.expires = c.combiner.New(), true, alreadyExpired
 	}
 	slot.acc = c.combiner.Add(slot.acc, v)
 	slot.expires = max(slot.expires, d.ExpiryForWrite(f)) // elements may come out of order
@@ -81,29 +81,29 @@ func (c *combiningContents[A]) Empty() bool { return !c.live }
 func (c *combiningContents[A]) EachExpiry(visit func(*model.Timestamp)) { visit(&c.expires) }
 
 type combiningCell[V, A, O any] struct {
-	d        *cellDeclaration
+	decl     *cellDeclaration
 	codec    codec[A]
 	combiner model.Combiner[V, A, O]
 }
 
 func (c *combiningCell[V, A, O]) NewCellState() binding.CellState {
-	return &combiningContents[A]{expires: never}
+	return &combiningContents[A]{expires: neverExpires}
 }
 
 func (c *combiningCell[V, A, O]) RecycleState(s binding.CellState) bool {
-	*s.(*combiningContents[A]) = combiningContents[A]{expires: never}
+	*s.(*combiningContents[A]) = combiningContents[A]{expires: neverExpires}
 	return true
 }
 
 func (c *combiningCell[V, A, O]) AppendEncodedState(dst []byte, s binding.CellState, _ *binding.ChunkRequest) ([]byte, error) {
 	v := s.(*combiningContents[A])
-	return c.codec.append(appendExpiry(dst, c.d, v.expires), &v.acc)
+	return c.codec.append(appendExpiry(dst, c.decl, v.expires), &v.acc)
 }
 
 func (c *combiningCell[V, A, O]) DecodeState(src []byte, s binding.CellState, _ bool) (rest []byte, err error) {
 	v := s.(*combiningContents[A])
 	v.live = true
-	if v.expires, src, err = decodeExpiry(src, c.d); err != nil {
+	if v.expires, src, err = decodeExpiry(src, c.decl); err != nil {
 		return src, err
 	}
 	return c.codec.decode(src, &v.acc)
@@ -126,7 +126,7 @@ func (c *combiningCell[V, A, O]) MergeStates(into, from binding.CellState) {
 // expiredBeforeLastAdd reports whether accumulator a had already expired when the last value was added to accumulator
 // b.
 func (c *combiningCell[V, A, O]) expiredBeforeLastAdd(a, b *combiningContents[A]) bool {
-	return c.d.TTL > 0 && a.expires <= b.expires.Add(-c.d.TTL)
+	return c.decl.TTL > 0 && a.expires <= b.expires.Add(-c.decl.TTL)
 }
 
 func (c *combiningCell[V, A, O]) RemoveExpiredState(s binding.CellState, now model.Timestamp) model.Timestamp {
@@ -134,8 +134,8 @@ func (c *combiningCell[V, A, O]) RemoveExpiredState(s binding.CellState, now mod
 	if v.expires > now {
 		return v.expires
 	}
-	*v = combiningContents[A]{expires: never}
-	return never
+	*v = combiningContents[A]{expires: neverExpires}
+	return neverExpires
 }
 
 // Migrated implements [binding.CellStateType].

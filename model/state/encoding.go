@@ -12,9 +12,9 @@ import (
 )
 
 type codec[T any] struct {
-	coder  *coder.Coder[T]
-	from   *coder.Migration[T] // reads state saved with an older schema; nil if there is none
-	recode func(v any) error   // migrates embedded encoded values; may be nil
+	coder           *coder.Coder[T]
+	migration       *coder.Migration[T] // reads state saved with an older schema; nil if there is none
+	migrateEmbedded func(v any) error   // migrates embedded encoded values; may be nil
 }
 
 // registerCodec returns the codec of T and registers T with d. The second argument names the role of T in the state
@@ -35,11 +35,11 @@ func registerCodec[T any](d *cellDeclaration, what string, make func() (*coder.C
 func (c codec[T]) append(dst []byte, v *T) ([]byte, error) { return c.coder.Append(dst, v) }
 
 func (c codec[T]) decode(src []byte, v *T) (rest []byte, err error) {
-	if c.from == nil {
+	if c.migration == nil {
 		return c.coder.Decode(src, v)
 	}
-	if rest, err = c.from.Decode(src, v); err == nil && c.recode != nil {
-		err = c.recode(v)
+	if rest, err = c.migration.Decode(src, v); err == nil && c.migrateEmbedded != nil {
+		err = c.migrateEmbedded(v)
 	}
 	return rest, err
 }
@@ -48,7 +48,7 @@ func (c codec[T]) decode(src []byte, v *T) (rest []byte, err error) {
 //
 //go:noinline
 func (c codec[T]) withMigration(h *binding.TypeHistory, role string) codec[T] {
-	c.from, c.recode = binding.Migration(h, c.coder, role), h.Recode
+	c.migration, c.migrateEmbedded = binding.Migration(h, c.coder, role), h.Recode
 	return c
 }
 
@@ -62,7 +62,7 @@ func appendExpiry(dst []byte, d *cellDeclaration, t model.Timestamp) []byte {
 // decodeExpiry reads the expiry that appendExpiry wrote.
 func decodeExpiry(src []byte, d *cellDeclaration) (t model.Timestamp, rest []byte, err error) {
 	if d.TTL == 0 {
-		return never, src, nil
+		return neverExpires, src, nil
 	}
 	n, size := binary.Varint(src)
 	if size <= 0 {

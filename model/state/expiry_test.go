@@ -14,7 +14,7 @@ func TestEarlierAddDoesNotShortenTheTTL(t *testing.T) {
 	ttl := state.ExpireAfterEventTime(60 * time.Microsecond)
 	seen := state.NewSet[string]("seen", ttl)
 	sum := state.NewCombining("sum", sums{}, ttl)
-	h := newHost(t, seen, sum)
+	h := newFakeStateHost(t, seen, sum)
 	add := func(at model.Timestamp) {
 		h.clocks[binding.EventTime] = at // the event time of the call; the watermark is before all of them
 		seen.Add(h, "a")
@@ -42,9 +42,9 @@ func TestEarlierAddDoesNotShortenTheTTL(t *testing.T) {
 // A new program version increases the TTL. The values that it adds may have earlier timestamps than the old version's
 // values, although the old values expire first.
 func TestALongerExpiryKeepsFreshValues(t *testing.T) {
-	with := func(ttl time.Duration) (*host, state.OrderedList[string]) {
+	with := func(ttl time.Duration) (*fakeStateHost, state.OrderedList[string]) {
 		list := state.NewOrderedList[string]("visits", state.ExpireAfterEventTime(ttl))
-		return newHost(t, list), list
+		return newFakeStateHost(t, list), list
 	}
 	before, old := with(10 * time.Microsecond)
 	old.Add(before, 110, "old")

@@ -9,8 +9,8 @@ import (
 	"github.com/millrace/millrace/model/state"
 )
 
-// A host stores the state cells of one key and window. It can encode and decode them.
-type host struct {
+// A fakeStateHost stores the state cells of one key and window. It can encode and decode them.
+type fakeStateHost struct {
 	*binding.Frame
 	layout *binding.Layout
 	slots  []binding.CellState
@@ -18,47 +18,49 @@ type host struct {
 	wakes  [2]model.Timestamp // the next expiry time in each time domain; 0 means unset
 }
 
-func newHost(t interface{ Fatal(...any) }, cells ...state.Cell) *host {
+func newFakeStateHost(t interface{ Fatal(...any) }, cells ...state.Cell) *fakeStateHost {
 	layout, err := binding.Bind(nil, cells)
 	if err != nil {
 		t.Fatal(err)
 	}
-	h := &host{layout: layout, slots: make([]binding.CellState, len(layout.Specs))}
+	h := &fakeStateHost{layout: layout, slots: make([]binding.CellState, len(layout.Specs))}
 	h.Frame = binding.NewFrame(layout, h)
 	h.Begin()
 	return h
 }
 
-func (h *host) CellState(i int) binding.CellState { return h.slots[i] }
+func (h *fakeStateHost) CellState(i int) binding.CellState { return h.slots[i] }
 
-func (h *host) Change(i int) binding.CellState {
+func (h *fakeStateHost) Change(i int) binding.CellState {
 	if h.slots[i] == nil {
 		h.slots[i] = h.layout.Specs[i].New()
 	}
 	return h.slots[i]
 }
 
-func (h *host) Drop(i int) {
+func (h *fakeStateHost) Drop(i int) {
 	if h.slots[i] != nil && h.layout.Specs[i].Recycle(h.slots[i]) && !h.slots[i].Empty() && h.layout.Specs[i].Kind != binding.KindValue {
 		panic("a recycled slot holds something")
 	}
 	h.slots[i] = nil
 }
 
-func (h *host) Wake(c binding.Clock, t model.Timestamp) {
+func (h *fakeStateHost) Wake(c binding.Clock, t model.Timestamp) {
 	if h.wakes[c] == 0 || t < h.wakes[c] {
 		h.wakes[c] = t
 	}
 }
 
-func (h *host) Time(c binding.Clock) model.Timestamp { return h.clocks[c] }
-func (h *host) Expiry() model.Timestamp              { return model.EndOfGlobalWindow }
+func (h *fakeStateHost) Time(c binding.Clock) model.Timestamp { return h.clocks[c] }
+func (h *fakeStateHost) Expiry() model.Timestamp              { return model.EndOfGlobalWindow }
 
-func (h *host) SetTimer(int, string, binding.TimerSetting) error { return errors.New("no timers here") }
-func (h *host) ClearTimer(int, string)                           {}
+func (h *fakeStateHost) SetTimer(int, string, binding.TimerSetting) error {
+	return errors.New("no timers here")
+}
+func (h *fakeStateHost) ClearTimer(int, string) {}
 
 // sweep removes expired contents, if any are due.
-func (h *host) sweep() {
+func (h *fakeStateHost) sweep() {
 	for c, at := range h.wakes {
 		if at == 0 || at > h.clocks[c] {
 			continue
@@ -79,7 +81,7 @@ func (h *host) sweep() {
 }
 
 // evict simulates an eviction by encoding and decoding all state cells.
-func (h *host) evict(t interface{ Fatalf(string, ...any) }) {
+func (h *fakeStateHost) evict(t interface{ Fatalf(string, ...any) }) {
 	for i, s := range h.slots {
 		if s == nil {
 			continue
@@ -105,7 +107,7 @@ func TestTruncatedCellIsRejected(t *testing.T) {
 	set := state.NewSet[string]("set", state.ExpireAfterEventTime(hour))
 	multi := state.NewMultimap[string, string]("multimap", state.ExpireAfterEventTime(hour))
 	list := state.NewOrderedList[string]("list", state.ExpireAfterEventTime(hour))
-	h := newHost(t, sum, value, bag, dict, set, multi, list)
+	h := newFakeStateHost(t, sum, value, bag, dict, set, multi, list)
 	sum.Add(h, 300)
 	value.Set(h, "v")
 	bag.Add(h, "b")

@@ -14,7 +14,7 @@ import (
 // fire automatically: [Local.AdvanceWatermark] and [Local.AdvanceProcessingTime] return the timers that are due.
 type Local struct {
 	scope
-	f          *binding.Frame
+	frame      *binding.Frame
 	layout     *binding.Layout
 	cellStates []binding.CellState
 	timers     []LocalTimer
@@ -43,14 +43,14 @@ func NewLocal(cells ...Cell) *Local {
 		layout = &binding.Layout{}
 	}
 	l.layout, l.cellStates = layout, make([]binding.CellState, len(layout.Specs))
-	l.f = binding.NewFrame(layout, (*localAccess)(l))
-	l.scope = l.f
-	l.f.Begin()
+	l.frame = binding.NewFrame(layout, (*localAccess)(l))
+	l.scope = l.frame
+	l.frame.Begin()
 	return l
 }
 
 // Err returns any errors in the cell declarations, and the first error in their use.
-func (l *Local) Err() error { return errors.Join(l.err, l.f.Err()) }
+func (l *Local) Err() error { return errors.Join(l.err, l.frame.Err()) }
 
 // Timers returns the pending timers, event-time timers first. Each kind is ordered by time, then by position in the
 // list of cells.

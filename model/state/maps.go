@@ -100,7 +100,7 @@ func clearKeys[K comparable, V any](d *cellDeclaration, s Scope) {
 }
 
 type mapCell[M comparable, V any] struct {
-	d      *cellDeclaration
+	decl   *cellDeclaration
 	keys   codec[M]
 	values codec[V]
 }
@@ -109,11 +109,11 @@ func (c *mapCell[M, V]) NewCellState() binding.CellState     { return &orderedMa
 func (c *mapCell[M, V]) RecycleState(binding.CellState) bool { return false }
 
 func (c *mapCell[M, V]) AppendEncodedState(dst []byte, s binding.CellState, p *binding.ChunkRequest) ([]byte, error) {
-	return s.(*orderedMap[M, V]).appendEncoded(c.d, c.keys, dst, p, c.values.append)
+	return s.(*orderedMap[M, V]).appendEncoded(c.decl, c.keys, dst, p, c.values.append)
 }
 
 func (c *mapCell[M, V]) DecodeState(src []byte, s binding.CellState, piece bool) ([]byte, error) {
-	return s.(*orderedMap[M, V]).decode(c.d, c.keys, src, piece, c.values.decode)
+	return s.(*orderedMap[M, V]).decode(c.decl, c.keys, src, piece, c.values.decode)
 }
 
 func (c *mapCell[M, V]) MergeStates(_, _ binding.CellState) { panic("state: a Map cannot be merged") }
@@ -151,7 +151,7 @@ func (v Set[T]) Add(s Scope, t T) (fresh bool) {
 	}
 	e, fresh := slot.put(t, d.TTLTime(f), d.CurrentChangeLog(f))
 	if fresh {
-		e.expires = dead
+		e.expires = alreadyExpired
 	}
 	e.expires = max(e.expires, d.ExpiryForWrite(f)) // elements may come out of order
 	return fresh
@@ -189,7 +189,7 @@ func (v Set[T]) Len(s Scope) int {
 func (v Set[T]) Clear(s Scope) { clearKeys[T, struct{}](binding.DeclarationOfHandle(v.handle), s) }
 
 type setCell[T comparable] struct {
-	d     *cellDeclaration
+	decl  *cellDeclaration
 	codec codec[T]
 }
 
@@ -197,17 +197,17 @@ func (c *setCell[T]) NewCellState() binding.CellState     { return &orderedMap[T
 func (c *setCell[T]) RecycleState(binding.CellState) bool { return false }
 
 func (c *setCell[T]) AppendEncodedState(dst []byte, s binding.CellState, p *binding.ChunkRequest) ([]byte, error) {
-	return s.(*orderedMap[T, struct{}]).appendEncoded(c.d, c.codec, dst, p, func(dst []byte, _ *struct{}) ([]byte, error) { return dst, nil })
+	return s.(*orderedMap[T, struct{}]).appendEncoded(c.decl, c.codec, dst, p, func(dst []byte, _ *struct{}) ([]byte, error) { return dst, nil })
 }
 
 func (c *setCell[T]) DecodeState(src []byte, s binding.CellState, piece bool) ([]byte, error) {
-	return s.(*orderedMap[T, struct{}]).decode(c.d, c.codec, src, piece, func(src []byte, _ *struct{}) ([]byte, error) { return src, nil })
+	return s.(*orderedMap[T, struct{}]).decode(c.decl, c.codec, src, piece, func(src []byte, _ *struct{}) ([]byte, error) { return src, nil })
 }
 
 func (c *setCell[T]) MergeStates(into, from binding.CellState) {
 	a, b := into.(*orderedMap[T, struct{}]), from.(*orderedMap[T, struct{}])
-	b.forEachUnexpired(dead, nil, func(e *entry[T, struct{}]) bool {
-		to, fresh := a.put(e.key, dead, nil)
+	b.forEachUnexpired(alreadyExpired, nil, func(e *entry[T, struct{}]) bool {
+		to, fresh := a.put(e.key, alreadyExpired, nil)
 		if fresh {
 			to.expires = e.expires
 		}

@@ -22,8 +22,8 @@ func TestMergedCellsContainBothValues(t *testing.T) {
 		multi := state.NewMultimap[int, int]("multimap")
 		list := state.NewOrderedList[int]("list")
 		cells := []state.Cell{sum, bag, set, multi, list}
-		a, b, both := newHost(t, cells...), newHost(t, cells...), newHost(t, cells...)
-		write := func(h *host, v int) {
+		a, b, both := newFakeStateHost(t, cells...), newFakeStateHost(t, cells...), newFakeStateHost(t, cells...)
+		write := func(h *fakeStateHost, v int) {
 			sum.Add(h, v)
 			bag.Add(h, v)
 			set.Add(h, v)
@@ -31,7 +31,7 @@ func TestMergedCellsContainBothValues(t *testing.T) {
 			list.Add(h, model.Timestamp(v/3), v)
 		}
 		numbers := rapid.SliceOfN(rapid.IntRange(0, 30), 0, 20)
-		for i, part := range []*host{a, b} {
+		for i, part := range []*fakeStateHost{a, b} {
 			for _, v := range numbers.Draw(t, []string{"first", "second"}[i]) {
 				write(part, v)
 				write(both, v)
@@ -46,7 +46,7 @@ func TestMergedCellsContainBothValues(t *testing.T) {
 				spec.Merge(a.slots[i], b.slots[i])
 			}
 		}
-		for _, h := range []*host{a, both} {
+		for _, h := range []*fakeStateHost{a, both} {
 			h.evict(t)
 		}
 		same := func(what string, got, want []int) {
@@ -80,9 +80,9 @@ func TestMergedCellsExpireAsTheirPartsDo(t *testing.T) {
 	multi := state.NewMultimap[int, int]("multimap", tick)
 	list := state.NewOrderedList[int]("list", tick)
 	cells := []state.Cell{sum, bag, set, multi, list}
-	early, late := newHost(t, cells...), newHost(t, cells...)
+	early, late := newFakeStateHost(t, cells...), newFakeStateHost(t, cells...)
 	late.clocks[binding.EventTime] = 5
-	for i, h := range []*host{early, late} {
+	for i, h := range []*fakeStateHost{early, late} {
 		sum.Add(h, i)
 		bag.Add(h, i)
 		set.Add(h, i)

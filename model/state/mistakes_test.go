@@ -16,8 +16,8 @@ import (
 
 type counter struct{}
 
-// lists holds example results of a Cells method, most of them invalid.
-var lists = map[string]func() []state.Cell{
+// cellDeclarationCases holds example results of a Cells method, most of them invalid.
+var cellDeclarationCases = map[string]func() []state.Cell{
 	"no constructor": func() []state.Cell { return []state.Cell{state.Value[int]{}} },
 	"nil":            func() []state.Cell { return []state.Cell{nil} },
 	"no name":        func() []state.Cell { return []state.Cell{state.NewValue[int]("")} },
@@ -71,8 +71,8 @@ func (e stringError) Error() string { return string(e) }
 
 const errChoosy = stringError("the combiner is not in the mood")
 
-// uses holds functions that misuse state cells. Only a and b are declared.
-var uses = map[string]func(l *state.Local, a state.Value[int], b state.EventTimer){
+// cellMisuseCases holds functions that misuse state cells. Only a and b are declared.
+var cellMisuseCases = map[string]func(l *state.Local, a state.Value[int], b state.EventTimer){
 	"unlisted": func(l *state.Local, _ state.Value[int], _ state.EventTimer) { state.NewBag[int]("other").Add(l, 1) },
 	"another of the name": func(l *state.Local, _ state.Value[int], _ state.EventTimer) {
 		state.NewValue[int]("a").Set(l, 1)
@@ -110,11 +110,11 @@ func TestMistakes(t *testing.T) {
 		seen[d.Cmd+" "+name] = true
 		var err error
 		if d.Cmd == "list" {
-			_, err = binding.Bind(reflect.TypeFor[run](), lists[name]())
+			_, err = binding.Bind(reflect.TypeFor[run](), cellDeclarationCases[name]())
 		} else {
 			a, b := state.NewValue[int]("a"), state.NewEventTimer("b")
 			l := state.NewLocal(a, b)
-			uses[name](l, a, b)
+			cellMisuseCases[name](l, a, b)
 			err = l.Err()
 		}
 		if err == nil {
@@ -122,12 +122,12 @@ func TestMistakes(t *testing.T) {
 		}
 		return line.ReplaceAllString(err.Error(), "LINE")
 	})
-	for name := range lists {
+	for name := range cellDeclarationCases {
 		if !seen["list "+name] {
 			t.Errorf("testdata/mistakes has no case for the list %q", name)
 		}
 	}
-	for name := range uses {
+	for name := range cellMisuseCases {
 		if !seen["use "+name] {
 			t.Errorf("testdata/mistakes has no case for the use %q", name)
 		}
@@ -136,7 +136,7 @@ func TestMistakes(t *testing.T) {
 
 func TestCellUsedOutsideACall(t *testing.T) {
 	v, timer := state.NewValue[int]("v"), state.NewProcessingTimer("t")
-	h := newHost(t, v, timer)
+	h := newFakeStateHost(t, v, timer)
 	if err := h.End(); err != nil {
 		t.Fatal(err)
 	}

@@ -25,7 +25,7 @@ func NewMultimap[M comparable, V any](name string, opts ...Option) Multimap[M, V
 func (m Multimap[M, V]) Add(s Scope, k M, v V) {
 	d := binding.DeclarationOfHandle(m.handle)
 	if f, slot := binding.StateForUpdate[multimap[M, V]](d, s); f != nil {
-		e, _ := slot.put(k, dead, d.CurrentChangeLog(f))
+		e, _ := slot.put(k, alreadyExpired, d.CurrentChangeLog(f))
 		e.value.add(d, v, d.ExpiryForWrite(f))
 	}
 }
@@ -35,7 +35,7 @@ func (m Multimap[M, V]) Values(s Scope, k M) iter.Seq[V] {
 	return func(yield func(V) bool) {
 		d := binding.DeclarationOfHandle(m.handle)
 		if f, slot := binding.StateForRead[multimap[M, V]](d, s); slot != nil {
-			if e := slot.get(k, dead); e != nil {
+			if e := slot.get(k, alreadyExpired); e != nil {
 				if log := d.ChangeLogForRead(f); log != nil {
 					log.Record(slot.find(k))
 				}
@@ -74,7 +74,7 @@ func (m Multimap[M, V]) Keys(s Scope) iter.Seq[M] {
 		d := binding.DeclarationOfHandle(m.handle)
 		if f, slot := binding.StateForRead[multimap[M, V]](d, s); slot != nil {
 			now := d.TTLTime(f)
-			slot.forEachUnexpired(dead, nil, func(e *entry[M, bag[V]]) bool { return e.value.countUnexpired(now) == 0 || yield(e.key) })
+			slot.forEachUnexpired(alreadyExpired, nil, func(e *entry[M, bag[V]]) bool { return e.value.countUnexpired(now) == 0 || yield(e.key) })
 		}
 	}
 }
@@ -86,7 +86,7 @@ func (m Multimap[M, V]) All(s Scope) iter.Seq2[M, V] {
 		d := binding.DeclarationOfHandle(m.handle)
 		if f, slot := binding.StateForRead[multimap[M, V]](d, s); slot != nil {
 			now := d.TTLTime(f)
-			slot.forEachUnexpired(dead, d.ChangeLogForRead(f), func(e *entry[M, bag[V]]) bool {
+			slot.forEachUnexpired(alreadyExpired, d.ChangeLogForRead(f), func(e *entry[M, bag[V]]) bool {
 				k := e.key
 				return e.value.forEachUnexpired(now, func(v V) bool { return yield(k, v) })
 			})
@@ -114,7 +114,7 @@ func (m *multimap[M, V]) EachExpiry(visit func(*model.Timestamp)) {
 }
 
 type multimapCell[M comparable, V any] struct {
-	d      *cellDeclaration
+	decl   *cellDeclaration
 	keys   codec[M]
 	values codec[V]
 }
@@ -123,21 +123,21 @@ func (c *multimapCell[M, V]) NewCellState() binding.CellState     { return &mult
 func (c *multimapCell[M, V]) RecycleState(binding.CellState) bool { return false }
 
 func (c *multimapCell[M, V]) AppendEncodedState(dst []byte, s binding.CellState, p *binding.ChunkRequest) ([]byte, error) {
-	return s.(*multimap[M, V]).appendEncoded(c.d, c.keys, dst, p, func(dst []byte, b *bag[V]) ([]byte, error) {
-		return b.appendEncoded(c.d, c.values, dst, nil)
+	return s.(*multimap[M, V]).appendEncoded(c.decl, c.keys, dst, p, func(dst []byte, b *bag[V]) ([]byte, error) {
+		return b.appendEncoded(c.decl, c.values, dst, nil)
 	})
 }
 
 func (c *multimapCell[M, V]) DecodeState(src []byte, s binding.CellState, piece bool) ([]byte, error) {
-	return s.(*multimap[M, V]).decode(c.d, c.keys, src, piece, func(src []byte, b *bag[V]) ([]byte, error) {
-		return b.decode(c.d, c.values, src)
+	return s.(*multimap[M, V]).decode(c.decl, c.keys, src, piece, func(src []byte, b *bag[V]) ([]byte, error) {
+		return b.decode(c.decl, c.values, src)
 	})
 }
 
 func (c *multimapCell[M, V]) MergeStates(into, from binding.CellState) {
 	a, b := into.(*multimap[M, V]), from.(*multimap[M, V])
-	b.forEachUnexpired(dead, nil, func(e *entry[M, bag[V]]) bool {
-		to, _ := a.put(e.key, dead, nil)
+	b.forEachUnexpired(alreadyExpired, nil, func(e *entry[M, bag[V]]) bool {
+		to, _ := a.put(e.key, alreadyExpired, nil)
 		to.value.merge(&e.value)
 		return true
 	})
@@ -145,10 +145,10 @@ func (c *multimapCell[M, V]) MergeStates(into, from binding.CellState) {
 
 func (c *multimapCell[M, V]) RemoveExpiredState(s binding.CellState, now model.Timestamp) model.Timestamp {
 	m := s.(*multimap[M, V])
-	next := never
+	next := neverExpires
 	for i := range m.entries {
 		e := &m.entries[i]
-		if e.expires == dead {
+		if e.expires == alreadyExpired {
 			continue
 		}
 		next = min(next, e.value.removeExpired(now))

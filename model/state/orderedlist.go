@@ -63,10 +63,10 @@ func (l OrderedList[T]) Earliest(s Scope) (at model.Timestamp, ok bool) {
 
 // All iterates over the values and their timestamps, in order.
 func (l OrderedList[T]) All(s Scope) iter.Seq2[model.Timestamp, T] {
-	return l.Range(s, dead, never)
+	return l.Range(s, alreadyExpired, neverExpires)
 }
 
-// Range iterates in order over the values with timestamps in [from, to). It reads a snapshot of the list, unaffected
+// Range iterates in order over the values with timestamps in [migration, to). It reads a snapshot of the list, unaffected
 // by changes during the iteration.
 func (l OrderedList[T]) Range(s Scope, from, to model.Timestamp) iter.Seq2[model.Timestamp, T] {
 	return func(yield func(model.Timestamp, T) bool) {
@@ -87,7 +87,7 @@ func (l OrderedList[T]) Len(s Scope) int {
 	now := d.TTLTime(f)
 	n := 0
 	for _, r := range slot.runs {
-		if now == dead {
+		if now == alreadyExpired {
 			n += len(r.items)
 			continue
 		}
@@ -100,7 +100,7 @@ func (l OrderedList[T]) Len(s Scope) int {
 	return n
 }
 
-// ClearRange removes the values with timestamps in [from, to).
+// ClearRange removes the values with timestamps in [migration, to).
 func (l OrderedList[T]) ClearRange(s Scope, from, to model.Timestamp) {
 	d := binding.DeclarationOfHandle(l.handle)
 	f, slot := binding.StateForRead[sortedList[T]](d, s)
@@ -123,7 +123,7 @@ func (l OrderedList[T]) ClearRange(s Scope, from, to model.Timestamp) {
 func (l OrderedList[T]) Clear(s Scope) { binding.DeclarationOfHandle(l.handle).Clear(s) }
 
 type listCell[T any] struct {
-	d     *cellDeclaration
+	decl  *cellDeclaration
 	codec codec[T]
 }
 
@@ -147,7 +147,7 @@ func (c *listCell[T]) AppendEncodedState(dst []byte, s binding.CellState, p *bin
 	l := s.(*sortedList[T])
 	first, n := listPosition{}, 0
 	if p == nil || p.MaxValues == 0 {
-		end := dead
+		end := alreadyExpired
 		for _, r := range l.runs {
 			n, end = n+len(r.items), r.items[len(r.items)-1].at
 		}
@@ -157,12 +157,12 @@ func (c *listCell[T]) AppendEncodedState(dst []byte, s binding.CellState, p *bin
 	} else {
 		dst = binary.AppendVarint(binary.AppendVarint(dst, p.From), p.To)
 		first = l.seek(model.Timestamp(p.From))
-		to, last := l.seek(model.Timestamp(p.To)), dead
+		to, last := l.seek(model.Timestamp(p.To)), alreadyExpired
 		p.From = p.To
 		for r := first.run; r <= to.run && r < len(l.runs) && p.From == p.To; r++ {
 			for i, hi := runItemRangeBetween(r, len(l.runs[r].items), first, to); i < hi; i++ {
 				at := l.runs[r].items[i].at
-				if n >= p.MaxValues && at != last && at != never {
+				if n >= p.MaxValues && at != last && at != neverExpires {
 					p.From = int64(at)
 					break
 				}
@@ -175,7 +175,7 @@ func (c *listCell[T]) AppendEncodedState(dst []byte, s binding.CellState, p *bin
 	for r, i := first.run, first.i; n > 0; r, i = r+1, 0 {
 		for items := l.runs[r].items; i < len(items) && n > 0; i, n = i+1, n-1 {
 			e := &items[i]
-			dst = appendExpiry(binary.AppendVarint(dst, int64(e.at)), c.d, e.expires)
+			dst = appendExpiry(binary.AppendVarint(dst, int64(e.at)), c.decl, e.expires)
 			if dst, err = c.codec.append(dst, &e.v); err != nil {
 				return dst, err
 			}
@@ -185,11 +185,11 @@ func (c *listCell[T]) AppendEncodedState(dst []byte, s binding.CellState, p *bin
 }
 
 // positionAfterTimestamp returns the exclusive end of a time span that includes the given timestamp.
-func positionAfterTimestamp(at model.Timestamp) int64 { return int64(min(at, never-1)) + 1 }
+func positionAfterTimestamp(at model.Timestamp) int64 { return int64(min(at, neverExpires-1)) + 1 }
 
-// logChangedSpan records a change to the values with timestamps in the closed interval [from, at].
+// logChangedSpan records a change to the values with timestamps in the closed interval [migration, at].
 func logChangedSpan(log *binding.ChangeLog, from, at model.Timestamp) {
-	if at == never { // a half-open span cannot include the maximum timestamp
+	if at == neverExpires { // a half-open span cannot include the maximum timestamp
 		log.Reset()
 	}
 	log.RecordSpan(int64(from), positionAfterTimestamp(at))
@@ -223,11 +223,11 @@ func (c *listCell[T]) DecodeState(src []byte, s binding.CellState, piece bool) (
 			return src, errTruncated
 		}
 		e := item[T]{at: model.Timestamp(at)}
-		if e.expires, src, err = decodeExpiry(src[size:], c.d); err != nil {
+		if e.expires, src, err = decodeExpiry(src[size:], c.decl); err != nil {
 			break
 		}
 		if src, err = c.codec.decode(src, &e.v); err == nil {
-			l.mixedTTLs = l.mixedTTLs || c.d.TTL > 0 && e.expires != e.at.Add(c.d.TTL)
+			l.mixedTTLs = l.mixedTTLs || c.decl.TTL > 0 && e.expires != e.at.Add(c.decl.TTL)
 			l.add(e)
 		}
 	}
@@ -246,12 +246,12 @@ func (c *listCell[T]) MergeStates(into, from binding.CellState) {
 
 func (c *listCell[T]) RemoveExpiredState(s binding.CellState, now model.Timestamp) model.Timestamp {
 	l := s.(*sortedList[T])
-	if c.d.Clock != binding.EventTime {
+	if c.decl.Clock != binding.EventTime {
 		return l.removeExpired(now)
 	}
 	if l.mixedTTLs {
 		next := l.removeExpired(now)
-		l.mixedTTLs = l.anyItem(func(e *item[T]) bool { return e.expires != e.at.Add(c.d.TTL) })
+		l.mixedTTLs = l.anyItem(func(e *item[T]) bool { return e.expires != e.at.Add(c.decl.TTL) })
 		return next
 	}
 	for len(l.runs) > 0 { // items expire in the order of the list
@@ -262,7 +262,7 @@ func (c *listCell[T]) RemoveExpiredState(s binding.CellState, now model.Timestam
 		}
 		l.removeRange(listPosition{}, listPosition{0, n})
 	}
-	return never
+	return neverExpires
 }
 
 // Migrated implements [binding.CellStateType].

@@ -44,7 +44,7 @@ func (t *orderedMap[K, V]) find(k K) int {
 		return -1
 	}
 	for i := range t.entries {
-		if e := &t.entries[i]; e.expires != dead && e.key == k {
+		if e := &t.entries[i]; e.expires != alreadyExpired && e.key == k {
 			return i
 		}
 	}
@@ -74,7 +74,7 @@ func (t *orderedMap[K, V]) put(k K, now model.Timestamp, log *binding.ChangeLog)
 		t.compact()
 		log.Reset()
 	}
-	t.entries = append(t.entries, entry[K, V]{key: k, expires: never})
+	t.entries = append(t.entries, entry[K, V]{key: k, expires: neverExpires})
 	last := len(t.entries) - 1
 	switch {
 	case t.index != nil:
@@ -91,9 +91,9 @@ func (t *orderedMap[K, V]) remove(i int, log *binding.ChangeLog) {
 	if t.index != nil {
 		delete(t.index, e.key)
 	}
-	*e = entry[K, V]{expires: dead}
+	*e = entry[K, V]{expires: alreadyExpired}
 	t.removed++
-	for t.first < len(t.entries) && t.entries[t.first].expires == dead {
+	for t.first < len(t.entries) && t.entries[t.first].expires == alreadyExpired {
 		t.first++
 	}
 }
@@ -105,7 +105,7 @@ func (t *orderedMap[K, V]) reset() { t.entries, t.index, t.removed, t.first = ni
 func (t *orderedMap[K, V]) compact() {
 	kept := t.entries[:0]
 	for _, e := range t.entries {
-		if e.expires != dead {
+		if e.expires != alreadyExpired {
 			kept = append(kept, e)
 		}
 	}
@@ -119,7 +119,7 @@ func (t *orderedMap[K, V]) compact() {
 func (t *orderedMap[K, V]) reindex() {
 	t.index = make(map[K]int, 2*len(t.entries))
 	for i := range t.entries {
-		if e := &t.entries[i]; e.expires != dead {
+		if e := &t.entries[i]; e.expires != alreadyExpired {
 			t.index[e.key] = i
 		}
 	}
@@ -141,7 +141,7 @@ func (t *orderedMap[K, V]) forEachUnexpired(now model.Timestamp, lent *binding.C
 }
 
 func (t *orderedMap[K, V]) countUnexpired(now model.Timestamp) int {
-	if now == dead {
+	if now == alreadyExpired {
 		return len(t.entries) - t.removed
 	}
 	n := 0
@@ -151,10 +151,10 @@ func (t *orderedMap[K, V]) countUnexpired(now model.Timestamp) int {
 
 // removeExpired removes the entries that have expired at now, and returns the next expiry time.
 func (t *orderedMap[K, V]) removeExpired(now model.Timestamp) (next model.Timestamp) {
-	next = never
+	next = neverExpires
 	for i := range t.entries {
 		switch e := &t.entries[i]; {
-		case e.expires == dead:
+		case e.expires == alreadyExpired:
 		case e.expires <= now:
 			t.remove(i, nil)
 		default:
@@ -186,9 +186,9 @@ func (t *orderedMap[K, V]) appendEncoded(d *cellDeclaration, c codec[K], dst []b
 	for i := from; i < to; i++ {
 		e := &t.entries[i]
 		if p != nil {
-			dst = appendPresenceFlag(dst, p, e.expires != dead)
+			dst = appendPresenceFlag(dst, p, e.expires != alreadyExpired)
 		}
-		if e.expires == dead {
+		if e.expires == alreadyExpired {
 			continue
 		}
 		if !expiresPerValue(d) {
@@ -224,14 +224,14 @@ func (t *orderedMap[K, V]) decode(d *cellDeclaration, c codec[K], src []byte, pi
 		}
 		if present == 0 {
 			if !known {
-				t.entries = append(t.entries, entry[K, V]{expires: dead})
+				t.entries = append(t.entries, entry[K, V]{expires: alreadyExpired})
 				t.removed++
-			} else if t.entries[i].expires != dead {
+			} else if t.entries[i].expires != alreadyExpired {
 				t.remove(i, nil)
 			}
 			continue
 		}
-		at := never
+		at := neverExpires
 		var k K
 		if !expiresPerValue(d) {
 			if at, src, err = decodeExpiry(src, d); err != nil {
@@ -244,10 +244,10 @@ func (t *orderedMap[K, V]) decode(d *cellDeclaration, c codec[K], src []byte, pi
 		var e *entry[K, V]
 		fits := false
 		if known {
-			e, fits = &t.entries[i], t.entries[i].expires != dead
+			e, fits = &t.entries[i], t.entries[i].expires != alreadyExpired
 			*e = entry[K, V]{key: e.key}
 		} else {
-			e, fits = t.put(k, dead, nil)
+			e, fits = t.put(k, alreadyExpired, nil)
 		}
 		e.expires = at
 		if src, err = value(src, &e.value); piece && !fits {

@@ -24,8 +24,8 @@ func (sums) Add(a, v int) int   { return a + v }
 func (sums) Merge(a, b int) int { return a + b }
 func (sums) Result(a int) int   { return a }
 
-// A dated is a value with its expiry time, in the reference model of a state cell.
-type dated[T any] struct {
+// An expiringValue is a value with its expiry time, in the reference model of a state cell.
+type expiringValue[T any] struct {
 	at, expires model.Timestamp // at is set only for an ordered list
 	v           T
 }
@@ -33,7 +33,7 @@ type dated[T any] struct {
 // A run is one trial that applies random writes, reads and evictions to a state cell while time advances.
 type run struct {
 	*rapid.T
-	host  *host
+	host  *fakeStateHost
 	clock binding.Clock
 	ttl   model.Timestamp // 0 if the cell has no expiry
 }
@@ -50,11 +50,11 @@ func (r *run) gone(expires model.Timestamp) bool { return expires <= r.host.cloc
 
 func (r *run) small(label string) int { return rapid.IntRange(0, 12).Draw(r.T, label) }
 
-func left[T any](r *run, all []dated[T]) []dated[T] {
-	return slices.DeleteFunc(all, func(d dated[T]) bool { return r.gone(d.expires) })
+func unexpiredValues[T any](r *run, all []expiringValue[T]) []expiringValue[T] {
+	return slices.DeleteFunc(all, func(d expiringValue[T]) bool { return r.gone(d.expires) })
 }
 
-func values[T any](all []dated[T]) (out []T) {
+func values[T any](all []expiringValue[T]) (out []T) {
 	for _, d := range all {
 		out = append(out, d.v)
 	}
@@ -95,7 +95,7 @@ func check[C state.Cell](t *testing.T, make func(...state.Option) C, actions fun
 			opts = append(opts, state.ExpireAfterProcessingTime(time.Duration(r.ttl)*time.Microsecond))
 		}
 		c := make(opts...)
-		r.host = newHost(rt, c)
+		r.host = newFakeStateHost(rt, c)
 		all := actions(r, c)
 		all["pass time"] = func(t *rapid.T) {
 			r.host.clocks[r.clock] += model.Timestamp(rapid.IntRange(0, 10).Draw(t, "ticks"))
@@ -111,16 +111,16 @@ func check[C state.Cell](t *testing.T, make func(...state.Option) C, actions fun
 
 func TestValueIsAVariable(t *testing.T) {
 	check(t, func(o ...state.Option) state.Value[int] { return state.NewValue[int]("v", o...) }, func(r *run, c state.Value[int]) map[string]func(*rapid.T) {
-		var m []dated[int]
+		var m []expiringValue[int]
 		return map[string]func(*rapid.T){
 			"set": func(*rapid.T) {
 				v := r.small("value")
 				c.Set(r.host, v)
-				m = []dated[int]{{v: v, expires: r.expires()}}
+				m = []expiringValue[int]{{v: v, expires: r.expires()}}
 			},
 			"clear": func(*rapid.T) { c.Clear(r.host); m = nil },
 			"": func(*rapid.T) {
-				m = left(r, m)
+				m = unexpiredValues(r, m)
 				v, ok := c.Lookup(r.host)
 				r.equal("there", ok, len(m) == 1)
 				if ok {
@@ -136,19 +136,19 @@ func TestCombiningIsAFold(t *testing.T) {
 	check(t, func(o ...state.Option) state.Combining[int, int, int] {
 		return state.NewCombining("c", sums{}, o...)
 	}, func(r *run, c state.Combining[int, int, int]) map[string]func(*rapid.T) {
-		var m []dated[int]
+		var m []expiringValue[int]
 		return map[string]func(*rapid.T){
 			"add": func(*rapid.T) {
 				v := r.small("value")
 				c.Add(r.host, v)
-				if m = left(r, m); len(m) == 1 {
+				if m = unexpiredValues(r, m); len(m) == 1 {
 					v += m[0].v
 				}
-				m = []dated[int]{{v: v, expires: r.expires()}}
+				m = []expiringValue[int]{{v: v, expires: r.expires()}}
 			},
 			"clear": func(*rapid.T) { c.Clear(r.host); m = nil },
 			"": func(*rapid.T) {
-				m = left(r, m)
+				m = unexpiredValues(r, m)
 				v, ok := c.Lookup(r.host)
 				r.equal("there", ok, len(m) == 1)
 				if ok {
@@ -162,23 +162,23 @@ func TestCombiningIsAFold(t *testing.T) {
 
 func TestBagIsASlice(t *testing.T) {
 	check(t, func(o ...state.Option) state.Bag[int] { return state.NewBag[int]("b", o...) }, func(r *run, c state.Bag[int]) map[string]func(*rapid.T) {
-		var m []dated[int]
+		var m []expiringValue[int]
 		return map[string]func(*rapid.T){
 			"add": func(*rapid.T) {
 				v := r.small("value")
 				c.Add(r.host, v)
-				m = append(m, dated[int]{v: v, expires: r.expires()})
+				m = append(m, expiringValue[int]{v: v, expires: r.expires()})
 			},
 			"add while reading": func(*rapid.T) {
 				var read []int
-				m = left(r, m)
+				m = unexpiredValues(r, m)
 				for v := range c.All(r.host) {
 					read = append(read, v)
 					c.Add(r.host, v)
 				}
 				r.equal("read", read, values(m))
 				for _, v := range read {
-					m = append(m, dated[int]{v: v, expires: r.expires()})
+					m = append(m, expiringValue[int]{v: v, expires: r.expires()})
 				}
 				if len(m) > 50 {
 					c.Clear(r.host)
@@ -187,7 +187,7 @@ func TestBagIsASlice(t *testing.T) {
 			},
 			"clear": func(*rapid.T) { c.Clear(r.host); m = nil },
 			"": func(*rapid.T) {
-				m = left(r, m)
+				m = unexpiredValues(r, m)
 				r.equal("values", slices.Collect(c.All(r.host)), values(m))
 				r.equal("length", c.Len(r.host), len(m))
 			},
@@ -195,28 +195,28 @@ func TestBagIsASlice(t *testing.T) {
 	})
 }
 
-// A dict is a map that preserves key order.
-type dict struct {
+// An orderedModelMap is a map that preserves key order.
+type orderedModelMap struct {
 	keys []int
-	m    map[int]dated[int]
+	m    map[int]expiringValue[int]
 }
 
-func (d *dict) put(r *run, k, v int) (fresh bool) {
+func (d *orderedModelMap) put(r *run, k, v int) (fresh bool) {
 	if old, ok := d.m[k]; !ok || r.gone(old.expires) {
 		d.remove(k)
 		d.keys = append(d.keys, k)
 		fresh = true
 	}
-	d.m[k] = dated[int]{v: v, expires: r.expires()}
+	d.m[k] = expiringValue[int]{v: v, expires: r.expires()}
 	return fresh
 }
 
-func (d *dict) remove(k int) {
+func (d *orderedModelMap) remove(k int) {
 	delete(d.m, k)
 	d.keys = slices.DeleteFunc(d.keys, func(o int) bool { return o == k })
 }
 
-func (d *dict) expire(r *run) {
+func (d *orderedModelMap) expire(r *run) {
 	for k, e := range maps.Clone(d.m) {
 		if r.gone(e.expires) {
 			d.remove(k)
@@ -224,7 +224,7 @@ func (d *dict) expire(r *run) {
 	}
 }
 
-func (d *dict) plain() map[int]int {
+func (d *orderedModelMap) plain() map[int]int {
 	out := map[int]int{}
 	for k, e := range d.m {
 		out[k] = e.v
@@ -236,7 +236,7 @@ func (r *run) key() int { return rapid.IntRange(0, 40).Draw(r.T, "key") }
 
 func TestMapIsAMap(t *testing.T) {
 	check(t, func(o ...state.Option) state.Map[int, int] { return state.NewMap[int, int]("m", o...) }, func(r *run, c state.Map[int, int]) map[string]func(*rapid.T) {
-		m := &dict{m: map[int]dated[int]{}}
+		m := &orderedModelMap{m: map[int]expiringValue[int]{}}
 		return map[string]func(*rapid.T){
 			"put": func(*rapid.T) {
 				for range 1 + r.small("times") {
@@ -272,9 +272,9 @@ func TestMapIsAMap(t *testing.T) {
 				for range c.All(r.host) {
 					c.Clear(r.host)
 				}
-				*m = dict{m: map[int]dated[int]{}}
+				*m = orderedModelMap{m: map[int]expiringValue[int]{}}
 			},
-			"clear": func(*rapid.T) { c.Clear(r.host); *m = dict{m: map[int]dated[int]{}} },
+			"clear": func(*rapid.T) { c.Clear(r.host); *m = orderedModelMap{m: map[int]expiringValue[int]{}} },
 			"": func(*rapid.T) {
 				m.expire(r)
 				var keys []int
@@ -297,7 +297,7 @@ func TestMapIsAMap(t *testing.T) {
 
 func TestSetIsASet(t *testing.T) {
 	check(t, func(o ...state.Option) state.Set[int] { return state.NewSet[int]("s", o...) }, func(r *run, c state.Set[int]) map[string]func(*rapid.T) {
-		m := &dict{m: map[int]dated[int]{}}
+		m := &orderedModelMap{m: map[int]expiringValue[int]{}}
 		return map[string]func(*rapid.T){
 			"add": func(*rapid.T) {
 				k := r.key()
@@ -310,7 +310,7 @@ func TestSetIsASet(t *testing.T) {
 				r.equal("removed", c.Remove(r.host, k), there)
 				m.remove(k)
 			},
-			"clear": func(*rapid.T) { c.Clear(r.host); *m = dict{m: map[int]dated[int]{}} },
+			"clear": func(*rapid.T) { c.Clear(r.host); *m = orderedModelMap{m: map[int]expiringValue[int]{}} },
 			"": func(*rapid.T) {
 				m.expire(r)
 				r.equal("values", slices.Collect(c.All(r.host)), m.keys)
@@ -325,12 +325,12 @@ func TestSetIsASet(t *testing.T) {
 
 func TestMultimapIsAMapOfSlices(t *testing.T) {
 	check(t, func(o ...state.Option) state.Multimap[int, int] { return state.NewMultimap[int, int]("m", o...) }, func(r *run, c state.Multimap[int, int]) map[string]func(*rapid.T) {
-		m := map[int][]dated[int]{}
+		m := map[int][]expiringValue[int]{}
 		return map[string]func(*rapid.T){
 			"add": func(*rapid.T) {
 				k, v := r.key(), r.small("value")
 				c.Add(r.host, k, v)
-				m[k] = append(m[k], dated[int]{v: v, expires: r.expires()})
+				m[k] = append(m[k], expiringValue[int]{v: v, expires: r.expires()})
 			},
 			"remove": func(*rapid.T) {
 				k := r.key()
@@ -340,7 +340,7 @@ func TestMultimapIsAMapOfSlices(t *testing.T) {
 			"clear": func(*rapid.T) { c.Clear(r.host); clear(m) },
 			"": func(*rapid.T) {
 				for k := range m {
-					if m[k] = left(r, m[k]); len(m[k]) == 0 {
+					if m[k] = unexpiredValues(r, m[k]); len(m[k]) == 0 {
 						delete(m, k)
 					}
 				}
@@ -363,7 +363,7 @@ func TestMultimapIsAMapOfSlices(t *testing.T) {
 
 func TestOrderedListIsASortedSlice(t *testing.T) {
 	check(t, func(o ...state.Option) state.OrderedList[int] { return state.NewOrderedList[int]("l", o...) }, func(r *run, c state.OrderedList[int]) map[string]func(*rapid.T) {
-		var m []dated[int]
+		var m []expiringValue[int]
 		add := func() {
 			at, v := model.Timestamp(r.small("at")), r.small("value")
 			c.Add(r.host, at, v)
@@ -371,26 +371,26 @@ func TestOrderedListIsASortedSlice(t *testing.T) {
 			if r.ttl > 0 && r.clock == binding.EventTime {
 				expires = at + r.ttl
 			}
-			m = append(m, dated[int]{at, expires, v})
-			slices.SortStableFunc(m, func(a, b dated[int]) int { return cmp.Compare(a.at, b.at) })
+			m = append(m, expiringValue[int]{at, expires, v})
+			slices.SortStableFunc(m, func(a, b expiringValue[int]) int { return cmp.Compare(a.at, b.at) })
 		}
 		span := func() (from, to model.Timestamp) {
 			return model.Timestamp(r.small("from")), model.Timestamp(r.small("to"))
 		}
-		in := func(from, to model.Timestamp) []dated[int] {
-			return slices.DeleteFunc(slices.Clone(m), func(d dated[int]) bool { return d.at < from || d.at >= to })
+		in := func(from, to model.Timestamp) []expiringValue[int] {
+			return slices.DeleteFunc(slices.Clone(m), func(d expiringValue[int]) bool { return d.at < from || d.at >= to })
 		}
 		clearRange := func() {
 			from, to := span()
 			c.ClearRange(r.host, from, to)
-			m = slices.DeleteFunc(m, func(d dated[int]) bool { return d.at >= from && d.at < to })
+			m = slices.DeleteFunc(m, func(d expiringValue[int]) bool { return d.at >= from && d.at < to })
 		}
 		return map[string]func(*rapid.T){
 			"add":         func(*rapid.T) { add() },
 			"clear range": func(*rapid.T) { clearRange() },
 			"clear":       func(*rapid.T) { c.Clear(r.host); m = nil },
 			"change while reading": func(*rapid.T) {
-				m = left(r, m)
+				m = unexpiredValues(r, m)
 				from, to := span()
 				want := values(in(from, to))
 				var read []int
@@ -404,7 +404,7 @@ func TestOrderedListIsASortedSlice(t *testing.T) {
 				r.equal("read", read, want)
 			},
 			"": func(*rapid.T) {
-				m = left(r, m)
+				m = unexpiredValues(r, m)
 				var got []int
 				var last model.Timestamp
 				for at, v := range c.All(r.host) {

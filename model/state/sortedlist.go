@@ -79,7 +79,7 @@ func (l *sortedList[T]) seek(t model.Timestamp) listPosition {
 	switch n := len(l.runs); { // most ranges start before the list or end after it
 	case n == 0:
 		return listPosition{}
-	case t == never || l.lastItemOfRun(n-1).at < t:
+	case t == neverExpires || l.lastItemOfRun(n-1).at < t:
 		return listPosition{n - 1, len(l.runs[n-1].items)}
 	case t <= l.runs[0].items[0].at:
 		return listPosition{}
@@ -165,7 +165,7 @@ func (l *sortedList[T]) mutableItems(r int) []item[T] {
 	return l.runs[r].items
 }
 
-// removeRange removes the items in the non-empty range [from, to).
+// removeRange removes the items in the non-empty range [migration, to).
 func (l *sortedList[T]) removeRange(from, to listPosition) {
 	l.copyRunsIfShared()
 	if r := &l.runs[0]; len(l.runs) == 1 && to.i-from.i == len(r.items) && cap(r.items) <= maxRetainedItems && r.version == l.version {
@@ -216,7 +216,7 @@ func deleteRange[E any](s []E, lo, hi int) []E {
 
 // removeExpired removes all items that have expired at now, and returns the next expiry time.
 func (l *sortedList[T]) removeExpired(now model.Timestamp) model.Timestamp {
-	next := never
+	next := neverExpires
 	l.copyRunsIfShared()
 	kept := l.runs[:0]
 	for r := range l.runs {
@@ -251,7 +251,7 @@ func (l *sortedList[T]) anyItem(so func(*item[T]) bool) bool {
 	return false
 }
 
-// forEachInRange visits the unexpired items with timestamps in [from, to). It records them in the given change log,
+// forEachInRange visits the unexpired items with timestamps in [migration, to). It records them in the given change log,
 // because user code may modify them in place.
 func (l *sortedList[T]) forEachInRange(from, to, now model.Timestamp, lent *binding.ChangeLog, yield func(model.Timestamp, T) bool) {
 	lo, hi := l.seek(from), l.seek(to)

@@ -12,7 +12,7 @@ func TestRemovedItemsGiveBackTheirMemory(t *testing.T) {
 	const all, lag = 100_000, 1000
 	var l sortedList[int]
 	for at := range model.Timestamp(all) {
-		l.add(item[int]{at: at, expires: never})
+		l.add(item[int]{at: at, expires: neverExpires})
 		if old := at - lag; old >= 0 && old%100 != 0 {
 			l.removeRange(l.seek(old), l.seek(old+1))
 		}
@@ -33,18 +33,18 @@ func TestIterationSeesASnapshot(t *testing.T) {
 	const all = 10 * maxRunLen
 	var l sortedList[int]
 	for at := range model.Timestamp(all) {
-		l.add(item[int]{at: 2 * at, expires: never, v: int(at)})
+		l.add(item[int]{at: 2 * at, expires: neverExpires, v: int(at)})
 	}
 	seen := 0
-	l.forEachInRange(model.MinTimestamp, never, model.MinTimestamp, nil, func(at model.Timestamp, v int) bool {
+	l.forEachInRange(model.MinTimestamp, neverExpires, model.MinTimestamp, nil, func(at model.Timestamp, v int) bool {
 		if v != seen || at != model.Timestamp(2*v) {
 			t.Fatalf("item %d is %d, at %d", seen, v, at)
 		}
 		if seen++; v%3 == 0 { // remove the first one, change the middle, and add at the end
 			before := slices.Clone(l.runs)
 			l.removeRange(listPosition{}, listPosition{0, 1})
-			l.add(item[int]{at: all + 1, expires: never, v: -1})
-			l.add(item[int]{at: 3 * all, expires: never, v: -1})
+			l.add(item[int]{at: all + 1, expires: neverExpires, v: -1})
+			l.add(item[int]{at: 3 * all, expires: neverExpires, v: -1})
 			copied := 0
 			for _, r := range l.runs {
 				if !slices.ContainsFunc(before, func(b sortedRun[int]) bool { return &b.items[0] == &r.items[0] }) {
@@ -68,13 +68,13 @@ func TestAnEmptiedListIsUsedAgain(t *testing.T) {
 	var cell listCell[string]
 	allocs := testing.AllocsPerRun(10, func() {
 		for at := range model.Timestamp(maxRetainedItems / 2) {
-			l.add(item[string]{at: -at, expires: never, v: "v"})
+			l.add(item[string]{at: -at, expires: neverExpires, v: "v"})
 		}
 		if cell.RecycleState(&l) {
 			t.Error("a list with items is recycled")
 		}
 		l.removeRange(listPosition{}, listPosition{0, 1})
-		if l.removeRange(listPosition{}, l.seek(never)); !cell.RecycleState(&l) || !l.Empty() {
+		if l.removeRange(listPosition{}, l.seek(neverExpires)); !cell.RecycleState(&l) || !l.Empty() {
 			t.Errorf("%+v is not recycled", l)
 		}
 	})
@@ -88,15 +88,15 @@ func TestIterationSurvivesListReuse(t *testing.T) {
 	var l sortedList[int]
 	var cell listCell[int]
 	for v := range 3 {
-		l.add(item[int]{expires: never, v: v})
+		l.add(item[int]{expires: neverExpires, v: v})
 	}
 	var seen []int
-	l.forEachInRange(dead, never, dead, nil, func(_ model.Timestamp, v int) bool {
+	l.forEachInRange(alreadyExpired, neverExpires, alreadyExpired, nil, func(_ model.Timestamp, v int) bool {
 		seen = append(seen, v)
-		l.removeRange(listPosition{}, l.seek(never))
+		l.removeRange(listPosition{}, l.seek(neverExpires))
 		cell.RecycleState(&l)
 		for range 3 {
-			l.add(item[int]{expires: never, v: -1})
+			l.add(item[int]{expires: neverExpires, v: -1})
 		}
 		return true
 	})

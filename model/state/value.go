@@ -53,31 +53,33 @@ type valueContents[T any] struct {
 
 // Empty implements [binding.CellState]. It returns true only if the value has expired. A cleared value needs no check,
 // because Clear deletes the whole valueContents.
-func (v *valueContents[T]) Empty() bool { return v.expires == dead }
+func (v *valueContents[T]) Empty() bool { return v.expires == alreadyExpired }
 
 // EachExpiry implements [binding.ExpiringCellState].
 func (v *valueContents[T]) EachExpiry(visit func(*model.Timestamp)) { visit(&v.expires) }
 
 type valueCell[T any] struct {
-	d     *cellDeclaration
+	decl  *cellDeclaration
 	codec codec[T]
 }
 
-func (c *valueCell[T]) NewCellState() binding.CellState { return &valueContents[T]{expires: never} }
+func (c *valueCell[T]) NewCellState() binding.CellState {
+	return &valueContents[T]{expires: neverExpires}
+}
 
 func (c *valueCell[T]) RecycleState(s binding.CellState) bool {
-	*s.(*valueContents[T]) = valueContents[T]{expires: never}
+	*s.(*valueContents[T]) = valueContents[T]{expires: neverExpires}
 	return true
 }
 
 func (c *valueCell[T]) AppendEncodedState(dst []byte, s binding.CellState, _ *binding.ChunkRequest) ([]byte, error) {
 	v := s.(*valueContents[T])
-	return c.codec.append(appendExpiry(dst, c.d, v.expires), &v.v)
+	return c.codec.append(appendExpiry(dst, c.decl, v.expires), &v.v)
 }
 
 func (c *valueCell[T]) DecodeState(src []byte, s binding.CellState, _ bool) (rest []byte, err error) {
 	v := s.(*valueContents[T])
-	if v.expires, src, err = decodeExpiry(src, c.d); err != nil {
+	if v.expires, src, err = decodeExpiry(src, c.decl); err != nil {
 		return src, err
 	}
 	return c.codec.decode(src, &v.v)
@@ -90,8 +92,8 @@ func (c *valueCell[T]) RemoveExpiredState(s binding.CellState, now model.Timesta
 	if v.expires > now {
 		return v.expires
 	}
-	*v = valueContents[T]{expires: dead}
-	return never
+	*v = valueContents[T]{expires: alreadyExpired}
+	return neverExpires
 }
 
 // Migrated implements [binding.CellStateType].

@@ -47,7 +47,7 @@ func (driver) Schemes() []string {
 	return slices.DeleteFunc(schemes, func(s string) bool { return s == "file" })
 }
 
-var inMemory struct {
+var inMemoryBuckets struct {
 	sync.Mutex
 	buckets map[string]*blob.Bucket
 }
@@ -70,19 +70,19 @@ func (driver) Open(ctx context.Context, u *url.URL) (objectstore.Bucket, error) 
 	if err != nil {
 		return nil, err
 	}
-	return prefixedBucket{Bucket: b, prefix: prefix, scheme: u.Scheme, owned: true}, nil
+	return prefixedBucket{Bucket: b, prefix: prefix, scheme: u.Scheme, ownsBucket: true}, nil
 }
 
 func inMemoryBucket(name string) *blob.Bucket {
-	inMemory.Lock()
-	defer inMemory.Unlock()
-	if inMemory.buckets == nil {
-		inMemory.buckets = map[string]*blob.Bucket{}
+	inMemoryBuckets.Lock()
+	defer inMemoryBuckets.Unlock()
+	if inMemoryBuckets.buckets == nil {
+		inMemoryBuckets.buckets = map[string]*blob.Bucket{}
 	}
-	if inMemory.buckets[name] == nil {
-		inMemory.buckets[name] = memblob.OpenBucket(nil)
+	if inMemoryBuckets.buckets[name] == nil {
+		inMemoryBuckets.buckets[name] = memblob.OpenBucket(nil)
 	}
-	return inMemory.buckets[name]
+	return inMemoryBuckets.buckets[name]
 }
 
 // Bucket wraps an open bucket. The caller remains responsible for closing b.
@@ -91,9 +91,9 @@ func Bucket(b *blob.Bucket) objectstore.Bucket { return prefixedBucket{Bucket: b
 // prefixedBucket is the part of a bucket whose object names start with prefix.
 type prefixedBucket struct {
 	*blob.Bucket
-	prefix string
-	scheme string // URL scheme, if the bucket was opened by URL
-	owned  bool   // Close closes the bucket, too
+	prefix     string
+	scheme     string // URL scheme, if the bucket was opened by URL
+	ownsBucket bool   // Close closes the bucket, too
 }
 
 // Put implements [objectstore.Bucket], as do the next five methods.
@@ -187,7 +187,7 @@ func (b prefixedBucket) Delete(ctx context.Context, name string) error {
 }
 
 func (b prefixedBucket) Close() error {
-	if !b.owned {
+	if !b.ownsBucket {
 		return nil
 	}
 	return b.Bucket.Close()

@@ -20,11 +20,11 @@ import (
 // Checkpoints rely on this bucket contract. It is tested against every locally available store.
 func TestBuckets(t *testing.T) {
 	for _, url := range []string{"file://" + filepath.ToSlash(t.TempDir()) + "/a/b", "mem://conformance", "mem://conformance/deeper/down"} {
-		t.Run(url[:4], func(t *testing.T) { conform(t, url) })
+		t.Run(url[:4], func(t *testing.T) { checkBucketContract(t, url) })
 	}
 }
 
-func conform(t *testing.T, url string) {
+func checkBucketContract(t *testing.T, url string) {
 	open := func() objectstore.Bucket {
 		b, err := objectstore.Open(t.Context(), url)
 		if err != nil {

@@ -13,20 +13,20 @@ import (
 // connection. A download therefore requests the whole range again, and continues only if the new response starts with
 // the bytes already delivered.
 type resumableDownload struct {
-	ctx     context.Context
-	request func() (*bodyWithReadTimeout, error)
-	body    *bodyWithReadTimeout
+	ctx         context.Context
+	sendRequest func() (*bodyWithReadTimeout, error)
+	body        *bodyWithReadTimeout
 
-	failures  int
-	delivered int64
-	sum       maphash.Hash // hash of the delivered bytes
-	err       error        // once set, ends the download
+	failures       int
+	deliveredBytes int64
+	deliveredHash  maphash.Hash // hash of the delivered bytes
+	err            error        // once set, ends the download
 }
 
 func (b prefixedBucket) startDownload(ctx context.Context, name string, offset, length int64) (io.ReadCloser, error) {
-	d := &resumableDownload{ctx: ctx, request: func() (*bodyWithReadTimeout, error) { return b.requestRange(ctx, name, offset, length) }}
+	d := &resumableDownload{ctx: ctx, sendRequest: func() (*bodyWithReadTimeout, error) { return b.requestRange(ctx, name, offset, length) }}
 	var err error
-	if d.body, err = d.request(); err != nil {
+	if d.body, err = d.sendRequest(); err != nil {
 		return nil, b.wrapNotExist(ctx, name, err)
 	}
 	return d, nil
@@ -35,8 +35,8 @@ func (b prefixedBucket) startDownload(ctx context.Context, name string, offset, 
 func (d *resumableDownload) Read(p []byte) (n int, _ error) {
 	if d.err == nil {
 		n, d.err = d.body.Read(p)
-		d.delivered += int64(n)
-		d.sum.Write(p[:n])
+		d.deliveredBytes += int64(n)
+		d.deliveredHash.Write(p[:n])
 		if d.err != nil && d.resume(d.err) {
 			d.err = nil
 		}
@@ -50,16 +50,16 @@ func (d *resumableDownload) resume(err error) bool {
 		if d.failures++; !backOff(d.ctx, d.failures) {
 			return false
 		}
-		body, failed := d.request()
+		body, failed := d.sendRequest()
 		if failed != nil { // the SDK has already retried
 			return false
 		}
 		_ = d.body.Close()
 		d.body = body
 		var repeated maphash.Hash
-		repeated.SetSeed(d.sum.Seed())
-		if _, err = io.CopyN(&repeated, body, d.delivered); err == nil {
-			return repeated.Sum64() == d.sum.Sum64()
+		repeated.SetSeed(d.deliveredHash.Seed())
+		if _, err = io.CopyN(&repeated, body, d.deliveredBytes); err == nil {
+			return repeated.Sum64() == d.deliveredHash.Sum64()
 		}
 	}
 	return false

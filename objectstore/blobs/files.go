@@ -80,27 +80,27 @@ const statusPrefix = `(StatusCode:|Error|RESPONSE|response code) `
 
 // The drivers map several causes to one code, so errors are classified by their text.
 var (
-	authFailed   = regexp.MustCompile(`InvalidAccessKeyId|SignatureDoesNotMatch|ExpiredToken|InvalidToken|AuthenticationFailed|get credentials|default credentials|DefaultAzureCredential|` + statusPrefix + `401`)
-	accessDenied = regexp.MustCompile(statusPrefix + `403`)
-	otherRegion  = regexp.MustCompile(`PermanentRedirect|AuthorizationHeaderMalformed|StatusCode: 301|region must be set|Invalid region`)
-	noObject     = regexp.MustCompile(`NoSuchKey|BlobNotFound|No such object|object doesn't exist`)
+	authFailedPattern     = regexp.MustCompile(`InvalidAccessKeyId|SignatureDoesNotMatch|ExpiredToken|InvalidToken|AuthenticationFailed|get credentials|default credentials|DefaultAzureCredential|` + statusPrefix + `401`)
+	accessDeniedPattern   = regexp.MustCompile(statusPrefix + `403`)
+	wrongRegionPattern    = regexp.MustCompile(`PermanentRedirect|AuthorizationHeaderMalformed|StatusCode: 301|region must be set|Invalid region`)
+	objectNotFoundPattern = regexp.MustCompile(`NoSuchKey|BlobNotFound|No such object|object doesn't exist`)
 )
 
 func (b prefixedBucket) Advice(err error) string {
 	switch text, code := err.Error(), gcerrors.Code(err); {
 	case errors.Is(err, context.Canceled):
 		return ""
-	case authFailed.MatchString(text):
+	case authFailedPattern.MatchString(text):
 		return "authentication failed: check the credentials of this process, and whether they have expired"
-	case otherRegion.MatchString(text):
+	case wrongRegionPattern.MatchString(text):
 		return "check the region of the bucket, and name it in the URL, as in ?region=eu-west-1"
-	case code == gcerrors.PermissionDenied || accessDenied.MatchString(text):
+	case code == gcerrors.PermissionDenied || accessDeniedPattern.MatchString(text):
 		return "access denied: check the permissions of these credentials on the bucket. Reading requires list and get; writing also requires put and delete"
-	case unavailable.MatchString(text):
+	case retryableStatusPattern.MatchString(text):
 		return "the store is throttling requests or is unavailable, and retries have failed: check its status and request limits"
 	case isConnectionError(err) || errors.Is(err, errTimeout):
 		return "the connection to the store failed: check the network, the endpoint in the URL, and whether the store is up"
-	case code == gcerrors.NotFound && !noObject.MatchString(text):
+	case code == gcerrors.NotFound && !objectNotFoundPattern.MatchString(text):
 		return "check that the bucket exists, and its name, region and account; buckets are not created automatically"
 	}
 	return ""

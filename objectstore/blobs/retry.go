@@ -49,14 +49,14 @@ func (b prefixedBucket) retryWithTimeout(ctx context.Context, request func(conte
 	})
 }
 
-var unavailable = regexp.MustCompile(statusPrefix + `(408|429|5\d\d)\b`)
+var retryableStatusPattern = regexp.MustCompile(statusPrefix + `(408|429|5\d\d)\b`)
 
 // needsRetry reports whether err is a transient failure that the SDK may not have retried. The Google SDK does not
 // retry unconditional writes, copies and deletions, nor any upload whose response is lost. With the other SDKs, only a
 // truncated response needs a retry here.
 func (b prefixedBucket) needsRetry(err error) bool {
 	if b.scheme == "gs" {
-		return !errors.Is(err, errTimeout) && (isConnectionError(err) || unavailable.MatchString(err.Error()))
+		return !errors.Is(err, errTimeout) && (isConnectionError(err) || retryableStatusPattern.MatchString(err.Error()))
 	}
 	return errors.Is(err, io.ErrUnexpectedEOF)
 }

@@ -19,15 +19,15 @@ import (
 	"github.com/millrace/millrace/transforms"
 )
 
-// acknowledging is a counter source that passes each acknowledged position to a callback.
-type acknowledging struct {
+// ackRecordingSource is a counter source that passes each acknowledged position to a callback.
+type ackRecordingSource struct {
 	*counter
 	tell func(next int) error
 }
 
-func (acknowledging) Acknowledges() bool { return true }
+func (ackRecordingSource) Acknowledges() bool { return true }
 
-func (s acknowledging) Acknowledge(_ context.Context, left []source.Split) error {
+func (s ackRecordingSource) Acknowledge(_ context.Context, left []source.Split) error {
 	for _, split := range left {
 		next, err := strconv.Atoi(string(split.Position))
 		if err == nil {
@@ -40,7 +40,7 @@ func (s acknowledging) Acknowledge(_ context.Context, left []source.Split) error
 	return nil
 }
 
-func (s acknowledging) to(b *book) *model.Pipeline {
+func (s ackRecordingSource) to(b *book) *model.Pipeline {
 	var p model.Pipeline
 	numbers := transforms.Read(&p, source.WithWatermarks(s, source.Monotonic()), model.Name("Numbers"))
 	transforms.Write(numbers, b, model.Name("Book"))
@@ -61,7 +61,7 @@ func (b *book) size() (n int) {
 func TestSourcesAreAcknowledged(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		fs, out, calls, last := vfs.NewMem(), &book{}, 0, 0
-		src := acknowledging{&counter{n: 20, pause: time.Second / 2}, func(next int) error {
+		src := ackRecordingSource{&counter{n: 20, pause: time.Second / 2}, func(next int) error {
 			if calls++; calls%3 == 1 {
 				return errBroken
 			}
@@ -73,13 +73,13 @@ func TestSourcesAreAcknowledged(t *testing.T) {
 		}}
 		ctx, cancel := context.WithTimeoutCause(t.Context(), 4200*time.Millisecond, errBroken)
 		defer cancel()
-		if _, err := savedIn(fs).Run(ctx, src.to(out)); err != errBroken {
+		if _, err := checkpointingRunner(fs).Run(ctx, src.to(out)); err != errBroken {
 			t.Fatal(err)
 		}
 		if last == 0 || last == 20 {
 			t.Errorf("midway, %d numbers are acknowledged", last)
 		}
-		if _, err := savedIn(fs).Run(t.Context(), src.to(out)); err != nil {
+		if _, err := checkpointingRunner(fs).Run(t.Context(), src.to(out)); err != nil {
 			t.Fatal(err)
 		}
 		if last != 20 && calls%3 != 1 {
@@ -90,7 +90,7 @@ func TestSourcesAreAcknowledged(t *testing.T) {
 
 func TestWithoutCheckpointsSourcesAreAcknowledgedAtTheEnd(t *testing.T) {
 	var told []int
-	src := acknowledging{&counter{n: 20}, func(next int) error { told = append(told, next); return nil }}
+	src := ackRecordingSource{&counter{n: 20}, func(next int) error { told = append(told, next); return nil }}
 	if err := direct.Run(t.Context(), src.to(&book{})); err != nil || len(told) != 1 || told[0] != 20 {
 		t.Errorf("acknowledged %v, want [20]; %v", told, err)
 	}
@@ -114,12 +114,12 @@ func TestSourcesAreAcknowledgedOnlyUpToTheUploadedCheckpoint(t *testing.T) {
 	dir := filepath.ToSlash(t.TempDir())
 	synctest.Test(t, func(t *testing.T) {
 		var acknowledged atomic.Int64
-		src := acknowledging{&counter{n: 200, pause: 100 * time.Millisecond}, func(next int) error {
+		src := ackRecordingSource{&counter{n: 200, pause: 100 * time.Millisecond}, func(next int) error {
 			acknowledged.Store(int64(next))
 			return nil
 		}}
-		r, out := savedIn(vfs.NewMem()), &book{}
-		r.Logger, r.Checkpoints.Storage = newLogged().Logger, "outage://"+dir
+		r, out := checkpointingRunner(vfs.NewMem()), &book{}
+		r.Logger, r.Checkpoints.Storage = newCapturingLogger().Logger, "outage://"+dir
 		job := r.Start(t.Context(), src.to(out))
 		time.Sleep(3500 * time.Millisecond)
 		store.down.Store(true)
@@ -135,18 +135,18 @@ func TestSourcesAreAcknowledgedOnlyUpToTheUploadedCheckpoint(t *testing.T) {
 	})
 }
 
-type replayable struct{ acknowledging }
+type replayable struct{ ackRecordingSource }
 
 func (replayable) Replayable() bool { return true }
 
 func TestAcknowledgementsAloneGuaranteeNothing(t *testing.T) {
 	for want, src := range map[runners.Level]source.Source[int]{
-		runners.NoGuarantee: acknowledging{counter: &counter{}},
-		runners.ExactlyOnce: replayable{acknowledging{counter: &counter{}}},
+		runners.NoGuarantee: ackRecordingSource{counter: &counter{}},
+		runners.ExactlyOnce: replayable{ackRecordingSource{counter: &counter{}}},
 	} {
 		var p model.Pipeline
 		transforms.Write(transforms.Read(&p, source.WithWatermarks(src, source.Monotonic())), &book{})
-		if got, err := savedIn(vfs.NewMem()).Guarantees(&p); err != nil || got[0].Level != want {
+		if got, err := checkpointingRunner(vfs.NewMem()).Guarantees(&p); err != nil || got[0].Level != want {
 			t.Errorf("got %v, %v; want %s", got, err, want)
 		}
 	}

@@ -14,40 +14,40 @@ import (
 	"github.com/millrace/millrace/transforms"
 )
 
-// A timeline is a counter source whose watermark is the next number or, if still is set, does not advance.
-type timeline struct {
+// A watermarkedCounter is a counter source whose watermark is the next number or, if still is set, does not advance.
+type watermarkedCounter struct {
 	*counter
 	still bool
 }
 
-type timelineReader struct {
+type watermarkedCounterReader struct {
 	*counterReader
 	still bool
 }
 
-func (l timeline) Open(ctx context.Context, s source.Split) (source.Reader[int], error) {
+func (l watermarkedCounter) Open(ctx context.Context, s source.Split) (source.Reader[int], error) {
 	r, err := l.counter.Open(ctx, s)
-	return timelineReader{r.(*counterReader), l.still}, err
+	return watermarkedCounterReader{r.(*counterReader), l.still}, err
 }
 
-func (r timelineReader) Watermark() model.Timestamp {
+func (r watermarkedCounterReader) Watermark() model.Timestamp {
 	if r.still {
 		return 0
 	}
 	return model.Timestamp(r.next)
 }
 
-// A race reads a fast and a slow source. The slow source takes ten times as long per number.
-type race struct {
+// A fastAndSlowSources reads a fast and a slow source. The slow source takes ten times as long per number.
+type fastAndSlowSources struct {
 	still bool         // the slow source's watermark never advances
 	read  atomic.Int64 // the number of elements read from the slow source
 	most  int64        // the fast source's largest lead, in elements
 	left  int64        // the slow source's unread elements when the fast source finished
 }
 
-const laps = 30000
+const numbersPerSource = 30000
 
-func (r *race) sources(p *model.Pipeline) (slow, fast model.PCollection[int]) {
+func (r *fastAndSlowSources) sources(p *model.Pipeline) (slow, fast model.PCollection[int]) {
 	atSlow := func(_ context.Context, next int) error {
 		time.Sleep(time.Millisecond)
 		r.read.Store(int64(next))
@@ -56,13 +56,13 @@ func (r *race) sources(p *model.Pipeline) (slow, fast model.PCollection[int]) {
 	atFast := func(_ context.Context, next int) error {
 		time.Sleep(100 * time.Microsecond)
 		read := r.read.Load()
-		r.most, r.left = max(r.most, int64(next)-read), laps-read
+		r.most, r.left = max(r.most, int64(next)-read), numbersPerSource-read
 		return nil
 	}
-	return transforms.Read(p, timeline{&counter{n: laps, onRead: atSlow}, r.still}), transforms.Read(p, timeline{&counter{n: laps, onRead: atFast}, false})
+	return transforms.Read(p, watermarkedCounter{&counter{n: numbersPerSource, onRead: atSlow}, r.still}), transforms.Read(p, watermarkedCounter{&counter{n: numbersPerSource, onRead: atFast}, false})
 }
 
-func (r *race) run(t *testing.T, p *model.Pipeline, parallelism int) {
+func (r *fastAndSlowSources) run(t *testing.T, p *model.Pipeline, parallelism int) {
 	if _, err := (direct.Runner{Parallelism: parallelism}).Run(t.Context(), p); err != nil {
 		t.Fatal(err)
 	}
@@ -74,9 +74,9 @@ func TestNoSourceIsReadFarAheadOfOneThatItIsJoinedWith(t *testing.T) {
 		t.Run(fmt.Sprint(parallelism), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				var p model.Pipeline
-				var r race
+				var r fastAndSlowSources
 				transforms.Write(transforms.Reshuffle(transforms.Flatten(r.sources(&p))), &book{})
-				if r.run(t, &p, parallelism); r.most > laps/5 {
+				if r.run(t, &p, parallelism); r.most > numbersPerSource/5 {
 					t.Errorf("the fast source was %d numbers ahead", r.most)
 				}
 			})
@@ -87,11 +87,11 @@ func TestNoSourceIsReadFarAheadOfOneThatItIsJoinedWith(t *testing.T) {
 func TestSourcesThatAreNotJoinedDoNotWaitForEachOther(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var p model.Pipeline
-		var r race
+		var r fastAndSlowSources
 		slow, fast := r.sources(&p)
 		transforms.Write(slow, &book{})
 		transforms.Write(fast, &book{})
-		if r.run(t, &p, 1); r.left < laps/2 {
+		if r.run(t, &p, 1); r.left < numbersPerSource/2 {
 			t.Errorf("only %d numbers of the slow source were left when the fast one ended", r.left)
 		}
 	})
@@ -100,34 +100,34 @@ func TestSourcesThatAreNotJoinedDoNotWaitForEachOther(t *testing.T) {
 func TestNoSourceWaitsForAStalledWatermark(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var p model.Pipeline
-		r := race{still: true}
+		r := fastAndSlowSources{still: true}
 		slow, fast := r.sources(&p)
 		transforms.Write(transforms.Reshuffle(transforms.Flatten(slow, fast)), &book{})
-		if r.run(t, &p, 1); r.left < laps/2 {
+		if r.run(t, &p, 1); r.left < numbersPerSource/2 {
 			t.Errorf("only %d numbers of the slow source were left when the fast one ended", r.left)
 		}
 	})
 }
 
-// A dozing source is idle for an hour in the middle of its input.
-type dozing struct{ timeline }
+// An idleMidwaySource source is idle for an hour in the middle of its input.
+type idleMidwaySource struct{ watermarkedCounter }
 
-type dozingReader struct {
-	timelineReader
+type idleMidwayReader struct {
+	watermarkedCounterReader
 	dozed *bool
 }
 
-func (d dozing) Open(ctx context.Context, s source.Split) (source.Reader[int], error) {
-	r, err := d.timeline.Open(ctx, s)
-	return dozingReader{r.(timelineReader), new(bool)}, err
+func (d idleMidwaySource) Open(ctx context.Context, s source.Split) (source.Reader[int], error) {
+	r, err := d.watermarkedCounter.Open(ctx, s)
+	return idleMidwayReader{r.(watermarkedCounterReader), new(bool)}, err
 }
 
-func (r dozingReader) Read(ctx context.Context, limit int, emit func(*int, model.Timestamp)) (source.Status, error) {
-	if r.next >= laps/2 && !*r.dozed {
+func (r idleMidwayReader) Read(ctx context.Context, limit int, emit func(*int, model.Timestamp)) (source.Status, error) {
+	if r.next >= numbersPerSource/2 && !*r.dozed {
 		*r.dozed = true
 		return source.Status{ResumeAfter: time.Hour}, nil
 	}
-	return r.timelineReader.Read(ctx, limit, emit)
+	return r.watermarkedCounterReader.Read(ctx, limit, emit)
 }
 
 // The idle source was ahead of the other source before it became idle.
@@ -141,13 +141,13 @@ func TestNoSourceWaitsForOneThatHasNothingToRead(t *testing.T) {
 			return nil
 		}
 		var p model.Pipeline
-		slow := transforms.Read(&p, timeline{&counter{n: laps, onRead: slowly}, false})
-		other := transforms.Read(&p, dozing{timeline{&counter{n: laps}, false}})
+		slow := transforms.Read(&p, watermarkedCounter{&counter{n: numbersPerSource, onRead: slowly}, false})
+		other := transforms.Read(&p, idleMidwaySource{watermarkedCounter{&counter{n: numbersPerSource}, false}})
 		transforms.Write(transforms.Reshuffle(transforms.Flatten(slow, other)), &book{})
 		if _, err := (direct.Runner{Parallelism: 1}).Run(t.Context(), &p); err != nil {
 			t.Fatal(err)
 		}
-		if took > 2*laps*time.Millisecond {
+		if took > 2*numbersPerSource*time.Millisecond {
 			t.Errorf("it took %v to read the source that was behind", took)
 		}
 	})

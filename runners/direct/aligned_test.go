@@ -34,7 +34,7 @@ func TestSplitsThatAreAheadWait(t *testing.T) {
 					t.Errorf("parallelism %d: number %d is read, and split 0 is at %d", parallelism, v, behind)
 				}
 			})
-			r := direct.Runner{Parallelism: parallelism, SourceBatch: batch, Logger: silent, Stop: after(time.Minute)}
+			r := direct.Runner{Parallelism: parallelism, SourceBatch: batch, Logger: silentLogger, Stop: after(time.Minute)}
 			if _, err := r.Run(t.Context(), &p); err != runners.ErrStopped {
 				t.Fatal(err)
 			}
@@ -45,45 +45,45 @@ func TestSplitsThatAreAheadWait(t *testing.T) {
 	}
 }
 
-// A post is a source that receives a message after five seconds. It asks to be polled again in an hour.
-type post struct{ begun time.Time }
+// A delayedMessageSource is a source that receives a message after five seconds. It asks to be polled again in an hour.
+type delayedMessageSource struct{ begun time.Time }
 
-func (post) Bounded() bool { return false }
-func (post) Splits(context.Context, int) ([]source.Split, error) {
+func (delayedMessageSource) Bounded() bool { return false }
+func (delayedMessageSource) Splits(context.Context, int) ([]source.Split, error) {
 	return []source.Split{{ID: "all"}}, nil
 }
-func (p post) Open(context.Context, source.Split) (source.Reader[string], error) {
-	return &postReader{post: p}, nil
+func (p delayedMessageSource) Open(context.Context, source.Split) (source.Reader[string], error) {
+	return &delayedMessageReader{delayedMessageSource: p}, nil
 }
 
-type postReader struct {
-	post
+type delayedMessageReader struct {
+	delayedMessageSource
 	read bool
 }
 
-func (r *postReader) WakeBy(wake func()) {
+func (r *delayedMessageReader) WakeBy(wake func()) {
 	time.AfterFunc(time.Until(r.begun.Add(5*time.Second)), wake)
 }
 
-func (r *postReader) Read(_ context.Context, _ int, emit func(*string, model.Timestamp)) (source.Status, error) {
+func (r *delayedMessageReader) Read(_ context.Context, _ int, emit func(*string, model.Timestamp)) (source.Status, error) {
 	if letter := "a letter"; !r.read && time.Since(r.begun) >= 5*time.Second {
 		r.read = true
 		emit(&letter, 0)
 	}
 	return source.Status{ResumeAfter: time.Hour}, nil
 }
-func (*postReader) Position() source.Split        { return source.Split{ID: "all"} }
-func (*postReader) Watermark() model.Timestamp    { return model.MinTimestamp }
-func (*postReader) Progress() (p source.Progress) { return p }
-func (*postReader) Close() error                  { return nil }
+func (*delayedMessageReader) Position() source.Split        { return source.Split{ID: "all"} }
+func (*delayedMessageReader) Watermark() model.Timestamp    { return model.MinTimestamp }
+func (*delayedMessageReader) Progress() (p source.Progress) { return p }
+func (*delayedMessageReader) Close() error                  { return nil }
 
 func TestAReaderWakesItsTask(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var p model.Pipeline
 		begun, came := time.Now(), time.Duration(0)
-		letters := transforms.Read(&p, source.WithWatermarks(post{begun}, source.Monotonic()))
+		letters := transforms.Read(&p, source.WithWatermarks(delayedMessageSource{begun}, source.Monotonic()))
 		transforms.ForEach(letters, func(string) { came = time.Since(begun) })
-		if _, err := (direct.Runner{Parallelism: 2, Logger: silent, Stop: after(time.Minute)}).Run(t.Context(), &p); err != runners.ErrStopped {
+		if _, err := (direct.Runner{Parallelism: 2, Logger: silentLogger, Stop: after(time.Minute)}).Run(t.Context(), &p); err != runners.ErrStopped {
 			t.Fatal(err)
 		}
 		if came != 5*time.Second {

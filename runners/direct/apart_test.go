@@ -21,10 +21,10 @@ import (
 func TestReadersAndWritersShareNoCacheLine(t *testing.T) {
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
 	defer debug.SetGCPercent(debug.SetGCPercent(-1)) // disable GC, because freed memory would be reused in arbitrary order
-	readers, writers := &places{}, &places{}
+	readers, writers := &addressRecorder{}, &addressRecorder{}
 	var p model.Pipeline
-	transforms.Write(transforms.Read(&p, source.Source[int](placedSource{&numbers{n: 8, splits: 8}, readers})), sink.Sink[int](placedSink{&book{}, writers}))
-	if _, err := (direct.Runner{Parallelism: 8, Logger: silent}).Run(t.Context(), &p); err != nil {
+	transforms.Write(transforms.Read(&p, source.Source[int](addressRecordingSource{&numbers{n: 8, splits: 8}, readers})), sink.Sink[int](addressRecordingSink{&book{}, writers}))
+	if _, err := (direct.Runner{Parallelism: 8, Logger: silentLogger}).Run(t.Context(), &p); err != nil {
 		t.Fatal(err)
 	}
 	for kind, list := range map[string][]uintptr{"readers": readers.all, "writers": writers.all} {
@@ -40,24 +40,24 @@ func TestReadersAndWritersShareNoCacheLine(t *testing.T) {
 	}
 }
 
-// places records the addresses of objects.
-type places struct {
+// addressRecorder records the addresses of objects.
+type addressRecorder struct {
 	mu  sync.Mutex
 	all []uintptr
 }
 
-func (p *places) add(at unsafe.Pointer) {
+func (p *addressRecorder) add(at unsafe.Pointer) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.all = append(p.all, uintptr(at))
 }
 
-type placedSource struct {
+type addressRecordingSource struct {
 	*numbers
-	places *places
+	places *addressRecorder
 }
 
-func (s placedSource) Open(ctx context.Context, split source.Split) (source.Reader[int], error) {
+func (s addressRecordingSource) Open(ctx context.Context, split source.Split) (source.Reader[int], error) {
 	r, err := s.numbers.Open(ctx, split)
 	counting := &countingReader{Reader: r}
 	s.places.add(unsafe.Pointer(counting))
@@ -75,15 +75,15 @@ func (r *countingReader) Read(ctx context.Context, limit int, emit func(*int, mo
 	return r.Reader.Read(ctx, limit, emit)
 }
 
-type placedSink struct {
+type addressRecordingSink struct {
 	*book
-	places *places
+	places *addressRecorder
 }
 
-func (s placedSink) Open(ctx context.Context, shard sink.Shard) (sink.Writer[int], error) {
+func (s addressRecordingSink) Open(ctx context.Context, shard sink.Shard) (sink.Writer[int], error) {
 	w, err := s.book.Open(ctx, shard)
 	if err == nil {
-		s.places.add(unsafe.Pointer(w.(*bookWriter)))
+		s.places.add(unsafe.Pointer(w.(*transactionalWriter)))
 	}
 	return w, err
 }

@@ -20,19 +20,19 @@ import (
 // An attempt executes the plan once. It opens the state directory, resumes from the newest checkpoint, and keeps
 // nothing in memory afterwards, so a new attempt is equivalent to a process restart.
 type attempt struct {
-	job         *job
-	caller, ctx context.Context // ctx is also cancelled when the attempt fails
-	cancel      context.CancelCauseFunc
-	start       time.Time
-	sched       *scheduler.Scheduler
-	saver       checkpointer.Saver // nil if the attempt ended before the saver was created
-	restored    totals.ByTransform
+	job            *job
+	callerCtx, ctx context.Context // ctx is also cancelled when the attempt fails
+	cancel         context.CancelCauseFunc
+	start          time.Time
+	sched          *scheduler.Scheduler
+	saver          checkpointer.Saver // nil if the attempt ended before the saver was created
+	restoredTotals totals.ByTransform
 
 	// Owned by the job's monitor goroutine while the tasks run.
-	warnings     *diagnostics.WarningLogger
-	observations int
-	stateSizes   []int64
-	hotKeys      []scheduler.HotKey // not logged yet
+	warnings        *diagnostics.WarningLogger
+	monitorTicks    int
+	stateSizes      []int64
+	unloggedHotKeys []scheduler.HotKey // not logged yet
 
 	setupSucceeded bool // setup succeeded, so a failure may be transient
 	stopped        bool // ended by a graceful stop
@@ -40,7 +40,7 @@ type attempt struct {
 
 func newAttempt(caller context.Context, j *job) *attempt {
 	home := j.jobState
-	a := &attempt{job: j, caller: caller, start: home.Host.Now(), warnings: diagnostics.NewWarningLogger(home.Plan.Pipeline, home.Log)}
+	a := &attempt{job: j, callerCtx: caller, start: home.Host.Now(), warnings: diagnostics.NewWarningLogger(home.Plan.Pipeline, home.Log)}
 	a.ctx, a.cancel = context.WithCancelCause(caller)
 	a.sched = scheduler.New(scheduler.Config{
 		Context: a.ctx, Cancel: a.cancel, Plan: home.Plan, Parallelism: j.cfg.Parallelism, SourceBatch: j.cfg.SourceBatch,
@@ -64,14 +64,14 @@ func (a *attempt) run() (runners.Report, error) {
 
 // execute opens a [checkpointer.Saver], runs the tasks unless the pipeline has already finished, and closes the saver.
 func (a *attempt) execute() (err error) {
-	if err := cancellationCause(a.caller); err != nil {
+	if err := cancellationCause(a.callerCtx); err != nil {
 		return err
 	}
-	a.saver, err = a.job.jobState.NewSaver(checkpointer.Attempt{Context: a.ctx, Caller: a.caller, Steps: a.sched, Between: a.runTasksDuringCommit})
+	a.saver, err = a.job.jobState.NewSaver(checkpointer.Attempt{Context: a.ctx, Caller: a.callerCtx, Steps: a.sched, Between: a.runTasksDuringCommit})
 	if err != nil {
 		return err
 	}
-	a.restored = a.job.jobState.Restored
+	a.restoredTotals = a.job.jobState.Restored
 	a.job.openControlSocket()
 	var ended bool
 	if a.setupSucceeded, ended, err = a.saver.Resume(); err == nil && !ended {
@@ -93,7 +93,7 @@ func (a *attempt) runTasks() error {
 		// A job that was both cancelled and stopped may have ended before it noticed the cancellation. Report the
 		// cancellation in that case too.
 		if err = a.runUntilFinished(); errors.Is(err, runners.ErrStopped) {
-			err = cmp.Or(cancellationCause(a.caller), err)
+			err = cmp.Or(cancellationCause(a.callerCtx), err)
 		}
 		err = a.saver.End(err)
 	}
@@ -162,7 +162,7 @@ func (a *attempt) report() (runners.Report, [][]diagnostics.TaskSnapshot) {
 	}
 	diagnostics.AddCounts(&rep, home.Plan.Pipeline, func(n *model.Node) engine.Counts {
 		c := view.Counts[n]
-		c.Add(a.restored[n.Name].AsRestoredCounts())
+		c.Add(a.restoredTotals[n.Name].AsRestoredCounts())
 		return c
 	})
 	watermarks := map[string]model.Timestamp{}

@@ -29,12 +29,12 @@ func (timed) Splits(context.Context, int) ([]source.Split, error) {
 	return []source.Split{{ID: "all"}}, nil
 }
 func (t timed) Open(context.Context, source.Split) (source.Reader[int64], error) {
-	return &timedReader{rest: t}, nil
+	return &timedKeyReader{rest: t}, nil
 }
 
-type timedReader struct{ rest timed }
+type timedKeyReader struct{ rest timed }
 
-func (r *timedReader) Read(_ context.Context, max int, emit func(*int64, model.Timestamp)) (source.Status, error) {
+func (r *timedKeyReader) Read(_ context.Context, max int, emit func(*int64, model.Timestamp)) (source.Status, error) {
 	n := min(max, len(r.rest))
 	for i := range r.rest[:n] {
 		emit(&r.rest[i].key, r.rest[i].at)
@@ -42,10 +42,10 @@ func (r *timedReader) Read(_ context.Context, max int, emit func(*int64, model.T
 	r.rest = r.rest[n:]
 	return source.Status{Done: len(r.rest) == 0}, nil
 }
-func (r *timedReader) Position() source.Split     { return source.Split{ID: "all"} }
-func (r *timedReader) Watermark() model.Timestamp { return model.MinTimestamp }
-func (r *timedReader) Progress() source.Progress  { return source.Progress{} }
-func (r *timedReader) Close() error               { return nil }
+func (r *timedKeyReader) Position() source.Split     { return source.Split{ID: "all"} }
+func (r *timedKeyReader) Watermark() model.Timestamp { return model.MinTimestamp }
+func (r *timedKeyReader) Progress() source.Progress  { return source.Progress{} }
+func (r *timedKeyReader) Close() error               { return nil }
 
 func countIn(b *testing.B, elements timed, s model.WindowingStrategy) {
 	b.Helper()

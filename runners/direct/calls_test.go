@@ -40,8 +40,8 @@ func (s *service) ask(ctx context.Context, v int) (int, error) {
 // A calling builds a pipeline from c to b that calls s for each number.
 type calling func(c *counter, s *service, b *book) *model.Pipeline
 
-// eachCalling runs f in virtual time, once for each position of the Async transform: after zero, one and two shuffles.
-func eachCalling(t *testing.T, f func(t *testing.T, pipeline calling)) {
+// forEachAsyncPosition runs f in virtual time, once for each position of the Async transform: after zero, one and two shuffles.
+func forEachAsyncPosition(t *testing.T, f func(t *testing.T, pipeline calling)) {
 	for shuffles, name := range []string{"behind the source", "behind a shuffle", "behind two shuffles"} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -72,7 +72,7 @@ func (b *book) numbers() (list []int) {
 // The service is down for a minute. Checkpoints still complete every second, and the sink commits the earlier
 // responses. State does not grow, because the source is backpressured.
 func TestCheckpointsDoNotWaitForAServiceThatIsDown(t *testing.T) {
-	eachCalling(t, func(t *testing.T, pipeline calling) {
+	forEachAsyncPosition(t, func(t *testing.T, pipeline calling) {
 		const n = 5000
 		var read atomic.Int64
 		c := &counter{n: n, pause: time.Millisecond, onRead: func(context.Context, int) error { read.Add(1); return nil }}
@@ -86,7 +86,7 @@ func TestCheckpointsDoNotWaitForAServiceThatIsDown(t *testing.T) {
 			}
 			close(s.up)
 		})
-		report, err := savedIn(vfs.NewMem()).Run(t.Context(), pipeline(c, s, out))
+		report, err := checkpointingRunner(vfs.NewMem()).Run(t.Context(), pipeline(c, s, out))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -99,10 +99,10 @@ func TestCheckpointsDoNotWaitForAServiceThatIsDown(t *testing.T) {
 
 // The input ends while the service is down. Checkpoints continue until the last response arrives.
 func TestCheckpointsContinueAfterEndOfInput(t *testing.T) {
-	eachCalling(t, func(t *testing.T, pipeline calling) {
+	forEachAsyncPosition(t, func(t *testing.T, pipeline calling) {
 		s, out := &service{up: make(chan struct{})}, &book{}
 		time.AfterFunc(20500*time.Millisecond, func() { close(s.up) })
-		report, err := savedIn(vfs.NewMem()).Run(t.Context(), pipeline(&counter{n: 15}, s, out))
+		report, err := checkpointingRunner(vfs.NewMem()).Run(t.Context(), pipeline(&counter{n: 15}, s, out))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -116,12 +116,12 @@ func TestCheckpointsContinueAfterEndOfInput(t *testing.T) {
 // service. Each number is committed exactly once, and in order if the parallelism is always 1.
 func TestCallsAreMadeAgainAfterARestart(t *testing.T) {
 	for _, tasks := range [][]int{{1, 1, 1, 1}, {2, 3, 1, 4}} {
-		eachCalling(t, func(t *testing.T, pipeline calling) {
+		forEachAsyncPosition(t, func(t *testing.T, pipeline calling) {
 			const n = 2000
 			fs, out := vfs.NewMem(), &book{}
 			for i, parallelism := range tasks {
 				s := &service{up: make(chan struct{}), fine: 100 * i}
-				r := savedIn(fs)
+				r := checkpointingRunner(fs)
 				r.Parallelism = parallelism
 				stop, last := make(chan struct{}), i == len(tasks)-1
 				if r.Stop = stop; last {
@@ -149,7 +149,7 @@ func TestUpgradedProgramRepeatsPendingCalls(t *testing.T) {
 			return transforms.Read(p, &counter{n: 100}, model.Name("numbers"))
 		}
 		calls, name := transforms.Calls{AtOnce: 4}, model.Name("ask")
-		r := savedIn(fs)
+		r := checkpointingRunner(fs)
 		stop := make(chan struct{})
 		r.Stop = stop
 		time.AfterFunc(1500*time.Millisecond, func() { close(stop) })
@@ -162,7 +162,7 @@ func TestUpgradedProgramRepeatsPendingCalls(t *testing.T) {
 		var letters transforms.DeadLetters[int]
 		answers := transforms.Async(numbers(&after), calls, s.ask, name, letters.To())
 		transforms.Write(answers, out, model.Name("book"))
-		if _, err := savedIn(fs).Run(t.Context(), &after); err != nil {
+		if _, err := checkpointingRunner(fs).Run(t.Context(), &after); err != nil {
 			t.Fatal(err)
 		}
 		out.want(t, 100)
@@ -174,7 +174,7 @@ func TestElementsOfCallsNeedACoder(t *testing.T) {
 	var p model.Pipeline
 	functions := transforms.Map(transforms.Create(&p, 1), func(int) func() { return func() {} })
 	transforms.Async(functions, transforms.Calls{AtOnce: 1}, func(_ context.Context, f func()) (int, error) { return 0, nil }, model.Name("ask"))
-	_, err := savedIn(vfs.NewMem()).Run(t.Context(), &p)
+	_, err := checkpointingRunner(vfs.NewMem()).Run(t.Context(), &p)
 	if err == nil || !strings.Contains(err.Error(), `the state "ask/waiting" cannot be saved`) || !strings.Contains(err.Error(), "without a state directory") {
 		t.Errorf("got %v", err)
 	}
@@ -221,7 +221,7 @@ func TestTimersPauseWhileAServiceIsDown(t *testing.T) {
 		var early, late, after int64
 		time.AfterFunc(5570*time.Millisecond, func() { early = timed.fired.Load() })
 		time.AfterFunc(60570*time.Millisecond, func() { late = timed.fired.Load(); close(s.up) })
-		r, stop := savedIn(vfs.NewMem()), make(chan struct{})
+		r, stop := checkpointingRunner(vfs.NewMem()), make(chan struct{})
 		r.Stop = stop
 		time.AfterFunc(65570*time.Millisecond, func() { after = timed.fired.Load(); close(stop) })
 		if _, err := r.Run(t.Context(), &p); !errors.Is(err, runners.ErrStopped) {
@@ -260,14 +260,14 @@ func TestCallsMayChangeWhileNoElementWaits(t *testing.T) {
 					transforms.Write(ask(transforms.Read(&p, c, model.Name("numbers"))), out, model.Name("book"))
 					return &p
 				}
-				r := savedIn(fs)
+				r := checkpointingRunner(fs)
 				r.Stop = stop
 				time.AfterFunc(1570*time.Millisecond, func() { close(stop) })
 				half := &counter{n: 100, pause: 7 * time.Millisecond, waits: func(next int) bool { return next >= 50 }}
 				if _, err := r.Run(t.Context(), build(half, func(c numbers) numbers { return transforms.Async(c, calls, s.ask) })); !errors.Is(err, runners.ErrStopped) {
 					t.Fatal(err)
 				}
-				diff, err := savedIn(fs).Diff(t.Context(), build(&counter{n: 100}, later))
+				diff, err := checkpointingRunner(fs).Diff(t.Context(), build(&counter{n: 100}, later))
 				if err != nil {
 					t.Fatal(err)
 				}
@@ -276,7 +276,7 @@ func TestCallsMayChangeWhileNoElementWaits(t *testing.T) {
 						t.Errorf("the difference has %v", c)
 					}
 				}
-				if _, err := savedIn(fs).Run(t.Context(), build(&counter{n: 100}, later)); err != nil {
+				if _, err := checkpointingRunner(fs).Run(t.Context(), build(&counter{n: 100}, later)); err != nil {
 					t.Fatal(err)
 				}
 				out.want(t, 100)

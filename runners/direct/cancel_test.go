@@ -14,8 +14,8 @@ import (
 	"github.com/millrace/millrace/transforms"
 )
 
-// aWhile is longer than any test waits in real time. Only the fake clock of a synctest bubble advances that far.
-const aWhile = time.Hour
+// longFakeDelay is longer than any test waits in real time. Only the fake clock of a synctest bubble advances that far.
+const longFakeDelay = time.Hour
 
 // In a synctest bubble, a leaked goroutine fails the test.
 
@@ -29,7 +29,7 @@ func TestCancellationEndsAJobThatIsBusy(t *testing.T) {
 			return nil, nil
 		}}
 		var p model.Pipeline
-		out := &ledger{}
+		out := &recordingSink{}
 		transforms.Write(src.read(&p), out)
 		_, err := direct.Runner{Parallelism: 2}.Run(ctx, &p)
 		if err != context.Canceled {
@@ -50,7 +50,7 @@ func TestCancellationEndsAJobThatWaits(t *testing.T) {
 		ctx, cancel := context.WithCancelCause(context.Background())
 		src := &numbers{n: 10, unbounded: true}
 		var p model.Pipeline
-		out := &ledger{}
+		out := &recordingSink{}
 		transforms.Write(src.read(&p), out)
 		go func() {
 			synctest.Wait() // until the source is idle and nothing is left to do
@@ -77,7 +77,7 @@ func TestJobCanceledByAStoppedJobCommitsNothing(t *testing.T) {
 		ctx, cancel := context.WithCancelCause(context.Background())
 		src := &numbers{n: 10, splits: 1, unbounded: true}
 		var p model.Pipeline
-		ended, endless := &ledger{}, &ledger{}
+		ended, endless := &recordingSink{}, &recordingSink{}
 		transforms.Write(transforms.Create(&p, 1, 2, 3), ended)
 		transforms.Write(src.read(&p), endless)
 		go func() {
@@ -105,7 +105,7 @@ func TestCancellationReportsItsCause(t *testing.T) {
 			return nil, ctx.Err()
 		}}
 		var p model.Pipeline
-		transforms.Write(src.read(&p), &ledger{})
+		transforms.Write(src.read(&p), &recordingSink{})
 		go func() {
 			synctest.Wait()
 			cancel(why)
@@ -124,7 +124,7 @@ func TestJobThatIsCancelledBeforehandDoesNothing(t *testing.T) {
 		return nil, nil
 	}}
 	var p model.Pipeline
-	out := &ledger{}
+	out := &recordingSink{}
 	transforms.Write(src.read(&p), out)
 	if err := direct.Run(ctx, &p); err != context.Canceled {
 		t.Errorf("the job returned %v, want context.Canceled", err)
@@ -134,25 +134,25 @@ func TestJobThatIsCancelledBeforehandDoesNothing(t *testing.T) {
 	}
 }
 
-// cancelling is a source that cancels the job while its splits are being listed.
-type cancelling struct {
+// cancelOnSplitsSource is a source that cancels the job while its splits are being listed.
+type cancelOnSplitsSource struct {
 	*numbers
 	cancel func()
 }
 
-func (c cancelling) Splits(ctx context.Context, hint int) ([]source.Split, error) {
+func (c cancelOnSplitsSource) Splits(ctx context.Context, hint int) ([]source.Split, error) {
 	c.cancel()
 	return c.numbers.Splits(ctx, hint)
 }
 
 func TestJobThatIsCancelledWhileItIsBuiltIsNotStarted(t *testing.T) {
 	ctx, cancel := context.WithCancel(context.Background())
-	src := cancelling{&numbers{n: 10, onRead: func(context.Context, int) (*source.Status, error) {
+	src := cancelOnSplitsSource{&numbers{n: 10, onRead: func(context.Context, int) (*source.Status, error) {
 		t.Error("the source is read")
 		return nil, nil
 	}}, cancel}
 	var p model.Pipeline
-	out := &ledger{}
+	out := &recordingSink{}
 	transforms.Write(transforms.Read(&p, src), out)
 	if err := direct.Run(ctx, &p); err != context.Canceled {
 		t.Errorf("the job returned %v, want context.Canceled", err)

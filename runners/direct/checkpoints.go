@@ -101,7 +101,7 @@ func (r Runner) checkpointerConfig(pl *plan.Plan, host env.Host) checkpointer.Co
 		FS: c.fs, UploadBackoff: c.uploadBackoff,
 		Rules: r.newQuarantineRules(), QuarantineDir: r.QuarantineDir,
 		Plan: pl, Parallelism: r.Parallelism, Stop: r.Stop, Host: host, Log: log,
-		Clock: env.NewClock(host, r.read, log), // shared, so that processing time is continuous across attempts
+		Clock: env.NewClock(host, r.readClock, log), // shared, so that processing time is continuous across attempts
 	}
 }
 

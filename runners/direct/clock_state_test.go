@@ -33,9 +33,9 @@ func numbersAt(begun time.Time, times ...time.Duration) *numbers {
 	}}
 }
 
-// firstAhead runs a pipeline three times: for 30 seconds with a clock that is ahead, for five seconds with the correct
+// runWithClockAheadThenCorrect runs a pipeline three times: for 30 seconds with a clock that is ahead, for five seconds with the correct
 // clock, and again for several minutes. It returns the events recorded by the last job.
-func firstAhead(t *testing.T, ahead time.Duration, build func(out *byTheClock, begun time.Time) *model.Pipeline) (out *byTheClock) {
+func runWithClockAheadThenCorrect(t *testing.T, ahead time.Duration, build func(out *timedEventRecorder, begun time.Time) *model.Pipeline) (out *timedEventRecorder) {
 	t.Helper()
 	// Sources are polled every second, and a wall-time watermark reflects the last poll. Stop slightly later, so that the
 	// stop does not race with the poll.
@@ -43,8 +43,8 @@ func firstAhead(t *testing.T, ahead time.Duration, build func(out *byTheClock, b
 	fs, begun := vfs.NewMem(), time.Now()
 	last := time.Duration(thorough.Size(3, 10)) * time.Minute
 	for _, r := range []struct{ ahead, lasts time.Duration }{{ahead, 30 * time.Second}, {0, 5 * time.Second}, {0, last}} {
-		out = &byTheClock{}
-		runner := savedIn(fs).By(newWall(r.ahead).read)
+		out = &timedEventRecorder{}
+		runner := checkpointingRunner(fs).By(newSettableWallClock(r.ahead).read)
 		runner.Stop, runner.SourceBatch = after(r.lasts+afterTheRead), 1
 		if _, err := runner.Run(t.Context(), build(out, begun)); !errors.Is(err, runners.ErrStopped) {
 			t.Fatal(err)
@@ -57,13 +57,13 @@ func firstAhead(t *testing.T, ahead time.Duration, build func(out *byTheClock, b
 // on time, a minute after the element.
 func TestTimersSetByAFastClockFireOnTime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		out := firstAhead(t, year, (*byTheClock).build)
+		out := runWithClockAheadThenCorrect(t, year, (*timedEventRecorder).build)
 		out.want(t, "a timer after 1m10s", "a pane after 1m10s", "a window after 1m0s")
 	})
 }
 
-// patient is a user-defined trigger, which the engine cannot treat as a built-in one.
-type patient struct{ triggers.AfterProcessingTime }
+// customDelayTrigger is a user-defined trigger, which the engine cannot treat as a built-in one.
+type customDelayTrigger struct{ triggers.AfterProcessingTime }
 
 // Each trigger receives an element after ten seconds.
 func TestTriggersOfAClockThatWasAheadFireInTime(t *testing.T) {
@@ -73,14 +73,14 @@ func TestTriggersOfAClockThatWasAheadFireInTime(t *testing.T) {
 		trigger model.Trigger
 		want    string
 	}{
-		{"of the user's", patient{minute}, "a pane after 1m10s"},
+		{"of the user's", customDelayTrigger{minute}, "a pane after 1m10s"},
 		{"with a part whose time has come", triggers.AfterAll{triggers.AfterProcessingTime{Delay: 10 * time.Second}, minute}, "a pane after 1m10s"},
 		{"beside another", triggers.AfterAny{triggers.AfterCount{N: 5}, minute}, "a pane after 1m10s"},
 		{"on the minute", triggers.AfterProcessingTime{Delay: time.Minute, Align: time.Minute}, "a pane after 2m0s"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				out := firstAhead(t, year+20*time.Second, func(out *byTheClock, begun time.Time) *model.Pipeline {
+				out := runWithClockAheadThenCorrect(t, year+20*time.Second, func(out *timedEventRecorder, begun time.Time) *model.Pipeline {
 					var p model.Pipeline
 					all := transforms.Window(numbersAt(begun, 10*time.Second).read(&p), model.WindowingStrategy{
 						Windows: windowing.Global{}, Panes: model.Discarding, Trigger: triggers.Repeatedly{Trigger: tt.trigger},
@@ -98,7 +98,7 @@ func TestTriggersOfAClockThatWasAheadFireInTime(t *testing.T) {
 // for the rest of that minute rather than for a year.
 func TestCellsOfAClockThatWasAheadExpireInTime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		out := firstAhead(t, year, func(out *byTheClock, begun time.Time) *model.Pipeline {
+		out := runWithClockAheadThenCorrect(t, year, func(out *timedEventRecorder, begun time.Time) *model.Pipeline {
 			var p model.Pipeline
 			minute := state.ExpireAfterProcessingTime(time.Minute)
 			value, sum, bag := state.NewValue[int]("value", minute), state.NewCombining("sum", transforms.Sum[int](), minute), state.NewBag[int]("bag", minute)

@@ -28,7 +28,7 @@ type wall struct {
 	begun time.Time
 }
 
-func newWall(off time.Duration) *wall { return &wall{off: off, begun: time.Now()} }
+func newSettableWallClock(off time.Duration) *wall { return &wall{off: off, begun: time.Now()} }
 
 func (w *wall) set(by time.Duration) {
 	w.mu.Lock()
@@ -44,39 +44,39 @@ func (w *wall) read() (time.Time, time.Duration) {
 
 const year = 365 * 24 * time.Hour
 
-// byTheClock records when processing-time events occur.
-type byTheClock struct {
+// timedEventRecorder records when processing-time events occur.
+type timedEventRecorder struct {
 	mu   sync.Mutex
 	said []string
 }
 
-func (b *byTheClock) say(what string, begun time.Time) {
+func (b *timedEventRecorder) say(what string, begun time.Time) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.said = append(b.said, fmt.Sprintf("%s after %v", what, time.Since(begun).Round(time.Second)))
 }
 
-// alarms is a DoFn that sets a timer to fire a minute after each element.
-type alarms struct{ timer state.ProcessingTimer }
+// minuteTimerFn is a DoFn that sets a timer to fire a minute after each element.
+type minuteTimerFn struct{ timer state.ProcessingTimer }
 
-func (a alarms) Cells() []state.Cell { return []state.Cell{a.timer} }
-func (a alarms) Process(_ context.Context, e *transforms.Keyed[int, int], _ transforms.Output[int]) error {
+func (a minuteTimerFn) Cells() []state.Cell { return []state.Cell{a.timer} }
+func (a minuteTimerFn) Process(_ context.Context, e *transforms.Keyed[int, int], _ transforms.Output[int]) error {
 	a.timer.Set(e, state.Now(e).Add(time.Minute))
 	return nil
 }
 
-func (alarms) OnTimer(_ context.Context, _ *transforms.Firing[int], out transforms.Output[int]) error {
+func (minuteTimerFn) OnTimer(_ context.Context, _ *transforms.Firing[int], out transforms.Output[int]) error {
 	out.Emit(0)
 	return nil
 }
 
-func (alarms) OnWindowExpiration(context.Context, *transforms.Firing[int], transforms.Output[int]) error {
+func (minuteTimerFn) OnWindowExpiration(context.Context, *transforms.Firing[int], transforms.Output[int]) error {
 	return nil
 }
 
 // build returns a pipeline in which each source emits one element ten seconds after the job starts. Each element leads
 // to a timer, a pane or a wall-time window that fires within a minute.
-func (b *byTheClock) build(begun time.Time) *model.Pipeline {
+func (b *timedEventRecorder) build(begun time.Time) *model.Pipeline {
 	var p model.Pipeline
 	one := func() *numbers {
 		return &numbers{n: 2, unbounded: true, onRead: func(_ context.Context, next int) (*source.Status, error) {
@@ -90,7 +90,7 @@ func (b *byTheClock) build(begun time.Time) *model.Pipeline {
 			return nil, nil
 		}}
 	}
-	timed := transforms.ParDoKeyed(transforms.KeyBy(one().read(&p), byUnits), alarms{state.NewProcessingTimer("alarm")})
+	timed := transforms.ParDoKeyed(transforms.KeyBy(one().read(&p), byUnits), minuteTimerFn{state.NewProcessingTimer("alarm")})
 	b.told(timed, "a timer", begun)
 	strategy := model.WindowingStrategy{
 		Windows: windowing.Global{}, Panes: model.Discarding,
@@ -105,7 +105,7 @@ func (b *byTheClock) build(begun time.Time) *model.Pipeline {
 	return &p
 }
 
-func (b *byTheClock) told(c model.PCollection[int], what string, begun time.Time) {
+func (b *timedEventRecorder) told(c model.PCollection[int], what string, begun time.Time) {
 	transforms.ForEachElement(c, func(context.Context, model.Element[int]) error {
 		b.say(what, begun)
 		return nil
@@ -114,7 +114,7 @@ func (b *byTheClock) told(c model.PCollection[int], what string, begun time.Time
 
 func TestNothingWaitsForAClockThatIsSetBack(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		begun, w, log, out := time.Now(), newWall(0), newLogged(), &byTheClock{}
+		begun, w, log, out := time.Now(), newSettableWallClock(0), newCapturingLogger(), &timedEventRecorder{}
 		stop := make(chan struct{})
 		time.AfterFunc(10*time.Minute, func() { close(stop) })
 		time.AfterFunc(30*time.Second, func() { w.set(-time.Hour) })
@@ -135,12 +135,12 @@ func TestNothingWaitsForAClockThatIsSetBack(t *testing.T) {
 // clock that drives system timers does not advance.
 func TestTimersFireSoonAfterSuspend(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		begun, w, out := time.Now(), newWall(0), &byTheClock{}
+		begun, w, out := time.Now(), newSettableWallClock(0), &timedEventRecorder{}
 		time.AfterFunc(35*time.Second, func() { w.set(time.Hour) })
 		var p model.Pipeline
 		src := &numbers{n: 1, unbounded: true}
-		out.told(transforms.ParDoKeyed(transforms.KeyBy(src.read(&p), byUnits), alarms{state.NewProcessingTimer("alarm")}), "a timer", begun)
-		r := direct.Runner{Parallelism: 1, Stop: after(10 * time.Minute), Logger: silent}.By(w.read)
+		out.told(transforms.ParDoKeyed(transforms.KeyBy(src.read(&p), byUnits), minuteTimerFn{state.NewProcessingTimer("alarm")}), "a timer", begun)
+		r := direct.Runner{Parallelism: 1, Stop: after(10 * time.Minute), Logger: silentLogger}.By(w.read)
 		if _, err := r.Run(t.Context(), &p); !errors.Is(err, runners.ErrStopped) {
 			t.Fatal(err)
 		}
@@ -152,7 +152,7 @@ func TestTimersFireSoonAfterSuspend(t *testing.T) {
 // clock catches up.
 func TestElementsAreNotLateForEverAfterTheClockWasSetBack(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w, stop := newWall(0), make(chan struct{})
+		w, stop := newSettableWallClock(0), make(chan struct{})
 		time.AfterFunc(10*time.Minute+time.Millisecond, func() { w.set(-5 * time.Minute) })
 		time.AfterFunc(30*time.Minute+time.Millisecond, func() { close(stop) })
 		due := time.Now()
@@ -167,7 +167,7 @@ func TestElementsAreNotLateForEverAfterTheClockWasSetBack(t *testing.T) {
 		stamped := source.WithEventTime[int](src, func(int) model.Timestamp { now, _ := w.read(); return model.TimestampOf(now) }, source.WallTime(10*time.Second))
 		minutes := model.WindowingStrategy{Windows: windowing.Fixed{Size: time.Minute}}
 		transforms.CombineGlobally(transforms.Window(transforms.Read(&p, stamped), minutes), transforms.Counting)
-		report, err := direct.Runner{Parallelism: 1, SourceBatch: 1, Stop: stop, Logger: silent}.By(w.read).Run(t.Context(), &p)
+		report, err := direct.Runner{Parallelism: 1, SourceBatch: 1, Stop: stop, Logger: silentLogger}.By(w.read).Run(t.Context(), &p)
 		if !errors.Is(err, runners.ErrStopped) {
 			t.Fatal(err)
 		}
@@ -179,7 +179,7 @@ func TestElementsAreNotLateForEverAfterTheClockWasSetBack(t *testing.T) {
 }
 
 // want checks that exactly these lines were recorded, in any order.
-func (b *byTheClock) want(t *testing.T, want ...string) {
+func (b *timedEventRecorder) want(t *testing.T, want ...string) {
 	t.Helper()
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -202,20 +202,20 @@ func (b *byTheClock) want(t *testing.T, want ...string) {
 func TestJobResumesFromACheckpointDatedInTheFuture(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		fs := vfs.NewMem()
-		ahead := newWall(year)
+		ahead := newSettableWallClock(year)
 		stop := make(chan struct{})
 		// Stop before the element arrives, and between two checkpoints, because the position records when the source was
 		// last polled.
 		time.AfterFunc(5500*time.Millisecond, func() { close(stop) })
-		first := savedIn(fs).By(ahead.read)
+		first := checkpointingRunner(fs).By(ahead.read)
 		first.Stop = stop
-		if _, err := first.Run(t.Context(), new(byTheClock).build(time.Now())); !errors.Is(err, runners.ErrStopped) {
+		if _, err := first.Run(t.Context(), new(timedEventRecorder).build(time.Now())); !errors.Is(err, runners.ErrStopped) {
 			t.Fatal(err)
 		}
-		begun, log, out := time.Now(), newLogged(), &byTheClock{}
+		begun, log, out := time.Now(), newCapturingLogger(), &timedEventRecorder{}
 		stopped := make(chan struct{})
 		time.AfterFunc(10*time.Minute, func() { close(stopped) })
-		second := savedIn(fs).By(newWall(0).read)
+		second := checkpointingRunner(fs).By(newSettableWallClock(0).read)
 		second.Stop, second.Logger, second.SourceBatch = stopped, log.Logger, 1
 		if _, err := second.Run(t.Context(), out.build(begun)); !errors.Is(err, runners.ErrStopped) {
 			t.Fatal(err)
@@ -229,7 +229,7 @@ func TestJobResumesFromACheckpointDatedInTheFuture(t *testing.T) {
 
 // The clock is set back and forward by small and large amounts.
 func TestProcessingTimeNeverGoesBack(t *testing.T) {
-	log := newLogged()
+	log := newCapturingLogger()
 	var at time.Time
 	var passed time.Duration
 	now := direct.ProcessingTime(func() (time.Time, time.Duration) { return at, passed }, log.Logger)

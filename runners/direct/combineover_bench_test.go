@@ -29,11 +29,11 @@ func BenchmarkCombineOver(b *testing.B) {
 	var allocations uint64
 	for b.Loop() {
 		var p model.Pipeline
-		events := transforms.Read(&p, source.Source[int64](turns{overEvents, model.Timestamp(time.Hour.Microseconds() / overHourly)}))
-		discard(transforms.CombineOver(transforms.KeyBy(events, draws{keys: overKeys}.keyOf), transforms.Preceding{Time: time.Hour}, transforms.Sum))
+		events := transforms.Read(&p, source.Source[int64](roundRobinSource{overEvents, model.Timestamp(time.Hour.Microseconds() / overHourly)}))
+		discard(transforms.CombineOver(transforms.KeyBy(events, randomKeySource{keys: overKeys}.keyOf), transforms.Preceding{Time: time.Hour}, transforms.Sum))
 		runtime.ReadMemStats(&before)
 		used := cpuTime()
-		if _, err := (direct.Runner{Logger: quietly, Parallelism: 1}).Run(context.Background(), &p); err != nil {
+		if _, err := (direct.Runner{Logger: quietLogger, Parallelism: 1}).Run(context.Background(), &p); err != nil {
 			b.Fatal(err)
 		}
 		cpu += cpuTime() - used
@@ -62,7 +62,7 @@ func sumHours() (total int64) {
 		events []event
 		sum    int64
 	}
-	keys, hours := draws{keys: overKeys}, map[int64]*hour{}
+	keys, hours := randomKeySource{keys: overKeys}, map[int64]*hour{}
 	for i := range int64(overEvents) {
 		at := model.Timestamp(i * (time.Hour.Microseconds() / overHourly))
 		k := keys.keyOf(i)

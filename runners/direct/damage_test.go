@@ -47,7 +47,7 @@ import (
 // state SSTable. Under N, TABLE is an SSTable that O does not share.
 func TestCorruptStateDirectories(t *testing.T) {
 	datadriven.RunTest(t, "testdata/damage", func(t *testing.T, d *datadriven.TestData) string {
-		w := newWreck(t)
+		w := newCorruptibleStateDir(t)
 		other := false
 		for line := range strings.Lines(d.Input) {
 			words := strings.Fields(line)
@@ -55,7 +55,7 @@ func TestCorruptStateDirectories(t *testing.T) {
 			case "flip", "cut", "remove", "replace":
 				w.damage(t, words)
 			case "own":
-				lock, err := w.mem.Lock(path.Join(wreckDir, "LOCK"))
+				lock, err := w.mem.Lock(path.Join(corruptibleDirPath, "LOCK"))
 				if err != nil {
 					t.Fatal(err)
 				}
@@ -69,11 +69,11 @@ func TestCorruptStateDirectories(t *testing.T) {
 			}
 		}
 		before := w.dump(t)
-		log := newLogged()
-		r := direct.Runner{Parallelism: 2, Logger: log.Logger, Checkpoints: direct.Checkpoints{Dir: wreckDir}.On(w.disk)}
+		log := newCapturingLogger()
+		r := direct.Runner{Parallelism: 2, Logger: log.Logger, Checkpoints: direct.Checkpoints{Dir: corruptibleDirPath}.On(w.disk)}
 		// None of these failures causes a restart, whatever the restart strategy.
 		r.Restart = restart.FixedDelay{Attempts: 3}
-		_, err := r.Run(t.Context(), tallied(&counter{n: 1000}, other))
+		_, err := r.Run(t.Context(), digitCountPipeline(&counter{n: 1000}, other))
 		var out strings.Builder
 		switch {
 		case err == nil:
@@ -83,13 +83,13 @@ func TestCorruptStateDirectories(t *testing.T) {
 			}
 			fmt.Fprintf(&out, "it went on from %s\n", from)
 			for _, m := range told.FindAllStringSubmatch(log.lines.String(), -1) {
-				fmt.Fprintf(&out, "%s\n", stable(m[0]))
+				fmt.Fprintf(&out, "%s\n", normalizeOutput(m[0]))
 			}
 			return out.String()
 		case errors.As(err, new(*direct.RestartsError)) || log.count("the job failed") > 0:
 			fmt.Fprintf(&out, "it was tried again: ")
 		}
-		fmt.Fprintf(&out, "%v\n", stable(err.Error()))
+		fmt.Fprintf(&out, "%v\n", normalizeOutput(err.Error()))
 		out.WriteString(changes(before, w.dump(t)))
 		return out.String()
 	})
@@ -104,19 +104,19 @@ var (
 	pebble = regexp.MustCompile(`pebble: .*;`)
 )
 
-// stable removes the parts of text that depend on how much input was read, or on Pebble internals.
-func stable(text string) string {
+// normalizeOutput removes the parts of text that depend on how much input was read, or on Pebble internals.
+func normalizeOutput(text string) string {
 	text = number.ReplaceAllString(text, "NUMBER.sst")
 	text = line.ReplaceAllString(text, "_test.go:LINE")
 	text = pebble.ReplaceAllString(text, "[details];")
 	return bytes.ReplaceAllString(text, "half the bytes")
 }
 
-const wreckDir = "/data/state"
+const corruptibleDirPath = "/data/state"
 
-// tallied returns a pipeline that counts numbers by their last two digits. If other is set, the counting transform has
+// digitCountPipeline returns a pipeline that counts numbers by their last two digits. If other is set, the counting transform has
 // a different name.
-func tallied(c *counter, other bool) *model.Pipeline {
+func digitCountPipeline(c *counter, other bool) *model.Pipeline {
 	var p model.Pipeline
 	by := "by the last digits"
 	if other {
@@ -127,14 +127,14 @@ func tallied(c *counter, other bool) *model.Pipeline {
 	return &p
 }
 
-// A wreck is a state directory with the checkpoints of a job that was stopped twice.
-type wreck struct {
+// A corruptibleStateDir is a state directory with the checkpoints of a job that was stopped twice.
+type corruptibleStateDir struct {
 	mem         *vfs.MemFS
 	disk        *failingFS
 	checkpoints []string // their directories, older first
 }
 
-func newWreck(t *testing.T) *wreck {
+func newCorruptibleStateDir(t *testing.T) *corruptibleStateDir {
 	t.Helper()
 	mem := vfs.NewMem()
 	for range 2 {
@@ -145,19 +145,19 @@ func newWreck(t *testing.T) *wreck {
 			}
 			return nil
 		}}
-		r := direct.Runner{Parallelism: 2, Logger: silent, Stop: stop, SourceBatch: 64, Checkpoints: direct.Checkpoints{Dir: wreckDir, Every: time.Hour}.On(mem)}
-		if _, err := r.Run(t.Context(), tallied(c, false)); !errors.Is(err, runners.ErrStopped) {
+		r := direct.Runner{Parallelism: 2, Logger: silentLogger, Stop: stop, SourceBatch: 64, Checkpoints: direct.Checkpoints{Dir: corruptibleDirPath, Every: time.Hour}.On(mem)}
+		if _, err := r.Run(t.Context(), digitCountPipeline(c, false)); !errors.Is(err, runners.ErrStopped) {
 			t.Fatal(err)
 		}
 	}
-	return &wreck{mem: mem, disk: &failingFS{FS: mem}}
+	return &corruptibleStateDir{mem: mem, disk: &failingFS{FS: mem}}
 }
 
 // find resolves the placeholders in name and returns the path.
-func (w *wreck) find(t *testing.T, name string) string {
+func (w *corruptibleStateDir) find(t *testing.T, name string) string {
 	t.Helper()
 	if w.checkpoints == nil {
-		list, err := w.mem.List(path.Join(wreckDir, "checkpoints"))
+		list, err := w.mem.List(path.Join(corruptibleDirPath, "checkpoints"))
 		list = slices.DeleteFunc(list, func(n string) bool { return strings.HasPrefix(n, "last-") })
 		if err != nil || len(list) != 2 {
 			t.Fatalf("there are the checkpoints %v: %v", list, err)
@@ -175,8 +175,8 @@ func (w *wreck) find(t *testing.T, name string) string {
 		name = strings.Join(words, "/")
 	}
 	if folder, ok := strings.CutSuffix(name, "/TABLE"); ok {
-		files, err := w.mem.List(path.Join(wreckDir, folder))
-		older, _ := w.mem.List(path.Join(wreckDir, "checkpoints", list[0]))
+		files, err := w.mem.List(path.Join(corruptibleDirPath, folder))
+		older, _ := w.mem.List(path.Join(corruptibleDirPath, "checkpoints", list[0]))
 		i := slices.IndexFunc(files, func(f string) bool {
 			return strings.HasSuffix(f, ".sst") && (folder == "checkpoints/"+list[0] || !slices.Contains(older, f))
 		})
@@ -185,10 +185,10 @@ func (w *wreck) find(t *testing.T, name string) string {
 		}
 		name = path.Join(folder, files[i])
 	}
-	return path.Join(wreckDir, name)
+	return path.Join(corruptibleDirPath, name)
 }
 
-func (w *wreck) damage(t *testing.T, words []string) {
+func (w *corruptibleStateDir) damage(t *testing.T, words []string) {
 	t.Helper()
 	name := w.find(t, words[1])
 	if words[0] == "remove" {
@@ -233,7 +233,7 @@ func write(t *testing.T, fs vfs.FS, name string, b []byte) {
 }
 
 // dump returns the contents of every file in the directory, by name.
-func (w *wreck) dump(t *testing.T) map[string]string {
+func (w *corruptibleStateDir) dump(t *testing.T) map[string]string {
 	t.Helper()
 	all := map[string]string{}
 	var walk func(string)
@@ -260,10 +260,10 @@ func (w *wreck) dump(t *testing.T) map[string]string {
 			if err := errors.Join(err, f.Close()); err != nil {
 				t.Fatal(err)
 			}
-			all[strings.TrimPrefix(at, wreckDir+"/")] = fmt.Sprintf("%x", sha256.Sum256(b))
+			all[strings.TrimPrefix(at, corruptibleDirPath+"/")] = fmt.Sprintf("%x", sha256.Sum256(b))
 		}
 	}
-	walk(wreckDir)
+	walk(corruptibleDirPath)
 	return all
 }
 

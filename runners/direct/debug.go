@@ -63,7 +63,7 @@ func (d Debug) writeTrace(r *inspect.Recorder) error {
 
 // Inspect implements [trace.Source].
 func (j *job) Inspect(q trace.Request) (trace.Response, error) {
-	<-j.configured
+	<-j.recorderReady
 	return j.recorder.Inspect(q)
 }
 

@@ -60,7 +60,7 @@ type Runner struct {
 	// Deprecated: Use QuarantineDir.
 	SetAsideDir string
 
-	read func() (wall time.Time, passed time.Duration) // for tests; nil means the machine's clock
+	readClock func() (wall time.Time, passed time.Duration) // for tests; nil means the machine's clock
 }
 
 // Run runs p with the zero Runner.

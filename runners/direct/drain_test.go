@@ -22,8 +22,8 @@ import (
 func TestResumedJobFinishesItsDrain(t *testing.T) {
 	for _, slow := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
-			src := &growing{every: time.Hour, begun: time.Now(), added: []time.Duration{0, 0}}
-			fs, out, log := vfs.NewMem(), &book{}, newLogged()
+			src := &growingSource{every: time.Hour, begun: time.Now(), added: []time.Duration{0, 0}}
+			fs, out, log := vfs.NewMem(), &book{}, newCapturingLogger()
 			build := func() *model.Pipeline {
 				var p model.Pipeline
 				read := transforms.Map(transforms.Read(&p, src, model.Name("Growing")), func(v int) int {
@@ -37,7 +37,7 @@ func TestResumedJobFinishesItsDrain(t *testing.T) {
 				transforms.Write(transforms.LimitRate(transforms.Values(sums), 1, time.Second), out, model.Name("Book"))
 				return &p
 			}
-			r := savedIn(fs)
+			r := checkpointingRunner(fs)
 			r.Logger, r.Checkpoints.Every, r.SkipBacklog = log.Logger, 6*time.Second, true
 
 			ctx, cancel := context.WithTimeoutCause(t.Context(), 10*time.Second, errBroken)

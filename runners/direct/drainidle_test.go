@@ -12,19 +12,21 @@ import (
 	"github.com/millrace/millrace/transforms"
 )
 
-// mayGrow is a source that could gain splits, so tasks without a split wait for one.
-type mayGrow struct{ source.Source[int64] }
+// splitDiscoverySource is a source that could gain splits, so tasks without a split wait for one.
+type splitDiscoverySource struct{ source.Source[int64] }
 
-func (mayGrow) RefreshEvery() time.Duration { return time.Hour }
+func (splitDiscoverySource) RefreshEvery() time.Duration { return time.Hour }
 
-func (mayGrow) NewSplits(context.Context, func(string) bool) ([]source.Split, error) { return nil, nil }
+func (splitDiscoverySource) NewSplits(context.Context, func(string) bool) ([]source.Split, error) {
+	return nil, nil
+}
 
 // The drain is requested during startup, while some tasks without a split are still running their first scheduling
 // step.
 func TestADrainEndsAlthoughTasksHaveNoSplits(t *testing.T) {
 	for range 30 {
 		var p model.Pipeline
-		transforms.ForEach(transforms.Read(&p, mayGrow{source.Sequence{Unbounded: true, Count: 1, Per: time.Second}}), func(int64) {})
+		transforms.ForEach(transforms.Read(&p, splitDiscoverySource{source.Sequence{Unbounded: true, Count: 1, Per: time.Second}}), func(int64) {})
 		r := direct.Runner{Parallelism: 64, Checkpoints: direct.Checkpoints{Dir: t.TempDir(), Every: time.Millisecond}, Logger: slog.New(slog.DiscardHandler)}
 		job := r.Start(t.Context(), &p)
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)

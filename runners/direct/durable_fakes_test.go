@@ -110,7 +110,7 @@ type batch struct {
 }
 
 func (b *book) Open(context.Context, sink.Shard) (sink.Writer[int], error) {
-	return &bookWriter{book: b}, b.openErr
+	return &transactionalWriter{book: b}, b.openErr
 }
 
 func (b *book) decode(prepared []sink.Committable) (list []batch, err error) {
@@ -198,12 +198,12 @@ func (b *book) want(t *testing.T, n int) {
 	}
 }
 
-type bookWriter struct {
+type transactionalWriter struct {
 	*book
 	elements []int
 }
 
-func (w *bookWriter) Write(ctx context.Context, v *int, _ *model.Meta) error {
+func (w *transactionalWriter) Write(ctx context.Context, v *int, _ *model.Meta) error {
 	if w.onWrite != nil {
 		w.onWrite(ctx, *v)
 	}
@@ -211,7 +211,7 @@ func (w *bookWriter) Write(ctx context.Context, v *int, _ *model.Meta) error {
 	return nil
 }
 
-func (w *bookWriter) Prepare(context.Context) ([]byte, error) {
+func (w *transactionalWriter) Prepare(context.Context) ([]byte, error) {
 	if len(w.elements) == 0 {
 		return nil, nil
 	}
@@ -227,15 +227,15 @@ func (w *bookWriter) Prepare(context.Context) ([]byte, error) {
 	return json.Marshal(x)
 }
 
-func (w *bookWriter) Close() error {
+func (w *transactionalWriter) Close() error {
 	if w.onClose != nil {
 		return w.onClose()
 	}
 	return nil
 }
 
-// copied returns a pipeline that copies c to b, applying the step function if it is not nil.
-func copied(c *counter, step func(context.Context, int) (int, error), b *book) *model.Pipeline {
+// copyPipeline returns a pipeline that copies c to b, applying the step function if it is not nil.
+func copyPipeline(c *counter, step func(context.Context, int) (int, error), b *book) *model.Pipeline {
 	var p model.Pipeline
 	in := transforms.Read(&p, c, model.Name("Counter"))
 	if step != nil {
@@ -245,12 +245,12 @@ func copied(c *counter, step func(context.Context, int) (int, error), b *book) *
 	return &p
 }
 
-// savedIn returns a runner that writes a checkpoint to fs every second.
-func savedIn(fs vfs.FS) direct.Runner {
-	return direct.Runner{Parallelism: 2, Logger: silent, Checkpoints: direct.Checkpoints{Dir: "/state", Every: time.Second}.On(fs)}
+// checkpointingRunner returns a runner that writes a checkpoint to fs every second.
+func checkpointingRunner(fs vfs.FS) direct.Runner {
+	return direct.Runner{Parallelism: 2, Logger: silentLogger, Checkpoints: direct.Checkpoints{Dir: "/state", Every: time.Second}.On(fs)}
 }
 
-var silent = slog.New(slog.DiscardHandler)
+var silentLogger = slog.New(slog.DiscardHandler)
 
 // A logged is a test logger that captures its output.
 type logged struct {
@@ -259,7 +259,7 @@ type logged struct {
 	lines strings.Builder
 }
 
-func newLogged() *logged {
+func newCapturingLogger() *logged {
 	l := &logged{}
 	l.Logger = slog.New(slog.NewTextHandler(l, nil))
 	return l

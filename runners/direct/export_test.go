@@ -15,7 +15,7 @@ import (
 const (
 	BatchSize    = scheduler.BatchSize
 	MailboxLimit = scheduler.MailboxLimit
-	StepMessages = scheduler.StepMessages
+	StepMessages = scheduler.MessagesPerStep
 )
 
 // On returns c with the state directory in fs.
@@ -32,7 +32,7 @@ func (c Checkpoints) ShippingEvery(pause time.Duration) Checkpoints {
 
 // By returns r with a custom clock. The read function returns the wall-clock time and the monotonic elapsed time.
 func (r Runner) By(read func() (wall time.Time, passed time.Duration)) Runner {
-	r.read = read
+	r.readClock = read
 	return r
 }
 

@@ -17,16 +17,16 @@ import (
 
 var errBroken = errors.New("the wheel is broken")
 
-// tens assigns numbers to fixed windows of ten numbers each.
-var tens = model.WindowingStrategy{Windows: windowing.Fixed{Size: 10 * micro}}
+// windowsOfTen assigns numbers to fixed windows of ten numbers each.
+var windowsOfTen = model.WindowingStrategy{Windows: windowing.Fixed{Size: 10 * micro}}
 
 func byUnits(v int) int { return v % 10 }
 
 func TestFunctionErrorNamesTheElement(t *testing.T) {
 	var p model.Pipeline
 	src := &numbers{n: 1000, splits: 4}
-	out := &ledger{}
-	keyed := transforms.KeyBy(transforms.Window(src.read(&p), tens), byUnits)
+	out := &recordingSink{}
+	keyed := transforms.KeyBy(transforms.Window(src.read(&p), windowsOfTen), byUnits)
 	odd := transforms.TryMap(keyed, func(_ context.Context, kv model.KV[int, int]) (int, error) {
 		if kv.Value == 437 {
 			return 0, errBroken
@@ -48,14 +48,14 @@ func TestFunctionErrorNamesTheElement(t *testing.T) {
 	if !strings.HasSuffix(e.Site.File, "failure_test.go") {
 		t.Errorf("it was made at %v, want a line of this file", e.Site)
 	}
-	settled(t, src, out)
+	wantResourcesReleased(t, src, out)
 }
 
 func TestPanicNamesTheElement(t *testing.T) {
 	var p model.Pipeline
 	src := &numbers{n: 1000, splits: 4}
-	out := &ledger{}
-	keyed := transforms.KeyBy(transforms.Window(src.read(&p), tens), byUnits)
+	out := &recordingSink{}
+	keyed := transforms.KeyBy(transforms.Window(src.read(&p), windowsOfTen), byUnits)
 	transforms.Write(transforms.Map(keyed, breakAt437, model.Name("Wheel")), out)
 	_, err := direct.Runner{Parallelism: 3}.Run(t.Context(), &p)
 	var e *model.UserError
@@ -68,7 +68,7 @@ func TestPanicNamesTheElement(t *testing.T) {
 	if !strings.Contains(e.Stack, "breakAt437") {
 		t.Errorf("the stack does not show the function that panicked:\n%s", e.Stack)
 	}
-	settled(t, src, out)
+	wantResourcesReleased(t, src, out)
 }
 
 func breakAt437(kv model.KV[int, int]) int {
@@ -78,8 +78,8 @@ func breakAt437(kv model.KV[int, int]) int {
 	return kv.Value
 }
 
-// settled checks that a failed job released all its resources.
-func settled(t *testing.T, src *numbers, out *ledger) {
+// wantResourcesReleased checks that a failed job released all its resources.
+func wantResourcesReleased(t *testing.T, src *numbers, out *recordingSink) {
 	t.Helper()
 	if err := out.left(); err != nil {
 		t.Error("after a failed job", err)
@@ -96,16 +96,16 @@ func TestAFailureStopsTheOtherTasks(t *testing.T) {
 		busy := &numbers{n: 1 << 40}
 		idle := &numbers{n: 10, unbounded: true}
 		failing := &numbers{n: 10, onRead: func(context.Context, int) (*source.Status, error) { return nil, errBroken }}
-		out := &ledger{}
+		out := &recordingSink{}
 		transforms.Write(transforms.Reshuffle(transforms.Read(&p, busy)), out)
-		transforms.Write(transforms.Read(&p, idle), &ledger{})
-		transforms.Write(failing.read(&p), &ledger{})
+		transforms.Write(transforms.Read(&p, idle), &recordingSink{})
+		transforms.Write(failing.read(&p), &recordingSink{})
 		_, err := direct.Runner{Parallelism: 2}.Run(t.Context(), &p)
 		if !errors.Is(err, errBroken) {
 			t.Errorf("the job returned %v, want %v", err, errBroken)
 		}
-		settled(t, busy, out)
-		settled(t, idle, out)
+		wantResourcesReleased(t, busy, out)
+		wantResourcesReleased(t, idle, out)
 	})
 }
 
@@ -131,30 +131,30 @@ func TestPanicNamesItsTransform(t *testing.T) {
 			transforms.Join(keyed, keyed, func(int, int, int) int { panic("broken") })
 		}, "Join"},
 		{"a sink's Write", func(c model.PCollection[int]) {
-			transforms.Write(c, &ledger{panicAt: "Write"})
+			transforms.Write(c, &recordingSink{panicAt: "Write"})
 		}, "Write"},
 		{"a sink's Open", func(c model.PCollection[int]) {
-			transforms.Write(c, &ledger{panicAt: "Open"})
+			transforms.Write(c, &recordingSink{panicAt: "Open"})
 		}, "Write"},
 		{"a sink's Prepare", func(c model.PCollection[int]) {
-			transforms.Write(c, &ledger{panicAt: "Prepare"})
+			transforms.Write(c, &recordingSink{panicAt: "Prepare"})
 		}, "Write"},
 		{"a sink's Close", func(c model.PCollection[int]) {
-			transforms.Write(c, &ledger{panicAt: "Close"})
+			transforms.Write(c, &recordingSink{panicAt: "Close"})
 		}, "Write"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			var p model.Pipeline
 			src := &numbers{n: 100, splits: 3}
 			c.build(transforms.Map(src.read(&p), func(v int) int { return v }))
-			other := &ledger{}
+			other := &recordingSink{}
 			transforms.Write(src.read2(&p), other)
 			_, err := direct.Runner{Parallelism: 2}.Run(t.Context(), &p)
 			var e *model.UserError
 			if !errors.As(err, &e) || !e.Panic || e.Transform != c.want {
 				t.Fatalf("the job returned %v, want a panic in %s", err, c.want)
 			}
-			settled(t, src, other)
+			wantResourcesReleased(t, src, other)
 		})
 	}
 }

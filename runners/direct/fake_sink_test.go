@@ -11,8 +11,8 @@ import (
 	"github.com/millrace/millrace/model/sink"
 )
 
-// A ledger is a sink that records every call. Its hooks inject faults.
-type ledger struct {
+// A recordingSink is a sink that records every call. Its hooks inject faults.
+type recordingSink struct {
 	shards int // the number of shards that the sink requests
 
 	openErr, writeErr, prepareErr, commitErr, abortErr, closeErr error
@@ -31,15 +31,15 @@ type ledger struct {
 
 var errSink = errors.New("the sink is out of order")
 
-func (l *ledger) Shards() int { return l.shards }
+func (l *recordingSink) Shards() int { return l.shards }
 
-func (l *ledger) panics(at string) {
+func (l *recordingSink) panics(at string) {
 	if l.panicAt == at {
 		panic("the sink's " + at + " went wrong")
 	}
 }
 
-func (l *ledger) Open(_ context.Context, s sink.Shard) (sink.Writer[int], error) {
+func (l *recordingSink) Open(_ context.Context, s sink.Shard) (sink.Writer[int], error) {
 	l.panics("Open")
 	if l.openErr != nil {
 		return nil, l.openErr
@@ -48,10 +48,10 @@ func (l *ledger) Open(_ context.Context, s sink.Shard) (sink.Writer[int], error)
 	defer l.mu.Unlock()
 	l.open = append(l.open, s)
 	l.writing++
-	return &ledgerWriter{ledger: l, shard: s}, nil
+	return &recordingWriter{recordingSink: l, shard: s}, nil
 }
 
-func (l *ledger) Commit(_ context.Context, prepared []sink.Committable) error {
+func (l *recordingSink) Commit(_ context.Context, prepared []sink.Committable) error {
 	l.panics("Commit")
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -66,7 +66,7 @@ func (l *ledger) Commit(_ context.Context, prepared []sink.Committable) error {
 	return nil
 }
 
-func (l *ledger) Abort(_ context.Context, prepared []sink.Committable) error {
+func (l *recordingSink) Abort(_ context.Context, prepared []sink.Committable) error {
 	l.panics("Abort")
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -79,7 +79,7 @@ func (l *ledger) Abort(_ context.Context, prepared []sink.Committable) error {
 
 // left returns an error if there is any committed output, pending prepared output or open writer. Call it after a job
 // that should have committed nothing.
-func (l *ledger) left() error {
+func (l *recordingSink) left() error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	switch {
@@ -94,19 +94,19 @@ func (l *ledger) left() error {
 }
 
 // results returns the committed elements, sorted.
-func (l *ledger) results() []int {
+func (l *recordingSink) results() []int {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return slices.Sorted(slices.Values(l.committed))
 }
 
-type ledgerWriter struct {
-	*ledger
+type recordingWriter struct {
+	*recordingSink
 	shard   sink.Shard
 	written []int
 }
 
-func (w *ledgerWriter) Write(ctx context.Context, v *int, _ *model.Meta) error {
+func (w *recordingWriter) Write(ctx context.Context, v *int, _ *model.Meta) error {
 	w.panics("Write")
 	if w.onWrite != nil {
 		w.onWrite(ctx, *v)
@@ -115,7 +115,7 @@ func (w *ledgerWriter) Write(ctx context.Context, v *int, _ *model.Meta) error {
 	return w.writeErr
 }
 
-func (w *ledgerWriter) Prepare(context.Context) ([]byte, error) {
+func (w *recordingWriter) Prepare(context.Context) ([]byte, error) {
 	w.panics("Prepare")
 	if w.prepareErr != nil {
 		return nil, w.prepareErr
@@ -132,7 +132,7 @@ func (w *ledgerWriter) Prepare(context.Context) ([]byte, error) {
 	return []byte("data"), nil
 }
 
-func (w *ledgerWriter) Close() error {
+func (w *recordingWriter) Close() error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.writing--

@@ -85,7 +85,7 @@ func (r *numbersReader) Read(ctx context.Context, limit int, emit func(*int, mod
 	}
 	r.panics("Read")
 	if r.next == r.end && r.unbounded {
-		return source.Status{ResumeAfter: aWhile}, nil
+		return source.Status{ResumeAfter: longFakeDelay}, nil
 	}
 	return source.Status{Done: r.next == r.end}, nil
 }

@@ -18,16 +18,16 @@ import (
 	"github.com/millrace/millrace/transforms"
 )
 
-// A hoarder is a DoFn that buffers elements in memory and emits them fifty at a time. It emits the rest when it is
+// A bufferingFn is a DoFn that buffers elements in memory and emits them fifty at a time. It emits the rest when it is
 // flushed.
-type hoarder struct {
+type bufferingFn struct {
 	kept []int
 	out  transforms.Output[int]
 }
 
-func (*hoarder) Instance() transforms.DoFn[int, int] { return &hoarder{} }
+func (*bufferingFn) Instance() transforms.DoFn[int, int] { return &bufferingFn{} }
 
-func (h *hoarder) Process(ctx context.Context, e model.Element[int], out transforms.Output[int]) error {
+func (h *bufferingFn) Process(ctx context.Context, e model.Element[int], out transforms.Output[int]) error {
 	h.kept, h.out = append(h.kept, e.Value), out
 	if len(h.kept) < 50 {
 		return nil
@@ -35,7 +35,7 @@ func (h *hoarder) Process(ctx context.Context, e model.Element[int], out transfo
 	return h.Flush(ctx)
 }
 
-func (h *hoarder) Flush(context.Context) error {
+func (h *bufferingFn) Flush(context.Context) error {
 	for _, v := range h.kept {
 		h.out.Emit(v)
 	}
@@ -43,55 +43,55 @@ func (h *hoarder) Flush(context.Context) error {
 	return nil
 }
 
-// A keyedHoarder is the keyed version of hoarder.
-type keyedHoarder struct{ hoarder }
+// A keyedBufferingFn is the keyed version of hoarder.
+type keyedBufferingFn struct{ bufferingFn }
 
-func (*keyedHoarder) Cells() []state.Cell { return nil }
+func (*keyedBufferingFn) Cells() []state.Cell { return nil }
 
-func (*keyedHoarder) Instance() transforms.KeyedDoFn[int, int, int] { return &keyedHoarder{} }
+func (*keyedBufferingFn) Instance() transforms.KeyedDoFn[int, int, int] { return &keyedBufferingFn{} }
 
-func (h *keyedHoarder) Process(ctx context.Context, e *transforms.Keyed[int, int], out transforms.Output[int]) error {
-	return h.hoarder.Process(ctx, model.Element[int]{Meta: e.Meta, Value: e.Value}, out)
+func (h *keyedBufferingFn) Process(ctx context.Context, e *transforms.Keyed[int, int], out transforms.Output[int]) error {
+	return h.bufferingFn.Process(ctx, model.Element[int]{Meta: e.Meta, Value: e.Value}, out)
 }
 
-// hoarding holds builders of pipelines from c to b that contain a buffering transform.
-var hoarding = map[string]func(p *model.Pipeline, c *counter, b *book){
+// bufferingPipelines holds builders of pipelines from c to b that contain a buffering transform.
+var bufferingPipelines = map[string]func(p *model.Pipeline, c *counter, b *book){
 	"at the source": func(p *model.Pipeline, c *counter, b *book) {
-		transforms.Write(transforms.ParDo(transforms.Read(p, c), &hoarder{}), b)
+		transforms.Write(transforms.ParDo(transforms.Read(p, c), &bufferingFn{}), b)
 	},
 	"behind an exchange": func(p *model.Pipeline, c *counter, b *book) {
-		transforms.Write(transforms.ParDo(transforms.Reshuffle(transforms.Read(p, c)), &hoarder{}), b)
+		transforms.Write(transforms.ParDo(transforms.Reshuffle(transforms.Read(p, c)), &bufferingFn{}), b)
 	},
 	"twice": func(p *model.Pipeline, c *counter, b *book) {
-		once := transforms.ParDo(transforms.Reshuffle(transforms.Read(p, c)), &hoarder{})
-		transforms.Write(transforms.ParDo(once, &hoarder{}), b)
+		once := transforms.ParDo(transforms.Reshuffle(transforms.Read(p, c)), &bufferingFn{})
+		transforms.Write(transforms.ParDo(once, &bufferingFn{}), b)
 	},
 	"by key": func(p *model.Pipeline, c *counter, b *book) {
 		keyed := transforms.KeyBy(transforms.Read(p, c), byUnits)
-		transforms.Write(transforms.ParDoKeyed(keyed, &keyedHoarder{}), b)
+		transforms.Write(transforms.ParDoKeyed(keyed, &keyedBufferingFn{}), b)
 	},
 }
 
 // Every checkpoint includes a transform's buffered output, so neither a graceful stop nor a crash loses it.
 func TestBufferedOutputIsFlushedBeforeEachCheckpoint(t *testing.T) {
-	for name, build := range hoarding {
+	for name, build := range bufferingPipelines {
 		for _, end := range []string{"stopped", "killed"} {
 			t.Run(name+", "+end, func(t *testing.T) {
-				synctest.Test(t, func(t *testing.T) { hoardOn(t, build, end == "stopped") })
+				synctest.Test(t, func(t *testing.T) { runBufferingWithRestarts(t, build, end == "stopped") })
 			})
 		}
 	}
 }
 
-// hoardOn processes 2,000 elements, ending the job and resuming it at every 617th element. It takes a checkpoint about
+// runBufferingWithRestarts processes 2,000 elements, ending the job and resuming it at every 617th element. It takes a checkpoint about
 // every hundred elements.
-func hoardOn(t *testing.T, build func(*model.Pipeline, *counter, *book), gracefully bool) {
+func runBufferingWithRestarts(t *testing.T, build func(*model.Pipeline, *counter, *book), gracefully bool) {
 	const n, each = 2000, 617
 	fs, b := vfs.NewMem(), &book{}
 	for ends := 1; ; ends++ {
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
-		r := savedIn(fs)
+		r := checkpointingRunner(fs)
 		r.Checkpoints.Every = 100 * time.Millisecond
 		stop := make(chan struct{})
 		r.Stop = stop
@@ -124,9 +124,9 @@ func hoardOn(t *testing.T, build func(*model.Pipeline, *counter, *book), gracefu
 // another element's window.
 func TestEmittingDuringFlushNeedsTheGlobalWindow(t *testing.T) {
 	var p model.Pipeline
-	windowed := transforms.Window(transforms.Read(&p, source.Source[int](&counter{n: 10})), tens)
-	transforms.Write(transforms.ParDo(windowed, &hoarder{}, model.Name("Hoarder")), &book{})
-	_, err := direct.Runner{Parallelism: 1, Logger: silent}.Run(t.Context(), &p)
+	windowed := transforms.Window(transforms.Read(&p, source.Source[int](&counter{n: 10})), windowsOfTen)
+	transforms.Write(transforms.ParDo(windowed, &bufferingFn{}, model.Name("Hoarder")), &book{})
+	_, err := direct.Runner{Parallelism: 1, Logger: silentLogger}.Run(t.Context(), &p)
 	if err == nil || !strings.Contains(err.Error(), "Hoarder") || !strings.Contains(err.Error(), "flushing: Flush emitted an element") {
 		t.Errorf("got %v", err)
 	}

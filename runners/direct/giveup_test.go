@@ -25,8 +25,8 @@ import (
 func TestJobContinuesWhileTheDiskIsFull(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		mem := vfs.NewMem()
-		fs, out, log := &failingFS{FS: mem}, &book{}, newLogged()
-		r := savedIn(fs)
+		fs, out, log := &failingFS{FS: mem}, &book{}, newCapturingLogger()
+		r := checkpointingRunner(fs)
 		r.Logger = log.Logger
 		r.Checkpoints.Tolerate = 10
 		r.ProgressEvery = 310 * time.Millisecond // never coincides with a checkpoint
@@ -39,7 +39,7 @@ func TestJobContinuesWhileTheDiskIsFull(t *testing.T) {
 		}
 		time.AfterFunc(2500*time.Millisecond, func() { fs.fail(syscall.ENOSPC) })
 		time.AfterFunc(5500*time.Millisecond, func() { fs.fail(nil) })
-		if _, err := r.Run(t.Context(), copied(&counter{n: 100, pause: 100 * time.Millisecond}, nil, out)); err != nil {
+		if _, err := r.Run(t.Context(), copyPipeline(&counter{n: 100, pause: 100 * time.Millisecond}, nil, out)); err != nil {
 			t.Fatal(err)
 		}
 		out.want(t, 100)
@@ -63,18 +63,18 @@ func TestJobEndingOnAFullDiskKeepsItsCheckpoint(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		mem := vfs.NewMem()
 		fs, out := &failingFS{FS: mem}, &book{}
-		r := savedIn(fs)
+		r := checkpointingRunner(fs)
 		r.Checkpoints.Tolerate = 2
 		time.AfterFunc(2500*time.Millisecond, func() { fs.fail(syscall.ENOSPC) })
 		began := time.Now()
-		_, err := r.Run(t.Context(), copied(&counter{n: 100, pause: 100 * time.Millisecond}, nil, out))
+		_, err := r.Run(t.Context(), copyPipeline(&counter{n: 100, pause: 100 * time.Millisecond}, nil, out))
 		if !errors.Is(err, syscall.ENOSPC) || !strings.Contains(err.Error(), "3 checkpoints failed in a row, and the limit is 2") {
 			t.Errorf("the job returned %v", err)
 		}
 		if took := time.Since(began).Round(100 * time.Millisecond); took != 5*time.Second {
 			t.Errorf("it ended after %v, want 5 s, with the third failure", took)
 		}
-		report, err := savedIn(mem).Run(t.Context(), copied(&counter{n: 100, onRead: func(_ context.Context, next int) error {
+		report, err := checkpointingRunner(mem).Run(t.Context(), copyPipeline(&counter{n: 100, onRead: func(_ context.Context, next int) error {
 			if next < 15 {
 				t.Errorf("%d is read again, and was in a checkpoint", next)
 			}
@@ -94,11 +94,11 @@ func TestJobEndingOnAFullDiskKeepsItsCheckpoint(t *testing.T) {
 func TestJobRestartsUntilThereIsSpace(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		fs, out := &failingFS{FS: vfs.NewMem()}, &book{}
-		r := savedIn(fs)
+		r := checkpointingRunner(fs)
 		r.Restart = restart.ExponentialDelay{}
 		time.AfterFunc(2500*time.Millisecond, func() { fs.fail(syscall.ENOSPC) })
 		time.AfterFunc(time.Minute, func() { fs.fail(nil) })
-		report, err := r.Run(t.Context(), copied(&counter{n: 100, pause: 100 * time.Millisecond}, nil, out))
+		report, err := r.Run(t.Context(), copyPipeline(&counter{n: 100, pause: 100 * time.Millisecond}, nil, out))
 		if err != nil || report.Restart.Restarts < 4 {
 			t.Errorf("the job restarted %d times: %v", report.Restart.Restarts, err)
 		}
@@ -111,7 +111,7 @@ func TestJobRestartsUntilThereIsSpace(t *testing.T) {
 func TestSlowCheckpointTimesOut(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		out := &book{}
-		r := savedIn(vfs.NewMem())
+		r := checkpointingRunner(vfs.NewMem())
 		r.Checkpoints.Timeout, r.Checkpoints.Tolerate = 10*time.Second, 100
 		var slow atomic.Bool
 		step := func(_ context.Context, v int) (int, error) {
@@ -120,7 +120,7 @@ func TestSlowCheckpointTimesOut(t *testing.T) {
 			}
 			return v, nil
 		}
-		report, err := r.Run(t.Context(), copied(&counter{n: 100, pause: 100 * time.Millisecond}, step, out))
+		report, err := r.Run(t.Context(), copyPipeline(&counter{n: 100, pause: 100 * time.Millisecond}, step, out))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -142,15 +142,15 @@ func TestCheckpointTimeoutFailsAJobThatToleratesNoFailures(t *testing.T) {
 				<-ctx.Done()
 			}
 		}
-		r := savedIn(fs)
+		r := checkpointingRunner(fs)
 		r.Checkpoints.Timeout = 10 * time.Second
-		if _, err := r.Run(t.Context(), copied(&counter{n: 100, pause: 100 * time.Millisecond}, nil, out)); err == nil || !strings.Contains(err.Error(), "timed out after") {
+		if _, err := r.Run(t.Context(), copyPipeline(&counter{n: 100, pause: 100 * time.Millisecond}, nil, out)); err == nil || !strings.Contains(err.Error(), "timed out after") {
 			t.Fatal(err)
 		}
 		if len(out.aborted) == 0 {
 			t.Error("no writer had prepared for the checkpoint, or nothing was aborted")
 		}
-		if _, err := savedIn(fs).Run(t.Context(), copied(&counter{n: 100}, nil, out)); err != nil {
+		if _, err := checkpointingRunner(fs).Run(t.Context(), copyPipeline(&counter{n: 100}, nil, out)); err != nil {
 			t.Fatal(err)
 		}
 		out.want(t, 100)
@@ -174,14 +174,14 @@ func TestCheckpointWithUnknownOutcome(t *testing.T) {
 				defer fs.mu.Unlock()
 				fs.syncErr = syscall.EIO
 			})
-			r := savedIn(fs)
+			r := checkpointingRunner(fs)
 			r.Checkpoints.Tolerate = tolerate
-			_, err := r.Run(t.Context(), copied(&counter{n: 100, pause: 100 * time.Millisecond}, nil, out))
+			_, err := r.Run(t.Context(), copyPipeline(&counter{n: 100, pause: 100 * time.Millisecond}, nil, out))
 			if tolerate == 0 {
 				if !errors.Is(err, checkpoint.ErrInDoubt) {
 					t.Fatalf("the job returned %v", err)
 				}
-				_, err = savedIn(fs).Run(t.Context(), copied(&counter{n: 100}, nil, out))
+				_, err = checkpointingRunner(fs).Run(t.Context(), copyPipeline(&counter{n: 100}, nil, out))
 			}
 			if err != nil {
 				t.Fatal(err)
@@ -206,9 +206,9 @@ func TestThePauseBetweenCheckpoints(t *testing.T) {
 			ended = append(ended, time.Since(start))
 			return nil
 		}
-		r := savedIn(vfs.NewMem())
+		r := checkpointingRunner(vfs.NewMem())
 		r.Checkpoints.MinPause = 2 * time.Second
-		if _, err := r.Run(t.Context(), copied(&counter{n: 250, pause: 100 * time.Millisecond}, nil, out)); err != nil {
+		if _, err := r.Run(t.Context(), copyPipeline(&counter{n: 250, pause: 100 * time.Millisecond}, nil, out)); err != nil {
 			t.Fatal(err)
 		}
 		out.want(t, 250)
@@ -255,9 +255,9 @@ func TestFailedSinkCommitIsRetried(t *testing.T) {
 				}
 				var err error
 				for runs := range 3 {
-					r := savedIn(fs)
+					r := checkpointingRunner(fs)
 					r.Checkpoints.Tolerate = c.tolerate
-					_, err = r.Run(t.Context(), copied(pipeline(), nil, out))
+					_, err = r.Run(t.Context(), copyPipeline(pipeline(), nil, out))
 					if err == nil {
 						if (runs > 0) != c.ends {
 							t.Errorf("it took %d jobs", runs+1)
@@ -298,7 +298,7 @@ func TestCheckpointedOutputIsNotAborted(t *testing.T) {
 					}
 					return nil
 				}}
-				_, err := savedIn(fs).Run(t.Context(), copied(input, nil, out))
+				_, err := checkpointingRunner(fs).Run(t.Context(), copyPipeline(input, nil, out))
 				if c.unsynced && !errors.Is(err, checkpoint.ErrInDoubt) || c.unclosed && !errors.Is(err, errSink) {
 					t.Fatalf("the job returned %v", err)
 				}
@@ -306,7 +306,7 @@ func TestCheckpointedOutputIsNotAborted(t *testing.T) {
 					t.Errorf("aborted %v", out.aborted)
 				}
 				out.onClose = nil
-				if _, err := savedIn(fs).Run(t.Context(), copied(&counter{n: 5}, nil, out)); err != nil {
+				if _, err := checkpointingRunner(fs).Run(t.Context(), copyPipeline(&counter{n: 5}, nil, out)); err != nil {
 					t.Fatal(err)
 				}
 				out.want(t, 5)
@@ -325,7 +325,7 @@ func TestASinkThatCannotCommitDelaysNoOther(t *testing.T) {
 			in := transforms.Read(&p, source.Source[int](&counter{n: 15, pause: 100 * time.Millisecond}))
 			transforms.Write(in, failing, model.Name("Failing"))
 			transforms.Write(in, well, model.Name("Well"))
-			_, err := savedIn(fs).Run(t.Context(), &p)
+			_, err := checkpointingRunner(fs).Run(t.Context(), &p)
 			return err
 		}
 		failing.onCommit = func() error { return errSink }
@@ -362,9 +362,9 @@ func TestSinkThatBlocksForever(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				out, log := &book{}, newLogged()
+				out, log := &book{}, newCapturingLogger()
 				ctx, cancel := context.WithCancelCause(t.Context())
-				r := savedIn(vfs.NewMem())
+				r := checkpointingRunner(vfs.NewMem())
 				r.Logger, r.Checkpoints.Timeout = log.Logger, time.Minute
 				if c.unsaved {
 					r.Checkpoints = direct.Checkpoints{}
@@ -382,7 +382,7 @@ func TestSinkThatBlocksForever(t *testing.T) {
 					<-ctx.Done()
 					return ctx.Err()
 				}
-				_, err := r.Run(ctx, copied(&counter{n: 10_000, pause: 100 * time.Millisecond}, nil, out))
+				_, err := r.Run(ctx, copyPipeline(&counter{n: 10_000, pause: 100 * time.Millisecond}, nil, out))
 				if err == nil || !strings.Contains(err.Error(), c.text) {
 					t.Errorf("the job returned %v, want an error with %q", err, c.text)
 				}
@@ -405,9 +405,9 @@ func TestPermanentCommitErrorIsNotRetried(t *testing.T) {
 			commits++
 			return transforms.Permanent(errors.New("no such luck"))
 		}
-		r := savedIn(vfs.NewMem())
+		r := checkpointingRunner(vfs.NewMem())
 		r.Restart, r.Checkpoints.Tolerate = restart.Default(), 100
-		if _, err := r.Run(t.Context(), copied(&counter{n: 100, pause: 100 * time.Millisecond}, nil, out)); err == nil || commits != 1 {
+		if _, err := r.Run(t.Context(), copyPipeline(&counter{n: 100, pause: 100 * time.Millisecond}, nil, out)); err == nil || commits != 1 {
 			t.Errorf("after %d commits, the job returned %v", commits, err)
 		}
 	})

@@ -23,10 +23,10 @@ import (
 	"github.com/millrace/millrace/windowing"
 )
 
-// A growing source gains splits, called parts, while it is read. Part i contains the numbers from 10i to 10i+9. The
+// A growingSource source gains splits, called parts, while it is read. Part i contains the numbers from 10i to 10i+9. The
 // first number is available when the part is added, and another arrives every second. A number's event time is its
 // arrival time.
-type growing struct {
+type growingSource struct {
 	every time.Duration // returned by RefreshEvery
 	begun time.Time
 	size  int                   // if nonzero, overrides the part size of 10
@@ -35,14 +35,14 @@ type growing struct {
 	fails func(time.Time) error // if set, supplies the error that NewSplits returns
 }
 
-func (*growing) Bounded() bool                 { return false }
-func (g *growing) RefreshEvery() time.Duration { return g.every }
+func (*growingSource) Bounded() bool                 { return false }
+func (g *growingSource) RefreshEvery() time.Duration { return g.every }
 
-func (g *growing) Splits(ctx context.Context, _ int) ([]source.Split, error) {
+func (g *growingSource) Splits(ctx context.Context, _ int) ([]source.Split, error) {
 	return g.parts(func(string) bool { return false }), nil
 }
 
-func (g *growing) NewSplits(_ context.Context, known func(string) bool) ([]source.Split, error) {
+func (g *growingSource) NewSplits(_ context.Context, known func(string) bool) ([]source.Split, error) {
 	if g.fails != nil {
 		if err := g.fails(time.Now()); err != nil {
 			return nil, err
@@ -51,24 +51,24 @@ func (g *growing) NewSplits(_ context.Context, known func(string) bool) ([]sourc
 	return g.parts(known), nil
 }
 
-func (g *growing) parts(known func(string) bool) (list []source.Split) {
+func (g *growingSource) parts(known func(string) bool) (list []source.Split) {
 	for i, at := range g.added {
-		if s := (&part{growing: g, part: i}).Position(); time.Since(g.begun) >= at && !known(s.ID) {
+		if s := (&part{growingSource: g, part: i}).Position(); time.Since(g.begun) >= at && !known(s.ID) {
 			list = append(list, s)
 		}
 	}
 	return list
 }
 
-func (g *growing) Open(_ context.Context, s source.Split) (source.Reader[int], error) {
-	p := &part{growing: g}
+func (g *growingSource) Open(_ context.Context, s source.Split) (source.Reader[int], error) {
+	p := &part{growingSource: g}
 	_, err := fmt.Sscan(string(s.Position), &p.part, &p.next)
 	return p, err
 }
 
 // A part is the reader of one split of a growing source.
 type part struct {
-	*growing
+	*growingSource
 	part, next int
 }
 
@@ -108,7 +108,7 @@ func after(d time.Duration) <-chan struct{} {
 func TestSplitsThatAppearAreReadFromTheirBeginning(t *testing.T) {
 	for parallelism := 1; parallelism <= 3; parallelism++ {
 		synctest.Test(t, func(t *testing.T) {
-			src := &growing{every: 30 * time.Second, begun: time.Now(), added: []time.Duration{0, 0, 45 * time.Second, 70 * time.Second, 70 * time.Second}}
+			src := &growingSource{every: 30 * time.Second, begun: time.Now(), added: []time.Duration{0, 0, 45 * time.Second, 70 * time.Second, 70 * time.Second}}
 			var p model.Pipeline
 			c := transforms.Read(&p, source.WithWatermarks(src, source.Monotonic()))
 			var mu sync.Mutex
@@ -122,7 +122,7 @@ func TestSplitsThatAppearAreReadFromTheirBeginning(t *testing.T) {
 				came[e.Value] = time.Since(src.begun).Round(time.Second)
 				return nil
 			})
-			r := direct.Runner{Parallelism: parallelism, Logger: silent, Stop: after(2 * time.Minute)}
+			r := direct.Runner{Parallelism: parallelism, Logger: silentLogger, Stop: after(2 * time.Minute)}
 			if _, err := r.Run(t.Context(), &p); err != runners.ErrStopped {
 				t.Fatal(err)
 			}
@@ -142,12 +142,12 @@ func TestSplitsThatAppearAreReadFromTheirBeginning(t *testing.T) {
 func TestElementsOfANewSplitAreLateByTheNormalRule(t *testing.T) {
 	for _, parallelism := range []int{1, 2} {
 		synctest.Test(t, func(t *testing.T) {
-			src := &growing{every: 31500 * time.Millisecond, begun: time.Now(), size: 60, added: []time.Duration{0, 10 * time.Second}} // the fake clock starts on a minute boundary
+			src := &growingSource{every: 31500 * time.Millisecond, begun: time.Now(), size: 60, added: []time.Duration{0, 10 * time.Second}} // the fake clock starts on a minute boundary
 			var p model.Pipeline
 			c := transforms.Read(&p, source.WithWatermarks(src, source.Monotonic().IdleAfter(3*time.Second)))
 			counts := transforms.CombineGlobally(transforms.Window(c, model.WindowingStrategy{Windows: windowing.Fixed{Size: 10 * time.Second}}), transforms.Counting)
 			sum, last := summed(counts), model.MinTimestamp
-			r := direct.Runner{Parallelism: parallelism, Logger: silent, Stop: after(2 * time.Minute), Progress: func(r runners.Report) {
+			r := direct.Runner{Parallelism: parallelism, Logger: silentLogger, Stop: after(2 * time.Minute), Progress: func(r runners.Report) {
 				if w := r.Groupings[0].Watermark; w < last {
 					t.Errorf("parallelism %d: the watermark went back from %v to %v", parallelism, last, w)
 				}
@@ -169,10 +169,10 @@ func TestElementsOfANewSplitAreLateByTheNormalRule(t *testing.T) {
 func TestSplitsThatAppearedWhileThePipelineWasStoppedAreRead(t *testing.T) {
 	for _, ends := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
-			src := &growing{every: time.Hour, begun: time.Now(), ends: ends, added: []time.Duration{0, 15 * time.Second, 25 * time.Second, 25 * time.Second}}
+			src := &growingSource{every: time.Hour, begun: time.Now(), ends: ends, added: []time.Duration{0, 15 * time.Second, 25 * time.Second, 25 * time.Second}}
 			fs, out := vfs.NewMem(), &book{}
 			for _, d := range []time.Duration{20 * time.Second, 5 * time.Second, 20 * time.Second} {
-				r := savedIn(fs)
+				r := checkpointingRunner(fs)
 				r.Stop = after(d)
 				if _, err := r.Run(t.Context(), src.copied(out)); !errors.Is(err, runners.ErrStopped) {
 					t.Fatal(err)
@@ -185,7 +185,7 @@ func TestSplitsThatAppearedWhileThePipelineWasStoppedAreRead(t *testing.T) {
 }
 
 // copied returns a pipeline that copies g to b.
-func (g *growing) copied(b *book) *model.Pipeline {
+func (g *growingSource) copied(b *book) *model.Pipeline {
 	var p model.Pipeline
 	transforms.Write(transforms.Reshuffle(transforms.Read(&p, g, model.Name("Growing"))), b, model.Name("Book"))
 	return &p
@@ -197,19 +197,19 @@ func TestNewSplitsAreReadOnceThoughRunsFail(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			rng := rand.New(rand.NewPCG(seed, 0))
 			upTo := func(d time.Duration) time.Duration { return time.Duration(rng.Int64N(int64(d))) }
-			src := &growing{every: time.Second / 2, begun: time.Now(), ends: seed%2 == 0, added: []time.Duration{0}}
+			src := &growingSource{every: time.Second / 2, begun: time.Now(), ends: seed%2 == 0, added: []time.Duration{0}}
 			for range 9 {
 				src.added = append(src.added, upTo(20*time.Second).Round(time.Second/2))
 			}
 			fs, out := vfs.NewMem(), &book{}
 			for time.Since(src.begun) < 25*time.Second {
 				ctx, cancel := context.WithTimeoutCause(t.Context(), upTo(5*time.Second).Round(time.Second/2)+1, errBroken)
-				if _, err := savedIn(fs).Run(ctx, src.copied(out)); !errors.Is(err, errBroken) {
+				if _, err := checkpointingRunner(fs).Run(ctx, src.copied(out)); !errors.Is(err, errBroken) {
 					t.Fatal(err)
 				}
 				cancel()
 			}
-			r := savedIn(fs)
+			r := checkpointingRunner(fs)
 			r.Stop = after(20 * time.Second)
 			if _, err := r.Run(t.Context(), src.copied(out)); !errors.Is(err, runners.ErrStopped) {
 				t.Fatal(err)
@@ -222,8 +222,8 @@ func TestNewSplitsAreReadOnceThoughRunsFail(t *testing.T) {
 // The source cannot list its splits between second 15 and second 35.
 func TestASourceThatCannotListItsNewSplits(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		log, fs, out := newLogged(), vfs.NewMem(), &book{}
-		src := &growing{every: 10 * time.Second, begun: time.Now(), added: []time.Duration{0, 12 * time.Second}}
+		log, fs, out := newCapturingLogger(), vfs.NewMem(), &book{}
+		src := &growingSource{every: 10 * time.Second, begun: time.Now(), added: []time.Duration{0, 12 * time.Second}}
 		src.fails = func(now time.Time) error {
 			if d := now.Sub(src.begun); d > 15*time.Second && d < 35*time.Second {
 				return errBroken
@@ -231,7 +231,7 @@ func TestASourceThatCannotListItsNewSplits(t *testing.T) {
 			return nil
 		}
 		run := func(d time.Duration) error {
-			r := savedIn(fs)
+			r := checkpointingRunner(fs)
 			r.Logger, r.Stop = log.Logger, after(d)
 			_, err := r.Run(t.Context(), src.copied(out))
 			return err

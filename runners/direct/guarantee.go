@@ -41,7 +41,7 @@ func (r Runner) deliveryGuarantee(o diagnostics.Output) (runners.Level, string) 
 		return runners.AtMostOnce, "without a state directory, the inbox is in memory"
 	case writesImmediately(o.Sink):
 		return runners.AtLeastOnce, reasonDuplicated
-	case o.Unbounded():
+	case o.HasUnboundedInput():
 		return runners.AtMostOnce, reasonCommitOnStop
 	case o.Repeats() != "":
 		return runners.AtLeastOnce, o.Repeats()
@@ -76,5 +76,5 @@ func (r Runner) Explain(p *model.Pipeline) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	return diagnostics.Explain(pl, diagnostics.Guarantees(p, r.deliveryGuarantee)), nil
+	return diagnostics.ExplainPlan(pl, diagnostics.Guarantees(p, r.deliveryGuarantee)), nil
 }

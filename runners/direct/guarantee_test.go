@@ -20,10 +20,10 @@ type socket struct{ counter }
 
 func (socket) Forgets() string { return "a socket has no past" }
 
-// A mailer is a sink that cannot retract what it has sent.
-type mailer struct{ book }
+// An atLeastOnceSink is a sink that cannot retract what it has sent.
+type atLeastOnceSink struct{ book }
 
-func (*mailer) Repeats() string { return "a mail that was sent may be sent again" }
+func (*atLeastOnceSink) Repeats() string { return "a mail that was sent may be sent again" }
 
 func TestGuarantees(t *testing.T) {
 	var p model.Pipeline
@@ -34,7 +34,7 @@ func TestGuarantees(t *testing.T) {
 	nothing := func(context.Context, model.Element[int]) error { return nil }
 	for name, c := range map[string]model.PCollection[int]{"kept": kept, "lost": lost} {
 		transforms.Write(transforms.Reshuffle(c), &book{}, model.Name(name+" in a book"))
-		transforms.Write(c, &mailer{}, model.Name(name+" by mail"))
+		transforms.Write(c, &atLeastOnceSink{}, model.Name(name+" by mail"))
 		transforms.ForEachElement(c, nothing, model.Name(name+" for each"))
 	}
 	transforms.Write(transforms.Flatten(kept, lost), &book{}, model.Name("both in a book"))
@@ -82,8 +82,8 @@ func TestJobReportsItsGuarantees(t *testing.T) {
 	var p model.Pipeline
 	c := transforms.Read(&p, source.Source[int](&counter{n: 10}))
 	transforms.Write(c, &book{}, model.Name("Book"))
-	transforms.Write(c, &mailer{}, model.Name("Mail"))
-	log := newLogged()
+	transforms.Write(c, &atLeastOnceSink{}, model.Name("Mail"))
+	log := newCapturingLogger()
 	r := direct.Runner{Logger: log.Logger, Checkpoints: direct.Checkpoints{Dir: "/state", Every: time.Hour}.On(vfs.NewMem())}
 	report, err := r.Run(t.Context(), &p)
 	if err != nil {
@@ -105,7 +105,7 @@ func TestJobWarnsOfSinksWithoutVisibleOutput(t *testing.T) {
 		for _, dir := range []string{"", "/state"} {
 			var p model.Pipeline
 			transforms.Write(transforms.Read(&p, source.Source[int](&numbers{n: 10, unbounded: endless})), &book{})
-			log := newLogged()
+			log := newCapturingLogger()
 			r := direct.Runner{Logger: log.Logger, Stop: stop, Checkpoints: direct.Checkpoints{Dir: dir, Every: time.Hour}.On(vfs.NewMem())}
 			if _, err := r.Run(t.Context(), &p); err != nil && err != runners.ErrStopped {
 				t.Fatal(err)

@@ -15,34 +15,34 @@ import (
 	"github.com/millrace/millrace/windowing"
 )
 
-// turns is a source of the numbers below n, where number i has the timestamp i*step. The numbers are assigned to splits
+// roundRobinSource is a source of the numbers below n, where number i has the timestamp i*step. The numbers are assigned to splits
 // round-robin, so that all tasks read at about the same event time.
-type turns struct {
+type roundRobinSource struct {
 	n    int64
 	step model.Timestamp
 }
 
-func (turns) Bounded() bool { return true }
-func (turns) Concurrent()   {}
+func (roundRobinSource) Bounded() bool { return true }
+func (roundRobinSource) Concurrent()   {}
 
-func (t turns) Splits(_ context.Context, hint int) (splits []source.Split, _ error) {
+func (t roundRobinSource) Splits(_ context.Context, hint int) (splits []source.Split, _ error) {
 	for i := range hint {
 		splits = append(splits, source.Split{ID: fmt.Sprint(i), Position: binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(nil, uint64(i)), uint64(hint))})
 	}
 	return splits, nil
 }
 
-func (t turns) Open(_ context.Context, s source.Split) (source.Reader[int64], error) {
-	return &turnsReader{turns: t, id: s.ID, at: int64(binary.BigEndian.Uint64(s.Position)), of: int64(binary.BigEndian.Uint64(s.Position[8:]))}, nil
+func (t roundRobinSource) Open(_ context.Context, s source.Split) (source.Reader[int64], error) {
+	return &roundRobinReader{roundRobinSource: t, id: s.ID, at: int64(binary.BigEndian.Uint64(s.Position)), of: int64(binary.BigEndian.Uint64(s.Position[8:]))}, nil
 }
 
-type turnsReader struct {
-	turns
+type roundRobinReader struct {
+	roundRobinSource
 	id     string
 	at, of int64
 }
 
-func (r *turnsReader) Read(_ context.Context, max int, emit func(*int64, model.Timestamp)) (source.Status, error) {
+func (r *roundRobinReader) Read(_ context.Context, max int, emit func(*int64, model.Timestamp)) (source.Status, error) {
 	for ; max > 0 && r.at < r.n; max-- {
 		emit(&r.at, model.Timestamp(r.at)*r.step)
 		r.at += r.of
@@ -50,17 +50,17 @@ func (r *turnsReader) Read(_ context.Context, max int, emit func(*int64, model.T
 	return source.Status{Done: r.at >= r.n}, nil
 }
 
-func (r *turnsReader) Position() source.Split {
+func (r *roundRobinReader) Position() source.Split {
 	return source.Split{ID: r.id, Position: binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(nil, uint64(r.at)), uint64(r.of))}
 }
-func (r *turnsReader) Watermark() model.Timestamp { return model.Timestamp(r.at) * r.step }
-func (r *turnsReader) Progress() source.Progress  { return source.Progress{} }
-func (r *turnsReader) Close() error               { return nil }
+func (r *roundRobinReader) Watermark() model.Timestamp { return model.Timestamp(r.at) * r.step }
+func (r *roundRobinReader) Progress() source.Progress  { return source.Progress{} }
+func (r *roundRobinReader) Close() error               { return nil }
 
 type numbered = model.PCollection[model.KV[int64, int64]]
 
-// hotVerbs lists the transforms that BenchmarkHotKey measures. Input b contains each key once per window of input a.
-var hotVerbs = []struct {
+// hotKeyTransforms lists the transforms that BenchmarkHotKey measures. Input b contains each key once per window of input a.
+var hotKeyTransforms = []struct {
 	name  string
 	n     int64 // the number of elements in input a
 	build func(a, b numbered)
@@ -76,7 +76,7 @@ var hotVerbs = []struct {
 			return sum
 		}))
 	}},
-	{"DoKeyed", 4_000_000, func(a, _ numbered) { discard(transforms.ParDoKeyed(a, newTally())) }},
+	{"DoKeyed", 4_000_000, func(a, _ numbered) { discard(transforms.ParDoKeyed(a, newCountPerKeyFn())) }},
 	{"Join", 4_000_000, func(a, b numbered) { discard(transforms.Join(inTenths(a), inTenths(b), sumOfBoth)) }},
 	{"Join of SpreadHotKeys", 4_000_000, func(a, b numbered) {
 		as, bs := transforms.SpreadHotKeys(inTenths(a), inTenths(b))
@@ -124,15 +124,15 @@ func BenchmarkHotKey(b *testing.B) {
 		}
 		return 0
 	}
-	for _, verb := range hotVerbs {
+	for _, verb := range hotKeyTransforms {
 		b.Run(verb.name, func(b *testing.B) {
 			run := func(key func(int64) int64) time.Duration {
 				var p model.Pipeline
 				verb.build(
-					transforms.KeyBy(transforms.Read(&p, source.Source[int64](turns{verb.n, 1})), key),
-					transforms.KeyBy(transforms.Read(&p, source.Source[int64](turns{verb.n / 10, 10})), func(i int64) int64 { return i % keys }))
+					transforms.KeyBy(transforms.Read(&p, source.Source[int64](roundRobinSource{verb.n, 1})), key),
+					transforms.KeyBy(transforms.Read(&p, source.Source[int64](roundRobinSource{verb.n / 10, 10})), func(i int64) int64 { return i % keys }))
 				begun := time.Now()
-				if _, err := (direct.Runner{Parallelism: 2, Logger: quietly}).Run(context.Background(), &p); err != nil {
+				if _, err := (direct.Runner{Parallelism: 2, Logger: quietLogger}).Run(context.Background(), &p); err != nil {
 					b.Fatal(err)
 				}
 				return time.Since(begun)

@@ -15,21 +15,21 @@ import (
 	"github.com/millrace/millrace/windowing"
 )
 
-// gusts is an unbounded source that emits bursts of thousands of numbers ten times a second. Number i is due after i
+// burstySource is an unbounded source that emits bursts of thousands of numbers ten times a second. Number i is due after i
 // microseconds.
-type gusts struct{}
+type burstySource struct{}
 
-func (gusts) Bounded() bool { return false }
-func (gusts) Splits(context.Context, int) ([]source.Split, error) {
+func (burstySource) Bounded() bool { return false }
+func (burstySource) Splits(context.Context, int) ([]source.Split, error) {
 	return []source.Split{{ID: "all"}}, nil
 }
-func (gusts) Open(context.Context, source.Split) (source.Reader[int64], error) {
-	return &gustsReader{}, nil
+func (burstySource) Open(context.Context, source.Split) (source.Reader[int64], error) {
+	return &burstyReader{}, nil
 }
 
-type gustsReader struct{ next, until int64 }
+type burstyReader struct{ next, until int64 }
 
-func (r *gustsReader) Read(_ context.Context, max int, emit func(*int64, model.Timestamp)) (source.Status, error) {
+func (r *burstyReader) Read(_ context.Context, max int, emit func(*int64, model.Timestamp)) (source.Status, error) {
 	if r.next == r.until {
 		r.until += 8000
 		return source.Status{ResumeAfter: 100 * time.Millisecond}, nil
@@ -41,10 +41,10 @@ func (r *gustsReader) Read(_ context.Context, max int, emit func(*int64, model.T
 	}
 	return source.Status{}, nil
 }
-func (r *gustsReader) Position() source.Split     { return source.Split{ID: "all"} }
-func (r *gustsReader) Watermark() model.Timestamp { return model.Timestamp(r.next) }
-func (r *gustsReader) Progress() source.Progress  { return source.Progress{} }
-func (r *gustsReader) Close() error               { return nil }
+func (r *burstyReader) Position() source.Split     { return source.Split{ID: "all"} }
+func (r *burstyReader) Watermark() model.Timestamp { return model.Timestamp(r.next) }
+func (r *burstyReader) Progress() source.Progress  { return source.Progress{} }
+func (r *burstyReader) Close() error               { return nil }
 
 // A key that accounts for half of the elements is logged once for each aggregation that receives the elements
 // individually. Nothing is logged for evenly distributed keys, or for a combine, which pre-aggregates.
@@ -69,10 +69,10 @@ func TestHotKeyIsLogged(t *testing.T) {
 		{"a combine", 2, func(c numbered) { transforms.CombinePerKey(c, transforms.Sum[int64]) }, nil},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			log, stop := newLogged(), make(chan struct{})
+			log, stop := newCapturingLogger(), make(chan struct{})
 			time.AfterFunc(10*time.Second+time.Millisecond, func() { close(stop) })
 			var p model.Pipeline
-			c.verb(inTenths(transforms.KeyBy(transforms.Read(&p, source.Source[int64](gusts{})), func(n int64) int64 {
+			c.verb(inTenths(transforms.KeyBy(transforms.Read(&p, source.Source[int64](burstySource{})), func(n int64) int64 {
 				if n%c.each == 0 {
 					return 7
 				}

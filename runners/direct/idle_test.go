@@ -15,28 +15,28 @@ import (
 	"github.com/millrace/millrace/windowing"
 )
 
-// A ticking source has two splits. One emits a number every second, with its arrival time as event time. The other
+// An oneIdleSplitSource source has two splits. One emits a number every second, with its arrival time as event time. The other
 // emits nothing.
-type ticking struct {
+type oneIdleSplitSource struct {
 	*numbers
 	begun time.Time
 }
 
-func (s ticking) Splits(context.Context, int) ([]source.Split, error) {
+func (s oneIdleSplitSource) Splits(context.Context, int) ([]source.Split, error) {
 	return []source.Split{{ID: "busy", Position: []byte("0 1000")}, {ID: "silent", Position: []byte("0 0")}}, nil
 }
 
-func (s ticking) Open(ctx context.Context, split source.Split) (source.Reader[int], error) {
+func (s oneIdleSplitSource) Open(ctx context.Context, split source.Split) (source.Reader[int], error) {
 	r, err := s.numbers.Open(ctx, split)
-	return tickingReader{r.(*numbersReader), s}, err
+	return oneIdleSplitReader{r.(*numbersReader), s}, err
 }
 
-type tickingReader struct {
+type oneIdleSplitReader struct {
 	*numbersReader
-	source ticking
+	source oneIdleSplitSource
 }
 
-func (r tickingReader) Read(ctx context.Context, _ int, emit func(*int, model.Timestamp)) (source.Status, error) {
+func (r oneIdleSplitReader) Read(ctx context.Context, _ int, emit func(*int, model.Timestamp)) (source.Status, error) {
 	due := time.Duration(r.next) * time.Second
 	if wait := due - time.Since(r.source.begun); wait > 0 || r.next == r.end {
 		return source.Status{ResumeAfter: max(wait, time.Second)}, nil
@@ -49,9 +49,9 @@ func (r tickingReader) Read(ctx context.Context, _ int, emit func(*int, model.Ti
 
 var perMinute = model.WindowingStrategy{Windows: windowing.Fixed{Size: time.Minute}}
 
-// watch counts the elements of c per minute, running the pipeline for d. It returns the progress reports, one per
+// runAndRecordFirings counts the elements of c per minute, running the pipeline for d. It returns the progress reports, one per
 // second, and the times at which panes fired.
-func watch(t *testing.T, c model.PCollection[int], d time.Duration, parallelism int) (reports []runners.Report, fired []time.Duration) {
+func runAndRecordFirings(t *testing.T, c model.PCollection[int], d time.Duration, parallelism int) (reports []runners.Report, fired []time.Duration) {
 	begun := time.Now()
 	counts := transforms.CombineGlobally(transforms.Window(c, perMinute), transforms.Counting)
 	transforms.ForEachElement(counts, func(context.Context, model.Element[int64]) error {
@@ -70,10 +70,10 @@ func watch(t *testing.T, c model.PCollection[int], d time.Duration, parallelism 
 func TestASilentSplitHoldsWindowsUntilItIsIdle(t *testing.T) {
 	for _, parallelism := range []int{1, 2} {
 		synctest.Test(t, func(t *testing.T) {
-			src := ticking{&numbers{unbounded: true}, time.Now()}
+			src := oneIdleSplitSource{&numbers{unbounded: true}, time.Now()}
 			var p model.Pipeline
 			c := transforms.Read(&p, source.WithWatermarks[int](src, source.Monotonic().IdleAfter(90*time.Second)))
-			reports, fired := watch(t, c, 150*time.Second, parallelism)
+			reports, fired := runAndRecordFirings(t, c, 150*time.Second, parallelism)
 			// The first window ends after 60 s, but the watermark passes its end only when the silent split is marked idle.
 			if len(fired) != 2 || fired[0].Round(time.Second) != 90*time.Second || fired[1].Round(time.Second) != 120*time.Second {
 				t.Errorf("parallelism %d: panes fired after %v, want 90 s and 120 s", parallelism, fired)
@@ -99,8 +99,8 @@ func TestASilentSplitHoldsWindowsUntilItIsIdle(t *testing.T) {
 func TestWithoutIdlenessASilentSplitHoldsWindows(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var p model.Pipeline
-		c := transforms.Read(&p, source.WithWatermarks[int](ticking{&numbers{unbounded: true}, time.Now()}, source.Monotonic()))
-		if _, fired := watch(t, c, time.Hour, 2); len(fired) > 0 {
+		c := transforms.Read(&p, source.WithWatermarks[int](oneIdleSplitSource{&numbers{unbounded: true}, time.Now()}, source.Monotonic()))
+		if _, fired := runAndRecordFirings(t, c, time.Hour, 2); len(fired) > 0 {
 			t.Errorf("panes fired after %v, although a split has no watermark", fired)
 		}
 	})
@@ -113,8 +113,8 @@ func TestWallTimeFiresWindowsByTheClock(t *testing.T) {
 		var p model.Pipeline
 		// The synctest clock starts at a whole minute.
 		untimed := func(int) model.Timestamp { return model.MinTimestamp }
-		c := transforms.Read(&p, source.WithEventTime[int](ticking{&numbers{unbounded: true}, time.Now()}, untimed, source.WallTime(10*time.Second)))
-		_, fired := watch(t, c, 135*time.Second, 2)
+		c := transforms.Read(&p, source.WithEventTime[int](oneIdleSplitSource{&numbers{unbounded: true}, time.Now()}, untimed, source.WallTime(10*time.Second)))
+		_, fired := runAndRecordFirings(t, c, 135*time.Second, 2)
 		if len(fired) != 3 || fired[1].Round(time.Second) != 70*time.Second || fired[2].Round(time.Second) != 130*time.Second {
 			t.Errorf("panes fired after %v, want that of the minute before the first, and then after 70 s and 130 s", fired)
 		}

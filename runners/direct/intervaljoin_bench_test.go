@@ -31,7 +31,7 @@ func BenchmarkIntervalJoin(b *testing.B) {
 			cpu, peak := make([]time.Duration, len(lengths)), make([]uint64, len(lengths))
 			for b.Loop() {
 				for i, hours := range lengths {
-					r := direct.Runner{Logger: quietly, Parallelism: 2}
+					r := direct.Runner{Logger: quietLogger, Parallelism: 2}
 					if durable {
 						r.Checkpoints = direct.Checkpoints{Dir: b.TempDir(), Every: time.Second, Memory: 64 << 30}
 					}
@@ -58,9 +58,9 @@ func BenchmarkIntervalJoin(b *testing.B) {
 // joinHours joins two streams that span the given number of hours. It returns the CPU time used.
 func joinHours(b *testing.B, r direct.Runner, hours int64) time.Duration {
 	each := *joinRecords / 2
-	keys := draws{keys: *joinRecords / 5}
+	keys := randomKeySource{keys: *joinRecords / 5}
 	stream := func(p *model.Pipeline, salt int64) numbered {
-		numbers := turns{hours * each, model.Timestamp(time.Hour.Microseconds() / each)}
+		numbers := roundRobinSource{hours * each, model.Timestamp(time.Hour.Microseconds() / each)}
 		return transforms.KeyBy(transforms.Read(p, source.Source[int64](numbers)), func(i int64) int64 { return keys.keyOf(2*i + salt) })
 	}
 	var p model.Pipeline

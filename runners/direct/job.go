@@ -21,7 +21,7 @@ import (
 
 // A job is one call of Run or Start, across all its attempts.
 type job struct {
-	dir         string        // the state directory, or ""
+	stateDir    string        // the state directory, or ""
 	stopTimeout time.Duration // Runner.StopTimeout
 	// skipBacklog is a copy of Runner.SkipBacklog. Other goroutines must not read cfg, because the job's goroutine
 	// replaces it.
@@ -34,19 +34,19 @@ type job struct {
 	attemptsDone, done chan struct{}
 	// stopTimedOut is cancelled when a stop times out.
 	stopTimedOut      context.Context
-	expireStop        context.CancelCauseFunc
+	signalStopTimeout context.CancelCauseFunc
 	abortRestartDelay chan struct{} // interrupts the restart delay
-	// configured is closed once the recorder field no longer changes. The recorder is nil unless Runner.Debug enables it.
-	configured chan struct{}
-	recorder   *inspect.Recorder
+	// recorderReady is closed once the recorder field no longer changes. The recorder is nil unless Runner.Debug enables it.
+	recorderReady chan struct{}
+	recorder      *inspect.Recorder
 
 	// These fields are owned by the job's goroutine, which changes them only between attempts.
-	cfg        Runner
-	jobState   *checkpointer.JobState
-	guarantees []runners.Guarantee
-	failures   failureHistory
-	server     *control.Server // nil if the control socket is not open
-	poison     poisonElementTracker
+	cfg            Runner
+	jobState       *checkpointer.JobState
+	guarantees     []runners.Guarantee
+	failures       failureHistory
+	controlServer  *control.Server // nil if the control socket is not open
+	poisonElements poisonElementTracker
 
 	// observeMu is held while the monitor observes an attempt, and keeps the attempt from ending.
 	observeMu sync.Mutex
@@ -54,22 +54,22 @@ type job struct {
 	mu             sync.Mutex
 	publishedState *checkpointer.JobState // jobState, published for other goroutines
 	// attempt is set only while its tasks run, so that readers never see a partly built one.
-	attempt  *attempt
-	changed  chan struct{} // closed when attempt changes
-	last     runners.Report
-	analysis *diagnostics.Analysis
-	retained *attempt // the last attempt, if it succeeded and has tables
-	ended    bool
-	err      error // valid once done is closed
+	attempt         *attempt
+	attemptChanged  chan struct{} // closed when attempt changes
+	lastReport      runners.Report
+	analysis        *diagnostics.Analysis
+	retainedAttempt *attempt // the last attempt, if it succeeded and has tables
+	ended           bool
+	err             error // valid once done is closed
 }
 
 func newJob(r Runner) *job {
 	overdue, giveUp := context.WithCancelCause(context.Background())
 	return &job{
-		stopTimedOut: overdue, expireStop: giveUp,
-		dir: r.Checkpoints.Dir, stopTimeout: r.StopTimeout, skipBacklog: r.SkipBacklog, cfg: r,
-		attemptsDone: make(chan struct{}), done: make(chan struct{}), abortRestartDelay: make(chan struct{}), configured: make(chan struct{}), changed: make(chan struct{}),
-		last: runners.Report{State: runners.Starting},
+		stopTimedOut: overdue, signalStopTimeout: giveUp,
+		stateDir: r.Checkpoints.Dir, stopTimeout: r.StopTimeout, skipBacklog: r.SkipBacklog, cfg: r,
+		attemptsDone: make(chan struct{}), done: make(chan struct{}), abortRestartDelay: make(chan struct{}), recorderReady: make(chan struct{}), attemptChanged: make(chan struct{}),
+		lastReport: runners.Report{State: runners.Starting},
 	}
 }
 
@@ -108,8 +108,8 @@ func (j *job) run(ctx context.Context, p *model.Pipeline) {
 	defer func() {
 		close(j.attemptsDone)
 		stopWatching()
-		if j.server != nil { // close the socket before unlocking the directory, where the next process creates its own
-			err = checkpointer.JoinShutdownError(err, j.server.Close())
+		if j.controlServer != nil { // close the socket before unlocking the directory, where the next process creates its own
+			err = checkpointer.JoinShutdownError(err, j.controlServer.Close())
 		}
 		if writing := j.cfg.Debug.writeTrace(j.recorder); writing != nil {
 			err = checkpointer.JoinShutdownError(err, writing)
@@ -132,7 +132,7 @@ func (j *job) setResult(report runners.Report, err error) {
 	if j.ended {
 		return
 	}
-	j.ended, j.last, j.err = true, report, err
+	j.ended, j.lastReport, j.err = true, report, err
 	close(j.done)
 	if j.cancel != nil {
 		j.cancel(nil)
@@ -141,7 +141,7 @@ func (j *job) setResult(report runners.Report, err error) {
 
 // configure validates the options and plans p.
 func (j *job) configure(p *model.Pipeline) (pl *plan.Plan, err error) {
-	defer close(j.configured)
+	defer close(j.recorderReady)
 	if j.cfg, err = j.cfg.withDefaults(); err != nil {
 		return nil, err
 	}
@@ -163,8 +163,8 @@ func (j *job) openSharedState(ctx context.Context, p *model.Pipeline) (err error
 	if j.jobState, err = checkpointer.Open(ctx, j.cfg.checkpointerConfig(pl, host)); err != nil {
 		return err
 	}
-	j.jobState.QuarantineTally = &j.poison.Tally
-	j.failures = failureHistory{host: host, decide: j.cfg.newRestartDecider(), counts: map[string]int{}}
+	j.jobState.QuarantineTally = &j.poisonElements.Tally
+	j.failures = failureHistory{host: host, restartDecider: j.cfg.newRestartDecider(), countsByMessage: map[string]int{}}
 	j.guarantees = diagnostics.Guarantees(pl.Pipeline, j.cfg.deliveryGuarantee)
 	j.cfg.logGuarantees(pl.Pipeline, j.guarantees)
 	if j.cfg.Checkpoints.Dir != "" {
@@ -185,7 +185,7 @@ func (j *job) runAttempts(ctx context.Context) (runners.Report, error) {
 		began = began || a.setupSucceeded
 		if err == nil || a.stopped || !began || ctx.Err() != nil || j.jobState.StopRequested() || host.Dead() {
 			if err != nil && !a.stopped && ctx.Err() == nil {
-				j.failures.recent = diagnostics.RecordFailure(j.failures.recent, err, host.Now())
+				j.failures.latestFailures = diagnostics.RecordFailure(j.failures.latestFailures, err, host.Now())
 				report.Failures = j.failures.recentFailures()
 			}
 			return report, err
@@ -195,7 +195,7 @@ func (j *job) runAttempts(ctx context.Context) (runners.Report, error) {
 			return report, j.failures.errorWithHistory(err, why)
 		}
 		j.failures.restarts++
-		j.failures.last = err.Error()
+		j.failures.lastMessage = err.Error()
 		j.cfg.Logger.Error("the job failed; restarting from the last checkpoint", "failure", err, "restart", j.failures.restarts,
 			"in", delay, "at", host.Now().Add(delay), "strategy", j.cfg.Restart.String())
 		report.State, report.Restart = runners.Restarting, j.failures.restartReport()
@@ -233,10 +233,10 @@ func (j *job) setCurrentAttempt(a *attempt, last runners.Report) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	if j.attempt = a; !j.ended {
-		j.last = last
+		j.lastReport = last
 	}
-	close(j.changed)
-	j.changed = make(chan struct{})
+	close(j.attemptChanged)
+	j.attemptChanged = make(chan struct{})
 }
 
 func (j *job) Stop() { j.stop() }
@@ -245,5 +245,5 @@ func (j *job) Done() <-chan struct{} { return j.done }
 
 func (j *job) Wait() (runners.Report, error) {
 	<-j.done
-	return j.last, j.err
+	return j.lastReport, j.err
 }

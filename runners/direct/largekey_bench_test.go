@@ -54,7 +54,7 @@ func BenchmarkOneLargeKey(b *testing.B) {
 		{"window", group(windowing.Fixed{Size: time.Hour})},
 		{"session", group(windowing.Sessions{Gap: time.Hour})},
 		{"JoinWithin", func(_ *testing.B, in keyedBytes) {
-			other := keyedDraws(in.Pipeline(), draws{n: 1, keys: 2, skew: 2, shift: 1})
+			other := readRandomKeys(in.Pipeline(), randomKeySource{n: 1, keys: 2, skew: 2, shift: 1})
 			transforms.JoinWithin(in, other, transforms.Within{Before: time.Hour, After: time.Hour}, func(k int64, _ []byte, _ int64) int64 { return k })
 		}},
 		{"Bag", func(_ *testing.B, in keyedBytes) {
@@ -79,14 +79,14 @@ func BenchmarkOneLargeKey(b *testing.B) {
 func keepLargeKey(b *testing.B, every time.Duration, build func(*testing.B, keyedBytes)) {
 	var p model.Pipeline
 	random := rand.NewChaCha8([32]byte{})
-	build(b, transforms.Map(transforms.Read(&p, source.Source[int64](draws{n: largeValues, keys: 1})), func(k int64) model.KV[int64, []byte] {
+	build(b, transforms.Map(transforms.Read(&p, source.Source[int64](randomKeySource{n: largeValues, keys: 1})), func(k int64) model.KV[int64, []byte] {
 		value := make([]byte, largeValueBytes)
 		_, _ = random.Read(value)
 		return model.KVOf(k, value)
 	}))
 	debug.FreeOSMemory()
 	grown, inUse := watchMemory(), watchGrowth(liveBytes)
-	report, err := direct.Runner{Logger: quietly, Checkpoints: direct.Checkpoints{Dir: b.TempDir(), Every: every}}.Run(context.Background(), &p)
+	report, err := direct.Runner{Logger: quietLogger, Checkpoints: direct.Checkpoints{Dir: b.TempDir(), Every: every}}.Run(context.Background(), &p)
 	if err != nil {
 		b.Fatal(err)
 	}

@@ -21,18 +21,18 @@ import (
 	"github.com/millrace/millrace/windowing"
 )
 
-// A telltale is a value that calls whenReadBack whenever it is decoded from saved state.
-type telltale struct{ n int64 }
+// A decodeHookValue is a value that calls decodeHook whenever it is decoded from saved state.
+type decodeHookValue struct{ n int64 }
 
-var whenReadBack atomic.Pointer[func(n int64)]
+var decodeHook atomic.Pointer[func(n int64)]
 
-func (w telltale) MarshalBinary() ([]byte, error) {
+func (w decodeHookValue) MarshalBinary() ([]byte, error) {
 	return binary.BigEndian.AppendUint64(nil, uint64(w.n)), nil
 }
 
-func (w *telltale) UnmarshalBinary(b []byte) error {
+func (w *decodeHookValue) UnmarshalBinary(b []byte) error {
 	w.n = int64(binary.BigEndian.Uint64(b))
-	if f := whenReadBack.Load(); f != nil {
+	if f := decodeHook.Load(); f != nil {
 		(*f)(w.n)
 	}
 	return nil
@@ -45,8 +45,8 @@ const watchedKeys = 20_000
 func groupWatched(src *untilStopped, each func(key int64, n int)) *model.Pipeline {
 	var p model.Pipeline
 	in := transforms.Window(transforms.Read(&p, source.Source[int64](src)), model.WindowingStrategy{Windows: windowing.Fixed{Size: time.Hour}})
-	kvs := transforms.Map(in, func(k int64) model.KV[int64, telltale] { return model.KVOf(k, telltale{k}) })
-	transforms.ForEachElement(transforms.GroupByKey(kvs), func(_ context.Context, e model.Element[model.KV[int64, iter.Seq[telltale]]]) error {
+	kvs := transforms.Map(in, func(k int64) model.KV[int64, decodeHookValue] { return model.KVOf(k, decodeHookValue{k}) })
+	transforms.ForEachElement(transforms.GroupByKey(kvs), func(_ context.Context, e model.Element[model.KV[int64, iter.Seq[decodeHookValue]]]) error {
 		n := 0
 		for w := range e.Value.Value {
 			if w.n == e.Value.Key {
@@ -63,7 +63,7 @@ func groupWatched(src *untilStopped, each func(key int64, n int)) *model.Pipelin
 func savedWatched(t *testing.T) vfs.FS {
 	fs := vfs.NewMem()
 	src := &untilStopped{keys: watchedKeys, stop: make(chan struct{})}
-	r := savedIn(fs)
+	r := checkpointingRunner(fs)
 	r.Stop = src.stop
 	if _, err := r.Run(t.Context(), groupWatched(src, nil)); !errors.Is(err, runners.ErrStopped) {
 		t.Fatal(err)
@@ -71,20 +71,20 @@ func savedWatched(t *testing.T) vfs.FS {
 	return fs
 }
 
-// readBack registers f to be called, with the running count, for each value decoded from saved state.
-func readBack(t *testing.T, f func(times int64)) (times *atomic.Int64) {
+// setDecodeHook registers f to be called, with the running count, for each value decoded from saved state.
+func setDecodeHook(t *testing.T, f func(times int64)) (times *atomic.Int64) {
 	times = new(atomic.Int64)
 	hook := func(int64) { f(times.Add(1)) }
-	whenReadBack.Store(&hook)
-	t.Cleanup(func() { whenReadBack.Store(nil) })
+	decodeHook.Store(&hook)
+	t.Cleanup(func() { decodeHook.Store(nil) })
 	return times
 }
 
-// goesOn checks that a job resumes from fs with all of its state, and runs to completion.
-func goesOn(t *testing.T, fs vfs.FS, tasks int) {
+// wantResumesWithAllState checks that a job resumes from fs with all of its state, and runs to completion.
+func wantResumesWithAllState(t *testing.T, fs vfs.FS, tasks int) {
 	t.Helper()
 	var fired, whole atomic.Int64
-	r := savedIn(fs)
+	r := checkpointingRunner(fs)
 	r.Parallelism = tasks
 	_, err := r.Run(t.Context(), groupWatched(&untilStopped{keys: watchedKeys}, func(_ int64, n int) {
 		fired.Add(1)
@@ -100,8 +100,8 @@ func goesOn(t *testing.T, fs vfs.FS, tasks int) {
 func TestStateIsLoadedOnceByItsOwner(t *testing.T) {
 	for _, tasks := range []int{1, 2, 5} {
 		fs := savedWatched(t)
-		times := readBack(t, func(int64) {})
-		goesOn(t, fs, tasks)
+		times := setDecodeHook(t, func(int64) {})
+		wantResumesWithAllState(t, fs, tasks)
 		if n := times.Load(); n != watchedKeys {
 			t.Errorf("%d tasks read %d values, want each of the %d once", tasks, n, watchedKeys)
 		}
@@ -120,9 +120,9 @@ func TestJobIsStoppedWhileItsStateIsRead(t *testing.T) {
 			fs := savedWatched(t)
 			ctx, cancel := context.WithCancelCause(t.Context())
 			defer cancel(nil)
-			r, stop := savedIn(fs), make(chan struct{})
+			r, stop := checkpointingRunner(fs), make(chan struct{})
 			r.Stop = stop
-			times := readBack(t, func(times int64) {
+			times := setDecodeHook(t, func(times int64) {
 				switch {
 				case times != 10:
 				case c.want == errOff:
@@ -142,8 +142,8 @@ func TestJobIsStoppedWhileItsStateIsRead(t *testing.T) {
 			if report.Checkpoints.Taken > 0 {
 				t.Errorf("%d checkpoints were taken", report.Checkpoints.Taken)
 			}
-			whenReadBack.Store(nil)
-			goesOn(t, fs, 2)
+			decodeHook.Store(nil)
+			wantResumesWithAllState(t, fs, 2)
 		})
 	}
 }
@@ -151,17 +151,17 @@ func TestJobIsStoppedWhileItsStateIsRead(t *testing.T) {
 // A panic while state is read is an error that names the transform.
 func TestAPanicWhileStateIsReadIsAnError(t *testing.T) {
 	fs := savedWatched(t)
-	readBack(t, func(times int64) {
+	setDecodeHook(t, func(times int64) {
 		if times == 10 {
 			panic("no such thing")
 		}
 	})
-	_, err := savedIn(fs).Run(t.Context(), groupWatched(&untilStopped{keys: watchedKeys}, nil))
+	_, err := checkpointingRunner(fs).Run(t.Context(), groupWatched(&untilStopped{keys: watchedKeys}, nil))
 	if err == nil || !strings.Contains(err.Error(), "GroupByKey: reading checkpoint") || !strings.Contains(err.Error(), "panicked: no such thing") {
 		t.Errorf("it ended with %v", err)
 	}
-	whenReadBack.Store(nil)
-	goesOn(t, fs, 2)
+	decodeHook.Store(nil)
+	wantResumesWithAllState(t, fs, 2)
 }
 
 // One of two tasks had a higher watermark, because an idle channel had become active only for the other task. A single
@@ -180,5 +180,5 @@ func TestOneTaskRestoresTwoWithDifferentWatermarks(t *testing.T) {
 	if err := errors.Join(store.Commit(&m), store.Close()); err != nil {
 		t.Fatal(err)
 	}
-	goesOn(t, fs, 1)
+	wantResumesWithAllState(t, fs, 1)
 }

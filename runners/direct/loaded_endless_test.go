@@ -32,17 +32,17 @@ func (tap) Splits(context.Context, int) ([]source.Split, error) {
 }
 
 func (s tap) Open(_ context.Context, split source.Split) (source.Reader[int], error) {
-	r := &tapReader{tap: s}
+	r := &neverIdleReader{tap: s}
 	_, err := fmt.Sscan(string(split.Position), &r.next)
 	return r, err
 }
 
-type tapReader struct {
+type neverIdleReader struct {
 	tap
 	next int
 }
 
-func (r *tapReader) Read(_ context.Context, _ int, emit func(*int, model.Timestamp)) (source.Status, error) {
+func (r *neverIdleReader) Read(_ context.Context, _ int, emit func(*int, model.Timestamp)) (source.Status, error) {
 	time.Sleep(time.Millisecond)
 	v := r.next
 	r.next++
@@ -50,29 +50,33 @@ func (r *tapReader) Read(_ context.Context, _ int, emit func(*int, model.Timesta
 	return source.Status{}, nil
 }
 
-func (r *tapReader) Position() source.Split {
+func (r *neverIdleReader) Position() source.Split {
 	return source.Split{ID: "tap", Position: fmt.Append(nil, r.next)}
 }
 
-func (r *tapReader) Watermark() model.Timestamp { return model.Timestamp(r.next * 1000).Add(-r.lag) }
+func (r *neverIdleReader) Watermark() model.Timestamp {
+	return model.Timestamp(r.next * 1000).Add(-r.lag)
+}
 
-func (r *tapReader) Progress() source.Progress {
+func (r *neverIdleReader) Progress() source.Progress {
 	if r.ahead == 0 {
 		return source.Progress{Done: int64(r.next)}
 	}
 	return source.Progress{Done: int64(r.next), Total: int64(r.next) + r.ahead}
 }
 
-func (*tapReader) Close() error { return nil }
+func (*neverIdleReader) Close() error { return nil }
 
-// A desert is a source that supports split discovery but never has any splits.
-type desert struct{ tap }
+// A splitlessSource is a source that supports split discovery but never has any splits.
+type splitlessSource struct{ tap }
 
-func (desert) Splits(context.Context, int) ([]source.Split, error) { return nil, nil }
+func (splitlessSource) Splits(context.Context, int) ([]source.Split, error) { return nil, nil }
 
-func (desert) RefreshEvery() time.Duration { return time.Second }
+func (splitlessSource) RefreshEvery() time.Duration { return time.Second }
 
-func (desert) NewSplits(context.Context, func(string) bool) ([]source.Split, error) { return nil, nil }
+func (splitlessSource) NewSplits(context.Context, func(string) bool) ([]source.Split, error) {
+	return nil, nil
+}
 
 // None of these sources ever ends, and some are never idle.
 func TestATableIsReadyThoughItsSourceAlwaysHasMore(t *testing.T) {
@@ -86,7 +90,7 @@ func TestATableIsReadyThoughItsSourceAlwaysHasMore(t *testing.T) {
 		"always ten more":    func(p *model.Pipeline) numbersOf { return read(p, tap{ahead: 10}, "Names") },
 		"behind an exchange": func(p *model.Pipeline) numbersOf { return transforms.Reshuffle(read(p, tap{}, "Names")) },
 		"with one without splits": func(p *model.Pipeline) numbersOf {
-			return transforms.Flatten(read(p, tap{}, "Names"), read(p, desert{}, "Others"))
+			return transforms.Flatten(read(p, tap{}, "Names"), read(p, splitlessSource{}, "Others"))
 		},
 		"with a file": func(p *model.Pipeline) numbersOf {
 			return transforms.Flatten(read(p, tap{}, "Names"), read(p, &numbers{n: 1000, splits: 7}, "Others"))
@@ -116,10 +120,10 @@ func TestATableIsReadyThoughItsSourceAlwaysHasMore(t *testing.T) {
 					global := transforms.Window(names(&p), model.WindowingStrategy{Windows: windowing.Global{}})
 					sales := read(&p, &numbers{n: 100, unbounded: true}, "Sales")
 					stop := make(chan struct{})
-					found(sales, transforms.AsMap(namesOf(global)), 100, stop)
+					countLookupHits(sales, transforms.AsMap(namesOf(global)), 100, stop)
 					ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
 					defer cancel()
-					if _, err := (direct.Runner{Parallelism: tasks, Stop: stop, Logger: silent}).Run(ctx, &p); !errors.Is(err, runners.ErrStopped) {
+					if _, err := (direct.Runner{Parallelism: tasks, Stop: stop, Logger: silentLogger}).Run(ctx, &p); !errors.Is(err, runners.ErrStopped) {
 						t.Errorf("the sales still wait after 20 s: %v", err)
 					}
 				})
@@ -135,10 +139,10 @@ func TestAnEmptyTableOfTheSameSourceIsReady(t *testing.T) {
 		numbers := transforms.Read(&p, &numbers{n: 100, unbounded: true})
 		blocked := transforms.Filter(numbers, func(int) bool { return false })
 		stop := make(chan struct{})
-		found(numbers, transforms.AsMap(namesOf(blocked)), 100, stop)
+		countLookupHits(numbers, transforms.AsMap(namesOf(blocked)), 100, stop)
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
-		if _, err := (direct.Runner{Parallelism: 2, Stop: stop, Logger: silent}).Run(ctx, &p); !errors.Is(err, runners.ErrStopped) {
+		if _, err := (direct.Runner{Parallelism: 2, Stop: stop, Logger: silentLogger}).Run(ctx, &p); !errors.Is(err, runners.ErrStopped) {
 			t.Error(err)
 		}
 	})
@@ -171,8 +175,8 @@ func TestSalesThatWaitForATableAtAStopFindTheirNamesLater(t *testing.T) {
 						})
 						return &p
 					}
-					r := savedIn(vfs.NewMem())
-					r.Logger, r.Parallelism, r.SourceBatch, r.Checkpoints.Every = silent, tasks, 1, time.Second
+					r := checkpointingRunner(vfs.NewMem())
+					r.Logger, r.Parallelism, r.SourceBatch, r.Checkpoints.Every = silentLogger, tasks, 1, time.Second
 					want, ctx, cancel := runners.ErrStopped, t.Context(), context.CancelFunc(func() {})
 					if fails {
 						want = errBroken

@@ -19,9 +19,9 @@ import (
 
 type nameOf = model.KV[int, *string]
 
-// found counts the elements of c that have an entry in names. It stops the job when the number of processed elements
+// countLookupHits counts the elements of c that have an entry in names. It stops the job when the number of processed elements
 // reaches the last argument.
-func found(c model.PCollection[int], names transforms.Side[transforms.MapView[int, string]], last int, stop chan struct{}) *int {
+func countLookupHits(c model.PCollection[int], names transforms.Side[transforms.MapView[int, string]], last int, stop chan struct{}) *int {
 	with, all := new(int), 0
 	transforms.ForEach(transforms.MapWith(c, names, func(n int, names transforms.MapView[int, string]) bool {
 		_, ok := names.Get(n)
@@ -72,8 +72,8 @@ func TestATableIsReadBeforeItIsLookedUp(t *testing.T) {
 				}
 				sales := transforms.Map(transforms.Read(&p, &numbers{n: 100, unbounded: true}, model.Name("Sales")), func(n int) int { return tc.names.n - 1 - n%tc.names.n })
 				stop := make(chan struct{})
-				with := found(sales, transforms.AsMap(namesOf(names)), 100, stop)
-				if _, err := (direct.Runner{Parallelism: 1, Stop: stop, Logger: silent}).Run(t.Context(), &p); !errors.Is(err, runners.ErrStopped) {
+				with := countLookupHits(sales, transforms.AsMap(namesOf(names)), 100, stop)
+				if _, err := (direct.Runner{Parallelism: 1, Stop: stop, Logger: silentLogger}).Run(t.Context(), &p); !errors.Is(err, runners.ErrStopped) {
 					t.Fatal(err)
 				}
 				if *with != 100 {
@@ -111,10 +111,10 @@ func TestAggregationIsReadBeforeItIsLookedUp(t *testing.T) {
 				names := transforms.Map(transforms.Read(&p, &numbers{n: n, unbounded: true}, model.Name("Names")), func(i int) model.KV[int, string] { return model.KVOf(i, "a name") })
 				sales := transforms.Map(transforms.Read(&p, &numbers{n: 100, unbounded: true}, model.Name("Sales")), func(i int) int { return n - 1 - i })
 				stop := make(chan struct{})
-				with := found(sales, transforms.AsMap(form(names)), 100, stop)
+				with := countLookupHits(sales, transforms.AsMap(form(names)), 100, stop)
 				ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 				defer cancel()
-				if _, err := (direct.Runner{Parallelism: tasks, Stop: stop, Logger: silent}).Run(ctx, &p); !errors.Is(err, runners.ErrStopped) {
+				if _, err := (direct.Runner{Parallelism: tasks, Stop: stop, Logger: silentLogger}).Run(ctx, &p); !errors.Is(err, runners.ErrStopped) {
 					t.Errorf("%s, %d tasks: %v", name, tasks, err)
 				}
 				if *with != 100 {
@@ -134,8 +134,8 @@ func TestTableWithBufferedRowsIsNotEmpty(t *testing.T) {
 			rare := transforms.Suppress(names, triggers.AfterProcessingTime{Delay: time.Minute})
 			sales := transforms.Map(transforms.Read(&p, &numbers{n: 100, unbounded: true}, model.Name("Sales")), func(int) int { return 0 })
 			stop := make(chan struct{})
-			with := found(sales, transforms.AsMap(rare), 100, stop)
-			if _, err := (direct.Runner{Parallelism: tasks, Stop: stop, Logger: silent}).Run(t.Context(), &p); !errors.Is(err, runners.ErrStopped) {
+			with := countLookupHits(sales, transforms.AsMap(rare), 100, stop)
+			if _, err := (direct.Runner{Parallelism: tasks, Stop: stop, Logger: silentLogger}).Run(t.Context(), &p); !errors.Is(err, runners.ErrStopped) {
 				t.Fatal(err)
 			}
 			if *with != 100 {
@@ -155,8 +155,8 @@ func TestATableOfTheSameSourceIsNotAwaited(t *testing.T) {
 			return nil, nil
 		}})
 		stop := make(chan struct{})
-		found(numbers, transforms.AsMap(namesOf(numbers)), 50_000, stop)
-		_, err := direct.Runner{Parallelism: 1, Stop: stop, Logger: silent, ProgressEvery: time.Millisecond, Progress: func(r runners.Report) {
+		countLookupHits(numbers, transforms.AsMap(namesOf(numbers)), 50_000, stop)
+		_, err := direct.Runner{Parallelism: 1, Stop: stop, Logger: silentLogger, ProgressEvery: time.Millisecond, Progress: func(r runners.Report) {
 			for _, g := range r.Groupings {
 				waited = max(waited, int(g.Waiting))
 			}
@@ -183,7 +183,7 @@ func TestAStopDoesNotMakeATableReady(t *testing.T) {
 		transforms.ForEach(transforms.MapWith(sales, transforms.AsMap(namesOf(names)), func(n int, _ transforms.MapView[int, string]) int { return n }), func(int) { processed++ })
 		stop := make(chan struct{})
 		time.AfterFunc(1500*time.Millisecond, func() { close(stop) })
-		if _, err := (direct.Runner{Parallelism: 1, Stop: stop, Logger: silent}).Run(t.Context(), &p); !errors.Is(err, runners.ErrStopped) {
+		if _, err := (direct.Runner{Parallelism: 1, Stop: stop, Logger: silentLogger}).Run(t.Context(), &p); !errors.Is(err, runners.ErrStopped) {
 			t.Fatal(err)
 		}
 		if processed > 0 {

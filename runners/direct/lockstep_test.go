@@ -12,12 +12,12 @@ import (
 	"github.com/millrace/millrace/transforms"
 )
 
-// stepwise is a numbers source that is read one element at a time, and only when no other work is in progress.
-type stepwise struct{ *numbers }
+// lockstepNumbers is a numbers source that is read one element at a time, and only when no other work is in progress.
+type lockstepNumbers struct{ *numbers }
 
-func (stepwise) Lockstep() {}
+func (lockstepNumbers) Lockstep() {}
 
-func (s stepwise) Open(ctx context.Context, split source.Split) (source.Reader[int], error) {
+func (s lockstepNumbers) Open(ctx context.Context, split source.Split) (source.Reader[int], error) {
 	r, err := s.numbers.Open(ctx, split)
 	return oneByOne{r}, err
 }
@@ -51,7 +51,7 @@ func TestALockstepSourceIsReadWhenAllElseIsDone(t *testing.T) {
 			return nil, nil
 		}}
 		var p model.Pipeline
-		arrived = arrivals(transforms.Read(&p, stepwise{src}))
+		arrived = arrivals(transforms.Read(&p, lockstepNumbers{src}))
 		if _, err := (direct.Runner{Parallelism: parallelism}).Run(t.Context(), &p); err != nil {
 			t.Fatal(err)
 		}
@@ -71,7 +71,7 @@ func TestALockstepSourceComesAfterAllOthers(t *testing.T) {
 			return nil, nil
 		}}
 		var p model.Pipeline
-		mine := arrivals(transforms.Read(&p, stepwise{last}))
+		mine := arrivals(transforms.Read(&p, lockstepNumbers{last}))
 		others = arrivals(transforms.Read(&p, &numbers{n: 50_000, splits: 7}))
 		if _, err := (direct.Runner{Parallelism: parallelism}).Run(t.Context(), &p); err != nil {
 			t.Fatal(err)
@@ -93,7 +93,7 @@ func TestLockstepSourcesTakeTurns(t *testing.T) {
 				}
 				return nil, nil
 			}}
-			arrived[i] = arrivals(transforms.Read(&p, stepwise{src}))
+			arrived[i] = arrivals(transforms.Read(&p, lockstepNumbers{src}))
 		}
 		if _, err := (direct.Runner{Parallelism: parallelism}).Run(t.Context(), &p); err != nil {
 			t.Fatal(err)
@@ -105,10 +105,10 @@ func TestALockstepSourceCanBeStopped(t *testing.T) {
 	stop, onRead := stopAt(20)
 	src := &numbers{n: 1 << 40, onRead: onRead}
 	var p model.Pipeline
-	out := &ledger{}
-	transforms.Write(transforms.Read(&p, stepwise{src}), out)
+	out := &recordingSink{}
+	transforms.Write(transforms.Read(&p, lockstepNumbers{src}), out)
 	if _, err := (direct.Runner{Parallelism: 2, Stop: stop}).Run(t.Context(), &p); err != runners.ErrStopped {
 		t.Errorf("the job returned %v, want ErrStopped", err)
 	}
-	settled(t, src, out)
+	wantResourcesReleased(t, src, out)
 }

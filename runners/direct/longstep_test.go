@@ -25,10 +25,10 @@ import (
 
 type tallies = model.PCollection[model.KV[int64, int64]]
 
-// allAtTheEnd holds transforms that emit each key once, when the input ends.
-var allAtTheEnd = map[string]func(tallies) tallies{
-	"timers": func(c tallies) tallies { return transforms.ParDoKeyed(c, newReminder(time.Hour)) },
-	"state":  func(c tallies) tallies { return transforms.ParDoKeyed(c, newTally()) },
+// emitAtEndTransforms holds transforms that emit each key once, when the input ends.
+var emitAtEndTransforms = map[string]func(tallies) tallies{
+	"timers": func(c tallies) tallies { return transforms.ParDoKeyed(c, newEventTimerCountFn(time.Hour)) },
+	"state":  func(c tallies) tallies { return transforms.ParDoKeyed(c, newCountPerKeyFn()) },
 	"sessions": func(c tallies) tallies {
 		return transforms.CombinePerKey(transforms.Window(c, model.WindowingStrategy{Windows: windowing.Sessions{Gap: time.Hour}}), transforms.Sum[int64])
 	},
@@ -37,8 +37,8 @@ var allAtTheEnd = map[string]func(tallies) tallies{
 	},
 }
 
-// slowEnd returns a pipeline that writes the numbers below n to b when the input ends. Each write takes 10 ms.
-func slowEnd(n int, keep func(tallies) tallies, b *book) *model.Pipeline {
+// slowFinalFiringPipeline returns a pipeline that writes the numbers below n to b when the input ends. Each write takes 10 ms.
+func slowFinalFiringPipeline(n int, keep func(tallies) tallies, b *book) *model.Pipeline {
 	var p model.Pipeline
 	b.onWrite = func(context.Context, int) { time.Sleep(10 * time.Millisecond) }
 	keyed := transforms.Map(transforms.Read(&p, &counter{n: n}), func(v int) model.KV[int64, int64] { return model.KVOf(int64(v), int64(1)) })
@@ -58,19 +58,19 @@ func isMidway(t *testing.T, fs vfs.FS) bool {
 // The watermark advance takes ten seconds, and the checkpoint timeout is three seconds.
 func TestCheckpointsAndAStopPassALongStep(t *testing.T) {
 	const keys = 2000
-	for name, keep := range allAtTheEnd {
+	for name, keep := range emitAtEndTransforms {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				fs, b, stop := vfs.NewMem(), &book{}, make(chan struct{})
-				r := savedIn(fs)
+				r := checkpointingRunner(fs)
 				r.Stop, r.Checkpoints.Timeout, r.Checkpoints.Memory = stop, 3*time.Second, 1<<17
 				time.AfterFunc(4500*time.Millisecond, func() { close(stop) })
-				report, err := r.Run(t.Context(), slowEnd(keys, keep, b))
+				report, err := r.Run(t.Context(), slowFinalFiringPipeline(keys, keep, b))
 				if !errors.Is(err, runners.ErrStopped) || report.Checkpoints.Taken < 3 || len(b.committed) < 4 || !isMidway(t, fs) {
 					t.Fatalf("%d checkpoints have committed %d batches: %v", report.Checkpoints.Taken, len(b.committed), err)
 				}
 				r.Stop, r.Parallelism, r.Checkpoints.Timeout = nil, 3, time.Minute
-				if _, err := r.Run(t.Context(), slowEnd(keys, keep, b)); err != nil {
+				if _, err := r.Run(t.Context(), slowFinalFiringPipeline(keys, keep, b)); err != nil {
 					t.Fatal(err)
 				}
 				b.want(t, keys)
@@ -83,9 +83,9 @@ func TestAlignedOperationsWaitForALongStep(t *testing.T) {
 	const keys = 1000
 	t.Run("a savepoint", func(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
-			b, r := &book{}, savedIn(vfs.NewMem())
+			b, r := &book{}, checkpointingRunner(vfs.NewMem())
 			r.Checkpoints.Every = time.Hour
-			job := r.Start(t.Context(), slowEnd(keys, allAtTheEnd["timers"], b))
+			job := r.Start(t.Context(), slowFinalFiringPipeline(keys, emitAtEndTransforms["timers"], b))
 			time.Sleep(time.Second)
 			begun := time.Now()
 			_, _ = job.Checkpoint(t.Context(), "wanted") // the job may end before the savepoint is taken
@@ -99,9 +99,9 @@ func TestAlignedOperationsWaitForALongStep(t *testing.T) {
 	})
 	t.Run("one element after another", func(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
-			b, r := &book{}, savedIn(vfs.NewMem())
+			b, r := &book{}, checkpointingRunner(vfs.NewMem())
 			r.Parallelism, r.SourceBatch = 1, 1
-			if _, err := r.Run(t.Context(), slowEnd(keys, allAtTheEnd["timers"], b)); err != nil || len(b.committed) != 1 {
+			if _, err := r.Run(t.Context(), slowFinalFiringPipeline(keys, emitAtEndTransforms["timers"], b)); err != nil || len(b.committed) != 1 {
 				t.Errorf("%d batches were committed: %v", len(b.committed), err)
 			}
 		})
@@ -111,8 +111,8 @@ func TestAlignedOperationsWaitForALongStep(t *testing.T) {
 // A task yields to other tasks after it has taken its checkpoint snapshot. It must be scheduled again afterwards.
 func TestLongStepContinuesBesideBusySources(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b, r := &book{}, savedIn(vfs.NewMem())
-		p := slowEnd(1000, allAtTheEnd["timers"], b)
+		b, r := &book{}, checkpointingRunner(vfs.NewMem())
+		p := slowFinalFiringPipeline(1000, emitAtEndTransforms["timers"], b)
 		for range r.Parallelism {
 			transforms.Read(p, &counter{n: 15_000, onRead: func(context.Context, int) error { time.Sleep(time.Millisecond); return nil }})
 		}
@@ -128,11 +128,11 @@ func TestLongStepContinuesBesideBusySources(t *testing.T) {
 // and lose their timers.
 func TestALatenessIsNotChangedInALongStep(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b, r, stop := &book{}, savedIn(vfs.NewMem()), make(chan struct{})
+		b, r, stop := &book{}, checkpointingRunner(vfs.NewMem()), make(chan struct{})
 		run := func(lateness time.Duration) error {
 			s := model.WindowingStrategy{Windows: windowing.Fixed{Size: time.Minute}, Lateness: lateness, Panes: model.Discarding}
-			_, err := r.Run(t.Context(), slowEnd(1000, func(c tallies) tallies {
-				return transforms.ParDoKeyed(transforms.Window(c, s), newReminder(10*time.Minute))
+			_, err := r.Run(t.Context(), slowFinalFiringPipeline(1000, func(c tallies) tallies {
+				return transforms.ParDoKeyed(transforms.Window(c, s), newEventTimerCountFn(10*time.Minute))
 			}, b))
 			return err
 		}
@@ -152,15 +152,15 @@ func TestALatenessIsNotChangedInALongStep(t *testing.T) {
 	})
 }
 
-// A quitter is a driver that commits the first checkpoint as soon as possible, and then ends the job.
-type quitter struct {
-	dawdler
+// A quitAfterCommitDriver is a driver that commits the first checkpoint as soon as possible, and then ends the job.
+type quitAfterCommitDriver struct {
+	lateCommitDriver
 	committed bool
 }
 
 var errQuit = errors.New("the driver has quit")
 
-func (d *quitter) Next(m env.SchedulingChoices) (env.Action, error) {
+func (d *quitAfterCommitDriver) Next(m env.SchedulingChoices) (env.Action, error) {
 	switch {
 	case m.Phase == env.BarrierComplete:
 		d.committed = true
@@ -168,21 +168,21 @@ func (d *quitter) Next(m env.SchedulingChoices) (env.Action, error) {
 	case m.Phase == env.BetweenCheckpoints && d.committed:
 		return env.Action{}, errQuit
 	}
-	return d.dawdler.Next(m)
+	return d.lateCommitDriver.Next(m)
 }
 
 // The keys are at different watermarks, so there is no single point at which the new trigger could restart.
 func TestATriggerIsNotChangedInALongStep(t *testing.T) {
 	const keys = 2000
 	fs, b := vfs.NewMem(), &book{}
-	driver := &quitter{dawdler: dawdler{fs: &failingFS{FS: fs}, now: time.Unix(1e9, 0)}}
+	driver := &quitAfterCommitDriver{lateCommitDriver: lateCommitDriver{fs: &failingFS{FS: fs}, now: time.Unix(1e9, 0)}}
 	run := func(ctx context.Context, early int64, onWrite func(context.Context, int)) error {
 		s := model.WindowingStrategy{Windows: windowing.Sessions{Gap: time.Hour}, Panes: model.Discarding, Trigger: triggers.AfterWatermark{Early: triggers.AfterCount{N: early}}}
-		p := slowEnd(keys, func(c tallies) tallies {
+		p := slowFinalFiringPipeline(keys, func(c tallies) tallies {
 			return transforms.Reshuffle(transforms.CombinePerKey(transforms.Window(c, s), transforms.Sum[int64]))
 		}, b)
 		b.onWrite = onWrite
-		_, err := savedIn(fs).Run(ctx, p)
+		_, err := checkpointingRunner(fs).Run(ctx, p)
 		return err
 	}
 	err := run(env.WithDriver(t.Context(), driver), 2, func(context.Context, int) { driver.begins = !driver.committed })
@@ -201,10 +201,10 @@ func TestATriggerIsNotChangedInALongStep(t *testing.T) {
 	b.want(t, keys)
 }
 
-// An onlyAlarm emits output only when its timer fires.
-type onlyAlarm struct{ alarm }
+// A timerOnlyCountFn emits output only when its timer fires.
+type timerOnlyCountFn struct{ alarm }
 
-func (onlyAlarm) OnWindowExpiration(context.Context, *transforms.Firing[int64], transforms.Output[model.KV[int64, int64]]) error {
+func (timerOnlyCountFn) OnWindowExpiration(context.Context, *transforms.Firing[int64], transforms.Output[model.KV[int64, int64]]) error {
 	return nil
 }
 
@@ -213,7 +213,7 @@ func TestTimersThatACheckpointPassesFireBeforeTheEnd(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const keys = 1000
 		var p model.Pipeline
-		b, r := &book{onWrite: func(context.Context, int) { time.Sleep(100 * time.Millisecond) }}, savedIn(vfs.NewMem())
+		b, r := &book{onWrite: func(context.Context, int) { time.Sleep(100 * time.Millisecond) }}, checkpointingRunner(vfs.NewMem())
 		begun, c := time.Now(), &counter{n: keys + 1, pause: time.Microsecond}
 		c.waits = func(next int) bool {
 			if next == keys {
@@ -222,7 +222,7 @@ func TestTimersThatACheckpointPassesFireBeforeTheEnd(t *testing.T) {
 			return next == keys && time.Since(begun) < 65*time.Second
 		}
 		keyed := transforms.Map(transforms.Read(&p, c), func(v int) model.KV[int64, int64] { return model.KVOf(int64(v%keys), int64(1)) })
-		fired := transforms.ParDoKeyed(keyed, onlyAlarm{alarm{newTally(), state.NewProcessingTimer("timer")}})
+		fired := transforms.ParDoKeyed(keyed, timerOnlyCountFn{alarm{newCountPerKeyFn(), state.NewProcessingTimer("timer")}})
 		transforms.Write(transforms.MapElement(fired, func(e model.Element[model.KV[int64, int64]]) int {
 			if e.Timestamp > keys {
 				t.Errorf("a timer has fired at %v", e.Timestamp)
@@ -241,10 +241,10 @@ func TestTimersThatACheckpointPassesFireBeforeTheEnd(t *testing.T) {
 // µs. It reports the longest checkpoint duration, its ratio to the duration of the watermark advance, and the peak
 // memory use relative to the budget.
 func BenchmarkLongStep(b *testing.B) {
-	for name, keep := range allAtTheEnd {
+	for name, keep := range emitAtEndTransforms {
 		b.Run(name, func(b *testing.B) {
 			var p model.Pipeline
-			keyed := transforms.KeyBy(transforms.Read(&p, source.Source[int64](cycle{1_000_000, 1})), func(k int64) int64 { return k })
+			keyed := transforms.KeyBy(transforms.Read(&p, source.Source[int64](repeatingKeySource{1_000_000, 1})), func(k int64) int64 { return k })
 			began := make(chan time.Time, 1)
 			transforms.Map(keep(keyed), func(model.KV[int64, int64]) int {
 				now := time.Now()
@@ -261,7 +261,7 @@ func BenchmarkLongStep(b *testing.B) {
 				memory /= 5
 			}
 			var longest time.Duration
-			r := direct.Runner{Parallelism: 2, Logger: quietly, Checkpoints: direct.Checkpoints{Dir: b.TempDir(), Every: time.Second, Memory: memory}}
+			r := direct.Runner{Parallelism: 2, Logger: quietLogger, Checkpoints: direct.Checkpoints{Dir: b.TempDir(), Every: time.Second, Memory: memory}}
 			r.ProgressEvery, r.Progress = 50*time.Millisecond, func(r runners.Report) { longest = max(longest, r.Checkpoints.Last) }
 			report, err := r.Run(b.Context(), &p)
 			if err != nil {

@@ -37,10 +37,10 @@ func TestOutputMissingBeforeCommitIsLost(t *testing.T) {
 					}
 					return nil
 				}
-				r := savedIn(fs)
+				r := checkpointingRunner(fs)
 				r.Restart, r.Checkpoints.Tolerate = restart.Default(), c.tolerate
 				for start := range 3 {
-					_, err := r.Run(t.Context(), copied(&counter{n: 35, pause: 100 * time.Millisecond}, nil, out))
+					_, err := r.Run(t.Context(), copyPipeline(&counter{n: 35, pause: 100 * time.Millisecond}, nil, out))
 					if !errors.As(err, new(*sink.MissingOutputError)) || !strings.Contains(err.Error(), c.todo) {
 						t.Fatalf("start %d returned %v", start, err)
 					}
@@ -48,7 +48,7 @@ func TestOutputMissingBeforeCommitIsLost(t *testing.T) {
 						t.Fatalf("start %d had the sink commit %d times", start, commits-c.commit)
 					}
 				}
-				log := newLogged()
+				log := newCapturingLogger()
 				r.Logger, r.Checkpoints.AllowDropped = log.Logger, true
 				out.onCommit = func() error {
 					if commits++; commits == c.commit+3 {
@@ -56,7 +56,7 @@ func TestOutputMissingBeforeCommitIsLost(t *testing.T) {
 					}
 					return nil
 				}
-				if _, err := r.Run(t.Context(), copied(&counter{n: 35, pause: 100 * time.Millisecond}, nil, out)); err != nil {
+				if _, err := r.Run(t.Context(), copyPipeline(&counter{n: 35, pause: 100 * time.Millisecond}, nil, out)); err != nil {
 					t.Fatal(err)
 				}
 				if log.count("committed and then consumed") != 1 {
@@ -70,7 +70,7 @@ func TestOutputMissingBeforeCommitIsLost(t *testing.T) {
 // If one sink has lost output, consumers may still remove the committed output of another.
 func TestOnlyLostOutputIsMissing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		fs, log := vfs.NewMem(), newLogged()
+		fs, log := vfs.NewMem(), newCapturingLogger()
 		kept, lost := &book{}, &book{}
 		gone := &sink.MissingOutputError{Things: []string{"part 7"}}
 		lost.onCommit = func() error { return gone }
@@ -79,7 +79,7 @@ func TestOnlyLostOutputIsMissing(t *testing.T) {
 			in := transforms.Read(&p, source.Source[int](&counter{n: 15, pause: 100 * time.Millisecond}))
 			transforms.Write(in, kept, model.Name("Kept"))
 			transforms.Write(in, lost, model.Name("Lost"))
-			r := savedIn(fs)
+			r := checkpointingRunner(fs)
 			r.Logger = log.Logger
 			_, err := r.Run(t.Context(), &p)
 			return err
@@ -99,23 +99,25 @@ func TestOnlyLostOutputIsMissing(t *testing.T) {
 	})
 }
 
-// A misplaced error reports that output is temporarily missing.
-type misplaced struct{ error }
+// A temporarilyMissingError error reports that output is temporarily missing.
+type temporarilyMissingError struct{ error }
 
-func (m misplaced) Unwrap() error { return m.error }
-func (misplaced) Misplaced()      {}
+func (m temporarilyMissingError) Unwrap() error { return m.error }
+func (temporarilyMissingError) Misplaced()      {}
 
 // Output that a sink may find later is neither committed nor lost.
 func TestOutputThatMayBeFoundLater(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		fs, out := vfs.NewMem(), &book{}
 		run := func() error {
-			_, err := savedIn(fs).Run(t.Context(), copied(&counter{n: 15, pause: 100 * time.Millisecond}, nil, out))
+			_, err := checkpointingRunner(fs).Run(t.Context(), copyPipeline(&counter{n: 15, pause: 100 * time.Millisecond}, nil, out))
 			return err
 		}
-		out.onCommit = func() error { return misplaced{&sink.MissingOutputError{Things: []string{"part 7"}, Lost: true}} }
+		out.onCommit = func() error {
+			return temporarilyMissingError{&sink.MissingOutputError{Things: []string{"part 7"}, Lost: true}}
+		}
 		for range 2 {
-			if err := run(); !errors.As(err, new(misplaced)) || strings.Contains(err.Error(), "removed before it was committed") {
+			if err := run(); !errors.As(err, new(temporarilyMissingError)) || strings.Contains(err.Error(), "removed before it was committed") {
 				t.Fatalf("the job returned %v", err)
 			}
 		}

@@ -17,8 +17,8 @@ import (
 
 var manyKeys = flag.Int64("many-keys", 1_000_000, "the number of keys in BenchmarkManyKeys, with two records per key")
 
-// manyKeysVerbs lists transforms that use keyed state and timers.
-var manyKeysVerbs = []struct {
+// manyKeysTransforms lists transforms that use keyed state and timers.
+var manyKeysTransforms = []struct {
 	name  string
 	build func(a, b numbered)
 }{
@@ -30,19 +30,19 @@ var manyKeysVerbs = []struct {
 		discard(transforms.JoinAsOf(a, b, func(k, a, b int64, _ bool) int64 { return k + a + b }))
 	}},
 	{"DoKeyed", func(a, b numbered) {
-		discard(transforms.ParDoKeyed(transforms.Flatten(a, b), newReminder(20*time.Minute)))
+		discard(transforms.ParDoKeyed(transforms.Flatten(a, b), newEventTimerCountFn(20*time.Minute)))
 	}},
 }
 
 // BenchmarkManyKeys runs transforms with state and timers over an hour of event time, in which most keys have only a
 // few records. It reports the throughput.
 func BenchmarkManyKeys(b *testing.B) {
-	for _, verb := range manyKeysVerbs {
+	for _, verb := range manyKeysTransforms {
 		for _, durable := range []bool{false, true} {
 			b.Run(fmt.Sprintf("%s, state directory %t", verb.name, durable), func(b *testing.B) {
 				var cpu time.Duration
 				for b.Loop() {
-					r := direct.Runner{Logger: quietly, Parallelism: 2}
+					r := direct.Runner{Logger: quietLogger, Parallelism: 2}
 					if durable {
 						r.Checkpoints = direct.Checkpoints{Dir: b.TempDir(), Every: 2 * time.Second, Memory: 64 << 30}
 					}
@@ -63,7 +63,7 @@ func BenchmarkManyKeys(b *testing.B) {
 
 // hourOfKeys returns a collection that spans an hour of event time, with one record per key on average.
 func hourOfKeys(p *model.Pipeline, salt int64) numbered {
-	keys := draws{keys: *manyKeys}
-	numbers := turns{*manyKeys, model.Timestamp(time.Hour.Microseconds() / *manyKeys)}
+	keys := randomKeySource{keys: *manyKeys}
+	numbers := roundRobinSource{*manyKeys, model.Timestamp(time.Hour.Microseconds() / *manyKeys)}
 	return transforms.KeyBy(transforms.Read(p, source.Source[int64](numbers)), func(i int64) int64 { return keys.keyOf(2*i + salt) })
 }

@@ -12,7 +12,7 @@ import (
 
 // With this many keys per task, operators prefetch state for upcoming elements. Some keys are evicted in the meantime.
 func TestManyKeysKeepTheirOwnSums(t *testing.T) {
-	d := draws{n: 100_000, keys: 50_000}
+	d := randomKeySource{n: 100_000, keys: 50_000}
 	sum, squares := map[int64]int64{}, map[int64]int64{}
 	for k, n := range d.want() {
 		sum[k], squares[k] = n*k, n*n*2*k
@@ -29,8 +29,8 @@ func TestManyKeysKeepTheirOwnSums(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			var p model.Pipeline
-			got := sums(c.build(keyedDraws(&p, d)))
-			r := direct.Runner{Parallelism: 1, Logger: quietly, Checkpoints: direct.Checkpoints{Dir: t.TempDir(), Memory: c.memory}}
+			got := sums(c.build(readRandomKeys(&p, d)))
+			r := direct.Runner{Parallelism: 1, Logger: quietLogger, Checkpoints: direct.Checkpoints{Dir: t.TempDir(), Memory: c.memory}}
 			report, err := r.Run(t.Context(), &p)
 			if paged := report.Checkpoints.Paging; err != nil || !maps.Equal(got, c.want) || paged.Evicted == 0 && (paged.Compressed == 0 || c.memory < 1<<20) {
 				t.Errorf("got %v, %d keys of %d, and %+v", err, len(got), len(c.want), paged)

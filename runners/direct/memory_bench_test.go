@@ -35,7 +35,7 @@ func BenchmarkBytesPerKey(b *testing.B) {
 		{"group", in(hour, func(c pairs) {
 			transforms.ForEachElement(transforms.GroupByKey(c), func(context.Context, model.Element[model.KV[int64, iter.Seq[int64]]]) error { return nil })
 		})},
-		{"ParDoKeyed", in(hour, func(c pairs) { transforms.ParDoKeyed(c, newTally()) })},
+		{"ParDoKeyed", in(hour, func(c pairs) { transforms.ParDoKeyed(c, newCountPerKeyFn()) })},
 		{"sessions", in(windowing.Sessions{Gap: time.Hour}, sum)},
 	} {
 		for _, durable := range []bool{false, true} {
@@ -45,7 +45,7 @@ func BenchmarkBytesPerKey(b *testing.B) {
 					src := &countedKeys{n: *memoryKeys}
 					var p model.Pipeline
 					kind.build(transforms.Read(&p, source.Source[model.KV[int64, int64]](src)))
-					r := direct.Runner{Logger: quietly, Parallelism: 2}
+					r := direct.Runner{Logger: quietLogger, Parallelism: 2}
 					if durable {
 						src.checkpoints = 3 // the first checkpoint's changes are released once the second is durable
 						r.Checkpoints = direct.Checkpoints{Dir: b.TempDir(), Every: time.Second, Memory: 64 << 30}

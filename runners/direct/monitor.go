@@ -13,14 +13,14 @@ import (
 // reports.
 
 const (
-	observeEvery = time.Second
+	monitorInterval = time.Second
 	// Log warnings and state sizes are refreshed at these intervals, counted in observations.
-	warnInterval, sizeInterval = 3, 10
-	// hotKeyDelay is the number of observations (one per second) before a bounded job logs a hot key. Hot keys do not
+	observationsPerWarning, observationsPerSizeRefresh = 3, 10
+	// hotKeyDelayObservations is the number of observations (one per second) before a bounded job logs a hot key. Hot keys do not
 	// matter in a job that finishes sooner.
-	hotKeyDelay = 10
-	// visitTimeout is how long an observation waits for a running task.
-	visitTimeout = 100 * time.Millisecond
+	hotKeyDelayObservations = 10
+	// taskInspectionTimeout is how long an observation waits for a running task.
+	taskInspectionTimeout = 100 * time.Millisecond
 )
 
 // startMonitoring monitors the job until stop is called. Simulations and jobs driven by a test script do not run in
@@ -32,7 +32,7 @@ func (j *job) startMonitoring() (stop func()) {
 	}
 	analyzer := diagnostics.NewAnalyzer(home.Plan, home.Log)
 	var fault error
-	return runPeriodically(observeEvery, func() {
+	return runPeriodically(monitorInterval, func() {
 		if fault != nil {
 			return
 		}
@@ -68,7 +68,7 @@ func (j *job) setAnalysis(v *diagnostics.Analysis) {
 func (j *job) snapshotForDiagnostics() (s diagnostics.Observation, a *attempt) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	if s.Report = j.last; j.ended || j.publishedState == nil {
+	if s.Report = j.lastReport; j.ended || j.publishedState == nil {
 		return s, nil
 	}
 	if a = j.attempt; a != nil {
@@ -92,7 +92,7 @@ func (j *job) Report() runners.Report {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	if j.ended {
-		return j.last
+		return j.lastReport
 	}
 	j.analysis.Add(&s.Report, a != nil)
 	return s.Report
@@ -101,17 +101,17 @@ func (j *job) Report() runners.Report {
 // logWarnings logs hot keys and, for an unbounded job, the report's warnings. It also adds to s the attempt's state
 // sizes and the causes of held watermarks.
 func (a *attempt) logWarnings(s *diagnostics.Observation) {
-	a.hotKeys = append(a.hotKeys, a.sched.DetectHotKeys()...)
-	if s.Report.Endless || a.observations >= hotKeyDelay {
-		for _, hot := range a.hotKeys {
+	a.unloggedHotKeys = append(a.unloggedHotKeys, a.sched.DetectHotKeys()...)
+	if s.Report.Endless || a.monitorTicks >= hotKeyDelayObservations {
+		for _, hot := range a.unloggedHotKeys {
 			a.warnings.WarnHotKey(hot.Transform, hot.Key, hot.Part)
 		}
-		a.hotKeys = nil
+		a.unloggedHotKeys = nil
 	}
-	if a.observations++; a.observations%warnInterval == 0 && s.Report.Endless {
+	if a.monitorTicks++; a.monitorTicks%observationsPerWarning == 0 && s.Report.Endless {
 		a.warnings.Check(s.Report)
 	}
-	if a.observations%sizeInterval == 1 || a.observations < sizeInterval {
+	if a.monitorTicks%observationsPerSizeRefresh == 1 || a.monitorTicks < observationsPerSizeRefresh {
 		if sizes := a.saver.Sizes(); sizes != nil {
 			a.stateSizes = sizes
 		}
@@ -120,7 +120,7 @@ func (a *attempt) logWarnings(s *diagnostics.Observation) {
 		s.Report.Stages[stage].StateBytes = size
 	}
 	s.Holder = func(stage, task int) engine.HoldCause {
-		ctx, cancel := context.WithTimeout(a.ctx, visitTimeout)
+		ctx, cancel := context.WithTimeout(a.ctx, taskInspectionTimeout)
 		defer cancel()
 		return a.sched.WatermarkHoldCause(ctx, stage, task)
 	}

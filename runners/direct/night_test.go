@@ -33,9 +33,9 @@ type shop struct {
 	disk *failingFS
 }
 
-// openShop starts the job and lets it run for 30 seconds.
-func openShop(t *testing.T, r direct.Runner, idleAfter time.Duration) *shop {
-	s := &shop{World: faultapp.NewWorld(30), t: t, log: newLogged(), disk: &failingFS{FS: vfs.NewMem()}}
+// startFaultAppJob starts the job and lets it run for 30 seconds.
+func startFaultAppJob(t *testing.T, r direct.Runner, idleAfter time.Duration) *shop {
+	s := &shop{World: faultapp.NewWorld(30), t: t, log: newCapturingLogger(), disk: &failingFS{FS: vfs.NewMem()}}
 	var p model.Pipeline
 	s.BuildPipeline(&p, idleAfter)
 	r.Parallelism, r.Logger, r.Checkpoints.Dir = 2, s.log.Logger, "/state"
@@ -154,7 +154,7 @@ func TestEachTroubleIsNamedInTimeAndNothingElseIs(t *testing.T) {
 	} {
 		t.Run(string(c.trouble), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				s := openShop(t, direct.Runner{}, 0)
+				s := startFaultAppJob(t, direct.Runner{}, 0)
 				s.Set(c.trouble)
 				r := s.finds(c.kind, c.within)
 				if len(r.Findings) != 1 || r.Findings[0].Severity != c.severity {
@@ -179,7 +179,7 @@ func TestEachTroubleIsNamedInTimeAndNothingElseIs(t *testing.T) {
 
 func TestHealthyJobHasMetricsAndNoDiagnostics(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := openShop(t, direct.Runner{}, 0)
+		s := startFaultAppJob(t, direct.Runner{}, 0)
 		for range 90 {
 			if time.Sleep(time.Second); len(s.Report().Findings) > 0 {
 				t.Fatalf("%+v", s.Report().Findings)
@@ -216,10 +216,10 @@ func TestHealthyJobHasMetricsAndNoDiagnostics(t *testing.T) {
 
 func TestASilentPartitionIsNamedWithoutAStateDirectory(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := &shop{World: faultapp.NewWorld(30), t: t, log: newLogged()}
+		s := &shop{World: faultapp.NewWorld(30), t: t, log: newCapturingLogger()}
 		var p model.Pipeline
 		s.BuildPipeline(&p, 0)
-		s.Job = direct.Runner{Parallelism: 2, Logger: silent}.Start(t.Context(), &p)
+		s.Job = direct.Runner{Parallelism: 2, Logger: silentLogger}.Start(t.Context(), &p)
 		time.Sleep(15*time.Second + 500*time.Millisecond)
 		s.Set(faultapp.SilentPartition)
 		wantIn(t, "the finding", s.finds(runners.WatermarkStalled, 35*time.Second).Findings[0].What, "orders-2")
@@ -230,7 +230,7 @@ func TestASilentPartitionIsNamedWithoutAStateDirectory(t *testing.T) {
 
 func TestAnIdlePartitionHoldsNothingBack(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := openShop(t, direct.Runner{}, 10*time.Second)
+		s := startFaultAppJob(t, direct.Runner{}, 10*time.Second)
 		s.Set(faultapp.SilentPartition)
 		time.Sleep(time.Minute)
 		r := s.Report()
@@ -243,7 +243,7 @@ func TestAnIdlePartitionHoldsNothingBack(t *testing.T) {
 
 func TestHungCallShowsInTheProgressLineAndBecomesStuck(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := openShop(t, direct.Runner{}, 0)
+		s := startFaultAppJob(t, direct.Runner{}, 0)
 		s.Set(faultapp.HangingSink)
 		r := s.finds(runners.CommitHangs, time.Minute)
 		wantIn(t, "the progress line", r.String(), "for 1", "the sink Ledger does not respond")
@@ -257,7 +257,7 @@ func TestHungCallShowsInTheProgressLineAndBecomesStuck(t *testing.T) {
 
 func TestFailingJobReportsTheErrorAndTheNextRestart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := openShop(t, direct.Runner{Restart: restart.FixedDelay{Delay: 20 * time.Second}}, 0)
+		s := startFaultAppJob(t, direct.Runner{Restart: restart.FixedDelay{Delay: 20 * time.Second}}, 0)
 		s.Set(faultapp.PoisonRecord)
 		time.Sleep(30 * time.Second)
 		r := s.Report()
@@ -274,7 +274,7 @@ func TestFailingJobReportsTheErrorAndTheNextRestart(t *testing.T) {
 
 func TestQuarantinedElementProducesADiagnostic(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := openShop(t, direct.Runner{Restart: restart.Default(), QuarantineAfter: 3}, 0)
+		s := startFaultAppJob(t, direct.Runner{Restart: restart.Default(), QuarantineAfter: 3}, 0)
 		s.Set(faultapp.PoisonRecord)
 		r := s.finds(runners.ElementQuarantined, 10*time.Second)
 		if len(r.Findings) != 1 || r.SetAside != 1 || r.Findings[0].Subject != "Check" || !strings.Contains(r.String(), "1 quarantined") {
@@ -287,7 +287,7 @@ func TestQuarantinedElementProducesADiagnostic(t *testing.T) {
 func TestAFullDiskIsNamed(t *testing.T) {
 	for tolerated, kind := range map[int]runners.DiagnosticKind{0: runners.RunFails, 100: runners.CheckpointsFail} {
 		synctest.Test(t, func(t *testing.T) {
-			s := openShop(t, direct.Runner{Restart: restart.FixedDelay{Delay: 5 * time.Second}, Checkpoints: direct.Checkpoints{Tolerate: tolerated}}, 0)
+			s := startFaultAppJob(t, direct.Runner{Restart: restart.FixedDelay{Delay: 5 * time.Second}, Checkpoints: direct.Checkpoints{Tolerate: tolerated}}, 0)
 			s.disk.fail(syscall.ENOSPC)
 			r := s.finds(kind, 12*time.Second)
 			wantIn(t, "the finding", fmt.Sprint(r.Findings), "no space left", "Free up disk space", "checkpoint 3")
@@ -353,7 +353,7 @@ func TestWatermarkHoldInsideThePipelineIsNamed(t *testing.T) {
 			numbers := transforms.GenerateSequence(&p, source.Sequence{Unbounded: true, Count: 10, Per: time.Second})
 			counts := transforms.Window(transforms.KeyBy(c.hold(numbers), func(n int64) int64 { return n }), tenSeconds)
 			transforms.CombinePerKey(counts, transforms.Counting[int64], model.Name("Count"))
-			job := direct.Runner{Parallelism: 2, Logger: silent}.Start(t.Context(), &p)
+			job := direct.Runner{Parallelism: 2, Logger: silentLogger}.Start(t.Context(), &p)
 			time.Sleep(time.Minute + 500*time.Millisecond)
 			r := job.Report()
 			if got := heldBy(r, "Count"); !slices.Equal(got, c.chain) || len(r.Findings) != c.findings {
@@ -371,12 +371,12 @@ func TestWatermarkHoldInsideThePipelineIsNamed(t *testing.T) {
 func TestAStopEndsInTime(t *testing.T) {
 	for trouble, waits := range map[faultapp.Fault]string{faultapp.HangingSink: "the commit of Ledger", faultapp.HangingCode: "Orders > Check: 2 of 2 tasks, 2 in a step"} {
 		synctest.Test(t, func(t *testing.T) {
-			world, r := faultapp.NewWorld(30), direct.Runner{Parallelism: 2, StopTimeout: 15 * time.Second, Logger: silent}
+			world, r := faultapp.NewWorld(30), direct.Runner{Parallelism: 2, StopTimeout: 15 * time.Second, Logger: silentLogger}
 			r.Checkpoints = direct.Checkpoints{Dir: "/state"}.On(vfs.NewMem())
 			start := func() *shop {
 				var p model.Pipeline
 				world.BuildPipeline(&p, 0)
-				return &shop{World: world, Job: r.Start(t.Context(), &p), t: t, log: newLogged()}
+				return &shop{World: world, Job: r.Start(t.Context(), &p), t: t, log: newCapturingLogger()}
 			}
 			s := start()
 			time.Sleep(25 * time.Second)
@@ -399,7 +399,7 @@ func TestAStopEndsInTime(t *testing.T) {
 
 func TestUndeliveredStopHasNoTimeout(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := openShop(t, direct.Runner{StopTimeout: 5 * time.Second, QuarantineAfter: 2, Restart: restart.FixedDelay{Delay: 3 * time.Second}}, 0)
+		s := startFaultAppJob(t, direct.Runner{StopTimeout: 5 * time.Second, QuarantineAfter: 2, Restart: restart.FixedDelay{Delay: 3 * time.Second}}, 0)
 		s.Set(faultapp.PoisonRecord)
 		time.Sleep(time.Second)
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
@@ -414,7 +414,7 @@ func TestUndeliveredStopHasNoTimeout(t *testing.T) {
 
 func TestStopCallerGetsTheTimeoutError(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := openShop(t, direct.Runner{StopTimeout: 5 * time.Second}, 0)
+		s := startFaultAppJob(t, direct.Runner{StopTimeout: 5 * time.Second}, 0)
 		s.Set(faultapp.HangingCode)
 		time.Sleep(time.Second)
 		if _, err := s.StopWithSavepoint(t.Context(), "", false); !errors.Is(err, direct.ErrStopTimeout) {
@@ -446,7 +446,7 @@ func TestIntentionalDelayProducesNoDiagnostic(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			var p model.Pipeline
 			transforms.CombineGlobally(transforms.Window(build(&p), model.WindowingStrategy{Windows: windowing.Fixed{Size: time.Hour}}), transforms.Sum[int64])
-			job := direct.Runner{Parallelism: 2, Logger: silent}.Start(t.Context(), &p)
+			job := direct.Runner{Parallelism: 2, Logger: silentLogger}.Start(t.Context(), &p)
 			for i := 0; i < 400 && !t.Failed(); i++ {
 				time.Sleep(time.Second)
 				r := job.Report()
@@ -462,7 +462,7 @@ func TestIntentionalDelayProducesNoDiagnostic(t *testing.T) {
 
 func TestStopThatIsRejectedHasNoTimeLimit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := openShop(t, direct.Runner{StopTimeout: 5 * time.Second}, 0)
+		s := startFaultAppJob(t, direct.Runner{StopTimeout: 5 * time.Second}, 0)
 		if _, err := s.StopWithSavepoint(t.Context(), "no/name", false); err == nil {
 			t.Fatal("the name was accepted")
 		}

@@ -19,39 +19,39 @@ import (
 	"github.com/millrace/millrace/windowing"
 )
 
-// lanes is a source in which each split is an ascending sequence with its own start and stride. The event time of
+// stridedSource is a source in which each split is an ascending sequence with its own start and stride. The event time of
 // number i is i microseconds.
-type lanes struct {
+type stridedSource struct {
 	list  [][3]int // the start, stride and end of each split
 	whole bool     // readers do not support dynamic splitting
 }
 
-func (lanes) Bounded() bool { return true }
+func (stridedSource) Bounded() bool { return true }
 
-func (l lanes) Splits(context.Context, int) (list []source.Split, err error) {
+func (l stridedSource) Splits(context.Context, int) (list []source.Split, err error) {
 	for _, x := range l.list {
-		list = append(list, laneSplit(x[0], x[1], x[2]))
+		list = append(list, stridedSplit(x[0], x[1], x[2]))
 	}
 	return list, nil
 }
 
-func laneSplit(from, step, to int) source.Split {
+func stridedSplit(from, step, to int) source.Split {
 	return source.Split{ID: fmt.Sprint(from), Position: fmt.Appendf(nil, "%d %d %d", from, step, to), Size: int64((to - from) / step)}
 }
 
-func (l lanes) Open(_ context.Context, s source.Split) (source.Reader[int], error) {
-	r := &laneReader{whole: l.whole}
+func (l stridedSource) Open(_ context.Context, s source.Split) (source.Reader[int], error) {
+	r := &stridedReader{whole: l.whole}
 	_, err := fmt.Sscan(string(s.Position), &r.next, &r.step, &r.end)
 	r.from = r.next
 	return r, err
 }
 
-type laneReader struct {
+type stridedReader struct {
 	from, next, step, end int
 	whole                 bool
 }
 
-func (r *laneReader) Read(_ context.Context, limit int, emit func(*int, model.Timestamp)) (source.Status, error) {
+func (r *stridedReader) Read(_ context.Context, limit int, emit func(*int, model.Timestamp)) (source.Status, error) {
 	for ; limit > 0 && r.next < r.end; limit-- {
 		v := r.next
 		r.next += r.step
@@ -60,52 +60,54 @@ func (r *laneReader) Read(_ context.Context, limit int, emit func(*int, model.Ti
 	return source.Status{Done: r.next >= r.end}, nil
 }
 
-func (r *laneReader) Position() source.Split     { return laneSplit(r.next, r.step, r.end) }
-func (r *laneReader) Watermark() model.Timestamp { return model.Timestamp(r.next) }
-func (r *laneReader) Close() error               { return nil }
+func (r *stridedReader) Position() source.Split     { return stridedSplit(r.next, r.step, r.end) }
+func (r *stridedReader) Watermark() model.Timestamp { return model.Timestamp(r.next) }
+func (r *stridedReader) Close() error               { return nil }
 
-func (r *laneReader) Progress() source.Progress {
+func (r *stridedReader) Progress() source.Progress {
 	return source.Progress{Done: int64((r.next - r.from) / r.step), Total: int64((r.end - r.from) / r.step)}
 }
 
-func (r *laneReader) TrySplit(fraction float64) (source.Split, bool, error) {
+func (r *stridedReader) TrySplit(fraction float64) (source.Split, bool, error) {
 	at := r.next + max(1, int(fraction*float64((r.end-r.next)/r.step)))*r.step
 	if r.whole || at >= r.end {
 		return source.Split{}, false, nil
 	}
-	residual := laneSplit(at, r.step, r.end)
+	residual := stridedSplit(at, r.step, r.end)
 	r.end = at
 	return residual, true, nil
 }
 
-// inTurn schedules the tasks round-robin, so that none gets ahead by chance.
-type inTurn struct{}
+// roundRobinDriver schedules the tasks round-robin, so that none gets ahead by chance.
+type roundRobinDriver struct{}
 
-func (inTurn) FS() vfs.FS                                { return nil }
-func (inTurn) Now() time.Time                            { return time.Unix(0, 0) }
-func (inTurn) AfterFunc(time.Duration, func()) env.Timer { return time.NewTimer(0) }
-func (inTurn) Limits() env.Limits {
+func (roundRobinDriver) FS() vfs.FS                                { return nil }
+func (roundRobinDriver) Now() time.Time                            { return time.Unix(0, 0) }
+func (roundRobinDriver) AfterFunc(time.Duration, func()) env.Timer { return time.NewTimer(0) }
+func (roundRobinDriver) Limits() env.Limits {
 	return env.Limits{Batch: 64, Mailbox: 64, Messages: 64, Cells: 64}
 }
-func (inTurn) Next(env.SchedulingChoices) (env.Action, error) { return env.Action{Do: env.Step}, nil }
-func (inTurn) Dead() bool                                     { return false }
+func (roundRobinDriver) Next(env.SchedulingChoices) (env.Action, error) {
+	return env.Action{Do: env.Step}, nil
+}
+func (roundRobinDriver) Dead() bool { return false }
 
 // However a source with event times is split, no element is read long before elements with earlier timestamps.
 // Otherwise windows would stay open until the end of the input.
 func TestABoundedSourceIsReadInTheOrderOfEventTime(t *testing.T) {
 	const n, batch, turn = 64_000, 4, 64
 	const looks = 8 * batch // one batch is read from the start of each of the 8 splits
-	one := lanes{list: [][3]int{{0, 1, n}}}
-	var days, servers lanes
+	one := stridedSource{list: [][3]int{{0, 1, n}}}
+	var days, servers stridedSource
 	for i := range 8 {
 		days.list = append(days.list, [3]int{n / 8 * i, 1, n / 8 * (i + 1)})
 		servers.list = append(servers.list, [3]int{i, 8, n})
 	}
 	slices.Reverse(days.list) // a file listing may return the days in any order
-	daysWhole := lanes{list: days.list, whole: true}
+	daysWhole := stridedSource{list: days.list, whole: true}
 	for _, c := range []struct {
 		name  string
-		src   lanes
+		src   stridedSource
 		tasks int
 		want  int // the maximum number of elements read ahead of an earlier, unread element
 	}{
@@ -128,7 +130,7 @@ func TestABoundedSourceIsReadInTheOrderOfEventTime(t *testing.T) {
 				ahead = max(ahead, count-lowest)
 				return nil
 			})
-			ctx := env.WithDriver(t.Context(), inTurn{})
+			ctx := env.WithDriver(t.Context(), roundRobinDriver{})
 			if _, err := (direct.Runner{Parallelism: c.tasks, SourceBatch: batch}).Run(ctx, &p); err != nil {
 				t.Fatal(err)
 			}
@@ -143,11 +145,11 @@ func TestABoundedSourceIsReadInTheOrderOfEventTime(t *testing.T) {
 // input is read.
 func TestWatermarkFollowsTheSlowestSplit(t *testing.T) {
 	const n = 8000
-	var short lanes
+	var short stridedSource
 	for from := 0; from < n; from += 200 {
 		short.list = append(short.list, [3]int{from, 1, from + 200})
 	}
-	for name, src := range map[string]lanes{"short splits": short, "one split": {list: [][3]int{{0, 1, n}}, whole: true}} {
+	for name, src := range map[string]stridedSource{"short splits": short, "one split": {list: [][3]int{{0, 1, n}}, whole: true}} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				var p model.Pipeline
@@ -175,21 +177,21 @@ func TestWatermarkFollowsTheSlowestSplit(t *testing.T) {
 	}
 }
 
-// pipes is a lanes source that cannot be resumed.
-type pipes struct {
-	lanes
+// nonResumableStridedSource is a lanes source that cannot be resumed.
+type nonResumableStridedSource struct {
+	stridedSource
 	opened *atomic.Int64
 }
 
-func (pipes) Forgets() string { return "a pipe has no past" }
+func (nonResumableStridedSource) Forgets() string { return "a pipe has no past" }
 
-func (s pipes) Open(ctx context.Context, x source.Split) (source.Reader[int], error) {
+func (s nonResumableStridedSource) Open(ctx context.Context, x source.Split) (source.Reader[int], error) {
 	s.opened.Add(1)
-	return s.lanes.Open(ctx, x)
+	return s.stridedSource.Open(ctx, x)
 }
 
 func TestNonReplayableSourceIsOpenedOnce(t *testing.T) {
-	src := pipes{lanes{list: [][3]int{{0, 4, 1000}, {1, 4, 1000}, {2, 4, 1000}, {3, 4, 1000}}, whole: true}, new(atomic.Int64)}
+	src := nonResumableStridedSource{stridedSource{list: [][3]int{{0, 4, 1000}, {1, 4, 1000}, {2, 4, 1000}, {3, 4, 1000}}, whole: true}, new(atomic.Int64)}
 	var p model.Pipeline
 	transforms.ForEachElement(transforms.Read(&p, src), func(context.Context, model.Element[int]) error { return nil })
 	report, err := direct.Runner{Parallelism: 1}.Run(t.Context(), &p)
@@ -199,7 +201,7 @@ func TestNonReplayableSourceIsOpenedOnce(t *testing.T) {
 }
 
 // sides is a lanes source whose splits are all read concurrently.
-type sides struct{ lanes }
+type sides struct{ stridedSource }
 
 func (sides) Concurrent() {}
 
@@ -209,7 +211,7 @@ func TestSlowSplitsAreReadSideBySide(t *testing.T) {
 		const n = 4000
 		var p model.Pipeline
 		read, lowest, count, ahead := make([]bool, n+1), 0, 0, 0
-		transforms.ForEachElement(transforms.Read(&p, sides{lanes{list: [][3]int{{0, 2, n}, {1, 2, n}}}}), func(_ context.Context, e model.Element[int]) error {
+		transforms.ForEachElement(transforms.Read(&p, sides{stridedSource{list: [][3]int{{0, 2, n}, {1, 2, n}}}}), func(_ context.Context, e model.Element[int]) error {
 			time.Sleep(time.Millisecond)
 			for read[e.Value] = true; read[lowest]; lowest++ {
 			}

@@ -40,29 +40,29 @@ func BenchmarkStateLargerThanMemory(b *testing.B) {
 			name  string
 			build func(keyedInts) keyedInts
 		}{
-			{"count by DoFn", func(c keyedInts) keyedInts { return transforms.ParDoKeyed(c, newTally()) }},
+			{"count by DoFn", func(c keyedInts) keyedInts { return transforms.ParDoKeyed(c, newCountPerKeyFn()) }},
 			{"count by session", sumBy(windowing.Sessions{Gap: 2 * time.Second})},
 			{"count by fixed window", sumBy(windowing.Fixed{Size: 2 * time.Second})},
 			{"count by sliding window", sumBy(windowing.Sliding{Size: 2 * time.Second, Every: 500 * time.Millisecond})},
 			{"group by fixed window", groupBy(model.WindowingStrategy{Windows: windowing.Fixed{Size: 2 * time.Second}})},
 			{"published table", func(c keyedInts) keyedInts { queries.Publish(c, "latest"); return c }},
 			{"JoinWithin", func(c keyedInts) keyedInts { // the other input's keys are uniform, to limit the number of joined pairs
-				return joinWithin(c, keyedDraws(c.Pipeline(), draws{n: 4_000_000, keys: 1_000_003}), 500*time.Millisecond)
+				return joinWithin(c, readRandomKeys(c.Pipeline(), randomKeySource{n: 4_000_000, keys: 1_000_003}), 500*time.Millisecond)
 			}},
 			{"JoinWithin of like sides", func(c keyedInts) keyedInts { // the inputs have different hot keys, to limit the number of joined pairs
-				return joinWithin(c, keyedDraws(c.Pipeline(), draws{n: 4_000_000, keys: 1_000_003, skew: skew.by, shift: 500_000}), 500*time.Millisecond)
+				return joinWithin(c, readRandomKeys(c.Pipeline(), randomKeySource{n: 4_000_000, keys: 1_000_003, skew: skew.by, shift: 500_000}), 500*time.Millisecond)
 			}},
 		} {
 			b.Run(kind.name+", "+skew.name, func(b *testing.B) {
 				var ratio, wall, beyond float64
 				run := func(memory int64) (cpu, took time.Duration, r runners.CheckpointReport, grown int64) {
 					var p model.Pipeline
-					transforms.ForEachElement(kind.build(keyedDraws(&p, draws{n: 4_000_000, keys: 1_000_000, skew: skew.by})),
+					transforms.ForEachElement(kind.build(readRandomKeys(&p, randomKeySource{n: 4_000_000, keys: 1_000_000, skew: skew.by})),
 						func(context.Context, model.Element[model.KV[int64, int64]]) error { return nil })
 					debug.FreeOSMemory()
 					stop := watchMemory()
 					begun, used := time.Now(), cpuTime()
-					report, err := (direct.Runner{Logger: quietly, Checkpoints: direct.Checkpoints{Dir: b.TempDir(), Every: *pagingEvery, Memory: memory}}).Run(context.Background(), &p)
+					report, err := (direct.Runner{Logger: quietLogger, Checkpoints: direct.Checkpoints{Dir: b.TempDir(), Every: *pagingEvery, Memory: memory}}).Run(context.Background(), &p)
 					if err != nil {
 						b.Fatal(err)
 					}

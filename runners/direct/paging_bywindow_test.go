@@ -72,7 +72,7 @@ func committedSums(b *book) map[keyAtTime]int64 {
 
 // Each job is stopped twice, and resumes with a different parallelism. The memory budget fits a few hundred keys.
 func TestWindowsLargerThanTheirMemory(t *testing.T) {
-	d := draws{n: long(32_000), keys: 6000}
+	d := randomKeySource{n: scaledTestSize(32_000), keys: 6000}
 	quarter := time.Duration(d.n/4) * time.Microsecond
 	for name, build := range map[string]func(keyedInts) keyedInts{
 		"a sum in fixed windows":   sumBy(windowing.Fixed{Size: 2 * quarter}),
@@ -84,8 +84,8 @@ func TestWindowsLargerThanTheirMemory(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			inMemory, spilled := &book{}, &book{}
 			var p model.Pipeline
-			writeResults(inMemory, build(keyedDraws(&p, d)))
-			if _, err := (direct.Runner{Logger: quietly}).Run(t.Context(), &p); err != nil {
+			writeResults(inMemory, build(readRandomKeys(&p, d)))
+			if _, err := (direct.Runner{Logger: quietLogger}).Run(t.Context(), &p); err != nil {
 				t.Fatal(err)
 			}
 			fs, evicted := vfs.NewMem(), int64(0)
@@ -103,8 +103,8 @@ func TestWindowsLargerThanTheirMemory(t *testing.T) {
 					}
 					return k
 				})))
-				report, err = direct.Runner{Parallelism: 1 + (life+1)%3, Logger: quietly, SourceBatch: 64, Stop: stop, Checkpoints: direct.Checkpoints{
-					Dir: "state", Every: 20 * time.Millisecond, Memory: long(1 << 17),
+				report, err = direct.Runner{Parallelism: 1 + (life+1)%3, Logger: quietLogger, SourceBatch: 64, Stop: stop, Checkpoints: direct.Checkpoints{
+					Dir: "state", Every: 20 * time.Millisecond, Memory: scaledTestSize(1 << 17),
 				}.On(fs)}.Run(t.Context(), &p)
 				evicted += report.Checkpoints.Paging.Evicted
 			}
@@ -120,10 +120,10 @@ func TestWindowsLargerThanTheirMemory(t *testing.T) {
 
 // The end of the input closes a window whose results are sent to another stage.
 func TestAWindowOnTheDiskFiresAsFastAsItsResultsAreTaken(t *testing.T) {
-	d := draws{n: long(16_000), keys: 1 << 40}
+	d := randomKeySource{n: scaledTestSize(16_000), keys: 1 << 40}
 	var p model.Pipeline
 	var fired, waiting atomic.Int64
-	sums := transforms.Map(sumBy(windowing.Fixed{Size: time.Hour})(keyedDraws(&p, d)), func(kv model.KV[int64, int64]) model.KV[int64, int64] {
+	sums := transforms.Map(sumBy(windowing.Fixed{Size: time.Hour})(readRandomKeys(&p, d)), func(kv model.KV[int64, int64]) model.KV[int64, int64] {
 		fired.Add(1)
 		return kv
 	})
@@ -133,8 +133,8 @@ func TestAWindowOnTheDiskFiresAsFastAsItsResultsAreTaken(t *testing.T) {
 		taken++
 		return nil
 	})
-	driver := &dawdler{fs: &failingFS{FS: vfs.NewMem()}, now: time.Unix(1e9, 0)}
-	r := direct.Runner{Parallelism: 1, Logger: quietly, Checkpoints: direct.Checkpoints{Dir: "state", Memory: 1 << 15}}
+	driver := &lateCommitDriver{fs: &failingFS{FS: vfs.NewMem()}, now: time.Unix(1e9, 0)}
+	r := direct.Runner{Parallelism: 1, Logger: quietLogger, Checkpoints: direct.Checkpoints{Dir: "state", Memory: 1 << 15}}
 	if _, err := r.Run(env.WithDriver(t.Context(), driver), &p); err != nil {
 		t.Fatal(err)
 	}
@@ -145,11 +145,11 @@ func TestAWindowOnTheDiskFiresAsFastAsItsResultsAreTaken(t *testing.T) {
 
 // The group is well within the memory budget, so no memory warning would explain the wait.
 func TestLogReportsThatAHugeGroupWaitsForACheckpoint(t *testing.T) {
-	d, value := draws{n: 900_000, keys: 1}, int64(1)<<62+1 // each value encodes to 10 bytes
+	d, value := randomKeySource{n: 900_000, keys: 1}, int64(1)<<62+1 // each value encodes to 10 bytes
 	var p model.Pipeline
-	large := transforms.Map(keyedDraws(&p, d), func(kv model.KV[int64, int64]) model.KV[int64, int64] { return model.KVOf(kv.Key, value) })
+	large := transforms.Map(readRandomKeys(&p, d), func(kv model.KV[int64, int64]) model.KV[int64, int64] { return model.KVOf(kv.Key, value) })
 	got := sums(groupBy(model.WindowingStrategy{Windows: windowing.Fixed{Size: time.Hour}})(large))
-	log, driver := newLogged(), &dawdler{fs: &failingFS{FS: vfs.NewMem()}, now: time.Unix(1e9, 0), begins: true}
+	log, driver := newCapturingLogger(), &lateCommitDriver{fs: &failingFS{FS: vfs.NewMem()}, now: time.Unix(1e9, 0), begins: true}
 	r := direct.Runner{Parallelism: 1, Logger: log.Logger, Checkpoints: direct.Checkpoints{Dir: "state", Memory: 1 << 30}}
 	if _, err := r.Run(env.WithDriver(t.Context(), driver), &p); err != nil || got[0] != d.n*value {
 		t.Fatalf("the sums are %v: %v", got, err)
@@ -163,15 +163,15 @@ func TestLogReportsThatAHugeGroupWaitsForACheckpoint(t *testing.T) {
 // One stage has many keys, and four other stages have one key each. An equal share of the memory budget would be too
 // small for the first stage.
 func TestTaskGetsMemoryThatOthersDoNotUse(t *testing.T) {
-	d := draws{n: 1000, keys: 1 << 40}
+	d := randomKeySource{n: 1000, keys: 1 << 40}
 	var p model.Pipeline
-	in := keyedDraws(&p, d)
-	got := sums(transforms.ParDoKeyed(in, newTally()))
+	in := readRandomKeys(&p, d)
+	got := sums(transforms.ParDoKeyed(in, newCountPerKeyFn()))
 	one := transforms.Map(in, func(model.KV[int64, int64]) model.KV[int64, int64] { return model.KVOf(int64(0), int64(1)) })
 	for n := range 4 {
 		sums(sumBy(windowing.Fixed{Size: time.Duration(1+n) * time.Hour})(one))
 	}
-	report, err := direct.Runner{Parallelism: 1, Logger: quietly, Checkpoints: direct.Checkpoints{Dir: "state", Memory: 1400 * d.n}.On(vfs.NewMem())}.Run(t.Context(), &p)
+	report, err := direct.Runner{Parallelism: 1, Logger: quietLogger, Checkpoints: direct.Checkpoints{Dir: "state", Memory: 1400 * d.n}.On(vfs.NewMem())}.Run(t.Context(), &p)
 	if err != nil || !maps.Equal(got, d.want()) {
 		t.Fatalf("%d keys were emitted: %v", len(got), err)
 	}

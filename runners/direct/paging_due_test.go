@@ -19,27 +19,27 @@ import (
 	"github.com/millrace/millrace/windowing"
 )
 
-// A dawdler is a job driver that starts a checkpoint on request, and commits it only when no task can make progress.
-type dawdler struct {
+// A lateCommitDriver is a job driver that starts a checkpoint on request, and commits it only when no task can make progress.
+type lateCommitDriver struct {
 	fs       *failingFS
 	now      time.Time
 	begins   bool
 	failures int // the number of upcoming commits that will fail
 }
 
-func (d *dawdler) FS() vfs.FS     { return d.fs }
-func (d *dawdler) Now() time.Time { return d.now }
-func (d *dawdler) Dead() bool     { return false }
-func (d *dawdler) Stop() bool     { return true }
+func (d *lateCommitDriver) FS() vfs.FS     { return d.fs }
+func (d *lateCommitDriver) Now() time.Time { return d.now }
+func (d *lateCommitDriver) Dead() bool     { return false }
+func (d *lateCommitDriver) Stop() bool     { return true }
 
 // AfterFunc returns a timer that never fires.
-func (d *dawdler) AfterFunc(time.Duration, func()) env.Timer { return d }
+func (d *lateCommitDriver) AfterFunc(time.Duration, func()) env.Timer { return d }
 
-func (d *dawdler) Limits() env.Limits {
+func (d *lateCommitDriver) Limits() env.Limits {
 	return env.Limits{Batch: 16, Mailbox: 8, Messages: 4, Cells: 8}
 }
 
-func (d *dawdler) Next(m env.SchedulingChoices) (env.Action, error) {
+func (d *lateCommitDriver) Next(m env.SchedulingChoices) (env.Action, error) {
 	if m.Phase != env.Committing {
 		d.fs.fail(nil)
 	}
@@ -63,7 +63,7 @@ func (d *dawdler) Next(m env.SchedulingChoices) (env.Action, error) {
 
 // An alarm is like reminder, but uses a processing-time timer. It emits any remaining count at the end.
 type alarm struct {
-	tally
+	countPerKeyFn
 	timer state.ProcessingTimer
 }
 
@@ -71,7 +71,7 @@ func (d alarm) Cells() []state.Cell { return []state.Cell{d.count, d.timer} }
 
 func (d alarm) Process(ctx context.Context, e *transforms.Keyed[int64, int64], out transforms.Output[model.KV[int64, int64]]) error {
 	d.timer.SetAfter(e, time.Minute)
-	return d.tally.Process(ctx, e, out)
+	return d.countPerKeyFn.Process(ctx, e, out)
 }
 
 func (d alarm) OnTimer(_ context.Context, f *transforms.Firing[int64], out transforms.Output[model.KV[int64, int64]]) error {
@@ -86,10 +86,10 @@ func TestKeysThatAreDueDuringACheckpointStayWithinTheMemory(t *testing.T) {
 	type counts = model.PCollection[model.KV[int64, int64]]
 	sessions := model.WindowingStrategy{Windows: windowing.Sessions{Gap: time.Hour}}
 	for name, build := range map[string]func(counts) counts{
-		"the end of the global window": func(c counts) counts { return transforms.ParDoKeyed(c, newTally()) },
-		"event time":                   func(c counts) counts { return transforms.ParDoKeyed(c, newReminder(time.Hour)) },
+		"the end of the global window": func(c counts) counts { return transforms.ParDoKeyed(c, newCountPerKeyFn()) },
+		"event time":                   func(c counts) counts { return transforms.ParDoKeyed(c, newEventTimerCountFn(time.Hour)) },
 		"processing time": func(c counts) counts {
-			return transforms.ParDoKeyed(c, alarm{newTally(), state.NewProcessingTimer("timer")})
+			return transforms.ParDoKeyed(c, alarm{newCountPerKeyFn(), state.NewProcessingTimer("timer")})
 		},
 		"sessions": func(c counts) counts {
 			ones := transforms.Map(c, func(kv model.KV[int64, int64]) model.KV[int64, int64] { return model.KVOf(kv.Key, int64(1)) })
@@ -99,8 +99,8 @@ func TestKeysThatAreDueDuringACheckpointStayWithinTheMemory(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			for failures := range 2 {
 				const batch, memory = 8, 1 << 16
-				d := draws{n: 1200, keys: 4000}
-				driver := &dawdler{fs: &failingFS{FS: vfs.NewMem()}, now: time.Unix(1e9, 0), failures: failures}
+				d := randomKeySource{n: 1200, keys: 4000}
+				driver := &lateCommitDriver{fs: &failingFS{FS: vfs.NewMem()}, now: time.Unix(1e9, 0), failures: failures}
 				var p model.Pipeline
 				read := int64(0)
 				in := transforms.Map(transforms.Read(&p, source.Source[int64](d)), func(k int64) int64 {
@@ -113,7 +113,7 @@ func TestKeysThatAreDueDuringACheckpointStayWithinTheMemory(t *testing.T) {
 					return k
 				})
 				got := sums(build(transforms.KeyBy(in, func(k int64) int64 { return k })))
-				r := direct.Runner{Parallelism: 2, SourceBatch: batch, Logger: quietly, Checkpoints: direct.Checkpoints{Dir: "state", Memory: memory, Tolerate: 1}}
+				r := direct.Runner{Parallelism: 2, SourceBatch: batch, Logger: quietLogger, Checkpoints: direct.Checkpoints{Dir: "state", Memory: memory, Tolerate: 1}}
 				report, err := r.Run(env.WithDriver(t.Context(), driver), &p)
 				if err != nil || report.Checkpoints.Failed != int64(failures) {
 					t.Fatalf("%d checkpoints failed, want %d: %v", report.Checkpoints.Failed, failures, err)

@@ -26,9 +26,9 @@ import (
 	"github.com/millrace/millrace/windowing"
 )
 
-// draws is a source of n random keys from a range, a microsecond apart. The distribution is uniform or, if skew is
+// randomKeySource is a source of n random keys from a range, a microsecond apart. The distribution is uniform or, if skew is
 // greater than 1, Zipfian with that exponent. The source resumes exactly where it stopped.
-type draws struct {
+type randomKeySource struct {
 	n, keys int64
 	skew    float64
 	shift   int64           // changes which keys are the most frequent
@@ -36,26 +36,26 @@ type draws struct {
 	closed  <-chan struct{} // the source emits nothing after this channel is closed
 }
 
-func (draws) Bounded() bool { return true }
-func (draws) Splits(context.Context, int) ([]source.Split, error) {
+func (randomKeySource) Bounded() bool { return true }
+func (randomKeySource) Splits(context.Context, int) ([]source.Split, error) {
 	return []source.Split{{ID: "all"}}, nil
 }
 
-func (d draws) Open(_ context.Context, s source.Split) (source.Reader[int64], error) {
-	r := &drawsReader{draws: d}
+func (d randomKeySource) Open(_ context.Context, s source.Split) (source.Reader[int64], error) {
+	r := &randomKeyReader{randomKeySource: d}
 	if s.Position != nil {
 		r.at = int64(binary.BigEndian.Uint64(s.Position))
 	}
 	return r, nil
 }
 
-type drawsReader struct {
-	draws
+type randomKeyReader struct {
+	randomKeySource
 	at, key int64
 }
 
 // keyOf returns the i'th key.
-func (d draws) keyOf(i int64) int64 {
+func (d randomKeySource) keyOf(i int64) int64 {
 	x := uint64(i+d.shift) * 0x9E3779B97F4A7C15
 	x = (x ^ x>>30) * 0xBF58476D1CE4E5B9
 	x = (x ^ x>>27) * 0x94D049BB133111EB
@@ -68,7 +68,7 @@ func (d draws) keyOf(i int64) int64 {
 	return (int64(k-1)*7919 + d.shift) % d.keys // scatter the frequent keys across the range
 }
 
-func (r *drawsReader) Read(_ context.Context, max int, emit func(*int64, model.Timestamp)) (source.Status, error) {
+func (r *randomKeyReader) Read(_ context.Context, max int, emit func(*int64, model.Timestamp)) (source.Status, error) {
 	end := min(r.at+int64(max), r.n)
 	if r.waits > 0 {
 		if end = min(end, r.waits); r.at >= end {
@@ -86,44 +86,44 @@ func (r *drawsReader) Read(_ context.Context, max int, emit func(*int64, model.T
 	}
 	return source.Status{Done: r.at == r.n}, nil
 }
-func (r *drawsReader) Position() source.Split {
+func (r *randomKeyReader) Position() source.Split {
 	return source.Split{ID: "all", Position: binary.BigEndian.AppendUint64(nil, uint64(r.at))}
 }
-func (r *drawsReader) Watermark() model.Timestamp { return model.Timestamp(r.at) }
-func (r *drawsReader) Progress() source.Progress  { return source.Progress{} }
-func (r *drawsReader) Close() error               { return nil }
+func (r *randomKeyReader) Watermark() model.Timestamp { return model.Timestamp(r.at) }
+func (r *randomKeyReader) Progress() source.Progress  { return source.Progress{} }
+func (r *randomKeyReader) Close() error               { return nil }
 
-// tally counts the elements of each key, and emits the counts at the end.
-type tally struct{ count state.Value[int64] }
+// countPerKeyFn counts the elements of each key, and emits the counts at the end.
+type countPerKeyFn struct{ count state.Value[int64] }
 
-func newTally() tally { return tally{state.NewValue[int64]("count")} }
+func newCountPerKeyFn() countPerKeyFn { return countPerKeyFn{state.NewValue[int64]("count")} }
 
-func (d tally) Cells() []state.Cell { return []state.Cell{d.count} }
+func (d countPerKeyFn) Cells() []state.Cell { return []state.Cell{d.count} }
 
-func (d tally) Process(_ context.Context, e *transforms.Keyed[int64, int64], _ transforms.Output[model.KV[int64, int64]]) error {
+func (d countPerKeyFn) Process(_ context.Context, e *transforms.Keyed[int64, int64], _ transforms.Output[model.KV[int64, int64]]) error {
 	d.count.Set(e, d.count.Get(e)+1)
 	return nil
 }
 
-func (d tally) OnWindowExpiration(_ context.Context, f *transforms.Firing[int64], out transforms.Output[model.KV[int64, int64]]) error {
+func (d countPerKeyFn) OnWindowExpiration(_ context.Context, f *transforms.Firing[int64], out transforms.Output[model.KV[int64, int64]]) error {
 	out.Emit(model.KVOf(f.Key, d.count.Get(f)))
 	return nil
 }
 
-// A reminder emits the count of a key at a fixed delay after the key's first element, and then clears the key's state.
-type reminder struct {
+// An eventTimerCountFn emits the count of a key at a fixed delay after the key's first element, and then clears the key's state.
+type eventTimerCountFn struct {
 	count state.Value[int64]
 	timer state.EventTimer
 	after time.Duration
 }
 
-func newReminder(after time.Duration) reminder {
-	return reminder{state.NewValue[int64]("count"), state.NewEventTimer("timer"), after}
+func newEventTimerCountFn(after time.Duration) eventTimerCountFn {
+	return eventTimerCountFn{state.NewValue[int64]("count"), state.NewEventTimer("timer"), after}
 }
 
-func (d reminder) Cells() []state.Cell { return []state.Cell{d.count, d.timer} }
+func (d eventTimerCountFn) Cells() []state.Cell { return []state.Cell{d.count, d.timer} }
 
-func (d reminder) Process(_ context.Context, e *transforms.Keyed[int64, int64], _ transforms.Output[model.KV[int64, int64]]) error {
+func (d eventTimerCountFn) Process(_ context.Context, e *transforms.Keyed[int64, int64], _ transforms.Output[model.KV[int64, int64]]) error {
 	n := d.count.Get(e)
 	if n == 0 {
 		d.timer.Set(e, e.Timestamp.Add(d.after))
@@ -132,13 +132,13 @@ func (d reminder) Process(_ context.Context, e *transforms.Keyed[int64, int64], 
 	return nil
 }
 
-func (d reminder) OnTimer(_ context.Context, f *transforms.Firing[int64], out transforms.Output[model.KV[int64, int64]]) error {
+func (d eventTimerCountFn) OnTimer(_ context.Context, f *transforms.Firing[int64], out transforms.Output[model.KV[int64, int64]]) error {
 	out.Emit(model.KVOf(f.Key, d.count.Get(f)))
 	d.count.Clear(f)
 	return nil
 }
 
-func keyedDraws(p *model.Pipeline, d draws) model.PCollection[model.KV[int64, int64]] {
+func readRandomKeys(p *model.Pipeline, d randomKeySource) model.PCollection[model.KV[int64, int64]] {
 	return transforms.KeyBy(transforms.Read(p, source.Source[int64](d)), func(k int64) int64 { return k })
 }
 
@@ -155,7 +155,7 @@ func sums(c model.PCollection[model.KV[int64, int64]]) map[int64]int64 {
 	return sum
 }
 
-func (d draws) want() map[int64]int64 {
+func (d randomKeySource) want() map[int64]int64 {
 	want := map[int64]int64{}
 	for i := range d.n {
 		want[d.keyOf(i)]++
@@ -163,9 +163,9 @@ func (d draws) want() map[int64]int64 {
 	return want
 }
 
-// long scales a test size. It returns n with -full, n/2 by default, and n/4 in a quick test. Under the race detector,
+// scaledTestSize scales a test size. It returns n with -full, n/2 by default, and n/4 in a quick test. Under the race detector,
 // which enables Pebble's invariant checks, it returns n/16.
-func long(n int64) int64 {
+func scaledTestSize(n int64) int64 {
 	switch {
 	case raceDetector:
 		return n / 16
@@ -177,21 +177,21 @@ func long(n int64) int64 {
 	return n
 }
 
-// hardly returns the minimum number of keys that must be spilled and reloaded for a test to be meaningful.
-func hardly() int64 { return min(1000, long(1600)) }
+// minSpilledKeys returns the minimum number of keys that must be spilled and reloaded for a test to be meaningful.
+func minSpilledKeys() int64 { return min(1000, scaledTestSize(1600)) }
 
-// little is a memory budget that fits only a few hundred of a test's few thousand keys, even when they are compressed.
-var little = int64(1 << 16)
+// smallMemoryBudget is a memory budget that fits only a few hundred of a test's few thousand keys, even when they are compressed.
+var smallMemoryBudget = int64(1 << 16)
 
 func TestStateLargerThanItsMemory(t *testing.T) {
-	d := draws{n: long(20_000), keys: 4000}
+	d := randomKeySource{n: scaledTestSize(20_000), keys: 4000}
 	sessions := model.WindowingStrategy{Windows: windowing.Sessions{Gap: 10 * time.Millisecond}}
 	for name, build := range map[string]func(model.PCollection[model.KV[int64, int64]]) model.PCollection[model.KV[int64, int64]]{
 		"a count that is told in the end": func(c model.PCollection[model.KV[int64, int64]]) model.PCollection[model.KV[int64, int64]] {
-			return transforms.ParDoKeyed(c, newTally())
+			return transforms.ParDoKeyed(c, newCountPerKeyFn())
 		},
 		"timers": func(c model.PCollection[model.KV[int64, int64]]) model.PCollection[model.KV[int64, int64]] {
-			return transforms.ParDoKeyed(c, newReminder(20*time.Millisecond))
+			return transforms.ParDoKeyed(c, newEventTimerCountFn(20*time.Millisecond))
 		},
 		"sessions": func(c model.PCollection[model.KV[int64, int64]]) model.PCollection[model.KV[int64, int64]] {
 			return transforms.CombinePerKey(transforms.Window(transforms.Map(c, func(kv model.KV[int64, int64]) model.KV[int64, int64] {
@@ -201,9 +201,9 @@ func TestStateLargerThanItsMemory(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			var p model.Pipeline
-			got := sums(build(keyedDraws(&p, d)))
-			report, err := (direct.Runner{Parallelism: 2, Logger: quietly, Checkpoints: direct.Checkpoints{
-				Dir: "state", Every: 20 * time.Millisecond, Memory: little,
+			got := sums(build(readRandomKeys(&p, d)))
+			report, err := (direct.Runner{Parallelism: 2, Logger: quietLogger, Checkpoints: direct.Checkpoints{
+				Dir: "state", Every: 20 * time.Millisecond, Memory: smallMemoryBudget,
 			}.On(vfs.NewMem())}).Run(t.Context(), &p)
 			if err != nil {
 				t.Fatal(err)
@@ -211,26 +211,26 @@ func TestStateLargerThanItsMemory(t *testing.T) {
 			if !maps.Equal(got, d.want()) {
 				t.Errorf("%d keys were emitted, want %d", len(got), len(d.want()))
 			}
-			if paged := report.Checkpoints.Paging; min(paged.Evicted, paged.Loaded) < hardly() {
+			if paged := report.Checkpoints.Paging; min(paged.Evicted, paged.Loaded) < minSpilledKeys() {
 				t.Errorf("too little state was spilled: %+v", paged)
 			}
 		})
 	}
 }
 
-var quietly = slog.New(slog.DiscardHandler)
+var quietLogger = slog.New(slog.DiscardHandler)
 
 // TestStateIsPagedInAfterARestart repeatedly stops a job and resumes it with a different parallelism and memory budget.
 // It checks that no count is lost.
 func TestStateIsPagedInAfterARestart(t *testing.T) {
-	d := draws{n: long(40_000), keys: 4000}
+	d := randomKeySource{n: scaledTestSize(40_000), keys: 4000}
 	fs := vfs.NewMem()
 	told := map[int64]int64{} // the final count of each key, which may be emitted more than once
 	r := rand.New(rand.NewPCG(1, 1))
 	for stops := 0; ; stops++ {
 		var p model.Pipeline
 		stop := make(chan struct{})
-		read, at := int64(0), long(5_000+r.Int64N(5_000))
+		read, at := int64(0), scaledTestSize(5_000+r.Int64N(5_000))
 		d := d
 		d.closed = stop // keeps the job from reaching the end of the input after the stop request
 		in := transforms.Map(transforms.Read(&p, source.Source[int64](d)), func(k int64) int64 {
@@ -239,9 +239,9 @@ func TestStateIsPagedInAfterARestart(t *testing.T) {
 			}
 			return k
 		})
-		got := sums(transforms.ParDoKeyed(transforms.KeyBy(in, func(k int64) int64 { return k }), newTally()))
-		_, err := (direct.Runner{Parallelism: 1 + stops%3, Logger: quietly, SourceBatch: 256, Stop: stop, Checkpoints: direct.Checkpoints{
-			Dir: "state", Every: time.Duration(1+r.IntN(30)) * time.Millisecond, Memory: little + int64(stops%2)<<30,
+		got := sums(transforms.ParDoKeyed(transforms.KeyBy(in, func(k int64) int64 { return k }), newCountPerKeyFn()))
+		_, err := (direct.Runner{Parallelism: 1 + stops%3, Logger: quietLogger, SourceBatch: 256, Stop: stop, Checkpoints: direct.Checkpoints{
+			Dir: "state", Every: time.Duration(1+r.IntN(30)) * time.Millisecond, Memory: smallMemoryBudget + int64(stops%2)<<30,
 		}.On(fs)}).Run(t.Context(), &p)
 		maps.Copy(told, got)
 		if err == nil {

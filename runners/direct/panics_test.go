@@ -23,7 +23,7 @@ import (
 func TestPanicInCommitIsAnErrorOfTheJob(t *testing.T) {
 	var p model.Pipeline
 	src := &numbers{n: 10}
-	first, second := &ledger{panicAt: "Commit"}, &ledger{}
+	first, second := &recordingSink{panicAt: "Commit"}, &recordingSink{}
 	c := src.read(&p)
 	transforms.Write(c, first, model.Name("First"))
 	transforms.Write(c, second, model.Name("Second"))
@@ -31,7 +31,7 @@ func TestPanicInCommitIsAnErrorOfTheJob(t *testing.T) {
 	if err == nil || !strings.Contains(err.Error(), "First: committing: panic: the sink's Commit went wrong") {
 		t.Errorf("the job returned %v", err)
 	}
-	settled(t, src, second)
+	wantResourcesReleased(t, src, second)
 	if len(second.aborts) == 0 {
 		t.Error("what the other sink had prepared was neither committed nor aborted")
 	}
@@ -40,7 +40,7 @@ func TestPanicInCommitIsAnErrorOfTheJob(t *testing.T) {
 func TestAPanicInAbortHidesNoError(t *testing.T) {
 	var p model.Pipeline
 	src := &numbers{n: 10}
-	first, second := &ledger{panicAt: "Abort"}, &ledger{prepareErr: errSink}
+	first, second := &recordingSink{panicAt: "Abort"}, &recordingSink{prepareErr: errSink}
 	c := src.read(&p)
 	transforms.Write(c, first, model.Name("First"))
 	transforms.Write(c, second)
@@ -52,14 +52,14 @@ func TestAPanicInAbortHidesNoError(t *testing.T) {
 
 func TestPanicInProgressIsAnErrorOfTheJob(t *testing.T) {
 	var p model.Pipeline
-	src, out := &numbers{n: 10, panicAt: "Progress"}, &ledger{}
+	src, out := &numbers{n: 10, panicAt: "Progress"}, &recordingSink{}
 	transforms.Write(src.read(&p), out)
 	_, err := direct.Runner{Parallelism: 2}.Run(t.Context(), &p)
 	var e *model.UserError
 	if !errors.As(err, &e) || !e.Panic || e.Transform != "Numbers" {
 		t.Errorf("the job returned %v, want a panic in Numbers", err)
 	}
-	settled(t, src, out)
+	wantResourcesReleased(t, src, out)
 }
 
 type brokenInstance struct{}
@@ -71,7 +71,7 @@ func (brokenInstance) Process(context.Context, model.Element[int], transforms.Ou
 
 func TestPanicWhileTasksAreMadeIsAnErrorOfTheJob(t *testing.T) {
 	var p model.Pipeline
-	src, out := &numbers{n: 10}, &ledger{}
+	src, out := &numbers{n: 10}, &recordingSink{}
 	transforms.Write(src.read2(&p), out)
 	c := transforms.ParDo(src.read(&p), brokenInstance{}, model.Name("Broken"))
 	transforms.CombineGlobally(c, transforms.Counting)
@@ -80,14 +80,14 @@ func TestPanicWhileTasksAreMadeIsAnErrorOfTheJob(t *testing.T) {
 	if !errors.As(err, &e) || !e.Panic || e.Transform != "Broken" {
 		t.Errorf("the job returned %v, want a panic in Broken", err)
 	}
-	settled(t, src, out)
+	wantResourcesReleased(t, src, out)
 }
 
 // Calling t.FailNow in user code terminates the calling goroutine, which here is a worker.
 func TestFunctionThatEndsItsGoroutineFailsTheJob(t *testing.T) {
 	for _, parallelism := range []int{1, 3} {
 		var p model.Pipeline
-		src, out := &numbers{n: 1000, splits: 4}, &ledger{}
+		src, out := &numbers{n: 1000, splits: 4}, &recordingSink{}
 		transforms.Write(transforms.Map(src.read(&p), func(v int) int {
 			if v == 437 {
 				runtime.Goexit()
@@ -99,7 +99,7 @@ func TestFunctionThatEndsItsGoroutineFailsTheJob(t *testing.T) {
 		if !errors.As(err, &e) || e.Transform != "Test" || e.Element != "437" || !strings.Contains(err.Error(), "runtime.Goexit") {
 			t.Errorf("with %d workers, the job returned %v", parallelism, err)
 		}
-		settled(t, src, out)
+		wantResourcesReleased(t, src, out)
 	}
 }
 
@@ -107,7 +107,7 @@ type nothing struct{ numbers }
 
 func (*nothing) Open(context.Context, source.Split) (source.Reader[int], error) { return nil, nil }
 
-type nowhere struct{ ledger }
+type nowhere struct{ recordingSink }
 
 func (*nowhere) Open(context.Context, sink.Shard) (sink.Writer[int], error) { return nil, nil }
 

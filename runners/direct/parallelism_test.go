@@ -31,7 +31,7 @@ func TestParallelismMustNotBeNegative(t *testing.T) {
 
 func TestParallelismIsTheNumberOfCoresByDefault(t *testing.T) {
 	var p model.Pipeline
-	out := &ledger{}
+	out := &recordingSink{}
 	transforms.Write((&numbers{n: 10}).read(&p), out)
 	if err := direct.Run(t.Context(), &p); err != nil {
 		t.Fatal(err)
@@ -46,7 +46,7 @@ func TestPipelineWithConstructionErrorsDoesNotStart(t *testing.T) {
 	src := &numbers{n: 10}
 	c := src.read(&p)
 	transforms.Map[int, int](c, nil)
-	transforms.Write(c, &ledger{})
+	transforms.Write(c, &recordingSink{})
 	var mistake *model.BuildError
 	if err := direct.Run(t.Context(), &p); !errors.As(err, &mistake) {
 		t.Errorf("the job returned %v, want the construction error", err)
@@ -56,8 +56,8 @@ func TestPipelineWithConstructionErrorsDoesNotStart(t *testing.T) {
 	}
 }
 
-// varied builds a pipeline with many kinds of transforms. The lines function returns its results.
-func varied(p *model.Pipeline) (lines func() []string) {
+// buildMixedPipeline builds a pipeline with many kinds of transforms. The lines function returns its results.
+func buildMixedPipeline(p *model.Pipeline) (lines func() []string) {
 	var mu sync.Mutex
 	var out []string
 	say := func(format string, args ...any) {
@@ -102,7 +102,7 @@ func TestResultsDoNotDependOnParallelism(t *testing.T) {
 	for parallelism := 1; parallelism <= 8; parallelism += thorough.Size(3, 1) {
 		for _, sourceBatch := range []int{0, 7} {
 			var p model.Pipeline
-			lines := varied(&p)
+			lines := buildMixedPipeline(&p)
 			if _, err := (direct.Runner{Parallelism: parallelism, SourceBatch: sourceBatch}).Run(t.Context(), &p); err != nil {
 				t.Fatal(err)
 			}
@@ -123,7 +123,7 @@ func TestResultsDoNotDependOnParallelism(t *testing.T) {
 // A pipeline is only a description, so it can be run repeatedly and concurrently.
 func TestAPipelineCanBeRunAgain(t *testing.T) {
 	var p model.Pipeline
-	lines := varied(&p)
+	lines := buildMixedPipeline(&p)
 	var want []string
 	for range 3 {
 		if err := direct.Run(t.Context(), &p); err != nil {
@@ -157,7 +157,7 @@ func TestEmptyPipelines(t *testing.T) {
 		"a source nobody reads":    func(p *model.Pipeline) { transforms.Create(p, 1, 2, 3) },
 		"no values":                func(p *model.Pipeline) { counted(transforms.Create[int](p)) },
 		"no splits":                func(p *model.Pipeline) { counted(transforms.Read(p, noSplits{})) },
-		"no splits side by side":   func(p *model.Pipeline) { counted(transforms.Read(p, sideBySide{&numbers{}})) },
+		"no splits side by side":   func(p *model.Pipeline) { counted(transforms.Read(p, concurrentNumbers{&numbers{}})) },
 		"a filter that keeps none": func(p *model.Pipeline) { counted(transforms.Filter((&numbers{n: 100}).read(p), isNegative)) },
 		"a join of nothing":        func(p *model.Pipeline) { joined(transforms.Create[int](p), transforms.Create[int](p)) },
 	} {
@@ -193,10 +193,10 @@ func joined(a, b model.PCollection[int]) {
 	transforms.Join(transforms.KeyBy(a, byUnits), transforms.KeyBy(b, byUnits), func(int, int, int) int { return 0 })
 }
 
-// sideBySide is a numbers source whose splits are all read concurrently.
-type sideBySide struct{ *numbers }
+// concurrentNumbers is a numbers source whose splits are all read concurrently.
+type concurrentNumbers struct{ *numbers }
 
-func (sideBySide) Concurrent() {}
+func (concurrentNumbers) Concurrent() {}
 
 // All splits of a concurrent source are open before any is read to its end, even with one
 // task. Windows fire as the slowest split makes progress.
@@ -210,7 +210,7 @@ func TestSplitsOfAConcurrentSourceAreReadTogether(t *testing.T) {
 			return nil, nil
 		}
 		var p model.Pipeline
-		total := summed(transforms.CombineGlobally(transforms.Window(transforms.Read(&p, sideBySide{src}), tens), transforms.Counting))
+		total := summed(transforms.CombineGlobally(transforms.Window(transforms.Read(&p, concurrentNumbers{src}), windowsOfTen), transforms.Counting))
 		report, err := direct.Runner{Parallelism: parallelism, SourceBatch: 100}.Run(t.Context(), &p)
 		if err != nil {
 			t.Fatal(err)

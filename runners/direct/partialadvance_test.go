@@ -16,8 +16,8 @@ import (
 	"github.com/millrace/millrace/windowing"
 )
 
-// A handTask is the task of a keyed transform, driven manually by the test. It pauses at every opportunity.
-type handTask struct {
+// A manualTask is the task of a keyed transform, driven manually by the test. It pauses at every opportunity.
+type manualTask struct {
 	*engine.Task
 	t      *testing.T
 	outbox int  // the largest number of messages sent in one scheduling step
@@ -25,14 +25,14 @@ type handTask struct {
 	slow   bool // makes every scheduling step slow
 }
 
-func newHandTask(t *testing.T, build func(tallies) tallies) *handTask {
+func newManualTask(t *testing.T, build func(tallies) tallies) *manualTask {
 	var p model.Pipeline
-	transforms.Reshuffle(build(keyedDraws(&p, draws{})))
+	transforms.Reshuffle(build(readRandomKeys(&p, randomKeySource{})))
 	pl, err := plan.New(&p)
 	if err != nil {
 		t.Fatal(err)
 	}
-	h := &handTask{t: t}
+	h := &manualTask{t: t}
 	task, err := engine.NewTask(engine.Config{
 		Context: t.Context(), Stage: pl.Stages[1], Of: 1, KeyGroups: 4, BatchSize: 1, Outbox: 16,
 		Pool:        func(*model.Node, int) engine.Pool { return new(sync.Pool) },
@@ -49,10 +49,10 @@ func newHandTask(t *testing.T, build func(tallies) tallies) *handTask {
 }
 
 // step runs the given function as one scheduling step, and updates the step count and the peak outbox size.
-func (h *handTask) step(urged bool, do func() error) {
+func (h *manualTask) step(urged bool, do func() error) {
 	h.t.Helper()
 	if h.AllowPauses(urged); urged {
-		h.YieldToBarrier()
+		h.RequestInterruptForBarrier()
 	}
 	if err := do(); err != nil {
 		h.t.Fatal(err)
@@ -60,10 +60,10 @@ func (h *handTask) step(urged bool, do func() error) {
 	h.outbox, h.steps = max(h.outbox, len(h.Outbox())), h.steps+1
 }
 
-func (h *handTask) take(m engine.Message) { h.step(false, func() error { return h.Receive(m) }) }
+func (h *manualTask) take(m engine.Message) { h.step(false, func() error { return h.Receive(m) }) }
 
 // pass delivers the messages followed by a barrier, and drives the task until it has processed the barrier.
-func (h *handTask) pass(messages ...engine.Message) {
+func (h *manualTask) pass(messages ...engine.Message) {
 	messages = append(messages, engine.Message{Watermark: model.MinTimestamp, Barrier: 1})
 	for h.Snapshot() == nil {
 		if h.Paused() {
@@ -75,7 +75,7 @@ func (h *handTask) pass(messages ...engine.Message) {
 	}
 }
 
-func (h *handTask) finish() {
+func (h *manualTask) finish() {
 	for h.Paused() {
 		h.step(false, h.Resume)
 	}
@@ -104,8 +104,8 @@ func timestampsOf(c tallies, counts map[model.Timestamp]int) tallies {
 func TestTimersThatWereDueBeforeTheEndDoNotSeeIt(t *testing.T) {
 	t.Run("by processing time", func(t *testing.T) {
 		got := map[model.Timestamp]int{}
-		h := newHandTask(t, func(c tallies) tallies {
-			return timestampsOf(transforms.ParDoKeyed(c, onlyAlarm{alarm{newTally(), state.NewProcessingTimer("timer")}}), got)
+		h := newManualTask(t, func(c tallies) tallies {
+			return timestampsOf(transforms.ParDoKeyed(c, timerOnlyCountFn{alarm{newCountPerKeyFn(), state.NewProcessingTimer("timer")}}), got)
 		})
 		h.take(elementsOf(100))
 		h.take(engine.Message{Watermark: 50})
@@ -117,7 +117,7 @@ func TestTimersThatWereDueBeforeTheEndDoNotSeeIt(t *testing.T) {
 	})
 	t.Run("by event time", func(t *testing.T) {
 		deleted := 0
-		h := newHandTask(t, func(c tallies) tallies {
+		h := newManualTask(t, func(c tallies) tallies {
 			return transforms.Map(transforms.Changes(transforms.ExpiringTable(c, time.Second)), func(c transforms.Change[model.KV[int64, int64]]) model.KV[int64, int64] {
 				if c.Kind == transforms.Delete {
 					deleted++
@@ -134,19 +134,19 @@ func TestTimersThatWereDueBeforeTheEndDoNotSeeIt(t *testing.T) {
 	})
 }
 
-// A pulse emits a thousand times for each key.
-type pulse struct{ next state.EventTimer }
+// A repeatingTimerFn emits a thousand times for each key.
+type repeatingTimerFn struct{ next state.EventTimer }
 
-func (d pulse) Cells() []state.Cell { return []state.Cell{d.next} }
+func (d repeatingTimerFn) Cells() []state.Cell { return []state.Cell{d.next} }
 
-func (d pulse) Process(_ context.Context, e *transforms.Keyed[int64, int64], _ transforms.Output[model.KV[int64, int64]]) error {
+func (d repeatingTimerFn) Process(_ context.Context, e *transforms.Keyed[int64, int64], _ transforms.Output[model.KV[int64, int64]]) error {
 	if e.Value == 0 {
 		d.next.Set(e, 2)
 	}
 	return nil
 }
 
-func (d pulse) OnTimer(_ context.Context, f *transforms.Firing[int64], out transforms.Output[model.KV[int64, int64]]) error {
+func (d repeatingTimerFn) OnTimer(_ context.Context, f *transforms.Firing[int64], out transforms.Output[model.KV[int64, int64]]) error {
 	if out.Emit(model.KVOf(f.Key, int64(f.At))); f.At <= 1000 {
 		d.next.Set(f, f.At+1)
 	}
@@ -155,8 +155,8 @@ func (d pulse) OnTimer(_ context.Context, f *transforms.Firing[int64], out trans
 
 func TestATaskPausesWhileItFinishesAStepForABatch(t *testing.T) {
 	got := map[model.Timestamp]int{}
-	h := newHandTask(t, func(c tallies) tallies {
-		return timestampsOf(transforms.ParDoKeyed(c, pulse{state.NewEventTimer("next")}), got)
+	h := newManualTask(t, func(c tallies) tallies {
+		return timestampsOf(transforms.ParDoKeyed(c, repeatingTimerFn{state.NewEventTimer("next")}), got)
 	})
 	h.take(elementsOf(10))
 	h.take(engine.Message{Watermark: 5000})
@@ -178,8 +178,8 @@ func TestATaskPausesWhileItFinishesAStepForABatch(t *testing.T) {
 func TestKeyWithManyWindowsFinishesAStepInFewCalls(t *testing.T) {
 	const windows = 8000
 	fired := 0
-	h := newHandTask(t, func(c tallies) tallies {
-		told := transforms.ParDoKeyed(transforms.Window(c, model.WindowingStrategy{Windows: windowing.Fixed{Size: time.Microsecond}}), newTally())
+	h := newManualTask(t, func(c tallies) tallies {
+		told := transforms.ParDoKeyed(transforms.Window(c, model.WindowingStrategy{Windows: windowing.Fixed{Size: time.Microsecond}}), newCountPerKeyFn())
 		return transforms.Filter(told, func(model.KV[int64, int64]) bool { fired++; return false })
 	})
 	inWindows := func(first, end model.Timestamp) engine.Message {

@@ -14,24 +14,24 @@ import (
 	"github.com/millrace/millrace/windowing"
 )
 
-// cycle is a source that repeats the same keys for many rounds, so that all of them change between two checkpoints.
+// repeatingKeySource is a source that repeats the same keys for many rounds, so that all of them change between two checkpoints.
 // Event time does not advance until the input ends.
-type cycle struct{ keys, rounds int64 }
+type repeatingKeySource struct{ keys, rounds int64 }
 
-func (cycle) Bounded() bool { return true }
-func (cycle) Splits(context.Context, int) ([]source.Split, error) {
+func (repeatingKeySource) Bounded() bool { return true }
+func (repeatingKeySource) Splits(context.Context, int) ([]source.Split, error) {
 	return []source.Split{{ID: "all"}}, nil
 }
-func (c cycle) Open(context.Context, source.Split) (source.Reader[int64], error) {
-	return &cycleReader{cycle: c}, nil
+func (c repeatingKeySource) Open(context.Context, source.Split) (source.Reader[int64], error) {
+	return &repeatingKeyReader{repeatingKeySource: c}, nil
 }
 
-type cycleReader struct {
-	cycle
+type repeatingKeyReader struct {
+	repeatingKeySource
 	at, key int64
 }
 
-func (r *cycleReader) Read(_ context.Context, max int, emit func(*int64, model.Timestamp)) (source.Status, error) {
+func (r *repeatingKeyReader) Read(_ context.Context, max int, emit func(*int64, model.Timestamp)) (source.Status, error) {
 	end := min(r.at+int64(max), r.keys*r.rounds)
 	for ; r.at < end; r.at++ {
 		r.key = r.at % r.keys
@@ -39,10 +39,10 @@ func (r *cycleReader) Read(_ context.Context, max int, emit func(*int64, model.T
 	}
 	return source.Status{Done: r.at == r.keys*r.rounds}, nil
 }
-func (r *cycleReader) Position() source.Split     { return source.Split{ID: "all"} }
-func (r *cycleReader) Watermark() model.Timestamp { return model.MinTimestamp }
-func (r *cycleReader) Progress() source.Progress  { return source.Progress{} }
-func (r *cycleReader) Close() error               { return nil }
+func (r *repeatingKeyReader) Position() source.Split     { return source.Split{ID: "all"} }
+func (r *repeatingKeyReader) Watermark() model.Timestamp { return model.MinTimestamp }
+func (r *repeatingKeyReader) Progress() source.Progress  { return source.Progress{} }
+func (r *repeatingKeyReader) Close() error               { return nil }
 
 // seen counts the elements of each key.
 type seen struct{ count state.Value[int64] }
@@ -80,7 +80,7 @@ func BenchmarkCheckpointPause(b *testing.B) {
 			var taken int64
 			for b.Loop() {
 				var p model.Pipeline
-				kind.build(transforms.Read(&p, source.Source[int64](cycle{million, kind.rounds})))
+				kind.build(transforms.Read(&p, source.Source[int64](repeatingKeySource{million, kind.rounds})))
 				r, err := (direct.Runner{Checkpoints: direct.Checkpoints{Dir: b.TempDir(), Every: 2 * time.Second}}).Run(context.Background(), &p)
 				if err != nil {
 					b.Fatal(err)

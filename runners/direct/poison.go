@@ -14,7 +14,7 @@ import (
 // This file decides whether a failure on an element counts toward the restart strategy's limits. Package checkpointer
 // writes the quarantined elements.
 
-const quarantineOption = "-quarantine-after N, or millrace.Options.QuarantineAfter"
+const quarantineOptionHint = "-quarantine-after N, or millrace.Options.QuarantineAfter"
 
 // checkQuarantine validates r.QuarantineAfter. Defaults must already be applied.
 func (r Runner) checkQuarantine() error {
@@ -22,7 +22,7 @@ func (r Runner) checkQuarantine() error {
 	case r.QuarantineAfter == 0:
 		return nil
 	case r.QuarantineAfter < 0:
-		return fmt.Errorf("direct: QuarantineAfter is negative; set the number of failures after which an element is quarantined (%s), or 0 for never", quarantineOption)
+		return fmt.Errorf("direct: QuarantineAfter is negative; set the number of failures after which an element is quarantined (%s), or 0 for never", quarantineOptionHint)
 	case r.Checkpoints.Dir == "":
 		return errors.New("direct: quarantine needs a state directory (-state-dir, or millrace.Options.StateDir): the job rolls back to its last checkpoint to skip an element")
 	}
@@ -31,7 +31,7 @@ func (r Runner) checkQuarantine() error {
 		delay, why := decide(now, 0)
 		if why != "" {
 			return fmt.Errorf("direct: no element can fail %d times (%s), because the job ends at failure %d: %s; choose a smaller number, or allow more restarts (-restart, or millrace.Options.Restart)",
-				r.QuarantineAfter, quarantineOption, failures, why)
+				r.QuarantineAfter, quarantineOptionHint, failures, why)
 		}
 		now = now.Add(delay)
 	}
@@ -48,31 +48,31 @@ func (r Runner) newQuarantineRules() *poison.Rules {
 
 // quarantinedCount returns the number of elements quarantined across all attempts. It is safe for concurrent use.
 func (j *job) quarantinedCount() int64 {
-	count, _, _ := j.poison.Tally.Read()
+	count, _, _ := j.poisonElements.Tally.Read()
 	return count
 }
 
 // lastQuarantined returns the transform and time of the last quarantined element, if any. It is safe for concurrent
 // use.
 func (j *job) lastQuarantined() (transform string, at time.Time) {
-	_, transform, at = j.poison.Tally.Read()
+	_, transform, at = j.poisonElements.Tally.Read()
 	return transform, at
 }
 
 // poisonElementTracker tracks the elements on which a job has failed. Except for Tally, it is owned by the job's goroutine.
 type poisonElementTracker struct {
 	poison.Tracker
-	countedFailures []countedFailure   // the failures that count against the restart strategy
-	delay           time.Duration      // the last delay chosen by the restart strategy
-	reported        map[string]bool    // reasons already reported for not quarantining
-	recent          []*model.UserError // recent failures caused by an element; kept only if quarantine is disabled
+	countedFailures       []countedFailure   // the failures that count against the restart strategy
+	lastRestartDelay      time.Duration      // the last delay chosen by the restart strategy
+	reportedExemptions    map[string]bool    // reasons already reported for not quarantining
+	recentElementFailures []*model.UserError // recent failures caused by an element; kept only if quarantine is disabled
 }
 
 // A countedFailure is a failure that was counted against the restart strategy.
 type countedFailure struct {
-	now             time.Time
+	failedAt        time.Time
 	attemptDuration time.Duration
-	element         poison.Identity // zero if the failure has no element that can be quarantined
+	element         poison.ElementID // zero if the failure has no element that can be quarantined
 }
 
 // maxCountedFailures bounds poisonElementTracker.countedFailures.
@@ -81,20 +81,20 @@ const maxCountedFailures = 10_000
 // decideRestart is called after an attempt has failed with err. It returns the delay before the next attempt, or the
 // reason for not restarting. It also returns err, annotated with quarantine advice.
 func (j *job) decideRestart(a *attempt, err error) (delay time.Duration, why string, _ error) {
-	p, now := &j.poison, j.jobState.Host.Now()
+	p, now := &j.poisonElements, j.jobState.Host.Now()
 	ran := now.Sub(a.start)
 	failed := p.RecordFailure(err, a.sched.FailedElement, j.jobState.Rules, j.cfg.QuarantineAfter, j.cfg.Parallelism)
 	c, exempt := failed.Element, failed.Exempt
 	if j.jobState.Rules == nil {
 		if exempt == "" && p.hasFailedBefore(c.Err) {
-			err = fmt.Errorf("%w\nthis element has failed before; to continue without it, quarantine it after N failures (%s)", err, quarantineOption)
+			err = fmt.Errorf("%w\nthis element has failed before; to continue without it, quarantine it after N failures (%s)", err, quarantineOptionHint)
 		}
 		delay, why = j.failures.decideRestart(err, ran)
 		return delay, why, err
 	}
-	var id poison.Identity
+	var id poison.ElementID
 	if exempt == "" {
-		id = poison.IdentityOf(c)
+		id = poison.ElementIDOf(c)
 	}
 	switch {
 	case failed.Armed:
@@ -103,23 +103,23 @@ func (j *job) decideRestart(a *attempt, err error) (delay time.Duration, why str
 		return 0, "", fmt.Errorf("%w\nthe next attempt quarantines this element", err)
 	case failed.Tied:
 		j.failures.recordFailure(err)
-		return p.delay, "", err
+		return p.lastRestartDelay, "", err
 	}
 	p.countedFailures = append(p.countedFailures[max(0, len(p.countedFailures)-maxCountedFailures):], countedFailure{now, ran, id})
-	p.delay, why = j.failures.decideRestart(err, ran)
+	p.lastRestartDelay, why = j.failures.decideRestart(err, ran)
 	if exempt != "" && (p.recordExemptionOnce(c, exempt) || why != "") {
 		err = fmt.Errorf("%w\n-quarantine-after does not apply: %s", err, exempt)
 	}
-	return p.delay, why, err
+	return p.lastRestartDelay, why, err
 }
 
 // discountQuarantinedFailures rebuilds the strategy's state without the failures of a quarantined element.
-func (j *job) discountQuarantinedFailures(id poison.Identity) {
-	p := &j.poison
+func (j *job) discountQuarantinedFailures(id poison.ElementID) {
+	p := &j.poisonElements
 	p.countedFailures = slices.DeleteFunc(p.countedFailures, func(c countedFailure) bool { return c.element == id })
-	j.failures.decide = j.cfg.newRestartDecider()
+	j.failures.restartDecider = j.cfg.newRestartDecider()
 	for _, c := range p.countedFailures {
-		j.failures.decide(c.now, c.attemptDuration)
+		j.failures.restartDecider(c.failedAt, c.attemptDuration)
 	}
 }
 
@@ -129,22 +129,22 @@ func (p *poisonElementTracker) recordExemptionOnce(c *engine.FailedElement, exem
 	if c != nil {
 		exempt += c.Node.Name
 	}
-	if p.reported == nil {
-		p.reported = map[string]bool{}
+	if p.reportedExemptions == nil {
+		p.reportedExemptions = map[string]bool{}
 	}
-	news := !p.reported[exempt]
-	p.reported[exempt] = true
+	news := !p.reportedExemptions[exempt]
+	p.reportedExemptions[exempt] = true
 	return news
 }
 
 // hasFailedBefore reports whether the job has failed on e's element before. Elements match if they have the same text
 // or the same timestamp, because the text may contain pointer addresses that differ between attempts.
 func (p *poisonElementTracker) hasFailedBefore(e *model.UserError) bool {
-	again := slices.ContainsFunc(p.recent, func(b *model.UserError) bool {
+	again := slices.ContainsFunc(p.recentElementFailures, func(b *model.UserError) bool {
 		return b.Transform == e.Transform && b.Key == e.Key &&
 			(b.Element == e.Element || b.Timestamp == e.Timestamp && e.Timestamp != model.MinTimestamp)
 	})
 	const kept = 16
-	p.recent = append(p.recent[max(0, len(p.recent)-kept):], e)
+	p.recentElementFailures = append(p.recentElementFailures[max(0, len(p.recentElementFailures)-kept):], e)
 	return again
 }

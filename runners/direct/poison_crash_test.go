@@ -24,23 +24,23 @@ import (
 type fullDisk struct{ *book }
 
 func (f fullDisk) Open(context.Context, sink.Shard) (sink.Writer[int], error) {
-	return fullWriter{&bookWriter{book: f.book}}, nil
+	return fullWriter{&transactionalWriter{book: f.book}}, nil
 }
 
-type fullWriter struct{ *bookWriter }
+type fullWriter struct{ *transactionalWriter }
 
 func (fullWriter) Write(context.Context, *int, *model.Meta) error { return syscall.ENOSPC }
 
 // twoPoisons returns a pipeline that fails on elements 1 and 4, which fall in different checkpoints.
 func twoPoisons() *model.Pipeline {
 	var p model.Pipeline
-	transforms.TryMap(transforms.Read(&p, &counter{n: 6, pause: 300 * time.Millisecond}), failing(map[int]int{1: 99, 4: 99}))
+	transforms.TryMap(transforms.Read(&p, &counter{n: 6, pause: 300 * time.Millisecond}), failOnNumbers(map[int]int{1: 99, 4: 99}))
 	return &p
 }
 
-// intercepted wraps fs so that the callback runs before each write that affects whether a quarantine record or a
+// withWriteHook wraps fs so that the callback runs before each write that affects whether a quarantine record or a
 // checkpoint exists.
-func intercepted(fs vfs.FS, before func() error) vfs.FS {
+func withWriteHook(fs vfs.FS, before func() error) vfs.FS {
 	var mu sync.Mutex
 	return errorfs.Wrap(fs, errorfs.InjectorFunc(func(op errorfs.Op) error {
 		decides := strings.Contains(op.Path, "set-aside") || strings.HasSuffix(op.Path, "/checkpoints") ||
@@ -58,22 +58,22 @@ func TestRecordsAreWrittenOnceWhereverTheMachineCrashes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		mem, luck := vfs.NewCrashableMem(), rand.New(rand.NewPCG(1, 2))
 		var left []*vfs.MemFS
-		fs := intercepted(mem, func() error {
+		fs := withWriteHook(mem, func() error {
 			for _, percent := range []int{0, 100} { // the percentage of unsynced data that survives the crash
 				left = append(left, mem.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: percent, RNG: luck}))
 			}
 			return nil
 		})
-		if _, err := settingAside(fs, 1).Run(t.Context(), twoPoisons()); err != nil || len(left) < 30 {
+		if _, err := quarantiningRunner(fs, 1).Run(t.Context(), twoPoisons()); err != nil || len(left) < 30 {
 			t.Fatalf("%v, after %d crashes", err, len(left))
 		}
 		for i, disk := range left {
-			r := settingAside(disk, 1)
+			r := quarantiningRunner(disk, 1)
 			r.Checkpoints.Every = 700 * time.Millisecond // a different interval puts the elements in different checkpoints
 			if _, err := r.Run(t.Context(), twoPoisons()); err != nil {
 				t.Fatalf("after crash %d: %v", i, err)
 			}
-			wantAside(t, disk, "1", "4")
+			wantQuarantined(t, disk, "1", "4")
 		}
 		t.Log(len(left), "crashes")
 	})
@@ -85,7 +85,7 @@ func TestRecordsAreWrittenOnceWhereverTheDiskFails(t *testing.T) {
 			for at, ops := 0, 1; at < ops; at++ {
 				mem := vfs.NewMem()
 				ops = 0
-				r := settingAside(intercepted(mem, func() error {
+				r := quarantiningRunner(withWriteHook(mem, func() error {
 					if ops++; ops-1 == at {
 						return syscall.EIO
 					}
@@ -97,10 +97,10 @@ func TestRecordsAreWrittenOnceWhereverTheDiskFails(t *testing.T) {
 					job = r.Start(t.Context(), twoPoisons())
 				}
 				_, err := job.Wait()
-				if n, _, _ := direct.SetAsideBy(job); err != nil || n != 2 {
+				if n, _, _ := direct.QuarantineStats(job); err != nil || n != 2 {
 					t.Fatalf("with a fault at %d: %v, and %d are counted", at, err, n)
 				}
-				wantAside(t, mem, "1", "4")
+				wantQuarantined(t, mem, "1", "4")
 			}
 		})
 	}
@@ -110,7 +110,7 @@ func TestRunsThatShareADirectoryReplaceNoFile(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		fs := vfs.NewMem()
 		for i := range 2 {
-			r := settingAside(fs, 1)
+			r := quarantiningRunner(fs, 1)
 			r.Checkpoints.Dir, r.QuarantineDir = fmt.Sprint("/state", i), "/bad/elements"
 			if _, err := r.Run(t.Context(), twoPoisons()); err != nil {
 				t.Fatal(err)

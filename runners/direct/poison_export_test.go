@@ -6,8 +6,8 @@ import (
 	"github.com/millrace/millrace/runners"
 )
 
-// SetAsideBy returns the number of elements that a job has quarantined, and the transform and time of the latest one.
-func SetAsideBy(of runners.Job) (count int64, transform string, at time.Time) {
+// QuarantineStats returns the number of elements that a job has quarantined, and the transform and time of the latest one.
+func QuarantineStats(of runners.Job) (count int64, transform string, at time.Time) {
 	j := of.(*job)
 	transform, at = j.lastQuarantined()
 	return j.quarantinedCount(), transform, at

@@ -32,8 +32,8 @@ type (
 	keyedInt = model.KV[int, int]
 )
 
-// An asideRecord is one line of a file in the quarantine directory.
-type asideRecord struct {
+// A quarantineRecord is one line of a file in the quarantine directory.
+type quarantineRecord struct {
 	Transform, Line, Error, Text, Timestamp, Window, Source, Split, Next string
 	Panic                                                                bool
 	Failures                                                             int
@@ -43,7 +43,7 @@ type asideRecord struct {
 }
 
 // recordsIn returns the records in dir, which must not contain hidden files.
-func recordsIn(t *testing.T, fs vfs.FS, dir string) (records []asideRecord) {
+func recordsIn(t *testing.T, fs vfs.FS, dir string) (records []quarantineRecord) {
 	t.Helper()
 	names, err := fs.List(dir)
 	if err != nil {
@@ -60,7 +60,7 @@ func recordsIn(t *testing.T, fs vfs.FS, dir string) (records []asideRecord) {
 			t.Fatal(err)
 		}
 		for line := range strings.Lines(string(content)) {
-			var r asideRecord
+			var r quarantineRecord
 			if err := json.Unmarshal([]byte(line), &r); err != nil {
 				t.Fatalf("%s: %q: %v", name, line, err)
 			}
@@ -70,8 +70,8 @@ func recordsIn(t *testing.T, fs vfs.FS, dir string) (records []asideRecord) {
 	return records
 }
 
-// wantAside checks that exactly these elements were quarantined.
-func wantAside(t *testing.T, fs vfs.FS, want ...string) []asideRecord {
+// wantQuarantined checks that exactly these elements were quarantined.
+func wantQuarantined(t *testing.T, fs vfs.FS, want ...string) []quarantineRecord {
 	t.Helper()
 	records := recordsIn(t, fs, "/state/set-aside")
 	var got []string
@@ -84,14 +84,14 @@ func wantAside(t *testing.T, fs vfs.FS, want ...string) []asideRecord {
 	return records
 }
 
-func settingAside(fs vfs.FS, n int) direct.Runner {
-	r := savedIn(fs)
+func quarantiningRunner(fs vfs.FS, n int) direct.Runner {
+	r := checkpointingRunner(fs)
 	r.QuarantineAfter, r.Restart = n, restart.ExponentialDelay{Attempts: 10}
 	return r
 }
 
-// through returns a pipeline that applies the given transform to the numbers below 40, which arrive over four seconds.
-func through(verb func(ints) ints, out *book) *model.Pipeline {
+// pipelineWithTransform returns a pipeline that applies the given transform to the numbers below 40, which arrive over four seconds.
+func pipelineWithTransform(verb func(ints) ints, out *book) *model.Pipeline {
 	var p model.Pipeline
 	transforms.Write(verb(transforms.Read(&p, &counter{n: 40, pause: 100 * time.Millisecond}, model.Name("Counter"))), out)
 	return &p
@@ -105,26 +105,26 @@ func (b *book) sorted() (all []int) {
 	return all
 }
 
-func choke(v int) int {
+func panicOnPoison(v int) int {
 	if v == 17 {
 		panic("it chokes")
 	}
 	return v
 }
 
-func refuse(_ context.Context, v int) (int, error) {
+func failOnPoison(_ context.Context, v int) (int, error) {
 	if v == 17 {
 		return 0, errBroken
 	}
 	return v, nil
 }
 
-type chokingSum struct{}
+type panickingSum struct{}
 
-func (chokingSum) New() int           { return 0 }
-func (chokingSum) Add(a, v int) int   { return a + choke(v) }
-func (chokingSum) Merge(a, b int) int { return a + b }
-func (chokingSum) Result(a int) int   { return a }
+func (panickingSum) New() int           { return 0 }
+func (panickingSum) Add(a, v int) int   { return a + panicOnPoison(v) }
+func (panickingSum) Merge(a, b int) int { return a + b }
+func (panickingSum) Result(a int) int   { return a }
 
 func byThree(c ints) model.PCollection[keyedInt] {
 	return transforms.KeyBy(c, func(v int) int { return v % 3 })
@@ -133,7 +133,7 @@ func byThree(c ints) model.PCollection[keyedInt] {
 func sumsIn(w model.WindowFn) func(ints) ints {
 	return func(c ints) ints {
 		keyed := byThree(transforms.Window(c, model.WindowingStrategy{Windows: w}))
-		sums := transforms.CombinePerKey(keyed, func() model.Combiner[int, int, int] { return chokingSum{} })
+		sums := transforms.CombinePerKey(keyed, func() model.Combiner[int, int, int] { return panickingSum{} })
 		return transforms.Map(sums, func(kv keyedInt) int { return kv.Value })
 	}
 }
@@ -145,26 +145,26 @@ type parcel struct {
 	Tags map[string]int
 }
 
-// poisoned lists transforms that fail on element 17.
-var poisoned = []struct {
+// poisonedTransforms lists transforms that fail on element 17.
+var poisonedTransforms = []struct {
 	name, element string
 	panics        bool
 	verb          func(ints) ints
 }{
-	{"Map", "17", true, func(c ints) ints { return transforms.Map(c, choke) }},
-	{"TryMap", "17", false, func(c ints) ints { return transforms.TryMap(c, refuse) }},
-	{"behind a shuffle", "17", true, func(c ints) ints { return transforms.Map(transforms.Reshuffle(c), choke) }},
+	{"Map", "17", true, func(c ints) ints { return transforms.Map(c, panicOnPoison) }},
+	{"TryMap", "17", false, func(c ints) ints { return transforms.TryMap(c, failOnPoison) }},
+	{"behind a shuffle", "17", true, func(c ints) ints { return transforms.Map(transforms.Reshuffle(c), panicOnPoison) }},
 	{"Do in sliding windows, after it has emitted", "17", false, func(c ints) ints {
 		c = transforms.Window(c, model.WindowingStrategy{Windows: tenEveryFive})
 		return transforms.Do(c, func(ctx context.Context, e model.Element[int], out transforms.Output[int]) error {
 			out.Emit(e.Value)
-			_, err := refuse(ctx, e.Value)
+			_, err := failOnPoison(ctx, e.Value)
 			return err
 		})
 	}},
 	{"ForEach", "17", false, func(c ints) ints {
 		transforms.ForEachElement(c, func(ctx context.Context, e model.Element[int]) error {
-			_, err := refuse(ctx, e.Value)
+			_, err := failOnPoison(ctx, e.Value)
 			return err
 		})
 		return without17(c)
@@ -173,7 +173,7 @@ var poisoned = []struct {
 	{"Add behind the shuffle", `{"Key":2,"Value":17}`, true, sumsIn(windowing.Sessions{Gap: 4 * micro})},
 	{"DoKeyed", `{"Key":2,"Value":17}`, false, func(c ints) ints {
 		return transforms.DoKeyed(byThree(c), nil, func(ctx context.Context, e *transforms.Keyed[int, int], out transforms.Output[int]) error {
-			v, err := refuse(ctx, e.Value)
+			v, err := failOnPoison(ctx, e.Value)
 			out.Emit(v)
 			return err
 		})
@@ -181,7 +181,7 @@ var poisoned = []struct {
 	{"Async, with the element in a checkpoint", "17", true, func(c ints) ints {
 		return transforms.Async(c, transforms.Calls{AtOnce: 100}, func(_ context.Context, v int) (int, error) {
 			time.Sleep(1520 * time.Millisecond)
-			return choke(v), nil
+			return panicOnPoison(v), nil
 		})
 	}},
 	{"AsyncBatches", "17", false, func(c ints) ints {
@@ -194,27 +194,27 @@ var poisoned = []struct {
 	}},
 	{"pointers", `{"N":17,"Tags":{"a":1,"b":2,"c":3}}`, true, func(c ints) ints {
 		parcels := transforms.Map(c, func(v int) *parcel { return &parcel{&v, map[string]int{"a": 1, "b": 2, "c": 3}} })
-		return transforms.Map(parcels, func(p *parcel) int { return choke(*p.N) })
+		return transforms.Map(parcels, func(p *parcel) int { return panicOnPoison(*p.N) })
 	}},
 	{"a group", `{"Key":17,"Value":[17]}`, true, func(c ints) ints {
 		groups := transforms.GroupByKey(transforms.KeyBy(c, func(v int) int { return v }))
-		return transforms.Map(groups, func(g model.KV[int, iter.Seq[int]]) int { return choke(g.Key) })
+		return transforms.Map(groups, func(g model.KV[int, iter.Seq[int]]) int { return panicOnPoison(g.Key) })
 	}},
 }
 
 func without17(c ints) ints { return transforms.Filter(c, func(v int) bool { return v != 17 }) }
 
 func TestResultsMatchAJobWithoutThePoisonElement(t *testing.T) {
-	for _, c := range poisoned {
+	for _, c := range poisonedTransforms {
 		t.Run(c.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				want, got, fs, log := &book{}, &book{}, vfs.NewMem(), newLogged()
-				if _, err := savedIn(vfs.NewMem()).Run(t.Context(), through(func(in ints) ints { return c.verb(without17(in)) }, want)); err != nil {
+				want, got, fs, log := &book{}, &book{}, vfs.NewMem(), newCapturingLogger()
+				if _, err := checkpointingRunner(vfs.NewMem()).Run(t.Context(), pipelineWithTransform(func(in ints) ints { return c.verb(without17(in)) }, want)); err != nil {
 					t.Fatal(err)
 				}
-				r := settingAside(fs, 3)
+				r := quarantiningRunner(fs, 3)
 				r.Logger = log.Logger
-				job := r.Start(t.Context(), through(c.verb, got))
+				job := r.Start(t.Context(), pipelineWithTransform(c.verb, got))
 				report, err := job.Wait()
 				if err != nil {
 					t.Fatal(err)
@@ -222,11 +222,11 @@ func TestResultsMatchAJobWithoutThePoisonElement(t *testing.T) {
 				if len(want.sorted()) == 0 || !slices.Equal(got.sorted(), want.sorted()) {
 					t.Errorf("got %v\nwant %v", got.sorted(), want.sorted())
 				}
-				record := wantAside(t, fs, c.element)[0]
+				record := wantQuarantined(t, fs, c.element)[0]
 				if record.Panic != c.panics || record.Failures != 3 || report.Restart.Restarts != 3 || !strings.Contains(record.Line, "poison_test.go:") {
 					t.Errorf("after %d restarts, the record is %+v", report.Restart.Restarts, record)
 				}
-				if n, transform, at := direct.SetAsideBy(job); n != 1 || transform != record.Transform || at.IsZero() || log.count("an element is quarantined") != 1 {
+				if n, transform, at := direct.QuarantineStats(job); n != 1 || transform != record.Transform || at.IsZero() || log.count("an element is quarantined") != 1 {
 					t.Errorf("the job counts %d, the last in %q at %v; its log:\n%s", n, transform, at, log.lines.String())
 				}
 			})
@@ -245,7 +245,7 @@ func TestQuarantineRecordHasTheSourcePosition(t *testing.T) {
 		lines := textio.Read(&p, filepath.Join(dir, "in.txt"), textio.Options{}, model.Name("Lines"))
 		lines = transforms.Map(lines, func(s string) string { return strings.ReplaceAll(s, " ", "\n") })
 		textio.Write(lines, filepath.Join(dir, out), textio.WriteOptions{}, model.Name("Out"))
-		r := direct.Runner{Parallelism: 1, Logger: silent, QuarantineAfter: 1, Checkpoints: direct.Checkpoints{Dir: filepath.Join(dir, state), Restore: restore}}
+		r := direct.Runner{Parallelism: 1, Logger: silentLogger, QuarantineAfter: 1, Checkpoints: direct.Checkpoints{Dir: filepath.Join(dir, state), Restore: restore}}
 		if _, err := r.Run(t.Context(), &p); err != nil {
 			t.Fatal(err)
 		}
@@ -275,7 +275,7 @@ func TestManyPoisonElementsDoNotExhaustRestarts(t *testing.T) {
 			}
 			return v, nil
 		}), out)
-		r := settingAside(fs, 3)
+		r := quarantiningRunner(fs, 3)
 		r.Parallelism = 4
 		if _, err := r.Run(t.Context(), &p); err != nil {
 			t.Fatal(err)
@@ -285,7 +285,7 @@ func TestManyPoisonElementsDoNotExhaustRestarts(t *testing.T) {
 		for v := 100; v < 130; v++ {
 			want = append(want, fmt.Sprint(v))
 		}
-		wantAside(t, fs, want...)
+		wantQuarantined(t, fs, want...)
 	})
 }
 
@@ -293,9 +293,9 @@ func TestJobCommitsThoughPoisonComesMoreOftenThanCheckpoints(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		reads := 0
 		in := &counter{n: 40, pause: 100 * time.Millisecond, onRead: func(context.Context, int) error { reads++; return nil }}
-		r := settingAside(vfs.NewMem(), 1)
+		r := quarantiningRunner(vfs.NewMem(), 1)
 		r.Checkpoints.Every = time.Hour
-		report, err := r.Run(t.Context(), copied(in, failing(map[int]int{5: 1, 15: 1, 25: 1, 35: 1}), &book{}))
+		report, err := r.Run(t.Context(), copyPipeline(in, failOnNumbers(map[int]int{5: 1, 15: 1, 25: 1, 35: 1}), &book{}))
 		if err != nil || reads > 2*in.n {
 			t.Errorf("%v, after %d restarts and %d reads", err, report.Restart.Restarts, reads)
 		}
@@ -316,8 +316,8 @@ func TestTheSameElementsAreLateWhileARuleIsArmed(t *testing.T) {
 			}
 			return out.sorted()
 		}
-		want := run(savedIn(vfs.NewMem()), func(c ints) ints { return transforms.Filter(c, func(v int) bool { return v != 39 }) })
-		got := run(settingAside(vfs.NewMem(), 1), func(c ints) ints { return transforms.TryMap(c, failing(map[int]int{39: 1})) })
+		want := run(checkpointingRunner(vfs.NewMem()), func(c ints) ints { return transforms.Filter(c, func(v int) bool { return v != 39 }) })
+		got := run(quarantiningRunner(vfs.NewMem(), 1), func(c ints) ints { return transforms.TryMap(c, failOnNumbers(map[int]int{39: 1})) })
 		if len(want) >= 39 || !slices.Equal(got, want) {
 			t.Errorf("got %v\nwant %v, without the late ones", got, want)
 		}
@@ -361,12 +361,12 @@ func TestAlternatingPoisonElementsAreBothQuarantined(t *testing.T) {
 			return 0, errBroken
 		})
 		fs := vfs.NewMem()
-		r := settingAside(fs, 3)
+		r := quarantiningRunner(fs, 3)
 		r.Restart = restart.FixedDelay{Attempts: 2, Delay: time.Second} // just enough attempts to quarantine one element
 		if _, err := r.Run(t.Context(), &p); err != nil {
 			t.Fatal(err)
 		}
-		wantAside(t, fs, "0", "1")
+		wantQuarantined(t, fs, "0", "1")
 	})
 }
 
@@ -381,19 +381,19 @@ func TestEachOfEqualElementsHasARecord(t *testing.T) {
 			t.Run(fmt.Sprint(name, n), func(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
 					fs, out := vfs.NewMem(), &book{}
-					_, err := settingAside(fs, n).Run(t.Context(), through(func(c ints) ints {
+					_, err := quarantiningRunner(fs, n).Run(t.Context(), pipelineWithTransform(func(c ints) ints {
 						twins := transforms.Map(transforms.WithTimestamps(c, stamp), func(v int) int {
 							if v == 18 || v == 38 {
 								return 17
 							}
 							return v
 						})
-						return transforms.Map(twins, choke)
+						return transforms.Map(twins, panicOnPoison)
 					}, out))
 					if err != nil || len(out.sorted()) != 37 {
 						t.Fatalf("%v, with the results %v", err, out.sorted())
 					}
-					wantAside(t, fs, "17", "17", "17")
+					wantQuarantined(t, fs, "17", "17", "17")
 				})
 			})
 		}
@@ -403,38 +403,38 @@ func TestEachOfEqualElementsHasARecord(t *testing.T) {
 func TestAnElementThatFailsLessOftenIsKept(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		fs, out := vfs.NewMem(), &book{}
-		if _, err := settingAside(fs, 3).Run(t.Context(), copied(&counter{n: 40, pause: 100 * time.Millisecond}, failing(map[int]int{5: 2, 6: 2, 30: 2}), out)); err != nil {
+		if _, err := quarantiningRunner(fs, 3).Run(t.Context(), copyPipeline(&counter{n: 40, pause: 100 * time.Millisecond}, failOnNumbers(map[int]int{5: 2, 6: 2, 30: 2}), out)); err != nil {
 			t.Fatal(err)
 		}
 		out.want(t, 40)
-		wantAside(t, fs)
+		wantQuarantined(t, fs)
 	})
 }
 
 func TestPermanentErrorQuarantinesImmediately(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		fs, began := vfs.NewMem(), time.Now()
-		report, err := settingAside(fs, 5).Run(t.Context(), copied(&counter{n: 40}, func(ctx context.Context, v int) (int, error) {
-			v, err := refuse(ctx, v)
+		report, err := quarantiningRunner(fs, 5).Run(t.Context(), copyPipeline(&counter{n: 40}, func(ctx context.Context, v int) (int, error) {
+			v, err := failOnPoison(ctx, v)
 			return v, transforms.Permanent(err)
 		}, &book{}))
 		if err != nil || report.Restart.Restarts != 1 || time.Since(began) > 0 {
 			t.Fatalf("%v, after %d restarts and %v", err, report.Restart.Restarts, time.Since(began))
 		}
-		if r := wantAside(t, fs, "17")[0]; r.Source != "Counter" || r.Position != nil || r.Next != "18" || r.Error != errBroken.Error() || r.Window != "global" {
+		if r := wantQuarantined(t, fs, "17")[0]; r.Source != "Counter" || r.Position != nil || r.Next != "18" || r.Error != errBroken.Error() || r.Window != "global" {
 			t.Errorf("the record is %+v", r)
 		}
 	})
 }
 
-type chokingResult struct{ chokingSum }
+type panickingResult struct{ panickingSum }
 
-func (chokingResult) Add(a, v int) int { return a + v }
-func (chokingResult) Result(int) int   { panic("no result") }
+func (panickingResult) Add(a, v int) int { return a + v }
+func (panickingResult) Result(int) int   { panic("no result") }
 
-type chokingMerge struct{ chokingResult }
+type panickingMerge struct{ panickingResult }
 
-func (chokingMerge) Merge(int, int) int { panic("no merge") }
+func (panickingMerge) Merge(int, int) int { panic("no merge") }
 
 func TestErrorExplainsWhyNothingWasQuarantined(t *testing.T) {
 	var serial atomic.Int64
@@ -455,10 +455,10 @@ func TestErrorExplainsWhyNothingWasQuarantined(t *testing.T) {
 	}{
 		{"not caused by an element", failsWith(transforms.NoDeadLetter(errBroken))},
 		{"was cancelled", failsWith(context.Canceled)},
-		{"a timer, a pane", combined(chokingResult{})},
-		{"a timer, a pane", combined(chokingMerge{})},
+		{"a timer, a pane", combined(panickingResult{})},
+		{"a timer, a pane", combined(panickingMerge{})},
 		{"your code changes it", func(c ints) ints {
-			return transforms.Map(transforms.Map(c, func(v int) *int { return &v }), func(v *int) int { *v += 100; return choke(*v - 100) })
+			return transforms.Map(transforms.Map(c, func(v int) *int { return &v }), func(v *int) int { *v += 100; return panicOnPoison(*v - 100) })
 		}},
 		{"different in each attempt", func(c ints) ints {
 			return failsWith(transforms.Permanent(errBroken))(transforms.Map(c, func(int) int { return int(serial.Add(1)) }))
@@ -471,14 +471,14 @@ func TestErrorExplainsWhyNothingWasQuarantined(t *testing.T) {
 	} {
 		t.Run(c.why, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				fs, log := vfs.NewMem(), newLogged()
-				r := settingAside(fs, 2)
+				fs, log := vfs.NewMem(), newCapturingLogger()
+				r := quarantiningRunner(fs, 2)
 				r.Logger, r.Restart = log.Logger, restart.FixedDelay{Attempts: 3, Delay: time.Second}
-				_, err := r.Run(t.Context(), through(c.verb, &book{}))
+				_, err := r.Run(t.Context(), pipelineWithTransform(c.verb, &book{}))
 				if !errors.As(err, new(*direct.RestartsError)) || strings.Count(err.Error(), c.why) != 1 || log.count(c.why) > 1 {
 					t.Errorf("the message was logged %d times, and the error is %v", log.count(c.why), err)
 				}
-				wantAside(t, fs)
+				wantQuarantined(t, fs)
 			})
 		})
 	}
@@ -486,10 +486,10 @@ func TestErrorExplainsWhyNothingWasQuarantined(t *testing.T) {
 
 func TestTheSecondFailureAtAnElementMentionsTheOption(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		log := newLogged()
-		r := savedIn(vfs.NewMem())
+		log := newCapturingLogger()
+		r := checkpointingRunner(vfs.NewMem())
 		r.Logger, r.Restart = log.Logger, restart.FixedDelay{Attempts: 3, Delay: time.Second}
-		_, err := r.Run(t.Context(), copied(&counter{n: 40}, failing(map[int]int{5: 1, 17: 9}), &book{}))
+		_, err := r.Run(t.Context(), copyPipeline(&counter{n: 40}, failOnNumbers(map[int]int{5: 1, 17: 9}), &book{}))
 		if !errors.As(err, new(*model.UserError)) || !strings.Contains(err.Error(), "-quarantine-after") || log.count("-quarantine-after") != 1 {
 			t.Errorf("the error is %v, and the log:\n%s", err, log.lines.String())
 		}
@@ -497,7 +497,7 @@ func TestTheSecondFailureAtAnElementMentionsTheOption(t *testing.T) {
 }
 
 func TestQuarantinedIsRejectedWhereItCannotWork(t *testing.T) {
-	never, readOnly := settingAside(vfs.NewMem(), 2), settingAside(vfs.Default, 2)
+	never, readOnly := quarantiningRunner(vfs.NewMem(), 2), quarantiningRunner(vfs.Default, 2)
 	never.Restart = nil
 	readOnly.Checkpoints.Dir, readOnly.QuarantineDir = t.TempDir(), filepath.Join(t.TempDir(), "file")
 	if err := os.WriteFile(readOnly.QuarantineDir, nil, 0o666); err != nil {
@@ -505,9 +505,9 @@ func TestQuarantinedIsRejectedWhereItCannotWork(t *testing.T) {
 	}
 	for want, r := range map[string]direct.Runner{
 		"is negative": {QuarantineAfter: -1}, "needs a state directory": {QuarantineAfter: 1}, "its strategy is none": never,
-		"ends at failure 11": settingAside(vfs.NewMem(), 12), "-quarantine-dir": readOnly,
+		"ends at failure 11": quarantiningRunner(vfs.NewMem(), 12), "-quarantine-dir": readOnly,
 	} {
-		if _, err := r.Run(t.Context(), copied(&counter{n: 1}, nil, &book{})); err == nil || !strings.Contains(err.Error(), want) {
+		if _, err := r.Run(t.Context(), copyPipeline(&counter{n: 1}, nil, &book{})); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("want %q in %v", want, err)
 		}
 	}

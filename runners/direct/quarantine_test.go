@@ -39,14 +39,14 @@ func TestAPanicInAnEventTimeFunctionIsQuarantined(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var p model.Pipeline
 		out, fs := &book{}, vfs.NewMem()
-		transforms.Write(timedCounter(&p, func(v int) model.Timestamp { return secondsOf(choke(v)) }, 0), out)
-		if _, err := settingAside(fs, 2).Run(t.Context(), &p); err != nil {
+		transforms.Write(timedCounter(&p, func(v int) model.Timestamp { return secondsOf(panicOnPoison(v)) }, 0), out)
+		if _, err := quarantiningRunner(fs, 2).Run(t.Context(), &p); err != nil {
 			t.Fatal(err)
 		}
 		if got := out.sorted(); len(got) != 39 || slices.Contains(got, 17) {
 			t.Errorf("got %v", got)
 		}
-		if r := wantAside(t, fs, "17")[0]; r.Transform != "Counter" || r.Split != "all" || !r.Panic {
+		if r := wantQuarantined(t, fs, "17")[0]; r.Transform != "Counter" || r.Split != "all" || !r.Panic {
 			t.Errorf("the record is %+v", r)
 		}
 	})
@@ -62,7 +62,7 @@ func TestAPanicInTheEventTimeOfAFileIsQuarantined(t *testing.T) {
 			number := func(line string) int { n, _ := strconv.Atoi(line); return n }
 			var p model.Pipeline
 			lines := textio.Read(&p, filepath.Join(dir, "in.txt"), textio.Options{Follow: follow, EventTime: func(line string) model.Timestamp {
-				return model.TimestampOf(time.Date(2024, 3, 1, 0, 0, choke(number(line)), 0, time.UTC))
+				return model.TimestampOf(time.Date(2024, 3, 1, 0, 0, panicOnPoison(number(line)), 0, time.UTC))
 			}})
 			out, fs, stop := &book{}, vfs.NewMem(), make(chan struct{})
 			transforms.Write(transforms.Map(lines, func(line string) int {
@@ -71,12 +71,12 @@ func TestAPanicInTheEventTimeOfAFileIsQuarantined(t *testing.T) {
 				}
 				return number(line)
 			}), out)
-			r := settingAside(fs, 1)
+			r := quarantiningRunner(fs, 1)
 			r.Stop, r.Restart = stop, restart.FixedDelay{Attempts: 1, Delay: time.Millisecond}
 			if _, err := r.Run(t.Context(), &p); err != nil && !errors.Is(err, runners.ErrStopped) {
 				t.Fatal(err)
 			}
-			if wantAside(t, fs, `"17"`); !slices.Equal(out.sorted(), []int{1, 2}) {
+			if wantQuarantined(t, fs, `"17"`); !slices.Equal(out.sorted(), []int{1, 2}) {
 				t.Errorf("got %v", out.sorted())
 			}
 		})
@@ -99,7 +99,7 @@ func TestAPanicInCombineOverIsQuarantined(t *testing.T) {
 				run := func(r direct.Runner, first func(ints) ints) []int {
 					var p model.Pipeline
 					out := &book{}
-					sums := transforms.CombineOver(byThree(first(timedCounter(&p, c.at, c.slack))), c.over, func() model.Combiner[int, int, int] { return chokingSum{} })
+					sums := transforms.CombineOver(byThree(first(timedCounter(&p, c.at, c.slack))), c.over, func() model.Combiner[int, int, int] { return panickingSum{} })
 					transforms.Write(transforms.Map(sums, func(kv model.KV[int, transforms.Pair[int, int]]) int { return kv.Value.B }), out)
 					if _, err := r.Run(t.Context(), &p); err != nil {
 						t.Fatal(err)
@@ -107,8 +107,8 @@ func TestAPanicInCombineOverIsQuarantined(t *testing.T) {
 					return out.sorted()
 				}
 				fs := vfs.NewMem()
-				got, want := run(settingAside(fs, 2), func(c ints) ints { return c }), run(savedIn(vfs.NewMem()), without17)
-				if wantAside(t, fs, `{"Key":2,"Value":17}`); !slices.Equal(got, want) {
+				got, want := run(quarantiningRunner(fs, 2), func(c ints) ints { return c }), run(checkpointingRunner(vfs.NewMem()), without17)
+				if wantQuarantined(t, fs, `{"Key":2,"Value":17}`); !slices.Equal(got, want) {
 					t.Errorf("got %v\nwant %v", got, want)
 				}
 			})
@@ -142,23 +142,23 @@ func TestAQuarantinedRowIsNotRetracted(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			var sum atomic.Int64
 			fs := vfs.NewMem()
-			if _, err := settingAside(fs, 2).Run(t.Context(), summedTable(choke, &sum, nil)); err != nil || sum.Load() != want {
+			if _, err := quarantiningRunner(fs, 2).Run(t.Context(), summedTable(panicOnPoison, &sum, nil)); err != nil || sum.Load() != want {
 				t.Fatalf("the sum is %d: %v", sum.Load(), err)
 			}
-			wantAside(t, fs, `{"Key":7,"Value":17}`)
+			wantQuarantined(t, fs, `{"Key":7,"Value":17}`)
 		})
 	})
 	t.Run("after the code was fixed and the option removed", func(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			var sum atomic.Int64
 			fs, stop := vfs.NewMem(), make(chan struct{})
-			r := settingAside(fs, 2)
+			r := quarantiningRunner(fs, 2)
 			r.Stop = stop
-			if _, err := r.Run(t.Context(), summedTable(choke, &sum, stop)); !errors.Is(err, runners.ErrStopped) {
+			if _, err := r.Run(t.Context(), summedTable(panicOnPoison, &sum, stop)); !errors.Is(err, runners.ErrStopped) {
 				t.Fatal(err)
 			}
-			wantAside(t, fs, `{"Key":7,"Value":17}`)
-			if _, err := savedIn(fs).Run(t.Context(), summedTable(func(v int) int { return v }, &sum, nil)); err != nil || sum.Load() != want {
+			wantQuarantined(t, fs, `{"Key":7,"Value":17}`)
+			if _, err := checkpointingRunner(fs).Run(t.Context(), summedTable(func(v int) int { return v }, &sum, nil)); err != nil || sum.Load() != want {
 				t.Fatalf("the sum is %d: %v", sum.Load(), err)
 			}
 		})
@@ -169,12 +169,12 @@ func TestARetractionWhoseRowHasPassedIsNotQuarantined(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var sum atomic.Int64
 		fs, stop := vfs.NewMem(), make(chan struct{})
-		r := savedIn(fs)
+		r := checkpointingRunner(fs)
 		r.Stop = stop
 		if _, err := r.Run(t.Context(), summedTable(func(v int) int { return v }, &sum, stop)); !errors.Is(err, runners.ErrStopped) {
 			t.Fatal(err)
 		}
-		if _, err := settingAside(fs, 2).Run(t.Context(), summedTable(choke, &sum, nil)); err == nil || !strings.Contains(err.Error(), "would leave that result downstream") {
+		if _, err := quarantiningRunner(fs, 2).Run(t.Context(), summedTable(panicOnPoison, &sum, nil)); err == nil || !strings.Contains(err.Error(), "would leave that result downstream") {
 			t.Fatal(err)
 		}
 	})
@@ -202,7 +202,7 @@ func TestDroppedElementsAreCountedAcrossRestarts(t *testing.T) {
 				return secondsOf(v)
 			}, source.BoundedOutOfOrderness(0))
 			transforms.Count(transforms.Window(transforms.Read(&p, src), model.WindowingStrategy{Windows: windowing.Fixed{Size: time.Second}}))
-			r := savedIn(fs)
+			r := checkpointingRunner(fs)
 			if r.Restart = (restart.FixedDelay{Attempts: 1, Delay: time.Second}); stopAt >= 0 {
 				r.Stop = stop
 			}
@@ -234,8 +234,8 @@ func TestIndistinguishableTransformsNeedNames(t *testing.T) {
 	}
 	for _, named := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
-			fs, log, stop := vfs.NewMem(), newLogged(), make(chan struct{})
-			r := savedIn(fs)
+			fs, log, stop := vfs.NewMem(), newCapturingLogger(), make(chan struct{})
+			r := checkpointingRunner(fs)
 			r.Logger, r.Stop = log.Logger, stop
 			time.AfterFunc(2*time.Second, func() { close(stop) })
 			if _, err := r.Run(t.Context(), counts(named, 2, 3)); !errors.Is(err, runners.ErrStopped) {
@@ -244,12 +244,12 @@ func TestIndistinguishableTransformsNeedNames(t *testing.T) {
 			if warned := log.count("need names") == 1; warned == named {
 				t.Errorf("named: %v; the log:\n%s", named, log.text())
 			}
-			_, err := savedIn(fs).Run(t.Context(), counts(named, 3, 2))
+			_, err := checkpointingRunner(fs).Run(t.Context(), counts(named, 3, 2))
 			if named && err != nil || !named && (err == nil || !strings.Contains(err.Error(), `model.FormerName("Count#2")`)) {
 				t.Errorf("named: %v; after the swap: %v", named, err)
 			}
 			if !named {
-				if _, err := savedIn(fs).Run(t.Context(), counts(named, 2, 3)); err != nil {
+				if _, err := checkpointingRunner(fs).Run(t.Context(), counts(named, 2, 3)); err != nil {
 					t.Errorf("the unchanged pipeline: %v", err)
 				}
 			}

@@ -64,7 +64,7 @@ func TestTheReportCounts(t *testing.T) {
 	events := disordered{1, 2, 3, 12, 4, 15, 25, 5, 33, 6, 7}
 	c := transforms.Read(&p, events, model.Name("Events"))
 	counts := transforms.CombinePerKey(transforms.KeyBy(transforms.Window(c, strategy), func(int) int { return 0 }), transforms.Counting, model.Name("Count"))
-	transforms.Write(transforms.Map(counts, func(kv model.KV[int, int64]) int { return int(kv.Value) }), &ledger{}, model.Name("Books"))
+	transforms.Write(transforms.Map(counts, func(kv model.KV[int, int64]) int { return int(kv.Value) }), &recordingSink{}, model.Name("Books"))
 	var progress []runners.Report
 	// Use one task. With two, the task without a split would hold the watermark until it was first scheduled.
 	runner := direct.Runner{Parallelism: 1, SourceBatch: 1, Progress: func(r runners.Report) { progress = append(progress, r) }}
@@ -103,7 +103,7 @@ func TestProgressIsReportedPeriodically(t *testing.T) {
 		var totals []int64
 		src := &numbers{n: 10, unbounded: true, promises: true}
 		var p model.Pipeline
-		transforms.Write(src.read(&p), &ledger{})
+		transforms.Write(src.read(&p), &recordingSink{})
 		time.AfterFunc(10*time.Second+1, func() { close(stop) })
 		runner := direct.Runner{Parallelism: 2, Stop: stop, ProgressEvery: 3 * time.Second, Progress: func(r runners.Report) {
 			elements = append(elements, r.Sources[0].Elements)
@@ -129,14 +129,14 @@ func TestProgressIncludesUnassignedSplits(t *testing.T) {
 		src := &numbers{n: 1000, splits: 10, onRead: func(_ context.Context, next int) (*source.Status, error) {
 			if next == 300 && !waited {
 				waited = true
-				return &source.Status{ResumeAfter: aWhile}, nil
+				return &source.Status{ResumeAfter: longFakeDelay}, nil
 			}
 			return nil, nil
 		}}
 		var seen []source.Progress
 		var p model.Pipeline
-		transforms.Write(src.read(&p), &ledger{})
-		runner := direct.Runner{Parallelism: 1, ProgressEvery: aWhile * 3 / 4, Progress: func(r runners.Report) {
+		transforms.Write(src.read(&p), &recordingSink{})
+		runner := direct.Runner{Parallelism: 1, ProgressEvery: longFakeDelay * 3 / 4, Progress: func(r runners.Report) {
 			seen = append(seen, source.Progress{Done: r.Sources[0].Done, Total: r.Sources[0].Total})
 		}}
 		if _, err := runner.Run(t.Context(), &p); err != nil {
@@ -155,7 +155,7 @@ func TestReportShowsElementsWaitingForSideInputs(t *testing.T) {
 		late := &numbers{n: 1, onRead: func(context.Context, int) (*source.Status, error) {
 			if asleep {
 				asleep = false
-				return &source.Status{ResumeAfter: aWhile}, nil
+				return &source.Status{ResumeAfter: longFakeDelay}, nil
 			}
 			return nil, nil
 		}}
@@ -163,8 +163,8 @@ func TestReportShowsElementsWaitingForSideInputs(t *testing.T) {
 		var told []string
 		var p model.Pipeline
 		sums := transforms.MapWith((&numbers{n: 10}).read(&p), transforms.AsSingleton(transforms.Read(&p, late)), func(a, b int) int { return a + b })
-		transforms.Write(sums, &ledger{})
-		runner := direct.Runner{Parallelism: 2, ProgressEvery: aWhile * 3 / 4, Progress: func(r runners.Report) {
+		transforms.Write(sums, &recordingSink{})
+		runner := direct.Runner{Parallelism: 2, ProgressEvery: longFakeDelay * 3 / 4, Progress: func(r runners.Report) {
 			waiting = append(waiting, r.Grouping("MapWith").Waiting)
 			told = append(told, r.String())
 		}}
@@ -183,7 +183,7 @@ func TestReportShowsElementsWaitingForSideInputs(t *testing.T) {
 // The report includes all work done before a failure, even in the last scheduling step.
 func TestTheReportOfAFailure(t *testing.T) {
 	var p model.Pipeline
-	out := &ledger{}
+	out := &recordingSink{}
 	checked := transforms.TryMap((&numbers{n: 1000}).read(&p), func(_ context.Context, v int) (int, error) {
 		if v == 700 {
 			return 0, errBroken
@@ -200,13 +200,13 @@ func TestTheReportOfAFailure(t *testing.T) {
 	}
 }
 
-// renaming is a file system that calls a hook before a checkpoint is renamed to its final name.
-type renaming struct {
+// renameHookFS is a file system that calls a hook before a checkpoint is renamed to its final name.
+type renameHookFS struct {
 	vfs.FS
 	before func()
 }
 
-func (r renaming) Rename(from, to string) error {
+func (r renameHookFS) Rename(from, to string) error {
 	if strings.Contains(to, "/checkpoints/") {
 		r.before()
 	}
@@ -216,7 +216,7 @@ func (r renaming) Rename(from, to string) error {
 // A report is built while holding the scheduler lock. If it blocked on disk I/O, all tasks would block too.
 func TestAReportDoesNotWaitForACheckpoint(t *testing.T) {
 	jobs := make(chan runners.Job, 1)
-	fs := renaming{vfs.NewMem(), sync.OnceFunc(func() {
+	fs := renameHookFS{vfs.NewMem(), sync.OnceFunc(func() {
 		job, reported := <-jobs, make(chan struct{})
 		go func() {
 			defer close(reported)
@@ -228,9 +228,9 @@ func TestAReportDoesNotWaitForACheckpoint(t *testing.T) {
 			t.Error("there is no report before the checkpoint is written")
 		}
 	})}
-	r := savedIn(fs)
+	r := checkpointingRunner(fs)
 	r.Checkpoints.Every = time.Millisecond
-	job := r.Start(t.Context(), copied(&counter{n: 100, pause: time.Millisecond}, nil, &book{}))
+	job := r.Start(t.Context(), copyPipeline(&counter{n: 100, pause: time.Millisecond}, nil, &book{}))
 	jobs <- job
 	if _, err := job.Wait(); err != nil {
 		t.Error(err)
@@ -240,19 +240,21 @@ func TestAReportDoesNotWaitForACheckpoint(t *testing.T) {
 func TestCheckpointAtTheEndOfAJobIsTimed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const slow = 3 * time.Second
-		r := savedIn(renaming{vfs.NewMem(), func() { time.Sleep(slow) }})
+		r := checkpointingRunner(renameHookFS{vfs.NewMem(), func() { time.Sleep(slow) }})
 		r.Checkpoints.Every = time.Hour
-		report, err := r.Run(t.Context(), copied(&counter{n: 10}, nil, &book{}))
+		report, err := r.Run(t.Context(), copyPipeline(&counter{n: 10}, nil, &book{}))
 		if c := report.Checkpoints; err != nil || c.Taken != 1 || c.Last < slow {
 			t.Errorf("%d checkpoints, the last in %v; %v", c.Taken, c.Last, err)
 		}
 	})
 }
 
-// A refuser is a driver that never lets a task run.
-type refuser struct{ dawdler }
+// A blockAllTasksDriver is a driver that never lets a task run.
+type blockAllTasksDriver struct{ lateCommitDriver }
 
-func (*refuser) Next(env.SchedulingChoices) (env.Action, error) { return env.Action{}, errQuit }
+func (*blockAllTasksDriver) Next(env.SchedulingChoices) (env.Action, error) {
+	return env.Action{}, errQuit
+}
 
 func TestTheRowsOfARestoredTableAreReportedBeforeItsFirstStep(t *testing.T) {
 	const rows = 50
@@ -268,12 +270,12 @@ func TestTheRowsOfARestoredTableAreReportedBeforeItsFirstStep(t *testing.T) {
 		}), "rows")
 		return r.Run(ctx, &p)
 	}
-	first := savedIn(fs)
+	first := checkpointingRunner(fs)
 	first.Stop = stop
 	if _, err := run(t.Context(), first); !errors.Is(err, runners.ErrStopped) {
 		t.Fatal(err)
 	}
-	report, err := run(env.WithDriver(t.Context(), &refuser{dawdler{fs: &failingFS{FS: fs}, now: time.Now()}}), savedIn(fs))
+	report, err := run(env.WithDriver(t.Context(), &blockAllTasksDriver{lateCommitDriver{fs: &failingFS{FS: fs}, now: time.Now()}}), checkpointingRunner(fs))
 	if !errors.Is(err, errQuit) || len(report.Tables) != 1 || report.Tables[0].Rows != rows {
 		t.Errorf("%+v, %v", report.Tables, err)
 	}

@@ -35,13 +35,13 @@ func (j *job) checkpointPathOf(a control.Response, err error) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	return filepath.Join(j.dir, "checkpoints", a.Dir), nil
+	return filepath.Join(j.stateDir, "checkpoints", a.Dir), nil
 }
 
 // sendControlRequest passes q to the current attempt, or waits for the next attempt. If the quit channel is not nil and
 // the job is waiting to restart, it instead interrupts the restart delay and returns the zero Response.
 func (j *job) sendControlRequest(ctx context.Context, q control.Request, quit chan<- struct{}) (answer control.Response, err error) {
-	if j.dir == "" {
+	if j.stateDir == "" {
 		return answer, checkpointer.ErrNoDirectory
 	}
 	if q.Stop {
@@ -60,7 +60,7 @@ func (j *job) sendControlRequest(ctx context.Context, q control.Request, quit ch
 	for {
 		a, changed := j.currentAttempt()
 		if a != nil {
-			if answer, err = a.saver.Ask(ctx, q); !errors.Is(err, checkpointer.ErrEnded) { // after ErrEnded, retry with the job's next attempt
+			if answer, err = a.saver.Ask(ctx, q); !errors.Is(err, checkpointer.ErrAttemptEnded) { // after ErrEnded, retry with the job's next attempt
 				return answer, err
 			}
 		}
@@ -69,7 +69,7 @@ func (j *job) sendControlRequest(ctx context.Context, q control.Request, quit ch
 		case quit <- struct{}{}:
 			return control.Response{}, nil
 		case <-j.attemptsDone:
-			return answer, cmp.Or(context.Cause(j.stopTimedOut), checkpointer.ErrEnded)
+			return answer, cmp.Or(context.Cause(j.stopTimedOut), checkpointer.ErrAttemptEnded)
 		case <-ctx.Done():
 			return answer, context.Cause(ctx)
 		}
@@ -80,7 +80,7 @@ func (j *job) sendControlRequest(ctx context.Context, q control.Request, quit ch
 func (j *job) currentAttempt() (*attempt, <-chan struct{}) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	return j.attempt, j.changed
+	return j.attempt, j.attemptChanged
 }
 
 // Query implements [runners.Querier].
@@ -96,11 +96,11 @@ func (j *job) Query(ctx context.Context, q runners.Query) (answer runners.Answer
 		}
 		err = a.saver.Query(func() (err error) {
 			answer, err = l.Answer(j.jobState.Parallelism, func(task int, f func(*engine.QueryableTable)) error {
-				return a.sched.VisitTask(ctx, l.Stage.ID, task, func(t *engine.Task) { f(t.QueryableTable()) })
+				return a.sched.WithTaskLocked(ctx, l.Stage.ID, task, func(t *engine.Task) { f(t.QueryableTable()) })
 			})
 			return err
 		})
-		if !errors.Is(err, checkpointer.ErrEnded) { // after ErrEnded, retry with the job's next attempt
+		if !errors.Is(err, checkpointer.ErrAttemptEnded) { // after ErrEnded, retry with the job's next attempt
 			return answer, err
 		}
 	}
@@ -128,26 +128,26 @@ func (j *job) retainTablesForQueries(a *attempt) {
 	if slices.ContainsFunc(j.jobState.Plan.Stages, func(s *plan.Stage) bool { return engine.QueryableTableInfoOf(s.Head) != nil }) {
 		j.mu.Lock()
 		defer j.mu.Unlock()
-		j.retained = a
+		j.retainedAttempt = a
 	}
 }
 
 func (j *job) attemptRetainedForQueries() (*attempt, error) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	if j.retained == nil {
+	if j.retainedAttempt == nil {
 		return nil, errors.New("the job has ended without queryable rows: it failed, has no table, was stopped during startup, or had finished before this start")
 	}
-	return j.retained, nil
+	return j.retainedAttempt, nil
 }
 
 // openControlSocket opens the control socket. The job must have locked the state directory. A failure is logged but not fatal.
 func (j *job) openControlSocket() {
-	if j.server != nil || j.dir == "" || j.jobState.FS != vfs.Default {
+	if j.controlServer != nil || j.stateDir == "" || j.jobState.FS != vfs.Default {
 		return
 	}
 	var err error
-	if j.server, err = control.Listen(j.dir, j.handleControlRequest); err != nil {
+	if j.controlServer, err = control.Listen(j.stateDir, j.handleControlRequest); err != nil {
 		j.cfg.Logger.Warn("cannot open the control socket, so savepoints cannot be requested", "error", err)
 	}
 }

@@ -56,7 +56,7 @@ func isRetryable(err error) bool {
 		return false
 	}
 	for _, refused := range []error{
-		checkpoint.ErrLocked, checkpoint.ErrForeign, checkpoint.ErrNewer, checkpoint.ErrNoIntactCheckpoint, checkpoint.ErrKeyGroups, checkpoint.ErrCorrupt,
+		checkpoint.ErrLocked, checkpoint.ErrNotStateDirectory, checkpoint.ErrNewerVersion, checkpoint.ErrNoIntactCheckpoint, checkpoint.ErrKeyGroupCountChanged, checkpoint.ErrCorrupt,
 	} {
 		if errors.Is(err, refused) {
 			return false
@@ -67,13 +67,13 @@ func isRetryable(err error) bool {
 
 // failureHistory records the failures of one call of Run.
 type failureHistory struct {
-	host     env.Host
-	decide   restart.Decider
-	restarts int
-	first    time.Time
-	counts   map[string]int    // failure counts, by the first line of the error
-	last     string            // the last failure that led to a restart
-	recent   []runners.Failure // the newest first
+	host            env.Host
+	restartDecider  restart.Decider
+	restarts        int
+	firstFailureAt  time.Time
+	countsByMessage map[string]int    // failure counts, by the first line of the error
+	lastMessage     string            // the last failure that led to a restart
+	latestFailures  []runners.Failure // the newest first
 }
 
 // decideRestart returns the delay before the next attempt after err, or the reason for not restarting.
@@ -82,17 +82,17 @@ func (f *failureHistory) decideRestart(err error, ran time.Duration) (delay time
 	if !isRetryable(err) {
 		return 0, "the last failure is permanent"
 	}
-	return f.decide(f.host.Now(), ran)
+	return f.restartDecider(f.host.Now(), ran)
 }
 
 // recordFailure records a failure for the summary in errorWithHistory.
 func (f *failureHistory) recordFailure(err error) {
-	if f.first.IsZero() {
-		f.first = f.host.Now()
+	if f.firstFailureAt.IsZero() {
+		f.firstFailureAt = f.host.Now()
 	}
 	text, _, _ := strings.Cut(err.Error(), "\n")
-	f.counts[text]++
-	f.recent = diagnostics.RecordFailure(f.recent, err, f.host.Now())
+	f.countsByMessage[text]++
+	f.latestFailures = diagnostics.RecordFailure(f.latestFailures, err, f.host.Now())
 }
 
 // errorWithHistory returns err, together with the failures before it.
@@ -100,18 +100,18 @@ func (f *failureHistory) errorWithHistory(err error, why string) error {
 	if f.restarts == 0 {
 		return err
 	}
-	e := &RestartsError{Restarts: f.restarts, Elapsed: f.host.Now().Sub(f.first), Why: why, Err: err}
-	for _, text := range slices.Sorted(maps.Keys(f.counts)) {
-		e.Failures = append(e.Failures, FailureCount{text, f.counts[text]})
+	e := &RestartsError{Restarts: f.restarts, Elapsed: f.host.Now().Sub(f.firstFailureAt), Why: why, Err: err}
+	for _, text := range slices.Sorted(maps.Keys(f.countsByMessage)) {
+		e.Failures = append(e.Failures, FailureCount{text, f.countsByMessage[text]})
 	}
 	slices.SortStableFunc(e.Failures, func(a, b FailureCount) int { return b.Count - a.Count })
 	return e
 }
 
-func (f *failureHistory) recentFailures() []runners.Failure { return slices.Clone(f.recent) }
+func (f *failureHistory) recentFailures() []runners.Failure { return slices.Clone(f.latestFailures) }
 
 func (f *failureHistory) restartReport() runners.RestartReport {
-	return runners.RestartReport{Restarts: f.restarts, LastFailure: f.last}
+	return runners.RestartReport{Restarts: f.restarts, LastFailure: f.lastMessage}
 }
 
 // checkRestartStrategy validates r.Restart.

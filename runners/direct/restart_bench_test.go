@@ -29,7 +29,7 @@ func BenchmarkFirstResultAfterARestart(b *testing.B) {
 		var p model.Pipeline
 		stop := make(chan struct{})
 		stopOnce, random, read := sync.OnceFunc(func() { close(stop) }), rand.NewChaCha8([32]byte{}), int64(0)
-		values := transforms.Map(transforms.Read(&p, source.Source[int64](draws{n: keys + 1, keys: 1 << 60, waits: keys})), func(k int64) model.KV[int64, []byte] {
+		values := transforms.Map(transforms.Read(&p, source.Source[int64](randomKeySource{n: keys + 1, keys: 1 << 60, waits: keys})), func(k int64) model.KV[int64, []byte] {
 			if read++; read == keys {
 				stopOnce()
 			}
@@ -38,19 +38,19 @@ func BenchmarkFirstResultAfterARestart(b *testing.B) {
 			return model.KVOf(k, value)
 		})
 		transforms.GroupByKey(transforms.Window(values, model.WindowingStrategy{Windows: windowing.Fixed{Size: time.Hour}}))
-		questions := draws{n: 3, keys: 1 << 60, waits: 1} // looks up the first keys that were stored
+		questions := randomKeySource{n: 3, keys: 1 << 60, waits: 1} // looks up the first keys that were stored
 		if asks {
 			questions.waits++
 		}
 		begun := time.Now()
-		transforms.JoinWithin(values, keyedDraws(&p, questions), transforms.Within{Before: time.Hour, After: time.Hour}, func(k int64, _ []byte, _ int64) int64 {
+		transforms.JoinWithin(values, readRandomKeys(&p, questions), transforms.Within{Before: time.Hour, After: time.Hour}, func(k int64, _ []byte, _ int64) int64 {
 			if k == questions.keyOf(1) {
 				first = time.Since(begun)
 				stopOnce()
 			}
 			return k
 		})
-		report, err := direct.Runner{Logger: quietly, Stop: stop, Checkpoints: direct.Checkpoints{Dir: dir, Every: time.Minute}}.Run(context.Background(), &p)
+		report, err := direct.Runner{Logger: quietLogger, Stop: stop, Checkpoints: direct.Checkpoints{Dir: dir, Every: time.Minute}}.Run(context.Background(), &p)
 		if !errors.Is(err, runners.ErrStopped) {
 			b.Fatal(err)
 		}

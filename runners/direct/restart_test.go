@@ -20,8 +20,8 @@ import (
 	"github.com/millrace/millrace/transforms"
 )
 
-// failing returns a function that fails the first times[v] calls for each number v.
-func failing(times map[int]int) func(context.Context, int) (int, error) {
+// failOnNumbers returns a function that fails the first times[v] calls for each number v.
+func failOnNumbers(times map[int]int) func(context.Context, int) (int, error) {
 	return func(_ context.Context, v int) (int, error) {
 		if times[v] > 0 {
 			times[v]--
@@ -33,11 +33,11 @@ func failing(times map[int]int) func(context.Context, int) (int, error) {
 
 func TestFailedJobRestartsFromItsLastCheckpoint(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		log, out := newLogged(), &book{}
-		r := savedIn(vfs.NewMem())
+		log, out := newCapturingLogger(), &book{}
+		r := checkpointingRunner(vfs.NewMem())
 		r.Logger, r.Restart = log.Logger, restart.FixedDelay{Attempts: 3, Delay: 10 * time.Second}
 		began := time.Now()
-		report, err := r.Run(t.Context(), copied(&counter{n: 100, pause: 100 * time.Millisecond}, failing(map[int]int{5: 1, 50: 2}), out))
+		report, err := r.Run(t.Context(), copyPipeline(&counter{n: 100, pause: 100 * time.Millisecond}, failOnNumbers(map[int]int{5: 1, 50: 2}), out))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -61,10 +61,10 @@ func TestFinalErrorCountsAllFailures(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		out := &book{}
 		fs := vfs.NewMem()
-		r := savedIn(fs)
+		r := checkpointingRunner(fs)
 		r.Restart = restart.FixedDelay{Attempts: 3, Delay: 10 * time.Second}
-		step := failing(map[int]int{20: 1, 50: 100})
-		_, err := r.Run(t.Context(), copied(&counter{n: 100, pause: 100 * time.Millisecond}, step, out))
+		step := failOnNumbers(map[int]int{20: 1, 50: 100})
+		_, err := r.Run(t.Context(), copyPipeline(&counter{n: 100, pause: 100 * time.Millisecond}, step, out))
 		var e *direct.RestartsError
 		var user *model.UserError
 		if !errors.As(err, &e) || !errors.As(err, &user) || user.Element != "50" {
@@ -79,7 +79,7 @@ func TestFinalErrorCountsAllFailures(t *testing.T) {
 			}
 		}
 		// The next process resumes from where this one failed.
-		if _, err := savedIn(fs).Run(t.Context(), copied(&counter{n: 100}, failing(nil), out)); err != nil {
+		if _, err := checkpointingRunner(fs).Run(t.Context(), copyPipeline(&counter{n: 100}, failOnNumbers(nil), out)); err != nil {
 			t.Fatal(err)
 		}
 		out.want(t, 100)
@@ -120,9 +120,9 @@ func TestAllErrorsAndPanicsRestartTheJob(t *testing.T) {
 				left := 2
 				c, out := &counter{n: 60, pause: 100 * time.Millisecond}, &book{}
 				step := plant(func() bool { left--; return left >= 0 }, c, out)
-				r := savedIn(vfs.NewMem())
+				r := checkpointingRunner(vfs.NewMem())
 				r.Restart = restart.FixedDelay{Attempts: 2, Delay: time.Second}
-				report, err := r.Run(t.Context(), copied(c, step, out))
+				report, err := r.Run(t.Context(), copyPipeline(c, step, out))
 				if err != nil || report.Restart.Restarts != 2 {
 					t.Errorf("the job restarted %d times: %v", report.Restart.Restarts, err)
 				}
@@ -135,17 +135,17 @@ func TestAllErrorsAndPanicsRestartTheJob(t *testing.T) {
 func TestPermanentFailuresAreNotRestarted(t *testing.T) {
 	never := restart.FixedDelay{Attempts: 100, Delay: time.Hour}
 	t.Run("a run that cannot begin", func(t *testing.T) {
-		r := savedIn(vfs.NewMem())
+		r := checkpointingRunner(vfs.NewMem())
 		r.Restart = never
-		_, err := r.Run(t.Context(), copied(&counter{n: 1}, nil, &book{openErr: errSink}))
+		_, err := r.Run(t.Context(), copyPipeline(&counter{n: 1}, nil, &book{openErr: errSink}))
 		if !errors.Is(err, errSink) || errors.As(err, new(*direct.RestartsError)) {
 			t.Errorf("the job returned %v", err)
 		}
 	})
 	t.Run("state of another pipeline", func(t *testing.T) {
 		fs := vfs.NewMem()
-		r := savedIn(fs)
-		if _, err := r.Run(t.Context(), copied(&counter{n: 1}, nil, &book{})); err != nil {
+		r := checkpointingRunner(fs)
+		if _, err := r.Run(t.Context(), copyPipeline(&counter{n: 1}, nil, &book{})); err != nil {
 			t.Fatal(err)
 		}
 		r.Restart = never
@@ -157,34 +157,34 @@ func TestPermanentFailuresAreNotRestarted(t *testing.T) {
 		}
 	})
 	t.Run("a permanent error", func(t *testing.T) {
-		r := savedIn(vfs.NewMem())
+		r := checkpointingRunner(vfs.NewMem())
 		r.Restart = never
 		wrong := func(_ context.Context, v int) (int, error) { return v, transforms.Permanent(errBroken) }
-		_, err := r.Run(t.Context(), copied(&counter{n: 100}, wrong, &book{}))
+		_, err := r.Run(t.Context(), copyPipeline(&counter{n: 100}, wrong, &book{}))
 		if !errors.Is(err, errBroken) || errors.As(err, new(*direct.RestartsError)) {
 			t.Errorf("the job returned %v", err)
 		}
 	})
 	t.Run("input that has changed", func(t *testing.T) {
-		r := savedIn(vfs.NewMem())
+		r := checkpointingRunner(vfs.NewMem())
 		r.Restart = never
 		changed := func(_ context.Context, v int) (int, error) { return v, fmt.Errorf("reading: %w", source.ErrChanged) }
-		_, err := r.Run(t.Context(), copied(&counter{n: 100}, changed, &book{}))
+		_, err := r.Run(t.Context(), copyPipeline(&counter{n: 100}, changed, &book{}))
 		if !errors.Is(err, source.ErrChanged) || errors.As(err, new(*direct.RestartsError)) {
 			t.Errorf("the job returned %v", err)
 		}
 	})
 	t.Run("a run that is called off", func(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
-		r := savedIn(vfs.NewMem())
+		r := checkpointingRunner(vfs.NewMem())
 		r.Restart = never
-		_, err := r.Run(ctx, copied(&counter{n: 100}, func(ctx context.Context, v int) (int, error) { cancel(); return v, ctx.Err() }, &book{}))
+		_, err := r.Run(ctx, copyPipeline(&counter{n: 100}, func(ctx context.Context, v int) (int, error) { cancel(); return v, ctx.Err() }, &book{}))
 		if !errors.Is(err, context.Canceled) {
 			t.Errorf("the job returned %v", err)
 		}
 	})
 	t.Run("a run in memory", func(t *testing.T) {
-		_, err := direct.Runner{Restart: never}.Run(t.Context(), copied(&counter{n: 100}, nil, &book{}))
+		_, err := direct.Runner{Restart: never}.Run(t.Context(), copyPipeline(&counter{n: 100}, nil, &book{}))
 		if err == nil || !strings.Contains(err.Error(), "a restart needs a state directory") {
 			t.Errorf("the job returned %v", err)
 		}
@@ -197,7 +197,7 @@ func TestJobIsCanceledDuringBackoff(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			ctx, cancel := context.WithCancel(t.Context())
 			stop := make(chan struct{})
-			r := savedIn(vfs.NewMem())
+			r := checkpointingRunner(vfs.NewMem())
 			r.Stop, r.Restart = stop, restart.FixedDelay{Attempts: 1, Delay: time.Hour}
 			time.AfterFunc(time.Minute, func() {
 				if stopped {
@@ -207,7 +207,7 @@ func TestJobIsCanceledDuringBackoff(t *testing.T) {
 				}
 			})
 			began := time.Now()
-			_, err := r.Run(ctx, copied(&counter{n: 100}, failing(map[int]int{7: 1}), &book{}))
+			_, err := r.Run(ctx, copyPipeline(&counter{n: 100}, failOnNumbers(map[int]int{7: 1}), &book{}))
 			if !errors.Is(err, errBroken) || errors.Is(err, runners.ErrStopped) != stopped || errors.Is(err, context.Canceled) == stopped {
 				t.Errorf("the job returned %v", err)
 			}
@@ -219,17 +219,17 @@ func TestJobIsCanceledDuringBackoff(t *testing.T) {
 	}
 }
 
-// A numbering is a sink whose writer assigns a sequence number to each Prepare call, as file sinks do. The fourth and
+// A sequenceNumberSink is a sink whose writer assigns a sequence number to each Prepare call, as file sinks do. The fourth and
 // fifth calls fail.
-type numbering struct {
+type sequenceNumberSink struct {
 	next uint64
 	n    int
 	bad  []uint64 // sequence numbers that a writer started at, although an earlier writer had used them
 }
 
-func (*numbering) Shards() int { return 1 }
+func (*sequenceNumberSink) Shards() int { return 1 }
 
-func (s *numbering) Open(_ context.Context, shard sink.Shard) (sink.Writer[int], error) {
+func (s *sequenceNumberSink) Open(_ context.Context, shard sink.Shard) (sink.Writer[int], error) {
 	if shard.Resumed && shard.FirstPrepare < s.next {
 		s.bad = append(s.bad, shard.FirstPrepare)
 	}
@@ -237,9 +237,9 @@ func (s *numbering) Open(_ context.Context, shard sink.Shard) (sink.Writer[int],
 	return s, nil
 }
 
-func (*numbering) Write(context.Context, *int, *model.Meta) error { return nil }
+func (*sequenceNumberSink) Write(context.Context, *int, *model.Meta) error { return nil }
 
-func (s *numbering) Prepare(context.Context) ([]byte, error) {
+func (s *sequenceNumberSink) Prepare(context.Context) ([]byte, error) {
 	s.next++
 	if s.n++; s.n == 4 || s.n == 5 {
 		return nil, errSink
@@ -247,18 +247,18 @@ func (s *numbering) Prepare(context.Context) ([]byte, error) {
 	return []byte("x"), nil
 }
 
-func (*numbering) Commit(context.Context, []sink.Committable) error { return nil }
-func (*numbering) Abort(context.Context, []sink.Committable) error  { return nil }
-func (*numbering) Close() error                                     { return nil }
+func (*sequenceNumberSink) Commit(context.Context, []sink.Committable) error { return nil }
+func (*sequenceNumberSink) Abort(context.Context, []sink.Committable) error  { return nil }
+func (*sequenceNumberSink) Close() error                                     { return nil }
 
 // A file prepared for a failed checkpoint has used a sequence number. A restart in the same process must not reuse that
 // number.
 func TestNumbersOfFailedCheckpointsAreNotUsedAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r := savedIn(vfs.NewMem())
+		r := checkpointingRunner(vfs.NewMem())
 		r.Restart = restart.FixedDelay{Attempts: 3, Delay: 10 * time.Second}
 		var p model.Pipeline
-		out := &numbering{}
+		out := &sequenceNumberSink{}
 		transforms.Write(transforms.Read(&p, &counter{n: 100, pause: 100 * time.Millisecond}), out)
 		if _, err := r.Run(t.Context(), &p); err != nil {
 			t.Fatal(err)

@@ -37,7 +37,7 @@ func BenchmarkRestore(b *testing.B) {
 			var p model.Pipeline
 			kind.build(transforms.Read(&p, source.Source[int64](src)))
 			r := direct.Runner{
-				Logger: quietly, Parallelism: tasks, Stop: src.stop,
+				Logger: quietLogger, Parallelism: tasks, Stop: src.stop,
 				Checkpoints: direct.Checkpoints{Dir: dir, Every: time.Hour},
 			}
 			if _, err := r.Run(context.Background(), &p); !errors.Is(err, runners.ErrStopped) {

@@ -12,9 +12,9 @@ import (
 	"github.com/millrace/millrace/transforms"
 )
 
-// came runs the pipeline of c under its test script. It returns the emitted instants in arrival order, as minutes since
+// runAndCollectMinutes runs the pipeline of c under its test script. It returns the emitted instants in arrival order, as minutes since
 // the epoch.
-func came(t *testing.T, c model.PCollection[model.Timestamp], opts ...streamtest.Option) (minutes []int) {
+func runAndCollectMinutes(t *testing.T, c model.PCollection[model.Timestamp], opts ...streamtest.Option) (minutes []int) {
 	t.Helper()
 	transforms.ForEachElement(c, func(_ context.Context, e model.Element[model.Timestamp]) error {
 		minutes = append(minutes, int(e.Value.Sub(0)/time.Minute))
@@ -29,7 +29,7 @@ func TestPeriodicInstantsFollowAScript(t *testing.T) {
 	for _, parallelism := range []int{1, 3} {
 		var p model.Pipeline
 		streamtest.NewStream[string](&p).Elapse(25*time.Minute).Add(0, "a").Elapse(10*time.Minute).Add(0, "b").Elapse(4 * time.Minute).End()
-		got := came(t, transforms.Read[model.Timestamp](&p, source.Periodic{Interval: 10 * time.Minute}), streamtest.Parallelism(parallelism))
+		got := runAndCollectMinutes(t, transforms.Read[model.Timestamp](&p, source.Periodic{Interval: 10 * time.Minute}), streamtest.Parallelism(parallelism))
 		if want := []int{0, 10, 20, 30}; !slices.Equal(got, want) {
 			t.Errorf("in 39 minutes, instants arrived at %v, want %v", got, want)
 		}
@@ -41,7 +41,7 @@ func TestABoundedPeriodicOutlivesTheScript(t *testing.T) {
 	var p model.Pipeline
 	streamtest.NewStream[string](&p).Elapse(15 * time.Minute).End()
 	end := time.Unix(0, 0).Add(41 * time.Minute)
-	got := came(t, transforms.Read[model.Timestamp](&p, source.Periodic{Interval: 10 * time.Minute, End: end}))
+	got := runAndCollectMinutes(t, transforms.Read[model.Timestamp](&p, source.Periodic{Interval: 10 * time.Minute, End: end}))
 	if want := []int{0, 10, 20, 30, 40}; !slices.Equal(got, want) {
 		t.Errorf("instants arrived at %v, want %v", got, want)
 	}

@@ -27,8 +27,8 @@ func scaled(n int) int {
 	return n
 }
 
-// A gauge measures the peak live heap while a pipeline runs, relative to the heap size beforehand.
-type gauge struct {
+// A heapPeakGauge measures the peak live heap while a pipeline runs, relative to the heap size beforehand.
+type heapPeakGauge struct {
 	mu         sync.Mutex
 	base, peak uint64
 }
@@ -40,19 +40,19 @@ func live() uint64 {
 	return m.HeapAlloc
 }
 
-func newGauge() *gauge {
+func newHeapPeakGauge() *heapPeakGauge {
 	live() // freeing the contents of sync.Pools takes two collections
-	return &gauge{base: live()}
+	return &heapPeakGauge{base: live()}
 }
 
-func (g *gauge) measure() {
+func (g *heapPeakGauge) measure() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.peak = max(g.peak, live())
 }
 
 // every returns a source hook that samples the heap the given number of times while n elements are read.
-func (g *gauge) every(n, times int) func(context.Context, int) (*source.Status, error) {
+func (g *heapPeakGauge) every(n, times int) func(context.Context, int) (*source.Status, error) {
 	var mu sync.Mutex
 	at := n / times
 	return func(_ context.Context, next int) (*source.Status, error) {
@@ -67,7 +67,7 @@ func (g *gauge) every(n, times int) func(context.Context, int) (*source.Status, 
 }
 
 // within fails the test if the peak exceeded the given limit in MB.
-func (g *gauge) within(t *testing.T, most float64) {
+func (g *heapPeakGauge) within(t *testing.T, most float64) {
 	t.Helper()
 	mb := float64(g.peak-min(g.base, g.peak)) / 1e6
 	t.Logf("the heap peaked at %.1f MB above the baseline; the bound is %.0f MB", mb, most)
@@ -89,13 +89,13 @@ func runShape(t *testing.T, p *model.Pipeline) runners.Report {
 
 func TestADeepPipelineOfMaps(t *testing.T) {
 	n := scaled(100_000)
-	g := newGauge()
+	g := newHeapPeakGauge()
 	var p model.Pipeline
 	c := (&numbers{n: n, splits: 4, onRead: g.every(n, 5)}).read(&p)
 	for range 500 {
 		c = transforms.Map(c, func(v int) int { return v + 1 })
 	}
-	out := &ledger{}
+	out := &recordingSink{}
 	transforms.Write(c, out)
 	runShape(t, &p)
 	if got := out.results(); len(got) != n || got[0] != 500 || got[n-1] != n+499 {
@@ -106,7 +106,7 @@ func TestADeepPipelineOfMaps(t *testing.T) {
 
 func TestDeepPipelineOfAggregations(t *testing.T) {
 	n := scaled(50_000)
-	g := newGauge()
+	g := newHeapPeakGauge()
 	var p model.Pipeline
 	c := transforms.KeyBy((&numbers{n: n, splits: 4, onRead: g.every(n, 5)}).read(&p), func(v int) int { return v % 1000 })
 	for range 50 {
@@ -123,7 +123,7 @@ func TestDeepPipelineOfAggregations(t *testing.T) {
 
 func TestAWidePipeline(t *testing.T) {
 	n := scaled(20_000)
-	g := newGauge()
+	g := newHeapPeakGauge()
 	var p model.Pipeline
 	c := (&numbers{n: n, splits: 4, onRead: g.every(n, 5)}).read(&p)
 	var branches []model.PCollection[int64]
@@ -142,7 +142,7 @@ func TestAWidePipeline(t *testing.T) {
 
 func TestOneHugeKey(t *testing.T) {
 	n := scaled(4_000_000)
-	g := newGauge()
+	g := newHeapPeakGauge()
 	var p model.Pipeline
 	keyed := transforms.KeyBy((&numbers{n: n, splits: 4, onRead: g.every(n, 8)}).read(&p), func(int) string { return "everything" })
 	groups := transforms.GroupByKey(keyed)
@@ -175,7 +175,7 @@ func TestAMillionTinyWindows(t *testing.T) {
 			if !c.promises && !*full { // each measurement walks all open windows
 				n = min(n, 200_000)
 			}
-			g := newGauge()
+			g := newHeapPeakGauge()
 			var p model.Pipeline
 			src := &numbers{n: n, promises: c.promises, onRead: g.every(n, 8)}
 			windows := transforms.Window(src.read(&p), model.WindowingStrategy{Windows: windowing.Fixed{Size: micro}})

@@ -16,9 +16,9 @@ import (
 	"github.com/millrace/millrace/transforms"
 )
 
-// divisible is a numbers source whose readers support dynamic splitting. The least field is the minimum size of a
+// splittableNumbers is a numbers source whose readers support dynamic splitting. The least field is the minimum size of a
 // piece.
-type divisible struct {
+type splittableNumbers struct {
 	*numbers
 	least    int
 	splitErr error
@@ -26,20 +26,20 @@ type divisible struct {
 	greedy bool
 }
 
-func (s divisible) Open(ctx context.Context, split source.Split) (source.Reader[int], error) {
+func (s splittableNumbers) Open(ctx context.Context, split source.Split) (source.Reader[int], error) {
 	r, err := s.numbers.Open(ctx, split)
 	if err != nil {
 		return nil, err
 	}
-	return &divisibleReader{r.(*numbersReader), s}, nil
+	return &splittableNumbersReader{r.(*numbersReader), s}, nil
 }
 
-type divisibleReader struct {
+type splittableNumbersReader struct {
 	*numbersReader
-	source divisible
+	source splittableNumbers
 }
 
-func (r *divisibleReader) TrySplit(fraction float64) (source.Split, bool, error) {
+func (r *splittableNumbersReader) TrySplit(fraction float64) (source.Split, bool, error) {
 	r.panics("TrySplit")
 	if r.source.splitErr != nil {
 		return source.Split{}, false, r.source.splitErr
@@ -56,9 +56,9 @@ func (r *divisibleReader) TrySplit(fraction float64) (source.Split, bool, error)
 	return s, true, nil
 }
 
-// afterTheOthers returns a hook that blocks the first Read until all other workers are idle, so that the tasks without
+// delayFirstRead returns a hook that blocks the first Read until all other workers are idle, so that the tasks without
 // a split are already waiting for one.
-func afterTheOthers() func(context.Context, int) (*source.Status, error) {
+func delayFirstRead() func(context.Context, int) (*source.Status, error) {
 	return func(_ context.Context, next int) (*source.Status, error) {
 		if next == 0 {
 			time.Sleep(time.Nanosecond) // instant under synctest's fake clock
@@ -71,10 +71,10 @@ func afterTheOthers() func(context.Context, int) (*source.Status, error) {
 // step.
 func TestALongSplitIsShared(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		src := &numbers{n: 3100, onRead: afterTheOthers()}
+		src := &numbers{n: 3100, onRead: delayFirstRead()}
 		var p model.Pipeline
-		out := &ledger{}
-		transforms.Write(transforms.Read(&p, divisible{src, 1000, nil, false}), out)
+		out := &recordingSink{}
+		transforms.Write(transforms.Read(&p, splittableNumbers{src, 1000, nil, false}), out)
 		report, err := direct.Runner{Parallelism: 3, SourceBatch: 100}.Run(t.Context(), &p)
 		if err != nil {
 			t.Fatal(err)
@@ -89,7 +89,7 @@ func TestALongSplitIsShared(t *testing.T) {
 	})
 }
 
-func wantNumbers(t *testing.T, out *ledger, n int) {
+func wantNumbers(t *testing.T, out *recordingSink, n int) {
 	t.Helper()
 	got := map[int]int{}
 	for _, v := range out.results() {
@@ -108,15 +108,15 @@ func wantNumbers(t *testing.T, out *ledger, n int) {
 // An unsplittable split is read completely, and does not leave other tasks waiting.
 func TestUnsplittableSplitIsReadCompletely(t *testing.T) {
 	for name, src := range map[string]source.Source[int]{
-		"too short":     divisible{&numbers{n: 1999, onRead: afterTheOthers()}, 1000, nil, false},
-		"no splitter":   &numbers{n: 1999, onRead: afterTheOthers()},
-		"in lockstep":   stepwise{&numbers{n: 1999, onRead: afterTheOthers()}},
-		"several whole": &numbers{n: 1999, splits: 5, onRead: afterTheOthers()},
+		"too short":     splittableNumbers{&numbers{n: 1999, onRead: delayFirstRead()}, 1000, nil, false},
+		"no splitter":   &numbers{n: 1999, onRead: delayFirstRead()},
+		"in lockstep":   lockstepNumbers{&numbers{n: 1999, onRead: delayFirstRead()}},
+		"several whole": &numbers{n: 1999, splits: 5, onRead: delayFirstRead()},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				var p model.Pipeline
-				out := &ledger{}
+				out := &recordingSink{}
 				transforms.Write(transforms.Read(&p, src), out)
 				if _, err := (direct.Runner{Parallelism: 3, SourceBatch: 100}).Run(t.Context(), &p); err != nil {
 					t.Fatal(err)
@@ -151,7 +151,7 @@ func TestNothingIsLateWhereSplitsAreShared(t *testing.T) {
 				src.onRead, parallelism = pause, 1
 			}
 			var p model.Pipeline
-			counts := transforms.CombineGlobally(transforms.Window(transforms.Read(&p, divisible{src, 10, nil, seed%3 == 0}), tens), transforms.Counting)
+			counts := transforms.CombineGlobally(transforms.Window(transforms.Read(&p, splittableNumbers{src, 10, nil, seed%3 == 0}), windowsOfTen), transforms.Counting)
 			total := summed(counts)
 			report, err := direct.Runner{Parallelism: parallelism, SourceBatch: 7}.Run(t.Context(), &p)
 			if err != nil {
@@ -168,20 +168,20 @@ func TestNothingIsLateWhereSplitsAreShared(t *testing.T) {
 }
 
 func TestDynamicSplittingErrors(t *testing.T) {
-	for name, src := range map[string]divisible{
-		"error": {&numbers{n: 3000, onRead: afterTheOthers()}, 10, errBroken, false},
-		"panic": {&numbers{n: 3000, onRead: afterTheOthers(), panicAt: "TrySplit"}, 10, nil, false},
+	for name, src := range map[string]splittableNumbers{
+		"error": {&numbers{n: 3000, onRead: delayFirstRead()}, 10, errBroken, false},
+		"panic": {&numbers{n: 3000, onRead: delayFirstRead(), panicAt: "TrySplit"}, 10, nil, false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				var p model.Pipeline
-				out := &ledger{}
+				out := &recordingSink{}
 				transforms.Write(transforms.Read(&p, src, model.Name("Numbers")), out)
 				_, err := direct.Runner{Parallelism: 2, SourceBatch: 100}.Run(t.Context(), &p)
 				if err == nil || !strings.Contains(err.Error(), "Numbers: ") || name == "error" && !errors.Is(err, errBroken) {
 					t.Errorf("the job returned %v, want an error that names the transform and the cause", err)
 				}
-				settled(t, src.numbers, out)
+				wantResourcesReleased(t, src.numbers, out)
 			})
 		})
 	}
@@ -192,10 +192,10 @@ func TestASharedSourceCanBeStopped(t *testing.T) {
 	stop, onRead := stopAt(200)
 	src := &numbers{n: 1 << 40, onRead: onRead}
 	var p model.Pipeline
-	out := &ledger{}
-	transforms.Write(transforms.Read(&p, divisible{src, 1 << 30, nil, false}), out)
+	out := &recordingSink{}
+	transforms.Write(transforms.Read(&p, splittableNumbers{src, 1 << 30, nil, false}), out)
 	if _, err := (direct.Runner{Parallelism: 4, SourceBatch: 10, Stop: stop}).Run(t.Context(), &p); err != runners.ErrStopped {
 		t.Errorf("the job returned %v, want ErrStopped", err)
 	}
-	settled(t, src, out)
+	wantResourcesReleased(t, src, out)
 }

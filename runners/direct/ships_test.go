@@ -24,19 +24,19 @@ import (
 	"github.com/millrace/millrace/transforms"
 )
 
-// shippingTo returns a runner that uploads checkpoints to url. It has its own file system, to simulate a separate
+// uploadingRunner returns a runner that uploads checkpoints to url. It has its own file system, to simulate a separate
 // machine.
-func shippingTo(url string) direct.Runner {
+func uploadingRunner(url string) direct.Runner {
 	c := direct.Checkpoints{Dir: "/state", Every: 2 * time.Millisecond, Storage: url, CommitAfterUpload: true}
-	return direct.Runner{Parallelism: 2, Logger: silent, Checkpoints: c.On(vfs.NewMem()).ShippingEvery(time.Millisecond)}
+	return direct.Runner{Parallelism: 2, Logger: silentLogger, Checkpoints: c.On(vfs.NewMem()).ShippingEvery(time.Millisecond)}
 }
 
-func folderURL(t *testing.T) string {
+func tempDirURL(t *testing.T) string {
 	return "file://" + filepath.ToSlash(t.TempDir()) + "/shipped"
 }
 
-// watched returns a book and a counter of its Commit calls.
-func watched() (*book, *atomic.Int64) {
+// commitCountingSink returns a book and a counter of its Commit calls.
+func commitCountingSink() (*book, *atomic.Int64) {
 	var commits atomic.Int64
 	b := &book{}
 	b.onCommit = func() error { commits.Add(1); return nil }
@@ -55,8 +55,8 @@ var errLost = errors.New("the machine is gone")
 // Sinks commit only the output of uploaded checkpoints, so another machine can always resume, and each number is
 // committed exactly once.
 func TestMachineLossIsExactlyOnce(t *testing.T) {
-	url, numbers := folderURL(t), 400
-	b, commits := watched()
+	url, numbers := tempDirURL(t), 400
+	b, commits := commitCountingSink()
 	restore := ""
 	for life := range int64(4) {
 		c := &counter{n: numbers, pause: 100 * time.Microsecond}
@@ -76,9 +76,9 @@ func TestMachineLossIsExactlyOnce(t *testing.T) {
 				return nil
 			}
 		}
-		r := shippingTo(url)
+		r := uploadingRunner(url)
 		r.Checkpoints.Restore = restore
-		report, err := r.Run(t.Context(), copied(c, nil, b))
+		report, err := r.Run(t.Context(), copyPipeline(c, nil, b))
 		if life < 3 && err == nil || err != nil && !errors.Is(err, errLost) {
 			t.Fatalf("job %d: %v", life, err)
 		}
@@ -93,8 +93,8 @@ func TestMachineLossIsExactlyOnce(t *testing.T) {
 // A machine is wrongly presumed lost. It is fenced, and does not restart. Together, both machines commit each number
 // once.
 func TestReplacedMachineIsFenced(t *testing.T) {
-	url, numbers := folderURL(t), 400
-	b, commits := watched()
+	url, numbers := tempDirURL(t), 400
+	b, commits := commitCountingSink()
 	c := &counter{n: numbers, pause: time.Millisecond}
 	slow := make(chan struct{})
 	c.onRead = func(ctx context.Context, next int) error {
@@ -107,11 +107,11 @@ func TestReplacedMachineIsFenced(t *testing.T) {
 		}
 		return nil
 	}
-	first := shippingTo(url)
+	first := uploadingRunner(url)
 	first.Restart = restart.FixedDelay{Delay: time.Millisecond}
 	ended := make(chan error, 1)
 	go func() {
-		_, err := first.Run(context.Background(), copied(c, nil, b))
+		_, err := first.Run(context.Background(), copyPipeline(c, nil, b))
 		ended <- err
 	}()
 	for commits.Load() < 3 {
@@ -121,9 +121,9 @@ func TestReplacedMachineIsFenced(t *testing.T) {
 		case <-time.After(100 * time.Microsecond):
 		}
 	}
-	second := shippingTo(url)
+	second := uploadingRunner(url)
 	second.Checkpoints.Restore = url
-	if _, err := second.Run(t.Context(), copied(&counter{n: numbers}, nil, b)); err != nil {
+	if _, err := second.Run(t.Context(), copyPipeline(&counter{n: numbers}, nil, b)); err != nil {
 		t.Fatal(err)
 	}
 	close(slow)
@@ -138,15 +138,15 @@ type patchy struct{ calls atomic.Int64 }
 
 func (*patchy) Schemes() []string { return []string{"patchy"} }
 func (p *patchy) Open(_ context.Context, u *url.URL) (objectstore.Bucket, error) {
-	return patchyBucket{objectstore.Folder(u.Path), &p.calls}, nil
+	return flakyBucket{objectstore.Folder(u.Path), &p.calls}, nil
 }
 
-type patchyBucket struct {
+type flakyBucket struct {
 	objectstore.Bucket
 	calls *atomic.Int64
 }
 
-func (b patchyBucket) Put(ctx context.Context, name string, r io.Reader) error {
+func (b flakyBucket) Put(ctx context.Context, name string, r io.Reader) error {
 	if b.calls.Add(1)%2 == 1 {
 		return errors.New("no answer")
 	}
@@ -158,10 +158,10 @@ func TestUploadFailureFailsNoCheckpoint(t *testing.T) {
 	objectstore.Register(&patchy{})
 	folder := filepath.ToSlash(t.TempDir())
 	synctest.Test(t, func(t *testing.T) {
-		b, _ := watched()
-		r := shippingTo("patchy://" + folder)
+		b, _ := commitCountingSink()
+		r := uploadingRunner("patchy://" + folder)
 		r.Checkpoints.CommitAfterUpload = false
-		report, err := r.Run(t.Context(), copied(&counter{n: 200, pause: 100 * time.Microsecond}, nil, b))
+		report, err := r.Run(t.Context(), copyPipeline(&counter{n: 200, pause: 100 * time.Microsecond}, nil, b))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -171,10 +171,10 @@ func TestUploadFailureFailsNoCheckpoint(t *testing.T) {
 			t.Errorf("%d checkpoints failed; the upload report is %+v", report.Checkpoints.Failed, s)
 		}
 		// The uploaded checkpoint records that the pipeline has finished and its sinks have committed.
-		again := shippingTo("file://" + folder)
+		again := uploadingRunner("file://" + folder)
 		again.Checkpoints.Restore = "file://" + folder
 		b.onCommit = func() error { return errors.New("committed again") }
-		if _, err := again.Run(t.Context(), copied(&counter{n: 200}, nil, b)); err != nil {
+		if _, err := again.Run(t.Context(), copyPipeline(&counter{n: 200}, nil, b)); err != nil {
 			t.Error(err)
 		}
 	})
@@ -207,10 +207,10 @@ func TestMissingSavepointDoesNotStopUploads(t *testing.T) {
 	folder := filepath.ToSlash(t.TempDir())
 	synctest.Test(t, func(t *testing.T) {
 		store.down.Store(true)
-		fs, log := vfs.NewMem(), newLogged()
-		r := savedIn(fs)
+		fs, log := vfs.NewMem(), newCapturingLogger()
+		r := checkpointingRunner(fs)
 		r.Logger, r.Checkpoints.Storage = log.Logger, "outage://"+folder
-		job := r.Start(t.Context(), copied(&counter{n: 200, pause: 100 * time.Millisecond}, nil, &book{}))
+		job := r.Start(t.Context(), copyPipeline(&counter{n: 200, pause: 100 * time.Millisecond}, nil, &book{}))
 		time.Sleep(2500 * time.Millisecond) // instant under synctest's fake clock
 		path, err := job.Checkpoint(t.Context(), "v1")
 		if err != nil {
@@ -231,15 +231,15 @@ func TestMissingSavepointDoesNotStopUploads(t *testing.T) {
 }
 
 func TestRejectedUpload(t *testing.T) {
-	url := folderURL(t)
-	b, _ := watched()
-	if _, err := shippingTo(url).Run(t.Context(), copied(&counter{n: 10}, nil, b)); err != nil {
+	url := tempDirURL(t)
+	b, _ := commitCountingSink()
+	if _, err := uploadingRunner(url).Run(t.Context(), copyPipeline(&counter{n: 10}, nil, b)); err != nil {
 		t.Fatal(err)
 	}
 	run := func(change func(*direct.Checkpoints)) error {
-		r := shippingTo(url)
+		r := uploadingRunner(url)
 		change(&r.Checkpoints)
-		_, err := r.Run(t.Context(), copied(&counter{n: 10}, nil, &book{}))
+		_, err := r.Run(t.Context(), copyPipeline(&counter{n: 10}, nil, &book{}))
 		return err
 	}
 	for _, tt := range []struct {
@@ -251,7 +251,7 @@ func TestRejectedUpload(t *testing.T) {
 		{"needs a checkpoint storage URL", func(c *direct.Checkpoints) { c.Storage = "" }},
 		{"no driver for this URL scheme", func(c *direct.Checkpoints) { c.Storage = "s3://bucket" }},
 		{"no driver for this URL scheme", func(c *direct.Checkpoints) { c.Restore = "s3://bucket" }},
-		{"no checkpoints found: the prefix is empty", func(c *direct.Checkpoints) { c.Restore = folderURL(t) }},
+		{"no checkpoints found: the prefix is empty", func(c *direct.Checkpoints) { c.Restore = tempDirURL(t) }},
 		{"there is no checkpoint v2", func(c *direct.Checkpoints) { c.Restore = url + "#v2" }},
 	} {
 		if err := run(tt.change); err == nil || !strings.Contains(err.Error(), tt.says) {
@@ -265,7 +265,7 @@ func TestRejectedUpload(t *testing.T) {
 	}
 	var p model.Pipeline
 	transforms.Write(transforms.Read(&p, &counter{n: 10}, model.Name("Another")), &book{}, model.Name("Book"))
-	r := shippingTo(url)
+	r := uploadingRunner(url)
 	r.Checkpoints.Restore = url
 	if _, err := r.Run(t.Context(), &p); err == nil || !strings.Contains(err.Error(), "matches no transform name in this pipeline") {
 		t.Errorf("another pipeline: %v", err)
@@ -278,12 +278,12 @@ func TestRejectedUpload(t *testing.T) {
 // Output disappears before it is committed. A machine that takes over does not treat it as committed either.
 func TestLostOutputStaysLostOnAnotherMachine(t *testing.T) {
 	for _, commitShipped := range []bool{true, false} {
-		url, out, restore := folderURL(t), &book{}, ""
+		url, out, restore := tempDirURL(t), &book{}, ""
 		out.onCommit = func() error { return &sink.MissingOutputError{Things: []string{"part 7"}} }
 		for range 2 {
-			r := shippingTo(url)
+			r := uploadingRunner(url)
 			r.Checkpoints.Restore, r.Checkpoints.CommitAfterUpload = restore, commitShipped
-			_, err := r.Run(t.Context(), copied(&counter{n: 100}, nil, out))
+			_, err := r.Run(t.Context(), copyPipeline(&counter{n: 100}, nil, out))
 			if err == nil || !strings.Contains(err.Error(), "removed before it was committed") {
 				t.Errorf("restored from %q, the job returned %v", restore, err)
 			}

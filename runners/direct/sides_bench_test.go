@@ -22,11 +22,11 @@ import (
 // the small-budget throughput to the full-budget throughput, by CPU time.
 func BenchmarkSideInputLargerThanMemory(b *testing.B) {
 	const keys, lookups = 500_000, 2_000_000
-	run := func(dir string, memory int64, main draws, n int64) (time.Duration, runners.CheckpointReport) {
+	run := func(dir string, memory int64, main randomKeySource, n int64) (time.Duration, runners.CheckpointReport) {
 		var p model.Pipeline
 		var looked, first atomic.Int64
 		stop := make(chan struct{})
-		transforms.MapWith(transforms.Reshuffle(keyedDraws(&p, main)), transforms.AsMap(times(&p, draws{n: keys, keys: 1})),
+		transforms.MapWith(transforms.Reshuffle(readRandomKeys(&p, main)), transforms.AsMap(timestampTriples(&p, randomKeySource{n: keys, keys: 1})),
 			func(kv model.KV[int64, int64], side transforms.MapView[int64, int64]) int64 {
 				v, _ := side.Get(kv.Key)
 				if v != 3*kv.Key {
@@ -42,14 +42,14 @@ func BenchmarkSideInputLargerThanMemory(b *testing.B) {
 			})
 		debug.FreeOSMemory()
 		first.Store(int64(cpuTime()))
-		report, err := (direct.Runner{Parallelism: 2, Logger: quietly, Stop: stop, Checkpoints: direct.Checkpoints{Dir: dir, Memory: memory}}).Run(b.Context(), &p)
+		report, err := (direct.Runner{Parallelism: 2, Logger: quietLogger, Stop: stop, Checkpoints: direct.Checkpoints{Dir: dir, Memory: memory}}).Run(b.Context(), &p)
 		if !errors.Is(err, runners.ErrStopped) {
 			b.Fatal(err)
 		}
 		return time.Duration(first.Load()), report.Checkpoints
 	}
 	for b.Loop() {
-		all, some, main := b.TempDir(), b.TempDir(), draws{n: 1 << 40, keys: keys, waits: 1}
+		all, some, main := b.TempDir(), b.TempDir(), randomKeySource{n: 1 << 40, keys: keys, waits: 1}
 		inMemory, report := run(all, 64<<30, main, 1)
 		room := report.Paging.Most / 10
 		paged, report := run(some, room, main, 1)
@@ -75,15 +75,15 @@ func BenchmarkCheckpointOfASideInput(b *testing.B) {
 	run := func(fs *meteredFS, tasks int, keys, more int64) int64 {
 		var p model.Pipeline
 		stop := make(chan struct{})
-		side := transforms.Map(times(&p, draws{n: 1 << 40, keys: 1, waits: keys}), func(kv model.KV[int64, int64]) model.KV[int64, int64] {
+		side := transforms.Map(timestampTriples(&p, randomKeySource{n: 1 << 40, keys: 1, waits: keys}), func(kv model.KV[int64, int64]) model.KV[int64, int64] {
 			if more--; more == 0 {
 				close(stop)
 			}
 			return kv
 		})
-		transforms.MapWith(keyedDraws(&p, draws{n: 2, keys: 1, waits: 1}), transforms.AsMap(side),
+		transforms.MapWith(readRandomKeys(&p, randomKeySource{n: 2, keys: 1, waits: 1}), transforms.AsMap(side),
 			func(model.KV[int64, int64], transforms.MapView[int64, int64]) int64 { return 0 })
-		_, err := (direct.Runner{Parallelism: tasks, Logger: quietly, Stop: stop, Checkpoints: direct.Checkpoints{Dir: "state", Every: time.Hour}.On(fs)}).Run(b.Context(), &p)
+		_, err := (direct.Runner{Parallelism: tasks, Logger: quietLogger, Stop: stop, Checkpoints: direct.Checkpoints{Dir: "state", Every: time.Hour}.On(fs)}).Run(b.Context(), &p)
 		if !errors.Is(err, runners.ErrStopped) {
 			b.Fatal(err)
 		}

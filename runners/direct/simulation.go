@@ -22,7 +22,7 @@ func (a *attempt) runUnderSimulation() error {
 		}
 		m := env.SchedulingChoices{Ready: ready, Phase: saver.Phase()}
 		next := env.Action{Do: env.BeginCheckpoint} // if all tasks wait for a checkpoint, a real job would eventually start one
-		if ready > 0 || m.Phase != env.BetweenCheckpoints || !a.sched.IsCheckpointAwaited() {
+		if ready > 0 || m.Phase != env.BetweenCheckpoints || !a.sched.AnyTaskAwaitsCheckpoint() {
 			var err error
 			if next, err = a.job.jobState.Host.Driver.Next(m); err != nil {
 				a.sched.Fail(err)

@@ -16,7 +16,7 @@ import (
 )
 
 func TestErrorsOfASink(t *testing.T) {
-	for name, out := range map[string]*ledger{
+	for name, out := range map[string]*recordingSink{
 		"opening shard":   {openErr: errSink},
 		"element: ":       {writeErr: errSink},
 		"preparing shard": {prepareErr: errSink},
@@ -44,7 +44,7 @@ func TestErrorsOfASink(t *testing.T) {
 // If Abort fails, the job returns that error together with the error that caused the abort.
 func TestErrorOfAbort(t *testing.T) {
 	var p model.Pipeline
-	out := &ledger{abortErr: errSink}
+	out := &recordingSink{abortErr: errSink}
 	c := (&numbers{n: 1000}).read(&p)
 	transforms.Write(c, out, model.Name("Books"))
 	transforms.ForEachElement(c, func(_ context.Context, e model.Element[int]) error { return errBroken })
@@ -60,7 +60,7 @@ func TestNothingIsReadIfASinkCannotBeOpened(t *testing.T) {
 		return nil, nil
 	}}
 	var p model.Pipeline
-	transforms.Write(transforms.Reshuffle(src.read(&p)), &ledger{openErr: errSink})
+	transforms.Write(transforms.Reshuffle(src.read(&p)), &recordingSink{openErr: errSink})
 	if err := direct.Run(t.Context(), &p); !errors.Is(err, errSink) {
 		t.Errorf("the job returned %v, want %v", err, errSink)
 	}
@@ -70,8 +70,8 @@ func TestNothingIsReadIfASinkCannotBeOpened(t *testing.T) {
 func TestAFailedCommitIsFollowedByNoOther(t *testing.T) {
 	var p model.Pipeline
 	c := (&numbers{n: 1000}).read(&p)
-	first, second, third := &ledger{}, &ledger{commitErr: errSink}, &ledger{}
-	for _, out := range []*ledger{first, second, third} {
+	first, second, third := &recordingSink{}, &recordingSink{commitErr: errSink}, &recordingSink{}
+	for _, out := range []*recordingSink{first, second, third} {
 		transforms.Write(c, out)
 	}
 	if err := direct.Run(t.Context(), &p); !errors.Is(err, errSink) {
@@ -104,7 +104,7 @@ func TestShards(t *testing.T) {
 			for range c.sources {
 				inputs = append(inputs, transforms.Read(&p, &numbers{n: 5000, splits: 5}))
 			}
-			out := &ledger{shards: c.asked}
+			out := &recordingSink{shards: c.asked}
 			transforms.Write(transforms.Flatten(inputs...), out)
 			if _, err := (direct.Runner{Parallelism: c.parallelism}).Run(t.Context(), &p); err != nil {
 				t.Fatal(err)
@@ -129,7 +129,7 @@ func TestShards(t *testing.T) {
 
 func TestAnEmptyResultIsCommitted(t *testing.T) {
 	var p model.Pipeline
-	out := &ledger{}
+	out := &recordingSink{}
 	transforms.Write((&numbers{}).read(&p), out)
 	if err := direct.Run(t.Context(), &p); err != nil {
 		t.Fatal(err)

@@ -21,8 +21,8 @@ import (
 	"github.com/millrace/millrace/transforms"
 )
 
-// A slowCode builds a pipeline from c to b whose user code takes up to a millisecond per element.
-type slowCode func(c *counter, b *book) *model.Pipeline
+// A slowPipelineBuilder builds a pipeline from c to b whose user code takes up to a millisecond per element.
+type slowPipelineBuilder func(c *counter, b *book) *model.Pipeline
 
 func slowly(_ context.Context, v int) (int, error) {
 	time.Sleep(time.Millisecond)
@@ -40,20 +40,20 @@ func tenfold(v int) iter.Seq[int] {
 	}
 }
 
-// remembering is a DoFn that keeps state for every key, and takes 200 µs per element.
-type remembering struct{ seen state.Value[int] }
+// slowStatefulFn is a DoFn that keeps state for every key, and takes 200 µs per element.
+type slowStatefulFn struct{ seen state.Value[int] }
 
-func (r *remembering) Cells() []state.Cell { return []state.Cell{r.seen} }
+func (r *slowStatefulFn) Cells() []state.Cell { return []state.Cell{r.seen} }
 
-func (r *remembering) Process(_ context.Context, e *transforms.Keyed[int, int], out transforms.Output[int]) error {
+func (r *slowStatefulFn) Process(_ context.Context, e *transforms.Keyed[int, int], out transforms.Output[int]) error {
 	time.Sleep(200 * time.Microsecond)
 	r.seen.Set(e, e.Value)
 	out.Emit(e.Value)
 	return nil
 }
 
-var slowPipelines = map[string]slowCode{
-	"behind the source": func(c *counter, b *book) *model.Pipeline { return copied(c, slowly, b) },
+var slowPipelines = map[string]slowPipelineBuilder{
+	"behind the source": func(c *counter, b *book) *model.Pipeline { return copyPipeline(c, slowly, b) },
 	"behind a shuffle": func(c *counter, b *book) *model.Pipeline {
 		var p model.Pipeline
 		transforms.Write(transforms.TryMap(transforms.Reshuffle(transforms.Read(&p, c)), slowly), b)
@@ -77,7 +77,7 @@ var slowPipelines = map[string]slowCode{
 	"with state": func(c *counter, b *book) *model.Pipeline {
 		var p model.Pipeline
 		keyed := transforms.KeyBy(transforms.Read(&p, c), func(v int) int { return v })
-		transforms.Write(transforms.ParDoKeyed(keyed, &remembering{state.NewValue[int]("seen")}), b)
+		transforms.Write(transforms.ParDoKeyed(keyed, &slowStatefulFn{state.NewValue[int]("seen")}), b)
 		return &p
 	},
 }
@@ -88,7 +88,7 @@ func TestCheckpointsAndStopsCompleteUnderSlowCode(t *testing.T) {
 	for name, pipeline := range slowPipelines {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				r := savedIn(vfs.NewMem())
+				r := checkpointingRunner(vfs.NewMem())
 				stop := make(chan struct{})
 				r.Stop = stop
 				var longest, asked time.Duration
@@ -127,7 +127,7 @@ func TestAStopCompletesUnderSlowCode(t *testing.T) {
 					asked = time.Now()
 					close(stop)
 				})
-				r := direct.Runner{Parallelism: 2, Logger: silent, Stop: stop}
+				r := direct.Runner{Parallelism: 2, Logger: silentLogger, Stop: stop}
 				if _, err := r.Run(t.Context(), pipeline(&counter{n: 1 << 40}, &book{})); !errors.Is(err, runners.ErrStopped) {
 					t.Fatal(err)
 				}
@@ -145,7 +145,7 @@ func TestSlowCodeLosesNothing(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				out, n := &book{}, thorough.Size(500, 2000)
-				if _, err := savedIn(vfs.NewMem()).Run(t.Context(), pipeline(&counter{n: n}, out)); err != nil {
+				if _, err := checkpointingRunner(vfs.NewMem()).Run(t.Context(), pipeline(&counter{n: n}, out)); err != nil {
 					t.Fatal(err)
 				}
 				if strings.Contains(name, "more") {
@@ -160,8 +160,8 @@ func TestSlowCodeLosesNothing(t *testing.T) {
 // Before a slow checkpoint times out, the log warns about it and states what it is waiting for.
 func TestCheckpointReportsWhatItWaitsFor(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		log := newLogged()
-		r := savedIn(vfs.NewMem())
+		log := newCapturingLogger()
+		r := checkpointingRunner(vfs.NewMem())
 		r.Logger = log.Logger
 		r.Checkpoints.Timeout, r.Checkpoints.Tolerate = time.Minute, 1
 		var slow atomic.Bool
@@ -172,7 +172,7 @@ func TestCheckpointReportsWhatItWaitsFor(t *testing.T) {
 			}
 			return v, nil
 		}
-		report, err := r.Run(t.Context(), copied(&counter{n: 100, pause: 100 * time.Millisecond}, step, &book{}))
+		report, err := r.Run(t.Context(), copyPipeline(&counter{n: 100, pause: 100 * time.Millisecond}, step, &book{}))
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -21,13 +21,13 @@ func TestErrorsOfASource(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			var p model.Pipeline
-			out := &ledger{}
+			out := &recordingSink{}
 			transforms.Write(src.read(&p), out)
 			err := direct.Run(t.Context(), &p)
 			if !errors.Is(err, errBroken) || !strings.Contains(err.Error(), "Numbers: ") || !strings.Contains(err.Error(), name) {
 				t.Errorf("the job returned %v, want an error with the transform, %q and the cause", err, name)
 			}
-			settled(t, src, out)
+			wantResourcesReleased(t, src, out)
 		})
 	}
 }
@@ -37,7 +37,7 @@ func TestPanicsOfASource(t *testing.T) {
 		t.Run(at, func(t *testing.T) {
 			var p model.Pipeline
 			src := &numbers{n: 10_000, panicAt: at}
-			out := &ledger{}
+			out := &recordingSink{}
 			doubled := transforms.Map(src.read(&p), func(v int) int { return 2 * v }, model.Name("Innocent"))
 			transforms.Write(doubled, out)
 			err := direct.Run(t.Context(), &p)
@@ -60,19 +60,19 @@ func TestAReaderThatFailsIsClosed(t *testing.T) {
 		return nil, nil
 	}}
 	var p model.Pipeline
-	out := &ledger{}
+	out := &recordingSink{}
 	transforms.Write(src.read(&p), out)
 	if _, err := (direct.Runner{Parallelism: 4}).Run(t.Context(), &p); !errors.Is(err, errBroken) {
 		t.Errorf("the job returned %v, want %v", err, errBroken)
 	}
-	settled(t, src, out)
+	wantResourcesReleased(t, src, out)
 }
 
 func TestSplitsAreReadOnceEach(t *testing.T) {
 	for _, splits := range []int{1, 2, 3, 4, 7, 50} {
 		src := &numbers{n: 10_000, splits: splits}
 		var p model.Pipeline
-		out := &ledger{}
+		out := &recordingSink{}
 		transforms.Write(src.read(&p), out)
 		if _, err := (direct.Runner{Parallelism: 4}).Run(t.Context(), &p); err != nil {
 			t.Fatal(err)
@@ -92,7 +92,7 @@ func TestNothingIsLateWhereSplitsArePulled(t *testing.T) {
 	for range 5 {
 		src := &numbers{n: 20_000, splits: 40, promises: true}
 		var p model.Pipeline
-		counts := transforms.CombineGlobally(transforms.Window(src.read(&p), tens), transforms.Counting)
+		counts := transforms.CombineGlobally(transforms.Window(src.read(&p), windowsOfTen), transforms.Counting)
 		total := summed(counts)
 		report, err := direct.Runner{Parallelism: 3, SourceBatch: 16}.Run(t.Context(), &p)
 		if err != nil {

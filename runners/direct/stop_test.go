@@ -31,13 +31,13 @@ func TestStoppingABoundedInputDiscardsTheResult(t *testing.T) {
 		stop, onRead := stopAt(100_000)
 		src := &numbers{n: 1 << 40, onRead: onRead}
 		var p model.Pipeline
-		out := &ledger{}
+		out := &recordingSink{}
 		transforms.Write(transforms.Reshuffle(src.read(&p)), out)
 		_, err := direct.Runner{Parallelism: 2, Stop: stop}.Run(t.Context(), &p)
 		if err != runners.ErrStopped {
 			t.Errorf("Run returned %v, want ErrStopped", err)
 		}
-		settled(t, src, out)
+		wantResourcesReleased(t, src, out)
 		if len(out.aborts) == 0 {
 			t.Error("the prepared output was not aborted")
 		}
@@ -49,7 +49,7 @@ func TestStoppingAnUnboundedInputKeepsWhatWasRead(t *testing.T) {
 		stop := make(chan struct{})
 		src := &numbers{n: 1000, unbounded: true}
 		var p model.Pipeline
-		out := &ledger{}
+		out := &recordingSink{}
 		transforms.Write(transforms.Reshuffle(src.read(&p)), out)
 		go func() {
 			synctest.Wait() // wait until all input is read
@@ -78,7 +78,7 @@ func TestStoppingABoundedInputBesideAnUnboundedOneDiscardsTheResult(t *testing.T
 		bounded := &numbers{n: 1 << 40, onRead: onRead}
 		endless := &numbers{n: 1000, unbounded: true}
 		var p model.Pipeline
-		out := &ledger{}
+		out := &recordingSink{}
 		transforms.Write(transforms.Flatten(bounded.read(&p), transforms.Read(&p, endless, model.Name("Endless"))), out)
 		_, err := direct.Runner{Parallelism: 2, Stop: stop}.Run(t.Context(), &p)
 		if err != runners.ErrStopped {
@@ -96,7 +96,7 @@ func TestStoppingFiresNoOpenWindow(t *testing.T) {
 		stop := make(chan struct{})
 		src := &numbers{n: 25, unbounded: true, promises: true}
 		var p model.Pipeline
-		total := summed(transforms.CombineGlobally(transforms.Window(src.read(&p), tens), transforms.Counting))
+		total := summed(transforms.CombineGlobally(transforms.Window(src.read(&p), windowsOfTen), transforms.Counting))
 		go func() {
 			synctest.Wait()
 			close(stop)
@@ -119,7 +119,7 @@ func TestStoppingAfterTheInputHasEndedChangesNothing(t *testing.T) {
 		stop := make(chan struct{})
 		src := &numbers{n: 1000, splits: 3}
 		var p model.Pipeline
-		out := &ledger{}
+		out := &recordingSink{}
 		written := make(chan struct{})
 		out.onWrite = func(_ context.Context, v int) {
 			if v == 999 { // by now everything was read
@@ -146,24 +146,24 @@ func TestStoppingBeforehandReadsNothing(t *testing.T) {
 	close(stop)
 	var p model.Pipeline
 	src := &numbers{n: 1 << 40}
-	out := &ledger{}
+	out := &recordingSink{}
 	transforms.Write(src.read(&p), out)
 	if _, err := (direct.Runner{Stop: stop}).Run(t.Context(), &p); err != runners.ErrStopped {
 		t.Errorf("Run returned %v, want ErrStopped", err)
 	}
-	settled(t, src, out)
+	wantResourcesReleased(t, src, out)
 }
 
 // An error that occurs while a job is stopping is returned, and prevents the commit.
 func TestStoppingReportsErrors(t *testing.T) {
 	for name, c := range map[string]struct {
 		src *numbers
-		out *ledger
+		out *recordingSink
 	}{
-		"closing a reader": {&numbers{n: 10, unbounded: true, closeErr: errBroken}, &ledger{}},
-		"closing a writer": {&numbers{n: 10, unbounded: true}, &ledger{closeErr: errBroken}},
-		"preparing":        {&numbers{n: 10, unbounded: true}, &ledger{prepareErr: errBroken}},
-		"committing":       {&numbers{n: 10, unbounded: true}, &ledger{commitErr: errBroken}},
+		"closing a reader": {&numbers{n: 10, unbounded: true, closeErr: errBroken}, &recordingSink{}},
+		"closing a writer": {&numbers{n: 10, unbounded: true}, &recordingSink{closeErr: errBroken}},
+		"preparing":        {&numbers{n: 10, unbounded: true}, &recordingSink{prepareErr: errBroken}},
+		"committing":       {&numbers{n: 10, unbounded: true}, &recordingSink{commitErr: errBroken}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -195,7 +195,7 @@ func TestStoppingEndsAJobUnderBackpressure(t *testing.T) {
 		stop := make(chan struct{})
 		open := make(chan struct{})
 		src := &numbers{n: 1 << 40}
-		out := &ledger{onWrite: func(context.Context, int) { <-open }}
+		out := &recordingSink{onWrite: func(context.Context, int) { <-open }}
 		var p model.Pipeline
 		transforms.Write(transforms.Reshuffle(src.read(&p)), out)
 		go func() {
@@ -207,6 +207,6 @@ func TestStoppingEndsAJobUnderBackpressure(t *testing.T) {
 		if _, err := (direct.Runner{Parallelism: 3, Stop: stop}).Run(t.Context(), &p); err != runners.ErrStopped {
 			t.Errorf("Run returned %v, want ErrStopped", err)
 		}
-		settled(t, src, out)
+		wantResourcesReleased(t, src, out)
 	})
 }

@@ -11,8 +11,8 @@ import (
 // ErrStopTimeout is the error of a job whose stop takes longer than Runner.StopTimeout.
 var ErrStopTimeout = errors.New("the stop took too long")
 
-// abandonAfter is how long user code has to return after the stop has timed out.
-const abandonAfter = time.Second
+// userCodeGracePeriod is how long user code has to return after the stop has timed out.
+const userCodeGracePeriod = time.Second
 
 // startStopTimeout starts the stop timeout, which ends the job when it expires. The returned function cancels it.
 func (j *job) startStopTimeout() (withdraw func()) {
@@ -37,9 +37,9 @@ func (j *job) startStopTimeout() (withdraw func()) {
 		}
 		report := j.Report()
 		err := stopTimeoutError(j.stopTimeout, report)
-		j.expireStop(err)
+		j.signalStopTimeout(err)
 		j.cancel(err)
-		if outlasts(abandonAfter, nil) {
+		if outlasts(userCodeGracePeriod, nil) {
 			report.State = runners.Failed
 			j.setResult(report, err)
 		}

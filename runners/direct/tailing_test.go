@@ -15,16 +15,16 @@ import (
 	"github.com/millrace/millrace/transforms"
 )
 
-// tail is a source that counts how often its start position is requested.
-type tail struct {
+// startCountingSource is a source that counts how often its start position is requested.
+type startCountingSource struct {
 	counter
 	tails bool
 	asked int
 }
 
-func (s *tail) Tails() bool { return s.tails }
+func (s *startCountingSource) Tails() bool { return s.tails }
 
-func (s *tail) Splits(ctx context.Context, hint int) ([]source.Split, error) {
+func (s *startCountingSource) Splits(ctx context.Context, hint int) ([]source.Split, error) {
 	s.asked++
 	return s.counter.Splits(ctx, hint)
 }
@@ -34,7 +34,7 @@ func (s *tail) Splits(ctx context.Context, hint int) ([]source.Split, error) {
 func TestATailIsSavedBeforeItIsRead(t *testing.T) {
 	for tails, asked := range map[bool]int{true: 1, false: 2} {
 		synctest.Test(t, func(t *testing.T) {
-			src, out := &tail{counter: counter{n: 15, pause: 100 * time.Millisecond}, tails: tails}, &book{}
+			src, out := &startCountingSource{counter: counter{n: 15, pause: 100 * time.Millisecond}, tails: tails}, &book{}
 			var failed atomic.Bool
 			var p model.Pipeline
 			numbers := transforms.TryMap(transforms.Read(&p, source.Source[int](src)), func(_ context.Context, v int) (int, error) {
@@ -44,7 +44,7 @@ func TestATailIsSavedBeforeItIsRead(t *testing.T) {
 				return v, nil
 			})
 			transforms.Write(numbers, out)
-			r := savedIn(vfs.NewMem())
+			r := checkpointingRunner(vfs.NewMem())
 			r.Restart = restart.FixedDelay{Attempts: 1, Delay: time.Second}
 			if _, err := r.Run(t.Context(), &p); err != nil {
 				t.Fatal(err)

@@ -18,9 +18,9 @@ import (
 	"github.com/millrace/millrace/windowing"
 )
 
-// tooLate builds a pipeline that counts numbers per window. The numbers 5, 6 and 7 arrive after their window has
+// buildLateDataPipeline builds a pipeline that counts numbers per window. The numbers 5, 6 and 7 arrive after their window has
 // expired.
-func tooLate(p *model.Pipeline, opts ...model.Option) {
+func buildLateDataPipeline(p *model.Pipeline, opts ...model.Option) {
 	strategy := model.WindowingStrategy{Windows: windowing.Fixed{Size: 10 * micro}, Lateness: 10 * micro, Panes: model.Discarding}
 	c := transforms.Read(p, disordered{1, 2, 3, 12, 4, 15, 25, 5, 33, 6, 7}, model.Name("Events"))
 	transforms.CombineGlobally(transforms.Window(c, strategy), transforms.Counting, append(opts, model.Name("Total"))...)
@@ -28,9 +28,9 @@ func tooLate(p *model.Pipeline, opts ...model.Option) {
 
 // When a job without a Progress callback ends, it logs how many elements were dropped and by which transform.
 func TestDroppedElementsAreLogged(t *testing.T) {
-	log := newLogged()
+	log := newCapturingLogger()
 	var p model.Pipeline
-	tooLate(&p)
+	buildLateDataPipeline(&p)
 	if _, err := (direct.Runner{Parallelism: 1, SourceBatch: 1, Logger: log.Logger}).Run(t.Context(), &p); err != nil {
 		t.Fatal(err)
 	}
@@ -54,7 +54,7 @@ type endlessReader struct{ *disorderedReader }
 
 func (r endlessReader) Read(ctx context.Context, _ int, emit func(*int, model.Timestamp)) (source.Status, error) {
 	if len(r.rest) == 0 {
-		return source.Status{ResumeAfter: aWhile}, nil
+		return source.Status{ResumeAfter: longFakeDelay}, nil
 	}
 	_, err := r.disorderedReader.Read(ctx, 1, emit)
 	return source.Status{ResumeAfter: 1900 * time.Millisecond}, err
@@ -63,7 +63,7 @@ func (r endlessReader) Read(ctx context.Context, _ int, emit func(*int, model.Ti
 // An unbounded job logs its dropped elements: soon after the first, and then whenever the count has doubled.
 func TestUnboundedJobLogsDroppedElements(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		log, stop := newLogged(), make(chan struct{})
+		log, stop := newCapturingLogger(), make(chan struct{})
 		var p model.Pipeline
 		strategy := model.WindowingStrategy{Windows: windowing.Fixed{Size: 10 * micro}}
 		c := transforms.Read(&p, endless{disordered{100, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12}})
@@ -84,10 +84,10 @@ func TestUnboundedJobLogsDroppedElements(t *testing.T) {
 }
 
 func TestElementsCapturedByLateDataAreNotLogged(t *testing.T) {
-	log := newLogged()
+	log := newCapturingLogger()
 	var p model.Pipeline
 	var late model.LateData[int]
-	tooLate(&p, late.To())
+	buildLateDataPipeline(&p, late.To())
 	if _, err := (direct.Runner{Parallelism: 1, SourceBatch: 1, Logger: log.Logger}).Run(t.Context(), &p); err != nil {
 		t.Fatal(err)
 	}
@@ -102,8 +102,8 @@ func TestReportReportsThatAWatermarkHasNotMoved(t *testing.T) {
 			var p model.Pipeline
 			stop := make(chan struct{})
 			time.AfterFunc(time.Second, func() { close(stop) })
-			transforms.Write((&numbers{n: 10, unbounded: true, promises: promises}).read(&p), &ledger{})
-			report, err := direct.Runner{Parallelism: 1, Stop: stop, Logger: silent}.Run(t.Context(), &p)
+			transforms.Write((&numbers{n: 10, unbounded: true, promises: promises}).read(&p), &recordingSink{})
+			report, err := direct.Runner{Parallelism: 1, Stop: stop, Logger: silentLogger}.Run(t.Context(), &p)
 			if err != runners.ErrStopped {
 				t.Fatal(err)
 			}
@@ -215,7 +215,7 @@ func TestWindowsThatDoNotFireAreLogged(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				var p model.Pipeline
 				tc.build(transforms.Read(&p, tc.src, model.Name("Ticks")))
-				log := newLogged()
+				log := newCapturingLogger()
 				stop := make(chan struct{})
 				var soon atomic.Int64
 				time.AfterFunc(7*time.Second, func() { soon.Store(int64(log.count("a watermark that does not move"))) })

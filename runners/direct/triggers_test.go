@@ -27,7 +27,7 @@ func TestTriggerTimerInThePastFailsTheJob(t *testing.T) {
 	} {
 		var p model.Pipeline
 		src := &numbers{n: 100, promises: true}
-		strategy := tens
+		strategy := windowsOfTen
 		strategy.Trigger, strategy.Panes = impatient{ask: ask}, model.Discarding
 		counted(transforms.Window(src.read(&p), strategy))
 		_, err := direct.Runner{Parallelism: 2, SourceBatch: 1}.Run(t.Context(), &p)

@@ -23,7 +23,7 @@ func TestSlowSinkBackpressuresTheSource(t *testing.T) {
 			const sourceBatch = 2048
 			open := make(chan struct{})
 			src := &numbers{n: 300_000, splits: 64}
-			out := &ledger{onWrite: func(context.Context, int) { <-open }}
+			out := &recordingSink{onWrite: func(context.Context, int) { <-open }}
 			var read atomic.Int64
 			var p model.Pipeline
 			counting := transforms.Map(src.read(&p), func(v int) int { read.Add(1); return v })
@@ -60,15 +60,15 @@ func TestIdleSourceIsPolledInTime(t *testing.T) {
 		}}
 		stop := make(chan struct{})
 		var written []time.Duration
-		out := &ledger{onWrite: func(context.Context, int) { written = append(written, time.Since(begun)) }}
+		out := &recordingSink{onWrite: func(context.Context, int) { written = append(written, time.Since(begun)) }}
 		var p model.Pipeline
 		transforms.Write(transforms.Reshuffle(src.read(&p)), out)
-		time.AfterFunc(2*aWhile+1, func() { close(stop) })
+		time.AfterFunc(2*longFakeDelay+1, func() { close(stop) })
 		if _, err := (direct.Runner{Parallelism: 1, Stop: stop}).Run(t.Context(), &p); err != runners.ErrStopped {
 			t.Fatal(err)
 		}
-		if len(asked) != 3 || asked[0] != 0 || asked[1] != aWhile || asked[2] != 2*aWhile {
-			t.Errorf("the source was read at %v, want every %v", asked, aWhile)
+		if len(asked) != 3 || asked[0] != 0 || asked[1] != longFakeDelay || asked[2] != 2*longFakeDelay {
+			t.Errorf("the source was read at %v, want every %v", asked, longFakeDelay)
 		}
 		if len(written) != 3 || written[2] != 0 {
 			t.Errorf("elements were written at %v, want 3 at once", written)
@@ -98,13 +98,13 @@ func TestIdleSplitDoesNotBlockOthers(t *testing.T) {
 		begun := time.Now()
 		stop := make(chan struct{})
 		var p model.Pipeline
-		out := &ledger{onWrite: func(_ context.Context, v int) {
+		out := &recordingSink{onWrite: func(_ context.Context, v int) {
 			if waited := time.Since(begun); waited > 0 {
 				t.Errorf("%d was written after %v", v, waited)
 			}
 		}}
 		transforms.Write(transforms.Read(&p, threeSplits{&numbers{unbounded: true}}), out)
-		time.AfterFunc(2*aWhile, func() { close(stop) })
+		time.AfterFunc(2*longFakeDelay, func() { close(stop) })
 		if _, err := (direct.Runner{Parallelism: 1, Stop: stop}).Run(t.Context(), &p); err != runners.ErrStopped {
 			t.Fatal(err)
 		}
@@ -131,7 +131,7 @@ func TestSourcesTakeTurns(t *testing.T) {
 				}
 				return nil, nil
 			}}
-			transforms.Write(transforms.Reshuffle(transforms.Read(&p, src)), &ledger{})
+			transforms.Write(transforms.Reshuffle(transforms.Read(&p, src)), &recordingSink{})
 		}
 		if _, err := (direct.Runner{Parallelism: 1, SourceBatch: 100}).Run(ctx, &p); err != context.Canceled {
 			t.Errorf("Run returned %v", err)
@@ -145,7 +145,7 @@ func TestProcessingTimePassesWhileNothingArrives(t *testing.T) {
 		begun := time.Now()
 		stop := make(chan struct{})
 		strategy := model.WindowingStrategy{
-			Windows: windowing.Fixed{Size: aWhile},
+			Windows: windowing.Fixed{Size: longFakeDelay},
 			Trigger: triggers.Repeatedly{Trigger: triggers.AfterProcessingTime{Delay: time.Minute}},
 			Panes:   model.Discarding,
 		}
@@ -160,7 +160,7 @@ func TestProcessingTimePassesWhileNothingArrives(t *testing.T) {
 			}
 			return nil
 		})
-		time.AfterFunc(aWhile/2, func() { close(stop) })
+		time.AfterFunc(longFakeDelay/2, func() { close(stop) })
 		if _, err := (direct.Runner{Parallelism: 2, Stop: stop}).Run(t.Context(), &p); err != runners.ErrStopped {
 			t.Fatal(err)
 		}

@@ -27,7 +27,7 @@ func BenchmarkManyWindows(b *testing.B) {
 		keys := transforms.Window(transforms.Read(&p, source.Source[int64](elements)), model.WindowingStrategy{Windows: windowing.Fixed{Size: time.Millisecond}})
 		transforms.Count(keys)
 		begun := time.Now()
-		if _, err := (direct.Runner{Parallelism: 1, Logger: quietly, Checkpoints: c}).Run(context.Background(), &p); err != nil {
+		if _, err := (direct.Runner{Parallelism: 1, Logger: quietLogger, Checkpoints: c}).Run(context.Background(), &p); err != nil {
 			b.Fatal(err)
 		}
 		return time.Since(begun)
@@ -49,9 +49,9 @@ func BenchmarkALargeWindowFires(b *testing.B) {
 	run := func(keys int) time.Duration {
 		var p model.Pipeline
 		counts := transforms.Count((&numbers{n: keys}).read(&p))
-		transforms.Write(transforms.Map(counts, func(kv model.KV[int, int64]) int { return kv.Key }), &ledger{shards: 1})
+		transforms.Write(transforms.Map(counts, func(kv model.KV[int, int64]) int { return kv.Key }), &recordingSink{shards: 1})
 		begun := time.Now()
-		if _, err := (direct.Runner{Parallelism: 2, Logger: quietly}).Run(context.Background(), &p); err != nil {
+		if _, err := (direct.Runner{Parallelism: 2, Logger: quietLogger}).Run(context.Background(), &p); err != nil {
 			b.Fatal(err)
 		}
 		return time.Since(begun)

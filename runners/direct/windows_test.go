@@ -27,8 +27,8 @@ func (g given) AssignElementWindows(dst []model.Window, _ int, _ model.Timestamp
 func (given) Validate() error { return nil }
 func (given) String() string  { return "given" }
 
-// byTime wraps a WindowFn and hides its optional methods that inspect the element.
-type byTime struct{ model.WindowFn }
+// timestampOnlyWindowFn wraps a WindowFn and hides its optional methods that inspect the element.
+type timestampOnlyWindowFn struct{ model.WindowFn }
 
 // An element would be lost if its window did not contain its timestamp, and counted twice if it were assigned to the
 // same window twice. Both must be errors.
@@ -40,8 +40,8 @@ func TestWrongWindowsOfAWindowFnFailTheJob(t *testing.T) {
 	}{
 		"lifted":             {false, counted},
 		"grouped":            {false, func(c model.PCollection[int]) { transforms.GroupByKey(transforms.KeyBy(c, byUnits)) }},
-		"in front of a DoFn": {false, func(c model.PCollection[int]) { transforms.Write(c, &ledger{}) }},
-		"by element":         {true, func(c model.PCollection[int]) { transforms.Write(c, &ledger{}) }},
+		"in front of a DoFn": {false, func(c model.PCollection[int]) { transforms.Write(c, &recordingSink{}) }},
+		"by element":         {true, func(c model.PCollection[int]) { transforms.Write(c, &recordingSink{}) }},
 	}
 	for name, windows := range map[string]given{
 		"does not contain it": {good, {Start: 1, End: 5}},
@@ -51,7 +51,7 @@ func TestWrongWindowsOfAWindowFnFailTheJob(t *testing.T) {
 		for where, shape := range shapes {
 			t.Run(where+" "+name, func(t *testing.T) {
 				var p model.Pipeline
-				var fn model.WindowFn = byTime{windows}
+				var fn model.WindowFn = timestampOnlyWindowFn{windows}
 				if shape.byElement {
 					fn = windows
 				}
@@ -66,21 +66,21 @@ func TestWrongWindowsOfAWindowFnFailTheJob(t *testing.T) {
 	}
 }
 
-// mismerging is a session WindowFn with a gap of ten that merges incorrectly. Its value names the kind of error.
-type mismerging string
+// faultyMergeWindowFn is a session WindowFn with a gap of ten that merges incorrectly. Its value names the kind of error.
+type faultyMergeWindowFn string
 
 const (
-	less   mismerging = "into less"
-	empty  mismerging = "into nothing"
-	beyond mismerging = "beyond time"
-	apart  mismerging = "not at all"
+	less   faultyMergeWindowFn = "into less"
+	empty  faultyMergeWindowFn = "into nothing"
+	beyond faultyMergeWindowFn = "beyond time"
+	apart  faultyMergeWindowFn = "not at all"
 )
 
-func (mismerging) AssignWindows(dst []model.Window, t model.Timestamp) []model.Window {
+func (faultyMergeWindowFn) AssignWindows(dst []model.Window, t model.Timestamp) []model.Window {
 	return append(dst, model.Window{Start: t, End: t + 10})
 }
 
-func (m mismerging) MergeWindows(windows, into []model.Window) {
+func (m faultyMergeWindowFn) MergeWindows(windows, into []model.Window) {
 	for i, w := range windows {
 		switch m {
 		case less:
@@ -95,13 +95,13 @@ func (m mismerging) MergeWindows(windows, into []model.Window) {
 	}
 }
 
-func (mismerging) Validate() error  { return nil }
-func (m mismerging) String() string { return string(m) }
+func (faultyMergeWindowFn) Validate() error  { return nil }
+func (m faultyMergeWindowFn) String() string { return string(m) }
 
-// overlapMismerging is a faulty WindowFn that also declares that it merges overlapping windows.
-type overlapMismerging struct{ mismerging }
+// faultyOverlapMergeWindowFn is a faulty WindowFn that also declares that it merges overlapping windows.
+type faultyOverlapMergeWindowFn struct{ faultyMergeWindowFn }
 
-func (overlapMismerging) MergesOverlapping() {}
+func (faultyOverlapMergeWindowFn) MergesOverlapping() {}
 
 // baggingDoFn stores all its input elements in bag state.
 type baggingDoFn struct{ bag state.Bag[int] }
@@ -128,7 +128,7 @@ func TestWrongMergesOfAWindowFnFailTheJob(t *testing.T) {
 		want string
 	}{
 		{less, hold}, {empty, hold}, {beyond, ends}, {apart, ""},
-		{overlapMismerging{less}, hold}, {overlapMismerging{empty}, hold}, {overlapMismerging{beyond}, ends}, {overlapMismerging{apart}, overlap},
+		{faultyOverlapMergeWindowFn{less}, hold}, {faultyOverlapMergeWindowFn{empty}, hold}, {faultyOverlapMergeWindowFn{beyond}, ends}, {faultyOverlapMergeWindowFn{apart}, overlap},
 	} {
 		for where, behind := range shapes {
 			t.Run(fmt.Sprintf("%s %T %v", where, tc.fn, tc.fn), func(t *testing.T) {
@@ -159,14 +159,14 @@ func TestElementsWithoutAWindowAreCounted(t *testing.T) {
 		behind func(c model.PCollection[int])
 		by     string
 	}{
-		"lifted":             {byTime{given{}}, counted, "CombineGlobally/CombinePerKey"},
+		"lifted":             {timestampOnlyWindowFn{given{}}, counted, "CombineGlobally/CombinePerKey"},
 		"sliced":             {unsliced{}, counted, "CombineGlobally/CombinePerKey"},
-		"grouped":            {byTime{given{}}, func(c model.PCollection[int]) { transforms.GroupByKey(transforms.KeyBy(c, byUnits)) }, "GroupByKey"},
-		"in front of a DoFn": {byTime{given{}}, func(c model.PCollection[int]) { transforms.Write(c, &ledger{}) }, "Write"},
+		"grouped":            {timestampOnlyWindowFn{given{}}, func(c model.PCollection[int]) { transforms.GroupByKey(transforms.KeyBy(c, byUnits)) }, "GroupByKey"},
+		"in front of a DoFn": {timestampOnlyWindowFn{given{}}, func(c model.PCollection[int]) { transforms.Write(c, &recordingSink{}) }, "Write"},
 		"by element":         {given{}, counted, "Window"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			log := newLogged()
+			log := newCapturingLogger()
 			var p model.Pipeline
 			shape.behind(transforms.Window((&numbers{n: 5}).read(&p), model.WindowingStrategy{Windows: shape.fn}))
 			report, err := direct.Runner{Parallelism: 2, Logger: log.Logger}.Run(t.Context(), &p)
@@ -189,7 +189,7 @@ func TestElementsWithoutAWindowAreCounted(t *testing.T) {
 }
 
 // unsliced is a WindowFn whose slices belong to no window.
-type unsliced struct{ byTime }
+type unsliced struct{ timestampOnlyWindowFn }
 
 func (unsliced) AssignWindows(dst []model.Window, _ model.Timestamp) []model.Window { return dst }
 func (unsliced) Slice(model.Timestamp) model.Window                                 { return model.Window{Start: 0, End: 10} }

@@ -7,9 +7,9 @@ import "github.com/millrace/millrace/internal/runner/fnapi"
 func (b *committerBundle) commitOversizedBacklog(bag fnapi.Bag) error {
 	token, _ := b.bundle.CacheToken()
 	b.mu.Lock()
-	known := string(token) == b.token
+	known := string(token) == b.cacheToken
 	b.mu.Unlock()
-	if known || !b.flink || !b.w.unbounded {
+	if known || !b.isFlink || !b.w.unbounded {
 		return nil
 	}
 	entries, list, err := b.readCommittables(bag)
@@ -22,7 +22,7 @@ func (b *committerBundle) commitOversizedBacklog(bag fnapi.Bag) error {
 		for totalBytes(entries) > b.w.maxPendingBytes/2 {
 			n := nextCommitBatchLen(entries, b.w.maxPendingBytes/32)
 			if err := b.commit(list[:n:n], hasMissingOutputPrefix(entries[0])); err != nil {
-				b.bundle.Logger(b.id).Error("commit failed; the job cannot continue until it succeeds, because too much output is pending", "error", err)
+				b.bundle.Logger(b.transformID).Error("commit failed; the job cannot continue until it succeeds, because too much output is pending", "error", err)
 				return err
 			}
 			entries, list = entries[n:], list[n:]
@@ -34,7 +34,7 @@ func (b *committerBundle) commitOversizedBacklog(bag fnapi.Bag) error {
 		if failed == nil {
 			b.mu.Lock()
 			defer b.mu.Unlock()
-			b.token = string(token)
+			b.cacheToken = string(token)
 		}
 	})
 	return nil

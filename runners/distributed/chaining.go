@@ -26,18 +26,18 @@ func (j *job) needsOperatorChaining() bool {
 
 // canResubmitWithChaining reports whether the job can be resubmitted with chaining. The caller holds j.mu.
 func (j *job) canResubmitWithChaining() bool {
-	return j.runner.Savepoint != "" && j.runner.Options[optionChaining] == nil && !j.chained
+	return j.runner.Savepoint != "" && j.runner.Options[optionChaining] == nil && !j.operatorChainingEnabled
 }
 
 // prepareResubmit reports whether the job should be resubmitted with chaining and, if so, resets its state.
 func (j *job) prepareResubmit() bool {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	if !j.needsOperatorChaining() || j.stopped || j.ctx.Err() != nil {
+	if !j.needsOperatorChaining() || j.stopRequested || j.ctx.Err() != nil {
 		return false
 	}
 	j.runner.Logger.Info("the savepoint does not match a job without operator chaining; resubmitting the job with chaining", "savepoint", j.runner.Savepoint)
-	j.chained, j.state, j.lastErrorMessage = true, jobpb.JobState_UNSPECIFIED, ""
+	j.operatorChainingEnabled, j.state, j.lastErrorMessage = true, jobpb.JobState_UNSPECIFIED, ""
 	return true
 }
 
@@ -45,7 +45,7 @@ func (j *job) prepareResubmit() bool {
 // a savepoint, because Stop itself keeps retrying until the savepoint succeeds.
 func (j *job) cancelIfStopped() {
 	j.mu.Lock()
-	stopped := j.stopped && (j.rest == nil || !hasUnboundedSource(j.plan))
+	stopped := j.stopRequested && (j.flinkREST == nil || !hasUnboundedSource(j.plan))
 	j.mu.Unlock()
 	if stopped || j.ctx.Err() != nil {
 		j.cancelJob()

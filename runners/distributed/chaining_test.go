@@ -10,9 +10,9 @@ import (
 	"github.com/millrace/millrace/runners"
 )
 
-// restored restores an unbounded job from a savepoint, on a fake job service that may reject the job. It returns the
+// restoreOnFakeJobService restores an unbounded job from a savepoint, on a fake job service that may reject the job. It returns the
 // operator chaining setting of each submission attempt.
-func restored(t *testing.T, r Runner, refuses func(chained bool) bool) (chained []bool, rep runners.Report, err error) {
+func restoreOnFakeJobService(t *testing.T, r Runner, refuses func(chained bool) bool) (chained []bool, rep runners.Report, err error) {
 	t.Helper()
 	s := startJobService(t)
 	s.described = []*jobpb.PipelineOptionDescriptor{{Name: "flink_master"}}
@@ -25,7 +25,7 @@ func restored(t *testing.T, r Runner, refuses func(chained bool) bool) (chained 
 		}
 		return ""
 	}
-	p := planned(t, r, true).plan.Plan.Pipeline
+	p := newPlannedJob(t, r, true).plan.Plan.Pipeline
 	r.Endpoint, r.Workers, r.Logger = s.address, "localhost:7070", slog.New(slog.DiscardHandler)
 	rep, err = r.Run(t.Context(), p)
 	return chained, rep, err
@@ -47,7 +47,7 @@ func TestASavepointOfAnOlderVersionIsTaken(t *testing.T) {
 		{"the user decides", Runner{Savepoint: "/s"}.WithOption("operator_chaining", true), func(bool) bool { return true }, []bool{true}, "matches no transform"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			chained, rep, err := restored(t, tt.r, tt.refuses)
+			chained, rep, err := restoreOnFakeJobService(t, tt.r, tt.refuses)
 			if len(chained) != len(tt.want) || chained[len(chained)-1] != tt.want[len(tt.want)-1] {
 				t.Errorf("the chaining settings of the attempts are %v, want %v", chained, tt.want)
 			}

@@ -29,8 +29,8 @@ type cluster struct {
 	port      string // the job service's port
 }
 
-// aCluster returns the Flink test cluster, or skips the test if none is configured.
-func aCluster(t *testing.T) cluster {
+// requireFlinkCluster returns the Flink test cluster, or skips the test if none is configured.
+func requireFlinkCluster(t *testing.T) cluster {
 	t.Helper()
 	c := cluster{program: t.TempDir() + "/flink", dir: os.Getenv("MILLRACE_TEST_FLINK_DIR"), rest: os.Getenv("MILLRACE_TEST_FLINK")}
 	if c.dir == "" || c.rest == "" {
@@ -135,7 +135,7 @@ func (c cluster) cancels(t *testing.T, name string) {
 // parallelism 8, it waits for the killed task manager to return.
 func TestKillsOnAClusterChangeNothing(t *testing.T) {
 	needsKills(t)
-	c := aCluster(t)
+	c := requireFlinkCluster(t)
 	for _, tt := range []struct {
 		story string
 		tasks int
@@ -161,7 +161,7 @@ func TestKillsOnAClusterChangeNothing(t *testing.T) {
 
 // The job service crashes, and then a worker. The job continues, and the submitter is notified.
 func TestClusterContinuesWithoutTheJobService(t *testing.T) {
-	c := aCluster(t)
+	c := requireFlinkCluster(t)
 	folder, began, address := t.TempDir(), time.Now().UTC().Truncate(time.Second), freeAddress(t)
 	worker := startWorker(t, address, "totals", folder, began)
 	r := distributed.Runner{Name: t.Name(), Endpoint: endpoint(t), Workers: address, CheckpointEvery: 500 * time.Millisecond}
@@ -187,7 +187,7 @@ func TestClusterContinuesWithoutTheJobService(t *testing.T) {
 // A job is stopped and restored from its savepoint, first with higher and then with lower parallelism. Each submission
 // uses a different job service.
 func TestClusterRescalesFromASavepoint(t *testing.T) {
-	c := aCluster(t)
+	c := requireFlinkCluster(t)
 	folder, began, address := t.TempDir(), time.Now().UTC().Truncate(time.Second), freeAddress(t)
 	startWorker(t, address, "totals", folder, began)
 	r := distributed.Runner{Name: t.Name(), Endpoint: endpoint(t), Flink: c.rest, Workers: address, CheckpointEvery: 500 * time.Millisecond}
@@ -217,7 +217,7 @@ func TestClusterRescalesFromASavepoint(t *testing.T) {
 
 // Flink's state does not grow with the amount of data read from an unbounded source.
 func TestTheStateOfAClusterDoesNotGrow(t *testing.T) {
-	c := aCluster(t)
+	c := requireFlinkCluster(t)
 	folder, began := t.TempDir(), time.Now().UTC().Truncate(time.Second)
 	// With few key groups, the state logs quickly reach their maximum size.
 	r := distributed.Runner{Name: t.Name(), Endpoint: endpoint(t), Flink: c.rest, KeyGroups: 2, CheckpointEvery: 500 * time.Millisecond}
@@ -262,7 +262,7 @@ func TestTheStateOfAClusterDoesNotGrow(t *testing.T) {
 // Stopping a job writes a savepoint, and cancelling it does not. Both also terminate the job on Flink, which Beam's job
 // service alone would not do.
 func TestEndingAJobEndsItOnTheCluster(t *testing.T) {
-	c := aCluster(t)
+	c := requireFlinkCluster(t)
 	for how, end := range map[string]func(runners.Job, context.CancelFunc){
 		"stopped":   func(job runners.Job, _ context.CancelFunc) { job.Stop() },
 		"cancelled": func(_ runners.Job, cancel context.CancelFunc) { cancel() },
@@ -306,7 +306,7 @@ func TestAPartitionOfTheNetworkChangesNothing(t *testing.T) {
 	if host == "" {
 		t.Skip("enable with the variables that this prints: go run ./testing/services/flink up -cluster -hosts; .ci/soak flink does it")
 	}
-	c := aCluster(t)
+	c := requireFlinkCluster(t)
 	folder, began, address := t.TempDir(), time.Now().UTC().Truncate(time.Second), freeAddress(t)
 	startWorker(t, address, "totals", folder, began)
 	startWorker(t, address, "totals", folder, began, "ip", "netns", "exec", host)

@@ -30,10 +30,10 @@ import (
 // job fails before the state grows too large for the runner to return. After Flink has restored a checkpoint, the
 // committer first reduces the backlog of committables.
 type sinkCommitter struct {
-	w     *worker
-	flink bool
-	node  *model.Node // the sink
-	id    string      // transform ID
+	w           *worker
+	isFlink     bool
+	node        *model.Node // the sink
+	transformID string      // transform ID
 
 	finalizeMu sync.Mutex // serializes commits, because finalization callbacks may run concurrently
 
@@ -41,29 +41,29 @@ type sinkCommitter struct {
 	// committed holds the committables that were committed but may still be in the state. They are identified by their
 	// encoded bytes, because the committer's key may have moved to another worker and back in the meantime.
 	committed map[string]bool
-	// token is the cache token of the last bundle. Flink issues a new one only when it starts or restores a job, so
+	// cacheToken is the cache token of the last bundle. Flink issues a new one only when it starts or restores a job, so
 	// the state seen by the first bundle with a token is durable.
-	token string
+	cacheToken string
 	// finalized holds the committables that were in the state when the last completed bundle finalization was
 	// requested. finalizations counts the completed bundle finalizations.
-	finalized     map[string]bool
-	finalizations int
-	// unattempted holds the committables that this committer received and has not tried to commit. If their prepared
+	finalized         map[string]bool
+	finalizationCount int
+	// commitNotAttempted holds the committables that this committer received and has not tried to commit. If their prepared
 	// output is missing, data was lost. If the output of any other committable is missing, it may have been committed and
 	// then consumed by a reader.
-	unattempted map[string]bool
+	commitNotAttempted map[string]bool
 	// outputMissing holds the committables whose prepared output was missing on the first commit attempt. The next bundle
 	// marks them in the state, so that they do not count as committed after a restart.
 	outputMissing map[string]bool
 	// failingSince is when commits began to fail, or 0. failed is the error for the next bundle to return.
-	failingSince model.Timestamp
-	failed       error
-	requestedAt  model.Timestamp // when finalization was last requested
-	timeout      time.Duration   // how long to wait before requesting finalization again
+	failingSince            model.Timestamp
+	pendingErr              error
+	finalizationRequestedAt model.Timestamp // when finalization was last requested
+	finalizationRetryDelay  time.Duration   // how long to wait before requesting finalization again
 }
 
 func (s *sinkCommitter) processElement(r *bundleContext, at int64, value []byte) error {
-	return r.stepBundles[s.id].processElement(at, value)
+	return r.stepBundles[s.transformID].processElement(at, value)
 }
 
 func (s *sinkCommitter) begin(r *bundleContext) stepBundle {
@@ -73,11 +73,11 @@ func (s *sinkCommitter) begin(r *bundleContext) stepBundle {
 // A committerBundle is the per-bundle state of a committer.
 type committerBundle struct {
 	*sinkCommitter
-	bundle                 *bundleContext
-	added                  []byte
-	entries                [][]byte // the bundle's new committables; the field named added has their combined encoding
-	isFirstBundle          bool
-	clockFired, inputEnded bool
+	bundle                           *bundleContext
+	encodedNewCommittables           []byte
+	newCommittables                  [][]byte // the bundle's new committables; the field named added has their combined encoding
+	isFirstBundle                    bool
+	processingTimerFired, inputEnded bool
 }
 
 func (b *committerBundle) processElement(_ int64, value []byte) error {
@@ -89,32 +89,32 @@ func (b *committerBundle) processElement(_ int64, value []byte) error {
 		b.isFirstBundle = true
 		return nil
 	}
-	b.added = fnapi.AppendBytes(b.added, data)
-	b.entries = append(b.entries, bytes.Clone(data)) // data is valid only during the call
+	b.encodedNewCommittables = fnapi.AppendBytes(b.encodedNewCommittables, data)
+	b.newCommittables = append(b.newCommittables, bytes.Clone(data)) // data is valid only during the call
 	return nil
 }
 
 func (b *committerBundle) onTimer(_ *fnapi.Timer, family string) error {
-	b.clockFired = b.clockFired || family == processingTimeFamily
+	b.processingTimerFired = b.processingTimerFired || family == processingTimeFamily
 	b.inputEnded = b.inputEnded || family == eventTimeFamily
 	return nil
 }
 
 const (
-	// commitEvery is the interval at which a committer checks for pending commits.
-	commitEvery = time.Second
+	// commitCheckInterval is the interval at which a committer checks for pending commits.
+	commitCheckInterval = time.Second
 	// finalizeTimeout is how long to wait for a finalization callback before requesting another, because the
 	// requesting bundle may have been discarded silently. The timeout doubles with each retry.
 	finalizeTimeout = time.Minute
 	// maxFinalizeTimeout caps the doubling of finalizeTimeout.
 	maxFinalizeTimeout = 10 * time.Minute
-	// maxCommitFailure is how long commits may keep failing before the job fails. It is also the timeout of one
+	// maxCommitFailureDuration is how long commits may keep failing before the job fails. It is also the timeout of one
 	// commit.
-	maxCommitFailure = 10 * time.Minute
+	maxCommitFailureDuration = 10 * time.Minute
 	// maxPendingBytes limits the total size of the committables whose commit has failed. Above it, the job fails.
 	maxPendingBytes = 512 << 20
-	// finalizeExpiry is how long a finalization callback stays valid. Checkpoints may be far apart.
-	finalizeExpiry = 24 * time.Hour
+	// finalizationCallbackTTL is how long a finalization callback stays valid. Checkpoints may be far apart.
+	finalizationCallbackTTL = 24 * time.Hour
 )
 
 func (b *committerBundle) finish() error {
@@ -122,23 +122,23 @@ func (b *committerBundle) finish() error {
 		return err
 	}
 	key := b.bundle.encodedKey(0)
-	bag := fnapi.Bag{Transform: b.id, Cell: logStateID, Key: key}
+	bag := fnapi.Bag{Transform: b.transformID, Cell: logStateID, Key: key}
 	if err := b.commitOversizedBacklog(bag); err != nil {
 		return err
 	}
-	if len(b.added) > 0 {
-		b.bundle.AppendToBag(bag, b.added)
+	if len(b.encodedNewCommittables) > 0 {
+		b.bundle.AppendToBag(bag, b.encodedNewCommittables)
 	}
-	if b.isFirstBundle || len(b.added) > 0 && !b.inputEnded {
-		b.bundle.Set(b.id, eventTimeFamily, b.w.endOfInputTimer(key, beforeEndOfInput))
+	if b.isFirstBundle || len(b.encodedNewCommittables) > 0 && !b.inputEnded {
+		b.bundle.Set(b.transformID, eventTimeFamily, b.w.endOfInputTimer(key, beforeEndOfInput))
 	}
-	if b.w.unbounded && (b.isFirstBundle || b.clockFired) {
-		b.bundle.Set(b.id, processingTimeFamily, b.w.processingTimeTimer(key, commitEvery))
+	if b.w.unbounded && (b.isFirstBundle || b.processingTimerFired) {
+		b.bundle.Set(b.transformID, processingTimeFamily, b.w.processingTimeTimer(key, commitCheckInterval))
 	}
 	switch {
 	case b.inputEnded:
 		return b.commitAll(bag)
-	case b.clockFired:
+	case b.processingTimerFired:
 		return b.scheduleCommitWhenDurable(bag)
 	}
 	return nil
@@ -168,13 +168,13 @@ func selectByIndex[T any](list []T, numbers []int) (some []T) {
 func (b *committerBundle) recordNewCommittables() error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	for _, e := range b.entries {
+	for _, e := range b.newCommittables {
 		if b.w.unbounded { // otherwise everything is committed once, at the end
-			b.unattempted[string(e)] = true
+			b.commitNotAttempted[string(e)] = true
 		}
 	}
-	err := b.failed
-	b.failed = nil
+	err := b.pendingErr
+	b.pendingErr = nil
 	return err
 }
 
@@ -216,7 +216,7 @@ func (b *committerBundle) commit(list []sink.Committable, first bool) error {
 	slices.SortStableFunc(list, func(a, b sink.Committable) int { return cmp.Compare(a.Shard.Index, b.Shard.Index) })
 	ctx := b.bundle.Context()
 	if b.w.unbounded { // limit the commit's duration, because it blocks later commits
-		limited, cancel := context.WithTimeout(ctx, maxCommitFailure)
+		limited, cancel := context.WithTimeout(ctx, maxCommitFailureDuration)
 		defer cancel()
 		ctx = limited
 	}
@@ -224,12 +224,12 @@ func (b *committerBundle) commit(list []sink.Committable, first bool) error {
 	switch outcome, missing := commit.Classify(err, commit.Attempt{First: first, AllowLoss: b.w.job.AllowDropped}); outcome {
 	case commit.Failed:
 		return commitError(b.node, err)
-	case commit.Lost:
+	case commit.OutputLost:
 		return lostOutputError{fmt.Errorf("%w; the output was removed before it was committed, and is lost: allow the loss (-allow-dropped-state, or distributed.Runner.AllowDropped), or restore an earlier savepoint", commitError(b.node, err))}
-	case commit.Discarded:
-		b.bundle.Logger(b.id).Warn("prepared output is missing; continuing because data loss is allowed", "sink", b.node.Name, "what", missing)
-	case commit.Consumed:
-		b.bundle.Logger(b.id).Warn("prepared output is missing; assuming that it was committed and then consumed", "sink", b.node.Name, "what", missing)
+	case commit.OutputLossAccepted:
+		b.bundle.Logger(b.transformID).Warn("prepared output is missing; continuing because data loss is allowed", "sink", b.node.Name, "what", missing)
+	case commit.AssumedCommitted:
+		b.bundle.Logger(b.transformID).Warn("prepared output is missing; assuming that it was committed and then consumed", "sink", b.node.Name, "what", missing)
 	}
 	return nil
 }
@@ -258,7 +258,7 @@ func (b *committerBundle) scheduleCommitWhenDurable(bag fnapi.Bag) error {
 	if !ok {
 		return nil
 	}
-	b.bundle.OnFinalize(time.Now().Add(finalizeExpiry), func() error {
+	b.bundle.OnFinalize(time.Now().Add(finalizationCallbackTTL), func() error {
 		b.commitCheckpointedCommittables(question, entries, list)
 		return nil // some runners ignore an error here, and others fail the job
 	})
@@ -289,7 +289,7 @@ func (s *sinkCommitter) forgetRemovedCommittables(entries [][]byte) bool {
 		}
 		return still
 	}
-	s.committed, s.unattempted, s.outputMissing = kept(s.committed), kept(s.unattempted), kept(s.outputMissing)
+	s.committed, s.commitNotAttempted, s.outputMissing = kept(s.committed), kept(s.commitNotAttempted), kept(s.outputMissing)
 	return len(s.committed)+len(s.outputMissing) > 0
 }
 
@@ -311,11 +311,11 @@ func (s *sinkCommitter) shouldRequestFinalization() (question int, ok bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	now := s.w.now()
-	if s.requestedAt != 0 && now < s.requestedAt.Add(s.timeout) {
+	if s.finalizationRequestedAt != 0 && now < s.finalizationRequestedAt.Add(s.finalizationRetryDelay) {
 		return 0, false
 	}
-	s.requestedAt, s.timeout = now, min(max(finalizeTimeout, 2*s.timeout), maxFinalizeTimeout)
-	return s.finalizations, true
+	s.finalizationRequestedAt, s.finalizationRetryDelay = now, min(max(finalizeTimeout, 2*s.finalizationRetryDelay), maxFinalizeTimeout)
+	return s.finalizationCount, true
 }
 
 // commitCheckpointedCommittables is the bundle finalization callback. It commits the committables that were in the
@@ -364,7 +364,7 @@ func (s *sinkCommitter) classifyByCommitAttempt(entries [][]byte, due []int) (fr
 		switch e := entries[i]; {
 		case hasMissingOutputPrefix(e):
 			missed = append(missed, i)
-		case s.unattempted[string(e)]:
+		case s.commitNotAttempted[string(e)]:
 			fresh = append(fresh, i)
 		default:
 			others = append(others, i)
@@ -379,7 +379,7 @@ func (s *sinkCommitter) recordFirstCommitAttempt(entries [][]byte, fresh []int, 
 	defer s.mu.Unlock()
 	var gone lostOutputError
 	for _, i := range fresh {
-		delete(s.unattempted, string(entries[i]))
+		delete(s.commitNotAttempted, string(entries[i]))
 		if errors.As(err, &gone) {
 			s.outputMissing[string(entries[i])] = true
 		}
@@ -396,13 +396,13 @@ func (b *committerBundle) recordCommitResult(began model.Timestamp, waiting int,
 		b.failingSince = 0
 		return
 	}
-	b.bundle.Logger(b.id).Error("commit failed; it will be retried", "error", err)
+	b.bundle.Logger(b.transformID).Error("commit failed; it will be retried", "error", err)
 	if b.failingSince == 0 {
 		b.failingSince = began
 	}
 	var gone lostOutputError
-	if errors.As(err, &gone) && len(b.outputMissing) == 0 || waiting > b.w.maxPendingBytes || b.w.now() >= b.failingSince.Add(maxCommitFailure) {
-		b.failed = err
+	if errors.As(err, &gone) && len(b.outputMissing) == 0 || waiting > b.w.maxPendingBytes || b.w.now() >= b.failingSince.Add(maxCommitFailureDuration) {
+		b.pendingErr = err
 	}
 }
 
@@ -411,7 +411,7 @@ func (b *committerBundle) recordCommitResult(began model.Timestamp, waiting int,
 // since the current one was requested, because both callbacks may belong to the same checkpoint. The caller holds
 // finalizeMu, as for recordFinalization.
 func (s *sinkCommitter) indexesSafeToCommit(question int, entries [][]byte) (numbers []int, ok bool) {
-	if question != s.finalizations {
+	if question != s.finalizationCount {
 		return nil, false
 	}
 	for _, i := range s.uncommittedIndexes(entries) {
@@ -434,6 +434,6 @@ func (s *sinkCommitter) recordFinalization(entries [][]byte, committed []int) {
 	for _, e := range entries {
 		s.finalized[string(e)] = true
 	}
-	s.finalizations++
-	s.requestedAt, s.timeout = 0, 0
+	s.finalizationCount++
+	s.finalizationRequestedAt, s.finalizationRetryDelay = 0, 0
 }

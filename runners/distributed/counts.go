@@ -16,7 +16,7 @@ import (
 // Element counts are reported as Beam metrics, which the portable runner sums over successful bundles. A metric name
 // consists of a node ID and the name of an engine.Counts field.
 
-const namespace = "millrace"
+const metricNamespace = "millrace"
 
 // countFields are the counts that are reported.
 var countFields = []struct {
@@ -39,7 +39,7 @@ var countFields = []struct {
 func addCountMetrics(r *bundleContext, transform string, n *model.Node, before, now engine.Counts) {
 	for _, f := range countFields {
 		if d := *f.of(&now) - *f.of(&before); d != 0 {
-			r.Counter(transform, namespace, fmt.Sprintf("%d.%s", n.ID, f.name)).Add(d)
+			r.Counter(transform, metricNamespace, fmt.Sprintf("%d.%s", n.ID, f.name)).Add(d)
 		}
 	}
 	addUserMetrics(r, transform)
@@ -49,7 +49,7 @@ func addCountMetrics(r *bundleContext, transform string, n *model.Node, before, 
 func countsFromMetrics(m *jobpb.MetricResults) map[int]engine.Counts {
 	counts := map[int]engine.Counts{}
 	for _, info := range reportedMetrics(m) {
-		if info.GetLabels()["NAMESPACE"] != namespace {
+		if info.GetLabels()["NAMESPACE"] != metricNamespace {
 			continue
 		}
 		number, name, _ := strings.Cut(info.GetLabels()["NAME"], ".")

@@ -12,12 +12,12 @@ import (
 // splits under one key of the reader). It then sends a confirmation with the time at which the listing began. The group
 // may then emit the watermarks that it had reached before that time.
 
-// confirmationID is the ID of the pseudo-split with which the enumerator confirms a completed split listing to the
+// listingConfirmationSplitID is the ID of the pseudo-split with which the enumerator confirms a completed split listing to the
 // reader. That split is never stored.
-const confirmationID = "\x00listed"
+const listingConfirmationSplitID = "\x00listed"
 
 func listingConfirmationSplit(began model.Timestamp) source.Split {
-	return source.Split{ID: confirmationID, Position: binary.AppendVarint(nil, int64(began))}
+	return source.Split{ID: listingConfirmationSplitID, Position: binary.AppendVarint(nil, int64(began))}
 }
 
 // An unconfirmedWatermarks buffers the watermarks of a split group until the enumerator confirms a split listing that
@@ -25,26 +25,26 @@ func listingConfirmationSplit(began model.Timestamp) source.Split {
 // next listing.
 type unconfirmedWatermarks struct {
 	listingStartedAt model.Timestamp  // when the last confirmed split listing began
-	waiting          []timedWatermark // oldest first
+	buffered         []timedWatermark // oldest first
 }
 
 type timedWatermark struct{ watermark, at model.Timestamp }
 
-// maxUnconfirmed limits the number of watermarks that are buffered per split group while split listings fail.
-const maxUnconfirmed = 64
+// maxUnconfirmedWatermarks limits the number of watermarks that are buffered per split group while split listings fail.
+const maxUnconfirmedWatermarks = 64
 
 // unconfirmedWatermarksOf returns the buffered watermarks of split group g. The caller holds s.mu.
 func (s *unboundedReadStep) unconfirmedWatermarksOf(g int) *unconfirmedWatermarks {
-	if s.holds[g] == nil {
-		s.holds[g] = &unconfirmedWatermarks{listingStartedAt: model.MinTimestamp}
+	if s.unconfirmedBySplitGroup[g] == nil {
+		s.unconfirmedBySplitGroup[g] = &unconfirmedWatermarks{listingStartedAt: model.MinTimestamp}
 	}
-	return s.holds[g]
+	return s.unconfirmedBySplitGroup[g]
 }
 
 // recordIfListingConfirmation reports whether split is the enumerator's confirmation of a split listing. If so, it
 // records the listing's start time for split group g.
 func (s *unboundedReadStep) recordIfListingConfirmation(g int, split source.Split) bool {
-	if split.ID != confirmationID {
+	if split.ID != listingConfirmationSplitID {
 		return false
 	}
 	began, _ := binary.Varint(split.Position)
@@ -60,9 +60,9 @@ func (s *unboundedReadStep) confirmedWatermark(g int, watermark model.Timestamp)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	h, released := s.unconfirmedWatermarksOf(g), model.MinTimestamp
-	for ; len(h.waiting) > 0 && h.waiting[0].at < h.listingStartedAt; h.waiting = h.waiting[1:] {
-		released = h.waiting[0].watermark
+	for ; len(h.buffered) > 0 && h.buffered[0].at < h.listingStartedAt; h.buffered = h.buffered[1:] {
+		released = h.buffered[0].watermark
 	}
-	h.waiting = append(h.waiting[:min(len(h.waiting), maxUnconfirmed)], timedWatermark{watermark, s.w.now()})
+	h.buffered = append(h.buffered[:min(len(h.buffered), maxUnconfirmedWatermarks)], timedWatermark{watermark, s.w.now()})
 	return min(released, watermark)
 }

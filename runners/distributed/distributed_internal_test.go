@@ -18,7 +18,7 @@ import (
 // terminate, with the watermark known to within one tick.
 func TestTimerLadderFindsTheWatermark(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		l := watermarkTimerSet{tick: rapid.SampledFrom([]int64{1, 10, 1000}).Draw(t, "tick")}
+		l := watermarkTimerSet{minIntervalMillis: rapid.SampledFrom([]int64{1, 10, 1000}).Draw(t, "tick")}
 		timers := map[string]int64{}
 		set := func(tag string, fire int64) { timers[tag] = fire }
 		l.setInitialTimers(set)
@@ -44,8 +44,8 @@ func TestTimerLadderFindsTheWatermark(t *testing.T) {
 					l.rescheduleTimer(tag, known, set)
 				}
 			}
-			if known > watermark || watermark-known >= l.tick {
-				t.Fatalf("the watermark is %d, but was inferred as %d with a tick of %d", watermark, known, l.tick)
+			if known > watermark || watermark-known >= l.minIntervalMillis {
+				t.Fatalf("the watermark is %d, but was inferred as %d with a tick of %d", watermark, known, l.minIntervalMillis)
 			}
 		}
 	})
@@ -93,7 +93,7 @@ func TestStateOfAnotherSourceIsRejected(t *testing.T) {
 		{sourceIdentity{&model.Node{Name: "Other", Spec: head.Spec}, "topic a"}, "has splits of the source Read, and the program has Other in its place"},
 	} {
 		if _, err := c.now.checkAndStripPrefix(was); err == nil && c.want != "" || err != nil && (c.want == "" || !strings.Contains(err.Error(), c.want)) {
-			t.Errorf("restoring as source %s with input %q: got %v", c.now.head.Name, c.now.input, err)
+			t.Errorf("restoring as source %s with input %q: got %v", c.now.sourceNode.Name, c.now.inputDescription, err)
 		}
 	}
 }
@@ -106,7 +106,7 @@ func FuzzFromTheEngine(f *testing.F) {
 	f.Add(transformPayload{Stage: 1}.encode())
 	f.Fuzz(func(_ *testing.T, b []byte) {
 		_, _ = decodeSplits(b)
-		_, _, _ = sourceIdentity{head: &model.Node{}}.decodeReadState(b)
+		_, _, _ = sourceIdentity{sourceNode: &model.Node{}}.decodeReadState(b)
 		_, _, _ = decodeCommittable(b)
 		_, _, _ = decodeWatermark(b)
 		_, _, _ = decodeKeyedBlock(b)
@@ -131,10 +131,10 @@ func TestEntriesAreCommittedAfterTwoAnswers(t *testing.T) {
 			s.recordFinalization(entries, due)
 		}
 	}
-	before := s.finalizations
+	before := s.finalizationCount
 	answer(before, [][]byte{first})
 	answer(before, [][]byte{first})
-	answer(s.finalizations, [][]byte{first, second}, 0)
-	answer(s.finalizations, [][]byte{first, second}, 1)
-	answer(s.finalizations, [][]byte{first, second})
+	answer(s.finalizationCount, [][]byte{first, second}, 0)
+	answer(s.finalizationCount, [][]byte{first, second}, 1)
+	answer(s.finalizationCount, [][]byte{first, second})
 }

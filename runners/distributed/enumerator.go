@@ -30,19 +30,19 @@ const saltedKeysMarker = "spread"
 // A keepAliveStep is a splittable DoFn that keeps the input of an unbounded source open. It emits one empty block, which
 // starts the split enumerator, and never finishes.
 type keepAliveStep struct {
-	id, in string
-	outs   outputCollections
+	transformID, inputName string
+	outs                   outputCollections
 }
 
 func newKeepAliveStep(w *worker, id string, t *pipepb.PTransform) step {
 	outs := outputCollections(t.GetOutputs())
 	switch t.GetSpec().GetUrn() {
-	case sdfPair:
+	case urnPairWithRestriction:
 		if w.unsaltedKeys {
 			return pairWithRestrictionStep{nil, outs}
 		}
 		return pairWithRestrictionStep{[]byte(saltedKeysMarker), outs}
-	case sdfSplit:
+	case urnSplitRestrictions:
 		return initialRestrictionStep{outs}
 	}
 	return &keepAliveStep{id, soleInputName(t), outs}
@@ -67,7 +67,7 @@ func (s *keepAliveStep) processElement(r *bundleContext, at int64, value []byte)
 		err = r.send(s.outs.soleCollection(), 0, nil)
 	}
 	r.Resume(&fnapi.BundleApplication{
-		Transform: s.id, Input: s.in, Time: at, Value: encodeSizedRestriction(element, []byte("second")),
+		Transform: s.transformID, Input: s.inputName, Time: at, Value: encodeSizedRestriction(element, []byte("second")),
 		After: 365 * 24 * time.Hour, Watermarks: s.outs.outputWatermarks(timestampFromMillis(keepAliveHold)),
 	})
 	return err
@@ -81,16 +81,16 @@ func (s *keepAliveStep) processElement(r *bundleContext, at int64, value []byte)
 // group starts empty, because Flink's watermark ignores tasks that have no split, and cannot move back when they get
 // one. If splits may become idle, the watermark depends on all of them, so they form a single group.
 type splitEnumeratorStep struct {
-	w        *worker
-	stage    int
-	identity sourceIdentity
-	id       string // transform ID
-	outs     outputCollections
-	warned   atomic.Bool
+	w                          *worker
+	stage                      int
+	identity                   sourceIdentity
+	transformID                string // transform ID
+	outs                       outputCollections
+	warnedAboutSplitAssignment atomic.Bool
 }
 
 func (s *splitEnumeratorStep) processElement(r *bundleContext, at int64, value []byte) error {
-	return r.stepBundles[s.id].processElement(at, value)
+	return r.stepBundles[s.transformID].processElement(at, value)
 }
 
 func (s *splitEnumeratorStep) begin(r *bundleContext) stepBundle {
@@ -100,8 +100,8 @@ func (s *splitEnumeratorStep) begin(r *bundleContext) stepBundle {
 // A splitEnumeratorBundle is the per-bundle state of a splitEnumeratorStep.
 type splitEnumeratorBundle struct {
 	*splitEnumeratorStep
-	bundle                    *bundleContext
-	isFirstBundle, clockFired bool
+	bundle                              *bundleContext
+	isFirstBundle, processingTimerFired bool
 }
 
 func (b *splitEnumeratorBundle) processElement(int64, []byte) error {
@@ -110,35 +110,35 @@ func (b *splitEnumeratorBundle) processElement(int64, []byte) error {
 }
 
 func (b *splitEnumeratorBundle) onTimer(_ *fnapi.Timer, family string) error {
-	b.clockFired = b.clockFired || family == processingTimeFamily
+	b.processingTimerFired = b.processingTimerFired || family == processingTimeFamily
 	return nil
 }
 
 const (
-	// listTimeout limits how long a source may take to list new splits. Listing blocks checkpoints.
-	listTimeout = 10 * time.Second
+	// splitListingTimeout limits how long a source may take to list new splits. Listing blocks checkpoints.
+	splitListingTimeout = 10 * time.Second
 	// staticListInterval is the enumerator's timer interval for a source with a fixed set of splits. The timer keeps
 	// running because the source may discover splits after an upgrade of the program.
 	staticListInterval = time.Minute
-	// confirmEvery is the minimum interval between the split listings that release held watermarks (see discovery.go).
+	// minListingInterval is the minimum interval between the split listings that release held watermarks (see discovery.go).
 	// Each listing costs the reader a bundle.
-	confirmEvery = time.Second
+	minListingInterval = time.Second
 )
 
 // splitEnumeratorState is the decoded state of a splitEnumeratorStep.
 type splitEnumeratorState struct {
-	groups int // number of split groups; 0 until there are splits
-	known  map[string]bool
+	splitGroupCount int // number of split groups; 0 until there are splits
+	knownSplitIDs   map[string]bool
 }
 
 func (b *splitEnumeratorBundle) finish() error {
-	if !b.isFirstBundle && !b.clockFired {
+	if !b.isFirstBundle && !b.processingTimerFired {
 		return nil
 	}
-	spec := b.identity.head.Spec.(engine.SourceSpec)
+	spec := b.identity.sourceNode.Spec.(engine.SourceSpec)
 	growing := engine.GrowingSourceOf(spec)
 	key := b.bundle.encodedKey(0)
-	bag := fnapi.Bag{Transform: b.id, Cell: logStateID, Key: key}
+	bag := fnapi.Bag{Transform: b.transformID, Cell: logStateID, Key: key}
 	state, err := b.readState(bag)
 	if err != nil {
 		return err
@@ -152,41 +152,41 @@ func (b *splitEnumeratorBundle) finish() error {
 		}
 		b.bundle.AppendToBag(bag, fnapi.AppendBytes(nil, b.identity.appendPrefix(nil)))
 	case growing != nil:
-		list, complete = b.discoverSplits(growing, state.known)
+		list, complete = b.discoverSplits(growing, state.knownSplitIDs)
 	}
 	whole := engine.IdleTimeout(spec) > 0 || engine.MaxWatermarkDrift(spec) > 0
-	if whole && state.groups > 1 && !b.warned.Swap(true) {
-		b.bundle.Logger(b.id).Warn("IdleAfter or MaxDrift was added to a source whose splits are already assigned to several tasks. Each task considers only its own splits, so windows may wait for idle splits; start a new job to fix this", "source", b.identity.head.Name, "tasks", state.groups)
+	if whole && state.splitGroupCount > 1 && !b.warnedAboutSplitAssignment.Swap(true) {
+		b.bundle.Logger(b.transformID).Warn("IdleAfter or MaxDrift was added to a source whose splits are already assigned to several tasks. Each task considers only its own splits, so windows may wait for idle splits; start a new job to fix this", "source", b.identity.sourceNode.Name, "tasks", state.splitGroupCount)
 	}
-	if len(list) > 0 && state.groups == 0 {
-		if state.groups = min(len(list), b.w.job.Groups); whole {
-			state.groups = 1
+	if len(list) > 0 && state.splitGroupCount == 0 {
+		if state.splitGroupCount = min(len(list), b.w.job.Groups); whole {
+			state.splitGroupCount = 1
 		}
-		b.bundle.AppendToBag(bag, fnapi.AppendBytes(nil, binary.AppendUvarint(nil, uint64(state.groups))))
+		b.bundle.AppendToBag(bag, fnapi.AppendBytes(nil, binary.AppendUvarint(nil, uint64(state.splitGroupCount))))
 	}
 	if err := b.assignSplits(bag, list, state); err != nil {
 		return err
 	}
-	if b.isFirstBundle || len(list) > 0 && len(state.known) == 0 {
+	if b.isFirstBundle || len(list) > 0 && len(state.knownSplitIDs) == 0 {
 		hold := int64(beforeEndOfInput) // once there are splits, their readers hold back the watermark instead
 		if growing != nil && len(list) == 0 {
 			hold = fnapi.MinTime
 		}
-		b.bundle.Set(b.id, eventTimeFamily, b.w.endOfInputTimer(key, hold))
+		b.bundle.Set(b.transformID, eventTimeFamily, b.w.endOfInputTimer(key, hold))
 	}
 	every := staticListInterval
 	if growing != nil {
 		every = growing.RefreshEvery()
 	}
 	if often := engine.DiscoveryInterval(spec); often > 0 {
-		every = min(every, max(often, confirmEvery))
-		for g := 0; g < state.groups && complete; g++ {
+		every = min(every, max(often, minListingInterval))
+		for g := 0; g < state.splitGroupCount && complete; g++ {
 			if err := b.bundle.send(b.outs.soleCollection(), g, appendSplit(nil, listingConfirmationSplit(began))); err != nil {
 				return err
 			}
 		}
 	}
-	b.bundle.Set(b.id, processingTimeFamily, b.w.processingTimeTimer(key, every))
+	b.bundle.Set(b.transformID, processingTimeFamily, b.w.processingTimeTimer(key, every))
 	return nil
 }
 
@@ -195,7 +195,7 @@ func (b *splitEnumeratorBundle) finish() error {
 func (b *splitEnumeratorBundle) assignSplits(bag fnapi.Bag, list []source.Split, state splitEnumeratorState) error {
 	groups := map[int][]byte{}
 	for i, split := range list {
-		g := (len(state.known) + i) % state.groups
+		g := (len(state.knownSplitIDs) + i) % state.splitGroupCount
 		groups[g] = appendSplit(groups[g], split)
 		b.bundle.AppendToBag(bag, fnapi.AppendBytes(nil, []byte(split.ID)))
 	}
@@ -209,7 +209,7 @@ func (b *splitEnumeratorBundle) assignSplits(bag fnapi.Bag, list []source.Split,
 
 // readState reads the enumerator's state.
 func (b *splitEnumeratorBundle) readState(bag fnapi.Bag) (splitEnumeratorState, error) {
-	state := splitEnumeratorState{known: map[string]bool{}}
+	state := splitEnumeratorState{knownSplitIDs: map[string]bool{}}
 	data, err := b.bundle.Get(bag).Bytes()
 	for i := 0; err == nil && len(data) > 0; i++ {
 		var entry []byte
@@ -221,9 +221,9 @@ func (b *splitEnumeratorBundle) readState(bag fnapi.Bag) (splitEnumeratorState, 
 			_, err = b.identity.checkAndStripPrefix(entry)
 		case 1:
 			groups, _ := binary.Uvarint(entry)
-			state.groups = max(1, int(groups))
+			state.splitGroupCount = max(1, int(groups))
 		default:
-			state.known[string(entry)] = true
+			state.knownSplitIDs[string(entry)] = true
 		}
 	}
 	return state, err
@@ -231,7 +231,7 @@ func (b *splitEnumeratorBundle) readState(bag fnapi.Bag) (splitEnumeratorState, 
 
 // discoverSplits polls a source for new splits. A failure is logged and retried at the next interval.
 func (b *splitEnumeratorBundle) discoverSplits(growing source.Growing, known map[string]bool) (fresh []source.Split, complete bool) {
-	ctx, cancel := context.WithTimeout(b.bundle.Context(), listTimeout)
+	ctx, cancel := context.WithTimeout(b.bundle.Context(), splitListingTimeout)
 	defer cancel()
 	var list []source.Split
 	err := engine.CallWithRecover(func() (err error) {
@@ -239,7 +239,7 @@ func (b *splitEnumeratorBundle) discoverSplits(growing source.Growing, known map
 		return err
 	})
 	if err != nil {
-		b.bundle.Logger(b.id).Warn("listing new splits failed; they are not read until a retry succeeds", "source", b.identity.head.Name, "error", err, "in", growing.RefreshEvery())
+		b.bundle.Logger(b.transformID).Warn("listing new splits failed; they are not read until a retry succeeds", "source", b.identity.sourceNode.Name, "error", err, "in", growing.RefreshEvery())
 		return nil, false
 	}
 	added := map[string]bool{}
@@ -247,7 +247,7 @@ func (b *splitEnumeratorBundle) discoverSplits(growing source.Growing, known map
 		if !known[split.ID] && !added[split.ID] {
 			added[split.ID] = true
 			fresh = append(fresh, split)
-			b.bundle.Logger(b.id).Info("discovered a new split", "source", b.identity.head.Name, "split", split.ID)
+			b.bundle.Logger(b.transformID).Info("discovered a new split", "source", b.identity.sourceNode.Name, "split", split.ID)
 		}
 	}
 	return fresh, true

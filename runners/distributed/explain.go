@@ -32,7 +32,7 @@ func (r Runner) deliveryGuarantee(o diagnostics.Output) (runners.Level, string) 
 	switch {
 	case o.Sink == nil:
 		again = "side effects of user code are repeated if the portable runner retries a bundle"
-	case again == "" && !o.Unbounded() && !slices.Contains([]string{"<nil>", "0", "-1"}, retries):
+	case again == "" && !o.HasUnboundedInput() && !slices.Contains([]string{"<nil>", "0", "-1"}, retries):
 		again = "bounded input has no checkpoints, so a job that fails after this sink has committed restarts from scratch (" + optionRetries + ") and writes everything again"
 	}
 	return diagnostics.GuaranteeWithRestore(o, again, "prepared output is kept in the portable runner's state until it is committed")
@@ -48,5 +48,5 @@ func (r Runner) Explain(p *model.Pipeline) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	return diagnostics.Explain(pl, guarantees), nil
+	return diagnostics.ExplainPlan(pl, guarantees), nil
 }

@@ -16,10 +16,10 @@ import (
 // A flinkClient is a client of Flink's REST API for one job. Unlike Beam's job service, that API can cancel the job and
 // take savepoints.
 type flinkClient struct {
-	address string // with http:// or https://
-	name    string // unique job name
-	token   string
-	client  http.Client
+	address     string // with http:// or https://
+	jobName     string // unique job name
+	bearerToken string
+	client      http.Client
 }
 
 // requestTimeout limits a REST request. Flink responds immediately, even to savepoint requests.
@@ -31,7 +31,7 @@ func newFlinkClient(ctx context.Context, r *Runner, name string) (*flinkClient, 
 	if r.Flink == "" {
 		return nil, nil
 	}
-	f := &flinkClient{address: strings.TrimRight(r.Flink, "/"), name: name, token: r.Security.Token}
+	f := &flinkClient{address: strings.TrimRight(r.Flink, "/"), jobName: name, bearerToken: r.Security.Token}
 	if !strings.Contains(f.address, "://") {
 		scheme := "http://"
 		if r.Security.TLS != nil {
@@ -39,7 +39,7 @@ func newFlinkClient(ctx context.Context, r *Runner, name string) (*flinkClient, 
 		}
 		f.address = scheme + f.address
 	}
-	if f.token != "" && !strings.HasPrefix(f.address, "https://") {
+	if f.bearerToken != "" && !strings.HasPrefix(f.address, "https://") {
 		return nil, fmt.Errorf("distributed: the token would be sent unencrypted to Flink's REST API at %s; use an https:// address (-flink)", f.address)
 	}
 	transport := http.DefaultTransport.(*http.Transport).Clone()
@@ -86,8 +86,8 @@ func (f *flinkClient) request(ctx context.Context, method, path string, body, an
 		return fmt.Errorf("distributed: creating a Flink REST request: %w", err)
 	}
 	req.Header.Set("Content-Type", "application/json")
-	if f.token != "" {
-		req.Header.Set("Authorization", "Bearer "+f.token)
+	if f.bearerToken != "" {
+		req.Header.Set("Authorization", "Bearer "+f.bearerToken)
 	}
 	resp, err := f.client.Do(req)
 	if err != nil {
@@ -126,7 +126,7 @@ func (f *flinkClient) findJob(ctx context.Context) (path string, ended bool, err
 		}
 		err := f.request(ctx, http.MethodGet, "/jobs/overview", nil, &all)
 		for _, j := range all.Jobs {
-			if j.Name == f.name && (path == "" || ended) { // prefer a running job, because an ended job may have been resubmitted under its name
+			if j.Name == f.jobName && (path == "" || ended) { // prefer a running job, because an ended job may have been resubmitted under its name
 				path, ended = "/jobs/"+j.Jid, j.State == "CANCELED" || j.State == "FINISHED" || j.State == "FAILED"
 			}
 		}
@@ -134,7 +134,7 @@ func (f *flinkClient) findJob(ctx context.Context) (path string, ended bool, err
 			return path, ended, nil
 		}
 		if !sleep(ctx, pollInterval) {
-			return "", false, errors.Join(fmt.Errorf("distributed: Flink at %s has no job %q", f.address, f.name), err)
+			return "", false, errors.Join(fmt.Errorf("distributed: Flink at %s has no job %q", f.address, f.jobName), err)
 		}
 	}
 }

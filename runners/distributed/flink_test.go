@@ -16,15 +16,15 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-// answering is a fake Flink REST server. It returns a scripted sequence of responses for each request, and repeats the
+// fakeFlinkServer is a fake Flink REST server. It returns a scripted sequence of responses for each request, and repeats the
 // last one. cluster_test.go tests against a real cluster.
-type answering struct {
+type fakeFlinkServer struct {
 	answers map[string][]string
 	bodies  map[string]string
 	tokens  map[string]bool
 }
 
-func (a *answering) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+func (a *fakeFlinkServer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	asked := r.Method + " " + r.URL.RequestURI()
 	body, _ := io.ReadAll(r.Body)
 	a.bodies[asked], a.tokens[r.Header.Get("Authorization")] = string(body), true
@@ -42,8 +42,8 @@ func (a *answering) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	_, _ = io.WriteString(w, list[0])
 }
 
-// known returns Flink's job overview response. Each argument contains a job's ID, name and state, separated by spaces.
-func known(jobs ...string) string {
+// jobOverviewJSON returns Flink's job overview response. Each argument contains a job's ID, name and state, separated by spaces.
+func jobOverviewJSON(jobs ...string) string {
 	type job struct {
 		ID    string `json:"jid"`
 		Name  string `json:"name"`
@@ -63,10 +63,10 @@ func known(jobs ...string) string {
 
 const overview = "GET /jobs/overview"
 
-// flinkWith starts a fake Flink server with the given responses, and returns a client for the job "sums-1".
-func flinkWith(t *testing.T, answers map[string][]string) (*flinkClient, *answering) {
+// newFakeFlinkClient starts a fake Flink server with the given responses, and returns a client for the job "sums-1".
+func newFakeFlinkClient(t *testing.T, answers map[string][]string) (*flinkClient, *fakeFlinkServer) {
 	t.Helper()
-	a := &answering{answers, map[string]string{}, map[string]bool{}}
+	a := &fakeFlinkServer{answers, map[string]string{}, map[string]bool{}}
 	answers["GET /overview"] = []string{"{}"}
 	server := httptest.NewTLSServer(a)
 	t.Cleanup(server.Close)
@@ -80,8 +80,8 @@ func flinkWith(t *testing.T, answers map[string][]string) (*flinkClient, *answer
 
 // Flink does not list the job at first, and later returns a transient error.
 func TestAJobOnFlinkIsStoppedWithASavepoint(t *testing.T) {
-	f, a := flinkWith(t, map[string][]string{
-		overview:                   {known("a sums-2 RUNNING"), known("a sums-2 RUNNING", "b counts-1 RUNNING", "c sums-1 RESTARTING")},
+	f, a := newFakeFlinkClient(t, map[string][]string{
+		overview:                   {jobOverviewJSON("a sums-2 RUNNING"), jobOverviewJSON("a sums-2 RUNNING", "b counts-1 RUNNING", "c sums-1 RESTARTING")},
 		"POST /jobs/c/stop":        {`{"request-id":"7"}`},
 		"GET /jobs/c/savepoints/7": {`{"status":{"id":"IN_PROGRESS"},"operation":null}`, `{"errors":["busy"]}`, `{"status":{"id":"COMPLETED"},"operation":{"location":"file:/s/savepoint-1"}}`},
 	})
@@ -107,8 +107,8 @@ func TestFlinkRejectionsAreReported(t *testing.T) {
 		"404 Not Found":              {},
 		"lost the savepoint request": {"POST /jobs/a/stop": {`{"request-id":"7"}`}},
 	} {
-		answers[overview] = []string{known("a sums-1 RUNNING")}
-		f, _ := flinkWith(t, answers)
+		answers[overview] = []string{jobOverviewJSON("a sums-1 RUNNING")}
+		f, _ := newFakeFlinkClient(t, answers)
 		if _, err := f.stop(t.Context(), ""); !errors.As(err, new(savepointFailedJobRunningError)) || !strings.Contains(err.Error(), want) {
 			t.Errorf("got error %v, want a savepointFailedJobRunningError containing %q", err, want)
 		}
@@ -116,7 +116,7 @@ func TestFlinkRejectionsAreReported(t *testing.T) {
 }
 
 func TestJobThatNeverReachesFlinkTimesOut(t *testing.T) {
-	f, _ := flinkWith(t, map[string][]string{overview: {known("a sums-2 RUNNING")}})
+	f, _ := newFakeFlinkClient(t, map[string][]string{overview: {jobOverviewJSON("a sums-2 RUNNING")}})
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	if err := f.cancel(ctx); err == nil || !strings.Contains(err.Error(), `has no job "sums-1"`) {
@@ -138,7 +138,7 @@ func TestWrongAddressesOfFlinkAreFoundImmediately(t *testing.T) {
 // Flink rejected the first submission of the job.
 func TestAJobIsFoundThatWasSubmittedTwice(t *testing.T) {
 	for _, jobs := range [][]string{{"a sums-1 FAILED", "b sums-1 RUNNING"}, {"b sums-1 RUNNING", "a sums-1 FAILED"}} {
-		f, _ := flinkWith(t, map[string][]string{overview: {known(jobs...)}})
+		f, _ := newFakeFlinkClient(t, map[string][]string{overview: {jobOverviewJSON(jobs...)}})
 		if path, ended, err := f.findJob(t.Context()); path != "/jobs/b" || ended || err != nil {
 			t.Errorf("%q: got %s, %v, %v", jobs, path, ended, err)
 		}
@@ -154,13 +154,13 @@ func TestJobWhoseStateHasNoDirectoryIsWarned(t *testing.T) {
 		`[{"key":"execution.checkpointing.dir","value":"f"}]`: false,
 		`{"errors":["forbidden"]}`:                            false,
 	} {
-		a := &answering{map[string][]string{"GET /overview": {"{}"}, "GET /jobmanager/config": {config}}, map[string]string{}, map[string]bool{}}
+		a := &fakeFlinkServer{map[string][]string{"GET /overview": {"{}"}, "GET /jobmanager/config": {config}}, map[string]string{}, map[string]bool{}}
 		server := httptest.NewServer(a)
 		var log bytes.Buffer
 		s := startJobService(t)
 		s.described = []*jobpb.PipelineOptionDescriptor{{Name: "flink_master"}}
 		r := Runner{Endpoint: s.address, Workers: "localhost:7070", Flink: server.URL, Logger: slog.New(slog.NewTextHandler(&log, nil))}
-		_, err := r.Run(t.Context(), planned(t, r, true).plan.Plan.Pipeline)
+		_, err := r.Run(t.Context(), newPlannedJob(t, r, true).plan.Plan.Pipeline)
 		server.Close()
 		if err != nil {
 			t.Fatal(err)

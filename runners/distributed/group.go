@@ -13,23 +13,23 @@ import (
 // stores for the key group.
 type keyGroupTask struct {
 	*blocks.Task
-	token string // the runner's state cache token for which this cached task is valid
-	// size is the length of the group's state log in bytes, and compactedSize its last known length after compaction.
-	size, compactedSize int
-	reportedCounts      map[*model.Node]engine.Counts // counts already reported
+	cacheToken string // the runner's state cache token for which this cached task is valid
+	// stateLogBytes is the length of the group's state log in bytes, and compactedLogBytes its last known length after compaction.
+	stateLogBytes, compactedLogBytes int
+	reportedCounts                   map[*model.Node]engine.Counts // counts already reported
 
 	isFirstBundle bool     // this is the key group's first bundle
 	firedTags     []string // tags of the timers that have fired in this bundle
 	watermark     int64    // the highest watermark implied by a fired timer
 	// These fields cache the timers that are set on the portable runner: next is the next event-time firing, clock is the
 	// next processing-time firing, and hold is the watermark hold. Each may be unknownTime.
-	next, clock, hold int64
+	nextEventTimer, nextProcessingTimer, watermarkHold int64
 }
 
 const unknownTime = math.MinInt64
 
 func newKeyGroupTask(task *blocks.Task, token string, size int) *keyGroupTask {
-	t := &keyGroupTask{Task: task, token: token, size: size, compactedSize: task.Live, reportedCounts: map[*model.Node]engine.Counts{}, watermark: fnapi.MinTime, next: unknownTime, clock: unknownTime, hold: unknownTime}
+	t := &keyGroupTask{Task: task, cacheToken: token, stateLogBytes: size, compactedLogBytes: task.Live, reportedCounts: map[*model.Node]engine.Counts{}, watermark: fnapi.MinTime, nextEventTimer: unknownTime, nextProcessingTimer: unknownTime, watermarkHold: unknownTime}
 	task.VisitCounts(func(n *model.Node, c engine.Counts) { t.reportedCounts[n] = c })
 	return t
 }
@@ -45,12 +45,12 @@ func (t *keyGroupTask) reportCounts(r *bundleContext, transform string, n *model
 func (t *keyGroupTask) setTimers(b *keyedBundle, g int, result *blocks.BundleResult) {
 	key := b.bundle.encodedKey(g)
 	setClock := func(at int64) { // this timer needs no watermark hold, because the end-of-input timer carries the hold
-		b.bundle.Set(b.id, processingTimeFamily, &fnapi.Timer{Key: key, Tag: []byte("clock"), Fire: at, Hold: fnapi.EndOfGlobalWindow})
+		b.bundle.Set(b.transformID, processingTimeFamily, &fnapi.Timer{Key: key, Tag: []byte("clock"), Fire: at, Hold: fnapi.EndOfGlobalWindow})
 	}
 	rung := func(tag string, watermark int64) {
-		b.bundle.Set(b.id, eventTimeFamily, b.watermarkTimer(key, tag, watermark))
+		b.bundle.Set(b.transformID, eventTimeFamily, b.watermarkTimer(key, tag, watermark))
 	}
-	l := newWatermarkTimerSet(b.w.tick)
+	l := newWatermarkTimerSet(b.w.watermarkResolution)
 	if t.isFirstBundle {
 		l.setInitialTimers(rung)
 	}
@@ -59,18 +59,18 @@ func (t *keyGroupTask) setTimers(b *keyedBundle, g int, result *blocks.BundleRes
 	}
 	ended := len(t.firedTags) > 0 && t.watermark >= fnapi.EndOfGlobalWindow
 	t.isFirstBundle, t.firedTags = false, nil
-	if clock := ceilMillis(result.NextNow); result.NextNow < model.MaxTimestamp && clock != t.clock && !b.w.scripted {
-		t.clock = clock
-		b.hasClockTimer.Store(true)
+	if clock := ceilMillis(result.NextNow); result.NextNow < model.MaxTimestamp && clock != t.nextProcessingTimer && !b.w.scriptedTime {
+		t.nextProcessingTimer = clock
+		b.hasProcessingTimer.Store(true)
 		setClock(clock)
 	}
 	if result.Reached >= model.EndOfGlobalWindow || t.watermark >= fnapi.EndOfGlobalWindow {
 		// Runners wait for pending timers even after the input ends. If the stage has never set a processing-time timer, it
 		// must not set one now, because Flink would never fire the timer and the job would hang.
 		switch {
-		case !ended || b.w.scripted || !b.hasClockTimer.Load():
+		case !ended || b.w.scriptedTime || !b.hasProcessingTimer.Load():
 		case b.Flink:
-			b.bundle.Set(b.id, processingTimeFamily, &fnapi.Timer{Key: key, Tag: []byte("clock"), Clear: true})
+			b.bundle.Set(b.transformID, processingTimeFamily, &fnapi.Timer{Key: key, Tag: []byte("clock"), Clear: true})
 		default:
 			setClock(ceilMillis(b.w.now()))
 		}
@@ -78,14 +78,14 @@ func (t *keyGroupTask) setTimers(b *keyedBundle, g int, result *blocks.BundleRes
 	}
 	// If the watermark has already reached the time of the task's next work, that work is waiting for something other
 	// than the watermark, and needs no timer.
-	if next := ceilMillis(result.Next); result.Next < model.EndOfGlobalWindow && next != t.next && next > max(t.watermark, floorMillis(result.Reached)) {
-		t.next = next
+	if next := ceilMillis(result.Next); result.Next < model.EndOfGlobalWindow && next != t.nextEventTimer && next > max(t.watermark, floorMillis(result.Reached)) {
+		t.nextEventTimer = next
 		timer := b.watermarkTimer(key, "next", next)
 		timer.Hold = next - 1 // a pane's timestamp is the last instant of its window
-		b.bundle.Set(b.id, eventTimeFamily, timer)
+		b.bundle.Set(b.transformID, eventTimeFamily, timer)
 	}
-	if hold := floorMillis(result.Hold); hold != t.hold {
-		t.hold = hold
-		b.bundle.Set(b.id, eventTimeFamily, b.w.endOfInputTimer(key, hold))
+	if hold := floorMillis(result.Hold); hold != t.watermarkHold {
+		t.watermarkHold = hold
+		b.bundle.Set(b.transformID, eventTimeFamily, b.w.endOfInputTimer(key, hold))
 	}
 }

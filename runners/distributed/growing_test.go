@@ -14,16 +14,16 @@ import (
 	"github.com/millrace/millrace/transforms"
 )
 
-// shelf is a source that gains one split per second, up to five. Each split contains ten numbers.
-type shelf struct{ began time.Time }
+// growingSplitSource is a source that gains one split per second, up to five. Each split contains ten numbers.
+type growingSplitSource struct{ began time.Time }
 
-func (shelf) Bounded() bool               { return false }
-func (shelf) RefreshEvery() time.Duration { return time.Second }
-func (s shelf) Splits(ctx context.Context, _ int) ([]source.Split, error) {
+func (growingSplitSource) Bounded() bool               { return false }
+func (growingSplitSource) RefreshEvery() time.Duration { return time.Second }
+func (s growingSplitSource) Splits(ctx context.Context, _ int) ([]source.Split, error) {
 	return s.NewSplits(ctx, func(string) bool { return false })
 }
 
-func (s shelf) NewSplits(_ context.Context, known func(string) bool) (list []source.Split, err error) {
+func (s growingSplitSource) NewSplits(_ context.Context, known func(string) bool) (list []source.Split, err error) {
 	for i := range min(5, 1+int(time.Since(s.began)/time.Second)) {
 		if id := strconv.Itoa(i); !known(id) {
 			list = append(list, source.Split{ID: id, Position: []byte("0")})
@@ -32,17 +32,17 @@ func (s shelf) NewSplits(_ context.Context, known func(string) bool) (list []sou
 	return list, nil
 }
 
-func (s shelf) Open(_ context.Context, split source.Split) (source.Reader[string], error) {
+func (s growingSplitSource) Open(_ context.Context, split source.Split) (source.Reader[string], error) {
 	at, err := strconv.Atoi(string(split.Position))
-	return &book{split: split, at: at}, err
+	return &growingSplitReader{split: split, at: at}, err
 }
 
-type book struct {
+type growingSplitReader struct {
 	split source.Split
 	at    int
 }
 
-func (b *book) Read(_ context.Context, most int, emit func(*string, model.Timestamp)) (source.Status, error) {
+func (b *growingSplitReader) Read(_ context.Context, most int, emit func(*string, model.Timestamp)) (source.Status, error) {
 	for range min(most, 10-b.at) {
 		text := fmt.Sprint(b.split.ID, " ", b.at)
 		b.at++
@@ -51,19 +51,19 @@ func (b *book) Read(_ context.Context, most int, emit func(*string, model.Timest
 	return source.Status{ResumeAfter: time.Second}, nil
 }
 
-func (b *book) Position() source.Split {
+func (b *growingSplitReader) Position() source.Split {
 	return source.Split{ID: b.split.ID, Position: []byte(strconv.Itoa(b.at))}
 }
-func (b *book) Watermark() model.Timestamp { return model.MinTimestamp }
-func (b *book) Progress() source.Progress  { return source.Progress{} }
-func (b *book) Close() error               { return nil }
+func (b *growingSplitReader) Watermark() model.Timestamp { return model.MinTimestamp }
+func (b *growingSplitReader) Progress() source.Progress  { return source.Progress{} }
+func (b *growingSplitReader) Close() error               { return nil }
 
 // Splits that are discovered after the job has started are also read.
 func TestNewSplitsAreFound(t *testing.T) {
 	at := endpoint(t)
 	var p model.Pipeline
 	var got list[string]
-	transforms.ForEach(transforms.Read(&p, shelf{time.Now()}), func(s string) { got.add(s) })
+	transforms.ForEach(transforms.Read(&p, growingSplitSource{time.Now()}), func(s string) { got.add(s) })
 	job, err := distributed.Runner{Endpoint: at, KeyGroups: 3, CheckpointEvery: time.Second}.Start(t.Context(), &p)
 	if err != nil {
 		t.Fatal(err)

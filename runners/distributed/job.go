@@ -24,30 +24,30 @@ import (
 
 // A job is a pipeline running on a portable runner, plus any workers in this process. It implements [runners.Job].
 type job struct {
-	runner      Runner
-	plan        *blocks.Job
-	conn        *grpc.ClientConn
-	client      jobpb.JobServiceClient
-	workers     *workerPool // the workers that run in this process, or nil
-	binary      string      // path of the worker binary to stage, or ""
-	optionTypes optionTypes
-	flink       bool             // the runner is Flink
-	rest        *flinkClient     // Flink REST client, or nil
-	name        string           // job name on the runner
-	pipeline    *pipepb.Pipeline // as submitted
+	runner           Runner
+	plan             *blocks.Job
+	conn             *grpc.ClientConn
+	client           jobpb.JobServiceClient
+	workers          *workerPool // the workers that run in this process, or nil
+	workerBinaryPath string      // path of the worker binary to stage, or ""
+	optionTypes      optionTypes
+	isFlink          bool             // the runner is Flink
+	flinkREST        *flinkClient     // Flink REST client, or nil
+	name             string           // job name on the runner
+	pipeline         *pipepb.Pipeline // as submitted
 	// guarantees lists the sinks' delivery guarantees.
 	guarantees []runners.Guarantee
-	began      time.Time
+	startedAt  time.Time
 	ctx        context.Context
 	cancel     context.CancelCauseFunc
 	done       chan struct{}
 
-	mu      sync.Mutex
-	id      string // the job service's job ID
-	chained bool   // the job was resubmitted with Flink's operator chaining; see prepareResubmit
-	state   jobpb.JobState_Enum
-	metrics *jobpb.MetricResults // the latest metrics from the runner
-	stopped bool
+	mu                      sync.Mutex
+	id                      string // the job service's job ID
+	operatorChainingEnabled bool   // the job was resubmitted with Flink's operator chaining; see prepareResubmit
+	state                   jobpb.JobState_Enum
+	metrics                 *jobpb.MetricResults // the latest metrics from the runner
+	stopRequested           bool
 	// cancelStop cancels the goroutine started by Stop, and stopDone is closed when it exits. Both are nil before
 	// Stop.
 	cancelStop           context.CancelFunc
@@ -56,15 +56,15 @@ type job struct {
 	// cancelled is set once Flink has accepted a cancellation. Beam's job service may report that as a failure.
 	cancelled        bool
 	lastErrorMessage string // the last error message from the runner
-	last             runners.Report
+	lastReport       runners.Report
 	err              error
 }
 
 // start submits the pipeline.
 func (j *job) start() error {
-	j.began = time.Now()
+	j.startedAt = time.Now()
 	var err error
-	if j.binary, err = j.runner.workerBinary(runtime.GOOS + "/" + runtime.GOARCH); err != nil {
+	if j.workerBinaryPath, err = j.runner.workerBinary(runtime.GOOS + "/" + runtime.GOARCH); err != nil {
 		return err
 	}
 	env, err := j.workerEnvironment()
@@ -77,21 +77,21 @@ func (j *job) start() error {
 	}
 	j.fetchRunnerOptions()
 	switch {
-	case !j.flink && j.runner.Savepoint != "":
+	case !j.isFlink && j.runner.Savepoint != "":
 		return fmt.Errorf("distributed: the portable runner at %s is not Flink, so it cannot restore the savepoint %s", j.runner.Endpoint, j.runner.Savepoint)
-	case !j.flink && j.runner.Flink != "":
+	case !j.isFlink && j.runner.Flink != "":
 		return fmt.Errorf("distributed: the portable runner at %s is not Flink, so the Flink REST address %s (-flink) does not apply", j.runner.Endpoint, j.runner.Flink)
 	}
-	if j.rest, err = newFlinkClient(j.ctx, &j.runner, j.name); err != nil {
+	if j.flinkREST, err = newFlinkClient(j.ctx, &j.runner, j.name); err != nil {
 		return err
 	}
-	if j.rest != nil && hasUnboundedSource(j.plan) && j.runner.Options["state_backend_storage_path"] == nil && j.rest.storesCheckpointsInMemory(j.ctx) {
+	if j.flinkREST != nil && hasUnboundedSource(j.plan) && j.runner.Options["state_backend_storage_path"] == nil && j.flinkREST.storesCheckpointsInMemory(j.ctx) {
 		j.runner.Logger.Warn("Flink has no checkpoint directory, so the state of a task is limited to 5 MB. Above that, checkpoints fail and Flink restarts the job repeatedly. Set execution.checkpointing.dir (state.checkpoints.dir before Flink 1.20) in Flink's configuration", "flink", j.runner.Flink)
 	}
-	if j.flink && j.isRestorable() {
+	if j.isFlink && j.isRestorable() {
 		diagnostics.WarnUnnamedTransforms(j.plan.Plan.Pipeline, j.runner.Logger)
 	}
-	j.pipeline = translate(j.plan, env, j.runner.CheckpointEvery, steps, transformPayload{Flink: j.flink, Unsaved: j.flink && !j.isRestorable()})
+	j.pipeline = translate(j.plan, env, j.runner.CheckpointEvery, steps, transformPayload{Flink: j.isFlink, Unsaved: j.isFlink && !j.isRestorable()})
 	return j.submit()
 }
 
@@ -149,10 +149,10 @@ func (j *job) monitor() {
 	}
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	j.last, j.err = rep, err
+	j.lastReport, j.err = rep, err
 	// Cancelling through Beam's job service does not cancel the job on Flink. Flink keeps restarting a checkpointed job
 	// indefinitely, even after its workers have exited.
-	if j.flink && !j.cancelled && (j.workers == nil || hasUnboundedSource(j.plan)) && j.state == jobpb.JobState_CANCELLED {
+	if j.isFlink && !j.cancelled && (j.workers == nil || hasUnboundedSource(j.plan)) && j.state == jobpb.JobState_CANCELLED {
 		j.runner.Logger.Warn("the job may still be running on Flink; end it with: flink cancel, or next time set -flink", "job", j.name)
 	}
 }
@@ -200,7 +200,7 @@ func (j *job) readMessageStream() error {
 		case err == nil:
 			heard = time.Now()
 			j.handleMessage(&jobpb.JobMessagesResponse{Response: &jobpb.JobMessagesResponse_StateResponse{StateResponse: s}})
-		case status.Code(err) != codes.Unavailable || j.isStopping() || time.Since(heard) > maxUnavailable:
+		case status.Code(err) != codes.Unavailable || j.isStopping() || time.Since(heard) > jobServiceOutageTimeout:
 			return j.connectionLostError(err)
 		}
 		if !j.hasTerminated() {
@@ -210,23 +210,23 @@ func (j *job) readMessageStream() error {
 	return j.finalError()
 }
 
-// maxUnavailable is how long the job service may be unreachable.
-const maxUnavailable = 30 * time.Second
+// jobServiceOutageTimeout is how long the job service may be unreachable.
+const jobServiceOutageTimeout = 30 * time.Second
 
 // isStopping reports whether the job has been stopped or cancelled.
 func (j *job) isStopping() bool {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	return j.stopped || j.ctx.Err() != nil
+	return j.stopRequested || j.ctx.Err() != nil
 }
 
 // connectionLostError returns the error for a job service that is unreachable or no longer has the job.
 func (j *job) connectionLostError(err error) error {
 	what := "the job may still be running"
 	switch {
-	case j.flink && j.workers == nil:
+	case j.isFlink && j.workers == nil:
 		what = "the job is still running on Flink; monitor it in Flink's web UI, and end it with: flink cancel"
-	case j.flink:
+	case j.isFlink:
 		what = "Flink still has the job, but its workers were in this process; end it with: flink cancel"
 	}
 	return fmt.Errorf("distributed: lost the job service at %s: %w; %s", j.runner.Endpoint, err, what)
@@ -272,11 +272,11 @@ func (j *job) finalError() error {
 	if j.workers != nil {
 		failure = j.workers.failures.findReportedFailure(j.lastErrorMessage)
 	}
-	asked := j.stopped || j.stoppedWithSavepoint
+	asked := j.stopRequested || j.stoppedWithSavepoint
 	switch {
 	case j.state == jobpb.JobState_DONE && !(asked && hasUnboundedSource(j.plan)):
 		return nil
-	case asked && (j.state != jobpb.JobState_FAILED || j.cancelled || j.rest == nil):
+	case asked && (j.state != jobpb.JobState_FAILED || j.cancelled || j.flinkREST == nil):
 		return runners.ErrStopped
 	case j.state == jobpb.JobState_FAILED && failure != nil:
 		return fmt.Errorf("distributed: the job failed: %w", failure)
@@ -293,8 +293,8 @@ func (j *job) finalError() error {
 func (j *job) cancelJob() {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(j.ctx), 10*time.Second)
 	defer cancel()
-	if j.rest != nil {
-		err := j.rest.cancel(ctx)
+	if j.flinkREST != nil {
+		err := j.flinkREST.cancel(ctx)
 		if err != nil {
 			j.runner.Logger.Error("failed to cancel the job on Flink", "job", j.name, "error", err)
 		}
@@ -314,13 +314,13 @@ func (j *job) close() error {
 	if j.workers != nil {
 		j.workers.close()
 	}
-	j.rest.close()
+	j.flinkREST.close()
 	return j.conn.Close()
 }
 
 // report builds a report from the job's metrics.
 func (j *job) report(err error) runners.Report {
-	rep := runners.Report{State: runners.Running, Elapsed: time.Since(j.began), Guarantees: j.guarantees}
+	rep := runners.Report{State: runners.Running, Elapsed: time.Since(j.startedAt), Guarantees: j.guarantees}
 	j.mu.Lock()
 	if isTerminal(j.state) {
 		rep.State = runners.Finished
@@ -360,38 +360,38 @@ func (j *job) latestMetrics(now *jobpb.MetricResults) *jobpb.MetricResults {
 func (j *job) Report() runners.Report {
 	select {
 	case <-j.done:
-		return j.last
+		return j.lastReport
 	default:
 		return j.report(nil)
 	}
 }
 
-var errSavepoints = errors.New("distributed: the portable runner controls checkpoints; to take savepoints on a Flink cluster, set Runner.Flink (-flink) to the address of Flink's REST API, such as localhost:8081")
+var errSavepointsNeedFlink = errors.New("distributed: the portable runner controls checkpoints; to take savepoints on a Flink cluster, set Runner.Flink (-flink) to the address of Flink's REST API, such as localhost:8081")
 
 // Checkpoint implements [runners.Job]. It takes a savepoint and requires [Runner.Flink]. The name is a directory on
 // Flink's machines; "" means Flink's configured default. Sinks commit later, in this job or in one restored from the
 // savepoint.
 func (j *job) Checkpoint(ctx context.Context, folder string) (path string, err error) {
-	if j.rest == nil {
-		return "", errSavepoints
+	if j.flinkREST == nil {
+		return "", errSavepointsNeedFlink
 	}
-	return j.rest.savepoint(ctx, folder)
+	return j.flinkREST.savepoint(ctx, folder)
 }
 
-// errDrain is the error for a drain request. Flink cannot drain, because it would wait forever for the unbounded
+// errDrainUnsupported is the error for a drain request. Flink cannot drain, because it would wait forever for the unbounded
 // sources to end.
-var errDrain = errors.New("distributed: Flink cannot drain a job with Beam sources; stop it without drain, and restore the savepoint")
+var errDrainUnsupported = errors.New("distributed: Flink cannot drain a job with Beam sources; stop it without drain, and restore the savepoint")
 
 // StopWithSavepoint implements [runners.Job], in the same way as Checkpoint. Jobs cannot be drained.
 func (j *job) StopWithSavepoint(ctx context.Context, folder string, drain bool) (path string, err error) {
 	switch {
-	case j.rest == nil:
-		return "", errSavepoints
+	case j.flinkREST == nil:
+		return "", errSavepointsNeedFlink
 	case drain:
-		return "", errDrain
+		return "", errDrainUnsupported
 	}
 	j.setStoppedWithSavepoint(true) // before Flink stops the job
-	path, err = j.rest.stop(ctx, folder)
+	path, err = j.flinkREST.stop(ctx, folder)
 	if errors.As(err, new(savepointFailedJobRunningError)) {
 		j.setStoppedWithSavepoint(false)
 	}
@@ -410,15 +410,15 @@ func (j *job) setStoppedWithSavepoint(halted bool) {
 func (j *job) Stop() {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	if j.stopped || isTerminal(j.state) && !j.needsOperatorChaining() {
+	if j.stopRequested || isTerminal(j.state) && !j.needsOperatorChaining() {
 		return
 	}
 	ctx, cancel := context.WithCancel(j.ctx)
-	j.stopped, j.cancelStop, j.stopDone = true, cancel, make(chan struct{})
+	j.stopRequested, j.cancelStop, j.stopDone = true, cancel, make(chan struct{})
 	go func() {
 		defer close(j.stopDone)
 		defer cancel()
-		if j.rest != nil && hasUnboundedSource(j.plan) {
+		if j.flinkREST != nil && hasUnboundedSource(j.plan) {
 			j.stopWithRetries(ctx)
 		} else {
 			j.cancelJob()
@@ -453,5 +453,5 @@ func (j *job) Done() <-chan struct{} { return j.done }
 // Wait implements [runners.Job]. It blocks until the job has ended.
 func (j *job) Wait() (runners.Report, error) {
 	<-j.done
-	return j.last, j.err
+	return j.lastReport, j.err
 }

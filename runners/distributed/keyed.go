@@ -19,26 +19,26 @@ import (
 type keyedStep struct {
 	w *worker
 	transformPayload
-	id   string // transform ID
-	outs outputCollections
+	transformID string // transform ID
+	outs        outputCollections
 
-	mu     sync.Mutex
-	cached map[int]*keyGroupTask // cached tasks that no bundle is using
+	mu          sync.Mutex
+	cachedTasks map[int]*keyGroupTask // cached tasks that no bundle is using
 
-	// hasClockTimer is set if the stage may ever have set a processing-time timer.
-	hasClockTimer atomic.Bool
+	// hasProcessingTimer is set if the stage may ever have set a processing-time timer.
+	hasProcessingTimer atomic.Bool
 }
 
 func newKeyedStep(w *worker, p transformPayload, id string, outs outputCollections) *keyedStep {
-	return &keyedStep{w: w, transformPayload: p, id: id, outs: outs, cached: map[int]*keyGroupTask{}}
+	return &keyedStep{w: w, transformPayload: p, transformID: id, outs: outs, cachedTasks: map[int]*keyGroupTask{}}
 }
 
 func (k *keyedStep) processElement(r *bundleContext, at int64, value []byte) error {
-	return r.stepBundles[k.id].processElement(at, value)
+	return r.stepBundles[k.transformID].processElement(at, value)
 }
 
 func (k *keyedStep) begin(r *bundleContext) stepBundle {
-	b := &keyedBundle{keyedStep: k, bundle: r, used: map[int]*keyGroupTask{}}
+	b := &keyedBundle{keyedStep: k, bundle: r, tasksByKeyGroup: map[int]*keyGroupTask{}}
 	r.OnEnd(b.onBundleEnd)
 	return b
 }
@@ -46,7 +46,7 @@ func (k *keyedStep) begin(r *bundleContext) stepBundle {
 // Close closes the cached tasks.
 func (k *keyedStep) Close() error {
 	var errs []error
-	for _, t := range k.cached {
+	for _, t := range k.cachedTasks {
 		errs = append(errs, t.Close())
 	}
 	return errors.Join(errs...)
@@ -55,21 +55,21 @@ func (k *keyedStep) Close() error {
 // A keyedBundle is the per-bundle state of a keyed step.
 type keyedBundle struct {
 	*keyedStep
-	bundle *bundleContext
-	used   map[int]*keyGroupTask
+	bundle          *bundleContext
+	tasksByKeyGroup map[int]*keyGroupTask
 }
 
 // keyGroupTaskOf returns the task of a key group.
 func (b *keyedBundle) keyGroupTaskOf(g int) (*keyGroupTask, error) {
-	if t := b.used[g]; t != nil {
+	if t := b.tasksByKeyGroup[g]; t != nil {
 		return t, nil
 	}
 	token, _ := b.bundle.CacheToken()
 	b.mu.Lock()
-	t := b.cached[g]
-	delete(b.cached, g)
+	t := b.cachedTasks[g]
+	delete(b.cachedTasks, g)
 	b.mu.Unlock()
-	if t != nil && t.token != string(token) {
+	if t != nil && t.cacheToken != string(token) {
 		if err := t.Close(); err != nil {
 			return nil, err
 		}
@@ -81,7 +81,7 @@ func (b *keyedBundle) keyGroupTaskOf(g int) (*keyGroupTask, error) {
 			return nil, err
 		}
 		if len(log) > 0 { // another worker may have set a processing-time timer
-			b.hasClockTimer.Store(true)
+			b.hasProcessingTimer.Store(true)
 		}
 		task, err := b.openKeyGroup(g, log, len(token) > 0)
 		if err != nil {
@@ -89,7 +89,7 @@ func (b *keyedBundle) keyGroupTaskOf(g int) (*keyGroupTask, error) {
 		}
 		t = newKeyGroupTask(task, string(token), len(log))
 	}
-	b.used[g] = t
+	b.tasksByKeyGroup[g] = t
 	return t, t.AdvanceProcessingTime(b.w.now())
 }
 
@@ -150,8 +150,8 @@ func (b *keyedBundle) onTimer(timer *fnapi.Timer, family string) error {
 		return err
 	}
 	if family == processingTimeFamily {
-		b.hasClockTimer.Store(true)
-		t.clock = unknownTime
+		b.hasProcessingTimer.Store(true)
+		t.nextProcessingTimer = unknownTime
 		return t.AdvanceProcessingTime(timestampFromMillis(timer.Fire))
 	}
 	t.firedTags = append(t.firedTags, string(timer.Tag))
@@ -168,8 +168,8 @@ func keyGroupOfTimer(timer *fnapi.Timer) (int, error) {
 }
 
 func (b *keyedBundle) finish() error {
-	for _, g := range sortedKeys(b.used) {
-		if err := b.finishGroup(g, b.used[g]); err != nil {
+	for _, g := range sortedKeys(b.tasksByKeyGroup) {
+		if err := b.finishGroup(g, b.tasksByKeyGroup[g]); err != nil {
 			return err
 		}
 	}
@@ -187,11 +187,11 @@ func (b *keyedBundle) finishGroup(g int, t *keyGroupTask) error {
 			return err
 		}
 	}
-	whole := t.size >= max(minCompactionBytes, min(2*t.compactedSize, t.compactedSize+maxGrowthBeforeCompaction))
+	whole := t.stateLogBytes >= max(minCompactionBytes, min(2*t.compactedLogBytes, t.compactedLogBytes+maxGrowthBeforeCompaction))
 	if whole {
 		t.RequestFullSnapshot()
 	}
-	result, err := t.Finish()
+	result, err := t.FinishBundle()
 	if err != nil {
 		return err
 	}
@@ -202,12 +202,12 @@ func (b *keyedBundle) finishGroup(g int, t *keyGroupTask) error {
 		return err
 	}
 	t.setTimers(b, g, &result)
-	t.VisitCounts(func(n *model.Node, c engine.Counts) { t.reportCounts(b.bundle, b.id, n, c) })
+	t.VisitCounts(func(n *model.Node, c engine.Counts) { t.reportCounts(b.bundle, b.transformID, n, c) })
 	return nil
 }
 
 func (b *keyedBundle) stateBag(g int) fnapi.Bag {
-	return fnapi.Bag{Transform: b.id, Cell: logStateID, Key: b.bundle.encodedKey(g)}
+	return fnapi.Bag{Transform: b.transformID, Cell: logStateID, Key: b.bundle.encodedKey(g)}
 }
 
 const (
@@ -229,9 +229,9 @@ func (b *keyedBundle) saveState(g int, t *keyGroupTask, changes []byte, whole bo
 	bag := b.stateBag(g)
 	if whole {
 		b.bundle.Clear(bag)
-		t.size, t.compactedSize = 0, len(changes)
+		t.stateLogBytes, t.compactedLogBytes = 0, len(changes)
 	}
-	if t.size += len(changes); whole && t.size > maxStateBytes {
+	if t.stateLogBytes += len(changes); whole && t.stateLogBytes > maxStateBytes {
 		head := b.w.job.Plan.Stages[b.Stage].Head
 		return fmt.Errorf("%v: %s: the state of key group %d would exceed %d bytes and could not be read back: start a new job with more key groups (-key-groups, or distributed.Runner.KeyGroups), or store less state per key", head.Site, head.Name, g, maxStateBytes)
 	}
@@ -254,17 +254,17 @@ func readStateLog(r *bundleContext, bag fnapi.Bag) (log []byte, err error) {
 func (b *keyedBundle) onBundleEnd(failed error) {
 	var gone []*keyGroupTask
 	b.mu.Lock()
-	for g, t := range b.used {
-		if failed != nil || t.token == "" {
+	for g, t := range b.tasksByKeyGroup {
+		if failed != nil || t.cacheToken == "" {
 			gone = append(gone, t)
 		} else {
-			b.cached[g] = t
+			b.cachedTasks[g] = t
 		}
 	}
 	b.mu.Unlock()
 	for _, t := range gone {
 		if err := t.Close(); err != nil {
-			b.bundle.Logger(b.id).Error("failed to close a task", "error", err)
+			b.bundle.Logger(b.transformID).Error("failed to close a task", "error", err)
 		}
 	}
 }

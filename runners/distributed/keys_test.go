@@ -37,8 +37,8 @@ func flinkGroups(tasks int) int {
 	return min(max(1<<bits.Len(uint(tasks+tasks/2-1)), 128), 1<<15)
 }
 
-// busiest returns the largest number of keys assigned to any one task.
-func busiest(keys [][]byte, tasks, groups int) (most int) {
+// maxKeysPerTask returns the largest number of keys assigned to any one task.
+func maxKeysPerTask(keys [][]byte, tasks, groups int) (most int) {
 	counts := make([]int, tasks)
 	for _, key := range keys {
 		task := flinkGroup(key, groups) * tasks / groups
@@ -48,8 +48,8 @@ func busiest(keys [][]byte, tasks, groups int) (most int) {
 	return most
 }
 
-// up returns a divided by b, rounded up.
-func up(a, b int) int { return (a + b - 1) / b }
+// divideRoundingUp returns a divided by b, rounded up.
+func divideRoundingUp(a, b int) int { return (a + b - 1) / b }
 
 // These are the results of Flink 1.19 for keys as Beam 2.62 encodes them.
 func TestFlinksHash(t *testing.T) {
@@ -66,14 +66,14 @@ func TestKeyGroupsAreSpreadOverFlinksTasks(t *testing.T) {
 		keys := evenlySpreadKeys(n)
 		for tasks := 1; tasks <= n; tasks++ {
 			groups := flinkGroups(tasks)
-			even := up(n, tasks)
+			even := divideRoundingUp(n, tasks)
 			if n > groups { // tasks own whole Flink key groups, each of which has several keys
-				even = up(n, groups) * up(groups, tasks)
+				even = divideRoundingUp(n, groups) * divideRoundingUp(groups, tasks)
 			}
 			if n&(n-1) != 0 {
 				even += 2 // the spread is less even if n is not a power of two
 			}
-			if most := busiest(keys, tasks, groups); most > even {
+			if most := maxKeysPerTask(keys, tasks, groups); most > even {
 				t.Errorf("with %d keys and %d tasks, one task has %d keys, want at most %d", n, tasks, most, even)
 			}
 		}
@@ -122,7 +122,7 @@ func TestSplitsAreSpreadOverFlinksTasks(t *testing.T) {
 		elements = append(elements, fnapi.AppendBytes(nil, appendSalt(append(name, saltSize), targetFlinkKeyHash(i))))
 	}
 	for tasks := 1; tasks <= 32; tasks++ {
-		if most := busiest(elements, tasks, 128); most > up(32, tasks) {
+		if most := maxKeysPerTask(elements, tasks, 128); most > divideRoundingUp(32, tasks) {
 			t.Errorf("with 32 splits and %d tasks, one task has %d splits", tasks, most)
 		}
 	}

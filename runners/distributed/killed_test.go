@@ -43,7 +43,7 @@ func TestMain(m *testing.M) {
 			_, _ = io.Copy(io.Discard, os.Stdin)
 			os.Exit(1)
 		}()
-		err = works(distributed.Runner{Listen: at}, strings.Split(os.Getenv(workStory), "\n"))
+		err = runTestWorker(distributed.Runner{Listen: at}, strings.Split(os.Getenv(workStory), "\n"))
 	default:
 		os.Exit(m.Run())
 	}
@@ -53,13 +53,13 @@ func TestMain(m *testing.M) {
 	}
 }
 
-// arguments returns the arguments from which a worker builds the named test pipeline.
-func arguments(name, folder string, began time.Time) []string {
+// testWorkerArgs returns the arguments from which a worker builds the named test pipeline.
+func testWorkerArgs(name, folder string, began time.Time) []string {
 	return []string{folder, name, began.Format(time.RFC3339)}
 }
 
-// works runs a worker for the test pipeline that the arguments describe.
-func works(r distributed.Runner, arguments []string) error {
+// runTestWorker runs a worker for the test pipeline that the arguments describe.
+func runTestWorker(r distributed.Runner, arguments []string) error {
 	began, err := time.Parse(time.RFC3339, arguments[2])
 	if err != nil {
 		return err
@@ -170,7 +170,7 @@ func startWorker(t *testing.T, address, name, folder string, began time.Time, by
 	t.Helper()
 	args := append(by, os.Args[0])
 	cmd := exec.Command(args[0], args[1:]...)
-	cmd.Env = append(os.Environ(), workAt+"="+address, workStory+"="+strings.Join(arguments(name, folder, began), "\n"))
+	cmd.Env = append(os.Environ(), workAt+"="+address, workStory+"="+strings.Join(testWorkerArgs(name, folder, began), "\n"))
 	var out strings.Builder
 	cmd.Stderr = &out
 	if _, err := cmd.StdinPipe(); err != nil {

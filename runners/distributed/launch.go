@@ -51,8 +51,8 @@ func (r *Runner) checkWorkers() error {
 func (j *job) workerEnvironment() (env *pipepb.Environment, err error) {
 	var payload proto.Message
 	env = &pipepb.Environment{}
-	if j.binary != "" {
-		program, err := binaryArtifact(j.binary)
+	if j.workerBinaryPath != "" {
+		program, err := binaryArtifact(j.workerBinaryPath)
 		if err != nil {
 			return nil, err
 		}
@@ -131,14 +131,14 @@ func parseLaunchArgs(ctx context.Context, args []string, by fnapi.Options) (*Lau
 	return l, nil
 }
 
-// errLaunched is returned when a worker process tries to submit a job.
-var errLaunched = errors.New("distributed: a portable runner started this process as a worker, but it tried to submit a job; its main must call millrace.Main, or distributed.Launched")
+// errSubmitFromWorker is returned when a worker process tries to submit a job.
+var errSubmitFromWorker = errors.New("distributed: a portable runner started this process as a worker, but it tried to submit a job; its main must call millrace.Main, or distributed.Launched")
 
 // checkNotWorker returns an error if a portable runner started this process as a worker. If workers submitted jobs,
 // the runner would start ever more of them.
 func checkNotWorker() error {
 	if _, _, ok := fnapi.ParseLaunchArgs(os.Args[1:]); ok {
-		return errLaunched
+		return errSubmitFromWorker
 	}
 	return nil
 }
@@ -160,6 +160,6 @@ func (l *Launch) Refuse(ctx context.Context, why error) error {
 }
 
 // A rejectingHandler fails every stage with the same error.
-type rejectingHandler struct{ why error }
+type rejectingHandler struct{ err error }
 
-func (r rejectingHandler) Compile(*fnapi.Descriptor) (fnapi.Processor, error) { return nil, r.why }
+func (r rejectingHandler) Compile(*fnapi.Descriptor) (fnapi.Processor, error) { return nil, r.err }

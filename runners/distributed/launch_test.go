@@ -29,8 +29,8 @@ type launcher struct {
 	running sync.WaitGroup
 }
 
-// launches simulates submitting p with r, and returns the fake portable runner.
-func launches(t *testing.T, r Runner, p *model.Pipeline) *launcher {
+// newLaunchingRunner simulates submitting p with r, and returns the fake portable runner.
+func newLaunchingRunner(t *testing.T, r Runner, p *model.Pipeline) *launcher {
 	t.Helper()
 	r, plan, err := r.buildPlan(p)
 	if err != nil {
@@ -125,7 +125,7 @@ func countLaunched(t *testing.T, workers string, prepare func(*launcher)) {
 		return &p
 	}
 	r := Runner{Workers: workers, Arguments: []string{"a b a", "c a"}, KeyGroups: 3}
-	l := launches(t, r, build(r.Arguments))
+	l := newLaunchingRunner(t, r, build(r.Arguments))
 	prepare(l)
 	run := &fnengine.Job{Engine: l.Engine, Luck: rand.New(rand.NewPCG(1, 2)), Workers: 2,
 		Pipeline: translate(l.job.plan, &pipepb.Environment{}, l.job.runner.CheckpointEvery, 0, transformPayload{})}

@@ -16,7 +16,7 @@ import (
 
 // Pipeline options that this package interprets.
 const (
-	optionName = "job_name"
+	optionJobName = "job_name"
 	// optionRetries is the number of times that a failed job is restarted.
 	optionRetries = "number_of_execution_retries"
 )
@@ -34,7 +34,7 @@ func (j *job) fetchRunnerOptions() {
 	j.optionTypes = optionTypes{}
 	for _, o := range options.GetOptions() {
 		j.optionTypes[o.GetName()] = o.GetType()
-		j.flink = j.flink || strings.Contains(o.GetName(), "flink")
+		j.isFlink = j.isFlink || strings.Contains(o.GetName(), "flink")
 	}
 }
 
@@ -74,7 +74,7 @@ func optionText(v any) string {
 // REST API.
 func (r *Runner) jobName() string {
 	name := r.Name
-	if given := r.Options[optionName]; given != nil {
+	if given := r.Options[optionJobName]; given != nil {
 		name = cmp.Or(optionText(given), name)
 	}
 	if r.Flink != "" {
@@ -107,7 +107,7 @@ func (j *job) pipelineOptions() (*structpb.Struct, error) {
 		all["savepoint_path"] = r.Savepoint
 	}
 	if j.isRestorable() {
-		all[optionChaining] = j.chained
+		all[optionChaining] = j.operatorChainingEnabled
 	}
 	if how, _ := r.launchMode(); how != "" {
 		args := []any{}
@@ -123,7 +123,7 @@ func (j *job) pipelineOptions() (*structpb.Struct, error) {
 	if n := fmt.Sprint(all["environment_expiration_millis"]); n != "<nil>" && n != "0" {
 		return nil, errors.New("distributed: the pipeline option environment_expiration_millis would make sinks wait for finalization callbacks sent to expired workers; remove it")
 	}
-	all[optionName] = j.name
+	all[optionJobName] = j.name
 	named := map[string]any{}
 	for name, v := range all {
 		named["beam:option:"+name+":v1"] = j.optionTypes.convertValue(name, v)

@@ -66,8 +66,8 @@ func TestOptionsThatWouldMixUpStateAreRejected(t *testing.T) {
 	}
 }
 
-// planned returns a job that has been planned but not submitted.
-func planned(t *testing.T, r Runner, endless bool) *job {
+// newPlannedJob returns a job that has been planned but not submitted.
+func newPlannedJob(t *testing.T, r Runner, endless bool) *job {
 	t.Helper()
 	var p model.Pipeline
 	numbers(&p, &feed{splits: make([][]event, 1), endless: endless})

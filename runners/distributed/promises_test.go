@@ -30,7 +30,7 @@ func TestLostOutputFailsTheJob(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			var p model.Pipeline
 			l := ledger{gone: &c.gone}
-			transforms.Write(endless(&p, rand.New(rand.NewPCG(1, 1))), &l)
+			transforms.Write(buildUnboundedSums(&p, rand.New(rand.NewPCG(1, 1))), &l)
 			rounds := 0
 			_, err := story{alone: true, calm: true, allows: c.allows}.byLuck(t, &p, 1, func() bool { rounds++; return rounds > 2000 })
 			switch {
@@ -49,7 +49,7 @@ func TestLostOutputFailsTheJob(t *testing.T) {
 func TestPendingSinkOutputIsBounded(t *testing.T) {
 	for seed := range thorough.Size[uint64](2, 4) { // seed 1 is the first seed that simulates Flink
 		luck := rand.New(rand.NewPCG(seed, 1))
-		f, l := events(luck, some(luck)), ledger{refusals: 400}
+		f, l := newRandomFeed(luck, randomKVGenerator(luck)), ledger{refusals: 400}
 		var p model.Pipeline
 		f.endless, f.pause = true, 5*time.Minute
 		transforms.Write(transforms.Map(numbers(&p, f), model.KV[string, int].String), &l)
@@ -70,7 +70,7 @@ func TestPendingSinkOutputIsBounded(t *testing.T) {
 
 // Restored state records which output was missing at the first commit attempt.
 func TestLostOutputIsLostAfterARestart(t *testing.T) {
-	s := &sinkCommitter{committed: map[string]bool{}, unattempted: map[string]bool{"a": true, "b": true}, outputMissing: map[string]bool{}}
+	s := &sinkCommitter{committed: map[string]bool{}, commitNotAttempted: map[string]bool{"a": true, "b": true}, outputMissing: map[string]bool{}}
 	s.recordFirstCommitAttempt([][]byte{[]byte("a"), []byte("b")}, []int{0}, lostOutputError{errors.New("it is gone")})
 	s.recordFirstCommitAttempt([][]byte{[]byte("a"), []byte("b")}, []int{1}, errors.New("no answer"))
 	state := [][]byte{s.encodeStoredCommittable([]byte("a")), s.encodeStoredCommittable([]byte("b"))}
@@ -80,12 +80,12 @@ func TestLostOutputIsLostAfterARestart(t *testing.T) {
 	}
 }
 
-// socket is a source that cannot be replayed.
-type socket struct{ *feed }
+// nonReplayableSource is a source that cannot be replayed.
+type nonReplayableSource struct{ *feed }
 
-func (socket) Forgets() string { return "nobody keeps what it said" }
+func (nonReplayableSource) Forgets() string { return "nobody keeps what it said" }
 
-var _ source.Forgetful = socket{}
+var _ source.Forgetful = nonReplayableSource{}
 
 func TestGuarantees(t *testing.T) {
 	endless := &feed{endless: true}
@@ -96,7 +96,7 @@ func TestGuarantees(t *testing.T) {
 		want   runners.Level
 	}{
 		{"input without an end", endless, Runner{}, runners.ExactlyOnce},
-		{"a source that forgets", socket{endless}, Runner{}, runners.AtMostOnce},
+		{"a source that forgets", nonReplayableSource{endless}, Runner{}, runners.AtMostOnce},
 		{"input that ends", &feed{}, Runner{}, runners.ExactlyOnce},
 		{"the same, begun again after a failure", &feed{}, Runner{}.WithOption(optionRetries, 3), runners.AtLeastOnce},
 		{"without an end, begun again", endless, Runner{}.WithOption(optionRetries, 3), runners.ExactlyOnce},
@@ -113,7 +113,7 @@ func TestGuarantees(t *testing.T) {
 // With these options, two workers could hold the state of the same key.
 func TestOptionsThatShareStateAreRejected(t *testing.T) {
 	var p model.Pipeline
-	transforms.Write(endless(&p, rand.New(rand.NewPCG(1, 1))), &ledger{})
+	transforms.Write(buildUnboundedSums(&p, rand.New(rand.NewPCG(1, 1))), &ledger{})
 	r, plan, err := Runner{CheckpointEvery: time.Second}.WithOption("load_balance_bundles", true).buildPlan(&p)
 	if err != nil {
 		t.Fatal(err)

@@ -17,15 +17,15 @@ type splitReaderCache struct {
 	w           *worker
 	stage       int
 	identity    sourceIdentity
-	id          string // transform ID
+	transformID string // transform ID
 	outs        outputCollections
 	mu          sync.Mutex
-	cached      map[string]*multiSplitReader // idle readers, keyed by the encoding of their remaining splits
+	idleReaders map[string]*multiSplitReader // idle readers, keyed by the encoding of their remaining splits
 	readerCount int
 }
 
 func newSplitReaderCache(w *worker, p transformPayload, id string, outs outputCollections) *splitReaderCache {
-	return &splitReaderCache{w: w, stage: p.Stage, identity: w.sourceIdentityOf(p), id: id, outs: outs, cached: map[string]*multiSplitReader{}}
+	return &splitReaderCache{w: w, stage: p.Stage, identity: w.sourceIdentityOf(p), transformID: id, outs: outs, idleReaders: map[string]*multiSplitReader{}}
 }
 
 // A multiSplitReader reads several splits, interleaved.
@@ -49,9 +49,9 @@ const (
 
 // A residual is the unread remainder of some splits.
 type residual struct {
-	splits    []byte // the concatenated encodings of the splits; empty if all splits have ended
-	after     time.Duration
-	watermark model.Timestamp // lower bound for the remaining elements
+	splits      []byte // the concatenated encodings of the splits; empty if all splits have ended
+	resumeDelay time.Duration
+	watermark   model.Timestamp // lower bound for the remaining elements
 }
 
 // readWithinBudget reads from the given encoded splits and from the newly assigned splits. The share argument is the
@@ -65,7 +65,7 @@ func (s *splitReaderCache) readWithinBudget(r *bundleContext, splits []byte, fre
 	status, err := s.pollWithinBudget(r, t, share, sent)
 	var result blocks.BundleResult
 	if err == nil {
-		result, err = t.Finish()
+		result, err = t.FinishBundle()
 	}
 	if err == nil {
 		err = r.sendBlocks(s.w.job, s.outs, result.Blocks)
@@ -74,10 +74,10 @@ func (s *splitReaderCache) readWithinBudget(r *bundleContext, splits []byte, fre
 		return residual{}, errors.Join(err, t.Close())
 	}
 	t.VisitCounts(func(n *model.Node, c engine.Counts) {
-		addCountMetrics(r, s.id, n, t.reportedCounts[n], c)
+		addCountMetrics(r, s.transformID, n, t.reportedCounts[n], c)
 		t.reportedCounts[n] = c
 	})
-	left := residual{after: status.ResumeAfter, watermark: result.Watermark}
+	left := residual{resumeDelay: status.ResumeAfter, watermark: result.Watermark}
 	if status.Done || len(result.Splits) == 0 {
 		return left, t.Close()
 	}
@@ -85,9 +85,9 @@ func (s *splitReaderCache) readWithinBudget(r *bundleContext, splits []byte, fre
 		left.splits = appendSplit(left.splits, split)
 	}
 	if result.NextNow < model.MaxTimestamp { // read again by NextNow, the time at which a split becomes idle
-		left.after = min(left.after, max(0, result.NextNow.Sub(s.w.now())))
+		left.resumeDelay = min(left.resumeDelay, max(0, result.NextNow.Sub(s.w.now())))
 	}
-	t.expiresAt = time.Now().Add(left.after + readerIdleTimeout)
+	t.expiresAt = time.Now().Add(left.resumeDelay + readerIdleTimeout)
 	r.OnEnd(func(failed error) { s.releaseReader(r, string(left.splits), t, failed) })
 	return left, nil
 }
@@ -118,8 +118,8 @@ func (s *splitReaderCache) pollWithinBudget(r *bundleContext, t *multiSplitReade
 // readerFor returns a cached or new reader for these splits.
 func (s *splitReaderCache) readerFor(encoded []byte, fresh []source.Split) (t *multiSplitReader, err error) {
 	s.mu.Lock()
-	t = s.cached[string(encoded)]
-	delete(s.cached, string(encoded))
+	t = s.idleReaders[string(encoded)]
+	delete(s.idleReaders, string(encoded))
 	s.readerCount++
 	index := s.readerCount
 	s.mu.Unlock()
@@ -148,21 +148,21 @@ func (s *splitReaderCache) releaseReader(r *bundleContext, at string, t *multiSp
 	var gone []*multiSplitReader
 	now := time.Now()
 	s.mu.Lock()
-	if failed != nil || s.cached[at] != nil {
+	if failed != nil || s.idleReaders[at] != nil {
 		gone = append(gone, t)
 	} else {
-		s.cached[at] = t
+		s.idleReaders[at] = t
 	}
-	for at, other := range s.cached {
+	for at, other := range s.idleReaders {
 		if now.After(other.expiresAt) {
-			delete(s.cached, at)
+			delete(s.idleReaders, at)
 			gone = append(gone, other)
 		}
 	}
 	s.mu.Unlock()
 	for _, t := range gone {
 		if err := t.Close(); err != nil {
-			r.Logger(s.id).Error("failed to close a reader", "error", err)
+			r.Logger(s.transformID).Error("failed to close a reader", "error", err)
 		}
 	}
 }
@@ -170,7 +170,7 @@ func (s *splitReaderCache) releaseReader(r *bundleContext, at string, t *multiSp
 // Close closes the cached readers.
 func (s *splitReaderCache) Close() error {
 	var errs []error
-	for _, t := range s.cached {
+	for _, t := range s.idleReaders {
 		errs = append(errs, t.Close())
 	}
 	return errors.Join(errs...)

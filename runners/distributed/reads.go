@@ -13,12 +13,12 @@ import (
 )
 
 // A bounded source is a splittable DoFn, which the portable runner expands into three transforms: pairWithRestrictionStep,
-// splitRestrictionStep and readStep. The element is a byte string, and the restriction is one split, or empty for all splits.
+// splitRestrictionStep and boundedReadStep. The element is a byte string, and the restriction is one split, or empty for all splits.
 
 const (
-	sdfPair    = "beam:transform:sdf_pair_with_restriction:v1"
-	sdfSplit   = "beam:transform:sdf_split_and_size_restrictions:v1"
-	sdfProcess = "beam:transform:sdf_process_sized_element_and_restrictions:v1"
+	urnPairWithRestriction      = "beam:transform:sdf_pair_with_restriction:v1"
+	urnSplitRestrictions        = "beam:transform:sdf_split_and_size_restrictions:v1"
+	urnProcessSizedRestrictions = "beam:transform:sdf_process_sized_element_and_restrictions:v1"
 )
 
 // pairWithRestrictionStep pairs an element with the empty restriction, which stands for all splits. The element
@@ -89,22 +89,22 @@ func decodeRestriction(value []byte) (element, restriction []byte, err error) {
 	return element, restriction, nil
 }
 
-// readStep reads splits incrementally, returning the residual to the runner after each read.
-type readStep struct {
+// boundedReadStep reads splits incrementally, returning the residual to the runner after each read.
+type boundedReadStep struct {
 	*splitReaderCache
-	in     string       // input name
-	splits atomic.Int64 // number of splits in the last bundle
+	inputName            string       // input name
+	lastBundleSplitCount atomic.Int64 // number of splits in the last bundle
 }
 
-func newReadStep(w *worker, p transformPayload, id string, t *pipepb.PTransform) (step, error) {
+func newBoundedReadStep(w *worker, p transformPayload, id string, t *pipepb.PTransform) (step, error) {
 	outs := outputCollections(t.GetOutputs())
 	switch urn := t.GetSpec().GetUrn(); urn {
-	case sdfPair:
+	case urnPairWithRestriction:
 		return pairWithRestrictionStep{w.sourceIdentityOf(p).appendPrefix(nil), outs}, nil
-	case sdfSplit:
+	case urnSplitRestrictions:
 		return &splitRestrictionStep{w, p.Stage, outs}, nil
-	case sdfProcess:
-		return &readStep{splitReaderCache: newSplitReaderCache(w, p, id, outs), in: soleInputName(t)}, nil
+	case urnProcessSizedRestrictions:
+		return &boundedReadStep{splitReaderCache: newSplitReaderCache(w, p, id, outs), inputName: soleInputName(t)}, nil
 	default:
 		return nil, fmt.Errorf("distributed: the portable runner requested the unsupported source transform %s", urn)
 	}
@@ -114,7 +114,7 @@ func newReadStep(w *worker, p transformPayload, id string, t *pipepb.PTransform)
 // matter for bounded input.
 const boundedReadTime = time.Second
 
-func (s *readStep) processElement(r *bundleContext, at int64, value []byte) error {
+func (s *boundedReadStep) processElement(r *bundleContext, at int64, value []byte) error {
 	element, restriction, err := decodeRestriction(value)
 	if err != nil {
 		return err
@@ -124,13 +124,13 @@ func (s *readStep) processElement(r *bundleContext, at int64, value []byte) erro
 		return err
 	}
 	r.unsaltedKeys = !hasSaltAfterSplitID(id)
-	r.splits++
-	r.OnEnd(func(error) { s.splits.Store(int64(r.splits)) })
-	left, err := s.readWithinBudget(r, restriction, nil, boundedReadTime/time.Duration(max(1, s.splits.Load())), maxBundleBytes)
+	r.boundedSplitsRead++
+	r.OnEnd(func(error) { s.lastBundleSplitCount.Store(int64(r.boundedSplitsRead)) })
+	left, err := s.readWithinBudget(r, restriction, nil, boundedReadTime/time.Duration(max(1, s.lastBundleSplitCount.Load())), maxBundleBytes)
 	if err == nil && len(left.splits) > 0 {
 		r.Resume(&fnapi.BundleApplication{
-			Transform: s.id, Input: s.in, Time: at, Value: encodeSizedRestriction(element, left.splits), Bounded: true,
-			After: left.after, Watermarks: s.outs.outputWatermarks(left.watermark),
+			Transform: s.transformID, Input: s.inputName, Time: at, Value: encodeSizedRestriction(element, left.splits), Bounded: true,
+			After: left.resumeDelay, Watermarks: s.outs.outputWatermarks(left.watermark),
 		})
 	}
 	return err

@@ -69,16 +69,16 @@ type Runner struct {
 	// Logger receives the portable runner's messages; nil means slog.Default.
 	Logger *slog.Logger
 
-	tick time.Duration // for tests: the resolution of the watermarkTimerSet
+	watermarkResolution time.Duration // for tests: the resolution of the watermarkTimerSet
 }
 
 // Security configures the encryption and authentication of connections.
 type Security = fnapi.Security
 
 const (
-	defaultKeyGroups = 32
-	maxKeyGroups     = 1 << 15
-	defaultTick      = time.Second
+	defaultKeyGroups           = 32
+	maxKeyGroups               = 1 << 15
+	defaultWatermarkResolution = time.Second
 )
 
 // WithOption returns a copy of r with a pipeline option added.
@@ -145,7 +145,7 @@ func (r Runner) buildPlan(p *model.Pipeline) (Runner, *blocks.Job, error) {
 	r.KeyGroups = cmp.Or(r.KeyGroups, defaultKeyGroups)
 	r.Name = cmp.Or(r.Name, "millrace")
 	r.CheckpointEvery = cmp.Or(r.CheckpointEvery, 10*time.Second)
-	r.tick = cmp.Or(r.tick, defaultTick)
+	r.watermarkResolution = cmp.Or(r.watermarkResolution, defaultWatermarkResolution)
 	if r.Logger == nil {
 		r.Logger = slog.Default()
 	}

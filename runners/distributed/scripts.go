@@ -33,14 +33,14 @@ const (
 	emitterHoldTimerTime = testStreamWatermark + 3600_000
 )
 
-func isLockstepSource(job *blocks.Job, stage int) bool {
+func isScriptedSource(job *blocks.Job, stage int) bool {
 	s, ok := job.Plan.Stages[stage].Head.Spec.(engine.SourceSpec)
 	return ok && s.Lockstep()
 }
 
 func scriptedStages(job *blocks.Job) (stages []int) {
 	for _, s := range job.Plan.Stages {
-		if isLockstepSource(job, s.ID) {
+		if isScriptedSource(job, s.ID) {
 			stages = append(stages, s.ID)
 		}
 	}
@@ -83,7 +83,7 @@ func (t *translator) addScriptedSources(stages []int) {
 	payload := &pipepb.TestStreamPayload{CoderId: "block", Events: []*pipepb.TestStreamPayload_Event{tick, {
 		Event: &pipepb.TestStreamPayload_Event_WatermarkEvent{WatermarkEvent: &pipepb.TestStreamPayload_Event_AdvanceWatermark{NewWatermark: testStreamWatermark}},
 	}}}
-	for range t.ticks {
+	for range t.testStreamTicks {
 		payload.Events = append(payload.Events, tick)
 	}
 	data, err := proto.Marshal(payload)
@@ -111,14 +111,14 @@ func (t *translator) addScriptedSources(stages []int) {
 
 // A prismFlushWorkaroundStep is a splittable DoFn that resumes once. Without such a DoFn in the pipeline, Prism delays
 // elements until the watermark advances.
-type prismFlushWorkaroundStep struct{ id, in string }
+type prismFlushWorkaroundStep struct{ transformID, inputName string }
 
 func newPrismFlushWorkaroundStep(id string, t *pipepb.PTransform) step {
 	outs := outputCollections(t.GetOutputs())
 	switch t.GetSpec().GetUrn() {
-	case sdfPair:
+	case urnPairWithRestriction:
 		return pairWithRestrictionStep{nil, outs}
-	case sdfSplit:
+	case urnSplitRestrictions:
 		return initialRestrictionStep{outs}
 	}
 	return prismFlushWorkaroundStep{id, soleInputName(t)}
@@ -127,7 +127,7 @@ func newPrismFlushWorkaroundStep(id string, t *pipepb.PTransform) step {
 func (s prismFlushWorkaroundStep) processElement(r *bundleContext, at int64, value []byte) error {
 	element, restriction, err := decodeRestriction(value)
 	if err == nil && string(restriction) == "first" {
-		r.Resume(&fnapi.BundleApplication{Transform: s.id, Input: s.in, Time: at, Value: encodeSizedRestriction(element, []byte("second"))})
+		r.Resume(&fnapi.BundleApplication{Transform: s.transformID, Input: s.inputName, Time: at, Value: encodeSizedRestriction(element, []byte("second"))})
 	}
 	return err
 }
@@ -140,30 +140,30 @@ const processingTimeMarker = 0xfe
 
 // A scriptedSourceDriver reads the scripted test sources, one script step at a time.
 type scriptedSourceDriver struct {
-	w       *worker
-	id      string // transform ID
-	outs    outputCollections
-	began   bool
-	sources []*scriptedSource
-	now     model.Timestamp
-	next    func(*bundleContext) error // work deferred to the next TestStream tick
+	w            *worker
+	transformID  string // transform ID
+	outs         outputCollections
+	opened       bool
+	sources      []*scriptedSource
+	now          model.Timestamp
+	deferredWork func(*bundleContext) error // work deferred to the next TestStream tick
 }
 
 // A scriptedSource is a source that the scriptedSourceDriver reads.
 type scriptedSource struct {
 	*blocks.Task
 	stage          int
-	played         int64
+	lastProgress   int64
 	reportedCounts map[*model.Node]engine.Counts
 	done           bool
 }
 
 func (c *scriptedSourceDriver) processElement(r *bundleContext, _ int64, _ []byte) error {
-	if next := c.next; next != nil {
-		c.next = nil
+	if next := c.deferredWork; next != nil {
+		c.deferredWork = nil
 		return next(r)
 	}
-	if !c.began {
+	if !c.opened {
 		return c.open(r)
 	}
 	for _, s := range c.sources {
@@ -179,13 +179,13 @@ func (c *scriptedSourceDriver) processElement(r *bundleContext, _ int64, _ []byt
 		if err != nil {
 			return err
 		}
-		if p.Done == s.played && !s.done {
+		if p.Done == s.lastProgress && !s.done {
 			continue // the test script's next step belongs to another source
 		}
-		s.played = p.Done
+		s.lastProgress = p.Done
 		send := func(r *bundleContext) error { return c.sendToEmitter(r, s) }
 		if now, ok := s.ScriptedProcessingTime(); ok && now > c.now {
-			c.now, c.next = now, send
+			c.now, c.deferredWork = now, send
 			return c.broadcastTime(r, now)
 		}
 		return send(r)
@@ -195,7 +195,7 @@ func (c *scriptedSourceDriver) processElement(r *bundleContext, _ int64, _ []byt
 
 // open opens the sources, with watermarks at the minimum timestamp.
 func (c *scriptedSourceDriver) open(r *bundleContext) error {
-	c.began, c.now = true, model.MinTimestamp
+	c.opened, c.now = true, model.MinTimestamp
 	for _, stage := range scriptedStages(c.w.job) {
 		t, err := c.w.job.Read(c.w.ctx, stage, 0)
 		if err != nil {
@@ -245,12 +245,12 @@ func decodeProcessingTime(b []byte) (model.Timestamp, error) {
 
 // sendToEmitter forwards a scripted source's output to its scriptedSourceEmitter.
 func (c *scriptedSourceDriver) sendToEmitter(r *bundleContext, s *scriptedSource) error {
-	result, err := s.Finish()
+	result, err := s.FinishBundle()
 	if err != nil {
 		return err
 	}
 	s.VisitCounts(func(n *model.Node, now engine.Counts) {
-		addCountMetrics(r, c.id, n, s.reportedCounts[n], now)
+		addCountMetrics(r, c.transformID, n, s.reportedCounts[n], now)
 		s.reportedCounts[n] = now
 	})
 	return c.sendBlocksAndWatermark(r, s.stage, result.Blocks, result.Watermark)
@@ -276,13 +276,13 @@ func (c *scriptedSourceDriver) Close() error {
 
 // A scriptedSourceEmitter sends the output of a scripted test source downstream, and holds the watermark at the scripted time.
 type scriptedSourceEmitter struct {
-	w    *worker
-	id   string // transform ID
-	outs outputCollections
+	w           *worker
+	transformID string // transform ID
+	outs        outputCollections
 }
 
 func (p *scriptedSourceEmitter) processElement(r *bundleContext, at int64, value []byte) error {
-	return r.stepBundles[p.id].processElement(at, value)
+	return r.stepBundles[p.transformID].processElement(at, value)
 }
 
 func (p *scriptedSourceEmitter) begin(r *bundleContext) stepBundle {
@@ -304,7 +304,7 @@ func (p scriptedSourceEmitterBundle) processElement(_ int64, value []byte) error
 	if model.Timestamp(watermark) == model.MaxTimestamp {
 		timer.Hold = emitterHoldTimerTime
 	}
-	p.bundle.Set(p.id, eventTimeFamily, timer)
+	p.bundle.Set(p.transformID, eventTimeFamily, timer)
 	var list []blocks.Block
 	for data = data[n:]; len(data) > 0; {
 		var b blocks.Block

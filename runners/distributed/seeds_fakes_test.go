@@ -42,9 +42,9 @@ type feed struct {
 
 const second = model.Timestamp(1_000_000)
 
-// events returns a random source that spans a few minutes of event time. The value function generates each element's
+// newRandomFeed returns a random source that spans a few minutes of event time. The value function generates each element's
 // value.
-func events(luck *rand.Rand, value func(at model.Timestamp) model.KV[string, int]) *feed {
+func newRandomFeed(luck *rand.Rand, value func(at model.Timestamp) model.KV[string, int]) *feed {
 	f := &feed{splits: make([][]event, 1+luck.IntN(3))}
 	for i := range f.splits {
 		at := model.Timestamp(0)
@@ -100,7 +100,7 @@ func (f *feed) Open(_ context.Context, s source.Split) (source.Reader[model.KV[s
 		return nil, err
 	}
 	at, _ := binary.Uvarint(s.Position)
-	return &feeding{feed: f, split: s, list: f.splits[i], at: int(at)}, nil
+	return &feedSplitReader{feed: f, split: s, list: f.splits[i], at: int(at)}, nil
 }
 
 // end returns the end of the last minute that contains an element. A watermark at that time fires all windows.
@@ -113,14 +113,14 @@ func (f *feed) end() (end model.Timestamp) {
 	return end
 }
 
-type feeding struct {
+type feedSplitReader struct {
 	*feed
 	split source.Split
 	list  []event
 	at    int
 }
 
-func (r *feeding) Read(_ context.Context, most int, emit func(*model.KV[string, int], model.Timestamp)) (source.Status, error) {
+func (r *feedSplitReader) Read(_ context.Context, most int, emit func(*model.KV[string, int], model.Timestamp)) (source.Status, error) {
 	for range min(most, 4, len(r.list)-r.at) {
 		e := r.list[r.at]
 		r.at++
@@ -132,12 +132,12 @@ func (r *feeding) Read(_ context.Context, most int, emit func(*model.KV[string, 
 	return source.Status{Done: !r.endless, ResumeAfter: time.Second}, nil
 }
 
-func (r *feeding) Position() source.Split {
+func (r *feedSplitReader) Position() source.Split {
 	r.split.Position = binary.AppendUvarint(nil, uint64(r.at))
 	return r.split
 }
 
-func (r *feeding) Watermark() model.Timestamp {
+func (r *feedSplitReader) Watermark() model.Timestamp {
 	if len(r.list) == 0 && r.silent {
 		return model.MinTimestamp
 	}
@@ -158,11 +158,11 @@ func (r *feeding) Watermark() model.Timestamp {
 	return first
 }
 
-func (r *feeding) Progress() source.Progress {
+func (r *feedSplitReader) Progress() source.Progress {
 	return source.Progress{Done: int64(r.at), Total: int64(len(r.list))}
 }
 
-func (r *feeding) Close() error { return nil }
+func (r *feedSplitReader) Close() error { return nil }
 
 // ledger is a two-phase commit sink. Each prepared batch has a unique number, which makes commits idempotent.
 type ledger struct {

@@ -34,66 +34,66 @@ type story struct {
 
 var stories = []story{
 	{name: "counts", build: func(p *model.Pipeline, luck *rand.Rand) model.PCollection[string] {
-		return shown(transforms.CombinePerKey(byMinute(numbers(p, events(luck, some(luck))), model.WindowingStrategy{}), transforms.Counting))
+		return formatWithMetadata(transforms.CombinePerKey(byMinute(numbers(p, newRandomFeed(luck, randomKVGenerator(luck))), model.WindowingStrategy{}), transforms.Counting))
 	}},
 	{name: "sessions", build: func(p *model.Pipeline, luck *rand.Rand) model.PCollection[string] {
 		sessions := model.WindowingStrategy{Windows: windowing.Sessions{Gap: 20 * time.Second}}
-		return shown(transforms.CombinePerKey(transforms.Window(numbers(p, events(luck, some(luck))), sessions), transforms.Sum))
+		return formatWithMetadata(transforms.CombinePerKey(transforms.Window(numbers(p, newRandomFeed(luck, randomKVGenerator(luck))), sessions), transforms.Sum))
 	}},
 	{name: "early panes", build: func(p *model.Pipeline, luck *rand.Rand) model.PCollection[string] {
 		early := model.WindowingStrategy{Trigger: triggers.AfterWatermark{Early: triggers.AfterCount{N: 2}}, Panes: model.Accumulating}
-		return shown(transforms.CombinePerKey(byMinute(numbers(p, events(luck, some(luck))), early), transforms.Counting))
+		return formatWithMetadata(transforms.CombinePerKey(byMinute(numbers(p, newRandomFeed(luck, randomKVGenerator(luck))), early), transforms.Counting))
 	}},
 	{name: "retracted panes", build: func(p *model.Pipeline, luck *rand.Rand) model.PCollection[string] {
 		early := model.WindowingStrategy{Trigger: triggers.AfterWatermark{Early: triggers.AfterCount{N: 2}}, Panes: model.Retracting}
-		return shown(transforms.CombinePerKey(byMinute(numbers(p, events(luck, some(luck))), early), transforms.Counting))
+		return formatWithMetadata(transforms.CombinePerKey(byMinute(numbers(p, newRandomFeed(luck, randomKVGenerator(luck))), early), transforms.Counting))
 	}},
-	{name: "late panes", sum: last, build: func(p *model.Pipeline, luck *rand.Rand) model.PCollection[string] {
-		f := events(luck, some(luck))
+	{name: "late panes", sum: lastPanePerWindow, build: func(p *model.Pipeline, luck *rand.Rand) model.PCollection[string] {
+		f := newRandomFeed(luck, randomKVGenerator(luck))
 		f.hasty = true
-		late := model.WindowingStrategy{Trigger: anyTime, Lateness: time.Hour, Panes: model.Accumulating}
+		late := model.WindowingStrategy{Trigger: earlyAndLateTrigger, Lateness: time.Hour, Panes: model.Accumulating}
 		return transforms.MapElement(transforms.CombinePerKey(byMinute(numbers(p, f), late), transforms.Sum), func(e model.Element[model.KV[string, int]]) string {
 			return fmt.Sprintf("%v %s #%d %d", e.Window, e.Value.Key, e.Pane.Index, e.Value.Value)
 		})
 	}},
-	{name: "corrections", sum: remaining, build: corrections},
+	{name: "corrections", sum: applyRetractions, build: buildRetractionPipeline},
 	{name: "join", build: func(p *model.Pipeline, luck *rand.Rand) model.PCollection[string] {
-		a := byMinute(numbers(p, events(luck, some(luck))), model.WindowingStrategy{})
-		b := byMinute(numbers(p, events(luck, some(luck))), model.WindowingStrategy{})
+		a := byMinute(numbers(p, newRandomFeed(luck, randomKVGenerator(luck))), model.WindowingStrategy{})
+		b := byMinute(numbers(p, newRandomFeed(luck, randomKVGenerator(luck))), model.WindowingStrategy{})
 		return transforms.Join(a, b, func(k string, a, b int) string { return fmt.Sprint(k, " ", a, " ", b) })
 	}},
 	{name: "timers", build: func(p *model.Pipeline, luck *rand.Rand) model.PCollection[string] {
-		minutes := transforms.ParDoKeyed(numbers(p, events(luck, some(luck))), perMinute{state.NewMap[int64, int]("sums"), state.NewEventTimerFamily("minutes")})
-		return shown(transforms.CombinePerKey(byMinute(minutes, model.WindowingStrategy{}), transforms.Sum))
+		minutes := transforms.ParDoKeyed(numbers(p, newRandomFeed(luck, randomKVGenerator(luck))), perMinute{state.NewMap[int64, int]("sums"), state.NewEventTimerFamily("minutes")})
+		return formatWithMetadata(transforms.CombinePerKey(byMinute(minutes, model.WindowingStrategy{}), transforms.Sum))
 	}},
 	{name: "deduplicate", build: func(p *model.Pipeline, luck *rand.Rand) model.PCollection[string] {
-		visits := numbers(p, events(luck, func(at model.Timestamp) model.KV[string, int] {
+		visits := numbers(p, newRandomFeed(luck, func(at model.Timestamp) model.KV[string, int] {
 			return model.KVOf(fmt.Sprint(luck.IntN(3), " in minute ", int64(at/60/second)), 1)
 		}))
 		return transforms.Keys(transforms.Deduplicate(visits, func(kv model.KV[string, int]) string { return kv.Key }, 2*time.Minute))
 	}},
 	{name: "two groupings", build: func(p *model.Pipeline, luck *rand.Rand) model.PCollection[string] {
-		minutes := transforms.CombinePerKey(byMinute(numbers(p, events(luck, some(luck))), model.WindowingStrategy{}), transforms.Counting)
+		minutes := transforms.CombinePerKey(byMinute(numbers(p, newRandomFeed(luck, randomKVGenerator(luck))), model.WindowingStrategy{}), transforms.Counting)
 		counts := transforms.Map(minutes, func(kv model.KV[string, int64]) model.KV[int64, int] { return model.KVOf(kv.Value, 1) })
-		return shown(transforms.CombinePerKey(transforms.Window(counts, model.WindowingStrategy{Windows: windowing.Fixed{Size: 3 * time.Minute}}), transforms.Sum))
+		return formatWithMetadata(transforms.CombinePerKey(transforms.Window(counts, model.WindowingStrategy{Windows: windowing.Fixed{Size: 3 * time.Minute}}), transforms.Sum))
 	}},
 	{name: "side input", build: func(p *model.Pipeline, luck *rand.Rand) model.PCollection[string] {
-		sums := transforms.CombinePerKey(byMinute(numbers(p, events(luck, some(luck))), model.WindowingStrategy{}), transforms.Sum)
-		return transforms.MapWith(byMinute(numbers(p, events(luck, some(luck))), model.WindowingStrategy{}), transforms.AsMap(sums),
+		sums := transforms.CombinePerKey(byMinute(numbers(p, newRandomFeed(luck, randomKVGenerator(luck))), model.WindowingStrategy{}), transforms.Sum)
+		return transforms.MapWith(byMinute(numbers(p, newRandomFeed(luck, randomKVGenerator(luck))), model.WindowingStrategy{}), transforms.AsMap(sums),
 			func(kv model.KV[string, int], sums transforms.MapView[string, int]) string {
 				sum, ok := sums.Get(kv.Key)
 				return fmt.Sprint(kv, " ", sum, " ", ok)
 			})
 	}},
-	{name: "endless", endless: true, build: endless, want: endlessWant},
+	{name: "endless", endless: true, build: buildUnboundedSums, want: endlessWant},
 	{name: "a silent split", endless: true, want: endlessWant, build: func(p *model.Pipeline, luck *rand.Rand) model.PCollection[string] {
-		f := events(luck, some(luck))
+		f := newRandomFeed(luck, randomKVGenerator(luck))
 		f.splits, f.silent = append([][]event{nil}, f.splits...), true
 		return endlessSums(p, f)
 	}},
-	{name: "new splits", endless: true, build: growing, want: growingWant},
+	{name: "new splits", endless: true, build: buildSplitDiscoveryPipeline, want: growingWant},
 	{name: "new partitions are not late", endless: true, want: endlessWant, build: func(p *model.Pipeline, luck *rand.Rand) model.PCollection[string] {
-		f := events(luck, some(luck))
+		f := newRandomFeed(luck, randomKVGenerator(luck))
 		last := f.splits[len(f.splits)-1]
 		f.splits = append(f.splits[:len(f.splits)-1], last[len(last)/2:], last[:len(last)/2]) // the split with the earlier events is discovered later
 		f.later, f.partitioned = 1, true
@@ -101,8 +101,8 @@ var stories = []story{
 	}},
 }
 
-// anyTime is a trigger with early, on-time and late firings, in both event time and processing time.
-var anyTime = triggers.AfterWatermark{
+// earlyAndLateTrigger is a trigger with early, on-time and late firings, in both event time and processing time.
+var earlyAndLateTrigger = triggers.AfterWatermark{
 	Early: triggers.AfterAny{triggers.AfterCount{N: 3}, triggers.AfterProcessingTime{Delay: time.Second}},
 	Late:  triggers.AfterCount{N: 1},
 }
@@ -111,7 +111,7 @@ func numbers(p *model.Pipeline, f *feed) model.PCollection[model.KV[string, int]
 	return transforms.Read(p, f)
 }
 
-func some(luck *rand.Rand) func(model.Timestamp) model.KV[string, int] {
+func randomKVGenerator(luck *rand.Rand) func(model.Timestamp) model.KV[string, int] {
 	return func(model.Timestamp) model.KV[string, int] {
 		return model.KVOf(string(rune('a'+luck.IntN(5))), luck.IntN(100))
 	}
@@ -123,18 +123,18 @@ func byMinute[T any](c model.PCollection[T], s model.WindowingStrategy) model.PC
 	return transforms.Window(c, s)
 }
 
-// shown formats each element with its timestamp, window and pane.
-func shown[K comparable, V any](c model.PCollection[model.KV[K, V]]) model.PCollection[string] {
+// formatWithMetadata formats each element with its timestamp, window and pane.
+func formatWithMetadata[K comparable, V any](c model.PCollection[model.KV[K, V]]) model.PCollection[string] {
 	return transforms.MapElement(c, func(e model.Element[model.KV[K, V]]) string {
 		return fmt.Sprint(e.Value, " at ", e.Timestamp, " in ", e.Window, " ", e.Pane)
 	})
 }
 
-// corrections builds a pipeline whose retractions pass through a second aggregation.
-func corrections(p *model.Pipeline, luck *rand.Rand) model.PCollection[string] {
-	f := events(luck, some(luck))
+// buildRetractionPipeline builds a pipeline whose retractions pass through a second aggregation.
+func buildRetractionPipeline(p *model.Pipeline, luck *rand.Rand) model.PCollection[string] {
+	f := newRandomFeed(luck, randomKVGenerator(luck))
 	f.hasty = true
-	late := model.WindowingStrategy{Trigger: anyTime, Lateness: time.Hour, Panes: model.Retracting}
+	late := model.WindowingStrategy{Trigger: earlyAndLateTrigger, Lateness: time.Hour, Panes: model.Retracting}
 	sums := transforms.CombinePerKey(byMinute(numbers(p, f), late), transforms.Sum)
 	parity := transforms.Map(sums, func(kv model.KV[string, int]) model.KV[int, int] { return model.KVOf(kv.Value%2, kv.Value) })
 	return transforms.MapElement(transforms.CombinePerKey(parity, transforms.Sum), func(e model.Element[model.KV[int, int]]) string {
@@ -170,9 +170,9 @@ func (d perMinute) OnTimer(_ context.Context, f *transforms.Firing[string], out 
 	return nil
 }
 
-// endless sums the numbers of an unbounded source. The sink's output is committed while the job runs.
-func endless(p *model.Pipeline, luck *rand.Rand) model.PCollection[string] {
-	return endlessSums(p, events(luck, some(luck)))
+// buildUnboundedSums sums the numbers of an unbounded source. The sink's output is committed while the job runs.
+func buildUnboundedSums(p *model.Pipeline, luck *rand.Rand) model.PCollection[string] {
+	return endlessSums(p, newRandomFeed(luck, randomKVGenerator(luck)))
 }
 
 func endlessSums(p *model.Pipeline, f *feed) model.PCollection[string] {
@@ -188,7 +188,7 @@ func sumLine(minute model.Timestamp, key string, sum int) string {
 
 func endlessWant(luck *rand.Rand) (lines []string) {
 	sums := map[model.KV[string, model.Timestamp]]int{}
-	for _, split := range events(luck, some(luck)).splits {
+	for _, split := range newRandomFeed(luck, randomKVGenerator(luck)).splits {
 		for _, e := range split {
 			sums[model.KVOf(e.value.Key, e.at/60/second*60*second)] += e.value.Value
 		}
@@ -199,16 +199,16 @@ func endlessWant(luck *rand.Rand) (lines []string) {
 	return lines
 }
 
-// growing reads a source whose splits are discovered one at a time.
-func growing(p *model.Pipeline, luck *rand.Rand) model.PCollection[string] {
+// buildSplitDiscoveryPipeline reads a source whose splits are discovered one at a time.
+func buildSplitDiscoveryPipeline(p *model.Pipeline, luck *rand.Rand) model.PCollection[string] {
 	f := severalSplits(luck)
 	f.endless, f.later = true, len(f.splits)-1
 	return transforms.Map(numbers(p, f), func(kv model.KV[string, int]) string { return kv.String() })
 }
 
 func severalSplits(luck *rand.Rand) *feed {
-	f := events(luck, some(luck))
-	f.splits = append(f.splits, events(luck, some(luck)).splits...)
+	f := newRandomFeed(luck, randomKVGenerator(luck))
+	f.splits = append(f.splits, newRandomFeed(luck, randomKVGenerator(luck)).splits...)
 	return f
 }
 

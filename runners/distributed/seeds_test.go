@@ -122,7 +122,7 @@ func (s story) byLuck(t *testing.T, p *model.Pipeline, seed uint64, until func()
 	}
 	// Each worker behaves like a separate process: it shares no mutable state.
 	job.Start = func(id string) {
-		w := &worker{ctx: ctx, job: plan, unbounded: hasUnboundedSource(plan), tick: r.tick, maxPendingBytes: 60, unsaltedKeys: s.plain, now: func() model.Timestamp { return timestampFromMillis(job.Now()) }}
+		w := &worker{ctx: ctx, job: plan, unbounded: hasUnboundedSource(plan), watermarkResolution: r.watermarkResolution, maxPendingBytes: 60, unsaltedKeys: s.plain, now: func() model.Timestamp { return timestampFromMillis(job.Now()) }}
 		running.Go(func() {
 			if err := fnapi.Run(ctx, fnapi.Options{ID: id, Control: fnengine.Address, Handler: w, Dial: engine.Dial}); err != nil {
 				t.Errorf("worker %s: %v", id, err)
@@ -140,8 +140,8 @@ func (s story) byLuck(t *testing.T, p *model.Pipeline, seed uint64, until func()
 	return job, job.Run()
 }
 
-// last returns the last pane of each window. Each input line ends with the pane index and the value.
-func last(lines []string) (out []string) {
+// lastPanePerWindow returns the last pane of each window. Each input line ends with the pane index and the value.
+func lastPanePerWindow(lines []string) (out []string) {
 	latest := map[string][2]int{}
 	for _, l := range lines {
 		of, rest, _ := strings.Cut(l, " #")
@@ -159,8 +159,8 @@ func last(lines []string) (out []string) {
 	return out
 }
 
-// remaining returns the lines that were not retracted. Retractions begin with "-".
-func remaining(lines []string) (out []string) {
+// applyRetractions returns the lines that were not retracted. Retractions begin with "-".
+func applyRetractions(lines []string) (out []string) {
 	count := map[string]int{}
 	for _, l := range lines {
 		if taken, ok := strings.CutPrefix(l, "-"); ok {

@@ -31,14 +31,14 @@ func decodeWatermark(b []byte) (port int, watermark model.Timestamp, err error) 
 //
 // Elements and watermarks are sent through the same collection, so a watermark never overtakes an element.
 type sideInputStep struct {
-	w       *worker
-	payload transformPayload
-	id      string // transform ID
-	outs    outputCollections
+	w           *worker
+	payload     transformPayload
+	transformID string // transform ID
+	outs        outputCollections
 }
 
 func (s *sideInputStep) processElement(r *bundleContext, at int64, value []byte) error {
-	return r.stepBundles[s.id].processElement(at, value)
+	return r.stepBundles[s.transformID].processElement(at, value)
 }
 
 func (s *sideInputStep) begin(r *bundleContext) stepBundle {
@@ -48,9 +48,9 @@ func (s *sideInputStep) begin(r *bundleContext) stepBundle {
 // A sideInputBundle is the per-bundle state of a sideInputStep.
 type sideInputBundle struct {
 	*sideInputStep
-	bundle      *bundleContext
-	newGroups   []int // key groups for which this is the first bundle
-	firedTimers map[int]firedSideInputTimers
+	bundle       *bundleContext
+	newKeyGroups []int // key groups for which this is the first bundle
+	firedTimers  map[int]firedSideInputTimers
 }
 
 // firedSideInputTimers records the timers of a key group that fired in a bundle.
@@ -65,7 +65,7 @@ func (b *sideInputBundle) processElement(_ int64, value []byte) error {
 		return err
 	}
 	if len(data) == 0 {
-		b.newGroups = append(b.newGroups, g)
+		b.newKeyGroups = append(b.newKeyGroups, g)
 		return nil
 	}
 	return b.bundle.send(b.outs.soleCollection(), g, data)
@@ -87,10 +87,10 @@ func (b *sideInputBundle) onTimer(timer *fnapi.Timer, _ string) error {
 }
 
 func (b *sideInputBundle) finish() error {
-	l := newWatermarkTimerSet(b.w.tick)
-	for _, g := range b.newGroups {
+	l := newWatermarkTimerSet(b.w.watermarkResolution)
+	for _, g := range b.newKeyGroups {
 		l.setInitialTimers(b.timerSetter(g))
-		b.bundle.Set(b.id, eventTimeFamily, b.w.endOfInputTimer(b.bundle.encodedKey(g), beforeEndOfInput))
+		b.bundle.Set(b.transformID, eventTimeFamily, b.w.endOfInputTimer(b.bundle.encodedKey(g), beforeEndOfInput))
 	}
 	for _, g := range sortedKeys(b.firedTimers) {
 		f := b.firedTimers[g]
@@ -112,6 +112,6 @@ func (b *sideInputBundle) finish() error {
 func (b *sideInputBundle) timerSetter(g int) func(tag string, fire int64) {
 	key := b.bundle.encodedKey(g)
 	return func(tag string, watermark int64) {
-		b.bundle.Set(b.id, eventTimeFamily, b.payload.watermarkTimer(key, tag, watermark))
+		b.bundle.Set(b.transformID, eventTimeFamily, b.payload.watermarkTimer(key, tag, watermark))
 	}
 }

@@ -44,40 +44,40 @@ func isSinkStage(s *plan.Stage) bool {
 
 // A sinkWriterStep buffers blocks (batches of encoded elements) and periodically writes their elements to a sink.
 type sinkWriterStep struct {
-	w       *worker
-	payload transformPayload
-	id      string // transform ID
-	outs    outputCollections
+	w           *worker
+	payload     transformPayload
+	transformID string // transform ID
+	outs        outputCollections
 }
 
 func (s *sinkWriterStep) processElement(r *bundleContext, at int64, value []byte) error {
-	return r.stepBundles[s.id].processElement(at, value)
+	return r.stepBundles[s.transformID].processElement(at, value)
 }
 
 func (s *sinkWriterStep) begin(r *bundleContext) stepBundle {
-	return &sinkWriterBundle{sinkWriterStep: s, bundle: r, used: map[int]*keyGroupSinkInput{}}
+	return &sinkWriterBundle{sinkWriterStep: s, bundle: r, inputsByKeyGroup: map[int]*keyGroupSinkInput{}}
 }
 
 // A sinkWriterBundle is the per-bundle state of a sinkWriterStep.
 type sinkWriterBundle struct {
 	*sinkWriterStep
-	bundle *bundleContext
-	used   map[int]*keyGroupSinkInput
+	bundle           *bundleContext
+	inputsByKeyGroup map[int]*keyGroupSinkInput
 }
 
 // A keyGroupSinkInput holds a bundle's input for one key group.
 type keyGroupSinkInput struct {
-	blocks        []byte
-	isFirstBundle bool
-	clockFired    bool // the processing-time timer has fired
-	inputEnded    bool // the input has ended
+	blocks               []byte
+	isFirstBundle        bool
+	processingTimerFired bool // the processing-time timer has fired
+	inputEnded           bool // the input has ended
 }
 
 func (b *sinkWriterBundle) inputOfKeyGroup(g int) *keyGroupSinkInput {
-	w := b.used[g]
+	w := b.inputsByKeyGroup[g]
 	if w == nil {
 		w = &keyGroupSinkInput{}
-		b.used[g] = w
+		b.inputsByKeyGroup[g] = w
 	}
 	return w
 }
@@ -103,14 +103,14 @@ func (b *sinkWriterBundle) onTimer(timer *fnapi.Timer, family string) error {
 		return err
 	}
 	w := b.inputOfKeyGroup(g)
-	w.clockFired = w.clockFired || family == processingTimeFamily
+	w.processingTimerFired = w.processingTimerFired || family == processingTimeFamily
 	w.inputEnded = w.inputEnded || family == eventTimeFamily
 	return nil
 }
 
 func (b *sinkWriterBundle) finish() error {
-	for _, g := range sortedKeys(b.used) {
-		if err := b.finishGroup(g, b.used[g]); err != nil {
+	for _, g := range sortedKeys(b.inputsByKeyGroup) {
+		if err := b.finishGroup(g, b.inputsByKeyGroup[g]); err != nil {
 			return err
 		}
 	}
@@ -122,13 +122,13 @@ func (b *sinkWriterBundle) finish() error {
 // first commit.
 func (b *sinkWriterBundle) finishGroup(g int, w *keyGroupSinkInput) error {
 	key := b.bundle.encodedKey(g)
-	bag := fnapi.Bag{Transform: b.id, Cell: logStateID, Key: key}
+	bag := fnapi.Bag{Transform: b.transformID, Cell: logStateID, Key: key}
 	if w.isFirstBundle || len(w.blocks) > 0 && !w.inputEnded {
-		b.bundle.Set(b.id, eventTimeFamily, b.w.endOfInputTimer(key, beforeEndOfInput))
+		b.bundle.Set(b.transformID, eventTimeFamily, b.w.endOfInputTimer(key, beforeEndOfInput))
 	}
-	follows := b.w.unbounded && (w.isFirstBundle || w.clockFired)
+	follows := b.w.unbounded && (w.isFirstBundle || w.processingTimerFired)
 	if follows {
-		b.bundle.Set(b.id, processingTimeFamily, b.w.processingTimeTimer(key, b.payload.Every))
+		b.bundle.Set(b.transformID, processingTimeFamily, b.w.processingTimeTimer(key, b.payload.Every))
 	}
 	if !follows && !w.inputEnded {
 		if len(w.blocks) > 0 {
@@ -174,11 +174,11 @@ func (b *sinkWriterBundle) write(g int, list []byte, resumed bool) (err error) {
 			return err
 		}
 	}
-	result, err := t.Finish()
+	result, err := t.FinishBundle()
 	if err != nil {
 		return err
 	}
-	b.w.reportTotalCounts(b.bundle, b.id, t)
+	b.w.reportTotalCounts(b.bundle, b.transformID, t)
 	for _, p := range result.Prepared {
 		if err := b.bundle.send(b.outs.soleCollection(), 0, appendCommittable(nil, p.Committable)); err != nil {
 			return err
@@ -213,11 +213,11 @@ func decodeCommittable(b []byte) (c sink.Committable, rest []byte, err error) {
 	for i := range numbers {
 		v, n := binary.Uvarint(b)
 		if n <= 0 {
-			return c, nil, errCommittable
+			return c, nil, errCorruptCommittable
 		}
 		if numbers[i], b = v, b[n:]; i == 1 {
 			if len(b) == 0 {
-				return c, nil, errCommittable
+				return c, nil, errCorruptCommittable
 			}
 			c.Shard.Resumed, b = b[0] == 1, b[1:]
 		}
@@ -225,16 +225,16 @@ func decodeCommittable(b []byte) (c sink.Committable, rest []byte, err error) {
 	c.Shard.Index, c.Shard.Of, c.Shard.FirstPrepare = int(numbers[0]), int(numbers[1]), numbers[2]
 	owner, b, err := fnapi.CutBytes(b)
 	if err != nil {
-		return c, nil, errCommittable
+		return c, nil, errCorruptCommittable
 	}
 	c.Shard.Owner = string(owner)
 	if c.Data, b, err = fnapi.CutBytes(b); err != nil {
-		return c, nil, errCommittable
+		return c, nil, errCorruptCommittable
 	}
 	return c, b, nil
 }
 
-var errCommittable = errors.New("distributed: corrupt committable from the portable runner")
+var errCorruptCommittable = errors.New("distributed: corrupt committable from the portable runner")
 
 // commitError adds the sink's name and source location to err.
 func commitError(n *model.Node, err error) error {

@@ -51,8 +51,8 @@ func (w *worker) listSplits(r *bundleContext, stage int) (splits []source.Split,
 // A sourceIdentity identifies the source that a piece of state belongs to, in order to detect a savepoint from another
 // pipeline. Its input field describes what the source read when the job was submitted.
 type sourceIdentity struct {
-	head  *model.Node
-	input string
+	sourceNode       *model.Node
+	inputDescription string
 }
 
 func (w *worker) sourceIdentityOf(p transformPayload) sourceIdentity {
@@ -60,7 +60,7 @@ func (w *worker) sourceIdentityOf(p transformPayload) sourceIdentity {
 }
 
 func (o sourceIdentity) appendPrefix(b []byte) []byte {
-	return fnapi.AppendBytes(fnapi.AppendBytes(b, []byte(o.head.Name)), []byte(o.input))
+	return fnapi.AppendBytes(fnapi.AppendBytes(b, []byte(o.sourceNode.Name)), []byte(o.inputDescription))
 }
 
 // checkAndStripPrefix removes the prefix written by appendPrefix. It returns an error if the prefix identifies another source or input.
@@ -73,10 +73,10 @@ func (o sourceIdentity) checkAndStripPrefix(b []byte) (rest []byte, err error) {
 	switch {
 	case err != nil:
 		return nil, fmt.Errorf("distributed: corrupt source state from the portable runner: %w", err)
-	case string(name) != o.head.Name:
-		return nil, fmt.Errorf("%v: the savepoint has splits of the source %s, and the program has %s in its place; transforms must keep their names and their order", o.head.Site, name, o.head.Name)
-	case len(input) > 0 && o.input != "" && o.input != string(input) && !isRelocatableSource(o.head):
-		return nil, fmt.Errorf("%v: the savepoint was taken while %s read %s, but it now reads %s: use the same input again, or start a new job", o.head.Site, o.head.Name, input, o.input)
+	case string(name) != o.sourceNode.Name:
+		return nil, fmt.Errorf("%v: the savepoint has splits of the source %s, and the program has %s in its place; transforms must keep their names and their order", o.sourceNode.Site, name, o.sourceNode.Name)
+	case len(input) > 0 && o.inputDescription != "" && o.inputDescription != string(input) && !isRelocatableSource(o.sourceNode):
+		return nil, fmt.Errorf("%v: the savepoint was taken while %s read %s, but it now reads %s: use the same input again, or start a new job", o.sourceNode.Site, o.sourceNode.Name, input, o.inputDescription)
 	}
 	return rest, nil
 }

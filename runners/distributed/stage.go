@@ -24,21 +24,21 @@ import (
 type worker struct {
 	ctx context.Context // canceled when the process stops serving
 	job *blocks.Job
-	// tick is the resolution of the tasks' watermark estimate; see watermarkTimerSet.
-	tick      time.Duration
-	now       func() model.Timestamp
-	unbounded bool // the input is unbounded
+	// watermarkResolution is the resolution of the tasks' watermark estimate; see watermarkTimerSet.
+	watermarkResolution time.Duration
+	now                 func() model.Timestamp
+	unbounded           bool // the input is unbounded
 	// The numbers of blocks sent and of end-of-input timers set.
 	sentBlockCount, endTimerCount atomic.Int64
 	failures                      bundleFailures
-	// scripted is set if processing time comes from scripted sources instead of the clock.
-	scripted bool
+	// scriptedTime is set if processing time comes from scripted sources instead of the clock.
+	scriptedTime bool
 	// maxPendingBytes limits the total size of a sink's committables whose commit has failed.
 	maxPendingBytes int
-	// keys holds the encoded key of each key group, computed lazily.
-	keys         [][]byte
-	makeKeys     sync.Once
-	unsaltedKeys bool // for tests: start jobs with plain keys, as older versions did
+	// encodedKeys holds the encoded key of each key group, computed lazily.
+	encodedKeys     [][]byte
+	encodedKeysOnce sync.Once
+	unsaltedKeys    bool // for tests: start jobs with plain keys, as older versions did
 }
 
 // earliestTimerOffset is the distance in milliseconds from the minimum timestamp to the earliest timers. Earlier
@@ -108,18 +108,18 @@ type stepBundle interface {
 
 // A stage is a group of transforms fused by the portable runner. It implements [fnapi.Processor].
 type stage struct {
-	w             *worker
-	in            map[string]string       // maps each input port to its collection
-	consumers     map[string][]step       // by collection
-	statefulSteps map[string]statefulStep // by transform
-	closers       []io.Closer
+	w                     *worker
+	collectionByInputPort map[string]string       // maps each input port to its collection
+	consumers             map[string][]step       // by collection
+	statefulSteps         map[string]statefulStep // by transform
+	closers               []io.Closer
 }
 
 // Compile implements [fnapi.Handler]. It creates the steps of a fused stage.
 func (w *worker) Compile(d *fnapi.Descriptor) (fnapi.Processor, error) {
-	s := &stage{w: w, in: map[string]string{}, consumers: map[string][]step{}, statefulSteps: map[string]statefulStep{}}
+	s := &stage{w: w, collectionByInputPort: map[string]string{}, consumers: map[string][]step{}, statefulSteps: map[string]statefulStep{}}
 	for id, p := range d.In {
-		s.in[id] = p.PCollection
+		s.collectionByInputPort[id] = p.PCollection
 	}
 	transforms := d.Proto.GetTransforms()
 	for _, id := range sortedKeys(transforms) {
@@ -178,17 +178,17 @@ func (w *worker) newStep(d *fnapi.Descriptor, id string, t *pipepb.PTransform) (
 	case urnKeyGroupInit:
 		return &keyGroupInitStep{w, outs}, nil
 	case urnSource:
-		return newReadStep(w, p, id, t)
+		return newBoundedReadStep(w, p, id, t)
 	case urnKeepAlive:
 		return newKeepAliveStep(w, id, t), nil
 	case urnSplitEnumerator:
-		return &splitEnumeratorStep{w: w, stage: p.Stage, identity: w.sourceIdentityOf(p), id: id, outs: outs}, nil
+		return &splitEnumeratorStep{w: w, stage: p.Stage, identity: w.sourceIdentityOf(p), transformID: id, outs: outs}, nil
 	case urnUnboundedRead:
 		return newUnboundedReadStep(w, p, id, outs), nil
 	case urnStage:
 		return newKeyedStep(w, p, id, outs), nil
 	case urnScriptDriver:
-		return &scriptedSourceDriver{w: w, id: id, outs: outs}, nil
+		return &scriptedSourceDriver{w: w, transformID: id, outs: outs}, nil
 	case urnPrismWorkaround:
 		return newPrismFlushWorkaroundStep(id, t), nil
 	case urnScriptEmitter:
@@ -196,7 +196,7 @@ func (w *worker) newStep(d *fnapi.Descriptor, id string, t *pipepb.PTransform) (
 	case urnWrite:
 		return &sinkWriterStep{w, p, id, outs}, nil
 	case urnCommit:
-		return &sinkCommitter{w: w, flink: p.Flink, node: w.job.Plan.Stages[p.Stage].Body[0], id: id, unattempted: map[string]bool{}, outputMissing: map[string]bool{}}, nil
+		return &sinkCommitter{w: w, isFlink: p.Flink, node: w.job.Plan.Stages[p.Stage].Body[0], transformID: id, commitNotAttempted: map[string]bool{}, outputMissing: map[string]bool{}}, nil
 	case urnSideInput:
 		return &sideInputStep{w, p, id, outs}, nil
 	default:
@@ -236,9 +236,9 @@ func soleInputName(t *pipepb.PTransform) string {
 type bundleContext struct {
 	*stage
 	*fnapi.Bundle
-	stepBundles map[string]stepBundle // by transform
-	buf         []byte
-	splits      int // number of bounded splits read
+	stepBundles       map[string]stepBundle // by transform
+	buf               []byte
+	boundedSplitsRead int // number of bounded splits read
 	// unsaltedKeys is set if the job has unsalted keys; see evenlySpreadKeys.
 	unsaltedKeys bool
 }
@@ -271,7 +271,7 @@ func (s *stage) process(b *fnapi.Bundle) error {
 			if len(s.statefulSteps) > 0 { // only stateful stages receive keyed blocks of elements
 				r.unsaltedKeys = hasUnsaltedKey(in.Value)
 			}
-			err = r.emit(s.in[in.Transform], in.Time, in.Value)
+			err = r.emit(s.collectionByInputPort[in.Transform], in.Time, in.Value)
 		}
 		if err != nil {
 			return err
@@ -334,8 +334,8 @@ func (r *bundleContext) encodedKey(group int) []byte {
 	if r.unsaltedKeys {
 		return fnapi.AppendBytes(nil, unsaltedKey(group))
 	}
-	r.w.makeKeys.Do(func() { r.w.keys = evenlySpreadKeys(r.w.job.Groups) })
-	return r.w.keys[group]
+	r.w.encodedKeysOnce.Do(func() { r.w.encodedKeys = evenlySpreadKeys(r.w.job.Groups) })
+	return r.w.encodedKeys[group]
 }
 
 // decodeKeyedBlock splits an element into its key group and its data.

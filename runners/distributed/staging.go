@@ -60,7 +60,7 @@ func binaryArtifact(path string) (*pipepb.ArtifactInformation, error) {
 
 // stageBinary uploads the worker binary, if any, to the artifact staging service named in prepared.
 func (j *job) stageBinary(prepared *jobpb.PrepareJobResponse) error {
-	if j.binary == "" {
+	if j.workerBinaryPath == "" {
 		return nil
 	}
 	at := replaceLocalHost(prepared.GetArtifactStagingEndpoint().GetUrl(), j.runner.Endpoint)
@@ -71,9 +71,9 @@ func (j *job) stageBinary(prepared *jobpb.PrepareJobResponse) error {
 	if err != nil {
 		return err
 	}
-	err = serveFile(j.ctx, jobpb.NewArtifactStagingServiceClient(conn), prepared.GetStagingSessionToken(), j.binary)
+	err = serveFile(j.ctx, jobpb.NewArtifactStagingServiceClient(conn), prepared.GetStagingSessionToken(), j.workerBinaryPath)
 	if err = errors.Join(err, conn.Close()); err != nil {
-		return fmt.Errorf("distributed: staging the worker binary %s at %s: %w", j.binary, at, err)
+		return fmt.Errorf("distributed: staging the worker binary %s at %s: %w", j.workerBinaryPath, at, err)
 	}
 	return nil
 }

@@ -137,8 +137,8 @@ func (s *jobService) fetch(stream jobpb.ArtifactStagingService_ReverseArtifactRe
 	}
 }
 
-// program writes a fake worker binary that is larger than two artifact chunks.
-func program(t *testing.T) (path string, content []byte) {
+// writeFakeWorkerBinary writes a fake worker binary that is larger than two artifact chunks.
+func writeFakeWorkerBinary(t *testing.T) (path string, content []byte) {
 	t.Helper()
 	content = make([]byte, 2*chunkSize+17)
 	luck := rand.NewChaCha8([32]byte{})
@@ -154,7 +154,7 @@ func program(t *testing.T) (path string, content []byte) {
 
 func TestTheEngineGetsTheProgramForItsWorkers(t *testing.T) {
 	s := startJobService(t)
-	path, content := program(t)
+	path, content := writeFakeWorkerBinary(t)
 	var p model.Pipeline
 	transforms.Create(&p, 1)
 	r := Runner{Endpoint: s.address, Workers: "docker:apache/beam_go_sdk:2.77.0", WorkerBinary: path, Logger: slog.New(slog.DiscardHandler)}

@@ -32,7 +32,7 @@ func workLaunched(l *distributed.Launch) error {
 		if err := os.WriteFile(folder+"/program", []byte(program), 0o600); err != nil {
 			return err
 		}
-		return r.Work(context.Background(), counts(folder))
+		return r.Work(context.Background(), wordCountPipeline(folder))
 	}
 	if _, err := os.Stat(folder + "/over"); err == nil {
 		return errors.New("the test is over")
@@ -40,19 +40,19 @@ func workLaunched(l *distributed.Launch) error {
 	if err := os.WriteFile(folder+"/worker", fmt.Append(nil, os.Getpid()), 0o600); err != nil {
 		return err
 	}
-	return works(r, l.Arguments)
+	return runTestWorker(r, l.Arguments)
 }
 
-// counts returns a word count pipeline that writes to the given directory.
-func counts(folder string) *model.Pipeline {
+// wordCountPipeline returns a word count pipeline that writes to the given directory.
+func wordCountPipeline(folder string) *model.Pipeline {
 	var p model.Pipeline
 	words := transforms.FlatMap(transforms.Create(&p, "a b a", "c a b"), strings.FieldsSeq)
 	textio.Write(transforms.Map(transforms.Count(words), model.KV[string, int64].String), folder+"/counts", textio.WriteOptions{})
 	return &p
 }
 
-// launching returns a Runner that makes the portable runner start the test binary with the given arguments.
-func launching(t *testing.T, args ...string) distributed.Runner {
+// newProcessWorkerRunner returns a Runner that makes the portable runner start the test binary with the given arguments.
+func newProcessWorkerRunner(t *testing.T, args ...string) distributed.Runner {
 	t.Helper()
 	at := endpoint(t)
 	program, err := os.Executable()
@@ -64,7 +64,7 @@ func launching(t *testing.T, args ...string) distributed.Runner {
 
 func TestTheEngineStartsWorkers(t *testing.T) {
 	folder := t.TempDir()
-	runCounts(t, launching(t, folder), folder)
+	runCounts(t, newProcessWorkerRunner(t, folder), folder)
 }
 
 // The cluster's machines have only Beam's boot program, which fetches the test binary and runs the copy.
@@ -86,7 +86,7 @@ func TestBeamsBootProgramFetchesTheProgram(t *testing.T) {
 
 // bootCounts runs the word count on workers started by the given boot program.
 func bootCounts(t *testing.T, folder, boot string) {
-	r := launching(t, folder).WithOption("semi_persist_dir", folder)
+	r := newProcessWorkerRunner(t, folder).WithOption("semi_persist_dir", folder)
 	r.Workers, r.WorkerBinary = "process:"+boot, ""
 	runCounts(t, r, folder)
 	program, err := os.ReadFile(folder + "/program")
@@ -106,7 +106,7 @@ func runCounts(t *testing.T, r distributed.Runner, folder string) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
-	if _, err := r.Run(ctx, counts(folder)); err != nil {
+	if _, err := r.Run(ctx, wordCountPipeline(folder)); err != nil {
 		t.Fatal(err)
 	}
 	if got, want := linesOf(t, folder+"/counts-*"), []string{"a: 3", "b: 2", "c: 1"}; !slices.Equal(got, want) {
@@ -119,7 +119,7 @@ func TestTheEngineReplacesKilledWorkers(t *testing.T) {
 	needsKills(t)
 	folder, began := t.TempDir(), time.Now().UTC().Truncate(time.Second)
 	// Flink keeps running a cancelled job, so the cleanup kills the last worker and prevents new ones from starting.
-	r := launching(t, arguments("sums", folder, began)...).WithOption("number_of_execution_retries", 2**kills+5).WithOption("execution_retry_delay", 1000)
+	r := newProcessWorkerRunner(t, testWorkerArgs("sums", folder, began)...).WithOption("number_of_execution_retries", 2**kills+5).WithOption("execution_retry_delay", 1000)
 	t.Cleanup(func() {
 		if err := os.WriteFile(folder+"/over", nil, 0o600); err != nil {
 			t.Error(err)

@@ -29,7 +29,7 @@ type story struct {
 const perSecond = 2000
 
 // stories contains the test pipelines by name.
-var stories = map[string]story{"sums": {sums, sumOf}, "totals": {totals, totalOf}, "hottest": {hottest, hottestOf}}
+var stories = map[string]story{"sums": {sums, sumOf}, "totals": {totals, totalOf}, "hottest": {rankDigitsBySum, expectedSlidingSum}}
 
 // pipeline builds the named test pipeline, which reads two sources and writes to the given directory.
 func pipeline(name, folder string, began time.Time) *model.Pipeline {
@@ -65,7 +65,7 @@ func sumOf(second, digit int64) (sum int64) {
 // totals keeps a running total per digit in DoFn state, and emits it from a timer at the end of each second. A lost or
 // duplicated number therefore affects all later lines.
 func totals(numbers model.PCollection[model.KV[int64, int64]], began model.Timestamp) model.PCollection[string] {
-	return transforms.ParDoKeyed(numbers, totaling{
+	return transforms.ParDoKeyed(numbers, runningTotalDoFn{
 		began: began, total: state.NewValue[int64]("total"), waiting: state.NewMap[int64, int64]("waiting"), over: state.NewEventTimerFamily("over"),
 	})
 }
@@ -77,9 +77,9 @@ func totalOf(second, digit int64) (total int64) {
 	return total
 }
 
-// hottest ranks the digits by their sums in three-second windows that slide every second. It mirrors Nexmark query 5,
+// rankDigitsBySum ranks the digits by their sums in three-second windows that slide every second. It mirrors Nexmark query 5,
 // which finds the auction with the most bids.
-func hottest(numbers model.PCollection[model.KV[int64, int64]], began model.Timestamp) model.PCollection[string] {
+func rankDigitsBySum(numbers model.PCollection[model.KV[int64, int64]], began model.Timestamp) model.PCollection[string] {
 	windows := transforms.Window(numbers, model.WindowingStrategy{Windows: windowing.Sliding{Size: 3 * time.Second, Every: time.Second}})
 	ranked := transforms.CombineGlobally(transforms.CombinePerKey(windows, transforms.Sum), transforms.Top(10, func(a, b model.KV[int64, int64]) int { return cmp.Compare(a.Value, b.Value) }))
 	return transforms.Do(ranked, func(_ context.Context, e model.Element[[]model.KV[int64, int64]], out transforms.Output[string]) error {
@@ -93,22 +93,22 @@ func hottest(numbers model.PCollection[model.KV[int64, int64]], began model.Time
 	})
 }
 
-// hottestOf returns a digit's expected sum in a sliding window. Higher digits have higher sums, so the digit also
+// expectedSlidingSum returns a digit's expected sum in a sliding window. Higher digits have higher sums, so the digit also
 // determines the rank.
-func hottestOf(second, digit int64) int64 {
+func expectedSlidingSum(second, digit int64) int64 {
 	return sumOf(second, digit) + sumOf(second+1, digit) + sumOf(second+2, digit)
 }
 
-type totaling struct {
+type runningTotalDoFn struct {
 	began   model.Timestamp
 	total   state.Value[int64]      // the sum over all completed seconds
 	waiting state.Map[int64, int64] // the sum for each incomplete second
 	over    state.EventTimerFamily  // by second
 }
 
-func (d totaling) Cells() []state.Cell { return []state.Cell{d.total, d.waiting, d.over} }
+func (d runningTotalDoFn) Cells() []state.Cell { return []state.Cell{d.total, d.waiting, d.over} }
 
-func (d totaling) Process(_ context.Context, e *transforms.Keyed[int64, int64], _ transforms.Output[string]) error {
+func (d runningTotalDoFn) Process(_ context.Context, e *transforms.Keyed[int64, int64], _ transforms.Output[string]) error {
 	second := int64(e.Timestamp.Sub(d.began) / time.Second)
 	sum, before := d.waiting.Lookup(e, second)
 	if !before {
@@ -118,7 +118,7 @@ func (d totaling) Process(_ context.Context, e *transforms.Keyed[int64, int64], 
 	return nil
 }
 
-func (d totaling) OnTimer(_ context.Context, f *transforms.Firing[int64], out transforms.Output[string]) error {
+func (d runningTotalDoFn) OnTimer(_ context.Context, f *transforms.Firing[int64], out transforms.Output[string]) error {
 	second := int64(f.At.Sub(d.began)/time.Second) - 1
 	total := d.total.Get(f) + d.waiting.Get(f, second)
 	d.total.Set(f, total)

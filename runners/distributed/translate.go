@@ -77,24 +77,24 @@ func stageOutputName(job *blocks.Job, stage, port int) string {
 
 // A translator builds the Beam pipeline proto for a plan.
 type translator struct {
-	job       *blocks.Job
-	unbounded bool
-	every     time.Duration    // how often sinks write
-	ticks     int              // number of TestStream ticks that drive the scripted test sources
-	common    transformPayload // payload fields shared by all transforms
-	out       *pipepb.Pipeline
+	job               *blocks.Job
+	unbounded         bool
+	sinkWriteInterval time.Duration    // how often sinks write
+	testStreamTicks   int              // number of TestStream ticks that drive the scripted test sources
+	commonPayload     transformPayload // payload fields shared by all transforms
+	pipeline          *pipepb.Pipeline
 	// collectionsByStageInput maps each stage input, named by stageOutputName, to the collections that feed it.
 	collectionsByStageInput map[string][]string
 }
 
-const environment = "go"
+const environmentID = "go"
 
 // translate builds the Beam pipeline for job, with transforms that run in env. The remaining arguments are the sinks'
 // write interval, the number of TestStream ticks for scripted test sources, and the payload fields that all transforms
 // share.
 func translate(job *blocks.Job, env *pipepb.Environment, every time.Duration, ticks int, common transformPayload) *pipepb.Pipeline {
 	common.Plan = planFingerprint(job)
-	t := &translator{job: job, unbounded: hasUnboundedSource(job), every: every, ticks: ticks, common: common, collectionsByStageInput: map[string][]string{}, out: &pipepb.Pipeline{
+	t := &translator{job: job, unbounded: hasUnboundedSource(job), sinkWriteInterval: every, testStreamTicks: ticks, commonPayload: common, collectionsByStageInput: map[string][]string{}, pipeline: &pipepb.Pipeline{
 		Components:   commonComponents(env),
 		Requirements: []string{"beam:requirement:pardo:stateful:v1"},
 	}}
@@ -104,7 +104,7 @@ func translate(job *blocks.Job, env *pipepb.Environment, every time.Duration, ti
 	}
 	for _, s := range job.Plan.Stages {
 		switch {
-		case isLockstepSource(job, s.ID):
+		case isScriptedSource(job, s.ID):
 		case s.Head.Class == model.Source && s.Head.Spec.(engine.SourceSpec).Bounded():
 			t.addBoundedSource(s.ID)
 		case s.Head.Class == model.Source:
@@ -115,7 +115,7 @@ func translate(job *blocks.Job, env *pipepb.Environment, every time.Duration, ti
 			t.addStage(s.ID)
 		}
 	}
-	return t.out
+	return t.pipeline
 }
 
 // hasUnboundedSource reports whether the pipeline has an unbounded source.
@@ -136,7 +136,7 @@ func commonComponents(env *pipepb.Environment) *pipepb.Components {
 	return &pipepb.Components{
 		Transforms:   map[string]*pipepb.PTransform{},
 		Pcollections: map[string]*pipepb.PCollection{},
-		Environments: map[string]*pipepb.Environment{environment: env},
+		Environments: map[string]*pipepb.Environment{environmentID: env},
 		Coders: map[string]*pipepb.Coder{
 			"bytes":  {Spec: functionSpec("beam:coder:bytes:v1")},
 			"window": {Spec: functionSpec("beam:coder:global_window:v1")},
@@ -152,7 +152,7 @@ func commonComponents(env *pipepb.Environment) *pipepb.Components {
 			OutputTime:       pipepb.OutputTime_END_OF_WINDOW,
 			ClosingBehavior:  pipepb.ClosingBehavior_EMIT_IF_NONEMPTY,
 			OnTimeBehavior:   pipepb.OnTimeBehavior_FIRE_IF_NONEMPTY,
-			EnvironmentId:    environment,
+			EnvironmentId:    environmentID,
 		}},
 	}
 }
@@ -163,8 +163,8 @@ func (t *translator) addTransform(id string, f *pipepb.FunctionSpec, in []string
 	for i, c := range in {
 		tr.Inputs[fmt.Sprint("i", i)] = c
 	}
-	t.out.Components.Transforms[id] = tr
-	t.out.RootTransformIds = append(t.out.RootTransformIds, id)
+	t.pipeline.Components.Transforms[id] = tr
+	t.pipeline.RootTransformIds = append(t.pipeline.RootTransformIds, id)
 }
 
 // addCollection adds a collection and returns its name, which differs from all transform names because Flink would
@@ -175,12 +175,12 @@ func (t *translator) addCollection(id, coder string, bounded bool) string {
 	if bounded {
 		c.IsBounded = pipepb.IsBounded_BOUNDED
 	}
-	t.out.Components.Pcollections[id] = c
+	t.pipeline.Components.Pcollections[id] = c
 	return id
 }
 
 func (t *translator) addParDo(id, urn string, p transformPayload, in string, outs map[string]string, change func(*pipepb.ParDoPayload)) {
-	p.Plan, p.Flink, p.Unsaved = t.common.Plan, t.common.Flink, t.common.Unsaved
+	p.Plan, p.Flink, p.Unsaved = t.commonPayload.Plan, t.commonPayload.Flink, t.commonPayload.Unsaved
 	payload := &pipepb.ParDoPayload{DoFn: &pipepb.FunctionSpec{Urn: urn, Payload: p.encode()}}
 	if change != nil {
 		change(payload)
@@ -190,7 +190,7 @@ func (t *translator) addParDo(id, urn string, p transformPayload, in string, out
 		panic(err) // unreachable: the message has no invalid strings
 	}
 	t.addTransform(id, &pipepb.FunctionSpec{Urn: "beam:transform:pardo:v1", Payload: data}, []string{in}, outs)
-	t.out.Components.Transforms[id].EnvironmentId = environment
+	t.pipeline.Components.Transforms[id].EnvironmentId = environmentID
 }
 
 const splittableRequirement = "beam:requirement:pardo:splittable_dofn:v1"
@@ -267,8 +267,8 @@ func (t *translator) addUnboundedSource(stage int) {
 // addSplittableDoFn adds a splittable DoFn with a single input element.
 func (t *translator) addSplittableDoFn(id, urn string, p transformPayload, outs map[string]string) {
 	t.addParDo(id, urn, p, t.addImpulse(id), outs, func(f *pipepb.ParDoPayload) { f.RestrictionCoderId = "bytes" })
-	if !slices.Contains(t.out.Requirements, splittableRequirement) {
-		t.out.Requirements = append(t.out.Requirements, splittableRequirement)
+	if !slices.Contains(t.pipeline.Requirements, splittableRequirement) {
+		t.pipeline.Requirements = append(t.pipeline.Requirements, splittableRequirement)
 	}
 }
 
@@ -291,7 +291,7 @@ func committerOutputName(stage int) string { return fmt.Sprint("commit", stage) 
 func (t *translator) addSink(stage int) {
 	var owner [8]byte
 	rand.Read(owner[:])
-	p := transformPayload{Stage: stage, Owner: hex.EncodeToString(owner[:]), Every: t.every}
+	p := transformPayload{Stage: stage, Owner: hex.EncodeToString(owner[:]), Every: t.sinkWriteInterval}
 	prepared := t.addCollection(fmt.Sprint("prepared", stage), "block", !t.unbounded)
 	t.collectionsByStageInput[committerOutputName(stage)] = append(t.collectionsByStageInput[committerOutputName(stage)], prepared)
 	t.addParDo(fmt.Sprint("write", stage), urnWrite, p, t.flattenInputs(stageOutputName(t.job, stage, 0)), map[string]string{"out": prepared}, makeStateful)
@@ -299,8 +299,8 @@ func (t *translator) addSink(stage int) {
 		makeStateful(f)
 		f.RequestsFinalization = t.unbounded
 	})
-	if t.unbounded && !slices.Contains(t.out.Requirements, finalizationRequirement) {
-		t.out.Requirements = append(t.out.Requirements, finalizationRequirement)
+	if t.unbounded && !slices.Contains(t.pipeline.Requirements, finalizationRequirement) {
+		t.pipeline.Requirements = append(t.pipeline.Requirements, finalizationRequirement)
 	}
 }
 

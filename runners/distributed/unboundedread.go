@@ -20,18 +20,18 @@ import (
 type unboundedReadStep struct {
 	*splitReaderCache
 	mu sync.Mutex
-	// busy records, for each split group that this worker has read, whether input remained after the last read.
-	busy        map[int]bool
-	holds       map[int]*unconfirmedWatermarks // by split group; used only if the source is source.Partitioned
-	lateBundles int                            // consecutive bundles that started at least a second late
+	// backlogBySplitGroup records, for each split group that this worker has read, whether input remained after the last read.
+	backlogBySplitGroup       map[int]bool
+	unconfirmedBySplitGroup   map[int]*unconfirmedWatermarks // by split group; used only if the source is source.Partitioned
+	consecutiveDelayedBundles int                            // consecutive bundles that started at least a second late
 }
 
 func newUnboundedReadStep(w *worker, p transformPayload, id string, outs outputCollections) *unboundedReadStep {
-	return &unboundedReadStep{splitReaderCache: newSplitReaderCache(w, p, id, outs), busy: map[int]bool{}, holds: map[int]*unconfirmedWatermarks{}}
+	return &unboundedReadStep{splitReaderCache: newSplitReaderCache(w, p, id, outs), backlogBySplitGroup: map[int]bool{}, unconfirmedBySplitGroup: map[int]*unconfirmedWatermarks{}}
 }
 
 func (s *unboundedReadStep) processElement(r *bundleContext, at int64, value []byte) error {
-	return r.stepBundles[s.id].processElement(at, value)
+	return r.stepBundles[s.transformID].processElement(at, value)
 }
 
 func (s *unboundedReadStep) begin(r *bundleContext) stepBundle {
@@ -41,14 +41,14 @@ func (s *unboundedReadStep) begin(r *bundleContext) stepBundle {
 func (s *unboundedReadStep) hadBacklog(g int) (busy, known bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	busy, known = s.busy[g]
+	busy, known = s.backlogBySplitGroup[g]
 	return busy, known
 }
 
 func (s *unboundedReadStep) setHasBacklog(g int, busy bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.busy[g] = busy
+	s.backlogBySplitGroup[g] = busy
 }
 
 // recordBundleDelay records how late a bundle started. It reports whether to log a warning.
@@ -56,19 +56,19 @@ func (s *unboundedReadStep) recordBundleDelay(by time.Duration) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if by < time.Second {
-		s.lateBundles = 0
+		s.consecutiveDelayedBundles = 0
 		return false
 	}
-	s.lateBundles++
-	return s.lateBundles == lateBundlesToWarn
+	s.consecutiveDelayedBundles++
+	return s.consecutiveDelayedBundles == lateBundlesToWarn
 }
 
 // An unboundedReadBundle is the per-bundle state of an unboundedReadStep.
 type unboundedReadBundle struct {
 	*unboundedReadStep
-	bundle        *bundleContext
-	due           map[int][]source.Split // the split groups to read, with their new splits
-	maxTimerDelay time.Duration          // the largest timer delay
+	bundle            *bundleContext
+	splitGroupsToRead map[int][]source.Split // the split groups to read, with their new splits
+	maxTimerDelay     time.Duration          // the largest timer delay
 }
 
 func (b *unboundedReadBundle) processElement(_ int64, value []byte) error {
@@ -80,14 +80,14 @@ func (b *unboundedReadBundle) processElement(_ int64, value []byte) error {
 	if len(splits) == 1 && b.recordIfListingConfirmation(g, splits[0]) {
 		return err
 	}
-	b.due[g] = append(b.due[g], splits...)
+	b.splitGroupsToRead[g] = append(b.splitGroupsToRead[g], splits...)
 	return err
 }
 
 func (b *unboundedReadBundle) onTimer(timer *fnapi.Timer, family string) error {
 	g, err := keyGroupOfTimer(timer)
 	if err == nil && family == processingTimeFamily {
-		b.due[g] = append(b.due[g], nil...)
+		b.splitGroupsToRead[g] = append(b.splitGroupsToRead[g], nil...)
 		b.maxTimerDelay = max(b.maxTimerDelay, b.w.now().Sub(timestampFromMillis(timer.Fire)))
 	}
 	return err
@@ -109,9 +109,9 @@ const (
 	// discoveryWait delays the first read after a long downtime, so that the enumerator can find the splits that were
 	// added meanwhile. Otherwise the records of those splits would be late.
 	discoveryWait = 2 * time.Second
-	// maxSharedPause is a threshold for the delay before a split group's next read. All groups whose delay is at most
-	// maxSharedPause are given one common delay, so that their timers fire in the same bundle.
-	maxSharedPause = time.Second
+	// maxCoalescedReadDelay is a threshold for the delay before a split group's next read. All groups whose delay is at most
+	// maxCoalescedReadDelay are given one common delay, so that their timers fire in the same bundle.
+	maxCoalescedReadDelay = time.Second
 )
 
 // finish reads from each split group whose timer has fired or that has new splits. The groups share the bundle's time
@@ -120,7 +120,7 @@ const (
 func (b *unboundedReadBundle) finish() error {
 	var order, busy []int
 	late := b.maxTimerDelay
-	for _, g := range sortedKeys(b.due) {
+	for _, g := range sortedKeys(b.splitGroupsToRead) {
 		was, known := b.hadBacklog(g)
 		if !known { // the job has just started or restarted
 			late = 0
@@ -132,7 +132,7 @@ func (b *unboundedReadBundle) finish() error {
 		}
 	}
 	order = append(order, busy...)
-	after, pause := map[int]time.Duration{}, maxSharedPause
+	after, pause := map[int]time.Duration{}, maxCoalescedReadDelay
 	began := time.Now()
 	for i, g := range order {
 		left := len(order) - i
@@ -149,20 +149,20 @@ func (b *unboundedReadBundle) finish() error {
 	pause = max(pause, minReadPause, min(late, maxReadPause))
 	for _, g := range sortedKeys(after) { // set the timers after all reads, so that no timer fires before the bundle ends
 		next := after[g]
-		if next <= maxSharedPause {
+		if next <= maxCoalescedReadDelay {
 			next = pause
 		}
-		b.bundle.Set(b.id, processingTimeFamily, b.w.processingTimeTimer(b.bundle.encodedKey(g), next))
+		b.bundle.Set(b.transformID, processingTimeFamily, b.w.processingTimeTimer(b.bundle.encodedKey(g), next))
 	}
 	if len(order) > 0 && b.recordBundleDelay(late) {
-		b.bundle.Logger(b.id).Warn("the portable runner repeatedly fires a source's read timer late: this machine's clock is ahead of the runner's, or the runner is overloaded", "source", b.identity.head.Name, "late", late)
+		b.bundle.Logger(b.transformID).Warn("the portable runner repeatedly fires a source's read timer late: this machine's clock is ahead of the runner's, or the runner is overloaded", "source", b.identity.sourceNode.Name, "late", late)
 	}
 	return nil
 }
 
 // readSplitGroup reads from one group. It returns the delay before the next read, or reports that the group's splits have ended.
 func (b *unboundedReadBundle) readSplitGroup(g int, share time.Duration, sent int64) (after time.Duration, ends bool, err error) {
-	fresh, growing := b.due[g], engine.GrowingSourceOf(b.identity.head.Spec.(engine.SourceSpec))
+	fresh, growing := b.splitGroupsToRead[g], engine.GrowingSourceOf(b.identity.sourceNode.Spec.(engine.SourceSpec))
 	if _, known := b.hadBacklog(g); !known {
 		b.setHasBacklog(g, false)
 		if growing != nil && b.maxTimerDelay > growing.RefreshEvery() && len(fresh) == 0 {
@@ -170,7 +170,7 @@ func (b *unboundedReadBundle) readSplitGroup(g int, share time.Duration, sent in
 		}
 	}
 	key := b.bundle.encodedKey(g)
-	bag := fnapi.Bag{Transform: b.id, Cell: logStateID, Key: key}
+	bag := fnapi.Bag{Transform: b.transformID, Cell: logStateID, Key: key}
 	saved, err := b.bundle.Get(bag).Bytes()
 	if err != nil {
 		return 0, false, err
@@ -186,12 +186,12 @@ func (b *unboundedReadBundle) readSplitGroup(g int, share time.Duration, sent in
 	if err != nil {
 		return 0, false, err
 	}
-	b.setHasBacklog(g, left.after == 0)
+	b.setHasBacklog(g, left.resumeDelay == 0)
 	ends = len(left.splits) == 0
 	if ends && growing != nil {
 		left.watermark = reached // more splits may be added
 	}
-	if engine.DiscoveryInterval(b.identity.head.Spec.(engine.SourceSpec)) > 0 {
+	if engine.DiscoveryInterval(b.identity.sourceNode.Spec.(engine.SourceSpec)) > 0 {
 		left.watermark = b.confirmedWatermark(g, left.watermark)
 	}
 	reached = max(reached, left.watermark)
@@ -201,8 +201,8 @@ func (b *unboundedReadBundle) readSplitGroup(g int, share time.Duration, sent in
 		}
 		b.bundle.AppendToBag(bag, now)
 	}
-	b.bundle.Set(b.id, eventTimeFamily, b.w.endOfInputTimer(key, floorMillis(reached)))
-	return left.after, ends, nil
+	b.bundle.Set(b.transformID, eventTimeFamily, b.w.endOfInputTimer(key, floorMillis(reached)))
+	return left.resumeDelay, ends, nil
 }
 
 // appendReadState encodes the state of a split group: its watermark and its unread splits.

@@ -53,7 +53,7 @@ func TestWhichJobsHaveResumableState(t *testing.T) {
 		{false, Runner{}.WithOption("checkpointing_interval", 10_000), true},
 		{false, Runner{}.WithOption("checkpointing_interval", -1), false},
 	} {
-		if got := planned(t, tt.r, tt.endless).isRestorable(); got != tt.want {
+		if got := newPlannedJob(t, tt.r, tt.endless).isRestorable(); got != tt.want {
 			t.Errorf("%+v: got %v, want %v", tt, got, tt.want)
 		}
 	}

@@ -15,9 +15,9 @@ import (
 // User metrics are reported as Beam metrics. A histogram is reported as one counter for its sum and one counter per
 // bucket. The namespace of a bucket's counter ends in the bucket's index.
 
-const userNamespace = "millrace.user"
+const userMetricNamespace = "millrace.user"
 
-func bucketNamespace(i int) string { return userNamespace + "." + strconv.Itoa(i) }
+func bucketNamespace(i int) string { return userMetricNamespace + "." + strconv.Itoa(i) }
 
 // addUserMetrics adds the changes in this process's user metrics since the last call to the bundle's metrics.
 // Concurrent bundles share the user metrics, so one bundle may report another bundle's updates. Only the sum over all
@@ -28,9 +28,9 @@ func addUserMetrics(r *bundleContext, transform string) {
 		switch {
 		case !changed:
 		case m.Kind == usermetric.Gauge:
-			r.Gauge(transform, userNamespace, m.Name).Set(time.Now(), change.Value)
+			r.Gauge(transform, userMetricNamespace, m.Name).Set(time.Now(), change.Value)
 		default:
-			r.Counter(transform, userNamespace, m.Name).Add(change.Value)
+			r.Counter(transform, userMetricNamespace, m.Name).Add(change.Value)
 			for i, n := range change.Counts {
 				if n > 0 {
 					r.Counter(transform, bucketNamespace(i), m.Name).Add(n)
@@ -48,7 +48,7 @@ func setUserMetrics(reports []runners.MetricReport, results *jobpb.MetricResults
 		clear(m.Counts)
 		var newest uint64
 		for _, info := range reportedMetrics(results) {
-			suffix, ours := strings.CutPrefix(info.GetLabels()["NAMESPACE"], userNamespace)
+			suffix, ours := strings.CutPrefix(info.GetLabels()["NAMESPACE"], userMetricNamespace)
 			first, n := binary.Uvarint(info.GetPayload())
 			if !ours || info.GetLabels()["NAME"] != m.Name || n <= 0 {
 				continue

@@ -16,7 +16,7 @@ import (
 //
 // Tasks need the watermark to identify late elements. The estimate is never too high, so an element counts as on
 // time slightly longer than on the direct runner.
-type watermarkTimerSet struct{ tick int64 } // tick is the shortest timer interval, in milliseconds
+type watermarkTimerSet struct{ minIntervalMillis int64 } // tick is the shortest timer interval, in milliseconds
 
 const (
 	timerIntervalFactor = 4
@@ -30,7 +30,7 @@ func newWatermarkTimerSet(tick time.Duration) watermarkTimerSet {
 
 // setInitialTimers calls set with the initial time of each timer.
 func (l watermarkTimerSet) setInitialTimers(set func(tag string, fire int64)) {
-	for i, step := 0, l.tick; step <= maxTimerInterval; i, step = i+1, step*timerIntervalFactor {
+	for i, step := 0, l.minIntervalMillis; step <= maxTimerInterval; i, step = i+1, step*timerIntervalFactor {
 		l.rescheduleTimer(watermarkTimerTag+strconv.Itoa(i), fnapi.MinTime+earliestTimerOffset, set)
 	}
 }
@@ -43,7 +43,7 @@ func (l watermarkTimerSet) rescheduleTimer(tag string, at int64, set func(tag st
 	if !ok || err != nil {
 		return
 	}
-	step := l.tick
+	step := l.minIntervalMillis
 	for ; i > 0 && step <= maxTimerInterval; i-- {
 		step *= timerIntervalFactor
 	}

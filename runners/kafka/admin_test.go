@@ -27,7 +27,7 @@ func wantEffect(t *testing.T, o *kafka.Operation, text string) {
 }
 
 func TestApplicationsListsRunningStoppedAndBrokenOnes(t *testing.T) {
-	w := newWorld(t, kfake.SeedTopics(1, "holiday-plans", "broken-plans", "broken-state"))
+	w := newKafkaTestEnv(t, kfake.SeedTopics(1, "holiday-plans", "broken-plans", "broken-state"))
 	w.ran()
 	w.start(func(r *kafka.Runner) { r.App, r.KeyGroups = "other", 2 }).has(2)
 	list, err := kafka.Runner{Brokers: w.brokers}.Applications(t.Context())
@@ -39,7 +39,7 @@ func TestApplicationsListsRunningStoppedAndBrokenOnes(t *testing.T) {
 }
 
 func TestResetDeletesOnlyAStoppedApplication(t *testing.T) {
-	w := newWorld(t)
+	w := newKafkaTestEnv(t)
 	w.ran()
 	reset, err := w.runner().PlanReset(t.Context())
 	w.must(err)
@@ -67,7 +67,7 @@ func TestResetDeletesOnlyAStoppedApplication(t *testing.T) {
 func TestResetCompletesAPartialDeletion(t *testing.T) {
 	for _, missing := range []string{"app-state", "app-plans"} {
 		t.Run(missing, func(t *testing.T) {
-			w := newWorld(t)
+			w := newKafkaTestEnv(t)
 			w.ran()
 			_, err := kadm.NewClient(w.client()).DeleteTopic(t.Context(), missing)
 			w.must(err)
@@ -80,7 +80,7 @@ func TestResetCompletesAPartialDeletion(t *testing.T) {
 }
 
 func TestResetKeepsTopicsOfOtherPrograms(t *testing.T) {
-	w := newWorld(t, kfake.SeedTopics(1, "app-state"))
+	w := newKafkaTestEnv(t, kfake.SeedTopics(1, "app-state"))
 	_, err := w.runner().PlanReset(t.Context())
 	wantError(t, err, "not recognized")
 	w.must(w.client().ProduceSync(t.Context(), &kgo.Record{Topic: "app-state", Key: []byte("ohio")}).FirstErr())

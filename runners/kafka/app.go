@@ -29,7 +29,7 @@ import (
 // This file looks up an application's topics in the Kafka cluster, and creates them if they do not exist.
 
 // An application holds the application metadata that a worker loads before it joins the consumer group. It is
-// immutable, except for plansEnd.
+// immutable, except for versionsTopicEnd.
 type application struct {
 	Runner
 	client *kgo.Client
@@ -38,18 +38,18 @@ type application struct {
 	// id distinguishes the application from an earlier one with the same name. It is "" if the application has no
 	// topics.
 	id string
-	// plansEnd is an offset up to which the plans topic, which lists the pipeline versions, is known to be committed. It
+	// versionsTopicEnd is an offset up to which the plans topic, which lists the pipeline versions, is known to be committed. It
 	// never decreases.
-	plansEnd atomic.Int64
+	versionsTopicEnd atomic.Int64
 	// The number of brokers in the cluster, and the replication factor of the changelog topic.
-	brokers, replicas int
-	// inTransaction marks the sinks that write to this cluster, and so join the runner's transactions.
-	inTransaction map[kafkautil.Sink]bool
-	// The local state stores, the memory budget of tasks that spill, and the object store for snapshots. Each is nil
+	brokerCount, replicationFactor int
+	// transactionalSinks marks the sinks that write to this cluster, and so join the runner's transactions.
+	transactionalSinks map[kafkautil.Sink]bool
+	// The localStateDir state stores, the memory budget of tasks that spill, and the object store for snapshots. Each is nil
 	// unless configured.
-	local  *localstate.Dir
-	memory *blocks.MemoryPool
-	bucket objectstore.Bucket
+	localStateDir *localstate.Dir
+	memory        *blocks.MemoryPool
+	bucket        objectstore.Bucket
 }
 
 // defaultDatabaseMemory is the memory budget of the local Pebble database when tasks do not spill, and therefore do not
@@ -62,13 +62,13 @@ func (a *application) bufferSizePerKeyGroup(usual int) int {
 	if a.memory == nil {
 		return usual
 	}
-	return int(min(max(a.StateMemory/64/int64(a.KeyGroups), minWindow), int64(usual)))
+	return int(min(max(a.StateMemory/64/int64(a.KeyGroups), minFlowWindowBytes), int64(usual)))
 }
 
 // openStorage opens the worker's storage outside the cluster.
 func (a *application) openStorage(ctx context.Context) (err error) {
 	if a.LocalDir != "" {
-		a.local, err = localstate.Open(filepath.Join(a.LocalDir, a.App+"-"+a.id), localstate.Options{
+		a.localStateDir, err = localstate.Open(filepath.Join(a.LocalDir, a.App+"-"+a.id), localstate.Options{
 			Groups: a.KeyGroups, MemoryBytes: cmp.Or(a.StateMemory/8, defaultDatabaseMemory),
 			OnFailure: func(err error) {
 				a.Logger.Warn("discarding the local state stores; the next restores read whole changelogs", "error", err, "to do", "check the disk of -local-dir")
@@ -82,7 +82,7 @@ func (a *application) openStorage(ctx context.Context) (err error) {
 	// that are not yet written to Kafka.
 	if a.StateMemory > 0 {
 		a.memory = &blocks.MemoryPool{Bytes: a.StateMemory / 16 * 5, Allocate: checkpoint.Allocate, NewCache: func(indexBytes int) blocks.KeyCache {
-			return checkpoint.NewKeyCache(a.local.NewCachePath(), indexBytes)
+			return checkpoint.NewKeyCache(a.localStateDir.NewCachePath(), indexBytes)
 		}}
 		a.blocks.BatchSize = int(min(max(a.StateMemory/int64(a.KeyGroups*a.KeyGroups)>>12, 32), int64(a.blocks.BatchSize))) // each pair of sending and receiving key groups buffers one batch
 	}
@@ -91,7 +91,7 @@ func (a *application) openStorage(ctx context.Context) (err error) {
 
 func (a *application) close() {
 	a.admin.Close()
-	a.local.Close()
+	a.localStateDir.Close()
 	if a.bucket != nil {
 		a.bucket.Close()
 	}
@@ -120,7 +120,7 @@ func (r Runner) inspectApplication(ctx context.Context, p *model.Pipeline, creat
 	if err := cmp.Or(r.Check(), p.Err()); err != nil {
 		return nil, err
 	}
-	a := &application{Runner: r, inTransaction: map[kafkautil.Sink]bool{}}
+	a := &application{Runner: r, transactionalSinks: map[kafkautil.Sink]bool{}}
 	if a.client, err = r.newClient(); err != nil {
 		return nil, err
 	}
@@ -166,11 +166,11 @@ func (a *application) checkCluster(ctx context.Context) (string, error) {
 			return "", fmt.Errorf("broker %d cannot list transactions, so it is older than Kafka 3.0; the runner needs 3.0 or later", b.NodeID)
 		}
 		if _, ok := b.KeyMaxVersion(kmsg.DeleteRecords.Int16()); b.Err == nil && !ok {
-			return "", errNoDeletion
+			return "", errDeleteRecordsUnsupported
 		}
 	}
 	m, err := a.admin.BrokerMetadata(ctx)
-	a.brokers = len(m.Brokers)
+	a.brokerCount = len(m.Brokers)
 	return m.Cluster, err
 }
 
@@ -183,7 +183,7 @@ func asKafkaSink(n *model.Node) (s kafkautil.Sink, ok bool) {
 
 func (a *application) writesInTransaction(n *model.Node) bool {
 	s, ok := asKafkaSink(n)
-	return ok && a.inTransaction[s]
+	return ok && a.transactionalSinks[s]
 }
 
 func (a *application) buildPlan(ctx context.Context, p *model.Pipeline, cluster string) (err error) {
@@ -193,7 +193,7 @@ func (a *application) buildPlan(ctx context.Context, p *model.Pipeline, cluster 
 			if err != nil {
 				return fmt.Errorf("%v: %s: %w", n.Site, n.Name, err)
 			}
-			a.inTransaction[s] = id == cluster && id != ""
+			a.transactionalSinks[s] = id == cluster && id != ""
 		}
 	}
 	a.blocks, err = keygroup.NewJob(p, cmp.Or(a.KeyGroups, defaultKeyGroups), a.writesInTransaction)
@@ -202,9 +202,9 @@ func (a *application) buildPlan(ctx context.Context, p *model.Pipeline, cluster 
 
 // requiredTopicSettings is the required topic configuration. Retention is disabled, because only workers can determine
 // which records are obsolete.
-var requiredTopicSettings = map[string]string{"cleanup.policy": "delete", "retention.ms": "-1", "retention.bytes": "-1", maxBytesSetting: "1048588"}
+var requiredTopicSettings = map[string]string{"cleanup.policy": "delete", "retention.ms": "-1", "retention.bytes": "-1", maxMessageBytesSetting: "1048588"}
 
-const maxBytesSetting, minMaxBytes = "max.message.bytes", 1_000_012
+const maxMessageBytesSetting, minMessageSizeLimit = "max.message.bytes", 1_000_012
 
 // segmentBytes bounds the deleted records that a partition keeps on disk, because brokers remove only whole segments.
 // There is no segment.ms: it would split the changelog of a slowly changing state into ever more files.
@@ -247,7 +247,7 @@ func (a *application) openTopics(ctx context.Context, create bool) error {
 			return fmt.Errorf("topic %s has %d partitions, but the program has %d key groups; the number is fixed for the life of an application, and is at most %d: set -key-groups to the value used at the first start, or choose another -app", name, n, a.KeyGroups, maxKeyGroups)
 		}
 	}
-	a.replicas = found[names[1]].Partitions.NumReplicas()
+	a.replicationFactor = found[names[1]].Partitions.NumReplicas()
 	first, second := found[names[0]].ID, found[names[1]].ID
 	a.id = fmt.Sprintf("%x%x", first[:4], second[:4])
 	if err := kafkautil.Retry(ctx, func() error { return a.checkTopicSettings(ctx, names) }); err != nil || !create {
@@ -337,11 +337,11 @@ func (a *application) checkTopicSettings(ctx context.Context, names []string) er
 		}
 		for _, c := range topic.Configs {
 			want, has := requiredTopicSettings[c.Key], c.MaybeValue()
-			if n, _ := strconv.Atoi(has); c.Key == segmentBytesSetting && n > commonSegmentBytes && topic.Name != a.plansTopic() {
+			if n, _ := strconv.Atoi(has); c.Key == segmentBytesSetting && n > managedKafkaSegmentBytes && topic.Name != a.plansTopic() {
 				a.Logger.Warn("a topic keeps up to one segment of deleted records per partition on disk", "topic", topic.Name, "segment bytes", n,
 					"to do", fmt.Sprintf("set its segment.bytes to %d, or as low as the cluster allows", segmentBytes))
 			}
-			if n, _ := strconv.Atoi(has); want == "" || has == want || c.Key == maxBytesSetting && n >= minMaxBytes {
+			if n, _ := strconv.Atoi(has); want == "" || has == want || c.Key == maxMessageBytesSetting && n >= minMessageSizeLimit {
 				continue
 			}
 			return fmt.Errorf("topic %s has %s=%s, with which the cluster would delete or reject state; set it to %s, or choose another -app if the topic belongs to something else", topic.Name, c.Key, has, want)

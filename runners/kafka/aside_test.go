@@ -20,7 +20,7 @@ import (
 
 var poison = []int64{0, 401, 402, 2002}
 
-func pick(n int64, out transforms.Output[int64]) error {
+func failOnPoison(n int64, out transforms.Output[int64]) error {
 	if slices.Contains(poison, n) {
 		return errors.New("no good")
 	}
@@ -30,24 +30,24 @@ func pick(n int64, out transforms.Output[int64]) error {
 
 func TestElementsThatAlwaysFailAreQuarantinedOnce(t *testing.T) {
 	t.Run("within a stage", func(t *testing.T) {
-		setsAside(t, func(c model.PCollection[int64]) model.PCollection[int64] {
+		checkQuarantine(t, func(c model.PCollection[int64]) model.PCollection[int64] {
 			return transforms.Do(c, func(_ context.Context, e model.Element[int64], out transforms.Output[int64]) error {
-				return pick(e.Value, out)
+				return failOnPoison(e.Value, out)
 			}, model.Name("picky"))
 		})
 	})
 	t.Run("when they are in the topic of blocks already", func(t *testing.T) {
-		setsAside(t, func(c model.PCollection[int64]) model.PCollection[int64] {
+		checkQuarantine(t, func(c model.PCollection[int64]) model.PCollection[int64] {
 			keyed := transforms.KeyBy(c, func(n int64) int64 { return n % 7 })
 			return transforms.DoKeyed(keyed, nil, func(_ context.Context, e *transforms.Keyed[int64, int64], out transforms.Output[int64]) error {
-				return pick(e.Value, out)
+				return failOnPoison(e.Value, out)
 			}, model.Name("picky"))
 		})
 	})
 }
 
-func setsAside(t *testing.T, picky func(model.PCollection[int64]) model.PCollection[int64]) {
-	w := newWorld(t)
+func checkQuarantine(t *testing.T, picky func(model.PCollection[int64]) model.PCollection[int64]) {
+	w := newKafkaTestEnv(t)
 	w.feed.each = 600
 	through := func(pass func(model.PCollection[int64]) model.PCollection[int64]) func(*model.Pipeline, *feed) model.PCollection[string] {
 		return func(p *model.Pipeline, f *feed) model.PCollection[string] {
@@ -81,7 +81,7 @@ func setsAside(t *testing.T, picky func(model.PCollection[int64]) model.PCollect
 }
 
 func TestWorkerLearnsOfItsCommitDespiteAUserError(t *testing.T) {
-	w := newWorld(t, kafka3()) // in Kafka 3, Produce requests identify topics by name
+	w := newKafkaTestEnv(t, kafka3()) // in Kafka 3, Produce requests identify topics by name
 	w.feed.each = 200
 	w.feed.release(1) // only the first bad element
 	failed, fail := context.WithCancel(t.Context())
@@ -90,7 +90,7 @@ func TestWorkerLearnsOfItsCommitDespiteAUserError(t *testing.T) {
 			if e.Value == 401 {
 				context.AfterFunc(ctx, fail) // call fail when the worker's session ends
 			}
-			return pick(e.Value, out)
+			return failOnPoison(e.Value, out)
 		}))
 	})
 	// Block the commit that quarantines the first element until the next element has failed.

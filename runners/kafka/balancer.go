@@ -35,7 +35,7 @@ var userDataSeparator = []byte("\x00millrace\x00")
 func (b keyGroupBalancer) JoinGroupMetadata(topics []string, owned map[string][]int32, generation int32) []byte {
 	sticky := b.GroupBalancer.JoinGroupMetadata(topics, owned, generation)
 	var meta kmsg.ConsumerMemberMetadata
-	if b.s.local == nil || meta.ReadFrom(sticky) != nil {
+	if b.s.localStateDir == nil || meta.ReadFrom(sticky) != nil {
 		return sticky
 	}
 	own, _ := json.Marshal(b.s.describeLocalStores()) // cannot fail
@@ -85,7 +85,7 @@ func (b keyGroupBalancer) Balance(all *kgo.ConsumerBalancer, _ map[string]int32)
 			}
 		}
 		share.Moving = moving
-		d.shares[m.MemberID] = share
+		d.assignmentsByMember[m.MemberID] = share
 	}
 	d.plan.AdjustCooperative(all)
 	return d
@@ -93,8 +93,8 @@ func (b keyGroupBalancer) Balance(all *kgo.ConsumerBalancer, _ map[string]int32)
 
 // groupAssignment holds the assignments of all members, by member ID.
 type groupAssignment struct {
-	plan   *kgo.BalancePlan
-	shares map[string]assign.Assignment
+	plan                *kgo.BalancePlan
+	assignmentsByMember map[string]assign.Assignment
 }
 
 func (d groupAssignment) IntoSyncAssignment() []kmsg.SyncGroupRequestGroupAssignment {
@@ -102,7 +102,7 @@ func (d groupAssignment) IntoSyncAssignment() []kmsg.SyncGroupRequestGroupAssign
 	for i := range list {
 		var a kmsg.ConsumerMemberAssignment
 		if a.ReadFrom(list[i].MemberAssignment) == nil {
-			a.UserData, _ = json.Marshal(d.shares[list[i].MemberID])
+			a.UserData, _ = json.Marshal(d.assignmentsByMember[list[i].MemberID])
 			list[i].MemberAssignment = a.AppendTo(nil)
 		}
 	}

@@ -34,7 +34,7 @@ func (s *session) runCleanupLoop() error {
 			if err == nil {
 				err = errors.Join(s.deleteObsoleteRecords(purged), s.deleteObsoleteSnapshots(collected))
 			}
-			s.local.RemoveExpiredStores(time.Now(), localStoreRetention, s.needsLocalStore)
+			s.localStateDir.RemoveExpiredStores(time.Now(), localStoreRetention, s.needsLocalStore)
 		}
 		if err = s.addRemedyToError(err); restart.IsPermanent(err) {
 			return err
@@ -60,7 +60,7 @@ func (s *session) shouldAbortOrphanTransactions() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, u := range s.workers {
-		if u.index == 0 || !u.open {
+		if u.index == 0 || !u.isOpen {
 			return true
 		}
 	}
@@ -73,7 +73,7 @@ func (s *session) deleteObsoleteRecords(purged kadm.Offsets) error {
 	old := kadm.Offsets{}
 	s.mu.Lock()
 	for _, u := range s.workers {
-		for topic, offset := range map[string]int64{s.blocksTopic(): u.committed.next, s.stateTopic(): u.logBegin} {
+		for topic, offset := range map[string]int64{s.blocksTopic(): u.committedPosition.nextOffset, s.stateTopic(): u.changelogStartOffset} {
 			if was, _ := purged.Lookup(topic, int32(u.index)); offset > was.At {
 				old.AddOffset(topic, int32(u.index), offset, -1)
 			}

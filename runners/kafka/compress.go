@@ -14,8 +14,8 @@ import (
 type lz4BatchCompressor struct{}
 
 var (
-	lz4Writers  = sync.Pool{New: func() any { return lz4.NewWriter(nil) }}
-	lz4Samplers = sync.Pool{New: func() any { return new(lz4.Compressor) }}
+	lz4WriterPool     = sync.Pool{New: func() any { return lz4.NewWriter(nil) }}
+	lz4CompressorPool = sync.Pool{New: func() any { return new(lz4.Compressor) }}
 )
 
 // Compress implements [kgo.Compressor]. After an error, the client sends the batch uncompressed.
@@ -23,8 +23,8 @@ func (lz4BatchCompressor) Compress(dst *bytes.Buffer, src []byte, _ ...kgo.Compr
 	if isIncompressible(src) {
 		return src, kgo.CodecNone
 	}
-	w := lz4Writers.Get().(*lz4.Writer)
-	defer lz4Writers.Put(w)
+	w := lz4WriterPool.Get().(*lz4.Writer)
+	defer lz4WriterPool.Put(w)
 	w.Reset(dst)
 	if w.Apply(lz4.BlockSizeOption(lz4.Block64Kb), lz4.ChecksumOption(false)) != nil {
 		return nil, kgo.CodecError
@@ -42,8 +42,8 @@ func isIncompressible(batch []byte) bool {
 	if len(batch) < 2*sampleBytes {
 		return false
 	}
-	c := lz4Samplers.Get().(*lz4.Compressor)
-	defer lz4Samplers.Put(c)
+	c := lz4CompressorPool.Get().(*lz4.Compressor)
+	defer lz4CompressorPool.Put(c)
 	var compressed [sampleBytes - sampleBytes/8]byte
 	n, err := c.CompressBlock(batch[(len(batch)-sampleBytes)/2:][:sampleBytes], compressed[:])
 	return n == 0 || err != nil

@@ -19,18 +19,18 @@ import (
 	"github.com/millrace/millrace/runners/kafka"
 )
 
-// heavy is a pipeline with several MB of state in each window.
-var heavy = rows(func(n int64) rowV2 { return rowV2{strings.Repeat("x", 3000), n} }, func(r rowV2) int64 { return r.N }, quickly)
+// largeStatePipeline is a pipeline with several MB of state in each window.
+var largeStatePipeline = rows(func(n int64) rowV2 { return rowV2{strings.Repeat("x", 3000), n} }, func(r rowV2) int64 { return r.N }, noOpRowHook)
 
-func heavyWorld(t *testing.T) *world {
-	w := newWorld(t)
+func newLargeStateEnv(t *testing.T) *kafkaTestEnv {
+	w := newKafkaTestEnv(t)
 	w.feed.each = 1300
-	w.runs(heavy)
+	w.runs(largeStatePipeline)
 	return w
 }
 
 // takes releases each split's input up to position n, and waits until the workers have aggregated all of it.
-func (w *world) takes(n int64, members ...*member) {
+func (w *kafkaTestEnv) takes(n int64, members ...*member) {
 	w.t.Helper()
 	w.feed.release(n)
 	w.until("all is grouped", func() bool {
@@ -64,7 +64,7 @@ func filesIn(dir, pattern string) (list []string) {
 }
 
 func TestARestartReadsOnlyTheTail(t *testing.T) {
-	w, dir := heavyWorld(t), t.TempDir()
+	w, dir := newLargeStateEnv(t), t.TempDir()
 	local := func(r *kafka.Runner) { r.LocalDir = dir }
 	first := w.start(local)
 	w.takes(500, first)
@@ -79,7 +79,7 @@ func TestARestartReadsOnlyTheTail(t *testing.T) {
 	elsewhere := w.start(nil) // this worker advances the changelog, so the local copies become stale
 	w.takes(900, elsewhere)
 	elsewhere.stop()
-	w.finishAs(heavy, w.start(local))
+	w.finishAs(largeStatePipeline, w.start(local))
 }
 
 func TestCopyThatIsCorruptCostsOnlyTime(t *testing.T) {
@@ -90,7 +90,7 @@ func TestCopyThatIsCorruptCostsOnlyTime(t *testing.T) {
 		"it is there twice": func(b []byte) []byte { return append(b, b...) },
 	} {
 		t.Run(name, func(t *testing.T) {
-			w, dir := newWorld(t), t.TempDir()
+			w, dir := newKafkaTestEnv(t), t.TempDir()
 			local := func(r *kafka.Runner) { r.LocalDir = dir }
 			first := w.start(local)
 			w.reads(500)
@@ -109,9 +109,9 @@ func TestCopyThatIsCorruptCostsOnlyTime(t *testing.T) {
 }
 
 func TestAStandbyTakesOverFromItsDisk(t *testing.T) {
-	w, dir, store := heavyWorld(t), t.TempDir(), t.TempDir()
+	w, dir, store := newLargeStateEnv(t), t.TempDir(), t.TempDir()
 	standby := func(r *kafka.Runner) {
-		mortal(r)
+		withShortSessionTimeout(r)
 		r.LocalDir, r.Standbys, r.CheckpointStorage = dir, 1, "file://"+store
 	}
 	first := w.start(standby)
@@ -139,11 +139,11 @@ func TestAStandbyTakesOverFromItsDisk(t *testing.T) {
 			t.Errorf("key group %d had no local copy", g.Group)
 		}
 	}
-	w.finishAs(heavy, second)
+	w.finishAs(largeStatePipeline, second)
 }
 
 // ships creates an application that uploads its snapshots to an object store, and returns the snapshot files.
-func (w *world) ships(store string) []string {
+func (w *kafkaTestEnv) ships(store string) []string {
 	m := w.start(func(r *kafka.Runner) { r.CheckpointStorage = "file://" + store })
 	for n := int64(100); n <= 500; n += 100 {
 		w.takes(n, m)
@@ -156,7 +156,7 @@ func (w *world) ships(store string) []string {
 }
 
 func TestSnapshotsInAnObjectStore(t *testing.T) {
-	w, store, other := heavyWorld(t), t.TempDir(), t.TempDir()
+	w, store, other := newLargeStateEnv(t), t.TempDir(), t.TempDir()
 	objects := w.ships(store)
 	ship := func(dir string) func(*kafka.Runner) {
 		return func(r *kafka.Runner) { r.CheckpointStorage = "file://" + dir }
@@ -176,7 +176,7 @@ func TestSnapshotsInAnObjectStore(t *testing.T) {
 	w.start(ship(store)).fails("in the object store is corrupt")
 	flip()
 
-	m := w.start(func(r *kafka.Runner) { mortal(r); ship(store)(r) })
+	m := w.start(func(r *kafka.Runner) { withShortSessionTimeout(r); ship(store)(r) })
 	for n := int64(600); n <= 1190; n += 59 {
 		w.takes(n, m)
 	}
@@ -184,7 +184,7 @@ func TestSnapshotsInAnObjectStore(t *testing.T) {
 		now := filesIn(store, "[0-9]*-*")
 		return len(now) <= groups && slices.ContainsFunc(objects, func(path string) bool { return !slices.Contains(now, path) })
 	})
-	w.finishAs(heavy, m)
+	w.finishAs(largeStatePipeline, m)
 }
 
 // A slowStore never finishes the upload of a snapshot.
@@ -209,14 +209,14 @@ func (s *slowStore) Put(ctx context.Context, name string, r io.Reader) error {
 }
 
 func TestALogStaysUntilItsSnapshotIsInTheStore(t *testing.T) {
-	w := newWorld(t, kfake.NumBrokers(1)) // with one broker, a single request purges all partitions
+	w := newKafkaTestEnv(t, kfake.NumBrokers(1)) // with one broker, a single request purges all partitions
 	w.feed.each = 1300
-	w.runs(heavy)
+	w.runs(largeStatePipeline)
 	files, err := objectstore.Open(t.Context(), "file://"+t.TempDir())
 	w.must(err)
 	store := &slowStore{Bucket: files}
 	objectstore.Register(slowDriver{store})
-	m := w.start(func(r *kafka.Runner) { mortal(r); r.CheckpointStorage = "slow://" })
+	m := w.start(func(r *kafka.Runner) { withShortSessionTimeout(r); r.CheckpointStorage = "slow://" })
 	for n := int64(100); n <= 500; n += 100 {
 		w.takes(n, m)
 	}
@@ -225,5 +225,5 @@ func TestALogStaysUntilItsSnapshotIsInTheStore(t *testing.T) {
 	w.takes(550, m)
 	w.until("the member has purged since then", func() bool { return w.cluster.PartitionInfo("app-blocks", 0).LogStartOffset > end })
 	m.stop()
-	w.finishAs(heavy, w.start(nil))
+	w.finishAs(largeStatePipeline, w.start(nil))
 }

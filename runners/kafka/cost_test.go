@@ -19,11 +19,11 @@ import (
 	"github.com/millrace/millrace/windowing"
 )
 
-// deferring sets the commit interval to 20 transactions, so that key groups can defer their work.
-func deferring(r *kafka.Runner) { r.CommitEvery = 20 * r.TransactionEvery }
+// withDeferredCommits sets the commit interval to 20 transactions, so that key groups can defer their work.
+func withDeferredCommits(r *kafka.Runner) { r.CommitEvery = 20 * r.TransactionEvery }
 
 func TestDeferredWorkSurvivesHandoversAndKills(t *testing.T) {
-	w := newWorld(t)
+	w := newKafkaTestEnv(t)
 	w.feed.each = 600
 	trickle := func(m *member, from, to int64) {
 		for n := from; n <= to; n += 10 {
@@ -31,7 +31,9 @@ func TestDeferredWorkSurvivesHandoversAndKills(t *testing.T) {
 			m.hasRead(n, 1)
 		}
 	}
-	start := func() *member { return w.start(func(r *kafka.Runner) { deferring(r); mortal(r) }) }
+	start := func() *member {
+		return w.start(func(r *kafka.Runner) { withDeferredCommits(r); withShortSessionTimeout(r) })
+	}
 	a := start()
 	trickle(a, 10, 150)
 	b := start()
@@ -44,7 +46,7 @@ func TestDeferredWorkSurvivesHandoversAndKills(t *testing.T) {
 }
 
 // storedBytes returns the size of the record batches and transaction markers in the shuffle topic and the changelog.
-func (w *world) storedBytes() (n int64) {
+func (w *kafkaTestEnv) storedBytes() (n int64) {
 	for _, topic := range []string{"app-blocks", "app-state"} {
 		for _, p := range w.cluster.PartitionInfos(topic) {
 			n += p.NumBytes
@@ -53,13 +55,13 @@ func (w *world) storedBytes() (n int64) {
 	return n
 }
 
-func (w *world) readInput(p *model.Pipeline) model.PCollection[kafkaio.Record] {
+func (w *kafkaTestEnv) readInput(p *model.Pipeline) model.PCollection[kafkaio.Record] {
 	topic := kafkaio.Source(kafkaio.ReadOptions{Cluster: kafkaio.Cluster{Brokers: w.brokers}, Topics: []string{"in"}, Start: kafkaio.Earliest()})
 	return transforms.Read(p, source.WithWatermarks(topic, source.Monotonic()))
 }
 
 // keepRecords makes DeleteRecords delete nothing, so that the size of a topic is the number of bytes written.
-func (w *world) keepRecords() {
+func (w *kafkaTestEnv) keepRecords() {
 	w.cluster.ControlKey(kmsg.DeleteRecords.Int16(), func(r kmsg.Request) (kmsg.Response, error, bool) {
 		w.cluster.KeepControl()
 		return r.ResponseKind(), nil, true
@@ -69,11 +71,11 @@ func (w *world) keepRecords() {
 // The test runs at the default settings and in real time, because the result is a rate.
 func TestANearlyIdleApplicationWritesLittle(t *testing.T) {
 	thorough.SkipUnlessEnabled(t, "it measures a whole window of one minute")
-	w := newWorld(t, kfake.SeedTopics(3, "in"))
+	w := newKafkaTestEnv(t, kfake.SeedTopics(3, "in"))
 	w.keepRecords()
 	w.build = func(p *model.Pipeline) {
 		keys := transforms.Map(w.readInput(p), func(r kafkaio.Record) int64 { return int64(r.Key[0]) })
-		counts := lines(transforms.Count(in(keys, windowing.Fixed{Size: time.Minute})))
+		counts := lines(transforms.Count(applyWindowFn(keys, windowing.Fixed{Size: time.Minute})))
 		records := transforms.Map(counts, func(s string) kafkaio.Record { return kafkaio.Record{Value: []byte(s)} })
 		kafkaio.Write(records, kafkaio.WriteOptions{Cluster: kafkaio.Cluster{Brokers: w.brokers}, Topic: "results"})
 	}

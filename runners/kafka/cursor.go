@@ -13,17 +13,17 @@ import (
 // A kafkaSourcePosition is the stored position of a kafkaio source in one partition. Operations run without the pipeline, and
 // so must decode the position themselves. They treat any other encoding as that of another kind of source.
 type kafkaSourcePosition struct {
-	topic, topicID   string
-	partition        int32
-	first, next, end int64 // end is negative if the source is unbounded
-	epoch            int32
-	// estimators has one line for each watermark estimator that wraps the source.
-	estimators []byte
+	topic, topicID                     string
+	partition                          int32
+	firstOffset, nextOffset, endOffset int64 // end is negative if the source is unbounded
+	leaderEpoch                        int32
+	// watermarkEstimatorState has one line for each watermark estimator that wraps the source.
+	watermarkEstimatorState []byte
 }
 
 const (
-	cursorFormat    = "kafka 2 %s %d %d %d %d"
-	estimatorPrefix = "eventtime 1 "
+	sourcePositionFormat = "kafka 2 %s %d %d %d %d"
+	estimatorPrefix      = "eventtime 1 "
 )
 
 func parseKafkaSourcePosition(s source.Split) (c kafkaSourcePosition, ok bool) {
@@ -31,32 +31,32 @@ func parseKafkaSourcePosition(s source.Split) (c kafkaSourcePosition, ok bool) {
 	for bytes.HasPrefix(inner, []byte(estimatorPrefix)) {
 		_, inner, _ = bytes.Cut(inner, []byte("\n"))
 	}
-	c.estimators = s.Position[:len(s.Position)-len(inner)]
+	c.watermarkEstimatorState = s.Position[:len(s.Position)-len(inner)]
 	topic, number, _ := strings.Cut(s.ID, "/")
 	partition, err := strconv.ParseInt(number, 10, 32)
 	if c.topic, c.partition = topic, int32(partition); err == nil {
-		_, err = fmt.Sscanf(string(inner), cursorFormat, &c.topicID, &c.first, &c.next, &c.end, &c.epoch)
+		_, err = fmt.Sscanf(string(inner), sourcePositionFormat, &c.topicID, &c.firstOffset, &c.nextOffset, &c.endOffset, &c.leaderEpoch)
 	}
 	return c, err == nil
 }
 
 // moveTo moves c to the given offset, or to c's end offset if that is lower.
 func (c *kafkaSourcePosition) moveTo(offset int64) {
-	if c.end >= 0 {
-		offset = min(offset, c.end)
+	if c.endOffset >= 0 {
+		offset = min(offset, c.endOffset)
 	}
-	c.first, c.next, c.epoch = min(c.first, offset), offset, -1
+	c.firstOffset, c.nextOffset, c.leaderEpoch = min(c.firstOffset, offset), offset, -1
 }
 
 // resetWatermarkEstimators discards the event times seen so far, which would make rewound records late.
 func (c *kafkaSourcePosition) resetWatermarkEstimators() {
-	c.estimators = bytes.Repeat(fmt.Appendf(nil, "%s%d\n", estimatorPrefix, int64(model.MinTimestamp)), bytes.Count(c.estimators, []byte("\n")))
+	c.watermarkEstimatorState = bytes.Repeat(fmt.Appendf(nil, "%s%d\n", estimatorPrefix, int64(model.MinTimestamp)), bytes.Count(c.watermarkEstimatorState, []byte("\n")))
 }
 
 func (c kafkaSourcePosition) toSplit() source.Split {
 	return source.Split{
 		ID:       fmt.Sprintf("%s/%d", c.topic, c.partition),
-		Position: fmt.Appendf(bytes.Clone(c.estimators), cursorFormat, c.topicID, c.first, c.next, c.end, c.epoch),
-		Size:     max(0, c.end-c.next),
+		Position: fmt.Appendf(bytes.Clone(c.watermarkEstimatorState), sourcePositionFormat, c.topicID, c.firstOffset, c.nextOffset, c.endOffset, c.leaderEpoch),
+		Size:     max(0, c.endOffset-c.nextOffset),
 	}
 }

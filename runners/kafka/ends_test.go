@@ -102,7 +102,7 @@ func (l *ledger) lines() (all []string) {
 }
 
 func (l *ledger) Open(_ context.Context, s sink.Shard) (sink.Writer[string], error) {
-	return &pen{to: l, owner: s.Owner}, nil
+	return &testSinkWriter{to: l, owner: s.Owner}, nil
 }
 
 func (l *ledger) Commit(_ context.Context, prepared []sink.Committable) error {
@@ -146,18 +146,18 @@ func (l *ledger) Sweep(_ context.Context, owner string) (n int, err error) {
 	return n, nil
 }
 
-type pen struct {
+type testSinkWriter struct {
 	to    *ledger
 	owner string
 	lines []string
 }
 
-func (w *pen) Write(_ context.Context, line *string, _ *model.Meta) error {
+func (w *testSinkWriter) Write(_ context.Context, line *string, _ *model.Meta) error {
 	w.lines = append(w.lines, *line)
 	return nil
 }
 
-func (w *pen) Prepare(context.Context) ([]byte, error) {
+func (w *testSinkWriter) Prepare(context.Context) ([]byte, error) {
 	l := w.to
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -175,4 +175,4 @@ func (w *pen) Prepare(context.Context) ([]byte, error) {
 	return json.Marshal(p)
 }
 
-func (*pen) Close() error { return nil }
+func (*testSinkWriter) Close() error { return nil }

@@ -29,8 +29,8 @@ type pipelineError struct {
 func (e pipelineError) Unwrap() error { return e.error }
 
 var (
-	errFenced = errors.New("the cluster has evicted this worker from the consumer group, and reassigned its key groups")
-	errEnded  = errors.New("the job has ended")
+	errFenced   = errors.New("the cluster has evicted this worker from the consumer group, and reassigned its key groups")
+	errJobEnded = errors.New("the job has ended")
 )
 
 func isAnyError(err error, of ...error) bool {
@@ -53,7 +53,7 @@ func markUnknownTopicRetriable(err error) error {
 
 // addRequiredACLToError names the ACL operation that a request needed, if access to a topic of the application was denied.
 func (r Runner) addRequiredACLToError(err error, operation string) error {
-	return kafkautil.WithPermission(err, kerr.TopicAuthorizationFailed, operation, "the topics that begin with "+r.App+"-")
+	return kafkautil.WrapPermissionError(err, kerr.TopicAuthorizationFailed, operation, "the topics that begin with "+r.App+"-")
 }
 
 // addRemedyToError adds a remedy to a cluster error. The result is permanent if it needs operator action.

@@ -17,27 +17,27 @@ import (
 // the next owner of the worker's key groups may already have deleted records and files. If an error has another cause,
 // the key group's owner encounters it again in its next session.
 
-// missingBlocks identifies records missing from the blocks topic, by the key group's partition and committed offset.
-type missingBlocks struct {
-	partition int32
-	committed int64
+// blocksTopicGap identifies records missing from the blocks topic, by the key group's partition and committed offset.
+type blocksTopicGap struct {
+	partition       int32
+	committedOffset int64
 }
 
-type missingBlocksError struct {
+type blocksTopicGapError struct {
 	error
-	missingBlocks
+	blocksTopicGap
 }
 
-func (e missingBlocksError) Unwrap() error { return e.error }
+func (e blocksTopicGapError) Unwrap() error { return e.error }
 
-// annotateMissingBlocks annotates an out-of-range fetch error with the partition and committed offset of u's key group.
-func (s *session) annotateMissingBlocks(u *groupWorker, err error) error {
+// annotateBlocksTopicGap annotates an out-of-range fetch error with the partition and committed offset of u's key group.
+func (s *session) annotateBlocksTopicGap(u *groupWorker, err error) error {
 	if u == nil || !errors.Is(err, kerr.OffsetOutOfRange) {
 		return err
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return missingBlocksError{err, missingBlocks{int32(u.index), u.committed.next}}
+	return blocksTopicGapError{err, blocksTopicGap{int32(u.index), u.committedPosition.nextOffset}}
 }
 
 // retryIfFenced replaces a potentially fatal error with an error that makes the worker rejoin the consumer group, if
@@ -51,16 +51,16 @@ func (s *session) retryIfFenced(err error) error {
 	defer cancel()
 	answer := s.sendHeartbeat(ctx, *id)
 	plain := answer == nil || isAnyError(answer, kerr.RebalanceInProgress, kerr.IllegalGeneration) || restart.IsPermanent(s.addRemedyToError(answer))
-	var missing missingBlocksError
+	var missing blocksTopicGapError
 	switch {
 	case errors.Is(answer, kerr.UnknownMemberID):
 		return fmt.Errorf("%w; before noticing, the worker failed with: %v", errFenced, err)
 	case errors.As(err, &missing):
 		// Only the key group's changelog shows whether another owner has processed the missing records. Rejoin, so that the
 		// next session reads the changelog.
-		if !s.job.gaps[missing.missingBlocks] && s.isOutOfRangePossiblyTransient(ctx, missing.missingBlocks) {
-			s.job.gaps[missing.missingBlocks] = true
-			return fmt.Errorf("another worker may have processed the blocks that this one is missing (consumer group response: %v): %v", cmp.Or(answer, errMemberKnown), err)
+		if !s.job.knownBlocksTopicGaps[missing.blocksTopicGap] && s.isOutOfRangePossiblyTransient(ctx, missing.blocksTopicGap) {
+			s.job.knownBlocksTopicGaps[missing.blocksTopicGap] = true
+			return fmt.Errorf("another worker may have processed the blocks that this one is missing (consumer group response: %v): %v", cmp.Or(answer, errStillGroupMember), err)
 		}
 	case final && !plain:
 		return fmt.Errorf("the cluster does not confirm whether this worker still owns its key groups (%v); it failed with: %v", answer, err)
@@ -68,13 +68,13 @@ func (s *session) retryIfFenced(err error) error {
 	return err
 }
 
-var errMemberKnown = errors.New("the worker is still a member of the consumer group")
+var errStillGroupMember = errors.New("the worker is still a member of the consumer group")
 
 // sendHeartbeat sends a heartbeat and returns its result.
 func (s *session) sendHeartbeat(ctx context.Context, member string) error {
 	req := kmsg.NewPtrHeartbeatRequest()
 	req.Group, req.MemberID = s.App, member
-	_, req.Generation = s.group.GroupMetadata()
+	_, req.Generation = s.groupClient.GroupMetadata()
 	return kafkautil.Retry(ctx, func() error {
 		resp, err := req.RequestWith(ctx, s.client)
 		if err != nil {
@@ -88,8 +88,8 @@ func (s *session) sendHeartbeat(ctx context.Context, member string) error {
 // key group's next owner deleted the first records, or if a former partition leader rejected a valid offset. It returns
 // false if the partition was truncated below the committed offset. A retry would be unsafe then, because newly written
 // records would hide the loss from the next session.
-func (s *session) isOutOfRangePossiblyTransient(ctx context.Context, g missingBlocks) bool {
+func (s *session) isOutOfRangePossiblyTransient(ctx context.Context, g blocksTopicGap) bool {
 	ends, err := s.admin.ListEndOffsets(ctx, s.blocksTopic())
 	end, ok := ends.Lookup(s.blocksTopic(), g.partition)
-	return err != nil || !ok || end.Err != nil || end.Offset >= g.committed
+	return err != nil || !ok || end.Err != nil || end.Offset >= g.committedOffset
 }

@@ -38,11 +38,11 @@ func (m *member) asksTheGroup(answer *kerr.Error) {
 func TestResumedWorkerRejoinsIfItsSuccessorDeletedBlocks(t *testing.T) {
 	for said, answer := range map[string]*kerr.Error{"evicted this worker": nil, "REBALANCE_IN_PROGRESS": kerr.RebalanceInProgress, "UNKNOWN_SERVER_ERROR": kerr.UnknownServerError} {
 		t.Run(said, func(t *testing.T) {
-			w := newWorld(t)
-			a := w.start(mortal)
+			w := newKafkaTestEnv(t)
+			a := w.start(withShortSessionTimeout)
 			w.reads(500)
 			a.hold(kmsg.Heartbeat, kmsg.JoinGroup, kmsg.Fetch, kmsg.Produce)
-			b := w.start(mortal)
+			b := w.start(withShortSessionTimeout)
 			b.has(groups)
 			end := w.cluster.PartitionInfo("app-blocks", 0).HighWatermark
 			w.reads(1500)
@@ -58,7 +58,7 @@ func TestResumedWorkerRejoinsIfItsSuccessorDeletedBlocks(t *testing.T) {
 }
 
 func TestWorkerFailsOnTheSecondCheckIfBlocksWereDeleted(t *testing.T) {
-	w := newWorld(t)
+	w := newKafkaTestEnv(t)
 	a := w.start(nil)
 	w.reads(500)
 	a.hold(kmsg.Fetch)
@@ -79,7 +79,7 @@ func TestWorkerFailsOnTheSecondCheckIfBlocksWereDeleted(t *testing.T) {
 // A client without metadata for the topic lists its offsets first, and silently resets a deleted start offset to the
 // start of the log.
 func TestBlocksThatWereDeletedBeforeARestartAreNotSkipped(t *testing.T) {
-	w := newWorld(t)
+	w := newKafkaTestEnv(t)
 	a := w.start(nil)
 	w.reads(500)
 	a.hold(kmsg.Fetch)
@@ -118,7 +118,7 @@ func (f *forgetful) Open(ctx context.Context, s sink.Shard) (sink.Writer[string]
 }
 
 func TestWorkerWithUnknownMembershipRejoins(t *testing.T) {
-	w := newWorld(t)
+	w := newKafkaTestEnv(t)
 	f := &forgetful{ledger: new(ledger)}
 	w.build = func(p *model.Pipeline) {
 		results := sums(p, w.feed)
@@ -139,7 +139,7 @@ func TestWorkerWithUnknownMembershipRejoins(t *testing.T) {
 }
 
 func TestAMemberThatMissesBlocksOfItsOwnKeyGroupsFails(t *testing.T) {
-	w := newWorld(t)
+	w := newKafkaTestEnv(t)
 	a := w.start(nil)
 	w.reads(500)
 	w.cluster.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.Fetch}, Topic: "app-blocks", Err: kerr.OffsetOutOfRange, Count: -1})
@@ -165,21 +165,21 @@ type drowsyPen struct {
 }
 
 func (p drowsyPen) Prepare(ctx context.Context) ([]byte, error) {
-	if p.Writer.(*pen).lines != nil && p.of.tired.Swap(false) {
+	if p.Writer.(*testSinkWriter).lines != nil && p.of.tired.Swap(false) {
 		<-p.of.wake
 	}
 	return p.Writer.Prepare(ctx)
 }
 
 func TestWorkerRemovesOutputPreparedAfterItsSuccessorSwept(t *testing.T) {
-	w := newWorld(t)
+	w := newKafkaTestEnv(t)
 	d := &drowsy{ledger: new(ledger), wake: make(chan struct{})}
 	w.build = func(p *model.Pipeline) {
 		results := sums(p, w.feed)
 		w.write(results)
 		transforms.Write(results, d, model.Name("drowsy"))
 	}
-	a := w.start(mortal)
+	a := w.start(withShortSessionTimeout)
 	w.reads(500)
 	d.tired.Store(true)
 	w.feed.release(1000)

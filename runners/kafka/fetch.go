@@ -37,12 +37,12 @@ func (s *session) runFetchLoop() error {
 				continue
 			}
 			if !errors.Is(e.Err, context.Canceled) {
-				return s.annotateMissingBlocks(u, fmt.Errorf("reading partition %d of topic %s: %w", e.Partition, s.blocksTopic(), s.addRequiredACLToError(e.Err, "READ")))
+				return s.annotateBlocksTopicGap(u, fmt.Errorf("reading partition %d of topic %s: %w", e.Partition, s.blocksTopic(), s.addRequiredACLToError(e.Err, "READ")))
 			}
 		}
 		fetches.EachPartition(func(p kgo.FetchTopicPartition) {
 			if u := fetched[p.Partition]; u != nil && len(p.Records) > 0 {
-				u.inbox.put(p.Records)
+				u.fetchQueue.put(p.Records)
 				u.wake.send()
 			}
 		})
@@ -64,10 +64,10 @@ func (s *session) updateFetches(fetched map[int32]*groupWorker, paused map[int32
 	}
 	for _, u := range s.workers {
 		g := int32(u.index)
-		if u.open && fetched[g] == nil {
-			fetched[g], starts[g], from[g] = u, u.committed.next, kgo.NewOffset().At(u.committed.next)
+		if u.isOpen && fetched[g] == nil {
+			fetched[g], starts[g], from[g] = u, u.committedPosition.nextOffset, kgo.NewOffset().At(u.committedPosition.nextOffset)
 		}
-		switch full := u.inbox.isFull(); {
+		switch full := u.fetchQueue.isFull(); {
 		case full && !paused[g]:
 			pause, paused[g] = append(pause, g), true
 		case !full && paused[g]:
@@ -97,9 +97,9 @@ type fetchedRecordQueue struct {
 	limit   int // the size at which fetching pauses
 }
 
-// maxInboxBytes limits a key group's queue of fetched records. The limit may be lower if the worker has a memory
+// maxFetchQueueBytes limits a key group's queue of fetched records. The limit may be lower if the worker has a memory
 // budget.
-const maxInboxBytes = 8 << 20
+const maxFetchQueueBytes = 8 << 20
 
 func (b *fetchedRecordQueue) put(records []*kgo.Record) {
 	b.mu.Lock()

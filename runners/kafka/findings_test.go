@@ -14,13 +14,13 @@ import (
 	"github.com/millrace/millrace/runners/kafka"
 )
 
-// stalling is a source whose read of split 1 blocks once stall is set.
-type stalling struct {
-	endless
+// blockingReadSource is a source whose read of split 1 blocks once stall is set.
+type blockingReadSource struct {
+	unboundedFeed
 	stall, stalled *atomic.Bool
 }
 
-func (f stalling) Open(ctx context.Context, s source.Split) (source.Reader[int64], error) {
+func (f blockingReadSource) Open(ctx context.Context, s source.Split) (source.Reader[int64], error) {
 	r, err := f.feed.Open(ctx, s)
 	if s.ID == "1" {
 		return stallingReader{r, f}, err
@@ -30,7 +30,7 @@ func (f stalling) Open(ctx context.Context, s source.Split) (source.Reader[int64
 
 type stallingReader struct {
 	source.Reader[int64]
-	of stalling
+	of blockingReadSource
 }
 
 func (r stallingReader) Read(ctx context.Context, most int, emit func(*int64, model.Timestamp)) (source.Status, error) {
@@ -42,8 +42,8 @@ func (r stallingReader) Read(ctx context.Context, most int, emit func(*int64, mo
 }
 
 func TestHungCodeIsDiagnosedByItsWorkerAndOthersNameItsKeyGroup(t *testing.T) {
-	w := newWorld(t)
-	src := stalling{endless{w.feed}, new(atomic.Bool), new(atomic.Bool)}
+	w := newKafkaTestEnv(t)
+	src := blockingReadSource{unboundedFeed{w.feed}, new(atomic.Bool), new(atomic.Bool)}
 	w.build = func(p *model.Pipeline) { w.write(sumsOf(p, src)) }
 	hangs, waits := w.start(nil), w.start(nil)
 	hangs.has(groups / 2)

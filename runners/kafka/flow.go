@@ -18,10 +18,10 @@ import (
 // A key group that is moving to another worker processes nothing until it is restored. It gets credit, an allowance of
 // bytes beyond its window, so that it does not stall the other key groups.
 type flowController struct {
-	promptAckLimit time.Duration
-	windowLimit    int
-	paused         atomic.Bool
-	largestWindow  atomic.Int64 // the largest flow control window of any key group, in bytes
+	slowAckThreshold   time.Duration
+	maxWindowBytes     int
+	paused             atomic.Bool
+	largestWindowBytes atomic.Int64 // the largest flow control window of any key group, in bytes
 
 	mu       sync.Mutex
 	inFlight []inFlightBlocks // by key group
@@ -29,36 +29,38 @@ type flowController struct {
 
 // inFlightBlocks tracks the unacknowledged blocks sent to one key group.
 type inFlightBlocks struct {
-	window, bytes int
-	sent          []sentBatch
-	ackedOffset   int64
-	measured      bool // the key group has acknowledged a batch, so the window reflects its throughput
-	credit        int
-	movedAt       time.Time // when the key group moved to another worker; zeroed once the new owner acknowledges a batch
+	windowBytes, unackedBytes int
+	unackedBatches            []sentBatch
+	ackedOffset               int64
+	windowMeasured            bool // the key group has acknowledged a batch, so the window reflects its throughput
+	handoverCreditBytes       int
+	movedAt                   time.Time // when the key group moved to another worker; zeroed once the new owner acknowledges a batch
 }
 
-func (l *inFlightBlocks) isFull(more int) bool { return l.bytes+more >= l.window+l.credit }
+func (l *inFlightBlocks) isFull(more int) bool {
+	return l.unackedBytes+more >= l.windowBytes+l.handoverCreditBytes
+}
 
 // A sentBatch describes the data sent to one key group in one transaction.
 type sentBatch struct {
-	last  int64 // offset of the batch's last block
-	bytes int
-	at    time.Time
+	lastOffset int64 // offset of the batch's last block
+	bytes      int
+	sentAt     time.Time
 }
 
-const minWindow, maxWindow = 64 << 10, 32 << 20
+const minFlowWindowBytes, maxFlowWindowBytes = 64 << 10, 32 << 20
 
-// A key group that is moving to another worker may be sent creditWindows extra flow control windows of data, which a
-// slow key group processes in about a minute. maxCredit caps that amount in bytes, to protect the brokers' disks.
-const creditWindows, maxCredit = 32, 256 << 20
+// A key group that is moving to another worker may be sent handoverCreditWindows extra flow control windows of data, which a
+// slow key group processes in about a minute. maxHandoverCreditBytes caps that amount in bytes, to protect the brokers' disks.
+const handoverCreditWindows, maxHandoverCreditBytes = 32, 256 << 20
 
 func (f *flowController) initWindows(groups int, step time.Duration, windowLimit int) {
-	f.windowLimit = windowLimit
-	f.promptAckLimit, f.inFlight = 2*time.Second+2*step, make([]inFlightBlocks, groups)
+	f.maxWindowBytes = windowLimit
+	f.slowAckThreshold, f.inFlight = 2*time.Second+2*step, make([]inFlightBlocks, groups)
 	for i := range f.inFlight {
-		f.inFlight[i].window = minWindow
+		f.inFlight[i].windowBytes = minFlowWindowBytes
 	}
-	f.largestWindow.Store(minWindow)
+	f.largestWindowBytes.Store(minFlowWindowBytes)
 }
 
 // canRead reports whether sources may read.
@@ -66,7 +68,7 @@ func (f *flowController) canRead() bool { return !f.paused.Load() }
 
 // bytesPerKeyGroup returns how many bytes the sources of a key group may produce per transaction.
 func (f *flowController) bytesPerKeyGroup() int {
-	return int(min(f.largestWindow.Load(), maxCommitBatchBytes))
+	return int(min(f.largestWindowBytes.Load(), maxCommitBatchBytes))
 }
 
 // wouldPauseSources reports whether sending these additional bytes would pause the sources.
@@ -87,7 +89,7 @@ func (f *flowController) recordSent(last []*kgo.Record, bytes []int, now time.Ti
 	defer f.mu.Unlock()
 	for g, r := range last {
 		if l := &f.inFlight[g]; r != nil && r.Offset >= l.ackedOffset {
-			l.sent, l.bytes = append(l.sent, sentBatch{r.Offset, bytes[g], now}), l.bytes+bytes[g]
+			l.unackedBatches, l.unackedBytes = append(l.unackedBatches, sentBatch{r.Offset, bytes[g], now}), l.unackedBytes+bytes[g]
 		}
 	}
 	f.updatePaused()
@@ -102,18 +104,18 @@ func (f *flowController) acknowledge(group int, offset int64, now time.Time) (op
 	if offset <= l.ackedOffset {
 		return false
 	}
-	for l.ackedOffset = offset; len(l.sent) > 0 && l.sent[0].last < offset; l.sent = l.sent[1:] {
-		s := l.sent[0]
-		if l.bytes -= s.bytes; now.Sub(s.at) < f.promptAckLimit {
-			l.window = min(l.window+3*s.bytes, f.windowLimit)
-		} else if l.credit == 0 { // with credit left, the delay is due to the key group's move to another worker
-			l.window = max(l.window/2, minWindow)
+	for l.ackedOffset = offset; len(l.unackedBatches) > 0 && l.unackedBatches[0].lastOffset < offset; l.unackedBatches = l.unackedBatches[1:] {
+		s := l.unackedBatches[0]
+		if l.unackedBytes -= s.bytes; now.Sub(s.sentAt) < f.slowAckThreshold {
+			l.windowBytes = min(l.windowBytes+3*s.bytes, f.maxWindowBytes)
+		} else if l.handoverCreditBytes == 0 { // with credit left, the delay is due to the key group's move to another worker
+			l.windowBytes = max(l.windowBytes/2, minFlowWindowBytes)
 		}
 		// A batch sent before the key group moved may have been acknowledged by the previous owner. For later batches,
 		// reduce the credit by half of the acknowledged bytes, so that the sources send less than the new owner processes
 		// and it catches up.
-		if l.measured = true; !s.at.Before(l.movedAt) {
-			l.movedAt, l.credit = time.Time{}, max(0, min(l.credit-(s.bytes+1)/2, l.bytes))
+		if l.windowMeasured = true; !s.sentAt.Before(l.movedAt) {
+			l.movedAt, l.handoverCreditBytes = time.Time{}, max(0, min(l.handoverCreditBytes-(s.bytes+1)/2, l.unackedBytes))
 		}
 	}
 	return f.updatePaused()
@@ -137,7 +139,7 @@ func (f *flowController) reset() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	for g := range f.inFlight {
-		f.inFlight[g].sent, f.inFlight[g].bytes = nil, 0
+		f.inFlight[g].unackedBatches, f.inFlight[g].unackedBytes = nil, 0
 	}
 	f.updatePaused()
 }
@@ -145,20 +147,20 @@ func (f *flowController) reset() {
 func (f *flowController) updatePaused() (opened bool) {
 	closed, largest := false, 0
 	for _, l := range f.inFlight {
-		largest = max(largest, l.window)
+		largest = max(largest, l.windowBytes)
 	}
 	for g := range f.inFlight {
 		l := &f.inFlight[g]
 		switch {
 		case l.movedAt.IsZero():
-		case l.measured:
-			l.credit = min(creditWindows*l.window, maxCredit)
+		case l.windowMeasured:
+			l.handoverCreditBytes = min(handoverCreditWindows*l.windowBytes, maxHandoverCreditBytes)
 		default: // the worker has only just received its splits
-			l.credit = min(creditWindows*largest, maxCredit)
+			l.handoverCreditBytes = min(handoverCreditWindows*largest, maxHandoverCreditBytes)
 		}
 		closed = closed || l.isFull(0)
 	}
-	f.largestWindow.Store(int64(largest))
+	f.largestWindowBytes.Store(int64(largest))
 	return f.paused.Swap(closed) && !closed
 }
 

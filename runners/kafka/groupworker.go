@@ -28,71 +28,71 @@ type groupWorker struct {
 	done   chan struct{}
 
 	// Communication with other goroutines.
-	log          chan *changelog.Reader
-	localStore   *localstate.KeyGroupStore // may be nil; set before the send on the log channel
-	minPosition  keyGroupPosition          // the changelog must reach this position; set before the send on the log channel
-	inbox        fetchedRecordQueue
-	wake         wakeSignal
-	pendingCalls chan func()
-	leaving      chan struct{}
-	leave        func(last bool)
+	replayedChangelog chan *changelog.Reader
+	localStore        *localstate.KeyGroupStore // may be nil; set before the send on the log channel
+	minPosition       keyGroupPosition          // the changelog must reach this position; set before the send on the log channel
+	fetchQueue        fetchedRecordQueue
+	wake              wakeSignal
+	pendingCalls      chan func()
+	releaseRequested  chan struct{}
+	requestRelease    func(last bool)
 	// batchRequested means that a transaction is waiting for the key group's next commit batch, and batchCommitted means
 	// that the last batch is committed. woken means that a source reader has new input. workerStopping means that the
 	// worker is stopping.
-	batchRequested, batchCommitted, woken, workerStopping atomic.Bool
-	hasUnapplied                                          atomic.Bool
-	restoredBytes, localBytes                             atomic.Int64 // bytes
-	meter                                                 stageTimeMeter
+	batchRequested, batchCommitted, readerHasInput, workerStopping atomic.Bool
+	hasUnappliedRecords                                            atomic.Bool
+	restoredBytes, localStoreBytes                                 atomic.Int64 // bytes
+	timeMeter                                                      stageTimeMeter
 
 	// Guarded by the session's lock.
-	open                bool
-	announced           bool                 // a transaction has announced the new owner to the other key groups
-	commitBatch         *keyGroupCommitBatch // the key group's writes for the next transaction
-	snapshot            *pendingSnapshot     // in progress, or nil
-	committed           keyGroupPosition
-	unapplied           []*kgo.Record // committed changelog records that the local store lacks
-	logBegin            int64         // offset of the first changelog record still needed
-	snapshotTransaction uint64        // transaction number of the last committed snapshot
-	stats               []keygroup.StageStatus
-	logBytes            int64
+	isOpen               bool
+	ownerAnnounced       bool                 // a transaction has announced the new owner to the other key groups
+	commitBatch          *keyGroupCommitBatch // the key group's writes for the next transaction
+	snapshot             *pendingSnapshot     // in progress, or nil
+	committedPosition    keyGroupPosition
+	unappliedRecords     []*kgo.Record // committed changelog records that the local store lacks
+	changelogStartOffset int64         // offset of the first changelog record still needed
+	snapshotTransaction  uint64        // transaction number of the last committed snapshot
+	stats                []keygroup.StageStatus
+	changelogBytes       int64
 
 	// Owned by the key group's goroutine.
 	assignedAt, replayedAt time.Time // when the key group was assigned, and when its changelog was replayed
 	group                  *keygroup.Group
-	workedAt               model.Timestamp // when the key group last did work; set only if state spills
-	outlet                 kafkautil.RecordCollector
+	lastActiveAt           model.Timestamp // when the key group last did work; set only if state spills
+	sinkRecords            kafkautil.RecordCollector
 	commitPending          bool         // the writes last handed to a transaction are not committed yet
-	claim                  *atomic.Bool // shared with the uncommitted batch; see keyGroupCommitBatch.claim
+	batchClaimed           *atomic.Bool // shared with the uncommitted batch; see keyGroupCommitBatch.batchClaimed
 	commitRequested        bool
 	firstBlockAt           time.Time // when the first block of the next commit batch was produced, or zero
 	releasing              bool      // the key group is about to be released, so no snapshot is started
-	minLogForSnapshot      int64     // see snapshotWouldShrinkLog
-	batchesSinceLeave      int       // commit batches taken since the key group's release began
+	snapshotThresholdBytes int64     // see snapshotWouldShrinkLog
+	batchesSinceRelease    int       // commit batches taken since the key group's release began
 }
 
 // A keyGroupCommitBatch is a key group's commit batch (its writes for one transaction), together with its records for user topics.
 type keyGroupCommitBatch struct {
 	*keygroup.CommitBatch
-	worker       *groupWorker
-	records      []*kgo.Record
-	urgent       bool
-	firstBlockAt time.Time // when the first block of the commit batch was produced
-	// claim decides a race between the transaction that tries to commit these writes and the groupWorker that abandons
+	worker            *groupWorker
+	records           []*kgo.Record
+	commitImmediately bool
+	firstBlockAt      time.Time // when the first block of the commit batch was produced
+	// claimed decides a race between the transaction that tries to commit these writes and the groupWorker that abandons
 	// them. Only the first to set it proceeds.
-	claim *atomic.Bool
+	claimed *atomic.Bool
 }
 
 func newGroupWorker(s *session, index int) *groupWorker {
 	u := &groupWorker{
-		s: s, index: index, assignedAt: time.Now(), done: make(chan struct{}), log: make(chan *changelog.Reader, 1), wake: newWakeSignal(), pendingCalls: make(chan func()),
-		leaving: make(chan struct{}), outlet: kafkautil.RecordCollector{Sinks: s.inTransaction},
+		s: s, index: index, assignedAt: time.Now(), done: make(chan struct{}), replayedChangelog: make(chan *changelog.Reader, 1), wake: newWakeSignal(), pendingCalls: make(chan func()),
+		releaseRequested: make(chan struct{}), sinkRecords: kafkautil.RecordCollector{Sinks: s.transactionalSinks},
 	}
 	u.ctx, u.cancel = context.WithCancel(s.ctx)
-	u.inbox.limit = s.bufferSizePerKeyGroup(maxInboxBytes)
-	u.meter.initStages(s.blocks.Plan.Stages)
+	u.fetchQueue.limit = s.bufferSizePerKeyGroup(maxFetchQueueBytes)
+	u.timeMeter.initStages(s.blocks.Plan.Stages)
 	var once sync.Once
-	u.leave = func(last bool) {
-		once.Do(func() { u.workerStopping.Store(last); close(u.leaving); u.wake.send() })
+	u.requestRelease = func(last bool) {
+		once.Do(func() { u.workerStopping.Store(last); close(u.releaseRequested); u.wake.send() })
 	}
 	return u
 }
@@ -101,19 +101,19 @@ func (u *groupWorker) run() {
 	defer close(u.done)
 	var log *changelog.Reader
 	select {
-	case log = <-u.log:
-	case <-u.leaving:
+	case log = <-u.replayedChangelog:
+	case <-u.releaseRequested:
 		return
 	case <-u.ctx.Done():
 		return
 	}
 	saved, err := u.recoverState(log)
-	if u.replayedAt = time.Now(); err == nil && saved.Step < u.minPosition.step { // rule 11
-		err = fmt.Errorf("%w: it ends with transaction %d, but the consumer group has committed transaction %d; %s", changelog.ErrCorrupt, saved.Step, u.minPosition.step, u.s.lostRecordsAdvice())
+	if u.replayedAt = time.Now(); err == nil && saved.Step < u.minPosition.transactionNumber { // rule 11
+		err = fmt.Errorf("%w: it ends with transaction %d, but the consumer group has committed transaction %d; %s", changelog.ErrCorrupt, saved.Step, u.minPosition.transactionNumber, u.s.lostRecordsAdvice())
 	}
 	if err != nil {
 		if u.ctx.Err() == nil {
-			u.s.end(u.corruptionError(err))
+			u.s.cancel(u.corruptionError(err))
 		}
 		return
 	}
@@ -129,16 +129,16 @@ func (u *groupWorker) run() {
 	switch {
 	case err == nil || u.ctx.Err() != nil:
 	case readsCopy && !u.localStore.IsHeld(): // losing the local store is not a pipeline error
-		u.s.end(fmt.Errorf("key group %d has lost its local store: %v", u.index, err))
+		u.s.cancel(fmt.Errorf("key group %d has lost its local store: %v", u.index, err))
 	default:
-		u.s.end(pipelineError{err, element})
+		u.s.cancel(pipelineError{err, element})
 	}
 }
 
 // discardPreparedOutput removes prepared sink output that will never be committed. If a transaction has tried to commit
 // the output, the next owner commits or removes it.
 func (u *groupWorker) discardPreparedOutput() {
-	if u.commitPending && u.claim.Swap(true) {
+	if u.commitPending && u.batchClaimed.Swap(true) {
 		return
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(u.ctx), handoverTimeout/2)
@@ -150,28 +150,28 @@ func (u *groupWorker) discardPreparedOutput() {
 
 func (u *groupWorker) openKeyGroup(saved changelog.RecoveredState) (err error) {
 	s := u.s
-	host := keygroup.Host{Context: kafkautil.WithRecordCollector(u.ctx, &u.outlet), Owner: randomHex(8), Taken: s.onAcknowledged, Enter: u.meter.enterStage, Shares: s.shares, Wake: func() { u.woken.Store(true); u.wake.send() }}
+	host := keygroup.Host{Context: kafkautil.WithRecordCollector(u.ctx, &u.sinkRecords), Owner: randomHex(8), Taken: s.onAcknowledged, Enter: u.timeMeter.enterStage, Shares: s.rateLimitShares, Wake: func() { u.readerHasInput.Store(true); u.wake.send() }}
 	if u.localStore != nil {
 		host.Table, host.Memory = u.localStore.Table, s.memory
 	}
 	if u.group, err = keygroup.Open(s.plan, host, u.index, saved); err != nil {
 		return err
 	}
-	if n, local := u.restoredBytes.Load(), u.localBytes.Load(); n+local >= maxInboxBytes {
+	if n, local := u.restoredBytes.Load(), u.localStoreBytes.Load(); n+local >= maxFetchQueueBytes {
 		s.Logger.Info("a key group is restored", "group", u.index, "bytes", n, "local bytes", local,
 			"reading", u.replayedAt.Sub(u.assignedAt).Round(time.Millisecond), "decoding", time.Since(u.replayedAt).Round(time.Millisecond))
 	}
 	u.updateStats()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	u.open, u.committed, u.logBegin, u.snapshotTransaction = true, keyGroupPosition{next: u.group.Next(), step: saved.Step, logEnd: u.minPosition.logEnd}, saved.Begin, saved.SnapshotStep
+	u.isOpen, u.committedPosition, u.changelogStartOffset, u.snapshotTransaction = true, keyGroupPosition{nextOffset: u.group.Next(), transactionNumber: saved.Step, changelogEnd: u.minPosition.changelogEnd}, saved.Begin, saved.SnapshotStep
 	s.fetchesChanged.send()
 	return nil
 }
 
 func (u *groupWorker) isBeingReleased() bool {
 	select {
-	case <-u.leaving:
+	case <-u.releaseRequested:
 		return true
 	default:
 		return false
@@ -191,7 +191,7 @@ func (u *groupWorker) runLoop() error {
 		if err := u.handleCommitAndBatchRequest(); err != nil {
 			return err
 		}
-		if u.batchesSinceLeave >= finalCommitBatchCount && !u.commitPending {
+		if u.batchesSinceRelease >= finalCommitBatchCount && !u.commitPending {
 			return nil
 		}
 		due, err := u.doBoundedWork()
@@ -207,9 +207,9 @@ func (u *groupWorker) runLoop() error {
 			u.s.commitNow.send()
 		}
 		if u.group.HasEnded() && !u.s.isFinishingInFlightOnly() {
-			u.s.ended.send()
+			u.s.jobEnded.send()
 		}
-		u.meter.enterStage(noStage)
+		u.timeMeter.enterStage(noStage)
 		u.waitForWork(timer, due)
 	}
 	return nil
@@ -219,12 +219,12 @@ func (u *groupWorker) runLoop() error {
 const maxCommitBatchBytes = 4 << 20
 
 func (u *groupWorker) isCommitBatchFull(most int) bool {
-	return u.group.PendingBytes() >= most || u.outlet.Bytes >= maxCommitBatchBytes || u.group.NeedsCommit()
+	return u.group.PendingBytes() >= most || u.sinkRecords.Bytes >= maxCommitBatchBytes || u.group.NeedsCommit()
 }
 
-// maxCongestionWait limits how long a key group waits for other key groups to free memory by committing their evicted
+// maxMemoryWait limits how long a key group waits for other key groups to free memory by committing their evicted
 // state. The limit is needed because another key group may be stuck in user code.
-const maxCongestionWait = 5 * time.Second
+const maxMemoryWait = 5 * time.Second
 
 // doBoundedWork does a bounded amount of each kind of work. It returns the time at which more is due; MinTimestamp means
 // immediately.
@@ -234,29 +234,29 @@ func (u *groupWorker) doBoundedWork() (due model.Timestamp, err error) {
 		return model.MaxTimestamp, nil
 	}
 	if m := u.s.memory; m != nil && u.s.script == nil {
-		if until := u.workedAt.Add(maxCongestionWait); now < until && m.MustWaitForCommit() {
+		if until := u.lastActiveAt.Add(maxMemoryWait); now < until && m.MustWaitForCommit() {
 			return until, nil
 		}
-		u.workedAt = now
+		u.lastActiveAt = now
 	}
-	if u.woken.Swap(false) {
+	if u.readerHasInput.Swap(false) {
 		g.WakeReaders()
 	}
-	r, room := u.inbox.take()
+	r, room := u.fetchQueue.take()
 	if room {
 		u.s.fetchesChanged.send()
 	}
 	if r != nil {
 		if !keygroup.IsBroadcast(r.Value) {
-			u.meter.recordSentAt = r.Timestamp
+			u.timeMeter.recordSentAt = r.Timestamp
 		}
 		err = g.ProcessRecordAt(r.Offset, r.Value, now)
-		u.meter.recordSentAt = time.Time{}
+		u.timeMeter.recordSentAt = time.Time{}
 	}
 	if err == nil {
 		err = g.FireTimers(now)
 	}
-	reads := !u.isCommitBatchFull(u.s.flow.bytesPerKeyGroup()) && u.s.flow.canRead() && !u.s.isFinishingInFlightOnly() && (r == nil || !g.ShouldProcessBlocksFirst(now))
+	reads := !u.isCommitBatchFull(u.s.flow.bytesPerKeyGroup()) && u.s.flow.canRead() && !u.s.isFinishingInFlightOnly() && (r == nil || !g.ShouldPrioritizeShuffleInput(now))
 	if err == nil && reads {
 		began := time.Now()
 		if err = g.Read(now); u.s.script == nil { // scripted jobs must be deterministic
@@ -316,7 +316,7 @@ const maxDeferredTransactions = 20
 // commit batch if a transaction has requested one.
 func (u *groupWorker) handleCommitAndBatchRequest() (err error) {
 	s, asked := u.s, u.batchRequested.Load() // load before batchCommitted, so that the previous transaction's commit is not missed
-	if u.batchCommitted.Load() || u.hasUnapplied.Load() {
+	if u.batchCommitted.Load() || u.hasUnappliedRecords.Load() {
 		err = u.handleCommit()
 	}
 	if err != nil || !asked {
@@ -325,21 +325,21 @@ func (u *groupWorker) handleCommitAndBatchRequest() (err error) {
 	p := &keyGroupCommitBatch{worker: u}
 	if !u.commitPending {
 		s.mu.Lock()
-		cut := keygroup.CommitBatchOptions{Now: s.now(), Last: u.workerStopping.Load() || s.isFinishingInFlightOnly(), MaySnapshot: u.snapshot == nil && u.unapplied == nil && !u.releasing && !u.isBeingReleased() && !s.isFinishingInFlightOnly()}
+		cut := keygroup.CommitBatchOptions{Now: s.now(), Last: u.workerStopping.Load() || s.isFinishingInFlightOnly(), MaySnapshot: u.snapshot == nil && u.unappliedRecords == nil && !u.releasing && !u.isBeingReleased() && !s.isFinishingInFlightOnly()}
 		s.mu.Unlock()
 		cut.MaySnapshot = cut.MaySnapshot && u.snapshotWouldShrinkLog()
-		if !u.commitRequested && !u.releasing && !u.isBeingReleased() && u.outlet.Bytes == 0 && s.script == nil && s.maintenance == nil {
+		if !u.commitRequested && !u.releasing && !u.isBeingReleased() && u.sinkRecords.Bytes == 0 && s.script == nil && s.maintenance == nil {
 			cut.DeferFor = min(s.CommitEvery, maxDeferredTransactions*s.TransactionEvery)
 		}
-		if p.urgent, u.commitRequested = u.commitRequested, false; u.isBeingReleased() {
-			u.batchesSinceLeave++
+		if p.commitImmediately, u.commitRequested = u.commitRequested, false; u.isBeingReleased() {
+			u.batchesSinceRelease++
 		}
 		if p.CommitBatch, err = u.group.TakeCommitBatch(cut); err != nil {
 			return err
 		}
 		if u.commitPending = p.CommitBatch != nil; u.commitPending {
-			u.claim, p.firstBlockAt, u.firstBlockAt = new(atomic.Bool), u.firstBlockAt, time.Time{}
-			p.records, p.claim = append(u.outlet.TakeRecords(), s.quarantineRecords(p.Quarantined)...), u.claim
+			u.batchClaimed, p.firstBlockAt, u.firstBlockAt = new(atomic.Bool), u.firstBlockAt, time.Time{}
+			p.records, p.claimed = append(u.sinkRecords.TakeRecords(), s.quarantineRecords(p.Quarantined)...), u.batchClaimed
 		} else {
 			u.firstBlockAt = time.Time{} // time spent deferring a commit does not count as lag
 		}
@@ -348,7 +348,7 @@ func (u *groupWorker) handleCommitAndBatchRequest() (err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if p.CommitBatch != nil {
-		if u.commitBatch = p; !s.collectingBatches && p.urgent {
+		if u.commitBatch = p; !s.collectingBatches && p.commitImmediately {
 			s.commitNow.send()
 		}
 	}
@@ -363,10 +363,10 @@ func (u *groupWorker) handleCommitAndBatchRequest() (err error) {
 func (u *groupWorker) takeCommittedRecords() (records []*kgo.Record, part bool, started *pendingSnapshot) {
 	u.s.mu.Lock()
 	defer u.s.mu.Unlock()
-	records, u.unapplied, part = u.unapplied, nil, u.batchCommitted.Swap(false)
-	u.hasUnapplied.Store(false)
-	if x := u.snapshot; part && x != nil && x.hasMore && !x.started {
-		x.started, started = true, x
+	records, u.unappliedRecords, part = u.unappliedRecords, nil, u.batchCommitted.Swap(false)
+	u.hasUnappliedRecords.Store(false)
+	if x := u.snapshot; part && x != nil && x.hasMore && !x.writerStarted {
+		x.writerStarted, started = true, x
 	}
 	return records, part, started
 }
@@ -423,6 +423,6 @@ func (u *groupWorker) updateStats() {
 	}
 	u.s.mu.Lock()
 	defer u.s.mu.Unlock()
-	u.stats, u.logBytes = looks, u.group.ChangelogBytes()
+	u.stats, u.changelogBytes = looks, u.group.ChangelogBytes()
 	u.s.stats.recordDroppedElements(u.s.blocks.Plan, looks)
 }

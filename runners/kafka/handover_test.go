@@ -16,21 +16,21 @@ import (
 // This file tests that a key's pending work continues on another worker. The kill test covers windows, joins and
 // tables.
 
-// snoozer is a DoFn that keeps resetting each key's timer until ring is set.
-type snoozer struct {
+// timerResettingDoFn is a DoFn that keeps resetting each key's timer until ring is set.
+type timerResettingDoFn struct {
 	timer   state.ProcessingTimer
 	ring    *atomic.Bool
 	snoozes *atomic.Int64
 }
 
-func (d snoozer) Cells() []state.Cell { return []state.Cell{d.timer} }
+func (d timerResettingDoFn) Cells() []state.Cell { return []state.Cell{d.timer} }
 
-func (d snoozer) Process(_ context.Context, e *transforms.Keyed[int64, int64], _ transforms.Output[string]) error {
+func (d timerResettingDoFn) Process(_ context.Context, e *transforms.Keyed[int64, int64], _ transforms.Output[string]) error {
 	d.timer.SetAfter(e, 0)
 	return nil
 }
 
-func (d snoozer) OnTimer(_ context.Context, f *transforms.Firing[int64], out transforms.Output[string]) error {
+func (d timerResettingDoFn) OnTimer(_ context.Context, f *transforms.Firing[int64], out transforms.Output[string]) error {
 	if d.ring.Load() {
 		out.Emit(fmt.Sprint(f.Key))
 		return nil
@@ -40,13 +40,13 @@ func (d snoozer) OnTimer(_ context.Context, f *transforms.Firing[int64], out tra
 	return nil
 }
 
-func (snoozer) OnWindowExpiration(context.Context, *transforms.Firing[int64], transforms.Output[string]) error {
+func (timerResettingDoFn) OnWindowExpiration(context.Context, *transforms.Firing[int64], transforms.Output[string]) error {
 	return nil
 }
 
 func TestTimersInProcessingTimeFireOnceInTheNextMember(t *testing.T) {
-	w := newWorld(t)
-	d := snoozer{state.NewProcessingTimer("timer"), new(atomic.Bool), new(atomic.Int64)}
+	w := newKafkaTestEnv(t)
+	d := timerResettingDoFn{state.NewProcessingTimer("timer"), new(atomic.Bool), new(atomic.Int64)}
 	w.build = func(p *model.Pipeline) {
 		transforms.Write(transforms.ParDoKeyed(transforms.KeyBy(transforms.Read(p, w.feed), func(n int64) int64 { return n }), d), w.ledger)
 	}
@@ -75,7 +75,7 @@ func sequences(p *model.Pipeline, f *feed) model.PCollection[string] {
 }
 
 func TestMatchesThatHaveBegunContinueInOtherMembers(t *testing.T) {
-	w := newWorld(t)
+	w := newKafkaTestEnv(t)
 	w.feed.each = 800
 	w.runs(sequences)
 	a := w.start(nil)

@@ -15,7 +15,7 @@ import (
 
 func TestWorkerThatEndsIdleReportsTheStoredPosition(t *testing.T) {
 	const typo, ended = "start once with -allow-changed-io", "to read the input again"
-	w, dir := newWorld(t), t.TempDir()
+	w, dir := newKafkaTestEnv(t), t.TempDir()
 	w.must(os.WriteFile(filepath.Join(dir, "right.txt"), []byte("a line\n"), 0o644))
 	reads := func(name string) {
 		w.build = func(p *model.Pipeline) {

@@ -23,8 +23,8 @@ import (
 // This file stores each inbox (package io/inbox) in a topic with one partition. Every worker appends to it, and the
 // owner of its split reads it.
 
-// maxInboxBatch is the max.message.bytes of inbox topics. Managed clusters allow this much.
-const maxInboxBatch = 8 << 20
+// inboxMaxMessageBytes is the max.message.bytes of inbox topics. Managed clusters allow this much.
+const inboxMaxMessageBytes = 8 << 20
 
 // attachInboxes opens the logs of the pipeline's inboxes. A worker that takes a savepoint or drains the application
 // accepts no inbox messages.
@@ -63,7 +63,7 @@ type topicLog struct {
 
 func (l *topicLog) open(ctx context.Context) (err error) {
 	config := maps.Clone(requiredTopicSettings)
-	config[maxBytesSetting], config["segment.bytes"] = strconv.Itoa(maxInboxBatch), strconv.Itoa(64<<20) // disk space is freed by segment
+	config[maxMessageBytesSetting], config["segment.bytes"] = strconv.Itoa(inboxMaxMessageBytes), strconv.Itoa(64<<20) // disk space is freed by segment
 	if _, err := l.ensureTopic(ctx, l.topic, config); err != nil {
 		return err
 	}
@@ -71,7 +71,7 @@ func (l *topicLog) open(ctx context.Context) (err error) {
 		return err
 	}
 	l.producer, err = l.newClient(kgo.DefaultProduceTopic(l.topic), kgo.RecordPartitioner(kgo.ManualPartitioner()),
-		kgo.ProducerBatchMaxBytes(maxInboxBatch), kgo.ProducerLinger(0), kgo.MaxBufferedBytes(8*maxInboxBatch))
+		kgo.ProducerBatchMaxBytes(inboxMaxMessageBytes), kgo.ProducerLinger(0), kgo.MaxBufferedBytes(8*inboxMaxMessageBytes))
 	return err
 }
 
@@ -81,7 +81,7 @@ func (l *topicLog) Append(ctx context.Context, entries []msglog.Entry) error {
 	records := make([]*kgo.Record, len(entries))
 	for i := range entries {
 		records[i] = &kgo.Record{Value: entries[i].Encode(nil)}
-		if len(records[i].Value) > maxInboxBatch-1024 {
+		if len(records[i].Value) > inboxMaxMessageBytes-1024 {
 			return fmt.Errorf("%w: the message has %d bytes, and the limit on Kafka is 8 MiB", msglog.ErrTooLarge, len(entries[i].Data))
 		}
 	}
@@ -139,13 +139,13 @@ func (l *topicLog) Open(_ context.Context, p msglog.Position) (msglog.Cursor, er
 		return nil, err
 	}
 	c.add(map[int32]kgo.Offset{0: kgo.NewOffset().At(p.IDs)})
-	return &topicCursor{consumer: c, log: l, next: p.IDs, end: -1}, nil
+	return &topicCursor{consumer: c, log: l, nextOffset: p.IDs, endOffset: -1}, nil
 }
 
 type topicCursor struct {
 	*consumer
-	log       *topicLog
-	next, end int64
+	log                   *topicLog
+	nextOffset, endOffset int64
 }
 
 func (c *topicCursor) Poll() (entries []msglog.Entry, end int64, err error) {
@@ -159,24 +159,24 @@ func (c *topicCursor) Poll() (entries []msglog.Entry, end int64, err error) {
 			}
 			return
 		}
-		c.end = max(c.end, p.HighWatermark)
+		c.endOffset = max(c.endOffset, p.HighWatermark)
 		for _, r := range p.Records {
 			e, invalid := msglog.Decode(r.Value)
-			if r.Offset != c.next { // the topic has neither transactions nor compaction, so it has no gaps
+			if r.Offset != c.nextOffset { // the topic has neither transactions nor compaction, so it has no gaps
 				err = cmp.Or(err, c.missingRecordsError())
 			} else if invalid != nil {
 				err = cmp.Or(err, fmt.Errorf("topic %s, offset %d: %w", c.topic, r.Offset, invalid))
 			}
-			c.next = r.Offset + 1
-			e.Offset, e.Next = r.Offset, c.next
+			c.nextOffset = r.Offset + 1
+			e.Offset, e.Next = r.Offset, c.nextOffset
 			entries = append(entries, e)
 		}
 	})
-	return entries, c.end, err
+	return entries, c.endOffset, err
 }
 
 func (c *topicCursor) missingRecordsError() error {
-	return fmt.Errorf("%w: topic %s no longer has offset %d, so acknowledged messages may be lost; to continue without them, rename the transform (model.Name) and start once with -allow-dropped-state", source.ErrChanged, c.topic, c.next)
+	return fmt.Errorf("%w: topic %s no longer has offset %d, so acknowledged messages may be lost; to continue without them, rename the transform (model.Name) and start once with -allow-dropped-state", source.ErrChanged, c.topic, c.nextOffset)
 }
 
 func (*topicCursor) WakeBy(func()) bool       { return false }

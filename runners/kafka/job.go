@@ -29,23 +29,23 @@ type job struct {
 	done             chan struct{}
 	processedElement atomic.Bool // the worker has processed an element, so the pipeline is not simply misconfigured
 
-	gaps     map[missingBlocks]bool // missing records that earlier sessions encountered; used only by the run method
-	poison   quarantineState
-	warnings *diagnostics.WarningLogger
+	knownBlocksTopicGaps map[blocksTopicGap]bool // missing records that earlier sessions encountered; used only by the run method
+	quarantine           quarantineState
+	warnings             *diagnostics.WarningLogger
 
-	mu            sync.Mutex
-	session       *session       // the current session, or nil
-	changed       chan struct{}  // closed when session changes
-	last          runners.Report // the report returned while there is no session
-	restart       runners.RestartReport
-	failures      []runners.Failure
-	analysis      *diagnostics.Analysis
-	waitingReason string
-	err           error
+	mu             sync.Mutex
+	session        *session       // the current session, or nil
+	sessionChanged chan struct{}  // closed when session changes
+	lastReport     runners.Report // the report returned while there is no session
+	restartReport  runners.RestartReport
+	failures       []runners.Failure
+	analysis       *diagnostics.Analysis
+	waitingReason  string
+	err            error
 }
 
 func newJob(r Runner, p *model.Pipeline) *job {
-	j := &job{Runner: r, pipeline: p, gaps: map[missingBlocks]bool{}, stopping: make(chan struct{}), done: make(chan struct{}), changed: make(chan struct{}), last: runners.Report{State: runners.Starting}}
+	j := &job{Runner: r, pipeline: p, knownBlocksTopicGaps: map[blocksTopicGap]bool{}, stopping: make(chan struct{}), done: make(chan struct{}), sessionChanged: make(chan struct{}), lastReport: runners.Report{State: runners.Starting}}
 	j.stop = sync.OnceFunc(func() { close(j.stopping) })
 	return j
 }
@@ -58,14 +58,14 @@ func (j *job) run(ctx context.Context) {
 	}
 	j.mu.Lock()
 	j.analysis = nil
-	j.err, j.last.State, j.restart.Next = err, runners.Failed, time.Time{}
+	j.err, j.lastReport.State, j.restartReport.Next = err, runners.Failed, time.Time{}
 	switch err {
 	case nil:
-		j.last.State = runners.Finished
+		j.lastReport.State = runners.Finished
 	case runners.ErrStopped:
-		j.last.State = runners.Stopped
+		j.lastReport.State = runners.Stopped
 	}
-	last := j.last
+	last := j.lastReport
 	j.mu.Unlock()
 	if last.Member != nil {
 		j.warnings.End(last)
@@ -128,7 +128,7 @@ func (j *job) logExitWithoutElements(err error, isNew bool) {
 
 // prepareToJoin checks and opens everything that a worker needs before it joins.
 func (j *job) prepareToJoin(ctx context.Context, a *application) error {
-	if a.replicas == 1 && a.brokers > 1 {
+	if a.replicationFactor == 1 && a.brokerCount > 1 {
 		j.Logger.Warn("the application's state is on one broker only, and would be lost with its disk", "topic", a.stateTopic(), "to do", "give the application's topics three replicas")
 	}
 	for _, f := range []func(context.Context) error{a.checkMaintenanceAllowed, a.openStorage} {
@@ -136,7 +136,7 @@ func (j *job) prepareToJoin(ctx context.Context, a *application) error {
 			return keygroup.MarkPermanent(err)
 		}
 	}
-	return j.poison.initQuarantine(ctx, a)
+	return j.quarantine.initQuarantine(ctx, a)
 }
 
 // runSessions runs sessions until one succeeds or fails permanently.
@@ -153,7 +153,7 @@ func (j *job) runSessions(ctx context.Context, a *application, v pipelineVersion
 			j.awaitSavepointWorker(ctx, a, paused)
 			continue
 		}
-		spared, err := j.poison.recordElementFailure(a, err)
+		spared, err := j.quarantine.recordElementFailure(a, err)
 		if restart.IsPermanent(err) && !spared {
 			return err
 		}
@@ -175,7 +175,7 @@ func (j *job) runSessions(ctx context.Context, a *application, v pipelineVersion
 		case !j.processedElement.Load():
 			return err
 		default:
-			if delay, why = decide(time.Now(), time.Since(s.began)); why != "" && j.Report().Restart.Restarts == 0 {
+			if delay, why = decide(time.Now(), time.Since(s.startedAt)); why != "" && j.Report().Restart.Restarts == 0 {
 				return err
 			} else if why != "" {
 				return fmt.Errorf("%w\nthe worker does not rejoin: %s", err, why)
@@ -196,7 +196,7 @@ func (j *job) runSessions(ctx context.Context, a *application, v pipelineVersion
 func (j *job) runSession(s *session) error {
 	j.mu.Lock()
 	j.setSession(s)
-	j.restart.Next = time.Time{}
+	j.restartReport.Next = time.Time{}
 	j.mu.Unlock()
 	err := s.run()
 	last := s.statusSnapshot(time.Now()).Report
@@ -204,7 +204,7 @@ func (j *job) runSession(s *session) error {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	j.setSession(nil)
-	j.last = last
+	j.lastReport = last
 	if err == nil || err == runners.ErrStopped {
 		return err
 	}
@@ -213,8 +213,8 @@ func (j *job) runSession(s *session) error {
 
 // setSession replaces the current session. The caller holds j.mu.
 func (j *job) setSession(s *session) {
-	close(j.changed)
-	j.session, j.changed = s, make(chan struct{})
+	close(j.sessionChanged)
+	j.session, j.sessionChanged = s, make(chan struct{})
 }
 
 // joinBlockedReason returns the reason why a worker cannot join, and the remedy.
@@ -244,8 +244,8 @@ func (j *job) recordRestart(err error, delay time.Duration) {
 	j.Logger.Warn("the worker discards its uncommitted work and rejoins", "error", err, "in", delay)
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	j.last.State, j.failures = runners.Restarting, diagnostics.RecordFailure(j.failures, err, time.Now())
-	j.restart = runners.RestartReport{Restarts: j.restart.Restarts + 1, LastFailure: err.Error(), Next: time.Now().Add(delay)}
+	j.lastReport.State, j.failures = runners.Restarting, diagnostics.RecordFailure(j.failures, err, time.Now())
+	j.restartReport = runners.RestartReport{Restarts: j.restartReport.Restarts + 1, LastFailure: err.Error(), Next: time.Now().Add(delay)}
 }
 
 var errNoSavepoints = errors.New("the Kafka runner takes no checkpoints: each transaction is durable. For a savepoint of the application, use `millrace savepoint -brokers`, or stop all workers and start one with -save-to (kafka.Runner.SaveTo); to drain it, with -drain")

@@ -10,5 +10,5 @@ func SourceShare(of runners.Job) float64 {
 	if j.session == nil {
 		return 0
 	}
-	return j.session.shares[0].Fraction()
+	return j.session.rateLimitShares[0].Fraction()
 }

@@ -35,7 +35,7 @@ func (s *blockingService) call(ctx context.Context, n int64) (int64, error) {
 }
 
 // startWorkers starts n workers, and waits until each owns an equal share of the key groups.
-func (w *world) startWorkers(n, keyGroups int) (workers []*member) {
+func (w *kafkaTestEnv) startWorkers(n, keyGroups int) (workers []*member) {
 	for range n {
 		workers = append(workers, w.start(func(r *kafka.Runner) { r.KeyGroups = keyGroups }))
 	}
@@ -46,7 +46,7 @@ func (w *world) startWorkers(n, keyGroups int) (workers []*member) {
 }
 
 // produceMany writes n empty records to a partition of the topic "in".
-func (w *world) produceMany(partition int32, n int) {
+func (w *kafkaTestEnv) produceMany(partition int32, n int) {
 	records := make([]*kgo.Record, n)
 	for i := range records {
 		records[i] = &kgo.Record{Topic: "in", Partition: partition}
@@ -62,7 +62,7 @@ func TestAtOnceAppliesToTheWholeApplication(t *testing.T) {
 	}{{"one worker", 1, 8, []float64{1}}, {"one split", 2, 1, []float64{1.0 / 8, 1}}, {"two workers", 2, 8, []float64{0.5, 0.5}}} {
 		t.Run(c.name, func(t *testing.T) {
 			const atOnce, each = 50, 200
-			w := newWorld(t, kfake.SeedTopics(int32(c.partitions), "in"))
+			w := newKafkaTestEnv(t, kfake.SeedTopics(int32(c.partitions), "in"))
 			service := &blockingService{done: make(chan struct{})}
 			w.build = func(p *model.Pipeline) {
 				records := transforms.Read(p, kafkaio.Source(kafkaio.ReadOptions{Cluster: kafkaio.Cluster{Brokers: w.brokers}, Topics: []string{"in"}, Start: kafkaio.Earliest()}))
@@ -93,7 +93,7 @@ func TestAtOnceAppliesToTheWholeApplication(t *testing.T) {
 
 func TestLimitRateIsEvenAcrossWorkers(t *testing.T) {
 	const rate, calls = 100, 300
-	w := newWorld(t)
+	w := newKafkaTestEnv(t)
 	var mu sync.Mutex
 	var times []time.Time
 	w.build = func(p *model.Pipeline) {

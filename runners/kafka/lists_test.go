@@ -27,12 +27,12 @@ func longLists(p *model.Pipeline, f *feed) model.PCollection[string] {
 	right := transforms.Filter(left, func(kv pair) bool { return kv.Value%7 == 0 })
 	within := transforms.Within{Before: 5 * time.Minute, After: 5 * time.Minute}
 	pairs := transforms.JoinWithin(left, right, within, func(k, a, b int64) pair { return model.KVOf(k, 1+a*b) }, model.Name("lists"))
-	return lines(transforms.CombinePerKey(in(pairs, windowing.Fixed{Size: 30 * time.Second}), transforms.Sum, model.Name("sums")))
+	return lines(transforms.CombinePerKey(applyWindowFn(pairs, windowing.Fixed{Size: 30 * time.Second}), transforms.Sum, model.Name("sums")))
 }
 
 // hasListsInParts checks that the checkpoint has format 6 and contains lists stored in several parts. The values of
 // such entries start with the byte 255.
-func (w *world) hasListsInParts(dir string) {
+func (w *kafkaTestEnv) hasListsInParts(dir string) {
 	w.t.Helper()
 	found, err := checkpoint.Inspect(vfs.Default, dir, backend.DefaultKeyGroups)
 	w.must(err)
@@ -52,7 +52,7 @@ func (w *world) hasListsInParts(dir string) {
 }
 
 func TestAppResumesFromListsThatWereSavedInParts(t *testing.T) {
-	w, dir := newWorld(t), t.TempDir()
+	w, dir := newKafkaTestEnv(t), t.TempDir()
 	w.feed.each = 2000
 	w.runs(longLists)
 	w.aloneWith(direct.Checkpoints{Dir: dir, Memory: 1 << 15}, 1430, 3)

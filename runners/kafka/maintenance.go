@@ -28,11 +28,11 @@ import (
 // consumer group with a unique protocol name, so it gets either all key groups or none. Its transactions are fenced
 // like those of any worker.
 type maintenanceOp struct {
-	activity, pastParticiple string
-	// If beforeKeyGroups is true, the operation runs before any key group is opened. If frozen is true, processing time
+	activity, completedVerb string
+	// If runsBeforeKeyGroups is true, the operation runs before any key group is opened. If frozen is true, processing time
 	// does not advance and no source is read.
-	beforeKeyGroups, frozen bool
-	run                     func(*session) error // nil if the key groups complete the operation without further calls
+	runsBeforeKeyGroups, pausesTimeAndSources bool
+	run                                       func(*session) error // nil if the key groups complete the operation without further calls
 	// alreadyDone, if set, reports whether another worker has completed the operation.
 	alreadyDone func() bool
 }
@@ -41,7 +41,7 @@ type maintenanceOp struct {
 // completed one. The receiver may be nil.
 func (e *maintenanceOp) finalError(err error) error {
 	if e != nil && err == runners.ErrStopped {
-		return fmt.Errorf("the worker was stopped before the application was %s; start the worker again", e.pastParticiple)
+		return fmt.Errorf("the worker was stopped before the application was %s; start the worker again", e.completedVerb)
 	}
 	return err
 }
@@ -49,9 +49,9 @@ func (e *maintenanceOp) finalError(err error) error {
 func (j *job) requestedMaintenance() *maintenanceOp {
 	switch {
 	case j.SaveTo != "":
-		return &maintenanceOp{activity: "saves the application", pastParticiple: "saved", frozen: true, run: (*session).writeSavepoint}
+		return &maintenanceOp{activity: "saves the application", completedVerb: "saved", pausesTimeAndSources: true, run: (*session).writeSavepoint}
 	case j.Drain:
-		return &maintenanceOp{activity: "drains the application", pastParticiple: "drained"}
+		return &maintenanceOp{activity: "drains the application", completedVerb: "drained"}
 	}
 	return nil
 }
@@ -88,7 +88,7 @@ func (s *session) runMaintenance() {
 	s.runInBackground(func() error {
 		err := s.maintenance.run(s)
 		if err == nil && s.ctx.Err() == nil {
-			s.ended.send()
+			s.jobEnded.send()
 		}
 		return err
 	})
@@ -119,7 +119,7 @@ func (s *session) writeSavepoint() error {
 	var first keyGroupPosition
 	s.mu.Lock()
 	if u := s.workers[0]; u != nil {
-		first = u.committed
+		first = u.committedPosition
 	}
 	s.mu.Unlock()
 	if _, err := s.commitRecords(first, &kgo.Record{Topic: s.plansTopic(), Value: saved.Encode()}); err != nil {
@@ -188,7 +188,7 @@ func (j *job) restore(ctx context.Context, a *application, from *savepoints.Loca
 		return nil
 	}
 	if err := j.runSessions(ctx, a, pipelineVersion{}, &maintenanceOp{
-		activity: "restores the application", pastParticiple: "restored", beforeKeyGroups: true, run: func(s *session) error { return s.importCheckpoint(from) },
+		activity: "restores the application", completedVerb: "restored", runsBeforeKeyGroups: true, run: func(s *session) error { return s.importCheckpoint(from) },
 		alreadyDone: func() bool { all, _ := a.readPipelineVersions(ctx); return all != nil },
 	}); err != nil {
 		return err
@@ -240,8 +240,8 @@ func (s *session) importCheckpoint(from *savepoints.LocatedCheckpoint) error {
 // every transaction to commit an offset (rule 2 in doc.go), so it also commits the given position for that partition's
 // key group. It returns the new position.
 func (s *session) commitRecords(at keyGroupPosition, records ...*kgo.Record) (keyGroupPosition, error) {
-	s.transaction.Lock()
-	defer s.transaction.Unlock()
+	s.transactionMu.Lock()
+	defer s.transactionMu.Unlock()
 	t, group := s.newTransaction(), records[0].Partition
 	t.otherRecords, t.offsets[group] = records, at
 	err := t.run()

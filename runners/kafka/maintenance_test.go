@@ -26,17 +26,17 @@ import (
 
 type pair = model.KV[int64, int64]
 
-func in[T any](c model.PCollection[T], w model.WindowFn) model.PCollection[T] {
+func applyWindowFn[T any](c model.PCollection[T], w model.WindowFn) model.PCollection[T] {
 	return transforms.Window(c, model.WindowingStrategy{Windows: w})
 }
 
 func tagged[T any](tag string, c model.PCollection[T]) model.PCollection[string] {
-	return in(transforms.MapElement(c, func(e model.Element[T]) string { return fmt.Sprint(tag, " ", e.Window, " ", e.Value) }), windowing.Global{})
+	return applyWindowFn(transforms.MapElement(c, func(e model.Element[T]) string { return fmt.Sprint(tag, " ", e.Window, " ", e.Value) }), windowing.Global{})
 }
 
-// everything builds a pipeline with every kind of state: window state, keyed state, timers, a side input with buffered
+// allStateKindsPipeline builds a pipeline with every kind of state: window state, keyed state, timers, a side input with buffered
 // main input, and asynchronous calls.
-func everything(p *model.Pipeline, f *feed) model.PCollection[string] {
+func allStateKindsPipeline(p *model.Pipeline, f *feed) model.PCollection[string] {
 	numbers := transforms.Async(transforms.Read(p, f, model.Name("numbers")), transforms.Calls{AtOnce: 64}, func(_ context.Context, n int64) (int64, error) {
 		for f.slow.Load() && n/splits == f.released.Load()-1 {
 			time.Sleep(time.Millisecond)
@@ -44,27 +44,27 @@ func everything(p *model.Pipeline, f *feed) model.PCollection[string] {
 		return n, nil
 	})
 	keyed := transforms.KeyBy(numbers, func(n int64) int64 { return n / splits % 200 })
-	fixed := transforms.CombinePerKey(in(keyed, windowing.Fixed{Size: 30 * time.Second}), transforms.Sum, model.Name("fixed"))
-	sliding := transforms.CombinePerKey(in(keyed, windowing.Sliding{Size: 40 * time.Second, Every: 20 * time.Second}), transforms.Sum, model.Name("sliding"))
-	sessions := transforms.CombinePerKey(in(keyed, windowing.Sessions{Gap: 25 * time.Second}), transforms.Sum, model.Name("sessions"))
-	short := transforms.CombinePerKey(in(keyed, windowing.Fixed{Size: 7 * time.Second}), transforms.Sum, model.Name("short"))
-	shares := transforms.MapWith(in(short, windowing.Fixed{Size: 30 * time.Second}), transforms.AsMap(fixed), func(kv pair, sums transforms.MapView[int64, int64]) string {
+	fixed := transforms.CombinePerKey(applyWindowFn(keyed, windowing.Fixed{Size: 30 * time.Second}), transforms.Sum, model.Name("fixed"))
+	sliding := transforms.CombinePerKey(applyWindowFn(keyed, windowing.Sliding{Size: 40 * time.Second, Every: 20 * time.Second}), transforms.Sum, model.Name("sliding"))
+	sessions := transforms.CombinePerKey(applyWindowFn(keyed, windowing.Sessions{Gap: 25 * time.Second}), transforms.Sum, model.Name("sessions"))
+	short := transforms.CombinePerKey(applyWindowFn(keyed, windowing.Fixed{Size: 7 * time.Second}), transforms.Sum, model.Name("short"))
+	shares := transforms.MapWith(applyWindowFn(short, windowing.Fixed{Size: 30 * time.Second}), transforms.AsMap(fixed), func(kv pair, sums transforms.MapView[int64, int64]) string {
 		sum, _ := sums.Get(kv.Key)
 		return fmt.Sprint(kv, " of ", sum)
 	}, model.Name("shares"))
-	totals := transforms.ParDoKeyed(keyed, tally{state.NewMap[string, int64]("open"), state.NewEventTimerFamily("over")}, model.Name("totals"))
+	totals := transforms.ParDoKeyed(keyed, intervalSumDoFn{state.NewMap[string, int64]("open"), state.NewEventTimerFamily("over")}, model.Name("totals"))
 	return transforms.Flatten(tagged("sliding", sliding), tagged("session", sessions), tagged("share", shares), tagged("total", totals))
 }
 
-// tally is a DoFn that sums the numbers in each 45-second interval.
-type tally struct {
+// intervalSumDoFn is a DoFn that sums the numbers in each 45-second interval.
+type intervalSumDoFn struct {
 	open state.Map[string, int64]
 	over state.EventTimerFamily
 }
 
-func (l tally) Cells() []state.Cell { return []state.Cell{l.open, l.over} }
+func (l intervalSumDoFn) Cells() []state.Cell { return []state.Cell{l.open, l.over} }
 
-func (l tally) Process(_ context.Context, e *transforms.Keyed[int64, int64], _ transforms.Output[string]) error {
+func (l intervalSumDoFn) Process(_ context.Context, e *transforms.Keyed[int64, int64], _ transforms.Output[string]) error {
 	const period = 45_000_000
 	end := e.Timestamp - e.Timestamp%period + period
 	tag := fmt.Sprint(int64(end))
@@ -73,19 +73,19 @@ func (l tally) Process(_ context.Context, e *transforms.Keyed[int64, int64], _ t
 	return nil
 }
 
-func (l tally) OnTimer(_ context.Context, f *transforms.Firing[int64], out transforms.Output[string]) error {
+func (l intervalSumDoFn) OnTimer(_ context.Context, f *transforms.Firing[int64], out transforms.Output[string]) error {
 	out.Emit(fmt.Sprint(f.Key, " ", l.open.Get(f, f.Tag), " ", f.Tag))
 	l.open.Remove(f, f.Tag)
 	return nil
 }
 
 // alone runs the pipeline on the direct runner until each split has been read up to position n.
-func (w *world) alone(dir string, n int64, tasks int) {
+func (w *kafkaTestEnv) alone(dir string, n int64, tasks int) {
 	w.t.Helper()
 	w.aloneWith(direct.Checkpoints{Dir: dir}, n, tasks)
 }
 
-func (w *world) aloneWith(checkpoints direct.Checkpoints, n int64, tasks int) {
+func (w *kafkaTestEnv) aloneWith(checkpoints direct.Checkpoints, n int64, tasks int) {
 	w.t.Helper()
 	w.feed.release(n)
 	w.feed.slow.Store(n < w.feed.each)
@@ -112,9 +112,9 @@ func (m *member) endsWell() {
 }
 
 func TestMigrationFromDirectToKafkaAndBack(t *testing.T) {
-	w, dir := newWorld(t), t.TempDir()
+	w, dir := newKafkaTestEnv(t), t.TempDir()
 	w.feed.each = 2000
-	w.runs(everything)
+	w.runs(allStateKindsPipeline)
 	one, between, home := filepath.Join(dir, "one"), filepath.Join(dir, "between"), filepath.Join(dir, "home")
 	w.alone(one, 430, 3)
 
@@ -148,23 +148,23 @@ func TestMigrationFromDirectToKafkaAndBack(t *testing.T) {
 	w.must(os.RemoveAll(between))
 	w.start(func(r *kafka.Runner) { next(r); r.Restore, r.SaveTo = between, home }).endsWell() // the deleted directory is not read, because the application was already restored from it
 	w.alone(home, w.feed.each, 3)
-	w.finishAs(everything)
+	w.finishAs(allStateKindsPipeline)
 }
 
 func TestAnyNumberOfKeyGroupsMigratesToTheDirectRunner(t *testing.T) {
-	w, home := newWorld(t), t.TempDir()
+	w, home := newKafkaTestEnv(t), t.TempDir()
 	w.feed.each = 1000
-	w.runs(everything)
+	w.runs(allStateKindsPipeline)
 	m := w.start(func(r *kafka.Runner) { r.KeyGroups = 3 })
 	w.reads(530)
 	m.stop()
 	w.start(func(r *kafka.Runner) { r.KeyGroups, r.SaveTo = 0, home }).endsWell()
 	w.alone(home, w.feed.each, 2)
-	w.finishAs(everything)
+	w.finishAs(allStateKindsPipeline)
 }
 
 func TestSavepointWaitsForInFlightBlocks(t *testing.T) {
-	w, home := newWorld(t), t.TempDir()
+	w, home := newKafkaTestEnv(t), t.TempDir()
 	w.ran()
 	release := w.holdFetches("app-blocks")
 	m := w.start(nil)
@@ -183,9 +183,9 @@ func TestSavepointWaitsForInFlightBlocks(t *testing.T) {
 }
 
 func TestInterruptedRestoreStartsOver(t *testing.T) {
-	w, dir := newWorld(t), t.TempDir()
+	w, dir := newKafkaTestEnv(t), t.TempDir()
 	w.alone(dir, 430, 2)
-	restoring := func(r *kafka.Runner) { mortal(r); r.Restore = dir }
+	restoring := func(r *kafka.Runner) { withShortSessionTimeout(r); r.Restore = dir }
 	commits, cut := 0, make(chan struct{})
 	w.cluster.ControlKey(kmsg.EndTxn.Int16(), func(kmsg.Request) (kmsg.Response, error, bool) {
 		if commits++; commits != 3 {
@@ -204,7 +204,7 @@ func TestInterruptedRestoreStartsOver(t *testing.T) {
 }
 
 func TestRestoreAndSaveErrorsAreReported(t *testing.T) {
-	w, dir, ended := newWorld(t), t.TempDir(), t.TempDir()
+	w, dir, ended := newKafkaTestEnv(t), t.TempDir(), t.TempDir()
 	w.alone(dir, 100, 2)
 	w.start(func(r *kafka.Runner) { r.SaveTo = ended }).fails("app has not run")
 	w.start(func(r *kafka.Runner) { r.Restore = ended }).fails("no checkpoint found")
@@ -226,7 +226,7 @@ func TestRestoreAndSaveErrorsAreReported(t *testing.T) {
 }
 
 func TestAppThatContinuesAfterItWasSavedWarns(t *testing.T) {
-	w := newWorld(t)
+	w := newKafkaTestEnv(t)
 	w.ran()
 	w.start(func(r *kafka.Runner) { r.SaveTo = t.TempDir() }).endsWell()
 	m := w.start(nil)
@@ -235,17 +235,19 @@ func TestAppThatContinuesAfterItWasSavedWarns(t *testing.T) {
 	}
 }
 
-// endless is an unbounded test source that supports split discovery.
-type endless struct{ *feed }
+// unboundedFeed is an unbounded test source that supports split discovery.
+type unboundedFeed struct{ *feed }
 
-func (endless) Bounded() bool               { return false }
-func (endless) RefreshEvery() time.Duration { return time.Hour }
+func (unboundedFeed) Bounded() bool               { return false }
+func (unboundedFeed) RefreshEvery() time.Duration { return time.Hour }
 
-func (endless) NewSplits(context.Context, func(string) bool) ([]source.Split, error) { return nil, nil }
+func (unboundedFeed) NewSplits(context.Context, func(string) bool) ([]source.Split, error) {
+	return nil, nil
+}
 
 func TestADrainedAppFiresItsWindowsAndReadsNoMore(t *testing.T) {
-	w := newWorld(t)
-	w.build = func(p *model.Pipeline) { w.write(sumsOf(p, endless{w.feed})) }
+	w := newKafkaTestEnv(t)
+	w.build = func(p *model.Pipeline) { w.write(sumsOf(p, unboundedFeed{w.feed})) }
 	m := w.start(nil)
 	w.feed.release(450)
 	w.until("all is read", func() bool { r := m.Report(); return len(r.Sources) > 0 && r.Sources[0].Elements == 3*450+10 })

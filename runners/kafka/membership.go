@@ -21,7 +21,7 @@ import (
 // fetches no records.
 
 type membership struct {
-	group         *kgo.Client
+	groupClient   *kgo.Client
 	memberID      atomic.Pointer[string] // the worker's member ID at its first assignment
 	firstMemberID atomic.Pointer[string] // like memberID, but not cleared when the key groups are lost
 }
@@ -34,7 +34,7 @@ func (s groupErrorHook) OnGroupManageError(err error) {
 	if isAnyError(err, kerr.UnknownMemberID, kerr.IllegalGeneration) {
 		err = errFenced
 	}
-	s.end(fmt.Errorf("the group %s: %w", s.App, err))
+	s.cancel(fmt.Errorf("the group %s: %w", s.App, err))
 }
 
 // coordinatorTimeout is how long a worker retries requests to the group's coordinator. By default, the client gives up
@@ -44,7 +44,7 @@ func (s groupErrorHook) OnGroupManageError(err error) {
 const coordinatorTimeout = 30 * time.Second
 
 func (s *session) joinGroup() (err error) {
-	s.group, err = s.newClient(
+	s.groupClient, err = s.newClient(
 		kgo.ClientID(s.name), kgo.ConsumerGroup(s.App), kgo.DisableAutoCommit(), kgo.Balancers(keyGroupBalancer{kgo.CooperativeStickyBalancer(), s}),
 		kgo.SessionTimeout(s.SessionTimeout), kgo.HeartbeatInterval(s.heartbeatInterval()), kgo.RebalanceTimeout(transactionTimeout),
 		kgo.OnPartitionsAssigned(s.onPartitionsAssigned), kgo.OnPartitionsRevoked(s.onPartitionsRevoked), kgo.WithHooks(groupErrorHook{s}),
@@ -54,8 +54,8 @@ func (s *session) joinGroup() (err error) {
 		kgo.RetryBackoffFn(func(int) time.Duration { return s.heartbeatInterval() }),
 	)
 	if err == nil {
-		s.group.PauseFetchTopics(s.blocksTopic())
-		s.group.AddConsumeTopics(s.blocksTopic())
+		s.groupClient.PauseFetchTopics(s.blocksTopic())
+		s.groupClient.AddConsumeTopics(s.blocksTopic())
 	}
 	return err
 }
@@ -63,7 +63,7 @@ func (s *session) joinGroup() (err error) {
 // pollGroupErrors polls the group's client for authorization errors.
 func (s *session) pollGroupErrors() error {
 	for s.ctx.Err() == nil {
-		if err := s.group.PollFetches(s.ctx).Err(); isAnyError(err, kerr.TopicAuthorizationFailed, kerr.GroupAuthorizationFailed) {
+		if err := s.groupClient.PollFetches(s.ctx).Err(); isAnyError(err, kerr.TopicAuthorizationFailed, kerr.GroupAuthorizationFailed) {
 			return err
 		}
 	}
@@ -75,7 +75,7 @@ func (s *session) onPartitionsAssigned(_ context.Context, cl *kgo.Client, added 
 	s.firstMemberID.CompareAndSwap(nil, &id)
 	s.memberID.CompareAndSwap(nil, &id)
 	if *s.memberID.Load() != id {
-		s.end(errFenced)
+		s.cancel(errFenced)
 	}
 	s.job.setJoinBlockedReason("", "")
 	if groups := slices.Sorted(slices.Values(added[s.blocksTopic()])); len(groups) > 0 && s.ctx.Err() == nil {
@@ -84,7 +84,7 @@ func (s *session) onPartitionsAssigned(_ context.Context, cl *kgo.Client, added 
 			s.Logger.Warn("partitions were added to the topic; they are not used, and the next start rejects them", "topic", s.blocksTopic())
 		}
 		if err := s.openKeyGroups(groups); err != nil {
-			s.end(err)
+			s.cancel(err)
 		}
 	}
 }
@@ -98,15 +98,15 @@ func (s *session) onPartitionsRevoked(_ context.Context, _ *kgo.Client, taken ma
 		s.releaseKeyGroups(units, false)
 	}
 	if s.ctx.Err() != nil { // a session that has ended may still be in a transaction
-		s.transaction.Lock()
-		defer s.transaction.Unlock()
+		s.transactionMu.Lock()
+		defer s.transactionMu.Unlock()
 	}
 }
 
 // groupGeneration returns the member ID and generation with which a transaction proves that the worker owns its key
 // groups (rule 2 in doc.go).
 func (s *session) groupGeneration() (member string, generation int32, err error) {
-	member, generation = s.group.GroupMetadata()
+	member, generation = s.groupClient.GroupMetadata()
 	// Read the session's recorded member ID after the metadata, because the client may have rejoined under a new ID.
 	// Reject an empty ID, for which the cluster would skip its generation check.
 	if pinned := s.memberID.Load(); pinned == nil || *pinned != member || member == "" || generation < 0 {
@@ -118,16 +118,16 @@ func (s *session) groupGeneration() (member string, generation int32, err error)
 // leaveGroup leaves the group, which triggers an immediate rebalance. If no broker responds, the others notice after the
 // session timeout.
 func (s *session) leaveGroup() {
-	if s.group == nil {
+	if s.groupClient == nil {
 		return
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), s.SessionTimeout)
 	defer cancel()
-	if err := s.group.LeaveGroupContext(ctx); errors.Is(err, context.DeadlineExceeded) {
-		go s.group.Close() // close in the background, because Close would wait for the response that just timed out
+	if err := s.groupClient.LeaveGroupContext(ctx); errors.Is(err, context.DeadlineExceeded) {
+		go s.groupClient.Close() // close in the background, because Close would wait for the response that just timed out
 		return
 	}
-	s.group.Close()
+	s.groupClient.Close()
 }
 
 // abortOrphanTransactions aborts the open transactions of members that have left the consumer group (rule 6 in doc.go).

@@ -17,13 +17,13 @@ import (
 // This file observes the worker every second, and adds the analyzer's diagnostics to reports.
 
 const (
-	observeEvery = time.Second
+	monitorInterval = time.Second
 	// These are the intervals, counted in observations, at which warnings are logged again and quarantine rules are aged.
 	// The rules measure their age in checkpoints, which this runner does not take, so ten seconds count as one
 	// checkpoint.
-	warnInterval, ruleAgingInterval = 3, 10
-	// visitTimeout is how long an observation waits for a key group.
-	visitTimeout = 100 * time.Millisecond
+	observationsPerWarning, observationsPerRuleAging = 3, 10
+	// keyGroupInspectionTimeout is how long an observation waits for a key group.
+	keyGroupInspectionTimeout = 100 * time.Millisecond
 )
 
 // startMonitoring monitors the job until stop is called.
@@ -40,7 +40,7 @@ func (j *job) startMonitoring(a *application) (stop func()) {
 }
 
 func (j *job) monitorUntil(ctx context.Context, a *application) {
-	tick, analyzer := time.NewTicker(observeEvery), diagnostics.NewAnalyzer(a.blocks.Plan, j.Logger)
+	tick, analyzer := time.NewTicker(monitorInterval), diagnostics.NewAnalyzer(a.blocks.Plan, j.Logger)
 	defer tick.Stop()
 	for looks := 1; ; looks++ {
 		select {
@@ -49,11 +49,11 @@ func (j *job) monitorUntil(ctx context.Context, a *application) {
 		case <-tick.C:
 		}
 		obs := j.statusSnapshot(time.Now())
-		if looks%warnInterval == 0 && obs.Report.Endless && obs.Tasks != nil {
+		if looks%observationsPerWarning == 0 && obs.Report.Endless && obs.Tasks != nil {
 			j.warnings.CheckDroppedElements(obs.Report)
 		}
-		if looks%ruleAgingInterval == 0 && obs.Tasks != nil && !slices.ContainsFunc(obs.Report.Member.KeyGroups, func(g runners.KeyGroupReport) bool { return g.Restoring }) {
-			j.poison.rules.RecordDurableCheckpoint()
+		if looks%observationsPerRuleAging == 0 && obs.Tasks != nil && !slices.ContainsFunc(obs.Report.Member.KeyGroups, func(g runners.KeyGroupReport) bool { return g.Restoring }) {
+			j.quarantine.rules.RecordDurableCheckpoint()
 		}
 		j.setDiagnostics(analyzer.Analyze(obs))
 	}
@@ -68,7 +68,7 @@ func (j *job) setDiagnostics(v *diagnostics.Analysis) {
 // statusSnapshot returns a snapshot of the job without diagnostics.
 func (j *job) statusSnapshot(now time.Time) diagnostics.Observation {
 	j.mu.Lock()
-	s, obs, restart, waits, failures := j.session, diagnostics.Observation{Report: j.last}, j.restart, j.waitingReason, slices.Clone(j.failures)
+	s, obs, restart, waits, failures := j.session, diagnostics.Observation{Report: j.lastReport}, j.restartReport, j.waitingReason, slices.Clone(j.failures)
 	j.mu.Unlock()
 	if s != nil {
 		obs = s.statusSnapshot(now)
@@ -78,7 +78,7 @@ func (j *job) statusSnapshot(now time.Time) diagnostics.Observation {
 		member := *r.Member
 		member.Waits, r.Member, r.Now = waits, &member, now
 	}
-	r.SetAside, obs.QuarantinedIn, obs.QuarantinedAt = j.poison.Tally.Read()
+	r.SetAside, obs.QuarantinedIn, obs.QuarantinedAt = j.quarantine.Tally.Read()
 	return obs
 }
 
@@ -93,7 +93,7 @@ func (j *job) Report() runners.Report {
 // taskStatuses returns the status of each stage in all key groups, and adds the groupWorkers' measurements to r. It returns
 // nil if no key group is open. The caller holds s.mu.
 func (s *session) taskStatuses(r *runners.Report, units []*groupWorker) (all [][]diagnostics.TaskSnapshot) {
-	units = slices.DeleteFunc(slices.Clone(units), func(u *groupWorker) bool { return !u.open })
+	units = slices.DeleteFunc(slices.Clone(units), func(u *groupWorker) bool { return !u.isOpen })
 	if len(units) == 0 || s.script != nil { // jobs driven by a test script do not run in real time
 		return nil
 	}
@@ -110,7 +110,7 @@ func (s *session) taskStatuses(r *runners.Report, units []*groupWorker) (all [][
 			l := u.stats[id]
 			t := diagnostics.TaskSnapshot{TaskStatus: l.TaskStatus, Out: l.Watermark, Ended: l.Watermark == model.MaxTimestamp}
 			var wait time.Duration
-			t.Busy, t.InStep, wait = u.meter.stageTimes(id, r.Now)
+			t.Busy, t.InStep, wait = u.timeMeter.stageTimes(id, r.Now)
 			tasks[u.index] = t
 			stage.Busy, stage.Wait, r.CatchingUp = stage.Busy+t.Busy, max(stage.Wait, wait), r.CatchingUp || !t.Loaded
 			if r.Member.Paused && !t.Ended && s.blocks.Plan.Stages[id].Head.Class == model.Source {
@@ -125,7 +125,7 @@ func (s *session) taskStatuses(r *runners.Report, units []*groupWorker) (all [][
 // watermarkHoldCause returns the reason why a task's watermark is held back. It is used as the Holder callback of a
 // [diagnostics.Observation].
 func (s *session) watermarkHoldCause(stage, group int) (h engine.HoldCause) {
-	ctx, cancel := context.WithTimeout(s.ctx, visitTimeout)
+	ctx, cancel := context.WithTimeout(s.ctx, keyGroupInspectionTimeout)
 	defer cancel()
 	for _, u := range s.openGroupWorkers([]int{group}) {
 		u.runOnGroupGoroutine(ctx, func() {
@@ -139,22 +139,22 @@ func (s *session) watermarkHoldCause(stage, group int) (h engine.HoldCause) {
 
 // A stageTimeMeter measures a groupWorker's time per stage.
 type stageTimeMeter struct {
-	labels []context.Context // pprof labels, by stage
+	pprofLabels []context.Context // pprof labels, by stage
 
 	recordSentAt time.Time // send time of the record being processed, or zero; used only by the groupWorker
 
-	mu         sync.Mutex
-	stage      int
-	since      time.Time
-	busy, wait []time.Duration
+	mu                     sync.Mutex
+	currentStage           int
+	stageEnteredAt         time.Time
+	busyTimes, queueDelays []time.Duration
 }
 
 const noStage = -1
 
 func (m *stageTimeMeter) initStages(stages []*plan.Stage) {
-	m.stage, m.busy, m.wait, m.labels = noStage, make([]time.Duration, len(stages)), make([]time.Duration, len(stages)), nil
+	m.currentStage, m.busyTimes, m.queueDelays, m.pprofLabels = noStage, make([]time.Duration, len(stages)), make([]time.Duration, len(stages)), nil
 	for _, s := range stages {
-		m.labels = append(m.labels, diagnostics.ProfileLabels(s))
+		m.pprofLabels = append(m.pprofLabels, diagnostics.ProfileLabels(s))
 	}
 }
 
@@ -162,17 +162,17 @@ func (m *stageTimeMeter) initStages(stages []*plan.Stage) {
 func (m *stageTimeMeter) enterStage(stage int) {
 	labels := context.Background()
 	if stage != noStage {
-		labels = m.labels[stage]
+		labels = m.pprofLabels[stage]
 	}
 	pprof.SetGoroutineLabels(labels)
 	now := time.Now()
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.stage != noStage {
-		m.busy[m.stage] += now.Sub(m.since)
+	if m.currentStage != noStage {
+		m.busyTimes[m.currentStage] += now.Sub(m.stageEnteredAt)
 	}
-	if m.stage, m.since = stage, now; stage != noStage && !m.recordSentAt.IsZero() {
-		m.wait[stage] = max(0, now.Sub(m.recordSentAt))
+	if m.currentStage, m.stageEnteredAt = stage, now; stage != noStage && !m.recordSentAt.IsZero() {
+		m.queueDelays[stage] = max(0, now.Sub(m.recordSentAt))
 	}
 }
 
@@ -180,8 +180,8 @@ func (m *stageTimeMeter) enterStage(stage int) {
 func (m *stageTimeMeter) stageTimes(stage int, now time.Time) (busy, inStep, wait time.Duration) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.stage == stage {
-		inStep = max(0, now.Sub(m.since))
+	if m.currentStage == stage {
+		inStep = max(0, now.Sub(m.stageEnteredAt))
 	}
-	return m.busy[stage], inStep, m.wait[stage]
+	return m.busyTimes[stage], inStep, m.queueDelays[stage]
 }

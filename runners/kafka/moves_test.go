@@ -19,7 +19,7 @@ import (
 // This file tests that a key group which is slow to move does not hold up the others.
 
 func TestSourcesContinueWhileOtherKeyGroupsAreRestored(t *testing.T) {
-	w := heavyWorld(t)
+	w := newLargeStateEnv(t)
 	a := w.start(nil)
 	a.has(groups)
 	release := w.holdFetches("app-state")
@@ -31,11 +31,11 @@ func TestSourcesContinueWhileOtherKeyGroupsAreRestored(t *testing.T) {
 		a.hasRead(n, 1)
 	}
 	release()
-	w.finishAs(heavy, a, b)
+	w.finishAs(largeStatePipeline, a, b)
 }
 
 func TestRevokedKeyGroupsContinueWhileOneIsBusy(t *testing.T) {
-	w := newWorld(t)
+	w := newKafkaTestEnv(t)
 	busy, free := make(chan struct{}), make(chan struct{})
 	begin := sync.OnceFunc(func() { close(busy) })
 	w.build = func(p *model.Pipeline) {
@@ -69,14 +69,14 @@ func TestRevokedKeyGroupsContinueWhileOneIsBusy(t *testing.T) {
 }
 
 func TestALargeLogIsReadApartFromTheOthers(t *testing.T) {
-	w := newWorld(t, kfake.NumBrokers(1))
+	w := newKafkaTestEnv(t, kfake.NumBrokers(1))
 	w.feed.each = 600
 	large := rows(func(n int64) rowV2 {
 		if n%7 == 0 { // one key
 			return rowV2{strings.Repeat("x", 50_000), n}
 		}
 		return rowV2{N: n}
-	}, func(r rowV2) int64 { return r.N }, quickly)
+	}, func(r rowV2) int64 { return r.N }, noOpRowHook)
 	w.runs(large)
 	first := w.start(nil)
 	w.takes(500, first)

@@ -17,7 +17,7 @@ import (
 	"github.com/millrace/millrace/runners/status"
 )
 
-func (w *world) reportApplication() runners.ApplicationReport {
+func (w *kafkaTestEnv) reportApplication() runners.ApplicationReport {
 	w.t.Helper()
 	r, err := w.runner().ReportApplication(w.t.Context())
 	w.must(err)
@@ -25,7 +25,7 @@ func (w *world) reportApplication() runners.ApplicationReport {
 }
 
 func TestApplicationReportCoversAllWorkers(t *testing.T) {
-	w := newInputWorld(t, false)
+	w := newInputTopicEnv(t, false)
 	workers := []*member{w.start(nil), w.start(nil), w.start(nil), w.start(nil)}
 	for _, m := range workers {
 		m.has(1)
@@ -66,7 +66,7 @@ func TestApplicationReportCoversAllWorkers(t *testing.T) {
 }
 
 func TestApplicationReportShowsWhatItLacks(t *testing.T) {
-	w := newWorld(t)
+	w := newKafkaTestEnv(t)
 	w.ran()
 	if r := w.reportApplication(); len(r.Workers) != 0 || len(r.Missing) != groups || r.Watermark != model.MinTimestamp {
 		t.Errorf("without workers, the report is %+v", r)
@@ -84,7 +84,7 @@ func TestApplicationReportShowsWhatItLacks(t *testing.T) {
 }
 
 func TestWorkersRunWithoutRightsOnTheQueriesTopic(t *testing.T) {
-	w := newWorld(t)
+	w := newKafkaTestEnv(t)
 	cluster, err := kmsg.NewPtrMetadataRequest().RequestWith(t.Context(), w.client())
 	w.must(err)
 	denied := make(chan struct{}, 1)

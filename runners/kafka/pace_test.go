@@ -29,10 +29,10 @@ func TestSlowCodeGetsSmallerBatches(t *testing.T) {
 	must(err)
 	defer g.Close()
 	must(g.Read(0)) // the first read assigns the splits
-	if g.RecordReadDuration(time.Millisecond); g.ShouldProcessBlocksFirst(0) {
+	if g.RecordReadDuration(time.Millisecond); g.ShouldPrioritizeShuffleInput(0) {
 		t.Error("blocks go first after a quick read")
 	}
-	if g.RecordReadDuration(time.Minute); !g.ShouldProcessBlocksFirst(model.Timestamp(0).Add(119*time.Second)) || g.ShouldProcessBlocksFirst(model.Timestamp(0).Add(2*time.Minute)) {
+	if g.RecordReadDuration(time.Minute); !g.ShouldPrioritizeShuffleInput(model.Timestamp(0).Add(119*time.Second)) || g.ShouldPrioritizeShuffleInput(model.Timestamp(0).Add(2*time.Minute)) {
 		t.Error("after a read of a minute, blocks do not go first for a minute")
 	}
 	part, err := g.TakeCommitBatch(keygroup.CommitBatchOptions{})

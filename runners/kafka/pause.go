@@ -170,7 +170,7 @@ func (a *application) announceSavepointWorker(ctx context.Context) error {
 
 // A pausedForSavepointError ends the session of a worker that leaves the consumer group so that a savepoint can be taken.
 type pausedForSavepointError struct {
-	plansEnd int64 // end offset of the plans topic before the worker left
+	versionsTopicEnd int64 // end offset of the plans topic before the worker left
 }
 
 func (pausedForSavepointError) Error() string { return "the worker is paused for a savepoint" }
@@ -187,7 +187,7 @@ func (s *session) pause() {
 	s.mu.Unlock()
 	if !already {
 		s.releaseKeyGroups(s.ownedGroupWorkers(), true)
-		s.end(pausedForSavepointError{end})
+		s.cancel(pausedForSavepointError{end})
 	}
 }
 
@@ -211,7 +211,7 @@ func (j *job) awaitSavepointWorker(ctx context.Context, a *application, paused p
 		case <-time.After(pausePollInterval):
 		}
 		group, _ := a.describeGroup(ctx) // errors are ignored, because the timeout ends the wait
-		if end, _ := a.versionsTopicEndOffset(ctx); a.isInMaintenance(group) || end > paused.plansEnd {
+		if end, _ := a.versionsTopicEndOffset(ctx); a.isInMaintenance(group) || end > paused.versionsTopicEnd {
 			return
 		}
 	}

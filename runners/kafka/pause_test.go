@@ -14,7 +14,7 @@ import (
 	"github.com/millrace/millrace/transforms"
 )
 
-func (w *world) saveWhileRunning(dir string) error {
+func (w *kafkaTestEnv) saveWhileRunning(dir string) error {
 	return w.runner().SaveWhileRunning(w.t.Context(), dir, func(ctx context.Context) error {
 		r := w.runner()
 		r.SaveTo, r.Logger = dir, slog.New(slog.DiscardHandler)
@@ -24,7 +24,7 @@ func (w *world) saveWhileRunning(dir string) error {
 }
 
 func TestWorkersResumeAfterASavepoint(t *testing.T) {
-	w := newWorld(t)
+	w := newKafkaTestEnv(t)
 	a, b := w.start(nil), w.start(nil)
 	a.has(groups / 2)
 	b.has(groups / 2)
@@ -39,7 +39,7 @@ func TestWorkersResumeAfterASavepoint(t *testing.T) {
 }
 
 func TestSavepointOfARunningApplicationRestoresExactly(t *testing.T) {
-	w, dir := newWorld(t), t.TempDir()
+	w, dir := newKafkaTestEnv(t), t.TempDir()
 	a, b := w.start(nil), w.start(nil)
 	a.has(groups / 2)
 	b.has(groups / 2)
@@ -57,7 +57,7 @@ func TestSavepointOfARunningApplicationRestoresExactly(t *testing.T) {
 }
 
 func TestWorkersDoNotPauseForASaverThatCannotSave(t *testing.T) {
-	w := newWorld(t)
+	w := newKafkaTestEnv(t)
 	m := w.start(nil)
 	w.reads(500)
 	failed := errors.New("no such program")
@@ -76,18 +76,18 @@ func TestWorkersDoNotPauseForASaverThatCannotSave(t *testing.T) {
 }
 
 func TestSaveWhileRunningSavesAStoppedApplication(t *testing.T) {
-	w, dir := newWorld(t), t.TempDir()
+	w, dir := newKafkaTestEnv(t), t.TempDir()
 	w.ran()
 	w.must(w.saveWhileRunning(dir))
 	w.finish(w.start(func(r *kafka.Runner) { r.App, r.Restore = "next", dir }))
 }
 
 func TestWorkersResumeIfTheSaverDies(t *testing.T) {
-	w, dir := newWorld(t), t.TempDir()
+	w, dir := newKafkaTestEnv(t), t.TempDir()
 	m := w.start(nil)
 	w.reads(500)
 	err := w.runner().SaveWhileRunning(t.Context(), dir, func(context.Context) error {
-		saver := w.start(func(r *kafka.Runner) { mortal(r); r.SaveTo = dir })
+		saver := w.start(func(r *kafka.Runner) { withShortSessionTimeout(r); r.SaveTo = dir })
 		saver.hold(kmsg.EndTxn)
 		w.until("the worker waits for the saver to leave", func() bool { return strings.Contains(m.about().Waits, "saves or drains") })
 		saver.kill()

@@ -65,7 +65,7 @@ func (a *application) readPipelineVersions(ctx context.Context) (all []*versions
 	if a.id == "" {
 		return nil, nil
 	}
-	spans, err := a.offsetRanges(ctx, a.plansTopic(), map[int32]int64{0: a.plansEnd.Load()})
+	spans, err := a.offsetRanges(ctx, a.plansTopic(), map[int32]int64{0: a.versionsTopicEnd.Load()})
 	if err != nil {
 		return nil, err
 	}

@@ -19,10 +19,10 @@ import (
 // leader can report a stale end offset. The zero position disables the check. It is used for offsets that have expired,
 // were reset, or have no metadata.
 type keyGroupPosition struct {
-	next     int64  // offset of the next record in the blocks topic
-	step     uint64 // number of the last transaction in the changelog
-	logEnd   int64  // offset after the last record in the changelog
-	plansEnd int64  // offset after the last pipeline version that the owner has read
+	nextOffset        int64  // offset of the next record in the blocks topic
+	transactionNumber uint64 // number of the last transaction in the changelog
+	changelogEnd      int64  // offset after the last record in the changelog
+	versionsTopicEnd  int64  // offset after the last pipeline version that the owner has read
 }
 
 // positionFormat is the format of a committed offset's metadata. It includes the application ID, so that offsets left
@@ -30,15 +30,15 @@ type keyGroupPosition struct {
 const positionFormat = "app=%s step=%d state=%d plans=%d"
 
 func (a *application) encodePosition(p keyGroupPosition) string {
-	return fmt.Sprintf(positionFormat, a.id, p.step, p.logEnd, p.plansEnd)
+	return fmt.Sprintf(positionFormat, a.id, p.transactionNumber, p.changelogEnd, p.versionsTopicEnd)
 }
 
 func (a *application) parsePosition(offset int64, metadata *string) keyGroupPosition {
-	p, id := keyGroupPosition{next: offset}, ""
+	p, id := keyGroupPosition{nextOffset: offset}, ""
 	if metadata == nil {
 		return keyGroupPosition{}
 	}
-	if _, err := fmt.Sscanf(*metadata, positionFormat, &id, &p.step, &p.logEnd, &p.plansEnd); err != nil || id != a.id {
+	if _, err := fmt.Sscanf(*metadata, positionFormat, &id, &p.transactionNumber, &p.changelogEnd, &p.versionsTopicEnd); err != nil || id != a.id {
 		return keyGroupPosition{}
 	}
 	return p
@@ -56,7 +56,7 @@ func (s *session) committedPositions(ctx context.Context, groups []int32, stable
 		req.Topics = []kmsg.OffsetFetchRequestTopic{{Topic: s.blocksTopic(), Partitions: groups}}
 		// Use the consumer group's client. It has just been assigned these key groups, so it is connected to the current
 		// coordinator.
-		resp, err := req.RequestWith(ctx, s.group)
+		resp, err := req.RequestWith(ctx, s.groupClient)
 		if err != nil {
 			return markUnknownTopicRetriable(err)
 		}
@@ -86,13 +86,13 @@ func (a *application) allKeyGroups() (all []int32) {
 func (s *session) refreshVersionsTopicEnd() error {
 	positions, err := s.committedPositions(s.ctx, s.allKeyGroups(), false)
 	for _, p := range positions {
-		s.advanceVersionsTopicEnd(p.plansEnd)
+		s.advanceVersionsTopicEnd(p.versionsTopicEnd)
 	}
 	return err
 }
 
 // advanceVersionsTopicEnd records that the plans topic has committed records up to end.
 func (a *application) advanceVersionsTopicEnd(end int64) {
-	for was := a.plansEnd.Load(); end > was && !a.plansEnd.CompareAndSwap(was, end); was = a.plansEnd.Load() {
+	for was := a.versionsTopicEnd.Load(); end > was && !a.versionsTopicEnd.CompareAndSwap(was, end); was = a.versionsTopicEnd.Load() {
 	}
 }

@@ -27,7 +27,7 @@ func (s *session) openProducer() error {
 	if s.producer != nil {
 		s.producer.Close()
 	}
-	s.producer, s.unanswered = producer, unanswered
+	s.producer, s.unansweredRequests = producer, unanswered
 	return nil
 }
 
@@ -38,7 +38,7 @@ func (s *session) openProducer() error {
 func (s *session) initProducerEpoch(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, transactionTimeout/2) // a new cluster must create its transaction log first
 	defer cancel()
-	if s.unanswered.Any() { // rule 10
+	if s.unansweredRequests.Any() { // rule 10
 		if err := s.openProducer(); err != nil {
 			return err
 		}
@@ -64,7 +64,7 @@ func (r sinkPartitioner) Partition(rec *kgo.Record, n int) int {
 	}
 	partition, err := route.Partition(rec, n)
 	if err != nil {
-		r.end(pipelineError{error: route.Explain(err)})
+		r.cancel(pipelineError{error: route.Explain(err)})
 		return -1
 	}
 	return partition

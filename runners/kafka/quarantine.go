@@ -27,7 +27,7 @@ type quarantineState struct {
 	rules *poison.Rules // nil if quarantine is disabled
 	poison.Tracker
 	exemptedFailures int // failures since the last quarantined element
-	count            int64
+	quarantinedCount int64
 }
 
 func (p *quarantineState) initQuarantine(ctx context.Context, a *application) error {
@@ -36,7 +36,7 @@ func (p *quarantineState) initQuarantine(ctx context.Context, a *application) er
 	}
 	p.rules = poison.NewRules()
 	a.blocks.NewPoisonFilter = p.rules.NewTaskFilter
-	_, err := a.ensureTopic(ctx, a.quarantineTopic(), map[string]string{"retention.ms": "-1", maxBytesSetting: requiredTopicSettings[maxBytesSetting]})
+	_, err := a.ensureTopic(ctx, a.quarantineTopic(), map[string]string{"retention.ms": "-1", maxMessageBytesSetting: requiredTopicSettings[maxMessageBytesSetting]})
 	return err
 }
 
@@ -48,8 +48,8 @@ func (p *quarantineState) recordElementFailure(a *application, err error) (spare
 		return false, err
 	}
 	failure := p.RecordFailure(err, func(*model.UserError) *engine.FailedElement { return f.element }, p.rules, a.QuarantineAfter, a.KeyGroups)
-	if count, _, _ := p.Tally.Read(); count != p.count {
-		p.count, p.exemptedFailures = count, 0
+	if count, _, _ := p.Tally.Read(); count != p.quarantinedCount {
+		p.quarantinedCount, p.exemptedFailures = count, 0
 	}
 	switch p.exemptedFailures++; {
 	case failure.Exempt != "":
@@ -87,7 +87,7 @@ func encodeQuarantined(r poison.Record) []byte {
 // logQuarantined counts and logs quarantined elements whose records are committed.
 func (s *session) logQuarantined(list []engine.QuarantinedElement) {
 	for _, a := range list {
-		s.job.poison.Tally.Record(a, s.job.poison.rules, time.Now(), s.Logger, slog.String("topic", s.quarantineTopic()))
+		s.job.quarantine.Tally.Record(a, s.job.quarantine.rules, time.Now(), s.Logger, slog.String("topic", s.quarantineTopic()))
 	}
 }
 

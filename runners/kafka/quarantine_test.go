@@ -19,19 +19,19 @@ import (
 
 const poisonPill = 401
 
-func choke(n int64) int64 {
+func panicOnPoisonPill(n int64) int64 {
 	if n == poisonPill {
 		panic("it chokes")
 	}
 	return n
 }
 
-type chokingSum struct{}
+type poisonPillCombiner struct{}
 
-func (chokingSum) New() int64             { return 0 }
-func (chokingSum) Add(a, n int64) int64   { return a + choke(n) }
-func (chokingSum) Merge(a, b int64) int64 { return a + b }
-func (chokingSum) Result(a int64) int64   { return a }
+func (poisonPillCombiner) New() int64             { return 0 }
+func (poisonPillCombiner) Add(a, n int64) int64   { return a + panicOnPoisonPill(n) }
+func (poisonPillCombiner) Merge(a, b int64) int64 { return a + b }
+func (poisonPillCombiner) Result(a int64) int64   { return a }
 
 func withoutPill(c model.PCollection[int64]) model.PCollection[int64] {
 	return transforms.Filter(c, func(n int64) bool { return n != poisonPill })
@@ -39,7 +39,7 @@ func withoutPill(c model.PCollection[int64]) model.PCollection[int64] {
 
 func quarantining(r *kafka.Runner) { r.QuarantineAfter = 2 }
 
-func (w *world) wantOneQuarantined() {
+func (w *kafkaTestEnv) wantOneQuarantined() {
 	w.t.Helper()
 	var got []string
 	w.each("app-set-aside", func(r *kgo.Record) { got = append(got, string(r.Value)) })
@@ -49,10 +49,10 @@ func (w *world) wantOneQuarantined() {
 }
 
 func TestAPanicInAnEventTimeFunctionIsQuarantined(t *testing.T) {
-	w := newWorld(t)
+	w := newKafkaTestEnv(t)
 	w.feed.each = 300
 	w.runs(func(p *model.Pipeline, f *feed) model.PCollection[string] {
-		at := func(n int64) model.Timestamp { return model.Timestamp(choke(n)) }
+		at := func(n int64) model.Timestamp { return model.Timestamp(panicOnPoisonPill(n)) }
 		return tagged("number", transforms.Read(p, source.WithEventTime(f, at, source.BoundedOutOfOrderness(0))))
 	})
 	w.finishAs(func(p *model.Pipeline, f *feed) model.PCollection[string] {
@@ -62,11 +62,11 @@ func TestAPanicInAnEventTimeFunctionIsQuarantined(t *testing.T) {
 }
 
 func TestAPanicInCombineOverIsQuarantined(t *testing.T) {
-	w := newWorld(t)
+	w := newKafkaTestEnv(t)
 	w.feed.each = 300
 	over := func(c model.PCollection[int64]) model.PCollection[string] {
 		keyed := transforms.KeyBy(c, func(n int64) int64 { return n % 7 })
-		return tagged("sum", transforms.CombineOver(keyed, transforms.Preceding{Time: time.Second}, func() model.Combiner[int64, int64, int64] { return chokingSum{} }))
+		return tagged("sum", transforms.CombineOver(keyed, transforms.Preceding{Time: time.Second}, func() model.Combiner[int64, int64, int64] { return poisonPillCombiner{} }))
 	}
 	w.runs(func(p *model.Pipeline, f *feed) model.PCollection[string] { return over(transforms.Read(p, f)) })
 	w.finishAs(func(p *model.Pipeline, f *feed) model.PCollection[string] {
@@ -78,7 +78,7 @@ func TestAPanicInCombineOverIsQuarantined(t *testing.T) {
 func TestAQuarantinedRowIsNotRetractedAfterTheCodeIsFixed(t *testing.T) {
 	for _, exported := range []bool{false, true} {
 		t.Run(fmt.Sprint("through a savepoint: ", exported), func(t *testing.T) {
-			w := newWorld(t)
+			w := newKafkaTestEnv(t)
 			w.feed.each = 300
 			// The number 801 replaces the row of 401.
 			changes := func(fn func(int64) int64) func(*model.Pipeline, *feed) model.PCollection[string] {
@@ -88,7 +88,7 @@ func TestAQuarantinedRowIsNotRetractedAfterTheCodeIsFixed(t *testing.T) {
 					return transforms.Map(transforms.Changes(mapped), func(c transforms.Change[int64]) string { return fmt.Sprint(c.Old, ">", c.New) })
 				}
 			}
-			w.runs(changes(choke))
+			w.runs(changes(panicOnPoisonPill))
 			m := w.start(quarantining)
 			w.feed.release(150)
 			w.until("the row is quarantined", func() bool { return m.Report().SetAside == 1 })
@@ -116,7 +116,7 @@ func TestAQuarantinedRowIsNotRetractedAfterTheCodeIsFixed(t *testing.T) {
 }
 
 func TestDroppedElementsAreCountedAcrossRestarts(t *testing.T) {
-	w := newWorld(t)
+	w := newKafkaTestEnv(t)
 	w.feed.each = 300
 	w.runs(func(p *model.Pipeline, f *feed) model.PCollection[string] {
 		numbers := transforms.WithTimestamps(transforms.Read(p, f), func(n int64) model.Timestamp {
@@ -125,7 +125,7 @@ func TestDroppedElementsAreCountedAcrossRestarts(t *testing.T) {
 			}
 			return model.Timestamp(n / splits * 100_000)
 		})
-		return tagged("count", transforms.Count(in(numbers, windowing.Fixed{Size: time.Second})))
+		return tagged("count", transforms.Count(applyWindowFn(numbers, windowing.Fixed{Size: time.Second})))
 	})
 	m := w.start(nil)
 	w.reads(100)
@@ -141,7 +141,7 @@ func TestDroppedElementsAreCountedAcrossRestarts(t *testing.T) {
 }
 
 func TestIndistinguishableTransformsNeedNames(t *testing.T) {
-	w := newWorld(t)
+	w := newKafkaTestEnv(t)
 	w.feed.each = 20
 	build := func(p *model.Pipeline, f *feed) model.PCollection[string] {
 		numbers := transforms.Read(p, f)

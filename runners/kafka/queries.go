@@ -49,18 +49,18 @@ type queryRecordKey struct {
 // pendingQueries tracks a session's query requests that await responses.
 type pendingQueries struct {
 	*consumer
-	opened  chan struct{}         // closed once consumer is set
-	lastErr atomic.Pointer[error] // the last error from the queries topic
+	consumerReady chan struct{}         // closed once consumer is set
+	lastErr       atomic.Pointer[error] // the last error from the queries topic
 
-	mu   sync.Mutex
-	last uint64
-	open map[uint64]*pendingQuery
+	mu            sync.Mutex
+	lastRequestID uint64
+	byRequestID   map[uint64]*pendingQuery
 }
 
 type pendingQuery struct {
-	ready            wakeSignal
-	partialResponses map[string][]byte // incomplete responses
-	complete         []queryResponse
+	ready             wakeSignal
+	partialResponses  map[string][]byte // incomplete responses
+	completeResponses []queryResponse
 }
 
 type queryResponse struct {
@@ -79,7 +79,7 @@ const (
 )
 
 func (d *pendingQueries) initialize() {
-	d.opened, d.open = make(chan struct{}), map[uint64]*pendingQuery{}
+	d.consumerReady, d.byRequestID = make(chan struct{}), map[uint64]*pendingQuery{}
 }
 
 func hasQueryableTables(pl *plan.Plan) bool {
@@ -98,7 +98,7 @@ func (s *session) openQueryTopic() (opened bool) {
 		}
 		if ready {
 			if s.queries.consumer, err = s.consumeQueryTopic(s.ctx); err == nil {
-				close(s.queries.opened)
+				close(s.queries.consumerReady)
 				return true
 			}
 		}
@@ -123,7 +123,7 @@ func (a *application) hasQueryTopic(ctx context.Context) (bool, error) {
 
 // consumeQueryTopic creates the topic if necessary, and returns a client that writes to it and consumes it from its end.
 func (a *application) consumeQueryTopic(ctx context.Context) (*consumer, error) {
-	end, err := a.ensureTopic(ctx, a.queriesTopic(), map[string]string{"retention.ms": "60000", "segment.ms": "60000", maxBytesSetting: requiredTopicSettings[maxBytesSetting]})
+	end, err := a.ensureTopic(ctx, a.queriesTopic(), map[string]string{"retention.ms": "60000", "segment.ms": "60000", maxMessageBytesSetting: requiredTopicSettings[maxMessageBytesSetting]})
 	if err != nil {
 		return nil, err
 	}
@@ -177,12 +177,12 @@ func (s *session) serveQueries() error {
 func (d *pendingQueries) receiveResponseChunk(k queryRecordKey, value []byte) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	q := d.open[k.Question]
+	q := d.byRequestID[k.Question]
 	if q == nil || len(q.partialResponses[k.Answer]) != k.Part*changelog.MaxRecordBytes {
 		return
 	}
 	if q.partialResponses[k.Answer] = append(q.partialResponses[k.Answer], value...); k.Part == k.Of-1 {
-		q.complete = append(q.complete, queryResponse{k, q.partialResponses[k.Answer]})
+		q.completeResponses = append(q.completeResponses, queryResponse{k, q.partialResponses[k.Answer]})
 		delete(q.partialResponses, k.Answer)
 		q.ready.send()
 	}
@@ -232,7 +232,7 @@ func (s *session) openGroupWorkers(groups []int) (list []*groupWorker) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, g := range groups {
-		if u := s.workers[g]; u != nil && u.open {
+		if u := s.workers[g]; u != nil && u.isOpen {
 			list = append(list, u)
 		}
 	}
@@ -266,7 +266,7 @@ func (s *session) query(ctx context.Context, q runners.Query) (runners.Answer, e
 	}
 	number, waiting := s.queries.register()
 	defer s.queries.unregister(number)
-	found, missing := query.EmptyResult(), l.Tasks(s.KeyGroups, s.KeyGroups)
+	found, missing := query.EmptyResult(), l.CandidateTasks(s.KeyGroups, s.KeyGroups)
 	for {
 		read, err := readRows(ctx, l, s.openGroupWorkers(missing), &found)
 		if missing = withoutElements(missing, read); err == nil && len(missing) > 0 {
@@ -284,7 +284,7 @@ func (s *session) query(ctx context.Context, q runners.Query) (runners.Answer, e
 			}
 			return runners.Answer{}, fmt.Errorf("the table %s cannot be read: %w: the key groups %v have not answered; %s", q.Table, context.Cause(ctx), missing, why)
 		case s.ctx.Err() != nil:
-			return runners.Answer{}, errEnded
+			return runners.Answer{}, errJobEnded
 		}
 	}
 }
@@ -299,7 +299,7 @@ func (s *session) sendQueryRequest(ctx context.Context, l *query.Lookup, k query
 	ctx, cancel := context.WithTimeout(ctx, queryRetryInterval)
 	defer cancel()
 	select {
-	case <-s.queries.opened:
+	case <-s.queries.consumerReady:
 		s.queries.client.TryProduce(s.ctx, s.queryRecord(k, asked), func(_ *kgo.Record, err error) { s.recordQueryError(err) })
 	case <-ctx.Done():
 	}
@@ -334,21 +334,21 @@ func withoutElements[T comparable](list, others []T) []T {
 func (d *pendingQueries) register() (uint64, *pendingQuery) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.last++
-	d.open[d.last] = &pendingQuery{ready: newWakeSignal(), partialResponses: map[string][]byte{}}
-	return d.last, d.open[d.last]
+	d.lastRequestID++
+	d.byRequestID[d.lastRequestID] = &pendingQuery{ready: newWakeSignal(), partialResponses: map[string][]byte{}}
+	return d.lastRequestID, d.byRequestID[d.lastRequestID]
 }
 
 func (d *pendingQueries) unregister(number uint64) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	delete(d.open, number)
+	delete(d.byRequestID, number)
 }
 
 func (d *pendingQueries) takeCompleteResponses(q *pendingQuery) (list []queryResponse) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	list, q.complete = q.complete, nil
+	list, q.completeResponses = q.completeResponses, nil
 	return list
 }
 
@@ -356,10 +356,10 @@ func (d *pendingQueries) takeCompleteResponses(q *pendingQuery) (list []queryRes
 func (j *job) Query(ctx context.Context, q runners.Query) (runners.Answer, error) {
 	for {
 		j.mu.Lock()
-		s, changed := j.session, j.changed
+		s, changed := j.session, j.sessionChanged
 		j.mu.Unlock()
 		if s != nil {
-			if a, err := s.query(ctx, q); err != errEnded {
+			if a, err := s.query(ctx, q); err != errJobEnded {
 				return a, err
 			}
 		}

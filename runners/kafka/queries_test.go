@@ -24,7 +24,7 @@ import (
 
 // publishes makes the application publish a queryable row for each of the first forty numbers. Together, the rows
 // exceed the maximum record size.
-func (w *world) publishes() *queries.Table[string, string] {
+func (w *kafkaTestEnv) publishes() *queries.Table[string, string] {
 	table := new(queries.Table[string, string])
 	w.build = func(p *model.Pipeline) {
 		*table = queries.Publish(transforms.Map(transforms.Read(p, w.feed), func(n int64) model.KV[string, string] { return model.KVOf(rowKey(n), rowValue(n)) }), "rows")
@@ -46,7 +46,7 @@ func (m *member) hasRows(table *queries.Table[string, string], n int) {
 }
 
 func TestAnyMemberAnswersForAllKeys(t *testing.T) {
-	w := newWorld(t)
+	w := newKafkaTestEnv(t)
 	table := w.publishes()
 	members := []*member{w.start(nil), w.start(nil)}
 	for _, m := range members {
@@ -74,7 +74,7 @@ func TestAnyMemberAnswersForAllKeys(t *testing.T) {
 
 // Key k occurs only at k tenths of a second. The watermark stops at one second.
 func TestSilentKeysExpireAndCursorsWorkAcrossMembers(t *testing.T) {
-	w := newWorld(t)
+	w := newKafkaTestEnv(t)
 	w.build = func(p *model.Pipeline) {
 		keys := transforms.Map(transforms.Read(p, w.feed), func(n int64) string { return rowKey(n / splits) })
 		windows := model.WindowingStrategy{Windows: windowing.Sliding{Size: 200 * time.Millisecond, Every: 100 * time.Millisecond}}
@@ -103,9 +103,9 @@ func TestSilentKeysExpireAndCursorsWorkAcrossMembers(t *testing.T) {
 }
 
 func TestAQueryWaitsForTheKeyGroupsOfADeadMember(t *testing.T) {
-	w := newWorld(t)
+	w := newKafkaTestEnv(t)
 	table := w.publishes()
-	stays, dies := w.start(mortal), w.start(mortal)
+	stays, dies := w.start(withShortSessionTimeout), w.start(withShortSessionTimeout)
 	stays.has(groups / 2)
 	dies.has(groups / 2)
 	stays.hasRows(table, 40)
@@ -118,7 +118,7 @@ func TestAQueryWaitsForTheKeyGroupsOfADeadMember(t *testing.T) {
 }
 
 func TestAnAppWorksWithoutItsTopicOfQueries(t *testing.T) {
-	w := newWorld(t)
+	w := newKafkaTestEnv(t)
 	w.ran()
 	w.cluster.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.CreateTopics}, Err: kerr.TopicAuthorizationFailed, Count: -1})
 	table := w.publishes()

@@ -21,9 +21,9 @@ import (
 // An offsetRange is the offset range [begin, end).
 type offsetRange struct{ begin, end int64 }
 
-// errStopPartition is returned by the take callback of readCommitted to stop reading a partition before the given
+// errStopReadingPartition is returned by the take callback of readCommitted to stop reading a partition before the given
 // record. The done callback is then not called for that partition.
-var errStopPartition = errors.New("the partition is read elsewhere")
+var errStopReadingPartition = errors.New("the partition is read elsewhere")
 
 // readCommitted reads the committed records in the given offset ranges. It waits for any open transactions in those
 // ranges to end (rule 3 in doc.go). It calls the done callback for each partition that it has read completely.
@@ -65,7 +65,7 @@ func (a *application) readCommitted(ctx context.Context, topic string, spans map
 				err = take(r)
 			}
 			switch {
-			case err == errStopPartition:
+			case err == errStopReadingPartition:
 				drop(r.Partition)
 			case err != nil:
 				return err

@@ -27,7 +27,7 @@ import (
 	"github.com/millrace/millrace/transforms"
 )
 
-func (w *world) must(err error) {
+func (w *kafkaTestEnv) must(err error) {
 	w.t.Helper()
 	if err != nil {
 		w.t.Fatal(err)
@@ -35,22 +35,22 @@ func (w *world) must(err error) {
 }
 
 // ran runs the application until it has committed some results, and then stops it.
-func (w *world) ran() {
+func (w *kafkaTestEnv) ran() {
 	m := w.start(nil)
 	w.reads(500)
 	m.stop()
 }
 
 func TestFailuresAreReported(t *testing.T) {
-	denies := func(key kmsg.Key, err *kerr.Error) func(*world) {
-		return func(w *world) { w.cluster.Fault(kfake.Fault{Keys: []kmsg.Key{key}, Err: err, Count: -1}) }
+	denies := func(key kmsg.Key, err *kerr.Error) func(*kafkaTestEnv) {
+		return func(w *kafkaTestEnv) { w.cluster.Fault(kfake.Fault{Keys: []kmsg.Key{key}, Err: err, Count: -1}) }
 	}
 	for name, c := range map[string]struct {
-		before func(*world)
+		before func(*kafkaTestEnv)
 		change func(*kafka.Runner)
 		want   string
 	}{
-		"no broker":              {before: func(w *world) { w.build = func(p *model.Pipeline) { sums(p, w.feed) }; w.cluster.Close() }, change: func(r *kafka.Runner) { r.StartupTimeout = time.Second }, want: "check the addresses"},
+		"no broker":              {before: func(w *kafkaTestEnv) { w.build = func(p *model.Pipeline) { sums(p, w.feed) }; w.cluster.Close() }, change: func(r *kafka.Runner) { r.StartupTimeout = time.Second }, want: "check the addresses"},
 		"no name":                {change: func(r *kafka.Runner) { r.App = "" }, want: "-app"},
 		"a bad name":             {change: func(r *kafka.Runner) { r.App = "a b" }, want: "is not a valid topic prefix"},
 		"no right to create":     {before: denies(kmsg.CreateTopics, kerr.TopicAuthorizationFailed), want: "topics that begin with app-"},
@@ -59,22 +59,22 @@ func TestFailuresAreReported(t *testing.T) {
 		"no right to transact":   {before: denies(kmsg.InitProducerID, kerr.TransactionalIDAuthorizationFailed), want: "transactional IDs that begin with app-"},
 		"no right to join":       {before: denies(kmsg.JoinGroup, kerr.GroupAuthorizationFailed), want: "on the group app"},
 		"a session that is long": {change: func(r *kafka.Runner) { r.SessionTimeout = 24 * time.Hour }, want: "-session-timeout"},
-		"a topic with retention": {before: func(w *world) { w.must(w.cluster.CreateTopic("app-state", groups, nil)) }, want: "topic app-state has retention.ms="},
-		"other key groups":       {before: (*world).ran, change: func(r *kafka.Runner) { r.KeyGroups = 8 }, want: "has 4 partitions, but the program has 8 key groups"},
-		"a deleted topic":        {before: func(w *world) { w.ran(); w.must(w.cluster.DeleteTopic("app-state")) }, want: "topic app-state is missing"},
-		"deleted plans":          {before: func(w *world) { w.ran(); w.must(w.cluster.DeleteTopic("app-plans")) }, want: "has no pipeline version for them"},
-		"a deleted beginning":    {before: func(w *world) { w.ran(); w.must(w.cluster.DeleteRecords("app-state", 1, 1)) }, want: "transaction 1 is missing"},
-		"a stranger's record": {before: func(w *world) {
+		"a topic with retention": {before: func(w *kafkaTestEnv) { w.must(w.cluster.CreateTopic("app-state", groups, nil)) }, want: "topic app-state has retention.ms="},
+		"other key groups":       {before: (*kafkaTestEnv).ran, change: func(r *kafka.Runner) { r.KeyGroups = 8 }, want: "has 4 partitions, but the program has 8 key groups"},
+		"a deleted topic":        {before: func(w *kafkaTestEnv) { w.ran(); w.must(w.cluster.DeleteTopic("app-state")) }, want: "topic app-state is missing"},
+		"deleted plans":          {before: func(w *kafkaTestEnv) { w.ran(); w.must(w.cluster.DeleteTopic("app-plans")) }, want: "has no pipeline version for them"},
+		"a deleted beginning":    {before: func(w *kafkaTestEnv) { w.ran(); w.must(w.cluster.DeleteRecords("app-state", 1, 1)) }, want: "transaction 1 is missing"},
+		"a stranger's record": {before: func(w *kafkaTestEnv) {
 			w.ran()
 			w.must(w.client().ProduceSync(w.t.Context(), &kgo.Record{Topic: "app-blocks", Value: []byte("hello, is anybody there?")}).FirstErr())
 		}, want: "something other than Millrace"},
 		"a standby without a disk": {change: func(r *kafka.Runner) { r.Standbys = 1 }, want: "-local-dir"},
 		"a file as the folder":     {change: func(r *kafka.Runner) { r.LocalDir = "doc.go" }, want: "the directory for local stores"},
 		"a store that is no URL":   {change: func(r *kafka.Runner) { r.CheckpointStorage = "bucket" }, want: "must be a URL"},
-		"no topic for results":     {before: func(w *world) { w.must(w.cluster.DeleteTopic("results")) }, want: "there is no such topic"},
+		"no topic for results":     {before: func(w *kafkaTestEnv) { w.must(w.cluster.DeleteTopic("results")) }, want: "there is no such topic"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			w := newWorld(t)
+			w := newKafkaTestEnv(t)
 			if c.before != nil {
 				c.before(w)
 			}
@@ -84,13 +84,13 @@ func TestFailuresAreReported(t *testing.T) {
 }
 
 func TestAClusterThatIsTooOld(t *testing.T) {
-	newWorld(t, kfake.MaxVersions(kversion.V2_8_0())).start(nil).fails("older than Kafka 3.0")
+	newKafkaTestEnv(t, kfake.MaxVersions(kversion.V2_8_0())).start(nil).fails("older than Kafka 3.0")
 }
 
 func TestAClusterWithTLSAndPasswords(t *testing.T) {
 	server := httptest.NewTLSServer(nil) // started only to obtain a certificate
 	server.Close()
-	w := newWorld(t, kfake.TLS(&tls.Config{Certificates: server.TLS.Certificates}), kfake.EnableSASL(), kfake.Superuser("SCRAM-SHA-512", "ann", "secret"))
+	w := newKafkaTestEnv(t, kfake.TLS(&tls.Config{Certificates: server.TLS.Certificates}), kfake.EnableSASL(), kfake.Superuser("SCRAM-SHA-512", "ann", "secret"))
 	w.build = func(p *model.Pipeline) { transforms.Write(sums(p, w.feed), w.ledger) }
 	with := func(password string) func(*kafka.Runner) {
 		return func(r *kafka.Runner) {
@@ -108,7 +108,7 @@ func TestAClusterWithTLSAndPasswords(t *testing.T) {
 }
 
 func TestStateWithoutAReplicaIsAWarning(t *testing.T) {
-	w := newWorld(t)
+	w := newKafkaTestEnv(t)
 	w.cluster.ControlKey(kmsg.CreateTopics.Int16(), func(r kmsg.Request) (kmsg.Response, error, bool) {
 		r.(*kmsg.CreateTopicsRequest).Topics[0].ReplicationFactor = 1
 		return nil, nil, false
@@ -120,14 +120,14 @@ func TestStateWithoutAReplicaIsAWarning(t *testing.T) {
 }
 
 func TestUserCodeThatAlwaysFailsEndsTheMember(t *testing.T) {
-	w := newWorld(t)
+	w := newKafkaTestEnv(t)
 	w.runs(version1(func(context.Context) error { return errors.New("no good") }))
 	w.feed.release(100)
 	w.start(func(r *kafka.Runner) { r.Restart = restart.FixedDelay{Attempts: 2} }).fails("upgrade_test.go", "no good", "the 2 restarts")
 }
 
 func TestSlowKeyGroupBackpressuresOnlyTheSources(t *testing.T) {
-	w := newWorld(t)
+	w := newKafkaTestEnv(t)
 	w.feed.each = 1 << 40
 	w.feed.release(w.feed.each)
 	var others atomic.Int64

@@ -15,34 +15,34 @@ import (
 
 // sessionStats holds the statistics that a session keeps in addition to those of its groupWorkers.
 type sessionStats struct {
-	mostResident      int64                            // the largest spillable state in any report
-	counts            map[*model.Node]engine.Counts    // counts of released key groups
-	last              [][]keygroup.StageStatus         // stage statuses of the key groups owned at the session's end
-	dropped           map[int][]runners.DroppedElement // by stage
-	stages            map[int]runners.StageReport      // sums over released key groups
-	lastTransaction   time.Duration
-	lastTransactionAt time.Time
+	peakResidentBytes       int64                            // the largest spillable state in any report
+	releasedCounts          map[*model.Node]engine.Counts    // counts of released key groups
+	finalStageStatuses      [][]keygroup.StageStatus         // stage statuses of the key groups owned at the session's end
+	droppedByStage          map[int][]runners.DroppedElement // by stage
+	releasedStageReports    map[int]runners.StageReport      // sums over released key groups
+	lastTransactionDuration time.Duration
+	lastTransactionAt       time.Time
 }
 
 func (f *sessionStats) addReleasedKeyGroup(u *groupWorker, last bool) {
 	looks := u.stats
 	if last {
-		f.last = append(f.last, looks)
+		f.finalStageStatuses = append(f.finalStageStatuses, looks)
 		return
 	}
-	if f.counts == nil {
-		f.counts, f.stages = map[*model.Node]engine.Counts{}, map[int]runners.StageReport{}
+	if f.releasedCounts == nil {
+		f.releasedCounts, f.releasedStageReports = map[*model.Node]engine.Counts{}, map[int]runners.StageReport{}
 	}
 	for id, l := range looks {
-		busy, _, _ := u.meter.stageTimes(id, time.Time{})
-		f.stages[id] = runners.StageReport{Elements: f.stages[id].Elements + l.Elements, Busy: f.stages[id].Busy + busy}
+		busy, _, _ := u.timeMeter.stageTimes(id, time.Time{})
+		f.releasedStageReports[id] = runners.StageReport{Elements: f.releasedStageReports[id].Elements + l.Elements, Busy: f.releasedStageReports[id].Busy + busy}
 		for n, c := range l.Counts {
 			c.Waiting, c.Rows = 0, 0 // these counts move to the next owner
 			// The key group's next owner restores the totals of dropped elements, so subtract them here to avoid counting
 			// them twice.
 			c.DroppedRestored, c.WindowlessRestored = -c.Dropped, -c.Windowless
-			c.Add(f.counts[n])
-			f.counts[n] = c
+			c.Add(f.releasedCounts[n])
+			f.releasedCounts[n] = c
 		}
 	}
 }
@@ -52,10 +52,10 @@ func (f *sessionStats) recordDroppedElements(pl *plan.Plan, looks []keygroup.Sta
 		if l.Dropped == nil {
 			continue
 		}
-		if f.dropped == nil {
-			f.dropped = map[int][]runners.DroppedElement{}
+		if f.droppedByStage == nil {
+			f.droppedByStage = map[int][]runners.DroppedElement{}
 		}
-		f.dropped[id] = diagnostics.RecordDroppedElements(f.dropped[id], pl.Stages[id].Head, l.Dropped)
+		f.droppedByStage[id] = diagnostics.RecordDroppedElements(f.droppedByStage[id], pl.Stages[id].Head, l.Dropped)
 	}
 }
 
@@ -63,23 +63,23 @@ func (f *sessionStats) recordDroppedElements(pl *plan.Plan, looks []keygroup.Sta
 func (s *session) statusSnapshot(now time.Time) diagnostics.Observation {
 	pl := s.blocks.Plan
 	m := &runners.MemberReport{App: s.App, Name: s.name, Of: s.KeyGroups, Steps: s.transactionCount.Load(), Paused: !s.flow.canRead()}
-	r := runners.Report{State: runners.Starting, Now: now, Elapsed: now.Sub(s.began), Endless: diagnostics.HasUnboundedSource(pl.Pipeline), Member: m, Guarantees: deliveryGuarantees(s.job.pipeline)}
+	r := runners.Report{State: runners.Starting, Now: now, Elapsed: now.Sub(s.startedAt), Endless: diagnostics.HasUnboundedSource(pl.Pipeline), Member: m, Guarantees: deliveryGuarantees(s.job.pipeline)}
 	if id := s.memberID.Load(); id != nil && *id != "" { // a worker without key groups is healthy
 		r.State = runners.Running
 	}
 	units := s.ownedGroupWorkers()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	m.LastStep, m.LastStepAt, m.Standbys = s.stats.lastTransaction, s.stats.lastTransactionAt, s.standbyReports()
+	m.LastStep, m.LastStepAt, m.Standbys = s.stats.lastTransactionDuration, s.stats.lastTransactionAt, s.standbyReports()
 	units = slices.DeleteFunc(units, func(u *groupWorker) bool { return s.workers[u.index] != u }) // released meanwhile
-	groups := slices.Clone(s.stats.last)
+	groups := slices.Clone(s.stats.finalStageStatuses)
 	for _, u := range units {
-		m.KeyGroups = append(m.KeyGroups, runners.KeyGroupReport{Group: u.index, Restoring: !u.open, Restored: u.restoredBytes.Load(), Local: u.localBytes.Load(), LogBytes: u.logBytes, Lag: u.inbox.oldestRecordAge(now)})
+		m.KeyGroups = append(m.KeyGroups, runners.KeyGroupReport{Group: u.index, Restoring: !u.isOpen, Restored: u.restoredBytes.Load(), Local: u.localStoreBytes.Load(), LogBytes: u.changelogBytes, Lag: u.fetchQueue.oldestRecordAge(now)})
 		groups = append(groups, u.stats)
 	}
 	groups = slices.DeleteFunc(groups, func(looks []keygroup.StageStatus) bool { return looks == nil })
 	diagnostics.AddCounts(&r, pl.Pipeline, func(n *model.Node) engine.Counts {
-		sum := s.stats.counts[n]
+		sum := s.stats.releasedCounts[n]
 		for _, looks := range groups {
 			for _, l := range looks {
 				sum.Add(l.Counts[n])
@@ -88,12 +88,12 @@ func (s *session) statusSnapshot(now time.Time) diagnostics.Observation {
 		return sum
 	})
 	for _, st := range pl.Stages {
-		addStageReport(&r, st, groups, s.stats.stages[st.ID])
-		r.LastDropped = append(r.LastDropped, s.stats.dropped[st.ID]...)
+		addStageReport(&r, st, groups, s.stats.releasedStageReports[st.ID])
+		r.LastDropped = append(r.LastDropped, s.stats.droppedByStage[st.ID]...)
 	}
 	if p := &r.Checkpoints.Paging; s.memory != nil {
-		s.stats.mostResident = max(s.stats.mostResident, p.Resident)
-		p.Budget, p.Most = s.memory.Bytes, s.stats.mostResident
+		s.stats.peakResidentBytes = max(s.stats.peakResidentBytes, p.Resident)
+		p.Budget, p.Most = s.memory.Bytes, s.stats.peakResidentBytes
 	}
 	tasks := s.taskStatuses(&r, units)
 	return diagnostics.Observation{Report: r, Tasks: tasks, Holder: s.watermarkHoldCause}

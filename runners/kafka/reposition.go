@@ -49,7 +49,7 @@ func (r Runner) PlanRewind(ctx context.Context, t time.Time, sources ...string) 
 		}
 		p.addEffect("keep the output; results after %s are written again, and windows that span that time are incomplete", t.UTC().Format(time.RFC3339Nano))
 		for g := range p.groups {
-			p.groups[g].entry = p.groups[g].Rewind(p.groups[g].blocksEnd, sources)
+			p.groups[g].entry = p.groups[g].Rewind(p.groups[g].blocksTopicEnd, sources)
 		}
 		return nil
 	})
@@ -73,12 +73,12 @@ func (r Runner) PlanSkipGap(ctx context.Context) (*Operation, error) {
 				if err != nil {
 					return err
 				}
-				was := c.next
+				was := c.nextOffset
 				if was > available.end {
 					return fmt.Errorf("source %s is at offset %d of partition %d of topic %s, which ends at %d, so the log was truncated; rewind the application, or set OnGap", name, was, c.partition, c.topic, available.end)
 				}
-				if c.moveTo(available.begin); c.next > was {
-					p.addEffect("source %s, topic %s, partition %d: move from offset %d to %d, and lose up to %s", name, c.topic, c.partition, was, c.next, plural.Format(c.next-was, "deleted record"))
+				if c.moveTo(available.begin); c.nextOffset > was {
+					p.addEffect("source %s, topic %s, partition %d: move from offset %d to %d, and lose up to %s", name, c.topic, c.partition, was, c.nextOffset, plural.Format(c.nextOffset-was, "deleted record"))
 					x.source.Splits[x.index] = c.toSplit()
 					x.source.WritePositions(&x.group.entry)
 				}
@@ -100,9 +100,9 @@ type offsetResetPlan struct {
 // operation will append.
 type savedKeyGroup struct {
 	*keygroup.SavedValues
-	step              uint64
-	logEnd, blocksEnd int64
-	entry             changelog.Entry
+	transactionNumber            uint64
+	changelogEnd, blocksTopicEnd int64
+	entry                        changelog.Entry
 }
 
 type inputTopic struct {
@@ -166,7 +166,7 @@ func (a *application) readSavedKeyGroups(ctx context.Context) (groups []savedKey
 	for _, g := range a.allKeyGroups() {
 		var reader changelog.Reader
 		var state changelog.RecoveredState
-		saved := savedKeyGroup{logEnd: logs[g].end, blocksEnd: blocks[g].end}
+		saved := savedKeyGroup{changelogEnd: logs[g].end, blocksTopicEnd: blocks[g].end}
 		err := a.readCommitted(ctx, a.stateTopic(), map[int32]offsetRange{g: logs[g]}, func(r *kgo.Record) error {
 			return reader.ReplayRecord(r.Offset, changelog.Record{Key: r.Key, Value: r.Value})
 		}, func(int32) {})
@@ -175,7 +175,7 @@ func (a *application) readSavedKeyGroups(ctx context.Context) (groups []savedKey
 				return a.readStoredSnapshot(ctx, ref, new(atomic.Int64))
 			})
 		}
-		if saved.step = state.Step; err == nil {
+		if saved.transactionNumber = state.Step; err == nil {
 			saved.SavedValues, err = keygroup.ExtractSavedValues(state)
 		}
 		if err != nil {
@@ -282,7 +282,7 @@ func (p *offsetResetPlan) rewindSource(ctx context.Context, name string, since i
 		if !ok || start.Offset < 0 {
 			return fmt.Errorf("the cluster has returned no offset for partition %d of topic %s; try again", c.partition, c.topic)
 		}
-		was, note := fmt.Sprint("offset ", c.next), ""
+		was, note := fmt.Sprint("offset ", c.nextOffset), ""
 		if x.source.IsFinished(x.index) {
 			was = "its end"
 		}
@@ -292,7 +292,7 @@ func (p *offsetResetPlan) rewindSource(ctx context.Context, name string, since i
 		c.moveTo(start.Offset)
 		c.resetWatermarkEstimators()
 		x.source.Splits[x.index] = c.toSplit()
-		p.addEffect("source %s, topic %s, partition %d: move from %s to %d%s", name, c.topic, c.partition, was, c.next, note)
+		p.addEffect("source %s, topic %s, partition %d: move from %s to %d%s", name, c.topic, c.partition, was, c.nextOffset, note)
 	}
 	return nil
 }
@@ -306,7 +306,7 @@ func (a *application) offsetsAtTime(ctx context.Context, topic string, millis in
 		offsets, err = a.admin.ListOffsetsAfterMilli(ctx, millis, topic)
 		return errors.Join(err, offsets.Error())
 	}); err != nil {
-		err = kafkautil.WithPermission(err, kerr.TopicAuthorizationFailed, "DESCRIBE", "the topic "+topic)
+		err = kafkautil.WrapPermissionError(err, kerr.TopicAuthorizationFailed, "DESCRIBE", "the topic "+topic)
 		return nil, fmt.Errorf("listing the offsets of topic %s: %w", topic, err)
 	}
 	return offsets, nil
@@ -327,7 +327,7 @@ func (r Runner) appendChangelogEntries(ctx context.Context, id, done string, gro
 	}
 	excluded := false
 	err = newJob(a.Runner, new(model.Pipeline)).runSessions(ctx, a, pipelineVersion{}, &maintenanceOp{
-		activity: "moves its sources", pastParticiple: done, beforeKeyGroups: true, run: func(s *session) error { return s.commitChangelogEntries(groups) },
+		activity: "moves its sources", completedVerb: done, runsBeforeKeyGroups: true, run: func(s *session) error { return s.commitChangelogEntries(groups) },
 		alreadyDone: func() bool { excluded = true; return true }, // give up instead of waiting for other workers to leave
 	})
 	if excluded {
@@ -348,27 +348,27 @@ func (s *session) commitChangelogEntries(groups []savedKeyGroup) error {
 	}
 	least := map[int32]int64{}
 	for _, g := range s.allKeyGroups() {
-		least[g] = max(positions[g].logEnd, groups[g].logEnd)
+		least[g] = max(positions[g].changelogEnd, groups[g].changelogEnd)
 	}
 	tails, err := s.offsetRanges(s.ctx, s.stateTopic(), least)
 	if err != nil {
 		return err
 	}
 	for g, tail := range tails {
-		tails[g] = offsetRange{groups[g].logEnd, tail.end}
+		tails[g] = offsetRange{groups[g].changelogEnd, tail.end}
 	}
 	if err := s.readCommitted(s.ctx, s.stateTopic(), tails, func(*kgo.Record) error { return errChangedSincePlanned }, func(int32) {}); err != nil {
 		return err
 	}
-	s.transaction.Lock()
-	defer s.transaction.Unlock()
+	s.transactionMu.Lock()
+	defer s.transactionMu.Unlock()
 	t := s.newTransaction()
 	for g, saved := range groups {
 		if len(saved.entry) == 0 {
 			continue
 		}
-		t.offsets[int32(g)] = keyGroupPosition{next: positions[int32(g)].next, step: saved.step + 1}
-		for _, r := range changelog.TransactionRecords(saved.step+1, saved.entry) {
+		t.offsets[int32(g)] = keyGroupPosition{nextOffset: positions[int32(g)].nextOffset, transactionNumber: saved.transactionNumber + 1}
+		for _, r := range changelog.TransactionRecords(saved.transactionNumber+1, saved.entry) {
 			t.otherRecords = append(t.otherRecords, &kgo.Record{Topic: s.stateTopic(), Partition: int32(g), Key: r.Key, Value: r.Value})
 		}
 	}

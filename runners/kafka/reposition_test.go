@@ -18,22 +18,22 @@ import (
 	"github.com/millrace/millrace/windowing"
 )
 
-// inputWorld is a test environment that counts the records of the topic "input" in ten-second windows. Each partition
+// inputTopicEnv is a test environment that counts the records of the topic "input" in ten-second windows. Each partition
 // has one record per second.
-type inputWorld struct {
-	*world
+type inputTopicEnv struct {
+	*kafkaTestEnv
 	began time.Time
 }
 
 const inputPartitions = 2
 
-func newInputWorld(t *testing.T, toEnd bool) inputWorld {
-	w := inputWorld{newWorld(t, kfake.SeedTopics(inputPartitions, "input")), time.Now().Add(-time.Hour).Truncate(time.Minute)}
+func newInputTopicEnv(t *testing.T, toEnd bool) inputTopicEnv {
+	w := inputTopicEnv{newKafkaTestEnv(t, kfake.SeedTopics(inputPartitions, "input")), time.Now().Add(-time.Hour).Truncate(time.Minute)}
 	w.build = func(p *model.Pipeline) {
 		records := transforms.Read(p, source.WithWatermarks(kafkaio.Source(kafkaio.ReadOptions{
 			Cluster: kafkaio.Cluster{Brokers: w.brokers}, Topics: []string{"input"}, ToEnd: toEnd,
 		}), source.BoundedOutOfOrderness(time.Second)), model.Name("input"))
-		ones := transforms.Map(in(records, windowing.Fixed{Size: 10 * time.Second}), func(kafkaio.Record) pair { return pair{Value: 1} })
+		ones := transforms.Map(applyWindowFn(records, windowing.Fixed{Size: 10 * time.Second}), func(kafkaio.Record) pair { return pair{Value: 1} })
 		w.write(transforms.MapElement(transforms.CombinePerKey(ones, transforms.Sum, model.Name("count")), func(e model.Element[pair]) string {
 			return fmt.Sprintf("%d: %d", int(e.Timestamp.Time().Sub(w.began).Seconds())/10*10, e.Value.Value)
 		}))
@@ -41,10 +41,12 @@ func newInputWorld(t *testing.T, toEnd bool) inputWorld {
 	return w
 }
 
-func (w inputWorld) at(second int) time.Time { return w.began.Add(time.Duration(second) * time.Second) }
+func (w inputTopicEnv) at(second int) time.Time {
+	return w.began.Add(time.Duration(second) * time.Second)
+}
 
 // produce writes the records of the seconds [from, to), each in its own batch.
-func (w inputWorld) produce(from, to int) {
+func (w inputTopicEnv) produce(from, to int) {
 	cl := w.client(kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerLinger(0))
 	for second := from; second < to; second++ {
 		for p := range int32(inputPartitions) {
@@ -54,7 +56,7 @@ func (w inputWorld) produce(from, to int) {
 }
 
 // run runs a worker until it has read the given number of records, and checks that both outputs then equal want.
-func (w inputWorld) run(records int64, want ...string) {
+func (w inputTopicEnv) run(records int64, want ...string) {
 	w.t.Helper()
 	m := w.start(nil)
 	w.until("the input is read, and the results are committed", func() bool {
@@ -71,7 +73,7 @@ func (w inputWorld) run(records int64, want ...string) {
 }
 
 func TestRewindRecomputesResultsFromATime(t *testing.T) {
-	w := newInputWorld(t, false)
+	w := newInputTopicEnv(t, false)
 	w.produce(0, 35)
 	w.run(70, "0: 20", "10: 20", "20: 20")
 	rewind, err := w.runner().PlanRewind(t.Context(), w.at(10))
@@ -84,7 +86,7 @@ func TestRewindRecomputesResultsFromATime(t *testing.T) {
 }
 
 func TestRewindReopensFinishedInput(t *testing.T) {
-	w := newInputWorld(t, true)
+	w := newInputTopicEnv(t, true)
 	w.produce(0, 25)
 	w.start(nil).endsWell()
 	rewind, err := w.runner().PlanRewind(t.Context(), w.at(10))
@@ -95,7 +97,7 @@ func TestRewindReopensFinishedInput(t *testing.T) {
 }
 
 func TestRewindRejectsUnsafeRequests(t *testing.T) {
-	w := newInputWorld(t, false)
+	w := newInputTopicEnv(t, false)
 	_, err := w.runner().PlanRewind(t.Context(), w.at(0))
 	wantError(t, err, "check -app")
 	w.produce(0, 15)
@@ -125,14 +127,14 @@ func TestRewindRejectsUnsafeRequests(t *testing.T) {
 }
 
 func TestRewindRejectsAnApplicationWithoutKafkaSources(t *testing.T) {
-	w := newWorld(t)
+	w := newKafkaTestEnv(t)
 	w.ran()
 	_, err := w.runner().PlanRewind(t.Context(), time.Unix(0, 0))
 	wantError(t, err, "no positions of a Kafka source")
 }
 
 func TestSkipGapKeepsTheState(t *testing.T) {
-	w := newInputWorld(t, false)
+	w := newInputTopicEnv(t, false)
 	w.produce(0, 15)
 	w.run(30, "0: 20")
 	skip, err := w.runner().PlanSkipGap(t.Context())
@@ -158,7 +160,7 @@ func TestSkipGapKeepsTheState(t *testing.T) {
 }
 
 func TestRewindOfOneSourceRestartsTheOthers(t *testing.T) {
-	w, table := newInputWorld(t, true), new(ledger)
+	w, table := newInputTopicEnv(t, true), new(ledger)
 	counting := w.build
 	w.build = func(p *model.Pipeline) {
 		counting(p)

@@ -79,7 +79,7 @@ func (a *application) ownsTopics(ctx context.Context, found kadm.TopicDetails) (
 			return false, err
 		}
 		var first *kgo.Record
-		if err := a.readCommitted(ctx, topic, spans, func(r *kgo.Record) error { first = r; return errStopPartition }, func(int32) {}); err != nil {
+		if err := a.readCommitted(ctx, topic, spans, func(r *kgo.Record) error { first = r; return errStopReadingPartition }, func(int32) {}); err != nil {
 			return false, err
 		}
 		switch {

@@ -37,7 +37,7 @@ func (s *session) readChangelogs(units []*groupWorker) error {
 	}
 	logEnds, blockEnds := map[int32]int64{}, map[int32]int64{}
 	for g, u := range all {
-		u.minPosition, logEnds[g], blockEnds[g] = positions[g], positions[g].logEnd, positions[g].next
+		u.minPosition, logEnds[g], blockEnds[g] = positions[g], positions[g].changelogEnd, positions[g].nextOffset
 	}
 	// Check that the shuffle topic, APP-blocks, has not been truncated. Otherwise new records would reuse old offsets,
 	// and the key group would skip them as already processed.
@@ -63,12 +63,12 @@ func (s *session) readRemainingChangelogs(all map[int32]restoringKeyGroup, spans
 		u, record := all[r.Partition], changelog.Record{Key: r.Key, Value: r.Value}
 		if u.ctx.Err() != nil { // the key group was revoked
 			*u.reader = changelog.Reader{}
-			return errStopPartition
+			return errStopReadingPartition
 		}
-		if len(spans) > 1 && u.restoredBytes.Load()+record.MaxEntrySize() > maxInboxBytes {
+		if len(spans) > 1 && u.restoredBytes.Load()+record.MaxEntrySize() > maxFetchQueueBytes {
 			rest := map[int32]offsetRange{r.Partition: {r.Offset, spans[r.Partition].end}}
 			s.runInBackground(func() error { return s.readRemainingChangelogs(all, rest) })
-			return errStopPartition
+			return errStopReadingPartition
 		}
 		u.restoredBytes.Add(int64(len(r.Value)))
 		take := u.reader.ReplayRecord
@@ -77,18 +77,18 @@ func (s *session) readRemainingChangelogs(all map[int32]restoringKeyGroup, spans
 		}
 		switch err := take(r.Offset, record); {
 		case u.ctx.Err() != nil: // the key group was revoked, and its local store may have a new lease holder
-			return errStopPartition
+			return errStopReadingPartition
 		case err != nil:
 			return u.corruptionError(err)
 		}
 		return nil
-	}, func(g int32) { all[g].log <- all[g].reader })
+	}, func(g int32) { all[g].replayedChangelog <- all[g].reader })
 }
 
 // acquireLocalStore acquires the key group's local store, and returns the offset range that remains to be read.
 func (u *groupWorker) acquireLocalStore(log offsetRange) (left offsetRange, err error) {
 	s := u.s
-	if s.local == nil {
+	if s.localStateDir == nil {
 		return log, nil
 	}
 	s.localStoreMu.Lock()
@@ -96,16 +96,16 @@ func (u *groupWorker) acquireLocalStore(log offsetRange) (left offsetRange, err 
 	if u.ctx.Err() != nil {
 		return offsetRange{}, nil
 	}
-	if u.localStore, err = s.local.Acquire(u.index, s.snapshotOpener(u.ctx, &u.restoredBytes)); err != nil && s.memory != nil {
+	if u.localStore, err = s.localStateDir.Acquire(u.index, s.snapshotOpener(u.ctx, &u.restoredBytes)); err != nil && s.memory != nil {
 		return left, fmt.Errorf("key group %d: %w; check the disk of -local-dir", u.index, err)
 	} else if err != nil {
 		return log, nil
 	}
 	at, _ := u.localStore.Progress()
-	u.localBytes.Store(int64(at.SnapshotBytes + at.Since))
+	u.localStoreBytes.Store(int64(at.SnapshotBytes + at.Since))
 	if next := u.localStore.Next(); next > log.end {
 		return left, keygroup.MarkPermanent(fmt.Errorf("partition %d of topic %s ends at offset %d, but this worker has seen committed records up to %d; the cluster has lost records, as after an unclean leader election, "+
-			"and results may be lost or duplicated. To continue anyway, remove the directory %s; to start from scratch, %s", u.index, s.stateTopic(), log.end, next, s.local.Path, s.resetAdvice()))
+			"and results may be lost or duplicated. To continue anyway, remove the directory %s; to start from scratch, %s", u.index, s.stateTopic(), log.end, next, s.localStateDir.Path, s.resetAdvice()))
 	}
 	return offsetRange{max(u.localStore.Next(), log.begin), log.end}, nil
 }
@@ -123,10 +123,10 @@ func (u *groupWorker) recoverState(log *changelog.Reader) (changelog.RecoveredSt
 // corruptionError returns the error for an unreadable changelog. If some of the state came from the local store, it removes
 // the local store, so that the next session retries without it.
 func (u *groupWorker) corruptionError(err error) error {
-	if !errors.Is(err, changelog.ErrCorrupt) && !errors.Is(err, changelog.ErrNewer) {
+	if !errors.Is(err, changelog.ErrCorrupt) && !errors.Is(err, changelog.ErrNewerFormat) {
 		return err
 	}
-	if u.localBytes.Load() > 0 {
+	if u.localStoreBytes.Load() > 0 {
 		u.localStore.Clear()
 		return fmt.Errorf("the local store of key group %d does not match its changelog, and is removed: %v", u.index, err)
 	}

@@ -22,17 +22,17 @@ import (
 // The rule numbers in the test names refer to the rules in the package documentation.
 
 // aborts returns a handle that counts the transactions that workers abort from now on.
-func (w *world) aborts() *kfake.FaultHandle {
+func (w *kafkaTestEnv) aborts() *kfake.FaultHandle {
 	return w.cluster.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.EndTxn}, Count: -1, Observe: true, When: func(r kmsg.Request) bool { return !r.(*kmsg.EndTxnRequest).Commit }})
 }
 
 // noFunerals prevents workers from aborting other workers' transactions.
-func (w *world) noFunerals() {
+func (w *kafkaTestEnv) noFunerals() {
 	w.cluster.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.ListTransactions}, TopLevel: true, Count: -1})
 }
 
 func TestRule1NoWatermarkOvertakesABlock(t *testing.T) {
-	w := newWorld(t)
+	w := newKafkaTestEnv(t)
 	a, b := w.start(nil), w.start(nil)
 	b.has(groups / 2)
 	for n := int64(500); n < w.feed.each; n += 500 {
@@ -42,8 +42,8 @@ func TestRule1NoWatermarkOvertakesABlock(t *testing.T) {
 }
 
 func TestRule2AMemberThatWakesFromAPauseCommitsNothing(t *testing.T) {
-	w := newWorld(t, kafka3())
-	a := w.start(mortal)
+	w := newKafkaTestEnv(t, kafka3())
+	a := w.start(withShortSessionTimeout)
 	w.reads(500)
 	a.stalls(kmsg.EndTxn, 700)
 	a.hold(kmsg.AddPartitionsToTxn) // block the first request of a's next transaction, so that b finds no open transaction to abort
@@ -68,8 +68,8 @@ func TestRule2AMemberThatWakesFromAPauseCommitsNothing(t *testing.T) {
 }
 
 func TestRule3ANewOwnerWaitsForTheLastTransactionOfTheOld(t *testing.T) {
-	w := newWorld(t)
-	a := w.start(mortal)
+	w := newKafkaTestEnv(t)
+	a := w.start(withShortSessionTimeout)
 	w.reads(500)
 	a.stalls(kmsg.EndTxn, 1000)
 	w.noFunerals()
@@ -90,8 +90,8 @@ func TestRule3ANewOwnerWaitsForTheLastTransactionOfTheOld(t *testing.T) {
 // If a worker sent its offsets before its changelog records, the offsets would be accepted while it still owned its key
 // groups, and the new owner would see no open transaction.
 func TestRule3AMemberThatIsLateWithItsLogCommitsNothing(t *testing.T) {
-	w := newWorld(t)
-	a := w.start(mortal)
+	w := newKafkaTestEnv(t)
+	a := w.start(withShortSessionTimeout)
 	w.reads(500)
 	w.noFunerals()
 	a.stalls(kmsg.Produce, 1000)
@@ -111,7 +111,7 @@ func TestRule3AMemberThatIsLateWithItsLogCommitsNothing(t *testing.T) {
 }
 
 func TestRule4MembersComeAndGoWithoutAnAbort(t *testing.T) {
-	w := newWorld(t)
+	w := newKafkaTestEnv(t)
 	aborts := w.aborts()
 	a := w.start(nil)
 	w.reads(500)
@@ -136,7 +136,7 @@ func TestRule4MembersComeAndGoWithoutAnAbort(t *testing.T) {
 }
 
 func TestRule5TenMembersStartAtOnce(t *testing.T) {
-	w := newWorld(t)
+	w := newKafkaTestEnv(t)
 	w.cluster.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.TxnOffsetCommit}, Err: kerr.IllegalGeneration, Count: 3})
 	var members []*member
 	for range 10 {
@@ -152,8 +152,8 @@ func TestRule5TenMembersStartAtOnce(t *testing.T) {
 }
 
 func TestRule6TheTransactionOfADeadMemberIsAborted(t *testing.T) {
-	w := newWorld(t)
-	a := w.start(mortal)
+	w := newKafkaTestEnv(t)
+	a := w.start(withShortSessionTimeout)
 	w.reads(500)
 	a.stalls(kmsg.EndTxn, 1000)
 	a.kill()
@@ -165,7 +165,7 @@ func TestRule6TheTransactionOfADeadMemberIsAborted(t *testing.T) {
 }
 
 func TestRule6AMemberAbortsItsOwnCommitThatIsInDoubt(t *testing.T) {
-	w := newWorld(t)
+	w := newKafkaTestEnv(t)
 	w.noFunerals()
 	a := w.start(nil)
 	w.reads(500)
@@ -177,9 +177,9 @@ func TestRule6AMemberAbortsItsOwnCommitThatIsInDoubt(t *testing.T) {
 	}
 }
 
-// hoard builds a pipeline that buffers one kilobyte per number until the input ends. One shuffle block exceeds the
+// largeBufferPipeline builds a pipeline that buffers one kilobyte per number until the input ends. One shuffle block exceeds the
 // maximum record size. A second source finishes immediately.
-func hoard(p *model.Pipeline, f *feed) model.PCollection[string] {
+func largeBufferPipeline(p *model.Pipeline, f *feed) model.PCollection[string] {
 	short := &feed{each: 10}
 	short.release(short.each)
 	fat := transforms.Map(transforms.Flatten(transforms.Read(p, f), transforms.Read(p, short, model.Name("short"))), func(n int64) model.KV[int64, string] {
@@ -193,31 +193,31 @@ func hoard(p *model.Pipeline, f *feed) model.PCollection[string] {
 func TestRule7APurgedLogHasAllThatWasSaved(t *testing.T) {
 	for name, read := range map[string]int64{"one snapshot": 450, "several": 2900} {
 		t.Run(name, func(t *testing.T) {
-			w := newWorld(t)
-			w.runs(hoard)
-			a := w.start(func(r *kafka.Runner) { mortal(r); r.KeyGroups = 1 })
+			w := newKafkaTestEnv(t)
+			w.runs(largeBufferPipeline)
+			a := w.start(func(r *kafka.Runner) { withShortSessionTimeout(r); r.KeyGroups = 1 })
 			w.feed.release(read)
 			w.until("old records are deleted", func() bool {
 				state, blocks := w.cluster.PartitionInfo("app-state", 0), w.cluster.PartitionInfo("app-blocks", 0)
 				return state != nil && state.LogStartOffset > 0 && blocks.LogStartOffset > 0
 			})
 			a.stop()
-			w.finishAs(hoard, w.start(func(r *kafka.Runner) { r.KeyGroups = 0 }))
+			w.finishAs(largeBufferPipeline, w.start(func(r *kafka.Runner) { r.KeyGroups = 0 }))
 		})
 	}
 }
 
 // eachProtocol runs a test with and without KIP-890, and passes it the request types that a transaction uses.
-func eachProtocol(t *testing.T, test func(w *world, requests []kmsg.Key)) {
+func eachProtocol(t *testing.T, test func(w *kafkaTestEnv, requests []kmsg.Key)) {
 	requests := []kmsg.Key{kmsg.AddPartitionsToTxn, kmsg.Produce, kmsg.AddOffsetsToTxn, kmsg.TxnOffsetCommit, kmsg.EndTxn}
 	t.Parallel()
-	t.Run("3.7", func(t *testing.T) { test(newWorld(t, kafka3()), requests) })
-	t.Run("current", func(t *testing.T) { test(newWorld(t), requests[1:]) })
+	t.Run("3.7", func(t *testing.T) { test(newKafkaTestEnv(t, kafka3()), requests) })
+	t.Run("current", func(t *testing.T) { test(newKafkaTestEnv(t), requests[1:]) })
 }
 
 func TestRule8EachRequestOfAStepFailsInTurn(t *testing.T) { eachProtocol(t, failEachRequest) }
 
-func failEachRequest(w *world, requests []kmsg.Key) {
+func failEachRequest(w *kafkaTestEnv, requests []kmsg.Key) {
 	w.feed.each = 5000
 	a, n := w.start(nil), int64(300)
 	w.reads(n)
@@ -239,7 +239,7 @@ func TestRule8TheAnswerToEachRequestOfAStepIsLostInTurn(t *testing.T) {
 	eachProtocol(t, loseEachResponse)
 }
 
-func loseEachResponse(w *world, requests []kmsg.Key) {
+func loseEachResponse(w *kafkaTestEnv, requests []kmsg.Key) {
 	a, n := w.start(nil), int64(300)
 	w.reads(n)
 	for _, key := range requests {
@@ -250,7 +250,7 @@ func loseEachResponse(w *world, requests []kmsg.Key) {
 }
 
 func TestRule9AnotherMemberRepeatsACommitThatTheLogDoesNotKnowOf(t *testing.T) {
-	w := newWorld(t)
+	w := newKafkaTestEnv(t)
 	var repeats atomic.Int64
 	dies := make(chan func(), 1)
 	w.ledger.committed = func(again bool) {
@@ -263,7 +263,7 @@ func TestRule9AnotherMemberRepeatsACommitThatTheLogDoesNotKnowOf(t *testing.T) {
 		default:
 		}
 	}
-	a := w.start(mortal)
+	a := w.start(withShortSessionTimeout)
 	w.reads(500)
 	dies <- a.kill
 	w.feed.release(1000)
@@ -275,8 +275,8 @@ func TestRule9AnotherMemberRepeatsACommitThatTheLogDoesNotKnowOf(t *testing.T) {
 
 // The worker cannot know whether its transaction was committed, so it keeps its prepared output.
 func TestRule9AnotherMemberSweepsWhatAnAbortedStepHasPrepared(t *testing.T) {
-	w := newWorld(t)
-	one, stalls := func(r *kafka.Runner) { mortal(r); r.KeyGroups = 1 }, make(chan *member, 1)
+	w := newKafkaTestEnv(t)
+	one, stalls := func(r *kafka.Runner) { withShortSessionTimeout(r); r.KeyGroups = 1 }, make(chan *member, 1)
 	w.ledger.prepared = func() {
 		select {
 		case m := <-stalls:
@@ -298,7 +298,7 @@ func TestRule9AnotherMemberSweepsWhatAnAbortedStepHasPrepared(t *testing.T) {
 }
 
 func TestRule9TheNextOwnerCommitsWhatWasPreparedAndSweepsTheRest(t *testing.T) {
-	w := newWorld(t)
+	w := newKafkaTestEnv(t)
 	commits := 0
 	w.ledger.commit = func(*ledger) error {
 		if commits++; commits == 2 || commits == 6 {
@@ -318,7 +318,7 @@ func TestRule9TheNextOwnerCommitsWhatWasPreparedAndSweepsTheRest(t *testing.T) {
 
 // Package testing/internal/kafkaproxy shows the wrong results that a shared epoch would cause.
 func TestRule10ARetriedCommitIsFollowedByANewEpoch(t *testing.T) {
-	w := newWorld(t, kafka3())
+	w := newKafkaTestEnv(t, kafka3())
 	a := w.start(nil)
 	w.reads(500)
 	registrations := w.cluster.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.InitProducerID}, TopLevel: true, Count: -1, Observe: true})
@@ -330,7 +330,7 @@ func TestRule10ARetriedCommitIsFollowedByANewEpoch(t *testing.T) {
 }
 
 // commitPosition modifies the offset metadata that key group 0 committed, as if the state topic had since lost records.
-func (w *world) commitPosition(field string) {
+func (w *kafkaTestEnv) commitPosition(field string) {
 	admin := kadm.NewClient(w.client())
 	fetched, err := admin.FetchOffsets(w.t.Context(), "app")
 	w.must(err)
@@ -344,7 +344,7 @@ func (w *world) commitPosition(field string) {
 func TestRule11ALogThatEndsBeforeItsCommittedPositionIsRejected(t *testing.T) {
 	for field, message := range map[string]string{"step=": "the consumer group has committed transaction", "state=": "app-state ends at offset", "plans=": "app-plans ends at offset"} {
 		t.Run(field, func(t *testing.T) {
-			w := newWorld(t)
+			w := newKafkaTestEnv(t)
 			a := w.start(nil)
 			w.reads(500)
 			a.stop()
@@ -359,7 +359,7 @@ func TestRule11ALogThatEndsBeforeItsCommittedPositionIsRejected(t *testing.T) {
 
 // Both sinks write to the same destination, so each sink's Sweep also finds the other's uncommitted output.
 func TestAllSinksCommitBeforeAnySweeps(t *testing.T) {
-	w := newWorld(t)
+	w := newKafkaTestEnv(t)
 	w.build = func(p *model.Pipeline) {
 		all := sums(p, w.feed)
 		transforms.Write(all, w.ledger)
@@ -381,7 +381,7 @@ func TestAllSinksCommitBeforeAnySweeps(t *testing.T) {
 }
 
 func TestOutputThatIsGoneBeforeItsCommitStaysAnError(t *testing.T) {
-	w := newWorld(t)
+	w := newKafkaTestEnv(t)
 	w.ledger.commit = func(l *ledger) error { clear(l.drafts); return nil }
 	w.feed.release(500)
 	one := func(r *kafka.Runner) { r.KeyGroups = 1 }

@@ -76,7 +76,7 @@ type Runner struct {
 	// written to the topic APP-set-aside and skipped.
 	QuarantineAfter int
 	// Restart decides when a worker rejoins after user code, a source or a sink has failed; nil means
-	// [restart.Default]. After a cluster fault, the worker always rejoins.
+	// [restartReport.Default]. After a cluster fault, the worker always rejoins.
 	Restart restart.Strategy
 	// Logger receives the job's log; nil means slog.Default.
 	Logger *slog.Logger
@@ -103,7 +103,7 @@ const (
 	maxKeyGroups = 256
 )
 
-var appName = regexp.MustCompile(`^[a-zA-Z0-9][a-zA-Z0-9._-]{0,199}$`)
+var appNamePattern = regexp.MustCompile(`^[a-zA-Z0-9][a-zA-Z0-9._-]{0,199}$`)
 
 // Check validates r without contacting a broker.
 func (r Runner) Check() error {
@@ -112,7 +112,7 @@ func (r Runner) Check() error {
 		return errors.New("the Kafka runner needs the address of a broker, such as localhost:9092 (-brokers, or kafka.Runner.Brokers)")
 	case r.App == "":
 		return errors.New("the Kafka runner needs a name that all its processes share (-app, or kafka.Runner.App)")
-	case !appName.MatchString(r.App):
+	case !appNamePattern.MatchString(r.App):
 		return fmt.Errorf("the application name %q is not a valid topic prefix; use up to 200 letters, digits, dots, hyphens and underscores", r.App)
 	case r.KeyGroups < 0 || r.KeyGroups > maxKeyGroups:
 		return fmt.Errorf("the Kafka runner cannot have %d key groups; choose from 1 to %d", r.KeyGroups, maxKeyGroups)
@@ -125,7 +125,7 @@ func (r Runner) Check() error {
 	case r.StateMemory > 0 && r.LocalDir == "":
 		return errors.New("a memory budget for state (-state-memory) needs a local directory for the state that exceeds it; set one (-local-dir, or kafka.Runner.LocalDir)")
 	case r.CheckpointStorage != "" && !objectstore.IsURL(r.CheckpointStorage):
-		return fmt.Errorf("the object store for snapshots (%s) must be a URL, such as s3://bucket/path or file:///mnt/shared", storageOption)
+		return fmt.Errorf("the object store for snapshots (%s) must be a URL, such as s3://bucket/path or file:///mnt/shared", storageOptionHint)
 	case objectstore.IsURL(r.SaveTo):
 		return errors.New("-save-to takes a directory, not a URL; use `millrace copy` to upload it to an object store")
 	case r.SkipBacklog && !r.Drain:
@@ -155,7 +155,7 @@ func (r Runner) Run(ctx context.Context, p *model.Pipeline) (runners.Report, err
 // continue. The job's report covers only this worker's key groups. The job also implements [runners.Querier].
 func (r Runner) Start(ctx context.Context, p *model.Pipeline) runners.Job {
 	j := newJob(r.withDefaults(), p)
-	go j.run(context.WithValue(ctx, stoppingKey{}, j.stopping))
+	go j.run(context.WithValue(ctx, stopChannelContextKey{}, j.stopping))
 	return j
 }
 
@@ -183,7 +183,7 @@ func (r Runner) Explain(p *model.Pipeline) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	return diagnostics.Explain(pl, deliveryGuarantees(p)), nil
+	return diagnostics.ExplainPlan(pl, deliveryGuarantees(p)), nil
 }
 
 func deliveryGuarantees(p *model.Pipeline) []runners.Guarantee {

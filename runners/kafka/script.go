@@ -16,13 +16,13 @@ type scriptedInput struct {
 	stages []int
 	now    atomic.Int64 // processing time
 	idle   wakeSignal   // a groupWorker has become idle
-	// sent holds the offset after the last record sent to each key group. It is guarded by the session's lock.
-	sent map[int]int64
+	// sentEndOffsets holds the offset after the last record sent to each key group. It is guarded by the session's lock.
+	sentEndOffsets map[int]int64
 }
 
 // emptyScriptedInput returns a script that neither advances time nor reads sources.
 func emptyScriptedInput() *scriptedInput {
-	sc := &scriptedInput{idle: newWakeSignal(), sent: map[int]int64{}}
+	sc := &scriptedInput{idle: newWakeSignal(), sentEndOffsets: map[int]int64{}}
 	sc.now.Store(int64(model.TimestampOf(time.Now())))
 	return sc
 }
@@ -31,7 +31,7 @@ func emptyScriptedInput() *scriptedInput {
 func (s *session) isFinishingInFlightOnly() bool { return s.script != nil && s.script.stages == nil }
 
 func newScriptedInput(pl *plan.Plan) *scriptedInput {
-	sc := &scriptedInput{idle: newWakeSignal(), sent: map[int]int64{}}
+	sc := &scriptedInput{idle: newWakeSignal(), sentEndOffsets: map[int]int64{}}
 	sc.now.Store(int64(model.MinTimestamp))
 	for _, s := range pl.Stages {
 		if spec, ok := s.Head.Spec.(engine.SourceSpec); ok && spec.Lockstep() {
@@ -91,9 +91,9 @@ func (s *session) runScriptedSources() (err error) {
 // session has ended.
 func (s *session) awaitIdle() (due model.Timestamp, ok bool) {
 	for {
-		s.transaction.Lock()
+		s.transactionMu.Lock()
 		steps := s.transactionCount.Load()
-		s.transaction.Unlock()
+		s.transactionMu.Unlock()
 		units := s.ownedGroupWorkers()
 		quiet := len(units) == s.KeyGroups
 		due = model.MaxTimestamp
@@ -125,5 +125,5 @@ func (u *groupWorker) isIdle() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	dirty, _ := u.group.HasUncommittedChanges()
-	return !dirty && !u.commitPending && u.group.Next() >= s.script.sent[u.index] && (!s.isFinishingInFlightOnly() || u.announced && u.group.AreSinksCommitted())
+	return !dirty && !u.commitPending && u.group.Next() >= s.script.sentEndOffsets[u.index] && (!s.isFinishingInFlightOnly() || u.ownerAnnounced && u.group.AreSinksCommitted())
 }

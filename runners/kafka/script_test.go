@@ -41,7 +41,7 @@ func TestAKeyGroupWhoseSinkWaitsIsNotReadyForASave(t *testing.T) {
 		group, err := keygroup.Open(s.plan, keygroup.Host{Context: t.Context(), Owner: "test", Enter: func(int) {}, Taken: func(int, int64) {}, Wake: func() {}}, g, changelog.RecoveredState{})
 		must(err)
 		defer group.Close()
-		units[g] = &groupWorker{s: s, index: g, group: group, announced: true}
+		units[g] = &groupWorker{s: s, index: g, group: group, ownerAnnounced: true}
 	}
 	send := func(to int, records [][]byte) {
 		for _, r := range records {
@@ -61,7 +61,7 @@ func TestAKeyGroupWhoseSinkWaitsIsNotReadyForASave(t *testing.T) {
 				for to, records := range part.Sent {
 					send(to, records)
 				}
-				news = slices.Concat(news, s.plan.Broadcasts(nil, []*keygroup.CommitBatch{part}, false))
+				news = slices.Concat(news, s.plan.BroadcastRecords(nil, []*keygroup.CommitBatch{part}, false))
 			}
 		}
 	}

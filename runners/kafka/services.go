@@ -19,12 +19,12 @@ import (
 
 // This file adapts a worker to clusters that are slow to start, or that restrict their clients.
 
-// stoppingKey is the context key of a channel that is closed when the job is asked to stop.
-type stoppingKey struct{}
+// stopChannelContextKey is the context key of a channel that is closed when the job is asked to stop.
+type stopChannelContextKey struct{}
 
 // awaitCluster calls the try function repeatedly while the cluster is unavailable, for up to StartupTimeout.
 func (r Runner) awaitCluster(ctx context.Context, try func(context.Context) error) error {
-	stopping, _ := ctx.Value(stoppingKey{}).(chan struct{})
+	stopping, _ := ctx.Value(stopChannelContextKey{}).(chan struct{})
 	limit, cancel := context.WithTimeout(ctx, r.StartupTimeout)
 	defer cancel()
 	go func() {
@@ -94,8 +94,8 @@ func isPolicyRejection(err error) bool {
 
 const (
 	segmentBytesSetting = "segment.bytes"
-	// commonSegmentBytes is large enough for the managed Kafka services that enforce a minimum segment size.
-	commonSegmentBytes = 64 << 20
+	// managedKafkaSegmentBytes is large enough for the managed Kafka services that enforce a minimum segment size.
+	managedKafkaSegmentBytes = 64 << 20
 )
 
 // createTopicWithSettings creates a topic, unless it exists. Segment settings only affect how soon deleted records leave the
@@ -107,7 +107,7 @@ func (a *application) createTopicWithSettings(ctx context.Context, topic string,
 	attempts := []map[string]string{wanted}
 	if len(required) < len(wanted) {
 		relaxed := maps.Clone(required)
-		relaxed[segmentBytesSetting] = strconv.Itoa(commonSegmentBytes)
+		relaxed[segmentBytesSetting] = strconv.Itoa(managedKafkaSegmentBytes)
 		attempts = append(attempts, relaxed, required)
 	}
 	var resp kadm.CreateTopicResponse
@@ -129,7 +129,7 @@ func (a *application) createTopicWithSettings(ctx context.Context, topic string,
 	return keygroup.MarkPermanent(fmt.Errorf("%w (%s): the cluster refuses a topic with %d partitions and the settings %v, which the runner needs; see docs/runners/kafka-services.md", err, resp.ErrMessage, partitions, required))
 }
 
-var errNoDeletion = errors.New("the cluster does not support DeleteRecords, so the application's topics and the time to restore its state would grow without limit; use another cluster, or the direct runner")
+var errDeleteRecordsUnsupported = errors.New("the cluster does not support DeleteRecords, so the application's topics and the time to restore its state would grow without limit; use another cluster, or the direct runner")
 
 // checkDeleteRecordsAllowed returns an error if the cluster advertises the DeleteRecords API but rejects its use, by
 // policy or by ACL. It sends a request that deletes nothing. Other errors are ignored here and handled later by
@@ -139,7 +139,7 @@ func (a *application) checkDeleteRecordsAllowed(ctx context.Context) error {
 	nothing.AddOffset(a.stateTopic(), 0, 0, -1)
 	answers, err := a.admin.DeleteRecords(ctx, nothing)
 	if err = errors.Join(err, answers.Error()); isPolicyRejection(err) {
-		return keygroup.MarkPermanent(fmt.Errorf("%v: %w", err, errNoDeletion))
+		return keygroup.MarkPermanent(fmt.Errorf("%v: %w", err, errDeleteRecordsUnsupported))
 	} else if errors.Is(err, kerr.TopicAuthorizationFailed) {
 		return fmt.Errorf("checking that old records can be deleted: %w", a.addRequiredACLToError(err, "DELETE"))
 	}

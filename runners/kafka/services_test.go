@@ -38,7 +38,7 @@ func (m *member) waitsForCluster() {
 }
 
 func TestAWorkerWaitsForAClusterThatIsStarting(t *testing.T) {
-	w := newWorld(t)
+	w := newKafkaTestEnv(t)
 	var up atomic.Bool
 	m, stopped := w.start(refusingUntil(&up)), w.start(refusingUntil(&up))
 	m.waitsForCluster()
@@ -51,7 +51,7 @@ func TestAWorkerWaitsForAClusterThatIsStarting(t *testing.T) {
 
 func TestAWorkerWaitsForABrokerThatIsSilentForTenSeconds(t *testing.T) {
 	thorough.SkipUnlessEnabled(t, "it waits for a request to time out")
-	w := newWorld(t)
+	w := newKafkaTestEnv(t)
 	answering, answer := context.WithCancel(t.Context())
 	defer answer()
 	w.cluster.ControlKey(kmsg.ApiVersions.Int16(), func(kmsg.Request) (kmsg.Response, error, bool) {
@@ -65,7 +65,7 @@ func TestAWorkerWaitsForABrokerThatIsSilentForTenSeconds(t *testing.T) {
 }
 
 // refuseSettings makes the cluster reject new topics that have a setting for which refuses is true.
-func (w *world) refuseSettings(refuses func(name string, value int) bool) {
+func (w *kafkaTestEnv) refuseSettings(refuses func(name string, value int) bool) {
 	w.cluster.ControlKey(kmsg.CreateTopics.Int16(), func(r kmsg.Request) (kmsg.Response, error, bool) {
 		w.cluster.KeepControl()
 		topic := r.(*kmsg.CreateTopicsRequest).Topics[0]
@@ -81,7 +81,7 @@ func (w *world) refuseSettings(refuses func(name string, value int) bool) {
 }
 
 // topicSetting returns a setting that a topic overrides, or "".
-func (w *world) topicSetting(topic, name string) string {
+func (w *kafkaTestEnv) topicSetting(topic, name string) string {
 	configs, err := kadm.NewClient(w.client()).DescribeTopicConfigs(w.t.Context(), topic)
 	w.must(err)
 	for _, c := range configs[0].Configs {
@@ -102,7 +102,7 @@ func TestSegmentsAreAsSmallAsTheClusterAllows(t *testing.T) {
 		"no segment settings": {func(name string, _ int) bool { return strings.HasPrefix(name, "segment.") }, ""},
 	} {
 		t.Run(name, func(t *testing.T) {
-			w := newWorld(t)
+			w := newKafkaTestEnv(t)
 			w.refuseSettings(c.refuses)
 			w.finish(w.start(nil))
 			for _, topic := range []string{"app-blocks", "app-state"} {
@@ -115,7 +115,7 @@ func TestSegmentsAreAsSmallAsTheClusterAllows(t *testing.T) {
 }
 
 func TestLargeSegmentsOfExistingTopicsAreAWarning(t *testing.T) {
-	w := newWorld(t)
+	w := newKafkaTestEnv(t)
 	w.must(w.cluster.CreateTopic("app-blocks", groups, map[string]string{"retention.ms": "-1", "segment.bytes": "1073741824"}))
 	m := w.start(nil)
 	if m.has(groups); strings.Count(m.said(), "set its segment.bytes") != 1 {
@@ -125,17 +125,17 @@ func TestLargeSegmentsOfExistingTopicsAreAWarning(t *testing.T) {
 
 func TestUnsuitableServicesAreRejectedAtStartup(t *testing.T) {
 	t.Run("limited retention", func(t *testing.T) {
-		w := newWorld(t)
+		w := newKafkaTestEnv(t)
 		w.refuseSettings(func(name string, n int) bool { return name == "retention.ms" && n < 0 })
 		w.start(nil).fails("retention.ms is not allowed", "kafka-services.md")
 	})
 	t.Run("DeleteRecords is missing", func(t *testing.T) {
 		versions := kversion.V3_7_0()
 		versions.SetMaxKeyVersion(kmsg.DeleteRecords.Int16(), -1)
-		newWorld(t, kfake.MaxVersions(versions)).start(nil).fails("does not support DeleteRecords")
+		newKafkaTestEnv(t, kfake.MaxVersions(versions)).start(nil).fails("does not support DeleteRecords")
 	})
 	t.Run("DeleteRecords is refused", func(t *testing.T) {
-		w := newWorld(t)
+		w := newKafkaTestEnv(t)
 		w.cluster.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.DeleteRecords}, Err: kerr.PolicyViolation, Count: -1})
 		w.start(nil).fails("does not support DeleteRecords")
 	})
@@ -145,7 +145,7 @@ func TestUnsuitableServicesAreRejectedAtStartup(t *testing.T) {
 // timers, which this test simulates with a long session timeout on the broker.
 func TestAWorkerKeepsItsStateWhileTheCoordinatorFailsOver(t *testing.T) {
 	const session = time.Second
-	w := newWorld(t)
+	w := newKafkaTestEnv(t)
 	w.cluster.ControlKey(kmsg.JoinGroup.Int16(), func(r kmsg.Request) (kmsg.Response, error, bool) {
 		r.(*kmsg.JoinGroupRequest).SessionTimeoutMillis = 60_000
 		return nil, nil, false

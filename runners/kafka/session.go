@@ -26,32 +26,32 @@ type session struct {
 	*application
 	job         *job
 	jobCtx, ctx context.Context
-	end         context.CancelCauseFunc
+	cancel      context.CancelCauseFunc
 	name        string // the client ID and transactional ID
 	pipelineVersion
-	began            time.Time
-	running          sync.WaitGroup // all goroutines except the groupWorkers
-	workerGoroutines sync.WaitGroup // the groupWorkers
+	startedAt            time.Time
+	backgroundGoroutines sync.WaitGroup // all goroutines except the groupWorkers
+	workerGoroutines     sync.WaitGroup // the groupWorkers
 
 	membership
-	producer    *kgo.Client                   // replaced only under the transaction lock
-	unanswered  *kafkautil.UnansweredRequests // the producer's requests that got no response
-	fetcher     *consumer
-	batchLimits kafkautil.BatchLimits
-	flow        flowController
-	shares      []*quota.Share // by stage
-	queries     pendingQueries
-	script      *scriptedInput // nil unless the pipeline has a scripted test source, or the session takes a savepoint
-	maintenance *maintenanceOp // nil in a normal session
+	producer           *kgo.Client                   // replaced only under the transaction lock
+	unansweredRequests *kafkautil.UnansweredRequests // the producer's requests that got no response
+	fetcher            *consumer
+	batchLimits        kafkautil.BatchLimits
+	flow               flowController
+	rateLimitShares    []*quota.Share // by stage
+	queries            pendingQueries
+	script             *scriptedInput // nil unless the pipeline has a scripted test source, or the session takes a savepoint
+	maintenance        *maintenanceOp // nil in a normal session
 
 	commitNow        wakeSignal // start a transaction now
 	commitBatchReady wakeSignal // a groupWorker has responded to the request for its commit batch
 	fetchesChanged   wakeSignal // the partitions to fetch have changed
 	standbysChanged  wakeSignal // the standbys have changed
 	membersLost      wakeSignal // other members of the consumer group may have died
-	ended            wakeSignal // the job has finished
-	// transaction is locked from the time that the key groups' pending writes are collected until they are committed.
-	transaction      sync.Mutex
+	jobEnded         wakeSignal // the job has finished
+	// transactionMu is locked from the time that the key groups' pending writes are collected until they are committed.
+	transactionMu    sync.Mutex
 	transactionCount atomic.Int64
 	// localStoreMu is held while acquiring a local store, so that a standby cannot take a groupWorker's local store.
 	localStoreMu sync.Mutex
@@ -97,15 +97,15 @@ func (a *application) namePrefix() string { return a.App + "-" + a.id + "-" }
 
 func newSession(ctx context.Context, j *job, a *application, v pipelineVersion, e *maintenanceOp) *session {
 	s := &session{
-		application: a, job: j, jobCtx: ctx, maintenance: e, name: a.namePrefix() + randomHex(6), pipelineVersion: v, began: time.Now(), workers: map[int]*groupWorker{},
-		commitNow: newWakeSignal(), commitBatchReady: newWakeSignal(), fetchesChanged: newWakeSignal(), standbysChanged: newWakeSignal(), membersLost: newWakeSignal(), ended: newWakeSignal(),
+		application: a, job: j, jobCtx: ctx, maintenance: e, name: a.namePrefix() + randomHex(6), pipelineVersion: v, startedAt: time.Now(), workers: map[int]*groupWorker{},
+		commitNow: newWakeSignal(), commitBatchReady: newWakeSignal(), fetchesChanged: newWakeSignal(), standbysChanged: newWakeSignal(), membersLost: newWakeSignal(), jobEnded: newWakeSignal(),
 	}
-	s.ctx, s.end = context.WithCancelCause(ctx)
+	s.ctx, s.cancel = context.WithCancelCause(ctx)
 	s.snapshotSlots = make(chan struct{}, 2)
 	s.queries.initialize()
-	s.shares = keygroup.NewRateLimitShares(len(a.blocks.Plan.Stages), a.KeyGroups)
-	s.flow.initWindows(a.KeyGroups, a.TransactionEvery, a.bufferSizePerKeyGroup(maxWindow))
-	if s.script = newScriptedInput(a.blocks.Plan); e != nil && e.frozen {
+	s.rateLimitShares = keygroup.NewRateLimitShares(len(a.blocks.Plan.Stages), a.KeyGroups)
+	s.flow.initWindows(a.KeyGroups, a.TransactionEvery, a.bufferSizePerKeyGroup(maxFlowWindowBytes))
+	if s.script = newScriptedInput(a.blocks.Plan); e != nil && e.pausesTimeAndSources {
 		s.script = emptyScriptedInput()
 	}
 	return s
@@ -124,7 +124,7 @@ func (s *session) run() error {
 	select {
 	case <-s.ctx.Done():
 		return s.retryIfFenced(context.Cause(s.ctx))
-	case <-s.ended:
+	case <-s.jobEnded:
 		result = nil
 	case <-s.job.stopping:
 	}
@@ -140,9 +140,9 @@ func (s *session) run() error {
 
 // runInBackground runs f in a goroutine. An error from f ends the session.
 func (s *session) runInBackground(f func() error) {
-	s.running.Go(func() {
+	s.backgroundGoroutines.Go(func() {
 		if err := f(); err != nil {
-			s.end(err)
+			s.cancel(err)
 		}
 	})
 }
@@ -162,11 +162,11 @@ func (s *session) open() (err error) {
 // close ends the session. It leaves the consumer group only after the session can no longer commit, because key groups
 // may be released only between transactions (rule 4 in doc.go).
 func (s *session) close() {
-	s.end(errEnded)
+	s.cancel(errJobEnded)
 	s.mu.Lock()
 	s.closing = true
 	s.mu.Unlock()
-	s.running.Wait()
+	s.backgroundGoroutines.Wait()
 	s.leaveGroup()
 	if s.producer != nil {
 		s.producer.Close()
@@ -196,13 +196,13 @@ func (s *session) ownedGroupWorkers() (list []*groupWorker) {
 // openKeyGroups opens newly assigned key groups in the background, while the others keep running.
 func (s *session) openKeyGroups(groups []int32) error {
 	if s.plan == nil { // no lock is needed, because only this goroutine sets s.plan
-		s.transaction.Lock()
+		s.transactionMu.Lock()
 		err := s.initProducerEpoch(s.ctx)
-		s.transaction.Unlock()
+		s.transactionMu.Unlock()
 		if err = cmp.Or(err, s.refreshVersionsTopicEnd()); err != nil {
 			return err
 		}
-		if s.maintenance != nil && s.maintenance.beforeKeyGroups {
+		if s.maintenance != nil && s.maintenance.runsBeforeKeyGroups {
 			s.runMaintenance()
 			return nil
 		}
@@ -242,7 +242,7 @@ const handoverTimeout = 10 * time.Second
 // can commit their final writes, which excludes any that are still being restored.
 func (s *session) awaitHandoverReady(units []*groupWorker) []*groupWorker {
 	s.mu.Lock()
-	open := slices.DeleteFunc(slices.Clone(units), func(u *groupWorker) bool { return !u.open })
+	open := slices.DeleteFunc(slices.Clone(units), func(u *groupWorker) bool { return !u.isOpen })
 	s.mu.Unlock()
 	limit, cancel := context.WithTimeout(s.ctx, handoverTimeout)
 	defer cancel()
@@ -275,7 +275,7 @@ func (s *session) logHandoverTimeout(u *groupWorker) {
 func (s *session) releaseKeyGroups(units []*groupWorker, last bool) {
 	ready := s.awaitHandoverReady(units)
 	for _, u := range units {
-		u.leave(last)
+		u.requestRelease(last)
 	}
 	limit, cancel := context.WithTimeout(s.ctx, handoverTimeout)
 	defer cancel()
@@ -286,8 +286,8 @@ func (s *session) releaseKeyGroups(units []*groupWorker, last bool) {
 			s.logHandoverTimeout(u)
 		}
 	}
-	s.transaction.Lock() // rule 4
-	defer s.transaction.Unlock()
+	s.transactionMu.Lock() // rule 4
+	defer s.transactionMu.Unlock()
 	for _, u := range ready {
 		select {
 		case <-u.done: // the local store may lack the last records of a snapshot

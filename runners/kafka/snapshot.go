@@ -25,19 +25,19 @@ const maxSnapshotRecordsPerTransaction = 16
 // A pendingSnapshot is a key group's snapshot that is being written. The session's lock guards records and hasMore.
 type pendingSnapshot struct {
 	*keygroup.Snapshot
-	stored  bool               // the snapshot goes to the object store
-	records []changelog.Record // still to be written
-	hasMore bool               // a goroutine supplies further records
-	written wakeSignal         // signaled when the records field becomes empty
-	first   *kgo.Record        // the snapshot's first record; nil until that record is in a transaction
-	started bool               // the goroutine that supplies the records was started
+	usesObjectStore bool               // the snapshot goes to the object store
+	records         []changelog.Record // still to be written
+	hasMore         bool               // a goroutine supplies further records
+	recordsDrained  wakeSignal         // signaled when the records field becomes empty
+	firstRecord     *kgo.Record        // the snapshot's first record; nil until that record is in a transaction
+	writerStarted   bool               // the goroutine that supplies the records was started
 }
 
 func (s *session) newSnapshot(of *keygroup.Snapshot) *pendingSnapshot {
-	x := &pendingSnapshot{Snapshot: of, written: newWakeSignal(), hasMore: true}
+	x := &pendingSnapshot{Snapshot: of, recordsDrained: newWakeSignal(), hasMore: true}
 	switch {
-	case s.bucket != nil && len(of.Values)+of.MaxTableBytes >= minStoredBytes && s.maintenance == nil:
-		x.stored, x.records = true, []changelog.Record{changelog.SnapshotStartRecord(of.Step)}
+	case s.bucket != nil && len(of.Values)+of.MaxTableBytes >= minUploadedSnapshotBytes && s.maintenance == nil:
+		x.usesObjectStore, x.records = true, []changelog.Record{changelog.SnapshotStartRecord(of.Step)}
 	case of.Tables != nil:
 		x.records = []changelog.Record{changelog.SnapshotRecord(of.Step, 0, x.maxRecords(), nil)}
 	default:
@@ -65,10 +65,10 @@ func (u *groupWorker) snapshotWouldShrinkLog() bool {
 	if u.s.memory == nil {
 		return true
 	}
-	if u.group.ChangelogBytes() > u.minLogForSnapshot {
-		u.minLogForSnapshot = 2 * u.localStore.DiskBytes()
+	if u.group.ChangelogBytes() > u.snapshotThresholdBytes {
+		u.snapshotThresholdBytes = 2 * u.localStore.DiskBytes()
 	}
-	return u.group.ChangelogBytes() > u.minLogForSnapshot
+	return u.group.ChangelogBytes() > u.snapshotThresholdBytes
 }
 
 // startSnapshotWriter starts the goroutine that produces the records of snapshot x. The local state store must reflect
@@ -97,11 +97,11 @@ func (u *groupWorker) startSnapshotWriter(x *pendingSnapshot) (err error) {
 			}
 		}
 		send := u.produceSnapshot
-		if x.stored {
+		if x.usesObjectStore {
 			send = u.uploadSnapshot
 		}
 		if err := send(x, write); err != nil && err != errSnapshotAbandoned && u.ctx.Err() == nil {
-			u.s.end(err)
+			u.s.cancel(err)
 		}
 	})
 	return nil
@@ -118,7 +118,7 @@ func (u *groupWorker) queueSnapshotRecords(x *pendingSnapshot, records []changel
 	s.commitNow.send()
 	for done := false; !done; {
 		select {
-		case <-x.written:
+		case <-x.recordsDrained:
 		case <-u.ctx.Done():
 			return errSnapshotAbandoned
 		}

@@ -26,10 +26,10 @@ import (
 // upload. Older changelog records are retained until the name is written. An object counts only if a committed record
 // names it, so workers need no lock on the object store.
 
-// minStoredBytes is the smallest snapshot that goes to the object store.
-const minStoredBytes = 1 << 20
+// minUploadedSnapshotBytes is the smallest snapshot that goes to the object store.
+const minUploadedSnapshotBytes = 1 << 20
 
-const storageOption = "-checkpoint-storage, or kafka.Runner.CheckpointStorage"
+const storageOptionHint = "-checkpoint-storage, or kafka.Runner.CheckpointStorage"
 
 // openBucket opens the object store, and probes write and delete permissions.
 func (a *application) openBucket(ctx context.Context) (err error) {
@@ -45,7 +45,7 @@ func (a *application) openBucket(ctx context.Context) (err error) {
 		}
 	}
 	if err != nil {
-		return fmt.Errorf("the object store for snapshots (%s): %w", storageOption, err)
+		return fmt.Errorf("the object store for snapshots (%s): %w", storageOptionHint, err)
 	}
 	return nil
 }
@@ -70,7 +70,7 @@ func (u *groupWorker) uploadSnapshot(x *pendingSnapshot, write func(io.Writer) e
 		}()
 		err := s.bucket.Put(u.ctx, name, r)
 		r.Close()
-		if readErr := <-written; errors.Is(readErr, localstate.ErrLost) {
+		if readErr := <-written; errors.Is(readErr, localstate.ErrUnavailable) {
 			return readErr
 		} else if err = cmp.Or(err, readErr); err == nil {
 			return u.queueSnapshotRecords(x, []changelog.Record{stored.Record(x.Step)}, true)
@@ -90,7 +90,7 @@ func (u *groupWorker) uploadSnapshot(x *pendingSnapshot, write func(io.Writer) e
 // It then verifies the snapshot.
 func (a *application) openStoredSnapshot(ctx context.Context, stored changelog.SnapshotRef, read func(io.Reader) error) error {
 	if a.bucket == nil {
-		return keygroup.MarkPermanent(fmt.Errorf("the application has snapshots in an object store; configure the same store as the other workers (%s)", storageOption))
+		return keygroup.MarkPermanent(fmt.Errorf("the application has snapshots in an object store; configure the same store as the other workers (%s)", storageOptionHint))
 	}
 	found := changelog.SnapshotRef{Name: stored.Name}
 	r, err := a.bucket.Open(ctx, stored.Name)
@@ -99,7 +99,7 @@ func (a *application) openStoredSnapshot(ctx context.Context, stored changelog.S
 	}
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		return keygroup.MarkPermanent(fmt.Errorf("the object store has no snapshot %s; all workers must use the same store (%s). If it was deleted, put it back, or start from scratch: %s", stored.Name, storageOption, a.resetAdvice()))
+		return keygroup.MarkPermanent(fmt.Errorf("the object store has no snapshot %s; all workers must use the same store (%s). If it was deleted, put it back, or start from scratch: %s", stored.Name, storageOptionHint, a.resetAdvice()))
 	case errors.Is(err, changelog.ErrCorrupt) || err == nil && found != stored:
 		return keygroup.MarkPermanent(fmt.Errorf("the snapshot %s in the object store is corrupt; restore the original object, or start from scratch: %s", stored.Name, a.resetAdvice()))
 	case err != nil:

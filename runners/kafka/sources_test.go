@@ -20,23 +20,23 @@ import (
 	"github.com/millrace/millrace/windowing"
 )
 
-func (w *world) produce(partition int32, seconds ...int64) {
+func (w *kafkaTestEnv) produce(partition int32, seconds ...int64) {
 	cl := w.client(kgo.RecordPartitioner(kgo.ManualPartitioner()))
 	for _, s := range seconds {
 		w.must(cl.ProduceSync(w.t.Context(), &kgo.Record{Topic: "in", Partition: partition, Timestamp: time.Unix(s, 0)}).FirstErr())
 	}
 }
 
-// idling is a source whose splits become idle. If stuck is not nil, opening split 1 blocks until that channel is
+// idleSplitSource is a source whose splits become idle. If stuck is not nil, opening split 1 blocks until that channel is
 // closed.
-type idling struct {
+type idleSplitSource struct {
 	*feed
 	stuck chan struct{}
 }
 
-func (idling) IdleAfter() time.Duration { return 10 * time.Millisecond }
+func (idleSplitSource) IdleAfter() time.Duration { return 10 * time.Millisecond }
 
-func (f idling) Open(ctx context.Context, s source.Split) (source.Reader[int64], error) {
+func (f idleSplitSource) Open(ctx context.Context, s source.Split) (source.Reader[int64], error) {
 	if s.ID == "1" && f.stuck != nil {
 		select {
 		case <-f.stuck:
@@ -47,9 +47,9 @@ func (f idling) Open(ctx context.Context, s source.Split) (source.Reader[int64],
 }
 
 func TestTheWatermarkWaitsForAnIdleSplitThatIsBeingRestored(t *testing.T) {
-	w := newWorld(t)
+	w := newKafkaTestEnv(t)
 	w.feed.each = 1500
-	src := idling{feed: w.feed}
+	src := idleSplitSource{feed: w.feed}
 	w.build = func(p *model.Pipeline) { w.write(sumsOf(p, src)) }
 	idle := func(m *member, n int) {
 		w.until(fmt.Sprint(n, " splits are idle"), func() bool {
@@ -86,14 +86,14 @@ func (f acknowledged) Acknowledge(_ context.Context, left []source.Split) error 
 }
 
 func TestASplitThatEndsJustBeforeItsKeyGroupMovesIsAcknowledged(t *testing.T) {
-	w := newWorld(t)
+	w := newKafkaTestEnv(t)
 	src := acknowledged{w.feed, new(sync.Map)}
 	w.build = func(p *model.Pipeline) { w.write(sumsOf(p, src)) }
 	told := func(position string) {
 		w.until("the short split is acknowledged at "+position, func() bool { at, _ := src.told.Load("3"); return at == position })
 	}
 	w.feed.release(5)
-	a := w.start(mortal)
+	a := w.start(withShortSessionTimeout)
 	told("5")
 	w.reads(500)
 	a.kill()
@@ -102,7 +102,7 @@ func TestASplitThatEndsJustBeforeItsKeyGroupMovesIsAcknowledged(t *testing.T) {
 
 // The topic has fewer partitions than there are key groups, and one of them stays empty.
 func TestTopicGrowsAndIdlesAcrossAHandover(t *testing.T) {
-	w := newWorld(t, kfake.SeedTopics(2, "in"))
+	w := newKafkaTestEnv(t, kfake.SeedTopics(2, "in"))
 	w.build = func(p *model.Pipeline) {
 		topic := kafkaio.Source(kafkaio.ReadOptions{Cluster: kafkaio.Cluster{Brokers: w.brokers}, Topics: []string{"in"}, Start: kafkaio.Earliest(), RefreshEvery: 50 * time.Millisecond, Group: "readers"})
 		records := transforms.Read(p, source.WithWatermarks(topic, source.Monotonic().IdleAfter(200*time.Millisecond)))

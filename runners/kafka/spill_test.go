@@ -19,21 +19,23 @@ import (
 
 // spilling gives a worker so little memory that nearly all state spills to dir.
 func spilling(dir string) func(*kafka.Runner) {
-	return func(r *kafka.Runner) { mortal(r); r.LocalDir, r.StateMemory = dir, 64<<10 }
+	return func(r *kafka.Runner) { withShortSessionTimeout(r); r.LocalDir, r.StateMemory = dir, 64<<10 }
 }
 
 // manyKeys builds a pipeline with many keys in session windows, fixed windows and a DoFn with a side input.
 func manyKeys(p *model.Pipeline, f *feed) model.PCollection[string] {
 	numbers := transforms.Read(p, f, model.Name("numbers"))
 	keyed := transforms.KeyBy(numbers, func(n int64) int64 { return n * n % 997 })
-	sessions := transforms.CombinePerKey(in(keyed, windowing.Sessions{Gap: 30 * time.Second}), transforms.Sum, model.Name("sessions"))
-	minutes := in(keyed, windowing.Fixed{Size: time.Minute})
+	sessions := transforms.CombinePerKey(applyWindowFn(keyed, windowing.Sessions{Gap: 30 * time.Second}), transforms.Sum, model.Name("sessions"))
+	minutes := applyWindowFn(keyed, windowing.Fixed{Size: time.Minute})
 	sums := transforms.CombinePerKey(minutes, transforms.Sum, model.Name("sums"))
 	shares := transforms.MapWith(minutes, transforms.AsMap(sums), func(kv pair, sums transforms.MapView[int64, int64]) pair {
 		sum, _ := sums.Get(kv.Key)
 		return model.KVOf(kv.Value, sum)
 	}, model.Name("shares"))
-	global := func(c model.PCollection[pair]) model.PCollection[string] { return in(lines(c), windowing.Global{}) }
+	global := func(c model.PCollection[pair]) model.PCollection[string] {
+		return applyWindowFn(lines(c), windowing.Global{})
+	}
 	return transforms.Flatten(global(sessions), global(shares))
 }
 
@@ -43,16 +45,16 @@ func (m *member) evicts() {
 }
 
 // hasTruncatedChangelog reports whether a completed snapshot has caused earlier changelog records to be deleted.
-func (w *world) hasTruncatedChangelog() bool {
+func (w *kafkaTestEnv) hasTruncatedChangelog() bool {
 	return slices.ContainsFunc(w.cluster.PartitionInfos("app-state"), func(p *kfake.PartitionInfo) bool { return p.LogStartOffset > 0 })
 }
 
 func TestStateMovesBetweenWorkersThatSpillAndOthers(t *testing.T) {
 	for name, build := range map[string]func(*model.Pipeline, *feed) model.PCollection[string]{
-		"many keys": manyKeys, "long lists": longLists, "large windows": heavy, "everything": everything,
+		"many keys": manyKeys, "long lists": longLists, "large windows": largeStatePipeline, "everything": allStateKindsPipeline,
 	} {
 		t.Run(name, func(t *testing.T) {
-			w, dir, other := newWorld(t), t.TempDir(), t.TempDir()
+			w, dir, other := newKafkaTestEnv(t), t.TempDir(), t.TempDir()
 			w.feed.each = 2100
 			w.runs(build)
 			run := func(n int64, change func(*kafka.Runner)) *member {
@@ -78,7 +80,7 @@ func TestStateMovesBetweenWorkersThatSpillAndOthers(t *testing.T) {
 func TestSpilledStateIsRestoredFromItsSnapshot(t *testing.T) {
 	for _, name := range []string{"topic", "object store"} {
 		t.Run(name, func(t *testing.T) {
-			w, store := heavyWorld(t), ""
+			w, store := newLargeStateEnv(t), ""
 			if name == "object store" {
 				store = "file://" + t.TempDir()
 			}
@@ -91,16 +93,16 @@ func TestSpilledStateIsRestoredFromItsSnapshot(t *testing.T) {
 			}
 			w.until("a changelog begins with a snapshot", w.hasTruncatedChangelog)
 			first.stop()
-			second := start(mortal)
+			second := start(withShortSessionTimeout)
 			w.takes(520, second)
 			second.stop()
-			w.finishAs(heavy, start(spilling(t.TempDir())))
+			w.finishAs(largeStatePipeline, start(spilling(t.TempDir())))
 		})
 	}
 }
 
 func TestSpillingStandbyTakesOverWithoutLoadingTheState(t *testing.T) {
-	w, dir := heavyWorld(t), t.TempDir()
+	w, dir := newLargeStateEnv(t), t.TempDir()
 	standby := func(r *kafka.Runner) { spilling(dir)(r); r.Standbys = 1 }
 	first, second := w.start(standby), w.start(standby)
 	first.has(groups / 2)
@@ -111,11 +113,11 @@ func TestSpillingStandbyTakesOverWithoutLoadingTheState(t *testing.T) {
 	if _, local := second.restored(); local < 1<<20 {
 		t.Errorf("only %d bytes were in the local copies", local)
 	}
-	w.finishAs(heavy, second)
+	w.finishAs(largeStatePipeline, second)
 }
 
 func TestSpilledStateFollowsItsFormerName(t *testing.T) {
-	w, dir := heavyWorld(t), t.TempDir()
+	w, dir := newLargeStateEnv(t), t.TempDir()
 	first := w.start(spilling(dir))
 	w.takes(500, first)
 	first.stop()
@@ -123,11 +125,11 @@ func TestSpilledStateFollowsItsFormerName(t *testing.T) {
 	second := w.start(spilling(dir))
 	w.reads(900)
 	second.stop()
-	w.finishAs(heavy, w.start(spilling(dir)))
+	w.finishAs(largeStatePipeline, w.start(spilling(dir)))
 }
 
 func TestSpilledStateIsSavedForTheDirectRunner(t *testing.T) {
-	w, dir := newWorld(t), t.TempDir()
+	w, dir := newKafkaTestEnv(t), t.TempDir()
 	w.feed.each = 1300
 	w.runs(manyKeys)
 	m := w.start(spilling(dir))
@@ -148,16 +150,16 @@ func TestStoredTopicsWithSpilledState(t *testing.T) {
 	both := func(p *model.Pipeline, f *feed) model.PCollection[string] {
 		numbers := transforms.Read(p, f, model.Name("numbers"))
 		keyed := transforms.KeyBy(numbers, func(n int64) int64 { return n * n % 997 })
-		sessions := transforms.CombinePerKey(in(keyed, windowing.Sessions{Gap: time.Minute}), transforms.Sum, model.Name("sessions"))
-		rows := transforms.Map(in(numbers, windowing.Fixed{Size: time.Minute}), func(n int64) model.KV[int64, rowV2] {
+		sessions := transforms.CombinePerKey(applyWindowFn(keyed, windowing.Sessions{Gap: time.Minute}), transforms.Sum, model.Name("sessions"))
+		rows := transforms.Map(applyWindowFn(numbers, windowing.Fixed{Size: time.Minute}), func(n int64) model.KV[int64, rowV2] {
 			return model.KVOf(n%7, rowV2{strings.Repeat("x", 3000), n})
 		})
 		sums := transforms.CombinePerKey(rows, func() model.Combiner[rowV2, []rowV2, int64] { return summed[rowV2]{func(r rowV2) int64 { return r.N }} }, model.Name("sums"))
-		return transforms.Flatten(in(lines(sessions), windowing.Global{}), in(lines(sums), windowing.Global{}))
+		return transforms.Flatten(applyWindowFn(lines(sessions), windowing.Global{}), applyWindowFn(lines(sums), windowing.Global{}))
 	}
 	for _, name := range []string{"in memory", "spilling"} {
 		t.Run(name, func(t *testing.T) {
-			w, change := newWorld(t), mortal
+			w, change := newKafkaTestEnv(t), withShortSessionTimeout
 			w.feed.each = 700
 			w.runs(both)
 			if name == "spilling" {
@@ -184,7 +186,7 @@ func TestStoredTopicsWithSpilledState(t *testing.T) {
 // Each key's list grows with every transaction. Without a memory budget, the whole list would be logged each time.
 func TestGrowingListCostsLittleOnTheBroker(t *testing.T) {
 	const valueBytes, perRound, rounds = 1000, 25, 60
-	w := newWorld(t)
+	w := newKafkaTestEnv(t)
 	w.keepRecords()
 	w.feed.each = perRound*rounds + 1
 	w.build = func(p *model.Pipeline) {
@@ -195,7 +197,7 @@ func TestGrowingListCostsLittleOnTheBroker(t *testing.T) {
 			}
 			return model.KVOf(n%8, value)
 		})
-		transforms.GroupByKey(in(keyed, windowing.Fixed{Size: time.Hour}), model.Name("sums"))
+		transforms.GroupByKey(applyWindowFn(keyed, windowing.Fixed{Size: time.Hour}), model.Name("sums"))
 	}
 	m := w.start(func(r *kafka.Runner) { r.LocalDir, r.StateMemory = t.TempDir(), 64<<20 })
 	for round := range int64(rounds) {

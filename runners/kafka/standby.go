@@ -19,13 +19,13 @@ import (
 
 // A standbyReplica is a key group that the worker replicates. Its first three fields are guarded by the session's lock.
 type standbyReplica struct {
-	current bool // the replica has reached the end of the changelog
-	awaited bool // the key group moves to this worker once the replica has caught up
-	lag     int64
+	caughtUp         bool // the replica has reached the end of the changelog
+	promotionPending bool // the key group moves to this worker once the replica has caught up
+	lag              int64
 
-	localStore *localstate.KeyGroupStore // nil until fetching of the changelog starts
-	next, end  int64
-	err        error // the local store must be acquired again
+	localStore            *localstate.KeyGroupStore // nil until fetching of the changelog starts
+	nextOffset, endOffset int64
+	err                   error // the local store must be acquired again
 }
 
 // setStandbys applies the worker's standby assignment.
@@ -38,7 +38,7 @@ func (s *session) setStandbys(share assign.Assignment) {
 		if s.standbys[g] = was[g]; was[g] == nil {
 			s.standbys[g] = new(standbyReplica)
 		}
-		s.standbys[g].awaited = slices.Contains(share.Awaits, g)
+		s.standbys[g].promotionPending = slices.Contains(share.Awaits, g)
 	}
 	s.standbysChanged.send()
 }
@@ -47,14 +47,14 @@ func (s *session) setStandbys(share assign.Assignment) {
 func (s *session) describeLocalStores() assign.Member {
 	m := assign.Member{Standbys: s.Standbys}
 	for g := range s.KeyGroups {
-		if s.local.ChangelogBytes(g) > 0 {
+		if s.localStateDir.ChangelogBytes(g) > 0 {
 			m.Copies = append(m.Copies, g)
 		}
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for g := range s.KeyGroups {
-		if b := s.standbys[g]; b != nil && b.current {
+		if b := s.standbys[g]; b != nil && b.caughtUp {
 			m.Current = append(m.Current, g)
 		}
 	}
@@ -87,7 +87,7 @@ func (s *session) replicateStandbys() error {
 		cl.pollUntil(s.ctx, s.standbysChanged).EachPartition(func(p kgo.FetchTopicPartition) {
 			if b := followed[p.Partition]; b != nil && len(p.Records) > 0 {
 				b.appendRecords(p.Records)
-				b.end = p.LastStableOffset
+				b.endOffset = p.LastStableOffset
 			}
 		})
 	}
@@ -96,7 +96,7 @@ func (s *session) replicateStandbys() error {
 
 func (b *standbyReplica) appendRecords(records []*kgo.Record) {
 	for _, r := range records {
-		if b.next = r.Offset + 1; !r.Attrs.IsControl() && b.err == nil {
+		if b.nextOffset = r.Offset + 1; !r.Attrs.IsControl() && b.err == nil {
 			b.err = b.localStore.Append(r.Offset, changelog.Record{Key: r.Key, Value: r.Value})
 		}
 	}
@@ -134,9 +134,9 @@ func (s *session) updateStandbyFetches(cl *consumer, followed map[int32]*standby
 		} else if b == nil {
 			continue
 		}
-		b.next, b.end = max(b.localStore.Next(), spans[g].begin), spans[g].end
+		b.nextOffset, b.endOffset = max(b.localStore.Next(), spans[g].begin), spans[g].end
 		followed[g] = b
-		cl.add(map[int32]kgo.Offset{g: kgo.NewOffset().At(b.next)})
+		cl.add(map[int32]kgo.Offset{g: kgo.NewOffset().At(b.nextOffset)})
 	}
 	return nil
 }
@@ -153,7 +153,7 @@ func (s *session) acquireStandbyStore(g int) (_ *standbyReplica, err error) {
 		return nil, nil
 	}
 	b.err = nil
-	b.localStore, err = s.local.Acquire(g, s.snapshotOpener(s.ctx, new(atomic.Int64)))
+	b.localStore, err = s.localStateDir.Acquire(g, s.snapshotOpener(s.ctx, new(atomic.Int64)))
 	return b, err
 }
 
@@ -162,7 +162,7 @@ func (s *session) acquireStandbyStore(g int) (_ *standbyReplica, err error) {
 // replicas have caught up.
 func (s *session) catchUpStandbys(cl *consumer, followed map[int32]*standbyReplica) (all error) {
 	for g, b := range followed {
-		if b.err == nil && b.next >= b.end { // check for gaps only at the end of the changelog, because a later snapshot may fill them
+		if b.err == nil && b.nextOffset >= b.endOffset { // check for gaps only at the end of the changelog, because a later snapshot may fill them
 			_, b.err = b.localStore.Progress()
 		}
 		if b.err == nil {
@@ -177,18 +177,18 @@ func (s *session) catchUpStandbys(cl *consumer, followed map[int32]*standbyRepli
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, b := range followed {
-		b.lag = max(0, b.end-b.next)
-		b.current = b.current || b.lag == 0
+		b.lag = max(0, b.endOffset-b.nextOffset)
+		b.caughtUp = b.caughtUp || b.lag == 0
 	}
 	awaits, ready := false, true
 	for _, b := range s.standbys {
-		awaits, ready = awaits || b.awaited, ready && (!b.awaited || b.current)
+		awaits, ready = awaits || b.promotionPending, ready && (!b.promotionPending || b.caughtUp)
 	}
 	if awaits && ready {
 		for _, b := range s.standbys {
-			b.awaited = false
+			b.promotionPending = false
 		}
-		s.group.ForceRebalance()
+		s.groupClient.ForceRebalance()
 	}
 	return all
 }
@@ -203,7 +203,7 @@ func (s *session) ownsKeyGroup(group int) bool {
 func (s *session) standbyReports() (list []runners.StandbyReport) {
 	for g := range s.KeyGroups {
 		if b := s.standbys[g]; b != nil && s.workers[g] == nil {
-			list = append(list, runners.StandbyReport{Group: g, Current: b.current, Behind: b.lag})
+			list = append(list, runners.StandbyReport{Group: g, Current: b.caughtUp, Behind: b.lag})
 		}
 	}
 	return list

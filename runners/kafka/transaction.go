@@ -55,7 +55,7 @@ func (s *session) requestCommitBatches() {
 	s.mu.Lock()
 	s.collectingBatches = true
 	for _, u := range s.workers {
-		if u.open && u.commitBatch == nil && !u.batchRequested.Swap(true) { // do not wait again for a key group that has not answered the last request
+		if u.isOpen && u.commitBatch == nil && !u.batchRequested.Swap(true) { // do not wait again for a key group that has not answered the last request
 			units = append(units, u)
 			u.wake.send()
 		}
@@ -78,18 +78,18 @@ func (s *session) requestCommitBatches() {
 type transaction struct {
 	*session
 	commitBatches   []*keyGroupCommitBatch
-	arrivals        []int // newly opened key groups that have not been announced yet
+	newKeyGroups    []int // newly opened key groups that have not been announced yet
 	snapshots       map[*groupWorker][]changelog.Record
 	offsets         map[int32]keyGroupPosition // by key group
 	lastBlock       []*kgo.Record              // the last block for each key group
-	bytes           []int                      // block bytes, by key group
+	blockBytes      []int                      // block bytes, by key group
 	lastRecord      []*kgo.Record              // the last record of any kind, by key group
 	changelogWrites []changelogWrite
 	otherRecords    []*kgo.Record // for any topic
 
-	failureMu     sync.Mutex
-	failed        error
-	deniedOutputs []string // topics
+	failureMu          sync.Mutex
+	firstErr           error
+	unauthorizedTopics []string // topics
 }
 
 // A changelogWrite is a changelog record with its groupWorker.
@@ -100,8 +100,8 @@ type changelogWrite struct {
 
 // commit commits, in one Kafka transaction, the writes that the key groups have handed over so far.
 func (s *session) commit() error {
-	s.transaction.Lock()
-	defer s.transaction.Unlock()
+	s.transactionMu.Lock()
+	defer s.transactionMu.Unlock()
 	t := s.buildTransaction()
 	if len(t.offsets) == 0 {
 		return nil
@@ -113,20 +113,20 @@ func (s *session) commit() error {
 	for _, p := range t.commitBatches {
 		s.logQuarantined(p.Quarantined)
 	}
-	s.flow.recordSent(t.lastBlock, t.bytes, time.Now())
+	s.flow.recordSent(t.lastBlock, t.blockBytes, time.Now())
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.transactionCount.Add(1)
-	s.stats.lastTransaction, s.stats.lastTransactionAt = time.Since(began), time.Now()
+	s.stats.lastTransactionDuration, s.stats.lastTransactionAt = time.Since(began), time.Now()
 	for g, r := range t.lastRecord {
 		if r != nil && s.script != nil {
-			s.script.sent[g] = r.Offset + 1
+			s.script.sentEndOffsets[g] = r.Offset + 1
 		}
 	}
 	for _, r := range t.changelogWrites {
-		if r.worker.committed = t.offsets[r.Partition]; r.worker.localStore != nil {
-			r.worker.unapplied = append(r.worker.unapplied, r.Record)
-			r.worker.hasUnapplied.Store(true)
+		if r.worker.committedPosition = t.offsets[r.Partition]; r.worker.localStore != nil {
+			r.worker.unappliedRecords = append(r.worker.unappliedRecords, r.Record)
+			r.worker.hasUnappliedRecords.Store(true)
 			r.worker.wake.send()
 		}
 	}
@@ -141,8 +141,8 @@ func (s *session) commit() error {
 			continue
 		}
 		x.records = nil
-		if x.written.send(); !x.hasMore {
-			u.snapshot, u.logBegin, u.snapshotTransaction = nil, x.first.Offset, x.Step
+		if x.recordsDrained.send(); !x.hasMore {
+			u.snapshot, u.changelogStartOffset, u.snapshotTransaction = nil, x.firstRecord.Offset, x.Step
 		}
 	}
 	return nil
@@ -151,7 +151,7 @@ func (s *session) commit() error {
 func (s *session) newTransaction() *transaction {
 	return &transaction{
 		session: s, snapshots: map[*groupWorker][]changelog.Record{}, offsets: map[int32]keyGroupPosition{},
-		lastBlock: make([]*kgo.Record, s.KeyGroups), bytes: make([]int, s.KeyGroups), lastRecord: make([]*kgo.Record, s.KeyGroups),
+		lastBlock: make([]*kgo.Record, s.KeyGroups), blockBytes: make([]int, s.KeyGroups), lastRecord: make([]*kgo.Record, s.KeyGroups),
 	}
 }
 
@@ -161,7 +161,7 @@ func (t *transaction) run() error {
 	defer cancel()
 	err := t.commit(ctx)
 	if err != nil {
-		t.end(err) // before another transaction can begin
+		t.cancel(err) // before another transaction can begin
 		t.abortTransaction()
 	}
 	return err
@@ -175,15 +175,15 @@ func (s *session) buildTransaction() *transaction {
 	s.collectingBatches = false
 	for g := range s.KeyGroups {
 		u := s.workers[g]
-		if u != nil && u.isBeingReleased() && u.snapshot != nil && (len(u.snapshot.records) > maxSnapshotRecordsPerTransaction || u.snapshot.hasMore && !u.snapshot.stored) {
+		if u != nil && u.isBeingReleased() && u.snapshot != nil && (len(u.snapshot.records) > maxSnapshotRecordsPerTransaction || u.snapshot.hasMore && !u.snapshot.usesObjectStore) {
 			u.snapshot = nil // the snapshot would only delay the final transactions of the handover
 		}
 		if u == nil || u.commitBatch == nil && (u.snapshot == nil || u.snapshot.records == nil) {
 			continue
 		}
-		t.offsets[int32(g)] = u.committed
+		t.offsets[int32(g)] = u.committedPosition
 		if p := u.commitBatch; p != nil {
-			t.commitBatches, t.offsets[int32(g)], u.commitBatch = append(t.commitBatches, p), keyGroupPosition{next: p.Next, step: p.Step}, nil
+			t.commitBatches, t.offsets[int32(g)], u.commitBatch = append(t.commitBatches, p), keyGroupPosition{nextOffset: p.Next, transactionNumber: p.Step}, nil
 			if p.Snapshot != nil {
 				u.snapshot = s.newSnapshot(p.Snapshot)
 			}
@@ -193,8 +193,8 @@ func (s *session) buildTransaction() *transaction {
 		}
 	}
 	for g, u := range s.workers {
-		if len(t.offsets) > 0 && !u.announced {
-			t.arrivals, u.announced = append(t.arrivals, g), true
+		if len(t.offsets) > 0 && !u.ownerAnnounced {
+			t.newKeyGroups, u.ownerAnnounced = append(t.newKeyGroups, g), true
 		}
 	}
 	return t
@@ -212,7 +212,7 @@ func (t *transaction) commit(ctx context.Context) error {
 		return fmt.Errorf("writing a transaction: %w", err)
 	}
 	t.failureMu.Lock()
-	err := t.failed
+	err := t.firstErr
 	t.failureMu.Unlock()
 	if err != nil {
 		return err
@@ -225,7 +225,7 @@ func (t *transaction) commit(ctx context.Context) error {
 		return fmt.Errorf("committing a transaction: %w", err)
 	}
 	for _, p := range t.commitBatches {
-		if p.claim.Swap(true) {
+		if p.claimed.Swap(true) {
 			return fmt.Errorf("key group %d has ended in the middle of a transaction", p.worker.index)
 		}
 	}
@@ -280,7 +280,7 @@ func (t *transaction) produceRecords(ctx context.Context) {
 		since = p.firstBlockAt // include the wait for the transaction in lag metrics
 		for to, values := range p.Sent {
 			for _, v := range values {
-				t.lastBlock[to], t.bytes[to] = put(blocks, to, nil, v), t.bytes[to]+len(v)
+				t.lastBlock[to], t.blockBytes[to] = put(blocks, to, nil, v), t.blockBytes[to]+len(v)
 			}
 		}
 		since = time.Time{}
@@ -293,7 +293,7 @@ func (t *transaction) produceRecords(ctx context.Context) {
 			t.producer.Produce(ctx, r, written)
 		}
 	}
-	for _, v := range t.plan.Broadcasts(t.arrivals, parts, t.flow.wouldPauseSources(t.bytes)) { // rule 1
+	for _, v := range t.plan.BroadcastRecords(t.newKeyGroups, parts, t.flow.wouldPauseSources(t.blockBytes)) { // rule 1
 		for to := range t.KeyGroups {
 			put(blocks, to, nil, v)
 		}
@@ -301,7 +301,7 @@ func (t *transaction) produceRecords(ctx context.Context) {
 	for u, records := range t.snapshots {
 		for _, r := range records {
 			t.changelogWrites = append(t.changelogWrites, changelogWrite{put(state, u.index, r.Key, r.Value), u})
-			u.snapshot.first = cmp.Or(u.snapshot.first, t.changelogWrites[len(t.changelogWrites)-1].Record)
+			u.snapshot.firstRecord = cmp.Or(u.snapshot.firstRecord, t.changelogWrites[len(t.changelogWrites)-1].Record)
 		}
 	}
 	for _, r := range t.otherRecords {
@@ -315,9 +315,9 @@ func (t *transaction) recordChangelogEnds() {
 	note := func(r *kgo.Record) {
 		p := t.offsets[r.Partition]
 		if r.Topic == t.plansTopic() {
-			p.plansEnd = r.Offset + 1
+			p.versionsTopicEnd = r.Offset + 1
 		} else {
-			p.logEnd = r.Offset + 1
+			p.changelogEnd = r.Offset + 1
 		}
 		t.offsets[r.Partition] = p
 	}
@@ -339,30 +339,30 @@ func (t *transaction) onProduced(r *kgo.Record, err error) {
 	case !isOutput:
 		err = t.addRequiredACLToError(err, "WRITE")
 	case errors.Is(err, kerr.TopicAuthorizationFailed):
-		t.recordDeniedOutput(r.Topic)
+		t.recordUnauthorizedTopic(r.Topic)
 		return
 	case isAnyError(err, kerr.UnknownTopicOrPartition, kerr.UnknownTopicID, kerr.MessageTooLarge, kerr.InvalidRecord, kerr.InvalidTimestamp, kerr.InvalidTopicException):
 		err = pipelineError{error: route.Explain(fmt.Errorf("writing the record with the key %.40q, with the runner's credentials: %w", r.Key, err))}
 	}
 	t.failureMu.Lock()
 	defer t.failureMu.Unlock()
-	if t.failed == nil {
-		t.failed = err
+	if t.firstErr == nil {
+		t.firstErr = err
 	}
 }
 
-// recordDeniedOutput records that writing to an output topic was denied. This error replaces any earlier one because,
+// recordUnauthorizedTopic records that writing to an output topic was denied. This error replaces any earlier one because,
 // on clusters without transaction.version 2, one denied topic fails the records of all topics. The output topic must be
 // the cause, since the runner wrote to its internal topics successfully at startup.
-func (t *transaction) recordDeniedOutput(topic string) {
+func (t *transaction) recordUnauthorizedTopic(topic string) {
 	t.failureMu.Lock()
 	defer t.failureMu.Unlock()
-	if slices.Contains(t.deniedOutputs, topic) {
+	if slices.Contains(t.unauthorizedTopics, topic) {
 		return
 	}
-	t.deniedOutputs = append(t.deniedOutputs, topic)
-	topics := "topic " + strings.Join(t.deniedOutputs, " and the topic ")
-	t.failed = kafkautil.WithPermission(fmt.Errorf("writing to %s: %w", topics, kerr.TopicAuthorizationFailed), kerr.TopicAuthorizationFailed,
+	t.unauthorizedTopics = append(t.unauthorizedTopics, topic)
+	topics := "topic " + strings.Join(t.unauthorizedTopics, " and the topic ")
+	t.firstErr = kafkautil.WrapPermissionError(fmt.Errorf("writing to %s: %w", topics, kerr.TopicAuthorizationFailed), kerr.TopicAuthorizationFailed,
 		"WRITE and DESCRIBE", "the "+topics+", because the runner writes it with its own credentials")
 }
 
@@ -387,9 +387,9 @@ func (t *transaction) commitOffsets(ctx context.Context) error {
 	topic := kmsg.NewTxnOffsetCommitRequestTopic()
 	topic.Topic = t.blocksTopic()
 	for g, at := range t.offsets {
-		at.plansEnd = max(at.plansEnd, t.plansEnd.Load())
+		at.versionsTopicEnd = max(at.versionsTopicEnd, t.versionsTopicEnd.Load())
 		p := kmsg.NewTxnOffsetCommitRequestTopicPartition()
-		p.Partition, p.Offset, p.Metadata = g, at.next, new(t.encodePosition(at))
+		p.Partition, p.Offset, p.Metadata = g, at.nextOffset, new(t.encodePosition(at))
 		topic.Partitions = append(topic.Partitions, p)
 	}
 	req := kmsg.NewPtrTxnOffsetCommitRequest()

@@ -59,19 +59,19 @@ func version1(seen func(context.Context) error) func(*model.Pipeline, *feed) mod
 	return rows(func(n int64) rowV1 { return rowV1{n} }, func(r rowV1) int64 { return r.N }, seen)
 }
 
-func quickly(context.Context) error { return nil }
+func noOpRowHook(context.Context) error { return nil }
 
-var version2 = rows(func(n int64) rowV2 { return rowV2{"new", n} }, func(r rowV2) int64 { return r.N }, quickly)
+var version2 = rows(func(n int64) rowV2 { return rowV2{"new", n} }, func(r rowV2) int64 { return r.N }, noOpRowHook)
 
-func (w *world) runs(build func(*model.Pipeline, *feed) model.PCollection[string]) {
+func (w *kafkaTestEnv) runs(build func(*model.Pipeline, *feed) model.PCollection[string]) {
 	w.build = func(p *model.Pipeline) { w.write(build(p, w.feed)) }
 }
 
 // leavesWork runs version 1 until it has state and in-flight shuffle blocks, and then cancels it. It calls between just
 // before that, while the worker is blocked.
-func (w *world) leavesWork(between func()) { w.leavesWorkOf(version1, between) }
+func (w *kafkaTestEnv) leavesWork(between func()) { w.leavesWorkOf(version1, between) }
 
-func (w *world) leavesWorkOf(version func(seen func(context.Context) error) func(*model.Pipeline, *feed) model.PCollection[string], between func()) {
+func (w *kafkaTestEnv) leavesWorkOf(version func(seen func(context.Context) error) func(*model.Pipeline, *feed) model.PCollection[string], between func()) {
 	hang, hangs := make(chan struct{}), make(chan struct{}, groups)
 	w.runs(version(func(ctx context.Context) error {
 		select {
@@ -94,7 +94,7 @@ func (w *world) leavesWorkOf(version func(seen func(context.Context) error) func
 }
 
 func TestNewVersionWaitsForTheOldAndReadsItsState(t *testing.T) {
-	w := newWorld(t)
+	w := newKafkaTestEnv(t)
 	var next *member
 	w.leavesWork(func() {
 		w.runs(version2)
@@ -122,32 +122,32 @@ func latestRows[R any](row func(int64) R, number func(R) int64, seen func(contex
 
 // Without migration, all old rows would decode with the number 0.
 func TestInFlightRowsAreMigrated(t *testing.T) {
-	w := newWorld(t)
+	w := newKafkaTestEnv(t)
 	w.feed.each = 1600
 	w.leavesWorkOf(func(seen func(context.Context) error) func(*model.Pipeline, *feed) model.PCollection[string] {
 		return latestRows(func(n int64) rowV2 { return rowV2{"", n} }, func(r rowV2) int64 { return r.N }, seen)
 	}, func() {})
-	next := latestRows(func(n int64) rowV1 { return rowV1{n} }, func(r rowV1) int64 { return r.N }, quickly)
+	next := latestRows(func(n int64) rowV1 { return rowV1{n} }, func(r rowV1) int64 { return r.N }, noOpRowHook)
 	w.runs(next)
 	w.finishAs(next, w.start(nil))
 }
 
 func TestIncompatibleVersionIsRejectedAndChangesNothing(t *testing.T) {
-	w := newWorld(t)
+	w := newKafkaTestEnv(t)
 	w.leavesWork(func() {})
 	w.runs(sums)
 	w.start(nil).fails("version 1 of app", "state sums", "-allow-dropped-state", "give it another -app")
-	w.runs(rows(func(int64) string { return "" }, func(string) int64 { return 0 }, quickly))
+	w.runs(rows(func(int64) string { return "" }, func(string) int64 { return 0 }, noOpRowHook))
 	w.start(func(r *kafka.Runner) { r.AllowDropped = true }).fails("cannot read all of version 1 of app", "upgrade_test.go", "sums")
-	w.runs(version1(quickly))
+	w.runs(version1(noOpRowHook))
 	w.finishAs(version2, w.start(nil))
 }
 
 // renamed selects version 2 of the pipeline, with its source, its stages and one sink renamed.
-func (w *world) renamed() {
+func (w *kafkaTestEnv) renamed() {
 	w.build = func(p *model.Pipeline) {
 		numbers := transforms.Read(p, w.feed, model.Name("figures"), model.FormerName("numbers"))
-		keyed := transforms.Map(in(numbers, windowing.Fixed{Size: time.Minute}), func(n int64) model.KV[int64, rowV2] { return model.KVOf(n%7, rowV2{"new", n}) })
+		keyed := transforms.Map(applyWindowFn(numbers, windowing.Fixed{Size: time.Minute}), func(n int64) model.KV[int64, rowV2] { return model.KVOf(n%7, rowV2{"new", n}) })
 		moved := transforms.Reshuffle(keyed, model.Name("shuffled"), model.FormerName("moved"))
 		sum := func() model.Combiner[rowV2, []rowV2, int64] { return summed[rowV2]{func(r rowV2) int64 { return r.N }} }
 		w.writeAs(lines(transforms.CombinePerKey(moved, sum, model.Name("totals"), model.FormerName("sums"))), model.Name("book"), model.FormerName("ledger"))
@@ -155,7 +155,7 @@ func (w *world) renamed() {
 }
 
 func TestStateAndBlocksFollowTheirFormerNames(t *testing.T) {
-	w := newWorld(t)
+	w := newKafkaTestEnv(t)
 	w.leavesWork(func() {})
 	w.renamed()
 	if diff, err := w.runner().Diff(t.Context(), w.pipeline()); err != nil || !strings.Contains(diff.String(), "renamed from sums") {
@@ -176,7 +176,7 @@ type placed struct {
 func (l placed) Describe() string { return l.at }
 
 func TestMembersWhoseSinkHasMovedWaitForTheOthers(t *testing.T) {
-	w := newWorld(t)
+	w := newKafkaTestEnv(t)
 	startAt := func(place string, moved bool) *member {
 		w.build = func(p *model.Pipeline) {
 			transforms.Write(sums(p, w.feed), placed{w.ledger, place}, model.Name("ledger"))
@@ -204,7 +204,7 @@ type sharded struct{ *ledger }
 func (sharded) Shards() int { return 1 }
 
 func TestSinksWithShardsMayChangePlaces(t *testing.T) {
-	w := newWorld(t)
+	w := newKafkaTestEnv(t)
 	w.feed.each = 400
 	ledgers := map[string]*ledger{"a": new(ledger), "b": new(ledger)}
 	writes := func(names ...string) {
@@ -234,7 +234,7 @@ func TestSinksWithShardsMayChangePlaces(t *testing.T) {
 // The sample was written by a version that numbered the stages of sharded sinks. It contains elements buffered in those
 // stages.
 func TestStoredTopicsOfFormat1WithShards(t *testing.T) {
-	w := newWorld(t)
+	w := newKafkaTestEnv(t)
 	w.feed.each = 400
 	w.build = func(p *model.Pipeline) { transforms.Write(sums(p, w.feed), sharded{w.ledger}, model.Name("ledger")) }
 	w.load("testdata/format1-shards.json.gz", "")
@@ -267,7 +267,7 @@ type storedDraft struct {
 }
 
 func TestStoredTopicsOfFormat1(t *testing.T) {
-	w := newWorld(t)
+	w := newKafkaTestEnv(t)
 	w.feed.each = 1600
 	w.load("testdata/format1.json", "")
 	w.runs(version2)
@@ -277,7 +277,7 @@ func TestStoredTopicsOfFormat1(t *testing.T) {
 // The format 2 sample contains a pipeline version with renamed transforms, and snapshots in an object store.
 func TestStoredTopicsOfFormat2(t *testing.T) {
 	const sample = "testdata/format2.json.gz"
-	w, objects := heavyWorld(t), t.TempDir()
+	w, objects := newLargeStateEnv(t), t.TempDir()
 	ship := func(r *kafka.Runner) { r.CheckpointStorage = "file://" + objects }
 	if *store {
 		w.ships(objects)
@@ -290,10 +290,10 @@ func TestStoredTopicsOfFormat2(t *testing.T) {
 	}
 	w.load(sample, objects)
 	w.renamed()
-	w.finishAs(heavy, w.start(ship))
+	w.finishAs(largeStatePipeline, w.start(ship))
 }
 
-func (w *world) store(sample, objects string) {
+func (w *kafkaTestEnv) store(sample, objects string) {
 	s := stored{Objects: map[string][]byte{}}
 	for _, path := range filesIn(objects, "[0-9]*-*") {
 		content, err := os.ReadFile(path)
@@ -319,7 +319,7 @@ func (w *world) store(sample, objects string) {
 
 // load loads a sample into the cluster, with each shuffle block at its original offset. Header-only records fill the
 // offsets of transaction markers.
-func (w *world) load(sample, objects string) {
+func (w *kafkaTestEnv) load(sample, objects string) {
 	var s stored
 	b, err := os.ReadFile(sample)
 	w.must(err)

@@ -9,7 +9,7 @@ import (
 )
 
 func TestUserMetricsReachTheWorkerReport(t *testing.T) {
-	w := newWorld(t)
+	w := newKafkaTestEnv(t)
 	w.build = func(p *model.Pipeline) {
 		results := metric.NewCounter(p, "results")
 		w.write(transforms.Map(sums(p, w.feed), func(line string) string {

@@ -31,8 +31,8 @@ import (
 
 const groups = 4
 
-// world is a test environment: an in-process Kafka cluster with the input and outputs of one application.
-type world struct {
+// kafkaTestEnv is a test environment: an in-process Kafka cluster with the input and outputs of one application.
+type kafkaTestEnv struct {
 	t       *testing.T
 	cluster *kfake.Cluster
 	brokers []string
@@ -41,11 +41,11 @@ type world struct {
 	build   func(*model.Pipeline)
 }
 
-func newWorld(t *testing.T, opts ...kfake.Opt) *world {
+func newKafkaTestEnv(t *testing.T, opts ...kfake.Opt) *kafkaTestEnv {
 	t.Parallel()
 	cluster := kfake.MustCluster(append([]kfake.Opt{kfake.NumBrokers(2), kfake.GroupMinSessionTimeout(time.Millisecond), kfake.SeedTopics(3, "results")}, opts...)...)
 	t.Cleanup(cluster.Close)
-	w := &world{t: t, cluster: cluster, brokers: cluster.ListenAddrs(), feed: &feed{each: 3000}, ledger: new(ledger)}
+	w := &kafkaTestEnv{t: t, cluster: cluster, brokers: cluster.ListenAddrs(), feed: &feed{each: 3000}, ledger: new(ledger)}
 	w.build = func(p *model.Pipeline) { w.write(sums(p, w.feed)) }
 	return w
 }
@@ -70,16 +70,16 @@ func lines(c model.PCollection[model.KV[int64, int64]]) model.PCollection[string
 }
 
 // write writes c to a two-phase commit sink and to a topic.
-func (w *world) write(c model.PCollection[string]) { w.writeAs(c, model.Name("ledger")) }
+func (w *kafkaTestEnv) write(c model.PCollection[string]) { w.writeAs(c, model.Name("ledger")) }
 
-func (w *world) writeAs(c model.PCollection[string], ledger ...model.Option) {
+func (w *kafkaTestEnv) writeAs(c model.PCollection[string], ledger ...model.Option) {
 	transforms.Write(c, w.ledger, ledger...)
 	records := transforms.Map(c, func(s string) kafkaio.Record { return kafkaio.Record{Key: []byte(s), Value: []byte(s)} })
 	kafkaio.Write(records, kafkaio.WriteOptions{Cluster: kafkaio.Cluster{Brokers: w.brokers}, Topic: "results"}, model.Name("topic"))
 }
 
 // expected returns the direct runner's results for the entire input.
-func (w *world) expected(build func(*model.Pipeline, *feed) model.PCollection[string]) []string {
+func (w *kafkaTestEnv) expected(build func(*model.Pipeline, *feed) model.PCollection[string]) []string {
 	var p model.Pipeline
 	all, into := &feed{each: w.feed.each}, new(ledger)
 	all.release(all.each)
@@ -91,12 +91,12 @@ func (w *world) expected(build func(*model.Pipeline, *feed) model.PCollection[st
 }
 
 // finish lets the workers read the entire input, and compares both outputs with the direct runner's results.
-func (w *world) finish(members ...*member) {
+func (w *kafkaTestEnv) finish(members ...*member) {
 	w.t.Helper()
 	w.finishAs(sums, members...)
 }
 
-func (w *world) finishAs(build func(*model.Pipeline, *feed) model.PCollection[string], members ...*member) {
+func (w *kafkaTestEnv) finishAs(build func(*model.Pipeline, *feed) model.PCollection[string], members ...*member) {
 	w.t.Helper()
 	w.feed.release(w.feed.each)
 	for _, m := range members {
@@ -113,12 +113,12 @@ func (w *world) finishAs(build func(*model.Pipeline, *feed) model.PCollection[st
 }
 
 // results returns the committed records of the output topic, sorted.
-func (w *world) results() (list []string) {
+func (w *kafkaTestEnv) results() (list []string) {
 	w.each("results", func(r *kgo.Record) { list = append(list, string(r.Value)) })
 	return slices.Sorted(slices.Values(list))
 }
 
-func (w *world) each(topic string, take func(*kgo.Record)) {
+func (w *kafkaTestEnv) each(topic string, take func(*kgo.Record)) {
 	cl := w.client(kgo.ConsumeTopics(topic), kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.KeepControlRecords(), kgo.FetchMaxWait(20*time.Millisecond))
 	ends := map[int32]int64{}
 	for _, p := range w.cluster.PartitionInfos(topic) {
@@ -138,7 +138,7 @@ func (w *world) each(topic string, take func(*kgo.Record)) {
 	}
 }
 
-func (w *world) client(opts ...kgo.Opt) *kgo.Client {
+func (w *kafkaTestEnv) client(opts ...kgo.Opt) *kgo.Client {
 	cl, err := kgo.NewClient(append(opts, kgo.SeedBrokers(w.brokers...))...)
 	if err != nil {
 		w.t.Fatal(err)
@@ -148,7 +148,7 @@ func (w *world) client(opts ...kgo.Opt) *kgo.Client {
 }
 
 // holdFetches blocks new fetch requests for a topic until release is called.
-func (w *world) holdFetches(topic string) (release func()) {
+func (w *kafkaTestEnv) holdFetches(topic string) (release func()) {
 	id := w.cluster.TopicInfo(topic).TopicID
 	held, release := context.WithCancel(w.t.Context())
 	w.cluster.ControlKey(kmsg.Fetch.Int16(), func(r kmsg.Request) (kmsg.Response, error, bool) {
@@ -160,12 +160,12 @@ func (w *world) holdFetches(topic string) (release func()) {
 	return release
 }
 
-// patience is a timeout for tests that hang. It is less than the transaction timeout.
-const patience = 50 * time.Second
+// testHangTimeout is a timeout for tests that hang. It is less than the transaction timeout.
+const testHangTimeout = 50 * time.Second
 
-func (w *world) until(what string, holds func() bool) {
+func (w *kafkaTestEnv) until(what string, holds func() bool) {
 	w.t.Helper()
-	for end := time.Now().Add(patience); !holds(); time.Sleep(5 * time.Millisecond) {
+	for end := time.Now().Add(testHangTimeout); !holds(); time.Sleep(5 * time.Millisecond) {
 		if time.Now().After(end) {
 			w.t.Fatalf("timed out waiting until %s", what)
 		}
@@ -175,7 +175,7 @@ func (w *world) until(what string, holds func() bool) {
 // member is a worker whose network connections the test controls.
 type member struct {
 	runners.Job
-	w *world
+	w *kafkaTestEnv
 	// After cancel, the worker still leaves its consumer group. After kill, it sends no more requests.
 	cancel, kill func()
 
@@ -187,24 +187,24 @@ type member struct {
 	dead bool
 }
 
-// mortal shortens the session timeout, so that an unresponsive worker is replaced quickly.
-func mortal(r *kafka.Runner) { r.SessionTimeout = 3 * time.Second }
+// withShortSessionTimeout shortens the session timeout, so that an unresponsive worker is replaced quickly.
+func withShortSessionTimeout(r *kafka.Runner) { r.SessionTimeout = 3 * time.Second }
 
-func (w *world) runner() kafka.Runner {
+func (w *kafkaTestEnv) runner() kafka.Runner {
 	return kafka.Runner{
 		Brokers: w.brokers, App: "app", KeyGroups: groups, TransactionEvery: 20 * time.Millisecond, CommitEvery: 30 * time.Millisecond,
 		SessionTimeout: time.Minute, Restart: restart.FixedDelay{Attempts: 5},
 	}
 }
 
-func (w *world) pipeline() *model.Pipeline {
+func (w *kafkaTestEnv) pipeline() *model.Pipeline {
 	var p model.Pipeline
 	w.build(&p)
 	return &p
 }
 
 // start starts a worker. The optional change function modifies its Runner.
-func (w *world) start(change func(*kafka.Runner)) *member {
+func (w *kafkaTestEnv) start(change func(*kafka.Runner)) *member {
 	ctx, cancel := context.WithCancel(context.Background())
 	m := &member{w: w, cancel: cancel, held: map[kmsg.Key]chan struct{}{}, hits: map[kmsg.Key]int{}, cuts: map[kmsg.Key]bool{}}
 	m.kill = func() {
@@ -246,7 +246,7 @@ func (m *member) wait() (runners.Report, error) {
 	m.w.t.Helper()
 	select {
 	case <-m.Done():
-	case <-time.After(patience):
+	case <-time.After(testHangTimeout):
 		m.w.t.Fatalf("a worker did not terminate: %v", m.Report())
 	}
 	return m.Wait()
@@ -298,7 +298,7 @@ func (m *member) hasRead(n int64, splits int) {
 }
 
 // reads releases each split's input up to position n, and waits until more results are committed.
-func (w *world) reads(n int64) {
+func (w *kafkaTestEnv) reads(n int64) {
 	w.t.Helper()
 	before := len(w.ledger.lines())
 	w.feed.release(n)

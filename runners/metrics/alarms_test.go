@@ -21,84 +21,84 @@ type within = map[string]time.Duration
 const minute = time.Minute
 
 // Each scenario lists exactly the alerts that must fire and the diagnostics that the job must report.
-var nights = []struct {
+var faultScenarios = []struct {
 	name     string
-	trouble  trouble
+	trouble  injectedFault
 	lasts    time.Duration
 	alarms   within
 	findings []string
 }{
-	{"all is well", trouble{}, 11 * minute, nil, nil},
-	{"no state directory", trouble{runner: func(_ *testing.T, r *direct.Runner) { r.Checkpoints.Dir, r.Restart = "", nil }}, 5 * minute, nil, nil},
-	{"a partition is idle", trouble{silent: []string{"orders/1"}, idleAfter: 20 * time.Second}, 4 * minute, nil, nil},
-	{"one failure", trouble{hiccup: true}, 3 * minute, nil, []string{"run-fails watch", "run-fails wrong"}},
+	{"all is well", injectedFault{}, 11 * minute, nil, nil},
+	{"no state directory", injectedFault{runner: func(_ *testing.T, r *direct.Runner) { r.Checkpoints.Dir, r.Restart = "", nil }}, 5 * minute, nil, nil},
+	{"a partition is idle", injectedFault{silent: []string{"orders/1"}, idleAfter: 20 * time.Second}, 4 * minute, nil, nil},
+	{"one failure", injectedFault{hiccup: true}, 3 * minute, nil, []string{"run-fails watch", "run-fails wrong"}},
 	{
-		"a partition is silent", trouble{silent: []string{"orders/1"}}, 11 * minute,
+		"a partition is silent", injectedFault{silent: []string{"orders/1"}}, 11 * minute,
 		within{"SomethingIsWrong": 2 * minute, "SplitSilent": 3 * minute, "WatermarkBehind": 11 * minute}, []string{"watermark-stands wrong"},
 	},
 	{
-		"the topic is silent", trouble{silent: []string{"orders/0", "orders/1"}}, 11 * minute,
+		"the topic is silent", injectedFault{silent: []string{"orders/0", "orders/1"}}, 11 * minute,
 		within{"SplitSilent": 3 * minute, "WatermarkBehind": 11 * minute}, []string{"watermark-stands watch"},
 	},
 	{
-		"orders come too late", trouble{late: true}, 2 * minute,
+		"orders come too late", injectedFault{late: true}, 2 * minute,
 		within{"ElementsDropped": minute / 2, "SomethingIsWrong": 2 * minute}, []string{"elements-dropped wrong"},
 	},
 	{
-		"an order is poison", trouble{poison: true}, 6 * minute,
+		"an order is poison", injectedFault{poison: true}, 6 * minute,
 		within{"RunKeepsFailing": minute, "SomethingIsWrong": 2 * minute, "NoCheckpoint": 6 * minute}, []string{"run-fails wrong"},
 	},
 	{
-		"poison without restarts", trouble{poison: true, runner: func(_ *testing.T, r *direct.Runner) { r.Restart = nil }}, minute,
+		"poison without restarts", injectedFault{poison: true, runner: func(_ *testing.T, r *direct.Runner) { r.Restart = nil }}, minute,
 		within{"RunFailed": minute / 2}, nil,
 	},
 	{
-		"poison is set aside", trouble{poison: true, runner: setAside}, 2 * minute,
+		"poison is set aside", injectedFault{poison: true, runner: enableQuarantine}, 2 * minute,
 		within{"ElementSetAside": minute}, []string{"set-aside watch"},
 	},
 	{
-		"commits fail", trouble{commitsFail: true, runner: func(_ *testing.T, r *direct.Runner) { r.Checkpoints.Tolerate = 100 }}, 2 * minute,
+		"commits fail", injectedFault{commitsFail: true, runner: func(_ *testing.T, r *direct.Runner) { r.Checkpoints.Tolerate = 100 }}, 2 * minute,
 		within{"CheckpointsFail": minute / 2, "SomethingIsWrong": 2 * minute}, []string{"checkpoints-fail wrong"},
 	},
 	{
-		"a commit hangs", trouble{commitTakes: forever}, 6 * minute,
+		"a commit hangs", injectedFault{commitTakes: forever}, 6 * minute,
 		within{"CommitHangs": 2 * minute, "SomethingIsWrong": 2 * minute, "NoCheckpoint": 6 * minute}, []string{"commit-hangs wrong"},
 	},
 	{
-		"commits are slow", trouble{commitTakes: 45 * time.Second}, 8 * minute,
+		"commits are slow", injectedFault{commitTakes: 45 * time.Second}, 8 * minute,
 		within{"CommitsAreLate": 8 * minute}, []string{"commit-hangs wrong"},
 	},
 	{
-		"the code is too slow", trouble{parseTakes: 1700 * time.Millisecond}, 9 * minute,
+		"the code is too slow", injectedFault{parseTakes: 1700 * time.Millisecond}, 9 * minute,
 		within{"LagGrows": 9 * minute, "SomethingIsWrong": 2 * minute}, []string{"falls-behind wrong"},
 	},
 	{
-		"the code hangs", trouble{parseTakes: forever}, 6 * minute,
+		"the code hangs", injectedFault{parseTakes: forever}, 6 * minute,
 		within{"SomethingIsWrong": 2 * minute, "NoCheckpoint": 6 * minute}, []string{"step-hangs wrong"},
 	},
-	{"a service hangs", trouble{callTakes: forever}, 6 * minute, within{"SomethingIsWrong": 2 * minute}, []string{"call-hangs wrong"}},
-	{"the state fits", trouble{customers: 100}, 15 * minute, nil, nil},
+	{"a service hangs", injectedFault{callTakes: forever}, 6 * minute, within{"SomethingIsWrong": 2 * minute}, []string{"call-hangs wrong"}},
+	{"the state fits", injectedFault{customers: 100}, 15 * minute, nil, nil},
 	{
-		"the state does not fit", trouble{customers: 100, runner: func(_ *testing.T, r *direct.Runner) { r.Checkpoints.Memory = 256 << 10 }}, 15 * minute,
+		"the state does not fit", injectedFault{customers: 100, runner: func(_ *testing.T, r *direct.Runner) { r.Checkpoints.Memory = 256 << 10 }}, 15 * minute,
 		within{"StateDoesNotFit": 15 * minute}, nil,
 	},
-	{"the process is killed", trouble{killed: true}, 2 * minute, within{"Down": 2 * minute}, nil},
+	{"the process is killed", injectedFault{killed: true}, 2 * minute, within{"Down": 2 * minute}, nil},
 }
 
-func setAside(_ *testing.T, r *direct.Runner) { r.QuarantineAfter = 2 }
+func enableQuarantine(_ *testing.T, r *direct.Runner) { r.QuarantineAfter = 2 }
 
 func TestEachAlertFiresOnlyForItsFault(t *testing.T) {
 	needPromtool(t)
 	const fired = `group by (alertname) (count_over_time(ALERTS{alertstate="firing"}[1d]))`
-	rules := alarms(t)
-	for _, n := range nights {
+	rules := readAlertRules(t)
+	for _, n := range faultScenarios {
 		t.Run(n.name, func(t *testing.T) {
 			rec := record(t, n.trouble, n.lasts)
 			t.Parallel()
 			if diff := cmp.Diff(n.findings, rec.findings()); diff != "" {
 				t.Errorf("diagnostics: %s", diff)
 			}
-			expected, all := []object{expect(calm, fired)}, []string{}
+			expected, all := []object{expect(healthyPeriod, fired)}, []string{}
 			for _, a := range rules {
 				soon, fires := n.alarms[strings.TrimPrefix(a.name, "Millrace")]
 				if !fires {
@@ -108,10 +108,10 @@ func TestEachAlertFiresOnlyForItsFault(t *testing.T) {
 				for _, used := range regexp.MustCompile(`\$labels\.(\w+)`).FindAllStringSubmatch(a.description, -1) {
 					labels += "," + used[1] + `!=""`
 				}
-				expected = append(expected, expect(calm+soon, "group(ALERTS{"+labels+"})", "{}"))
+				expected = append(expected, expect(healthyPeriod+soon, "group(ALERTS{"+labels+"})", "{}"))
 				all = append(all, fmt.Sprintf("{alertname=%q}", a.name))
 			}
-			rec.check(t, append(expected, expect(calm+n.lasts, fired, all...)))
+			rec.check(t, append(expected, expect(healthyPeriod+n.lasts, fired, all...)))
 		})
 	}
 }
@@ -129,7 +129,7 @@ func (rec recording) findings() []string {
 	return slices.Sorted(maps.Keys(found))
 }
 
-type alarm struct{ name, expr, lasts, severity, summary, description string }
+type alertRule struct{ name, expr, lasts, severity, summary, description string }
 
 func read(t *testing.T, file string) string {
 	t.Helper()
@@ -140,13 +140,13 @@ func read(t *testing.T, file string) string {
 	return string(b)
 }
 
-// alarms returns the alerts defined in the rules file.
-func alarms(t *testing.T) (list []alarm) {
+// readAlertRules returns the alerts defined in the rules file.
+func readAlertRules(t *testing.T) (list []alertRule) {
 	t.Helper()
 	file := read(t, "alarms.yml")
 	rule := regexp.MustCompile(`- alert: (.+)\s+expr: (.+)\s+(?:for: (.+)\s+)?labels:\s+severity: (.+)\s+annotations:\s+summary: (.+)\s+description: (.+)`)
 	for _, m := range rule.FindAllStringSubmatch(file, -1) {
-		list = append(list, alarm{m[1], m[2], m[3], m[4], m[5], m[6]})
+		list = append(list, alertRule{m[1], m[2], m[3], m[4], m[5], m[6]})
 	}
 	if n := strings.Count(file, "alert:"); n == 0 || n != len(list) {
 		t.Fatalf("only %d of %d alerts match %s", len(list), n, rule)
@@ -156,10 +156,10 @@ func alarms(t *testing.T) (list []alarm) {
 
 func TestEachAlertHasAScenario(t *testing.T) {
 	inFile, played := map[string]bool{}, map[string]bool{}
-	for _, a := range alarms(t) {
+	for _, a := range readAlertRules(t) {
 		inFile[a.name] = true
 	}
-	for _, n := range nights {
+	for _, n := range faultScenarios {
 		for name := range n.alarms {
 			played["Millrace"+name] = true
 		}
@@ -173,7 +173,7 @@ const page = "../../docs/operations/monitoring.md"
 
 func TestDocsListTheAlertsOfTheRulesFile(t *testing.T) {
 	var want []string
-	for _, a := range alarms(t) {
+	for _, a := range readAlertRules(t) {
 		row := fmt.Sprintf("| `%s` | %s | %s | `%s` | %s |", a.name, a.summary, a.severity, a.expr, a.lasts)
 		want = append(want, strings.Replace(row, "|  |", "| |", 1))
 	}
@@ -183,7 +183,7 @@ func TestDocsListTheAlertsOfTheRulesFile(t *testing.T) {
 }
 
 func TestDocsNameMetricsThatExist(t *testing.T) {
-	exist := append(names(t, full()), names(t, member())...)
+	exist := append(names(t, fullyPopulatedReport()), names(t, kafkaWorkerReport())...)
 	for _, m := range regexp.MustCompile("`([a-z]+_[a-z_]*)(\\*?)`").FindAllStringSubmatch(read(t, page), -1) {
 		other := slices.Contains([]string{"go_", "process_", "millrace_", "rule_files"}, m[1])
 		if !other && !slices.ContainsFunc(exist, func(name string) bool { return name == m[1] || m[2] == "*" && strings.HasPrefix(name, m[1]) }) {

@@ -34,15 +34,15 @@ func readDashboard(t *testing.T) (d dashboard) {
 	return d
 }
 
-// elsewhere reports whether expr uses a process metric that may be unavailable on this operating system.
-func elsewhere(expr string) bool {
+// needsLinuxProcessMetrics reports whether expr uses a process metric that may be unavailable on this operating system.
+func needsLinuxProcessMetrics(expr string) bool {
 	return runtime.GOOS != "linux" && strings.Contains(expr, "process_")
 }
 
 func TestTheDashboardNamesMetricsAndLabelsThatExist(t *testing.T) {
 	labels := map[string][]string{} // by metric
-	all := values(t, metrics.Handler(full))
-	maps.Copy(all, values(t, metrics.Handler(member)))
+	all := values(t, metrics.Handler(fullyPopulatedReport))
+	maps.Copy(all, values(t, metrics.Handler(kafkaWorkerReport)))
 	for series := range all {
 		name, _, _ := strings.Cut(series, "{")
 		labels[name] = []string{"job", "instance"}
@@ -58,7 +58,7 @@ func TestTheDashboardNamesMetricsAndLabelsThatExist(t *testing.T) {
 					t.Errorf("%s: %s has no label %s", where, name, m[1]+m[2])
 				}
 			}
-			if labels[name] == nil && !elsewhere(name) {
+			if labels[name] == nil && !needsLinuxProcessMetrics(name) {
 				t.Errorf("%s: there is no metric %s", where, name)
 			}
 		}
@@ -95,10 +95,10 @@ func TestTheDashboardShowsARecordedRun(t *testing.T) {
 			if strings.Contains(q.Expr, "_shipping_") || strings.Contains(q.Expr, "_windowless_") { // the recorded job exports neither kind of metric
 				result = nil
 			}
-			if !elsewhere(q.Expr) {
-				expected = append(expected, expect(calm+minute, "group("+chosen.Replace(q.Expr)+")", result...))
+			if !needsLinuxProcessMetrics(q.Expr) {
+				expected = append(expected, expect(healthyPeriod+minute, "group("+chosen.Replace(q.Expr)+")", result...))
 			}
 		}
 	}
-	record(t, trouble{silent: []string{"orders/1"}}, minute).check(t, expected)
+	record(t, injectedFault{silent: []string{"orders/1"}}, minute).check(t, expected)
 }

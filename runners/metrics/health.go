@@ -12,19 +12,19 @@ import (
 
 func (s sampleWriter) exportHealth(r runners.Report) {
 	s.exportDiagnostics(r.Findings, runners.DiagnosticKinds())
-	s.add(quarantined, float64(r.SetAside))
+	s.add(quarantinedElements, float64(r.SetAside))
 	s.exportTables(r.Tables)
 	if r.State != runners.Running {
 		return // the remaining metrics are measured only while running
 	}
-	s.addBool(catchingUp, r.CatchingUp)
+	s.addBool(jobCatchingUp, r.CatchingUp)
 	for _, x := range r.Stages {
 		if len(x.Transforms) == 0 {
 			continue
 		}
 		s.exportStageLoad(x)
 		if !r.Checkpoints.At.IsZero() {
-			s.add(stageState, float64(x.StateBytes), x.Transforms[0])
+			s.add(stageStateBytes, float64(x.StateBytes), x.Transforms[0])
 		}
 	}
 }
@@ -35,9 +35,9 @@ func (s sampleWriter) exportStageLoad(x runners.StageReport) {
 	if x.Calls != nil {
 		calls = *x.Calls
 	}
-	s.add(stageBusiest, x.Busiest, name)
-	s.add(stageCalls, float64(calls.Waiting), name)
-	s.add(stageOldestCall, calls.Oldest.Seconds(), name)
+	s.add(stageMaxTaskUtilization, x.Busiest, name)
+	s.add(stagePendingAsyncCalls, float64(calls.Waiting), name)
+	s.add(stageOldestCallAge, calls.Oldest.Seconds(), name)
 }
 
 func (s sampleWriter) exportTables(list []runners.TableReport) {
@@ -67,7 +67,7 @@ func (s sampleWriter) exportDiagnostics(list []runners.Diagnostic, kinds []runne
 
 // exportCommits exports the metrics that require a state directory.
 func (s sampleWriter) exportCommits(r runners.Report) {
-	s.addTime(checkpointTime, r.Checkpoints.At)
+	s.addTime(lastCheckpointTime, r.Checkpoints.At)
 	if every := r.Checkpoints.Every; every > 0 {
 		s.add(checkpointInterval, every.Seconds())
 	}
@@ -76,12 +76,12 @@ func (s sampleWriter) exportCommits(r runners.Report) {
 		if !x.Committing.IsZero() {
 			age = max(0, r.Now.Sub(x.Committing)) // the commit may have started while the report was built
 		}
-		s.add(sinkCommitting, age.Seconds(), x.Sink)
-		s.addTime(sinkCommitted, x.Committed, x.Sink)
-		s.addWatermark(sinkComplete, x.Complete, x.Sink)
+		s.add(sinkPendingCommitAge, age.Seconds(), x.Sink)
+		s.addTime(sinkLastCommitTime, x.Committed, x.Sink)
+		s.addWatermark(sinkCommittedWatermark, x.Complete, x.Sink)
 	}
 	if r.Latency != nil {
-		s.exportHistogram(latency, r.Latency)
+		s.exportHistogram(commitLatency, r.Latency)
 	}
 }
 
@@ -91,12 +91,12 @@ func (s sampleWriter) exportSpilling(x runners.PagingReport) {
 		return
 	}
 	s.add(spillBudget, float64(x.Budget))
-	s.add(spillResident, float64(x.Resident))
-	s.add(spillPeak, float64(x.Most))
-	s.add(spillEvicted, float64(x.Evicted))
-	s.add(spillLoaded, float64(x.Loaded))
-	s.add(spillCompressed, float64(x.Compressed))
-	s.add(spillWaits, float64(x.Over))
+	s.add(spillResidentBytes, float64(x.Resident))
+	s.add(spillPeakResidentBytes, float64(x.Most))
+	s.add(spillEvictedKeys, float64(x.Evicted))
+	s.add(spillLoadedKeys, float64(x.Loaded))
+	s.add(spillCompressedKeys, float64(x.Compressed))
+	s.add(spillMemoryStalls, float64(x.Over))
 }
 
 func (s sampleWriter) exportHistogram(m metric, h *runners.Histogram) {
@@ -106,5 +106,5 @@ func (s sampleWriter) exportHistogram(m metric, h *runners.Histogram) {
 			upTo[h.Bounds[i].Seconds()] = count
 		}
 	}
-	s.to <- prometheus.MustNewConstHistogram(m.desc, count, h.Seconds, upTo)
+	s.out <- prometheus.MustNewConstHistogram(m.desc, count, h.Seconds, upTo)
 }

@@ -18,13 +18,13 @@ var workerDiagnosticKinds = slices.DeleteFunc(runners.DiagnosticKinds(), func(ki
 func (s sampleWriter) exportWorker(r runners.Report, l *splitSeriesLimiter) {
 	m := r.Member
 	s.exportDiagnostics(r.Findings, workerDiagnosticKinds)
-	s.add(quarantined, float64(r.SetAside))
+	s.add(quarantinedElements, float64(r.SetAside))
 	s.add(appKeyGroups, float64(m.Of), m.App)
-	s.addBool(workerWaiting, m.Waits != "")
+	s.addBool(workerWaitingToJoin, m.Waits != "")
 	s.add(workerTransactions, float64(m.Steps))
 	if !m.LastStepAt.IsZero() {
 		s.add(transactionDuration, m.LastStep.Seconds())
-		s.addTime(transactionTime, m.LastStepAt)
+		s.addTime(lastTransactionTime, m.LastStepAt)
 	}
 	if r.State != runners.Running { // the report lists key groups that other workers now own
 		s.add(workerKeyGroups, 0)
@@ -32,7 +32,7 @@ func (s sampleWriter) exportWorker(r runners.Report, l *splitSeriesLimiter) {
 		return
 	}
 	s.add(workerKeyGroups, float64(len(m.KeyGroups)))
-	s.addBool(workerPaused, m.Paused && len(m.KeyGroups) > 0) // a worker without key groups has no sources
+	s.addBool(workerSourcesPaused, m.Paused && len(m.KeyGroups) > 0) // a worker without key groups has no sources
 	restoring := 0
 	for _, g := range m.KeyGroups {
 		if s.exportKeyGroup(g); g.Restoring {
@@ -42,7 +42,7 @@ func (s sampleWriter) exportWorker(r runners.Report, l *splitSeriesLimiter) {
 	s.exportStandbys(m.Standbys)
 	s.exportTables(r.Tables)
 	if len(m.KeyGroups) > 0 {
-		s.addBool(catchingUp, r.CatchingUp || restoring > 0)
+		s.addBool(jobCatchingUp, r.CatchingUp || restoring > 0)
 	}
 	works := restoring < len(m.KeyGroups) // stage and split metrics require at least one restored key group
 	for _, x := range r.Stages {
@@ -64,22 +64,22 @@ func (s sampleWriter) exportWorkerStage(x runners.StageReport, measured bool) {
 	if s.add(stageTasks, float64(x.Tasks-x.Ended), name); !measured {
 		return
 	}
-	s.add(stageBusy, x.Busy.Seconds(), name)
-	s.add(stageBlocked, float64(x.Blocked), name)
+	s.add(stageBusySeconds, x.Busy.Seconds(), name)
+	s.add(stageBlockedTasks, float64(x.Blocked), name)
 	s.exportStageLoad(x)
 	if x.Wait > 0 { // otherwise the stage has received no record
-		s.add(stageWait, x.Wait.Seconds(), name)
+		s.add(stageTransitTime, x.Wait.Seconds(), name)
 	}
 }
 
 func (s sampleWriter) exportKeyGroup(g runners.KeyGroupReport) {
 	group := strconv.Itoa(g.Group)
 	s.addBool(keyGroupRestoring, g.Restoring, group)
-	s.add(keyGroupRestored, float64(g.Restored), group)
-	s.add(keyGroupLocal, float64(g.Local), group)
+	s.add(keyGroupRemoteRestoreBytes, float64(g.Restored), group)
+	s.add(keyGroupLocalRestoreBytes, float64(g.Local), group)
 	if !g.Restoring { // unknown until restored
 		s.add(keyGroupLag, g.Lag.Seconds(), group)
-		s.add(keyGroupLog, float64(g.LogBytes), group)
+		s.add(keyGroupChangelogBytes, float64(g.LogBytes), group)
 	}
 }
 
@@ -87,7 +87,7 @@ func (s sampleWriter) exportStandbys(list []runners.StandbyReport) {
 	s.add(workerStandbys, float64(len(list)))
 	for _, x := range list {
 		group := strconv.Itoa(x.Group)
-		s.addBool(standbyCurrent, x.Current, group)
+		s.addBool(standbyCaughtUp, x.Current, group)
 		if x.Current || x.Behind > 0 { // the end of the changelog is unknown before the first fetch
 			s.add(standbyLag, float64(x.Behind), group)
 		}

@@ -14,8 +14,8 @@ import (
 	"github.com/millrace/millrace/runners/metrics"
 )
 
-// member returns the report of a Kafka runner worker with one lagging key group and one that is being restored.
-func member() runners.Report {
+// kafkaWorkerReport returns the report of a Kafka runner worker with one lagging key group and one that is being restored.
+func kafkaWorkerReport() runners.Report {
 	mark := model.TimestampOf(now.Add(-time.Minute))
 	return runners.Report{
 		State: runners.Running, Now: now, Endless: true,
@@ -43,8 +43,8 @@ func member() runners.Report {
 }
 
 func TestAMemberAsMetrics(t *testing.T) {
-	wantGolden(t, "testdata/member", member)
-	problems, err := testutil.CollectAndLint(metrics.Collector(member))
+	wantGolden(t, "testdata/member", kafkaWorkerReport)
+	problems, err := testutil.CollectAndLint(metrics.Collector(kafkaWorkerReport))
 	if err != nil || len(problems) > 0 {
 		t.Error(problems, err)
 	}
@@ -52,10 +52,10 @@ func TestAMemberAsMetrics(t *testing.T) {
 
 func TestWorkerOmitsMetricsItDoesNotMeasure(t *testing.T) {
 	const measuredAtWork = "busy busiest blocked calls oldest_call silent wait_seconds"
-	spare, restoring := member(), member()
+	spare, restoring := kafkaWorkerReport(), kafkaWorkerReport()
 	spare.Member.KeyGroups, restoring.Member.KeyGroups = nil, restoring.Member.KeyGroups[1:]
 	for unknown, r := range map[string]runners.Report{
-		`checkpoint shipping commit hot-key queued stage_state wait_seconds{stage="orders" behind_records{key_group="5"`: member(),
+		`checkpoint shipping commit hot-key queued stage_state wait_seconds{stage="orders" behind_records{key_group="5"`: kafkaWorkerReport(),
 		measuredAtWork:                  restoring,
 		measuredAtWork + " catching_up": spare,
 	} {
@@ -89,7 +89,7 @@ func TestAMemberWithoutKeyGroups(t *testing.T) {
 			[]string{"member_key_groups 0", "member_standbys 0", "member_waiting 0"},
 		},
 	} {
-		r := member()
+		r := kafkaWorkerReport()
 		c.change(&r)
 		var got []string
 		for line := range strings.Lines(scrape(t, metrics.Handler(func() runners.Report { return r }))) {
@@ -105,7 +105,7 @@ func TestAMemberWithoutKeyGroups(t *testing.T) {
 }
 
 func TestAMemberHasNoLastStepBeforeItsFirst(t *testing.T) {
-	r := member()
+	r := kafkaWorkerReport()
 	r.Member.Steps, r.Member.LastStep, r.Member.LastStepAt = 0, 0, time.Time{}
 	got := slices.DeleteFunc(names(t, r), func(name string) bool { return !strings.Contains(name, "step") })
 	if diff := cmp.Diff([]string{"member_steps_total"}, got); diff != "" {

@@ -71,8 +71,8 @@ func (collector) Describe(to chan<- *prometheus.Desc) {
 func (c collector) Collect(to chan<- prometheus.Metric) {
 	s := sampleWriter{to}
 	r := c.report()
-	s.add(build, 1, buildinfo.Version(), runtime.Version())
-	s.add(state, 1, string(r.State))
+	s.add(buildInfo, 1, buildinfo.Version(), runtime.Version())
+	s.add(jobState, 1, string(r.State))
 	for _, x := range r.Sources {
 		s.exportSource(x)
 	}
@@ -80,8 +80,8 @@ func (c collector) Collect(to chan<- prometheus.Metric) {
 		s.exportAggregation(x)
 	}
 	for _, x := range r.Windowless {
-		s.add(windowless, float64(x.Elements-x.Restored), x.Name)
-		s.add(droppedTotal, float64(x.Elements), x.Name, "windowless")
+		s.add(windowlessElements, float64(x.Elements-x.Restored), x.Name)
+		s.add(droppedElementsTotal, float64(x.Elements), x.Name, "windowless")
 	}
 	for _, x := range r.Sinks {
 		s.add(sinkElements, float64(x.Elements), x.Name)
@@ -89,7 +89,7 @@ func (c collector) Collect(to chan<- prometheus.Metric) {
 	for _, x := range r.Metrics {
 		s.exportUserMetric(x)
 	}
-	s.add(restarts, float64(r.Restart.Restarts))
+	s.add(jobRestarts, float64(r.Restart.Restarts))
 	if r.Member != nil {
 		s.exportWorker(r, c.splitLimiter)
 		return
@@ -111,13 +111,13 @@ func (c collector) Collect(to chan<- prometheus.Metric) {
 }
 
 // sampleWriter sends values to a scrape.
-type sampleWriter struct{ to chan<- prometheus.Metric }
+type sampleWriter struct{ out chan<- prometheus.Metric }
 
 func (s sampleWriter) add(m metric, value float64, labels ...string) {
 	for i, label := range labels {
 		labels[i] = sanitizeLabelValue(label)
 	}
-	s.to <- prometheus.MustNewConstMetric(m.desc, m.kind, value, labels...)
+	s.out <- prometheus.MustNewConstMetric(m.desc, m.kind, value, labels...)
 }
 
 // sanitizeLabelValue escapes a label value, because invalid UTF-8 would fail the whole scrape. Each invalid byte becomes U+FFFD
@@ -177,17 +177,17 @@ func (s sampleWriter) exportSource(x runners.SourceReport) {
 			idle++
 		}
 	}
-	s.add(sourceIdle, float64(idle), x.Name)
+	s.add(sourceIdleSplits, float64(idle), x.Name)
 }
 
 func (s sampleWriter) exportAggregation(x runners.GroupingReport) {
-	s.add(groupingElements, float64(x.OnTime), x.Name, "on time")
-	s.add(groupingElements, float64(x.Late), x.Name, "late")
-	s.add(groupingElements, float64(x.Dropped-x.DroppedRestored), x.Name, "dropped")
-	s.add(droppedTotal, float64(x.Dropped), x.Name, "late")
-	s.add(groupingPanes, float64(x.Panes), x.Name)
-	s.add(groupingWaiting, float64(x.Waiting), x.Name)
-	s.addWatermark(groupingWatermark, x.Watermark, x.Name)
+	s.add(aggregationElements, float64(x.OnTime), x.Name, "on time")
+	s.add(aggregationElements, float64(x.Late), x.Name, "late")
+	s.add(aggregationElements, float64(x.Dropped-x.DroppedRestored), x.Name, "dropped")
+	s.add(droppedElementsTotal, float64(x.Dropped), x.Name, "late")
+	s.add(aggregationPanes, float64(x.Panes), x.Name)
+	s.add(elementsAwaitingSideInputs, float64(x.Waiting), x.Name)
+	s.addWatermark(aggregationWatermark, x.Watermark, x.Name)
 }
 
 func (s sampleWriter) exportUserMetric(x runners.MetricReport) {
@@ -203,27 +203,27 @@ func (s sampleWriter) exportUserMetric(x runners.MetricReport) {
 				upTo[float64(x.Bounds[i])] = count
 			}
 		}
-		s.to <- prometheus.MustNewConstHistogram(userHistogram.desc, count, float64(x.Value), upTo, sanitizeLabelValue(x.Name))
+		s.out <- prometheus.MustNewConstHistogram(userHistogram.desc, count, float64(x.Value), upTo, sanitizeLabelValue(x.Name))
 	}
 }
 
 func (s sampleWriter) exportStage(x runners.StageReport) {
 	name := x.Transforms[0]
-	s.add(stageBusy, x.Busy.Seconds(), name)
-	s.add(stageQueued, float64(x.Queued), name)
+	s.add(stageBusySeconds, x.Busy.Seconds(), name)
+	s.add(stageQueuedElements, float64(x.Queued), name)
 	s.add(stageTasks, float64(x.Tasks-x.Ended), name)
-	s.add(stageBlocked, float64(x.Blocked), name)
+	s.add(stageBlockedTasks, float64(x.Blocked), name)
 }
 
 func (s sampleWriter) exportCheckpoints(x runners.CheckpointReport) {
 	s.add(checkpointsTaken, float64(x.Taken))
 	s.add(checkpointsFailed, float64(x.Failed))
-	s.add(checkpointFailures, float64(x.InARow))
+	s.add(consecutiveCheckpointFailures, float64(x.InARow))
 	s.add(checkpointDuration, x.Last.Seconds())
-	s.add(checkpointPause, x.LongestPause.Seconds())
+	s.add(checkpointLongestPause, x.LongestPause.Seconds())
 	s.add(checkpointBytes, float64(x.Bytes))
 	if x.Shipping.To != "" {
 		s.add(uploadLag, x.Shipping.Lag.Seconds())
-		s.add(uploadFailures, float64(x.Shipping.InARow))
+		s.add(consecutiveUploadFailures, float64(x.Shipping.InARow))
 	}
 }

@@ -65,15 +65,15 @@ func names(t *testing.T, r runners.Report) (list []string) {
 	return list
 }
 
-// missing returns the names of the metrics that are exported for a complete report but not for r.
-func missing(t *testing.T, r runners.Report) []string {
+// missingMetricNames returns the names of the metrics that are exported for a complete report but not for r.
+func missingMetricNames(t *testing.T, r runners.Report) []string {
 	t.Helper()
 	has := names(t, r)
-	return slices.DeleteFunc(names(t, full()), func(name string) bool { return slices.Contains(has, name) })
+	return slices.DeleteFunc(names(t, fullyPopulatedReport()), func(name string) bool { return slices.Contains(has, name) })
 }
 
-// full returns a report in which every section is populated.
-func full() runners.Report {
+// fullyPopulatedReport returns a report in which every section is populated.
+func fullyPopulatedReport() runners.Report {
 	noon := model.TimestampOf(time.Date(2024, 2, 29, 12, 0, 0, 500e6, time.UTC))
 	return runners.Report{
 		State: runners.Running, Now: now, CatchingUp: true, SetAside: 2,
@@ -110,7 +110,7 @@ func full() runners.Report {
 	}
 }
 
-func TestAReportAsMetrics(t *testing.T) { wantGolden(t, "testdata/metrics", full) }
+func TestAReportAsMetrics(t *testing.T) { wantGolden(t, "testdata/metrics", fullyPopulatedReport) }
 
 // The golden files list all metrics. Dashboards and alerts depend on these names, so do not change them.
 func wantGolden(t *testing.T, golden string, report func() runners.Report) {
@@ -132,7 +132,7 @@ func wantGolden(t *testing.T, golden string, report func() runners.Report) {
 }
 
 func TestMetricsHaveNamesAsPrometheusWantsThem(t *testing.T) {
-	problems, err := testutil.CollectAndLint(metrics.Collector(full))
+	problems, err := testutil.CollectAndLint(metrics.Collector(fullyPopulatedReport))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -160,12 +160,12 @@ func TestNamesThatAreNotUTF8(t *testing.T) {
 }
 
 func TestOnlyTheHandlerHasTheRuntimeAndTheProcess(t *testing.T) {
-	got := values(t, metrics.Handler(full))
+	got := values(t, metrics.Handler(fullyPopulatedReport))
 	if got["go_goroutines"] == 0 || runtime.GOOS == "linux" && got["process_resident_memory_bytes"] == 0 {
 		t.Errorf("the handler serves only %v", got)
 	}
 	registry := prometheus.NewPedanticRegistry()
-	registry.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}), metrics.Collector(full))
+	registry.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}), metrics.Collector(fullyPopulatedReport))
 	if _, err := registry.Gather(); err != nil {
 		t.Error(err)
 	}
@@ -182,34 +182,34 @@ func TestPortableRunnerReportHasNoHealthMetrics(t *testing.T) {
 }
 
 func TestNothingIsMeasuredWhileAJobWaitsForItsRestart(t *testing.T) {
-	r := full()
+	r := fullyPopulatedReport()
 	r.State = runners.Restarting
 	want := []string{"run_catching_up", "stage_busiest_ratio", "stage_oldest_call_seconds", "stage_state_bytes", "stage_waiting_calls"}
-	if diff := cmp.Diff(want, missing(t, r)); diff != "" {
+	if diff := cmp.Diff(want, missingMetricNames(t, r)); diff != "" {
 		t.Error(diff)
 	}
 }
 
 func TestJobWithoutAStateDirectoryHasNoCommits(t *testing.T) {
-	r := full()
+	r := fullyPopulatedReport()
 	r.Commits, r.Latency, r.Checkpoints.At, r.Checkpoints.Every = nil, nil, time.Time{}, 0
 	want := []string{
 		"checkpoint_interval_seconds", "checkpoint_timestamp_seconds", "commit_latency_seconds",
 		"sink_committing_seconds", "sink_complete_timestamp_seconds", "sink_last_commit_timestamp_seconds", "stage_state_bytes",
 	}
-	if diff := cmp.Diff(want, missing(t, r)); diff != "" {
+	if diff := cmp.Diff(want, missingMetricNames(t, r)); diff != "" {
 		t.Error(diff)
 	}
 }
 
 func TestJobWithoutSpillingHasNoSpillMetrics(t *testing.T) {
-	r := full()
+	r := fullyPopulatedReport()
 	r.Checkpoints.Paging = runners.PagingReport{}
 	want := []string{
 		"paging_budget_bytes", "paging_compressed_keys_total", "paging_evicted_keys_total", "paging_loaded_keys_total",
 		"paging_most_resident_bytes", "paging_resident_bytes", "paging_waits_total",
 	}
-	if diff := cmp.Diff(want, missing(t, r)); diff != "" {
+	if diff := cmp.Diff(want, missingMetricNames(t, r)); diff != "" {
 		t.Error(diff)
 	}
 }

@@ -32,14 +32,14 @@ import (
 
 const (
 	scrapeEvery = 15 * time.Second
-	// calm is how long each scenario runs before its fault begins.
-	calm = 2 * time.Minute
+	// healthyPeriod is how long each scenario runs before its fault begins.
+	healthyPeriod = 2 * time.Minute
 	// forever is longer than any scenario.
 	forever = 24 * time.Hour
 )
 
-// trouble describes the fault that is injected after the initial healthy period. The zero value injects no fault.
-type trouble struct {
+// injectedFault describes the fault that is injected after the initial healthy period. The zero value injects no fault.
+type injectedFault struct {
 	silent      []string      // these partitions get no more orders
 	late        bool          // every tenth order is an hour old
 	poison      bool          // parse always fails on one particular order
@@ -56,16 +56,16 @@ type trouble struct {
 	runner    func(*testing.T, *direct.Runner)
 }
 
-// night is a job with an injected fault. Its source and sink share this state.
-type night struct {
-	trouble
+// faultyJob is a job with an injected fault. Its source and sink share this state.
+type faultyJob struct {
+	injectedFault
 	start time.Time
 }
 
-func (n *night) troubled() bool { return time.Since(n.start) > calm }
+func (n *faultyJob) troubled() bool { return time.Since(n.start) > healthyPeriod }
 
 // take sleeps for d if the fault has begun.
-func (n *night) take(ctx context.Context, d time.Duration) error {
+func (n *faultyJob) take(ctx context.Context, d time.Duration) error {
 	if d == 0 || !n.troubled() {
 		return nil
 	}
@@ -83,11 +83,11 @@ type order struct {
 	Number    int64
 }
 
-func (n *night) pipeline() *model.Pipeline {
+func (n *faultyJob) pipeline() *model.Pipeline {
 	var p model.Pipeline
 	orders := transforms.Read(&p, source.Source[order](topic{n}), model.Name("orders"))
 	parsed := transforms.TryMap(orders, func(ctx context.Context, o order) (int64, error) {
-		if o == (order{"orders/0", int64(calm/time.Second) + 3}) && (n.poison || n.hiccup) {
+		if o == (order{"orders/0", int64(healthyPeriod/time.Second) + 3}) && (n.poison || n.hiccup) {
 			n.hiccup = false
 			return 0, errors.New("not an order")
 		}
@@ -107,7 +107,7 @@ func (n *night) pipeline() *model.Pipeline {
 }
 
 // remembered keeps one kilobyte of state per customer. Until the fault begins, there is only one customer.
-func (n *night) remembered(numbers model.PCollection[int64]) model.PCollection[int64] {
+func (n *faultyJob) remembered(numbers model.PCollection[int64]) model.PCollection[int64] {
 	var orders atomic.Int64
 	keyed := transforms.Map(numbers, func(number int64) model.KV[int64, int64] {
 		if !n.troubled() {
@@ -125,7 +125,7 @@ func (n *night) remembered(numbers model.PCollection[int64]) model.PCollection[i
 	}, model.Name("customers"))
 }
 
-type topic struct{ *night }
+type topic struct{ *faultyJob }
 
 func (topic) Bounded() bool              { return false }
 func (t topic) IdleAfter() time.Duration { return t.idleAfter }
@@ -136,11 +136,11 @@ func (topic) Splits(context.Context, int) ([]source.Split, error) {
 
 func (t topic) Open(_ context.Context, s source.Split) (source.Reader[order], error) {
 	next, err := strconv.ParseInt(string(s.Position), 10, 64)
-	return &partition{night: t.night, id: s.ID, next: next, end: next}, err
+	return &partition{faultyJob: t.faultyJob, id: s.ID, next: next, end: next}, err
 }
 
 type partition struct {
-	*night
+	*faultyJob
 	id        string
 	next, end int64
 }
@@ -148,7 +148,7 @@ type partition struct {
 func (p *partition) Read(_ context.Context, _ int, emit func(*order, model.Timestamp)) (source.Status, error) {
 	written := time.Since(p.start)
 	if slices.Contains(p.silent, p.id) {
-		written = min(written, calm+3*time.Second) // the partition goes silent while a window is open
+		written = min(written, healthyPeriod+3*time.Second) // the partition goes silent while a window is open
 	}
 	p.end = int64(written / time.Second)
 	if p.next == p.end {
@@ -176,7 +176,7 @@ func (p *partition) Progress() source.Progress { return source.Progress{Done: p.
 func (*partition) Close() error                { return nil }
 
 // ledger is a sink that has output to commit at every checkpoint.
-type ledger struct{ *night }
+type ledger struct{ *faultyJob }
 
 func (l ledger) Open(context.Context, sink.Shard) (sink.Writer[model.KV[int64, int64]], error) {
 	return l, nil
@@ -201,7 +201,7 @@ type recording struct {
 }
 
 // record runs a scenario whose fault lasts for the given time. Calls must not be concurrent.
-func record(t *testing.T, what trouble, lasts time.Duration) (rec recording) {
+func record(t *testing.T, what injectedFault, lasts time.Duration) (rec recording) {
 	// Use an in-memory state directory. With a real one, the job would listen on a socket, which prevents fake time from
 	// advancing.
 	defer func(disk vfs.FS) { vfs.Default = disk }(vfs.Default)
@@ -214,7 +214,7 @@ func record(t *testing.T, what trouble, lasts time.Duration) (rec recording) {
 		what.runner(t, &r)
 	}
 	synctest.Test(t, func(t *testing.T) {
-		n := &night{what, time.Now()}
+		n := &faultyJob{what, time.Now()}
 		ctx, kill := context.WithCancel(t.Context())
 		job := r.Start(ctx, n.pipeline())
 		defer func() {
@@ -224,7 +224,7 @@ func record(t *testing.T, what trouble, lasts time.Duration) (rec recording) {
 			}
 		}()
 		h := metrics.Handler(job.Report)
-		for rec.start = n.start; time.Since(n.start) <= calm+lasts; time.Sleep(scrapeEvery) {
+		for rec.start = n.start; time.Since(n.start) <= healthyPeriod+lasts; time.Sleep(scrapeEvery) {
 			synctest.Wait()
 			if what.killed && n.troubled() {
 				kill()

@@ -40,8 +40,8 @@ func promtool(t *testing.T, stdin string, args ...string) {
 
 type object = map[string]any
 
-// saved writes v to a temporary file as JSON, which is also valid YAML, and returns the path.
-func saved(t *testing.T, v object) string {
+// writeJSONFile writes v to a temporary file as JSON, which is also valid YAML, and returns the path.
+func writeJSONFile(t *testing.T, v object) string {
 	t.Helper()
 	file := filepath.Join(t.TempDir(), "file.yml")
 	b, err := json.MarshalIndent(v, "", " ")
@@ -111,7 +111,7 @@ func (rec recording) check(t *testing.T, expected []object) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	promtool(t, "", "test", "rules", saved(t, object{
+	promtool(t, "", "test", "rules", writeJSONFile(t, object{
 		"rule_files": []string{rules}, "evaluation_interval": scrapeEvery.String(),
 		"tests": []object{{"interval": scrapeEvery.String(), "input_series": rec.series(), "promql_expr_test": expected}},
 	}))
@@ -119,6 +119,6 @@ func (rec recording) check(t *testing.T, expected []object) {
 
 func TestPromtoolAcceptsTheMetricsAndTheRules(t *testing.T) {
 	needPromtool(t)
-	promtool(t, scrape(t, metrics.Handler(full)), "check", "metrics")
+	promtool(t, scrape(t, metrics.Handler(fullyPopulatedReport)), "check", "metrics")
 	promtool(t, "", "check", "rules", "alarms.yml")
 }

@@ -83,14 +83,14 @@ func (s sampleWriter) exportSplitPositions(src runners.SourceReport, l *splitSer
 		}
 		s.addBool(splitIdle, x.Idle, src.Name, x.ID)
 	}
-	s.add(sourceUnlisted, float64(len(splits)-len(listed)), src.Name)
+	s.add(sourceSplitsWithoutSeries, float64(len(splits)-len(listed)), src.Name)
 	return listed
 }
 
 func (s sampleWriter) exportSplits(src runners.SourceReport, l *splitSeriesLimiter, now time.Time) {
 	for _, x := range s.exportSplitPositions(src, l, now) {
 		s.addBool(splitSilent, x.Silent, src.Name, x.ID)
-		s.addTime(splitLast, x.Last, src.Name, x.ID)
+		s.addTime(splitLastElementTime, x.Last, src.Name, x.ID)
 	}
 	silent := 0
 	for _, x := range src.Splits {
@@ -98,5 +98,5 @@ func (s sampleWriter) exportSplits(src runners.SourceReport, l *splitSeriesLimit
 			silent++
 		}
 	}
-	s.add(sourceSilent, float64(silent), src.Name)
+	s.add(sourceSilentSplits, float64(silent), src.Name)
 }

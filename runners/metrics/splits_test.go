@@ -11,9 +11,9 @@ import (
 	"github.com/millrace/millrace/runners/metrics"
 )
 
-// reading returns a function that sets the time and the source's splits, and then scrapes the same handler on every
+// newSplitScraper returns a function that sets the time and the source's splits, and then scrapes the same handler on every
 // call.
-func reading(t *testing.T) func(after time.Duration, splits ...runners.SplitReport) map[string]float64 {
+func newSplitScraper(t *testing.T) func(after time.Duration, splits ...runners.SplitReport) map[string]float64 {
 	var r runners.Report
 	h := metrics.Handler(func() runners.Report { return r })
 	return func(after time.Duration, splits ...runners.SplitReport) map[string]float64 {
@@ -29,8 +29,8 @@ func numbered(from, to int) (splits []runners.SplitReport) {
 	return splits
 }
 
-// listed returns the IDs of the splits that have series.
-func listed(series map[string]float64) map[string]bool {
+// exportedSplitIDs returns the IDs of the splits that have series.
+func exportedSplitIDs(series map[string]float64) map[string]bool {
 	ids := map[string]bool{}
 	for name := range series {
 		if id, ok := strings.CutPrefix(name, `millrace_split_idle{source="in",split="`); ok {
@@ -41,10 +41,10 @@ func listed(series map[string]float64) map[string]bool {
 }
 
 func TestSplitsThatComeAndGoMakeFewSeries(t *testing.T) {
-	scrape, ever := reading(t), map[string]bool{}
+	scrape, ever := newSplitScraper(t), map[string]bool{}
 	lasting := runners.SplitReport{ID: "lasting"}
 	for minute := range 60 {
-		ids := listed(scrape(time.Duration(minute)*time.Minute, append(numbered(50*minute, 50*minute+50), lasting)...))
+		ids := exportedSplitIDs(scrape(time.Duration(minute)*time.Minute, append(numbered(50*minute, 50*minute+50), lasting)...))
 		if !ids["lasting"] {
 			t.Fatalf("in minute %d, a split has lost its series", minute)
 		}
@@ -55,13 +55,13 @@ func TestSplitsThatComeAndGoMakeFewSeries(t *testing.T) {
 	if len(ever) != 200 {
 		t.Errorf("%d splits had series within an hour", len(ever))
 	}
-	if ids := listed(scrape(2*time.Hour, append(numbered(5000, 6000), lasting)...)); len(ids) != 200 || !ids["lasting"] {
+	if ids := exportedSplitIDs(scrape(2*time.Hour, append(numbered(5000, 6000), lasting)...)); len(ids) != 200 || !ids["lasting"] {
 		t.Errorf("an hour later, these splits have series: %v", ids)
 	}
 }
 
 func TestSilentSplitsGetSeriesWhenOthersDoNot(t *testing.T) {
-	scrape, splits := reading(t), numbered(0, 1000)
+	scrape, splits := newSplitScraper(t), numbered(0, 1000)
 	if got := scrape(0, splits...)[`millrace_source_unlisted_splits{source="in"}`]; got != 800 {
 		t.Errorf("%v splits are unlisted", got)
 	}
@@ -72,14 +72,14 @@ func TestSilentSplitsGetSeriesWhenOthersDoNot(t *testing.T) {
 	for i := range splits {
 		splits[i].Silent = true
 	}
-	if got := scrape(2*time.Minute, splits...); len(listed(got)) != 250 || got[`millrace_source_silent_splits{source="in"}`] != 1000 {
-		t.Errorf("%d splits have series, and %v are silent", len(listed(got)), got[`millrace_source_silent_splits{source="in"}`])
+	if got := scrape(2*time.Minute, splits...); len(exportedSplitIDs(got)) != 250 || got[`millrace_source_silent_splits{source="in"}`] != 1000 {
+		t.Errorf("%d splits have series, and %v are silent", len(exportedSplitIDs(got)), got[`millrace_source_silent_splits{source="in"}`])
 	}
 }
 
 func TestSplitsWithOneIDAreJoined(t *testing.T) {
 	early := now.Add(-time.Minute)
-	got := reading(t)(0,
+	got := newSplitScraper(t)(0,
 		runners.SplitReport{ID: "caf\xe9", Done: 1, Total: 4, Watermark: model.TimestampOf(now), Last: now, Idle: true},
 		runners.SplitReport{ID: "caf\xe9", Done: 5, Total: 9, Watermark: model.TimestampOf(early), Last: early, Silent: true},
 		runners.SplitReport{ID: "caf\xe9", Done: 70, Watermark: model.TimestampOf(now), Last: now, Idle: true},

@@ -22,9 +22,9 @@ var (
 )
 
 // wantAccess checks that the public routes succeed and that the protected routes return the given status code.
-func (r *rig) wantAccess(code int, headers ...string) {
+func (r *statusTestServer) wantAccess(code int, headers ...string) {
 	r.t.Helper()
-	r.tick(busy(r.now()))
+	r.tick(busyJobReport(r.now()))
 	r.job.answers(oneRow)
 	for _, route := range openRoutes {
 		r.want(route, http.StatusOK, "", headers...)
@@ -58,7 +58,7 @@ func TestNonLoopbackAddressNeedsAuthentication(t *testing.T) {
 }
 
 func TestListenErrors(t *testing.T) {
-	taken := listening(t, Access{}).Addr().String()
+	taken := newServerWithoutJob(t, Access{}).Addr().String()
 	_, port, _ := net.SplitHostPort(taken)
 	for _, c := range []struct {
 		address string
@@ -79,7 +79,7 @@ func TestListenErrors(t *testing.T) {
 
 func TestATokenOpensThePage(t *testing.T) {
 	basic := func(pair string) string { return "Basic " + base64.StdEncoding.EncodeToString([]byte(pair)) }
-	r := serving(t, Access{Token: "se:cret"})
+	r := newServerWithJob(t, Access{Token: "se:cret"})
 	for _, wrong := range []string{"", "Bearer", "Bearer se", "Bearer se:cret2", "se:cret", basic("se:cret"), basic("anna:")} {
 		r.wantAccess(http.StatusUnauthorized, "Authorization", wrong)
 	}
@@ -92,7 +92,7 @@ func TestATokenOpensThePage(t *testing.T) {
 }
 
 func TestWithoutAGuardOnlyLocalNamesAreLetIn(t *testing.T) {
-	r := serving(t, Access{})
+	r := newServerWithJob(t, Access{})
 	for _, host := range []string{"shop.invalid", "localhost.invalid:8080", "127.0.0.1.invalid"} {
 		r.wantAccess(http.StatusForbidden, "Host", host)
 	}
@@ -149,7 +149,7 @@ func TestAClientCertificateOpensThePage(t *testing.T) {
 	}
 	anna, stranger := certificate(t, "anna", ours), certificate(t, "stranger", theirs)
 
-	r := serving(t, Access{TLS: config})
+	r := newServerWithJob(t, Access{TLS: config})
 	r.client = clientWith(&tls.Certificate{})
 	r.wantAccess(http.StatusForbidden, "Authorization", "Bearer ")
 	r.client = clientWith(anna)
@@ -166,7 +166,7 @@ func TestAClientCertificateOpensThePage(t *testing.T) {
 		t.Errorf("a chain to another authority got %d", got.Code)
 	}
 
-	both := serving(t, Access{TLS: config, Token: "secret"})
+	both := newServerWithJob(t, Access{TLS: config, Token: "secret"})
 	both.client = clientWith(&tls.Certificate{})
 	both.wantAccess(http.StatusUnauthorized)
 	both.wantAccess(http.StatusOK, "Authorization", "Bearer secret")

@@ -105,7 +105,7 @@ func writeNotFound(w http.ResponseWriter) {
 }
 
 //go:embed page
-var page embed.FS
+var statusPageFiles embed.FS
 
 // contentTypes is used instead of the system's MIME table, which may map scripts to plain text. Browsers would refuse
 // to run such scripts, because responses carry the nosniff header.
@@ -114,7 +114,7 @@ var contentTypes = map[string]string{".html": "text/html", ".css": "text/css", "
 // serveEmbeddedFile serves an embedded file. For an HTML file, the root argument is the relative path from the file's
 // URL to the handler's base URL.
 func serveEmbeddedFile(w http.ResponseWriter, name, root string) {
-	content, err := page.ReadFile("page/" + name)
+	content, err := statusPageFiles.ReadFile("page/" + name)
 	if err != nil {
 		writeNotFound(w)
 		return
@@ -219,14 +219,14 @@ func (h *Handler) serveEvents(w http.ResponseWriter, r *http.Request) {
 		control.SetWriteDeadline(time.Now().Add(h.poller.clock.writeTimeout))
 		var event []byte
 		if h.poller.clock.now().Sub(m.at) <= maxReportAge { // otherwise a reconnecting page would show an old report as current
-			event = m.event()
+			event = m.serverSentEvent()
 		}
 		if _, err := w.Write(event); err != nil || control.Flush() != nil {
 			return
 		}
 		control.SetWriteDeadline(time.Time{})
 		select {
-		case <-m.outdated:
+		case <-m.superseded:
 		case <-r.Context().Done():
 			return
 		case <-h.poller.closed.Done():

@@ -12,45 +12,45 @@ import (
 // A sampleHistory holds one sample per report for the last hour. It is frozen when the job ends.
 type sampleHistory struct {
 	samples []historySample
-	// last is the report from which the newest sample was taken.
-	last runners.Report
+	// lastReport is the report from which the newest sample was taken.
+	lastReport runners.Report
 }
 
 type historySample struct {
 	at time.Time
-	// seconds is the time since the previous sample. The counts cover that interval.
-	seconds, read, dropped, restarts float64
+	// intervalSeconds is the time since the previous sample. The counts cover that interval.
+	intervalSeconds, elementsRead, elementsDropped, restarts float64
 	// The following measurements are NaN if the report lacks them. They are in seconds, except for the progress field.
-	committedLag, computedLag, commitAge, checkpoint, progress float64
+	committedWatermarkLag, outputWatermarkLag, commitAge, checkpointDuration, inputProgress float64
 	// keyGroups is the number of key groups that a Kafka-runner worker owns.
 	keyGroups int
 }
 
-var unknown = math.NaN()
+var missingMeasurement = math.NaN()
 
 func hasEnded(s runners.State) bool {
 	return s == runners.Finished || s == runners.Stopped || s == runners.Failed
 }
 
 func (h *sampleHistory) add(now time.Time, r runners.Report) {
-	if hasEnded(h.last.State) {
+	if hasEnded(h.lastReport.State) {
 		return
 	}
 	s := historySample{
-		at: now, committedLag: watermarkLag(now, committedWatermark(r)), computedLag: watermarkLag(now, outputWatermark(r)),
-		commitAge: unknown, checkpoint: unknown, progress: inputProgress(r), keyGroups: len(ownedKeyGroups(r)),
+		at: now, committedWatermarkLag: watermarkLag(now, committedWatermark(r)), outputWatermarkLag: watermarkLag(now, outputWatermark(r)),
+		commitAge: missingMeasurement, checkpointDuration: missingMeasurement, inputProgress: inputProgress(r), keyGroups: len(ownedKeyGroups(r)),
 	}
 	if at := lastCommitTime(r); !at.IsZero() {
 		s.commitAge = now.Sub(at).Seconds()
 	}
 	if r.Checkpoints.Taken > 0 {
-		s.checkpoint = r.Checkpoints.Last.Seconds()
+		s.checkpointDuration = r.Checkpoints.Last.Seconds()
 	}
-	before := h.last
+	before := h.lastReport
 	if n := len(h.samples); n > 0 {
-		s.seconds = now.Sub(h.samples[n-1].at).Seconds()
+		s.intervalSeconds = now.Sub(h.samples[n-1].at).Seconds()
 	} else if r.Elapsed < time.Minute {
-		s.seconds = r.Elapsed.Seconds()
+		s.intervalSeconds = r.Elapsed.Seconds()
 	} else {
 		before = r // use the report as the baseline, because its counts cover an unknown interval
 	}
@@ -58,9 +58,9 @@ func (h *sampleHistory) add(now time.Time, r runners.Report) {
 	if isJobRestart(before, r) {
 		before = runners.Report{}
 	}
-	s.read = float64(max(0, elementsRead(r)-elementsRead(before)))
-	s.dropped = float64(max(0, r.ThisAttempt().Dropped()-before.ThisAttempt().Dropped()))
-	h.last, h.samples = r, append(h.samples, s)
+	s.elementsRead = float64(max(0, elementsRead(r)-elementsRead(before)))
+	s.elementsDropped = float64(max(0, r.ThisAttempt().Dropped()-before.ThisAttempt().Dropped()))
+	h.lastReport, h.samples = r, append(h.samples, s)
 	for now.Sub(h.samples[0].at) >= time.Hour {
 		h.samples = h.samples[1:]
 	}
@@ -142,18 +142,18 @@ func pointInterval(age time.Duration) time.Duration {
 
 func (out *historySummary) addPoint(samples []historySample) {
 	last := samples[len(samples)-1]
-	mostBehind, commitAge, checkpoint := unknown, unknown, unknown
+	mostBehind, commitAge, checkpoint := missingMeasurement, missingMeasurement, missingMeasurement
 	var dropped, restarts float64
 	for _, s := range samples {
-		mostBehind, commitAge, checkpoint = maxIgnoringNaN(mostBehind, s.committedLag), maxIgnoringNaN(commitAge, s.commitAge), maxIgnoringNaN(checkpoint, s.checkpoint)
-		dropped += s.dropped
+		mostBehind, commitAge, checkpoint = maxIgnoringNaN(mostBehind, s.committedWatermarkLag), maxIgnoringNaN(commitAge, s.commitAge), maxIgnoringNaN(checkpoint, s.checkpointDuration)
+		dropped += s.elementsDropped
 		restarts += s.restarts
-		out.Elements += roundedFloat(s.read)
+		out.Elements += roundedFloat(s.elementsRead)
 	}
 	out.Age = append(out.Age, roundedFloat(out.Now.Sub(last.at).Seconds()))
-	out.Behind = append(out.Behind, roundedFloat(last.committedLag))
-	out.ComputedBehind = append(out.ComputedBehind, roundedFloat(last.computedLag))
-	out.Progress = append(out.Progress, roundedFloat(last.progress))
+	out.Behind = append(out.Behind, roundedFloat(last.committedWatermarkLag))
+	out.ComputedBehind = append(out.ComputedBehind, roundedFloat(last.outputWatermarkLag))
+	out.Progress = append(out.Progress, roundedFloat(last.inputProgress))
 	out.KeyGroups = append(out.KeyGroups, roundedFloat(last.keyGroups))
 	out.MostBehind = append(out.MostBehind, roundedFloat(mostBehind))
 	out.CommitAge = append(out.CommitAge, roundedFloat(commitAge))
@@ -174,15 +174,15 @@ func maxIgnoringNaN(a, b float64) float64 {
 func averageRate(samples []historySample) roundedFloat {
 	var read, seconds float64
 	for _, s := range samples {
-		read += s.read
-		seconds += s.seconds
+		read += s.elementsRead
+		seconds += s.intervalSeconds
 	}
 	return roundedFloat(read / seconds) // unknown if no time has passed
 }
 
 func watermarkLag(now time.Time, watermark model.Timestamp) float64 {
 	if watermark <= model.MinTimestamp || watermark >= model.EndOfGlobalWindow {
-		return unknown
+		return missingMeasurement
 	}
 	return (float64(now.UnixMicro()) - float64(watermark)) / 1e6
 }

@@ -14,9 +14,9 @@ func isKeySelectionRequest(r *http.Request, route string) bool {
 	return r.Method == http.MethodPost && (route == "samples" || route == "trace")
 }
 
-// sameOrigin prevents cross-site request forgery, in which another site uses an authorized browser to change the
+// crossOriginProtection prevents cross-site request forgery, in which another site uses an authorized browser to change the
 // sampled or traced key.
-var sameOrigin http.CrossOriginProtection
+var crossOriginProtection http.CrossOriginProtection
 
 func (h *Handler) serveSamplesAndTraces(w http.ResponseWriter, r *http.Request, route string) {
 	params := r.URL.Query()
@@ -33,7 +33,7 @@ func (h *Handler) serveSamplesAndTraces(w http.ResponseWriter, r *http.Request, 
 		source, _ = (*job).(trace.Source)
 	}
 	switch {
-	case sameOrigin.Check(r) != nil:
+	case crossOriginProtection.Check(r) != nil:
 		writeError(w, http.StatusForbidden, "a page from another origin cannot choose a key")
 	case q.Trace && q.Key != "" && !q.Select:
 		writeError(w, http.StatusBadRequest, "use POST to choose the key to trace, and GET without a key to read the trace")

@@ -73,7 +73,7 @@ func (*noteSource) Close() error              { return nil }
 
 // serveNotes serves a job that concatenates notes by key and minute. The returned function releases the first n notes,
 // and waits for the pane that the last of them triggers.
-func serveNotes(t *testing.T, access Access, debug direct.Debug) (r *rig, release func(n int64)) {
+func serveNotes(t *testing.T, access Access, debug direct.Debug) (r *statusTestServer, release func(n int64)) {
 	var p model.Pipeline
 	var released atomic.Int64
 	panes := make(chan struct{}, len(noteTimes))
@@ -83,7 +83,7 @@ func serveNotes(t *testing.T, access Access, debug direct.Debug) (r *rig, releas
 	ctx, cancel := context.WithCancel(t.Context())
 	job := direct.Runner{Parallelism: 1, Debug: debug, Logger: slog.New(slog.DiscardHandler)}.Start(ctx, &p)
 	t.Cleanup(func() { cancel(); <-job.Done() })
-	r = listening(t, access)
+	r = newServerWithoutJob(t, access)
 	r.serve(job)
 	return r, func(n int64) {
 		t.Helper()
@@ -96,8 +96,8 @@ func serveNotes(t *testing.T, access Access, debug direct.Debug) (r *rig, releas
 	}
 }
 
-// wantPost is like [rig.want], but sends a POST request with one optional header.
-func (r *rig) wantPost(route string, code int, part string, header ...string) {
+// wantPost is like [statusTestServer.want], but sends a POST request with one optional header.
+func (r *statusTestServer) wantPost(route string, code int, part string, header ...string) {
 	r.t.Helper()
 	request, err := http.NewRequest(http.MethodPost, r.URL()+route, nil)
 	if err != nil {
@@ -155,7 +155,7 @@ func TestSamplesAndTracesAreOffByDefault(t *testing.T) {
 	r.want("inspect", http.StatusOK, `{"tracing":false}`)
 	r.want("samples?transform=Out", http.StatusBadRequest, "start the job with -sample")
 	r.wantPost("trace?key=x", http.StatusBadRequest, "start the job with -trace")
-	serving(t, Access{}).want("trace", http.StatusNotFound, "direct runner")
+	newServerWithJob(t, Access{}).want("trace", http.StatusNotFound, "direct runner")
 }
 
 func wantNothingInjected(t *testing.T, b *browser.Browser) {
@@ -179,7 +179,7 @@ func TestChromiumShowsSamplesAsText(t *testing.T) {
 	b.WaitForText(markupKey)
 	b.WaitForText("2" + markupValue)
 	wantNothingInjected(t, b)
-	wantSound(t, b, "samples")
+	checkPageInvariants(t, b, "samples")
 
 	// Sampling starts when a key is selected, and samples then appear without another click.
 	b.Eval(`document.querySelector("[name=transform]").value = "Out"; document.querySelector("[name=sampleKey]").focus()`, nil)
@@ -217,7 +217,7 @@ func TestChromiumDrawsTheTimelineOfAKey(t *testing.T) {
 		t.Errorf("the dropped element is at %+v, and the pane of its window at %+v", e, pane)
 	}
 	wantNothingInjected(t, b)
-	wantSound(t, b, "trace")
+	checkPageInvariants(t, b, "trace")
 
 	b.Eval(`document.querySelector("[name=traceKey]").focus()`, nil)
 	b.PressKey("x")

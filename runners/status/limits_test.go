@@ -12,7 +12,7 @@ import (
 )
 
 func TestIdleConnectionsMakeWayForProbes(t *testing.T) {
-	r := serving(t, Access{})
+	r := newServerWithJob(t, Access{})
 	viewer := r.open("events")
 	var first net.Conn
 	for i := range 1100 {
@@ -37,7 +37,7 @@ func TestIdleConnectionsMakeWayForProbes(t *testing.T) {
 }
 
 func TestTooManyViewersAreRejectedAndOtherRoutesStillWork(t *testing.T) {
-	r := serving(t, Access{})
+	r := newServerWithJob(t, Access{})
 	for range 250 {
 		r.want("events", 200, "")
 	}
@@ -48,7 +48,7 @@ func TestTooManyViewersAreRejectedAndOtherRoutesStillWork(t *testing.T) {
 }
 
 func TestAViewerGetsNoStaleReport(t *testing.T) {
-	r := serving(t, Access{})
+	r := newServerWithJob(t, Access{})
 	r.tick(runners.Report{State: runners.Running})
 	r.elapsed.Add(int64(81 * time.Second))
 	viewer := r.open("events")

@@ -10,8 +10,8 @@ import (
 	"github.com/millrace/millrace/runners"
 )
 
-// member returns the report of a Kafka runner worker. It sets only the fields that the Kafka runner reports.
-func member(now time.Time) runners.Report {
+// kafkaWorkerReport returns the report of a Kafka runner worker. It sets only the fields that the Kafka runner reports.
+func kafkaWorkerReport(now time.Time) runners.Report {
 	age, mark := now.Sub(began), ago(now, 3*time.Second)
 	read := int64(1000 * age.Seconds())
 	return runners.Report{
@@ -37,28 +37,28 @@ func member(now time.Time) runners.Report {
 	}
 }
 
-func spare(now time.Time) runners.Report {
-	r := changed(member, watermarks(model.MinTimestamp))(now)
+func spareWorkerReport(now time.Time) runners.Report {
+	r := withReportChange(kafkaWorkerReport, watermarks(model.MinTimestamp))(now)
 	r.Member = &runners.MemberReport{App: "orders", Of: 32, Paused: true}
 	r.Sources[0] = runners.SourceReport{Name: "Orders", Watermark: model.MinTimestamp}
 	return r
 }
 
 var (
-	waiting = changed(spare, func(r *runners.Report) {
+	waiting = withReportChange(spareWorkerReport, func(r *runners.Report) {
 		r.State, r.Member.Waits = runners.Starting, "workers with another pipeline own the key groups of orders"
 	})
-	restoring = changed(member, func(r *runners.Report) {
+	restoring = withReportChange(kafkaWorkerReport, func(r *runners.Report) {
 		r.Member.KeyGroups[1] = runners.KeyGroupReport{Group: 17, Restoring: true, Restored: 31_000_000, Local: 2_000_000_000}
 	})
-	paused = changed(member, func(r *runners.Report) { r.Member.Paused = true })
-	saving = changed(waiting, func(r *runners.Report) {
+	paused = withReportChange(kafkaWorkerReport, func(r *runners.Report) { r.Member.Paused = true })
+	saving = withReportChange(waiting, func(r *runners.Report) {
 		r.Member.Waits = "other members have the key groups of orders; this one saves the app when they have all left"
 	})
-	standby    = changed(spare, func(r *runners.Report) { r.Member.Standbys = []runners.StandbyReport{{Group: 3}} })
-	catchingUp = changed(member, func(r *runners.Report) { r.CatchingUp = true })
+	standby    = withReportChange(spareWorkerReport, func(r *runners.Report) { r.Member.Standbys = []runners.StandbyReport{{Group: 3}} })
+	catchingUp = withReportChange(kafkaWorkerReport, func(r *runners.Report) { r.CatchingUp = true })
 	// In heldBack, a key group on another worker holds back the watermark.
-	heldBack = changed(member, func(r *runners.Report) {
+	heldBack = withReportChange(kafkaWorkerReport, func(r *runners.Report) {
 		r.Holds = []runners.Hold{{Name: "Revenue", Since: began, Stands: true, Links: []runners.Link{
 			{Kind: runners.WindowLink, Name: "Revenue, the next window", Stage: 2, Watermark: ago(began, 0)},
 			{Kind: runners.MemberLink, Name: "Orders, key group 5", Watermark: ago(began, 0), Text: "Another member has it."},
@@ -67,7 +67,7 @@ var (
 	})
 )
 
-func hangs(stuck bool) func(*runners.Report) {
+func withHungStep(stuck bool) func(*runners.Report) {
 	return func(r *runners.Report) {
 		r.Findings = []runners.Diagnostic{{
 			Kind: runners.StepHangs, Severity: runners.SeverityError, Subject: "Revenue", Stage: 2, Since: began, Stuck: stuck, What: "Results wait: code in the stage Revenue does not return",
@@ -76,10 +76,10 @@ func hangs(stuck bool) func(*runners.Report) {
 }
 
 func TestListOfTablesReportsIfItHasOnlySomeKeyGroups(t *testing.T) {
-	r := serving(t, Access{})
-	r.play(1, member)
+	r := newServerWithJob(t, Access{})
+	r.play(1, kafkaWorkerReport)
 	r.want("tables", http.StatusOK, `}],"partial":true}`)
-	r.play(1, changed(member, func(r *runners.Report) { r.Member.Of = 2 }))
+	r.play(1, withReportChange(kafkaWorkerReport, func(r *runners.Report) { r.Member.Of = 2 }))
 	r.want("tables", http.StatusOK, `}]}`)
 }
 
@@ -91,25 +91,25 @@ func TestTheHealthOfAMember(t *testing.T) {
 		healthy, ready int
 		says           string
 	}{
-		{"at work", member, yes, yes, "ok: running"},
+		{"at work", kafkaWorkerReport, yes, yes, "ok: running"},
 		{"paused", paused, yes, yes, "ok: running"},
-		{"spare", spare, yes, yes, "ok: running"},
-		{"joining", changed(spare, in(runners.Starting)), yes, no, "starting"},
+		{"spare", spareWorkerReport, yes, yes, "ok: running"},
+		{"joining", withReportChange(spareWorkerReport, withJobState(runners.Starting)), yes, no, "starting"},
 		{"restoring", restoring, yes, no, "restoring"},
-		{"joining again", changed(member, in(runners.Restarting)), yes, no, "restarting"},
+		{"joining again", withReportChange(kafkaWorkerReport, withJobState(runners.Restarting)), yes, no, "restarting"},
 		{"waiting for the old version to leave", waiting, yes, yes, "Waiting for workers with another pipeline"},
 		{"waiting to save", saving, yes, yes, "Waiting for the other workers to leave"},
 		{"catching up", catchingUp, yes, yes, "Catching up"},
 		{"held back by another", heldBack, yes, yes, "key group 5 holds the watermark"},
-		{"with code that hangs", changed(member, hangs(false)), yes, yes, "does not return"},
-		{"stuck", changed(member, hangs(true)), no, yes, "does not return"},
-		{"stuck while it joins anew", changed(changed(member, hangs(true)), in(runners.Starting)), no, no, "does not return"},
-		{"without a broker after it has waited", changed(waiting, in(runners.Restarting)), yes, no, "restarting"},
-		{"stopped while it waited", changed(waiting, in(runners.Stopped)), yes, no, "stopped"},
-		{"refused after it has waited", changed(waiting, in(runners.Failed)), no, no, "failed"},
+		{"with code that hangs", withReportChange(kafkaWorkerReport, withHungStep(false)), yes, yes, "does not return"},
+		{"stuck", withReportChange(kafkaWorkerReport, withHungStep(true)), no, yes, "does not return"},
+		{"stuck while it joins anew", withReportChange(withReportChange(kafkaWorkerReport, withHungStep(true)), withJobState(runners.Starting)), no, no, "does not return"},
+		{"without a broker after it has waited", withReportChange(waiting, withJobState(runners.Restarting)), yes, no, "restarting"},
+		{"stopped while it waited", withReportChange(waiting, withJobState(runners.Stopped)), yes, no, "stopped"},
+		{"refused after it has waited", withReportChange(waiting, withJobState(runners.Failed)), no, no, "failed"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			r := serving(t, Access{})
+			r := newServerWithJob(t, Access{})
 			r.play(1, c.story)
 			r.want("healthz", c.healthy, "")
 			r.want("readyz", c.ready, c.says)
@@ -118,7 +118,7 @@ func TestTheHealthOfAMember(t *testing.T) {
 }
 
 func TestRemoteSourceDoesNotHideWorkerProgress(t *testing.T) {
-	r := member(began)
+	r := kafkaWorkerReport(began)
 	r.Stages[1].Watermark = model.MinTimestamp
 	if got, want := committedWatermark(r), r.Stages[2].Watermark; got != want {
 		t.Errorf("the committed watermark is %v, want %v", got, want)
@@ -132,7 +132,7 @@ func TestRemoteSourceDoesNotHideWorkerProgress(t *testing.T) {
 func TestTheHistoryOfAMember(t *testing.T) {
 	var h sampleHistory
 	now := began
-	for _, story := range []func(time.Time) runners.Report{spare, member, changed(member, in(runners.Restarting))} {
+	for _, story := range []func(time.Time) runners.Report{spareWorkerReport, kafkaWorkerReport, withReportChange(kafkaWorkerReport, withJobState(runners.Restarting))} {
 		now = now.Add(time.Second)
 		h.add(now, story(now))
 	}

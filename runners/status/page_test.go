@@ -20,8 +20,8 @@ import (
 
 // These tests need MILLRACE_BROWSER=1. If MILLRACE_PICTURES names a directory, they save screenshots there.
 
-// wantSound checks the invariants that every page must satisfy, at several viewport widths.
-func wantSound(t *testing.T, b *browser.Browser, name string) {
+// checkPageInvariants checks the invariants that every page must satisfy, at several viewport widths.
+func checkPageInvariants(t *testing.T, b *browser.Browser, name string) {
 	t.Helper()
 	b.Eval(`document.querySelectorAll("details").forEach(d => d.open = true)`, nil)
 	for _, width := range []int{400, 800, 1600} {
@@ -59,8 +59,8 @@ func wantSound(t *testing.T, b *browser.Browser, name string) {
 	}
 }
 
-// changed returns a scenario that applies change to each report of the given scenario.
-func changed(story func(time.Time) runners.Report, change func(*runners.Report)) func(time.Time) runners.Report {
+// withReportChange returns a scenario that applies change to each report of the given scenario.
+func withReportChange(story func(time.Time) runners.Report, change func(*runners.Report)) func(time.Time) runners.Report {
 	return func(now time.Time) runners.Report {
 		r := story(now)
 		change(&r)
@@ -68,13 +68,13 @@ func changed(story func(time.Time) runners.Report, change func(*runners.Report))
 	}
 }
 
-func in(state runners.State) func(*runners.Report) {
+func withJobState(state runners.State) func(*runners.Report) {
 	return func(r *runners.Report) { r.State = state }
 }
 
 func watermarks(mark model.Timestamp) func(*runners.Report) {
 	return func(r *runners.Report) {
-		each(reflect.ValueOf(r).Elem(), func(v reflect.Value) {
+		walkReflectValue(reflect.ValueOf(r).Elem(), func(v reflect.Value) {
 			if v.Type() == reflect.TypeFor[model.Timestamp]() {
 				v.SetInt(int64(mark))
 			}
@@ -82,22 +82,22 @@ func watermarks(mark model.Timestamp) func(*runners.Report) {
 	}
 }
 
-// each calls f on v and, recursively, on every value that v contains.
-func each(v reflect.Value, f func(reflect.Value)) {
+// walkReflectValue calls f on v and, recursively, on every value that v contains.
+func walkReflectValue(v reflect.Value, f func(reflect.Value)) {
 	f(v)
 	switch v.Kind() {
 	case reflect.Pointer:
 		if !v.IsNil() {
-			each(v.Elem(), f)
+			walkReflectValue(v.Elem(), f)
 		}
 	case reflect.Slice:
 		for i := range v.Len() {
-			each(v.Index(i), f)
+			walkReflectValue(v.Index(i), f)
 		}
 	case reflect.Struct:
 		for i := range v.NumField() {
 			if v.Field(i).CanSet() {
-				each(v.Field(i), f)
+				walkReflectValue(v.Field(i), f)
 			}
 		}
 	}
@@ -111,18 +111,18 @@ func TestChromiumShowsEachKindOfRun(t *testing.T) {
 		story        func(time.Time) runners.Report
 		says, spares string // strings that the page must and must not contain, separated by |
 	}{
-		{"busy", 3604, busy, "Healthy|complete up to 03:12:41|Lost in the hour|exactly once", "■|▲"},
-		{"stalled", 3604, stalled, "Error since 02:49:44|23 min behind|payments-2 is silent|Also: One key|stalled since 02:49:44", "Healthy"},
-		{"failing", 3590, failing, "failed in RiskScore|main.go:131|Items:0|restarting in 10 s", "Healthy|30.0k/s"},
-		{"idle", 900, idle, "No input arrives|6 splits, 6 idle", "■"},
+		{"busy", 3604, busyJobReport, "Healthy|complete up to 03:12:41|Lost in the hour|exactly once", "■|▲"},
+		{"stalled", 3604, stalledJobReport, "Error since 02:49:44|23 min behind|payments-2 is silent|Also: One key|stalled since 02:49:44", "Healthy"},
+		{"failing", 3590, failingJobReport, "failed in RiskScore|main.go:131|Items:0|restarting in 10 s", "Healthy|30.0k/s"},
+		{"idle", 900, idleJobReport, "No input arrives|6 splits, 6 idle", "■"},
 		{"delayed", 24, func(now time.Time) runners.Report {
-			r := busy(now)
+			r := busyJobReport(now)
 			for i := range r.Commits {
 				r.Commits[i].Complete = model.TimestampOf(now.Add(-81 * time.Second))
 			}
 			return r
 		}, "Results are behind the clock", "Healthy|■|▲"},
-		{"metrics-and-disorder", 24, changed(busy, func(r *runners.Report) {
+		{"metrics-and-disorder", 24, withReportChange(busyJobReport, func(r *runners.Report) {
 			r.Metrics = []runners.MetricReport{
 				{Name: "<b>refunds</b>", Kind: "counter", Value: 1234},
 				{Name: "cents", Kind: "histogram", Value: 5000, Bounds: []int64{10, 100}, Counts: []int64{0, 90, 10}},
@@ -133,34 +133,34 @@ func TestChromiumShowsEachKindOfRun(t *testing.T) {
 				{Allowed: 10 * time.Second, Late: 16}, {Allowed: 3 * time.Minute},
 			}}
 		}), "<b>refunds</b>|1,234|100 values, mean 50|p50 ≤ 100, p99 > 100|Reshuffle main.go:42|10 s (current)\t16\t1.6 %|3 min\t0\tnone", "■"},
-		{"young", 24, busy, "Healthy|Lost in 24 s", "hour"},
+		{"young", 24, busyJobReport, "Healthy|Lost in 24 s", "hour"},
 		{"starting", 0, nil, "The job is starting", "Healthy|no state directory"},
-		{"batch", 40, batch, "Progress|70 %|2013-05-01|no state directory", "behind|Behind"},
-		{"finished", 1, changed(changed(batch, watermarks(model.MaxTimestamp)), in(runners.Finished)), "Finished|100 %", "Healthy"},
-		{"stopped", 1, changed(busy, in(runners.Stopped)), "stopped on request", "Healthy"},
-		{"failed", 1, changed(busy, in(runners.Failed)), "will not restart", "Healthy"},
-		{"no-watermark", 15, changed(busy, watermarks(model.MinTimestamp)), "no watermark yet", "years"},
-		{"last-watermark", 15, changed(busy, watermarks(model.EndOfGlobalWindow)), "All results are complete", "years"},
-		{"replay", 15, changed(busy, watermarks(ago(began, 40*24*time.Hour))), "40 days|complete up to 2026-02-02", "years"},
-		{"engine", 30, onEngine, "on a portable runner|Orders|Revenue|RevenueFiles", "ehind|no state directory|Healthy"},
-		{"member", 30, member, "Nothing is wrong here|2 of the 32 key groups of orders|lag at most 1.5 s|4.2 MB|2 s ago|took 25 ms; 60 commits|Orders, then Parse|no split is open here|have reached 02:13:11|" +
+		{"batch", 40, batchJobReport, "Progress|70 %|2013-05-01|no state directory", "behind|Behind"},
+		{"finished", 1, withReportChange(withReportChange(batchJobReport, watermarks(model.MaxTimestamp)), withJobState(runners.Finished)), "Finished|100 %", "Healthy"},
+		{"stopped", 1, withReportChange(busyJobReport, withJobState(runners.Stopped)), "stopped on request", "Healthy"},
+		{"failed", 1, withReportChange(busyJobReport, withJobState(runners.Failed)), "will not restart", "Healthy"},
+		{"no-watermark", 15, withReportChange(busyJobReport, watermarks(model.MinTimestamp)), "no watermark yet", "years"},
+		{"last-watermark", 15, withReportChange(busyJobReport, watermarks(model.EndOfGlobalWindow)), "All results are complete", "years"},
+		{"replay", 15, withReportChange(busyJobReport, watermarks(ago(began, 40*24*time.Hour))), "40 days|complete up to 2026-02-02", "years"},
+		{"engine", 30, portableRunnerReport, "on a portable runner|Orders|Revenue|RevenueFiles", "ehind|no state directory|Healthy"},
+		{"member", 30, kafkaWorkerReport, "Nothing is wrong here|2 of the 32 key groups of orders|lag at most 1.5 s|4.2 MB|2 s ago|took 25 ms; 60 commits|Orders, then Parse|no split is open here|have reached 02:13:11|" +
 			"990/s|61 %|640 ms|the busiest stage|77.0 kB from the local disk and 900 B over the network|up to date|catching up\t2,500|1 table", "state directory|heckpoint|queued|all is read|▲|■"},
-		{"member-hangs", 30, changed(member, hangs(false)), "■ Error since 02:12:44|does not return|■ Revenue hangs", "Healthy"},
+		{"member-hangs", 30, withReportChange(kafkaWorkerReport, withHungStep(false)), "■ Error since 02:12:44|does not return|■ Revenue hangs", "Healthy"},
 		{"member-held-back", 40, heldBack, "▲ Warning|What holds results back?|waits for the key group|Orders, key group 5|▲ Orders, key group 5 holds the watermark", "Healthy|■"},
 		{"member-catching-up", 5, catchingUp, "Catching up|2 of the 32", "Healthy"},
 		{"member-standby", 5, standby, "keeps copies of 1|standby for 1|catching up\t–", "Healthy|Stages"},
 		{"member-saving", 5, saving, "▲ Waiting|saves the app|Stop the other workers", "upgrade|old version|-app"},
-		{"member-waiting-with-finding", 5, changed(waiting, hangs(false)), "Error|Also: This worker cannot join yet", "Spare"},
-		{"member-spare", 5, spare, "has no key groups|0 of 32|none yet", "Paused|▲|■|state directory|complete"},
+		{"member-waiting-with-finding", 5, withReportChange(waiting, withHungStep(false)), "Error|Also: This worker cannot join yet", "Spare"},
+		{"member-spare", 5, spareWorkerReport, "has no key groups|0 of 32|none yet", "Paused|▲|■|state directory|complete"},
 		{"member-waiting", 5, waiting, "▲ Waiting|another pipeline|stop the workers of the old version", "Spare|■"},
 		{"member-restoring", 5, restoring, "restores 1 of its 2 key groups|2.0 GB from the local disk and 31.0 MB over the network|17 restoring|1 being restored", "▲|■"},
 		{"member-paused", 5, paused, "Paused|wait for a key group", "Running"},
-		{"member-restarting", 5, changed(member, in(runners.Restarting)), "waiting to restart|0 of 32", "4.2 MB|Standbys"},
-		{"member-stopped", 1, changed(member, in(runners.Stopped)), "from its last transaction", "heckpoint"},
-		{"long", 12, long, "Join21", "■"},
+		{"member-restarting", 5, withReportChange(kafkaWorkerReport, withJobState(runners.Restarting)), "waiting to restart|0 of 32", "4.2 MB|Standbys"},
+		{"member-stopped", 1, withReportChange(kafkaWorkerReport, withJobState(runners.Stopped)), "from its last transaction", "heckpoint"},
+		{"long", 12, manyStagesReport, "Join21", "■"},
 		{"splits", 3, manySplits, "5,000 splits, 100 idle|orders-4321 silent", "orders-4999"},
 	} {
-		r := serving(t, Access{})
+		r := newServerWithJob(t, Access{})
 		r.play(c.seconds, c.story)
 		b.Navigate(r.URL())
 		b.WaitUntil(`document.querySelector("h1")`)
@@ -182,13 +182,13 @@ func TestChromiumShowsEachKindOfRun(t *testing.T) {
 			t.Logf("the page is %.0f kB and renders after %.0f ms", weight/1000, shown)
 			b.WaitUntil(`[...document.querySelectorAll(".stage.cause")].map(s => s.id).join() === "stage1"`)
 		}
-		wantSound(t, b, c.name)
+		checkPageInvariants(t, b, c.name)
 	}
 }
 
 func TestChromiumFollowsTheJobAndTheKeyboard(t *testing.T) {
-	b, r := browser.Open(t), serving(t, Access{Token: "secret"})
-	r.play(20, busy)
+	b, r := browser.Open(t), newServerWithJob(t, Access{Token: "secret"})
+	r.play(20, busyJobReport)
 	b.Navigate(strings.Replace(r.URL(), "://", "://anna:secret@", 1))
 	b.WaitForText("40 keys wait")
 	tabTo := func(selector string) {
@@ -205,7 +205,7 @@ func TestChromiumFollowsTheJobAndTheKeyboard(t *testing.T) {
 	b.PressKey("Enter")
 	b.WaitForText("Orders wait here")
 
-	r.play(1, busy)
+	r.play(1, busyJobReport)
 	b.WaitForText("02:13:05 UTC")
 	b.WaitUntil(`document.activeElement.matches('[data-pick="Paid"][aria-pressed=true]')`)
 
@@ -223,8 +223,8 @@ func TestChromiumFollowsTheJobAndTheKeyboard(t *testing.T) {
 }
 
 func TestChromiumLayoutIsStableWhileNumbersChange(t *testing.T) {
-	b, r := browser.Open(t), serving(t, Access{})
-	r.play(85, busy)
+	b, r := browser.Open(t), newServerWithJob(t, Access{})
+	r.play(85, busyJobReport)
 	b.Navigate(r.URL())
 	boxes := func() (all []string) {
 		b.WaitForText(r.now().Format(time.TimeOnly) + " UTC")
@@ -238,7 +238,7 @@ func TestChromiumLayoutIsStableWhileNumbersChange(t *testing.T) {
 		b.Resize(width, "light")
 		before := boxes()
 		for range 4 {
-			r.play(7, busy)
+			r.play(7, busyJobReport)
 			if after := boxes(); !slices.Equal(before, after) {
 				t.Fatalf("at %d pixels, boxes have moved:\n%v\n%v", width, before, after)
 			}
@@ -259,15 +259,15 @@ func wantNoMarkup(t *testing.T, b *browser.Browser) {
 }
 
 func TestChromiumKeepsMarkupAsText(t *testing.T) {
-	b, r := browser.Open(t), serving(t, Access{})
-	report := stalled(began.Add(time.Hour))
-	report.Failures, report.SetAside = failing(began.Add(time.Hour)).Failures, 2
+	b, r := browser.Open(t), newServerWithJob(t, Access{})
+	report := stalledJobReport(began.Add(time.Hour))
+	report.Failures, report.SetAside = failingJobReport(began.Add(time.Hour)).Failures, 2
 	report.LastDropped = []runners.DroppedElement{{Time: ago(began, 0)}}
 	report.Windowless = []runners.WindowlessReport{{Elements: 3}}
 	report.Stages[3].Calls = &runners.CallsReport{Waiting: 2}
 	c := &report.Checkpoints
 	c.Failed, c.InARow, c.UnderWay, c.Shipping.InARow = 1, 1, began, 1
-	each(reflect.ValueOf(&report).Elem(), func(v reflect.Value) {
+	walkReflectValue(reflect.ValueOf(&report).Elem(), func(v reflect.Value) {
 		if v.Type() == reflect.TypeFor[string]() {
 			v.SetString(markup + v.String())
 		}
@@ -276,7 +276,7 @@ func TestChromiumKeepsMarkupAsText(t *testing.T) {
 	r.tick(report)
 	b.Navigate(r.URL())
 	wantNoMarkup(t, b)
-	wantSound(t, b, "markup")
+	checkPageInvariants(t, b, "markup")
 
 	b.Navigate(r.URL() + "tables")
 	wantNoMarkup(t, b)
@@ -293,22 +293,22 @@ func TestChromiumKeepsMarkupAsText(t *testing.T) {
 	b.Navigate(link)
 	b.WaitForText("The next rows")
 	wantNoMarkup(t, b)
-	wantSound(t, b, "markup-table")
+	checkPageInvariants(t, b, "markup-table")
 }
 
 func TestChromiumKeepsTheNamesOfAMemberAsText(t *testing.T) {
-	b, r := browser.Open(t), serving(t, Access{})
-	r.play(1, changed(member, func(r *runners.Report) {
+	b, r := browser.Open(t), newServerWithJob(t, Access{})
+	r.play(1, withReportChange(kafkaWorkerReport, func(r *runners.Report) {
 		r.Member.App, r.Member.Name, r.Member.Waits, r.Stages[0].Transforms[1] = markup, markup, markup, markup
 	}))
 	b.Navigate(r.URL())
 	wantNoMarkup(t, b)
-	wantSound(t, b, "markup-member")
+	checkPageInvariants(t, b, "markup-member")
 }
 
 func TestChromiumShowsTablesUnderAPrefix(t *testing.T) {
-	b, r := browser.Open(t), serving(t, Access{})
-	r.play(20, busy)
+	b, r := browser.Open(t), newServerWithJob(t, Access{})
+	r.play(20, busyJobReport)
 	server := httptest.NewServer(http.StripPrefix("/ops", r.handler))
 	defer server.Close()
 	defer r.Close()
@@ -335,7 +335,7 @@ func TestChromiumShowsTablesUnderAPrefix(t *testing.T) {
 	follow("td a")
 	b.WaitForText("9007199254740993")
 	b.WaitForText("2 rows, complete up to")
-	wantSound(t, b, "table")
+	checkPageInvariants(t, b, "table")
 
 	for range 3 {
 		b.PressKey("Tab")
@@ -346,7 +346,7 @@ func TestChromiumShowsTablesUnderAPrefix(t *testing.T) {
 
 	has(runners.Row{Key: "of all", Value: []entry{{"berlin", 912_000}, {"oslo", 4100}}, Window: window})
 	b.WaitForText("2\toslo\t4100")
-	wantSound(t, b, "ranking")
+	checkPageInvariants(t, b, "ranking")
 
 	r.Close()
 	server.Close()

@@ -29,17 +29,17 @@ var systemClock = clock{
 type reportSnapshot struct {
 	at     time.Time
 	report runners.Report
-	// event returns the snapshot encoded as a server-sent event. It encodes on first use, and all clients share the
+	// serverSentEvent returns the snapshot encoded as a server-sent event. It encodes on first use, and all clients share the
 	// result.
-	event func() []byte
-	// outdated is closed when there is a newer snapshot.
-	outdated chan struct{}
+	serverSentEvent func() []byte
+	// superseded is closed when there is a newer snapshot.
+	superseded chan struct{}
 }
 
 // A reportPoller polls a job's reports. Only its goroutine creates snapshots and accesses the history.
 type reportPoller struct {
 	clock   clock
-	program processInfo
+	process processInfo
 	history sampleHistory
 	job     atomic.Pointer[runners.Job]
 	latest  atomic.Pointer[reportSnapshot]
@@ -51,7 +51,7 @@ type reportPoller struct {
 }
 
 func newReportPoller(c clock) *reportPoller {
-	w := &reportPoller{clock: c, program: currentProcessInfo(), started: make(chan struct{})}
+	w := &reportPoller{clock: c, process: currentProcessInfo(), started: make(chan struct{})}
 	w.closing, w.beginClose = context.WithCancel(context.Background())
 	w.closed, w.markClosed = context.WithCancel(context.Background())
 	w.poll()
@@ -115,10 +115,10 @@ func (w *reportPoller) poll() {
 		w.history.add(now, report)
 	}
 	past := w.history.summary(now)
-	m := &reportSnapshot{at: now, report: report, outdated: make(chan struct{})}
-	m.event = sync.OnceValue(func() []byte { return newPageView(w.program, report, past).encodeEvent() })
+	m := &reportSnapshot{at: now, report: report, superseded: make(chan struct{})}
+	m.serverSentEvent = sync.OnceValue(func() []byte { return newPageView(w.process, report, past).encodeEvent() })
 	if before := w.latest.Swap(m); before != nil {
-		close(before.outdated)
+		close(before.superseded)
 	}
 }
 

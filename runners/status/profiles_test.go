@@ -6,7 +6,7 @@ import (
 )
 
 func TestProfilesFollowTheAccessRules(t *testing.T) {
-	r := serving(t, Access{Token: "secret"})
+	r := newServerWithJob(t, Access{Token: "secret"})
 	for _, name := range []string{"", "heap", "profile", "goroutine?debug=1"} {
 		r.want("debug/pprof/"+name, http.StatusUnauthorized, "token")
 	}

@@ -57,8 +57,8 @@ func (j *scriptedJob) answers(answer func(context.Context, runners.Query) (runne
 	j.answer = answer
 }
 
-// rig is a test server on the loopback interface whose clock advances only when tick is called.
-type rig struct {
+// statusTestServer is a test server on the loopback interface whose clock advances only when tick is called.
+type statusTestServer struct {
 	*Server
 	t       testing.TB
 	job     *scriptedJob
@@ -67,16 +67,16 @@ type rig struct {
 	ticks   chan time.Time
 }
 
-// listening returns a test server that has no job yet.
-func listening(t testing.TB, access Access, changes ...func(*clock)) *rig {
+// newServerWithoutJob returns a test server that has no job yet.
+func newServerWithoutJob(t testing.TB, access Access, changes ...func(*clock)) *statusTestServer {
 	t.Helper()
-	r := &rig{t: t, ticks: make(chan time.Time), client: &http.Client{Transport: &http.Transport{}}}
+	r := &statusTestServer{t: t, ticks: make(chan time.Time), client: &http.Client{Transport: &http.Transport{}}}
 	r.job = &scriptedJob{done: make(chan struct{}), report: runners.Report{State: runners.Starting, Now: began}}
 	c := clock{now: r.now, ticks: func() <-chan time.Time { return r.ticks }, writeTimeout: time.Hour, queryTimeout: time.Hour}
 	for _, change := range changes {
 		change(&c)
 	}
-	processStarted = began
+	processStartTime = began
 	var err error
 	if r.Server, err = listen("127.0.0.1:0", access, c); err != nil {
 		t.Fatal(err)
@@ -90,39 +90,39 @@ func listening(t testing.TB, access Access, changes ...func(*clock)) *rig {
 	return r
 }
 
-func serving(t testing.TB, access Access, changes ...func(*clock)) *rig {
+func newServerWithJob(t testing.TB, access Access, changes ...func(*clock)) *statusTestServer {
 	t.Helper()
-	r := listening(t, access, changes...)
+	r := newServerWithoutJob(t, access, changes...)
 	r.serve(r.job)
 	return r
 }
 
-func (r *rig) serve(job runners.Job) {
+func (r *statusTestServer) serve(job runners.Job) {
 	before := r.handler.poller.latest.Load()
 	r.Serve(job)
-	<-before.outdated
+	<-before.superseded
 }
 
-func (r *rig) now() time.Time { return began.Add(time.Duration(r.elapsed.Load())) }
+func (r *statusTestServer) now() time.Time { return began.Add(time.Duration(r.elapsed.Load())) }
 
 // tick sets the job's report and advances the clock by one second.
-func (r *rig) tick(report runners.Report) {
+func (r *statusTestServer) tick(report runners.Report) {
 	r.job.set(report)
 	r.elapsed.Add(int64(time.Second))
 	before := r.handler.poller.latest.Load()
 	r.ticks <- time.Time{}
-	<-before.outdated
+	<-before.superseded
 }
 
 // play runs a scenario for the given number of seconds.
-func (r *rig) play(seconds int, story func(now time.Time) runners.Report) {
+func (r *statusTestServer) play(seconds int, story func(now time.Time) runners.Report) {
 	for range seconds {
 		r.tick(story(r.now().Add(time.Second)))
 	}
 }
 
 // open sends a GET request. The headers argument alternates names and values.
-func (r *rig) open(route string, headers ...string) *http.Response {
+func (r *statusTestServer) open(route string, headers ...string) *http.Response {
 	r.t.Helper()
 	request, err := http.NewRequest(http.MethodGet, r.URL()+route, nil)
 	if err != nil {
@@ -143,7 +143,7 @@ func (r *rig) open(route string, headers ...string) *http.Response {
 }
 
 // want checks the status code and a part of the body, and returns the body.
-func (r *rig) want(route string, code int, part string, headers ...string) string {
+func (r *statusTestServer) want(route string, code int, part string, headers ...string) string {
 	r.t.Helper()
 	response := r.open(route, headers...)
 	var body []byte
@@ -161,7 +161,9 @@ type viewer struct {
 	events *bufio.Reader
 }
 
-func (r *rig) viewer() viewer { return viewer{r.t, bufio.NewReader(r.open("events").Body)} }
+func (r *statusTestServer) viewer() viewer {
+	return viewer{r.t, bufio.NewReader(r.open("events").Body)}
+}
 
 // next returns the next event and its size in bytes. The size is 0 at the end of the stream.
 func (v viewer) next() (event pageView, size int) {

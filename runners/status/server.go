@@ -28,7 +28,7 @@ type Server struct {
 	handler *Handler
 	http    *http.Server
 	addr    *net.TCPAddr
-	secure  bool
+	usesTLS bool
 	close   func() error
 }
 
@@ -52,13 +52,13 @@ func listen(address string, access Access, c clock) (*Server, error) {
 	if err != nil {
 		return nil, fmt.Errorf("status: %w; give -status another address, or port 0 to pick a free port", err)
 	}
-	s := &Server{handler: newHandler(access, c), addr: listener.Addr().(*net.TCPAddr), secure: access.TLS != nil}
+	s := &Server{handler: newHandler(access, c), addr: listener.Addr().(*net.TCPAddr), usesTLS: access.TLS != nil}
 	s.http = httplimit.NewServer(s.handler, requestClassOf)
 	s.http.TLSConfig, s.http.ErrorLog = httpauth.ServerTLS(access.TLS), log.New(handshakeErrorFilter{}, "status: ", 0)
 	served := make(chan error, 1)
 	go func() {
 		defer listener.Close() // ServeTLS does not close the listener if the TLS configuration is invalid
-		if s.secure {
+		if s.usesTLS {
 			served <- s.http.ServeTLS(listener, "", "")
 		} else {
 			served <- s.http.Serve(listener)
@@ -90,7 +90,7 @@ func (s *Server) Addr() net.Addr { return s.addr }
 // addresses.
 func (s *Server) URL() string {
 	scheme, host := "http", s.addr.IP.String()
-	if s.secure {
+	if s.usesTLS {
 		scheme = "https"
 	}
 	if s.addr.IP.IsUnspecified() {

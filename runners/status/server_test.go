@@ -20,7 +20,7 @@ import (
 )
 
 func TestHealthAndReadiness(t *testing.T) {
-	r := listening(t, Access{})
+	r := newServerWithoutJob(t, Access{})
 	r.want("healthz", 200, "ok: starting")
 	r.want("readyz", 503, "starting")
 	r.want("tables/revenue", 503, "starting")
@@ -56,10 +56,10 @@ func TestHealthAndReadiness(t *testing.T) {
 }
 
 func TestRoutes(t *testing.T) {
-	r := serving(t, Access{})
-	r.play(20, busy)
+	r := newServerWithJob(t, Access{})
+	r.play(20, busyJobReport)
 	var got runners.Report
-	if err := json.Unmarshal([]byte(r.want("report", 200, "")), &got); err != nil || !reflect.DeepEqual(got, busy(r.now())) {
+	if err := json.Unmarshal([]byte(r.want("report", 200, "")), &got); err != nil || !reflect.DeepEqual(got, busyJobReport(r.now())) {
 		t.Errorf("the report was decoded as %+v, %v", got, err)
 	}
 	r.want("metrics", 200, `"Orders"`)
@@ -79,10 +79,10 @@ func TestRoutes(t *testing.T) {
 }
 
 func TestPageIsSmallAndSelfContained(t *testing.T) {
-	names, _ := fs.Glob(page, "page/*")
+	names, _ := fs.Glob(statusPageFiles, "page/*")
 	weight := 0
 	for _, name := range names {
-		content, _ := page.ReadFile(name)
+		content, _ := statusPageFiles.ReadFile(name)
 		weight += len(content)
 		if strings.Contains(string(content), "://") {
 			t.Errorf("%s has an absolute URL", name)
@@ -94,7 +94,7 @@ func TestPageIsSmallAndSelfContained(t *testing.T) {
 }
 
 func TestViewersShareOneReportASecond(t *testing.T) {
-	r := serving(t, Access{})
+	r := newServerWithJob(t, Access{})
 	var viewers []viewer
 	for range 200 {
 		v := r.viewer()
@@ -102,7 +102,7 @@ func TestViewersShareOneReportASecond(t *testing.T) {
 		viewers = append(viewers, v)
 	}
 	before := r.job.reports.Load()
-	r.play(1, busy)
+	r.play(1, busyJobReport)
 	for _, v := range viewers {
 		if event, _ := v.next(); event.Report.Elapsed != time.Second || event.Program.Name == "" {
 			t.Fatalf("a viewer got %+v", event)
@@ -113,15 +113,15 @@ func TestViewersShareOneReportASecond(t *testing.T) {
 	}
 }
 
-// fullPipe simulates the connection of a client that never reads.
-type fullPipe struct {
+// blockedResponseWriter simulates the connection of a client that never reads.
+type blockedResponseWriter struct {
 	*httptest.ResponseRecorder
 	deadline time.Time
 }
 
-func (p *fullPipe) SetWriteDeadline(t time.Time) error { p.deadline = t; return nil }
+func (p *blockedResponseWriter) SetWriteDeadline(t time.Time) error { p.deadline = t; return nil }
 
-func (p *fullPipe) Write([]byte) (int, error) {
+func (p *blockedResponseWriter) Write([]byte) (int, error) {
 	if p.deadline.IsZero() {
 		select {}
 	}
@@ -138,7 +138,7 @@ func TestASlowViewerDelaysNobodyAndIsDropped(t *testing.T) {
 		synctest.Wait()
 		quick, start := httptest.NewRecorder(), time.Now()
 		go h.ServeHTTP(quick, request)
-		h.ServeHTTP(&fullPipe{ResponseRecorder: httptest.NewRecorder()}, request)
+		h.ServeHTTP(&blockedResponseWriter{ResponseRecorder: httptest.NewRecorder()}, request)
 		synctest.Wait()
 		if events := strings.Count(quick.Body.String(), "data: "); events != 11 || time.Since(start) != 10*time.Second {
 			t.Errorf("the slow viewer was dropped after %v, and the other had %d events", time.Since(start), events)
@@ -148,7 +148,7 @@ func TestASlowViewerDelaysNobodyAndIsDropped(t *testing.T) {
 }
 
 func TestCloseSendsTheEndAndLeavesNoGoroutine(t *testing.T) {
-	r := serving(t, Access{})
+	r := newServerWithJob(t, Access{})
 	v := r.viewer()
 	v.next()
 	r.job.set(runners.Report{State: runners.Finished})
@@ -178,7 +178,7 @@ func TestCloseSendsTheEndAndLeavesNoGoroutine(t *testing.T) {
 }
 
 func TestThousandsOfSplitsAreCountedAndTheWorstShown(t *testing.T) {
-	r := serving(t, Access{})
+	r := newServerWithJob(t, Access{})
 	r.play(1, manySplits)
 	event, size := r.viewer().next()
 	if size > 20_000 {
@@ -197,7 +197,7 @@ func TestThousandsOfSplitsAreCountedAndTheWorstShown(t *testing.T) {
 }
 
 func TestUnencodableReportIsAnError(t *testing.T) {
-	r := serving(t, Access{})
+	r := newServerWithJob(t, Access{})
 	r.tick(runners.Report{State: runners.Running, Stages: []runners.StageReport{{PerSecond: math.NaN()}}})
 	r.want("report", 500, "NaN")
 	if event, _ := r.viewer().next(); len(event.Report.Findings) != 1 || !strings.Contains(event.Report.Findings[0].Why, "NaN") {
@@ -272,9 +272,9 @@ func BenchmarkSecond(b *testing.B) {
 	now := began
 	for range 3600 {
 		now = now.Add(time.Second)
-		h.add(now, busy(now))
+		h.add(now, busyJobReport(now))
 	}
-	for name, report := range map[string]runners.Report{"10 splits": busy(now), "5000 splits": manySplits(now)} {
+	for name, report := range map[string]runners.Report{"10 splits": busyJobReport(now), "5000 splits": manySplits(now)} {
 		b.Run(name, func(b *testing.B) {
 			for b.Loop() {
 				b.ReportMetric(float64(len(newPageView(processInfo{}, report, h.summary(now)).encodeEvent())), "B/event")
@@ -286,8 +286,8 @@ func BenchmarkSecond(b *testing.B) {
 // BenchmarkViewers measures one second's update for 200 clients on the loopback interface, including the cost of their
 // reads.
 func BenchmarkViewers(b *testing.B) {
-	r := serving(b, Access{})
-	r.play(3600, busy)
+	r := newServerWithJob(b, Access{})
+	r.play(3600, busyJobReport)
 	var viewers []viewer
 	for range 200 {
 		v := r.viewer()
@@ -295,7 +295,7 @@ func BenchmarkViewers(b *testing.B) {
 		viewers = append(viewers, v)
 	}
 	for b.Loop() {
-		r.play(1, busy)
+		r.play(1, busyJobReport)
 		for _, v := range viewers {
 			for line := ""; !strings.HasPrefix(line, "data: "); {
 				var err error

@@ -11,7 +11,7 @@ import (
 
 // Each scenario in this file is a function that returns a job's report at a given time.
 
-func busy(now time.Time) runners.Report {
+func busyJobReport(now time.Time) runners.Report {
 	age := now.Sub(began)
 	seconds, mark := age.Seconds(), ago(now, 2200*time.Millisecond)
 	read := int64(seconds*1000 + 40_000*math.Sin(seconds/200))
@@ -70,9 +70,9 @@ func busy(now time.Time) runners.Report {
 	return r
 }
 
-// stalled is a scenario in which a partition stops receiving data after 37 minutes.
-func stalled(now time.Time) runners.Report {
-	r, since := busy(now), began.Add(37*time.Minute)
+// stalledJobReport is a scenario in which a partition stops receiving data after 37 minutes.
+func stalledJobReport(now time.Time) runners.Report {
+	r, since := busyJobReport(now), began.Add(37*time.Minute)
 	if now.Before(since) {
 		return r
 	}
@@ -105,13 +105,13 @@ func stalled(now time.Time) runners.Report {
 	return r
 }
 
-// failing is a scenario in which an element fails repeatedly after 50 minutes.
-func failing(now time.Time) runners.Report {
+// failingJobReport is a scenario in which an element fails repeatedly after 50 minutes.
+func failingJobReport(now time.Time) runners.Report {
 	since := began.Add(50 * time.Minute)
 	if now.Before(since) {
-		return busy(now)
+		return busyJobReport(now)
 	}
-	r, times := busy(since), int(now.Sub(since)/time.Minute)+1
+	r, times := busyJobReport(since), int(now.Sub(since)/time.Minute)+1
 	last := since.Add(time.Duration(times-1) * time.Minute)
 	r.State, r.Now, r.Holds = runners.Restarting, now, nil
 	for i := range r.Stages {
@@ -130,13 +130,13 @@ func failing(now time.Time) runners.Report {
 	return r
 }
 
-// idle is a scenario in which no input arrives after two minutes.
-func idle(now time.Time) runners.Report {
+// idleJobReport is a scenario in which no input arrives after two minutes.
+func idleJobReport(now time.Time) runners.Report {
 	since := began.Add(2 * time.Minute)
 	if now.Before(since) {
-		return busy(now)
+		return busyJobReport(now)
 	}
-	r, live := busy(since), busy(now)
+	r, live := busyJobReport(since), busyJobReport(now)
 	r.Now, r.Elapsed, r.Checkpoints = now, live.Elapsed, live.Checkpoints
 	for i := range r.Commits {
 		r.Commits[i].Committed = live.Commits[i].Committed
@@ -155,9 +155,9 @@ func idle(now time.Time) runners.Report {
 	return r
 }
 
-// batch is a scenario that reads files with event times in 2013. It takes 100 seconds and has no state directory.
-func batch(now time.Time) runners.Report {
-	r := busy(now)
+// batchJobReport is a scenario that reads files with event times in 2013. It takes 100 seconds and has no state directory.
+func batchJobReport(now time.Time) runners.Report {
+	r := busyJobReport(now)
 	r.Endless, r.Commits, r.Checkpoints, r.Holds = false, nil, runners.CheckpointReport{}, nil
 	mark := model.TimestampOf(time.Date(2013, 5, 1, 7, 0, 0, 0, time.UTC))
 	for i := range r.Stages {
@@ -169,9 +169,9 @@ func batch(now time.Time) runners.Report {
 	return r
 }
 
-// onEngine is a scenario that sets only the fields that the distributed runner reports.
-func onEngine(now time.Time) runners.Report {
-	r := busy(now)
+// portableRunnerReport is a scenario that sets only the fields that the distributed runner reports.
+func portableRunnerReport(now time.Time) runners.Report {
+	r := busyJobReport(now)
 	return runners.Report{
 		State: r.State, Elapsed: r.Elapsed, Sinks: r.Sinks, Guarantees: r.Guarantees,
 		Sources:   []runners.SourceReport{{Name: "Orders", Elements: r.Sources[0].Elements}},
@@ -179,9 +179,9 @@ func onEngine(now time.Time) runners.Report {
 	}
 }
 
-// long is a scenario with 22 stages and edges that skip stages.
-func long(now time.Time) runners.Report {
-	r := busy(now)
+// manyStagesReport is a scenario with 22 stages and edges that skip stages.
+func manyStagesReport(now time.Time) runners.Report {
+	r := busyJobReport(now)
 	for i := len(r.Stages); i < 22; i++ {
 		r.Stages = append(r.Stages, runners.StageReport{Transforms: []string{fmt.Sprint("Join", i)}, Tasks: 2, Watermark: r.Stages[0].Watermark})
 		r.Edges = append(r.Edges, runners.EdgeReport{From: i - 1, To: i, PerSecond: 900}, runners.EdgeReport{From: i / 3, To: i, PerSecond: 0.3})
@@ -191,7 +191,7 @@ func long(now time.Time) runners.Report {
 
 // manySplits is a scenario with 5,000 splits, of which one receives no data and one is lagging.
 func manySplits(now time.Time) runners.Report {
-	r := busy(now)
+	r := busyJobReport(now)
 	r.Sources[0].Splits = nil
 	for i := range 5000 {
 		r.Sources[0].Splits = append(r.Sources[0].Splits, runners.SplitReport{

@@ -21,7 +21,7 @@ func oneRow(_ context.Context, q runners.Query) (runners.Answer, error) {
 
 func TestURLsBecomeQueries(t *testing.T) {
 	type key = runners.KeyText
-	r := serving(t, Access{})
+	r := newServerWithJob(t, Access{})
 	asked := make(chan runners.Query, 1)
 	r.job.answers(func(ctx context.Context, q runners.Query) (runners.Answer, error) {
 		asked <- q
@@ -51,7 +51,7 @@ func TestURLsBecomeQueries(t *testing.T) {
 }
 
 func TestWrongURLsAreRejected(t *testing.T) {
-	r := serving(t, Access{})
+	r := newServerWithJob(t, Access{})
 	for route, want := range map[string]string{
 		"?limit=1": "no parameters", "/t?limt=1": `unknown parameter \"limt\"`, "/t?limit=x": "from 1 to 10000", "/t?limit=0": "from 1 to",
 		"/t?limit=10001": "from 1 to", "/t?to=a&to=b": "more than once", "/t/a?key=b": "more than once", "/t/a?limit=1": "one row",
@@ -62,7 +62,7 @@ func TestWrongURLsAreRejected(t *testing.T) {
 }
 
 func TestErrorsOfQueriesHaveTheirCodes(t *testing.T) {
-	r := serving(t, Access{}, func(c *clock) { c.queryTimeout = time.Nanosecond })
+	r := newServerWithJob(t, Access{}, func(c *clock) { c.queryTimeout = time.Nanosecond })
 	fails := func(err error) {
 		r.job.answers(func(_ context.Context, q runners.Query) (runners.Answer, error) {
 			return runners.Answer{Table: q.Table, Watermark: model.MaxTimestamp}, err
@@ -81,20 +81,20 @@ func TestErrorsOfQueriesHaveTheirCodes(t *testing.T) {
 	})
 	r.want("tables/t", 503, "no answer within")
 
-	r = serving(t, Access{})
+	r = newServerWithJob(t, Access{})
 	fails(errors.New("the disk is gone"))
 	r.want("tables/t", 500, "the disk is gone")
 
-	r = listening(t, Access{})
+	r = newServerWithoutJob(t, Access{})
 	r.serve(struct{ runners.Job }{r.job})
 	r.want("tables/t", 501, "does not support queries")
 }
 
 func TestTablesAreListedAndBrowsersGetAPage(t *testing.T) {
-	r := serving(t, Access{})
+	r := newServerWithJob(t, Access{})
 	r.job.answers(oneRow)
 	r.want("tables", 200, `{"tables":[]}`)
-	r.play(1, busy)
+	r.play(1, busyJobReport)
 	r.want("tables", 200, `{"tables":[{"name":"revenue","key":"string","value":"int64","rows":40,`)
 	r.want("tables", 200, `src="page/tables.js"`, "Accept", "text/html")
 	r.want("tables/revenue", 200, `src="../page/tables.js"`, "Accept", "text/html")

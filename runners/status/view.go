@@ -171,7 +171,7 @@ func lastCommitTime(r runners.Report) time.Time {
 // units may differ.
 func inputProgress(r runners.Report) float64 {
 	if r.Endless || len(r.Sources) == 0 {
-		return unknown
+		return missingMeasurement
 	}
 	var sum float64
 	for _, s := range r.Sources {
@@ -181,7 +181,7 @@ func inputProgress(r runners.Report) float64 {
 		case s.Total > 0:
 			sum += min(1, float64(s.Done)/float64(s.Total))
 		default:
-			return unknown
+			return missingMeasurement
 		}
 	}
 	return sum / float64(len(r.Sources))
@@ -224,10 +224,10 @@ type processInfo struct {
 	Millrace string `json:"millrace"`
 }
 
-var processStarted = time.Now()
+var processStartTime = time.Now()
 
 func currentProcessInfo() processInfo {
-	p := processInfo{Name: "program", Started: processStarted, Millrace: buildinfo.Version()}
+	p := processInfo{Name: "program", Started: processStartTime, Millrace: buildinfo.Version()}
 	if len(os.Args) > 0 {
 		p.Name = filepath.Base(os.Args[0])
 	}

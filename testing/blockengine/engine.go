@@ -65,29 +65,29 @@ type execution struct {
 // A stage is a running stage of the plan. A source stage has a reader, and any other stage has key groups.
 type stage struct {
 	*plan.Stage
-	reader *sourceReader
-	groups []*keyGroup
-	in     []model.Timestamp // input watermarks; usually a single watermark for all inputs
-	out    model.Timestamp   // output watermark
+	reader          *sourceReader
+	keyGroups       []*keyGroup
+	inputWatermarks []model.Timestamp // input watermarks; usually a single watermark for all inputs
+	outputWatermark model.Timestamp   // output watermark
 }
 
 type keyGroup struct {
-	task    *blocks.Task // nil if it must be restored from the log
-	log     []byte
-	waiting [][]byte // pending input blocks (batches of encoded elements)
-	next    model.Timestamp
-	nextNow model.Timestamp
-	hold    model.Timestamp
+	task                *blocks.Task // nil if it must be restored from the log
+	changelog           []byte
+	pendingBlocks       [][]byte // pending input blocks (batches of encoded elements)
+	nextEventTimer      model.Timestamp
+	nextProcessingTimer model.Timestamp
+	watermarkHold       model.Timestamp
 }
 
 func (r *execution) openStage(s *plan.Stage) error {
-	st := &stage{Stage: s, out: model.MinTimestamp}
+	st := &stage{Stage: s, outputWatermark: model.MinTimestamp}
 	r.stages = append(r.stages, st)
 	if spec, ok := s.Head.Spec.(engine.SourceSpec); ok {
 		return r.openReader(st, spec)
 	}
 	for g := range r.Groups {
-		st.groups = append(st.groups, &keyGroup{next: model.MaxTimestamp, nextNow: model.MaxTimestamp, hold: model.MaxTimestamp})
+		st.keyGroups = append(st.keyGroups, &keyGroup{nextEventTimer: model.MaxTimestamp, nextProcessingTimer: model.MaxTimestamp, watermarkHold: model.MaxTimestamp})
 		if err := r.runBundle(st, g, nil); err != nil { // run an empty bundle, in which the task can subscribe to all watermark advances
 			return err
 		}
@@ -103,8 +103,8 @@ func (r *execution) runUntilIdle() error {
 			if s.reader != nil {
 				continue
 			}
-			for _, g := range r.rng.Perm(len(s.groups)) {
-				if len(s.groups[g].waiting) == 0 {
+			for _, g := range r.rng.Perm(len(s.keyGroups)) {
+				if len(s.keyGroups[g].pendingBlocks) == 0 {
 					continue
 				}
 				more = true
@@ -125,19 +125,19 @@ func (r *execution) runUntilIdle() error {
 // advanceWatermarks advances the watermarks of stage s and fires the timers that are due. The stage must have no
 // pending input.
 func (r *execution) advanceWatermarks(s *stage) (rose bool, err error) {
-	for port := len(s.in) - 1; port >= 0; port-- { // side inputs first, since the main input may need them
+	for port := len(s.inputWatermarks) - 1; port >= 0; port-- { // side inputs first, since the main input may need them
 		in := model.MaxTimestamp
 		for _, f := range s.Feeds {
-			if len(s.in) == 1 || f.Port == port {
-				in = min(in, r.stages[f.From.ID].out)
+			if len(s.inputWatermarks) == 1 || f.Port == port {
+				in = min(in, r.stages[f.From.ID].outputWatermark)
 			}
 		}
-		if in <= s.in[port] {
+		if in <= s.inputWatermarks[port] {
 			continue
 		}
-		s.in[port], rose = in, true
-		for _, g := range r.rng.Perm(len(s.groups)) {
-			if len(s.in) == 1 && s.groups[g].next > in {
+		s.inputWatermarks[port], rose = in, true
+		for _, g := range r.rng.Perm(len(s.keyGroups)) {
+			if len(s.inputWatermarks) == 1 && s.keyGroups[g].nextEventTimer > in {
 				continue
 			}
 			if err := r.runBundle(s, g, func(t *blocks.Task) error { return t.AdvanceWatermark(port, in) }); err != nil {
@@ -145,29 +145,29 @@ func (r *execution) advanceWatermarks(s *stage) (rose bool, err error) {
 			}
 		}
 	}
-	out := s.in[0]
-	for _, g := range s.groups {
-		out = min(out, g.hold)
+	out := s.inputWatermarks[0]
+	for _, g := range s.keyGroups {
+		out = min(out, g.watermarkHold)
 	}
-	if out > s.out {
-		s.out, rose = out, true
+	if out > s.outputWatermark {
+		s.outputWatermark, rose = out, true
 	}
 	return rose, nil
 }
 
 // runBundle runs one bundle of a key group: it processes the pending blocks of elements, and then calls f, if not nil.
 func (r *execution) runBundle(s *stage, index int, f func(*blocks.Task) error) (err error) {
-	g := s.groups[index]
+	g := s.keyGroups[index]
 	if g.task == nil {
-		if g.task, err = r.job.Open(r.ctx, s.ID, index, g.log); err != nil {
+		if g.task, err = r.job.Open(r.ctx, s.ID, index, g.changelog); err != nil {
 			return err
 		}
 	}
 	t := g.task
-	if s.in == nil {
-		s.in = slices.Repeat([]model.Timestamp{model.MinTimestamp}, t.InputWatermarkCount())
+	if s.inputWatermarks == nil {
+		s.inputWatermarks = slices.Repeat([]model.Timestamp{model.MinTimestamp}, t.InputWatermarkCount())
 	}
-	for port, in := range slices.Backward(s.in) {
+	for port, in := range slices.Backward(s.inputWatermarks) {
 		if in == model.MinTimestamp || f != nil {
 			continue
 		}
@@ -180,12 +180,12 @@ func (r *execution) runBundle(s *stage, index int, f func(*blocks.Task) error) (
 			return err
 		}
 	}
-	for _, data := range g.waiting {
+	for _, data := range g.pendingBlocks {
 		if err := t.ProcessBlock(data); err != nil {
 			return err
 		}
 	}
-	g.waiting = nil
+	g.pendingBlocks = nil
 	if f != nil {
 		if err := f(t); err != nil {
 			return err
@@ -193,14 +193,14 @@ func (r *execution) runBundle(s *stage, index int, f func(*blocks.Task) error) (
 	}
 	if r.rng.IntN(8) == 0 {
 		t.RequestFullSnapshot()
-		g.log = nil
+		g.changelog = nil
 	}
-	result, err := t.Finish()
+	result, err := t.FinishBundle()
 	if err != nil {
 		return err
 	}
-	g.log = append(g.log, result.Log...)
-	g.next, g.nextNow, g.hold = result.Next, result.NextNow, result.Hold
+	g.changelog = append(g.changelog, result.Log...)
+	g.nextEventTimer, g.nextProcessingTimer, g.watermarkHold = result.Next, result.NextNow, result.Hold
 	if err := r.routeOutput(result); err != nil {
 		return err
 	}
@@ -215,8 +215,8 @@ func (r *execution) runBundle(s *stage, index int, f func(*blocks.Task) error) (
 // routeOutput routes the encoded batches that a bundle emitted to their key groups, and commits prepared sink output.
 func (r *execution) routeOutput(result blocks.BundleResult) error {
 	for _, b := range result.Blocks {
-		g := r.stages[b.Stage].groups[b.Group]
-		g.waiting = append(g.waiting, b.Data)
+		g := r.stages[b.Stage].keyGroups[b.Group]
+		g.pendingBlocks = append(g.pendingBlocks, b.Data)
 	}
 	for _, p := range result.Prepared {
 		if err := p.Node.Spec.(engine.SinkSpec).Commit(r.ctx, []sink.Committable{p.Committable}); err != nil {
@@ -231,9 +231,9 @@ func (r *execution) advanceProcessingTime(now model.Timestamp) error {
 	for r.now < now {
 		r.now = now
 		for _, s := range r.stages {
-			for _, g := range s.groups {
+			for _, g := range s.keyGroups {
 				if !r.Jumps {
-					r.now = min(r.now, g.nextNow)
+					r.now = min(r.now, g.nextProcessingTimer)
 				}
 			}
 		}
@@ -247,8 +247,8 @@ func (r *execution) advanceProcessingTime(now model.Timestamp) error {
 // fireDueTimers fires the processing-time timers that are due.
 func (r *execution) fireDueTimers() error {
 	for _, s := range r.stages {
-		for g := range s.groups {
-			if s.groups[g].nextNow > r.now {
+		for g := range s.keyGroups {
+			if s.keyGroups[g].nextProcessingTimer > r.now {
 				continue
 			}
 			if err := r.runBundle(s, g, nil); err != nil {
@@ -265,7 +265,7 @@ func (r *execution) close() (err error) {
 			r.addTaskCounts(s.reader.task, false)
 			err = errors.Join(err, s.reader.task.Close())
 		}
-		for _, g := range s.groups {
+		for _, g := range s.keyGroups {
 			if g.task != nil {
 				r.addTaskCounts(g.task, false)
 				err = errors.Join(err, g.task.Close())

@@ -9,9 +9,9 @@ import (
 // A sourceReader reads all splits of a source.
 type sourceReader struct {
 	task *blocks.Task
-	// lockstep is set for a scripted source, which is read only when the rest of the pipeline is idle.
-	lockstep, bounded bool
-	done, idle        bool // idle: the last poll found no elements
+	// isScriptedTestSource is set for a scripted source, which is read only when the rest of the pipeline is idle.
+	isScriptedTestSource, bounded bool
+	done, idle                    bool // idle: the last poll found no elements
 }
 
 func (r *execution) openReader(s *stage, spec engine.SourceSpec) error {
@@ -19,7 +19,7 @@ func (r *execution) openReader(s *stage, spec engine.SourceSpec) error {
 	if err != nil {
 		return err
 	}
-	s.reader = &sourceReader{lockstep: spec.Lockstep(), bounded: spec.Bounded()}
+	s.reader = &sourceReader{isScriptedTestSource: spec.Lockstep(), bounded: spec.Bounded()}
 	if s.reader.task, err = r.job.Read(r.ctx, s.ID, 0); err != nil {
 		return err
 	}
@@ -45,7 +45,7 @@ func (r *execution) run() error {
 		for more := true; more; {
 			more = false
 			for _, s := range r.stages {
-				if s.reader == nil || s.reader.done || s.reader.lockstep != lockstep {
+				if s.reader == nil || s.reader.done || s.reader.isScriptedTestSource != lockstep {
 					continue
 				}
 				if err := r.pollSource(s); err != nil {
@@ -64,7 +64,7 @@ func (r *execution) pollSource(s *stage) error {
 		return err
 	}
 	limit := 1024
-	if !s.reader.lockstep {
+	if !s.reader.isScriptedTestSource {
 		limit = 1 + r.rng.IntN(50)
 	}
 	if r.now > model.MinTimestamp {
@@ -82,19 +82,19 @@ func (r *execution) pollSource(s *stage) error {
 			return err
 		}
 	}
-	result, err := s.reader.task.Finish()
+	result, err := s.reader.task.FinishBundle()
 	if err != nil {
 		return err
 	}
 	if err := r.routeOutput(result); err != nil {
 		return err
 	}
-	s.out = max(s.out, result.Watermark)
+	s.outputWatermark = max(s.outputWatermark, result.Watermark)
 	if err := r.runUntilIdle(); err != nil {
 		return err
 	}
 	if r.Settled != nil {
-		r.Settled(r.stages[len(r.stages)-1].out)
+		r.Settled(r.stages[len(r.stages)-1].outputWatermark)
 	}
 	return nil
 }

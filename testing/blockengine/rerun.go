@@ -15,7 +15,7 @@ const rerunEnvVar = "MILLRACE_TEST_BLOCKS"
 // Adopt makes streamtest use this runner if the process was started by [Again]. Call it from an init function.
 func Adopt() {
 	if os.Getenv(rerunEnvVar) != "" {
-		runby.Run = Engine{}.Run
+		runby.RunnerOverride = Engine{}.Run
 	}
 }
 
@@ -27,7 +27,7 @@ func Again(t *testing.T, except string) {
 	if testing.Short() {
 		t.Skip("reruns all tests; run without -short to enable")
 	}
-	if runby.Run != nil {
+	if runby.RunnerOverride != nil {
 		t.Skip("the tests are already running on another runner")
 	}
 	cmd := exec.CommandContext(t.Context(), os.Args[0], "-test.skip=^("+except+")$")

@@ -27,10 +27,10 @@ func TestDocsMatchTheTestedFigures(t *testing.T) {
 			t.Fatalf("section %d begins %.20q, and should be about %s", i+1, section, title)
 		}
 		n := strconv.Itoa(5 + i)
-		if got, want := fenced(section, "go"), pipelines["figure"+n]; got != want || want == "" {
+		if got, want := fencedCodeBlock(section, "go"), pipelines["figure"+n]; got != want || want == "" {
 			t.Errorf("%s shows\n%s\nand the pipeline is\n%s", title, got, want)
 		}
-		if got, want := lines(fenced(section, "text")), lines(literal(tests["TestFigure"+n])); !slices.Equal(got, want) || len(want) == 0 {
+		if got, want := lines(fencedCodeBlock(section, "text")), lines(literal(tests["TestFigure"+n])); !slices.Equal(got, want) || len(want) == 0 {
 			t.Errorf("%s shows\n%s\nand the test wants\n%s", title, strings.Join(got, "\n"), strings.Join(want, "\n"))
 		}
 	}
@@ -60,8 +60,8 @@ func functions(t *testing.T, file string) map[string]string {
 	return texts
 }
 
-// fenced returns a section's only code block in the given language.
-func fenced(section, language string) string {
+// fencedCodeBlock returns a section's only code block in the given language.
+func fencedCodeBlock(section, language string) string {
 	blocks := strings.Split(section, "```"+language+"\n")
 	if len(blocks) != 2 {
 		return fmt.Sprintf("%d blocks of %s", len(blocks)-1, language)

@@ -27,7 +27,7 @@ func TestFigure5(t *testing.T) {
 		12:08:40   8 of 12:07:26
 		12:09:00   1 of 12:07:46`
 	var p model.Pipeline
-	in, clock := live(&p, inputs)
+	in, clock := replayUnbounded(&p, inputs)
 	_, dropped := figure5(in)
 	arrivals, late := streamtest.Capture(in), streamtest.CaptureDropped(dropped)
 	streamtest.Run(t, &p)
@@ -51,7 +51,7 @@ func TestFigure6(t *testing.T) {
 }
 
 func TestFigure7(t *testing.T) {
-	wantPanes(t, live, inputs, figure7, `
+	wantPanes(t, replayUnbounded, inputs, figure7, `
 		12:06:00  global         12  early
 		12:07:00  global         22  early
 		12:08:00  global         33  early
@@ -59,7 +59,7 @@ func TestFigure7(t *testing.T) {
 }
 
 func TestFigure8(t *testing.T) {
-	wantPanes(t, live, inputs, figure8, `
+	wantPanes(t, replayUnbounded, inputs, figure8, `
 		12:06:00  global         12  early
 		12:07:00  global         10  early
 		12:08:00  global         11  early
@@ -67,7 +67,7 @@ func TestFigure8(t *testing.T) {
 }
 
 func TestFigure9(t *testing.T) {
-	wantPanes(t, live, inputs, figure9, `
+	wantPanes(t, replayUnbounded, inputs, figure9, `
 		12:05:40  global         12  early
 		12:06:27  global          7  early
 		12:07:07  global         11  early
@@ -84,7 +84,7 @@ func TestFigure10(t *testing.T) {
 }
 
 func TestFigure11(t *testing.T) {
-	wantPanes(t, live, inputs, figure11, `
+	wantPanes(t, replayUnbounded, inputs, figure11, `
 		12:06:00  12:00 - 12:02   5  on-time
 		12:06:00  12:02 - 12:04   7  early
 		12:07:00  12:02 - 12:04  14  early
@@ -96,7 +96,7 @@ func TestFigure11(t *testing.T) {
 }
 
 func TestFigure12(t *testing.T) {
-	wantPanes(t, live, inputs, figure12, `
+	wantPanes(t, replayUnbounded, inputs, figure12, `
 		12:06:00  12:00 - 12:02   5  on-time
 		12:07:30  12:02 - 12:04  22  on-time
 		12:07:40  12:04 - 12:06   3  on-time
@@ -105,7 +105,7 @@ func TestFigure12(t *testing.T) {
 }
 
 func TestFigure13(t *testing.T) {
-	wantPanes(t, live, inputs, figure13, `
+	wantPanes(t, replayUnbounded, inputs, figure13, `
 		12:06:00  12:00 - 12:02   5  on-time
 		12:06:00  12:02 - 12:04   7  early
 		12:07:00  12:02 - 12:04  14  early
@@ -117,7 +117,7 @@ func TestFigure13(t *testing.T) {
 }
 
 func TestFigure14(t *testing.T) {
-	wantPanes(t, live, nearer, figure14, `
+	wantPanes(t, replayUnbounded, figure14Inputs, figure14, `
 		12:06:00  12:00:26 - 12:01:26   5  on-time
 		12:06:00  12:02:24 - 12:03:24   7  early
 		12:07:00  12:03:39 - 12:05:20  10  early
@@ -147,7 +147,7 @@ func TestFigure13WithEveryOnTimePane(t *testing.T) {
 			OnTime:   model.FireAlways,
 		}), transforms.Sum)
 	}
-	wantPanes(t, live, inputs, always, `
+	wantPanes(t, replayUnbounded, inputs, always, `
 		12:06:00  12:00 - 12:02   5  on-time
 		12:06:00  12:02 - 12:04   7  early
 		12:07:00  12:02 - 12:04  14  early

@@ -35,9 +35,9 @@ var inputs = []input{
 	{1, "12:07:46", "12:09:00"},
 }
 
-// nearer is the input of figure 5 with slightly earlier event times for 9 and 7. Figure 14 shows 5, 9 and 7 in one
+// figure14Inputs is the input of figure 5 with slightly earlier event times for 9 and 7. Figure 14 shows 5, 9 and 7 in one
 // session, but with the original times their sessions would be adjacent without overlapping.
-var nearer = with(with(inputs, 9, "12:01:25"), 7, "12:02:24")
+var figure14Inputs = with(with(inputs, 9, "12:01:25"), 7, "12:02:24")
 
 func with(in []input, value int, of string) []input {
 	in = slices.Clone(in)
@@ -63,9 +63,9 @@ type moment struct {
 
 type stream = streamtest.Stream[model.KV[string, int]]
 
-// live replays the inputs as an unbounded stream with a watermark. The clock result maps each script step to its
+// replayUnbounded replays the inputs as an unbounded stream with a watermark. The clock result maps each script step to its
 // processing time.
-func live(p *model.Pipeline, in []input) (all scores, clock map[int]string) {
+func replayUnbounded(p *model.Pipeline, in []input) (all scores, clock map[int]string) {
 	moments := arrivals(in)
 	for _, w := range watermarks {
 		moments = append(moments, moment{instant(w.at), func(s *stream) { s.Watermark(instant(w.to)) }})

@@ -26,8 +26,8 @@ type shopMinute struct {
 func produceOrders(ctx context.Context, client *kgo.Client, topic string) (map[shopMinute]int64, error) {
 	sums, random, first := map[shopMinute]int64{}, rand.New(rand.NewPCG(1, 2)), time.Date(2024, 2, 29, 0, 0, 0, 0, time.UTC)
 	written := kgo.AbortingFirstErrPromise(client)
-	for i := range *events {
-		o := order{first.Add(time.Duration(i+random.IntN(5000)) * time.Millisecond), shopName(random.IntN(shops)), random.Int64N(20_000)}
+	for i := range *numOrders {
+		o := order{first.Add(time.Duration(i+random.IntN(5000)) * time.Millisecond), shopName(random.IntN(numShops)), random.Int64N(20_000)}
 		sums[shopMinute{o.Shop, o.At.Unix() / 60}] += o.Cents
 		client.Produce(ctx, inputRecord(topic, i, o), written.Promise())
 	}
@@ -48,8 +48,8 @@ func measureCPU(ctx context.Context, client *kgo.Client, systems []string) error
 	}
 	fmt.Println("| system | wall s | job's CPU s | broker's CPU s | million events per CPU-second |\n|---|---|---|---|---|")
 	for i, system := range append([]string{systems[0]}, systems...) { // the first run warms up the broker
-		j := job{system: system, in: in, commitEvery: time.Second}
-		if j.out, err = createTopic(ctx, client); err != nil {
+		j := job{system: system, inputTopic: in, commitEvery: time.Second}
+		if j.outputTopic, err = createTopic(ctx, client); err != nil {
 			return err
 		}
 		var began time.Time
@@ -75,7 +75,7 @@ func measureCPU(ctx context.Context, client *kgo.Client, systems []string) error
 		if i == 0 {
 			continue
 		}
-		fmt.Printf("| %s | %.1f | %.1f | %.1f | %.3f |\n", system, time.Since(began).Seconds(), cpu.Seconds(), broker.Seconds(), float64(*events)/1e6/(cpu+broker).Seconds())
+		fmt.Printf("| %s | %.1f | %.1f | %.1f | %.3f |\n", system, time.Since(began).Seconds(), cpu.Seconds(), broker.Seconds(), float64(*numOrders)/1e6/(cpu+broker).Seconds())
 	}
 	return nil
 }

@@ -34,8 +34,8 @@ func measureLatency(ctx context.Context, client *kgo.Client, systems []string) e
 // measureOrderLatencies returns the latency of each order in the measured period. An order's Cents field holds its sequence number.
 func measureOrderLatencies(ctx context.Context, client *kgo.Client, j job) (all []time.Duration, err error) {
 	var inErr, outErr, wrong error
-	j.in, inErr = createTopic(ctx, client)
-	j.out, outErr = createTopic(ctx, client)
+	j.inputTopic, inErr = createTopic(ctx, client)
+	j.outputTopic, outErr = createTopic(ctx, client)
 	if err := errors.Join(inErr, outErr); err != nil {
 		return nil, err
 	}
@@ -49,7 +49,7 @@ func measureOrderLatencies(ctx context.Context, client *kgo.Client, j job) (all 
 		for i := 0; ctx.Err() == nil; i++ {
 			due := began.Add(time.Duration(i) * interval)
 			time.Sleep(time.Until(due))
-			client.Produce(ctx, inputRecord(j.in, i, order{due, shopName(i * 7 % shops), int64(i)}), nil) // errors need no check: the run cannot complete if an order is lost
+			client.Produce(ctx, inputRecord(j.inputTopic, i, order{due, shopName(i * 7 % numShops), int64(i)}), nil) // errors need no check: the run cannot complete if an order is lost
 		}
 	}
 	first, count, seen := int64(-1), int64(*duration/interval), map[int64]bool{}

@@ -27,13 +27,13 @@ import (
 )
 
 var (
-	brokers   = flag.String("brokers", "127.0.0.1:29092", "`address` of the broker")
-	brokerDir = flag.String("broker-dir", "", "the -dir of the broker, whose CPU time then counts")
-	systems   = flag.String("systems", "", "comma-separated `names` (default: direct,kafka,flink,kafka-streams, or kafka,kafka-streams with -latency)")
-	events    = flag.Int("events", 3_000_000, "number of orders to sum")
-	latency   = flag.Bool("latency", false, "measure latency instead of CPU time")
-	rate      = flag.Int("rate", 500, "with -latency: orders per second")
-	duration  = flag.Duration("duration", 30*time.Second, "with -latency: how long to measure")
+	brokers     = flag.String("brokers", "127.0.0.1:29092", "`address` of the broker")
+	brokerDir   = flag.String("broker-dir", "", "the -dir of the broker, whose CPU time then counts")
+	systems     = flag.String("systems", "", "comma-separated `names` (default: direct,kafka,flink,kafka-streams, or kafka,kafka-streams with -latency)")
+	numOrders   = flag.Int("events", 3_000_000, "number of orders to sum")
+	latencyMode = flag.Bool("latency", false, "measure latency instead of CPU time")
+	rate        = flag.Int("rate", 500, "with -latency: orders per second")
+	duration    = flag.Duration("duration", 30*time.Second, "with -latency: how long to measure")
 )
 
 func main() {
@@ -44,7 +44,7 @@ func main() {
 	ctx, cancel := context.WithTimeout(context.Background(), 30*time.Minute)
 	defer cancel()
 	linger := 20 * time.Millisecond
-	if *latency {
+	if *latencyMode {
 		linger = 0
 	}
 	client, err := kgo.NewClient(kgo.SeedBrokers(*brokers), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchCompression(kgo.Lz4Compression()), kgo.ProducerLinger(linger))
@@ -53,7 +53,7 @@ func main() {
 	}
 	defer client.Close()
 	measure, names := measureCPU, "direct,kafka,flink,kafka-streams"
-	if *latency {
+	if *latencyMode {
 		measure, names = measureLatency, "kafka,kafka-streams"
 	}
 	if *systems != "" {

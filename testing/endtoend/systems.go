@@ -23,25 +23,25 @@ import (
 )
 
 //go:embed java
-var java embed.FS
+var javaSources embed.FS
 
 // partitions is the number of partitions of each topic, and of key groups.
 const partitions = 4
 
 // A job is one run of a system.
 type job struct {
-	system, in, out string
-	shuffles        int // number of shuffles that count each order; 0 selects the job that sums orders
-	commitEvery     time.Duration
+	system, inputTopic, outputTopic string
+	shuffles                        int // number of shuffles that count each order; 0 selects the job that sums orders
+	commitEvery                     time.Duration
 }
 
 func (j job) command(dir string) (*exec.Cmd, error) {
-	own := []string{jobCommand, "-broker", *brokers, "-in", j.in, "-out", j.out, "-shuffles", fmt.Sprint(j.shuffles)}
+	own := []string{jobCommand, "-broker", *brokers, "-in", j.inputTopic, "-out", j.outputTopic, "-shuffles", fmt.Sprint(j.shuffles)}
 	switch j.system {
 	case "direct":
 		return exec.Command(os.Args[0], append(own, "-state-dir", dir, "-checkpoint-every", j.commitEvery.String())...), nil
 	case "kafka":
-		return exec.Command(os.Args[0], append(own, "-runner", "kafka", "-brokers", *brokers, "-app", j.out+"-app", "-key-groups", fmt.Sprint(partitions), "-transaction-every", j.commitEvery.String())...), nil
+		return exec.Command(os.Args[0], append(own, "-runner", "kafka", "-brokers", *brokers, "-app", j.outputTopic+"-app", "-key-groups", fmt.Sprint(partitions), "-transaction-every", j.commitEvery.String())...), nil
 	case "flink":
 		return j.javaCommand("FlinkOrders", engines.DataStreamJars, dir)
 	case "kafka-streams":
@@ -51,14 +51,14 @@ func (j job) command(dir string) (*exec.Cmd, error) {
 }
 
 func (j job) javaCommand(class string, fetch func() (string, error), dir string) (*exec.Cmd, error) {
-	source, readErr := java.ReadFile("java/" + class + ".java")
+	source, readErr := javaSources.ReadFile("java/" + class + ".java")
 	jars, err := fetch()
 	if err := errors.Join(readErr, err); err != nil {
 		return nil, err
 	}
-	classes, err := jvm.Classes(class, source, jars)
+	classes, err := jvm.CompileClass(class, source, jars)
 	return exec.Command("java", append(flink.JVMOptions(), "-Dorg.slf4j.simpleLogger.defaultLogLevel=warn", "-Xms1g", "-Xmx4g", "-cp", classes+":"+jars+"/*",
-		class, *brokers, j.in, j.out, fmt.Sprint(j.shuffles), fmt.Sprint(j.commitEvery.Milliseconds()), dir)...), err
+		class, *brokers, j.inputTopic, j.outputTopic, fmt.Sprint(j.shuffles), fmt.Sprint(j.commitEvery.Milliseconds()), dir)...), err
 }
 
 // run runs the job, and passes its committed output to the receive callback until the callback returns true. Before
@@ -74,7 +74,7 @@ func (j job) run(ctx context.Context, started func(), receive func(order) (done 
 	if err != nil {
 		return 0, err
 	}
-	consumer, err := kgo.NewClient(kgo.SeedBrokers(*brokers), kgo.ConsumeTopics(j.out), kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.FetchMaxWait(100*time.Millisecond))
+	consumer, err := kgo.NewClient(kgo.SeedBrokers(*brokers), kgo.ConsumeTopics(j.outputTopic), kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.FetchMaxWait(100*time.Millisecond))
 	if err != nil {
 		return 0, err
 	}
@@ -124,6 +124,6 @@ func inputRecord(topic string, i int, o order) *kgo.Record {
 	return &kgo.Record{Topic: topic, Partition: int32(i % partitions), Value: value}
 }
 
-const shops = 1000
+const numShops = 1000
 
 func shopName(n int) string { return fmt.Sprint("shop-", n) }

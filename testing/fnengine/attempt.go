@@ -14,18 +14,18 @@ type Attempt struct {
 	// ID is the instruction ID.
 	ID string
 
-	w     *Worker
-	desc  *fnpb.ProcessBundleDescriptor
-	wait  func() (*fnpb.InstructionResponse, error)
-	ins   map[endpoint]bool
-	ends  map[endpoint]bool
-	token []byte
+	w               *Worker
+	desc            *fnpb.ProcessBundleDescriptor
+	waitForResponse func() (*fnpb.InstructionResponse, error)
+	inputEndpoints  map[endpoint]bool
+	outputEndpoints map[endpoint]bool
+	cacheToken      []byte
 
 	// Guarded by the engine's mu.
-	out       map[endpoint][]byte
-	closed    map[endpoint]bool
-	bags      map[Bag][]byte // the bag state that the attempt wrote
-	responded bool
+	outputData    map[endpoint][]byte
+	closedOutputs map[endpoint]bool
+	writtenBags   map[Bag][]byte // the bag state that the attempt wrote
+	responded     bool
 }
 
 // Begin starts a bundle of a stage on the worker. The stage must have been registered with Describe. The cache token
@@ -41,17 +41,17 @@ func (w *Worker) Attempt(stage string, token []byte) *Attempt {
 	w.e.mu.Lock()
 	desc := w.e.descriptors[stage]
 	w.e.mu.Unlock()
-	a := &Attempt{ID: w.e.newID("bundle"), w: w, desc: desc, token: token, ins: map[endpoint]bool{}, ends: map[endpoint]bool{},
-		out: map[endpoint][]byte{}, closed: map[endpoint]bool{}, bags: map[Bag][]byte{}}
+	a := &Attempt{ID: w.e.newID("bundle"), w: w, desc: desc, cacheToken: token, inputEndpoints: map[endpoint]bool{}, outputEndpoints: map[endpoint]bool{},
+		outputData: map[endpoint][]byte{}, closedOutputs: map[endpoint]bool{}, writtenBags: map[Bag][]byte{}}
 	for id, t := range desc.GetTransforms() {
 		switch t.GetSpec().GetUrn() {
 		case urnSource:
-			a.ins[endpoint{transform: id}] = true
+			a.inputEndpoints[endpoint{transform: id}] = true
 		case urnSink:
-			a.ends[endpoint{transform: id}] = true
+			a.outputEndpoints[endpoint{transform: id}] = true
 		default:
 			for family := range parDoPayload(t).GetTimerFamilySpecs() {
-				a.ins[endpoint{id, family}], a.ends[endpoint{id, family}] = true, true
+				a.inputEndpoints[endpoint{id, family}], a.outputEndpoints[endpoint{id, family}] = true, true
 			}
 		}
 	}
@@ -64,13 +64,13 @@ func (w *Worker) Attempt(stage string, token []byte) *Attempt {
 // Start sends the ProcessBundle request to the worker.
 func (a *Attempt) Start() {
 	r := &fnpb.ProcessBundleRequest{ProcessBundleDescriptorId: a.desc.GetId()}
-	if a.token != nil {
+	if a.cacheToken != nil {
 		r.CacheTokens = []*fnpb.ProcessBundleRequest_CacheToken{{
-			Token: a.token,
+			Token: a.cacheToken,
 			Type:  &fnpb.ProcessBundleRequest_CacheToken_UserState_{UserState: &fnpb.ProcessBundleRequest_CacheToken_UserState{}},
 		}}
 	}
-	a.wait = a.w.sendInstruction(a.ID, &fnpb.InstructionRequest{Request: &fnpb.InstructionRequest_ProcessBundle{ProcessBundle: r}})
+	a.waitForResponse = a.w.sendInstruction(a.ID, &fnpb.InstructionRequest{Request: &fnpb.InstructionRequest_ProcessBundle{ProcessBundle: r}})
 }
 
 func parDoPayload(t *pipepb.PTransform) *pipepb.ParDoPayload {
@@ -92,7 +92,7 @@ func (a *Attempt) Fire(transform, family string, timers []byte) error {
 // End signals the end of the bundle's elements and timers.
 func (a *Attempt) End() error {
 	m := &fnpb.Elements{}
-	for in := range a.ins {
+	for in := range a.inputEndpoints {
 		if in.family == "" {
 			m.Data = append(m.Data, &fnpb.Elements_Data{InstructionId: a.ID, TransformId: in.transform, IsLast: true})
 		} else {
@@ -104,18 +104,18 @@ func (a *Attempt) End() error {
 
 // Result waits for the worker's response and, if the attempt succeeded, for all its output.
 func (a *Attempt) Result() (*fnpb.ProcessBundleResponse, error) {
-	m, err := a.wait()
+	m, err := a.waitForResponse()
 	if err != nil {
 		return nil, err
 	}
 	e := a.w.e
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	for to := range a.ends {
-		for !a.closed[to] && !e.closed && e.workers[a.w.id] == a.w {
+	for to := range a.outputEndpoints {
+		for !a.closedOutputs[to] && !e.closed && e.workers[a.w.id] == a.w {
 			e.changed.Wait()
 		}
-		if !a.closed[to] {
+		if !a.closedOutputs[to] {
 			return nil, errDisconnected
 		}
 	}
@@ -126,7 +126,7 @@ func (a *Attempt) Result() (*fnpb.ProcessBundleResponse, error) {
 func (a *Attempt) Commit() {
 	a.w.e.mu.Lock()
 	defer a.w.e.mu.Unlock()
-	for b, data := range a.bags {
+	for b, data := range a.writtenBags {
 		if data == nil {
 			delete(a.w.e.State.bags, b)
 			continue
@@ -146,12 +146,12 @@ func (a *Attempt) Timers(transform, family string) []byte {
 func (a *Attempt) outputToEndpoint(to endpoint) []byte {
 	a.w.e.mu.Lock()
 	defer a.w.e.mu.Unlock()
-	return a.out[to]
+	return a.outputData[to]
 }
 
 // bagContents returns a bag's contents, including the attempt's uncommitted writes. The caller must hold the engine's mu.
 func (a *Attempt) bagContents(b Bag) []byte {
-	if data, ok := a.bags[b]; ok {
+	if data, ok := a.writtenBags[b]; ok {
 		return data
 	}
 	return a.w.e.State.bags[b]

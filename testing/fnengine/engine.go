@@ -45,17 +45,17 @@ type Engine struct {
 	// Job is the provision info returned to runner-launched workers.
 	Job *fnpb.ProvisionInfo
 
-	mu          sync.Mutex
-	changed     *sync.Cond
-	workers     map[string]*Worker
-	known       map[string]bool // all workers that have ever connected
-	descriptors map[string]*fnpb.ProcessBundleDescriptor
-	attempts    map[string]*Attempt
-	next        int
-	logs        []*fnpb.LogEntry
-	violations  []string
-	statuses    map[string]chan<- chan string
-	closed      bool
+	mu             sync.Mutex
+	changed        *sync.Cond
+	workers        map[string]*Worker
+	seenWorkers    map[string]bool // all workers that have ever connected
+	descriptors    map[string]*fnpb.ProcessBundleDescriptor
+	attempts       map[string]*Attempt
+	idCounter      int
+	logs           []*fnpb.LogEntry
+	violations     []string
+	statusRequests map[string]chan<- chan string
+	closed         bool
 }
 
 // New starts an engine with the given gRPC server options.
@@ -64,8 +64,8 @@ func New(options ...grpc.ServerOption) *Engine {
 		listener: bufconn.Listen(1 << 20),
 		server:   grpc.NewServer(append([]grpc.ServerOption{grpc.MaxRecvMsgSize(64 << 20)}, options...)...),
 		State:    newState(),
-		workers:  map[string]*Worker{}, known: map[string]bool{}, descriptors: map[string]*fnpb.ProcessBundleDescriptor{},
-		attempts: map[string]*Attempt{}, statuses: map[string]chan<- chan string{},
+		workers:  map[string]*Worker{}, seenWorkers: map[string]bool{}, descriptors: map[string]*fnpb.ProcessBundleDescriptor{},
+		attempts: map[string]*Attempt{}, statusRequests: map[string]chan<- chan string{},
 	}
 	e.changed = sync.NewCond(&e.mu)
 	fnpb.RegisterBeamFnControlServer(e.server, e)
@@ -168,7 +168,7 @@ func (e *Engine) Logging(s fnpb.BeamFnLogging_LoggingServer) error {
 func (e *Engine) WorkerStatus(s fnpb.BeamFnWorkerStatus_WorkerStatusServer) error {
 	asks := make(chan chan string)
 	e.mu.Lock()
-	e.statuses[workerID(s.Context())] = asks
+	e.statusRequests[workerID(s.Context())] = asks
 	e.changed.Broadcast()
 	e.mu.Unlock()
 	for {
@@ -191,10 +191,10 @@ func (e *Engine) WorkerStatus(s fnpb.BeamFnWorkerStatus_WorkerStatusServer) erro
 // Status requests a worker's status and waits for the response.
 func (e *Engine) Status(worker string) string {
 	e.mu.Lock()
-	for e.statuses[worker] == nil && !e.closed {
+	for e.statusRequests[worker] == nil && !e.closed {
 		e.changed.Wait()
 	}
-	asks := e.statuses[worker]
+	asks := e.statusRequests[worker]
 	e.mu.Unlock()
 	answer := make(chan string, 1)
 	asks <- answer

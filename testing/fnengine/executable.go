@@ -18,34 +18,34 @@ const (
 // An executableStage is a stage that workers run: a transform, possibly fused with flattens. It holds the stage's pending
 // elements, timers and watermarks.
 type executableStage struct {
-	id              string
-	transform       string // the transform that owns the state, timers and outputs
-	desc            *fnpb.ProcessBundleDescriptor
-	size            func([]byte) int // length of the first encoded value
-	keyed           bool
-	timerFamilies   map[string]bool               // timer families; true for processing time
-	sinkCollections map[string]string             // output collection by sink port
-	sinkConsumers   map[string][]*executableStage // consumers by sink port
-	producers       []*executableStage
+	id               string
+	transform        string // the transform that owns the state, timers and outputs
+	desc             *fnpb.ProcessBundleDescriptor
+	encodedValueSize func([]byte) int // length of the first encoded value
+	keyed            bool
+	timerFamilies    map[string]bool               // timer families; true for processing time
+	sinkCollections  map[string]string             // output collection by sink port
+	sinkConsumers    map[string][]*executableStage // consumers by sink port
+	producers        []*executableStage
 
 	pending []*element
 	timers  map[timerID]*pendingTimer
-	// in and out are the input and output watermarks.
-	in, out int64
-	// owners maps each key to its worker. tokens maps each worker to its cache token, which may be nil.
-	owners map[string]int
-	tokens map[int][]byte
+	// inputWatermark and out are the input and output watermarks.
+	inputWatermark, outputWatermark int64
+	// workerByKey maps each key to its worker. tokens maps each worker to its cache token, which may be nil.
+	workerByKey map[string]int
+	cacheTokens map[int][]byte
 }
 
 // An element is a pending input element. Elements with the same key and producer stay in order, as on every real
 // runner; others may be reordered.
 type element struct {
-	from  *executableStage
-	at    int64
-	value []byte
-	// The hold field is a lower bound on the element's output timestamps. The clock field is the earliest processing time
+	producer  *executableStage
+	timestamp int64
+	value     []byte
+	// The watermarkHold field is a lower bound on the element's output timestamps. The clock field is the earliest processing time
 	// at which the element may be delivered.
-	hold, clock int64
+	watermarkHold, earliestDeliveryTime int64
 }
 
 type timerID struct{ key, family, tag string }
@@ -53,15 +53,15 @@ type timerID struct{ key, family, tag string }
 // A pendingTimer is a timer that has been set and has not fired.
 type pendingTimer struct {
 	timerID
-	fire, hold int64
+	fireTime, watermarkHold int64
 }
 
 // firingWatermark returns the watermark at which an event-time timer fires.
 func (t *pendingTimer) firingWatermark(flink bool) int64 {
 	if flink {
-		return t.fire + 1
+		return t.fireTime + 1
 	}
-	return t.fire
+	return t.fireTime
 }
 
 // keyOf returns an element's key, or "" if the stage is not keyed.
@@ -74,15 +74,17 @@ func (e *executableStage) keyOf(x *element) string {
 }
 
 // hasInputEnded reports whether the input is exhausted.
-func (e *executableStage) hasInputEnded() bool { return e.in == maxTime && len(e.pending) == 0 }
+func (e *executableStage) hasInputEnded() bool {
+	return e.inputWatermark == maxTime && len(e.pending) == 0
+}
 
 // firableTimers returns the timers that may fire, grouped by key and sorted by time.
 func (e *executableStage) firableTimers(now int64, flink bool) map[string][]*pendingTimer {
 	due := map[string][]*pendingTimer{}
 	for _, t := range e.timers {
-		ready := t.firingWatermark(flink) <= e.in
+		ready := t.firingWatermark(flink) <= e.inputWatermark
 		if e.timerFamilies[t.family] {
-			ready = t.fire <= now && !(flink && e.hasInputEnded())
+			ready = t.fireTime <= now && !(flink && e.hasInputEnded())
 		}
 		if ready {
 			due[t.key] = append(due[t.key], t)
@@ -90,7 +92,7 @@ func (e *executableStage) firableTimers(now int64, flink bool) map[string][]*pen
 	}
 	for _, list := range due {
 		slices.SortFunc(list, func(a, b *pendingTimer) int {
-			return cmp.Or(cmp.Compare(a.fire, b.fire), cmp.Compare(a.family, b.family), cmp.Compare(a.tag, b.tag))
+			return cmp.Or(cmp.Compare(a.fireTime, b.fireTime), cmp.Compare(a.family, b.family), cmp.Compare(a.tag, b.tag))
 		})
 	}
 	return due
@@ -101,23 +103,23 @@ func (e *executableStage) firableTimers(now int64, flink bool) map[string][]*pen
 func (e *executableStage) maxInputWatermark() int64 {
 	at := int64(maxTime)
 	for _, u := range e.producers {
-		at = min(at, u.out)
+		at = min(at, u.outputWatermark)
 	}
 	for _, x := range e.pending {
-		at = min(at, x.hold)
+		at = min(at, x.watermarkHold)
 	}
 	return at
 }
 
 // advanceOutputWatermark advances the output watermark, subject to timer holds, and reports whether it moved.
 func (e *executableStage) advanceOutputWatermark() bool {
-	at := e.in
+	at := e.inputWatermark
 	for _, t := range e.timers {
-		at = min(at, t.hold)
+		at = min(at, t.watermarkHold)
 	}
-	before := e.out
-	e.out = max(e.out, at)
-	return e.out > before
+	before := e.outputWatermark
+	e.outputWatermark = max(e.outputWatermark, at)
+	return e.outputWatermark > before
 }
 
 // enqueueElement enqueues the first encoded element in b and returns the remaining bytes.
@@ -125,7 +127,7 @@ func (e *executableStage) enqueueElement(from *executableStage, b []byte, hold, 
 	d := &decoder{b}
 	at := d.readTime()
 	d.expectBytes("windows and pane", 0, 0, 0, 1, 0x0f)
-	value := d.readBytes(e.size(d.b))
-	e.pending = append(e.pending, &element{from: from, at: at, value: slices.Clone(value), hold: max(at, hold), clock: clock})
+	value := d.readBytes(e.encodedValueSize(d.b))
+	e.pending = append(e.pending, &element{producer: from, timestamp: at, value: slices.Clone(value), watermarkHold: max(at, hold), earliestDeliveryTime: clock})
 	return d.b
 }

@@ -48,13 +48,13 @@ type Job struct {
 	// Until, if set, stops the job when it returns true. Use it with unbounded input.
 	Until func() bool
 
-	stages           []*executableStage
-	stagesByPriority []*executableStage // if set, stages in priority order; a stage runs only when all earlier ones are blocked
-	workers          []*Worker
-	nameCounter      int // counter for worker and token names
-	now              atomic.Int64
-	failState        map[string]bool // bundles whose state requests fail
-	toFinalize       []*Attempt      // attempts that requested finalization
+	stages                []*executableStage
+	stagesByPriority      []*executableStage // if set, stages in priority order; a stage runs only when all earlier ones are blocked
+	workers               []*Worker
+	nameCounter           int // counter for worker and token names
+	now                   atomic.Int64
+	bundlesWithStateFault map[string]bool // bundles whose state requests fail
+	toFinalize            []*Attempt      // attempts that requested finalization
 	// Tried counts bundle attempts, and Failed counts those that failed or were discarded.
 	Tried, Failed int
 }
@@ -70,10 +70,10 @@ func (j *Job) Run() (err error) {
 	if j.stages, err = planStages(j.Pipeline, j.Luck); err != nil {
 		return err
 	}
-	j.failState = map[string]bool{}
+	j.bundlesWithStateFault = map[string]bool{}
 	j.Engine.State.Page = 50 + j.Luck.IntN(300) // smaller pages make long jobs take minutes
 	j.Engine.State.Fail = func(r *fnpb.StateRequest) error {
-		if j.failState[r.GetInstructionId()] {
+		if j.bundlesWithStateFault[r.GetInstructionId()] {
 			return errors.New("injected state request failure")
 		}
 		return nil
@@ -143,7 +143,7 @@ func (j *Job) randomizePriorities() {
 
 // reassignKeys reassigns a stage's keys to workers.
 func (j *Job) reassignKeys(e *executableStage) {
-	clear(e.owners)
+	clear(e.workerByKey)
 	j.renewCacheTokens(e)
 }
 
@@ -151,9 +151,9 @@ func (j *Job) reassignKeys(e *executableStage) {
 func (j *Job) renewCacheTokens(e *executableStage) {
 	for w := range j.workers {
 		j.nameCounter++
-		e.tokens[w] = fmt.Append(nil, "token", j.nameCounter)
+		e.cacheTokens[w] = fmt.Append(nil, "token", j.nameCounter)
 		if j.Luck.IntN(4) == 0 && !j.Steady {
-			e.tokens[w] = nil
+			e.cacheTokens[w] = nil
 		}
 	}
 }
@@ -162,11 +162,11 @@ func (j *Job) renewCacheTokens(e *executableStage) {
 func (j *Job) advanceWatermarks() (moved bool) {
 	for _, i := range j.Luck.Perm(len(j.stages)) {
 		e := j.stages[i]
-		if to := e.maxInputWatermark(); to > e.in {
+		if to := e.maxInputWatermark(); to > e.inputWatermark {
 			if t := e.timerWatermarksUpTo(to, j.Flink); len(t) > 0 && j.Luck.IntN(4) == 0 {
 				to = pickRandom(j.Luck, t)
 			}
-			e.in, moved = to, true
+			e.inputWatermark, moved = to, true
 		}
 		moved = e.advanceOutputWatermark() || moved
 	}
@@ -174,10 +174,10 @@ func (j *Job) advanceWatermarks() (moved bool) {
 }
 
 // timerWatermarksUpTo returns the sorted watermarks at which event-time timers fire, limited to the open interval
-// (e.in, to).
+// (e.inputWatermark, to).
 func (e *executableStage) timerWatermarksUpTo(to int64, flink bool) (at []int64) {
 	for _, t := range e.timers {
-		if fires := t.firingWatermark(flink); fires > e.in && fires < to && !e.timerFamilies[t.family] {
+		if fires := t.firingWatermark(flink); fires > e.inputWatermark && fires < to && !e.timerFamilies[t.family] {
 			at = append(at, fires)
 		}
 	}
@@ -190,11 +190,11 @@ func (j *Job) advanceProcessingTime() bool {
 	next := int64(maxTime)
 	for _, e := range j.stages {
 		for _, x := range e.pending {
-			next = min(next, x.clock)
+			next = min(next, x.earliestDeliveryTime)
 		}
 		for _, t := range e.timers {
 			if e.timerFamilies[t.family] && !(j.Flink && e.hasInputEnded()) {
-				next = min(next, t.fire)
+				next = min(next, t.fireTime)
 			}
 		}
 	}
@@ -211,7 +211,7 @@ func (j *Job) advanceProcessingTime() bool {
 // checkFinished returns an error if work remains that can never be done.
 func (j *Job) checkFinished() error {
 	for _, e := range j.stages {
-		if len(e.pending) > 0 || len(e.timers) > 0 || e.out < maxTime {
+		if len(e.pending) > 0 || len(e.timers) > 0 || e.outputWatermark < maxTime {
 			return fmt.Errorf("fnengine: the job would wait forever:\n%s", j)
 		}
 	}
@@ -239,10 +239,10 @@ func (j *Job) String() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "after %d bundles, %d failed or discarded, at %d\n", j.Tried, j.Failed, j.Now())
 	for _, e := range j.stages {
-		fmt.Fprintf(&b, "%s: %d pending elements, watermarks %d and %d\n", e.transform, len(e.pending), e.in, e.out)
+		fmt.Fprintf(&b, "%s: %d pending elements, watermarks %d and %d\n", e.transform, len(e.pending), e.inputWatermark, e.outputWatermark)
 		for _, id := range slices.SortedFunc(maps.Keys(e.timers), func(a, b timerID) int { return strings.Compare(fmt.Sprint(a), fmt.Sprint(b)) }) {
 			t := e.timers[id]
-			fmt.Fprintf(&b, "  timer %s %s of %x at %d, holds %d\n", t.family, t.tag, t.key, t.fire, t.hold)
+			fmt.Fprintf(&b, "  timer %s %s of %x at %d, holds %d\n", t.family, t.tag, t.key, t.fireTime, t.watermarkHold)
 		}
 	}
 	return b.String()

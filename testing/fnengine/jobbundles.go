@@ -10,12 +10,12 @@ import (
 
 // A bundle is a set of elements and timers for one attempt.
 type bundle struct {
-	e        *executableStage
+	stage    *executableStage
 	worker   int
 	elements []*element
 	timers   []*pendingTimer
 	fault    injectedFault
-	a        *Attempt
+	attempt  *Attempt
 	size     int // number of elements to process; lowered if the bundle is split
 }
 
@@ -50,7 +50,7 @@ func (j *Job) chooseBundles() (list []*bundle) {
 // readyBundles groups a stage's deliverable elements and due timers into bundles, at most one per worker. Some workers
 // may get no bundle.
 func (j *Job) readyBundles(e *executableStage) (list []*bundle) {
-	if len(e.tokens) == 0 {
+	if len(e.cacheTokens) == 0 {
 		j.renewCacheTokens(e)
 	}
 	lanes, due := j.orderedQueues(e), e.firableTimers(j.Now(), j.Flink)
@@ -63,12 +63,12 @@ func (j *Job) readyBundles(e *executableStage) (list []*bundle) {
 	}
 	by := map[int]*bundle{}
 	for _, key := range slices.Sorted(maps.Keys(keys)) {
-		if _, ok := e.owners[key]; !ok || !e.keyed {
-			e.owners[key] = j.Luck.IntN(len(j.workers))
+		if _, ok := e.workerByKey[key]; !ok || !e.keyed {
+			e.workerByKey[key] = j.Luck.IntN(len(j.workers))
 		}
-		w := e.owners[key]
+		w := e.workerByKey[key]
 		if by[w] == nil {
-			by[w] = &bundle{e: e, worker: w}
+			by[w] = &bundle{stage: e, worker: w}
 			list = append(list, by[w])
 		} else if j.Luck.IntN(5) == 0 {
 			continue // defer this key's timers
@@ -95,23 +95,23 @@ func (j *Job) randomCountUpTo(n int) int {
 
 // An orderedElementQueue is a sequence of elements that must stay in order.
 type orderedElementQueue struct {
-	key  string
-	from *executableStage
-	list []*element
+	key      string
+	producer *executableStage
+	elements []*element
 }
 
 func (j *Job) orderedQueues(e *executableStage) (lanes []*orderedElementQueue) {
 	for _, x := range e.pending {
-		if x.clock > j.Now() {
+		if x.earliestDeliveryTime > j.Now() {
 			continue
 		}
 		key := e.keyOf(x)
-		i := slices.IndexFunc(lanes, func(l *orderedElementQueue) bool { return l.key == key && l.from == x.from })
+		i := slices.IndexFunc(lanes, func(l *orderedElementQueue) bool { return l.key == key && l.producer == x.producer })
 		if i < 0 || !e.keyed {
 			i = len(lanes)
-			lanes = append(lanes, &orderedElementQueue{key: key, from: x.from})
+			lanes = append(lanes, &orderedElementQueue{key: key, producer: x.producer})
 		}
-		lanes[i].list = append(lanes[i].list, x)
+		lanes[i].elements = append(lanes[i].elements, x)
 	}
 	return lanes
 }
@@ -121,8 +121,8 @@ func (j *Job) orderedQueues(e *executableStage) (lanes []*orderedElementQueue) {
 func (j *Job) interleaveQueues(b *bundle, lanes []*orderedElementQueue) (mixed []*element) {
 	var rest [][]*element
 	for _, l := range lanes {
-		if b.e.owners[l.key] == b.worker {
-			rest = append(rest, l.list[:j.randomCountUpTo(len(l.list))])
+		if b.stage.workerByKey[l.key] == b.worker {
+			rest = append(rest, l.elements[:j.randomCountUpTo(len(l.elements))])
 		}
 	}
 	for len(rest) > 0 {
@@ -150,9 +150,9 @@ func (j *Job) processBundles(list []*bundle) error {
 		if j.Luck.IntN(100) >= calm {
 			b.fault = 1 + injectedFault(j.Luck.IntN(int(numFaults-1)))
 		}
-		b.a = j.workers[b.worker].Begin(b.e.id, b.e.tokens[b.worker])
+		b.attempt = j.workers[b.worker].Begin(b.stage.id, b.stage.cacheTokens[b.worker])
 		if b.fault == faultStateRequest {
-			j.Engine.Locked(func() { j.failState[b.a.ID] = true })
+			j.Engine.Locked(func() { j.bundlesWithStateFault[b.attempt.ID] = true })
 		}
 	}
 	killed := map[int]bool{}
@@ -170,13 +170,13 @@ func (j *Job) processBundles(list []*bundle) error {
 	for _, i := range j.Luck.Perm(len(list)) {
 		b := list[i]
 		j.Tried++
-		answer, err := b.a.Result()
+		answer, err := b.attempt.Result()
 		switch {
 		case err == nil && b.fault == faultMalformedInput:
-			return fmt.Errorf("fnengine: %s accepted malformed elements", b.e.transform)
+			return fmt.Errorf("fnengine: %s accepted malformed elements", b.stage.transform)
 		case err != nil && (b.fault == faultNone || b.fault == faultDiscardResult) && !killed[b.worker]:
 			if j.Restarts == 0 {
-				return fmt.Errorf("fnengine: a bundle of %s failed: %w\n%s", b.e.transform, err, j)
+				return fmt.Errorf("fnengine: a bundle of %s failed: %w\n%s", b.stage.transform, err, j)
 			}
 			j.Failed++
 			j.Restarts--
@@ -186,7 +186,7 @@ func (j *Job) processBundles(list []*bundle) error {
 		case err != nil || b.fault == faultDiscardResult:
 			j.Failed++
 			if b.fault == faultDiscardResult || j.Luck.IntN(2) == 0 { // otherwise keep the cache token, to test that the worker recovers from its own failed bundle
-				j.renewCacheTokens(b.e)
+				j.renewCacheTokens(b.stage)
 			}
 		default:
 			if err := j.commitBundle(b, answer); err != nil {
@@ -207,49 +207,49 @@ func (j *Job) sendInput(b *bundle) {
 	if timersFirst {
 		b.sendTimers()
 	}
-	_ = b.a.Send(In, encodeElements(b.elements[:cut]))
+	_ = b.attempt.Send(In, encodeElements(b.elements[:cut]))
 	if b.fault == faultMalformedInput {
-		_ = b.a.Send(In, []byte("poison"))
+		_ = b.attempt.Send(In, []byte("poison"))
 	}
 	if len(b.timers) == 0 && j.Luck.IntN(5) == 0 {
-		answer, err := b.a.Split(In, j.Luck.Float64(), int64(len(b.elements)))
+		answer, err := b.attempt.Split(In, j.Luck.Float64(), int64(len(b.elements)))
 		if err == nil && len(answer.GetChannelSplits()) == 1 {
 			b.size = int(answer.GetChannelSplits()[0].GetFirstResidualElement())
 		}
 	}
-	_ = b.a.Send(In, encodeElements(b.elements[cut:]))
+	_ = b.attempt.Send(In, encodeElements(b.elements[cut:]))
 	if !timersFirst {
 		b.sendTimers()
 	}
-	_ = b.a.End()
+	_ = b.attempt.End()
 }
 
 func encodeElements(list []*element) (b []byte) {
 	for _, x := range list {
-		b = append(append(appendTime(b, x.at), 0, 0, 0, 1, 0x0f), x.value...)
+		b = append(append(appendTime(b, x.timestamp), 0, 0, 0, 1, 0x0f), x.value...)
 	}
 	return b
 }
 
 // sendTimers sends the timers, one family at a time.
 func (b *bundle) sendTimers() {
-	for _, family := range slices.Sorted(maps.Keys(b.e.timerFamilies)) {
+	for _, family := range slices.Sorted(maps.Keys(b.stage.timerFamilies)) {
 		var list []Timer
 		for _, t := range b.timers {
 			if t.family == family {
-				list = append(list, Timer{Key: t.key, Tag: t.tag, Fire: t.fire, Hold: t.hold})
+				list = append(list, Timer{Key: t.key, Tag: t.tag, Fire: t.fireTime, Hold: t.watermarkHold})
 			}
 		}
 		if len(list) > 0 {
-			_ = b.a.Fire(b.e.transform, family, EncodeTimers(list...))
+			_ = b.attempt.Fire(b.stage.transform, family, EncodeTimers(list...))
 		}
 	}
 }
 
 // commitBundle applies a bundle's effects.
 func (j *Job) commitBundle(b *bundle, answer *fnpb.ProcessBundleResponse) error {
-	e := b.e
-	b.a.Commit()
+	e := b.stage
+	b.attempt.Commit()
 	done := map[*element]bool{}
 	for _, x := range b.elements[:b.size] {
 		done[x] = true
@@ -259,16 +259,16 @@ func (j *Job) commitBundle(b *bundle, answer *fnpb.ProcessBundleResponse) error 
 		delete(e.timers, t.timerID)
 	}
 	for family := range e.timerFamilies {
-		for _, t := range DecodeTimers(b.a.Timers(e.transform, family)) {
+		for _, t := range DecodeTimers(b.attempt.Timers(e.transform, family)) {
 			id := timerID{t.Key, family, t.Tag}
 			if delete(e.timers, id); !t.Clear {
-				e.timers[id] = &pendingTimer{timerID: id, fire: t.Fire, hold: t.Hold}
+				e.timers[id] = &pendingTimer{timerID: id, fireTime: t.Fire, watermarkHold: t.Hold}
 			}
 		}
 	}
 	for _, port := range slices.Sorted(maps.Keys(e.sinkConsumers)) {
 		for _, to := range e.sinkConsumers[port] {
-			for out := b.a.Output(port); len(out) > 0; {
+			for out := b.attempt.Output(port); len(out) > 0; {
 				out = to.enqueueElement(e, out, minTime, 0)
 			}
 		}
@@ -287,7 +287,7 @@ func (j *Job) commitBundle(b *bundle, answer *fnpb.ProcessBundleResponse) error 
 		e.enqueueElement(e, r.GetApplication().GetElement(), hold, j.Now()+r.GetRequestedTimeDelay().AsDuration().Milliseconds())
 	}
 	if answer.GetRequiresFinalization() {
-		j.toFinalize = append(j.toFinalize, b.a)
+		j.toFinalize = append(j.toFinalize, b.attempt)
 	}
 	return nil
 }

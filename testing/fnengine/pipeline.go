@@ -13,15 +13,15 @@ import (
 )
 
 const (
-	urnImpulse = "beam:transform:impulse:v1"
-	urnFlatten = "beam:transform:flatten:v1"
-	urnParDo   = "beam:transform:pardo:v1"
-	urnPair    = "beam:transform:sdf_pair_with_restriction:v1"
-	urnSplit   = "beam:transform:sdf_split_and_size_restrictions:v1"
-	urnProcess = "beam:transform:sdf_process_sized_element_and_restrictions:v1"
-	urnBytes   = "beam:coder:bytes:v1"
-	urnKV      = "beam:coder:kv:v1"
-	urnDouble  = "beam:coder:double:v1"
+	urnImpulse              = "beam:transform:impulse:v1"
+	urnFlatten              = "beam:transform:flatten:v1"
+	urnParDo                = "beam:transform:pardo:v1"
+	urnPairWithRestriction  = "beam:transform:sdf_pair_with_restriction:v1"
+	urnSplitRestrictions    = "beam:transform:sdf_split_and_size_restrictions:v1"
+	urnProcessSizedElements = "beam:transform:sdf_process_sized_element_and_restrictions:v1"
+	urnBytes                = "beam:coder:bytes:v1"
+	urnKV                   = "beam:coder:kv:v1"
+	urnDouble               = "beam:coder:double:v1"
 )
 
 // A planner divides a pipeline into executable stages. A splittable DoFn expands into three transforms, of which the
@@ -34,7 +34,7 @@ type planner struct {
 	// consumers maps a collection to the stages that read it.
 	consumers      map[string][]*executableStage
 	impulseOutputs map[string]bool // impulse outputs
-	all            []*executableStage
+	stages         []*executableStage
 }
 
 // planStages divides a pipeline into stages, placing flattens at random.
@@ -62,7 +62,7 @@ func planStages(p *pipepb.Pipeline, rng *rand.Rand) ([]*executableStage, error) 
 			pl.addParDo(id, t)
 		}
 	}
-	for _, e := range pl.all {
+	for _, e := range pl.stages {
 		for port, collection := range e.sinkCollections {
 			e.sinkConsumers[port] = pl.consumersOf(collection)
 			for _, to := range e.sinkConsumers[port] {
@@ -70,7 +70,7 @@ func planStages(p *pipepb.Pipeline, rng *rand.Rand) ([]*executableStage, error) 
 			}
 		}
 	}
-	return pl.all, nil
+	return pl.stages, nil
 }
 
 // soleValue returns the single value in m.
@@ -103,10 +103,10 @@ func (pl *planner) addParDo(id string, t *pipepb.PTransform) {
 		return p
 	}
 	pl.addStage(in, map[string]*pipepb.PTransform{
-		id + ".pair":  part(urnPair, in, map[string]string{"o": paired}),
-		id + ".split": part(urnSplit, paired, map[string]string{"o": cut}),
+		id + ".pair":  part(urnPairWithRestriction, in, map[string]string{"o": paired}),
+		id + ".split": part(urnSplitRestrictions, paired, map[string]string{"o": cut}),
 	}, id+".split", nil)
-	pl.addStage(cut, map[string]*pipepb.PTransform{id + ".process": part(urnProcess, cut, t.GetOutputs())}, id+".process", nil)
+	pl.addStage(cut, map[string]*pipepb.PTransform{id + ".process": part(urnProcessSizedElements, cut, t.GetOutputs())}, id+".process", nil)
 }
 
 func (pl *planner) addKVCoder(parts ...string) string {
@@ -124,10 +124,10 @@ func (pl *planner) addCollection(id, coder string) string {
 // outputs are the outputs of its last transform.
 func (pl *planner) addStage(in string, transforms map[string]*pipepb.PTransform, last string, payload *pipepb.ParDoPayload) {
 	e := &executableStage{
-		id: "run " + last, transform: last, size: func(b []byte) int { return pl.encodedSize(pl.Pcollections[in].GetCoderId(), b) },
+		id: "run " + last, transform: last, encodedValueSize: func(b []byte) int { return pl.encodedSize(pl.Pcollections[in].GetCoderId(), b) },
 		keyed: len(payload.GetStateSpecs())+len(payload.GetTimerFamilySpecs()) > 0, timerFamilies: map[string]bool{},
-		sinkCollections: map[string]string{}, sinkConsumers: map[string][]*executableStage{}, in: minTime, out: minTime,
-		timers: map[timerID]*pendingTimer{}, owners: map[string]int{}, tokens: map[int][]byte{},
+		sinkCollections: map[string]string{}, sinkConsumers: map[string][]*executableStage{}, inputWatermark: minTime, outputWatermark: minTime,
+		timers: map[timerID]*pendingTimer{}, workerByKey: map[string]int{}, cacheTokens: map[int][]byte{},
 	}
 	for family, spec := range payload.GetTimerFamilySpecs() {
 		e.timerFamilies[family] = spec.GetTimeDomain() == pipepb.TimeDomain_PROCESSING_TIME
@@ -148,10 +148,10 @@ func (pl *planner) addStage(in string, transforms map[string]*pipepb.PTransform,
 		WindowingStrategies: pl.WindowingStrategies, StateApiServiceDescriptor: address, TimerApiServiceDescriptor: address,
 	}
 	if pl.impulseOutputs[in] {
-		e.pending = append(e.pending, &element{at: minTime, hold: minTime, value: []byte{0}})
+		e.pending = append(e.pending, &element{timestamp: minTime, watermarkHold: minTime, value: []byte{0}})
 	}
 	pl.consumers[in] = append(pl.consumers[in], e)
-	pl.all = append(pl.all, e)
+	pl.stages = append(pl.stages, e)
 }
 
 // newPortTransform creates a data source or sink transform for a collection.

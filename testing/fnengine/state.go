@@ -85,10 +85,10 @@ func (e *Engine) serveState(m *fnpb.StateRequest) *fnpb.StateResponse {
 	case *fnpb.StateRequest_Get:
 		out.Response = &fnpb.StateResponse_Get{Get: e.statePage(a.bagContents(bag), r.Get.GetContinuationToken())}
 	case *fnpb.StateRequest_Append:
-		a.bags[bag] = append(append([]byte(nil), a.bagContents(bag)...), r.Append.GetData()...)
+		a.writtenBags[bag] = append(append([]byte(nil), a.bagContents(bag)...), r.Append.GetData()...)
 		out.Response = &fnpb.StateResponse_Append{Append: &fnpb.StateAppendResponse{}}
 	case *fnpb.StateRequest_Clear:
-		a.bags[bag] = nil
+		a.writtenBags[bag] = nil
 		out.Response = &fnpb.StateResponse_Clear{Clear: &fnpb.StateClearResponse{}}
 	default:
 		out.Error = fmt.Sprintf("unsupported state request %T", r)

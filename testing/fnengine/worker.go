@@ -14,10 +14,10 @@ type Worker struct {
 	e  *Engine
 	id string
 
-	control      fnpb.BeamFnControl_ControlServer
-	sending      sync.Mutex // serializes sends on control
-	disconnected chan struct{}
-	kill         chan struct{} // closed by Kill
+	control       fnpb.BeamFnControl_ControlServer
+	controlSendMu sync.Mutex // serializes sends on control
+	disconnected  chan struct{}
+	kill          chan struct{} // closed by Kill
 
 	// Guarded by the engine's mu.
 	data      fnpb.BeamFnData_DataServer
@@ -42,7 +42,7 @@ func (e *Engine) Control(s fnpb.BeamFnControl_ControlServer) error {
 	w := &Worker{e: e, id: workerID(s.Context()), control: s, disconnected: make(chan struct{}), kill: make(chan struct{}),
 		responses: map[string]chan *fnpb.InstructionResponse{}}
 	e.mu.Lock()
-	e.workers[w.id], e.known[w.id] = w, true
+	e.workers[w.id], e.seenWorkers[w.id] = w, true
 	e.changed.Broadcast()
 	e.mu.Unlock()
 	received := make(chan struct{})
@@ -101,9 +101,9 @@ func (w *Worker) sendInstruction(id string, r *fnpb.InstructionRequest) (wait fu
 	w.responses[id] = c
 	w.e.mu.Unlock()
 	r.InstructionId = id
-	w.sending.Lock()
+	w.controlSendMu.Lock()
 	err := w.control.Send(r)
-	w.sending.Unlock()
+	w.controlSendMu.Unlock()
 	return func() (*fnpb.InstructionResponse, error) {
 		if err != nil {
 			return nil, err
@@ -128,8 +128,8 @@ func (w *Worker) Ask(r *fnpb.InstructionRequest) (*fnpb.InstructionResponse, err
 func (e *Engine) newID(kind string) string {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	e.next++
-	return kind + "-" + strconv.Itoa(e.next)
+	e.idCounter++
+	return kind + "-" + strconv.Itoa(e.idCounter)
 }
 
 // Data implements the data service.
@@ -139,7 +139,7 @@ func (e *Engine) Data(s fnpb.BeamFnData_DataServer) error {
 	switch w := e.workers[id]; {
 	case w != nil:
 		w.data = s
-	case !e.known[id]:
+	case !e.seenWorkers[id]:
 		e.recordViolation("worker %q opened a data channel without a control channel", id)
 	}
 	e.changed.Broadcast()
@@ -178,11 +178,11 @@ func (e *Engine) handleOutput(worker string, m *fnpb.Elements) {
 		switch to := (endpoint{transform, family}); {
 		case a == nil:
 			e.recordViolation("worker %s sent output for unknown bundle %q", worker, id)
-		case a.closed[to] || !a.ends[to]:
+		case a.closedOutputs[to] || !a.outputEndpoints[to]:
 			e.recordViolation("worker %s sent output of %s to unknown or closed endpoint %v", worker, id, to)
 		default:
-			a.out[to] = append(a.out[to], data...)
-			a.closed[to] = last
+			a.outputData[to] = append(a.outputData[to], data...)
+			a.closedOutputs[to] = last
 		}
 	}
 	for _, d := range m.GetData() {

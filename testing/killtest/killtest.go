@@ -32,14 +32,14 @@ type Program struct {
 
 // These environment variables select a subprocess's program and directory.
 const (
-	programVariable = "MILLRACE_KILLTEST_PROGRAM"
-	dirVariable     = "MILLRACE_KILLTEST_FOLDER"
+	programEnvVar = "MILLRACE_KILLTEST_PROGRAM"
+	dirEnvVar     = "MILLRACE_KILLTEST_FOLDER"
 )
 
 // Main implements TestMain for tests that kill the given programs. In a subprocess, it runs the selected program
 // instead of the tests.
 func Main(m *testing.M, programs ...Program) int {
-	name := os.Getenv(programVariable)
+	name := os.Getenv(programEnvVar)
 	if name == "" {
 		return m.Run()
 	}
@@ -48,7 +48,7 @@ func Main(m *testing.M, programs ...Program) int {
 		fmt.Fprintf(os.Stderr, "unknown program %q\n", name)
 		return 1
 	}
-	if err := programs[i].Run(os.Getenv(dirVariable)); err != nil {
+	if err := programs[i].Run(os.Getenv(dirEnvVar)); err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		return 1
 	}
@@ -96,7 +96,7 @@ func (p Program) newDir(t *testing.T) string {
 
 func (p Program) command(dir string) *exec.Cmd {
 	cmd := exec.Command(os.Args[0])
-	cmd.Env = append(os.Environ(), programVariable+"="+p.Name, dirVariable+"="+dir)
+	cmd.Env = append(os.Environ(), programEnvVar+"="+p.Name, dirEnvVar+"="+dir)
 	return cmd
 }
 

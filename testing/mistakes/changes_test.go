@@ -29,8 +29,8 @@ type mirrorInTwo struct{ placeInTwo }
 func (mirrorInTwo) Changelog() (sink.Changelog, string) { return sink.Appends, "" }
 func (mirrorInTwo) Mirrors()                            {}
 
-// corrected returns a windowing strategy in which late elements update earlier results.
-func corrected(panes model.PaneMode) strategy {
+// lateUpdateStrategy returns a windowing strategy in which late elements update earlier results.
+func lateUpdateStrategy(panes model.PaneMode) strategy {
 	return strategy{Windows: minutes, Lateness: day, Panes: panes}
 }
 
@@ -38,16 +38,16 @@ func toFlight(kv pair) flight { return flight{From: kv.Key} }
 
 func toRecord(kv pair) kafkaio.Record { return kafkaio.Record{Key: []byte(kv.Key)} }
 
-var shop = kafkaio.Cluster{Brokers: []string{"localhost:9092"}}
+var testKafkaCluster = kafkaio.Cluster{Brokers: []string{"localhost:9092"}}
 
-// changelogs are cases that write updating results to sinks that cannot accept them.
-var changelogs = []mistake{
+// changelogSinkCases are cases that write updating results to sinks that cannot accept them.
+var changelogSinkCases = []mistake{
 	{"retractions for a sink", func(p *model.Pipeline) {
-		sums := transforms.CombinePerKey(transforms.Window(somePairs(p), corrected(model.Retracting)), transforms.Sum)
+		sums := transforms.CombinePerKey(transforms.Window(somePairs(p), lateUpdateStrategy(model.Retracting)), transforms.Sum)
 		transforms.Write(sums, place[pair]{})
 	}},
 	{"retractions for text", func(p *model.Pipeline) {
-		sums := transforms.CombinePerKey(transforms.Window(somePairs(p), corrected(model.Retracting)), transforms.Sum)
+		sums := transforms.CombinePerKey(transforms.Window(somePairs(p), lateUpdateStrategy(model.Retracting)), transforms.Sum)
 		textio.Write(transforms.Keys(sums), "out", textio.WriteOptions{})
 	}},
 	{"a table for CSV", func(p *model.Pipeline) {
@@ -56,23 +56,23 @@ var changelogs = []mistake{
 	}},
 	{"a table for a topic", func(p *model.Pipeline) {
 		table := transforms.Table(somePairs(p))
-		kafkaio.Write(transforms.Map(table, toRecord), kafkaio.WriteOptions{Cluster: shop, Topic: "sums"})
+		kafkaio.Write(transforms.Map(table, toRecord), kafkaio.WriteOptions{Cluster: testKafkaCluster, Topic: "sums"})
 	}},
 	{"corrections without retractions for CSV with changes", func(p *model.Pipeline) {
-		sums := transforms.CombinePerKey(transforms.Window(somePairs(p), corrected(model.Accumulating)), transforms.Sum)
+		sums := transforms.CombinePerKey(transforms.Window(somePairs(p), lateUpdateStrategy(model.Accumulating)), transforms.Sum)
 		csvio.Write(transforms.Map(sums, toFlight), "out", csvio.WriteOptions{ChangeColumn: "change"})
 	}},
 	{"a column for changes that a field has", func(p *model.Pipeline) {
 		csvio.Write(transforms.Create[flight](p), "out", csvio.WriteOptions{ChangeColumn: "from"})
 	}},
 	{"parts of sums for a topic with upserts", func(p *model.Pipeline) {
-		sums := transforms.CombinePerKey(transforms.Window(somePairs(p), corrected(model.Discarding)), transforms.Sum)
-		kafkaio.Write(transforms.Map(sums, toRecord), kafkaio.WriteOptions{Cluster: shop, Topic: "sums", Upserts: true})
+		sums := transforms.CombinePerKey(transforms.Window(somePairs(p), lateUpdateStrategy(model.Discarding)), transforms.Sum)
+		kafkaio.Write(transforms.Map(sums, toRecord), kafkaio.WriteOptions{Cluster: testKafkaCluster, Topic: "sums", Upserts: true})
 	}},
 	{"panes for a topic with upserts that may overtake each other", func(p *model.Pipeline) {
-		sums := transforms.CombinePerKey(transforms.Window(somePairs(p), corrected(model.Accumulating)), transforms.Sum)
+		sums := transforms.CombinePerKey(transforms.Window(somePairs(p), lateUpdateStrategy(model.Accumulating)), transforms.Sum)
 		records := transforms.Map(transforms.Reshuffle(sums), toRecord)
-		kafkaio.Write(records, kafkaio.WriteOptions{Cluster: shop, Topic: "sums", Upserts: true})
+		kafkaio.Write(records, kafkaio.WriteOptions{Cluster: testKafkaCluster, Topic: "sums", Upserts: true})
 	}},
 	{"upserts without keys", func(p *model.Pipeline) { transforms.Write(somePairs(p), placeByKey[pair]{}) }},
 	{"upserts in several shards", func(p *model.Pipeline) { transforms.Write(somePairs(p), placeInTwo{}) }},

@@ -60,9 +60,9 @@ func readRows(o csvio.Options[flight]) func(*model.Pipeline) {
 	return func(p *model.Pipeline) { csvio.Read(p, "*.csv", o) }
 }
 
-// readOdd reads a source whose element type only one case uses. Wrapping it in a standIn avoids instantiating Read for
+// readWithoutInstantiating reads a source whose element type only one case uses. Wrapping it in a standIn avoids instantiating Read for
 // that type.
-func readOdd(src any) func(*model.Pipeline) {
+func readWithoutInstantiating(src any) func(*model.Pipeline) {
 	return func(p *model.Pipeline) { transforms.Read(p, standIn{src: src}) }
 }
 
@@ -75,25 +75,25 @@ type standIn struct {
 func (s standIn) Unwrap() any { return s.src }
 
 var rows = []mistake{
-	{"rows that are no structs", readOdd(csvio.Source("*.csv", csvio.Options[int]{}))},
-	{"rows without fields", readOdd(csvio.Source("*.csv", csvio.Options[struct{}]{}))},
-	{"rows with wrong fields", readOdd(csvio.Source("*.csv", csvio.Options[wrong]{}))},
+	{"rows that are no structs", readWithoutInstantiating(csvio.Source("*.csv", csvio.Options[int]{}))},
+	{"rows without fields", readWithoutInstantiating(csvio.Source("*.csv", csvio.Options[struct{}]{}))},
+	{"rows with wrong fields", readWithoutInstantiating(csvio.Source("*.csv", csvio.Options[wrong]{}))},
 	{"columns that there are not", readRows(csvio.Options[flight]{Columns: []string{"from", "FROM", "airline"}})},
 	{"columns twice", readRows(csvio.Options[flight]{Columns: []string{"From", "From", "To"}})},
 	{"a comma that is a letter", readRows(csvio.Options[flight]{Comma: 'x'})},
 	{"options out of range", readRows(csvio.Options[flight]{Comment: ',', SkipLines: -1, Null: []string{""}, OutOfOrderness: time.Second})},
-	{"columns for no field", readOdd(csvio.Source("*.csv", csvio.Options[alike]{Columns: []string{"x"}}))},
-	{"a column for two fields", readOdd(csvio.Source("*.csv", csvio.Options[alike]{Columns: []string{"Ab"}}))},
+	{"columns for no field", readWithoutInstantiating(csvio.Source("*.csv", csvio.Options[alike]{Columns: []string{"x"}}))},
+	{"a column for two fields", readWithoutInstantiating(csvio.Source("*.csv", csvio.Options[alike]{Columns: []string{"Ab"}}))},
 	{"quotes that contradict each other", readRows(csvio.Options[flight]{Quote: ',', Escape: 'x', NoQuotes: true, InlineComments: true})},
 	{"a decimal sign that is none", readRows(csvio.Options[flight]{Decimal: ';'})},
 	{"a sign of thousands that is none", readRows(csvio.Options[flight]{Thousands: 'k'})},
 	{"one sign for thousands and fractions", readRows(csvio.Options[flight]{Thousands: '.'})},
-	{"a name with a comma", readOdd(csvio.Source("*.csv", csvio.Options[windy]{}))},
+	{"a name with a comma", readWithoutInstantiating(csvio.Source("*.csv", csvio.Options[windy]{}))},
 	{"rows that cannot be written", func(p *model.Pipeline) { csvio.Write(transforms.Create[guest](p), "out", csvio.WriteOptions{}) }},
 }
 
 var times = []mistake{
-	{"times with wrong layouts", readOdd(csvio.Source("*.csv", csvio.Options[many]{}))},
+	{"times with wrong layouts", readWithoutInstantiating(csvio.Source("*.csv", csvio.Options[many]{}))},
 	{"a zone for no times", readRows(csvio.Options[flight]{Zone: time.UTC})},
 	{"a last day for no dates", readRows(csvio.Options[flight]{LastDay: time.Unix(0, 0)})},
 	{"the zone of the machine", readRows(csvio.Options[flight]{Zone: time.Local})},

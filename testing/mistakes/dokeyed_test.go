@@ -22,8 +22,8 @@ type closing struct{ visits }
 
 func (closing) OnTimer(context.Context, string) error { return nil }
 
-// keyed are cases in which the methods or input of a ParDoKeyed are incompatible with its state cells.
-var keyed = []mistake{
+// parDoKeyedCases are cases in which the methods or input of a ParDoKeyed are incompatible with its state cells.
+var parDoKeyedCases = []mistake{
 	{"a timer without OnTimer", func(p *model.Pipeline) {
 		transforms.ParDoKeyed(somePairs(p), visits{state.NewEventTimer("reminder")})
 	}},
@@ -45,8 +45,8 @@ var keyed = []mistake{
 	}},
 }
 
-// cells are cases with invalid state cell declarations.
-var cells = []mistake{
+// stateCellCases are cases with invalid state cell declarations.
+var stateCellCases = []mistake{
 	{"a cell without a constructor", func(p *model.Pipeline) { transforms.ParDoKeyed(somePairs(p), visits{state.Value[int]{}}) }},
 	{"an empty cell in a list", func(p *model.Pipeline) {
 		transforms.DoKeyed(somePairs(p), []state.Cell{state.Value[int]{}}, func(context.Context, *transforms.Keyed[string, int], transforms.Output[int]) error { return nil })

@@ -25,8 +25,8 @@ func readJSON(o jsonio.Options[sale]) func(*model.Pipeline) {
 type withChannel struct{ C chan int }
 
 var objects = []mistake{
-	{"rows without fields", readOdd(jsonio.Source("*.json", jsonio.Options[noFields]{}))},
-	{"a field that JSON cannot hold", readOdd(jsonio.Source("*.json", jsonio.Options[withChannel]{}))},
+	{"rows without fields", readWithoutInstantiating(jsonio.Source("*.json", jsonio.Options[noFields]{}))},
+	{"a field that JSON cannot hold", readWithoutInstantiating(jsonio.Source("*.json", jsonio.Options[withChannel]{}))},
 	{"an unknown layout", readJSON(jsonio.Options[sale]{Layout: 9})},
 	{"disorder without times", readJSON(jsonio.Options[sale]{OutOfOrderness: time.Second})},
 	{"a unit without a field", readJSON(jsonio.Options[sale]{TimeUnit: time.Second})},
@@ -39,7 +39,7 @@ var objects = []mistake{
 	{"a number without a unit", readJSON(jsonio.Options[sale]{TimeField: "cents"})},
 	{"a time field that is no time", readJSON(jsonio.Options[sale]{TimeField: "paid"})},
 	{"a time field that there is not", readJSON(jsonio.Options[sale]{TimeField: "when"})},
-	{"a time field in a map", readOdd(jsonio.Source("*.json", jsonio.Options[map[string]int]{TimeField: "at"}))},
+	{"a time field in a map", readWithoutInstantiating(jsonio.Source("*.json", jsonio.Options[map[string]int]{TimeField: "at"}))},
 	{"changes in the field of the row", func(p *model.Pipeline) {
 		jsonio.Write(transforms.Create(p, sale{}), "out", jsonio.WriteOptions{ChangeColumn: "row"})
 	}},
@@ -80,18 +80,18 @@ type (
 )
 
 var columns = []mistake{
-	{"rows that are no structs", readOdd(parquetio.Source("*.parquet", parquetio.Options[int]{}))},
-	{"an unknown option", readOdd(parquetio.Source("*.parquet", parquetio.Options[oddOption]{}))},
-	{"a scale out of range", readOdd(parquetio.Source("*.parquet", parquetio.Options[oddScale]{}))},
-	{"a date with a unit", readOdd(parquetio.Source("*.parquet", parquetio.Options[dateAndUnit]{}))},
-	{"an option of another type", readOdd(parquetio.Source("*.parquet", parquetio.Options[datedText]{}))},
-	{"two fields for a column", readOdd(parquetio.Source("*.parquet", parquetio.Options[oneName]{}))},
-	{"a map with structs for keys", readOdd(parquetio.Source("*.parquet", parquetio.Options[structKeys]{}))},
-	{"a pointer to a pointer", readOdd(parquetio.Source("*.parquet", parquetio.Options[twoNulls]{}))},
-	{"an embedded pointer", readOdd(parquetio.Source("*.parquet", parquetio.Options[embedding]{}))},
-	{"a type in itself", readOdd(parquetio.Source("*.parquet", parquetio.Options[chain]{}))},
-	{"a field without columns", readOdd(parquetio.Source("*.parquet", parquetio.Options[hiding]{}))},
-	{"a field that no column can hold", readOdd(parquetio.Source("*.parquet", parquetio.Options[withChannel]{}))},
+	{"rows that are no structs", readWithoutInstantiating(parquetio.Source("*.parquet", parquetio.Options[int]{}))},
+	{"an unknown option", readWithoutInstantiating(parquetio.Source("*.parquet", parquetio.Options[oddOption]{}))},
+	{"a scale out of range", readWithoutInstantiating(parquetio.Source("*.parquet", parquetio.Options[oddScale]{}))},
+	{"a date with a unit", readWithoutInstantiating(parquetio.Source("*.parquet", parquetio.Options[dateAndUnit]{}))},
+	{"an option of another type", readWithoutInstantiating(parquetio.Source("*.parquet", parquetio.Options[datedText]{}))},
+	{"two fields for a column", readWithoutInstantiating(parquetio.Source("*.parquet", parquetio.Options[oneName]{}))},
+	{"a map with structs for keys", readWithoutInstantiating(parquetio.Source("*.parquet", parquetio.Options[structKeys]{}))},
+	{"a pointer to a pointer", readWithoutInstantiating(parquetio.Source("*.parquet", parquetio.Options[twoNulls]{}))},
+	{"an embedded pointer", readWithoutInstantiating(parquetio.Source("*.parquet", parquetio.Options[embedding]{}))},
+	{"a type in itself", readWithoutInstantiating(parquetio.Source("*.parquet", parquetio.Options[chain]{}))},
+	{"a field without columns", readWithoutInstantiating(parquetio.Source("*.parquet", parquetio.Options[hiding]{}))},
+	{"a field that no column can hold", readWithoutInstantiating(parquetio.Source("*.parquet", parquetio.Options[withChannel]{}))},
 	{"a time column without a field", readParquet(parquetio.Options[sale]{TimeColumn: "when"})},
 	{"a time column that is no time", readParquet(parquetio.Options[sale]{TimeColumn: "cents"})},
 	{"a time column whose null is a time", readParquet(parquetio.Options[sale]{TimeColumn: "sent"})},

@@ -27,8 +27,8 @@ func patternOf(steps ...transforms.Step[int]) transforms.Pattern[int] {
 
 func matched(string, transforms.Match[int]) int { return 0 }
 
-// verbs are cases that pass a nil function to a transform.
-var verbs = []mistake{
+// nilFunctionCases are cases that pass a nil function to a transform.
+var nilFunctionCases = []mistake{
 	{"Map", func(p *model.Pipeline) { transforms.Map[int, int](someInts(p), nil) }},
 	{"Map named double", func(p *model.Pipeline) { transforms.Map[int, int](someInts(p), nil, model.Name("double")) }},
 	{"MapElement", func(p *model.Pipeline) { transforms.MapElement[int, int](someInts(p), nil) }},
@@ -80,8 +80,8 @@ var verbs = []mistake{
 	}},
 }
 
-// followers are cases that use the output of an invalid transform. Only the first error is reported.
-var followers = []mistake{
+// downstreamOfErrorCases are cases that use the output of an invalid transform. Only the first error is reported.
+var downstreamOfErrorCases = []mistake{
 	{"Map, GroupByKey, and ForEach", func(p *model.Pipeline) {
 		wrong := transforms.Filter(somePairs(p), nil)
 		transforms.ForEachElement(transforms.GroupByKey(transforms.Map(wrong, func(p pair) pair { return p })), nil)
@@ -101,8 +101,8 @@ var followers = []mistake{
 	}},
 }
 
-// functions are cases that pass invalid functions or parameters to a transform.
-var functions = []mistake{
+// invalidArgumentCases are cases that pass invalid functions or parameters to a transform.
+var invalidArgumentCases = []mistake{
 	{"two mistakes in one pipeline", func(p *model.Pipeline) {
 		ints := someInts(p)
 		transforms.Filter(ints, nil)
@@ -130,7 +130,7 @@ var functions = []mistake{
 		transforms.Async(transforms.Values(transforms.Table(somePairs(p))), transforms.Calls{AtOnce: 1}, succeed)
 	}},
 	{"Async that lets panes overtake each other", func(p *model.Pipeline) {
-		sums := transforms.CombinePerKey(transforms.Window(somePairs(p), corrected(model.Accumulating)), transforms.Sum)
+		sums := transforms.CombinePerKey(transforms.Window(somePairs(p), lateUpdateStrategy(model.Accumulating)), transforms.Sum)
 		transforms.Async(transforms.Values(sums), transforms.Calls{AtOnce: 1, Unordered: true}, succeed)
 	}},
 	{"AsyncBatches of nothing", func(p *model.Pipeline) {
@@ -250,8 +250,8 @@ var functions = []mistake{
 	{"an option that is nil", func(p *model.Pipeline) { transforms.Map(someInts(p), same, model.Name("double"), nil) }},
 }
 
-// names are cases with invalid or conflicting transform names.
-var names = []mistake{
+// transformNameCases are cases with invalid or conflicting transform names.
+var transformNameCases = []mistake{
 	{"a name twice", func(p *model.Pipeline) {
 		transforms.Map(someInts(p), same, model.Name("double"))
 		transforms.Map(someInts(p), same, model.Name("double"))
@@ -280,8 +280,8 @@ var names = []mistake{
 	}},
 }
 
-// late are cases that misuse LateData.
-var late = []mistake{
+// lateDataCases are cases that misuse LateData.
+var lateDataCases = []mistake{
 	{"LateData of Map", func(p *model.Pipeline) {
 		var late model.LateData[int]
 		transforms.Map(someInts(p), same, late.To())

@@ -110,7 +110,7 @@ var connectors = []mistake{
 	}},
 	{"Kafka to write with an unknown partitioner, and a function for that", func(p *model.Pipeline) {
 		kafkaio.Write(transforms.Create[kafkaio.Record](p), kafkaio.WriteOptions{
-			Cluster: shop, Topic: "orders", Partitioner: 9, Partition: func(*kafkaio.Record, int) int { return 0 },
+			Cluster: testKafkaCluster, Topic: "orders", Partitioner: 9, Partition: func(*kafkaio.Record, int) int { return 0 },
 		})
 	}},
 	{"an outbox without a name and a function", func(p *model.Pipeline) { transforms.Write(someInts(p), outbox.Sink[int]("", nil)) }},

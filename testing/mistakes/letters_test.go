@@ -16,7 +16,7 @@ func countAll[T any](c model.PCollection[T]) {
 }
 
 // Some of these cases also use the dead-letter collection, to check that doing so causes no second error.
-var letters = []mistake{
+var deadLetterCases = []mistake{
 	{"DeadLetters without a function", func(p *model.Pipeline) {
 		var bad transforms.DeadLetters[int]
 		transforms.TryMap[int, int](someInts(p), nil, bad.To())

@@ -23,22 +23,22 @@ type mistake struct {
 }
 
 var topics = map[string][]mistake{
-	"verbs-without-a-function": verbs,
-	"what-follows-a-mistake":   followers,
-	"functions":                functions,
-	"names":                    names,
+	"verbs-without-a-function": nilFunctionCases,
+	"what-follows-a-mistake":   downstreamOfErrorCases,
+	"functions":                invalidArgumentCases,
+	"names":                    transformNameCases,
 	"inputs":                   inputs,
 	"windows":                  windows,
 	"triggers":                 strategies,
 	"panes":                    panes,
 	"metrics":                  metricErrors,
-	"changes-for-sinks":        changelogs,
-	"types":                    types,
-	"side-inputs":              sides,
-	"ParDoKeyed":               keyed,
-	"cells":                    cells,
-	"late-data":                late,
-	"dead-letters":             letters,
+	"changes-for-sinks":        changelogSinkCases,
+	"types":                    unencodableTypeCases,
+	"side-inputs":              sideInputCases,
+	"ParDoKeyed":               parDoKeyedCases,
+	"cells":                    stateCellCases,
+	"late-data":                lateDataCases,
+	"dead-letters":             deadLetterCases,
 	"sources":                  sources,
 	"connectors":               connectors,
 	"postgresql":               postgresql,
@@ -86,13 +86,13 @@ func errorOf(t *testing.T, m mistake) string {
 	if e := new(model.BuildError); !errors.As(err, &e) {
 		t.Errorf("%s: %T is not a BuildError", m.what, err)
 	}
-	return asInMain(err.Error(), m.build)
+	return relativizeLocations(err.Error(), m.build)
 }
 
 var site = regexp.MustCompile(`\w+_test\.go:\d+`)
 
-// asInMain rewrites the source locations in text as if build started on line 1 of main.go.
-func asInMain(text string, build func(*model.Pipeline)) string {
+// relativizeLocations rewrites the source locations in text as if build started on line 1 of main.go.
+func relativizeLocations(text string, build func(*model.Pipeline)) string {
 	at := reflect.ValueOf(build).Pointer()
 	file, first := runtime.FuncForPC(at).FileLine(at)
 	file = file[strings.LastIndexByte(file, '/')+1:]
@@ -118,10 +118,10 @@ func TestAllConstructionErrorsAreCovered(t *testing.T) {
 	excused := map[string]bool{}
 	for _, text := range texts {
 		by := text.Func
-		if folder, _, _ := strings.Cut(by, "."); elsewhere[folder] != "" {
+		if folder, _, _ := strings.Cut(by, "."); nonConstructionErrors[folder] != "" {
 			by = folder
 		}
-		if elsewhere[by] != "" {
+		if nonConstructionErrors[by] != "" {
 			excused[by] = true
 			continue
 		}
@@ -129,27 +129,27 @@ func TestAllConstructionErrorsAreCovered(t *testing.T) {
 			t.Errorf("%s returns an error that no test case covers: %q\nadd a case, and run: go test ./testing/mistakes -rewrite", text.Func, text.Format)
 		}
 	}
-	for name := range elsewhere {
+	for name := range nonConstructionErrors {
 		if !excused[name] {
 			t.Errorf("%s returns no error during pipeline construction; remove it from the list of exceptions", name)
 		}
 	}
 }
 
-var verb = regexp.MustCompile(`%(\[\d\])?[-+#.\d]*[a-zA-Z]`)
+var formatVerbPattern = regexp.MustCompile(`%(\[\d\])?[-+#.\d]*[a-zA-Z]`)
 
 // pattern returns a regular expression that matches any message that fmt.Errorf produces from format.
 func pattern(format string) *regexp.Regexp {
-	parts := verb.Split(format, -1)
+	parts := formatVerbPattern.Split(format, -1)
 	for i, p := range parts {
 		parts[i] = regexp.QuoteMeta(p)
 	}
 	return regexp.MustCompile(strings.Join(parts, ".*"))
 }
 
-// elsewhere lists functions and packages that are reachable from pipeline construction, but whose errors are not
+// nonConstructionErrors lists functions and packages that are reachable from pipeline construction, but whose errors are not
 // construction errors. Each value gives the reason.
-var elsewhere = map[string]string{
+var nonConstructionErrors = map[string]string{
 	"model/coder":                                          "what it refuses is in its own testdata/refusals; the rest is about values",
 	"internal/state/binding.Recoder.Recode":                "of saved state",
 	"io/internal/filesource.rawFileReader.Read":            "of a file that is being read",

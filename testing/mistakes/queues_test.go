@@ -21,9 +21,9 @@ func init() {
 		pubsub.DefaultURLMux().RegisterTopic(scheme, new(pubsub.URLMux))
 	}
 	topics["queues"] = queueMistakes()
-	elsewhere["io/internal/broker"] = "connection errors"
-	elsewhere["io/mqttio.Options.consumeIntoInbox"] = "connection errors"
-	elsewhere["io/pubsubio.subscription.consumeIntoInbox"] = "connection errors"
+	nonConstructionErrors["io/internal/broker"] = "connection errors"
+	nonConstructionErrors["io/mqttio.Options.consumeIntoInbox"] = "connection errors"
+	nonConstructionErrors["io/pubsubio.subscription.consumeIntoInbox"] = "connection errors"
 }
 
 func fromQueue(src source.Source[message.Message]) func(*model.Pipeline) {

@@ -33,9 +33,9 @@ func (collector) Add(f func(), _ int) func() { return f }
 func (collector) Merge(f, _ func()) func()   { return f }
 func (collector) Result(func()) int          { return 0 }
 
-// types are cases that require encoding a type that cannot be encoded. Package coder has the full list of rejected
+// unencodableTypeCases are cases that require encoding a type that cannot be encoded. Package coder has the full list of rejected
 // types.
-var types = []mistake{
+var unencodableTypeCases = []mistake{
 	{"GroupByKey of fields that cannot be encoded", func(p *model.Pipeline) {
 		transforms.GroupByKey(transforms.Create[model.KV[string, *order]](p))
 	}},
@@ -52,8 +52,8 @@ var types = []mistake{
 
 func plus(a, b int) int { return a + b }
 
-// sides are cases with side inputs that are invalid or incompatible with the main input.
-var sides = []mistake{
+// sideInputCases are cases with side inputs that are invalid or incompatible with the main input.
+var sideInputCases = []mistake{
 	{"no side input", func(p *model.Pipeline) { transforms.MapWith(someInts(p), transforms.Side[int]{}, plus) }},
 	{"no second side input", func(p *model.Pipeline) {
 		both := transforms.Both(transforms.AsSingleton(someInts(p)), transforms.Side[int]{})
@@ -88,8 +88,8 @@ var sides = []mistake{
 		transforms.AsSingleton(transforms.Values(sums))
 	}},
 	{"retractions beside a side input that changes", func(p *model.Pipeline) {
-		sums := transforms.CombinePerKey(transforms.Window(somePairs(p), strategy{Windows: windowing.Global{}, Trigger: soon, Panes: model.Retracting}), transforms.Sum)
-		side := transforms.Window(someInts(p), strategy{Windows: windowing.Global{}, Trigger: soon, Panes: model.Discarding})
+		sums := transforms.CombinePerKey(transforms.Window(somePairs(p), strategy{Windows: windowing.Global{}, Trigger: everyElementTrigger, Panes: model.Retracting}), transforms.Sum)
+		side := transforms.Window(someInts(p), strategy{Windows: windowing.Global{}, Trigger: everyElementTrigger, Panes: model.Discarding})
 		transforms.MapWith(transforms.Values(sums), transforms.AsSingleton(side), plus)
 	}},
 }

@@ -16,9 +16,9 @@ type strategy = model.WindowingStrategy
 const day = 24 * time.Hour
 
 var (
-	minutes  = windowing.Fixed{Size: time.Minute}
-	sessions = windowing.Sessions{Gap: time.Minute}
-	soon     = triggers.Repeatedly{Trigger: triggers.AfterCount{N: 1}}
+	minutes             = windowing.Fixed{Size: time.Minute}
+	sessions            = windowing.Sessions{Gap: time.Minute}
+	everyElementTrigger = triggers.Repeatedly{Trigger: triggers.AfterCount{N: 1}}
 )
 
 // events is an unbounded source of pairs.
@@ -26,11 +26,11 @@ type events struct{ source.Source[pair] }
 
 func (events) Bounded() bool { return false }
 
-func of(w model.WindowFn) func(*model.Pipeline) {
+func windowFnCase(w model.WindowFn) func(*model.Pipeline) {
 	return func(p *model.Pipeline) { transforms.Window(somePairs(p), strategy{Windows: w}) }
 }
 
-func when(t model.Trigger) func(*model.Pipeline) {
+func triggerCase(t model.Trigger) func(*model.Pipeline) {
 	return func(p *model.Pipeline) {
 		transforms.Window(somePairs(p), strategy{Windows: minutes, Trigger: t, Panes: model.Discarding})
 	}
@@ -46,45 +46,47 @@ func (byValue) AssignElementWindows(dst []model.Window, _ int, _ model.Timestamp
 
 var windows = []mistake{
 	{"Window without windows", func(p *model.Pipeline) { transforms.Window(somePairs(p), strategy{}) }},
-	{"Fixed without a size", of(windowing.Fixed{})},
-	{"Fixed of less than a microsecond", of(windowing.Fixed{Size: 1500})},
-	{"Fixed with an offset of its size", of(windowing.Fixed{Size: day, Offset: day})},
-	{"Fixed with an offset of nanoseconds", of(windowing.Fixed{Size: day, Offset: 1})},
-	{"Sliding with many windows for each element", of(windowing.Sliding{Size: day, Every: time.Microsecond})},
-	{"Sliding with many slices", of(windowing.Sliding{Size: day, Every: 999999 * time.Microsecond})},
-	{"Sessions without a gap", of(windowing.Sessions{})},
-	{"Days without a zone", of(windowing.Days{})},
-	{"Days that begin on another day", of(windowing.Days{Zone: time.UTC, Offset: 30 * time.Hour})},
-	{"Months of this machine's zone", of(windowing.Months{Zone: time.Local})},
+	{"Fixed without a size", windowFnCase(windowing.Fixed{})},
+	{"Fixed of less than a microsecond", windowFnCase(windowing.Fixed{Size: 1500})},
+	{"Fixed with an offset of its size", windowFnCase(windowing.Fixed{Size: day, Offset: day})},
+	{"Fixed with an offset of nanoseconds", windowFnCase(windowing.Fixed{Size: day, Offset: 1})},
+	{"Sliding with many windows for each element", windowFnCase(windowing.Sliding{Size: day, Every: time.Microsecond})},
+	{"Sliding with many slices", windowFnCase(windowing.Sliding{Size: day, Every: 999999 * time.Microsecond})},
+	{"Sessions without a gap", windowFnCase(windowing.Sessions{})},
+	{"Days without a zone", windowFnCase(windowing.Days{})},
+	{"Days that begin on another day", windowFnCase(windowing.Days{Zone: time.UTC, Offset: 30 * time.Hour})},
+	{"Months of this machine's zone", windowFnCase(windowing.Months{Zone: time.Local})},
 	{"a lateness below 0", func(p *model.Pipeline) {
 		transforms.Window(somePairs(p), strategy{Windows: minutes, Lateness: -day, Panes: model.Discarding})
 	}},
-	{"windows for other elements", of(byValue{minutes})},
+	{"windows for other elements", windowFnCase(byValue{minutes})},
 }
 
 var strategies = []mistake{
-	{"AfterCount of nothing", when(triggers.AfterCount{})},
-	{"AfterProcessingTime with a delay below 0", when(triggers.AfterProcessingTime{Delay: -1})},
-	{"AfterProcessingTime aligned to nanoseconds", when(triggers.AfterProcessingTime{Align: 1})},
-	{"AfterAll of nothing", when(triggers.AfterAll{})},
-	{"AfterAny of nil", when(triggers.AfterAny{triggers.AfterCount{N: 1}, nil})},
-	{"a trigger that finishes", when(triggers.AfterCount{N: 1})},
+	{"AfterCount of nothing", triggerCase(triggers.AfterCount{})},
+	{"AfterProcessingTime with a delay below 0", triggerCase(triggers.AfterProcessingTime{Delay: -1})},
+	{"AfterProcessingTime aligned to nanoseconds", triggerCase(triggers.AfterProcessingTime{Align: 1})},
+	{"AfterAll of nothing", triggerCase(triggers.AfterAll{})},
+	{"AfterAny of nil", triggerCase(triggers.AfterAny{triggers.AfterCount{N: 1}, nil})},
+	{"a trigger that finishes", triggerCase(triggers.AfterCount{N: 1})},
 }
 
 var panes = []mistake{
-	{"a trigger without Panes", func(p *model.Pipeline) { transforms.Window(somePairs(p), strategy{Windows: minutes, Trigger: soon}) }},
+	{"a trigger without Panes", func(p *model.Pipeline) {
+		transforms.Window(somePairs(p), strategy{Windows: minutes, Trigger: everyElementTrigger})
+	}},
 	{"other Panes than there are", func(p *model.Pipeline) { transforms.Window(somePairs(p), strategy{Windows: minutes, Panes: 9}) }},
 	{"a count of panes", func(p *model.Pipeline) {
-		early := transforms.Window(somePairs(p), strategy{Windows: minutes, Trigger: soon, Panes: model.Accumulating})
+		early := transforms.Window(somePairs(p), strategy{Windows: minutes, Trigger: everyElementTrigger, Panes: model.Accumulating})
 		sums := transforms.CombinePerKey(early, transforms.Sum)
 		transforms.Count(transforms.Values(sums))
 	}},
 	{"Join of discarding panes", func(p *model.Pipeline) {
-		early := transforms.Window(somePairs(p), strategy{Windows: minutes, Trigger: soon, Panes: model.Discarding})
+		early := transforms.Window(somePairs(p), strategy{Windows: minutes, Trigger: everyElementTrigger, Panes: model.Discarding})
 		transforms.Join(early, early, join)
 	}},
 	{"Distinct in sessions of several panes", func(p *model.Pipeline) {
-		early := transforms.Window(somePairs(p), strategy{Windows: sessions, Trigger: soon, Panes: model.Accumulating})
+		early := transforms.Window(somePairs(p), strategy{Windows: sessions, Trigger: everyElementTrigger, Panes: model.Accumulating})
 		transforms.Distinct(transforms.Values(early))
 	}},
 	{"retractions in windows that cannot pass them on", func(p *model.Pipeline) {
@@ -96,7 +98,7 @@ var panes = []mistake{
 		transforms.Window(transforms.Table(somePairs(p)), strategy{Windows: windowing.Fixed{Size: time.Hour}, Panes: model.Retracting})
 	}},
 	{"retractions for JoinAsOf", func(p *model.Pipeline) {
-		once := transforms.Window(somePairs(p), strategy{Windows: windowing.Global{}, Trigger: soon, Panes: model.Retracting})
+		once := transforms.Window(somePairs(p), strategy{Windows: windowing.Global{}, Trigger: everyElementTrigger, Panes: model.Retracting})
 		transforms.JoinAsOf(somePairs(p), transforms.CombinePerKey(once, transforms.Sum), joinFound)
 	}},
 	{"retractions for ForEach", func(p *model.Pipeline) {

@@ -10,17 +10,17 @@ const (
 	firstID = 1000 // ids of persons and of auctions start here
 
 	// Popularity is skewed. A fraction of the references to persons and auctions use one hot ID, the latest multiple of
-	// hotSpan. The other references are spread evenly over recent IDs.
-	hotSpan        = 100
+	// hotIDInterval. The other references are spread evenly over recent IDs.
+	hotIDInterval  = 100
 	recentPersons  = 1000
 	recentAuctions = 100
 )
 
 var (
-	names    = [8]string{"Peter Smith", "Kate Walton", "Luke Abrams", "Sarah Shultz", "Vicky Noris", "Saul Jones", "Deiter Spencer", "Julie White"}
-	states   = [8]string{"AZ", "CA", "ID", "OR", "WA", "WY", "NY", "TX"}
-	channels = [4]string{"Google", "Facebook", "Baidu", "Apple"}
-	extras   = [8]string{
+	personNames    = [8]string{"Peter Smith", "Kate Walton", "Luke Abrams", "Sarah Shultz", "Vicky Noris", "Saul Jones", "Deiter Spencer", "Julie White"}
+	usStates       = [8]string{"AZ", "CA", "ID", "OR", "WA", "WY", "NY", "TX"}
+	channels       = [4]string{"Google", "Facebook", "Baidu", "Apple"}
+	paddingStrings = [8]string{
 		"abcdefghijklmnopqrstuvwxyzabcdefghijkl00",
 		"abcdefghijklmnopqrstuvwxyzabcdefghijkl01",
 		"abcdefghijklmnopqrstuvwxyzabcdefghijkl02",
@@ -50,7 +50,7 @@ func At(i int64, e *Event) {
 		e.Kind = Person
 		e.ID = firstID + cycle
 		e.Ref, e.Price = 0, 0
-		e.S1, e.S2 = names[r&7], states[(r>>3)&7]
+		e.S1, e.S2 = personNames[r&7], usStates[(r>>3)&7]
 	case offset <= AuctionsPerCycle:
 		e.Kind = Auction
 		e.ID = firstID + cycle*AuctionsPerCycle + offset - 1
@@ -60,7 +60,7 @@ func At(i int64, e *Event) {
 			e.Ref = recentID(cycle, recentPersons, r>>8)
 		}
 		e.Price = int64((r>>20)%10_000) + 1
-		e.S1, e.S2 = names[(r>>40)&7], extras[(r>>44)&7]
+		e.S1, e.S2 = personNames[(r>>40)&7], paddingStrings[(r>>44)&7]
 	default:
 		e.Kind = Bid
 		lastAuction := cycle*AuctionsPerCycle + AuctionsPerCycle - 1
@@ -76,12 +76,12 @@ func At(i int64, e *Event) {
 			e.Ref = recentID(cycle, recentPersons, r2>>8)
 		}
 		e.Price = int64((r2>>24)%100_000_000) + 1
-		e.S1, e.S2 = channels[(r>>40)&3], extras[(r>>44)&7]
+		e.S1, e.S2 = channels[(r>>40)&3], paddingStrings[(r>>44)&7]
 	}
 }
 
 // hotID returns the currently popular person or auction ID. The last argument is the zero-based index of the latest ID.
-func hotID(last int64) int64 { return firstID + last/hotSpan*hotSpan }
+func hotID(last int64) int64 { return firstID + last/hotIDInterval*hotIDInterval }
 
 // recentID returns a random ID from the most recent ones. The first argument is the zero-based index of the latest ID.
 // The second is the number of recent IDs to choose from, if that many exist.

@@ -50,7 +50,7 @@ func Queries() []Query { return slices.Clone(queries) }
 
 // ParseQuery returns the query with the given name, or an error that lists the valid names.
 func ParseQuery(name string) (Query, error) {
-	if q := Query(name); slices.Contains(all, q) {
+	if q := Query(name); slices.Contains(allQueries, q) {
 		return q, nil
 	}
 	return "", fmt.Errorf("unknown query %q, allowed: q0 to q22, within", name)
@@ -120,7 +120,7 @@ func (r Result) Checksum() string {
 	case Q8:
 		return fmt.Sprintf("count=%d sumId=%d", r.Count, r.SumID)
 	}
-	if slices.Contains(all, r.Query) {
+	if slices.Contains(allQueries, r.Query) {
 		return fmt.Sprintf("count=%d rows=%016x", r.Count, uint64(r.SumRows))
 	}
 	return fmt.Sprintf("no such query: %q", string(r.Query))

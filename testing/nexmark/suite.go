@@ -87,7 +87,7 @@ const (
 // Q13Names is the number of rows in the side input of Q13.
 const Q13Names = 10_000
 
-var all = []Query{Q0, Q1, Q2, Q3, Q4, Q5, Q6, Q7, Q8, Q9, Q10, Q11, Q12, Q13, Q14, Q15, Q16, Q17, Q18, Q19, Q20, Q21, Q22, Within}
+var allQueries = []Query{Q0, Q1, Q2, Q3, Q4, Q5, Q6, Q7, Q8, Q9, Q10, Q11, Q12, Q13, Q14, Q15, Q16, Q17, Q18, Q19, Q20, Q21, Q22, Within}
 
 // AllQueries returns Q0 to Q22, and Within. Each has a pipeline and an oracle.
-func AllQueries() []Query { return slices.Clone(all) }
+func AllQueries() []Query { return slices.Clone(allQueries) }

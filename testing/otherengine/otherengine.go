@@ -16,7 +16,7 @@ import (
 // Adopt makes streamtest use the portable runner, if one is configured. Call it from an init function.
 func Adopt() {
 	if run := Run(); run != nil {
-		runby.Run = run
+		runby.RunnerOverride = run
 	}
 }
 

@@ -75,7 +75,7 @@ func (d draw) around(strategy model.WindowingStrategy, shape shape) testCase {
 	c := testCase{
 		strategy: strategy,
 		shape:    shape,
-		second:   second(d.upTo(int(seconds)-1, "second")),
+		second:   second(d.upTo(int(secondAggregationKinds)-1, "second")),
 		late:     d.upTo(2, "late") == 0,
 		layout: layout{
 			parallelism: pick(d, "parallelism", 1, 1, 2, 3),
@@ -159,7 +159,7 @@ func (d draw) steps(c testCase) []reference.Step {
 			for c.exactOnly() && d.upTo(3, "more") == 0 {
 				s.Elements = append(s.Elements, add())
 			}
-		case kind <= 7 || !goesByTime(c.strategy.Trigger):
+		case kind <= 7 || !usesProcessingTime(c.strategy.Trigger):
 			front += model.Timestamp(d.upTo(7, "rise"))
 			s.Watermark = front
 		default:
@@ -171,8 +171,8 @@ func (d draw) steps(c testCase) []reference.Step {
 	return append(steps, reference.Step{Now: now, Watermark: model.MaxTimestamp})
 }
 
-// goesByTime reports whether t depends on processing time.
-func goesByTime(t model.Trigger) bool {
+// usesProcessingTime reports whether t depends on processing time.
+func usesProcessingTime(t model.Trigger) bool {
 	switch t.(type) {
 	case nil:
 		return false
@@ -180,7 +180,7 @@ func goesByTime(t model.Trigger) bool {
 		return true
 	}
 	for _, s := range t.Subtriggers() {
-		if goesByTime(s) {
+		if usesProcessingTime(s) {
 			return true
 		}
 	}

@@ -36,15 +36,15 @@ type chain struct {
 	reshuffled bool
 }
 
-// forever is an allowed lateness that no element of any case exceeds.
-const forever = time.Hour
+// unlimitedLateness is an allowed lateness that no element of any case exceeds.
+const unlimitedLateness = time.Hour
 
 func drawChain(t *rapid.T) chain {
 	d := draw{t}
 	c := chain{
 		testCase: testCase{
 			strategy: d.strategy(),
-			second:   second(d.upTo(int(seconds)-1, "second")),
+			second:   second(d.upTo(int(secondAggregationKinds)-1, "second")),
 			late:     true,
 			layout: layout{
 				parallelism: d.between(1, 3, "parallelism"),
@@ -60,7 +60,7 @@ func drawChain(t *rapid.T) chain {
 	s := &c.strategy
 	s.Panes, s.MayFinish = model.Retracting, false
 	if d.yes("forever") {
-		s.Lateness = forever
+		s.Lateness = unlimitedLateness
 		if d.yes("again") {
 			c.again = d.again()
 		}
@@ -69,7 +69,7 @@ func drawChain(t *rapid.T) chain {
 		s.Trigger = triggers.Repeatedly{Trigger: s.Trigger}
 	}
 	draws := c.testCase // either trigger may need input steps that advance processing time
-	if c.again != nil && goesByTime(c.again.Trigger) {
+	if c.again != nil && usesProcessingTime(c.again.Trigger) {
 		draws.strategy.Trigger = c.again.Trigger
 	}
 	c.steps = d.steps(draws)
@@ -83,7 +83,7 @@ func drawChain(t *rapid.T) chain {
 func (d draw) again() *model.WindowingStrategy {
 	s := &model.WindowingStrategy{
 		Windows:    windowing.Fixed{Size: us(d.between(1, 12, "size"))},
-		Lateness:   forever,
+		Lateness:   unlimitedLateness,
 		Panes:      model.Retracting,
 		Timestamps: pick(d, "timestamps again", model.EndOfWindow, model.Earliest, model.Latest),
 		Trigger:    pick[model.Trigger](d, "trigger again", nil, triggers.Always{}, triggers.AfterWatermark{Early: triggers.AfterCount{N: 2}, Late: triggers.AfterCount{N: 1}}),
@@ -138,7 +138,7 @@ func (c chain) check() error {
 		same("what stands in the end behind the second", contents(want), contents(standsAgain)),
 		same("drops of the second", []int64{0}, []int64{r.counts(secondName).Dropped}),
 	}
-	if c.strategy.Lateness == forever {
+	if c.strategy.Lateness == unlimitedLateness {
 		errs = append(errs, same("what stands in the end behind the first", contents(batch(c.strategy, c.elements())), contents(stands)))
 	}
 	return firstOf(errs...)

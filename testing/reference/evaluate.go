@@ -29,7 +29,7 @@ func Evaluate(strategy model.WindowingStrategy, steps []Step, result func(values
 	slices.Sort(keys)
 	out := Result{Watermarks: inputWatermarks(steps)}
 	for _, key := range slices.Compact(keys) {
-		k := keyState{strategy: strategy, result: result, key: key, wm: model.MinTimestamp, now: model.MinTimestamp, out: &out}
+		k := keyState{strategy: strategy, aggregate: result, key: key, wm: model.MinTimestamp, now: model.MinTimestamp, out: &out}
 		for i, s := range steps {
 			k.step = i
 			k.applyStep(s)
@@ -51,14 +51,14 @@ func inputWatermarks(steps []Step) (watermarks []model.Timestamp) {
 
 // keyState is the state of one key.
 type keyState struct {
-	strategy model.WindowingStrategy
-	result   func(values []int) []int
-	key      int
-	step     int
-	wm, now  model.Timestamp
-	open     []*openWindow
-	changed  []*openWindow // windows changed by the current update
-	out      *Result
+	strategy       model.WindowingStrategy
+	aggregate      func(values []int) []int
+	key            int
+	step           int
+	wm, now        model.Timestamp
+	openWindows    []*openWindow
+	changedWindows []*openWindow // windows changed by the current update
+	out            *Result
 }
 
 // An openWindow is an unexpired window and its history.
@@ -115,7 +115,7 @@ func (k *keyState) processingDeadlines(l *openWindow) []model.Timestamp {
 // returns the deadlines of one window.
 func (k *keyState) nextDeadline(from, to model.Timestamp, of func(*openWindow) []model.Timestamp) (at model.Timestamp, due []*openWindow) {
 	at = to + 1
-	for _, l := range k.open {
+	for _, l := range k.openWindows {
 		for _, t := range of(l) {
 			switch {
 			case t <= from || t > at || t > to:
@@ -138,7 +138,7 @@ func (k *keyState) evaluateWindows(due []*openWindow) {
 
 // newEvent returns an event for l's window at the current processing time and watermark.
 func (k *keyState) newEvent(what eventKind, l *openWindow) event {
-	return event{kind: what, wm: k.wm, now: k.now, end: l.End}
+	return event{kind: what, wm: k.wm, now: k.now, windowEnd: l.End}
 }
 
 // addElement adds an element to each of its windows.
@@ -165,8 +165,8 @@ func (k *keyState) addElementToWindow(e Element, w model.Window) {
 	case isTriggerFinished(k.strategy.Trigger, l.history):
 		drop.Reason = model.TriggerFinished
 	default:
-		h := k.newEvent(eventArrived, l)
-		h.value, h.at, h.retraction = e.Value, e.At, e.Retraction
+		h := k.newEvent(eventElementArrived, l)
+		h.value, h.elementTimestamp, h.retraction = e.Value, e.At, e.Retraction
 		l.history = append(l.history, h)
 		if h.isOnTime() {
 			k.out.OnTime++
@@ -175,8 +175,8 @@ func (k *keyState) addElementToWindow(e Element, w model.Window) {
 		}
 		if e.Update == 0 {
 			k.evaluateWindow(l)
-		} else if !slices.Contains(k.changed, l) {
-			k.changed = append(k.changed, l)
+		} else if !slices.Contains(k.changedWindows, l) {
+			k.changedWindows = append(k.changedWindows, l)
 		}
 		return
 	}
@@ -186,17 +186,17 @@ func (k *keyState) addElementToWindow(e Element, w model.Window) {
 
 // finishUpdate evaluates the windows that the current update changed.
 func (k *keyState) finishUpdate() {
-	for _, l := range k.changed {
+	for _, l := range k.changedWindows {
 		k.evaluateWindow(l)
 	}
-	k.changed = nil
+	k.changedWindows = nil
 }
 
 // windowFor returns the open window that equals w or that w merges into, creating it if necessary.
 func (k *keyState) windowFor(w model.Window, merging bool) *openWindow {
 	var parts []*openWindow
 	span := w
-	for _, l := range k.open {
+	for _, l := range k.openWindows {
 		if l.Window == w || merging && l.Overlaps(w) {
 			parts = append(parts, l)
 			span = span.Span(l.Window)
@@ -209,15 +209,15 @@ func (k *keyState) windowFor(w model.Window, merging bool) *openWindow {
 	switch h := k.newEvent(eventMerged, l); len(parts) {
 	case 0:
 	case 1:
-		l.history = append(parts[0].history, k.newEvent(eventGrew, l))
+		l.history = append(parts[0].history, k.newEvent(eventWindowGrew, l))
 	default:
 		for _, p := range parts {
 			h.preMergeHistories = append(h.preMergeHistories, p.history)
 		}
 		l.history = history{h}
 	}
-	k.open = append(slices.DeleteFunc(k.open, func(o *openWindow) bool { return slices.Contains(parts, o) }), l)
-	slices.SortFunc(k.open, func(a, b *openWindow) int { return a.Compare(b.Window) })
+	k.openWindows = append(slices.DeleteFunc(k.openWindows, func(o *openWindow) bool { return slices.Contains(parts, o) }), l)
+	slices.SortFunc(k.openWindows, func(a, b *openWindow) int { return a.Compare(b.Window) })
 	return l
 }
 
@@ -247,7 +247,7 @@ func (k *keyState) evaluateWindow(l *openWindow) {
 }
 
 func (k *keyState) closeWindow(l *openWindow) {
-	k.open = slices.DeleteFunc(k.open, func(o *openWindow) bool { return o == l })
+	k.openWindows = slices.DeleteFunc(k.openWindows, func(o *openWindow) bool { return o == l })
 }
 
 // canDiscardWindow reports whether l is a global window that is indistinguishable from a new one. Such a window is
@@ -334,13 +334,13 @@ func (k *keyState) repeatsPreviousPane(l *openWindow, p Pane) bool {
 	before := l.history.unretractedPanes()
 	return k.strategy.Panes == model.Retracting && !k.mustFireUnchangedPane() &&
 		len(before) == 1 && len(p.Values) > 0 && before[0].Window == l.Window && (before[0].At == p.At || k.isTableRow(l)) &&
-		slices.Equal(k.result(before[0].Values), k.result(p.Values))
+		slices.Equal(k.aggregate(before[0].Values), k.aggregate(p.Values))
 }
 
 // watermarkHold returns the earliest watermark hold of the key's open windows.
 func (k *keyState) watermarkHold() model.Timestamp {
 	at := model.MaxTimestamp
-	for _, l := range k.open {
+	for _, l := range k.openWindows {
 		at = min(at, l.history.watermarkHold(k.strategy, l.Window))
 	}
 	return at

@@ -14,10 +14,10 @@ type history []event
 type event struct {
 	kind              eventKind
 	wm, now           model.Timestamp
-	end               model.Timestamp // end of the window
-	value             int             // for eventArrived: the element's value
-	at                model.Timestamp // for eventArrived: the element's timestamp
-	retraction        bool            // for eventArrived: the element is a retraction
+	windowEnd         model.Timestamp // end of the window
+	value             int             // for eventElementArrived: the element's value
+	elementTimestamp  model.Timestamp // for eventElementArrived: the element's timestamp
+	retraction        bool            // for eventElementArrived: the element is a retraction
 	pane              Pane            // for eventEmitted: the pane
 	preMergeHistories []history       // for eventMerged: the pre-merge windows' histories
 }
@@ -27,10 +27,10 @@ type eventKind uint8
 const (
 	// eventMerged starts the history of a window that results from a merge.
 	eventMerged eventKind = iota
-	// eventGrew changes the window's bounds, after which it counts as a new window.
-	eventGrew
-	// eventArrived adds an element.
-	eventArrived
+	// eventWindowGrew changes the window's bounds, after which it counts as a new window.
+	eventWindowGrew
+	// eventElementArrived adds an element.
+	eventElementArrived
 	// eventFired records a trigger firing.
 	eventFired
 	// eventEmitted records an emitted pane.
@@ -40,7 +40,7 @@ const (
 )
 
 // isOnTime reports whether the watermark had not reached the window's end.
-func (h event) isOnTime() bool { return h.wm < h.end }
+func (h event) isOnTime() bool { return h.wm < h.windowEnd }
 
 // paneContents returns the elements of the window's next pane.
 func (s history) paneContents(mode model.PaneMode) (values []int) {
@@ -50,11 +50,11 @@ func (s history) paneContents(mode model.PaneMode) (values []int) {
 			for _, p := range h.preMergeHistories {
 				values = append(values, p.paneContents(mode)...)
 			}
-		case h.kind == eventArrived && h.retraction:
+		case h.kind == eventElementArrived && h.retraction:
 			if i := slices.Index(values, h.value); i >= 0 {
 				values = slices.Delete(values, i, i+1)
 			}
-		case h.kind == eventArrived:
+		case h.kind == eventElementArrived:
 			values = append(values, h.value)
 		case h.kind == eventEmitted && mode == model.Discarding:
 			values = nil
@@ -71,7 +71,7 @@ func (s history) unemittedElements() (list []event) {
 			for _, p := range h.preMergeHistories {
 				list = append(list, p.unemittedElements()...)
 			}
-		case eventArrived:
+		case eventElementArrived:
 			list = append(list, h)
 		case eventEmitted, eventSuppressed:
 			list = nil
@@ -108,9 +108,9 @@ func (s history) hasOnTimeElement() (yes bool) {
 			for _, p := range h.preMergeHistories {
 				yes = yes || p.hasOnTimeElement() || h.isOnTime() && len(p.unemittedElements()) > 0
 			}
-		case eventGrew:
+		case eventWindowGrew:
 			yes = yes || h.isOnTime() && len(s[:i].unemittedElements()) > 0
-		case eventArrived:
+		case eventElementArrived:
 			yes = yes || h.isOnTime()
 		case eventEmitted, eventSuppressed:
 			yes = false
@@ -123,7 +123,7 @@ func (s history) hasOnTimeElement() (yes bool) {
 func (s history) panes() (list []Pane) {
 	for _, h := range s {
 		switch h.kind {
-		case eventGrew:
+		case eventWindowGrew:
 			list = nil
 		case eventEmitted:
 			list = append(list, h.pane)
@@ -180,8 +180,8 @@ func (s history) watermarkHold(strategy model.WindowingStrategy, w model.Window)
 // arrival.
 func (s history) nonLateTimestamps() (times []model.Timestamp) {
 	for _, h := range s.unemittedElements() {
-		if h.at >= h.wm {
-			times = append(times, h.at)
+		if h.elementTimestamp >= h.wm {
+			times = append(times, h.elementTimestamp)
 		}
 	}
 	return times

@@ -23,8 +23,8 @@ type mutation struct {
 // A change replaces text that occurs exactly once in a file.
 type change struct{ file, old, new string }
 
-func (m mutation) bug() mutant.Bug {
-	b := mutant.Bug{Name: m.name}
+func (m mutation) bug() mutant.Mutation {
+	b := mutant.Mutation{Name: m.name}
 	for _, c := range m.changes {
 		b.Changes = append(b.Changes, mutant.Change{File: c.file, Old: c.old, New: c.new})
 	}
@@ -36,7 +36,7 @@ func TestMutationsAreUpToDate(t *testing.T) {
 	names := map[string]bool{}
 	for _, m := range slices.Concat(mutations, blockMutations, partMutations, totalMutations) {
 		t.Run(m.name, func(t *testing.T) {
-			if _, err := m.bug().Patched(root); err != nil {
+			if _, err := m.bug().PatchedFiles(root); err != nil {
 				t.Fatal(err)
 			}
 		})
@@ -53,7 +53,7 @@ func TestMutationsAreDetected(t *testing.T) {
 	if !*mutate {
 		t.Skip("enable with: go test ./testing/reference -mutate (takes minutes: it runs the comparison once for each mutation)")
 	}
-	var bugs []mutant.Bug
+	var bugs []mutant.Mutation
 	for _, m := range slices.Concat(mutations, blockMutations, partMutations, totalMutations) {
 		bugs = append(bugs, m.bug())
 	}
@@ -61,22 +61,22 @@ func TestMutationsAreDetected(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	areNoticed(t, tests, "TestEngineAgreesWithReference", mutations)
-	areNoticed(t, tests, "TestRetractionsEndAsBatch", partMutations)
-	areNoticed(t, tests, "TestTotalsAgreeWithReference", totalMutations)
-	areNoticed(t, tests, "TestBlocksAgreeWithReference", blockMutations)
+	checkMutationsDetected(t, tests, "TestEngineAgreesWithReference", mutations)
+	checkMutationsDetected(t, tests, "TestRetractionsEndAsBatch", partMutations)
+	checkMutationsDetected(t, tests, "TestTotalsAgreeWithReference", totalMutations)
+	checkMutationsDetected(t, tests, "TestBlocksAgreeWithReference", blockMutations)
 }
 
-func areNoticed(t *testing.T, tests *mutant.Tests, by string, mutations []mutation) {
+func checkMutationsDetected(t *testing.T, tests *mutant.TestBinaries, by string, mutations []mutation) {
 	for _, m := range mutations {
 		t.Run(m.name, func(t *testing.T) {
 			t.Parallel()
 			out, err := tests.Run(m.name, "-test.run=^"+by+"$", "-test.timeout=30m", "-cases=100000", "-rapid.seed=1", "-rapid.shrinktime=0s")
-			if how := mutant.AbnormalExit(out); how != "" {
+			if how := mutant.DescribeAbnormalExit(out); how != "" {
 				t.Log("detected: " + how)
 				return
 			}
-			found := noticed.FindStringSubmatch(string(out))
+			found := rapidFailurePattern.FindStringSubmatch(string(out))
 			if err == nil || found == nil {
 				t.Fatalf("the comparison did not detect the mutation: %v\n%s", err, tail(string(out)))
 			}
@@ -85,8 +85,8 @@ func areNoticed(t *testing.T, tests *mutant.Tests, by string, mutations []mutati
 	}
 }
 
-// noticed matches the message of a failed comparison.
-var noticed = regexp.MustCompile(`\[rapid\] (?:failed|panic) after (\d+) tests`)
+// rapidFailurePattern matches the message of a failed comparison.
+var rapidFailurePattern = regexp.MustCompile(`\[rapid\] (?:failed|panic) after (\d+) tests`)
 
 // tail returns the end of a long text.
 func tail(s string) string {

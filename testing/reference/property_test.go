@@ -39,14 +39,14 @@ func TestEngineAgreesWithReference(t *testing.T) {
 // check tests a property on the configured number of random cases.
 func check(t *testing.T, property func(*rapid.T)) {
 	t.Parallel()
-	if err := demandCases(); err != nil {
+	if err := setRapidCaseCount(); err != nil {
 		t.Fatal(err)
 	}
 	rapid.Check(t, func(t *rapid.T) { mutant.CrashIfMutationHangs(func() { property(t) }) })
 }
 
-// demandCases sets rapid's number of cases. It runs only once, because all tests share rapid's flags.
-var demandCases = sync.OnceValue(func() error {
+// setRapidCaseCount sets rapid's number of cases. It runs only once, because all tests share rapid's flags.
+var setRapidCaseCount = sync.OnceValue(func() error {
 	n := thorough.Size(200, *cases)
 	if testing.Short() {
 		n /= 2
@@ -87,7 +87,7 @@ func (c testCase) agrees(got *recording, counts func(name string) engine.Counts,
 		errs = append(errs, c.settled(want))
 	}
 	if c.shape == chained {
-		want = reference.Evaluate(c.strategy, again(c.steps, want, c.strategy.Panes == model.Retracting), c.second.values)
+		want = reference.Evaluate(c.strategy, secondAggregationSteps(c.steps, want, c.strategy.Panes == model.Retracting), c.second.values)
 		for i := range want.Panes {
 			want.Panes[i].Values = c.second.values(want.Panes[i].Values)
 		}
@@ -137,9 +137,9 @@ func nothingExpired(second reference.Result) error {
 	return nil
 }
 
-// again converts the output of the first aggregation into input steps for the second. If updates is true, a pane and
+// secondAggregationSteps converts the output of the first aggregation into input steps for the second. If updates is true, a pane and
 // the retractions that precede it form one atomic update.
-func again(steps []reference.Step, first reference.Result, updates bool) []reference.Step {
+func secondAggregationSteps(steps []reference.Step, first reference.Result, updates bool) []reference.Step {
 	var out []reference.Step
 	for i, s := range steps {
 		out = append(out, reference.Step{Now: s.Now, Watermark: first.Watermarks[i]})

@@ -118,24 +118,24 @@ func (r *rig) store(s *plan.Stage, task int, ids map[string]uint32) *backend.Sto
 		return ids[name]
 	}, r.groups, task, r.parallelism)
 	if r.room > 0 {
-		d.EnableSpilling(&backend.SpillConfig{Store: backing{r}, Bytes: r.room})
+		d.EnableSpilling(&backend.SpillConfig{Store: rigSpillStore{r}, Bytes: r.room})
 	}
 	return d
 }
 
-// backing exposes the saved state of a rig as the spill store for tasks with a small memory budget.
-type backing struct{ *rig }
+// rigSpillStore exposes the saved state of a rig as the spill store for tasks with a small memory budget.
+type rigSpillStore struct{ *rig }
 
-func (b backing) Get(key, dst []byte) ([]byte, bool, error) {
+func (b rigSpillStore) Get(key, dst []byte) ([]byte, bool, error) {
 	v, ok := b.saved[string(key)]
 	return append(dst, v...), ok, nil
 }
 
-func (b backing) Scan(start, end []byte) (iter.Seq2[[]byte, []byte], func() error) {
+func (b rigSpillStore) Scan(start, end []byte) (iter.Seq2[[]byte, []byte], func() error) {
 	return b.scan(start, end), func() error { return nil }
 }
 
-func (b backing) Write(c *backend.Changes) error {
+func (b rigSpillStore) Write(c *backend.Changes) error {
 	b.apply(c)
 	return nil
 }

@@ -26,7 +26,7 @@ func (*script) Splits(context.Context, int) ([]source.Split, error) {
 }
 
 func (s *script) Open(_ context.Context, split source.Split) (source.Reader[number], error) {
-	r := &player{left: s.steps, watermark: model.MinTimestamp}
+	r := &scriptReader{left: s.steps, watermark: model.MinTimestamp}
 	if split.Position != nil {
 		left := 0
 		if _, err := fmt.Sscan(string(split.Position), &left, (*int64)(&r.watermark)); err != nil {
@@ -37,16 +37,16 @@ func (s *script) Open(_ context.Context, split source.Split) (source.Reader[numb
 	return r, nil
 }
 
-type player struct {
+type scriptReader struct {
 	left      []reference.Step
 	watermark model.Timestamp
 	now       model.Timestamp // the processing time of the latest input step
 }
 
 // Now implements source.Timekeeper. A rig never calls it.
-func (r *player) Now() model.Timestamp { return r.now }
+func (r *scriptReader) Now() model.Timestamp { return r.now }
 
-func (r *player) Read(_ context.Context, _ int, emit func(*number, model.Timestamp)) (source.Status, error) {
+func (r *scriptReader) Read(_ context.Context, _ int, emit func(*number, model.Timestamp)) (source.Status, error) {
 	if len(r.left) > 0 {
 		for _, e := range r.left[0].Elements {
 			emit(&number{Key: e.Key, Value: e.Value}, e.At)
@@ -58,12 +58,12 @@ func (r *player) Read(_ context.Context, _ int, emit func(*number, model.Timesta
 	return source.Status{Done: len(r.left) == 0}, nil
 }
 
-func (r *player) Watermark() model.Timestamp { return r.watermark }
-func (r *player) Position() source.Split {
+func (r *scriptReader) Watermark() model.Timestamp { return r.watermark }
+func (r *scriptReader) Position() source.Split {
 	return source.Split{ID: "script", Position: fmt.Append(nil, len(r.left), " ", int64(r.watermark))}
 }
-func (*player) Progress() source.Progress { return source.Progress{} }
-func (*player) Close() error              { return nil }
+func (*scriptReader) Progress() source.Progress { return source.Progress{} }
+func (*scriptReader) Close() error              { return nil }
 
 // A layout specifies how the work of a job is divided.
 type layout struct {
@@ -84,8 +84,8 @@ type layout struct {
 type rig struct {
 	layout
 	rng   *rand.Rand
-	tasks [][]*engine.Task // by stage
-	lanes [][][]lane       // in-flight messages, indexed by stage, task and channel
+	tasks [][]*engine.Task   // by stage
+	lanes [][][]messageQueue // in-flight messages, indexed by stage, task and channel
 	pools map[any]*stack
 	step  int // the current input step
 	now   model.Timestamp
@@ -95,8 +95,8 @@ type rig struct {
 	saved    map[string][]byte
 }
 
-// A lane is the queue of in-flight messages from one task to another.
-type lane []engine.Message
+// A messageQueue is the queue of in-flight messages from one task to another.
+type messageQueue []engine.Message
 
 // A stack is a LIFO Pool. A batch that is released while still in use is soon overwritten, which exposes the bug.
 type stack []any
@@ -155,9 +155,9 @@ func (r *rig) build(at []engine.Snapshot) error {
 			tasks = append(tasks, t)
 		}
 		r.tasks = append(r.tasks, tasks)
-		lanes := make([][]lane, l.parallelism)
+		lanes := make([][]messageQueue, l.parallelism)
 		for i := range lanes {
-			lanes[i] = make([]lane, len(s.Feeds)*l.parallelism)
+			lanes[i] = make([]messageQueue, len(s.Feeds)*l.parallelism)
 		}
 		r.lanes = append(r.lanes, lanes)
 	}

@@ -27,7 +27,7 @@ const (
 	groupedAgain second = iota
 	inverted            // a combiner with an inverse
 	recomputed          // a combiner without an inverse
-	seconds
+	secondAggregationKinds
 )
 
 // A combiner selects the combine function for pipelines with the combined shape.
@@ -78,7 +78,7 @@ func (c testCase) build(p *model.Pipeline, rec *recording) {
 func (c combiner) of(in model.PCollection[number], opts []model.Option) model.PCollection[lists] {
 	switch c {
 	case unmerging:
-		return transforms.CombinePerKey(in, func() model.Combiner[int, bag, []int] { return unbagging{} }, opts...)
+		return transforms.CombinePerKey(in, func() model.Combiner[int, bag, []int] { return unmergingBagCombiner{} }, opts...)
 	case summing:
 		return transforms.Map(transforms.CombinePerKey(in, transforms.Sum, opts...), func(n number) lists { return model.KVOf(n.Key, []int{n.Value}) })
 	case tallying:
@@ -145,27 +145,27 @@ func total(values []int) (sum int) {
 type bag = []int
 
 const (
-	sound = iota
-	spoiled
+	bagValid = iota
+	bagInvalidated
 )
 
-type bagging struct{}
+type bagCombiner struct{}
 
-func bags() model.Combiner[int, bag, []int] { return bagging{} }
+func bags() model.Combiner[int, bag, []int] { return bagCombiner{} }
 
-func (bagging) New() bag { return bag{sound} }
+func (bagCombiner) New() bag { return bag{bagValid} }
 
-func (bagging) Add(a bag, v int) bag { return renewed(a, v) }
+func (bagCombiner) Add(a bag, v int) bag { return copyAndInvalidate(a, v) }
 
-func (bagging) Merge(a, b bag) bag { return renewed(a, read(b)...) }
+func (bagCombiner) Merge(a, b bag) bag { return copyAndInvalidate(a, read(b)...) }
 
-func (bagging) Result(a bag) []int { return slices.Clone(read(a)) }
+func (bagCombiner) Result(a bag) []int { return slices.Clone(read(a)) }
 
-// unbagging extends bagging with Unmerge, which panics if a value to remove is missing.
-type unbagging struct{ bagging }
+// unmergingBagCombiner extends bagging with Unmerge, which panics if a value to remove is missing.
+type unmergingBagCombiner struct{ bagCombiner }
 
-func (unbagging) Unmerge(a, b bag) bag {
-	n := renewed(a)
+func (unmergingBagCombiner) Unmerge(a, b bag) bag {
+	n := copyAndInvalidate(a)
 	for _, v := range read(b) {
 		i := slices.Index(read(n), v)
 		if i < 0 {
@@ -177,14 +177,14 @@ func (unbagging) Unmerge(a, b bag) bag {
 }
 
 func read(a bag) []int {
-	if a[0] == spoiled {
+	if a[0] == bagInvalidated {
 		panic("an accumulator was used after it had been given away")
 	}
 	return a[1:]
 }
 
-func renewed(a bag, more ...int) bag {
-	n := append(bag{sound}, slices.Concat(read(a), more)...)
-	a[0] = spoiled
+func copyAndInvalidate(a bag, more ...int) bag {
+	n := append(bag{bagValid}, slices.Concat(read(a), more)...)
+	a[0] = bagInvalidated
 	return n
 }

@@ -22,7 +22,7 @@ func TestTotalsAgreeWithReference(t *testing.T) {
 			Panes:    pick(d, "panes", model.Discarding, model.Accumulating),
 		}, combined)
 		c.combiner = pick(d, "unmerger", unmerging, unmerging, summing, tallying)
-		crowd(c.steps, pick(d, "crowd", 6, 12, 24))
+		multiplyKeys(c.steps, pick(d, "crowd", 6, 12, 24))
 		c.layout.room *= pick(d, "more room", int64(1), 4, 8, 16) // otherwise window slices would be evicted before they have a total
 		var err error
 		if d.upTo(3, "host") < 3 {
@@ -37,8 +37,8 @@ func TestTotalsAgreeWithReference(t *testing.T) {
 	})
 }
 
-// crowd replaces each key with n keys, because a task with few keys does not use a running total.
-func crowd(steps []reference.Step, n int) {
+// multiplyKeys replaces each key with n keys, because a task with few keys does not use a running total.
+func multiplyKeys(steps []reference.Step, n int) {
 	for i, s := range steps {
 		steps[i].Elements = nil
 		for _, e := range s.Elements {

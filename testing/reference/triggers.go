@@ -136,7 +136,7 @@ func compositeState(t model.Trigger, s history) (own []history, yes, byEnd bool)
 			continue
 		case h.kind == eventFired:
 			continue
-		case h.kind == eventGrew && byEnd && h.isOnTime():
+		case h.kind == eventWindowGrew && byEnd && h.isOnTime():
 			yes, byEnd = false, false
 		}
 		for i := range own {
@@ -178,7 +178,7 @@ func compositeAfterMerge(t model.Trigger, h event) (own []history, yes, byEnd bo
 // fire are reset.
 func compositeAfterFiring(t model.Trigger, own []history, h event) (left []history, yes, byEnd bool) {
 	before := h
-	before.wm = min(h.wm, h.end-1)
+	before.wm = min(h.wm, h.windowEnd-1)
 	if f, ok := t.(triggers.OrFinally); ok {
 		main := append(slices.Clone(own[0]), h)
 		switch {
@@ -233,7 +233,7 @@ func countedArrivals(t model.Trigger, s history) (list []event) {
 			for _, p := range h.preMergeHistories {
 				list = append(list, countedArrivals(t, p)...)
 			}
-		case eventArrived:
+		case eventElementArrived:
 			list = append(list, h)
 		}
 	}
@@ -283,7 +283,7 @@ func watermarkTriggerPhase(t triggers.AfterWatermark, s history) (past bool, act
 				h.preMergeHistories = late
 			}
 			active = append(active, h)
-		case h.kind == eventGrew && past && h.isOnTime(): // the window now ends after the watermark, so the trigger returns to its early phase
+		case h.kind == eventWindowGrew && past && h.isOnTime(): // the window now ends after the watermark, so the trigger returns to its early phase
 			past, active = false, nil
 		case h.kind == eventFired && !past && !h.isOnTime():
 			past, active = true, nil
@@ -311,7 +311,7 @@ func afterEachState(t triggers.AfterEach, s history) (turn int, own []history) {
 		switch {
 		case h.kind == eventMerged && len(h.preMergeHistories) > 0:
 			turn, own = afterEachStateAfterMerge(t, h)
-		case h.kind == eventMerged || h.kind == eventGrew:
+		case h.kind == eventMerged || h.kind == eventWindowGrew:
 			for i := range own {
 				own[i] = append(own[i], h)
 			}

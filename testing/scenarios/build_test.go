@@ -39,7 +39,7 @@ func (s *scenario) build(p *model.Pipeline, late bool) (parts []part) {
 		left, right := first.build("left ", late, in[0]), first.build("right ", late, in[1])
 		return append(parts, left, right, second.build("then ", late, second.keyed(left.out), second.keyed(right.out)))
 	case second.keys == "dropped":
-		parts = append(parts, first.build("", asked, all()))
+		parts = append(parts, first.build("", withLateData, all()))
 		return append(parts, second.build("then ", late, parts[0].dropped))
 	default:
 		parts = append(parts, first.build("", late, all()))

@@ -8,7 +8,7 @@ import (
 )
 
 // The triggers shown in docs/guide/triggers.md, keyed by their string representation.
-var choices = map[string]model.Trigger{
+var documentedTriggers = map[string]model.Trigger{
 	"default":                      triggers.Default{},
 	"always":                       triggers.Always{},
 	"never":                        triggers.Never{},

@@ -66,7 +66,7 @@ func TestDocumentedCode(t *testing.T) {
 }
 
 func TestChoicesAreNamedAsTheyPrint(t *testing.T) {
-	for name, trigger := range choices {
+	for name, trigger := range documentedTriggers {
 		if trigger.String() != name {
 			t.Errorf("%s prints as %v", name, trigger)
 		}
@@ -92,9 +92,9 @@ func TestDocumentedTable(t *testing.T) {
 	if distinct := slices.Compact(slices.Sorted(slices.Values(steps))); len(distinct) < len(steps) {
 		t.Fatal("two columns of the table have the same name")
 	}
-	left := maps.Clone(choices)
+	left := maps.Clone(documentedTriggers)
 	for _, row := range rows[2:] {
-		trigger := choices[row[0]]
+		trigger := documentedTriggers[row[0]]
 		if trigger == nil {
 			t.Errorf("%s is an unknown or duplicate trigger", row[0])
 			continue

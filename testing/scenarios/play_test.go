@@ -24,7 +24,7 @@ import (
 // quickOnKafka scenarios on it.
 const quickOnKafka = 16
 
-var stories atomic.Int64 // the number of scenarios run
+var scenariosRun atomic.Int64 // the number of scenarios run
 
 // play runs a scenario with several runners and configurations, checks that the results are identical, and returns
 // them.
@@ -34,24 +34,24 @@ func play(t *testing.T, story string) string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	told := s.run(t, asked, streamtest.Parallelism(1))
-	if again := s.run(t, asked, streamtest.Parallelism(3)); again != told {
+	told := s.run(t, withLateData, streamtest.Parallelism(1))
+	if again := s.run(t, withLateData, streamtest.Parallelism(3)); again != told {
 		t.Errorf("output with three tasks:\n%s\nand with one:\n%s", again, told)
 	}
-	if blocks := s.run(t, asked, streamtest.RunBy(blockengine.Engine{}.Run)); blocks != told {
+	if blocks := s.run(t, withLateData, streamtest.RunBy(blockengine.Engine{}.Run)); blocks != told {
 		t.Errorf("output on the block runner:\n%s\nand on the direct runner:\n%s", blocks, told)
 	}
-	if stories.Add(1)%quickOnKafka == 0 || thorough.Enabled() {
-		if member := s.run(t, asked, streamtest.RunBy(onkafka.Run)); member != told {
+	if scenariosRun.Add(1)%quickOnKafka == 0 || thorough.Enabled() {
+		if member := s.run(t, withLateData, streamtest.RunBy(onkafka.Run)); member != told {
 			t.Errorf("output on the Kafka runner:\n%s\nand on the direct runner:\n%s", member, told)
 		}
 	}
 	if other := otherengine.Run(); other != nil {
-		if elsewhere := s.run(t, asked, streamtest.RunBy(other)); elsewhere != told {
+		if elsewhere := s.run(t, withLateData, streamtest.RunBy(other)); elsewhere != told {
 			t.Errorf("output on the portable runner:\n%s\nand on the direct runner:\n%s", elsewhere, told)
 		}
 	}
-	if folded := s.run(t, unasked, streamtest.Parallelism(2)); folded != told {
+	if folded := s.run(t, withoutLateData, streamtest.Parallelism(2)); folded != told {
 		t.Errorf("output without LateData:\n%s\nand with LateData:\n%s", folded, told)
 	}
 	return told
@@ -60,8 +60,8 @@ func play(t *testing.T, story string) string {
 // These constants specify whether the pipeline consumes the elements that its aggregations drop. If it does not, the
 // aggregations may use combiner lifting.
 const (
-	asked   = true
-	unasked = false
+	withLateData    = true
+	withoutLateData = false
 )
 
 // run runs s, and returns its results. If late is false, it runs a second job to obtain the dropped elements.
@@ -74,7 +74,7 @@ func (s *scenario) run(t *testing.T, late bool, how streamtest.Option) string {
 		if errors.As(err, &mistake) {
 			err = mistake.Err
 		}
-		return fmt.Sprintf("mistake: %s\n", setAt.ReplaceAllString(err.Error(), ""))
+		return fmt.Sprintf("mistake: %s\n", sourceLocationPattern.ReplaceAllString(err.Error(), ""))
 	}
 	streamtest.Run(t, &p, how)
 	var lines []line
@@ -82,12 +82,12 @@ func (s *scenario) run(t *testing.T, late bool, how streamtest.Option) string {
 		lines = append(lines, part.panesTold(i)...)
 	}
 	if late {
-		lines = append(lines, dropsTold(parts)...)
+		lines = append(lines, droppedElementLines(parts)...)
 	} else {
 		var q model.Pipeline
-		other := s.build(&q, asked)
+		other := s.build(&q, withLateData)
 		streamtest.Run(t, &q, how)
-		drops := dropsTold(other)
+		drops := droppedElementLines(other)
 		parts[len(parts)-1].panes.WantDropped(t, int64(len(drops))+s.windowless())
 		lines = append(lines, drops...)
 	}
@@ -105,8 +105,8 @@ func (s *scenario) windowless() (n int64) {
 	return n
 }
 
-// setAt matches the source location in a construction error. Scenarios have no location.
-var setAt = regexp.MustCompile(`(, set)? at [a-z_]+\.go:\d+`)
+// sourceLocationPattern matches the source location in a construction error. Scenarios have no location.
+var sourceLocationPattern = regexp.MustCompile(`(, set)? at [a-z_]+\.go:\d+`)
 
 // tell formats the output lines, each below the input step that caused it.
 func (s *scenario) tell(lines []line) string {
@@ -208,7 +208,7 @@ func title(e streamtest.Fired[text]) string {
 	return strings.Join(words, " ")
 }
 
-func dropsTold(parts []part) (lines []line) {
+func droppedElementLines(parts []part) (lines []line) {
 	for i, p := range parts {
 		for _, e := range p.drops.Elements() {
 			l := e.Value

@@ -16,18 +16,18 @@ import (
 
 // parseTrigger parses the string representation of a trigger.
 func parseTrigger(s string) (model.Trigger, error) {
-	name, args, err := call(s)
+	name, args, err := splitCall(s)
 	if err != nil {
 		return nil, err
 	}
 	switch name {
 	case "count":
-		n, err := strconv.ParseInt(only(args), 10, 64)
+		n, err := strconv.ParseInt(joinArguments(args), 10, 64)
 		return triggers.AfterCount{N: n}, err
 	case "processing-time":
 		return parseProcessingTime(args)
 	case "quiet":
-		gap, err := time.ParseDuration(only(args))
+		gap, err := time.ParseDuration(joinArguments(args))
 		return Quiet{Gap: gap}, err
 	case "watermark":
 		return parseWatermark(args)
@@ -65,8 +65,8 @@ func parseTrigger(s string) (model.Trigger, error) {
 	return nil, fmt.Errorf("no trigger reads %q", s)
 }
 
-// call splits name(a, b(c, d)) into the name and its arguments.
-func call(s string) (name string, args []string, err error) {
+// splitCall splits name(a, b(c, d)) into the name and its arguments.
+func splitCall(s string) (name string, args []string, err error) {
 	name, rest, found := strings.Cut(s, "(")
 	if !found {
 		return s, nil, nil
@@ -95,18 +95,18 @@ func call(s string) (name string, args []string, err error) {
 	return name, args, nil
 }
 
-func only(args []string) string { return strings.Join(args, ", ") }
+func joinArguments(args []string) string { return strings.Join(args, ", ") }
 
 func parseProcessingTime(args []string) (t triggers.AfterProcessingTime, err error) {
 	if len(args) == 0 || len(args) > 2 {
-		return t, fmt.Errorf("processing-time(%s) needs a delay", only(args))
+		return t, fmt.Errorf("processing-time(%s) needs a delay", joinArguments(args))
 	}
 	if t.Delay, err = time.ParseDuration(args[0]); err != nil || len(args) == 1 {
 		return t, err
 	}
 	every, found := strings.CutPrefix(args[1], "align ")
 	if !found {
-		return t, fmt.Errorf("processing-time(%s): %q is not understood", only(args), args[1])
+		return t, fmt.Errorf("processing-time(%s): %q is not understood", joinArguments(args), args[1])
 	}
 	t.Align, err = time.ParseDuration(every)
 	return t, err
@@ -125,7 +125,7 @@ func parseWatermark(args []string) (t triggers.AfterWatermark, err error) {
 		case "late":
 			t.Late = part
 		default:
-			return t, fmt.Errorf("watermark(%s): %q is neither early nor late", only(args), a)
+			return t, fmt.Errorf("watermark(%s): %q is neither early nor late", joinArguments(args), a)
 		}
 	}
 	return t, nil

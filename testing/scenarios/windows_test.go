@@ -15,7 +15,7 @@ func parseWindows(s string) (model.WindowFn, error) {
 	case "global":
 		return windowing.Global{}, nil
 	case "sessions by-value":
-		return valued{}, nil
+		return valueGapSessions{}, nil
 	}
 	var words [6]string
 	copy(words[:], strings.Fields(s))
@@ -37,7 +37,7 @@ func parseWindows(s string) (model.WindowFn, error) {
 	case "sessions touching ":
 		return touching{size}, nil
 	case "sessions at-most ":
-		return capped{size, every}, nil
+		return cappedSessions{size, every}, nil
 	}
 	return nil, fmt.Errorf("no window reads %q", s)
 }
@@ -50,10 +50,10 @@ func parseDuration(s string) (time.Duration, error) {
 	return time.ParseDuration(s)
 }
 
-// valued assigns session windows whose gap is the element's value, parsed as a duration.
-type valued struct{}
+// valueGapSessions assigns session windows whose gap is the element's value, parsed as a duration.
+type valueGapSessions struct{}
 
-func (valued) AssignElementWindows(dst []model.Window, kv text, t model.Timestamp) []model.Window {
+func (valueGapSessions) AssignElementWindows(dst []model.Window, kv text, t model.Timestamp) []model.Window {
 	gap, err := time.ParseDuration(kv.Value)
 	if err != nil {
 		panic(err)
@@ -62,12 +62,16 @@ func (valued) AssignElementWindows(dst []model.Window, kv text, t model.Timestam
 }
 
 // AssignWindows is never called, because windows are assigned by AssignElementWindows.
-func (valued) AssignWindows([]model.Window, model.Timestamp) []model.Window { panic("by element") }
-func (valued) ElementType() string                                          { return "a text" }
-func (valued) MergeWindows(windows, into []model.Window)                    { windowing.MergeOverlapping(windows, into) }
-func (valued) MergesOverlapping()                                           {}
-func (valued) Validate() error                                              { return nil }
-func (valued) String() string                                               { return "sessions(by value)" }
+func (valueGapSessions) AssignWindows([]model.Window, model.Timestamp) []model.Window {
+	panic("by element")
+}
+func (valueGapSessions) ElementType() string { return "a text" }
+func (valueGapSessions) MergeWindows(windows, into []model.Window) {
+	windowing.MergeOverlapping(windows, into)
+}
+func (valueGapSessions) MergesOverlapping() {}
+func (valueGapSessions) Validate() error    { return nil }
+func (valueGapSessions) String() string     { return "sessions(by value)" }
 
 // touching assigns session windows that merge even if one ends exactly where the next begins.
 type touching struct{ gap time.Duration }
@@ -83,23 +87,25 @@ func (touching) MergeWindows(windows, into []model.Window) {
 func (touching) Validate() error  { return nil }
 func (s touching) String() string { return fmt.Sprintf("sessions(%v, touching)", s.gap) }
 
-// capped assigns session windows that merge only if the merged window does not exceed a maximum length. Sessions of one
+// cappedSessions assigns session windows that merge only if the merged window does not exceed a maximum length. Sessions of one
 // key may therefore overlap.
-type capped struct{ gap, most time.Duration }
+type cappedSessions struct{ gap, most time.Duration }
 
-func (s capped) AssignWindows(dst []model.Window, t model.Timestamp) []model.Window {
+func (s cappedSessions) AssignWindows(dst []model.Window, t model.Timestamp) []model.Window {
 	return windowing.Sessions{Gap: s.gap}.AssignWindows(dst, t)
 }
 
-func (s capped) MergeWindows(windows, into []model.Window) {
+func (s cappedSessions) MergeWindows(windows, into []model.Window) {
 	join(windows, into, func(w, next model.Window) bool {
 		both := w.Span(next)
 		return next.Overlaps(w) && both.End.Sub(both.Start) <= s.most
 	})
 }
 
-func (capped) Validate() error  { return nil }
-func (s capped) String() string { return fmt.Sprintf("sessions(%v, at most %v)", s.gap, s.most) }
+func (cappedSessions) Validate() error { return nil }
+func (s cappedSessions) String() string {
+	return fmt.Sprintf("sessions(%v, at most %v)", s.gap, s.most)
+}
 
 // join merges each window into the preceding merged window if the together predicate returns true for the pair.
 func join(windows, into []model.Window, together func(w, next model.Window) bool) {

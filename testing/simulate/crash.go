@@ -17,7 +17,7 @@ import (
 func storageAfterCrash(from persistentStorage, keep int, rng *rand.Rand) persistentStorage {
 	left := persistentStorageOf(from.mem.CrashClone(vfs.CrashCloneCfg{}))
 	if keep > 0 {
-		m := unsyncedChangeApplier{current: from, surviving: left.mem, keepPercent: keep, rng: rng}
+		m := unsyncedChangeApplier{current: from, fsAfterCrash: left.mem, keepPercent: keep, rng: rng}
 		m.mergeDir("/")
 		m.applyRemovals()
 	}
@@ -26,11 +26,11 @@ func storageAfterCrash(from persistentStorage, keep int, rng *rand.Rand) persist
 
 // A unsyncedChangeApplier applies a random subset of a file system's unsynced changes to its synced state.
 type unsyncedChangeApplier struct {
-	current     persistentStorage
-	surviving   *vfs.MemFS
-	keepPercent int
-	rng         *rand.Rand
-	removed     []string // paths whose removal was not synced
+	current          persistentStorage
+	fsAfterCrash     *vfs.MemFS
+	keepPercent      int
+	rng              *rand.Rand
+	unsyncedRemovals []string // paths whose removal was not synced
 }
 
 func (m *unsyncedChangeApplier) changeSurvivesCrash() bool { return m.rng.IntN(100) < m.keepPercent }
@@ -40,15 +40,15 @@ func (m *unsyncedChangeApplier) mergeDir(path string) {
 	if path+"/" == pebbleDir {
 		return
 	}
-	now, left := listDir(m.current.mem, path), listDir(m.surviving, path)
+	now, left := listDir(m.current.mem, path), listDir(m.fsAfterCrash, path)
 	for _, name := range sortedUnion(now, left) {
-		at := m.surviving.PathJoin(path, name)
+		at := m.fsAfterCrash.PathJoin(path, name)
 		switch {
 		case !slices.Contains(now, name):
-			m.removed = append(m.removed, at)
+			m.unsyncedRemovals = append(m.unsyncedRemovals, at)
 		case !slices.Contains(left, name):
 			// Any entry of a directory that was never synced may be lost.
-			if m.changeSurvivesCrash() || slices.Contains(m.current.names[path], name) {
+			if m.changeSurvivesCrash() || slices.Contains(m.current.syncedDirEntries[path], name) {
 				m.addUnsyncedEntry(at)
 			}
 		case isDir(m.current.mem, at):
@@ -57,13 +57,13 @@ func (m *unsyncedChangeApplier) mergeDir(path string) {
 			m.copyFilePrefix(at)
 		}
 	}
-	syncPath(m.surviving, path)
+	syncPath(m.fsAfterCrash, path)
 }
 
 // addUnsyncedEntry adds a file or directory whose directory entry was not synced.
 func (m *unsyncedChangeApplier) addUnsyncedEntry(path string) {
 	if isDir(m.current.mem, path) {
-		must(m.surviving.MkdirAll(path, 0o755))
+		must(m.fsAfterCrash.MkdirAll(path, 0o755))
 		m.mergeDir(path)
 		return
 	}
@@ -75,7 +75,7 @@ func (m *unsyncedChangeApplier) copyFilePrefix(path string) {
 	now := readFile(m.current.mem, path)
 	synced := len(now)
 	if f, ok := m.current.files[path]; ok {
-		synced = f.synced
+		synced = f.syncedBytes
 	}
 	switch {
 	case !m.changeSurvivesCrash():
@@ -83,24 +83,24 @@ func (m *unsyncedChangeApplier) copyFilePrefix(path string) {
 	case m.rng.IntN(3) == 0:
 		now = now[:synced+m.rng.IntN(len(now)-synced+1)]
 	}
-	writeDurableFile(m.surviving, path, now)
+	writeDurableFile(m.fsAfterCrash, path, now)
 }
 
 // applyRemovals applies a random subset of the unsynced removals.
 func (m *unsyncedChangeApplier) applyRemovals() {
-	for _, path := range m.removed {
+	for _, path := range m.unsyncedRemovals {
 		to, moved := path, false
-		for next, ok := m.current.moves[to]; ok && next != path; next, ok = m.current.moves[to] {
+		for next, ok := m.current.renames[to]; ok && next != path; next, ok = m.current.renames[to] {
 			to, moved = next, true
 		}
 		if moved {
-			if _, err := m.surviving.Stat(to); err != nil {
+			if _, err := m.fsAfterCrash.Stat(to); err != nil {
 				continue
 			}
 		}
 		if m.changeSurvivesCrash() {
-			must(m.surviving.RemoveAll(path))
-			syncPath(m.surviving, m.surviving.PathDir(path))
+			must(m.fsAfterCrash.RemoveAll(path))
+			syncPath(m.fsAfterCrash, m.fsAfterCrash.PathDir(path))
 		}
 	}
 }

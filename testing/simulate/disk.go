@@ -27,29 +27,29 @@ type simulatedDisk struct {
 	persistentStorage
 	trace *replayLogger
 
-	mu         sync.Mutex
-	ops        int
-	events     []event // scheduled faults at disk operations, in order
-	nameOps    int     // number of renames and directory syncs
-	nameEvents []event // scheduled faults at renames and directory syncs, in order
-	failUntil  int     // all operations fail until the operation count reaches this value
-	fullUntil  int     // the disk is full until the operation count reaches this value
-	torn       bool    // crash after the current operation
-	dead       bool
-	faults     int               // number of operations that failed
-	surviving  persistentStorage // contents after the crash
+	mu                 sync.Mutex
+	opCount            int
+	scheduledFaults    []event // scheduled faults at disk operations, in order
+	dirOpCount         int     // number of renames and directory syncs
+	scheduledDirFaults []event // scheduled faults at renames and directory syncs, in order
+	failUntilOp        int     // all operations fail until the operation count reaches this value
+	fullUntilOp        int     // the disk is full until the operation count reaches this value
+	crashAfterOp       bool    // crash after the current operation
+	dead               bool
+	failedOps          int               // number of operations that failed
+	storageAfterCrash  persistentStorage // contents after the crash
 }
 
 func newSimulatedDisk(m persistentStorage, events, names []event, t *replayLogger) *simulatedDisk {
-	return &simulatedDisk{FS: m.mem, persistentStorage: m, trace: t, events: events, nameEvents: names}
+	return &simulatedDisk{FS: m.mem, persistentStorage: m, trace: t, scheduledFaults: events, scheduledDirFaults: names}
 }
 
 // An opKind classifies a mutating disk operation.
 type opKind uint8
 
 const (
-	opAllocate    opKind = iota // needs free space
-	opChangeEntry               // changes or syncs directory entries
+	opAllocate       opKind = iota // needs free space
+	opChangeDirEntry               // changes or syncs directory entries
 	opSync
 )
 
@@ -65,19 +65,19 @@ func (d *simulatedDisk) beforeOperation(what, path string, kind opKind) (part in
 	if strings.HasPrefix(path, pebbleDir) && what != "link" {
 		return 100, nil
 	}
-	d.ops++
-	d.trace.logDiskOperation(d.ops, what, path)
+	d.opCount++
+	d.trace.logDiskOperation(d.opCount, what, path)
 	part = 100
-	for len(d.events) > 0 && d.events[0].at <= d.ops && err == nil {
-		e := d.events[0]
-		d.events = d.events[1:]
+	for len(d.scheduledFaults) > 0 && d.scheduledFaults[0].at <= d.opCount && err == nil {
+		e := d.scheduledFaults[0]
+		d.scheduledFaults = d.scheduledFaults[1:]
 		part, err = d.applyFault(e)
 	}
-	if what == "rename" || what == "sync" && kind == opChangeEntry {
-		d.nameOps++
-		for len(d.nameEvents) > 0 && d.nameEvents[0].at <= d.nameOps && err == nil {
-			e := d.nameEvents[0]
-			d.nameEvents = d.nameEvents[1:]
+	if what == "rename" || what == "sync" && kind == opChangeDirEntry {
+		d.dirOpCount++
+		for len(d.scheduledDirFaults) > 0 && d.scheduledDirFaults[0].at <= d.dirOpCount && err == nil {
+			e := d.scheduledDirFaults[0]
+			d.scheduledDirFaults = d.scheduledDirFaults[1:]
 			part, err = d.applyFault(e)
 		}
 	}
@@ -85,11 +85,11 @@ func (d *simulatedDisk) beforeOperation(what, path string, kind opKind) (part in
 		return part, err
 	}
 	switch {
-	case d.ops < d.failUntil:
-		d.faults++
+	case d.opCount < d.failUntilOp:
+		d.failedOps++
 		return 0, &os.PathError{Op: what, Path: path, Err: syscall.EIO}
-	case d.ops < d.fullUntil && kind == opAllocate:
-		d.faults++
+	case d.opCount < d.fullUntilOp && kind == opAllocate:
+		d.failedOps++
 		return 50, &os.PathError{Op: what, Path: path, Err: syscall.ENOSPC}
 	}
 	return 100, nil
@@ -98,26 +98,26 @@ func (d *simulatedDisk) beforeOperation(what, path string, kind opKind) (part in
 // applyFault injects a scheduled disk fault. Its results have the same meaning as those of [simulatedDisk.beforeOperation].
 func (d *simulatedDisk) applyFault(e event) (part int, err error) {
 	switch e.kind {
-	case doDiskCrash, doNameCrash:
+	case doDiskCrash, doDirOpCrash:
 		d.crash(e.a, e.b)
 		return 0, errCrashed
-	case doDiskKill, doNameKill:
+	case doDiskKill, doDirOpKill:
 		d.kill()
 		return 0, errCrashed
-	case doDiskTorn:
-		d.torn = true // crash after the operation, so that a write can be partly done
+	case doTornWrite:
+		d.crashAfterOp = true // crash after the operation, so that a write can be partly done
 		return min(max(0, e.a), 100), errCrashed
-	case doDiskFail, doNameFail:
-		d.failUntil = max(d.failUntil, d.ops+max(1, e.a))
+	case doDiskFail, doDirOpFail:
+		d.failUntilOp = max(d.failUntilOp, d.opCount+max(1, e.a))
 	case doDiskFull:
-		d.fullUntil = max(d.fullUntil, d.ops+max(1, e.a))
+		d.fullUntilOp = max(d.fullUntilOp, d.opCount+max(1, e.a))
 	}
 	return 100, nil
 }
 
 // afterOperation crashes the process if the operation was a torn write.
 func (d *simulatedDisk) afterOperation() {
-	if d.torn && !d.dead {
+	if d.crashAfterOp && !d.dead {
 		d.crash(100, 0)
 	}
 }
@@ -126,11 +126,11 @@ func (d *simulatedDisk) afterOperation() {
 // unsynced change survives.
 func (d *simulatedDisk) crash(keep, seed int) {
 	d.dead = true
-	d.surviving = storageAfterCrash(d.persistentStorage, keep, rand.New(rand.NewPCG(uint64(seed), 1)))
+	d.storageAfterCrash = storageAfterCrash(d.persistentStorage, keep, rand.New(rand.NewPCG(uint64(seed), 1)))
 }
 
 // kill terminates the process without losing unsynced changes.
-func (d *simulatedDisk) kill() { d.dead, d.surviving = true, d.persistentStorage }
+func (d *simulatedDisk) kill() { d.dead, d.storageAfterCrash = true, d.persistentStorage }
 
 func (d *simulatedDisk) isDead() bool {
 	d.mu.Lock()
@@ -229,15 +229,15 @@ func (d *simulatedDisk) Link(from, to string) error {
 }
 
 func (d *simulatedDisk) Remove(name string) error {
-	return d.runOperation("remove", name, opChangeEntry, func() error { d.recordRemoval(name); return d.FS.Remove(name) })
+	return d.runOperation("remove", name, opChangeDirEntry, func() error { d.recordRemoval(name); return d.FS.Remove(name) })
 }
 
 func (d *simulatedDisk) RemoveAll(name string) error {
-	return d.runOperation("remove all", name, opChangeEntry, func() error { d.recordRemoval(name); return d.FS.RemoveAll(name) })
+	return d.runOperation("remove all", name, opChangeDirEntry, func() error { d.recordRemoval(name); return d.FS.RemoveAll(name) })
 }
 
 func (d *simulatedDisk) Rename(from, to string) error {
-	return d.runOperation("rename", to, opChangeEntry, func() error {
+	return d.runOperation("rename", to, opChangeDirEntry, func() error {
 		err := d.FS.Rename(from, to)
 		if err == nil {
 			d.recordRename(from, to)
@@ -251,7 +251,7 @@ func (d *simulatedDisk) MkdirAll(name string, perm os.FileMode) error {
 }
 
 func (d *simulatedDisk) Lock(name string) (c io.Closer, err error) {
-	err = d.runOperation("lock", name, opChangeEntry, func() error { c, err = d.FS.Lock(name); return err })
+	err = d.runOperation("lock", name, opChangeDirEntry, func() error { c, err = d.FS.Lock(name); return err })
 	return c, err
 }
 
@@ -273,7 +273,7 @@ func (f *diskFile) Write(b []byte) (n int, err error) {
 	defer d.afterOperation()
 	part, err := d.beforeOperation("write", f.name, opAllocate)
 	n, werr := f.File.Write(b[:len(b)*part/100])
-	f.written += n
+	f.writtenBytes += n
 	if err == nil {
 		err = werr
 	}
@@ -282,7 +282,7 @@ func (f *diskFile) Write(b []byte) (n int, err error) {
 
 func (f *diskFile) Sync() error {
 	return f.disk.runOperation("sync", f.name, opSync, func() error {
-		f.synced = f.written
+		f.syncedBytes = f.writtenBytes
 		return f.File.Sync()
 	})
 }
@@ -295,8 +295,8 @@ type diskDir struct {
 }
 
 func (f diskDir) Sync() error {
-	return f.disk.runOperation("sync", f.name, opChangeEntry, func() error {
-		f.disk.names[f.name] = listDir(f.disk.mem, f.name)
+	return f.disk.runOperation("sync", f.name, opChangeDirEntry, func() error {
+		f.disk.syncedDirEntries[f.name] = listDir(f.disk.mem, f.name)
 		return f.File.Sync()
 	})
 }

@@ -15,45 +15,45 @@ import (
 // the second input ends first.
 var joinPipelines = []pipeline{
 	{name: "a join as of a time", build: func(p *model.Pipeline) {
-		simulate.Output(transforms.JoinAsOf(seen(p, sightings(60, 1)), seen(p, apart(30, 2)), both))
+		simulate.Output(transforms.JoinAsOf(readSightings(p, sightings(60, 1)), readSightings(p, distinctTimeSightings(30, 2)), both))
 	}},
 	{name: "a join as of a time, with versions that are deleted or end", build: func(p *model.Pipeline) {
-		simulate.Output(transforms.JoinAsOf(seen(p, sightings(60, 1)), deleting(seen(p, apart(40, 3))), func(word string, a sighting, b *sighting, found bool) string {
+		simulate.Output(transforms.JoinAsOf(readSightings(p, sightings(60, 1)), deleting(readSightings(p, distinctTimeSightings(40, 3))), func(word string, a sighting, b *sighting, found bool) string {
 			if !found {
 				b = &sighting{}
 			}
 			return both(word, a, *b, found)
 		}))
-		simulate.Output(transforms.JoinAsOf(seen(p, sightings(60, 4)), seen(p, apart(40, 5)), both, transforms.ValidFor(6*time.Second)))
+		simulate.Output(transforms.JoinAsOf(readSightings(p, sightings(60, 4)), readSightings(p, distinctTimeSightings(40, 5)), both, transforms.ValidFor(6*time.Second)))
 	}},
 	{name: "a join as of a time, with a history retention", build: func(p *model.Pipeline) {
-		simulate.Output(transforms.JoinAsOf(seen(p, sightings(60, 4)), seen(p, apart(40, 5)), both, transforms.ValidFor(6*time.Second), transforms.HistoryRetention(10*time.Second)))
+		simulate.Output(transforms.JoinAsOf(readSightings(p, sightings(60, 4)), readSightings(p, distinctTimeSightings(40, 5)), both, transforms.ValidFor(6*time.Second), transforms.HistoryRetention(10*time.Second)))
 	}},
 	{name: "a left join of what is near", build: func(p *model.Pipeline) {
-		simulate.Output(transforms.LeftJoinWithin(seen(p, sightings(60, 1)), seen(p, sightings(30, 2)), near, both))
+		simulate.Output(transforms.LeftJoinWithin(readSightings(p, sightings(60, 1)), readSightings(p, sightings(30, 2)), nearJoinInterval, both))
 	}},
 	{name: "a full join of what is near", build: func(p *model.Pipeline) {
-		simulate.Output(transforms.FullJoinWithin(seen(p, sightings(60, 1)), seen(p, sightings(30, 2)), near, either))
+		simulate.Output(transforms.FullJoinWithin(readSightings(p, sightings(60, 1)), readSightings(p, sightings(30, 2)), nearJoinInterval, either))
 	}},
 	{name: "a join as of a time, with late elements", build: func(p *model.Pipeline) {
 		var late model.LateData[model.KV[string, sighting]]
-		joined := transforms.JoinAsOf(seenLate(p, sightings(60, 1)), numbered(seenLate(p, sightings(30, 2))),
+		joined := transforms.JoinAsOf(readLateSightings(p, sightings(60, 1)), numbered(readLateSightings(p, sightings(30, 2))),
 			func(_ string, a sighting, _ int, _ bool) fate { return fate{a.N, "joined"} }, late.To())
-		outputFates(joined, late.Collection())
+		outputJoinOutcomes(joined, late.Collection())
 	}},
 	{name: "a left join of what is near, with late elements", build: func(p *model.Pipeline) {
 		var late model.LateData[model.KV[string, sighting]]
-		joined := transforms.LeftJoinWithin(seenLate(p, sightings(60, 1)), numbered(seenLate(p, sightings(30, 2))), near,
+		joined := transforms.LeftJoinWithin(readLateSightings(p, sightings(60, 1)), numbered(readLateSightings(p, sightings(30, 2))), nearJoinInterval,
 			func(_ string, a sighting, b int, found bool) fate {
 				if !found {
 					return fate{a.N, "alone"}
 				}
-				return fate{a.N, fmt.Sprint(with, b)}
+				return fate{a.N, fmt.Sprint(matchedPrefix, b)}
 			}, late.To())
-		outputFates(joined, late.Collection())
+		outputJoinOutcomes(joined, late.Collection())
 	}},
 	{name: "a join whose hot key is spread", build: func(p *model.Pipeline) {
-		visits, pages := transforms.SpreadHotKeys(transforms.Window(seen(p, crowd(200)), in(fixed)), transforms.Window(seen(p, sightings(12, 2)), in(fixed)))
+		visits, pages := transforms.SpreadHotKeys(transforms.Window(readSightings(p, hotKeySightings(200)), in(fixed)), transforms.Window(readSightings(p, sightings(12, 2)), in(fixed)))
 		simulate.Output(transforms.FullJoin(visits, pages, func(page transforms.KeyPart[string], a, b sighting, inA, inB bool) string {
 			return either(page.Key, a, b, inA, inB)
 		}))
@@ -82,9 +82,9 @@ func deleting(c model.PCollection[model.KV[string, sighting]]) model.PCollection
 	})
 }
 
-// crowd generates n sightings, ten per second. Three of every four have the same word.
-func crowd(n int) []simulate.Timed[sighting] {
-	list := apart(n, 7)
+// hotKeySightings generates n sightings, ten per second. Three of every four have the same word.
+func hotKeySightings(n int) []simulate.Timed[sighting] {
+	list := distinctTimeSightings(n, 7)
 	for i := range list {
 		e := &list[i]
 		e.At = model.Timestamp(0).Add(time.Duration(i+i%7) * time.Second / 10)
@@ -102,12 +102,12 @@ type fate struct {
 	End string
 }
 
-// with is the prefix of the End field for a matched pair. Only this outcome may occur several times for one element.
-const with = "with "
+// matchedPrefix is the prefix of the End field for a matched pair. Only this outcome may occur several times for one element.
+const matchedPrefix = "with "
 
-// outputFates outputs the elements that have an outcome, but not the outcome itself, which depends on how late the
+// outputJoinOutcomes outputs the elements that have an outcome, but not the outcome itself, which depends on how late the
 // element was. Every element must have an outcome, and its outcomes must not contradict each other.
-func outputFates(joined model.PCollection[fate], late model.PCollection[model.LateElement[model.KV[string, sighting]]]) {
+func outputJoinOutcomes(joined model.PCollection[fate], late model.PCollection[model.LateElement[model.KV[string, sighting]]]) {
 	dropped := transforms.Map(late, func(l model.LateElement[model.KV[string, sighting]]) fate { return fate{l.Value.Value.N, "dropped"} })
 	simulate.Output(transforms.Flatten(joined, dropped), simulate.Reduce(func(results []simulate.Result[fate]) (lines []string) {
 		all := map[int][]string{}
@@ -117,7 +117,7 @@ func outputFates(joined model.PCollection[fate], late model.PCollection[model.La
 		for n, ends := range all {
 			slices.Sort(ends)
 			line := fmt.Sprint(n, " has its fate")
-			excludes := slices.ContainsFunc(ends, func(end string) bool { return !strings.HasPrefix(end, with) })
+			excludes := slices.ContainsFunc(ends, func(end string) bool { return !strings.HasPrefix(end, matchedPrefix) })
 			if len(ends) > 1 && (excludes || len(slices.Compact(slices.Clone(ends))) < len(ends)) {
 				line = fmt.Sprintf("%d is %q", n, ends)
 			}

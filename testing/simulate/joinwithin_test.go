@@ -10,8 +10,8 @@ import (
 	"github.com/millrace/millrace/transforms"
 )
 
-// near is the join interval of the pairs that all versions of the simulated joins emit.
-var near = transforms.Within{Before: 3 * time.Second, After: 5 * time.Second}
+// nearJoinInterval is the join interval of the pairs that all versions of the simulated joins emit.
+var nearJoinInterval = transforms.Within{Before: 3 * time.Second, After: 5 * time.Second}
 
 // JoinWithin stores its elements in time slices that are half as long as its interval. A version with a different
 // interval therefore restores slices of one length and adds slices of another length between them. All versions filter
@@ -22,9 +22,9 @@ func TestSimulatedJoinsWithinAreExactlyOnce(t *testing.T) {
 		name         string
 		first, later transforms.Within
 	}{
-		{"the same interval", near, near},
-		{"a shorter interval", far, near},
-		{"a longer interval", near, far},
+		{"the same interval", nearJoinInterval, nearJoinInterval},
+		{"a shorter interval", far, nearJoinInterval},
+		{"a longer interval", nearJoinInterval, far},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			opts := []simulate.Option{
@@ -41,8 +41,8 @@ func TestSimulatedJoinsWithinAreExactlyOnce(t *testing.T) {
 // sightingsWithin joins two inputs, of which the second ends earlier.
 func sightingsWithin(within transforms.Within) func(*model.Pipeline) {
 	return func(p *model.Pipeline) {
-		pairs := transforms.JoinWithin(seen(p, sightings(60, 1)), seen(p, sightings(30, 2)), within, func(word string, a, b sighting) string {
-			if later := b.At.Sub(a.At); later < -near.Before || later > near.After {
+		pairs := transforms.JoinWithin(readSightings(p, sightings(60, 1)), readSightings(p, sightings(30, 2)), within, func(word string, a, b sighting) string {
+			if later := b.At.Sub(a.At); later < -nearJoinInterval.Before || later > nearJoinInterval.After {
 				return ""
 			}
 			return fmt.Sprintf("%s: %d and %d", word, a.N, b.N)

@@ -19,7 +19,7 @@ var largeKeyPipelines = []pipeline{
 	{name: "cells of an earlier version", build: collected(true), later: collected(false)},
 	{name: "cells in many windows", build: func(p *model.Pipeline) {
 		s := model.WindowingStrategy{Windows: windowing.Fixed{Size: 15 * time.Second}, Lateness: 40 * time.Second, Panes: model.Discarding}
-		simulate.Output(transforms.ParDoKeyed(transforms.Window(seen(p, inOneSplit(120, 2)), s), newCollector(false)))
+		simulate.Output(transforms.ParDoKeyed(transforms.Window(readSightings(p, inOneSplit(120, 2)), s), newCollector(false)))
 	}},
 	{
 		name:  "sessions of an earlier version",
@@ -31,7 +31,7 @@ var largeKeyPipelines = []pipeline{
 // sessionsOf returns a pipeline that converts sightings to values of type V and groups them in long sessions.
 func sessionsOf[V any](value func(sighting) V, number func(V) int) func(*model.Pipeline) {
 	return func(p *model.Pipeline) {
-		values := transforms.Map(seen(p, inOneSplit(120, 3)), func(kv model.KV[string, sighting]) model.KV[string, V] {
+		values := transforms.Map(readSightings(p, inOneSplit(120, 3)), func(kv model.KV[string, sighting]) model.KV[string, V] {
 			return model.KVOf(kv.Key, value(kv.Value))
 		})
 		listNumbers(transforms.Window(values, in(windowing.Sessions{Gap: 12 * time.Second})), number)
@@ -40,7 +40,7 @@ func sessionsOf[V any](value func(sighting) V, number func(V) int) func(*model.P
 
 func collected(early bool) func(*model.Pipeline) {
 	return func(p *model.Pipeline) {
-		simulate.Output(transforms.ParDoKeyed(seen(p, inOneSplit(120, 1)), newCollector(early)))
+		simulate.Output(transforms.ParDoKeyed(readSightings(p, inOneSplit(120, 1)), newCollector(early)))
 	}
 }
 

@@ -18,7 +18,7 @@ import (
 )
 
 func TestSimulatedLongStepsAreExactlyOnce(t *testing.T) {
-	simulated(t, longStepPipelines, 4000)
+	simulatePipelines(t, longStepPipelines, 4000)
 }
 
 type count = model.KV[int, int]
@@ -27,10 +27,10 @@ type count = model.KV[int, int]
 // arrive in the middle of that work.
 var longStepPipelines = []pipeline{
 	{name: "sliding windows, summed again", build: func(p *model.Pipeline) {
-		sumAgain(sumsIn(crowds(p, false), in(windowing.Sliding{Size: 20 * time.Second, Every: 10 * time.Second})))
+		sumAgain(sumsIn(manyKeysPerTimestamp(p, false), in(windowing.Sliding{Size: 20 * time.Second, Every: 10 * time.Second})))
 	}},
 	{name: "sessions, summed again", build: func(p *model.Pipeline) {
-		sumAgain(sumsIn(crowds(p, false), in(windowing.Sessions{Gap: 4 * time.Second})))
+		sumAgain(sumsIn(manyKeysPerTimestamp(p, false), in(windowing.Sessions{Gap: 4 * time.Second})))
 	}},
 	{name: "late panes of fixed windows", build: latePanes(fixed)},
 	{name: "late panes of sliding windows", build: latePanes(windowing.Sliding{Size: 20 * time.Second, Every: 10 * time.Second})},
@@ -38,23 +38,23 @@ var longStepPipelines = []pipeline{
 	{name: "what is too late for a trigger", build: func(p *model.Pipeline) {
 		var late model.LateData[count]
 		s := model.WindowingStrategy{Windows: fixed, Panes: model.Discarding, Trigger: triggers.AfterWatermark{Early: triggers.AfterCount{N: 100}}}
-		sums := transforms.CombinePerKey(transforms.Window(crowds(p, true), s), transforms.Sum[int], late.To())
+		sums := transforms.CombinePerKey(transforms.Window(manyKeysPerTimestamp(p, true), s), transforms.Sum[int], late.To())
 		dropped := transforms.Map(late.Collection(), func(l model.LateElement[count]) count { return l.Value })
 		all := model.WindowingStrategy{Windows: windowing.Global{}}
 		simulate.Output(transforms.Reshuffle(transforms.Flatten(transforms.Window(sums, all), transforms.Window(dropped, all))), simulate.Reduce(sumByKey))
 	}},
 	{name: "CombineOver, which looks at the watermark", build: func(p *model.Pipeline) {
-		outputText(transforms.Reshuffle(transforms.CombineOver(crowds(p, true), transforms.Preceding{Time: 9 * time.Second, Lateness: time.Hour}, transforms.Sum[int])))
+		outputText(transforms.Reshuffle(transforms.CombineOver(manyKeysPerTimestamp(p, true), transforms.Preceding{Time: 9 * time.Second, Lateness: time.Hour}, transforms.Sum[int])))
 	}},
 	{name: "timers of both clocks", build: func(p *model.Pipeline) {
 		d := flusher{state.NewValue[int]("sum"), state.NewValue[model.Timestamp]("due"), state.NewEventTimer("round"), state.NewProcessingTimer("soon")}
-		simulate.Output(transforms.Reshuffle(transforms.ParDoKeyed(crowds(p, true), d)), simulate.Reduce(sumByKey))
+		simulate.Output(transforms.Reshuffle(transforms.ParDoKeyed(manyKeysPerTimestamp(p, true), d)), simulate.Reduce(sumByKey))
 	}},
 }
 
-// crowds returns a collection with many keys at each of a few timestamps. If late is true, every second timestamp is
+// manyKeysPerTimestamp returns a collection with many keys at each of a few timestamps. If late is true, every second timestamp is
 // behind the watermark.
-func crowds(p *model.Pipeline, late bool) model.PCollection[count] {
+func manyKeysPerTimestamp(p *model.Pipeline, late bool) model.PCollection[count] {
 	var list []simulate.Timed[int]
 	for i := range 12 {
 		at := model.Timestamp(i) * 5_000_000
@@ -85,7 +85,7 @@ func sumAgain(c model.PCollection[count]) {
 func latePanes(windows model.WindowFn) func(*model.Pipeline) {
 	return func(p *model.Pipeline) {
 		s := model.WindowingStrategy{Windows: windows, Panes: model.Discarding, Lateness: time.Hour}
-		simulate.Output(sumsIn(crowds(p, true), s), simulate.Reduce(func(results []simulate.Result[count]) (lines []string) {
+		simulate.Output(sumsIn(manyKeysPerTimestamp(p, true), s), simulate.Reduce(func(results []simulate.Result[count]) (lines []string) {
 			sums, panes := map[string]int{}, map[string]bool{}
 			for _, r := range results {
 				of := fmt.Sprint(r.Value.Key, " in ", r.Window)
@@ -163,13 +163,13 @@ func (d flusher) OnWindowExpiration(ctx context.Context, f *transforms.Firing[in
 }
 
 // Bugs in handling barriers that arrive during a long watermark advance.
-var midwayMutations = []mutant.Bug{
-	bug("a checkpoint does not say that a step is half done", finishes, "		if p.PartialAdvance != nil {\n", "		if false {\n"),
+var partialAdvanceMutations = []mutant.Mutation{
+	bug("a checkpoint does not say that a step is half done", checkpointerFile, "		if p.PartialAdvance != nil {\n", "		if false {\n"),
 	bug("a task that has yielded sends its watermark", "internal/engine/task.go", "	if t.pause.paused || t.yieldState.yielded {\n", "	if t.pause.paused {\n"),
 	bug("elements meet keys that are half way", catchUps, "if known && !c.fireDueWorkForKey(k, backend.EventTime, target) {", "if false {"),
 	bug("elements come before timers that are due", catchUps, "known && !c.fireDueWorkForKey(k, backend.ProcessingTime, c.op.task.now) {", "false {"),
-	bug("a restored window fires again for all key groups", midways, "		g.setKeyGroupWatermarks(groups...)\n", "		_ = g\n"),
+	bug("a restored window fires again for all key groups", partialAdvanceFile, "		g.setKeyGroupWatermarks(groups...)\n", "		_ = g\n"),
 	bug("a window fires again for all key groups after a barrier", byWindowMidway, "		g.setKeyGroupWatermarks(m)\n", ""),
 	bug("a late pane comes before the one that is on time", "internal/engine/alignedwindowop.go", " || g.isUnfiredForKey(w, row):", ":"),
-	bug("a window yields within a key group", walks, "k.nextGroup(), k.nextGroup() > k.group", "k.nextGroup(), true"),
+	bug("a window yields within a key group", windowMergerFile, "k.nextGroup(), k.nextGroup() > k.group", "k.nextGroup(), true"),
 }

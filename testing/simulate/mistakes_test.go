@@ -45,10 +45,10 @@ func failure(t *testing.T, build func(*model.Pipeline), opts ...simulate.Option)
 	return r.text
 }
 
-// forgetful builds a pipeline that deduplicates words with a map outside its state cells. After a crash, the map is
+// dedupeOutsideState builds a pipeline that deduplicates words with a map outside its state cells. After a crash, the map is
 // empty, so words are duplicated. After a restart in the same process, the map is not rolled back, so replayed words
 // are lost.
-func forgetful(p *model.Pipeline) {
+func dedupeOutsideState(p *model.Pipeline) {
 	seen := map[string]bool{}
 	first := transforms.Filter(transforms.Reshuffle(words(p, 40)), func(w string) bool {
 		was := seen[w]
@@ -70,7 +70,7 @@ var replayed = regexp.MustCompile(`simulate\.Replay\("([^"]*)"\)`)
 var wrong = regexp.MustCompile(`Output: (lost|too many): w`)
 
 func TestStateOutsideOfCellsIsFoundAndReplayed(t *testing.T) {
-	text := failure(t, forgetful)
+	text := failure(t, dedupeOutsideState)
 	m := replayed.FindStringSubmatch(text)
 	if m == nil || !wrong.MatchString(text) {
 		t.Fatalf("unexpected failure message:\n%s", text)
@@ -80,9 +80,9 @@ func TestStateOutsideOfCellsIsFoundAndReplayed(t *testing.T) {
 		t.Errorf("the schedule has %d events: %s", len(events), m[1])
 	}
 	for i := range events { // every event is needed for the failure
-		simulate.Run(t, forgetful, simulate.Replay(strings.Join(slices.Delete(slices.Clone(events), i, i+1), "; ")))
+		simulate.Run(t, dedupeOutsideState, simulate.Replay(strings.Join(slices.Delete(slices.Clone(events), i, i+1), "; ")))
 	}
-	again := failure(t, forgetful, simulate.Replay(m[1]))
+	again := failure(t, dedupeOutsideState, simulate.Replay(m[1]))
 	if !wrong.MatchString(again) {
 		t.Errorf("unexpected failure message from the replay:\n%s", again)
 	}
@@ -90,9 +90,9 @@ func TestStateOutsideOfCellsIsFoundAndReplayed(t *testing.T) {
 
 func TestAReplayIsTheSameEachTime(t *testing.T) {
 	const schedule = "0@0 setup 3 17; 0@9 checkpoint 5; 0@3 shuffle 30 4; 0@20 clock -5000; 0@45 disk-crash 50 7; 1@4 checkpoint; 1@30 kill"
-	first := failure(t, forgetful, simulate.Replay(schedule))
+	first := failure(t, dedupeOutsideState, simulate.Replay(schedule))
 	for range 20 {
-		if again := failure(t, forgetful, simulate.Replay(schedule)); again != first {
+		if again := failure(t, dedupeOutsideState, simulate.Replay(schedule)); again != first {
 			t.Fatalf("first\n%s\nand then\n%s", first, again)
 		}
 	}

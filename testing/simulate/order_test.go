@@ -17,58 +17,58 @@ import (
 // orderPipelines have results that would depend on the order of rows or inputs if the engine did not prevent it.
 var orderPipelines = []pipeline{
 	{name: "rows that change their keys", build: func(p *model.Pipeline) {
-		lockers := transforms.Map(transforms.Table(seen(p, apart(80, 11))), func(kv model.KV[string, sighting]) model.KV[string, string] {
+		lockers := transforms.Map(transforms.Table(readSightings(p, distinctTimeSightings(80, 11))), func(kv model.KV[string, sighting]) model.KV[string, string] {
 			return model.KVOf(fmt.Sprint("locker ", kv.Value.N%3), kv.Key)
 		})
-		simulate.Output(transforms.Changes(transforms.LatestRow(lockers)), simulate.Reduce(kept))
+		simulate.Output(transforms.Changes(transforms.LatestRow(lockers)), simulate.Reduce(applyChangelogByKey))
 	}},
 	{name: "the last of equal timestamps", build: lastOfTies},
 	{name: "pairs of rows that expire, of inputs that are read at different speeds", build: func(p *model.Pipeline) {
-		often, rare := transforms.ExpiringTable(spaced(p, 12, 1), lasts), transforms.ExpiringTable(spaced(p, 7, 2), lasts)
-		simulate.Output(transforms.Join(often, rare, func(word string, a, b sighting) [2]sighting { return [2]sighting{a, b} }), simulate.Reduce(met))
+		often, rare := transforms.ExpiringTable(spaced(p, 12, 1), spacedRowTTL), transforms.ExpiringTable(spaced(p, 7, 2), spacedRowTTL)
+		simulate.Output(transforms.Join(often, rare, func(word string, a, b sighting) [2]sighting { return [2]sighting{a, b} }), simulate.Reduce(overlappingPairs))
 	}},
 	{name: "pairs by foreign key of rows that expire", build: func(p *model.Pipeline) {
-		often, rare := transforms.ExpiringTable(spaced(p, 12, 1), lasts), transforms.ExpiringTable(spaced(p, 7, 2), lasts)
+		often, rare := transforms.ExpiringTable(spaced(p, 12, 1), spacedRowTTL), transforms.ExpiringTable(spaced(p, 7, 2), spacedRowTTL)
 		pairs := transforms.JoinByForeignKey(often, rare, func(word string, _ sighting) string { return word }, func(_ string, a, b sighting) [2]sighting { return [2]sighting{a, b} })
-		simulate.Output(transforms.Values(pairs), simulate.Reduce(met))
+		simulate.Output(transforms.Values(pairs), simulate.Reduce(overlappingPairs))
 	}},
 	{name: "the changes of a rekeyed table", build: func(p *model.Pipeline) {
 		// Only the last sighting of a word is keyed by the word itself, so the final rows do not depend on the arrival
 		// order.
-		list := apart(80, 11)
+		list := distinctTimeSightings(80, 11)
 		last := map[string]int{}
 		for _, e := range list {
 			last[e.Value.Word] = max(last[e.Value.Word], e.Value.N)
 		}
 		words := slices.Sorted(maps.Keys(last))
-		seats := transforms.Map(transforms.Table(seen(p, list)), func(kv model.KV[string, sighting]) model.KV[string, string] {
+		seats := transforms.Map(transforms.Table(readSightings(p, list)), func(kv model.KV[string, sighting]) model.KV[string, string] {
 			if kv.Value.N == last[kv.Key] {
 				return model.KVOf(kv.Key, kv.Key)
 			}
 			return model.KVOf(words[kv.Value.N%len(words)], kv.Key)
 		})
-		simulate.Output(transforms.Changes(seats), simulate.Reduce(kept))
+		simulate.Output(transforms.Changes(seats), simulate.Reduce(applyChangelogByKey))
 	}},
 	{
 		name:  "remembered rows of an earlier version",
-		build: rememberedAs(func(s sighting) tallyV1 { return tallyV1{N: int32(s.N), Last: s.Word} }, func(t tallyV1) int { return int(t.N) }),
-		later: rememberedAs(func(s sighting) tallyV2 { return tallyV2{N: int64(s.N)} }, func(t tallyV2) int { return int(t.N) }),
+		build: encodedRowsPipeline(func(s sighting) tallyV1 { return tallyV1{N: int32(s.N), Last: s.Word} }, func(t tallyV1) int { return int(t.N) }),
+		later: encodedRowsPipeline(func(s sighting) tallyV2 { return tallyV2{N: int64(s.N)} }, func(t tallyV2) int { return int(t.N) }),
 	},
 }
 
-// rememberedAs returns a pipeline with the transforms that store rows in encoded form, using rows of type V.
-func rememberedAs[V any](value func(sighting) V, number func(V) int) func(*model.Pipeline) {
+// encodedRowsPipeline returns a pipeline with the transforms that store rows in encoded form, using rows of type V.
+func encodedRowsPipeline[V any](value func(sighting) V, number func(V) int) func(*model.Pipeline) {
 	return func(p *model.Pipeline) {
-		lockers := transforms.Map(transforms.Table(seen(p, apart(50, 11)), model.Name("table")), func(kv model.KV[string, sighting]) model.KV[string, V] {
+		lockers := transforms.Map(transforms.Table(readSightings(p, distinctTimeSightings(50, 11)), model.Name("table")), func(kv model.KV[string, sighting]) model.KV[string, V] {
 			return model.KVOf(fmt.Sprint("locker ", kv.Value.N%3), value(kv.Value))
 		})
 		latest := transforms.LatestRow(lockers, model.Name("latest"))
 		simulate.Output(transforms.Map(latest, func(kv model.KV[string, V]) string { return fmt.Sprint(kv.Key, number(kv.Value)) }), simulate.Rows)
 
-		often := transforms.Map(transforms.ExpiringTable(spaced(p, 8, 1), lasts, model.Name("often")), func(kv model.KV[string, sighting]) model.KV[string, V] {
+		often := transforms.Map(transforms.ExpiringTable(spaced(p, 8, 1), spacedRowTTL, model.Name("often")), func(kv model.KV[string, sighting]) model.KV[string, V] {
 			return model.KVOf(kv.Key, value(kv.Value))
 		}, transforms.KeepsKeys())
-		rare := transforms.ExpiringTable(spaced(p, 5, 2), lasts, model.Name("rare"))
+		rare := transforms.ExpiringTable(spaced(p, 5, 2), spacedRowTTL, model.Name("rare"))
 		simulate.Output(transforms.Join(rare, often, func(word string, a sighting, b V) string { return fmt.Sprint(word, a.N, number(b)) }, model.Name("pairs")), simulate.Rows)
 	}
 }
@@ -98,8 +98,8 @@ func lastOfTies(p *model.Pipeline) {
 	}))
 }
 
-// kept applies a changelog to a table, matching rows only by key, and returns the final rows.
-func kept(log []simulate.Result[transforms.Change[model.KV[string, string]]]) (rows []string) {
+// applyChangelogByKey applies a changelog to a table, matching rows only by key, and returns the final rows.
+func applyChangelogByKey(log []simulate.Result[transforms.Change[model.KV[string, string]]]) (rows []string) {
 	table := map[string]string{}
 	for _, r := range log {
 		if c := r.Value; c.Kind == transforms.Delete {
@@ -114,8 +114,8 @@ func kept(log []simulate.Result[transforms.Change[model.KV[string, string]]]) (r
 	return rows
 }
 
-// lasts is the TTL of the table rows created from spaced.
-const lasts = 10 * time.Second
+// spacedRowTTL is the TTL of the table rows created from spaced.
+const spacedRowTTL = 10 * time.Second
 
 // spaced reads n sightings for each of two words, in timestamp order. Each sighting expires before the next sighting of
 // the same word.
@@ -124,7 +124,7 @@ func spaced(p *model.Pipeline, n int, seed uint64) model.PCollection[model.KV[st
 	r := rand.New(rand.NewPCG(seed, 4))
 	at := model.Timestamp(seed)
 	for i := range n {
-		at = at.Add(lasts + time.Duration(1+r.IntN(5))*time.Second)
+		at = at.Add(spacedRowTTL + time.Duration(1+r.IntN(5))*time.Second)
 		for word := range 2 {
 			list = append(list, simulate.At(at, sighting{Word: fmt.Sprintf("w%d", word), N: 2*i + word, At: at}))
 		}
@@ -132,9 +132,9 @@ func spaced(p *model.Pipeline, n int, seed uint64) model.PCollection[model.KV[st
 	return transforms.KeyBy(transforms.Read(p, simulate.Stream[sighting]{Events: list, Partitions: 1}), wordSeen)
 }
 
-// met returns the emitted pairs whose rows have overlapping lifetimes. Whether other pairs are emitted depends on
+// overlappingPairs returns the emitted pairs whose rows have overlapping lifetimes. Whether other pairs are emitted depends on
 // timing.
-func met(pairs []simulate.Result[[2]sighting]) (lines []string) {
+func overlappingPairs(pairs []simulate.Result[[2]sighting]) (lines []string) {
 	left := map[string]int{}
 	for _, r := range pairs {
 		a, b := r.Value[0].At, r.Value[1].At
@@ -143,7 +143,7 @@ func met(pairs []simulate.Result[[2]sighting]) (lines []string) {
 			left[pair]--
 			continue
 		}
-		if left[pair]++; max(a, b) < min(a, b).Add(lasts) {
+		if left[pair]++; max(a, b) < min(a, b).Add(spacedRowTTL) {
 			lines = append(lines, pair)
 		}
 	}

@@ -201,16 +201,16 @@ func sorted(lines []string) []string {
 // An outputWriter writes one shard of an outputSink.
 type outputWriter[T any] struct {
 	coder *coder.Coder[Result[T]]
-	to    *shardFiles
+	files *shardFiles
 }
 
 // Write implements [sink.Writer].
 func (w *outputWriter[T]) Write(_ context.Context, v *T, m *model.Meta) error {
-	return w.to.add(w.coder.Append(w.to.encodeBuf[:0], &Result[T]{*v, m.Timestamp, m.Window, m.Pane}))
+	return w.files.add(w.coder.Append(w.files.encodeBuf[:0], &Result[T]{*v, m.Timestamp, m.Window, m.Pane}))
 }
 
 // Prepare implements [sink.Writer].
-func (w *outputWriter[T]) Prepare(context.Context) ([]byte, error) { return w.to.prepare() }
+func (w *outputWriter[T]) Prepare(context.Context) ([]byte, error) { return w.files.prepare() }
 
 // Close implements [sink.Writer].
 func (w *outputWriter[T]) Close() error { return nil }

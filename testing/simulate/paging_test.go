@@ -16,12 +16,12 @@ import (
 	"github.com/millrace/millrace/windowing"
 )
 
-// pagedPipelines have window state that exceeds the memory budget of most simulated processes, and groups that are
+// spillingPipelines have window state that exceeds the memory budget of most simulated processes, and groups that are
 // saved in chunks. Each word occurs in only one split, so the order of its values is also compared.
-var pagedPipelines = []pipeline{
+var spillingPipelines = []pipeline{
 	{name: "large groups in sliding windows", build: func(p *model.Pipeline) {
 		sliding := windowing.Sliding{Size: time.Minute, Every: 30 * time.Second}
-		listNumbers(transforms.Window(seen(p, inOneSplit(120, 1)), in(sliding)), func(s sighting) int { return s.N })
+		listNumbers(transforms.Window(readSightings(p, inOneSplit(120, 1)), in(sliding)), func(s sighting) int { return s.N })
 	}},
 	{name: "large groups with late elements", build: func(p *model.Pipeline) {
 		s := model.WindowingStrategy{Windows: windowing.Fixed{Size: 20 * time.Second}, Panes: model.Accumulating, Lateness: time.Hour}
@@ -41,11 +41,11 @@ var pagedPipelines = []pipeline{
 	},
 	{name: "a join of large groups", build: func(p *model.Pipeline) {
 		long := in(windowing.Fixed{Size: 40 * time.Second})
-		a, b := transforms.Window(seen(p, inOneSplit(80, 2)), long), transforms.Window(seen(p, inOneSplit(50, 3)), long)
+		a, b := transforms.Window(readSightings(p, inOneSplit(80, 2)), long), transforms.Window(readSightings(p, inOneSplit(50, 3)), long)
 		simulate.Output(transforms.CoGroup(a, b, func(word string, a, b []sighting, emit func(string)) { emit(fmt.Sprint(word, a, b)) }))
 	}},
 	{name: "sums of many keys, and a stage behind them", build: func(p *model.Pipeline) {
-		numbers := transforms.FlatMap(transforms.Values(seen(p, sightings(40, 4))), func(s sighting) iter.Seq[model.KV[int, int]] {
+		numbers := transforms.FlatMap(transforms.Values(readSightings(p, sightings(40, 4))), func(s sighting) iter.Seq[model.KV[int, int]] {
 			var list []model.KV[int, int]
 			for k := range 6 {
 				list = append(list, model.KVOf((5*s.N+k)%24, s.N))
@@ -55,7 +55,7 @@ var pagedPipelines = []pipeline{
 		sliding := in(windowing.Sliding{Size: 16 * time.Second, Every: 4 * time.Second})
 		simulate.Output(transforms.Reshuffle(transforms.CombinePerKey(transforms.Window(numbers, sliding), transforms.Sum[int])))
 	}},
-	{name: "JoinWithin", build: sightingsWithin(near)},
+	{name: "JoinWithin", build: sightingsWithin(nearJoinInterval)},
 	{
 		name:  "JoinWithin of long lists",
 		build: longLists(func(s sighting) tallyV1 { return tallyV1{N: int32(s.N), Last: s.Word} }, func(t tallyV1) int { return int(t.N) }),
@@ -67,11 +67,11 @@ var pagedPipelines = []pipeline{
 // inline chunks of a key have different schemas.
 func longLists[V any](value func(sighting) V, number func(V) int) func(*model.Pipeline) {
 	return func(p *model.Pipeline) {
-		values := transforms.Map(seen(p, sightings(90, 7)), func(kv model.KV[string, sighting]) model.KV[string, V] {
+		values := transforms.Map(readSightings(p, sightings(90, 7)), func(kv model.KV[string, sighting]) model.KV[string, V] {
 			return model.KVOf(kv.Key, value(kv.Value))
 		})
 		within := transforms.Within{Before: 40 * time.Second, After: 30 * time.Second}
-		few := transforms.Filter(seen(p, sightings(90, 8)), func(kv model.KV[string, sighting]) bool { return kv.Value.N%4 == 0 })
+		few := transforms.Filter(readSightings(p, sightings(90, 8)), func(kv model.KV[string, sighting]) bool { return kv.Value.N%4 == 0 })
 		simulate.Output(transforms.JoinWithin(values, few, within, func(word string, a V, b sighting) string {
 			return fmt.Sprintf("%s: %d and %d", word, number(a), b.N)
 		}))
@@ -93,7 +93,7 @@ func listNumbers[V any](c model.PCollection[model.KV[string, V]], number func(V)
 // chunks of one key have different schemas.
 func groupedAs[V any](value func(sighting) V, number func(V) int) func(*model.Pipeline) {
 	return func(p *model.Pipeline) {
-		values := transforms.Map(seen(p, inOneSplit(100, 6)), func(kv model.KV[string, sighting]) model.KV[string, V] {
+		values := transforms.Map(readSightings(p, inOneSplit(100, 6)), func(kv model.KV[string, sighting]) model.KV[string, V] {
 			return model.KVOf(kv.Key, value(kv.Value))
 		})
 		listNumbers(transforms.Window(values, in(windowing.Fixed{Size: time.Minute})), number)
@@ -107,40 +107,40 @@ func TestAlwaysDueTimersDoNotStarveTheInput(t *testing.T) {
 	const schedule = "0@0 setup 1 128; 0@1 shuffle 1000000 1"
 	simulate.Run(t, func(p *model.Pipeline) {
 		in := transforms.Read(p, simulate.Stream[string]{Events: slices.Repeat(events(1, 1), 8), Partitions: 1})
-		beats := transforms.ParDoKeyed(byWord(in), &heart{next: state.NewProcessingTimer("next")})
+		beats := transforms.ParDoKeyed(byWord(in), &heartbeatDoFn{next: state.NewProcessingTimer("next")})
 		simulate.Output(transforms.Filter(transforms.Reshuffle(beats), func(s string) bool { return s != "" }))
 	}, simulate.Replay(schedule))
 }
 
-// A heart forwards its elements. Between elements, a timer emits empty strings slightly faster than they can be
+// A heartbeatDoFn forwards its elements. Between elements, a timer emits empty strings slightly faster than they can be
 // consumed at one message per scheduling step.
-type heart struct {
+type heartbeatDoFn struct {
 	next  state.ProcessingTimer
 	beats int // the number of timer firings since the last element
 }
 
-const beat = 450 * time.Microsecond
+const heartbeatInterval = 450 * time.Microsecond
 
-func (h *heart) Cells() []state.Cell { return []state.Cell{h.next} }
+func (h *heartbeatDoFn) Cells() []state.Cell { return []state.Cell{h.next} }
 
-func (h *heart) Process(_ context.Context, e *transforms.Keyed[string, string], out transforms.Output[string]) error {
+func (h *heartbeatDoFn) Process(_ context.Context, e *transforms.Keyed[string, string], out transforms.Output[string]) error {
 	h.beats = 0
-	h.next.Set(e, state.Now(e).Add(beat))
+	h.next.Set(e, state.Now(e).Add(heartbeatInterval))
 	out.Emit(e.Value)
 	return nil
 }
 
-func (h *heart) OnTimer(_ context.Context, f *transforms.Firing[string], out transforms.Output[string]) error {
+func (h *heartbeatDoFn) OnTimer(_ context.Context, f *transforms.Firing[string], out transforms.Output[string]) error {
 	if h.beats++; h.beats > 10_000 {
 		return errors.New("the task takes no more input")
 	}
-	h.next.Set(f, state.Now(f).Add(beat))
+	h.next.Set(f, state.Now(f).Add(heartbeatInterval))
 	for range 4 {
 		out.Emit("")
 	}
 	return nil
 }
 
-func (*heart) OnWindowExpiration(context.Context, *transforms.Firing[string], transforms.Output[string]) error {
+func (*heartbeatDoFn) OnWindowExpiration(context.Context, *transforms.Firing[string], transforms.Output[string]) error {
 	return nil
 }

@@ -78,10 +78,10 @@ var pipelines = []pipeline{
 		simulate.Output(named)
 	}},
 	{name: "retractions that wait for a side input", build: func(p *model.Pipeline) {
-		simulate.Output(halves(p, transforms.Count(transforms.Window(words(p, 60), early(model.Retracting)))))
+		simulate.Output(groupIntoHalves(p, transforms.Count(transforms.Window(words(p, 60), early(model.Retracting)))))
 	}},
 	{name: "retractions that wait behind a Reshuffle", build: func(p *model.Pipeline) {
-		simulate.Output(halves(p, transforms.Reshuffle(transforms.Count(transforms.Window(words(p, 60), early(model.Retracting))))))
+		simulate.Output(groupIntoHalves(p, transforms.Reshuffle(transforms.Count(transforms.Window(words(p, 60), early(model.Retracting))))))
 	}},
 	{name: "two groupings, one behind the other", build: func(p *model.Pipeline) {
 		counts := transforms.Count(transforms.Window(words(p, 60), in(windowing.Fixed{Size: 4 * time.Second})))
@@ -97,13 +97,13 @@ var pipelines = []pipeline{
 		}))
 	}},
 	{name: "a step that keeps elements back", build: func(p *model.Pipeline) {
-		kept := transforms.ParDo(transforms.Reshuffle(words(p, 60)), &hoarder{})
+		kept := transforms.ParDo(transforms.Reshuffle(words(p, 60)), &bufferingDoFn{})
 		simulate.Output(kept, simulate.Reduce(numbers))
 	}},
 	{name: "answers of a service that fails at first", build: func(p *model.Pipeline) {
 		calls := transforms.Calls{AtOnce: 6, Attempts: 2, Pause: 5 * time.Millisecond}
 		one, many := &service{}, &service{}
-		answers := transforms.Async(transforms.Values(seen(p, sightings(60, 8))), calls, func(_ context.Context, s sighting) (string, error) {
+		answers := transforms.Async(transforms.Values(readSightings(p, sightings(60, 8))), calls, func(_ context.Context, s sighting) (string, error) {
 			return s.Word, one.fails(s)
 		})
 		simulate.Output(transforms.Count(transforms.Window(answers, in(fixed))))
@@ -115,8 +115,8 @@ var pipelines = []pipeline{
 			return counts, many.fails(counts[0])
 		}))
 	}},
-	{name: "a Reshuffle that a later version lacks", build: counted(transforms.Reshuffle[string], nil), later: counted(nil, nil)},
-	{name: "a Reshuffle that a later version has elsewhere", build: counted(transforms.Reshuffle[string], nil), later: counted(nil, transforms.Reshuffle[string])},
+	{name: "a Reshuffle that a later version lacks", build: asyncCountPipeline(transforms.Reshuffle[string], nil), later: asyncCountPipeline(nil, nil)},
+	{name: "a Reshuffle that a later version has elsewhere", build: asyncCountPipeline(transforms.Reshuffle[string], nil), later: asyncCountPipeline(nil, transforms.Reshuffle[string])},
 	{name: "state of an earlier version", build: func(p *model.Pipeline) {
 		groups := byWord(transforms.Window(words(p, 50), in(fixed)))
 		simulate.Output(transforms.ParDoKeyed(groups, newTallies[tallyV1]()))
@@ -131,9 +131,9 @@ var pipelines = []pipeline{
 	},
 }
 
-// halves adds side input values to counts, splits the words into two groups, and aggregates each group. A retraction
+// groupIntoHalves adds side input values to counts, splits the words into two groups, and aggregates each group. A retraction
 // that overtook its element would find nothing to retract.
-func halves(p *model.Pipeline, counts model.PCollection[model.KV[string, int64]]) model.PCollection[string] {
+func groupIntoHalves(p *model.Pipeline, counts model.PCollection[model.KV[string, int64]]) model.PCollection[string] {
 	sizes := transforms.Count(transforms.Window(words(p, 40), in(fixed)))
 	sums := transforms.MapWith(counts, transforms.AsMap(sizes), func(kv model.KV[string, int64], sizes transforms.MapView[string, int64]) model.KV[string, int64] {
 		n, _ := sizes.Get(kv.Key)
@@ -144,12 +144,12 @@ func halves(p *model.Pipeline, counts model.PCollection[model.KV[string, int64]]
 	})
 }
 
-// counted returns a pipeline that counts words returned by a service whose first attempts fail. Its arguments are
+// asyncCountPipeline returns a pipeline that counts words returned by a service whose first attempts fail. Its arguments are
 // optional Reshuffle transforms upstream and downstream of the service call.
-func counted(before, behind func(model.PCollection[string], ...model.Option) model.PCollection[string]) func(*model.Pipeline) {
+func asyncCountPipeline(before, behind func(model.PCollection[string], ...model.Option) model.PCollection[string]) func(*model.Pipeline) {
 	return func(p *model.Pipeline) {
 		s := &service{}
-		words := transforms.Map(transforms.Values(seen(p, sightings(60, 8))), func(s sighting) string { return fmt.Sprint(s.Word, " ", s.N) })
+		words := transforms.Map(transforms.Values(readSightings(p, sightings(60, 8))), func(s sighting) string { return fmt.Sprint(s.Word, " ", s.N) })
 		if before != nil {
 			words = before(words)
 		}
@@ -256,15 +256,15 @@ func (s *service) fails(what any) error {
 	return errors.New("it is busy")
 }
 
-// hoarder buffers elements in memory. It emits them eight at a time, and emits the remainder when it is flushed.
-type hoarder struct {
+// bufferingDoFn buffers elements in memory. It emits them eight at a time, and emits the remainder when it is flushed.
+type bufferingDoFn struct {
 	kept []string
 	out  transforms.Output[string]
 }
 
-func (*hoarder) Instance() transforms.DoFn[string, string] { return &hoarder{} }
+func (*bufferingDoFn) Instance() transforms.DoFn[string, string] { return &bufferingDoFn{} }
 
-func (h *hoarder) Process(ctx context.Context, e model.Element[string], out transforms.Output[string]) error {
+func (h *bufferingDoFn) Process(ctx context.Context, e model.Element[string], out transforms.Output[string]) error {
 	h.kept, h.out = append(h.kept, e.Value), out
 	if len(h.kept) < 8 {
 		return nil
@@ -272,7 +272,7 @@ func (h *hoarder) Process(ctx context.Context, e model.Element[string], out tran
 	return h.Flush(ctx)
 }
 
-func (h *hoarder) Flush(context.Context) error {
+func (h *bufferingDoFn) Flush(context.Context) error {
 	for _, w := range h.kept {
 		h.out.Emit(w)
 	}

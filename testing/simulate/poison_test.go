@@ -68,13 +68,13 @@ func TestPoisonIsQuarantinedOnceInEverySchedule(t *testing.T) {
 		if err = errors.Join(err, c.compareWithBaseline(got)); err != nil {
 			t.Fatalf("seed %d: %v", seed, err)
 		}
-		if aside := elementsAside(t, left); !slices.Equal(aside, []int{5, 16, 27}) {
+		if aside := quarantinedElements(t, left); !slices.Equal(aside, []int{5, 16, 27}) {
 			t.Fatalf("seed %d: %v were quarantined", seed, aside)
 		}
 	}
 }
 
-func elementsAside(t *testing.T, fs vfs.FS) (elements []int) {
+func quarantinedElements(t *testing.T, fs vfs.FS) (elements []int) {
 	const dir = stateDir + "/set-aside"
 	names, err := fs.List(dir)
 	if err != nil {

@@ -26,29 +26,29 @@ type process struct {
 	disk                        *simulatedDisk
 	events                      []event // scheduled faults and actions that occur at scheduling steps
 	trace                       *replayLogger
-	tasks                       int
+	parallelism                 int
 	limits                      env.Limits
-	batch                       int   // number of elements read per step
+	sourceBatchSize             int   // number of elements read per step
 	tolerableCheckpointFailures int   // number of checkpoints that may fail
 	maxRestarts                 int   // number of restarts that are allowed
-	failed                      int   // number of injected failures
-	restarted                   int   // number of restarts so far
-	memory                      int64 // memory budget for keyed state in bytes; 0 selects the default
+	injectedFailures            int   // number of injected failures
+	restartCount                int   // number of restarts so far
+	stateMemoryBytes            int64 // memory budget for keyed state in bytes; 0 selects the default
 	quarantineAfter             int   // see direct.Runner.QuarantineAfter
 	steps                       int
 	elapsed                     time.Duration // monotonic time since the first process started
 	clockOffset                 time.Duration // wall clock offset
 	timers                      []*timer
 	pendingCheckpoints          []event // requested checkpoints that have not started
-	commitDelay                 int     // scheduling steps until the current checkpoint is committed
+	stepsUntilCommit            int     // scheduling steps until the current checkpoint is committed
 	randomStepsLeft             int     // number of remaining steps that pick a random task
 	rng                         *rand.Rand
-	pausedUntil                 map[int]time.Duration // by split, the time until which it is paused
+	splitPausedUntil            map[int]time.Duration // by split, the time until which it is paused
 	stopped                     bool
 	outputs                     []committedOutput // the pipeline's Output sinks
 	// commits is the number of committed checkpoints.
-	commits  int
-	spilling runners.PagingReport
+	commits     int
+	spillReport runners.PagingReport
 }
 
 var _ env.Driver = (*process)(nil)
@@ -67,7 +67,7 @@ func newProcess(n int, s schedule, m persistentStorage, passed time.Duration, t 
 	steps, ops, names := s.eventsOf(n)
 	l := &process{
 		number: n, disk: newSimulatedDisk(m, ops, names, t), events: steps, trace: t, elapsed: passed,
-		tasks: 2, limits: env.Limits{Batch: 4, Mailbox: 4, Messages: 2, Cells: 8}, batch: 4, pausedUntil: map[int]time.Duration{},
+		parallelism: 2, limits: env.Limits{Batch: 4, Mailbox: 4, Messages: 2, Cells: 8}, sourceBatchSize: 4, splitPausedUntil: map[int]time.Duration{},
 	}
 	for len(l.events) > 0 && (l.events[0].kind == doSetup || l.events[0].kind == doUpgrade) {
 		e := l.events[0]
@@ -76,13 +76,13 @@ func newProcess(n int, s schedule, m persistentStorage, passed time.Duration, t 
 			continue
 		}
 		r := rand.New(rand.NewPCG(uint64(e.b), 2))
-		l.tasks = min(max(1, e.a), 8)
+		l.parallelism = min(max(1, e.a), 8)
 		l.limits = env.Limits{Batch: 1 + r.IntN(5), Mailbox: 1 + r.IntN(6), Messages: 1 + r.IntN(4), Cells: 1 + r.IntN(10)}
-		l.batch = 1 + r.IntN(6)
+		l.sourceBatchSize = 1 + r.IntN(6)
 		l.tolerableCheckpointFailures = r.IntN(3)
 		l.maxRestarts = r.IntN(4)
 		if r.IntN(2) == 0 || r.IntN(3) == 0 {
-			l.memory = 1 + int64(r.IntN(5))*3000 // enough for a few keys at most
+			l.stateMemoryBytes = 1 + int64(r.IntN(5))*3000 // enough for a few keys at most
 		}
 	}
 	return l
@@ -97,29 +97,31 @@ func (l *process) run(build func(*model.Pipeline), saved bool) (err error) {
 		var p model.Pipeline
 		build(&p)
 		l.outputs = outputsOf(&p)
-		r := direct.Runner{Parallelism: l.tasks, SourceBatch: l.batch, Logger: l.trace.logger(), QuarantineAfter: l.quarantineAfter}
+		r := direct.Runner{Parallelism: l.parallelism, SourceBatch: l.sourceBatchSize, Logger: l.trace.logger(), QuarantineAfter: l.quarantineAfter}
 		if saved {
-			r.Checkpoints = direct.Checkpoints{Dir: stateDir, Tolerate: l.tolerableCheckpointFailures, Memory: l.memory}
+			r.Checkpoints = direct.Checkpoints{Dir: stateDir, Tolerate: l.tolerableCheckpointFailures, Memory: l.stateMemoryBytes}
 			if l.maxRestarts > 0 {
 				r.Restart = restart.FixedDelay{Attempts: l.maxRestarts, Delay: 5 * time.Millisecond}
 			}
 		}
 		var report runners.Report
 		report, err = r.Run(env.WithDriver(context.Background(), l), &p)
-		l.restarted = report.Restart.Restarts
-		l.spilling = report.Checkpoints.Paging
+		l.restartCount = report.Restart.Restarts
+		l.spillReport = report.Checkpoints.Paging
 	}()
 	<-done
 	return err
 }
 
 // mayFail reports whether an injected fault or stop allows the process to end with an error.
-func (l *process) mayFail() bool { return l.hasFaulted() || l.stopped || l.failed > l.maxRestarts }
+func (l *process) mayFail() bool {
+	return l.hasFaulted() || l.stopped || l.injectedFailures > l.maxRestarts
+}
 
 // finalDisk returns the disk contents after the process has ended.
 func (l *process) finalDisk() persistentStorage {
 	if l.Dead() {
-		return l.disk.surviving
+		return l.disk.storageAfterCrash
 	}
 	return l.disk.persistentStorage
 }
@@ -185,14 +187,14 @@ func (l *process) Next(m env.SchedulingChoices) (env.Action, error) {
 		return env.Action{}, nil
 	}
 	switch {
-	case m.Phase == env.BarrierComplete && (l.commitDelay == 0 || m.Ready == 0):
+	case m.Phase == env.BarrierComplete && (l.stepsUntilCommit == 0 || m.Ready == 0):
 		l.commits++
 		l.trace.logStep(l.steps, "commit the checkpoint")
 		return env.Action{Do: env.CommitCheckpoint}, nil
 	case m.Phase == env.BarrierComplete:
-		l.commitDelay--
+		l.stepsUntilCommit--
 	case m.Phase == env.BetweenCheckpoints && len(l.pendingCheckpoints) > 0:
-		l.commitDelay = l.pendingCheckpoints[0].a
+		l.stepsUntilCommit = l.pendingCheckpoints[0].a
 		l.pendingCheckpoints = l.pendingCheckpoints[1:]
 		l.trace.logStep(l.steps, "begin a checkpoint")
 		return env.Action{Do: env.BeginCheckpoint}, nil
@@ -213,14 +215,14 @@ func (l *process) applyEvent(e event) (env.Action, error) {
 	switch e.kind {
 	case doCheckpoint:
 		l.pendingCheckpoints = append(l.pendingCheckpoints, e)
-	case doShuffle:
+	case doRandomTaskOrder:
 		l.randomStepsLeft, l.rng = e.a, rand.New(rand.NewPCG(uint64(e.b), 3))
 	case doPauseSplit:
-		l.pausedUntil[e.a] = l.elapsed + time.Duration(e.b)*time.Millisecond
-	case doClock:
+		l.splitPausedUntil[e.a] = l.elapsed + time.Duration(e.b)*time.Millisecond
+	case doShiftClock:
 		l.clockOffset += time.Duration(e.a) * time.Millisecond
-	case doFail:
-		l.failed++
+	case doUserCodeError:
+		l.injectedFailures++
 		return env.Action{}, errInjectedFailure
 	case doStop:
 		l.stopped = true
@@ -261,12 +263,12 @@ func (l *process) nextStepAction(m env.SchedulingChoices) env.Action {
 
 // pauseRemaining returns how much longer a split of a [Stream] is paused.
 func (l *process) pauseRemaining(split int) time.Duration {
-	return max(0, l.pausedUntil[split]-l.elapsed)
+	return max(0, l.splitPausedUntil[split]-l.elapsed)
 }
 
 // hasFaulted reports whether the process has crashed or one of its disk operations has failed.
 func (l *process) hasFaulted() bool {
 	l.disk.mu.Lock()
 	defer l.disk.mu.Unlock()
-	return l.disk.dead || l.disk.faults > 0
+	return l.disk.dead || l.disk.failedOps > 0
 }

@@ -51,7 +51,7 @@ func TestSimulatedPublishedTablesHaveTheRowsOfAMap(t *testing.T) {
 				})
 			}
 			t.Logf("%v; %d tables ended with spilled rows", &v.sum, v.onDisk)
-			if v.onDisk == 0 || v.sum.loaded == 0 || v.sum.resumed == 0 {
+			if v.onDisk == 0 || v.sum.loadedEntries == 0 || v.sum.restoredProcesses == 0 {
 				t.Error("insufficient coverage: the schedules must spill and reload rows, and resume processes from checkpoints")
 			}
 		})
@@ -126,7 +126,7 @@ func (v *visits) play(s schedule, t *replayLogger) error {
 			return v.ended(l, job)
 		case !l.mayFail() && !errors.Is(err, errInjectedFailure): // a failure injected during the restart delay ends the job
 			return fmt.Errorf("process %d failed, and the simulation did not cause it: %w", l.number, err)
-		case err == runners.ErrStopped && !l.hasFaulted() && l.failed == 0:
+		case err == runners.ErrStopped && !l.hasFaulted() && l.injectedFailures == 0:
 			if err := v.check(job, model.MinTimestamp); err != nil {
 				return fmt.Errorf("process %d, after its stop: %w", l.number, err)
 			}
@@ -143,7 +143,7 @@ func (v *visits) ended(l *process, job runners.Job) error {
 		return nil
 	}
 	err := v.check(job, model.MaxTimestamp)
-	if err != nil && (l.number > 0 || l.restarted > 0) && strings.Contains(err.Error(), "had finished before this start") {
+	if err != nil && (l.number > 0 || l.restartCount > 0) && strings.Contains(err.Error(), "had finished before this start") {
 		return nil // the failure occurred after the final checkpoint
 	}
 	if err != nil {
@@ -161,23 +161,23 @@ func (v *visits) live(l *process) (runners.Job, error) {
 	var p model.Pipeline
 	v.build(&p)
 	r := direct.Runner{
-		Parallelism: l.tasks, SourceBatch: l.batch, Logger: l.trace.logger(),
-		Checkpoints: direct.Checkpoints{Dir: stateDir, Tolerate: l.tolerableCheckpointFailures, Memory: l.memory},
+		Parallelism: l.parallelism, SourceBatch: l.sourceBatchSize, Logger: l.trace.logger(),
+		Checkpoints: direct.Checkpoints{Dir: stateDir, Tolerate: l.tolerableCheckpointFailures, Memory: l.stateMemoryBytes},
 	}
 	if l.maxRestarts > 0 {
 		r.Restart = restart.FixedDelay{Attempts: l.maxRestarts, Delay: 5 * time.Millisecond}
 	}
-	a := &asker{process: l, visits: v, started: make(chan struct{})}
+	a := &queryingProcess{process: l, visits: v, started: make(chan struct{})}
 	a.job = r.Start(env.WithDriver(context.Background(), a), &p)
 	close(a.started)
 	report, err := a.job.Wait()
-	l.restarted, l.spilling = report.Restart.Restarts, report.Checkpoints.Paging
+	l.restartCount, l.spillReport = report.Restart.Restarts, report.Checkpoints.Paging
 	return a.job, err
 }
 
-// An asker is a simulated process that queries its job at startup, at each checkpoint phase change, and every 50
+// A queryingProcess is a simulated process that queries its job at startup, at each checkpoint phase change, and every 50
 // scheduling steps.
-type asker struct {
+type queryingProcess struct {
 	*process
 	visits  *visits
 	started chan struct{}
@@ -185,21 +185,21 @@ type asker struct {
 	phase   env.CheckpointPhase
 }
 
-func (a *asker) Next(m env.SchedulingChoices) (env.Action, error) {
+func (a *queryingProcess) Next(m env.SchedulingChoices) (env.Action, error) {
 	<-a.started
 	due := m.Phase != a.phase || a.steps%50 == 0
 	a.phase = m.Phase
 	if due && !a.Dead() && m.Phase != env.Committing && m.Phase != env.Failed && a.visits.wrong == nil { // a query would block in the excluded phases
-		if err := a.visits.check(a.job, model.MinTimestamp); err != nil && (!a.hasFaulted() || !ofDisk(err)) {
+		if err := a.visits.check(a.job, model.MinTimestamp); err != nil && (!a.hasFaulted() || !isDiskFault(err)) {
 			a.visits.wrong = fmt.Errorf("at step %d: %w", a.steps, err)
 		}
 	}
 	return a.process.Next(m)
 }
 
-// ofDisk reports whether err was caused by a simulated disk fault. A range query can hit write faults, because it first
+// isDiskFault reports whether err was caused by a simulated disk fault. A range query can hit write faults, because it first
 // flushes the evicted rows.
-func ofDisk(err error) bool {
+func isDiskFault(err error) bool {
 	return errors.Is(err, errCrashed) || errors.Is(err, syscall.EIO) || errors.Is(err, syscall.ENOSPC)
 }
 
@@ -229,7 +229,7 @@ func (v *visits) check(job runners.Job, complete model.Timestamp) error {
 		}
 	}
 	keys := slices.Sorted(maps.Keys(rows))
-	if err := isPage(all, keys, len(keys), rows); err != nil {
+	if err := checkQueryPage(all, keys, len(keys), rows); err != nil {
 		return fmt.Errorf("all rows: %w", err)
 	}
 	// A task's report reflects its last scheduling step, so it lags while the job runs.
@@ -239,15 +239,15 @@ func (v *visits) check(job runners.Job, complete model.Timestamp) error {
 	const from, to, limit = -7, 9, 11
 	some, err := visitTable.Range(ctx, job, from, to, limit)
 	keys = slices.DeleteFunc(keys, func(key int) bool { return key < from || key >= to })
-	if err = cmp.Or(err, isPage(some, keys, limit, rows)); err != nil {
+	if err = cmp.Or(err, checkQueryPage(some, keys, limit, rows)); err != nil {
 		return fmt.Errorf("a range: %w", err)
 	}
 	return nil
 }
 
-// isPage returns an error unless page contains the rows of the leading keys, up to the limit, and reports the correct
+// checkQueryPage returns an error unless page contains the rows of the leading keys, up to the limit, and reports the correct
 // next key.
-func isPage(page queries.Page[int, int64], keys []int, limit int, rows map[int]int64) error {
+func checkQueryPage(page queries.Page[int, int64], keys []int, limit int, rows map[int]int64) error {
 	var got, want []string
 	for _, r := range page.Rows {
 		got = append(got, fmt.Sprint(r.Key, "=", r.Value))

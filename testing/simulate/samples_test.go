@@ -16,14 +16,14 @@ import (
 // samplePipelines cover sessions, samples, sketches, waiting for another collection, and failing asynchronous calls.
 var samplePipelines = []pipeline{
 	{name: "sessions that end with a value", build: func(p *model.Pipeline) {
-		sessions := transforms.GroupIntoSessions(seen(p, sightings(80, 21)), 9*time.Second, func(s sighting) bool { return s.N%5 == 0 })
+		sessions := transforms.GroupIntoSessions(readSightings(p, sightings(80, 21)), 9*time.Second, func(s sighting) bool { return s.N%5 == 0 })
 		simulate.Output(transforms.Map(sessions, func(kv model.KV[string, transforms.Session[sighting]]) string {
 			slices.SortFunc(kv.Value.Values, func(a, b sighting) int { return cmp.Compare(a.N, b.N) }) // values with equal timestamps are unordered
 			return fmt.Sprint(kv)
 		}))
 	}},
 	{name: "samples and sketches", build: func(p *model.Pipeline) {
-		all := numbered(transforms.Window(seen(p, sightings(80, 22)), in(fixed)))
+		all := numbered(transforms.Window(readSightings(p, sightings(80, 22)), in(fixed)))
 		simulate.Output(transforms.CombinePerKey(all, sketches.CountDistinct[int]))
 		outputText(transforms.CombinePerKey(all, sketches.Quantiles[int](0.01, 0, 0.5, 1)))
 		simulate.Output(transforms.Map(transforms.SamplePerKey(all, 3), func(kv model.KV[string, []int]) string {
@@ -32,7 +32,7 @@ var samplePipelines = []pipeline{
 		}))
 	}},
 	{name: "repeats by processing time", build: func(p *model.Pipeline) {
-		all := transforms.Values(seen(p, inOneSplit(80, 23)))
+		all := transforms.Values(readSightings(p, inOneSplit(80, 23)))
 		outputText(transforms.DeduplicateByProcessingTime(all, wordSeen, time.Hour))
 	}},
 	{name: "elements that wait for another collection", build: func(p *model.Pipeline) {
@@ -50,7 +50,7 @@ var samplePipelines = []pipeline{
 	{name: "dead letters of calls", build: func(p *model.Pipeline) {
 		calls := transforms.Calls{AtOnce: 6, Attempts: 2, Pause: 5 * time.Millisecond}
 		one, many := &service{}, &service{}
-		all := transforms.Values(seen(p, sightings(60, 24)))
+		all := transforms.Values(readSightings(p, sightings(60, 24)))
 		var letters transforms.DeadLetters[sighting]
 		answers := transforms.Async(all, calls, func(_ context.Context, s sighting) (string, error) {
 			return fmt.Sprint(s.N), one.refuses(s)

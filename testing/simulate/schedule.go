@@ -8,7 +8,7 @@ import (
 )
 
 // An eventKind is the type of an [event]. The kinds are declared in three groups. Those before doDiskCrash occur at a
-// scheduling step. Those from doDiskCrash to doDiskFull occur at any mutating disk operation. Those from doNameCrash
+// scheduling step. Those from doDiskCrash to doDiskFull occur at any mutating disk operation. Those from doDirOpCrash
 // onward occur at a rename or directory sync, which commits rely on. The comments below describe how each kind uses the
 // event's fields a and b.
 type eventKind uint8
@@ -20,16 +20,16 @@ const (
 	// doCheckpoint starts a checkpoint. Field a is the number of scheduling steps by which the commit is delayed after
 	// all tasks have completed the checkpoint.
 	doCheckpoint
-	// doShuffle schedules tasks in random order instead of round-robin. Field a is the number of affected scheduling
+	// doRandomTaskOrder schedules tasks in random order instead of round-robin. Field a is the number of affected scheduling
 	// steps, which may interleave with a commit. Field b is the random seed.
-	doShuffle
+	doRandomTaskOrder
 	// doPauseSplit pauses one split of each Stream. Field a is the split's index, and field b is the duration in
 	// milliseconds.
 	doPauseSplit
-	// doClock shifts the wall clock. Field a is the signed offset in milliseconds.
-	doClock
-	// doFail injects a user code error. The job may restart in the same process.
-	doFail
+	// doShiftClock shifts the wall clock. Field a is the signed offset in milliseconds.
+	doShiftClock
+	// doUserCodeError injects a user code error. The job may restart in the same process.
+	doUserCodeError
 	// doUpgrade makes this process and all later ones run the pipeline passed to [Upgrade].
 	doUpgrade
 	// doStop stops the job gracefully.
@@ -43,22 +43,22 @@ const (
 	doDiskCrash
 	// doDiskKill is a process kill just before a disk operation.
 	doDiskKill
-	// doDiskTorn is a crash during a write. Field a is the percentage of the write that reaches the disk.
-	doDiskTorn
+	// doTornWrite is a crash during a write. Field a is the percentage of the write that reaches the disk.
+	doTornWrite
 	// doDiskFail injects I/O errors. Field a is the number of failing operations.
 	doDiskFail
 	// doDiskFull fails operations that need free space. Field a is the duration, in operations.
 	doDiskFull
-	// doNameCrash, doNameKill and doNameFail are a machine crash, a process kill and an I/O error at a rename or
+	// doDirOpCrash, doDirOpKill and doDirOpFail are a machine crash, a process kill and an I/O error at a rename or
 	// directory sync.
-	doNameCrash
-	doNameKill
-	doNameFail
+	doDirOpCrash
+	doDirOpKill
+	doDirOpFail
 )
 
-var kinds = []string{"setup", "checkpoint", "shuffle", "slow", "clock", "fail", "upgrade", "stop", "crash", "kill", "disk-crash", "disk-kill", "disk-torn", "disk-fail", "disk-full", "name-crash", "name-kill", "name-fail"}
+var eventKindNames = []string{"setup", "checkpoint", "shuffle", "slow", "clock", "fail", "upgrade", "stop", "crash", "kill", "disk-crash", "disk-kill", "disk-torn", "disk-fail", "disk-full", "name-crash", "name-kill", "name-fail"}
 
-func (k eventKind) String() string { return kinds[k] }
+func (k eventKind) String() string { return eventKindNames[k] }
 
 // An event is a fault or other action scheduled in one simulated process.
 type event struct {
@@ -98,7 +98,7 @@ func parseSchedule(text string) (s schedule, err error) {
 		if len(fields) < 2 || len(fields) > 4 {
 			return nil, fmt.Errorf("the event %q is not of the form \"process@at kind a b\"", w)
 		}
-		k := slices.Index(kinds, fields[1])
+		k := slices.Index(eventKindNames, fields[1])
 		if _, err := fmt.Sscanf(fields[0], "%d@%d", &e.process, &e.at); err != nil || k < 0 || e.process < 0 || e.process > maxProcesses {
 			return nil, fmt.Errorf("the event %q is not of the form \"process@at kind a b\"", w)
 		}
@@ -133,7 +133,7 @@ func (s schedule) eventsOf(life int) (steps, disk, names []event) {
 		case e.process != life:
 		case e.kind < doDiskCrash:
 			steps = append(steps, e)
-		case e.kind < doNameCrash:
+		case e.kind < doDirOpCrash:
 			disk = append(disk, e)
 		default:
 			names = append(names, e)
@@ -185,27 +185,27 @@ func (d *scheduleGenerator) addProcess(life int) {
 		d.add(life, step(), doCheckpoint, after, 0)
 	}
 	for range d.IntN(4) {
-		d.add(life, step(), doShuffle, 1+d.IntN(d.steps), d.seed())
+		d.add(life, step(), doRandomTaskOrder, 1+d.IntN(d.steps), d.seed())
 	}
 	if d.IntN(3) == 0 {
 		d.add(life, step(), doPauseSplit, d.IntN(3), 1+d.IntN(100_000))
 	}
 	if d.IntN(4) == 0 {
-		d.add(life, step(), doClock, d.IntN(200_000)-100_000, 0)
+		d.add(life, step(), doShiftClock, d.IntN(200_000)-100_000, 0)
 	}
 	if d.IntN(4) == 0 {
-		d.add(life, step(), doFail, 0, 0)
+		d.add(life, step(), doUserCodeError, 0, 0)
 	}
 	op := func() int { return 1 + d.IntN(15+30*checkpoints) }
 	keep := []int{0, 0, 30, 70, 100}[d.IntN(5)]
 	name := func() int { return 1 + d.IntN(12+8*checkpoints) }
 	switch n := d.IntN(26); {
 	case n >= 24:
-		d.add(life, name(), doNameCrash, keep, d.seed())
+		d.add(life, name(), doDirOpCrash, keep, d.seed())
 	case n >= 22:
-		d.add(life, name(), doNameKill, 0, 0)
+		d.add(life, name(), doDirOpKill, 0, 0)
 	case n >= 20:
-		d.add(life, name(), doNameFail, 1, 0)
+		d.add(life, name(), doDirOpFail, 1, 0)
 	case n < 6:
 		d.add(life, step(), doCrash, keep, d.seed())
 	case n < 7:
@@ -215,7 +215,7 @@ func (d *scheduleGenerator) addProcess(life int) {
 	case n < 15:
 		d.add(life, op(), doDiskKill, 0, 0)
 	case n < 16:
-		d.add(life, op(), doDiskTorn, 1+d.IntN(99), d.seed())
+		d.add(life, op(), doTornWrite, 1+d.IntN(99), d.seed())
 	case n < 18:
 		d.add(life, op(), doDiskFail, 1+d.IntN(10), 0)
 	case n < 19:

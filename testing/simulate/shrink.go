@@ -29,7 +29,7 @@ func (c *simulation) shrinkSchedule(s schedule) schedule {
 			try(slices.Delete(slices.Clone(s), i, i+1))
 		}
 		for i := range s {
-			for s[i].kind != doSetup && s[i].kind != doClock && s[i].a > 1 {
+			for s[i].kind != doSetup && s[i].kind != doShiftClock && s[i].a > 1 {
 				t := slices.Clone(s)
 				t[i].a /= 2
 				if !try(t) {

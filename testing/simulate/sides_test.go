@@ -14,18 +14,18 @@ import (
 )
 
 func TestSimulatedPipelinesWithSideInputsAreExactlyOnce(t *testing.T) {
-	simulated(t, sidePipelines, 3000)
+	simulatePipelines(t, sidePipelines, 3000)
 }
 
 // sidePipelines have side inputs that one task checkpoints on behalf of all tasks, and that exceed the memory budget of
 // most simulated processes.
 var sidePipelines = []pipeline{
 	{name: "a side input that is there long before its elements", build: func(p *model.Pipeline) {
-		listed(words(p, 80), transforms.Read(p, simulate.Stream[string]{Events: events(12, 2), Ends: true, Partitions: 1}))
+		outputWithSideInput(words(p, 80), transforms.Read(p, simulate.Stream[string]{Events: events(12, 2), Ends: true, Partitions: 1}))
 	}},
 	{name: "elements that have ended wait in one task", build: func(p *model.Pipeline) {
 		few := transforms.Read(p, simulate.Stream[string]{Events: []simulate.Timed[string]{simulate.At(0, "w1")}, Ends: true})
-		listed(transforms.Keys(transforms.Count(few)), transforms.Read(p, simulate.Stream[string]{Events: events(80, 3), Ends: true, Partitions: 1}))
+		outputWithSideInput(transforms.Keys(transforms.Count(few)), transforms.Read(p, simulate.Stream[string]{Events: events(80, 3), Ends: true, Partitions: 1}))
 	}},
 	{name: "windows for which only some tasks wait", build: func(p *model.Pipeline) {
 		long := in(windowing.Fixed{Size: 25 * time.Second})
@@ -33,7 +33,7 @@ var sidePipelines = []pipeline{
 		few := transforms.Read(p, simulate.Stream[string]{Events: []simulate.Timed[string]{
 			simulate.At(1e6, "w0"), simulate.At(30e6, "w2"), simulate.At(60e6, "w3"),
 		}})
-		listed(transforms.Keys(transforms.Count(transforms.Window(few, long))), transforms.Window(side, long))
+		outputWithSideInput(transforms.Keys(transforms.Count(transforms.Window(few, long))), transforms.Window(side, long))
 	}},
 	{name: "a side input whose keys come and go", build: func(p *model.Pipeline) {
 		s := early(model.Retracting)
@@ -53,8 +53,8 @@ var sidePipelines = []pipeline{
 	}},
 	{
 		name:  "a side input of an earlier version, with other keys",
-		build: lookedUp(func(n int) narrowKey { return narrowKey{int32(n)} }, func(n int) tallyV1 { return tallyV1{N: int32(n)} }, func(t tallyV1) int { return int(t.N) }),
-		later: lookedUp(func(n int) wideKey { return wideKey{N: int64(n)} }, func(n int) tallyV2 { return tallyV2{N: int64(n)} }, func(t tallyV2) int { return int(t.N) }),
+		build: multimapLookupPipeline(func(n int) narrowKey { return narrowKey{int32(n)} }, func(n int) tallyV1 { return tallyV1{N: int32(n)} }, func(t tallyV1) int { return int(t.N) }),
+		later: multimapLookupPipeline(func(n int) wideKey { return wideKey{N: int64(n)} }, func(n int) tallyV2 { return tallyV2{N: int64(n)} }, func(t tallyV2) int { return int(t.N) }),
 	},
 }
 
@@ -67,9 +67,9 @@ type (
 	}
 )
 
-// listed outputs each main element with the entire side input, both as a list and as a multimap by word. The side input
+// outputWithSideInput outputs each main element with the entire side input, both as a list and as a multimap by word. The side input
 // must have one split.
-func listed(main, side model.PCollection[string]) {
+func outputWithSideInput(main, side model.PCollection[string]) {
 	type both = transforms.Pair[[]string, transforms.MultimapView[string, string]]
 	stamped := transforms.MapElement(side, func(e model.Element[string]) model.KV[string, string] {
 		return model.KVOf(e.Value, fmt.Sprint(int64(e.Timestamp)/1e5))
@@ -87,10 +87,10 @@ func sortedPairs[K, V any](all iter.Seq2[K, V]) (list []string) {
 	return list
 }
 
-// lookedUp returns a pipeline with a multimap side input whose key and value types depend on the version.
-func lookedUp[K comparable, V any](key func(int) K, value func(int) V, number func(V) int) func(*model.Pipeline) {
+// multimapLookupPipeline returns a pipeline with a multimap side input whose key and value types depend on the version.
+func multimapLookupPipeline[K comparable, V any](key func(int) K, value func(int) V, number func(V) int) func(*model.Pipeline) {
 	return func(p *model.Pipeline) {
-		side := transforms.Map(transforms.Values(seen(p, sightings(70, 31))), func(s sighting) model.KV[K, V] {
+		side := transforms.Map(transforms.Values(readSightings(p, sightings(70, 31))), func(s sighting) model.KV[K, V] {
 			return model.KVOf(key(s.N%9), value(s.N))
 		})
 		long := in(windowing.Fixed{Size: time.Hour})

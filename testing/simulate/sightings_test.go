@@ -20,13 +20,13 @@ type sighting struct {
 
 func wordSeen(s sighting) string { return s.Word }
 
-// seen reads sightings and keys them by word. No sighting is late.
-func seen(p *model.Pipeline, events []simulate.Timed[sighting]) model.PCollection[model.KV[string, sighting]] {
+// readSightings reads sightings and keys them by word. No sighting is late.
+func readSightings(p *model.Pipeline, events []simulate.Timed[sighting]) model.PCollection[model.KV[string, sighting]] {
 	return transforms.KeyBy(transforms.Read(p, simulate.Stream[sighting]{Events: events}), wordSeen)
 }
 
-// seenLate is like seen, but uses a heuristic watermark. Which sightings are late depends on the schedule.
-func seenLate(p *model.Pipeline, events []simulate.Timed[sighting]) model.PCollection[model.KV[string, sighting]] {
+// readLateSightings is like seen, but uses a heuristic watermark. Which sightings are late depends on the schedule.
+func readLateSightings(p *model.Pipeline, events []simulate.Timed[sighting]) model.PCollection[model.KV[string, sighting]] {
 	late := source.WithWatermarks(simulate.Stream[sighting]{Events: events}, source.BoundedOutOfOrderness(time.Second))
 	return transforms.KeyBy(transforms.Read(p, late), wordSeen)
 }
@@ -43,8 +43,8 @@ func sightings(n int, seed uint64) (list []simulate.Timed[sighting]) {
 	return list
 }
 
-// apart generates sightings with distinct timestamps, for transforms that would otherwise break ties by arrival order.
-func apart(n int, seed uint64) []simulate.Timed[sighting] {
+// distinctTimeSightings generates sightings with distinct timestamps, for transforms that would otherwise break ties by arrival order.
+func distinctTimeSightings(n int, seed uint64) []simulate.Timed[sighting] {
 	list := sightings(n, seed)
 	for i := range list {
 		list[i].At += model.Timestamp(i)
@@ -57,7 +57,7 @@ func apart(n int, seed uint64) []simulate.Timed[sighting] {
 // in the same order under every schedule, although not in timestamp order.
 func inOneSplit(n int, seed uint64) []simulate.Timed[sighting] {
 	const splits = 3 // the number of splits of a Stream
-	list := apart(n, seed)
+	list := distinctTimeSightings(n, seed)
 	for i := range list {
 		list[i].Value.Word = fmt.Sprintf("w%d", i%splits+i/splits%2*splits)
 	}

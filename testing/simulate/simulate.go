@@ -21,24 +21,24 @@ import (
 type Option func(*options)
 
 type options struct {
-	seeds  int
-	first  uint64
-	replay *string
-	next   func(*model.Pipeline)
+	numSeeds       int
+	firstSeed      uint64
+	replaySchedule *string
+	buildUpgraded  func(*model.Pipeline)
 }
 
 // Seeds sets the number of schedules to generate; the default is 200.
-func Seeds(n int) Option { return func(o *options) { o.seeds = n } }
+func Seeds(n int) Option { return func(o *options) { o.numSeeds = n } }
 
 // From sets the first seed; the default is 0.
-func From(seed uint64) Option { return func(o *options) { o.first = seed } }
+func From(seed uint64) Option { return func(o *options) { o.firstSeed = seed } }
 
 // Upgrade makes one process and all its successors run a later version of the pipeline, restored from the first
 // version's checkpoints. Without faults, both versions must produce the same results.
-func Upgrade(next func(p *model.Pipeline)) Option { return func(o *options) { o.next = next } }
+func Upgrade(next func(p *model.Pipeline)) Option { return func(o *options) { o.buildUpgraded = next } }
 
 // Replay runs only the given schedule, as printed by a failed Run, and writes the job's log to the test log.
-func Replay(schedule string) Option { return func(o *options) { o.replay = &schedule } }
+func Replay(schedule string) Option { return func(o *options) { o.replaySchedule = &schedule } }
 
 // Run runs the pipeline constructed by build, first without faults and then once per seed. Each seed generates a
 // schedule of successive processes, which take checkpoints at random times and then crash or are stopped. When the
@@ -55,16 +55,16 @@ func Replay(schedule string) Option { return func(o *options) { o.replay = &sche
 // A seed takes a few milliseconds for a few dozen events. Seeds run in parallel on all cores.
 func Run(t testing.TB, build func(p *model.Pipeline), opts ...Option) {
 	t.Helper()
-	o := options{seeds: 200}
+	o := options{numSeeds: 200}
 	for _, opt := range opts {
 		opt(&o)
 	}
-	c := &simulation{build: build, next: o.next}
+	c := &simulation{build: build, buildUpgraded: o.buildUpgraded}
 	if err := c.runBaseline(); err != nil {
 		t.Fatal(err)
 	}
-	if o.replay != nil {
-		s, err := parseSchedule(*o.replay)
+	if o.replaySchedule != nil {
+		s, err := parseSchedule(*o.replaySchedule)
 		if err != nil {
 			t.Fatalf("simulate.Replay: %v", err)
 		}
@@ -74,7 +74,7 @@ func Run(t testing.TB, build func(p *model.Pipeline), opts ...Option) {
 		return
 	}
 	var sum simulationStats
-	failed, err := c.runSeeds(o.first, o.seeds, &sum)
+	failed, err := c.runSeeds(o.firstSeed, o.numSeeds, &sum)
 	if err == nil {
 		t.Logf("%v", &sum)
 		return
@@ -88,10 +88,10 @@ func Run(t testing.TB, build func(p *model.Pipeline), opts ...Option) {
 
 // A simulation holds the pipeline of one Run call and the results of its fault-free job.
 type simulation struct {
-	build func(*model.Pipeline)
-	next  func(*model.Pipeline) // the pipeline version to upgrade to, or nil
-	want  map[string][]string   // the expected results, by output name
-	steps int
+	build         func(*model.Pipeline)
+	buildUpgraded func(*model.Pipeline) // the pipeline version to upgrade to, or nil
+	want          map[string][]string   // the expected results, by output name
+	steps         int
 }
 
 // outputsOf returns the outputs of a pipeline.
@@ -121,11 +121,11 @@ func (c *simulation) runBaseline() error {
 	if !slices.ContainsFunc(slices.Collect(maps.Values(c.want)), func(lines []string) bool { return len(lines) > 0 }) {
 		return errors.New("no simulate.Output received an element in the fault-free job, so there is nothing to compare; add events that produce results")
 	}
-	if c.next == nil {
+	if c.buildUpgraded == nil {
 		return nil
 	}
 	l = newProcess(0, nil, newPersistentStorage(), 0, nil)
-	if err := l.run(c.next, false); err != nil {
+	if err := l.run(c.buildUpgraded, false); err != nil {
 		return fmt.Errorf("the fault-free job of the later version failed: %w", err)
 	}
 	got, err := committedResults(l.finalDisk().mem, l.outputs)
@@ -139,7 +139,7 @@ func (c *simulation) runBaseline() error {
 }
 
 func (c *simulation) scheduleForSeed(seed uint64) schedule {
-	return generateSchedule(seed, c.steps, c.next != nil)
+	return generateSchedule(seed, c.steps, c.buildUpgraded != nil)
 }
 
 // committedResults returns the committed results of the outputs.
@@ -200,8 +200,8 @@ func (c *simulation) runSchedule(s schedule, t *replayLogger, sum *simulationSta
 			l.elapsed, l.clockOffset = before.elapsed, before.clockOffset
 		}
 		t.logStart(n)
-		if c.next != nil && s.upgradesAt(n) {
-			build = c.next
+		if c.buildUpgraded != nil && s.upgradesAt(n) {
+			build = c.buildUpgraded
 			t.logUpgrade()
 		}
 		err := l.run(build, true)
@@ -214,7 +214,7 @@ func (c *simulation) runSchedule(s schedule, t *replayLogger, sum *simulationSta
 			ended++ // run once more: restarting a finished job must change nothing
 		case !l.mayFail():
 			return fmt.Errorf("process %d failed with an error that the simulation did not inject: %w", n, err)
-		case l.stopped && l.failed == 0 && !l.hasFaulted() && !errors.Is(err, runners.ErrStopped):
+		case l.stopped && l.injectedFailures == 0 && !l.hasFaulted() && !errors.Is(err, runners.ErrStopped):
 			return fmt.Errorf("process %d failed after it was asked to stop: %w", n, err)
 		}
 	}
@@ -266,29 +266,29 @@ func diffSortedLines(a, b []string) (onlyA, onlyB []string) {
 // A simulationStats holds statistics about the simulated schedules.
 type simulationStats struct {
 	seeds, processes, crashes, faults, stops, failures, restarts int
-	resumed                                                      int // processes that restored from a checkpoint
+	restoredProcesses                                            int // processes that restored from a checkpoint
 	commits                                                      int
-	evicted, loaded                                              int64 // keyed state entries
+	evictedEntries, loadedEntries                                int64 // keyed state entries
 }
 
 func (t *simulationStats) addProcess(l *process, saved bool) {
 	t.processes++
 	t.commits += l.commits
-	t.evicted += l.spilling.Evicted
-	t.loaded += l.spilling.Loaded
+	t.evictedEntries += l.spillReport.Evicted
+	t.loadedEntries += l.spillReport.Loaded
 	if l.Dead() {
 		t.crashes++
 	}
-	if l.disk.faults > 0 {
+	if l.disk.failedOps > 0 {
 		t.faults++
 	}
 	if l.stopped {
 		t.stops++
 	}
-	t.failures += l.failed
-	t.restarts += l.restarted
+	t.failures += l.injectedFailures
+	t.restarts += l.restartCount
 	if saved {
-		t.resumed++
+		t.restoredProcesses++
 	}
 }
 
@@ -300,13 +300,13 @@ func (t *simulationStats) add(o simulationStats) {
 	t.stops += o.stops
 	t.failures += o.failures
 	t.restarts += o.restarts
-	t.resumed += o.resumed
+	t.restoredProcesses += o.restoredProcesses
 	t.commits += o.commits
-	t.evicted += o.evicted
-	t.loaded += o.loaded
+	t.evictedEntries += o.evictedEntries
+	t.loadedEntries += o.loadedEntries
 }
 
 func (t *simulationStats) String() string {
 	return fmt.Sprintf("%d seeds: %d processes, of which %d crashed, %d had disk errors and %d were stopped; %d user code failures, %d restarts; %d checkpoints, %d restores; %d state entries spilled, %d reloaded",
-		t.seeds, t.processes, t.crashes, t.faults, t.stops, t.failures, t.restarts, t.commits, t.resumed, t.evicted, t.loaded)
+		t.seeds, t.processes, t.crashes, t.faults, t.stops, t.failures, t.restarts, t.commits, t.restoredProcesses, t.evictedEntries, t.loadedEntries)
 }

@@ -10,24 +10,24 @@ import (
 )
 
 func TestSimulatedPipelinesAreExactlyOnce(t *testing.T) {
-	simulated(t, slices.Concat(pipelines, orderPipelines), 0)
+	simulatePipelines(t, slices.Concat(pipelines, orderPipelines), 0)
 }
 
 func TestSimulatedPipelinesThatSpillAreExactlyOnce(t *testing.T) {
-	simulated(t, pagedPipelines, 2000)
+	simulatePipelines(t, spillingPipelines, 2000)
 }
 
 func TestSimulatedLargeKeysAreExactlyOnce(t *testing.T) {
-	simulated(t, largeKeyPipelines, 3000)
+	simulatePipelines(t, largeKeyPipelines, 3000)
 }
 
 func TestSimulatedTransformsAreExactlyOnce(t *testing.T) {
-	simulated(t, slices.Concat(tablePipelines, joinPipelines, verbPipelines, samplePipelines), 1000)
+	simulatePipelines(t, slices.Concat(tablePipelines, joinPipelines, keyedTransformPipelines, samplePipelines), 1000)
 }
 
-// simulated runs each pipeline with the same number of schedules. The pipelines are numbered starting at the first
+// simulatePipelines runs each pipeline with the same number of schedules. The pipelines are numbered starting at the first
 // argument, and each pipeline's number determines its seeds.
-func simulated(t *testing.T, list []pipeline, first uint64) {
+func simulatePipelines(t *testing.T, list []pipeline, first uint64) {
 	n := simulate.Schedules()
 	if testing.Short() { // CI combines -short with the race detector, which is many times slower
 		n /= 2

@@ -10,14 +10,14 @@ import (
 // A persistentStorage is the part of a disk that outlives a process: the files, and a record of the changes since the last
 // crash.
 type persistentStorage struct {
-	mem   *vfs.MemFS
-	files map[string]*trackedFile
-	moves map[string]string   // maps old names to new names
-	names map[string][]string // the synced names, by directory
+	mem              *vfs.MemFS
+	files            map[string]*trackedFile
+	renames          map[string]string   // maps old names to new names
+	syncedDirEntries map[string][]string // the synced names, by directory
 }
 
 // A trackedFile tracks the written and synced lengths of an append-only file. All hard links to the file share it.
-type trackedFile struct{ synced, written int }
+type trackedFile struct{ syncedBytes, writtenBytes int }
 
 func newPersistentStorage() persistentStorage { return persistentStorageOf(vfs.NewCrashableMem()) }
 
@@ -28,18 +28,18 @@ func persistentStorageOf(mem *vfs.MemFS) persistentStorage {
 // recordRename records a rename.
 func (m persistentStorage) recordRename(from, to string) {
 	m.recordRemoval(to)
-	m.moves[from] = to
-	delete(m.moves, to)
+	m.renames[from] = to
+	delete(m.renames, to)
 	for name, f := range m.files {
 		if isWithinPath(name, from) {
 			delete(m.files, name)
 			m.files[to+name[len(from):]] = f
 		}
 	}
-	for name, synced := range m.names {
+	for name, synced := range m.syncedDirEntries {
 		if isWithinPath(name, from) {
-			delete(m.names, name)
-			m.names[to+name[len(from):]] = synced
+			delete(m.syncedDirEntries, name)
+			m.syncedDirEntries[to+name[len(from):]] = synced
 		}
 	}
 }
@@ -47,7 +47,7 @@ func (m persistentStorage) recordRename(from, to string) {
 // recordRemoval records that path no longer exists.
 func (m persistentStorage) recordRemoval(path string) {
 	maps.DeleteFunc(m.files, func(name string, _ *trackedFile) bool { return isWithinPath(name, path) })
-	maps.DeleteFunc(m.names, func(name string, _ []string) bool { return isWithinPath(name, path) })
+	maps.DeleteFunc(m.syncedDirEntries, func(name string, _ []string) bool { return isWithinPath(name, path) })
 }
 
 func isWithinPath(name, path string) bool { return name == path || strings.HasPrefix(name, path+"/") }

@@ -14,42 +14,42 @@ import (
 // tablePipelines are the pipelines that use tables.
 var tablePipelines = []pipeline{
 	{name: "a table", build: func(p *model.Pipeline) {
-		simulate.Output(transforms.Table(seen(p, inPairs(60, 1))), simulate.Rows)
+		simulate.Output(transforms.Table(readSightings(p, inPairs(60, 1))), simulate.Rows)
 	}},
 	{name: "the changes of a table", build: func(p *model.Pipeline) {
-		outputText(transforms.Changes(transforms.Table(seen(p, inOneSplit(60, 2)))))
+		outputText(transforms.Changes(transforms.Table(readSightings(p, inOneSplit(60, 2)))))
 	}},
 	{name: "a table whose rows expire", build: func(p *model.Pipeline) {
-		simulate.Output(transforms.ExpiringTable(seen(p, closing(120)), 20*time.Second), simulate.Rows)
+		simulate.Output(transforms.ExpiringTable(readSightings(p, sightingsWithIdleKeys(120)), 20*time.Second), simulate.Rows)
 	}},
-	{name: "a join of two tables, and its sum", build: worth},
-	{name: "three tables, and one that refers to another", build: references},
+	{name: "a join of two tables, and its sum", build: buildStockValueJoin},
+	{name: "three tables, and one that refers to another", build: buildReferenceJoins},
 	{name: "a join of two tables by a foreign key", build: func(p *model.Pipeline) {
-		words, others := transforms.Table(seen(p, apart(60, 7))), transforms.Table(seen(p, apart(20, 8)))
+		words, others := transforms.Table(readSightings(p, distinctTimeSightings(60, 7))), transforms.Table(readSightings(p, distinctTimeSightings(20, 8)))
 		joined := transforms.LeftJoinByForeignKey(words, others, func(_ string, s sighting) string { return fmt.Sprint("w", s.N%5) }, both)
 		simulate.Output(joined, simulate.Rows)
 	}},
 	{name: "a table that changes less often", build: func(p *model.Pipeline) {
-		few := transforms.Suppress(transforms.ExpiringTable(seen(p, closing(120)), 20*time.Second), triggers.AfterCount{N: 5})
+		few := transforms.Suppress(transforms.ExpiringTable(readSightings(p, sightingsWithIdleKeys(120)), 20*time.Second), triggers.AfterCount{N: 5})
 		simulate.Output(few, simulate.Rows)
 	}},
 	{name: "a table that changes now and then", build: func(p *model.Pipeline) {
-		few := transforms.Suppress(transforms.ExpiringTable(seen(p, closing(120)), 20*time.Second), triggers.AfterProcessingTime{Delay: time.Millisecond})
+		few := transforms.Suppress(transforms.ExpiringTable(readSightings(p, sightingsWithIdleKeys(120)), 20*time.Second), triggers.AfterProcessingTime{Delay: time.Millisecond})
 		simulate.Output(few, simulate.Rows)
 	}},
 	{name: "the latest of each key, with late elements", build: func(p *model.Pipeline) {
-		last := transforms.LatestPerKey(transforms.Window(seenLate(p, inPairs(60, 5)), patient))
+		last := transforms.LatestPerKey(transforms.Window(readLateSightings(p, inPairs(60, 5)), longLatenessWindows))
 		simulate.Output(last, simulate.Latest(func(kv model.KV[string, sighting]) string { return kv.Key }))
 	}},
 }
 
-// patient is a windowing strategy whose allowed lateness is so long that no element is dropped.
-var patient = model.WindowingStrategy{Windows: fixed, Lateness: time.Hour, Panes: model.Accumulating}
+// longLatenessWindows is a windowing strategy whose allowed lateness is so long that no element is dropped.
+var longLatenessWindows = model.WindowingStrategy{Windows: fixed, Lateness: time.Hour, Panes: model.Accumulating}
 
-// closing returns sightings of four words over n seconds. Two words stop appearing after a third of that time, and the
+// sightingsWithIdleKeys returns sightings of four words over n seconds. Two words stop appearing after a third of that time, and the
 // other two appear until the end.
-func closing(n int) (list []simulate.Timed[sighting]) {
-	for _, e := range apart(n, 6) {
+func sightingsWithIdleKeys(n int) (list []simulate.Timed[sighting]) {
+	for _, e := range distinctTimeSightings(n, 6) {
 		word := e.Value.N % 4
 		if word < 2 && e.Value.N >= n/3 {
 			continue
@@ -60,8 +60,8 @@ func closing(n int) (list []simulate.Timed[sighting]) {
 	return list
 }
 
-func worth(p *model.Pipeline) {
-	prices, stock := transforms.Table(seen(p, apart(40, 3))), transforms.Table(seen(p, apart(15, 4)))
+func buildStockValueJoin(p *model.Pipeline) {
+	prices, stock := transforms.Table(readSightings(p, distinctTimeSightings(40, 3))), transforms.Table(readSightings(p, distinctTimeSightings(15, 4)))
 	products := transforms.FullJoin(prices, stock, func(word string, price, pieces sighting, _, _ bool) model.KV[string, int] {
 		return model.KVOf(word, price.N*pieces.N)
 	})
@@ -70,8 +70,8 @@ func worth(p *model.Pipeline) {
 	simulate.Output(transforms.Map(sum, text), simulate.Rows)
 }
 
-func references(p *model.Pipeline) {
-	a, b, c := transforms.Table(seen(p, apart(30, 7))), transforms.Table(seen(p, apart(20, 8))), transforms.Table(seen(p, apart(10, 9)))
+func buildReferenceJoins(p *model.Pipeline) {
+	a, b, c := transforms.Table(readSightings(p, distinctTimeSightings(30, 7))), transforms.Table(readSightings(p, distinctTimeSightings(20, 8))), transforms.Table(readSightings(p, distinctTimeSightings(10, 9)))
 	simulate.Output(transforms.CoGroup3(a, b, c, func(word string, a, b, c []sighting, emit func(string)) {
 		emit(fmt.Sprint(word, a, b, c))
 	}), simulate.Rows)
@@ -85,5 +85,5 @@ func references(p *model.Pipeline) {
 // Only a few rows fit in memory, so the join blocks until the checkpoint is durable and consumes nothing from the
 // tables. The tables must still checkpoint their rows.
 func TestATableIsSavedWhileTheJoinBehindItWaits(t *testing.T) {
-	simulate.Run(t, worth, simulate.Replay("0@0 setup 1 408201; 0@35 checkpoint 1; 0@43 shuffle 10 452449"))
+	simulate.Run(t, buildStockValueJoin, simulate.Replay("0@0 setup 1 408201; 0@35 checkpoint 1; 0@43 shuffle 10 452449"))
 }

@@ -15,21 +15,21 @@ const (
 	warms        = "internal/state/backend/preload.go"
 )
 
-// cellMutations are bugs that only leak state, or that need more keys than a simulated pipeline has. The tests of
+// stateBackendMutations are bugs that only leak state, or that need more keys than a simulated pipeline has. The tests of
 // package backend must detect them, because those tests compare all saved state.
-var cellMutations = []mutant.Bug{
+var stateBackendMutations = []mutant.Mutation{
 	bug("the drop of a window is not in the next checkpoint", windows, "\t\tws.spill.applyDeferredDeletions(&ws.state.saving)\n", "\t\tws.spill.applyDeferredDeletions(new(Changes))\n"),
 	bug("a dropped window leaves its segments", byWindows, "w.Window); w.segmented {", "w.Window); false {"),
 	bug("a key that is only looked at is taken from the disk", byWindows, "!t.readStoredValue(hash, key, false) {", "!t.readStoredValue(hash, key, true) {"),
 	bug("a key that is aside is not read", byWindows, " && !t.spilledWithValueChunks[hash]", ""),
 	bug("a key with parts goes into a segment", segments, "		if t.valueChunkCounts != nil && t.valueChunkCounts[k.i] > 0 {\n", "		if false {\n"),
-	bug("what was read ahead stays when keys go into a segment", rooms, "\t\t\tp.preloader.discardReadAhead()", "			_ = p"),
+	bug("what was read ahead stays when keys go into a segment", budgetFile, "\t\t\tp.preloader.discardReadAhead()", "			_ = p"),
 	bug("a restart misses segments behind single keys", warms, "disabled = true\n\t\t\tnext = segmentsBit + lo\n", "disabled = true\n"),
-	bug("a checkpoint lacks the compressed entries of a window that is dropped meanwhile", tenants, " || o.droppedIn == d.epoch", ""),
+	bug("a checkpoint lacks the compressed entries of a window that is dropped meanwhile", sharedPagesFile, " || o.droppedIn == d.epoch", ""),
 	bug("such a window stays in the saved state", windows, "t.saved || t.hasCompressedEntries()", "t.saved"),
-	bug("a compressed entry comes back as one that is saved", tenants, "t.entryEpochs[i] = m; m|entrySavedBit", "t.entryEpochs[i] = entrySavedBit; m|entrySavedBit"),
-	bug("the records of dropped windows keep their room", rooms, "if r.purgeDroppedTables(); ", "if "),
-	bug("pages take the room of copies in use", rooms, "*r.survivingCacheBytes*3/2", "*0"),
+	bug("a compressed entry comes back as one that is saved", sharedPagesFile, "t.entryEpochs[i] = m; m|entrySavedBit", "t.entryEpochs[i] = entrySavedBit; m|entrySavedBit"),
+	bug("the records of dropped windows keep their room", budgetFile, "if r.purgeDroppedTables(); ", "if "),
+	bug("pages take the room of copies in use", budgetFile, "*r.survivingCacheBytes*3/2", "*0"),
 	bug("a copy never outlasts an eviction", lists, "min(2*c.maxIdle+1, math.MaxInt32)", "0"),
 	bug("a copy lacks the parts that came after it", lists, "c.idle = 0; c.chunkCount < parts", "c.idle = 0; c.into == nil"),
 	bug("another key gets the chunks of an evicted one", byWindows, "\tt.clearInlineChunks(i)\n", ""),
@@ -41,15 +41,15 @@ var cellMutations = []mutant.Bug{
 		"			older.Merge(j, own, i)\n", "			own.Merge(i, older, j)\n			return true\n"),
 }
 
-// engineMutations and stepMutations need situations that the simulation's seeds do not reach. The unit tests of the
+// engineMutations and schedulerMutations need situations that the simulation's seeds do not reach. The unit tests of the
 // mutated packages cover them.
-var engineMutations = []mutant.Bug{
+var engineMutations = []mutant.Mutation{
 	bug("a cell that was cleared keeps its pieces", "internal/engine/keyedaccess.go", "\t\ta.windows.journals.markCollectionForRewrite(a.call.w.number, i)\n", ""),
 	bug("a step comes back to a key that has finished it", "internal/engine/keyedaccess.go", "		t = min(a.watermark, never-1) + 1\n", ""),
 	bug("a window yields behind another with the same end", byWindowMidway, " && g.lastFiredEnd < g.watermark\n", "\n"),
 }
 
-var stepMutations = []mutant.Bug{
+var schedulerMutations = []mutant.Mutation{
 	bug("what a task lets go of behind a barrier is missing in that checkpoint", "runners/direct/internal/scheduler/peers.go", "min(others, n.before)", "min(others, n.end)"),
 }
 
@@ -60,15 +60,17 @@ func TestUnitTestsNoticeTheirMutations(t *testing.T) {
 	}
 	t.Setenv("RAPID_NOFAILFILE", "1")
 	t.Setenv("RAPID_SHRINKTIME", "1ms")
-	t.Run("cells", func(t *testing.T) { noticedIn(t, "internal/state/backend", cellMutations, "-rapid.checks=3000") })
-	t.Run("engine", func(t *testing.T) {
-		noticedIn(t, "internal/engine", engineMutations, "-test.run=Side|Journal|Large|Yield|Expired")
+	t.Run("cells", func(t *testing.T) {
+		wantMutationsDetected(t, "internal/state/backend", stateBackendMutations, "-rapid.checks=3000")
 	})
-	t.Run("steps", func(t *testing.T) { noticedIn(t, "runners/direct/internal/scheduler", stepMutations) })
+	t.Run("engine", func(t *testing.T) {
+		wantMutationsDetected(t, "internal/engine", engineMutations, "-test.run=Side|Journal|Large|Yield|Expired")
+	})
+	t.Run("steps", func(t *testing.T) { wantMutationsDetected(t, "runners/direct/internal/scheduler", schedulerMutations) })
 }
 
-// noticedIn checks that the tests of the package in the given directory detect each mutation.
-func noticedIn(t *testing.T, folder string, bugs []mutant.Bug, args ...string) {
+// wantMutationsDetected checks that the tests of the package in the given directory detect each mutation.
+func wantMutationsDetected(t *testing.T, folder string, bugs []mutant.Mutation, args ...string) {
 	module, err := filepath.Abs(root)
 	if err != nil {
 		t.Fatal(err)

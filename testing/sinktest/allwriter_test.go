@@ -9,17 +9,17 @@ import (
 	"github.com/millrace/millrace/model/sink"
 )
 
-// A bulk sink is a faulty sink whose writers implement AllWriter.
-type bulk struct{ flawed }
+// A flawedBatchSink sink is a faulty sink whose writers implement AllWriter.
+type flawedBatchSink struct{ flawedSink }
 
-func (s bulk) Open(ctx context.Context, shard sink.Shard) (sink.Writer[string], error) {
-	w, err := s.flawed.Open(ctx, shard)
-	return bulkWriter{w.(*flawedWriter)}, err
+func (s flawedBatchSink) Open(ctx context.Context, shard sink.Shard) (sink.Writer[string], error) {
+	w, err := s.flawedSink.Open(ctx, shard)
+	return flawedBatchWriter{w.(*flawedWriter)}, err
 }
 
-type bulkWriter struct{ *flawedWriter }
+type flawedBatchWriter struct{ *flawedWriter }
 
-func (w bulkWriter) WriteAll(_ context.Context, vs []string, _ *sink.Metas) error {
+func (w flawedBatchWriter) WriteAll(_ context.Context, vs []string, _ *sink.Metas) error {
 	switch {
 	case w.has("WriteAll keeps the slice") && w.open == nil:
 		w.open = vs
@@ -40,7 +40,7 @@ func TestDefectsOfBatchWritersAreDetected(t *testing.T) {
 		return verify(t.Context(), elements(), func() Place[string] {
 			to := &table{map[string][]string{}}
 			return Place[string]{
-				Sink: func() sink.Sink[string] { return bulk{flawed{flaw, to, map[string][]string{}}} },
+				Sink: func() sink.Sink[string] { return flawedBatchSink{flawedSink{flaw, to, map[string][]string{}}} },
 				Read: to.read,
 			}
 		})

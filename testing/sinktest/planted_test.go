@@ -21,14 +21,14 @@ func (t *table) read() ([]string, error) {
 	return slices.Concat(slices.Collect(maps.Values(t.parts))...), nil
 }
 
-// A flawed sink writes strings to a table. It can reproduce bugs found in real sinks.
-type flawed struct {
+// A flawedSink sink writes strings to a table. It can reproduce bugs found in real sinks.
+type flawedSink struct {
 	flaw   string
 	to     *table
 	memory map[string][]string // in-memory data, private to this process
 }
 
-func (s flawed) has(flaw string) bool { return s.flaw == flaw }
+func (s flawedSink) has(flaw string) bool { return s.flaw == flaw }
 
 // A part is the output that a writer has prepared for commit.
 type part struct {
@@ -36,14 +36,14 @@ type part struct {
 	Elements []string
 }
 
-func (s flawed) Open(_ context.Context, shard sink.Shard) (sink.Writer[string], error) {
+func (s flawedSink) Open(_ context.Context, shard sink.Shard) (sink.Writer[string], error) {
 	if s.has("the first writer clears the place") && shard.Index == 0 {
 		clear(s.to.parts)
 	}
-	return &flawedWriter{flawed: s, shard: shard, number: shard.FirstPrepare}, nil
+	return &flawedWriter{flawedSink: s, shard: shard, number: shard.FirstPrepare}, nil
 }
 
-func (s flawed) Commit(_ context.Context, prepared []sink.Committable) error {
+func (s flawedSink) Commit(_ context.Context, prepared []sink.Committable) error {
 	if s.has("a commit has one part of a shard only") {
 		prepared = slices.CompactFunc(slices.Clone(prepared), func(a, b sink.Committable) bool { return a.Shard.Index == b.Shard.Index })
 	}
@@ -71,7 +71,7 @@ func (s flawed) Commit(_ context.Context, prepared []sink.Committable) error {
 	return nil
 }
 
-func (s flawed) Abort(_ context.Context, prepared []sink.Committable) error {
+func (s flawedSink) Abort(_ context.Context, prepared []sink.Committable) error {
 	if s.has("Abort commits") {
 		return s.Commit(context.Background(), prepared)
 	}
@@ -79,7 +79,7 @@ func (s flawed) Abort(_ context.Context, prepared []sink.Committable) error {
 }
 
 type flawedWriter struct {
-	flawed
+	flawedSink
 	shard  sink.Shard
 	number uint64
 	open   []string
@@ -132,7 +132,7 @@ func checkFlawed(t *testing.T, flaw string, opts ...Option) error {
 	return verify(t.Context(), elements(), func() Place[string] {
 		to := &table{map[string][]string{}}
 		return Place[string]{
-			Sink: func() sink.Sink[string] { return flawed{flaw, to, map[string][]string{}} },
+			Sink: func() sink.Sink[string] { return flawedSink{flaw, to, map[string][]string{}} },
 			Read: to.read,
 		}
 	}, opts...)

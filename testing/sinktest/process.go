@@ -33,11 +33,11 @@ func (c *checker) runAttempt(ctx context.Context, mayDie bool) (ended bool, err 
 			return false
 		}
 		c.logf("process crashes %s", when)
-		c.crashed = append(c.crashed, p)
+		c.crashedAttempts = append(c.crashedAttempts, p)
 		return true
 	}
-	next, carried, unconfirmed := c.saved.elements, []sink.Committable(nil), []sink.Committable(nil)
-	for id := c.saved.id + 1; ; id++ {
+	next, carried, unconfirmed := c.lastCheckpoint.elementsWritten, []sink.Committable(nil), []sink.Committable(nil)
+	for id := c.lastCheckpoint.id + 1; ; id++ {
 		c.runZombieWriter(ctx)
 		part := c.elements[next:][:c.rng.IntN(len(c.elements)-next+1)]
 		if err := p.write(ctx, part); err != nil || dies("before Prepare") {
@@ -58,11 +58,11 @@ func (c *checker) runAttempt(ctx context.Context, mayDie bool) (ended bool, err 
 			continue
 		}
 		c.logf("checkpoint %d is durable, with %s", id, plural.Format(next, "element"))
-		c.saved, carried, unconfirmed = checkpoint{id, next, slices.Concat(unconfirmed, carried)}, nil, nil
+		c.lastCheckpoint, carried, unconfirmed = checkpoint{id, next, slices.Concat(unconfirmed, carried)}, nil, nil
 		if dies("before the commit") {
 			return false, nil
 		}
-		if err := p.commit(ctx, c.saved.prepared); err != nil || dies("before the commit is recorded") {
+		if err := p.commit(ctx, c.lastCheckpoint.prepared); err != nil || dies("before the commit is recorded") {
 			return false, err
 		}
 		if err := c.checkVisible(next, fmt.Sprintf("after checkpoint %d", id)); err != nil {
@@ -70,10 +70,10 @@ func (c *checker) runAttempt(ctx context.Context, mayDie bool) (ended bool, err 
 		}
 		if next < len(c.elements) && c.rng.IntN(6) == 0 {
 			c.logf("commit response is lost; the commit is retried with the next checkpoint")
-			unconfirmed = c.saved.prepared
+			unconfirmed = c.lastCheckpoint.prepared
 			continue
 		}
-		c.saved.prepared = nil
+		c.lastCheckpoint.prepared = nil
 		if next == len(c.elements) {
 			return true, p.close()
 		}
@@ -82,12 +82,12 @@ func (c *checker) runAttempt(ctx context.Context, mayDie bool) (ended bool, err 
 
 // startAttempt commits the last checkpoint's prepared output and opens the writers.
 func (c *checker) startAttempt(ctx context.Context) (*simulatedAttempt, error) {
-	p := &simulatedAttempt{checker: c, sink: c.place.sink()}
+	p := &simulatedAttempt{checker: c, sink: c.destination.newSink()}
 	c.logf("process starts")
-	if err := p.commit(ctx, c.saved.prepared); err != nil {
+	if err := p.commit(ctx, c.lastCheckpoint.prepared); err != nil {
 		return nil, err
 	}
-	c.saved.prepared = nil
+	c.lastCheckpoint.prepared = nil
 	if s, ok := p.sink.untypedSink.(sink.Sweeper); ok && c.owner != "" {
 		if _, err := s.Sweep(ctx, c.owner); err != nil {
 			return nil, fmt.Errorf("Sweep: %w", err)
@@ -99,8 +99,8 @@ func (c *checker) startAttempt(ctx context.Context) (*simulatedAttempt, error) {
 	}
 	for i := range n {
 		shard := sink.Shard{Index: i, Of: n, Owner: c.owner}
-		if c.saved.id > 0 {
-			shard.Resumed, shard.FirstPrepare = true, c.saved.id+1
+		if c.lastCheckpoint.id > 0 {
+			shard.Resumed, shard.FirstPrepare = true, c.lastCheckpoint.id+1
 		}
 		w, err := p.sink.open(ctx, shard)
 		if err != nil {
@@ -108,7 +108,7 @@ func (c *checker) startAttempt(ctx context.Context) (*simulatedAttempt, error) {
 		}
 		p.shards, p.writers = append(p.shards, shard), append(p.writers, w)
 	}
-	if err := c.checkVisible(c.saved.elements, "after the writers were opened"); err != nil {
+	if err := c.checkVisible(c.lastCheckpoint.elementsWritten, "after the writers were opened"); err != nil {
 		return nil, err
 	}
 	return p, nil
@@ -204,10 +204,10 @@ func (p *simulatedAttempt) close() error {
 // runZombieWriter may, at random, resume a writer of a process that was presumed dead. The writer writes and prepares
 // one element, which is never committed.
 func (c *checker) runZombieWriter(ctx context.Context) {
-	if !c.zombies || len(c.crashed) == 0 || c.rng.IntN(2) == 0 {
+	if !c.checkZombieWriters || len(c.crashedAttempts) == 0 || c.rng.IntN(2) == 0 {
 		return
 	}
-	p := c.crashed[c.rng.IntN(len(c.crashed))]
+	p := c.crashedAttempts[c.rng.IntN(len(c.crashedAttempts))]
 	c.logf("zombie process resumes writing")
 	if p.write(ctx, c.elements[:1]) == nil { // a fenced writer may fail in either call
 		_, _ = p.prepare(ctx)
@@ -216,10 +216,10 @@ func (c *checker) runZombieWriter(ctx context.Context) {
 
 // closeCrashedWriters closes the writers of crashed processes and checks that this does not change the output.
 func (c *checker) closeCrashedWriters(ctx context.Context) error {
-	for _, p := range c.crashed {
+	for _, p := range c.crashedAttempts {
 		_ = p.close() // a fenced writer may fail
 	}
-	if !c.zombies || len(c.crashed) == 0 {
+	if !c.checkZombieWriters || len(c.crashedAttempts) == 0 {
 		return nil
 	}
 	return c.checkVisible(len(c.elements), "after zombie processes were closed")

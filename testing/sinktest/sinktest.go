@@ -49,22 +49,22 @@ type Place[T any] struct {
 type Option func(*options)
 
 type options struct {
-	places  int
-	zombies bool
+	numDestinations    int
+	checkZombieWriters bool
 }
 
 // Places sets the number of destinations to test. The default is 40. Use fewer if the storage is slow.
-func Places(n int) Option { return func(o *options) { o.places = n } }
+func Places(n int) Option { return func(o *options) { o.numDestinations = n } }
 
 // Zombies lets a process keep writing after its successor has started. Use it if the sink fences old writers, as a
 // database can. The direct runner has no zombies, because it locks its state directory.
-func Zombies() Option { return func(o *options) { o.zombies = true } }
+func Zombies() Option { return func(o *options) { o.checkZombieWriters = true } }
 
 // Check writes elements to a series of destinations and fails t if the sink violates its contract. The elements must
 // be distinct according to [reflect.DeepEqual]; a few dozen are enough. Each call to place must return a new, empty
 // destination.
 //
-// For an at-least-once sink ([sink.Repeating]), Check tests only for lost elements. A [sink.AllWriter] receives some
+// For an at-least-once sink ([newSink.Repeating]), Check tests only for lost elements. A [newSink.AllWriter] receives some
 // elements through WriteAll and the rest through Write.
 func Check[T any](t testing.TB, elements []T, place func(testing.TB) Place[T], opts ...Option) {
 	t.Helper()
@@ -75,17 +75,17 @@ func Check[T any](t testing.TB, elements []T, place func(testing.TB) Place[T], o
 
 // verify is like Check, but returns the first contract violation.
 func verify[T any](ctx context.Context, elements []T, place func() Place[T], opts ...Option) error {
-	return checkDestinations(ctx, toAnySlice(elements), func() untypedPlace { return toUntypedPlace(place()) }, opts)
+	return checkDestinations(ctx, toAnySlice(elements), func() untypedDestination { return toUntypedDestination(place()) }, opts)
 }
 
-func checkDestinations(ctx context.Context, elements []any, place func() untypedPlace, opts []Option) error {
-	o := options{places: 40}
+func checkDestinations(ctx context.Context, elements []any, place func() untypedDestination, opts []Option) error {
+	o := options{numDestinations: 40}
 	for _, opt := range opts {
 		opt(&o)
 	}
-	for seed := range uint64(o.places) {
+	for seed := range uint64(o.numDestinations) {
 		c := &checker{
-			options: o, place: place(), elements: elements, rng: rand.New(rand.NewPCG(seed, 0)),
+			options: o, destination: place(), elements: elements, rng: rand.New(rand.NewPCG(seed, 0)),
 			owner: fmt.Sprintf("%016x", rand.Uint64()), // unique among jobs that share the storage
 		}
 		err := c.check(ctx)
@@ -102,20 +102,20 @@ func checkDestinations(ctx context.Context, elements []any, place func() untyped
 // A checker checks a sink against one destination.
 type checker struct {
 	options
-	place    untypedPlace
-	elements []any
-	rng      *rand.Rand
-	owner    string
-	saved    checkpoint
-	crashed  []*simulatedAttempt
-	log      []string // event log for failure messages
+	destination     untypedDestination
+	elements        []any
+	rng             *rand.Rand
+	owner           string
+	lastCheckpoint  checkpoint
+	crashedAttempts []*simulatedAttempt
+	log             []string // event log for failure messages
 }
 
 // A checkpoint is the durable state from which the next process resumes.
 type checkpoint struct {
-	id       uint64             // 0 if no checkpoint has been taken
-	elements int                // number of elements written before the checkpoint
-	prepared []sink.Committable // possibly not committed yet
+	id              uint64             // 0 if no checkpoint has been taken
+	elementsWritten int                // number of elements written before the checkpoint
+	prepared        []sink.Committable // possibly not committed yet
 }
 
 func (c *checker) logf(format string, args ...any) {
@@ -124,7 +124,7 @@ func (c *checker) logf(format string, args ...any) {
 
 // check runs successive processes until all elements are written.
 func (c *checker) check(ctx context.Context) error {
-	if v, ok := c.place.sink().untypedSink.(sink.Validator); ok {
+	if v, ok := c.destination.newSink().untypedSink.(sink.Validator); ok {
 		if err := v.Validate(); err != nil {
 			return fmt.Errorf("validating: %w", err)
 		}
@@ -179,7 +179,7 @@ func (c *checker) writeWithoutCheckpoints(ctx context.Context) error {
 
 // checkVisible checks that readers see exactly the first n elements, once each.
 func (c *checker) checkVisible(n int, when string) error {
-	got, err := c.place.read()
+	got, err := c.destination.read()
 	if err != nil {
 		return fmt.Errorf("reading %s: %w", when, err)
 	}
@@ -194,7 +194,7 @@ next:
 		}
 		return fmt.Errorf("%s, readers see %+v, which is not an input element", when, v)
 	}
-	r, ok := c.place.sink().untypedSink.(sink.Repeating)
+	r, ok := c.destination.newSink().untypedSink.(sink.Repeating)
 	repeats := ok && r.Repeats() != ""
 	for i, seen := range times {
 		v := c.elements[i]

@@ -9,10 +9,10 @@ import (
 
 // The checks handle elements as values of type any, so only this file is compiled for each element type.
 
-// An untypedPlace is a [Place] with elements of type any.
-type untypedPlace struct {
-	sink func() untypedOpener
-	read func() ([]any, error)
+// A untypedDestination is a [Place] with elements of type any.
+type untypedDestination struct {
+	newSink func() untypedOpener
+	read    func() ([]any, error)
 }
 
 // An untypedOpener is a sink with an untyped Open function.
@@ -21,30 +21,30 @@ type untypedOpener struct {
 	open func(context.Context, sink.Shard) (writer, error)
 }
 
-// An untypedSink is a [sink.Sink] without Open.
+// An untypedSink is a [newSink.Sink] without Open.
 type untypedSink interface {
 	Commit(ctx context.Context, prepared []sink.Committable) error
 	Abort(ctx context.Context, prepared []sink.Committable) error
 }
 
-// A writer is a [sink.Writer] with untyped write functions.
+// A writer is a [newSink.Writer] with untyped write functions.
 type writer struct {
 	untypedWriter
 	write func(context.Context, any, *model.Meta) error
-	// writeAll is nil unless the writer is a [sink.AllWriter]. It returns the elements as they are after the call, so
+	// writeAll is nil unless the writer is a [newSink.AllWriter]. It returns the elements as they are after the call, so
 	// that the caller can detect a sink that modifies them.
 	writeAll func(context.Context, []any, *sink.Metas) ([]any, error)
 }
 
-// An untypedWriter is a [sink.Writer] without Write.
+// An untypedWriter is a [newSink.Writer] without Write.
 type untypedWriter interface {
 	Prepare(ctx context.Context) ([]byte, error)
 	Close() error
 }
 
-func toUntypedPlace[T any](p Place[T]) untypedPlace {
-	return untypedPlace{
-		sink: func() untypedOpener {
+func toUntypedDestination[T any](p Place[T]) untypedDestination {
+	return untypedDestination{
+		newSink: func() untypedOpener {
 			s := p.Sink()
 			v := new(T) // reused, to detect writers that retain the pointer
 			return untypedOpener{s, func(ctx context.Context, shard sink.Shard) (writer, error) {

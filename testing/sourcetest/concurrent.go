@@ -44,14 +44,14 @@ func (c *checker) readInterleaved(splits []source.Split) (got []any, err error) 
 	for len(open) > 0 {
 		i := rng.IntN(len(open))
 		r := open[i]
-		if err := r.readUpTo(len(r.read) + 1 + rng.IntN(3)); err != nil {
+		if err := r.readUpTo(len(r.elementsRead) + 1 + rng.IntN(3)); err != nil {
 			return nil, err
 		}
 		if r.ended || r.idle {
 			if err := r.close(); err != nil {
 				return nil, err
 			}
-			got, open = append(got, elementValues(r.read)...), slices.Delete(open, i, i+1)
+			got, open = append(got, elementValues(r.elementsRead)...), slices.Delete(open, i, i+1)
 		}
 	}
 	return got, nil

@@ -36,23 +36,23 @@ func (c *checker) readWithFill(s source.Split, room int, inTurns bool, whole []e
 	}
 	var places []resumePoint
 	for calls := 0; !r.ended && !r.idle; calls++ {
-		if calls > 1000*(len(r.read)+1) {
-			return fmt.Errorf("after %s, Fill returns no elements and sets neither Done nor ResumeAfter", plural.Format(len(r.read), "element"))
+		if calls > 1000*(len(r.elementsRead)+1) {
+			return fmt.Errorf("after %s, Fill returns no elements and sets neither Done nor ResumeAfter", plural.Format(len(r.elementsRead), "element"))
 		}
 		if err := r.readBatchWith(ways[calls%len(ways)], room); err != nil {
 			return err
 		}
-		places = append(places, resumePoint{r.Position(), len(r.read), r.watermark})
+		places = append(places, resumePoint{r.Position(), len(r.elementsRead), r.watermark})
 	}
 	if err := r.close(); err != nil {
 		return err
 	}
-	if err := checkSameOrder(whole, r.read); err != nil {
+	if err := checkSameOrder(whole, r.elementsRead); err != nil {
 		return err
 	}
 	for _, p := range places {
 		if err := c.checkResume(p, whole); err != nil {
-			return fmt.Errorf("resumed after %s: %w", plural.Format(p.read, "element"), err)
+			return fmt.Errorf("resumed after %s: %w", plural.Format(p.numRead, "element"), err)
 		}
 	}
 	return nil

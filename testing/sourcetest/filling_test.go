@@ -9,11 +9,11 @@ import (
 	"github.com/millrace/millrace/model/source"
 )
 
-// A filled source is a faulty source whose readers implement Filler.
-type filled struct{ flawed }
+// A flawedFillerSource source is a faulty source whose readers implement Filler.
+type flawedFillerSource struct{ flawedSource }
 
-func (s filled) Open(ctx context.Context, split source.Split) (source.Reader[int], error) {
-	opened, err := s.flawed.Open(ctx, split)
+func (s flawedFillerSource) Open(ctx context.Context, split source.Split) (source.Reader[int], error) {
+	opened, err := s.flawedSource.Open(ctx, split)
 	r := opened.(*flawedReader)
 	if s.has("a wrapper has a Read of its own, and the Fill of what it embeds") {
 		return negating{&flawedFiller{r, r.next}}, err
@@ -55,7 +55,7 @@ func (r negating) Read(ctx context.Context, most int, emit func(*int, model.Time
 
 func TestDefectsOfFillersAreDetected(t *testing.T) {
 	numbers := []int{0, 1, 2, 3, 4, 5, 6, 7, 8, 9}
-	Check(t, filled{}, numbers)
+	Check(t, flawedFillerSource{}, numbers)
 	for flaw, want := range map[string]string{
 		"Fill does not know what Read has read": "alternating Fill and Read",
 		"Fill never sets anything":              "Fill returns no elements",
@@ -65,7 +65,7 @@ func TestDefectsOfFillersAreDetected(t *testing.T) {
 
 		"a wrapper has a Read of its own, and the Fill of what it embeds": "with Fill, buffer size 1: element 0 is",
 	} {
-		err := verify(filled{flawed{flaw}}, numbers)
+		err := verify(flawedFillerSource{flawedSource{flaw}}, numbers)
 		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: got error %v, want one containing %q", flaw, err, want)
 		}

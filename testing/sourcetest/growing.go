@@ -8,9 +8,9 @@ import (
 	"github.com/millrace/millrace/model/source"
 )
 
-// checkGrowing checks the methods of source.Growing, if the source implements it. The source gains no splits during the
-// check, so checkGrowing simulates new splits by telling NewSplits that each existing split in turn is unknown.
-func (c *checker) checkGrowing(splits []source.Split) error {
+// checkSplitDiscovery checks the methods of source.Growing, if the source implements it. The source gains no splits during the
+// check, so checkSplitDiscovery simulates new splits by telling NewSplits that each existing split in turn is unknown.
+func (c *checker) checkSplitDiscovery(splits []source.Split) error {
 	g, ok := source.As[source.Growing](c.src)
 	if !ok || c.src.Bounded() || g.RefreshEvery() <= 0 {
 		return nil

@@ -11,40 +11,40 @@ import (
 	"github.com/millrace/millrace/model/source"
 )
 
-// A flawed source produces ten numbers in up to two splits. Number i has a timestamp of i seconds. The source can
+// A flawedSource source produces ten numbers in up to two splits. Number i has a timestamp of i seconds. The source can
 // reproduce bugs found in real sources.
-type flawed struct{ flaw string }
+type flawedSource struct{ flaw string }
 
-func (s flawed) has(flaw string) bool { return s.flaw == flaw }
+func (s flawedSource) has(flaw string) bool { return s.flaw == flaw }
 
-func (flawed) Bounded() bool { return true }
+func (flawedSource) Bounded() bool { return true }
 
-func (s flawed) Splits(_ context.Context, hint int) ([]source.Split, error) {
+func (s flawedSource) Splits(_ context.Context, hint int) ([]source.Split, error) {
 	if hint == 1 {
-		return []source.Split{place10(0, 0, 10)}, nil
+		return []source.Split{numberRangeSplit(0, 0, 10)}, nil
 	}
-	first, second := place10(0, 0, 5), place10(5, 5, 10)
+	first, second := numberRangeSplit(0, 0, 5), numberRangeSplit(5, 5, 10)
 	switch {
 	case s.has("splits overlap"):
-		second = place10(4, 4, 10)
+		second = numberRangeSplit(4, 4, 10)
 	case s.has("splits leave a gap"):
-		second = place10(5, 6, 10)
+		second = numberRangeSplit(5, 6, 10)
 	case s.has("two splits have one ID"):
 		second.ID = first.ID
 	}
 	return []source.Split{first, second}, nil
 }
 
-// place10 returns a split that originally started at the number first, and whose remaining numbers are [next, end).
-func place10(first, next, end int) source.Split {
+// numberRangeSplit returns a split that originally started at the number first, and whose remaining numbers are [next, end).
+func numberRangeSplit(first, next, end int) source.Split {
 	return source.Split{ID: fmt.Sprint("from ", first), Position: fmt.Appendf(nil, "%d %d %d", first, next, end), Size: int64(end - next)}
 }
 
-func (s flawed) Open(_ context.Context, split source.Split) (source.Reader[int], error) {
-	r := &flawedReader{flawed: s, id: split.ID}
+func (s flawedSource) Open(_ context.Context, split source.Split) (source.Reader[int], error) {
+	r := &flawedReader{flawedSource: s, id: split.ID}
 	_, err := fmt.Sscan(string(split.Position), &r.first, &r.next, &r.end)
 	if r.opened = r.next; s.has("readers share a place") {
-		sharedPlace = r.next
+		sharedReadPosition = r.next
 	}
 	if s.has("resuming takes an element twice") && r.next > r.first+2 {
 		r.next--
@@ -52,12 +52,12 @@ func (s flawed) Open(_ context.Context, split source.Split) (source.Reader[int],
 	return r, err
 }
 
-// sharedPlace is the read position for the flaw in which all readers share one position, as if they shared a file
+// sharedReadPosition is the read position for the flaw in which all readers share one position, as if they shared a file
 // handle.
-var sharedPlace int
+var sharedReadPosition int
 
 type flawedReader struct {
-	flawed
+	flawedSource
 	id                       string
 	first, opened, next, end int
 	oldEnd                   int // the end position before the split was divided
@@ -71,8 +71,8 @@ func (r *flawedReader) Read(_ context.Context, most int, emit func(*int, model.T
 		most++
 	}
 	if r.has("readers share a place") {
-		r.next = sharedPlace
-		defer func() { sharedPlace = r.next }()
+		r.next = sharedReadPosition
+		defer func() { sharedReadPosition = r.next }()
 	}
 	for ; most > 0 && r.next < r.end; most-- {
 		v := r.next
@@ -90,13 +90,13 @@ func (r *flawedReader) at(v int) model.Timestamp { return model.Timestamp(v) * 1
 
 func (r *flawedReader) Position() source.Split {
 	if r.has("the position of before the last read") && r.next > r.opened && r.next < r.end {
-		return place10(r.first, r.next-1, r.end)
+		return numberRangeSplit(r.first, r.next-1, r.end)
 	}
-	s := place10(r.first, r.next, r.end)
+	s := numberRangeSplit(r.first, r.next, r.end)
 	s.ID = r.id
 	switch {
 	case r.has("the position keeps the old end") && r.oldEnd > 0:
-		s.Position = place10(r.first, r.next, r.oldEnd).Position
+		s.Position = numberRangeSplit(r.first, r.next, r.oldEnd).Position
 	case r.has("the size does not sink"):
 		s.Size = int64(r.end)
 	case r.has("positions share memory"):
@@ -150,28 +150,28 @@ func (r *flawedReader) TrySplit(fraction float64) (source.Split, bool, error) {
 	r.end, r.oldEnd = at, end
 	switch {
 	case r.has("a cut loses an element"):
-		return place10(at+1, at+1, end), true, nil
+		return numberRangeSplit(at+1, at+1, end), true, nil
 	case r.has("a cut doubles an element"):
 		r.end++
 	case r.has("a cut forgets to end the reader"):
 		r.end = end
 	case r.has("the residual has the name of the split"):
-		s := place10(at, at, end)
+		s := numberRangeSplit(at, at, end)
 		s.ID = fmt.Sprint("from ", r.first)
 		return s, true, nil
 	case r.has("all residuals have one name"):
-		s := place10(at, at, end)
+		s := numberRangeSplit(at, at, end)
 		s.ID = "residual"
 		return s, true, nil
 	case r.has("a cut ignores what was read"):
 		at = r.first + 1
 		r.end = at
 	}
-	return place10(at, at, end), true, nil
+	return numberRangeSplit(at, at, end), true, nil
 }
 
 func TestCorrectSourcePasses(t *testing.T) {
-	Check(t, flawed{}, []int{9, 8, 7, 6, 5, 4, 3, 2, 1, 0})
+	Check(t, flawedSource{}, []int{9, 8, 7, 6, 5, 4, 3, 2, 1, 0})
 }
 
 func TestDefectsAreDetected(t *testing.T) {
@@ -201,30 +201,30 @@ func TestDefectsAreDetected(t *testing.T) {
 		"a cut ignores what was read":            "Progress is 2 of 1",
 		"readers share a place":                  "read concurrently",
 	} {
-		err := verify(flawed{flaw}, []int{0, 1, 2, 3, 4, 5, 6, 7, 8, 9})
+		err := verify(flawedSource{flaw}, []int{0, 1, 2, 3, 4, 5, 6, 7, 8, 9})
 		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: got error %v, want one containing %q", flaw, err, want)
 		}
 	}
 }
 
-// A growing source is a faulty source that may discover more splits.
-type growing struct{ flawed }
+// A growingSource source is a faulty source that may discover more splits.
+type growingSource struct{ flawedSource }
 
-func (growing) Bounded() bool               { return false }
-func (growing) RefreshEvery() time.Duration { return time.Minute }
+func (growingSource) Bounded() bool               { return false }
+func (growingSource) RefreshEvery() time.Duration { return time.Minute }
 
-func (s growing) Splits(ctx context.Context, hint int) ([]source.Split, error) {
+func (s growingSource) Splits(ctx context.Context, hint int) ([]source.Split, error) {
 	if !s.has("the splits depend on the hint") {
 		hint = 2
 	}
-	return s.flawed.Splits(ctx, hint)
+	return s.flawedSource.Splits(ctx, hint)
 }
 
-func (s growing) NewSplits(_ context.Context, known func(string) bool) (list []source.Split, err error) {
-	for _, x := range []source.Split{place10(0, 0, 5), place10(5, 5, 10)} {
+func (s growingSource) NewSplits(_ context.Context, known func(string) bool) (list []source.Split, err error) {
+	for _, x := range []source.Split{numberRangeSplit(0, 0, 5), numberRangeSplit(5, 5, 10)} {
 		if s.has("a new split begins in its middle") {
-			x.Position = place10(5, 8, 10).Position
+			x.Position = numberRangeSplit(5, 8, 10).Position
 		}
 		if !known(x.ID) && !s.has("no split is new") || s.has("known splits are new") {
 			list = append(list, x)
@@ -235,14 +235,14 @@ func (s growing) NewSplits(_ context.Context, known func(string) bool) (list []s
 
 func TestDefectsOfGrowingSourcesAreDetected(t *testing.T) {
 	numbers := []int{0, 1, 2, 3, 4, 5, 6, 7, 8, 9}
-	Check(t, growing{}, numbers)
+	Check(t, growingSource{}, numbers)
 	for flaw, want := range map[string]string{
 		"the splits depend on the hint":    "stable split IDs",
 		"known splits are new":             "must omit known splits",
 		"no split is new":                  "want only the unknown split",
 		"a new split begins in its middle": "not read from its beginning",
 	} {
-		err := verify(growing{flawed{flaw}}, numbers)
+		err := verify(growingSource{flawedSource{flaw}}, numbers)
 		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: got error %v, want one containing %q", flaw, err, want)
 		}
@@ -251,7 +251,7 @@ func TestDefectsOfGrowingSourcesAreDetected(t *testing.T) {
 
 func TestWrongElementsAreFound(t *testing.T) {
 	for _, want := range [][]int{{0, 1, 2, 3, 4, 5, 6, 7, 8}, {0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10}, {0, 0, 2, 3, 4, 5, 6, 7, 8, 9}} {
-		if verify(flawed{}, want) == nil {
+		if verify(flawedSource{}, want) == nil {
 			t.Errorf("the numbers 0 to 9 were accepted as %v", want)
 		}
 	}

@@ -17,14 +17,14 @@ var ctx = context.Background()
 type checkedReader struct {
 	*checker
 	openedReader
-	id             string
-	read           []element
-	watermark      model.Timestamp // highest watermark so far
-	done           int64           // latest Progress.Done
-	ended          bool            // a Read has returned Done
-	idle           bool            // no elements are available, possibly permanently
-	waited         time.Duration   // total time spent waiting for elements
-	splitWatermark model.Timestamp // the watermark at the last TrySplit
+	id                   string
+	elementsRead         []element
+	watermark            model.Timestamp // highest watermark so far
+	progressDone         int64           // latest Progress.Done
+	ended                bool            // a Read has returned Done
+	idle                 bool            // no elements are available, possibly permanently
+	totalWait            time.Duration   // total time spent waiting for elements
+	watermarkAtLastSplit model.Timestamp // the watermark at the last TrySplit
 }
 
 func (c *checker) openReader(s source.Split) (*checkedReader, error) {
@@ -53,14 +53,14 @@ type readFunc func(ctx context.Context, max int, emit func(any, model.Timestamp)
 func (r *checkedReader) readBatchWith(read readFunc, n int) error {
 	r.advanceClock()
 	var err error
-	before := len(r.read)
+	before := len(r.elementsRead)
 	status, rerr := read(ctx, n, func(v any, at model.Timestamp) {
-		r.read = append(r.read, element{v, at})
-		if at < r.watermark && !r.late && err == nil && at > model.MinTimestamp {
+		r.elementsRead = append(r.elementsRead, element{v, at})
+		if at < r.watermark && !r.allowLateElements && err == nil && at > model.MinTimestamp {
 			err = fmt.Errorf("the element %+v has timestamp %v, but the watermark was already %v; Watermark must be a lower bound unless SomeAreLate is set", v, at, r.watermark)
 		}
 	})
-	got := len(r.read) - before
+	got := len(r.elementsRead) - before
 	switch {
 	case rerr != nil:
 		return fmt.Errorf("reading: %w", rerr)
@@ -69,10 +69,10 @@ func (r *checkedReader) readBatchWith(read readFunc, n int) error {
 	case got > n:
 		return fmt.Errorf("Read was asked for %s and emitted %d", plural.Format(n, "element"), got)
 	case r.ended && got > 0:
-		return fmt.Errorf("Read emitted %+v after it had returned Done", r.read[before].Value)
+		return fmt.Errorf("Read emitted %+v after it had returned Done", r.elementsRead[before].Value)
 	case r.ended && !status.Done:
 		return fmt.Errorf("Read returned Done, but the next Read did not")
-	case len(r.read) > r.maxElements:
+	case len(r.elementsRead) > r.maxElements:
 		return fmt.Errorf("the split continues after %s, which is more than expected for the whole source", plural.Format(r.maxElements, "element"))
 	}
 	r.ended = status.Done
@@ -92,8 +92,8 @@ const maxWait = 30 * time.Second
 
 // waitForResume sleeps for the delay requested by a bounded reader that has not finished.
 func (r *checkedReader) waitForResume(d time.Duration) error {
-	if r.waited += d; r.waited > maxWait {
-		return fmt.Errorf("after %s, Read has requested delays of %v in total; a bounded source must finish quickly in a test", plural.Format(len(r.read), "element"), r.waited)
+	if r.totalWait += d; r.totalWait > maxWait {
+		return fmt.Errorf("after %s, Read has requested delays of %v in total; a bounded source must finish quickly in a test", plural.Format(len(r.elementsRead), "element"), r.totalWait)
 	}
 	time.Sleep(d)
 	return nil
@@ -104,34 +104,34 @@ func (r *checkedReader) checkStatus() error {
 	w, p, at := r.Watermark(), r.Progress(), r.Position()
 	switch {
 	case w < r.watermark:
-		return fmt.Errorf("after %s, the watermark went back from %v to %v", plural.Format(len(r.read), "element"), r.watermark, w)
-	case p.Done < r.done:
-		return fmt.Errorf("after %s, Progress went back from %d to %d done", plural.Format(len(r.read), "element"), r.done, p.Done)
+		return fmt.Errorf("after %s, the watermark went back from %v to %v", plural.Format(len(r.elementsRead), "element"), r.watermark, w)
+	case p.Done < r.progressDone:
+		return fmt.Errorf("after %s, Progress went back from %d to %d done", plural.Format(len(r.elementsRead), "element"), r.progressDone, p.Done)
 	case p.Total > 0 && p.Done > p.Total:
-		return fmt.Errorf("after %s, Progress is %d of %d", plural.Format(len(r.read), "element"), p.Done, p.Total)
+		return fmt.Errorf("after %s, Progress is %d of %d", plural.Format(len(r.elementsRead), "element"), p.Done, p.Total)
 	case r.ended && p.Total > 0 && p.Done != p.Total:
 		return fmt.Errorf("the split is done, but Progress is %d of %d", p.Done, p.Total)
 	case r.ended && at.Size != 0:
 		return fmt.Errorf("the split is done, but the Size of its Position is %d, want 0", at.Size)
 	case at.ID != r.id:
-		return fmt.Errorf("after %s, Position refers to split %q, but the reader was opened for %q", plural.Format(len(r.read), "element"), at.ID, r.id)
+		return fmt.Errorf("after %s, Position refers to split %q, but the reader was opened for %q", plural.Format(len(r.elementsRead), "element"), at.ID, r.id)
 	}
-	r.watermark, r.done = w, p.Done
+	r.watermark, r.progressDone = w, p.Done
 	return nil
 }
 
 // readRemaining reads until the split ends or no elements are available.
 func (r *checkedReader) readRemaining() error {
 	for idle := 0; !r.ended && !r.idle; {
-		before := len(r.read)
+		before := len(r.elementsRead)
 		if err := r.readBatch(3); err != nil {
 			return err
 		}
-		if idle++; len(r.read) > before {
+		if idle++; len(r.elementsRead) > before {
 			idle = 0
 		}
 		if idle > 1000 {
-			return fmt.Errorf("after %s, Read emits nothing and sets neither Done nor ResumeAfter", plural.Format(len(r.read), "element"))
+			return fmt.Errorf("after %s, Read emits nothing and sets neither Done nor ResumeAfter", plural.Format(len(r.elementsRead), "element"))
 		}
 	}
 	if r.ended {
@@ -142,7 +142,7 @@ func (r *checkedReader) readRemaining() error {
 
 // readUpTo reads n elements, one at a time, or fewer if there are no more.
 func (r *checkedReader) readUpTo(n int) error {
-	for tries := 0; len(r.read) < n && !r.ended && !r.idle && tries < 1000*(n+1); tries++ {
+	for tries := 0; len(r.elementsRead) < n && !r.ended && !r.idle && tries < 1000*(n+1); tries++ {
 		if err := r.readBatch(1); err != nil {
 			return err
 		}
@@ -176,7 +176,7 @@ func (r *checkedReader) trySplit(fraction float64) (residual source.Split, ok bo
 	if !can {
 		return source.Split{}, false, nil
 	}
-	r.splitWatermark = r.Watermark()
+	r.watermarkAtLastSplit = r.Watermark()
 	before := r.Position()
 	residual, ok, err = s.TrySplit(fraction)
 	switch {
@@ -197,8 +197,8 @@ func (r *checkedReader) readResidual() error {
 	if err := r.readRemaining(); err != nil {
 		return err
 	}
-	for _, e := range r.read {
-		if e.At < bound && e.At > model.MinTimestamp && !r.late {
+	for _, e := range r.elementsRead {
+		if e.At < bound && e.At > model.MinTimestamp && !r.allowLateElements {
 			return fmt.Errorf("the element %+v has timestamp %v, but the watermark was %v before TrySplit", e.Value, e.At, bound)
 		}
 	}

@@ -29,8 +29,8 @@ import (
 type Option func(*options)
 
 type options struct {
-	now  time.Time
-	late bool
+	now               time.Time
+	allowLateElements bool
 }
 
 // Now sets the processing time passed to a source.Clocked reader. The default is one hour after the epoch.
@@ -38,7 +38,7 @@ func Now(t time.Time) Option { return func(o *options) { o.now = t } }
 
 // SomeAreLate allows elements with timestamps earlier than the watermark. Use it if some elements violate the
 // source's watermark heuristic.
-func SomeAreLate() Option { return func(o *options) { o.late = true } }
+func SomeAreLate() Option { return func(o *options) { o.allowLateElements = true } }
 
 // Check reads src in many ways and fails t if src violates its contract. The want argument lists the elements of src
 // in any order; they are compared with [reflect.DeepEqual].
@@ -88,7 +88,7 @@ func check(src untypedSource, open untypedOpenFunc, want []any, opts []Option) e
 		if err := c.checkRandomSplitAndResume(splits, want); err != nil {
 			return fmt.Errorf("with hint %d, in %s: %w", hint, plural.Format(len(splits), "split"), err)
 		}
-		if err := c.checkGrowing(splits); err != nil {
+		if err := c.checkSplitDiscovery(splits); err != nil {
 			return fmt.Errorf("with hint %d: %w", hint, err)
 		}
 	}
@@ -149,7 +149,7 @@ func (c *checker) readAll(s source.Split) ([]element, error) {
 	if err := r.readRemaining(); err != nil {
 		return nil, err
 	}
-	return r.read, r.close()
+	return r.elementsRead, r.close()
 }
 
 // checkSameElements returns an error unless the two slices contain the same elements, in any order.

@@ -10,13 +10,13 @@ import (
 	"github.com/millrace/millrace/model/source"
 )
 
-// fractions are the split fractions that the checks pass to TrySplit.
-var fractions = []float64{0, 0.25, 0.5, 0.75, 0.999}
+// splitFractions are the split fractions that the checks pass to TrySplit.
+var splitFractions = []float64{0, 0.25, 0.5, 0.75, 0.999}
 
 // A resumePoint is a reader position, with the watermark and the number of elements read at that position.
 type resumePoint struct {
 	split     source.Split
-	read      int
+	numRead   int
 	watermark model.Timestamp
 }
 
@@ -28,10 +28,10 @@ func (c *checker) checkSplit(s source.Split) error {
 	}
 	places := []resumePoint{{r.Position(), 0, r.watermark}}
 	for !r.ended && !r.idle {
-		if err := r.readUpTo(len(r.read) + 1); err != nil {
+		if err := r.readUpTo(len(r.elementsRead) + 1); err != nil {
 			return err
 		}
-		places = append(places, resumePoint{r.Position(), len(r.read), r.watermark})
+		places = append(places, resumePoint{r.Position(), len(r.elementsRead), r.watermark})
 	}
 	if err := r.close(); err != nil {
 		return err
@@ -40,19 +40,19 @@ func (c *checker) checkSplit(s source.Split) error {
 		return err
 	}
 	for _, p := range places { // resume only now, to check that later reads did not modify the saved positions
-		if err := c.checkResume(p, r.read); err != nil {
-			return fmt.Errorf("resumed after %s: %w", plural.Format(p.read, "element"), err)
+		if err := c.checkResume(p, r.elementsRead); err != nil {
+			return fmt.Errorf("resumed after %s: %w", plural.Format(p.numRead, "element"), err)
 		}
 	}
 	if r.newFillFunc != nil {
-		if err := c.checkFill(s, r.read); err != nil {
+		if err := c.checkFill(s, r.elementsRead); err != nil {
 			return err
 		}
 	}
 	for _, p := range places {
-		for _, f := range fractions {
-			if err := c.checkTrySplit(s, p.read, f, r.read); err != nil {
-				return fmt.Errorf("split at fraction %v after %s: %w", f, plural.Format(p.read, "element"), err)
+		for _, f := range splitFractions {
+			if err := c.checkTrySplit(s, p.numRead, f, r.elementsRead); err != nil {
+				return fmt.Errorf("split at fraction %v after %s: %w", f, plural.Format(p.numRead, "element"), err)
 			}
 		}
 	}
@@ -83,7 +83,7 @@ func (c *checker) checkResume(p resumePoint, whole []element) error {
 	if err := r.readRemaining(); err != nil {
 		return err
 	}
-	if err := checkSameOrder(whole[p.read:], r.read); err != nil {
+	if err := checkSameOrder(whole[p.numRead:], r.elementsRead); err != nil {
 		return err
 	}
 	return r.close()
@@ -106,24 +106,24 @@ func (c *checker) checkTrySplit(s source.Split, n int, fraction float64, whole [
 	if err := r.readRemaining(); err != nil {
 		return fmt.Errorf("the primary: %w", err)
 	}
-	got := slices.Clone(r.read)
+	got := slices.Clone(r.elementsRead)
 	if ok {
 		again, err := c.readAll(kept)
 		if err != nil {
 			return fmt.Errorf("the primary, resumed: %w", err)
 		}
-		if err := checkSameOrder(r.read[n:], again); err != nil {
+		if err := checkSameOrder(r.elementsRead[n:], again); err != nil {
 			return fmt.Errorf("the primary, resumed: %w", err)
 		}
 		rest, err := c.openReader(residual)
 		if err != nil {
 			return fmt.Errorf("the residual: %w", err)
 		}
-		rest.watermark = max(rest.watermark, r.splitWatermark)
+		rest.watermark = max(rest.watermark, r.watermarkAtLastSplit)
 		if err := rest.readResidual(); err != nil {
 			return fmt.Errorf("the residual: %w", err)
 		}
-		got = append(got, rest.read...)
+		got = append(got, rest.elementsRead...)
 		if err := rest.close(); err != nil {
 			return fmt.Errorf("the residual: %w", err)
 		}
@@ -182,7 +182,7 @@ func (c *checker) readRandomly(splits []source.Split, rng *rand.Rand) (got []any
 				waiting = append(waiting, residual)
 			}
 		}
-		for _, e := range r.read {
+		for _, e := range r.elementsRead {
 			got = append(got, e.Value)
 		}
 		if !r.ended && !r.idle {

@@ -43,7 +43,7 @@ func TestLargeDiffsAreTruncated(t *testing.T) {
 		},
 		"watermarks wanted": func(t testing.TB) { behind.WantWatermarks(t, make([]model.Timestamp, n)...) },
 	} {
-		said := failure(t, check)
+		said := failureMessage(t, check)
 		if lines := strings.Count(said, "\n"); lines < 10 || lines > 300 || !strings.Contains(said, "  ... ") || !strings.Contains(said, "wanted") {
 			t.Errorf("%s: unexpected failure message of %d lines:\n%.2000s", name, lines, said)
 		}

@@ -34,16 +34,16 @@ func (p poller) Splits(context.Context, int) ([]source.Split, error) {
 }
 
 func (p poller) Open(_ context.Context, s source.Split) (source.Reader[int], error) {
-	return &polling{poller: p, split: s, start: time.Now(), next: time.Now().Add(p.every)}, nil
+	return &pollerReader{poller: p, split: s, start: time.Now(), next: time.Now().Add(p.every)}, nil
 }
 
-type polling struct {
+type pollerReader struct {
 	poller
 	split       source.Split
 	start, next time.Time
 }
 
-func (p *polling) Read(_ context.Context, _ int, emit func(*int, model.Timestamp)) (source.Status, error) {
+func (p *pollerReader) Read(_ context.Context, _ int, emit func(*int, model.Timestamp)) (source.Status, error) {
 	now := time.Now()
 	if !now.Before(p.next) {
 		hours := int(now.Sub(p.start) / hour())
@@ -53,13 +53,13 @@ func (p *polling) Read(_ context.Context, _ int, emit func(*int, model.Timestamp
 	return source.Status{ResumeAfter: time.Until(p.next)}, nil
 }
 
-func (p *polling) Position() source.Split     { return p.split }
-func (p *polling) Watermark() model.Timestamp { return model.TimestampOf(p.next.Add(-p.every)) }
-func (p *polling) Progress() source.Progress  { return source.Progress{} }
-func (p *polling) Close() error               { return nil }
+func (p *pollerReader) Position() source.Split     { return p.split }
+func (p *pollerReader) Watermark() model.Timestamp { return model.TimestampOf(p.next.Add(-p.every)) }
+func (p *pollerReader) Progress() source.Progress  { return source.Progress{} }
+func (p *pollerReader) Close() error               { return nil }
 
-// early returns one-minute windows that fire an early pane d after an element arrives.
-func early(d time.Duration) model.WindowingStrategy {
+// earlyFiringMinutes returns one-minute windows that fire an early pane d after an element arrives.
+func earlyFiringMinutes(d time.Duration) model.WindowingStrategy {
 	return model.WindowingStrategy{
 		Windows: fixed(time.Minute),
 		Trigger: triggers.AfterWatermark{Early: triggers.Repeatedly{Trigger: triggers.AfterProcessingTime{Delay: d}}},
@@ -120,7 +120,7 @@ func TestElapseWaitsForSourcesAndTimersInABubble(t *testing.T) {
 			Elapse(time.Microsecond).     // step 7
 			Watermark(60 * second).       // step 8
 			End()
-		perMinute := count(words, early(10*time.Second))
+		perMinute := count(words, earlyFiringMinutes(10*time.Second))
 		counts := streamtest.Capture(perMinute)
 		// The delay of the second aggregation starts when the first one fires.
 		counted := streamtest.Capture(transforms.Count(transforms.Keys(transforms.EachPane(perMinute))))
@@ -140,12 +140,12 @@ func TestElapseWaitsForSourcesAndTimersInABubble(t *testing.T) {
 
 func TestPanesDoNotDependOnTheClock(t *testing.T) {
 	var p model.Pipeline
-	captured := everything(&p)
+	captured := captureAllAggregations(&p)
 	streamtest.Run(t, &p)
 	synctest.Test(t, func(t *testing.T) {
 		for _, n := range []int{1, 2, 5} {
 			var q model.Pipeline
-			again := everything(&q)
+			again := captureAllAggregations(&q)
 			streamtest.Run(t, &q, streamtest.BubbleClock(), streamtest.Parallelism(n))
 			for i := range captured {
 				again[i].WantPanes(t, captured[i].Panes()...)
@@ -170,7 +170,7 @@ func TestMisuseOfTheOptionsOfAJob(t *testing.T) {
 	} {
 		var p model.Pipeline
 		streamtest.NewStream[int](&p).Add(0, 1).End()
-		said := failure(t, func(t testing.TB) { streamtest.Run(t, &p, opts...) })
+		said := failureMessage(t, func(t testing.TB) { streamtest.Run(t, &p, opts...) })
 		if said := strings.TrimSpace(said); said != want {
 			t.Errorf("\n got %s\nwant %s", said, want)
 		}
@@ -181,7 +181,7 @@ func TestMisuseOfTheOptionsOfAJob(t *testing.T) {
 func TestEventAndProcessingTimeTogether(t *testing.T) {
 	var p model.Pipeline
 	words := streamtest.NewStream[string](&p).Add(0, "a").Elapse(time.Hour).End()
-	counts := streamtest.Capture(count(words, early(time.Minute)))
+	counts := streamtest.Capture(count(words, earlyFiringMinutes(time.Minute)))
 	synctest.Test(t, func(t *testing.T) { streamtest.Run(t, &p, streamtest.BubbleClock()) })
 	want := counts.Panes()
 	for range 2 {

@@ -61,7 +61,7 @@ type captureSpec struct {
 	engine.FuseFunc
 }
 
-func (s *captureSpec) resetForJob(o *jobResult) { s.recording.resetForJob(o) }
+func (s *captureSpec) beginStep(o *jobResult) { s.recording.beginStep(o) }
 
 // Elements returns all emitted elements, sorted by script step and window, for checks that the assertions cannot
 // express. Elements with the same step and window are in arrival order, which varies because tasks emit

@@ -12,14 +12,14 @@ import (
 func (k *recording) wantPanes(t testing.TB, want []expectedPane) {
 	t.Helper()
 	if k.requireRun(t) {
-		k.checkPanes(t, "", k.fired, want)
+		k.checkPanes(t, "", k.emitted, want)
 	}
 }
 
 func (k *recording) wantValues(t testing.TB, want any) {
 	t.Helper()
 	if k.requireRun(t) {
-		k.checkValues(t, "", k.fired, want)
+		k.checkValues(t, "", k.emitted, want)
 	}
 }
 
@@ -44,7 +44,7 @@ func (k *recording) wantSameValues(t testing.TB, other *recording) {
 	if !k.requireRun(t) || !other.requireRun(t) {
 		return
 	}
-	missing, extra, both := k.matchValues(k.unretractedValues(k.fired), k.unretractedValues(other.fired))
+	missing, extra, both := k.matchValues(k.unretractedValues(k.emitted), k.unretractedValues(other.emitted))
 	if len(missing)+len(extra) > 0 {
 		t.Error(k.explainCollectionDiff(other, missing, extra, both))
 	}
@@ -56,7 +56,7 @@ func (k *recording) checkPanes(t testing.TB, where string, fired []Fired[any], w
 	t.Helper()
 	byIndex := slices.ContainsFunc(want, func(p expectedPane) bool { return p.index != nil })
 	got := groupIntoPanes(fired, byIndex)
-	want = resolveStepNames(t, k.run.play, want)
+	want = resolveStepNames(t, k.job.playback, want)
 	if !slices.EqualFunc(want, got, k.matchesPane) {
 		t.Error(k.explainPanes(where, want, got))
 	}

@@ -22,9 +22,9 @@ var defaultCmpOptions = cmp.Options{
 // Exactly is a [Capture] option that disables two defaults: that empty slices and maps equal nil ones, and that NaN
 // equals NaN. Exactly is also required with any go-cmp option that compares such values, because go-cmp allows only one
 // option to apply to a value.
-var Exactly cmp.Option = exactly{}
+var Exactly cmp.Option = exactComparisonOption{}
 
-type exactly struct{ cmp.Options }
+type exactComparisonOption struct{ cmp.Options }
 
 // newValueComparer returns the comparer for a Capture with the given options.
 func newValueComparer(t reflect.Type, opts []cmp.Option) valueComparer {
@@ -36,21 +36,21 @@ func newValueComparer(t reflect.Type, opts []cmp.Option) valueComparer {
 			switch o := o.(type) {
 			case cmp.Options:
 				add(o)
-			case exactly:
+			case exactComparisonOption:
 				exact = true
 			default:
 				messages = messages || strings.Contains(fmt.Sprint(o), "protocmp.Transform")
-				e.compare = append(e.compare, o)
+				e.cmpOptions = append(e.cmpOptions, o)
 			}
 		}
 	}
 	add(opts)
-	e.compare = append(e.compare, defaultCmpOptions[0])
+	e.cmpOptions = append(e.cmpOptions, defaultCmpOptions[0])
 	if !messages {
-		e.compare = append(e.compare, defaultCmpOptions[1])
+		e.cmpOptions = append(e.cmpOptions, defaultCmpOptions[1])
 	}
 	if !exact {
-		e.compare = append(e.compare, defaultCmpOptions[2:]...)
+		e.cmpOptions = append(e.cmpOptions, defaultCmpOptions[2:]...)
 	}
 	return e
 }
@@ -58,7 +58,7 @@ func newValueComparer(t reflect.Type, opts []cmp.Option) valueComparer {
 // A valueComparer compares values of one type.
 type valueComparer struct {
 	valueType    reflect.Type
-	compare      cmp.Options
+	cmpOptions   cmp.Options
 	defaultsOnly bool // only the default options apply
 }
 
@@ -73,7 +73,7 @@ func (e valueComparer) matchValues(want, got []any) (missing, extra, both []any)
 		byLikeness[likely(v)] = append(byLikeness[likely(v)], i)
 	}
 	take := func(v any, among []int) bool {
-		i := slices.IndexFunc(among, func(i int) bool { return free[i] && cmp.Equal(v, got[i], e.compare) })
+		i := slices.IndexFunc(among, func(i int) bool { return free[i] && cmp.Equal(v, got[i], e.cmpOptions) })
 		if i >= 0 {
 			free[among[i]] = false
 		}

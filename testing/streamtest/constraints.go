@@ -4,12 +4,12 @@ import "github.com/millrace/millrace/model"
 
 // paneConstraints holds the optional properties of an expected pane, in addition to its window, timing and values.
 type paneConstraints struct {
-	index, nonSpeculative *int64
-	first, last           *bool
-	retracted             bool
-	step                  *int
-	stepName              string // name of a script step; resolved to the step number once the script is known
-	timestamp             *model.Timestamp
+	index, nonSpeculativeIndex *int64
+	isFirst, isLast            *bool
+	retracted                  bool
+	step                       *int
+	stepName                   string // name of a script step; resolved to the step number once the script is known
+	timestamp                  *model.Timestamp
 }
 
 // clone returns a copy of d, or empty constraints if d is nil.
@@ -34,21 +34,21 @@ func (d *paneConstraints) withIndex(i int64) *paneConstraints {
 //go:noinline
 func (d *paneConstraints) withNonSpeculative(i int64) *paneConstraints {
 	d = d.clone()
-	d.nonSpeculative = &i
+	d.nonSpeculativeIndex = &i
 	return d
 }
 
 //go:noinline
 func (d *paneConstraints) withFirst(is bool) *paneConstraints {
 	d = d.clone()
-	d.first = &is
+	d.isFirst = &is
 	return d
 }
 
 //go:noinline
 func (d *paneConstraints) withLast(is bool) *paneConstraints {
 	d = d.clone()
-	d.last = &is
+	d.isLast = &is
 	return d
 }
 

@@ -32,7 +32,7 @@ func TestDeprecatedFunctionsStillRunAndCheck(t *testing.T) {
 	streamtest.WantSame(t, counts, counts)
 	streamtest.WantDropped(t, late.Collection(), streamtest.Expired(w, "a"))
 	streamtest.WantWatermarks(t, words, model.MinTimestamp, 60*second)
-	if failure(t, func(t testing.TB) { streamtest.WantEmpty(t, counts) }) == "" {
+	if failureMessage(t, func(t testing.TB) { streamtest.WantEmpty(t, counts) }) == "" {
 		t.Error("WantEmpty accepts two counts")
 	}
 }

@@ -11,15 +11,15 @@ import (
 // A diffBlock is a section of a failure diff, such as one pane: a title followed by sorted, formatted values.
 // The note is printed after the title but is not compared.
 type diffBlock struct {
-	title, note string
-	texts       []string
+	title, note     string
+	formattedValues []string
 }
 
 // A diffRow is a line of a two-column diff. Either cell may be empty.
 type diffRow struct {
 	left, right diffCell
 	same        bool
-	elided      string // if set, a placeholder for omitted rows
+	elisionText string // if set, a placeholder for omitted rows
 }
 
 // A diffCell is one side of a diff row. Each of its lines is prefixed with sign: "-", "+" or blanks.
@@ -93,10 +93,10 @@ func alignBlock(want, got *diffBlock) (rows []diffRow) {
 	var left, right []string
 	r.same = want != nil && got != nil && want.title == got.title
 	if want != nil {
-		r.left, left = newDiffCell(diffSign("- ", r.same), want.title+want.note), want.texts
+		r.left, left = newDiffCell(diffSign("- ", r.same), want.title+want.note), want.formattedValues
 	}
 	if got != nil {
-		r.right, right = newDiffCell(diffSign("+ ", r.same), got.title+got.note), got.texts
+		r.right, right = newDiffCell(diffSign("+ ", r.same), got.title+got.note), got.formattedValues
 	}
 	rows = append(rows, r)
 	for _, r := range alignTexts(left, right) {
@@ -160,8 +160,8 @@ func formatTable(left, right string, rows []diffRow) (heading string, lines []st
 	}
 	for _, r := range rows {
 		switch {
-		case r.elided != "":
-			lines = append(lines, r.elided)
+		case r.elisionText != "":
+			lines = append(lines, r.elisionText)
 		case wide:
 			lines = append(lines, r.formatStacked()...)
 		default:
@@ -184,7 +184,7 @@ func elideEqualRows(rows []diffRow) (out []diffRow) {
 		}
 		if cut := end - i - 2*around; cut > 1 {
 			out = append(out, rows[i:i+around]...)
-			out = append(out, diffRow{elided: fmt.Sprintf("  ... %d equal lines", cut)})
+			out = append(out, diffRow{elisionText: fmt.Sprintf("  ... %d equal lines", cut)})
 			i = end - around
 		}
 		end = max(end, i+1)
@@ -201,7 +201,7 @@ func truncateRows(rows []diffRow) []diffRow {
 	}
 	differ := 0
 	for _, r := range rows[maxDiffRows:] {
-		if !r.same && r.elided == "" {
+		if !r.same && r.elisionText == "" {
 			differ++
 		}
 	}
@@ -209,7 +209,7 @@ func truncateRows(rows []diffRow) []diffRow {
 	if differ == 1 {
 		more = "  ... and 1 more line that differs"
 	}
-	return append(rows[:maxDiffRows:maxDiffRows], diffRow{elided: more})
+	return append(rows[:maxDiffRows:maxDiffRows], diffRow{elisionText: more})
 }
 
 func (c diffCell) indented() diffCell {

@@ -38,9 +38,9 @@ func someBlocks(r *rand.Rand) (blocks []diffBlock) {
 	for range r.IntN(5) {
 		b := diffBlock{title: string(rune('A' + r.IntN(3)))}
 		for range r.IntN(4) {
-			b.texts = append(b.texts, string(rune('a'+r.IntN(4))))
+			b.formattedValues = append(b.formattedValues, string(rune('a'+r.IntN(4))))
 		}
-		slices.Sort(b.texts)
+		slices.Sort(b.formattedValues)
 		blocks = append(blocks, b)
 	}
 	return blocks
@@ -49,7 +49,7 @@ func someBlocks(r *rand.Rand) (blocks []diffBlock) {
 func linesOf(blocks []diffBlock) (lines []string) {
 	for _, b := range blocks {
 		lines = append(lines, b.title)
-		for _, s := range b.texts {
+		for _, s := range b.formattedValues {
 			lines = append(lines, "    "+s)
 		}
 	}

@@ -51,7 +51,7 @@ type CapturedDrops[T any] struct {
 // number of dropped elements without a LateData.
 func CaptureDropped[T any](late model.PCollection[model.LateElement[T]], opts ...gocmp.Option) *CapturedDrops[T] {
 	k := &CapturedDrops[T]{Capture(late, opts...)}
-	k.recording.text = func(v any) string {
+	k.recording.formatValue = func(v any) string {
 		l := v.(model.LateElement[T])
 		return fmt.Sprintf("%s of %s: %v %s, watermark %s", formatValue(l.Value), formatTime(l.Timestamp), l.Reason, formatWindow(l.Window), formatTime(l.Watermark))
 	}
@@ -66,7 +66,7 @@ func (k *CapturedDrops[T]) WantDropped(t testing.TB, want ...Drop[T]) {
 	for _, d := range want {
 		wanted = append(wanted, Drop[any]{d.Window, d.Reason, toAnySlice(d.Values)})
 	}
-	for _, e := range k.recording.fired {
+	for _, e := range k.recording.emitted {
 		l := e.Value.(model.LateElement[T])
 		got = append(got, Drop[any]{l.Window, l.Reason, []any{l.Value}})
 	}
@@ -81,7 +81,7 @@ func (k *recording) wantDroppedElements(t testing.TB, of reflect.Type, want, got
 		return
 	}
 	want, got = mergeDrops(want), mergeDrops(got)
-	values := valueComparer{dropValueType(of), k.compare, k.defaultsOnly}
+	values := valueComparer{dropValueType(of), k.cmpOptions, k.defaultsOnly}
 	same := slices.EqualFunc(want, got, func(a, b Drop[any]) bool {
 		missing, extra, _ := values.matchValues(a.Values, b.Values)
 		return compareDrops(a, b) == 0 && len(missing)+len(extra) == 0
@@ -150,7 +150,7 @@ func dropDiffBlocks(drops []Drop[any]) (blocks []diffBlock) {
 			values = append(values, formatValue(v))
 		}
 		slices.Sort(values)
-		blocks = append(blocks, diffBlock{title: fmt.Sprintf("%v %s", d.Reason, formatWindow(d.Window)), texts: values})
+		blocks = append(blocks, diffBlock{title: fmt.Sprintf("%v %s", d.Reason, formatWindow(d.Window)), formattedValues: values})
 	}
 	return blocks
 }
@@ -208,12 +208,12 @@ func (k *recording) upstreamDrops() (drops []transformDrops) {
 		}
 	}
 	visit(k.input.Collection())
-	for _, g := range k.run.report.Groupings {
+	for _, g := range k.job.report.Groupings {
 		if g.Dropped > 0 && before[g.Name] {
 			drops = append(drops, transformDrops{g.Name, g.Dropped, false})
 		}
 	}
-	for _, w := range k.run.report.Windowless {
+	for _, w := range k.job.report.Windowless {
 		if before[w.Name] {
 			drops = append(drops, transformDrops{w.Name, w.Elements, true})
 		}

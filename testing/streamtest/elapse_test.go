@@ -45,8 +45,8 @@ func (a alarm) OnWindowExpiration(context.Context, *transforms.Firing[string], t
 	return nil
 }
 
-// snoozed builds a pipeline whose timers set further timers, both in their own stage and in the next.
-func snoozed(p *model.Pipeline) *streamtest.Captured[string] {
+// chainedTimerPipeline builds a pipeline whose timers set further timers, both in their own stage and in the next.
+func chainedTimerPipeline(p *model.Pipeline) *streamtest.Captured[string] {
 	alarms := streamtest.NewStream[model.KV[string, int]](p).
 		Add(0, model.KVOf("a", 3), model.KVOf("b", 1)).
 		Elapse(34 * time.Second).
@@ -67,7 +67,7 @@ func TestElapseGoesFromTimerToTimer(t *testing.T) {
 	}
 	for _, n := range []int{1, 2, 4} {
 		var p model.Pipeline
-		out := snoozed(&p)
+		out := chainedTimerPipeline(&p)
 		streamtest.Run(t, &p, streamtest.Parallelism(n))
 		out.WantPanes(t, want...)
 	}

@@ -25,7 +25,7 @@ func TestExactlyTellsEmptyFromNil(t *testing.T) {
 	streamtest.Run(t, &p)
 	same.Want(t, []float64{}, []float64{math.NaN()})
 	exact.Want(t, nil, []float64{math.NaN()})
-	if failure(t, func(t testing.TB) { exact.Want(t, []float64{}, []float64{math.NaN()}) }) == "" {
+	if failureMessage(t, func(t testing.TB) { exact.Want(t, []float64{}, []float64{math.NaN()}) }) == "" {
 		t.Error("an empty slice compared equal to nil")
 	}
 }

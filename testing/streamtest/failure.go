@@ -63,7 +63,7 @@ func (k *recording) sideBySideDiff(want []expectedPane, got []emittedPane) []dif
 	}
 	var wantBlocks, gotBlocks []diffBlock
 	for _, p := range want {
-		wantBlocks = append(wantBlocks, diffBlock{title: p.title(), texts: k.sortedStrings(p.values)})
+		wantBlocks = append(wantBlocks, diffBlock{title: p.title(), formattedValues: k.sortedStrings(p.values)})
 	}
 	for i, f := range got {
 		var like expectedPane
@@ -71,8 +71,8 @@ func (k *recording) sideBySideDiff(want []expectedPane, got []emittedPane) []dif
 			like = want[pairs[i]]
 		}
 		_, extra, both := k.matchValues(like.values, f.values()) // equal values are printed in their expected form
-		b := diffBlock{title: f.title(like), texts: k.sortedStrings(append(both, extra...))}
-		if like.step == nil && k.run.play != nil {
+		b := diffBlock{title: f.title(like), formattedValues: k.sortedStrings(append(both, extra...))}
+		if like.step == nil && k.job.playback != nil {
 			b.note = fmt.Sprintf(" at step %d", f[0].Step)
 		}
 		gotBlocks = append(gotBlocks, b)
@@ -106,7 +106,7 @@ func (k *recording) explainCollectionDiff(other *recording, missing, extra, both
 	}
 	k.writeValueDiff(&b, k.name(), other.name(), missing, extra, both)
 	k.writeDropCounts(&b)
-	if other.run != k.run || !slices.Equal(k.upstreamDrops(), other.upstreamDrops()) {
+	if other.job != k.job || !slices.Equal(k.upstreamDrops(), other.upstreamDrops()) {
 		other.writeDropCounts(&b)
 	}
 	return b.String()
@@ -123,14 +123,14 @@ func (k *recording) writeValueDiff(b *strings.Builder, left, right string, missi
 // writeCmpDiff prints a go-cmp diff for values that differ but are formatted identically.
 func (k *recording) writeCmpDiff(b *strings.Builder, left, right string, of reflect.Type, want, got []any) {
 	fmt.Fprintf(b, "\ndifference (-%s +%s) between values that print identically:\n", left, right)
-	writeLines(b, []string{gocmp.Diff(toTypedSlice(of, want), toTypedSlice(of, got), k.compare)})
+	writeLines(b, []string{gocmp.Diff(toTypedSlice(of, want), toTypedSlice(of, got), k.cmpOptions)})
 }
 
 // sortedStrings formats values and sorts the strings.
 func (k *recording) sortedStrings(values []any) []string {
 	texts := make([]string, len(values))
 	for i, v := range values {
-		texts[i] = k.text(v)
+		texts[i] = k.formatValue(v)
 	}
 	slices.Sort(texts)
 	return texts
@@ -138,9 +138,9 @@ func (k *recording) sortedStrings(values []any) []string {
 
 // These limits keep failure messages short.
 const (
-	// maxTimeline is the maximum number of panes in a failure message's timeline of script steps. Steps that emitted no
-	// pane are listed only if the script has at most maxTimeline steps.
-	maxTimeline = 40
+	// maxTimelineEntries is the maximum number of panes in a failure message's timeline of script steps. Steps that emitted no
+	// pane are listed only if the script has at most maxTimelineEntries steps.
+	maxTimelineEntries = 40
 	// maxPaneValues is the maximum number of values printed per pane.
 	maxPaneValues = 20
 	// maxDiffRows is the maximum number of rows in the diff of expected and emitted values.
@@ -149,20 +149,20 @@ const (
 
 // writeTimeline prints each script step and the panes that it emitted.
 func (k *recording) writeTimeline(b *strings.Builder) {
-	panes := groupIntoPanes(k.fired, false)
+	panes := groupIntoPanes(k.emitted, false)
 	if len(panes) == 0 {
 		b.WriteString("emitted nothing in any step:\n")
 	} else {
 		b.WriteString("emitted, step by step:\n")
 	}
-	lines := k.run.describeSteps()
+	lines := k.job.describeSteps()
 	for step, i := 0, 0; step <= len(lines); step++ {
 		fires := i < len(panes) && panes[i][0].Step == step
-		if fires || step > 0 && len(lines) <= maxTimeline {
+		if fires || step > 0 && len(lines) <= maxTimelineEntries {
 			fmt.Fprintf(b, "  %s\n", describeStep(step, lines))
 		}
 		for ; i < len(panes) && panes[i][0].Step == step; i++ {
-			if i == maxTimeline {
+			if i == maxTimelineEntries {
 				fmt.Fprintf(b, "      ... and %s, in this step and later ones\n", plural.Format(len(panes)-i, "more pane"))
 				return
 			}
@@ -179,9 +179,9 @@ func (k *recording) retractionOrigin(f emittedPane) string {
 	}
 	var steps []int
 	for _, e := range f[:min(maxPaneValues, len(f))] {
-		for _, emitted := range k.fired {
+		for _, emitted := range k.emitted {
 			if !emitted.Pane.Retraction && emitted.Step <= e.Step && emitted.Window == e.Window && emitted.Pane.Timing == e.Pane.Timing &&
-				emitted.Pane.Index == e.Pane.Index && gocmp.Equal(emitted.Value, e.Value, k.compare) {
+				emitted.Pane.Index == e.Pane.Index && gocmp.Equal(emitted.Value, e.Value, k.cmpOptions) {
 				steps = append(steps, emitted.Step)
 			}
 		}

@@ -22,33 +22,33 @@ import (
 // failures are tests that are expected to fail. Their expected messages are in testdata/failures.
 var failures = map[string]func(testing.TB){
 	"a wrong count": func(t testing.TB) {
-		streamtest.Collect(t, story(&model.Pipeline{})).WantPanes(t,
+		streamtest.Collect(t, lateWordCounts(&model.Pipeline{})).WantPanes(t,
 			streamtest.OnTime(between(0, 60), of("to", 2), of("be", 2), of("or", 1), of("not", 2)),
 			streamtest.Late(between(0, 60), of("be", 3)))
 	},
 	"a dropped element": func(t testing.TB) {
-		streamtest.Collect(t, story(&model.Pipeline{})).WantPanes(t,
+		streamtest.Collect(t, lateWordCounts(&model.Pipeline{})).WantPanes(t,
 			streamtest.OnTime(between(0, 60), of("to", 2), of("be", 2), of("or", 1), of("not", 1)),
 			streamtest.Late(between(0, 60), of("be", 3)),
 			streamtest.Late(between(0, 60), of("be", 4)))
 	},
 	"panes in another order": func(t testing.TB) {
-		streamtest.Collect(t, story(&model.Pipeline{})).WantPanes(t,
+		streamtest.Collect(t, lateWordCounts(&model.Pipeline{})).WantPanes(t,
 			streamtest.Late(between(0, 60), of("be", 3)),
 			streamtest.OnTime(between(0, 60), of("to", 2), of("be", 2), of("or", 1), of("not", 1)))
 	},
 	"another window and timing": func(t testing.TB) {
-		streamtest.Collect(t, story(&model.Pipeline{})).WantPanes(t,
+		streamtest.Collect(t, lateWordCounts(&model.Pipeline{})).WantPanes(t,
 			streamtest.OnTime(between(60, 120), of("to", 2), of("be", 2), of("or", 1), of("not", 1)),
 			streamtest.Early(between(0, 60), of("be", 3)))
 	},
 	"another step, index and place": func(t testing.TB) {
-		streamtest.Collect(t, story(&model.Pipeline{})).WantPanes(t,
+		streamtest.Collect(t, lateWordCounts(&model.Pipeline{})).WantPanes(t,
 			streamtest.OnTime(between(0, 60), of("to", 2), of("be", 2), of("or", 1), of("not", 1)).AtStep(2).First(),
 			streamtest.Late(between(0, 60), of("be", 3)).Index(2).First().Last())
 	},
 	"what is wanted of a pane beside its values": func(t testing.TB) {
-		streamtest.Collect(t, story(&model.Pipeline{})).WantPanes(t,
+		streamtest.Collect(t, lateWordCounts(&model.Pipeline{})).WantPanes(t,
 			streamtest.OnTime(between(0, 60), of("to", 2), of("be", 2), of("or", 1), of("not", 1)).NotFirst().NonSpeculativeIndex(1),
 			streamtest.Late(between(0, 60), of("be", 3)).NotFirst().NotLast().Stamped(50*second))
 	},
@@ -71,7 +71,7 @@ var failures = map[string]func(testing.TB){
 		streamtest.Collect(t, words).WantPanes(t, streamtest.Unfired(model.GlobalWindow, "a").AtStepNamed("b word"))
 	},
 	"a name of steps that have none": func(t testing.TB) {
-		streamtest.Collect(t, story(&model.Pipeline{})).WantPanes(t, streamtest.OnTime(between(0, 60), of("a", 1)).AtStepNamed("a word"))
+		streamtest.Collect(t, lateWordCounts(&model.Pipeline{})).WantPanes(t, streamtest.OnTime(between(0, 60), of("a", 1)).AtStepNamed("a word"))
 	},
 	"a name of two steps": func(t testing.TB) {
 		var p model.Pipeline
@@ -80,29 +80,29 @@ var failures = map[string]func(testing.TB){
 		streamtest.Collect(t, transforms.Flatten(a, b)).WantPanes(t, streamtest.Unfired(model.GlobalWindow, "a").AtStepNamed("a word"))
 	},
 	"watermarks": func(t testing.TB) {
-		streamtest.CollectWatermark(t, behindMinutes(&model.Pipeline{})).WantWatermarks(t, model.MinTimestamp, 60*second, 60*second)
+		streamtest.CollectWatermark(t, countsHoldingWatermark(&model.Pipeline{})).WantWatermarks(t, model.MinTimestamp, 60*second, 60*second)
 	},
 	"a watermark after a step": func(t testing.TB) {
 		var p model.Pipeline
-		behind := streamtest.CaptureWatermark(behindMinutes(&p))
+		behind := streamtest.CaptureWatermark(countsHoldingWatermark(&p))
 		streamtest.Run(t, &p)
 		behind.WantWatermarkAfter(t, "half a minute", 30*second)
 		behind.WantWatermark(t, 3, 30*second)
 		behind.WantWatermark(t, 5, 30*second)
 	},
 	"a watermark of no run": func(t testing.TB) {
-		streamtest.CaptureWatermark(story(&model.Pipeline{})).WantWatermarks(t)
+		streamtest.CaptureWatermark(lateWordCounts(&model.Pipeline{})).WantWatermarks(t)
 	},
 	"panes of a key": func(t testing.TB) {
-		streamtest.Collect(t, story(&model.Pipeline{})).WantPanesOfKey(t, "be",
+		streamtest.Collect(t, lateWordCounts(&model.Pipeline{})).WantPanesOfKey(t, "be",
 			streamtest.OnTime(between(0, 60), of("be", 2)),
 			streamtest.Late(between(0, 60), of("be", 4)))
 	},
 	"panes of a key of another type": func(t testing.TB) {
-		streamtest.Collect(t, story(&model.Pipeline{})).WantPanesOfKey(t, 'b')
+		streamtest.Collect(t, lateWordCounts(&model.Pipeline{})).WantPanesOfKey(t, 'b')
 	},
 	"panes of a key of what has none": func(t testing.TB) {
-		streamtest.Collect(t, transforms.Keys(story(&model.Pipeline{}))).WantPanesOfKey(t, "be")
+		streamtest.Collect(t, transforms.Keys(lateWordCounts(&model.Pipeline{}))).WantPanesOfKey(t, "be")
 	},
 	"a retraction": func(t testing.TB) {
 		var p model.Pipeline
@@ -115,22 +115,22 @@ var failures = map[string]func(testing.TB){
 			streamtest.Late(between(0, 60), of("a", 2)))
 		counts.Want(t, of("a", 1), of("a", 2))
 	},
-	"no pane wanted": func(t testing.TB) { streamtest.Collect(t, story(&model.Pipeline{})).WantPanes(t) },
+	"no pane wanted": func(t testing.TB) { streamtest.Collect(t, lateWordCounts(&model.Pipeline{})).WantPanes(t) },
 	"no pane emitted": func(t testing.TB) {
 		var p model.Pipeline
 		words := streamtest.NewStream[string](&p).Watermark(60*second).Add(0, "a").End()
 		streamtest.Collect(t, count(words, minutes(0, 0))).WantPanes(t, streamtest.Late(between(0, 60), of("a", 1)))
 	},
 	"values": func(t testing.TB) {
-		streamtest.Collect(t, story(&model.Pipeline{})).Want(t, of("to", 2), of("be", 2), of("or", 1), of("be", 2))
+		streamtest.Collect(t, lateWordCounts(&model.Pipeline{})).Want(t, of("to", 2), of("be", 2), of("or", 1), of("be", 2))
 	},
 	"values in a window": func(t testing.TB) {
-		streamtest.Collect(t, story(&model.Pipeline{})).WantInWindow(t, between(60, 120), of("to", 2))
+		streamtest.Collect(t, lateWordCounts(&model.Pipeline{})).WantInWindow(t, between(60, 120), of("to", 2))
 	},
-	"nothing wanted": func(t testing.TB) { streamtest.Collect(t, story(&model.Pipeline{})).WantEmpty(t) },
+	"nothing wanted": func(t testing.TB) { streamtest.Collect(t, lateWordCounts(&model.Pipeline{})).WantEmpty(t) },
 	"dropped": func(t testing.TB) {
 		var p model.Pipeline
-		c := streamtest.Capture(story(&p))
+		c := streamtest.Capture(lateWordCounts(&p))
 		streamtest.Run(t, &p)
 		c.WantDropped(t, 2)
 	},
@@ -180,17 +180,17 @@ var failures = map[string]func(testing.TB){
 		})).WantEmpty(t)
 	},
 	"another error than wanted": func(t testing.TB) {
-		streamtest.WantError(t, failing(&model.Pipeline{}), "no c")
+		streamtest.WantError(t, failingPipeline(&model.Pipeline{}), "no c")
 	},
 	"another error than that": func(t testing.TB) {
-		streamtest.WantErrorIs(t, failing(&model.Pipeline{}), context.Canceled)
+		streamtest.WantErrorIs(t, failingPipeline(&model.Pipeline{}), context.Canceled)
 	},
 	"an error of another type": func(t testing.TB) {
-		streamtest.WantErrorAs[*strconv.NumError](t, failing(&model.Pipeline{}))
+		streamtest.WantErrorAs[*strconv.NumError](t, failingPipeline(&model.Pipeline{}))
 	},
 	"no error": func(t testing.TB) {
 		var p model.Pipeline
-		story(&p)
+		lateWordCounts(&p)
 		streamtest.WantError(t, &p, "no b")
 	},
 	"a mistake, and no error": func(t testing.TB) {
@@ -200,7 +200,7 @@ var failures = map[string]func(testing.TB){
 	},
 	"a replay": func(t testing.TB) {
 		var p model.Pipeline
-		counts := streamtest.Capture(story(&p))
+		counts := streamtest.Capture(lateWordCounts(&p))
 		streamtest.Replay(t, &p, func(t testing.TB) {
 			if len(counts.Elements()) != 4 {
 				t.Errorf("%d elements", len(counts.Elements()))
@@ -208,9 +208,9 @@ var failures = map[string]func(testing.TB){
 			counts.WantEarly(t, between(0, 60), of("be", 2))
 		}, streamtest.SourceBatch(10))
 	},
-	"a replay that fails": func(t testing.TB) { streamtest.Replay(t, failing(&model.Pipeline{}), nil) },
+	"a replay that fails": func(t testing.TB) { streamtest.Replay(t, failingPipeline(&model.Pipeline{}), nil) },
 	"a replay by a runner that is not ours": func(t testing.TB) {
-		streamtest.Replay(t, failing(&model.Pipeline{}), nil, streamtest.RunBy(direct.Runner{}.Run))
+		streamtest.Replay(t, failingPipeline(&model.Pipeline{}), nil, streamtest.RunBy(direct.Runner{}.Run))
 	},
 	"hundreds of values": func(t testing.TB) {
 		var p model.Pipeline
@@ -239,20 +239,20 @@ var failures = map[string]func(testing.TB){
 	},
 	"timings": func(t testing.TB) {
 		var p model.Pipeline
-		c := streamtest.Capture(fickle(&p))
+		c := streamtest.Capture(retractingWordCounts(&p))
 		streamtest.Run(t, &p)
 		c.WantEarly(t, between(0, 60), of("a", 2))
 		c.WantOnTime(t, between(0, 60), of("a", 3))
 		c.WantLate(t, between(60, 120), of("a", 3))
 	},
 	"final": func(t testing.TB) {
-		streamtest.Collect(t, fickle(&model.Pipeline{})).WantFinal(t, between(0, 60), of("a", 3), of("b", 1))
+		streamtest.Collect(t, retractingWordCounts(&model.Pipeline{})).WantFinal(t, between(0, 60), of("a", 3), of("b", 1))
 	},
 	"final of what has no key": func(t testing.TB) {
-		streamtest.Collect(t, transforms.Values(fickle(&model.Pipeline{}))).WantFinal(t, between(0, 60), 3)
+		streamtest.Collect(t, transforms.Values(retractingWordCounts(&model.Pipeline{}))).WantFinal(t, between(0, 60), 3)
 	},
 	"retractions": func(t testing.TB) {
-		streamtest.Collect(t, fickle(&model.Pipeline{})).WantPanes(t,
+		streamtest.Collect(t, retractingWordCounts(&model.Pipeline{})).WantPanes(t,
 			streamtest.Early(between(0, 60), of("a", 1)),
 			streamtest.OnTime(between(0, 60), of("a", 2)),
 			streamtest.Late(between(0, 60), of("a", 3)))
@@ -269,7 +269,7 @@ var failures = map[string]func(testing.TB){
 	},
 	"drops": func(t testing.TB) {
 		var p model.Pipeline
-		late := drops(&p)
+		late := droppedPayments(&p)
 		streamtest.CollectDropped(t, late).WantDropped(t,
 			streamtest.Expired(between(0, 60), pay("a", 2), pay("c", 3)),
 			streamtest.Finished(between(0, 60), pay("b", 4)),
@@ -296,7 +296,7 @@ var failures = map[string]func(testing.TB){
 		var p model.Pipeline
 		streamtest.Collect(t, streamtest.Input[string](streamtest.NewScript(&p), "words").Collection()).WantEmpty(t)
 	},
-	"not run": func(t testing.TB) { streamtest.Capture(story(&model.Pipeline{})).WantEmpty(t) },
+	"not run": func(t testing.TB) { streamtest.Capture(lateWordCounts(&model.Pipeline{})).WantEmpty(t) },
 }
 
 type secret struct{ name string }
@@ -308,9 +308,9 @@ type page struct{ text string }
 
 func (p page) String() string { return p.text }
 
-// behindMinutes counts words per minute and gives each count the earliest timestamp of its inputs, so a word holds back
+// countsHoldingWatermark counts words per minute and gives each count the earliest timestamp of its inputs, so a word holds back
 // the watermark until its count is emitted.
-func behindMinutes(p *model.Pipeline) model.PCollection[model.KV[string, int64]] {
+func countsHoldingWatermark(p *model.Pipeline) model.PCollection[model.KV[string, int64]] {
 	words := streamtest.NewStream[string](p).
 		Add(10*second, "a").
 		Watermark(30 * second).Named("half a minute").
@@ -321,8 +321,8 @@ func behindMinutes(p *model.Pipeline) model.PCollection[model.KV[string, int64]]
 	return count(words, s)
 }
 
-// failing builds a pipeline that fails on the element "b".
-func failing(p *model.Pipeline) *model.Pipeline {
+// failingPipeline builds a pipeline that fails on the element "b".
+func failingPipeline(p *model.Pipeline) *model.Pipeline {
 	words := streamtest.NewStream[string](p).Add(0, "a").Add(5*second, "b").End()
 	transforms.TryMap(words, func(_ context.Context, s string) (string, error) {
 		if s == "b" {
@@ -333,9 +333,9 @@ func failing(p *model.Pipeline) *model.Pipeline {
 	return p
 }
 
-// fickle counts words per minute, and retracts each count when the next one is emitted.
-func fickle(p *model.Pipeline) model.PCollection[model.KV[string, int64]] {
-	s := early(10 * time.Second)
+// retractingWordCounts counts words per minute, and retracts each count when the next one is emitted.
+func retractingWordCounts(p *model.Pipeline) model.PCollection[model.KV[string, int64]] {
+	s := earlyFiringMinutes(10 * time.Second)
 	s.Trigger = triggers.AfterWatermark{Early: triggers.AfterProcessingTime{Delay: 10 * time.Second}, Late: triggers.AfterCount{N: 1}}
 	s.Panes, s.Lateness = model.Retracting, time.Minute
 	words := streamtest.NewStream[string](p).
@@ -348,9 +348,9 @@ func fickle(p *model.Pipeline) model.PCollection[model.KV[string, int64]] {
 	return count(words, s)
 }
 
-// drops returns the elements that an aggregation drops because they are too late or arrive after its trigger has
+// droppedPayments returns the elements that an aggregation drops because they are too late or arrive after its trigger has
 // finished.
-func drops(p *model.Pipeline) model.PCollection[model.LateElement[amount]] {
+func droppedPayments(p *model.Pipeline) model.PCollection[model.LateElement[amount]] {
 	payments := streamtest.NewStream[amount](p).
 		Add(10*second, pay("a", 1), pay("b", 1)).
 		Watermark(60*second).
@@ -365,8 +365,8 @@ func drops(p *model.Pipeline) model.PCollection[model.LateElement[amount]] {
 	return late.Collection()
 }
 
-// story counts words per minute. One word is late, and another exceeds the allowed lateness.
-func story(p *model.Pipeline) model.PCollection[model.KV[string, int64]] {
+// lateWordCounts counts words per minute. One word is late, and another exceeds the allowed lateness.
+func lateWordCounts(p *model.Pipeline) model.PCollection[model.KV[string, int64]] {
 	words := streamtest.NewStream[string](p).
 		Add(10*second, "to", "be").
 		Elapse(10*time.Second).
@@ -389,7 +389,7 @@ func TestFailureMessages(t *testing.T) {
 			return "no such test"
 		}
 		// go-cmp randomly uses non-breaking spaces to keep callers from depending on its output.
-		said := strings.ReplaceAll(failure(t, check), "\u00a0", " ")
+		said := strings.ReplaceAll(failureMessage(t, check), "\u00a0", " ")
 		return regexp.MustCompile(`_test\.go:\d+`).ReplaceAllString(said, "_test.go:N")
 	})
 	for name := range failures {
@@ -409,7 +409,7 @@ func TestEqualityOfExpectedValues(t *testing.T) {
 	var p model.Pipeline
 	readings := streamtest.NewStream[reading](&p).Add(0, reading{noon, math.NaN(), []string{}}, reading{at: noon}).End()
 	streamtest.Collect(t, readings).Want(t, reading{at: noon.In(time.FixedZone("east", 3600))}, reading{noon, math.NaN(), nil})
-	said := failure(t, func(t testing.TB) {
+	said := failureMessage(t, func(t testing.TB) {
 		var p model.Pipeline
 		readings := streamtest.NewStream[reading](&p).Add(0, reading{at: noon}).End()
 		streamtest.Collect(t, readings).Want(t, reading{at: noon.Add(1)})

@@ -38,7 +38,7 @@ func (k *recording) wantFinal(t testing.TB, w model.Window, want any) {
 func (k *recording) finalPaneElements(w model.Window) (fired []Fired[any]) {
 	var keys []any // in arrival order
 	last := map[any][]Fired[any]{}
-	for _, e := range k.fired {
+	for _, e := range k.emitted {
 		if e.Window != w {
 			continue
 		}

@@ -72,8 +72,8 @@ func (k *recording) matchesPane(p expectedPane, f emittedPane) bool {
 
 // satisfiedBy reports whether the pane info and timestamp of e satisfy p's constraints.
 func (p expectedPane) satisfiedBy(e Fired[any]) bool {
-	return matchesIfSet(p.index, e.Pane.Index) && matchesIfSet(p.nonSpeculative, e.Pane.NonSpeculativeIndex) &&
-		matchesIfSet(p.first, e.Pane.First) && matchesIfSet(p.last, e.Pane.Last) && matchesIfSet(p.timestamp, e.Timestamp)
+	return matchesIfSet(p.index, e.Pane.Index) && matchesIfSet(p.nonSpeculativeIndex, e.Pane.NonSpeculativeIndex) &&
+		matchesIfSet(p.isFirst, e.Pane.First) && matchesIfSet(p.isLast, e.Pane.Last) && matchesIfSet(p.timestamp, e.Timestamp)
 }
 
 // matchesIfSet reports whether got equals *want. A nil want matches any value.

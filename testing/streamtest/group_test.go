@@ -21,7 +21,7 @@ func TestGroupByKeyAccumulates(t *testing.T) {
 		Add(20*second, pay("ann", 1)).
 		End()
 	list := model.KVOf[string, []int]
-	streamtest.Collect(t, collected(transforms.Window(payments, minutes(time.Hour, model.Accumulating)))).WantPanes(t,
+	streamtest.Collect(t, groupSorted(transforms.Window(payments, minutes(time.Hour, model.Accumulating)))).WantPanes(t,
 		streamtest.OnTime(between(0, 60), list("ann", []int{2, 3}), list("bob", []int{1})),
 		streamtest.Late(between(0, 60), list("ann", []int{1, 2, 3})))
 }
@@ -34,7 +34,7 @@ func TestGroupByKeyDiscards(t *testing.T) {
 		Add(20*second, pay("ann", 1)).
 		End()
 	list := model.KVOf[string, []int]
-	streamtest.Collect(t, collected(transforms.Window(payments, minutes(time.Hour, model.Discarding)))).WantPanes(t,
+	streamtest.Collect(t, groupSorted(transforms.Window(payments, minutes(time.Hour, model.Discarding)))).WantPanes(t,
 		streamtest.OnTime(between(0, 60), list("ann", []int{2, 3})),
 		streamtest.Late(between(0, 60), list("ann", []int{1})))
 }
@@ -59,7 +59,7 @@ func TestCombinerLiftingChangesNoPane(t *testing.T) {
 				Add(40*second, pay("ann", 7)).
 				End()
 			folded := sums(payments, s)
-			s.Trigger = perKey{}
+			s.Trigger = opaqueDefaultTrigger{}
 			unfolded := sums(payments, s)
 			streamtest.Run(t, &p)
 			unfolded.WantPanes(t, folded.Panes()...)

@@ -50,15 +50,15 @@ func countCounts(counts model.PCollection[model.KV[string, int64]]) model.PColle
 	return transforms.Count(transforms.Map(counts, func(kv model.KV[string, int64]) string { return fmt.Sprint(kv.Value) }))
 }
 
-// collected groups by key and sorts the values of each key.
-func collected[V interface{ ~int | ~string }](c model.PCollection[model.KV[string, V]]) model.PCollection[model.KV[string, []V]] {
+// groupSorted groups by key and sorts the values of each key.
+func groupSorted[V interface{ ~int | ~string }](c model.PCollection[model.KV[string, V]]) model.PCollection[model.KV[string, []V]] {
 	return transforms.Map(transforms.GroupByKey(c), func(g model.KV[string, iter.Seq[V]]) model.KV[string, []V] {
 		return model.KVOf(g.Key, slices.Sorted(g.Value))
 	})
 }
 
-// perKey wraps the default trigger so that the engine does not recognize it. The engine then tracks windows per key and
+// opaqueDefaultTrigger wraps the default trigger so that the engine does not recognize it. The engine then tracks windows per key and
 // does no combiner lifting.
-type perKey struct{ triggers.Default }
+type opaqueDefaultTrigger struct{ triggers.Default }
 
-func (perKey) String() string { return "default, per key" }
+func (opaqueDefaultTrigger) String() string { return "default, per key" }

@@ -21,13 +21,13 @@ import (
 // Times, windows and values are given as text, so a test can run a transform even if the transform's types are
 // unexported.
 type Isolated struct {
-	t      testing.TB
-	run    *engine.IsolatedTransform
-	output isolatedOutput
-	key    reflect.Value
+	t         testing.TB
+	transform *engine.IsolatedTransform
+	output    isolatedOutput
+	key       reflect.Value
 	// watermark and now are the current input watermark and processing time.
-	watermark, now model.Timestamp
-	step           string // describes the last step
+	watermark, now  model.Timestamp
+	stepDescription string // describes the last step
 }
 
 // A Traced is the text form of an input element or an emitted pane of an [Isolated] transform.
@@ -67,17 +67,17 @@ func Isolate(t testing.TB, p *model.Pipeline, transform, key string) *Isolated {
 	if node == nil {
 		t.Fatalf("Isolate: the pipeline has no keyed transform %q; it has %q", transform, names)
 	}
-	s := &Isolated{t: t, output: isolatedOutput{Values: inspect.NewValues(node), node: node}, watermark: model.MinTimestamp, now: model.MinTimestamp, step: "Isolate"}
+	s := &Isolated{t: t, output: isolatedOutput{ValueConverter: inspect.NewValueConverter(node), node: node}, watermark: model.MinTimestamp, now: model.MinTimestamp, stepDescription: "Isolate"}
 	var err error
 	s.key, err = s.output.ParseKey(key)
 	s.failOnError(err)
 	s.output.key = engine.SelectKey(node.Inputs[0].Type, s.key)
-	s.run, err = engine.IsolateTransform(t.Context(), node, &s.output)
+	s.transform, err = engine.IsolateTransform(t.Context(), node, &s.output)
 	s.failOnError(err)
 	t.Cleanup(func() {
 		t.Helper()
 		s.Want()
-		if err := s.run.Close(); err != nil {
+		if err := s.transform.Close(); err != nil {
 			t.Errorf("closing %s: %v", transform, err)
 		}
 	})
@@ -87,7 +87,7 @@ func Isolate(t testing.TB, p *model.Pipeline, transform, key string) *Isolated {
 // Add processes an element.
 func (s *Isolated) Add(e Traced) {
 	s.t.Helper()
-	s.resetForJob("Add(%v)", e)
+	s.beginStep("Add(%v)", e)
 	s.add(e)
 }
 
@@ -95,26 +95,26 @@ func (s *Isolated) Add(e Traced) {
 // argument is the event time of the update.
 func (s *Isolated) Update(at string, elements ...Traced) {
 	s.t.Helper()
-	s.resetForJob("Update(%q, %v)", at, elements)
-	s.run.BeginUpdate(s.parseTime(at))
+	s.beginStep("Update(%q, %v)", at, elements)
+	s.transform.BeginUpdate(s.parseTime(at))
 	for _, e := range elements {
 		s.add(e)
 	}
-	s.failOnError(s.run.EndUpdate())
+	s.failOnError(s.transform.EndUpdate())
 }
 
 // Watermark advances the input watermark. The end of the input is "+inf".
 func (s *Isolated) Watermark(to string) {
 	s.t.Helper()
-	s.resetForJob("Watermark(%q)", to)
-	s.failOnError(s.run.AdvanceWatermark(s.advanceClock(&s.watermark, to)))
+	s.beginStep("Watermark(%q)", to)
+	s.failOnError(s.transform.AdvanceWatermark(s.advanceClock(&s.watermark, to)))
 }
 
 // Clock advances processing time.
 func (s *Isolated) Clock(to string) {
 	s.t.Helper()
-	s.resetForJob("Clock(%q)", to)
-	s.failOnError(s.run.AdvanceProcessingTime(s.advanceClock(&s.now, to)))
+	s.beginStep("Clock(%q)", to)
+	s.failOnError(s.transform.AdvanceProcessingTime(s.advanceClock(&s.now, to)))
 }
 
 // Want asserts that the last step emitted exactly these panes, in any order. A failure does not stop the test.
@@ -122,7 +122,7 @@ func (s *Isolated) Want(panes ...Traced) {
 	s.t.Helper()
 	got, want := sortedLines(s.output.panes), sortedLines(panes)
 	if s.output.panes = nil; got != want {
-		s.t.Errorf("%s: wrong panes after %s\ngot:\n\t%s\nwant:\n\t%s", s.output.node.Name, s.step, got, want)
+		s.t.Errorf("%s: wrong panes after %s\ngot:\n\t%s\nwant:\n\t%s", s.output.node.Name, s.stepDescription, got, want)
 	}
 }
 
@@ -135,12 +135,12 @@ func sortedLines(panes []Traced) string {
 	return cmp.Or(strings.Join(lines, "\n\t"), "none")
 }
 
-// resetForJob starts the next test step and records its description. It fails the test if the previous step emitted
+// beginStep starts the next test step and records its description. It fails the test if the previous step emitted
 // panes that were not checked with Want.
-func (s *Isolated) resetForJob(format string, args ...any) {
+func (s *Isolated) beginStep(format string, args ...any) {
 	s.t.Helper()
 	s.Want()
-	s.step = fmt.Sprintf(format, args...)
+	s.stepDescription = fmt.Sprintf(format, args...)
 }
 
 func (s *Isolated) add(e Traced) {
@@ -152,7 +152,7 @@ func (s *Isolated) add(e Traced) {
 	pane, paneErr := trace.ParsePane(e.Pane)
 	element, err := s.output.ParseInput(e.Port, s.key, e.Value)
 	s.failOnError(cmp.Or(windowErr, paneErr, err))
-	s.failOnError(s.run.Add(e.Port, model.Meta{Timestamp: s.parseTime(e.At), Window: window, Pane: pane}, element))
+	s.failOnError(s.transform.Add(e.Port, model.Meta{Timestamp: s.parseTime(e.At), Window: window, Pane: pane}, element))
 }
 
 func (s *Isolated) advanceClock(clock *model.Timestamp, to string) model.Timestamp {
@@ -177,13 +177,13 @@ func (s *Isolated) parseTime(text string) model.Timestamp {
 func (s *Isolated) failOnError(err error) {
 	s.t.Helper()
 	if err != nil {
-		s.t.Fatalf("%s: %s: %v", s.output.node.Name, s.step, err)
+		s.t.Fatalf("%s: %s: %v", s.output.node.Name, s.stepDescription, err)
 	}
 }
 
 // An isolatedOutput is an [engine.Tracer] that collects panes.
 type isolatedOutput struct {
-	*inspect.Values
+	*inspect.ValueConverter
 	node  *model.Node
 	key   *engine.SelectedKey
 	panes []Traced

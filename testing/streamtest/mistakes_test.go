@@ -13,8 +13,8 @@ import (
 	"github.com/millrace/millrace/transforms"
 )
 
-// wantMistakes checks that p has exactly the given construction errors, each written as "line: text".
-func wantMistakes(t *testing.T, p *model.Pipeline, want ...string) {
+// wantConstructionErrors checks that p has exactly the given construction errors, each written as "line: text".
+func wantConstructionErrors(t *testing.T, p *model.Pipeline, want ...string) {
 	t.Helper()
 	for i := range want {
 		want[i] = "mistakes_test.go:" + want[i]
@@ -28,8 +28,8 @@ func wantMistakes(t *testing.T, p *model.Pipeline, want ...string) {
 	}
 }
 
-// here returns "line: text", where line is the caller's line number plus n.
-func here(n int, format string, args ...any) string {
+// errorAtLine returns "line: text", where line is the caller's line number plus n.
+func errorAtLine(n int, format string, args ...any) string {
 	_, _, line, _ := runtime.Caller(1)
 	return fmt.Sprintf("%d: ", line+n) + fmt.Sprintf(format, args...)
 }
@@ -48,15 +48,15 @@ func TestErrorsInAScript(t *testing.T) {
 		Elapse(1500 * time.Nanosecond).
 		End()
 	transforms.Count(words) // adds no error about the global window, because only the script's errors are reported
-	wantMistakes(t, &p,
-		here(-11, "Stream: Watermark(00:00:30) moves backward: it is already at 00:01:00; to add a late element, call Add without lowering the watermark"),
-		here(-11, "Stream: Watermark(9223372036854775001) is beyond the end of time, 9223372036854775000"),
-		here(-11, "Stream: Add(00:00:10) adds nothing; pass at least one value"),
-		here(-11, "Stream: Add(-9223372036854775001) is out of range: timestamps must be in [-9223372036854775000, 9223371950454775000)"),
-		here(-11, "Stream: Add(9223371950454775000) is out of range: timestamps must be in [-9223372036854775000, 9223371950454775000)"),
-		here(-11, "Stream: Elapse(0s) must be at least 1µs and whole microseconds, the resolution of a timestamp"),
-		here(-11, "Stream: Elapse(-1s) must be at least 1µs and whole microseconds, the resolution of a timestamp"),
-		here(-11, "Stream: Elapse(1.5µs) must be at least 1µs and whole microseconds, the resolution of a timestamp"),
+	wantConstructionErrors(t, &p,
+		errorAtLine(-11, "Stream: Watermark(00:00:30) moves backward: it is already at 00:01:00; to add a late element, call Add without lowering the watermark"),
+		errorAtLine(-11, "Stream: Watermark(9223372036854775001) is beyond the end of time, 9223372036854775000"),
+		errorAtLine(-11, "Stream: Add(00:00:10) adds nothing; pass at least one value"),
+		errorAtLine(-11, "Stream: Add(-9223372036854775001) is out of range: timestamps must be in [-9223372036854775000, 9223371950454775000)"),
+		errorAtLine(-11, "Stream: Add(9223371950454775000) is out of range: timestamps must be in [-9223372036854775000, 9223371950454775000)"),
+		errorAtLine(-11, "Stream: Elapse(0s) must be at least 1µs and whole microseconds, the resolution of a timestamp"),
+		errorAtLine(-11, "Stream: Elapse(-1s) must be at least 1µs and whole microseconds, the resolution of a timestamp"),
+		errorAtLine(-11, "Stream: Elapse(1.5µs) must be at least 1µs and whole microseconds, the resolution of a timestamp"),
 	)
 }
 
@@ -69,12 +69,12 @@ func TestStepsAfterTheEnd(t *testing.T) {
 	s.Elapse(1)
 	s.Bounded()
 	again := s.End()
-	wantMistakes(t, &p,
-		here(-6, "Words: Add after End: the script has ended; put the step before End"),
-		here(-6, "Words: Watermark after End: the script has ended; put the step before End"),
-		here(-6, "Words: Elapse after End: the script has ended; put the step before End"),
-		here(-6, "Words: Bounded after End: the script has ended; put the step before End"),
-		here(-6, "Words: End after End: the script has ended; put the step before End"),
+	wantConstructionErrors(t, &p,
+		errorAtLine(-6, "Words: Add after End: the script has ended; put the step before End"),
+		errorAtLine(-6, "Words: Watermark after End: the script has ended; put the step before End"),
+		errorAtLine(-6, "Words: Elapse after End: the script has ended; put the step before End"),
+		errorAtLine(-6, "Words: Bounded after End: the script has ended; put the step before End"),
+		errorAtLine(-6, "Words: End after End: the script has ended; put the step before End"),
 	)
 	if again != words {
 		t.Error("the second End returned a different stream")
@@ -93,13 +93,13 @@ func TestNamesOfSteps(t *testing.T) {
 	s.End()
 	a.Named("three")
 	s.Named("three")
-	wantMistakes(t, &p,
-		here(-9, `a: Named("the first") has no step to name yet; put it after the step`),
-		here(-9, `Script: Named("the first") has no step to name yet; put it after the step`),
-		here(-8, `a: Named("one") duplicates the name of another step; step names must be unique`),
-		here(-8, `a: Named("") has an empty name; remove the call or pass a name`),
-		here(-7, "a: Named after End: the script has ended; put the step before End"),
-		here(-7, "Script: Named after End: the script has ended; put the step before End"),
+	wantConstructionErrors(t, &p,
+		errorAtLine(-9, `a: Named("the first") has no step to name yet; put it after the step`),
+		errorAtLine(-9, `Script: Named("the first") has no step to name yet; put it after the step`),
+		errorAtLine(-8, `a: Named("one") duplicates the name of another step; step names must be unique`),
+		errorAtLine(-8, `a: Named("") has an empty name; remove the call or pass a name`),
+		errorAtLine(-7, "a: Named after End: the script has ended; put the step before End"),
+		errorAtLine(-7, "Script: Named after End: the script has ended; put the step before End"),
 	)
 }
 
@@ -125,7 +125,7 @@ func TestSequencesCannotBeCaptured(t *testing.T) {
 	var p model.Pipeline
 	payments := streamtest.NewStream[amount](&p).Bounded().Add(0, pay("ann", 1)).End()
 	streamtest.Capture(transforms.GroupByKey(payments))
-	wantMistakes(t, &p, here(-1, "Capture: model.KV[string,iter.Seq[int]] contains a function, which cannot be compared, or a sequence, which cannot be read after the job ends; convert it to data first: transforms.Map(groups, ...slices.Sorted(g.Value)...)"))
+	wantConstructionErrors(t, &p, errorAtLine(-1, "Capture: model.KV[string,iter.Seq[int]] contains a function, which cannot be compared, or a sequence, which cannot be read after the job ends; convert it to data first: transforms.Map(groups, ...slices.Sorted(g.Value)...)"))
 }
 
 func TestFunctionsDeepInsideCannotBeCaptured(t *testing.T) {
@@ -135,14 +135,14 @@ func TestFunctionsDeepInsideCannotBeCaptured(t *testing.T) {
 	}
 	var p model.Pipeline
 	streamtest.Capture(transforms.Create(&p, tree{}))
-	wantMistakes(t, &p, here(-1, "Capture: streamtest_test.tree contains a function, which cannot be compared, or a sequence, which cannot be read after the job ends; convert it to data first: transforms.Map(groups, ...slices.Sorted(g.Value)...)"))
+	wantConstructionErrors(t, &p, errorAtLine(-1, "Capture: streamtest_test.tree contains a function, which cannot be compared, or a sequence, which cannot be read after the job ends; convert it to data first: transforms.Map(groups, ...slices.Sorted(g.Value)...)"))
 }
 
 func TestInvalidPipelineDoesNotRun(t *testing.T) {
 	var p model.Pipeline
 	words := streamtest.NewStream[string](&p).Add(0).End()
-	said := failure(t, func(t testing.TB) { streamtest.Collect(t, words).WantEmpty(t) })
-	want := "the pipeline has construction errors:\nmistakes_test.go:" + here(-2, "Stream: Add(00:00:00) adds nothing; pass at least one value") + "\n"
+	said := failureMessage(t, func(t testing.TB) { streamtest.Collect(t, words).WantEmpty(t) })
+	want := "the pipeline has construction errors:\nmistakes_test.go:" + errorAtLine(-2, "Stream: Add(00:00:00) adds nothing; pass at least one value") + "\n"
 	if said != want {
 		t.Errorf("\n got %s\nwant %s", said, want)
 	}
@@ -169,19 +169,19 @@ func TestErrorsInAScriptOfSeveralInputs(t *testing.T) {
 	b.End()
 	b.Add(0, "b")
 	s.End()
-	wantMistakes(t, &p,
-		here(-19, "Script: Elapse of a script without inputs; declare them first, with streamtest.Input"),
-		here(-19, "Script: Watermark of a script without inputs; declare them first, with streamtest.Input"),
-		here(-17, `a: Input("a") is already declared; input names must be unique`),
-		here(-17, `Input: Input("") has no name; failure messages need one to identify the input`),
-		here(-16, "a: Watermark(00:00:30) moves backward: it is already at 00:01:00; to add a late element, call Add without lowering the watermark"),
-		here(-16, "Script: Watermark(00:00:30) moves backward: that of a is already at 00:01:00; to add a late element, call Add without lowering the watermark"),
-		here(-16, "Script: Watermark(9223372036854775001) is beyond the end of time, 9223372036854775000"),
-		here(-15, "b: Watermark(00:01:20) moves backward: it is already at 00:01:30; to add a late element, call Add without lowering the watermark"),
-		here(-15, "b: Add(00:00:00) adds nothing; pass at least one value"),
-		here(-15, "Script: Elapse(0s) must be at least 1µs and whole microseconds, the resolution of a timestamp"),
-		here(-15, `c: Input("c") after a Watermark of all inputs, which would not apply to it; declare the input first`),
-		here(-14, "b: Add after End: the input has ended; put the step before End"),
+	wantConstructionErrors(t, &p,
+		errorAtLine(-19, "Script: Elapse of a script without inputs; declare them first, with streamtest.Input"),
+		errorAtLine(-19, "Script: Watermark of a script without inputs; declare them first, with streamtest.Input"),
+		errorAtLine(-17, `a: Input("a") is already declared; input names must be unique`),
+		errorAtLine(-17, `Input: Input("") has no name; failure messages need one to identify the input`),
+		errorAtLine(-16, "a: Watermark(00:00:30) moves backward: it is already at 00:01:00; to add a late element, call Add without lowering the watermark"),
+		errorAtLine(-16, "Script: Watermark(00:00:30) moves backward: that of a is already at 00:01:00; to add a late element, call Add without lowering the watermark"),
+		errorAtLine(-16, "Script: Watermark(9223372036854775001) is beyond the end of time, 9223372036854775000"),
+		errorAtLine(-15, "b: Watermark(00:01:20) moves backward: it is already at 00:01:30; to add a late element, call Add without lowering the watermark"),
+		errorAtLine(-15, "b: Add(00:00:00) adds nothing; pass at least one value"),
+		errorAtLine(-15, "Script: Elapse(0s) must be at least 1µs and whole microseconds, the resolution of a timestamp"),
+		errorAtLine(-15, `c: Input("c") after a Watermark of all inputs, which would not apply to it; declare the input first`),
+		errorAtLine(-14, "b: Add after End: the input has ended; put the step before End"),
 	)
 	if in := a.Collection(); in.Collection() != nil {
 		t.Error("an input of an invalid script was added to the pipeline")
@@ -204,14 +204,14 @@ func TestStepsAfterTheEndOfAScript(t *testing.T) {
 	a.Elapse(time.Second)
 	s.End()
 	streamtest.Input[int](s, "c")
-	wantMistakes(t, &p,
-		here(-11, "a: Bounded after Collection: the input was already added as unbounded; call Bounded first"),
-		here(-9, "Script: Elapse after every input has ended; put the step before the last End"),
-		here(-9, "Script: Watermark after every input has ended; put the step before the last End"),
-		here(-8, "Script: Elapse after End: the script has ended; put the step before End"),
-		here(-8, "a: Elapse after End: the script has ended; put the step before End"),
-		here(-8, "Script: End after End: the script has ended; call End only once"),
-		here(-8, `c: Input("c") after End: the script has ended; declare inputs before End`),
+	wantConstructionErrors(t, &p,
+		errorAtLine(-11, "a: Bounded after Collection: the input was already added as unbounded; call Bounded first"),
+		errorAtLine(-9, "Script: Elapse after every input has ended; put the step before the last End"),
+		errorAtLine(-9, "Script: Watermark after every input has ended; put the step before the last End"),
+		errorAtLine(-8, "Script: Elapse after End: the script has ended; put the step before End"),
+		errorAtLine(-8, "a: Elapse after End: the script has ended; put the step before End"),
+		errorAtLine(-8, "Script: End after End: the script has ended; call End only once"),
+		errorAtLine(-8, `c: Input("c") after End: the script has ended; declare inputs before End`),
 	)
 }
 
@@ -219,7 +219,7 @@ func TestScriptWithoutInputs(t *testing.T) {
 	var p model.Pipeline
 	s := streamtest.NewScript(&p)
 	s.End()
-	wantMistakes(t, &p, here(-1, "Script: End of a script without inputs; declare them first, with streamtest.Input"))
+	wantConstructionErrors(t, &p, errorAtLine(-1, "Script: End of a script without inputs; declare them first, with streamtest.Input"))
 }
 
 func TestNameOfAnInputThatIsTaken(t *testing.T) {
@@ -228,15 +228,15 @@ func TestNameOfAnInputThatIsTaken(t *testing.T) {
 	s := streamtest.NewScript(&p)
 	streamtest.Input[int](s, "Create").Collection()
 	s.End()
-	wantMistakes(t, &p, here(-2, "Create: the transform at mistakes_test.go:%s is also named \"Create\"; state is saved by name, so rename one of them with model.Name", strings.TrimSuffix(here(-4, ""), ": ")))
+	wantConstructionErrors(t, &p, errorAtLine(-2, "Create: the transform at mistakes_test.go:%s is also named \"Create\"; state is saved by name, so rename one of them with model.Name", strings.TrimSuffix(errorAtLine(-4, ""), ": ")))
 }
 
 func TestScriptWithoutAnEnd(t *testing.T) {
 	var p model.Pipeline
 	s := streamtest.NewScript(&p)
 	words := streamtest.Input[string](s, "words").Add(0, "a").Collection()
-	want := "the script created at mistakes_test.go:" + strings.TrimSuffix(here(-2, ""), ": ") + " was not ended; call End after its last step"
-	if said := failure(t, func(t testing.TB) { streamtest.Collect(t, words).WantEmpty(t) }); said != want+"\n" {
+	want := "the script created at mistakes_test.go:" + strings.TrimSuffix(errorAtLine(-2, ""), ": ") + " was not ended; call End after its last step"
+	if said := failureMessage(t, func(t testing.TB) { streamtest.Collect(t, words).WantEmpty(t) }); said != want+"\n" {
 		t.Errorf("\n got %s\nwant %s", said, want)
 	}
 	if err := direct.Run(t.Context(), &p); err == nil || !strings.Contains(err.Error(), want) {

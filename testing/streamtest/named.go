@@ -14,10 +14,10 @@ import (
 func (s *Stream[T]) Named(name string) *Stream[T] {
 	if s.acceptsSteps("Named") {
 		var latest *step
-		if n := len(s.track.events); n > 0 {
-			latest = s.track.events[n-1].step
+		if n := len(s.input.events); n > 0 {
+			latest = s.input.events[n-1].step
 		}
-		s.script.nameStep(s.track.name, latest, name)
+		s.script.nameStep(s.input.name, latest, name)
 	}
 	return s
 }
@@ -52,7 +52,7 @@ func (s *Script) nameStep(transform string, st *step, name string) {
 
 // AtStepNamed expects the pane to fire in the step that was given this name by [Stream.Named].
 func (p Pane[T]) AtStepNamed(name string) Pane[T] {
-	p.optional = p.optional.withStepNamed(name)
+	p.constraints = p.constraints.withStepNamed(name)
 	return p
 }
 

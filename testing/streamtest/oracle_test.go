@@ -39,14 +39,14 @@ func TestPanesWithRandomScripts(t *testing.T) {
 			streams = append(streams, stream.End())
 		}
 		all := transforms.Flatten(streams...)
-		byKey := collected(transforms.Window(all, s))
-		first, second := streamtest.Capture(byKey), streamtest.Capture(together(byKey))
+		byKey := groupSorted(transforms.Window(all, s))
+		first, second := streamtest.Capture(byKey), streamtest.Capture(groupAllKeys(byKey))
 		folded := sums(all, s)
-		s.Trigger = perKey{}
+		s.Trigger = opaqueDefaultTrigger{}
 		unfolded := sums(all, s)
-		disguised := streamtest.Capture(collected(transforms.Window(all, s)))
+		disguised := streamtest.Capture(groupSorted(transforms.Window(all, s)))
 		n := rapid.SampledFrom([]int{1, 2, 5}).Draw(rt, "parallelism")
-		said := failure(t, func(t testing.TB) {
+		said := failureMessage(t, func(t testing.TB) {
 			streamtest.Run(t, &p, streamtest.Parallelism(n))
 			first.WantPanes(t, o.panes()...)
 			first.WantDropped(t, o.dropped)
@@ -65,8 +65,8 @@ func TestPanesWithRandomScripts(t *testing.T) {
 	})
 }
 
-// together groups the values of all keys into one list.
-func together(c model.PCollection[model.KV[string, []int]]) model.PCollection[[]int] {
+// groupAllKeys groups the values of all keys into one list.
+func groupAllKeys(c model.PCollection[model.KV[string, []int]]) model.PCollection[[]int] {
 	keyed := transforms.Map(transforms.EachPane(c), func(kv model.KV[string, []int]) model.KV[string, []int] { return model.KVOf("all", kv.Value) })
 	return transforms.Map(transforms.GroupByKey(keyed), func(g model.KV[string, iter.Seq[[]int]]) []int {
 		all := slices.Concat(slices.Collect(g.Value)...)
@@ -232,13 +232,13 @@ func (o *oracle) panes() []streamtest.Pane[model.KV[string, []int]] {
 		}
 		return values
 	}
-	return wanted(o.fired, values)
+	return expectedPanes(o.fired, values)
 }
 
 // panesTogether returns the panes of a second aggregation that groups all keys together, downstream of one in
 // discarding mode. All keys of an on-time pane end up in one pane, while each late pane stays separate.
 func (o *oracle) panesTogether() []streamtest.Pane[[]int] {
-	return wanted(o.fired, func(panes []oraclePane) (values [][]int) {
+	return expectedPanes(o.fired, func(panes []oraclePane) (values [][]int) {
 		if panes[0].timing == model.Late {
 			for _, f := range panes {
 				values = append(values, f.value.Value)
@@ -254,7 +254,7 @@ func (o *oracle) panesTogether() []streamtest.Pane[[]int] {
 	})
 }
 
-func wanted[T any](fired []oraclePane, values func([]oraclePane) []T) (panes []streamtest.Pane[T]) {
+func expectedPanes[T any](fired []oraclePane, values func([]oraclePane) []T) (panes []streamtest.Pane[T]) {
 	order := func(a, b oraclePane) int {
 		return cmp.Or(a.step-b.step, a.window.Compare(b.window), int(a.timing)-int(b.timing))
 	}

@@ -11,7 +11,7 @@ type Pane[T any] struct {
 	Timing model.Timing
 	Values []T // in any order
 
-	optional *paneConstraints // nil if the pane has no further constraints
+	constraints *paneConstraints // nil if the pane has no further constraints
 }
 
 // Early expects a pane that fires before the watermark passes the end of w.
@@ -37,59 +37,59 @@ func Unfired[T any](w model.Window, values ...T) Pane[T] {
 
 // Index expects the zero-based pane index to be i for every key in the pane.
 func (p Pane[T]) Index(i int64) Pane[T] {
-	p.optional = p.optional.withIndex(i)
+	p.constraints = p.constraints.withIndex(i)
 	return p
 }
 
 // NonSpeculativeIndex expects the zero-based pane index, not counting early panes, to be i for every key in the
 // pane. It is -1 for an early pane.
 func (p Pane[T]) NonSpeculativeIndex(i int64) Pane[T] {
-	p.optional = p.optional.withNonSpeculative(i)
+	p.constraints = p.constraints.withNonSpeculative(i)
 	return p
 }
 
 // First expects the pane to be the first of its window for every key in it.
 func (p Pane[T]) First() Pane[T] {
-	p.optional = p.optional.withFirst(true)
+	p.constraints = p.constraints.withFirst(true)
 	return p
 }
 
 // NotFirst expects every key in the pane to have had an earlier pane in the window.
 func (p Pane[T]) NotFirst() Pane[T] {
-	p.optional = p.optional.withFirst(false)
+	p.constraints = p.constraints.withFirst(false)
 	return p
 }
 
 // Last expects the pane to be marked as the last of its window for every key in it.
 func (p Pane[T]) Last() Pane[T] {
-	p.optional = p.optional.withLast(true)
+	p.constraints = p.constraints.withLast(true)
 	return p
 }
 
 // NotLast expects that no key's pane is marked as the last of its window.
 func (p Pane[T]) NotLast() Pane[T] {
-	p.optional = p.optional.withLast(false)
+	p.constraints = p.constraints.withLast(false)
 	return p
 }
 
 // Retracted expects the pane to be a retraction. A retraction has the timing and index of the pane that it retracts,
 // and fires in a later step.
 func (p Pane[T]) Retracted() Pane[T] {
-	p.optional = p.optional.withRetraction()
+	p.constraints = p.constraints.withRetraction()
 	return p
 }
 
 // Stamped expects every element of the pane to have the given timestamp. Downstream windowing assigns windows by
 // this timestamp.
 func (p Pane[T]) Stamped(at model.Timestamp) Pane[T] {
-	p.optional = p.optional.withTimestamp(at)
+	p.constraints = p.constraints.withTimestamp(at)
 	return p
 }
 
 // AtStep expects the pane to fire in step n of the script, counted from 1. Step 0 precedes the script; only
 // unscripted sources emit in it.
 func (p Pane[T]) AtStep(n int) Pane[T] {
-	p.optional = p.optional.withStep(n)
+	p.constraints = p.constraints.withStep(n)
 	return p
 }
 
@@ -112,7 +112,7 @@ type expectedPane struct {
 func untypedPanes[T any](panes []Pane[T]) []expectedPane {
 	out := make([]expectedPane, len(panes))
 	for i, p := range panes {
-		out[i] = expectedPane{p.Window, p.Timing, toAnySlice(p.Values), *p.optional.clone()}
+		out[i] = expectedPane{p.Window, p.Timing, toAnySlice(p.Values), *p.constraints.clone()}
 	}
 	return out
 }

@@ -10,21 +10,21 @@ import (
 	"github.com/millrace/millrace/model"
 )
 
-// processingStart is the processing time at which scripts begin.
-const processingStart model.Timestamp = 0
+// initialProcessingTime is the processing time at which scripts begin.
+const initialProcessingTime model.Timestamp = 0
 
 // A playback interleaves the test scripts of a pipeline and tracks their progress. It computes the next script step
 // from the read positions of the inputs, so a reader can be reopened at any position.
 type playback struct {
 	scripts []*Script      // in the order of their End calls
-	tracks  []*scriptInput // the inputs of all scripts
+	inputs  []*scriptInput // the inputs of all scripts
 
-	mu        sync.Mutex
-	step      int    // the current or latest step; 0 before the first
-	onEnd     func() // called after the last step; may be nil
-	wallClock bool   // use the clock of package time
-	// notBefore is the earliest time at which the next script step may start. It applies only if wallClock is set.
-	notBefore time.Time
+	mu            sync.Mutex
+	step          int    // the current or latest step; 0 before the first
+	onEnd         func() // called after the last step; may be nil
+	usesWallClock bool   // use the clock of package time
+	// earliestNextStepTime is the earliest time at which the next script step may start. It applies only if usesWallClock is set.
+	earliestNextStepTime time.Time
 }
 
 // A streamSpec is the spec of the pipeline node that reads a [Stream]. It links the node to the stream's script and,
@@ -38,12 +38,12 @@ func (s *streamSpec) scriptOfStream() *Script { return s.script }
 
 // Lockstep reports whether the pipeline must fully process each read before the next. It returns false with
 // [BubbleClock], so that other sources keep running while the script waits. It implements engine.SourceSpec.
-func (s *streamSpec) Lockstep() bool { return !s.script.play.wallClock }
+func (s *streamSpec) Lockstep() bool { return !s.script.playback.usesWallClock }
 
 // playbackOf returns the playback of p's scripts, or a new one if p has none.
 func playbackOf(p *model.Pipeline) *playback {
 	for _, s := range scriptsOf(p) {
-		return s.play
+		return s.playback
 	}
 	return &playback{}
 }
@@ -61,7 +61,7 @@ func scriptsOf(p *model.Pipeline) (scripts []*Script) {
 // add interleaves s with the previously added scripts and renumbers the steps.
 func (p *playback) add(s *Script) {
 	p.scripts = append(p.scripts, s)
-	p.tracks = append(p.tracks, s.tracks...)
+	p.inputs = append(p.inputs, s.inputs...)
 	for i, st := range p.interleavedSteps() {
 		st.number = i + 1
 	}
@@ -84,16 +84,16 @@ func (p *playback) interleavedSteps() (steps []*step) {
 
 // describeSteps describes the steps in order. Input names are omitted for a single NewStream script.
 func (p *playback) describeSteps() (lines []string) {
-	alone := len(p.scripts) == 1 && p.scripts[0].single
+	alone := len(p.scripts) == 1 && p.scripts[0].hasSingleInput
 	for i, st := range p.interleavedSteps() {
 		line := fmt.Sprintf("step %d", i+1)
 		if st.name != "" {
 			line += " " + strconv.Quote(st.name)
 		}
-		if st.owner != nil && !alone {
-			line += ": " + st.owner.name
+		if st.input != nil && !alone {
+			line += ": " + st.input.name
 		}
-		lines = append(lines, line+": "+st.text)
+		lines = append(lines, line+": "+st.description)
 	}
 	return lines
 }
@@ -104,8 +104,8 @@ func (p *playback) describeSteps() (lines []string) {
 func (p *playback) start(waits bool, over func()) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.onEnd, p.wallClock = over, waits
-	p.notBefore = time.Now().Add(stepDelay)
+	p.onEnd, p.usesWallClock = over, waits
+	p.earliestNextStepTime = time.Now().Add(stepDelay)
 }
 
 // stepDelay is the pause between steps with [BubbleClock]. A nanosecond suffices because time in a testing/synctest
@@ -116,7 +116,7 @@ const stepDelay = time.Nanosecond
 func (p *playback) seek(t *scriptInput, n int) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	t.played = n
+	t.eventsPlayed = n
 	if n == 0 {
 		p.step = 0
 	}
@@ -126,12 +126,12 @@ func (p *playback) seek(t *scriptInput, n int) {
 func (p *playback) finishEvent(t *scriptInput) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.wallClock {
-		p.notBefore = time.Now().Add(stepDelay + t.events[t.played].elapse)
+	if p.usesWallClock {
+		p.earliestNextStepTime = time.Now().Add(stepDelay + t.events[t.eventsPlayed].processingTimeDelta)
 	}
-	t.played++
-	for _, o := range p.tracks {
-		if o.played < len(o.events) {
+	t.eventsPlayed++
+	for _, o := range p.inputs {
+		if o.eventsPlayed < len(o.events) {
 			return
 		}
 	}
@@ -140,20 +140,20 @@ func (p *playback) finishEvent(t *scriptInput) {
 	}
 }
 
-// resetForJob starts the next script step of input t, provided that all earlier steps have been played and the step's
+// beginStep starts the next script step of input t, provided that all earlier steps have been played and the step's
 // start time has been reached. Otherwise it returns false and a delay, possibly zero, after which the caller should
 // retry.
-func (p *playback) resetForJob(t *scriptInput) (later time.Duration, begun bool) {
+func (p *playback) beginStep(t *scriptInput) (later time.Duration, begun bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	next := t.events[t.played].step.number
+	next := t.events[t.eventsPlayed].step.number
 	wait := time.Duration(0)
-	if p.wallClock {
-		wait = max(0, time.Until(p.notBefore))
+	if p.usesWallClock {
+		wait = max(0, time.Until(p.earliestNextStepTime))
 	}
-	for _, o := range p.tracks {
-		if o.played < len(o.events) && o.events[o.played].step.number < next {
-			if p.wallClock {
+	for _, o := range p.inputs {
+		if o.eventsPlayed < len(o.events) && o.events[o.eventsPlayed].step.number < next {
+			if p.usesWallClock {
 				wait += stepDelay
 			}
 			return wait, false
@@ -177,12 +177,12 @@ func (p *playback) currentStep() int {
 func (p *playback) now() model.Timestamp {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.wallClock {
+	if p.usesWallClock {
 		return model.TimestampOf(time.Now())
 	}
-	now := processingStart
-	for _, t := range p.tracks {
-		now = now.Add(t.elapsed[t.played])
+	now := initialProcessingTime
+	for _, t := range p.inputs {
+		now = now.Add(t.elapsed[t.eventsPlayed])
 	}
 	return now
 }

@@ -15,12 +15,12 @@ type recorder struct {
 	failed bool
 }
 
-// failure runs check and returns its failure message, or "" if it passes.
-func failure(t testing.TB, check func(testing.TB)) string {
+// failureMessage runs check and returns its failure message, or "" if it passes.
+func failureMessage(t testing.TB, check func(testing.TB)) string {
 	r := &recorder{TB: t}
 	func() {
 		defer func() {
-			if v := recover(); v != nil && v != stopped {
+			if v := recover(); v != nil && v != fatalPanicValue {
 				panic(v)
 			}
 		}()
@@ -32,8 +32,8 @@ func failure(t testing.TB, check func(testing.TB)) string {
 	return r.said.String()
 }
 
-// stopped is the value that a recorder's Fatal panics with.
-var stopped = new(int)
+// fatalPanicValue is the value that a recorder's Fatal panics with.
+var fatalPanicValue = new(int)
 
 func (*recorder) Helper()                  {}
 func (*recorder) Context() context.Context { return context.Background() }
@@ -48,7 +48,7 @@ func (r *recorder) Errorf(format string, args ...any) { r.Error(fmt.Sprintf(form
 
 func (r *recorder) Fatal(args ...any) {
 	r.Error(args...)
-	panic(stopped)
+	panic(fatalPanicValue)
 }
 
 func (r *recorder) Fatalf(format string, args ...any) { r.Fatal(fmt.Sprintf(format, args...)) }

@@ -17,16 +17,16 @@ import (
 type recording struct {
 	input         model.Input
 	node          *model.Node      // the Capture node; nil after a construction error
-	text          func(any) string // formats a value in failure messages
+	formatValue   func(any) string // formats a value in failure messages
 	valueComparer                  // compares elements
 
-	mu    sync.Mutex
-	fired []Fired[any]
-	run   *jobResult // nil until the pipeline is run
+	mu      sync.Mutex
+	emitted []Fired[any]
+	job     *jobResult // nil until the pipeline is run
 }
 
 func newRecording(c model.Input, of reflect.Type, opts []gocmp.Option) *recording {
-	return &recording{input: c, text: formatValue, valueComparer: newValueComparer(of, opts)}
+	return &recording{input: c, formatValue: formatValue, valueComparer: newValueComparer(of, opts)}
 }
 
 // addToPipeline adds the Capture node to the pipeline.
@@ -42,60 +42,60 @@ func (k *recording) addToPipeline(spec any) {
 
 func (k *recording) name() string { return k.input.Collection().Producer.Name }
 
-// resetForJob discards the elements recorded by an earlier job.
-func (k *recording) resetForJob(o *jobResult) {
+// beginStep discards the elements recorded by an earlier job.
+func (k *recording) beginStep(o *jobResult) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	k.fired, k.run = nil, o
+	k.emitted, k.job = nil, o
 }
 
 func (k *recording) record(m *model.Meta, v any) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	step := 0
-	if k.run != nil && k.run.play != nil {
-		step = k.run.play.currentStep()
+	if k.job != nil && k.job.playback != nil {
+		step = k.job.playback.currentStep()
 	}
-	k.fired = append(k.fired, Fired[any]{model.Element[any]{Meta: *m, Value: v}, step})
+	k.emitted = append(k.emitted, Fired[any]{model.Element[any]{Meta: *m, Value: v}, step})
 }
 
 // requireRun fails the test if the pipeline has not run since the collection was captured.
 func (k *recording) requireRun(t testing.TB) bool {
 	t.Helper()
-	if k.run == nil {
+	if k.job == nil {
 		t.Fatal("nothing was captured yet; call streamtest.Run after Capture and before the assertions")
 	}
-	return k.run != nil
+	return k.job != nil
 }
 
 // elements implements [Captured.Elements].
 func (k *recording) elements() []Fired[any] {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	fired := slices.Clone(k.fired)
+	fired := slices.Clone(k.emitted)
 	slices.SortStableFunc(fired, func(a, b Fired[any]) int { return cmp.Or(cmp.Compare(a.Step, b.Step), a.Window.Compare(b.Window)) })
 	return fired
 }
 
 // filterElements returns the elements that satisfy the predicate.
 func (k *recording) filterElements(are func(Fired[any]) bool) []Fired[any] {
-	return slices.DeleteFunc(slices.Clone(k.fired), func(e Fired[any]) bool { return !are(e) })
+	return slices.DeleteFunc(slices.Clone(k.emitted), func(e Fired[any]) bool { return !are(e) })
 }
 
 // panes implements [Captured.Panes].
 func (k *recording) panes() (panes []expectedPane) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	for _, f := range groupIntoPanes(k.fired, true) {
+	for _, f := range groupIntoPanes(k.emitted, true) {
 		e := f[0]
 		panes = append(panes, expectedPane{e.Window, e.Pane.Timing, f.values(), paneConstraints{
-			index:          &e.Pane.Index,
-			nonSpeculative: commonValue(f, func(e Fired[any]) int64 { return e.Pane.NonSpeculativeIndex }),
-			first:          commonValue(f, func(e Fired[any]) bool { return e.Pane.First }),
-			last:           commonValue(f, func(e Fired[any]) bool { return e.Pane.Last }),
-			retracted:      e.Pane.Retraction,
-			step:           &e.Step,
-			timestamp:      commonValue(f, func(e Fired[any]) model.Timestamp { return e.Timestamp }),
+			index:               &e.Pane.Index,
+			nonSpeculativeIndex: commonValue(f, func(e Fired[any]) int64 { return e.Pane.NonSpeculativeIndex }),
+			isFirst:             commonValue(f, func(e Fired[any]) bool { return e.Pane.First }),
+			isLast:              commonValue(f, func(e Fired[any]) bool { return e.Pane.Last }),
+			retracted:           e.Pane.Retraction,
+			step:                &e.Step,
+			timestamp:           commonValue(f, func(e Fired[any]) model.Timestamp { return e.Timestamp }),
 		}})
 	}
 	return panes

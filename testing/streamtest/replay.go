@@ -11,7 +11,7 @@ import (
 
 // SourceBatch limits sources to n elements per read; the default is several thousand. The panes of scripted streams
 // are unaffected. The watermarks of other sources may advance sooner, which can make out-of-order elements late.
-func SourceBatch(n int) Option { return func(o *options) { o.sourceBatch = n } }
+func SourceBatch(n int) Option { return func(o *options) { o.sourceBatchSize = n } }
 
 // Replay runs p several times, and calls the want function after each job to check the captured elements. It uses one,
 // two and five tasks per stage, each with a source batch size of one and with the default size. A result that depends
@@ -38,8 +38,8 @@ func Replay(t testing.TB, p *model.Pipeline, want func(t testing.TB), opts ...Op
 	if o.parallelism != 0 {
 		tasks = []int{o.parallelism}
 	}
-	if o.sourceBatch != 0 {
-		batches = []int{o.sourceBatch}
+	if o.sourceBatchSize != 0 {
+		batches = []int{o.sourceBatchSize}
 	}
 	for _, n := range tasks {
 		for _, batch := range batches {

@@ -67,18 +67,18 @@ func TestPanesAreTheSameInEachRunOfAReplay(t *testing.T) {
 
 func TestWatermarksAreTheSameInEachRunOfAReplay(t *testing.T) {
 	var p model.Pipeline
-	behind := streamtest.CaptureWatermark(behindMinutes(&p))
+	behind := streamtest.CaptureWatermark(countsHoldingWatermark(&p))
 	streamtest.Replay(t, &p, func(t testing.TB) { behind.WantWatermarks(t, model.MinTimestamp, 10*second, 70*second) })
 }
 
-// forgetful is a sum combiner whose Merge ignores the second accumulator. A single task never has two accumulators to
+// lossyMergeSum is a sum combiner whose Merge ignores the second accumulator. A single task never has two accumulators to
 // merge.
-type forgetful struct{}
+type lossyMergeSum struct{}
 
-func (forgetful) New() int         { return 0 }
-func (forgetful) Add(a, v int) int { return a + v }
-func (forgetful) Result(a int) int { return a }
-func (forgetful) Merge(a, b int) int {
+func (lossyMergeSum) New() int         { return 0 }
+func (lossyMergeSum) Add(a, v int) int { return a + v }
+func (lossyMergeSum) Result(a int) int { return a }
+func (lossyMergeSum) Merge(a, b int) int {
 	if a == 0 {
 		return b
 	}
@@ -89,10 +89,10 @@ func (forgetful) Merge(a, b int) int {
 func TestReplayDetectsDependenceOnParallelism(t *testing.T) {
 	var p model.Pipeline
 	numbers := streamtest.NewStream[int](&p).Bounded().Add(0, 1, 2, 3, 4, 5, 6, 7, 8).End()
-	sum := streamtest.Capture(transforms.CombineGlobally(transforms.Reshuffle(numbers), func() model.Combiner[int, int, int] { return forgetful{} }))
+	sum := streamtest.Capture(transforms.CombineGlobally(transforms.Reshuffle(numbers), func() model.Combiner[int, int, int] { return lossyMergeSum{} }))
 	streamtest.Run(t, &p, streamtest.Parallelism(1))
 	sum.Want(t, 36)
-	said := failure(t, func(t testing.TB) {
+	said := failureMessage(t, func(t testing.TB) {
 		streamtest.Replay(t, &p, func(t testing.TB) { sum.Want(t, 36) })
 	})
 	if how, _, _ := strings.Cut(said, "\n"); how != "with 2 tasks per stage, and sources read one element at a time:" {

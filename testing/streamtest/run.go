@@ -19,11 +19,11 @@ import (
 type Option func(*options)
 
 type options struct {
-	parallelism int
-	sourceBatch int
-	run         func(context.Context, *model.Pipeline) (runners.Report, error)
-	bubble      bool
-	stopAfter   time.Duration
+	parallelism      int
+	sourceBatchSize  int
+	run              func(context.Context, *model.Pipeline) (runners.Report, error)
+	useSynctestClock bool
+	stopAfter        time.Duration
 }
 
 // Parallelism runs the pipeline with n tasks per stage, instead of one per core. The
@@ -40,7 +40,7 @@ func RunBy(run func(context.Context, *model.Pipeline) (runners.Report, error)) O
 // such as a polling source, uses package time. Processing time starts at the bubble's current time, and Elapse
 // sleeps in simulated time. Consecutive steps are one nanosecond apart. See the package documentation for an
 // example.
-func BubbleClock() Option { return func(o *options) { o.bubble = true } }
+func BubbleClock() Option { return func(o *options) { o.useSynctestClock = true } }
 
 // StopAfter stops the sources after d, so that a job with unbounded sources ends. Elements already read are
 // processed, but open windows do not fire. StopAfter uses package time, so call Run in a testing/synctest bubble.
@@ -69,14 +69,14 @@ func runPipeline(t testing.TB, p *model.Pipeline, opts []Option) (*jobResult, er
 		if err := s.checkEnded(); err != nil && p.Err() == nil {
 			t.Fatal(err)
 		}
-		out.play = s.play
+		out.playback = s.playback
 	}
-	if o.bubble && !isInSynctestBubble() {
+	if o.useSynctestClock && !isInSynctestBubble() {
 		t.Fatal("BubbleClock used outside a synctest bubble; wrap the test in synctest.Test")
 	}
 	for _, n := range p.Nodes() {
-		if c, ok := n.Spec.(interface{ resetForJob(*jobResult) }); ok {
-			c.resetForJob(out)
+		if c, ok := n.Spec.(interface{ beginStep(*jobResult) }); ok {
+			c.beginStep(out)
 		}
 	}
 	for _, m := range p.Metrics() {
@@ -94,16 +94,16 @@ func (o *options) execute(t testing.TB, p *model.Pipeline, out *jobResult) (err 
 	t.Helper()
 	stopped := make(chan struct{})
 	stop := sync.OnceFunc(func() { close(stopped) })
-	if out.play != nil {
+	if out.playback != nil {
 		over := func() {}
 		if hasUnboundedSource(p) {
 			over = stop
 		}
-		out.play.start(o.bubble, over)
-		defer out.play.start(false, nil)
+		out.playback.start(o.useSynctestClock, over)
+		defer out.playback.start(false, nil)
 	}
-	if o.run == nil && o.stopAfter == 0 && o.sourceBatch == 0 && !o.bubble && !hasUnboundedSource(p) {
-		o.run = runby.Run
+	if o.run == nil && o.stopAfter == 0 && o.sourceBatchSize == 0 && !o.useSynctestClock && !hasUnboundedSource(p) {
+		o.run = runby.RunnerOverride
 	}
 	switch {
 	case o.run != nil && o.stopAfter > 0:
@@ -114,7 +114,7 @@ func (o *options) execute(t testing.TB, p *model.Pipeline, out *jobResult) (err 
 	case o.stopAfter > 0:
 		defer time.AfterFunc(o.stopAfter, stop).Stop()
 	}
-	r := direct.Runner{Parallelism: o.parallelism, SourceBatch: o.sourceBatch, Stop: stopped, Logger: slog.New(slog.NewTextHandler(t.Output(), nil))}
+	r := direct.Runner{Parallelism: o.parallelism, SourceBatch: o.sourceBatchSize, Stop: stopped, Logger: slog.New(slog.NewTextHandler(t.Output(), nil))}
 	out.report, err = r.Run(t.Context(), p)
 	if err == runners.ErrStopped { // only this function stops the job
 		return nil
@@ -142,22 +142,22 @@ func isInSynctestBubble() (in bool) {
 
 // A jobResult holds a job's playback and report.
 type jobResult struct {
-	play   *playback // nil if the pipeline has no script
-	report runners.Report
+	playback *playback // nil if the pipeline has no script
+	report   runners.Report
 }
 
 // describeSteps describes the steps of the job's scripts.
 func (o *jobResult) describeSteps() []string {
-	if o.play == nil {
+	if o.playback == nil {
 		return nil
 	}
-	return o.play.describeSteps()
+	return o.playback.describeSteps()
 }
 
 // describeCurrentStep describes the current step.
 func (o *jobResult) describeCurrentStep() string {
-	if o.play == nil {
+	if o.playback == nil {
 		return "while running"
 	}
-	return "at " + describeStep(o.play.currentStep(), o.play.describeSteps())
+	return "at " + describeStep(o.playback.currentStep(), o.playback.describeSteps())
 }

@@ -12,12 +12,12 @@ import (
 // or processing time. Steps are played in the order in which they were added. An invalid step is reported as a
 // construction error at the caller's line.
 type Script struct {
-	p      *model.Pipeline
-	site   model.Site     // where the script was created
-	tracks []*scriptInput // the script's inputs
-	steps  []*step
-	single bool      // the script was created by NewStream, and has a single input
-	play   *playback // set when the first input is added to the pipeline
+	p              *model.Pipeline
+	site           model.Site     // where the script was created
+	inputs         []*scriptInput // the script's inputs
+	steps          []*step
+	hasSingleInput bool      // the script was created by NewStream, and has a single input
+	playback       *playback // set when the first input is added to the pipeline
 
 	advancedAllWatermarks bool // a step has advanced all watermarks
 	invalid               bool
@@ -26,10 +26,10 @@ type Script struct {
 
 // A step is one action of a test script, such as adding elements or advancing a watermark.
 type step struct {
-	number int          // position among the steps of all scripts, starting at 1; set when the script ends
-	owner  *scriptInput // nil if the step applies to the whole script
-	text   string
-	name   string // set by Named
+	number      int          // position among the steps of all scripts, starting at 1; set when the script ends
+	input       *scriptInput // nil if the step applies to the whole script
+	description string
+	name        string // set by Named
 }
 
 // A scriptInput is the event sequence of one script input.
@@ -42,26 +42,26 @@ type scriptInput struct {
 	ended         bool
 	addToPipeline func() // adds the input to the pipeline; idempotent
 
-	played int // number of events played; owned by the playback
+	eventsPlayed int // number of events played; owned by the playback
 }
 
 // An event is the effect of a step on an input.
 type event struct {
-	kind   eventKind
-	at     model.Timestamp // the elements' timestamp, or the new watermark
-	values int             // index into the stream's values field
-	count  int             // the number of values
-	elapse time.Duration
-	step   *step
+	kind                eventKind
+	at                  model.Timestamp // the elements' timestamp, or the new watermark
+	valuesIndex         int             // index into the stream's values field
+	count               int             // the number of values
+	processingTimeDelta time.Duration
+	step                *step
 }
 
 type eventKind uint8
 
 const (
-	addition eventKind = iota
+	addElementsEvent eventKind = iota
 	watermarkEvent
-	elapse
-	end
+	processingTimeEvent
+	endOfInputEvent
 )
 
 func newScriptInput(name string, join func()) *scriptInput {
@@ -77,7 +77,7 @@ func NewScript(p *model.Pipeline) *Script {
 // transform and in failure messages.
 func Input[T any](s *Script, name string) *Stream[T] {
 	in := &Stream[T]{script: s, opts: []model.Option{model.Name(name)}}
-	in.track = newScriptInput(name, in.addToPipeline)
+	in.input = newScriptInput(name, in.addToPipeline)
 	switch {
 	case name == "":
 		s.fail("Input", `Input("") has no name; failure messages need one to identify the input`)
@@ -89,13 +89,13 @@ func Input[T any](s *Script, name string) *Stream[T] {
 		s.fail(name, "Input(%q) after a Watermark of all inputs, which would not apply to it; declare the input first", name)
 	}
 	if !s.ended {
-		s.tracks = append(s.tracks, in.track)
+		s.inputs = append(s.inputs, in.input)
 	}
 	return in
 }
 
 func (s *Script) hasInputNamed(name string) bool {
-	for _, t := range s.tracks {
+	for _, t := range s.inputs {
 		if t.name == name {
 			return true
 		}
@@ -129,7 +129,7 @@ const scriptName = "Script"
 // openInputs returns the inputs that have not ended. If there are none, it records a construction error that names
 // the calling method.
 func (s *Script) openInputs(transform, method string) (open []*scriptInput) {
-	for _, t := range s.tracks {
+	for _, t := range s.inputs {
 		if !t.ended {
 			open = append(open, t)
 		}
@@ -138,7 +138,7 @@ func (s *Script) openInputs(transform, method string) (open []*scriptInput) {
 	case s.ended:
 		s.fail(transform, "%s after End: the script has ended; put the step before End", method)
 		return nil
-	case len(s.tracks) == 0:
+	case len(s.inputs) == 0:
 		s.fail(transform, "%s of a script without inputs; declare them first, with streamtest.Input", method)
 	case len(open) == 0:
 		s.fail(transform, "%s after every input has ended; put the step before the last End", method)
@@ -174,7 +174,7 @@ func (s *Script) advanceProcessingTime(transform string, owner, by *scriptInput,
 		s.fail(transform, "Elapse(%v) must be at least 1µs and whole microseconds, the resolution of a timestamp", d)
 		return
 	}
-	s.addStep(owner, "elapse "+d.String(), event{kind: elapse, elapse: d}, by)
+	s.addStep(owner, "elapse "+d.String(), event{kind: processingTimeEvent, processingTimeDelta: d}, by)
 }
 
 // end ends the script. The owner argument is the input to which the final step belongs, or nil if that step applies to
@@ -184,38 +184,38 @@ func (s *Script) end(owner *scriptInput) {
 	case s.ended:
 		s.fail(scriptName, "End after End: the script has ended; call End only once")
 		return
-	case len(s.tracks) == 0:
+	case len(s.inputs) == 0:
 		s.fail(scriptName, "End of a script without inputs; declare them first, with streamtest.Input")
 	}
 	var open []*scriptInput
-	for _, t := range s.tracks {
+	for _, t := range s.inputs {
 		if !t.ended {
 			open = append(open, t)
 		}
 	}
 	if len(open) > 0 {
-		s.addStep(owner, "end", event{kind: end}, open...)
+		s.addStep(owner, "end", event{kind: endOfInputEvent}, open...)
 	}
 	s.ended = true
-	for _, t := range s.tracks {
+	for _, t := range s.inputs {
 		t.addToPipeline()
 	}
-	if s.play != nil {
-		s.play.add(s)
+	if s.playback != nil {
+		s.playback.add(s)
 	}
 }
 
 // addStep appends a step to the script, and appends the event e to each of the given inputs.
 func (s *Script) addStep(owner *scriptInput, text string, e event, tracks ...*scriptInput) {
-	e.step = &step{owner: owner, text: text}
+	e.step = &step{input: owner, description: text}
 	s.steps = append(s.steps, e.step)
 	for _, t := range tracks {
 		t.events = append(t.events, e)
-		t.elapsed = append(t.elapsed, t.elapsed[len(t.elapsed)-1]+e.elapse)
+		t.elapsed = append(t.elapsed, t.elapsed[len(t.elapsed)-1]+e.processingTimeDelta)
 		switch e.kind {
 		case watermarkEvent:
 			t.watermark = e.at
-		case end:
+		case endOfInputEvent:
 			t.watermark, t.ended = model.MaxTimestamp, true
 		}
 	}

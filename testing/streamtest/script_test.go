@@ -96,7 +96,7 @@ func TestOrderAcrossInputsDecidesWhatAPaneHolds(t *testing.T) {
 			views.Add(0, "a")
 		}
 		s.End()
-		counts := count(transforms.Flatten(clicks.Collection(), views.Collection()), early(10*time.Second))
+		counts := count(transforms.Flatten(clicks.Collection(), views.Collection()), earlyFiringMinutes(10*time.Second))
 		want := of("a", 1)
 		if viewsFirst {
 			want = of("a", 2)

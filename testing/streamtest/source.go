@@ -30,12 +30,12 @@ func (s *scriptSource[T]) Bounded() bool { return s.bounded }
 
 // Splits implements [source.Source]. It rewinds the script.
 func (s *scriptSource[T]) Splits(context.Context, int) ([]source.Split, error) {
-	return rewindScriptInput(s.stream.script, s.stream.track)
+	return rewindScriptInput(s.stream.script, s.stream.input)
 }
 
 // Open implements [source.Source].
 func (s *scriptSource[T]) Open(_ context.Context, split source.Split) (source.Reader[T], error) {
-	at, err := scriptCursorAt(s.stream.script.play, s.stream.track, split)
+	at, err := scriptCursorAt(s.stream.script.playback, s.stream.input, split)
 	if err != nil {
 		return nil, err
 	}
@@ -45,29 +45,29 @@ func (s *scriptSource[T]) Open(_ context.Context, split source.Split) (source.Re
 // A scriptReader is the reader of a scriptSource.
 type scriptReader[T any] struct {
 	stream *Stream[T]
-	at     *scriptCursor
+	cursor *scriptCursor
 }
 
 // Read implements [source.Reader]. It emits nothing while the next step belongs to another stream.
 func (r *scriptReader[T]) Read(_ context.Context, max int, emit func(*T, model.Timestamp)) (source.Status, error) {
-	return r.at.read(max, func(e *event, i int) {
-		v := r.stream.values[e.values][i] // a copy, so that the pipeline cannot change the script
+	return r.cursor.read(max, func(e *event, i int) {
+		v := r.stream.values[e.valuesIndex][i] // a copy, so that the pipeline cannot change the script
 		emit(&v, e.at)
 	}), nil
 }
 
 // Position implements [source.Reader].
-func (r *scriptReader[T]) Position() source.Split { return splitAt(r.at.next, r.at.offset) }
+func (r *scriptReader[T]) Position() source.Split { return splitAt(r.cursor.nextStep, r.cursor.offset) }
 
 // Watermark implements [source.Reader].
-func (r *scriptReader[T]) Watermark() model.Timestamp { return r.at.watermark }
+func (r *scriptReader[T]) Watermark() model.Timestamp { return r.cursor.watermark }
 
 // Now returns the script's processing time. It implements [source.Timekeeper].
-func (r *scriptReader[T]) Now() model.Timestamp { return r.at.play.now() }
+func (r *scriptReader[T]) Now() model.Timestamp { return r.cursor.playback.now() }
 
 // Progress implements [source.Reader].
 func (r *scriptReader[T]) Progress() source.Progress {
-	return source.Progress{Done: int64(r.at.next), Total: int64(len(r.at.track.events))}
+	return source.Progress{Done: int64(r.cursor.nextStep), Total: int64(len(r.cursor.input.events))}
 }
 
 // Close implements [source.Reader].
@@ -75,9 +75,9 @@ func (r *scriptReader[T]) Close() error { return nil }
 
 // A scriptCursor is the non-generic part of a scriptReader.
 type scriptCursor struct {
-	play      *playback
-	track     *scriptInput
-	next      int // the step to play
+	playback  *playback
+	input     *scriptInput
+	nextStep  int // the step to play
 	offset    int // number of that step's elements already read
 	watermark model.Timestamp
 }
@@ -87,18 +87,18 @@ func rewindScriptInput(s *Script, t *scriptInput) ([]source.Split, error) {
 	if err := s.checkEnded(); err != nil {
 		return nil, err
 	}
-	s.play.seek(t, 0)
+	s.playback.seek(t, 0)
 	return []source.Split{splitAt(0, 0)}, nil
 }
 
 // scriptCursorAt returns a scriptCursor at the position of split.
 func scriptCursorAt(p *playback, t *scriptInput, split source.Split) (*scriptCursor, error) {
-	h := &scriptCursor{play: p, track: t, watermark: model.MinTimestamp}
-	if _, err := fmt.Sscanf(string(split.Position), "%d %d", &h.next, &h.offset); err != nil || !t.isValidPosition(h.next, h.offset) {
+	h := &scriptCursor{playback: p, input: t, watermark: model.MinTimestamp}
+	if _, err := fmt.Sscanf(string(split.Position), "%d %d", &h.nextStep, &h.offset); err != nil || !t.isValidPosition(h.nextStep, h.offset) {
 		return nil, fmt.Errorf("the position %q is not in this script of %s", split.Position, plural.Format(len(t.events), "step"))
 	}
-	p.seek(t, h.next)
-	for _, e := range t.events[:h.next] {
+	p.seek(t, h.nextStep)
+	for _, e := range t.events[:h.nextStep] {
 		h.advanceWatermark(e)
 	}
 	return h, nil
@@ -125,14 +125,14 @@ func splitAt(step, offset int) source.Split {
 // read plays the next script step, and calls emit with the index of each element that the step adds. The first argument
 // limits the number of elements emitted by this call.
 func (h *scriptCursor) read(most int, emit func(e *event, i int)) source.Status {
-	if h.next == len(h.track.events) {
+	if h.nextStep == len(h.input.events) {
 		return source.Status{Done: true}
 	}
-	if later, begun := h.play.resetForJob(h.track); !begun {
+	if later, begun := h.playback.beginStep(h.input); !begun {
 		return source.Status{ResumeAfter: later}
 	}
-	e := &h.track.events[h.next]
-	if e.kind == addition {
+	e := &h.input.events[h.nextStep]
+	if e.kind == addElementsEvent {
 		n := min(most, e.count-h.offset)
 		for i := range n {
 			emit(e, h.offset+i)
@@ -142,9 +142,9 @@ func (h *scriptCursor) read(most int, emit func(e *event, i int)) source.Status 
 		}
 	}
 	h.advanceWatermark(*e)
-	h.next, h.offset = h.next+1, 0
-	h.play.finishEvent(h.track)
-	return source.Status{Done: h.next == len(h.track.events)}
+	h.nextStep, h.offset = h.nextStep+1, 0
+	h.playback.finishEvent(h.input)
+	return source.Status{Done: h.nextStep == len(h.input.events)}
 }
 
 // advanceWatermark updates the cursor's watermark if the script event e advances it.
@@ -152,7 +152,7 @@ func (h *scriptCursor) advanceWatermark(e event) {
 	switch e.kind {
 	case watermarkEvent:
 		h.watermark = e.at
-	case end:
+	case endOfInputEvent:
 		h.watermark = model.MaxTimestamp
 	}
 }

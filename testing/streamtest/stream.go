@@ -17,26 +17,26 @@ import (
 // production. For example, an aggregation in the global window with the default trigger is rejected because it would
 // never emit. Use [Stream.Bounded] to model a bounded input such as a file.
 type Stream[T any] struct {
-	script  *Script
-	track   *scriptInput
-	opts    []model.Option
-	bounded bool
-	values  [][]T // one slice per Add
-	node    *model.Node
-	added   bool
-	out     model.PCollection[T] // set when added to the pipeline
+	script          *Script
+	input           *scriptInput
+	opts            []model.Option
+	bounded         bool
+	values          [][]T // one slice per Add
+	node            *model.Node
+	addedToPipeline bool
+	out             model.PCollection[T] // set when added to the pipeline
 }
 
 // NewStream returns a stream of p with its own script and an initial watermark of model.MinTimestamp. To distinguish
 // several streams in failure messages, pass model.Name in opts.
 func NewStream[T any](p *model.Pipeline, opts ...model.Option) *Stream[T] {
-	s := &Stream[T]{script: &Script{p: p, site: model.UserSite(), single: true}, opts: opts}
+	s := &Stream[T]{script: &Script{p: p, site: model.UserSite(), hasSingleInput: true}, opts: opts}
 	d := model.Definition{Name: streamKind}
 	for _, o := range opts {
 		o(&d)
 	}
-	s.track = newScriptInput(d.Name, s.addToPipeline)
-	s.script.tracks = []*scriptInput{s.track}
+	s.input = newScriptInput(d.Name, s.addToPipeline)
+	s.script.inputs = []*scriptInput{s.input}
 	return s
 }
 
@@ -46,7 +46,7 @@ const streamKind = "Stream"
 func (s *Stream[T]) Bounded() *Stream[T] {
 	switch {
 	case !s.acceptsSteps("Bounded"):
-	case s.added:
+	case s.addedToPipeline:
 		s.fail("Bounded after Collection: the input was already added as unbounded; call Bounded first")
 	default:
 		s.bounded = true
@@ -64,17 +64,17 @@ func (s *Stream[T]) Add(at model.Timestamp, values ...T) *Stream[T] {
 	case !model.GlobalWindow.Contains(at):
 		s.fail("Add(%d) is out of range: timestamps must be in [%d, %d)", at, model.GlobalWindow.Start, model.GlobalWindow.End)
 	default:
-		e := event{kind: addition, at: at, values: len(s.values), count: len(values)}
+		e := event{kind: addElementsEvent, at: at, valuesIndex: len(s.values), count: len(values)}
 		s.values = append(s.values, values)
-		s.script.addStep(s.track, "add "+formatTime(at)+" "+formatList(values), e, s.track)
+		s.script.addStep(s.input, "add "+formatTime(at)+" "+formatList(values), e, s.input)
 	}
 	return s
 }
 
 // Watermark advances the stream's watermark. Windows that end at or before the new watermark fire.
 func (s *Stream[T]) Watermark(at model.Timestamp) *Stream[T] {
-	if s.acceptsSteps("Watermark") && s.script.canAdvanceWatermark(s.track.name, at, []*scriptInput{s.track}) {
-		s.script.addStep(s.track, "watermark "+formatTime(at), event{kind: watermarkEvent, at: at}, s.track)
+	if s.acceptsSteps("Watermark") && s.script.canAdvanceWatermark(s.input.name, at, []*scriptInput{s.input}) {
+		s.script.addStep(s.input, "watermark "+formatTime(at), event{kind: watermarkEvent, at: at}, s.input)
 	}
 	return s
 }
@@ -83,7 +83,7 @@ func (s *Stream[T]) Watermark(at model.Timestamp) *Stream[T] {
 // not fire.
 func (s *Stream[T]) Elapse(d time.Duration) *Stream[T] {
 	if s.acceptsSteps("Elapse") {
-		s.script.advanceProcessingTime(s.track.name, s.track, s.track, d)
+		s.script.advanceProcessingTime(s.input.name, s.input, s.input, d)
 	}
 	return s
 }
@@ -94,10 +94,10 @@ func (s *Stream[T]) End() model.PCollection[T] {
 	if !s.acceptsSteps("End") {
 		return s.out
 	}
-	if s.script.single {
-		s.script.end(s.track)
+	if s.script.hasSingleInput {
+		s.script.end(s.input)
 	} else {
-		s.script.addStep(s.track, "end", event{kind: end}, s.track)
+		s.script.addStep(s.input, "end", event{kind: endOfInputEvent}, s.input)
 	}
 	return s.Collection()
 }
@@ -112,18 +112,18 @@ func (s *Stream[T]) Collection() model.PCollection[T] {
 // addToPipeline adds the stream to the pipeline. A stream with a construction error is omitted, so that downstream
 // transforms do not report follow-on errors.
 func (s *Stream[T]) addToPipeline() {
-	if s.added {
+	if s.addedToPipeline {
 		s.addExplainDetail()
 		return
 	}
-	s.added = true
+	s.addedToPipeline = true
 	sc := s.script
 	if sc.invalid {
 		s.out = model.OutputOf[T](sc.p, nil, 0)
 		return
 	}
-	if sc.play == nil {
-		sc.play = playbackOf(sc.p)
+	if sc.playback == nil {
+		sc.playback = playbackOf(sc.p)
 	}
 	src := &scriptSource[T]{bounded: s.bounded, stream: s}
 	s.node = sc.p.Add(model.Definition{
@@ -135,7 +135,7 @@ func (s *Stream[T]) addToPipeline() {
 		Options:   s.opts,
 	})
 	if s.node != nil {
-		s.track.name = s.node.Name
+		s.input.name = s.node.Name
 	} else {
 		sc.invalid = true
 	}
@@ -146,8 +146,8 @@ func (s *Stream[T]) addToPipeline() {
 // addExplainDetail adds the stream's number of script steps to the output of Explain. It does nothing until the stream
 // has ended and has been added to the pipeline.
 func (s *Stream[T]) addExplainDetail() {
-	if s.node != nil && s.track.ended {
-		s.node.Detail = fmt.Sprintf("%d steps", len(s.track.events))
+	if s.node != nil && s.input.ended {
+		s.node.Detail = fmt.Sprintf("%d steps", len(s.input.events))
 	}
 }
 
@@ -155,10 +155,10 @@ func (s *Stream[T]) addExplainDetail() {
 // the calling method.
 func (s *Stream[T]) acceptsSteps(method string) bool {
 	switch {
-	case s.script.ended || s.track.ended && s.script.single:
+	case s.script.ended || s.input.ended && s.script.hasSingleInput:
 		s.fail("%s after End: the script has ended; put the step before End", method)
 		return false
-	case s.track.ended:
+	case s.input.ended:
 		s.fail("%s after End: the input has ended; put the step before End", method)
 		return false
 	}
@@ -167,5 +167,5 @@ func (s *Stream[T]) acceptsSteps(method string) bool {
 
 // fail records a construction error at the user's call site.
 func (s *Stream[T]) fail(format string, args ...any) {
-	s.script.fail(s.track.name, format, args...)
+	s.script.fail(s.input.name, format, args...)
 }

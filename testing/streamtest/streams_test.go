@@ -97,8 +97,8 @@ func TestElapseMovesProcessingTimeForAllStreams(t *testing.T) {
 		streamtest.Early(between(0, 60), of("a", 2)).Index(1).AtStep(8))
 }
 
-// everything applies every kind of aggregation to two streams.
-func everything(p *model.Pipeline) []*streamtest.Captured[model.KV[string, int64]] {
+// captureAllAggregations applies every kind of aggregation to two streams.
+func captureAllAggregations(p *model.Pipeline) []*streamtest.Captured[model.KV[string, int64]] {
 	a := streamtest.NewStream[string](p).
 		Add(10*second, "a", "b", "c", "d", "e", "f", "g").
 		Watermark(60*second).
@@ -126,7 +126,7 @@ func everything(p *model.Pipeline) []*streamtest.Captured[model.KV[string, int64
 
 func TestPanesDoNotDependOnParallelism(t *testing.T) {
 	var p model.Pipeline
-	captured := everything(&p)
+	captured := captureAllAggregations(&p)
 	streamtest.Run(t, &p, streamtest.Parallelism(1))
 	var want [][]streamtest.Pane[model.KV[string, int64]]
 	for _, c := range captured {
@@ -143,7 +143,7 @@ func TestPanesDoNotDependOnParallelism(t *testing.T) {
 // An Add call is a single step, even if the runner reads its elements in smaller batches.
 func TestPanesDoNotDependOnHowMuchIsReadAtOnce(t *testing.T) {
 	var p model.Pipeline
-	captured := everything(&p)
+	captured := captureAllAggregations(&p)
 	streamtest.Run(t, &p)
 	var want [][]streamtest.Pane[model.KV[string, int64]]
 	for _, c := range captured {

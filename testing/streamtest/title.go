@@ -14,14 +14,14 @@ func (p expectedPane) title() string {
 	if p.index != nil {
 		s += fmt.Sprintf(" #%d", *p.index)
 	}
-	if p.nonSpeculative != nil {
-		s += fmt.Sprintf(" non-speculative #%d", *p.nonSpeculative)
+	if p.nonSpeculativeIndex != nil {
+		s += fmt.Sprintf(" non-speculative #%d", *p.nonSpeculativeIndex)
 	}
-	if p.first != nil {
-		s += negationPrefix(*p.first) + "first"
+	if p.isFirst != nil {
+		s += negationPrefix(*p.isFirst) + "first"
 	}
-	if p.last != nil {
-		s += negationPrefix(*p.last) + "last"
+	if p.isLast != nil {
+		s += negationPrefix(*p.isLast) + "last"
 	}
 	if p.timestamp != nil {
 		s += " stamped " + formatTime(*p.timestamp)
@@ -40,13 +40,13 @@ func (f emittedPane) title(like expectedPane) string {
 	if like.index != nil {
 		s += " " + f.formatDistinctValues(func(e Fired[any]) string { return fmt.Sprintf("#%d", e.Pane.Index) })
 	}
-	if like.nonSpeculative != nil {
+	if like.nonSpeculativeIndex != nil {
 		s += " non-speculative " + f.formatDistinctValues(func(e Fired[any]) string { return fmt.Sprintf("#%d", e.Pane.NonSpeculativeIndex) })
 	}
-	if like.first != nil {
+	if like.isFirst != nil {
 		s += describeFlag(f, "first", func(e Fired[any]) bool { return e.Pane.First })
 	}
-	if like.last != nil {
+	if like.isLast != nil {
 		s += describeFlag(f, "last", func(e Fired[any]) bool { return e.Pane.Last })
 	}
 	if like.timestamp != nil {

@@ -12,9 +12,9 @@ import (
 	"github.com/millrace/millrace/triggers"
 )
 
-// changing counts a and b per minute. The count of a is updated in an early pane, in the on-time pane and in two late
+// updatedWordCounts counts a and b per minute. The count of a is updated in an early pane, in the on-time pane and in two late
 // panes. The second minute contains c.
-func changing(p *model.Pipeline, panes model.PaneMode) model.PCollection[model.KV[string, int64]] {
+func updatedWordCounts(p *model.Pipeline, panes model.PaneMode) model.PCollection[model.KV[string, int64]] {
 	s := model.WindowingStrategy{
 		Windows:  fixed(time.Minute),
 		Trigger:  triggers.AfterWatermark{Early: triggers.AfterProcessingTime{Delay: 10 * time.Second}, Late: triggers.AfterCount{N: 1}},
@@ -59,7 +59,7 @@ func TestPanesFilteredByTiming(t *testing.T) {
 	} {
 		t.Run(tt.panes.String(), func(t *testing.T) {
 			var p model.Pipeline
-			k := streamtest.Capture(changing(&p, tt.panes))
+			k := streamtest.Capture(updatedWordCounts(&p, tt.panes))
 			for _, n := range []int{1, 2, 5} {
 				streamtest.Run(t, &p, streamtest.Parallelism(n))
 				k.WantEarly(t, first, of("a", 1), of("b", 1))
@@ -143,14 +143,14 @@ func TestSameValuesWithOptions(t *testing.T) {
 	b := transforms.Map(a, func(x float64) float64 { return x })
 	streamtest.Collect(t, a).WantSame(t, streamtest.Collect(t, b))
 	c := transforms.Filter(a, func(x float64) bool { return x == 1 })
-	if said := failure(t, func(t testing.TB) { streamtest.Collect(t, a).WantSame(t, streamtest.Collect(t, c)) }); !strings.HasPrefix(said, "Stream and Filter emitted different values\n") {
+	if said := failureMessage(t, func(t testing.TB) { streamtest.Collect(t, a).WantSame(t, streamtest.Collect(t, c)) }); !strings.HasPrefix(said, "Stream and Filter emitted different values\n") {
 		t.Errorf("unexpected failure message: %s", said)
 	}
 }
 
 func TestDropsWithTheirReasons(t *testing.T) {
 	var p model.Pipeline
-	late := streamtest.CaptureDropped(drops(&p))
+	late := streamtest.CaptureDropped(droppedPayments(&p))
 	for _, n := range []int{1, 2, 5} {
 		streamtest.Run(t, &p, streamtest.Parallelism(n))
 		late.WantDropped(t,

@@ -17,15 +17,15 @@ import (
 type CapturedWatermark struct {
 	collection model.Input
 
-	mu    sync.Mutex
-	tasks [][]watermarkAdvance // by task
-	run   *jobResult
+	mu             sync.Mutex
+	advancesByTask [][]watermarkAdvance // by task
+	job            *jobResult
 }
 
 // A watermarkAdvance records a new watermark and the step that caused it.
 type watermarkAdvance struct {
-	step int
-	at   model.Timestamp
+	step      int
+	watermark model.Timestamp
 }
 
 // CaptureWatermark records the output watermark of c when the pipeline is executed by [Run]. This is the input
@@ -71,7 +71,7 @@ func (k *CapturedWatermark) WantWatermarkAfter(t testing.TB, step string, want m
 	if !k.requireSteps(t, 0) {
 		return
 	}
-	n, err := k.run.play.stepNumber(step)
+	n, err := k.job.playback.stepNumber(step)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -81,13 +81,13 @@ func (k *CapturedWatermark) WantWatermarkAfter(t testing.TB, step string, want m
 // requireSteps fails the test if the pipeline has not run, or has fewer than n steps.
 func (k *CapturedWatermark) requireSteps(t testing.TB, n int) bool {
 	t.Helper()
-	if k.run == nil {
+	if k.job == nil {
 		t.Fatal("no watermark was captured yet; call streamtest.Run after CaptureWatermark and before the assertions")
 	}
-	if steps := len(k.run.describeSteps()); n < 0 || n > steps {
+	if steps := len(k.job.describeSteps()); n < 0 || n > steps {
 		t.Fatalf("the test expects a watermark after step %d, but the script has only %s", n, plural.Format(steps, "step"))
 	}
-	return k.run != nil
+	return k.job != nil
 }
 
 // wantAtSteps compares the watermark with the expected times, which are keyed by step number.
@@ -107,14 +107,14 @@ func (k *CapturedWatermark) wantAtSteps(t testing.TB, want map[int]model.Timesta
 func (k *CapturedWatermark) explainMismatch(want map[int]model.Timestamp) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "unexpected output watermark of %s\n\nafter each step:\n", k.collection.Collection().Producer.Name)
-	lines, told := k.run.describeSteps(), 0
+	lines, told := k.job.describeSteps(), 0
 	for i, line := range lines {
 		got := k.watermarkAfterStep(i + 1)
 		at, wanted := want[i+1]
-		if len(lines) > maxTimeline && (!wanted || at == got) {
+		if len(lines) > maxTimelineEntries && (!wanted || at == got) {
 			continue
 		}
-		if told++; told > maxTimeline {
+		if told++; told > maxTimelineEntries {
 			b.WriteString("  ... later steps omitted\n")
 			break
 		}
@@ -131,11 +131,11 @@ func (k *CapturedWatermark) explainMismatch(want map[int]model.Timestamp) string
 // watermarkAfterStep returns the lowest of the tasks' watermarks after step n.
 func (k *CapturedWatermark) watermarkAfterStep(n int) model.Timestamp {
 	lowest := model.MaxTimestamp
-	for _, moves := range k.tasks {
+	for _, moves := range k.advancesByTask {
 		at := model.MinTimestamp
 		for _, m := range moves {
 			if m.step <= n {
-				at = max(at, m.at)
+				at = max(at, m.watermark)
 			}
 		}
 		lowest = min(lowest, at)
@@ -149,11 +149,11 @@ type watermarkSpec struct {
 	captured *CapturedWatermark
 }
 
-func (s *watermarkSpec) resetForJob(o *jobResult) {
+func (s *watermarkSpec) beginStep(o *jobResult) {
 	k := s.captured
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	k.tasks, k.run = nil, o
+	k.advancesByTask, k.job = nil, o
 }
 
 // Receiver returns the operator that records a task's watermark advances. It implements engine.ExchangeSpec.
@@ -162,31 +162,31 @@ func (s *watermarkSpec) Receiver(op *engine.Op, outs [][]any) engine.Receiver {
 	k := s.captured
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	if k.tasks == nil {
-		k.tasks = make([][]watermarkAdvance, of)
+	if k.advancesByTask == nil {
+		k.advancesByTask = make([][]watermarkAdvance, of)
 	}
 	return &watermarkReceiver{s.ReshuffleSpec.Receiver(op, outs), k, index, model.MinTimestamp}
 }
 
 type watermarkReceiver struct {
 	engine.Receiver
-	captured *CapturedWatermark
-	task     int
-	at       model.Timestamp
+	captured  *CapturedWatermark
+	task      int
+	watermark model.Timestamp
 }
 
 // NextWatermark requests a call to Advance for every watermark advance.
-func (r *watermarkReceiver) NextWatermark() model.Timestamp { return r.at.Add(time.Microsecond) }
+func (r *watermarkReceiver) NextWatermark() model.Timestamp { return r.watermark.Add(time.Microsecond) }
 
 func (r *watermarkReceiver) Advance(port int, watermark model.Timestamp) {
 	k := r.captured
 	k.mu.Lock()
 	step := 0
-	if k.run != nil && k.run.play != nil {
-		step = k.run.play.currentStep()
+	if k.job != nil && k.job.playback != nil {
+		step = k.job.playback.currentStep()
 	}
-	k.tasks[r.task] = append(k.tasks[r.task], watermarkAdvance{step, watermark})
+	k.advancesByTask[r.task] = append(k.advancesByTask[r.task], watermarkAdvance{step, watermark})
 	k.mu.Unlock()
-	r.at = watermark
+	r.watermark = watermark
 	r.Receiver.Advance(port, watermark)
 }

@@ -86,7 +86,7 @@ func TestTheWatermarkWaitsForScriptedElements(t *testing.T) {
 	}
 	behind.WantWatermarks(t, 4*ms, 4*ms, 4*ms, 5*ms, 8*ms, 9*ms)
 	early := streamtest.Early(window, model.KVOf("a", 1), model.KVOf("b", 1))
-	if said := failure(t, func(t testing.TB) { panes.WantPanes(t, early.Stamped(3*ms)) }); !strings.Contains(said, "did not emit the expected panes") {
+	if said := failureMessage(t, func(t testing.TB) { panes.WantPanes(t, early.Stamped(3*ms)) }); !strings.Contains(said, "did not emit the expected panes") {
 		t.Errorf("unexpected failure message for a pane with a different timestamp: %q", said)
 	}
 }

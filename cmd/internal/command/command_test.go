@@ -141,16 +141,16 @@ func (j *job) lines(t *testing.T) (lines []string) {
 	return lines
 }
 
-// counts returns the expected output lines for an input of n words.
-func counts(n int) (lines []string) {
+// expectedWordCounts returns the expected output lines for an input of n words.
+func expectedWordCounts(n int) (lines []string) {
 	for w := range 10 {
 		lines = append(lines, fmt.Sprintf("w%d=%d", w, n/10))
 	}
 	return lines
 }
 
-// millraceSays runs the millrace command, checks its exit code, and returns its output.
-func millraceSays(t *testing.T, code int, args ...string) string {
+// runMillrace runs the millrace command, checks its exit code, and returns its output.
+func runMillrace(t *testing.T, code int, args ...string) string {
 	t.Helper()
 	var out bytes.Buffer
 	if got := Run(args, &out, &out); got != code {
@@ -159,56 +159,56 @@ func millraceSays(t *testing.T, code int, args ...string) string {
 	return out.String()
 }
 
-func folders(t *testing.T) (folder, state string) {
+func tempJobDirs(t *testing.T) (folder, state string) {
 	folder = t.TempDir()
 	return folder, filepath.Join(folder, "state")
 }
 
 func TestRestoreFromAnotherJobsSavepoint(t *testing.T) {
-	folder, state := folders(t)
+	folder, state := tempJobDirs(t)
 	j := start(t, folder, 1000, millrace.Options{StateDir: state})
 	j.read(t, 1000)
-	half := strings.TrimSpace(millraceSays(t, exitOK, "savepoint", "-state-dir", state, "-name", "half"))
+	half := strings.TrimSpace(runMillrace(t, exitOK, "savepoint", "-state-dir", state, "-name", "half"))
 	if want := filepath.Join(state, "checkpoints", "000000000001-half"); half != want {
 		t.Fatalf("the savepoint is %s, want %s", half, want)
 	}
-	if got := millraceSays(t, exitFailed, "savepoint", "-state-dir", state, "-name", "half"); got != "the savepoint \"half\" already exists as checkpoint 1; choose another name\n" {
+	if got := runMillrace(t, exitFailed, "savepoint", "-state-dir", state, "-name", "half"); got != "the savepoint \"half\" already exists as checkpoint 1; choose another name\n" {
 		t.Error(got)
 	}
-	if got := millraceSays(t, exitFailed, "savepoint", "-state-dir", state, "-name", "../x"); !strings.Contains(got, "must have only letters") {
+	if got := runMillrace(t, exitFailed, "savepoint", "-state-dir", state, "-name", "../x"); !strings.Contains(got, "must have only letters") {
 		t.Error(got)
 	}
 	for range 3 { // unnamed checkpoints replace each other, but not the named savepoint
-		millraceSays(t, exitOK, "savepoint", "-state-dir", state)
+		runMillrace(t, exitOK, "savepoint", "-state-dir", state)
 	}
 	j.till.Store(1500)
 	j.read(t, 1500)
-	if got := millraceSays(t, exitOK, "report", "-state-dir", state); !strings.Contains(got, `"state": "running"`) || !strings.Contains(got, `"watermark": "`) {
+	if got := runMillrace(t, exitOK, "report", "-state-dir", state); !strings.Contains(got, `"state": "running"`) || !strings.Contains(got, `"watermark": "`) {
 		t.Errorf("the report is\n%s", got)
 	}
-	millraceSays(t, exitOK, "stop", "-state-dir", state, "-savepoint", "v2")
+	runMillrace(t, exitOK, "stop", "-state-dir", state, "-savepoint", "v2")
 	if err := <-j.ended; !errors.Is(err, runners.ErrStopped) {
 		t.Fatal(err)
 	}
-	list := millraceSays(t, exitOK, "checkpoints", "-state-dir", state)
+	list := runMillrace(t, exitOK, "checkpoints", "-state-dir", state)
 	for i, want := range []string{"000000000005-v2 ", "000000000004 ", "000000000003 ", "000000000001-half "} {
 		if lines := strings.Split(list, "\n"); len(lines) != 5 || !strings.HasPrefix(lines[i], want) {
 			t.Errorf("line %d of\n%sdoes not match %s", i, list, want)
 		}
 	}
-	if got := millraceSays(t, exitFailed, "savepoint", "-state-dir", state); !strings.Contains(got, "no running process responds on this state directory") {
+	if got := runMillrace(t, exitFailed, "savepoint", "-state-dir", state); !strings.Contains(got, "no running process responds on this state directory") {
 		t.Error(got)
 	}
 
 	elsewhere := filepath.Join(folder, "elsewhere")
-	millraceSays(t, exitOK, "copy", half, elsewhere)
+	runMillrace(t, exitOK, "copy", half, elsewhere)
 	for _, restore := range []string{half, elsewhere, elsewhere + "/"} {
-		again, fresh := folders(t)
+		again, fresh := tempJobDirs(t)
 		j := start(t, again, allWords, millrace.Options{StateDir: fresh, Restore: restore})
 		if err := <-j.ended; err != nil {
 			t.Fatal(err)
 		}
-		if got, want := j.lines(t), counts(allWords); !slices.Equal(got, want) {
+		if got, want := j.lines(t), expectedWordCounts(allWords); !slices.Equal(got, want) {
 			t.Errorf("restored from %s: got %v, want %v", restore, got, want)
 		}
 	}
@@ -223,36 +223,36 @@ func TestRestoreFromAnotherJobsSavepoint(t *testing.T) {
 	if err := <-j.ended; err != nil {
 		t.Fatal(err)
 	}
-	if got, want := j.lines(t), counts(allWords); !slices.Equal(got, want) {
+	if got, want := j.lines(t), expectedWordCounts(allWords); !slices.Equal(got, want) {
 		t.Errorf("got %v, want %v", got, want)
 	}
 }
 
 // A drain completes all work that was waiting for the final watermark and finishes the job, so a restart does nothing.
 func TestDrainedJobDoesNotResume(t *testing.T) {
-	folder, state := folders(t)
+	folder, state := tempJobDirs(t)
 	j := start(t, folder, 1000, millrace.Options{StateDir: state})
 	j.read(t, 1000)
-	millraceSays(t, exitOK, "stop", "-state-dir", state, "-savepoint", "last", "-drain")
+	runMillrace(t, exitOK, "stop", "-state-dir", state, "-savepoint", "last", "-drain")
 	if err := <-j.ended; err != nil {
 		t.Fatal(err)
 	}
-	if got, want := j.lines(t), counts(1000); !slices.Equal(got, want) {
+	if got, want := j.lines(t), expectedWordCounts(1000); !slices.Equal(got, want) {
 		t.Errorf("got %v, want %v", got, want)
 	}
-	if list := millraceSays(t, exitOK, "checkpoints", "-state-dir", state); !strings.HasPrefix(list, "000000000001-last ") || !strings.Contains(list, "job finished") {
+	if list := runMillrace(t, exitOK, "checkpoints", "-state-dir", state); !strings.HasPrefix(list, "000000000001-last ") || !strings.Contains(list, "job finished") {
 		t.Error(list)
 	}
 	if err := <-start(t, folder, allWords, millrace.Options{StateDir: state}).ended; err != nil {
 		t.Fatal(err)
 	}
-	if got, want := j.lines(t), counts(1000); !slices.Equal(got, want) {
+	if got, want := j.lines(t), expectedWordCounts(1000); !slices.Equal(got, want) {
 		t.Errorf("the drained job ran again: %v", got)
 	}
 }
 
 func TestFailedRestoreChangesNothing(t *testing.T) {
-	folder, state := folders(t)
+	folder, state := tempJobDirs(t)
 	for restore, want := range map[string]string{
 		filepath.Join(folder, "nothing"): "no checkpoint found; specify a checkpoint's directory",
 		folder:                           "not a state directory: it contains other files, such as x",
@@ -271,7 +271,7 @@ func TestFailedRestoreChangesNothing(t *testing.T) {
 }
 
 func TestVersionPrintsTheVersionsOfMillraceAndGo(t *testing.T) {
-	if got, want := millraceSays(t, 0, "version"), "millrace (devel) "+runtime.Version()+"\n"; got != want {
+	if got, want := runMillrace(t, 0, "version"), "millrace (devel) "+runtime.Version()+"\n"; got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }
@@ -285,7 +285,7 @@ func TestInvalidCommandLines(t *testing.T) {
 		{"copy x", "millrace copy needs the checkpoint"},
 		{"plan", "millrace plan diff needs the program"},
 	} {
-		if got := millraceSays(t, exitUsage, strings.Fields(c.args)...); !strings.Contains(got, c.want) {
+		if got := runMillrace(t, exitUsage, strings.Fields(c.args)...); !strings.Contains(got, c.want) {
 			t.Errorf("millrace %s: %s", c.args, got)
 		}
 	}

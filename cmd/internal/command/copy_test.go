@@ -14,40 +14,40 @@ import (
 
 // A savepoint is copied to an object store and back. A job can be restored from either copy.
 func TestASavepointGoesToAnObjectStore(t *testing.T) {
-	folder, state := folders(t)
+	folder, state := tempJobDirs(t)
 	url := "file://" + filepath.ToSlash(t.TempDir()) + "/savepoints/half"
 	j := start(t, folder, 1000, millrace.Options{StateDir: state})
 	j.read(t, 1000)
-	millraceSays(t, exitOK, "savepoint", "-state-dir", state, "-name", "half", "-to", url)
-	millraceSays(t, exitOK, "stop", "-state-dir", state)
+	runMillrace(t, exitOK, "savepoint", "-state-dir", state, "-name", "half", "-to", url)
+	runMillrace(t, exitOK, "stop", "-state-dir", state)
 	if err := <-j.ended; !errors.Is(err, runners.ErrStopped) {
 		t.Fatal(err)
 	}
-	if list := millraceSays(t, exitOK, "checkpoints", "-state-dir", url); strings.Count(list, "\n") != 1 || !strings.HasPrefix(list, "000000000001-000000000001-half ") {
+	if list := runMillrace(t, exitOK, "checkpoints", "-state-dir", url); strings.Count(list, "\n") != 1 || !strings.HasPrefix(list, "000000000001-000000000001-half ") {
 		t.Errorf("unexpected checkpoint list %q", list)
 	}
-	if got := millraceSays(t, exitFailed, "copy", state, url); !strings.Contains(got, "the prefix already has checkpoints") {
+	if got := runMillrace(t, exitFailed, "copy", state, url); !strings.Contains(got, "the prefix already has checkpoints") {
 		t.Error(got)
 	}
 	elsewhere := filepath.Join(folder, "elsewhere")
-	millraceSays(t, exitOK, "copy", url+"#half", elsewhere)
+	runMillrace(t, exitOK, "copy", url+"#half", elsewhere)
 	for _, restore := range []string{url, url + "#half", elsewhere} {
-		again, fresh := folders(t)
+		again, fresh := tempJobDirs(t)
 		j := start(t, again, allWords, millrace.Options{StateDir: fresh, Restore: restore})
 		if err := <-j.ended; err != nil {
 			t.Fatalf("from %s: %v", restore, err)
 		}
-		if got, want := j.lines(t), counts(allWords); !slices.Equal(got, want) {
+		if got, want := j.lines(t), expectedWordCounts(allWords); !slices.Equal(got, want) {
 			t.Errorf("from %s: %v, want %v", restore, got, want)
 		}
 	}
-	if got := millraceSays(t, exitFailed, "copy", url, elsewhere); !strings.Contains(got, "already contains checkpoint") {
+	if got := runMillrace(t, exitFailed, "copy", url, elsewhere); !strings.Contains(got, "already contains checkpoint") {
 		t.Error(got)
 	}
 	if err := os.RemoveAll(strings.TrimPrefix(url, "file://")); err != nil {
 		t.Fatal(err)
 	}
-	if got := millraceSays(t, exitFailed, "checkpoints", "-state-dir", url); !strings.Contains(got, "the prefix is empty") {
+	if got := runMillrace(t, exitFailed, "checkpoints", "-state-dir", url); !strings.Contains(got, "the prefix is empty") {
 		t.Error(got)
 	}
 }

@@ -20,9 +20,9 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// lengths starts a job that reads ten words and publishes their lengths. If failure is not nil, the job fails on the
+// startWordLengthJob starts a job that reads ten words and publishes their lengths. If failure is not nil, the job fails on the
 // first word.
-func lengths(t *testing.T, o millrace.Options, failure error) runners.Job {
+func startWordLengthJob(t *testing.T, o millrace.Options, failure error) runners.Job {
 	t.Helper()
 	var till atomic.Int64
 	till.Store(10)
@@ -39,8 +39,8 @@ func lengths(t *testing.T, o millrace.Options, failure error) runners.Job {
 }
 
 func TestGetPrintsRowsOfARunningProcess(t *testing.T) {
-	_, state := folders(t)
-	job := lengths(t, millrace.Options{StateDir: state}, nil)
+	_, state := tempJobDirs(t)
+	job := startWordLengthJob(t, millrace.Options{StateDir: state}, nil)
 	for rows := 0; rows < 10; {
 		page, err := queries.Named[string, int]("lengths").First(t.Context(), job, 0)
 		if err != nil {
@@ -65,7 +65,7 @@ func TestGetPrintsRowsOfARunningProcess(t *testing.T) {
 		{"-limit 1 lengths w3", exitFailed, "cannot be combined"},
 		{"lengths -limit 1", exitUsage, "put the flags first"},
 	} {
-		got := millraceSays(t, c.code, append([]string{"get", "-state-dir", state}, strings.Fields(c.args)...)...)
+		got := runMillrace(t, c.code, append([]string{"get", "-state-dir", state}, strings.Fields(c.args)...)...)
 		if !strings.Contains(strings.Join(strings.Fields(got), " "), c.want) {
 			t.Errorf("get %s prints\n%s\nwant %s in it", c.args, got, c.want)
 		}
@@ -81,14 +81,14 @@ func (c onError) Write(line []byte) (int, error) {
 }
 
 func TestJobInRestartBackoffAnswersAndKeepsItsLock(t *testing.T) {
-	_, state := folders(t)
+	_, state := tempJobDirs(t)
 	failed := make(onError, 1)
 	log := slog.New(slog.NewTextHandler(failed, &slog.HandlerOptions{Level: slog.LevelError}))
-	job := lengths(t, millrace.Options{StateDir: state, Logger: log, Restart: restart.FixedDelay{Delay: time.Hour}}, errors.New("no luck"))
+	job := startWordLengthJob(t, millrace.Options{StateDir: state, Logger: log, Restart: restart.FixedDelay{Delay: time.Hour}}, errors.New("no luck"))
 	<-failed
 	report := ""
 	for !strings.Contains(report, `"state": "restarting"`) && !t.Failed() {
-		report = millraceSays(t, exitOK, "report", "-state-dir", state)
+		report = runMillrace(t, exitOK, "report", "-state-dir", state)
 	}
 	if !strings.Contains(report, `"error": "no luck"`) || !strings.Contains(report, `"next": "`) {
 		t.Errorf("the report is\n%s", report)
@@ -96,13 +96,13 @@ func TestJobInRestartBackoffAnswersAndKeepsItsLock(t *testing.T) {
 	if _, err := checkpoint.Open(vfs.Default, state, checkpoint.Options{KeyGroups: 1}); !errors.Is(err, checkpoint.ErrLocked) {
 		t.Errorf("opening the directory from a second job: %v", err)
 	}
-	if got := millraceSays(t, exitOK, "stop", "-state-dir", state); !strings.Contains(got, "without a new checkpoint") {
+	if got := runMillrace(t, exitOK, "stop", "-state-dir", state); !strings.Contains(got, "without a new checkpoint") {
 		t.Error(got)
 	}
 	if _, err := job.Wait(); !errors.Is(err, runners.ErrStopped) || !strings.Contains(err.Error(), "no luck") {
 		t.Error(err)
 	}
-	if _, err := lengths(t, millrace.Options{StateDir: state}, nil).Checkpoint(t.Context(), ""); err != nil {
+	if _, err := startWordLengthJob(t, millrace.Options{StateDir: state}, nil).Checkpoint(t.Context(), ""); err != nil {
 		t.Errorf("the next job: %v", err)
 	}
 }

@@ -17,7 +17,7 @@ import (
 // part. Consecutive whitespace in the output counts as one space.
 func wantOutput(t *testing.T, code int, args string, parts ...string) {
 	t.Helper()
-	out := millraceSays(t, code, strings.Fields(args)...)
+	out := runMillrace(t, code, strings.Fields(args)...)
 	for _, part := range parts {
 		if !strings.Contains(strings.Join(strings.Fields(out), " "), part) {
 			t.Errorf("millrace %s prints\n%s\nwant %q in it", args, out, part)
@@ -30,17 +30,17 @@ func (j *job) readAndCheckpoint(t *testing.T, n int64) {
 	t.Helper()
 	j.till.Store(n)
 	j.read(t, n)
-	millraceSays(t, exitOK, "savepoint", "-state-dir", j.state)
+	runMillrace(t, exitOK, "savepoint", "-state-dir", j.state)
 }
 
 func (j *job) stopAndWait(t *testing.T) {
 	t.Helper()
-	millraceSays(t, exitOK, "stop", "-state-dir", j.state)
+	runMillrace(t, exitOK, "stop", "-state-dir", j.state)
 	<-j.ended
 }
 
 func TestTapPrintsSamples(t *testing.T) {
-	folder, state := folders(t)
+	folder, state := tempJobDirs(t)
 	j := start(t, folder, 0, millrace.Options{StateDir: state, Debug: direct.Debug{Sample: true}})
 	defer j.stopAndWait(t)
 	j.readAndCheckpoint(t, 10)
@@ -49,7 +49,7 @@ func TestTapPrintsSamples(t *testing.T) {
 	wantOutput(t, exitOK, tap+" count/CombinePerKey", "[1970-01-01T00:00:00Z, 1970-01-01T01:00:00Z) - w0:", "w9:")
 	wantOutput(t, exitOK, tap+" -key w3 -for 1ms count/CombinePerKey", "no element has been sampled yet")
 	j.readAndCheckpoint(t, 30)
-	if out := millraceSays(t, exitOK, strings.Fields(tap+" -key w3 -for 1ms count/CombinePerKey")...); strings.Count(out, "\n") != 2 || strings.Count(out, " w3: ") != 2 {
+	if out := runMillrace(t, exitOK, strings.Fields(tap+" -key w3 -for 1ms count/CombinePerKey")...); strings.Count(out, "\n") != 2 || strings.Count(out, " w3: ") != 2 {
 		t.Errorf("want the two new elements of w3, got\n%s", out)
 	}
 	wantOutput(t, exitFailed, tap+" words", "is not sampled; name one of: count/CombinePerKey, out")
@@ -59,7 +59,7 @@ func TestTapPrintsSamples(t *testing.T) {
 }
 
 func TestExplainChoosesAKeyInARunningJob(t *testing.T) {
-	folder, state := folders(t)
+	folder, state := tempJobDirs(t)
 	j := start(t, folder, 0, millrace.Options{StateDir: state, Debug: direct.Debug{Trace: true}})
 	defer j.stopAndWait(t)
 	j.readAndCheckpoint(t, 10)
@@ -72,7 +72,7 @@ func TestExplainChoosesAKeyInARunningJob(t *testing.T) {
 }
 
 func TestExplainReadsATraceFileAndExportsATest(t *testing.T) {
-	folder, state := folders(t)
+	folder, state := tempJobDirs(t)
 	file, test := filepath.Join(folder, "trace.json"), filepath.Join(folder, "w3_test.go")
 	j := start(t, folder, allWords, millrace.Options{StateDir: state, Debug: direct.Debug{TraceKey: "w3", TraceFile: file}})
 	if err := <-j.ended; err != nil {
@@ -80,7 +80,7 @@ func TestExplainReadsATraceFileAndExportsATest(t *testing.T) {
 	}
 	explain := "explain -trace-file " + file
 	wantOutput(t, exitOK, explain, "element 1970-01-01T00:00:00.003Z", "watermark +inf", "200 [1970-01-01T00:00:00Z, 1970-01-01T01:00:00Z) on-time #0 last")
-	if out := millraceSays(t, exitOK, strings.Fields(explain+" -package words -build newPipeline -test "+test)...); out != "" {
+	if out := runMillrace(t, exitOK, strings.Fields(explain+" -package words -build newPipeline -test "+test)...); out != "" {
 		t.Errorf("a complete trace has the caveat %q", out)
 	}
 	source, err := os.ReadFile(test)
@@ -100,7 +100,7 @@ func TestExplainReadsATraceFileAndExportsATest(t *testing.T) {
 }
 
 func TestATraceOfAResumedJobIsPartial(t *testing.T) {
-	folder, state := folders(t)
+	folder, state := tempJobDirs(t)
 	j := start(t, folder, 0, millrace.Options{StateDir: state})
 	j.readAndCheckpoint(t, 1000)
 	j.stopAndWait(t)

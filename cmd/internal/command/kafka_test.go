@@ -77,7 +77,7 @@ func TestKafkaCommands(t *testing.T) {
 		if args = append([]string{command, "-brokers", broker}, args...); command != "apps" {
 			args = append([]string{command, "-app=copy"}, args[1:]...)
 		}
-		got := millraceSays(t, code, args...)
+		got := runMillrace(t, code, args...)
 		if !strings.Contains(strings.Join(strings.Fields(got), " "), want) {
 			t.Errorf("the output of %v lacks %q:\n%s", args, want, got)
 		}
@@ -99,7 +99,7 @@ func TestKafkaCommands(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "saved")
 	expect(exitUsage, "", "the executable that the workers run", "savepoint", "-to", dir)
 	expect(exitOK, "", dir, "savepoint", "-to", dir, os.Args[0], "-input-broker", broker)
-	if got := millraceSays(t, exitOK, "checkpoints", "-state-dir", dir); !strings.Contains(got, "bytes") {
+	if got := runMillrace(t, exitOK, "checkpoints", "-state-dir", dir); !strings.Contains(got, "bytes") {
 		t.Errorf("unexpected savepoint directory contents: %s", got)
 	}
 	expect(exitFailed, "", "already contains", "savepoint", "-to", dir, os.Args[0], "-input-broker", broker)

@@ -33,31 +33,31 @@ func hashFiles(t *testing.T, dir string) map[string][sha256.Size]byte {
 
 func TestState(t *testing.T) {
 	const transform = "count/CombinePerKey"
-	folder, dir := folders(t)
+	folder, dir := tempJobDirs(t)
 	j := start(t, folder, 500, millrace.Options{StateDir: dir})
 	j.read(t, 500)
 	check := func(code int, want string, args ...string) {
 		t.Helper()
-		if out := millraceSays(t, code, append([]string{"state", "-state-dir"}, args...)...); !regexp.MustCompile(want).MatchString(out) {
+		if out := runMillrace(t, code, append([]string{"state", "-state-dir"}, args...)...); !regexp.MustCompile(want).MatchString(out) {
 			t.Errorf("millrace state %q does not print %s:\n%s", args, want, out)
 		}
 	}
 
 	// An open reader keeps working after the running job deletes its checkpoint.
-	first := strings.TrimSpace(millraceSays(t, exitOK, "savepoint", "-state-dir", dir))
+	first := strings.TrimSpace(runMillrace(t, exitOK, "savepoint", "-state-dir", dir))
 	check(exitOK, `"value": 50\n`, dir, transform, "w3")
 	held, err := inspect.Open(dir)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer held.Close()
-	kept := strings.TrimSpace(millraceSays(t, exitOK, "savepoint", "-state-dir", dir, "-name", "kept"))
+	kept := strings.TrimSpace(runMillrace(t, exitOK, "savepoint", "-state-dir", dir, "-name", "kept"))
 	j.till.Store(1000)
 	j.read(t, 1000)
 	for range 3 {
-		millraceSays(t, exitOK, "savepoint", "-state-dir", dir)
+		runMillrace(t, exitOK, "savepoint", "-state-dir", dir)
 	}
-	millraceSays(t, exitOK, "stop", "-state-dir", dir)
+	runMillrace(t, exitOK, "stop", "-state-dir", dir)
 	<-j.ended
 	if _, err := os.Stat(first); err == nil {
 		t.Fatal("the job has not deleted its first checkpoint")

@@ -10,31 +10,31 @@ const (
 	changed          diffKind = iota
 	timingDependent           // the group has early or late panes
 	nondeterministic          // the control run, a repeat of the old program, also differs from the old run
-	numKinds
+	numDiffKinds
 )
 
 // A sinkDiff summarizes the differences between the output that the old and the new program wrote to one sink.
 type sinkDiff struct {
-	groups   int
-	counts   [numKinds]int
-	examples [numKinds][]keyWindowDiff
-	// unrepeatable counts the (key, window) pairs whose output differs between two runs of the old program. Pairs with
+	keyWindowCount int
+	counts         [numDiffKinds]int
+	examples       [numDiffKinds][]keyWindowDiff
+	// nondeterministicCount counts the (key, window) pairs whose output differs between two runs of the old program. Pairs with
 	// early or late panes are not counted.
-	unrepeatable int
+	nondeterministicCount int
 }
 
-// maxValues is the number of differing values that the report lists per key and window, for each of the two programs.
-const maxValues = 5
+// maxListedValues is the number of differing values that the report lists per key and window, for each of the two programs.
+const maxListedValues = 5
 
 // A keyWindowDiff holds the differences between the old and the new program's output for one key and window.
 type keyWindowDiff struct {
 	keyWindowID
-	// values lists, for the old and the new run, up to maxValues values that the two runs wrote a different number of
+	// values lists, for the old and the new run, up to maxListedValues values that the two runs wrote a different number of
 	// times. omitted counts the differing values that are not listed.
 	values  [2][]countedValue
 	omitted [2]int
 
-	differs, speculative, unrepeatable bool
+	differs, hasEarlyOrLate, differsFromControl bool
 }
 
 // A countedValue is a value with the number of times that it was written, minus the times that it was retracted.
@@ -46,27 +46,27 @@ type countedValue struct {
 // An outputComparer compares the output of the runs. It consumes their records sorted by result group (sink, key and
 // window), and then by value.
 type outputComparer struct {
-	sinks      map[string]*sinkDiff
-	hasControl bool
-	show       int
+	sinks       map[string]*sinkDiff
+	hasControl  bool
+	maxExamples int
 
-	group  *keyWindowDiff // the current result group; nil before its first record
-	value  string
-	counts [numRuns]int64
-	// written is set if the old or the new run wrote a value for the current sink, key and window and did not retract it.
-	written bool
+	currentDiff *keyWindowDiff // the current result group; nil before its first record
+	value       string
+	counts      [numRuns]int64
+	// hasNetOutput is set if the old or the new run wrote a value for the current sink, key and window and did not retract it.
+	hasNetOutput bool
 }
 
 func (c *outputComparer) addRecord(id keyWindowID, value string, e recordMetadata) {
 	switch {
-	case c.group == nil || c.group.keyWindowID != id:
+	case c.currentDiff == nil || c.currentDiff.keyWindowID != id:
 		c.finishKeyWindow()
-		c.group = &keyWindowDiff{keyWindowID: id}
+		c.currentDiff = &keyWindowDiff{keyWindowID: id}
 	case c.value != value:
 		c.finishValue()
 	}
 	c.value = value
-	c.group.speculative = c.group.speculative || e&speculative != 0
+	c.currentDiff.hasEarlyOrLate = c.currentDiff.hasEarlyOrLate || e&speculative != 0
 	if e&retraction != 0 {
 		c.counts[e&runMask]--
 	} else {
@@ -75,10 +75,10 @@ func (c *outputComparer) addRecord(id keyWindowID, value string, e recordMetadat
 }
 
 func (c *outputComparer) finishValue() {
-	g, counts := c.group, c.counts
+	g, counts := c.currentDiff, c.counts
 	c.counts = [numRuns]int64{}
-	c.written = c.written || counts[oldRun] != 0 || counts[newRun] != 0
-	g.unrepeatable = g.unrepeatable || c.hasControl && counts[oldRun] != counts[controlRun]
+	c.hasNetOutput = c.hasNetOutput || counts[oldRun] != 0 || counts[newRun] != 0
+	g.differsFromControl = g.differsFromControl || c.hasControl && counts[oldRun] != counts[controlRun]
 	if counts[oldRun] == counts[newRun] {
 		return
 	}
@@ -86,7 +86,7 @@ func (c *outputComparer) finishValue() {
 	for run := range g.values {
 		switch {
 		case counts[run] == 0:
-		case len(g.values[run]) < maxValues:
+		case len(g.values[run]) < maxListedValues:
 			g.values[run] = append(g.values[run], countedValue{c.value, counts[run]})
 		default:
 			g.omitted[run]++
@@ -95,7 +95,7 @@ func (c *outputComparer) finishValue() {
 }
 
 func (c *outputComparer) finishKeyWindow() {
-	g := c.group
+	g := c.currentDiff
 	if g == nil {
 		return
 	}
@@ -105,19 +105,19 @@ func (c *outputComparer) finishKeyWindow() {
 		d = new(sinkDiff)
 		c.sinks[g.sink] = d
 	}
-	if c.written {
-		d.groups++
+	if c.hasNetOutput {
+		d.keyWindowCount++
 	}
-	c.group, c.written = nil, false
+	c.currentDiff, c.hasNetOutput = nil, false
 	k := changed
-	if g.speculative {
+	if g.hasEarlyOrLate {
 		k = timingDependent
-	} else if g.unrepeatable {
+	} else if g.differsFromControl {
 		k = nondeterministic
-		d.unrepeatable++
+		d.nondeterministicCount++
 	}
 	if g.differs {
-		if d.counts[k]++; len(d.examples[k]) < c.show {
+		if d.counts[k]++; len(d.examples[k]) < c.maxExamples {
 			d.examples[k] = append(d.examples[k], *g)
 		}
 	}

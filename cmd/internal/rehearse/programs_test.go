@@ -111,9 +111,9 @@ func (a app) build(p *model.Pipeline) error {
 		return model.KVOf(kv.Key, int(kv.Value))
 	}, transforms.KeepsKeys())
 	if a.version == "renamed" {
-		transforms.Write(sums, notingSink{a}, model.Name("sums"), model.FormerName("totals"))
+		transforms.Write(sums, callRecordingSink{a}, model.Name("sums"), model.FormerName("totals"))
 	} else {
-		transforms.Write(sums, notingSink{a}, model.Name("totals"))
+		transforms.Write(sums, callRecordingSink{a}, model.Name("totals"))
 	}
 	transforms.ForEach(sums, func(model.KV[string, int]) { _ = a.note("ForEach") }, model.Name("each"))
 	switch a.version {
@@ -143,23 +143,27 @@ type passiveSource struct{ ackingSource }
 
 func (passiveSource) ReadSideEffects() string { return "" }
 
-// A notingSink records every call. It implements both the sink and its writer.
-type notingSink struct{ app app }
+// A callRecordingSink records every call. It implements both the sink and its writer.
+type callRecordingSink struct{ app app }
 
-func (s notingSink) Open(context.Context, sink.Shard) (sink.Writer[model.KV[string, int]], error) {
+func (s callRecordingSink) Open(context.Context, sink.Shard) (sink.Writer[model.KV[string, int]], error) {
 	return s, s.app.note("Open")
 }
 
-func (s notingSink) Commit(context.Context, []sink.Committable) error {
+func (s callRecordingSink) Commit(context.Context, []sink.Committable) error {
 	if s.app.failCommit {
 		return os.ErrDeadlineExceeded
 	}
 	return s.app.note("Commit")
 }
 
-func (s notingSink) Abort(context.Context, []sink.Committable) error { return s.app.note("Abort") }
-func (s notingSink) Sweep(context.Context, string) (int, error)      { return 0, s.app.note("Sweep") }
-func (s notingSink) Prepare(context.Context) ([]byte, error)         { return []byte("output"), nil }
-func (s notingSink) Close() error                                    { return nil }
+func (s callRecordingSink) Abort(context.Context, []sink.Committable) error {
+	return s.app.note("Abort")
+}
+func (s callRecordingSink) Sweep(context.Context, string) (int, error) { return 0, s.app.note("Sweep") }
+func (s callRecordingSink) Prepare(context.Context) ([]byte, error)    { return []byte("output"), nil }
+func (s callRecordingSink) Close() error                               { return nil }
 
-func (s notingSink) Write(context.Context, *model.KV[string, int], *model.Meta) error { return nil }
+func (s callRecordingSink) Write(context.Context, *model.KV[string, int], *model.Meta) error {
+	return nil
+}

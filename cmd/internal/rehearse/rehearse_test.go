@@ -100,15 +100,15 @@ func (a app) rehearsal(t *testing.T, oldVersion, newVersion string) Rehearsal {
 	}
 }
 
-// failed is a pseudo-outcome that represents an error.
-const failed Outcome = -1
+// outcomeFailed is a pseudo-outcome that represents an error.
+const outcomeFailed Outcome = -1
 
 func expect(t *testing.T, r Rehearsal, want Outcome, texts ...string) {
 	t.Helper()
 	var out strings.Builder
 	got, err := r.Run(t.Context(), &out, &out)
 	if err != nil {
-		got = failed
+		got = outcomeFailed
 		out.WriteString(err.Error())
 	}
 	if got != want {
@@ -162,9 +162,9 @@ func TestRehearsalsHaveNoSideEffects(t *testing.T) {
 		{"other early panes", "floor", "seldom", Equal, nil},
 		{"renamed sink", "floor", "renamed", Equal, nil},
 		{"nondeterministic program", "random", "random", Inconclusive, []string{`key "cy" (nondeterministic`}},
-		{"Async", "floor", "async", failed, []string{"-allow-async"}},
-		{"acknowledging source", "queue", "floor", failed, []string{"in: cannot be rehearsed", "source.SideEffecting"}},
-		{"PostgreSQL", "postgres", "floor", failed, []string{"replication slot"}},
+		{"Async", "floor", "async", outcomeFailed, []string{"-allow-async"}},
+		{"acknowledging source", "queue", "floor", outcomeFailed, []string{"in: cannot be rehearsed", "source.SideEffecting"}},
+		{"PostgreSQL", "postgres", "floor", outcomeFailed, []string{"replication slot"}},
 	} {
 		t.Run(c.name, func(t *testing.T) { expect(t, a.rehearsal(t, c.old, c.new), c.want, c.texts...) })
 	}
@@ -177,7 +177,7 @@ func TestRehearsalsHaveNoSideEffects(t *testing.T) {
 		r := a.rehearsal(t, "floor", "floor")
 		r.New = filepath.Join(t.TempDir(), "script")
 		must(t, os.WriteFile(r.New, []byte("#!/bin/sh\necho script >>"+a.dir+"/calls\n"), 0o700))
-		expect(t, r, failed, "was not started")
+		expect(t, r, outcomeFailed, "was not started")
 	})
 }
 
@@ -218,7 +218,7 @@ func TestWhileProductionRuns(t *testing.T) {
 	expect(t, a.rehearsal(t, "floor", "round"), Different, roundedAnn)
 	_, err = job.StopWithSavepoint(t.Context(), "", true)
 	must(t, err)
-	expect(t, a.rehearsal(t, "floor", "round"), failed, "no input follows")
+	expect(t, a.rehearsal(t, "floor", "round"), outcomeFailed, "no input follows")
 }
 
 func TestKafkaOffsetsStayUnchanged(t *testing.T) {

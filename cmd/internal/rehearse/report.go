@@ -55,7 +55,7 @@ func (r *report) outcome() Outcome {
 func (r *report) conclusion() (Outcome, string) {
 	uncertain, results := r.countDiffs(timingDependent)+r.countDiffs(nondeterministic), 0
 	for _, d := range r.sinks {
-		results += d.groups
+		results += d.keyWindowCount
 	}
 	switch {
 	case len(r.inputMismatches()) > 0:
@@ -80,7 +80,7 @@ func (r *report) String() string {
 	for _, name := range sortedUnion(before, after) {
 		d := cmp.Or(r.sinks[name], new(sinkDiff))
 		fmt.Fprintf(&b, "\nsink %s%s: %s, %d different\n", oneline.Escape(name), onlyInOneProgramNote(slices.Contains(before, name), slices.Contains(after, name)),
-			plural.Format(d.groups, "result"), d.counts[changed]+d.counts[timingDependent]+d.counts[nondeterministic])
+			plural.Format(d.keyWindowCount, "result"), d.counts[changed]+d.counts[timingDependent]+d.counts[nondeterministic])
 		d.write(&b)
 	}
 	_, text := r.conclusion()
@@ -129,11 +129,11 @@ func onlyInOneProgramNote(inOld, inNew bool) string {
 	return ""
 }
 
-var kindLabels = [numKinds]string{timingDependent: " (timing: has early or late panes)", nondeterministic: " (nondeterministic: two runs of the old program differ too)"}
+var kindLabels = [numDiffKinds]string{timingDependent: " (timing: has early or late panes)", nondeterministic: " (nondeterministic: two runs of the old program differ too)"}
 
 func (d *sinkDiff) write(b *strings.Builder) {
-	if d.unrepeatable > 0 && d.counts[changed] > 0 {
-		fmt.Fprintf(b, "  two runs of the old program differ in %s, so unlabelled differences may be nondeterministic too\n", plural.Format(d.unrepeatable, "result"))
+	if d.nondeterministicCount > 0 && d.counts[changed] > 0 {
+		fmt.Fprintf(b, "  two runs of the old program differ in %s, so unlabelled differences may be nondeterministic too\n", plural.Format(d.nondeterministicCount, "result"))
 	}
 	for k, examples := range d.examples {
 		for _, g := range examples {
@@ -168,12 +168,12 @@ func (g *keyWindowDiff) writeValues(b *strings.Builder, run int) {
 	}
 }
 
-// maxText is the number of bytes of a key or value that are printed.
-const maxText = 2000
+// maxValueTextLen is the number of bytes of a key or value that are printed.
+const maxValueTextLen = 2000
 
 func abbreviate(text string) string {
-	if len(text) <= maxText {
+	if len(text) <= maxValueTextLen {
 		return text
 	}
-	return strings.ToValidUTF8(text[:maxText], "") + "..."
+	return strings.ToValidUTF8(text[:maxValueTextLen], "") + "..."
 }

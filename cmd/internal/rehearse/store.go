@@ -24,8 +24,8 @@ import (
 // index entry per run, sink, key and window. The index entry's key starts with panePrefix, and its value points to the
 // record of the latest pane.
 type recordStore struct {
-	db   *pebble.DB
-	next uint64 // sequence number
+	db      *pebble.DB
+	nextSeq uint64 // sequence number
 }
 
 const recordKeyPrefix, panePrefix, separator = "e", "p", "\x00"
@@ -73,8 +73,8 @@ func (s *recordStore) loadRecordFile(ctx context.Context, run int, path string) 
 
 func (s *recordStore) add(run int, r protocol.Record) error {
 	group := strings.Join([]string{strconv.Quote(r.Sink), r.Key, windowText(r.Window)}, separator)
-	s.next++
-	key := fmt.Appendf(nil, "%s%s%s%s%s%x", recordKeyPrefix, group, separator, r.Value, separator, s.next)
+	s.nextSeq++
+	key := fmt.Appendf(nil, "%s%s%s%s%s%x", recordKeyPrefix, group, separator, r.Value, separator, s.nextSeq)
 	if r.Replaces {
 		if latest, err := s.replacePane(fmt.Appendf(nil, "%s%d%s", panePrefix, run, group), r.Pane, key); !latest || err != nil {
 			return err
@@ -123,7 +123,7 @@ func (s *recordStore) compareRuns(ctx context.Context, hasControl bool, show int
 	if err != nil {
 		return nil, err
 	}
-	c := outputComparer{sinks: map[string]*sinkDiff{}, hasControl: hasControl, show: show}
+	c := outputComparer{sinks: map[string]*sinkDiff{}, hasControl: hasControl, maxExamples: show}
 	for it.First(); it.Valid() && ctx.Err() == nil; it.Next() {
 		parts := strings.Split(string(it.Key()[len(recordKeyPrefix):]), separator)
 		sink, _ := strconv.Unquote(parts[0]) // quoted by add

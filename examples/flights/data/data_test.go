@@ -32,8 +32,8 @@ func hexSum(b []byte) string {
 	return hex.EncodeToString(sum[:])
 }
 
-// text returns the contents of the named table, or of the embedded table if name is empty.
-func text(t *testing.T, name string) []byte {
+// readTableText returns the contents of the named table, or of the embedded table if name is empty.
+func readTableText(t *testing.T, name string) []byte {
 	t.Helper()
 	r, err := Open(name)
 	if err != nil {
@@ -50,7 +50,7 @@ func text(t *testing.T, name string) []byte {
 }
 
 func TestSums(t *testing.T) {
-	plain := text(t, "")
+	plain := readTableText(t, "")
 	if got := hexSum(Compressed()); got != packedSum {
 		t.Errorf("flights.csv.gz has SHA-256 %s, want %s", got, packedSum)
 	}
@@ -60,7 +60,7 @@ func TestSums(t *testing.T) {
 	if got := hexSum(Weather()); got != weatherPackedSum {
 		t.Errorf("weather.csv.gz has SHA-256 %s, want %s", got, weatherPackedSum)
 	}
-	if got := hexSum(text(t, "weather.csv.gz")); got != weatherPlainSum {
+	if got := hexSum(readTableText(t, "weather.csv.gz")); got != weatherPlainSum {
 		t.Errorf("its text has SHA-256 %s, want %s", got, weatherPlainSum)
 	}
 	if got := hexSum(Airlines()); got != airlinesSum {
@@ -88,7 +88,7 @@ func TestGzipHeader(t *testing.T) {
 }
 
 func TestRows(t *testing.T) {
-	cr := csv.NewReader(bytes.NewReader(text(t, "")))
+	cr := csv.NewReader(bytes.NewReader(readTableText(t, "")))
 	rows, err := cr.ReadAll()
 	if err != nil {
 		t.Fatal(err)
@@ -141,10 +141,10 @@ func TestOpenFile(t *testing.T) {
 	if err := os.WriteFile(plain, []byte("scheduled\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if got := string(text(t, plain)); got != "scheduled\n" {
+	if got := string(readTableText(t, plain)); got != "scheduled\n" {
 		t.Errorf("a plain file reads as %q", got)
 	}
-	if got := hexSum(text(t, "flights.csv.gz")); got != plainSum {
+	if got := hexSum(readTableText(t, "flights.csv.gz")); got != plainSum {
 		t.Errorf("the compressed file has SHA-256 %s, want %s", got, plainSum)
 	}
 	if _, err := Open(filepath.Join(t.TempDir(), "none")); err == nil {

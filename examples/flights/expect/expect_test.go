@@ -74,14 +74,14 @@ const header = "scheduled,origin,dest,carrier,flight,delay\n"
 
 // The third row belongs to the first window. If the out-of-orderness bound is zero, that window fires after the second
 // row.
-const small = header +
+const smallFlightTable = header +
 	"2013-01-01T10:15:00Z,EWR,IAH,UA,1545,2\n" +
 	"2013-01-01T11:00:00Z,LGA,IAH,UA,1714,-4\n" +
 	"2013-01-01T10:59:00Z,EWR,MIA,AA,1141,33\n" +
 	"2013-01-01T12:00:00Z,JFK,BQN,B6,725,\n"
 
 func TestRead(t *testing.T) {
-	rows, cancelled, err := Read(strings.NewReader(small))
+	rows, cancelled, err := Read(strings.NewReader(smallFlightTable))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -115,7 +115,7 @@ func TestReadErrors(t *testing.T) {
 }
 
 func TestHours(t *testing.T) {
-	rows, _, err := Read(strings.NewReader(small))
+	rows, _, err := Read(strings.NewReader(smallFlightTable))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -136,7 +136,7 @@ func TestHours(t *testing.T) {
 }
 
 func TestBy(t *testing.T) {
-	rows, _, err := Read(strings.NewReader(small))
+	rows, _, err := Read(strings.NewReader(smallFlightTable))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -147,7 +147,7 @@ func TestBy(t *testing.T) {
 }
 
 func TestTiming(t *testing.T) {
-	rows, _, err := Read(strings.NewReader(small))
+	rows, _, err := Read(strings.NewReader(smallFlightTable))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -64,7 +64,7 @@ var stroke = regexp.MustCompile(`M(\d+) (\d+)h(\d+)`)
 
 // TestSprites counts the cells that are drawn.
 func TestSprites(t *testing.T) {
-	hours := many(rand.New(rand.NewPCG(1, 6)))
+	hours := randomHours(rand.New(rand.NewPCG(1, 6)))
 	g, err := newGrid(sortedHours(hours))
 	if err != nil {
 		t.Fatal(err)

@@ -28,8 +28,8 @@ func render(t *testing.T, in Input) []byte {
 	return b.Bytes()
 }
 
-// timed returns an Input for the given hours with all flight counts set.
-func timed(hours []Hour) Input {
+// inputWithCounts returns an Input for the given hours with all flight counts set.
+func inputWithCounts(hours []Hour) Input {
 	return Input{
 		Hours: hours, OnTime: 50, Late: 8, Dropped: 1, Cancelled: 7,
 		Window: time.Hour, Bound: 90 * time.Minute, Lateness: 3 * time.Hour,
@@ -37,7 +37,7 @@ func timed(hours []Hour) Input {
 }
 
 func TestPageGolden(t *testing.T) {
-	got := render(t, timed(few()))
+	got := render(t, inputWithCounts(sampleHours()))
 	for _, part := range []string{pageCSS, pageJS} {
 		if !bytes.Contains(got, []byte(part)) {
 			t.Error("the page has an unexpected style or script")
@@ -59,8 +59,8 @@ func TestPageGolden(t *testing.T) {
 	}
 }
 
-// check parses a page, which must also be well-formed XML, and returns the text of the element with the given id.
-func check(t *testing.T, page []byte, id string) string {
+// checkPageAndGetText parses a page, which must also be well-formed XML, and returns the text of the element with the given id.
+func checkPageAndGetText(t *testing.T, page []byte, id string) string {
 	t.Helper()
 	ids := make(map[string]bool)
 	var uses []string
@@ -112,22 +112,22 @@ func check(t *testing.T, page []byte, id string) string {
 }
 
 func TestPageWellFormed(t *testing.T) {
-	one := few()[:1]
+	one := sampleHours()[:1]
 	for name, in := range map[string]Input{
 		"nothing":       {},
-		"no hours":      timed(nil),
-		"one hour":      timed(one),
-		"no timing":     {Hours: few()},
-		"few":           timed(few()),
-		"many":          timed(many(rand.New(rand.NewPCG(1, 3)))),
-		"strange name":  timed([]Hour{{Origin: `</script><b class="s0">&`, Start: one[0].Start, End: one[0].End, Flights: 1}}),
-		"longest delay": timed([]Hour{hour("LGA", "2013-09-02T20:00:00Z", 1, 1e6, 1e6)}),
-		"all early":     timed([]Hour{hour("LGA", "2013-09-02T20:00:00Z", 12, -60, -50)}),
-		"years":         timed([]Hour{one[0], hour("LGA", "2015-09-02T20:00:00Z", 1, 5, 5)}),
+		"no hours":      inputWithCounts(nil),
+		"one hour":      inputWithCounts(one),
+		"no timing":     {Hours: sampleHours()},
+		"few":           inputWithCounts(sampleHours()),
+		"many":          inputWithCounts(randomHours(rand.New(rand.NewPCG(1, 3)))),
+		"strange name":  inputWithCounts([]Hour{{Origin: `</script><b class="s0">&`, Start: one[0].Start, End: one[0].End, Flights: 1}}),
+		"longest delay": inputWithCounts([]Hour{hour("LGA", "2013-09-02T20:00:00Z", 1, 1e6, 1e6)}),
+		"all early":     inputWithCounts([]Hour{hour("LGA", "2013-09-02T20:00:00Z", 12, -60, -50)}),
+		"years":         inputWithCounts([]Hour{one[0], hour("LGA", "2015-09-02T20:00:00Z", 1, 5, 5)}),
 	} {
 		t.Run(name, func(t *testing.T) {
 			page := render(t, in)
-			check(t, page, "")
+			checkPageAndGetText(t, page, "")
 			for _, bad := range []string{"NaN", "Inf", "-0<", "ZgotmplZ", "<b class="} {
 				if bytes.Contains(page, []byte(bad)) {
 					t.Errorf("the page has %q in it", bad)
@@ -139,12 +139,12 @@ func TestPageWellFormed(t *testing.T) {
 
 func TestPageDeterministic(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 4))
-	hours := many(r)
-	first := render(t, timed(hours))
+	hours := randomHours(r)
+	first := render(t, inputWithCounts(hours))
 	for range 5 {
 		hours = slices.Clone(hours)
 		r.Shuffle(len(hours), func(i, j int) { hours[i], hours[j] = hours[j], hours[i] })
-		if !bytes.Equal(render(t, timed(hours)), first) {
+		if !bytes.Equal(render(t, inputWithCounts(hours)), first) {
 			t.Fatal("the page depends on the order of the hours")
 		}
 	}
@@ -152,7 +152,7 @@ func TestPageDeterministic(t *testing.T) {
 
 func TestPagePartial(t *testing.T) {
 	const note = "are not in the picture"
-	in := timed(few())
+	in := inputWithCounts(sampleHours())
 	for _, c := range []struct {
 		onTime, late, dropped int
 		want                  bool
@@ -173,7 +173,7 @@ func TestEmptyResultsDrawNoChart(t *testing.T) {
 	for _, c := range []struct{ onTime, late, dropped, parts int }{
 		{50, 9, 5, 3}, {50, 9, 0, 2}, {50, 0, 0, 1}, {0, 0, 5, 1}, {1_000_000, 0, 1, 2},
 	} {
-		in := timed(few())
+		in := inputWithCounts(sampleHours())
 		in.OnTime, in.Late, in.Dropped = c.onTime, c.late, c.dropped
 		page := string(render(t, in))
 		_, bar, _ := strings.Cut(page, `<div class="split"`)
@@ -188,9 +188,9 @@ func TestEmptyResultsDrawNoChart(t *testing.T) {
 // TestPageData compares the data embedded for the page's script with the hourly results.
 func TestPageData(t *testing.T) {
 	for seed := range uint64(5) {
-		hours := many(rand.New(rand.NewPCG(seed, 5)))
+		hours := randomHours(rand.New(rand.NewPCG(seed, 5)))
 		var d scriptData
-		if err := json.Unmarshal([]byte(check(t, render(t, Input{Hours: hours}), "data")), &d); err != nil {
+		if err := json.Unmarshal([]byte(checkPageAndGetText(t, render(t, Input{Hours: hours}), "data")), &d); err != nil {
 			t.Fatal(err)
 		}
 		for i, total := range Totals(hours) {

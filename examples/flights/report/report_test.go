@@ -21,8 +21,8 @@ func hour(origin, start string, flights int, mean float64, worst int) Hour {
 	return Hour{origin, at, at.Add(time.Hour), flights, mean, worst}
 }
 
-// few returns unsorted hourly results for two airports.
-func few() []Hour {
+// sampleHours returns unsorted hourly results for two airports.
+func sampleHours() []Hour {
 	return []Hour{
 		hour("LGA", "2013-09-02T20:00:00Z", 13, 250.3076923076923, 372),
 		hour("JFK", "2013-09-02T20:00:00Z", 25, 61.04, 270),
@@ -32,8 +32,8 @@ func few() []Hour {
 	}
 }
 
-// many returns a random number of unsorted hourly results for several airports.
-func many(r *rand.Rand) []Hour {
+// randomHours returns a random number of unsorted hourly results for several airports.
+func randomHours(r *rand.Rand) []Hour {
 	var hours []Hour
 	first := time.Date(2013, 1, 1, 0, 0, 0, 0, time.UTC)
 	for _, origin := range []string{"AAA", "BBB", "CCC", "DDD"} {
@@ -64,7 +64,7 @@ func TestWriteCSV(t *testing.T) {
 2013-09-03T01:00:00Z,2013-09-03T02:00:00Z,LGA,9,100.00,120
 2013-10-01T10:00:00Z,2013-10-01T11:00:00Z,JFK,10,0.00,4
 `
-	hours := few()
+	hours := sampleHours()
 	var b strings.Builder
 	if err := WriteCSV(&b, hours); err != nil {
 		t.Fatal(err)
@@ -72,7 +72,7 @@ func TestWriteCSV(t *testing.T) {
 	if b.String() != want {
 		t.Errorf("got\n%swant\n%s", b.String(), want)
 	}
-	if !slices.Equal(hours, few()) {
+	if !slices.Equal(hours, sampleHours()) {
 		t.Error("the input slice was modified")
 	}
 }
@@ -85,16 +85,16 @@ var errBroken = errors.New("broken")
 func (broken) Write([]byte) (int, error) { return 0, errBroken }
 
 func TestWriteErrors(t *testing.T) {
-	if err := WriteCSV(broken{}, few()); !errors.Is(err, errBroken) {
+	if err := WriteCSV(broken{}, sampleHours()); !errors.Is(err, errBroken) {
 		t.Errorf("WriteCSV: %v", err)
 	}
-	if err := Page(broken{}, Input{Hours: few()}); !errors.Is(err, errBroken) {
+	if err := Page(broken{}, Input{Hours: sampleHours()}); !errors.Is(err, errBroken) {
 		t.Errorf("Page: %v", err)
 	}
 }
 
 func TestTotals(t *testing.T) {
-	got := Totals(few())
+	got := Totals(sampleHours())
 	if len(got) != 2 || got[0].Origin != "JFK" || got[1].Origin != "LGA" {
 		t.Fatalf("totals %v", got)
 	}
@@ -114,7 +114,7 @@ func TestTotals(t *testing.T) {
 
 func TestTotalsAreSums(t *testing.T) {
 	for seed := range uint64(20) {
-		hours := many(rand.New(rand.NewPCG(seed, 1)))
+		hours := randomHours(rand.New(rand.NewPCG(seed, 1)))
 		var flights, windows int
 		var sum float64
 		for _, h := range hours {
@@ -136,7 +136,7 @@ func TestTotalsAreSums(t *testing.T) {
 func TestWorst(t *testing.T) {
 	for seed := range uint64(20) {
 		r := rand.New(rand.NewPCG(seed, 2))
-		hours := many(r)
+		hours := randomHours(r)
 		n := r.IntN(30)
 		got := Worst(hours, 5, n)
 		rest := 0
@@ -157,7 +157,7 @@ func TestWorst(t *testing.T) {
 			}
 		}
 	}
-	if got := Worst(few(), 0, -1); len(got) != 0 {
+	if got := Worst(sampleHours(), 0, -1); len(got) != 0 {
 		t.Errorf("a negative limit returned hours: %v", got)
 	}
 }

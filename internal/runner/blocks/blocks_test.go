@@ -99,7 +99,7 @@ func read(t testing.TB, j *blocks.Job) []blocks.Block {
 	if _, err := r.Poll(100); err != nil {
 		t.Fatal(err)
 	}
-	result, err := r.Finish()
+	result, err := r.FinishBundle()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -129,7 +129,7 @@ func FuzzBlock(f *testing.F) {
 		}
 		defer task.Close()
 		if task.ProcessBlock(data) == nil {
-			_, _ = task.Finish()
+			_, _ = task.FinishBundle()
 		}
 	})
 }

@@ -20,7 +20,7 @@ type PendingCalls struct {
 	// Entries holds the saved key-value pairs of the pending elements, in key order.
 	Entries [][2][]byte `json:"entries"`
 
-	taken []string // names of the state cells claimed by tasks
+	claimedStateNames []string // names of the state cells claimed by tasks
 }
 
 // PendingCallsOf returns a key group's pending calls in the imported state, or nil if it has none.
@@ -47,7 +47,7 @@ func (j *Job) PendingCallsOf(from ImportedState, group int) (*PendingCalls, erro
 // those tasks must belong to the same key group.
 func (j *Job) WithPendingCalls(c *PendingCalls) *Job {
 	with := *j
-	with.calls = c
+	with.pendingCalls = c
 	return &with
 }
 
@@ -57,7 +57,7 @@ func (c *PendingCalls) Err() error {
 		return nil
 	}
 	for _, cell := range c.Cells {
-		if !slices.Contains(c.taken, cell.Name) {
+		if !slices.Contains(c.claimedStateNames, cell.Name) {
 			return fmt.Errorf("the pipeline no longer has %s, which holds pending elements; restart with the pipeline version whose state was restored", cell.Name)
 		}
 	}
@@ -71,7 +71,10 @@ func (c *PendingCalls) newTask(config engine.Config) (*engine.Task, error) {
 		}
 		return Cell{} // no saved state cell has ID 0
 	}
-	d := backend.NewStore(func(name string) uint32 { c.taken = append(c.taken, name); return find(name).ID }, config.KeyGroups, config.Index, config.Of)
+	d := backend.NewStore(func(name string) uint32 {
+		c.claimedStateNames = append(c.claimedStateNames, name)
+		return find(name).ID
+	}, config.KeyGroups, config.Index, config.Of)
 	d.EnableSchemaMigration(func(name string) []string { return find(name).Schemas })
 	d.EnableKeyGroupConversion(c.Groups)
 	config.Resumes = d

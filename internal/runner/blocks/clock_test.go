@@ -40,7 +40,7 @@ func TestPanesFireOnTimeAfterAWorkerWithAFastClock(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		r, err := task.Finish()
+		r, err := task.FinishBundle()
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -84,7 +84,7 @@ func TestWorkerWithoutProcessingTimeChangesNoTimers(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		r, err := task.Finish()
+		r, err := task.FinishBundle()
 		if err != nil {
 			t.Fatal(err)
 		}

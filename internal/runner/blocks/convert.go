@@ -61,7 +61,7 @@ func (t *Task) ExportState(groups int) (e ExportedState, err error) {
 	for name, schemas := range saved.identity.Cells {
 		from.Cells = append(from.Cells, Cell{cellID(name), name, schemas})
 	}
-	index, n := t.group, t.job.Groups
+	index, n := t.keyGroup, t.job.Groups
 	if groups%n != 0 { // this key group's keys do not map to a contiguous range of the target's key groups
 		index, n = 0, 1
 	}
@@ -78,7 +78,7 @@ func (t *Task) ExportState(groups int) (e ExportedState, err error) {
 func (t *Task) currentState() (savedState, error) {
 	if s := t.spill; s != nil {
 		header := newLogEntry(t.loggedTimes, t.pendingHeader, &backend.Changes{}) // include the pending logIdentity, which the task may not have logged yet
-		if err := errors.Join(ApplyLog(s.finished, s.table), ApplyLog(header, s.table)); err != nil {
+		if err := errors.Join(ApplyLog(s.finishedBundleLogEntry, s.table), ApplyLog(header, s.table)); err != nil {
 			return savedState{}, err
 		}
 		return readTableHeader(s.table)

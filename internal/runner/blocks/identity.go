@@ -33,12 +33,12 @@ type logIdentity struct {
 	// transform.
 	Alike map[string][]string `json:"alike,omitempty"`
 
-	marks lineage.Signature // signature of the transform; not saved
+	signature lineage.Signature // signature of the transform; not saved
 }
 
 // newStateIdentity returns the identity of a task whose state is in store.
 func (j *Job) newStateIdentity(s *plan.Stage, store *backend.Store, names map[uint32]string) *logIdentity {
-	of := &logIdentity{Groups: j.Groups, Stage: s.Head.Name, Kind: s.Head.Kind, Windows: describeWindowing(s.Head), Cells: map[string][]string{}, Alike: j.siblings[s].featuresByName, marks: j.siblings[s].headSignature}
+	of := &logIdentity{Groups: j.Groups, Stage: s.Head.Name, Kind: s.Head.Kind, Windows: describeWindowing(s.Head), Cells: map[string][]string{}, Alike: j.siblingSignatures[s].featuresByName, signature: j.siblingSignatures[s].headSignature}
 	store.Schemas(func(id uint32, schemas []string) { of.Cells[names[id]] = schemas })
 	return of
 }

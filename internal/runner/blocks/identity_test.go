@@ -13,8 +13,8 @@ import (
 	"github.com/millrace/millrace/windowing"
 )
 
-// sums returns a job that sums orders per window, in a transform with the given name.
-func sums[T, A any](t *testing.T, groups int, name string, minutes int, value func(order) model.KV[string, T], by func() model.Combiner[T, A, T]) *blocks.Job {
+// windowedSumJob returns a job that sums orders per window, in a transform with the given name.
+func windowedSumJob[T, A any](t *testing.T, groups int, name string, minutes int, value func(order) model.KV[string, T], by func() model.Combiner[T, A, T]) *blocks.Job {
 	t.Helper()
 	var p model.Pipeline
 	orders := transforms.WithTimestamps(transforms.Create(&p, model.KVOf("ann", 1), model.KVOf("bob", 300)), func(o order) model.Timestamp {
@@ -63,7 +63,7 @@ func TestStateOfAMovedTransformIsRejected(t *testing.T) {
 			}
 		}
 	}
-	result, err := task.Finish()
+	result, err := task.FinishBundle()
 	if err := errors.Join(err, task.Close()); err != nil {
 		t.Fatal(err)
 	}
@@ -92,7 +92,7 @@ func TestStateOfAMovedTransformIsRejected(t *testing.T) {
 
 // A key group's log identifies the transform that it belongs to.
 func TestStateOfAnotherPipelineIsRejected(t *testing.T) {
-	was := sums(t, 1, "sums", 1, same, transforms.Sum[int])
+	was := windowedSumJob(t, 1, "sums", 1, same, transforms.Sum[int])
 	task, err := was.Open(t.Context(), 1, 0, nil)
 	if err != nil {
 		t.Fatal(err)
@@ -102,7 +102,7 @@ func TestStateOfAnotherPipelineIsRejected(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	result, err := task.Finish()
+	result, err := task.FinishBundle()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -116,12 +116,12 @@ func TestStateOfAnotherPipelineIsRejected(t *testing.T) {
 		now  *blocks.Job
 		want string // part of the error, or "" if the restore succeeds
 	}{
-		{"the same", sums(t, 1, "sums", 1, same, transforms.Sum[int]), ""},
-		{"a wider type", sums(t, 1, "sums", 1, wide, transforms.Sum[int64]), ""},
-		{"other key groups", sums(t, 2, "sums", 1, same, transforms.Sum[int]), "the savepoint was taken with 1 key group, and the program has 2"},
-		{"another name", sums(t, 1, "totals", 1, same, transforms.Sum[int]), "the savepoint has the state of sums in this place"},
-		{"other windows", sums(t, 1, "sums", 5, same, transforms.Sum[int]), "they are now"},
-		{"another type", sums(t, 1, "sums", 1, text, transforms.Max[string]), "cannot be read"},
+		{"the same", windowedSumJob(t, 1, "sums", 1, same, transforms.Sum[int]), ""},
+		{"a wider type", windowedSumJob(t, 1, "sums", 1, wide, transforms.Sum[int64]), ""},
+		{"other key groups", windowedSumJob(t, 2, "sums", 1, same, transforms.Sum[int]), "the savepoint was taken with 1 key group, and the program has 2"},
+		{"another name", windowedSumJob(t, 1, "totals", 1, same, transforms.Sum[int]), "the savepoint has the state of sums in this place"},
+		{"other windows", windowedSumJob(t, 1, "sums", 5, same, transforms.Sum[int]), "they are now"},
+		{"another type", windowedSumJob(t, 1, "sums", 1, text, transforms.Max[string]), "cannot be read"},
 	} {
 		task, err := c.now.Open(t.Context(), 1, 0, result.Log)
 		switch {
@@ -140,7 +140,7 @@ func TestStateOfAnotherPipelineIsRejected(t *testing.T) {
 
 // Without checkpoints, a key group's state is in memory, and its log records only that fact.
 func TestLostInMemoryStateIsNotTreatedAsEmpty(t *testing.T) {
-	j := sums(t, 1, "sums", 1, same, transforms.Sum[int])
+	j := windowedSumJob(t, 1, "sums", 1, same, transforms.Sum[int])
 	task, err := j.OpenInMemory(t.Context(), 1, 0)
 	if err != nil {
 		t.Fatal(err)
@@ -153,7 +153,7 @@ func TestLostInMemoryStateIsNotTreatedAsEmpty(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		result, err := task.Finish()
+		result, err := task.FinishBundle()
 		if err != nil {
 			t.Fatal(err)
 		}

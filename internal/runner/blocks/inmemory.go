@@ -14,7 +14,7 @@ import (
 func (j *Job) OpenInMemory(ctx context.Context, stage, group int) (*Task, error) {
 	s := j.Plan.Stages[stage]
 	of := logIdentity{Groups: j.Groups, Stage: s.Head.Name, Kind: s.Head.Kind, Unsaved: true}
-	t := &Task{job: j, loggedTimes: noTimes, pendingHeader: appendIdentity(nil, of.encode(), nil)}
+	t := &Task{job: j, loggedTimes: initialTaskTimes, pendingHeader: appendIdentity(nil, of.encode(), nil)}
 	if err := t.buildEngineTask(j.taskConfig(ctx, s, group, nil)); err != nil {
 		return nil, err
 	}

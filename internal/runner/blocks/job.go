@@ -25,7 +25,7 @@ type Job struct {
 	// AllowDropped lets tasks restore a savepoint with state that the pipeline no longer declares.
 	AllowDropped bool
 	// Loads is set if the runner notifies downstream tasks once a task has emitted all input that existed at startup; see
-	// [Mark.Loaded].
+	// [OutputWatermarkStatus.Loaded].
 	Loads bool
 	// OriginalNames maps the runner-assigned names of some stages to their original names in the pipeline.
 	OriginalNames map[string]string
@@ -34,11 +34,11 @@ type Job struct {
 	// Ledger, if set, records quarantined elements. All tasks that the job opens share it.
 	Ledger engine.QuarantineLedger
 
-	calls    *PendingCalls // see [Job.WithPendingCalls]
-	siblings map[*plan.Stage]siblingSignature
-	ports    map[portKey]*exchangePort
-	// watermarkCounts is the number of input watermarks of each stage; 0 for a source.
-	watermarkCounts []int
+	pendingCalls      *PendingCalls // see [Job.WithPendingCalls]
+	siblingSignatures map[*plan.Stage]siblingSignature
+	ports             map[portKey]*exchangePort
+	// inputWatermarkCounts is the number of input watermarks of each stage; 0 for a source.
+	inputWatermarkCounts []int
 }
 
 type portKey struct {
@@ -60,16 +60,16 @@ func (p *exchangePort) encode(number int, batch any) (_ []byte, err error) {
 	b := encodeBuffers.Get().(*[]byte)
 	defer encodeBuffers.Put(b)
 	*b, err = p.coder.Append(append((*b)[:0], byte(number)), batch)
-	if block := *b; len(block) > largeBlock {
+	if block := *b; len(block) > largeBlockBytes {
 		*b = nil
 		return block, err
 	}
 	return bytes.Clone(*b), err
 }
 
-// largeBlock is the size in bytes above which a [Block] takes over its encoding buffer. The data of a smaller Block is
+// largeBlockBytes is the size in bytes above which a [Block] takes over its encoding buffer. The data of a smaller Block is
 // copied, and the buffer is reused.
-const largeBlock = 1 << 20
+const largeBlockBytes = 1 << 20
 
 // Get returns an empty batch from the pool. It implements [engine.Pool].
 func (p *exchangePort) Get() any { return p.pool.Get() }
@@ -83,7 +83,7 @@ func NewJob(p *model.Pipeline, groups int) (*Job, error) {
 	if err != nil {
 		return nil, err
 	}
-	j := &Job{Plan: pl, Groups: groups, BatchSize: defaultBatchSize, siblings: siblingsByStage(pl), ports: map[portKey]*exchangePort{}}
+	j := &Job{Plan: pl, Groups: groups, BatchSize: defaultBatchSize, siblingSignatures: siblingsByStage(pl), ports: map[portKey]*exchangePort{}}
 	var errs []error
 	for _, n := range p.Nodes() {
 		if n.Class != model.Exchange {
@@ -125,7 +125,7 @@ func (j *Job) checkStateEncodable() (errs []error) {
 			if s.Head.Class == model.Exchange {
 				n = t.InputWatermarkCount()
 			}
-			j.watermarkCounts = append(j.watermarkCounts, n)
+			j.inputWatermarkCounts = append(j.inputWatermarkCounts, n)
 			err = store.Err()
 			err = errors.Join(err, t.Close())
 		}
@@ -138,7 +138,7 @@ func (j *Job) checkStateEncodable() (errs []error) {
 
 // InputWatermarkCount returns the number of input watermarks of a stage: one per input if it has side inputs, 0 for a source,
 // and otherwise 1.
-func (j *Job) InputWatermarkCount(stage int) int { return j.watermarkCounts[stage] }
+func (j *Job) InputWatermarkCount(stage int) int { return j.inputWatermarkCounts[stage] }
 
 // cellID returns the ID of a state cell in saved keys. It depends only on the name, so it is stable across workers
 // and program versions.

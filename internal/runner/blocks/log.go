@@ -87,7 +87,7 @@ func replayLog(pieces ...[]byte) (*logState, error) {
 			all, log = append(all, b), rest
 		}
 	}
-	s := &logState{times: noTimes}
+	s := &logState{times: initialTaskTimes}
 	known := map[string]bool{}
 	var dropped keyRanges
 	for i, b := range slices.Backward(all) {

@@ -74,12 +74,12 @@ func FuzzLog(f *testing.F) {
 // A state cell that one version of the pipeline removed starts empty when a later version adds it again.
 func TestDroppedStateDoesNotReappear(t *testing.T) {
 	key := func(cell string) []byte { return append(binary.BigEndian.AppendUint32(nil, cellID(cell)), 'k') }
-	first := appendTimes(nil, noTimes)
+	first := appendTimes(nil, initialTaskTimes)
 	for _, cell := range []string{"kept", "dropped"} {
 		first = appendLengthPrefixed(appendLengthPrefixed(append(first, opPut), key(cell)), []byte("v"))
 	}
 	of := logIdentity{Stage: "sums"}
-	second := appendIdentity(appendTimes(nil, noTimes), of.encode(), []string{"dropped"})
+	second := appendIdentity(appendTimes(nil, initialTaskTimes), of.encode(), []string{"dropped"})
 	s, err := replayLog(appendLengthPrefixed(appendLengthPrefixed(nil, first), second))
 	if err != nil || len(s.entries) != 1 || !bytes.Equal(s.entries[0].key, key("kept")) || s.savedIdentity.Stage != "sums" {
 		t.Errorf("got %+v, %v", s, err)

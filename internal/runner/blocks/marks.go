@@ -18,9 +18,9 @@ type Mark struct {
 	Idle, Loaded bool
 }
 
-// Mark returns the task's output watermark and status. The runner must deliver the result to downstream tasks only
+// OutputWatermarkStatus returns the task's output watermark and status. The runner must deliver the result to downstream tasks only
 // after the record batches ([Block]) that the last Finish returned.
-func (t *Task) Mark() Mark {
+func (t *Task) OutputWatermarkStatus() Mark {
 	s, watermark := t.task.Status(), t.task.Watermark()
 	if watermark == model.MaxTimestamp {
 		return Mark{Watermark: watermark, Loaded: true}
@@ -28,13 +28,13 @@ func (t *Task) Mark() Mark {
 	return Mark{watermark, s.Idle, s.Loaded}
 }
 
-// ReceiveMark processes the watermark and status of one key group of an upstream stage. The feed argument is the index
+// ProcessUpstreamWatermark processes the watermark and status of one key group of an upstream stage. The feed argument is the index
 // of that stage among this stage's inputs. If an upstream task was idle, the runner must deliver a Mark whose Idle is
 // false before delivering that task's next [Block].
-func (t *Task) ReceiveMark(feed, group int, m Mark) error {
+func (t *Task) ProcessUpstreamWatermark(feed, group int, m Mark) error {
 	channel, out := feed*t.job.Groups+group, t.task.Watermark()
 	if channel == 0 { // remember the status of channel 0, because all blocks are delivered on that channel
-		t.firstIdle = m.Idle
+		t.firstInputIdle = m.Idle
 	}
 	if err := t.task.Receive(engine.Message{Channel: channel, Watermark: m.Watermark, Idle: m.Idle, Loaded: m.Loaded}); err != nil {
 		return err

@@ -12,8 +12,8 @@ import (
 	"github.com/millrace/millrace/transforms"
 )
 
-// visit runs one element through a version of a job whose state cell has type S, and returns the extended log.
-func visit[S any](t *testing.T, log []byte, change func(*S)) []byte {
+// runJobVersion runs one element through a version of a job whose state cell has type S, and returns the extended log.
+func runJobVersion[S any](t *testing.T, log []byte, change func(*S)) []byte {
 	t.Helper()
 	var p model.Pipeline
 	cell := state.NewValue[S]("cell")
@@ -36,7 +36,7 @@ func visit[S any](t *testing.T, log []byte, change func(*S)) []byte {
 			t.Fatal(err)
 		}
 	}
-	result, err := task.Finish()
+	result, err := task.FinishBundle()
 	if err := errors.Join(err, task.Close()); err != nil {
 		t.Fatal(err)
 	}
@@ -50,9 +50,9 @@ func TestASavepointKeepsTheValuesOfRenamedFields(t *testing.T) {
 		B int `millrace:"was=A"`
 	}
 	var seen []swapped
-	log := visit(t, nil, func(s *before) { *s = before{10, 20} })
+	log := runJobVersion(t, nil, func(s *before) { *s = before{10, 20} })
 	for range 2 {
-		log = visit(t, log, func(s *swapped) { seen = append(seen, *s); s.A++ })
+		log = runJobVersion(t, log, func(s *swapped) { seen = append(seen, *s); s.A++ })
 	}
 	if want := []swapped{{20, 10}, {21, 10}}; !slices.Equal(seen, want) {
 		t.Errorf("got %v, want %v", seen, want)

@@ -59,7 +59,7 @@ func (of *logIdentity) checkStateNotSwapped(current *logIdentity) error {
 	}
 	was := lineage.SignatureOf(of.Alike[of.Stage])
 	for name, marks := range of.Alike {
-		if name != of.Stage && lineage.MatchesOtherTransform(current.marks, was, lineage.SignatureOf(marks)) {
+		if name != of.Stage && lineage.MatchesOtherTransform(current.signature, was, lineage.SignatureOf(marks)) {
 			return fmt.Errorf("the savepoint probably has the state of another transform without a name: this transform's input used to feed %s; restore the previous order of the transforms, or start without the savepoint and name them with model.Name", name)
 		}
 	}

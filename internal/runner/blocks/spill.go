@@ -43,31 +43,33 @@ type MemoryPool struct {
 	// memory, in addition to the budget.
 	NewCache func(indexBytes int) KeyCache
 
-	tasks, resident atomic.Int64
-	uncommitted     atomic.Int64 // bytes in the tasks' uncommitted log entries, from evictions and finished bundles
+	taskCount, residentBytes atomic.Int64
+	uncommittedBytes         atomic.Int64 // bytes in the tasks' uncommitted log entries, from evictions and finished bundles
 }
 
 // MustWaitForCommit reports whether the tasks should pause until their state log entries are committed. Uncommitted
 // entries may use only a small part of the memory budget, because they are copied several times on their way to durable
 // storage.
-func (p *MemoryPool) MustWaitForCommit() bool { return p.uncommitted.Load() > max(p.Bytes/8, 1<<20) }
+func (p *MemoryPool) MustWaitForCommit() bool {
+	return p.uncommittedBytes.Load() > max(p.Bytes/8, 1<<20)
+}
 
 // A spiller is the spill store of a task.
 type spiller struct {
-	task   *Task
-	table  SpillTable
-	pool   *MemoryPool
-	config backend.SpillConfig
-	joined bool     // the task is counted as a member of the pool
-	share  int64    // the task's share of the pool's resident bytes
-	cache  KeyCache // nil until the first call of Take
-	// evicted holds a log entry for each eviction since the last Finish. unapplied holds the uncommitted eviction entries
+	task               *Task
+	table              SpillTable
+	pool               *MemoryPool
+	config             backend.SpillConfig
+	isPoolMember       bool     // the task is counted as a member of the pool
+	residentBytesShare int64    // the task's share of the pool's resident bytes
+	cache              KeyCache // nil until the first call of Take
+	// evictionLogEntries holds a log entry for each eviction since the last Finish. unapplied holds the uncommitted eviction entries
 	// that have not been written to the table's overlay yet; they are written before the next read from the table.
-	evicted, unapplied [][]byte
-	// finished is the log entry of the last finished bundle, until that bundle is committed.
-	finished     []byte
-	awaitsCommit bool
-	uncommitted  int // bytes in uncommitted log entries
+	evictionLogEntries, unappliedLogEntries [][]byte
+	// finishedBundleLogEntry is the log entry of the last finished bundle, until that bundle is committed.
+	finishedBundleLogEntry []byte
+	awaitsCommit           bool
+	uncommittedBytes       int // bytes in uncommitted log entries
 }
 
 // OpenSpilling is like [Job.OpenTable], but the task keeps only part of its state in memory. After each Finish, the
@@ -89,7 +91,7 @@ func (s *spiller) Get(key, dst []byte) ([]byte, bool, error) { return s.get(key,
 // because only state that is read through Take is worth caching.
 func (s *spiller) Take(key, dst []byte) ([]byte, bool, error) {
 	if s.cache == nil {
-		s.cache = s.pool.NewCache(int(s.pool.Bytes / 4 / max(1, s.pool.tasks.Load())))
+		s.cache = s.pool.NewCache(int(s.pool.Bytes / 4 / max(1, s.pool.taskCount.Load())))
 	}
 	if s.cache.IsNewState(key) {
 		if err := cmp.Or(s.updateOverlay(), s.cache.Enable(key, s.table.ScanKeys)); err != nil {
@@ -126,17 +128,17 @@ func (s *spiller) Scan(start, end []byte) (iter.Seq2[[]byte, []byte], func() err
 
 func (s *spiller) Write(c *backend.Changes) error {
 	entry := newLogEntry(s.task.loggedTimes, nil, c)
-	s.unapplied = append(s.unapplied, entry)
-	s.evicted = append(s.evicted, entry)
+	s.unappliedLogEntries = append(s.unappliedLogEntries, entry)
+	s.evictionLogEntries = append(s.evictionLogEntries, entry)
 	s.addUncommittedBytes(len(entry))
 	return s.updateCache(entry)
 }
 
 func (s *spiller) updateOverlay() (err error) {
-	for _, entry := range s.unapplied {
+	for _, entry := range s.unappliedLogEntries {
 		err = cmp.Or(err, ApplyLog(entry, s.table))
 	}
-	s.unapplied = nil
+	s.unappliedLogEntries = nil
 	return err
 }
 
@@ -148,14 +150,14 @@ func (s *spiller) updateCache(entry []byte) error {
 }
 
 func (s *spiller) addUncommittedBytes(n int) {
-	s.pool.uncommitted.Add(int64(n))
-	s.uncommitted += n
+	s.pool.uncommittedBytes.Add(int64(n))
+	s.uncommittedBytes += n
 }
 
 // finishBundle returns the log entries for the state evicted since the previous bundle. The entry argument is the
 // bundle's own log entry, or nil. In the log, that entry follows the returned entries.
 func (s *spiller) finishBundle(entry []byte) (evicted [][]byte) {
-	evicted, s.evicted, s.finished, s.awaitsCommit = s.evicted, nil, entry, true
+	evicted, s.evictionLogEntries, s.finishedBundleLogEntry, s.awaitsCommit = s.evictionLogEntries, nil, entry, true
 	s.addUncommittedBytes(len(entry))
 	return evicted
 }
@@ -165,22 +167,22 @@ func (s *spiller) updateMemoryBudget() {
 	if s == nil || !s.task.store.IsSpillable() {
 		return
 	}
-	if !s.joined {
-		s.joined = true
-		s.pool.tasks.Add(1)
+	if !s.isPoolMember {
+		s.isPoolMember = true
+		s.pool.taskCount.Add(1)
 	}
-	others := s.pool.resident.Add(s.config.Resident-s.share) - s.config.Resident
-	s.share, s.config.Bytes = s.config.Resident, max(1, s.pool.Bytes/s.pool.tasks.Load(), s.pool.Bytes-others)
+	others := s.pool.residentBytes.Add(s.config.Resident-s.residentBytesShare) - s.config.Resident
+	s.residentBytesShare, s.config.Bytes = s.config.Resident, max(1, s.pool.Bytes/s.pool.taskCount.Load(), s.pool.Bytes-others)
 }
 
 func (s *spiller) leavePool() {
-	if s != nil && s.joined {
-		s.joined = false
-		s.pool.tasks.Add(-1)
-		s.pool.resident.Add(-s.share)
+	if s != nil && s.isPoolMember {
+		s.isPoolMember = false
+		s.pool.taskCount.Add(-1)
+		s.pool.residentBytes.Add(-s.residentBytesShare)
 	}
 	if s != nil {
-		s.addUncommittedBytes(-s.uncommitted)
+		s.addUncommittedBytes(-s.uncommittedBytes)
 	}
 	if s != nil && s.cache != nil {
 		s.cache.Close()
@@ -196,7 +198,9 @@ func (t *Task) EvictExcess() error {
 }
 
 // HasUnloggedEvictions reports whether the next Finish has evictions to log.
-func (t *Task) HasUnloggedEvictions() bool { return t.spill != nil && len(t.spill.evicted) > 0 }
+func (t *Task) HasUnloggedEvictions() bool {
+	return t.spill != nil && len(t.spill.evictionLogEntries) > 0
+}
 
 // NeedsCommit reports whether the runner should stop passing input to the task until a bundle is committed. This is the
 // case if the task must release memory, and can do so only after a commit.
@@ -210,12 +214,12 @@ func (t *Task) NotifyCommitted() error {
 	if s == nil || !s.awaitsCommit {
 		return nil
 	}
-	err := s.updateCache(s.finished)
-	s.awaitsCommit, s.finished = false, nil
-	s.addUncommittedBytes(-s.uncommitted)
+	err := s.updateCache(s.finishedBundleLogEntry)
+	s.awaitsCommit, s.finishedBundleLogEntry = false, nil
+	s.addUncommittedBytes(-s.uncommittedBytes)
 	s.table.DiscardOverlay()
-	s.unapplied = slices.Clone(s.evicted)
-	for _, entry := range s.evicted { // these evictions happened after the committed bundle, so they are still uncommitted
+	s.unappliedLogEntries = slices.Clone(s.evictionLogEntries)
+	for _, entry := range s.evictionLogEntries { // these evictions happened after the committed bundle, so they are still uncommitted
 		s.addUncommittedBytes(len(entry))
 		err = cmp.Or(err, s.updateCache(entry))
 	}

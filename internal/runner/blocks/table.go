@@ -114,7 +114,7 @@ type savedState struct {
 }
 
 func readTableHeader(from TableReader) (s savedState, err error) {
-	s = savedState{times: noTimes, iterate: from.Iterate}
+	s = savedState{times: initialTaskTimes, iterate: from.Iterate}
 	var b []byte
 	if b, s.exists, err = from.Get(timesKey, nil); err != nil || !s.exists {
 		return s, err

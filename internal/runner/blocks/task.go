@@ -24,19 +24,19 @@ type Block struct {
 }
 
 // A Task executes one key group of a stage, or one reader of a source. It consumes record batches ([Block]) and
-// advances of the watermark and processing time. [Task.Finish] ends a bundle and returns its result. A Task is not safe
+// advances of the watermark and processing time. [Task.FinishBundle] ends a bundle and returns its result. A Task is not safe
 // for concurrent use. After an error, it can only be closed.
 type Task struct {
-	job          *Job
-	task         *engine.Task
-	group        int
-	store        *backend.Store // nil for a source, and if the state is in memory only
-	spill        *spiller       // nil unless the state may spill
-	isSource     bool           // the task reads a source
-	bundles      uint64
-	loggedTimes  TaskTimes // the times last written to the log
-	snapshotNext bool      // the next log entry must be a full snapshot
-	clockSet     bool      // processing time has been set
+	job               *Job
+	task              *engine.Task
+	keyGroup          int
+	store             *backend.Store // nil for a source, and if the state is in memory only
+	spill             *spiller       // nil unless the state may spill
+	isSource          bool           // the task reads a source
+	bundleCount       uint64
+	loggedTimes       TaskTimes // the times last written to the log
+	needsFullSnapshot bool      // the next log entry must be a full snapshot
+	hasProcessingTime bool      // processing time has been set
 	// Taken is the number of records received.
 	Taken int64
 	// Live is the size in bytes of the live state when the task was opened, without the log's overwritten and deleted values.
@@ -44,9 +44,9 @@ type Task struct {
 	// snapshotHeader is the encoded logIdentity with which a full snapshot starts. pendingHeader is an encoded
 	// logIdentity that must be written with the next log entry.
 	snapshotHeader, pendingHeader []byte
-	out                           []Block
+	outputBlocks                  []Block
 	watermarkCap                  model.Timestamp // caps a source task's watermark during Finish
-	firstIdle                     bool            // the upstream task on input channel 0 is idle; see [Task.ReceiveMark]
+	firstInputIdle                bool            // the upstream task on input channel 0 is idle; see [Task.ProcessUpstreamWatermark]
 }
 
 // TaskTimes holds a task's input watermark, output watermark and processing time. A reopened task resumes from them.
@@ -121,7 +121,7 @@ func (j *Job) open(ctx context.Context, stage, group int, saved savedState, spil
 // logIdentity of the new task. Both savedIdentity and spill may be nil.
 func (j *Job) newRestorableTask(ctx context.Context, s *plan.Stage, group int, savedIdentity *logIdentity, spill *spiller) (*Task, *logIdentity, error) {
 	names := map[uint32]string{}
-	t := &Task{job: j, spill: spill, loggedTimes: noTimes, store: backend.NewStore(func(cell string) uint32 {
+	t := &Task{job: j, spill: spill, loggedTimes: initialTaskTimes, store: backend.NewStore(func(cell string) uint32 {
 		id := cellID(cell)
 		names[id] = cell
 		return id
@@ -143,7 +143,7 @@ func (j *Job) newRestorableTask(ctx context.Context, s *plan.Stage, group int, s
 // that the task has written.
 func (j *Job) NewSinkTask(ctx context.Context, stage, group int, a Attempt) (*Task, error) {
 	s := j.Plan.Stages[stage]
-	t := &Task{job: j, store: backend.NewStore(cellID, j.Groups, group, j.Groups), loggedTimes: noTimes}
+	t := &Task{job: j, store: backend.NewStore(cellID, j.Groups, group, j.Groups), loggedTimes: initialTaskTimes}
 	c := j.taskConfig(ctx, s, group, t.store)
 	c.Resumed, c.FirstPrepare, c.Owner = func(*model.Node) bool { return a.Resumed }, a.FirstPrepare, a.Owner
 	if err := t.buildEngineTask(c); err != nil {
@@ -155,7 +155,7 @@ func (j *Job) NewSinkTask(ctx context.Context, stage, group int, a Attempt) (*Ta
 	return t, nil
 }
 
-var noTimes = TaskTimes{model.MinTimestamp, model.MinTimestamp, model.MinTimestamp}
+var initialTaskTimes = TaskTimes{model.MinTimestamp, model.MinTimestamp, model.MinTimestamp}
 
 // Read creates a task that reads splits of a source. The index argument distinguishes the readers of a stage. The
 // task's watermark advances only in Finish, because each advance flushes the output, and advancing in each Poll would
@@ -182,9 +182,9 @@ func (j *Job) ResumeSourceTask(ctx context.Context, stage, index int, watermark 
 }
 
 func (t *Task) buildEngineTask(c engine.Config) (err error) {
-	t.group = c.Index
-	if t.job.calls != nil {
-		t.task, err = t.job.calls.newTask(c)
+	t.keyGroup = c.Index
+	if t.job.pendingCalls != nil {
+		t.task, err = t.job.pendingCalls.newTask(c)
 		return err
 	}
 	t.task, err = engine.NewTask(c)
@@ -229,7 +229,7 @@ func (t *Task) ProcessBlockWithCoders(data []byte, coders []engine.BatchCoder) e
 	out := t.task.Watermark()
 	t.Taken += int64(rows)
 	t.task.FilterPoison(int(data[0]), batch)
-	if err := t.task.Receive(engine.Message{Port: int(data[0]), Batch: batch, Rows: rows, Watermark: model.MinTimestamp, Idle: t.firstIdle}); err != nil {
+	if err := t.task.Receive(engine.Message{Port: int(data[0]), Batch: batch, Rows: rows, Watermark: model.MinTimestamp, Idle: t.firstInputIdle}); err != nil {
 		return err
 	}
 	return t.encodeOutputBlocks(out)
@@ -251,8 +251,8 @@ func (t *Task) AdvanceWatermark(port int, watermark model.Timestamp) error {
 
 // AdvanceProcessingTime sets the processing time. MinTimestamp has no effect.
 func (t *Task) AdvanceProcessingTime(now model.Timestamp) error {
-	if !t.clockSet && now > model.MinTimestamp { // the clock of the worker that wrote the log may have been ahead
-		t.clockSet = true
+	if !t.hasProcessingTime && now > model.MinTimestamp { // the clock of the worker that wrote the log may have been ahead
+		t.hasProcessingTime = true
 		t.task.RewindClock(now, t.loggedTimes.Now.Sub(now))
 	}
 	out := t.task.Watermark()
@@ -310,23 +310,23 @@ func (t *Task) encodeOutputBlocks(at model.Timestamp) error {
 		}
 		m.Batch.(interface{ Reset() }).Reset()
 		p.Put(m.Batch)
-		t.out = append(t.out, Block{e.Stage, e.Task, at, data})
+		t.outputBlocks = append(t.outputBlocks, Block{e.Stage, e.Task, at, data})
 	}
 	return nil
 }
 
 // TakeOutputBlocks returns the blocks emitted since the last call, so that they can be sent before a long bundle ends.
-// [Task.Finish] returns the remaining ones.
+// [Task.FinishBundle] returns the remaining ones.
 func (t *Task) TakeOutputBlocks() []Block {
-	out := t.out
-	t.out = nil
+	out := t.outputBlocks
+	t.outputBlocks = nil
 	return out
 }
 
 // RequestFullSnapshot makes the Log of the next Finish a full snapshot, which replaces the existing log.
 func (t *Task) RequestFullSnapshot() {
 	t.store.MarkAllDirty()
-	t.snapshotNext = true
+	t.needsFullSnapshot = true
 }
 
 // FullSnapshot returns a full snapshot of the state as a log, without calling user code. It must be called directly after
@@ -338,9 +338,9 @@ func (t *Task) FullSnapshot() ([]byte, error) {
 	return t.nextLogEntry(t.loggedTimes)
 }
 
-// Finish ends a bundle and returns its result.
-func (t *Task) Finish() (r BundleResult, err error) {
-	t.bundles++
+// FinishBundle ends a bundle and returns its result.
+func (t *Task) FinishBundle() (r BundleResult, err error) {
+	t.bundleCount++
 	out := t.task.Watermark()
 	if t.isSource {
 		t.task.SetUnassignedSplitsWatermark(t.watermarkCap)
@@ -354,15 +354,15 @@ func (t *Task) Finish() (r BundleResult, err error) {
 			return r, err
 		}
 	}
-	if err := t.task.InjectBarrier(t.bundles); err != nil {
+	if err := t.task.InjectBarrier(t.bundleCount); err != nil {
 		return r, err
 	}
 	if err := t.encodeOutputBlocks(out); err != nil {
 		return r, err
 	}
 	s := t.task.Snapshot()
-	r = BundleResult{Blocks: t.out, Splits: s.Splits, Ended: s.Ended, Watermark: s.Out, Prepared: s.Prepared, Quarantined: s.Quarantined, Reached: s.Watermark, Next: model.MaxTimestamp, NextNow: t.task.NextProcessingTime(), Hold: model.MaxTimestamp}
-	t.out = nil
+	r = BundleResult{Blocks: t.outputBlocks, Splits: s.Splits, Ended: s.Ended, Watermark: s.Out, Prepared: s.Prepared, Quarantined: s.Quarantined, Reached: s.Watermark, Next: model.MaxTimestamp, NextNow: t.task.NextProcessingTime(), Hold: model.MaxTimestamp}
+	t.outputBlocks = nil
 	if t.isSource {
 		return r, nil
 	}
@@ -390,14 +390,14 @@ func (t *Task) nextLogEntry(now TaskTimes) ([]byte, error) {
 	if t.spill == nil {
 		t.store.NotifyCommitted()
 	}
-	if !t.HasUnloggedEvictions() && c.Len() == 0 && now == t.loggedTimes && !t.snapshotNext {
+	if !t.HasUnloggedEvictions() && c.Len() == 0 && now == t.loggedTimes && !t.needsFullSnapshot {
 		return nil, nil
 	}
 	of := t.pendingHeader
-	if t.snapshotNext {
+	if t.needsFullSnapshot {
 		of = t.snapshotHeader
 	}
-	t.loggedTimes, t.snapshotNext, t.pendingHeader = now, false, nil
+	t.loggedTimes, t.needsFullSnapshot, t.pendingHeader = now, false, nil
 	return newLogEntry(now, of, &c), nil
 }
 

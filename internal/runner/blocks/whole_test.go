@@ -27,7 +27,7 @@ func TestLaterBundlesFollowTheWholeStateAsWellAsTheLog(t *testing.T) {
 		}
 		bundle := func(task *blocks.Task) []byte {
 			must(task.ProcessBlock(b.Data))
-			r, err := task.Finish()
+			r, err := task.FinishBundle()
 			must(err)
 			return r.Log
 		}

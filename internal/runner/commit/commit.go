@@ -24,37 +24,37 @@ type Attempt struct {
 type Outcome int
 
 const (
-	// Done means that the output is committed.
-	Done Outcome = iota
+	// Committed means that the output is committed.
+	Committed Outcome = iota
 	// Failed means that the commit failed, but a retry may succeed.
 	Failed
-	// Lost means that output was deleted before its commit. Retrying cannot help.
-	Lost
-	// Discarded means that output was lost, and the user has allowed the loss.
-	Discarded
-	// Consumed means that the output is missing, but is assumed to have been committed earlier and then deleted by its
+	// OutputLost means that output was deleted before its commit. Retrying cannot help.
+	OutputLost
+	// OutputLossAccepted means that output was lost, and the user has allowed the loss.
+	OutputLossAccepted
+	// AssumedCommitted means that the output is missing, but is assumed to have been committed earlier and then deleted by its
 	// consumers.
-	Consumed
+	AssumedCommitted
 )
 
-// misplacedOutputError marks the error of a sink that may find its output later, for example once a disk is mounted.
-type misplacedOutputError interface{ Misplaced() }
+// temporarilyMissingOutputError marks the error of a sink that may find its output later, for example once a disk is mounted.
+type temporarilyMissingOutputError interface{ Misplaced() }
 
 // Classify returns the outcome of a Commit call that returned err, and which output is missing, if any.
 func Classify(err error, a Attempt) (Outcome, *sink.MissingOutputError) {
 	missing, ok := errors.AsType[*sink.MissingOutputError](err)
 	switch {
 	case err == nil:
-		return Done, nil
+		return Committed, nil
 	case !ok, MayFindOutputLater(err) && !a.AllowLoss && !a.Relocated:
 		return Failed, missing
 	case !missing.Lost && !a.First:
-		return Consumed, missing
+		return AssumedCommitted, missing
 	case a.AllowLoss:
-		return Discarded, missing
+		return OutputLossAccepted, missing
 	}
-	return Lost, missing
+	return OutputLost, missing
 }
 
 // MayFindOutputLater reports whether the sink may find the missing output later.
-func MayFindOutputLater(err error) bool { return errors.As(err, new(misplacedOutputError)) }
+func MayFindOutputLater(err error) bool { return errors.As(err, new(temporarilyMissingOutputError)) }

@@ -20,15 +20,15 @@ func TestClassify(t *testing.T) {
 		a    Attempt
 		want Outcome
 	}{
-		"success":                          {nil, Attempt{First: true}, Done},
+		"success":                          {nil, Attempt{First: true}, Committed},
 		"any other error":                  {errors.New("disk full"), Attempt{AllowLoss: true}, Failed},
-		"missing at the first commit":      {missing, Attempt{First: true}, Lost},
-		"missing at a repeated commit":     {missing, Attempt{}, Consumed},
-		"known to be uncommitted":          {lost, Attempt{}, Lost},
-		"loss allowed":                     {lost, Attempt{AllowLoss: true}, Discarded},
+		"missing at the first commit":      {missing, Attempt{First: true}, OutputLost},
+		"missing at a repeated commit":     {missing, Attempt{}, AssumedCommitted},
+		"known to be uncommitted":          {lost, Attempt{}, OutputLost},
+		"loss allowed":                     {lost, Attempt{AllowLoss: true}, OutputLossAccepted},
 		"disk not mounted":                 {unmounted{missing}, Attempt{First: true}, Failed},
-		"disk not mounted, loss allowed":   {unmounted{missing}, Attempt{First: true, AllowLoss: true}, Discarded},
-		"prepared for an earlier location": {unmounted{missing}, Attempt{First: true, Relocated: true}, Lost},
+		"disk not mounted, loss allowed":   {unmounted{missing}, Attempt{First: true, AllowLoss: true}, OutputLossAccepted},
+		"prepared for an earlier location": {unmounted{missing}, Attempt{First: true, Relocated: true}, OutputLost},
 	} {
 		if got, _ := Classify(tc.err, tc.a); got != tc.want {
 			t.Errorf("%s: got outcome %d, want %d", name, got, tc.want)

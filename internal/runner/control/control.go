@@ -68,10 +68,10 @@ var ErrNotRunning = errors.New("no running process responds on this state direct
 
 // A Server serves control requests until it is closed.
 type Server struct {
-	file, socketDir string
-	listener        net.Listener
-	handler         func(Request) Response
-	conns           sync.WaitGroup
+	addressFile, socketDir string
+	listener               net.Listener
+	handler                func(Request) Response
+	conns                  sync.WaitGroup
 }
 
 // Listen serves requests for the state directory dir, which the process must have locked. It first removes any files
@@ -83,10 +83,10 @@ func Listen(dir string, answer func(Request) Response) (*Server, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &Server{file: filepath.Join(dir, fileName), socketDir: folder, handler: answer}
+	s := &Server{addressFile: filepath.Join(dir, fileName), socketDir: folder, handler: answer}
 	path := filepath.Join(folder, "control")
 	if s.listener, err = net.Listen("unix", path); err == nil {
-		if err = os.WriteFile(s.file, []byte(path+"\n"), 0o644); err == nil {
+		if err = os.WriteFile(s.addressFile, []byte(path+"\n"), 0o644); err == nil {
 			s.conns.Add(1)
 			go s.serve()
 			return s, nil
@@ -151,7 +151,7 @@ func (s *Server) handle(conn net.Conn) {
 func (s *Server) Close() error {
 	err := s.listener.Close()
 	s.conns.Wait()
-	return errors.Join(err, os.RemoveAll(s.socketDir), os.Remove(s.file))
+	return errors.Join(err, os.RemoveAll(s.socketDir), os.Remove(s.addressFile))
 }
 
 // SendRequest sends q to the process that runs on the state directory dir, and waits for the response.

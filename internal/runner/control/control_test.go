@@ -77,15 +77,15 @@ func TestTheSocketOfAKilledProcessIsIgnored(t *testing.T) {
 	_ = killed.Close() // this server's files were already removed
 }
 
-// A crowded is a listener whose Accept fails for lack of file descriptors until a given time.
-type crowded struct {
+// A fdExhaustedListener is a listener whose Accept fails for lack of file descriptors until a given time.
+type fdExhaustedListener struct {
 	net.Listener
 	until time.Time
 	conns chan net.Conn
 	tried int
 }
 
-func (c *crowded) Accept() (net.Conn, error) {
+func (c *fdExhaustedListener) Accept() (net.Conn, error) {
 	c.tried++
 	if time.Now().Before(c.until) {
 		return nil, &net.OpError{Op: "accept", Err: syscall.EMFILE}
@@ -99,7 +99,7 @@ func (c *crowded) Accept() (net.Conn, error) {
 // The process has too many open files for a minute. After that, the server must respond again.
 func TestAServerOutlivesAFailedAccept(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := &crowded{until: time.Now().Add(time.Minute), conns: make(chan net.Conn)}
+		l := &fdExhaustedListener{until: time.Now().Add(time.Minute), conns: make(chan net.Conn)}
 		s := &Server{listener: l, handler: func(Request) Response { return Response{Checkpoint: 7} }}
 		ended := make(chan struct{})
 		s.conns.Add(1)

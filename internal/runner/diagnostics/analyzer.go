@@ -22,8 +22,8 @@ const (
 	hangThreshold = 10 * time.Second
 	// stallThreshold applies to a stalled watermark and to a split that produces no elements.
 	stallThreshold = 30 * time.Second
-	// stuckThreshold is how long a hang may last before the health check fails.
-	stuckThreshold = 5 * time.Minute
+	// unhealthyHangThreshold is how long a hang may last before the health check fails.
+	unhealthyHangThreshold = 5 * time.Minute
 )
 
 // A TaskSnapshot is a snapshot of a task's status.
@@ -55,37 +55,37 @@ type Observation struct {
 // An Analyzer derives diagnostics from observations of a job, across all attempts. It takes the time from the
 // reports and never reads a clock. It is not safe for concurrent use.
 type Analyzer struct {
-	plan             *plan.Plan
-	log              *slog.Logger
-	logged           map[diagnosticKey]*lastLogMessage
-	diagnosticStarts map[diagnosticKey]time.Time // start times of the current diagnostics
+	plan                 *plan.Plan
+	log                  *slog.Logger
+	lastLogMessages      map[diagnosticKey]*lastLogMessage
+	diagnosticStartTimes map[diagnosticKey]time.Time // start times of the current diagnostics
 
 	// State of the current attempt.
-	attempt         int
-	samples         []counterSample        // samples of the last minute, oldest first
-	localTasks      []int                  // indexes of the local tasks that the samples cover
-	stageWatermarks []watermarkObservation // by stage
-	calls           map[[2]int]oldestPendingCall
-	splits          map[splitID]*splitThroughput
-	lags            lagHistory
-	bursts          map[[2]int]*burstRateEstimator // keyed by source and target stage IDs; the key (s, s) holds the rate of stage s itself
+	attempt             int
+	samples             []counterSample        // samples of the last minute, oldest first
+	localTasks          []int                  // indexes of the local tasks that the samples cover
+	stageWatermarks     []watermarkObservation // by stage
+	oldestPendingCalls  map[[2]int]oldestPendingCall
+	splitThroughputs    map[splitID]*splitThroughput
+	lags                lagHistory
+	burstRateEstimators map[[2]int]*burstRateEstimator // keyed by source and target stage IDs; the key (s, s) holds the rate of stage s itself
 }
 
 // A counterSample holds the counters of one observation.
 type counterSample struct {
-	at              time.Time
-	elements, edges []int64
-	watermarks      []model.Timestamp
-	busy            [][]time.Duration
-	groupings       []runners.GroupingReport
-	read            map[string]source.Progress
+	at                                    time.Time
+	stageElementCounts, edgeElementCounts []int64
+	watermarks                            []model.Timestamp
+	taskBusyTimes                         [][]time.Duration
+	aggregationReports                    []runners.GroupingReport
+	sourceProgress                        map[string]source.Progress
 }
 
 // A watermarkObservation is a stage's watermark and the time at which it last changed. For a source or a side-input
 // lookup, it is the output watermark. For other stages, it is the input watermark.
 type watermarkObservation struct {
-	at    model.Timestamp
-	since time.Time
+	watermark model.Timestamp
+	since     time.Time
 }
 
 // An oldestPendingCall is the oldest pending call of a task.
@@ -97,8 +97,8 @@ type oldestPendingCall struct {
 type splitID struct{ source, id string }
 
 type splitThroughput struct {
-	last   time.Time      // arrival of the last element
-	counts []counterValue // element counts of the last ten seconds
+	lastElementAt time.Time      // arrival of the last element
+	counts        []counterValue // element counts of the last ten seconds
 }
 
 type counterValue struct {
@@ -108,7 +108,7 @@ type counterValue struct {
 
 // NewAnalyzer returns an Analyzer for a job that executes pl.
 func NewAnalyzer(pl *plan.Plan, log *slog.Logger) *Analyzer {
-	return &Analyzer{plan: pl, log: log, logged: map[diagnosticKey]*lastLogMessage{}}
+	return &Analyzer{plan: pl, log: log, lastLogMessages: map[diagnosticKey]*lastLogMessage{}}
 }
 
 // An Analysis is an immutable report that includes an Analyzer's results.
@@ -127,7 +127,7 @@ func (j *Analyzer) resetIfTasksMoved(tasks [][]TaskSnapshot) {
 	}
 	if !slices.Equal(here, j.localTasks) {
 		j.localTasks, j.samples, j.lags = here, nil, lagHistory{}
-		clear(j.bursts)
+		clear(j.burstRateEstimators)
 	}
 }
 
@@ -135,9 +135,9 @@ func (j *Analyzer) resetIfTasksMoved(tasks [][]TaskSnapshot) {
 func (j *Analyzer) Analyze(s Observation) *Analysis {
 	if s.Tasks == nil || s.Report.Restart.Restarts != j.attempt || j.stageWatermarks == nil {
 		j.attempt, j.samples, j.stageWatermarks = s.Report.Restart.Restarts, nil, make([]watermarkObservation, len(j.plan.Stages))
-		j.calls, j.splits, j.lags, j.bursts = map[[2]int]oldestPendingCall{}, nil, lagHistory{}, map[[2]int]*burstRateEstimator{}
+		j.oldestPendingCalls, j.splitThroughputs, j.lags, j.burstRateEstimators = map[[2]int]oldestPendingCall{}, nil, lagHistory{}, map[[2]int]*burstRateEstimator{}
 	}
-	t := &analysisPass{Analyzer: j, Observation: s, now: s.Report.Now, holders: map[[2]int]engine.HoldCause{}}
+	t := &analysisPass{Analyzer: j, Observation: s, now: s.Report.Now, holdCauseByTask: map[[2]int]engine.HoldCause{}}
 	if s.Tasks != nil {
 		j.resetIfTasksMoved(s.Tasks)
 		t.recordSample()
@@ -189,27 +189,27 @@ func (v *Analysis) Add(r *runners.Report, working bool) {
 type analysisPass struct {
 	*Analyzer
 	Observation
-	now          time.Time
-	cachedChains []holdChain
-	holders      map[[2]int]engine.HoldCause // by stage and task
+	now                    time.Time
+	cachedDelayCauseChains []delayCauseChain
+	holdCauseByTask        map[[2]int]engine.HoldCause // by stage and task
 }
 
 func (t *analysisPass) recordSample() {
 	r := &t.Report
-	x := counterSample{at: t.now, groupings: r.ThisAttempt().Groupings, read: map[string]source.Progress{}}
+	x := counterSample{at: t.now, aggregationReports: r.ThisAttempt().Groupings, sourceProgress: map[string]source.Progress{}}
 	for id, s := range r.Stages {
 		busy := make([]time.Duration, len(t.Tasks[id]))
 		for i, task := range t.Tasks[id] {
 			busy[i] = task.Busy + task.InStep
 		}
-		x.elements, x.busy = append(x.elements, s.Elements), append(x.busy, busy)
+		x.stageElementCounts, x.taskBusyTimes = append(x.stageElementCounts, s.Elements), append(x.taskBusyTimes, busy)
 		x.watermarks = append(x.watermarks, s.Watermark)
 	}
 	for _, e := range r.Edges {
-		x.edges = append(x.edges, e.Elements)
+		x.edgeElementCounts = append(x.edgeElementCounts, e.Elements)
 	}
 	for _, s := range r.Sources {
-		x.read[s.Name] = source.Progress{Done: s.Done, Total: s.Total}
+		x.sourceProgress[s.Name] = source.Progress{Done: s.Done, Total: s.Total}
 	}
 	if t.samples == nil && (r.Member == nil || r.Elapsed < rateWindow) { // do not date the first sample back if a Kafka worker may have long had no key groups
 		t.samples = []counterSample{x.initialSample(t.now.Add(-r.Elapsed))}
@@ -222,9 +222,9 @@ func (t *analysisPass) recordSample() {
 
 // initialSample returns the sample for the start of the attempt, with unknown source progress and watermarks.
 func (x counterSample) initialSample(at time.Time) counterSample {
-	z := counterSample{at: at, watermarks: slices.Repeat([]model.Timestamp{model.MinTimestamp}, len(x.watermarks)), elements: make([]int64, len(x.elements)), edges: make([]int64, len(x.edges)), groupings: make([]runners.GroupingReport, len(x.groupings))}
-	for _, tasks := range x.busy {
-		z.busy = append(z.busy, make([]time.Duration, len(tasks)))
+	z := counterSample{at: at, watermarks: slices.Repeat([]model.Timestamp{model.MinTimestamp}, len(x.watermarks)), stageElementCounts: make([]int64, len(x.stageElementCounts)), edgeElementCounts: make([]int64, len(x.edgeElementCounts)), aggregationReports: make([]runners.GroupingReport, len(x.aggregationReports))}
+	for _, tasks := range x.taskBusyTimes {
+		z.taskBusyTimes = append(z.taskBusyTimes, make([]time.Duration, len(tasks)))
 	}
 	return z
 }
@@ -251,12 +251,12 @@ func (t *analysisPass) computeRates() {
 	limits := -1
 	for id := range r.Stages {
 		s := &r.Stages[id]
-		s.PerSecond = float64(is.elements[id]-was.elements[id]) / seconds
+		s.PerSecond = float64(is.stageElementCounts[id]-was.stageElementCounts[id]) / seconds
 		if t.followsExchange(id) {
 			s.PerSecond = t.burstRate(id, id).update(t.now, s.Elements, s.PerSecond)
 		}
-		for i, busy := range is.busy[id] {
-			s.Busiest = max(s.Busiest, min(1, (busy-was.busy[id][i]).Seconds()/seconds))
+		for i, busy := range is.taskBusyTimes[id] {
+			s.Busiest = max(s.Busiest, min(1, (busy-was.taskBusyTimes[id][i]).Seconds()/seconds))
 		}
 		if s.Busiest > 0 && (limits < 0 || s.Busiest > r.Stages[limits].Busiest) {
 			limits = id
@@ -267,7 +267,7 @@ func (t *analysisPass) computeRates() {
 	}
 	for i := range r.Edges {
 		e := &r.Edges[i]
-		e.PerSecond = float64(is.edges[i]-was.edges[i]) / seconds
+		e.PerSecond = float64(is.edgeElementCounts[i]-was.edgeElementCounts[i]) / seconds
 		if t.plan.Stages[e.From].Head.Class != model.Source {
 			e.PerSecond = t.burstRate(e.From, e.To).update(t.now, e.Elements, e.PerSecond)
 		}
@@ -284,10 +284,10 @@ func (t *analysisPass) followsExchange(stage int) bool {
 
 func (t *analysisPass) burstRate(from, to int) *burstRateEstimator {
 	key := [2]int{from, to}
-	if t.bursts[key] == nil {
-		t.bursts[key] = new(burstRateEstimator)
+	if t.burstRateEstimators[key] == nil {
+		t.burstRateEstimators[key] = new(burstRateEstimator)
 	}
-	return t.bursts[key]
+	return t.burstRateEstimators[key]
 }
 
 func (t *analysisPass) trackWatermarks() {
@@ -299,7 +299,7 @@ func (t *analysisPass) trackWatermarks() {
 				at = in
 			}
 		}
-		if m := &t.stageWatermarks[id]; at != m.at || m.since.IsZero() {
+		if m := &t.stageWatermarks[id]; at != m.watermark || m.since.IsZero() {
 			*m = watermarkObservation{at, t.now}
 		}
 	}
@@ -309,12 +309,12 @@ func (t *analysisPass) trackPendingCalls() {
 	for id, tasks := range t.Tasks {
 		var all runners.CallsReport
 		for i, task := range tasks {
-			c := t.calls[[2]int{id, i}]
+			c := t.oldestPendingCalls[[2]int{id, i}]
 			if c.Of != task.Calls.Of || c.Oldest != task.Calls.Oldest {
 				c.since = t.now
 			}
 			c.PendingCallStats = task.Calls
-			t.calls[[2]int{id, i}] = c
+			t.oldestPendingCalls[[2]int{id, i}] = c
 			if all.Waiting += c.Waiting; c.Of != nil && t.now.Sub(c.since) >= all.Oldest {
 				all.Name, all.Oldest = c.Of.Name, t.now.Sub(c.since)
 			}
@@ -331,26 +331,26 @@ func (t *analysisPass) trackSplits() {
 		stage := t.stageOf(src.Name)
 		// A split is not reported as silent (producing no elements) if its source is bounded or cannot read because of
 		// backpressure or a hang.
-		reads := isUnbounded(t.plan.Stages[stage].Head) && t.Report.Stages[stage].Blocked == 0 && t.hungTaskHoldLink(stage) == nil &&
-			(t.Report.Member == nil || t.lastHungTaskHoldLink() == nil) // on Kafka, any hang blocks the source: all stages of a key group share one goroutine
+		reads := isUnbounded(t.plan.Stages[stage].Head) && t.Report.Stages[stage].Blocked == 0 && t.explainHungTask(stage) == nil &&
+			(t.Report.Member == nil || t.explainMostDownstreamHang() == nil) // on Kafka, any hang blocks the source: all stages of a key group share one goroutine
 		for i := range src.Splits {
 			x := &src.Splits[i]
-			w := t.splits[splitID{src.Name, x.ID}]
+			w := t.splitThroughputs[splitID{src.Name, x.ID}]
 			if w == nil || x.Elements < w.counts[len(w.counts)-1].n { // the split is new, or was reassigned to a task, which restarts its element count
-				w = &splitThroughput{last: t.now}
+				w = &splitThroughput{lastElementAt: t.now}
 			}
 			watched[splitID{src.Name, x.ID}] = w
-			x.PerSecond, x.Last = w.record(t.now, x.Elements), w.last
-			x.Silent = reads && !x.Idle && x.Total <= x.Done && t.now.Sub(w.last) >= stallThreshold && t.now.Sub(t.watermarkStalledSince(stage)) >= stallThreshold
+			x.PerSecond, x.Last = w.record(t.now, x.Elements), w.lastElementAt
+			x.Silent = reads && !x.Idle && x.Total <= x.Done && t.now.Sub(w.lastElementAt) >= stallThreshold && t.now.Sub(t.watermarkStalledSince(stage)) >= stallThreshold
 		}
 	}
-	t.splits = watched
+	t.splitThroughputs = watched
 }
 
 // record adds the split's current element count, and returns its throughput.
 func (w *splitThroughput) record(now time.Time, elements int64) float64 {
 	if n := len(w.counts); n > 0 && elements > w.counts[n-1].n {
-		w.last = now
+		w.lastElementAt = now
 	}
 	for len(w.counts) > 1 && now.Sub(w.counts[1].at) >= rateWindow {
 		w.counts = w.counts[1:]
@@ -366,14 +366,14 @@ func (w *splitThroughput) record(now time.Time, elements int64) float64 {
 // the clock, as with a scheduled source, is not expected to advance until the clock reaches it.
 func (t *analysisPass) watermarkStalledSince(stage int) time.Time {
 	m := t.stageWatermarks[stage]
-	if m.at < model.EndOfGlobalWindow && m.at > model.TimestampOf(m.since) {
-		return min(m.at, model.TimestampOf(t.now)).Time()
+	if m.watermark < model.EndOfGlobalWindow && m.watermark > model.TimestampOf(m.since) {
+		return min(m.watermark, model.TimestampOf(t.now)).Time()
 	}
 	return m.since
 }
 
-// oldestCallLimits returns the timeout and attempt limits of the transform that has the stage's oldest pending async call.
-func (t *analysisPass) oldestCallLimits(stage int) engine.CallLimits {
+// limitsOfOldestCall returns the timeout and attempt limits of the transform that has the stage's oldest pending async call.
+func (t *analysisPass) limitsOfOldestCall(stage int) engine.CallLimits {
 	for _, task := range t.Tasks[stage] {
 		if of := task.Calls.Of; of != nil && of.Name == t.Report.Stages[stage].Calls.Name {
 			return task.Calls.CallLimits
@@ -427,13 +427,13 @@ func (j *Analyzer) logDiagnostics(findings []runners.Diagnostic, now time.Time) 
 		}
 		s := diagnosticKey{f.Kind, f.Subject}
 		found[s] = true
-		if was := j.logged[s]; was != nil && now.Sub(was.at) < relogAfter || j.isNeverAdvancedWatermark(f) {
+		if was := j.lastLogMessages[s]; was != nil && now.Sub(was.at) < relogAfter || j.isNeverAdvancedWatermark(f) {
 			continue
 		}
-		j.logged[s] = &lastLogMessage{f.What, now, true}
+		j.lastLogMessages[s] = &lastLogMessage{f.What, now, true}
 		j.log.Warn(f.What, "finding", string(f.Kind), "since", f.Since.UTC().Truncate(time.Second), "why", f.Why, "to do", strings.Join(f.ToDo, " "))
 	}
-	for s, was := range j.logged {
+	for s, was := range j.lastLogMessages {
 		if was.unresolved && !found[s] {
 			was.unresolved = false
 			j.log.Info("problem resolved", "finding", string(s.kind), "was", was.summary)
@@ -444,5 +444,5 @@ func (j *Analyzer) logDiagnostics(findings []runners.Diagnostic, now time.Time) 
 // isNeverAdvancedWatermark reports whether diagnostic f concerns a source watermark that has never advanced.
 // [WarningLogger] already logs that problem.
 func (j *Analyzer) isNeverAdvancedWatermark(f runners.Diagnostic) bool {
-	return f.Kind == runners.WatermarkStalled && j.stageWatermarks[f.Stage].at == model.MinTimestamp && j.plan.Stages[f.Stage].Head.Class == model.Source
+	return f.Kind == runners.WatermarkStalled && j.stageWatermarks[f.Stage].watermark == model.MinTimestamp && j.plan.Stages[f.Stage].Head.Class == model.Source
 }

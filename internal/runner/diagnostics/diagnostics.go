@@ -22,7 +22,7 @@ func (t *analysisPass) diagnostics() []runners.Diagnostic {
 	list := slices.Concat(t.jobFailureDiagnostics(), t.hungCommitDiagnostics(), t.checkpointFailureDiagnostics())
 	if t.Tasks != nil {
 		list = slices.Concat(list, t.hungStageDiagnostics(), t.stalledWatermarkDiagnostics(), t.lateDropDiagnostics())
-		if t.lastHungTaskHoldLink() == nil {
+		if t.explainMostDownstreamHang() == nil {
 			list = slices.Concat(list, t.hotKeyDiagnostics(), t.laggingSourceDiagnostics())
 		}
 		list = append(list, t.resultLagDiagnostics(list)...)
@@ -32,10 +32,10 @@ func (t *analysisPass) diagnostics() []runners.Diagnostic {
 	for i := range list {
 		f := &list[i]
 		s := diagnosticKey{f.Kind, f.Subject}
-		f.Since = cmp.Or(t.diagnosticStarts[s], f.Since, t.now)
+		f.Since = cmp.Or(t.diagnosticStartTimes[s], f.Since, t.now)
 		since[s] = f.Since
 	}
-	t.diagnosticStarts = since
+	t.diagnosticStartTimes = since
 	slices.SortStableFunc(list, func(a, b runners.Diagnostic) int { return strings.Compare(string(b.Severity), string(a.Severity)) })
 	return list
 }
@@ -115,7 +115,7 @@ func (t *analysisPass) hungCommitDiagnostics() (list []runners.Diagnostic) {
 	for _, c := range t.Report.Commits {
 		if age := t.now.Sub(c.Committing); !c.Committing.IsZero() && age >= hangThreshold {
 			list = append(list, runners.Diagnostic{
-				Kind: runners.CommitHangs, Severity: runners.SeverityError, Subject: c.Sink, Stage: t.stageOf(c.Sink), Since: c.Committing, Stuck: age >= stuckThreshold,
+				Kind: runners.CommitHangs, Severity: runners.SeverityError, Subject: c.Sink, Stage: t.stageOf(c.Sink), Since: c.Committing, Stuck: age >= unhealthyHangThreshold,
 				What: "Nothing is committed: the sink " + c.Sink + " does not respond",
 				Why:  fmt.Sprintf("Its commit of %s has hung since %s, and no other checkpoint starts until it returns. No new results become visible. Nothing is lost.", t.describeRestorePoint(), t.formatClockTime(c.Committing)),
 				ToDo: []string{
@@ -159,7 +159,7 @@ func (t *analysisPass) uploadFailureDiagnostics() []runners.Diagnostic {
 
 func (t *analysisPass) hungStageDiagnostics() (list []runners.Diagnostic) {
 	for _, s := range slices.Backward(t.plan.Stages) {
-		switch l := t.hungTaskHoldLink(s.ID); {
+		switch l := t.explainHungTask(s.ID); {
 		case l == nil:
 		case l.Kind == runners.CallLink:
 			list = append(list, t.hungCallDiagnostic(l))
@@ -171,12 +171,12 @@ func (t *analysisPass) hungStageDiagnostics() (list []runners.Diagnostic) {
 }
 
 func (t *analysisPass) hungCallDiagnostic(l *runners.Link) runners.Diagnostic {
-	age, limits := t.Report.Stages[l.Stage].Calls.Oldest, t.oldestCallLimits(l.Stage)
+	age, limits := t.Report.Stages[l.Stage].Calls.Oldest, t.limitsOfOldestCall(l.Stage)
 	// The call does not count as stuck until it has had time for all of its retries. The backoff between attempts is at
 	// most a minute.
 	allowed := float64(limits.Attempts)*limits.Timeout.Seconds() + float64(limits.Attempts-1)*time.Minute.Seconds()
 	f := runners.Diagnostic{
-		Kind: runners.CallHangs, Severity: runners.SeverityError, Subject: l.Name, Stage: l.Stage, Since: t.now.Add(-age), Stuck: (age - stuckThreshold).Seconds() >= allowed,
+		Kind: runners.CallHangs, Severity: runners.SeverityError, Subject: l.Name, Stage: l.Stage, Since: t.now.Add(-age), Stuck: (age - unhealthyHangThreshold).Seconds() >= allowed,
 		What: "Results are blocked: the service called by " + l.Name + " does not respond",
 		Why:  l.Text + " It holds back the watermark, and reading stops at the concurrency limit. Nothing is lost.",
 		ToDo: []string{"Check the service that " + t.nameWithLocation(l.Name) + " calls. Once it responds, the job continues automatically."},
@@ -195,7 +195,7 @@ func (t *analysisPass) hungTaskDiagnostic(stage int) runners.Diagnostic {
 		harm = "So " + t.describeTask(slices.IndexFunc(t.Tasks[stage], func(x TaskSnapshot) bool { return x.InStep == age })) + " is stalled."
 	}
 	return runners.Diagnostic{
-		Kind: runners.StepHangs, Severity: runners.SeverityError, Subject: names[0], Stage: stage, Since: t.now.Add(-age), Stuck: age >= stuckThreshold,
+		Kind: runners.StepHangs, Severity: runners.SeverityError, Subject: names[0], Stage: stage, Since: t.now.Add(-age), Stuck: age >= unhealthyHangThreshold,
 		What: "Results are blocked: code in the stage " + names[0] + " does not return, or has become very slow",
 		Why:  fmt.Sprintf("A task has been in one scheduling step since %s: in your code, a source or a sink of %s. %s Nothing is lost.", t.formatClockTime(t.now.Add(-age)), strings.Join(names, ", "), harm),
 		ToDo: []string{
@@ -208,7 +208,7 @@ func (t *analysisPass) hungTaskDiagnostic(stage int) runners.Diagnostic {
 // stalledWatermarkDiagnostics returns one diagnostic per root cause of a stalled watermark. Each diagnostic names the
 // first aggregation that is blocked by that cause.
 func (t *analysisPass) stalledWatermarkDiagnostics() (list []runners.Diagnostic) {
-	for _, c := range t.holdChains() {
+	for _, c := range t.delayCauseChains() {
 		cause := c.cause()
 		if !c.Stands || slices.ContainsFunc(list, func(f runners.Diagnostic) bool { return f.Stage == cause.Stage }) {
 			continue
@@ -289,7 +289,7 @@ func (t *analysisPass) describeStalledSource(f *runners.Diagnostic, waits *model
 
 // lateDropDiagnostics reports the elements dropped as late in the last minute. A share of 1% or more is an error.
 func (t *analysisPass) lateDropDiagnostics() (list []runners.Diagnostic) {
-	before := t.sampleOlderThan(time.Minute).groupings
+	before := t.sampleOlderThan(time.Minute).aggregationReports
 	for i, g := range t.Report.ThisAttempt().Groupings {
 		was, stage := before[i], t.stageOf(g.Name)
 		n, all := g.Dropped-was.Dropped, g.Dropped+g.Late+g.OnTime-was.Dropped-was.Late-was.OnTime
@@ -342,7 +342,7 @@ func (t *analysisPass) laggingSourceDiagnostics() (list []runners.Diagnostic) {
 		}
 		why := t.describeBacklog(src, stage)
 		// A backpressured source reads in bursts, and updates its backlog only when it reads.
-		_, found := t.diagnosticStarts[diagnosticKey{runners.FallsBehind, src.Name}]
+		_, found := t.diagnosticStartTimes[diagnosticKey{runners.FallsBehind, src.Name}]
 		if lost := t.watermarkLagGrowth(limits); why == "" && (lost >= hangThreshold && src.Done < src.Total || lost > 0 && found) {
 			why = "The job's event time advances more slowly than the clock."
 		}
@@ -362,14 +362,14 @@ func (t *analysisPass) laggingSourceDiagnostics() (list []runners.Diagnostic) {
 func (t *analysisPass) describeBacklog(src runners.SourceReport, stage int) string {
 	was := t.sampleOlderThan(stallThreshold)
 	passed := t.now.Sub(was.at)
-	first, known := was.read[src.Name]
+	first, known := was.sourceProgress[src.Name]
 	if !known || passed < stallThreshold {
 		return ""
 	}
-	if s := t.Report.Stages[stage]; s.Blocked > 0 && s.Elements == was.elements[stage] { // the reported backlog is stale, because only a read updates it
+	if s := t.Report.Stages[stage]; s.Blocked > 0 && s.Elements == was.stageElementCounts[stage] { // the reported backlog is stale, because only a read updates it
 		return "Backpressure has kept it from reading for " + formatDuration(passed) + "."
 	}
-	now, between := source.Progress{Done: src.Done, Total: src.Total}, t.sampleOlderThan(stallThreshold / 2).read[src.Name]
+	now, between := source.Progress{Done: src.Done, Total: src.Total}, t.sampleOlderThan(stallThreshold / 2).sourceProgress[src.Name]
 	left := func(p source.Progress) int64 { return p.Total - p.Done }
 	grows := left(first) < left(between) && left(between) < left(now)
 	if !grows || now.Done <= first.Done {
@@ -400,7 +400,7 @@ func (t *analysisPass) addBottleneck(f *runners.Diagnostic, busiest int) {
 		if x.Calls != nil && s.Busiest < 0.5 {
 			f.Stage, f.What = id, "The job falls behind "+f.Subject+": the calls of "+x.Calls.Name+" limit it"
 			f.ToDo = []string{"Allow more concurrent calls: raise `AtOnce` in " + t.nameWithLocation(x.Calls.Name) + ", if the service can handle them."}
-			if t.oldestCallLimits(id).Paced {
+			if t.limitsOfOldestCall(id).Paced {
 				f.What = "The job falls behind " + f.Subject + ": " + x.Calls.Name + " limits it"
 				f.ToDo = []string{"No action is needed if the input rate will drop again. Otherwise raise the rate of " + t.nameWithLocation(x.Calls.Name) + "."}
 			}

@@ -38,8 +38,8 @@ func (o Output) uncertainReplayReason() string {
 	return ""
 }
 
-// Unbounded reports whether any upstream source is unbounded.
-func (o Output) Unbounded() bool { return slices.ContainsFunc(o.Sources, isUnbounded) }
+// HasUnboundedInput reports whether any upstream source is unbounded.
+func (o Output) HasUnboundedInput() bool { return slices.ContainsFunc(o.Sources, isUnbounded) }
 
 // Guarantees returns the guarantee of each output of p, in pipeline order. The runner supplies guaranteeOf, which
 // classifies one output.
@@ -79,11 +79,11 @@ func GuaranteeWithRestore(o Output, again, otherwise string) (runners.Level, str
 	return runners.ExactlyOnce, otherwise
 }
 
-// Explain prints the stages of pl, followed by the guarantees:
+// ExplainPlan prints the stages of pl, followed by the guarantees:
 //
 //	guarantees
 //	  Write: exactly once: all output is committed when the input ends, or none is
-func Explain(pl *plan.Plan, list []runners.Guarantee) string {
+func ExplainPlan(pl *plan.Plan, list []runners.Guarantee) string {
 	var b strings.Builder
 	b.WriteString(pl.Explain())
 	if len(list) > 0 {

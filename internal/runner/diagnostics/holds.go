@@ -17,26 +17,26 @@ import (
 // This file determines what holds results back. It follows the lowest watermark upstream, from the waiting window to
 // the responsible split, timer, call or task.
 
-// A holdChain explains why a stage's results are delayed. Each link of the chain names something that the previous link
+// A delayCauseChain explains why a stage's results are delayed. Each link of the chain names something that the previous link
 // waits for, and the last link is the root cause.
-type holdChain struct {
+type delayCauseChain struct {
 	runners.Hold
 	stage *plan.Stage
 }
 
-func (c *holdChain) cause() runners.Link { return c.Links[len(c.Links)-1] }
+func (c *delayCauseChain) cause() runners.Link { return c.Links[len(c.Links)-1] }
 
 func (t *analysisPass) watermarkHolds() (list []runners.Hold) {
-	for _, c := range t.holdChains() {
+	for _, c := range t.delayCauseChains() {
 		list = append(list, c.Hold)
 	}
 	return list
 }
 
-// holdChains returns a hold chain for each aggregation, and for each source whose stage has a sink.
-func (t *analysisPass) holdChains() []holdChain {
-	if t.cachedChains != nil {
-		return t.cachedChains
+// delayCauseChains returns a hold chain for each aggregation, and for each source whose stage has a sink.
+func (t *analysisPass) delayCauseChains() []delayCauseChain {
+	if t.cachedDelayCauseChains != nil {
+		return t.cachedDelayCauseChains
 	}
 	for _, s := range t.plan.Stages {
 		if engine.QueryableTableInfoOf(s.Head) != nil {
@@ -50,23 +50,23 @@ func (t *analysisPass) holdChains() []holdChain {
 			}
 			name = s.Body[i].Name
 		}
-		if c := (holdChain{t.watermarkHold(s, name), s}); c.Links != nil {
-			t.cachedChains = append(t.cachedChains, c)
+		if c := (delayCauseChain{t.watermarkHold(s, name), s}); c.Links != nil {
+			t.cachedDelayCauseChains = append(t.cachedDelayCauseChains, c)
 		}
 	}
-	return t.cachedChains
+	return t.cachedDelayCauseChains
 }
 
 func (t *analysisPass) watermarkHold(s *plan.Stage, name string) runners.Hold {
 	h := runners.Hold{Name: name, Since: t.watermarkStalledSince(s.ID)}
-	if links, since := t.nonWatermarkHoldLinks(s, name); links != nil {
+	if links, since := t.explainNonWatermarkDelay(s, name); links != nil {
 		h.Links, h.Since, h.Stands = links, since, true
 		return h
 	}
 	if t.Tasks == nil || t.Report.Stages[s.ID].Ended == t.Report.Stages[s.ID].Tasks {
 		return h
 	}
-	first, waits := t.firstLinkOfWatermarkChain(s, name)
+	first, waits := t.explainWaitingResults(s, name)
 	h.Stands = waits && t.now.Sub(h.Since) >= stallThreshold
 	h.Links = append([]runners.Link{first}, t.traceHoldToCause(s, true, h.Stands)...)
 	cause := h.Links[len(h.Links)-1]
@@ -81,9 +81,9 @@ func (t *analysisPass) watermarkHold(s *plan.Stage, name string) runners.Hold {
 	return h
 }
 
-// nonWatermarkHoldLinks explains why the results of stage s are delayed, as the links of a holdChain, if they wait for
+// explainNonWatermarkDelay explains why the results of stage s are delayed, as the links of a delayCauseChain, if they wait for
 // a commit, a checkpoint or a restart rather than for a watermark.
-func (t *analysisPass) nonWatermarkHoldLinks(s *plan.Stage, name string) (links []runners.Link, since time.Time) {
+func (t *analysisPass) explainNonWatermarkDelay(s *plan.Stage, name string) (links []runners.Link, since time.Time) {
 	r, at := &t.Report, model.MinTimestamp
 	if s.ID < len(r.Stages) {
 		at = r.Stages[s.ID].Watermark
@@ -103,7 +103,7 @@ func (t *analysisPass) nonWatermarkHoldLinks(s *plan.Stage, name string) (links 
 	if c := r.Checkpoints; c.InARow > 0 && r.State == runners.Running {
 		first.Text = "Its results become visible with the next checkpoint."
 		return []runners.Link{first, {Kind: runners.CheckpointLink, Name: "The last checkpoint", Stage: -1, Watermark: at, Text: "It failed with " + quoteFirstLine(c.LastFailure) + "."}},
-			cmp.Or(t.diagnosticStarts[diagnosticKey{runners.CheckpointsFail, ""}], t.now)
+			cmp.Or(t.diagnosticStartTimes[diagnosticKey{runners.CheckpointsFail, ""}], t.now)
 	}
 	if r.State != runners.Restarting || len(r.Failures) == 0 {
 		return nil, since
@@ -118,10 +118,10 @@ func (t *analysisPass) nonWatermarkHoldLinks(s *plan.Stage, name string) (links 
 	return append(links, runners.Link{Kind: runners.TransformLink, Name: f.Transform, Stage: t.stageOf(f.Transform), Watermark: at, Text: fmt.Sprintf("It failed at `%s` with %s.", f.Line, quoteFirstLine(f.Error))}), f.At
 }
 
-// firstLinkOfWatermarkChain returns the first link of a holdChain, which describes the waiting results of stage s. It
+// explainWaitingResults returns the first link of a delayCauseChain, which describes the waiting results of stage s. It
 // also reports whether those results depend on a watermark that can stall.
-func (t *analysisPass) firstLinkOfWatermarkChain(s *plan.Stage, name string) (l runners.Link, waits bool) {
-	l = runners.Link{Kind: runners.ResultLink, Name: name, Stage: s.ID, Watermark: t.stageWatermarks[s.ID].at}
+func (t *analysisPass) explainWaitingResults(s *plan.Stage, name string) (l runners.Link, waits bool) {
+	l = runners.Link{Kind: runners.ResultLink, Name: name, Stage: s.ID, Watermark: t.stageWatermarks[s.ID].watermark}
 	next := slices.MinFunc(t.Tasks[s.ID], func(a, b TaskSnapshot) int { return cmp.Compare(a.Due, b.Due) })
 	inputs := watermarkInputs(s.Head)
 	switch {
@@ -146,13 +146,13 @@ func (t *analysisPass) firstLinkOfWatermarkChain(s *plan.Stage, name string) (l 
 }
 
 // traceHoldToCause follows the lowest watermark upstream from stage s to the root cause of the delay, and returns the
-// path as the links of a holdChain. The links explain the output watermark of s. If the argument named first is true, s
+// path as the links of a delayCauseChain. The links explain the output watermark of s. If the argument named first is true, s
 // starts the chain, and they explain its input watermark instead.
 func (t *analysisPass) traceHoldToCause(s *plan.Stage, first, stalled bool) []runners.Link {
-	if l := t.hungTaskHoldLink(s.ID); l != nil && (!first || l.Kind == runners.TaskLink || len(s.Feeds) == 0) {
+	if l := t.explainHungTask(s.ID); l != nil && (!first || l.Kind == runners.TaskLink || len(s.Feeds) == 0) {
 		return []runners.Link{*l}
 	}
-	if task := t.Tasks[s.ID][t.taskWithMinOutputWatermark(s.ID)]; stalled && !first && task.Calls.Hold && t.lastHungTaskHoldLink() == nil {
+	if task := t.Tasks[s.ID][t.taskWithMinOutputWatermark(s.ID)]; stalled && !first && task.Calls.Hold && t.explainMostDownstreamHang() == nil {
 		l := runners.Link{Kind: runners.TransformLink, Name: task.Calls.Of.Name, Stage: s.ID, Watermark: task.Out, Text: "An element waits for its call, which has not timed out."}
 		if task.Calls.Paced {
 			l.Text = "An element waits for the rate limit."
@@ -168,7 +168,7 @@ func (t *analysisPass) traceHoldToCause(s *plan.Stage, first, stalled bool) []ru
 		}}
 	}
 	if s.Head.Class == model.Source {
-		return t.sourceHoldLinks(s, stalled)
+		return t.explainSourceWatermark(s, stalled)
 	}
 	link := runners.Link{Kind: runners.TransformLink, Name: s.Head.Name, Stage: s.ID, Watermark: task.Out}
 	if s.Head.Traits.LooksUp {
@@ -180,7 +180,7 @@ func (t *analysisPass) traceHoldToCause(s *plan.Stage, first, stalled bool) []ru
 			link.Text = "Elements wait here for a side input. "
 		}
 	} else if !first && task.Held < task.In {
-		return []runners.Link{t.taskHoldLink(s, i)}
+		return []runners.Link{t.explainTaskWatermarkHold(s, i)}
 	}
 	from := t.slowestInputStage(feeds, stalled)
 	rest := t.traceHoldToCause(from, false, stalled)
@@ -222,13 +222,13 @@ func (t *analysisPass) describeInputWatermarks(feeds []plan.StageInput, lowest *
 	return fmt.Sprintf("%s has reached %s, but %s only %s.", displayName(ahead.Head), t.formatEventTime(t.outputWatermark(ahead.ID)), displayName(lowest.Head), t.formatEventTime(t.outputWatermark(lowest.ID)))
 }
 
-// taskHoldLink returns the holdChain link that describes the timer or pane responsible for a task's watermark hold.
-func (t *analysisPass) taskHoldLink(s *plan.Stage, task int) runners.Link {
+// explainTaskWatermarkHold returns the delayCauseChain link that describes the timer or pane responsible for a task's watermark hold.
+func (t *analysisPass) explainTaskWatermarkHold(s *plan.Stage, task int) runners.Link {
 	at := [2]int{s.ID, task}
-	h, asked := t.holders[at]
+	h, asked := t.holdCauseByTask[at]
 	if !asked {
 		h = t.Holder(s.ID, task)
-		t.holders[at] = h
+		t.holdCauseByTask[at] = h
 	}
 	l := runners.Link{Kind: runners.PaneLink, Name: s.Head.Name, Stage: s.ID, Watermark: t.Tasks[s.ID][task].Held}
 	of, held := "", t.formatEventTime(l.Watermark)
@@ -253,11 +253,11 @@ func (t *analysisPass) taskHoldLink(s *plan.Stage, task int) runners.Link {
 	return l
 }
 
-// sourceHoldLinks explains why the watermark of source stage s does not advance, as the final links of a holdChain.
-func (t *analysisPass) sourceHoldLinks(s *plan.Stage, stalled bool) (links []runners.Link) {
+// explainSourceWatermark explains why the watermark of source stage s does not advance, as the final links of a delayCauseChain.
+func (t *analysisPass) explainSourceWatermark(s *plan.Stage, stalled bool) (links []runners.Link) {
 	src := t.Report.Sources[slices.IndexFunc(t.Report.Sources, func(x runners.SourceReport) bool { return x.Name == s.Head.Name })]
 	l := runners.Link{Kind: runners.SourceLink, Name: src.Name, Stage: s.ID, Watermark: t.outputWatermark(s.ID)}
-	if cause := t.lastHungTaskHoldLink(); cause != nil && (stalled || t.Report.Stages[s.ID].Blocked > 0) {
+	if cause := t.explainMostDownstreamHang(); cause != nil && (stalled || t.Report.Stages[s.ID].Blocked > 0) {
 		l.Text = "It cannot read while another stage is stalled."
 		return []runners.Link{l, *cause}
 	}
@@ -284,16 +284,16 @@ func (t *analysisPass) sourceHoldLinks(s *plan.Stage, stalled bool) (links []run
 		if len(src.Splits) == 1 {
 			l.Text = "It has one split."
 		}
-		return []runners.Link{l, t.splitHoldLink(s, last)}
+		return []runners.Link{l, t.explainSplitWatermark(s, last)}
 	case !stalled && !last.Silent && front.Watermark.Sub(last.Watermark) <= 2*time.Second:
 		l.Text = fmt.Sprintf("Its %d splits have similar watermarks.", len(awake))
 		return []runners.Link{l}
 	}
 	l.Text = fmt.Sprintf("The most advanced of its %d splits is at %s.", len(awake), t.formatEventTime(front.Watermark))
-	return []runners.Link{l, t.splitHoldLink(s, last)}
+	return []runners.Link{l, t.explainSplitWatermark(s, last)}
 }
 
-func (t *analysisPass) splitHoldLink(s *plan.Stage, x runners.SplitReport) runners.Link {
+func (t *analysisPass) explainSplitWatermark(s *plan.Stage, x runners.SplitReport) runners.Link {
 	l := runners.Link{Kind: runners.SplitLink, Name: x.ID, Stage: s.ID, Watermark: x.Watermark}
 	left := x.Total - x.Done
 	switch {
@@ -313,9 +313,9 @@ func (t *analysisPass) splitHoldLink(s *plan.Stage, x runners.SplitReport) runne
 	return l
 }
 
-// hungTaskHoldLink returns a holdChain link that describes a hung task or async call in the given stage, or nil if
+// explainHungTask returns a delayCauseChain link that describes a hung task or async call in the given stage, or nil if
 // there is none.
-func (t *analysisPass) hungTaskHoldLink(stage int) *runners.Link {
+func (t *analysisPass) explainHungTask(stage int) *runners.Link {
 	for i, task := range t.Tasks[stage] {
 		if task.InStep >= hangThreshold {
 			return &runners.Link{
@@ -324,7 +324,7 @@ func (t *analysisPass) hungTaskHoldLink(stage int) *runners.Link {
 			}
 		}
 	}
-	if c := t.Report.Stages[stage].Calls; c != nil && !t.oldestCallLimits(stage).Paced && c.Oldest >= max(hangThreshold, t.oldestCallLimits(stage).Timeout) {
+	if c := t.Report.Stages[stage].Calls; c != nil && !t.limitsOfOldestCall(stage).Paced && c.Oldest >= max(hangThreshold, t.limitsOfOldestCall(stage).Timeout) {
 		return &runners.Link{
 			Kind: runners.CallLink, Name: c.Name, Stage: stage, Watermark: t.outputWatermark(stage),
 			Text: fmt.Sprintf("Its oldest call has had no response since %s.", t.formatClockTime(t.now.Add(-c.Oldest))),
@@ -340,11 +340,11 @@ func (t *analysisPass) describeTask(i int) string {
 	return fmt.Sprint("task ", i)
 }
 
-// lastHungTaskHoldLink returns a holdChain link that describes the most downstream hung task or async call, or nil if
+// explainMostDownstreamHang returns a delayCauseChain link that describes the most downstream hung task or async call, or nil if
 // there is none. Upstream tasks may appear hung only because of the backpressure that it causes.
-func (t *analysisPass) lastHungTaskHoldLink() *runners.Link {
+func (t *analysisPass) explainMostDownstreamHang() *runners.Link {
 	for stage := len(t.Tasks) - 1; stage >= 0; stage-- {
-		if l := t.hungTaskHoldLink(stage); l != nil {
+		if l := t.explainHungTask(stage); l != nil {
 			return l
 		}
 	}

@@ -23,8 +23,8 @@ const (
 
 // lagHistory is the history that resultLagDiagnostics needs. The zero value is empty.
 type lagHistory struct {
-	sources map[int]sourceLag    // by stage
-	since   map[string]time.Time // when each delay began, by the summary text of its diagnostic
+	sources            map[int]sourceLag    // by stage
+	startTimeBySummary map[string]time.Time // when each delay began, by the summary text of its diagnostic
 }
 
 type sourceLag struct {
@@ -50,14 +50,14 @@ func (t *analysisPass) resultLagDiagnostics(existing []runners.Diagnostic) (list
 		if f == nil {
 			continue
 		}
-		if f.Since = t.lags.since[f.What]; f.Since.IsZero() {
+		if f.Since = t.lags.startTimeBySummary[f.What]; f.Since.IsZero() {
 			f.Since = t.now
 		}
 		if since[f.What] = f.Since; t.now.Sub(f.Since) >= minReportedLag {
 			list = append(list, *f)
 		}
 	}
-	t.lags.since = since
+	t.lags.startTimeBySummary = since
 	if f := t.slowCommitDiagnostic(); f != nil {
 		list = append(list, *f)
 	}
@@ -88,8 +88,8 @@ func (t *analysisPass) capacityAdvice() string {
 // laggingSourceDiagnostics to report it. A backfill is not reported, because its backlog shrinks.
 func (t *analysisPass) steadyBacklogDiagnostic(stage int) *runners.Diagnostic {
 	name, was := t.plan.Stages[stage].Head.Name, t.sampleOlderThan(minReportedLag)
-	first, known := was.read[name]
-	now := t.samples[len(t.samples)-1].read[name]
+	first, known := was.sourceProgress[name]
+	now := t.samples[len(t.samples)-1].sourceProgress[name]
 	read, left := now.Done-first.Done, now.Total-now.Done
 	if !known || t.Report.CatchingUp || read <= 0 || first.Total-first.Done-left > read/10 {
 		return nil
@@ -119,7 +119,7 @@ func (t *analysisPass) slowWatermarkDiagnostic(stage int) *runners.Diagnostic {
 	if !known {
 		w.minLag = lag
 	}
-	if !known || at != w.at {
+	if !known || at != w.watermark {
 		w.watermarkObservation, w.minLag = watermarkObservation{at, t.now}, min(w.minLag, lag)
 	}
 	if t.lags.sources == nil {
@@ -157,7 +157,7 @@ func (t *analysisPass) minSplitWatermark(stage int) model.Timestamp {
 func (t *analysisPass) slowQueueDiagnostic(stage int) *runners.Diagnostic {
 	s, was := t.Report.Stages[stage], t.sampleOlderThan(time.Minute)
 	var wait time.Duration
-	if done := s.Elements - was.elements[stage]; done > 0 && !t.Report.CatchingUp {
+	if done := s.Elements - was.stageElementCounts[stage]; done > 0 && !t.Report.CatchingUp {
 		wait = max(estimateQueueDelay(s.Queued, done, t.now.Sub(was.at)), s.Wait)
 	}
 	if wait < minReportedLag {

@@ -15,23 +15,23 @@ import (
 // WarningLogger logs problems found in a job's reports: dropped elements, and results that wait for a watermark that
 // never advances. It logs each problem once, and again when it has grown.
 type WarningLogger struct {
-	log *slog.Logger
-	p   *model.Pipeline
-	// dropped is the number of dropped elements last logged, by transform.
-	dropped map[string]int64
-	stalls  []*stallDetector
+	log      *slog.Logger
+	pipeline *model.Pipeline
+	// loggedDropCounts is the number of dropped elements last logged, by transform.
+	loggedDropCounts map[string]int64
+	stallDetectors   []*stallDetector
 }
 
 // NewWarningLogger returns a WarningLogger for a job that executes p.
 func NewWarningLogger(p *model.Pipeline, log *slog.Logger) *WarningLogger {
-	return &WarningLogger{log: log, p: p, dropped: map[string]int64{}, stalls: newStallDetectors(p)}
+	return &WarningLogger{log: log, pipeline: p, loggedDropCounts: map[string]int64{}, stallDetectors: newStallDetectors(p)}
 }
 
 // Check logs the warnings for a report of an unbounded job. Calls should be a few seconds apart, so that a source's
 // watermark has time to advance after its first elements before it is reported as stalled.
 func (w *WarningLogger) Check(report runners.Report) {
 	w.CheckDroppedElements(report)
-	for _, s := range w.stalls {
+	for _, s := range w.stallDetectors {
 		s.observe(report)
 		if s.stalledCount == 2 && !s.logged {
 			s.logged = true
@@ -52,7 +52,7 @@ func (w *WarningLogger) CheckDroppedElements(report runners.Report) {
 // End logs the warnings from the final report that have not been logged yet.
 func (w *WarningLogger) End(report runners.Report) {
 	w.logDroppedElements(report.ThisAttempt(), 1)
-	for _, n := range w.p.Nodes() {
+	for _, n := range w.pipeline.Nodes() {
 		if summary := outOfOrdernessSummary(n); summary != "" && report.ThisAttempt().Grouping(n.Name).Dropped > 0 && !hasLateDataOutput(n) {
 			w.log.Info("late elements under each out-of-orderness setting", "transform", n.Name, "sources", summary)
 		}
@@ -69,13 +69,13 @@ func (w *WarningLogger) End(report runners.Report) {
 func (w *WarningLogger) logDroppedElements(report runners.Report, times int64) {
 	news := func(n *model.Node, what string, dropped int64) bool {
 		of := what + " " + n.Name
-		if was := w.dropped[of]; dropped <= was || dropped < times*was {
+		if was := w.loggedDropCounts[of]; dropped <= was || dropped < times*was {
 			return false
 		}
-		w.dropped[of] = dropped
+		w.loggedDropCounts[of] = dropped
 		return true
 	}
-	for _, n := range w.p.Nodes() {
+	for _, n := range w.pipeline.Nodes() {
 		if g := report.Grouping(n.Name); !hasLateDataOutput(n) && news(n, "late", g.Dropped) {
 			w.log.Warn("elements were dropped as too late", "dropped", g.Dropped, "of", g.Dropped+g.OnTime+g.Late,
 				"transform", n.Name, "at", n.Site.String(),

@@ -13,15 +13,15 @@ import (
 //
 // It is not safe for concurrent use. Callers hold the scheduler's lock, or are still opening the job.
 type Clock struct {
-	// read returns the wall time and a monotonic reading, which clock adjustments do not affect.
-	read func() (wall time.Time, passed time.Duration)
-	log  *slog.Logger
+	// readClocks returns the wall time and a monotonic reading, which clock adjustments do not affect.
+	readClocks func() (wall time.Time, passed time.Duration)
+	log        *slog.Logger
 
-	initialized bool
-	wall        time.Time // wall time at the last call of Now
-	monotonic   time.Duration
-	ahead       time.Duration // offset from the wall clock
-	last        model.Timestamp
+	initialized     bool
+	lastWallTime    time.Time // wall time at the last call of Now
+	monotonic       time.Duration
+	wallClockOffset time.Duration // offset from the wall clock
+	lastTimestamp   model.Timestamp
 }
 
 // MinLoggedAdjustment is the smallest clock adjustment that is logged. Smaller ones are routine.
@@ -36,25 +36,25 @@ func NewClock(h Host, read func() (time.Time, time.Duration), log *slog.Logger) 
 			return now.Round(0), now.Sub(start) // by the monotonic clock, if there is one
 		}
 	}
-	return &Clock{read: read, log: log, last: model.MinTimestamp}
+	return &Clock{readClocks: read, log: log, lastTimestamp: model.MinTimestamp}
 }
 
 // Now returns the processing time.
 func (c *Clock) Now() model.Timestamp {
-	wall, passed := c.read()
+	wall, passed := c.readClocks()
 	if c.initialized {
-		back := max(0, passed-c.monotonic) - wall.Sub(c.wall)
-		c.ahead = max(0, c.ahead+back)
+		back := max(0, passed-c.monotonic) - wall.Sub(c.lastWallTime)
+		c.wallClockOffset = max(0, c.wallClockOffset+back)
 		if back >= MinLoggedAdjustment {
 			c.log.Warn("the clock was set back; processing time continues ahead of the clock",
-				"by", back.Round(time.Millisecond), "ahead", c.ahead.Round(time.Millisecond), "clock", wall,
+				"by", back.Round(time.Millisecond), "ahead", c.wallClockOffset.Round(time.Millisecond), "clock", wall,
 				"to do", "nothing; the next start of the program follows the clock again")
 		}
 	}
-	c.initialized, c.wall, c.monotonic = true, wall, passed
-	c.last = max(c.last, model.TimestampOf(wall.Add(c.ahead)))
-	return c.last
+	c.initialized, c.lastWallTime, c.monotonic = true, wall, passed
+	c.lastTimestamp = max(c.lastTimestamp, model.TimestampOf(wall.Add(c.wallClockOffset)))
+	return c.lastTimestamp
 }
 
 // WallClockOffset returns how far processing time was ahead of the wall clock when it was last read.
-func (c *Clock) WallClockOffset() time.Duration { return c.ahead }
+func (c *Clock) WallClockOffset() time.Duration { return c.wallClockOffset }

@@ -15,36 +15,36 @@ import (
 // goroutine that runs [Processor.Process] owns the Bundle; other goroutines may call only methods documented as safe
 // for that.
 type Bundle struct {
-	ctx    context.Context
-	worker *worker
-	id     string
-	desc   *Descriptor
-	token  []byte
+	ctx        context.Context
+	worker     *worker
+	id         string
+	desc       *Descriptor
+	cacheToken []byte
 
-	inbox       *bundleInbox
-	unclosed    map[logicalStream]bool // inputs whose end has not arrived
-	port        *Port                  // the port of the current block, if it has elements
-	family      *TimerFamily           // the timer family of the current block, if it has timers
-	unread      []byte                 // the unread bytes of the current block
-	blockOffset int                    // offset in the current block of the first unread byte
-	input       Input
-	readPos     readPosition
+	inbox              *bundleInbox
+	openInputs         map[logicalStream]bool // inputs whose end has not arrived
+	currentPort        *Port                  // the port of the current block, if it has elements
+	currentTimerFamily *TimerFamily           // the timer family of the current block, if it has timers
+	unreadBytes        []byte                 // the unread bytes of the current block
+	blockOffset        int                    // offset in the current block of the first unread byte
+	input              Input
+	readPos            readPosition
 
-	messages         int   // output messages sent
-	sent             int64 // output bytes sent
-	outs             map[string]*Output
-	timers           map[logicalStream]*timerOutput
-	residuals        []*fnpb.DelayedBundleApplication
-	writes           sync.WaitGroup // unacknowledged state writes
-	writeFailed      atomic.Pointer[stateError]
-	onEnd            []func(error)
-	finalize         func() error
-	finalizeDeadline time.Time
-	metrics          bundleMetrics
+	sentMessages       int   // output messages sent
+	sentBytes          int64 // output bytes sent
+	outputs            map[string]*Output
+	timerOutputs       map[logicalStream]*timerOutput
+	residuals          []*fnpb.DelayedBundleApplication
+	pendingStateWrites sync.WaitGroup // unacknowledged state writes
+	stateWriteErr      atomic.Pointer[stateError]
+	onEnd              []func(error)
+	finalize           func() error
+	finalizeDeadline   time.Time
+	metrics            bundleMetrics
 }
 
 // A logicalStream is a logical data stream with its own is_last marker: the elements of a port, or a timer family.
-type logicalStream struct{ transform, family string }
+type logicalStream struct{ transform, timerFamily string }
 
 // An Input is an element or a fired timer. Its slices are valid until the bundle ends.
 type Input struct {
@@ -61,21 +61,21 @@ type Input struct {
 
 func newBundle(ctx context.Context, w *worker, id string, d *Descriptor, r *fnpb.ProcessBundleRequest) *Bundle {
 	b := &Bundle{ctx: ctx, worker: w, id: id, desc: d,
-		unclosed: map[logicalStream]bool{}, outs: map[string]*Output{}, timers: map[logicalStream]*timerOutput{}}
+		openInputs: map[logicalStream]bool{}, outputs: map[string]*Output{}, timerOutputs: map[logicalStream]*timerOutput{}}
 	for _, t := range r.GetCacheTokens() {
 		if t.GetUserState() != nil {
-			b.token = t.GetToken()
+			b.cacheToken = t.GetToken()
 		}
 	}
 	for id := range d.In {
-		b.unclosed[logicalStream{transform: id}] = true
+		b.openInputs[logicalStream{transform: id}] = true
 	}
 	for _, f := range d.Timers {
-		b.unclosed[logicalStream{f.Transform, f.Family}] = true
-		b.timers[logicalStream{f.Transform, f.Family}] = &timerOutput{b: b, family: f}
+		b.openInputs[logicalStream{f.Transform, f.Family}] = true
+		b.timerOutputs[logicalStream{f.Transform, f.Family}] = &timerOutput{b: b, family: f}
 	}
 	for id, p := range d.Out {
-		b.outs[id] = &Output{b: b, port: p}
+		b.outputs[id] = &Output{b: b, port: p}
 	}
 	b.readPos.splittable = len(d.In) == 1
 	b.metrics.init(b)
@@ -112,20 +112,20 @@ func (b *Bundle) Descriptor() *Descriptor { return b.desc }
 // CacheToken returns the runner's cache token for user state. Two bundles of a stage have the same token if and only
 // if no other worker has written the stage's user state between them. Without a token, nothing may be cached across
 // bundles.
-func (b *Bundle) CacheToken() (token []byte, ok bool) { return b.token, len(b.token) > 0 }
+func (b *Bundle) CacheToken() (token []byte, ok bool) { return b.cacheToken, len(b.cacheToken) > 0 }
 
 // Next waits for the next element or timer, and returns it. The result is valid until the next call. At the end of the
 // bundle's input, Next returns io.EOF.
 func (b *Bundle) Next() (*Input, error) {
 	b.readPos.finishElement()
 	for {
-		for len(b.unread) > 0 {
+		for len(b.unreadBytes) > 0 {
 			ok, err := b.readInput()
 			if err != nil || ok {
 				return &b.input, err
 			}
 		}
-		if len(b.unclosed) == 0 {
+		if len(b.openInputs) == 0 {
 			return nil, io.EOF
 		}
 		if err := b.nextBlock(); err != nil {
@@ -139,66 +139,68 @@ func (b *Bundle) nextBlock() error {
 	if err != nil {
 		return err
 	}
-	from := logicalStream{got.transform, got.family}
-	if !b.unclosed[from] {
-		return fmt.Errorf("fnapi: the runner sent input for transform %q, timers %q of bundle %s, but that stream is unknown or already closed", got.transform, got.family, b.id)
+	from := logicalStream{got.transform, got.timerFamily}
+	if !b.openInputs[from] {
+		return fmt.Errorf("fnapi: the runner sent input for transform %q, timers %q of bundle %s, but that stream is unknown or already closed", got.transform, got.timerFamily, b.id)
 	}
-	if got.last {
-		delete(b.unclosed, from)
+	if got.isLast {
+		delete(b.openInputs, from)
 	}
-	b.unread, b.blockOffset, b.port, b.family = got.data, 0, nil, nil
-	if got.family == "" {
-		b.port = b.desc.In[got.transform]
+	b.unreadBytes, b.blockOffset, b.currentPort, b.currentTimerFamily = got.data, 0, nil, nil
+	if got.timerFamily == "" {
+		b.currentPort = b.desc.In[got.transform]
 		return nil
 	}
-	b.family = b.timers[from].family
+	b.currentTimerFamily = b.timerOutputs[from].family
 	return nil
 }
 
 // readInput decodes the next element or timer from the current dataBlock. It returns false if the input must be
 // skipped: a cleared timer, or an element that a split has moved out of the bundle.
 func (b *Bundle) readInput() (bool, error) {
-	if b.family != nil {
-		b.input = Input{Transform: b.family.Transform, Family: b.family.Family}
-		n, err := readTimer(b.unread, b.family.keyLen, &b.input.Timer)
+	if b.currentTimerFamily != nil {
+		b.input = Input{Transform: b.currentTimerFamily.Transform, Family: b.currentTimerFamily.Family}
+		n, err := readTimer(b.unreadBytes, b.currentTimerFamily.keyLen, &b.input.Timer)
 		if err == nil && n == 0 {
 			err = errTruncated
 		}
 		if err != nil {
-			return false, &wireError{"a timer of " + b.family.Transform, b.blockOffset, err}
+			return false, &wireError{"a timer of " + b.currentTimerFamily.Transform, b.blockOffset, err}
 		}
 		b.skipInputBytes(n)
 		return !b.input.Timer.Clear, nil
 	}
-	ms, n, err := readElementHeader(b.unread)
+	ms, n, err := readElementHeader(b.unreadBytes)
 	if err != nil {
-		return false, &wireError{"an element of " + b.port.Transform, b.blockOffset, err}
+		return false, &wireError{"an element of " + b.currentPort.Transform, b.blockOffset, err}
 	}
-	k, err := b.port.encodedLen(b.unread[n:])
+	k, err := b.currentPort.encodedLen(b.unreadBytes[n:])
 	if err != nil {
-		return false, &wireError{"an element of " + b.port.Transform, b.blockOffset + n, err}
+		return false, &wireError{"an element of " + b.currentPort.Transform, b.blockOffset + n, err}
 	}
-	b.input = Input{Transform: b.port.Transform, Time: ms, Value: b.unread[n : n+k : n+k]}
+	b.input = Input{Transform: b.currentPort.Transform, Time: ms, Value: b.unreadBytes[n : n+k : n+k]}
 	b.skipInputBytes(n + k)
 	if !b.readPos.advance() {
 		return false, nil
 	}
-	b.metrics.countInputElement(b.port)
+	b.metrics.countInputElement(b.currentPort)
 	return true, nil
 }
 
-func (b *Bundle) skipInputBytes(n int) { b.unread, b.blockOffset = b.unread[n:], b.blockOffset+n }
+func (b *Bundle) skipInputBytes(n int) {
+	b.unreadBytes, b.blockOffset = b.unreadBytes[n:], b.blockOffset+n
+}
 
 // Closed reports, without blocking, whether the runner has sent all elements of the bundle. Long-running element
 // processing should poll it.
 func (b *Bundle) Closed() bool {
 	open := 0
-	for s := range b.unclosed {
-		if s.family == "" {
+	for s := range b.openInputs {
+		if s.timerFamily == "" {
 			open++
 		}
 	}
-	return open == b.inbox.countBlocks(func(c *dataBlock) bool { return c.last && c.family == "" })
+	return open == b.inbox.countBlocks(func(c *dataBlock) bool { return c.isLast && c.timerFamily == "" })
 }
 
 // OnEnd registers f to be called when the bundle ends, before the response is sent. The error is nil on success.
@@ -229,16 +231,16 @@ func (b *Bundle) Resume(a *BundleApplication) { b.residuals = append(b.residuals
 
 // finish waits for pending state writes, then flushes and closes the outputs.
 func (b *Bundle) finish() error {
-	b.writes.Wait()
-	if err := b.writeFailed.Load(); err != nil {
+	b.pendingStateWrites.Wait()
+	if err := b.stateWriteErr.Load(); err != nil {
 		return err
 	}
-	for _, t := range b.timers {
+	for _, t := range b.timerOutputs {
 		if err := t.send(true); err != nil {
 			return err
 		}
 	}
-	for _, o := range b.outs {
+	for _, o := range b.outputs {
 		if err := o.send(true); err != nil {
 			return err
 		}
@@ -247,7 +249,7 @@ func (b *Bundle) finish() error {
 }
 
 func (b *Bundle) notifyEnded(err error) {
-	b.writes.Wait() // so that no state write fails after the bundle has ended
+	b.pendingStateWrites.Wait() // so that no state write fails after the bundle has ended
 	for _, f := range b.onEnd {
 		f(err)
 	}

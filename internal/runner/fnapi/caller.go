@@ -35,8 +35,8 @@ func isLocalhost(host string) bool {
 // resolveEndpoint returns the address at which the worker can reach an endpoint that the runner advertises as url.
 func (o *Options) resolveEndpoint(url string) string {
 	host, port, err := net.SplitHostPort(url)
-	if o.caller == "" || err != nil || !isLocalhost(host) {
+	if o.runnerHost == "" || err != nil || !isLocalhost(host) {
 		return url
 	}
-	return net.JoinHostPort(o.caller, port)
+	return net.JoinHostPort(o.runnerHost, port)
 }

@@ -18,9 +18,9 @@ import (
 	"github.com/millrace/millrace/testing/fnengine"
 )
 
-// whereWorkersLook starts a worker pool and calls it from the manager address, as a task manager that advertises
+// addressesDialedByWorker starts a worker pool and calls it from the manager address, as a task manager that advertises
 // loopback addresses for all its services. It returns the addresses that the worker dials.
-func whereWorkersLook(t *testing.T, pool, manager string) []string {
+func addressesDialedByWorker(t *testing.T, pool, manager string) []string {
 	t.Helper()
 	listener, err := net.Listen("tcp", pool+":0")
 	if err != nil {
@@ -34,7 +34,7 @@ func whereWorkersLook(t *testing.T, pool, manager string) []string {
 	ctx, stop := context.WithCancel(t.Context())
 	p := fnapi.NewPool(ctx, fnapi.Options{Handler: handler{"talk": func(b *fnapi.Bundle) error {
 		b.Logger("t").Warn("something")
-		return copies(b)
+		return copyBundleInput(b)
 	}}, Dial: func(ctx context.Context, at string) (net.Conn, error) {
 		mu.Lock()
 		looked[at] = true
@@ -92,7 +92,7 @@ func TestWorkersConnectToTheCallingTaskManager(t *testing.T) {
 		{"at localhost", "127.0.0.2", "127.0.0.1", []string{"127.0.0.1:3", "localhost:1", "localhost:2"}},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			if diff := cmp.Diff(tt.want, whereWorkersLook(t, tt.pool, tt.manager)); diff != "" {
+			if diff := cmp.Diff(tt.want, addressesDialedByWorker(t, tt.pool, tt.manager)); diff != "" {
 				t.Error(diff)
 			}
 		})

@@ -52,15 +52,15 @@ func (w *worker) dispatch(r *fnpb.InstructionRequest) {
 	id := r.GetInstructionId()
 	switch r := r.GetRequest().(type) {
 	case *fnpb.InstructionRequest_ProcessBundle:
-		w.running.Go(func() { w.processBundle(id, r.ProcessBundle) })
+		w.goroutines.Go(func() { w.processBundle(id, r.ProcessBundle) })
 	case *fnpb.InstructionRequest_FinalizeBundle:
-		w.running.Go(func() {
+		w.goroutines.Go(func() {
 			err := w.finalize(r.FinalizeBundle.GetInstructionId())
 			w.control.respond(id, &fnpb.InstructionResponse{Response: &fnpb.InstructionResponse_FinalizeBundle{FinalizeBundle: &fnpb.FinalizeBundleResponse{}}}, err)
 		})
 	case *fnpb.InstructionRequest_ProcessBundleSplit:
 		// Splitting an element may block.
-		w.running.Go(func() {
+		w.goroutines.Go(func() {
 			got := &fnpb.ProcessBundleSplitResponse{}
 			err := w.withBundle(r.ProcessBundleSplit.GetInstructionId(), func(b *Bundle) { got = b.handleSplitRequest(r.ProcessBundleSplit) })
 			w.control.respond(id, &fnpb.InstructionResponse{Response: &fnpb.InstructionResponse_ProcessBundleSplit{ProcessBundleSplit: got}}, err)

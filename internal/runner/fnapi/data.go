@@ -30,7 +30,7 @@ func (w *worker) dataStreamFor(url string) (*dataStream, error) {
 	}
 	s := &dataStream{url: url, stream: stream}
 	w.dataStreams[url] = s
-	w.running.Go(func() { w.receiveData(s) })
+	w.goroutines.Go(func() { w.receiveData(s) })
 	return s, nil
 }
 
@@ -55,13 +55,13 @@ func (w *worker) receiveData(s *dataStream) {
 
 func (in *inputBuffer) deliver(url string, m *fnpb.Elements) error {
 	for _, d := range m.GetData() {
-		b := dataBlock{transform: d.GetTransformId(), data: d.GetData(), last: d.GetIsLast()}
+		b := dataBlock{transform: d.GetTransformId(), data: d.GetData(), isLast: d.GetIsLast()}
 		if err := in.put(url, d.GetInstructionId(), b); err != nil {
 			return err
 		}
 	}
 	for _, t := range m.GetTimers() {
-		b := dataBlock{transform: t.GetTransformId(), family: t.GetTimerFamilyId(), data: t.GetTimers(), last: t.GetIsLast()}
+		b := dataBlock{transform: t.GetTransformId(), timerFamily: t.GetTimerFamilyId(), data: t.GetTimers(), isLast: t.GetIsLast()}
 		if err := in.put(url, t.GetInstructionId(), b); err != nil {
 			return err
 		}

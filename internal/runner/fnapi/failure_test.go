@@ -26,7 +26,7 @@ func TestFailedBundleReportsItsErrorAndTheWorkerContinues(t *testing.T) {
 		}
 	}
 	f := start(t, handler{
-		"copy":   copies,
+		"copy":   copyBundleInput,
 		"error":  failing(func() {}),
 		"panic":  failing(func() { panic("the user's panic") }),
 		"goexit": failing(runtime.Goexit),
@@ -63,7 +63,7 @@ func TestRejectedWriteFailsTheBundle(t *testing.T) {
 		"write": func(b *fnapi.Bundle) error {
 			b.OnEnd(func(err error) { told <- err })
 			b.AppendToBag(bag, []byte("x"))
-			return copies(b)
+			return copyBundleInput(b)
 		},
 		"read": func(b *fnapi.Bundle) error {
 			_, err := b.Get(bag).Bytes()
@@ -83,7 +83,7 @@ func TestRejectedWriteFailsTheBundle(t *testing.T) {
 }
 
 func TestGarbageFailsItsBundleOnly(t *testing.T) {
-	f := start(t, handler{"copy": copies}, nil)
+	f := start(t, handler{"copy": copyBundleInput}, nil)
 	stage := fnengine.Stage{ID: "copy", Transform: "t", Timers: []string{"end"}}
 	f.engine.Describe(stage.Descriptor())
 	whole := fnengine.Encode(kvs(1)...)
@@ -132,7 +132,7 @@ func TestGarbageFailsItsBundleOnly(t *testing.T) {
 }
 
 func TestStagesThatCannotBeReadAreRejectedByName(t *testing.T) {
-	f := start(t, handler{"s": copies}, nil)
+	f := start(t, handler{"s": copyBundleInput}, nil)
 	for _, tc := range []struct {
 		change func(d *fnpb.ProcessBundleDescriptor)
 		why    string
@@ -179,8 +179,8 @@ func TestInputBeyondTheLimitWaits(t *testing.T) {
 	const limit = 64 << 10
 	read := make(chan struct{})
 	f := start(t, handler{
-		"copy": copies,
-		"late": func(b *fnapi.Bundle) error { <-read; return copies(b) },
+		"copy": copyBundleInput,
+		"late": func(b *fnapi.Bundle) error { <-read; return copyBundleInput(b) },
 	}, func(o *fnapi.Options) { o.InputLimit = limit })
 	f.engine.Describe(fnengine.Stage{ID: "copy", Transform: "t"}.Descriptor())
 	f.engine.Describe(fnengine.Stage{ID: "late", Transform: "t"}.Descriptor())
@@ -215,7 +215,7 @@ func TestDataForNoBundleEndsTheWorker(t *testing.T) {
 	ended := make(chan error, 1)
 	go func() {
 		ended <- fnapi.Run(context.Background(), fnapi.Options{ID: "w1", Control: fnengine.Address, Dial: engine.Dial,
-			Handler: handler{"copy": copies}, InputLimit: 10 << 10})
+			Handler: handler{"copy": copyBundleInput}, InputLimit: 10 << 10})
 	}()
 	w := engine.Worker("w1")
 	engine.Describe(fnengine.Stage{ID: "copy", Transform: "t"}.Descriptor())
@@ -231,9 +231,9 @@ func TestDataForNoBundleEndsTheWorker(t *testing.T) {
 	}
 }
 
-// standsIn returns a bundle function that copies its input. It blocks at the element with the given number until the on
+// copyAndBlockAt returns a bundle function that copies its input. It blocks at the element with the given number until the on
 // channel is closed. If number is -1, it blocks before the first element.
-func standsIn(number int, there chan<- struct{}, on <-chan struct{}) process {
+func copyAndBlockAt(number int, there chan<- struct{}, on <-chan struct{}) process {
 	return func(b *fnapi.Bundle) error {
 		for n := -1; ; n++ {
 			if n == number {
@@ -278,7 +278,7 @@ func TestSplitting(t *testing.T) {
 	} {
 		t.Run(tc.what, func(t *testing.T) {
 			there, on := make(chan struct{}), make(chan struct{})
-			f := start(t, handler{"s": standsIn(tc.standing, there, on)}, nil)
+			f := start(t, handler{"s": copyAndBlockAt(tc.standing, there, on)}, nil)
 			f.engine.Describe(fnengine.Stage{ID: "s", Transform: "t"}.Descriptor())
 			a := f.worker.Begin("s", nil)
 			var all []fnengine.KV
@@ -321,7 +321,7 @@ func TestElementResidualIsResumed(t *testing.T) {
 	f := start(t, handler{"s": func(b *fnapi.Bundle) error {
 		b.Resume(&fnapi.BundleApplication{Transform: "t", Input: "i", Time: 7, Value: fnapi.AppendBytes(fnapi.AppendBytes(nil, []byte("k")), []byte("rest")),
 			Watermarks: map[string]int64{"o": 1500}, After: 3e9})
-		return copies(b)
+		return copyBundleInput(b)
 	}}, nil)
 	f.engine.Describe(fnengine.Stage{ID: "s", Transform: "t"}.Descriptor())
 	a := f.worker.Begin("s", nil)
@@ -339,7 +339,7 @@ func TestDataForFutureBundlesDoesNotCountTowardTheLimit(t *testing.T) {
 	// In each round, data for a later bundle arrives first. The current bundle can finish only after that data has been
 	// read from the shared stream. The total size of the data is many times the limit.
 	const limit = 4 << 10
-	f := start(t, handler{"copy": copies}, func(o *fnapi.Options) { o.InputLimit = limit })
+	f := start(t, handler{"copy": copyBundleInput}, func(o *fnapi.Options) { o.InputLimit = limit })
 	f.engine.Describe(fnengine.Stage{ID: "copy", Transform: "t"}.Descriptor())
 	data := fnengine.Encode(fnengine.KV{Value: strings.Repeat("x", limit/2)})
 	for range 20 {

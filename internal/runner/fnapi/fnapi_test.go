@@ -32,8 +32,8 @@ func (h handler) Compile(d *fnapi.Descriptor) (fnapi.Processor, error) {
 	return p, nil
 }
 
-// copies emits its input unchanged.
-func copies(b *fnapi.Bundle) error {
+// copyBundleInput emits its input unchanged.
+func copyBundleInput(b *fnapi.Bundle) error {
 	for {
 		in, err := b.Next()
 		if err == io.EOF {
@@ -111,7 +111,7 @@ func kvs(n int) (out []fnengine.KV) {
 }
 
 func TestElementsGoThroughABundle(t *testing.T) {
-	f := start(t, handler{"copy": copies}, nil)
+	f := start(t, handler{"copy": copyBundleInput}, nil)
 	f.engine.Describe(fnengine.Stage{ID: "copy", Transform: "t"}.Descriptor())
 	a := f.worker.Begin("copy", nil)
 	all := kvs(10)
@@ -124,7 +124,7 @@ func TestElementsGoThroughABundle(t *testing.T) {
 }
 
 func TestDataMayComeBeforeItsBundle(t *testing.T) {
-	f := start(t, handler{"copy": copies}, nil)
+	f := start(t, handler{"copy": copyBundleInput}, nil)
 	f.engine.Describe(fnengine.Stage{ID: "copy", Transform: "t"}.Descriptor())
 	first := f.worker.Begin("copy", nil) // opens the data channel
 	a := f.worker.Attempt("copy", nil)
@@ -147,7 +147,7 @@ func TestBundlesRunConcurrently(t *testing.T) {
 	f := start(t, handler{"copy": func(b *fnapi.Bundle) error {
 		begun.Done()
 		begun.Wait()
-		return copies(b)
+		return copyBundleInput(b)
 	}}, nil)
 	f.engine.Describe(fnengine.Stage{ID: "copy", Transform: "t"}.Descriptor())
 	var all []*fnengine.Attempt
@@ -173,7 +173,7 @@ func TestOutputIsSentInBlocks(t *testing.T) {
 				return err
 			}
 		}
-		return copies(b)
+		return copyBundleInput(b)
 	}}, nil)
 	f.engine.Describe(fnengine.Stage{ID: "grow", Transform: "t"}.Descriptor())
 	a := f.worker.Begin("grow", nil)
@@ -234,7 +234,7 @@ func TestStateIsReadInPagesAndWrittenInOrder(t *testing.T) {
 		}
 		got, err = b.Get(bag).Bytes()
 		after = string(got)
-		return errors.Join(err, copies(b))
+		return errors.Join(err, copyBundleInput(b))
 	}}, nil)
 	f.engine.State.Page = 7
 	f.engine.Describe(fnengine.Stage{ID: "state", Transform: "t", Bags: []string{"log"}}.Descriptor())

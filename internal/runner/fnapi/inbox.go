@@ -8,10 +8,10 @@ import (
 
 // A dataBlock is a received chunk of encoded elements or timers for one bundle.
 type dataBlock struct {
-	transform string
-	family    string // timer family; "" for elements
-	data      []byte
-	last      bool // the last block of the transform or family
+	transform   string
+	timerFamily string // timer family; "" for elements
+	data        []byte
+	isLast      bool // the last block of the transform or family
 }
 
 // blockOverhead is the memory for a block besides its data.
@@ -26,43 +26,43 @@ func (b *dataBlock) memorySize() int { return len(b.data) + blockOverhead }
 // the runner. While any bundle is waiting for input, the limit is ignored, because that input may be queued behind data
 // for other bundles.
 type inputBuffer struct {
-	mu            sync.Mutex
-	limit         int
-	bufferedBytes int
-	unclaimed     int // bytes buffered for bundles that have not started
-	waiting       int // number of bundles blocked on input
-	drained       *sync.Cond
-	inboxes       map[string]*bundleInbox
-	ended         map[string]bool // bundles that ended recently, whose data is dropped
-	endedRing     []string
-	endedRingPos  int
-	err           error // why the worker stopped
+	mu             sync.Mutex
+	maxBytes       int
+	bufferedBytes  int
+	unclaimedBytes int // bytes buffered for bundles that have not started
+	blockedBundles int // number of bundles blocked on input
+	spaceAvailable *sync.Cond
+	inboxes        map[string]*bundleInbox
+	endedBundles   map[string]bool // bundles that ended recently, whose data is dropped
+	endedRing      []string
+	endedRingPos   int
+	err            error // why the worker stopped
 }
 
 // A bundleInbox queues the unread blocks of one bundle.
 type bundleInbox struct {
-	in      *inputBuffer
-	id      string
-	arrived *sync.Cond
-	blocks  []dataBlock
-	urls    []string // the streams that send to this bundle
-	claimed bool
-	err     error
+	buffer         *inputBuffer
+	id             string
+	blockArrived   *sync.Cond
+	blocks         []dataBlock
+	dataStreamURLs []string // the streams that send to this bundle
+	claimed        bool
+	err            error
 }
 
 // maxEndedBundles is the number of ended bundle IDs that are retained in order to drop late data.
 const maxEndedBundles = 1024
 
 func newInputBuffer(limit int) *inputBuffer {
-	in := &inputBuffer{limit: limit, inboxes: map[string]*bundleInbox{}, ended: map[string]bool{}, endedRing: make([]string, maxEndedBundles)}
-	in.drained = sync.NewCond(&in.mu)
+	in := &inputBuffer{maxBytes: limit, inboxes: map[string]*bundleInbox{}, endedBundles: map[string]bool{}, endedRing: make([]string, maxEndedBundles)}
+	in.spaceAvailable = sync.NewCond(&in.mu)
 	return in
 }
 
 func (in *inputBuffer) inboxFor(id string) *bundleInbox {
 	box := in.inboxes[id]
 	if box == nil {
-		box = &bundleInbox{in: in, id: id, arrived: sync.NewCond(&in.mu)}
+		box = &bundleInbox{buffer: in, id: id, blockArrived: sync.NewCond(&in.mu)}
 		in.inboxes[id] = box
 	}
 	return box
@@ -80,12 +80,12 @@ func (in *inputBuffer) claimInbox(id string, urls []string) (*bundleInbox, error
 	if box.claimed {
 		return nil, fmt.Errorf("fnapi: the runner sent bundle %s again while it was still running", id)
 	}
-	if in.ended[id] {
-		delete(in.ended, id) // the runner reuses the ID, so stop dropping its data
+	if in.endedBundles[id] {
+		delete(in.endedBundles, id) // the runner reuses the ID, so stop dropping its data
 	}
-	box.claimed, box.urls = true, append(box.urls, urls...)
+	box.claimed, box.dataStreamURLs = true, append(box.dataStreamURLs, urls...)
 	for i := range box.blocks {
-		in.unclaimed -= box.blocks[i].memorySize()
+		in.unclaimedBytes -= box.blocks[i].memorySize()
 	}
 	return box, nil
 }
@@ -94,36 +94,36 @@ func (in *inputBuffer) claimInbox(id string, urls []string) (*bundleInbox, error
 func (in *inputBuffer) put(url, id string, b dataBlock) error {
 	in.mu.Lock()
 	defer in.mu.Unlock()
-	for in.err == nil && in.bufferedBytes >= in.limit && in.waiting == 0 && !in.ended[id] {
-		in.drained.Wait()
+	for in.err == nil && in.bufferedBytes >= in.maxBytes && in.blockedBundles == 0 && !in.endedBundles[id] {
+		in.spaceAvailable.Wait()
 	}
-	if in.err != nil || in.ended[id] {
+	if in.err != nil || in.endedBundles[id] {
 		return in.err
 	}
 	box := in.inboxFor(id)
 	if !box.claimed {
-		if in.unclaimed += b.memorySize(); in.unclaimed > 2*in.limit {
-			return fmt.Errorf("fnapi: the runner sent %d bytes for bundles that it never began, most recently %s", in.unclaimed, id)
+		if in.unclaimedBytes += b.memorySize(); in.unclaimedBytes > 2*in.maxBytes {
+			return fmt.Errorf("fnapi: the runner sent %d bytes for bundles that it never began, most recently %s", in.unclaimedBytes, id)
 		}
 	}
-	if !slices.Contains(box.urls, url) {
-		box.urls = append(box.urls, url)
+	if !slices.Contains(box.dataStreamURLs, url) {
+		box.dataStreamURLs = append(box.dataStreamURLs, url)
 	}
 	in.bufferedBytes += b.memorySize()
 	box.blocks = append(box.blocks, b)
-	box.arrived.Signal()
+	box.blockArrived.Signal()
 	return nil
 }
 
 func (box *bundleInbox) nextBlock() (dataBlock, error) {
-	in := box.in
+	in := box.buffer
 	in.mu.Lock()
 	defer in.mu.Unlock()
 	for len(box.blocks) == 0 && box.err == nil && in.err == nil {
-		in.waiting++
-		in.drained.Broadcast()
-		box.arrived.Wait()
-		in.waiting--
+		in.blockedBundles++
+		in.spaceAvailable.Broadcast()
+		box.blockArrived.Wait()
+		in.blockedBundles--
 	}
 	switch {
 	case in.err != nil:
@@ -135,14 +135,14 @@ func (box *bundleInbox) nextBlock() (dataBlock, error) {
 	box.blocks[0] = dataBlock{}
 	box.blocks = box.blocks[1:]
 	in.bufferedBytes -= b.memorySize()
-	in.drained.Broadcast()
+	in.spaceAvailable.Broadcast()
 	return b, nil
 }
 
 // countBlocks returns the number of queued blocks that satisfy the predicate.
 func (box *bundleInbox) countBlocks(last func(*dataBlock) bool) (n int) {
-	box.in.mu.Lock()
-	defer box.in.mu.Unlock()
+	box.buffer.mu.Lock()
+	defer box.buffer.mu.Unlock()
 	for i := range box.blocks {
 		if last(&box.blocks[i]) {
 			n++
@@ -153,12 +153,12 @@ func (box *bundleInbox) countBlocks(last func(*dataBlock) bool) (n int) {
 
 // discardRemaining drops the rest of the bundle's input.
 func (box *bundleInbox) discardRemaining() {
-	in := box.in
+	in := box.buffer
 	in.mu.Lock()
 	defer in.mu.Unlock()
 	in.removeInbox(box)
-	delete(in.ended, in.endedRing[in.endedRingPos])
-	in.ended[box.id], in.endedRing[in.endedRingPos] = true, box.id
+	delete(in.endedBundles, in.endedRing[in.endedRingPos])
+	in.endedBundles[box.id], in.endedRing[in.endedRingPos] = true, box.id
 	in.endedRingPos = (in.endedRingPos + 1) % maxEndedBundles
 }
 
@@ -166,12 +166,12 @@ func (in *inputBuffer) removeInbox(box *bundleInbox) {
 	for i := range box.blocks {
 		in.bufferedBytes -= box.blocks[i].memorySize()
 		if !box.claimed {
-			in.unclaimed -= box.blocks[i].memorySize()
+			in.unclaimedBytes -= box.blocks[i].memorySize()
 		}
 	}
 	box.blocks = nil
 	delete(in.inboxes, box.id)
-	in.drained.Broadcast()
+	in.spaceAvailable.Broadcast()
 }
 
 // streamEnded reports err to every bundle inbox that expects input from the data endpoint url.
@@ -179,13 +179,13 @@ func (in *inputBuffer) streamEnded(url string, err error) {
 	in.mu.Lock()
 	defer in.mu.Unlock()
 	for _, box := range in.inboxes {
-		if !slices.Contains(box.urls, url) {
+		if !slices.Contains(box.dataStreamURLs, url) {
 			continue
 		}
 		if box.err = err; !box.claimed {
 			in.removeInbox(box)
 		}
-		box.arrived.Broadcast()
+		box.blockArrived.Broadcast()
 	}
 }
 
@@ -196,8 +196,8 @@ func (in *inputBuffer) fail(err error) {
 	if in.err == nil {
 		in.err = err
 	}
-	in.drained.Broadcast()
+	in.spaceAvailable.Broadcast()
 	for _, box := range in.inboxes {
-		box.arrived.Broadcast()
+		box.blockArrived.Broadcast()
 	}
 }

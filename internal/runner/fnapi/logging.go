@@ -126,12 +126,12 @@ func (b *Bundle) Logger(transform string) *slog.Logger {
 	if b.worker.logs.queue == nil && b.worker.opts.Log != nil {
 		return slog.New(b.worker.opts.Log).With("worker", b.worker.opts.ID, "bundle", b.id, "transform", transform)
 	}
-	return slog.New(&logHandler{logs: b.worker.logs, bundle: b.id, transform: transform})
+	return slog.New(&logHandler{forwarder: b.worker.logs, bundle: b.id, transform: transform})
 }
 
 // A logHandler converts slog records to Beam log entries.
 type logHandler struct {
-	logs              *logForwarder
+	forwarder         *logForwarder
 	bundle, transform string
 	attrs             []slog.Attr
 	group             string
@@ -139,7 +139,7 @@ type logHandler struct {
 
 // Enabled implements [slog.Handler].
 func (h *logHandler) Enabled(_ context.Context, level slog.Level) bool {
-	return h.logs.queue != nil && level >= slog.LevelInfo
+	return h.forwarder.queue != nil && level >= slog.LevelInfo
 }
 
 // WithAttrs implements [slog.Handler].
@@ -181,9 +181,9 @@ func (h *logHandler) Handle(_ context.Context, r slog.Record) error {
 		e.CustomData = &structpb.Struct{Fields: data}
 	}
 	select {
-	case h.logs.queue <- e:
+	case h.forwarder.queue <- e:
 	default:
-		h.logs.dropped.Add(1)
+		h.forwarder.dropped.Add(1)
 	}
 	return nil
 }

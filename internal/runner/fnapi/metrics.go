@@ -28,8 +28,8 @@ func (c *Counter) payload() []byte { return binary.AppendUvarint(nil, uint64(c.n
 
 // A Distribution tracks the count, sum, minimum and maximum of values. It is safe for concurrent use.
 type Distribution struct {
-	mu                    sync.Mutex
-	count, sum, low, high int64
+	mu                             sync.Mutex
+	count, sum, minValue, maxValue int64
 }
 
 // Update adds a value.
@@ -37,9 +37,9 @@ func (d *Distribution) Update(v int64) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.count == 0 {
-		d.low, d.high = math.MaxInt64, math.MinInt64
+		d.minValue, d.maxValue = math.MaxInt64, math.MinInt64
 	}
-	d.count, d.sum, d.low, d.high = d.count+1, d.sum+v, min(d.low, v), max(d.high, v)
+	d.count, d.sum, d.minValue, d.maxValue = d.count+1, d.sum+v, min(d.minValue, v), max(d.maxValue, v)
 }
 
 func (d *Distribution) payload() (out []byte) {
@@ -48,7 +48,7 @@ func (d *Distribution) payload() (out []byte) {
 	if d.count == 0 {
 		return nil
 	}
-	for _, v := range []int64{d.count, d.sum, d.low, d.high} {
+	for _, v := range []int64{d.count, d.sum, d.minValue, d.maxValue} {
 		out = binary.AppendUvarint(out, uint64(v))
 	}
 	return out
@@ -56,26 +56,26 @@ func (d *Distribution) payload() (out []byte) {
 
 // A Gauge holds the latest value. It is safe for concurrent use.
 type Gauge struct {
-	mu  sync.Mutex
-	set bool
-	at  int64
-	v   int64
+	mu        sync.Mutex
+	hasValue  bool
+	updatedAt int64
+	v         int64
 }
 
 // Set sets the value, measured at the given time.
 func (g *Gauge) Set(at time.Time, v int64) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.set, g.at, g.v = true, at.UnixMilli(), v
+	g.hasValue, g.updatedAt, g.v = true, at.UnixMilli(), v
 }
 
 func (g *Gauge) payload() []byte {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if !g.set {
+	if !g.hasValue {
 		return nil
 	}
-	return binary.AppendUvarint(binary.AppendUvarint(nil, uint64(g.at)), uint64(g.v))
+	return binary.AppendUvarint(binary.AppendUvarint(nil, uint64(g.updatedAt)), uint64(g.v))
 }
 
 // A metricKey identifies a metric by its urn, type and labels.
@@ -93,9 +93,9 @@ func (m metricKey) toMonitoringInfo() *pipepb.MonitoringInfo {
 // metricIDs assigns short IDs to a worker's metrics, so that the runner need not receive their full descriptions
 // each time.
 type metricIDs struct {
-	mu   sync.Mutex
-	ids  map[metricKey]string
-	list []metricKey
+	mu       sync.Mutex
+	ids      map[metricKey]string
+	keysByID []metricKey
 }
 
 func (m *metricIDs) id(key metricKey) string {
@@ -106,8 +106,8 @@ func (m *metricIDs) id(key metricKey) string {
 		if m.ids == nil {
 			m.ids = map[metricKey]string{}
 		}
-		id = strconv.FormatInt(int64(len(m.list)), 36)
-		m.ids[key], m.list = id, append(m.list, key)
+		id = strconv.FormatInt(int64(len(m.keysByID)), 36)
+		m.ids[key], m.keysByID = id, append(m.keysByID, key)
 	}
 	return id
 }
@@ -118,8 +118,8 @@ func (m *metricIDs) lookup(ids []string) map[string]*pipepb.MonitoringInfo {
 	defer m.mu.Unlock()
 	out := map[string]*pipepb.MonitoringInfo{}
 	for _, id := range ids {
-		if i, err := strconv.ParseInt(id, 36, 32); err == nil && i >= 0 && int(i) < len(m.list) {
-			out[id] = m.list[i].toMonitoringInfo()
+		if i, err := strconv.ParseInt(id, 36, 32); err == nil && i >= 0 && int(i) < len(m.keysByID) {
+			out[id] = m.keysByID[i].toMonitoringInfo()
 		}
 	}
 	return out
@@ -127,38 +127,38 @@ func (m *metricIDs) lookup(ids []string) map[string]*pipepb.MonitoringInfo {
 
 // bundleMetrics are the metrics of one bundle.
 type bundleMetrics struct {
-	ids *metricIDs
-	mu  sync.Mutex
-	all map[metricKey]metricValue
+	ids         *metricIDs
+	mu          sync.Mutex
+	valuesByKey map[metricKey]metricValue
 
-	collections map[string]*Counter // number of elements, by collection
-	elements    *Counter            // number of input elements; nil unless the stage has exactly one input port
+	elementCountByCollection map[string]*Counter // number of elements, by collection
+	inputElementCount        *Counter            // number of input elements; nil unless the stage has exactly one input port
 }
 
 const sumInt64 = "beam:metrics:sum_int64:v1"
 
 func (m *bundleMetrics) init(b *Bundle) {
-	m.ids, m.all, m.collections = &b.worker.metrics, map[metricKey]metricValue{}, map[string]*Counter{}
+	m.ids, m.valuesByKey, m.elementCountByCollection = &b.worker.metrics, map[metricKey]metricValue{}, map[string]*Counter{}
 	for _, ports := range []map[string]*Port{b.desc.In, b.desc.Out} {
 		for _, p := range ports {
-			m.collections[p.PCollection] = metricValueOf[Counter](m, metricKey{"beam:metric:element_count:v1", sumInt64, "PCOLLECTION=" + p.PCollection})
+			m.elementCountByCollection[p.PCollection] = metricValueOf[Counter](m, metricKey{"beam:metric:element_count:v1", sumInt64, "PCOLLECTION=" + p.PCollection})
 		}
 	}
 	for id := range b.desc.In {
 		if len(b.desc.In) == 1 {
-			m.elements = metricValueOf[Counter](m, metricKey{"beam:metric:data_channel:read_index:v1", sumInt64, "PTRANSFORM=" + id})
+			m.inputElementCount = metricValueOf[Counter](m, metricKey{"beam:metric:data_channel:read_index:v1", sumInt64, "PTRANSFORM=" + id})
 		}
 	}
 }
 
 func (m *bundleMetrics) countInputElement(p *Port) {
-	m.collections[p.PCollection].Add(1)
-	if m.elements != nil {
-		m.elements.Add(1)
+	m.elementCountByCollection[p.PCollection].Add(1)
+	if m.inputElementCount != nil {
+		m.inputElementCount.Add(1)
 	}
 }
 
-func (m *bundleMetrics) countOutputElement(p *Port) { m.collections[p.PCollection].Add(1) }
+func (m *bundleMetrics) countOutputElement(p *Port) { m.elementCountByCollection[p.PCollection].Add(1) }
 
 func metricValueOf[M any, P interface {
 	*M
@@ -166,11 +166,11 @@ func metricValueOf[M any, P interface {
 }](m *bundleMetrics, key metricKey) P {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if got, ok := m.all[key].(P); ok {
+	if got, ok := m.valuesByKey[key].(P); ok {
 		return got
 	}
 	p := P(new(M))
-	m.all[key] = p
+	m.valuesByKey[key] = p
 	return p
 }
 
@@ -199,7 +199,7 @@ func (m *bundleMetrics) monitoringInfos() (infos []*pipepb.MonitoringInfo, data 
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	data = map[string][]byte{}
-	for of, meter := range m.all {
+	for of, meter := range m.valuesByKey {
 		payload := meter.payload()
 		if payload == nil {
 			continue

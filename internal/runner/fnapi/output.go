@@ -11,21 +11,21 @@ import (
 )
 
 // A bundle sends its output in messages of about minMessageBytes bytes. Flink accepts at most a hundred messages per
-// bundle, and a bundle that sends more blocks forever. After messagesBeforeGrowth messages, the message size therefore
+// bundle, and a bundle that sends more blocks forever. After messagesBeforeSizeIncrease messages, the message size therefore
 // grows, up to maxMessageBytes bytes.
 const (
-	minMessageBytes      = 512 << 10
-	maxMessageBytes      = 64 << 20
-	messagesBeforeGrowth = 40
+	minMessageBytes            = 512 << 10
+	maxMessageBytes            = 64 << 20
+	messagesBeforeSizeIncrease = 40
 )
 
 // flushThreshold returns the number of buffered bytes at which output is sent.
 func (b *Bundle) flushThreshold() int {
-	return min(minMessageBytes<<(max(0, b.messages-messagesBeforeGrowth)/8), maxMessageBytes)
+	return min(minMessageBytes<<(max(0, b.sentMessages-messagesBeforeSizeIncrease)/8), maxMessageBytes)
 }
 
 // SentBytes returns the approximate number of output bytes that the bundle has sent.
-func (b *Bundle) SentBytes() int64 { return b.sent }
+func (b *Bundle) SentBytes() int64 { return b.sentBytes }
 
 // An Output sends elements from an output port of the stage to the runner.
 type Output struct {
@@ -35,7 +35,7 @@ type Output struct {
 }
 
 // Output returns the output port with this transform id, or nil.
-func (b *Bundle) Output(transform string) *Output { return b.outs[transform] }
+func (b *Bundle) Output(transform string) *Output { return b.outputs[transform] }
 
 // Write buffers an encoded element for sending, preserving order. The caller may reuse value.
 func (o *Output) Write(ms int64, value []byte) error {
@@ -56,8 +56,8 @@ func (o *Output) send(last bool) error {
 		return err
 	}
 	m := &fnpb.Elements{}
-	o.b.messages++
-	o.b.sent += int64(len(o.buf))
+	o.b.sentMessages++
+	o.b.sentBytes += int64(len(o.buf))
 	if len(o.buf) > 0 {
 		m.Data = append(m.Data, &fnpb.Elements_Data{InstructionId: o.b.id, TransformId: o.port.Transform, Data: o.buf})
 		o.buf = nil // gRPC may use the buffer until the message is sent
@@ -76,7 +76,7 @@ type timerOutput struct {
 
 // Set sets or clears a timer. It returns false if the stage has no such family.
 func (b *Bundle) Set(transform, family string, t *Timer) bool {
-	o := b.timers[logicalStream{transform, family}]
+	o := b.timerOutputs[logicalStream{transform, family}]
 	if o != nil {
 		o.buf = appendTimer(o.buf, t)
 	}

@@ -17,15 +17,15 @@ type Pool struct {
 	ctx     context.Context
 	options Options // shared by all workers, except for IDs and endpoints
 
-	mu      sync.Mutex
-	workers map[workerKey]*pooledWorker
-	control map[string]string // control endpoint by worker ID; "" if the ID was used with several endpoints
-	running sync.WaitGroup
+	mu               sync.Mutex
+	workers          map[workerKey]*pooledWorker
+	controlEndpoints map[string]string // control endpoint by worker ID; "" if the ID was used with several endpoints
+	running          sync.WaitGroup
 }
 
 // A workerKey identifies a worker. The ID alone is not unique, because each runner process, such as a Flink
 // TaskManager, numbers its workers independently.
-type workerKey struct{ id, control string }
+type workerKey struct{ id, controlEndpoint string }
 
 type pooledWorker struct {
 	stop context.CancelFunc
@@ -34,7 +34,7 @@ type pooledWorker struct {
 
 // NewPool returns a pool whose workers use the options o and stop when ctx is done.
 func NewPool(ctx context.Context, o Options) *Pool {
-	return &Pool{ctx: ctx, options: o, workers: map[workerKey]*pooledWorker{}, control: map[string]string{}}
+	return &Pool{ctx: ctx, options: o, workers: map[workerKey]*pooledWorker{}, controlEndpoints: map[string]string{}}
 }
 
 // Register registers the pool's service with s.
@@ -43,7 +43,7 @@ func (p *Pool) Register(s *grpc.Server) { fnpb.RegisterBeamFnExternalWorkerPoolS
 // StartWorker starts a worker on a runner's request. It replaces any worker with the same ID and address.
 func (p *Pool) StartWorker(ctx context.Context, r *fnpb.StartWorkerRequest) (*fnpb.StartWorkerResponse, error) {
 	o := p.options
-	o.ID, o.caller = r.GetWorkerId(), callerHost(ctx)
+	o.ID, o.runnerHost = r.GetWorkerId(), callerHost(ctx)
 	o.Control, o.Logging = o.resolveEndpoint(r.GetControlEndpoint().GetUrl()), r.GetLoggingEndpoint().GetUrl()
 	wctx, stop := context.WithCancel(p.ctx)
 	w := &pooledWorker{stop: stop, done: make(chan struct{})}
@@ -51,10 +51,10 @@ func (p *Pool) StartWorker(ctx context.Context, r *fnpb.StartWorkerRequest) (*fn
 	p.mu.Lock()
 	before := p.workers[key]
 	p.workers[key] = w
-	if at, ok := p.control[o.ID]; ok && at != o.Control {
-		p.control[o.ID] = ""
+	if at, ok := p.controlEndpoints[o.ID]; ok && at != o.Control {
+		p.controlEndpoints[o.ID] = ""
 	} else {
-		p.control[o.ID] = o.Control
+		p.controlEndpoints[o.ID] = o.Control
 	}
 	p.mu.Unlock()
 	p.running.Go(func() {
@@ -85,7 +85,7 @@ func (p *Pool) StartWorker(ctx context.Context, r *fnpb.StartWorkerRequest) (*fn
 // worker exits when its control stream closes.
 func (p *Pool) StopWorker(ctx context.Context, r *fnpb.StopWorkerRequest) (*fnpb.StopWorkerResponse, error) {
 	p.mu.Lock()
-	w := p.workers[workerKey{r.GetWorkerId(), p.control[r.GetWorkerId()]}]
+	w := p.workers[workerKey{r.GetWorkerId(), p.controlEndpoints[r.GetWorkerId()]}]
 	p.mu.Unlock()
 	if w != nil {
 		w.stop()

@@ -20,9 +20,9 @@ import (
 	"github.com/millrace/millrace/testing/fnengine"
 )
 
-// summing computes a sum for each key. It stores the numbers in bag state, and caches the sum in memory while the cache
+// statefulSumStage computes a sum for each key. It stores the numbers in bag state, and caches the sum in memory while the cache
 // token is valid. It is a minimal example of a stateful stage.
-type summing struct {
+type statefulSumStage struct {
 	mu     sync.Mutex
 	copies map[string]int // the cached sums, by cache token and key
 }
@@ -30,9 +30,9 @@ type summing struct {
 // errPoison is the error that the summing stage returns for the value "poison".
 var errPoison = errors.New("poison")
 
-func (s *summing) Close() error { return nil }
+func (s *statefulSumStage) Close() error { return nil }
 
-func (s *summing) Process(b *fnapi.Bundle) error {
+func (s *statefulSumStage) Process(b *fnapi.Bundle) error {
 	added := map[string]int{}
 	for {
 		in, err := b.Next()
@@ -80,7 +80,7 @@ func (s *summing) Process(b *fnapi.Bundle) error {
 	return nil
 }
 
-func (s *summing) load(b *fnapi.Bundle, bag fnapi.Bag, name string, cached bool) (int, error) {
+func (s *statefulSumStage) load(b *fnapi.Bundle, bag fnapi.Bag, name string, cached bool) (int, error) {
 	s.mu.Lock()
 	sum, ok := s.copies[name]
 	s.mu.Unlock()
@@ -106,7 +106,7 @@ func total(log string) (sum int) {
 type summingHandler struct{}
 
 func (summingHandler) Compile(*fnapi.Descriptor) (fnapi.Processor, error) {
-	return &summing{copies: map[string]int{}}, nil
+	return &statefulSumStage{copies: map[string]int{}}, nil
 }
 
 // A trial is the test for one seed. It creates bundles of random elements, and retries each bundle under random faults

@@ -28,7 +28,7 @@ func TestLogRecordsNameTransformAndBundle(t *testing.T) {
 		log := b.Logger("t")
 		log.Debug("not shown")
 		log.With("window", 3).WithGroup("key").Warn("late", "name", "k1")
-		return copies(b)
+		return copyBundleInput(b)
 	}}, func(o *fnapi.Options) { o.Logging = fnengine.Address })
 	f.engine.Describe(fnengine.Stage{ID: "s", Transform: "t"}.Descriptor())
 	a := f.worker.Begin("s", nil)
@@ -47,7 +47,7 @@ func TestLogRecordsNameTransformAndBundle(t *testing.T) {
 }
 
 func TestWorkerReportsItsStatus(t *testing.T) {
-	f := start(t, handler{"copy": copies}, func(o *fnapi.Options) { o.Status = fnengine.Address })
+	f := start(t, handler{"copy": copyBundleInput}, func(o *fnapi.Options) { o.Status = fnengine.Address })
 	f.engine.Describe(fnengine.Stage{ID: "copy", Transform: "t"}.Descriptor())
 	a := f.worker.Begin("copy", nil)
 	f.do(a.Send(fnengine.In, fnengine.Encode(kvs(2)...)))
@@ -70,7 +70,7 @@ func TestMeasurements(t *testing.T) {
 		}
 		b.Gauge("t", "ns", "lag").Set(time.UnixMilli(9), 300)
 		b.Distribution("t", "ns", "nothing")
-		return copies(b)
+		return copyBundleInput(b)
 	}}, nil)
 	f.engine.Describe(fnengine.Stage{ID: "s", Transform: "t"}.Descriptor())
 	a := f.worker.Begin("s", nil)
@@ -126,7 +126,7 @@ func TestABundleIsFinalizedOnceAndNotTooLate(t *testing.T) {
 			}
 			return nil
 		})
-		return copies(b)
+		return copyBundleInput(b)
 	}}, func(o *fnapi.Options) { o.Now = func() time.Time { return now } })
 	f.engine.Describe(fnengine.Stage{ID: "s", Transform: "t"}.Descriptor())
 	bundle := func() *fnengine.Attempt {
@@ -161,7 +161,7 @@ func TestProgressOfABundle(t *testing.T) {
 		}
 		close(taken)
 		<-release
-		return copies(b)
+		return copyBundleInput(b)
 	}}, nil)
 	f.engine.Describe(fnengine.Stage{ID: "s", Transform: "t"}.Descriptor())
 	a := f.worker.Begin("s", nil)
@@ -187,7 +187,7 @@ func TestPoolReplacesAWorkerWithADuplicateID(t *testing.T) {
 	engine := fnengine.New()
 	defer engine.Close()
 	ctx, stop := context.WithCancel(t.Context())
-	p := fnapi.NewPool(ctx, fnapi.Options{Handler: handler{"copy": copies}, Dial: engine.Dial})
+	p := fnapi.NewPool(ctx, fnapi.Options{Handler: handler{"copy": copyBundleInput}, Dial: engine.Dial})
 	defer p.Wait()
 	defer stop()
 	endpoint := &pipepb.ApiServiceDescriptor{Url: fnengine.Address}
@@ -224,7 +224,7 @@ func TestPoolReplacesAWorkerWithADuplicateID(t *testing.T) {
 func TestPoolServesSeveralProcessesOfAPortableRunner(t *testing.T) {
 	engines := map[string]*fnengine.Engine{"one": fnengine.New(), "two": fnengine.New()}
 	ctx, stop := context.WithCancel(t.Context())
-	p := fnapi.NewPool(ctx, fnapi.Options{Handler: handler{"copy": copies}, Dial: func(ctx context.Context, at string) (net.Conn, error) {
+	p := fnapi.NewPool(ctx, fnapi.Options{Handler: handler{"copy": copyBundleInput}, Dial: func(ctx context.Context, at string) (net.Conn, error) {
 		if at == fnengine.Address { // the data endpoint; either runner will do, because no data is sent
 			at = "one"
 		}

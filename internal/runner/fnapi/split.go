@@ -22,13 +22,13 @@ type Splitter interface {
 type readPosition struct {
 	splittable bool // there is only one port, so its elements can be numbered
 
-	mu       sync.Mutex
-	index    int64 // index of the current element, from 0
-	started  bool
-	wasSplit bool
-	limit    int64 // index of the first element that was split off, if wasSplit
-	stopped  bool  // no element is being processed
-	splitter Splitter
+	mu                 sync.Mutex
+	index              int64 // index of the current element, from 0
+	started            bool
+	wasSplit           bool
+	firstResidualIndex int64 // index of the first element that was split off, if wasSplit
+	notProcessing      bool  // no element is being processed
+	splitter           Splitter
 }
 
 // SetSplitter registers a Splitter for the element that Next has just returned. It applies until the next call to
@@ -43,9 +43,9 @@ func (b *Bundle) SetSplitter(s Splitter) {
 func (r *readPosition) advance() bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.splitter, r.stopped = nil, false
-	if next := r.nextIndex(); r.wasSplit && next >= r.limit {
-		r.stopped = true
+	r.splitter, r.notProcessing = nil, false
+	if next := r.nextIndex(); r.wasSplit && next >= r.firstResidualIndex {
+		r.notProcessing = true
 		return false
 	}
 	if r.started {
@@ -65,7 +65,7 @@ func (r *readPosition) nextIndex() int64 {
 func (r *readPosition) finishElement() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.splitter, r.stopped = nil, true
+	r.splitter, r.notProcessing = nil, true
 }
 
 // elementsRead returns the number of elements read.
@@ -106,14 +106,14 @@ func (r *readPosition) split(d *fnpb.ProcessBundleSplitRequest_DesiredSplit) *fn
 	next := r.nextIndex()
 	size := max(d.GetEstimatedInputElements(), next)
 	if r.wasSplit {
-		size = min(size, r.limit)
+		size = min(size, r.firstResidualIndex)
 	}
 	allowed := func(at int64) bool {
 		p := d.GetAllowedSplitPoints()
 		return len(p) == 0 || slices.Contains(p, at)
 	}
 	var left float64 // unprocessed fraction of the current element
-	if r.started && !r.stopped {
+	if r.started && !r.notProcessing {
 		left = 1
 		if r.splitter != nil {
 			left = 1 - min(max(r.splitter.Progress(), 0), 1)
@@ -129,14 +129,14 @@ func (r *readPosition) split(d *fnpb.ProcessBundleSplitRequest_DesiredSplit) *fn
 	if at = nextAllowedSplitPoint(d.GetAllowedSplitPoints(), max(at, next)); at < next || at >= size {
 		return nil
 	}
-	r.wasSplit, r.limit = true, at
+	r.wasSplit, r.firstResidualIndex = true, at
 	return &fnpb.ProcessBundleSplitResponse{ChannelSplits: []*fnpb.ProcessBundleSplitResponse_ChannelSplit{{
 		LastPrimaryElement: at - 1, FirstResidualElement: at,
 	}}}
 }
 
 func (r *readPosition) splitElement(primary, residual []*BundleApplication) *fnpb.ProcessBundleSplitResponse {
-	r.wasSplit, r.limit = true, r.index+1
+	r.wasSplit, r.firstResidualIndex = true, r.index+1
 	out := &fnpb.ProcessBundleSplitResponse{ChannelSplits: []*fnpb.ProcessBundleSplitResponse_ChannelSplit{{
 		LastPrimaryElement: r.index - 1, FirstResidualElement: r.index + 1,
 	}}}

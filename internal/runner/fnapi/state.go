@@ -27,9 +27,9 @@ const MaxBagBytes = 2 << 30
 
 // A BagRead is a pending or completed request for the contents of a bag.
 type BagRead struct {
-	b    *Bundle
-	bag  Bag
-	done chan *fnpb.StateResponse
+	b         *Bundle
+	bag       Bag
+	responses chan *fnpb.StateResponse
 }
 
 // Get starts reading a bag. The runner applies a bundle's reads and writes in the order in which they were issued.
@@ -40,8 +40,8 @@ func (b *Bundle) Get(bag Bag) *BagRead {
 }
 
 func (r *BagRead) requestPage(continuation []byte) {
-	r.done = make(chan *fnpb.StateResponse, 1)
-	done := r.done
+	r.responses = make(chan *fnpb.StateResponse, 1)
+	done := r.responses
 	r.b.sendStateRequest(r.bag, &fnpb.StateRequest{Request: &fnpb.StateRequest_Get{
 		Get: &fnpb.StateGetRequest{ContinuationToken: continuation},
 	}}, func(answer *fnpb.StateResponse) { done <- answer })
@@ -52,7 +52,7 @@ func (r *BagRead) requestPage(continuation []byte) {
 func (r *BagRead) Bytes() ([]byte, error) {
 	var all []byte
 	for {
-		answer := <-r.done
+		answer := <-r.responses
 		if answer.GetError() != "" {
 			return nil, r.b.stateError("reading", r.bag, errors.New(answer.GetError()))
 		}
@@ -87,12 +87,12 @@ func (b *Bundle) Clear(bag Bag) {
 }
 
 func (b *Bundle) writeState(doing string, bag Bag, r *fnpb.StateRequest) {
-	b.writes.Add(1)
+	b.pendingStateWrites.Add(1)
 	b.sendStateRequest(bag, r, func(answer *fnpb.StateResponse) {
 		if answer.GetError() != "" {
-			b.writeFailed.CompareAndSwap(nil, b.stateError(doing, bag, errors.New(answer.GetError())))
+			b.stateWriteErr.CompareAndSwap(nil, b.stateError(doing, bag, errors.New(answer.GetError())))
 		}
-		b.writes.Done()
+		b.pendingStateWrites.Done()
 	})
 }
 
@@ -125,14 +125,14 @@ func (b *Bundle) sendStateRequest(bag Bag, r *fnpb.StateRequest, answered func(*
 
 // A stateStream is the state channel to one address, shared by all bundles of a worker.
 type stateStream struct {
-	url     string
-	sending sync.Mutex // taken before mu
-	stream  fnpb.BeamFnState_StateClient
+	url    string
+	sendMu sync.Mutex // taken before mu
+	stream fnpb.BeamFnState_StateClient
 
-	mu      sync.Mutex
-	next    int64
-	pending map[string]func(*fnpb.StateResponse)
-	err     error
+	mu               sync.Mutex
+	lastRequestID    int64
+	responseHandlers map[string]func(*fnpb.StateResponse)
+	err              error
 }
 
 func (w *worker) stateStreamFor(url string) (*stateStream, error) {
@@ -152,9 +152,9 @@ func (w *worker) stateStreamFor(url string) (*stateStream, error) {
 	if err != nil {
 		return nil, fmt.Errorf("opening the state channel to %s: %w", url, err)
 	}
-	s := &stateStream{url: url, stream: stream, pending: map[string]func(*fnpb.StateResponse){}}
+	s := &stateStream{url: url, stream: stream, responseHandlers: map[string]func(*fnpb.StateResponse){}}
 	w.stateStreams[url] = s
-	w.running.Go(func() {
+	w.goroutines.Go(func() {
 		err := s.receive()
 		w.mu.Lock()
 		delete(w.stateStreams, url)
@@ -165,17 +165,17 @@ func (w *worker) stateStreamFor(url string) (*stateStream, error) {
 }
 
 func (s *stateStream) send(r *fnpb.StateRequest, answered func(*fnpb.StateResponse)) {
-	s.sending.Lock() // send requests in ID order
-	defer s.sending.Unlock()
+	s.sendMu.Lock() // send requests in ID order
+	defer s.sendMu.Unlock()
 	s.mu.Lock()
 	if s.err != nil {
 		s.mu.Unlock()
 		answered(&fnpb.StateResponse{Error: s.err.Error()})
 		return
 	}
-	s.next++
-	r.Id = strconv.FormatInt(s.next, 36)
-	s.pending[r.Id] = answered
+	s.lastRequestID++
+	r.Id = strconv.FormatInt(s.lastRequestID, 36)
+	s.responseHandlers[r.Id] = answered
 	s.mu.Unlock()
 	if err := s.stream.Send(r); err != nil {
 		s.fail(fmt.Errorf("sending to %s: %w", s.url, err))
@@ -190,8 +190,8 @@ func (s *stateStream) receive() error {
 			return err
 		}
 		s.mu.Lock()
-		answered := s.pending[m.GetId()]
-		delete(s.pending, m.GetId())
+		answered := s.responseHandlers[m.GetId()]
+		delete(s.responseHandlers, m.GetId())
 		s.mu.Unlock()
 		if answered != nil { // ignore unsolicited responses
 			answered(m)
@@ -205,8 +205,8 @@ func (s *stateStream) fail(err error) {
 	if s.err == nil {
 		s.err = err
 	}
-	pending := s.pending
-	s.pending = map[string]func(*fnpb.StateResponse){}
+	pending := s.responseHandlers
+	s.responseHandlers = map[string]func(*fnpb.StateResponse){}
 	s.mu.Unlock()
 	for _, answered := range pending {
 		answered(&fnpb.StateResponse{Error: err.Error()})

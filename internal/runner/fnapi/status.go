@@ -19,7 +19,7 @@ func (w *worker) serveStatus() {
 		w.logs.logLocally(slog.LevelWarn, "cannot connect to the runner's worker status service", slog.Any("error", err))
 		return
 	}
-	w.running.Go(func() {
+	w.goroutines.Go(func() {
 		stream, err := fnpb.NewBeamFnWorkerStatusClient(conn).WorkerStatus(w.ctx)
 		for err == nil {
 			var r *fnpb.WorkerStatusRequest

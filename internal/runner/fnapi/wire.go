@@ -23,13 +23,13 @@ var errTruncated = errors.New("unexpected end of data")
 
 // A wireError reports an element or timer in a data message that could not be decoded, and its byte offset.
 type wireError struct {
-	what   string
-	offset int
-	err    error
+	description string
+	offset      int
+	err         error
 }
 
 func (e *wireError) Error() string {
-	return fmt.Sprintf("fnapi: the runner sent %s that cannot be read, at byte %d: %v", e.what, e.offset, e.err)
+	return fmt.Sprintf("fnapi: the runner sent %s that cannot be read, at byte %d: %v", e.description, e.offset, e.err)
 }
 
 func (e *wireError) Unwrap() error { return e.err }

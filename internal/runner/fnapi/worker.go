@@ -49,23 +49,23 @@ type Options struct {
 	InputLimit int
 	// Now returns the time; nil uses the machine's clock.
 	Now func() time.Time
-	// caller is the host of the runner process that requested this worker. If it is not "", it replaces localhost in the
+	// runnerHost is the host of the runner process that requested this worker. If it is not "", it replaces localhost in the
 	// runner's endpoints.
-	caller string
+	runnerHost string
 }
 
 const defaultInputLimit = 64 << 20
 
 // A worker is one SDK harness, identified by its worker ID. It stops when its control stream ends.
 type worker struct {
-	opts    Options
-	ctx     context.Context // context of all gRPC calls, with the worker ID in its metadata
-	cancel  context.CancelCauseFunc
-	running sync.WaitGroup // all goroutines except the one that calls Run
-	input   *inputBuffer
-	metrics metricIDs
-	logs    *logForwarder
-	control *controlStream
+	opts       Options
+	ctx        context.Context // context of all gRPC calls, with the worker ID in its metadata
+	cancel     context.CancelCauseFunc
+	goroutines sync.WaitGroup // all goroutines except the one that calls Run
+	input      *inputBuffer
+	metrics    metricIDs
+	logs       *logForwarder
+	control    *controlStream
 
 	mu           sync.Mutex
 	conns        map[string]*grpc.ClientConn
@@ -93,7 +93,7 @@ func Run(ctx context.Context, o Options) error {
 	w.logs = newLogForwarder(w)
 	err := w.serve()
 	w.fail(io.EOF) // abandon work in progress
-	w.running.Wait()
+	w.goroutines.Wait()
 	w.logs.close()
 	return errors.Join(err, w.close())
 }

@@ -24,8 +24,8 @@ type Recorder struct {
 	tracing  bool
 	tracers  []*tracer
 
-	mu  sync.Mutex // serializes the selection of the traced key
-	key string
+	mu        sync.Mutex // serializes the selection of the traced key
+	tracedKey string
 }
 
 // New returns a Recorder for p. If key is not empty, it is traced from the start.
@@ -36,7 +36,7 @@ func New(p *model.Pipeline, sampling, tracing bool, key string) (*Recorder, erro
 			r.samplers = append(r.samplers, newSampler(n))
 		}
 		if k, ok := engine.KeyedTransformOf(n); ok && tracing {
-			r.tracers = append(r.tracers, &tracer{Values: NewValues(n), node: n, usesClock: k.UsesClock})
+			r.tracers = append(r.tracers, &tracer{ValueConverter: NewValueConverter(n), node: n, usesClock: k.UsesClock})
 		}
 	}
 	if key == "" {
@@ -115,7 +115,7 @@ func (r *Recorder) Inspect(q trace.Request) (a trace.Response, err error) {
 func (r *Recorder) selectTraceKey(text string, running bool) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if text == r.key {
+	if text == r.tracedKey {
 		return nil
 	}
 	keys, accepted := make([]reflect.Value, len(r.tracers)), text == ""
@@ -131,7 +131,7 @@ func (r *Recorder) selectTraceKey(text string, running bool) error {
 	if !accepted {
 		return errors.Join(errs...)
 	}
-	r.key = text
+	r.tracedKey = text
 	for i, t := range r.tracers {
 		t.start(keys[i], running)
 	}
@@ -141,7 +141,7 @@ func (r *Recorder) selectTraceKey(text string, running bool) error {
 func (r *Recorder) trace() *trace.Trace {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	out := &trace.Trace{Key: r.key, Transforms: []trace.TransformTrace{}}
+	out := &trace.Trace{Key: r.tracedKey, Transforms: []trace.TransformTrace{}}
 	for _, t := range r.tracers {
 		if x, seen := t.read(); seen {
 			out.Transforms = append(out.Transforms, x)

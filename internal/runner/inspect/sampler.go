@@ -23,16 +23,16 @@ type sampler struct {
 	node   *model.Node
 	inputs []*inputSampler
 
-	mu         sync.Mutex
-	key        string
-	all, keyed sampleRing
+	mu                                sync.Mutex
+	key                               string
+	allKeySamples, selectedKeySamples sampleRing
 }
 
 // An inputSampler implements [engine.Sampler] for one port.
 type inputSampler struct {
-	parent   *sampler
-	input    *model.Collection
-	selected atomic.Pointer[engine.SelectedKey]
+	parent      *sampler
+	input       *model.Collection
+	selectedKey atomic.Pointer[engine.SelectedKey]
 }
 
 func newSampler(n *model.Node) *sampler {
@@ -43,7 +43,7 @@ func newSampler(n *model.Node) *sampler {
 	return s
 }
 
-func (in *inputSampler) Key() *engine.SelectedKey { return in.selected.Load() }
+func (in *inputSampler) Key() *engine.SelectedKey { return in.selectedKey.Load() }
 
 func (in *inputSampler) Sample(key *engine.SelectedKey, m *model.Meta, v reflect.Value) {
 	sample := trace.Sample{From: in.input.Producer.Name, At: m.Timestamp, Windows: windowsOf(in.input.Windowing, m), Pane: trace.FormatPane(m.Pane)}
@@ -55,9 +55,9 @@ func (in *inputSampler) Sample(key *engine.SelectedKey, m *model.Meta, v reflect
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if key == nil {
-		s.all.add(sample)
-	} else if key == in.selected.Load() {
-		s.keyed.add(sample)
+		s.allKeySamples.add(sample)
+	} else if key == in.selectedKey.Load() {
+		s.selectedKeySamples.add(sample)
 	}
 }
 
@@ -88,10 +88,10 @@ func windowsOf(w *model.Windowing, m *model.Meta) string {
 func (s *sampler) read(key string, selects bool) (*trace.Samples, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	ring := &s.keyed
+	ring := &s.selectedKeySamples
 	switch {
 	case key == "":
-		ring = &s.all
+		ring = &s.allKeySamples
 	case key == s.key:
 	case !selects:
 		return nil, fmt.Errorf("the key %q of %s is not selected; a transform samples one key at a time, the one chosen last", key, s.node.Name)
@@ -100,12 +100,12 @@ func (s *sampler) read(key string, selects bool) (*trace.Samples, error) {
 			return nil, err
 		}
 	}
-	oldest := ring.added % maxSamples
+	oldest := ring.totalAdded % maxSamples
 	if len(ring.samples) < maxSamples {
 		oldest = 0
 	}
 	return &trace.Samples{
-		Transform: s.node.Name, Key: key, Discarded: ring.added - int64(len(ring.samples)),
+		Transform: s.node.Name, Key: key, Discarded: ring.totalAdded - int64(len(ring.samples)),
 		Elements: append(slices.Clone(ring.samples[oldest:]), ring.samples[:oldest]...),
 	}, nil
 }
@@ -114,26 +114,26 @@ func (s *sampler) selectKey(text string) error {
 	if _, err := parseKey(s.node, 0, text); err != nil {
 		return err
 	}
-	s.key, s.keyed = text, sampleRing{}
+	s.key, s.selectedKeySamples = text, sampleRing{}
 	for port, in := range s.inputs {
-		in.selected.Store(nil)
+		in.selectedKey.Store(nil)
 		if p, err := parseKey(s.node, port, text); err == nil { // a side input may have other keys, or none
-			in.selected.Store(engine.SelectKey(in.input.Type, p))
+			in.selectedKey.Store(engine.SelectKey(in.input.Type, p))
 		}
 	}
 	return nil
 }
 
 type sampleRing struct {
-	samples []trace.Sample
-	added   int64
+	samples    []trace.Sample
+	totalAdded int64
 }
 
 func (r *sampleRing) add(s trace.Sample) {
-	if s.Number = r.added + 1; len(r.samples) < maxSamples {
+	if s.Number = r.totalAdded + 1; len(r.samples) < maxSamples {
 		r.samples = append(r.samples, s)
 	} else {
-		r.samples[r.added%maxSamples] = s
+		r.samples[r.totalAdded%maxSamples] = s
 	}
-	r.added++
+	r.totalAdded++
 }

@@ -20,30 +20,30 @@ const (
 
 // A tracer records the events of the traced key in one transform. It implements [engine.Tracer].
 type tracer struct {
-	*Values
-	node      *model.Node
-	usesClock bool
-	selected  atomic.Pointer[engine.SelectedKey] // nil once the trace is truncated
+	*ValueConverter
+	node        *model.Node
+	usesClock   bool
+	selectedKey atomic.Pointer[engine.SelectedKey] // nil once the trace is truncated
 
 	mu                 sync.Mutex
 	key                reflect.Value // points to the key; invalid if none is traced
 	partial, truncated bool
 	events             []trace.Event
-	bytes              int
-	// advances holds the watermark and processing-time advances since the last recorded event. Most advances have no
+	recordedBytes      int
+	// pendingTimeAdvances holds the watermark and processing-time advances since the last recorded event. Most advances have no
 	// effect on the key, so only the latest of each kind is kept. An inactive key can therefore be traced indefinitely.
-	advances []trace.Event
+	pendingTimeAdvances []trace.Event
 }
 
-func (t *tracer) Key() *engine.SelectedKey { return t.selected.Load() }
+func (t *tracer) Key() *engine.SelectedKey { return t.selectedKey.Load() }
 
 // start discards the trace and begins one for the key that p points to, if p is valid.
 func (t *tracer) start(p reflect.Value, partial bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.key, t.partial, t.truncated, t.events, t.bytes, t.advances = p, partial, false, nil, 0, nil
-	if t.selected.Store(nil); p.IsValid() {
-		t.selected.Store(engine.SelectKey(t.node.Inputs[0].Type, p))
+	t.key, t.partial, t.truncated, t.events, t.recordedBytes, t.pendingTimeAdvances = p, partial, false, nil, 0, nil
+	if t.selectedKey.Store(nil); p.IsValid() {
+		t.selectedKey.Store(engine.SelectKey(t.node.Inputs[0].Type, p))
 	}
 }
 
@@ -58,7 +58,7 @@ func (t *tracer) Record(key *engine.SelectedKey, from engine.TraceEvent) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	switch {
-	case key != t.selected.Load():
+	case key != t.selectedKey.Load():
 		return
 	case from.Kind == engine.TraceRestored:
 		t.partial = true
@@ -68,15 +68,15 @@ func (t *tracer) Record(key *engine.SelectedKey, from engine.TraceEvent) {
 	if n := len(t.events); e.Kind == trace.Dropped && n > 0 && t.events[n-1].Kind == trace.Dropped {
 		return // the same element was dropped from another window; record only one drop
 	}
-	if e.IsCause() { // a new input arrived, so the pending time advances produced no events for the key
-		t.advances = dropSupersededAdvance(t.advances)
+	if e.IsInput() { // a new input arrived, so the pending time advances produced no events for the key
+		t.pendingTimeAdvances = dropSupersededAdvance(t.pendingTimeAdvances)
 	}
 	if e.Kind == trace.Watermark || e.Kind == trace.Clock {
-		t.advances = append(t.advances, e)
+		t.pendingTimeAdvances = append(t.pendingTimeAdvances, e)
 		return
 	}
-	t.events, t.advances = append(append(t.events, t.advances...), e), t.advances[:0]
-	if t.bytes += len(e.Text) + len(e.Literal); len(t.events) > maxEvents || t.bytes > maxValueBytes {
+	t.events, t.pendingTimeAdvances = append(append(t.events, t.pendingTimeAdvances...), e), t.pendingTimeAdvances[:0]
+	if t.recordedBytes += len(e.Text) + len(e.Literal); len(t.events) > maxEvents || t.recordedBytes > maxValueBytes {
 		t.truncate()
 	}
 }
@@ -95,11 +95,11 @@ func dropSupersededAdvance(advances []trace.Event) []trace.Event {
 // some of those events may not have been recorded.
 func (t *tracer) truncate() {
 	n := len(t.events) - 1
-	for n > 0 && !t.events[n].IsCause() {
+	for n > 0 && !t.events[n].IsInput() {
 		n--
 	}
 	t.events, t.truncated = slices.Delete(t.events, n, len(t.events)), true
-	t.selected.Store(nil)
+	t.selectedKey.Store(nil)
 }
 
 // read returns the trace so far, and whether the transform has seen the key.
@@ -109,7 +109,7 @@ func (t *tracer) read() (x trace.TransformTrace, seen bool) {
 	n := t.node
 	x = trace.TransformTrace{
 		Name: n.Name, Site: n.Site.String(), Windowing: n.Inputs[0].Windowing.Strategy.String(), Inputs: len(n.Inputs),
-		Partial: t.partial, Truncated: t.truncated, Events: append(append([]trace.Event{}, t.events...), dropSupersededAdvance(slices.Clone(t.advances))...),
+		Partial: t.partial, Truncated: t.truncated, Events: append(append([]trace.Event{}, t.events...), dropSupersededAdvance(slices.Clone(t.pendingTimeAdvances))...),
 	}
 	for _, c := range n.Outputs {
 		if !c.Late {
@@ -119,7 +119,7 @@ func (t *tracer) read() (x trace.TransformTrace, seen bool) {
 	return x, len(t.events) > 0 || t.truncated
 }
 
-var kinds = map[engine.TraceKind]trace.Kind{
+var traceKindByEngineKind = map[engine.TraceKind]trace.Kind{
 	engine.TraceElement: trace.Element, engine.TraceWatermark: trace.Watermark, engine.TraceClock: trace.Clock,
 	engine.TraceDropped: trace.Dropped, engine.TraceTimer: trace.Timer, engine.TracePane: trace.Pane,
 }
@@ -127,7 +127,7 @@ var kinds = map[engine.TraceKind]trace.Kind{
 // ToTraceEvent converts an engine event of transform n to a [trace.Event].
 func ToTraceEvent(n *model.Node, from engine.TraceEvent) trace.Event {
 	e := trace.Event{
-		Kind: kinds[from.Kind], Now: from.Now, Watermark: from.Watermark, At: from.Meta.Timestamp, Port: from.Port,
+		Kind: traceKindByEngineKind[from.Kind], Now: from.Now, Watermark: from.Watermark, At: from.Meta.Timestamp, Port: from.Port,
 		Text: from.Value.Text, Literal: from.Value.Literal, Update: from.Update, UpdateAt: from.UpdateAt,
 	}
 	if e.Kind == trace.Dropped || e.Kind == trace.Watermark || e.Kind == trace.Clock {

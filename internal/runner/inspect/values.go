@@ -22,29 +22,31 @@ import (
 
 const binaryPrefix = "base64:"
 
-// Values converts the elements of one keyed transform to and from the text that is stored in a trace. Keys are omitted,
+// ValueConverter converts the elements of one keyed transform to and from the text that is stored in a trace. Keys are omitted,
 // because a trace covers only one key.
-type Values struct {
-	node   *model.Node
-	groups bool
-	coders sync.Map // *coder.Untyped by reflect.Type; nil if the type cannot be encoded
+type ValueConverter struct {
+	node             *model.Node
+	hasGroupedOutput bool
+	coders           sync.Map // *coder.Untyped by reflect.Type; nil if the type cannot be encoded
 }
 
-// NewValues returns the Values of n.
-func NewValues(n *model.Node) *Values {
+// NewValueConverter returns the Values of n.
+func NewValueConverter(n *model.Node) *ValueConverter {
 	k, _ := engine.KeyedTransformOf(n)
-	return &Values{node: n, groups: k.Groups}
+	return &ValueConverter{node: n, hasGroupedOutput: k.Groups}
 }
 
 // Input converts an input element to text and a literal, for [engine.Tracer].
-func (c *Values) Input(kv reflect.Value) engine.TracedValue { return c.toTracedValue(kv.Field(1)) }
+func (c *ValueConverter) Input(kv reflect.Value) engine.TracedValue {
+	return c.toTracedValue(kv.Field(1))
+}
 
 // Output converts an output element to text and a literal, for [engine.Tracer].
-func (c *Values) Output(key *engine.SelectedKey, v reflect.Value) engine.TracedValue {
+func (c *ValueConverter) Output(key *engine.SelectedKey, v reflect.Value) engine.TracedValue {
 	if engine.KeyTypeOf(v.Type()) == engine.KeyTypeOf(c.node.Inputs[0].Type) && key.Matches(v) {
 		v = v.Field(1)
 	}
-	if c.groups {
+	if c.hasGroupedOutput {
 		list := reflect.MakeSlice(reflect.SliceOf(v.Type().In(0).In(0)), 0, 0)
 		for item := range v.Seq() {
 			list = reflect.Append(list, item)
@@ -55,10 +57,12 @@ func (c *Values) Output(key *engine.SelectedKey, v reflect.Value) engine.TracedV
 }
 
 // ParseKey returns a pointer to the key that text denotes.
-func (c *Values) ParseKey(text string) (reflect.Value, error) { return parseKey(c.node, 0, text) }
+func (c *ValueConverter) ParseKey(text string) (reflect.Value, error) {
+	return parseKey(c.node, 0, text)
+}
 
 // ParseInput returns a pointer to an element of the given port. The key argument is a result of ParseKey.
-func (c *Values) ParseInput(port int, key reflect.Value, literal string) (reflect.Value, error) {
+func (c *ValueConverter) ParseInput(port int, key reflect.Value, literal string) (reflect.Value, error) {
 	kv := reflect.New(c.node.Inputs[port].Type)
 	kv.Elem().Field(0).Set(key.Elem())
 	value := kv.Elem().Field(1)
@@ -68,7 +72,7 @@ func (c *Values) ParseInput(port int, key reflect.Value, literal string) (reflec
 	return kv, nil
 }
 
-func (c *Values) toTracedValue(v reflect.Value) engine.TracedValue {
+func (c *ValueConverter) toTracedValue(v reflect.Value) engine.TracedValue {
 	out := engine.TracedValue{Text: displayText(v)}
 	_ = engine.CallWithRecover(func() error { // after a panic in a user's marshaler, the value has no literal
 		binary, encoded := c.encode(v)
@@ -88,7 +92,7 @@ func (c *Values) toTracedValue(v reflect.Value) engine.TracedValue {
 	return out
 }
 
-func (c *Values) coderOf(t reflect.Type) *coder.Untyped {
+func (c *ValueConverter) coderOf(t reflect.Type) *coder.Untyped {
 	known, ok := c.coders.Load(t)
 	if !ok {
 		u, err := coder.ForType(t)
@@ -100,7 +104,7 @@ func (c *Values) coderOf(t reflect.Type) *coder.Untyped {
 	return known.(*coder.Untyped)
 }
 
-func (c *Values) encode(v reflect.Value) (b []byte, ok bool) {
+func (c *ValueConverter) encode(v reflect.Value) (b []byte, ok bool) {
 	u := c.coderOf(v.Type())
 	if u == nil {
 		return nil, false
@@ -111,7 +115,7 @@ func (c *Values) encode(v reflect.Value) (b []byte, ok bool) {
 	return b, err == nil
 }
 
-func (c *Values) parse(literal string, p reflect.Value) error {
+func (c *ValueConverter) parse(literal string, p reflect.Value) error {
 	text, binary := strings.CutPrefix(literal, binaryPrefix)
 	if !binary {
 		if !json.Valid([]byte(text)) {
@@ -142,8 +146,8 @@ func marshal(v reflect.Value) (string, error) {
 	return strings.TrimSuffix(b.String(), "\n"), err
 }
 
-// maxText is the length in bytes at which the text of a value is cut.
-const maxText = 1000
+// maxDisplayTextBytes is the length in bytes at which the text of a value is cut.
+const maxDisplayTextBytes = 1000
 
 // displayText returns human-readable text for a value. It never reads an iter.Seq, which may be single-use.
 func displayText(v reflect.Value) string {
@@ -154,8 +158,8 @@ func displayText(v reflect.Value) string {
 		v = v.Elem()
 	}
 	s := fmt.Sprintf("%+v", v.Interface()) // package fmt recovers from a panic in a String method
-	if len(s) > maxText {
-		s = fmt.Sprintf("%s… (%d bytes)", strings.ToValidUTF8(s[:maxText], ""), len(s))
+	if len(s) > maxDisplayTextBytes {
+		s = fmt.Sprintf("%s… (%d bytes)", strings.ToValidUTF8(s[:maxDisplayTextBytes], ""), len(s))
 	}
 	return s
 }
@@ -168,7 +172,7 @@ func keyText(key reflect.Value) string {
 		return text
 	}
 	_ = engine.CallWithRecover(func() error {
-		if s, err := marshal(key); err == nil && len(s) <= maxText && json.Unmarshal([]byte(s), &text) != nil {
+		if s, err := marshal(key); err == nil && len(s) <= maxDisplayTextBytes && json.Unmarshal([]byte(s), &text) != nil {
 			text = s // the JSON is not a string; for a string, Unmarshal has already stored the unquoted text
 		}
 		return nil

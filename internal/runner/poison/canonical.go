@@ -47,15 +47,15 @@ func canonicalText(v reflect.Value) ([]byte, error) {
 }
 
 type canonicalTextWriter struct {
-	text    []byte
-	path    map[visitedReference]bool // references on the path to the current value
-	tooDeep bool                      // the path got too long
+	text             []byte
+	referencesOnPath map[visitedReference]bool // references on the path to the current value
+	tooDeep          bool                      // the path got too long
 }
 
 type visitedReference struct {
-	typ reflect.Type
-	to  unsafe.Pointer
-	len int
+	typ     reflect.Type
+	address unsafe.Pointer
+	len     int
 }
 
 func (s *canonicalTextWriter) isFull() bool      { return s.tooDeep || len(s.text) > maxTextBytes }
@@ -103,16 +103,16 @@ func (s *canonicalTextWriter) writeValue(v reflect.Value) {
 // writePointee formats the target of v, unless it is part of a cycle.
 func (s *canonicalTextWriter) writePointee(v reflect.Value, n int, spell func(reflect.Value)) {
 	r := visitedReference{v.Type(), v.UnsafePointer(), n}
-	if s.path[r] {
+	if s.referencesOnPath[r] {
 		s.write("(cycle)")
 		return
 	}
-	if s.path == nil {
-		s.path = map[visitedReference]bool{}
+	if s.referencesOnPath == nil {
+		s.referencesOnPath = map[visitedReference]bool{}
 	}
-	s.path[r], s.tooDeep = true, len(s.path) >= maxDepth
+	s.referencesOnPath[r], s.tooDeep = true, len(s.referencesOnPath) >= maxDepth
 	spell(v)
-	delete(s.path, r)
+	delete(s.referencesOnPath, r)
 }
 
 func (s *canonicalTextWriter) writeList(v reflect.Value) {

@@ -14,29 +14,29 @@ import (
 // FailureCounts counts a job's failures per element. It is not safe for concurrent use. The zero value is ready to
 // use.
 type FailureCounts struct {
-	byElement map[Identity]*FailureHistory
-	// unmatched counts the quarantine rules that were activated since any rule last matched an element. matches is the
+	byElement map[ElementID]*FailureHistory
+	// rulesSinceLastMatch counts the quarantine rules that were activated since any rule last matched an element. matches is the
 	// last seen value of Rules.MatchCount.
-	unmatched int
-	matches   int64
+	rulesSinceLastMatch int
+	lastMatchCount      int64
 }
 
-// IdentityOf returns the identity of a failed element.
-func IdentityOf(c *engine.FailedElement) Identity { return Identity{c.Node, c.Digest} }
+// ElementIDOf returns the identity of a failed element.
+func ElementIDOf(c *engine.FailedElement) ElementID { return ElementID{c.Node, c.Digest} }
 
-// An Identity identifies an element of a transform across attempts. It excludes the timestamp, because some sources
+// An ElementID identifies an element of a transform across attempts. It excludes the timestamp, because some sources
 // take theirs from the clock.
-type Identity struct {
+type ElementID struct {
 	node   *model.Node
 	digest string
 }
 
 // A FailureHistory tracks an element that has failed, but not often enough to be quarantined.
 type FailureHistory struct {
-	failures      int
-	lastTimestamp model.Timestamp // the element's timestamp at its last failure
-	anyTime       bool            // the failures had different timestamps
-	checkpoints   int             // the job's checkpoint count at the last failure
+	failures                 int
+	lastTimestamp            model.Timestamp // the element's timestamp at its last failure
+	timestampsDiffer         bool            // the failures had different timestamps
+	checkpointsAtLastFailure int             // the job's checkpoint count at the last failure
 }
 
 // FailedElementOf returns the element that caused err, or nil. If the failure cannot be handled by quarantining an
@@ -76,21 +76,21 @@ func (p *FailureCounts) RecordFailure(c *engine.FailedElement, rules *Rules, tim
 		case r.CoversTimestamp(c.Timestamp):
 			return nil, false, "the element was not recognised on its way to the transform; either your code changes it before it fails, or it was buffered in the transform's state; do not modify input elements, or handle the case in the code"
 		case !r.Matched(): // the element has recurred with another timestamp
-			rules.Disarm(r)
-			s.failures, s.anyTime = s.failures+r.Failures, true
+			rules.Deactivate(r)
+			s.failures, s.timestampsDiffer = s.failures+r.Failures, true
 		}
 	}
 	if s.failures < times && !isPermanentError(c.Err) {
 		return s, false, ""
 	}
-	delete(p.byElement, Identity{c.Node, c.Digest})
-	rules.Arm(&Rule{FailedElement: *c, AnyTime: s.anyTime, Failures: s.failures})
-	if matches := rules.MatchCount(); matches != p.matches {
-		p.matches, p.unmatched = matches, 0
+	delete(p.byElement, ElementID{c.Node, c.Digest})
+	rules.Activate(&Rule{FailedElement: *c, AnyTime: s.timestampsDiffer, Failures: s.failures})
+	if matches := rules.MatchCount(); matches != p.lastMatchCount {
+		p.lastMatchCount, p.rulesSinceLastMatch = matches, 0
 	}
 	// A rule may go unmatched because another task fails before the rule's element is replayed. Allow a limited number of
 	// unmatched rules, because without a limit the job could restart forever.
-	if p.unmatched++; p.unmatched > 16+4*tasks {
+	if p.rulesSinceLastMatch++; p.rulesSinceLastMatch > 16+4*tasks {
 		return nil, false, "the elements that fail are different in each attempt; maybe they contain the time or a random number; add those downstream of the code that fails"
 	}
 	return s, true, ""
@@ -99,12 +99,12 @@ func (p *FailureCounts) RecordFailure(c *engine.FailedElement, rules *Rules, tim
 // countFailure counts a failure of element c. The checkpoints argument is the number of checkpoints that the job has
 // completed.
 func (p *FailureCounts) countFailure(c *engine.FailedElement, checkpoints int) *FailureHistory {
-	id := Identity{c.Node, c.Digest}
+	id := ElementID{c.Node, c.Digest}
 	// Forget failures that may be outdated. If a checkpoint has completed since an element failed, the element may have
 	// succeeded on a retry. A new failure with an equal value then counts as the same element only if the timestamp is
 	// also equal.
-	maps.DeleteFunc(p.byElement, func(other Identity, s *FailureHistory) bool {
-		since := checkpoints - s.checkpoints
+	maps.DeleteFunc(p.byElement, func(other ElementID, s *FailureHistory) bool {
+		since := checkpoints - s.checkpointsAtLastFailure
 		if other == id {
 			return since > 0 && s.lastTimestamp != c.Timestamp
 		}
@@ -113,12 +113,12 @@ func (p *FailureCounts) countFailure(c *engine.FailedElement, checkpoints int) *
 	s := p.byElement[id]
 	if s == nil {
 		if p.byElement == nil {
-			p.byElement = map[Identity]*FailureHistory{}
+			p.byElement = map[ElementID]*FailureHistory{}
 		}
 		s = &FailureHistory{lastTimestamp: c.Timestamp}
 		p.byElement[id] = s
 	}
-	*s = FailureHistory{failures: s.failures + 1, lastTimestamp: c.Timestamp, anyTime: s.anyTime || s.lastTimestamp != c.Timestamp, checkpoints: checkpoints}
+	*s = FailureHistory{failures: s.failures + 1, lastTimestamp: c.Timestamp, timestampsDiffer: s.timestampsDiffer || s.lastTimestamp != c.Timestamp, checkpointsAtLastFailure: checkpoints}
 	return s
 }
 
@@ -128,7 +128,7 @@ func (p *FailureCounts) countFailure(c *engine.FailedElement, checkpoints int) *
 func (p *FailureCounts) HasOtherElementFailedAsOften(s *FailureHistory, tasks int) bool {
 	others, asOften := 0, false
 	for _, other := range p.byElement {
-		if other != s && other.checkpoints == s.checkpoints {
+		if other != s && other.checkpointsAtLastFailure == s.checkpointsAtLastFailure {
 			others, asOften = others+1, asOften || other.failures >= s.failures
 		}
 	}

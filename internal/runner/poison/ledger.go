@@ -19,7 +19,7 @@ import (
 // Invariant: a retraction is withheld only if an equal element, with the same timestamp and window, was quarantined and
 // has not been retracted since.
 type Ledger struct {
-	size atomic.Int64 // number of recorded elements, so that the usual empty ledger needs no lock
+	elementCount atomic.Int64 // number of recorded elements, so that the usual empty ledger needs no lock
 
 	mu      sync.Mutex
 	entries map[timestampBucket]map[string]int64
@@ -29,7 +29,7 @@ type Ledger struct {
 // without hashing them.
 type timestampBucket struct {
 	transform string
-	at        model.Timestamp
+	timestamp model.Timestamp
 }
 
 // NewLedger returns a ledger that contains the quarantined elements recorded in the restored totals.
@@ -58,7 +58,7 @@ func (l *Ledger) adjustCount(s timestampBucket, key string, n int64) {
 		l.entries[s] = map[string]int64{}
 	}
 	l.entries[s][key] += n
-	l.size.Add(n)
+	l.elementCount.Add(n)
 }
 
 // Add records a quarantined element. It implements [engine.QuarantineLedger].
@@ -70,11 +70,11 @@ func (l *Ledger) Add(op *engine.Op, m *model.Meta, digest string) {
 
 // Filter withholds the retractions of quarantined elements. It implements [engine.QuarantineLedger].
 func (l *Ledger) Filter(op *engine.Op, emit any) any {
-	if !op.QuarantineEnabled() && l.size.Load() == 0 {
+	if !op.QuarantineEnabled() && l.elementCount.Load() == 0 {
 		return emit
 	}
 	return filterEmit(emit, func(m *model.Meta, element reflect.Value) bool {
-		return m.Pane.Retraction && l.size.Load() > 0 && l.removeRetractedElement(op, m, element)
+		return m.Pane.Retraction && l.elementCount.Load() > 0 && l.removeRetractedElement(op, m, element)
 	})
 }
 
@@ -96,7 +96,7 @@ func (l *Ledger) removeRetractedElement(op *engine.Op, m *model.Meta, element re
 	if maps.DeleteFunc(entries, func(_ string, n int64) bool { return n == 0 }); len(entries) == 0 {
 		delete(l.entries, s)
 	}
-	l.size.Add(-1)
+	l.elementCount.Add(-1)
 	op.CountPendingRetractions(key, -1)
 	return true
 }

@@ -56,10 +56,10 @@ func TestTextKeepsDetailsThatJSONLoses(t *testing.T) {
 	}
 }
 
-// disarmed returns emit wrapped in a filter whose rule has expired.
-func disarmed(t testing.TB, emit engine.Emit[int]) engine.Emit[int] {
+// emitWithExpiredRule returns emit wrapped in a filter whose rule has expired.
+func emitWithExpiredRule(t testing.TB, emit engine.Emit[int]) engine.Emit[int] {
 	rules, op := NewRules(), &engine.Op{Node: &model.Node{}}
-	rules.Arm(&Rule{FailedElement: engine.FailedElement{Node: op.Node}, AnyTime: true})
+	rules.Activate(&Rule{FailedElement: engine.FailedElement{Node: op.Node}, AnyTime: true})
 	s := rules.NewTaskFilter()
 	filtered := s.Filter(op, emit).(engine.Emit[int])
 	for range RuleLifetime {
@@ -76,7 +76,7 @@ func disarmed(t testing.TB, emit engine.Emit[int]) engine.Emit[int] {
 
 func TestADisarmedFilterAllocatesNothing(t *testing.T) {
 	sum, m, v := 0, &model.Meta{}, 2
-	emit := disarmed(t, func(_ *model.Meta, v *int) { sum += *v })
+	emit := emitWithExpiredRule(t, func(_ *model.Meta, v *int) { sum += *v })
 	if n := testing.AllocsPerRun(99, func() { emit(m, &v) }); n != 0 || sum != 200 {
 		t.Errorf("%v allocations, and the sum %d", n, sum)
 	}
@@ -85,7 +85,7 @@ func TestADisarmedFilterAllocatesNothing(t *testing.T) {
 func BenchmarkDisarmedFilter(b *testing.B) {
 	sum, m, v := 0, &model.Meta{}, 2
 	plain := engine.Emit[int](func(_ *model.Meta, v *int) { sum += *v })
-	for name, emit := range map[string]engine.Emit[int]{"without": plain, "with": disarmed(b, plain)} {
+	for name, emit := range map[string]engine.Emit[int]{"without": plain, "with": emitWithExpiredRule(b, plain)} {
 		b.Run(name, func(b *testing.B) {
 			for b.Loop() {
 				emit(m, &v)

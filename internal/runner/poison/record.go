@@ -60,28 +60,28 @@ func RecordOf(a engine.QuarantinedElement, now time.Time) Record {
 
 // A QuarantineCounter counts the elements that a job has quarantined. It is safe for concurrent use.
 type QuarantineCounter struct {
-	mu        sync.Mutex
-	count     int64
-	transform string
-	lastAt    time.Time
+	mu                sync.Mutex
+	count             int64
+	transform         string
+	lastQuarantinedAt time.Time
 }
 
 // Read returns the count, and the transform and time of the last quarantined element.
 func (t *QuarantineCounter) Read() (count int64, transform string, at time.Time) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return t.count, t.transform, t.lastAt
+	return t.count, t.transform, t.lastQuarantinedAt
 }
 
 // Record counts and logs a quarantined element, and deactivates the rule that matched it. Call it once the element's
 // quarantine record is committed. The given slog.Attr is added to the log message.
 func (t *QuarantineCounter) Record(a engine.QuarantinedElement, rules *Rules, now time.Time, log *slog.Logger, where slog.Attr) {
 	rule := a.Note.(ElementDescription).Rule
-	rules.Disarm(rule)
+	rules.Deactivate(rule)
 	cause, _, _ := strings.Cut(fmt.Sprint(rule.Err.Err), "\n")
 	log.Warn("an element is quarantined, and is missing from the results", "transform", rule.Err.Transform, "line", rule.Err.Site.String(),
 		"element", rule.Err.Element, "failure", cause, "failures", rule.Failures, where)
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.count, t.transform, t.lastAt = t.count+1, rule.Err.Transform, now
+	t.count, t.transform, t.lastQuarantinedAt = t.count+1, rule.Err.Transform, now
 }

@@ -26,8 +26,8 @@ type Rule struct {
 	AnyTime  bool
 	Failures int
 
-	matched atomic.Bool
-	armedAt int // the job's checkpoint count when the rule was activated
+	matched                 atomic.Bool
+	checkpointsAtActivation int // the job's checkpoint count when the rule was activated
 }
 
 // Matched reports whether an element has matched the rule, in any attempt.
@@ -43,16 +43,16 @@ const RuleLifetime = 10
 // Rules holds the active quarantine rules of a job. It is safe for concurrent use. In each job attempt, a transform's
 // input is filtered only if the transform already had a rule when the attempt's tasks were built.
 type Rules struct {
-	mu           sync.Mutex
-	lists        map[*model.Node]*ruleList
-	checkpoints  int
-	matches      atomic.Int64
-	firstMatchCh chan struct{}
+	mu              sync.Mutex
+	rulesByNode     map[*model.Node]*ruleList
+	checkpointCount int
+	matchCount      atomic.Int64
+	firstMatchCh    chan struct{}
 }
 
 // NewRules returns Rules without any rule.
 func NewRules() *Rules {
-	return &Rules{lists: map[*model.Node]*ruleList{}, firstMatchCh: make(chan struct{}, 1)}
+	return &Rules{rulesByNode: map[*model.Node]*ruleList{}, firstMatchCh: make(chan struct{}, 1)}
 }
 
 // FirstMatch returns a channel that receives a value when a rule first matches an element. The runner should then take
@@ -70,7 +70,7 @@ func (rs *Rules) recordMatch(r *Rule) {
 	if r.matched.Swap(true) {
 		return
 	}
-	rs.matches.Add(1)
+	rs.matchCount.Add(1)
 	select {
 	case rs.firstMatchCh <- struct{}{}:
 	default:
@@ -98,27 +98,27 @@ func (g *ruleList) remove(shouldRemove func(*Rule) bool) {
 func (rs *Rules) listFor(n *model.Node) *ruleList {
 	rs.mu.Lock()
 	defer rs.mu.Unlock()
-	if rs.lists[n] == nil {
-		rs.lists[n] = &ruleList{}
+	if rs.rulesByNode[n] == nil {
+		rs.rulesByNode[n] = &ruleList{}
 	}
-	return rs.lists[n]
+	return rs.rulesByNode[n]
 }
 
 // RulesFor returns the rules of a transform. The caller must not change the list.
 func (rs *Rules) RulesFor(n *model.Node) []*Rule { return rs.listFor(n).list() }
 
-// Arm activates a rule, so that matching elements are quarantined.
-func (rs *Rules) Arm(r *Rule) {
+// Activate activates a rule, so that matching elements are quarantined.
+func (rs *Rules) Activate(r *Rule) {
 	g := rs.listFor(r.Node)
 	rs.mu.Lock()
 	defer rs.mu.Unlock()
-	r.armedAt = rs.checkpoints
+	r.checkpointsAtActivation = rs.checkpointCount
 	list := append(slices.Clone(g.list()), r)
 	g.Store(&list)
 }
 
-// Disarm removes a rule.
-func (rs *Rules) Disarm(r *Rule) {
+// Deactivate removes a rule.
+func (rs *Rules) Deactivate(r *Rule) {
 	g := rs.listFor(r.Node)
 	rs.mu.Lock()
 	defer rs.mu.Unlock()
@@ -129,11 +129,11 @@ func (rs *Rules) Disarm(r *Rule) {
 func (rs *Rules) CheckpointCount() int {
 	rs.mu.Lock()
 	defer rs.mu.Unlock()
-	return rs.checkpoints
+	return rs.checkpointCount
 }
 
 // MatchCount returns the number of rules that have matched an element.
-func (rs *Rules) MatchCount() int64 { return rs.matches.Load() }
+func (rs *Rules) MatchCount() int64 { return rs.matchCount.Load() }
 
 // RecordDurableCheckpoint counts a checkpoint, and disarms old rules. The receiver may be nil.
 func (rs *Rules) RecordDurableCheckpoint() {
@@ -142,9 +142,9 @@ func (rs *Rules) RecordDurableCheckpoint() {
 	}
 	rs.mu.Lock()
 	defer rs.mu.Unlock()
-	rs.checkpoints++
-	for _, g := range rs.lists {
-		g.remove(func(r *Rule) bool { return rs.checkpoints-r.armedAt >= RuleLifetime })
+	rs.checkpointCount++
+	for _, g := range rs.rulesByNode {
+		g.remove(func(r *Rule) bool { return rs.checkpointCount-r.checkpointsAtActivation >= RuleLifetime })
 	}
 }
 
@@ -158,14 +158,14 @@ func (rs *Rules) NewTaskFilter() engine.PoisonFilter {
 
 // A taskFilter is the [engine.PoisonFilter] of a task.
 type taskFilter struct {
-	rules *Rules
-	lists []*ruleList // rules of the transforms that this task filters
+	rules     *Rules
+	ruleLists []*ruleList // rules of the transforms that this task filters
 }
 
 func (*taskFilter) Digest(element reflect.Value) (string, error) { return elementDigest(element) }
 
 func (s *taskFilter) Armed() bool {
-	return slices.ContainsFunc(s.lists, func(g *ruleList) bool { return g.Load() != nil })
+	return slices.ContainsFunc(s.ruleLists, func(g *ruleList) bool { return g.Load() != nil })
 }
 
 func (s *taskFilter) Filter(op *engine.Op, emit any) any {
@@ -198,8 +198,8 @@ func (s *taskFilter) Sieve(op *engine.Op) func(*model.Meta, reflect.Value) bool 
 	if g.Load() == nil {
 		return nil
 	}
-	if !slices.Contains(s.lists, g) {
-		s.lists = append(s.lists, g)
+	if !slices.Contains(s.ruleLists, g) {
+		s.ruleLists = append(s.ruleLists, g)
 	}
 	// Rules never match a retraction: the Ledger withholds exactly the retractions of quarantined elements.
 	retracts := len(op.Node.Inputs) > 0 && op.Node.Inputs[0].Windowing.Retractions

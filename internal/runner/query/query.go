@@ -26,11 +26,11 @@ type Lookup struct {
 	// Stage is the stage that holds the rows.
 	Stage *plan.Stage
 
-	table         *engine.QueryableTableInfo
-	key, from, to any // pointers to the requested key and to the range bounds, or nil
-	prefix        string
-	leadingString func(key any) string
-	limit         int
+	table            *engine.QueryableTableInfo
+	key, from, to    any // pointers to the requested key and to the range bounds, or nil
+	prefix           string
+	extractKeyPrefix func(key any) string
+	limit            int
 }
 
 // New validates q. Its error wraps [runners.ErrNoTable] or [runners.ErrBadQuery].
@@ -59,14 +59,14 @@ func New(pl *plan.Plan, q runners.Query) (*Lookup, error) {
 func (l *Lookup) parseQuery(q runners.Query) (err error) {
 	t := l.table.Keys.Type()
 	if q.Prefix != "" {
-		l.leadingString = leadingStringFunc(t)
+		l.extractKeyPrefix = keyPrefixExtractor(t)
 	}
 	switch {
 	case q.Key != nil && (q.From != nil || q.To != nil || q.Prefix != "" || q.Limit != 0):
 		return errors.New("a key cannot be combined with a range, prefix or limit")
 	case q.Limit < 0 || q.Limit > runners.MaxRows:
 		return fmt.Errorf("the query's limit is %d, but must be from 1 to %d; to read more, query again from the next key", q.Limit, runners.MaxRows)
-	case q.Prefix != "" && l.leadingString == nil:
+	case q.Prefix != "" && l.extractKeyPrefix == nil:
 		return fmt.Errorf("the query has a prefix, but keys of type %v do not begin with a string, or are ordered by their own encoding; use a range", t)
 	}
 	return engine.CallWithRecover(func() error { // parsing a key may run user code
@@ -84,7 +84,7 @@ type TaskVisitor func(task int, f func(*engine.QueryableTable)) error
 // Answer reads the rows from the tasks of the stage, one after another.
 func (l *Lookup) Answer(tasks int, visit TaskVisitor) (runners.Answer, error) {
 	found := EmptyResult()
-	for _, task := range l.Tasks(backend.DefaultKeyGroups, tasks) {
+	for _, task := range l.CandidateTasks(backend.DefaultKeyGroups, tasks) {
 		var more PartialResult
 		var failed error
 		if err := visit(task, func(s *engine.QueryableTable) { more, failed = l.Read(s) }); err != nil || failed != nil {
@@ -95,8 +95,8 @@ func (l *Lookup) Answer(tasks int, visit TaskVisitor) (runners.Answer, error) {
 	return l.Finish(found)
 }
 
-// Tasks returns the tasks that may hold matching rows, given the number of key groups and the number of all tasks.
-func (l *Lookup) Tasks(groups, all int) (list []int) {
+// CandidateTasks returns the tasks that may hold matching rows, given the number of key groups and the number of all tasks.
+func (l *Lookup) CandidateTasks(groups, all int) (list []int) {
 	if l.key != nil {
 		return []int{backend.OwnerOfGroup(backend.KeyGroup(l.table.Keys.Hash(l.key), groups), groups, all)}
 	}
@@ -166,11 +166,11 @@ func (l *Lookup) startSortKey() []byte {
 }
 
 func (l *Lookup) isBeforeRange(key any) bool {
-	return l.from != nil && l.table.Compare(key, l.from) < 0 || l.prefix != "" && l.leadingString(key) < l.prefix
+	return l.from != nil && l.table.Compare(key, l.from) < 0 || l.prefix != "" && l.extractKeyPrefix(key) < l.prefix
 }
 
 func (l *Lookup) isWithinRange(key any) bool {
-	return (l.to == nil || l.table.Compare(key, l.to) < 0) && (l.prefix == "" || strings.HasPrefix(l.leadingString(key), l.prefix))
+	return (l.to == nil || l.table.Compare(key, l.to) < 0) && (l.prefix == "" || strings.HasPrefix(l.extractKeyPrefix(key), l.prefix))
 }
 
 // fillAnswer stores deep copies of the rows in the answer. The tasks need not be paused during the copy, because values

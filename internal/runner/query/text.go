@@ -93,9 +93,9 @@ func parseKeyText(text string, p reflect.Value) error {
 	return d.Decode(p.Interface())
 }
 
-// leadingStringFunc returns a function that extracts the string at the start of a key of type t, for prefix queries: the
+// keyPrefixExtractor returns a function that extracts the string at the start of a key of type t, for prefix queries: the
 // key itself or its first field. It returns nil if such keys do not start with a string.
-func leadingStringFunc(t reflect.Type) func(key any) string {
+func keyPrefixExtractor(t reflect.Type) func(key any) string {
 	var path []int
 	for t.Kind() == reflect.Struct && t.NumField() > 0 {
 		if _, byParts := keyComponentsOf(t); !byParts { // the struct is not sorted by field, so keys with a common prefix would not be adjacent

@@ -52,7 +52,7 @@ import (
 `, toGoIdentifier(x.Name), toGoIdentifier(key), f.Build, x.Name, key)
 	for rest := x.Events; len(rest) > 0; {
 		n := 1
-		for n < len(rest) && !rest[n].IsCause() {
+		for n < len(rest) && !rest[n].IsInput() {
 			n++
 		}
 		if err := x.writeTestStep(&b, rest[:n]); err != nil {

@@ -32,7 +32,7 @@ func (x *TransformTrace) Text(key string) string {
 	w := tabwriter.NewWriter(&b, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(w, "PROCESSING TIME\tEVENT\tEVENT TIME\tDETAILS")
 	for i, e := range x.Events {
-		if e.Kind == Clock && (i+1 == len(x.Events) || x.Events[i+1].IsCause()) { // omit a clock advance without effects, because every line shows the processing time
+		if e.Kind == Clock && (i+1 == len(x.Events) || x.Events[i+1].IsInput()) { // omit a clock advance without effects, because every line shows the processing time
 			continue
 		}
 		kind, at := string(e.Kind), e.At.String()

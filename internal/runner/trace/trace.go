@@ -118,9 +118,9 @@ type Event struct {
 	UpdateAt model.Timestamp `json:"updateAt,omitempty"`
 }
 
-// IsCause reports whether e is an input whose effects follow it in the trace: a time advance or an element. In an
+// IsInput reports whether e is an input whose effects follow it in the trace: a time advance or an element. In an
 // atomic update, only the first element counts.
-func (e *Event) IsCause() bool {
+func (e *Event) IsInput() bool {
 	return e.Kind == Watermark || e.Kind == Clock || e.Kind == Element && e.Update <= 1
 }
 

@@ -7,44 +7,44 @@ import (
 
 // A memoryBudget enforces a task's memory limit across all its spillable windows.
 type memoryBudget struct {
-	all []*spillableWindows
+	windowedStates []*spillableWindows
 	sharedPages
-	filters int64 // total size of all tables' Bloom filters
-	// survivingCacheBytes is the total size of the cached list chunks (see valueChunkCache) that remain in memory after
+	bloomFilterBytes int64 // total size of all tables' Bloom filters
+	// retainedCacheBytes is the total size of the cached list chunks (see valueChunkCache) that remain in memory after
 	// the current eviction.
-	survivingCacheBytes int64
+	retainedCacheBytes int64
 	// pagesBudget is the memory limit for the pages that hold compressed entries. The limit is not raised until the total
-	// number of entries compressed or evicted so far reaches noRaiseUntil.
-	pagesBudget, noRaiseUntil int64
-	mergeInProgress           bool
-	hasEvicted                bool // an eviction has occurred
-	// raisedThreshold is the eviction threshold in bytes, if it was raised above the budget.
-	raisedThreshold int64
+	// number of entries compressed or evicted so far reaches nextRaiseEvictionCount.
+	pagesBudget, nextRaiseEvictionCount int64
+	mergeInProgress                     bool
+	hasEvicted                          bool // an eviction has occurred
+	// raisedEvictionThreshold is the eviction threshold in bytes, if it was raised above the budget.
+	raisedEvictionThreshold int64
 	// elementsSinceEviction counts the input elements since the last eviction. fetchedBytes counts the bytes read from
 	// the spill store for those elements.
 	elementsSinceEviction, fetchedBytes int64
 }
 
-// thrashBytes is the threshold for detecting thrashing. If more bytes than this are read from the spill store per
+// thrashingBytesPerElement is the threshold for detecting thrashing. If more bytes than this are read from the spill store per
 // element on average, the memory budget is raised. Otherwise a large value that is read in full would be spilled and
 // reloaded for every element, which is a thousand times slower than keeping it in memory.
-const thrashBytes = 32 << 10
+const thrashingBytesPerElement = 32 << 10
 
 func (r *memoryBudget) bytes() (n int64) {
-	for _, p := range r.all {
+	for _, p := range r.windowedStates {
 		n += p.bytes()
 	}
-	return n + r.pages.bytes + r.filters
+	return n + r.pages.bytes + r.bloomFilterBytes
 }
 
 // shrinkBloomFilters drops Bloom filters until they use at most a third of the task's memory budget. They can exceed
 // that share if the budget has been reduced since they were created.
 func (d *Store) shrinkBloomFilters() {
 	r := &d.budget
-	for _, p := range r.all {
-		for t := p.oldest; t != nil && r.filters > d.spillConfig.Bytes/3; t = t.newer {
-			r.filters -= t.evictedFilter.bytes()
-			t.evictedFilter = bloomFilter{disabled: t.stored}
+	for _, p := range r.windowedStates {
+		for t := p.oldest; t != nil && r.bloomFilterBytes > d.spillConfig.Bytes/3; t = t.newer {
+			r.bloomFilterBytes -= t.evictedFilter.bytes()
+			t.evictedFilter = bloomFilter{disabled: t.hasStoredEntries}
 		}
 	}
 }
@@ -54,30 +54,30 @@ func (d *Store) shrinkBloomFilters() {
 // raised only occasionally, because resizing the pages rehashes all compressed entries.
 func (d *Store) shrinkCompressedPages() {
 	r, paging := &d.budget, d.spillConfig
-	most := compressedBudget(max(0, paging.Bytes-r.filters))
-	if given := paging.Compressed + paging.Evicted; given >= r.noRaiseUntil {
-		r.pagesBudget, r.noRaiseUntil = most, given+paging.Bytes/4 // raise the limit again only after enough evictions to fill the pages about four times
+	most := compressedBudget(max(0, paging.Bytes-r.bloomFilterBytes))
+	if given := paging.Compressed + paging.Evicted; given >= r.nextRaiseEvictionCount {
+		r.pagesBudget, r.nextRaiseEvictionCount = most, given+paging.Bytes/4 // raise the limit again only after enough evictions to fill the pages about four times
 	}
-	left := most - gcOverheadFactor*decodedSizeFactor*r.survivingCacheBytes*3/2
-	r.pagesBudget, r.survivingCacheBytes = min(r.pagesBudget, most, max(left, r.pagesBudget/2)), 0 // lower the limit by at most half, so that one burst of cache use has a bounded effect
+	left := most - gcOverheadFactor*decodedSizeFactor*r.retainedCacheBytes*3/2
+	r.pagesBudget, r.retainedCacheBytes = min(r.pagesBudget, most, max(left, r.pagesBudget/2)), 0 // lower the limit by at most half, so that one burst of cache use has a bounded effect
 	r.pages.shrinkTo(r.pagesBudget)
 }
 
 // hasSpilledEntries reports whether any entries may be spilled.
 func (r *memoryBudget) hasSpilledEntries() bool {
-	return slices.ContainsFunc(r.all, func(p *spillableWindows) bool { return p.spilledTables > 0 })
+	return slices.ContainsFunc(r.windowedStates, func(p *spillableWindows) bool { return p.spilledTables > 0 })
 }
 
 // HasOversizedValue reports whether a value has become so large that it must be split into separately stored chunks
 // before it grows further. [Store.EvictExcessWindows] splits the value once the checkpoint in progress has been
 // committed.
 func (d *Store) HasOversizedValue() bool {
-	return slices.ContainsFunc(d.budget.all, func(p *spillableWindows) bool { return p.hasOversizedEntry })
+	return slices.ContainsFunc(d.budget.windowedStates, func(p *spillableWindows) bool { return p.hasOversizedEntry })
 }
 
 // forEachEvictableTable visits the tables that are eligible for eviction, in the order they were opened.
 func (r *memoryBudget) forEachEvictableTable(visit func(t *Table)) {
-	for _, p := range r.all {
+	for _, p := range r.windowedStates {
 		for t := p.oldest; t != nil; t = t.newer {
 			if !t.beingMerged && t.Len() > 0 {
 				visit(t)
@@ -91,7 +91,7 @@ func (r *memoryBudget) forEachEvictableTable(visit func(t *Table)) {
 func (d *Store) EvictExcessWindows() (lost bool) {
 	r := &d.budget
 	if !d.commitPending && !r.mergeInProgress {
-		for _, p := range r.all {
+		for _, p := range r.windowedStates {
 			lost = p.flushLargeEntries() || lost
 		}
 		if r.purgeDroppedTables(); r.pages.isSparse() {
@@ -100,24 +100,24 @@ func (d *Store) EvictExcessWindows() (lost bool) {
 		}
 	}
 	n, budget := r.bytes(), d.spillConfig.Bytes
-	r.raisedThreshold = min(r.raisedThreshold, n+max(n/4, budget/8)) // lower the threshold if memory use fell, as when windows are dropped
+	r.raisedEvictionThreshold = min(r.raisedEvictionThreshold, n+max(n/4, budget/8)) // lower the threshold if memory use fell, as when windows are dropped
 	switch {
-	case n <= max(budget, r.raisedThreshold) || d.commitPending:
-	case r.fetchedBytes > thrashBytes*r.elementsSinceEviction:
-		r.raisedThreshold, r.elementsSinceEviction, r.fetchedBytes = n+n/4, 0, 0
+	case n <= max(budget, r.raisedEvictionThreshold) || d.commitPending:
+	case r.fetchedBytes > thrashingBytesPerElement*r.elementsSinceEviction:
+		r.raisedEvictionThreshold, r.elementsSinceEviction, r.fetchedBytes = n+n/4, 0, 0
 	default:
 		most := budget - budget/8
-		if r.all[0].kind.Merges { // a few large segments are cheaper than many small ones
+		if r.windowedStates[0].kind.Merges { // a few large segments are cheaper than many small ones
 			most = budget / 8 * 5
 		} else if r.pages.bytes > 0 {
-			most = budget - max((budget-r.pages.bytes-r.filters)/8, budget/32)
+			most = budget - max((budget-r.pages.bytes-r.bloomFilterBytes)/8, budget/32)
 		}
-		filters := r.filters
+		filters := r.bloomFilterBytes
 		d.evictWindows(most)
 		n, lost = r.bytes(), true
-		r.raisedThreshold, r.elementsSinceEviction, r.fetchedBytes = 0, 0, 0
-		if n-(r.filters-filters) > budget-budget/8 && r.pages.bytes == 0 { // too little was freed, because tables that a WindowMerger is reading cannot be evicted
-			r.raisedThreshold = n + budget/8
+		r.raisedEvictionThreshold, r.elementsSinceEviction, r.fetchedBytes = 0, 0, 0
+		if n-(r.bloomFilterBytes-filters) > budget-budget/8 && r.pages.bytes == 0 { // too little was freed, because tables that a WindowMerger is reading cannot be evicted
+			r.raisedEvictionThreshold = n + budget/8
 		}
 	}
 	d.spillConfig.Resident = n
@@ -130,7 +130,7 @@ func (d *Store) EvictExcessWindows() (lost bool) {
 func (d *Store) evictWindows(most int64) {
 	r := &d.budget
 	d.shrinkBloomFilters()
-	if r.all[0].hasListValues() {
+	if r.windowedStates[0].hasListValues() {
 		r.forEachEvictableTable((*Table).convertLongListsToValueChunks)
 	}
 	d.shrinkCompressedPages()
@@ -149,7 +149,7 @@ func (d *Store) evictWindows(most int64) {
 		}
 		t.grewSinceEviction = false
 	})
-	for _, p := range r.all {
+	for _, p := range r.windowedStates {
 		if p.preloader != nil && p.preloader.table.segmented {
 			p.preloader.discardReadAhead() // the keys that were read ahead may now be in a segment
 		} else {
@@ -157,18 +157,18 @@ func (d *Store) evictWindows(most int64) {
 		}
 	}
 	r.hasEvicted = true
-	d.writePendingChanges(r.all[0].state.name)
+	d.writePendingChanges(r.windowedStates[0].state.name)
 }
 
 // writePendingChanges writes the changes buffered since the last checkpoint began to the spill store.
 func (d *Store) writePendingChanges(cell string) {
 	switch {
-	case d.err != nil:
-		d.fail(d.err)
-	case d.failed == nil && d.next.Len() > 0:
-		if err := d.spillConfig.Store.Write(&d.next); err != nil {
+	case d.saveErr != nil:
+		d.fail(d.saveErr)
+	case d.spillErr == nil && d.pendingChanges.Len() > 0:
+		if err := d.spillConfig.Store.Write(&d.pendingChanges); err != nil {
 			d.fail(fmt.Errorf("evicting %s: %w", cell, err))
 		}
 	}
-	d.next.clear()
+	d.pendingChanges.clear()
 }

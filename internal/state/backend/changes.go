@@ -8,15 +8,15 @@ import "iter"
 // Changes are kept in batches of about batchBytes, because growing a single buffer would stall the task while it is
 // copied.
 type Changes struct {
-	full []changeBatch
+	fullBatches []changeBatch
 	changeBatch
 	format int
 }
 
 // Minimum checkpoint format versions for features that older releases would silently skip.
 const (
-	cellsFormat = 4 // segments, value chunks, journals, sort indexes, and chunked side inputs
-	listsFormat = 6 // value chunks and inline chunks of lists that are read by key
+	chunkedStateFormat = 4 // segments, value chunks, journals, sort indexes, and chunked side inputs
+	chunkedListFormat  = 6 // value chunks and inline chunks of lists that are read by key
 )
 
 // Format returns the minimum checkpoint format version that these changes require, or 0 if there is none.
@@ -59,8 +59,8 @@ func (c *Changes) Size() (n int) {
 
 func (c *Changes) batches() iter.Seq[*changeBatch] {
 	return func(yield func(*changeBatch) bool) {
-		for i := range c.full {
-			if !yield(&c.full[i]) {
+		for i := range c.fullBatches {
+			if !yield(&c.fullBatches[i]) {
 				return
 			}
 		}
@@ -73,7 +73,7 @@ func (c *Changes) Drops() iter.Seq2[[]byte, []byte] {
 	return func(yield func(start, end []byte) bool) {
 		for b := range c.batches() {
 			for _, d := range b.rangeDeletes {
-				if !yield(b.at(d.start), b.at(d.end)) {
+				if !yield(b.bytesAt(d.start), b.bytesAt(d.end)) {
 					return
 				}
 			}
@@ -86,7 +86,7 @@ func (c *Changes) DeletedKeys() iter.Seq[[]byte] {
 	return func(yield func([]byte) bool) {
 		for b := range c.batches() {
 			for _, s := range b.deletes {
-				if !yield(b.at(s)) {
+				if !yield(b.bytesAt(s)) {
 					return
 				}
 			}
@@ -99,7 +99,7 @@ func (c *Changes) Puts() iter.Seq2[[]byte, []byte] {
 	return func(yield func(key, value []byte) bool) {
 		for b := range c.batches() {
 			for _, p := range b.puts {
-				if !yield(b.at(p.key), b.at(p.value)) {
+				if !yield(b.bytesAt(p.key), b.bytesAt(p.value)) {
 					return
 				}
 			}
@@ -107,13 +107,13 @@ func (c *Changes) Puts() iter.Seq2[[]byte, []byte] {
 	}
 }
 
-func (b *changeBatch) at(s byteSpan) []byte { return b.bytes[s.start:s.end:s.end] }
+func (b *changeBatch) bytesAt(s byteSpan) []byte { return b.bytes[s.start:s.end:s.end] }
 
 // beginKey returns the offset in c.bytes at which the next key starts. It starts a new changeBatch if the current one
 // is full, so the caller must append the key and record its put or deletion before calling beginKey again.
 func (c *Changes) beginKey() int {
 	if len(c.bytes) >= batchBytes {
-		c.full = append(c.full, c.changeBatch)
+		c.fullBatches = append(c.fullBatches, c.changeBatch)
 		c.changeBatch = changeBatch{puts: make([]putSpan, 0, len(c.puts)), bytes: make([]byte, 0, batchBytes+batchBytes/8)}
 	}
 	return len(c.bytes)

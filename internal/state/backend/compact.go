@@ -44,21 +44,21 @@ func (t *Table) compact(group int) {
 	}
 	w, m := t.newSegment(group, list), segmentMerger{table: t}
 	var key []byte
-	for m.open(list[from:], group); len(m.heap) > 0 && c.failed == nil; {
+	for m.open(list[from:], group); len(m.heap) > 0 && c.spillErr == nil; {
 		key = append(key[:0], m.heap[0].key...)
 		if _, err := w.add(key, func(dst []byte) ([]byte, error) { return m.appendMerged(dst, key) }); err != nil {
 			c.fail(fmt.Errorf("merging %s of the window %v: %w", c.name, t.window, err))
 		}
 	}
-	if c.failed != nil {
+	if c.spillErr != nil {
 		return
 	}
 	w.closeBlock()
 	for _, s := range list[from:] {
 		for block := range s.blocks {
-			start := c.next.beginKey()
-			c.next.bytes = appendBlockNumbers(t.segmentListKey(c.next.bytes, group), s.number, block)
-			c.next.deletes = append(c.next.deletes, byteSpan{start, len(c.next.bytes)})
+			start := c.pendingChanges.beginKey()
+			c.pendingChanges.bytes = appendBlockNumbers(t.segmentListKey(c.pendingChanges.bytes, group), s.number, block)
+			c.pendingChanges.deletes = append(c.pendingChanges.deletes, byteSpan{start, len(c.pendingChanges.bytes)})
 		}
 		p.compactionCredit -= int64(s.bytes)
 	}
@@ -68,18 +68,18 @@ func (t *Table) compact(group int) {
 
 // A segmentMerger iterates over segments of one key group in key order. The values of a key are returned oldest first.
 type segmentMerger struct {
-	table   *Table
-	group   int
-	heap    []*segmentCursor
-	cursors []segmentCursor
-	scratch AccumulatorSlab
+	table    *Table
+	keyGroup int
+	heap     []*segmentCursor
+	cursors  []segmentCursor
+	scratch  AccumulatorSlab
 }
 
 type segmentCursor struct {
-	keyPrefix        uint64 // first 8 bytes of the key
-	key, value, rest []byte // the current key and value, and the unread bytes; all point into block
-	block            []byte
-	next             uint64 // the number of the next block
+	keyPrefix               uint64 // first 8 bytes of the key
+	key, value, unreadBytes []byte // the current key and value, and the unread bytes; all point into block
+	block                   []byte
+	nextBlock               uint64 // the number of the next block
 	segment
 }
 
@@ -95,7 +95,7 @@ func (m *segmentMerger) open(list []segment, group int) {
 	for len(m.cursors) < len(list) {
 		m.cursors = append(m.cursors, segmentCursor{})
 	}
-	m.group, m.heap = group, m.heap[:0]
+	m.keyGroup, m.heap = group, m.heap[:0]
 	for i, s := range list {
 		at := &m.cursors[i]
 		if *at = (segmentCursor{segment: s, block: at.block}); m.advanceCursor(at) {
@@ -132,16 +132,16 @@ func (m *segmentMerger) siftDown(at int) {
 func (m *segmentMerger) advanceCursor(at *segmentCursor) bool {
 	t := m.table
 	var err error
-	if len(at.rest) == 0 {
-		if at.next == at.blocks {
+	if len(at.unreadBytes) == 0 {
+		if at.nextBlock == at.blocks {
 			return false
 		}
-		t.owner.key = appendBlockNumbers(t.segmentListKey(t.owner.key[:0], m.group), at.number, at.next)
+		t.owner.key = appendBlockNumbers(t.segmentListKey(t.owner.key[:0], m.keyGroup), at.number, at.nextBlock)
 		at.block, _, err = t.state.spillConfig.Store.Get(t.owner.key, at.block[:0])
-		at.rest, at.next = at.block, at.next+1
+		at.unreadBytes, at.nextBlock = at.block, at.nextBlock+1
 	}
 	if err == nil {
-		at.key, at.value, at.rest, err = cutEntry(at.rest)
+		at.key, at.value, at.unreadBytes, err = cutEntry(at.unreadBytes)
 	}
 	if err != nil {
 		t.state.fail(t.state.segmentReadError(t, err))
@@ -195,12 +195,12 @@ func (m *segmentMerger) appendMerged(dst, key []byte) (_ []byte, err error) {
 // A segmentReader iterates over all segments of a table.
 type segmentReader struct {
 	segmentMerger
-	rest int    // the next key group to read
-	key  []byte // current key, prefixed by its key group; nil at the end
+	nextKeyGroup int    // the next key group to read
+	key          []byte // current key, prefixed by its key group; nil at the end
 }
 
 func newSegmentReader(t *Table, from int) *segmentReader {
-	r := &segmentReader{segmentMerger: segmentMerger{table: t}, rest: from}
+	r := &segmentReader{segmentMerger: segmentMerger{table: t}, nextKeyGroup: from}
 	r.findNextKey()
 	return r
 }
@@ -208,12 +208,12 @@ func newSegmentReader(t *Table, from int) *segmentReader {
 // findNextKey positions the reader at the next key.
 func (r *segmentReader) findNextKey() {
 	t := r.table
-	for ; len(r.heap) == 0; r.rest++ {
-		if !t.segmented || r.rest >= t.state.hi {
+	for ; len(r.heap) == 0; r.nextKeyGroup++ {
+		if !t.segmented || r.nextKeyGroup >= t.state.hi {
 			r.key = nil
 			return
 		}
-		r.open(t.segments(r.rest), r.rest)
+		r.open(t.segments(r.nextKeyGroup), r.nextKeyGroup)
 	}
-	r.key = append(binary.BigEndian.AppendUint16(r.key[:0], uint16(r.group)), r.heap[0].key...)
+	r.key = append(binary.BigEndian.AppendUint16(r.key[:0], uint16(r.keyGroup)), r.heap[0].key...)
 }

@@ -9,8 +9,8 @@ import "github.com/millrace/millrace/model"
 // Invariant: a key is never both in the table and in the table's compressed pages. The spill store and the index of
 // timers and watermark holds (dueTimeIndex) treat a key in either place as in memory, not as spilled.
 
-// A WakeupPostponer is a [SpillListener] whose keys may have a wakeup (timer) scheduled earlier than necessary.
-type WakeupPostponer interface {
+// A TimerPostponer is a [SpillListener] whose keys may have a wakeup (timer) scheduled earlier than necessary.
+type TimerPostponer interface {
 	// Postpone moves an entry's wakeup to the time at which the entry actually has work to do. It is called for dirty
 	// entries that are about to be evicted.
 	Postpone(i Entry)
@@ -18,7 +18,7 @@ type WakeupPostponer interface {
 
 // compressedBudget returns the part of a table's memory budget that compressed pages may use.
 func compressedBudget(budget int64) int64 {
-	if budget < smallBudget {
+	if budget < smallBudgetBytes {
 		return budget / 8
 	}
 	return budget - budget/8
@@ -38,7 +38,7 @@ func (t *Table) HasCompressedKeys() bool { return t.spill != nil && !t.spill.pag
 // mayFitInPage reports whether entry i is probably small enough for a compressed page. It avoids the cost of encoding
 // entries that are too large.
 func (p *spillableTable) mayFitInPage(i Entry) bool {
-	return p.sizes[i] < maxRecordBytes && p.journals[i] == nil && (p.journalCodec == nil || !p.hasManyItems(p.journalCodec.Count(i)))
+	return p.valueSizes[i] < maxRecordBytes && p.journals[i] == nil && (p.journalCodec == nil || !p.hasManyItems(p.journalCodec.Count(i)))
 }
 
 // tryCompress tries to store an entry in the compressed pages and reports whether it did. Encoding errors are ignored
@@ -48,19 +48,19 @@ func (p *spillableTable) tryCompress(i Entry) (taken bool) {
 	if !p.mayFitInPage(i) {
 		return false
 	}
-	if p.order != nil && p.entryEpochs[i]&entrySavedBit == 0 { // queries can find a compressed key only through the sort index
-		p.write(i, &d.next)
+	if p.sortIndex != nil && p.entryEpochs[i]&entrySavedBit == 0 { // queries can find a compressed key only through the sort index
+		p.write(i, &d.pendingChanges)
 		p.entryEpochs[i] = entrySavedBit
 	}
 	var err error
-	if p.key, err = p.state.keys.Append(p.key[:0], p.Keys.Key(i)); err == nil {
+	if p.key, err = p.state.keyCoder.Append(p.key[:0], p.Keys.Key(i)); err == nil {
 		p.value, err = p.state.codec.Append(p.value[:0], p.Values, i)
 	}
 	if err != nil {
 		return false
 	}
 	p.recordEncodedSize(i, len(p.value))
-	r := p.pages.appendRecord(p.record[:0], p.key, p.value, p.entryEpochs[i], p.pager.DueAt(i), p.indexed.of(i))
+	r := p.pages.appendRecord(p.record[:0], p.key, p.value, p.entryEpochs[i], p.listener.DueAt(i), p.indexedDueTimes.forEntry(i))
 	switch {
 	case r == nil:
 		return false
@@ -82,9 +82,9 @@ func (p *spillableTable) decompress(i Entry, at recordLocation, r compressedReco
 		p.state.fail(err)
 		return false
 	}
-	p.indexed.set(i, indexed)
+	p.indexedDueTimes.set(i, indexed)
 	p.recordEncodedSize(i, len(p.value))
-	p.pager.PageIn(i)
+	p.listener.PageIn(i)
 	if p.entryEpochs[i] = r.epoch(); p.entryEpochs[i]|entrySavedBit == p.state.currentEntryEpoch {
 		p.addDirty(i)
 	}
@@ -96,7 +96,7 @@ func (p *spillableTable) decompress(i Entry, at recordLocation, r compressedReco
 func (p *spillableTable) decompressAt(at recordLocation) (i Entry, ok bool) {
 	r := p.pages.page(at).record(at.slot)
 	hash := p.hashOf(r.key())
-	if p.state.failed != nil {
+	if p.state.spillErr != nil {
 		return 0, false
 	}
 	i = p.insertScratch(hash)
@@ -106,7 +106,7 @@ func (p *spillableTable) decompressAt(at recordLocation) (i Entry, ok bool) {
 // loadDueCompressed is the part of [Table.LoadDueKeys] that loads compressed entries. It loads entries with a timer or
 // watermark hold at or before the given time.
 func (p *spillableTable) loadDueCompressed(what int, now model.Timestamp) (read bool) {
-	if p.pages.due[what].minTime() > now {
+	if p.pages.dueTimesByShard[what].minTime() > now {
 		return false
 	}
 	for range p.readAheadLimit() {
@@ -137,16 +137,16 @@ func (p *spillableTable) hashOf(key []byte) uint64 {
 // spill writes out a record that is evicted from the compressed pages. It implements [pagesOwner].
 func (p *spillableTable) spill(r compressedRecord) {
 	d := p.state.Store
-	group := KeyGroup(p.hashOf(r.key()), d.groups)
-	if d.failed != nil {
+	group := KeyGroup(p.hashOf(r.key()), d.keyGroupCount)
+	if d.spillErr != nil {
 		return
 	}
 	if r.epoch()&^entrySavedBit != 0 {
-		p.writeRecord(r, group, &d.next)
+		p.writeRecord(r, group, &d.pendingChanges)
 	}
-	_, indexed, _ := r.decodeFields(p.pages.base)
+	_, indexed, _ := r.decodeFields(p.pages.referenceTime)
 	p.recordEvicted(group, indexed)
-	if len(d.next.full) > 0 && d.err == nil { // flush early: the decompressed records are several times larger than their pages
+	if len(d.pendingChanges.fullBatches) > 0 && d.saveErr == nil { // flush early: the decompressed records are several times larger than their pages
 		p.writePendingChanges()
 	}
 }
@@ -168,8 +168,8 @@ func (p *spillableTable) writeRecord(r compressedRecord, group int, c *Changes) 
 func (p *spillableTable) saveCompressed(budget int) (spent int) {
 	d := p.state.Store
 	return p.frozenWriter.save(d, &p.pages, budget, func(r compressedRecord, c *Changes) {
-		if hash := p.hashOf(r.key()); d.failed == nil {
-			p.writeRecord(r, KeyGroup(hash, d.groups), c)
+		if hash := p.hashOf(r.key()); d.spillErr == nil {
+			p.writeRecord(r, KeyGroup(hash, d.keyGroupCount), c)
 		}
 	})
 }

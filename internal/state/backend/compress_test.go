@@ -9,7 +9,7 @@ import (
 )
 
 // fill adds n keys with distinct due times, out of order.
-func (c *countdown) fill(n int) {
+func (c *dueTimeTable) fill(n int) {
 	for k := range n {
 		p, _ := c.Upsert(k)
 		*p = k * 7919 % n
@@ -18,7 +18,7 @@ func (c *countdown) fill(n int) {
 }
 
 // drain removes the keys in order of due time, and checks that the times are the ones that fill assigned.
-func (c *countdown) drain(t *testing.T, n int) {
+func (c *dueTimeTable) drain(t *testing.T, n int) {
 	t.Helper()
 	keys := make([]int, n)
 	for k := range n {
@@ -56,7 +56,7 @@ func TestSmallEntriesAreCompressedBeforeTheyLeaveMemory(t *testing.T) {
 	s := backendtest.New()
 	d := s.Open(room)
 	allocated := countAllocations(s)
-	c := newCountdown(t, d)
+	c := newDueTimeTable(t, d)
 	c.fill(keys)
 	if p := s.Paging; p.Evicted > 0 || len(s.Now) > 0 || p.Compressed < keys/2 || p.Resident > room || *allocated == 0 {
 		t.Fatalf("%+v; the spill store has %d entries", *p, len(s.Now))
@@ -72,7 +72,7 @@ func TestFullPagesSpill(t *testing.T) {
 	s := backendtest.New()
 	d := s.Open(4 * room)
 	allocated := countAllocations(s)
-	c := newCountdown(t, d)
+	c := newDueTimeTable(t, d)
 	c.fill(keys)
 	s.Paging.Bytes = room
 	if c.fill(keys); s.Paging.Evicted < keys/4 || s.Paging.Resident > room || *allocated > room {
@@ -81,22 +81,22 @@ func TestFullPagesSpill(t *testing.T) {
 	c.drain(t, keys)
 }
 
-// sized is a spill store that records its largest Write.
-type sized struct {
+// writeSizeRecordingStore is a spill store that records its largest Write.
+type writeSizeRecordingStore struct {
 	*backendtest.State
 	largest int
 }
 
-func (b *sized) Write(c *backend.Changes) error {
+func (b *writeSizeRecordingStore) Write(c *backend.Changes) error {
 	b.largest = max(b.largest, c.Size())
 	return b.State.Write(c)
 }
 
 func TestShrinkingPagesAreWrittenIncrementally(t *testing.T) {
 	s := backendtest.New()
-	d, backing := s.Open(3<<20), &sized{State: s}
+	d, backing := s.Open(3<<20), &writeSizeRecordingStore{State: s}
 	s.Paging.Store = backing
-	c := newCountdown(t, d)
+	c := newDueTimeTable(t, d)
 	c.fill(120_000)
 	s.Paging.Bytes = 64 << 10
 	if c.EvictExcess(); s.Paging.Evicted < 100_000 || backing.largest > 2<<20 {
@@ -113,7 +113,7 @@ func TestACheckpointHasCompressedEntries(t *testing.T) {
 	const room, keys = 64 << 10, 1000
 	for _, full := range []bool{false, true} {
 		s := backendtest.New()
-		c := newCountdown(t, s.Open(room))
+		c := newDueTimeTable(t, s.Open(room))
 		c.fill(keys)
 		s.Freeze()
 		s.Full = full
@@ -129,7 +129,7 @@ func TestACheckpointHasCompressedEntries(t *testing.T) {
 			t.Error("nothing was compressed during the checkpoint")
 		}
 		d := s.Open(1 << 30)
-		c = newCountdown(t, d)
+		c = newDueTimeTable(t, d)
 		if err := d.Load(nil, backendtest.NeverCanceled); err != nil {
 			t.Fatal(err)
 		}

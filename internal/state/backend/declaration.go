@@ -24,7 +24,7 @@ type declaredState struct {
 	name     string
 	prefix   []byte
 	windowed bool
-	keys     *coder.Untyped
+	keyCoder *coder.Untyped
 	codec    ValueCodec
 }
 
@@ -39,11 +39,11 @@ func (d *Store) registerState(decl Declaration, keys reflect.Type) *declaredStat
 		d.recordSaveError(fmt.Errorf("the state %q cannot be saved: %w", decl.Name, err))
 		return nil
 	}
-	id := d.id(decl.Name)
-	d.ids = append(d.ids, id)
+	id := d.stateIDOf(decl.Name)
+	d.stateIDs = append(d.stateIDs, id)
 	return &declaredState{
 		Store: d, name: decl.Name, prefix: binary.BigEndian.AppendUint32(nil, id),
-		keys: by, codec: withSchemaMigration(d, decl.Name, by.Schema(), form),
+		keyCoder: by, codec: withSchemaMigration(d, decl.Name, by.Schema(), form),
 	}
 }
 
@@ -64,19 +64,19 @@ func (c *declaredState) appendGroupPrefix(dst []byte, w model.Window, group int)
 // position.
 func (c *declaredState) appendStoredKey(to *Changes, w model.Window, keys Keys, i Entry) (byteSpan, error) {
 	start := to.beginKey()
-	to.bytes = c.appendGroupPrefix(to.bytes, w, KeyGroup(keys.slots().hashes[i], c.groups))
+	to.bytes = c.appendGroupPrefix(to.bytes, w, KeyGroup(keys.slots().hashes[i], c.keyGroupCount))
 	var err error
-	to.bytes, err = c.keys.Append(to.bytes, keys.Key(i))
+	to.bytes, err = c.keyCoder.Append(to.bytes, keys.Key(i))
 	return byteSpan{start, len(to.bytes)}, err
 }
 
-// groupBytes is the size of the key group in a saved key.
-const groupBytes = 2
+// keyGroupBytes is the size of the key group in a saved key.
+const keyGroupBytes = 2
 
 // ownsKey reports whether a stored key is in one of the task's key groups. The src argument starts after the state ID
 // and the window.
 func (c *declaredState) ownsKey(src []byte) (bool, error) {
-	if len(src) < groupBytes {
+	if len(src) < keyGroupBytes {
 		return false, fmt.Errorf("reading a key of %s: truncated key of %d bytes", c.name, len(src))
 	}
 	g := int(binary.BigEndian.Uint16(src))
@@ -89,17 +89,17 @@ func (c *declaredState) decodeStoredKey(src []byte, keys Keys) (hash uint64, own
 	if own, err = c.ownsKey(src); err != nil || !own {
 		return 0, false, err
 	}
-	hash, err = c.decodeKey(src[groupBytes:], keys)
+	hash, err = c.decodeKey(src[keyGroupBytes:], keys)
 	return hash, true, err
 }
 
 // decodeKey decodes an encoded key into keys.scratch() and returns the key's hash.
 func (c *declaredState) decodeKey(src []byte, keys Keys) (hash uint64, err error) {
 	k := keys.scratch()
-	if err = checkConsumed(c.keys.Decode(src, k)); err != nil {
+	if err = checkConsumed(c.keyCoder.Decode(src, k)); err != nil {
 		return 0, fmt.Errorf("reading a key of %s: %w", c.name, err)
 	}
-	return c.keys.Hash(k), nil
+	return c.keyCoder.Hash(k), nil
 }
 
 // errTrailingBytes reports extra bytes after an encoded value.

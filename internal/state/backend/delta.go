@@ -19,20 +19,20 @@ type deltaBase []byte
 // [deltaBase]). The "shift" is the varint-encoded difference between the timer time of the value and that of the
 // pattern.
 const (
-	stepLiteral     = iota << 6 // the next operand
-	stepShifted                 // the pattern's varint plus the shift
-	stepDelta                   // like stepShifted, plus the next operand, which is signed
-	stepRepeatDelta             // like stepShifted, plus the operand of the last stepDelta
+	stepLiteral       = iota << 6 // the next operand
+	stepBasePlusShift             // the pattern's varint plus the shift
+	stepDelta                     // like stepBasePlusShift, plus the next operand, which is signed
+	stepRepeatDelta               // like stepBasePlusShift, plus the operand of the last stepDelta
 )
 
 const (
 	maxCopyLen = 1<<6 - 1
 	// stepCopy copies maxCopyLen bytes of the [deltaBase] unchanged.
 	stepCopy = stepLiteral | maxCopyLen
-	// stepRest stores the remainder of the value literally, and is always the last step. Its operand starts with one
+	// stepLiteralRemainder stores the remainder of the value literally, and is always the last step. Its operand starts with one
 	// byte, the length of the suffix that the value shares with the [deltaBase]. The literal bytes that precede this
 	// suffix follow.
-	stepRest = stepShifted | maxCopyLen
+	stepLiteralRemainder = stepBasePlusShift | maxCopyLen
 	// maxWastedBytes is the overhead at which the delta encoder stops and stores the remainder of the value literally.
 	// Without this limit, text would cost an extra byte per character.
 	maxWastedBytes = 3
@@ -45,7 +45,7 @@ func (p deltaBase) appendDelta(dst, value []byte, shift uint64, known *deltaStep
 		value, p          []byte
 	}
 	var near uint64
-	steps := make([]byte, 0, maxSteps)
+	steps := make([]byte, 0, maxDeltaSteps)
 	all, best := len(value)+len(dst), point{len(dst), 0, 0, value, p}
 	for {
 		same := commonPrefixLen(value, p)
@@ -60,7 +60,7 @@ func (p deltaBase) appendDelta(dst, value []byte, shift uint64, known *deltaStep
 		}
 		own, size := uvarint(value[same:])
 		usual, skip := uvarint(p[same:])
-		if size <= 0 || skip <= 0 || len(steps)+same/maxCopyLen+1 >= maxSteps {
+		if size <= 0 || skip <= 0 || len(steps)+same/maxCopyLen+1 >= maxDeltaSteps {
 			break
 		}
 		field := value[same : same+size]
@@ -73,7 +73,7 @@ func (p deltaBase) appendDelta(dst, value []byte, shift uint64, known *deltaStep
 		case size < 3 || field[size-1] == 0: // a non-canonical varint would not round-trip
 			dst = append(dst, field...)
 		case by == 0:
-			kind = stepShifted
+			kind = stepBasePlusShift
 		case by == near:
 			kind = stepRepeatDelta
 		case bits.Len64(by<<1^uint64(int64(by)>>63)) <= 7*size:
@@ -90,7 +90,7 @@ func (p deltaBase) appendDelta(dst, value []byte, shift uint64, known *deltaStep
 	}
 	end := commonSuffixLen(best.value, best.p)
 	dst = append(append(dst[:best.dst], byte(end)), best.value[:len(best.value)-end]...)
-	return known.appendSteps(dst, append(steps[:best.steps], stepRest))
+	return known.appendSteps(dst, append(steps[:best.steps], stepLiteralRemainder))
 }
 
 // appendValue decodes the output of appendDelta.
@@ -98,7 +98,7 @@ func (p deltaBase) appendValue(dst, difference []byte, shift uint64, known *delt
 	var near int64
 	own, steps := known.cutSteps(difference)
 	for _, step := range steps {
-		if step == stepRest {
+		if step == stepLiteralRemainder {
 			return append(append(dst, own[1:]...), p[len(p)-int(own[0]):]...)
 		}
 		same := int(step & maxCopyLen)
@@ -111,7 +111,7 @@ func (p deltaBase) appendValue(dst, difference []byte, shift uint64, known *delt
 		case stepLiteral:
 			_, size = uvarint(own)
 			dst = append(dst, own[:size]...)
-		case stepShifted:
+		case stepBasePlusShift:
 			dst = binary.AppendUvarint(dst, usual+shift)
 		case stepDelta:
 			near, size = varint(own)

@@ -30,7 +30,7 @@ func savedValue(t *rapid.T, label string) (b []byte) {
 func TestDeltaEncodingRoundTrip(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		var known deltaStepListCache
-		for n := range rapid.SampledFrom([]byte{0, cachedStepListBase - 3}).Draw(t, "shapes") {
+		for n := range rapid.SampledFrom([]byte{0, firstCachedStepListCode - 3}).Draw(t, "shapes") {
 			known.appendSteps(nil, []byte{n, 1})
 		}
 		for range 20 {

@@ -12,30 +12,30 @@ import (
 // key) without values. It also has entries for keys that are in memory; readers skip those entries, because their times
 // may be stale.
 type dueTimeIndex struct {
-	groups []dueIndexCursor // one per key group of the task
-	from   model.Timestamp  // lower bound on the times in all groups
+	keyGroupCursors []dueIndexCursor // one per key group of the task
+	timeLowerBound  model.Timestamp  // lower bound on the times in all groups
 }
 
 // A dueIndexCursor is the read position in one key group of a dueTimeIndex.
 type dueIndexCursor struct {
 	readAheadBuf []dueIndexEntry // read-ahead buffer
-	at           int             // index of the next unused entry in readAheadBuf
-	// next is a lower bound on the times of the index entries that follow readAheadBuf. resumeKey is the index key at
+	readAheadPos int             // index of the next unused entry in readAheadBuf
+	// unreadTimeLowerBound is a lower bound on the times of the index entries that follow readAheadBuf. resumeKey is the index key at
 	// which to resume reading. If it is nil, reading resumes at the time in the next field.
-	next      model.Timestamp
-	resumeKey []byte
+	unreadTimeLowerBound model.Timestamp
+	resumeKey            []byte
 	// earliestPendingChange is the earliest time, in the unread part of the index, of an index update that may not have
 	// been written to the spill store yet.
 	earliestPendingChange model.Timestamp
-	// last is an upper bound on the indexed times of spilled keys. Reading stops at this time, because later index
+	// spilledTimeUpperBound is an upper bound on the indexed times of spilled keys. Reading stops at this time, because later index
 	// entries belong only to keys that are in memory.
-	last model.Timestamp
+	spilledTimeUpperBound model.Timestamp
 }
 
 // rewindIndex restarts reading the index from its beginning.
 func (p *spillableTable) rewindIndex() {
-	for what := range p.index {
-		p.index[what].readFrom(model.MinTimestamp)
+	for what := range p.dueIndexes {
+		p.dueIndexes[what].readFrom(model.MinTimestamp)
 	}
 }
 
@@ -43,16 +43,16 @@ func (p *spillableTable) rewindIndex() {
 func (x *dueTimeIndex) markExhausted() { x.readFrom(Never) }
 
 func (x *dueTimeIndex) readFrom(t model.Timestamp) {
-	x.from = t
-	for g := range x.groups {
-		x.groups[g] = dueIndexCursor{next: t, earliestPendingChange: Never, last: Never}
+	x.timeLowerBound = t
+	for g := range x.keyGroupCursors {
+		x.keyGroupCursors[g] = dueIndexCursor{unreadTimeLowerBound: t, earliestPendingChange: Never, spilledTimeUpperBound: Never}
 	}
 }
 
 // A dueIndexEntry is an index entry: a due time and an encoded key.
 type dueIndexEntry struct {
-	at  model.Timestamp
-	key []byte
+	dueTime model.Timestamp
+	key     []byte
 }
 
 // indexedTimes holds the [DueTimes] of each table entry, as last written to the dueTimeIndex. It has a separate slice
@@ -69,7 +69,9 @@ func (c timesByEntry) at(i Entry) model.Timestamp {
 	return Never
 }
 
-func (x *indexedTimes) of(i Entry) DueTimes { return DueTimes{x[0].at(i), x[1].at(i), x[2].at(i)} }
+func (x *indexedTimes) forEntry(i Entry) DueTimes {
+	return DueTimes{x[0].at(i), x[1].at(i), x[2].at(i)}
+}
 
 func (x *indexedTimes) set(i Entry, times DueTimes) {
 	for what, at := range times {
@@ -82,14 +84,14 @@ func (x *indexedTimes) set(i Entry, times DueTimes) {
 	}
 }
 
-// dueReadAhead is the number of due-time index entries that are read at once for a key group.
-const dueReadAhead = 64
+// dueIndexReadAheadEntries is the number of due-time index entries that are read at once for a key group.
+const dueIndexReadAheadEntries = 64
 
 func (p *spillableTable) openIndex(id uint32) {
 	p.prefix = binary.BigEndian.AppendUint32(nil, id)
-	for i := range p.index {
-		p.index[i].groups = make([]dueIndexCursor, max(0, p.state.hi-p.state.lo))
-		p.index[i].markExhausted()
+	for i := range p.dueIndexes {
+		p.dueIndexes[i].keyGroupCursors = make([]dueIndexCursor, max(0, p.state.hi-p.state.lo))
+		p.dueIndexes[i].markExhausted()
 	}
 }
 
@@ -97,7 +99,7 @@ func (p *spillableTable) openIndex(id uint32) {
 // records the pending change.
 func (p *spillableTable) appendDueIndexKey(c *Changes, timeKind int, at model.Timestamp, group int, key []byte) byteSpan {
 	start := c.beginKey()
-	if g := &p.index[timeKind].groups[group-p.state.lo]; at >= g.earliestTime() {
+	if g := &p.dueIndexes[timeKind].keyGroupCursors[group-p.state.lo]; at >= g.earliestTime() {
 		g.earliestPendingChange = min(g.earliestPendingChange, at)
 	}
 	c.bytes = append(binary.BigEndian.AppendUint64(p.appendDueIndexPrefix(c.bytes, timeKind, group), sortableTime(at)), key...)
@@ -112,23 +114,23 @@ func (p *spillableTable) appendDueIndexPrefix(dst []byte, timeKind, group int) [
 // updateDueTimeIndex adds to c the changes that update entry i's timer and watermark hold times in the dueTimeIndex.
 // The entry's value must already have been added to c.
 func (p *spillableTable) updateDueTimeIndex(i Entry, c *Changes) {
-	p.setIndexedTimes(i, p.pager.DueAt(i), c)
+	p.setIndexedTimes(i, p.listener.DueAt(i), c)
 }
 
 // removeFromDueTimeIndex removes an entry from the due-time index.
 func (p *spillableTable) removeFromDueTimeIndex(i Entry, c *Changes) { p.setIndexedTimes(i, NotDue, c) }
 
 func (p *spillableTable) setIndexedTimes(i Entry, now DueTimes, c *Changes) {
-	was := p.indexed.of(i)
+	was := p.indexedDueTimes.forEntry(i)
 	if was == now {
 		return
 	}
 	var err error
-	if p.dueBytes, err = p.state.keys.Append(p.dueBytes[:0], p.Keys.Key(i)); err != nil {
+	if p.dueTimesBuf, err = p.state.keyCoder.Append(p.dueTimesBuf[:0], p.Keys.Key(i)); err != nil {
 		p.state.recordSaveError(fmt.Errorf("saving %s of key %s: %w", p.state.name, p.keyText(i), err))
 	}
-	p.updateIndexedDueTimes(c, KeyGroup(p.hash(i), p.state.groups), p.dueBytes, was, now)
-	p.indexed.set(i, now)
+	p.updateIndexedDueTimes(c, KeyGroup(p.hash(i), p.state.keyGroupCount), p.dueTimesBuf, was, now)
+	p.indexedDueTimes.set(i, now)
 }
 
 // updateIndexedDueTimes changes the due times of an encoded key in the index.
@@ -153,17 +155,17 @@ func (p *spillableTable) recordEvicted(group int, at DueTimes) {
 	p.state.spillConfig.Evicted++
 	p.mayHaveSpilled, p.loadCursor = true, nil // restart LoadNextSpilledBatch, which may have passed the key
 	for what, t := range at {
-		x := &p.index[what]
-		g := &x.groups[group-p.state.lo]
+		x := &p.dueIndexes[what]
+		g := &x.keyGroupCursors[group-p.state.lo]
 		if t == Never {
 			continue
 		}
-		if g.last < t || g.earliestTime() == Never {
-			g.last = t
+		if g.spilledTimeUpperBound < t || g.earliestTime() == Never {
+			g.spilledTimeUpperBound = t
 		}
-		if t <= g.next {
+		if t <= g.unreadTimeLowerBound {
 			g.discardReadAhead()
-			g.next, g.resumeKey, x.from = min(g.next, t), nil, min(x.from, t)
+			g.unreadTimeLowerBound, g.resumeKey, x.timeLowerBound = min(g.unreadTimeLowerBound, t), nil, min(x.timeLowerBound, t)
 		}
 	}
 }
@@ -171,10 +173,10 @@ func (p *spillableTable) recordEvicted(group int, at DueTimes) {
 // invalidateReadAhead discards the buffered index entries that writes to the spill store have made stale. The argument
 // reports whether all pending changes have now been written.
 func (p *spillableTable) invalidateReadAhead(all bool) {
-	for what := range p.index {
-		for i := range p.index[what].groups {
-			g := &p.index[what].groups[i]
-			if g.earliestPendingChange <= g.next {
+	for what := range p.dueIndexes {
+		for i := range p.dueIndexes[what].keyGroupCursors {
+			g := &p.dueIndexes[what].keyGroupCursors[i]
+			if g.earliestPendingChange <= g.unreadTimeLowerBound {
 				g.discardReadAhead()
 			}
 			if all {
@@ -185,19 +187,19 @@ func (p *spillableTable) invalidateReadAhead(all bool) {
 }
 
 func (g *dueIndexCursor) discardReadAhead() {
-	if g.at < len(g.readAheadBuf) {
-		g.next, g.resumeKey = g.readAheadBuf[g.at].at, nil
+	if g.readAheadPos < len(g.readAheadBuf) {
+		g.unreadTimeLowerBound, g.resumeKey = g.readAheadBuf[g.readAheadPos].dueTime, nil
 	}
-	g.readAheadBuf, g.at = g.readAheadBuf[:0], 0
+	g.readAheadBuf, g.readAheadPos = g.readAheadBuf[:0], 0
 }
 
 // earliestTime returns a lower bound on the due time of the key group's next index entry. It returns Never if
 // there is no such entry.
 func (g *dueIndexCursor) earliestTime() model.Timestamp {
-	if g.at < len(g.readAheadBuf) {
-		return g.readAheadBuf[g.at].at
+	if g.readAheadPos < len(g.readAheadBuf) {
+		return g.readAheadBuf[g.readAheadPos].dueTime
 	}
-	return g.next
+	return g.unreadTimeLowerBound
 }
 
 // earliestSpilledKey returns the index entry of the spilled key with the earliest time of the given kind, and the key's
@@ -207,7 +209,7 @@ func (p *spillableTable) earliestSpilledKey(timeKind int) (d *dueIndexEntry, has
 	if !p.mayHaveSpilled {
 		return nil, 0
 	}
-	groups := p.index[timeKind].groups
+	groups := p.dueIndexes[timeKind].keyGroupCursors
 	for {
 		lowest, at := -1, Never
 		for i := range groups {
@@ -215,17 +217,17 @@ func (p *spillableTable) earliestSpilledKey(timeKind int) (d *dueIndexEntry, has
 				lowest, at = i, t
 			}
 		}
-		if p.index[timeKind].from = at; lowest < 0 {
+		if p.dueIndexes[timeKind].timeLowerBound = at; lowest < 0 {
 			return nil, 0
 		}
 		g := &groups[lowest]
-		if g.at == len(g.readAheadBuf) {
+		if g.readAheadPos == len(g.readAheadBuf) {
 			if !p.readAhead(timeKind, lowest) {
 				return nil, 0
 			}
 			continue
 		}
-		d := &g.readAheadBuf[g.at]
+		d := &g.readAheadBuf[g.readAheadPos]
 		hash, err := p.state.decodeKey(d.key, p.Keys)
 		if err != nil {
 			p.failIndexRead(g, err)
@@ -234,33 +236,33 @@ func (p *spillableTable) earliestSpilledKey(timeKind int) (d *dueIndexEntry, has
 		if p.mayBeOnlyOnDisk(hash, d.key) {
 			return d, hash
 		}
-		g.at++
+		g.readAheadPos++
 	}
 }
 
 // readAhead reads the next due-time index entries of one key group into the read-ahead buffer.
 func (p *spillableTable) readAhead(what, group int) bool {
-	g := &p.index[what].groups[group]
-	g.readAheadBuf, g.at = g.readAheadBuf[:0], 0
+	g := &p.dueIndexes[what].keyGroupCursors[group]
+	g.readAheadBuf, g.readAheadPos = g.readAheadBuf[:0], 0
 	from := p.appendDueIndexPrefix(nil, what, p.state.lo+group)
 	head := len(from)
 	start := g.resumeKey
 	if start == nil {
-		start = binary.BigEndian.AppendUint64(from, sortableTime(g.next))
+		start = binary.BigEndian.AppendUint64(from, sortableTime(g.unreadTimeLowerBound))
 	}
-	end := binary.BigEndian.AppendUint64(p.appendDueIndexPrefix(nil, what, p.state.lo+group), sortableTime(min(g.last, Never-1)+1))
+	end := binary.BigEndian.AppendUint64(p.appendDueIndexPrefix(nil, what, p.state.lo+group), sortableTime(min(g.spilledTimeUpperBound, Never-1)+1))
 	seq, failed := p.state.spillConfig.Store.Scan(start, end)
-	g.next = Never
+	g.unreadTimeLowerBound = Never
 	for key := range seq {
 		n := len(g.readAheadBuf)
 		var buf []byte
 		if n < cap(g.readAheadBuf) {
 			buf = g.readAheadBuf[:n+1][n].key
 		}
-		d := dueIndexEntry{at: decodeSortableTime(key[head:]), key: append(buf[:0], key[head+8:]...)}
+		d := dueIndexEntry{dueTime: decodeSortableTime(key[head:]), key: append(buf[:0], key[head+8:]...)}
 		g.readAheadBuf = append(g.readAheadBuf, d)
-		if len(g.readAheadBuf) == dueReadAhead {
-			g.next, g.resumeKey = d.at, append(append(g.resumeKey[:0], key...), 0)
+		if len(g.readAheadBuf) == dueIndexReadAheadEntries {
+			g.unreadTimeLowerBound, g.resumeKey = d.dueTime, append(append(g.resumeKey[:0], key...), 0)
 			break
 		}
 	}
@@ -274,7 +276,7 @@ func (p *spillableTable) readAhead(what, group int) bool {
 // failIndexRead fails the store because a key group of the index could not be read.
 func (p *spillableTable) failIndexRead(g *dueIndexCursor, err error) {
 	p.state.fail(fmt.Errorf("reading the timer index of %s: %w", p.state.name, err))
-	g.next = model.MinTimestamp // keep the watermark from advancing
+	g.unreadTimeLowerBound = model.MinTimestamp // keep the watermark from advancing
 }
 
 // NextDue returns the earliest due time of any compressed or spilled key, or MaxTimestamp if there is none.
@@ -286,12 +288,12 @@ func (t *Table) NextDue(what int) model.Timestamp {
 	_, compressed := p.pages.earliestDueRecord(what, Never-1)
 	d, _ := p.earliestSpilledKey(what)
 	switch {
-	case p.state.failed != nil:
+	case p.state.spillErr != nil:
 		return model.MinTimestamp
 	case d == nil:
 		return min(compressed, model.MaxTimestamp)
 	}
-	return min(compressed, d.at)
+	return min(compressed, d.dueTime)
 }
 
 // LoadDueKeys loads the compressed and spilled keys whose timer or watermark hold is at or before the now argument and
@@ -305,27 +307,27 @@ func (t *Table) LoadDueKeys(what int, queued, now model.Timestamp) bool {
 	}
 	now = min(now, queued-1)
 	read := p.loadDueCompressed(what, now)
-	if !p.mayHaveSpilled || p.index[what].from > now {
+	if !p.mayHaveSpilled || p.dueIndexes[what].timeLowerBound > now {
 		return read
 	}
 	for range p.readAheadLimit() {
 		d, hash := p.earliestSpilledKey(what)
-		if d == nil || d.at > now || p.state.failed != nil {
+		if d == nil || d.dueTime > now || p.state.spillErr != nil {
 			break
 		}
-		at := d.at
+		at := d.dueTime
 		i := p.insertScratch(hash)
 		found := p.loadValue(i)
 		switch {
-		case p.state.failed != nil:
+		case p.state.spillErr != nil:
 		case !found:
 			p.state.fail(fmt.Errorf("reading %s of key %s: the key is in the timer index but missing from the state", p.state.name, p.keyText(i)))
-		case p.indexed[what].at(i) != at: // fail on a mismatch, because the key would otherwise be reloaded forever
-			p.state.fail(fmt.Errorf("reading %s of key %s: the key is due at %v, but the timer index has %v", p.state.name, p.keyText(i), p.indexed[what].at(i), at))
+		case p.indexedDueTimes[what].at(i) != at: // fail on a mismatch, because the key would otherwise be reloaded forever
+			p.state.fail(fmt.Errorf("reading %s of key %s: the key is due at %v, but the timer index has %v", p.state.name, p.keyText(i), p.indexedDueTimes[what].at(i), at))
 		default:
 			t.MarkDirty(i) // a due entry is about to be modified
 		}
 		read = true
 	}
-	return read && p.state.failed == nil
+	return read && p.state.spillErr == nil
 }

@@ -15,8 +15,8 @@ const (
 	// overhead of Go's garbage collector with default settings.
 	decodedSizeFactor = 4
 	gcOverheadFactor  = 2
-	// queueBytes is the size of a key in the operator's timer queues.
-	queueBytes = 80
+	// timerQueueEntryBytes is the size of a key in the operator's timer queues.
+	timerQueueEntryBytes = 80
 	// entryOverheadBytes is the per-entry overhead of the table's hash index and metadata.
 	entryOverheadBytes = 40
 	// keyTombstoneBytes is the in-memory size of a deleted key's tombstone.
@@ -26,8 +26,8 @@ const (
 // recordEncodedSize records the size of an entry's encoded value.
 func (p *spillableTable) recordEncodedSize(i Entry, n int) {
 	of := min(math.MaxUint32, int64(max(0, n-p.entrySize.Encoded)))
-	p.values += of - int64(p.sizes[i])
-	p.sizes[i] = uint32(of)
+	p.totalValueBytes += of - int64(p.valueSizes[i])
+	p.valueSizes[i] = uint32(of)
 	switch step := p.medianSize/16 + 1; { // move the estimate toward the median, which a few large entries cannot skew
 	case of > p.medianSize:
 		p.medianSize += step
@@ -47,21 +47,21 @@ func (p *spillableTable) recordWritten(i Entry, size int, c *Changes) {
 // sampleEntrySize measures one in-memory entry, because entries also grow between saves. The interval to the next
 // sample is proportional to the encoded size.
 func (p *spillableTable) sampleEntrySize() {
-	p.untilSample = sampleEvery
+	p.callsUntilSample = minSizeSampleInterval
 	if len(p.entryEpochs) == 0 {
 		return
 	}
-	p.sampled = (p.sampled + 1) % len(p.entryEpochs)
-	i := Entry(p.sampled)
+	p.sampleCursor = (p.sampleCursor + 1) % len(p.entryEpochs)
+	i := Entry(p.sampleCursor)
 	if !p.Has(i) || p.sampleLargeEntrySize(i) {
 		return
 	}
 	var err error
 	if p.value, err = p.state.codec.Append(p.value[:0], p.Values, i); err == nil {
 		p.recordEncodedSize(i, len(p.value))
-		p.untilSample = max(sampleEvery, len(p.value)/8)
-		if p.samples++; p.samples <= initialSamples && int64(p.sizes[i]) > 2*p.medianSize { // the initial estimate may be far too low
-			p.medianSize, p.untilSample = (p.medianSize+int64(p.sizes[i]))/2, 1
+		p.callsUntilSample = max(minSizeSampleInterval, len(p.value)/8)
+		if p.sampleCount++; p.sampleCount <= initialSamples && int64(p.valueSizes[i]) > 2*p.medianSize { // the initial estimate may be far too low
+			p.medianSize, p.callsUntilSample = (p.medianSize+int64(p.valueSizes[i]))/2, 1
 		}
 	}
 	if cap(p.value) > batchBytes {
@@ -69,23 +69,23 @@ func (p *spillableTable) sampleEntrySize() {
 	}
 }
 
-// sampleEvery is the minimum number of EvictExcess calls between two samples of the entry size. It does not apply to
+// minSizeSampleInterval is the minimum number of EvictExcess calls between two samples of the entry size. It does not apply to
 // the first initialSamples samples.
-const sampleEvery, initialSamples = 512, 8
+const minSizeSampleInterval, initialSamples = 512, 8
 
 // entryBytes estimates the in-memory size of an entry, excluding user values.
 func (p *spillableTable) entryBytes() int64 {
-	return gcOverheadFactor * int64(p.keySize+p.entrySize.Memory+entryOverheadBytes+queueBytes)
+	return gcOverheadFactor * int64(p.keySize+p.entrySize.Memory+entryOverheadBytes+timerQueueEntryBytes)
 }
 
 // bytes estimates the table's total memory use.
 func (p *spillableTable) bytes() int64 {
-	return p.pages.bytes + int64(p.tombstones[0].s.len()+p.tombstones[1].s.len())*keyTombstoneBytes + p.uncompressedBytes()
+	return p.pages.bytes + int64(p.tombstones[0].hashTable.len()+p.tombstones[1].hashTable.len())*keyTombstoneBytes + p.uncompressedBytes()
 }
 
 // uncompressedBytes estimates the size of the uncompressed entries. uncompressedBudget is their limit.
 func (p *spillableTable) uncompressedBytes() int64 {
-	return int64(p.Len())*p.entryBytes() + gcOverheadFactor*decodedSizeFactor*p.values
+	return int64(p.Len())*p.entryBytes() + gcOverheadFactor*decodedSizeFactor*p.totalValueBytes
 }
 
 func (p *spillableTable) uncompressedBudget() int64 { return p.state.spillConfig.Bytes - p.pages.bytes }
@@ -97,15 +97,15 @@ func (t *Table) EvictExcess() {
 		return
 	}
 	d := p.state.Store
-	if p.untilSample--; p.untilSample <= 0 {
+	if p.callsUntilSample--; p.callsUntilSample <= 0 {
 		p.sampleEntrySize()
 	}
 	d.spillConfig.Resident = p.bytes()
-	p.raisedThreshold = min(p.raisedThreshold, d.spillConfig.Resident+d.spillConfig.Bytes/8) // lower the threshold if memory use fell, as when a large entry is removed
-	switch over := d.spillConfig.Resident > max(d.spillConfig.Bytes, p.raisedThreshold); {
-	case d.commitPending && over && p.pages.bytes > 0 && p.order == nil: // not for ordered tables: queries need the sort index, which is not readable yet
+	p.raisedEvictionThreshold = min(p.raisedEvictionThreshold, d.spillConfig.Resident+d.spillConfig.Bytes/8) // lower the threshold if memory use fell, as when a large entry is removed
+	switch over := d.spillConfig.Resident > max(d.spillConfig.Bytes, p.raisedEvictionThreshold); {
+	case d.commitPending && over && p.pages.bytes > 0 && p.sortIndex == nil: // not for ordered tables: queries need the sort index, which is not readable yet
 		p.compressColdEntries()
-	case !d.commitPending && (over || p.pages.bytes > 0 && (len(d.next.full) > 0 || p.pages.isSparse())):
+	case !d.commitPending && (over || p.pages.bytes > 0 && (len(d.pendingChanges.fullBatches) > 0 || p.pages.isSparse())):
 		p.evictColdEntries()
 	}
 }
@@ -126,12 +126,12 @@ func (p *spillableTable) evictColdEntries() {
 	if rebuild {
 		p.Each(p.evict)
 	}
-	if err := cmp.Or(d.err, d.failed); err != nil {
+	if err := cmp.Or(d.saveErr, d.spillErr); err != nil {
 		d.fail(err)
 		return
 	}
 	// While no entries are spilled, deletions can wait for the checkpoint.
-	if p.mayHaveSpilled = p.mayHaveSpilled || p.order != nil; p.mayHaveSpilled && d.next.Len() > 0 || len(d.next.full) > 0 {
+	if p.mayHaveSpilled = p.mayHaveSpilled || p.sortIndex != nil; p.mayHaveSpilled && d.pendingChanges.Len() > 0 || len(d.pendingChanges.fullBatches) > 0 {
 		if !p.writePendingChanges() {
 			return
 		}
@@ -148,11 +148,11 @@ func (p *spillableTable) evictColdEntries() {
 // whether the write succeeded.
 func (p *spillableTable) writePendingChanges() bool {
 	d := p.state.Store
-	if err := d.spillConfig.Store.Write(&d.next); err != nil {
+	if err := d.spillConfig.Store.Write(&d.pendingChanges); err != nil {
 		d.fail(fmt.Errorf("evicting %s: %w", p.state.name, err))
 		return false
 	}
-	d.next.clear()
+	d.pendingChanges.clear()
 	p.tombstones[1].Clear()
 	return true
 }
@@ -172,17 +172,17 @@ func (p *spillableTable) compressColdEntries() {
 		return triesLeft > 0
 	})
 	if p.notifyEvicted(); triesLeft == 0 { // back off, because each attempt scans all queues
-		p.raisedThreshold = max(p.raisedThreshold, p.bytes()+p.state.spillConfig.Bytes/32)
+		p.raisedEvictionThreshold = max(p.raisedEvictionThreshold, p.bytes()+p.state.spillConfig.Bytes/32)
 	}
 }
 
 func (p *spillableTable) notifyEvicted() {
 	paging := p.state.spillConfig
-	p.pager.PagedOut()
+	p.listener.PagedOut()
 	paging.Resident = p.bytes()
-	p.raisedThreshold = 0
+	p.raisedEvictionThreshold = 0
 	if paging.Resident > paging.Bytes { // the most recently used entry, or a checkpoint in progress, prevented further eviction
-		p.raisedThreshold = paging.Resident + paging.Bytes/8
+		p.raisedEvictionThreshold = paging.Resident + paging.Bytes/8
 	}
 }
 
@@ -195,8 +195,8 @@ func (p *spillableTable) evictByClockAlgorithm(evict func(i Entry) bool) {
 		// before they are needed.
 		p.clockHand = (p.clockHand + len(p.entryEpochs)*618/1000) % len(p.entryEpochs)
 	}
-	for n := range (maxHeat + 1) * len(p.entryEpochs) {
-		if room := p.uncompressedBudget(); p.uncompressedBytes() <= room-max(room/8, d.spillConfig.Bytes/32) || d.err != nil {
+	for n := range (maxReferenceCount + 1) * len(p.entryEpochs) {
+		if room := p.uncompressedBudget(); p.uncompressedBytes() <= room-max(room/8, d.spillConfig.Bytes/32) || d.saveErr != nil {
 			break
 		}
 		if p.clockHand >= len(p.entryEpochs) {
@@ -208,9 +208,9 @@ func (p *spillableTable) evictByClockAlgorithm(evict func(i Entry) bool) {
 		i := Entry(p.clockHand)
 		p.clockHand++
 		switch {
-		case !p.Has(i) || i == p.last:
-		case p.heat[i] > 0:
-			p.heat[i]--
+		case !p.Has(i) || i == p.lastUsedEntry:
+		case p.referenceCounts[i] > 0:
+			p.referenceCounts[i]--
 		case !evict(i):
 			return
 		}
@@ -223,7 +223,7 @@ const pagePrefetchLen = 32
 func (p *spillableTable) prefetchAtClockHand() {
 	hashes := make([]uint64, 0, pagePrefetchLen)
 	for i := p.clockHand; i < min(p.clockHand+pagePrefetchLen, len(p.entryEpochs)); i++ {
-		if p.heat[i] == 0 && p.Has(Entry(i)) {
+		if p.referenceCounts[i] == 0 && p.Has(Entry(i)) {
 			hashes = append(hashes, p.hash(Entry(i)))
 		}
 	}
@@ -234,28 +234,28 @@ func (p *spillableTable) prefetchAtClockHand() {
 // is dirty.
 func (p *spillableTable) evict(i Entry) (more bool) {
 	d := p.state.Store
-	if later, ok := p.pager.(WakeupPostponer); ok && p.entryEpochs[i]&^entrySavedBit != 0 {
+	if later, ok := p.listener.(TimerPostponer); ok && p.entryEpochs[i]&^entrySavedBit != 0 {
 		// Postponing the wakeup costs two writes to the dueTimeIndex, so do it only if that index must be updated anyway.
-		if was := p.indexed[EventTime].at(i); p.journals[i] == nil && (was == Never || was != p.pager.DueAt(i)[EventTime]) {
+		if was := p.indexedDueTimes[EventTime].at(i); p.journals[i] == nil && (was == Never || was != p.listener.DueAt(i)[EventTime]) {
 			later.Postpone(i)
 		}
 	}
 	if p.tryCompress(i) {
 		d.spillConfig.Compressed++
 		p.unload(i)
-		return d.failed == nil
+		return d.spillErr == nil
 	}
 	if p.entryEpochs[i]&^entrySavedBit != 0 {
-		p.write(i, &d.next)
+		p.write(i, &d.pendingChanges)
 	}
-	p.recordEvicted(KeyGroup(p.hash(i), d.groups), p.indexed.of(i))
+	p.recordEvicted(KeyGroup(p.hash(i), d.keyGroupCount), p.indexedDueTimes.forEntry(i))
 	p.unload(i)
-	return d.err == nil
+	return d.saveErr == nil
 }
 
 // unload removes an entry that has been compressed or spilled.
 func (p *spillableTable) unload(i Entry) {
-	p.pager.PageOut(i)
+	p.listener.PageOut(i)
 	p.entryEpochs[i] = 0
 	p.untrack(i)
 	p.Values.Free(i)
@@ -276,14 +276,14 @@ func (p *spillableTable) releaseMemory() {
 	s.hashes = s.hashes[:0] // makes Clear release the memory
 	p.Keys.Clear()
 	p.Values.Clear(false)
-	p.entryEpochs, p.changed, p.frozen, p.saveCursor = nil, nil, nil, 0
-	p.heat, p.sizes, p.indexed = nil, nil, indexedTimes{}
+	p.entryEpochs, p.dirtyEntries, p.frozenEntries, p.saveCursor = nil, nil, nil, 0
+	p.referenceCounts, p.valueSizes, p.indexedDueTimes = nil, nil, indexedTimes{}
 }
 
 // untrack drops the size and journal bookkeeping of an entry that is leaving memory.
 func (p *spillableTable) untrack(i Entry) {
-	p.values -= int64(p.sizes[i])
-	p.sizes[i] = 0
+	p.totalValueBytes -= int64(p.valueSizes[i])
+	p.valueSizes[i] = 0
 	p.untrackJournal(i)
 }
 
@@ -291,12 +291,12 @@ func (p *spillableTable) untrack(i Entry) {
 func (t *Table) LoadNextSpilledBatch() bool {
 	p := t.spill
 	switch {
-	case p == nil || p.state.failed != nil:
+	case p == nil || p.state.spillErr != nil:
 		return false
 	case p.pages.isEmpty():
 		return p.mayHaveSpilled && p.loadNextSpilledBatch()
 	}
-	for n := p.readAheadLimit(); n > 0 && !p.pages.isEmpty() && p.state.failed == nil; n-- {
+	for n := p.readAheadLimit(); n > 0 && !p.pages.isEmpty() && p.state.spillErr == nil; n-- {
 		p.decompressAt(p.pages.anyRecordLocation())
 	}
 	return true
@@ -320,7 +320,7 @@ func (p *spillableTable) loadNextSpilledBatch() bool {
 			d.fail(err)
 			break
 		}
-		if !own || !p.mayBeOnlyOnDisk(hash, key[len(p.state.prefix)+groupBytes:]) {
+		if !own || !p.mayBeOnlyOnDisk(hash, key[len(p.state.prefix)+keyGroupBytes:]) {
 			continue
 		}
 		p.decodeIntoEntry(p.insertScratch(hash), value)
@@ -341,20 +341,20 @@ func (t *Table) DeleteSpilled() {
 		return
 	}
 	d := p.state.Store
-	if d.frozen != 0 {
+	if d.frozenEpoch != 0 {
 		p.saveCompressed(unlimitedBudget)
 	}
 	p.pages.clear()
-	p.state.deleteWindow(&d.next, model.Window{})
-	for what := range p.index {
-		p.dropIndex(&d.next, what)
-		p.index[what].markExhausted()
+	p.state.deleteWindow(&d.pendingChanges, model.Window{})
+	for what := range p.dueIndexes {
+		p.dropIndex(&d.pendingChanges, what)
+		p.dueIndexes[what].markExhausted()
 	}
 	p.mayHaveSpilled, p.loadCursor = false, nil
 }
 
 // readAheadLimit returns the number of entries that may be loaded ahead of their use.
 func (p *spillableTable) readAheadLimit() int {
-	each := p.entryBytes() + gcOverheadFactor*decodedSizeFactor*max(p.medianSize, p.values/int64(p.Len()+1))
+	each := p.entryBytes() + gcOverheadFactor*decodedSizeFactor*max(p.medianSize, p.totalValueBytes/int64(p.Len()+1))
 	return max(1, min(4096, int(p.uncompressedBudget()/8/each)))
 }

@@ -4,7 +4,7 @@ package backend
 func (t *Table) Outdated() bool { return t.spill.indexOutdated }
 
 // Noted returns the length of the list of changed entries.
-func (t *Table) Noted() int { return len(t.changed) }
+func (t *Table) Noted() int { return len(t.dirtyEntries) }
 
-// MostValueBytes lets a test lower the maximum value size.
-var MostValueBytes = &maxValueBytes
+// MaxValueBytesForTest lets a test lower the maximum value size.
+var MaxValueBytesForTest = &maxValueBytes

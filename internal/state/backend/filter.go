@@ -7,10 +7,10 @@ import "math/bits"
 //
 // It grows as a chain of filters, each as large as all earlier ones combined. All bits of a hash are in one word.
 type bloomFilter struct {
-	chain    [][]uint64
-	keys     int  // number of keys added
-	capacity int  // number of keys that the chain can hold
-	disabled bool // the filter is disabled and matches every key
+	bitArrays [][]uint64
+	keyCount  int  // number of keys added
+	capacity  int  // number of keys that the chain can hold
+	disabled  bool // the filter is disabled and matches every key
 }
 
 const (
@@ -27,7 +27,7 @@ func bloomProbe(link []uint64, hash uint64) (word *uint64, mask uint64) {
 }
 
 func (f *bloomFilter) mayContain(hash uint64) bool {
-	for _, link := range f.chain {
+	for _, link := range f.bitArrays {
 		if word, mask := bloomProbe(link, hash); *word&mask == mask {
 			return true
 		}
@@ -43,7 +43,7 @@ func (f *bloomFilter) add(hash uint64, expected int, maxBytes int64) {
 	if f.mayContain(hash) {
 		return
 	}
-	if f.keys == f.capacity {
+	if f.keyCount == f.capacity {
 		words := f.capacity / bloomKeysPerWord
 		if words == 0 { // cap the size: the estimate may be far too high, and other tables need filters too
 			words = 1 + min(expected/bloomKeysPerWord, int(max(0, maxBytes)/wordBytes/4))
@@ -52,16 +52,16 @@ func (f *bloomFilter) add(hash uint64, expected int, maxBytes int64) {
 			*f = bloomFilter{disabled: true}
 			return
 		}
-		f.chain, f.capacity = append(f.chain, make([]uint64, words)), f.capacity+words*bloomKeysPerWord
+		f.bitArrays, f.capacity = append(f.bitArrays, make([]uint64, words)), f.capacity+words*bloomKeysPerWord
 	}
-	word, mask := bloomProbe(f.chain[len(f.chain)-1], hash)
+	word, mask := bloomProbe(f.bitArrays[len(f.bitArrays)-1], hash)
 	*word |= mask
-	f.keys++
+	f.keyCount++
 }
 
 // prefetch loads the filter words for the given hashes into the CPU caches.
 func (f *bloomFilter) prefetch(hashes []uint64) (seen int) {
-	for _, link := range f.chain {
+	for _, link := range f.bitArrays {
 		for _, hash := range hashes {
 			word, _ := bloomProbe(link, hash)
 			seen += int(*word)

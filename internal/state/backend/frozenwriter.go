@@ -14,7 +14,7 @@ type frozenRecordWriter struct {
 // must already contain any earlier deletions of the same keys.
 func (e *frozenRecordWriter) freeze(d *Store, p *compressedPages) {
 	if !p.isEmpty() {
-		*e, d.saving, p.saving = frozenRecordWriter{changes: new(d.saving)}, Changes{}, recordLocation{}
+		*e, d.frozenChanges, p.saveCursor = frozenRecordWriter{changes: new(d.frozenChanges)}, Changes{}, recordLocation{}
 	}
 }
 
@@ -31,8 +31,8 @@ func (e *frozenRecordWriter) save(d *Store, p *compressedPages, budget int, writ
 		}
 		some := min(budget-spent, recordsPerSizeCheck)
 		n := p.save(d.currentEntryEpoch&^entrySavedBit^3, some, func(r compressedRecord) { write(r, c) })
-		if spent, done = spent+n, n < some; d.failed != nil {
-			d.recordSaveError(fmt.Errorf("saving compressed entries: %w", d.failed))
+		if spent, done = spent+n, n < some; d.spillErr != nil {
+			d.recordSaveError(fmt.Errorf("saving compressed entries: %w", d.spillErr))
 			return spent
 		}
 		// A write error does not fail the task. The unwritten changes are instead saved with the rest of the checkpoint, so
@@ -43,8 +43,8 @@ func (e *frozenRecordWriter) save(d *Store, p *compressedPages, budget int, writ
 			}
 		}
 	}
-	d.saving.full = append(append(d.saving.full, c.full...), c.changeBatch)
-	d.saving.requireFormat(c.format)
+	d.frozenChanges.fullBatches = append(append(d.frozenChanges.fullBatches, c.fullBatches...), c.changeBatch)
+	d.frozenChanges.requireFormat(c.format)
 	e.changes = nil
 	return spent
 }

@@ -13,10 +13,10 @@ type Keys interface {
 	Key(i Entry) any
 
 	// scratch returns a pointer to the scratch key, a reusable variable of the key type. Non-generic code decodes a key
-	// into it, and then looks the key up with findScratch or inserts it with placeScratch.
+	// into it, and then looks the key up with findScratch or inserts it with findOrInsertScratch.
 	scratch() any
 	findScratch(hash uint64) (i Entry, found bool)
-	placeScratch(hash uint64) (i Entry, fresh bool)
+	findOrInsertScratch(hash uint64) (i Entry, fresh bool)
 	remove(i Entry)
 	// Clear removes all keys, and reports whether it kept the allocated memory for reuse. It releases the memory if most
 	// of it was unused.
@@ -29,9 +29,9 @@ type Keys interface {
 //
 // Up to maxKeysWithoutTable keys are searched linearly, so that a million windows with a few keys each need no hash tables.
 type Index[K comparable] struct {
-	keys []K // must be the first field; see PrefetchKeys
-	s    hashSlots
-	next *K // scratch key, into which stored keys are decoded for lookups
+	keys       []K // must be the first field; see PrefetchKeys
+	hashTable  hashSlots
+	scratchKey *K // scratch key, into which stored keys are decoded for lookups
 }
 
 const maxKeysWithoutTable = 8
@@ -39,10 +39,10 @@ const maxKeysWithoutTable = 8
 // Find returns the entry of a key.
 func (x *Index[K]) Find(hash uint64, k *K) (i Entry, found bool) {
 	hash = nonzeroHash(hash)
-	if x.s.table == nil {
+	if x.hashTable.table == nil {
 		return x.findByLinearScan(hash, k)
 	}
-	table, keys := x.s.table, x.keys
+	table, keys := x.hashTable.table, x.keys
 	mask := uint64(len(table) - 1)
 	tag := uint32(hash &^ mask)
 	for at := hash & mask; table[at] != 0; at = (at + 1) & mask {
@@ -56,7 +56,7 @@ func (x *Index[K]) Find(hash uint64, k *K) (i Entry, found bool) {
 // FindOrInsert returns the entry of a key, creating it if necessary.
 func (x *Index[K]) FindOrInsert(hash uint64, k *K) (i Entry, fresh bool) {
 	hash = nonzeroHash(hash)
-	table, keys := x.s.table, x.keys
+	table, keys := x.hashTable.table, x.keys
 	if table == nil {
 		if i, found := x.findByLinearScan(hash, k); found {
 			return i, false
@@ -75,7 +75,7 @@ func (x *Index[K]) FindOrInsert(hash uint64, k *K) (i Entry, fresh bool) {
 
 // findByLinearScan is Find for an index without a table.
 func (x *Index[K]) findByLinearScan(hash uint64, k *K) (i Entry, found bool) {
-	for i, h := range x.s.hashes {
+	for i, h := range x.hashTable.hashes {
 		if h == hash && x.keys[i] == *k {
 			return Entry(i), true
 		}
@@ -85,7 +85,7 @@ func (x *Index[K]) findByLinearScan(hash uint64, k *K) (i Entry, found bool) {
 
 // add creates an entry for a key, and stores the entry in the given slot of the hash table.
 func (x *Index[K]) add(hash, at uint64, k *K) Entry {
-	i := x.s.allocateEntry(hash, at)
+	i := x.hashTable.allocateEntry(hash, at)
 	if int(i) == len(x.keys) {
 		x.keys = append(x.keys, *k)
 	} else {
@@ -98,7 +98,7 @@ func (x *Index[K]) add(hash, at uint64, k *K) Entry {
 func (x *Index[K]) At(i Entry) *K { return &x.keys[i] }
 
 // Hash returns the hash passed to FindOrInsert for an entry's key, with 0 mapped to 1.
-func (x *Index[K]) Hash(i Entry) uint64 { return x.s.hashes[i] }
+func (x *Index[K]) Hash(i Entry) uint64 { return x.hashTable.hashes[i] }
 
 // Like returns an empty index for the same key type. It implements [Keys].
 func (x *Index[K]) Like() Keys { return new(Index[K]) }
@@ -107,27 +107,29 @@ func (x *Index[K]) Like() Keys { return new(Index[K]) }
 func (x *Index[K]) Key(i Entry) any { return &x.keys[i] }
 
 func (x *Index[K]) scratch() any {
-	if x.next == nil {
-		x.next = new(K)
+	if x.scratchKey == nil {
+		x.scratchKey = new(K)
 	}
-	return x.next
+	return x.scratchKey
 }
 
-func (x *Index[K]) findScratch(hash uint64) (Entry, bool)  { return x.Find(hash, x.next) }
-func (x *Index[K]) placeScratch(hash uint64) (Entry, bool) { return x.FindOrInsert(hash, x.next) }
-func (x *Index[K]) slots() *hashSlots                      { return &x.s }
+func (x *Index[K]) findScratch(hash uint64) (Entry, bool) { return x.Find(hash, x.scratchKey) }
+func (x *Index[K]) findOrInsertScratch(hash uint64) (Entry, bool) {
+	return x.FindOrInsert(hash, x.scratchKey)
+}
+func (x *Index[K]) slots() *hashSlots { return &x.hashTable }
 
 func (x *Index[K]) remove(i Entry) {
 	var zero K
 	x.keys[i] = zero
-	x.s.release(i)
+	x.hashTable.release(i)
 }
 
 // Clear implements [Keys].
 func (x *Index[K]) Clear() (kept bool) {
 	clear(x.keys)
 	x.keys = x.keys[:0]
-	if kept = x.s.clear(); !kept {
+	if kept = x.hashTable.clear(); !kept {
 		x.keys = nil
 	}
 	return kept
@@ -160,8 +162,8 @@ type hashSlots struct {
 	// table is an open-addressing hash table, which is nil or has a power-of-two length. Each slot holds an entry number
 	// plus 1, or 0 if it is empty. The slot's unused high bits hold some bits of the key's hash, so that a lookup rarely
 	// has to compare a different key.
-	table []uint32
-	free  []Entry
+	table       []uint32
+	freeEntries []Entry
 }
 
 // denseTableMinLen is the table length from which the maximum load factor is 3/4 instead of 1/2. Such tables do not fit in
@@ -176,7 +178,7 @@ func (s *hashSlots) slotValue(i Entry) uint32 {
 // nonzeroHash maps hash 0 to 1, as hashSlots.hashes requires. The key group is unaffected.
 func nonzeroHash(hash uint64) uint64 { return max(hash, 1) }
 
-func (s *hashSlots) len() int { return len(s.hashes) - len(s.free) }
+func (s *hashSlots) len() int { return len(s.hashes) - len(s.freeEntries) }
 
 // has reports whether entry i is in use.
 func (s *hashSlots) has(i Entry) bool { return s.hashes[i] != 0 }
@@ -184,8 +186,8 @@ func (s *hashSlots) has(i Entry) bool { return s.hashes[i] != 0 }
 // allocateEntry allocates an entry for a hash, and stores the entry in the given slot of the hash table.
 func (s *hashSlots) allocateEntry(hash, at uint64) Entry {
 	var i Entry
-	if n := len(s.free); n > 0 {
-		i, s.free = s.free[n-1], s.free[:n-1]
+	if n := len(s.freeEntries); n > 0 {
+		i, s.freeEntries = s.freeEntries[n-1], s.freeEntries[:n-1]
 		s.hashes[i] = hash
 	} else {
 		i = Entry(len(s.hashes))
@@ -226,7 +228,7 @@ func (s *hashSlots) release(i Entry) {
 		s.clearSlot(at)
 	}
 	s.hashes[i] = 0
-	s.free = append(s.free, i)
+	s.freeEntries = append(s.freeEntries, i)
 }
 
 // clearSlot empties a slot by backward-shift deletion, which keeps probe sequences intact.
@@ -249,7 +251,7 @@ func (s *hashSlots) clear() (kept bool) {
 		*s = hashSlots{}
 		return false
 	}
-	s.hashes, s.free = s.hashes[:0], s.free[:0]
+	s.hashes, s.freeEntries = s.hashes[:0], s.freeEntries[:0]
 	clear(s.table)
 	return true
 }

@@ -29,14 +29,14 @@ func drawBadHash(t *rapid.T) badHash {
 	}
 }
 
-// numbered is a reference model of an Index: a map from keys to entry numbers. It reuses freed numbers in LIFO order.
-type numbered struct {
+// referenceIndex is a reference model of an Index: a map from keys to entry numbers. It reuses freed numbers in LIFO order.
+type referenceIndex struct {
 	entries map[int]Entry
 	free    []Entry
 	next    Entry
 }
 
-func (m *numbered) place(k int) (i Entry, fresh bool) {
+func (m *referenceIndex) place(k int) (i Entry, fresh bool) {
 	if i, ok := m.entries[k]; ok {
 		return i, false
 	}
@@ -56,7 +56,7 @@ func TestIndexIsAMapOfNumbers(t *testing.T) {
 		keys := rapid.IntRange(1, 60).Draw(t, "keys")
 		key := rapid.IntRange(0, keys-1)
 		var index Index[int]
-		want := numbered{entries: map[int]Entry{}}
+		want := referenceIndex{entries: map[int]Entry{}}
 		place := func(t *rapid.T) {
 			k := key.Draw(t, "key")
 			i, fresh := index.FindOrInsert(hash.of(k), &k)
@@ -81,16 +81,16 @@ func TestIndexIsAMapOfNumbers(t *testing.T) {
 					return
 				}
 				index.Clear()
-				want = numbered{entries: map[int]Entry{}}
+				want = referenceIndex{entries: map[int]Entry{}}
 			},
 			"": func(t *rapid.T) { checkIndex(t, &index, &want, hash, keys) },
 		})
 	})
 }
 
-func checkIndex(t *rapid.T, index *Index[int], want *numbered, hash badHash, keys int) {
-	if index.s.len() != len(want.entries) {
-		t.Fatalf("Len is %d, want %d", index.s.len(), len(want.entries))
+func checkIndex(t *rapid.T, index *Index[int], want *referenceIndex, hash badHash, keys int) {
+	if index.hashTable.len() != len(want.entries) {
+		t.Fatalf("Len is %d, want %d", index.hashTable.len(), len(want.entries))
 	}
 	for k := range keys {
 		i, ok := want.entries[k]
@@ -104,7 +104,7 @@ func checkIndex(t *rapid.T, index *Index[int], want *numbered, hash badHash, key
 	for k := range keys {
 		hashes = append(hashes, hash.of(k))
 	}
-	if FindLikelyEntries(index, hashes, guesses); slices.ContainsFunc(guesses, func(i Entry) bool { return i != 0 && !index.s.has(i) }) {
+	if FindLikelyEntries(index, hashes, guesses); slices.ContainsFunc(guesses, func(i Entry) bool { return i != 0 && !index.hashTable.has(i) }) {
 		t.Fatalf("Guess gives %v, of %v", guesses, want.entries)
 	}
 	table := Table{Keys: index}
@@ -192,7 +192,7 @@ func TestIndexReleasesUnusedCapacity(t *testing.T) {
 	}
 	one := 1
 	index.FindOrInsert(1, &one)
-	if index.Clear() || cap(index.keys) != 0 || index.s.table != nil {
+	if index.Clear() || cap(index.keys) != 0 || index.hashTable.table != nil {
 		t.Errorf("Clear kept capacity for %d keys after only one was used", cap(index.keys))
 	}
 }

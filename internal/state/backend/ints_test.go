@@ -26,8 +26,8 @@ func intCells(name string) backend.Declaration {
 	return backend.Declaration{Name: name, Codec: backend.PlainCodec(reflect.TypeFor[int]())}
 }
 
-// in wraps one window's table as an ints.
-func in(t *backend.Table) *ints {
+// asIntTable wraps one window's table as an ints.
+func asIntTable(t *backend.Table) *ints {
 	if t == nil {
 		return nil
 	}

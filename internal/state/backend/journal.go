@@ -62,10 +62,10 @@ type JournalChunkWriter struct {
 	// Bytes is the target size of a journal chunk.
 	Bytes int
 
-	key     []byte   // stored key of the entry
-	chunks  [][]byte // completed chunks; each starts with its stored key, whose sequence number is filled in later
-	size    int
-	discard bool // only compute the total size, without keeping the chunks
+	key      []byte   // stored key of the entry
+	chunks   [][]byte // completed chunks; each starts with its stored key, whose sequence number is filled in later
+	size     int
+	sizeOnly bool // only compute the total size, without keeping the chunks
 }
 
 // headerLen is how many bytes of a journal chunk come before its records.
@@ -75,18 +75,18 @@ func (w *JournalChunkWriter) begin(buf []byte) {
 	w.Records = append(append(buf[:0], w.key...), 0, 0, 0, 0, journalChunkMarker)
 }
 
-// Cut ends the current journal chunk if it has reached the target size.
-func (w *JournalChunkWriter) Cut() {
+// EndChunkIfFull ends the current journal chunk if it has reached the target size.
+func (w *JournalChunkWriter) EndChunkIfFull() {
 	if len(w.Records)-w.headerLen() < w.Bytes {
 		return
 	}
 	part := w.Records
 	if w.size += len(part) - w.headerLen(); cap(part) > 4*w.Bytes { // hand over a single large value without copying it
 		w.Records = nil
-	} else if !w.discard {
+	} else if !w.sizeOnly {
 		part = slices.Clone(part) // drop the excess capacity
 	}
-	if !w.discard {
+	if !w.sizeOnly {
 		w.chunks = append(w.chunks, part)
 	}
 	w.begin(w.Records)
@@ -102,9 +102,9 @@ func (w *JournalChunkWriter) close() {
 // A journal describes an entry's stored chunks, including pending writes.
 type journal struct {
 	chunkCount   uint32
-	stored       int     // bytes in the journal chunks
+	storedBytes  int     // bytes in the journal chunks
 	bytesPerItem float64 // bytes per item counted by Count, as last measured
-	outdated     bool    // the journal must be rewritten
+	needsRewrite bool    // the journal must be rewritten
 }
 
 // journalThresholdBytes returns the minimum size at which an entry is saved as a journal. This is also the target size
@@ -160,7 +160,7 @@ func (p *spillableTable) writeEntry(i Entry, to *Changes) (err error) {
 
 // appendToJournal appends chunks to an entry's journal. If the journal must be rewritten instead, done is false.
 func (p *spillableTable) appendToJournal(i Entry, j *journal, to *Changes) (size int, done bool, err error) {
-	if j.outdated {
+	if j.needsRewrite {
 		return 0, false, nil
 	}
 	w, size, err := p.encodeJournalChunks(i, false)
@@ -168,7 +168,7 @@ func (p *spillableTable) appendToJournal(i Entry, j *journal, to *Changes) (size
 		return 0, false, nil
 	}
 	toRead := (int(j.chunkCount) + len(w.chunks)) * (p.journalThresholdBytes() / 256) // account for the lookup cost of each journal chunk
-	if err != nil || j.stored+w.size+toRead > 2*size {
+	if err != nil || j.storedBytes+w.size+toRead > 2*size {
 		return size, false, err
 	}
 	return size, true, p.putJournalChunks(w, j, to)
@@ -211,12 +211,12 @@ func checkValueSize(size int) error {
 
 // entryKey appends the saved key of an entry.
 func (p *spillableTable) entryKey(dst []byte, i Entry) ([]byte, error) {
-	return p.state.keys.Append(p.state.appendGroupPrefix(dst, p.window, KeyGroup(p.hash(i), p.state.groups)), p.Keys.Key(i))
+	return p.state.keyCoder.Append(p.state.appendGroupPrefix(dst, p.window, KeyGroup(p.hash(i), p.state.keyGroupCount)), p.Keys.Key(i))
 }
 
 // encodeJournalChunks encodes an entry's journal records with the codec.
 func (p *spillableTable) encodeJournalChunks(i Entry, discard bool) (w *JournalChunkWriter, size int, err error) {
-	w = &JournalChunkWriter{Bytes: p.journalThresholdBytes(), discard: discard}
+	w = &JournalChunkWriter{Bytes: p.journalThresholdBytes(), sizeOnly: discard}
 	if w.key, err = p.entryKey(nil, i); err != nil {
 		return w, 0, err
 	}
@@ -236,10 +236,10 @@ func (p *spillableTable) putJournalChunks(w *JournalChunkWriter, j *journal, to 
 		}
 		binary.BigEndian.PutUint32(part[len(w.key):], j.chunkCount)
 		j.chunkCount++
-		to.full = append(to.full, changeBatch{puts: []putSpan{{byteSpan{0, keyEnd}, byteSpan{keyEnd, len(part)}}}, bytes: part}) // use the journal chunk as its own batch to avoid a copy
+		to.fullBatches = append(to.fullBatches, changeBatch{puts: []putSpan{{byteSpan{0, keyEnd}, byteSpan{keyEnd, len(part)}}}, bytes: part}) // use the journal chunk as its own batch to avoid a copy
 	}
-	j.stored += w.size
-	to.requireFormat(cellsFormat)
+	j.storedBytes += w.size
+	to.requireFormat(chunkedStateFormat)
 	start := to.beginKey()
 	to.bytes = append(to.bytes, w.key...)
 	return to.put(byteSpan{start, len(to.bytes)}, func(dst []byte) ([]byte, error) {
@@ -284,7 +284,7 @@ func (p *spillableTable) untrackJournal(i Entry) {
 // that the [JournalCodec] did not track.
 func (p *spillableTable) invalidateJournal(i Entry) {
 	if j := p.journals[i]; j != nil {
-		j.outdated = true
+		j.needsRewrite = true
 	}
 }
 
@@ -305,6 +305,6 @@ func (p *spillableTable) sampleLargeEntrySize(i Entry) bool {
 		return false
 	}
 	p.recordEncodedSize(i, size)
-	p.untilSample = max(sampleEvery, size/8)
+	p.callsUntilSample = max(minSizeSampleInterval, size/8)
 	return true
 }

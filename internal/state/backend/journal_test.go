@@ -10,11 +10,11 @@ import (
 )
 
 func TestValueTooLargeForTheStoreIsRejected(t *testing.T) {
-	defer func(was int) { *backend.MostValueBytes = was }(*backend.MostValueBytes)
-	*backend.MostValueBytes = 1 << 22
+	defer func(was int) { *backend.MaxValueBytesForTest = was }(*backend.MaxValueBytesForTest)
+	*backend.MaxValueBytesForTest = 1 << 22
 	d := backendtest.New().Open(1 << 62)
 	keys, texts, k := new(backend.Index[int]), backend.NewSlab[string](nil), 7
-	c := backend.OpenSpillable(d, backend.Declaration{Name: "texts", Codec: backend.PlainCodec(reflect.TypeFor[string]())}, keys, texts, idle{}, backend.EntrySize{})
+	c := backend.OpenSpillable(d, backend.Declaration{Name: "texts", Codec: backend.PlainCodec(reflect.TypeFor[string]())}, keys, texts, neverDueListener{}, backend.EntrySize{})
 	i, fresh := keys.FindOrInsert(hashOf(k), &k)
 	c.PrepareForUpdate(i, fresh)
 	*texts.At(i) = strings.Repeat("x", 1<<22)
@@ -25,8 +25,8 @@ func TestValueTooLargeForTheStoreIsRejected(t *testing.T) {
 }
 
 func TestWindowValueTooLargeForTheStoreIsRejected(t *testing.T) {
-	defer func(was int) { *backend.MostValueBytes = was }(*backend.MostValueBytes)
-	*backend.MostValueBytes = 1000
+	defer func(was int) { *backend.MaxValueBytesForTest = was }(*backend.MaxValueBytesForTest)
+	*backend.MaxValueBytesForTest = 1000
 	for name, c := range map[string]struct {
 		room int64
 		kind backend.ValueKind

@@ -15,10 +15,10 @@ func isJournalChunk(value []byte) bool { return len(value) > 0 && value[0] == jo
 // A journalReplay is the state of an entry whose journal is being read.
 type journalReplay struct {
 	journal
-	i      Entry
-	reader JournalChunkReader
-	next   uint32
-	key    []byte // stored key without the state ID; set only by Load
+	entry     Entry
+	reader    JournalChunkReader
+	nextChunk uint32
+	key       []byte // stored key without the state ID; set only by Load
 }
 
 // openJournal starts replaying a journal into the empty entry i, given the entry's own stored value.
@@ -28,12 +28,12 @@ func (t *Table) openJournal(i Entry, value []byte) (*journalReplay, error) {
 	if !ok || parts == 0 || len(version) != 1 || int(version[0]) >= len(e.journalDecoders) {
 		return nil, errors.New("invalid journal header or unknown schema version")
 	}
-	j := journal{chunkCount: parts, outdated: version[0] != e.version}
-	return &journalReplay{journal: j, i: i, reader: e.journalDecoders[version[0]](i)}, nil
+	j := journal{chunkCount: parts, needsRewrite: version[0] != e.version}
+	return &journalReplay{journal: j, entry: i, reader: e.journalDecoders[version[0]](i)}, nil
 }
 
 func (r *journalReplay) missingChunkError() error {
-	return fmt.Errorf("journal chunk %d of %d is missing", r.next+1, r.chunkCount)
+	return fmt.Errorf("journal chunk %d of %d is missing", r.nextChunk+1, r.chunkCount)
 }
 
 // readNextChunk reads the next journal chunk.
@@ -41,10 +41,10 @@ func (r *journalReplay) readNextChunk(value []byte) error {
 	if !isJournalChunk(value) {
 		return r.missingChunkError()
 	}
-	r.next++
-	r.stored += len(value) - 1
+	r.nextChunk++
+	r.storedBytes += len(value) - 1
 	if err := r.reader.Read(value[1:]); err != nil {
-		return fmt.Errorf("journal chunk %d of %d: %w", r.next, r.chunkCount, err)
+		return fmt.Errorf("journal chunk %d of %d: %w", r.nextChunk, r.chunkCount, err)
 	}
 	return nil
 }
@@ -64,14 +64,14 @@ func (p *spillableTable) readJournal(i Entry, value []byte) (size int, err error
 	if err != nil {
 		return 0, err
 	}
-	j := &journal{chunkCount: r.chunkCount, outdated: true} // outdated until fully read
+	j := &journal{chunkCount: r.chunkCount, needsRewrite: true} // outdated until fully read
 	p.setJournal(i, j)
 	key, err := p.entryKey(nil, i)
 	var part []byte
-	for err == nil && r.next < r.chunkCount {
+	for err == nil && r.nextChunk < r.chunkCount {
 		// Use Get, because Take requires the key to be written again, and journal chunks are not rewritten. A missing chunk
 		// is read as empty.
-		if part, _, err = p.state.spillConfig.Store.Get(binary.BigEndian.AppendUint32(key, r.next), part[:0]); err == nil {
+		if part, _, err = p.state.spillConfig.Store.Get(binary.BigEndian.AppendUint32(key, r.nextChunk), part[:0]); err == nil {
 			err = r.readNextChunk(part)
 		}
 	}
@@ -93,8 +93,8 @@ func (t *Table) beginJournalLoad(hash uint64, key, value []byte) error {
 	if err != nil {
 		return err
 	}
-	if t.reading, err = t.openJournal(i, value); err == nil {
-		t.reading.key = slices.Clone(key)
+	if t.loadingJournal, err = t.openJournal(i, value); err == nil {
+		t.loadingJournal.key = slices.Clone(key)
 	}
 	return t.wrapReadError(i, err)
 }
@@ -102,21 +102,21 @@ func (t *Table) beginJournalLoad(hash uint64, key, value []byte) error {
 // loadJournalChunk replays the next journal chunk. After the last chunk, the entry is marked dirty, so that the next checkpoint
 // saves it as a single value.
 func (t *Table) loadJournalChunk(key, value []byte) error {
-	r, d := t.reading, t.state.Store
-	if !isChunkKey(key, r.key, r.next) {
-		return t.wrapReadError(r.i, r.missingChunkError())
+	r, d := t.loadingJournal, t.state.Store
+	if !isChunkKey(key, r.key, r.nextChunk) {
+		return t.wrapReadError(r.entry, r.missingChunkError())
 	}
 	if d.sourceKeyGroups == 0 { // a key group conversion writes to a new store, so there is nothing to delete
-		start := d.next.beginKey()
-		d.next.bytes = append(append(d.next.bytes, t.state.prefix...), key...)
-		d.next.deletes = append(d.next.deletes, byteSpan{start, len(d.next.bytes)})
+		start := d.pendingChanges.beginKey()
+		d.pendingChanges.bytes = append(append(d.pendingChanges.bytes, t.state.prefix...), key...)
+		d.pendingChanges.deletes = append(d.pendingChanges.deletes, byteSpan{start, len(d.pendingChanges.bytes)})
 	}
 	err := r.readNextChunk(value)
-	if err == nil && r.next == r.chunkCount {
+	if err == nil && r.nextChunk == r.chunkCount {
 		_, err = r.reader.Close()
-		t.reading = nil
-		asJournalCodec(t.state.codec).Unwatch(r.i)
-		t.MarkDirty(r.i)
+		t.loadingJournal = nil
+		asJournalCodec(t.state.codec).Unwatch(r.entry)
+		t.MarkDirty(r.entry)
 	}
-	return t.wrapReadError(r.i, err)
+	return t.wrapReadError(r.entry, err)
 }

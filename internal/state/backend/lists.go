@@ -31,7 +31,7 @@ func (p *spillableWindows) newSpillState() spillState {
 	case p.hasListValues():
 		return spillState{owner: p, listState: new(listState)}
 	}
-	return spillState{owner: p, listState: &p.noLists}
+	return spillState{owner: p, listState: &p.emptyListState}
 }
 
 // A valueChunkCache caches the elements of an entry's leading value chunks.
@@ -39,17 +39,19 @@ type valueChunkCache struct {
 	valueMerger        // holds the cached elements in a one-entry table; the table is nil after an eviction
 	chunkCount  uint32 // number of value chunks cached
 	bytes       int64  // encoded size of the cached chunks
-	// idle counts the eviction passes since the list was last read. The cache is dropped when the count reaches maxIdle.
-	// Each drop doubles maxIdle, so that a frequently read list is reloaded only a few times while its table entry stays
+	// idlePasses counts the eviction passes since the list was last read. The cache is dropped when the count reaches maxIdlePasses.
+	// Each drop doubles maxIdlePasses, so that a frequently read list is reloaded only a few times while its table entry stays
 	// in memory.
-	idle, maxIdle int
+	idlePasses, maxIdlePasses int
 }
 
 // hasListValues reports whether the values are lists that are read by key.
 func (p *spillableWindows) hasListValues() bool { return p.kind.Len != nil }
 
 // elementBytes estimates the size of an encoded element.
-func (p *spillableWindows) elementBytes() int { return max(4, int(p.sizeEstimator.chargePerElement)) }
+func (p *spillableWindows) elementBytes() int {
+	return max(4, int(p.sizeEstimator.assumedBytesPerElement))
+}
 
 // listBytes estimates the encoded size of an entry's list, excluding its value chunks.
 func (t *Table) listBytes(i Entry) int {
@@ -67,7 +69,7 @@ func (t *Table) LoadValueChunks(in Values, i Entry) Values {
 }
 
 func (t *Table) loadValueChunks(in Values, i Entry) Values {
-	if in != t.Values || t.state.failed != nil {
+	if in != t.Values || t.state.spillErr != nil {
 		return nil
 	}
 	if t.inlineChunksOf(i) != nil {
@@ -84,24 +86,24 @@ func (t *Table) loadValueChunks(in Values, i Entry) Values {
 		}
 		t.valueChunkCaches[i] = c
 	}
-	if c.idle = 0; c.chunkCount < parts {
+	if c.idlePasses = 0; c.chunkCount < parts {
 		if err := t.readValueChunksIntoCache(i, c, parts); err != nil {
 			t.state.fail(err)
 			return nil
 		}
 	}
-	return c.into.Values
+	return c.targetTable.Values
 }
 
 // readValueChunksIntoCache loads the value chunks that are missing from a cache.
 func (t *Table) readValueChunksIntoCache(i Entry, c *valueChunkCache, parts uint32) (err error) {
 	p, cell := t.owner, t.state
-	if c.into == nil {
+	if c.targetTable == nil {
 		c.valueMerger = valueMerger{state: cell, keyTable: t, keyEntry: i}
 		c.begin(&Table{Values: t.Values.(AccumulatorSlab).Like()}, 0)
 		t.filledCaches = append(t.filledCaches, c)
 	}
-	p.key, err = cell.keys.Append(cell.appendGroupPrefix(p.key[:0], t.window, KeyGroup(t.hash(i), cell.groups)), t.Keys.Key(i))
+	p.key, err = cell.keyCoder.Append(cell.appendGroupPrefix(p.key[:0], t.window, KeyGroup(t.hash(i), cell.keyGroupCount)), t.Keys.Key(i))
 	for size, found := len(p.key), false; c.chunkCount < parts && err == nil; c.chunkCount++ {
 		p.key = binary.BigEndian.AppendUint32(p.key[:size], c.chunkCount)
 		if p.value, found, err = cell.get(p.key, p.value[:0], false); err != nil {
@@ -130,13 +132,13 @@ func (t *Table) readValueChunksIntoCache(i Entry, c *valueChunkCache, parts uint
 func (t *Table) accountCacheBytes(c *valueChunkCache, n int64) {
 	c.bytes += n
 	t.cacheBytes += n
-	t.owner.values += n
+	t.owner.totalValueBytes += n
 }
 
 // evictValueChunkCache drops the elements of a cache.
 func (t *Table) evictValueChunkCache(c *valueChunkCache) {
 	t.accountCacheBytes(c, -c.bytes)
-	*c = valueChunkCache{maxIdle: min(2*c.maxIdle+1, math.MaxInt32)}
+	*c = valueChunkCache{maxIdlePasses: min(2*c.maxIdlePasses+1, math.MaxInt32)}
 }
 
 // removeValueChunkCache removes the cache of an entry that is leaving memory.
@@ -161,20 +163,20 @@ func (t *Table) listValueChunkThreshold(i Entry) int {
 // evicting keys.
 func (t *Table) convertLongListsToValueChunks() {
 	t.filledCaches = slices.DeleteFunc(t.filledCaches, func(c *valueChunkCache) bool {
-		if c.idle++; c.into != nil && c.idle > c.maxIdle {
+		if c.idlePasses++; c.targetTable != nil && c.idlePasses > c.maxIdlePasses {
 			t.evictValueChunkCache(c)
 		}
-		t.state.budget.survivingCacheBytes += c.bytes
-		return c.into == nil
+		t.state.budget.retainedCacheBytes += c.bytes
+		return c.targetTable == nil
 	})
 	p, d := t.owner, t.state.Store
 	long := max(d.evictedValueChunkThreshold(), 2*p.elementBytes())
 	for i := range Entry(t.Len()) {
-		if t.entryEpochs[i]&^entrySavedBit == 0 || t.listBytes(i) < long || d.failed != nil {
+		if t.entryEpochs[i]&^entrySavedBit == 0 || t.listBytes(i) < long || d.spillErr != nil {
 			continue
 		}
-		if c := t.valueChunkCaches[i]; c == nil || c.into == nil { // do not spill a cached list, because the next read would reload the newly written chunk
-			if t.accountBytes(-t.spillEntry(i, 1)); len(d.next.full) > 0 {
+		if c := t.valueChunkCaches[i]; c == nil || c.targetTable == nil { // do not spill a cached list, because the next read would reload the newly written chunk
+			if t.accountBytes(-t.spillEntry(i, 1)); len(d.pendingChanges.fullBatches) > 0 {
 				d.writePendingChanges(t.state.name)
 			}
 		}

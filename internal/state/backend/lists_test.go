@@ -74,7 +74,7 @@ func TestManyListsStayWithinTheBudgetWhileRead(t *testing.T) {
 		}
 	}
 	for n := range 5 * keys {
-		if got := len(lookAt(l.Lookup(nth(0)), n%keys)); got != 30*parts {
+		if got := len(lookupListValues(l.Lookup(nth(0)), n%keys)); got != 30*parts {
 			t.Fatalf("a list has %d elements", got)
 		}
 		if l.store.EvictExcessWindows(); s.Paging.Resident > room+room/4 {
@@ -175,7 +175,7 @@ func TestReloadedListIsSavedInChunks(t *testing.T) {
 var sampledLists = listed{nth(0): {0: {1, 2, 3, 4, 5}, 1: {6, 7, 8, 9, 10}, 2: {11, 12, 13}}}
 
 func TestTheStoredSampleOfListsOpens(t *testing.T) {
-	saved, _ := sampleIn(t, "lists.txt")
+	saved, _ := readStoredSample(t, "lists.txt")
 	for name, l := range openSaved(saved, byKey) {
 		if err := l.load(saved); err != nil {
 			t.Fatal(name, err)
@@ -185,7 +185,7 @@ func TestTheStoredSampleOfListsOpens(t *testing.T) {
 }
 
 func TestAPartOfAListThatIsMissingIsAnError(t *testing.T) {
-	all, keys := sampleIn(t, "lists.txt")
+	all, keys := readStoredSample(t, "lists.txt")
 	longest := len(slices.MaxFunc(keys, func(a, b string) int { return len(a) - len(b) }))
 	for _, part := range slices.DeleteFunc(keys, func(k string) bool { return len(k) < longest }) {
 		saved := maps.Clone(all)
@@ -193,7 +193,7 @@ func TestAPartOfAListThatIsMissingIsAnError(t *testing.T) {
 		for name, l := range openSaved(saved, byKey) {
 			err := l.load(saved)
 			for k := 0; k < 2 && err == nil; k++ {
-				lookAt(l.Lookup(nth(0)), k)
+				lookupListValues(l.Lookup(nth(0)), k)
 				err = l.store.Failure()
 			}
 			if err == nil || !strings.Contains(err.Error(), "reading lists of key") || !strings.Contains(err.Error(), "is missing") {
@@ -204,7 +204,7 @@ func TestAPartOfAListThatIsMissingIsAnError(t *testing.T) {
 }
 
 func TestStoreFailureEndsAReadOfParts(t *testing.T) {
-	saved, _ := sampleIn(t, "lists.txt")
+	saved, _ := readStoredSample(t, "lists.txt")
 	s := backendtest.New()
 	s.Durable = saved
 	l := openLists(s.Open(1<<20), byKey)
@@ -212,7 +212,7 @@ func TestStoreFailureEndsAReadOfParts(t *testing.T) {
 		t.Fatal(err)
 	}
 	s.Fails = errors.New("the disk is gone")
-	if lookAt(l.Lookup(nth(0)), 0); !errors.Is(l.store.Failure(), s.Fails) {
+	if lookupListValues(l.Lookup(nth(0)), 0); !errors.Is(l.store.Failure(), s.Fails) {
 		t.Errorf("the lookup failed with %v", l.store.Failure())
 	}
 }

@@ -19,7 +19,7 @@ type Entries interface {
 }
 
 const (
-	idBytes = 4 // size of the state ID at the start of a key
+	stateIDBytes = 4 // size of the state ID at the start of a key
 	// maxSkipsBeforeSeek is the number of other tasks' entries that a load skips with Next before it calls Seek instead.
 	// One Seek costs about as much as a few calls to Next.
 	maxSkipsBeforeSeek = 8
@@ -38,8 +38,8 @@ func (d *Store) Load(open func(start, end []byte) Entries, checkCanceled func() 
 			}
 			continue
 		}
-		start := binary.BigEndian.AppendUint32(nil, d.ids[i])
-		end := binary.BigEndian.AppendUint32(nil, d.ids[i]+1)
+		start := binary.BigEndian.AppendUint32(nil, d.stateIDs[i])
+		end := binary.BigEndian.AppendUint32(nil, d.stateIDs[i]+1)
 		var err error
 		if ws, ok := c.(*Windows); ok {
 			err = ws.loadAll(open(start, end), checkCanceled)
@@ -48,8 +48,8 @@ func (d *Store) Load(open func(start, end []byte) Entries, checkCanceled func() 
 		} else {
 			err = d.load(c, open(start, end), checkCanceled)
 		}
-		if t, ok := c.(*Table); ok && err == nil && t.reading != nil {
-			err = t.wrapReadError(t.reading.i, t.reading.missingChunkError())
+		if t, ok := c.(*Table); ok && err == nil && t.loadingJournal != nil {
+			err = t.wrapReadError(t.loadingJournal.entry, t.loadingJournal.missingChunkError())
 		}
 		if err != nil {
 			return err
@@ -61,7 +61,7 @@ func (d *Store) Load(open func(start, end []byte) Entries, checkCanceled func() 
 		}
 		d.PreloadSpilled()
 	}
-	return d.failed
+	return d.spillErr
 }
 
 // loadAll reads the windows from the iterator, and closes the iterator.
@@ -71,7 +71,7 @@ func (ws *Windows) loadAll(entries Entries, checkCanceled func() error) error {
 	}
 	err := ws.state.Store.load(ws, &segmentLoader{Entries: entries, ws: ws}, checkCanceled)
 	if j := ws.chunkedLoad; err == nil && j != nil {
-		return j.missingChunkError(j.next, j.chunkCount)
+		return j.missingChunkError(j.nextChunk, j.chunkCount)
 	}
 	return err
 }
@@ -84,7 +84,7 @@ func (d *Store) load(c storedState, entries Entries, checkCanceled func() error)
 		}
 	}()
 	windowed, everyGroup := c.keyLayout()
-	at := idBytes // offset of the key group
+	at := stateIDBytes // offset of the key group
 	if windowed {
 		at += windowBytes
 	}
@@ -100,16 +100,16 @@ func (d *Store) load(c storedState, entries Entries, checkCanceled func() error)
 		if group := keyGroupAt(key, at); d.sourceKeyGroups > 0 && group >= 0 {
 			converted = append(converted[:0], key...)
 			key = converted
-			binary.BigEndian.PutUint16(key[at:], uint16(group*d.groups/d.sourceKeyGroups))
+			binary.BigEndian.PutUint16(key[at:], uint16(group*d.keyGroupCount/d.sourceKeyGroups))
 		}
 		if group := keyGroupAt(key, at); everyGroup || group < 0 || group >= d.lo && group < d.hi {
 			skipped = 0
-			if err := c.load(key[idBytes:], entries.Value()); err != nil {
+			if err := c.load(key[stateIDBytes:], entries.Value()); err != nil {
 				return err
 			}
 		} else if skipped++; skipped > maxSkipsBeforeSeek {
 			skipped = 0
-			next := uint16(d.lo * cmp.Or(d.sourceKeyGroups, d.groups) / d.groups)
+			next := uint16(d.lo * cmp.Or(d.sourceKeyGroups, d.keyGroupCount) / d.keyGroupCount)
 			if group >= d.hi { // skip to the next window, if any
 				next = 1<<16 - 1
 			}
@@ -124,7 +124,7 @@ func (d *Store) load(c storedState, entries Entries, checkCanceled func() error)
 
 // keyGroupAt returns the key group at the given offset of a key, or -1 if the key is too short.
 func keyGroupAt(key []byte, at int) int {
-	if len(key) < at+groupBytes {
+	if len(key) < at+keyGroupBytes {
 		return -1
 	}
 	return int(binary.BigEndian.Uint16(key[at:]))

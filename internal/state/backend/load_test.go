@@ -21,7 +21,7 @@ type loaded struct {
 	windows *backend.Windows
 }
 
-func newLoaded(t *testing.T, index, n int) loaded {
+func newTestTaskState(t *testing.T, index, n int) loaded {
 	ids := map[string]uint32{"keys": 7, "windows": 8}
 	d := backend.NewStore(func(cell string) uint32 { return ids[cell] }, loadedGroups, index, n)
 	l := loaded{d: d, keys: openInts(d, "keys")}
@@ -41,7 +41,7 @@ func (l loaded) each(visit func(name string, v int)) {
 		return true
 	})
 	l.windows.EachCheckpointed(func(w model.Window) {
-		table := in(l.windows.Lookup(w))
+		table := asIntTable(l.windows.Lookup(w))
 		table.Each(func(i backend.Entry) bool {
 			visit(fmt.Sprint(w.End, " ", *table.keys.At(i)), *table.slab.At(i))
 			return true
@@ -68,17 +68,17 @@ func (l loaded) save(t *testing.T, into map[string][]byte) {
 // most entries of other tasks without reading them.
 func TestTasksLoadTheirOwnKeyGroups(t *testing.T) {
 	const keys, windows = 20_000, 20
-	one := newLoaded(t, 0, 1)
+	one := newTestTaskState(t, 0, 1)
 	rng := rand.New(rand.NewPCG(1, 1))
 	for k := range keys {
 		v, _ := one.keys.Upsert(k)
 		*v = rng.Int()
 		table, _ := one.windows.Window(model.Window{End: model.Timestamp(rng.IntN(windows))})
-		v, _ = in(table).Upsert(k)
+		v, _ = asIntTable(table).Upsert(k)
 		*v = rng.Int()
 	}
 	sparse, _ := one.windows.Window(model.Window{End: windows}) // most tasks will have no keys in this window
-	v, _ := in(sparse).Upsert(1)
+	v, _ := asIntTable(sparse).Upsert(1)
 	*v = 1
 	want, entries := map[string]int{}, map[string][]byte{}
 	one.each(func(name string, v int) { want[name] = v })
@@ -86,7 +86,7 @@ func TestTasksLoadTheirOwnKeyGroups(t *testing.T) {
 	for _, n := range []int{1, 2, 3, 8, 16} {
 		got := map[string]int{}
 		for i := range n {
-			l, steps, own := newLoaded(t, i, n), 0, 0
+			l, steps, own := newTestTaskState(t, i, n), 0, 0
 			if err := l.d.Load(backendtest.SortedEntries(entries, &steps), backendtest.NeverCanceled); err != nil {
 				t.Fatal(err)
 			}
@@ -110,7 +110,7 @@ func TestTasksLoadTheirOwnKeyGroups(t *testing.T) {
 // Megabytes of changes span several batches, and each batch contains changes of every kind.
 func TestManyChanges(t *testing.T) {
 	const keys = 200_000
-	one, entries := newLoaded(t, 0, 1), map[string][]byte{}
+	one, entries := newTestTaskState(t, 0, 1), map[string][]byte{}
 	set := func(k, v int) {
 		slot, _ := one.keys.Upsert(k)
 		*slot = v
@@ -127,7 +127,7 @@ func TestManyChanges(t *testing.T) {
 		}
 	}
 	one.save(t, entries)
-	again := newLoaded(t, 0, 1)
+	again := newTestTaskState(t, 0, 1)
 	if err := again.d.Load(backendtest.SortedEntries(entries, new(int)), backendtest.NeverCanceled); err != nil {
 		t.Fatal(err)
 	}
@@ -144,13 +144,13 @@ func TestManyChanges(t *testing.T) {
 
 // A canceled job does not wait for all state to be loaded.
 func TestLoadingIsCanceled(t *testing.T) {
-	one, entries := newLoaded(t, 0, 1), map[string][]byte{}
+	one, entries := newTestTaskState(t, 0, 1), map[string][]byte{}
 	for k := range 20_000 {
 		one.keys.Upsert(k)
 	}
 	one.save(t, entries)
 	enough, steps, asked := errors.New("enough"), 0, 0
-	err := newLoaded(t, 0, 1).d.Load(backendtest.SortedEntries(entries, &steps), func() error {
+	err := newTestTaskState(t, 0, 1).d.Load(backendtest.SortedEntries(entries, &steps), func() error {
 		if asked++; asked == 3 {
 			return enough
 		}
@@ -164,7 +164,7 @@ func TestLoadingIsCanceled(t *testing.T) {
 // A saved key that is too short to have a key group is an error. Load must not skip it.
 func TestKeysWithoutAKeyGroupAreAnError(t *testing.T) {
 	for _, key := range []string{"\x00\x00\x00\x07\x00", "\x00\x00\x00\x08short"} {
-		if err := newLoaded(t, 1, 2).d.Load(backendtest.SortedEntries(map[string][]byte{key: nil}, nil), backendtest.NeverCanceled); err == nil {
+		if err := newTestTaskState(t, 1, 2).d.Load(backendtest.SortedEntries(map[string][]byte{key: nil}, nil), backendtest.NeverCanceled); err == nil {
 			t.Errorf("%q was read", key)
 		}
 	}

@@ -16,7 +16,7 @@ type segmentLoader struct {
 	err error
 
 	table          *Table // window whose segments are being read, or nil
-	older          *Table // in-memory table that receives the values read from the segments
+	mergeTarget    *Table // in-memory table that receives the values read from the segments
 	merger         valueMerger
 	blocksExpected uint64 // number of blocks still expected
 }
@@ -26,8 +26,8 @@ func (l *segmentLoader) Next() bool { return l.consumeSegments(l.Entries.Next())
 
 // Seek implements [Entries]. It never skips segments.
 func (l *segmentLoader) Seek(key []byte) bool {
-	if at := l.ws.state.windowPrefixLen(); keyGroupAt(key, at) > segmentsBit {
-		key = binary.BigEndian.AppendUint16(key[:at:at], segmentsBit)
+	if at := l.ws.state.windowPrefixLen(); keyGroupAt(key, at) > segmentKeyFlag {
+		key = binary.BigEndian.AppendUint16(key[:at:at], segmentKeyFlag)
 	}
 	return l.consumeSegments(l.Entries.Seek(key))
 }
@@ -41,10 +41,10 @@ func (l *segmentLoader) consumeSegments(positioned bool) bool {
 	for ; positioned && l.err == nil; positioned = l.Entries.Next() {
 		key := l.Key()
 		group := keyGroupAt(key, l.ws.state.windowPrefixLen())
-		if group < segmentsBit || group == 1<<16-1 {
+		if group < segmentKeyFlag || group == 1<<16-1 {
 			break
 		}
-		l.consumeEntry(group-segmentsBit, key, l.Value())
+		l.consumeEntry(group-segmentKeyFlag, key, l.Value())
 	}
 	l.mergeLoadedSegments()
 	return positioned && l.err == nil
@@ -53,20 +53,20 @@ func (l *segmentLoader) consumeSegments(positioned bool) bool {
 // consumeEntry loads one stored entry that holds either a key group's list of segments or one block of a segment.
 func (l *segmentLoader) consumeEntry(group int, key, value []byte) {
 	c := l.ws.state
-	if group = group * c.groups / cmp.Or(c.sourceKeyGroups, c.groups); group < c.lo || group >= c.hi {
+	if group = group * c.keyGroupCount / cmp.Or(c.sourceKeyGroups, c.keyGroupCount); group < c.lo || group >= c.hi {
 		return
 	}
-	if w := decodeWindowPrefix(key[idBytes:]); l.table == nil || l.table.window != w {
+	if w := decodeWindowPrefix(key[stateIDBytes:]); l.table == nil || l.table.window != w {
 		l.mergeLoadedSegments()
 		l.table, _ = l.ws.Window(w)
 		keys, values := l.ws.newTable()
-		l.older, l.merger.state = OpenTable(nil, Declaration{}, keys, values), c
+		l.mergeTarget, l.merger.state = OpenTable(nil, Declaration{}, keys, values), c
 		if c.sourceKeyGroups == 0 { // a key group conversion writes to a new store, so there is nothing to delete
-			c.dropSegments(&c.next, w)
+			c.dropSegments(&c.pendingChanges, w)
 		}
 	}
 	var err error
-	if len(key) == c.windowPrefixLen()+groupBytes {
+	if len(key) == c.windowPrefixLen()+keyGroupBytes {
 		var list []segment
 		list, err = parseSegments(nil, value)
 		for _, s := range list {
@@ -82,7 +82,7 @@ func (l *segmentLoader) consumeEntry(group int, key, value []byte) {
 }
 
 func (l *segmentLoader) loadBlock(rest []byte) (err error) {
-	if _, merges := l.older.Values.(AccumulatorSlab); !merges {
+	if _, merges := l.mergeTarget.Values.(AccumulatorSlab); !merges {
 		return fmt.Errorf("found a segment, but the state's values cannot be merged")
 	}
 	for len(rest) > 0 {
@@ -90,13 +90,13 @@ func (l *segmentLoader) loadBlock(rest []byte) (err error) {
 		if key, value, rest, err = cutEntry(rest); err != nil {
 			return err
 		}
-		hash, err := l.ws.state.decodeKey(key, l.older.Keys)
+		hash, err := l.ws.state.decodeKey(key, l.mergeTarget.Keys)
 		if err != nil {
 			return err
 		}
-		i, fresh := l.older.Keys.placeScratch(hash)
-		if l.merger.i, l.merger.begun = i, true; fresh {
-			l.merger.begin(l.older, i)
+		i, fresh := l.mergeTarget.Keys.findOrInsertScratch(hash)
+		if l.merger.targetEntry, l.merger.started = i, true; fresh {
+			l.merger.begin(l.mergeTarget, i)
 		}
 		if err := l.merger.mergeStoredValue(value); err != nil {
 			return err
@@ -116,10 +116,10 @@ func (l *segmentLoader) mergeLoadedSegments() {
 		l.err = t.state.segmentReadError(t, errCorruptSegment)
 		return
 	}
-	own, older := t.Values.(AccumulatorSlab), l.older.Values.(AccumulatorSlab)
-	l.older.Each(func(j Entry) bool {
-		setScratch(t.Keys, l.older.Keys.Key(j))
-		i, fresh := t.Keys.placeScratch(l.older.hash(j))
+	own, older := t.Values.(AccumulatorSlab), l.mergeTarget.Values.(AccumulatorSlab)
+	l.mergeTarget.Each(func(j Entry) bool {
+		setScratch(t.Keys, l.mergeTarget.Keys.Key(j))
+		i, fresh := t.Keys.findOrInsertScratch(l.mergeTarget.hash(j))
 		if t.PrepareForUpdate(i, fresh) {
 			older.Merge(j, own, i)
 		}

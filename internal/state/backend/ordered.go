@@ -14,17 +14,17 @@ import (
 // This file supports scanning a spillable table in key order. The spill store sorts by key group and encoded key, so
 // the table's index gets two more kinds of entries:
 //
-//   - (index, rankKind, key group, sort key, key, key size) for each stored key, with no value; these entries form the
+//   - (index, sortIndexEntryKind, key group, sort key, key, key size) for each stored key, with no value; these entries form the
 //     sort index;
-//   - (index, countKind, key group), whose value is the number of keys in the key group.
+//   - (index, keyCountEntryKind, key group), whose value is the number of keys in the key group.
 //
 // A table writes both kinds of entries from its first eviction onward. A key group's count is committed in the same
 // checkpoint as its sort index, so a stored count also shows that the sort index is complete.
 
 // Index entry kinds, numbered after those of [DueTimes].
 const (
-	rankKind  = 3
-	countKind = 4
+	sortIndexEntryKind = 3
+	keyCountEntryKind  = 4
 )
 
 // A SortKeyEncoder appends an order-preserving, prefix-free encoding of the key that key points to.
@@ -32,31 +32,33 @@ type SortKeyEncoder func(dst []byte, key any) []byte
 
 // A sortIndexState holds the sort key encoder and the key counts of a spillable table that can be scanned in key order.
 type sortIndexState struct {
-	rank    SortKeyEncoder
-	counts  []int64 // keys per key group of the task; nil until the sort index is stored
-	changed bool    // counts changed since the last freeze
+	encodeSortKey    SortKeyEncoder
+	keyCounts        []int64 // keys per key group of the task; nil until the sort index is stored
+	keyCountsChanged bool    // counts changed since the last freeze
 }
 
 // OpenOrdered is [OpenSpillable] for tables that have no timers and support [Table.StoredKeys]. The codec must not be
 // a [JournalCodec].
 func OpenOrdered(d *Store, decl Declaration, keys Keys, values Values, pager SpillListener, entrySize EntrySize, rank SortKeyEncoder) *Table {
-	entrySize.Memory -= queueBytes
+	entrySize.Memory -= timerQueueEntryBytes
 	t := OpenSpillable(d, decl, keys, values, pager, entrySize)
 	if t.spill != nil {
-		t.spill.order = &sortIndexState{rank: rank}
+		t.spill.sortIndex = &sortIndexState{encodeSortKey: rank}
 	}
 	return t
 }
 
 // hasSortIndex reports whether the spill store holds the table's sort index.
-func (p *spillableTable) hasSortIndex() bool { return p.order != nil && p.order.counts != nil }
+func (p *spillableTable) hasSortIndex() bool {
+	return p.sortIndex != nil && p.sortIndex.keyCounts != nil
+}
 
 // Count is the number of entries of an ordered table, in memory or not.
 func (t *Table) Count() (n int64) {
 	if t.spill == nil || !t.spill.hasSortIndex() {
 		return int64(t.Len())
 	}
-	for _, count := range t.spill.order.counts {
+	for _, count := range t.spill.sortIndex.keyCounts {
 		n += count
 	}
 	return n
@@ -64,19 +66,19 @@ func (t *Table) Count() (n int64) {
 
 // addKeyCount adds n to the key count of the key group to which the given key hash belongs.
 func (p *spillableTable) addKeyCount(hash uint64, n int64) {
-	if o := p.order; p.hasSortIndex() {
-		o.counts[KeyGroup(hash, p.state.groups)-p.state.lo] += n
-		o.changed = true
+	if o := p.sortIndex; p.hasSortIndex() {
+		o.keyCounts[KeyGroup(hash, p.state.keyGroupCount)-p.state.lo] += n
+		o.keyCountsChanged = true
 	}
 }
 
 // appendSortIndexKey appends the sort index key for a key.
 func (p *spillableTable) appendSortIndexKey(c *Changes, hash uint64, key any) byteSpan {
 	start := c.beginKey()
-	c.bytes = p.order.rank(p.appendDueIndexPrefix(c.bytes, rankKind, KeyGroup(hash, p.state.groups)), key)
+	c.bytes = p.sortIndex.encodeSortKey(p.appendDueIndexPrefix(c.bytes, sortIndexEntryKind, KeyGroup(hash, p.state.keyGroupCount)), key)
 	mid := len(c.bytes)
 	var err error
-	if c.bytes, err = p.state.keys.Append(c.bytes, key); err != nil {
+	if c.bytes, err = p.state.keyCoder.Append(c.bytes, key); err != nil {
 		p.state.recordSaveError(fmt.Errorf("saving %s of key %s: %w", p.state.name, formatTruncated(key), err))
 	}
 	c.bytes = binary.BigEndian.AppendUint32(c.bytes, uint32(len(c.bytes)-mid))
@@ -105,10 +107,10 @@ func (p *spillableTable) removeFromSortIndex(i Entry, c *Changes) {
 
 // buildSortIndex builds the sort index from the in-memory entries, unless it already exists.
 func (p *spillableTable) buildSortIndex() (err error) {
-	if p.order == nil || p.hasSortIndex() {
+	if p.sortIndex == nil || p.hasSortIndex() {
 		return nil
 	}
-	p.order.counts, p.order.changed = make([]int64, p.state.hi-p.state.lo), true
+	p.sortIndex.keyCounts, p.sortIndex.keyCountsChanged = make([]int64, p.state.hi-p.state.lo), true
 	c := &Changes{}
 	p.Each(func(i Entry) bool {
 		if p.addKeyCount(p.hash(i), 1); p.entryEpochs[i]&entrySavedBit != 0 { // unsaved entries are indexed when they are written
@@ -125,7 +127,7 @@ func (p *spillableTable) buildSortIndex() (err error) {
 
 // flushSortIndex writes the buffered sort index changes c to the spill store if their size has reached minBytes.
 func (p *spillableTable) flushSortIndex(c *Changes, minBytes int) error {
-	if err := p.state.err; err != nil || len(c.full) == 0 && len(c.bytes) < minBytes {
+	if err := p.state.saveErr; err != nil || len(c.fullBatches) == 0 && len(c.bytes) < minBytes {
 		return err
 	}
 	defer c.clear()
@@ -137,15 +139,15 @@ func (p *spillableTable) flushSortIndex(c *Changes, minBytes int) error {
 
 // freezeKeyCounts adds the key counts to the checkpoint.
 func (p *spillableTable) freezeKeyCounts() {
-	if !p.hasSortIndex() || !p.order.changed {
+	if !p.hasSortIndex() || !p.sortIndex.keyCountsChanged {
 		return
 	}
-	c := &p.state.saving
-	p.order.changed = false
-	c.requireFormat(cellsFormat) // older versions would not keep the sort index up to date
-	for g, n := range p.order.counts {
+	c := &p.state.frozenChanges
+	p.sortIndex.keyCountsChanged = false
+	c.requireFormat(chunkedStateFormat) // older versions would not keep the sort index up to date
+	for g, n := range p.sortIndex.keyCounts {
 		start := c.beginKey()
-		c.bytes = p.appendDueIndexPrefix(c.bytes, countKind, p.state.lo+g)
+		c.bytes = p.appendDueIndexPrefix(c.bytes, keyCountEntryKind, p.state.lo+g)
 		_ = c.put(byteSpan{start, len(c.bytes)}, func(dst []byte) ([]byte, error) { return binary.AppendVarint(dst, n), nil })
 	}
 }
@@ -154,18 +156,18 @@ func (p *spillableTable) freezeKeyCounts() {
 // it loads entries until the memory budget is used up, and adds the remaining keys to the sort index.
 func (p *spillableTable) loadOrdered(open func(start, end []byte) Entries, checkCanceled func() error) error {
 	d := p.state.Store
-	found, err := p.readKeyCounts(open(p.appendDueIndexPrefix(nil, countKind, d.lo), p.appendDueIndexPrefix(nil, countKind, d.hi)))
+	found, err := p.readKeyCounts(open(p.appendDueIndexPrefix(nil, keyCountEntryKind, d.lo), p.appendDueIndexPrefix(nil, keyCountEntryKind, d.hi)))
 	if err != nil {
 		return fmt.Errorf("reading the key counts of %s: %w", p.state.name, err)
 	}
 	if len(found) == d.hi-d.lo {
-		p.order.counts, p.mayHaveSpilled = found, true
+		p.sortIndex.keyCounts, p.mayHaveSpilled = found, true
 		return nil
 	}
 	c := &Changes{}
 	if len(found) > 0 { // only some of the previous owners of these key groups had spilled
-		p.dropIndex(c, rankKind)
-		p.dropIndex(c, countKind)
+		p.dropIndex(c, sortIndexEntryKind)
+		p.dropIndex(c, keyCountEntryKind)
 		if err := p.flushSortIndex(c, 1); err != nil {
 			return err
 		}
@@ -190,7 +192,7 @@ func (p *spillableTable) readKeyCounts(entries Entries) (found []int64, err erro
 // An orderedLoader loads a table that has no sort index yet.
 type orderedLoader struct {
 	*Table
-	ranks *Changes
+	sortIndexChanges *Changes
 }
 
 func (l orderedLoader) load(key, value []byte) error {
@@ -207,8 +209,8 @@ func (l orderedLoader) load(key, value []byte) error {
 	}
 	if p.mayHaveSpilled {
 		p.addKeyCount(hash, 1)
-		p.putSortIndexEntry(l.ranks, hash, p.Keys.scratch())
-		return p.flushSortIndex(l.ranks, batchBytes)
+		p.putSortIndexEntry(l.sortIndexChanges, hash, p.Keys.scratch())
+		return p.flushSortIndex(l.sortIndexChanges, batchBytes)
 	}
 	i, err := p.addEmpty(hash)
 	if err != nil {
@@ -224,10 +226,10 @@ func (t *Table) ReadStored(key any, into Values) (found bool, err error) {
 	if t.spill == nil || !t.spill.mayHaveSpilled {
 		return false, nil
 	}
-	c, hash := t.state, t.state.keys.Hash(key)
-	b := c.appendGroupPrefix(nil, model.Window{}, KeyGroup(hash, c.groups))
+	c, hash := t.state, t.state.keyCoder.Hash(key)
+	b := c.appendGroupPrefix(nil, model.Window{}, KeyGroup(hash, c.keyGroupCount))
 	head := len(b)
-	if b, err = c.keys.Append(b, key); err != nil || t.spill.isDeleted(hash, b[head:]) {
+	if b, err = c.keyCoder.Append(b, key); err != nil || t.spill.isDeleted(hash, b[head:]) {
 		return false, err
 	}
 	if _, r := t.spill.pages.find(hash, b[head:]); r != nil {
@@ -249,8 +251,8 @@ func (t *Table) ReadStored(key any, into Values) (found bool, err error) {
 // A sortIndexEntry is an entry read from the sort index. It holds the entry's bytes, starting at the sort key, and a
 // pointer to the decoded key.
 type sortIndexEntry struct {
-	rank []byte
-	key  any
+	sortKey []byte
+	key     any
 }
 
 // StoredKeys returns pointers to up to n stored keys, in order. The from argument is the sort key at which to start.
@@ -274,10 +276,10 @@ func (t *Table) StoredKeys(from []byte, within func(key any) bool, n int) (keys 
 
 // mergeLowestKeys merges the stored keys of one key group into the given sorted list, and returns the n lowest keys.
 func (p *spillableTable) mergeLowestKeys(first []sortIndexEntry, group int, from []byte, within func(key any) bool, n int) (_ []sortIndexEntry, err error) {
-	start := p.appendDueIndexPrefix(nil, rankKind, group)
-	head, end := len(start), p.appendDueIndexPrefix(nil, rankKind, group+1)
+	start := p.appendDueIndexPrefix(nil, sortIndexEntryKind, group)
+	head, end := len(start), p.appendDueIndexPrefix(nil, sortIndexEntryKind, group+1)
 	if len(first) == n {
-		end = slices.Concat(start, first[n-1].rank)
+		end = slices.Concat(start, first[n-1].sortKey)
 	}
 	seq, failed := p.state.spillConfig.Store.Scan(append(start, from...), end)
 	most := len(first) + n
@@ -288,17 +290,17 @@ func (p *spillableTable) mergeLowestKeys(first []sortIndexEntry, group int, from
 			break
 		}
 		key := reflect.New(keyType(p.Keys)).Interface()
-		if err = checkConsumed(p.state.keys.Decode(encoded, key)); err != nil || !within(key) {
+		if err = checkConsumed(p.state.keyCoder.Decode(encoded, key)); err != nil || !within(key) {
 			break
 		}
-		if p.isDeleted(p.state.keys.Hash(key), encoded) {
+		if p.isDeleted(p.state.keyCoder.Hash(key), encoded) {
 			continue
 		}
 		if first = append(first, sortIndexEntry{slices.Clone(entry[head:]), key}); len(first) == most {
 			break
 		}
 	}
-	slices.SortFunc(first, func(a, b sortIndexEntry) int { return bytes.Compare(a.rank, b.rank) })
+	slices.SortFunc(first, func(a, b sortIndexEntry) int { return bytes.Compare(a.sortKey, b.sortKey) })
 	return first[:min(n, len(first))], errors.Join(err, failed())
 }
 

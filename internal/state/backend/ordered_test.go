@@ -13,13 +13,13 @@ import (
 )
 
 // orderedInts is an ordered table with keys from 0 to 127, whose sort key is a single byte.
-type orderedInts struct{ *countdown }
+type orderedInts struct{ *dueTimeTable }
 
 func (orderedInts) DueAt(backend.Entry) backend.DueTimes { return backend.NotDue }
 
 func openOrdered(t interface{ Fatal(...any) }, s *backendtest.State, room int64) orderedInts {
 	d := s.Open(room)
-	c := orderedInts{&countdown{d: d, ints: newInts(), queue: map[int]int{}}}
+	c := orderedInts{&dueTimeTable{d: d, ints: newInts(), queue: map[int]int{}}}
 	c.Table = backend.OpenOrdered(d, intCells("cells"), c.keys, c.slab, c, backend.EntrySize{Memory: 8}, func(dst []byte, key any) []byte { return append(dst, byte(*key.(*int))) })
 	if err := d.Load(backendtest.SortedEntries(s.Durable, nil), backendtest.NeverCanceled); err != nil {
 		t.Fatal(err)
@@ -105,7 +105,7 @@ func TestOrderedCellsAreASortedMap(t *testing.T) {
 
 func TestTheStoredSampleOfRanksOpens(t *testing.T) {
 	s := backendtest.New()
-	s.Durable, _ = sampleIn(t, "ranks.txt")
+	s.Durable, _ = readStoredSample(t, "ranks.txt")
 	c := openOrdered(t, s, 1<<20)
 	if got, want := c.read(t, 0, 128, 128), map[int]int{1: 10, 2: 20, 3: 30, 70: 700, 99: 990}; !maps.Equal(got, want) || c.Count() != 5 || c.Len() != 0 {
 		t.Errorf("the table contains %v, Count returns %d, and %d keys were loaded at startup", got, c.Count(), c.Len())

@@ -118,13 +118,13 @@ type compressedRecord []byte
 
 const (
 	entryEpochMask = byte(entrySavedBit) | 3
-	// hasDue<<i is set if the record contains DueTimes[i].
-	hasDue = 1 << 2
-	// indexedAsDue is set if the spill store's time index lists the entry under the same [DueTimes] as the record holds.
-	// If hasIndexed is set instead, the index has other times, which the record stores after its own: a byte of hasDue
+	// flagHasDueTime<<i is set if the record contains DueTimes[i].
+	flagHasDueTime = 1 << 2
+	// flagIndexMatchesDueTimes is set if the spill store's time index lists the entry under the same [DueTimes] as the record holds.
+	// If flagHasIndexedTimes is set instead, the index has other times, which the record stores after its own: a byte of flagHasDueTime
 	// flags, then deltas from one of the record's times. If neither flag is set, the entry is not in the index.
-	indexedAsDue = 1 << 5
-	hasIndexed   = 1 << 6
+	flagIndexMatchesDueTimes = 1 << 5
+	flagHasIndexedTimes      = 1 << 6
 )
 
 func (r compressedRecord) key() []byte       { return r[1 : 1+int(r[0])] }
@@ -133,7 +133,7 @@ func (r compressedRecord) epoch() entryEpoch { return entryEpoch(*r.flags() & en
 
 // markWritten marks the record as clean and indexed.
 func (r compressedRecord) markWritten() {
-	*r.flags() = *r.flags()&^entryEpochMask | byte(entrySavedBit) | indexedAsDue
+	*r.flags() = *r.flags()&^entryEpochMask | byte(entrySavedBit) | flagIndexMatchesDueTimes
 }
 
 // beginRecord appends the header of a compressed record: everything except its value. The key length must fit in a byte.
@@ -141,11 +141,11 @@ func beginRecord(dst, key []byte, m entryEpoch, due, indexed DueTimes, base mode
 	dst = append(append(dst, byte(len(key))), key...)
 	switch indexed {
 	case due:
-		return appendTimes(dst, byte(m)|indexedAsDue, due, base)
+		return appendTimes(dst, byte(m)|flagIndexMatchesDueTimes, due, base)
 	case NotDue:
 		return appendTimes(dst, byte(m), due, base)
 	}
-	return appendTimes(appendTimes(dst, byte(m)|hasIndexed, due, base), 0, indexed, due.firstTimeOr(base))
+	return appendTimes(appendTimes(dst, byte(m)|flagHasIndexedTimes, due, base), 0, indexed, due.firstTimeOr(base))
 }
 
 func appendTimes(dst []byte, flags byte, times DueTimes, base model.Timestamp) []byte {
@@ -153,7 +153,7 @@ func appendTimes(dst []byte, flags byte, times DueTimes, base model.Timestamp) [
 	dst = append(dst, flags)
 	for what, t := range times {
 		if t < Never {
-			dst[at] |= hasDue << what
+			dst[at] |= flagHasDueTime << what
 			dst = binary.AppendVarint(dst, int64(t-base)) // overflow is harmless: decoding wraps around too
 		}
 	}
@@ -163,7 +163,7 @@ func appendTimes(dst []byte, flags byte, times DueTimes, base model.Timestamp) [
 // cutTimes decodes the output of appendTimes.
 func cutTimes(src []byte, base model.Timestamp) (times DueTimes, rest []byte) {
 	times, rest = NotDue, src[1:]
-	for what, has := 0, src[0]/hasDue&7; has != 0; what, has = what+1, has>>1 {
+	for what, has := 0, src[0]/flagHasDueTime&7; has != 0; what, has = what+1, has>>1 {
 		if has&1 != 0 {
 			t, size := varint(rest)
 			times[what], rest = base+model.Timestamp(t), rest[size:]
@@ -173,18 +173,20 @@ func cutTimes(src []byte, base model.Timestamp) (times DueTimes, rest []byte) {
 }
 
 // hasDueTime reports whether one of the [DueTimes] applies to the entry.
-func (r compressedRecord) hasDueTime(timeKind int) bool { return *r.flags()&(hasDue<<timeKind) != 0 }
+func (r compressedRecord) hasDueTime(timeKind int) bool {
+	return *r.flags()&(flagHasDueTime<<timeKind) != 0
+}
 
 // dueTime returns one of the record's due times. It decodes as little as possible, because it runs for every record of
 // a searched page.
 func (r compressedRecord) dueTime(timeKind int, base model.Timestamp) model.Timestamp {
 	times := r[1+int(r[0]):]
 	flags := times[0]
-	if flags&(hasDue<<timeKind) == 0 {
+	if flags&(flagHasDueTime<<timeKind) == 0 {
 		return Never
 	}
 	times = times[1:]
-	for range bits.OnesCount8(flags / hasDue & (1<<timeKind - 1)) {
+	for range bits.OnesCount8(flags / flagHasDueTime & (1<<timeKind - 1)) {
 		_, size := uvarint(times)
 		times = times[size:]
 	}
@@ -195,10 +197,10 @@ func (r compressedRecord) dueTime(timeKind int, base model.Timestamp) model.Time
 // decodeFields returns the record's due times, its indexed due times and its delta-encoded value.
 func (r compressedRecord) decodeFields(base model.Timestamp) (due, indexed DueTimes, difference []byte) {
 	due, difference = cutTimes(r[1+int(r[0]):], base)
-	if indexed = NotDue; *r.flags()&hasIndexed != 0 {
+	if indexed = NotDue; *r.flags()&flagHasIndexedTimes != 0 {
 		indexed, difference = cutTimes(difference, due.firstTimeOr(base))
 	}
-	if *r.flags()&indexedAsDue != 0 {
+	if *r.flags()&flagIndexMatchesDueTimes != 0 {
 		indexed = due
 	}
 	return due, indexed, difference

@@ -19,17 +19,17 @@ type compressedPages struct {
 	bytes     int64 // total size of all pages
 	usedBytes int64 // total size of all records, including tags and sizes
 
-	pattern deltaBase
-	shapes  deltaStepListCache
-	// base is the reference time: records store their [DueTimes] as deltas from it. It is taken from the entry whose
+	referenceValue deltaBase
+	stepListCache  deltaStepListCache
+	// referenceTime is the reference time: records store their [DueTimes] as deltas from it. It is taken from the entry whose
 	// value became the pattern field, and is 0 if that entry had no such time.
-	base model.Timestamp
+	referenceTime model.Timestamp
 
-	due      [3]minTree // earliest due time per shard
-	first    [3]earliestDueCache
-	saving   recordLocation // position at which the save method resumes
-	next     recordLocation // position at which anyRecordLocation resumes
-	draining bool           // anyRecordLocation was called since the last record was added
+	dueTimesByShard [3]minTree // earliest due time per shard
+	earliestDue     [3]earliestDueCache
+	saveCursor      recordLocation // position at which the save method resumes
+	drainCursor     recordLocation // position at which anyRecordLocation resumes
+	draining        bool           // anyRecordLocation was called since the last record was added
 }
 
 // A pagesOwner owns the entries stored in pages.
@@ -43,13 +43,13 @@ type pagesOwner interface {
 // A pageShard holds the pages for one hash range. Shards are resized independently, which bounds the time and memory of
 // a resize.
 type pageShard struct {
-	memory []byte
-	free   func()
+	memory     []byte
+	freeMemory func()
 	// dirtyEpochs holds, per page, the checkpoint intervals in which its records may have changed.
-	dirtyEpochs []entryEpoch
-	due         [3]minTree // earliest due time per page
-	usedBytes   int
-	added       int // records added since makeSpace last freed space in all pages of the shard
+	dirtyEpochs         []entryEpoch
+	dueTimesByPage      [3]minTree // earliest due time per page
+	usedBytes           int
+	addedSinceMakeSpace int // records added since makeSpace last freed space in all pages of the shard
 }
 
 // A recordLocation identifies a record. It is valid until the next put or shrinkTo.
@@ -59,15 +59,15 @@ const (
 	// shardBytes is the approximate size of a full shard, unless that would require more than maxShards.
 	shardBytes = 4 << 20
 	maxShards  = 256
-	// smallBudget is the memory budget below which pages are small and few, so that small simulations also spill to
+	// smallBudgetBytes is the memory budget below which pages are small and few, so that small simulations also spill to
 	// disk.
-	smallBudget = 32 << 10
+	smallBudgetBytes = 32 << 10
 )
 
 // initShards creates empty shards for about budget bytes.
 func (p *compressedPages) initShards(budget int64) {
 	p.shards, p.pageSize = make([]pageShard, max(1, min(maxShards, budget/shardBytes))), 1<<10
-	if budget < smallBudget {
+	if budget < smallBudgetBytes {
 		p.pageSize = 128
 	}
 	p.minPages = max(1, int(budget/64)/len(p.shards)/p.pageSize)
@@ -175,7 +175,7 @@ func (p *compressedPages) remove(at recordLocation, r compressedRecord) {
 // addIfFits adds a record if it fits in its page, and reports whether it did. The pages must not already have a record
 // for the same key.
 func (p *compressedPages) addIfFits(hash uint64, r compressedRecord) bool {
-	p.first, p.draining = [3]earliestDueCache{}, false
+	p.earliestDue, p.draining = [3]earliestDueCache{}, false
 	at, tag := p.locate(hash)
 	if page := p.page(at); page == nil || !page.hasSpace(1, len(r)) {
 		return false
@@ -214,7 +214,7 @@ func (p *compressedPages) add(at recordLocation, tag byte, r compressedRecord) {
 	s := &p.shards[at.shard]
 	p.page(at).add(tag, r)
 	s.dirtyEpochs[at.page] |= r.epoch() &^ entrySavedBit
-	s.usedBytes, s.added = s.usedBytes+len(r)+2, s.added+1
+	s.usedBytes, s.addedSinceMakeSpace = s.usedBytes+len(r)+2, s.addedSinceMakeSpace+1
 	p.usedBytes += int64(len(r) + 2)
 	p.recordDueTimes(at, r)
 }
@@ -222,8 +222,8 @@ func (p *compressedPages) add(at recordLocation, tag byte, r compressedRecord) {
 // makeSpace frees space for a record in a page. It usually frees an eighth of every page in the shard, because the
 // spill store handles large batches much more efficiently.
 func (p *compressedPages) makeSpace(at recordLocation, size int) {
-	if s := &p.shards[at.shard]; s.added > len(s.dirtyEpochs) {
-		s.added = 0
+	if s := &p.shards[at.shard]; s.addedSinceMakeSpace > len(s.dirtyEpochs) {
+		s.addedSinceMakeSpace = 0
 		for n := range s.dirtyEpochs {
 			p.spillOldest(recordLocation{shard: at.shard, page: n}, p.pageSize/slotBytes/8, p.pageSize/8*7/8)
 		}
@@ -265,7 +265,7 @@ func (p *compressedPages) resize(n, pages int) {
 	switch {
 	case pages == 0:
 	case p.allocate != nil:
-		s.memory, s.free = p.allocate(pages * p.pageSize)
+		s.memory, s.freeMemory = p.allocate(pages * p.pageSize)
 	default:
 		s.memory = make([]byte, pages*p.pageSize)
 	}
@@ -278,8 +278,8 @@ func (p *compressedPages) resize(n, pages int) {
 			}
 		})
 	}
-	if old.free != nil {
-		old.free()
+	if old.freeMemory != nil {
+		old.freeMemory()
 	}
 }
 
@@ -306,7 +306,7 @@ func (p *compressedPages) shrinkTo(maxBytes int64) {
 // clear removes all records and releases all memory.
 func (p *compressedPages) clear() {
 	for i := range p.shards {
-		if free := p.shards[i].free; free != nil {
+		if free := p.shards[i].freeMemory; free != nil {
 			free()
 		}
 	}
@@ -316,7 +316,7 @@ func (p *compressedPages) clear() {
 // anyRecordLocation returns the location of an arbitrary record. The pages must not be empty.
 func (p *compressedPages) anyRecordLocation() recordLocation {
 	p.draining = true
-	for at := &p.next; ; at.page++ {
+	for at := &p.drainCursor; ; at.page++ {
 		if at.page >= len(p.shards[at.shard].dirtyEpochs) {
 			*at = recordLocation{shard: (at.shard + 1) % len(p.shards), page: -1}
 			continue
@@ -335,7 +335,7 @@ func (p *compressedPages) anyRecordLocation() recordLocation {
 // records have been visited. Until then, new records may be added only by addIfFits, and must not belong to that
 // interval.
 func (p *compressedPages) save(interval entryEpoch, budget int, visit func(r compressedRecord)) (spent int) {
-	for at := &p.saving; at.shard < len(p.shards); *at = (recordLocation{shard: at.shard + 1}) {
+	for at := &p.saveCursor; at.shard < len(p.shards); *at = (recordLocation{shard: at.shard + 1}) {
 		for marks := p.shards[at.shard].dirtyEpochs; at.page < len(marks); at.page++ {
 			if spent >= budget {
 				return spent
@@ -364,9 +364,9 @@ func (p *compressedPages) appendRecord(dst, key, value []byte, m entryEpoch, due
 		return nil
 	}
 	if p.isEmpty() {
-		p.pattern, p.base, p.shapes = append(p.pattern[:0], value...), due.firstTimeOr(0), deltaStepListCache{}
+		p.referenceValue, p.referenceTime, p.stepListCache = append(p.referenceValue[:0], value...), due.firstTimeOr(0), deltaStepListCache{}
 	}
-	dst = p.pattern.appendDelta(beginRecord(dst, key, m, due, indexed, p.base), value, p.dueTimeOffset(due), &p.shapes)
+	dst = p.referenceValue.appendDelta(beginRecord(dst, key, m, due, indexed, p.referenceTime), value, p.dueTimeOffset(due), &p.stepListCache)
 	if len(dst) > p.maxRecordLen() {
 		return nil
 	}
@@ -376,14 +376,14 @@ func (p *compressedPages) appendRecord(dst, key, value []byte, m entryEpoch, due
 // appendValue appends the stored encoding of a record's value. It also returns the record's due times and indexed
 // due times.
 func (p *compressedPages) appendValue(dst []byte, r compressedRecord) (value []byte, due, indexed DueTimes) {
-	due, indexed, difference := r.decodeFields(p.base)
-	return p.pattern.appendValue(dst, difference, p.dueTimeOffset(due), &p.shapes), due, indexed
+	due, indexed, difference := r.decodeFields(p.referenceTime)
+	return p.referenceValue.appendValue(dst, difference, p.dueTimeOffset(due), &p.stepListCache), due, indexed
 }
 
-// dueTimeOffset returns the difference between an entry's first applicable [DueTimes] value and p.base. The difference
+// dueTimeOffset returns the difference between an entry's first applicable [DueTimes] value and p.referenceTime. The difference
 // is doubled to match the zigzag varint encoding.
 func (p *compressedPages) dueTimeOffset(due DueTimes) uint64 {
-	return 2 * uint64(due.firstTimeOr(p.base)-p.base)
+	return 2 * uint64(due.firstTimeOr(p.referenceTime)-p.referenceTime)
 }
 
 // firstTimeOr returns the first time that is not Never, or the given default if there is none.

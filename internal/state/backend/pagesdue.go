@@ -52,43 +52,43 @@ func (e minTree) set(i int, t model.Timestamp) {
 // An earliestDueCache caches the location of the record with the earliest time, for one of the [DueTimes]. The field
 // named second holds the second-earliest time in that record's page.
 type earliestDueCache struct {
-	known bool
+	valid bool
 	recordLocation
-	second model.Timestamp
+	secondEarliestTime model.Timestamp
 }
 
 // recordDueTimes updates the due-time trees for a new record.
 func (p *compressedPages) recordDueTimes(at recordLocation, r compressedRecord) {
 	s := &p.shards[at.shard]
-	for what := range p.due {
+	for what := range p.dueTimesByShard {
 		if r.hasDueTime(what) {
-			t := r.dueTime(what, p.base)
-			s.due[what].lowerTo(at.page, len(s.dirtyEpochs), t)
-			p.due[what].lowerTo(at.shard, len(p.shards), t)
+			t := r.dueTime(what, p.referenceTime)
+			s.dueTimesByPage[what].lowerTo(at.page, len(s.dirtyEpochs), t)
+			p.dueTimesByShard[what].lowerTo(at.shard, len(p.shards), t)
 		}
 	}
 }
 
 // recordRemoved updates the cached earliest record after a removal, which saves earliestDueRecord a second page search.
 func (p *compressedPages) recordRemoved(at recordLocation) {
-	for what := range p.first {
-		if f := &p.first[what]; f.known && f.recordLocation == at {
-			f.known = false
-			p.setDueTime(what, at, f.second)
+	for what := range p.earliestDue {
+		if f := &p.earliestDue[what]; f.valid && f.recordLocation == at {
+			f.valid = false
+			p.setDueTime(what, at, f.secondEarliestTime)
 		}
 	}
 }
 
 func (p *compressedPages) setDueTime(timeKind int, at recordLocation, t model.Timestamp) {
-	of := p.shards[at.shard].due[timeKind]
+	of := p.shards[at.shard].dueTimesByPage[timeKind]
 	of.set(at.page, t)
-	p.due[timeKind].set(at.shard, of.minTime())
+	p.dueTimesByShard[timeKind].set(at.shard, of.minTime())
 }
 
 // clearDueTimes resets the due times of an emptied shard.
 func (p *compressedPages) clearDueTimes(shard int) {
-	p.first = [3]earliestDueCache{}
-	for _, e := range p.due {
+	p.earliestDue = [3]earliestDueCache{}
+	for _, e := range p.dueTimesByShard {
 		if e != nil {
 			e.set(shard, Never)
 		}
@@ -99,23 +99,23 @@ func (p *compressedPages) clearDueTimes(shard int) {
 // If all such times are after limit, the location is meaningless, and the returned time is only a lower bound, which is
 // also after limit.
 func (p *compressedPages) earliestDueRecord(timeKind int, limit model.Timestamp) (recordLocation, model.Timestamp) {
-	f := &p.first[timeKind]
+	f := &p.earliestDue[timeKind]
 	for {
-		bound := p.due[timeKind].minTime()
-		if f.known || bound > limit {
+		bound := p.dueTimesByShard[timeKind].minTime()
+		if f.valid || bound > limit {
 			return f.recordLocation, bound
 		}
-		f.shard = p.due[timeKind].minIndex()
-		f.page = p.shards[f.shard].due[timeKind].minIndex()
+		f.shard = p.dueTimesByShard[timeKind].minIndex()
+		f.page = p.shards[f.shard].dueTimesByPage[timeKind].minIndex()
 		first, second := Never, Never
 		p.page(f.recordLocation).forEachRecord(func(slot int, r compressedRecord) {
-			if t := r.dueTime(timeKind, p.base); t < first {
+			if t := r.dueTime(timeKind, p.referenceTime); t < first {
 				f.slot, first, second = slot, t, first
 			} else {
 				second = min(second, t)
 			}
 		})
-		if f.known, f.second = first == bound, second; !f.known {
+		if f.valid, f.secondEarliestTime = first == bound, second; !f.valid {
 			p.setDueTime(timeKind, f.recordLocation, first)
 		}
 	}

@@ -51,7 +51,7 @@ func (t *Table) Prefetch(entries []Entry) (seen int) {
 	}
 	if p := t.spill; p != nil {
 		for _, i := range entries {
-			seen += int(t.entryEpochs[i]) + int(p.indexed[EventTime].at(i)) + int(p.sizes[i])
+			seen += int(t.entryEpochs[i]) + int(p.indexedDueTimes[EventTime].at(i)) + int(p.valueSizes[i])
 		}
 	}
 	return seen

@@ -42,15 +42,15 @@ func (p *spillableWindows) openStoredWindows(entries Entries, checkCanceled func
 		case group < lo:
 			next = lo
 		case group < hi:
-			t, _ := p.Window(decodeWindowPrefix(key[idBytes:]))
+			t, _ := p.Window(decodeWindowPrefix(key[stateIDBytes:]))
 			t.setHasSpilledEntries(true)
 			t.evictedFilter.disabled = true
-			next = segmentsBit + lo
-		case group < segmentsBit+lo:
-			next = segmentsBit + lo
-		case group < segmentsBit+hi:
-			t, _ := p.Window(decodeWindowPrefix(key[idBytes:]))
-			t.segmented, t.saved = true, true
+			next = segmentKeyFlag + lo
+		case group < segmentKeyFlag+lo:
+			next = segmentKeyFlag + lo
+		case group < segmentKeyFlag+hi:
+			t, _ := p.Window(decodeWindowPrefix(key[stateIDBytes:]))
+			t.segmented, t.mayHaveSavedEntries = true, true
 		}
 		target = binary.BigEndian.AppendUint16(append(target[:0], key[:head]...), uint16(next))
 		ok = entries.Seek(target)
@@ -68,18 +68,18 @@ func (d *Store) PreloadSpilled() {
 	most := d.spillConfig.Bytes / 4 * 3
 	if r.hasEvicted { // entries loaded now may be evicted again
 		most = d.spillConfig.Bytes / 2
-		if r.elementsSinceEviction*r.all[0].entryBytes < most { // too few elements since the last eviction to assume that memory stays free
+		if r.elementsSinceEviction*r.windowedStates[0].entryBytes < most { // too few elements since the last eviction to assume that memory stays free
 			most = 0
 		}
 	}
-	for _, p := range r.all {
-		for p.spilledTables > 0 && budget > 0 && r.bytes() < most && d.failed == nil {
+	for _, p := range r.windowedStates {
+		for p.spilledTables > 0 && budget > 0 && r.bytes() < most && d.spillErr == nil {
 			budget -= p.preloadNextEntry()
 		}
 		// While a table has individually spilled entries, every new key requires a spill store read. If the table evicts
 		// into segments, which need no such reads, its spilled entries are therefore reloaded whenever the memory budget
 		// allows.
-		for p.drainingTable != nil && budget > 0 && r.bytes() <= d.spillConfig.Bytes && d.failed == nil {
+		for p.drainingTable != nil && budget > 0 && r.bytes() <= d.spillConfig.Bytes && d.spillErr == nil {
 			if p.preloader == nil || p.preloader.table != p.drainingTable {
 				p.preloader = newStoredEntryReader(p.drainingTable, preloadStepBytes)
 			}
@@ -98,7 +98,7 @@ func (p *spillableWindows) preloadNextEntry() (read int) {
 	t := r.table
 	key, value := r.peek()
 	if key == nil {
-		if p.state.failed == nil {
+		if p.state.spillErr == nil {
 			if t.setHasSpilledEntries(false); p.drainingTable == t {
 				p.drainingTable = nil
 			}
@@ -106,9 +106,9 @@ func (p *spillableWindows) preloadNextEntry() (read int) {
 		}
 		return scanStartCostBytes
 	}
-	r.at++
+	r.readAheadPos++
 	k := t.Keys.scratch()
-	rest, err := p.state.keys.Decode(key[groupBytes:], k)
+	rest, err := p.state.keyCoder.Decode(key[keyGroupBytes:], k)
 	if err == nil && len(rest) == chunkNumberBytes {
 		return len(key) + len(value)
 	}
@@ -116,7 +116,7 @@ func (p *spillableWindows) preloadNextEntry() (read int) {
 		p.state.fail(fmt.Errorf("reading a key of %s: %w", p.state.name, err))
 		return 0
 	}
-	hash := p.state.keys.Hash(k)
+	hash := p.state.keyCoder.Hash(k)
 	if _, here := t.Keys.findScratch(hash); !here && !t.hasCompressedRecord(hash, k) {
 		t.insertScratch(hash, value)
 	}
@@ -126,7 +126,7 @@ func (p *spillableWindows) preloadNextEntry() (read int) {
 // nextSpilledReader returns a reader for the first table with spilled entries, starting at t, or nil.
 func (p *spillableWindows) nextSpilledReader(t *Table) *storedEntryReader {
 	for ; t != nil; t = t.newer {
-		if t.stored {
+		if t.hasStoredEntries {
 			return newStoredEntryReader(t, preloadStepBytes)
 		}
 	}
@@ -138,40 +138,40 @@ func (p *spillableWindows) nextSpilledReader(t *Table) *storedEntryReader {
 type storedEntryReader struct {
 	table          *Table
 	readAheadBytes int         // bytes to read at once
-	from           []byte      // key at which to resume; nil at the end
-	read           changeBatch // read-ahead buffer; its keys start with the key group
-	at             int
+	resumeKey      []byte      // key at which to resume; nil at the end
+	readAheadBuf   changeBatch // read-ahead buffer; its keys start with the key group
+	readAheadPos   int
 }
 
 func newStoredEntryReader(t *Table, ahead int) *storedEntryReader {
-	return &storedEntryReader{table: t, readAheadBytes: ahead, from: t.state.appendGroupPrefix(nil, t.window, t.state.lo)}
+	return &storedEntryReader{table: t, readAheadBytes: ahead, resumeKey: t.state.appendGroupPrefix(nil, t.window, t.state.lo)}
 }
 
 // peek returns the current entry, or nil at the end. The slices are valid until peek returns another entry.
 func (r *storedEntryReader) peek() (key, value []byte) {
-	if r.at == len(r.read.puts) && !r.readAhead() {
+	if r.readAheadPos == len(r.readAheadBuf.puts) && !r.readAhead() {
 		return nil, nil
 	}
-	put := r.read.puts[r.at]
-	return r.read.at(put.key), r.read.at(put.value)
+	put := r.readAheadBuf.puts[r.readAheadPos]
+	return r.readAheadBuf.bytesAt(put.key), r.readAheadBuf.bytesAt(put.value)
 }
 
 // discardReadAhead discards the buffered entries, so that they are read again.
 func (r *storedEntryReader) discardReadAhead() {
-	if c := r.table.state; r.at < len(r.read.puts) {
-		r.from = append(c.appendGroupPrefix(nil, r.table.window, 0)[:c.windowPrefixLen()], r.read.at(r.read.puts[r.at].key)...)
-		r.at = len(r.read.puts)
+	if c := r.table.state; r.readAheadPos < len(r.readAheadBuf.puts) {
+		r.resumeKey = append(c.appendGroupPrefix(nil, r.table.window, 0)[:c.windowPrefixLen()], r.readAheadBuf.bytesAt(r.readAheadBuf.puts[r.readAheadPos].key)...)
+		r.readAheadPos = len(r.readAheadBuf.puts)
 	}
 }
 
 func (r *storedEntryReader) readAhead() bool {
-	c, b := r.table.state, &r.read
-	if r.from == nil || c.failed != nil {
+	c, b := r.table.state, &r.readAheadBuf
+	if r.resumeKey == nil || c.spillErr != nil {
 		return false
 	}
-	b.bytes, b.puts, r.at = b.bytes[:0], b.puts[:0], 0
-	seq, failed := c.spillConfig.Store.Scan(r.from, c.appendGroupPrefix(nil, r.table.window, c.hi))
-	r.from = nil
+	b.bytes, b.puts, r.readAheadPos = b.bytes[:0], b.puts[:0], 0
+	seq, failed := c.spillConfig.Store.Scan(r.resumeKey, c.appendGroupPrefix(nil, r.table.window, c.hi))
+	r.resumeKey = nil
 	for key, value := range seq {
 		start := len(b.bytes)
 		b.bytes = append(b.bytes, key[c.windowPrefixLen():]...)
@@ -179,7 +179,7 @@ func (r *storedEntryReader) readAhead() bool {
 		b.bytes = append(b.bytes, value...)
 		b.puts = append(b.puts, putSpan{byteSpan{start, mid}, byteSpan{mid, len(b.bytes)}})
 		if len(b.bytes)+len(b.puts)*c.windowPrefixLen() >= r.readAheadBytes {
-			r.from = append(bytes.Clone(key), 0)
+			r.resumeKey = append(bytes.Clone(key), 0)
 			break
 		}
 	}

@@ -31,13 +31,13 @@ func IndexedStateName(name string, schemas []string) (cell string, ok bool) {
 func (d *Store) isDueTimeIndexOutdated(cell string) bool {
 	last := len(d.upgrades) - 1
 	u := d.upgrades[last]
-	if d.stored == nil || u.Fresh || u.Incompatible != nil {
+	if d.storedSchemasOf == nil || u.Fresh || u.Incompatible != nil {
 		return false
 	}
-	if d.dueTimesChanged != nil && d.dueTimesChanged(cell) || !slices.Equal(d.stored(indexStateName(cell)), []string{indexSchema}) {
+	if d.dueTimesChanged != nil && d.dueTimesChanged(cell) || !slices.Equal(d.storedSchemasOf(indexStateName(cell)), []string{indexSchema}) {
 		return true
 	}
-	upgraded := len(d.schemas[last]) > len(d.stored(cell)) // the schema has changed since the last checkpoint
+	upgraded := len(d.schemas[last]) > len(d.storedSchemasOf(cell)) // the schema has changed since the last checkpoint
 	return upgraded && len(u.Dropped) > 0
 }
 
@@ -72,7 +72,7 @@ func (p *spillableTable) dropIndex(c *Changes, kind int) {
 func (p *spillableTable) rebuildIndex(change func(i Entry)) error {
 	d := p.state.Store
 	c := &Changes{}
-	for what := range p.index {
+	for what := range p.dueIndexes {
 		p.dropIndex(c, what)
 	}
 	seq, failed := d.spillConfig.Store.Scan(p.state.appendGroupPrefix(nil, model.Window{}, d.lo), p.state.appendGroupPrefix(nil, model.Window{}, d.hi))
@@ -95,7 +95,7 @@ func (p *spillableTable) rebuildIndex(change func(i Entry)) error {
 		err = d.spillConfig.Store.Write(c)
 	}
 	if err == nil {
-		err = d.err
+		err = d.saveErr
 	}
 	if err != nil {
 		return fmt.Errorf("rebuilding the timer index of %s: %w", p.state.name, err)

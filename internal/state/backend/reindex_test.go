@@ -11,8 +11,8 @@ import (
 	"github.com/millrace/millrace/model"
 )
 
-// indexed is the name of the time index for the state named "cells".
-const indexed = "cells by time"
+// timeIndexStateName is the name of the time index for the state named "cells".
+const timeIndexStateName = "cells by time"
 
 // TestStateWithoutAnIndexGetsOne saves state with spilling disabled, so the state has no time index. It then loads the
 // state into a spilling store with memory for at most one key, and reads the keys in order of due time.
@@ -34,7 +34,7 @@ func TestStateWithoutAnIndexGetsOne(t *testing.T) {
 		for _, known := range []bool{false, true} { // whether the state has an index already
 			d = s.Open(1)
 			d.EnableSchemaMigration(func(cell string) []string { return schemas[cell] })
-			c := newCountdown(t, d)
+			c := newDueTimeTable(t, d)
 			if err := d.Load(nil, backendtest.NeverCanceled); err != nil {
 				t.Fatal(err)
 			}
@@ -58,14 +58,14 @@ func TestStateWithoutAnIndexGetsOne(t *testing.T) {
 			s.Save(t, 1<<62, false)
 			d.Schemas(func(id uint32, list []string) {
 				if id == 2 {
-					schemas[indexed] = list
+					schemas[timeIndexStateName] = list
 				}
 			})
 		}
-		if of, ok := backend.IndexedStateName(indexed, schemas[indexed]); !ok || of != "cells" {
+		if of, ok := backend.IndexedStateName(timeIndexStateName, schemas[timeIndexStateName]); !ok || of != "cells" {
 			t.Fatalf("the index belongs to %q, %t", of, ok)
 		}
-		if _, ok := backend.IndexedStateName(indexed, schemas["cells"]); ok {
+		if _, ok := backend.IndexedStateName(timeIndexStateName, schemas["cells"]); ok {
 			t.Fatal("state with such a name is mistaken for an index")
 		}
 	})

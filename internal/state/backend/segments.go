@@ -16,12 +16,12 @@ import (
 // A segment is an immutable set of entries from one window and key group, sorted by encoded key. A key's value is
 // the merge of its segment values (oldest first), its value chunks and its own value.
 //
-// Each window and key group has a segment list, stored under the group number plus segmentsBit. The list holds three
+// Each window and key group has a segment list, stored under the group number plus segmentKeyFlag. The list holds three
 // uvarints per segment: its number, block count and size. A block's key is the list's key followed by the segment
 // and block numbers, four bytes each. A block holds alternating length-prefixed keys and values.
 
-// segmentsBit is added to the key group number in the stored keys of segments. It is greater than any key group number.
-const segmentsBit = 1 << 15
+// segmentKeyFlag is added to the key group number in the stored keys of segments. It is greater than any key group number.
+const segmentKeyFlag = 1 << 15
 
 type segment struct{ number, blocks, bytes uint64 }
 
@@ -38,7 +38,7 @@ func (d *Store) minSegmentedEntries() int { return int(min(256, d.spillConfig.By
 func (d *Store) compactionFanIn() uint64 { return uint64(max(3, min(16, d.spillConfig.Bytes/4096))) }
 
 func (t *Table) segmentListKey(dst []byte, group int) []byte {
-	return t.state.appendGroupPrefix(dst, t.window, segmentsBit|group)
+	return t.state.appendGroupPrefix(dst, t.window, segmentKeyFlag|group)
 }
 
 func appendBlockNumbers(dst []byte, number, block uint64) []byte {
@@ -89,7 +89,7 @@ func cutEntry(block []byte) (key, value, rest []byte, err error) {
 // segments reads the segment list of a key group.
 func (t *Table) segments(group int) (list []segment) {
 	p, c := t.owner, t.state
-	if !t.segmented || c.failed != nil {
+	if !t.segmented || c.spillErr != nil {
 		return nil
 	}
 	var err error
@@ -122,13 +122,13 @@ func (t *Table) newSegment(group int, list []segment) segmentWriter {
 
 // add adds a key and its value to the segment. The value function appends the encoded value, whose size add returns.
 func (w *segmentWriter) add(key []byte, value func(dst []byte) ([]byte, error)) (size int, err error) {
-	to := &w.table.state.next
+	to := &w.table.state.pendingChanges
 	if w.block == nil {
 		start := to.beginKey()
 		to.bytes = appendBlockNumbers(w.table.segmentListKey(to.bytes, w.group), w.number, w.blocks)
 		to.puts = append(to.puts, putSpan{byteSpan{start, len(to.bytes)}, byteSpan{start: len(to.bytes)}})
 		w.block = &to.puts[len(to.puts)-1]
-		to.requireFormat(cellsFormat)
+		to.requireFormat(chunkedStateFormat)
 	}
 	b := append(binary.AppendUvarint(to.bytes, uint64(len(key))), key...)
 	at := len(b)
@@ -154,7 +154,7 @@ func (w *segmentWriter) closeBlock() {
 		return
 	}
 	w.blocks, w.bytes, w.block = w.blocks+1, w.bytes+uint64(w.block.value.end-w.block.value.start), nil
-	if c := w.table.state; len(c.next.full) > 0 {
+	if c := w.table.state; len(c.pendingChanges.fullBatches) > 0 {
 		c.writePendingChanges(c.name)
 	}
 }
@@ -163,7 +163,7 @@ func (w *segmentWriter) closeBlock() {
 // list and returns it.
 func (w *segmentWriter) finish(older []segment) []segment {
 	w.closeBlock()
-	list, to := append(older, w.segment), &w.table.state.next
+	list, to := append(older, w.segment), &w.table.state.pendingChanges
 	start := to.beginKey()
 	to.bytes = w.table.segmentListKey(to.bytes, w.group)
 	_ = to.put(byteSpan{start, len(to.bytes)}, func(dst []byte) ([]byte, error) {
@@ -191,12 +191,12 @@ func (t *Table) shrinkToSegments(maxBytes int64) {
 func (t *Table) evictToSegments(from Entry) {
 	p, c := t.owner, t.state
 	var toCompact []int
-	for s := newSortedIterator(t, from); c.failed == nil && s.sortNextKeyGroup(); {
-		if group := s.group(s.keys[0].i); c.compactionStart(t.writeSegment(group, s)) >= 0 {
+	for s := newSortedIterator(t, from); c.spillErr == nil && s.sortNextKeyGroup(); {
+		if group := s.keyGroupOf(s.keys[0].entry); c.compactionStart(t.writeSegment(group, s)) >= 0 {
 			toCompact = append(toCompact, group)
 		}
 	}
-	for n := Entry(t.Len()); n > from && c.failed == nil; n-- {
+	for n := Entry(t.Len()); n > from && c.spillErr == nil; n-- {
 		if c.spillConfig.Evicted++; t.valueChunkCounts != nil && t.valueChunkCounts[n-1] > 0 { // not into a segment, whose values would be merged ahead of the entry's older value chunks
 			t.spillEntryWithValueChunks(n - 1)
 			continue
@@ -204,8 +204,8 @@ func (t *Table) evictToSegments(from Entry) {
 		t.deleteStoredValue(n - 1)
 		t.unload(n - 1)
 	}
-	t.segmented, t.saved = true, true
-	if t.stored && p.drainingTable == nil {
+	t.segmented, t.mayHaveSavedEntries = true, true
+	if t.hasStoredEntries && p.drainingTable == nil {
 		p.drainingTable = t
 	}
 	c.writePendingChanges(c.name)
@@ -226,7 +226,7 @@ func (t *Table) spillEntryWithValueChunks(i Entry) {
 
 // dropSegments deletes all of the task's segments for a window.
 func (c *declaredState) dropSegments(to *Changes, w model.Window) {
-	to.deleteKeyGroups(func(dst []byte, group int) []byte { return c.appendGroupPrefix(dst, w, segmentsBit+group) }, c.lo, c.hi)
+	to.deleteKeyGroups(func(dst []byte, group int) []byte { return c.appendGroupPrefix(dst, w, segmentKeyFlag+group) }, c.lo, c.hi)
 }
 
 // writeSegment writes the sorted entries of s as a new segment, and returns the key group's updated segment list.
@@ -234,12 +234,12 @@ func (t *Table) writeSegment(group int, s *sortedIterator) []segment {
 	c, list := t.state, t.segments(group)
 	w, evicted := t.newSegment(group, list), 0
 	for _, k := range s.keys {
-		if t.valueChunkCounts != nil && t.valueChunkCounts[k.i] > 0 {
+		if t.valueChunkCounts != nil && t.valueChunkCounts[k.entry] > 0 {
 			continue
 		}
-		size, err := w.add(s.bytes[k.key.start+groupBytes:k.key.end], func(dst []byte) ([]byte, error) { return c.codec.Append(dst, t.Values, k.i) })
+		size, err := w.add(s.bytes[k.key.start+keyGroupBytes:k.key.end], func(dst []byte) ([]byte, error) { return c.codec.Append(dst, t.Values, k.entry) })
 		if err != nil {
-			c.fail(fmt.Errorf("saving %s of key %s: %w", c.name, t.keyText(k.i), err))
+			c.fail(fmt.Errorf("saving %s of key %s: %w", c.name, t.keyText(k.entry), err))
 			return nil
 		}
 		evicted += size

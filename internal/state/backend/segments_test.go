@@ -14,30 +14,30 @@ import (
 	"github.com/millrace/millrace/model/coder"
 )
 
-// counted is a spill store that counts the entries read and written.
-type counted struct {
+// ioCountingStore is a spill store that counts the entries read and written.
+type ioCountingStore struct {
 	*backendtest.State
 	reads, puts int
 }
 
-func count(s *backendtest.State, d *backend.Store) *counted {
-	c := &counted{State: s}
+func count(s *backendtest.State, d *backend.Store) *ioCountingStore {
+	c := &ioCountingStore{State: s}
 	s.Paging.Store = c
 	d.EnableSpilling(s.Paging)
 	return c
 }
 
-func (c *counted) Get(key, dst []byte) ([]byte, bool, error) {
+func (c *ioCountingStore) Get(key, dst []byte) ([]byte, bool, error) {
 	c.reads++
 	return c.State.Get(key, dst)
 }
 
-func (c *counted) Take(key, dst []byte) ([]byte, bool, error) {
+func (c *ioCountingStore) Take(key, dst []byte) ([]byte, bool, error) {
 	c.reads++
 	return c.State.Take(key, dst)
 }
 
-func (c *counted) Write(changes *backend.Changes) error {
+func (c *ioCountingStore) Write(changes *backend.Changes) error {
 	for range changes.Puts() {
 		c.puts++
 	}
@@ -176,7 +176,7 @@ func TestAKeyWithoutBytesGoesIntoSegments(t *testing.T) {
 		commit(t, s)
 		k, v := table()
 		walked := backend.OpenTable(nil, backend.Declaration{}, k, v)
-		all := unpaged()
+		all := newNonSpillingStore()
 		loaded := open(all)
 		if err := all.Load(backendtest.SortedEntries(s.Durable, nil), backendtest.NeverCanceled); err != nil || !ws.NewMerger([]model.Window{nth(0)}, 0).Next(walked) {
 			t.Fatal(err, d.Failure())
@@ -199,7 +199,7 @@ var sampleInSegments = func() listed {
 }()
 
 func TestTheStoredSampleOfSegmentsOpens(t *testing.T) {
-	saved, _ := sampleIn(t, "segments.txt")
+	saved, _ := readStoredSample(t, "segments.txt")
 	for name, l := range openSaved(saved, appended) {
 		if err := l.load(saved); err != nil {
 			t.Fatal(name, err)
@@ -209,7 +209,7 @@ func TestTheStoredSampleOfSegmentsOpens(t *testing.T) {
 }
 
 func TestABlockThatIsMissingIsAnError(t *testing.T) {
-	all, keys := sampleIn(t, "segments.txt")
+	all, keys := readStoredSample(t, "segments.txt")
 	longest := len(slices.MaxFunc(keys, func(a, b string) int { return len(a) - len(b) }))
 	for _, block := range slices.DeleteFunc(keys, func(k string) bool { return len(k) < longest }) {
 		saved := maps.Clone(all)
@@ -227,7 +227,7 @@ func TestABlockThatIsMissingIsAnError(t *testing.T) {
 }
 
 func TestSegmentsAreConvertedToOtherKeyGroups(t *testing.T) {
-	saved, _ := sampleIn(t, "segments.txt")
+	saved, _ := readStoredSample(t, "segments.txt")
 	got := map[int][]int{}
 	for index := range 2 {
 		d := backend.NewStore(func(string) uint32 { return 1 }, 2, index, 2)

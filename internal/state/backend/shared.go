@@ -45,8 +45,8 @@ type Peers interface {
 // SetPeers sets the task's peers. It must be called before any state is loaded.
 func (d *Store) SetPeers(p Peers) {
 	d.peers = p
-	for _, t := range d.shared {
-		if t.shared.keys != nil && d.spillConfig != nil {
+	for _, t := range d.sharedStates {
+		if t.shared.keyCoder != nil && d.spillConfig != nil {
 			d.spillableShared = append(d.spillableShared, t)
 		}
 	}
@@ -56,7 +56,7 @@ func (d *Store) SetPeers(p Peers) {
 // [ChunkableValue].
 type SharedKind struct {
 	// Key is the key type of the rows (the elements of the side input). If it is nil, rows are append-only unless
-	// [ReplicaTracker.RequireFullRewrite] is called.
+	// [BroadcastStateTracker.RequireFullRewrite] is called.
 	Key reflect.Type
 	// Freezes is called just before the state is frozen for a checkpoint. It is the operator's last chance to drop
 	// windows from that checkpoint.
@@ -74,7 +74,7 @@ type SharedKind struct {
 // store a value of the same type as Pack returns.
 type ChunkableValue interface {
 	// Track makes the value report its changes to c.
-	Track(c *ReplicaTracker)
+	Track(c *BroadcastStateTracker)
 	// Len is the number of entries.
 	Len() int
 	// Pack returns a "packed" value, which holds only the entries with indexes in [from, to). Unpack adds the entries of
@@ -85,19 +85,19 @@ type ChunkableValue interface {
 	Key(packed any) any
 	// Rows returns the number of rows in a packed value.
 	Rows(packed any) int
-	// Forget removes entry i from memory without reporting a deletion to the [ReplicaTracker]. The last entry moves to
+	// Forget removes entry i from memory without reporting a deletion to the [BroadcastStateTracker]. The last entry moves to
 	// index i.
 	Forget(i int)
 }
 
-// replicatedState holds the additional fields of TaskCells for shared state.
-type replicatedState struct {
+// broadcastState holds the additional fields of TaskCells for shared state.
+type broadcastState struct {
 	SharedKind
-	keys    *coder.Untyped // nil if rows have no keys
-	layout  uint64
-	loading *loadingReplica
-	seekKey []byte // key to seek to during loading, or nil
-	size    sharedSize
+	keyCoder    *coder.Untyped // nil if rows have no keys
+	layoutHash  uint64
+	chunkLoader *broadcastChunkLoader
+	seekKey     []byte // key to seek to during loading, or nil
+	size        sharedStateSize
 
 	scratchCell TaskCell // this field and the following ones are scratch space
 	key, value  []byte
@@ -110,7 +110,7 @@ func OpenBroadcastState(d *Store, decl Declaration, kind TaskKind, sharedKind Sh
 	if t.state == nil {
 		return t
 	}
-	t.shared = &replicatedState{SharedKind: sharedKind}
+	t.shared = &broadcastState{SharedKind: sharedKind}
 	if sharedKind.Key != nil {
 		keys, err := coder.ForKeyType(sharedKind.Key)
 		if err != nil {
@@ -119,9 +119,9 @@ func OpenBroadcastState(d *Store, decl Declaration, kind TaskKind, sharedKind Sh
 		}
 		h := fnv.New64a()
 		h.Write([]byte(keys.Schema().String()))
-		t.shared.keys, t.shared.layout = keys, h.Sum64()|1
+		t.shared.keyCoder, t.shared.layoutHash = keys, h.Sum64()|1
 	}
-	d.shared = append(d.shared, t)
+	d.sharedStates = append(d.sharedStates, t)
 	return t
 }
 
@@ -148,10 +148,10 @@ func (t *TaskCells) AdvanceExpiredUntil(end model.Timestamp) model.Timestamp {
 // currentEpoch returns the number of the current checkpoint interval, which began at the last Freeze.
 func (d *Store) currentEpoch() checkpointEpoch { return d.epoch &^ epochSavedBit }
 
-// A ReplicaTracker tracks how one task's value for a window differs from the saved value. A nil ReplicaTracker ignores changes.
+// A BroadcastStateTracker tracks how one task's value for a window differs from the saved value. A nil BroadcastStateTracker ignores changes.
 //
 // The value may be modified only after a call to [TaskCells.Window].
-type ReplicaTracker struct {
+type BroadcastStateTracker struct {
 	cells          *TaskCells
 	window         model.Window
 	value          ChunkableValue
@@ -159,21 +159,21 @@ type ReplicaTracker struct {
 	loading        bool // entries being added come from the stored state
 
 	// For keyed rows:
-	entries    []replicaEntry // indexed like the value's entries
-	rows       int            // total rows in entries
-	tombstones []byteSpan     // encoded saved keys that were deleted
-	bytes      []byte         // backing buffer of tombstones
-	// The checkpoints up to interval tombstonesAt include tombstones[:tombstonesSaved]. The deleted map contains the keys
+	entries      []broadcastEntry // indexed like the value's entries
+	rowCount     int              // total rows in entries
+	tombstones   []byteSpan       // encoded saved keys that were deleted
+	tombstoneBuf []byte           // backing buffer of tombstones
+	// The checkpoints up to interval tombstonesSavedEpoch include tombstones[:tombstonesSaved]. The deleted map contains the keys
 	// in tombstones[:indexed].
-	tombstonesSaved, indexed int
-	tombstonesAt             checkpointEpoch
-	deleted                  map[string]bool
+	tombstonesSaved, tombstonesIndexed int
+	tombstonesSavedEpoch               checkpointEpoch
+	deletedKeys                        map[string]bool
 
 	// For spilled keys:
-	stored                   bool
+	hasSpilledKeys           bool
 	spilledKeys, spilledRows int
 	evictCursor              int
-	fetched                  map[string]any  // entries read by Fetch, by encoded key, until they are added to the value
+	fetchedEntries           map[string]any  // entries read by Fetch, by encoded key, until they are added to the value
 	savedKeys                int             // key count at the last checkpoint
 	lastResyncEpoch          checkpointEpoch // checkpoint interval in which savedKeys was last compared with the stored key count
 
@@ -181,29 +181,29 @@ type ReplicaTracker struct {
 	savedRows, savedChunks int
 }
 
-type replicaEntry struct {
-	stamp checkpointEpoch
-	rows  uint32
+type broadcastEntry struct {
+	modifiedEpoch checkpointEpoch
+	rows          uint32
 }
 
 // RecordChange records that entry i was modified or appended, and now has the given number of rows.
-func (c *ReplicaTracker) RecordChange(i, rows int) {
+func (c *BroadcastStateTracker) RecordChange(i, rows int) {
 	if c == nil {
 		return
 	}
 	size := &c.cells.shared.size
 	if i == len(c.entries) {
-		c.entries = append(c.entries, replicaEntry{stamp: c.cells.state.currentEpoch()})
+		c.entries = append(c.entries, broadcastEntry{modifiedEpoch: c.cells.state.currentEpoch()})
 		size.entries++
 	}
 	if size.untilSample--; size.untilSample < 0 {
 		c.sampleEntrySize(i, rows)
 	}
 	e := &c.entries[i]
-	c.rows += rows - int(e.rows)
+	c.rowCount += rows - int(e.rows)
 	size.rows += int64(rows) - int64(e.rows)
 	if e.rows = uint32(rows); c.loading {
-		e.stamp = epochSavedBit
+		e.modifiedEpoch = epochSavedBit
 		return
 	}
 	c.cells.state.sharedBudget.changedRows++
@@ -212,31 +212,31 @@ func (c *ReplicaTracker) RecordChange(i, rows int) {
 
 // markDirty includes an entry in the next checkpoint. If the entry also changed in an earlier checkpoint interval, that
 // change will already have been saved when the next checkpoint is taken.
-func (c *ReplicaTracker) markDirty(e *replicaEntry) {
-	if d := c.cells.state.Store; e.stamp != d.currentEpoch() {
-		e.stamp = d.epoch
+func (c *BroadcastStateTracker) markDirty(e *broadcastEntry) {
+	if d := c.cells.state.Store; e.modifiedEpoch != d.currentEpoch() {
+		e.modifiedEpoch = d.epoch
 	}
 }
 
 // RecordDeletion records that entry i, whose key is *key, was deleted and that the last entry moved to index i.
-func (c *ReplicaTracker) RecordDeletion(i int, key any) {
+func (c *BroadcastStateTracker) RecordDeletion(i int, key any) {
 	if c == nil {
 		return
 	}
-	if c.cells.state.sharedBudget.changedRows++; c.entries[i].stamp != c.cells.state.currentEpoch() {
-		start := len(c.bytes)
-		c.bytes = c.appendKey(c.bytes, key)
-		c.tombstones = append(c.tombstones, byteSpan{start, len(c.bytes)})
+	if c.cells.state.sharedBudget.changedRows++; c.entries[i].modifiedEpoch != c.cells.state.currentEpoch() {
+		start := len(c.tombstoneBuf)
+		c.tombstoneBuf = c.appendKey(c.tombstoneBuf, key)
+		c.tombstones = append(c.tombstones, byteSpan{start, len(c.tombstoneBuf)})
 		c.cells.shared.size.tombstones++
 	}
-	if c.remove(i); i < len(c.entries) && !c.stored {
+	if c.remove(i); i < len(c.entries) && !c.hasSpilledKeys {
 		c.markDirty(&c.entries[i]) // the moved entry's position is stored with its value
 	}
 }
 
-func (c *ReplicaTracker) remove(i int) {
+func (c *BroadcastStateTracker) remove(i int) {
 	last := len(c.entries) - 1
-	c.rows -= int(c.entries[i].rows)
+	c.rowCount -= int(c.entries[i].rows)
 	c.cells.shared.size.rows -= int64(c.entries[i].rows)
 	c.cells.shared.size.entries--
 	c.entries[i] = c.entries[last]
@@ -244,14 +244,14 @@ func (c *ReplicaTracker) remove(i int) {
 }
 
 // RequireFullRewrite records that unkeyed rows changed other than by appending.
-func (c *ReplicaTracker) RequireFullRewrite() {
+func (c *BroadcastStateTracker) RequireFullRewrite() {
 	if c != nil {
 		c.hasStaleChunks, c.savedRows, c.savedChunks = c.hasStaleChunks || c.savedChunks > 1, 0, 0
 	}
 }
 
-func (c *ReplicaTracker) appendKey(dst []byte, key any) []byte {
-	dst, err := c.cells.shared.keys.Append(dst, key)
+func (c *BroadcastStateTracker) appendKey(dst []byte, key any) []byte {
+	dst, err := c.cells.shared.keyCoder.Append(dst, key)
 	if err != nil {
 		c.cells.state.recordSaveError(fmt.Errorf("saving a key of %s: %w", c.cells.state.name, err))
 	}
@@ -259,47 +259,47 @@ func (c *ReplicaTracker) appendKey(dst []byte, key any) []byte {
 }
 
 // appendKeyPrefix appends the prefix of a stored key, ending in tag.
-func (c *ReplicaTracker) appendKeyPrefix(dst []byte, tag byte) []byte {
+func (c *BroadcastStateTracker) appendKeyPrefix(dst []byte, tag byte) []byte {
 	return append(c.cells.state.appendGroupPrefix(dst, c.window, 0), tag)
 }
 
 // save saves the changes that belong to the checkpoint in progress. The value must not have changed since Freeze.
-func (c *ReplicaTracker) save() {
+func (c *BroadcastStateTracker) save() {
 	d := c.cells.state.Store
 	if c.trimTombstones(); d.savesSharedState() {
-		c.write(&d.saving)
+		c.write(&d.frozenChanges)
 	}
-	c.hasStaleChunks, c.tombstonesSaved, c.tombstonesAt, c.savedKeys = false, len(c.tombstones), d.frozen, len(c.entries)+c.spilledKeys
+	c.hasStaleChunks, c.tombstonesSaved, c.tombstonesSavedEpoch, c.savedKeys = false, len(c.tombstones), d.frozenEpoch, len(c.entries)+c.spilledKeys
 }
 
 // untrack removes a dropped window from the memory accounting.
-func (c *ReplicaTracker) untrack() {
+func (c *BroadcastStateTracker) untrack() {
 	size := &c.cells.shared.size
 	size.entries -= int64(len(c.entries))
-	size.rows -= int64(c.rows)
+	size.rows -= int64(c.rowCount)
 	size.tombstones -= int64(len(c.tombstones))
 }
 
-func (c *ReplicaTracker) write(to *Changes) {
+func (c *BroadcastStateTracker) write(to *Changes) {
 	if c.hasStaleChunks {
 		c.deleteStoredWindow(to)
 	}
-	if c.cells.shared.keys == nil {
+	if c.cells.shared.keyCoder == nil {
 		c.writeRows(to)
 		c.writeHeader(to, c.savedChunks, c.savedRows)
 		return
 	}
 	c.writeKeys(to)
-	c.writeHeader(to, len(c.entries)+c.spilledKeys, c.rows+c.spilledRows)
+	c.writeHeader(to, len(c.entries)+c.spilledKeys, c.rowCount+c.spilledRows)
 }
 
-func (c *ReplicaTracker) writeHeader(to *Changes, pieces, rows int) {
+func (c *BroadcastStateTracker) writeHeader(to *Changes, pieces, rows int) {
 	start := to.beginKey()
 	to.bytes = c.appendKeyPrefix(to.bytes, headerTag)
-	c.putChunk(to, start, c.value.Pack(0, 0), c.cells.shared.layout, uint64(pieces), uint64(rows))
+	c.putChunk(to, start, c.value.Pack(0, 0), c.cells.shared.layoutHash, uint64(pieces), uint64(rows))
 }
 
-func (c *ReplicaTracker) writeRows(to *Changes) {
+func (c *BroadcastStateTracker) writeRows(to *Changes) {
 	n := c.value.Len()
 	if c.savedChunks > 0 && n == c.savedRows {
 		return
@@ -310,15 +310,15 @@ func (c *ReplicaTracker) writeRows(to *Changes) {
 	c.savedRows, c.savedChunks = n, c.savedChunks+1
 }
 
-func (c *ReplicaTracker) writeKeys(to *Changes) {
+func (c *BroadcastStateTracker) writeKeys(to *Changes) {
 	for _, key := range c.tombstones[c.tombstonesSaved:] {
 		start := to.beginKey()
-		to.bytes = append(c.appendKeyPrefix(to.bytes, chunkTag), c.bytes[key.start:key.end]...)
+		to.bytes = append(c.appendKeyPrefix(to.bytes, chunkTag), c.tombstoneBuf[key.start:key.end]...)
 		to.deletes = append(to.deletes, byteSpan{start, len(to.bytes)})
 	}
 	d := c.cells.state.Store
 	for i, e := range c.entries {
-		if e.stamp&^epochSavedBit == d.frozen && d.err == nil {
+		if e.modifiedEpoch&^epochSavedBit == d.frozenEpoch && d.saveErr == nil {
 			packed, start := c.value.Pack(i, i+1), to.beginKey()
 			to.bytes = c.appendKey(c.appendKeyPrefix(to.bytes, chunkTag), c.value.Key(packed))
 			c.putChunk(to, start, packed, uint64(i))
@@ -327,8 +327,8 @@ func (c *ReplicaTracker) writeKeys(to *Changes) {
 }
 
 // putChunk adds a chunk to the changes. Its key is already in to.bytes[start:].
-func (c *ReplicaTracker) putChunk(to *Changes, start int, packed any, numbers ...uint64) {
-	to.requireFormat(cellsFormat)
+func (c *BroadcastStateTracker) putChunk(to *Changes, start int, packed any, numbers ...uint64) {
+	to.requireFormat(chunkedStateFormat)
 	err := to.put(byteSpan{start, len(to.bytes)}, func(dst []byte) ([]byte, error) {
 		dst = append(dst, broadcastChunkMarker)
 		for _, n := range numbers {
@@ -350,9 +350,9 @@ func (t *TaskCells) appendPacked(dst []byte, packed any) ([]byte, error) {
 }
 
 // deleteStoredWindow deletes all stored data of the window, whether it was saved whole or in chunks.
-func (c *ReplicaTracker) deleteStoredWindow(to *Changes) {
-	to.deleteKeyGroups(func(dst []byte, group int) []byte { return c.cells.state.appendGroupPrefix(dst, c.window, group) }, 0, lastGroup)
+func (c *BroadcastStateTracker) deleteStoredWindow(to *Changes) {
+	to.deleteKeyGroups(func(dst []byte, group int) []byte { return c.cells.state.appendGroupPrefix(dst, c.window, group) }, 0, keyGroupSentinel)
 }
 
-// lastGroup sorts after all key groups.
-const lastGroup = 1<<16 - 1
+// keyGroupSentinel sorts after all key groups.
+const keyGroupSentinel = 1<<16 - 1

@@ -13,15 +13,15 @@ import (
 // This file loads shared state. Every task can read both representations: chunks and whole values.
 
 // A sharedHeader is the decoded header of a stored window.
-type sharedHeader struct{ layout, chunks, rows uint64 }
+type sharedHeader struct{ layoutHash, chunks, rows uint64 }
 
-// A loadingReplica buffers the chunks of a window until all have been read, so that they can be added in position
+// A broadcastChunkLoader buffers the chunks of a window until all have been read, so that they can be added in position
 // order.
-type loadingReplica struct {
+type broadcastChunkLoader struct {
 	sharedHeader
-	state  *TaskCell
-	read   []loadedBroadcastChunk
-	values []byte
+	state        *TaskCell
+	loadedChunks []loadedBroadcastChunk
+	values       []byte
 }
 
 type loadedBroadcastChunk struct {
@@ -34,18 +34,18 @@ func (t *TaskCells) loadAll(entries Entries, checkCanceled func() error) error {
 	if err := t.state.Store.load(t, chunkSkippingIterator{entries, t.shared}, checkCanceled); err != nil {
 		return err
 	}
-	return t.wrapReadError(t.shared.loading.missingChunksError())
+	return t.wrapReadError(t.shared.chunkLoader.missingChunksError())
 }
 
 // chunkSkippingIterator is an iterator that skips the chunks of windows too large to load.
 type chunkSkippingIterator struct {
 	Entries
-	of *replicatedState
+	state *broadcastState
 }
 
 func (s chunkSkippingIterator) Next() bool {
-	if to := s.of.seekKey; to != nil {
-		s.of.seekKey = nil
+	if to := s.state.seekKey; to != nil {
+		s.state.seekKey = nil
 		return s.Seek(to)
 	}
 	return s.Entries.Next()
@@ -58,11 +58,11 @@ func (t *TaskCells) wrapReadError(err error) error {
 	return nil
 }
 
-func (l *loadingReplica) missingChunksError() error {
+func (l *broadcastChunkLoader) missingChunksError() error {
 	if l == nil {
 		return nil
 	}
-	return fmt.Errorf("window %v has only %d of its %d chunks", l.state.window, len(l.read), l.chunks)
+	return fmt.Errorf("window %v has only %d of its %d chunks", l.state.window, len(l.loadedChunks), l.chunks)
 }
 
 // loadWholeValue loads a whole value that a task without peers saved for itself. The next checkpoint saves it in chunks.
@@ -78,7 +78,7 @@ func (t *TaskCells) loadWholeValue(w model.Window, value []byte) error {
 // loadBroadcastChunk loads the header or one chunk of a window's broadcast state.
 func (t *TaskCells) loadBroadcastChunk(w model.Window, tag byte, value []byte) (err error) {
 	s := t.shared
-	switch l := s.loading; {
+	switch l := s.chunkLoader; {
 	case tag == headerTag && l != nil:
 		return l.missingChunksError()
 	case tag == headerTag:
@@ -88,28 +88,28 @@ func (t *TaskCells) loadBroadcastChunk(w model.Window, tag byte, value []byte) (
 	default:
 		var place uint64
 		value, err = decodeChunkHeader(value, &place)
-		l.read = append(l.read, loadedBroadcastChunk{place, byteSpan{len(l.values), len(l.values) + len(value)}})
+		l.loadedChunks = append(l.loadedChunks, loadedBroadcastChunk{place, byteSpan{len(l.values), len(l.values) + len(value)}})
 		l.values = append(l.values, value...)
 	}
-	switch l := s.loading; {
+	switch l := s.chunkLoader; {
 	case err != nil:
 		return err
 	case t.exceedsBudget(l):
 		c := l.state.tracker
-		c.stored, c.spilledKeys, c.spilledRows, c.savedKeys = true, int(l.chunks), int(l.rows), int(l.chunks)
+		c.hasSpilledKeys, c.spilledKeys, c.spilledRows, c.savedKeys = true, int(l.chunks), int(l.rows), int(l.chunks)
 		c.cells.state.sharedBudget.hasEvicted = true
-		s.loading, s.seekKey = nil, t.state.appendGroupPrefix(nil, w, lastGroup)
-	case uint64(len(l.read)) == l.chunks:
-		s.loading = nil
+		s.chunkLoader, s.seekKey = nil, t.state.appendGroupPrefix(nil, w, keyGroupSentinel)
+	case uint64(len(l.loadedChunks)) == l.chunks:
+		s.chunkLoader = nil
 		return t.assembleBroadcastChunks(l)
 	}
 	return nil
 }
 
 // exceedsBudget reports whether a window is spillable and, judging by the data read so far, exceeds the memory budget.
-func (t *TaskCells) exceedsBudget(l *loadingReplica) bool {
+func (t *TaskCells) exceedsBudget(l *broadcastChunkLoader) bool {
 	s := t.shared
-	if !t.canSpill() || l.layout != s.layout || l.chunks == 0 || s.Single && l.rows > l.chunks || l.rows > l.chunks*maxSpilledRows {
+	if !t.canSpill() || l.layoutHash != s.layoutHash || l.chunks == 0 || s.Single && l.rows > l.chunks || l.rows > l.chunks*maxSpilledRows {
 		return false
 	}
 	rows := max(int64(l.rows)*int64(s.RowBytes), decodedSizeFactor*int64(len(l.values)))
@@ -117,27 +117,27 @@ func (t *TaskCells) exceedsBudget(l *loadingReplica) bool {
 }
 
 func (t *TaskCells) loadHeader(w model.Window, value []byte) error {
-	l := new(loadingReplica)
-	value, err := decodeChunkHeader(value, &l.layout, &l.chunks, &l.rows)
+	l := new(broadcastChunkLoader)
+	value, err := decodeChunkHeader(value, &l.layoutHash, &l.chunks, &l.rows)
 	if err != nil {
 		return err
 	}
 	l.state, _ = t.Window(w)
-	l.state.saved, t.shared.loading = t.isSavedByOneTask(), l
+	l.state.saved, t.shared.chunkLoader = t.isSavedByOneTask(), l
 	return checkConsumed(t.state.codec.Decode(value, l.state, 0))
 }
 
 // assembleBroadcastChunks adds the loaded chunks to their value. If the key encoding has changed, the next checkpoint rewrites
 // all chunks.
-func (t *TaskCells) assembleBroadcastChunks(l *loadingReplica) error {
-	slices.SortStableFunc(l.read, func(a, b loadedBroadcastChunk) int { return cmp.Compare(a.position, b.position) })
+func (t *TaskCells) assembleBroadcastChunks(l *broadcastChunkLoader) error {
+	slices.SortStableFunc(l.loadedChunks, func(a, b loadedBroadcastChunk) int { return cmp.Compare(a.position, b.position) })
 	c := l.state.tracker
-	kept := c != nil && l.layout == t.shared.layout
+	kept := c != nil && l.layoutHash == t.shared.layoutHash
 	if c != nil {
 		c.hasStaleChunks, c.loading = !kept, kept
 		defer func() { c.loading = false }()
 	}
-	for i, p := range l.read {
+	for i, p := range l.loadedChunks {
 		if err := checkConsumed(t.state.codec.Decode(l.values[p.value.start:p.value.end], l.state, 0)); err != nil {
 			return err
 		}
@@ -148,8 +148,8 @@ func (t *TaskCells) assembleBroadcastChunks(l *loadingReplica) error {
 	if kept {
 		c.savedKeys = len(c.entries)
 	}
-	if kept && t.shared.keys == nil {
-		c.savedRows, c.savedChunks = c.value.Len(), len(l.read)
+	if kept && t.shared.keyCoder == nil {
+		c.savedRows, c.savedChunks = c.value.Len(), len(l.loadedChunks)
 	}
 	return nil
 }

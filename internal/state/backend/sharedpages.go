@@ -17,13 +17,13 @@ import (
 // A pageTableRef identifies a table that has records in the shared pages. The key of each such record starts with the
 // number field. A pageTableRef outlives its dropped table until the table's records are purged.
 type pageTableRef struct {
-	number    int
-	owner     *spillableWindows
-	table     *Table // nil after the table is dropped
-	window    model.Window
-	droppedIn checkpointEpoch // checkpoint interval in which the table was dropped; the preceding checkpoint still saves its records
-	pattern   deltaBase
-	bytes     int64 // total size of the table's compressed records
+	tableID        int
+	owner          *spillableWindows
+	table          *Table // nil after the table is dropped
+	window         model.Window
+	droppedEpoch   checkpointEpoch // checkpoint interval in which the table was dropped; the preceding checkpoint still saves its records
+	referenceValue deltaBase
+	bytes          int64 // total size of the table's compressed records
 }
 
 // pageTableRefBytes is the approximate overhead of a pageTableRef, excluding its records.
@@ -31,9 +31,9 @@ const pageTableRefBytes = 128
 
 // sharedPages holds the compressed entries of all window tables in a task.
 type sharedPages struct {
-	pages       compressedPages
-	tableRefs   []*pageTableRef // indexed by number; nil for unused numbers
-	freeNumbers []int
+	pages        compressedPages
+	tableRefs    []*pageTableRef // indexed by number; nil for unused numbers
+	freeTableIDs []int
 	// liveBytes is the size of the records of existing tables. deadBytes is the size of the other records and their
 	// pageTableRefs.
 	liveBytes, deadBytes int64
@@ -49,15 +49,15 @@ func (t *Table) hasCompressedEntries() bool { return t.pageRef != nil && t.pageR
 
 // hash derives a record's hash from its key's hash.
 func (o *pageTableRef) hash(hash uint64) uint64 {
-	return nonzeroHash(hash) + uint64(o.number)*0xD6E8FEB86659FD93
+	return nonzeroHash(hash) + uint64(o.tableID)*0xD6E8FEB86659FD93
 }
 
 // registerTable creates the pageTableRef of t. The table's compressed values will be delta-encoded against value.
 func (r *sharedPages) registerTable(t *Table, value []byte) {
-	t.pageRef = &pageTableRef{number: len(r.tableRefs), owner: t.owner, table: t, window: t.window, pattern: slices.Clone(value)}
-	if n := len(r.freeNumbers); n > 0 {
-		t.pageRef.number, r.freeNumbers = r.freeNumbers[n-1], r.freeNumbers[:n-1]
-		r.tableRefs[t.pageRef.number] = t.pageRef
+	t.pageRef = &pageTableRef{tableID: len(r.tableRefs), owner: t.owner, table: t, window: t.window, referenceValue: slices.Clone(value)}
+	if n := len(r.freeTableIDs); n > 0 {
+		t.pageRef.tableID, r.freeTableIDs = r.freeTableIDs[n-1], r.freeTableIDs[:n-1]
+		r.tableRefs[t.pageRef.tableID] = t.pageRef
 	} else {
 		r.tableRefs = append(r.tableRefs, t.pageRef)
 	}
@@ -72,7 +72,7 @@ func (r *sharedPages) splitRecordKey(key []byte) (*pageTableRef, []byte) {
 // recordKey builds the record key for *key in the scratch buffer.
 func (t *Table) recordKey(key any) (err error) {
 	p := t.owner
-	p.key, err = t.state.keys.Append(binary.AppendUvarint(p.key[:0], uint64(t.pageRef.number)), key)
+	p.key, err = t.state.keyCoder.Append(binary.AppendUvarint(p.key[:0], uint64(t.pageRef.tableID)), key)
 	return err
 }
 
@@ -82,7 +82,7 @@ func (t *Table) tryCompress(i Entry) (size int64, stored bool) {
 	p, d := t.owner, t.state.Store
 	// Do not try to compress if the table's values are mostly large. A value that proves too large is encoded twice:
 	// here, and again when it is spilled.
-	if !p.hasListValues() || d.budget.pagesBudget == 0 || t.values > 4*maxRecordBytes*int64(t.Len()) || t.listBytes(i) > 2*maxRecordBytes {
+	if !p.hasListValues() || d.budget.pagesBudget == 0 || t.tableValueBytes > 4*maxRecordBytes*int64(t.Len()) || t.listBytes(i) > 2*maxRecordBytes {
 		return 0, false
 	}
 	if t.pageRef == nil && t.valueChunkCounts[i] > 0 { // a table's first compressed value is the base for delta encoding, and this one would be a poor base
@@ -103,7 +103,7 @@ func (t *Table) tryCompress(i Entry) (size int64, stored bool) {
 	if t.recordKey(t.Keys.Key(i)) != nil || len(p.key) >= r.pages.maxRecordLen() {
 		return 0, false
 	}
-	r.record = t.pageRef.pattern.appendDelta(beginRecord(r.record[:0], p.key, t.entryEpochs[i], NotDue, NotDue, 0), value, 0, &r.pages.shapes)
+	r.record = t.pageRef.referenceValue.appendDelta(beginRecord(r.record[:0], p.key, t.entryEpochs[i], NotDue, NotDue, 0), value, 0, &r.pages.stepListCache)
 	if len(r.record) > r.pages.maxRecordLen() || !r.pages.put(t.pageRef.hash(t.hash(i)), r.record, d.budget.pagesBudget) {
 		return 0, false
 	}
@@ -138,7 +138,7 @@ func (t *Table) hasCompressedRecord(hash uint64, key any) bool {
 }
 
 func (o *pageTableRef) appendValue(dst []byte, r compressedRecord) []byte {
-	return o.pattern.appendValue(dst, r[len(r.key())+2:], 0, &o.owner.state.budget.pages.shapes)
+	return o.referenceValue.appendValue(dst, r[len(r.key())+2:], 0, &o.owner.state.budget.pages.stepListCache)
 }
 
 // decompress moves the value of the new entry i out of the compressed pages, and reports whether the key had a record
@@ -171,7 +171,7 @@ func (r *sharedPages) recordRemoved(o *pageTableRef, rec compressedRecord) {
 
 // untrack marks the records of a dropped table as dead.
 func (r *sharedPages) untrack(o *pageTableRef) {
-	o.table, o.droppedIn = nil, o.owner.state.epoch
+	o.table, o.droppedEpoch = nil, o.owner.state.epoch
 	r.liveBytes, r.deadBytes = r.liveBytes-o.bytes, r.deadBytes+o.bytes+pageTableRefBytes
 	if o.bytes == 0 {
 		r.releaseTableRef(o)
@@ -179,7 +179,7 @@ func (r *sharedPages) untrack(o *pageTableRef) {
 }
 
 func (r *sharedPages) releaseTableRef(o *pageTableRef) {
-	r.tableRefs[o.number], r.freeNumbers, r.deadBytes = nil, append(r.freeNumbers, o.number), r.deadBytes-pageTableRefBytes
+	r.tableRefs[o.tableID], r.freeTableIDs, r.deadBytes = nil, append(r.freeTableIDs, o.tableID), r.deadBytes-pageTableRefBytes
 }
 
 // purgeDroppedTables incrementally removes the records of dropped tables once enough have accumulated. No checkpoint
@@ -230,14 +230,14 @@ func (r *sharedPages) spill(rec compressedRecord) {
 		return
 	}
 	d, hash := o.owner.state.Store, o.keyHash(key)
-	if d.failed != nil {
+	if d.spillErr != nil {
 		return
 	}
 	if rec.epoch()&^entrySavedBit != 0 {
-		o.write(rec, key, hash, &d.next)
+		o.write(rec, key, hash, &d.pendingChanges)
 	}
 	o.table.recordEvicted(hash)
-	if len(d.next.full) > 0 {
+	if len(d.pendingChanges.fullBatches) > 0 {
 		d.writePendingChanges(o.owner.state.name)
 	}
 }
@@ -245,12 +245,12 @@ func (r *sharedPages) spill(rec compressedRecord) {
 // write decompresses a record and adds it to the changes c.
 func (o *pageTableRef) write(rec compressedRecord, key []byte, hash uint64, c *Changes) {
 	cell, start := o.owner.state, c.beginKey()
-	c.bytes = append(cell.appendGroupPrefix(c.bytes, o.window, KeyGroup(hash, cell.groups)), key...)
+	c.bytes = append(cell.appendGroupPrefix(c.bytes, o.window, KeyGroup(hash, cell.keyGroupCount)), key...)
 	mid := len(c.bytes)
 	c.bytes = o.appendValue(c.bytes, rec)
 	c.puts = append(c.puts, putSpan{byteSpan{start, mid}, byteSpan{mid, len(c.bytes)}})
 	if rec.markWritten(); o.table != nil {
-		o.table.saved = true
+		o.table.mayHaveSavedEntries = true
 	}
 }
 
@@ -258,8 +258,8 @@ func (o *pageTableRef) write(rec compressedRecord, key []byte, hash uint64, c *C
 // checkpoint began. The budget argument is the approximate number of records to save.
 func (r *sharedPages) save(d *Store, budget int) (spent int) {
 	return r.frozenWriter.save(d, &r.pages, budget, func(rec compressedRecord, c *Changes) {
-		if o, key := r.splitRecordKey(rec.key()); o.table != nil || o.droppedIn == d.epoch {
-			if hash := o.keyHash(key); d.failed == nil {
+		if o, key := r.splitRecordKey(rec.key()); o.table != nil || o.droppedEpoch == d.epoch {
+			if hash := o.keyHash(key); d.spillErr == nil {
 				o.write(rec, key, hash, c)
 			}
 		}

@@ -21,7 +21,7 @@ func (l *lists) wantByKey(t interface{ Fatalf(string, ...any) }, all listed, win
 		var got []int
 		w, k := nth(n/keys), n%keys
 		if of := l.Lookup(w); of != nil {
-			got = lookAt(of, k)
+			got = lookupListValues(of, k)
 		}
 		if !slices.Equal(got, all[w][k]) || l.store.Failure() != nil {
 			t.Fatalf("key %d of %v has %v (%v), want %v", k, w, got, l.store.Failure(), all[w][k])
@@ -66,7 +66,7 @@ func TestCompressedWindowsKeepEachValue(t *testing.T) {
 					frozen = now.clone()
 				}
 				save(t)
-				all := openLists(unpaged(), byKey)
+				all := openLists(newNonSpillingStore(), byKey)
 				if err := all.load(s.Durable); err != nil {
 					t.Fatal(err)
 				}
@@ -145,10 +145,10 @@ func TestACheckpointHasTheCompressedKeysOfAWindowThatIsDroppedMeanwhile(t *testi
 	l.Drop(nth(0))
 	l.store.EvictExcessWindows()
 	s.Save(t, 1<<30, false)
-	before := openLists(unpaged(), byKey)
+	before := openLists(newNonSpillingStore(), byKey)
 	err := before.load(s.Durable)
 	commit(t, s)
-	after := openLists(unpaged(), byKey)
+	after := openLists(newNonSpillingStore(), byKey)
 	if err := errors.Join(err, after.load(s.Durable)); err != nil {
 		t.Fatal(err)
 	}
@@ -163,7 +163,7 @@ func TestMostKeysThatAWindowLacksNeedNoRead(t *testing.T) {
 	l := openLists(s.Open(1<<18), readBack)
 	l.fill(listed{}, nth(0), keys)
 	for k := range keys {
-		lookAt(l.Lookup(nth(0)), keys+k)
+		lookupListValues(l.Lookup(nth(0)), keys+k)
 	}
 	if s.Paging.Evicted < keys/2 || s.Reads > 2*keys/10 {
 		t.Errorf("with %d keys on the disk, %d other keys took %d reads", s.Paging.Evicted, 2*keys, s.Reads)

@@ -14,22 +14,22 @@ import (
 
 // A sharedBudget enforces a task's memory limit for shared state.
 type sharedBudget struct {
-	durable         checkpointEpoch // last committed checkpoint interval, as of the last EvictExcessShared
-	raisedThreshold int64           // raised eviction threshold, if the last eviction could not free enough
-	needsCheckpoint bool
-	hasEvicted      bool         // some key has been evicted
-	changedRows     int64        // rows added or removed since the last Freeze
-	fetched         []fetchedKey // keys fetched since the last EvictExcessShared
-	bytes           int64        // estimated memory use of the fetched keys
+	lastCommittedEpoch      checkpointEpoch // last committed checkpoint interval, as of the last EvictExcessShared
+	raisedEvictionThreshold int64           // raised eviction threshold, if the last eviction could not free enough
+	needsCheckpoint         bool
+	hasEvicted              bool         // some key has been evicted
+	changedRows             int64        // rows added or removed since the last Freeze
+	fetchedKeys             []fetchedKey // keys fetched since the last EvictExcessShared
+	bytes                   int64        // estimated memory use of the fetched keys
 }
 
 type fetchedKey struct {
-	into   *ReplicaTracker
-	packed any
+	tracker *BroadcastStateTracker
+	packed  any
 }
 
-// A sharedSize holds the counts from which the memory use of a shared state is estimated, summed over all windows.
-type sharedSize struct {
+// A sharedStateSize holds the counts from which the memory use of a shared state is estimated, summed over all windows.
+type sharedStateSize struct {
 	entries, rows, tombstones int64
 	meanRowBytes              float64 // the mean size of a row
 	samples, untilSample      int
@@ -61,11 +61,11 @@ func (d *Store) lastCommittedEpoch() checkpointEpoch {
 }
 
 func (t *TaskCells) canSpill() bool {
-	return t.isSavedByOneTask() && t.shared.keys != nil && t.state.IsSpillable()
+	return t.isSavedByOneTask() && t.shared.keyCoder != nil && t.state.IsSpillable()
 }
 
 // bytesOf estimates the in-memory size of the given numbers of keys and rows.
-func (s *replicatedState) bytesOf(entries, rows int64) int64 {
+func (s *broadcastState) bytesOf(entries, rows int64) int64 {
 	row := max(float64(s.RowBytes), decodedSizeFactor*s.size.meanRowBytes)
 	return gcOverheadFactor * (entries*(sharedEntryBytes+int64(s.Key.Size())) + int64(float64(rows)*row))
 }
@@ -80,10 +80,10 @@ func (d *Store) sharedStateBytes() (n int64) {
 
 // sampleEntrySize measures an entry. The interval to the next sample grows with the entry's size. Errors are ignored
 // here and surface at the next checkpoint.
-func (c *ReplicaTracker) sampleEntrySize(i, rows int) {
+func (c *BroadcastStateTracker) sampleEntrySize(i, rows int) {
 	size := &c.cells.shared.size
 	size.samples++
-	size.untilSample = max(min(size.samples, sampleEvery), sampleCost*rows)
+	size.untilSample = max(min(size.samples, minSizeSampleInterval), sampleGrowthFactor*rows)
 	if c.cells.canSpill() {
 		b, _ := c.cells.appendPacked(nil, c.value.Pack(i, i+1))
 		size.meanRowBytes += (float64(len(b))/float64(max(1, rows)) - size.meanRowBytes) / float64(min(size.samples, movingAverageSamples))
@@ -96,35 +96,35 @@ func (d *Store) NeedsCheckpointToEvict() bool {
 	return d.sharedBudget.needsCheckpoint && !d.commitPending
 }
 
-// EvictExcessShared adds the keys read by [ReplicaTracker.Fetch] to memory, and then evicts keys if the broadcast state
+// EvictExcessShared adds the keys read by [BroadcastStateTracker.Fetch] to memory, and then evicts keys if the broadcast state
 // exceeds the memory budget. Call it after user code has read the state and before the state changes, never while user
 // code is using it.
 func (d *Store) EvictExcessShared() {
-	if len(d.spillableShared) == 0 || !d.IsSpillable() || d.failed != nil {
+	if len(d.spillableShared) == 0 || !d.IsSpillable() || d.spillErr != nil {
 		return
 	}
 	r := &d.sharedBudget
-	for _, f := range r.fetched {
-		f.into.fetched = nil
-		f.into.addLoadedEntry(f.packed)
+	for _, f := range r.fetchedKeys {
+		f.tracker.fetchedEntries = nil
+		f.tracker.addLoadedEntry(f.packed)
 	}
-	clear(r.fetched)
-	r.fetched, r.bytes = r.fetched[:0], 0
-	if r.durable != d.lastCommittedEpoch() {
-		r.durable, r.raisedThreshold, r.needsCheckpoint = d.lastCommittedEpoch(), 0, false
-		d.forEachReplica((*ReplicaTracker).dropCommittedTombstones)
+	clear(r.fetchedKeys)
+	r.fetchedKeys, r.bytes = r.fetchedKeys[:0], 0
+	if r.lastCommittedEpoch != d.lastCommittedEpoch() {
+		r.lastCommittedEpoch, r.raisedEvictionThreshold, r.needsCheckpoint = d.lastCommittedEpoch(), 0, false
+		d.forEachBroadcastTracker((*BroadcastStateTracker).dropCommittedTombstones)
 	}
 	n, budget := d.sharedStateBytes(), d.spillConfig.Bytes
-	r.raisedThreshold = min(r.raisedThreshold, n+max(n, budget)/8) // lower the threshold if memory use fell, as when windows are dropped
-	if n > max(budget, r.raisedThreshold) {
+	r.raisedEvictionThreshold = min(r.raisedEvictionThreshold, n+max(n, budget)/8) // lower the threshold if memory use fell, as when windows are dropped
+	if n > max(budget, r.raisedEvictionThreshold) {
 		d.evictSharedState(n, budget-budget/8)
 		n = d.sharedStateBytes()
-		r.raisedThreshold = n + max(n, budget)/8
+		r.raisedEvictionThreshold = n + max(n, budget)/8
 	}
 	d.spillConfig.Resident = n
 }
 
-func (d *Store) forEachReplica(visit func(c *ReplicaTracker)) {
+func (d *Store) forEachBroadcastTracker(visit func(c *BroadcastStateTracker)) {
 	for _, t := range d.spillableShared {
 		for c := t.oldest; c != nil; c = c.newer {
 			visit(c.tracker)
@@ -136,10 +136,10 @@ func (d *Store) forEachReplica(visit func(c *ReplicaTracker)) {
 // possible, every window gives up the same fraction of its size.
 func (d *Store) evictSharedState(n, maxBytes int64) {
 	share := float64(n-maxBytes) / float64(n)
-	d.forEachReplica(func(c *ReplicaTracker) {
-		c.evict(int64(share * float64(c.cells.shared.bytesOf(int64(len(c.entries)), int64(c.rows)))))
+	d.forEachBroadcastTracker(func(c *BroadcastStateTracker) {
+		c.evict(int64(share * float64(c.cells.shared.bytesOf(int64(len(c.entries)), int64(c.rowCount)))))
 	})
-	d.forEachReplica(func(c *ReplicaTracker) {
+	d.forEachBroadcastTracker(func(c *BroadcastStateTracker) {
 		c.evict(d.sharedStateBytes() - maxBytes)
 		c.resyncKeyCount()
 	})
@@ -151,10 +151,10 @@ func (d *Store) evictSharedState(n, maxBytes int64) {
 // trigger checkpoints continuously.
 func (d *Store) shouldCheckpointToEvict(bytes int64) bool {
 	var changed, largest, rows int64
-	d.forEachReplica(func(c *ReplicaTracker) {
+	d.forEachBroadcastTracker(func(c *BroadcastStateTracker) {
 		changed += int64(len(c.tombstones)) * tombstoneBytes
 		for _, e := range c.entries {
-			if size := c.cells.shared.bytesOf(1, int64(e.rows)); e.stamp&^epochSavedBit > d.lastCommittedEpoch() {
+			if size := c.cells.shared.bytesOf(1, int64(e.rows)); e.modifiedEpoch&^epochSavedBit > d.lastCommittedEpoch() {
 				if rows += int64(e.rows); e.rows <= maxSpilledRows {
 					changed, largest = changed+size, max(largest, size)
 				}
@@ -167,7 +167,7 @@ func (d *Store) shouldCheckpointToEvict(bytes int64) bool {
 // evict evicts about n bytes of clean keys in round-robin order. It cannot use LRU order, because lookups may run
 // concurrently and therefore do not record when a key was used. The newest entry moves into each freed position, so it
 // is not considered until the next pass.
-func (c *ReplicaTracker) evict(n int64) {
+func (c *BroadcastStateTracker) evict(n int64) {
 	for left := len(c.entries); left > 0 && n > 0; left-- {
 		c.evictCursor = (c.evictCursor + 1) % len(c.entries)
 		n -= c.evictEntry(c.evictCursor)
@@ -177,37 +177,37 @@ func (c *ReplicaTracker) evict(n int64) {
 	}
 }
 
-func (c *ReplicaTracker) evictEntry(i int) (freed int64) {
+func (c *BroadcastStateTracker) evictEntry(i int) (freed int64) {
 	s, d, e := c.cells.shared, c.cells.state.Store, c.entries[i]
-	if e.stamp&^epochSavedBit > d.lastCommittedEpoch() || s.Single && e.rows > 1 || e.rows > maxSpilledRows {
+	if e.modifiedEpoch&^epochSavedBit > d.lastCommittedEpoch() || s.Single && e.rows > 1 || e.rows > maxSpilledRows {
 		return 0
 	}
 	c.value.Forget(i)
 	c.remove(i)
-	c.stored, c.spilledKeys, c.spilledRows = true, c.spilledKeys+1, c.spilledRows+int(e.rows)
+	c.hasSpilledKeys, c.spilledKeys, c.spilledRows = true, c.spilledKeys+1, c.spilledRows+int(e.rows)
 	d.sharedBudget.hasEvicted = true
 	d.spillConfig.Evicted++
 	return s.bytesOf(1, int64(e.rows))
 }
 
 // addLoadedEntry adds an entry loaded from the spill store.
-func (c *ReplicaTracker) addLoadedEntry(packed any) {
-	rows := c.rows
+func (c *BroadcastStateTracker) addLoadedEntry(packed any) {
+	rows := c.rowCount
 	c.loading = true
 	c.value.Unpack(packed)
 	c.loading = false
 	c.spilledKeys--
-	c.spilledRows -= c.rows - rows
+	c.spilledRows -= c.rowCount - rows
 }
 
 // dropCommittedTombstones drops the tombstones that a committed checkpoint has applied.
-func (c *ReplicaTracker) dropCommittedTombstones() {
+func (c *BroadcastStateTracker) dropCommittedTombstones() {
 	c.trimTombstones()
 	c.resyncKeyCount()
 }
 
-func (c *ReplicaTracker) trimTombstones() {
-	if c.tombstonesSaved == 0 || c.tombstonesAt > c.cells.state.lastCommittedEpoch() {
+func (c *BroadcastStateTracker) trimTombstones() {
+	if c.tombstonesSaved == 0 || c.tombstonesSavedEpoch > c.cells.state.lastCommittedEpoch() {
 		return
 	}
 	cut := c.tombstones[c.tombstonesSaved-1].end
@@ -216,32 +216,32 @@ func (c *ReplicaTracker) trimTombstones() {
 		rest = append(rest, byteSpan{key.start - cut, key.end - cut})
 	}
 	c.cells.shared.size.tombstones -= int64(c.tombstonesSaved)
-	c.tombstones, c.bytes, c.tombstonesSaved, c.deleted, c.indexed = rest, bytes.Clone(c.bytes[cut:]), 0, nil, 0
+	c.tombstones, c.tombstoneBuf, c.tombstonesSaved, c.deletedKeys, c.tombstonesIndexed = rest, bytes.Clone(c.tombstoneBuf[cut:]), 0, nil, 0
 }
 
 // isDeleted reports whether an encoded key has a tombstone. The spill store may still contain the key.
-func (c *ReplicaTracker) isDeleted(key []byte) bool {
-	if c.deleted == nil && len(c.tombstones) > 0 {
-		c.deleted = map[string]bool{}
+func (c *BroadcastStateTracker) isDeleted(key []byte) bool {
+	if c.deletedKeys == nil && len(c.tombstones) > 0 {
+		c.deletedKeys = map[string]bool{}
 	}
-	for ; c.indexed < len(c.tombstones); c.indexed++ {
-		c.deleted[string(c.bytes[c.tombstones[c.indexed].start:c.tombstones[c.indexed].end])] = true
+	for ; c.tombstonesIndexed < len(c.tombstones); c.tombstonesIndexed++ {
+		c.deletedKeys[string(c.tombstoneBuf[c.tombstones[c.tombstonesIndexed].start:c.tombstones[c.tombstonesIndexed].end])] = true
 	}
-	return c.deleted[string(key)]
+	return c.deletedKeys[string(key)]
 }
 
 // resyncKeyCount recounts the keys if the stored copy of the broadcast state has a different number of keys than this
 // task's copy. The counts can differ because a row may be late for one task but on time for another.
-func (c *ReplicaTracker) resyncKeyCount() {
+func (c *BroadcastStateTracker) resyncKeyCount() {
 	d := c.cells.state.Store
-	if !c.stored || d.savesSharedState() || d.commitPending || c.lastResyncEpoch == d.currentEpoch() {
+	if !c.hasSpilledKeys || d.savesSharedState() || d.commitPending || c.lastResyncEpoch == d.currentEpoch() {
 		return
 	}
 	c.lastResyncEpoch = d.currentEpoch()
 	var head sharedHeader
 	value, found, err := d.spillConfig.Store.Get(c.appendKeyPrefix(nil, headerTag), nil)
 	if err == nil && found {
-		_, err = decodeChunkHeader(value, &head.layout, &head.chunks)
+		_, err = decodeChunkHeader(value, &head.layoutHash, &head.chunks)
 	}
 	if c.recordIfError(err) || int(head.chunks) == c.savedKeys {
 		return
@@ -270,12 +270,12 @@ func (d *Store) ConcurrentFailure() error {
 func (d *Store) failureWithLock() error {
 	d.peers.Lock()
 	defer d.peers.Unlock()
-	return d.failed
+	return d.spillErr
 }
 
 // recordIfError records err in the store and reports whether it is non-nil. It must not touch the task, because it may
 // run in a user goroutine.
-func (c *ReplicaTracker) recordIfError(err error) bool {
+func (c *BroadcastStateTracker) recordIfError(err error) bool {
 	if err != nil {
 		c.cells.state.fail(c.cells.wrapReadError(err))
 	}
@@ -283,10 +283,10 @@ func (c *ReplicaTracker) recordIfError(err error) bool {
 }
 
 // HasSpilledKeys reports whether any keys may be spilled.
-func (c *ReplicaTracker) HasSpilledKeys() bool { return c != nil && c.stored }
+func (c *BroadcastStateTracker) HasSpilledKeys() bool { return c != nil && c.hasSpilledKeys }
 
 // SpilledKeys returns the number of spilled keys.
-func (c *ReplicaTracker) SpilledKeys() int {
+func (c *BroadcastStateTracker) SpilledKeys() int {
 	if c == nil {
 		return 0
 	}
@@ -295,7 +295,7 @@ func (c *ReplicaTracker) SpilledKeys() int {
 
 // LoadKey loads a spilled key and its rows into the in-memory value, so that they can be modified. It reports whether
 // the key was found.
-func (c *ReplicaTracker) LoadKey(key any) (found bool) {
+func (c *BroadcastStateTracker) LoadKey(key any) (found bool) {
 	if c.loading {
 		return false
 	}
@@ -306,45 +306,45 @@ func (c *ReplicaTracker) LoadKey(key any) (found bool) {
 	return packed != nil
 }
 
-// Fetch reads a spilled key and its rows, in the form that [ChunkableValue.Pack] returns, or returns nil if the key is
+// FetchSpilledEntry reads a spilled key and its rows, in the form that [ChunkableValue.Pack] returns, or returns nil if the key is
 // not stored. It does not modify the in-memory value and is safe for concurrent use.
-func (c *ReplicaTracker) Fetch(key any) (packed any) {
+func (c *BroadcastStateTracker) FetchSpilledEntry(key any) (packed any) {
 	d := c.cells.state.Store
 	d.peers.Lock()
 	defer d.peers.Unlock()
 	encoded := c.encodeKey(key)
-	if packed = c.fetched[string(encoded)]; packed != nil {
+	if packed = c.fetchedEntries[string(encoded)]; packed != nil {
 		return packed
 	}
 	packed, size := c.read(encoded)
 	if r := &d.sharedBudget; packed != nil && (r.bytes <= d.spillConfig.Bytes/8 || c.value.Rows(packed) > maxSpilledRows) {
-		if c.fetched == nil {
-			c.fetched = map[string]any{}
+		if c.fetchedEntries == nil {
+			c.fetchedEntries = map[string]any{}
 		}
-		c.fetched[string(encoded)] = packed
-		r.fetched = append(r.fetched, fetchedKey{c, packed})
+		c.fetchedEntries[string(encoded)] = packed
+		r.fetchedKeys = append(r.fetchedKeys, fetchedKey{c, packed})
 		r.bytes += c.cells.shared.bytesOf(1, 1) + gcOverheadFactor*decodedSizeFactor*int64(size)
 	}
 	return packed
 }
 
 // chunkKeyOffset is the offset of the encoded key within a chunk's stored key.
-const chunkKeyOffset = idBytes + windowBytes + groupBytes + 1
+const chunkKeyOffset = stateIDBytes + windowBytes + keyGroupBytes + 1
 
 // encodeKey builds a key's stored key in the scratch buffer and returns the suffix that encodes the key itself.
-func (c *ReplicaTracker) encodeKey(key any) []byte {
+func (c *BroadcastStateTracker) encodeKey(key any) []byte {
 	s := c.cells.shared
 	var err error
-	s.key, err = s.keys.Append(c.appendKeyPrefix(s.key[:0], chunkTag), key)
+	s.key, err = s.keyCoder.Append(c.appendKeyPrefix(s.key[:0], chunkTag), key)
 	if c.recordIfError(err) {
 		return nil
 	}
 	return s.key[chunkKeyOffset:]
 }
 
-func (c *ReplicaTracker) read(encoded []byte) (packed any, size int) {
+func (c *BroadcastStateTracker) read(encoded []byte) (packed any, size int) {
 	s, d := c.cells.shared, c.cells.state.Store
-	if d.failed != nil || c.isDeleted(encoded) {
+	if d.spillErr != nil || c.isDeleted(encoded) {
 		return nil, 0
 	}
 	value, found, err := d.spillConfig.Store.Get(s.key, s.value[:0])
@@ -359,7 +359,7 @@ func (c *ReplicaTracker) read(encoded []byte) (packed any, size int) {
 
 // decode decodes a chunk, returning nil on failure. It recovers from panics in the user's decoder, so that they are
 // not attributed to the current element.
-func (c *ReplicaTracker) decode(value []byte) (packed any) {
+func (c *BroadcastStateTracker) decode(value []byte) (packed any) {
 	defer func() {
 		if r := recover(); r != nil {
 			c.recordIfError(fmt.Errorf("panic: %v", r))
@@ -379,57 +379,57 @@ func (c *ReplicaTracker) decode(value []byte) (packed any) {
 	return packed
 }
 
-// A Scan iterates over the stored keys that were not deleted. If a key is also in memory, the in-memory value takes
+// A SpilledKeyIterator iterates over the stored keys that were not deleted. If a key is also in memory, the in-memory value takes
 // precedence. A Scan holds no spill store resources between calls and need not be closed.
-type Scan struct {
+type SpilledKeyIterator struct {
 	// Packed is the current key and its rows, in the form that [ChunkableValue.Pack] returns.
 	Packed any
 
-	tracker *ReplicaTracker
-	from    []byte // nil at the end
-	ahead   []any
+	tracker      *BroadcastStateTracker
+	resumeKey    []byte // nil at the end
+	readAheadBuf []any
 }
 
 // Scan starts a Scan, or returns nil if no keys are spilled. Like Fetch, it is safe for concurrent use.
-func (c *ReplicaTracker) Scan() *Scan {
+func (c *BroadcastStateTracker) Scan() *SpilledKeyIterator {
 	if !c.HasSpilledKeys() {
 		return nil
 	}
-	return &Scan{tracker: c, from: c.appendKeyPrefix(nil, chunkTag)}
+	return &SpilledKeyIterator{tracker: c, resumeKey: c.appendKeyPrefix(nil, chunkTag)}
 }
 
 // Next advances to the next entry and reports whether there is one.
-func (s *Scan) Next() bool {
+func (s *SpilledKeyIterator) Next() bool {
 	if s == nil {
 		return false
 	}
-	if len(s.ahead) == 0 && s.from != nil {
+	if len(s.readAheadBuf) == 0 && s.resumeKey != nil {
 		s.readAhead()
 	}
-	if len(s.ahead) == 0 {
+	if len(s.readAheadBuf) == 0 {
 		return false
 	}
-	s.Packed, s.ahead = s.ahead[0], s.ahead[1:]
+	s.Packed, s.readAheadBuf = s.readAheadBuf[0], s.readAheadBuf[1:]
 	return true
 }
 
-func (s *Scan) readAhead() {
+func (s *SpilledKeyIterator) readAhead() {
 	c, d := s.tracker, s.tracker.cells.state.Store
 	d.peers.Lock()
 	defer d.peers.Unlock()
-	entries, failed := d.spillConfig.Store.Scan(s.from, c.appendKeyPrefix(nil, chunkTag+1))
-	s.from = nil
+	entries, failed := d.spillConfig.Store.Scan(s.resumeKey, c.appendKeyPrefix(nil, chunkTag+1))
+	s.resumeKey = nil
 	size := int64(0)
 	for key, value := range entries {
-		if len(s.ahead) == scanBatchSize || size > min(batchBytes, d.spillConfig.Bytes/64) {
-			s.from = bytes.Clone(key)
+		if len(s.readAheadBuf) == scanBatchSize || size > min(batchBytes, d.spillConfig.Bytes/64) {
+			s.resumeKey = bytes.Clone(key)
 			break
 		}
 		if !c.isDeleted(key[chunkKeyOffset:]) {
-			s.ahead, size = append(s.ahead, c.decode(value)), size+int64(len(value))
+			s.readAheadBuf, size = append(s.readAheadBuf, c.decode(value)), size+int64(len(value))
 		}
 	}
-	if c.recordIfError(failed()); d.failed != nil {
-		s.from, s.ahead = nil, nil
+	if c.recordIfError(failed()); d.spillErr != nil {
+		s.resumeKey, s.readAheadBuf = nil, nil
 	}
 }

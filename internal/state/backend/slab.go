@@ -13,8 +13,8 @@ type Values interface {
 // A Slab is a growable array of A, indexed by entry number or by an operator's own numbering. It implements
 // [Values].
 type Slab[A any] struct {
-	at []A // must be the first field; see PrefetchSlab
-	f  *AccumulatorOps[A]
+	accumulators []A // must be the first field; see PrefetchSlab
+	ops          *AccumulatorOps[A]
 }
 
 // An AccumulatorOps defines how an aggregation initializes and merges accumulators. Its functions may call user code.
@@ -45,45 +45,45 @@ type AccumulatorSlab interface {
 }
 
 // NewSlab returns an empty slab. f may be nil if Start and Merge are never called.
-func NewSlab[A any](f *AccumulatorOps[A]) *Slab[A] { return &Slab[A]{f: f} }
+func NewSlab[A any](f *AccumulatorOps[A]) *Slab[A] { return &Slab[A]{ops: f} }
 
 // At returns a pointer to value i. It is valid until the next New.
-func (s *Slab[A]) At(i Entry) *A { return &s.at[i] }
+func (s *Slab[A]) At(i Entry) *A { return &s.accumulators[i] }
 
 // New allocates an empty value for an entry. It implements [Values].
 func (s *Slab[A]) New(i Entry) {
 	var zero A
-	if int(i) < len(s.at) {
-		s.at[i] = zero
+	if int(i) < len(s.accumulators) {
+		s.accumulators[i] = zero
 		return
 	}
-	if n := len(s.at); n < cap(s.at) { // Clear has already zeroed the spare capacity
-		s.at = s.at[:n+1]
+	if n := len(s.accumulators); n < cap(s.accumulators) { // Clear has already zeroed the spare capacity
+		s.accumulators = s.accumulators[:n+1]
 		return
 	}
-	s.at = append(s.at, zero)
+	s.accumulators = append(s.accumulators, zero)
 }
 
 // Free implements [Values].
 func (s *Slab[A]) Free(i Entry) {
 	var zero A
-	s.at[i] = zero
+	s.accumulators[i] = zero
 }
 
 // Like returns an empty slab for the same accumulator type. It implements [AccumulatorSlab].
 //
 //go:noinline
-func (s *Slab[A]) Like() AccumulatorSlab { return &Slab[A]{f: s.f} }
+func (s *Slab[A]) Like() AccumulatorSlab { return &Slab[A]{ops: s.ops} }
 
 // Value returns a pointer to an accumulator. It implements [AccumulatorSlab].
-func (s *Slab[A]) Value(i Entry) any { return &s.at[i] }
+func (s *Slab[A]) Value(i Entry) any { return &s.accumulators[i] }
 
 // Start resets an accumulator to empty. It implements [AccumulatorSlab].
-func (s *Slab[A]) Start(i Entry) { s.f.Init(&s.at[i]) }
+func (s *Slab[A]) Start(i Entry) { s.ops.Init(&s.accumulators[i]) }
 
 // Merge merges an accumulator of another slab into one of this slab. It implements [AccumulatorSlab].
 func (s *Slab[A]) Merge(into Entry, other AccumulatorSlab, from Entry) {
-	s.f.Merge(&s.at[into], &other.(*Slab[A]).at[from])
+	s.ops.Merge(&s.accumulators[into], &other.(*Slab[A]).accumulators[from])
 }
 
 // Clear implements [Values].
@@ -91,9 +91,9 @@ func (s *Slab[A]) Merge(into Entry, other AccumulatorSlab, from Entry) {
 //go:noinline
 func (s *Slab[A]) Clear(keep bool) {
 	if !keep {
-		s.at = nil
-	} else if s.f == nil || !s.f.Reuses {
-		clear(s.at)
+		s.accumulators = nil
+	} else if s.ops == nil || !s.ops.Reuses {
+		clear(s.accumulators)
 	}
-	s.at = s.at[:0]
+	s.accumulators = s.accumulators[:0]
 }

@@ -62,7 +62,7 @@ func (d *Store) get(key, dst []byte, changes bool) (value []byte, found bool, er
 
 // IsSpillable reports whether any of the store's state is spillable.
 func (d *Store) IsSpillable() bool {
-	return len(d.indexes)+len(d.budget.all)+len(d.spillableShared) > 0
+	return len(d.indexStateIDs)+len(d.budget.windowedStates)+len(d.spillableShared) > 0
 }
 
 // NotifyCommitted notifies the store that the last frozen checkpoint was committed. Nothing is spilled between Freeze and
@@ -92,7 +92,7 @@ type DueTimes [3]model.Timestamp
 const (
 	EventTime      = 0
 	ProcessingTime = 1
-	Held           = 2
+	WatermarkHold  = 2
 )
 
 // Never stands for a time that is never reached. It is later than MaxTimestamp, because work can still be scheduled at
@@ -124,40 +124,40 @@ type SpillListener interface {
 // tombstone. The stored index holds the exact due times of those entries.
 type spillableTable struct {
 	*Table
-	pager          SpillListener
-	heat           []uint8 // CLOCK reference count per entry: incremented on use, up to maxHeat
-	indexed        indexedTimes
-	clockHand      int
-	prefetchSum    int  // accumulates prefetched bytes, so that the compiler keeps the loads
-	mayHaveSpilled bool // some entries may be spilled
+	listener        SpillListener
+	referenceCounts []uint8 // CLOCK reference count per entry: incremented on use, up to maxReferenceCount
+	indexedDueTimes indexedTimes
+	clockHand       int
+	prefetchSum     int  // accumulates prefetched bytes, so that the compiler keeps the loads
+	mayHaveSpilled  bool // some entries may be spilled
 	// tombstones holds the encodings of deleted keys. tombstones[1] is for the current checkpoint interval, and
 	// tombstones[0] is for earlier intervals whose checkpoints are not yet committed.
 	tombstones    [2]Index[string]
-	index         [3]dueTimeIndex
+	dueIndexes    [3]dueTimeIndex
 	prefix        []byte // key prefix of the index
 	indexOutdated bool   // the stored index is missing or stale
 	loadCursor    []byte // key at which LoadNextSpilledBatch resumes
 	entrySize     EntrySize
 	keySize       int // shallow in-memory size of a key
 
-	// sizes holds the last encoded size of each entry's user values, and values is their sum. Entries that have not
+	// valueSizes holds the last encoded size of each entry's user values, and values is their sum. Entries that have not
 	// been encoded yet are assumed to have medianSize, the estimated median size.
-	sizes                         []uint32
-	values, medianSize            int64
-	sampled, samples, untilSample int
-	last                          Entry // most recently used entry
-	// raisedThreshold is the memory use, in bytes, that triggers the next eviction if the last eviction could not free
+	valueSizes                                  []uint32
+	totalValueBytes, medianSize                 int64
+	sampleCursor, sampleCount, callsUntilSample int
+	lastUsedEntry                               Entry // most recently used entry
+	// raisedEvictionThreshold is the memory use, in bytes, that triggers the next eviction if the last eviction could not free
 	// enough memory.
-	raisedThreshold int64
+	raisedEvictionThreshold int64
 
-	order        *sortIndexState    // nil unless the table is ordered
+	sortIndex    *sortIndexState    // nil unless the table is ordered
 	journalCodec JournalCodec       // nil unless the codec supports journals
 	journals     map[Entry]*journal // journals of in-memory entries
 
 	pages        compressedPages
 	frozenWriter frozenRecordWriter
 
-	key, value, record, dueBytes []byte // scratch
+	key, value, record, dueTimesBuf []byte // scratch
 }
 
 // EntrySize is the typical per-entry size of the operator's own fields, in memory and encoded.
@@ -169,9 +169,9 @@ func OpenSpillable(d *Store, decl Declaration, keys Keys, values Values, pager S
 	if t.state == nil || d.spillConfig == nil {
 		return t
 	}
-	p := &spillableTable{Table: t, pager: pager, entrySize: entrySize, medianSize: 32, keySize: int(reflect.TypeOf(keys.scratch()).Elem().Size())}
-	index := d.id(indexStateName(decl.Name))
-	d.indexes = append(d.indexes, index)
+	p := &spillableTable{Table: t, listener: pager, entrySize: entrySize, medianSize: 32, keySize: int(reflect.TypeOf(keys.scratch()).Elem().Size())}
+	index := d.stateIDOf(indexStateName(decl.Name))
+	d.indexStateIDs = append(d.indexStateIDs, index)
 	p.openIndex(index)
 	p.indexOutdated = d.isDueTimeIndexOutdated(decl.Name)
 	p.journalCodec = asJournalCodec(t.state.codec)
@@ -184,7 +184,7 @@ func OpenSpillable(d *Store, decl Declaration, keys Keys, values Values, pager S
 func (t *Table) IsSpillable() bool { return t.spill != nil }
 
 func (p *spillableTable) beginRestore(open func(start, end []byte) Entries, checkCanceled func() error) error {
-	if p.order != nil {
+	if p.sortIndex != nil {
 		return p.loadOrdered(open, checkCanceled)
 	}
 	p.mayHaveSpilled = true
@@ -200,11 +200,11 @@ func (p *spillableTable) beginRestore(open func(start, end []byte) Entries, chec
 func (p *spillableTable) freeze() {
 	p.frozenWriter.freeze(p.state.Store, &p.pages)
 	p.freezeKeyCounts()
-	if p.tombstones[0].s.len() == 0 {
+	if p.tombstones[0].hashTable.len() == 0 {
 		p.tombstones[0], p.tombstones[1] = p.tombstones[1], p.tombstones[0]
 		return
 	}
-	for i := range Entry(p.tombstones[1].s.len()) {
+	for i := range Entry(p.tombstones[1].hashTable.len()) {
 		p.tombstones[0].FindOrInsert(p.tombstones[1].Hash(i), p.tombstones[1].At(i))
 	}
 	p.tombstones[1].Clear()
@@ -213,35 +213,35 @@ func (p *spillableTable) freeze() {
 func (p *spillableTable) onCheckpointCommitted() {
 	p.invalidateReadAhead(false)
 	p.tombstones[0].Clear()
-	p.raisedThreshold = 0
+	p.raisedEvictionThreshold = 0
 }
 
-const maxHeat = 3
+const maxReferenceCount = 3
 
 // initEntry initializes the spill bookkeeping of a new entry.
 func (p *spillableTable) initEntry(i Entry) {
-	if int(i) == len(p.heat) {
-		p.heat, p.sizes = append(p.heat, 1), append(p.sizes, 0)
+	if int(i) == len(p.referenceCounts) {
+		p.referenceCounts, p.valueSizes = append(p.referenceCounts, 1), append(p.valueSizes, 0)
 	} else {
-		p.heat[i] = 1
-		p.indexed.set(i, NotDue)
+		p.referenceCounts[i] = 1
+		p.indexedDueTimes.set(i, NotDue)
 	}
-	p.sizes[i] = uint32(p.medianSize)
-	p.values += int64(p.sizes[i])
-	p.last = i
+	p.valueSizes[i] = uint32(p.medianSize)
+	p.totalValueBytes += int64(p.valueSizes[i])
+	p.lastUsedEntry = i
 }
 
 // addTombstone records the deletion of a key that the spill store may still contain.
 func (p *spillableTable) addTombstone(hash uint64, key []byte) {
 	if p.mayHaveSpilled {
-		k := string(key[len(p.state.prefix)+groupBytes:])
+		k := string(key[len(p.state.prefix)+keyGroupBytes:])
 		p.tombstones[1].FindOrInsert(hash, &k)
 	}
 }
 
 // isDeleted reports whether a key that is not in memory has a tombstone.
 func (p *spillableTable) isDeleted(hash uint64, key []byte) bool {
-	if p.tombstones[0].s.len()+p.tombstones[1].s.len() == 0 {
+	if p.tombstones[0].hashTable.len()+p.tombstones[1].hashTable.len() == 0 {
 		return false
 	}
 	k := string(key)
@@ -265,13 +265,13 @@ func (p *spillableTable) mayBeOnlyOnDisk(hash uint64, key []byte) bool {
 // loadValue loads the value of the new entry i from the compressed pages or from the spill store, and reports whether a
 // value was found. The caller must then mark the entry dirty.
 func (p *spillableTable) loadValue(i Entry) (found bool) {
-	if !p.mayHaveSpilled && p.pages.isEmpty() || p.state.failed != nil {
+	if !p.mayHaveSpilled && p.pages.isEmpty() || p.state.spillErr != nil {
 		return false
 	}
-	p.key = p.state.appendGroupPrefix(p.key[:0], model.Window{}, KeyGroup(p.hash(i), p.state.groups))
+	p.key = p.state.appendGroupPrefix(p.key[:0], model.Window{}, KeyGroup(p.hash(i), p.state.keyGroupCount))
 	head := len(p.key)
 	var err error
-	p.key, err = p.state.keys.Append(p.key, p.Keys.Key(i))
+	p.key, err = p.state.keyCoder.Append(p.key, p.Keys.Key(i))
 	if at, r := p.pages.find(p.hash(i), p.key[head:]); err == nil && r != nil {
 		return p.decompress(i, at, r)
 	}
@@ -293,18 +293,18 @@ func (p *spillableTable) decodeIntoEntry(i Entry, value []byte) bool {
 		return false
 	}
 	p.entryEpochs[i] = entrySavedBit
-	p.saved = true
-	p.indexed.set(i, p.pager.DueAt(i))
+	p.mayHaveSavedEntries = true
+	p.indexedDueTimes.set(i, p.listener.DueAt(i))
 	p.recordEncodedSize(i, size)
 	p.state.spillConfig.Loaded++
-	p.pager.PageIn(i)
+	p.listener.PageIn(i)
 	return true
 }
 
 // insertScratch creates an entry for the key that was decoded into p.Keys.scratch. The key must not be in the table
 // yet.
 func (p *spillableTable) insertScratch(hash uint64) Entry {
-	i, _ := p.Keys.placeScratch(hash)
+	i, _ := p.Keys.findOrInsertScratch(hash)
 	p.Values.New(i)
 	p.setEntryEpoch(i, p.state.currentEntryEpoch&^entrySavedBit)
 	return i

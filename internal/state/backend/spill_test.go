@@ -16,24 +16,24 @@ import (
 
 const eventTime = backend.EventTime
 
-// countdown is a SpillListener for tests. Each key's value is the event time at which the key is due.
-type countdown struct {
+// dueTimeTable is a SpillListener for tests. Each key's value is the event time at which the key is due.
+type dueTimeTable struct {
 	*ints
 	d     *backend.Store
 	queue map[int]int // the keys that were loaded from the spill store and are in memory, with their values
 }
 
-func (c *countdown) DueAt(i backend.Entry) backend.DueTimes {
+func (c *dueTimeTable) DueAt(i backend.Entry) backend.DueTimes {
 	return backend.DueTimes{model.Timestamp(*c.slab.At(i)), backend.Never, backend.Never}
 }
-func (c *countdown) PageIn(i backend.Entry) { c.queue[*c.keys.At(i)] = *c.slab.At(i) }
-func (c *countdown) PageOut(backend.Entry)  {}
-func (c *countdown) PagedOut() {
+func (c *dueTimeTable) PageIn(i backend.Entry) { c.queue[*c.keys.At(i)] = *c.slab.At(i) }
+func (c *dueTimeTable) PageOut(backend.Entry)  {}
+func (c *dueTimeTable) PagedOut() {
 	maps.DeleteFunc(c.queue, func(k, _ int) bool { return !c.has(k) })
 }
 
-func newCountdown(t interface{ Fatal(...any) }, d *backend.Store) *countdown {
-	c := &countdown{d: d, queue: map[int]int{}}
+func newDueTimeTable(t interface{ Fatal(...any) }, d *backend.Store) *dueTimeTable {
+	c := &dueTimeTable{d: d, queue: map[int]int{}}
 	c.ints = newInts()
 	c.Table = backend.OpenSpillable(d, intCells("cells"), c.keys, c.slab, c, backend.EntrySize{Memory: 8})
 	if err := d.Err(); err != nil {
@@ -48,7 +48,7 @@ func TestSpilledCellsMatchAMap(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		s := backendtest.New()
 		room := int64(rapid.IntRange(1, 3000).Draw(t, "room"))
-		c := newCountdown(t, s.Open(room))
+		c := newDueTimeTable(t, s.Open(room))
 		want, atFreeze, durable := map[int]int{}, map[int]int{}, map[int]int{}
 		first := func() model.Timestamp { // returns the earliest due time of any spilled key
 			at := model.MaxTimestamp
@@ -139,7 +139,7 @@ func TestSpilledCellsMatchAMap(t *testing.T) {
 			},
 			"crash": func(t *rapid.T) {
 				d := s.Open(room)
-				c = newCountdown(t, d)
+				c = newDueTimeTable(t, d)
 				if s.Durable != nil {
 					if err := d.Load(nil, backendtest.NeverCanceled); err != nil {
 						t.Fatal(err)
@@ -159,7 +159,7 @@ func TestSpilledCellsMatchAMap(t *testing.T) {
 	})
 }
 
-func (c *countdown) relieveIfDrawn(t *rapid.T) {
+func (c *dueTimeTable) relieveIfDrawn(t *rapid.T) {
 	if rapid.Bool().Draw(t, "relieve") {
 		c.EvictExcess()
 	}
@@ -169,7 +169,7 @@ func (c *countdown) relieveIfDrawn(t *rapid.T) {
 func TestStoreFailureFailsTheTask(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		s := backendtest.New()
-		c := newCountdown(t, s.Open(1))
+		c := newDueTimeTable(t, s.Open(1))
 		for k := range 20 {
 			p, _ := c.Upsert(k)
 			*p = k
@@ -198,7 +198,7 @@ func TestStoreFailureFailsTheTask(t *testing.T) {
 func TestDeletionsSurviveAFailedCheckpoint(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		s := backendtest.New()
-		c := newCountdown(t, s.Open(1))
+		c := newDueTimeTable(t, s.Open(1))
 		for k := range 4 {
 			p, _ := c.Upsert(k)
 			*p = k
@@ -229,7 +229,7 @@ func TestDeletionsSurviveAFailedCheckpoint(t *testing.T) {
 func TestRoundRobinKeysAreMostlyInMemory(t *testing.T) {
 	const keys, rounds = 1000, 20
 	s := backendtest.New()
-	c := newCountdown(t, s.Open(1<<62))
+	c := newDueTimeTable(t, s.Open(1<<62))
 	turn := func() {
 		for k := range keys {
 			_, _ = c.Upsert(k)
@@ -246,20 +246,20 @@ func TestRoundRobinKeysAreMostlyInMemory(t *testing.T) {
 	}
 }
 
-// idle is a SpillListener whose keys are never due.
-type idle struct{}
+// neverDueListener is a SpillListener whose keys are never due.
+type neverDueListener struct{}
 
-func (idle) DueAt(backend.Entry) backend.DueTimes { return backend.NotDue }
-func (idle) PageIn(backend.Entry)                 {}
-func (idle) PageOut(backend.Entry)                {}
-func (idle) PagedOut()                            {}
+func (neverDueListener) DueAt(backend.Entry) backend.DueTimes { return backend.NotDue }
+func (neverDueListener) PageIn(backend.Entry)                 {}
+func (neverDueListener) PageOut(backend.Entry)                {}
+func (neverDueListener) PagedOut()                            {}
 
 // A key with a large value is not evicted while it is in use, and does not cause other keys to be evicted.
 func TestALargeValueStaysWhileItIsUsed(t *testing.T) {
 	s := backendtest.New()
 	d := s.Open(1 << 62)
 	keys, texts := new(backend.Index[int]), backend.NewSlab[string](nil)
-	c := backend.OpenSpillable(d, backend.Declaration{Name: "texts", Codec: backend.PlainCodec(reflect.TypeFor[string]())}, keys, texts, idle{}, backend.EntrySize{})
+	c := backend.OpenSpillable(d, backend.Declaration{Name: "texts", Codec: backend.PlainCodec(reflect.TypeFor[string]())}, keys, texts, neverDueListener{}, backend.EntrySize{})
 	set := func(k int, v string) {
 		i, fresh := keys.FindOrInsert(hashOf(k), &k)
 		c.PrepareForUpdate(i, fresh)

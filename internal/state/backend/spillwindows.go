@@ -38,25 +38,25 @@ type spillableWindows struct {
 	*Windows
 	kind       ValueKind
 	entryBytes int64 // shallow in-memory size of an entry
-	// entries is the number of in-memory entries. values is the estimated encoded size of their values, or 0 for
+	// entryCount is the number of in-memory entries. values is the estimated encoded size of their values, or 0 for
 	// fixed-size values.
-	entries, values   int64
-	spilledTables     int // number of tables with spilled entries
-	sizeEstimator     growthEstimator
-	preloader         *storedEntryReader
-	drainingTable     *Table       // table whose spilled entries are being reloaded for eviction into segments
-	compactionCredit  int64        // number of bytes that segment compaction may still rewrite
-	large             []largeEntry // entries to convert to value chunks
-	hasOversizedEntry bool         // an entry listed in the large field has reached the size limit and must not grow further
-	// dropped lists dropped windows that are still in the stored state. Range deletions are expensive, so they are
+	entryCount, totalValueBytes int64
+	spilledTables               int // number of tables with spilled entries
+	sizeEstimator               growthEstimator
+	preloader                   *storedEntryReader
+	drainingTable               *Table       // table whose spilled entries are being reloaded for eviction into segments
+	compactionCredit            int64        // number of bytes that segment compaction may still rewrite
+	largeEntries                []largeEntry // entries to convert to value chunks
+	hasOversizedEntry           bool         // an entry listed in the large field has reached the size limit and must not grow further
+	// droppedWindows lists dropped windows that are still in the stored state. Range deletions are expensive, so they are
 	// deferred to the next checkpoint.
-	dropped   []droppedWindow
-	isDropped map[model.Window]bool
+	droppedWindows []droppedWindow
+	isDropped      map[model.Window]bool
 
 	// lastEvictedCount is the number of keys evicted by the most recently dropped table.
 	lastEvictedCount int
 
-	noLists listState // empty listState shared by tables without lists
+	emptyListState listState // empty listState shared by tables without lists
 
 	key, value   []byte // scratch
 	scratchTable Table  // scratch table for the last compressed entry returned by Fetch
@@ -70,11 +70,11 @@ type droppedWindow struct {
 // spillState is a window table's bookkeeping for its entries in the spill store.
 type spillState struct {
 	owner             *spillableWindows // nil if the table is not spillable or was dropped
-	stored            bool
+	hasStoredEntries  bool
 	grewSinceEviction bool             // an entry was added since the last eviction
 	beingMerged       bool             // a WindowMerger is reading the table, so it must not change
 	segmented         bool             // the spill store may hold segments
-	values            int64            // the table's share of spillableWindows.values
+	tableValueBytes   int64            // the table's share of spillableWindows.tableValueBytes
 	valueChunkCounts  map[Entry]uint32 // value chunk count per entry; nil if no key is known to have chunks
 	// spilledWithValueChunks is for tables that evict into segments. Their entries with value chunks are spilled
 	// individually instead, and this set holds the hashes of those keys. A key whose hash is not in the set needs no
@@ -108,9 +108,9 @@ func OpenSpillableWindows(d *Store, decl Declaration, make func() (Keys, Values)
 		size += assumedKeyDataBytes
 	}
 	ws.spill = &spillableWindows{Windows: ws, kind: kind, entryBytes: gcOverheadFactor * int64(size), isDropped: map[model.Window]bool{}}
-	ws.spill.sizeEstimator, ws.untilSample = growthEstimator{fixedSize: isPointerFree(kind.Type), elementsPerMeasurement: 1}, 0
+	ws.spill.sizeEstimator, ws.elementsUntilSample = growthEstimator{fixedSize: isPointerFree(kind.Type), elementsPerMeasurement: 1}, 0
 	ws.spill.scratchTable = Table{Keys: keys, Values: values, state: ws.state}
-	d.budget.all = append(d.budget.all, ws.spill)
+	d.budget.windowedStates = append(d.budget.windowedStates, ws.spill)
 	return ws
 }
 
@@ -135,14 +135,14 @@ func isPointerFree(t reflect.Type) bool {
 
 // SpillableWindows returns the IDs of the spillable states whose keys start with a window.
 func (d *Store) SpillableWindows() (ids []uint32) {
-	for _, p := range d.budget.all {
-		ids = append(ids, d.id(p.state.name))
+	for _, p := range d.budget.windowedStates {
+		ids = append(ids, d.stateIDOf(p.state.name))
 	}
 	return ids
 }
 
 // HasSpilledKeys reports whether any keys may be compressed or spilled. [Table.PrepareForUpdate] and [Table.Fetch] load such keys.
-func (t *Table) HasSpilledKeys() bool { return t.stored || t.hasCompressedEntries() }
+func (t *Table) HasSpilledKeys() bool { return t.hasStoredEntries || t.hasCompressedEntries() }
 
 // FullyInMemory reports whether the table is entirely in memory. If it is not, iterate over it with a [WindowMerger].
 func (t *Table) FullyInMemory() bool {
@@ -151,15 +151,15 @@ func (t *Table) FullyInMemory() bool {
 
 func (t *Table) setHasSpilledEntries(stored bool) {
 	switch {
-	case stored == t.stored:
+	case stored == t.hasStoredEntries:
 	case stored:
 		t.owner.spilledTables++
 	default:
 		t.owner.spilledTables--
-		t.state.budget.filters -= t.evictedFilter.bytes()
+		t.state.budget.bloomFilterBytes -= t.evictedFilter.bytes()
 		t.evictedFilter = bloomFilter{}
 	}
-	t.stored, t.saved = stored, t.saved || stored
+	t.hasStoredEntries, t.mayHaveSavedEntries = stored, t.mayHaveSavedEntries || stored
 }
 
 // recordEvicted records that a key now exists only in the spill store.
@@ -168,8 +168,8 @@ func (t *Table) recordEvicted(hash uint64) {
 	t.setHasSpilledEntries(true)
 	d.spillConfig.Evicted++
 	r, had := &d.budget, t.evictedFilter.bytes()
-	t.evictedFilter.add(hash, t.expectedEvictions(), d.spillConfig.Bytes/4-r.filters)
-	r.filters += t.evictedFilter.bytes() - had
+	t.evictedFilter.add(hash, t.expectedEvictions(), d.spillConfig.Bytes/4-r.bloomFilterBytes)
+	r.bloomFilterBytes += t.evictedFilter.bytes() - had
 }
 
 // expectedEvictions estimates how many keys t will evict, assuming that consecutive windows are similar.
@@ -190,9 +190,11 @@ func (t *Table) PrefetchStored(hashes []uint64) (seen int) {
 }
 
 // bytes estimates the size of the in-memory entries.
-func (p *spillableWindows) bytes() int64 { return p.estimateBytes(p.entries, p.values) }
+func (p *spillableWindows) bytes() int64 { return p.estimateBytes(p.entryCount, p.totalValueBytes) }
 
-func (t *Table) bytes() int64 { return t.owner.estimateBytes(int64(t.Len()), t.values+t.cacheBytes) }
+func (t *Table) bytes() int64 {
+	return t.owner.estimateBytes(int64(t.Len()), t.tableValueBytes+t.cacheBytes)
+}
 
 func (p *spillableWindows) estimateBytes(entries, values int64) int64 {
 	return entries*p.entryBytes + gcOverheadFactor*decodedSizeFactor*values
@@ -201,15 +203,15 @@ func (p *spillableWindows) estimateBytes(entries, values int64) int64 {
 // accountBytes accounts for n more bytes of encoded values in t.
 func (t *Table) accountBytes(n int64) {
 	if !t.owner.sizeEstimator.fixedSize {
-		n = max(n, -t.values)
-		t.values += n
-		t.owner.values += n
+		n = max(n, -t.tableValueBytes)
+		t.tableValueBytes += n
+		t.owner.totalValueBytes += n
 	}
 }
 
 // accountAndLoadNewEntry accounts for a new entry that is about to be modified, and loads its stored value if there is one.
 func (t *Table) accountAndLoadNewEntry(i Entry) (found bool) {
-	t.owner.entries++
+	t.owner.entryCount++
 	t.grewSinceEviction = true
 	if !t.HasSpilledKeys() && t.spilledWithValueChunks == nil {
 		return false
@@ -243,7 +245,7 @@ func (t *Table) Fetch(hash uint64, key any) (in Values, i Entry, found bool) {
 	}
 	t.grewSinceEviction = true
 	t.state.budget.elementsSinceEviction++ // count the element here, because it may never be added to the state
-	if _, err := t.state.decodeKey(t.owner.key[t.state.windowPrefixLen()+groupBytes:], t.Keys); err != nil {
+	if _, err := t.state.decodeKey(t.owner.key[t.state.windowPrefixLen()+keyGroupBytes:], t.Keys); err != nil {
 		t.state.fail(err)
 		return nil, 0, false
 	}
@@ -265,11 +267,11 @@ func (t *Table) fetchCompressedRecord(hash uint64, key any) (in Values, i Entry,
 // readStoredValue reads the stored value of a key into the scratch buffer.
 func (t *Table) readStoredValue(hash uint64, key any, changes bool) (found bool) {
 	p, c := t.owner, t.state
-	if c.failed != nil {
+	if c.spillErr != nil {
 		return false
 	}
 	var err error
-	if p.key, err = c.keys.Append(c.appendGroupPrefix(p.key[:0], t.window, KeyGroup(hash, c.groups)), key); err == nil {
+	if p.key, err = c.keyCoder.Append(c.appendGroupPrefix(p.key[:0], t.window, KeyGroup(hash, c.keyGroupCount)), key); err == nil {
 		p.value, found, err = c.get(p.key, p.value[:0], changes)
 	}
 	if err != nil {
@@ -293,10 +295,10 @@ func (t *Table) insertScratch(hash uint64, value []byte) (i Entry, ok bool) {
 // addEmptyEntry creates an empty entry for the key that was decoded into t.Keys.scratch. The key must not be in the
 // table yet.
 func (t *Table) addEmptyEntry(hash uint64) Entry {
-	i, _ := t.Keys.placeScratch(hash)
+	i, _ := t.Keys.findOrInsertScratch(hash)
 	t.Values.New(i)
 	t.setEntryEpoch(i, entrySavedBit)
-	t.owner.entries++
+	t.owner.entryCount++
 	return i
 }
 
@@ -328,7 +330,7 @@ func (t *Table) shrink(bytes int64) {
 	if t.segmented || t.owner.kind.Merges && t.Len() >= d.minSegmentedEntries() {
 		t.shrinkToSegments(most)
 	} else {
-		for n := t.Len(); n > 0 && (t.bytes() > most || n < len(t.entryEpochs)/2) && d.failed == nil; n-- {
+		for n := t.Len(); n > 0 && (t.bytes() > most || n < len(t.entryEpochs)/2) && d.spillErr == nil; n-- {
 			if n%pagePrefetchLen == 0 && t.hasCompressedEntries() {
 				t.prefetchPagesForEviction()
 			}
@@ -336,9 +338,9 @@ func (t *Table) shrink(bytes int64) {
 		}
 	}
 	if t.Len() == 0 {
-		t.accountBytes(-t.values)
+		t.accountBytes(-t.tableValueBytes)
 		t.Keys, t.Values = t.owner.newTable()
-		t.entryEpochs, t.changed, t.frozen, t.saveCursor = nil, nil, nil, 0
+		t.entryEpochs, t.dirtyEntries, t.frozenEntries, t.saveCursor = nil, nil, nil, 0
 		t.filledCaches, t.inlineChunks = nil, nil
 	}
 }
@@ -367,7 +369,7 @@ func (t *Table) evictLast(i Entry) {
 func (t *Table) writeIfChanged(i Entry) (size int64) {
 	switch {
 	case t.entryEpochs[i]&^entrySavedBit == 0:
-		return t.values / int64(i+1)
+		return t.tableValueBytes / int64(i+1)
 	case t.owner.hasListValues():
 		return t.spillEntry(i, t.listValueChunkThreshold(i))
 	}
@@ -382,7 +384,7 @@ func (t *Table) releaseEntry(i Entry, size int64) {
 	}
 	t.clearInlineChunks(i)
 	t.unload(i)
-	if d := t.state.Store; len(d.next.full) > 0 {
+	if d := t.state.Store; len(d.pendingChanges.fullBatches) > 0 {
 		d.writePendingChanges(t.state.name)
 	}
 }
@@ -392,17 +394,17 @@ func (t *Table) unload(i Entry) {
 	t.entryEpochs[i] = 0
 	t.Values.Free(i)
 	t.Keys.remove(i)
-	t.owner.entries--
+	t.owner.entryCount--
 }
 
 // untrack removes a dropped table from the memory accounting.
 func (p *spillableWindows) untrack(t *Table) {
-	t.accountBytes(-t.values)
-	p.entries, p.values = p.entries-int64(t.Len()), p.values-t.cacheBytes
+	t.accountBytes(-t.tableValueBytes)
+	p.entryCount, p.totalValueBytes = p.entryCount-int64(t.Len()), p.totalValueBytes-t.cacheBytes
 	if t.pageRef != nil {
 		p.state.budget.untrack(t.pageRef)
 	}
-	p.lastEvictedCount = t.evictedFilter.keys
+	p.lastEvictedCount = t.evictedFilter.keyCount
 	t.setHasSpilledEntries(false)
 	if p.preloader != nil && p.preloader.table == t {
 		p.preloader = nil
@@ -417,17 +419,17 @@ func (p *spillableWindows) untrack(t *Table) {
 
 // deferDeletion removes a window from the saved state with the next checkpoint.
 func (p *spillableWindows) deferDeletion(t *Table) {
-	p.dropped, p.isDropped[t.window] = append(p.dropped, droppedWindow{t.window, t.segmented}), true
+	p.droppedWindows, p.isDropped[t.window] = append(p.droppedWindows, droppedWindow{t.window, t.segmented}), true
 }
 
 // applyDeferredDeletions adds the deferred deletions of dropped windows to the given changes.
 func (p *spillableWindows) applyDeferredDeletions(to *Changes) {
-	for _, w := range p.dropped {
+	for _, w := range p.droppedWindows {
 		if p.state.deleteWindow(to, w.Window); w.segmented {
 			p.state.dropSegments(to, w.Window)
 		}
 	}
-	p.dropped = p.dropped[:0]
+	p.droppedWindows = p.droppedWindows[:0]
 	clear(p.isDropped)
 }
 

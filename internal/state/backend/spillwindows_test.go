@@ -82,8 +82,8 @@ func (l *lists) add(w model.Window, k int, values ...int) {
 	}
 }
 
-// lookAt returns the values of a key, looking them up as JoinWithin does.
-func lookAt(t *backend.Table, k int) []int {
+// lookupListValues returns the values of a key, looking them up as JoinWithin does.
+func lookupListValues(t *backend.Table, k int) []int {
 	in := t.Values
 	i, found := t.Keys.(*backend.Index[int]).Find(hashOf(k), &k)
 	if !found && t.HasSpilledKeys() {
@@ -144,8 +144,10 @@ func commit(t *testing.T, s *backendtest.State) {
 	s.Save(t, 1<<30, false)
 }
 
-// unpaged returns a store that keeps all state in memory.
-func unpaged() *backend.Store { return backend.NewStore(func(string) uint32 { return 1 }, 4, 0, 1) }
+// newNonSpillingStore returns a store that keeps all state in memory.
+func newNonSpillingStore() *backend.Store {
+	return backend.NewStore(func(string) uint32 { return 1 }, 4, 0, 1)
+}
 
 func TestSpilledWindowsPreserveValueOrder(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
@@ -180,7 +182,7 @@ func TestSpilledWindowsPreserveValueOrder(t *testing.T) {
 			"fetch": func(t *rapid.T) {
 				w, k := window.Draw(t, "window"), rapid.IntRange(0, 20).Draw(t, "key")
 				if of := l.Lookup(w); of != nil && !kind.Merges {
-					if got := lookAt(of, k); !slices.Equal(got, now[w][k]) {
+					if got := lookupListValues(of, k); !slices.Equal(got, now[w][k]) {
 						t.Fatalf("key %d of %v has %v, want %v", k, w, got, now[w][k])
 					}
 				}
@@ -196,7 +198,7 @@ func TestSpilledWindowsPreserveValueOrder(t *testing.T) {
 			},
 			"save": save,
 			"crash": func(t *rapid.T) {
-				all := openLists(unpaged(), kind)
+				all := openLists(newNonSpillingStore(), kind)
 				l, now = openLists(s.Open(room.Draw(t, "room")), kind), durable.clone()
 				if err := errors.Join(all.load(s.Durable), l.load(s.Durable)); err != nil {
 					t.Fatal(err)
@@ -286,7 +288,7 @@ func TestRestartLoadsWindowsLazily(t *testing.T) {
 		t.Errorf("the restart has read %d keys of its last window", last.Len())
 	}
 	k := 77
-	if !slices.Equal(lookAt(last, k), want[nth(1)][k]) {
+	if !slices.Equal(lookupListValues(last, k), want[nth(1)][k]) {
 		t.Errorf("key %d was not read when it was needed", k)
 	}
 	for range 100 {
@@ -298,9 +300,9 @@ func TestRestartLoadsWindowsLazily(t *testing.T) {
 	l.want(t, want, nil, nth(0), nth(1))
 }
 
-// sampleIn reads a stored sample, in which each line contains a key and a value in hex. Samples must never be
+// readStoredSample reads a stored sample, in which each line contains a key and a value in hex. Samples must never be
 // regenerated.
-func sampleIn(t *testing.T, name string) (saved map[string][]byte, keys []string) {
+func readStoredSample(t *testing.T, name string) (saved map[string][]byte, keys []string) {
 	text, err := os.ReadFile("testdata/" + name)
 	if err != nil {
 		t.Fatal(err)
@@ -322,12 +324,12 @@ func sampleIn(t *testing.T, name string) (saved map[string][]byte, keys []string
 func openSaved(saved map[string][]byte, kind backend.ValueKind) map[string]*lists {
 	s := backendtest.New()
 	s.Durable = saved
-	return map[string]*lists{"paged": openLists(s.Open(1<<20), kind), "in memory": openLists(unpaged(), kind)}
+	return map[string]*lists{"paged": openLists(s.Open(1<<20), kind), "in memory": openLists(newNonSpillingStore(), kind)}
 }
 
 // In the sample, key 7 has two separate parts plus a value in its main entry. Key 8 has no parts.
 func TestTheStoredSampleOfPartsOpens(t *testing.T) {
-	saved, _ := sampleIn(t, "parts.txt")
+	saved, _ := readStoredSample(t, "parts.txt")
 	want := listed{nth(0): {7: {1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16, 17}, 8: {80}}}
 	for name, l := range openSaved(saved, appended) {
 		if err := l.load(saved); err != nil {
@@ -338,7 +340,7 @@ func TestTheStoredSampleOfPartsOpens(t *testing.T) {
 }
 
 func TestAPartThatIsMissingIsAnError(t *testing.T) {
-	all, keys := sampleIn(t, "parts.txt")
+	all, keys := readStoredSample(t, "parts.txt")
 	longest := len(slices.MaxFunc(keys, func(a, b string) int { return len(a) - len(b) }))
 	for _, part := range slices.DeleteFunc(keys, func(k string) bool { return len(k) < longest }) {
 		saved := maps.Clone(all)

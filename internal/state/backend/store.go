@@ -11,27 +11,27 @@ import "github.com/millrace/millrace/internal/state/schema"
 //
 // A Store belongs to one task and is not safe for concurrent use.
 type Store struct {
-	id              func(cell string) uint32
-	groups          int
+	stateIDOf       func(cell string) uint32
+	keyGroupCount   int
 	lo, hi          int // the task's key group range
 	sourceKeyGroups int // key group count of the state being converted, or 0
 
 	epoch             checkpointEpoch // current checkpoint interval, with epochSavedBit set
 	currentEntryEpoch entryEpoch      // entryEpoch of the current interval, with entrySavedBit set
-	frozen            checkpointEpoch // interval being saved; 0 if none
+	frozenEpoch       checkpointEpoch // interval being saved; 0 if none
 	states            []storedState
-	ids               []uint32   // state ID of each element of states
+	stateIDs          []uint32   // state ID of each element of states
 	schemas           [][]string // schema history of each state, oldest first
-	stored            func(cell string) []string
+	storedSchemasOf   func(cell string) []string
 	dueTimesChanged   func(cell string) bool // set by SetDueTimesChanged
 	upgrades          []schema.Upgrade
 	saveCursor        int     // index in states at which Save resumes
-	saving            Changes // changes of the frozen interval
-	next              Changes // pending changes of the current interval, such as deletions
-	err               error
+	frozenChanges     Changes // changes of the frozen interval
+	pendingChanges    Changes // pending changes of the current interval, such as deletions
+	saveErr           error
 
 	peers           Peers        // nil if the task saves its shared state itself
-	shared          []*TaskCells // the shared states
+	sharedStates    []*TaskCells // the shared states
 	spillableShared []*TaskCells // the shared states that can spill
 	sharedBudget    sharedBudget
 	committedEpoch  checkpointEpoch // last committed interval as of the last Freeze
@@ -39,8 +39,8 @@ type Store struct {
 	spillConfig   *SpillConfig     // nil if spilling is disabled
 	takingStore   TakingSpillStore // the spill store, if it supports Take
 	commitPending bool             // the last frozen checkpoint may not be committed yet
-	failed        error            // first spill store error
-	indexes       []uint32         // state IDs of indexes
+	spillErr      error            // first spill store error
+	indexStateIDs []uint32         // state IDs of indexes
 	budget        memoryBudget     // memory accounting for spillable windows
 }
 
@@ -65,42 +65,44 @@ type storedState interface {
 	// keyLayout reports whether stored keys start with a window, and whether other tasks' key groups are loaded too.
 	keyLayout() (windowed, everyGroup bool)
 	freeze()
-	// touch marks all entries dirty.
-	touch()
+	// markAllEntriesDirty marks all entries dirty.
+	markAllEntriesDirty()
 }
 
 // NewStore returns the store for one task. The index argument is the task's index, and n is the number of tasks. The id
 // function maps state names to key prefixes and must be stable across restarts.
 func NewStore(id func(cell string) uint32, groups, index, n int) *Store {
-	d := &Store{id: id, groups: groups, epoch: 1 | epochSavedBit, currentEntryEpoch: 1 | entrySavedBit}
+	d := &Store{stateIDOf: id, keyGroupCount: groups, epoch: 1 | epochSavedBit, currentEntryEpoch: 1 | entrySavedBit}
 	d.lo, d.hi = OwnedGroups(groups, index, n)
 	return d
 }
 
 // Err returns the reason why some state cannot be saved, or nil.
-func (d *Store) Err() error { return d.err }
+func (d *Store) Err() error { return d.saveErr }
 
 // Failure returns the first error from reading or writing state between checkpoints. After such an error, the task
 // must stop without sending further output.
-func (d *Store) Failure() error { return d.failed }
+func (d *Store) Failure() error { return d.spillErr }
 
 // fail records a spill store failure.
 func (d *Store) fail(err error) {
-	if d.failed == nil {
-		d.failed = err
+	if d.spillErr == nil {
+		d.spillErr = err
 	}
 }
 
 // recordSaveError records that some state cannot be saved.
 func (d *Store) recordSaveError(err error) {
-	if err != nil && d.err == nil {
-		d.err = err
+	if err != nil && d.saveErr == nil {
+		d.saveErr = err
 	}
 }
 
 // EnableSchemaMigration enables schema migration for all state opened afterwards. The stored function returns a state's schema
 // history, oldest first, as reported by Schemas.
-func (d *Store) EnableSchemaMigration(stored func(cell string) (schemas []string)) { d.stored = stored }
+func (d *Store) EnableSchemaMigration(stored func(cell string) (schemas []string)) {
+	d.storedSchemasOf = stored
+}
 
 // EnableKeyGroupConversion makes the store load another runner's state, which has the given number of key groups, and
 // save it as new state with only the current schemas. Each key group of the loaded state must map to a single task.
@@ -117,26 +119,26 @@ func (d *Store) Upgrades() []schema.Upgrade { return d.upgrades }
 // Schemas calls visit with the ID and schema history (oldest first) of each declared state and each index
 // ([IndexedStateName]).
 func (d *Store) Schemas(visit func(id uint32, schemas []string)) {
-	for i, id := range d.ids {
+	for i, id := range d.stateIDs {
 		visit(id, d.schemas[i])
 	}
-	for _, id := range d.indexes {
+	for _, id := range d.indexStateIDs {
 		visit(id, []string{indexSchema})
 	}
 }
 
 // Freeze starts a checkpoint of the current state.
 func (d *Store) Freeze() {
-	if d.frozen != 0 {
+	if d.frozenEpoch != 0 {
 		d.Save(unlimitedBudget)
 	}
-	for _, t := range d.shared {
+	for _, t := range d.sharedStates {
 		t.shared.Freezes()
 	}
 	d.committedEpoch, d.sharedBudget.needsCheckpoint, d.sharedBudget.changedRows = d.lastCommittedEpoch(), false, 0
-	d.frozen = d.epoch &^ epochSavedBit
-	d.epoch, d.currentEntryEpoch = (d.frozen+1)|epochSavedBit, d.currentEntryEpoch^3
-	d.saving, d.next = d.next, Changes{}
+	d.frozenEpoch = d.epoch &^ epochSavedBit
+	d.epoch, d.currentEntryEpoch = (d.frozenEpoch+1)|epochSavedBit, d.currentEntryEpoch^3
+	d.frozenChanges, d.pendingChanges = d.pendingChanges, Changes{}
 	d.saveCursor, d.commitPending = 0, true
 	d.budget.frozenWriter.freeze(d, &d.budget.pages) // must run before the windows add their range deletions, which are cheapest as part of the commit
 	for _, c := range d.states {
@@ -147,7 +149,7 @@ func (d *Store) Freeze() {
 // MarkAllDirty marks all state dirty, so that the next checkpoint is a full one. The state must be entirely in memory.
 func (d *Store) MarkAllDirty() {
 	for _, c := range d.states {
-		c.touch()
+		c.markAllEntriesDirty()
 	}
 }
 
@@ -165,16 +167,16 @@ func (d *Store) Save(budget int) (done bool, err error) {
 	if d.saveCursor == len(d.states) {
 		d.budget.save(d, budget)
 	}
-	if (d.saveCursor < len(d.states) || d.budget.frozenWriter.changes != nil) && d.err == nil {
+	if (d.saveCursor < len(d.states) || d.budget.frozenWriter.changes != nil) && d.saveErr == nil {
 		return false, nil
 	}
-	d.frozen = 0
-	return true, d.err
+	d.frozenEpoch = 0
+	return true, d.saveErr
 }
 
 // Changes returns the changes of the last checkpoint, once Save is done.
 func (d *Store) Changes() Changes {
-	c := d.saving
-	d.saving = Changes{}
+	c := d.frozenChanges
+	d.frozenChanges = Changes{}
 	return c
 }

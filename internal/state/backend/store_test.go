@@ -69,7 +69,7 @@ func (m *savedModel) step(t *rapid.T) {
 		delete(m.now, key)
 	case 5, 6:
 		table, _ := m.windows.Window(w)
-		s, _ := in(table).Upsert(k)
+		s, _ := asIntTable(table).Upsert(k)
 		*s++
 		m.now[inWindow]++
 	case 7:
@@ -158,7 +158,7 @@ func values(state map[string]int) []int { return slices.Sorted(maps.Values(state
 // A key that is repeatedly added and removed takes no more memory than a permanent one, and its last state is saved.
 func TestKeyAddedAndRemoved(t *testing.T) {
 	s := backendtest.New()
-	c := newCountdown(t, s.Open(1<<62))
+	c := newDueTimeTable(t, s.Open(1<<62))
 	for i := range 100_000 {
 		v, _ := c.Upsert(i % 3)
 		*v = i
@@ -171,7 +171,7 @@ func TestKeyAddedAndRemoved(t *testing.T) {
 	}
 	s.Freeze()
 	s.Save(t, 1<<62, false)
-	again := newCountdown(t, s.Open(1<<62))
+	again := newDueTimeTable(t, s.Open(1<<62))
 	if err := again.d.Load(nil, backendtest.NeverCanceled); err != nil {
 		t.Fatal(err)
 	}

@@ -85,7 +85,7 @@ func (s StoredState) Lookup(group int, key []byte, visit func(*StoredEntry) erro
 			return err
 		}
 		own := append(appendKeyGroup(prefix, group), key...)
-		if r.ok = r.entries.Seek(own); r.ok && bytes.Equal(r.entries.Key(), own) {
+		if r.hasEntry = r.entries.Seek(own); r.hasEntry && bytes.Equal(r.entries.Key(), own) {
 			err = r.consumeEntry(e)
 		}
 		if err != nil || e.Bytes == 0 {
@@ -97,22 +97,22 @@ func (s StoredState) Lookup(group int, key []byte, visit func(*StoredEntry) erro
 
 type storedReader struct {
 	StoredState
-	sizesOnly bool
-	entries   Entries
-	ok        bool    // the entries iterator is positioned at an entry
-	blocks    Entries // a second iterator, which reads the blocks of segments
-	entry     StoredEntry
-	key       []byte // stored key of the entry being read
+	sizesOnly     bool
+	entries       Entries
+	hasEntry      bool    // the entries iterator is positioned at an entry
+	blockIterator Entries // a second iterator, which reads the blocks of segments
+	entry         StoredEntry
+	key           []byte // stored key of the entry being read
 }
 
 func (s StoredState) newReader(sizesOnly bool) *storedReader {
 	start, end := binary.BigEndian.AppendUint32(nil, s.ID), binary.BigEndian.AppendUint32(nil, s.ID+1)
-	return &storedReader{StoredState: s, sizesOnly: sizesOnly, entries: s.Open(start, end), blocks: s.Open(start, end)}
+	return &storedReader{StoredState: s, sizesOnly: sizesOnly, entries: s.Open(start, end), blockIterator: s.Open(start, end)}
 }
 
 // close closes both iterators. It returns their errors in preference to err, because a failed read looks like missing data.
 func (r *storedReader) close(err error) error {
-	if failed := errors.Join(r.entries.Close(), r.blocks.Close()); failed != nil {
+	if failed := errors.Join(r.entries.Close(), r.blockIterator.Close()); failed != nil {
 		return failed
 	}
 	return err
@@ -135,10 +135,10 @@ func (r *storedReader) eachWindow(from *StoredEntry, visit func(prefix []byte, f
 	}
 	for r.entries.Seek(next) {
 		key := r.entries.Key()
-		if len(key) < idBytes+windowBytes+groupBytes {
+		if len(key) < stateIDBytes+windowBytes+keyGroupBytes {
 			return fmt.Errorf("truncated key of %d bytes", len(key))
 		}
-		prefix := bytes.Clone(key[:idBytes+windowBytes])
+		prefix := bytes.Clone(key[:stateIDBytes+windowBytes])
 		if !bytes.Equal(prefix, next) {
 			from = nil
 		}
@@ -154,16 +154,16 @@ func (r *storedReader) eachWindow(from *StoredEntry, visit func(prefix []byte, f
 // key.
 func (r *storedReader) scanWindow(prefix []byte, lo, hi int, first []byte, visit func(*StoredEntry) error) error {
 	segments, segmented, err := r.openSegments(prefix, lo, hi, first)
-	r.ok = r.entries.Seek(append(appendKeyGroup(prefix, lo), first...))
+	r.hasEntry = r.entries.Seek(append(appendKeyGroup(prefix, lo), first...))
 	for err == nil {
 		// The next entry has the lowest key group and key among the window's own entries and its segments.
 		group, key := hi, []byte(nil)
-		if r.ok && bytes.HasPrefix(r.entries.Key(), prefix) {
+		if r.hasEntry && bytes.HasPrefix(r.entries.Key(), prefix) {
 			stored := r.entries.Key()
 			if group = keyGroupAt(stored, len(prefix)); group < 0 {
 				return fmt.Errorf("truncated key of %d bytes", len(stored))
 			}
-			key = stored[len(prefix)+groupBytes:]
+			key = stored[len(prefix)+keyGroupBytes:]
 		}
 		own := group < hi
 		if segments = slices.DeleteFunc(segments, func(c *storedSegment) bool { return c.done }); len(segments) == 0 && segmented < hi {
@@ -196,7 +196,7 @@ func (r *storedReader) beginEntry(prefix []byte, group int, key []byte) *StoredE
 	e := &r.entry
 	*e = StoredEntry{Group: group, Key: append(e.Key[:0], key...), Position: -1}
 	if r.Layout != ByKey {
-		e.Window = decodeWindowPrefix(prefix[idBytes:])
+		e.Window = decodeWindowPrefix(prefix[stateIDBytes:])
 	}
 	return e
 }
@@ -235,7 +235,7 @@ func (r *storedReader) consumeEntry(e *StoredEntry) (err error) {
 			r.collectValue(&e.Values, value)
 		}
 	}
-	e.Values, r.ok = append(e.Values, last...), r.entries.Next()
+	e.Values, r.hasEntry = append(e.Values, last...), r.entries.Next()
 	return nil
 }
 
@@ -252,35 +252,35 @@ func (r *storedReader) consumeTaskCell(e *StoredEntry) (err error) {
 		e.Position = int64(position)
 	}
 	r.collectValue(&e.Values, value)
-	e.Key, r.ok = e.Key[:0], r.entries.Next()
+	e.Key, r.hasEntry = e.Key[:0], r.entries.Next()
 	return err
 }
 
 // A storedSegment reads a segment one block at a time.
 type storedSegment struct {
 	segment
-	list             []byte // stored key of the segment list
-	next             uint64 // number of the next block
-	key, value, rest []byte
-	done             bool
+	segmentListKey          []byte // stored key of the segment list
+	nextBlock               uint64 // number of the next block
+	key, value, unreadBytes []byte
+	done                    bool
 }
 
 // openSegments finds the first key group in [lo, hi) that has segments, and returns a cursor for each segment along
 // with that group. If no group has segments, the returned group is hi. In key group lo, the cursors skip the keys that
 // sort before the given first key.
 func (r *storedReader) openSegments(prefix []byte, lo, hi int, first []byte) (cursors []*storedSegment, group int, err error) {
-	if r.Layout != ByWindow || !r.blocks.Seek(appendKeyGroup(prefix, segmentsBit+lo)) || !bytes.HasPrefix(r.blocks.Key(), prefix) {
+	if r.Layout != ByWindow || !r.blockIterator.Seek(appendKeyGroup(prefix, segmentKeyFlag+lo)) || !bytes.HasPrefix(r.blockIterator.Key(), prefix) {
 		return nil, hi, nil
 	}
-	if group = keyGroupAt(r.blocks.Key(), len(prefix)) - segmentsBit; group >= hi {
+	if group = keyGroupAt(r.blockIterator.Key(), len(prefix)) - segmentKeyFlag; group >= hi {
 		return nil, hi, nil
 	}
-	if len(r.blocks.Key()) != len(prefix)+groupBytes {
+	if len(r.blockIterator.Key()) != len(prefix)+keyGroupBytes {
 		return nil, 0, errCorruptSegment
 	}
-	list, err := parseSegments(nil, r.blocks.Value())
+	list, err := parseSegments(nil, r.blockIterator.Value())
 	for i := 0; i < len(list) && err == nil; i++ {
-		c := &storedSegment{segment: list[i], list: appendKeyGroup(prefix, segmentsBit+group)}
+		c := &storedSegment{segment: list[i], segmentListKey: appendKeyGroup(prefix, segmentKeyFlag+group)}
 		if cursors = append(cursors, c); group == lo && len(first) > 0 {
 			err = r.seekSegment(c, first)
 		} else {
@@ -292,11 +292,11 @@ func (r *storedReader) openSegments(prefix []byte, lo, hi int, first []byte) (cu
 
 func (r *storedReader) seekSegment(c *storedSegment, key []byte) (err error) {
 	after := sort.Search(int(c.blocks), func(block int) bool {
-		c.next, c.rest = uint64(block), nil
+		c.nextBlock, c.unreadBytes = uint64(block), nil
 		err = errors.Join(err, r.advanceSegment(c))
 		return bytes.Compare(c.key, key) >= 0 // the key's values may begin in the previous block
 	})
-	c.next, c.rest = uint64(max(after-1, 0)), nil
+	c.nextBlock, c.unreadBytes = uint64(max(after-1, 0)), nil
 	for err == nil {
 		if err = r.advanceSegment(c); c.done || bytes.Compare(c.key, key) >= 0 {
 			break
@@ -306,18 +306,18 @@ func (r *storedReader) seekSegment(c *storedSegment, key []byte) (err error) {
 }
 
 func (r *storedReader) advanceSegment(c *storedSegment) (err error) {
-	if len(c.rest) == 0 {
-		if c.done = c.next == c.blocks; c.done {
+	if len(c.unreadBytes) == 0 {
+		if c.done = c.nextBlock == c.blocks; c.done {
 			return nil
 		}
-		key := appendBlockNumbers(slices.Clip(c.list), c.number, c.next)
-		if !r.blocks.Seek(key) || !bytes.Equal(r.blocks.Key(), key) {
+		key := appendBlockNumbers(slices.Clip(c.segmentListKey), c.number, c.nextBlock)
+		if !r.blockIterator.Seek(key) || !bytes.Equal(r.blockIterator.Key(), key) {
 			return errCorruptSegment
 		}
-		c.rest = bytes.Clone(r.blocks.Value())
-		c.next++
+		c.unreadBytes = bytes.Clone(r.blockIterator.Value())
+		c.nextBlock++
 	}
-	c.key, c.value, c.rest, err = cutEntry(c.rest)
+	c.key, c.value, c.unreadBytes, err = cutEntry(c.unreadBytes)
 	return err
 }
 

@@ -15,18 +15,18 @@ type Table struct {
 	// BeforeSave, if set, receives the next entries to be saved, for prefetching. Some may have been removed.
 	BeforeSave func(next []Entry)
 
-	window      model.Window
-	state       *declaredState  // nil if the state is not checkpointed
-	entryEpochs []entryEpoch    // per entry, the checkpoint interval in which it last changed
-	saved       bool            // the stored state may contain some of the entries
-	spill       *spillableTable // for keyed state; nil if it cannot spill
-	reading     *journalReplay  // journal being loaded into a non-spillable table
-	spillState                  // spill bookkeeping, used only for per-window state
+	window              model.Window
+	state               *declaredState  // nil if the state is not checkpointed
+	entryEpochs         []entryEpoch    // per entry, the checkpoint interval in which it last changed
+	mayHaveSavedEntries bool            // the stored state may contain some of the entries
+	spill               *spillableTable // for keyed state; nil if it cannot spill
+	loadingJournal      *journalReplay  // journal being loaded into a non-spillable table
+	spillState                          // spill bookkeeping, used only for per-window state
 
-	// changed lists the dirty entries of the current interval. frozen lists those of the interval being saved, of
+	// dirtyEntries lists the dirty entries of the current interval. frozen lists those of the interval being saved, of
 	// which frozen[:saveCursor] are done. Both may contain duplicates and removed entries.
-	changed, frozen []Entry
-	saveCursor      int
+	dirtyEntries, frozenEntries []Entry
+	saveCursor                  int
 
 	older, newer *Table // links to the tables of the same state's other windows
 }
@@ -95,7 +95,7 @@ func (t *Table) prepareEntry(i Entry, fresh bool) (known bool) {
 		p.addKeyCount(t.hash(i), 1)
 	}
 	if p != nil {
-		p.heat[i] = 0
+		p.referenceCounts[i] = 0
 	}
 	return known
 }
@@ -104,7 +104,7 @@ func (t *Table) prepareEntry(i Entry, fresh bool) (known bool) {
 // key has no state, known is false.
 func (t *Table) Open(hash uint64, key reflect.Value) (i Entry, known bool) {
 	reflect.ValueOf(t.Keys.scratch()).Elem().Set(key)
-	i, fresh := t.Keys.placeScratch(hash)
+	i, fresh := t.Keys.findOrInsertScratch(hash)
 	if known = t.PrepareForUpdate(i, fresh); !known {
 		t.Remove(i)
 	}
@@ -134,20 +134,20 @@ func (t *Table) MarkDirty(i Entry) {
 		t.addDirty(i)
 	}
 	if p := t.spill; p != nil {
-		p.heat[i], p.last = min(p.heat[i]+1, maxHeat), i
+		p.referenceCounts[i], p.lastUsedEntry = min(p.referenceCounts[i]+1, maxReferenceCount), i
 	}
 }
 
 // addDirty appends an entry to changed. Repeatedly adding and removing the same keys creates duplicates, so the list
 // is rebuilt when it far exceeds the table size.
 func (t *Table) addDirty(i Entry) {
-	if t.changed = append(t.changed, i); len(t.changed) <= 2*len(t.entryEpochs)+64 {
+	if t.dirtyEntries = append(t.dirtyEntries, i); len(t.dirtyEntries) <= 2*len(t.entryEpochs)+64 {
 		return
 	}
-	t.changed = t.changed[:0]
+	t.dirtyEntries = t.dirtyEntries[:0]
 	for i, m := range t.entryEpochs {
 		if m != 0 && m|entrySavedBit == t.state.currentEntryEpoch {
-			t.changed = append(t.changed, Entry(i))
+			t.dirtyEntries = append(t.dirtyEntries, Entry(i))
 		}
 	}
 }
@@ -163,7 +163,7 @@ func (t *Table) Remove(i Entry) {
 
 func (t *Table) deleteStored(i Entry) {
 	t.saveEntry(i)
-	next := &t.state.next
+	next := &t.state.pendingChanges
 	if t.entryEpochs[i]&entrySavedBit != 0 {
 		s, err := t.state.appendStoredKey(next, t.window, t.Keys, i)
 		if err != nil {
@@ -171,7 +171,7 @@ func (t *Table) deleteStored(i Entry) {
 		}
 		next.deletes = append(next.deletes, s)
 		if t.spill != nil {
-			t.spill.addTombstone(t.hash(i), next.at(s))
+			t.spill.addTombstone(t.hash(i), next.bytesAt(s))
 		}
 	}
 	if t.spill != nil {
@@ -186,14 +186,14 @@ func (t *Table) deleteStored(i Entry) {
 func (t *Table) saveEntry(i Entry) {
 	c := t.state
 	m := t.entryEpochs[i] &^ entrySavedBit
-	if m == 0 || c.frozen == 0 || m == c.currentEntryEpoch&^entrySavedBit {
+	if m == 0 || c.frozenEpoch == 0 || m == c.currentEntryEpoch&^entrySavedBit {
 		return
 	}
-	if t.write(i, &c.saving); t.owner != nil && c.err == nil {
-		t.owner.recordSavedEntry(t, i, &c.saving)
+	if t.write(i, &c.frozenChanges); t.owner != nil && c.saveErr == nil {
+		t.owner.recordSavedEntry(t, i, &c.frozenChanges)
 	}
 	t.entryEpochs[i] = entrySavedBit
-	t.saved = true
+	t.mayHaveSavedEntries = true
 }
 
 // write encodes an entry and adds it to the given Changes.
@@ -239,27 +239,27 @@ func formatTruncated(p any) (s string) {
 }
 
 func (t *Table) freeze() {
-	t.changed, t.frozen, t.saveCursor = t.frozen[:0], t.changed, 0
+	t.dirtyEntries, t.frozenEntries, t.saveCursor = t.frozenEntries[:0], t.dirtyEntries, 0
 	if t.spill != nil {
 		t.spill.freeze()
 	}
 }
 
-func (t *Table) touch() {
+func (t *Table) markAllEntriesDirty() {
 	t.Each(func(i Entry) bool { t.MarkDirty(i); return true })
 }
 
 // save saves entries for the checkpoint in progress. The budget argument is the approximate number of entries to save.
 func (t *Table) save(budget int) (spent int) {
-	for ; t.saveCursor < len(t.frozen) && spent < budget; t.saveCursor++ {
-		if t.BeforeSave != nil && spent%beforeSaveBatch == 0 {
-			t.BeforeSave(t.frozen[t.saveCursor:min(t.saveCursor+beforeSaveBatch, len(t.frozen))])
+	for ; t.saveCursor < len(t.frozenEntries) && spent < budget; t.saveCursor++ {
+		if t.BeforeSave != nil && spent%beforeSaveBatchSize == 0 {
+			t.BeforeSave(t.frozenEntries[t.saveCursor:min(t.saveCursor+beforeSaveBatchSize, len(t.frozenEntries))])
 		}
-		t.saveEntry(t.frozen[t.saveCursor])
+		t.saveEntry(t.frozenEntries[t.saveCursor])
 		spent++
 	}
-	if t.saveCursor == len(t.frozen) && cap(t.frozen) > maxReusedDirty {
-		t.frozen, t.saveCursor = nil, 0
+	if t.saveCursor == len(t.frozenEntries) && cap(t.frozenEntries) > maxReusedDirtyListLen {
+		t.frozenEntries, t.saveCursor = nil, 0
 	}
 	if t.spill != nil && spent < budget {
 		spent += t.spill.saveCompressed(budget - spent)
@@ -267,16 +267,16 @@ func (t *Table) save(budget int) (spent int) {
 	return spent
 }
 
-// maxReusedDirty is the largest dirty list whose memory is reused for the next interval.
-const maxReusedDirty = 1 << 16
+// maxReusedDirtyListLen is the largest dirty list whose memory is reused for the next interval.
+const maxReusedDirtyListLen = 1 << 16
 
-// beforeSaveBatch is the number of entries passed to each call of BeforeSave.
-const beforeSaveBatch = 16
+// beforeSaveBatchSize is the number of entries passed to each call of BeforeSave.
+const beforeSaveBatchSize = 16
 
 func (t *Table) keyLayout() (windowed, everyGroup bool) { return false, false }
 
 func (t *Table) load(key, value []byte) error {
-	if t.reading != nil {
+	if t.loadingJournal != nil {
 		return t.loadJournalChunk(key, value)
 	}
 	hash, own, err := t.state.decodeStoredKey(key, t.Keys)
@@ -301,13 +301,13 @@ func (t *Table) add(hash uint64, value []byte) error {
 // addEmpty adds a clean entry for the key that was decoded into t.Keys.scratch. The caller must decode the entry's
 // value.
 func (t *Table) addEmpty(hash uint64) (Entry, error) {
-	i, fresh := t.Keys.placeScratch(hash)
+	i, fresh := t.Keys.findOrInsertScratch(hash)
 	if !fresh {
 		return i, fmt.Errorf("duplicate stored entry in %s for key %s", t.state.name, t.keyText(i))
 	}
 	t.Values.New(i)
 	t.setEntryEpoch(i, entrySavedBit)
-	t.saved = true
+	t.mayHaveSavedEntries = true
 	return i, nil
 }
 

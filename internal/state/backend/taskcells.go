@@ -16,12 +16,12 @@ import (
 // under the other key groups that it owns. State opened with [OpenBroadcastState] may be saved by one task on behalf of
 // all tasks.
 type TaskCells struct {
-	kind  TaskKind
-	state *declaredState // nil if the state is not checkpointed
-	open  map[taskCellID]*TaskCell
+	kind      TaskKind
+	state     *declaredState // nil if the state is not checkpointed
+	cellsByID map[taskCellID]*TaskCell
 	// Checkpointed values are linked in the order they were opened. nextToSave is the next one to save.
 	oldest, newest, nextToSave *TaskCell
-	shared                     *replicatedState // nil unless the state is shared and checkpointed
+	shared                     *broadcastState // nil unless the state is shared and checkpointed
 }
 
 // A TaskKind describes the values of TaskCells.
@@ -46,9 +46,9 @@ type TaskCell struct {
 	V any // pointer to the value
 
 	taskCellID
-	stamp   checkpointEpoch
-	saved   bool
-	tracker *ReplicaTracker // nil unless a single task saves the replicated state for all tasks
+	modifiedEpoch checkpointEpoch
+	saved         bool
+	tracker       *BroadcastStateTracker // nil unless a single task saves the replicated state for all tasks
 
 	older, newer *TaskCell
 }
@@ -67,12 +67,12 @@ func (c *TaskCell) Value(Entry) any { return c.V }
 
 // OpenTaskCells opens non-keyed operator state.
 func OpenTaskCells(d *Store, decl Declaration, kind TaskKind) *TaskCells {
-	t := &TaskCells{kind: kind, open: map[taskCellID]*TaskCell{}}
+	t := &TaskCells{kind: kind, cellsByID: map[taskCellID]*TaskCell{}}
 	if d == nil {
 		return t
 	}
 	if d.lo >= d.hi {
-		d.recordSaveError(fmt.Errorf("the state %q cannot be saved by more than %d tasks, the number of key groups; lower the parallelism", decl.Name, d.groups))
+		d.recordSaveError(fmt.Errorf("the state %q cannot be saved by more than %d tasks, the number of key groups; lower the parallelism", decl.Name, d.keyGroupCount))
 	}
 	if t.state = d.registerState(decl, reflect.TypeFor[struct{}]()); t.state != nil {
 		t.state.windowed = true
@@ -93,7 +93,7 @@ func (t *TaskCells) WindowInGroup(w model.Window, group int) (c *TaskCell, fresh
 		group = t.kind.First
 	}
 	id := taskCellID{w, group}
-	if c, ok := t.open[id]; ok {
+	if c, ok := t.cellsByID[id]; ok {
 		t.markDirty(c)
 		return c, false
 	}
@@ -102,13 +102,13 @@ func (t *TaskCells) WindowInGroup(w model.Window, group int) (c *TaskCell, fresh
 
 func (t *TaskCells) newCell(id taskCellID) *TaskCell {
 	c := &TaskCell{V: t.kind.New(), taskCellID: id}
-	t.open[id] = c
+	t.cellsByID[id] = c
 	if t.state != nil {
-		c.stamp = t.state.epoch &^ epochSavedBit
+		c.modifiedEpoch = t.state.epoch &^ epochSavedBit
 		t.link(c)
 	}
 	if t.isSavedByOneTask() {
-		c.tracker = &ReplicaTracker{cells: t, window: id.window, value: c.V.(ChunkableValue)}
+		c.tracker = &BroadcastStateTracker{cells: t, window: id.window, value: c.V.(ChunkableValue)}
 		c.tracker.value.Track(c.tracker)
 	}
 	return c
@@ -142,7 +142,7 @@ func (t *TaskCells) unlink(c *TaskCell) {
 }
 
 // Lookup returns the value of w in the task's first key group for reading, or nil.
-func (t *TaskCells) Lookup(w model.Window) *TaskCell { return t.open[taskCellID{w, t.kind.First}] }
+func (t *TaskCells) Lookup(w model.Window) *TaskCell { return t.cellsByID[taskCellID{w, t.kind.First}] }
 
 // Window is the window of the cell.
 func (c *TaskCell) Window() model.Window { return c.window }
@@ -151,14 +151,14 @@ func (c *TaskCell) Window() model.Window { return c.window }
 func (c *TaskCell) Group() int { return c.group }
 
 func (t *TaskCells) markDirty(c *TaskCell) {
-	if t.state != nil && c.stamp|epochSavedBit != t.state.epoch {
+	if t.state != nil && c.modifiedEpoch|epochSavedBit != t.state.epoch {
 		t.saveCell(c)
-		c.stamp = t.state.epoch &^ epochSavedBit
+		c.modifiedEpoch = t.state.epoch &^ epochSavedBit
 	}
 }
 
 // Len is the number of open cells.
-func (t *TaskCells) Len() int { return len(t.open) }
+func (t *TaskCells) Len() int { return len(t.cellsByID) }
 
 // EachCheckpointed visits the checkpointed values in the order they were opened.
 func (t *TaskCells) EachCheckpointed(visit func(c *TaskCell)) {
@@ -176,7 +176,7 @@ func (t *TaskCells) Drop(w model.Window) {
 
 // Remove removes a cell.
 func (t *TaskCells) Remove(c *TaskCell) {
-	delete(t.open, c.taskCellID)
+	delete(t.cellsByID, c.taskCellID)
 	if t.state == nil {
 		return
 	}
@@ -190,7 +190,7 @@ func (t *TaskCells) Remove(c *TaskCell) {
 	case c.tracker == nil:
 		t.deleteStoredCell(c.window, c.group)
 	case t.state.savesSharedState():
-		c.tracker.deleteStoredWindow(&t.state.next)
+		c.tracker.deleteStoredWindow(&t.state.pendingChanges)
 	}
 }
 
@@ -199,11 +199,11 @@ func (t *TaskCells) Clear() {
 	for t.oldest != nil {
 		t.Remove(t.oldest)
 	}
-	clear(t.open) // values that are not checkpointed
+	clear(t.cellsByID) // values that are not checkpointed
 }
 
 func (t *TaskCells) deleteStoredCell(w model.Window, group int) {
-	next := &t.state.next
+	next := &t.state.pendingChanges
 	start := next.beginKey()
 	next.bytes = t.state.appendGroupPrefix(next.bytes, w, group)
 	next.deletes = append(next.deletes, byteSpan{start, len(next.bytes)})
@@ -211,14 +211,14 @@ func (t *TaskCells) deleteStoredCell(w model.Window, group int) {
 
 func (t *TaskCells) saveCell(c *TaskCell) {
 	d := t.state.Store
-	if c.stamp == 0 || d.frozen == 0 || c.stamp > d.frozen {
+	if c.modifiedEpoch == 0 || d.frozenEpoch == 0 || c.modifiedEpoch > d.frozenEpoch {
 		return
 	}
-	if c.stamp, c.saved = 0, true; c.tracker != nil {
+	if c.modifiedEpoch, c.saved = 0, true; c.tracker != nil {
 		c.tracker.save()
 		return
 	}
-	to := &d.saving
+	to := &d.frozenChanges
 	start := to.beginKey()
 	to.bytes = t.state.appendGroupPrefix(to.bytes, c.window, c.group)
 	key := byteSpan{start, len(to.bytes)} // the key is empty
@@ -230,7 +230,7 @@ func (t *TaskCells) saveCell(c *TaskCell) {
 
 func (t *TaskCells) freeze() { t.nextToSave = t.oldest }
 
-func (t *TaskCells) touch() {
+func (t *TaskCells) markAllEntriesDirty() {
 	for c := t.oldest; c != nil; c = c.newer {
 		t.markDirty(c)
 	}
@@ -247,11 +247,11 @@ func (t *TaskCells) save(budget int) (spent int) {
 func (t *TaskCells) keyLayout() (windowed, everyGroup bool) { return true, t.kind.Replicated }
 
 func (t *TaskCells) load(key, value []byte) error {
-	if len(key) < windowBytes+groupBytes {
+	if len(key) < windowBytes+keyGroupBytes {
 		return fmt.Errorf("reading a key of %s: truncated key of %d bytes", t.state.name, len(key))
 	}
 	w, group := decodeWindowPrefix(key), int(binary.BigEndian.Uint16(key[windowBytes:]))
-	switch tag := key[windowBytes+groupBytes:]; {
+	switch tag := key[windowBytes+keyGroupBytes:]; {
 	case t.shared != nil && len(tag) > 0:
 		return t.wrapReadError(t.loadBroadcastChunk(w, tag[0], value))
 	case t.isSavedByOneTask():

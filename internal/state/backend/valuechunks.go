@@ -89,21 +89,21 @@ func (t *Table) setValueChunkCount(i Entry, n uint32) {
 // spillEntry adds an entry to the pending spill writes and returns the size of its value. An append-only value that
 // reaches the given minimum size becomes a value chunk, and the entry is emptied.
 func (t *Table) spillEntry(i Entry, least int) (size int64) {
-	to := &t.state.next
-	if t.write(i, to); t.state.err != nil {
+	to := &t.state.pendingChanges
+	if t.write(i, to); t.state.saveErr != nil {
 		return 0
 	}
-	t.entryEpochs[i], t.saved = entrySavedBit, true
+	t.entryEpochs[i], t.mayHaveSavedEntries = entrySavedBit, true
 	put := &to.puts[len(to.puts)-1]
-	value, n := cutChunkCount(to.at(put.value))
+	value, n := cutChunkCount(to.bytesAt(put.value))
 	if t.owner.kind.Appends && len(value) >= least {
 		start := len(to.bytes)
-		to.bytes = binary.BigEndian.AppendUint32(append(to.bytes, to.at(put.key)...), n)
+		to.bytes = binary.BigEndian.AppendUint32(append(to.bytes, to.bytesAt(put.key)...), n)
 		put.key, put.value.start = byteSpan{start, len(to.bytes)}, put.value.end-len(value)
 		t.setValueChunkCount(i, n+1)
 		t.Values.(AccumulatorSlab).Start(i)
-		if to.requireFormat(cellsFormat); t.owner.hasListValues() { // defer writing the entry, because many more value chunks may follow
-			to.requireFormat(listsFormat)
+		if to.requireFormat(chunkedStateFormat); t.owner.hasListValues() { // defer writing the entry, because many more value chunks may follow
+			to.requireFormat(chunkedListFormat)
 			t.clearInlineChunks(i)
 			t.MarkDirty(i)
 		} else {
@@ -116,14 +116,14 @@ func (t *Table) spillEntry(i Entry, least int) (size int64) {
 // A largeEntry identifies an entry whose in-memory value is scheduled to be saved as a value chunk.
 type largeEntry struct {
 	table *Table
-	i     Entry
+	entry Entry
 }
 
 // recordSavedEntry is called right after a checkpoint has written an entry to the changes c. If the entry's value is
 // large, it is scheduled to be stored separately, as a value chunk.
 func (p *spillableWindows) recordSavedEntry(t *Table, i Entry, c *Changes) {
 	if v := c.puts[len(c.puts)-1].value; p.kind.Appends && v.end-v.start >= min(p.state.residentValueChunkThreshold(), cmp.Or(p.state.spillConfig.MaxRewriteBytes, math.MaxInt)) {
-		p.large = append(p.large, largeEntry{t, i})
+		p.largeEntries = append(p.largeEntries, largeEntry{t, i})
 	}
 }
 
@@ -134,9 +134,9 @@ func (p *spillableWindows) recordSampledSize(t *Table, i Entry, size int) {
 		return
 	}
 	d, m := p.state.Store, &p.sizeEstimator
-	m.untilSample = min(m.untilSample, int64(float64(d.immediateValueChunkThreshold())/max(1, m.growth)))
+	m.elementsUntilSample = min(m.elementsUntilSample, int64(float64(d.immediateValueChunkThreshold())/max(1, m.meanBytesPerElement)))
 	if size >= d.immediateValueChunkThreshold() {
-		p.large, p.hasOversizedEntry = append(p.large, largeEntry{t, i}), true
+		p.largeEntries, p.hasOversizedEntry = append(p.largeEntries, largeEntry{t, i}), true
 	}
 }
 
@@ -145,9 +145,9 @@ func (p *spillableWindows) recordSampledSize(t *Table, i Entry, size int) {
 // before a checkpoint to avoid writing that data twice.
 func (d *Store) ScheduleAppendedDataAsValueChunks() (scheduled bool) {
 	d.budget.forEachEvictableTable(func(t *Table) {
-		for k := 0; t.valueChunkCounts != nil && k < len(t.changed); k++ {
-			if i := t.changed[k]; t.valueChunkCounts[i] > 0 && t.entryEpochs[i]&^entrySavedBit != 0 {
-				t.owner.large, scheduled = append(t.owner.large, largeEntry{t, i}), true
+		for k := 0; t.valueChunkCounts != nil && k < len(t.dirtyEntries); k++ {
+			if i := t.dirtyEntries[k]; t.valueChunkCounts[i] > 0 && t.entryEpochs[i]&^entrySavedBit != 0 {
+				t.owner.largeEntries, scheduled = append(t.owner.largeEntries, largeEntry{t, i}), true
 			}
 		}
 	})
@@ -157,32 +157,32 @@ func (d *Store) ScheduleAppendedDataAsValueChunks() (scheduled bool) {
 // flushLargeEntries saves the values of the scheduled large entries as value chunks, skipping removed entries. It
 // reports whether any entries were scheduled.
 func (p *spillableWindows) flushLargeEntries() bool {
-	if len(p.large) == 0 {
+	if len(p.largeEntries) == 0 {
 		return false
 	}
 	d := p.state.Store
-	for _, e := range p.large {
-		if t := e.table; t.owner != nil && int(e.i) < t.Len() {
-			if size := t.spillEntry(e.i, d.evictedValueChunkThreshold()); size >= int64(d.evictedValueChunkThreshold()) {
+	for _, e := range p.largeEntries {
+		if t := e.table; t.owner != nil && int(e.entry) < t.Len() {
+			if size := t.spillEntry(e.entry, d.evictedValueChunkThreshold()); size >= int64(d.evictedValueChunkThreshold()) {
 				t.accountBytes(-size)
 			}
-			if len(d.next.full) > 0 {
+			if len(d.pendingChanges.fullBatches) > 0 {
 				d.writePendingChanges(p.state.name)
 			}
 		}
 	}
-	p.large, p.hasOversizedEntry = nil, false
+	p.largeEntries, p.hasOversizedEntry = nil, false
 	d.writePendingChanges(p.state.name)
 	return true
 }
 
 // A valueMerger assembles the value of one key by merging its stored and in-memory partial values.
 type valueMerger struct {
-	state   *declaredState
-	into    *Table
-	i       Entry
-	begun   bool
-	scratch AccumulatorSlab
+	state       *declaredState
+	targetTable *Table
+	targetEntry Entry
+	started     bool
+	scratch     AccumulatorSlab
 	// If keyTable is set, error messages name the key at index keyEntry in that table.
 	keyTable *Table
 	keyEntry Entry
@@ -192,27 +192,27 @@ func (j *valueMerger) keyText() string {
 	if j.keyTable != nil {
 		return j.keyTable.keyText(j.keyEntry)
 	}
-	return j.into.keyText(j.i)
+	return j.targetTable.keyText(j.targetEntry)
 }
 
 // begin starts a new value in entry i of the destination.
 func (j *valueMerger) begin(into *Table, i Entry) {
 	into.Values.New(i)
-	j.into, j.i, j.begun = into, i, false
+	j.targetTable, j.targetEntry, j.started = into, i, false
 }
 
 // mergeStoredValue merges in a stored value.
 func (j *valueMerger) mergeStoredValue(value []byte) (err error) {
-	into := j.into.Values.(AccumulatorSlab)
-	if !j.begun {
-		j.begun, err = true, checkConsumed(j.state.codec.Decode(value, into, j.i))
+	into := j.targetTable.Values.(AccumulatorSlab)
+	if !j.started {
+		j.started, err = true, checkConsumed(j.state.codec.Decode(value, into, j.targetEntry))
 	} else {
 		if j.scratch == nil {
 			j.scratch = into.Like()
 		}
 		j.scratch.New(0)
 		if err = checkConsumed(j.state.codec.Decode(value, j.scratch, 0)); err == nil {
-			into.Merge(j.i, j.scratch, 0)
+			into.Merge(j.targetEntry, j.scratch, 0)
 		}
 		j.scratch.Free(0)
 	}
@@ -224,12 +224,12 @@ func (j *valueMerger) mergeStoredValue(value []byte) (err error) {
 
 // mergeEntry merges in the value of an entry of t.
 func (j *valueMerger) mergeEntry(t *Table, i Entry) {
-	into := j.into.Values.(AccumulatorSlab)
-	if !j.begun {
-		into.Start(j.i)
-		j.begun = true
+	into := j.targetTable.Values.(AccumulatorSlab)
+	if !j.started {
+		into.Start(j.targetEntry)
+		j.started = true
 	}
-	into.Merge(j.i, t.Values.(AccumulatorSlab), i)
+	into.Merge(j.targetEntry, t.Values.(AccumulatorSlab), i)
 }
 
 func (j *valueMerger) missingChunkError(part, total uint32) error {
@@ -239,28 +239,28 @@ func (j *valueMerger) missingChunkError(part, total uint32) error {
 // A chunkedValueLoad is the state of an entry with value chunks that is being loaded into non-spillable windows.
 type chunkedValueLoad struct {
 	valueMerger
-	key, value       []byte // the entry's own key and value
-	next, chunkCount uint32
+	key, value            []byte // the entry's own key and value
+	nextChunk, chunkCount uint32
 }
 
 // loadValueChunk merges the next value chunk. After the last chunk, the entry is marked dirty, so that the next checkpoint
 // saves it as a single value.
 func (ws *Windows) loadValueChunk(key, value []byte) error {
 	j, d := ws.chunkedLoad, ws.state.Store
-	if !isChunkKey(key, j.key, j.next) {
-		return j.missingChunkError(j.next, j.chunkCount)
+	if !isChunkKey(key, j.key, j.nextChunk) {
+		return j.missingChunkError(j.nextChunk, j.chunkCount)
 	}
 	if d.sourceKeyGroups == 0 { // a key group conversion writes to a new store, so there is nothing to delete
-		start := d.next.beginKey()
-		d.next.bytes = append(append(d.next.bytes, ws.state.prefix...), key...)
-		d.next.deletes = append(d.next.deletes, byteSpan{start, len(d.next.bytes)})
+		start := d.pendingChanges.beginKey()
+		d.pendingChanges.bytes = append(append(d.pendingChanges.bytes, ws.state.prefix...), key...)
+		d.pendingChanges.deletes = append(d.pendingChanges.deletes, byteSpan{start, len(d.pendingChanges.bytes)})
 	}
 	err := j.mergeStoredValue(value)
-	if j.next++; j.next < j.chunkCount || err != nil {
+	if j.nextChunk++; j.nextChunk < j.chunkCount || err != nil {
 		return err
 	}
 	ws.chunkedLoad = nil
-	if j.into.MarkDirty(j.i); len(j.value) == 0 {
+	if j.targetTable.MarkDirty(j.targetEntry); len(j.value) == 0 {
 		return nil
 	}
 	return j.mergeStoredValue(j.value)

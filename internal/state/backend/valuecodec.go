@@ -109,8 +109,8 @@ func withSchemaMigration(d *Store, name string, keys *coder.Schema, codec ValueC
 	codec.Describe(current)
 	u := schema.Upgrade{Cell: name}
 	var stored []string
-	if d.stored != nil {
-		stored = d.stored(name)
+	if d.storedSchemasOf != nil {
+		stored = d.storedSchemasOf(name)
 	}
 	u.Fresh = len(stored) == 0
 	e, schemas, err := newVersionedCodec(codec, current, stored, &u)

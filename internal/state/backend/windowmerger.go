@@ -15,14 +15,14 @@ import (
 //
 // The tables must not be modified until the merge ends, and they evict nothing in the meantime.
 type WindowMerger struct {
-	windows   *spillableWindows
-	tables    []*Table
-	next      tableCursorHeap
-	merger    valueMerger
-	key       []byte
-	value     []byte
-	bytesRead int // bytes read for the current keys
-	group     int // key group of the current keys; -1 before the first
+	windows         *spillableWindows
+	tables          []*Table
+	cursors         tableCursorHeap
+	merger          valueMerger
+	key             []byte
+	value           []byte
+	bytesRead       int // bytes read for the current keys
+	currentKeyGroup int // key group of the current keys; -1 before the first
 }
 
 // maxMergeBatchKeys is the number of keys that a WindowMerger merges at a time, and maxMergeReadAhead is its read-ahead per table
@@ -38,7 +38,7 @@ func (ws *Windows) NewMerger(windows []model.Window, from int) *WindowMerger {
 	if ws.spill == nil || !slices.ContainsFunc(windows, func(w model.Window) bool { t := ws.tables[w]; return t != nil && !t.FullyInMemory() }) {
 		return nil
 	}
-	k := &WindowMerger{windows: ws.spill, merger: valueMerger{state: ws.state}, group: -1}
+	k := &WindowMerger{windows: ws.spill, merger: valueMerger{state: ws.state}, currentKeyGroup: -1}
 	ws.state.budget.mergeInProgress, from = true, max(from, ws.state.lo)
 	ahead := int(min(maxMergeReadAhead, ws.state.spillConfig.Bytes/16/int64(len(windows))))
 	for order, w := range windows {
@@ -49,14 +49,14 @@ func (ws *Windows) NewMerger(windows []model.Window, from int) *WindowMerger {
 		t.beingMerged, k.tables = true, append(k.tables, t)
 		in := &tableCursor{order: order, memory: newSortedIterator(t, 0), disk: newStoredEntryReader(t, ahead), segments: newSegmentReader(t, from)}
 		in.memory.skipTo(from)
-		if in.disk.from = t.state.appendGroupPrefix(nil, t.window, from); !t.stored && t.valueChunkCounts == nil || from >= t.state.hi {
-			in.disk.from = nil
+		if in.disk.resumeKey = t.state.appendGroupPrefix(nil, t.window, from); !t.hasStoredEntries && t.valueChunkCounts == nil || from >= t.state.hi {
+			in.disk.resumeKey = nil
 		}
 		if in.findNextKey() {
-			k.next = append(k.next, in)
+			k.cursors = append(k.cursors, in)
 		}
 	}
-	slices.SortFunc(k.next, (*tableCursor).compare) // a sorted slice is a valid heap
+	slices.SortFunc(k.cursors, (*tableCursor).compare) // a sorted slice is a valid heap
 	return k
 }
 
@@ -65,8 +65,8 @@ func (ws *Windows) NewMerger(windows []model.Window, from int) *WindowMerger {
 func (k *WindowMerger) Next(into *Table) bool {
 	d := k.windows.state.Store
 	most := min(maxMergeBatchKeys, d.spillConfig.Bytes/16/k.windows.entryBytes)
-	k.group, _ = k.AtGroupBoundary()
-	for k.bytesRead = 0; len(k.next) > 0 && k.nextGroup() == k.group && d.failed == nil; {
+	k.currentKeyGroup, _ = k.AtKeyGroupBoundary()
+	for k.bytesRead = 0; len(k.cursors) > 0 && k.nextKeyGroup() == k.currentKeyGroup && d.spillErr == nil; {
 		if err := k.mergeNextKey(into); err != nil {
 			d.fail(err)
 		}
@@ -74,23 +74,23 @@ func (k *WindowMerger) Next(into *Table) bool {
 			break
 		}
 	}
-	if into.Len() > 0 && d.failed == nil {
+	if into.Len() > 0 && d.spillErr == nil {
 		return true
 	}
 	k.Stop()
 	return false
 }
 
-// AtGroupBoundary returns the key group of the next keys, and reports whether the merger is at the start of that group.
+// AtKeyGroupBoundary returns the key group of the next keys, and reports whether the merger is at the start of that group.
 // It reports false once the merge has ended.
-func (k *WindowMerger) AtGroupBoundary() (group int, between bool) {
-	if len(k.next) == 0 {
-		return k.group, false
+func (k *WindowMerger) AtKeyGroupBoundary() (group int, between bool) {
+	if len(k.cursors) == 0 {
+		return k.currentKeyGroup, false
 	}
-	return k.nextGroup(), k.nextGroup() > k.group
+	return k.nextKeyGroup(), k.nextKeyGroup() > k.currentKeyGroup
 }
 
-func (k *WindowMerger) nextGroup() int { return keyGroupAt(k.next[0].key, 0) }
+func (k *WindowMerger) nextKeyGroup() int { return keyGroupAt(k.cursors[0].key, 0) }
 
 // Stop ends the merge.
 func (k *WindowMerger) Stop() {
@@ -102,25 +102,25 @@ func (k *WindowMerger) Stop() {
 
 // mergeNextKey merges the values of the next key.
 func (k *WindowMerger) mergeNextKey(into *Table) error {
-	k.key = append(k.key[:0], k.next[0].key...)
-	hash, err := k.windows.state.decodeKey(k.key[groupBytes:], into.Keys)
+	k.key = append(k.key[:0], k.cursors[0].key...)
+	hash, err := k.windows.state.decodeKey(k.key[keyGroupBytes:], into.Keys)
 	if err != nil {
 		return err
 	}
-	i, fresh := into.Keys.placeScratch(hash)
+	i, fresh := into.Keys.findOrInsertScratch(hash)
 	if !fresh {
 		return fmt.Errorf("duplicate stored entry in %s for key %s", k.windows.state.name, into.keyText(i))
 	}
 	k.merger.begin(into, i)
-	for len(k.next) > 0 && bytes.Equal(k.next[0].key, k.key) {
-		if err := k.mergeTableValues(k.next[0]); err != nil {
+	for len(k.cursors) > 0 && bytes.Equal(k.cursors[0].key, k.key) {
+		if err := k.mergeTableValues(k.cursors[0]); err != nil {
 			return err
 		}
-		if last := len(k.next) - 1; !k.next[0].findNextKey() {
-			k.next[0] = k.next[last]
-			k.next = k.next[:last]
+		if last := len(k.cursors) - 1; !k.cursors[0].findNextKey() {
+			k.cursors[0] = k.cursors[last]
+			k.cursors = k.cursors[:last]
 		}
-		k.next.siftDown()
+		k.cursors.siftDown()
 	}
 	return nil
 }
@@ -128,14 +128,14 @@ func (k *WindowMerger) mergeNextKey(into *Table) error {
 // mergeTableValues merges one table's values for the current key.
 func (k *WindowMerger) mergeTableValues(in *tableCursor) error {
 	if s := in.segments; bytes.Equal(s.key, k.key) {
-		for ; s.isAtKey(k.key[groupBytes:]); s.next() {
+		for ; s.isAtKey(k.key[keyGroupBytes:]); s.next() {
 			k.bytesRead += len(s.heap[0].value)
 			k.windows.state.spillConfig.Loaded++
 			if err := k.merger.mergeStoredValue(s.heap[0].value); err != nil {
 				return err
 			}
 		}
-		if s.findNextKey(); !bytes.Equal(in.own, k.key) {
+		if s.findNextKey(); !bytes.Equal(in.nextNonSegmentKey, k.key) {
 			return nil
 		}
 	}
@@ -150,13 +150,13 @@ func (k *WindowMerger) mergeValueChunksAndValue(in *tableCursor) error {
 	key, i := in.memory.peek()
 	here := bytes.Equal(key, k.key)
 	if key, value := in.disk.peek(); bytes.Equal(key, k.key) {
-		if in.disk.at++; !here {
+		if in.disk.readAheadPos++; !here {
 			value, parts = cutChunkCount(value)
 			k.value = append(k.value[:0], value...)
 		}
 	}
 	if here {
-		in.memory.at++
+		in.memory.pos++
 		parts = t.valueChunkCounts[i]
 	}
 	for n := range parts {
@@ -164,14 +164,14 @@ func (k *WindowMerger) mergeValueChunksAndValue(in *tableCursor) error {
 		if !isChunkKey(key, k.key, n) {
 			return k.merger.missingChunkError(n, parts)
 		}
-		in.disk.at++
+		in.disk.readAheadPos++
 		k.bytesRead += len(value)
 		if err := k.merger.mergeStoredValue(value); err != nil {
 			return err
 		}
 	}
 	if here {
-		k.bytesRead += int(t.values / int64(t.Len()))
+		k.bytesRead += int(t.tableValueBytes / int64(t.Len()))
 		k.merger.mergeEntry(t, i)
 		return nil
 	}
@@ -187,15 +187,15 @@ type tableCursor struct {
 	segments *segmentReader
 	// The key field is the lowest next key of the memory, disk and segments iterators, prefixed by its key group. The own
 	// field is the same, but considers only the memory and disk iterators.
-	key, own []byte
+	key, nextNonSegmentKey []byte
 }
 
 // findNextKey finds the next key and reports whether there is one.
 func (w *tableCursor) findNextKey() bool {
 	inMemory, _ := w.memory.peek()
 	onDisk, _ := w.disk.peek()
-	w.own = minKey(inMemory, onDisk)
-	w.key = minKey(w.own, w.segments.key)
+	w.nextNonSegmentKey = minKey(inMemory, onDisk)
+	w.key = minKey(w.nextNonSegmentKey, w.segments.key)
 	return w.key != nil
 }
 
@@ -230,72 +230,74 @@ func (h tableCursorHeap) siftDown() {
 // A sortedIterator iterates over a table's in-memory entries in stored key order. It encodes and sorts one key group
 // at a time.
 type sortedIterator struct {
-	table *Table
-	rest  []Entry // entries of the remaining key groups, ordered by group
-	keys  []sortedKey
-	bytes []byte
-	at    int
+	table            *Table
+	remainingEntries []Entry // entries of the remaining key groups, ordered by group
+	keys             []sortedKey
+	bytes            []byte
+	pos              int
 }
 
 type sortedKey struct {
 	keyPrefix uint64 // first 8 bytes after the key group
 	key       byteSpan
-	i         Entry
+	entry     Entry
 }
 
 // newSortedIterator returns an iterator over the entries from the given entry number onward.
 func newSortedIterator(t *Table, from Entry) *sortedIterator {
-	s := &sortedIterator{table: t, rest: make([]Entry, t.Len()-int(from))}
-	if len(s.rest) == 0 {
+	s := &sortedIterator{table: t, remainingEntries: make([]Entry, t.Len()-int(from))}
+	if len(s.remainingEntries) == 0 {
 		return s
 	}
-	starts := make([]int, t.state.groups+1)
+	starts := make([]int, t.state.keyGroupCount+1)
 	for i := from; int(i) < t.Len(); i++ {
-		starts[s.group(i)+1]++
+		starts[s.keyGroupOf(i)+1]++
 	}
-	for g := range t.state.groups {
+	for g := range t.state.keyGroupCount {
 		starts[g+1] += starts[g]
 	}
 	for i := from; int(i) < t.Len(); i++ {
-		g := s.group(i)
-		s.rest[starts[g]] = i
+		g := s.keyGroupOf(i)
+		s.remainingEntries[starts[g]] = i
 		starts[g]++
 	}
 	return s
 }
 
-func (s *sortedIterator) group(i Entry) int { return KeyGroup(s.table.hash(i), s.table.state.groups) }
+func (s *sortedIterator) keyGroupOf(i Entry) int {
+	return KeyGroup(s.table.hash(i), s.table.state.keyGroupCount)
+}
 
 // skipTo skips the key groups before group. It must be called before peek.
 func (s *sortedIterator) skipTo(group int) {
-	at, _ := slices.BinarySearchFunc(s.rest, group, func(i Entry, group int) int { return s.group(i) - group })
-	s.rest = s.rest[at:]
+	at, _ := slices.BinarySearchFunc(s.remainingEntries, group, func(i Entry, group int) int { return s.keyGroupOf(i) - group })
+	s.remainingEntries = s.remainingEntries[at:]
 }
 
 // peek returns the current entry. The key is nil at the end.
 func (s *sortedIterator) peek() (key []byte, i Entry) {
-	if s.at == len(s.keys) && !s.sortNextKeyGroup() {
+	if s.pos == len(s.keys) && !s.sortNextKeyGroup() {
 		return nil, 0
 	}
-	k := &s.keys[s.at]
-	return s.bytes[k.key.start:k.key.end], k.i
+	k := &s.keys[s.pos]
+	return s.bytes[k.key.start:k.key.end], k.entry
 }
 
 func (s *sortedIterator) sortNextKeyGroup() bool {
-	if len(s.rest) == 0 {
+	if len(s.remainingEntries) == 0 {
 		return false
 	}
-	t, group := s.table, s.group(s.rest[0])
-	s.keys, s.bytes, s.at = s.keys[:0], s.bytes[:0], 0
-	for ; len(s.rest) > 0 && s.group(s.rest[0]) == group; s.rest = s.rest[1:] {
-		i, start := s.rest[0], len(s.bytes)
-		b, err := t.state.keys.Append(binary.BigEndian.AppendUint16(s.bytes, uint16(group)), t.Keys.Key(i))
+	t, group := s.table, s.keyGroupOf(s.remainingEntries[0])
+	s.keys, s.bytes, s.pos = s.keys[:0], s.bytes[:0], 0
+	for ; len(s.remainingEntries) > 0 && s.keyGroupOf(s.remainingEntries[0]) == group; s.remainingEntries = s.remainingEntries[1:] {
+		i, start := s.remainingEntries[0], len(s.bytes)
+		b, err := t.state.keyCoder.Append(binary.BigEndian.AppendUint16(s.bytes, uint16(group)), t.Keys.Key(i))
 		if err != nil {
 			t.state.fail(fmt.Errorf("saving %s of key %s: %w", t.state.name, t.keyText(i), err))
-			s.keys, s.rest = nil, nil
+			s.keys, s.remainingEntries = nil, nil
 			return false
 		}
-		s.bytes, s.keys = b, append(s.keys, sortedKey{keyPrefixUint64(b[start+groupBytes:]), byteSpan{start, len(b)}, i})
+		s.bytes, s.keys = b, append(s.keys, sortedKey{keyPrefixUint64(b[start+keyGroupBytes:]), byteSpan{start, len(b)}, i})
 	}
 	slices.SortFunc(s.keys, func(a, b sortedKey) int {
 		if a.keyPrefix != b.keyPrefix {

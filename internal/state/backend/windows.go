@@ -16,14 +16,14 @@ type Windows struct {
 	// user code.
 	BeforeMerge func(w model.Window)
 
-	newTable func() (Keys, Values)
-	state    *declaredState // nil if the state is not checkpointed
-	tables   map[model.Window]*Table
-	free     []*Table // tables kept for reuse
+	newTable   func() (Keys, Values)
+	state      *declaredState // nil if the state is not checkpointed
+	tables     map[model.Window]*Table
+	freeTables []*Table // tables kept for reuse
 
-	spill       *spillableWindows // nil if the state cannot spill
-	untilSample int64             // elements until ShouldSampleSize next returns true
-	chunkedLoad *chunkedValueLoad // the entry whose value chunks Load is reading, or nil
+	spill               *spillableWindows // nil if the state cannot spill
+	elementsUntilSample int64             // elements until ShouldSampleSize next returns true
+	chunkedLoad         *chunkedValueLoad // the entry whose value chunks Load is reading, or nil
 
 	// Checkpointed tables are linked in the order they were opened. nextToSave is the next one to save.
 	oldest, newest, nextToSave *Table
@@ -43,7 +43,7 @@ const maxFreeTinyTables = 1024
 
 // OpenWindows opens per-window state. The make function creates the keys and values of a window.
 func OpenWindows(d *Store, decl Declaration, make func() (Keys, Values)) *Windows {
-	ws := &Windows{newTable: make, tables: map[model.Window]*Table{}, untilSample: neverSample}
+	ws := &Windows{newTable: make, tables: map[model.Window]*Table{}, elementsUntilSample: neverSample}
 	if d == nil {
 		return ws
 	}
@@ -65,8 +65,8 @@ func (ws *Windows) Window(w model.Window) (t *Table, fresh bool) {
 
 func (ws *Windows) open(w model.Window) *Table {
 	var t *Table
-	if n := len(ws.free); n > 0 {
-		t, ws.free = ws.free[n-1], ws.free[:n-1]
+	if n := len(ws.freeTables); n > 0 {
+		t, ws.freeTables = ws.freeTables[n-1], ws.freeTables[:n-1]
 	} else {
 		t = &Table{state: ws.state}
 		t.Keys, t.Values = ws.newTable()
@@ -77,7 +77,7 @@ func (ws *Windows) open(w model.Window) *Table {
 		ws.link(t)
 	}
 	if p := ws.spill; p != nil && p.isDropped[w] { // otherwise the deferred deletion would remove entries evicted by the new table
-		p.applyDeferredDeletions(&ws.state.next)
+		p.applyDeferredDeletions(&ws.state.pendingChanges)
 	}
 	return t
 }
@@ -133,15 +133,15 @@ func (ws *Windows) Drop(w model.Window) {
 	if ws.state != nil {
 		ws.dropSaved(t)
 	}
-	hasRoom := len(ws.free) < maxFreeTables || len(ws.free) < maxFreeTinyTables && t.Len() <= maxKeysWithoutTable
-	if hasRoom && (t.Len() <= smallTableMaxLen || ws.state == nil && len(ws.free) <= len(ws.tables)) {
+	hasRoom := len(ws.freeTables) < maxFreeTables || len(ws.freeTables) < maxFreeTinyTables && t.Len() <= maxKeysWithoutTable
+	if hasRoom && (t.Len() <= smallTableMaxLen || ws.state == nil && len(ws.freeTables) <= len(ws.tables)) {
 		if ws.Reuses {
 			t.ClearForReuse()
 		} else {
 			t.Clear()
 		}
-		t.entryEpochs, t.changed, t.frozen, t.saveCursor, t.saved = t.entryEpochs[:0], t.changed[:0], t.frozen[:0], 0, false
-		ws.free = append(ws.free, t)
+		t.entryEpochs, t.dirtyEntries, t.frozenEntries, t.saveCursor, t.mayHaveSavedEntries = t.entryEpochs[:0], t.dirtyEntries[:0], t.frozenEntries[:0], 0, false
+		ws.freeTables = append(ws.freeTables, t)
 	}
 }
 
@@ -149,18 +149,18 @@ func (ws *Windows) Drop(w model.Window) {
 func (ws *Windows) dropSaved(t *Table) {
 	ws.unlink(t)
 	d := ws.state.Store
-	if d.frozen != 0 {
+	if d.frozenEpoch != 0 {
 		t.save(unlimitedBudget)
-		t.saved = t.saved || t.hasCompressedEntries() // the checkpoint may still save the compressed entries
+		t.mayHaveSavedEntries = t.mayHaveSavedEntries || t.hasCompressedEntries() // the checkpoint may still save the compressed entries
 	}
 	switch {
-	case !t.saved:
+	case !t.mayHaveSavedEntries:
 	case t.Len() <= maxPointDeletes && t.FullyInMemory():
 		t.deleteAllStoredEntries()
 	case ws.spill != nil:
 		ws.spill.deferDeletion(t)
 	default:
-		ws.state.deleteWindow(&d.next, t.window)
+		ws.state.deleteWindow(&d.pendingChanges, t.window)
 	}
 	if ws.spill != nil {
 		ws.spill.untrack(t)
@@ -186,7 +186,7 @@ func (t *Table) deleteStoredValue(i Entry) {
 	if t.entryEpochs[i]&entrySavedBit == 0 {
 		return
 	}
-	next := &t.state.next
+	next := &t.state.pendingChanges
 	s, err := t.state.appendStoredKey(next, t.window, t.Keys, i)
 	if err != nil {
 		t.state.recordSaveError(fmt.Errorf("deleting %s of key %s: %w", t.state.name, t.keyText(i), err))
@@ -210,23 +210,23 @@ func (t *Table) ClearForReuse() {
 func (ws *Windows) freeze() {
 	ws.nextToSave = ws.oldest
 	if ws.spill != nil {
-		ws.spill.applyDeferredDeletions(&ws.state.saving)
+		ws.spill.applyDeferredDeletions(&ws.state.frozenChanges)
 	}
 	for t := ws.oldest; t != nil; t = t.newer {
 		t.freeze()
 	}
 }
 
-func (ws *Windows) touch() {
+func (ws *Windows) markAllEntriesDirty() {
 	for t := ws.oldest; t != nil; t = t.newer {
-		t.touch()
+		t.markAllEntriesDirty()
 	}
 }
 
 func (ws *Windows) save(budget int) (spent int) {
 	for ws.nextToSave != nil && spent < budget {
 		t := ws.nextToSave
-		if spent += t.save(budget - spent); t.saveCursor >= len(t.frozen) {
+		if spent += t.save(budget - spent); t.saveCursor >= len(t.frozenEntries) {
 			ws.nextToSave = t.newer
 			spent++ // an empty table also counts against the budget
 		}
@@ -262,7 +262,7 @@ func (ws *Windows) load(key, value []byte) error {
 }
 
 // windowPrefixLen is the size of the prefix before the key group in a per-window key.
-func (*declaredState) windowPrefixLen() int { return idBytes + windowBytes }
+func (*declaredState) windowPrefixLen() int { return stateIDBytes + windowBytes }
 
 // windowBytes is the size of a window in a key.
 const windowBytes = 16

@@ -82,7 +82,7 @@ func (l *ChangeLog) Record(i int) {
 	}
 }
 
-// RecordSpan records changes to the positions in [from, to).
+// RecordSpan records changes to the positions in [migration, to).
 func (l *ChangeLog) RecordSpan(from, to int64) {
 	if l == nil || !l.Kept || from >= l.End {
 		return
@@ -134,23 +134,23 @@ func (l *ChangeLog) DrainSpans(end int64) []Span {
 
 // TrackChanges makes the state cells record their changes in logs, which is indexed like [Layout.Specs]. A nil slice disables
 // change tracking.
-func (f *Frame) TrackChanges(logs []ChangeLog) { f.logs = logs }
+func (f *Frame) TrackChanges(logs []ChangeLog) { f.changeLogs = logs }
 
 // CurrentChangeLog returns the change log of the cell d in the current call, or nil.
 func (d *Declaration) CurrentChangeLog(f *Frame) *ChangeLog {
-	if f.logs == nil {
+	if f.changeLogs == nil {
 		return nil
 	}
-	return &f.logs[d.index]
+	return &f.changeLogs[d.index]
 }
 
 // ChangeLogForRead is like CurrentChangeLog, for a read that returns values to user code, which might modify them in
 // place. It also returns nil if the cell's types rule out such modification.
 func (d *Declaration) ChangeLogForRead(f *Frame) *ChangeLog {
-	if f.logs == nil || !d.Lends {
+	if f.changeLogs == nil || !d.Lends {
 		return nil
 	}
-	return &f.logs[d.index]
+	return &f.changeLogs[d.index]
 }
 
 // HasSharedReferences reports whether a value of type t can be changed through a copy of it.

@@ -25,9 +25,9 @@ type EmbeddedType struct {
 // A Recoder migrates a saved value of an embedded type to the current encoding. It is nil if the encoding is
 // unchanged.
 type Recoder struct {
-	to         *coder.Untyped
-	from       *coder.UntypedMigration
-	mayCollide bool
+	targetCoder *coder.Untyped
+	migration   *coder.UntypedMigration
+	mayCollide  bool
 }
 
 // DeclareEmbeddedTypes declares that the cell stores values of the given types as bytes. The recode function is called
@@ -45,13 +45,13 @@ func (r *Recoder) Recode(encoded *[]byte) error {
 	if r == nil {
 		return nil
 	}
-	v := reflect.New(r.to.Type()).Interface()
-	rest, err := r.from.Decode(*encoded, v)
+	v := reflect.New(r.targetCoder.Type()).Interface()
+	rest, err := r.migration.Decode(*encoded, v)
 	if err == nil && len(rest) > 0 {
 		err = errors.New("unexpected trailing bytes")
 	}
 	if err == nil {
-		*encoded, err = r.to.Append(nil, v)
+		*encoded, err = r.targetCoder.Append(nil, v)
 	}
 	return err
 }
@@ -101,7 +101,7 @@ func preservesEncoding(d coder.Difference) bool {
 // EmbeddedValueMigrator returns a function that migrates the encoded user values inside an element. The stored argument
 // lists the types that the cell had when the element was created. The function is nil if no migration is needed.
 func (s *Spec) EmbeddedValueMigrator(stored []TypeSpec) (recode func(v any) error, err error) {
-	h := &TypeHistory{stored: stored}
+	h := &TypeHistory{storedTypes: stored}
 	h.prepareEmbeddedMigrations(s)
 	return h.Recode, h.err
 }
@@ -109,8 +109,8 @@ func (s *Spec) EmbeddedValueMigrator(stored []TypeSpec) (recode func(v any) erro
 // checkInputCount returns an error if the transform has fewer inputs than in the previous pipeline version. The cell s
 // has one embedded type per input. Older versions are not checked, because the upgrade from them was already accepted.
 func (h *TypeHistory) checkInputCount(s *Spec) error {
-	gone := len(h.stored) - len(s.Types)
-	if len(s.embedded) == 0 || len(h.later) > 0 || gone <= 0 {
+	gone := len(h.storedTypes) - len(s.Types)
+	if len(s.embedded) == 0 || len(h.laterVersionTypes) > 0 || gone <= 0 {
 		return nil
 	}
 	return fmt.Errorf("the state has rows of %d inputs, but the transform now has %d, so some rows would never be deleted; keep all inputs, or rename the transform and start it with empty state (-allow-dropped-state)",
@@ -126,7 +126,7 @@ func (h *TypeHistory) prepareEmbeddedMigrations(s *Spec) {
 	by := make([]*Recoder, len(s.embedded))
 	for i, t := range s.embedded {
 		var schemas []*coder.Schema
-		for _, types := range slices.Concat([][]TypeSpec{h.stored}, h.later) {
+		for _, types := range slices.Concat([][]TypeSpec{h.storedTypes}, h.laterVersionTypes) {
 			if schema := schemaOf(types, t.Role); schema != nil {
 				schemas = append(schemas, schema)
 			}

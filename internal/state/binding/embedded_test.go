@@ -21,7 +21,7 @@ func readAs(t *testing.T, versions ...any) (r *Recoder, err error) {
 		d.DeclareEmbeddedTypes(func(_ any, by []*Recoder) error { r = by[0]; return nil }, EmbeddedType{Role: "row", Coder: by, Key: "Key"})
 		types = append(types, d.Types)
 	}
-	h := &TypeHistory{stored: types[0], later: types[1 : len(types)-1]}
+	h := &TypeHistory{storedTypes: types[0], laterVersionTypes: types[1 : len(types)-1]}
 	if h.prepareEmbeddedMigrations(&d.Spec); h.err != nil || h.Recode == nil {
 		return nil, h.err
 	}
@@ -84,7 +84,7 @@ func TestOnlyReducingInputsIsRejected(t *testing.T) {
 	if _, err := three.EmbeddedValueMigrator(two.Types); err != nil {
 		t.Errorf("with an additional input: %v", err)
 	}
-	h := &TypeHistory{stored: three.Types, later: [][]TypeSpec{two.Types}}
+	h := &TypeHistory{storedTypes: three.Types, laterVersionTypes: [][]TypeSpec{two.Types}}
 	if h.prepareEmbeddedMigrations(&two.Spec); h.err != nil {
 		t.Errorf("a checkpoint from after that step: %v", h.err)
 	}

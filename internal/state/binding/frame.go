@@ -45,11 +45,11 @@ type Scope = interface{ frame() *Frame }
 // A Frame is the context through which a DoFn's calls in one task access state. It implements Scope. It serves one call
 // at a time.
 type Frame struct {
-	layout *Layout
-	access Access
-	inCall bool
-	err    error
-	logs   []ChangeLog // nil unless the operator saves the current cell states incrementally
+	layout     *Layout
+	access     Access
+	inCall     bool
+	err        error
+	changeLogs []ChangeLog // nil unless the operator saves the current cell states incrementally
 }
 
 // NewFrame returns a Frame for a DoFn with layout l, whose cells access the host through a.

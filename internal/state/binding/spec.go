@@ -18,7 +18,7 @@ type CellState interface {
 type ExpiringCellState interface {
 	CellState
 	// EachExpiry calls visit with a pointer to each expiry time in the cell state, which visit may modify. A time may be
-	// [Never] or [Dead].
+	// [Never] or [AlreadyExpired].
 	EachExpiry(visit func(*model.Timestamp))
 }
 
@@ -121,7 +121,7 @@ func (s *Spec) Expires() bool { return s.TTL > 0 }
 // argument. The remaining arguments list the types of each subsequent version, oldest first ([coder.Coder.From]). The
 // cell's kind, and whether it has a TTL, must be unchanged. The second result lists the differences between the types.
 func (s *Spec) ForStoredTypes(stored []TypeSpec, later ...[]TypeSpec) (old *Spec, changes []string, err error) {
-	h := &TypeHistory{stored: stored, later: later}
+	h := &TypeHistory{storedTypes: stored, laterVersionTypes: later}
 	h.prepareEmbeddedMigrations(s)
 	slots := s.Slots.Migrated(h)
 	if h.err != nil {
@@ -138,10 +138,10 @@ type TypeHistory struct {
 	// Recode migrates the embedded values in a decoded key or value. It is nil if no migration is needed.
 	Recode func(v any) error
 
-	stored  []TypeSpec   // types of the saved cell states
-	later   [][]TypeSpec // types of subsequent versions, oldest first
-	changes []string
-	err     error
+	storedTypes       []TypeSpec   // types of the saved cell states
+	laterVersionTypes [][]TypeSpec // types of subsequent versions, oldest first
+	changes           []string
+	err               error
 }
 
 // Migration returns a decoder for the values of type T that a cell saved with the earlier types in h. The role, such
@@ -164,10 +164,10 @@ func Migration[T any](h *TypeHistory, c *coder.Coder[T], role string) *coder.Mig
 //
 //go:noinline
 func (h *TypeHistory) schemas(role string) (stored *coder.Schema, later []*coder.Schema) {
-	for _, types := range h.later {
+	for _, types := range h.laterVersionTypes {
 		later = append(later, schemaOf(types, role))
 	}
-	return schemaOf(h.stored, role), later
+	return schemaOf(h.storedTypes, role), later
 }
 
 // recordMigration collects the changes of a migration and keeps the first error.

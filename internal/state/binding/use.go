@@ -13,8 +13,8 @@ import (
 const (
 	// Never is the expiry of contents that do not expire. It is after the end of time.
 	Never model.Timestamp = math.MaxInt64
-	// Dead is the expiry of removed contents. It is before the beginning of time.
-	Dead model.Timestamp = math.MinInt64
+	// AlreadyExpired is the expiry of removed contents. It is before the beginning of time.
+	AlreadyExpired model.Timestamp = math.MinInt64
 )
 
 // StateForRead returns the Frame of scope s, and the state of the cell d for the current key and window. The state is
@@ -70,7 +70,7 @@ func (d *Declaration) ScheduleExpiry(f *Frame, t model.Timestamp) model.Timestam
 // if the cell has no TTL.
 func (d *Declaration) TTLTime(f *Frame) model.Timestamp {
 	if d.TTL == 0 {
-		return Dead
+		return AlreadyExpired
 	}
 	return f.access.Time(d.Clock)
 }

@@ -46,7 +46,7 @@ func BenchmarkCommit(b *testing.B) {
 				b.Fatal(err)
 			}
 			dir := b.TempDir()
-			db, err := pebble.Open(dir+"/live", &pebble.Options{DisableWAL: true, MemTableSize: maxPendingBytes, Logger: pebbleLog{&workingDB{log: quiet}}})
+			db, err := pebble.Open(dir+"/live", &pebble.Options{DisableWAL: true, MemTableSize: maxPendingBytes, Logger: pebbleLogger{&workingDB{log: quiet}}})
 			if err != nil {
 				b.Fatal(err)
 			}

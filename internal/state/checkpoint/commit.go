@@ -30,14 +30,14 @@ func (s *Store) commit(m *Manifest) (*storedCheckpoint, error) {
 	switch {
 	case m.ID <= s.lastID:
 		return nil, fmt.Errorf("checkpoint ID %d is or may already be in use; use NextID", s.lastID)
-	case m.KeyGroups != 0 && m.KeyGroups != s.o.KeyGroups:
-		return nil, fmt.Errorf("%w: the manifest has %d, but the directory has %d", ErrKeyGroups, m.KeyGroups, s.o.KeyGroups)
+	case m.KeyGroups != 0 && m.KeyGroups != s.opts.KeyGroups:
+		return nil, fmt.Errorf("%w: the manifest has %d, but the directory has %d", ErrKeyGroupCountChanged, m.KeyGroups, s.opts.KeyGroups)
 	}
 	if err := s.checkSavepoint(m.Savepoint); err != nil {
 		return nil, err
 	}
-	if s.mayCompact = true; s.live != nil && !s.live.failed.Load() {
-		s.live.compactions.resume()
+	if s.mayCompact = true; s.workingDB != nil && !s.workingDB.failed.Load() {
+		s.workingDB.compactions.resume()
 	}
 	if err := s.flushSpillBuffer(); err != nil {
 		return nil, err
@@ -45,40 +45,40 @@ func (s *Store) commit(m *Manifest) (*storedCheckpoint, error) {
 	if err := s.ingestPending(); err != nil {
 		return nil, err
 	}
-	if s.o.Synchronous {
-		s.live.compactions.wait()
+	if s.opts.Synchronous {
+		s.workingDB.compactions.wait()
 	}
 	dir := checkpointDir(m.ID, m.Savepoint)
 	manifest, sum, err := s.writeTempCheckpoint(m, dir+tmpSuffix)
 	if err != nil {
-		_ = s.fs.RemoveAll(s.join(checkpointsName, dir+tmpSuffix)) // on failure, the next Open removes it
+		_ = s.fs.RemoveAll(s.join(checkpointsDirName, dir+tmpSuffix)) // on failure, the next Open removes it
 		return nil, err
 	}
-	made := &storedCheckpoint{id: m.ID, savepoint: m.Savepoint, dir: dir, manifest: manifest, sum: sum, writtenOrRestored: true, tables: assignTableIDs(s.live.tables, manifest)}
-	s.live.tables = made.tables
+	made := &storedCheckpoint{id: m.ID, savepoint: m.Savepoint, dir: dir, manifest: manifest, manifestChecksum: sum, writtenOrRestored: true, tableIDs: assignTableIDs(s.workingDB.tableIDs, manifest)}
+	s.workingDB.tableIDs = made.tableIDs
 	err = s.setLastID(m.ID)
 	if err == nil {
-		err = s.fs.Rename(s.join(checkpointsName, dir+tmpSuffix), s.join(checkpointsName, dir))
+		err = s.fs.Rename(s.join(checkpointsDirName, dir+tmpSuffix), s.join(checkpointsDirName, dir))
 	}
-	if err != nil && s.confirmAbsent(checkpointsName, dir) == nil {
-		_ = s.fs.RemoveAll(s.join(checkpointsName, dir+tmpSuffix))
+	if err != nil && s.confirmAbsent(checkpointsDirName, dir) == nil {
+		_ = s.fs.RemoveAll(s.join(checkpointsDirName, dir+tmpSuffix))
 		return nil, err
 	}
 	s.lastID = m.ID
 	if err == nil {
-		err = s.sync(checkpointsName)
+		err = s.sync(checkpointsDirName)
 	}
 	if err != nil {
-		s.saved = slices.Insert(s.saved, 0, made)
+		s.checkpoints = slices.Insert(s.checkpoints, 0, made)
 		return nil, fmt.Errorf("%w: %w", ErrInDoubt, err)
 	}
-	s.saved = slices.Insert(s.saved, 0, made)
+	s.checkpoints = slices.Insert(s.checkpoints, 0, made)
 	return made, nil
 }
 
 // writeTempCheckpoint writes a complete checkpoint under a temporary name. It returns the manifest and its checksum.
 func (s *Store) writeTempCheckpoint(m *Manifest, dir string) (*Manifest, string, error) {
-	path := s.join(checkpointsName, dir)
+	path := s.join(checkpointsDirName, dir)
 	if err := s.fs.RemoveAll(path); err != nil { // left by a Commit that failed
 		return nil, "", err
 	}
@@ -86,7 +86,7 @@ func (s *Store) writeTempCheckpoint(m *Manifest, dir string) (*Manifest, string,
 		return nil, "", err
 	}
 	c := *m
-	c.Format, c.KeyGroups = s.requiredFormat(m), s.o.KeyGroups
+	c.Format, c.KeyGroups = s.requiredFormat(m), s.opts.KeyGroups
 	var err error
 	if c.Files, err = s.listFiles(dir); err != nil {
 		return nil, "", err
@@ -95,25 +95,25 @@ func (s *Store) writeTempCheckpoint(m *Manifest, dir string) (*Manifest, string,
 	if err != nil {
 		return nil, "", err
 	}
-	if err := s.write(s.fs.PathJoin(checkpointsName, dir, manifestName), b, true); err != nil {
+	if err := s.write(s.fs.PathJoin(checkpointsDirName, dir, manifestFileName), b, true); err != nil {
 		return nil, "", err
 	}
-	return &c, storedChecksum(b), s.sync(checkpointsName, dir)
+	return &c, storedChecksum(b), s.sync(checkpointsDirName, dir)
 }
 
 // snapshot creates a checkpoint's files from the current database.
 func (s *Store) snapshot(dir string) error {
-	path := s.join(checkpointsName, dir)
-	if s.live.unchangedSinceOpen {
+	path := s.join(checkpointsDirName, dir)
+	if s.workingDB.unchangedSinceOpen {
 		if err := s.fs.MkdirAll(path, 0o755); err != nil {
 			return err
 		}
-		return s.linkOrCopyFiles(s.base, directory{s.fs, path}, true)
+		return s.linkOrCopyFiles(s.baseCheckpoint, directory{s.fs, path}, true)
 	}
-	if err := s.live.db.Checkpoint(path); err != nil {
-		return s.live.wrapCorruptionError(err)
+	if err := s.workingDB.db.Checkpoint(path); err != nil {
+		return s.workingDB.wrapCorruptionError(err)
 	}
-	if s.live.failed.Load() {
+	if s.workingDB.failed.Load() {
 		return errors.New("the state database failed")
 	}
 	return s.removeWriteAheadLogs(path)
@@ -134,14 +134,14 @@ func (s *Store) removeWriteAheadLogs(path string) error {
 // setBaseCheckpoint makes c the checkpoint from which the working database is rebuilt. It removes the staged tables,
 // because c now contains their data.
 func (s *Store) setBaseCheckpoint(c *storedCheckpoint) {
-	s.base = c
-	s.bytes.Store(c.size())
-	for _, path := range s.staged {
+	s.baseCheckpoint = c
+	s.baseCheckpointBytes.Store(c.size())
+	for _, path := range s.stagedTablePaths {
 		if err := s.fs.Remove(path); err != nil {
 			s.log.Warn("cannot remove an obsolete table; it will be removed at the next start", "error", err)
 		}
 	}
-	s.staged, s.applied = nil, 0
+	s.stagedTablePaths, s.ingestedTableCount = nil, 0
 	s.pruneCheckpoints()
 }
 
@@ -158,12 +158,12 @@ func (s *Store) pruneCheckpoints() {
 func (s *Store) removeOldCheckpoints() error {
 	var old []*storedCheckpoint
 	whole, committed := 0, false
-	for _, c := range s.saved {
+	for _, c := range s.checkpoints {
 		last := c.savepoint == "" && c.corruption == nil && c.committed && !committed
 		committed = committed || last
 		switch {
-		case c.savepoint != "" || c.pins > 0 && whole >= s.o.Retain:
-		case c.corruption == nil && whole < s.o.Retain:
+		case c.savepoint != "" || c.pinCount > 0 && whole >= s.opts.Retain:
+		case c.corruption == nil && whole < s.opts.Retain:
 			whole++
 		case last:
 		default:
@@ -171,11 +171,11 @@ func (s *Store) removeOldCheckpoints() error {
 		}
 	}
 	for _, c := range old {
-		err := s.fs.Rename(s.join(checkpointsName, c.dir), s.join(checkpointsName, c.dir+deletedSuffix))
+		err := s.fs.Rename(s.join(checkpointsDirName, c.dir), s.join(checkpointsDirName, c.dir+deletedSuffix))
 		if err != nil && !errors.Is(err, os.ErrNotExist) { // it may have been removed externally
 			return err
 		}
-		s.saved = slices.DeleteFunc(s.saved, func(o *storedCheckpoint) bool { return o == c })
+		s.checkpoints = slices.DeleteFunc(s.checkpoints, func(o *storedCheckpoint) bool { return o == c })
 		if err == nil {
 			s.awaitingDeletion = append(s.awaitingDeletion, c.dir+deletedSuffix)
 		}
@@ -185,11 +185,11 @@ func (s *Store) removeOldCheckpoints() error {
 	}
 	// Make the renames durable first. Otherwise a crash could bring back a checkpoint's old name after some of its files
 	// were deleted.
-	if err := s.sync(checkpointsName); err != nil {
+	if err := s.sync(checkpointsDirName); err != nil {
 		return err
 	}
 	for len(s.awaitingDeletion) > 0 {
-		if err := s.fs.RemoveAll(s.join(checkpointsName, s.awaitingDeletion[0])); err != nil {
+		if err := s.fs.RemoveAll(s.join(checkpointsDirName, s.awaitingDeletion[0])); err != nil {
 			return err
 		}
 		s.awaitingDeletion = s.awaitingDeletion[1:]

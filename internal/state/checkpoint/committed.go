@@ -24,20 +24,20 @@ func (s *Store) RecordCommitted(id uint64) error {
 	defer s.mu.Unlock()
 	committed := func(c *storedCheckpoint) bool { return c.writtenOrRestored && c.id <= id }
 	note, err := s.retainedCommitRecords(func(n commitRecord) bool {
-		return !slices.ContainsFunc(s.saved, func(c *storedCheckpoint) bool { return c.id == n.id && committed(c) })
+		return !slices.ContainsFunc(s.checkpoints, func(c *storedCheckpoint) bool { return c.id == n.id && committed(c) })
 	})
 	if err != nil {
 		return s.wrapError("recording the sink commit", err)
 	}
-	for _, c := range s.saved {
+	for _, c := range s.checkpoints {
 		if committed(c) {
-			note = append(note, commitRecord{id: c.id, sum: c.sum})
+			note = append(note, commitRecord{id: c.id, checksum: c.manifestChecksum})
 		}
 	}
 	if err := s.writeCommitRecords(note); err != nil {
 		return s.wrapError("recording the sink commit", err)
 	}
-	for _, c := range s.saved {
+	for _, c := range s.checkpoints {
 		c.committed = c.committed || committed(c)
 	}
 	if s.mayCompact {
@@ -50,8 +50,8 @@ func (s *Store) RecordCommitted(id uint64) error {
 // read have no checksum and are matched by ID alone.
 func (s *Store) markCommitted(notes []commitRecord) {
 	for _, n := range notes {
-		for _, c := range s.saved {
-			if c.id == n.id && n.lost == "" && (n.sum == "" || c.sum == "" || n.sum == c.sum) {
+		for _, c := range s.checkpoints {
+			if c.id == n.id && n.sinkWithLostOutput == "" && (n.checksum == "" || c.manifestChecksum == "" || n.checksum == c.manifestChecksum) {
 				c.committed = true
 			}
 		}
@@ -67,9 +67,9 @@ func (s *Store) RecordLostSinkOutput(id uint64, sink string) error {
 	if err != nil {
 		return s.wrapError("recording lost sink output", err)
 	}
-	for _, c := range s.saved {
+	for _, c := range s.checkpoints {
 		if c.id == id {
-			note = append(note, commitRecord{id, c.sum, sink})
+			note = append(note, commitRecord{id, c.manifestChecksum, sink})
 		}
 	}
 	return s.wrapError("recording lost sink output", s.writeCommitRecords(note))
@@ -79,35 +79,35 @@ func (s *Store) RecordLostSinkOutput(id uint64, sink string) error {
 func (s *Store) retainedCommitRecords(keep func(commitRecord) bool) ([]commitRecord, error) {
 	notes, err := s.readCommitRecords()
 	return slices.DeleteFunc(notes, func(n commitRecord) bool {
-		return !keep(n) || !slices.ContainsFunc(s.saved, func(c *storedCheckpoint) bool { return c.id == n.id })
+		return !keep(n) || !slices.ContainsFunc(s.checkpoints, func(c *storedCheckpoint) bool { return c.id == n.id })
 	}), err
 }
 
 func (d directory) writeCommitRecords(list []commitRecord) error {
 	var note []byte
 	for _, n := range list {
-		note = fmt.Appendf(note, "%d %s", n.id, n.sum)
-		if n.lost != "" {
-			note = fmt.Appendf(note, "%s%q", lostOutputMarker, n.lost)
+		note = fmt.Appendf(note, "%d %s", n.id, n.checksum)
+		if n.sinkWithLostOutput != "" {
+			note = fmt.Appendf(note, "%s%q", lostOutputMarker, n.sinkWithLostOutput)
 		}
 		note = append(note, '\n')
 	}
-	return d.writeAtomically(committedName, note)
+	return d.writeAtomically(committedFileName, note)
 }
 
 // SinksCommitted reports whether the sink output of the [Store.Recovered] checkpoint is recorded as committed.
-func (s *Store) SinksCommitted() bool { return s.recovered != nil && s.recoveredCommitted }
+func (s *Store) SinksCommitted() bool { return s.recoveredManifest != nil && s.recoveredSinksCommitted }
 
 // SinksWithLostOutput returns the names of the sinks whose prepared output for the [Store.Recovered] checkpoint is recorded as
 // lost.
-func (s *Store) SinksWithLostOutput() []string { return s.recoveredLost }
+func (s *Store) SinksWithLostOutput() []string { return s.sinksWithLostOutput }
 
 // A commitRecord is a line of the COMMITTED file: a checkpoint whose output was committed or partly lost. Older
 // versions wrote no checksum.
 type commitRecord struct {
-	id   uint64
-	sum  string
-	lost string // name of the sink that lost output, or ""
+	id                 uint64
+	checksum           string
+	sinkWithLostOutput string // name of the sink that lost output, or ""
 }
 
 const lostOutputMarker = " lost "
@@ -115,9 +115,9 @@ const lostOutputMarker = " lost "
 // readCommitRecords reads the COMMITTED file, skipping corrupt lines. I/O errors are returned, because without the
 // records output would be committed twice.
 func (d directory) readCommitRecords() (list []commitRecord, err error) {
-	b, err := readFile(d.fs, d.join(committedName))
+	b, err := readFile(d.fs, d.join(committedFileName))
 	if errors.Is(err, os.ErrNotExist) {
-		return nil, d.confirmAbsent(committedName)
+		return nil, d.confirmAbsent(committedFileName)
 	}
 	if err != nil {
 		return nil, err
@@ -148,9 +148,9 @@ func (d directory) commitStatus(c *storedCheckpoint) (committed bool, lost []str
 func findCommitStatus(notes []commitRecord, c *storedCheckpoint) (committed bool, lost []string) {
 	for _, n := range notes {
 		switch {
-		case n.id != c.id || n.sum != "" && n.sum != c.sum:
-		case n.lost != "":
-			lost = append(lost, n.lost)
+		case n.id != c.id || n.checksum != "" && n.checksum != c.manifestChecksum:
+		case n.sinkWithLostOutput != "":
+			lost = append(lost, n.sinkWithLostOutput)
 		default:
 			committed = true
 		}

@@ -12,15 +12,15 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// A life is a state directory that is reopened repeatedly.
-type life struct {
+// A reopenedStore is a state directory that is reopened repeatedly.
+type reopenedStore struct {
 	*testing.T
 	fs vfs.FS
 	*Store
 	commits int
 }
 
-func (l *life) open() {
+func (l *reopenedStore) open() {
 	l.Helper()
 	s, err := Open(l.fs, "state", Options{KeyGroups: 8, Logger: slog.New(slog.DiscardHandler)})
 	if err != nil {
@@ -29,7 +29,7 @@ func (l *life) open() {
 	l.Store = s
 }
 
-func (l *life) reopen() {
+func (l *reopenedStore) reopen() {
 	l.Helper()
 	if err := l.Close(); err != nil {
 		l.Fatal(err)
@@ -38,7 +38,7 @@ func (l *life) reopen() {
 }
 
 // commit takes a checkpoint. If noted is true, it also records that the checkpoint's sink output is committed.
-func (l *life) commit(noted bool) (id uint64) {
+func (l *reopenedStore) commit(noted bool) (id uint64) {
 	l.Helper()
 	l.commits++
 	m := &Manifest{ID: l.NextID(), Created: time.Unix(int64(l.commits), 0)}
@@ -54,29 +54,29 @@ func (l *life) commit(noted bool) (id uint64) {
 }
 
 // remove deletes a checkpoint's directory, as a user might.
-func (l *life) remove(id uint64) {
+func (l *reopenedStore) remove(id uint64) {
 	l.Helper()
-	if err := l.fs.RemoveAll(l.join(checkpointsName, checkpointDir(id, ""))); err != nil {
+	if err := l.fs.RemoveAll(l.join(checkpointsDirName, checkpointDir(id, ""))); err != nil {
 		l.Fatal(err)
 	}
 }
 
-func (l *life) wantCommitted(want bool) {
+func (l *reopenedStore) wantCommitted(want bool) {
 	l.Helper()
 	if got := l.SinksCommitted(); got != want {
 		l.Errorf("checkpoint %d is recorded as committed: %t, want %t", l.Recovered().ID, got, want)
 	}
 }
 
-func newLife(t *testing.T) *life {
-	l := &life{T: t, fs: vfs.NewMem()}
+func newReopenedStore(t *testing.T) *reopenedStore {
+	l := &reopenedStore{T: t, fs: vfs.NewMem()}
 	l.open()
 	t.Cleanup(func() { l.Close() })
 	return l
 }
 
 func TestSinkCommitsAreRecorded(t *testing.T) {
-	l := newLife(t)
+	l := newReopenedStore(t)
 	l.commit(true)
 	if l.SinksCommitted() {
 		t.Error("output is recorded as committed, but no checkpoint was recovered")
@@ -97,7 +97,7 @@ func TestSinkCommitsAreRecorded(t *testing.T) {
 func TestCommitRecordSurvivesACrash(t *testing.T) {
 	for _, lost := range []bool{false, true} {
 		disk := vfs.NewCrashableMem()
-		l := &life{T: t, fs: disk}
+		l := &reopenedStore{T: t, fs: disk}
 		l.open()
 		if id := l.commit(!lost); lost {
 			if err := l.RecordLostSinkOutput(id, "a sink"); err != nil {
@@ -139,7 +139,7 @@ func TestCommitRecordSurvivesACrash(t *testing.T) {
 
 // Lost output of one checkpoint does not mark earlier checkpoints as committed.
 func TestLostUploadIsNotCommitted(t *testing.T) {
-	l := newLife(t)
+	l := newReopenedStore(t)
 	owed := l.commit(false)
 	newest := l.commit(false)
 	for _, sink := range []string{"A \"quoted\" lost name", "B"} {
@@ -161,7 +161,7 @@ func TestLostUploadIsNotCommitted(t *testing.T) {
 
 // A savepoint remains committed after later jobs have recorded their commits.
 func TestCommitRecordIncludesSavepoints(t *testing.T) {
-	l := newLife(t)
+	l := newReopenedStore(t)
 	id := l.NextID()
 	if err := l.Commit(&Manifest{ID: id, Savepoint: "kept"}); err != nil {
 		t.Fatal(err)
@@ -180,9 +180,9 @@ func TestCommitRecordIncludesSavepoints(t *testing.T) {
 }
 
 func TestUnreadableCommitRecordIsIgnored(t *testing.T) {
-	l := newLife(t)
+	l := newReopenedStore(t)
 	l.commit(true)
-	if err := l.SetNote(committedName, []byte("1 or so\n\n2")); err != nil {
+	if err := l.SetNote(committedFileName, []byte("1 or so\n\n2")); err != nil {
 		t.Fatal(err)
 	}
 	l.reopen()
@@ -191,9 +191,9 @@ func TestUnreadableCommitRecordIsIgnored(t *testing.T) {
 
 // Older versions wrote commit records that contain only checkpoint IDs.
 func TestCommitRecordWithoutChecksums(t *testing.T) {
-	l := newLife(t)
+	l := newReopenedStore(t)
 	l.commit(false)
-	if err := l.SetNote(committedName, []byte("1\n")); err != nil {
+	if err := l.SetNote(committedFileName, []byte("1\n")); err != nil {
 		t.Fatal(err)
 	}
 	l.reopen()
@@ -202,7 +202,7 @@ func TestCommitRecordWithoutChecksums(t *testing.T) {
 
 // A job that falls back to an older checkpoint sees that checkpoint as committed, too.
 func TestFallingBackToACommittedCheckpoint(t *testing.T) {
-	l := newLife(t)
+	l := newReopenedStore(t)
 	l.commit(true)
 	newest := l.commit(true)
 	l.remove(newest)
@@ -215,16 +215,16 @@ func TestFallingBackToACommittedCheckpoint(t *testing.T) {
 
 // A commit record applies to one checkpoint, and not to a different checkpoint that reuses its ID.
 func TestCommitRecordAppliesToOneCheckpoint(t *testing.T) {
-	l := newLife(t)
+	l := newReopenedStore(t)
 	l.commit(true)
 	newest := l.commit(true)
-	note, err := l.Note(committedName)
+	note, err := l.Note(committedFileName)
 	if err != nil {
 		t.Fatal(err)
 	}
 	// Remove every trace of the checkpoint ID. The saved commit record is restored below.
 	l.remove(newest)
-	for _, n := range []string{committedName, checkpointsName + "/" + l.lastIDFile} {
+	for _, n := range []string{committedFileName, checkpointsDirName + "/" + l.lastIDFile} {
 		if err := l.fs.Remove(l.join(n)); err != nil {
 			t.Fatal(err)
 		}
@@ -233,7 +233,7 @@ func TestCommitRecordAppliesToOneCheckpoint(t *testing.T) {
 	if again := l.commit(false); again != newest {
 		t.Fatalf("the next checkpoint ID is %d, but the test needs to reuse %d", again, newest)
 	}
-	if err := l.SetNote(committedName, note); err != nil {
+	if err := l.SetNote(committedFileName, note); err != nil {
 		t.Fatal(err)
 	}
 	l.reopen()
@@ -241,7 +241,7 @@ func TestCommitRecordAppliesToOneCheckpoint(t *testing.T) {
 }
 
 func TestCheckpointNumbersAreNotReused(t *testing.T) {
-	l := newLife(t)
+	l := newReopenedStore(t)
 	for _, noted := range []bool{false, true} {
 		l.commit(false)
 		newest := l.commit(noted)
@@ -254,7 +254,7 @@ func TestCheckpointNumbersAreNotReused(t *testing.T) {
 	}
 	l.remove(l.commit(true))
 	// If the file with the highest checkpoint ID is missing, the ID is recovered from the commit record.
-	if err := l.fs.Remove(l.join(checkpointsName, l.lastIDFile)); err != nil {
+	if err := l.fs.Remove(l.join(checkpointsDirName, l.lastIDFile)); err != nil {
 		t.Fatal(err)
 	}
 	before := l.NextID()
@@ -264,13 +264,13 @@ func TestCheckpointNumbersAreNotReused(t *testing.T) {
 	}
 }
 
-// A renamedAllTheSame simulates a rename that takes effect but returns an error.
-type renamedAllTheSame struct {
+// A failAfterRenameFS simulates a rename that takes effect but returns an error.
+type failAfterRenameFS struct {
 	vfs.FS
 	from string
 }
 
-func (f *renamedAllTheSame) Rename(from, to string) error {
+func (f *failAfterRenameFS) Rename(from, to string) error {
 	if err := f.FS.Rename(from, to); err != nil || from != f.from {
 		return err
 	}
@@ -278,11 +278,11 @@ func (f *renamedAllTheSame) Rename(from, to string) error {
 }
 
 func TestCheckpointMayExistAfterAFailedRename(t *testing.T) {
-	l := &life{T: t, fs: vfs.NewMem()}
+	l := &reopenedStore{T: t, fs: vfs.NewMem()}
 	l.open()
 	l.reopen()
 	defer l.Close()
-	fs := &renamedAllTheSame{l.fs, l.join(checkpointsName, checkpointDir(1, "")+tmpSuffix)}
+	fs := &failAfterRenameFS{l.fs, l.join(checkpointsDirName, checkpointDir(1, "")+tmpSuffix)}
 	l.Store.fs = fs
 	if err := l.Commit(&Manifest{ID: 1}); !errors.Is(err, ErrInDoubt) || !errors.Is(err, syscall.EIO) {
 		t.Errorf("got %v", err)
@@ -294,7 +294,7 @@ func TestCheckpointMayExistAfterAFailedRename(t *testing.T) {
 }
 
 func TestStateDirectoryIDsAreUnique(t *testing.T) {
-	a, b := newLife(t), newLife(t)
+	a, b := newReopenedStore(t), newReopenedStore(t)
 	id := a.ID()
 	if len(id) != 16 || id == b.ID() {
 		t.Errorf("the IDs are %q and %q", id, b.ID())
@@ -307,12 +307,12 @@ func TestStateDirectoryIDsAreUnique(t *testing.T) {
 
 // While sinks cannot commit, the newest checkpoint with committed output is retained.
 func TestTheNewestCommittedCheckpointStays(t *testing.T) {
-	l := newLife(t)
-	l.o.Retain = 1
+	l := newReopenedStore(t)
+	l.opts.Retain = 1
 	want := func(ids ...uint64) {
 		t.Helper()
 		var got []uint64
-		for _, c := range l.saved {
+		for _, c := range l.checkpoints {
 			got = append(got, c.id)
 		}
 		if !slices.Equal(got, ids) {
@@ -327,12 +327,12 @@ func TestTheNewestCommittedCheckpointStays(t *testing.T) {
 	}
 	want(5, 2)
 	l.reopen()
-	l.o.Retain = 1
+	l.opts.Retain = 1
 	l.commit(false)
 	want(6, 2)
 	// After a restart, the old checkpoint is retained until the restored state has been read.
 	l.reopen()
-	l.o.Retain = 1
+	l.opts.Retain = 1
 	if err := l.RecordCommitted(6); err != nil {
 		t.Fatal(err)
 	}
@@ -343,25 +343,25 @@ func TestTheNewestCommittedCheckpointStays(t *testing.T) {
 
 // The fallback skips uncommitted checkpoints, because they may refer to the same lost sink output.
 func TestFallbackCheckpointIsCommitted(t *testing.T) {
-	l := newLife(t)
+	l := newReopenedStore(t)
 	good := l.commit(true)
 	l.commit(false)
 	newest := l.commit(false)
-	if before, newer := l.FallbackBefore(newest); before != good || !slices.Equal(newer, []string{"state/checkpoints/000000000003", "state/checkpoints/000000000002"}) {
+	if before, newer := l.FindFallbackCheckpoint(newest); before != good || !slices.Equal(newer, []string{"state/checkpoints/000000000003", "state/checkpoints/000000000002"}) {
 		t.Errorf("the fallback is checkpoint %d, with newer checkpoints %v", before, newer)
 	}
 }
 
 // Starting without checkpoints logs a warning if the directory once had some, even if they have no commit record.
 func TestAStartWithoutTheCheckpointsWarns(t *testing.T) {
-	l := newLife(t)
+	l := newReopenedStore(t)
 	l.commit(false)
 	newest := l.commit(false)
-	if before, newer := l.FallbackBefore(newest); len(newer) != 1 || before != newest-1 {
+	if before, newer := l.FindFallbackCheckpoint(newest); len(newer) != 1 || before != newest-1 {
 		t.Errorf("the fallback for checkpoint %d is %d, with newer checkpoints %v", newest, before, newer)
 	}
 	l.remove(newest - 1)
-	if before, newer := l.FallbackBefore(newest); newer != nil {
+	if before, newer := l.FindFallbackCheckpoint(newest); newer != nil {
 		t.Errorf("the fallback for checkpoint %d is %d, which was removed", newest, before)
 	}
 	l.remove(newest)
@@ -381,7 +381,7 @@ func TestAStartWithoutTheCheckpointsWarns(t *testing.T) {
 
 // If a crash interrupts a copy, the destination is treated as a state directory that never had a checkpoint.
 func TestInterruptedCopyIsNotACheckpoint(t *testing.T) {
-	l := newLife(t)
+	l := newReopenedStore(t)
 	l.commit(true)
 	from, err := Find(l.fs, "state", 8)
 	if err == nil {
@@ -407,7 +407,7 @@ func TestInterruptedCopyIsNotACheckpoint(t *testing.T) {
 // Sinks name files after checkpoint IDs, so a copy must skip the IDs that the original may have used since the copy was
 // made.
 func TestACopyHasNumbersOfItsOwn(t *testing.T) {
-	l := newLife(t)
+	l := newReopenedStore(t)
 	l.commit(true)
 	for _, c := range []struct {
 		from, to string
@@ -433,13 +433,13 @@ func TestACopyHasNumbersOfItsOwn(t *testing.T) {
 	}
 }
 
-// A stubbornFS fails to remove directories that were renamed for deletion, while its stubborn field is true.
-type stubbornFS struct {
+// A failingRemoveFS fails to remove directories that were renamed for deletion, while its stubborn field is true.
+type failingRemoveFS struct {
 	vfs.FS
 	stubborn bool
 }
 
-func (f *stubbornFS) RemoveAll(name string) error {
+func (f *failingRemoveFS) RemoveAll(name string) error {
 	if f.stubborn && strings.HasSuffix(name, deletedSuffix) {
 		return syscall.EIO
 	}
@@ -448,8 +448,8 @@ func (f *stubbornFS) RemoveAll(name string) error {
 
 // Old checkpoints are still pruned after one was deleted externally, or after a removal failed.
 func TestOldCheckpointsAreRemovedAfterAFailure(t *testing.T) {
-	fs := &stubbornFS{FS: vfs.NewMem()}
-	l := &life{T: t, fs: fs}
+	fs := &failingRemoveFS{FS: vfs.NewMem()}
+	l := &reopenedStore{T: t, fs: fs}
 	l.open()
 	defer func() { l.Close() }()
 	for range 2 {
@@ -462,7 +462,7 @@ func TestOldCheckpointsAreRemovedAfterAFailure(t *testing.T) {
 	}
 	fs.stubborn = false
 	l.commit(true)
-	names, err := fs.List(l.join(checkpointsName))
+	names, err := fs.List(l.join(checkpointsDirName))
 	slices.Sort(names)
 	if want := []string{checkpointDir(4, ""), checkpointDir(5, ""), lastIDFileName(5)}; err != nil || !slices.Equal(names, want) {
 		t.Errorf("got checkpoints %v, want %v: %v", names, want, err)

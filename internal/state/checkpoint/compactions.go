@@ -11,18 +11,18 @@ import (
 type compactionScheduler struct {
 	db pebble.DBForCompaction
 
-	mu       sync.Mutex
-	granted  sync.Cond // broadcast when a granting loop ends or a compaction finishes
-	running  bool
-	granting bool
-	paused   bool
-	deferred bool
-	closed   bool
+	mu           sync.Mutex
+	stateChanged sync.Cond // broadcast when a granting loop ends or a compaction finishes
+	running      bool
+	inGrantLoop  bool
+	paused       bool
+	deferred     bool
+	closed       bool
 }
 
 func newCompactionScheduler() *compactionScheduler {
 	c := &compactionScheduler{paused: true}
-	c.granted.L = &c.mu
+	c.stateChanged.L = &c.mu
 	return c
 }
 
@@ -55,11 +55,11 @@ func (c *compactionScheduler) wait() {
 	for {
 		c.startWaitingCompaction()
 		c.mu.Lock()
-		if !c.running && !c.granting {
+		if !c.running && !c.inGrantLoop {
 			c.mu.Unlock()
 			return
 		}
-		c.granted.Wait()
+		c.stateChanged.Wait()
 		c.mu.Unlock()
 	}
 }
@@ -68,10 +68,10 @@ func (c *compactionScheduler) wait() {
 func (c *compactionScheduler) startWaitingCompaction() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.granting || !c.canStartCompaction() {
+	if c.inGrantLoop || !c.canStartCompaction() {
 		return
 	}
-	c.granting = true
+	c.inGrantLoop = true
 	c.mu.Unlock() // lock order: the database's locks precede c.mu
 	waiting, _ := c.db.GetWaitingCompaction()
 	c.mu.Lock()
@@ -84,8 +84,8 @@ func (c *compactionScheduler) startWaitingCompaction() {
 			c.running = false
 		}
 	}
-	c.granting = false
-	c.granted.Broadcast()
+	c.inGrantLoop = false
+	c.stateChanged.Broadcast()
 }
 
 func (c *compactionScheduler) canStartCompaction() bool {
@@ -99,8 +99,8 @@ func (c *compactionScheduler) Unregister() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.closed = true
-	for c.granting {
-		c.granted.Wait()
+	for c.inGrantLoop {
+		c.stateChanged.Wait()
 	}
 }
 
@@ -120,7 +120,7 @@ func (c *compactionScheduler) UpdateGetAllowedWithoutPermission() {}
 func (c *compactionScheduler) Done() {
 	c.mu.Lock()
 	c.running = false
-	c.granted.Broadcast()
+	c.stateChanged.Broadcast()
 	c.mu.Unlock()
 	c.startWaitingCompaction()
 }

@@ -14,55 +14,55 @@ import (
 	"github.com/millrace/millrace/internal/testutil/thorough"
 )
 
-// A wreck is a disk image after a crash, with the checkpoints that recovery may find on it.
-type wreck struct {
+// A crashImage is a disk image after a crash, with the checkpoints that recovery may find on it.
+type crashImage struct {
 	mem    *vfs.MemFS
 	at     op
-	points []point
+	points []expectedCheckpoint
 }
 
-// A journey applies a sequence of changes, checkpoints and restarts to a state directory. At each disk operation, it
+// A crashRecorder applies a sequence of changes, checkpoints and restarts to a state directory. At each disk operation, it
 // records three crash images: one with only synced data, one with all data, and one with part of the unsynced data.
-type journey struct {
+type crashRecorder struct {
 	rand    *rand.Rand
 	luck    *rand.Rand // a separate generator for crash images, which are also taken during Pebble compactions
 	disk    *disk
 	store   *Store
-	state   state  // includes all applied changes
-	durable point  // the last committed checkpoint
-	trying  *point // the checkpoint being committed, if any
-	wrecks  []wreck
+	state   state               // includes all applied changes
+	durable expectedCheckpoint  // the last committed checkpoint
+	trying  *expectedCheckpoint // the checkpoint being committed, if any
+	wrecks  []crashImage
 }
 
-func (j *journey) points() []point {
-	ps := []point{j.durable}
+func (j *crashRecorder) points() []expectedCheckpoint {
+	ps := []expectedCheckpoint{j.durable}
 	if j.trying != nil {
 		ps = append(ps, *j.trying)
 	}
 	return ps
 }
 
-func (j *journey) note(o op) error {
+func (j *crashRecorder) note(o op) error {
 	percents := []int{0, 40}
 	if len(j.wrecks)%5 == 0 {
 		percents = append(percents, 100)
 	}
 	for _, percent := range percents {
 		cfg := vfs.CrashCloneCfg{UnsyncedDataPercent: percent, RNG: j.luck}
-		j.wrecks = append(j.wrecks, wreck{j.disk.mem.CrashClone(cfg), o, j.points()})
+		j.wrecks = append(j.wrecks, crashImage{j.disk.mem.CrashClone(cfg), o, j.points()})
 	}
 	return nil
 }
 
-func (j *journey) open() (err error) {
+func (j *crashRecorder) open() (err error) {
 	j.store, err = recoversTo(j.disk, j.durable)
 	j.state = maps.Clone(j.durable.want)
 	return err
 }
 
-func (j *journey) commit(savepoint string) error {
+func (j *crashRecorder) commit(savepoint string) error {
 	id := j.store.NextID() + uint64(j.rand.IntN(2))
-	trying := &point{id, maps.Clone(j.state)}
+	trying := &expectedCheckpoint{id, maps.Clone(j.state)}
 	j.disk.between(func() { j.trying = trying })
 	if err := j.store.Commit(&Manifest{ID: id, Savepoint: savepoint}); err != nil {
 		return err
@@ -71,9 +71,9 @@ func (j *journey) commit(savepoint string) error {
 	return nil
 }
 
-// travel runs the given number of random steps on a new state directory.
-func travel(seed uint64, steps int, lie func(*disk, op) bool) (*journey, error) {
-	j := &journey{rand: rand.New(rand.NewPCG(seed, 1)), luck: rand.New(rand.NewPCG(seed, 2)), durable: point{0, state{}}}
+// runRandomSteps runs the given number of random steps on a new state directory.
+func runRandomSteps(seed uint64, steps int, lie func(*disk, op) bool) (*crashRecorder, error) {
+	j := &crashRecorder{rand: rand.New(rand.NewPCG(seed, 1)), luck: rand.New(rand.NewPCG(seed, 2)), durable: expectedCheckpoint{0, state{}}}
 	j.disk = newDisk(vfs.NewCrashableMem())
 	j.disk.before = j.note
 	if lie != nil {
@@ -115,7 +115,7 @@ func travel(seed uint64, steps int, lie func(*disk, op) bool) (*journey, error) 
 }
 
 // inspect checks that the crash image recovers to the last durable checkpoint or the pending one.
-func (w wreck) inspect() error {
+func (w crashImage) inspect() error {
 	s, err := recoversTo(w.mem, w.points...)
 	if s != nil {
 		err = errors.Join(err, s.Close())
@@ -127,10 +127,10 @@ func (w wreck) inspect() error {
 }
 
 // repair recovers from the crash image and resumes. It returns the images that further crashes would leave.
-func (w wreck) repair(r *rand.Rand) ([]wreck, error) {
-	j := &journey{rand: r, disk: newDisk(w.mem)}
+func (w crashImage) repair(r *rand.Rand) ([]crashImage, error) {
+	j := &crashRecorder{rand: r, disk: newDisk(w.mem)}
 	luck := rand.New(rand.NewPCG(r.Uint64(), 3))
-	var wrecks []wreck
+	var wrecks []crashImage
 	recovered := false
 	j.disk.before = func(o op) error {
 		cfg := vfs.CrashCloneCfg{UnsyncedDataPercent: 50, RNG: luck}
@@ -138,7 +138,7 @@ func (w wreck) repair(r *rand.Rand) ([]wreck, error) {
 		if recovered {
 			points = j.points()
 		}
-		wrecks = append(wrecks, wreck{w.mem.CrashClone(cfg), o, points})
+		wrecks = append(wrecks, crashImage{w.mem.CrashClone(cfg), o, points})
 		return nil
 	}
 	s, err := recoversTo(j.disk, w.points...)
@@ -146,7 +146,7 @@ func (w wreck) repair(r *rand.Rand) ([]wreck, error) {
 		return nil, err
 	}
 	j.disk.between(func() {
-		j.durable, recovered = point{0, state{}}, true
+		j.durable, recovered = expectedCheckpoint{0, state{}}, true
 		for _, p := range w.points {
 			if s.Recovered() != nil && p.id == s.Recovered().ID {
 				j.durable = p
@@ -159,7 +159,7 @@ func (w wreck) repair(r *rand.Rand) ([]wreck, error) {
 	if err := errors.Join(s.Apply(c), j.commit(""), s.Close()); err != nil {
 		return nil, err
 	}
-	return wrecks, wreck{w.mem, op{"nothing", ""}, j.points()}.inspect()
+	return wrecks, crashImage{w.mem, op{"nothing", ""}, j.points()}.inspect()
 }
 
 func TestCrashLeavesTheNewestOrThePendingCheckpoint(t *testing.T) {
@@ -170,7 +170,7 @@ func TestCrashLeavesTheNewestOrThePendingCheckpoint(t *testing.T) {
 	for seed := range seeds {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			t.Parallel()
-			j, err := travel(seed, 6, nil)
+			j, err := runRandomSteps(seed, 6, nil)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -196,23 +196,23 @@ func TestCrashLeavesTheNewestOrThePendingCheckpoint(t *testing.T) {
 	}
 }
 
-// planted lists bugs that the test must detect. The file system simulates each one by not doing what the store
+// injectedBugs lists bugs that the test must detect. The file system simulates each one by not doing what the store
 // requests.
-var planted = []struct {
+var injectedBugs = []struct {
 	name string
 	lie  func(d *disk, o op) bool
 }{
 	{"the manifest is renamed into place before it is synced", func(_ *disk, o op) bool {
-		return o.kind == "sync" && path.Base(o.path) == manifestName
+		return o.kind == "sync" && path.Base(o.path) == manifestFileName
 	}},
 	{"the directory of the new checkpoint is not synced", func(_ *disk, o op) bool {
-		return o.kind == "sync" && path.Base(path.Dir(o.path)) == checkpointsName
+		return o.kind == "sync" && path.Base(path.Dir(o.path)) == checkpointsDirName
 	}},
 	{"the rename is not synced", func(_ *disk, o op) bool {
-		return o.kind == "sync" && path.Base(o.path) == checkpointsName
+		return o.kind == "sync" && path.Base(o.path) == checkpointsDirName
 	}},
 	{"tables are not synced", func(_ *disk, o op) bool {
-		return o.kind == "sync" && path.Base(path.Dir(o.path)) == stagedName
+		return o.kind == "sync" && path.Base(path.Dir(o.path)) == stagedDirName
 	}},
 	{"the state directory is not synced", func(_ *disk, o op) bool {
 		return o.kind == "sync" && o.path == stateDir
@@ -222,7 +222,7 @@ var planted = []struct {
 	}},
 	{"older checkpoints go before the new one is there", func(d *disk, o op) bool {
 		dir := path.Dir(o.path)
-		if o.kind == "rename" && path.Base(dir) == checkpointsName && !strings.HasSuffix(o.path, deletedSuffix) {
+		if o.kind == "rename" && path.Base(dir) == checkpointsDirName && !strings.HasSuffix(o.path, deletedSuffix) {
 			names, _ := d.mem.List(dir)
 			for _, n := range names {
 				if !strings.HasSuffix(n, tmpSuffix) {
@@ -237,10 +237,10 @@ var planted = []struct {
 }
 
 func TestMutationsAreDetected(t *testing.T) {
-	for _, p := range planted {
+	for _, p := range injectedBugs {
 		t.Run(p.name, func(t *testing.T) {
 			for seed := range uint64(4) {
-				j, err := travel(seed, 4, p.lie)
+				j, err := runRandomSteps(seed, 4, p.lie)
 				for _, w := range j.wrecks {
 					if err == nil {
 						err = w.inspect()

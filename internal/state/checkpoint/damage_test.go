@@ -36,7 +36,7 @@ func withCheckpoints(t *testing.T, n int) *vfs.MemFS {
 }
 
 func pathOf(id int, name string) string {
-	return path.Join(stateDir, checkpointsName, checkpointDir(uint64(id), ""), name)
+	return path.Join(stateDir, checkpointsDirName, checkpointDir(uint64(id), ""), name)
 }
 
 // tableOf returns the path of the newest table of a checkpoint.
@@ -112,16 +112,16 @@ func TestCorruptCheckpointIsSkipped(t *testing.T) {
 		damage     func(fs vfs.FS)
 	}{
 		{"a flipped bit of its manifest", "the manifest is corrupt: checksum mismatch", func(fs vfs.FS) {
-			overwrite(t, fs, pathOf(3, manifestName), flip)
+			overwrite(t, fs, pathOf(3, manifestFileName), flip)
 		}},
 		{"a manifest cut short", "the manifest is truncated: 9 bytes", func(fs vfs.FS) {
-			overwrite(t, fs, pathOf(3, manifestName), func(b []byte) []byte { return b[:9] })
+			overwrite(t, fs, pathOf(3, manifestFileName), func(b []byte) []byte { return b[:9] })
 		}},
 		{"no manifest", "manifest.json is missing", func(fs vfs.FS) {
-			_ = fs.Remove(pathOf(3, manifestName))
+			_ = fs.Remove(pathOf(3, manifestFileName))
 		}},
 		{"the manifest of another", "the manifest belongs to checkpoint 000000000002", func(fs vfs.FS) {
-			_ = vfs.Copy(fs, pathOf(2, manifestName), pathOf(3, manifestName))
+			_ = vfs.Copy(fs, pathOf(2, manifestFileName), pathOf(3, manifestFileName))
 		}},
 		{"a table that is missing", " is missing", func(fs vfs.FS) {
 			_ = fs.Remove(tableOf(t, fs, 3))
@@ -168,7 +168,7 @@ func TestCorruptCheckpointIsSkipped(t *testing.T) {
 
 func TestEveryFlippedByteOfAManifestIsDetected(t *testing.T) {
 	fs := withCheckpoints(t, 1)
-	whole, err := readFile(fs, pathOf(1, manifestName))
+	whole, err := readFile(fs, pathOf(1, manifestFileName))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -198,28 +198,28 @@ func TestFailedOpenChangesNothing(t *testing.T) {
 		damage func(fs vfs.FS)
 	}{
 		{"all are damaged", ErrNoIntactCheckpoint, "checkpoint 2: the manifest is corrupt", func(fs vfs.FS) {
-			overwrite(t, fs, pathOf(3, manifestName), flip)
-			overwrite(t, fs, pathOf(2, manifestName), flip)
+			overwrite(t, fs, pathOf(3, manifestFileName), flip)
+			overwrite(t, fs, pathOf(2, manifestFileName), flip)
 		}},
-		{"the newest is by a newer version", ErrNewer, "checkpoint 3: written by a newer version: the checkpoint has format 7, but this version reads formats up to 6; run the newer version", func(fs vfs.FS) {
-			overwrite(t, fs, pathOf(3, manifestName), func(b []byte) []byte {
+		{"the newest is by a newer version", ErrNewerVersion, "checkpoint 3: written by a newer version: the checkpoint has format 7, but this version reads formats up to 6; run the newer version", func(fs vfs.FS) {
+			overwrite(t, fs, pathOf(3, manifestFileName), func(b []byte) []byte {
 				body := bytes.Replace(b[:len(b)-checksumTrailerLen], []byte(`"format": 2`), []byte(`"format": 7`), 1)
 				return append(body, checksumTrailer(body)...)
 			})
 		}},
-		{"its layout is by a newer version", ErrNewer, "layout 2", func(fs vfs.FS) {
-			overwrite(t, fs, path.Join(stateDir, identityName), func(b []byte) []byte {
+		{"its layout is by a newer version", ErrNewerVersion, "layout 2", func(fs vfs.FS) {
+			overwrite(t, fs, path.Join(stateDir, identityFileName), func(b []byte) []byte {
 				return bytes.Replace(b, []byte("layout 1"), []byte("layout 2"), 1)
 			})
 		}},
-		{"files of others", ErrForeign, "such as ID; specify an empty directory", func(fs vfs.FS) {
-			_ = fs.Remove(path.Join(stateDir, identityName))
+		{"files of others", ErrNotStateDirectory, "such as ID; specify an empty directory", func(fs vfs.FS) {
+			_ = fs.Remove(path.Join(stateDir, identityFileName))
 		}},
-		{"a damaged identity", ErrForeign, "the file MILLRACE is corrupt", func(fs vfs.FS) {
-			overwrite(t, fs, path.Join(stateDir, identityName), flip)
+		{"a damaged identity", ErrNotStateDirectory, "the file MILLRACE is corrupt", func(fs vfs.FS) {
+			overwrite(t, fs, path.Join(stateDir, identityFileName), flip)
 		}},
-		{"other key groups", ErrKeyGroups, "the state has 16 key groups, but the job requests 8; use 16", func(fs vfs.FS) {
-			overwrite(t, fs, pathOf(3, manifestName), func(b []byte) []byte {
+		{"other key groups", ErrKeyGroupCountChanged, "the state has 16 key groups, but the job requests 8; use 16", func(fs vfs.FS) {
+			overwrite(t, fs, pathOf(3, manifestFileName), func(b []byte) []byte {
 				body := bytes.Replace(b[:len(b)-checksumTrailerLen], []byte(`"keyGroups": 8`), []byte(`"keyGroups": 16`), 1)
 				return append(body, checksumTrailer(body)...)
 			})
@@ -254,20 +254,20 @@ func TestAReadOnlyDiskIsAnError(t *testing.T) {
 // A disk error is not corruption, because a retry may succeed.
 func TestUnreadableCheckpointIsNotSkipped(t *testing.T) {
 	mem := withCheckpoints(t, 3)
-	for _, name := range []string{manifestName, "MANIFEST-000001"} {
-		_, err := openOn(unreadable{mem, pathOf(3, name)})
+	for _, name := range []string{manifestFileName, "MANIFEST-000001"} {
+		_, err := openOn(unreadableFileFS{mem, pathOf(3, name)})
 		if !errors.Is(err, syscall.EIO) || !strings.Contains(err.Error(), "checkpoint 3") {
 			t.Errorf("got %v", err)
 		}
 	}
 }
 
-type unreadable struct {
+type unreadableFileFS struct {
 	vfs.FS
 	path string
 }
 
-func (u unreadable) Open(name string, o ...vfs.OpenOption) (vfs.File, error) {
+func (u unreadableFileFS) Open(name string, o ...vfs.OpenOption) (vfs.File, error) {
 	if name == u.path {
 		return nil, syscall.EIO
 	}
@@ -294,7 +294,7 @@ func TestCorruptTableIsAnErrorThatNamesIt(t *testing.T) {
 			t.Fatal(err)
 		}
 		b[i] ^= 0x10
-		got, err := scanned(fs)
+		got, err := openAndScan(fs)
 		b[i] ^= 0x10
 		switch {
 		case err != nil:
@@ -312,7 +312,7 @@ func TestCorruptTableIsAnErrorThatNamesIt(t *testing.T) {
 	}
 }
 
-func scanned(fs vfs.FS) (got state, err error) {
+func openAndScan(fs vfs.FS) (got state, err error) {
 	s, err := openOn(fs)
 	if err != nil {
 		return nil, err

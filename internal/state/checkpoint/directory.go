@@ -19,32 +19,32 @@ import (
 var (
 	// ErrLocked indicates that another process or Store has the directory open.
 	ErrLocked = errors.New("the directory is in use")
-	// ErrForeign indicates that the directory is not empty and is not a state directory.
-	ErrForeign = errors.New("not a state directory")
-	// ErrNewer indicates that a newer version of this module wrote the directory.
-	ErrNewer = errors.New("written by a newer version")
-	// ErrOlder indicates that a pre-release version wrote the directory.
-	ErrOlder = errors.New("written by a version that is no longer supported")
+	// ErrNotStateDirectory indicates that the directory is not empty and is not a state directory.
+	ErrNotStateDirectory = errors.New("not a state directory")
+	// ErrNewerVersion indicates that a newer version of this module wrote the directory.
+	ErrNewerVersion = errors.New("written by a newer version")
+	// ErrUnsupportedOldVersion indicates that a pre-release version wrote the directory.
+	ErrUnsupportedOldVersion = errors.New("written by a version that is no longer supported")
 	// ErrNoIntactCheckpoint indicates that the directory has checkpoints, but none is intact.
 	ErrNoIntactCheckpoint = errors.New("no intact checkpoint found")
 	// ErrCorrupt indicates that a checkpoint file is corrupt.
 	ErrCorrupt = errors.New("corrupt data")
-	// ErrKeyGroups indicates that the state has a different number of key groups.
-	ErrKeyGroups = errors.New("the number of key groups has changed")
+	// ErrKeyGroupCountChanged indicates that the state has a different number of key groups.
+	ErrKeyGroupCountChanged = errors.New("the number of key groups has changed")
 )
 
 // Names in a state directory.
 const (
-	identityName    = "MILLRACE"
-	lockName        = "LOCK"
-	ownerName       = "OWNER"
-	checkpointsName = "checkpoints"
-	liveName        = "live"
-	stagedName      = "staged"
-	discardedName   = "discarded"
-	manifestName    = "manifest.json"
-	committedName   = "COMMITTED"
-	idName          = "ID"
+	identityFileName   = "MILLRACE"
+	lockFileName       = "LOCK"
+	ownerFileName      = "OWNER"
+	checkpointsDirName = "checkpoints"
+	liveDirName        = "live"
+	stagedDirName      = "staged"
+	discardedDirName   = "discarded"
+	manifestFileName   = "manifest.json"
+	committedFileName  = "COMMITTED"
+	idFileName         = "ID"
 
 	// Suffixes of checkpoints that are being written and being removed.
 	tmpSuffix     = ".tmp"
@@ -55,11 +55,11 @@ const (
 	lastIDPrefix = "last-"
 )
 
-// The identity file (identityName) contains identityPrefix followed by the directory's layout version. The version is
+// The identity file (identityFileName) contains identityPrefix followed by the directory's layout version. The version is
 // raised only for a layout change that would prevent older releases from finding the manifests.
 const (
 	identityPrefix = "Millrace state directory, layout "
-	layout         = 1
+	layoutVersion  = 1
 )
 
 // A directory provides durable file operations on a state directory.
@@ -83,17 +83,17 @@ func (d directory) inspect() (used bool, err error) {
 		return false, err
 	}
 	slices.Sort(names) // so that the error names the same file each time
-	if !slices.Contains(names, identityName) {
+	if !slices.Contains(names, identityFileName) {
 		for _, n := range names {
 			switch n {
-			case lockName, ownerName, identityName + tmpSuffix, "lost+found":
+			case lockFileName, ownerFileName, identityFileName + tmpSuffix, "lost+found":
 			default:
-				return false, foreignFilesError{n, "specify an empty directory, or one that does not exist yet"}
+				return false, unrelatedFilesError{n, "specify an empty directory, or one that does not exist yet"}
 			}
 		}
 		return false, nil
 	}
-	b, err := readFile(d.fs, d.join(identityName))
+	b, err := readFile(d.fs, d.join(identityFileName))
 	if err != nil {
 		return false, err
 	}
@@ -101,31 +101,31 @@ func (d directory) inspect() (used bool, err error) {
 	n, err := strconv.Atoi(version)
 	switch {
 	case !ok || err != nil:
-		return false, fmt.Errorf("%w: the file %s is corrupt or belongs to another program", ErrForeign, identityName)
-	case n > layout:
-		return false, fmt.Errorf("%w: the directory has layout %d, but this version reads layout %d; run the newer version", ErrNewer, n, layout)
+		return false, fmt.Errorf("%w: the file %s is corrupt or belongs to another program", ErrNotStateDirectory, identityFileName)
+	case n > layoutVersion:
+		return false, fmt.Errorf("%w: the directory has layout %d, but this version reads layout %d; run the newer version", ErrNewerVersion, n, layoutVersion)
 	}
 	return true, nil
 }
 
 // lock acquires exclusive use of the directory until the returned Closer is closed.
 func (d directory) lock() (io.Closer, error) {
-	l, err := d.fs.Lock(d.join(lockName))
+	l, err := d.fs.Lock(d.join(lockFileName))
 	if err == nil {
 		return l, nil
 	}
 	if !isLockHeld(runtime.GOOS, err) {
-		return nil, fmt.Errorf("cannot lock the file %s: %w; if the file system does not support locks, move the directory to one that does", lockName, err)
+		return nil, fmt.Errorf("cannot lock the file %s: %w; if the file system does not support locks, move the directory to one that does", lockFileName, err)
 	}
 	holder := "another process"
-	if b, readErr := readFile(d.fs, d.join(ownerName)); readErr == nil && len(b) > 0 {
+	if b, readErr := readFile(d.fs, d.join(ownerFileName)); readErr == nil && len(b) > 0 {
 		holder = strings.TrimSpace(string(b))
 	}
 	return nil, fmt.Errorf("%w by %s; stop that process first, or specify another directory", ErrLocked, holder)
 }
 
-// lockWithin is like lock, but waits up to the given duration for another process to release the directory.
-func (d directory) lockWithin(wait time.Duration) (io.Closer, error) {
+// lockWithTimeout is like lock, but waits up to the given duration for another process to release the directory.
+func (d directory) lockWithTimeout(wait time.Duration) (io.Closer, error) {
 	const again = 50 * time.Millisecond
 	for {
 		l, err := d.lock()
@@ -161,16 +161,16 @@ func (d directory) writeOwner() error {
 	if err != nil {
 		host = "an unknown host"
 	}
-	return d.write(ownerName, fmt.Appendf(nil, "process %d on %s\n", os.Getpid(), host), false)
+	return d.write(ownerFileName, fmt.Appendf(nil, "process %d on %s\n", os.Getpid(), host), false)
 }
 
 // initialize marks the directory as a state directory. If a crash interrupts it, the next Open repeats it.
 func (d directory) initialize() error {
-	tmp := identityName + tmpSuffix
-	if err := d.write(tmp, fmt.Appendf(nil, "%s%d\n", identityPrefix, layout), true); err != nil {
+	tmp := identityFileName + tmpSuffix
+	if err := d.write(tmp, fmt.Appendf(nil, "%s%d\n", identityPrefix, layoutVersion), true); err != nil {
 		return err
 	}
-	if err := d.fs.Rename(d.join(tmp), d.join(identityName)); err != nil {
+	if err := d.fs.Rename(d.join(tmp), d.join(identityFileName)); err != nil {
 		return err
 	}
 	return d.sync()
@@ -246,20 +246,20 @@ func readFile(fs vfs.FS, path string) ([]byte, error) {
 	return io.ReadAll(f)
 }
 
-// foreignFilesError is the [ErrForeign] for a directory that contains unrelated files.
-type foreignFilesError struct{ first, advice string }
+// unrelatedFilesError is the [ErrNotStateDirectory] for a directory that contains unrelated files.
+type unrelatedFilesError struct{ firstFile, advice string }
 
-func (e foreignFilesError) Error() string {
-	return fmt.Sprintf("%v: it contains other files, such as %s; %s", ErrForeign, e.first, e.advice)
+func (e unrelatedFilesError) Error() string {
+	return fmt.Sprintf("%v: it contains other files, such as %s; %s", ErrNotStateDirectory, e.firstFile, e.advice)
 }
 
-func (foreignFilesError) Unwrap() error { return ErrForeign }
+func (unrelatedFilesError) Unwrap() error { return ErrNotStateDirectory }
 
 // inspectForReading is like inspect, for callers that read checkpoints. Its error does not suggest using an empty
 // directory.
 func (d directory) inspectForReading() (used bool, err error) {
 	used, err = d.inspect()
-	if others, ok := err.(foreignFilesError); ok {
+	if others, ok := err.(unrelatedFilesError); ok {
 		others.advice = "specify the directory that a job used as its -state-dir"
 		return false, others
 	}

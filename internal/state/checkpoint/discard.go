@@ -15,16 +15,16 @@ const minFreeBytes = 1 << 30
 // removeLeftovers removes the paths or moves them aside for background deletion. They need not exist.
 func (s *Store) removeLeftovers(paths ...string) error {
 	later := false
-	if !s.o.Synchronous {
+	if !s.opts.Synchronous {
 		disk, err := s.fs.GetDiskUsage(s.path)
-		later = err == nil && disk.AvailBytes >= minFreeBytes && s.fs.MkdirAll(s.join(discardedName), 0o755) == nil
+		later = err == nil && disk.AvailBytes >= minFreeBytes && s.fs.MkdirAll(s.join(discardedDirName), 0o755) == nil
 	}
 	if s.hasDiscardedFiles = later; !later {
-		paths = append(paths, s.join(discardedName))
+		paths = append(paths, s.join(discardedDirName))
 	}
 	for _, path := range paths {
 		if later {
-			if err := s.fs.Rename(path, s.join(discardedName, rand.Text())); err == nil || errors.Is(err, os.ErrNotExist) {
+			if err := s.fs.Rename(path, s.join(discardedDirName, rand.Text())); err == nil || errors.Is(err, os.ErrNotExist) {
 				continue
 			}
 		}
@@ -37,7 +37,7 @@ func (s *Store) removeLeftovers(paths ...string) error {
 
 // removeDiscarded deletes the files that removeLeftovers moved aside.
 func (s *Store) removeDiscarded() {
-	if err := s.fs.RemoveAll(s.join(discardedName)); err != nil {
+	if err := s.fs.RemoveAll(s.join(discardedDirName)); err != nil {
 		s.log.Warn("cannot remove obsolete files; retrying at the next start", "error", err)
 	}
 }

@@ -37,7 +37,7 @@ func TestUnsyncedCheckpointIsDurableAfterOpen(t *testing.T) {
 	if err := s.Close(); err != nil {
 		t.Fatal(err)
 	}
-	two := point{2, state{"a": "2"}}
+	two := expectedCheckpoint{2, state{"a": "2"}}
 	s, err = recoversTo(d, two)
 	if err != nil {
 		t.Fatal(err)

@@ -61,7 +61,7 @@ func TestWithoutHardLinksCheckpointsAreCopies(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			s, err := recoversTo(d.crash(), point{3, want})
+			s, err := recoversTo(d.crash(), expectedCheckpoint{3, want})
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -95,7 +95,7 @@ func TestOnlyALockThatIsTakenIsInUse(t *testing.T) {
 		syscall.EAGAIN: true, syscall.EACCES: true,
 		syscall.ENOLCK: false, syscall.EOPNOTSUPP: false, syscall.ENOSYS: false, syscall.EINVAL: false, syscall.EIO: false,
 	} {
-		_, err := openOn(unlockable{vfs.NewMem(), errno})
+		_, err := openOn(failingLockFS{vfs.NewMem(), errno})
 		if errors.Is(err, ErrLocked) != used || !used && (!errors.Is(err, errno) || !strings.Contains(err.Error(), "move the directory")) {
 			t.Errorf("%v: got %v", errno, err)
 		}
@@ -114,8 +114,8 @@ func TestSpuriouslyMissingFileIsNotSkipped(t *testing.T) {
 	if s, err := openOn(mem); err != nil || errors.Join(s.RecordCommitted(3), s.Close()) != nil {
 		t.Fatal(err)
 	}
-	for _, path := range []string{pathOf(3, manifestName), pathOf(3, "MANIFEST-000001"), stateDir + "/" + checkpointsName, stateDir + "/" + idName, stateDir + "/" + committedName} {
-		s, err := openOn(hidden{mem, path})
+	for _, path := range []string{pathOf(3, manifestFileName), pathOf(3, "MANIFEST-000001"), stateDir + "/" + checkpointsDirName, stateDir + "/" + idFileName, stateDir + "/" + committedFileName} {
+		s, err := openOn(spuriouslyMissingFS{mem, path})
 		if err == nil {
 			t.Errorf("%s: resumed from %v", path, s.Recovered())
 			_ = s.Close()
@@ -131,8 +131,8 @@ func TestSpuriouslyMissingFileIsNotSkipped(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	k.files.fs = hidden{mem, pathOf(3, manifestName)}
-	if _, err := k.Open(manifestName); err == nil || errors.Is(err, ErrDeleted) {
+	k.files.fs = spuriouslyMissingFS{mem, pathOf(3, manifestFileName)}
+	if _, err := k.Open(manifestFileName); err == nil || errors.Is(err, ErrDeleted) {
 		t.Errorf("for uploading: %v", err)
 	}
 	k.Release()
@@ -141,42 +141,42 @@ func TestSpuriouslyMissingFileIsNotSkipped(t *testing.T) {
 	}
 }
 
-// unlockable is a file system on which locking fails with err.
-type unlockable struct {
+// failingLockFS is a file system on which locking fails with err.
+type failingLockFS struct {
 	vfs.FS
 	err error
 }
 
-func (u unlockable) Lock(string) (io.Closer, error) { return nil, u.err }
+func (u failingLockFS) Lock(string) (io.Closer, error) { return nil, u.err }
 
-// hidden is a file system that lists a path, but reports that it does not exist when it is accessed.
-type hidden struct {
+// spuriouslyMissingFS is a file system that lists a path, but reports that it does not exist when it is accessed.
+type spuriouslyMissingFS struct {
 	vfs.FS
 	path string
 }
 
-func (h hidden) look(name string) error {
+func (h spuriouslyMissingFS) look(name string) error {
 	if name == h.path {
 		return &os.PathError{Op: "open", Path: name, Err: os.ErrNotExist}
 	}
 	return nil
 }
 
-func (h hidden) Open(name string, o ...vfs.OpenOption) (vfs.File, error) {
+func (h spuriouslyMissingFS) Open(name string, o ...vfs.OpenOption) (vfs.File, error) {
 	if err := h.look(name); err != nil {
 		return nil, err
 	}
 	return h.FS.Open(name, o...)
 }
 
-func (h hidden) Stat(name string) (vfs.FileInfo, error) {
+func (h spuriouslyMissingFS) Stat(name string) (vfs.FileInfo, error) {
 	if err := h.look(name); err != nil {
 		return nil, err
 	}
 	return h.FS.Stat(name)
 }
 
-func (h hidden) List(name string) ([]string, error) {
+func (h spuriouslyMissingFS) List(name string) ([]string, error) {
 	if err := h.look(name); err != nil {
 		return nil, err
 	}

@@ -33,10 +33,10 @@ func (f *fault) before(o op) error {
 	return f.err
 }
 
-// endure runs a store with the fault injected, and checks that no state is lost or corrupted.
-func endure(f *fault) error {
+// runWithFault runs a store with the fault injected, and checks that no state is lost or corrupted.
+func runWithFault(f *fault) error {
 	r := rand.New(rand.NewPCG(7, 7))
-	j := &journey{rand: r, disk: newDisk(vfs.NewCrashableMem()), durable: point{0, state{}}}
+	j := &crashRecorder{rand: r, disk: newDisk(vfs.NewCrashableMem()), durable: expectedCheckpoint{0, state{}}}
 	step := func(c changes) error {
 		j.state.apply(c)
 		return j.store.Apply(c)
@@ -59,7 +59,7 @@ func endure(f *fault) error {
 		}
 		failed++
 		trying := *j.trying
-		crashed := wreck{j.disk.crash(), op{}, []point{j.durable}}
+		crashed := crashImage{j.disk.crash(), op{}, []expectedCheckpoint{j.durable}}
 		if errors.Is(err, ErrInDoubt) {
 			crashed.points = append(crashed.points, trying)
 		}
@@ -73,7 +73,7 @@ func endure(f *fault) error {
 	}
 	doubt := j.trying
 	_ = j.store.Close()
-	points := []point{j.durable}
+	points := []expectedCheckpoint{j.durable}
 	if doubt != nil {
 		points = append(points, *doubt)
 	}
@@ -103,7 +103,7 @@ func endure(f *fault) error {
 	if got, err := read(j.store); err != nil || !maps.Equal(got, j.state) {
 		return fmt.Errorf("after the fault it holds %v instead of %v: %v", sorted(got), sorted(j.state), err)
 	}
-	crashed := wreck{j.disk.crash(), op{}, []point{j.durable}}
+	crashed := crashImage{j.disk.crash(), op{}, []expectedCheckpoint{j.durable}}
 	return errors.Join(crashed.inspect(), j.store.Close())
 }
 
@@ -117,7 +117,7 @@ func TestAFaultOfTheDiskAnywhereIsAnErrorAndLosesNothing(t *testing.T) {
 			t.Parallel()
 			for n := 0; ; n += every {
 				f := &fault{from: n, until: n + length, err: syscall.ENOSPC}
-				if err := endure(f); err != nil {
+				if err := runWithFault(f); err != nil {
 					t.Fatalf("%d faults from operation %d on, %s of %s: %v", length, n, f.first.kind, f.first.path, err)
 				}
 				if f.first == (op{}) {
@@ -145,7 +145,7 @@ func TestFailedDatabaseIsRebuilt(t *testing.T) {
 			if got, err := read(s); err != nil || !maps.Equal(got, want) {
 				t.Fatalf("checkpoint %d: got %v, want %v: %v", id, got, want, err)
 			}
-			pebbleLog{s.live}.Fatalf("planted")
+			pebbleLogger{s.workingDB}.Fatalf("planted")
 		}
 		if err := s.Commit(&Manifest{ID: id}); err != nil {
 			t.Fatal(err)
@@ -154,7 +154,7 @@ func TestFailedDatabaseIsRebuilt(t *testing.T) {
 	if err := s.Close(); err != nil {
 		t.Fatal(err)
 	}
-	if got, err := scanned(fs); err != nil || !maps.Equal(got, want) {
+	if got, err := openAndScan(fs); err != nil || !maps.Equal(got, want) {
 		t.Fatalf("got %v, want %v: %v", got, want, err)
 	}
 }
@@ -166,7 +166,7 @@ func TestStartOnAFullDiskFreesSpace(t *testing.T) {
 	if err := errors.Join(s.Commit(&Manifest{ID: 1}), s.Close()); err != nil {
 		t.Fatal(err)
 	}
-	left := path.Join(stateDir, checkpointsName, checkpointDir(2, "")+tmpSuffix)
+	left := path.Join(stateDir, checkpointsDirName, checkpointDir(2, "")+tmpSuffix)
 	if err := d.MkdirAll(left, 0o755); err != nil {
 		t.Fatal(err)
 	}

@@ -95,14 +95,14 @@ func read(s *Store) (state, error) {
 	return got, failed()
 }
 
-// A point is a checkpoint ID and its expected state. ID 0 stands for the empty state.
-type point struct {
+// An expectedCheckpoint is a checkpoint ID and its expected state. ID 0 stands for the empty state.
+type expectedCheckpoint struct {
 	id   uint64
 	want state
 }
 
 // recoversTo opens the state directory on fs, and checks that it recovers exactly the state of one of the points.
-func recoversTo(fs vfs.FS, points ...point) (*Store, error) {
+func recoversTo(fs vfs.FS, points ...expectedCheckpoint) (*Store, error) {
 	s, err := openOn(fs)
 	if err != nil {
 		return nil, err
@@ -134,7 +134,7 @@ func sorted(s state) []string {
 
 // listCheckpoints returns the sorted names of the checkpoint directories.
 func listCheckpoints(fs vfs.FS) []string {
-	names, _ := fs.List(path.Join(stateDir, checkpointsName))
+	names, _ := fs.List(path.Join(stateDir, checkpointsDirName))
 	slices.Sort(names)
 	return slices.DeleteFunc(names, func(n string) bool { return strings.HasPrefix(n, lastIDPrefix) })
 }

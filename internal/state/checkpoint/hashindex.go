@@ -31,10 +31,10 @@ func (s hashIndex) bucketFor(key []byte) (*hashBucket, byte) {
 // A prefetcher loads several hash buckets into the CPU caches together, so that their cache misses overlap. It reads
 // only the buckets' filters, so the caller needs no lock other than [Store.mu].
 type prefetcher struct {
-	buckets [32]*hashBucket
-	tags    [32]byte
-	n       int
-	seen    byte // accumulates prefetched bytes, so that the compiler keeps the loads
+	buckets       [32]*hashBucket
+	tags          [32]byte
+	n             int
+	loadedByteSum byte // accumulates prefetched bytes, so that the compiler keeps the loads
 }
 
 // add adds a key's bucket and reports whether the prefetcher is full.
@@ -47,7 +47,7 @@ func (l *prefetcher) add(s hashIndex, key []byte) (full bool) {
 // prefetch loads the buckets added since the previous call and returns their number.
 func (l *prefetcher) prefetch() (n int) {
 	for _, b := range l.buckets[:l.n] {
-		l.seen += b[filterOffset]
+		l.loadedByteSum += b[filterOffset]
 	}
 	n, l.n = l.n, 0
 	return n
@@ -57,7 +57,7 @@ func (b *hashBucket) offset(i int) int64 {
 	return int64(binary.LittleEndian.Uint32(b[slotOffsetsStart+4*i:]))
 }
 
-func (b *hashBucket) set(i int, tag byte, offset int64) {
+func (b *hashBucket) setSlot(i int, tag byte, offset int64) {
 	b[i] = tag
 	binary.LittleEndian.PutUint32(b[slotOffsetsStart+4*i:], uint32(offset))
 }

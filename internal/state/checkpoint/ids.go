@@ -19,13 +19,13 @@ import (
 
 // findLastID determines the highest checkpoint ID that may have been used.
 func (s *Store) findLastID(notes []commitRecord) error {
-	if len(s.saved) > 0 {
-		s.lastID = s.saved[0].id
+	if len(s.checkpoints) > 0 {
+		s.lastID = s.checkpoints[0].id
 	}
 	for _, n := range notes {
 		s.lastID = max(s.lastID, n.id)
 	}
-	names, err := s.fs.List(s.join(checkpointsName))
+	names, err := s.fs.List(s.join(checkpointsDirName))
 	if errors.Is(err, os.ErrNotExist) {
 		return nil
 	}
@@ -66,7 +66,7 @@ func (s *Store) setLastID(id uint64) error {
 		return nil
 	}
 	if s.lastIDFile != "" {
-		err := s.fs.Rename(s.join(checkpointsName, s.lastIDFile), s.join(checkpointsName, name))
+		err := s.fs.Rename(s.join(checkpointsDirName, s.lastIDFile), s.join(checkpointsDirName, name))
 		if err == nil {
 			s.lastIDFile = name
 		}
@@ -74,7 +74,7 @@ func (s *Store) setLastID(id uint64) error {
 			return err
 		}
 	}
-	f, err := s.fs.Create(s.join(checkpointsName, name), vfs.WriteCategoryUnspecified)
+	f, err := s.fs.Create(s.join(checkpointsDirName, name), vfs.WriteCategoryUnspecified)
 	if err != nil {
 		return err
 	}
@@ -95,7 +95,7 @@ func lastIDAfterCopy(id uint64) uint64 { return (id/copyIDGap + 1) * copyIDGap }
 // checkpoints get IDs above lastIDAfterCopy(id). The original job, possibly on a machine that has since been lost, may
 // have used the skipped IDs in sink file names.
 func (d directory) skipCheckpointIDs(id uint64) error {
-	return d.write(d.fs.PathJoin(checkpointsName, lastIDFileName(lastIDAfterCopy(id))), nil, false)
+	return d.write(d.fs.PathJoin(checkpointsDirName, lastIDFileName(lastIDAfterCopy(id))), nil, false)
 }
 
 // ID returns the directory's unique ID, as 16 hexadecimal digits. A copy made by [Transfer] or [CopySource] gets a new
@@ -104,7 +104,7 @@ func (s *Store) ID() string { return s.id }
 
 // ensureID reads the directory's ID, creating it if necessary.
 func (s *Store) ensureID() error {
-	b, err := s.Note(idName)
+	b, err := s.Note(idFileName)
 	if err != nil {
 		return err
 	}
@@ -115,5 +115,5 @@ func (s *Store) ensureID() error {
 	var id [8]byte
 	rand.Read(id[:])
 	s.id = hex.EncodeToString(id[:])
-	return s.writeAtomically(idName, fmt.Appendln(nil, s.id))
+	return s.writeAtomically(idFileName, fmt.Appendln(nil, s.id))
 }

@@ -7,8 +7,8 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// quietLog discards messages, so that inspecting a directory does not duplicate Open's log output.
-var quietLog = slog.New(slog.DiscardHandler)
+// discardLogger discards messages, so that inspecting a directory does not duplicate Open's log output.
+var discardLogger = slog.New(slog.DiscardHandler)
 
 // An Inspection describes the checkpoint that [Open] would restore.
 type Inspection struct {
@@ -39,7 +39,7 @@ func inspect(d directory, keyGroups int) (in Inspection, err error) {
 	if err != nil {
 		return in, err
 	}
-	base, skipped, err := d.newestIntactCheckpoint(found, keyGroups, quietLog)
+	base, skipped, err := d.newestIntactCheckpoint(found, keyGroups, discardLogger)
 	if err != nil {
 		return in, err
 	}

@@ -13,11 +13,11 @@ import (
 // states. After an error, every lookup misses, which is safe because the database has all values. A KeyCache is not
 // safe for concurrent use.
 type KeyCache struct {
-	log  keyLog
-	free func()
-	// cached lists the IDs of the cached states, and known those that have ever been cached. Both are sorted.
-	cached, known []uint64
-	buf           []byte
+	log       keyLog
+	freeIndex func()
+	// cachedStateIDs lists the IDs of the cached states, and known those that have ever been cached. Both are sorted.
+	cachedStateIDs, everCachedStateIDs []uint64
+	buf                                []byte
 }
 
 // maxScannedKeys limits the pause when caching of a large state begins.
@@ -25,14 +25,14 @@ const maxScannedKeys = 1 << 16
 
 // NewKeyCache returns an empty cache whose index takes about indexBytes. The names of its files begin with path.
 func NewKeyCache(path string, indexBytes int) *KeyCache {
-	c := &KeyCache{log: keyLog{fs: vfs.Default, name: path}}
-	c.log.slots, c.free = Allocate(max(1, indexBytes/bucketBytes) * bucketBytes)
+	c := &KeyCache{log: keyLog{fs: vfs.Default, baseName: path}}
+	c.log.index, c.freeIndex = Allocate(max(1, indexBytes/bucketBytes) * bucketBytes)
 	return c
 }
 
 // IsNewState reports whether key belongs to a state that can be enabled, because it has never been cached.
 func (c *KeyCache) IsNewState(key []byte) bool {
-	return c.free != nil && !slices.Contains(c.known, stateIDOf(key))
+	return c.freeIndex != nil && !slices.Contains(c.everCachedStateIDs, stateIDOf(key))
 }
 
 // Enable starts to cache the state that key belongs to. The state must never have been cached before. The scanKeys
@@ -40,8 +40,8 @@ func (c *KeyCache) IsNewState(key []byte) bool {
 // far, Get can later rule out missing keys without a database lookup.
 func (c *KeyCache) Enable(key []byte, scanKeys func(start, end []byte, visit func(key []byte) bool) error) error {
 	state := stateIDOf(key)
-	c.known, c.cached = insertSorted(c.known, state), insertSorted(c.cached, state)
-	few := min(len(c.log.slots)/bucketBytes*bucketSlots/2, maxScannedKeys) // more keys would saturate the hash buckets' filters
+	c.everCachedStateIDs, c.cachedStateIDs = insertSorted(c.everCachedStateIDs, state), insertSorted(c.cachedStateIDs, state)
+	few := min(len(c.log.index)/bucketBytes*bucketSlots/2, maxScannedKeys) // more keys would saturate the hash buckets' filters
 	err := scanKeys(firstKeyOfState(state), firstKeyOfState(state+1), func(key []byte) bool {
 		c.log.markInDatabase(key)
 		few--
@@ -53,7 +53,9 @@ func (c *KeyCache) Enable(key []byte, scanKeys func(start, end []byte, visit fun
 	return err
 }
 
-func (c *KeyCache) isCached(key []byte) bool { return slices.Contains(c.cached, stateIDOf(key)) }
+func (c *KeyCache) isCached(key []byte) bool {
+	return slices.Contains(c.cachedStateIDs, stateIDOf(key))
+}
 
 // Get appends the value of key to dst if the cache has it. If the definitive result is false, the caller must look the
 // key up in the database. If the take argument is true, Get behaves like [Store.Take].
@@ -70,18 +72,18 @@ func (c *KeyCache) Get(key, dst []byte, take bool) (value []byte, found, definit
 }
 
 // Set records the new value of a key. Like Delete and DeleteRange, it returns nil.
-func (c *KeyCache) Set(key, value []byte) error { return c.change(key, value, false) }
+func (c *KeyCache) Set(key, value []byte) error { return c.applyChange(key, value, false) }
 
 // Delete records the deletion of a key.
-func (c *KeyCache) Delete(key []byte) error { return c.change(key, nil, true) }
+func (c *KeyCache) Delete(key []byte) error { return c.applyChange(key, nil, true) }
 
 // DeleteRange stops caching the states that the range overlaps, because finding its keys would take a scan of the log.
 func (c *KeyCache) DeleteRange(start, end []byte) error {
-	c.cached = slices.DeleteFunc(c.cached, func(state uint64) bool { return stateIDOf(start) <= state && state <= stateIDOf(end) })
+	c.cachedStateIDs = slices.DeleteFunc(c.cachedStateIDs, func(state uint64) bool { return stateIDOf(start) <= state && state <= stateIDOf(end) })
 	return nil
 }
 
-func (c *KeyCache) change(key, value []byte, deleted bool) error {
+func (c *KeyCache) applyChange(key, value []byte, deleted bool) error {
 	if !c.isCached(key) {
 		return nil
 	}
@@ -103,9 +105,9 @@ func (c *KeyCache) change(key, value []byte, deleted bool) error {
 
 // Close removes the cache's file and frees its index. It may be called more than once.
 func (c *KeyCache) Close() {
-	if c.free != nil {
+	if c.freeIndex != nil {
 		c.log.removeFile()
-		c.free()
-		c.log.slots, c.free, c.cached = nil, nil, nil
+		c.freeIndex()
+		c.log.index, c.freeIndex, c.cachedStateIDs = nil, nil, nil
 	}
 }

@@ -22,36 +22,36 @@ import (
 // Any goroutine may call get, even with the take argument set, which frees the key's slot. The other methods require
 // [Store.mu].
 type keyLog struct {
-	fs   vfs.FS
-	name string // file name without its number
-	// number is incremented each time the file is rewritten.
-	number int
+	fs       vfs.FS
+	baseName string // file name without its number
+	// fileGeneration is incremented each time the file is rewritten.
+	fileGeneration int
 	// flushedOffset is the offset up to which the records have also been written to the database. Records covered by a
 	// pending range deletion may have been left out.
 	flushedOffset      int64
 	compactedSize      int64  // size after the last compaction
 	bufferBytesWritten int    // bytes of writeBuffer that are already in the file after a partial write
-	out                []byte // copy of writeBuffer, because a vfs.File may modify the buffer that it writes
+	writeBufferCopy    []byte // copy of writeBuffer, because a vfs.File may modify the buffer that it writes
 	cache              readCache
 
 	mu    sync.Mutex // guards slots, and writes to the fields below
-	slots hashIndex
-	// fullyIndexed lists the state IDs for which every key has a slot or is in its bucket's filter.
-	fullyIndexed []uint64
-	file         vfs.File // nil until something is written
-	written      int64    // size of the file
-	writeBuffer  []byte   // write buffer: records not yet appended to the file
-	// lastReadBytes is the size of the record that was read last. The next one is probably similar, and can then be read
+	index hashIndex
+	// fullyIndexedStateIDs lists the state IDs for which every key has a slot or is in its bucket's filter.
+	fullyIndexedStateIDs []uint64
+	file                 vfs.File // nil until something is written
+	fileSize             int64    // size of the file
+	writeBuffer          []byte   // write buffer: records not yet appended to the file
+	// lastRecordSize is the size of the record that was read last. The next one is probably similar, and can then be read
 	// with one call.
-	lastReadBytes int
+	lastRecordSize int
 }
 
 // A readCache holds the part of the log file around a record that was recently superseded. Superseding a record
 // requires reading it to compare its key. Checkpoints save compressed state in roughly the same key order each time, so
 // the next changes often supersede nearby records, which can then be read without a system call.
 type readCache struct {
-	at    int64
-	bytes []byte
+	fileOffset int64
+	bytes      []byte
 }
 
 // A logRecord holds, in order: a checksum of the following fields, the key size, the value size, the key and the value.
@@ -99,17 +99,17 @@ func parseRecord(b []byte) logRecord {
 	return b
 }
 
-func (l *keyLog) size() int64 { return l.written + int64(len(l.writeBuffer)) }
+func (l *keyLog) size() int64 { return l.fileSize + int64(len(l.writeBuffer)) }
 
-func (l *keyLog) path(number int) string { return fmt.Sprintf("%s-%d.keys", l.name, number) }
+func (l *keyLog) path(number int) string { return fmt.Sprintf("%s-%d.keys", l.baseName, number) }
 
 func (l *keyLog) errCorrupt(at int64) error {
-	return fmt.Errorf("the spill file %s is corrupt at byte %d; check the disk and restart the job; no checkpoint needs the file", l.path(l.number), at)
+	return fmt.Errorf("the spill file %s is corrupt at byte %d; check the disk and restart the job; no checkpoint needs the file", l.path(l.fileGeneration), at)
 }
 
 // readAt fills buf with up to n bytes of the file.
 func (l *keyLog) readAt(buf []byte, at int64, n int) ([]byte, error) {
-	n = int(min(int64(n), l.written-at))
+	n = int(min(int64(n), l.fileSize-at))
 	buf = slices.Grow(buf[:0], n)[:n]
 	got, err := l.file.ReadAt(buf, at)
 	if errors.Is(err, io.EOF) { // ignore EOF, because the caller detects short reads
@@ -119,13 +119,13 @@ func (l *keyLog) readAt(buf []byte, at int64, n int) ([]byte, error) {
 }
 
 func (l *keyLog) firstReadBytes() int {
-	return max(typicalRecordBytes, l.lastReadBytes+l.lastReadBytes/8)
+	return max(typicalRecordBytes, l.lastRecordSize+l.lastRecordSize/8)
 }
 
 // read returns the record at an offset, reusing buf if it is large enough.
 func (l *keyLog) read(buf []byte, at int64) (logRecord, error) {
-	if at >= l.written {
-		r := logRecord(l.writeBuffer[at-l.written:])
+	if at >= l.fileSize {
+		r := logRecord(l.writeBuffer[at-l.fileSize:])
 		return append(buf[:0], r[:r.size()]...), nil
 	}
 	buf, err := l.readAt(buf, at, l.firstReadBytes())
@@ -136,7 +136,7 @@ func (l *keyLog) read(buf []byte, at int64) (logRecord, error) {
 		return nil, err
 	}
 	if r := parseRecord(buf); r != nil {
-		l.lastReadBytes = len(r)
+		l.lastRecordSize = len(r)
 		return r, nil
 	}
 	return nil, l.errCorrupt(at)
@@ -145,17 +145,17 @@ func (l *keyLog) read(buf []byte, at int64) (logRecord, error) {
 // readCached is like read but uses l.cache.
 func (l *keyLog) readCached(buf []byte, at int64) (r logRecord, err error) {
 	n := &l.cache
-	if at >= l.written {
+	if at >= l.fileSize {
 		return l.read(buf, at)
 	}
-	if at < n.at || at >= n.at+int64(len(n.bytes)) {
-		n.at = max(0, at-readCacheBytes/4)
-		if n.bytes, err = l.readAt(n.bytes, n.at, readCacheBytes); err != nil {
+	if at < n.fileOffset || at >= n.fileOffset+int64(len(n.bytes)) {
+		n.fileOffset = max(0, at-readCacheBytes/4)
+		if n.bytes, err = l.readAt(n.bytes, n.fileOffset, readCacheBytes); err != nil {
 			n.bytes = nil
 			return nil, err
 		}
 	}
-	if r = parseRecord(n.bytes[min(at-n.at, int64(len(n.bytes))):]); r == nil { // the record may extend past the cached range
+	if r = parseRecord(n.bytes[min(at-n.fileOffset, int64(len(n.bytes))):]); r == nil { // the record may extend past the cached range
 		return l.read(buf, at)
 	}
 	return append(buf[:0], r...), nil
@@ -183,18 +183,18 @@ func (l *keyLog) find(b *hashBucket, tag byte, key []byte, buf *[]byte, read fun
 func (l *keyLog) get(key, dst []byte, take bool) (value []byte, found, definitive bool, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.slots == nil {
+	if l.index == nil {
 		return dst, false, false, nil
 	}
-	b, tag := l.slots.bucketFor(key)
+	b, tag := l.index.bucketFor(key)
 	dst = slices.Grow(dst, l.firstReadBytes())
 	buf := dst[len(dst):]
 	i, err := l.find(b, tag, key, &buf, (*keyLog).read)
 	if i < 0 {
-		return dst, false, !b.mayBeUnindexed(tag) && slices.Contains(l.fullyIndexed, stateIDOf(key)), err
+		return dst, false, !b.mayBeUnindexed(tag) && slices.Contains(l.fullyIndexedStateIDs, stateIDOf(key)), err
 	}
 	if take {
-		b.set(i, 0, 0)
+		b.setSlot(i, 0, 0)
 	}
 	return append(dst, logRecord(buf).value()...), true, true, nil
 }
@@ -203,7 +203,7 @@ func (l *keyLog) get(key, dst []byte, take bool) (value []byte, found, definitiv
 func (l *keyLog) markInDatabase(key []byte) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	b, tag := l.slots.bucketFor(key)
+	b, tag := l.index.bucketFor(key)
 	b.markUnindexed(tag)
 }
 
@@ -211,7 +211,7 @@ func (l *keyLog) markInDatabase(key []byte) {
 func (l *keyLog) markFullyIndexed(cell uint64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.fullyIndexed = append(l.fullyIndexed, cell)
+	l.fullyIndexedStateIDs = append(l.fullyIndexedStateIDs, cell)
 }
 
 // appendChange appends a key's latest change and reports whether the log accepted it. Deletions and empty values are
@@ -224,7 +224,7 @@ func (l *keyLog) appendChange(key, value []byte, gone bool, buf *[]byte) (taken 
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	b, tag := l.slots.bucketFor(key)
+	b, tag := l.index.bucketFor(key)
 	i, err := l.find(b, tag, key, buf, (*keyLog).readCached)
 	if err != nil {
 		return false, err
@@ -237,14 +237,14 @@ func (l *keyLog) appendChange(key, value []byte, gone bool, buf *[]byte) (taken 
 	}
 	if i < 0 || !fits {
 		if i >= 0 {
-			b.set(i, 0, 0)
+			b.setSlot(i, 0, 0)
 		}
 		if !gone {
 			b.markUnindexed(tag)
 		}
 		return false, nil
 	}
-	b.set(i, tag, l.size())
+	b.setSlot(i, tag, l.size())
 	l.writeBuffer = appendRecord(l.writeBuffer, key, value)
 	return true, nil
 }
@@ -256,17 +256,17 @@ func (l *keyLog) flushWriteBuffer() (err error) {
 	}
 	f := l.file
 	if f == nil {
-		if f, err = l.fs.Create(l.path(l.number), vfs.WriteCategoryUnspecified); err != nil {
+		if f, err = l.fs.Create(l.path(l.fileGeneration), vfs.WriteCategoryUnspecified); err != nil {
 			return err
 		}
 	}
-	l.out = append(l.out[:0], l.writeBuffer[l.bufferBytesWritten:]...)
-	n, err := f.Write(l.out)
+	l.writeBufferCopy = append(l.writeBufferCopy[:0], l.writeBuffer[l.bufferBytesWritten:]...)
+	n, err := f.Write(l.writeBufferCopy)
 	l.bufferBytesWritten += n
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.file = f; err == nil {
-		l.written, l.writeBuffer, l.bufferBytesWritten = l.size(), l.writeBuffer[:0], 0
+		l.fileSize, l.writeBuffer, l.bufferBytesWritten = l.size(), l.writeBuffer[:0], 0
 	}
 	return err
 }
@@ -293,7 +293,7 @@ func (l *keyLog) visitLiveRecords(at int64, buf *[]byte, wanted func(key []byte)
 	n := 0 // total size of the complete records
 	for r := parseRecord(*buf); r != nil; r = parseRecord((*buf)[n:]) {
 		if wanted(r.key()) {
-			if starts[ahead.n] = n; ahead.add(l.slots, r.key()) {
+			if starts[ahead.n] = n; ahead.add(l.index, r.key()) {
 				visitAhead()
 			}
 		}
@@ -306,15 +306,15 @@ func (l *keyLog) visitLiveRecords(at int64, buf *[]byte, wanted func(key []byte)
 	return at + int64(n), nil
 }
 
-func anyKey([]byte) bool { return true }
+func matchAllKeys([]byte) bool { return true }
 
 // removeKeys frees the slots of dropped keys by scanning the whole log. buf is scratch space.
 func (l *keyLog) removeKeys(dropped func(key []byte) bool, buf *[]byte) error {
 	err := l.flushWriteBuffer()
-	for at := int64(0); at < l.written && err == nil; {
+	for at := int64(0); at < l.fileSize && err == nil; {
 		l.mu.Lock()
 		at, err = l.visitLiveRecords(at, buf, dropped, func(r logRecord, b *hashBucket, i int) {
-			b.set(i, 0, 0)
+			b.setSlot(i, 0, 0)
 			l.compactedSize = max(0, l.compactedSize-int64(len(r))) // makes the next compaction happen sooner
 		})
 		l.mu.Unlock()
@@ -331,12 +331,12 @@ func (l *keyLog) compact(buf *[]byte) (err error) {
 		offset uint32
 	}
 	var moves []move
-	to := keyLog{fs: l.fs, name: l.name, number: l.number + 1}
+	to := keyLog{fs: l.fs, baseName: l.baseName, fileGeneration: l.fileGeneration + 1}
 	defer to.removeFile() // removes the new file on failure; on success the files are swapped, so it removes the old file
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	for at := int64(0); at < l.written; {
-		at, err = l.visitLiveRecords(at, buf, anyKey, func(r logRecord, b *hashBucket, i int) {
+	for at := int64(0); at < l.fileSize; {
+		at, err = l.visitLiveRecords(at, buf, matchAllKeys, func(r logRecord, b *hashBucket, i int) {
 			moves = append(moves, move{b, uint8(i), uint32(to.size())})
 			if to.writeBuffer = append(to.writeBuffer, r...); b.offset(i) < l.flushedOffset {
 				to.flushedOffset = to.size()
@@ -350,11 +350,11 @@ func (l *keyLog) compact(buf *[]byte) (err error) {
 		}
 	}
 	for _, m := range moves {
-		m.b.set(int(m.i), m.b[m.i], int64(m.offset))
+		m.b.setSlot(int(m.i), m.b[m.i], int64(m.offset))
 	}
 	l.file, to.file = to.file, l.file
-	l.number, to.number = to.number, l.number
-	l.written, l.compactedSize, l.flushedOffset, l.cache = to.written, to.written, to.flushedOffset, readCache{}
+	l.fileGeneration, to.fileGeneration = to.fileGeneration, l.fileGeneration
+	l.fileSize, l.compactedSize, l.flushedOffset, l.cache = to.fileSize, to.fileSize, to.flushedOffset, readCache{}
 	return nil
 }
 
@@ -362,17 +362,17 @@ func (l *keyLog) compact(buf *[]byte) (err error) {
 func (l *keyLog) reset() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	clear(l.slots)
-	l.fullyIndexed = nil
+	clear(l.index)
+	l.fullyIndexedStateIDs = nil
 	l.removeFile()
-	l.written, l.compactedSize, l.flushedOffset, l.writeBuffer, l.bufferBytesWritten, l.cache = 0, 0, 0, nil, 0, readCache{}
+	l.fileSize, l.compactedSize, l.flushedOffset, l.writeBuffer, l.bufferBytesWritten, l.cache = 0, 0, 0, nil, 0, readCache{}
 }
 
 // removeFile deletes the log's file. Errors are ignored, because the next Open removes it.
 func (l *keyLog) removeFile() {
 	if l.file != nil {
 		_ = l.file.Close()
-		_ = l.fs.Remove(l.path(l.number))
+		_ = l.fs.Remove(l.path(l.fileGeneration))
 		l.file = nil
 	}
 }

@@ -18,15 +18,15 @@ type Lease struct {
 // acquire locks d unless l already holds the lock. The Store must close the result. l may be nil.
 func (l *Lease) acquire(d directory, wait time.Duration) (io.Closer, error) {
 	if l == nil {
-		return d.lockWithin(wait)
+		return d.lockWithTimeout(wait)
 	}
 	if l.lock != nil {
-		if _, err := d.fs.Stat(d.join(lockName)); !errors.Is(err, os.ErrNotExist) {
+		if _, err := d.fs.Stat(d.join(lockFileName)); !errors.Is(err, os.ErrNotExist) {
 			return io.NopCloser(nil), nil
 		}
 		_ = l.Close() // the lock file was deleted, so the lock is no longer effective
 	}
-	lock, err := d.lockWithin(wait)
+	lock, err := d.lockWithTimeout(wait)
 	if err != nil {
 		return nil, err
 	}
@@ -49,7 +49,7 @@ func (l *Lease) Close() error {
 
 // removeOwner deletes the OWNER file.
 func (d directory) removeOwner() error {
-	if err := d.fs.Remove(d.join(ownerName)); !errors.Is(err, os.ErrNotExist) {
+	if err := d.fs.Remove(d.join(ownerFileName)); !errors.Is(err, os.ErrNotExist) {
 		return err
 	}
 	return nil

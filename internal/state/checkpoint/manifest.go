@@ -23,24 +23,24 @@ const (
 	// drainingFormat is required by Manifest.Draining. Older releases would resume reading and skip input, so they
 	// must reject the checkpoint.
 	drainingFormat = 3
-	// cellsFormat is required once a checkpoint contains state in an encoding that older releases would silently skip
+	// stateCellsFormat is required once a checkpoint contains state in an encoding that older releases would silently skip
 	// (see [Changes]). All later checkpoints require it too.
-	cellsFormat = 4
+	stateCellsFormat = 4
 	// partialAdvanceFormat is required by a [PartialAdvance]. Older releases would treat the watermark advance as complete and lose
 	// its results.
 	partialAdvanceFormat = 5
-	// listsFormat is like cellsFormat, but for chunked lists, which releases that support only formats up to 5 would
+	// chunkedListsFormat is like stateCellsFormat, but for chunked lists, which releases that support only formats up to 5 would
 	// skip.
-	listsFormat = 6
+	chunkedListsFormat = 6
 )
 
 // requiredFormat returns the minimum format version that the next checkpoint requires.
 func (s *Store) requiredFormat(m *Manifest) int {
-	format := max(Format, s.format)
-	if s.base != nil && s.base.manifest.Format >= listsFormat {
-		format = max(format, listsFormat)
-	} else if s.base != nil && s.base.manifest.Format >= cellsFormat {
-		format = max(format, cellsFormat)
+	format := max(Format, s.minFormatVersion)
+	if s.baseCheckpoint != nil && s.baseCheckpoint.manifest.Format >= chunkedListsFormat {
+		format = max(format, chunkedListsFormat)
+	} else if s.baseCheckpoint != nil && s.baseCheckpoint.manifest.Format >= stateCellsFormat {
+		format = max(format, stateCellsFormat)
 	}
 	if m.Draining {
 		format = max(format, drainingFormat)
@@ -363,7 +363,7 @@ func storedChecksum(b []byte) string {
 	return string(b[len(b)-len("\"\n}\n")-hex.EncodedLen(sha256.Size) : len(b)-len("\"\n}\n")])
 }
 
-// decodeManifest parses the manifest in b. For an unsupported format, the error wraps [ErrNewer] or [ErrOlder].
+// decodeManifest parses the manifest in b. For an unsupported format, the error wraps [ErrNewerVersion] or [ErrUnsupportedOldVersion].
 func decodeManifest(b []byte) (*Manifest, error) {
 	if len(b) < checksumTrailerLen {
 		return nil, fmt.Errorf("the manifest is truncated: %d bytes", len(b))
@@ -377,10 +377,10 @@ func decodeManifest(b []byte) (*Manifest, error) {
 		return nil, fmt.Errorf("the manifest is corrupt: %w", err)
 	}
 	if head.Format < Format {
-		return nil, fmt.Errorf("%w: the checkpoint has format %d, but this version reads format %d", ErrOlder, head.Format, Format)
+		return nil, fmt.Errorf("%w: the checkpoint has format %d, but this version reads format %d", ErrUnsupportedOldVersion, head.Format, Format)
 	}
-	if head.Format > listsFormat {
-		return nil, fmt.Errorf("%w: the checkpoint has format %d, but this version reads formats up to %d", ErrNewer, head.Format, listsFormat)
+	if head.Format > chunkedListsFormat {
+		return nil, fmt.Errorf("%w: the checkpoint has format %d, but this version reads formats up to %d", ErrNewerVersion, head.Format, chunkedListsFormat)
 	}
 	var e encodedManifest
 	if err := json.Unmarshal(b, &e); err != nil {

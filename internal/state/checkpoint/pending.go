@@ -25,38 +25,38 @@ type Changes interface {
 // requireFormat raises the store's format version to the one that c requires.
 func (s *Store) requireFormat(c Changes) {
 	if c, ok := c.(interface{ Format() int }); ok {
-		s.format = max(s.format, c.Format())
+		s.minFormatVersion = max(s.minFormatVersion, c.Format())
 	}
 }
 
 // pendingChanges buffers changes until they are written as one table. Later changes override earlier ones.
 type pendingChanges struct {
-	arena   []byte // arena for keys and values
-	entries []pendingEntry
-	drops   []rangeDeletion
-	order   uint32
-	size    int // approximate memory use
+	arena          []byte // arena for keys and values
+	entries        []pendingEntry
+	rangeDeletions []rangeDeletion
+	sequenceNumber uint32
+	size           int // approximate memory use
 }
 
 type pendingEntry struct {
-	key, value []byte
-	order      uint32
-	deleted    bool
+	key, value     []byte
+	sequenceNumber uint32
+	deleted        bool
 }
 
 type rangeDeletion struct {
-	start, end []byte
-	order      uint32
+	start, end     []byte
+	sequenceNumber uint32
 }
 
 const (
-	entrySize       = 64
-	arenaBlockBytes = 1 << 20
+	pendingEntryOverheadBytes = 64
+	arenaBlockBytes           = 1 << 20
 	// maxPendingBytes is the size at which the pending changes are written as a table, which bounds their memory use.
 	maxPendingBytes = 64 << 20
 )
 
-func (p *pendingChanges) isEmpty() bool { return len(p.entries) == 0 && len(p.drops) == 0 }
+func (p *pendingChanges) isEmpty() bool { return len(p.entries) == 0 && len(p.rangeDeletions) == 0 }
 
 func (p *pendingChanges) reset() {
 	clear(p.entries)
@@ -67,8 +67,8 @@ func (p *pendingChanges) reset() {
 }
 
 func (p *pendingChanges) nextSequenceNumber() uint32 {
-	p.order++
-	return p.order
+	p.sequenceNumber++
+	return p.sequenceNumber
 }
 
 // copyToArena copies b into the arena.
@@ -84,14 +84,14 @@ func (p *pendingChanges) copyToArena(b []byte) []byte {
 
 func (p *pendingChanges) deleteRange(start, end []byte) {
 	if bytes.Compare(start, end) < 0 {
-		p.drops = append(p.drops, rangeDeletion{p.copyToArena(start), p.copyToArena(end), p.nextSequenceNumber()})
-		p.size += entrySize
+		p.rangeDeletions = append(p.rangeDeletions, rangeDeletion{p.copyToArena(start), p.copyToArena(end), p.nextSequenceNumber()})
+		p.size += pendingEntryOverheadBytes
 	}
 }
 
 func (p *pendingChanges) addChange(key, value []byte, deleted bool) {
 	p.entries = append(p.entries, pendingEntry{p.copyToArena(key), p.copyToArena(value), p.nextSequenceNumber(), deleted})
-	p.size += entrySize
+	p.size += pendingEntryOverheadBytes
 }
 
 // normalize sorts the entries, keeps only the last change of each key and merges overlapping range deletions.
@@ -100,21 +100,21 @@ func (p *pendingChanges) normalize() {
 	p.entries = slices.CompactFunc(p.entries, func(a, b pendingEntry) bool { return bytes.Equal(a.key, b.key) })
 
 	dropped := false
-	for _, d := range p.drops {
+	for _, d := range p.rangeDeletions {
 		i := sort.Search(len(p.entries), func(i int) bool { return bytes.Compare(p.entries[i].key, d.start) >= 0 })
 		for ; i < len(p.entries) && bytes.Compare(p.entries[i].key, d.end) < 0; i++ {
-			if e := &p.entries[i]; e.order < d.order {
-				e.order, dropped = 0, true
+			if e := &p.entries[i]; e.sequenceNumber < d.sequenceNumber {
+				e.sequenceNumber, dropped = 0, true
 			}
 		}
 	}
 	if dropped {
-		p.entries = slices.DeleteFunc(p.entries, func(e pendingEntry) bool { return e.order == 0 })
+		p.entries = slices.DeleteFunc(p.entries, func(e pendingEntry) bool { return e.sequenceNumber == 0 })
 	}
 
-	slices.SortFunc(p.drops, func(a, b rangeDeletion) int { return bytes.Compare(a.start, b.start) })
-	union := p.drops[:0]
-	for _, d := range p.drops {
+	slices.SortFunc(p.rangeDeletions, func(a, b rangeDeletion) int { return bytes.Compare(a.start, b.start) })
+	union := p.rangeDeletions[:0]
+	for _, d := range p.rangeDeletions {
 		if n := len(union); n > 0 && bytes.Compare(d.start, union[n-1].end) <= 0 {
 			if bytes.Compare(d.end, union[n-1].end) > 0 {
 				union[n-1].end = d.end
@@ -123,13 +123,13 @@ func (p *pendingChanges) normalize() {
 		}
 		union = append(union, d)
 	}
-	p.drops = union
+	p.rangeDeletions = union
 }
 
 // isRangeDeleted reports whether a key is covered by a range deletion. p must be normalized.
 func (p *pendingChanges) isRangeDeleted(key []byte) bool {
-	i := sort.Search(len(p.drops), func(i int) bool { return bytes.Compare(p.drops[i].end, key) > 0 })
-	return i < len(p.drops) && bytes.Compare(p.drops[i].start, key) <= 0
+	i := sort.Search(len(p.rangeDeletions), func(i int) bool { return bytes.Compare(p.rangeDeletions[i].end, key) > 0 })
+	return i < len(p.rangeDeletions) && bytes.Compare(p.rangeDeletions[i].start, key) <= 0
 }
 
 // writeTable writes and syncs the table. A table's range deletions do not affect its own entries.
@@ -140,7 +140,7 @@ func (p *pendingChanges) writeTable(fs vfs.FS, path string, o sstable.WriterOpti
 		return err
 	}
 	w := sstable.NewWriter(objstorageprovider.NewFileWritable(f), o)
-	for _, d := range p.drops {
+	for _, d := range p.rangeDeletions {
 		if err == nil {
 			err = w.DeleteRange(d.start, d.end)
 		}

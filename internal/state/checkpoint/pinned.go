@@ -40,29 +40,29 @@ type PinnedFile struct {
 func (s *Store) Pin(id uint64) (*PinnedCheckpoint, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	i := slices.IndexFunc(s.saved, func(c *storedCheckpoint) bool { return c.id == id && c.manifest != nil && c.corruption == nil })
+	i := slices.IndexFunc(s.checkpoints, func(c *storedCheckpoint) bool { return c.id == id && c.manifest != nil && c.corruption == nil })
 	if s.closed || i < 0 {
 		return nil, fmt.Errorf("state directory %s: checkpoint %d no longer exists", s.path, id)
 	}
-	c := s.saved[i]
-	c.pins++
-	k := &PinnedCheckpoint{Manifest: c.manifest, files: directory{s.fs, s.join(checkpointsName, c.dir)}}
+	c := s.checkpoints[i]
+	c.pinCount++
+	k := &PinnedCheckpoint{Manifest: c.manifest, files: directory{s.fs, s.join(checkpointsDirName, c.dir)}}
 	k.release = func() {
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		c.pins--
+		c.pinCount--
 	}
-	info, err := s.fs.Stat(k.files.join(manifestName))
+	info, err := s.fs.Stat(k.files.join(manifestFileName))
 	if err == nil {
 		_, k.SinksLost, err = s.commitStatus(c)
 	}
 	if err != nil {
-		c.pins--
+		c.pinCount--
 		return nil, s.wrapError("pinning a checkpoint", err)
 	}
-	k.Files = append(k.Files, PinnedFile{Name: manifestName, Size: info.Size()})
+	k.Files = append(k.Files, PinnedFile{Name: manifestFileName, Size: info.Size()})
 	for _, f := range c.manifest.Files {
-		k.Files = append(k.Files, PinnedFile{f.Name, f.Size, c.tables[f.Name]})
+		k.Files = append(k.Files, PinnedFile{f.Name, f.Size, c.tableIDs[f.Name]})
 	}
 	return k, nil
 }
@@ -70,12 +70,12 @@ func (s *Store) Pin(id uint64) (*PinnedCheckpoint, error) {
 // Pin returns the checkpoint for copying. Another process may have the directory open, and may
 // remove the checkpoint meanwhile.
 func (c *CopySource) Pin() (*PinnedCheckpoint, error) {
-	k := &PinnedCheckpoint{Manifest: c.Manifest, SinksLost: c.sinksLost, files: directory{c.fs, c.join(checkpointsName, c.from.dir)}, release: func() {}}
-	info, err := c.fs.Stat(k.files.join(manifestName))
+	k := &PinnedCheckpoint{Manifest: c.Manifest, SinksLost: c.sinksWithLostOutput, files: directory{c.fs, c.join(checkpointsDirName, c.checkpoint.dir)}, release: func() {}}
+	info, err := c.fs.Stat(k.files.join(manifestFileName))
 	if err != nil {
 		return nil, err
 	}
-	k.Files = append(k.Files, PinnedFile{Name: manifestName, Size: info.Size()})
+	k.Files = append(k.Files, PinnedFile{Name: manifestFileName, Size: info.Size()})
 	for _, f := range c.Manifest.Files {
 		k.Files = append(k.Files, PinnedFile{Name: f.Name, Size: f.Size})
 	}
@@ -108,7 +108,7 @@ func (k *PinnedCheckpoint) wrapMissingFileError(name string, err error) error {
 // Verify checks one of the checkpoint's files. The error wraps [ErrCorrupt] if it is corrupt, or [ErrDeleted] if it was
 // deleted.
 func (k *PinnedCheckpoint) Verify(name string) error {
-	if name == manifestName {
+	if name == manifestFileName {
 		b, err := readFile(k.files.fs, k.files.join(name))
 		if err != nil {
 			return k.wrapMissingFileError(name, err)

@@ -18,20 +18,20 @@ type Reader struct {
 	// Path is the checkpoint's directory.
 	Path string
 
-	sinksLost []string
-	files     pinnedFilesFS
-	db        database
+	sinksWithLostOutput []string
+	files               pinnedFilesFS
+	db                  database
 }
 
 const (
 	readerCacheBytes = 16 << 20
-	// readerAttempts limits the retries when a running job deletes the checkpoint while it is being opened.
-	readerAttempts = 5
+	// maxOpenReaderAttempts limits the retries when a running job deletes the checkpoint while it is being opened.
+	maxOpenReaderAttempts = 5
 )
 
 // OpenReader opens the checkpoint that [Find] locates at path.
 func OpenReader(fs vfs.FS, path string, keyGroups int) (r *Reader, err error) {
-	for range readerAttempts {
+	for range maxOpenReaderAttempts {
 		var c *CopySource
 		if c, err = Find(fs, path, keyGroups); err != nil {
 			continue
@@ -46,15 +46,15 @@ func OpenReader(fs vfs.FS, path string, keyGroups int) (r *Reader, err error) {
 
 func (c *CopySource) openReader() (r *Reader, err error) {
 	r = &Reader{
-		Inspection: Inspection{c.Manifest, c.Skipped, c.SinksCommitted}, Path: c.join(checkpointsName, c.from.dir),
-		sinksLost: c.sinksLost, files: pinnedFilesFS{vfs.NewMem(), map[string]vfs.File{}},
+		Inspection: Inspection{c.Manifest, c.Skipped, c.SinksCommitted}, Path: c.join(checkpointsDirName, c.checkpoint.dir),
+		sinksWithLostOutput: c.sinksWithLostOutput, files: pinnedFilesFS{vfs.NewMem(), map[string]vfs.File{}},
 	}
-	for _, f := range append([]File{{Name: manifestName}}, c.Manifest.Files...) {
+	for _, f := range append([]File{{Name: manifestFileName}}, c.Manifest.Files...) {
 		if err := r.files.pinFile(c.fs, c.fs.PathJoin(r.Path, f.Name), f.Name); err != nil {
 			return nil, errors.Join(err, r.files.close())
 		}
 	}
-	o := pebbleOptions(r.files, &workingDB{log: quietLog, compactions: newCompactionScheduler()})
+	o := pebbleOptions(r.files, &workingDB{log: discardLogger, compactions: newCompactionScheduler()})
 	o.ReadOnly, o.ErrorIfNotExists, o.DisableTableStats = true, true, true
 	o.Experimental.CompactionScheduler = nil
 	if r.db, err = openDatabase("/", o, readerCacheBytes); err != nil {
@@ -66,7 +66,7 @@ func (c *CopySource) openReader() (r *Reader, err error) {
 // CopyTo creates a state directory at dir containing only this checkpoint, like [Transfer.CopyTo].
 func (r *Reader) CopyTo(fs vfs.FS, dir string) error {
 	open := func(name string) (io.ReadCloser, error) { return r.files.Open(name) }
-	return Transfer{Manifest: r.Manifest, SinksCommitted: r.SinksCommitted, SinksLost: r.sinksLost, Open: open}.CopyTo(fs, dir)
+	return Transfer{Manifest: r.Manifest, SinksCommitted: r.SinksCommitted, SinksLost: r.sinksWithLostOutput, Open: open}.CopyTo(fs, dir)
 }
 
 // Close releases the files. All iterators must be closed first.
@@ -106,7 +106,7 @@ func (e *ReaderEntries) Close() error {
 // A pinnedFilesFS presents open files as its root directory. Anything that Pebble creates, such as its lock, is in memory.
 type pinnedFilesFS struct {
 	*vfs.MemFS // has an empty placeholder for each open file, so that List includes the file
-	held       map[string]vfs.File
+	openFiles  map[string]vfs.File
 }
 
 func (h pinnedFilesFS) pinFile(fs vfs.FS, path, name string) error {
@@ -114,7 +114,7 @@ func (h pinnedFilesFS) pinFile(fs vfs.FS, path, name string) error {
 	if err != nil {
 		return err
 	}
-	h.held[name] = f
+	h.openFiles[name] = f
 	placeholder, err := h.Create("/"+name, vfs.WriteCategoryUnspecified)
 	if err != nil {
 		return err
@@ -123,21 +123,21 @@ func (h pinnedFilesFS) pinFile(fs vfs.FS, path, name string) error {
 }
 
 func (h pinnedFilesFS) close() (err error) {
-	for _, f := range h.held {
+	for _, f := range h.openFiles {
 		err = errors.Join(err, f.Close())
 	}
 	return err
 }
 
 func (h pinnedFilesFS) Open(name string, o ...vfs.OpenOption) (vfs.File, error) {
-	if f := h.held[h.PathBase(name)]; f != nil {
+	if f := h.openFiles[h.PathBase(name)]; f != nil {
 		return pinnedFileHandle{f, io.NewSectionReader(f, 0, math.MaxInt64)}, nil
 	}
 	return h.MemFS.Open(name, o...)
 }
 
 func (h pinnedFilesFS) Stat(name string) (vfs.FileInfo, error) {
-	if f := h.held[h.PathBase(name)]; f != nil {
+	if f := h.openFiles[h.PathBase(name)]; f != nil {
 		return f.Stat()
 	}
 	return h.MemFS.Stat(name)
@@ -146,8 +146,8 @@ func (h pinnedFilesFS) Stat(name string) (vfs.FileInfo, error) {
 // A pinnedFileHandle shares an open file, but has its own read position.
 type pinnedFileHandle struct {
 	vfs.File
-	sequential io.Reader
+	sequentialReader io.Reader
 }
 
-func (f pinnedFileHandle) Read(p []byte) (int, error) { return f.sequential.Read(p) }
+func (f pinnedFileHandle) Read(p []byte) (int, error) { return f.sequentialReader.Read(p) }
 func (pinnedFileHandle) Close() error                 { return nil }

@@ -24,12 +24,12 @@ type storedCheckpoint struct {
 	savepoint         string
 	dir               string // name of the checkpoint's subdirectory in the checkpoints directory
 	manifest          *Manifest
-	sum               string // checksum of the manifest
+	manifestChecksum  string // checksum of the manifest
 	corruption        error
 	writtenOrRestored bool              // this Store wrote or restored the checkpoint
 	committed         bool              // the checkpoint's sink output is recorded as committed
-	tables            map[string]uint64 // table identities; nil if unknown
-	pins              int               // number of unreleased Pin calls, which prevent deletion
+	tableIDs          map[string]uint64 // table identities; nil if unknown
+	pinCount          int               // number of unreleased Pin calls, which prevent deletion
 }
 
 // size returns the total size of the checkpoint's files, or 0 if s is nil or has no readable manifest.
@@ -54,9 +54,9 @@ func checkpointDir(id uint64, savepoint string) string {
 
 // listCheckpoints lists the checkpoints, newest first. Leftovers are checkpoints that were only partly written or removed.
 func (d directory) listCheckpoints() (found []*storedCheckpoint, leftovers []string, err error) {
-	names, err := d.fs.List(d.join(checkpointsName))
+	names, err := d.fs.List(d.join(checkpointsDirName))
 	if errors.Is(err, os.ErrNotExist) {
-		return nil, nil, d.confirmAbsent(checkpointsName)
+		return nil, nil, d.confirmAbsent(checkpointsDirName)
 	}
 	for _, n := range names {
 		if isLeftoverName(n) {
@@ -101,7 +101,7 @@ func (d directory) newestIntactCheckpoint(found []*storedCheckpoint, keyGroups i
 		err := d.verifyCheckpoint(s)
 		if err == nil && s.manifest.KeyGroups != keyGroups {
 			err := fmt.Errorf("%w: the state has %d key groups, but the job requests %d; use %[2]d for as long as the job has this state",
-				ErrKeyGroups, s.manifest.KeyGroups, keyGroups)
+				ErrKeyGroupCountChanged, s.manifest.KeyGroups, keyGroups)
 			return nil, skipped, err
 		}
 		if err == nil {
@@ -112,9 +112,9 @@ func (d directory) newestIntactCheckpoint(found []*storedCheckpoint, keyGroups i
 			return nil, skipped, fmt.Errorf("checkpoint %d: %w", s.id, err)
 		}
 		s.corruption = err
-		skipped = append(skipped, SkippedCheckpoint{s.id, d.join(checkpointsName, s.dir), err})
+		skipped = append(skipped, SkippedCheckpoint{s.id, d.join(checkpointsDirName, s.dir), err})
 		log.Warn("a checkpoint is corrupt or incomplete; trying the previous one", "checkpoint", s.id,
-			"path", d.join(checkpointsName, s.dir), "reason", err)
+			"path", d.join(checkpointsDirName, s.dir), "reason", err)
 	}
 	if len(skipped) == 0 {
 		return nil, nil, nil
@@ -126,22 +126,22 @@ func (d directory) newestIntactCheckpoint(found []*storedCheckpoint, keyGroups i
 	return nil, skipped, fmt.Errorf("%w; restore the directory from a backup, or specify another one to start from scratch:\n%w", ErrNoIntactCheckpoint, errors.Join(all...))
 }
 
-// FallbackBefore finds the intact checkpoint to fall back to if the sink output of the checkpoint with the given ID is
+// FindFallbackCheckpoint finds the intact checkpoint to fall back to if the sink output of the checkpoint with the given ID is
 // lost. It returns the fallback's ID and the paths of all newer checkpoints, or no paths if there is no fallback. It
 // prefers the newest checkpoint whose sinks have committed, because later checkpoints may refer to the same lost
 // output.
-func (s *Store) FallbackBefore(id uint64) (before uint64, newer []string) {
+func (s *Store) FindFallbackCheckpoint(id uint64) (before uint64, newer []string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, committed := range []bool{true, false} {
 		newer = nil
-		for _, c := range s.saved {
+		for _, c := range s.checkpoints {
 			looked := *c
 			if c.id < id && c.committed == committed && c.corruption == nil && s.verifyCheckpoint(&looked) == nil {
 				return c.id, newer
 			}
 			if c.corruption == nil {
-				newer = append(newer, s.join(checkpointsName, c.dir))
+				newer = append(newer, s.join(checkpointsDirName, c.dir))
 			}
 		}
 	}
@@ -154,21 +154,21 @@ type corruptionError struct{ error }
 func (e corruptionError) Unwrap() error { return e.error }
 
 func (d directory) verifyCheckpoint(s *storedCheckpoint) error {
-	b, err := readFile(d.fs, d.join(checkpointsName, s.dir, manifestName))
+	b, err := readFile(d.fs, d.join(checkpointsDirName, s.dir, manifestFileName))
 	if errors.Is(err, os.ErrNotExist) {
-		if err := d.confirmAbsent(checkpointsName, s.dir, manifestName); err != nil {
+		if err := d.confirmAbsent(checkpointsDirName, s.dir, manifestFileName); err != nil {
 			return err
 		}
-		return corruptionError{fmt.Errorf("%s is missing", manifestName)}
+		return corruptionError{fmt.Errorf("%s is missing", manifestFileName)}
 	}
 	if err != nil {
 		return err
 	}
 	m, err := decodeManifest(b)
-	if errors.Is(err, ErrOlder) {
+	if errors.Is(err, ErrUnsupportedOldVersion) {
 		return err
 	}
-	if errors.Is(err, ErrNewer) {
+	if errors.Is(err, ErrNewerVersion) {
 		return fmt.Errorf("%w; run the newer version", err)
 	}
 	if err != nil {
@@ -178,11 +178,11 @@ func (d directory) verifyCheckpoint(s *storedCheckpoint) error {
 		return corruptionError{fmt.Errorf("the manifest belongs to checkpoint %s", checkpointDir(m.ID, m.Savepoint))}
 	}
 	for _, f := range m.Files {
-		if err := d.checkFile(f, checkpointsName, s.dir, f.Name); err != nil {
+		if err := d.checkFile(f, checkpointsDirName, s.dir, f.Name); err != nil {
 			return err
 		}
 	}
-	s.manifest, s.sum = m, storedChecksum(b)
+	s.manifest, s.manifestChecksum = m, storedChecksum(b)
 	return nil
 }
 
@@ -217,14 +217,14 @@ func (d directory) checkFile(f File, names ...string) error {
 
 // listFiles lists the files of a checkpoint that is being written.
 func (d directory) listFiles(dir string) ([]File, error) {
-	names, err := d.fs.List(d.join(checkpointsName, dir))
+	names, err := d.fs.List(d.join(checkpointsDirName, dir))
 	if err != nil {
 		return nil, err
 	}
 	slices.Sort(names)
 	var files []File
 	for _, n := range names {
-		path := d.join(checkpointsName, dir, n)
+		path := d.join(checkpointsDirName, dir, n)
 		info, err := d.fs.Stat(path)
 		if err != nil {
 			return nil, err

@@ -10,16 +10,16 @@ import (
 type sortedRun struct {
 	bytes []byte
 	// ends holds the end offsets in bytes of each change's key and value.
-	ends []runEnd
+	ends []entryEndOffsets
 }
 
-type runEnd struct {
+type entryEndOffsets struct {
 	key, value uint32 // value is 0 for a deletion
 }
 
 func (r *sortedRun) add(key, value []byte, deleted bool) {
 	r.bytes = append(r.bytes, key...)
-	end := runEnd{key: uint32(len(r.bytes))}
+	end := entryEndOffsets{key: uint32(len(r.bytes))}
 	if !deleted {
 		r.bytes = append(r.bytes, value...)
 		end.value = uint32(len(r.bytes))
@@ -66,7 +66,7 @@ const runMergeFanIn = 4
 // withChanges returns rs plus the changes of p, which must have no range deletions.
 func (rs sortedRuns) withChanges(p *pendingChanges) sortedRuns {
 	p.normalize()
-	r := &sortedRun{bytes: make([]byte, 0, p.size-entrySize*len(p.entries)), ends: make([]runEnd, 0, len(p.entries))}
+	r := &sortedRun{bytes: make([]byte, 0, p.size-pendingEntryOverheadBytes*len(p.entries)), ends: make([]entryEndOffsets, 0, len(p.entries))}
 	for _, e := range p.entries {
 		r.add(e.key, e.value, e.deleted)
 	}
@@ -84,7 +84,7 @@ func (rs sortedRuns) mergeAll() *sortedRun {
 	for _, r := range rs {
 		size, n = size+len(r.bytes), n+len(r.ends)
 	}
-	to := &sortedRun{bytes: make([]byte, 0, size), ends: make([]runEnd, 0, n)}
+	to := &sortedRun{bytes: make([]byte, 0, size), ends: make([]entryEndOffsets, 0, n)}
 	for c := rs.iterateRange(nil, nil); c.key != nil; c.next() {
 		to.add(c.key, c.value, c.deleted)
 	}
@@ -113,15 +113,15 @@ type runIterator struct {
 
 type runCursor struct {
 	*sortedRun
-	at, age int
-	next    []byte
+	entryIndex, runAge int
+	nextKey            []byte
 }
 
 func (h *runCursor) compare(o *runCursor) int {
-	if c := bytes.Compare(h.next, o.next); c != 0 {
+	if c := bytes.Compare(h.nextKey, o.nextKey); c != 0 {
 		return c
 	}
-	return h.age - o.age
+	return h.runAge - o.runAge
 }
 
 // iterateRange returns an iterator over the keys in [start, end). A nil end means no limit.
@@ -138,14 +138,14 @@ func (rs sortedRuns) iterateRange(start, end []byte) *runIterator {
 }
 
 func (c *runIterator) next() {
-	if len(c.cursors) == 0 || c.end != nil && bytes.Compare(c.cursors[0].next, c.end) >= 0 {
+	if len(c.cursors) == 0 || c.end != nil && bytes.Compare(c.cursors[0].nextKey, c.end) >= 0 {
 		c.key = nil
 		return
 	}
 	h := &c.cursors[0]
-	c.key = h.next
-	c.value, c.deleted = h.value(h.at)
-	for c.advanceFirstRun(); len(c.cursors) > 0 && bytes.Equal(c.cursors[0].next, c.key); {
+	c.key = h.nextKey
+	c.value, c.deleted = h.value(h.entryIndex)
+	for c.advanceFirstRun(); len(c.cursors) > 0 && bytes.Equal(c.cursors[0].nextKey, c.key); {
 		c.advanceFirstRun()
 	}
 }
@@ -153,11 +153,11 @@ func (c *runIterator) next() {
 // advanceFirstRun advances the cursor of the run with the lowest key, and restores the order of the cursors.
 func (c *runIterator) advanceFirstRun() {
 	h := &c.cursors[0]
-	if h.at++; h.at == len(h.ends) {
+	if h.entryIndex++; h.entryIndex == len(h.ends) {
 		c.cursors = c.cursors[1:]
 		return
 	}
-	h.next = h.key(h.at)
+	h.nextKey = h.key(h.entryIndex)
 	for i := 1; i < len(c.cursors) && c.cursors[i].compare(&c.cursors[i-1]) < 0; i++ {
 		c.cursors[i], c.cursors[i-1] = c.cursors[i-1], c.cursors[i]
 	}

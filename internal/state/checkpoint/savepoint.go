@@ -11,8 +11,8 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// DirOf returns the name of a checkpoint's subdirectory in the checkpoints directory.
-func DirOf(m *Manifest) string { return checkpointDir(m.ID, m.Savepoint) }
+// DirName returns the name of a checkpoint's subdirectory in the checkpoints directory.
+func DirName(m *Manifest) string { return checkpointDir(m.ID, m.Savepoint) }
 
 // CheckSavepoint returns an error if name is invalid or already used as a savepoint name. The empty name means no
 // savepoint and is always valid.
@@ -31,7 +31,7 @@ func (s *Store) checkSavepoint(name string) error {
 	case isLeftoverName(name):
 		return fmt.Errorf("the savepoint name %q ends in a suffix reserved for unfinished checkpoints; choose another name", name)
 	}
-	for _, c := range s.saved {
+	for _, c := range s.checkpoints {
 		if c.savepoint == name {
 			return fmt.Errorf("the savepoint %q already exists as checkpoint %d; choose another name", name, c.id)
 		}
@@ -52,7 +52,7 @@ func List(fs vfs.FS, dir string) (list []ListedCheckpoint, err error) {
 	d := directory{fs, dir}
 	used, err := d.inspectForReading()
 	if err == nil && !used {
-		err = fmt.Errorf("%w: it is empty or does not exist", ErrForeign)
+		err = fmt.Errorf("%w: it is empty or does not exist", ErrNotStateDirectory)
 	}
 	var found []*storedCheckpoint
 	if err == nil {
@@ -71,13 +71,13 @@ func List(fs vfs.FS, dir string) (list []ListedCheckpoint, err error) {
 // A CopySource is a checkpoint that can be copied to another state directory.
 type CopySource struct {
 	directory
-	from *storedCheckpoint
+	checkpoint *storedCheckpoint
 	// Manifest is the manifest of the checkpoint.
 	Manifest *Manifest
 	// Skipped and SinksCommitted have the same meaning as in [Inspection].
-	Skipped        []SkippedCheckpoint
-	SinksCommitted bool
-	sinksLost      []string // as in [Store.SinksWithLostOutput]
+	Skipped             []SkippedCheckpoint
+	SinksCommitted      bool
+	sinksWithLostOutput []string // as in [Store.SinksWithLostOutput]
 }
 
 // Find locates the checkpoint at path, which is either a checkpoint's directory or a state directory. For a state
@@ -94,7 +94,7 @@ func findCheckpoint(fs vfs.FS, path string, keyGroups int) (*CopySource, error) 
 	path = fs.PathJoin(path) // cleans the path
 	d := directory{fs, path}
 	var found []*storedCheckpoint
-	if _, err := fs.Stat(d.join(manifestName)); err == nil {
+	if _, err := fs.Stat(d.join(manifestFileName)); err == nil {
 		name := fs.PathBase(path)
 		d.path = fs.PathDir(fs.PathDir(path))
 		all, _, err := d.listCheckpoints()
@@ -102,7 +102,7 @@ func findCheckpoint(fs vfs.FS, path string, keyGroups int) (*CopySource, error) 
 			return nil, err
 		}
 		i := slices.IndexFunc(all, func(s *storedCheckpoint) bool { return s.dir == name })
-		if i < 0 || d.join(checkpointsName, name) != fs.PathJoin(path) {
+		if i < 0 || d.join(checkpointsDirName, name) != fs.PathJoin(path) {
 			return nil, errors.New("the checkpoint was moved or renamed; its directory must be named after its number and be inside a directory named checkpoints")
 		}
 		found = all[i : i+1]
@@ -119,24 +119,24 @@ func findCheckpoint(fs vfs.FS, path string, keyGroups int) (*CopySource, error) 
 			}
 		}
 	}
-	base, skipped, err := d.newestIntactCheckpoint(found, keyGroups, quietLog)
+	base, skipped, err := d.newestIntactCheckpoint(found, keyGroups, discardLogger)
 	if err != nil {
 		return nil, err
 	}
 	if base == nil {
 		return nil, errors.New("no checkpoint found; specify a checkpoint's directory, or a state directory that has checkpoints")
 	}
-	c := &CopySource{directory: d, from: base, Manifest: base.manifest, Skipped: skipped}
-	c.SinksCommitted, c.sinksLost, err = d.commitStatus(base)
+	c := &CopySource{directory: d, checkpoint: base, Manifest: base.manifest, Skipped: skipped}
+	c.SinksCommitted, c.sinksWithLostOutput, err = d.commitStatus(base)
 	return c, err
 }
 
 // CheckNotInUse returns an error if a process has the checkpoint's state directory open.
 func (c *CopySource) CheckNotInUse() error {
-	if _, err := c.fs.Stat(c.join(lockName)); err != nil {
+	if _, err := c.fs.Stat(c.join(lockFileName)); err != nil {
 		return nil
 	}
-	lock, err := c.lockWithin(time.Second) // another process may be running the same check
+	lock, err := c.lockWithTimeout(time.Second) // another process may be running the same check
 	if err == nil {
 		return lock.Close()
 	} else if errors.Is(err, ErrLocked) {
@@ -147,8 +147,10 @@ func (c *CopySource) CheckNotInUse() error {
 
 // CopyTo creates a state directory at dir containing only this checkpoint, like [Transfer.CopyTo].
 func (c *CopySource) CopyTo(dir string) error {
-	open := func(name string) (io.ReadCloser, error) { return c.fs.Open(c.join(checkpointsName, c.from.dir, name)) }
-	return Transfer{Manifest: c.Manifest, SinksCommitted: c.SinksCommitted, SinksLost: c.sinksLost, Open: open}.CopyTo(c.fs, dir)
+	open := func(name string) (io.ReadCloser, error) {
+		return c.fs.Open(c.join(checkpointsDirName, c.checkpoint.dir, name))
+	}
+	return Transfer{Manifest: c.Manifest, SinksCommitted: c.SinksCommitted, SinksLost: c.sinksWithLostOutput, Open: open}.CopyTo(c.fs, dir)
 }
 
 // checkCopyDestination returns an error if d cannot receive a copied checkpoint.

@@ -116,7 +116,7 @@ func TestFindDoesNotSuggestAnEmptyDirectory(t *testing.T) {
 	_, listing := List(fs, "home")
 	_, finding := Find(fs, "home", 4)
 	for _, err := range []error{listing, finding} {
-		if !errors.Is(err, ErrForeign) || !strings.HasSuffix(err.Error(), "such as thesis; specify the directory that a job used as its -state-dir") {
+		if !errors.Is(err, ErrNotStateDirectory) || !strings.HasSuffix(err.Error(), "such as thesis; specify the directory that a job used as its -state-dir") {
 			t.Errorf("the error is: %v", err)
 		}
 	}

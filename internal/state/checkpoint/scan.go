@@ -9,12 +9,12 @@ import (
 // Entries iterates over a snapshot of a store's entries in key order. It sees all changes applied before it was
 // opened and none applied later. It is not safe for concurrent use and must be closed before the store.
 type Entries struct {
-	store *Store
-	live  *workingDB
-	it    iterator // nil if opening the iterator failed
-	begun bool
-	value []byte
-	err   error
+	store     *Store
+	workingDB *workingDB
+	it        iterator // nil if opening the iterator failed
+	started   bool
+	value     []byte
+	err       error
 }
 
 // Entries returns an iterator over the keys in [start, end). A nil end means no limit.
@@ -29,10 +29,10 @@ func (e *Entries) Next() bool {
 	switch {
 	case e.err != nil:
 		return false
-	case e.begun:
+	case e.started:
 		return e.loadCurrent(e.it.Next())
 	}
-	e.begun = true
+	e.started = true
 	return e.loadCurrent(e.it.First())
 }
 
@@ -41,7 +41,7 @@ func (e *Entries) Seek(key []byte) bool {
 	if e.err != nil {
 		return false
 	}
-	e.begun = true
+	e.started = true
 	return e.loadCurrent(e.it.SeekGE(key))
 }
 
@@ -69,10 +69,10 @@ func (e *Entries) Close() error {
 		if err == nil {
 			err = failed
 		}
-		err = e.live.wrapCorruptionError(err)
+		err = e.workingDB.wrapCorruptionError(err)
 		e.it = nil
 		e.store.mu.Lock()
-		e.store.scans--
+		e.store.openIterators--
 		e.store.mu.Unlock()
 	}
 	e.err = errIteratorClosed
@@ -120,18 +120,18 @@ func (e *Entries) open(start, end []byte, whole bool) sortedRuns {
 		e.err = s.errClosed()
 		return nil
 	}
-	if e.err = s.ingestPending(); e.err == nil && (whole || mayOverlapRange(s.spill.dirty, stateAndGroupPrefix, start, end)) {
+	if e.err = s.ingestPending(); e.err == nil && (whole || mayOverlapRange(s.spill.dirtyPrefixes, stateAndGroupPrefix, start, end)) {
 		e.err = s.flushSpillBuffer()
 	}
 	if e.err != nil {
 		return nil
 	}
-	it, err := s.live.db.iterate(start, end)
+	it, err := s.workingDB.db.iterate(start, end)
 	if err != nil {
-		e.err = s.live.wrapCorruptionError(err)
+		e.err = s.workingDB.wrapCorruptionError(err)
 		return nil
 	}
-	s.scans++
-	e.it, e.live = it, s.live
+	s.openIterators++
+	e.it, e.workingDB = it, s.workingDB
 	return s.spill.loadRuns()
 }

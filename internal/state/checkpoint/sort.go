@@ -9,8 +9,8 @@ import (
 
 // A sortKey holds the index of an entry and the eight bytes of its key that are currently being sorted on.
 type sortKey struct {
-	word uint64
-	i    uint32
+	keyWord    uint64
+	entryIndex uint32
 }
 
 // sortEntries sorts entries by key, and entries with equal keys newest first. It radix-sorts eight key bytes at a
@@ -18,12 +18,12 @@ type sortKey struct {
 func sortEntries(entries []pendingEntry) []pendingEntry {
 	keys := make([]sortKey, len(entries))
 	for i := range keys {
-		keys[i].i = uint32(i)
+		keys[i].entryIndex = uint32(i)
 	}
 	sortKeysFromDepth(entries, keys, make([]sortKey, len(keys)), 0)
 	out := make([]pendingEntry, len(entries))
 	for i, k := range keys {
-		out[i] = entries[k.i]
+		out[i] = entries[k.entryIndex]
 	}
 	return out
 }
@@ -34,17 +34,17 @@ const maxComparisonSortKeys = 16
 // sortKeysFromDepth sorts keys whose first depth bytes are equal. spare is scratch space of at least the same length.
 func sortKeysFromDepth(entries []pendingEntry, keys, spare []sortKey, depth int) {
 	whole := func(a, b sortKey) int {
-		x, y := &entries[a.i], &entries[b.i]
+		x, y := &entries[a.entryIndex], &entries[b.entryIndex]
 		if c := bytes.Compare(x.key, y.key); c != 0 {
 			return c
 		}
-		return cmp.Compare(y.order, x.order)
+		return cmp.Compare(y.sequenceNumber, x.sequenceNumber)
 	}
 	longer := false // some key is longer than depth
 	for i := range keys {
-		key := entries[keys[i].i].key
+		key := entries[keys[i].entryIndex].key
 		longer = longer || len(key) > depth
-		keys[i].word = keyWordAt(key, depth)
+		keys[i].keyWord = keyWordAt(key, depth)
 	}
 	if len(keys) <= maxComparisonSortKeys || !longer {
 		slices.SortFunc(keys, whole)
@@ -53,7 +53,7 @@ func sortKeysFromDepth(entries []pendingEntry, keys, spare []sortKey, depth int)
 	radixSortByWord(keys, spare[:len(keys)])
 	for start := 0; start < len(keys); {
 		end := start + 1
-		for end < len(keys) && keys[end].word == keys[start].word {
+		for end < len(keys) && keys[end].keyWord == keys[start].keyWord {
 			end++
 		}
 		if end-start > 1 {
@@ -63,18 +63,18 @@ func sortKeysFromDepth(entries []pendingEntry, keys, spare []sortKey, depth int)
 	}
 }
 
-// maxComparisonSortWords is the largest group for which a comparison sort beats the radix sort.
-const maxComparisonSortWords = 96
+// radixSortThreshold is the largest group for which a comparison sort beats the radix sort.
+const radixSortThreshold = 96
 
 // radixSortByWord radix-sorts keys by word, skipping the byte positions at which all words are equal.
 func radixSortByWord(keys, spare []sortKey) {
-	if len(keys) <= maxComparisonSortWords {
-		slices.SortFunc(keys, func(a, b sortKey) int { return cmp.Compare(a.word, b.word) })
+	if len(keys) <= radixSortThreshold {
+		slices.SortFunc(keys, func(a, b sortKey) int { return cmp.Compare(a.keyWord, b.keyWord) })
 		return
 	}
 	var differ uint64
 	for _, k := range keys {
-		differ |= k.word ^ keys[0].word
+		differ |= k.keyWord ^ keys[0].keyWord
 	}
 	from, to := keys, spare
 	for shift := 0; shift < 64; shift += 8 {
@@ -83,14 +83,14 @@ func radixSortByWord(keys, spare []sortKey) {
 		}
 		var next [256]int
 		for _, k := range from {
-			next[byte(k.word>>shift)]++
+			next[byte(k.keyWord>>shift)]++
 		}
 		before := 0
 		for b, n := range next {
 			next[b], before = before, before+n
 		}
 		for _, k := range from {
-			at := &next[byte(k.word>>shift)]
+			at := &next[byte(k.keyWord>>shift)]
 			to[*at] = k
 			*at++
 		}

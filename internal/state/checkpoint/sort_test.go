@@ -24,7 +24,7 @@ func TestAWordIsFilledWithZeros(t *testing.T) {
 // Keys use a small alphabet, so that many are equal or share a prefix.
 func TestEntriesAreSortedByKeyAndTheLatestComesFirst(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 2))
-	for _, n := range []int{0, 1, maxComparisonSortKeys + 1, maxComparisonSortWords, maxComparisonSortWords + 1, 5000} {
+	for _, n := range []int{0, 1, maxComparisonSortKeys + 1, radixSortThreshold, radixSortThreshold + 1, 5000} {
 		for _, alike := range []int{0, 3, 8, 21} {
 			entries := make([]pendingEntry, n)
 			for i := range entries {
@@ -32,11 +32,13 @@ func TestEntriesAreSortedByKeyAndTheLatestComesFirst(t *testing.T) {
 				for range random.IntN(12) {
 					key = append(key, []byte{0, 1, 255}[random.IntN(3)])
 				}
-				entries[i] = pendingEntry{key: key, order: uint32(i + 1)}
+				entries[i] = pendingEntry{key: key, sequenceNumber: uint32(i + 1)}
 			}
 			got := sortEntries(entries)
-			slices.SortFunc(entries, func(a, b pendingEntry) int { return cmp.Or(bytes.Compare(a.key, b.key), cmp.Compare(b.order, a.order)) })
-			if !slices.EqualFunc(got, entries, func(a, b pendingEntry) bool { return a.order == b.order }) {
+			slices.SortFunc(entries, func(a, b pendingEntry) int {
+				return cmp.Or(bytes.Compare(a.key, b.key), cmp.Compare(b.sequenceNumber, a.sequenceNumber))
+			})
+			if !slices.EqualFunc(got, entries, func(a, b pendingEntry) bool { return a.sequenceNumber == b.sequenceNumber }) {
 				t.Errorf("%d keys with a common prefix of %d bytes are out of order", n, alike)
 			}
 		}

@@ -18,13 +18,13 @@ import (
 // in Store.pending is newer than those in all three places. After [Store.Take], only the caller has the key's latest
 // value.
 type spillBuffer struct {
-	logs [logCount]keyLog
+	logs [spillLogCount]keyLog
 	runs atomic.Pointer[sortedRuns]
 	// loggedStates lists the IDs of the states whose changes are written to the logs. The dirty field lists the prefixes
 	// (state ID and key group) of keys whose latest change is only in the logs. Both lists are sorted.
-	loggedStates, dirty []uint64
-	free                func()   // frees the logs' hash index; nil until the index is allocated
-	byWindow            []uint64 // IDs of the states whose keys start with a window; see [Store.DeclareWindowedStates]
+	loggedStates, dirtyPrefixes []uint64
+	freeIndex                   func()   // frees the logs' hash index; nil until the index is allocated
+	windowedStateIDs            []uint64 // IDs of the states whose keys start with a window; see [Store.DeclareWindowedStates]
 
 	batch pendingChanges // batch and buf are scratch space
 	buf   []byte
@@ -35,8 +35,8 @@ type spillBuffer struct {
 }
 
 const (
-	// logCount is the number of logs. Each log covers a range of key groups, so a checkpoint can sort one log at a time.
-	logCount = 16
+	// spillLogCount is the number of logs. Each log covers a range of key groups, so a checkpoint can sort one log at a time.
+	spillLogCount = 16
 	// maxRunBytes and minCompactBytes are the upper bounds of the spillBuffer fields of the same names.
 	maxRunBytes     = 8 << 20
 	minCompactBytes = 1 << 20
@@ -81,7 +81,7 @@ func mayOverlapRange(set []uint64, part func([]byte) uint64, start, end []byte) 
 // hint, and must be called before any reads or writes.
 func (s *Store) DeclareWindowedStates(cells ...uint32) {
 	for _, cell := range cells {
-		s.spill.byWindow = insertSorted(s.spill.byWindow, uint64(cell))
+		s.spill.windowedStateIDs = insertSorted(s.spill.windowedStateIDs, uint64(cell))
 	}
 }
 
@@ -90,10 +90,10 @@ const windowKeyEnd = 20
 
 func (s *Store) spillLogForKey(key []byte) *keyLog {
 	group := int(uint16(stateAndGroupPrefix(key)))
-	if slices.Contains(s.spill.byWindow, stateIDOf(key)) {
+	if slices.Contains(s.spill.windowedStateIDs, stateIDOf(key)) {
 		group = int(keyWordAt(key, windowKeyEnd) >> 48)
 	}
-	return &s.spill.logs[group*logCount/s.o.KeyGroups%logCount]
+	return &s.spill.logs[group*spillLogCount/s.opts.KeyGroups%spillLogCount]
 }
 
 func (p *spillBuffer) loadRuns() sortedRuns {
@@ -105,8 +105,8 @@ func (p *spillBuffer) loadRuns() sortedRuns {
 
 // hashIndexBytes returns the share of the cache budget that the logs' hash index uses once allocated.
 func (s *Store) hashIndexBytes() int {
-	const unit = logCount * bucketBytes
-	return max(1, int(min(s.o.CacheBytes/8*7, 1<<31-1))/unit) * unit
+	const unit = spillLogCount * bucketBytes
+	return max(1, int(min(s.opts.CacheBytes/8*7, 1<<31-1))/unit) * unit
 }
 
 // minBlockCacheBytes is the minimum block cache size. The cache must fit the tables' filters and indexes. Otherwise
@@ -116,12 +116,12 @@ const minBlockCacheBytes = 16 << 20
 // openSpillLogs allocates the logs' hash index. It is never called in a job that does not spill.
 func (s *Store) openSpillLogs() {
 	all, free := Allocate(s.hashIndexBytes())
-	s.spill.free = free
-	s.live.db.reserveCacheMemory(len(all))
+	s.spill.freeIndex = free
+	s.workingDB.db.reserveCacheMemory(len(all))
 	for i := range s.spill.logs {
-		l, n := &s.spill.logs[i], len(all)/logCount
+		l, n := &s.spill.logs[i], len(all)/spillLogCount
 		l.mu.Lock()
-		l.fs, l.name, l.slots = s.fs, s.join(stagedName, fmt.Sprintf("%02d", i)), all[i*n:(i+1)*n]
+		l.fs, l.baseName, l.index = s.fs, s.join(stagedDirName, fmt.Sprintf("%02d", i)), all[i*n:(i+1)*n]
 		l.mu.Unlock()
 	}
 }
@@ -131,15 +131,15 @@ func (s *Store) openSpillLogs() {
 // database typically has few keys when a job first spills, because all keys were in memory until then.
 func (s *Store) enableLogsForState(cell uint64) error {
 	p := &s.spill
-	if p.free == nil {
+	if p.freeIndex == nil {
 		s.openSpillLogs()
 	}
 	if err := s.flushRuns(); err != nil {
 		return err
 	}
-	it, err := s.live.db.iterate(nil, nil)
+	it, err := s.workingDB.db.iterate(nil, nil)
 	if err != nil {
-		return s.live.wrapCorruptionError(err)
+		return s.workingDB.wrapCorruptionError(err)
 	}
 	few := s.hashIndexBytes() / bucketBytes * bucketSlots / 2 // maximum number of keys; more would saturate the hash index's filters
 	for it.SeekGE(firstKeyOfState(cell)); it.Valid() && stateIDOf(it.Key()) == cell && few >= 0; it.Next() {
@@ -147,10 +147,10 @@ func (s *Store) enableLogsForState(cell uint64) error {
 		few--
 	}
 	if err := it.Close(); err != nil {
-		return s.live.wrapCorruptionError(err)
+		return s.workingDB.wrapCorruptionError(err)
 	}
 	p.loggedStates = insertSorted(p.loggedStates, cell)
-	for i := 0; i < logCount && few >= 0; i++ {
+	for i := 0; i < spillLogCount && few >= 0; i++ {
 		p.logs[i].markFullyIndexed(cell)
 	}
 	return nil
@@ -160,10 +160,10 @@ func (s *Store) enableLogsForState(cell uint64) error {
 func (p *spillBuffer) close() {
 	for i := range p.logs {
 		p.logs[i].removeFile()
-		p.logs[i].slots = nil
+		p.logs[i].index = nil
 	}
-	if p.free != nil {
-		p.free()
+	if p.freeIndex != nil {
+		p.freeIndex()
 	}
 	p.runs.Store(nil)
 }
@@ -190,7 +190,7 @@ func (s *Store) spillChanges(c Changes) error {
 			taken, failed = s.spillLogForKey(key).appendChange(key, value, gone, &p.buf)
 		}
 		if taken {
-			p.dirty = insertSorted(p.dirty, stateAndGroupPrefix(key))
+			p.dirtyPrefixes = insertSorted(p.dirtyPrefixes, stateAndGroupPrefix(key))
 		} else if failed == nil {
 			p.batch.addChange(key, value, gone)
 		}
@@ -217,7 +217,7 @@ func (s *Store) spillChanges(c Changes) error {
 func (s *Store) prefetch(c Changes) {
 	var ahead prefetcher
 	add := func(key []byte) {
-		if slices.Contains(s.spill.loggedStates, stateIDOf(key)) && ahead.add(s.spillLogForKey(key).slots, key) {
+		if slices.Contains(s.spill.loggedStates, stateIDOf(key)) && ahead.add(s.spillLogForKey(key).index, key) {
 			ahead.prefetch()
 		}
 	}
@@ -257,21 +257,21 @@ func (s *Store) enforceSpillLimits() error {
 // flushSpillBuffer writes the logs and runs to the database. It may omit keys covered by a pending range deletion.
 func (s *Store) flushSpillBuffer() error {
 	p := &s.spill
-	if err := s.flushRuns(); err != nil || len(p.dirty) == 0 {
+	if err := s.flushRuns(); err != nil || len(p.dirtyPrefixes) == 0 {
 		return err
 	}
 	w := tableStager{store: s}
 	// Skip windows that were opened and dropped since the last checkpoint. The pending deletions are written next.
-	dropping := pendingChanges{drops: slices.Clone(s.pending.drops)}
+	dropping := pendingChanges{rangeDeletions: slices.Clone(s.pending.rangeDeletions)}
 	dropping.normalize()
 	var sorted pendingChanges
 	var err error
 	for _, cell := range p.loggedStates {
-		w.byWindow = slices.Contains(p.byWindow, cell)
-		for i := 0; i < logCount && err == nil; i++ {
+		w.splitAtWindows = slices.Contains(p.windowedStateIDs, cell)
+		for i := 0; i < spillLogCount && err == nil; i++ {
 			// Each log's keys sort after those of the previous log, so the logs can be sorted one at a time. For a windowed
 			// state this holds only within each window, so the entries of all logs are sorted together.
-			if err = w.addSpillLogEntries(&p.logs[i], cell, &dropping, &sorted); err == nil && (!w.byWindow || i == logCount-1) {
+			if err = w.addSpillLogEntries(&p.logs[i], cell, &dropping, &sorted); err == nil && (!w.splitAtWindows || i == spillLogCount-1) {
 				err = w.addAll(&sorted)
 			}
 		}
@@ -286,7 +286,7 @@ func (p *spillBuffer) markClean() {
 	for i := range p.logs {
 		p.logs[i].flushedOffset = p.logs[i].size()
 	}
-	p.dirty = p.dirty[:0]
+	p.dirtyPrefixes = p.dirtyPrefixes[:0]
 }
 
 // flushRuns writes the sorted runs to the database.
@@ -314,8 +314,8 @@ func (s *Store) refreshSpillLogs(staged *pendingChanges) {
 		return
 	}
 	forget := false
-	if slices.ContainsFunc(staged.drops, func(d rangeDeletion) bool { return mayOverlapRange(p.loggedStates, stateIDOf, d.start, d.end) }) {
-		for i := 0; i < logCount && !forget; i++ {
+	if slices.ContainsFunc(staged.rangeDeletions, func(d rangeDeletion) bool { return mayOverlapRange(p.loggedStates, stateIDOf, d.start, d.end) }) {
+		for i := 0; i < spillLogCount && !forget; i++ {
 			forget = p.logs[i].removeKeys(staged.isRangeDeleted, &p.buf) != nil
 		}
 	}

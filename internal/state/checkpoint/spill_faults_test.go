@@ -15,22 +15,22 @@ import (
 	"github.com/millrace/millrace/internal/testutil/thorough"
 )
 
-var ordeals = flag.Int("ordeals", 6, "the number of seeds for the test of spilling to a failing disk")
+var spillFaultSeeds = flag.Int("ordeals", 6, "the number of seeds for the test of spilling to a failing disk")
 
-// A halvingDisk writes the first half of the data when a log write fails, as a real disk may when it fills up.
-type halvingDisk struct{ *disk }
+// A shortWriteDisk writes the first half of the data when a log write fails, as a real disk may when it fills up.
+type shortWriteDisk struct{ *disk }
 
-func (d halvingDisk) Create(name string, c vfs.DiskWriteCategory) (vfs.File, error) {
+func (d shortWriteDisk) Create(name string, c vfs.DiskWriteCategory) (vfs.File, error) {
 	f, err := d.disk.Create(name, c)
 	if err != nil || !strings.HasSuffix(name, ".keys") {
 		return f, err
 	}
-	return halvingFile{f.(*diskFile)}, nil
+	return shortWriteFile{f.(*diskFile)}, nil
 }
 
-type halvingFile struct{ *diskFile }
+type shortWriteFile struct{ *diskFile }
 
-func (f halvingFile) Write(b []byte) (int, error) {
+func (f shortWriteFile) Write(b []byte) (int, error) {
 	n, err := f.diskFile.Write(b)
 	if err != nil {
 		n, _ = f.File.Write(b[:len(b)/2])
@@ -38,10 +38,10 @@ func (f halvingFile) Write(b []byte) (int, error) {
 	return n, err
 }
 
-// An ordeal is a pager whose disk fails occasionally. Like a task, it delays writing back the keys that it reads with
+// A faultySpillWriter is a pager whose disk fails occasionally. Like a task, it delays writing back the keys that it reads with
 // Take.
-type ordeal struct {
-	*pager
+type faultySpillWriter struct {
+	*spillWriter
 	disk *disk
 	// taken contains the keys that were read with Take and must be written back. unsure contains the keys whose changes
 	// may not be visible yet.
@@ -50,7 +50,7 @@ type ordeal struct {
 }
 
 // hand passes c to the given function, which is Write or Apply, and updates the expected state.
-func (o *ordeal) hand(to func(Changes) error, c changes) error {
+func (o *faultySpillWriter) hand(to func(Changes) error, c changes) error {
 	for k := range o.want {
 		for _, d := range c.drops {
 			o.unsure[k] = o.unsure[k] || d[0] <= k && k < d[1]
@@ -68,7 +68,7 @@ func (o *ordeal) hand(to func(Changes) error, c changes) error {
 
 // next returns random changes that also overwrite or delete about half of the keys read with Take. If all is true, they
 // cover all those keys.
-func (o *ordeal) next(all bool) changes {
+func (o *faultySpillWriter) next(all bool) changes {
 	c := o.randomChanges()
 	for _, k := range slices.Sorted(maps.Keys(o.taken)) {
 		switch n := o.IntN(8); {
@@ -85,10 +85,10 @@ func (o *ordeal) next(all bool) changes {
 }
 
 // look reads random keys, some with Get and some with Take. A read may fail, but must not return a wrong value.
-func (o *ordeal) look() {
+func (o *faultySpillWriter) look() {
 	o.Helper()
 	for range 40 {
-		k := cellKey(1+o.IntN(3), o.IntN(pagedKeys))
+		k := nthStateKey(1+o.IntN(3), o.IntN(spilledKeyCount))
 		if o.taken[k] || o.unsure[k] {
 			continue
 		}
@@ -102,9 +102,9 @@ func (o *ordeal) look() {
 }
 
 // scanAll scans one state and checks the result, ignoring the keys that were read with Take.
-func (o *ordeal) scanAll(cell int) error {
+func (o *faultySpillWriter) scanAll(cell int) error {
 	o.Helper()
-	start, end := cellKey(cell, 0)[:4], cellKey(cell+1, 0)[:4]
+	start, end := nthStateKey(cell, 0)[:4], nthStateKey(cell+1, 0)[:4]
 	got, want := state{}, maps.Clone(o.want)
 	seq, failed := o.store.Scan([]byte(start), []byte(end))
 	for k, v := range seq {
@@ -121,7 +121,7 @@ func (o *ordeal) scanAll(cell int) error {
 	return nil
 }
 
-func (o *ordeal) step() {
+func (o *faultySpillWriter) step() {
 	o.Helper()
 	f := &fault{from: o.IntN(40), err: syscall.ENOSPC}
 	if o.IntN(3) == 0 {
@@ -129,8 +129,8 @@ func (o *ordeal) step() {
 	}
 	o.disk.between(func() { o.disk.before = f.before })
 	defer o.disk.between(func() { o.disk.before = nil })
-	if o.IntN(10) == 0 && o.store.live != nil { // simulate an internal Pebble error
-		o.store.live.failed.Store(true)
+	if o.IntN(10) == 0 && o.store.workingDB != nil { // simulate an internal Pebble error
+		o.store.workingDB.failed.Store(true)
 	}
 	var err error
 	switch o.IntN(6) {
@@ -151,10 +151,10 @@ func (o *ordeal) step() {
 }
 
 func TestNoReadIsWrongWhileTheDiskFailsNowAndThen(t *testing.T) {
-	failures, seeds := 0, thorough.Size(3, *ordeals)
+	failures, seeds := 0, thorough.Size(3, *spillFaultSeeds)
 	for seed := range uint64(seeds) {
 		d := newDisk(vfs.NewCrashableMem())
-		o := &ordeal{pager: newPager(t, halvingDisk{d}, seed), disk: d, taken: map[string]bool{}, unsure: map[string]bool{}}
+		o := &faultySpillWriter{spillWriter: newSpillWriter(t, shortWriteDisk{d}, seed), disk: d, taken: map[string]bool{}, unsure: map[string]bool{}}
 		for range 2 {
 			o.store.flushThreshold = 1 + o.IntN(20_000)
 			for range 25 {
@@ -162,7 +162,7 @@ func TestNoReadIsWrongWhileTheDiskFailsNowAndThen(t *testing.T) {
 			}
 			o.must(errors.Join(o.hand(o.store.Apply, o.next(true)), o.commit()))
 			clear(o.unsure)
-			s, err := recoversTo(d.crash(), point{o.store.NextID() - 1, o.want})
+			s, err := recoversTo(d.crash(), expectedCheckpoint{o.store.NextID() - 1, o.want})
 			o.must(err)
 			o.must(errors.Join(s.Close(), o.store.Close()))
 			o.open()
@@ -178,12 +178,12 @@ func TestPartiallyRebuiltDatabaseIsNotRead(t *testing.T) {
 	d := newDisk(vfs.NewCrashableMem())
 	s := mustOpen(t, d)
 	defer s.Close()
-	key := cellKey(1, 0)
+	key := nthStateKey(1, 0)
 	// The range deletion makes Write put the entry in a table instead of a log.
 	if err := s.Write(changes{drops: [][2]string{{"a", "b"}}, puts: [][2]string{{key, "a value"}}}); err != nil {
 		t.Fatal(err)
 	}
-	s.live.failed.Store(true)
+	s.workingDB.failed.Store(true)
 	d.between(func() {
 		d.before = func(o op) error {
 			if o.kind == "link" {
@@ -211,7 +211,7 @@ func TestCheckpointsThatFailLeaveNoCopiesOfTheLogs(t *testing.T) {
 	defer s.Close()
 	var c changes
 	for i := range maxTableKeys + 1 {
-		c.puts = append(c.puts, [2]string{cellKey(1, i), "x"})
+		c.puts = append(c.puts, [2]string{nthStateKey(1, i), "x"})
 	}
 	if err := s.Write(c); err != nil {
 		t.Fatal(err)
@@ -235,10 +235,10 @@ func TestCheckpointsThatFailLeaveNoCopiesOfTheLogs(t *testing.T) {
 
 // Tasks read spilled keys while a checkpoint of other keys is being written, and while the store is closing.
 func TestReadsContinueDuringCheckpoints(t *testing.T) {
-	p := newPager(t, vfs.NewMem(), 1)
+	p := newSpillWriter(t, vfs.NewMem(), 1)
 	var cold changes
 	for i := range 60 {
-		cold.puts = append(cold.puts, [2]string{cellKey(1, pagedKeys+i), cellKey(0, i)})
+		cold.puts = append(cold.puts, [2]string{nthStateKey(1, spilledKeyCount+i), nthStateKey(0, i)})
 	}
 	p.must(p.store.Write(cold))
 	var reader sync.WaitGroup
@@ -260,7 +260,7 @@ func TestReadsContinueDuringCheckpoints(t *testing.T) {
 		evicted, saved := p.randomChanges(), p.randomChanges()
 		evicted.drops, saved.drops = nil, nil
 		if i%4 == 3 {
-			p.store.live.failed.Store(true)
+			p.store.workingDB.failed.Store(true)
 		}
 		err = errors.Join(err, p.store.Write(evicted), p.store.Apply(saved), p.commit())
 	}

@@ -15,15 +15,15 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// cellKey returns the nth key of the state with the given ID, in one of eight key groups.
-func cellKey(cell, n int) string {
+// nthStateKey returns the nth key of the state with the given ID, in one of eight key groups.
+func nthStateKey(cell, n int) string {
 	b := binary.BigEndian.AppendUint32(nil, uint32(cell))
 	return string(binary.BigEndian.AppendUint16(b, uint16(n%8))) + fmt.Sprint(n)
 }
 
-// A pager writes to a store as spilling tasks do, and tracks the expected contents. States 1 and 3 hold values, and
+// A spillWriter writes to a store as spilling tasks do, and tracks the expected contents. States 1 and 3 hold values, and
 // state 2 is an index.
-type pager struct {
+type spillWriter struct {
 	*testing.T
 	*rand.Rand
 	store         *Store
@@ -31,25 +31,25 @@ type pager struct {
 	want, durable state
 }
 
-const pagedKeys = 150 // the number of keys in each state
+const spilledKeyCount = 150 // the number of keys in each state
 
-// newPager opens a store with a small budget, so that buckets overflow, sorted runs are written, and logs are
+// newSpillWriter opens a store with a small budget, so that buckets overflow, sorted runs are written, and logs are
 // compacted.
-func newPager(t *testing.T, fs vfs.FS, seed uint64) *pager {
-	p := &pager{T: t, Rand: rand.New(rand.NewPCG(seed, 0)), fs: fs, durable: state{}}
+func newSpillWriter(t *testing.T, fs vfs.FS, seed uint64) *spillWriter {
+	p := &spillWriter{T: t, Rand: rand.New(rand.NewPCG(seed, 0)), fs: fs, durable: state{}}
 	p.open()
 	t.Cleanup(func() { _ = p.store.Close() })
 	return p
 }
 
-func (p *pager) must(err error) {
+func (p *spillWriter) must(err error) {
 	p.Helper()
 	if err != nil {
 		p.Fatal(err)
 	}
 }
 
-func (p *pager) open() {
+func (p *spillWriter) open() {
 	var err error
 	p.store, err = Open(p.fs, stateDir, Options{KeyGroups: 8, Logger: quiet, CacheBytes: 1 + p.Int64N(8<<10), Synchronous: true})
 	p.must(err)
@@ -59,15 +59,15 @@ func (p *pager) open() {
 }
 
 // changes returns random changes, and applies them to the expected state.
-func (p *pager) changes() changes {
+func (p *spillWriter) changes() changes {
 	c := p.randomChanges()
 	p.want.apply(c)
 	return c
 }
 
-func (p *pager) randomChanges() (c changes) {
+func (p *spillWriter) randomChanges() (c changes) {
 	for range p.IntN(20) {
-		c.deleted = append(c.deleted, cellKey(1+p.IntN(3), p.IntN(pagedKeys)))
+		c.deleted = append(c.deleted, nthStateKey(1+p.IntN(3), p.IntN(spilledKeyCount)))
 	}
 	for range p.IntN(100) {
 		cell, value := 1+p.IntN(3), fmt.Sprint(p.Uint32())
@@ -79,19 +79,19 @@ func (p *pager) randomChanges() (c changes) {
 		case n < 10:
 			value += strings.Repeat("x", typicalRecordBytes)
 		}
-		c.puts = append(c.puts, [2]string{cellKey(cell, p.IntN(pagedKeys)), value})
+		c.puts = append(c.puts, [2]string{nthStateKey(cell, p.IntN(spilledKeyCount)), value})
 	}
 	if p.IntN(20) == 0 {
-		c.drops = [][2]string{{cellKey(1+p.IntN(3), p.IntN(pagedKeys)), cellKey(1+p.IntN(3), p.IntN(pagedKeys))}}
+		c.drops = [][2]string{{nthStateKey(1+p.IntN(3), p.IntN(spilledKeyCount)), nthStateKey(1+p.IntN(3), p.IntN(spilledKeyCount))}}
 	}
 	return c
 }
 
 // takeSome reads random keys with Take, and returns changes that overwrite or delete them.
-func (p *pager) takeSome() (c changes) {
+func (p *spillWriter) takeSome() (c changes) {
 	p.Helper()
-	for _, n := range p.Perm(pagedKeys)[:30] {
-		k := cellKey(1, n)
+	for _, n := range p.Perm(spilledKeyCount)[:30] {
+		k := nthStateKey(1, n)
 		v, found, err := p.store.Take([]byte(k), nil)
 		if w, ok := p.want[k]; err != nil || found != ok || string(v) != w {
 			p.Fatalf("took %.20q, %t, %v of %q; want %.20q, %t", v, found, err, k, w, ok)
@@ -106,7 +106,7 @@ func (p *pager) takeSome() (c changes) {
 	return c
 }
 
-func (p *pager) commit() error {
+func (p *spillWriter) commit() error {
 	err := p.store.Commit(&Manifest{ID: p.store.NextID()})
 	if err == nil {
 		p.durable = maps.Clone(p.want)
@@ -115,10 +115,10 @@ func (p *pager) commit() error {
 }
 
 // getAll reads every key and checks its value.
-func (p *pager) getAll() {
+func (p *spillWriter) getAll() {
 	p.Helper()
-	for i := range 3 * pagedKeys {
-		k := cellKey(1+i%3, i/3)
+	for i := range 3 * spilledKeyCount {
+		k := nthStateKey(1+i%3, i/3)
 		v, found, err := p.store.Get([]byte(k), []byte("-"))
 		if w, ok := p.want[k]; err != nil || found != ok || string(v) != "-"+w {
 			p.Fatalf("%q is %.20q, %t, %v; want %.20q, %t", k, v, found, err, w, ok)
@@ -127,9 +127,9 @@ func (p *pager) getAll() {
 }
 
 // scan reads a random key range of one state and checks the result.
-func (p *pager) scan(cell int) {
+func (p *spillWriter) scan(cell int) {
 	p.Helper()
-	start, end := cellKey(cell, p.IntN(4)), cellKey(cell, 4+p.IntN(4))
+	start, end := nthStateKey(cell, p.IntN(4)), nthStateKey(cell, 4+p.IntN(4))
 	want, got, last := maps.Clone(p.want), state{}, ""
 	maps.DeleteFunc(want, func(k, _ string) bool { return k < start || k >= end })
 	seq, failed := p.store.Scan([]byte(start), []byte(end))
@@ -147,7 +147,7 @@ func (p *pager) scan(cell int) {
 
 func TestSpilledCellsReadLikeAMap(t *testing.T) {
 	for seed := range uint64(5) {
-		p := newPager(t, vfs.NewMem(), seed)
+		p := newSpillWriter(t, vfs.NewMem(), seed)
 		for step := range 60 {
 			switch p.IntN(20) {
 			case 0:
@@ -164,7 +164,7 @@ func TestSpilledCellsReadLikeAMap(t *testing.T) {
 			case 8:
 				p.must(errors.Join(p.store.Apply(p.takeSome()), p.commit()))
 			case 5: // simulate an internal Pebble error
-				p.store.live.failed.Store(true)
+				p.store.workingDB.failed.Store(true)
 				fallthrough
 			default:
 				p.must(p.store.Write(p.changes()))
@@ -181,7 +181,7 @@ func TestSpilledCellsSurviveAFullDisk(t *testing.T) {
 	failures := 0
 	for seed := range uint64(20) {
 		d := newDisk(vfs.NewCrashableMem())
-		p := newPager(t, d, seed)
+		p := newSpillWriter(t, d, seed)
 		p.must(errors.Join(p.store.Write(p.changes()), p.commit()))
 		from := p.IntN(120)
 		f := &fault{from: from, until: from + 1 + p.IntN(10), err: syscall.ENOSPC}
@@ -196,7 +196,7 @@ func TestSpilledCellsSurviveAFullDisk(t *testing.T) {
 		d.between(func() { d.before = nil })
 		p.must(p.commit())
 		p.getAll()
-		s, err := recoversTo(d.crash(), point{p.store.NextID() - 1, p.want})
+		s, err := recoversTo(d.crash(), expectedCheckpoint{p.store.NextID() - 1, p.want})
 		p.must(err)
 		p.must(s.Close())
 	}
@@ -209,13 +209,13 @@ func TestSpilledCellsSurviveAFullDisk(t *testing.T) {
 func logFiles(t *testing.T, fs vfs.FS) []string { return stagedFiles(t, fs, ".keys") }
 
 func stagedFiles(t *testing.T, fs vfs.FS, suffix string) (paths []string) {
-	names, err := fs.List(path.Join(stateDir, stagedName))
+	names, err := fs.List(path.Join(stateDir, stagedDirName))
 	if err != nil {
 		t.Fatal(err)
 	}
 	for _, n := range names {
 		if strings.HasSuffix(n, suffix) {
-			paths = append(paths, path.Join(stateDir, stagedName, n))
+			paths = append(paths, path.Join(stateDir, stagedDirName, n))
 		}
 	}
 	return paths
@@ -227,7 +227,7 @@ func TestRepeatedlyEvictedKeysDoNotFillTheDisk(t *testing.T) {
 	s.spill.minCompactBytes = 0
 	var c changes
 	for i := range 100 {
-		c.puts = append(c.puts, [2]string{cellKey(1, i), "a value"})
+		c.puts = append(c.puts, [2]string{nthStateKey(1, i), "a value"})
 	}
 	for range 200 {
 		if err := s.Write(c); err != nil {
@@ -250,8 +250,8 @@ func TestRepeatedlyEvictedKeysDoNotFillTheDisk(t *testing.T) {
 			t.Errorf("after %s, the logs use %d bytes for %d bytes of entries", after, size, once)
 		}
 	}
-	if small("evictions"); s.tables > 0 {
-		t.Errorf("%d tables", s.tables)
+	if small("evictions"); s.tableNameCounter > 0 {
+		t.Errorf("%d tables", s.tableNameCounter)
 	}
 	for range 10 { // simulate keys that are back in memory and are never evicted again
 		if err := errors.Join(s.Apply(c), s.Commit(&Manifest{ID: s.NextID()})); err != nil {
@@ -268,7 +268,7 @@ func TestCorruptLogIsAnErrorAndGetsIntoNoCheckpoint(t *testing.T) {
 	fs := vfs.NewMem()
 	s := mustOpen(t, fs)
 	defer s.Close()
-	key := cellKey(1, 0)
+	key := nthStateKey(1, 0)
 	if err := s.Write(changes{puts: [][2]string{{key, "a value"}}}); err != nil {
 		t.Fatal(err)
 	}
@@ -294,16 +294,16 @@ func TestNewKeysAreKnownWithoutTheTables(t *testing.T) {
 	defer s.Close()
 	var saved, evicted changes
 	for i := range 1000 {
-		saved.puts = append(saved.puts, [2]string{cellKey(1, i), "saved"})
-		evicted.puts = append(evicted.puts, [2]string{cellKey(1, 1000+i), "evicted"})
+		saved.puts = append(saved.puts, [2]string{nthStateKey(1, i), "saved"})
+		evicted.puts = append(evicted.puts, [2]string{nthStateKey(1, 1000+i), "evicted"})
 	}
 	if err := errors.Join(s.Apply(saved), s.Commit(&Manifest{ID: s.NextID()}), s.Write(evicted)); err != nil {
 		t.Fatal(err)
 	}
-	blocks := func() int64 { m := s.live.db.(*pebbleDB).cache.Metrics(); return m.Hits + m.Misses }
+	blocks := func() int64 { m := s.workingDB.db.(*pebbleDB).cache.Metrics(); return m.Hits + m.Misses }
 	before := blocks()
 	for i := 2999; i >= 0; i-- {
-		if _, found, err := s.Get([]byte(cellKey(1, i)), nil); err != nil || found != (i < 2000) {
+		if _, found, err := s.Get([]byte(nthStateKey(1, i)), nil); err != nil || found != (i < 2000) {
 			t.Fatalf("key %d: %t, %v", i, found, err)
 		}
 		if n := blocks() - before; i == 1000 && n > 50 || i == 0 && n < 1000 {
@@ -318,22 +318,22 @@ func TestADroppedWindowLeavesTheLogsAlone(t *testing.T) {
 	defer s.Close()
 	s.DeclareWindowedStates(2)
 	window := func(n int) string { return fmt.Sprintf("\x00\x00\x00\x02%016d", n) }
-	key := func(w, n int) string { return window(w) + cellKey(0, n)[4:] }
+	key := func(w, n int) string { return window(w) + nthStateKey(0, n)[4:] }
 	var evicted changes
 	for i := range 1000 {
-		evicted.puts = append(evicted.puts, [2]string{cellKey(1, i), "kept"}, [2]string{key(1, i), "dropped"}, [2]string{key(2, i), "kept"})
+		evicted.puts = append(evicted.puts, [2]string{nthStateKey(1, i), "kept"}, [2]string{key(1, i), "dropped"}, [2]string{key(2, i), "kept"})
 	}
 	drop := changes{drops: [][2]string{{window(1), window(2)}}}
 	if err := errors.Join(s.Write(evicted), s.Apply(drop), s.Commit(&Manifest{ID: s.NextID()})); err != nil {
 		t.Fatal(err)
 	}
-	before := s.live.db.(*pebbleDB).cache.Metrics()
+	before := s.workingDB.db.(*pebbleDB).cache.Metrics()
 	for _, put := range evicted.puts {
 		if value, found, err := s.Get([]byte(put[0]), nil); err != nil || found != (put[1] == "kept") {
 			t.Fatalf("%q is %q, %t, %v", put[0], value, found, err)
 		}
 	}
-	if after := s.live.db.(*pebbleDB).cache.Metrics(); after.Hits+after.Misses > before.Hits+before.Misses+50 {
+	if after := s.workingDB.db.(*pebbleDB).cache.Metrics(); after.Hits+after.Misses > before.Hits+before.Misses+50 {
 		t.Errorf("%d blocks were read", after.Hits+after.Misses-before.Hits-before.Misses)
 	}
 	if s.spillLogForKey([]byte(key(2, 0))) == s.spillLogForKey([]byte(key(2, 7))) {
@@ -350,7 +350,7 @@ func TestTasksPageSideBySide(t *testing.T) {
 	count := func(cell int) error {
 		var c changes
 		for i := range keys * rounds {
-			k := cellKey(cell, i%keys)
+			k := nthStateKey(cell, i%keys)
 			v, _, err := s.Take([]byte(k), nil)
 			if c.puts = append(c.puts, [2]string{k, string(v) + "x"}); err == nil && (len(c.puts) == part || i == keys*rounds-1) {
 				err, c = s.Write(c), changes{}

@@ -79,7 +79,7 @@ func (s *Store) Take(key, dst []byte) (value []byte, found bool, err error) {
 func (s *Store) get(key, dst []byte, take bool) (value []byte, found bool, err error) {
 	s.readMu.RLock()
 	defer s.readMu.RUnlock()
-	if s.live == nil {
+	if s.workingDB == nil {
 		return dst, false, s.wrapError("reading", errors.New("the state database is not open"))
 	}
 	if s.rebuildErr != nil {
@@ -92,27 +92,27 @@ func (s *Store) get(key, dst []byte, take bool) (value []byte, found bool, err e
 	if v, gone, found := s.spill.loadRuns().get(key); found {
 		return append(dst, v...), !gone, nil
 	}
-	v, closer, err := s.live.db.Get(key)
+	v, closer, err := s.workingDB.db.Get(key)
 	switch {
 	case errors.Is(err, pebble.ErrNotFound):
 		return dst, false, nil
 	case err != nil:
-		return dst, false, s.wrapError("reading", s.live.wrapCorruptionError(err))
+		return dst, false, s.wrapError("reading", s.workingDB.wrapCorruptionError(err))
 	}
 	dst = append(dst, v...)
 	return dst, true, s.wrapError("reading", closer.Close())
 }
 
-// Size estimates the table bytes used by the keys in [start, end), excluding the logs. It never waits for a lock:
+// EstimateRangeSize estimates the table bytes used by the keys in [start, end), excluding the logs. It never waits for a lock:
 // known is false while the database is being rebuilt.
-func (s *Store) Size(start, end []byte) (bytes int64, known bool) {
+func (s *Store) EstimateRangeSize(start, end []byte) (bytes int64, known bool) {
 	if !s.readMu.TryRLock() {
 		return 0, false
 	}
 	defer s.readMu.RUnlock()
-	if s.live == nil {
+	if s.workingDB == nil {
 		return 0, false
 	}
-	n, err := s.live.db.EstimateDiskUsage(start, end)
+	n, err := s.workingDB.db.EstimateDiskUsage(start, end)
 	return int64(n), err == nil
 }

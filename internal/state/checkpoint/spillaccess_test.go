@@ -47,7 +47,7 @@ func TestGetSeesWhatWasWritten(t *testing.T) {
 				}
 				want = maps.Clone(durable)
 			case 2: // simulate an internal Pebble error
-				s.live.failed.Store(true)
+				s.workingDB.failed.Store(true)
 				if err := s.Write(changes{}); err != nil {
 					t.Fatal(err)
 				}

@@ -12,12 +12,12 @@ import (
 type tableStager struct {
 	store       *Store
 	table       *sstable.Writer // nil between tables
-	last        []byte
-	n           int // number of changes in table
+	lastKey     []byte
+	entryCount  int // number of changes in table
 	stagedCount int // number of tables staged
 	// If byWindow is set, a table that has at least maxTableKeys/4 keys ends at the next window boundary, so that its key
 	// range does not overlap the tables of other key groups.
-	byWindow bool
+	splitAtWindows bool
 }
 
 // maxTableKeys is the maximum number of keys in a table. A read loads the table's whole filter, which must fit in a
@@ -25,7 +25,7 @@ type tableStager struct {
 const maxTableKeys = 64 << 10
 
 func (w *tableStager) add(key, value []byte, deleted bool) error {
-	if w.table != nil && (w.n == maxTableKeys || bytes.Compare(key, w.last) <= 0 || w.shouldSplitAtWindow(key)) {
+	if w.table != nil && (w.entryCount == maxTableKeys || bytes.Compare(key, w.lastKey) <= 0 || w.shouldSplitAtWindow(key)) {
 		if err := w.finish(nil); err != nil {
 			return err
 		}
@@ -35,9 +35,9 @@ func (w *tableStager) add(key, value []byte, deleted bool) error {
 		if err != nil {
 			return err
 		}
-		w.table, w.n = sstable.NewWriter(objstorageprovider.NewFileWritable(f), writerOptions()), 0
+		w.table, w.entryCount = sstable.NewWriter(objstorageprovider.NewFileWritable(f), writerOptions()), 0
 	}
-	w.last, w.n = append(w.last[:0], key...), w.n+1
+	w.lastKey, w.entryCount = append(w.lastKey[:0], key...), w.entryCount+1
 	if deleted {
 		return w.table.Delete(key)
 	}
@@ -45,7 +45,7 @@ func (w *tableStager) add(key, value []byte, deleted bool) error {
 }
 
 func (w *tableStager) shouldSplitAtWindow(next []byte) bool {
-	return w.byWindow && w.n >= maxTableKeys/4 && !bytes.HasPrefix(next, w.last[:min(windowKeyEnd, len(w.last))])
+	return w.splitAtWindows && w.entryCount >= maxTableKeys/4 && !bytes.HasPrefix(next, w.lastKey[:min(windowKeyEnd, len(w.lastKey))])
 }
 
 // addSpillLogEntries stages the entries of one state that exist only in the log l, except those covered by a pending
@@ -53,7 +53,7 @@ func (w *tableStager) shouldSplitAtWindow(next []byte) bool {
 func (w *tableStager) addSpillLogEntries(l *keyLog, cell uint64, pendingDeletes, sortBuffer *pendingChanges) error {
 	wanted := func(key []byte) bool { return stateIDOf(key) == cell && !pendingDeletes.isRangeDeleted(key) }
 	err := l.flushWriteBuffer()
-	for at := l.flushedOffset; at < l.written && err == nil; {
+	for at := l.flushedOffset; at < l.fileSize && err == nil; {
 		l.mu.Lock()
 		at, err = l.visitLiveRecords(at, &w.store.spill.buf, wanted, func(r logRecord, _ *hashBucket, _ int) { sortBuffer.addChange(r.key(), r.value(), false) })
 		l.mu.Unlock()
@@ -89,8 +89,8 @@ func (w *tableStager) finish(err error) error {
 		_ = s.fs.Remove(path) // if removal fails, a later table overwrites the file
 		return err
 	}
-	s.tables++
-	s.staged = append(s.staged, path)
+	s.tableNameCounter++
+	s.stagedTablePaths = append(s.stagedTablePaths, path)
 	w.stagedCount++
 	return nil
 }
@@ -102,10 +102,10 @@ func (w *tableStager) ingest(err error) error {
 	if err = w.finish(err); err == nil {
 		return s.ingest()
 	}
-	before := len(s.staged) - w.stagedCount
-	for _, path := range s.staged[before:] {
+	before := len(s.stagedTablePaths) - w.stagedCount
+	for _, path := range s.stagedTablePaths[before:] {
 		_ = s.fs.Remove(path) // if removal fails, the next Open removes the file
 	}
-	s.staged = s.staged[:before]
+	s.stagedTablePaths = s.stagedTablePaths[:before]
 	return err
 }

@@ -39,42 +39,42 @@ type Options struct {
 // A Store is an open state directory. It is safe for concurrent use; other calls block during Apply and Commit.
 //
 // Invariant: every change since the last checkpoint is in Store.pending, in Store.spill or in a staged table. The
-// working database, Store.live, is either nil or holds the last checkpoint plus a prefix of the list of staged tables.
+// working database, Store.workingDB, is either nil or holds the last checkpoint plus a prefix of the list of staged tables.
 // It can therefore be discarded and rebuilt at any time.
 type Store struct {
 	directory
-	o    Options
+	opts Options
 	log  *slog.Logger
 	lock io.Closer
 
-	recovered          *Manifest
-	recoveredCommitted bool
-	recoveredLost      []string
-	skipped            []SkippedCheckpoint
-	id                 string
+	recoveredManifest       *Manifest
+	recoveredSinksCommitted bool
+	sinksWithLostOutput     []string
+	skippedCheckpoints      []SkippedCheckpoint
+	id                      string
 
-	hasDiscardedFiles bool // Open has moved files into the directory named by discardedName
-	removing          sync.WaitGroup
+	hasDiscardedFiles bool // Open has moved files into the directory named by discardedDirName
+	backgroundRemoval sync.WaitGroup
 
-	mu               sync.Mutex
-	closed           bool
-	saved            []*storedCheckpoint // newest first
-	awaitingDeletion []string            // old checkpoint directories awaiting deletion
-	base             *storedCheckpoint   // checkpoint that the working database is based on; nil if it started empty
-	live             *workingDB          // nil if the working database must be rebuilt; assigning this field also requires readMu
-	pending          pendingChanges
-	spill            spillBuffer
-	flushThreshold   int      // size at which the pending changes are flushed
-	staged           []string // paths of the tables written since the last checkpoint, oldest first
-	applied          int      // number of staged tables ingested into the working database
-	tables           int      // number of tables staged so far, used to name them
-	lastID           uint64   // highest checkpoint ID that may ever have been used
-	lastIDFile       string   // name of the file that records lastID, or ""
-	scans            int      // number of open iterators
-	mayCompact       bool     // the restored state has been read, so the working database may be compacted
-	format           int      // highest format version that any applied change requires
+	mu                 sync.Mutex
+	closed             bool
+	checkpoints        []*storedCheckpoint // newest first
+	awaitingDeletion   []string            // old checkpoint directories awaiting deletion
+	baseCheckpoint     *storedCheckpoint   // checkpoint that the working database is based on; nil if it started empty
+	workingDB          *workingDB          // nil if the working database must be rebuilt; assigning this field also requires readMu
+	pending            pendingChanges
+	spill              spillBuffer
+	flushThreshold     int      // size at which the pending changes are flushed
+	stagedTablePaths   []string // paths of the tables written since the last checkpoint, oldest first
+	ingestedTableCount int      // number of staged tables ingested into the working database
+	tableNameCounter   int      // number of tables staged so far, used to name them
+	lastID             uint64   // highest checkpoint ID that may ever have been used
+	lastIDFile         string   // name of the file that records lastID, or ""
+	openIterators      int      // number of open iterators
+	mayCompact         bool     // the restored state has been read, so the working database may be compacted
+	minFormatVersion   int      // highest format version that any applied change requires
 
-	bytes atomic.Int64 // size of the base checkpoint
+	baseCheckpointBytes atomic.Int64 // size of the base checkpoint
 
 	// readMu is read-locked by Get. It is write-locked whenever the working database lacks data that was already written,
 	// as during a rebuild.
@@ -103,20 +103,20 @@ func Open(fs vfs.FS, dir string, o Options) (*Store, error) {
 		o.Logger = slog.Default()
 	}
 	log := o.Logger.With("state", dir)
-	s := &Store{directory: directory{newLinkingFS(fs, log), dir}, o: o, log: log, flushThreshold: maxPendingBytes}
+	s := &Store{directory: directory{newLinkingFS(fs, log), dir}, opts: o, log: log, flushThreshold: maxPendingBytes}
 	s.spill.setLimits(o.CacheBytes)
 	err := s.open()
 	if err == nil {
 		if s.hasDiscardedFiles {
-			s.removing.Go(s.removeDiscarded)
+			s.backgroundRemoval.Go(s.removeDiscarded)
 		}
 		return s, nil
 	}
 	if s.hasDiscardedFiles {
 		s.removeDiscarded()
 	}
-	if s.live != nil {
-		err = errors.Join(err, s.live.db.Close())
+	if s.workingDB != nil {
+		err = errors.Join(err, s.workingDB.db.Close())
 	}
 	if s.lock != nil {
 		err = errors.Join(err, s.lock.Close())
@@ -132,7 +132,7 @@ func (s *Store) open() error {
 		return err
 	}
 	var err error
-	if s.lock, err = s.o.Lease.acquire(s.directory, s.o.Wait); err != nil {
+	if s.lock, err = s.opts.Lease.acquire(s.directory, s.opts.Wait); err != nil {
 		return err
 	}
 	used, err := s.inspect() // recheck under the lock: another process may have changed the directory
@@ -143,21 +143,21 @@ func (s *Store) open() error {
 	if err != nil {
 		return err
 	}
-	if s.base, s.skipped, err = s.newestIntactCheckpoint(found, s.o.KeyGroups, s.log); err != nil {
+	if s.baseCheckpoint, s.skippedCheckpoints, err = s.newestIntactCheckpoint(found, s.opts.KeyGroups, s.log); err != nil {
 		return err
 	}
 	notes, err := s.readCommitRecords()
 	if err != nil {
 		return err
 	}
-	if s.base != nil && s.o.Accept != nil {
-		committed, _ := findCommitStatus(notes, s.base)
-		if err := s.o.Accept(Inspection{s.base.manifest, s.skipped, committed}); err != nil {
+	if s.baseCheckpoint != nil && s.opts.Accept != nil {
+		committed, _ := findCommitStatus(notes, s.baseCheckpoint)
+		if err := s.opts.Accept(Inspection{s.baseCheckpoint.manifest, s.skippedCheckpoints, committed}); err != nil {
 			return err
 		}
 	}
-	s.saved = found
-	s.bytes.Store(s.base.size())
+	s.checkpoints = found
+	s.baseCheckpointBytes.Store(s.baseCheckpoint.size())
 	s.markCommitted(notes)
 	if err := s.findLastID(notes); err != nil {
 		return err
@@ -189,7 +189,7 @@ func (s *Store) prepareDirectory(used bool, leftovers []string) error {
 	if err := s.ensureID(); err != nil {
 		return err
 	}
-	if err := s.fs.MkdirAll(s.join(checkpointsName), 0o755); err != nil {
+	if err := s.fs.MkdirAll(s.join(checkpointsDirName), 0o755); err != nil {
 		return err
 	}
 	if err := s.sync(); err != nil {
@@ -197,26 +197,26 @@ func (s *Store) prepareDirectory(used bool, leftovers []string) error {
 	}
 	// A previous process may have died between renaming a checkpoint and syncing the rename. It must be durable
 	// before the sinks commit its output.
-	if err := s.sync(checkpointsName); err != nil {
+	if err := s.sync(checkpointsDirName); err != nil {
 		return err
 	}
-	needless := []string{s.join(stagedName), s.join(liveName)}
+	needless := []string{s.join(stagedDirName), s.join(liveDirName)}
 	for _, n := range leftovers {
-		needless = append(needless, s.join(checkpointsName, n))
+		needless = append(needless, s.join(checkpointsDirName, n))
 	}
 	if err := s.removeLeftovers(needless...); err != nil {
 		return err
 	}
-	return s.fs.MkdirAll(s.join(stagedName), 0o755)
+	return s.fs.MkdirAll(s.join(stagedDirName), 0o755)
 }
 
 // recordRecovery records and logs which checkpoint was restored. The leftovers are those returned by listCheckpoints.
 func (s *Store) recordRecovery(notes []commitRecord, leftovers []string) {
 	switch {
-	case s.base == nil && s.hadCheckpoints(notes, leftovers):
+	case s.baseCheckpoint == nil && s.hadCheckpoints(notes, leftovers):
 		s.log.Warn("the checkpoints were removed; starting from scratch: sinks will commit their earlier results again, which duplicates them")
 		return
-	case s.base == nil:
+	case s.baseCheckpoint == nil:
 		s.log.Info("no checkpoint; starting from scratch")
 		return
 	}
@@ -224,20 +224,20 @@ func (s *Store) recordRecovery(notes []commitRecord, leftovers []string) {
 	for _, n := range notes {
 		committed = max(committed, n.id)
 	}
-	s.recovered, s.base.writtenOrRestored = s.base.manifest, true
-	s.recoveredCommitted, s.recoveredLost = findCommitStatus(notes, s.base)
-	s.log.Info("restoring from a checkpoint", "checkpoint", s.base.id, "created", s.recovered.Created, "skipped", len(s.skipped))
-	if committed > s.base.id || len(s.skipped) > 0 {
+	s.recoveredManifest, s.baseCheckpoint.writtenOrRestored = s.baseCheckpoint.manifest, true
+	s.recoveredSinksCommitted, s.sinksWithLostOutput = findCommitStatus(notes, s.baseCheckpoint)
+	s.log.Info("restoring from a checkpoint", "checkpoint", s.baseCheckpoint.id, "created", s.recoveredManifest.Created, "skipped", len(s.skippedCheckpoints))
+	if committed > s.baseCheckpoint.id || len(s.skippedCheckpoints) > 0 {
 		s.log.Warn("falling back to an older checkpoint: sinks will commit the results since then again, which duplicates them",
-			"checkpoint", s.base.id, "created", s.recovered.Created, "newest", max(committed, s.lastID))
+			"checkpoint", s.baseCheckpoint.id, "created", s.recoveredManifest.Created, "newest", max(committed, s.lastID))
 	}
 }
 
 // Recovered returns the manifest of the restored checkpoint, or nil if the store started empty.
-func (s *Store) Recovered() *Manifest { return s.recovered }
+func (s *Store) Recovered() *Manifest { return s.recoveredManifest }
 
 // Skipped returns the newer checkpoints that were skipped, newest first, and why.
-func (s *Store) Skipped() []SkippedCheckpoint { return s.skipped }
+func (s *Store) Skipped() []SkippedCheckpoint { return s.skippedCheckpoints }
 
 // NextID returns an ID for the next checkpoint. It is higher than that of any checkpoint
 // that is, or ever was, in the directory.
@@ -304,8 +304,8 @@ func (s *Store) stagePendingChanges() error {
 		_ = s.fs.Remove(path) // if removal fails, a later table overwrites the file
 		return err
 	}
-	s.tables++
-	s.staged = append(s.staged, path)
+	s.tableNameCounter++
+	s.stagedTablePaths = append(s.stagedTablePaths, path)
 	s.refreshSpillLogs(&s.pending)
 	s.pending = pendingChanges{}
 	return nil
@@ -313,35 +313,35 @@ func (s *Store) stagePendingChanges() error {
 
 // nextTablePath returns the path of the next table that is staged.
 func (s *Store) nextTablePath() string {
-	return s.join(stagedName, fmt.Sprintf("%06d.sst", s.tables+1))
+	return s.join(stagedDirName, fmt.Sprintf("%06d.sst", s.tableNameCounter+1))
 }
 
 // rebuildWorkingDB rebuilds the working database if it is missing or has failed.
 func (s *Store) rebuildWorkingDB() error {
-	if s.live != nil && s.live.failed.Load() {
-		if s.scans > 0 {
+	if s.workingDB != nil && s.workingDB.failed.Load() {
+		if s.openIterators > 0 {
 			return errors.New("the state database failed and cannot be rebuilt while iterators are open")
 		}
-		if err := s.live.db.Close(); err != nil {
+		if err := s.workingDB.db.Close(); err != nil {
 			s.log.Debug("closing the failed database", "error", err)
 		}
-		s.live = nil
+		s.workingDB = nil
 	}
-	if s.live != nil {
+	if s.workingDB != nil {
 		return nil
 	}
-	l, err := s.openWorkingDB(s.base, max(s.o.CacheBytes, int64(s.hashIndexBytes())+minBlockCacheBytes), s.log)
+	l, err := s.openWorkingDB(s.baseCheckpoint, max(s.opts.CacheBytes, int64(s.hashIndexBytes())+minBlockCacheBytes), s.log)
 	if err != nil {
 		return err
 	}
-	if s.base != nil {
-		s.base.tables = assignTableIDs(s.base.tables, s.base.manifest)
-		l.tables = s.base.tables
+	if s.baseCheckpoint != nil {
+		s.baseCheckpoint.tableIDs = assignTableIDs(s.baseCheckpoint.tableIDs, s.baseCheckpoint.manifest)
+		l.tableIDs = s.baseCheckpoint.tableIDs
 	}
-	if s.spill.free != nil {
+	if s.spill.freeIndex != nil {
 		l.db.reserveCacheMemory(s.hashIndexBytes())
 	}
-	s.live, s.applied = l, 0
+	s.workingDB, s.ingestedTableCount = l, 0
 	if s.mayCompact {
 		l.compactions.resume()
 	}
@@ -354,8 +354,8 @@ func (s *Store) EnableCompactions() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.mayCompact = true
-	if s.live != nil {
-		s.live.compactions.resume()
+	if s.workingDB != nil {
+		s.workingDB.compactions.resume()
 	}
 }
 
@@ -369,7 +369,7 @@ func (s *Store) ingestPending() error {
 
 // ingest ingests the staged tables into the working database, rebuilding it first if necessary.
 func (s *Store) ingest() error {
-	if s.live != nil && !s.live.failed.Load() && s.rebuildErr == nil {
+	if s.workingDB != nil && !s.workingDB.failed.Load() && s.rebuildErr == nil {
 		return s.ingestStaged()
 	}
 	s.readMu.Lock()
@@ -382,14 +382,14 @@ func (s *Store) ingest() error {
 }
 
 func (s *Store) ingestStaged() error {
-	if s.spill.free != nil && s.applied < len(s.staged) {
-		defer s.live.deferCompactions()()
+	if s.spill.freeIndex != nil && s.ingestedTableCount < len(s.stagedTablePaths) {
+		defer s.workingDB.deferCompactions()()
 	}
-	for s.applied < len(s.staged) {
-		if err := s.live.ingest(s.fs, s.staged[s.applied]); err != nil {
-			return s.live.wrapCorruptionError(err) // safe to retry: ingestion is idempotent
+	for s.ingestedTableCount < len(s.stagedTablePaths) {
+		if err := s.workingDB.ingest(s.fs, s.stagedTablePaths[s.ingestedTableCount]); err != nil {
+			return s.workingDB.wrapCorruptionError(err) // safe to retry: ingestion is idempotent
 		}
-		s.applied++
+		s.ingestedTableCount++
 	}
 	return nil
 }
@@ -408,11 +408,11 @@ type Stats struct {
 func (s *Store) Stats() Stats {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return Stats{Bytes: s.Bytes(), Pending: int64(s.pending.size), Checkpoints: len(s.saved)}
+	return Stats{Bytes: s.Bytes(), Pending: int64(s.pending.size), Checkpoints: len(s.checkpoints)}
 }
 
 // Bytes returns Stats.Bytes without blocking.
-func (s *Store) Bytes() int64 { return s.bytes.Load() }
+func (s *Store) Bytes() int64 { return s.baseCheckpointBytes.Load() }
 
 // Close releases the directory, unless it is leased. Changes since the last checkpoint are lost.
 func (s *Store) Close() error {
@@ -421,24 +421,24 @@ func (s *Store) Close() error {
 	if s.closed {
 		return nil
 	}
-	if s.scans > 0 {
+	if s.openIterators > 0 {
 		return s.wrapError("closing", errors.New("iterators are still open"))
 	}
 	s.closed = true
 	s.readMu.Lock()
 	defer s.readMu.Unlock()
 	s.spill.close()
-	s.removing.Wait() // finish before another process can lock the directory
+	s.backgroundRemoval.Wait() // finish before another process can lock the directory
 	var err error
-	if s.live != nil {
-		err = s.live.db.Close()
-		if s.live.failed.Load() {
+	if s.workingDB != nil {
+		err = s.workingDB.db.Close()
+		if s.workingDB.failed.Load() {
 			err = nil // the database failure was already logged
 		}
-		s.live = nil
+		s.workingDB = nil
 	}
-	if s.o.Lease != nil {
-		s.o.Lease.wroteOwnerFile = true
+	if s.opts.Lease != nil {
+		s.opts.Lease.wroteOwnerFile = true
 	} else if removing := s.removeOwner(); removing != nil {
 		s.log.Debug("cannot remove the OWNER file", "error", removing)
 	}
@@ -458,4 +458,4 @@ func (s *Store) wrapError(doing string, err error) error {
 const InboxDir = "inbox"
 
 // RetainedCount returns the number of regular checkpoints that the store keeps.
-func (s *Store) RetainedCount() int { return s.o.Retain }
+func (s *Store) RetainedCount() int { return s.opts.Retain }

@@ -209,18 +209,18 @@ func TestARecoveredManifestIsTheOneCommitted(t *testing.T) {
 	}
 }
 
-// ofFormat wraps changes that require a minimum checkpoint format, because older versions would ignore their entries.
-type ofFormat struct {
+// changesWithFormat wraps changes that require a minimum checkpoint format, because older versions would ignore their entries.
+type changesWithFormat struct {
 	changes
 	format int
 }
 
-func (c ofFormat) Format() int { return c.format }
+func (c changesWithFormat) Format() int { return c.format }
 
 func TestACheckpointKeepsTheFormatThatItsCellsNeed(t *testing.T) {
 	for name, add := range map[string]func(*Store, Changes) error{"applied": (*Store).Apply, "written": (*Store).Write} {
 		fs := vfs.NewMem()
-		for i, c := range []Changes{changes{}, ofFormat{format: 4}, changes{}, ofFormat{format: 6}, ofFormat{format: 4}, changes{}} {
+		for i, c := range []Changes{changes{}, changesWithFormat{format: 4}, changes{}, changesWithFormat{format: 6}, changesWithFormat{format: 4}, changes{}} {
 			s := mustOpen(t, fs)
 			if err := errors.Join(add(s, c), s.Commit(&Manifest{ID: s.NextID()}), s.Close()); err != nil {
 				t.Fatal(err)
@@ -305,7 +305,7 @@ func TestRetentionKeepsSavepoints(t *testing.T) {
 	// A job can resume directly from a savepoint.
 	for _, n := range names {
 		if n != "000000000004-v4" {
-			if err := fs.RemoveAll(path.Join(stateDir, checkpointsName, n)); err != nil {
+			if err := fs.RemoveAll(path.Join(stateDir, checkpointsDirName, n)); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -420,13 +420,13 @@ func TestManyCheckpoints(t *testing.T) {
 	}
 }
 
-// holdDirectory is the environment variable that names a state directory to lock. The next test sets it when it runs
+// holdDirectoryEnv is the environment variable that names a state directory to lock. The next test sets it when it runs
 // this test binary as a child process.
-const holdDirectory = "MILLRACE_HOLD"
+const holdDirectoryEnv = "MILLRACE_HOLD"
 
 func TestMain(m *testing.M) {
-	if dir := os.Getenv(holdDirectory); dir != "" {
-		if err := hold(dir); err != nil {
+	if dir := os.Getenv(holdDirectoryEnv); dir != "" {
+		if err := holdDirectoryOpen(dir); err != nil {
 			fmt.Fprintln(os.Stderr, err)
 			os.Exit(1)
 		}
@@ -435,8 +435,8 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// hold keeps dir open until it reads a line from standard input.
-func hold(dir string) error {
+// holdDirectoryOpen keeps dir open until it reads a line from standard input.
+func holdDirectoryOpen(dir string) error {
 	s, err := Open(vfs.Default, dir, Options{KeyGroups: 8, Logger: quiet})
 	if err != nil {
 		return err
@@ -452,7 +452,7 @@ func hold(dir string) error {
 func TestStateDirectoryIsExclusive(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "state")
 	holder := exec.Command(os.Args[0])
-	holder.Env = append(os.Environ(), holdDirectory+"="+dir)
+	holder.Env = append(os.Environ(), holdDirectoryEnv+"="+dir)
 	in, err := holder.StdinPipe()
 	if err != nil {
 		t.Fatal(err)
@@ -504,7 +504,7 @@ func TestForeignDirectoryIsNotModified(t *testing.T) {
 		t.Fatal(err)
 	}
 	_, err := Open(vfs.Default, dir, Options{KeyGroups: 8, Logger: quiet})
-	if !errors.Is(err, ErrForeign) || !strings.Contains(err.Error(), "thesis.txt") {
+	if !errors.Is(err, ErrNotStateDirectory) || !strings.Contains(err.Error(), "thesis.txt") {
 		t.Errorf("got %v", err)
 	}
 	if left, _ := os.ReadDir(dir); len(left) != 1 {

@@ -15,8 +15,8 @@ import (
 // directory.
 type tablesOnlyFS struct {
 	vfs.FS
-	live string
-	mem  *vfs.MemFS // holds the working database's non-table files, in its root directory
+	workingDir string
+	mem        *vfs.MemFS // holds the working database's non-table files, in its root directory
 }
 
 func newTablesOnlyFS(fs vfs.FS, live string) tablesOnlyFS {
@@ -25,7 +25,7 @@ func newTablesOnlyFS(fs vfs.FS, live string) tablesOnlyFS {
 
 // resolve returns the file system that holds the named file, and the file's name within it.
 func (s tablesOnlyFS) resolve(name string) (vfs.FS, string) {
-	if s.PathDir(name) == s.live && !isImmutableFile(name) {
+	if s.PathDir(name) == s.workingDir && !isImmutableFile(name) {
 		return s.mem, "/" + s.PathBase(name)
 	}
 	return s.FS, name
@@ -76,7 +76,7 @@ func (s tablesOnlyFS) ReuseForWrite(from, to string, c vfs.DiskWriteCategory) (v
 
 func (s tablesOnlyFS) List(dir string) ([]string, error) {
 	names, err := s.FS.List(dir)
-	if err != nil || s.PathJoin(dir) != s.live {
+	if err != nil || s.PathJoin(dir) != s.workingDir {
 		return names, err
 	}
 	more, err := s.mem.List("/")

@@ -61,15 +61,15 @@ func (t Transfer) CopyTo(fs vfs.FS, dir string) (err error) {
 }
 
 func (t Transfer) copy(to directory) error {
-	dir := DirOf(t.Manifest)
-	tmp := to.join(checkpointsName, dir+tmpSuffix)
+	dir := DirName(t.Manifest)
+	tmp := to.join(checkpointsDirName, dir+tmpSuffix)
 	if err := to.fs.RemoveAll(tmp); err != nil {
 		return err
 	}
 	if err := to.fs.MkdirAll(tmp, 0o755); err != nil {
 		return err
 	}
-	files := append([]File{{Name: manifestName, Size: -1}}, t.Manifest.Files...)
+	files := append([]File{{Name: manifestFileName, Size: -1}}, t.Manifest.Files...)
 	for _, f := range files {
 		if err := t.copyFile(directory{to.fs, tmp}, f); err != nil {
 			return errors.Join(err, to.fs.RemoveAll(tmp))
@@ -89,10 +89,10 @@ func (t Transfer) copy(to directory) error {
 	if err := to.skipCheckpointIDs(t.Manifest.ID); err != nil {
 		return err
 	}
-	if err := to.fs.Rename(tmp, to.join(checkpointsName, dir)); err != nil {
+	if err := to.fs.Rename(tmp, to.join(checkpointsDirName, dir)); err != nil {
 		return err
 	}
-	if err := to.sync(checkpointsName); err != nil {
+	if err := to.sync(checkpointsDirName); err != nil {
 		return err
 	}
 	return to.sync()
@@ -100,13 +100,13 @@ func (t Transfer) copy(to directory) error {
 
 // writeCommitted writes the COMMITTED file for the copy, which is still in tmp.
 func (t Transfer) writeCommitted(to directory, tmp string) error {
-	manifest, err := readFile(to.fs, to.fs.PathJoin(tmp, manifestName))
+	manifest, err := readFile(to.fs, to.fs.PathJoin(tmp, manifestFileName))
 	if err != nil {
 		return err
 	}
 	var note []commitRecord
 	if t.SinksCommitted {
-		note = append(note, commitRecord{id: t.Manifest.ID, sum: storedChecksum(manifest)})
+		note = append(note, commitRecord{id: t.Manifest.ID, checksum: storedChecksum(manifest)})
 	}
 	for _, sink := range t.SinksLost {
 		note = append(note, commitRecord{t.Manifest.ID, storedChecksum(manifest), sink})
@@ -161,9 +161,9 @@ func (d directory) writeAtomically(name string, content []byte) error {
 	return d.sync()
 }
 
-// Decode parses the manifest in b. Its error wraps [ErrNewer] or [ErrOlder] for an unsupported format, and otherwise
+// Decode parses the manifest in b. Its error wraps [ErrNewerVersion] or [ErrUnsupportedOldVersion] for an unsupported format, and otherwise
 // indicates corruption.
 func Decode(b []byte) (*Manifest, error) { return decodeManifest(b) }
 
 // ManifestName is the name of a checkpoint's manifest file.
-const ManifestName = manifestName
+const ManifestName = manifestFileName

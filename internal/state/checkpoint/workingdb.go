@@ -27,10 +27,10 @@ type workingDB struct {
 	// unchangedSinceOpen is set until the first table is ingested. Until then, Pebble has not written its own MANIFEST
 	// file, so a checkpoint created by Pebble would have an empty MANIFEST.
 	unchangedSinceOpen bool
-	// tables maps the file name of each table that has been in a checkpoint to its identity (see [PinnedFile]).
-	tables map[string]uint64
-	// corrupt is the path of the last file found to be corrupt.
-	corrupt atomic.Pointer[string]
+	// tableIDs maps the file name of each table that has been in a checkpoint to its identity (see [PinnedFile]).
+	tableIDs map[string]uint64
+	// corruptFilePath is the path of the last file found to be corrupt.
+	corruptFilePath atomic.Pointer[string]
 }
 
 // formatVersion is the Pebble format version. Raising it makes directories unreadable by older releases.
@@ -38,8 +38,8 @@ const formatVersion = pebble.FormatValueSeparation
 
 const (
 	// Spilled state is read by point lookups; see the package documentation for measurements.
-	blockSize  = 4 << 10
-	filterBits = 10 // Bloom filter bits per key
+	blockSize       = 4 << 10
+	bloomBitsPerKey = 10 // Bloom filter bits per key
 	// Pebble's manifest is copied into each checkpoint, so it must stay small.
 	maxPebbleManifest = 1 << 20
 )
@@ -51,7 +51,7 @@ func pebbleOptions(fs vfs.FS, l *workingDB) *pebble.Options {
 		FormatMajorVersion:  formatVersion,
 		MemTableSize:        256 << 10, // small, because nothing is written to the memtable
 		MaxManifestFileSize: maxPebbleManifest,
-		Logger:              pebbleLog{l},
+		Logger:              pebbleLogger{l},
 		EventListener: &pebble.EventListener{
 			BackgroundError: func(err error) {
 				if l.compactions.pause() {
@@ -60,7 +60,7 @@ func pebbleOptions(fs vfs.FS, l *workingDB) *pebble.Options {
 			},
 			DataCorruption: func(i pebble.DataCorruptionInfo) {
 				path := i.Path
-				if l.corrupt.Swap(&path) == nil {
+				if l.corruptFilePath.Swap(&path) == nil {
 					l.log.Error("a state file is corrupt", "file", path, "details", i.Details)
 				}
 			},
@@ -68,7 +68,7 @@ func pebbleOptions(fs vfs.FS, l *workingDB) *pebble.Options {
 	}
 	o.Experimental.CompactionScheduler = l.compactions
 	o.Levels[0].BlockSize = blockSize
-	o.Levels[0].FilterPolicy = bloom.FilterPolicy(filterBits)
+	o.Levels[0].FilterPolicy = bloom.FilterPolicy(bloomBitsPerKey)
 	o.EnsureDefaults()
 	return o
 }
@@ -77,14 +77,14 @@ func pebbleOptions(fs vfs.FS, l *workingDB) *pebble.Options {
 func writerOptions() sstable.WriterOptions {
 	var o pebble.Options
 	o.Levels[0].BlockSize = blockSize
-	o.Levels[0].FilterPolicy = bloom.FilterPolicy(filterBits)
+	o.Levels[0].FilterPolicy = bloom.FilterPolicy(bloomBitsPerKey)
 	o.EnsureDefaults()
 	return o.MakeWriterOptions(0, formatVersion.MaxTableFormat())
 }
 
 // openWorkingDB creates the working database from a checkpoint, or an empty one if from is nil.
 func (d directory) openWorkingDB(from *storedCheckpoint, cacheBytes int64, log *slog.Logger) (*workingDB, error) {
-	path := d.join(liveName)
+	path := d.join(liveDirName)
 	if err := d.fs.RemoveAll(path); err != nil {
 		return nil, err
 	}
@@ -110,7 +110,7 @@ func (d directory) openWorkingDB(from *storedCheckpoint, cacheBytes int64, log *
 // linkOrCopyFiles links or copies the files of a checkpoint into another directory.
 func (d directory) linkOrCopyFiles(from *storedCheckpoint, to directory, sync bool) error {
 	for _, f := range from.manifest.Files {
-		path := d.join(checkpointsName, from.dir, f.Name)
+		path := d.join(checkpointsDirName, from.dir, f.Name)
 		if isImmutableFile(f.Name) {
 			if err := vfs.LinkOrCopy(d.fs, path, to.join(f.Name)); err != nil {
 				return err
@@ -154,30 +154,30 @@ func (l *workingDB) deferCompactions() (ingested func()) {
 
 // wrapCorruptionError adds the name of the corrupt file and the remedy to a corruption error.
 func (l *workingDB) wrapCorruptionError(err error) error {
-	if path := l.corrupt.Load(); path != nil && pebble.IsCorruptionError(err) {
+	if path := l.corruptFilePath.Load(); path != nil && pebble.IsCorruptionError(err) {
 		detail, _, _ := strings.Cut(err.Error(), "\n") // the remaining lines are redundant
 		return fmt.Errorf("the file %s: %w: %s; restore the directory from a backup, or remove its newest checkpoint to resume from the previous one, which duplicates the results since then", *path, ErrCorrupt, detail)
 	}
 	return err
 }
 
-// pebbleLog passes Pebble's messages on to the log.
-type pebbleLog struct{ l *workingDB }
+// pebbleLogger passes Pebble's messages on to the log.
+type pebbleLogger struct{ db *workingDB }
 
-func (p pebbleLog) Infof(format string, args ...any) {
-	if p.l.log.Enabled(context.Background(), slog.LevelDebug) {
-		p.l.log.Debug("pebble: " + fmt.Sprintf(format, args...))
+func (p pebbleLogger) Infof(format string, args ...any) {
+	if p.db.log.Enabled(context.Background(), slog.LevelDebug) {
+		p.db.log.Debug("pebble: " + fmt.Sprintf(format, args...))
 	}
 }
 
-func (p pebbleLog) Errorf(format string, args ...any) {
-	p.l.log.Warn("pebble: " + fmt.Sprintf(format, args...))
+func (p pebbleLogger) Errorf(format string, args ...any) {
+	p.db.log.Warn("pebble: " + fmt.Sprintf(format, args...))
 }
 
 // Fatalf is called when Pebble cannot determine whether one of its own writes succeeded. tablesOnlyFS should prevent
 // this.
-func (p pebbleLog) Fatalf(format string, args ...any) {
-	p.l.failed.Store(true)
-	p.l.compactions.pause()
-	p.l.log.Warn("state database failed; rebuilding from the last checkpoint", "error", fmt.Sprintf(format, args...))
+func (p pebbleLogger) Fatalf(format string, args ...any) {
+	p.db.failed.Store(true)
+	p.db.compactions.pause()
+	p.db.log.Warn("state database failed; rebuilding from the last checkpoint", "error", fmt.Sprintf(format, args...))
 }

@@ -24,17 +24,17 @@ type Options struct {
 
 // Compare reports which state of the inspected checkpoint pl would keep, migrate, drop or reject.
 func Compare(pl *plan.Plan, in checkpoint.Inspection, o Options) (*runners.PlanDiff, error) {
-	m := planComparison{plan: pl, in: in, options: o, savedTransforms: map[string]checkpoint.Transform{}, diff: &runners.PlanDiff{}}
+	m := planComparison{plan: pl, inspection: in, options: o, savedTransforms: map[string]checkpoint.Transform{}, diff: &runners.PlanDiff{}}
 	if from := in.Manifest; from != nil {
 		named := applyRenames(from, pl.Pipeline)
-		from, m.in.Manifest, m.formerNames = named.Manifest, named.Manifest, named.formerNames
+		from, m.inspection.Manifest, m.formerNames = named.Manifest, named.Manifest, named.formerNames
 		m.diff.Checkpoint, m.diff.Savepoint, m.diff.Created = from.ID, from.Savepoint, from.Created
 		m.diff.Finished = from.Finished
 		for _, t := range from.Transforms {
 			m.savedTransforms[t.Name] = t
 		}
 	} else {
-		m.in.Manifest = &checkpoint.Manifest{}
+		m.inspection.Manifest = &checkpoint.Manifest{}
 	}
 	return m.compare()
 }

@@ -24,7 +24,7 @@ import (
 // A planComparison compares a pipeline with a checkpoint.
 type planComparison struct {
 	plan            *plan.Plan
-	in              checkpoint.Inspection
+	inspection      checkpoint.Inspection
 	options         Options
 	savedTransforms map[string]checkpoint.Transform
 	// formerNames maps the current names of renamed transforms to their names in the checkpoint.
@@ -75,7 +75,7 @@ func transformOf(cell string) string {
 }
 
 func (m *planComparison) compareSource(n *model.Node) {
-	for _, s := range m.in.Manifest.Sources {
+	for _, s := range m.inspection.Manifest.Sources {
 		if s.Name == n.Name {
 			m.addExistingConnector("source", n, plural.Format(len(s.Splits), "split")+" to resume")
 			return
@@ -101,11 +101,11 @@ func (m *planComparison) replacedSinkName(n *model.Node) string {
 		return ""
 	}
 	if !slices.ContainsFunc(engine.SourcesOf(n), func(src *model.Node) bool {
-		return slices.ContainsFunc(m.in.Manifest.Sources, func(s checkpoint.Source) bool { return s.Name == src.Name })
+		return slices.ContainsFunc(m.inspection.Manifest.Sources, func(s checkpoint.Source) bool { return s.Name == src.Name })
 	}) {
 		return ""
 	}
-	for _, t := range m.in.Manifest.Transforms {
+	for _, t := range m.inspection.Manifest.Transforms {
 		older := t.Target == "" && t.Description != "" && t.Description == engine.Describe(n)
 		if t.Name != n.Name && t.Kind == n.Kind && (t.Target == to || older) {
 			return t.Name
@@ -149,7 +149,7 @@ func (m *planComparison) compareStateCells(s *plan.Stage, claimed map[string]boo
 			m.addPlanChange(runners.Refused, "state", n, u.Cell, fmt.Sprintf("it was saved in windows %s, and they are now %s", was.Windows, describeWindows(n)))
 		case m.ambiguityReason(n) != "": // check before comparing types, because the state may belong to another transform
 			m.addPlanChange(runners.Refused, "state", n, u.Cell, m.ambiguityReason(n))
-		case changedDuringPartialAdvance(m.in.Manifest, was, n):
+		case changedDuringPartialAdvance(m.inspection.Manifest, was, n):
 			m.addPlanChange(runners.Refused, "state", n, u.Cell, "the lateness or trigger has changed, but the checkpoint was taken while windows or timers were firing; resume with the old version, and stop it with a named savepoint")
 		case u.Incompatible != nil:
 			m.addPlanChange(runners.Refused, "state", n, u.Cell, strings.Split(u.Incompatible.Error(), "\n")...)
@@ -200,7 +200,7 @@ func (noopBatchPool) Put(any)  {}
 
 // storedSchemas returns the checkpointed schema history of a state.
 func (m *planComparison) storedSchemas(cell string) []string {
-	for _, c := range m.in.Manifest.Cells {
+	for _, c := range m.inspection.Manifest.Cells {
 		if c.Name == cell {
 			return c.Schemas
 		}
@@ -213,12 +213,12 @@ func (m *planComparison) addUnclaimedState(claimed map[string]bool) {
 	has := func(name string, is func(*model.Node) bool) bool {
 		return slices.ContainsFunc(m.plan.Pipeline.Nodes(), func(n *model.Node) bool { return n.Name == name && is(n) })
 	}
-	for _, s := range m.in.Manifest.Sources {
+	for _, s := range m.inspection.Manifest.Sources {
 		if !has(s.Name, isSource) {
 			m.addPlanChange(runners.Dropped, "source", nil, s.Name, "its read position")
 		}
 	}
-	for _, c := range m.in.Manifest.Cells {
+	for _, c := range m.inspection.Manifest.Cells {
 		if _, index := backend.IndexedStateName(c.Name, c.Schemas); claimed[c.Name] || index { // an index is kept or dropped with the state that it indexes
 			continue
 		}
@@ -233,8 +233,8 @@ func (m *planComparison) addUnclaimedState(claimed map[string]bool) {
 			m.addPlanChange(runners.Dropped, "state", nil, c.Name)
 		}
 	}
-	for _, s := range m.in.Manifest.Sinks {
-		if !m.in.SinksCommitted && !has(s.Name, isSink) {
+	for _, s := range m.inspection.Manifest.Sinks {
+		if !m.inspection.SinksCommitted && !has(s.Name, isSink) {
 			m.addPlanChange(runners.Dropped, "sink", nil, s.Name, "its prepared but uncommitted output")
 		}
 	}

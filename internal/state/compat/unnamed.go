@@ -65,7 +65,7 @@ func (m *planComparison) swapCandidatesInNewPlan(n *model.Node, u model.Numbered
 
 // swapCandidatesInCheckpoint is swapCandidatesInNewPlan for the pipeline that took the checkpoint.
 func (m *planComparison) swapCandidatesInCheckpoint(n *model.Node, u model.Numbered, part string) (sites []string) {
-	for _, t := range m.in.Manifest.Transforms {
+	for _, t := range m.inspection.Manifest.Transforms {
 		if couldHaveSavedState(t, n, u, part) {
 			sites = append(sites, t.Site)
 		}
@@ -84,7 +84,7 @@ func couldHaveSavedState(t checkpoint.Transform, n *model.Node, u model.Numbered
 // matchByUpstream looks for a checkpointed transform that had a different name than n, but whose upstream graph
 // ([lineage.Signature]) matches that of n.
 func (m *planComparison) matchByUpstream(n *model.Node, u model.Numbered, part string) (was checkpoint.Transform, ok bool) {
-	all := m.in.Manifest.Transforms
+	all := m.inspection.Manifest.Transforms
 	steps := make([]lineage.TransformNode, len(all))
 	same := -1
 	for i, t := range all {
@@ -109,7 +109,7 @@ func (m *planComparison) matchByUpstream(n *model.Node, u model.Numbered, part s
 // matchByDownstream is like matchByUpstream, but compares the downstream transforms and sinks. It is for transforms
 // whose upstream graphs cannot be distinguished, such as those fed by closures of the same function.
 func (m *planComparison) matchByDownstream(n *model.Node, u model.Numbered, part string) (was checkpoint.Transform, ok bool) {
-	all, p := m.in.Manifest.Transforms, m.plan.Pipeline
+	all, p := m.inspection.Manifest.Transforms, m.plan.Pipeline
 	same := slices.IndexFunc(all, func(t checkpoint.Transform) bool { return t.Name == n.Name })
 	if same < 0 || len(all[same].Marks) == 0 {
 		return was, false

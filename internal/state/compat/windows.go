@@ -42,10 +42,10 @@ func describeTrigger(s *model.WindowingStrategy) string {
 // A formerTrigger is a placeholder that has only a trigger's description.
 type formerTrigger struct {
 	model.Trigger
-	text string
+	description string
 }
 
-func (t formerTrigger) String() string { return t.text }
+func (t formerTrigger) String() string { return t.description }
 
 // hasCompatibleWindows reports whether n can restore the state of the checkpointed transform. The two windowing
 // strategies may differ only in the allowed lateness, or in the trigger if the state layout stays the same.
@@ -65,7 +65,7 @@ func hasCompatibleWindows(was checkpoint.Transform, n *model.Node) bool {
 			return false // the default trigger's state is stored by window; other triggers' state is stored by key
 		}
 		if was.Trigger != "" {
-			s.Trigger = formerTrigger{text: was.Trigger}
+			s.Trigger = formerTrigger{description: was.Trigger}
 		}
 	}
 	if was.Windows == s.String() {

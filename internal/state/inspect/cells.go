@@ -14,21 +14,21 @@ import (
 
 // This file converts the contents of state cells, as encoded by package state, to JSON.
 
-// An item is a value, list element or map entry in a cell.
-type item struct {
+// A cellItem is a value, list element or map entry in a cell.
+type cellItem struct {
 	Timestamp *model.Timestamp `json:"timestamp,omitempty"`
 	Key       json.RawMessage  `json:"key,omitempty"`
 	Value     json.RawMessage  `json:"value,omitempty"`
-	Values    []*item          `json:"values,omitempty"`
+	Values    []*cellItem      `json:"values,omitempty"`
 	Expires   *model.Timestamp `json:"expires,omitempty"`
 }
 
 // MarshalJSON encodes the item as an object, or as its bare value if it has no timestamp, key or expiry.
-func (i *item) MarshalJSON() ([]byte, error) {
+func (i *cellItem) MarshalJSON() ([]byte, error) {
 	if i.Timestamp == nil && i.Key == nil && i.Expires == nil {
 		return i.Value, nil
 	}
-	type fields item
+	type fields cellItem
 	return marshal((*fields)(i))
 }
 
@@ -36,7 +36,7 @@ func (i *item) MarshalJSON() ([]byte, error) {
 // position.
 type cellDecoder struct {
 	Cell
-	items []*item
+	items []*cellItem
 }
 
 func (c Cell) toJSON() (json.RawMessage, error) {
@@ -53,7 +53,7 @@ func (c Cell) toJSON() (json.RawMessage, error) {
 	if c.hasKind(binding.KindValue) || c.hasKind(binding.KindCombining) {
 		return marshal(d.items[0])
 	}
-	return marshal(append([]*item{}, slices.DeleteFunc(d.items, func(i *item) bool { return i == nil })...))
+	return marshal(append([]*cellItem{}, slices.DeleteFunc(d.items, func(i *cellItem) bool { return i == nil })...))
 }
 
 func (c Cell) hasKind(k binding.Kind) bool { return c.Kind == k.String() }
@@ -66,9 +66,9 @@ func (c Cell) hasEncodedRows() bool {
 func (d *cellDecoder) decode(r *reader, piece bool) {
 	switch {
 	case d.hasKind(binding.KindValue):
-		d.items = []*item{d.readValue(r, "value")}
+		d.items = []*cellItem{d.readValue(r, "value")}
 	case d.hasKind(binding.KindCombining):
-		d.items = []*item{d.readValue(r, "accumulator")}
+		d.items = []*cellItem{d.readValue(r, "accumulator")}
 	case d.hasKind(binding.KindBag):
 		d.items = append(d.items, d.readBag(r)...)
 	case d.hasKind(binding.KindOrderedList):
@@ -95,11 +95,11 @@ func (d *cellDecoder) readExpiry(r *reader) *model.Timestamp {
 	return new(r.time())
 }
 
-func (d *cellDecoder) readValue(r *reader, role string) *item {
-	return &item{Expires: d.readExpiry(r), Value: d.read(r, role)}
+func (d *cellDecoder) readValue(r *reader, role string) *cellItem {
+	return &cellItem{Expires: d.readExpiry(r), Value: d.read(r, role)}
 }
 
-func (d *cellDecoder) readBag(r *reader) (items []*item) {
+func (d *cellDecoder) readBag(r *reader) (items []*cellItem) {
 	for n := r.uint(); n > 0 && r.err == nil; n-- {
 		items = append(items, d.readValue(r, "value"))
 	}
@@ -116,7 +116,7 @@ func (d *cellDecoder) readOrderedList(r *reader, piece bool) {
 		from = search(r.time())
 		to = max(from, search(r.time()))
 	}
-	var items []*item
+	var items []*cellItem
 	for n := r.uint(); n > 0 && r.err == nil; n-- {
 		at := r.time()
 		i := d.readValue(r, "value")
@@ -134,15 +134,15 @@ func (d *cellDecoder) readMapEntries(r *reader, piece bool) {
 		}
 	}
 	for n := r.uint(); n > 0 && r.err == nil; n, at = n-1, at+1 {
-		var i *item
+		var i *cellItem
 		switch {
 		case piece && r.uint() == 0: // removed
 		case d.hasKind(binding.KindSet):
 			i = d.readValue(r, "value")
 		case d.hasKind(binding.KindMap):
-			i = &item{Expires: d.readExpiry(r), Key: d.read(r, "key"), Value: d.read(r, "value")}
+			i = &cellItem{Expires: d.readExpiry(r), Key: d.read(r, "key"), Value: d.read(r, "value")}
 		default:
-			i = &item{Key: d.read(r, "key"), Values: d.readBag(r)}
+			i = &cellItem{Key: d.read(r, "key"), Values: d.readBag(r)}
 		}
 		if at == uint64(len(d.items)) {
 			d.items = append(d.items, nil)

@@ -30,18 +30,18 @@ type journalWindow struct {
 
 // A journalReplay holds the windows of a key while its journal is read.
 type journalReplay struct {
-	decode          windowDecoder
-	cellOrListCount int
-	open            map[model.Window]*journalWindow
-	detached        []*journalWindow
-	last            *journalWindow // the chunked window whose metadata was read last, or nil
+	decode            windowDecoder
+	cellOrListCount   int
+	openWindows       map[model.Window]*journalWindow
+	detachedWindows   []*journalWindow
+	lastChunkedWindow *journalWindow // the chunked window whose metadata was read last, or nil
 }
 
 func (s *State) replayJournal(version int, parts [][]byte) (windows []Window, err error) {
 	if err := s.checkVersion(version); err != nil {
 		return nil, err
 	}
-	j := journalReplay{decode: s.decoders[version], cellOrListCount: len(s.Schemas[version].Cells), open: map[model.Window]*journalWindow{}}
+	j := journalReplay{decode: s.decoders[version], cellOrListCount: len(s.Schemas[version].Cells), openWindows: map[model.Window]*journalWindow{}}
 	if s.Name == WindowsState {
 		j.cellOrListCount = maxAccumulatorLists
 	}
@@ -54,11 +54,11 @@ func (s *State) replayJournal(version int, parts [][]byte) (windows []Window, er
 			return nil, fmt.Errorf("journal chunk %d of %d: %w", i+1, len(parts), r.err)
 		}
 	}
-	if len(j.detached) > 0 {
+	if len(j.detachedWindows) > 0 {
 		return nil, errCorruptJournal
 	}
-	for _, bounds := range slices.SortedFunc(maps.Keys(j.open), model.Window.Compare) {
-		w := j.open[bounds]
+	for _, bounds := range slices.SortedFunc(maps.Keys(j.openWindows), model.Window.Compare) {
+		w := j.openWindows[bounds]
 		if err := s.addCellsOrAccumulators(&w.Window, version, w.chunks); err != nil {
 			return nil, err
 		}
@@ -71,24 +71,24 @@ func (j *journalReplay) readRecord(r *reader) {
 	switch record := r.byte(); record {
 	case recordRemoved, recordDetached:
 		bounds := model.Window{Start: r.time(), End: r.time()}
-		if w := j.open[bounds]; w == nil {
+		if w := j.openWindows[bounds]; w == nil {
 			r.fail(errCorruptJournal)
 		} else if record == recordDetached {
-			j.detached = append(j.detached, w)
+			j.detachedWindows = append(j.detachedWindows, w)
 		}
-		delete(j.open, bounds)
-		j.last = nil
+		delete(j.openWindows, bounds)
+		j.lastChunkedWindow = nil
 	case recordSmall, recordBig, recordMoved:
 		j.readWindow(r, record)
 	case recordClear, recordChunk:
 		column := r.uint()
-		if j.last == nil || column >= uint64(j.cellOrListCount) {
+		if j.lastChunkedWindow == nil || column >= uint64(j.cellOrListCount) {
 			r.fail(errCorruptJournal)
 		} else if record == recordClear {
-			delete(j.last.chunks, int(column))
+			delete(j.lastChunkedWindow.chunks, int(column))
 		} else {
 			r.readBytes(4) // the number of values
-			j.last.chunks[int(column)] = append(j.last.chunks[int(column)], r.readBytes(max(r.uint(), 1)-1))
+			j.lastChunkedWindow.chunks[int(column)] = append(j.lastChunkedWindow.chunks[int(column)], r.readBytes(max(r.uint(), 1)-1))
 		}
 	default:
 		r.fail(fmt.Errorf("unknown journal record type %d", record))
@@ -98,18 +98,18 @@ func (j *journalReplay) readRecord(r *reader) {
 func (j *journalReplay) readWindow(r *reader, record byte) {
 	w := new(journalWindow)
 	j.decode(r, &w.Window)
-	old := j.open[w.Bounds]
+	old := j.openWindows[w.Bounds]
 	if record == recordMoved {
-		if old != nil || len(j.detached) == 0 {
+		if old != nil || len(j.detachedWindows) == 0 {
 			r.fail(errCorruptJournal)
 			return
 		}
-		old, j.detached = j.detached[0], j.detached[1:]
+		old, j.detachedWindows = j.detachedWindows[0], j.detachedWindows[1:]
 	}
-	if j.open[w.Bounds], j.last = w, nil; record == recordSmall {
+	if j.openWindows[w.Bounds], j.lastChunkedWindow = w, nil; record == recordSmall {
 		return
 	}
-	if j.last, w.chunks = w, map[int][][]byte{}; old != nil && old.chunks != nil {
+	if j.lastChunkedWindow, w.chunks = w, map[int][][]byte{}; old != nil && old.chunks != nil {
 		w.chunks = old.chunks
 	}
 }

@@ -36,8 +36,8 @@ func (r *reader) advance(rest []byte, err error) {
 	r.fail(err)
 }
 
-// end returns the first error, or an error if input remains.
-func (r *reader) end() error {
+// expectEOF returns the first error, or an error if input remains.
+func (r *reader) expectEOF() error {
 	if len(r.src) > 0 {
 		r.fail(errTrailing)
 	}
@@ -49,7 +49,7 @@ func (r *reader) end() error {
 func (r *reader) readNested(src []byte, read func(*reader)) {
 	nested := reader{src: src}
 	read(&nested)
-	r.fail(nested.end())
+	r.fail(nested.expectEOF())
 }
 
 func (r *reader) readBytes(n uint64) (b []byte) {

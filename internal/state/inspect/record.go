@@ -65,9 +65,9 @@ func (t Text) MarshalJSON() ([]byte, error) {
 }
 
 const (
-	notePartial = "the value is stored as several accumulators, which only the program's combiner can merge"
-	noteOlder   = "the value was stored by an older version of the program, and has that version's fields"
-	noteRows    = "the rows in base64 are opaque: the transform stores them in encoded form"
+	unmergedAccumulatorsNote = "the value is stored as several accumulators, which only the program's combiner can merge"
+	olderSchemaNote          = "the value was stored by an older version of the program, and has that version's fields"
+	encodedRowsNote          = "the rows in base64 are opaque: the transform stores them in encoded form"
 )
 
 func (r *Record) addNote(text string) {
@@ -97,7 +97,7 @@ func (s *State) KeyJSON(key []byte) (json.RawMessage, error) {
 	}
 	r := reader{src: key}
 	text := r.readEncodedValue(s.LatestSchema().Key, 0).JSON
-	if err := r.end(); err != nil {
+	if err := r.expectEOF(); err != nil {
 		return nil, fmt.Errorf("reading the key %.100x: %w", key, err)
 	}
 	return text, nil
@@ -132,7 +132,7 @@ func (s *State) fillRecord(r *Record, w *Window) (err error) {
 	}
 	noteVersion := func(version int) {
 		if version < len(s.Schemas)-1 {
-			r.addNote(noteOlder)
+			r.addNote(olderSchemaNote)
 		}
 	}
 	r.Panes = w.Panes
@@ -155,7 +155,7 @@ func (s *State) fillRecord(r *Record, w *Window) (err error) {
 			return err
 		}
 		if noteVersion(c.Version); c.hasEncodedRows() {
-			r.addNote(noteRows)
+			r.addNote(encodedRowsNote)
 		}
 	}
 	var values []json.RawMessage
@@ -175,7 +175,7 @@ func (s *State) fillRecord(r *Record, w *Window) (err error) {
 		r.Value, err = concatCoGroupSides(values)
 	default:
 		r.PartialValues = values
-		r.addNote(notePartial)
+		r.addNote(unmergedAccumulatorsNote)
 	}
 	return err
 }
@@ -210,7 +210,7 @@ func mergeTimestamped(values []json.RawMessage) (json.RawMessage, error) {
 		At    int64
 		Value json.RawMessage
 	}
-	items := []*item{}
+	items := []*cellItem{}
 	for _, v := range values {
 		var list struct {
 			First stamped
@@ -221,11 +221,11 @@ func mergeTimestamped(values []json.RawMessage) (json.RawMessage, error) {
 		}
 		for _, e := range append([]stamped{list.First}, slices.Concat(list.Runs...)...) {
 			if at := model.Timestamp(e.At); at != backend.Never { // Never marks an empty list
-				items = append(items, &item{Timestamp: &at, Value: e.Value})
+				items = append(items, &cellItem{Timestamp: &at, Value: e.Value})
 			}
 		}
 	}
-	slices.SortStableFunc(items, func(a, b *item) int { return cmp.Compare(*a.Timestamp, *b.Timestamp) })
+	slices.SortStableFunc(items, func(a, b *cellItem) int { return cmp.Compare(*a.Timestamp, *b.Timestamp) })
 	return marshal(items)
 }
 

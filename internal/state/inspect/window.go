@@ -234,7 +234,7 @@ func (s *State) decodeWindowList(values [][]byte) (windows []Window, err error) 
 		r.fail(s.addCellsOrAccumulators(&w, version, nil))
 		windows = append(windows, w)
 	}
-	return windows, r.end()
+	return windows, r.expectEOF()
 }
 
 // addCellsOrAccumulators adds the state cells or accumulator values to a window, including those saved in chunks.

@@ -19,8 +19,8 @@ func field(s string, i int) string { return strings.Fields(s)[i] }
 
 func none(*model.Node) string { return "" }
 
-// code returns the fingerprint of fn's code, as recorded for a Map that calls fn.
-func code(t *testing.T, fn func(sale) string) string {
+// codeFingerprint returns the fingerprint of fn's code, as recorded for a Map that calls fn.
+func codeFingerprint(t *testing.T, fn func(sale) string) string {
 	t.Helper()
 	var p model.Pipeline
 	transforms.Map(transforms.Create(&p, sale{}), fn)
@@ -35,20 +35,20 @@ func code(t *testing.T, fn func(sale) string) string {
 // Each literal appears twice, as in two versions of a program.
 func TestFunctionLiteralsAreDistinguishedByCode(t *testing.T) {
 	first := []string{
-		code(t, func(s sale) string { return s.City }),
-		code(t, func(s sale) string { return s.Product }),
-		code(t, func(s sale) string { return strings.ToUpper(s.City) }),
-		code(t, func(s sale) string { return strings.ToLower(s.City) }),
-		code(t, func(s sale) string { return field(s.City, 1) }),
-		code(t, func(s sale) string { return field(s.City, 2) }),
+		codeFingerprint(t, func(s sale) string { return s.City }),
+		codeFingerprint(t, func(s sale) string { return s.Product }),
+		codeFingerprint(t, func(s sale) string { return strings.ToUpper(s.City) }),
+		codeFingerprint(t, func(s sale) string { return strings.ToLower(s.City) }),
+		codeFingerprint(t, func(s sale) string { return field(s.City, 1) }),
+		codeFingerprint(t, func(s sale) string { return field(s.City, 2) }),
 	}
 	second := []string{
-		code(t, func(s sale) string { return s.City }),
-		code(t, func(s sale) string { return s.Product }),
-		code(t, func(s sale) string { return strings.ToUpper(s.City) }),
-		code(t, func(s sale) string { return strings.ToLower(s.City) }),
-		code(t, func(s sale) string { return field(s.City, 1) }),
-		code(t, func(s sale) string { return field(s.City, 2) }),
+		codeFingerprint(t, func(s sale) string { return s.City }),
+		codeFingerprint(t, func(s sale) string { return s.Product }),
+		codeFingerprint(t, func(s sale) string { return strings.ToUpper(s.City) }),
+		codeFingerprint(t, func(s sale) string { return strings.ToLower(s.City) }),
+		codeFingerprint(t, func(s sale) string { return field(s.City, 1) }),
+		codeFingerprint(t, func(s sale) string { return field(s.City, 2) }),
 	}
 	for i, a := range first {
 		for j, b := range second {

@@ -35,7 +35,7 @@ func flip(t *testing.T, fs vfs.FS, path string, at int64) {
 // and the other gets an error.
 func TestOnlyOneCopyOfADirectoryUploads(t *testing.T) {
 	b, m := newBucket(), newMachine(t)
-	must(t, m.ship(m.shipper(b, 1), m.checkpoint("", some(5, 1))))
+	must(t, m.ship(m.shipper(b, 1), m.checkpoint("", sampleChanges(5, 1))))
 	m.close()
 	other := &machine{t: t, fs: vfs.NewMem(), now: maps.Clone(m.now), saved: maps.Clone(m.saved)}
 	if ok, err := vfs.Clone(m.fs, other.fs, "state", "state"); !ok || err != nil {
@@ -44,24 +44,24 @@ func TestOnlyOneCopyOfADirectoryUploads(t *testing.T) {
 	m.open()
 	other.open()
 	s := m.shipper(b, 1)
-	must(t, m.ship(s, m.checkpoint("", some(5, 2))))
-	err := other.ship(other.shipper(b, 1), other.checkpoint("", some(5, 3)))
+	must(t, m.ship(s, m.checkpoint("", sampleChanges(5, 2))))
+	err := other.ship(other.shipper(b, 1), other.checkpoint("", sampleChanges(5, 3)))
 	if !errors.Is(err, remote.ErrFenced) || !strings.Contains(err.Error(), "a test, since 2024-02-29") || !remote.IsPermanent(err) {
 		t.Errorf("the second machine: %v", err)
 	}
-	must(t, m.ship(s, m.checkpoint("", some(5, 4))))
+	must(t, m.ship(s, m.checkpoint("", sampleChanges(5, 4))))
 	m.wantState(b, 3)
 }
 
 // The response to a conditional write is lost, and the SDK's retry fails because the first attempt created the object.
 func TestAProcessRecognizesItsOwnClaim(t *testing.T) {
 	b, m := newBucket(), newMachine(t)
-	must(t, m.ship(m.shipper(b, 1), m.checkpoint("", some(5, 1))))
+	must(t, m.ship(m.shipper(b, 1), m.checkpoint("", sampleChanges(5, 1))))
 	repeating := repeatingBucket{b}
 	s := m.shipper(repeating, 1)
-	next, _, err := restored(t, repeating, "", s)
+	next, _, err := restoreMachine(t, repeating, "", s)
 	must(t, err)
-	must(t, next.ship(s, next.checkpoint("", some(5, 2))))
+	must(t, next.ship(s, next.checkpoint("", sampleChanges(5, 2))))
 }
 
 type repeatingBucket struct{ *bucket }
@@ -93,12 +93,12 @@ func TestReplacedOwnerIsFenced(t *testing.T) {
 				return nil, false
 			}
 			over = first.shipper(own, 1)
-			r, id, err := restored(t, own, "", over)
+			r, id, err := restoreMachine(t, own, "", over)
 			if err != nil {
 				return // nothing has been uploaded yet
 			}
 			r.saved[id] = maps.Clone(r.now)
-			owned = r.checkpoint("", some(3, 77))
+			owned = r.checkpoint("", sampleChanges(3, 77))
 			must(t, r.ship(over, owned))
 			second, from = r, id
 		}
@@ -114,7 +114,7 @@ func TestReplacedOwnerIsFenced(t *testing.T) {
 		var told uint64
 		var last error
 		for i := range 4 {
-			id := first.checkpoint("", some(5, i))
+			id := first.checkpoint("", sampleChanges(5, i))
 			if last = first.ship(s, id); last == nil {
 				told = id
 			}
@@ -122,7 +122,7 @@ func TestReplacedOwnerIsFenced(t *testing.T) {
 		for _, more := next(); more; _, more = next() {
 		}
 		if second == nil {
-			if told > 0 && over.Claimed() {
+			if told > 0 && over.HoldsClaim() {
 				t.Fatalf("checkpoint %d was reported as uploaded, but the second machine found none", told)
 			}
 			return
@@ -133,16 +133,16 @@ func TestReplacedOwnerIsFenced(t *testing.T) {
 		if errors.Is(last, remote.ErrFenced) {
 			fenced++
 		}
-		if err := first.ship(s, first.checkpoint("", some(5, 9))); !errors.Is(err, remote.ErrFenced) {
+		if err := first.ship(s, first.checkpoint("", sampleChanges(5, 9))); !errors.Is(err, remote.ErrFenced) {
 			t.Fatalf("upload by the replaced machine: %v", err)
 		}
 		if id := second.wantState(b.seen(), owned); id != owned {
 			t.Fatalf("restored checkpoint %d, want %d", id, owned)
 		}
-		id := second.checkpoint("", some(3, 78))
+		id := second.checkpoint("", sampleChanges(3, 78))
 		must(t, second.ship(over, id))
 		second.wantState(b.seen(), id)
-		wantTidy(t, b.seen(), 1)
+		wantNoOrphanObjects(t, b.seen(), 1)
 		second.close()
 	})
 	t.Logf("fenced %d times", fenced)
@@ -194,11 +194,11 @@ func TestUploadMatchesTheLocalCheckpoint(t *testing.T) {
 			"lose": func(t *rapid.T) {
 				faults = rapid.IntRange(0, 8).Draw(t, "faults")
 				over := m.shipper(b, retain)
-				other, id, err := restored(t, b, "", over)
+				other, id, err := restoreMachine(t, b, "", over)
 				if err != nil {
 					if shipped > 0 {
 						// The machine is lost whether or not its claim succeeded.
-						other, id, err = restored(t, b.seen(), "", m.shipper(b.seen(), retain))
+						other, id, err = restoreMachine(t, b.seen(), "", m.shipper(b.seen(), retain))
 						must(t, err)
 						over = nil
 					} else {
@@ -220,7 +220,7 @@ func TestUploadMatchesTheLocalCheckpoint(t *testing.T) {
 				if shipped == 0 {
 					return
 				}
-				r, id, err := restored(t, b.seen(), "", nil)
+				r, id, err := restoreMachine(t, b.seen(), "", nil)
 				must(t, err)
 				defer r.close()
 				if id < shipped || m.saved[id] != nil && !maps.Equal(r.now, m.saved[id]) {

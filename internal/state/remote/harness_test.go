@@ -177,8 +177,8 @@ func (p puts) Puts() iter.Seq2[[]byte, []byte] {
 	}
 }
 
-// some returns changes to n keys, with values large enough that a table spans several blocks.
-func some(n, seed int) map[string]string {
+// sampleChanges returns changes to n keys, with values large enough that a table spans several blocks.
+func sampleChanges(n, seed int) map[string]string {
 	changes := map[string]string{}
 	for i := range n {
 		changes[fmt.Sprintf("key-%d-%d", seed, i)] = strings.Repeat(fmt.Sprint(seed*i, " "), 60)
@@ -215,9 +215,9 @@ func (m *machine) state() map[string]string {
 	return state
 }
 
-// restored returns a new machine that is restored from an uploaded checkpoint. If over is not nil, the machine uses it
+// restoreMachine returns a new machine that is restored from an uploaded checkpoint. If over is not nil, the machine uses it
 // to take over the checkpoint storage.
-func restored(t fatal, b objectstore.Bucket, which string, over *remote.Uploader) (*machine, uint64, error) {
+func restoreMachine(t fatal, b objectstore.Bucket, which string, over *remote.Uploader) (*machine, uint64, error) {
 	t.Helper()
 	ctx, m := context.Background(), &machine{t: t, fs: vfs.NewMem(), saved: map[uint64]map[string]string{}}
 	notes := map[string][]byte{}
@@ -255,7 +255,7 @@ func restored(t fatal, b objectstore.Bucket, which string, over *remote.Uploader
 // wantState restores a new machine from b, and checks that its state equals m's state at the restored checkpoint.
 func (m *machine) wantState(b objectstore.Bucket, least uint64) uint64 {
 	m.t.Helper()
-	r, id, err := restored(m.t, b, "", nil)
+	r, id, err := restoreMachine(m.t, b, "", nil)
 	must(m.t, err)
 	defer r.close()
 	if id < least {
@@ -267,8 +267,8 @@ func (m *machine) wantState(b objectstore.Bucket, least uint64) uint64 {
 	return id
 }
 
-// wantTidy checks that the bucket contains only objects that its checkpoints reference.
-func wantTidy(t fatal, b *bucket, checkpoints int) {
+// wantNoOrphanObjects checks that the bucket contains only objects that its checkpoints reference.
+func wantNoOrphanObjects(t fatal, b *bucket, checkpoints int) {
 	t.Helper()
 	all, err := remote.List(context.Background(), b, "mem://b")
 	must(t, err)

@@ -19,13 +19,13 @@ import (
 )
 
 const (
-	identityName      = "MILLRACE"
-	claimsPrefix      = "claims/"
-	objectsPrefix     = "objects/"
-	checkpointsPrefix = "checkpoints/"
+	identityObjectName = "MILLRACE"
+	claimsPrefix       = "claims/"
+	objectsPrefix      = "objects/"
+	checkpointsPrefix  = "checkpoints/"
 
-	// format is the version of all metadata objects that this package writes.
-	format = 1
+	// metadataFormatVersion is the version of all metadata objects that this package writes.
+	metadataFormatVersion = 1
 )
 
 // A sequenceIdentity holds the ID of the checkpoint sequence that a prefix belongs to.
@@ -117,8 +117,8 @@ func decodeWithChecksum(name string, b []byte, v any) error {
 	if err := json.Unmarshal(b[:len(b)-sumLen], &head); err != nil {
 		return corruptionError{fmt.Errorf("%s is corrupt: %w", name, err)}
 	}
-	if head.Format > format {
-		return fmt.Errorf("%w: %s has format %d, but this version reads formats up to %d; run the newer version", checkpoint.ErrNewer, name, head.Format, format)
+	if head.Format > metadataFormatVersion {
+		return fmt.Errorf("%w: %s has format %d, but this version reads formats up to %d; run the newer version", checkpoint.ErrNewerVersion, name, head.Format, metadataFormatVersion)
 	}
 	if err := json.Unmarshal(b[:len(b)-sumLen], v); err != nil {
 		return corruptionError{fmt.Errorf("%s is corrupt: %w", name, err)}
@@ -182,15 +182,15 @@ const maxIdentityAttempts = 3
 func (p bucketPrefix) readSequenceID(ctx context.Context) (string, error) {
 	for range maxIdentityAttempts {
 		var id sequenceIdentity
-		err := p.readVerified(ctx, identityName, &id)
+		err := p.readVerified(ctx, identityObjectName, &id)
 		var damage corruptionError
 		switch {
 		case err == nil && id.ID == "":
-			return "", fmt.Errorf("%w: %s contains no ID", ErrForeign, identityName)
+			return "", fmt.Errorf("%w: %s contains no ID", ErrNotCheckpointStorage, identityObjectName)
 		case err == nil:
 			return id.ID, nil
 		case errors.As(err, &damage):
-			return "", fmt.Errorf("%w: %w, or the object belongs to another program", ErrForeign, err)
+			return "", fmt.Errorf("%w: %w, or the object belongs to another program", ErrNotCheckpointStorage, err)
 		case !errors.Is(err, errAbsent):
 			return "", err
 		}
@@ -198,11 +198,11 @@ func (p bucketPrefix) readSequenceID(ctx context.Context) (string, error) {
 		switch {
 		case err != nil || first == "":
 			return "", err
-		case first != identityName:
-			return "", fmt.Errorf("%w: it contains other objects, such as %s; specify another prefix", ErrForeign, first)
+		case first != identityObjectName:
+			return "", fmt.Errorf("%w: it contains other objects, such as %s; specify another prefix", ErrNotCheckpointStorage, first)
 		}
 	}
-	return "", fmt.Errorf("%s keeps appearing and disappearing; another process is deleting objects under the prefix", identityName)
+	return "", fmt.Errorf("%s keeps appearing and disappearing; another process is deleting objects under the prefix", identityObjectName)
 }
 
 func (p bucketPrefix) firstObjectName(ctx context.Context) (string, error) {

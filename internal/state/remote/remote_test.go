@@ -20,10 +20,10 @@ func TestAnotherMachineResumesFromTheUpload(t *testing.T) {
 	defer m.close()
 	s := m.shipper(b, 2)
 	for i := range 5 {
-		must(t, m.ship(s, m.checkpoint("", some(100, i))))
+		must(t, m.ship(s, m.checkpoint("", sampleChanges(100, i))))
 		m.wantState(b, uint64(i+1))
 	}
-	wantTidy(t, b, 2)
+	wantNoOrphanObjects(t, b, 2)
 }
 
 // While a second machine searches for the newest checkpoint, the first uploads more and deletes all that the second has
@@ -32,12 +32,12 @@ func TestCheckpointIsFoundDuringOtherUploads(t *testing.T) {
 	b, m := newBucket(), newMachine(t)
 	defer m.close()
 	s := m.shipper(b, 1)
-	must(t, m.ship(s, m.checkpoint("", some(10, 0))))
+	must(t, m.ship(s, m.checkpoint("", sampleChanges(10, 0))))
 	other, left := b.seen(), 3
 	other.before = func(op, name string) (error, bool) {
 		if op == "open" && strings.HasPrefix(name, "checkpoints/") && left > 0 {
 			left--
-			must(t, m.ship(s, m.checkpoint("", some(10, left))))
+			must(t, m.ship(s, m.checkpoint("", sampleChanges(10, left))))
 		}
 		return nil, false
 	}
@@ -56,13 +56,13 @@ func TestUploadsAreIncremental(t *testing.T) {
 		return nil, false
 	}
 	s := m.shipper(b, 2)
-	must(t, m.ship(s, m.checkpoint("", some(20_000, 1))))
+	must(t, m.ship(s, m.checkpoint("", sampleChanges(20_000, 1))))
 	first := sent
 	size := 0
 	for _, name := range b.names(t, "objects/") {
 		size = max(size, len(b.content(t, name)))
 	}
-	id := m.checkpoint("", some(1, 2))
+	id := m.checkpoint("", sampleChanges(1, 2))
 	must(t, m.ship(s, id))
 	before := b.names(t, "objects/")
 	for _, name := range before {
@@ -97,18 +97,18 @@ func TestSavepointsStay(t *testing.T) {
 		if i == 1 {
 			name = "before-v2"
 		}
-		must(t, m.ship(s, m.checkpoint(name, some(10, i))))
+		must(t, m.ship(s, m.checkpoint(name, sampleChanges(10, i))))
 	}
-	wantTidy(t, b, 2)
+	wantNoOrphanObjects(t, b, 2)
 	for _, which := range []string{"before-v2", "2"} {
-		r, id, err := restored(t, b, which, nil)
+		r, id, err := restoreMachine(t, b, which, nil)
 		must(t, err)
 		r.close()
 		if id != 2 {
 			t.Errorf("%s is checkpoint %d", which, id)
 		}
 	}
-	if _, _, err := restored(t, b, "before-v3", nil); err == nil || !strings.Contains(err.Error(), "there is no checkpoint before-v3") {
+	if _, _, err := restoreMachine(t, b, "before-v3", nil); err == nil || !strings.Contains(err.Error(), "there is no checkpoint before-v3") {
 		t.Errorf("a nonexistent savepoint: %v", err)
 	}
 }
@@ -130,7 +130,7 @@ func TestCrashAtAnyOperationLeavesAnIntactCheckpoint(t *testing.T) {
 			s := m.shipper(b, 1)
 			var shipped uint64
 			for i := range 3 {
-				id := m.checkpoint("", some(5, i))
+				id := m.checkpoint("", sampleChanges(5, i))
 				if m.ship(s, id) == nil {
 					shipped = id
 				}
@@ -147,12 +147,12 @@ func TestCrashAtAnyOperationLeavesAnIntactCheckpoint(t *testing.T) {
 			// The next process on the machine resumes uploading.
 			m.close()
 			m.open()
-			id := m.checkpoint("", some(5, 9))
+			id := m.checkpoint("", sampleChanges(5, 9))
 			if err := m.ship(m.shipper(healthy, 1), id); err != nil {
 				t.Fatalf("after a crash at operation %d, done %v: %v", n, done, err)
 			}
 			m.wantState(healthy, id)
-			wantTidy(t, healthy, 1)
+			wantNoOrphanObjects(t, healthy, 1)
 			m.close()
 			if ops <= n {
 				if n < 50 {
@@ -178,7 +178,7 @@ func TestFailedUploadResumes(t *testing.T) {
 		}
 		s := m.shipper(b, 1)
 		for i := range 3 {
-			id := m.checkpoint("", some(5, i))
+			id := m.checkpoint("", sampleChanges(5, i))
 			tries := 0
 			for m.ship(s, id) != nil || m.removing != nil {
 				if tries++; tries > 1000 {
@@ -187,7 +187,7 @@ func TestFailedUploadResumes(t *testing.T) {
 			}
 			m.wantState(b.seen(), id)
 		}
-		wantTidy(t, b.seen(), 1)
+		wantNoOrphanObjects(t, b.seen(), 1)
 		m.close()
 	}
 }
@@ -197,8 +197,8 @@ func TestCorruptionIsDetected(t *testing.T) {
 	b, m := newBucket(), newMachine(t)
 	defer m.close()
 	s := m.shipper(b, 2)
-	must(t, m.ship(s, m.checkpoint("", some(50, 1))))
-	must(t, m.ship(s, m.checkpoint("", some(50, 2))))
+	must(t, m.ship(s, m.checkpoint("", sampleChanges(50, 1))))
+	must(t, m.ship(s, m.checkpoint("", sampleChanges(50, 2))))
 	older, broken := 0, 0
 	for _, name := range b.names(t, "") {
 		was := b.content(t, name)
@@ -212,7 +212,7 @@ func TestCorruptionIsDetected(t *testing.T) {
 					now = was[:at]
 				}
 				b.replace(t, name, now)
-				r, id, err := restored(t, b, "", nil)
+				r, id, err := restoreMachine(t, b, "", nil)
 				switch {
 				case err == nil:
 					if fmt.Sprint(r.now) != fmt.Sprint(m.saved[id]) {
@@ -222,7 +222,7 @@ func TestCorruptionIsDetected(t *testing.T) {
 						older++
 					}
 					r.close()
-				case errors.Is(err, checkpoint.ErrNoIntactCheckpoint) || errors.Is(err, remote.ErrForeign):
+				case errors.Is(err, checkpoint.ErrNoIntactCheckpoint) || errors.Is(err, remote.ErrNotCheckpointStorage):
 					broken++
 				default:
 					t.Errorf("%s corrupted at %d: %v", name, at, err)
@@ -242,11 +242,11 @@ func TestDeletedObjectsAreUploadedAgain(t *testing.T) {
 	b, m := newBucket(), newMachine(t)
 	defer m.close()
 	s := m.shipper(b, 1)
-	must(t, m.ship(s, m.checkpoint("", some(5, 1))))
+	must(t, m.ship(s, m.checkpoint("", sampleChanges(5, 1))))
 	for _, name := range b.names(t, "objects/") {
 		must(t, b.Delete(t.Context(), name))
 	}
-	id := m.checkpoint("", some(5, 2))
+	id := m.checkpoint("", sampleChanges(5, 2))
 	if err := m.ship(s, id); err == nil || !strings.Contains(err.Error(), "missing") {
 		t.Errorf("uploading after objects were deleted: %v", err)
 	}
@@ -256,21 +256,21 @@ func TestDeletedObjectsAreUploadedAgain(t *testing.T) {
 	for _, name := range b.names(t, "") {
 		must(t, b.Delete(t.Context(), name))
 	}
-	id = m.checkpoint("", some(5, 3))
+	id = m.checkpoint("", sampleChanges(5, 3))
 	for range 3 {
 		if m.ship(s, id) == nil {
 			break
 		}
 	}
 	m.wantState(b, id)
-	wantTidy(t, b, 1)
+	wantNoOrphanObjects(t, b, 1)
 }
 
 // A table that is corrupt on the local disk does not replace an intact copy in the bucket.
 func TestCorruptTableIsNotUploaded(t *testing.T) {
 	b, m := newBucket(), newMachine(t)
 	defer m.close()
-	id := m.checkpoint("", some(500, 1))
+	id := m.checkpoint("", sampleChanges(500, 1))
 	k, err := m.store.Pin(id)
 	must(t, err)
 	k.Release()
@@ -289,7 +289,7 @@ func TestCorruptTableIsNotUploaded(t *testing.T) {
 func TestTableCorruptedBetweenAttemptsIsNotUploaded(t *testing.T) {
 	b, m := newBucket(), newMachine(t)
 	defer m.close()
-	id := m.checkpoint("", some(500, 1))
+	id := m.checkpoint("", sampleChanges(500, 1))
 	k, err := m.store.Pin(id)
 	must(t, err)
 	k.Release()
@@ -320,12 +320,12 @@ func TestUnrelatedObjectsAreIgnored(t *testing.T) {
 	b, m := newBucket(), newMachine(t)
 	defer m.close()
 	s := m.shipper(b, 1)
-	must(t, m.ship(s, m.checkpoint("", some(5, 1))))
+	must(t, m.ship(s, m.checkpoint("", sampleChanges(5, 1))))
 	garbage := []string{"readme.txt", "checkpoints/latest", "checkpoints/000000000009-000000000009.tmp~", "objects/x", "claims/z", "claims/99999999999999"}
 	for _, name := range garbage {
 		b.replace(t, name, []byte("hello"))
 	}
-	id := m.checkpoint("", some(5, 2))
+	id := m.checkpoint("", sampleChanges(5, 2))
 	must(t, m.ship(s, id))
 	m.wantState(b, id)
 	for _, name := range garbage {
@@ -338,17 +338,19 @@ func TestUnrelatedObjectsAreIgnored(t *testing.T) {
 func TestRejectedCheckpointStorage(t *testing.T) {
 	full := func() (*bucket, *machine) {
 		b, m := newBucket(), newMachine(t)
-		must(t, m.ship(m.shipper(b, 1), m.checkpoint("", some(5, 1))))
+		must(t, m.ship(m.shipper(b, 1), m.checkpoint("", sampleChanges(5, 1))))
 		return b, m
 	}
-	ship := func(b *bucket, m *machine) error { return m.ship(m.shipper(b, 1), m.checkpoint("", some(5, 2))) }
+	ship := func(b *bucket, m *machine) error {
+		return m.ship(m.shipper(b, 1), m.checkpoint("", sampleChanges(5, 2)))
+	}
 
 	b := newBucket()
 	b.replace(t, "holiday.jpg", []byte("x"))
-	if err := ship(b, newMachine(t)); !errors.Is(err, remote.ErrForeign) || !strings.Contains(err.Error(), "holiday.jpg") || !remote.IsPermanent(err) {
+	if err := ship(b, newMachine(t)); !errors.Is(err, remote.ErrNotCheckpointStorage) || !strings.Contains(err.Error(), "holiday.jpg") || !remote.IsPermanent(err) {
 		t.Errorf("uploading to a bucket with unrelated objects: %v", err)
 	}
-	if _, _, err := restored(t, b, "", nil); !errors.Is(err, remote.ErrForeign) {
+	if _, _, err := restoreMachine(t, b, "", nil); !errors.Is(err, remote.ErrNotCheckpointStorage) {
 		t.Errorf("restoring from a bucket with unrelated objects: %v", err)
 	}
 
@@ -364,26 +366,26 @@ func TestRejectedCheckpointStorage(t *testing.T) {
 	b, m := full()
 	newer := []byte("{\n \"format\": 2,\n \"id\": \"x\"\n}\n")
 	b.replace(t, "MILLRACE", append(newer, sum(newer)+"\n"...))
-	if err := ship(b, m); !errors.Is(err, checkpoint.ErrNewer) || !remote.IsPermanent(err) {
+	if err := ship(b, m); !errors.Is(err, checkpoint.ErrNewerVersion) || !remote.IsPermanent(err) {
 		t.Errorf("a newer version's bucket: %v", err)
 	}
-	if _, _, err := restored(t, b, "", nil); !errors.Is(err, checkpoint.ErrNewer) {
+	if _, _, err := restoreMachine(t, b, "", nil); !errors.Is(err, checkpoint.ErrNewerVersion) {
 		t.Errorf("from a newer version's bucket: %v", err)
 	}
 
 	b, _ = full()
 	name := b.names(t, "checkpoints/")[0]
 	b.replace(t, name, append(slices.Clip(newer), sum(newer)+"\n"...))
-	if _, _, err := restored(t, b, "", nil); !errors.Is(err, checkpoint.ErrNewer) {
+	if _, _, err := restoreMachine(t, b, "", nil); !errors.Is(err, checkpoint.ErrNewerVersion) {
 		t.Errorf("from a newer version's checkpoint: %v", err)
 	}
 
-	if _, _, err := restored(t, newBucket(), "", nil); err == nil || !strings.Contains(err.Error(), "the prefix is empty") {
+	if _, _, err := restoreMachine(t, newBucket(), "", nil); err == nil || !strings.Contains(err.Error(), "the prefix is empty") {
 		t.Errorf("from an empty bucket: %v", err)
 	}
 	b, _ = full()
 	_, err := remote.FindCheckpoint(context.Background(), b, "mem://b", "", keyGroups/2, nil, quiet)
-	if !errors.Is(err, checkpoint.ErrKeyGroups) {
+	if !errors.Is(err, checkpoint.ErrKeyGroupCountChanged) {
 		t.Errorf("a different number of key groups: %v", err)
 	}
 }
@@ -392,10 +394,10 @@ func TestRejectedCheckpointStorage(t *testing.T) {
 func TestLostOutputRecordIsUploaded(t *testing.T) {
 	b, m := newBucket(), newMachine(t)
 	defer m.close()
-	id := m.checkpoint("", some(1, 1))
+	id := m.checkpoint("", sampleChanges(1, 1))
 	must(t, m.store.RecordLostSinkOutput(id, "out"))
 	must(t, m.ship(m.shipper(b, 2), id))
-	r, _, err := restored(t, b, "", nil)
+	r, _, err := restoreMachine(t, b, "", nil)
 	must(t, err)
 	defer r.close()
 	if lost := r.store.SinksWithLostOutput(); !slices.Equal(lost, []string{"out"}) {

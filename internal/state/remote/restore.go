@@ -20,8 +20,8 @@ import (
 // A Checkpoint is an uploaded checkpoint that was intact when it was found.
 type Checkpoint struct {
 	bucketPrefix
-	list *fileList
-	name string
+	fileList *fileList
+	name     string
 	// Manifest is the manifest of the checkpoint.
 	Manifest *checkpoint.Manifest
 	// SinksCommitted is set if the sinks had committed the checkpoint's output; see [checkpoint.Inspection].
@@ -94,11 +94,11 @@ func (p bucketPrefix) newestIntactCheckpoint(ctx context.Context, names []string
 		if err == nil {
 			var s *Checkpoint
 			s, err = p.openCheckpoint(ctx, name, sizes)
-			if err == nil && s.list.ID != id {
+			if err == nil && s.fileList.ID != id {
 				err = corruptionError{errors.New("the checkpoint was copied here from another state directory")}
 			}
 			if err == nil && s.Manifest.KeyGroups != keyGroups {
-				return nil, nil, fmt.Errorf("checkpoint %d: %w: the state has %d, but the pipeline requests %d", s.Manifest.ID, checkpoint.ErrKeyGroups, s.Manifest.KeyGroups, keyGroups)
+				return nil, nil, fmt.Errorf("checkpoint %d: %w: the state has %d, but the pipeline requests %d", s.Manifest.ID, checkpoint.ErrKeyGroupCountChanged, s.Manifest.KeyGroups, keyGroups)
 			}
 			if err == nil {
 				return s, nil, nil
@@ -133,7 +133,7 @@ func (p bucketPrefix) openCheckpoint(ctx context.Context, name string, sizes map
 	if err := l.checkComplete(sizes); err != nil {
 		return nil, err
 	}
-	s := &Checkpoint{bucketPrefix: p, list: l, name: name, SinksCommitted: l.Committed}
+	s := &Checkpoint{bucketPrefix: p, fileList: l, name: name, SinksCommitted: l.Committed}
 	r, err := s.openFile(ctx, checkpoint.ManifestName)
 	if err != nil {
 		return nil, err
@@ -144,21 +144,21 @@ func (p bucketPrefix) openCheckpoint(ctx context.Context, name string, sizes map
 	}
 	s.Manifest, err = checkpoint.Decode(b)
 	switch {
-	case errors.Is(err, checkpoint.ErrNewer):
+	case errors.Is(err, checkpoint.ErrNewerVersion):
 		return nil, fmt.Errorf("%s: %w; run the newer version", name, err)
-	case errors.Is(err, checkpoint.ErrOlder):
+	case errors.Is(err, checkpoint.ErrUnsupportedOldVersion):
 		return nil, fmt.Errorf("%s: %w", name, err)
 	case err != nil:
 		return nil, corruptionError{err}
 	case s.Manifest.ID != l.Checkpoint || s.Manifest.Savepoint != l.Savepoint:
-		return nil, corruptionError{fmt.Errorf("the manifest belongs to checkpoint %s", checkpoint.DirOf(s.Manifest))}
+		return nil, corruptionError{fmt.Errorf("the manifest belongs to checkpoint %s", checkpoint.DirName(s.Manifest))}
 	}
 	return s, nil
 }
 
 // openFile opens one of the checkpoint's files. Reading it ends in an error if it is corrupt.
 func (s *Checkpoint) openFile(ctx context.Context, name string) (io.ReadCloser, error) {
-	for _, f := range s.list.Files {
+	for _, f := range s.fileList.Files {
 		if f.Name != name {
 			continue
 		}
@@ -189,7 +189,7 @@ func (s *Checkpoint) Name() string { return s.name }
 // [IsCorrupt] reports whether an error means that the checkpoint is corrupt.
 func (s *Checkpoint) CopyTo(ctx context.Context, fs vfs.FS, dir string, notes map[string][]byte) error {
 	open := func(name string) (io.ReadCloser, error) { return s.openFile(ctx, name) }
-	from := checkpoint.Transfer{Manifest: s.Manifest, SinksCommitted: s.SinksCommitted, SinksLost: s.list.Lost, Notes: notes, Open: open}
+	from := checkpoint.Transfer{Manifest: s.Manifest, SinksCommitted: s.SinksCommitted, SinksLost: s.fileList.Lost, Notes: notes, Open: open}
 	err := from.CopyTo(fs, dir)
 	if err != nil {
 		return fmt.Errorf("%s: %s: %w", s.url, s.name, err)

@@ -23,7 +23,7 @@ func (s *Uploader) deleteUnretained(ctx context.Context, uploaded *fileList) (cl
 	}
 	if err := uploaded.checkComplete(sizes); err != nil {
 		// A user or a bucket lifecycle rule has deleted objects. The next Upload uploads them again.
-		s.objects = map[string]string{}
+		s.objectNamesByChecksum = map[string]string{}
 		return nil, err
 	}
 	claims, cleanupErr := s.supersededClaims(ctx)
@@ -41,9 +41,9 @@ func (s *Uploader) deleteUnretained(ctx context.Context, uploaded *fileList) (cl
 			named[f.Object] = true
 		}
 	}
-	s.objects = map[string]string{}
+	s.objectNamesByChecksum = map[string]string{}
 	for _, f := range uploaded.Files {
-		s.objects[f.Sum] = f.Object
+		s.objectNamesByChecksum[f.Sum] = f.Object
 	}
 	var gone []string
 	for name := range sizes {
@@ -56,7 +56,7 @@ func (s *Uploader) deleteUnretained(ctx context.Context, uploaded *fileList) (cl
 
 // partitionByRetention reads the checkpoints' file lists. It returns those to keep and the names of those to delete.
 func (s *Uploader) partitionByRetention(ctx context.Context, names []string, uploaded *fileList) (kept []*fileList, old []string, err error) {
-	room := s.o.Retain
+	room := s.opts.Retain
 	for _, name := range names {
 		l := uploaded
 		if name != uploaded.name() {
@@ -93,7 +93,7 @@ func (s *Uploader) supersededClaims(ctx context.Context) (names []string, err er
 		if err != nil {
 			return nil, err
 		}
-		if m := claimPattern.FindStringSubmatch(o.Name); m != nil && parseNumber(m[1]) < s.claim {
+		if m := claimPattern.FindStringSubmatch(o.Name); m != nil && parseNumber(m[1]) < s.claimNumber {
 			names = append(names, o.Name)
 		}
 	}

@@ -20,8 +20,8 @@ import (
 )
 
 var (
-	// ErrForeign indicates that the prefix contains unrelated objects.
-	ErrForeign = errors.New("the prefix is not Millrace checkpoint storage")
+	// ErrNotCheckpointStorage indicates that the prefix contains unrelated objects.
+	ErrNotCheckpointStorage = errors.New("the prefix is not Millrace checkpoint storage")
 	// ErrOtherStateDirectory indicates that the prefix holds the checkpoints of another state directory.
 	ErrOtherStateDirectory = errors.New("the prefix holds the checkpoints of another state directory")
 	// ErrFenced indicates that another process has taken over the prefix.
@@ -30,7 +30,7 @@ var (
 
 // IsPermanent reports whether err is permanent, so that retrying is pointless.
 func IsPermanent(err error) bool {
-	for _, refused := range []error{ErrForeign, ErrOtherStateDirectory, ErrFenced, checkpoint.ErrNewer, objectstore.ErrUnknown} {
+	for _, refused := range []error{ErrNotCheckpointStorage, ErrOtherStateDirectory, ErrFenced, checkpoint.ErrNewerVersion, objectstore.ErrUnknown} {
 		if errors.Is(err, refused) {
 			return true
 		}
@@ -71,14 +71,14 @@ type Options struct {
 // use.
 type Uploader struct {
 	bucketPrefix
-	o     Options
-	id    string
-	token string
-	claim uint64 // number of this uploader's ownership claim (fencing token); 0 if it has none
-	// objects maps checksums to object names, for the files of the newest checkpoint and those uploaded since.
-	objects map[string]string
-	sums    map[uint64]string // checksums by table identity
-	fenced  error
+	opts        Options
+	sequenceID  string
+	claimToken  string
+	claimNumber uint64 // number of this uploader's ownership claim (fencing token); 0 if it has none
+	// objectNamesByChecksum maps checksums to object names, for the files of the newest checkpoint and those uploaded since.
+	objectNamesByChecksum map[string]string
+	checksumsByTableID    map[uint64]string // checksums by table identity
+	fencedErr             error
 }
 
 // NewUploader returns an Uploader for a bucket, which it does not close.
@@ -86,7 +86,7 @@ func NewUploader(b objectstore.Bucket, url string, o Options) *Uploader {
 	if o.Retain <= 0 {
 		o.Retain = 2
 	}
-	return &Uploader{bucketPrefix: bucketPrefix{b, url}, o: o, token: rand.Text(), sums: map[uint64]string{}}
+	return &Uploader{bucketPrefix: bucketPrefix{b, url}, opts: o, claimToken: rand.Text(), checksumsByTableID: map[uint64]string{}}
 }
 
 // Claim makes a state directory the owner of the remote prefix, unless another state directory owns the prefix. The
@@ -97,10 +97,10 @@ func (s *Uploader) Claim(ctx context.Context, notes Notes) error {
 }
 
 func (s *Uploader) claimForStateDirectory(ctx context.Context, notes Notes) error {
-	if s.fenced != nil {
-		return s.fenced
+	if s.fencedErr != nil {
+		return s.fencedErr
 	}
-	if s.claim > 0 {
+	if s.claimNumber > 0 {
 		return nil
 	}
 	own, err := readClaimRecord(notes)
@@ -116,10 +116,10 @@ func (s *Uploader) claimForStateDirectory(ctx context.Context, notes Notes) erro
 		if own.ID == "" {
 			own = claimRecord{ID: rand.Text()}
 		}
-		if err := own.write(notes, s.token); err != nil {
+		if err := own.write(notes, s.claimToken); err != nil {
 			return err
 		}
-		if err := s.createWithChecksum(ctx, identityName, sequenceIdentity{format, own.ID}); err != nil && !errors.Is(err, fs.ErrExist) {
+		if err := s.createWithChecksum(ctx, identityObjectName, sequenceIdentity{metadataFormatVersion, own.ID}); err != nil && !errors.Is(err, fs.ErrExist) {
 			return err
 		}
 		if id, err = s.readSequenceID(ctx); err != nil {
@@ -134,13 +134,13 @@ func (s *Uploader) claimForStateDirectory(ctx context.Context, notes Notes) erro
 		return err
 	}
 	if holder != nil && !slices.Contains(own.Tokens, holder.Token) {
-		s.fenced = fencedError(holder)
-		return s.fenced
+		s.fencedErr = fencedError(holder)
+		return s.fencedErr
 	}
 	if holder != nil {
 		own.Tokens = []string{holder.Token}
 	}
-	if err := own.write(notes, s.token); err != nil {
+	if err := own.write(notes, s.claimToken); err != nil {
 		return err
 	}
 	return s.acquireClaim(ctx, id, highest, holder)
@@ -166,7 +166,7 @@ func (s *Uploader) TakeOver(ctx context.Context) (name string, content []byte, e
 	if err != nil {
 		return "", nil, s.wrapError("taking over the prefix", err)
 	}
-	content, err = json.Marshal(claimRecord{s.id, []string{s.token}})
+	content, err = json.Marshal(claimRecord{s.sequenceID, []string{s.claimToken}})
 	return NoteName, content, err
 }
 
@@ -174,7 +174,7 @@ func (s *Uploader) TakeOver(ctx context.Context) (name string, content []byte, e
 // holds the highest-numbered claim.
 func (s *Uploader) acquireClaim(ctx context.Context, id string, highest uint64, holder *ownershipClaim) error {
 	n := highest
-	if holder == nil || holder.Token != s.token {
+	if holder == nil || holder.Token != s.claimToken {
 		var err error
 		if n, err = s.createClaim(ctx, highest); err != nil {
 			return err
@@ -184,7 +184,7 @@ func (s *Uploader) acquireClaim(ctx context.Context, id string, highest uint64, 
 	if err != nil {
 		return err
 	}
-	s.id, s.claim, s.objects = id, n, objects
+	s.sequenceID, s.claimNumber, s.objectNamesByChecksum = id, n, objects
 	return nil
 }
 
@@ -197,7 +197,7 @@ func (s *Uploader) createClaim(ctx context.Context, highest uint64) (n uint64, e
 		highest = max(highest, parseNumber(checkpointPattern.FindStringSubmatch(names[0])[1]))
 	}
 	n = highest + 1
-	err = s.createWithChecksum(ctx, claimName(n), ownershipClaim{format, s.token, s.o.By, s.o.Now()})
+	err = s.createWithChecksum(ctx, claimName(n), ownershipClaim{metadataFormatVersion, s.claimToken, s.opts.By, s.opts.Now()})
 	if !errors.Is(err, fs.ErrExist) {
 		return n, err
 	}
@@ -207,7 +207,7 @@ func (s *Uploader) createClaim(ctx context.Context, highest uint64) (n uint64, e
 	if err := s.readVerified(ctx, claimName(n), &existing); err != nil {
 		return 0, fmt.Errorf("the claim already exists and cannot be read: %w", err)
 	}
-	if existing.Token != s.token {
+	if existing.Token != s.claimToken {
 		return 0, errors.New("another process claimed the prefix at the same time")
 	}
 	return n, nil
@@ -259,7 +259,7 @@ func (s *Uploader) uploadCheckpoint(ctx context.Context, k *checkpoint.PinnedChe
 	}
 	m := k.Manifest
 	l := &fileList{
-		Format: format, ID: s.id, Claim: s.claim, Checkpoint: m.ID, Savepoint: m.Savepoint,
+		Format: metadataFormatVersion, ID: s.sequenceID, Claim: s.claimNumber, Checkpoint: m.ID, Savepoint: m.Savepoint,
 		Created: m.Created, Finished: m.Finished, Committed: committed, Lost: k.SinksLost,
 	}
 	sums := map[uint64]string{}
@@ -268,7 +268,7 @@ func (s *Uploader) uploadCheckpoint(ctx context.Context, k *checkpoint.PinnedChe
 		if err != nil {
 			return nil, err
 		}
-		if s.objects[sum] == "" {
+		if s.objectNamesByChecksum[sum] == "" {
 			if err := s.uploadFile(ctx, k, f, sum); err != nil {
 				return nil, err
 			}
@@ -276,7 +276,7 @@ func (s *Uploader) uploadCheckpoint(ctx context.Context, k *checkpoint.PinnedChe
 		if f.Identity > 0 {
 			sums[f.Identity] = sum
 		}
-		l.Files = append(l.Files, listedFile{f.Name, f.Size, sum, s.objects[sum]})
+		l.Files = append(l.Files, listedFile{f.Name, f.Size, sum, s.objectNamesByChecksum[sum]})
 	}
 	if err := s.putWithChecksum(ctx, l.name(), l); err != nil {
 		return nil, err
@@ -284,13 +284,13 @@ func (s *Uploader) uploadCheckpoint(ctx context.Context, k *checkpoint.PinnedChe
 	if err := s.checkOwnership(ctx); err != nil {
 		return nil, err
 	}
-	s.sums = sums // drop the checksums of obsolete tables
+	s.checksumsByTableID = sums // drop the checksums of obsolete tables
 	return s.deleteUnretained(ctx, l)
 }
 
 // fileChecksum returns a file's checksum. If it is not cached, it verifies and reads the file.
 func (s *Uploader) fileChecksum(k *checkpoint.PinnedCheckpoint, f checkpoint.PinnedFile) (string, error) {
-	if sum, ok := s.sums[f.Identity]; ok && f.Identity > 0 {
+	if sum, ok := s.checksumsByTableID[f.Identity]; ok && f.Identity > 0 {
 		return sum, nil
 	}
 	if err := k.Verify(f.Name); err != nil {
@@ -307,7 +307,7 @@ func (s *Uploader) fileChecksum(k *checkpoint.PinnedCheckpoint, f checkpoint.Pin
 	}
 	sum := hex.EncodeToString(h.Sum(nil))
 	if f.Identity > 0 {
-		s.sums[f.Identity] = sum
+		s.checksumsByTableID[f.Identity] = sum
 	}
 	return sum, nil
 }
@@ -318,7 +318,7 @@ func (s *Uploader) uploadFile(ctx context.Context, k *checkpoint.PinnedCheckpoin
 		return err
 	}
 	defer r.Close()
-	name := objectName(s.claim, sum)
+	name := objectName(s.claimNumber, sum)
 	err = s.Put(ctx, name, newVerifyingReader(r, f.Name, f.Size, sum))
 	switch {
 	case IsCorrupt(err): // the file changed after its checksum was computed
@@ -326,28 +326,28 @@ func (s *Uploader) uploadFile(ctx context.Context, k *checkpoint.PinnedCheckpoin
 	case err != nil:
 		return fmt.Errorf("file %s: %w", f.Name, err)
 	}
-	s.objects[sum] = name
+	s.objectNamesByChecksum[sum] = name
 	return nil
 }
 
 // checkOwnership returns an error unless this Uploader still owns the prefix, that is, holds its highest-numbered
 // claim.
 func (s *Uploader) checkOwnership(ctx context.Context) error {
-	if s.fenced != nil {
-		return s.fenced
+	if s.fencedErr != nil {
+		return s.fencedErr
 	}
-	if s.claim == 0 {
+	if s.claimNumber == 0 {
 		return errors.New("the prefix has not been claimed")
 	}
 	highest, holder, err := s.highestClaim(ctx)
 	switch {
 	case err != nil:
 		return err
-	case holder != nil && highest >= s.claim && holder.Token != s.token:
-		s.fenced = fencedError(holder)
-		return s.fenced
-	case holder == nil || highest < s.claim:
-		s.claim = 0
+	case holder != nil && highest >= s.claimNumber && holder.Token != s.claimToken:
+		s.fencedErr = fencedError(holder)
+		return s.fencedErr
+	case holder == nil || highest < s.claimNumber:
+		s.claimNumber = 0
 		return errors.New("the claim on the prefix was deleted externally; claiming it again")
 	}
 	return nil
@@ -358,8 +358,8 @@ func fencedError(c *ownershipClaim) error {
 		ErrFenced, c.By, c.At.UTC().Format(time.RFC3339))
 }
 
-// Claimed reports whether Upload may be called.
-func (s *Uploader) Claimed() bool { return s.claim > 0 && s.fenced == nil }
+// HoldsClaim reports whether Upload may be called.
+func (s *Uploader) HoldsClaim() bool { return s.claimNumber > 0 && s.fencedErr == nil }
 
 func (s *Uploader) wrapError(doing string, err error) error {
 	if err == nil {
@@ -394,9 +394,9 @@ func (n claimRecord) write(notes Notes, token string) error {
 // A verifyingReader returns an error unless its content has the expected size and checksum.
 type verifyingReader struct {
 	io.Reader
-	hash       hash.Hash
-	name, want string
-	left       int64
+	hash               hash.Hash
+	name, wantChecksum string
+	remainingBytes     int64
 }
 
 func newVerifyingReader(r io.Reader, name string, size int64, sum string) io.Reader {
@@ -406,8 +406,8 @@ func newVerifyingReader(r io.Reader, name string, size int64, sum string) io.Rea
 func (r *verifyingReader) Read(p []byte) (int, error) {
 	n, err := r.Reader.Read(p)
 	r.hash.Write(p[:n])
-	r.left -= int64(n)
-	if r.left < 0 || err == io.EOF && (r.left > 0 || hex.EncodeToString(r.hash.Sum(nil)) != r.want) {
+	r.remainingBytes -= int64(n)
+	if r.remainingBytes < 0 || err == io.EOF && (r.remainingBytes > 0 || hex.EncodeToString(r.hash.Sum(nil)) != r.wantChecksum) {
 		return n, corruptionError{fmt.Errorf("file %s is corrupt: checksum mismatch", r.name)}
 	}
 	return n, err

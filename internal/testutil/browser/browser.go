@@ -20,14 +20,14 @@ const timeout = time.Minute
 
 // A Browser is a Chromium process with one tab.
 type Browser struct {
-	t         testing.TB
-	commands  *os.File
-	pipe      *os.File
-	responses *bufio.Reader
-	id        int
-	session   string
-	loaded    bool
-	errors    []string
+	t             testing.TB
+	commandPipe   *os.File
+	responsePipe  *os.File
+	responses     *bufio.Reader
+	lastCommandID int
+	session       string
+	pageLoaded    bool
+	errors        []string
 }
 
 // Open starts Chromium and stops it when the test ends. It skips the test unless MILLRACE_BROWSER is set and
@@ -58,7 +58,7 @@ func Open(t testing.TB) *Browser {
 		answers.Close()
 		os.RemoveAll(profile)
 	})
-	b := &Browser{t: t, commands: commands, pipe: answers, responses: bufio.NewReader(answers)}
+	b := &Browser{t: t, commandPipe: commands, responsePipe: answers, responses: bufio.NewReader(answers)}
 	var tab struct{ TargetID, SessionID string }
 	b.Call("Target.createTarget", jsonObject{"url": "about:blank"}, &tab)
 	b.Call("Target.attachToTarget", jsonObject{"targetId": tab.TargetID, "flatten": true}, &tab)
@@ -105,18 +105,18 @@ type devToolsMessage struct {
 // Call sends a DevTools protocol command. If result is not nil, Call decodes the response into it.
 func (b *Browser) Call(method string, params map[string]any, result any) {
 	b.t.Helper()
-	b.id++
+	b.lastCommandID++
 	command, err := json.Marshal(struct {
 		ID      int        `json:"id"`
 		Method  string     `json:"method"`
 		Params  jsonObject `json:"params,omitempty"`
 		Session string     `json:"sessionId,omitempty"`
-	}{b.id, method, params, b.session})
+	}{b.lastCommandID, method, params, b.session})
 	must(b.t, err)
-	_, err = b.commands.Write(append(command, 0))
+	_, err = b.commandPipe.Write(append(command, 0))
 	must(b.t, err)
 	m := b.readMessage()
-	for m.ID != b.id {
+	for m.ID != b.lastCommandID {
 		m = b.readMessage()
 	}
 	if m.Error != nil {
@@ -130,7 +130,7 @@ func (b *Browser) Call(method string, params map[string]any, result any) {
 // readMessage reads a message, recording page load and error events.
 func (b *Browser) readMessage() (m devToolsMessage) {
 	b.t.Helper()
-	b.pipe.SetReadDeadline(time.Now().Add(timeout))
+	b.responsePipe.SetReadDeadline(time.Now().Add(timeout))
 	data, err := b.responses.ReadBytes(0)
 	must(b.t, err)
 	must(b.t, json.Unmarshal(data[:len(data)-1], &m))
@@ -141,7 +141,7 @@ func (b *Browser) readMessage() (m devToolsMessage) {
 	json.Unmarshal(m.Params, &event) // other events have different shapes
 	switch {
 	case m.Method == "Page.loadEventFired":
-		b.loaded = true
+		b.pageLoaded = true
 	case m.Method == "Runtime.exceptionThrown",
 		m.Method == "Runtime.consoleAPICalled" && event.Type == "error",
 		m.Method == "Log.entryAdded" && event.Entry.Level == "error":
@@ -153,13 +153,13 @@ func (b *Browser) readMessage() (m devToolsMessage) {
 // Navigate loads a page.
 func (b *Browser) Navigate(url string) {
 	b.t.Helper()
-	b.loaded = false
+	b.pageLoaded = false
 	var result struct{ ErrorText string }
 	b.Call("Page.navigate", jsonObject{"url": url}, &result)
 	if result.ErrorText != "" {
 		b.t.Fatalf("browser: %s: %s", url, result.ErrorText)
 	}
-	for !b.loaded {
+	for !b.pageLoaded {
 		b.readMessage()
 	}
 }

@@ -13,8 +13,8 @@ import (
 	"time"
 )
 
-// Authority returns a self-signed certificate authority that is valid for a year.
-func Authority() ([]byte, error) {
+// NewCA returns a self-signed certificate authority that is valid for a year.
+func NewCA() ([]byte, error) {
 	return createCertificate(&x509.Certificate{
 		Subject: pkix.Name{CommonName: "test authority"}, NotAfter: time.Now().AddDate(1, 0, 0),
 		IsCA: true, BasicConstraintsValid: true, KeyUsage: x509.KeyUsageCertSign,

@@ -31,7 +31,7 @@ func (w *World) BuildPipeline(p *model.Pipeline, idleAfter time.Duration) {
 
 	spent := state.NewValue[int64]("spent")
 	known := transforms.DoKeyed(checked, []state.Cell{spent}, func(_ context.Context, e *transforms.Keyed[string, Order], out transforms.Output[Order]) error {
-		w.sleepIfFaultActive(HotKey, w.every/Partitions*8/10)
+		w.sleepIfFaultActive(HotKey, w.orderInterval/Partitions*8/10)
 		spent.Set(e, spent.Get(e)+e.Value.Cents)
 		out.Emit(e.Value)
 		return nil
@@ -59,38 +59,38 @@ func (topic) Splits(context.Context, int) (list []source.Split, err error) {
 
 func (t topic) Open(_ context.Context, s source.Split) (source.Reader[Order], error) {
 	r := &partition{World: t.World, id: s.ID}
-	_, err := fmt.Sscanf(s.ID+" "+string(s.Position), "orders-%d %d", &r.number, &r.next)
+	_, err := fmt.Sscanf(s.ID+" "+string(s.Position), "orders-%d %d", &r.number, &r.nextOffset)
 	return r, err
 }
 
 type partition struct {
 	*World
-	id                string
-	number, next, end int
+	id                            string
+	number, nextOffset, endOffset int
 }
 
 func (r *partition) Read(_ context.Context, limit int, emit func(*Order, model.Timestamp)) (source.Status, error) {
 	r.mu.Lock()
 	r.produceDueOrders()
-	log := r.log[r.number]
+	log := r.ordersByPartition[r.number]
 	r.mu.Unlock()
-	for r.end = len(log); r.next < r.end && limit > 0; limit-- {
-		o := log[r.next]
+	for r.endOffset = len(log); r.nextOffset < r.endOffset && limit > 0; limit-- {
+		o := log[r.nextOffset]
 		emit(&o, model.NoTimestamp)
-		r.next++
+		r.nextOffset++
 	}
-	if r.next < r.end {
+	if r.nextOffset < r.endOffset {
 		return source.Status{}, nil
 	}
 	return source.Status{ResumeAfter: 200 * time.Millisecond}, nil
 }
 
 func (r *partition) Position() source.Split {
-	return source.Split{ID: r.id, Position: strconv.AppendInt(nil, int64(r.next), 10)}
+	return source.Split{ID: r.id, Position: strconv.AppendInt(nil, int64(r.nextOffset), 10)}
 }
 
 func (r *partition) Progress() source.Progress {
-	return source.Progress{Done: int64(r.next), Total: int64(max(r.next, r.end))}
+	return source.Progress{Done: int64(r.nextOffset), Total: int64(max(r.nextOffset, r.endOffset))}
 }
 
 func (*partition) Watermark() model.Timestamp { return model.MinTimestamp }
@@ -119,10 +119,10 @@ func (l ledger) Commit(ctx context.Context, prepared []sink.Committable) error {
 		if err := json.Unmarshal(p.Data, &b); err != nil {
 			return err
 		}
-		if !l.batches[b.Name] {
-			l.batches[b.Name] = true
+		if !l.committedBatches[b.Name] {
+			l.committedBatches[b.Name] = true
 			for _, id := range b.Orders {
-				l.committed[id]++
+				l.commitCounts[id]++
 			}
 		}
 	}
@@ -133,21 +133,21 @@ func (ledger) Abort(context.Context, []sink.Committable) error { return nil }
 
 type ledgerWriter struct {
 	*World
-	written []int64
+	writtenOrderIDs []int64
 }
 
 func (w *ledgerWriter) Write(_ context.Context, o *Order, _ *model.Meta) error {
-	w.sleepIfFaultActive(SlowSink, 2*w.every)
-	w.written = append(w.written, o.ID)
+	w.sleepIfFaultActive(SlowSink, 2*w.orderInterval)
+	w.writtenOrderIDs = append(w.writtenOrderIDs, o.ID)
 	return nil
 }
 
 func (w *ledgerWriter) Prepare(context.Context) ([]byte, error) {
-	if w.written == nil {
+	if w.writtenOrderIDs == nil {
 		return nil, nil
 	}
-	b := batch{rand.Text(), w.written}
-	w.written = nil
+	b := batch{rand.Text(), w.writtenOrderIDs}
+	w.writtenOrderIDs = nil
 	return json.Marshal(b)
 }
 

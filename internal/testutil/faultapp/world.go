@@ -41,24 +41,24 @@ type Order struct {
 
 // A World simulates the pipeline's external systems. It outlives individual jobs and is safe for concurrent use.
 type World struct {
-	every time.Duration // interval between orders in a partition
+	orderInterval time.Duration // interval between orders in a partition
 
-	mu            sync.Mutex
-	fault         Fault
-	changed       chan struct{} // closed when the fault changes
-	producedUntil time.Time     // orders have been generated up to this time
-	orders        int64
-	poisoned      bool
-	log           [Partitions][]Order
-	committed     map[int64]int // commit count by order ID
-	batches       map[string]bool
+	mu                   sync.Mutex
+	fault                Fault
+	faultChanged         chan struct{} // closed when the fault changes
+	producedUntil        time.Time     // orders have been generated up to this time
+	orderCount           int64
+	poisonRecordProduced bool
+	ordersByPartition    [Partitions][]Order
+	commitCounts         map[int64]int // commit count by order ID
+	committedBatches     map[string]bool
 }
 
 // NewWorld returns a World whose topic receives perSecond orders per second, starting now.
 func NewWorld(perSecond int) *World {
 	return &World{
-		every: Partitions * time.Second / time.Duration(perSecond), changed: make(chan struct{}), producedUntil: time.Now(),
-		committed: map[int64]int{}, batches: map[string]bool{},
+		orderInterval: Partitions * time.Second / time.Duration(perSecond), faultChanged: make(chan struct{}), producedUntil: time.Now(),
+		commitCounts: map[int64]int{}, committedBatches: map[string]bool{},
 	}
 }
 
@@ -67,16 +67,16 @@ func (w *World) Set(t Fault) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.produceDueOrders()
-	w.fault, w.poisoned = t, false
-	close(w.changed)
-	w.changed = make(chan struct{})
+	w.fault, w.poisonRecordProduced = t, false
+	close(w.faultChanged)
+	w.faultChanged = make(chan struct{})
 }
 
 // isActive reports whether t is the active fault, and returns a channel that is closed when the fault changes.
 func (w *World) isActive(t Fault) (bool, <-chan struct{}) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return w.fault == t, w.changed
+	return w.fault == t, w.faultChanged
 }
 
 // blockWhileFaultActive blocks while t is the active fault.
@@ -105,23 +105,23 @@ var shops = []string{"berlin", "lisbon", "oslo", "paris", "rome"}
 
 // produceDueOrders appends to the topic the orders that the configured rate has produced since the last call.
 func (w *World) produceDueOrders() {
-	for now := time.Now(); !w.producedUntil.Add(w.every).After(now); {
-		w.producedUntil = w.producedUntil.Add(w.every)
-		for p := range w.log {
+	for now := time.Now(); !w.producedUntil.Add(w.orderInterval).After(now); {
+		w.producedUntil = w.producedUntil.Add(w.orderInterval)
+		for p := range w.ordersByPartition {
 			if w.fault == QuietTopic || w.fault == SilentPartition && p == Partitions-1 {
 				continue
 			}
-			w.orders++
-			o := Order{ID: w.orders, Shop: shops[w.orders%5], Customer: fmt.Sprint("c", w.orders*7%1009), Cents: 100 + w.orders%900, At: w.producedUntil}
+			w.orderCount++
+			o := Order{ID: w.orderCount, Shop: shops[w.orderCount%5], Customer: fmt.Sprint("c", w.orderCount*7%1009), Cents: 100 + w.orderCount%900, At: w.producedUntil}
 			switch {
 			case w.fault == LateFlood && o.ID%5 == 0:
 				o.At = o.At.Add(-10 * time.Minute)
 			case w.fault == HotKey && o.ID%10 != 0:
 				o.Customer = "crawler"
-			case w.fault == PoisonRecord && !w.poisoned:
-				o.Cents, w.poisoned = 0, true
+			case w.fault == PoisonRecord && !w.poisonRecordProduced:
+				o.Cents, w.poisonRecordProduced = 0, true
 			}
-			w.log[p] = append(w.log[p], o)
+			w.ordersByPartition[p] = append(w.ordersByPartition[p], o)
 		}
 	}
 }
@@ -131,13 +131,13 @@ func (w *World) produceDueOrders() {
 func (w *World) Check(missing int) error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	for id, times := range w.committed {
+	for id, times := range w.commitCounts {
 		if times != 1 {
 			return fmt.Errorf("order %d was committed %d times", id, times)
 		}
 	}
-	if got := int64(len(w.committed)); got != w.orders-int64(missing) {
-		return fmt.Errorf("%d of %d orders were committed, want %d missing", got, w.orders, missing)
+	if got := int64(len(w.commitCounts)); got != w.orderCount-int64(missing) {
+		return fmt.Errorf("%d of %d orders were committed, want %d missing", got, w.orderCount, missing)
 	}
 	return nil
 }

@@ -22,9 +22,9 @@ func Quick() bool { return testing.Short() || !Enabled() }
 
 // Enabled reports whether thorough mode is enabled, regardless of -short. Call it only from within a test; otherwise
 // go test does not record the environment variable and may reuse a cached quick result.
-func Enabled() bool { return asked() }
+func Enabled() bool { return enabledByEnv() }
 
-var asked = sync.OnceValue(func() bool {
+var enabledByEnv = sync.OnceValue(func() bool {
 	is := os.Getenv("MILLRACE_THOROUGH") != ""
 	flag.Visit(func(f *flag.Flag) {
 		is = is || f.Name == "test.run" || f.Name == "test.bench" || !strings.HasPrefix(f.Name, "test.")

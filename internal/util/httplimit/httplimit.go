@@ -27,7 +27,7 @@ const (
 // limit of [MaxRequests]. With up to four classes, requests cannot occupy all connections, so a new connection can
 // always replace an idle connection. If classify is nil, all requests have the same class.
 func NewServer(h http.Handler, classify func(*http.Request) string) *http.Server {
-	l := &limiter{next: h, classify: classify, conns: map[net.Conn]*conn{}, requests: map[string]int{}}
+	l := &limiter{next: h, classify: classify, conns: map[net.Conn]*conn{}, activeRequestsByClass: map[string]int{}}
 	return &http.Server{
 		Handler:           l,
 		ConnContext:       l.accept,
@@ -44,16 +44,16 @@ type limiter struct {
 	next     http.Handler
 	classify func(*http.Request) string
 
-	mu       sync.Mutex
-	conns    map[net.Conn]*conn
-	idle     list.List // connections (net.Conn) with no request in progress, oldest first
-	requests map[string]int
+	mu                    sync.Mutex
+	conns                 map[net.Conn]*conn
+	idleConns             list.List // connections (net.Conn) with no request in progress, oldest first
+	activeRequestsByClass map[string]int
 }
 
 type conn struct {
 	net.Conn
-	requests int           // requests in progress; HTTP/2 allows several
-	idle     *list.Element // position in limiter.idle; nil while the connection has requests, and after its removal
+	activeRequests  int           // requests in progress; HTTP/2 allows several
+	idleListElement *list.Element // position in limiter.idleListElement; nil while the connection has requests, and after its removal
 }
 
 type connKey struct{}
@@ -62,9 +62,9 @@ func (l *limiter) accept(ctx context.Context, nc net.Conn) context.Context {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	c := &conn{Conn: nc}
-	l.conns[nc], c.idle = c, l.idle.PushBack(nc)
+	l.conns[nc], c.idleListElement = c, l.idleConns.PushBack(nc)
 	if len(l.conns) > MaxConnections {
-		oldest := l.idle.Front().Value.(net.Conn)
+		oldest := l.idleConns.Front().Value.(net.Conn)
 		l.remove(oldest)
 		if t, ok := oldest.(*tls.Conn); ok { // tls.Conn.Close writes to the peer, which may block
 			oldest = t.NetConn()
@@ -90,9 +90,9 @@ func (l *limiter) remove(nc net.Conn) {
 }
 
 func (l *limiter) removeFromIdleList(c *conn) {
-	if c.idle != nil {
-		l.idle.Remove(c.idle)
-		c.idle = nil
+	if c.idleListElement != nil {
+		l.idleConns.Remove(c.idleListElement)
+		c.idleListElement = nil
 	}
 }
 
@@ -116,11 +116,11 @@ func (l *limiter) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 func (l *limiter) tryBeginRequest(c *conn, class string) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.requests[class] >= MaxRequests {
+	if l.activeRequestsByClass[class] >= MaxRequests {
 		return false
 	}
-	l.requests[class]++
-	c.requests++
+	l.activeRequestsByClass[class]++
+	c.activeRequests++
 	l.removeFromIdleList(c)
 	return true
 }
@@ -128,8 +128,8 @@ func (l *limiter) tryBeginRequest(c *conn, class string) bool {
 func (l *limiter) endRequest(c *conn, class string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.requests[class]--
-	if c.requests--; c.requests == 0 && l.conns[c.Conn] != nil {
-		c.idle = l.idle.PushBack(c.Conn)
+	l.activeRequestsByClass[class]--
+	if c.activeRequests--; c.activeRequests == 0 && l.conns[c.Conn] != nil {
+		c.idleListElement = l.idleConns.PushBack(c.Conn)
 	}
 }

@@ -11,8 +11,8 @@ import (
 
 // A Field is a 64-bit integer field of the structs in a slice.
 type Field struct {
-	sliceType    reflect.Type // the slice type
-	size, offset uintptr
+	sliceType           reflect.Type // the slice type
+	elementSize, offset uintptr
 }
 
 // FieldOf returns the named field of a slice type's elements, or nil if they have no such 64-bit integer field.
@@ -40,7 +40,7 @@ func (f *Field) Copy(dst []uint64, slice reflect.Value, from int) []uint64 {
 	dst = dst[:min(len(dst), slice.Len()-from)]
 	first := slice.UnsafePointer()
 	for i := range dst {
-		dst[i] = *(*uint64)(unsafe.Add(first, uintptr(from+i)*f.size+f.offset))
+		dst[i] = *(*uint64)(unsafe.Add(first, uintptr(from+i)*f.elementSize+f.offset))
 	}
 	return dst
 }

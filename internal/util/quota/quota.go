@@ -12,15 +12,15 @@ import (
 
 // A Share is one process's fraction of the limits of a stage. It is safe for concurrent use.
 type Share struct {
-	mu       sync.Mutex
-	weights  []float64 // by task
-	fraction float64
-	pools    map[string]*Pool
+	mu          sync.Mutex
+	taskWeights []float64 // by task
+	fraction    float64
+	pools       map[string]*Pool
 }
 
 // NewShare returns a share for a stage that has the given number of tasks in all processes.
 func NewShare(tasks int) *Share {
-	s := &Share{weights: make([]float64, tasks), pools: map[string]*Pool{}}
+	s := &Share{taskWeights: make([]float64, tasks), pools: map[string]*Pool{}}
 	s.SetWeight(0, 0)
 	return s
 }
@@ -43,12 +43,12 @@ func ShareFromContext(ctx context.Context) *Share {
 func (s *Share) SetWeight(task int, weight float64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.weights[task] = weight
+	s.taskWeights[task] = weight
 	sum := 0.0
-	for _, w := range s.weights {
+	for _, w := range s.taskWeights {
 		sum += w
 	}
-	s.fraction = min(1, max(sum, 1/float64(len(s.weights)))) // keep at least one task's share, because an idle task may receive input at any time
+	s.fraction = min(1, max(sum, 1/float64(len(s.taskWeights)))) // keep at least one task's share, because an idle task may receive input at any time
 	for _, p := range s.pools {
 		p.admitWaiting()
 	}
@@ -67,17 +67,17 @@ func (s *Share) DesiredBatchSize() (elements int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, p := range s.pools {
-		elements = max(elements, max(1, 2*p.localLimit()/(p.busyTasks+1))*p.batch)
+		elements = max(elements, max(1, 2*p.localLimit()/(p.busyTasks+1))*p.batchSize)
 	}
 	return elements
 }
 
 // A Pool limits the concurrent calls of one transform. It admits callers in the order of their arrival.
 type Pool struct {
-	share           *Share
-	limit, batch    int
-	used, busyTasks int
-	waiting         []chan struct{}
+	share                  *Share
+	globalLimit, batchSize int
+	activeCalls, busyTasks int
+	waiters                []chan struct{}
 }
 
 // Pool returns the pool of the named transform. The limit argument is the transform's maximum number of concurrent
@@ -86,20 +86,20 @@ func (s *Share) Pool(name string, limit, batch int) *Pool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.pools[name] == nil {
-		s.pools[name] = &Pool{share: s, limit: limit, batch: min(batch, 1<<20)}
+		s.pools[name] = &Pool{share: s, globalLimit: limit, batchSize: min(batch, 1<<20)}
 	}
 	return s.pools[name]
 }
 
 func (p *Pool) localLimit() int {
 	const roundingError = 1e-6 // tolerance for rounding in the sum of the weights
-	return max(1, int(float64(p.limit)*p.share.fraction+roundingError))
+	return max(1, int(float64(p.globalLimit)*p.share.fraction+roundingError))
 }
 
 func (p *Pool) admitWaiting() {
-	for ; len(p.waiting) > 0 && p.used < p.localLimit(); p.waiting = p.waiting[1:] {
-		p.used++
-		close(p.waiting[0])
+	for ; len(p.waiters) > 0 && p.activeCalls < p.localLimit(); p.waiters = p.waiters[1:] {
+		p.activeCalls++
+		close(p.waiters[0])
 	}
 }
 
@@ -114,7 +114,7 @@ func (p *Pool) AddBusyTasks(n int) {
 func (p *Pool) Acquire(ctx context.Context) error {
 	mu, admitted := &p.share.mu, make(chan struct{})
 	mu.Lock()
-	p.waiting = append(p.waiting, admitted)
+	p.waiters = append(p.waiters, admitted)
 	p.admitWaiting()
 	mu.Unlock()
 	select {
@@ -124,10 +124,10 @@ func (p *Pool) Acquire(ctx context.Context) error {
 	}
 	mu.Lock()
 	defer mu.Unlock()
-	if i := slices.Index(p.waiting, admitted); i >= 0 {
-		p.waiting = slices.Delete(p.waiting, i, i+1)
+	if i := slices.Index(p.waiters, admitted); i >= 0 {
+		p.waiters = slices.Delete(p.waiters, i, i+1)
 	} else {
-		p.used--
+		p.activeCalls--
 		p.admitWaiting()
 	}
 	return context.Cause(ctx)
@@ -137,6 +137,6 @@ func (p *Pool) Acquire(ctx context.Context) error {
 func (p *Pool) Release() {
 	p.share.mu.Lock()
 	defer p.share.mu.Unlock()
-	p.used--
+	p.activeCalls--
 	p.admitWaiting()
 }

@@ -12,8 +12,8 @@ const (
 	hour                   = 60 * minute
 )
 
-// candidates are the out-of-orderness settings for which late elements are counted.
-var candidates = [...]model.Timestamp{
+// outOfOrdernessCandidates are the out-of-orderness settings for which late elements are counted.
+var outOfOrdernessCandidates = [...]model.Timestamp{
 	second / 100, second / 10, second / 2, second, 2 * second, 5 * second, 10 * second, 20 * second, 30 * second, 45 * second,
 	minute, 2 * minute, 3 * minute, 5 * minute, 10 * minute, 15 * minute, 30 * minute,
 	hour, 2 * hour, 3 * hour, 6 * hour, 12 * hour, 24 * hour, 72 * hour, 168 * hour,
@@ -27,9 +27,9 @@ type DelayHistogram struct {
 	// Elements counts all elements.
 	Elements int64
 
-	late int64
+	lateCount int64
 	// buckets[i] counts the late elements for which candidates[i] is the smallest out-of-orderness that covers their delay.
-	buckets [len(candidates) + 1]int64
+	buckets [len(outOfOrdernessCandidates) + 1]int64
 }
 
 // Add counts an element.
@@ -41,20 +41,20 @@ func (d *DelayHistogram) Add(delay model.Timestamp) {
 
 func (d *DelayHistogram) addLate(delay model.Timestamp) {
 	i := 0
-	for i < len(candidates) && candidates[i] < delay {
+	for i < len(outOfOrdernessCandidates) && outOfOrdernessCandidates[i] < delay {
 		i++
 	}
-	d.late++
+	d.lateCount++
 	d.buckets[i]++
 }
 
 // drainInto adds the counts of d to total, and clears them.
 func (d *DelayHistogram) drainInto(total *DelayHistogram) {
 	total.Elements += d.Elements
-	if d.Elements = 0; d.late == 0 {
+	if d.Elements = 0; d.lateCount == 0 {
 		return
 	}
-	total.late += d.late
+	total.lateCount += d.lateCount
 	for i, n := range d.buckets {
 		total.buckets[i] += n
 	}
@@ -71,12 +71,12 @@ type LateElementCount struct {
 // starts with the configured setting and ends with the setting at which no element is late. Between them are the
 // candidate settings that at least halve the previous entry's count.
 func (b OutOfOrdernessBound) LateElementCounts() []LateElementCount {
-	late := b.Delays.late
+	late := b.Delays.lateCount
 	costs := []LateElementCount{{b.Allowed, late}}
 	if late == 0 {
 		return costs
 	}
-	for i, candidate := range candidates {
+	for i, candidate := range outOfOrdernessCandidates {
 		late -= b.Delays.buckets[i]
 		if late > 0 && 2*late <= costs[len(costs)-1].Late {
 			costs = append(costs, LateElementCount{candidate.Sub(0), late})

@@ -24,7 +24,7 @@ func TestCostsEqualANaiveCount(t *testing.T) {
 				source.Report(SplitLocation{}, seen, &delays)
 			}
 		}
-		costs := source.Bound("", allowed).LateElementCounts()
+		costs := source.OutOfOrdernessStats("", allowed).LateElementCounts()
 		for _, c := range costs {
 			var want int64
 			for _, delay := range all {

@@ -53,10 +53,10 @@ type SplitLocation struct {
 type Source struct {
 	UnitChecker
 
-	mu       sync.Mutex
-	disorder model.Timestamp
-	parts    map[SplitLocation]Range
-	delays   DelayHistogram
+	mu                sync.Mutex
+	maxOutOfOrderness model.Timestamp
+	rangesBySplit     map[SplitLocation]Range
+	delays            DelayHistogram
 }
 
 // maxTrackedSplits bounds the memory of a Source. Each split beyond this limit is treated as a separate input.
@@ -68,12 +68,12 @@ func (s *Source) Report(p SplitLocation, r Range, delays *DelayHistogram) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	delays.drainInto(&s.delays)
-	s.disorder = max(s.disorder, r.Disorder)
-	if _, known := s.parts[p]; known || p != (SplitLocation{}) && len(s.parts) < maxTrackedSplits {
-		if s.parts == nil {
-			s.parts = map[SplitLocation]Range{}
+	s.maxOutOfOrderness = max(s.maxOutOfOrderness, r.Disorder)
+	if _, known := s.rangesBySplit[p]; known || p != (SplitLocation{}) && len(s.rangesBySplit) < maxTrackedSplits {
+		if s.rangesBySplit == nil {
+			s.rangesBySplit = map[SplitLocation]Range{}
 		}
-		s.parts[p] = r
+		s.rangesBySplit[p] = r
 	}
 }
 
@@ -82,19 +82,19 @@ func (s *Source) Report(p SplitLocation, r Range, delays *DelayHistogram) {
 func (s *Source) MaxOutOfOrderness() time.Duration {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	parts := make([]SplitLocation, 0, len(s.parts))
-	for p := range s.parts {
+	parts := make([]SplitLocation, 0, len(s.rangesBySplit))
+	for p := range s.rangesBySplit {
 		parts = append(parts, p)
 	}
 	slices.SortFunc(parts, func(a, b SplitLocation) int {
 		return cmp.Or(cmp.Compare(a.Input, b.Input), cmp.Compare(a.Offset, b.Offset))
 	})
-	disorder, input := s.disorder, EmptyRange()
+	disorder, input := s.maxOutOfOrderness, EmptyRange()
 	for i, p := range parts {
 		if i > 0 && parts[i-1].Input != p.Input {
 			input = EmptyRange()
 		}
-		input = input.followedBy(s.parts[p])
+		input = input.followedBy(s.rangesBySplit[p])
 		disorder = max(disorder, input.Disorder)
 	}
 	return disorder.Sub(0)
@@ -109,8 +109,8 @@ type OutOfOrdernessBound struct {
 	Delays          DelayHistogram
 }
 
-// Bound returns the source's out-of-orderness statistics, given the name and value of the option that limits it.
-func (s *Source) Bound(option string, allowed time.Duration) OutOfOrdernessBound {
+// OutOfOrdernessStats returns the source's out-of-orderness statistics, given the name and value of the option that limits it.
+func (s *Source) OutOfOrdernessStats(option string, allowed time.Duration) OutOfOrdernessBound {
 	s.mu.Lock()
 	delays := s.delays // copy first, so that the result of MaxOutOfOrderness covers all of these delays
 	s.mu.Unlock()

@@ -38,11 +38,11 @@ func Of(t reflect.Type) string {
 // normalizeName normalizes a name from reflect: it shortens import paths in type arguments, removes the numeric
 // suffixes of local types, and spaces the name like gofmt.
 func normalizeName(s string) string {
-	return gofmtSpacing.Replace(localType.ReplaceAllString(importPathPrefix.ReplaceAllString(s, ""), ""))
+	return gofmtSpacing.Replace(localTypeSuffixPattern.ReplaceAllString(importPathPrefix.ReplaceAllString(s, ""), ""))
 }
 
 var (
-	importPathPrefix = regexp.MustCompile(`[^][,*() {};]*/`)
-	localType        = regexp.MustCompile(`·\d+`)
-	gofmtSpacing     = strings.NewReplacer(", ", ", ", ",", ", ", "struct {}", "struct{}", "interface {}", "any", "struct { ", "struct{ ")
+	importPathPrefix       = regexp.MustCompile(`[^][,*() {};]*/`)
+	localTypeSuffixPattern = regexp.MustCompile(`·\d+`)
+	gofmtSpacing           = strings.NewReplacer(", ", ", ", ",", ", ", "struct {}", "struct{}", "interface {}", "any", "struct { ", "struct{ ")
 )

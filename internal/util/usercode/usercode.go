@@ -5,9 +5,9 @@ import "strings"
 
 const modulePath = "github.com/millrace/millrace"
 
-// notLibrary lists the packages of this module that count as user code, so that their construction errors point at
+// userCodePackages lists the packages of this module that count as user code, so that their construction errors point at
 // their own lines.
-var notLibrary = []string{"/examples/", "/cmd/", "/testing/nexmark", "/internal/testutil/faultapp"}
+var userCodePackages = []string{"/examples/", "/cmd/", "/testing/nexmark", "/internal/testutil/faultapp"}
 
 // InLibrary reports whether function, defined in file, belongs to this library.
 func InLibrary(function, file string) bool {
@@ -15,7 +15,7 @@ func InLibrary(function, file string) bool {
 	if !ok || strings.HasSuffix(file, "_test.go") {
 		return false
 	}
-	for _, p := range notLibrary {
+	for _, p := range userCodePackages {
 		if strings.HasPrefix(rest, p) {
 			return false
 		}

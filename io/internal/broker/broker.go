@@ -15,8 +15,8 @@ import (
 	"github.com/millrace/millrace/model/source"
 )
 
-// outageLimit is how long a source reconnects before it leaves recovery to the job's restart strategy.
-const outageLimit = time.Minute
+// reconnectTimeout is how long a source reconnects before it leaves recovery to the job's restart strategy.
+const reconnectTimeout = time.Minute
 
 // Reconnect calls the session function repeatedly until ctx is done. Once a session has connected to the broker, it
 // must invoke its callback on the goroutine that runs the session. Reconnect returns an error if the first session does
@@ -34,7 +34,7 @@ func Reconnect(ctx context.Context, name string, session func(ctx context.Contex
 		if ctx.Err() != nil {
 			return context.Cause(ctx)
 		}
-		if errors.Is(err, source.ErrChanged) || time.Since(lost) > outageLimit {
+		if errors.Is(err, source.ErrChanged) || time.Since(lost) > reconnectTimeout {
 			return err
 		}
 		// Reset the backoff only after a session that lasted over a second. Two clients with the same ID disconnect each
@@ -52,7 +52,7 @@ func Reconnect(ctx context.Context, name string, session func(ctx context.Contex
 	}
 }
 
-var userinfo = regexp.MustCompile(`://[^\s"]*@`)
+var urlUserinfoPattern = regexp.MustCompile(`://[^\s"]*@`)
 
 // Redact removes the credentials of URLs from err.
 func Redact(err error) error {
@@ -64,8 +64,8 @@ func Redact(err error) error {
 	if e, ok := errors.AsType[*url.Error](err); ok && e.Op == "parse" {
 		return errors.New("the broker's URL is invalid; percent-encode special characters in its password")
 	}
-	if text := err.Error(); userinfo.MatchString(text) {
-		return errors.New(userinfo.ReplaceAllString(text, "://"))
+	if text := err.Error(); urlUserinfoPattern.MatchString(text) {
+		return errors.New(urlUserinfoPattern.ReplaceAllString(text, "://"))
 	}
 	return err
 }

@@ -56,7 +56,7 @@ const (
 	acknowledgeTimeout = time.Minute
 )
 
-var records = sync.OnceValues(commitbuffer.NewCodec[record])
+var recordCodec = sync.OnceValues(commitbuffer.NewCodec[record])
 
 // Validate implements [sink.Validator].
 func (s *Sink[T]) Validate() error { return s.wrapError(s.Err) }
@@ -81,7 +81,7 @@ func (s *Sink[T]) Open(context.Context, sink.Shard) (sink.Writer[T], error) {
 	if err := s.Validate(); err != nil {
 		return nil, err
 	}
-	codec, err := records()
+	codec, err := recordCodec()
 	if err != nil {
 		return nil, err
 	}
@@ -116,7 +116,7 @@ func (s *Sink[T]) Commit(ctx context.Context, prepared []sink.Committable) error
 }
 
 func (s *Sink[T]) commit(ctx context.Context, prepared []sink.Committable) error {
-	codec, err := records()
+	codec, err := recordCodec()
 	if err != nil {
 		return err
 	}

@@ -24,9 +24,9 @@ type URL struct {
 	Query string
 }
 
-// query matches the "?" that starts the driver options in a URL. Any other "?" is a wildcard in the object name
+// queryStartPattern matches the "?" that starts the driver options in a URL. Any other "?" is a wildcard in the object name
 // pattern.
-var query = regexp.MustCompile(`\?\w+=`)
+var queryStartPattern = regexp.MustCompile(`\?\w+=`)
 
 // Parse parses a bucket path. It returns false for a local path.
 func Parse(path string) (u URL, ok bool) {
@@ -34,7 +34,7 @@ func Parse(path string) (u URL, ok bool) {
 		return u, false
 	}
 	scheme, rest, _ := strings.Cut(path, "://")
-	if at := query.FindStringIndex(rest); at != nil {
+	if at := queryStartPattern.FindStringIndex(rest); at != nil {
 		rest, u.Query = rest[:at[0]], rest[at[0]+1:]
 	}
 	u.Scheme = strings.ToLower(scheme)
@@ -42,7 +42,7 @@ func Parse(path string) (u URL, ok bool) {
 	return u, true
 }
 
-var drivers = map[string]string{"s3": "s3blob", "gs": "gcsblob", "azblob": "azureblob"}
+var driversByScheme = map[string]string{"s3": "s3blob", "gs": "gcsblob", "azblob": "azureblob"}
 
 // Check returns an error if this program cannot open the URL. It does no I/O.
 func (u URL) Check() error {
@@ -58,8 +58,8 @@ func (u URL) Check() error {
 		return fmt.Errorf("%s has credentials in the URL; pass them through the driver's own mechanism, such as AWS_ACCESS_KEY_ID", u)
 	case err != nil:
 		return fmt.Errorf("invalid query options in %s: %w", u, err)
-	case !known && drivers[u.Scheme] != "":
-		return fmt.Errorf(`%s is in a bucket, and this program has no driver for it; %s and _ "gocloud.dev/blob/%s"`, u, blobs, drivers[u.Scheme])
+	case !known && driversByScheme[u.Scheme] != "":
+		return fmt.Errorf(`%s is in a bucket, and this program has no driver for it; %s and _ "gocloud.dev/blob/%s"`, u, blobs, driversByScheme[u.Scheme])
 	case !known:
 		return fmt.Errorf("this program has no driver for %s://; s3://, gs:// and azblob:// are available after %s and the matching driver", u.Scheme, blobs)
 	}

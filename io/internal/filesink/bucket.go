@@ -24,10 +24,10 @@ import (
 // object. If a consumer has removed the final object by then, the file looks unpublished and is copied again, because a
 // duplicate with the same name and content is preferable to data loss.
 type bucketDestination struct {
-	store  *buckets.Bucket
-	url    buckets.URL
-	dir    string // "" or ends in a slash
-	probed atomic.Bool
+	store            *buckets.Bucket
+	url              buckets.URL
+	dir              string // "" or ends in a slash
+	verifiedWritable atomic.Bool
 }
 
 func newBucketDestination(u buckets.URL) (b *bucketDestination, base string) {
@@ -43,7 +43,7 @@ const maxObjectBytes = 1024 - 80
 func (s *Files) checkURL(u buckets.URL) error {
 	most := maxObjectBytes
 	if len(s.levels) > 0 {
-		most -= maxLevelsBytes
+		most -= maxPartitionPathBytes
 	}
 	name := u.Name + s.Options.Suffix
 	switch {
@@ -61,7 +61,7 @@ func (b *bucketDestination) sync([]preparedFile) error { return nil }
 
 // ensureWritable checks permissions once, so that a missing delete permission is reported before the first commit.
 func (b *bucketDestination) ensureWritable(ctx context.Context, probe string) error {
-	if b.probed.Load() {
+	if b.verifiedWritable.Load() {
 		return nil
 	}
 	// List first, because some servers create a misspelled bucket on the first put.
@@ -72,7 +72,7 @@ func (b *bucketDestination) ensureWritable(ctx context.Context, probe string) er
 		return err
 	}
 	err := b.remove(ctx, probe)
-	b.probed.Store(err == nil)
+	b.verifiedWritable.Store(err == nil)
 	return err
 }
 
@@ -99,7 +99,7 @@ func (b *bucketDestination) createScratch(string) (*scratchFile, error) {
 
 func (b *bucketDestination) create(name string) (pendingFile, error) {
 	file, err := b.createScratch(name)
-	return &stagedUpload{scratchFile: file, to: b, name: name}, err
+	return &stagedUpload{scratchFile: file, dest: b, name: name}, err
 }
 
 // A stagedUpload is an output file that is written to the local disk and uploaded to the bucket when complete.
@@ -107,7 +107,7 @@ func (b *bucketDestination) create(name string) (pendingFile, error) {
 // time out.
 type stagedUpload struct {
 	*scratchFile
-	to   *bucketDestination
+	dest *bucketDestination
 	name string
 	size int64
 }
@@ -121,7 +121,7 @@ func (u *stagedUpload) Write(p []byte) (int, error) {
 }
 
 func (u *stagedUpload) finish(ctx context.Context) error {
-	if err := u.to.store.Put(ctx, u.to.dir+u.name, io.NewSectionReader(u.File, 0, u.size)); err != nil {
+	if err := u.dest.store.Put(ctx, u.dest.dir+u.name, io.NewSectionReader(u.File, 0, u.size)); err != nil {
 		return err
 	}
 	u.discard()

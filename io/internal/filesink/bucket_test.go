@@ -20,8 +20,8 @@ import (
 	"github.com/millrace/millrace/testing/sinktest"
 )
 
-// inMemory returns a new bucket, and its URL.
-func inMemory(t testing.TB) (objectstore.FileBucket, string) {
+// newMemoryBucket returns a new bucket, and its URL.
+func newMemoryBucket(t testing.TB) (objectstore.FileBucket, string) {
 	u := "mem://" + rand.Text()
 	b, err := objectstore.Open(t.Context(), u)
 	check(t, err)
@@ -53,7 +53,7 @@ func TestABucketHasEachLineOnce(t *testing.T) {
 	for _, byKey := range []bool{false, true} {
 		for _, o := range []Options{{}, {Shards: 1, MaxFileBytes: 100}} {
 			sinktest.Check(t, all, func(t testing.TB) sinktest.Place[string] {
-				b, u := inMemory(t)
+				b, u := newMemoryBucket(t)
 				return sinktest.Place[string]{
 					Sink: func() sink.Sink[string] { return lines(u+"/a/out", o, byKey) },
 					Read: func() (found []string, _ error) {
@@ -106,12 +106,12 @@ func (s *shaky) Copy(ctx context.Context, to string, from objectstore.Object) er
 }
 
 func TestInterruptedCommitInABucket(t *testing.T) {
-	b, _ := inMemory(t)
+	b, _ := newMemoryBucket(t)
 	store := &shaky{FileBucket: b, scheme: "shaky" + strings.ToLower(rand.Text())}
 	objectstore.Register(shakyDriver{store})
 	s := lines(store.scheme+"://b/out", Options{Shards: 1}, false)
 	w := opened(t, s)
-	byTurns(t, w, 1, 1)
+	writeRoundRobin(t, w, 1, 1)
 	prepared := prepare(t, w)
 	fails := func(want string, gone bool) {
 		t.Helper()
@@ -142,13 +142,13 @@ func TestInterruptedCommitInABucket(t *testing.T) {
 }
 
 func TestOverwritingAndSweepingABucket(t *testing.T) {
-	b, u := inMemory(t)
+	b, u := newMemoryBucket(t)
 	for _, keys := range []int{3, 1} {
 		s := lines(u+"/out", Options{Shards: 1, Overwrite: true}, true)
 		w := opened(t, s)
-		byTurns(t, w, keys, keys)
+		writeRoundRobin(t, w, keys, keys)
 		check(t, s.Commit(t.Context(), prepare(t, w)))
-		byTurns(t, w, 2, 1)
+		writeRoundRobin(t, w, 2, 1)
 		prepare(t, w) // simulates a crash before the commit
 		if n, err := s.Sweep(t.Context(), "0123456789abcdef"); n != 2 || err != nil {
 			t.Errorf("%d files were swept: %v", n, err)

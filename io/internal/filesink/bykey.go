@@ -32,8 +32,8 @@ func (w *keyPartitionedWriter[T]) Write(ctx context.Context, v *T, m *model.Meta
 	k.currentDir = k.currentDir[:0]
 	for i, key := range w.keys {
 		if key != nil {
-			k.currentDir = appendDirName(k.currentDir, &k.namers[i], key(*v))
-		} else if k.currentDir, err = k.namers[i].appendTime(k.currentDir, m); err != nil {
+			k.currentDir = appendDirName(k.currentDir, &k.dirNamers[i], key(*v))
+		} else if k.currentDir, err = k.dirNamers[i].appendTime(k.currentDir, m); err != nil {
 			return k.fail(encodingError{err})
 		}
 	}
@@ -57,29 +57,29 @@ func (w *keyPartitionedWriter[T]) Close() error { return w.partitioner.close() }
 type keyPartitioner struct {
 	shardSet
 	template        *shardWriter // copied to create each directory's shardWriter; writes nothing itself
-	namers          []dirNamer
+	dirNamers       []dirNamer
 	currentDir, row []byte // directory and encoding of the current element
 
-	dirs        map[string]*keyDir
-	open        int // directories with an open file
-	maxOpen     int
-	buffered    int // memory used by buffered rows
-	maxBuffered int
-	spill       spillFile
+	dirs             map[string]*keyDir
+	openFileCount    int // directories with an open file
+	maxOpenFiles     int
+	bufferedBytes    int // memory used by buffered rows
+	maxBufferedBytes int
+	spill            spillFile
 }
 
 // A keyDir holds the rows of one key.
 type keyDir struct {
-	file    *shardWriter // nil while the rows are buffered
-	spilled spillChunk   // last spilled chunk
-	rows    []byte       // length-prefixed rows buffered since the last spill
+	writer           *shardWriter // nil while the rows are buffered
+	lastSpilledChunk spillChunk   // last spilled chunk
+	bufferedRows     []byte       // length-prefixed rows buffered since the last spill
 }
 
 func newKeyPartitioner(files shardSet) *keyPartitioner {
-	own := files.list[0]
+	own := files.shardWriters[0]
 	return &keyPartitioner{
-		shardSet: files, template: own, namers: newDirNamers(own.sink.levels, own.sink.windowZone), dirs: map[string]*keyDir{},
-		maxOpen: cmp.Or(own.sink.Options.MaxOpenFiles, defaultOpenFiles), maxBuffered: maxBufferedBytes,
+		shardSet: files, template: own, dirNamers: newDirNamers(own.sink.levels, own.sink.windowZone), dirs: map[string]*keyDir{},
+		maxOpenFiles: cmp.Or(own.sink.Options.MaxOpenFiles, defaultOpenFiles), maxBufferedBytes: maxBufferedBytes,
 	}
 }
 
@@ -104,28 +104,28 @@ func (k *keyPartitioner) addRow(ctx context.Context) error {
 		f = &keyDir{}
 		k.dirs[string(k.currentDir)] = f
 	}
-	if f.file != nil {
-		return f.file.writeRow(ctx, k.row)
+	if f.writer != nil {
+		return f.writer.writeRow(ctx, k.row)
 	}
-	k.buffered -= cap(f.rows)
-	f.rows = append(binary.AppendUvarint(f.rows, uint64(len(k.row))), k.row...)
-	if len(f.rows) >= bufferBytes && k.open < k.maxOpen {
-		k.open++
+	k.bufferedBytes -= cap(f.bufferedRows)
+	f.bufferedRows = append(binary.AppendUvarint(f.bufferedRows, uint64(len(k.row))), k.row...)
+	if len(f.bufferedRows) >= bufferBytes && k.openFileCount < k.maxOpenFiles {
+		k.openFileCount++
 		return k.openFileAndFlushRows(ctx, string(k.currentDir), f)
 	}
-	if k.buffered += cap(f.rows); k.buffered > k.maxBuffered {
+	if k.bufferedBytes += cap(f.bufferedRows); k.bufferedBytes > k.maxBufferedBytes {
 		return k.spillAll()
 	}
 	return nil
 }
 
 func (f *shardWriter) writeRow(ctx context.Context, row []byte) error {
-	if f.out == nil {
+	if f.currentFile == nil {
 		if err := f.beginFile(); err != nil {
 			return err
 		}
 	}
-	if f.buf = append(f.buf, row...); len(f.buf) >= f.flushAt {
+	if f.buf = append(f.buf, row...); len(f.buf) >= f.flushThreshold {
 		return f.flush(ctx)
 	}
 	return nil
@@ -133,39 +133,39 @@ func (f *shardWriter) writeRow(ctx context.Context, row []byte) error {
 
 // openFileAndFlushRows opens a file for the directory and writes its spilled and buffered rows.
 func (k *keyPartitioner) openFileAndFlushRows(ctx context.Context, in string, f *keyDir) error {
-	f.file = k.writerForDir(in)
+	f.writer = k.writerForDir(in)
 	add := func(rows []byte) error {
 		for len(rows) > 0 {
 			length, n := binary.Uvarint(rows)
-			if err := f.file.writeRow(ctx, rows[n:][:length]); err != nil {
+			if err := f.writer.writeRow(ctx, rows[n:][:length]); err != nil {
 				return err
 			}
 			rows = rows[n:][length:]
 		}
 		return nil
 	}
-	if err := k.spill.replay(f.spilled, add); err != nil {
+	if err := k.spill.replay(f.lastSpilledChunk, add); err != nil {
 		return err
 	}
-	rows := f.rows
-	f.rows = nil
+	rows := f.bufferedRows
+	f.bufferedRows = nil
 	return add(rows)
 }
 
 func (k *keyPartitioner) spillAll() error {
 	if k.spill.file == nil {
-		file, err := k.names.dest.createScratch(k.template.newTemporaryName())
+		file, err := k.naming.dest.createScratch(k.template.newTemporaryName())
 		if err != nil {
 			return fmt.Errorf("creating a spill file: %w", err)
 		}
 		k.spill.begin(file)
 	}
 	for _, f := range k.dirs {
-		if len(f.rows) > 0 {
-			f.spilled, f.rows = k.spill.add(f.spilled, f.rows), nil
+		if len(f.bufferedRows) > 0 {
+			f.lastSpilledChunk, f.bufferedRows = k.spill.add(f.lastSpilledChunk, f.bufferedRows), nil
 		}
 	}
-	k.buffered = 0
+	k.bufferedBytes = 0
 	return k.spill.flush()
 }
 
@@ -174,19 +174,19 @@ func (k *keyPartitioner) prepare(ctx context.Context) ([]byte, error) {
 		return nil, k.err
 	}
 	all := slices.Sorted(maps.Keys(k.dirs))
-	waiting := slices.DeleteFunc(slices.Clone(all), func(in string) bool { return k.dirs[in].file != nil })
-	open := slices.DeleteFunc(slices.Clone(all), func(in string) bool { return k.dirs[in].file == nil })
+	waiting := slices.DeleteFunc(slices.Clone(all), func(in string) bool { return k.dirs[in].writer != nil })
+	open := slices.DeleteFunc(slices.Clone(all), func(in string) bool { return k.dirs[in].writer == nil })
 	for _, list := range [][]string{open, waiting} { // close open files first, to stay within the limit
-		k.err = forEachParallel(len(list), min(ioConcurrency, k.maxOpen), func(i int) error { return k.finishDir(ctx, list[i]) })
+		k.err = forEachParallel(len(list), min(ioConcurrency, k.maxOpenFiles), func(i int) error { return k.finishDir(ctx, list[i]) })
 		if k.err != nil {
 			return nil, k.err // Close removes the files
 		}
 	}
 	for _, in := range all {
-		k.template.finishedFiles = append(k.template.finishedFiles, k.dirs[in].file.finishedFiles...)
+		k.template.finishedFiles = append(k.template.finishedFiles, k.dirs[in].writer.finishedFiles...)
 	}
 	k.reset()
-	return k.makeCommittable(ctx, k.list[:1])
+	return k.makeCommittable(ctx, k.shardWriters[:1])
 }
 
 // finishDir writes a directory's remaining rows and finishes its file.
@@ -196,28 +196,28 @@ func (k *keyPartitioner) finishDir(ctx context.Context, in string) error {
 	}
 	var err error
 	f := k.dirs[in]
-	if f.file == nil {
+	if f.writer == nil {
 		err = k.openFileAndFlushRows(ctx, in, f)
 	}
 	if err == nil {
-		err = f.file.finishFile(ctx)
+		err = f.writer.finishFile(ctx)
 	}
-	if f.file.buf = nil; err != nil {
-		return k.wrapError(f.file, err)
+	if f.writer.buf = nil; err != nil {
+		return k.wrapError(f.writer, err)
 	}
 	return nil
 }
 
 func (k *keyPartitioner) reset() {
 	k.spill.discard()
-	k.dirs, k.open, k.buffered = map[string]*keyDir{}, 0, 0
+	k.dirs, k.openFileCount, k.bufferedBytes = map[string]*keyDir{}, 0, 0
 }
 
 func (k *keyPartitioner) close() error {
 	var files []*shardWriter
 	for _, f := range k.dirs {
-		if f.file != nil {
-			files = append(files, f.file)
+		if f.writer != nil {
+			files = append(files, f.writer)
 		}
 	}
 	k.reset()

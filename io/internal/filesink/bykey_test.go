@@ -51,8 +51,8 @@ func opened(t *testing.T, s *Sink[string]) sink.Writer[string] {
 	return w
 }
 
-// byTurns writes one row per key in each round.
-func byTurns(t *testing.T, w sink.Writer[string], keys, rounds int) {
+// writeRoundRobin writes one row per key in each round.
+func writeRoundRobin(t *testing.T, w sink.Writer[string], keys, rounds int) {
 	t.Helper()
 	for i := range keys * rounds {
 		line := fmt.Sprint(i%keys, " ", i/keys)
@@ -67,8 +67,8 @@ func prepare(t *testing.T, w sink.Writer[string]) []sink.Committable {
 	return []sink.Committable{{Data: data}}
 }
 
-// tree returns the contents of all files under dir, including hidden files.
-func tree(t *testing.T, dir string) map[string]string {
+// readFileTree returns the contents of all files under dir, including hidden files.
+func readFileTree(t *testing.T, dir string) map[string]string {
 	t.Helper()
 	files := map[string]string{}
 	check(t, fs.WalkDir(os.DirFS(dir), ".", func(name string, e fs.DirEntry, err error) error {
@@ -90,15 +90,15 @@ func rowsOf(key, rounds int) string {
 	return b.String()
 }
 
-// counted is a file body that writes a footer and counts the open files.
-type counted struct {
+// openCountingBody is a file body that writes a footer and counts the open files.
+type openCountingBody struct {
 	plainBody
 	open *atomic.Int32
 }
 
-func (c *counted) End() error {
+func (c *openCountingBody) End() error {
 	c.open.Add(-1)
-	_, err := fmt.Fprint(c.to, c.size, " bytes]")
+	_, err := fmt.Fprint(c.w, c.size, " bytes]")
 	return err
 }
 
@@ -112,21 +112,21 @@ func TestAlternatingKeysGetOneFileEach(t *testing.T) {
 			t.Error("too many files are open")
 		}
 		_, err := io.WriteString(file, "[")
-		return &counted{plainBody{to: file}, &open}, err
+		return &openCountingBody{plainBody{w: file}, &open}, err
 	}
 	w := opened(t, s)
 	k := w.(*keyPartitionedWriter[string]).partitioner
-	k.maxBuffered = 1 << 20
-	byTurns(t, w, keys, rounds)
+	k.maxBufferedBytes = 1 << 20
+	writeRoundRobin(t, w, keys, rounds)
 	held := 0
 	for _, f := range k.dirs {
-		held += cap(f.rows)
+		held += cap(f.bufferedRows)
 	}
-	if open.Load() != most || k.spill.size == 0 || held > k.maxBuffered {
+	if open.Load() != most || k.spill.size == 0 || held > k.maxBufferedBytes {
 		t.Errorf("%d files are open, %d bytes are spilled, and %d are in memory", open.Load(), k.spill.size, held)
 	}
 	check(t, s.Commit(t.Context(), prepare(t, w)))
-	files := tree(t, dir)
+	files := readFileTree(t, dir)
 	for key := range keys {
 		rows := rowsOf(key, rounds)
 		if got := files[fmt.Sprintf("k=%d/out", key)]; got != fmt.Sprint("[", rows, len(rows), " bytes]") || len(files) != keys {
@@ -143,14 +143,14 @@ func TestManyKeys(t *testing.T) {
 	dir := t.TempDir()
 	s := lines(dir+"/out", Options{Shards: 1}, true)
 	w := opened(t, s)
-	byTurns(t, w, keys, 20)
+	writeRoundRobin(t, w, keys, 20)
 	prepared := prepare(t, w)
 	if n := len(prepared[0].Data); n > 400 {
 		t.Errorf("the committable has %d bytes", n)
 	}
 	check(t, s.Commit(t.Context(), prepared))
 	check(t, s.Commit(t.Context(), prepared))
-	files := tree(t, dir)
+	files := readFileTree(t, dir)
 	for key := range keys {
 		if got := files[fmt.Sprintf("k=%d/out", key)]; got != rowsOf(key, 20) || len(files) != keys {
 			t.Fatalf("of %d files, the file for key %d contains %q", len(files), key, got)
@@ -163,13 +163,13 @@ func TestALargeCommittable(t *testing.T) {
 	begin := func(t *testing.T, dir string, keys int) (*Sink[string], []sink.Committable) {
 		s := lines(dir+"/out", Options{Shards: 1, Overwrite: true}, true)
 		w := opened(t, s)
-		byTurns(t, w, keys, 1)
+		writeRoundRobin(t, w, keys, 1)
 		return s, prepare(t, w)
 	}
 	wantFiles := func(t *testing.T, dir string, n int) {
 		t.Helper()
 		entries, _ := os.ReadDir(dir)
-		if files := tree(t, dir); len(files) != n || len(entries) != n {
+		if files := readFileTree(t, dir); len(files) != n || len(entries) != n {
 			t.Errorf("got %d directories and the files %q, want %d", len(entries), files, n)
 		}
 	}
@@ -231,7 +231,7 @@ func TestACommittableOfVersion3(t *testing.T) {
 	s := lines(dir+"/out", Options{Shards: 1}, true)
 	wantElsewhere(t, s.Commit(t.Context(), []sink.Committable{{Data: []byte(`{"v":2,"files":[{"temporary":".out.0000000000000001.tmp","final":"../out","size":2,"crc32c":0}]}`)}}), "does not match this sink's file names")
 	check(t, s.Commit(t.Context(), []sink.Committable{{Data: []byte(data)}}))
-	if got := fmt.Sprintf("%q", tree(t, dir)); got != `map["k=a/out":"a\n" "k=b/out":"b\n"]` {
+	if got := fmt.Sprintf("%q", readFileTree(t, dir)); got != `map["k=a/out":"a\n" "k=b/out":"b\n"]` {
 		t.Error(got)
 	}
 }
@@ -243,23 +243,23 @@ func TestFilesEndAtASize(t *testing.T) {
 		s.Files.Header = []byte("h\n")
 		w := opened(t, s)
 		for _, rounds := range []int{5, 2} {
-			byTurns(t, w, 1, rounds)
+			writeRoundRobin(t, w, 1, rounds)
 			check(t, s.Commit(t.Context(), prepare(t, w)))
 		}
-		byTurns(t, w, 1, 5) // these records are never prepared
+		writeRoundRobin(t, w, 1, 5) // these records are never prepared
 		check(t, w.Close())
 		want := map[string]string{
 			in + "out": "h\n0 0\n0 1\n", in + "out-part-00000_00001": "h\n0 2\n0 3\n", in + "out-part-00000_00002": "h\n0 4\n",
 			in + "out-part-00001": "h\n0 0\n0 1\n",
 		}
-		if got := tree(t, dir); fmt.Sprint(got) != fmt.Sprint(want) {
+		if got := readFileTree(t, dir); fmt.Sprint(got) != fmt.Sprint(want) {
 			t.Errorf("got %q, want %q", got, want)
 		}
 	}
 }
 
 func folderOf(l directoryLevel, key string) string {
-	l.keyed = true
+	l.byKey = true
 	return strings.TrimSuffix(string(appendDirName(nil, &newDirNamers([]directoryLevel{l}, nil)[0], key)), "/")
 }
 

@@ -16,20 +16,20 @@ import (
 
 // A commitBatch holds the committables of one Commit or Abort call, with their file lists loaded.
 type commitBatch struct {
-	names *fileNaming
-	// all holds the committables. A list file (see listFileRef) is loaded as an additional committable, which precedes
+	naming *fileNaming
+	// committables holds the committables. A list file (see listFileRef) is loaded as an additional committable, which precedes
 	// the committable that refers to the list file.
-	all []committable
-	// foreign holds files that do not match the sink's naming, because they were prepared with another path, suffix
+	committables []committable
+	// misnamedFiles holds files that do not match the sink's naming, because they were prepared with another path, suffix
 	// or shard count.
-	foreign []string
-	lists   []string // list files that exist
-	// repeated is set if this commit is a retry and the earlier attempt already removed a list file (see listFileRef).
+	misnamedFiles []string
+	listFiles     []string // list files that exist
+	// isRetry is set if this commit is a retry and the earlier attempt already removed a list file (see listFileRef).
 	// That attempt must then also have removed the earlier job's output.
-	repeated bool
-	// unlisted holds committables whose list file (see listFileRef) disappeared before they were committed. The names of
+	isRetry bool
+	// missingListFile holds committables whose list file (see listFileRef) disappeared before they were committed. The names of
 	// the prepared files in that list are unknown.
-	unlisted []committable
+	missingListFile []committable
 }
 
 // Commit gives the prepared files their final names.
@@ -42,11 +42,11 @@ func (s *Files) Commit(ctx context.Context, prepared []sink.Committable) error {
 
 func (s *Files) commit(ctx context.Context, prepared []sink.Committable) error {
 	b, err := s.decodeCommittables(ctx, prepared)
-	if err != nil || len(b.all)+len(b.foreign)+len(b.unlisted) == 0 {
+	if err != nil || len(b.committables)+len(b.misnamedFiles)+len(b.missingListFile) == 0 {
 		return err
 	}
 	var files []preparedFile
-	for _, c := range b.all {
+	for _, c := range b.committables {
 		files = append(files, c.Files...)
 	}
 	if err := b.removeReplacedFiles(ctx, files); err != nil {
@@ -56,20 +56,20 @@ func (s *Files) commit(ctx context.Context, prepared []sink.Committable) error {
 	if err != nil {
 		return err
 	}
-	switch err := b.names.dest.sync(files); {
+	switch err := b.naming.dest.sync(files); {
 	case len(gone.Things) > 0 && errors.Is(err, fs.ErrNotExist):
 		gone.Lost = true
-		return filesElsewhereError{gone, missingDirMessage(gone, b.names.path(""))}
-	case len(b.all) > 0 && err != nil:
+		return filesElsewhereError{gone, missingDirMessage(gone, b.naming.path(""))}
+	case len(b.committables) > 0 && err != nil:
 		return err
 	}
-	if len(b.foreign) > 0 {
-		gone.Things, gone.Lost = append(gone.Things, b.foreign...), true
-		return filesElsewhereError{gone, namingMismatchMessage(b.foreign)}
+	if len(b.misnamedFiles) > 0 {
+		gone.Things, gone.Lost = append(gone.Things, b.misnamedFiles...), true
+		return filesElsewhereError{gone, namingMismatchMessage(b.misnamedFiles)}
 	}
 	if other {
 		gone.Lost = true
-		return filesElsewhereError{gone, wrongDirectoryMessage(gone, b.names.path(""))}
+		return filesElsewhereError{gone, wrongDirectoryMessage(gone, b.naming.path(""))}
 	}
 	if len(gone.Things) > 0 {
 		return gone // keep the list files until cleanup, so that a repeated Commit returns the same error
@@ -81,10 +81,10 @@ func (s *Files) commit(ctx context.Context, prepared []sink.Committable) error {
 // same final name and will overwrite it.
 func (b *commitBatch) removeReplacedFiles(ctx context.Context, files []preparedFile) error {
 	var old []replacedFile
-	for _, c := range b.all {
+	for _, c := range b.committables {
 		old = append(old, c.Replaced...)
 	}
-	if len(old) == 0 || b.repeated {
+	if len(old) == 0 || b.isRetry {
 		return nil
 	}
 	final := map[stored.Path]bool{}
@@ -92,21 +92,21 @@ func (b *commitBatch) removeReplacedFiles(ctx context.Context, files []preparedF
 		final[f.Final] = true
 	}
 	old = slices.DeleteFunc(old, func(r replacedFile) bool { return final[r.Name] })
-	return forEachParallel(len(old), ioConcurrency, func(i int) error { return old[i].remove(ctx, b.names) })
+	return forEachParallel(len(old), ioConcurrency, func(i int) error { return old[i].remove(ctx, b.naming) })
 }
 
 // publish renames the prepared files to their final names. Its first result lists the missing files, which exist under
 // neither their temporary nor their final name. Its second result reports whether any missing file was written to a
 // different directory.
 func (b *commitBatch) publish(ctx context.Context, overwrite bool) (gone *sink.MissingOutputError, other bool, err error) {
-	gone = &sink.MissingOutputError{Lost: len(b.unlisted) > 0}
-	for _, c := range b.unlisted {
-		gone.Things = append(gone.Things, fmt.Sprintf("%s (the list of %s)", b.names.path(string(c.List.Name)), plural.Format(c.List.Files, "file")))
+	gone = &sink.MissingOutputError{Lost: len(b.missingListFile) > 0}
+	for _, c := range b.missingListFile {
+		gone.Things = append(gone.Things, fmt.Sprintf("%s (the list of %s)", b.naming.path(string(c.List.Name)), plural.Format(c.List.Files, "file")))
 	}
-	for _, c := range b.all {
+	for _, c := range b.committables {
 		there := make([]bool, len(c.Files))
 		err := forEachParallel(len(c.Files), ioConcurrency, func(i int) (err error) {
-			there[i], err = c.Files[i].rename(ctx, b.names, overwrite)
+			there[i], err = c.Files[i].rename(ctx, b.naming, overwrite)
 			return err
 		})
 		if err != nil {
@@ -114,16 +114,16 @@ func (b *commitBatch) publish(ctx context.Context, overwrite bool) (gone *sink.M
 		}
 		for i, f := range c.Files {
 			if !there[i] {
-				gone.Things = append(gone.Things, b.names.path(string(f.Final)))
+				gone.Things = append(gone.Things, b.naming.path(string(f.Final)))
 			}
 		}
-		other = other || slices.Contains(there, false) && c.wasWrittenElsewhere(b.names.dest)
+		other = other || slices.Contains(there, false) && c.wasWrittenElsewhere(b.naming.dest)
 	}
 	return gone, other, nil
 }
 
 func (b *commitBatch) removeListFiles(ctx context.Context) error {
-	return forEachParallel(len(b.lists), ioConcurrency, func(i int) error { return b.names.dest.remove(ctx, b.lists[i]) })
+	return forEachParallel(len(b.listFiles), ioConcurrency, func(i int) error { return b.naming.dest.remove(ctx, b.listFiles[i]) })
 }
 
 // Sweep implements [sink.Sweeper]. It removes the temporary files whose names contain the given owner, which is the ID
@@ -148,12 +148,12 @@ func (s *Files) Sweep(ctx context.Context, owner string) (removed int, err error
 // Abort removes prepared files that were not committed.
 func (s *Files) Abort(ctx context.Context, prepared []sink.Committable) error {
 	b, err := s.decodeCommittables(ctx, prepared)
-	for _, c := range slices.Concat(b.all, b.unlisted) {
-		err = errors.Join(err, c.removeTemporaryFiles(ctx, b.names))
+	for _, c := range slices.Concat(b.committables, b.missingListFile) {
+		err = errors.Join(err, c.removeTemporaryFiles(ctx, b.naming))
 	}
 	err = errors.Join(err, b.removeListFiles(ctx))
-	if len(b.foreign) > 0 {
-		err = errors.Join(err, errors.New(namingMismatchMessage(b.foreign)))
+	if len(b.misnamedFiles) > 0 {
+		err = errors.Join(err, errors.New(namingMismatchMessage(b.misnamedFiles)))
 	}
 	if err != nil {
 		return fmt.Errorf("%s: removing prepared files for %s: %w", s.Name, s, err)
@@ -166,7 +166,7 @@ func (s *Files) decodeCommittables(ctx context.Context, prepared []sink.Committa
 	if err := s.Validate(); err != nil {
 		return commitBatch{}, err
 	}
-	b.names = s.newFileNaming()
+	b.naming = s.newFileNaming()
 	for _, p := range prepared {
 		if p.Data == nil {
 			continue
@@ -175,7 +175,7 @@ func (s *Files) decodeCommittables(ctx context.Context, prepared []sink.Committa
 		if err := stored.Decode("committable", p.Data, listVersion, &c); err != nil {
 			return commitBatch{}, err
 		}
-		if c.List == nil || !c.matchesNaming(b.names) {
+		if c.List == nil || !c.matchesNaming(b.naming) {
 			b.add(c)
 		} else if err := b.addWithListFile(ctx, c); err != nil {
 			return commitBatch{}, err
@@ -185,41 +185,41 @@ func (s *Files) decodeCommittables(ctx context.Context, prepared []sink.Committa
 }
 
 func (b *commitBatch) add(c committable) {
-	if c.matchesNaming(b.names) {
-		b.all = append(b.all, c)
+	if c.matchesNaming(b.naming) {
+		b.committables = append(b.committables, c)
 		return
 	}
 	for _, f := range c.Files {
-		b.foreign = append(b.foreign, string(f.Temporary))
+		b.misnamedFiles = append(b.misnamedFiles, string(f.Temporary))
 	}
 	for _, r := range c.Replaced {
-		b.foreign = append(b.foreign, string(r.Name))
+		b.misnamedFiles = append(b.misnamedFiles, string(r.Name))
 	}
 	if c.List != nil {
-		b.foreign = append(b.foreign, string(c.List.Name))
+		b.misnamedFiles = append(b.misnamedFiles, string(c.List.Name))
 	}
 }
 
 func (b *commitBatch) addWithListFile(ctx context.Context, c committable) error {
-	listed, there, err := c.List.read(ctx, b.names)
+	listed, there, err := c.List.read(ctx, b.naming)
 	if err != nil {
 		return err
 	}
 	if there {
 		listed.Folder = c.Folder
 		b.add(listed)
-		b.all, b.lists = append(b.all, c), append(b.lists, string(c.List.Name))
+		b.committables, b.listFiles = append(b.committables, c), append(b.listFiles, string(c.List.Name))
 		return nil
 	}
 	for _, f := range c.Files {
-		if _, _, err := b.names.dest.stat(ctx, string(f.Temporary)); err == nil {
-			b.unlisted = append(b.unlisted, c)
+		if _, _, err := b.naming.dest.stat(ctx, string(f.Temporary)); err == nil {
+			b.missingListFile = append(b.missingListFile, c)
 			return nil
 		} else if !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}
 	}
-	b.all, b.repeated = append(b.all, c), true
+	b.committables, b.isRetry = append(b.committables, c), true
 	return nil
 }
 

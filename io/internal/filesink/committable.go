@@ -55,19 +55,19 @@ func (c committable) encode() []byte {
 // matchesNaming reports whether all files in c match the sink's naming scheme.
 func (c committable) matchesNaming(n *fileNaming) bool {
 	if c.List != nil {
-		if o, ok := n.parse(string(c.List.Name)); !ok || !o.hidden {
+		if o, ok := n.parse(string(c.List.Name)); !ok || !o.isTemporary {
 			return false
 		}
 	}
 	for _, r := range c.Replaced {
-		if o, ok := n.parse(string(r.Name)); !ok || o.hidden {
+		if o, ok := n.parse(string(r.Name)); !ok || o.isTemporary {
 			return false
 		}
 	}
 	for _, f := range c.Files {
 		temporary, ok := n.parse(string(f.Temporary))
 		final, also := n.parse(string(f.Final))
-		if !ok || !also || !temporary.hidden || final.hidden || temporary.shard != final.shard || temporary.part != final.part {
+		if !ok || !also || !temporary.isTemporary || final.isTemporary || temporary.shard != final.shard || temporary.part != final.part {
 			return false
 		}
 	}

@@ -49,7 +49,7 @@ type pendingFile interface {
 // A scratchFile is a temporary file that is unlinked on creation, if possible, so that it disappears when the process exits.
 type scratchFile struct {
 	*os.File
-	named bool
+	needsUnlink bool
 }
 
 func newScratchFile(f *os.File, err error) (*scratchFile, error) {
@@ -61,7 +61,7 @@ func newScratchFile(f *os.File, err error) (*scratchFile, error) {
 
 func (s *scratchFile) discard() {
 	s.Close() // the content is discarded, so errors are irrelevant
-	if s.named {
+	if s.needsUnlink {
 		os.Remove(s.Name())
 	}
 }

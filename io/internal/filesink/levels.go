@@ -19,14 +19,14 @@ import (
 const (
 	maxLevels = 6
 	// A file name is limited to 255 bytes, and a whole object name to 1024.
-	maxValueBytes, maxLevelsBytes = 200, 720
+	maxValueBytes, maxPartitionPathBytes = 200, 720
 )
 
 // A directoryLevel is a type-erased [folders.Level].
 type directoryLevel struct {
-	name, window, time string
-	zone               *time.Location
-	keyed, keepCase    bool
+	name, windowLayout, timeLayout string
+	zone                           *time.Location
+	byKey, keepCase                bool
 }
 
 // By configures s to write one directory per key and returns s. It must be called before the sink is used.
@@ -48,7 +48,7 @@ func (s *Files) addDirectoryLevel(l directoryLevel) { s.levels = append(s.levels
 //go:noinline
 func (s *Files) validateDirectoryLevels() { s.Err = errors.Join(s.Err, checkDirectoryLevels(s.levels)) }
 
-var levelName = regexp.MustCompile(`^([A-Za-z]\w{0,31})?$`)
+var levelNamePattern = regexp.MustCompile(`^([A-Za-z]\w{0,31})?$`)
 
 func checkDirectoryLevels(levels []directoryLevel) error {
 	if len(levels) == 0 || len(levels) > maxLevels {
@@ -71,17 +71,17 @@ func checkDirectoryLevels(levels []directoryLevel) error {
 }
 
 func (l directoryLevel) check() error {
-	layout := l.window + l.time
+	layout := l.windowLayout + l.timeLayout
 	switch {
-	case !levelName.MatchString(l.name):
+	case !levelNamePattern.MatchString(l.name):
 		return fmt.Errorf(`the Name %q must begin with a letter, and have at most 32 ASCII letters, digits and "_"`, l.name)
-	case l.keyed == (layout != "") || l.window != "" && l.time != "":
+	case l.byKey == (layout != "") || l.windowLayout != "" && l.timeLayout != "":
 		return errors.New("set exactly one of Key, Window and Time")
-	case l.keyed && l.zone != nil:
+	case l.byKey && l.zone != nil:
 		return errors.New("Zone does not apply to a Key; remove it")
 	case strings.Contains(layout, "/"):
 		return fmt.Errorf("the layout %q has a slash; use one level per directory", layout)
-	case !l.keyed && time.Date(1999, 11, 28, 9, 58, 57, 0, time.UTC).Format(layout) == layout:
+	case !l.byKey && time.Date(1999, 11, 28, 9, 58, 57, 0, time.UTC).Format(layout) == layout:
 		return fmt.Errorf("the layout %q has no date or time component; use a time.Format layout, such as 2006-01-02", layout)
 	}
 	return nil
@@ -99,10 +99,10 @@ func (l directoryLevel) namePrefix() string {
 func (l directoryLevel) String() string {
 	what := "key"
 	switch {
-	case l.window != "":
-		what = "window " + l.window
-	case l.time != "":
-		what = "time " + l.time
+	case l.windowLayout != "":
+		what = "window " + l.windowLayout
+	case l.timeLayout != "":
+		what = "time " + l.timeLayout
 	case l.keepCase:
 		what = "key with capitals"
 	}
@@ -115,38 +115,38 @@ func (l directoryLevel) String() string {
 // A dirNamer generates one writer's directory names at one level of the partitioned output path.
 type dirNamer struct {
 	directoryLevel
-	label    string
+	prefix   string
 	maxBytes int // maximum length of the key or time in a directory name
 	// Cache of the last time and its name, because a window's elements arrive together.
-	at         model.Timestamp
-	text, last []byte
+	cachedTime                model.Timestamp
+	formattedTime, cachedName []byte
 }
 
 func newDirNamers(levels []directoryLevel, windowZone *time.Location) []dirNamer {
 	list := make([]dirNamer, len(levels))
 	for i, l := range levels {
 		l.zone = cmp.Or(l.zone, windowZone, time.UTC)
-		l.keepCase = l.keepCase || !l.keyed // formatted times never differ only in case
-		list[i] = dirNamer{directoryLevel: l, label: l.namePrefix(), maxBytes: min(maxValueBytes, maxLevelsBytes/len(levels)-len(l.namePrefix())-1)}
+		l.keepCase = l.keepCase || !l.byKey // formatted times never differ only in case
+		list[i] = dirNamer{directoryLevel: l, prefix: l.namePrefix(), maxBytes: min(maxValueBytes, maxPartitionPathBytes/len(levels)-len(l.namePrefix())-1)}
 	}
 	return list
 }
 
 // appendTime appends the directory name for an element's window or event time.
 func (n *dirNamer) appendTime(dst []byte, m *model.Meta) ([]byte, error) {
-	at, layout := m.Timestamp, n.time
-	if n.window != "" {
-		if at, layout = m.Window.Start, n.window; m.Window == model.GlobalWindow {
+	at, layout := m.Timestamp, n.timeLayout
+	if n.windowLayout != "" {
+		if at, layout = m.Window.Start, n.windowLayout; m.Window == model.GlobalWindow {
 			return dst, fmt.Errorf("the directory level %v needs a window, but the element is in the global window; apply transforms.Window, or use Time instead of Window", n.directoryLevel)
 		}
 	} else if at == model.MinTimestamp || at >= model.GlobalWindow.MaxTimestamp() {
 		return dst, fmt.Errorf("the directory level %v needs an event time, but the element has none; set EventTime on its source, or use a Key", n.directoryLevel)
 	}
-	if n.last == nil || at != n.at {
-		n.text = at.Time().In(n.zone).AppendFormat(n.text[:0], layout)
-		n.at, n.last = at, appendDirName(n.last[:0], n, n.text)
+	if n.cachedName == nil || at != n.cachedTime {
+		n.formattedTime = at.Time().In(n.zone).AppendFormat(n.formattedTime[:0], layout)
+		n.cachedTime, n.cachedName = at, appendDirName(n.cachedName[:0], n, n.formattedTime)
 	}
-	return append(dst, n.last...), nil
+	return append(dst, n.cachedName...), nil
 }
 
 // appendDirName appends the directory name for a value, followed by a slash. Users depend on these names, so the
@@ -156,7 +156,7 @@ func (n *dirNamer) appendTime(dst []byte, m *model.Meta) ([]byte, error) {
 // so that case folding and Unicode normalization cannot merge two names. If the name is too long, its end is
 // replaced by "~" and the SHA-256 of the value.
 func appendDirName[S string | []byte](dst []byte, n *dirNamer, value S) []byte {
-	dst = append(dst, n.label...)
+	dst = append(dst, n.prefix...)
 	if len(value) == 0 {
 		return append(dst, hive.DefaultPartition+"/"...) // no other key gets this name, because a leading "_" is escaped
 	}
@@ -170,7 +170,7 @@ func appendDirName[S string | []byte](dst []byte, n *dirNamer, value S) []byte {
 		plain := 'a' <= c && c <= 'z' || '0' <= c && c <= '9' || n.keepCase && 'A' <= c && c <= 'Z'
 		switch {
 		case i == 0: // "." and "_" would hide the directory, and "-" looks like a flag
-			plain = plain && (n.label != "" || !isWindowsDevice(value))
+			plain = plain && (n.prefix != "" || !isWindowsDevice(value))
 		case c == '.':
 			plain = i < len(value)-1 // Windows drops a trailing dot
 		case c == '-' || c == '_':

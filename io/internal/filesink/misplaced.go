@@ -10,10 +10,10 @@ import (
 // do not count as committed.
 type filesElsewhereError struct {
 	missing *sink.MissingOutputError
-	text    string
+	message string
 }
 
-func (e filesElsewhereError) Error() string { return e.text }
+func (e filesElsewhereError) Error() string { return e.message }
 
 func (e filesElsewhereError) Unwrap() error { return e.missing }
 

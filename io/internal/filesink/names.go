@@ -23,33 +23,33 @@ import (
 // and later files are named with -part-<part>_<file>. Per-key directories appear only in final names, never in
 // temporary names.
 type fileNaming struct {
-	dest         destination
-	labels       []string // the name prefix of each directory level, such as "day="
-	base, suffix string
-	single       bool
-	pattern      *regexp.Regexp
+	dest             destination
+	levelPrefixes    []string // the name prefix of each directory level, such as "day="
+	baseName, suffix string
+	singleFile       bool
+	pattern          *regexp.Regexp
 }
 
 func (s *Files) newFileNaming() *fileNaming { return s.newFileNamingFor(s.Options.Shards == 1) }
 
 func (s *Files) newFileNamingFor(single bool) *fileNaming {
-	n := &fileNaming{suffix: s.Options.Suffix, single: single}
-	n.dest, n.base = s.destinationAndBase()
+	n := &fileNaming{suffix: s.Options.Suffix, singleFile: single}
+	n.dest, n.baseName = s.destinationAndBase()
 	for _, l := range s.levels {
-		n.labels = append(n.labels, l.namePrefix())
+		n.levelPrefixes = append(n.levelPrefixes, l.namePrefix())
 	}
 	shard := `-(\d{5,9})-of-(\d{5,9})`
-	if n.single {
+	if n.singleFile {
 		shard = `()()`
 	}
-	n.pattern = regexp.MustCompile(`^(\.?)` + regexp.QuoteMeta(n.base) + shard + `(?:-part-(\d{5,18})(?:_\d{5,18})?)?` +
+	n.pattern = regexp.MustCompile(`^(\.?)` + regexp.QuoteMeta(n.baseName) + shard + `(?:-part-(\d{5,18})(?:_\d{5,18})?)?` +
 		regexp.QuoteMeta(n.suffix) + `(?:\.(?:([0-9a-f]{16})-)?[0-9a-f]{16}(\.tmp))?$`)
 	return n
 }
 
 func (n *fileNaming) finalName(shard, of, part, file int) string {
-	name := n.base
-	if !n.single {
+	name := n.baseName
+	if !n.singleFile {
 		name += fmt.Sprintf("-%05d-of-%05d", shard, of)
 	}
 	if part > 0 || file > 0 {
@@ -74,11 +74,11 @@ func temporaryName(final, owner string) string {
 
 // A parsedFileName is a parsed file name of this sink.
 type parsedFileName struct {
-	name   string
-	hidden bool
-	owner  string // the owner tag in a temporary file's name; "" if unknown
-	shard  string // "<shard>-of-<shards>"
-	part   int
+	name        string
+	isTemporary bool
+	owner       string // the owner tag in a temporary file's name; "" if unknown
+	shard       string // "<shard>-of-<shards>"
+	part        int
 }
 
 // parse parses a file name; ok is false if it does not match the sink's naming scheme.
@@ -94,7 +94,7 @@ func (n *fileNaming) parse(name string) (o parsedFileName, ok bool) {
 
 // isKeyDir reports whether the argument, a relative path, has exactly one directory for each partition level.
 func (n *fileNaming) isKeyDir(in string) bool {
-	for _, label := range n.labels {
+	for _, label := range n.levelPrefixes {
 		name, rest, _ := strings.Cut(in, "/")
 		if in = rest; !isPartitionDir(name, label) {
 			return false
@@ -110,15 +110,15 @@ func isPartitionDir(folder, label string) bool {
 // list passes each of the sink's files to the callback. It lists the temporary files if hidden is true, and the
 // committed files otherwise.
 func (n *fileNaming) list(ctx context.Context, hidden bool, found func(parsedFileName)) error {
-	labels, prefix := n.labels, n.base
+	labels, prefix := n.levelPrefixes, n.baseName
 	if hidden {
-		labels, prefix = nil, "."+n.base
+		labels, prefix = nil, "."+n.baseName
 	}
 	return n.dest.list(ctx, labels, prefix, func(name string) {
 		if !strings.HasPrefix(path.Base(name), prefix) {
 			return
 		}
-		if o, ok := n.parse(name); ok && o.hidden == hidden {
+		if o, ok := n.parse(name); ok && o.isTemporary == hidden {
 			found(o)
 		}
 	})
@@ -128,39 +128,39 @@ func (n *fileNaming) list(ctx context.Context, hidden bool, found func(parsedFil
 // files, the tracker lists it only once, when the process first opens a writer restored from a checkpoint. After that,
 // the tracker records the part files that the process writes. It is safe for concurrent use.
 type partNumberTracker struct {
-	mu   sync.Mutex
-	next map[string]int // by shard; nil before the first call
+	mu          sync.Mutex
+	nextByShard map[string]int // by shard; nil before the first call
 }
 
 // nextPartNumber returns the shard's next unused part file number.
 func (p *partNumberTracker) nextPartNumber(ctx context.Context, n *fileNaming, shard, of int) (int, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.next == nil {
+	if p.nextByShard == nil {
 		next := map[string]int{}
 		for _, hidden := range []bool{true, false} { // list hidden files first, so that a file renamed concurrently is not missed
 			if err := n.list(ctx, hidden, func(o parsedFileName) { next[o.shard] = max(next[o.shard], o.part+1) }); err != nil {
 				return 0, err
 			}
 		}
-		p.next = next
+		p.nextByShard = next
 	}
-	return p.next[n.shardComponent(shard, of)], nil
+	return p.nextByShard[n.shardComponent(shard, of)], nil
 }
 
 // recordPartNumber records that the shard has written the part file with the given number.
 func (p *partNumberTracker) recordPartNumber(n *fileNaming, shard, of, part int) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.next != nil {
+	if p.nextByShard != nil {
 		name := n.shardComponent(shard, of)
-		p.next[name] = max(p.next[name], part+1)
+		p.nextByShard[name] = max(p.nextByShard[name], part+1)
 	}
 }
 
 // shardComponent returns the shard component of file names.
 func (n *fileNaming) shardComponent(shard, of int) string {
-	if n.single {
+	if n.singleFile {
 		return "-of-"
 	}
 	return fmt.Sprintf("%05d-of-%05d", shard, of)

@@ -27,13 +27,13 @@ type Body interface {
 
 // A plainBody is the Body of a file that consists only of its rows.
 type plainBody struct {
-	to   io.Writer
+	w    io.Writer
 	size int64
 }
 
 func (r *plainBody) Write(b []byte) (int, error) {
 	r.size += int64(len(b))
-	return r.to.Write(b)
+	return r.w.Write(b)
 }
 
 func (r *plainBody) Size() int64 { return r.size }
@@ -41,11 +41,11 @@ func (r *plainBody) End() error  { return nil }
 
 // A partFile is a file that is being written.
 type partFile struct {
-	name       string
-	body       Body
-	compressor compressor // nil if uncompressed
-	pool       *sync.Pool // the compressor's pool
-	stored     checksumWriter
+	name           string
+	body           Body
+	compressor     compressor // nil if uncompressed
+	compressorPool *sync.Pool // the compressor's pool
+	fileWriter     checksumWriter
 }
 
 type compressor interface {
@@ -74,14 +74,14 @@ type PartitionedBody interface {
 
 // begin prepares the part file to receive rows.
 func (p *partFile) begin(s *Files, directory string) (err error) {
-	var to io.Writer = &p.stored
-	if p.pool = compressors[s.compression()]; p.pool != nil {
-		p.compressor = p.pool.Get().(compressor)
+	var to io.Writer = &p.fileWriter
+	if p.compressorPool = compressors[s.compression()]; p.compressorPool != nil {
+		p.compressor = p.compressorPool.Get().(compressor)
 		p.compressor.Reset(to)
 		to = p.compressor
 	}
 	if s.Begin == nil {
-		p.body = &plainBody{to: to}
+		p.body = &plainBody{w: to}
 	} else if p.body, err = s.Begin(to); err != nil {
 		return err
 	}
@@ -100,22 +100,22 @@ func (p *partFile) finish(ctx context.Context) error {
 		if err := p.compressor.Close(); err != nil {
 			return err
 		}
-		p.pool.Put(p.compressor)
+		p.compressorPool.Put(p.compressor)
 		p.compressor = nil
 	}
-	return p.stored.file.finish(ctx)
+	return p.fileWriter.file.finish(ctx)
 }
 
 // A checksumWriter tracks the size and checksum of the data written to a file.
 type checksumWriter struct {
-	file pendingFile
-	size int64
-	sum  uint32
+	file     pendingFile
+	size     int64
+	checksum uint32
 }
 
 func (c *checksumWriter) Write(b []byte) (int, error) {
 	n, err := c.file.Write(b)
 	c.size += int64(n)
-	c.sum = crc32.Update(c.sum, castagnoli, b[:n])
+	c.checksum = crc32.Update(c.checksum, castagnoli, b[:n])
 	return n, err
 }

@@ -82,7 +82,7 @@ func (s *Files) destinationAndBase() (at destination, base string) {
 			s.dest, s.base = newBucketDestination(u)
 			return
 		}
-		cased := slices.ContainsFunc(s.levels, func(l directoryLevel) bool { return l.keyed && l.keepCase })
+		cased := slices.ContainsFunc(s.levels, func(l directoryLevel) bool { return l.byKey && l.keepCase })
 		s.dest, s.base = localDir{filepath.Dir(s.Path), cased}, filepath.Base(s.Path)
 	})
 	return s.dest, s.base
@@ -173,7 +173,7 @@ func (s *Files) Replaces() []string {
 		return nil
 	}
 	n, shards, in := s.newFileNaming(), max(s.Options.Shards, 1), ""
-	for _, label := range n.labels {
+	for _, label := range n.levelPrefixes {
 		in += label + "0/"
 	}
 	return []string{n.path(in + n.finalName(0, shards, 0, 0)), n.path(in + n.finalName(0, shards, 1, 0))}
@@ -230,7 +230,7 @@ func (s *Sink[T]) Open(ctx context.Context, shard sink.Shard) (sink.Writer[T], e
 		return &keyPartitionedWriter[T]{partitioner: newKeyPartitioner(files), keys: s.keys, encoder: s.encoder()}, nil
 	}
 	w := &writer[T]{shardSet: files}
-	for range files.list {
+	for range files.shardWriters {
 		w.encoders = append(w.encoders, s.encoder())
 	}
 	return w, nil
@@ -259,23 +259,23 @@ func (s *Files) openShards(ctx context.Context, shard sink.Shard) (w shardSet, e
 	if err := names.dest.ensureWritable(ctx, temporaryName(names.finalName(shard.Index, of, 0, 0), shard.Owner)); err != nil {
 		return w, err
 	}
-	w = shardSet{name: s.Name, names: names}
+	w = shardSet{sinkName: s.Name, naming: names}
 	for i := shard.Index; i < of; i += shard.Of {
-		f := &shardWriter{sink: s, names: names, shard: i, shardCount: of, owner: shard.Owner}
+		f := &shardWriter{sink: s, naming: names, shard: i, shardCount: of, owner: shard.Owner}
 		if shard.Resumed {
 			there, err := s.parts.nextPartNumber(ctx, names, i, of)
 			if err != nil {
 				return w, err
 			}
-			f.part = max(int(shard.FirstPrepare), there)
+			f.partNumber = max(int(shard.FirstPrepare), there)
 		}
-		w.list = append(w.list, f)
+		w.shardWriters = append(w.shardWriters, f)
 	}
 	if shard.Resumed {
 		return w, nil
 	}
-	if w.replaced, err = s.existingOutput(ctx, names); shard.Index > 0 {
-		w.replaced = nil // only the first writer removes existing output
+	if w.replacedFiles, err = s.existingOutput(ctx, names); shard.Index > 0 {
+		w.replacedFiles = nil // only the first writer removes existing output
 	}
 	return w, err
 }
@@ -285,7 +285,7 @@ func (s *Files) existingOutput(ctx context.Context, names *fileNaming) (list []r
 	if err := names.list(ctx, false, func(o parsedFileName) { list = append(list, replacedFile{Name: stored.Path(o.name)}) }); err != nil {
 		return nil, err
 	}
-	if names.single {
+	if names.singleFile {
 		if err := s.checkNoShardedOutput(ctx); err != nil {
 			return nil, err
 		}

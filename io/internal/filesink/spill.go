@@ -10,33 +10,33 @@ import (
 // A spillFile is one local file that holds the rows of many keys. Each chunk starts with the location of its key's
 // previous chunk, so a key needs constant memory. Replays may run concurrently.
 type spillFile struct {
-	file *scratchFile // nil until the first spill
-	to   *bufio.Writer
-	size int64
+	file   *scratchFile // nil until the first spill
+	writer *bufio.Writer
+	size   int64
 }
 
 // A spillChunk is a location in a spillFile. The zero value means no chunk.
-type spillChunk struct{ offset, rows int64 }
+type spillChunk struct{ offset, rowBytes int64 }
 
 const chunkHeaderBytes = 16
 
 func (s *spillFile) begin(file *scratchFile) {
-	*s = spillFile{file: file, to: bufio.NewWriterSize(file, bufferBytes)}
+	*s = spillFile{file: file, writer: bufio.NewWriterSize(file, bufferBytes)}
 }
 
 // add writes rows as a new chunk and returns its location. The first argument is the previous chunk of the same key,
 // which the new chunk links to. Write errors are returned by the next flush.
 func (s *spillFile) add(before spillChunk, rows []byte) spillChunk {
-	head := binary.BigEndian.AppendUint64(s.to.AvailableBuffer(), uint64(before.offset))
-	s.to.Write(binary.BigEndian.AppendUint64(head, uint64(before.rows)))
-	s.to.Write(rows)
+	head := binary.BigEndian.AppendUint64(s.writer.AvailableBuffer(), uint64(before.offset))
+	s.writer.Write(binary.BigEndian.AppendUint64(head, uint64(before.rowBytes)))
+	s.writer.Write(rows)
 	c := spillChunk{s.size, int64(len(rows))}
-	s.size += chunkHeaderBytes + c.rows
+	s.size += chunkHeaderBytes + c.rowBytes
 	return c
 }
 
 func (s *spillFile) flush() error {
-	if err := s.to.Flush(); err != nil {
+	if err := s.writer.Flush(); err != nil {
 		return fmt.Errorf("spilling rows: %w", err)
 	}
 	return nil
@@ -47,7 +47,7 @@ func (s *spillFile) flush() error {
 func (s *spillFile) replay(last spillChunk, each func(rows []byte) error) error {
 	var chunks []spillChunk
 	var head [chunkHeaderBytes]byte
-	for c := last; c.rows > 0; c = (spillChunk{int64(binary.BigEndian.Uint64(head[:])), int64(binary.BigEndian.Uint64(head[8:]))}) {
+	for c := last; c.rowBytes > 0; c = (spillChunk{int64(binary.BigEndian.Uint64(head[:])), int64(binary.BigEndian.Uint64(head[8:]))}) {
 		if err := s.read(head[:], c.offset); err != nil {
 			return err
 		}
@@ -55,7 +55,7 @@ func (s *spillFile) replay(last spillChunk, each func(rows []byte) error) error 
 	}
 	var rows []byte
 	for _, c := range slices.Backward(chunks) {
-		rows = slices.Grow(rows[:0], int(c.rows))[:c.rows]
+		rows = slices.Grow(rows[:0], int(c.rowBytes))[:c.rowBytes]
 		if err := s.read(rows, c.offset+chunkHeaderBytes); err != nil {
 			return err
 		}

@@ -23,7 +23,7 @@ func (w *writer[T]) Write(ctx context.Context, v *T, m *model.Meta) (err error) 
 	if w.err != nil {
 		return w.err
 	}
-	if f.buf, err = w.encoders[i](f.buf, v); err != nil || len(f.buf) >= f.flushAt {
+	if f.buf, err = w.encoders[i](f.buf, v); err != nil || len(f.buf) >= f.flushThreshold {
 		return w.flush(ctx, f, err)
 	}
 	return nil
@@ -32,13 +32,13 @@ func (w *writer[T]) Write(ctx context.Context, v *T, m *model.Meta) (err error) 
 // A shardSet distributes a writer's rows round-robin over the writer's shards. In changelog output, all rows go to the
 // first shard, so that the changes to each row stay in order within one file.
 type shardSet struct {
-	name  string // sink name
-	names *fileNaming
-	list  []*shardWriter
-	next  int // shard for the next row
-	// replaced are the files to remove at the first Commit.
-	replaced []replacedFile
-	err      error // sticky error
+	sinkName       string // sink name
+	naming         *fileNaming
+	shardWriters   []*shardWriter
+	nextShardIndex int // shard for the next row
+	// replacedFiles are the files to remove at the first Commit.
+	replacedFiles []replacedFile
+	err           error // sticky error
 }
 
 // nextShard returns the shard for the next row and its index, after writing the row's change prefix.
@@ -46,12 +46,12 @@ func (w *shardSet) nextShard(deleted bool) (f *shardWriter, i int) {
 	if w.err != nil {
 		return nil, 0
 	}
-	i = w.next
-	f = w.list[i]
-	if w.next++; w.next == len(w.list) || f.sink.Inserted != "" {
-		w.next = 0
+	i = w.nextShardIndex
+	f = w.shardWriters[i]
+	if w.nextShardIndex++; w.nextShardIndex == len(w.shardWriters) || f.sink.Inserted != "" {
+		w.nextShardIndex = 0
 	}
-	if f.out == nil {
+	if f.currentFile == nil {
 		if err := f.beginFile(); err != nil {
 			w.err = w.wrapError(f, err)
 			return nil, 0
@@ -76,11 +76,11 @@ func (w *shardSet) flush(ctx context.Context, f *shardWriter, err error) error {
 }
 
 func (w *shardSet) wrapError(f *shardWriter, err error) error {
-	return fmt.Errorf("%s: writing %s: %w", w.name, w.names.path(f.finalPath()), err)
+	return fmt.Errorf("%s: writing %s: %w", w.sinkName, w.naming.path(f.finalPath()), err)
 }
 
 func (w *shardSet) Prepare(ctx context.Context) ([]byte, error) {
-	for _, f := range w.list {
+	for _, f := range w.shardWriters {
 		if w.err != nil {
 			break
 		}
@@ -88,35 +88,35 @@ func (w *shardSet) Prepare(ctx context.Context) ([]byte, error) {
 			w.err = w.wrapError(f, err)
 		}
 	}
-	return w.makeCommittable(ctx, w.list)
+	return w.makeCommittable(ctx, w.shardWriters)
 }
 
 // makeCommittable returns the committable for the finished files and increments the part file number of their shards.
 func (w *shardSet) makeCommittable(ctx context.Context, files []*shardWriter) (data []byte, err error) {
-	c := committable{Replaced: w.replaced, Folder: w.names.dest.id()}
+	c := committable{Replaced: w.replacedFiles, Folder: w.naming.dest.id()}
 	for _, f := range files {
 		if len(f.finishedFiles) > 0 {
 			c.Files, f.finishedFiles = append(c.Files, f.finishedFiles...), nil
-			f.sink.parts.recordPartNumber(f.names, f.shard, f.shardCount, f.part)
-			f.part++
+			f.sink.parts.recordPartNumber(f.naming, f.shard, f.shardCount, f.partNumber)
+			f.partNumber++
 		}
 	}
 	if w.err == nil && len(c.Files)+len(c.Replaced) == 0 {
 		return nil, nil
 	}
 	if w.err == nil {
-		if data, err = c.syncAndEncode(ctx, w.names, w.list[0].newTemporaryName()); err != nil {
-			w.err = fmt.Errorf("%s: %w", w.name, err)
+		if data, err = c.syncAndEncode(ctx, w.naming, w.shardWriters[0].newTemporaryName()); err != nil {
+			w.err = fmt.Errorf("%s: %w", w.sinkName, err)
 		}
 	}
 	if w.err != nil { // these files will never be committed
-		return nil, errors.Join(w.err, c.removeTemporaryFiles(ctx, w.names))
+		return nil, errors.Join(w.err, c.removeTemporaryFiles(ctx, w.naming))
 	}
-	w.replaced = nil
+	w.replacedFiles = nil
 	return data, nil
 }
 
-func (w *shardSet) Close() error { return w.close(w.list) }
+func (w *shardSet) Close() error { return w.close(w.shardWriters) }
 
 // closeTimeout limits how long Close waits for an object store. Any temporary files that remain are removed later by
 // [Files.Sweep].
@@ -126,18 +126,18 @@ func (w *shardSet) close(files []*shardWriter) error {
 	var unwanted committable
 	for _, f := range files {
 		unwanted.Files, f.finishedFiles = append(unwanted.Files, f.finishedFiles...), nil
-		if f.out != nil {
-			f.out.stored.file.discard()
-			unwanted.Files, f.out = append(unwanted.Files, preparedFile{Temporary: stored.Path(f.out.name)}), nil
+		if f.currentFile != nil {
+			f.currentFile.fileWriter.file.discard()
+			unwanted.Files, f.currentFile = append(unwanted.Files, preparedFile{Temporary: stored.Path(f.currentFile.name)}), nil
 		}
 	}
 	if w.err == nil {
-		w.err = fmt.Errorf("%s: the writer was closed", w.name)
+		w.err = fmt.Errorf("%s: the writer was closed", w.sinkName)
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), closeTimeout)
 	defer cancel()
-	if err := unwanted.removeTemporaryFiles(ctx, w.names); err != nil {
-		return fmt.Errorf("%s: removing unprepared files: %w", w.name, err)
+	if err := unwanted.removeTemporaryFiles(ctx, w.naming); err != nil {
+		return fmt.Errorf("%s: removing unprepared files: %w", w.sinkName, err)
 	}
 	return nil
 }
@@ -146,19 +146,19 @@ func (w *shardSet) close(files []*shardWriter) error {
 // number, and span several files if they exceed MaxFileBytes.
 type shardWriter struct {
 	sink              *Files
-	names             *fileNaming
+	naming            *fileNaming
 	dir               string // key directories, ending in a slash, or ""
 	shard, shardCount int
 	owner             string
 	buf               []byte         // encoded rows not yet written
-	flushAt           int            // length at which buf is flushed
-	out               *partFile      // nil between the end of a file and the next write
-	part              int            // current part number
+	flushThreshold    int            // length at which buf is flushed
+	currentFile       *partFile      // nil between the end of a file and the next write
+	partNumber        int            // current part number
 	finishedFiles     []preparedFile // finished files with the current part number
 }
 
 func (f *shardWriter) fileName() string {
-	return f.names.finalName(f.shard, f.shardCount, f.part, len(f.finishedFiles))
+	return f.naming.finalName(f.shard, f.shardCount, f.partNumber, len(f.finishedFiles))
 }
 
 func (f *shardWriter) finalPath() string { return f.dir + f.fileName() }
@@ -169,13 +169,13 @@ func (f *shardWriter) newTemporaryName() string { return temporaryName(f.fileNam
 
 func (f *shardWriter) beginFile() error {
 	name := f.newTemporaryName()
-	file, err := f.names.dest.create(name)
+	file, err := f.naming.dest.create(name)
 	if err != nil {
 		return err
 	}
-	f.out = &partFile{name: name, stored: checksumWriter{file: file}}
-	f.buf, f.flushAt = append(f.buf[:0], f.sink.Header...), f.bufferLimit(0)
-	return f.out.begin(f.sink, f.dir)
+	f.currentFile = &partFile{name: name, fileWriter: checksumWriter{file: file}}
+	f.buf, f.flushThreshold = append(f.buf[:0], f.sink.Header...), f.bufferLimit(0)
+	return f.currentFile.begin(f.sink, f.dir)
 }
 
 // bufferLimit returns the number of bytes to buffer for a file of the given size, or 0 if the file is full.
@@ -197,7 +197,7 @@ func (f *shardWriter) flush(ctx context.Context) error {
 	if err := f.writeBuffer(); err != nil {
 		return err
 	}
-	if f.flushAt = f.bufferLimit(f.out.body.Size()); f.flushAt <= 0 {
+	if f.flushThreshold = f.bufferLimit(f.currentFile.body.Size()); f.flushThreshold <= 0 {
 		return f.finishFile(ctx)
 	}
 	return nil
@@ -205,7 +205,7 @@ func (f *shardWriter) flush(ctx context.Context) error {
 
 func (f *shardWriter) writeBuffer() (err error) {
 	if len(f.buf) > 0 {
-		_, err = f.out.body.Write(f.buf)
+		_, err = f.currentFile.body.Write(f.buf)
 	}
 	f.buf = f.buf[:0]
 	return err
@@ -213,24 +213,24 @@ func (f *shardWriter) writeBuffer() (err error) {
 
 // finishFile finishes the current file, if any.
 func (f *shardWriter) finishFile(ctx context.Context) error {
-	if f.out == nil {
+	if f.currentFile == nil {
 		return nil
 	}
 	if err := f.writeBuffer(); err != nil {
 		return err
 	}
-	if err := f.out.finish(ctx); err != nil {
+	if err := f.currentFile.finish(ctx); err != nil {
 		return err
 	}
-	f.finishedFiles = append(f.finishedFiles, preparedFile{stored.Path(f.out.name), stored.Path(f.finalPath()), f.out.stored.size, f.out.stored.sum})
-	f.out = nil
+	f.finishedFiles = append(f.finishedFiles, preparedFile{stored.Path(f.currentFile.name), stored.Path(f.finalPath()), f.currentFile.fileWriter.size, f.currentFile.fileWriter.checksum})
+	f.currentFile = nil
 	return nil
 }
 
 // prepare finishes the shard's current file for a checkpoint.
 func (f *shardWriter) prepare(ctx context.Context) error {
 	// If Shards is set, every shard produces a file, even one with only a header.
-	if f.out == nil && f.part == 0 && len(f.finishedFiles) == 0 && f.sink.Options.Shards > 0 {
+	if f.currentFile == nil && f.partNumber == 0 && len(f.finishedFiles) == 0 && f.sink.Options.Shards > 0 {
 		if err := f.beginFile(); err != nil {
 			return err
 		}

@@ -35,7 +35,7 @@ func TestFilesPreparedUnderUTCNamesAreCommittedAfterAnUpgrade(t *testing.T) {
 	check(t, resumed.Write(t.Context(), new("second"), march(2)))
 	check(t, after.Commit(t.Context(), prepare(t, resumed)))
 	want := map[string]string{"day=2024-02-29/out": "first\n", "day=2024-03-02/out-part-00001": "second\n"}
-	if got := tree(t, dir); !reflect.DeepEqual(got, want) {
+	if got := readFileTree(t, dir); !reflect.DeepEqual(got, want) {
 		t.Errorf("got %v, want %v", got, want)
 	}
 }

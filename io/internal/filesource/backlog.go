@@ -18,12 +18,12 @@ type backlogState struct {
 }
 
 func (f *fileFollower) markBacklog() {
-	f.backlog, f.nextScan = backlogState{markedAt: f.now.Add(-f.clockLead)}, model.MinTimestamp
+	f.backlog, f.nextScan = backlogState{markedAt: f.now.Add(-f.processingTimeOffset)}, model.MinTimestamp
 }
 
 func (f *fileFollower) isBacklogRead() bool {
 	if !f.backlog.sizeKnown {
-		if f.nextScan == model.MinTimestamp || f.decidedUpTo.wall < f.backlog.markedAt {
+		if f.nextScan == model.MinTimestamp || f.earliestUnclassifiedProgress.wallTime < f.backlog.markedAt {
 			return false
 		}
 		f.backlog.sizeKnown = true

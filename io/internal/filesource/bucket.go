@@ -124,7 +124,7 @@ func (b *bucketStore) open(at string) (Handle, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &objectHandle{in: b, file: f}, nil
+	return &objectHandle{store: b, file: f}, nil
 }
 
 // An objectHandle is an open Handle on one version of a bucket object.
@@ -133,30 +133,30 @@ func (b *bucketStore) open(at string) (Handle, error) {
 // block size during sequential reads. The object's first block is never evicted, because every inspection of a file
 // starts there.
 type objectHandle struct {
-	in   *bucketStore
-	file objectstore.File
+	store *bucketStore
+	file  objectstore.File
 
-	mu     sync.Mutex
-	first  cachedBlock
-	recent []cachedBlock // most recently used first
+	mu           sync.Mutex
+	firstBlock   cachedBlock
+	recentBlocks []cachedBlock // most recently used first
 }
 
 type cachedBlock struct {
-	at    int64
-	bytes []byte
+	offset int64
+	bytes  []byte
 }
 
-func (b cachedBlock) end() int64             { return b.at + int64(len(b.bytes)) }
-func (b cachedBlock) contains(at int64) bool { return b.at <= at && at < b.end() }
+func (b cachedBlock) end() int64             { return b.offset + int64(len(b.bytes)) }
+func (b cachedBlock) contains(at int64) bool { return b.offset <= at && at < b.end() }
 
 const (
-	minBlockBytes = 128 << 10
-	maxBlockBytes = 8 << 20
-	recentBlocks  = 3
+	minBlockBytes   = 128 << 10
+	maxBlockBytes   = 8 << 20
+	maxCachedBlocks = 3
 )
 
-func (o *objectHandle) Name() string        { return o.in.root + o.file.Name }
-func (o *objectHandle) Info() (Info, error) { return o.in.fileInfoOf(o.file), nil }
+func (o *objectHandle) Name() string        { return o.store.root + o.file.Name }
+func (o *objectHandle) Info() (Info, error) { return o.store.fileInfoOf(o.file), nil }
 func (o *objectHandle) Close() error        { return nil }
 
 func (o *objectHandle) ReadAt(p []byte, at int64) (n int, err error) {
@@ -171,7 +171,7 @@ func (o *objectHandle) ReadAt(p []byte, at int64) (n int, err error) {
 		if err != nil {
 			return 0, err // a caller could mistake a partial read for the end of the file
 		}
-		n += copy(p[n:], b.bytes[from-b.at:])
+		n += copy(p[n:], b.bytes[from-b.offset:])
 	}
 	return n, nil
 }
@@ -179,25 +179,25 @@ func (o *objectHandle) ReadAt(p []byte, at int64) (n int, err error) {
 // blockAt returns a cached or newly fetched block that contains the given offset. The second argument is the number of
 // bytes that the caller needs.
 func (o *objectHandle) blockAt(at, wanted int64) (b cachedBlock, err error) {
-	if o.first.contains(at) {
-		return o.first, nil
+	if o.firstBlock.contains(at) {
+		return o.firstBlock, nil
 	}
 	if at < minBlockBytes {
-		o.first, err = o.fetchBlock(0, minBlockBytes)
-		return o.first, err
+		o.firstBlock, err = o.fetchBlock(0, minBlockBytes)
+		return o.firstBlock, err
 	}
-	if i := slices.IndexFunc(o.recent, func(b cachedBlock) bool { return b.contains(at) }); i >= 0 {
-		b = o.recent[i]
-		o.recent = slices.Insert(slices.Delete(o.recent, i, i+1), 0, b)
+	if i := slices.IndexFunc(o.recentBlocks, func(b cachedBlock) bool { return b.contains(at) }); i >= 0 {
+		b = o.recentBlocks[i]
+		o.recentBlocks = slices.Insert(slices.Delete(o.recentBlocks, i, i+1), 0, b)
 		return b, nil
 	}
 	size := max(wanted, minBlockBytes)
-	if i := slices.IndexFunc(o.recent, func(b cachedBlock) bool { return b.end() == at }); i >= 0 {
-		size = max(wanted, min(4*int64(len(o.recent[i].bytes)), maxBlockBytes))
-		o.recent = slices.Delete(o.recent, i, i+1)
+	if i := slices.IndexFunc(o.recentBlocks, func(b cachedBlock) bool { return b.end() == at }); i >= 0 {
+		size = max(wanted, min(4*int64(len(o.recentBlocks[i].bytes)), maxBlockBytes))
+		o.recentBlocks = slices.Delete(o.recentBlocks, i, i+1)
 	}
 	if b, err = o.fetchBlock(at, size); err == nil {
-		o.recent = slices.Insert(o.recent[:min(len(o.recent), recentBlocks-1)], 0, b)
+		o.recentBlocks = slices.Insert(o.recentBlocks[:min(len(o.recentBlocks), maxCachedBlocks-1)], 0, b)
 	}
 	return b, err
 }
@@ -212,7 +212,7 @@ func (o *objectHandle) fetchBlock(at, size int64) (cachedBlock, error) {
 	if failed == nil && at == 0 {
 		failed = o.checkEncoding(ctx, b.bytes)
 	}
-	now, err := o.in.bucket.Stat(ctx, o.file.Name)
+	now, err := o.store.bucket.Stat(ctx, o.file.Name)
 	switch {
 	case isNotExist(err), err == nil && (now.Version != o.file.Version || now.Size != o.file.Size || !now.Modified.Equal(o.file.Modified)):
 		return cachedBlock{}, objectReplacedError{changedErrorf("%s was replaced or removed while it was being read; %s", o.Name(), changedFileAdvice)}
@@ -233,7 +233,7 @@ func (o *objectHandle) download(ctx context.Context, b cachedBlock) error {
 	if b.end() == o.file.Size {
 		length++ // request one extra byte, to detect an object that is longer than its listed size
 	}
-	r, err := o.in.bucket.Open(ctx, o.file.Name, b.at, length)
+	r, err := o.store.bucket.Open(ctx, o.file.Name, b.offset, length)
 	if err != nil {
 		return err
 	}
@@ -246,7 +246,7 @@ func (o *objectHandle) download(ctx context.Context, b cachedBlock) error {
 		return nil
 	case nil:
 		return fmt.Errorf("reading %s: the store lists %d bytes and sent more than bytes %d to %d, so the store or a proxy decompresses the object or ignores ranges; "+
-			"upload the file again without Content-Encoding, or read a local copy", o.Name(), o.file.Size, b.at, b.end())
+			"upload the file again without Content-Encoding, or read a local copy", o.Name(), o.file.Size, b.offset, b.end())
 	default:
 		return err
 	}
@@ -255,4 +255,4 @@ func (o *objectHandle) download(ctx context.Context, b cachedBlock) error {
 // An objectReplacedError reports an object replaced during a read. A bounded job fails; a source that follows its files rescans.
 type objectReplacedError struct{ error }
 
-func (r objectReplacedError) Unwrap() []error { return []error{r.error, errStale} }
+func (r objectReplacedError) Unwrap() []error { return []error{r.error, errChangedSinceScan} }

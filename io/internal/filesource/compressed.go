@@ -12,17 +12,19 @@ import (
 )
 
 // A trailingDataError reports extraneous bytes after the compressed data. It holds the offset of the first such byte.
-type trailingDataError struct{ at int64 }
+type trailingDataError struct{ offset int64 }
 
-func (e *trailingDataError) Error() string { return fmt.Sprintf("trailing data from byte %d on", e.at) }
+func (e *trailingDataError) Error() string {
+	return fmt.Sprintf("trailing data from byte %d on", e.offset)
+}
 
 // A gzipMemberReader reads concatenated gzip members. Like gunzip and unlike [gzip.Reader], it accepts trailing
 // zeros, as left by tape and block padding.
 type gzipMemberReader struct {
-	stored *rawFileReader
-	in     *bufio.Reader
-	z      *gzip.Reader
-	err    error // the error from moving to the next gzip member
+	raw          *rawFileReader
+	in           *bufio.Reader
+	decompressor *gzip.Reader
+	err          error // the error from moving to the next gzip member
 }
 
 func newGzipMemberReader(stored *rawFileReader) (*gzipMemberReader, error) {
@@ -32,12 +34,12 @@ func newGzipMemberReader(stored *rawFileReader) (*gzipMemberReader, error) {
 		return nil, err
 	}
 	z.Multistream(false)
-	return &gzipMemberReader{stored: stored, in: in, z: z}, nil
+	return &gzipMemberReader{raw: stored, in: in, decompressor: z}, nil
 }
 
 func (m *gzipMemberReader) Read(p []byte) (int, error) {
 	for m.err == nil {
-		n, err := m.z.Read(p)
+		n, err := m.decompressor.Read(p)
 		if err == io.EOF {
 			m.err = m.next()
 			err = nil
@@ -51,7 +53,7 @@ func (m *gzipMemberReader) Read(p []byte) (int, error) {
 
 // next moves to the next gzip member. The error is io.EOF if there is none.
 func (m *gzipMemberReader) next() error {
-	at := m.stored.at - int64(m.in.Buffered())
+	at := m.raw.offset - int64(m.in.Buffered())
 	magic := []byte{0x1f, 0x8b, 0x08}
 	head, err := m.in.Peek(len(magic))
 	switch {
@@ -60,10 +62,10 @@ func (m *gzipMemberReader) next() error {
 	case err != nil && err != io.EOF:
 		return err
 	case bytes.Equal(head, magic):
-		if err := m.z.Reset(m.in); err != nil {
+		if err := m.decompressor.Reset(m.in); err != nil {
 			return eofToUnexpected(err)
 		}
-		m.z.Multistream(false)
+		m.decompressor.Multistream(false)
 		return nil
 	case bytes.HasPrefix(magic, head):
 		return io.ErrUnexpectedEOF

@@ -19,8 +19,8 @@ import (
 // checkEncoding returns an error if the object has a Content-Encoding that the reader would not decode. head is a
 // prefix of the stored bytes. The attribute costs a request, so it is fetched only if head is inconclusive.
 func (o *objectHandle) checkEncoding(ctx context.Context, head []byte) error {
-	head = head[:min(len(head), sampleBytes)]
-	format, decompresses := compression.OfHead(head), o.in.compression != compression.None
+	head = head[:min(len(head), checksumSampleBytes)]
+	format, decompresses := compression.OfHead(head), o.store.compression != compression.None
 	twice := format == compression.Gzip && compression.OfHead(gunzipPrefix(head)) != compression.None
 	switch {
 	case format != compression.None && decompresses && !twice:
@@ -28,7 +28,7 @@ func (o *objectHandle) checkEncoding(ctx context.Context, head []byte) error {
 	case format == compression.None && (bytes.HasPrefix(head, []byte("PAR1")) || isUTF8Prefix(head)):
 		return nil
 	}
-	encoding, err := o.in.bucket.ContentEncoding(ctx, o.file.Name)
+	encoding, err := o.store.bucket.ContentEncoding(ctx, o.file.Name)
 	encoding = strings.ToLower(encoding)
 	const remedy = "upload the original file again without Content-Encoding"
 	switch {

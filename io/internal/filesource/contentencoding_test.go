@@ -61,14 +61,14 @@ var thousandLines = func() (text []byte) {
 	return text
 }()
 
-// transcoding is a bucket that serves an object with different bytes from those that it stores and lists.
-type transcoding struct {
+// transcodingBucket is a bucket that serves an object with different bytes from those that it stores and lists.
+type transcodingBucket struct {
 	objectstore.FileBucket
 	content     []byte
 	honorsRange bool
 }
 
-func (b transcoding) OpenRange(_ context.Context, _ string, offset, length int64) (io.ReadCloser, error) {
+func (b transcodingBucket) OpenRange(_ context.Context, _ string, offset, length int64) (io.ReadCloser, error) {
 	if !b.honorsRange {
 		return io.NopCloser(bytes.NewReader(b.content)), nil
 	}
@@ -77,7 +77,7 @@ func (b transcoding) OpenRange(_ context.Context, _ string, offset, length int64
 
 func TestAnObjectThatDiffersFromItsListedSizeIsAnError(t *testing.T) {
 	b, path := bucketWith(t, "a.txt", "gzip", gzipOf(thousandLines))
-	for _, served := range []transcoding{{b, thousandLines, false}, {b, thousandLines, true}, {b, thousandLines[:70], true}} {
+	for _, served := range []transcodingBucket{{b, thousandLines, false}, {b, thousandLines, true}, {b, thousandLines[:70], true}} {
 		prepared.buckets.Store(t.Name(), served)
 		lines, err := readtest.TryReadAll(textio.Source(path, textio.Options{}), 1)
 		if err == nil || !strings.Contains(err.Error(), "the store lists") {

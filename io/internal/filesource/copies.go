@@ -14,78 +14,78 @@ import (
 // (rotation.go).
 
 const (
-	// maxOriginals limits the files that a new file is compared with to determine whether it is a copy. The limit applies
+	// maxCopyCandidates limits the files that a new file is compared with to determine whether it is a copy. The limit applies
 	// to each map lookup in a copySourceIndex.
-	maxOriginals = 32
+	maxCopyCandidates = 32
 	// maxComparedBytes bounds how much of an archive each scan decompresses to compare it.
 	maxComparedBytes = 1 << 20
 )
 
 // A copySourceIndex indexes the files that a new file may be a copy of, oldest first.
 type copySourceIndex struct {
-	byHead        map[uint32][]*scannedFile // by the checksum of the first bytes
-	byName        map[string][]*scannedFile // by base name
-	byStem        map[string][]*scannedFile
-	newByHead     map[uint32][]*scannedFile // new uncompressed files, by head checksum
-	missingByHead map[uint32][]*trackedFile // tracked files that the scan did not find, by head checksum
-	stale         []*trackedFile            // tracked files that moved or vanished between the listing and the opening
+	byHeadChecksum        map[uint32][]*scannedFile // by the checksum of the first bytes
+	byName                map[string][]*scannedFile // by base name
+	byStem                map[string][]*scannedFile
+	newByHeadChecksum     map[uint32][]*scannedFile // new uncompressed files, by head checksum
+	missingByHeadChecksum map[uint32][]*trackedFile // tracked files that the scan did not find, by head checksum
+	movedDuringScan       []*trackedFile            // tracked files that moved or vanished between the listing and the opening
 }
 
 func (l *directoryScan) indexCopySources() {
-	isNew := func(s *scannedFile) bool { return s.entry == nil && s.Size > 0 && l.shouldRead(s) }
-	if l.store.isRemote() || !slices.ContainsFunc(l.all, isNew) {
+	isNew := func(s *scannedFile) bool { return s.tracked == nil && s.Size > 0 && l.shouldRead(s) }
+	if l.store.isRemote() || !slices.ContainsFunc(l.scannedFiles, isNew) {
 		return
 	}
 	o := copySourceIndex{
-		byHead: map[uint32][]*scannedFile{}, byName: map[string][]*scannedFile{}, byStem: map[string][]*scannedFile{},
-		newByHead: map[uint32][]*scannedFile{}, missingByHead: map[uint32][]*trackedFile{},
+		byHeadChecksum: map[uint32][]*scannedFile{}, byName: map[string][]*scannedFile{}, byStem: map[string][]*scannedFile{},
+		newByHeadChecksum: map[uint32][]*scannedFile{}, missingByHeadChecksum: map[uint32][]*trackedFile{},
 	}
-	for _, s := range l.all {
-		if e := s.entry; e != nil {
+	for _, s := range l.scannedFiles {
+		if e := s.tracked; e != nil {
 			name, stem := filepath.Base(s.Path), pathStem(s.Path)
-			o.byHead[e.Mark.Head] = append(o.byHead[e.Mark.Head], s)
+			o.byHeadChecksum[e.Mark.Head] = append(o.byHeadChecksum[e.Mark.Head], s)
 			o.byName[name], o.byStem[stem] = append(o.byName[name], s), append(o.byStem[stem], s)
 		} else if isNew(s) && l.ensureFormatDetected(s) && s.format == compression.None {
 			sum := checksum(s.head)
-			o.newByHead[sum] = append(o.newByHead[sum], s)
+			o.newByHeadChecksum[sum] = append(o.newByHeadChecksum[sum], s)
 		}
 	}
 	for _, e := range l.Files {
-		if l.foundTrackedFile(e) || l.denied[e] {
+		if l.foundTrackedFile(e) || l.accessDenied[e] {
 			continue
 		}
-		o.missingByHead[e.Mark.Head] = append(o.missingByHead[e.Mark.Head], e)
-		if _, doubted := l.newUndecided[string(e.ID)]; doubted && e.Mark.Bytes > 0 {
-			o.stale = append(o.stale, e)
+		o.missingByHeadChecksum[e.Mark.Head] = append(o.missingByHeadChecksum[e.Mark.Head], e)
+		if _, doubted := l.newUnclassifiedFiles[string(e.ID)]; doubted && e.Mark.Bytes > 0 {
+			o.movedDuringScan = append(o.movedDuringScan, e)
 		}
 	}
-	l.originals = o
+	l.copySources = o
 }
 
 // candidateCopySources returns the files that s may be a copy of. Small files can have equal content by chance, so a
 // small file is a candidate only if log rotation could derive the name of s from its name.
 func (l *directoryScan) candidateCopySources(s *scannedFile) (found []*scannedFile) {
 	for _, path := range possibleOriginalPaths(s.Path) {
-		if o := l.byPath[path]; o != nil && o != s && (o.entry != nil || o.matches) {
+		if o := l.byPath[path]; o != nil && o != s && (o.tracked != nil || o.matchesPattern) {
 			found = append(found, o)
 		}
 	}
-	newest := func(files []*scannedFile) []*scannedFile { return files[max(0, len(files)-maxOriginals):] }
-	index, sum := l.originals, checksum(s.head)
-	others := slices.Concat(newest(index.byHead[sum]), newest(index.byStem[pathStem(s.Path)]))
+	newest := func(files []*scannedFile) []*scannedFile { return files[max(0, len(files)-maxCopyCandidates):] }
+	index, sum := l.copySources, checksum(s.head)
+	others := slices.Concat(newest(index.byHeadChecksum[sum]), newest(index.byStem[pathStem(s.Path)]))
 	for _, name := range rotationBasePaths(filepath.Base(s.Path)) {
 		others = append(others, newest(index.byName[name])...)
 	}
 	if s.format != compression.None {
-		others = append(others, newest(index.newByHead[sum])...)
+		others = append(others, newest(index.newByHeadChecksum[sum])...)
 	}
 	begins := prefixChecksumsOf(s.writtenPrefix())
 	for _, o := range others {
-		e := o.entry
+		e := o.tracked
 		if e == nil {
 			e = &trackedFile{Path: stored.Path(o.Path), Mark: fingerprint{Bytes: o.Size, Head: sum}}
 		}
-		large := len(s.writtenPrefix()) == sampleBytes && e.Mark.Head == sum
+		large := len(s.writtenPrefix()) == checksumSampleBytes && e.Mark.Head == sum
 		if (large || (bytes.HasPrefix(e.Start, begins) || e.Mark.matchesHead(s.head)) && l.haveRelatedNames(e, s)) && !slices.Contains(found, o) {
 			found = append(found, o)
 		}
@@ -95,13 +95,13 @@ func (l *directoryScan) candidateCopySources(s *scannedFile) (found []*scannedFi
 
 // mayBeUnfinishedArchive reports whether s is an unfinished archive that begins like a known file, but is too short to compare.
 func (l *directoryScan) mayBeUnfinishedArchive(s *scannedFile) bool {
-	return s.partial && slices.ContainsFunc(l.Files, func(e *trackedFile) bool { return !e.isCompressed() && e.Start.mayMatch(s.head) })
+	return s.headTruncated && slices.ContainsFunc(l.Files, func(e *trackedFile) bool { return !e.isCompressed() && e.Start.mayMatch(s.head) })
 }
 
 // findCopySource returns the file that s appears to be a copy of, or nil. The copy may be shorter than the original if
 // copying is unfinished, or longer if the original is itself an outdated mirror of a log.
 func (l *directoryScan) findCopySource(s *scannedFile) (original *scannedFile, sure bool) {
-	if slices.ContainsFunc(l.originals.stale, func(e *trackedFile) bool { return e.Start.mayMatch(s.writtenPrefix()) }) {
+	if slices.ContainsFunc(l.copySources.movedDuringScan, func(e *trackedFile) bool { return e.Start.mayMatch(s.writtenPrefix()) }) {
 		return nil, false
 	}
 	for _, o := range l.candidateCopySources(s) {
@@ -111,7 +111,7 @@ func (l *directoryScan) findCopySource(s *scannedFile) (original *scannedFile, s
 		n := min(len(o.writtenPrefix()), len(s.writtenPrefix()))
 		copied := n > 0 && bytes.Equal(o.head[:n], s.head[:n])
 		var shared fingerprint
-		if copied && n == sampleBytes {
+		if copied && n == checksumSampleBytes {
 			if !l.withContent(s, func(c fileContent) (err error) { shared, err = c.fingerprintPrefix(comparedLength(o, s)); return err }) {
 				return nil, false
 			}
@@ -135,14 +135,14 @@ func (l *directoryScan) findCopySource(s *scannedFile) (original *scannedFile, s
 
 // comparedLength returns the offset up to which a possible copy, s, is compared with its possible original, o.
 func comparedLength(o, s *scannedFile) int64 {
-	n := o.written
+	n := o.sizeWithoutTrailingNULs
 	if o.format != compression.None {
-		if n = sampleBytes; o.entry != nil {
-			n = max(n, o.entry.Mark.Bytes)
+		if n = checksumSampleBytes; o.tracked != nil {
+			n = max(n, o.tracked.Mark.Bytes)
 		}
 	}
 	if s.format == compression.None {
-		n = min(n, s.written)
+		n = min(n, s.sizeWithoutTrailingNULs)
 	}
 	// maxComparedBytes does not apply if the file starts with NULs. All rotated files of such a log start with NULs, so
 	// comparing only a prefix would not distinguish them, and NULs decompress quickly.
@@ -152,15 +152,15 @@ func comparedLength(o, s *scannedFile) int64 {
 	return n
 }
 
-// checkNotTruncated returns errStale if the file was truncated after the scan examined it.
+// checkNotTruncated returns errChangedSinceScan if the file was truncated after the scan examined it.
 func (s *scannedFile) checkNotTruncated(c fileContent) error {
 	head, err := c.readHead()
 	same := bytes.HasPrefix(head, s.head)
-	if same && err == nil && s.entry != nil && s.format == compression.None {
-		same, err = c.matchesFingerprint(s.entry.Mark)
+	if same && err == nil && s.tracked != nil && s.format == compression.None {
+		same, err = c.matchesFingerprint(s.tracked.Mark)
 	}
 	if err == nil && !same {
-		return errStale
+		return errChangedSinceScan
 	}
 	return err
 }

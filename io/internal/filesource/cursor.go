@@ -18,35 +18,35 @@ type Cursor struct {
 	buf []byte
 	// buf[start:pos] is the current record with its line ending; buf[pos:end] is unconsumed input.
 	start, pos, end int
-	// first is the index just past the line ending of the current record's first line.
-	first int
-	// base is the offset of buf[0] in the content.
-	base int64
-	// stop is the end of the split; lines that start at or after it belong to other splits.
-	stop  int64
-	limit int
-	// lines counts the line endings consumed.
-	lines int64
-	eof   bool
+	// firstLineEnd is the index just past the line ending of the current record's first line.
+	firstLineEnd int
+	// bufOffset is the offset of buf[0] in the content.
+	bufOffset int64
+	// splitEnd is the end of the split; lines that start at or after it belong to other splits.
+	splitEnd       int64
+	maxRecordBytes int
+	// lineCount counts the line endings consumed.
+	lineCount int64
+	eof       bool
 
 	format lineFormat
 	// customFormat is set if the lineFormat is not the zero value. The next four fields are used only in that case.
 	customFormat bool
-	// text holds the UTF-8 conversion of the current record's first c.converted bytes.
-	text      []byte
-	converted int
-	// linesBefore and linesAtFirst are the values of lines before the current record and after its first line.
-	linesBefore, linesAtFirst int64
+	// utf8Text holds the UTF-8 conversion of the current record's first c.convertedBytes bytes.
+	utf8Text       []byte
+	convertedBytes int
+	// linesBeforeRecord and linesThroughFirstLine are the values of lines before the current record and after its first line.
+	linesBeforeRecord, linesThroughFirstLine int64
 
 	// validatesUTF8 enables UTF-8 validation. The content has been checked up to offset validatedUpTo, and is known to be
-	// valid unless maybeInvalid is set.
-	validatesUTF8, maybeInvalid bool
-	validatedUpTo               int64
+	// valid unless mayHaveInvalidUTF8 is set.
+	validatesUTF8, mayHaveInvalidUTF8 bool
+	validatedUpTo                     int64
 
-	// measure, if set, returns the length of the unread rest of the line (longline.go).
-	measure func(most int) int
-	// shared is set if a string aliases buf[:pos], which must then not be modified.
-	shared bool
+	// remainingLineLength, if set, returns the length of the unread rest of the line (longline.go).
+	remainingLineLength func(most int) int
+	// bufAliased is set if a string aliases buf[:pos], which must then not be modified.
+	bufAliased bool
 }
 
 // maxLineEndBytes is the size of "\r\n" in UTF-16. The buffer reserves it after the longest line.
@@ -66,7 +66,7 @@ func (e *TooLongError) Error() string {
 func newCursor(in io.Reader, offset, stop, buffer int64, limit int) *Cursor {
 	limit = min(limit, math.MaxInt-maxLineEndBytes)
 	room := max(min(buffer, int64(limit)+1), maxLineEndBytes)
-	return &Cursor{in: in, buf: make([]byte, room), base: offset, stop: stop, limit: limit}
+	return &Cursor{in: in, buf: make([]byte, room), bufOffset: offset, splitEnd: stop, maxRecordBytes: limit}
 }
 
 // NextLine advances to the next line and returns it without its line ending. The result is valid until the next call. It
@@ -74,22 +74,22 @@ func newCursor(in io.Reader, offset, stop, buffer int64, limit int) *Cursor {
 // rest.
 func (c *Cursor) NextLine() ([]byte, error) {
 	c.start = c.pos
-	if c.base+int64(c.start) >= c.stop {
+	if c.bufOffset+int64(c.start) >= c.splitEnd {
 		return nil, io.EOF
 	}
 	if c.customFormat {
 		return c.nextConvertedLine()
 	}
-	if i := bytes.IndexByte(c.buf[c.pos:c.end], '\n'); i >= 0 && i <= c.limit {
+	if i := bytes.IndexByte(c.buf[c.pos:c.end], '\n'); i >= 0 && i <= c.maxRecordBytes {
 		c.pos += i + 1
-		c.lines++
-		c.first = c.pos
+		c.lineCount++
+		c.firstLineEnd = c.pos
 		return trimCR(c.buf[c.start : c.pos-1]), nil
 	}
 	if err := c.advanceLine(); err != nil {
 		return nil, err
 	}
-	c.first = c.pos
+	c.firstLineEnd = c.pos
 	return c.Raw(), nil
 }
 
@@ -102,11 +102,11 @@ func (c *Cursor) ExtendRecord() error { return c.advanceLine() }
 // the line after it.
 func (c *Cursor) Rewind() {
 	if c.customFormat {
-		c.lines = c.linesAtFirst
+		c.lineCount = c.linesThroughFirstLine
 	} else {
-		c.lines -= int64(bytes.Count(c.buf[c.first:c.pos], []byte{'\n'}))
+		c.lineCount -= int64(bytes.Count(c.buf[c.firstLineEnd:c.pos], []byte{'\n'}))
 	}
-	c.pos = c.first
+	c.pos = c.firstLineEnd
 }
 
 // Raw returns the current record without its last line end. It is valid until the next call
@@ -132,10 +132,10 @@ func (c *Cursor) LineEnding() string {
 }
 
 // Start returns the offset of the current record.
-func (c *Cursor) Start() int64 { return c.base + int64(c.start) }
+func (c *Cursor) Start() int64 { return c.bufOffset + int64(c.start) }
 
 // Offset returns where the next line starts.
-func (c *Cursor) Offset() int64 { return c.base + int64(c.pos) }
+func (c *Cursor) Offset() int64 { return c.bufOffset + int64(c.pos) }
 
 // ReadAhead reads more input and returns the raw bytes from Offset on, and whether they reach the end of the content. It
 // serves records that are not line-delimited.
@@ -146,20 +146,20 @@ func (c *Cursor) ReadAhead() (b []byte, last bool, err error) {
 
 // Advance consumes n of the bytes returned by ReadAhead; lines is the number of line endings among them.
 func (c *Cursor) Advance(n int, lines int64) {
-	c.start, c.pos, c.lines, c.linesBefore = c.pos+n, c.pos+n, c.lines+lines, c.lines+lines
+	c.start, c.pos, c.lineCount, c.linesBeforeRecord = c.pos+n, c.pos+n, c.lineCount+lines, c.lineCount+lines
 }
 
 // advanceLine moves pos past the next line end, reading as needed.
 func (c *Cursor) advanceLine() error {
 	for seen := c.pos; ; {
 		at, next := c.format.lineEnd(c.buf[seen:c.end], c.eof)
-		if seen+at-c.start > c.limit {
-			c.pos = max(c.pos, c.start+c.limit-c.limit%c.format.codeUnitSize())
-			return &TooLongError{c.limit}
+		if seen+at-c.start > c.maxRecordBytes {
+			c.pos = max(c.pos, c.start+c.maxRecordBytes-c.maxRecordBytes%c.format.codeUnitSize())
+			return &TooLongError{c.maxRecordBytes}
 		}
 		if next >= 0 {
 			c.pos = seen + next
-			c.lines++
+			c.lineCount++
 			return nil
 		}
 		if c.eof {
@@ -204,43 +204,43 @@ func (c *Cursor) fill() error {
 
 // compactBuffer moves the current record to the front of the buffer. The argument is a minimum buffer size. If the
 // buffer is smaller than that, or if the move would free less than half of the buffer, the buffer at least doubles, up
-// to the record size limit. If a string aliases the buffer (c.shared), the buffer is replaced, not modified.
+// to the record size limit. If a string aliases the buffer (c.bufAliased), the buffer is replaced, not modified.
 func (c *Cursor) compactBuffer(least int) {
 	to, size := c.buf, len(c.buf)
-	if c.shared {
+	if c.bufAliased {
 		size = max(bufferBytes, 2*(c.end-c.start))
 	} else if c.start < size/2 || least > size {
 		size *= 2
 	}
-	if size = max(size, least); size >= c.limit && (c.shared || size > len(to)) {
-		size = c.limit + maxLineEndBytes
+	if size = max(size, least); size >= c.maxRecordBytes && (c.bufAliased || size > len(to)) {
+		size = c.maxRecordBytes + maxLineEndBytes
 	}
-	if c.shared || size > len(to) {
-		to, c.shared = make([]byte, size), false
+	if c.bufAliased || size > len(to) {
+		to, c.bufAliased = make([]byte, size), false
 	}
 	c.end = copy(to, c.buf[c.start:c.end])
-	c.base += int64(c.start)
+	c.bufOffset += int64(c.start)
 	c.pos -= c.start
-	c.first -= c.start
+	c.firstLineEnd -= c.start
 	c.start = 0
 	c.buf = to
 }
 
 // Discard skips past the next line ending without buffering the skipped bytes.
 func (c *Cursor) Discard() error {
-	if c.shared {
+	if c.bufAliased {
 		c.compactBuffer(0)
 	}
 	for {
 		at, next := c.format.lineEnd(c.buf[c.pos:c.end], c.eof)
 		if next >= 0 {
 			c.pos += next
-			c.lines++
+			c.lineCount++
 			return nil
 		}
-		c.base += int64(c.pos + at)
+		c.bufOffset += int64(c.pos + at)
 		c.end = copy(c.buf, c.buf[c.pos+at:c.end]) // keep a possibly partial line ending
-		c.start, c.pos, c.first = 0, 0, 0
+		c.start, c.pos, c.firstLineEnd = 0, 0, 0
 		if c.eof {
 			return nil
 		}

@@ -23,7 +23,7 @@ type File struct {
 	Path string
 	// Size is the number of bytes as stored.
 	Size int64
-	// Head and Tail are the CRC-32C of the first and last sampleBytes bytes.
+	// Head and Tail are the CRC-32C of the first and last checksumSampleBytes bytes.
 	Head, Tail uint32
 	// Modified is the modification time in Unix nanoseconds, or 0 if unknown. It detects changes in the bytes that Head
 	// and Tail do not cover. Copying a file changes this time too, so the error for a mismatch explains how to restore
@@ -39,12 +39,12 @@ type File struct {
 
 func (f File) store() store { return cmp.Or(f.from, store(diskStore{})) }
 
-const sampleBytes = 4096
+const checksumSampleBytes = 4096
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// Examine returns the File at path. The second argument is the file's compression format, or Auto to detect the format.
-func Examine(path string, as compression.Format) (File, error) {
+// ReadFileIdentity returns the File at path. The second argument is the file's compression format, or Auto to detect the format.
+func ReadFileIdentity(path string, as compression.Format) (File, error) {
 	return readFileIdentity(diskStore{}, path, as)
 }
 
@@ -100,14 +100,14 @@ func identityOfHandle(f Handle, as compression.Format) (File, error) {
 // identityOfHandleWithInfo is like identityOfHandle for a caller that already has the Info of f.
 func identityOfHandleWithInfo(f Handle, info Info, as compression.Format) (_ File, err error) {
 	file := File{Path: f.Name(), Size: info.Size, Modified: info.Modified, Format: as}
-	head := make([]byte, min(file.Size, sampleBytes))
+	head := make([]byte, min(file.Size, checksumSampleBytes))
 	if err := readAt(f, head, 0); err != nil {
 		return File{}, err
 	}
 	tail := head
-	if file.Size > sampleBytes {
-		tail = make([]byte, sampleBytes)
-		if err := readAt(f, tail, file.Size-sampleBytes); err != nil {
+	if file.Size > checksumSampleBytes {
+		tail = make([]byte, checksumSampleBytes)
+		if err := readAt(f, tail, file.Size-checksumSampleBytes); err != nil {
 			return File{}, err
 		}
 	}
@@ -249,9 +249,9 @@ func (f File) checkSameIdentity(now File) error {
 		return changedErrorf("%s has changed: its first bytes differ from when splits were planned; %s", f.Path, changedFileAdvice)
 	case f.Tail != now.Tail:
 		return changedErrorf("%s has changed: its last bytes differ from when splits were planned; %s", f.Path, changedFileAdvice)
-	case f.from != nil && f.Size > 2*sampleBytes && !sameModificationTime(f.Modified, now.Modified):
+	case f.from != nil && f.Size > 2*checksumSampleBytes && !sameModificationTime(f.Modified, now.Modified):
 		return changedErrorf("%s was replaced at %s, after splits were planned; %s", f.Path, formatNanos(now.Modified), changedFileAdvice)
-	case f.Size > 2*sampleBytes && !sameModificationTime(f.Modified, now.Modified): // for smaller files, the Head and Tail checks cover all bytes
+	case f.Size > 2*checksumSampleBytes && !sameModificationTime(f.Modified, now.Modified): // for smaller files, the Head and Tail checks cover all bytes
 		return changedErrorf("%s has changed: its modification time was %s when splits were planned and is %s now, at the same size; %s; if the content is unchanged, as in a copy, restore the time: touch -d %s '%s'",
 			f.Path, formatNanos(f.Modified), formatNanos(now.Modified), changedFileAdvice, formatNanos(f.Modified), strings.ReplaceAll(f.Path, "'", `'\''`))
 	}
@@ -259,13 +259,13 @@ func (f File) checkSameIdentity(now File) error {
 }
 
 // A changedError is a [source.ErrChanged] that describes the change.
-type changedError struct{ text string }
+type changedError struct{ message string }
 
 func changedErrorf(format string, args ...any) error {
 	return changedError{fmt.Sprintf(format, args...)}
 }
 
-func (e changedError) Error() string { return e.text }
+func (e changedError) Error() string { return e.message }
 
 // Is is called by [errors.Is].
 func (changedError) Is(target error) bool { return target == source.ErrChanged }

@@ -11,7 +11,7 @@ import (
 
 func TestManyFilesAreExaminedInTheirOrder(t *testing.T) {
 	dir := t.TempDir()
-	content := func(i int) []byte { return fmt.Appendf(nil, "%*d", sampleBytes-300+i, i) }
+	content := func(i int) []byte { return fmt.Appendf(nil, "%*d", checksumSampleBytes-300+i, i) }
 	found := make([]Info, 600)
 	for i := range found {
 		found[i].Path = filepath.Join(dir, fmt.Sprint(i, ".txt"))
@@ -25,7 +25,7 @@ func TestManyFilesAreExaminedInTheirOrder(t *testing.T) {
 	}
 	for i, f := range files {
 		b := content(i)
-		n := min(len(b), sampleBytes)
+		n := min(len(b), checksumSampleBytes)
 		if f.Path != found[i].Path || f.Head != crc32.Checksum(b[:n], castagnoli) || f.Tail != crc32.Checksum(b[len(b)-n:], castagnoli) {
 			t.Fatalf("file %d is %+v", i, f)
 		}

@@ -15,7 +15,7 @@ import (
 )
 
 // A fingerprint identifies a prefix of a file's decompressed content. It holds the prefix's length, and the CRC-32C of
-// its first and last sampleBytes bytes. A file that matches the fingerprint is assumed to have the same content,
+// its first and last checksumSampleBytes bytes. A file that matches the fingerprint is assumed to have the same content,
 // possibly with more appended, whatever its name and compression.
 type fingerprint struct {
 	Bytes int64  `json:"bytes"`
@@ -23,7 +23,7 @@ type fingerprint struct {
 	Tail  uint32 `json:"tail"`
 }
 
-func (m fingerprint) headLength() int { return int(min(m.Bytes, sampleBytes)) }
+func (m fingerprint) headLength() int { return int(min(m.Bytes, checksumSampleBytes)) }
 
 // matchesHead reports whether head starts like the fingerprinted content.
 func (m fingerprint) matchesHead(head []byte) bool {
@@ -31,11 +31,11 @@ func (m fingerprint) matchesHead(head []byte) bool {
 }
 
 // A prefixChecksums holds a one-byte checksum for each prefix of a file's content with length 1, 2, 4, and so on, below
-// sampleBytes. A checksum collision is harmless: it only delays the reading of a new file.
+// checksumSampleBytes. A checksum collision is harmless: it only delays the reading of a new file.
 type prefixChecksums []byte
 
 func prefixChecksumsOf(head []byte) (s prefixChecksums) {
-	for n := 1; n <= len(head) && n < sampleBytes; n *= 2 {
+	for n := 1; n <= len(head) && n < checksumSampleBytes; n *= 2 {
 		s = append(s, byte(checksum(head[:n])))
 	}
 	return s
@@ -85,7 +85,7 @@ func (c fileContent) decompress(end int64, n int) (last []byte, reached int64, s
 		z, err = gzip.NewReader(stored)
 	} else {
 		var d *zstd.Decoder
-		if d, err = zstd.NewReader(bufio.NewReader(stored), zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxWindow(maxWindow)); err == nil {
+		if d, err = zstd.NewReader(bufio.NewReader(stored), zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxWindow(maxZstdWindowBytes)); err == nil {
 			defer d.Close()
 		}
 		z = d
@@ -102,15 +102,15 @@ func (c fileContent) decompress(end int64, n int) (last []byte, reached int64, s
 }
 
 func (c fileContent) readHead() ([]byte, error) {
-	head, _, err := c.bytesBefore(sampleBytes, sampleBytes)
+	head, _, err := c.bytesBefore(checksumSampleBytes, checksumSampleBytes)
 	return head, err
 }
 
 // fingerprintPrefix returns the fingerprint of the first n bytes, or of all bytes if there are fewer.
 func (c fileContent) fingerprintPrefix(n int64) (fingerprint, error) {
-	tail, reached, err := c.bytesBefore(n, sampleBytes)
+	tail, reached, err := c.bytesBefore(n, checksumSampleBytes)
 	head := tail
-	if err == nil && reached > sampleBytes {
+	if err == nil && reached > checksumSampleBytes {
 		head, err = c.readHead()
 	}
 	return fingerprint{reached, checksum(head), checksum(tail)}, err
@@ -139,13 +139,13 @@ func (c fileContent) lastLineEnd(from int64, text Text) (int64, error) {
 		}
 		cr = hasOnlyCRLineEnds(f.encoding.AppendUTF8(nil, head))
 	}
-	for end := c.size / int64(unit) * int64(unit); end > from; end -= sampleBytes {
-		b, reached, err := c.bytesBefore(end, sampleBytes)
+	for end := c.size / int64(unit) * int64(unit); end > from; end -= checksumSampleBytes {
+		b, reached, err := c.bytesBefore(end, checksumSampleBytes)
 		if err != nil {
 			return 0, err
 		}
 		if reached != end {
-			return 0, errStale
+			return 0, errChangedSinceScan
 		}
 		for i := len(b) - unit; i >= 0; i -= unit {
 			at := end - int64(len(b)-i-unit)
@@ -158,18 +158,18 @@ func (c fileContent) lastLineEnd(from int64, text Text) (int64, error) {
 	return from, nil
 }
 
-// errStale reports that a file has changed since the last scan.
-var errStale = errors.New("the file has changed since the last scan")
+// errChangedSinceScan reports that a file has changed since the last scan.
+var errChangedSinceScan = errors.New("the file has changed since the last scan")
 
 // A liveFile is an open file that may change while it is read. A read is valid only if the file still matches its
 // fingerprint. Checking the size is not enough, because a truncated file may have grown again.
 type liveFile struct {
 	fileContent
-	known fingerprint
-	// unfinished is set if the file may still be appended to.
-	unfinished bool
-	// failure is the last I/O error, as opposed to a decoding error.
-	failure error
+	expectedFingerprint fingerprint
+	// mayGrow is set if the file may still be appended to.
+	mayGrow bool
+	// ioErr is the last I/O error, as opposed to a decoding error.
+	ioErr error
 }
 
 func (l *liveFile) ReadAt(p []byte, at int64) (int, error) {
@@ -178,17 +178,17 @@ func (l *liveFile) ReadAt(p []byte, at int64) (int, error) {
 		err = nil
 	}
 	if err == io.EOF && at+int64(n) < l.size {
-		err = errStale
+		err = errChangedSinceScan
 	}
 	if (err == nil || err == io.EOF) && l.format == compression.None {
-		if same, e := l.matchesFingerprint(l.known); e != nil {
+		if same, e := l.matchesFingerprint(l.expectedFingerprint); e != nil {
 			err = e
 		} else if !same {
-			err = errStale
+			err = errChangedSinceScan
 		}
 	}
 	if err != nil && err != io.EOF {
-		l.failure = err
+		l.ioErr = err
 		return 0, err
 	}
 	return n, err
@@ -197,15 +197,15 @@ func (l *liveFile) ReadAt(p []byte, at int64) (int, error) {
 // Close does nothing: several streams read a live file, and the follower closes it.
 func (l *liveFile) Close() error { return nil }
 
-// errUnfinished reports that the rest of a record has not been written yet.
-var errUnfinished = errors.New("incomplete record")
+// errIncompleteRecord reports that the rest of a record has not been written yet.
+var errIncompleteRecord = errors.New("incomplete record")
 
 // ExtendRecord is like [Cursor.ExtendRecord], but in a file that is still being written, the end of the content does not end the
 // record.
 func (in *Input) ExtendRecord() error {
 	err := in.Cursor.ExtendRecord()
-	if err == io.EOF && in.File.live != nil && in.File.live.unfinished {
-		return errUnfinished
+	if err == io.EOF && in.File.live != nil && in.File.live.mayGrow {
+		return errIncompleteRecord
 	}
 	return err
 }

@@ -42,14 +42,14 @@ type fileSplitRange struct {
 
 // A listingSummary records the files that [Files.Splits] found, for later use by [Files.Fold].
 type listingSummary struct {
-	paths  []string // non-empty files, sorted
-	placed int64    // latest change time (ctime) of the files
+	paths            []string // non-empty files, sorted
+	latestChangeTime int64    // latest change time (ctime) of the files
 }
 
 func summarizeListing(found []Info) *listingSummary {
 	l := new(listingSummary)
 	for _, file := range found {
-		if l.placed = max(l.placed, file.Placed); file.Size > 0 {
+		if l.latestChangeTime = max(l.latestChangeTime, file.Placed); file.Size > 0 {
 			l.paths = append(l.paths, file.Path)
 		}
 	}
@@ -58,7 +58,7 @@ func summarizeListing(found []Info) *listingSummary {
 
 // fileDigest hashes the file name and the attributes that File.checkSameIdentity compares.
 func fileDigest(name string, f File) uint64 {
-	if f.Size <= 2*sampleBytes {
+	if f.Size <= 2*checksumSampleBytes {
 		f.Modified = 0
 	}
 	h := fnv.New64a()
@@ -92,7 +92,7 @@ func (s *Files) Fold(splits []source.Split) (folded []source.Split) {
 	}
 	_, _, prefix := splitPattern(s.pattern())
 	for len(splits) > 0 {
-		f := fileSplitRange{Version: splitRangeVersion, Pattern: stored.Path(s.pattern()), Placed: listed.placed}
+		f := fileSplitRange{Version: splitRangeVersion, Pattern: stored.Path(s.pattern()), Placed: listed.latestChangeTime}
 		var size int64
 		at, _ := slices.BinarySearch(listed.paths, splits[0].ID)
 		for i, split := range splits {

@@ -80,7 +80,7 @@ func (s *Files) DisorderOption() string {
 
 // DisorderBound implements [timestats.OutOfOrdernessReporter]. It returns the allowed and observed out-of-orderness of followed files.
 func (s *Files) DisorderBound() (timestats.OutOfOrdernessBound, bool) {
-	return s.stats.Bound(s.DisorderOption(), s.outOfOrderness), s.hasEventTimes
+	return s.stats.OutOfOrdernessStats(s.DisorderOption(), s.outOfOrderness), s.hasEventTimes
 }
 
 // A fileFollower is the non-generic core of the reader of followed files. It has at most one file open.
@@ -93,24 +93,24 @@ type fileFollower struct {
 	hasEventTimes  bool
 	outOfOrderness time.Duration
 
-	decoding decoderFuncs
+	decoder decoderFuncs
 
-	now       model.Timestamp // processing time
-	clockLead time.Duration   // lead of processing time over the wall clock
+	now                  model.Timestamp // processing time
+	processingTimeOffset time.Duration   // lead of processing time over the wall clock
 	// The time of the last scan, in processing time and wall-clock time, and the time of the next scan.
-	lastScan, lastScanWall, nextScan model.Timestamp
-	activeLogs                       map[string]bool // paths of the logs being written, from which rotated file names derive
-	untracked                        map[string]untrackedFile
-	warned                           map[string]bool
+	lastScan, lastScanWallTime, nextScan model.Timestamp
+	activeLogPaths                       map[string]bool // paths of the logs being written, from which rotated file names derive
+	untracked                            map[string]untrackedFile
+	warned                               map[string]bool
 
-	lastProgress scanProgress            // progress as of the last scan
-	undecided    map[string]scanProgress // files that the last scan could not classify, by ID
-	decidedUpTo  scanProgress            // earliest scan progress among the files that are not yet classified
+	lastScanProgress             scanProgress            // progress as of the last scan
+	unclassifiedFiles            map[string]scanProgress // files that the last scan could not classify, by ID
+	earliestUnclassifiedProgress scanProgress            // earliest scan progress among the files that are not yet classified
 
 	queue         fileQueue
 	watermarkHold model.Timestamp // minimum event time of the files awaiting data
-	waiting       bool            // some file is awaiting data
-	currentTurn   readTurn
+	awaitingData  bool            // some file is awaiting data
+	readSession   fileReadSession
 
 	backlog        backlogState
 	eventTimeStats timestats.Range // out-of-orderness is measured per file
@@ -140,7 +140,7 @@ func (s *Files) newFollower(ctx context.Context, split source.Split) (*fileFollo
 	return &fileFollower{
 		ledger: l, files: s, store: s.store(), options: followWithDefaults(rules),
 		log: ctxlog.FromContext(ctx).With("pattern", s.pattern()), warned: map[string]bool{},
-		eventTimeStats: timestats.EmptyRange(), now: model.MinTimestamp, nextScan: model.MinTimestamp, lastProgress: noScanProgress, decidedUpTo: noScanProgress,
+		eventTimeStats: timestats.EmptyRange(), now: model.MinTimestamp, nextScan: model.MinTimestamp, lastScanProgress: noScanProgress, earliestUnclassifiedProgress: noScanProgress,
 	}, nil
 }
 
@@ -156,17 +156,17 @@ func (f *fileFollower) warnOnce(id, message string, args ...any) {
 	}
 }
 
-// openWithID opens the file at path, or returns errStale if it does not have the given ID.
+// openWithID opens the file at path, or returns errChangedSinceScan if it does not have the given ID.
 func (f *fileFollower) openWithID(path, id string) (Handle, error) {
 	h, err := f.store.open(path)
 	if isNotExist(err) {
-		return nil, errStale
+		return nil, errChangedSinceScan
 	} else if err != nil {
 		return nil, err
 	}
 	if now, err := h.Info(); err != nil || now.ID != id {
 		h.Close()
-		return nil, cmp.Or(err, errStale)
+		return nil, cmp.Or(err, errChangedSinceScan)
 	}
 	return h, nil
 }
@@ -188,12 +188,12 @@ func (s *unchangedPeriod) startIfUnset(now model.Timestamp) {
 // has been unchanged for the duration of Follow.Settle.
 func (f *fileFollower) hasSettled(s *unchangedPeriod, modified int64) bool {
 	s.startIfUnset(f.lastScan)
-	return f.store.isRemote() || f.lastScan.Sub(s.since) >= f.options.Settle || !s.sawChange && f.lastScanWall.Sub(model.Timestamp(modified/1e3)) >= f.options.Settle
+	return f.store.isRemote() || f.lastScan.Sub(s.since) >= f.options.Settle || !s.sawChange && f.lastScanWallTime.Sub(model.Timestamp(modified/1e3)) >= f.options.Settle
 }
 
 // rebuildQueue queues the files with unread data after a scan.
 func (f *fileFollower) rebuildQueue() {
-	f.queue, f.watermarkHold, f.waiting = f.queue[:0], model.MaxTimestamp, false
+	f.queue, f.watermarkHold, f.awaitingData = f.queue[:0], model.MaxTimestamp, false
 	for i, e := range f.Files {
 		e.order = i
 		if e.NULs > 1 { // a copy in progress may have its original's modification time
@@ -219,32 +219,32 @@ func (f *fileFollower) rebuildQueue() {
 func (f *fileFollower) holdWatermark(e *trackedFile) {
 	at := e.Latest
 	if at == model.MinTimestamp && e.before != nil {
-		at = e.before.event
+		at = e.before.eventTime
 	}
-	f.watermarkHold, f.waiting = min(f.watermarkHold, at), true
+	f.watermarkHold, f.awaitingData = min(f.watermarkHold, at), true
 }
 
 // advanceWatermark advances the watermark. The watermark does not pass the event time of any file with unread or
 // pending data, or any time for which lines may still be written (see Follow.Delay).
 func (f *fileFollower) advanceWatermark() {
-	if !f.hasEventTimes || f.lastProgress.wall == model.MinTimestamp {
+	if !f.hasEventTimes || f.lastScanProgress.wallTime == model.MinTimestamp {
 		return
 	}
 	w := f.Latest
-	if clock := f.lastScanWall.Add(-f.options.Delay); !f.options.IgnoreClock && w > model.MinTimestamp {
+	if clock := f.lastScanWallTime.Add(-f.options.Delay); !f.options.IgnoreClock && w > model.MinTimestamp {
 		// Advance the watermark to the wall clock only after input has stopped arriving, because the arriving files may be
 		// a backfill of old data.
 		if quiet := clock >= model.Timestamp(f.Came/1e3); quiet || clock < w {
 			w = clock
 		}
 	}
-	f.lastProgress.event = w
-	w = min(w, f.watermarkHold, f.decidedUpTo.event)
+	f.lastScanProgress.eventTime = w
+	w = min(w, f.watermarkHold, f.earliestUnclassifiedProgress.eventTime)
 	if len(f.queue) > 0 {
 		w = min(w, f.queue[0].Latest)
 	}
-	if f.currentTurn.entry != nil {
-		w = min(w, f.currentTurn.entry.Latest)
+	if f.readSession.tracked != nil {
+		w = min(w, f.readSession.tracked.Latest)
 	}
 	f.ledger.Watermark = max(f.ledger.Watermark, w.Add(-f.outOfOrderness))
 }
@@ -253,24 +253,24 @@ func (f *fileFollower) advanceWatermark() {
 func (f *fileFollower) AdvanceProcessingTime(now model.Timestamp) { f.now = now }
 
 // SetAhead implements [source.Corrected]. It records how far processing time is ahead of the wall clock.
-func (f *fileFollower) SetAhead(by time.Duration) { f.clockLead = by }
+func (f *fileFollower) SetAhead(by time.Duration) { f.processingTimeOffset = by }
 
 // CaughtUp implements [source.CaughtUp]. It returns how long ago all available data was known to have been read.
 func (f *fileFollower) CaughtUp() (time.Duration, bool) {
 	ago := f.now.Sub(f.lastScan)
-	known := f.decidedUpTo.wall > model.MinTimestamp
-	if known && f.decidedUpTo.wall < f.lastScanWall {
-		ago += f.lastScanWall.Sub(f.decidedUpTo.wall)
+	known := f.earliestUnclassifiedProgress.wallTime > model.MinTimestamp
+	if known && f.earliestUnclassifiedProgress.wallTime < f.lastScanWallTime {
+		ago += f.lastScanWallTime.Sub(f.earliestUnclassifiedProgress.wallTime)
 	}
-	return ago, known && !f.waiting && len(f.queue) == 0 && f.currentTurn.entry == nil
+	return ago, known && !f.awaitingData && len(f.queue) == 0 && f.readSession.tracked == nil
 }
 
 func (f *fileFollower) Watermark() model.Timestamp { return f.ledger.Watermark }
 
 func (f *fileFollower) Position() source.Split {
 	l := f.ledger
-	if e := f.currentTurn.entry; e != nil {
-		l.Current, l.Turn = e.order+1, f.currentTurn.elements
+	if e := f.readSession.tracked; e != nil {
+		l.Current, l.Turn = e.order+1, f.readSession.elementCount
 	}
 	return source.Split{ID: followedSplitID, Position: stored.Encode(l), Size: f.unreadBytes()}
 }
@@ -279,7 +279,7 @@ func (f *fileFollower) unreadBytes() (n int64) {
 	for _, e := range f.queue {
 		n += e.unreadBytes()
 	}
-	if e := f.currentTurn.entry; e != nil {
+	if e := f.readSession.tracked; e != nil {
 		n += e.unreadBytes()
 	}
 	return n
@@ -289,6 +289,6 @@ func (f *fileFollower) Progress() source.Progress {
 	return source.Progress{Done: f.ledger.Read, Total: f.ledger.Read + f.unreadBytes()}
 }
 
-func (f *fileFollower) Close() error { return f.currentTurn.close() }
+func (f *fileFollower) Close() error { return f.readSession.close() }
 
 func unixNanos(t model.Timestamp) int64 { return int64(t) * 1e3 }

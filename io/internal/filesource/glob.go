@@ -57,7 +57,7 @@ func (g *globber) expand(pattern string) ([]Info, error) {
 		}
 		return nil, fmt.Errorf("the pattern %q is malformed: %w; escape a literal [ as %s", pattern, err, bracket)
 	}
-	g.linked, g.targets, g.literalPrefixLen = map[string]bool{}, map[string]string{}, math.MaxInt
+	g.symlinkMatches, g.symlinkTargets, g.literalPrefixLen = map[string]bool{}, map[string]string{}, math.MaxInt
 	if _, rest, prefix := splitPattern(pattern); hasGlobMetacharacters(rest) {
 		g.literalPrefixLen = len(prefix)
 	}
@@ -65,10 +65,10 @@ func (g *globber) expand(pattern string) ([]Info, error) {
 	if err := g.walk(root, segments, false); err != nil {
 		return nil, err
 	}
-	slices.SortFunc(g.found, func(a, b Info) int { return strings.Compare(a.Path, b.Path) })
-	g.found = slices.CompactFunc(g.found, func(a, b Info) bool { return a.Path == b.Path })
-	if len(g.linked) == 0 || g.toleratesRemovals {
-		return g.found, nil
+	slices.SortFunc(g.matches, func(a, b Info) int { return strings.Compare(a.Path, b.Path) })
+	g.matches = slices.CompactFunc(g.matches, func(a, b Info) bool { return a.Path == b.Path })
+	if len(g.symlinkMatches) == 0 || g.toleratesRemovals {
+		return g.matches, nil
 	}
 	return g.matchesWithoutDuplicateLinks(), nil
 }
@@ -84,14 +84,14 @@ func (g *globber) matchesWithoutDuplicateLinks() []Info {
 		return filepath.Join(folders[dir], filepath.Base(path))
 	}
 	direct := map[string]bool{}
-	for _, file := range g.found {
-		if !g.linked[file.Path] {
+	for _, file := range g.matches {
+		if !g.symlinkMatches[file.Path] {
 			direct[place(file.Path)] = true
 		}
 	}
-	left, first := make([]Info, 0, len(g.found)), ""
-	for _, file := range g.found {
-		if path := file.Path; g.linked[path] {
+	left, first := make([]Info, 0, len(g.matches)), ""
+	for _, file := range g.matches {
+		if path := file.Path; g.symlinkMatches[path] {
 			if at := place(path); direct[at] || direct[resolvePath(at)] {
 				first = cmp.Or(first, path)
 				continue
@@ -99,7 +99,7 @@ func (g *globber) matchesWithoutDuplicateLinks() []Info {
 		}
 		left = append(left, file)
 	}
-	if n := len(g.found) - len(left); n > 0 {
+	if n := len(g.matches) - len(left); n > 0 {
 		slog.Warn("skipping symbolic links whose targets also match the pattern", "links", n, "first", first)
 	}
 	return left
@@ -184,16 +184,16 @@ func matchName(segment, name string) bool {
 type globber struct {
 	// toleratesRemovals is set if files and directories may disappear during the walk.
 	toleratesRemovals bool
-	found             []Info
-	// linked holds the matching paths in which a wildcard matched a symbolic link.
-	linked map[string]bool
+	matches           []Info
+	// symlinkMatches holds the matching paths in which a wildcard matched a symbolic link.
+	symlinkMatches map[string]bool
 	// literalPrefixLen is the length of the directory before the first wildcard. Longer paths were reached through a wildcard.
 	literalPrefixLen int
 
 	// These fields are used only if toleratesRemovals is set. The targets field maps each matching symbolic link to its
 	// target. The skipped field holds the errors for paths that could not be accessed.
-	targets map[string]string
-	skipped []error
+	symlinkTargets map[string]string
+	accessErrors   []error
 }
 
 // handleAccessError handles an error at path. A source that follows its files skips a path matched by a wildcard,
@@ -205,7 +205,7 @@ func (g *globber) handleAccessError(path string, err error) error {
 	if !g.toleratesRemovals {
 		return fmt.Errorf("%w; make the path accessible, or use a pattern that excludes it", err)
 	}
-	g.skipped = append(g.skipped, err)
+	g.accessErrors = append(g.accessErrors, err)
 	return nil
 }
 
@@ -303,12 +303,12 @@ func (g *globber) addMatch(path string, wildcard, linked bool) error {
 		if isNotExist(err) {
 			return nil
 		} else if target != "" {
-			g.targets[path] = target
+			g.symlinkTargets[path] = target
 		}
 	}
-	g.found = append(g.found, info)
+	g.matches = append(g.matches, info)
 	if linked {
-		g.linked[path] = true
+		g.symlinkMatches[path] = true
 	}
 	return nil
 }

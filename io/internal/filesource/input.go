@@ -19,7 +19,7 @@ type Input struct {
 	AtFileStart bool
 	stream      *contentStream
 	position    position // the position at which the split was opened
-	counts      *lineCounts
+	lineCounts  *lineCounts
 	onClose     func() // may be nil
 }
 
@@ -57,19 +57,19 @@ func openInput(ctx context.Context, p position, text Text, maxLine int, buffer i
 	from, stop, left := p.Offset, p.End, p.Size-p.Offset
 	if cut {
 		from = (from - 1) / unit * unit
-		s.stored.at = from
+		s.raw.offset = from
 	}
 	if file.Format != compression.None {
 		stop, left = math.MaxInt64, buffer
 	}
 	in := &Input{
 		Cursor: newCursor(s, from, stop, min(left+1, buffer), maxLine),
-		File:   file, AtFileStart: fresh, stream: s, position: p, counts: new(lineCounts),
+		File:   file, AtFileStart: fresh, stream: s, position: p, lineCounts: new(lineCounts),
 	}
 	in.format, in.customFormat = stored, stored != lineFormat{}
 	// Measuring a long line in advance reads the line twice, which is cheap only on a local disk.
 	if maxLine > DefaultMaxLineBytes && file.Format == compression.None && !in.customFormat && !file.store().isRemote() {
-		in.measure = s.stored.remainingLineLength
+		in.remainingLineLength = s.raw.remainingLineLength
 	}
 	if file.Format != compression.None {
 		err = s.skip(ctx, p.Offset-s.leadingNULCount, in.buf)
@@ -78,7 +78,7 @@ func openInput(ctx context.Context, p position, text Text, maxLine int, buffer i
 	case err != nil:
 	case cut:
 		err = in.Discard()
-		in.lines, in.position.Line = 0, unknownLine
+		in.lineCount, in.position.Line = 0, unknownLine
 	case in.AtFileStart:
 		err = in.skipBytes(mark)
 	case from%unit != 0: // realign to a code unit: the position was saved while the file was read as raw bytes
@@ -109,17 +109,17 @@ func (in *Input) skipBytes(n int) error {
 // the first call counts lines from the nearest offset with a known line number.
 func (in *Input) LineNumber() (int, error) {
 	if in.position.Line == unknownLine {
-		n, err := in.counts.linesBefore(in.File, in.format, in.position.Offset)
+		n, err := in.lineCounts.linesBefore(in.File, in.format, in.position.Offset)
 		if err != nil {
 			return 0, err
 		}
 		in.position.Line = n
 	}
 	if in.customFormat {
-		return int(in.position.Line+in.linesBefore) + 1, nil
+		return int(in.position.Line+in.linesBeforeRecord) + 1, nil
 	}
 	inside := bytes.Count(in.buf[in.start:in.pos], []byte{'\n'})
-	return int(in.position.Line+in.lines) - inside + 1, nil
+	return int(in.position.Line+in.lineCount) - inside + 1, nil
 }
 
 // currentPosition returns the position of the unread remainder.
@@ -127,7 +127,7 @@ func (in *Input) currentPosition() position {
 	p := in.position
 	p.Offset = in.Offset()
 	if p.Line != unknownLine {
-		p.Line += in.lines
+		p.Line += in.lineCount
 	}
 	return p
 }
@@ -146,7 +146,7 @@ func (in *Input) splitOff(fraction float64, least int64) (position, bool) {
 	}
 	residual := in.File.wholeFilePosition()
 	residual.Start, residual.Offset, residual.End, residual.Line = at, at, p.End, unknownLine
-	p.End, in.stop = at, at
+	p.End, in.splitEnd = at, at
 	return residual, true
 }
 
@@ -156,14 +156,14 @@ func (in *Input) progress() (done, total int64) {
 	if in.File.Format == compression.None {
 		return min(in.Offset(), p.End) - p.Start, p.End - p.Start
 	}
-	return in.stream.stored.at, p.Size
+	return in.stream.raw.offset, p.Size
 }
 
 // seek moves the cursor to an offset of an uncompressed file, without reading.
 func (in *Input) seek(offset int64) {
-	in.base, in.start, in.pos, in.first, in.end, in.eof = offset, 0, 0, 0, 0, false
-	in.validatedUpTo, in.maybeInvalid = offset, false
-	in.stream.stored.at, in.stream.peeked, in.stream.peekErr = offset, nil, nil
+	in.bufOffset, in.start, in.pos, in.firstLineEnd, in.end, in.eof = offset, 0, 0, 0, 0, false
+	in.validatedUpTo, in.mayHaveInvalidUTF8 = offset, false
+	in.stream.raw.offset, in.stream.peeked, in.stream.peekErr = offset, nil, nil
 }
 
 func (in *Input) Close() error {

@@ -11,14 +11,14 @@ import (
 // nearest preceding cached offset, so that numbering the bad lines of all splits of a file reads the file only once. It
 // is safe for concurrent use.
 type lineCounts struct {
-	mu    sync.Mutex
-	known map[File][]lineOffset // sorted by offset
+	mu            sync.Mutex
+	offsetsByFile map[File][]lineOffset // sorted by offset
 }
 
 // A lineOffset records the number of line endings before an offset.
 type lineOffset struct{ offset, lines int64 }
 
-// linesBefore counts the line endings before offset. The file must be uncompressed.
+// linesBeforeRecord counts the line endings before offset. The file must be uncompressed.
 func (c *lineCounts) linesBefore(f File, form lineFormat, offset int64) (int64, error) {
 	from := c.nearestCached(f, offset)
 	n, err := f.countLines(form, from.offset, offset)
@@ -28,11 +28,11 @@ func (c *lineCounts) linesBefore(f File, form lineFormat, offset int64) (int64, 
 	at := lineOffset{offset, from.lines + n}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.known == nil {
-		c.known = map[File][]lineOffset{}
+	if c.offsetsByFile == nil {
+		c.offsetsByFile = map[File][]lineOffset{}
 	}
-	if i, found := slices.BinarySearchFunc(c.known[f], offset, compareLineOffset); !found {
-		c.known[f] = slices.Insert(c.known[f], i, at)
+	if i, found := slices.BinarySearchFunc(c.offsetsByFile[f], offset, compareLineOffset); !found {
+		c.offsetsByFile[f] = slices.Insert(c.offsetsByFile[f], i, at)
 	}
 	return at.lines, nil
 }
@@ -41,7 +41,7 @@ func (c *lineCounts) linesBefore(f File, form lineFormat, offset int64) (int64, 
 func (c *lineCounts) nearestCached(f File, offset int64) lineOffset {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	places := c.known[f]
+	places := c.offsetsByFile[f]
 	i, found := slices.BinarySearchFunc(places, offset, compareLineOffset)
 	switch {
 	case found:
@@ -70,7 +70,7 @@ func (f File) countLines(form lineFormat, from, to int64) (n int64, err error) {
 	}
 	defer file.Close()
 	in := io.NewSectionReader(file, from, to-from)
-	if form.cr || form.codeUnitSize() > 1 {
+	if form.crEndsLine || form.codeUnitSize() > 1 {
 		return form.countLines(in)
 	}
 	buf := make([]byte, bufferBytes)

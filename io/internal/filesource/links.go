@@ -47,7 +47,7 @@ func (l *directoryScan) resolveLinks(found []Info, targets map[string]string) []
 			if seen[file.ID] {
 				continue
 			}
-			seen[file.ID], l.links[target], file.Path = true, file.Path, target
+			seen[file.ID], l.symlinksByTarget[target], file.Path = true, file.Path, target
 		}
 		resolved = append(resolved, file)
 	}
@@ -61,7 +61,7 @@ func (l *directoryScan) resolveLinks(found []Info, targets map[string]string) []
 
 // followRetargetedLinks resumes reading in a symbolic link's new target, if that target starts with the old content.
 func (l *directoryScan) followRetargetedLinks() {
-	if len(l.links) == 0 {
+	if len(l.symlinksByTarget) == 0 {
 		return
 	}
 	previous := map[string]*trackedFile{}
@@ -70,17 +70,17 @@ func (l *directoryScan) followRetargetedLinks() {
 			previous[string(e.Link)] = e
 		}
 	}
-	for _, s := range l.all {
-		e := previous[s.link]
-		if e == nil || s.entry != nil {
+	for _, s := range l.scannedFiles {
+		e := previous[s.symlinkPath]
+		if e == nil || s.tracked != nil {
 			continue
 		}
 		old := l.byID[string(e.ID)]
-		if old != nil && old.entry == e && old.matches || !l.linkIfSameContent(e, s) {
+		if old != nil && old.tracked == e && old.matchesPattern || !l.linkIfSameContent(e, s) {
 			continue
 		}
-		if e.Origin = ""; old != nil && old != s && old.entry == e {
-			old.entry = nil
+		if e.Origin = ""; old != nil && old != s && old.tracked == e {
+			old.tracked = nil
 		}
 	}
 }

@@ -14,16 +14,16 @@ const lookaheadThresholdBytes = 1 << 20
 
 // growForLine grows a full buffer to fit the rest of the line, if its length can be measured.
 func (c *Cursor) growForLine() {
-	if has := c.end - c.start; c.measure != nil && c.end == len(c.buf) && has >= lookaheadThresholdBytes {
+	if has := c.end - c.start; c.remainingLineLength != nil && c.end == len(c.buf) && has >= lookaheadThresholdBytes {
 		// The spare capacity lets the cursor detect the end of the content without growing again.
-		c.compactBuffer(has + c.measure(c.limit-has) + maxLineEndBytes)
+		c.compactBuffer(has + c.remainingLineLength(c.maxRecordBytes-has) + maxLineEndBytes)
 	}
 }
 
 // remainingLineLength counts the bytes up to the next "\n", without advancing. The argument most is an approximate
 // limit. An error just ends the count; the following read reports it.
 func (b *rawFileReader) remainingLineLength(most int) (n int) {
-	ahead, buf := rawFileReader{file: b.file, at: b.at, size: b.size}, make([]byte, bufferBytes)
+	ahead, buf := rawFileReader{file: b.file, offset: b.offset, size: b.size}, make([]byte, bufferBytes)
 	for n < most {
 		k, err := ahead.Read(buf)
 		if i := bytes.IndexByte(buf[:k], '\n'); i >= 0 {
@@ -50,6 +50,6 @@ func (c *Cursor) aliasAsString(line []byte) string {
 	if &line[0] != &c.buf[c.start] || len(line) < len(c.buf)/2 {
 		return string(line)
 	}
-	c.shared = true
+	c.bufAliased = true
 	return unsafe.String(&line[0], len(line))
 }

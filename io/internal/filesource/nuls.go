@@ -16,11 +16,11 @@ import (
 // trailingNULsOffset returns the offset of the trailing NULs of an uncompressed file. It uses binary search, because the
 // NULs may span gigabytes and every scan needs the offset.
 func (c fileContent) trailingNULsOffset() (int64, error) {
-	written, blank := int64(0), c.size // the result lies in [written, blank]
-	for end := blank; written < blank; end = min(blank, written+(blank-written)/2+sampleBytes) {
-		b, reached, err := c.bytesBefore(end, sampleBytes)
+	written, blank := int64(0), c.size // the result lies in [sizeWithoutTrailingNULs, blank]
+	for end := blank; written < blank; end = min(blank, written+(blank-written)/2+checksumSampleBytes) {
+		b, reached, err := c.bytesBefore(end, checksumSampleBytes)
 		if err != nil || reached != end {
-			return 0, cmp.Or(err, errStale)
+			return 0, cmp.Or(err, errChangedSinceScan)
 		}
 		from := end - int64(len(b))
 		switch n := len(bytes.TrimRight(b, "\x00")); {
@@ -43,12 +43,12 @@ func (f *fileFollower) codeUnitSize(head []byte) int64 {
 
 // hideTrailingNULs hides the open file's trailing NULs until the file stops changing, after which they count as content.
 func (f *fileFollower) hideTrailingNULs(e *trackedFile, head []byte) (fileContent, error) {
-	file := f.currentTurn.file
+	file := f.readSession.file
 	c := file.fileContent
 	if e.NULs == 0 {
 		return c, nil
 	}
-	if file.unfinished {
+	if file.mayGrow {
 		unit := f.codeUnitSize(head) // in UTF-16, a NUL may be half of the last character
 		c.size = min(c.size, (e.Size-e.NULs+unit-1)/unit*unit)
 		return c, nil
@@ -59,12 +59,12 @@ func (f *fileFollower) hideTrailingNULs(e *trackedFile, head []byte) (fileConten
 	}
 	// A file may be filled in without its modification time changing.
 	if end, err := c.trailingNULsOffset(); err != nil || end > e.Size-e.NULs {
-		return c, cmp.Or(err, errStale)
+		return c, cmp.Or(err, errChangedSinceScan)
 	}
 	if same, err := c.matchesFingerprint(e.Mark); err != nil || !same {
-		return c, cmp.Or(err, errStale)
+		return c, cmp.Or(err, errChangedSinceScan)
 	}
-	e.Mark, e.NULs, file.known = m, 0, m
+	e.Mark, e.NULs, file.expectedFingerprint = m, 0, m
 	return c, nil
 }
 
@@ -87,7 +87,7 @@ func (s *contentStream) skipLeadingNULs(ctx context.Context, text Text, known in
 		s.leadingNULCount = s.leadingNULCount / unit * unit
 	}
 	if s.file.Format == compression.None {
-		s.stored.at = max(s.stored.at, s.leadingNULCount)
+		s.raw.offset = max(s.raw.offset, s.leadingNULCount)
 		return nil
 	}
 	return s.skip(ctx, s.leadingNULCount, buf)

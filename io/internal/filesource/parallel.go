@@ -68,7 +68,7 @@ func NewParallel[T any](files *Files, parallel bool, decoder func(context.Contex
 				if count > 0 {
 					return copy(vs, records[s.head][first:first+count]), nil
 				}
-				in.stop = limit
+				in.splitEnd = limit
 				n, err = sequential(vs)
 				err = s.endSequentialRead(err)
 			}
@@ -80,23 +80,23 @@ func NewParallel[T any](files *Files, parallel bool, decoder func(context.Contex
 // canDecodeInParallel reports whether in is a large file that cannot be split but allows cheap random access.
 func (s *Files) canDecodeInParallel(in *Input) bool {
 	return s.Bounded() && s.Options.Unsplittable && in.File.Format == compression.None && !in.File.store().isRemote() &&
-		!in.customFormat && in.stop-in.Offset() > 2*SequentialBytes
+		!in.customFormat && in.splitEnd-in.Offset() > 2*SequentialBytes
 }
 
 // A speculativeDecoder is the non-generic state of a reader that decodes chunks ahead of its position.
 type speculativeDecoder struct {
-	ctx     context.Context
-	files   *Files
-	in      *Input
-	end     int64         // the end offset of the file
-	readers *atomic.Int32 // number of the source's open readers that can decode ahead
-	// newDecode returns a function that decodes the current range of a chunk.
-	newDecode func(slot int, c *chunkDecoder) (func(), error)
+	ctx         context.Context
+	files       *Files
+	in          *Input
+	end         int64         // the end offset of the file
+	openReaders *atomic.Int32 // number of the source's open readers that can decode ahead
+	// newDecodeFunc returns a function that decodes the current range of a chunk.
+	newDecodeFunc func(slot int, c *chunkDecoder) (func(), error)
 
-	startAt int64           // the offset from which chunks may be started
-	chunks  []*chunkDecoder // a ring buffer; empty until start is called
-	head    int             // index of the earliest chunk
-	next    int64           // the start of the next range to assign
+	parallelStartOffset int64           // the offset from which chunks may be started
+	chunks              []*chunkDecoder // a ring buffer; empty until start is called
+	head                int             // index of the earliest chunk
+	nextRangeStart      int64           // the start of the next range to assign
 }
 
 // A chunkDecoder decodes one range of the file at a time. Only its goroutine may access the chunk until running.Wait returns.
@@ -106,13 +106,13 @@ type chunkDecoder struct {
 	running sync.WaitGroup
 	// boundaries holds the offset of the chunk's first line, followed by the offset after each decoded record. It is
 	// empty if the start of the first line could not be found.
-	boundaries []lineOffset
-	from       int64
+	boundaries  []lineOffset
+	startOffset int64
 }
 
 //go:noinline
 func newSpeculativeDecoder(ctx context.Context, files *Files, in *Input, readers *atomic.Int32, newDecode func(int, *chunkDecoder) (func(), error)) *speculativeDecoder {
-	s := &speculativeDecoder{ctx: ctx, files: files, in: in, end: in.stop, readers: readers, newDecode: newDecode, startAt: in.Offset() + SequentialBytes}
+	s := &speculativeDecoder{ctx: ctx, files: files, in: in, end: in.splitEnd, openReaders: readers, newDecodeFunc: newDecode, parallelStartOffset: in.Offset() + SequentialBytes}
 	readers.Add(1)
 	in.onClose = func() {
 		for _, c := range s.chunks {
@@ -127,9 +127,9 @@ func newSpeculativeDecoder(ctx context.Context, files *Files, in *Input, readers
 // start starts the goroutines that decode chunks, unless other readers already keep all cores busy. A failure to open a
 // chunk is not an error, because the reader can always decode sequentially.
 func (s *speculativeDecoder) start() {
-	s.startAt, s.next = s.in.Offset()+SequentialBytes, s.in.Offset()
+	s.parallelStartOffset, s.nextRangeStart = s.in.Offset()+SequentialBytes, s.in.Offset()
 	cores := runtime.GOMAXPROCS(0)
-	if int(s.readers.Load()) >= cores {
+	if int(s.openReaders.Load()) >= cores {
 		return
 	}
 	for slot := range min(2*cores, maxChunks) {
@@ -139,8 +139,8 @@ func (s *speculativeDecoder) start() {
 			return
 		}
 		c := &chunkDecoder{in: in}
-		in.counts = s.in.counts
-		if c.decode, err = s.newDecode(slot, c); err != nil {
+		in.lineCounts = s.in.lineCounts
+		if c.decode, err = s.newDecodeFunc(slot, c); err != nil {
 			in.Close()
 			return
 		}
@@ -151,9 +151,9 @@ func (s *speculativeDecoder) start() {
 
 // startNextRange starts decoding the next range in c.
 func (s *speculativeDecoder) startNextRange(c *chunkDecoder) {
-	c.from, c.boundaries = max(s.next, s.in.Offset()), c.boundaries[:0]
-	if s.next = c.from + ChunkBytes; c.from < s.end {
-		c.in.stop = min(s.next, s.end)
+	c.startOffset, c.boundaries = max(s.nextRangeStart, s.in.Offset()), c.boundaries[:0]
+	if s.nextRangeStart = c.startOffset + ChunkBytes; c.startOffset < s.end {
+		c.in.splitEnd = min(s.nextRangeStart, s.end)
 		c.running.Go(c.run)
 	}
 }
@@ -161,12 +161,12 @@ func (s *speculativeDecoder) startNextRange(c *chunkDecoder) {
 func (c *chunkDecoder) run() {
 	defer func() { _ = recover() }() // a panic caused by a real record recurs in the reader's task, which reports it
 	in := c.in
-	if in.seek(c.from - 1); in.Discard() != nil {
+	if in.seek(c.startOffset - 1); in.Discard() != nil {
 		return
 	}
-	in.lines, in.position.Line, in.position.Offset = 0, unknownLine, in.Offset()
-	if in.maybeInvalid { // the range may begin inside a character
-		in.maybeInvalid, in.validatedUpTo = false, in.Offset()
+	in.lineCount, in.position.Line, in.position.Offset = 0, unknownLine, in.Offset()
+	if in.mayHaveInvalidUTF8 { // the range may begin inside a character
+		in.mayHaveInvalidUTF8, in.validatedUpTo = false, in.Offset()
 		in.validateUTF8()
 	}
 	c.markBoundary()
@@ -174,7 +174,7 @@ func (c *chunkDecoder) run() {
 }
 
 func (c *chunkDecoder) markBoundary() {
-	c.boundaries = append(c.boundaries, lineOffset{c.in.Offset(), c.in.lines})
+	c.boundaries = append(c.boundaries, lineOffset{c.in.Offset(), c.in.lineCount})
 }
 
 // takeDecodedRecords consumes up to the given number of decoded records from the earliest chunk. It returns the index
@@ -182,10 +182,10 @@ func (c *chunkDecoder) markBoundary() {
 // offset in the third result.
 func (s *speculativeDecoder) takeDecodedRecords(most int) (first, count int, limit int64) {
 	in := s.in
-	if len(s.chunks) == 0 && in.Offset() >= s.startAt {
+	if len(s.chunks) == 0 && in.Offset() >= s.parallelStartOffset {
 		s.start()
 	}
-	for len(s.chunks) > 0 && s.chunks[s.head].from < s.end {
+	for len(s.chunks) > 0 && s.chunks[s.head].startOffset < s.end {
 		c := s.chunks[s.head]
 		c.running.Wait()
 		first, found := slices.BinarySearchFunc(c.boundaries, in.Offset(), compareLineOffset)
@@ -194,7 +194,7 @@ func (s *speculativeDecoder) takeDecodedRecords(most int) (first, count int, lim
 			count = min(most, last-first)
 			from, to := c.boundaries[first], c.boundaries[first+count]
 			in.seek(to.offset)
-			in.lines += to.lines - from.lines
+			in.lineCount += to.lines - from.lines
 			return first, count, 0
 		case !found && first <= last:
 			return 0, 0, c.boundaries[first].offset
@@ -208,8 +208,8 @@ func (s *speculativeDecoder) takeDecodedRecords(most int) (first, count int, lim
 // endSequentialRead restores the split's end offset after a sequential read up to a temporary limit. It returns err, the
 // error of that read, unless err is an io.EOF caused only by the limit.
 func (s *speculativeDecoder) endSequentialRead(err error) error {
-	limit := s.in.stop
-	if s.in.stop = s.end; err == io.EOF && limit < s.end && s.in.Offset() >= limit {
+	limit := s.in.splitEnd
+	if s.in.splitEnd = s.end; err == io.EOF && limit < s.end && s.in.Offset() >= limit {
 		return nil
 	}
 	return err

@@ -15,8 +15,8 @@ import (
 // MinTimestamp.
 type reader[T any] struct {
 	splitReaderCore
-	decode Decoder[T]
-	fill   BatchDecoder[T]
+	decode      Decoder[T]
+	decodeBatch BatchDecoder[T]
 }
 
 func (r *reader[T]) Read(ctx context.Context, max int, emit func(*T, model.Timestamp)) (source.Status, error) {
@@ -34,7 +34,7 @@ func (r *reader[T]) Fill(ctx context.Context, vs []T, times []model.Timestamp) (
 	if err := ctx.Err(); err != nil || r.done {
 		return 0, source.Status{Done: err == nil}, err
 	}
-	n, err := r.fill(vs)
+	n, err := r.decodeBatch(vs)
 	for i := range n {
 		times[i] = model.NoTimestamp
 	}
@@ -57,7 +57,7 @@ func readStatus(r *splitReaderCore, err error) (source.Status, error) {
 		return source.Status{}, nil
 	}
 	if err == io.EOF {
-		if changed := r.in.stream.stored.check(); changed != nil {
+		if changed := r.in.stream.raw.checkUnchanged(); changed != nil {
 			err = changed
 		}
 	}

@@ -35,8 +35,8 @@ func (l *directoryScan) findRotatedCopies(lost []*trackedFile) map[string][]*tra
 	found := map[*trackedFile]bool{}
 	// Prefer a copy over the new file at the old path, which may start with the same header.
 	for _, samePath := range []bool{false, true} {
-		for _, s := range l.all {
-			if len(lengths) == 0 || s.entry != nil || s.Modified < l.Forgotten || !s.matches && stems[pathStem(s.Path)] == nil || !l.ensureFormatDetected(s) {
+		for _, s := range l.scannedFiles {
+			if len(lengths) == 0 || s.tracked != nil || s.Modified < l.Forgotten || !s.matchesPattern && stems[pathStem(s.Path)] == nil || !l.ensureFormatDetected(s) {
 				continue
 			}
 			for _, e := range trackedFilesWithPrefix(s.head, lengths, byHead) {
@@ -80,7 +80,7 @@ func (l *directoryScan) canBeRotatedCopy(e *trackedFile, s *scannedFile) bool {
 	if made/1e9 < e.Modified/1e9 { // some compressors keep whole seconds only
 		return false
 	}
-	return e.Mark.Bytes >= sampleBytes || l.haveRelatedNames(e, s) && (s.format != compression.None || l.wasRotated(e, s) || !l.appearedAfterFileWentMissing(e, s))
+	return e.Mark.Bytes >= checksumSampleBytes || l.haveRelatedNames(e, s) && (s.format != compression.None || l.wasRotated(e, s) || !l.appearedAfterFileWentMissing(e, s))
 }
 
 // wasRotated reports whether file names indicate that tracked file e was rotated rather than deleted. That is the case
@@ -108,27 +108,27 @@ func (l *directoryScan) haveRelatedNames(e *trackedFile, s *scannedFile) bool {
 	if slices.Contains(from, path) || slices.Contains(from, e.originalPath()) {
 		return true
 	}
-	// The names are related if s is an archive of e in any directory, as with app.log and old/app-7.log.gz, or a copy of
-	// e in another directory, as with app.log and old/app.log.1.
+	// The names are related if s is an archive of e in any directory, as with app.activeLogPath and old/app-7.activeLogPath.gz, or a copy of
+	// e in another directory, as with app.activeLogPath and old/app.activeLogPath.1.
 	if s.format != compression.None && !e.isCompressed() && filepath.Base(pathStem(s.Path)) == filepath.Base(pathStem(path)) ||
 		slices.Contains(rotationBasePaths(filepath.Base(s.Path)), filepath.Base(path)) {
 		return true
 	}
-	// Two generations of one log: app.1.log and app.2.log, or app.log.1 and app.log.2.gz.
+	// Two generations of one log: app.1.activeLogPath and app.2.activeLogPath, or app.activeLogPath.1 and app.activeLogPath.2.gz.
 	for _, a := range rotationSchemesOf(s.Path) {
-		if l.activeLogs[a.log] && slices.Contains(rotationSchemesOf(path), a) {
+		if l.activeLogPaths[a.activeLogPath] && slices.Contains(rotationSchemesOf(path), a) {
 			return true
 		}
 	}
 	a, b := rotationBasePaths(s.Path), rotationBasePaths(path)
-	return len(a) > 0 && len(b) > 0 && a[0] == b[0] && (l.activeLogs[a[0]] || s.format != e.Format)
+	return len(a) > 0 && len(b) > 0 && a[0] == b[0] && (l.activeLogPaths[a[0]] || s.format != e.Format)
 }
 
 func (l *directoryScan) resumeInRotatedCopy(e *trackedFile, s *scannedFile) bool {
 	was, level := string(e.Path), slog.LevelInfo
 	// Warn about a small file if the file names show no sign of rotation, because log rotation does not make an identical
 	// copy of a file and then delete the original.
-	odd := e.Mark.Bytes < sampleBytes && !l.wasRotated(e, s) && (e.missedScans >= 2 || s.format == compression.None && l.byPath[was] == nil)
+	odd := e.Mark.Bytes < checksumSampleBytes && !l.wasRotated(e, s) && (e.missedScans >= 2 || s.format == compression.None && l.byPath[was] == nil)
 	if !l.haveRelatedNames(e, s) || odd { // s may be an unrelated file with the same lines
 		level = slog.LevelWarn
 	}
@@ -149,14 +149,14 @@ func (l *directoryScan) resumeInRotatedCopy(e *trackedFile, s *scannedFile) bool
 func (l *directoryScan) truncatedCopyOf(s *scannedFile, lost []*trackedFile) *trackedFile {
 	for _, e := range lost {
 		switch {
-		case l.foundTrackedFile(e) || len(s.writtenPrefix()) < sampleBytes || e.Mark.Bytes <= sampleBytes || !e.Mark.matchesHead(s.head):
+		case l.foundTrackedFile(e) || len(s.writtenPrefix()) < checksumSampleBytes || e.Mark.Bytes <= checksumSampleBytes || !e.Mark.matchesHead(s.head):
 		case s.format != compression.None:
 			// If a log begins with NULs, all its rotated files have the same first bytes, so compare the full fingerprint.
 			var m fingerprint
 			if !l.withContent(s, func(c fileContent) (err error) { m, err = c.fingerprintPrefix(e.Mark.Bytes); return err }) || m.Bytes < e.Mark.Bytes || m == e.Mark {
 				return e
 			}
-		case s.written < e.Mark.Bytes:
+		case s.sizeWithoutTrailingNULs < e.Mark.Bytes:
 			return e
 		}
 	}

@@ -8,11 +8,11 @@ import (
 
 // A rotationScheme is a way in which rotation names the archives of one log.
 type rotationScheme struct {
-	log string // the path of the active file
-	// shape is the part of the archive's name that follows the prefix it shares with the log's name, with each number
-	// replaced by "#". For the log app.log, it is ".#" for app.log.7.gz and "-#-#-#.log" for app-2024-01-31.log.
-	shape string
-	// unambiguous is true if the name alone identifies an archive, unlike app-2.log, which may be another log.
+	activeLogPath string // the path of the active file
+	// suffixPattern is the part of the archive's name that follows the prefix it shares with the log's name, with each number
+	// replaced by "#". For the log app.activeLogPath, it is ".#" for app.activeLogPath.7.gz and "-#-#-#.activeLogPath" for app-2024-01-31.activeLogPath.
+	suffixPattern string
+	// unambiguous is true if the name alone identifies an archive, unlike app-2.activeLogPath, which may be another log.
 	unambiguous bool
 }
 
@@ -53,8 +53,8 @@ func (l *directoryScan) recordRotationScheme(e *trackedFile) {
 		return
 	}
 	for _, s := range rotationSchemesOf(string(e.Path)) {
-		if s.log == e.originalPath() {
-			l.schemes[s] = true
+		if s.activeLogPath == e.originalPath() {
+			l.rotationSchemes[s] = true
 		}
 	}
 }
@@ -63,7 +63,7 @@ func (l *directoryScan) recordRotationScheme(e *trackedFile) {
 // followed log.
 func (l *directoryScan) matchesKnownRotationScheme(path string) bool {
 	for _, s := range rotationSchemesOf(path) {
-		if l.schemes[s] {
+		if l.rotationSchemes[s] {
 			return true
 		}
 	}
@@ -73,8 +73,8 @@ func (l *directoryScan) matchesKnownRotationScheme(path string) bool {
 // activeLogOf returns the path of the followed log whose archives are named like path, or "".
 func (l *directoryScan) activeLogOf(path string) string {
 	for _, s := range rotationSchemesOf(path) {
-		if l.schemes[s] || s.unambiguous && l.activeLogs[s.log] {
-			return s.log
+		if l.rotationSchemes[s] || s.unambiguous && l.activeLogPaths[s.activeLogPath] {
+			return s.activeLogPath
 		}
 	}
 	return ""

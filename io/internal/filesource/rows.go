@@ -19,14 +19,14 @@ func (s *Files) openInputAt(ctx context.Context, p position) (*Input, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Input{Cursor: &Cursor{base: p.Offset, stop: p.End}, File: file, stream: content, position: p}, nil
+	return &Input{Cursor: &Cursor{bufOffset: p.Offset, splitEnd: p.End}, File: file, stream: content, position: p}, nil
 }
 
 // RawFile returns the open file. The Input closes it.
-func (in *Input) RawFile() Handle { return in.stream.stored.file }
+func (in *Input) RawFile() Handle { return in.stream.raw.file }
 
 // CheckUnchanged returns an error if the file has changed since splits were planned.
-func (in *Input) CheckUnchanged() error { return in.stream.stored.check() }
+func (in *Input) CheckUnchanged() error { return in.stream.raw.checkUnchanged() }
 
 // NextRowIndex returns the 0-based index of the next row. The index is unknown in a partial-file split that has not been
 // started.
@@ -35,11 +35,11 @@ func (in *Input) NextRowIndex() (row int64, known bool) {
 }
 
 // Stop returns the split's end offset. It may decrease between decoder calls, but never below Offset.
-func (in *Input) Stop() int64 { return in.stop }
+func (in *Input) Stop() int64 { return in.splitEnd }
 
 // ClaimUpTo records that all offsets before the given offset belong to this split, so that a dynamic split cannot hand
 // them to another reader.
-func (in *Input) ClaimUpTo(place int64) { in.base = max(in.base, place) }
+func (in *Input) ClaimUpTo(place int64) { in.bufOffset = max(in.bufOffset, place) }
 
 // SetNextRowIndex sets the index of the next row. A decoder calls it before emitting the preceding row.
 func (in *Input) SetNextRowIndex(row int64) { in.position.Line = row }

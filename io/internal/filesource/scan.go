@@ -29,44 +29,44 @@ import (
 // renamed or copied, and leaves that decision to the next scan.
 type directoryScan struct {
 	*fileFollower
-	ctx          context.Context
-	byID         map[string]*scannedFile
-	byPath       map[string]*scannedFile
-	all          []*scannedFile
-	links        map[string]string       // the symbolic links that match the pattern, by their targets
-	denied       map[*trackedFile]bool   // tracked files that cannot be accessed, and so might still exist
-	schemes      map[rotationScheme]bool // rotation naming schemes observed so far
-	originals    copySourceIndex
-	newUndecided map[string]scanProgress // files that this scan could not classify
-	err          error                   // error from the file store
+	ctx                  context.Context
+	byID                 map[string]*scannedFile
+	byPath               map[string]*scannedFile
+	scannedFiles         []*scannedFile
+	symlinksByTarget     map[string]string       // the symbolic links that match the pattern, by their targets
+	accessDenied         map[*trackedFile]bool   // tracked files that cannot be accessed, and so might still exist
+	rotationSchemes      map[rotationScheme]bool // rotation naming schemes observed so far
+	copySources          copySourceIndex
+	newUnclassifiedFiles map[string]scanProgress // files that this scan could not classify
+	err                  error                   // error from the file store
 }
 
 // A scannedFile is a file found by a scan.
 type scannedFile struct {
 	Info
-	matches bool         // matches the pattern
-	link    string       // the symbolic link through which the file matches, if any
-	entry   *trackedFile // the tracked file that corresponds to this file, if any
+	matchesPattern bool         // matches the pattern
+	symlinkPath    string       // the symbolic link through which the file matches, if any
+	tracked        *trackedFile // the tracked file that corresponds to this file, if any
 	// Set once the file has been opened.
-	opened, failed bool
-	format         compression.Format
-	head           []byte // prefix of the decompressed content
-	written        int64  // size without trailing NULs, if uncompressed
-	partial        bool   // the compressed data is truncated within the first sampleBytes of content
-	formatErr      error  // why the format is unreadable
+	opened, failed          bool
+	format                  compression.Format
+	head                    []byte // prefix of the decompressed content
+	sizeWithoutTrailingNULs int64  // size without trailing NULs, if uncompressed
+	headTruncated           bool   // the compressed data is truncated within the first checksumSampleBytes of content
+	formatErr               error  // why the format is unreadable
 }
 
 // An untrackedFile is a file that the last scan found but did not add to the tracked files.
 type untrackedFile struct {
 	Info
-	quiet     unchangedPeriod
+	unchanged unchangedPeriod
 	firstSeen model.Timestamp // time of the scan that first saw the file
 }
 
 func (f *fileFollower) scanFiles(ctx context.Context) error {
-	l := &directoryScan{fileFollower: f, ctx: ctx, byID: map[string]*scannedFile{}, byPath: map[string]*scannedFile{}, newUndecided: map[string]scanProgress{}}
-	l.links, l.denied, l.schemes = map[string]string{}, map[*trackedFile]bool{}, map[rotationScheme]bool{}
-	f.lastScan, f.lastScanWall = f.now, f.now.Add(-f.clockLead)
+	l := &directoryScan{fileFollower: f, ctx: ctx, byID: map[string]*scannedFile{}, byPath: map[string]*scannedFile{}, newUnclassifiedFiles: map[string]scanProgress{}}
+	l.symlinksByTarget, l.accessDenied, l.rotationSchemes = map[string]string{}, map[*trackedFile]bool{}, map[rotationScheme]bool{}
+	f.lastScan, f.lastScanWallTime = f.now, f.now.Add(-f.processingTimeOffset)
 	if err := l.listFiles(); err != nil {
 		return err
 	}
@@ -74,9 +74,9 @@ func (f *fileFollower) scanFiles(ctx context.Context) error {
 	// Start with the tracked files that the previous scan found. Otherwise a tracked file that is already missing could
 	// be matched to an existing file that belongs to another tracked file.
 	for _, e := range slices.SortedStableFunc(slices.Values(f.Files), func(a, b *trackedFile) int { return min(a.missedScans, 1) - min(b.missedScans, 1) }) {
-		if l.denied[e] {
+		if l.accessDenied[e] {
 			e.missedScans = 0
-		} else if s := l.byID[string(e.ID)]; s == nil || s.entry != nil || !l.linkIfSameContent(e, s) {
+		} else if s := l.byID[string(e.ID)]; s == nil || s.tracked != nil || !l.linkIfSameContent(e, s) {
 			lost = append(lost, e)
 		}
 	}
@@ -85,9 +85,9 @@ func (f *fileFollower) scanFiles(ctx context.Context) error {
 		return err
 	}
 	l.dropMissingFiles(lost)
-	f.Began, f.Looked = cmp.Or(f.Began, unixNanos(f.lastScanWall)), unixNanos(f.lastScanWall)
-	f.nextScan = f.now.Add(max(f.options.Every, scanIntervalPerFile*time.Duration(len(l.all))))
-	f.undecided, f.decidedUpTo, f.lastProgress.wall = l.newUndecided, minScanProgress(l.newUndecided), f.lastScanWall
+	f.Began, f.Looked = cmp.Or(f.Began, unixNanos(f.lastScanWallTime)), unixNanos(f.lastScanWallTime)
+	f.nextScan = f.now.Add(max(f.options.Every, scanIntervalPerFile*time.Duration(len(l.scannedFiles))))
+	f.unclassifiedFiles, f.earliestUnclassifiedProgress, f.lastScanProgress.wallTime = l.newUnclassifiedFiles, minScanProgress(l.newUnclassifiedFiles), f.lastScanWallTime
 	f.rebuildQueue()
 	return nil
 }
@@ -105,7 +105,7 @@ func (l *directoryScan) listFiles() error {
 	folders := map[string]bool{} // true if a tracked file in the directory is missing or changed
 	for _, file := range found {
 		l.addFile(file, true)
-		l.byID[file.ID].link = l.links[file.Path]
+		l.byID[file.ID].symlinkPath = l.symlinksByTarget[file.Path]
 		folder, _ := filepath.Split(file.Path)
 		names[file.Path], folders[folder] = true, false
 	}
@@ -117,7 +117,7 @@ func (l *directoryScan) listFiles() error {
 		names[e.originalPath()], paths[string(e.Path)] = true, true
 		folders[folder] = folders[folder] || s == nil || !e.isUnchanged(s.Info)
 	}
-	l.activeLogs = names
+	l.activeLogPaths = names
 	unlisted := map[string]bool{}
 	for _, folder := range slices.Sorted(maps.Keys(folders)) {
 		beside, err := l.store.listDir(l.ctx, folder, func(path string) bool {
@@ -131,7 +131,7 @@ func (l *directoryScan) listFiles() error {
 		}
 	}
 	l.markAccessDenied(unlisted)
-	slices.SortStableFunc(l.all, func(a, b *scannedFile) int { return cmp.Compare(a.Modified, b.Modified) })
+	slices.SortStableFunc(l.scannedFiles, func(a, b *scannedFile) int { return cmp.Compare(a.Modified, b.Modified) })
 	return nil
 }
 
@@ -157,13 +157,13 @@ func (l *directoryScan) listMatchingFiles() ([]Info, error) {
 	}
 	g := globber{toleratesRemovals: true}
 	found, err := g.expand(l.files.pattern())
-	for _, err := range g.skipped {
+	for _, err := range g.accessErrors {
 		l.warnOnce(err.Error(), "skipping an inaccessible path; its files are read when it becomes accessible", "error", err)
 	}
 	if guard, ok := l.store.(*tableRejectingStore); ok && err == nil {
 		found, err = guard.rejectTableFiles(l.ctx, found, true)
 	}
-	return l.resolveLinks(found, g.targets), err
+	return l.resolveLinks(found, g.symlinkTargets), err
 }
 
 // markAccessDenied finds the tracked files that are hidden by permissions. Dropping such a file from the ledger would
@@ -177,7 +177,7 @@ func (l *directoryScan) markAccessDenied(unlisted map[string]bool) {
 		if file, err := l.store.stat(string(e.Path)); err == nil && file.ID == string(e.ID) {
 			l.addFile(file, false)
 		} else if errors.Is(err, fs.ErrPermission) || unlisted[folder] && l.byPath[string(e.Path)] == nil {
-			l.denied[e] = true
+			l.accessDenied[e] = true
 		}
 	}
 }
@@ -186,8 +186,8 @@ func (l *directoryScan) markAccessDenied(unlisted map[string]bool) {
 func (l *directoryScan) addFile(file Info, matches bool) {
 	s := l.byID[file.ID]
 	if s == nil {
-		s = &scannedFile{Info: file, matches: matches}
-		l.byID[file.ID], l.all = s, append(l.all, s)
+		s = &scannedFile{Info: file, matchesPattern: matches}
+		l.byID[file.ID], l.scannedFiles = s, append(l.scannedFiles, s)
 	}
 	l.byPath[file.Path] = s
 }
@@ -207,7 +207,7 @@ func (l *directoryScan) withContent(s *scannedFile, use func(fileContent) error)
 	}
 	switch s.failed = err != nil; {
 	case err == nil:
-	case errors.Is(err, errStale):
+	case errors.Is(err, errChangedSinceScan):
 		l.markUnclassified(s.ID)
 	case errors.Is(err, fs.ErrPermission):
 		l.warnOnce(s.ID, "cannot open a file; it will be read when it becomes accessible", "file", s.Path, "error", err)
@@ -222,25 +222,25 @@ func (s *scannedFile) readFormatAndFirstBytes(h Handle, as compression.Format, c
 	if s.opened {
 		return nil
 	}
-	s.format, s.written = compression.None, s.Size
-	if !complete { // measure before reading the head, so that the head is at least as recent as s.written
-		if s.written, err = (fileContent{h, s.Size, s.format}).trailingNULsOffset(); err != nil {
+	s.format, s.sizeWithoutTrailingNULs = compression.None, s.Size
+	if !complete { // measure before reading the head, so that the head is at least as recent as s.sizeWithoutTrailingNULs
+		if s.sizeWithoutTrailingNULs, err = (fileContent{h, s.Size, s.format}).trailingNULsOffset(); err != nil {
 			return err
 		}
 	}
 	if s.head, err = (fileContent{h, s.Size, s.format}).readHead(); err != nil {
 		return err
 	}
-	if int64(len(s.head)) < min(s.Size, sampleBytes) {
-		return errStale
+	if int64(len(s.head)) < min(s.Size, checksumSampleBytes) {
+		return errChangedSinceScan
 	}
 	s.opened = true
 	if s.format, s.formatErr = detectCompression(s.Path, s.head, as); s.formatErr != nil {
 		s.format, s.head = compression.None, nil
 	} else if s.format != compression.None {
 		var stop error
-		s.head, _, stop, err = fileContent{h, s.Size, s.format}.decompress(sampleBytes, sampleBytes)
-		s.partial = len(s.head) < sampleBytes && stop != io.EOF
+		s.head, _, stop, err = fileContent{h, s.Size, s.format}.decompress(checksumSampleBytes, checksumSampleBytes)
+		s.headTruncated = len(s.head) < checksumSampleBytes && stop != io.EOF
 	}
 	return err
 }
@@ -250,7 +250,7 @@ func (s *scannedFile) writtenPrefix() []byte {
 	if s.format != compression.None {
 		return s.head
 	}
-	return s.head[:min(int64(len(s.head)), s.written)]
+	return s.head[:min(int64(len(s.head)), s.sizeWithoutTrailingNULs)]
 }
 
 func (l *directoryScan) ensureFormatDetected(s *scannedFile) bool {
@@ -260,7 +260,7 @@ func (l *directoryScan) ensureFormatDetected(s *scannedFile) bool {
 // linkIfSameContent matches the scanned file s to the tracked file e if s has e's content.
 func (l *directoryScan) linkIfSameContent(e *trackedFile, s *scannedFile) bool {
 	if e.isUnchanged(s.Info) && s.Path == string(e.Path) {
-		s.entry, e.missedScans = e, 0
+		s.tracked, e.missedScans = e, 0
 		return true
 	}
 	l.withContent(s, func(c fileContent) (err error) {
@@ -273,7 +273,7 @@ func (l *directoryScan) linkIfSameContent(e *trackedFile, s *scannedFile) bool {
 		}
 		return err
 	})
-	return s.entry == e
+	return s.tracked == e
 }
 
 // linkToTrackedFile records that the scanned file s is the tracked file e, and updates e's path, size and fingerprint.
@@ -284,12 +284,12 @@ func (l *directoryScan) linkToTrackedFile(e *trackedFile, s *scannedFile, c file
 		m, nuls := e.Mark, int64(0)
 		if s.format == compression.None && s.formatErr == nil {
 			var err error
-			end := max(s.written, e.Mark.Bytes)
+			end := max(s.sizeWithoutTrailingNULs, e.Mark.Bytes)
 			if m, err = c.fingerprintPrefix(end); err != nil {
 				return err
 			}
 			if same, err := c.matchesFingerprint(e.Mark); err != nil || !same || m.Bytes != end {
-				return cmp.Or(err, errStale)
+				return cmp.Or(err, errChangedSinceScan)
 			}
 			nuls = s.Size - end
 		} else if n := int64(len(s.head)); m.Bytes < n {
@@ -308,10 +308,10 @@ func (l *directoryScan) linkToTrackedFile(e *trackedFile, s *scannedFile, c file
 		e.Origin = stored.Path(origin)
 	}
 	e.Path, e.ID, e.Size, e.Modified = stored.Path(s.Path), stored.Path(s.ID), s.Size, s.Modified
-	if s.matches {
-		e.Link = stored.Path(s.link)
+	if s.matchesPattern {
+		e.Link = stored.Path(s.symlinkPath)
 	}
-	s.entry, e.missedScans = e, 0
+	s.tracked, e.missedScans = e, 0
 	l.recordRotationScheme(e)
 	return nil
 }
@@ -322,8 +322,8 @@ func (l *directoryScan) addNewFiles(lost map[string][]*trackedFile) {
 	l.untracked = map[string]untrackedFile{}
 	l.followRetargetedLinks()
 	l.indexCopySources()
-	for _, s := range l.all {
-		if s.entry != nil || s.Size == 0 || !l.shouldRead(s) {
+	for _, s := range l.scannedFiles {
+		if s.tracked != nil || s.Size == 0 || !l.shouldRead(s) {
 			continue
 		}
 		was, known := before[s.ID]
@@ -336,21 +336,21 @@ func (l *directoryScan) addNewFiles(lost map[string][]*trackedFile) {
 		if !l.ensureFormatDetected(s) {
 			continue
 		}
-		if !l.isNewFile(s, lost, was.quiet) {
+		if !l.isNewFile(s, lost, was.unchanged) {
 			l.untracked[s.ID] = was
 			continue
 		}
 		came := l.progressBeforeUnclassified(s.ID)
 		e := &trackedFile{Latest: model.MinTimestamp, before: &came}
-		if !s.matches {
+		if !s.matchesPattern {
 			log := l.activeLogOf(s.Path)
-			e.Origin, e.Link = stored.Path(log), stored.Path(l.links[log])
+			e.Origin, e.Link = stored.Path(log), stored.Path(l.symlinksByTarget[log])
 		}
 		if !l.withContent(s, func(c fileContent) error { return l.linkToTrackedFile(e, s, c) }) {
 			continue
 		}
-		e.quiet, l.Files = was.quiet, append(l.Files, e)
-		if !s.matches {
+		e.quiet, l.Files = was.unchanged, append(l.Files, e)
+		if !s.matchesPattern {
 			l.log.Info("a file was rotated before it was discovered; reading it under its new name", "file", s.Path)
 		}
 		if s.Born != 0 && s.Born < l.Forgotten {
@@ -362,12 +362,12 @@ func (l *directoryScan) addNewFiles(lost map[string][]*trackedFile) {
 // shouldRead reports whether a file that is not yet tracked should be read.
 func (l *directoryScan) shouldRead(s *scannedFile) bool {
 	if l.Forgotten != 0 && s.Modified < l.Forgotten {
-		if s.matches && s.Placed >= l.Looked {
+		if s.matchesPattern && s.Placed >= l.Looked {
 			l.warnOnce(s.ID, "skipping a new or renamed file that is older than Follow.Forget", "file", s.Path)
 		}
 		return false
 	}
-	return s.matches || l.Began != 0 && s.Modified > l.Began && l.activeLogOf(s.Path) != ""
+	return s.matchesPattern || l.Began != 0 && s.Modified > l.Began && l.activeLogOf(s.Path) != ""
 }
 
 // isNewFile reports whether s should now be read from the beginning.
@@ -375,20 +375,20 @@ func (l *directoryScan) isNewFile(s *scannedFile, lostByStem map[string][]*track
 	settled, lost := l.hasSettled(&still, s.Modified), lostByStem[pathStem(s.Path)]
 	// Frequent log rotation may delete an archive before Follow.Settle has elapsed. An archive whose name fits a known
 	// rotation scheme is therefore read as soon as a scan finds it unchanged.
-	expected := s.matches || still.since < l.now && l.matchesKnownRotationScheme(s.Path)
+	expected := s.matchesPattern || still.since < l.now && l.matchesKnownRotationScheme(s.Path)
 	if !settled && (len(s.writtenPrefix()) == 0 || !expected || l.mayBeUnfinishedArchive(s)) {
 		// A changing file that does not match the pattern may be an unrelated log, which must not hold back the watermark.
-		if s.matches || !still.sawChange {
+		if s.matchesPattern || !still.sawChange {
 			l.markUnclassified(s.ID)
 		}
 		return false
 	}
 	watched := l.now.Sub(still.since) >= l.options.Settle // ignore the modification time, which a copy may inherit
 	if len(s.head) == 0 {
-		return s.matches // reading the file will report the error
+		return s.matchesPattern // reading the file will report the error
 	}
 	if s.format != compression.None { // an archive may have any name and directory
-		lost = slices.Concat(lost, l.originals.missingByHead[checksum(s.head)])
+		lost = slices.Concat(lost, l.copySources.missingByHeadChecksum[checksum(s.head)])
 	}
 	if e := l.truncatedCopyOf(s, lost); e != nil {
 		if l.deferClassification(e, s); watched {
@@ -405,7 +405,7 @@ func (l *directoryScan) isNewFile(s *scannedFile, lostByStem map[string][]*track
 	case !sure, original != nil && !watched:
 		l.markUnclassified(s.ID)
 		return false
-	case original != nil && s.matches:
+	case original != nil && s.matchesPattern:
 		l.log.Warn("a file begins like another existing file; reading both; if it is a copy, exclude it from the pattern", "file", s.Path, "like", original.Path)
 		return true
 	}
@@ -414,7 +414,7 @@ func (l *directoryScan) isNewFile(s *scannedFile, lostByStem map[string][]*track
 
 func (l *directoryScan) foundTrackedFile(e *trackedFile) bool {
 	s := l.byID[string(e.ID)]
-	return s != nil && s.entry == e
+	return s != nil && s.tracked == e
 }
 
 // dropMissingFiles removes missing and expired files from the ledger. A missing file is kept for a while, because a
@@ -434,7 +434,7 @@ func (l *directoryScan) dropMissingFiles(lost []*trackedFile) {
 			}
 		}
 	}
-	if sure := min(l.lastScanWall, minScanProgress(l.newUndecided).wall); l.options.Forget > 0 && sure > model.MinTimestamp {
+	if sure := min(l.lastScanWallTime, minScanProgress(l.newUnclassifiedFiles).wallTime); l.options.Forget > 0 && sure > model.MinTimestamp {
 		l.Forgotten = max(l.Forgotten, unixNanos(sure.Add(-l.options.Forget)))
 	}
 	l.Files = slices.DeleteFunc(l.Files, func(e *trackedFile) bool {

@@ -331,7 +331,7 @@ func (s *Source[T]) Open(ctx context.Context, split source.Split) (source.Reader
 	if err != nil {
 		return nil, err
 	}
-	if r.decode, r.fill, err = openDecoders(ctx, s, r.in); err != nil {
+	if r.decode, r.decodeBatch, err = openDecoders(ctx, s, r.in); err != nil {
 		return nil, s.Files.closeAndWrapError(r.in, err)
 	}
 	return r, nil
@@ -360,7 +360,7 @@ func (s *Files) open(ctx context.Context, split *source.Split, o *splitReaderCor
 			}
 		})
 	}
-	in.counts = &s.counts
+	in.lineCounts = &s.counts
 	*o = splitReaderCore{files: s, id: split.ID, in: in}
 	return nil
 }

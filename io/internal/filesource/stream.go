@@ -12,15 +12,15 @@ import (
 	"github.com/millrace/millrace/io/compression"
 )
 
-// maxWindow limits the memory that a Zstandard frame may request. It matches the zstd command's default.
-const maxWindow = 128 << 20
+// maxZstdWindowBytes limits the memory that a Zstandard frame may request. It matches the zstd command's default.
+const maxZstdWindowBytes = 128 << 20
 
 // A contentStream reads a file's decompressed content from some offset.
 type contentStream struct {
 	file            File
-	stored          rawFileReader
+	raw             rawFileReader
 	content         io.Reader
-	release         func() // releases the decoder
+	releaseDecoder  func() // releases the decoder
 	leadingNULCount int64  // the number of leading NULs that were skipped
 	// peeked is content buffered by peekHead but not yet returned by Read, and peekErr is the error that followed it.
 	peeked  []byte
@@ -33,10 +33,10 @@ func (f File) open(offset int64) (*contentStream, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &contentStream{file: f, stored: rawFileReader{file: file, size: f.Size, check: func() error { return f.checkUnchanged(file, written) }}, release: func() {}}
+	s := &contentStream{file: f, raw: rawFileReader{file: file, size: f.Size, checkUnchanged: func() error { return f.checkUnchanged(file, written) }}, releaseDecoder: func() {}}
 	switch f.Format {
 	case compression.Gzip:
-		z, err := newGzipMemberReader(&s.stored)
+		z, err := newGzipMemberReader(&s.raw)
 		if err != nil {
 			file.Close()
 			return nil, s.corruptionError(err)
@@ -44,16 +44,16 @@ func (f File) open(offset int64) (*contentStream, error) {
 		s.content = z
 	case compression.Zstd:
 		// Decode without background goroutines; parallelism comes from reading several splits.
-		z, err := zstd.NewReader(bufio.NewReaderSize(&s.stored, 64<<10),
-			zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxWindow(maxWindow))
+		z, err := zstd.NewReader(bufio.NewReaderSize(&s.raw, 64<<10),
+			zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxWindow(maxZstdWindowBytes))
 		if err != nil {
 			file.Close()
 			return nil, s.corruptionError(err)
 		}
-		s.content, s.release = z, z.Close
+		s.content, s.releaseDecoder = z, z.Close
 	default:
-		s.stored.at = offset
-		s.content = &s.stored
+		s.raw.offset = offset
+		s.content = &s.raw
 	}
 	return s, nil
 }
@@ -101,60 +101,60 @@ func (s *contentStream) read(p []byte) (int, error) {
 
 // corruptionError adds the location of the corruption to a decompression error.
 func (s *contentStream) corruptionError(err error) error {
-	if s.file.Format == compression.None || s.stored.err != nil {
+	if s.file.Format == compression.None || s.raw.err != nil {
 		return err
 	}
 	if s.file.Format == compression.Zstd {
-		if end, ok := zstdFramesEnd(s.stored.file, s.file.Size); ok {
+		if end, ok := zstdFramesEnd(s.raw.file, s.file.Size); ok {
 			err = &trailingDataError{end}
 		}
 	}
 	var behind *trailingDataError
 	if errors.As(err, &behind) {
-		return fmt.Errorf("%s has trailing data: the %d bytes from byte %d on are not %v data; remove them, or fetch or write the file again", s.file.Path, s.file.Size-behind.at, behind.at, s.file.Format)
+		return fmt.Errorf("%s has trailing data: the %d bytes from byte %d on are not %v data; remove them, or fetch or write the file again", s.file.Path, s.file.Size-behind.offset, behind.offset, s.file.Format)
 	}
-	at := fmt.Sprintf("near byte %d of %d", s.stored.at, s.file.Size)
+	at := fmt.Sprintf("near byte %d of %d", s.raw.offset, s.file.Size)
 	switch {
 	case errors.Is(err, io.ErrUnexpectedEOF), err == io.EOF:
 		return fmt.Errorf("%s is truncated: its %v data ends unexpectedly at byte %d; fetch or write the file again", s.file.Path, s.file.Format, s.file.Size)
 	case errors.Is(err, zstd.ErrWindowSizeExceeded):
-		return fmt.Errorf("%s: %w %s: the frame needs a window of more than %d MiB; compress it without --ultra or --long", s.file.Path, err, at, maxWindow>>20)
+		return fmt.Errorf("%s: %w %s: the frame needs a window of more than %d MiB; compress it without --ultra or --long", s.file.Path, err, at, maxZstdWindowBytes>>20)
 	}
 	return fmt.Errorf("%s is corrupt: invalid %v data %s: %w; fetch or write the file again", s.file.Path, s.file.Format, at, err)
 }
 
 func (s *contentStream) close() error {
-	s.release()
-	return s.stored.file.Close()
+	s.releaseDecoder()
+	return s.raw.file.Close()
 }
 
 // rawFileReader reads a file's raw bytes sequentially, without decompressing them, up to a fixed size.
 type rawFileReader struct {
-	file     Handle
-	at, size int64
-	err      error
-	// check, if set, is called at the end of the file to verify that the file is unchanged. An error from check is
+	file         Handle
+	offset, size int64
+	err          error
+	// checkUnchanged, if set, is called at the end of the file to verify that the file is unchanged. An error from check is
 	// returned instead of io.EOF, because the last line of a changed file may be incomplete.
-	check func() error
+	checkUnchanged func() error
 }
 
 func (b *rawFileReader) Read(p []byte) (int, error) {
-	if b.at >= b.size {
-		if b.check != nil && b.err == nil {
-			b.err = b.check()
+	if b.offset >= b.size {
+		if b.checkUnchanged != nil && b.err == nil {
+			b.err = b.checkUnchanged()
 		}
 		if b.err != nil {
 			return 0, b.err
 		}
 		return 0, io.EOF
 	}
-	n, err := b.file.ReadAt(p[:min(int64(len(p)), b.size-b.at)], b.at)
-	b.at += int64(n)
+	n, err := b.file.ReadAt(p[:min(int64(len(p)), b.size-b.offset)], b.offset)
+	b.offset += int64(n)
 	if n > 0 {
 		return n, nil
 	}
 	if err == io.EOF {
-		err = fmt.Errorf("%s shrank while it was being read: expected %d bytes, but it ends at byte %d; files must not change while a job runs", b.file.Name(), b.size, b.at)
+		err = fmt.Errorf("%s shrank while it was being read: expected %d bytes, but it ends at byte %d; files must not change while a job runs", b.file.Name(), b.size, b.offset)
 	}
 	b.err = err
 	return 0, err

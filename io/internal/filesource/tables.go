@@ -18,11 +18,11 @@ import (
 // contain deleted, superseded and uncommitted rows.
 type tableFormat struct {
 	name string
-	// directory is the child of the table root that holds the log, and marker matches a name inside it.
-	directory string
-	marker    *regexp.Regexp
-	// export describes how to export the table's current snapshot, for use in an error message.
-	export string
+	// logDir is the child of the table root that holds the log, and marker matches a name inside it.
+	logDir         string
+	logFilePattern *regexp.Regexp
+	// exportAdvice describes how to export the table's current snapshot, for use in an error message.
+	exportAdvice string
 }
 
 var tableFormats = []tableFormat{
@@ -39,9 +39,9 @@ func RejectLakehouseTables(s *Files) { s.cachedStore = &tableRejectingStore{stor
 type tableRejectingStore struct {
 	store
 	mu sync.Mutex
-	// checked holds the files of the last listing, so that a poll without new files makes no further requests.
-	checked map[string]bool
-	warning sync.Once
+	// checkedFiles holds the files of the last listing, so that a poll without new files makes no further requests.
+	checkedFiles map[string]bool
+	warnOnce     sync.Once
 }
 
 func (g *tableRejectingStore) list(ctx context.Context, pattern string, changing bool) ([]Info, error) {
@@ -59,7 +59,7 @@ func (g *tableRejectingStore) rejectTableFiles(ctx context.Context, found []Info
 	var roots []string
 	listed, seen := make(map[string]bool, len(found)), map[string]bool{}
 	for _, file := range found {
-		if listed[file.Path] = true; g.checked[file.Path] {
+		if listed[file.Path] = true; g.checkedFiles[file.Path] {
 			continue
 		}
 		for _, dir := range g.ancestors(file.Path) {
@@ -79,7 +79,7 @@ func (g *tableRejectingStore) rejectTableFiles(ctx context.Context, found []Info
 		return nil, err
 	}
 	if changing {
-		g.checked = listed
+		g.checkedFiles = listed
 	}
 	return found, nil
 }
@@ -101,14 +101,14 @@ func (g *tableRejectingStore) ancestors(path string) (dirs []string) {
 // checkNotTableRoot returns an error if dir is the root of a table.
 func (g *tableRejectingStore) checkNotTableRoot(ctx context.Context, dir string) error {
 	for _, format := range tableFormats {
-		marker, err := g.findFirst(ctx, dir+format.directory+separatorOf(dir), func(path string) bool { return format.marker.MatchString(filepath.Base(path)) })
+		marker, err := g.findFirst(ctx, dir+format.logDir+separatorOf(dir), func(path string) bool { return format.logFilePattern.MatchString(filepath.Base(path)) })
 		if marker != "" {
 			return fmt.Errorf("%s is %s table (it has %s), and its data files include rows that were deleted, updated or never committed; "+
 				"export the current snapshot to Parquet files outside the table with %s, or set IgnoreTableLog to read every data file as it is",
-				dir, format.name, strings.TrimPrefix(marker, dir), format.export)
+				dir, format.name, strings.TrimPrefix(marker, dir), format.exportAdvice)
 		}
 		if err != nil && ctx.Err() == nil { // the credentials may be limited to the directory of the pattern
-			g.warning.Do(func() {
+			g.warnOnce.Do(func() {
 				ctxlog.FromContext(ctx).Warn("cannot check whether the files belong to a Delta Lake, Iceberg or Hudi table; if they do, deleted rows are read too", "directory", dir, "error", err)
 			})
 		}

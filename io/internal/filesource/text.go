@@ -55,8 +55,8 @@ func (t Text) appendDescription(description string) string {
 // A lineFormat is a file's encoding and line ending. It is derived from the Text and the start of the file, so
 // positions need not store it. Offsets count bytes before conversion.
 type lineFormat struct {
-	encoding charset.Encoding // Auto if nothing is converted
-	cr       bool             // "\r" ends a line, too
+	encoding   charset.Encoding // Auto if nothing is converted
+	crEndsLine bool             // "\r" ends a line, too
 }
 
 // codeUnitSize returns the code unit size in bytes. Lines start at multiples of it.
@@ -82,7 +82,7 @@ func (f lineFormat) firstCodeUnit(b []byte) uint16 {
 // offset at which to resume the search, and -1. The last argument is true if no input follows b.
 func (f lineFormat) lineEnd(b []byte, last bool) (at, next int) {
 	unit := f.codeUnitSize()
-	if unit == 1 && !f.cr {
+	if unit == 1 && !f.crEndsLine {
 		if i := bytes.IndexByte(b, '\n'); i >= 0 {
 			return i, i + 1
 		}
@@ -92,7 +92,7 @@ func (f lineFormat) lineEnd(b []byte, last bool) (at, next int) {
 		switch c := f.firstCodeUnit(b[at:]); {
 		case c == '\n':
 			return at, at + unit
-		case c != '\r' || !f.cr:
+		case c != '\r' || !f.crEndsLine:
 		case at+2*unit > len(b) && !last: // a "\n" may follow
 			return at, -1
 		case at+2*unit <= len(b) && f.firstCodeUnit(b[at+unit:]) == '\n':
@@ -124,14 +124,14 @@ func (t Text) detectFormat(s *contentStream) (f lineFormat, mark int, err error)
 	}
 	f, mark = t.detectEncoding(head)
 	if t.Sniff != nil {
-		if f.cr, err = t.Sniff(f.encoding.AppendUTF8(nil, head[mark:])); err != nil {
+		if f.crEndsLine, err = t.Sniff(f.encoding.AppendUTF8(nil, head[mark:])); err != nil {
 			return f, 0, fmt.Errorf("%s %w", s.file.Path, err)
 		}
 	}
 	if t.LineEnd != charset.AutoEnd {
-		f.cr = t.LineEnd == charset.CR
+		f.crEndsLine = t.LineEnd == charset.CR
 	} else if t.detectsCR() && bytes.IndexByte(head, '\r') >= 0 {
-		f.cr = hasOnlyCRLineEnds(f.encoding.AppendUTF8(nil, head[mark:]))
+		f.crEndsLine = hasOnlyCRLineEnds(f.encoding.AppendUTF8(nil, head[mark:]))
 	}
 	return f, mark, nil
 }
@@ -153,7 +153,7 @@ func (in *Input) warnAboutHeuristics(text Text, warn func(message string, args .
 	if in.stream.leadingNULCount > 0 {
 		warn("a file begins with NUL bytes, which are skipped; if it was truncated, let its writer open it for appending", "file", in.File.Path, "bytes", in.stream.leadingNULCount)
 	}
-	if in.format.cr && text.detectsCR() {
+	if in.format.crEndsLine && text.detectsCR() {
 		warn("a file has only CR line ends, and is split at them; set LineEnd to charset.CR to confirm this, or to charset.LF to keep CR within lines", "file", in.File.Path)
 	}
 }
@@ -175,7 +175,7 @@ func (t Text) detectEncoding(head []byte) (f lineFormat, mark int) {
 func (s *contentStream) peekHead(n int) []byte {
 	if s.file.Format == compression.None {
 		head := make([]byte, min(int64(n), s.file.Size-s.leadingNULCount))
-		n, _ = s.stored.file.ReadAt(head, s.leadingNULCount)
+		n, _ = s.raw.file.ReadAt(head, s.leadingNULCount)
 		return head[:n]
 	}
 	s.peeked = slices.Grow(s.peeked, n-len(s.peeked))
@@ -189,33 +189,33 @@ func (s *contentStream) peekHead(n int) []byte {
 
 // nextConvertedLine is NextLine for a non-default lineFormat.
 func (c *Cursor) nextConvertedLine() ([]byte, error) {
-	c.text, c.converted, c.linesBefore = c.text[:0], 0, c.lines
+	c.utf8Text, c.convertedBytes, c.linesBeforeRecord = c.utf8Text[:0], 0, c.lineCount
 	if err := c.advanceLine(); err != nil {
 		return nil, err
 	}
-	c.first, c.linesAtFirst = c.pos, c.lines
+	c.firstLineEnd, c.linesThroughFirstLine = c.pos, c.lineCount
 	return c.Raw(), nil
 }
 
 // convertToUTF8 returns raw, the current record, as UTF-8. It converts only newly added lines.
 func (c *Cursor) convertToUTF8(raw []byte) []byte {
-	if len(raw) < c.converted { // after Rewind
-		c.text, c.converted = c.text[:0], 0
+	if len(raw) < c.convertedBytes { // after Rewind
+		c.utf8Text, c.convertedBytes = c.utf8Text[:0], 0
 	}
-	c.text, c.converted = c.format.encoding.AppendUTF8(c.text, raw[c.converted:]), len(raw)
-	return c.text
+	c.utf8Text, c.convertedBytes = c.format.encoding.AppendUTF8(c.utf8Text, raw[c.convertedBytes:]), len(raw)
+	return c.utf8Text
 }
 
 // MaybeInvalidUTF8 reports whether the current record may be invalid UTF-8. If not, the record needs no validation.
 // Validating whole buffers is much faster than validating each record.
-func (c *Cursor) MaybeInvalidUTF8() bool { return c.maybeInvalid }
+func (c *Cursor) MaybeInvalidUTF8() bool { return c.mayHaveInvalidUTF8 }
 
 // validateUTF8 validates the bytes read since the last check as UTF-8.
 func (c *Cursor) validateUTF8() {
-	if !c.validatesUTF8 || c.maybeInvalid {
+	if !c.validatesUTF8 || c.mayHaveInvalidUTF8 {
 		return
 	}
-	b := c.buf[max(c.validatedUpTo-c.base, 0):c.end]
+	b := c.buf[max(c.validatedUpTo-c.bufOffset, 0):c.end]
 	n := len(b)
 	for i := n - 1; !c.eof && i >= max(len(b)-utf8.UTFMax, 0); i-- {
 		if utf8.RuneStart(b[i]) {
@@ -225,12 +225,12 @@ func (c *Cursor) validateUTF8() {
 			break
 		}
 	}
-	c.maybeInvalid, c.validatedUpTo = !utf8.Valid(b[:n]), c.base+int64(c.end-len(b)+n)
+	c.mayHaveInvalidUTF8, c.validatedUpTo = !utf8.Valid(b[:n]), c.bufOffset+int64(c.end-len(b)+n)
 }
 
 // CountLineEndings returns the number of line endings in text, a prefix of a record, and the offset of its last line.
 func (c *Cursor) CountLineEndings(text []byte) (ends, last int) {
-	for f := (lineFormat{cr: c.format.cr}); ; ends++ {
+	for f := (lineFormat{crEndsLine: c.format.crEndsLine}); ; ends++ {
 		_, next := f.lineEnd(text[last:], true)
 		if next < 0 {
 			return ends, last
@@ -247,7 +247,7 @@ func (f lineFormat) countLines(in io.Reader) (int64, error) {
 			return 0, err
 		}
 	}
-	return c.lines, nil
+	return c.lineCount, nil
 }
 
 // rejectWorkbook returns an error for a spreadsheet file. It is a zip archive, but unpacking it would not help.

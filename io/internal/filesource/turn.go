@@ -18,34 +18,34 @@ import (
 )
 
 const (
-	// turnElements is the number of elements read from an uncompressed file before the reader may switch to a file with
+	// elementsBeforeFileSwitch is the number of elements read from an uncompressed file before the reader may switch to a file with
 	// an earlier event time.
-	turnElements = 16 << 10
-	// sampledElements is the maximum number of elements searched for a file's first event time.
-	sampledElements = 1000
-	// stepsPerRead limits the loop iterations of one Read call, and thus the number of files that it opens, because a
+	elementsBeforeFileSwitch = 16 << 10
+	// maxSampledElements is the maximum number of elements searched for a file's first event time.
+	maxSampledElements = 1000
+	// maxIterationsPerRead limits the loop iterations of one Read call, and thus the number of files that it opens, because a
 	// checkpoint waits for Read to return.
-	stepsPerRead = 64
+	maxIterationsPerRead = 64
 )
 
-// A readTurn is one uninterrupted period of reading a followed file.
-type readTurn struct {
-	entry    *trackedFile
-	file     *liveFile
-	in       *Input
-	elements int
-	// openEnd is the file size if the file's last line is read even though it has no line ending. Otherwise it is -1.
-	openEnd int64
+// A fileReadSession is one uninterrupted period of reading a followed file.
+type fileReadSession struct {
+	tracked      *trackedFile
+	file         *liveFile
+	in           *Input
+	elementCount int
+	// unterminatedLineEnd is the file size if the file's last line is read even though it has no line ending. Otherwise it is -1.
+	unterminatedLineEnd int64
 }
 
-func (t *readTurn) close() (err error) {
+func (t *fileReadSession) close() (err error) {
 	if t.in != nil {
 		t.in.Close()
 	}
 	if t.file != nil {
 		err = t.file.fileContent.Close()
 	}
-	*t = readTurn{}
+	*t = fileReadSession{}
 	return err
 }
 
@@ -77,13 +77,13 @@ func openFollowReader[T any](ctx context.Context, s *Source[T], split source.Spl
 	}
 	sample := func(v *T, _ model.Timestamp) { f.recordSampledTime(stamping.PeekEventTime(at, v)) }
 	var decode Decoder[T]
-	f.decoding = decoderFuncs{
+	f.decoder = decoderFuncs{
 		begin: func(ctx context.Context, in *Input) (err error) {
 			decode, _, err = openDecoders(ctx, s, in)
 			return err
 		},
-		emit:   func(max int) error { return decode(max, stamp) },
-		sample: func() error { return decode(1, sample) },
+		emit:            func(max int) error { return decode(max, stamp) },
+		sampleEventTime: func() error { return decode(1, sample) },
 	}
 	return r, nil
 }
@@ -95,9 +95,9 @@ func (r *followReader[T]) Read(ctx context.Context, limit int, emit func(*T, mod
 
 // A decoderFuncs holds the type-erased decoder operations for the current file.
 type decoderFuncs struct {
-	begin  func(context.Context, *Input) error
-	emit   func(max int) error // emits up to max elements, like a [Decoder]
-	sample func() error        // passes one element's event time to recordSampledTime without emitting it
+	begin           func(context.Context, *Input) error
+	emit            func(max int) error // emits up to max elements, like a [Decoder]
+	sampleEventTime func() error        // passes one element's event time to recordSampledTime without emitting it
 }
 
 func (f *fileFollower) read(ctx context.Context, limit int) (source.Status, error) {
@@ -109,21 +109,21 @@ func (f *fileFollower) read(ctx context.Context, limit int) (source.Status, erro
 		f.files.stats.Report(timestats.SplitLocation{}, f.eventTimeStats, &f.delays)
 		f.files.stats.Check(ctx, f.eventTimeStats, "pattern", f.files.Pattern)
 	}()
-	for steps := 0; limit > 0 && steps < stepsPerRead; steps++ {
+	for steps := 0; limit > 0 && steps < maxIterationsPerRead; steps++ {
 		var err error
-		if f.currentTurn.entry != nil {
-			before := f.currentTurn.elements
-			err = f.decoding.emit(min(limit, turnElements-before%turnElements))
-			limit -= f.currentTurn.elements - before
+		if f.readSession.tracked != nil {
+			before := f.readSession.elementCount
+			err = f.decoder.emit(min(limit, elementsBeforeFileSwitch-before%elementsBeforeFileSwitch))
+			limit -= f.readSession.elementCount - before
 			if err != nil || f.shouldSwitchFile() {
-				err = f.endReadTurn(ctx, err)
+				err = f.endReadSession(ctx, err)
 			}
 		} else if e, elements, lookErr := f.nextFile(ctx); lookErr != nil {
 			err = lookErr
 		} else if e == nil {
 			return source.Status{ResumeAfter: max(f.nextScan.Sub(f.now), time.Microsecond)}, nil
 		} else {
-			err = f.startReadTurn(ctx, e, elements)
+			err = f.startReadSession(ctx, e, elements)
 		}
 		if err != nil {
 			return source.Status{}, fmt.Errorf("%s: %w", f.files.Name, err)
@@ -132,7 +132,7 @@ func (f *fileFollower) read(ctx context.Context, limit int) (source.Status, erro
 	return source.Status{}, nil
 }
 
-// nextFile returns the file to read, or nil, and the number of elements already emitted in that file's readTurn. It
+// nextFile returns the file to read, or nil, and the number of elements already emitted in that file's fileReadSession. It
 // scans the files first if a scan is due.
 func (f *fileFollower) nextFile(ctx context.Context) (*trackedFile, int, error) {
 	var current *trackedFile // restored from the position
@@ -158,30 +158,30 @@ func (f *fileFollower) nextFile(ctx context.Context) (*trackedFile, int, error) 
 	return heap.Pop(&f.queue).(*trackedFile), 0, nil
 }
 
-// startReadTurn opens tracked file e for reading. If the file's first event time is unknown, startReadTurn only
+// startReadSession opens tracked file e for reading. If the file's first event time is unknown, startReadSession only
 // determines that time and closes the file again, without emitting elements.
-func (f *fileFollower) startReadTurn(ctx context.Context, e *trackedFile, elements int) error {
-	f.currentTurn = readTurn{entry: e, elements: elements}
+func (f *fileFollower) startReadSession(ctx context.Context, e *trackedFile, elements int) error {
+	f.readSession = fileReadSession{tracked: e, elementCount: elements}
 	err := f.openFileToRead(ctx)
 	if err == nil {
-		err = f.decoding.begin(ctx, f.currentTurn.in)
+		err = f.decoder.begin(ctx, f.readSession.in)
 	}
 	if err != nil {
-		return f.endReadTurn(ctx, err)
+		return f.endReadSession(ctx, err)
 	}
 	if !f.hasEventTimes || e.sampled || e.Latest > model.MinTimestamp {
 		return nil
 	}
 	e.sampled = true
 	// Ignore errors while sampling, because they recur when the file's elements are emitted.
-	for i := 0; i < sampledElements && e.Latest == model.MinTimestamp && f.decoding.sample() == nil; i++ {
+	for i := 0; i < maxSampledElements && e.Latest == model.MinTimestamp && f.decoder.sampleEventTime() == nil; i++ {
 	}
-	return f.endReadTurn(ctx, nil)
+	return f.endReadSession(ctx, nil)
 }
 
 // recordSampledTime records the event time of an element that is not yet emitted.
 func (f *fileFollower) recordSampledTime(t model.Timestamp) {
-	e := f.currentTurn.entry
+	e := f.readSession.tracked
 	e.Latest = max(e.Latest, f.normalizeEventTime(t, e))
 }
 
@@ -196,11 +196,11 @@ func (f *fileFollower) normalizeEventTime(t model.Timestamp, e *trackedFile) mod
 
 // recordEmittedElement updates the position for an emitted element.
 func (f *fileFollower) recordEmittedElement() {
-	e, in := f.currentTurn.entry, f.currentTurn.in
+	e, in := f.readSession.tracked, f.readSession.in
 	offset := in.Offset()
 	f.ledger.Read += offset - e.Offset
-	e.Offset, e.Line, e.Cut = offset, in.position.Line+in.lines, offset == f.currentTurn.openEnd
-	f.currentTurn.elements++
+	e.Offset, e.Line, e.Cut = offset, in.position.Line+in.lineCount, offset == f.readSession.unterminatedLineEnd
+	f.readSession.elementCount++
 	f.Came = f.Looked
 	if e.Aside {
 		e.Aside = false
@@ -210,7 +210,7 @@ func (f *fileFollower) recordEmittedElement() {
 
 // outputTimestamp returns the output timestamp for an element with event time t.
 func (f *fileFollower) outputTimestamp(t model.Timestamp) model.Timestamp {
-	e := f.currentTurn.entry
+	e := f.readSession.tracked
 	if t = f.normalizeEventTime(t, e); t > model.MinTimestamp {
 		e.Latest, f.Latest = max(e.Latest, t), max(f.Latest, t)
 		f.eventTimeStats = timestats.Range{Earliest: min(f.eventTimeStats.Earliest, t), Latest: max(f.eventTimeStats.Latest, t), Disorder: max(f.eventTimeStats.Disorder, e.Latest-t)}
@@ -224,15 +224,15 @@ func (f *fileFollower) outputTimestamp(t model.Timestamp) model.Timestamp {
 
 // openFileToRead opens the file to be read next. If the file is uncompressed and may grow, only complete lines are visible.
 func (f *fileFollower) openFileToRead(ctx context.Context) error {
-	t, e := &f.currentTurn, f.currentTurn.entry
+	t, e := &f.readSession, f.readSession.tracked
 	h, err := f.openWithID(string(e.Path), string(e.ID))
 	if err != nil {
 		return err
 	}
-	t.file = &liveFile{fileContent: fileContent{h, e.Size, e.Format}, known: e.Mark, unfinished: !f.hasSettled(&e.quiet, e.Modified)}
+	t.file = &liveFile{fileContent: fileContent{h, e.Size, e.Format}, expectedFingerprint: e.Mark, mayGrow: !f.hasSettled(&e.quiet, e.Modified)}
 	end, err := f.readableEndOffset()
 	if err != nil {
-		t.file.failure = err
+		t.file.ioErr = err
 		return err
 	}
 	if e.Mark.Bytes == 0 {
@@ -254,11 +254,11 @@ func (f *fileFollower) openFileToRead(ctx context.Context) error {
 // readableEndOffset verifies that the open file matches its state in the ledger and returns the offset up to which the
 // file may be read.
 func (f *fileFollower) readableEndOffset() (end int64, err error) {
-	t, e := &f.currentTurn, f.currentTurn.entry
+	t, e := &f.readSession, f.readSession.tracked
 	c := t.file.fileContent
 	head, err := c.readHead()
 	if err != nil || !e.Mark.matchesHead(head) {
-		return 0, cmp.Or(err, errStale)
+		return 0, cmp.Or(err, errChangedSinceScan)
 	}
 	if c, err = f.hideTrailingNULs(e, head); err != nil {
 		return 0, err
@@ -266,13 +266,13 @@ func (f *fileFollower) readableEndOffset() (end int64, err error) {
 	if err := f.resumeAfterPartialLine(e, c); err != nil {
 		return 0, err
 	}
-	if t.openEnd = -1; e.isCompressed() || f.files.Options.Rows {
+	if t.unterminatedLineEnd = -1; e.isCompressed() || f.files.Options.Rows {
 		return e.Size, nil
 	}
-	if end, err = c.lastLineEnd(e.Offset, f.files.Options.Text); err != nil || end == e.Size || t.file.unfinished {
+	if end, err = c.lastLineEnd(e.Offset, f.files.Options.Text); err != nil || end == e.Size || t.file.mayGrow {
 		return end, err
 	}
-	t.openEnd = e.Size
+	t.unterminatedLineEnd = e.Size
 	return e.Size, nil
 }
 
@@ -302,27 +302,27 @@ func (f *fileFollower) resumeAfterPartialLine(e *trackedFile, c fileContent) err
 // shouldSwitchFile reports whether to close the open file so that another can be read. A file that cannot be reopened
 // cheaply, or at all, is read to its end.
 func (f *fileFollower) shouldSwitchFile() bool {
-	e := f.currentTurn.entry
-	if f.currentTurn.elements%turnElements != 0 || e.isCompressed() || f.files.Options.Rows {
+	e := f.readSession.tracked
+	if f.readSession.elementCount%elementsBeforeFileSwitch != 0 || e.isCompressed() || f.files.Options.Rows {
 		return false
 	}
 	now, err := f.store.stat(string(e.Path))
 	return err == nil && now.ID == string(e.ID)
 }
 
-// endReadTurn closes the current file. The argument cause is why reading stopped, or nil if the file has more data. A returned
+// endReadSession closes the current file. The argument cause is why reading stopped, or nil if the file has more data. A returned
 // error fails the job; problems confined to one file are not returned.
-func (f *fileFollower) endReadTurn(ctx context.Context, cause error) (err error) {
-	t, e := &f.currentTurn, f.currentTurn.entry
+func (f *fileFollower) endReadSession(ctx context.Context, cause error) (err error) {
+	t, e := &f.readSession, f.readSession.tracked
 	defer t.close()
 	failure := cause
 	if t.file != nil {
-		failure = t.file.failure
+		failure = t.file.ioErr
 	}
 	switch {
 	case ctx.Err() != nil:
 		return ctx.Err()
-	case errors.Is(failure, errStale):
+	case errors.Is(failure, errChangedSinceScan):
 		// Force the next scan to open the file, even if it appears unchanged.
 		e.Modified--
 		f.holdWatermark(e)
@@ -338,7 +338,7 @@ func (f *fileFollower) endReadTurn(ctx context.Context, cause error) (err error)
 		return nil
 	case cause == io.EOF && (e.isCompressed() || t.in.File.Size == e.Size):
 		e.Done, e.Aside = true, false
-	case cause == io.EOF, errors.Is(cause, errUnfinished), e.isCompressed() && t.file.unfinished:
+	case cause == io.EOF, errors.Is(cause, errIncompleteRecord), e.isCompressed() && t.file.mayGrow:
 		e.waiting, e.drained = true, true
 		f.holdWatermark(e)
 	default:

@@ -9,8 +9,8 @@ import "github.com/millrace/millrace/model"
 // A scanProgress records the wall-clock time of a directory scan and the watermark at that scan. Any file that the scan
 // did not find was created after that time.
 type scanProgress struct {
-	wall  model.Timestamp // wall-clock time of the scan
-	event model.Timestamp // the watermark before out-of-orderness and individual files hold it back
+	wallTime  model.Timestamp // wall-clock time of the scan
+	eventTime model.Timestamp // the watermark before out-of-orderness and individual files hold it back
 }
 
 var (
@@ -22,24 +22,24 @@ var (
 
 // progressBeforeUnclassified returns the progress of the last scan before the file with the given ID became undecided.
 func (l *directoryScan) progressBeforeUnclassified(id string) scanProgress {
-	if h, ok := l.undecided[id]; ok {
+	if h, ok := l.unclassifiedFiles[id]; ok {
 		return h
 	}
-	return l.lastProgress
+	return l.lastScanProgress
 }
 
 // markUnclassified postpones classifying the file with the given ID until a later scan.
 func (l *directoryScan) markUnclassified(id string) {
-	l.newUndecided[id] = l.progressBeforeUnclassified(id)
+	l.newUnclassifiedFiles[id] = l.progressBeforeUnclassified(id)
 }
 
-func (l *directoryScan) hasUnclassifiedFiles() bool { return len(l.newUndecided) > 0 }
+func (l *directoryScan) hasUnclassifiedFiles() bool { return len(l.newUnclassifiedFiles) > 0 }
 
 // minScanProgress returns the minimum wall-clock time and watermark over the undecided files.
 func minScanProgress(doubts map[string]scanProgress) scanProgress {
 	first := maxScanProgress
 	for _, h := range doubts {
-		first = scanProgress{min(first.wall, h.wall), min(first.event, h.event)}
+		first = scanProgress{min(first.wallTime, h.wallTime), min(first.eventTime, h.eventTime)}
 	}
 	return first
 }

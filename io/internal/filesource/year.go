@@ -50,18 +50,18 @@ func WithYear(t, lastDay time.Time) time.Time {
 	}
 }
 
-// CheckYear returns an error that suggests LastDay if t, an event time in f, is a date without a year. January 1 of
+// CheckYear returns an error that suggests LatestModificationDate if t, an event time in f, is a date without a year. January 1 of
 // year 0 is accepted, because times without any date parse as that day.
 func (f File) CheckYear(t model.Timestamp) error {
 	if !InYearZero(t) || t.Time().UTC().YearDay() == 1 {
 		return nil
 	}
-	year, month, day := f.LastDay().Date()
+	year, month, day := f.LatestModificationDate().Date()
 	return fmt.Errorf("the times in %s have no year: EventTime returns %v; set LastDay to their latest possible date; judging by the file's modification time, that is time.Date(%d, %d, %d, 0, 0, 0, 0, time.UTC)", f.Path, t, year, month, day)
 }
 
-// LastDay returns the date on which f was modified, in the time zone furthest ahead of UTC, or zero if that is unknown.
-func (f File) LastDay() time.Time {
+// LatestModificationDate returns the date on which f was modified, in the time zone furthest ahead of UTC, or zero if that is unknown.
+func (f File) LatestModificationDate() time.Time {
 	if f.Modified == 0 {
 		return time.Time{}
 	}

@@ -58,35 +58,35 @@ func (e *Error) Unwrap() error { return e.Err }
 
 // A Decoder decodes records into one Go type. It is safe for concurrent use.
 type Decoder struct {
-	opts  Options
-	shape *Shape
-	err   error
-	flat  valueDecoder // nil unless the type is a struct that flat.go supports
-	// structs is the set of struct types that occur, at any depth, in the decoded type.
-	structs map[reflect.Type]bool
-	// safeBytes is the record size up to which MaxDecodedBytes cannot be exceeded.
-	safeBytes int
-	upperCase bool // a field name has an upper-case letter
+	opts            Options
+	shape           *Shape
+	err             error
+	fastPathDecoder valueDecoder // nil unless the type is a struct that flat.go supports
+	// structTypes is the set of struct types that occur, at any depth, in the decoded type.
+	structTypes map[reflect.Type]bool
+	// maxUncheckedRecordBytes is the record size up to which MaxDecodedBytes cannot be exceeded.
+	maxUncheckedRecordBytes int
+	hasUpperCaseField       bool // a field name has an upper-case letter
 	// inspectAll makes every record go through a recordInspector. It is set if the type or the options rule out the fast
 	// path. It is also set once a timestamp has needed rewriting, because similar records would fail on the fast path and
 	// be decoded twice. It affects only speed.
 	inspectAll atomic.Bool
-	// earlyReports counts the warnings about absent fields that FieldMonitors have logged or scheduled before observing
+	// earlyWarningCount counts the warnings about absent fields that FieldMonitors have logged or scheduled before observing
 	// the usual number of records. It is limited by maxEarlyReports.
-	earlyReports atomic.Int32
+	earlyWarningCount atomic.Int32
 }
 
 // New returns a decoder for values of type t. Invalid options are reported by Err and by Decode.
 func New(t reflect.Type, opts Options) *Decoder {
 	opts.MaxDecodedBytes = cmp.Or(opts.MaxDecodedBytes, DefaultMaxDecodedBytes)
-	d := &Decoder{opts: opts, err: opts.Times.Validate(), safeBytes: opts.MaxDecodedBytes, structs: map[reflect.Type]bool{}}
+	d := &Decoder{opts: opts, err: opts.Times.Validate(), maxUncheckedRecordBytes: opts.MaxDecodedBytes, structTypes: map[reflect.Type]bool{}}
 	if opts.MaxDecodedBytes < 0 {
 		d.err = errors.Join(d.err, errors.New("MaxDecodedBytes is negative; 0 means the default"))
 	}
 	d.shape, _ = ShapeOf(t, false) // an unsupported field is an error only if a record has a value for it
 	d.analyzeShape(d.shape, opts.Times.Layout, map[*Shape]bool{})
 	if d.shape.Kind == Struct {
-		d.flat = flatDecoderOf(t, d.shape, nil)
+		d.fastPathDecoder = flatDecoderOf(t, d.shape, nil)
 	}
 	return d
 }
@@ -95,7 +95,7 @@ func New(t reflect.Type, opts Options) *Decoder {
 func (d *Decoder) Err() error { return d.err }
 
 func (d *Decoder) analyzeShape(s *Shape, layout string, visited map[*Shape]bool) {
-	if s.dynamic || layout != "" {
+	if s.isEmptyInterface || layout != "" {
 		d.inspectAll.Store(true)
 	}
 	if visited[s] {
@@ -104,18 +104,18 @@ func (d *Decoder) analyzeShape(s *Shape, layout string, visited map[*Shape]bool)
 	visited[s] = true
 	if s.Elem != nil {
 		// An element takes at least two bytes of JSON, including its comma.
-		d.safeBytes = min(d.safeBytes, d.opts.MaxDecodedBytes/(s.Elem.size+mapBytes+entryBytes)*2)
+		d.maxUncheckedRecordBytes = min(d.maxUncheckedRecordBytes, d.opts.MaxDecodedBytes/(s.Elem.valueBytes+mapOverheadBytes+mapEntryOverheadBytes)*2)
 		d.analyzeShape(s.Elem, layout, visited)
 	}
 	if s.Kind == Struct {
-		d.structs[s.Type] = true
+		d.structTypes[s.Type] = true
 	}
 	for _, f := range s.Fields {
-		d.upperCase = d.upperCase || f.Name != strings.ToLower(f.Name)
+		d.hasUpperCaseField = d.hasUpperCaseField || f.Name != strings.ToLower(f.Name)
 		if strings.ContainsFunc(f.Name, func(r rune) bool { return r >= 0x80 }) {
 			d.inspectAll.Store(true)
 		}
-		if leaf := cmp.Or(f.Elem, f.Shape); leaf.time {
+		if leaf := cmp.Or(f.Elem, f.Shape); leaf.isTime {
 			if err := (timetext.Parser{Layout: f.Layout}).Validate(); err != nil {
 				d.err = errors.Join(d.err, &Error{f.Name, err})
 			}
@@ -130,32 +130,32 @@ func (d *Decoder) Decode(b []byte, pointer any) error {
 	if d.err != nil {
 		return d.err
 	}
-	if d.flat != nil && !d.inspectAll.Load() && len(b) > 0 {
+	if d.fastPathDecoder != nil && !d.inspectAll.Load() && len(b) > 0 {
 		v := reflect.ValueOf(pointer)
-		if end := d.flat(b, 0, v.UnsafePointer()); end >= 0 && SkipSpace(b, end) == len(b) {
+		if end := d.fastPathDecoder(b, 0, v.UnsafePointer()); end >= 0 && SkipSpace(b, end) == len(b) {
 			return nil
 		}
 		v.Elem().SetZero()
 	}
-	if len(b) <= d.safeBytes && !d.inspectAll.Load() && (!d.upperCase && keysAreLowerCase(b) || keysAreDistinct(b)) {
+	if len(b) <= d.maxUncheckedRecordBytes && !d.inspectAll.Load() && (!d.hasUpperCaseField && keysAreLowerCase(b) || keysAreDistinct(b)) {
 		if quick.Unmarshal(b, pointer) == nil {
 			return nil
 		}
 		reflect.ValueOf(pointer).Elem().SetZero()
 	}
-	in := inspectors.Get().(*recordInspector)
+	in := inspectorPool.Get().(*recordInspector)
 	defer in.release()
 	b, err := in.inspect(d, b)
 	if err != nil {
 		return err
 	}
-	if !in.longNumbers && quick.Unmarshal(b, pointer) == nil {
+	if !in.hasHighPrecisionNumbers && quick.Unmarshal(b, pointer) == nil {
 		return nil
 	}
 	// Fall back to encoding/json for long numbers and for errors, because callers may depend on its error types.
 	v := reflect.ValueOf(pointer).Elem()
 	v.SetZero()
-	if !in.longNumbers || !json.Valid(b) {
+	if !in.hasHighPrecisionNumbers || !json.Valid(b) {
 		return json.Unmarshal(b, pointer)
 	}
 	exact := json.NewDecoder(bytes.NewReader(b))

@@ -145,7 +145,7 @@ func TestAbsentFieldsOfAnUnboundedInput(t *testing.T) {
 		Late  int `json:"late"`
 	}
 	for name, trigger := range map[string]func(observe, cancel func()){
-		"idle":      func(_, _ func()) { time.Sleep(unboundedWait) },
+		"idle":      func(_, _ func()) { time.Sleep(unboundedReportDelay) },
 		"job ended": func(_, cancel func()) { cancel() },
 		"busy": func(observe, _ func()) {
 			for range 3 * unboundedReportThreshold {

@@ -18,15 +18,15 @@ const (
 // `,"key":`, and the struct field that the value is decoded into.
 type expectedMember struct {
 	// The text is stored as 64-bit words, because comparing words is faster than comparing strings.
-	words, masks [maxExpectedBytes / 8]uint64
-	len          int
-	flatField           // zero if the key matches no field
-	fieldsSoFar  uint64 // bit set of the struct fields matched by this member and the earlier ones
+	words, masks      [maxExpectedBytes / 8]uint64
+	len               int
+	flatField                // zero if the key matches no field
+	matchedFieldsMask uint64 // bit set of the struct fields matched by this member and the earlier ones
 }
 
 // newExpectedMember returns the member for text. The field may be nil.
 func newExpectedMember(text []byte, field *flatField, fieldsSoFar uint64) expectedMember {
-	m := expectedMember{len: len(text), fieldsSoFar: fieldsSoFar}
+	m := expectedMember{len: len(text), matchedFieldsMask: fieldsSoFar}
 	if field != nil {
 		m.flatField = *field
 	}

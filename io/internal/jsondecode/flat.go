@@ -57,11 +57,11 @@ var scalarDecoders = map[reflect.Kind]valueDecoder{
 
 type structDecoder struct {
 	fields []flatField
-	// byLength[n] is a bit set of the fields whose name length, modulo 32, is n.
-	byLength [32]uint64
-	depth    int
-	// expected has the members of the first object that was decoded. Most producers repeat its key order.
-	expected atomic.Pointer[[]expectedMember]
+	// fieldsByNameLength[n] is a bit set of the fields whose name length, modulo 32, is n.
+	fieldsByNameLength [32]uint64
+	depth              int
+	// expectedMembers has the members of the first object that was decoded. Most producers repeat its key order.
+	expectedMembers atomic.Pointer[[]expectedMember]
 }
 
 type flatField struct {
@@ -91,7 +91,7 @@ func structDecoderOf(s *Shape, outer []reflect.Type) valueDecoder {
 			return nil
 		}
 		d.fields = append(d.fields, flatField{f.Name, 1 << n, offset, decode})
-		d.byLength[len(f.Name)%32] |= 1 << n
+		d.fieldsByNameLength[len(f.Name)%32] |= 1 << n
 	}
 	return d.decode
 }
@@ -105,7 +105,7 @@ func (d *structDecoder) decode(b []byte, i int, p unsafe.Pointer) int {
 		return -1
 	}
 	var expected, learned []expectedMember
-	known := d.expected.Load()
+	known := d.expectedMembers.Load()
 	if known != nil {
 		expected = *known
 	}
@@ -117,7 +117,7 @@ func (d *structDecoder) decode(b []byte, i int, p unsafe.Pointer) int {
 				return -1
 			}
 			if next > first {
-				decoded := expected[next-1].fieldsSoFar&^expected[first].fieldsSoFar | expected[first].bit
+				decoded := expected[next-1].matchedFieldsMask&^expected[first].matchedFieldsMask | expected[first].bit
 				if seen&decoded != 0 {
 					return -1
 				}
@@ -127,7 +127,7 @@ func (d *structDecoder) decode(b []byte, i int, p unsafe.Pointer) int {
 		start := i
 		if i = SkipSpace(b, i); hasByteAt(b, i, '}') {
 			if len(learned) > 0 {
-				d.expected.Store(new(learned))
+				d.expectedMembers.Store(new(learned))
 			}
 			return i + 1
 		}
@@ -180,7 +180,7 @@ func (d *structDecoder) decodeKey(b []byte, i int, first bool) (value, field int
 // find returns the field that matches an ASCII key, exactly or else ignoring case, or -1.
 func (d *structDecoder) find(key []byte) int {
 	found := -1
-	for set := d.byLength[len(key)%32]; set != 0; set &= set - 1 {
+	for set := d.fieldsByNameLength[len(key)%32]; set != 0; set &= set - 1 {
 		n := bits.TrailingZeros64(set)
 		switch name := d.fields[n].name; {
 		case len(name) != len(key) || name[0]|0x20 != key[0]|0x20:

@@ -38,7 +38,7 @@ var flatRecords = New(reflect.TypeFor[flatRecord](), Options{})
 // checkFlat compares the flat decoder's result with that of encoding/json, unless the flat decoder declines the input.
 func checkFlat(t interface{ Fatalf(string, ...any) }, b []byte) (accepted bool) {
 	var got, want flatRecord
-	if len(b) == 0 || flatRecords.flat(b, 0, unsafe.Pointer(&got)) != len(b) {
+	if len(b) == 0 || flatRecords.fastPathDecoder(b, 0, unsafe.Pointer(&got)) != len(b) {
 		return false
 	}
 	if err := json.Unmarshal(b, &want); err != nil || !reflect.DeepEqual(got, want) {
@@ -83,7 +83,7 @@ func TestExpectedKeysDoNotChangeTheResult(t *testing.T) {
 		for range 30 {
 			var got, want flatRecord
 			b := []byte(record)
-			if d.flat(b, 0, unsafe.Pointer(&got)) == len(b) {
+			if d.fastPathDecoder(b, 0, unsafe.Pointer(&got)) == len(b) {
 				if err := json.Unmarshal(b, &want); err != nil || !reflect.DeepEqual(got, want) {
 					t.Fatalf("%s\ngot  %+v\nwant %+v, %v", b, got, want, err)
 				}
@@ -112,7 +112,7 @@ func TestOtherTypesAreLeftToTheLibrary(t *testing.T) {
 		N int `json:"n,string"`
 	}
 	for _, v := range []any{list{}, quoted{}, struct{ *flatInner }{}, struct{ N json.Number }{}, struct{ A netip.Addr }{}, struct{ B []byte }{}} {
-		if New(reflect.TypeOf(v), Options{}).flat != nil {
+		if New(reflect.TypeOf(v), Options{}).fastPathDecoder != nil {
 			t.Errorf("%T has a flat decoder", v)
 		}
 	}

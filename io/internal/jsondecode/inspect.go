@@ -15,37 +15,37 @@ import (
 
 // Approximate heap costs in bytes, for the estimate that MaxDecodedBytes limits.
 const (
-	boxBytes   = 16  // a number, string or slice header in an interface
-	mapBytes   = 288 // a map with its first group of eight slots
-	entryBytes = 32  // a key, and the unused slots of a larger map
-	errorBytes = 256 // the error for an invalid timestamp, which is kept until the end of the record
+	interfaceValueBytes   = 16  // a number, string or slice header in an interface
+	mapOverheadBytes      = 288 // a map with its first group of eight slots
+	mapEntryOverheadBytes = 32  // a key, and the unused slots of a larger map
+	timestampErrorBytes   = 256 // the error for an invalid timestamp, which is kept until the end of the record
 )
 
 // A recordInspector makes one pass over a record, guided by the shape of its type, and collects the edits after which
 // the JSON library decodes it correctly. It tolerates invalid JSON, and leaves the syntax error to the library.
 type recordInspector struct {
 	*Decoder
-	b     []byte
-	edits []recordEdit
-	// The folded field holds the keys that match a struct field only when case is ignored. The exact field records which
+	record []byte
+	edits  []recordEdit
+	// The caseFoldedKeys field holds the keys that match a struct field only when case is ignored. The exact field records which
 	// struct fields have an exactly matching key. Both are stacks, with one segment for each JSON object that is being
 	// inspected.
-	folded []caseFoldedKey
-	exact  []bool // by field
-	text   []byte // the replacement text of the edits
-	out    []byte
+	caseFoldedKeys  []caseFoldedKey
+	hasExactKey     []bool // by field
+	replacementText []byte // the replacement text of the edits
+	editedRecord    []byte
 
-	size        int  // estimated decoded bytes
-	longNumbers bool // a number decoded into an interface would lose precision as a float64
-	limitErr    error
+	estimatedBytes          int  // estimated decoded bytes
+	hasHighPrecisionNumbers bool // a number decoded into an interface would lose precision as a float64
+	limitErr                error
 }
 
 // A recordEdit replaces b[from:to], or reports that the value there is invalid.
 type recordEdit struct {
-	from, to int
-	text     []byte
-	err      *Error
-	ignored  bool // the value belongs to a key that is ignored
+	from, to    int
+	replacement []byte
+	err         *Error
+	ignored     bool // the value belongs to a key that is ignored
 }
 
 // A caseFoldedKey is a key that matches its field only when case is ignored.
@@ -54,19 +54,19 @@ type caseFoldedKey struct {
 	firstEdit, endEdit int // index range of the edits within the key's value
 }
 
-var inspectors = sync.Pool{New: func() any { return new(recordInspector) }}
+var inspectorPool = sync.Pool{New: func() any { return new(recordInspector) }}
 
 func (in *recordInspector) release() {
-	if len(in.b) <= 1<<20 { // larger buffers are not worth retaining
+	if len(in.record) <= 1<<20 { // larger buffers are not worth retaining
 		clear(in.edits)
-		*in = recordInspector{edits: in.edits[:0], folded: in.folded[:0], exact: in.exact[:0], text: in.text[:0], out: in.out[:0]}
-		inspectors.Put(in)
+		*in = recordInspector{edits: in.edits[:0], caseFoldedKeys: in.caseFoldedKeys[:0], hasExactKey: in.hasExactKey[:0], replacementText: in.replacementText[:0], editedRecord: in.editedRecord[:0]}
+		inspectorPool.Put(in)
 	}
 }
 
 // inspect returns b, or an edited copy that is valid until release.
 func (in *recordInspector) inspect(d *Decoder, b []byte) ([]byte, error) {
-	in.Decoder, in.b = d, b
+	in.Decoder, in.record = d, b
 	in.inspectValue(d.shape, d.opts.Times.Layout, 0, 0)
 	if in.limitErr != nil {
 		return nil, &Error{Err: in.limitErr}
@@ -80,52 +80,52 @@ func (in *recordInspector) inspect(d *Decoder, b []byte) ([]byte, error) {
 		switch {
 		case e.ignored:
 		case e.err == nil:
-			in.out, done = append(append(in.out, b[done:e.from]...), e.text...), e.to
+			in.editedRecord, done = append(append(in.editedRecord, b[done:e.from]...), e.replacement...), e.to
 		case json.Valid(b):
 			return nil, e.err
 		default:
 			return b, nil
 		}
 	}
-	in.out = append(in.out, b[done:]...)
-	return in.out, nil
+	in.editedRecord = append(in.editedRecord, b[done:]...)
+	return in.editedRecord, nil
 }
 
 // nextNonSpace returns the position and value of the first byte at or after i that is not white space. At the end of
 // the record, the value is 0.
 func (in *recordInspector) nextNonSpace(i int) (int, byte) {
-	for b := in.b; i < len(b); i++ {
+	for b := in.record; i < len(b); i++ {
 		if c := b[i]; c > ' ' || !IsSpace(c) {
 			return i, c
 		}
 	}
-	return len(in.b), 0
+	return len(in.record), 0
 }
 
-// inspectValue inspects the value at i and returns its end. After a syntax error or an exceeded limit it returns len(in.b).
+// inspectValue inspects the value at i and returns its end. After a syntax error or an exceeded limit it returns len(in.record).
 func (in *recordInspector) inspectValue(s *Shape, layout string, i, depth int) int {
 	i, c := in.nextNonSpace(i)
 	switch {
 	case c == '{' && s.Kind == Struct:
 		return in.inspectObject(s, i, depth+1)
-	case (c == '{' || c == '[') && s.dynamic:
+	case (c == '{' || c == '[') && s.isEmptyInterface:
 		return in.inspectElements(s, layout, i, depth+1)
 	case c == '{' && s.Kind == Map, c == '[' && s.Kind == List:
 		return in.inspectElements(s.Elem, layout, i, depth+1)
 	}
 	end := in.skipValue(i, depth)
 	number := c == '-' || c-'0' <= 9
-	if s.time && (c == '"' || number) {
+	if s.isTime && (c == '"' || number) {
 		in.rewriteTimestamp(s, layout, i, end)
-	} else if s.dynamic && number && !in.longNumbers {
-		in.longNumbers = !fitsFloat(in.b[i:end])
+	} else if s.isEmptyInterface && number && !in.hasHighPrecisionNumbers {
+		in.hasHighPrecisionNumbers = !fitsFloat(in.record[i:end])
 	}
 	return end
 }
 
 // isWithinLimits reports whether the record is within the limits so far.
 func (in *recordInspector) isWithinLimits(depth int) bool {
-	if depth <= maxDepth && in.size <= in.opts.MaxDecodedBytes {
+	if depth <= maxDepth && in.estimatedBytes <= in.opts.MaxDecodedBytes {
 		return true
 	}
 	in.recordLimitExceeded(depth)
@@ -142,22 +142,22 @@ func (in *recordInspector) recordLimitExceeded(depth int) {
 
 // inspectElements inspects an array, or an object that is decoded into a map.
 func (in *recordInspector) inspectElements(elem *Shape, layout string, i, depth int) int {
-	keyed, cost := in.b[i] == '{', elem.size
-	if elem.dynamic {
-		cost += boxBytes
+	keyed, cost := in.record[i] == '{', elem.valueBytes
+	if elem.isEmptyInterface {
+		cost += interfaceValueBytes
 	}
 	i, c := in.nextNonSpace(i + 1)
 	if keyed {
-		in.size += entryBytes
-		cost += entryBytes
+		in.estimatedBytes += mapEntryOverheadBytes
+		cost += mapEntryOverheadBytes
 	}
 	if c == '}' || c == ']' {
 		return i + 1
 	}
 	if keyed {
-		in.size += mapBytes - entryBytes
+		in.estimatedBytes += mapOverheadBytes - mapEntryOverheadBytes
 	}
-	for in.size += cost; in.isWithinLimits(depth); in.size += cost {
+	for in.estimatedBytes += cost; in.isWithinLimits(depth); in.estimatedBytes += cost {
 		if keyed {
 			i, _ = in.nextNonSpace(i)
 			if i, c = in.nextNonSpace(in.skipValue(i, depth)); c != ':' {
@@ -172,16 +172,16 @@ func (in *recordInspector) inspectElements(elem *Shape, layout string, i, depth 
 		}
 		i++
 	}
-	return len(in.b)
+	return len(in.record)
 }
 
 // inspectObject inspects an object that is decoded into a struct.
 func (in *recordInspector) inspectObject(s *Shape, i, depth int) int {
 	if !in.isWithinLimits(depth) {
-		return len(in.b)
+		return len(in.record)
 	}
-	folded, exact := len(in.folded), len(in.exact)
-	in.exact = append(in.exact, make([]bool, len(s.Fields))...)
+	folded, exact := len(in.caseFoldedKeys), len(in.hasExactKey)
+	in.hasExactKey = append(in.hasExactKey, make([]bool, len(s.Fields))...)
 	c := byte(',')
 	for guess := 0; c == ','; {
 		if i, c = in.nextNonSpace(i + 1); c != '"' {
@@ -198,34 +198,34 @@ func (in *recordInspector) inspectObject(s *Shape, i, depth int) int {
 			continue
 		}
 		f, first := &s.Fields[n], len(in.edits)
-		if f.Kind == Scalar && !f.time {
+		if f.Kind == Scalar && !f.isTime {
 			i, _ = in.nextNonSpace(i + 1)
 			i = in.skipValue(i, depth)
 		} else {
 			if f.Nilable {
-				in.size += f.size
+				in.estimatedBytes += f.valueBytes
 			}
 			i = in.inspectValue(f.Shape, cmp.Or(f.Layout, in.opts.Times.Layout), i+1, depth)
 			in.prefixErrorPath(f.Name, first)
 		}
 		if guess = n + 1; same {
-			in.exact[exact+n] = true
+			in.hasExactKey[exact+n] = true
 		} else {
-			in.folded = append(in.folded, caseFoldedKey{n, from, to, first, len(in.edits)})
+			in.caseFoldedKeys = append(in.caseFoldedKeys, caseFoldedKey{n, from, to, first, len(in.edits)})
 		}
 		i, c = in.nextNonSpace(i)
 	}
-	for _, k := range in.folded[folded:] {
-		if in.exact[exact+k.field] {
+	for _, k := range in.caseFoldedKeys[folded:] {
+		if in.hasExactKey[exact+k.field] {
 			for e := k.firstEdit; e < k.endEdit; e++ {
 				in.edits[e].ignored = true
 			}
-			in.edits = append(in.edits, recordEdit{from: k.from, to: k.to, text: ignoredKey})
+			in.edits = append(in.edits, recordEdit{from: k.from, to: k.to, replacement: ignoredKey})
 		}
 	}
-	in.folded, in.exact = in.folded[:folded], in.exact[:exact]
+	in.caseFoldedKeys, in.hasExactKey = in.caseFoldedKeys[:folded], in.hasExactKey[:exact]
 	if c != '}' {
-		return len(in.b)
+		return len(in.record)
 	}
 	return i + 1
 }
@@ -237,7 +237,7 @@ var ignoredKey = []byte(`""`)
 // and whether the match is exact. The guess argument is the index of the field to try first, because keys are usually
 // in field order.
 func (in *recordInspector) matchKey(s *Shape, i, guess int) (field, end int, exact bool) {
-	b := in.b
+	b := in.record
 	if guess < len(s.Fields) {
 		name := s.Fields[guess].Name
 		if end = i + 1 + len(name); end < len(b) && b[end] == '"' && string(b[i+1:end]) == name {
@@ -280,12 +280,12 @@ func (in *recordInspector) prefixErrorPath(name string, first int) {
 
 // skipValue returns the end of the value that starts at i.
 func (in *recordInspector) skipValue(i, depth int) int {
-	b := in.b
+	b := in.record
 	if i < len(b) && b[i] == '"' {
 		return stringEnd(b, i)
 	}
 	for open := 0; i < len(b); i++ {
-		if !structural[b[i]] {
+		if !isDelimiter[b[i]] {
 			continue
 		}
 		switch b[i] {
@@ -308,7 +308,7 @@ func (in *recordInspector) skipValue(i, depth int) int {
 	return len(b)
 }
 
-var structural = [256]bool{'"': true, '{': true, '}': true, '[': true, ']': true, ',': true, ' ': true, '\t': true, '\r': true, '\n': true}
+var isDelimiter = [256]bool{'"': true, '{': true, '}': true, '[': true, ']': true, ',': true, ' ': true, '\t': true, '\r': true, '\n': true}
 
 // stringEnd returns the position after the string that starts at i.
 func stringEnd(b []byte, i int) int {
@@ -330,7 +330,7 @@ func stringEnd(b []byte, i int) int {
 
 // rewriteTimestamp rewrites the string or number b[from:to] as RFC 3339.
 func (in *recordInspector) rewriteTimestamp(s *Shape, layout string, from, to int) {
-	raw := in.b[from:to]
+	raw := in.record[from:to]
 	if layout == "" && isRFC3339(raw) {
 		return
 	}
@@ -342,8 +342,8 @@ func (in *recordInspector) rewriteTimestamp(s *Shape, layout string, from, to in
 	t, err := parser.Parse(string(raw))
 	if err != nil {
 		// model.Timestamp accepts additional spellings, such as the text of its minimum and maximum values.
-		if s.Type == timeType || json.Unmarshal(in.b[from:to], new(model.Timestamp)) != nil {
-			in.size += errorBytes
+		if s.Type == timeType || json.Unmarshal(in.record[from:to], new(model.Timestamp)) != nil {
+			in.estimatedBytes += timestampErrorBytes
 			in.edits = append(in.edits, recordEdit{from: from, to: to, err: &Error{Err: err}})
 		}
 		return
@@ -351,9 +351,9 @@ func (in *recordInspector) rewriteTimestamp(s *Shape, layout string, from, to in
 	if _, offset := t.Zone(); offset%60 != 0 { // RFC 3339 has no seconds in offsets
 		t = t.UTC()
 	}
-	start := len(in.text)
-	in.text = append(t.AppendFormat(append(in.text, '"'), time.RFC3339Nano), '"')
-	in.edits = append(in.edits, recordEdit{from: from, to: to, text: in.text[start:]})
+	start := len(in.replacementText)
+	in.replacementText = append(t.AppendFormat(append(in.replacementText, '"'), time.RFC3339Nano), '"')
+	in.edits = append(in.edits, recordEdit{from: from, to: to, replacement: in.replacementText[start:]})
 	if !in.inspectAll.Load() {
 		in.inspectAll.Store(true)
 	}

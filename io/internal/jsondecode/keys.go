@@ -9,15 +9,15 @@ import (
 // The quick checks in this file let most records skip the slower recordInspector. They process eight bytes at a time.
 
 const (
-	eachByte = 0x0101010101010101
-	lowBits  = 0x7f * eachByte
-	caseBits = 0x20 * eachByte
+	onePerByte       = 0x0101010101010101
+	lowSevenBitsMask = 0x7f * onePerByte
+	asciiCaseBitMask = 0x20 * onePerByte
 )
 
 // matchingByteMask returns a word with the high bit set in each byte of w that equals c.
 func matchingByteMask(w uint64, c byte) uint64 {
-	x := w ^ uint64(c)*eachByte
-	return ^(x&lowBits + lowBits | x | lowBits)
+	x := w ^ uint64(c)*onePerByte
+	return ^(x&lowSevenBitsMask + lowSevenBitsMask | x | lowSevenBitsMask)
 }
 
 // keysAreLowerCase reports whether all keys in b are free of upper-case letters, escapes and non-ASCII characters. If
@@ -27,8 +27,8 @@ func keysAreLowerCase(b []byte) bool {
 	for len(b) > 0 {
 		if len(b) >= 8 {
 			w := binary.LittleEndian.Uint64(b)
-			low := w & lowBits
-			hits := (w | (low+(0x80-'A')*eachByte)&^(low+(0x7f-'\\')*eachByte)) &^ lowBits
+			low := w & lowSevenBitsMask
+			hits := (w | (low+(0x80-'A')*onePerByte)&^(low+(0x7f-'\\')*onePerByte)) &^ lowSevenBitsMask
 			if hits == 0 {
 				b = b[8:]
 				continue
@@ -80,7 +80,7 @@ func keysAreDistinct(b []byte) bool {
 				tail = binary.LittleEndian.Uint64(b) << (8 * (8 - end))
 			}
 			tail >>= uint(bits.Len64(matchingByteMask(tail, '"'))) & 63
-			slot := uint8((tail | caseBits) * 0x9e3779b97f4a7c15 >> 56)
+			slot := uint8((tail | asciiCaseBitMask) * 0x9e3779b97f4a7c15 >> 56)
 			for ; table[slot] != 0; slot++ {
 				if folded, exact := compareKeys(b, int(table[slot]), end); exact {
 					free++

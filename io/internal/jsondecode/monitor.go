@@ -17,8 +17,8 @@ import (
 const (
 	// A field is reported once it has been absent from this many records.
 	boundedReportThreshold, unboundedReportThreshold = 100_000, 100
-	// unboundedWait is the time after which absent fields of a slow unbounded input are reported.
-	unboundedWait = 5 * time.Second
+	// unboundedReportDelay is the time after which absent fields of a slow unbounded input are reported.
+	unboundedReportDelay = 5 * time.Second
 	// maxEarlyReports protects the log from a program that creates a monitor for each record.
 	maxEarlyReports = 32
 	// If every field seen so far is present but some nested struct has not yet occurred in any record, the monitor keeps
@@ -38,36 +38,36 @@ const (
 // A FieldMonitor logs a warning for each required struct field that no record contains, which usually means a
 // misspelled tag. It warns once for each field. It is safe for concurrent use, and a nil FieldMonitor does nothing.
 type FieldMonitor struct {
-	decoder *Decoder
-	input   string
-	bounded bool
-	mode    atomic.Int32
+	decoder      *Decoder
+	inputName    string
+	bounded      bool
+	samplingMode atomic.Int32
 
-	mu          sync.Mutex
-	structs     map[reflect.Type]*structStats
-	order       []*structStats // in order of first occurrence
-	unseen      int            // number of struct types not yet seen in any record
-	absent      int            // number of fields not yet seen in any record or reported as absent
-	records     int
-	deadline    int    // record count at which absent fields are reported
-	cancelTimer func() // cancels the pending timed report; nil if there is none
+	mu                  sync.Mutex
+	statsByType         map[reflect.Type]*structStats
+	orderedStats        []*structStats // in order of first occurrence
+	unseenStructCount   int            // number of struct types not yet seen in any record
+	absentFieldCount    int            // number of fields not yet seen in any record or reported as absent
+	recordCount         int
+	reportAtRecordCount int    // record count at which absent fields are reported
+	cancelTimer         func() // cancels the pending timed report; nil if there is none
 }
 
 type structStats struct {
 	*Shape
-	path    string
-	absent  []bool // by field
-	keys    []string
-	objects int
+	path         string
+	fieldAbsent  []bool // by field
+	observedKeys []string
+	objectCount  int
 }
 
 // NewFieldMonitor returns a monitor for the records of d. Input names their origin in warnings, if it is not empty.
 // For a bounded input, the caller must call Report at the end.
 func (d *Decoder) NewFieldMonitor(input string, bounded bool) *FieldMonitor {
-	if len(d.structs) == 0 {
+	if len(d.structTypes) == 0 {
 		return nil
 	}
-	return &FieldMonitor{decoder: d, input: input, bounded: bounded, structs: map[reflect.Type]*structStats{}, unseen: len(d.structs)}
+	return &FieldMonitor{decoder: d, inputName: input, bounded: bounded, statsByType: map[reflect.Type]*structStats{}, unseenStructCount: len(d.structTypes)}
 }
 
 // Observe records the keys of b, which must be valid JSON. Warnings go to the logger of ctx.
@@ -75,7 +75,7 @@ func (m *FieldMonitor) Observe(ctx context.Context, b []byte) {
 	if m == nil {
 		return
 	}
-	if mode := m.mode.Load(); mode == observeAll || mode == observeSample && rand.Uint32()%sampleEvery == 0 {
+	if mode := m.samplingMode.Load(); mode == observeAll || mode == observeSample && rand.Uint32()%sampleEvery == 0 {
 		m.observe(ctx, Trim(b))
 	}
 }
@@ -83,26 +83,26 @@ func (m *FieldMonitor) Observe(ctx context.Context, b []byte) {
 func (m *FieldMonitor) observe(ctx context.Context, b []byte) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	known := len(m.order)
+	known := len(m.orderedStats)
 	m.visit(m.decoder.shape, "", b, 0)
-	if len(m.order) > known {
-		if m.deadline = m.records + unboundedReportThreshold; m.bounded {
-			m.deadline = m.records + boundedReportThreshold
-		} else if m.decoder.earlyReports.Load() < maxEarlyReports {
-			m.warnAboutLikelyTypos(ctx, m.order[known:])
+	if len(m.orderedStats) > known {
+		if m.reportAtRecordCount = m.recordCount + unboundedReportThreshold; m.bounded {
+			m.reportAtRecordCount = m.recordCount + boundedReportThreshold
+		} else if m.decoder.earlyWarningCount.Load() < maxEarlyReports {
+			m.warnAboutLikelyTypos(ctx, m.orderedStats[known:])
 		}
 	}
-	if m.records++; m.records >= m.deadline {
+	if m.recordCount++; m.recordCount >= m.reportAtRecordCount {
 		m.warnAbsentFields(ctx)
 	}
-	if m.absent > 0 && !m.bounded && m.cancelTimer == nil && m.decoder.earlyReports.Load() < maxEarlyReports {
-		m.decoder.earlyReports.Add(1)
+	if m.absentFieldCount > 0 && !m.bounded && m.cancelTimer == nil && m.decoder.earlyWarningCount.Load() < maxEarlyReports {
+		m.decoder.earlyWarningCount.Add(1)
 		// Also report after a timeout or when ctx is done, because the record threshold may never be reached.
 		report := func() { m.Report(ctx) }
-		timer, stop := time.AfterFunc(unboundedWait, report), context.AfterFunc(ctx, report)
+		timer, stop := time.AfterFunc(unboundedReportDelay, report), context.AfterFunc(ctx, report)
 		m.cancelTimer = func() {
 			if pending := timer.Stop(); stop() && pending {
-				m.decoder.earlyReports.Add(-1)
+				m.decoder.earlyWarningCount.Add(-1)
 			}
 		}
 	}
@@ -110,17 +110,17 @@ func (m *FieldMonitor) observe(ctx context.Context, b []byte) {
 }
 
 func (m *FieldMonitor) updateSamplingMode() {
-	if m.absent == 0 && m.cancelTimer != nil {
+	if m.absentFieldCount == 0 && m.cancelTimer != nil {
 		m.cancelTimer()
 		m.cancelTimer = nil
 	}
 	switch {
-	case m.absent == 0 && m.unseen == 0:
-		m.mode.Store(observeNone)
-	case m.absent == 0 && m.records >= warmupRecords:
-		m.mode.Store(observeSample)
+	case m.absentFieldCount == 0 && m.unseenStructCount == 0:
+		m.samplingMode.Store(observeNone)
+	case m.absentFieldCount == 0 && m.recordCount >= warmupRecords:
+		m.samplingMode.Store(observeSample)
 	default:
-		m.mode.Store(observeAll)
+		m.samplingMode.Store(observeAll)
 	}
 }
 
@@ -137,30 +137,30 @@ func (m *FieldMonitor) visit(s *Shape, path string, b []byte, depth int) {
 }
 
 func (m *FieldMonitor) visitStruct(s *Shape, path string, b []byte, depth int) {
-	stats := m.structs[s.Type]
+	stats := m.statsByType[s.Type]
 	if stats == nil {
-		stats = &structStats{Shape: s, path: path, absent: make([]bool, len(s.Fields))}
-		m.structs[s.Type], m.order = stats, append(m.order, stats)
-		m.unseen--
+		stats = &structStats{Shape: s, path: path, fieldAbsent: make([]bool, len(s.Fields))}
+		m.statsByType[s.Type], m.orderedStats = stats, append(m.orderedStats, stats)
+		m.unseenStructCount--
 		for i, f := range s.Fields {
 			if !f.Optional {
-				stats.absent[i] = true
-				m.absent++
+				stats.fieldAbsent[i] = true
+				m.absentFieldCount++
 			}
 		}
 	}
-	stats.objects++
+	stats.objectCount++
 	for i, member := range s.Match(b) {
 		key := member.Key[:min(len(member.Key), maxKeyBytes)]
-		if len(stats.keys) < maxKeys && !slices.ContainsFunc(stats.keys, func(k string) bool { return k == string(key) }) {
-			stats.keys = append(stats.keys, string(key))
+		if len(stats.observedKeys) < maxKeys && !slices.ContainsFunc(stats.observedKeys, func(k string) bool { return k == string(key) }) {
+			stats.observedKeys = append(stats.observedKeys, string(key))
 		}
 		if i < 0 {
 			continue
 		}
-		if stats.absent[i] {
-			stats.absent[i] = false
-			m.absent--
+		if stats.fieldAbsent[i] {
+			stats.fieldAbsent[i] = false
+			m.absentFieldCount--
 		}
 		if f := &s.Fields[i]; f.Kind == Struct || f.Elem != nil {
 			m.visit(f.Shape, path+f.Name+".", member.Value, depth+1)
@@ -180,8 +180,8 @@ func (m *FieldMonitor) Report(ctx context.Context) {
 }
 
 func (m *FieldMonitor) warnAbsentFields(ctx context.Context) {
-	for _, s := range m.order {
-		for i, absent := range s.absent {
+	for _, s := range m.orderedStats {
+		for i, absent := range s.fieldAbsent {
 			if absent {
 				m.warnAbsentField(ctx, s, i)
 			}
@@ -193,22 +193,22 @@ func (m *FieldMonitor) warnAbsentFields(ctx context.Context) {
 // if no key is used at all. A short job could end before any later report.
 func (m *FieldMonitor) warnAboutLikelyTypos(ctx context.Context, structs []*structStats) {
 	for _, s := range structs {
-		unused := slices.DeleteFunc(slices.Clone(s.keys), func(key string) bool { return s.FindField([]byte(key)) >= 0 })
-		noneUsed := len(unused) > 0 && len(unused) == len(s.keys) && len(s.keys) < maxKeys
-		for i, absent := range s.absent {
+		unused := slices.DeleteFunc(slices.Clone(s.observedKeys), func(key string) bool { return s.FindField([]byte(key)) >= 0 })
+		noneUsed := len(unused) > 0 && len(unused) == len(s.observedKeys) && len(s.observedKeys) < maxKeys
+		for i, absent := range s.fieldAbsent {
 			if absent && (noneUsed || slices.ContainsFunc(unused, func(key string) bool { return areSimilarNames(key, s.Fields[i].Name) })) {
-				m.decoder.earlyReports.Add(1)
+				m.decoder.earlyWarningCount.Add(1)
 				m.warnAbsentField(ctx, s, i)
 			}
 		}
 	}
 }
 
-var separators = strings.NewReplacer("_", "", "-", "")
+var separatorRemover = strings.NewReplacer("_", "", "-", "")
 
 // areSimilarNames reports whether two names differ by case, separators and at most one typing error.
 func areSimilarNames(a, b string) bool {
-	a, b = strings.ToLower(separators.Replace(a)), strings.ToLower(separators.Replace(b))
+	a, b = strings.ToLower(separatorRemover.Replace(a)), strings.ToLower(separatorRemover.Replace(b))
 	if max(len(a), len(b)) < 4 {
 		return a == b
 	}
@@ -222,13 +222,13 @@ func areSimilarNames(a, b string) bool {
 }
 
 func (m *FieldMonitor) warnAbsentField(ctx context.Context, s *structStats, field int) {
-	s.absent[field] = false
-	m.absent--
+	s.fieldAbsent[field] = false
+	m.absentFieldCount--
 	log, f := ctxlog.FromContext(ctx), s.Fields[field]
-	if m.input != "" {
-		log = log.With("input", m.input)
+	if m.inputName != "" {
+		log = log.With("input", m.inputName)
 	}
 	log.Warn("no JSON record so far contains this field, so it is zero; correct its json tag, or add omitempty to the tag if the field is optional",
 		"field", s.path+f.Name, "go_field", fmt.Sprintf("%v.%s", s.Type, s.Type.FieldByIndex(f.Index).Name),
-		"record_keys", strings.Join(s.keys, ", "), "checked", s.objects)
+		"record_keys", strings.Join(s.observedKeys, ", "), "checked", s.objectCount)
 }

@@ -46,7 +46,7 @@ func convertExactNumbersToFloat(s *Shape, v reflect.Value) {
 	}
 	switch {
 	case !v.IsValid():
-	case s.dynamic && !v.IsNil():
+	case s.isEmptyInterface && !v.IsNil():
 		v.Set(reflect.ValueOf(toFloatIfExact(v.Interface())))
 	case s.Kind == Struct:
 		for _, f := range s.Fields {

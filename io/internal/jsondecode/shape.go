@@ -20,9 +20,9 @@ type Shape struct {
 	Fields  []Field // set if Kind is Struct
 	Elem    *Shape  // set if Kind is List or Map
 
-	time    bool // time.Time or model.Timestamp
-	dynamic bool // an empty interface
-	size    int  // size of one value in bytes, including the targets of its pointers
+	isTime           bool // time.Time or model.Timestamp
+	isEmptyInterface bool // an empty interface
+	valueBytes       int  // size of one value in bytes, including the targets of its pointers
 }
 
 // A Kind is a class of Go types that map to JSON in the same way.
@@ -44,7 +44,7 @@ type Field struct {
 	Optional bool   // a pointer, or tagged omitempty or omitzero
 	Layout   string // the value of the struct tag "layout"
 	*Shape
-	tagged bool
+	hasNameTag bool
 }
 
 var (
@@ -54,16 +54,16 @@ var (
 
 // A shapeBuilder builds the shapes of possibly recursive types.
 type shapeBuilder struct {
-	known      map[reflect.Type]*Shape
-	self, text reflect.Type // the custom JSON and text marshaling interfaces
-	err        error
+	shapesByType                                     map[reflect.Type]*Shape
+	jsonMarshalingInterface, textMarshalingInterface reflect.Type // the custom JSON and text marshaling interfaces
+	err                                              error
 }
 
 // ShapeOf returns the shape of row type t, for reading or for writing.
 func ShapeOf(t reflect.Type, writing bool) (*Shape, error) {
-	m := shapeBuilder{known: map[reflect.Type]*Shape{}, self: reflect.TypeFor[json.Unmarshaler](), text: reflect.TypeFor[encoding.TextUnmarshaler]()}
+	m := shapeBuilder{shapesByType: map[reflect.Type]*Shape{}, jsonMarshalingInterface: reflect.TypeFor[json.Unmarshaler](), textMarshalingInterface: reflect.TypeFor[encoding.TextUnmarshaler]()}
 	if writing {
-		m.self, m.text = reflect.TypeFor[json.Marshaler](), reflect.TypeFor[encoding.TextMarshaler]()
+		m.jsonMarshalingInterface, m.textMarshalingInterface = reflect.TypeFor[json.Marshaler](), reflect.TypeFor[encoding.TextMarshaler]()
 	}
 	s := m.buildShape(t, t.String())
 	if s.Kind == Struct && len(s.Fields) == 0 {
@@ -73,20 +73,20 @@ func ShapeOf(t reflect.Type, writing bool) (*Shape, error) {
 }
 
 func (m *shapeBuilder) buildShape(t reflect.Type, path string) *Shape {
-	if s := m.known[t]; s != nil {
+	if s := m.shapesByType[t]; s != nil {
 		return s
 	}
-	s := &Shape{size: int(t.Size())}
-	for m.known[t] = s; t.Kind() == reflect.Pointer; t = t.Elem() {
+	s := &Shape{valueBytes: int(t.Size())}
+	for m.shapesByType[t] = s; t.Kind() == reflect.Pointer; t = t.Elem() {
 		s.Nilable = true
-		s.size += int(t.Elem().Size())
+		s.valueBytes += int(t.Elem().Size())
 	}
-	s.time = t == timeType || t == timestampType
-	s.dynamic = t.Kind() == reflect.Interface && t.NumMethod() == 0
+	s.isTime = t == timeType || t == timestampType
+	s.isEmptyInterface = t.Kind() == reflect.Interface && t.NumMethod() == 0
 	switch s.Type = t; {
-	case t.Kind() == reflect.Interface, reflect.PointerTo(t).Implements(m.self):
+	case t.Kind() == reflect.Interface, reflect.PointerTo(t).Implements(m.jsonMarshalingInterface):
 		s.Kind, s.Nilable = Opaque, s.Nilable || t != timeType
-	case reflect.PointerTo(t).Implements(m.text):
+	case reflect.PointerTo(t).Implements(m.textMarshalingInterface):
 	case t.Kind() == reflect.Slice && t.Elem().Kind() == reflect.Uint8: // base64
 		s.Nilable = true
 	case t.Kind() == reflect.Struct:
@@ -134,7 +134,7 @@ func (m *shapeBuilder) collectFields(t reflect.Type, path string, index []int, o
 func omitShadowedFields(all []Field) []Field {
 	return slices.DeleteFunc(slices.Clone(all), func(f Field) bool {
 		return slices.ContainsFunc(all, func(g Field) bool {
-			return g.Name == f.Name && !slices.Equal(g.Index, f.Index) && (len(g.Index) < len(f.Index) || len(g.Index) == len(f.Index) && (g.tagged || !f.tagged))
+			return g.Name == f.Name && !slices.Equal(g.Index, f.Index) && (len(g.Index) < len(f.Index) || len(g.Index) == len(f.Index) && (g.hasNameTag || !f.hasNameTag))
 		})
 	})
 }

@@ -71,9 +71,9 @@ func skipComposite(b []byte, i, depth int) (_ int, ok bool) {
 
 func hasByteAt(b []byte, i int, c byte) bool { return i < len(b) && b[i] == c }
 
-// endsPlainString is true for the bytes that need special handling in a JSON string: control characters, the quote and
+// isSpecialStringByte is true for the bytes that need special handling in a JSON string: control characters, the quote and
 // the backslash.
-var endsPlainString = func() (table [256]bool) {
+var isSpecialStringByte = func() (table [256]bool) {
 	for c := range table {
 		table[c] = c < ' ' || c == '"' || c == '\\'
 	}
@@ -87,11 +87,11 @@ func plainStringEnd(b []byte, i int) int {
 		// The subtractions test eight bytes at once for a control character, a quote and a backslash. Each sets the high
 		// bit of the first matching byte. A borrow can cause false matches, but only in later bytes.
 		w := binary.LittleEndian.Uint64(b[i : i+8 : i+8])
-		if hits := (w | (w - ' '*eachByte) | (w ^ '"'*eachByte - eachByte) | (w ^ '\\'*eachByte - eachByte)) &^ lowBits; hits != 0 {
+		if hits := (w | (w - ' '*onePerByte) | (w ^ '"'*onePerByte - onePerByte) | (w ^ '\\'*onePerByte - onePerByte)) &^ lowSevenBitsMask; hits != 0 {
 			return i + bits.TrailingZeros64(hits)/8
 		}
 	}
-	for i < len(b) && b[i] < 0x80 && !endsPlainString[b[i]] {
+	for i < len(b) && b[i] < 0x80 && !isSpecialStringByte[b[i]] {
 		i++
 	}
 	return i
@@ -99,7 +99,7 @@ func plainStringEnd(b []byte, i int) int {
 
 func skipString(b []byte, i int) (int, bool) {
 	for i = plainStringEnd(b, i+1); i < len(b); i++ {
-		if !endsPlainString[b[i]] {
+		if !isSpecialStringByte[b[i]] {
 			continue
 		}
 		if b[i] != '\\' || i+1 == len(b) {

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-var errUnknown = errors.New(`not a recognized timestamp such as 2024-02-29T12:00:10Z; set TimeLayout to its layout, or to "unix", "unixms", "unixus" or "unixns" for a number`)
+var errUnrecognizedTimestamp = errors.New(`not a recognized timestamp such as 2024-02-29T12:00:10Z; set TimeLayout to its layout, or to "unix", "unixms", "unixus" or "unixns" for a number`)
 
 // monthNameLayouts are the layouts that spell out the month, as used by email, HTTP, web server logs, C, date(1),
 // JavaScript and Gson. They omit the time zone.
@@ -23,7 +23,7 @@ func parseCommonLayouts(s string) (wall time.Time, zone string, err error) {
 	}
 	colon := strings.IndexByte(s, ':')
 	if colon < 0 {
-		return wall, "", errUnknown
+		return wall, "", errUnrecognizedTimestamp
 	}
 	end := colon + prefixLen(s[colon:], "0123456789:.,")
 	if rest := s[end:]; strings.HasPrefix(rest, " AM") || strings.HasPrefix(rest, " PM") {
@@ -38,7 +38,7 @@ func parseCommonLayouts(s string) (wall time.Time, zone string, err error) {
 			return wall, zone, nil
 		}
 	}
-	return wall, "", errUnknown
+	return wall, "", errUnrecognizedTimestamp
 }
 
 // A scanner consumes the numbers and separators of a timestamp.
@@ -105,7 +105,7 @@ func parseYearFirst(text string) (wall time.Time, zone string, err error) {
 		ok = false
 	}
 	if !ok || s.failed {
-		return wall, "", errUnknown
+		return wall, "", errUnrecognizedTimestamp
 	}
 	date := time.Date(year, time.Month(month), day, 0, 0, 0, 0, time.UTC)
 	endOfDay, leapSecond := hour == 24 && minute+second+nanos == 0, second == 60 && minute == 59

@@ -22,15 +22,15 @@ type Parser struct {
 	Zone *time.Location
 }
 
-// fractionDigits maps each epoch layout to the number of decimal digits between its unit and a nanosecond.
-var fractionDigits = map[string]int{"unix": 9, "unixms": 6, "unixus": 3, "unixns": 0}
+// epochFractionDigits maps each epoch layout to the number of decimal digits between its unit and a nanosecond.
+var epochFractionDigits = map[string]int{"unix": 9, "unixms": 6, "unixus": 3, "unixns": 0}
 
 // Validate returns an error if p's Zone depends on the machine, or if p's Layout is invalid or has no year.
 func (p Parser) Validate() error {
 	if p.Zone != nil && p.Zone.String() == "Local" {
 		return errors.New("Zone is time.Local, which differs between machines; load the zone by name with time.LoadLocation")
 	}
-	if _, epoch := fractionDigits[p.Layout]; epoch || p.Layout == "" {
+	if _, epoch := epochFractionDigits[p.Layout]; epoch || p.Layout == "" {
 		return nil
 	}
 	sample := time.Date(2017, 11, 23, 0, 0, 0, 0, time.UTC)
@@ -65,7 +65,7 @@ func (p Parser) Parse(s string) (time.Time, error) {
 }
 
 func (p Parser) parseLayout(s string) (time.Time, error) {
-	if digits, ok := fractionDigits[p.Layout]; ok {
+	if digits, ok := epochFractionDigits[p.Layout]; ok {
 		t, ok := parseEpoch(s, digits)
 		if !ok {
 			return t, fmt.Errorf("parsing time %.60q: not a time in the years 1 to 9999 in the layout %q; check the unit", s, p.Layout)

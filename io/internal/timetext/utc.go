@@ -13,8 +13,8 @@ func ParseUTC(b []byte) (t time.Time, ok bool) {
 	if last < whole || b[last] != 'Z' {
 		return t, false
 	}
-	date, dateOK := digitPairs(b[:8], 0x2d30302d30303030, 0xff0000ff00000000)      // 0000-00-
-	clock, clockOK := digitPairs(b[11:19], 0x30303a30303a3030, 0x0000ff0000ff0000) // 00:00:00
+	date, dateOK := parseDigitPairs(b[:8], 0x2d30302d30303030, 0xff0000ff00000000)      // 0000-00-
+	clock, clockOK := parseDigitPairs(b[11:19], 0x30303a30303a3030, 0x0000ff0000ff0000) // 00:00:00
 	if !dateOK || !clockOK || b[10] != 'T' {
 		return t, false
 	}
@@ -47,10 +47,10 @@ func ParseUTC(b []byte) (t time.Time, ok bool) {
 
 var nanosPerDigit = [10]int64{1: 1e8, 1e7, 1e6, 1e5, 1e4, 1e3, 100, 10, 1}
 
-// digitPairs checks eight bytes of b against a little-endian pattern, which has '0' wherever a digit is expected. The
+// parseDigitPairs checks eight bytes of b against a little-endian pattern, which has '0' wherever a digit is expected. The
 // separators argument is a mask of the bytes that must match exactly. Byte i of the result is the two-digit number that
 // starts at b[i].
-func digitPairs(b []byte, pattern, separators uint64) (pairs uint64, ok bool) {
+func parseDigitPairs(b []byte, pattern, separators uint64) (pairs uint64, ok bool) {
 	const eachByte = 0x0101010101010101
 	digits := binary.LittleEndian.Uint64(b) ^ pattern
 	return digits*10 + digits>>8, (digits|(digits+6*eachByte))&(0xf0*eachByte)|digits&separators == 0

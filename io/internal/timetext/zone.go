@@ -43,7 +43,7 @@ func (p Parser) applyZone(s string, wall time.Time, zone string) (time.Time, err
 		return applyUTCOffset(wall, hours*3600), nil
 	}
 	if zone[0] < 'A' || zone[0] > 'Z' {
-		return time.Time{}, fmt.Errorf("parsing time %.60q: %w", s, errUnknown)
+		return time.Time{}, fmt.Errorf("parsing time %.60q: %w", s, errUnrecognizedTimestamp)
 	}
 	return time.Time{}, fmt.Errorf("parsing time %.60q: the time zone %.40q is ambiguous or unknown; set Zone to the location that uses it on that date, from time.LoadLocation", s, zone)
 }

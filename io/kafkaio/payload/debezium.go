@@ -110,7 +110,7 @@ func DebeziumTable[T any](rows model.PCollection[model.KV[string, *T]], lateness
 		if column := columns.fillFromStoredRow(reflect.ValueOf(update), reflect.ValueOf(stored)); column != "" {
 			warn.Do(func() {
 				slog.Warn("Debezium omitted an unchanged column of a row that the table does not have, so the column holds the placeholder; set REPLICA IDENTITY FULL on the source table and take a new snapshot",
-					"row_type", reflect.TypeFor[T]().String(), "column", column, "placeholder", placeholder)
+					"row_type", reflect.TypeFor[T]().String(), "column", column, "placeholder", unavailableValuePlaceholder)
 			})
 		}
 	}, opts...)
@@ -142,7 +142,7 @@ func debeziumRow[T any](f Format[Envelope[T]], partial bool) func(context.Contex
 		}
 		before := change.Value.Before
 		if column := columns.fillFromBeforeImage(reflect.ValueOf(change.Value.After), reflect.ValueOf(before)); column != "" && !partial {
-			return row, recordError(&r, "value", fmt.Errorf("column %s has the placeholder %s for an unchanged TOAST or LOB value, which would overwrite the stored value; use payload.DebeziumPartialRow and payload.DebeziumTable instead of DebeziumRow and UpsertTable", column, placeholder))
+			return row, recordError(&r, "value", fmt.Errorf("column %s has the placeholder %s for an unchanged TOAST or LOB value, which would overwrite the stored value; use payload.DebeziumPartialRow and payload.DebeziumTable instead of DebeziumRow and UpsertTable", column, unavailableValuePlaceholder))
 		}
 		row.Value = change.Value.After
 		return row, nil

@@ -146,7 +146,7 @@ func TestANewKeySchemaKeepsTheKeyOfARow(t *testing.T) {
 
 func TestBinaryKeysWithoutASubjectStayDistinct(t *testing.T) {
 	const key = "\x00\x00\x00\x01\x07\x00\x00\x01" // an int64 that begins like a schema ID
-	row, err := registered(t, payload.JSON[visit](), sr.TypeJSON, jsonSchema).Row(t.Context(), kafkaio.Record{Topic: "visits", Key: []byte(key)})
+	row, err := withRegisteredSchema(t, payload.JSON[visit](), sr.TypeJSON, jsonSchema).Row(t.Context(), kafkaio.Record{Topic: "visits", Key: []byte(key)})
 	if err != nil || row.Key != key {
 		t.Errorf("got %q, %v", row.Key, err)
 	}

@@ -33,7 +33,7 @@ func JSONWith[T any](opts JSONOptions) Format[T] {
 		func(b []byte) (v T, err error) {
 			switch {
 			case !nullable && jsondecode.IsNull(b):
-				return v, errNull // json.Unmarshal would leave v as it is
+				return v, errUnexpectedNull // json.Unmarshal would leave v as it is
 			case isEnvelope:
 				err = any(&v).(envelope).decodeJSON(d, b)
 			default:
@@ -53,8 +53,8 @@ func JSONWith[T any](opts JSONOptions) Format[T] {
 		},
 	}
 	return Format[T]{
-		kind: sr.TypeJSON, plain: l, keys: new(keyCanonicalizer), fieldMonitor: d.NewFieldMonitor("", false),
-		bind: func([]string) (schemaCodec[T], error) { return l, d.Err() },
+		schemaType: sr.TypeJSON, codecWithoutRegistry: l, keyCanonicalizer: new(keyCanonicalizer), fieldMonitor: d.NewFieldMonitor("", false),
+		codecForSchemas: func([]string) (schemaCodec[T], error) { return l, d.Err() },
 	}
 }
 
@@ -67,5 +67,5 @@ func (f Format[T]) isNull(b []byte) bool {
 	if f.registry != nil && len(b) > headerBytes && b[0] == 0 {
 		b = b[headerBytes:]
 	}
-	return f.kind == sr.TypeJSON && jsondecode.IsNull(b)
+	return f.schemaType == sr.TypeJSON && jsondecode.IsNull(b)
 }

@@ -64,7 +64,7 @@ func TestAnEmptyEncodingIsNotATombstone(t *testing.T) {
 		t.Errorf("an Avro record without fields is encoded as nil, %v", err)
 	}
 	plain := payload.Protobuf[apipb.Mixin]()
-	for name, format := range map[string]payload.Format[*apipb.Mixin]{"plain": plain, "registered": registered(t, plain, sr.TypeProtobuf, protoSchema)} {
+	for name, format := range map[string]payload.Format[*apipb.Mixin]{"plain": plain, "registered": withRegisteredSchema(t, plain, sr.TypeProtobuf, protoSchema)} {
 		fake := kfake.MustCluster(kfake.NumBrokers(1), kfake.SeedTopics(1, "visits"))
 		t.Cleanup(fake.Close)
 		cluster := kafkaio.Cluster{Brokers: fake.ListenAddrs()}

@@ -30,11 +30,11 @@ type KeyOptions struct {
 
 // WithKeys returns f with options for the keys of [Format.Row]. They apply only if f is [Format.Registered].
 func (f Format[T]) WithKeys(opts KeyOptions) Format[T] {
-	keys := &keyCanonicalizer{valueSubject: f.keys.valueSubject, options: opts}
+	keys := &keyCanonicalizer{valueSubject: f.keyCanonicalizer.valueSubject, options: opts}
 	if f.registry != nil {
-		keys.server = &registryClient{client: f.registry.server.client}
+		keys.registryClient = &registryClient{client: f.registry.registryClient.client}
 	}
-	f.keys = keys
+	f.keyCanonicalizer = keys
 	return f
 }
 
@@ -44,9 +44,9 @@ func (f Format[T]) WithKeys(opts KeyOptions) Format[T] {
 // schema ID would be simpler, but new keys would then not match the rows in existing checkpoints, and programs could no
 // longer decode the keys.
 type keyCanonicalizer struct {
-	server       *registryClient // nil without a registry
-	valueSubject string
-	options      KeyOptions
+	registryClient *registryClient // nil without a registry
+	valueSubject   string
+	options        KeyOptions
 
 	mu     sync.Mutex // serializes requests
 	topics sync.Map   // topic name -> *topicKeys
@@ -67,7 +67,7 @@ type keyConverter struct {
 
 // canonicalKey returns the table key for the key of a record.
 func (k *keyCanonicalizer) canonicalKey(ctx context.Context, topic string, key []byte) (string, error) {
-	if k == nil || k.server == nil || len(key) < headerBytes || key[0] != 0 {
+	if k == nil || k.registryClient == nil || len(key) < headerBytes || key[0] != 0 {
 		return string(key), nil
 	}
 	converters, err := k.convertersFor(ctx, topic, int(binary.BigEndian.Uint32(key[1:])))
@@ -134,7 +134,7 @@ func (k *keyCanonicalizer) keySubjectVersions(ctx context.Context, topic string,
 		subjects = []string{k.options.Subject}
 	}
 	for i, subject := range subjects {
-		versions, err := k.server.client.Schemas(sr.WithParams(ctx, sr.ShowDeleted), subject)
+		versions, err := k.registryClient.client.Schemas(sr.WithParams(ctx, sr.ShowDeleted), subject)
 		answer, _ := errors.AsType[*sr.ResponseError](err)
 		switch {
 		case err == nil && i > 0 && !slices.ContainsFunc(versions, func(v sr.SubjectSchema) bool { return v.ID == id }):
@@ -163,7 +163,7 @@ func (k *keyCanonicalizer) buildConverters(ctx context.Context, versions []sr.Su
 	var written sr.Schema
 	if i := slices.IndexFunc(versions, func(v sr.SubjectSchema) bool { return v.ID == id }); i >= 0 {
 		written, versions = versions[i].Schema, versions[:i]
-	} else if written, err = k.server.schemaByID(ctx, id); registryErrorCode(err) == sr.ErrSchemaNotFound.Code {
+	} else if written, err = k.registryClient.schemaByID(ctx, id); registryErrorCode(err) == sr.ErrSchemaNotFound.Code {
 		return nil, fmt.Errorf("the schema registry has no schema with the ID %d", id)
 	} else if err != nil {
 		return nil, transforms.NoDeadLetter(withRegistryRemedy(err))
@@ -174,8 +174,8 @@ func (k *keyCanonicalizer) buildConverters(ctx context.Context, versions []sr.Su
 		}
 		c := keyConverter{v.ID, identityKeyConverter} // JSON and Protobuf need no conversion, because their encodings identify the fields
 		if v.Type == sr.TypeAvro {
-			from, err1 := k.server.parseAvroSchema(ctx, written)
-			to, err2 := k.server.parseAvroSchema(ctx, v.Schema)
+			from, err1 := k.registryClient.parseAvroSchema(ctx, written)
+			to, err2 := k.registryClient.parseAvroSchema(ctx, v.Schema)
 			if err := errors.Join(err1, err2); err != nil {
 				return nil, transforms.NoDeadLetter(err)
 			}
@@ -238,8 +238,8 @@ func sameEncoding(a, b *avro.SchemaNode) bool {
 // A keySchemaMonitor warns once per topic if Debezium's keys still have different schemas after keyCanonicalizer has
 // converted them. A row may then be stored under two keys.
 type keySchemaMonitor struct {
-	first  sync.Map // topic -> the schema prefix of its first key
-	warned sync.Map
+	firstSchemaByTopic sync.Map // topic -> the schema prefix of its first key
+	warnedTopics       sync.Map
 }
 
 func (m *keySchemaMonitor) observe(ctx context.Context, topic, key string) {
@@ -252,14 +252,14 @@ func (m *keySchemaMonitor) observe(ctx context.Context, topic, key string) {
 	default:
 		return
 	}
-	first, ok := m.first.Load(topic)
+	first, ok := m.firstSchemaByTopic.Load(topic)
 	if !ok {
-		first, _ = m.first.LoadOrStore(topic, schema)
+		first, _ = m.firstSchemaByTopic.LoadOrStore(topic, schema)
 	}
 	if first.(string) == schema {
 		return
 	}
-	if _, warned := m.warned.LoadOrStore(topic, true); !warned {
+	if _, warned := m.warnedTopics.LoadOrStore(topic, true); !warned {
 		ctxlog.FromContext(ctx).Warn("the schema of the record keys changed, so a row may now be in the table under two keys; with a schema registry, use Format.Registered and check payload.KeyOptions.Subject; "+
 			"with plain JSON, set key.converter.schemas.enable=false; if the primary key itself changed, rebuild the table from a new snapshot", "topic", topic)
 	}

@@ -28,12 +28,12 @@ import (
 // A Format converts between the bytes of a key or value and a T. It is immutable and safe for concurrent use. Create
 // one with [JSON], [Avro] or [Protobuf].
 type Format[T any] struct {
-	kind         sr.SchemaType
-	plain        schemaCodec[T]
-	bind         func(schemas []string) (schemaCodec[T], error)
-	registry     *registry[T]             // nil without a schema registry
-	fieldMonitor *jsondecode.FieldMonitor // for JSON
-	keys         *keyCanonicalizer
+	schemaType           sr.SchemaType
+	codecWithoutRegistry schemaCodec[T]
+	codecForSchemas      func(schemas []string) (schemaCodec[T], error)
+	registry             *registry[T]             // nil without a schema registry
+	fieldMonitor         *jsondecode.FieldMonitor // for JSON
+	keyCanonicalizer     *keyCanonicalizer
 }
 
 type schemaCodec[T any] struct {
@@ -71,7 +71,7 @@ func Avro[T any](schema *avro.Schema) Format[T] {
 			plain.decode = func([]byte) (v T, _ error) { return v, err }
 		}
 	}
-	return Format[T]{kind: sr.TypeAvro, plain: plain, keys: new(keyCanonicalizer), bind: func(schemas []string) (schemaCodec[T], error) {
+	return Format[T]{schemaType: sr.TypeAvro, codecWithoutRegistry: plain, keyCanonicalizer: new(keyCanonicalizer), codecForSchemas: func(schemas []string) (schemaCodec[T], error) {
 		written, err := parseAvro(schemas)
 		if err != nil {
 			return schemaCodec[T]{}, err
@@ -128,7 +128,7 @@ func Protobuf[M any, P interface {
 		m := P(new(M))
 		return m, proto.Unmarshal(b, m)
 	}
-	return Format[P]{kind: sr.TypeProtobuf, plain: l, keys: new(keyCanonicalizer), bind: func(schemas []string) (schemaCodec[P], error) {
+	return Format[P]{schemaType: sr.TypeProtobuf, codecWithoutRegistry: l, keyCanonicalizer: new(keyCanonicalizer), codecForSchemas: func(schemas []string) (schemaCodec[P], error) {
 		return l.forProtoMessage(schemas[len(schemas)-1], P(nil).ProtoReflect().Descriptor().FullName())
 	}}
 }
@@ -139,7 +139,7 @@ func (f Format[T]) Decode(b []byte) (T, error) { return f.decode(context.Backgro
 
 func (f Format[T]) decode(ctx context.Context, b []byte) (v T, err error) {
 	if f.registry == nil {
-		v, err = f.plain.decode(b)
+		v, err = f.codecWithoutRegistry.decode(b)
 	} else if v, err = f.registry.decode(ctx, b); err == nil {
 		b = b[headerBytes:]
 	}
@@ -152,7 +152,7 @@ func (f Format[T]) decode(ctx context.Context, b []byte) (v T, err error) {
 // Encode encodes v as the Key or Value of a record. With a registry, the result starts with the schema ID.
 func (f Format[T]) Encode(v T) ([]byte, error) {
 	if f.registry == nil {
-		return f.plain.encode(nil, v)
+		return f.codecWithoutRegistry.encode(nil, v)
 	}
 	return f.registry.encode(v)
 }
@@ -182,13 +182,13 @@ func (f Format[T]) Key(ctx context.Context, r kafkaio.Record) (T, error) {
 }
 
 var (
-	errTombstone = errors.New("the record is a tombstone, which has no value")
-	errMissing   = errors.New("missing from the record")
-	errNull      = errors.New("unexpected JSON null; decode into a pointer, or use Row, which treats null as a tombstone")
+	errTombstone         = errors.New("the record is a tombstone, which has no value")
+	errMissingFromRecord = errors.New("missing from the record")
+	errUnexpectedNull    = errors.New("unexpected JSON null; decode into a pointer, or use Row, which treats null as a tombstone")
 )
 
 func (f Format[T]) decodeKeyOrValue(ctx context.Context, r *kafkaio.Record, name string, b []byte) (v T, err error) {
-	if err = errMissing; b != nil {
+	if err = errMissingFromRecord; b != nil {
 		v, err = f.decode(ctx, b)
 	}
 	if err != nil {

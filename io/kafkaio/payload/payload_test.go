@@ -37,26 +37,26 @@ func TestWireFormat(t *testing.T) {
 	v, m := visit{"ann", "/a"}, &apipb.Mixin{Name: "ann", Root: "/a"}
 	first := `package google.protobuf; message Mixin {}`
 
-	t.Run("JSON", func(t *testing.T) { wire(t, payload.JSON[visit](), v, "", text) })
-	t.Run("Avro", func(t *testing.T) { wire(t, payload.Avro[visit](visits), v, "06616e6e 042f61", "") })
-	t.Run("Protobuf", func(t *testing.T) { wire(t, payload.Protobuf[apipb.Mixin](), m, "0a03616e6e 12022f61", "") })
+	t.Run("JSON", func(t *testing.T) { checkWireFormat(t, payload.JSON[visit](), v, "", text) })
+	t.Run("Avro", func(t *testing.T) { checkWireFormat(t, payload.Avro[visit](visits), v, "06616e6e 042f61", "") })
+	t.Run("Protobuf", func(t *testing.T) { checkWireFormat(t, payload.Protobuf[apipb.Mixin](), m, "0a03616e6e 12022f61", "") })
 
 	t.Run("JSON with a registry", func(t *testing.T) {
-		wire(t, registered(t, payload.JSON[visit](), sr.TypeJSON, jsonSchema), v, "00 00000107", text)
+		checkWireFormat(t, withRegisteredSchema(t, payload.JSON[visit](), sr.TypeJSON, jsonSchema), v, "00 00000107", text)
 	})
 	t.Run("Avro with a registry", func(t *testing.T) {
-		wire(t, registered(t, payload.Avro[visit](visits), sr.TypeAvro, avroSchema), v, "00 00000107 06616e6e 042f61", "")
+		checkWireFormat(t, withRegisteredSchema(t, payload.Avro[visit](visits), sr.TypeAvro, avroSchema), v, "00 00000107 06616e6e 042f61", "")
 	})
 	t.Run("Protobuf with a registry", func(t *testing.T) {
-		wire(t, registered(t, payload.Protobuf[apipb.Mixin](), sr.TypeProtobuf, protoSchema), m, "00 00000107 0204 0a03616e6e 12022f61", "")
+		checkWireFormat(t, withRegisteredSchema(t, payload.Protobuf[apipb.Mixin](), sr.TypeProtobuf, protoSchema), m, "00 00000107 0204 0a03616e6e 12022f61", "")
 	})
 	t.Run("Protobuf with a registry, the first message", func(t *testing.T) {
-		wire(t, registered(t, payload.Protobuf[apipb.Mixin](), sr.TypeProtobuf, first), m, "00 00000107 00 0a03616e6e 12022f61", "")
+		checkWireFormat(t, withRegisteredSchema(t, payload.Protobuf[apipb.Mixin](), sr.TypeProtobuf, first), m, "00 00000107 00 0a03616e6e 12022f61", "")
 	})
 }
 
-// wire checks that v is encoded as the hexadecimal bytes argument followed by text, and that it decodes to v again.
-func wire[T any](t *testing.T, f payload.Format[T], v T, bytes, text string) {
+// checkWireFormat checks that v is encoded as the hexadecimal bytes argument followed by text, and that it decodes to v again.
+func checkWireFormat[T any](t *testing.T, f payload.Format[T], v T, bytes, text string) {
 	t.Helper()
 	b, err := f.Encode(v)
 	if err != nil {
@@ -83,9 +83,9 @@ func equal(a, b any) bool {
 }
 
 func TestErrorsNameTheRecordAndTheCause(t *testing.T) {
-	plain, known := payload.JSON[visit](), registered(t, payload.JSON[visit](), sr.TypeJSON, jsonSchema)
-	messages := registered(t, payload.Protobuf[apipb.Mixin](), sr.TypeProtobuf, protoSchema)
-	schema := registered(t, payload.Avro[visit](visits), sr.TypeAvro, avroSchema)
+	plain, known := payload.JSON[visit](), withRegisteredSchema(t, payload.JSON[visit](), sr.TypeJSON, jsonSchema)
+	messages := withRegisteredSchema(t, payload.Protobuf[apipb.Mixin](), sr.TypeProtobuf, protoSchema)
+	schema := withRegisteredSchema(t, payload.Avro[visit](visits), sr.TypeAvro, avroSchema)
 	for name, c := range map[string]struct {
 		decode func(r kafkaio.Record) error
 		value  string
@@ -132,25 +132,25 @@ func wantError(t *testing.T, err error, say ...string) {
 // Using a schema registry adds no allocations to decoding a record.
 func TestDecodingAllocatesWhatTheDecoderNeeds(t *testing.T) {
 	t.Run("JSON", func(t *testing.T) {
-		allocates(t, registered(t, payload.JSON[visit](), sr.TypeJSON, jsonSchema), visit{"ann", "/a"}, 5, func(b []byte) error {
+		checkDecodeAllocations(t, withRegisteredSchema(t, payload.JSON[visit](), sr.TypeJSON, jsonSchema), visit{"ann", "/a"}, 5, func(b []byte) error {
 			return json.Unmarshal(b, new(visit))
 		})
 	})
 	t.Run("Avro", func(t *testing.T) {
-		allocates(t, registered(t, payload.Avro[visit](visits), sr.TypeAvro, avroSchema), visit{"ann", "/a"}, 5, func(b []byte) error {
+		checkDecodeAllocations(t, withRegisteredSchema(t, payload.Avro[visit](visits), sr.TypeAvro, avroSchema), visit{"ann", "/a"}, 5, func(b []byte) error {
 			_, err := visits.Decode(b, new(visit))
 			return err
 		})
 	})
 	t.Run("Protobuf", func(t *testing.T) {
-		allocates(t, registered(t, payload.Protobuf[apipb.Mixin](), sr.TypeProtobuf, protoSchema), &apipb.Mixin{Name: "ann", Root: "/a"}, 7, func(b []byte) error {
+		checkDecodeAllocations(t, withRegisteredSchema(t, payload.Protobuf[apipb.Mixin](), sr.TypeProtobuf, protoSchema), &apipb.Mixin{Name: "ann", Root: "/a"}, 7, func(b []byte) error {
 			return proto.Unmarshal(b, new(apipb.Mixin))
 		})
 	})
 }
 
-// allocates checks that f allocates no more than decode, which receives the encoding of v without its header.
-func allocates[T any](t *testing.T, f payload.Format[T], v T, header int, decode func([]byte) error) {
+// checkDecodeAllocations checks that f allocates no more than decode, which receives the encoding of v without its header.
+func checkDecodeAllocations[T any](t *testing.T, f payload.Format[T], v T, header int, decode func([]byte) error) {
 	t.Helper()
 	b, err := f.Encode(v)
 	if err != nil {
@@ -201,7 +201,7 @@ func FuzzPosition(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, b []byte) {
 		position, rest, err := new(sr.ConfluentHeader).DecodeIndex(b, 0)
-		got, same, gotErr := payload.CutPosition(b, position)
+		got, same, gotErr := payload.CutMessageIndexes(b, position)
 		if (err == nil) != (gotErr == nil) {
 			t.Fatalf("%x: the error is %v, want %v", b, gotErr, err)
 		}

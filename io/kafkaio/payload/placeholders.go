@@ -11,21 +11,21 @@ import (
 	"slices"
 )
 
-// placeholder is the default of Debezium's unavailable.value.placeholder.
-const placeholder = "__debezium_unavailable_value"
+// unavailableValuePlaceholder is the default of Debezium's unavailable.value.unavailableValuePlaceholder.
+const unavailableValuePlaceholder = "__debezium_unavailable_value"
 
 var (
 	// placeholderUUID is the only element of an unavailable uuid[] column: the version 3 UUID of the placeholder.
 	placeholderUUID = func() [16]byte {
-		id := md5.Sum([]byte(placeholder))
+		id := md5.Sum([]byte(unavailableValuePlaceholder))
 		id[6], id[8] = id[6]&0x0f|0x30, id[8]&0x3f|0x80
 		return id
 	}()
 	// placeholderTexts lists how Debezium's placeholder can appear in a string or byte column: as plain text, as binary
 	// data in each binary.handling.mode, as an hstore in JSON, and as an element of a uuid[] column.
 	placeholderTexts = []string{
-		placeholder, base64.StdEncoding.EncodeToString([]byte(placeholder)), hex.EncodeToString([]byte(placeholder)),
-		fmt.Sprintf("{%q:%q}", placeholder, placeholder),
+		unavailableValuePlaceholder, base64.StdEncoding.EncodeToString([]byte(unavailableValuePlaceholder)), hex.EncodeToString([]byte(unavailableValuePlaceholder)),
+		fmt.Sprintf("{%q:%q}", unavailableValuePlaceholder, unavailableValuePlaceholder),
 		fmt.Sprintf("%x-%x-%x-%x-%x", placeholderUUID[:4], placeholderUUID[4:6], placeholderUUID[6:8], placeholderUUID[8:10], placeholderUUID[10:]),
 	}
 )
@@ -153,7 +153,7 @@ func isPlaceholder(v reflect.Value) bool {
 		}
 		// In an integer array, the placeholder is one element per byte of its text. In other arrays, it is a single
 		// element.
-		return v.Len() == 1 && isPlaceholder(v.Index(0)) || v.Len() == len(placeholder) && elementsEqualBytes(v, placeholder)
+		return v.Len() == 1 && isPlaceholder(v.Index(0)) || v.Len() == len(unavailableValuePlaceholder) && elementsEqualBytes(v, unavailableValuePlaceholder)
 	case reflect.Map: // hstore
 		if v.Len() == 1 {
 			for key := range v.Seq() {
@@ -172,13 +172,13 @@ func isPlaceholder(v reflect.Value) bool {
 
 // isPlaceholderBytes also recognizes the JSON text of a placeholder, as in a json.RawMessage.
 func isPlaceholderBytes(b []byte) bool {
-	if len(b) < len(placeholder) || len(b) > 8*len(placeholder) {
+	if len(b) < len(unavailableValuePlaceholder) || len(b) > 8*len(unavailableValuePlaceholder) {
 		return false
 	}
 	if slices.ContainsFunc(placeholderTexts, func(text string) bool { return text == string(b) }) {
 		return true
 	}
-	if !bytes.Contains(b, []byte(placeholder)) && b[0] != '[' && b[0] != '"' {
+	if !bytes.Contains(b, []byte(unavailableValuePlaceholder)) && b[0] != '[' && b[0] != '"' {
 		return false
 	}
 	var v any

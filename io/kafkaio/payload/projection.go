@@ -16,17 +16,17 @@ func projectSchema(schema *avro.Schema, t reflect.Type) (*avro.Schema, error) {
 	var p schemaProjection
 	root := p.projectNode(*schema.Root().ExpandReferences(), t)
 	switch {
-	case !p.dropped:
+	case !p.droppedFields:
 		return schema, nil
-	case p.unmatched != nil: // a misspelled field would silently stay zero if its column were dropped
-		return nil, p.unmatched
+	case p.unmatchedFieldErr != nil: // a misspelled field would silently stay zero if its column were dropped
+		return nil, p.unmatchedFieldErr
 	}
 	return root.Schema()
 }
 
 type schemaProjection struct {
-	dropped   bool
-	unmatched error // reports a Go field that the Avro record lacks
+	droppedFields     bool
+	unmatchedFieldErr error // reports a Go field that the Avro record lacks
 }
 
 func (p *schemaProjection) projectNode(n avro.SchemaNode, t reflect.Type) avro.SchemaNode {
@@ -47,7 +47,7 @@ func (p *schemaProjection) projectNode(n avro.SchemaNode, t reflect.Type) avro.S
 		names = append(names, f.Name)
 		i := slices.IndexFunc(wanted, func(w reflect.StructField) bool { return avroName(w) == f.Name })
 		if i < 0 {
-			p.dropped = true
+			p.droppedFields = true
 			continue
 		}
 		// Remove fields only from the Debezium [Envelope] and its rows, not from column types. Several columns may share a
@@ -58,7 +58,7 @@ func (p *schemaProjection) projectNode(n avro.SchemaNode, t reflect.Type) avro.S
 		kept, wanted = append(kept, f), slices.Delete(wanted, i, i+1)
 	}
 	if len(wanted) > 0 && t.PkgPath() != packagePath {
-		p.unmatched = fmt.Errorf("the field %s of %v matches no field of the Avro record %s, which has %s; name its column with a tag such as `avro:\"name\"`, or exclude it with `avro:\"-\"`",
+		p.unmatchedFieldErr = fmt.Errorf("the field %s of %v matches no field of the Avro record %s, which has %s; name its column with a tag such as `avro:\"name\"`, or exclude it with `avro:\"-\"`",
 			wanted[0].Name, t, n.Name, strings.Join(names, ", "))
 	}
 	n.Fields = kept

@@ -13,8 +13,8 @@ import (
 // A protoMessage is a message type in a .proto file. Its position is its index path: the index among the file's top-level
 // messages, followed by the index at each nesting level.
 type protoMessage struct {
-	name     string
-	position []int
+	name      string
+	indexPath []int
 }
 
 // forProtoMessage returns the codec for the named message in a schema, which is the text of a .proto file. Each encoded
@@ -25,7 +25,7 @@ func (l schemaCodec[T]) forProtoMessage(schema string, name protoreflect.FullNam
 	if i < 0 {
 		return l, fmt.Errorf("the schema has no message %s", name)
 	}
-	own := all[i].position
+	own := all[i].indexPath
 	return schemaCodec[T]{
 		func(b []byte) (v T, err error) {
 			rest, same, err := cutMessageIndexes(b, own)
@@ -80,7 +80,7 @@ func appendMessageIndexes(b []byte, position []int) []byte {
 // messageNameAt returns the name of the message type that the message indexes at the start of b identify.
 func messageNameAt(all []protoMessage, b []byte) string {
 	for _, m := range all {
-		if _, same, _ := cutMessageIndexes(b, m.position); same {
+		if _, same, _ := cutMessageIndexes(b, m.indexPath); same {
 			return m.name
 		}
 	}
@@ -107,10 +107,10 @@ func messagesOf(schema string) (all []protoMessage) {
 		case m[1] != "":
 			open[0].name = m[1] + "."
 		case m[2] != "":
-			found := protoMessage{around.name + m[2], append(slices.Clone(around.position), around.inner)}
+			found := protoMessage{around.name + m[2], append(slices.Clone(around.indexPath), around.inner)}
 			around.inner++
 			all = append(all, found)
-			open = append(open, scope{protoMessage: protoMessage{found.name + ".", found.position}})
+			open = append(open, scope{protoMessage: protoMessage{found.name + ".", found.indexPath}})
 		case m[0] == "{":
 			open = append(open, scope{})
 		case len(open) > 1:

@@ -29,18 +29,18 @@ import (
 //
 // Cost: every schema used is cached in memory.
 func (f Format[T]) Registered(ctx context.Context, client *sr.Client, subject string) (Format[T], error) {
-	r := &registry[T]{server: &registryClient{client: client, kind: f.kind}, bind: f.bind}
+	r := &registry[T]{registryClient: &registryClient{client: client, schemaType: f.schemaType}, codecForSchemas: f.codecForSchemas}
 	var err error
-	r.id, err = r.server.bindLatestSchema(ctx, subject, func(schemas []string) (err error) {
-		r.latest, err = r.bind(schemas)
+	r.latestSchemaID, err = r.registryClient.bindLatestSchema(ctx, subject, func(schemas []string) (err error) {
+		r.latestCodec, err = r.codecForSchemas(schemas)
 		return err
 	})
 	if err != nil {
 		return f, err
 	}
-	r.known.Store(&map[int]schemaCodec[T]{r.id: r.latest})
+	r.codecsBySchemaID.Store(&map[int]schemaCodec[T]{r.latestSchemaID: r.latestCodec})
 	f.registry = r
-	f.keys = &keyCanonicalizer{server: &registryClient{client: client}, valueSubject: subject, options: f.keys.options}
+	f.keyCanonicalizer = &keyCanonicalizer{registryClient: &registryClient{client: client}, valueSubject: subject, options: f.keyCanonicalizer.options}
 	return f, nil
 }
 
@@ -67,24 +67,24 @@ func (m schemaMismatchError) Unwrap() error { return m.error }
 
 // A registry caches the codec of each schema seen.
 type registry[T any] struct {
-	server *registryClient
-	bind   func(schemas []string) (schemaCodec[T], error)
+	registryClient  *registryClient
+	codecForSchemas func(schemas []string) (schemaCodec[T], error)
 
-	id     int // ID of latest
-	latest schemaCodec[T]
+	latestSchemaID int // ID of latest
+	latestCodec    schemaCodec[T]
 
-	mu    sync.Mutex                             // held while updating known or querying server
-	known atomic.Pointer[map[int]schemaCodec[T]] // by schema ID; copy-on-write
+	mu               sync.Mutex                             // held while updating known or querying server
+	codecsBySchemaID atomic.Pointer[map[int]schemaCodec[T]] // by schema ID; copy-on-write
 }
 
 // A registryClient fetches schemas from a registry. It is not generic, so it is compiled only once.
 type registryClient struct {
-	client *sr.Client
-	kind   sr.SchemaType
+	client     *sr.Client
+	schemaType sr.SchemaType
 	// unknownIDs holds the schema IDs whose lookup was retried without success in the current unknownIDPeriod. The next
 	// field is the start of that period.
-	unknownIDs map[int]bool
-	since      time.Time
+	unknownIDs           map[int]bool
+	unknownIDPeriodStart time.Time
 }
 
 // A codecBinder builds the codec for the last schema in a list. The preceding schemas are the ones that it references.
@@ -104,22 +104,22 @@ const (
 // headerBytes is the size of the zero byte and the schema ID.
 const headerBytes = 5
 
-var header sr.ConfluentHeader
+var confluentHeader sr.ConfluentHeader
 
 func (r *registry[T]) encode(v T) ([]byte, error) {
-	b, err := header.AppendEncode(nil, r.id, nil)
+	b, err := confluentHeader.AppendEncode(nil, r.latestSchemaID, nil)
 	if err != nil {
 		return nil, err
 	}
-	return r.latest.encode(b, v)
+	return r.latestCodec.encode(b, v)
 }
 
 func (r *registry[T]) decode(ctx context.Context, b []byte) (v T, err error) {
-	id, rest, err := header.DecodeID(b)
+	id, rest, err := confluentHeader.DecodeID(b)
 	if err != nil {
 		return v, fmt.Errorf("there is no schema ID: the schema registry wire format starts with a zero byte and a four-byte ID: %w", err)
 	}
-	l, ok := (*r.known.Load())[id]
+	l, ok := (*r.codecsBySchemaID.Load())[id]
 	if !ok {
 		if l, err = r.fetchSchemaCodec(ctx, id); err != nil {
 			return v, err
@@ -132,13 +132,13 @@ func (r *registry[T]) decode(ctx context.Context, b []byte) (v T, err error) {
 func (r *registry[T]) fetchSchemaCodec(ctx context.Context, id int) (schemaCodec[T], error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	known := *r.known.Load()
+	known := *r.codecsBySchemaID.Load()
 	if l, ok := known[id]; ok {
 		return l, nil
 	}
 	var l schemaCodec[T]
-	misfit, err := r.server.bindSchemaByID(ctx, id, func(schemas []string) (err error) {
-		l, err = r.bind(schemas)
+	misfit, err := r.registryClient.bindSchemaByID(ctx, id, func(schemas []string) (err error) {
+		l, err = r.codecForSchemas(schemas)
 		return err
 	})
 	if err != nil {
@@ -149,7 +149,7 @@ func (r *registry[T]) fetchSchemaCodec(ctx context.Context, id int) (schemaCodec
 	}
 	known = maps.Clone(known)
 	known[id] = l
-	r.known.Store(&known)
+	r.codecsBySchemaID.Store(&known)
 	return l, nil
 }
 
@@ -196,8 +196,8 @@ func (r *registryClient) schemaByID(ctx context.Context, id int) (sr.Schema, err
 		if registryErrorCode(err) != sr.ErrSchemaNotFound.Code {
 			return schema, err
 		}
-		if began.Sub(r.since) >= unknownIDPeriod {
-			r.since, r.unknownIDs = began, map[int]bool{}
+		if began.Sub(r.unknownIDPeriodStart) >= unknownIDPeriod {
+			r.unknownIDPeriodStart, r.unknownIDs = began, map[int]bool{}
 		}
 		if r.unknownIDs[id] || len(r.unknownIDs) >= maxUnknownIDs {
 			return schema, err
@@ -216,8 +216,8 @@ func (r *registryClient) schemaByID(ctx context.Context, id int) (sr.Schema, err
 
 // bindSchema passes a writer schema and its references to bind.
 func (r *registryClient) bindSchema(ctx context.Context, s sr.Schema, bind codecBinder) error {
-	if s.Type != r.kind {
-		return schemaMismatchError{fmt.Errorf("the schema type is %v, not %v", s.Type, r.kind)}
+	if s.Type != r.schemaType {
+		return schemaMismatchError{fmt.Errorf("the schema type is %v, not %v", s.Type, r.schemaType)}
 	}
 	schemas, err := r.appendWithReferences(ctx, s, nil)
 	if err != nil {

@@ -32,8 +32,8 @@ func schemaRegistry(t testing.TB) (*srfake.Registry, *sr.Client) {
 	return fake, client
 }
 
-// registered returns f bound to a registry that contains the schema under ID 0x107.
-func registered[T any](t testing.TB, f payload.Format[T], kind sr.SchemaType, schema string) payload.Format[T] {
+// withRegisteredSchema returns f bound to a registry that contains the schema under ID 0x107.
+func withRegisteredSchema[T any](t testing.TB, f payload.Format[T], kind sr.SchemaType, schema string) payload.Format[T] {
 	t.Helper()
 	fake, client := schemaRegistry(t)
 	fake.SeedSchema("visits-value", 1, 0x107, sr.Schema{Type: kind, Schema: schema})
@@ -113,10 +113,10 @@ func TestANewSchemaWhileTheRegistryIsDown(t *testing.T) {
 	}
 }
 
-// handled is an HTTP transport that calls the registry's handler directly, so that the test can use a fake clock.
-type handled struct{ http.Handler }
+// handlerTransport is an HTTP transport that calls the registry's handler directly, so that the test can use a fake clock.
+type handlerTransport struct{ http.Handler }
 
-func (h handled) RoundTrip(r *http.Request) (*http.Response, error) {
+func (h handlerTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	w := httptest.NewRecorder()
 	h.ServeHTTP(w, r)
 	return w.Result(), nil
@@ -127,7 +127,7 @@ func (h handled) RoundTrip(r *http.Request) (*http.Response, error) {
 func TestASchemaThatTheRegistryDoesNotKnowYet(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		fake := srfake.NewRegistry()
-		client, err := sr.NewClient(sr.HTTPClient(&http.Client{Transport: handled{fake.Handler()}}))
+		client, err := sr.NewClient(sr.HTTPClient(&http.Client{Transport: handlerTransport{fake.Handler()}}))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -169,5 +169,5 @@ func TestASchemaThatRefersToOthers(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	wire(t, format, visit{page{"/a"}}, "00 00000002 042f61", "")
+	checkWireFormat(t, format, visit{page{"/a"}}, "00 00000002 042f61", "")
 }

@@ -18,9 +18,9 @@ import (
 // [Format.WithKeys].
 func (f Format[T]) Row(ctx context.Context, r kafkaio.Record) (row model.KV[string, *T], err error) {
 	if r.Key == nil {
-		return row, recordError(&r, "key", errMissing)
+		return row, recordError(&r, "key", errMissingFromRecord)
 	}
-	if row.Key, err = f.keys.canonicalKey(ctx, r.Topic, r.Key); err != nil {
+	if row.Key, err = f.keyCanonicalizer.canonicalKey(ctx, r.Topic, r.Key); err != nil {
 		return row, recordError(&r, "key", err)
 	}
 	if r.Value != nil && !f.isNull(r.Value) {

@@ -114,12 +114,12 @@ func (c *checker) parse(p listedPackage) ([]*ast.File, error) {
 
 // An importer resolves the imports of one package to packages that are already checked.
 type importer struct {
-	renamed map[string]string // vendored packages and test variants
-	checked map[string]*types.Package
+	importMap map[string]string // vendored packages and test variants
+	checked   map[string]*types.Package
 }
 
 func (i importer) Import(path string) (*types.Package, error) {
-	if to, ok := i.renamed[path]; ok {
+	if to, ok := i.importMap[path]; ok {
 		path = to
 	}
 	if p := i.checked[path]; p != nil {

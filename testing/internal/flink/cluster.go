@@ -44,7 +44,7 @@ func (c Cluster) component(name string) jvm.Service {
 	default:
 		s.Ready = "Successful registration at resource manager"
 		if c.Hosts && name == remoteComponent {
-			s.By = []string{"ip", "netns", "exec", Host}
+			s.By = []string{"ip", "netns", "exec", SecondHostNamespace}
 		}
 	}
 	return s

@@ -33,7 +33,7 @@ func fetchJars(version string) (string, error) {
 		return "", fmt.Errorf("the Flink version %q must have three parts, as in %s", version, DefaultVersion)
 	}
 	filled := strings.NewReplacer("${flink}", version, "${flink.minor}", parts[0]+"."+parts[1], "${beam}", beamVersion).Replace(pom)
-	return jvm.Jars("flink-"+version+"-beam-"+beamVersion, []byte(filled))
+	return jvm.DownloadJars("flink-"+version+"-beam-"+beamVersion, []byte(filled))
 }
 
 // A Local is a single-process Flink embedded in the job service. Its log is in Dir.
@@ -79,11 +79,11 @@ func jobServerArgs(port int, flink string) []string {
 // JVMOptions returns the JVM options that every Flink process needs.
 func JVMOptions() []string {
 	args := []string{"-Dorg.slf4j.simpleLogger.defaultLogLevel=info", "-Dorg.slf4j.simpleLogger.showDateTime=true", "-Dorg.slf4j.simpleLogger.dateTimeFormat=HH:mm:ss.SSS"}
-	for open := range strings.FieldsSeq(opens) { // Flink uses reflection on these packages
+	for open := range strings.FieldsSeq(addOpensPackages) { // Flink uses reflection on these packages
 		args = append(args, "--add-opens=java.base/"+open+"=ALL-UNNAMED")
 	}
 	return args
 }
 
-const opens = `java.lang java.util java.util.concurrent java.util.concurrent.atomic java.util.concurrent.locks java.net java.io java.nio
+const addOpensPackages = `java.lang java.util java.util.concurrent java.util.concurrent.atomic java.util.concurrent.locks java.net java.io java.nio
 	java.lang.reflect java.text java.time sun.nio.ch sun.net.util`

@@ -6,8 +6,8 @@ import (
 	"strings"
 )
 
-// Host is the name of the network namespace that simulates a second host. A veth pair connects it to this host.
-const Host = "millrace-host"
+// SecondHostNamespace is the name of the network namespace that simulates a second host. A veth pair connects it to this host.
+const SecondHostNamespace = "millrace-host"
 
 const (
 	remoteComponent = taskManager + "2" // the component on the second host
@@ -33,13 +33,13 @@ func createSecondHost() error {
 		return HealNetwork()
 	}
 	for _, command := range []string{
-		"netns add " + Host,
-		"link add " + vethName + " type veth peer name cable netns " + Host,
+		"netns add " + SecondHostNamespace,
+		"link add " + vethName + " type veth peer name cable netns " + SecondHostNamespace,
 		"address add " + localIP + "/30 dev " + vethName,
 		"link set " + vethName + " up",
-		"-n " + Host + " address add " + remoteIP + "/30 dev cable",
-		"-n " + Host + " link set cable up",
-		"-n " + Host + " link set lo up",
+		"-n " + SecondHostNamespace + " address add " + remoteIP + "/30 dev cable",
+		"-n " + SecondHostNamespace + " link set cable up",
+		"-n " + SecondHostNamespace + " link set lo up",
 	} {
 		if err := runIPCommand(strings.Fields(command)...); err != nil {
 			return err
@@ -59,7 +59,7 @@ func removeSecondHost() error {
 	if runIPCommand("link", "show", vethName) != nil {
 		return nil
 	}
-	return runIPCommand("netns", "delete", Host) // also removes the veth pair
+	return runIPCommand("netns", "delete", SecondHostNamespace) // also removes the veth pair
 }
 
 func runIPCommand(args ...string) error {

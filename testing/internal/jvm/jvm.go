@@ -33,8 +33,8 @@ type Service struct {
 
 func (s Service) pidFile() string { return filepath.Join(s.Dir, "pid") }
 
-// Log is the path of the service's log.
-func (s Service) Log() string { return filepath.Join(s.Dir, "log") }
+// LogPath is the path of the service's log.
+func (s Service) LogPath() string { return filepath.Join(s.Dir, "log") }
 
 // Up starts java with the given arguments and waits until the service is ready. If it is already running, Up only
 // waits.
@@ -43,7 +43,7 @@ func (s Service) Up(args ...string) error {
 		fmt.Fprintf(os.Stderr, "%s is already running as process %d\n", s.Name, pid)
 		return s.waitReady(pid)
 	}
-	log, err := os.Create(s.Log())
+	log, err := os.Create(s.LogPath())
 	if err != nil {
 		return err
 	}
@@ -66,7 +66,7 @@ func (s Service) Up(args ...string) error {
 // waitReady waits until s.Ready appears in the log.
 func (s Service) waitReady(pid int) error {
 	for deadline := time.Now().Add(s.Limit); time.Now().Before(deadline); time.Sleep(50 * time.Millisecond) {
-		log, err := os.ReadFile(s.Log())
+		log, err := os.ReadFile(s.LogPath())
 		if err != nil {
 			return err
 		}
@@ -74,10 +74,10 @@ func (s Service) waitReady(pid int) error {
 			return nil
 		}
 		if _, ok := s.Running(); !ok {
-			return fmt.Errorf("%s (process %d) has exited; tail of %s:\n%s", s.Name, pid, s.Log(), logTail(log))
+			return fmt.Errorf("%s (process %d) has exited; tail of %s:\n%s", s.Name, pid, s.LogPath(), logTail(log))
 		}
 	}
-	return fmt.Errorf("%s did not start within %v; see %s", s.Name, s.Limit, s.Log())
+	return fmt.Errorf("%s did not start within %v; see %s", s.Name, s.Limit, s.LogPath())
 }
 
 // Down stops the service and waits for it to exit.
@@ -95,7 +95,7 @@ func (s Service) Down() error {
 			return os.Remove(s.pidFile())
 		}
 	}
-	return fmt.Errorf("process %d did not exit within %v; see %s", pid, s.Limit, s.Log())
+	return fmt.Errorf("process %d did not exit within %v; see %s", pid, s.Limit, s.LogPath())
 }
 
 // Kill sends SIGKILL to the service and waits for it to exit.
@@ -127,18 +127,18 @@ func (s Service) Running() (pid int, ok bool) {
 	return pid, err == nil && strings.Contains(string(command), s.Mark)
 }
 
-// Jars returns a directory with the POM file's dependencies, which Maven downloads on first use. The name is the
+// DownloadJars returns a directory with the POM file's dependencies, which Maven downloads on first use. The name is the
 // cache key and must include the version.
-func Jars(name string, pom []byte) (string, error) {
+func DownloadJars(name string, pom []byte) (string, error) {
 	return cacheDir(name, func(dir string) error {
 		fmt.Fprintln(os.Stderr, "fetching", name)
 		return writeAndRun(dir, "pom.xml", pom, "mvn", "-q", "-B", "dependency:copy-dependencies", "-DoutputDirectory=.")
 	})
 }
 
-// Classes compiles the source of the named class against the jars in the given directory, and returns the directory
+// CompileClass compiles the source of the named class against the jars in the given directory, and returns the directory
 // of the class files. The result is cached.
-func Classes(class string, source []byte, jars string) (string, error) {
+func CompileClass(class string, source []byte, jars string) (string, error) {
 	sum := sha256.Sum256(append([]byte(jars), source...))
 	return cacheDir(fmt.Sprintf("%s-%x", class, sum[:8]), func(dir string) error {
 		return writeAndRun(dir, class+".java", source, "javac", "-nowarn", "-d", ".", "-cp", filepath.Join(jars, "*"), class+".java")

@@ -24,7 +24,7 @@ import (
 type Proxy struct {
 	t           testing.TB
 	ctx         context.Context
-	seed        string
+	seedBroker  string
 	maxVersions *kversion.Versions
 	handler     atomic.Pointer[func(*Call)]
 	running     sync.WaitGroup
@@ -40,12 +40,12 @@ func Start(t testing.TB, broker string, most *kversion.Versions) *Proxy {
 	p := &Proxy{t: t, ctx: ctx, maxVersions: most, ports: map[string]int32{}}
 	t.Cleanup(func() { cancel(); p.running.Wait() })
 	p.Handle(nil)
-	p.seed = fmt.Sprint("127.0.0.1:", p.portFor(broker))
+	p.seedBroker = fmt.Sprint("127.0.0.1:", p.portFor(broker))
 	return p
 }
 
 // Brokers returns the bootstrap addresses for clients.
-func (p *Proxy) Brokers() []string { return []string{p.seed} }
+func (p *Proxy) Brokers() []string { return []string{p.seedBroker} }
 
 // Handle passes each subsequent request to handler, which is called concurrently for different connections. If the
 // handler returns without calling [Call.Forward], the client's connection is closed. A nil handler forwards everything.

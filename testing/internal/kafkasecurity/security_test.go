@@ -111,7 +111,7 @@ func TestSecureBroker(t *testing.T) {
 			f.expectFailure(s.start, "client certificate")
 		})
 		run(s.name+"/untrusted certificate", s.permissions, func(f *fixture) {
-			other, err := certs.Authority()
+			other, err := certs.NewCA()
 			f.check(err)
 			f.write("cert.pem", other)
 			f.expectFailure(s.start, "client certificate")

@@ -43,7 +43,7 @@ func TestChangelogFilesReproduceTheFinalTable(t *testing.T) {
 	for _, shards := range []int{0, 1, 3} {
 		t.Run(fmt.Sprint(shards, " shards"), func(t *testing.T) {
 			folder := t.TempDir()
-			want := writeDisorder(t, filepath.Join(folder, "in"), 20_000)
+			want := writeOutOfOrderInput(t, filepath.Join(folder, "in"), 20_000)
 			if err := countWithChanges(t, folder, shards, 2, 9_000); !errors.Is(err, runners.ErrStopped) {
 				t.Fatal(err)
 			}
@@ -60,8 +60,8 @@ func TestChangelogFilesReproduceTheFinalTable(t *testing.T) {
 	}
 }
 
-// writeDisorder writes words whose timestamps are up to 30 seconds out of order. It returns the expected counts.
-func writeDisorder(t *testing.T, path string, n int) map[WordCount]int {
+// writeOutOfOrderInput writes words whose timestamps are up to 30 seconds out of order. It returns the expected counts.
+func writeOutOfOrderInput(t *testing.T, path string, n int) map[WordCount]int {
 	t.Helper()
 	rng := rand.New(rand.NewPCG(3, 4))
 	var text strings.Builder
@@ -89,7 +89,7 @@ func countWithChanges(t *testing.T, folder string, shards, parallelism int, unti
 	var p model.Pipeline
 	var read atomic.Int64
 	stop := make(chan struct{})
-	text := gated{textio.Source(filepath.Join(folder, "in"), textio.Options{}), stop}
+	text := barrierGatedSource{textio.Source(filepath.Join(folder, "in"), textio.Options{}), stop}
 	lines := transforms.Read(&p, source.WithEventTime(text, timeOfLine, source.BoundedOutOfOrderness(time.Second)))
 	words := transforms.Map(lines, func(line string) string {
 		if read.Add(1) == until {
@@ -105,7 +105,7 @@ func countWithChanges(t *testing.T, folder string, shards, parallelism int, unti
 		return WordCount{e.Window.Start.Time().Unix(), e.Value.Key, e.Value.Value}
 	})
 	csvio.Write(rows, filepath.Join(folder, "out"), csvio.WriteOptions{Shards: shards, ChangeColumn: "change"})
-	o := saved(folder)
+	o := checkpointingOptions(folder)
 	o.Parallelism, o.Stop = parallelism, stop
 	_, err := millrace.Run(t.Context(), &p, o)
 	return err

@@ -40,7 +40,7 @@ func perSecondUntil(p *model.Pipeline, folder string, stop <-chan struct{}, each
 	put(folder, transforms.Count(transforms.Window(words, model.WindowingStrategy{Windows: windowing.Fixed{Size: time.Second}})))
 }
 
-func saved(folder string) millrace.Options {
+func checkpointingOptions(folder string) millrace.Options {
 	return millrace.Options{
 		StateDir: filepath.Join(folder, "state"), CheckpointEvery: time.Millisecond, Parallelism: 2, SourceBatch: 16,
 		Restart: restart.None{},
@@ -79,7 +79,7 @@ func TestJobResumesAfterAStop(t *testing.T) {
 			}
 			return nil
 		})
-		o := saved(folder)
+		o := checkpointingOptions(folder)
 		o.Parallelism, o.Stop = 1+stops, stop
 		_, err := millrace.Run(t.Context(), &p, o)
 		if err == nil {
@@ -107,7 +107,7 @@ func TestJobResumesFromTheLastCheckpointAfterAFailure(t *testing.T) {
 			}
 			return nil
 		})
-		_, err := millrace.Run(t.Context(), &p, saved(folder))
+		_, err := millrace.Run(t.Context(), &p, checkpointingOptions(folder))
 		if err == nil {
 			break
 		}
@@ -133,7 +133,7 @@ func TestJobThatIsStartedAgainIsExactlyOnce(t *testing.T) {
 		}
 		return nil
 	})
-	o := saved(folder)
+	o := checkpointingOptions(folder)
 	o.Restart = restart.FixedDelay{Attempts: 100, Delay: 1}
 	report, err := millrace.Run(t.Context(), &p, o)
 	if err != nil || report.Restart.Restarts == 0 || report.Restart.LastFailure == "" {
@@ -150,7 +150,7 @@ func TestFinishedPipelineIsNotRunAgain(t *testing.T) {
 	for range 2 {
 		var p model.Pipeline
 		perSecond(&p, folder, func(string) error { return nil })
-		if _, err := millrace.Run(t.Context(), &p, saved(folder)); err != nil {
+		if _, err := millrace.Run(t.Context(), &p, checkpointingOptions(folder)); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -161,13 +161,13 @@ func TestStateOfAnotherPipelineIsRejected(t *testing.T) {
 	folder := fixture(t, 1000)
 	var p model.Pipeline
 	perSecond(&p, folder, func(string) error { return nil })
-	if _, err := millrace.Run(t.Context(), &p, saved(folder)); err != nil {
+	if _, err := millrace.Run(t.Context(), &p, checkpointingOptions(folder)); err != nil {
 		t.Fatal(err)
 	}
 	before := listing(t, filepath.Join(folder, "state"))
 	var other model.Pipeline
 	put(folder, transforms.Count(crashInput(&other, folder)))
-	_, err := millrace.Run(t.Context(), &other, saved(folder))
+	_, err := millrace.Run(t.Context(), &other, checkpointingOptions(folder))
 	if err == nil || !strings.Contains(err.Error(), "state Count/CombinePerKey/pending: it was saved in windows fixed(1s), and they are now global") {
 		t.Errorf("got %v", err)
 	}
@@ -192,13 +192,13 @@ func TestStateOfAnotherTypeIsRejected(t *testing.T) {
 	close(stop)
 	var p, other model.Pipeline
 	build(&p, false)
-	o := saved(folder)
+	o := checkpointingOptions(folder)
 	o.Stop = stop
 	if _, err := millrace.Run(t.Context(), &p, o); !errors.Is(err, runners.ErrStopped) {
 		t.Fatal(err)
 	}
 	build(&other, true)
-	_, err := millrace.Run(t.Context(), &other, saved(folder))
+	_, err := millrace.Run(t.Context(), &other, checkpointingOptions(folder))
 	if err == nil || !strings.Contains(err.Error(), "CombinePerKey/pending: the value was a float64 and is now a transforms.") || !strings.Contains(err.Error(), "checkpoint_test.go:") {
 		t.Errorf("got %v", err)
 	}
@@ -213,14 +213,14 @@ func TestJobThatIsStoppedBeforehandReadsNothing(t *testing.T) {
 		folder := fixture(t, 1)
 		var p model.Pipeline
 		put(folder, crashInput(&p, folder))
-		o := saved(folder)
+		o := checkpointingOptions(folder)
 		o.Stop = stop
 		if _, err := millrace.Run(t.Context(), &p, o); !errors.Is(err, runners.ErrStopped) {
 			t.Fatal(err)
 		}
 		var again model.Pipeline
 		put(folder, crashInput(&again, folder))
-		if r, err := millrace.Run(t.Context(), &again, saved(folder)); err != nil || r.Sources[0].Elements != 1 {
+		if r, err := millrace.Run(t.Context(), &again, checkpointingOptions(folder)); err != nil || r.Sources[0].Elements != 1 {
 			t.Fatalf("the next job read %v, want one line: %v", r.Sources, err)
 		}
 	}
@@ -233,7 +233,7 @@ func TestUnencodableStateIsRejectedAtStart(t *testing.T) {
 	funcs := transforms.Map(words, func(w string) func() string { return func() string { return w } }) // functions cannot be encoded, but must be buffered until the side input is ready
 	total := transforms.CombineGlobally(transforms.Create(&p, 1, 2), transforms.Sum)
 	put(folder, transforms.MapWith(funcs, transforms.AsSingleton(total), func(f func() string, n int) string { return fmt.Sprint(f(), n) }))
-	_, err := millrace.Run(t.Context(), &p, saved(folder))
+	_, err := millrace.Run(t.Context(), &p, checkpointingOptions(folder))
 	if err == nil || !strings.Contains(err.Error(), "the element, which may have to wait for the side input, cannot be encoded") {
 		t.Errorf("got %v", err)
 	}
@@ -265,7 +265,7 @@ func listing(t *testing.T, folder string) (names []string) {
 // A processing-time timer becomes due while the job is stopped. It fires after the restart, even if no element arrives.
 func TestAProcessingTimeTimerSurvivesARestart(t *testing.T) {
 	folder := t.TempDir()
-	run := func(source source.Source[string], until func(stop func()) *reminder) {
+	run := func(source source.Source[string], until func(stop func()) *processingTimerDoFn) {
 		stop := make(chan struct{})
 		r := until(sync.OnceFunc(func() { close(stop) }))
 		var p model.Pipeline
@@ -280,31 +280,31 @@ func TestAProcessingTimeTimerSurvivesARestart(t *testing.T) {
 		}
 	}
 	nothing := func() {}
-	run(endless{"milk"}, func(stop func()) *reminder { return newReminder(stop, nothing) })
+	run(unboundedWordSource{"milk"}, func(stop func()) *processingTimerDoFn { return newProcessingTimerDoFn(stop, nothing) })
 	fired := false
-	run(endless{"milk"}, func(stop func()) *reminder {
-		return newReminder(func() { t.Error("the input was read again after the restart") }, func() { fired = true; stop() })
+	run(unboundedWordSource{"milk"}, func(stop func()) *processingTimerDoFn {
+		return newProcessingTimerDoFn(func() { t.Error("the input was read again after the restart") }, func() { fired = true; stop() })
 	})
 	if !fired {
 		t.Error("the timer has not fired")
 	}
 }
 
-// endless is an unbounded source that emits a few words and then stays idle.
-type endless []string
+// unboundedWordSource is an unbounded source that emits a few words and then stays idle.
+type unboundedWordSource []string
 
-func (endless) Bounded() bool { return false }
+func (unboundedWordSource) Bounded() bool { return false }
 
-func (e endless) Splits(context.Context, int) ([]source.Split, error) {
+func (e unboundedWordSource) Splits(context.Context, int) ([]source.Split, error) {
 	return []source.Split{{ID: "all"}}, nil
 }
 
-func (e endless) Open(_ context.Context, s source.Split) (source.Reader[string], error) {
+func (e unboundedWordSource) Open(_ context.Context, s source.Split) (source.Reader[string], error) {
 	return &endlessReader{e, len(s.Position)}, nil
 }
 
 type endlessReader struct {
-	words endless
+	words unboundedWordSource
 	at    int
 }
 
@@ -322,30 +322,30 @@ func (*endlessReader) Watermark() model.Timestamp { return model.MinTimestamp }
 func (*endlessReader) Progress() source.Progress  { return source.Progress{} }
 func (*endlessReader) Close() error               { return nil }
 
-// reminder is a DoFn that sets a short processing-time timer for each element.
-type reminder struct {
+// processingTimerDoFn is a DoFn that sets a short processing-time timer for each element.
+type processingTimerDoFn struct {
 	at         state.ProcessingTimer
 	set, fired func()
 }
 
-func newReminder(set, fired func()) *reminder {
-	return &reminder{state.NewProcessingTimer("at"), set, fired}
+func newProcessingTimerDoFn(set, fired func()) *processingTimerDoFn {
+	return &processingTimerDoFn{state.NewProcessingTimer("at"), set, fired}
 }
 
-func (r *reminder) Cells() []state.Cell { return []state.Cell{r.at} }
+func (r *processingTimerDoFn) Cells() []state.Cell { return []state.Cell{r.at} }
 
-func (r *reminder) Process(_ context.Context, e *transforms.Keyed[string, string], _ transforms.Output[string]) error {
+func (r *processingTimerDoFn) Process(_ context.Context, e *transforms.Keyed[string, string], _ transforms.Output[string]) error {
 	r.at.Set(e, state.Now(e).Add(50*time.Millisecond))
 	r.set()
 	return nil
 }
 
-func (r *reminder) OnTimer(_ context.Context, f *transforms.Firing[string], out transforms.Output[string]) error {
+func (r *processingTimerDoFn) OnTimer(_ context.Context, f *transforms.Firing[string], out transforms.Output[string]) error {
 	out.Emit(f.Key)
 	return nil
 }
 
-func (r *reminder) OnWindowExpiration(context.Context, *transforms.Firing[string], transforms.Output[string]) error {
+func (r *processingTimerDoFn) OnWindowExpiration(context.Context, *transforms.Firing[string], transforms.Output[string]) error {
 	return nil
 }
 
@@ -363,7 +363,7 @@ func TestCommittedFilesMayBeRemoved(t *testing.T) {
 			}
 			return nil
 		})
-		o := saved(folder)
+		o := checkpointingOptions(folder)
 		o.Stop = stop
 		_, err := millrace.Run(t.Context(), &p, o)
 		if err != nil && !errors.Is(err, runners.ErrStopped) {

@@ -67,16 +67,16 @@ func runToBeKilled(name, folder string) int {
 		Parallelism: 1 + rand.IntN(4), SourceBatch: 64,
 		Restart: restart.None{}, // the test starts the next process itself
 	}
-	pages := pagedPipelines[name] != nil
+	pages := spillingPipelines[name] != nil
 	if pages {
 		// Modified state spills to disk only between checkpoints, so the interval must be long enough.
-		o.StateMemory, o.CheckpointEvery = littleMemory, 200*time.Millisecond
-		awaitsPaging.Store(true)
+		o.StateMemory, o.CheckpointEvery = spillMemoryBudget, 200*time.Millisecond
+		waitingForSpill.Store(true)
 	}
 	job, err := millrace.Start(context.Background(), &p, o)
 	if err == nil {
 		if pages {
-			go watchPaging(job)
+			go watchForSpill(job)
 		}
 		_, err = job.Wait()
 	}
@@ -87,17 +87,17 @@ func runToBeKilled(name, folder string) int {
 	return 0
 }
 
-// crashing builds a pipeline that reads folder/in and writes folder/out-*.
-type crashing func(p *model.Pipeline, folder string)
+// crashPipelineBuilder builds a pipeline that reads folder/in and writes folder/out-*.
+type crashPipelineBuilder func(p *model.Pipeline, folder string)
 
-func crashingNamed(name string) crashing {
-	if build := pagedPipelines[name]; build != nil {
+func crashingNamed(name string) crashPipelineBuilder {
+	if build := spillingPipelines[name]; build != nil {
 		return build
 	}
 	return crashPipelines[name]
 }
 
-var crashPipelines = map[string]crashing{
+var crashPipelines = map[string]crashPipelineBuilder{
 	"fixed windows": func(p *model.Pipeline, folder string) {
 		put(folder, transforms.Count(transforms.Window(crashInput(p, folder), model.WindowingStrategy{
 			Windows: windowing.Fixed{Size: 10 * time.Second}, Lateness: time.Hour, Panes: model.Accumulating,
@@ -147,7 +147,7 @@ func crashInput(p *model.Pipeline, folder string) model.PCollection[string] {
 // crashInputUntil reads words until stop is closed, and then stays idle without finishing, so the job ends only when it
 // is stopped.
 func crashInputUntil(p *model.Pipeline, folder string, stop <-chan struct{}) model.PCollection[string] {
-	text := gated{textio.Source(filepath.Join(folder, "in"), textio.Options{}), stop}
+	text := barrierGatedSource{textio.Source(filepath.Join(folder, "in"), textio.Options{}), stop}
 	lines := source.WithEventTime(text, timeOfLine, source.Monotonic())
 	return transforms.Map(transforms.Read(p, lines), func(line string) string {
 		killedAt.read()
@@ -176,7 +176,7 @@ func putAs[T any](folder, name string, c model.PCollection[T]) {
 		out.Emit(fmt.Sprintf("%s %v #%d %v", mark, e.Window, e.Pane.Index, e.Value))
 		return nil
 	})
-	transforms.Write(lines, killing{textio.Sink(filepath.Join(folder, name), textio.WriteOptions{}), killedAt}, model.WithRetractions())
+	transforms.Write(lines, crashInjectingSink{textio.Sink(filepath.Join(folder, name), textio.WriteOptions{}), killedAt}, model.WithRetractions())
 }
 
 // tally is a DoFn that keeps a count in state, and emits it from a timer at the end of the window.
@@ -217,7 +217,7 @@ func TestKilledProcessesAreExactlyOnce(t *testing.T) {
 			if err := os.Symlink(input, filepath.Join(folder, "in")); err != nil {
 				t.Fatal(err)
 			}
-			want := undisturbed(t, name, folder)
+			want := runUninterrupted(t, name, folder)
 			killed, resumed := killUntilDone(t, name, folder)
 			got := committed(t, folder)
 			if !slices.Equal(got, want) {
@@ -231,7 +231,7 @@ func TestKilledProcessesAreExactlyOnce(t *testing.T) {
 	}
 }
 
-func undisturbed(t *testing.T, name, folder string) []string {
+func runUninterrupted(t *testing.T, name, folder string) []string {
 	t.Helper()
 	elsewhere := t.TempDir()
 	input, err := os.Readlink(filepath.Join(folder, "in"))

@@ -61,7 +61,7 @@ func parseCrashPoint(s string) (*crashPoint, error) {
 // read records that an element was read.
 func (p *crashPoint) read() {
 	p.reach(atElement)
-	if isDurable.Load() && !awaitsPaging.Load() {
+	if isDurable.Load() && !waitingForSpill.Load() {
 		p.reach(atLater)
 	}
 }
@@ -88,9 +88,9 @@ func (p *crashPoint) reach(at string) {
 	select {} // block until the kill takes effect
 }
 
-// gated is a source for crash tests. It pauses after reading many elements without a barrier, which ensures that
+// barrierGatedSource is a source for crash tests. It pauses after reading many elements without a barrier, which ensures that
 // checkpoints are taken mid-input even on a fast machine.
-type gated struct {
+type barrierGatedSource struct {
 	source.Source[string]
 	closed <-chan struct{} // the source emits no more elements once this channel is closed
 }
@@ -104,15 +104,15 @@ var sinceBarrier atomic.Int64
 var isDurable atomic.Bool
 
 // Acknowledges implements [source.Acknowledging].
-func (g gated) Acknowledges() bool { return true }
+func (g barrierGatedSource) Acknowledges() bool { return true }
 
 // Acknowledge implements [source.Acknowledging]. It is called after each checkpoint.
-func (g gated) Acknowledge(context.Context, []source.Split) error {
+func (g barrierGatedSource) Acknowledge(context.Context, []source.Split) error {
 	isDurable.Store(true)
 	return nil
 }
 
-func (g gated) Open(ctx context.Context, s source.Split) (source.Reader[string], error) {
+func (g barrierGatedSource) Open(ctx context.Context, s source.Split) (source.Reader[string], error) {
 	r, err := g.Source.Open(ctx, s)
 	return gatedReader{r, g.closed}, err
 }
@@ -142,25 +142,25 @@ func (r gatedReader) Read(ctx context.Context, limit int, emit func(*string, mod
 	})
 }
 
-// killing is a sink that kills the process at the configured crash point.
-type killing struct {
+// crashInjectingSink is a sink that kills the process at the configured crash point.
+type crashInjectingSink struct {
 	sink.Sink[string]
 	point *crashPoint
 }
 
-func (k killing) Open(ctx context.Context, s sink.Shard) (sink.Writer[string], error) {
+func (k crashInjectingSink) Open(ctx context.Context, s sink.Shard) (sink.Writer[string], error) {
 	w, err := k.Sink.Open(ctx, s)
 	return killingWriter{w, k.point}, err
 }
 
-func (k killing) Commit(ctx context.Context, prepared []sink.Committable) error {
+func (k crashInjectingSink) Commit(ctx context.Context, prepared []sink.Committable) error {
 	k.point.reach(atCommit)
 	err := k.Sink.Commit(ctx, prepared)
 	k.point.reach(atCommitted)
 	return err
 }
 
-func (k killing) Sweep(ctx context.Context, owner string) (int, error) {
+func (k crashInjectingSink) Sweep(ctx context.Context, owner string) (int, error) {
 	return k.Sink.(sink.Sweeper).Sweep(ctx, owner)
 }
 

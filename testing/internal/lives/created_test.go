@@ -13,7 +13,7 @@ import (
 
 // All values of a Create were read before the checkpoint, so a restored job would ignore changed values.
 func TestJobDoesNotResumeWithOtherCreateValues(t *testing.T) {
-	o := saved(t.TempDir())
+	o := checkpointingOptions(t.TempDir())
 	run := func(create func(p *model.Pipeline) model.PCollection[int]) (sum int, err error) {
 		var p model.Pipeline
 		transforms.ForEach(transforms.CombineGlobally(create(&p), transforms.Sum), func(n int) { sum += n })
@@ -36,8 +36,8 @@ func TestJobDoesNotResumeWithOtherCreateValues(t *testing.T) {
 
 // A new unnamed source is added before an existing unnamed source, and must not inherit its position.
 func TestASourceWithoutANameDoesNotGetThePositionOfAnother(t *testing.T) {
-	o := saved(t.TempDir())
-	run := func(sources ...endless) error {
+	o := checkpointingOptions(t.TempDir())
+	run := func(sources ...unboundedWordSource) error {
 		var p model.Pipeline
 		for _, s := range sources {
 			transforms.ForEach(transforms.Read(&p, s), func(string) {})
@@ -50,10 +50,10 @@ func TestASourceWithoutANameDoesNotGetThePositionOfAnother(t *testing.T) {
 		_, err = job.Wait()
 		return err
 	}
-	if err := run(endless{"milk"}); !errors.Is(err, runners.ErrStopped) {
+	if err := run(unboundedWordSource{"milk"}); !errors.Is(err, runners.ErrStopped) {
 		t.Fatal(err)
 	}
-	err := run(endless{"bread"}, endless{"milk"})
+	err := run(unboundedWordSource{"bread"}, unboundedWordSource{"milk"})
 	if err == nil || !strings.Contains(err.Error(), "there are 2 unnamed transforms of this kind") {
 		t.Errorf("got %v", err)
 	}

@@ -48,7 +48,7 @@ func TestAProgramKeepsItsStateWhenItTakesTheOptionsForDeadLetters(t *testing.T) 
 	if err := os.WriteFile(in, []byte("N\n1\nx\n2\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	calls, o := transforms.Calls{AtOnce: 8}, saved(folder)
+	calls, o := transforms.Calls{AtOnce: 8}, checkpointingOptions(folder)
 	same := func(_ context.Context, r numberRow) (numberRow, error) { return r, nil }
 	all := func(_ context.Context, rs []numberRow) ([]numberRow, error) { return rs, nil }
 	asked, stop := context.WithCancel(t.Context())
@@ -83,7 +83,7 @@ func TestAProgramKeepsItsStateWhenItTakesTheOptionsForDeadLetters(t *testing.T) 
 			t.Errorf("%s is now the %s %s; want %s for all", was.Name, is.Kind, is.Name, name)
 		}
 	}
-	if _, err := millrace.Run(t.Context(), &now, saved(folder)); err != nil {
+	if _, err := millrace.Run(t.Context(), &now, checkpointingOptions(folder)); err != nil {
 		t.Fatal(err)
 	}
 	want := []string{"+ global #0 row 1", "+ global #0 row 2", "+ global #0 unread x"}

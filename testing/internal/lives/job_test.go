@@ -23,10 +23,10 @@ func TestJobIsInspectedStoppedAndDrained(t *testing.T) {
 	read := make(chan string, 1)
 	start := func() runners.Job {
 		var p model.Pipeline
-		words := transforms.Map(transforms.Read(&p, endless{"milk"}), func(w string) string { read <- w; return w })
+		words := transforms.Map(transforms.Read(&p, unboundedWordSource{"milk"}), func(w string) string { read <- w; return w })
 		hours := transforms.Window(words, model.WindowingStrategy{Windows: windowing.Fixed{Size: time.Hour}})
 		put(folder, transforms.Count(hours))
-		o := saved(folder)
+		o := checkpointingOptions(folder)
 		o.CheckpointEvery = time.Hour
 		job, err := millrace.Start(t.Context(), &p, o)
 		if err != nil {
@@ -76,7 +76,7 @@ func TestAReportGoesThroughJSON(t *testing.T) {
 	folder := fixture(t, 1000)
 	var p model.Pipeline
 	perSecond(&p, folder, func(string) error { return nil })
-	want, err := millrace.Run(t.Context(), &p, saved(folder))
+	want, err := millrace.Run(t.Context(), &p, checkpointingOptions(folder))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -102,7 +102,7 @@ func TestAReportGoesThroughJSON(t *testing.T) {
 
 func TestAJobWithoutAStateDirectoryTakesNoCheckpoints(t *testing.T) {
 	var p model.Pipeline
-	transforms.Read(&p, endless{"milk"})
+	transforms.Read(&p, unboundedWordSource{"milk"})
 	job, err := millrace.Start(t.Context(), &p, millrace.Options{})
 	if err != nil {
 		t.Fatal(err)

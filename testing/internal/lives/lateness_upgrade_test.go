@@ -19,16 +19,16 @@ import (
 	"github.com/millrace/millrace/windowing"
 )
 
-// An agedRun runs one version of a pipeline. The until field is the number of words after which the job stops, or 0 to
+// A latenessVersion runs one version of a pipeline. The until field is the number of words after which the job stops, or 0 to
 // read the entire input.
-type agedRun struct {
+type latenessVersion struct {
 	lateness time.Duration
 	until    int64
 	trigger  model.Trigger // if set, overrides the strategy's trigger
 }
 
 // run runs the job and returns the number of dropped elements.
-func (a agedRun) run(t *testing.T, folder string, strategy model.WindowingStrategy) (dropped int64) {
+func (a latenessVersion) run(t *testing.T, folder string, strategy model.WindowingStrategy) (dropped int64) {
 	t.Helper()
 	strategy.Lateness = a.lateness
 	if a.trigger != nil {
@@ -49,7 +49,7 @@ func (a agedRun) run(t *testing.T, folder string, strategy model.WindowingStrate
 	keyed := transforms.Map(transforms.Window(words, strategy), func(w string) model.KV[string, int] { return model.KVOf(w, 1) })
 	sums := transforms.CombinePerKey(keyed, transforms.Sum, model.Name("sum"))
 	put(folder, transforms.Map(sums, func(kv model.KV[string, int]) string { return fmt.Sprintf("%s=%d", kv.Key, kv.Value) }))
-	o := saved(folder)
+	o := checkpointingOptions(folder)
 	o.Parallelism, o.SourceBatch, o.Stop, o.CheckpointEvery = 1, 1, stop, time.Hour
 	report, err := millrace.Run(t.Context(), &p, o)
 	if a.until > 0 && !errors.Is(err, runners.ErrStopped) || a.until == 0 && err != nil {
@@ -72,66 +72,66 @@ func TestAnotherLatenessOrTrigger(t *testing.T) {
 	for _, c := range []struct {
 		name     string
 		strategy model.WindowingStrategy
-		runs     []agedRun
+		runs     []latenessVersion
 		late     string
 		want     []string
 		dropped  int64
 	}{
 		{
-			name: "raised", strategy: fixed, runs: []agedRun{{20 * time.Second, 4, nil}, {time.Minute, 2, nil}, {time.Minute, 0, nil}},
+			name: "raised", strategy: fixed, runs: []latenessVersion{{20 * time.Second, 4, nil}, {time.Minute, 2, nil}, {time.Minute, 0, nil}},
 			late: "6 a, 26 c, 7 a, 27 c",
 			want: []string{"a=1", "b=1", "c=1", "c=2", "c=3", "d=1"}, dropped: 2,
 		},
 		{
-			name: "raised, with a trigger", strategy: early, runs: []agedRun{{20 * time.Second, 4, nil}, {time.Minute, 2, nil}, {time.Minute, 0, nil}},
+			name: "raised, with a trigger", strategy: early, runs: []latenessVersion{{20 * time.Second, 4, nil}, {time.Minute, 2, nil}, {time.Minute, 0, nil}},
 			late: "6 a, 26 c, 7 a, 27 c",
 			want: []string{"a=1", "b=1", "c=1", "c=2", "c=3", "d=1"}, dropped: 2,
 		},
 		{
-			name: "lowered", strategy: fixed, runs: []agedRun{{time.Minute, 4, nil}, {20 * time.Second, 2, nil}, {20 * time.Second, 0, nil}},
+			name: "lowered", strategy: fixed, runs: []latenessVersion{{time.Minute, 4, nil}, {20 * time.Second, 2, nil}, {20 * time.Second, 0, nil}},
 			late: "6 a, 26 c, 7 a, 27 c",
 			want: []string{"a=1", "b=1", "c=1", "c=2", "c=3", "d=1"}, dropped: 2,
 		},
 		{
-			name: "lowered, with a trigger", strategy: early, runs: []agedRun{{time.Minute, 4, nil}, {20 * time.Second, 2, nil}, {20 * time.Second, 0, nil}},
+			name: "lowered, with a trigger", strategy: early, runs: []latenessVersion{{time.Minute, 4, nil}, {20 * time.Second, 2, nil}, {20 * time.Second, 0, nil}},
 			late: "6 a, 26 c, 7 a, 27 c",
 			want: []string{"a=1", "b=1", "c=1", "c=2", "c=3", "d=1"}, dropped: 2,
 		},
 		{
-			name: "lowered and raised again", strategy: fixed, runs: []agedRun{{time.Minute, 4, nil}, {20 * time.Second, 1, nil}, {time.Minute, 0, nil}},
+			name: "lowered and raised again", strategy: fixed, runs: []latenessVersion{{time.Minute, 4, nil}, {20 * time.Second, 1, nil}, {time.Minute, 0, nil}},
 			late: "6 a, 55 e, 26 c, 27 c",
 			want: []string{"a=1", "b=1", "c=1", "c=2", "c=3", "d=1", "e=1"}, dropped: 1,
 		},
 		{
-			name: "lowered and raised again, with a trigger", strategy: early, runs: []agedRun{{time.Minute, 4, nil}, {20 * time.Second, 1, nil}, {time.Minute, 0, nil}},
+			name: "lowered and raised again, with a trigger", strategy: early, runs: []latenessVersion{{time.Minute, 4, nil}, {20 * time.Second, 1, nil}, {time.Minute, 0, nil}},
 			late: "6 a, 55 e, 26 c, 27 c",
 			want: []string{"a=1", "b=1", "c=1", "c=2", "c=3", "d=1", "e=1"}, dropped: 1,
 		},
 		{
 			name:     "lowered, with sessions that wait for late words", // the sessions of a and b expire when the second job starts
 			strategy: model.WindowingStrategy{Windows: windowing.Sessions{Gap: 5 * time.Second}, Trigger: triggers.Never{}},
-			runs:     []agedRun{{time.Minute, 4, nil}, {20 * time.Second, 2, nil}, {20 * time.Second, 0, nil}},
+			runs:     []latenessVersion{{time.Minute, 4, nil}, {20 * time.Second, 2, nil}, {20 * time.Second, 0, nil}},
 			late:     "6 a, 26 c, 7 a, 27 c",
 			want:     []string{"a=1", "b=1", "c=3", "d=1"}, dropped: 2,
 		},
 		{
-			name: "new", strategy: fixed, runs: []agedRun{{0, 4, nil}, {time.Minute, 0, nil}},
+			name: "new", strategy: fixed, runs: []latenessVersion{{0, 4, nil}, {time.Minute, 0, nil}},
 			late: "26 c, 42 d, 55 e, 43 d", // c's window has expired, but d's has not
 			want: []string{"a=1", "b=1", "c=1", "d=2", "d=3", "e=1"}, dropped: 1,
 		},
 		{
-			name: "given up", strategy: fixed, runs: []agedRun{{time.Minute, 4, nil}, {0, 0, nil}},
+			name: "given up", strategy: fixed, runs: []latenessVersion{{time.Minute, 4, nil}, {0, 0, nil}},
 			late: "26 c, 42 d, 55 e, 43 d",
 			want: []string{"a=1", "b=1", "c=1", "d=2", "e=1"}, dropped: 2,
 		},
 		{
-			name: "another trigger", strategy: fixed, runs: []agedRun{{0, 5, earlyAfter(100)}, {0, 0, earlyAfter(2)}},
+			name: "another trigger", strategy: fixed, runs: []latenessVersion{{0, 5, earlyAfter(100)}, {0, 0, earlyAfter(2)}},
 			late: "42 d, 43 d, 52 e", // the first two d's count as one, so the trigger fires after the third and the final pane is omitted
 			want: []string{"a=1", "b=1", "c=1", "d=3", "e=1"},
 		},
 		{
 			name: "another trigger of sessions", strategy: model.WindowingStrategy{Windows: windowing.Sessions{Gap: 5 * time.Second}},
-			runs: []agedRun{{0, 5, nil}, {0, 0, earlyAfter(2)}},
+			runs: []latenessVersion{{0, 5, nil}, {0, 0, earlyAfter(2)}},
 			late: "42 d, 43 d, 52 e",
 			want: []string{"a=1", "b=1", "c=1", "d=3", "e=1"},
 		},
@@ -186,7 +186,7 @@ func TestLongerLatenessDoesNotReviveSideInputWindows(t *testing.T) {
 		rates := transforms.AsIterable(transforms.Window(seconds, model.WindowingStrategy{Windows: windowing.Fixed{Size: 10 * time.Second}}))
 		main := transforms.Window(words, model.WindowingStrategy{Windows: windowing.Fixed{Size: 10 * time.Second}, Lateness: r.lateness, Panes: model.Discarding})
 		put(folder, transforms.MapWith(main, rates, func(w string, rates []int) string { return fmt.Sprintf("%s%d", w, rates) }))
-		o := saved(folder)
+		o := checkpointingOptions(folder)
 		o.Parallelism, o.SourceBatch, o.Stop, o.CheckpointEvery = 1, 1, stop, time.Hour
 		report, err := millrace.Run(t.Context(), &p, o)
 		if r.until > 0 && !errors.Is(err, runners.ErrStopped) || r.until == 0 && err != nil {

@@ -28,7 +28,7 @@ import (
 // This file injects faults in real time, and observes them through the flags and HTTP routes that a user would use. The
 // tests in runners/direct inject the same faults with a fake clock.
 
-var badNight = flag.Bool("night", false, "run the test that injects a series of operational faults; takes three minutes")
+var runFaultScenarios = flag.Bool("night", false, "run the test that injects a series of operational faults; takes three minutes")
 
 // service is the faultapp application, run as a command-line program.
 type service struct {
@@ -140,7 +140,7 @@ func smallDisk(t *testing.T) (dir, filler string) {
 
 const fullDisk faultapp.Fault = "full disk"
 
-var troubles = []struct {
+var faultScenarios = []struct {
 	trouble faultapp.Fault
 	kind    runners.DiagnosticKind
 	logged  string // a pattern
@@ -160,7 +160,7 @@ var troubles = []struct {
 }
 
 func TestSequenceOfFaults(t *testing.T) {
-	if !*badNight {
+	if !*runFaultScenarios {
 		t.Skip("it takes three minutes: .ci/soak diagnostics")
 	}
 	t.Run("busy", func(t *testing.T) {
@@ -171,7 +171,7 @@ func TestSequenceOfFaults(t *testing.T) {
 		s.looks("busy", "Healthy")
 		s.closes(0)
 	})
-	for _, c := range troubles {
+	for _, c := range faultScenarios {
 		t.Run(string(c.trouble), func(t *testing.T) {
 			t.Parallel()
 			s, filler := &service{World: faultapp.NewWorld(30), t: t, dir: t.TempDir()}, ""

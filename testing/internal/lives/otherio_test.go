@@ -23,8 +23,8 @@ import (
 	"github.com/millrace/millrace/transforms"
 )
 
-// A copying configures a pipeline that copies lines from an input pattern to an output path.
-type copying struct {
+// A copyJobConfig configures a pipeline that copies lines from an input pattern to an output path.
+type copyJobConfig struct {
 	in, out string
 	read    textio.Options
 	write   textio.WriteOptions
@@ -33,14 +33,14 @@ type copying struct {
 
 // A gatedText wraps a gated text source and keeps its source.Described and source.Movable methods.
 type gatedText struct {
-	gated
+	barrierGatedSource
 	source.Described
 	source.Movable
 }
 
 const copiedLines = 20_000
 
-func (c copying) options(folder string) millrace.Options {
+func (c copyJobConfig) options(folder string) millrace.Options {
 	return millrace.Options{
 		StateDir: filepath.Join(folder, "state"), CheckpointEvery: time.Hour, Parallelism: 2, SourceBatch: 16,
 		Restart: restart.None{}, AllowChangedIO: c.allowed,
@@ -48,13 +48,13 @@ func (c copying) options(folder string) millrace.Options {
 }
 
 // build returns the pipeline, and sets o.Stop so that the job stops when the number of lines read equals until.
-func (c copying) build(o *millrace.Options, until int64) *model.Pipeline {
+func (c copyJobConfig) build(o *millrace.Options, until int64) *model.Pipeline {
 	var p model.Pipeline
 	var read atomic.Int64
 	stop := make(chan struct{})
 	o.Stop = stop
 	text := textio.Source(c.in, c.read)
-	in := transforms.Read(&p, source.WithEventTime(source.Source[string](gatedText{gated{text, stop}, text.(source.Described), text.(source.Movable)}),
+	in := transforms.Read(&p, source.WithEventTime(source.Source[string](gatedText{barrierGatedSource{text, stop}, text.(source.Described), text.(source.Movable)}),
 		func(string) model.Timestamp { return 0 }, source.Monotonic()), model.Name("Read"))
 	seen := transforms.Map(in, func(line string) string {
 		if read.Add(1) == until {
@@ -66,7 +66,7 @@ func (c copying) build(o *millrace.Options, until int64) *model.Pipeline {
 	return &p
 }
 
-func (c copying) run(t *testing.T, folder string, until int64) error {
+func (c copyJobConfig) run(t *testing.T, folder string, until int64) error {
 	t.Helper()
 	o := c.options(folder)
 	p := c.build(&o, until)
@@ -74,9 +74,9 @@ func (c copying) run(t *testing.T, folder string, until int64) error {
 	return err
 }
 
-// halfCopied creates a directory with input files in "a", and runs a job that copies some of their lines to "out" and
+// runPartialCopy creates a directory with input files in "a", and runs a job that copies some of their lines to "out" and
 // then stops. It returns the directory and the job's configuration.
-func halfCopied(t *testing.T) (string, copying) {
+func runPartialCopy(t *testing.T) (string, copyJobConfig) {
 	t.Helper()
 	folder := t.TempDir()
 	for i, name := range []string{"a/1.txt", "a/2.txt", "b/1.txt", "b/2.txt"} {
@@ -89,7 +89,7 @@ func halfCopied(t *testing.T) (string, copying) {
 			t.Fatal(err)
 		}
 	}
-	c := copying{in: filepath.Join(folder, "a", "*.txt"), out: filepath.Join(folder, "out"), write: textio.WriteOptions{Shards: 1}}
+	c := copyJobConfig{in: filepath.Join(folder, "a", "*.txt"), out: filepath.Join(folder, "out"), write: textio.WriteOptions{Shards: 1}}
 	if err := c.run(t, folder, copiedLines/4); !errors.Is(err, runners.ErrStopped) {
 		t.Fatal(err)
 	}
@@ -129,29 +129,29 @@ func wantCopied(t *testing.T, patterns ...string) {
 // changedIO lists changes to the input or output, each with the expected error text.
 var changedIO = []struct {
 	what   string
-	change func(c *copying, folder string)
+	change func(c *copyJobConfig, folder string)
 	says   string
 }{
-	{"another pattern", func(c *copying, d string) { c.in = d + "/b/*.txt" },
+	{"another pattern", func(c *copyJobConfig, d string) { c.in = d + "/b/*.txt" },
 		"source Read: the checkpoint was taken with D/a/*.txt, but this job has D/b/*.txt"},
-	{"one of the files", func(c *copying, d string) { c.in = d + "/a/1.txt" },
+	{"one of the files", func(c *copyJobConfig, d string) { c.in = d + "/a/1.txt" },
 		"source Read: the checkpoint was taken with D/a/*.txt, but this job has D/a/1.txt"},
-	{"another compression of the input", func(c *copying, _ string) { c.read.Compression = compression.Gzip },
+	{"another compression of the input", func(c *copyJobConfig, _ string) { c.read.Compression = compression.Gzip },
 		"source Read: the checkpoint was taken with D/a/*.txt, but this job has D/a/*.txt, gzip"},
-	{"another path", func(c *copying, d string) { c.out = d + "/other" },
+	{"another path", func(c *copyJobConfig, d string) { c.out = d + "/other" },
 		"sink Write: the checkpoint was taken with D/out, but this job has D/other"},
-	{"another suffix", func(c *copying, _ string) { c.write.Suffix = ".txt" },
+	{"another suffix", func(c *copyJobConfig, _ string) { c.write.Suffix = ".txt" },
 		"sink Write: the checkpoint was taken with D/out, but this job has D/out.txt"},
-	{"another number of shards", func(c *copying, _ string) { c.write.Shards = 3 },
+	{"another number of shards", func(c *copyJobConfig, _ string) { c.write.Shards = 3 },
 		"sink Write: the checkpoint was taken with D/out, but this job has D/out-*-of-00003"},
-	{"another compression of the output", func(c *copying, _ string) { c.write.Compression = compression.Zstd },
+	{"another compression of the output", func(c *copyJobConfig, _ string) { c.write.Compression = compression.Zstd },
 		"sink Write: the checkpoint was taken with D/out, but this job has D/out, zstd"},
 }
 
 // A state directory is tied to one input and one output, both before and after the job finishes.
 func TestChangedInputOrOutputIsRejected(t *testing.T) {
-	folder, c := halfCopied(t)
-	refuse := func(what, says string, other copying) {
+	folder, c := runPartialCopy(t)
+	refuse := func(what, says string, other copyJobConfig) {
 		t.Helper()
 		before := listing(t, folder)
 		err := other.run(t, folder, -1)
@@ -185,7 +185,7 @@ func TestChangedInputOrOutputIsRejected(t *testing.T) {
 
 // The plan diff predicts whether the job will accept or reject each change.
 func TestThePlanDiffShowsOtherInputAndOutput(t *testing.T) {
-	folder, c := halfCopied(t)
+	folder, c := runPartialCopy(t)
 	for _, verdict := range []runners.Verdict{runners.Refused, runners.Migrated} {
 		for _, x := range changedIO {
 			other := c
@@ -212,7 +212,7 @@ func TestThePlanDiffShowsOtherInputAndOutput(t *testing.T) {
 // Paths are compared after they are resolved, so the working directory does not matter. An input with additional files
 // still counts as the same input.
 func TestSamePathsFromAnotherDirectory(t *testing.T) {
-	folder, c := halfCopied(t)
+	folder, c := runPartialCopy(t)
 	t.Chdir(folder)
 	if err := os.WriteFile("a/3.txt", []byte("new\n"), 0o666); err != nil {
 		t.Fatal(err)
@@ -231,7 +231,7 @@ func TestSamePathsFromAnotherDirectory(t *testing.T) {
 
 // With AllowChangedIO, the job resumes reading moved files at their new location.
 func TestMovedFilesResumeIfAllowed(t *testing.T) {
-	folder, c := halfCopied(t)
+	folder, c := runPartialCopy(t)
 	if err := errors.Join(os.Rename(folder+"/a", folder+"/c"), os.Mkdir(folder+"/d", 0o777)); err != nil {
 		t.Fatal(err)
 	}
@@ -253,7 +253,7 @@ func TestMovedFilesResumeIfAllowed(t *testing.T) {
 // A job does not look for the old output's uncommitted files at the new output path, so it refuses to start instead of
 // losing them.
 func TestOutputThatIsNotCommittedIsNotLeftBehind(t *testing.T) {
-	folder, c := halfCopied(t)
+	folder, c := runPartialCopy(t)
 	// Simulate a process that crashed before it recorded its commit.
 	if err := errors.Join(os.Remove(folder+"/state/COMMITTED"), os.Mkdir(folder+"/d", 0o777)); err != nil {
 		t.Fatal(err)
@@ -278,7 +278,7 @@ func TestOutputThatIsNotCommittedIsNotLeftBehind(t *testing.T) {
 
 // Even with AllowChangedIO, a resumed job rejects files other than those it originally started reading.
 func TestOtherFilesAreNotTreatedAsMoved(t *testing.T) {
-	folder, c := halfCopied(t)
+	folder, c := runPartialCopy(t)
 	c.in, c.allowed = folder+"/e/*.txt", true
 	if err := c.run(t, folder, -1); err == nil || !strings.Contains(err.Error(), "has not been fully read, and") {
 		t.Errorf("got %v", err)

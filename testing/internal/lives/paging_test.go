@@ -22,41 +22,41 @@ import (
 	"github.com/millrace/millrace/windowing"
 )
 
-// littleMemory is a state memory budget that fits only a few hundred of the manyKeys keys.
-const littleMemory, manyKeys = 64 << 10, 4000
+// spillMemoryBudget is a state memory budget that fits only a few hundred of the manyKeys keys.
+const spillMemoryBudget, manyKeys = 64 << 10, 4000
 
 type keyedNumbers = model.PCollection[model.KV[int64, int64]]
 
-// pagedPipelines are pipelines whose state exceeds littleMemory, the memory budget of their processes.
-var pagedPipelines = map[string]crashing{
+// spillingPipelines are pipelines whose state exceeds spillMemoryBudget, the memory budget of their processes.
+var spillingPipelines = map[string]crashPipelineBuilder{
 	"groups in fixed windows": func(p *model.Pipeline, folder string) {
-		groups := transforms.GroupByKey(windowed(scattered(p, folder), windowing.Fixed{Size: 40 * time.Second}))
+		groups := transforms.GroupByKey(windowed(hashToManyKeys(p, folder), windowing.Fixed{Size: 40 * time.Second}))
 		put(folder, transforms.Map(groups, func(g model.KV[int64, iter.Seq[int64]]) string {
 			return fmt.Sprint(g.Key, slices.Sorted(g.Value))
 		}))
 	},
 	"sums in sliding windows": func(p *model.Pipeline, folder string) {
-		sliding := windowed(scattered(p, folder), windowing.Sliding{Size: 40 * time.Second, Every: 20 * time.Second})
+		sliding := windowed(hashToManyKeys(p, folder), windowing.Sliding{Size: 40 * time.Second, Every: 20 * time.Second})
 		put(folder, transforms.CombinePerKey(sliding, transforms.Sum))
 	},
 	"sums in sessions": func(p *model.Pipeline, folder string) {
-		put(folder, transforms.CombinePerKey(windowed(scattered(p, folder), windowing.Sessions{Gap: 20 * time.Second}), transforms.Sum))
+		put(folder, transforms.CombinePerKey(windowed(hashToManyKeys(p, folder), windowing.Sessions{Gap: 20 * time.Second}), transforms.Sum))
 	},
 	"cells and timers": func(p *model.Pipeline, folder string) {
-		named := transforms.Map(scattered(p, folder), func(kv model.KV[int64, int64]) model.KV[string, string] {
+		named := transforms.Map(hashToManyKeys(p, folder), func(kv model.KV[int64, int64]) model.KV[string, string] {
 			return model.KVOf(fmt.Sprint(kv.Key), "")
 		})
 		put(folder, transforms.ParDoKeyed(windowed(named, windowing.Fixed{Size: 40 * time.Second}), newTally()))
 	},
 	"a map as a side input": func(p *model.Pipeline, folder string) {
-		all := windowed(scattered(p, folder), windowing.Fixed{Size: 40 * time.Second})
+		all := windowed(hashToManyKeys(p, folder), windowing.Fixed{Size: 40 * time.Second})
 		// There is no upstream aggregation, so only the side input can spill.
 		put(folder, transforms.MapWith(oneIn(7, all), transforms.AsMultimap(all), func(kv model.KV[int64, int64], side transforms.MultimapView[int64, int64]) string {
 			return fmt.Sprint(kv, slices.Sorted(slices.Values(side.Get(kv.Key))))
 		}))
 	},
 	longLists: func(p *model.Pipeline, folder string) {
-		skewed := transforms.Map(scattered(p, folder), func(kv model.KV[int64, int64]) model.KV[int64, int64] {
+		skewed := transforms.Map(hashToManyKeys(p, folder), func(kv model.KV[int64, int64]) model.KV[int64, int64] {
 			if kv.Key < manyKeys/4 {
 				kv.Key %= 10
 			}
@@ -70,9 +70,9 @@ var pagedPipelines = map[string]crashing{
 
 const longLists = "a join with long lists"
 
-// scattered hashes one input line in five to a number with one of manyKeys keys. Using all lines would be too slow with
+// hashToManyKeys hashes one input line in five to a number with one of manyKeys keys. Using all lines would be too slow with
 // such a small memory budget.
-func scattered(p *model.Pipeline, folder string) keyedNumbers {
+func hashToManyKeys(p *model.Pipeline, folder string) keyedNumbers {
 	all := transforms.MapElement(crashInput(p, folder), func(e model.Element[string]) model.KV[int64, int64] {
 		n := int64(crc32.ChecksumIEEE(fmt.Append(nil, int64(e.Timestamp), e.Value)))
 		return model.KVOf(n%manyKeys, n/manyKeys)
@@ -88,15 +88,15 @@ func windowed[T any](c model.PCollection[T], w model.WindowFn) model.PCollection
 	return transforms.Window(c, model.WindowingStrategy{Windows: w})
 }
 
-// awaitsPaging disables the atLater crash point while it is true, so a kill at that point proves that the process has
+// waitingForSpill disables the atLater crash point while it is true, so a kill at that point proves that the process has
 // spilled state.
-var awaitsPaging atomic.Bool
+var waitingForSpill atomic.Bool
 
-// watchPaging clears awaitsPaging once the job has evicted state entries from memory.
-func watchPaging(job runners.Job) {
+// watchForSpill clears waitingForSpill once the job has evicted state entries from memory.
+func watchForSpill(job runners.Job) {
 	for range time.Tick(2 * time.Millisecond) {
 		if job.Report().Checkpoints.Paging.Evicted > 0 {
-			awaitsPaging.Store(false)
+			waitingForSpill.Store(false)
 			return
 		}
 	}
@@ -111,14 +111,14 @@ func TestKilledSpillingProcessesAreExactlyOnce(t *testing.T) {
 	}
 	input := filepath.Join(t.TempDir(), "in")
 	writeCrashInput(t, input, linesForKills())
-	for name := range pagedPipelines {
+	for name := range spillingPipelines {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel() // the processes mostly wait for checkpoints
 			folder := t.TempDir()
 			if err := os.Symlink(input, filepath.Join(folder, "in")); err != nil {
 				t.Fatal(err)
 			}
-			want := undisturbed(t, name, folder)
+			want := runUninterrupted(t, name, folder)
 			killed, resumed := killUntilDone(t, name, folder)
 			if got := committed(t, folder); !slices.Equal(got, want) {
 				t.Errorf("after %d kills, the %d committed lines differ from the %d lines of an uninterrupted job:\n%s", killed, len(got), len(want), firstDifference(got, want))
@@ -130,16 +130,16 @@ func TestKilledSpillingProcessesAreExactlyOnce(t *testing.T) {
 				t.Errorf("of %d killed processes, only %d had resumed from a checkpoint", killed, resumed)
 			}
 			if name == longLists {
-				wantListsInParts(t, folder)
+				wantChunkedLists(t, folder)
 			}
 			t.Logf("%d kills, %d of them after resuming from a checkpoint; %d lines", killed, resumed, len(want))
 		})
 	}
 }
 
-// wantListsInParts checks that lists were saved in chunks. It inspects the checkpoint format version, which stays
+// wantChunkedLists checks that lists were saved in chunks. It inspects the checkpoint format version, which stays
 // raised once a state directory has contained such lists.
-func wantListsInParts(t *testing.T, folder string) {
+func wantChunkedLists(t *testing.T, folder string) {
 	t.Helper()
 	found, err := checkpoint.Inspect(vfs.Default, filepath.Join(folder, "state"), backend.DefaultKeyGroups)
 	if err != nil {

@@ -18,11 +18,11 @@ import (
 )
 
 type (
-	letters = model.PCollection[model.KV[string, string]] // words by their first letter
-	verb    = func(letters) model.PCollection[string]
+	letters       = model.PCollection[model.KV[string, string]] // words by their first letter
+	wordTransform = func(letters) model.PCollection[string]
 )
 
-func matchedWithin(d time.Duration) verb {
+func matchedWithin(d time.Duration) wordTransform {
 	is := func(word string) transforms.Step[string] {
 		return transforms.Step[string]{Name: word, Where: func(w string, _ transforms.Match[string]) bool { return w == word }}
 	}
@@ -32,33 +32,33 @@ func matchedWithin(d time.Duration) verb {
 	}
 }
 
-func inSessions(gap time.Duration) verb {
+func inSessions(gap time.Duration) wordTransform {
 	return func(c letters) model.PCollection[string] {
 		return transforms.Map(transforms.GroupIntoSessions(c, gap, nil), func(s model.KV[string, transforms.Session[string]]) string { return strings.Join(s.Value.Values, "") })
 	}
 }
 
-func aloneOnTheLeft(after time.Duration) verb {
+func unmatchedLeftJoin(after time.Duration) wordTransform {
 	return func(c letters) model.PCollection[string] {
 		none := transforms.Filter(c, func(model.KV[string, string]) bool { return false })
 		return transforms.LeftJoinWithin(c, none, transforms.Within{After: after}, func(_, a, _ string, _ bool) string { return a })
 	}
 }
 
-func aloneOnTheRight(before time.Duration) verb {
+func unmatchedRightJoin(before time.Duration) wordTransform {
 	return func(c letters) model.PCollection[string] {
 		none := transforms.Filter(c, func(model.KV[string, string]) bool { return false })
 		return transforms.FullJoinWithin(none, c, transforms.Within{Before: before}, func(_, _, b string, _, _ bool) string { return b })
 	}
 }
 
-func inBatches(most transforms.Batches) verb {
+func inBatches(most transforms.Batches) wordTransform {
 	return func(c letters) model.PCollection[string] {
 		return transforms.Map(transforms.GroupIntoBatches(c, most), func(b model.KV[string, []string]) string { return strings.Join(b.Value, "") })
 	}
 }
 
-func expiringAfter(d time.Duration) verb {
+func expiringAfter(d time.Duration) wordTransform {
 	return func(c letters) model.PCollection[string] {
 		return transforms.Map(transforms.Changes(transforms.ExpiringTable(c, d)), func(r transforms.Change[model.KV[string, string]]) string {
 			return r.Old.Value + ">" + r.New.Value
@@ -66,9 +66,9 @@ func expiringAfter(d time.Duration) verb {
 	}
 }
 
-// byTheMinute returns a pipeline version that applies the given transform to the words starting with "a" and counts its
+// countResultsPerMinute returns a pipeline version that applies the given transform to the words starting with "a" and counts its
 // results per minute. The other words only advance the watermark.
-func byTheMinute(of verb) version {
+func countResultsPerMinute(of wordTransform) version {
 	return version{"", 1, func(folder string, words model.PCollection[string]) {
 		as := transforms.Filter(words, func(w string) bool { return strings.HasPrefix(w, "a") })
 		results := of(transforms.KeyBy(as, func(w string) string { return w[:1] }))
@@ -86,16 +86,16 @@ func byTheMinute(of verb) version {
 func TestChangedParameterKeepsState(t *testing.T) {
 	for _, c := range []struct {
 		name         string
-		before, then verb
+		before, then wordTransform
 		in           string
 		want         string
 	}{
 		{"a shorter Within of MatchPattern", matchedWithin(time.Hour), matchedWithin(10 * time.Minute), "0 a1, 1 x, 20 a1, 25 a2, 61 y, 62 z", "a1a2@25"},
 		{"a shorter gap", inSessions(time.Hour), inSessions(10 * time.Minute), "0 a1, 1 x, 20 a2, 61 y, 62 z", "a1@59 a2@59"},
 		{"a shorter gap, and a late value", inSessions(time.Hour), inSessions(10 * time.Minute), "0 a1, 1 x, 30 y, 5 a2, 61 z", "a1a2@30"},
-		{"a shorter After", aloneOnTheLeft(time.Hour), aloneOnTheLeft(10 * time.Minute), "0 a1, 1 x, 20 a2, 55 a3, 61 y, 62 z", "a1@60 a2@60 a3@65"},
-		{"a shorter After at the end of the input", aloneOnTheLeft(time.Hour), aloneOnTheLeft(10 * time.Minute), "0 a1, 1 x, 40 y", "a1@60"},
-		{"a shorter Before", aloneOnTheRight(time.Hour), aloneOnTheRight(10 * time.Minute), "0 a1, 1 x, 20 a2, 61 y, 62 z", "a1@60 a2@60"},
+		{"a shorter After", unmatchedLeftJoin(time.Hour), unmatchedLeftJoin(10 * time.Minute), "0 a1, 1 x, 20 a2, 55 a3, 61 y, 62 z", "a1@60 a2@60 a3@65"},
+		{"a shorter After at the end of the input", unmatchedLeftJoin(time.Hour), unmatchedLeftJoin(10 * time.Minute), "0 a1, 1 x, 40 y", "a1@60"},
+		{"a shorter Before", unmatchedRightJoin(time.Hour), unmatchedRightJoin(10 * time.Minute), "0 a1, 1 x, 20 a2, 61 y, 62 z", "a1@60 a2@60"},
 		{"fewer Values", inBatches(transforms.Batches{Values: 9}), inBatches(transforms.Batches{Values: 1}), "0 a1, 1 a2, 2 a3, 3 x", "a1@2 a2@2 a3@2"},
 		{"a first limit in Bytes", inBatches(transforms.Batches{Values: 9}), inBatches(transforms.Batches{Bytes: 3}), "0 a1, 1 a2, 2 a3, 3 x", "a1@2 a2@2 a3@2"},
 		{"fewer Bytes", inBatches(transforms.Batches{Bytes: 99}), inBatches(transforms.Batches{Bytes: 3}), "0 a1, 1 a2, 2 a3, 3 x", "a1@2 a2@2 a3@2"},
@@ -116,12 +116,12 @@ func TestChangedParameterKeepsState(t *testing.T) {
 			if err := os.WriteFile(filepath.Join(folder, "in"), []byte(in.String()), 0o600); err != nil {
 				t.Fatal(err)
 			}
-			o := saved(folder)
+			o := checkpointingOptions(folder)
 			o.SourceBatch = 1
-			if err := byTheMinute(c.before).run(t, folder, o, 2); !errors.Is(err, runners.ErrStopped) {
+			if err := countResultsPerMinute(c.before).run(t, folder, o, 2); !errors.Is(err, runners.ErrStopped) {
 				t.Fatal(err)
 			}
-			if err := byTheMinute(c.then).run(t, folder, o, -1); err != nil {
+			if err := countResultsPerMinute(c.then).run(t, folder, o, -1); err != nil {
 				t.Fatal(err)
 			}
 			var got []string

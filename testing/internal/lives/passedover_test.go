@@ -19,7 +19,7 @@ import (
 )
 
 // gatedFiles is a gated file source that forwards the Newer method of the source it wraps.
-type gatedFiles struct{ gated }
+type gatedFiles struct{ barrierGatedSource }
 
 func (g gatedFiles) Newer(than time.Time) []string {
 	return g.Source.(interface{ Newer(time.Time) []string }).Newer(than)
@@ -34,14 +34,14 @@ func TestFilesThatCameAfterTheFirstStartAreMentioned(t *testing.T) {
 		var read atomic.Int64
 		var log bytes.Buffer
 		stop := make(chan struct{})
-		text := transforms.Read(&p, gatedFiles{gated{textio.Source(filepath.Join(folder, "in*"), textio.Options{}), stop}})
+		text := transforms.Read(&p, gatedFiles{barrierGatedSource{textio.Source(filepath.Join(folder, "in*"), textio.Options{}), stop}})
 		put(folder, transforms.Map(text, func(line string) string {
 			if read.Add(1) == until {
 				close(stop)
 			}
 			return line
 		}))
-		o := saved(folder)
+		o := checkpointingOptions(folder)
 		o.Stop, o.CheckpointEvery, o.Logger = stop, time.Hour, slog.New(slog.NewTextHandler(&log, nil))
 		_, err := millrace.Run(t.Context(), &p, o)
 		return log.String(), err

@@ -13,8 +13,8 @@ import (
 	"github.com/millrace/millrace/transforms"
 )
 
-// following returns a pipeline version that matches the given words in order.
-func following(words ...string) version {
+// patternVersion returns a pipeline version that matches the given words in order.
+func patternVersion(words ...string) version {
 	return version{strings.Join(words, ", "), 1, func(folder string, c model.PCollection[string]) {
 		pattern := transforms.Pattern[string]{Within: time.Hour}
 		for _, word := range words {
@@ -40,12 +40,12 @@ func TestChangedPatternUsesStoredState(t *testing.T) {
 			if err := os.WriteFile(filepath.Join(folder, "in"), []byte("1000 a\n2000 b\n3000 x\n4000 x\n5000 d\n6000 x\n"), 0o600); err != nil {
 				t.Fatal(err)
 			}
-			o := saved(folder)
+			o := checkpointingOptions(folder)
 			o.SourceBatch = 1
-			if err := following("a", "c", "d").run(t, folder, o, 4); !errors.Is(err, runners.ErrStopped) {
+			if err := patternVersion("a", "c", "d").run(t, folder, o, 4); !errors.Is(err, runners.ErrStopped) {
 				t.Fatal(err)
 			}
-			if err := following(strings.Fields(next)...).run(t, folder, o, -1); err != nil {
+			if err := patternVersion(strings.Fields(next)...).run(t, folder, o, -1); err != nil {
 				t.Fatal(err)
 			}
 			if got := committed(t, folder); len(got) != 1 || !strings.HasSuffix(got[0], want) {

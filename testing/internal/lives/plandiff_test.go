@@ -74,7 +74,7 @@ func TestPlanDiff(t *testing.T) {
 		if !ok {
 			t.Fatalf("%s: there is no version %q", d.Pos, d.Input)
 		}
-		o := saved(folder)
+		o := checkpointingOptions(folder)
 		switch d.Cmd {
 		case "run":
 			if err := v.run(t, folder, o, 1000); !errors.Is(err, runners.ErrStopped) {

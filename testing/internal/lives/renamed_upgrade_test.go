@@ -97,7 +97,7 @@ func (v version) diff(t *testing.T, folder string) *runners.PlanDiff {
 	t.Helper()
 	var p model.Pipeline
 	v.build(folder, transforms.Map(crashInput(&p, folder), func(w string) string { return w }, model.Name("watch")))
-	diff, err := millrace.Diff(t.Context(), &p, saved(folder))
+	diff, err := millrace.Diff(t.Context(), &p, checkpointingOptions(folder))
 	if err == nil {
 		err = diff.Err(false)
 	}
@@ -109,7 +109,7 @@ func (v version) diff(t *testing.T, folder string) *runners.PlanDiff {
 
 func (v version) runAWhile(t *testing.T, folder string) {
 	t.Helper()
-	o := saved(folder)
+	o := checkpointingOptions(folder)
 	o.StateMemory = 1 << 16
 	// Read only a few words, so that many keys keep the encoding of earlier versions.
 	if err := v.run(t, folder, o, 200); !errors.Is(err, runners.ErrStopped) {
@@ -126,7 +126,7 @@ func TestRenamedFieldsKeepTheirValues(t *testing.T) {
 		}
 		v.runAWhile(t, folder)
 	}
-	if err := errors.Join(last.run(t, folder, saved(folder), -1), first.run(t, undisturbed, millrace.Options{}, -1)); err != nil {
+	if err := errors.Join(last.run(t, folder, checkpointingOptions(folder), -1), first.run(t, undisturbed, millrace.Options{}, -1)); err != nil {
 		t.Fatal(err)
 	}
 	if got, want := committed(t, folder), committed(t, undisturbed); !slices.Equal(got, want) || len(want) != 11_000 {

@@ -37,7 +37,7 @@ func renameSink(t *testing.T, o textio.WriteOptions) {
 			return w
 		})
 		textio.Write(words, filepath.Join(folder, "out"), o, opts...)
-		o := saved(folder)
+		o := checkpointingOptions(folder)
 		o.Parallelism, o.SourceBatch, o.Stop = 1, 1, stop
 		_, err := millrace.Run(t.Context(), &p, o)
 		return err

@@ -23,15 +23,15 @@ import (
 func firstDigit(w string) string { return w[1:2] }
 func lastDigit(w string) string  { return w[len(w)-1:] }
 
-// A keying maps each word to the key by which it is counted.
-type keying func(words model.PCollection[string]) model.PCollection[string]
+// A wordKeyTransform maps each word to the key by which it is counted.
+type wordKeyTransform func(words model.PCollection[string]) model.PCollection[string]
 
-func by(key func(string) string) keying {
+func mapToKey(key func(string) string) wordKeyTransform {
 	return func(words model.PCollection[string]) model.PCollection[string] { return transforms.Map(words, key) }
 }
 
-// counting returns a pipeline version with one unnamed Count transform per keying.
-func counting(ways ...keying) version {
+// unnamedCountsVersion returns a pipeline version with one unnamed Count transform per keying.
+func unnamedCountsVersion(ways ...wordKeyTransform) version {
 	return version{"", 2, func(folder string, words model.PCollection[string]) {
 		var all []model.PCollection[model.KV[string, int64]]
 		for _, key := range ways {
@@ -42,15 +42,15 @@ func counting(ways ...keying) version {
 	}}
 }
 
-// literals returns the keyings of two program versions; the second has them in swapped order. Each function literal is
+// swappedLiteralKeyings returns the keyings of two program versions; the second has them in swapped order. Each function literal is
 // written twice, because real versions are compiled separately.
-func literals() (before, after []keying) {
-	before = []keying{by(func(w string) string { return w[:2] }), by(func(w string) string { return w[1:] })}
-	after = []keying{by(func(w string) string { return w[1:] }), by(func(w string) string { return w[:2] })}
+func swappedLiteralKeyings() (before, after []wordKeyTransform) {
+	before = []wordKeyTransform{mapToKey(func(w string) string { return w[:2] }), mapToKey(func(w string) string { return w[1:] })}
+	after = []wordKeyTransform{mapToKey(func(w string) string { return w[1:] }), mapToKey(func(w string) string { return w[:2] })}
 	return before, after
 }
 
-func parts(i int) keying {
+func partitionKeying(i int) wordKeyTransform {
 	return func(words model.PCollection[string]) model.PCollection[string] {
 		return transforms.Partition(words, 2, func(w string) int { return len(w) % 2 })[i]
 	}
@@ -58,29 +58,29 @@ func parts(i int) keying {
 
 // Swapping two unnamed transforms also swaps their generated names. Neither may resume from the other's state.
 func TestTransformsWithoutNamesThatChangePlacesAreRejected(t *testing.T) {
-	before, after := literals()
-	first, last := by(firstDigit), by(lastDigit)
+	before, after := swappedLiteralKeyings()
+	first, last := mapToKey(firstDigit), mapToKey(lastDigit)
 	trimmed := func(words model.PCollection[string]) model.PCollection[string] {
 		return last(transforms.Map(words, strings.TrimSpace))
 	}
 	for name, c := range map[string]struct {
-		before, after []keying
+		before, after []wordKeyTransform
 		refused       bool
 	}{
-		"functions":                      {[]keying{first, last}, []keying{last, first}, true},
+		"functions":                      {[]wordKeyTransform{first, last}, []wordKeyTransform{last, first}, true},
 		"function literals":              {before, after, true},
-		"outputs of a transform":         {[]keying{parts(0), parts(1)}, []keying{parts(1), parts(0)}, true},
-		"functions, with another change": {[]keying{first, last}, []keying{trimmed, first}, true},
-		"the first is gone":              {[]keying{first, last}, []keying{last, by(strings.ToUpper)}, true},
-		"nothing":                        {[]keying{first, last}, []keying{first, last}, false},
-		"only another change":            {[]keying{first, last}, []keying{first, trimmed}, false},
+		"outputs of a transform":         {[]wordKeyTransform{partitionKeying(0), partitionKeying(1)}, []wordKeyTransform{partitionKeying(1), partitionKeying(0)}, true},
+		"functions, with another change": {[]wordKeyTransform{first, last}, []wordKeyTransform{trimmed, first}, true},
+		"the first is gone":              {[]wordKeyTransform{first, last}, []wordKeyTransform{last, mapToKey(strings.ToUpper)}, true},
+		"nothing":                        {[]wordKeyTransform{first, last}, []wordKeyTransform{first, last}, false},
+		"only another change":            {[]wordKeyTransform{first, last}, []wordKeyTransform{first, trimmed}, false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			folder := fixture(t, 5000)
-			if err := counting(c.before...).run(t, folder, saved(folder), 2000); !errors.Is(err, runners.ErrStopped) {
+			if err := unnamedCountsVersion(c.before...).run(t, folder, checkpointingOptions(folder), 2000); !errors.Is(err, runners.ErrStopped) {
 				t.Fatal(err)
 			}
-			err := counting(c.after...).run(t, folder, saved(folder), -1)
+			err := unnamedCountsVersion(c.after...).run(t, folder, checkpointingOptions(folder), -1)
 			if !c.refused && err != nil {
 				t.Fatal(err)
 			}
@@ -94,19 +94,19 @@ func TestTransformsWithoutNamesThatChangePlacesAreRejected(t *testing.T) {
 // Checkpoints written by older releases contain no lineage information. A job can still resume from them.
 func TestStateWithoutLineageIsKept(t *testing.T) {
 	folder := fixture(t, 5000)
-	first, last := by(firstDigit), by(lastDigit)
-	if err := counting(first, last).run(t, folder, saved(folder), 2000); !errors.Is(err, runners.ErrStopped) {
+	first, last := mapToKey(firstDigit), mapToKey(lastDigit)
+	if err := unnamedCountsVersion(first, last).run(t, folder, checkpointingOptions(folder), 2000); !errors.Is(err, runners.ErrStopped) {
 		t.Fatal(err)
 	}
-	forgetMarks(t, filepath.Join(folder, "state"))
-	if err := counting(last, first).run(t, folder, saved(folder), -1); err != nil {
+	stripLineageFromManifests(t, filepath.Join(folder, "state"))
+	if err := unnamedCountsVersion(last, first).run(t, folder, checkpointingOptions(folder), -1); err != nil {
 		t.Fatal(err)
 	}
 }
 
-// forgetMarks rewrites the manifests in a state directory without the fields that older releases did not write, and
+// stripLineageFromManifests rewrites the manifests in a state directory without the fields that older releases did not write, and
 // recomputes their checksums.
-func forgetMarks(t *testing.T, dir string) {
+func stripLineageFromManifests(t *testing.T, dir string) {
 	t.Helper()
 	added := regexp.MustCompile(`(?s),\n      "(marks|inputs)": \[.*?\n      \]`)
 	n := 0
@@ -128,28 +128,30 @@ func forgetMarks(t *testing.T, dir string) {
 	}
 }
 
-// A latest is an upsert sink that discards its input.
-type latest struct{}
+// A discardingUpsertSink is an upsert sink that discards its input.
+type discardingUpsertSink struct{}
 
-func (latest) Changelog() (sink.Changelog, string) { return sink.Upserts, "" }
+func (discardingUpsertSink) Changelog() (sink.Changelog, string) { return sink.Upserts, "" }
 
-func (latest) AppendKey(dst []byte, kv *model.KV[string, string]) []byte {
+func (discardingUpsertSink) AppendKey(dst []byte, kv *model.KV[string, string]) []byte {
 	return append(dst, kv.Key...)
 }
 
-func (latest) Open(context.Context, sink.Shard) (sink.Writer[model.KV[string, string]], error) {
-	return latest{}, nil
+func (discardingUpsertSink) Open(context.Context, sink.Shard) (sink.Writer[model.KV[string, string]], error) {
+	return discardingUpsertSink{}, nil
 }
 
-func (latest) Write(context.Context, *model.KV[string, string], *model.Meta) error { return nil }
+func (discardingUpsertSink) Write(context.Context, *model.KV[string, string], *model.Meta) error {
+	return nil
+}
 
-func (latest) Prepare(context.Context) ([]byte, error) { return nil, nil }
+func (discardingUpsertSink) Prepare(context.Context) ([]byte, error) { return nil, nil }
 
-func (latest) Commit(context.Context, []sink.Committable) error { return nil }
+func (discardingUpsertSink) Commit(context.Context, []sink.Committable) error { return nil }
 
-func (latest) Abort(context.Context, []sink.Committable) error { return nil }
+func (discardingUpsertSink) Abort(context.Context, []sink.Committable) error { return nil }
 
-func (latest) Close() error { return nil }
+func (discardingUpsertSink) Close() error { return nil }
 
 // A Write of a rekeyed table keeps the table's rows in its state. Two unnamed Writes must not resume from each other's
 // state.
@@ -162,15 +164,15 @@ func TestWritesWithoutNamesThatChangePlacesAreRejected(t *testing.T) {
 			put(folder, transforms.Count(hourly(words), model.Name("count")))
 			table := transforms.Table(transforms.KeyBy(words, func(w string) string { return w }))
 			for _, key := range keys {
-				transforms.Write(transforms.Map(table, key), latest{})
+				transforms.Write(transforms.Map(table, key), discardingUpsertSink{})
 			}
 		}}
 	}
 	folder := fixture(t, 5000)
-	if err := writing(byFirst, byLast).run(t, folder, saved(folder), 2000); !errors.Is(err, runners.ErrStopped) {
+	if err := writing(byFirst, byLast).run(t, folder, checkpointingOptions(folder), 2000); !errors.Is(err, runners.ErrStopped) {
 		t.Fatal(err)
 	}
-	err := writing(byLast, byFirst).run(t, folder, saved(folder), -1)
+	err := writing(byLast, byFirst).run(t, folder, checkpointingOptions(folder), -1)
 	if err == nil || !strings.Contains(err.Error(), `model.FormerName("Write#3")`) {
 		t.Fatalf("got %v", err)
 	}

@@ -48,9 +48,9 @@ func TestKilledWhileFilesAreRemoved(t *testing.T) {
 	if err := os.Symlink(input, filepath.Join(folder, "in")); err != nil {
 		t.Fatal(err)
 	}
-	want := undisturbed(t, fiveSinks, folder)
+	want := runUninterrupted(t, fiveSinks, folder)
 	archive := t.TempDir()
-	stop := takeAway(t, folder, archive)
+	stop := moveCommittedFiles(t, folder, archive)
 	killed, resumed := killUntilDone(t, fiveSinks, folder)
 	stop()
 	if got := committed(t, archive); !slices.Equal(got, want) {
@@ -69,9 +69,9 @@ func TestKilledWhileFilesAreRemoved(t *testing.T) {
 	t.Logf("%d kills, %d of them after resuming from a checkpoint; %d files were moved", killed, resumed, len(files))
 }
 
-// takeAway moves committed files from folder to archive until stop is called. Calling stop also moves any remaining
+// moveCommittedFiles moves committed files from folder to archive until stop is called. Calling stop also moves any remaining
 // files.
-func takeAway(t *testing.T, folder, archive string) (stop func()) {
+func moveCommittedFiles(t *testing.T, folder, archive string) (stop func()) {
 	take := func() {
 		names, err := filepath.Glob(filepath.Join(folder, "out*"))
 		if err != nil {

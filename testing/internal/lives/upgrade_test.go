@@ -108,11 +108,11 @@ func TestNewVersionResumesWhereTheOldOneStopped(t *testing.T) {
 	for _, v := range laterVersions {
 		t.Run(v.name, func(t *testing.T) {
 			folder := fixture(t, 40_000)
-			if err := version1.run(t, folder, saved(folder), 15_000); !errors.Is(err, runners.ErrStopped) {
+			if err := version1.run(t, folder, checkpointingOptions(folder), 15_000); !errors.Is(err, runners.ErrStopped) {
 				t.Fatal(err)
 			}
 			// Stop again, so that the checkpoint contains state written by both versions.
-			o := saved(folder)
+			o := checkpointingOptions(folder)
 			if err := v.run(t, folder, o, 5000); !errors.Is(err, runners.ErrStopped) {
 				t.Fatal(err)
 			}
@@ -135,21 +135,21 @@ func TestNewVersionResumesWhereTheOldOneStopped(t *testing.T) {
 // Dropped state is removed permanently.
 func TestUnclaimedStateIsDroppedOnlyIfAllowed(t *testing.T) {
 	folder := fixture(t, 40_000)
-	if err := version1.run(t, folder, saved(folder), 15_000); !errors.Is(err, runners.ErrStopped) {
+	if err := version1.run(t, folder, checkpointingOptions(folder), 15_000); !errors.Is(err, runners.ErrStopped) {
 		t.Fatal(err)
 	}
 	renamed := version{"renamed", 2, func(folder string, words model.PCollection[string]) {
 		put(folder, transforms.CombinePerKey(hourly(words), count2, model.Name("tally")))
 	}}
 	before := listing(t, filepath.Join(folder, "state"))
-	err := renamed.run(t, folder, saved(folder), -1)
+	err := renamed.run(t, folder, checkpointingOptions(folder), -1)
 	if err == nil || !strings.Contains(err.Error(), "matches no transform name in this pipeline") || !strings.Contains(err.Error(), "\tupgrade_test.go:67: state count/pending\n") {
 		t.Fatalf("got %v", err)
 	}
 	if after := listing(t, filepath.Join(folder, "state")); !slices.Equal(before, after) {
 		t.Errorf("the state directory changed from %v to %v", before, after)
 	}
-	o := saved(folder)
+	o := checkpointingOptions(folder)
 	o.AllowDroppedState = true
 	if err := renamed.run(t, folder, o, 5000); !errors.Is(err, runners.ErrStopped) {
 		t.Fatal(err)
@@ -189,21 +189,21 @@ func TestATransformWithoutANameDoesNotGetTheStateOfAnother(t *testing.T) {
 		}}
 	}
 	folder := fixture(t, 40_000)
-	if err := one.run(t, folder, saved(folder), 15_000); !errors.Is(err, runners.ErrStopped) {
+	if err := one.run(t, folder, checkpointingOptions(folder), 15_000); !errors.Is(err, runners.ErrStopped) {
 		t.Fatal(err)
 	}
-	err := two(nil, nil).run(t, folder, saved(folder), -1)
+	err := two(nil, nil).run(t, folder, checkpointingOptions(folder), -1)
 	if err == nil || !strings.Contains(err.Error(), "there are 2 unnamed transforms of this kind") || !strings.Contains(err.Error(), `model.FormerName("CombinePerKey")`) {
 		t.Fatalf("got %v", err)
 	}
 	named := two([]model.Option{model.Name("few words")}, []model.Option{model.Name("all words"), model.FormerName("CombinePerKey")})
-	if err := named.run(t, folder, saved(folder), 5000); !errors.Is(err, runners.ErrStopped) {
+	if err := named.run(t, folder, checkpointingOptions(folder), 5000); !errors.Is(err, runners.ErrStopped) {
 		t.Fatal(err)
 	}
-	if err := one.run(t, folder, saved(folder), -1); err == nil {
+	if err := one.run(t, folder, checkpointingOptions(folder), -1); err == nil {
 		t.Error("the first version resumed from the state of the second, want an error")
 	}
-	if err := named.run(t, folder, saved(folder), -1); err != nil {
+	if err := named.run(t, folder, checkpointingOptions(folder), -1); err != nil {
 		t.Fatal(err)
 	}
 }

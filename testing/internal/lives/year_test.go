@@ -40,8 +40,8 @@ func (countingLonger) Merge(a, b tallyLonger) tallyLonger {
 }
 func (countingLonger) Result(a tallyLonger) int64 { return int64(a.N) }
 
-// A yearly contains the settings that vary between versions of the program.
-type yearly struct {
+// A upgradeSettings contains the settings that vary between versions of the program.
+type upgradeSettings struct {
 	windows model.WindowingStrategy
 	filter  bool
 	totals  bool // a second sink
@@ -52,7 +52,7 @@ type yearly struct {
 var everySecond = model.WindowingStrategy{Windows: windowing.Fixed{Size: time.Second}}
 
 // yearlyVersion returns a pipeline version with accumulators of type A.
-func yearlyVersion[A any](name string, parallelism int, y yearly, count func() model.Combiner[int, A, int64]) version {
+func yearlyVersion[A any](name string, parallelism int, y upgradeSettings, count func() model.Combiner[int, A, int64]) version {
 	return version{name, parallelism, func(folder string, words model.PCollection[string]) {
 		if y.filter {
 			words = transforms.Filter(words, func(w string) bool { return strings.HasPrefix(w, "w") }) // all words begin with w
@@ -72,7 +72,7 @@ func yearlyVersion[A any](name string, parallelism int, y yearly, count func() m
 // This test simulates a year of upgrades. Each version resumes from the state of the previous one, and a rejected
 // version leaves the state unchanged. The combined output must equal that of a single version.
 func TestAYearOfUpgrades(t *testing.T) {
-	y := yearly{windows: everySecond, names: []model.Option{model.Name("count")}}
+	y := upgradeSettings{windows: everySecond, names: []model.Option{model.Name("count")}}
 	versions := []version{yearlyVersion("the first", 2, y, count1)}
 	add := func(v version) { versions = append(versions, v) }
 	add(yearlyVersion("a field is added", 2, y, countLonger))
@@ -96,7 +96,7 @@ func TestAYearOfUpgrades(t *testing.T) {
 	}
 
 	folder := fixture(t, 40_000)
-	o := saved(folder)
+	o := checkpointingOptions(folder)
 	for _, v := range versions {
 		if err := v.run(t, folder, o, 4000); !errors.Is(err, runners.ErrStopped) {
 			t.Fatalf("%s: %v", v.name, err)

@@ -74,7 +74,7 @@ func TestEndurance(t *testing.T) {
 		local := []string{"-local-dir", filepath.Join(a.folder, "local"), "-standby", "1"}
 		return [][]string{append(local, "-state-memory", "32MB"), local, nil}[i]
 	}
-	input := fill(t, a.input, seed)
+	input := startFeeder(t, a.input, seed)
 	for i := range a.members {
 		a.start(i)
 	}

@@ -30,8 +30,8 @@ var (
 const (
 	keyGroups      = 8
 	sessionTimeout = time.Second
-	// patience is the maximum time without progress. It is longer than the transaction timeout.
-	patience = 90 * time.Second
+	// progressTimeout is the maximum time without progress. It is longer than the transaction timeout.
+	progressTimeout = 90 * time.Second
 )
 
 func TestMembersThatAreKilledAndPausedCommitWhatTheDirectRunnerDoes(t *testing.T) {
@@ -44,7 +44,7 @@ func TestMembersThatAreKilledAndPausedCommitWhatTheDirectRunnerDoes(t *testing.T
 	seed := cmp.Or(*seed, rand.Uint64())
 	a := newApp(t)
 	t.Logf("-seed=%d; application %s; if the test fails, its topics and %s are kept", seed, a.name, a.folder)
-	input := fill(t, a.input, seed)
+	input := startFeeder(t, a.input, seed)
 	for i := range a.members {
 		a.start(i)
 	}
@@ -181,9 +181,9 @@ func (a *app) disturb(r *rand.Rand) {
 
 func (a *app) awaitWork(p *process) {
 	for began := time.Now(); !p.works(a.t); time.Sleep(20 * time.Millisecond) {
-		if a.mustRun(); time.Since(began) > patience {
+		if a.mustRun(); time.Since(began) > progressTimeout {
 			a.dumpStacks()
-			a.t.Fatalf("the worker with log %s committed nothing in %v; stack traces are at the end of the logs", p.log, patience)
+			a.t.Fatalf("the worker with log %s committed nothing in %v; stack traces are at the end of the logs", p.log, progressTimeout)
 		}
 	}
 }
@@ -204,7 +204,7 @@ func (a *app) direct(events int64) results {
 	case <-p.ended:
 	case <-time.After(*endurance / 4): // a long input needs more than the usual time
 	}
-	if p.mustEndWell(t); strings.Contains(p.output(t), saysDropped) {
+	if p.mustEndWell(t); strings.Contains(p.output(t), droppedMessage) {
 		p.fatal(t, "the direct runner has dropped elements")
 	}
 	want := a.want.results(t, newTail(t, a.want.topic))
@@ -218,7 +218,7 @@ func (a *app) direct(events int64) results {
 
 // await waits until the workers have committed the expected results. It fails the test if the results are wrong and
 // have stopped changing.
-func (a *app) await(topic *tail, want results) {
+func (a *app) await(topic *topicReader, want results) {
 	began := time.Now()
 	for last, changed := "", began; ; time.Sleep(time.Second) {
 		a.mustRun()
@@ -228,10 +228,10 @@ func (a *app) await(topic *tail, want results) {
 			return
 		case d != last:
 			last, changed = d, time.Now()
-		case time.Since(changed) > patience:
+		case time.Since(changed) > progressTimeout:
 			a.dumpStacks()
 			a.readLogs()
-			a.t.Fatalf("the results differ from those of the direct runner, and have not changed in %v:%s", patience, d)
+			a.t.Fatalf("the results differ from those of the direct runner, and have not changed in %v:%s", progressTimeout, d)
 		}
 	}
 }
@@ -241,7 +241,7 @@ func (a *app) readLogs() {
 	var all strings.Builder
 	for _, p := range a.all {
 		text := p.output(a.t)
-		if all.WriteString(text); strings.Contains(text, saysDropped) {
+		if all.WriteString(text); strings.Contains(text, droppedMessage) {
 			a.t.Errorf("the worker with log %s dropped elements", p.log)
 		}
 	}

@@ -29,8 +29,8 @@ import (
 
 const ordersProgram, ordersTopic, ordersGroup = "orders", "orders", "orders-input"
 
-// orders is the program that the Deployment in the Kafka runner's documentation runs.
-func orders(args []string) int {
+// runOrdersProgram is the program that the Deployment in the Kafka runner's documentation runs.
+func runOrdersProgram(args []string) int {
 	return millrace.Program{Flags: flag.NewFlagSet(ordersProgram, flag.ContinueOnError), Build: func(p *model.Pipeline) error {
 		records := kafkaio.Read(p, kafkaio.ReadOptions{Cluster: kafkaio.Cluster{Brokers: brokers()}, Topics: []string{ordersTopic}, Group: ordersGroup, Start: kafkaio.Earliest()})
 		transforms.ForEach(records, func(kafkaio.Record) {})
@@ -98,7 +98,7 @@ func TestDocumentedDeploymentMatchesTheProgram(t *testing.T) {
 	until := func(what string, holds func() bool) {
 		t.Helper()
 		for began := time.Now(); !holds(); time.Sleep(10 * time.Millisecond) {
-			if p.mustRun(t); time.Since(began) > patience/3 {
+			if p.mustRun(t); time.Since(began) > progressTimeout/3 {
 				p.fatal(t, "timed out waiting until "+what)
 			}
 		}
@@ -110,7 +110,7 @@ func TestDocumentedDeploymentMatchesTheProgram(t *testing.T) {
 	})
 	for probe, route := range map[string]string{"livenessProbe": "healthz", "readinessProbe": "readyz"} {
 		m.find(probe + `:\s+httpGet: {path: /(` + route + `), port: status}`)
-		until(probe+" succeeds", func() bool { return probes(t, server+route) == http.StatusOK })
+		until(probe+" succeeds", func() bool { return probeStatus(t, server+route) == http.StatusOK })
 	}
 	group, topic := m.find(`consumerGroup: (.*)`), m.find(`\n +topic: (.*)`)
 	until("the scaler sees no lag", func() bool {
@@ -129,9 +129,9 @@ func TestDocumentedDeploymentMatchesTheProgram(t *testing.T) {
 	m.find(fmt.Sprintf(`scaleTargetRef: {name: (%s)}`, m.find(`kind: Deployment\s+metadata:\s+name: (.*)`)))
 }
 
-// probes sends a request the way the kubelet does, addressed to the pod's IP and without a token. It returns the HTTP
+// probeStatus sends a request the way the kubelet does, addressed to the pod's IP and without a token. It returns the HTTP
 // status.
-func probes(t *testing.T, url string) (status int) {
+func probeStatus(t *testing.T, url string) (status int) {
 	req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, url, nil)
 	if err != nil {
 		t.Fatal(err)

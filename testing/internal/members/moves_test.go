@@ -36,27 +36,27 @@ var (
 )
 
 const (
-	heavyProgram          = "heavy"
-	moveGroups, heavyOne  = 4, 3
-	valueBytes            = 1000
-	saysProbe, saysSettle = "TEST: probe", "TEST: settled"
-	saysPaused            = "TEST: sources pause"
-	reportEvery           = 200 * time.Millisecond
-	probe, probeEvery     = "?", 20 * time.Millisecond
+	heavyProgram                 = "heavy"
+	moveGroups, heavyKeyGroup    = 4, 3
+	valueBytes                   = 1000
+	probeMessage, settledMessage = "TEST: probe", "TEST: settled"
+	pausedMessage                = "TEST: sources pause"
+	reportEvery                  = 200 * time.Millisecond
+	probe, probeEvery            = "?", 20 * time.Millisecond
 )
 
-// heavy is a program that stores a large value for the key of each empty record. Other records leave the state
+// runHeavyProgram is a program that stores a large value for the key of each empty record. Other records leave the state
 // unchanged. For a probe record, it logs the arrival time and the key group.
-func heavy(args []string) int {
+func runHeavyProgram(args []string) int {
 	flags := flag.NewFlagSet(heavyProgram, flag.ContinueOnError)
 	input := flags.String("input", "", "the topic of the keys")
 	progress := func(r runners.Report) {
 		if r.Member != nil && r.Member.Paused {
-			fmt.Println(saysPaused, time.Now().UnixNano())
+			fmt.Println(pausedMessage, time.Now().UnixNano())
 		}
 		if m := r.Member; m != nil && len(m.KeyGroups) == moveGroups/2 && !slices.ContainsFunc(m.KeyGroups, func(g runners.KeyGroupReport) bool { return g.Restoring }) &&
 			!slices.ContainsFunc(m.Standbys, func(s runners.StandbyReport) bool { return !s.Current || s.Behind > 100 }) {
-			fmt.Println(saysSettle, time.Now().UnixNano())
+			fmt.Println(settledMessage, time.Now().UnixNano())
 		}
 	}
 	return millrace.Program{Flags: flags, Options: millrace.Options{Progress: progress, ProgressEvery: reportEvery}, Build: func(p *model.Pipeline) error {
@@ -67,7 +67,7 @@ func heavy(args []string) int {
 		kept := state.NewValue[[]byte]("kept")
 		transforms.DoKeyed(keyed, []state.Cell{kept}, func(_ context.Context, e *transforms.Keyed[uint64, string], _ transforms.Output[int]) error {
 			if e.Value == probe {
-				fmt.Println(saysProbe, time.Now().UnixNano(), groupOf(e.Key))
+				fmt.Println(probeMessage, time.Now().UnixNano(), groupOf(e.Key))
 			}
 			if e.Value != "" {
 				return nil
@@ -87,8 +87,8 @@ var keyHash, _ = coder.HashOf[uint64]()
 
 func groupOf(key uint64) int { return backend.KeyGroup(keyHash(&key), moveGroups) }
 
-// keysOf returns a function that generates successive keys in the given key group.
-func keysOf(group int) func() []byte {
+// keyGenerator returns a function that generates successive keys in the given key group.
+func keyGenerator(group int) func() []byte {
 	var key uint64
 	return func() []byte {
 		for key++; groupOf(key) != group; key++ {
@@ -132,19 +132,19 @@ func move(b *testing.B, folder string, crash bool, options []string) {
 	settle := func() {
 		since := time.Now()
 		await(b, members, func() bool {
-			return last(b, members[0], saysSettle, -1).After(since) && last(b, members[1], saysSettle, -1).After(since)
+			return lastLoggedTime(b, members[0], settledMessage, -1).After(since) && lastLoggedTime(b, members[1], settledMessage, -1).After(since)
 		})
 	}
 	settle()
 	var busy atomic.Bool
 	defer feed(b, input, &busy)()
 	await(b, members, func() bool {
-		return !last(b, members[0], saysProbe, heavyOne).Equal(last(b, members[1], saysProbe, heavyOne))
+		return !lastLoggedTime(b, members[0], probeMessage, heavyKeyGroup).Equal(lastLoggedTime(b, members[1], probeMessage, heavyKeyGroup))
 	})
 	busy.Store(true)             // starting the traffic earlier would create an input backlog
 	time.Sleep(10 * time.Second) // the large key group's last snapshot may still be in progress
 	settle()
-	if last(b, members[1], saysProbe, heavyOne).After(last(b, members[0], saysProbe, heavyOne)) {
+	if lastLoggedTime(b, members[1], probeMessage, heavyKeyGroup).After(lastLoggedTime(b, members[0], probeMessage, heavyKeyGroup)) {
 		slices.Reverse(members)
 	}
 	stopped := time.Now()
@@ -154,21 +154,21 @@ func move(b *testing.B, folder string, crash bool, options []string) {
 		members[0].signal(syscall.SIGTERM)
 		members[0].mustEndWell(b)
 	}
-	await(b, members[1:], func() bool { return last(b, members[1], saysProbe, heavyOne).After(stopped) })
+	await(b, members[1:], func() bool { return lastLoggedTime(b, members[1], probeMessage, heavyKeyGroup).After(stopped) })
 	time.Sleep(5 * time.Second) // let the new owner catch up
 	ended := time.Now()
 	var others time.Duration
-	for group := range heavyOne {
+	for group := range heavyKeyGroup {
 		others = max(others, longestPause(b, members, group, stopped, ended))
 	}
 	b.ReportMetric(0, "ns/op")
 	b.ReportMetric(others.Seconds(), "s-others")
-	b.ReportMetric(longestPause(b, members, heavyOne, stopped, ended).Seconds(), "s-itself")
+	b.ReportMetric(longestPause(b, members, heavyKeyGroup, stopped, ended).Seconds(), "s-itself")
 	if crash {
-		probes := slices.DeleteFunc(said(b, members[1], saysProbe, heavyOne), stopped.After)
+		probes := slices.DeleteFunc(loggedTimes(b, members[1], probeMessage, heavyKeyGroup), stopped.After)
 		b.ReportMetric(probes[0].Sub(firstAssignmentAfter(b, members[1], stopped)).Seconds(), "s-takeover")
 	}
-	paused := slices.DeleteFunc(said(b, members[1], saysPaused, -1), stopped.After)
+	paused := slices.DeleteFunc(loggedTimes(b, members[1], pausedMessage, -1), stopped.After)
 	b.ReportMetric(float64(len(paused))*reportEvery.Seconds(), "s-paused")
 }
 
@@ -176,7 +176,7 @@ func move(b *testing.B, folder string, crash bool, options []string) {
 // It uses a single partition to preserve that order. Once busy is set, it also writes background traffic.
 func feed(b *testing.B, topic string, busy *atomic.Bool) (stop func()) {
 	cl := connect(b, kgo.DefaultProduceTopic(topic), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerLinger(0))
-	next := keysOf(heavyOne)
+	next := keyGenerator(heavyKeyGroup)
 	for range *megabytes * 1_000_000 / valueBytes {
 		cl.Produce(b.Context(), &kgo.Record{Key: next()}, nil)
 	}
@@ -187,9 +187,9 @@ func feed(b *testing.B, topic string, busy *atomic.Bool) (stop func()) {
 		_, _ = rand.NewChaCha8([32]byte{}).Read(other)
 		for ; ctx.Err() == nil; time.Sleep(probeEvery) {
 			for group := range moveGroups {
-				cl.Produce(ctx, &kgo.Record{Key: keysOf(group)(), Value: []byte(probe)}, nil)
+				cl.Produce(ctx, &kgo.Record{Key: keyGenerator(group)(), Value: []byte(probe)}, nil)
 				if busy.Load() && len(other) > 0 {
-					cl.Produce(ctx, &kgo.Record{Key: keysOf(group)(), Value: other}, nil)
+					cl.Produce(ctx, &kgo.Record{Key: keyGenerator(group)(), Value: other}, nil)
 				}
 			}
 		}
@@ -200,16 +200,16 @@ func feed(b *testing.B, topic string, busy *atomic.Bool) (stop func()) {
 func await(b *testing.B, members []*process, holds func() bool) {
 	for began := time.Now(); !holds(); time.Sleep(200 * time.Millisecond) {
 		for _, p := range members {
-			if p.mustRun(b); time.Since(began) > 3*patience {
+			if p.mustRun(b); time.Since(began) > 3*progressTimeout {
 				p.fatal(b, "the workers make no progress")
 			}
 		}
 	}
 }
 
-// said returns the times at which a worker logged the given message for a key group. A group of -1 selects messages
+// loggedTimes returns the times at which a worker logged the given message for a key group. A group of -1 selects messages
 // without a key group.
-func said(b *testing.B, p *process, what string, group int) (times []time.Time) {
+func loggedTimes(b *testing.B, p *process, what string, group int) (times []time.Time) {
 	for line := range strings.Lines(p.output(b)) {
 		var at int64
 		of := -1
@@ -234,12 +234,12 @@ func firstAssignmentAfter(b *testing.B, p *process, since time.Time) time.Time {
 	return time.Time{}
 }
 
-func last(b *testing.B, p *process, what string, group int) time.Time {
-	return slices.MaxFunc(append(said(b, p, what, group), time.Time{}), time.Time.Compare)
+func lastLoggedTime(b *testing.B, p *process, what string, group int) time.Time {
+	return slices.MaxFunc(append(loggedTimes(b, p, what, group), time.Time{}), time.Time.Compare)
 }
 
 func longestPause(b *testing.B, members []*process, group int, since, until time.Time) (longest time.Duration) {
-	times := slices.SortedFunc(slices.Values(slices.Concat(said(b, members[0], saysProbe, group), said(b, members[1], saysProbe, group))), time.Time.Compare)
+	times := slices.SortedFunc(slices.Values(slices.Concat(loggedTimes(b, members[0], probeMessage, group), loggedTimes(b, members[1], probeMessage, group))), time.Time.Compare)
 	times = append(times, until) // a pause may not have ended
 	for i, at := range times[1:] {
 		if at.After(since) {

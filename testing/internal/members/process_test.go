@@ -22,11 +22,11 @@ func TestMain(m *testing.M) {
 		}()
 		switch os.Args[1] {
 		case heavyProgram:
-			os.Exit(heavy(os.Args[2:]))
+			os.Exit(runHeavyProgram(os.Args[2:]))
 		case largeProgram:
-			os.Exit(large(os.Args[2:]))
+			os.Exit(runLargeProgram(os.Args[2:]))
 		case ordersProgram:
-			os.Exit(orders(os.Args[2:]))
+			os.Exit(runOrdersProgram(os.Args[2:]))
 		}
 		os.Exit(program(os.Args[1:]))
 	}
@@ -87,7 +87,7 @@ func (p *process) output(t testing.TB) string {
 	return string(text)
 }
 
-func (p *process) works(t testing.TB) bool { return strings.Contains(p.output(t), saysWorking) }
+func (p *process) works(t testing.TB) bool { return strings.Contains(p.output(t), committedMessage) }
 
 // fatal fails the test and prints the tail of the process's log.
 func (p *process) fatal(t testing.TB, what string) {
@@ -109,7 +109,7 @@ func (p *process) mustEndWell(t testing.TB) {
 	t.Helper()
 	select {
 	case <-p.ended:
-	case <-time.After(patience):
+	case <-time.After(progressTimeout):
 		p.signal(syscall.SIGQUIT) // dump the process's stack traces
 		<-p.ended
 	}

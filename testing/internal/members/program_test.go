@@ -49,8 +49,8 @@ func decode(r kafkaio.Record) (e event) {
 
 // Messages that a process prints for the test to detect.
 const (
-	saysWorking = "TEST: the member has committed a step"
-	saysDropped = "TEST: elements were dropped"
+	committedMessage = "TEST: the member has committed a step"
+	droppedMessage   = "TEST: elements were dropped"
 )
 
 // A place is the output topic and output directory of a job.
@@ -71,10 +71,10 @@ func program(args []string) int {
 	progress := func(r runners.Report) {
 		if !working && r.Member != nil && r.Member.Steps > 0 {
 			working = true
-			fmt.Println(saysWorking)
+			fmt.Println(committedMessage)
 		}
 		if n := r.Dropped(); n > 0 {
-			fmt.Println(saysDropped, n)
+			fmt.Println(droppedMessage, n)
 		}
 	}
 	return millrace.Program{

@@ -18,7 +18,7 @@ import (
 // deletions.
 type results map[string]map[string]int
 
-func (p place) results(t *testing.T, topic *tail) results {
+func (p place) results(t *testing.T, topic *topicReader) results {
 	t.Helper()
 	r := results{"topic": {}, "files": {}, "outbox": {}, "table": {}}
 	for _, line := range topic.read(t) {

@@ -17,47 +17,47 @@ var mutate = flag.Bool("mutate", false, "violate each of the Kafka runner's rule
 
 const root = "../../.."
 
-// breach returns a mutation of a Kafka runner source file. The name starts with the number of the rule that it
+// ruleMutation returns a mutation of a Kafka runner source file. The name starts with the number of the rule that it
 // violates. The texts alternate between original and replacement.
-func breach(name, file string, texts ...string) mutant.Bug {
-	b := mutant.Bug{Name: name}
+func ruleMutation(name, file string, texts ...string) mutant.Mutation {
+	b := mutant.Mutation{Name: name}
 	for i := 0; i < len(texts); i += 2 {
 		b.Changes = append(b.Changes, mutant.Change{File: "runners/kafka/" + file, Old: texts[i], New: texts[i+1]})
 	}
 	return b
 }
 
-// breaches are mutations that violate the rules listed in the package documentation of runners/kafka.
-var breaches = []mutant.Bug{
-	breach("1: watermarks come before the blocks", "transaction.go",
+// ruleMutations are mutations that violate the rules listed in the package documentation of runners/kafka.
+var ruleMutations = []mutant.Mutation{
+	ruleMutation("1: watermarks come before the blocks", "transaction.go",
 		"		for to, values := range p.Sent {\n", "		for _, v := range t.plan.Broadcasts(nil, parts, false) {\n			for to := range t.KeyGroups {\n				put(blocks, to, nil, v)\n			}\n		}\n		for to, values := range p.Sent {\n"),
-	breach("2: the offsets have no generation", "membership.go", "	member, generation = s.group.GroupMetadata()\n", "	if true {\n		return \"\", -1, nil\n	}\n"),
-	breach("2: a step has no offsets", "transaction.go", "if err := t.commitOffsets(ctx); err != nil {", "if err := ctx.Err(); err != nil {"),
-	breach("3: the offsets come before the log", "transaction.go",
+	ruleMutation("2: the offsets have no generation", "membership.go", "	member, generation = s.group.GroupMetadata()\n", "	if true {\n		return \"\", -1, nil\n	}\n"),
+	ruleMutation("2: a step has no offsets", "transaction.go", "if err := t.commitOffsets(ctx); err != nil {", "if err := ctx.Err(); err != nil {"),
+	ruleMutation("3: the offsets come before the log", "transaction.go",
 		"if err := t.commitOffsets(ctx); err != nil {", "if err := ctx.Err(); err != nil {",
 		"\tt.produceRecords(ctx)\n", "\tif err := t.commitOffsets(ctx); err != nil {\n\t\treturn err\n\t}\n\tt.produceRecords(ctx)\n"),
 	{Name: "3: a new owner does not wait for open transactions", Changes: []mutant.Change{
 		{File: "runners/kafka/read.go", Old: "a.admin.ListEndOffsets(", New: "a.admin.ListCommittedOffsets("},
 		{File: "runners/kafka/positions.go", Old: "s.App, stable", New: "s.App, false"},
 	}},
-	breach("4: key groups are given up in the middle of a transaction", "membership.go", "\t\ts.releaseKeyGroups(units, false)\n", "\t\tgo s.releaseKeyGroups(units, false)\n"),
-	breach("5: an illegal generation ends the session", "transaction.go", "case isAnyError(err, kerr.IllegalGeneration, kerr.RebalanceInProgress):", "case false:"),
-	breach("6: the transactions of dead members stay open", "membership.go", "\t\tif !strings.HasPrefix(name, s.namePrefix()) {\n", "		if strings.HasPrefix(name, \"\") {\n"),
-	breach("6: a commit in doubt stays open", "transaction.go", "\t\t_ = s.fenceMember(ctx, s.name)", "		_ = ctx"),
-	breach("7: the first record of a snapshot is deleted", "transaction.go", "nil, x.first.Offset, x.Step", "nil, x.first.Offset+1, x.Step"),
-	breach("7: a snapshot lacks the positions of splits", "internal/keygroup/cut.go", "\t\te.Set(name, g.log.logged[name])\n", "\t\tif name[0] != 'r' {\n\t\t\te.Set(name, g.log.logged[name])\n\t\t}\n"),
-	breach("8: a member goes on after a step has failed", "transaction.go", "\t\tt.end(err) // before another transaction can begin\n\t\tt.abortTransaction()\n", "\t\tt.abortTransaction()\n\t\treturn nil\n"),
-	breach("9: the next owner does not commit what was prepared", "internal/keygroup/spool.go", "	if list != nil {\n", "	if !g.ownershipConfirmed {\n		sp.saved.Prepared = nil\n	} else if list != nil {\n"),
-	breach("9: the next owner sweeps before it commits", "internal/keygroup/cut.go", "{g.commitSink, g.removeUncommittedOutput}", "{g.removeUncommittedOutput, g.commitSink}"),
-	breach("9: nobody sweeps", "internal/keygroup/cut.go", "{g.commitSink, g.removeUncommittedOutput}", "{g.commitSink}"),
-	breach("10: the producer stays after a request without a response", "producer.go", "if s.unanswered.Any() {", "if false {"),
-	breach("11: the number of the last transaction is not checked", "groupworker.go", "saved.Step < u.minPosition.step", "false"),
-	breach("11: any end offset is accepted", "read.go", "case s.end < least[p]:", "case false:"),
+	ruleMutation("4: key groups are given up in the middle of a transaction", "membership.go", "\t\ts.releaseKeyGroups(units, false)\n", "\t\tgo s.releaseKeyGroups(units, false)\n"),
+	ruleMutation("5: an illegal generation ends the session", "transaction.go", "case isAnyError(err, kerr.IllegalGeneration, kerr.RebalanceInProgress):", "case false:"),
+	ruleMutation("6: the transactions of dead members stay open", "membership.go", "\t\tif !strings.HasPrefix(name, s.namePrefix()) {\n", "		if strings.HasPrefix(name, \"\") {\n"),
+	ruleMutation("6: a commit in doubt stays open", "transaction.go", "\t\t_ = s.fenceMember(ctx, s.name)", "		_ = ctx"),
+	ruleMutation("7: the first record of a snapshot is deleted", "transaction.go", "nil, x.firstRecord.Offset, x.Step", "nil, x.firstRecord.Offset+1, x.Step"),
+	ruleMutation("7: a snapshot lacks the positions of splits", "internal/keygroup/cut.go", "\t\te.Set(name, g.changelog.lastLoggedValues[name])\n", "\t\tif name[0] != 'r' {\n\t\t\te.Set(name, g.changelog.lastLoggedValues[name])\n\t\t}\n"),
+	ruleMutation("8: a member goes on after a step has failed", "transaction.go", "\t\tt.cancel(err) // before another transaction can begin\n\t\tt.abortTransaction()\n", "\t\tt.abortTransaction()\n\t\treturn nil\n"),
+	ruleMutation("9: the next owner does not commit what was prepared", "internal/keygroup/spool.go", "	if list != nil {\n", "	if !g.ownershipConfirmed {\n		sp.saved.Prepared = nil\n	} else if list != nil {\n"),
+	ruleMutation("9: the next owner sweeps before it commits", "internal/keygroup/cut.go", "{g.commitSink, g.removeUncommittedOutput}", "{g.removeUncommittedOutput, g.commitSink}"),
+	ruleMutation("9: nobody sweeps", "internal/keygroup/cut.go", "{g.commitSink, g.removeUncommittedOutput}", "{g.commitSink}"),
+	ruleMutation("10: the producer stays after a request without a response", "producer.go", "if s.unansweredRequests.Any() {", "if false {"),
+	ruleMutation("11: the number of the last transaction is not checked", "groupworker.go", "saved.Step < u.minPosition.transactionNumber", "false"),
+	ruleMutation("11: any end offset is accepted", "read.go", "case s.end < least[p]:", "case false:"),
 }
 
 func TestRuleMutationsAreUpToDate(t *testing.T) {
-	for _, b := range breaches {
-		if _, err := b.Patched(root); err != nil {
+	for _, b := range ruleMutations {
+		if _, err := b.PatchedFiles(root); err != nil {
 			t.Errorf("%s: %v", b.Name, err)
 		}
 	}
@@ -72,12 +72,12 @@ func TestTheTestsOfARuleFailWhenItIsBroken(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Chdir(filepath.Join(module, "runners/kafka"))
-	tests, err := mutant.Compile(module, t.TempDir(), breaches)
+	tests, err := mutant.Compile(module, t.TempDir(), ruleMutations)
 	if err != nil {
 		t.Fatal(err)
 	}
 	var all sync.WaitGroup // run the mutants concurrently, because they mostly wait
-	for _, b := range breaches {
+	for _, b := range ruleMutations {
 		all.Go(func() {
 			rule, _, _ := strings.Cut(b.Name, ":")
 			out, err := tests.Run(b.Name, "-test.run=^TestRule"+rule+"[A-Z]", "-test.timeout=5m")

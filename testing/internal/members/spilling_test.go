@@ -27,8 +27,8 @@ var budget = flag.Int("budget", 128, "the -state-memory of BenchmarkSpilling, in
 
 const largeProgram = "large"
 
-// large is a program that stores a value for each key, and then performs the same number of updates on random keys.
-func large(args []string) int {
+// runLargeProgram is a program that stores a value for each key, and then performs the same number of updates on random keys.
+func runLargeProgram(args []string) int {
 	flags := flag.NewFlagSet(largeProgram, flag.ContinueOnError)
 	keys := flags.Int64("keys", 0, "the number of keys")
 	return millrace.Program{Flags: flags, Build: func(p *model.Pipeline) error {

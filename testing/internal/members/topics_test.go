@@ -48,8 +48,8 @@ func createTopics(t testing.TB, app string, names ...string) {
 		if _, err := admin.CreateTopic(t.Context(), partitions, -1, nil, name); err != nil {
 			t.Fatalf("creating topic %s: %v", name, err)
 		}
-		for began := time.Now(); !allKnow(t.Context(), cl, name); time.Sleep(20 * time.Millisecond) {
-			if time.Since(began) > patience {
+		for began := time.Now(); !allBrokersHaveTopic(t.Context(), cl, name); time.Sleep(20 * time.Millisecond) {
+			if time.Since(began) > progressTimeout {
 				t.Fatalf("a broker has no metadata for the new topic %s", name)
 			}
 		}
@@ -64,8 +64,8 @@ func createTopics(t testing.TB, app string, names ...string) {
 	})
 }
 
-// allKnow reports whether every broker has metadata for the topic. Until then, a worker may get an unknown-topic error.
-func allKnow(ctx context.Context, cl *kgo.Client, topic string) bool {
+// allBrokersHaveTopic reports whether every broker has metadata for the topic. Until then, a worker may get an unknown-topic error.
+func allBrokersHaveTopic(ctx context.Context, cl *kgo.Client, topic string) bool {
 	req := kmsg.NewPtrMetadataRequest()
 	req.Topics = []kmsg.MetadataRequestTopic{{Topic: &topic}}
 	cluster, err := req.RequestWith(ctx, cl)
@@ -82,8 +82,8 @@ type feeder struct {
 	finish func() int64
 }
 
-// fill writes events in the background until the feeder's finish is called.
-func fill(t *testing.T, topic string, seed uint64) *feeder {
+// startFeeder writes events in the background until the feeder's finish is called.
+func startFeeder(t *testing.T, topic string, seed uint64) *feeder {
 	var added atomic.Int64 // the number of partitions added
 	cl := connect(t, kgo.DefaultProduceTopic(topic), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.UnknownTopicRetries(-1), kgo.MaxBufferedRecords(1<<20))
 	failed := make(chan error, 1)
@@ -129,7 +129,7 @@ func fill(t *testing.T, topic string, seed uint64) *feeder {
 		for p := range partitions + added.Load() {
 			put(p, event{-1, first.Add(time.Duration(n)*time.Millisecond + time.Hour), "nobody", 0})
 		}
-		ctx, cancel := context.WithTimeout(t.Context(), patience)
+		ctx, cancel := context.WithTimeout(t.Context(), progressTimeout)
 		defer cancel()
 		err := cl.Flush(ctx)
 		if len(failed) > 0 {
@@ -142,23 +142,23 @@ func fill(t *testing.T, topic string, seed uint64) *feeder {
 	}}
 }
 
-// A tail accumulates the committed values of a topic.
-type tail struct {
+// A topicReader accumulates the committed values of a topic.
+type topicReader struct {
 	topic  string
 	client *kgo.Client
 	next   map[int32]int64
 	values []string
 }
 
-func newTail(t *testing.T, topic string) *tail {
+func newTail(t *testing.T, topic string) *topicReader {
 	cl := connect(t, kgo.ConsumeTopics(topic), kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.KeepControlRecords(), kgo.FetchMaxWait(200*time.Millisecond))
-	return &tail{topic: topic, client: cl, next: map[int32]int64{}}
+	return &topicReader{topic: topic, client: cl, next: map[int32]int64{}}
 }
 
 // read returns all committed values up to the current end offsets, which requires waiting for open transactions.
-func (l *tail) read(t *testing.T) []string {
+func (l *topicReader) read(t *testing.T) []string {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), progressTimeout)
 	defer cancel()
 	var ends kadm.ListedOffsets
 	for {

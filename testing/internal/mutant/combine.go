@@ -18,8 +18,8 @@ import (
 // mutationEnv is the environment variable that holds the number of the enabled mutation.
 const mutationEnv = "MILLRACE_PLANTED_BUG"
 
-// selectorFile is the source file added to each mutated package.
-const selectorFile = `package %s
+// mutationSelectorSource is the source file added to each mutated package.
+const mutationSelectorSource = `package %s
 
 import (
 	"os"
@@ -35,8 +35,8 @@ type mutatedSources map[string]*mutatedFile
 // A mutatedFile is a file with mutations.
 type mutatedFile struct {
 	*parsedFile
-	calls  map[string]string // dispatch code to insert at the start of each function
-	copies strings.Builder   // mutated copies of functions
+	dispatchCode     map[string]string // dispatch code to insert at the start of each function
+	mutatedFunctions strings.Builder   // mutated copies of functions
 }
 
 // addMutation adds a mutation to s. The files argument maps paths, relative to root, to their mutated contents. If the
@@ -49,7 +49,7 @@ func (s mutatedSources) addMutation(root string, files map[string]string, name s
 			if err != nil {
 				return false, err
 			}
-			s[file] = &mutatedFile{parsedFile: parseFunctions(string(was)), calls: map[string]string{}}
+			s[file] = &mutatedFile{parsedFile: parseFunctions(string(was)), dispatchCode: map[string]string{}}
 		}
 		fs, ok := s[file].changedFunctions(parseFunctions(text))
 		if !ok {
@@ -68,17 +68,17 @@ func (s mutatedSources) addMutation(root string, files map[string]string, name s
 // addFunction adds a mutated copy of a function. A line directive attributes its compiler errors to the mutation's name.
 func (s *mutatedFile) addFunction(f *parsedFunction, bug string, number int) {
 	name := fmt.Sprintf("%s_bug%d", f.name, number)
-	s.calls[f.id] += fmt.Sprintf(" if plantedBug == %d { %s };", number, fmt.Sprintf(f.call, name))
-	fmt.Fprintf(&s.copies, "\n//line %s:1\n%s%s%s\n", strings.ReplaceAll(bug, ":", ""), f.text[:f.nameAt], name, f.text[f.nameAt+len(f.name):])
+	s.dispatchCode[f.qualifiedName] += fmt.Sprintf(" if plantedBug == %d { %s };", number, fmt.Sprintf(f.forwardingCallFormat, name))
+	fmt.Fprintf(&s.mutatedFunctions, "\n//line %s:1\n%s%s%s\n", strings.ReplaceAll(bug, ":", ""), f.text[:f.nameOffset], name, f.text[f.nameOffset+len(f.name):])
 }
 
 // files returns the mutated sources and the files that select a mutation.
 func (s mutatedSources) files() map[string]string {
 	files := map[string]string{}
 	for name, of := range s {
-		if len(of.calls) > 0 {
+		if len(of.dispatchCode) > 0 {
 			files[name] = of.String()
-			files[path.Join(path.Dir(name), "planted_bug.go")] = fmt.Sprintf(selectorFile, of.pkg)
+			files[path.Join(path.Dir(name), "planted_bug.go")] = fmt.Sprintf(mutationSelectorSource, of.pkg)
 		}
 	}
 	return files
@@ -88,30 +88,30 @@ func (s *mutatedFile) String() string {
 	var b strings.Builder
 	from := 0
 	for _, f := range s.functions {
-		b.WriteString(s.text[from:f.bodyAt])
-		b.WriteString(s.calls[f.id])
-		from = f.bodyAt
+		b.WriteString(s.text[from:f.bodyOffset])
+		b.WriteString(s.dispatchCode[f.qualifiedName])
+		from = f.bodyOffset
 	}
 	b.WriteString(s.text[from:])
-	b.WriteString(s.copies.String())
+	b.WriteString(s.mutatedFunctions.String())
 	return b.String()
 }
 
 // A parsedFile is a file's text and its functions, in order.
 type parsedFile struct {
-	text, pkg string
-	functions []*parsedFunction
-	rest      string // the text outside of functions
+	text, pkg            string
+	functions            []*parsedFunction
+	textOutsideFunctions string // the text outside of functions
 }
 
 // A parsedFunction is a function declaration with a body.
 type parsedFunction struct {
-	id     string // name, qualified by the receiver type
-	name   string
-	text   string
-	nameAt int    // offset in text
-	bodyAt int    // file offset after the opening brace
-	call   string // format string of a call that forwards the parameters to function %s; "" if there is none
+	qualifiedName        string // name, qualified by the receiver type
+	name                 string
+	text                 string
+	nameOffset           int    // offset in text
+	bodyOffset           int    // file offset after the opening brace
+	forwardingCallFormat string // format string of a call that forwards the parameters to function %s; "" if there is none
 }
 
 // parseFunctions parses a file that is known to be valid Go.
@@ -136,12 +136,12 @@ func parseFunctions(text string) *parsedFile {
 			id = text[at(of.Pos()):at(of.End())] + "." + id
 		}
 		p.functions = append(p.functions, &parsedFunction{
-			id: id, name: f.Name.Name, text: text[begin:end], nameAt: at(f.Name.Pos()) - begin, bodyAt: at(f.Body.Lbrace) + 1, call: forwardingCall(f),
+			qualifiedName: id, name: f.Name.Name, text: text[begin:end], nameOffset: at(f.Name.Pos()) - begin, bodyOffset: at(f.Body.Lbrace) + 1, forwardingCallFormat: forwardingCall(f),
 		})
-		p.rest += text[from:begin]
+		p.textOutsideFunctions += text[from:begin]
 		from = end
 	}
-	p.rest += text[from:]
+	p.textOutsideFunctions += text[from:]
 	return p
 }
 
@@ -149,15 +149,15 @@ func parseFunctions(text string) *parsedFile {
 // outside function bodies, or if a changed function has an unnamed parameter, which could not be passed on to the
 // mutated copy.
 func (p *parsedFile) changedFunctions(q *parsedFile) (changed []*parsedFunction, ok bool) {
-	if p.rest != q.rest || len(p.functions) != len(q.functions) {
+	if p.textOutsideFunctions != q.textOutsideFunctions || len(p.functions) != len(q.functions) {
 		return nil, false
 	}
 	for i, f := range q.functions {
 		switch was := p.functions[i]; {
-		case was.id != f.id:
+		case was.qualifiedName != f.qualifiedName:
 			return nil, false
 		case was.text == f.text:
-		case was.call == "" || was.call != f.call:
+		case was.forwardingCallFormat == "" || was.forwardingCallFormat != f.forwardingCallFormat:
 			return nil, false
 		default:
 			changed = append(changed, f)

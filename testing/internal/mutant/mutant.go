@@ -12,8 +12,8 @@ import (
 	"strings"
 )
 
-// A Bug is a named mutation, consisting of source changes.
-type Bug struct {
+// A Mutation is a named mutation, consisting of source changes.
+type Mutation struct {
 	Name    string
 	Changes []Change
 }
@@ -21,8 +21,8 @@ type Bug struct {
 // A Change replaces text that must occur exactly once in the file. File is relative to the module root.
 type Change struct{ File, Old, New string }
 
-// Patched returns the mutated files of the module at root. They are syntactically valid, but may not compile.
-func (b Bug) Patched(root string) (map[string]string, error) {
+// PatchedFiles returns the mutated files of the module at root. They are syntactically valid, but may not compile.
+func (b Mutation) PatchedFiles(root string) (map[string]string, error) {
 	files := map[string]string{}
 	for _, c := range b.Changes {
 		text, ok := files[c.File]

@@ -12,37 +12,37 @@ import (
 	"time"
 )
 
-// Tests holds a package's compiled test binaries. Each mutation is compiled into exactly one binary.
-type Tests struct{ of map[string]testBinary }
+// TestBinaries holds a package's compiled test binaries. Each mutation is compiled into exactly one binary.
+type TestBinaries struct{ byMutation map[string]testBinary }
 
 // A testBinary identifies the test binary that contains a mutation, and the number that enables the mutation at run
 // time. The number is 0 if the binary contains no other mutation.
 type testBinary struct {
-	path string
-	bug  int
+	path           string
+	mutationNumber int
 }
 
 // Compile compiles the tests of the package in the working directory, with mutations applied to the module at root,
 // and writes its files to dir. Mutations of function bodies share one binary; each other mutation gets its own.
-func Compile(root, dir string, bugs []Bug) (*Tests, error) {
-	t := &Tests{map[string]testBinary{}}
+func Compile(root, dir string, bugs []Mutation) (*TestBinaries, error) {
+	t := &TestBinaries{map[string]testBinary{}}
 	shared, all := mutatedSources{}, filepath.Join(dir, "all")
 	for i, b := range bugs {
-		files, err := b.Patched(root)
+		files, err := b.PatchedFiles(root)
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", b.Name, err)
 		}
 		if planted, err := shared.addMutation(root, files, b.Name, i+1); err != nil {
 			return nil, err
 		} else if planted {
-			t.of[b.Name] = testBinary{all, i + 1}
+			t.byMutation[b.Name] = testBinary{all, i + 1}
 			continue
 		}
 		alone := filepath.Join(dir, strconv.Itoa(i+1))
 		if err := compileTestBinary(root, alone, files); err != nil {
 			return nil, fmt.Errorf("%s: %w", b.Name, err)
 		}
-		t.of[b.Name] = testBinary{alone, 0}
+		t.byMutation[b.Name] = testBinary{alone, 0}
 	}
 	return t, compileTestBinary(root, all, shared.files())
 }
@@ -76,16 +76,16 @@ func compileTestBinary(root, bin string, files map[string]string) error {
 }
 
 // Run runs the tests with one mutation enabled. Memory is limited, because a mutation may cause unbounded growth;
-// [AbnormalExit] detects that case.
-func (t *Tests) Run(bug string, args ...string) (out []byte, err error) {
-	b, ok := t.of[bug]
+// [DescribeAbnormalExit] detects that case.
+func (t *TestBinaries) Run(bug string, args ...string) (out []byte, err error) {
+	b, ok := t.byMutation[bug]
 	if !ok {
 		return nil, fmt.Errorf("unknown mutation %q", bug)
 	}
 	const most = 4 << 20 // KiB of address space, part of which the Go runtime reserves
 	limited := fmt.Sprintf(`ulimit -v %d; exec "$0" "$@"`, most)
 	cmd := exec.Command("sh", append([]string{"-c", limited, b.path}, args...)...)
-	cmd.Env = append(os.Environ(), fmt.Sprintf("%s=%d", mutationEnv, b.bug))
+	cmd.Env = append(os.Environ(), fmt.Sprintf("%s=%d", mutationEnv, b.mutationNumber))
 	return cmd.CombinedOutput()
 }
 
@@ -99,9 +99,9 @@ func CrashIfMutationHangs(f func()) {
 
 const timeoutMessage = "a call did not return within a minute"
 
-// AbnormalExit inspects the test output and describes a failure by memory exhaustion or timeout. It returns "" for any
+// DescribeAbnormalExit inspects the test output and describes a failure by memory exhaustion or timeout. It returns "" for any
 // other outcome.
-func AbnormalExit(out []byte) string {
+func DescribeAbnormalExit(out []byte) string {
 	switch {
 	case bytes.Contains(out, []byte("out of memory")), bytes.Contains(out, []byte("cannot allocate memory")):
 		return "it exhausted its memory limit"

@@ -54,15 +54,15 @@ func enterModule(t *testing.T) {
 }
 
 // bug returns a mutation that replaces the only occurrence of old in count.go.
-func bug(name, old, replaced string) mutant.Bug {
-	return mutant.Bug{Name: name, Changes: []mutant.Change{{File: "count.go", Old: old, New: replaced}}}
+func bug(name, old, replaced string) mutant.Mutation {
+	return mutant.Mutation{Name: name, Changes: []mutant.Change{{File: "count.go", Old: old, New: replaced}}}
 }
 
 // Each run of the test binary activates one mutation, regardless of the kind of declaration that it changes.
 func TestMutantsContainTheirBug(t *testing.T) {
 	thorough.SkipUnlessEnabled(t, "builds a program")
 	enterModule(t)
-	tests, err := mutant.Compile(".", t.TempDir(), []mutant.Bug{
+	tests, err := mutant.Compile(".", t.TempDir(), []mutant.Mutation{
 		bug("it subtracts", "c.n += b", "c.n -= b"),
 		bug("it says nothing", "return c.n", "return 0"),
 		bug("it begins with 2", "first = 1", "first = 2"),
@@ -85,7 +85,7 @@ func TestMutantsContainTheirBug(t *testing.T) {
 
 func TestABugThatDoesNotCompileIsNamed(t *testing.T) {
 	enterModule(t)
-	_, err := mutant.Compile(".", t.TempDir(), []mutant.Bug{bug("it returns nothing", "return c.n", "return nil")})
+	_, err := mutant.Compile(".", t.TempDir(), []mutant.Mutation{bug("it returns nothing", "return c.n", "return nil")})
 	if err == nil || !strings.Contains(err.Error(), "it returns nothing:") {
 		t.Errorf("got %v", err)
 	}

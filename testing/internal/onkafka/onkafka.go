@@ -21,12 +21,12 @@ import (
 // broker returns the shared in-process broker.
 var broker = sync.OnceValue(func() *kfake.Cluster { return kfake.MustCluster(kfake.NumBrokers(1)) })
 
-var apps atomic.Int64
+var applicationCounter atomic.Int64
 
 // Run runs p as the only worker of a new application. If MILLRACE_TEST_SPILL is set, nearly all state spills.
 func Run(ctx context.Context, p *model.Pipeline) (runners.Report, error) {
 	r := kafka.Runner{
-		Brokers: broker().ListenAddrs(), App: fmt.Sprint("story", apps.Add(1)), KeyGroups: 3,
+		Brokers: broker().ListenAddrs(), App: fmt.Sprint("story", applicationCounter.Add(1)), KeyGroups: 3,
 		SessionTimeout: time.Minute, Restart: restart.None{}, Logger: slog.New(slog.DiscardHandler),
 	}
 	if os.Getenv("MILLRACE_TEST_SPILL") != "" {

@@ -9,5 +9,5 @@ import (
 	"github.com/millrace/millrace/runners"
 )
 
-// Run, if set, replaces the direct runner in streamtest. It must be set before any test starts.
-var Run func(context.Context, *model.Pipeline) (runners.Report, error)
+// RunnerOverride, if set, replaces the direct runner in streamtest. It must be set before any test starts.
+var RunnerOverride func(context.Context, *model.Pipeline) (runners.Report, error)

@@ -21,14 +21,14 @@ import (
 // runOnNewMachine starts with an empty state directory and deduplicates the lines under p's "in/" into "out/". When the
 // number of output lines reaches total, it cancels the job without a final checkpoint. The job has no restart strategy,
 // so any error that reaches it fails the test.
-func (p place) runOnNewMachine(t *testing.T, address string, restore bool, total int) {
+func (p bucketDir) runOnNewMachine(t *testing.T, address string, restore bool, total int) {
 	var pipeline model.Pipeline
-	in := textio.Read(&pipeline, at(address, p.dir+"/in/*"), textio.Options{Follow: &files.Follow{Every: time.Second}}, model.Name("In"))
+	in := textio.Read(&pipeline, storeURL(address, p.dir+"/in/*"), textio.Options{Follow: &files.Follow{Every: time.Second}}, model.Name("In"))
 	distinct := transforms.DeduplicateByProcessingTime(in, func(line string) string { return line }, time.Hour, model.Name("Distinct"))
-	textio.Write(distinct, at(address, p.dir+"/out/lines"), textio.WriteOptions{}, model.Name("Out"))
+	textio.Write(distinct, storeURL(address, p.dir+"/out/lines"), textio.WriteOptions{}, model.Name("Out"))
 	o := millrace.Options{
 		StateDir: t.TempDir(), CheckpointEvery: 200 * time.Millisecond, Parallelism: 2,
-		CheckpointStorage: at(address, p.dir+"/checkpoints"), CommitAfterUpload: true,
+		CheckpointStorage: storeURL(address, p.dir+"/checkpoints"), CommitAfterUpload: true,
 		Logger: slog.New(slog.NewTextHandler(t.Output(), &slog.HandlerOptions{Level: slog.LevelWarn})),
 	}
 	if restore {
@@ -51,7 +51,7 @@ func (p place) runOnNewMachine(t *testing.T, address string, restore bool, total
 }
 
 // output returns the committed lines under "out/".
-func (p place) output(t *testing.T) (lines []string) {
+func (p bucketDir) output(t *testing.T) (lines []string) {
 	for o, err := range p.List(t.Context(), "out/lines") {
 		check(t, err)
 		content, err := readAll(p.Open(t.Context(), o.Name))
@@ -65,8 +65,8 @@ func (p place) output(t *testing.T) (lines []string) {
 // duplicates unless the state was restored.
 func failOver(t *testing.T, choose func(*http.Request) fault) {
 	const perMachine = 20_000
-	p := newPlace(t)
-	proxy := through(t, choose)
+	p := newBucketDir(t)
+	proxy := startFaultProxy(t, choose)
 	for machine := range 3 {
 		total := (machine + 1) * perMachine
 		p.put(t, fmt.Sprint("in/", machine), lines(0, total))

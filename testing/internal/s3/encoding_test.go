@@ -43,7 +43,7 @@ func TestDriversDeliverTheStoredBytesOfAGzipEncodedObject(t *testing.T) {
 	defer server.Close()
 
 	if address == "" { // otherwise TestMain has already set the credentials
-		ownCredentials(t.TempDir(), server.Listener.Addr().String())
+		useTestCredentials(t.TempDir(), server.Listener.Addr().String())
 	}
 	s3, err := objectstore.Open(t.Context(), seaweedFS.url(server.Listener.Addr().String(), "s3"))
 	check(t, err)

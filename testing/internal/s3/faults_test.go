@@ -18,16 +18,16 @@ import (
 )
 
 // failOnce opens p through a proxy that injects a fault into the next request after each call of arm.
-func (p place) failOnce(t *testing.T, inject fault) (b objectstore.FileBucket, arm func()) {
+func (p bucketDir) failOnce(t *testing.T, inject fault) (b objectstore.FileBucket, arm func()) {
 	var armed atomic.Bool
-	proxy := through(t, func(r *http.Request) fault {
+	proxy := startFaultProxy(t, func(r *http.Request) fault {
 		// The Google client fetches bucket metadata in the background.
 		if !strings.HasSuffix(r.URL.Path, "/b/files") && armed.Swap(false) {
 			return inject
 		}
 		return nil
 	})
-	opened, err := objectstore.Open(t.Context(), at(proxy, p.dir))
+	opened, err := objectstore.Open(t.Context(), storeURL(proxy, p.dir))
 	check(t, err)
 	t.Cleanup(func() { opened.Close() })
 	return opened.(objectstore.FileBucket), func() { armed.Store(true) }
@@ -46,7 +46,7 @@ func TestEachOperationSurvivesATransientFault(t *testing.T) {
 	content := lines(0, 50_000)
 	for _, f := range transientFaults {
 		t.Run(f.name, func(t *testing.T) {
-			ctx, p := t.Context(), newPlace(t)
+			ctx, p := t.Context(), newBucketDir(t)
 			p.put(t, "a", content)
 			p.put(t, "deleted", content)
 			b, arm := p.failOnce(t, f.inject)
@@ -81,7 +81,7 @@ func TestEachOperationSurvivesATransientFault(t *testing.T) {
 }
 
 func TestAFailedUploadLeavesNoObject(t *testing.T) {
-	p, unreadable := newPlace(t), errors.New("unreadable")
+	p, unreadable := newBucketDir(t), errors.New("unreadable")
 	for _, size := range []int{100, 20 << 20} { // a single-request upload and a multipart upload
 		partial := io.MultiReader(strings.NewReader(strings.Repeat("x", size)), iotest.ErrReader(unreadable))
 		if err := p.Put(t.Context(), "a", partial); !errors.Is(err, unreadable) {
@@ -99,7 +99,7 @@ func TestAFailedUploadLeavesNoObject(t *testing.T) {
 
 // Fencing relies on only one concurrent Create succeeding.
 func TestOnlyOneConcurrentCreateSucceeds(t *testing.T) {
-	p := newPlace(t)
+	p := newBucketDir(t)
 	for round := range 5 {
 		name, created := fmt.Sprint("claims/", round), make(chan string, 8)
 		var creators sync.WaitGroup
@@ -121,8 +121,8 @@ func TestOnlyOneConcurrentCreateSucceeds(t *testing.T) {
 }
 
 func TestAnOutageFailsTheJobWithARemedy(t *testing.T) {
-	p := newPlace(t)
-	proxy := through(t, func(*http.Request) fault { return throttle })
-	_, err := collect(t, textio.Source(at(proxy, p.dir+"/*"), textio.Options{}))
+	p := newBucketDir(t)
+	proxy := startFaultProxy(t, func(*http.Request) fault { return throttle })
+	_, err := collect(t, textio.Source(storeURL(proxy, p.dir+"/*"), textio.Options{}))
 	wantAdvice(t, err, "throttling requests or is unavailable")
 }

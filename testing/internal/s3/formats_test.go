@@ -19,22 +19,22 @@ type sale struct {
 }
 
 func TestJSONAndParquetComeBackFromABucket(t *testing.T) {
-	p := newPlace(t)
+	p := newBucketDir(t)
 	want := make([]sale, 200_000)
 	for n := range want {
 		want[n] = sale{n, n * 7919 % 100_003, fmt.Sprint("shop ", n*n)}
 	}
 	var pipeline model.Pipeline
 	sales := transforms.Create(&pipeline, want...)
-	jsonio.Write(sales, at(address, p.dir+"/lines/sales"), jsonio.WriteOptions{})
-	jsonio.Write(sales, at(address, p.dir+"/arrays/sales"), jsonio.WriteOptions{Array: true})
-	parquetio.Write(sales, at(address, p.dir+"/parquet/sales"), parquetio.WriteOptions{})
+	jsonio.Write(sales, storeURL(address, p.dir+"/lines/sales"), jsonio.WriteOptions{})
+	jsonio.Write(sales, storeURL(address, p.dir+"/arrays/sales"), jsonio.WriteOptions{Array: true})
+	parquetio.Write(sales, storeURL(address, p.dir+"/parquet/sales"), parquetio.WriteOptions{})
 	check(t, direct.Run(t.Context(), &pipeline))
 
 	for name, src := range map[string]source.Source[sale]{
-		"lines":   jsonio.Source(at(address, p.dir+"/lines/*"), jsonio.Options[sale]{}),
-		"arrays":  jsonio.Source(at(address, p.dir+"/arrays/*"), jsonio.Options[sale]{}),
-		"parquet": parquetio.Source(at(address, p.dir+"/parquet/*"), parquetio.Options[sale]{}),
+		"lines":   jsonio.Source(storeURL(address, p.dir+"/lines/*"), jsonio.Options[sale]{}),
+		"arrays":  jsonio.Source(storeURL(address, p.dir+"/arrays/*"), jsonio.Options[sale]{}),
+		"parquet": parquetio.Source(storeURL(address, p.dir+"/parquet/*"), parquetio.Options[sale]{}),
 	} {
 		got, err := collect(t, src)
 		slices.SortFunc(got, func(a, b sale) int { return a.N - b.N })

@@ -14,10 +14,10 @@ import (
 // A fault handles a request in place of the server.
 type fault func(w http.ResponseWriter, r *http.Request, server http.Handler)
 
-// through starts a proxy for the server, and returns its address. The proxy injects the fault that choose returns for a
+// startFaultProxy starts a proxy for the server, and returns its address. The proxy injects the fault that choose returns for a
 // request, or forwards the request if choose returns nil. Google Cloud Storage URLs cannot specify an address, so all
 // Google Cloud Storage buckets that the test opens afterward use the proxy.
-func through(t *testing.T, choose func(*http.Request) fault) string {
+func startFaultProxy(t *testing.T, choose func(*http.Request) fault) string {
 	server := &httputil.ReverseProxy{
 		Rewrite: func(r *httputil.ProxyRequest) {
 			r.SetURL(&url.URL{Scheme: "http", Host: address})

@@ -38,7 +38,7 @@ func lines(from, to int) string {
 	return b.String()
 }
 
-func (p place) put(t testing.TB, name, content string) {
+func (p bucketDir) put(t testing.TB, name, content string) {
 	t.Helper()
 	if strings.HasSuffix(name, ".gz") {
 		var b bytes.Buffer
@@ -56,7 +56,7 @@ func collect[T any](t testing.TB, src source.Source[T]) ([]T, error) {
 }
 
 func TestAPatternFindsObjectsAsItFindsFiles(t *testing.T) {
-	p := newPlace(t)
+	p := newBucketDir(t)
 	p.put(t, "in/a.txt", lines(0, 10))
 	p.put(t, "in/2024/b c+d%20.txt.gz", lines(10, 100_000))
 	p.put(t, "in/2024/02/large.txt", lines(100_000, 3_000_000))
@@ -65,8 +65,8 @@ func TestAPatternFindsObjectsAsItFindsFiles(t *testing.T) {
 		p.put(t, other, "no\n")
 	}
 	var requests atomic.Int64
-	counted := through(t, func(*http.Request) fault { requests.Add(1); return nil })
-	got, err := collect(t, textio.Source(at(counted, p.dir+"/in/**/*.tx?*"), textio.Options{}))
+	counted := startFaultProxy(t, func(*http.Request) fault { requests.Add(1); return nil })
+	got, err := collect(t, textio.Source(storeURL(counted, p.dir+"/in/**/*.tx?*"), textio.Options{}))
 	if check(t, err); !slices.Equal(parsed(t, got), upTo(3_000_000)) {
 		t.Errorf("got %d lines, want each of 3000000 once", len(got))
 	}
@@ -76,17 +76,17 @@ func TestAPatternFindsObjectsAsItFindsFiles(t *testing.T) {
 }
 
 func TestABadRowInABucketHasItsLine(t *testing.T) {
-	p := newPlace(t)
+	p := newBucketDir(t)
 	p.put(t, "a.csv", "n\n"+lines(0, 400_000)+"x\n")
 	type row struct {
 		N int `csv:"n"`
 	}
-	_, err := collect(t, csvio.Source(at(address, p.dir+"/a.csv"), csvio.Options[row]{SingleLineRecords: true}))
+	_, err := collect(t, csvio.Source(storeURL(address, p.dir+"/a.csv"), csvio.Options[row]{SingleLineRecords: true}))
 	wantAdvice(t, err, tested.scheme+"://"+p.dir+"/a.csv:400002")
 }
 
 func TestErrorsOfReadingGiveARemedy(t *testing.T) {
-	p := newPlace(t)
+	p := newBucketDir(t)
 	p.put(t, "in/a", lines(0, 1_000_000))
 	var downloads atomic.Int64
 	disconnect := func(r *http.Request) fault {
@@ -122,9 +122,9 @@ func TestErrorsOfReadingGiveARemedy(t *testing.T) {
 			t.Setenv("AWS_ACCESS_KEY_ID", cmp.Or(tt.s3User, "reader"))
 			address := address
 			if tt.faults != nil {
-				address = through(t, tt.faults)
+				address = startFaultProxy(t, tt.faults)
 			}
-			_, err := collect(t, textio.Source(at(address, tt.pattern), textio.Options{}))
+			_, err := collect(t, textio.Source(storeURL(address, tt.pattern), textio.Options{}))
 			wantAdvice(t, err, tt.advice)
 		})
 	}
@@ -132,11 +132,11 @@ func TestErrorsOfReadingGiveARemedy(t *testing.T) {
 
 // The Azure driver escapes some characters in names, so the object is uploaded as another tool would.
 func TestAnObjectThatTheAzureDriverCannotNameIsNotSkipped(t *testing.T) {
-	p := newPlace(t)
+	p := newBucketDir(t)
 	if tested.scheme != "azblob" {
 		t.Skip("only for Azure")
 	}
-	b, err := blob.OpenBucket(t.Context(), at(address, "files"))
+	b, err := blob.OpenBucket(t.Context(), storeURL(address, "files"))
 	check(t, err)
 	defer b.Close()
 	var client *container.Client
@@ -147,21 +147,21 @@ func TestAnObjectThatTheAzureDriverCannotNameIsNotSkipped(t *testing.T) {
 	for _, opts := range []textio.Options{{}, {Follow: &files.Follow{}}} {
 		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
 		var pipeline model.Pipeline
-		transforms.ForEach(textio.Read(&pipeline, at(address, p.dir+"/**/*"), opts), func(string) {})
+		transforms.ForEach(textio.Read(&pipeline, storeURL(address, p.dir+"/**/*"), opts), func(string) {})
 		wantAdvice(t, direct.Run(ctx, &pipeline), "rename the object")
 		cancel()
 	}
 }
 
 func TestListingsHaveSeveralPages(t *testing.T) {
-	p := newPlace(t)
+	p := newBucketDir(t)
 	var want, listed, found []string
 	for i := range 2100 {
 		want = append(want, fmt.Sprintf("%d/%04d", i/700, i))
 		p.put(t, want[i], "x")
 	}
 	var requests atomic.Int64
-	b, err := objectstore.Open(t.Context(), at(through(t, func(*http.Request) fault {
+	b, err := objectstore.Open(t.Context(), storeURL(startFaultProxy(t, func(*http.Request) fault {
 		if requests.Add(1)%3 == 2 {
 			return truncateResponse
 		}
@@ -183,11 +183,11 @@ func TestListingsHaveSeveralPages(t *testing.T) {
 }
 
 func TestObjectThatIsReplacedWhileItIsReadFailsTheJob(t *testing.T) {
-	p := newPlace(t)
+	p := newBucketDir(t)
 	p.put(t, "a", lines(1_000_000, 2_000_000))
 	var pipeline model.Pipeline
 	var others atomic.Int64
-	transforms.ForEach(textio.Read(&pipeline, at(address, p.dir+"/a"), textio.Options{MinSplitBytes: 1 << 30}), func(line string) {
+	transforms.ForEach(textio.Read(&pipeline, storeURL(address, p.dir+"/a"), textio.Options{MinSplitBytes: 1 << 30}), func(line string) {
 		if line == "1000000" {
 			p.put(t, "a", lines(2_000_000, 3_000_000))
 		} else if line[0] != '1' {
@@ -200,10 +200,10 @@ func TestObjectThatIsReplacedWhileItIsReadFailsTheJob(t *testing.T) {
 }
 
 // copying starts a job that copies lines to a directory of the same bucket.
-func (p place) copying(ctx context.Context, t *testing.T, state string, opts textio.Options) (done <-chan struct{}, err func() error) {
+func (p bucketDir) copying(ctx context.Context, t *testing.T, state string, opts textio.Options) (done <-chan struct{}, err func() error) {
 	var pipeline model.Pipeline
-	in := textio.Read(&pipeline, at(address, p.dir+"-in/*"), opts, model.Name("In"))
-	textio.Write(in, at(address, p.dir+"/out"), textio.WriteOptions{}, model.Name("Out"))
+	in := textio.Read(&pipeline, storeURL(address, p.dir+"-in/*"), opts, model.Name("In"))
+	textio.Write(in, storeURL(address, p.dir+"/out"), textio.WriteOptions{}, model.Name("Out"))
 	job, failed := millrace.Start(ctx, &pipeline, millrace.Options{StateDir: state, CheckpointEvery: 100 * time.Millisecond, Logger: slog.New(slog.DiscardHandler)})
 	check(t, failed)
 	return job.Done(), func() error { _, err := job.Wait(); return err }
@@ -212,8 +212,8 @@ func (p place) copying(ctx context.Context, t *testing.T, state string, opts tex
 // Jobs are canceled at arbitrary times without a final checkpoint. With more than a thousand objects, checkpoints store
 // the object names in compacted form.
 func TestEachLineOfManyObjectsComesOnceThroughCrashes(t *testing.T) {
-	p, state := newPlace(t), t.TempDir()
-	in := placeAt(t, p.dir+"-in")
+	p, state := newBucketDir(t), t.TempDir()
+	in := openBucketDir(t, p.dir+"-in")
 	for i := range 1200 {
 		in.put(t, fmt.Sprintf("%04d", i), lines(10*i, 10*i+10))
 	}
@@ -235,8 +235,8 @@ func TestEachLineOfManyObjectsComesOnceThroughCrashes(t *testing.T) {
 }
 
 func TestABucketThatFillsUpIsFollowedThroughCrashes(t *testing.T) {
-	p, state := newPlace(t), t.TempDir()
-	in, opts := placeAt(t, p.dir+"-in"), textio.Options{Follow: &files.Follow{Every: 50 * time.Millisecond}}
+	p, state := newBucketDir(t), t.TempDir()
+	in, opts := openBucketDir(t, p.dir+"-in"), textio.Options{Follow: &files.Follow{Every: 50 * time.Millisecond}}
 	const rounds = 12
 	for i := range rounds {
 		ctx, crash := context.WithTimeout(t.Context(), time.Duration(100+50*i)*time.Millisecond)

@@ -58,7 +58,7 @@ func withServer(m *testing.M) error {
 		return err
 	}
 	defer os.RemoveAll(dir)
-	ownCredentials(dir, address)
+	useTestCredentials(dir, address)
 	log, err := os.Create(filepath.Join(dir, "log"))
 	if err != nil {
 		return err
@@ -95,7 +95,7 @@ func checkPortFree(port int) error {
 func makeBucket(program string) error {
 	ctx, cancel := context.WithTimeout(context.Background(), 90*time.Second)
 	defer cancel()
-	b, err := blob.OpenBucket(ctx, at(address, "files"))
+	b, err := blob.OpenBucket(ctx, storeURL(address, "files"))
 	if err != nil {
 		return err
 	}
@@ -113,31 +113,31 @@ func makeBucket(program string) error {
 	}
 }
 
-// at returns the URL of a path on the server or proxy at address.
-func at(address, path string) string { return tested.url(address, path) }
+// storeURL returns the URL of a path on the server or proxy at address.
+func storeURL(address, path string) string { return tested.url(address, path) }
 
-// A place is a new directory in the bucket.
-type place struct {
+// A bucketDir is a new directory in the bucket.
+type bucketDir struct {
 	objectstore.Bucket
 	dir string
 }
 
-func newPlace(t testing.TB) place {
+func newBucketDir(t testing.TB) bucketDir {
 	if address == "" {
 		t.Skip("enable with: .ci/soak buckets")
 	}
-	return placeAt(t, "files/"+rand.Text())
+	return openBucketDir(t, "files/"+rand.Text())
 }
 
-func placeAt(t testing.TB, dir string) place {
-	b, err := objectstore.Open(t.Context(), at(address, dir))
+func openBucketDir(t testing.TB, dir string) bucketDir {
+	b, err := objectstore.Open(t.Context(), storeURL(address, dir))
 	check(t, err)
 	t.Cleanup(func() { b.Close() })
-	return place{b, dir}
+	return bucketDir{b, dir}
 }
 
 // read returns the lines of all visible objects, and the names of the hidden objects.
-func (p place) read(t testing.TB) (lines, hidden []string) {
+func (p bucketDir) read(t testing.TB) (lines, hidden []string) {
 	for o, err := range p.List(t.Context(), "") {
 		if check(t, err); strings.HasPrefix(o.Name, ".") {
 			hidden = append(hidden, o.Name)

@@ -117,9 +117,9 @@ func writeXMLError(w http.ResponseWriter, status int, code string) {
 
 func (s store) url(address, path string) string { return s.scheme + "://" + path + s.options(address) }
 
-// ownCredentials prevents all three SDKs from using the user's credentials, metadata services and public endpoints. It
+// useTestCredentials prevents all three SDKs from using the user's credentials, metadata services and public endpoints. It
 // points them at the local server at address.
-func ownCredentials(dir, address string) {
+func useTestCredentials(dir, address string) {
 	for _, variable := range os.Environ() {
 		name, _, _ := strings.Cut(variable, "=")
 		switch prefix, _, _ := strings.Cut(name, "_"); prefix {

@@ -30,8 +30,8 @@ var kills = flag.Int("kills", 10, "how many processes are killed")
 
 var keys = []string{"a", "A", "../b c+d", "", "\x00\xff", "é?#%", strings.Repeat("long", 100)}
 
-// numbers returns a sink that partitions numbers into one directory per entry of keys.
-func numbers(path string, opts textio.WriteOptions) sink.Sink[int64] {
+// partitionedNumberSink returns a sink that partitions numbers into one directory per entry of keys.
+func partitionedNumberSink(path string, opts textio.WriteOptions) sink.Sink[int64] {
 	by := folders.By[int64]{{Name: "k", Key: func(n int64) string { return keys[int(n)%len(keys)] }}}
 	return textio.SinkBy(path, by, func(n int64) string { return strconv.FormatInt(n, 10) }, opts)
 }
@@ -54,12 +54,12 @@ func upTo(n int) (list []int64) {
 }
 
 func TestEachLineOnce(t *testing.T) {
-	newPlace(t)
+	newBucketDir(t)
 	sinktest.Check(t, upTo(90), func(t testing.TB) sinktest.Place[int64] {
-		p := newPlace(t)
+		p := newBucketDir(t)
 		opts := textio.WriteOptions{MaxFileBytes: 1} // enough files that some committables need a list file
 		return sinktest.Place[int64]{
-			Sink: func() sink.Sink[int64] { return numbers(at(address, p.dir+"/out"), opts) },
+			Sink: func() sink.Sink[int64] { return partitionedNumberSink(storeURL(address, p.dir+"/out"), opts) },
 			Read: func() ([]int64, error) {
 				lines, _ := p.read(t)
 				return parsed(t, lines), nil
@@ -70,10 +70,10 @@ func TestEachLineOnce(t *testing.T) {
 
 // The file is uploaded in multiple parts, so the store has no checksum for it.
 func TestALargeFileReplacesAnother(t *testing.T) {
-	p := newPlace(t)
+	p := newBucketDir(t)
 	check(t, p.Put(t.Context(), "out", strings.NewReader("old\n")))
 	check(t, p.Put(t.Context(), "out-part-00001", strings.NewReader("old\n")))
-	s, line := textio.Sink(at(address, p.dir+"/out"), textio.WriteOptions{Shards: 1, Overwrite: true}), strings.Repeat("x", 1<<20)
+	s, line := textio.Sink(storeURL(address, p.dir+"/out"), textio.WriteOptions{Shards: 1, Overwrite: true}), strings.Repeat("x", 1<<20)
 	w, err := s.Open(t.Context(), sink.Shard{Of: 1})
 	check(t, err)
 	defer w.Close()
@@ -99,7 +99,7 @@ func wantAdvice(t *testing.T, err error, advice string) {
 
 // Each case runs in its own process, because the Azure driver reads its credentials only once.
 func TestErrorsGiveARemedy(t *testing.T) {
-	p := newPlace(t)
+	p := newBucketDir(t)
 	for _, tt := range []struct{ name, scheme, variable, dir, advice string }{
 		{"no right to write", "s3", "AWS_ACCESS_KEY_ID=reader", p.dir, "check the permissions"},
 		{"an unknown user", "s3", "AWS_ACCESS_KEY_ID=nobody", p.dir, "check the credentials"},
@@ -113,7 +113,7 @@ func TestErrorsGiveARemedy(t *testing.T) {
 		}
 		t.Run(tt.name, func(t *testing.T) {
 			process := exec.CommandContext(t.Context(), os.Args[0])
-			process.Env = append(os.Environ(), childPath+"="+at(address, tt.dir+"/out"), childCount+"=1", tt.variable)
+			process.Env = append(os.Environ(), childPath+"="+storeURL(address, tt.dir+"/out"), childCount+"=1", tt.variable)
 			log, err := process.CombinedOutput()
 			if err != nil {
 				err = fmt.Errorf("%w: %s", err, log)
@@ -126,10 +126,10 @@ func TestErrorsGiveARemedy(t *testing.T) {
 // The test drops the connection at each request of a commit in turn. The server executes that request, but the response
 // is lost.
 func TestACommitOverALostConnection(t *testing.T) {
-	p := newPlace(t)
+	p := newBucketDir(t)
 	var left atomic.Int64 // the number of requests until the connection is dropped
 	left.Store(1000)
-	proxy := through(t, func(*http.Request) fault {
+	proxy := startFaultProxy(t, func(*http.Request) fault {
 		switch n := left.Add(-1); {
 		case n > 0:
 			return nil
@@ -138,7 +138,7 @@ func TestACommitOverALostConnection(t *testing.T) {
 		}
 		return loseRequest
 	})
-	s := numbers(at(proxy, p.dir+"/out"), textio.WriteOptions{})
+	s := partitionedNumberSink(storeURL(proxy, p.dir+"/out"), textio.WriteOptions{})
 	w, err := s.Open(t.Context(), sink.Shard{Of: 1})
 	check(t, err)
 	defer w.Close()
@@ -168,18 +168,18 @@ func child(path string) {
 	count, _ := strconv.ParseInt(os.Getenv(childCount), 10, 64)
 	millrace.Program{Flags: flag.NewFlagSet("child", flag.ExitOnError), Build: func(p *model.Pipeline) error {
 		all := transforms.GenerateSequence(p, source.Sequence{To: count, Count: perSecond, Per: time.Second})
-		transforms.Write(all, numbers(path, textio.WriteOptions{}))
+		transforms.Write(all, partitionedNumberSink(path, textio.WriteOptions{}))
 		return nil
 	}}.Main()
 }
 
 func TestKilled(t *testing.T) {
-	p, state, count := newPlace(t), t.TempDir(), *kills*perSecond
+	p, state, count := newBucketDir(t), t.TempDir(), *kills*perSecond
 	killed, leftovers := 0, 0
 	for {
 		var log bytes.Buffer
 		process := exec.CommandContext(t.Context(), os.Args[0], "-state-dir", state, "-checkpoint-every", "50ms", "-parallelism", fmt.Sprint(1+killed%3))
-		process.Env = append(os.Environ(), childPath+"="+at(address, p.dir+"/out"), fmt.Sprint(childCount, "=", count))
+		process.Env = append(os.Environ(), childPath+"="+storeURL(address, p.dir+"/out"), fmt.Sprint(childCount, "=", count))
 		process.Stdout, process.Stderr = io.Discard, &log
 		check(t, process.Start())
 		if killed < *kills {

@@ -52,7 +52,7 @@ func run(t *testing.T, c *tracecases.Case, debug direct.Debug) (panes []string) 
 // record returns the trace of c, after checking it against the results. It returns nil if the key has no results.
 func record(t *testing.T, c *tracecases.Case) *trace.Trace {
 	file := filepath.Join(t.TempDir(), "trace.json")
-	want := run(t, c, direct.Debug{Sample: true, TraceKey: fmt.Sprint(tracecases.Key), TraceFile: file})
+	want := run(t, c, direct.Debug{Sample: true, TraceKey: fmt.Sprint(tracecases.TracedKey), TraceFile: file})
 	if c.Deterministic {
 		if untraced := run(t, c, direct.Debug{}); !slices.Equal(untraced, want) {
 			t.Errorf("seed %d (%s): tracing changes the results to\n%q\nfrom\n%q", c.Seed, c.Shape, want, untraced)
@@ -109,7 +109,7 @@ func TestExportedTestsReproduceThePanes(t *testing.T) {
 			}
 		}
 	}
-	required := append([]string{"dropped", "timer", "clock"}, tracecases.Shapes...)
+	required := append([]string{"dropped", "timer", "clock"}, tracecases.PipelineKinds...)
 	if thorough.Enabled() {
 		required = append(required, "update", "sum dropped", "join dropped", "interval-join dropped", "outer-interval-join dropped", "as-of-join dropped", "timers dropped")
 	}

@@ -20,13 +20,13 @@ import (
 	"github.com/millrace/millrace/windowing"
 )
 
-// Key is the key to trace.
-const Key = 1
+// TracedKey is the key to trace.
+const TracedKey = 1
 
 // A Case is a random pipeline.
 type Case struct {
 	Seed uint64
-	// Observe, if set, is called with each result that the last transform emits for [Key], formatted by fmt.Sprint. It
+	// Observe, if set, is called with each result that the last transform emits for [TracedKey], formatted by fmt.Sprint. It
 	// may be called concurrently.
 	Observe func(m model.Meta, value string)
 
@@ -46,13 +46,13 @@ type (
 	stream = model.PCollection[kv]
 )
 
-// Shapes lists the kinds of pipelines.
-var Shapes = []string{"sum", "group", "chain", "join", "interval-join", "outer-interval-join", "as-of-join", "timers", "batches", "opaque-values"}
+// PipelineKinds lists the kinds of pipelines.
+var PipelineKinds = []string{"sum", "group", "chain", "join", "interval-join", "outer-interval-join", "as-of-join", "timers", "batches", "opaque-values"}
 
 // Build adds the pipeline to p. Some seeds give a construction error, such as a join with an unsupported trigger.
 func (c *Case) Build(p *model.Pipeline) error {
 	c.Rand = rand.New(rand.NewPCG(c.Seed, 0))
-	c.Shape = Shapes[c.Seed%uint64(len(Shapes))]
+	c.Shape = PipelineKinds[c.Seed%uint64(len(PipelineKinds))]
 	a, b := c.randomInputs(p)
 	name, s := model.Name(fmt.Sprint("Seed", c.Seed)), c.randomWindowing()
 	within := transforms.Within{Before: seconds(c.IntN(6)), After: seconds(c.IntN(6))}
@@ -103,7 +103,7 @@ func observeResults[V any](c *Case, results model.PCollection[model.KV[int, V]],
 	}
 	c.Last = results.Collection().Producer.Name
 	transforms.ForEachElement(results, func(_ context.Context, e model.Element[model.KV[int, V]]) error {
-		if c.Observe != nil && e.Value.Key == Key {
+		if c.Observe != nil && e.Value.Key == TracedKey {
 			c.Observe(e.Meta, format(e.Value.Value))
 		}
 		return nil
@@ -132,7 +132,7 @@ func (c *Case) randomInputs(p *model.Pipeline) (a, b stream) {
 		case 2:
 			script.Elapse(seconds(1 + c.IntN(3)))
 		default:
-			in[c.IntN(3)/2].Add(streamtest.At(seconds(watermark+c.IntN(14)-7)), model.KVOf(pickRandom(c, Key, Key, 0, 2), i))
+			in[c.IntN(3)/2].Add(streamtest.At(seconds(watermark+c.IntN(14)-7)), model.KVOf(pickRandom(c, TracedKey, TracedKey, 0, 2), i))
 		}
 	}
 	script.End()
@@ -168,19 +168,19 @@ func seconds(n int) time.Duration { return time.Duration(n) * time.Second }
 // timers is a DoFn that sums values. It emits the sum when an event-time or processing-time timer fires, or when the
 // window expires.
 type timers struct {
-	sum   state.Value[int]
-	event state.EventTimer
-	clock state.ProcessingTimer
+	sum             state.Value[int]
+	eventTimer      state.EventTimer
+	processingTimer state.ProcessingTimer
 }
 
-func (f timers) Cells() []state.Cell { return []state.Cell{f.sum, f.event, f.clock} }
+func (f timers) Cells() []state.Cell { return []state.Cell{f.sum, f.eventTimer, f.processingTimer} }
 
 func (f timers) Process(_ context.Context, e *transforms.Keyed[int, int], _ transforms.Output[kv]) error {
 	f.sum.Set(e, f.sum.Get(e)+e.Value)
 	if e.Value%2 == 0 {
-		f.event.Set(e, e.Timestamp)
+		f.eventTimer.Set(e, e.Timestamp)
 	} else {
-		f.clock.SetAfter(e, 2*time.Second)
+		f.processingTimer.SetAfter(e, 2*time.Second)
 	}
 	return nil
 }

@@ -44,7 +44,7 @@ func Queries(engine string) []nexmark.Query {
 	case "kafka-streams":
 		return []nexmark.Query{nexmark.Q5, nexmark.Q8}
 	case "flink-sql":
-		return slices.DeleteFunc(nexmark.AllQueries(), func(q nexmark.Query) bool { return slices.Contains(notInSQL, q) })
+		return slices.DeleteFunc(nexmark.AllQueries(), func(q nexmark.Query) bool { return slices.Contains(queriesOmittedFromSQL, q) })
 	}
 	return nexmark.AllQueries()
 }
@@ -55,7 +55,7 @@ func All() map[string]Engine {
 		"flink":            {func(context.Context) error { return flink.FetchDefaultJars() }, runOnFlink},
 		"flink-datastream": {func(context.Context) error { _, _, err := prepareDataStream(); return err }, runOnDataStream},
 		"flink-sql":        {func(context.Context) error { _, _, err := prepareFlinkSQL(); return err }, runOnFlinkSQL},
-		"prism":            {func(context.Context) error { _, err := prism(); return err }, runOnPrism},
+		"prism":            {func(context.Context) error { _, err := buildPrismLauncher(); return err }, runOnPrism},
 	}
 }
 
@@ -80,7 +80,7 @@ func runOnFlink(ctx context.Context, q nexmark.Query, c nexmark.Config) (result 
 }
 
 //go:embed flink flinksql kafkastreams
-var sources embed.FS
+var javaSources embed.FS
 
 const dataStreamVersion = "flink-2.3.0"
 
@@ -88,23 +88,23 @@ const dataStreamVersion = "flink-2.3.0"
 func DataStreamJars() (string, error) { return jarsForPOM(dataStreamVersion+"-kafka", "flink/pom.xml") }
 
 func jarsForPOM(name, pomFile string) (string, error) {
-	pom, err := sources.ReadFile(pomFile)
+	pom, err := javaSources.ReadFile(pomFile)
 	if err != nil {
 		return "", err
 	}
-	return jvm.Jars(name, pom)
+	return jvm.DownloadJars(name, pom)
 }
 
 // prepareDataStream returns the directories of Flink's jars and of the compiled queries.
 func prepareDataStream() (jars, classes string, err error) {
-	source, err := sources.ReadFile("flink/Queries.java")
+	source, err := javaSources.ReadFile("flink/Queries.java")
 	if err != nil {
 		return "", "", err
 	}
 	if jars, err = DataStreamJars(); err != nil {
 		return "", "", err
 	}
-	classes, err = jvm.Classes("Queries", source, jars)
+	classes, err = jvm.CompileClass("Queries", source, jars)
 	return jars, classes, err
 }
 
@@ -152,8 +152,8 @@ func runJava(ctx context.Context, classPath, class string, q nexmark.Query, c ne
 	return result, nil
 }
 
-// prism builds the Prism launcher, which is in a separate module, and returns its path.
-var prism = sync.OnceValues(func() (string, error) {
+// buildPrismLauncher builds the Prism launcher, which is in a separate module, and returns its path.
+var buildPrismLauncher = sync.OnceValues(func() (string, error) {
 	module, err := exec.Command("go", "list", "-f", "{{.Module.Dir}}", "github.com/millrace/millrace").Output()
 	if err != nil {
 		return "", fmt.Errorf("prism: locating the launcher's source: %w; run the benchmark within the repository", err)
@@ -172,7 +172,7 @@ var prism = sync.OnceValues(func() (string, error) {
 })
 
 func runOnPrism(ctx context.Context, q nexmark.Query, c nexmark.Config) (result nexmark.Result, err error) {
-	program, err := prism()
+	program, err := buildPrismLauncher()
 	if err != nil {
 		return result, err
 	}

@@ -20,11 +20,11 @@ func KafkaStreamsJars() (string, error) {
 // kafkaStreamsClassPath returns the class path of Kafka Streams and of the compiled queries.
 func kafkaStreamsClassPath() (string, error) {
 	jars, jarsErr := KafkaStreamsJars()
-	source, sourceErr := sources.ReadFile("kafkastreams/Streams.java")
+	source, sourceErr := javaSources.ReadFile("kafkastreams/Streams.java")
 	if err := errors.Join(jarsErr, sourceErr); err != nil {
 		return "", err
 	}
-	classes, err := jvm.Classes("Streams", source, jars)
+	classes, err := jvm.CompileClass("Streams", source, jars)
 	return classes + ":" + jars + "/*", err
 }
 

@@ -6,15 +6,15 @@ import (
 	"github.com/millrace/millrace/testing/nexmark"
 )
 
-// q1Ring is the number of results that a q1 worker keeps: enough to force each result to be written to memory, but
+// q1RingBufferSize is the number of results that a q1 worker keeps: enough to force each result to be written to memory, but
 // few enough to stay in cache.
-const q1Ring = 1024
+const q1RingBufferSize = 1024
 
 type q1WorkerResult struct {
 	count, sum int64
-	// ring holds the latest results. They are never read, but force each result to be materialized as a whole event,
+	// recentResults holds the latest results. They are never read, but force each result to be materialized as a whole event,
 	// as in an engine.
-	ring []nexmark.Event
+	recentResults []nexmark.Event
 }
 
 func q1(ctx context.Context, n int64, p int) nexmark.Result {
@@ -35,7 +35,7 @@ func q1Worker(ctx context.Context, n, p, k int64) q1WorkerResult {
 	var (
 		e          nexmark.Event
 		count, sum int64
-		ring       = make([]nexmark.Event, q1Ring)
+		ring       = make([]nexmark.Event, q1RingBufferSize)
 	)
 	for i := k; i < n && ctx.Err() == nil; {
 		for end := min(n, i+chunk*p); i < end; i += p {
@@ -43,7 +43,7 @@ func q1Worker(ctx context.Context, n, p, k int64) q1WorkerResult {
 			if e.Kind != nexmark.Bid {
 				continue
 			}
-			out := &ring[count%q1Ring]
+			out := &ring[count%q1RingBufferSize]
 			*out = e
 			out.Price = e.Price * 908 / 1000
 			count++

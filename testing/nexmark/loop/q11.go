@@ -6,17 +6,17 @@ import (
 	"github.com/millrace/millrace/testing/nexmark"
 )
 
-// q11Gap is the session gap in milliseconds.
-const q11Gap = 10_000
+// q11SessionGapMillis is the session gap in milliseconds.
+const q11SessionGapMillis = 10_000
 
 // A session holds a bid count and the times of the first and last bids.
-type session struct{ bids, first, last int64 }
+type session struct{ bids, firstBidTime, lastBidTime int64 }
 
 func (s session) mergedWith(other session) session {
 	if s.bids == 0 {
 		return other
 	}
-	return session{s.bids + other.bids, min(s.first, other.first), max(s.last, other.last)}
+	return session{s.bids + other.bids, min(s.firstBidTime, other.firstBidTime), max(s.lastBidTime, other.lastBidTime)}
 }
 
 // q11 counts bids in sessions. The slice length equals the gap, so a bidder's bids within a slice belong to one
@@ -24,10 +24,10 @@ func (s session) mergedWith(other session) session {
 func q11(ctx context.Context, n int64, p int) nexmark.Result {
 	result := nexmark.Result{Query: nexmark.Q11}
 	emit := func(bidder int64, s session) {
-		result.Add(nexmark.Row(0).Int(bidder).Int(s.bids).Int(s.first).Int(s.last+q11Gap), 1)
+		result.Add(nexmark.Row(0).Int(bidder).Int(s.bids).Int(s.firstBidTime).Int(s.lastBidTime+q11SessionGapMillis), 1)
 	}
 	var open map[int64]session // by bidder
-	forEachTimeSlice(ctx, n, p, q11Gap, q11CollectSessions, func(parts []map[int64]session, _ int64) {
+	forEachTimeSlice(ctx, n, p, q11SessionGapMillis, q11CollectSessions, func(parts []map[int64]session, _ int64) {
 		slice := parts[0]
 		for _, part := range parts[1:] {
 			for bidder, s := range part {
@@ -47,7 +47,7 @@ func q11(ctx context.Context, n int64, p int) nexmark.Result {
 // slice is merged with the bidder's session there. Any other session has ended and is emitted.
 func q11ContinueSessions(open, slice map[int64]session, emit func(bidder int64, s session)) {
 	for bidder, s := range open {
-		if next, ok := slice[bidder]; ok && next.first < s.last+q11Gap {
+		if next, ok := slice[bidder]; ok && next.firstBidTime < s.lastBidTime+q11SessionGapMillis {
 			slice[bidder] = s.mergedWith(next)
 		} else {
 			emit(bidder, s)

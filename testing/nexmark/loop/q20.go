@@ -6,8 +6,8 @@ import (
 	"github.com/millrace/millrace/testing/nexmark"
 )
 
-// q20Slice is the length of a time slice of q20 in milliseconds.
-const q20Slice = 1_000
+// q20SliceMillis is the length of a time slice of q20 in milliseconds.
+const q20SliceMillis = 1_000
 
 // A bid holds the bid fields that the joins need.
 type bid struct{ auction, bidder, price, time int64 }
@@ -22,7 +22,7 @@ type sliceEvents struct {
 func q20(ctx context.Context, n int64, p int) nexmark.Result {
 	result := nexmark.Result{Query: nexmark.Q20}
 	items := map[int64]string{} // by auction
-	forEachTimeSlice(ctx, n, p, q20Slice, q20CollectEvents, func(parts []sliceEvents, _ int64) {
+	forEachTimeSlice(ctx, n, p, q20SliceMillis, q20CollectEvents, func(parts []sliceEvents, _ int64) {
 		for _, part := range parts {
 			for _, a := range part.auctions {
 				items[a.ID] = a.S1

@@ -9,18 +9,18 @@ import (
 	"github.com/millrace/millrace/testing/nexmark"
 )
 
-// shuffleBatch is the number of bids sent at once.
-const shuffleBatch = 1024
+// shuffleBatchSize is the number of bids sent at once.
+const shuffleBatchSize = 1024
 
-// shuffleEnd is the watermark of a finished producer.
-const shuffleEnd = math.MaxInt64
+// endOfInputWatermark is the watermark of a finished producer.
+const endOfInputWatermark = math.MaxInt64
 
 // timedAuctionID holds the bid fields that Q5 uses.
 type timedAuctionID struct{ time, auction int64 }
 
 // bidBatch carries bids from one producer to one key owner.
 type bidBatch struct {
-	from      int
+	producer  int
 	watermark int64 // the producer has sent all its bids up to this time
 	bids      []timedAuctionID
 }
@@ -29,14 +29,14 @@ type bidBatch struct {
 type batchPool struct{ pool sync.Pool }
 
 func (p *batchPool) get() []timedAuctionID {
-	if b, ok := p.pool.Get().(*[shuffleBatch]timedAuctionID); ok {
+	if b, ok := p.pool.Get().(*[shuffleBatchSize]timedAuctionID); ok {
 		return b[:0]
 	}
-	return make([]timedAuctionID, 0, shuffleBatch)
+	return make([]timedAuctionID, 0, shuffleBatchSize)
 }
 
 func (p *batchPool) put(b []timedAuctionID) {
-	p.pool.Put((*[shuffleBatch]timedAuctionID)(b[:shuffleBatch]))
+	p.pool.Put((*[shuffleBatchSize]timedAuctionID)(b[:shuffleBatchSize]))
 }
 
 // q5Shuffle sends each bid to the owner of its auction. Each owner finds its best auction per window, and the
@@ -84,7 +84,7 @@ func sendBidsToOwners(ctx context.Context, n int64, k int, inboxes []chan bidBat
 		}
 		j := ownerOfAuction(e.ID, p)
 		buffers[j] = append(buffers[j], timedAuctionID{e.Time, e.ID})
-		if len(buffers[j]) == shuffleBatch {
+		if len(buffers[j]) == shuffleBatchSize {
 			if ctx.Err() != nil {
 				break
 			}
@@ -94,7 +94,7 @@ func sendBidsToOwners(ctx context.Context, n int64, k int, inboxes []chan bidBat
 		}
 	}
 	for j := range buffers {
-		inboxes[j] <- bidBatch{k, shuffleEnd, buffers[j]}
+		inboxes[j] <- bidBatch{k, endOfInputWatermark, buffers[j]}
 	}
 }
 
@@ -123,7 +123,7 @@ func countShuffledBids(inbox <-chan bidBatch, p int, pool *batchPool) map[int64]
 			}
 		}
 		pool.put(b.bids)
-		watermarks[b.from] = b.watermark
+		watermarks[b.producer] = b.watermark
 		watermark := slices.Min(watermarks)
 		for w, bids := range windows {
 			if (w+1)*nexmark.Q5Period-1 <= watermark {
@@ -131,7 +131,7 @@ func countShuffledBids(inbox <-chan bidBatch, p int, pool *batchPool) map[int64]
 				delete(windows, w)
 			}
 		}
-		if b.watermark == shuffleEnd {
+		if b.watermark == endOfInputWatermark {
 			open--
 		}
 	}

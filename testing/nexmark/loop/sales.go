@@ -11,17 +11,17 @@ import (
 
 // The auction duration and the length of a time slice in forEachSale, in milliseconds.
 const (
-	salesOpen  = 100
-	salesSlice = 1_000
+	auctionDurationMillis = 100
+	salesSliceMillis      = 1_000
 )
 
 // A sale is an auction with its best bid so far. The price is 0 until the first bid.
-type sale struct{ auction, seller, bidder, price, opened int64 }
+type sale struct{ auction, seller, bidder, price, auctionStartTime int64 }
 
 func q9(ctx context.Context, n int64, p int) nexmark.Result {
 	result := nexmark.Result{Query: nexmark.Q9}
 	forEachSale(ctx, n, p, func(s *sale) {
-		result.Add(nexmark.Row(0).Int(s.auction).Int(s.seller).Int(s.bidder).Int(s.price).Int(s.opened), 1)
+		result.Add(nexmark.Row(0).Int(s.auction).Int(s.seller).Int(s.bidder).Int(s.price).Int(s.auctionStartTime), 1)
 	})
 	return result
 }
@@ -48,18 +48,18 @@ func forEachSale(ctx context.Context, n int64, p int, emit func(*sale)) {
 	var inOrder []*sale
 	open := map[int64]*sale{} // the sales of the inOrder slice, keyed by auction ID
 	closeBefore := func(end int64) {
-		for ; len(inOrder) > 0 && inOrder[0].opened+salesOpen < end; inOrder = inOrder[1:] {
+		for ; len(inOrder) > 0 && inOrder[0].auctionStartTime+auctionDurationMillis < end; inOrder = inOrder[1:] {
 			delete(open, inOrder[0].auction)
 			if inOrder[0].price > 0 {
 				emit(inOrder[0])
 			}
 		}
 	}
-	forEachTimeSlice(ctx, n, p, salesSlice, collectSaleEvents, func(parts []sliceEvents, end int64) {
+	forEachTimeSlice(ctx, n, p, salesSliceMillis, collectSaleEvents, func(parts []sliceEvents, end int64) {
 		old := len(inOrder)
 		for _, part := range parts {
 			for _, a := range part.auctions {
-				s := &sale{auction: a.ID, seller: a.Ref, opened: a.Time}
+				s := &sale{auction: a.ID, seller: a.Ref, auctionStartTime: a.Time}
 				open[a.ID], inOrder = s, append(inOrder, s)
 			}
 		}
@@ -67,7 +67,7 @@ func forEachSale(ctx context.Context, n int64, p int, emit func(*sale)) {
 		for _, part := range parts {
 			for _, b := range part.bids {
 				s := open[b.auction]
-				if s != nil && b.time <= s.opened+salesOpen && (b.price > s.price || b.price == s.price && b.bidder < s.bidder) {
+				if s != nil && b.time <= s.auctionStartTime+auctionDurationMillis && (b.price > s.price || b.price == s.price && b.bidder < s.bidder) {
 					s.bidder, s.price = b.bidder, b.price
 				}
 			}

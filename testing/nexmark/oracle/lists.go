@@ -10,14 +10,14 @@ import (
 
 // An eventStream provides events 0 to events-1 in time order.
 type eventStream struct {
-	events int64
-	event  func(i int64) nexmark.Event
+	count   int64
+	eventAt func(i int64) nexmark.Event
 }
 
 func (s eventStream) eventsOfKind(kind nexmark.Kind) iter.Seq[nexmark.Event] {
 	return func(yield func(nexmark.Event) bool) {
-		for i := range s.events {
-			if e := s.event(i); e.Kind == kind && !yield(e) {
+		for i := range s.count {
+			if e := s.eventAt(i); e.Kind == kind && !yield(e) {
 				return
 			}
 		}
@@ -56,7 +56,7 @@ func bidFieldValues(bids []bid, of func(bid) int64) []int64 {
 	return list
 }
 
-func length[T any](list []T) int64 { return int64(len(list)) }
+func lenInt64[T any](list []T) int64 { return int64(len(list)) }
 
 func sum(list []int64) (total int64) {
 	for _, n := range list {
@@ -68,5 +68,5 @@ func sum(list []int64) (total int64) {
 // countDistinct returns the number of distinct values. It modifies list.
 func countDistinct(list []int64) int64 {
 	slices.Sort(list)
-	return length(slices.Compact(list))
+	return lenInt64(slices.Compact(list))
 }

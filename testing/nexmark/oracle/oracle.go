@@ -19,28 +19,28 @@ import (
 
 // Compute returns the expected result of the query over events 0 to events-1.
 func Compute(q nexmark.Query, events int64) (nexmark.Result, error) {
-	return compute(q, eventStream{events, generatedEvent})
+	return computeExpectedResult(q, eventStream{events, generatedEvent})
 }
 
 // ComputeOver is like Compute, but uses the given events. They must be in time order, starting at 0 or later, and
 // persons and auctions must not follow events that refer to them.
 func ComputeOver(q nexmark.Query, events []nexmark.Event) (nexmark.Result, error) {
-	return compute(q, eventStream{int64(len(events)), func(i int64) nexmark.Event { return events[i] }})
+	return computeExpectedResult(q, eventStream{int64(len(events)), func(i int64) nexmark.Event { return events[i] }})
 }
 
-func compute(q nexmark.Query, s eventStream) (nexmark.Result, error) {
-	if suite[q] != nil {
+func computeExpectedResult(q nexmark.Query, s eventStream) (nexmark.Result, error) {
+	if referenceQueries[q] != nil {
 		return checksumResultRows(q, s), nil
 	}
 	switch q {
 	case nexmark.Q1:
-		return q1(s.events, s.event), nil
+		return q1(s.count, s.eventAt), nil
 	case nexmark.Q5:
-		return q5(s.events, s.event), nil
+		return q5(s.count, s.eventAt), nil
 	case nexmark.Q8:
-		return q8(s.events, s.event), nil
+		return q8(s.count, s.eventAt), nil
 	case nexmark.Within:
-		return intervalJoin(s.events, s.event), nil
+		return intervalJoin(s.count, s.eventAt), nil
 	}
 	return nexmark.Result{}, fmt.Errorf("oracle: unknown query %q", string(q))
 }

@@ -14,8 +14,8 @@ import (
 // An emitRowFunc receives the columns of a query's result row, each an int64 or a string.
 type emitRowFunc func(columns ...any)
 
-// suite holds the reference implementations of the queries whose results are compared as hashed rows.
-var suite = map[nexmark.Query]func(eventStream, emitRowFunc){
+// referenceQueries holds the reference implementations of the queries whose results are compared as hashed rows.
+var referenceQueries = map[nexmark.Query]func(eventStream, emitRowFunc){
 	nexmark.Q0: q0, nexmark.Q2: q2, nexmark.Q3: q3, nexmark.Q4: q4, nexmark.Q6: q6,
 	nexmark.Q7: q7, nexmark.Q9: q9, nexmark.Q10: q10, nexmark.Q11: q11, nexmark.Q12: q12,
 	nexmark.Q13: q13, nexmark.Q14: q14, nexmark.Q15: q15, nexmark.Q16: q16, nexmark.Q17: q17,
@@ -24,7 +24,7 @@ var suite = map[nexmark.Query]func(eventStream, emitRowFunc){
 
 func checksumResultRows(q nexmark.Query, s eventStream) nexmark.Result {
 	result := nexmark.Result{Query: q}
-	suite[q](s, func(columns ...any) {
+	referenceQueries[q](s, func(columns ...any) {
 		var row nexmark.Row
 		for _, c := range columns {
 			if text, ok := c.(string); ok {
@@ -63,7 +63,7 @@ func q3(s eventStream, emit emitRowFunc) {
 	}
 }
 
-type sale struct{ auction, seller, bidder, price, opened int64 }
+type sale struct{ auction, seller, bidder, price, auctionStartTime int64 }
 
 // computeSales returns the sales in auction order.
 func computeSales(s eventStream) (list []sale) {
@@ -84,7 +84,7 @@ func q4(s eventStream, emit emitRowFunc) {
 		prices[sale.auction%5] = append(prices[sale.auction%5], sale.price)
 	}
 	for category, all := range prices {
-		emit(category, sum(all)/length(all))
+		emit(category, sum(all)/lenInt64(all))
 	}
 }
 
@@ -94,7 +94,7 @@ func q6(s eventStream, emit emitRowFunc) {
 		all := append(prices[sale.seller], sale.price)
 		prices[sale.seller] = all
 		last := all[max(0, len(all)-10):]
-		emit(sale.seller, sum(last)/length(last))
+		emit(sale.seller, sum(last)/lenInt64(last))
 	}
 }
 
@@ -107,7 +107,7 @@ func q7(s eventStream, emit emitRowFunc) {
 
 func q9(s eventStream, emit emitRowFunc) {
 	for _, sale := range computeSales(s) {
-		emit(sale.auction, sale.seller, sale.bidder, sale.price, sale.opened)
+		emit(sale.auction, sale.seller, sale.bidder, sale.price, sale.auctionStartTime)
 	}
 }
 
@@ -122,7 +122,7 @@ func q11(s eventStream, emit emitRowFunc) {
 		first := 0
 		for i, b := range bids {
 			if end := b.time + 10*second; i == len(bids)-1 || bids[i+1].time >= end {
-				emit(bidder, length(bids[first:i+1]), bids[first].time, end)
+				emit(bidder, lenInt64(bids[first:i+1]), bids[first].time, end)
 				first = i + 1
 			}
 		}
@@ -169,7 +169,7 @@ func dailyBidStats(bids []bid) []any {
 	auctions := func(bids []bid) int64 {
 		return countDistinct(bidFieldValues(bids, func(b bid) int64 { return b.auction }))
 	}
-	return slices.Concat([]any{bids[0].time / day * day}, countByPriceRange(bids, length), countByPriceRange(bids, bidders), countByPriceRange(bids, auctions))
+	return slices.Concat([]any{bids[0].time / day * day}, countByPriceRange(bids, lenInt64), countByPriceRange(bids, bidders), countByPriceRange(bids, auctions))
 }
 
 func q15(s eventStream, emit emitRowFunc) {
@@ -194,8 +194,8 @@ func q16(s eventStream, emit emitRowFunc) {
 func q17(s eventStream, emit emitRowFunc) {
 	for k, bids := range bidsBy(s, func(b nexmark.Event) [2]int64 { return [2]int64{b.ID, b.Time / day * day} }) {
 		prices := bidFieldValues(bids, func(b bid) int64 { return b.price })
-		emit(slices.Concat([]any{k[0], k[1]}, countByPriceRange(bids, length),
-			[]any{slices.Min(prices), slices.Max(prices), sum(prices) / length(prices), sum(prices)})...)
+		emit(slices.Concat([]any{k[0], k[1]}, countByPriceRange(bids, lenInt64),
+			[]any{slices.Min(prices), slices.Max(prices), sum(prices) / lenInt64(prices), sum(prices)})...)
 	}
 }
 

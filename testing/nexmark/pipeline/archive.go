@@ -45,7 +45,7 @@ func addFileRowsToResult(result *nexmark.Result, files fs.FS, name string) error
 		return err
 	}
 	defer f.Close()
-	folder := row.Text(path.Dir(name))
+	folder := emptyRow.Text(path.Dir(name))
 	lines := bufio.NewScanner(f)
 	lines.Buffer(make([]byte, 1<<16), 1<<16)
 	for lines.Scan() {

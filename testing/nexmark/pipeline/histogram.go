@@ -5,20 +5,20 @@ import (
 	"time"
 )
 
-// exactBits is the number of significant bits that a histogram keeps, which bounds its error to 1%.
-const exactBits = 8
+// histogramPrecisionBits is the number of significant bits that a histogram keeps, which bounds its error to 1%.
+const histogramPrecisionBits = 8
 
 // A histogram counts durations in constant memory, because Q1 emits a result for nearly every event.
 type histogram struct {
-	buckets [64 << (exactBits - 1)]int64
+	buckets [64 << (histogramPrecisionBits - 1)]int64
 	count   int64
 	longest time.Duration
 }
 
 // add records d, which must not be negative.
 func (h *histogram) add(d time.Duration) {
-	dropped := max(0, bits.Len64(uint64(d))-exactBits)
-	h.buckets[dropped<<(exactBits-1)+int(d>>dropped)]++
+	dropped := max(0, bits.Len64(uint64(d))-histogramPrecisionBits)
+	h.buckets[dropped<<(histogramPrecisionBits-1)+int(d>>dropped)]++
 	h.count++
 	h.longest = max(h.longest, d)
 }
@@ -36,8 +36,8 @@ func (h *histogram) quantile(thousandths int64) time.Duration {
 	rank := (h.count*thousandths + 999) / 1000
 	for i, n := range &h.buckets {
 		if rank -= n; rank <= 0 {
-			dropped := max(0, i>>(exactBits-1)-1)
-			leading := time.Duration(i - dropped<<(exactBits-1))
+			dropped := max(0, i>>(histogramPrecisionBits-1)-1)
+			leading := time.Duration(i - dropped<<(histogramPrecisionBits-1))
 			return min(h.longest, (leading+1)<<dropped-1)
 		}
 	}

@@ -129,15 +129,15 @@ func (w *latencyRecorder) percentiles() (Latency, error) {
 // timing is a sink that sums its elements and records each one's latency. The add function returns the event time,
 // in milliseconds, at which the element is due.
 type timing[T any] struct {
-	stopwatch *latencyRecorder
-	add       func(*nexmark.Result, *T, *model.Meta) (due int64)
+	recorder *latencyRecorder
+	add      func(*nexmark.Result, *T, *model.Meta) (due int64)
 }
 
 func (s timing[T]) Open(context.Context, sink.Shard) (sink.Writer[T], error) {
 	w := &latencyWriter[T]{sink: s}
-	s.stopwatch.mu.Lock()
-	defer s.stopwatch.mu.Unlock()
-	s.stopwatch.histograms = append(s.stopwatch.histograms, &w.latencies)
+	s.recorder.mu.Lock()
+	defer s.recorder.mu.Unlock()
+	s.recorder.histograms = append(s.recorder.histograms, &w.latencies)
 	return w, nil
 }
 
@@ -151,7 +151,7 @@ type latencyWriter[T any] struct {
 }
 
 func (w *latencyWriter[T]) Write(_ context.Context, v *T, m *model.Meta) error {
-	watch := w.sink.stopwatch
+	watch := w.sink.recorder
 	millis := w.sink.add(&w.sum, v, m)
 	due := watch.schedule.dueAt(millis)
 	if due < watch.warmup || millis > watch.schedule.lastEventTime() {
@@ -166,7 +166,7 @@ func (w *latencyWriter[T]) Write(_ context.Context, v *T, m *model.Meta) error {
 }
 
 func (w *latencyWriter[T]) Prepare(context.Context) ([]byte, error) {
-	w.sink.stopwatch.totals.add(w.sum)
+	w.sink.recorder.totals.add(w.sum)
 	w.sum = nexmark.Result{}
 	return nil, nil
 }

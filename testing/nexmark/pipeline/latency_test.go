@@ -15,20 +15,20 @@ import (
 	"github.com/millrace/millrace/testing/nexmark/oracle"
 )
 
-// stalling is a paced source whose readers block during the interval [from, to) of the schedule.
-type stalling struct {
+// stallingSource is a paced source whose readers block during the interval [from, to) of the schedule.
+type stallingSource struct {
 	paced
 	from, to time.Duration
 }
 
-func (s stalling) Open(ctx context.Context, split source.Split) (source.Reader[nexmark.Event], error) {
+func (s stallingSource) Open(ctx context.Context, split source.Split) (source.Reader[nexmark.Event], error) {
 	r, err := s.paced.Open(ctx, split)
 	return stallingReader{r, s}, err
 }
 
 type stallingReader struct {
 	source.Reader[nexmark.Event]
-	of stalling
+	of stallingSource
 }
 
 func (r stallingReader) Read(ctx context.Context, limit int, emit func(*nexmark.Event, model.Timestamp)) (source.Status, error) {
@@ -38,9 +38,9 @@ func (r stallingReader) Read(ctx context.Context, limit int, emit func(*nexmark.
 	return r.Reader.Read(ctx, limit, emit)
 }
 
-// stalled runs q with a stall, checks the result, and returns the latency. It runs in a synctest bubble, where time
+// runWithStall runs q with a stall, checks the result, and returns the latency. It runs in a synctest bubble, where time
 // advances only while goroutines are blocked.
-func stalled(t *testing.T, p Pace, q nexmark.Query, c nexmark.Config, from, to time.Duration) (latency Latency, took time.Duration) {
+func runWithStall(t *testing.T, p Pace, q nexmark.Query, c nexmark.Config, from, to time.Duration) (latency Latency, took time.Duration) {
 	t.Helper()
 	want, err := oracle.Compute(q, c.Events)
 	if err != nil {
@@ -49,7 +49,7 @@ func stalled(t *testing.T, p Pace, q nexmark.Query, c nexmark.Config, from, to t
 	synctest.Test(t, func(t *testing.T) {
 		s := &schedule{events: c.Events, rate: p.Rate}
 		var got nexmark.Result
-		if got, latency, err = p.run(t.Context(), q, c, s, stalling{paced{s}, from, to}); err != nil || got != want {
+		if got, latency, err = p.run(t.Context(), q, c, s, stallingSource{paced{s}, from, to}); err != nil || got != want {
 			t.Fatalf("%s: got %s, %v, want %s", q, got.Checksum(), err, want.Checksum())
 		}
 		took = s.elapsed()
@@ -57,14 +57,16 @@ func stalled(t *testing.T, p Pace, q nexmark.Query, c nexmark.Config, from, to t
 	return latency, took
 }
 
-// about reports whether got equals want, within one poll interval plus the histogram's rounding error.
-func about(got, want time.Duration) bool { return (got - want).Abs() <= pollEvery+want/100 }
+// approxEqualLatency reports whether got equals want, within one poll interval plus the histogram's rounding error.
+func approxEqualLatency(got, want time.Duration) bool {
+	return (got - want).Abs() <= pacedPollInterval+want/100
+}
 
 func TestEventsComeAtTheirRateAndResultsWithinAPoll(t *testing.T) {
 	for q, results := range map[nexmark.Query]int64{nexmark.Q1: 110_400, nexmark.Q5: 5, nexmark.Q8: 6_000} {
 		for _, workers := range []int{1, 3, 12} { // with 12, some splits have no event in a millisecond
-			got, took := stalled(t, Pace{Rate: 700_000}, q, nexmark.Config{Events: 120_000, Parallelism: workers}, 0, 0)
-			if got.Results != results || got.Max > pollEvery || !about(took, 171*time.Millisecond) {
+			got, took := runWithStall(t, Pace{Rate: 700_000}, q, nexmark.Config{Events: 120_000, Parallelism: workers}, 0, 0)
+			if got.Results != results || got.Max > pacedPollInterval || !approxEqualLatency(took, 171*time.Millisecond) {
 				t.Errorf("%s on %d workers: got %+v in %v, want %d results", q, workers, got, took, results)
 			}
 		}
@@ -75,11 +77,11 @@ func TestEventsComeAtTheirRateAndResultsWithinAPoll(t *testing.T) {
 // stall (coordinated omission).
 func TestAStallShowsInAllEventsThatItHeldUp(t *testing.T) {
 	const ms = time.Millisecond
-	got, took := stalled(t, Pace{Rate: 20_000}, nexmark.Q1, nexmark.Config{Events: 20_000, Parallelism: 2}, 100*ms, 900*ms)
-	if got.Results != 18_400 || !about(got.P50, 300*ms) || !about(got.P99, 790*ms) || !about(got.P999, 799*ms) || !about(got.Max, 800*ms) {
+	got, took := runWithStall(t, Pace{Rate: 20_000}, nexmark.Q1, nexmark.Config{Events: 20_000, Parallelism: 2}, 100*ms, 900*ms)
+	if got.Results != 18_400 || !approxEqualLatency(got.P50, 300*ms) || !approxEqualLatency(got.P99, 790*ms) || !approxEqualLatency(got.P999, 799*ms) || !approxEqualLatency(got.Max, 800*ms) {
 		t.Errorf("got %+v", got)
 	}
-	if !about(took, time.Second) {
+	if !approxEqualLatency(took, time.Second) {
 		t.Errorf("the stall moved the schedule: the run took %v", took)
 	}
 }
@@ -90,10 +92,10 @@ func TestAStallShowsInAllWindowsThatItHeldUp(t *testing.T) {
 	c := nexmark.Config{Events: 190_000, Parallelism: 2}
 	// The windows that end at 40, 60, ... 160 ms are delayed by 130, 110, ... 10 ms. The windows that end at 20 and 180
 	// ms are not delayed.
-	if got, _ := stalled(t, Pace{Rate: 1e6}, nexmark.Q5, c, 30*ms, 170*ms); got.Results != 9 || !about(got.P50, 50*ms) || !about(got.Max, 130*ms) {
+	if got, _ := runWithStall(t, Pace{Rate: 1e6}, nexmark.Q5, c, 30*ms, 170*ms); got.Results != 9 || !approxEqualLatency(got.P50, 50*ms) || !approxEqualLatency(got.Max, 130*ms) {
 		t.Errorf("q5: got %+v", got)
 	}
-	if got, _ := stalled(t, Pace{Rate: 1e6}, nexmark.Q8, c, 30*ms, 170*ms); !about(got.P50, 70*ms) || !about(got.Max, 70*ms) {
+	if got, _ := runWithStall(t, Pace{Rate: 1e6}, nexmark.Q8, c, 30*ms, 170*ms); !approxEqualLatency(got.P50, 70*ms) || !approxEqualLatency(got.Max, 70*ms) {
 		t.Errorf("q8: got %+v", got)
 	}
 }
@@ -101,16 +103,16 @@ func TestAStallShowsInAllWindowsThatItHeldUp(t *testing.T) {
 // Results that are due after the warm-up are measured, even if a stall that began during the warm-up delays them.
 func TestWarmupUsesTheDueTimeOfResults(t *testing.T) {
 	const ms = time.Millisecond
-	got, _ := stalled(t, Pace{Rate: 10_000, Warmup: 500 * ms}, nexmark.Q1, nexmark.Config{Events: 10_000, Parallelism: 2}, 100*ms, 600*ms)
-	if got.Results != 4_600 || !about(got.Max, 100*ms) {
+	got, _ := runWithStall(t, Pace{Rate: 10_000, Warmup: 500 * ms}, nexmark.Q1, nexmark.Config{Events: 10_000, Parallelism: 2}, 100*ms, 600*ms)
+	if got.Results != 4_600 || !approxEqualLatency(got.Max, 100*ms) {
 		t.Errorf("got %+v", got)
 	}
 }
 
 // At this rate, the last event of the first window is due 10 ms before the first event after that window.
 func TestAWindowDoesNotCloseBeforeItIsDue(t *testing.T) {
-	got, _ := stalled(t, Pace{Rate: 1_000}, nexmark.Q5, nexmark.Config{Events: 20_001, Parallelism: 1}, 0, 0)
-	if got.Results != 1 || got.Max > pollEvery {
+	got, _ := runWithStall(t, Pace{Rate: 1_000}, nexmark.Q5, nexmark.Config{Events: 20_001, Parallelism: 1}, 0, 0)
+	if got.Results != 1 || got.Max > pacedPollInterval {
 		t.Errorf("got %+v", got)
 	}
 }

@@ -11,8 +11,8 @@ import (
 	"github.com/millrace/millrace/testing/nexmark"
 )
 
-// pollEvery is how long a paced reader waits when no event is due. The wait counts as latency.
-const pollEvery = time.Millisecond
+// pacedPollInterval is how long a paced reader waits when no event is due. The wait counts as latency.
+const pacedPollInterval = time.Millisecond
 
 // A schedule determines when events are due. It starts at the first read and is unaffected by the job's progress.
 // Events in the same millisecond of event time are due together, so a result's event time determines when it was
@@ -20,12 +20,12 @@ const pollEvery = time.Millisecond
 type schedule struct {
 	events, rate int64 // rate is in events per second
 
-	begin sync.Once
-	start time.Time
+	startOnce sync.Once
+	start     time.Time
 }
 
 func (s *schedule) elapsed() time.Duration {
-	s.begin.Do(func() { s.start = time.Now() })
+	s.startOnce.Do(func() { s.start = time.Now() })
 	return time.Since(s.start)
 }
 
@@ -64,7 +64,7 @@ func (p paced) Splits(ctx context.Context, hint int) ([]source.Split, error) {
 func (p paced) Open(ctx context.Context, s source.Split) (source.Reader[nexmark.Event], error) {
 	r := &pacedReader{schedule: p.schedule}
 	var first int64
-	if _, err := fmt.Sscan(string(s.Position), &first, &r.next, &r.step); err != nil {
+	if _, err := fmt.Sscan(string(s.Position), &first, &r.next, &r.stride); err != nil {
 		return nil, fmt.Errorf("invalid event generator position %q", s.Position)
 	}
 	var err error
@@ -77,9 +77,9 @@ func (p paced) Open(ctx context.Context, s source.Split) (source.Reader[nexmark.
 // A pacedReader limits a reader of [Events] to the events that are due.
 type pacedReader struct {
 	source.Reader[nexmark.Event]
-	schedule   *schedule
-	next, step int64 // index of the next event, and the stride
-	reached    int64 // the schedule's event time at the last read
+	schedule          *schedule
+	next, stride      int64 // index of the next event, and the stride
+	lastReadEventTime int64 // the schedule's event time at the last read
 }
 
 func (r *pacedReader) Read(ctx context.Context, limit int, emit func(*nexmark.Event, model.Timestamp)) (source.Status, error) {
@@ -98,20 +98,20 @@ func (r *pacedReader) Fill(ctx context.Context, vs []nexmark.Event, times []mode
 }
 
 func (r *pacedReader) dueEventCount() int {
-	r.reached = r.schedule.latestDueEventTime()
-	end := min(r.schedule.events, (r.reached+1)*nexmark.EventsPerMilli)
-	return int(max(0, (end-r.next+r.step-1)/r.step))
+	r.lastReadEventTime = r.schedule.latestDueEventTime()
+	end := min(r.schedule.events, (r.lastReadEventTime+1)*nexmark.EventsPerMilli)
+	return int(max(0, (end-r.next+r.stride-1)/r.stride))
 }
 
 // recordEventsRead records that n of the due events were read. It returns status, with a delay if no more events are due.
 func (r *pacedReader) recordEventsRead(n, due int, status source.Status) source.Status {
-	if r.next += int64(n) * r.step; n == due && !status.Done {
-		status.ResumeAfter = pollEvery
+	if r.next += int64(n) * r.stride; n == due && !status.Done {
+		status.ResumeAfter = pacedPollInterval
 	}
 	return status
 }
 
 // Watermark is capped by the schedule, because a real source cannot predict the time of its next event.
 func (r *pacedReader) Watermark() model.Timestamp {
-	return min(r.Reader.Watermark(), model.Timestamp(r.reached*1000))
+	return min(r.Reader.Watermark(), model.Timestamp(r.lastReadEventTime*1000))
 }

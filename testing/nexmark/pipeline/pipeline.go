@@ -95,7 +95,7 @@ func (in Input) build(p *model.Pipeline, q nexmark.Query, c nexmark.Config, fold
 	if err := c.Validate(); err != nil {
 		return nil, err
 	}
-	t := &totals{sum: nexmark.Result{Query: q}, folder: folder}
+	t := &totals{sum: nexmark.Result{Query: q}, outputDir: folder}
 	events := in(p, c.Events)
 	switch q {
 	case nexmark.Q1:
@@ -107,7 +107,7 @@ func (in Input) build(p *model.Pipeline, q nexmark.Query, c nexmark.Config, fold
 	case nexmark.Within:
 		intervalJoin(events, t)
 	default:
-		add := suite[q]
+		add := queryBuilders[q]
 		if add == nil {
 			return nil, fmt.Errorf("no pipeline for query %q", q)
 		}
@@ -212,7 +212,7 @@ type totals struct {
 	mu  sync.Mutex
 	sum nexmark.Result
 
-	folder string // output directory for Q10
+	outputDir string // output directory for Q10
 }
 
 func (t *totals) result() nexmark.Result {

@@ -38,11 +38,11 @@ func addRowsToTotals[T any](t *totals, results model.PCollection[T], rowsOf func
 
 // The functions below map results to the columns that package nexmark specifies for each query.
 
-const row = nexmark.Row(0)
+const emptyRow = nexmark.Row(0)
 
 func timestampMillis(t model.Timestamp) int64 { return int64(t) / 1000 }
 
-func bidColumns(b nexmark.Event) nexmark.Row { return row.Int(b.ID).Int(b.Ref).Int(b.Price) }
+func bidColumns(b nexmark.Event) nexmark.Row { return emptyRow.Int(b.ID).Int(b.Ref).Int(b.Price) }
 
 func appendPriceRangeCounts(r nexmark.Row, c auctions.ByRank) nexmark.Row {
 	return r.Int(c[0]).Int(c[1]).Int(c[2]).Int(c[3])
@@ -57,19 +57,19 @@ func wholeBidRows(b nexmark.Event, _ model.Window) rowChecksum {
 }
 
 func auctionPriceRows(b nexmark.Event, _ model.Window) rowChecksum {
-	return checksumOfRow(row.Int(b.ID).Int(b.Price))
+	return checksumOfRow(emptyRow.Int(b.ID).Int(b.Price))
 }
 
 func suggestionRows(s auctions.Suggestion, _ model.Window) rowChecksum {
-	return checksumOfRow(row.Int(s.Auction).Text(s.Seller).Text(s.State))
+	return checksumOfRow(emptyRow.Int(s.Auction).Text(s.Seller).Text(s.State))
 }
 
 func averagePriceRows(price model.KV[int64, float64], _ model.Window) rowChecksum {
-	return checksumOfRow(row.Int(price.Key).Int(int64(price.Value)))
+	return checksumOfRow(emptyRow.Int(price.Key).Int(int64(price.Value)))
 }
 
 func sellerPriceRows(price model.KV[int64, int64], _ model.Window) rowChecksum {
-	return checksumOfRow(row.Int(price.Key).Int(price.Value))
+	return checksumOfRow(emptyRow.Int(price.Key).Int(price.Value))
 }
 
 func highestBidRows(top []nexmark.Event, _ model.Window) rowChecksum {
@@ -77,37 +77,37 @@ func highestBidRows(top []nexmark.Event, _ model.Window) rowChecksum {
 }
 
 func saleRows(s auctions.Sale, _ model.Window) rowChecksum {
-	return checksumOfRow(row.Int(s.Auction).Int(s.Seller).Int(s.Buyer).Int(s.Price).Int(timestampMillis(s.Opened)))
+	return checksumOfRow(emptyRow.Int(s.Auction).Int(s.Seller).Int(s.Buyer).Int(s.Price).Int(timestampMillis(s.Opened)))
 }
 
 func sessionRows(bids model.KV[int64, int64], w model.Window) rowChecksum {
-	return checksumOfRow(row.Int(bids.Key).Int(bids.Value).Int(timestampMillis(w.Start)).Int(timestampMillis(w.End)))
+	return checksumOfRow(emptyRow.Int(bids.Key).Int(bids.Value).Int(timestampMillis(w.Start)).Int(timestampMillis(w.End)))
 }
 
 func bidCountRows(bids model.KV[int64, int64], _ model.Window) rowChecksum {
-	return checksumOfRepeatedRow(bids.Value, row.Int(bids.Key))
+	return checksumOfRepeatedRow(bids.Value, emptyRow.Int(bids.Key))
 }
 
 func namePriceRows(price model.KV[string, int64], _ model.Window) rowChecksum {
-	return checksumOfRow(row.Text(price.Key).Int(price.Value))
+	return checksumOfRow(emptyRow.Text(price.Key).Int(price.Value))
 }
 
 func largeBidRows(l auctions.LargeBid, _ model.Window) rowChecksum {
-	return checksumOfRow(row.Int(l.Bid.ID).Int(l.Bid.Ref).Int(l.Euros).Int(l.Bid.Time).Text(l.TimeOfDay).Text(l.Bid.S2).Int(l.Cs))
+	return checksumOfRow(emptyRow.Int(l.Bid.ID).Int(l.Bid.Ref).Int(l.Euros).Int(l.Bid.Time).Text(l.TimeOfDay).Text(l.Bid.S2).Int(l.Cs))
 }
 
 func dailyTrafficRows(t auctions.Traffic, day model.Window) rowChecksum {
-	return checksumOfRow(appendTrafficColumns(row, t, day))
+	return checksumOfRow(appendTrafficColumns(emptyRow, t, day))
 }
 
 func channelTrafficRows(t model.KV[string, auctions.Traffic], day model.Window) rowChecksum {
 	minute := time.UnixMilli(t.Value.Last).Truncate(time.Minute).UnixMilli()
-	return checksumOfRow(appendTrafficColumns(row.Text(t.Key).Int(minute), t.Value, day))
+	return checksumOfRow(appendTrafficColumns(emptyRow.Text(t.Key).Int(minute), t.Value, day))
 }
 
 func dailyPriceRows(of model.KV[int64, auctions.Prices], day model.Window) rowChecksum {
 	p := of.Value
-	return checksumOfRow(appendPriceRangeCounts(row.Int(of.Key).Int(timestampMillis(day.Start)), p.Bids).Int(p.Lowest).Int(p.Highest).Int(p.Average()).Int(p.Sum))
+	return checksumOfRow(appendPriceRangeCounts(emptyRow.Int(of.Key).Int(timestampMillis(day.Start)), p.Bids).Int(p.Lowest).Int(p.Highest).Int(p.Average()).Int(p.Sum))
 }
 
 func lastBidRows(b nexmark.Event, _ model.Window) rowChecksum {
@@ -123,7 +123,7 @@ func topBidRows(top model.KV[int64, []nexmark.Event], _ model.Window) rowChecksu
 }
 
 func offerRows(o auctions.Offer, _ model.Window) rowChecksum {
-	return checksumOfRow(row.Int(o.Auction).Int(o.Buyer).Int(o.Price).Text(o.Item))
+	return checksumOfRow(emptyRow.Int(o.Auction).Int(o.Buyer).Int(o.Price).Text(o.Item))
 }
 
 func referralRows(r auctions.Referral, _ model.Window) rowChecksum {

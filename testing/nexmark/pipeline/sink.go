@@ -22,15 +22,15 @@ func (totalling[T]) Commit(context.Context, []sink.Committable) error { return n
 func (totalling[T]) Abort(context.Context, []sink.Committable) error  { return nil }
 
 type totalsWriter[T any] struct {
-	sink totalling[T]
-	sum  nexmark.Result
-	ring [1024]T // every result is written to memory, as in package loop
-	at   int
+	sink          totalling[T]
+	sum           nexmark.Result
+	recentResults [1024]T // every result is written to memory, as in package loop
+	nextIndex     int
 }
 
 func (w *totalsWriter[T]) Write(_ context.Context, v *T, _ *model.Meta) error {
-	w.ring[w.at&1023] = *v
-	w.at++
+	w.recentResults[w.nextIndex&1023] = *v
+	w.nextIndex++
 	w.sink.add(&w.sum, v)
 	return nil
 }
@@ -39,8 +39,8 @@ func (w *totalsWriter[T]) Write(_ context.Context, v *T, _ *model.Meta) error {
 func (w *totalsWriter[T]) WriteAll(_ context.Context, vs []T, m *sink.Metas) error {
 	for m.At = range vs {
 		v := &vs[m.At]
-		w.ring[w.at&1023] = *v
-		w.at++
+		w.recentResults[w.nextIndex&1023] = *v
+		w.nextIndex++
 		w.sink.add(&w.sum, v)
 	}
 	return nil

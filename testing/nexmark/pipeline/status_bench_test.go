@@ -31,7 +31,7 @@ import (
 // These benchmarks measure the cost of observing a job. The clients are in another process, so their CPU time is
 // excluded.
 
-var quietly = direct.Runner{Logger: slog.New(slog.DiscardHandler)}
+var quietRunner = direct.Runner{Logger: slog.New(slog.DiscardHandler)}
 
 func cpu() time.Duration {
 	var u syscall.Rusage
@@ -41,13 +41,13 @@ func cpu() time.Duration {
 
 func median(list []float64) float64 { return slices.Sorted(slices.Values(list))[len(list)/2] }
 
-// A crowd describes the client load: the number of status page viewers, and the number of queries per second for keys
+// A clientLoad describes the client load: the number of status page viewers, and the number of queries per second for keys
 // less than Keys.
-type crowd struct{ Viewers, Reads, Keys int }
+type clientLoad struct{ Viewers, Reads, Keys int }
 
 // visit starts a status server for job and a client process that generates the load. The returned function stops both
 // and returns the clients' statistics.
-func (c crowd) visit(b *testing.B, job runners.Job) (leave func() string) {
+func (c clientLoad) visit(b *testing.B, job runners.Job) (leave func() string) {
 	server, err := status.Listen("127.0.0.1:0", status.Access{})
 	if err != nil {
 		b.Fatal(err)
@@ -75,7 +75,7 @@ func (c crowd) visit(b *testing.B, job runners.Job) (leave func() string) {
 // metrics every second.
 func BenchmarkClients(b *testing.B) {
 	var url string
-	var c crowd
+	var c clientLoad
 	if _, err := fmt.Sscan(os.Getenv("MILLRACE_CROWD"), &url, &c.Viewers, &c.Reads, &c.Keys); err != nil {
 		b.Skip("runs only as a subprocess of the other benchmarks")
 	}
@@ -138,9 +138,9 @@ func BenchmarkQ5Watched(b *testing.B) {
 		if watched {
 			queries.Publish(transforms.KeyBy(top, func([]bidCount) int { return 0 }), "rows")
 		}
-		before, job := cpu(), quietly.Start(b.Context(), &p)
+		before, job := cpu(), quietRunner.Start(b.Context(), &p)
 		if watched {
-			defer crowd{Viewers: 1, Reads: 20, Keys: 1}.visit(b, job)()
+			defer clientLoad{Viewers: 1, Reads: 20, Keys: 1}.visit(b, job)()
 		}
 		if _, err := job.Wait(); err != nil {
 			b.Fatal(err)
@@ -163,7 +163,7 @@ func BenchmarkAMillionRows(b *testing.B) {
 	var p model.Pipeline
 	numbers := transforms.GenerateSequence(&p, source.Sequence{Unbounded: true, Count: 100_000, Per: time.Second, Start: time.Now().Add(-10 * time.Second)})
 	table := queries.Publish(transforms.KeyBy(numbers, func(n int64) int64 { return n * 7919 % rows }), "rows")
-	job := quietly.Start(b.Context(), &p)
+	job := quietRunner.Start(b.Context(), &p)
 	defer job.Wait()
 	defer job.Stop()
 	for r := job.Report(); len(r.Tables) == 0 || r.Tables[0].Rows < rows; r = job.Report() {
@@ -177,7 +177,7 @@ func BenchmarkAMillionRows(b *testing.B) {
 	rest := func() { time.Sleep(5 * time.Second) }
 	for b.Loop() {
 		b.Logf("without clients: %.3f cores", cores(rest))
-		for _, c := range []crowd{{Viewers: 200}, {Reads: 10_000, Keys: rows}} {
+		for _, c := range []clientLoad{{Viewers: 200}, {Reads: 10_000, Keys: rows}} {
 			leave := c.visit(b, job)
 			time.Sleep(time.Second)
 			b.Logf("%+v: %.3f cores, %v behind; %s", c, cores(rest), time.Since(job.Report().Tables[0].Watermark.Time()).Round(time.Millisecond), leave())

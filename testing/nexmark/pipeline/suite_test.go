@@ -20,8 +20,8 @@ func generated(n int64) []nexmark.Event {
 	return events
 }
 
-// wantOracles checks the result of each query against the oracle. The given Input must read the given events.
-func wantOracles(t *testing.T, in Input, events []nexmark.Event, parallelism int) {
+// wantOracleResults checks the result of each query against the oracle. The given Input must read the given events.
+func wantOracleResults(t *testing.T, in Input, events []nexmark.Event, parallelism int) {
 	for _, q := range nexmark.AllQueries() {
 		t.Run(string(q), func(t *testing.T) {
 			want, err := oracle.ComputeOver(q, events)
@@ -37,15 +37,15 @@ func wantOracles(t *testing.T, in Input, events []nexmark.Event, parallelism int
 }
 
 func TestEachQueryHasTheOraclesResult(t *testing.T) {
-	wantOracles(t, Generated, generated(20_000), 2)
+	wantOracleResults(t, Generated, generated(20_000), 2)
 }
 
 // The generator's first events all fall within one minute and rarely have equal prices. This test instead uses events
 // that span two days, with times and prices at or next to the queries' thresholds. Tables are updated on every third
 // bid of a key.
 func TestEachQueryOnItsLimits(t *testing.T) {
-	defer func(a, b model.Trigger) { refresh, q12Windows = a, b }(refresh, q12Windows)
-	refresh, q12Windows = triggers.AfterCount{N: 3}, triggers.AfterCount{N: 3}
+	defer func(a, b model.Trigger) { periodicUpdateTrigger, q12Trigger = a, b }(periodicUpdateTrigger, q12Trigger)
+	periodicUpdateTrigger, q12Trigger = triggers.AfterCount{N: 3}, triggers.AfterCount{N: 3}
 
 	prices := []int64{9_999, 10_000, 999_999, 1_000_000, 1_101_322, 1_101_323, 2_101_323, 55_066_079, 55_066_080}
 	pauses := []int64{0, 1, 99, 1, 9_999, 0, 10_000, 10_001, 100, 0}
@@ -68,7 +68,7 @@ func TestEachQueryOnItsLimits(t *testing.T) {
 		slices.Reverse(backwards)
 		return transforms.WithTimestamps(transforms.CreateList(p, backwards), func(e nexmark.Event) model.Timestamp { return model.Timestamp(e.Time * 1000) })
 	}
-	wantOracles(t, listed, events, 3)
+	wantOracleResults(t, listed, events, 3)
 }
 
 func TestQ10LeavesNoFiles(t *testing.T) {

@@ -33,8 +33,8 @@ type Place struct {
 	Partitions int // 1 or more
 }
 
-// begin is the timestamp of the first event. It is aligned with the benchmark's window boundaries.
-var begin = time.Date(2025, time.January, 1, 0, 0, 0, 0, time.UTC)
+// firstEventTime is the timestamp of the first event. It is aligned with the benchmark's window boundaries.
+var firstEventTime = time.Date(2025, time.January, 1, 0, 0, 0, 0, time.UTC)
 
 // Name returns the name of the topic with the first n events.
 func Name(n int64) string { return fmt.Sprint("nexmark-", n) }
@@ -116,7 +116,7 @@ func (at Place) Fill(ctx context.Context, n int64) error {
 		value := values.Get().(*[]byte)
 		*value = encode((*value)[:0], &e)
 		client.Produce(ctx, &kgo.Record{
-			Partition: int32(i % int64(at.Partitions)), Timestamp: begin.Add(time.Duration(e.Time) * time.Millisecond), Value: *value,
+			Partition: int32(i % int64(at.Partitions)), Timestamp: firstEventTime.Add(time.Duration(e.Time) * time.Millisecond), Value: *value,
 		}, func(_ *kgo.Record, err error) {
 			values.Put(value)
 			if err != nil {

@@ -87,7 +87,7 @@ func run(args []string) error {
 			fmt.Printf("export MILLRACE_TEST_FLINK=localhost:%d\nexport MILLRACE_TEST_FLINK_DIR=%s\nexport MILLRACE_TEST_FLINK_VERSION=%s\n", *port+1, folder, *version)
 		}
 		if *hosts {
-			fmt.Printf("export MILLRACE_TEST_FLINK_HOST=%s\n", flink.Host)
+			fmt.Printf("export MILLRACE_TEST_FLINK_HOST=%s\n", flink.SecondHostNamespace)
 		}
 		return nil
 	case "part":

@@ -19,28 +19,28 @@ import (
 //go:embed pom.xml
 var pom string
 
-//go:embed server.properties.tmpl
-var properties string
+//go:embed server.serverPropertiesTemplate.tmpl
+var serverPropertiesTemplate string
 
 const defaultVersion = "4.4.0"
 
 // A broker is a node of the cluster identified by -dir and -port. It may or may not be running.
 type broker struct {
-	dir        string
-	version    string
-	node       int // 1-based
-	host       netip.Addr
-	port       int
-	controller int // the port of the first node's controller
-	replicas   int // replication factor
-	secure     bool
+	dir               string
+	version           string
+	nodeID            int // 1-based
+	host              netip.Addr
+	port              int
+	controllerPort    int // the port of the first node's controller
+	replicationFactor int // replication factor
+	secure            bool
 }
 
 // clusterBrokers returns the first n nodes of the cluster in dir.
 func clusterBrokers(dir string, host netip.Addr, port, n, replicas int) []broker {
-	nodes := []broker{{dir: dir, node: 1, host: host, port: port, controller: port + 1, replicas: replicas}}
+	nodes := []broker{{dir: dir, nodeID: 1, host: host, port: port, controllerPort: port + 1, replicationFactor: replicas}}
 	for i := 2; i <= n; i++ {
-		nodes = append(nodes, broker{dir: filepath.Join(dir, fmt.Sprint("node-", i)), node: i, host: host, port: port + i, controller: port + 1, replicas: replicas})
+		nodes = append(nodes, broker{dir: filepath.Join(dir, fmt.Sprint("node-", i)), nodeID: i, host: host, port: port + i, controllerPort: port + 1, replicationFactor: replicas})
 	}
 	return nodes
 }
@@ -61,7 +61,7 @@ func (b broker) up() error {
 			return fmt.Errorf("another process is listening on %s; stop it, or choose another -port", b.address())
 		}
 	}
-	jars, err := jvm.Jars("kafka-"+b.version, []byte(strings.Replace(pom, "${kafka}", b.version, 1)))
+	jars, err := jvm.DownloadJars("kafka-"+b.version, []byte(strings.Replace(pom, "${kafka}", b.version, 1)))
 	if err != nil {
 		return err
 	}
@@ -88,8 +88,8 @@ func (b broker) formatStorage(jars string) error {
 	if err != nil {
 		return err
 	}
-	err = template.Must(template.New("").Parse(properties)).Execute(f, map[string]any{
-		"Node": b.node, "Host": b.host, "Port": b.port, "Controller": b.controller, "Data": b.filePath("data"), "Replicas": b.replicas,
+	err = template.Must(template.New("").Parse(serverPropertiesTemplate)).Execute(f, map[string]any{
+		"Node": b.nodeID, "Host": b.host, "Port": b.port, "Controller": b.controllerPort, "Data": b.filePath("data"), "Replicas": b.replicationFactor,
 		"Secure": b.secure, "SecurePort": b.securePort(), "Authority": b.filePath("ca.pem"), "Certificate": b.filePath("broker.pem"),
 	})
 	if err := errors.Join(err, f.Close()); err != nil {

@@ -16,7 +16,7 @@ func (b broker) writeCertificates() error {
 	if _, err := os.Stat(b.filePath("broker.pem")); err == nil {
 		return nil
 	}
-	authority, err := certs.Authority()
+	authority, err := certs.NewCA()
 	if err != nil {
 		return err
 	}

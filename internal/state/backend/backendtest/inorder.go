@@ -14,34 +14,34 @@ func SortedEntries(m map[string][]byte, steps *int) func(start, end []byte) back
 	return func(start, end []byte) backend.Entries {
 		lo, _ := slices.BinarySearch(keys, string(start))
 		hi, _ := slices.BinarySearch(keys, string(end))
-		return &sortedMapIterator{m: m, keys: keys[lo:hi], at: -1, steps: steps}
+		return &sortedMapIterator{m: m, keys: keys[lo:hi], pos: -1, steps: steps}
 	}
 }
 
 type sortedMapIterator struct {
 	m     map[string][]byte
 	keys  []string
-	at    int
+	pos   int
 	steps *int
 }
 
-func (e *sortedMapIterator) Next() bool { return e.moveTo(e.at + 1) }
+func (e *sortedMapIterator) Next() bool { return e.moveTo(e.pos + 1) }
 
 func (e *sortedMapIterator) Seek(key []byte) bool {
-	n, _ := slices.BinarySearch(e.keys[e.at+1:], string(key))
-	return e.moveTo(e.at + 1 + n)
+	n, _ := slices.BinarySearch(e.keys[e.pos+1:], string(key))
+	return e.moveTo(e.pos + 1 + n)
 }
 
 func (e *sortedMapIterator) moveTo(at int) bool {
-	e.at = at
+	e.pos = at
 	if e.steps != nil {
 		*e.steps++
 	}
 	return at < len(e.keys)
 }
 
-func (e *sortedMapIterator) Key() []byte   { return []byte(e.keys[e.at]) }
-func (e *sortedMapIterator) Value() []byte { return e.m[e.keys[e.at]] }
+func (e *sortedMapIterator) Key() []byte   { return []byte(e.keys[e.pos]) }
+func (e *sortedMapIterator) Value() []byte { return e.m[e.keys[e.pos]] }
 func (e *sortedMapIterator) Close() error  { return nil }
 
 // NeverCanceled is a cancellation check for Load that never cancels.

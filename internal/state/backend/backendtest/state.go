@@ -17,18 +17,18 @@ type fatalReporter interface{ Fatal(args ...any) }
 
 // A State is an in-memory [backend.SpillStore] that also keeps the last committed checkpoint.
 type State struct {
-	store       *backend.Store
-	Now         map[string][]byte // the readable contents: the last committed checkpoint (Durable) plus later evictions
-	Durable     map[string][]byte
-	Frozen      bool
-	failed      []backend.Changes    // changes of failed checkpoints, not yet readable
-	uncommitted bool                 // the last checkpoint was not committed
-	saving      bool                 // a call of Save is in progress
-	Full        bool                 // makes Write fail
-	Fails       error                // error returned by all calls
-	Format      int                  // highest format version required by any changes
-	Reads       int                  // number of point reads
-	Paging      *backend.SpillConfig // configuration of the most recently opened store
+	store                     *backend.Store
+	Now                       map[string][]byte // the readable contents: the last committed checkpoint (Durable) plus later evictions
+	Durable                   map[string][]byte
+	Frozen                    bool
+	failedCheckpointChanges   []backend.Changes    // changes of failed checkpoints, not yet readable
+	lastCheckpointUncommitted bool                 // the last checkpoint was not committed
+	saveInProgress            bool                 // a call of Save is in progress
+	Full                      bool                 // makes Write fail
+	Fails                     error                // error returned by all calls
+	Format                    int                  // highest format version required by any changes
+	Reads                     int                  // number of point reads
+	Paging                    *backend.SpillConfig // configuration of the most recently opened store
 }
 
 // New makes an empty State.
@@ -36,7 +36,7 @@ func New() *State { return &State{Now: map[string][]byte{}} }
 
 // Open returns a store restored from the last checkpoint, with a memory budget of about n bytes.
 func (s *State) Open(n int64) *backend.Store {
-	s.Now, s.Frozen, s.failed, s.uncommitted = maps.Clone(s.Durable), false, nil, false
+	s.Now, s.Frozen, s.failedCheckpointChanges, s.lastCheckpointUncommitted = maps.Clone(s.Durable), false, nil, false
 	if s.Now == nil {
 		s.Now = map[string][]byte{}
 	}
@@ -62,7 +62,7 @@ func (s *State) Get(key, dst []byte) ([]byte, bool, error) {
 // Take implements [backend.TakingSpillStore]. It corrupts the stored value after reading it, so that a test fails later
 // if the caller does not write or delete the key as required.
 func (s *State) Take(key, dst []byte) ([]byte, bool, error) {
-	if s.uncommitted {
+	if s.lastCheckpointUncommitted {
 		return dst, false, errors.New("a key was taken before the last checkpoint was committed")
 	}
 	v, ok, err := s.Get(key, dst)
@@ -86,7 +86,7 @@ func (s *State) Scan(start, end []byte) (iter.Seq2[[]byte, []byte], func() error
 // Write implements [backend.SpillStore].
 func (s *State) Write(c *backend.Changes) error {
 	switch {
-	case s.uncommitted && !s.saving:
+	case s.lastCheckpointUncommitted && !s.saveInProgress:
 		return errors.New("write before the last checkpoint was committed")
 	case s.Fails != nil || s.Full:
 		return cmp.Or(s.Fails, errors.New("the disk is full"))
@@ -97,10 +97,10 @@ func (s *State) Write(c *backend.Changes) error {
 }
 
 func (s *State) applyFailedCheckpoints() {
-	for i := range s.failed {
-		s.apply(&s.failed[i])
+	for i := range s.failedCheckpointChanges {
+		s.apply(&s.failedCheckpointChanges[i])
 	}
-	s.failed = nil
+	s.failedCheckpointChanges = nil
 }
 
 func (s *State) apply(c *backend.Changes) {
@@ -122,16 +122,16 @@ func (s *State) apply(c *backend.Changes) {
 // Freeze begins a checkpoint.
 func (s *State) Freeze() {
 	s.store.Freeze()
-	s.Frozen, s.uncommitted = true, true
+	s.Frozen, s.lastCheckpointUncommitted = true, true
 }
 
 // Save saves some of the entries of the checkpoint that Freeze began, and commits the checkpoint once all are saved. If
 // the last argument is true, Save simulates a failed checkpoint: it skips the commit, and the next checkpoint includes
 // the changes.
 func (s *State) Save(t fatalReporter, budget int, fails bool) (committed bool) {
-	s.saving = true
+	s.saveInProgress = true
 	done, err := s.store.Save(budget)
-	s.saving = false
+	s.saveInProgress = false
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -139,12 +139,12 @@ func (s *State) Save(t fatalReporter, budget int, fails bool) (committed bool) {
 		return false
 	}
 	s.Frozen = false
-	s.failed = append(s.failed, s.store.Changes())
+	s.failedCheckpointChanges = append(s.failedCheckpointChanges, s.store.Changes())
 	if fails {
 		return false
 	}
 	s.applyFailedCheckpoints()
-	s.Durable, s.uncommitted = maps.Clone(s.Now), false
+	s.Durable, s.lastCheckpointUncommitted = maps.Clone(s.Now), false
 	s.store.NotifyCommitted()
 	return true
 }

@@ -46,27 +46,27 @@ type Options struct {
 
 // A Log stores an inbox's entries in a Pebble database. It implements [msglog.Log].
 type Log struct {
-	o  Options
-	db *pebble.DB
+	opts Options
+	db   *pebble.DB
 
-	// appending is held for reading during an append, so that SetRejectAppends can wait for appends in progress.
-	appending sync.RWMutex
-	sealed    bool
+	// appendMu is held for reading during an append, so that SetRejectAppends can wait for appends in progress.
+	appendMu      sync.RWMutex
+	rejectAppends bool
 
-	mu             sync.Mutex
-	first, firstID int64 // entries and IDs before these offsets are deleted
-	written        int64 // the end of the log, including entries that are not synced yet
-	durable        int64
-	released       int64
-	history        []msglog.Position // the most recently released positions, oldest first
-	wake           func()
+	mu                              sync.Mutex
+	firstEntryOffset, firstIDOffset int64 // entries and IDs before these offsets are deleted
+	writtenOffset                   int64 // the end of the log, including entries that are not synced yet
+	syncedOffset                    int64
+	releasedOffset                  int64
+	releasedPositions               []msglog.Position // the most recently released positions, oldest first
+	wake                            func()
 	snapshotState
 }
 
 const (
-	entryKind = 'e'
-	idKind    = 'i'
-	endKey    = "m"
+	entryKeyPrefix = 'e'
+	idKeyPrefix    = 'i'
+	endOffsetKey   = "m"
 )
 
 func encodeKey(kind byte, offset int64) []byte {
@@ -81,7 +81,7 @@ func Open(o Options) (*Log, error) {
 	if err != nil {
 		return nil, err
 	}
-	l := &Log{o: o, db: db}
+	l := &Log{opts: o, db: db}
 	if err := l.recoverBounds(); err != nil {
 		return nil, errors.Join(err, db.Close())
 	}
@@ -105,14 +105,14 @@ func (l *Log) recoverBounds() error {
 	if err != nil {
 		return err
 	}
-	if it.SeekGE([]byte(endKey)) {
-		l.written = decodeOffset(it.Value())
+	if it.SeekGE([]byte(endOffsetKey)) {
+		l.writtenOffset = decodeOffset(it.Value())
 	}
-	l.first, l.durable = l.written, l.written
-	if it.First() && it.Key()[0] == entryKind {
-		l.first = decodeOffset(it.Key())
+	l.firstEntryOffset, l.syncedOffset = l.writtenOffset, l.writtenOffset
+	if it.First() && it.Key()[0] == entryKeyPrefix {
+		l.firstEntryOffset = decodeOffset(it.Key())
 	}
-	l.released = l.first
+	l.releasedOffset = l.firstEntryOffset
 	return it.Close()
 }
 
@@ -124,9 +124,9 @@ func (l *Log) Close() error {
 
 // SetRejectAppends makes the log reject or accept appends. It waits for appends in progress.
 func (l *Log) SetRejectAppends(sealed bool) {
-	l.appending.Lock()
-	defer l.appending.Unlock()
-	l.sealed = sealed
+	l.appendMu.Lock()
+	defer l.appendMu.Unlock()
+	l.rejectAppends = sealed
 }
 
 // Location implements [msglog.Log].
@@ -134,22 +134,22 @@ func (*Log) Location() string { return "the state directory" }
 
 // Append implements [msglog.Log].
 func (l *Log) Append(_ context.Context, entries []msglog.Entry) error {
-	l.appending.RLock()
-	defer l.appending.RUnlock()
-	if l.sealed {
+	l.appendMu.RLock()
+	defer l.appendMu.RUnlock()
+	if l.rejectAppends {
 		return msglog.ErrUnavailable
 	}
 	batch := l.db.NewBatch()
 	defer batch.Close()
 	end, err := l.write(batch, entries)
-	if err == nil && l.o.FS != nil {
+	if err == nil && l.opts.FS != nil {
 		err = batch.SyncWait() // concurrent appends share one sync
 	}
 	if err != nil {
 		return err
 	}
 	l.mu.Lock()
-	l.durable = max(l.durable, end)
+	l.syncedOffset = max(l.syncedOffset, end)
 	wake := l.wake
 	l.wake = nil
 	l.mu.Unlock()
@@ -163,33 +163,33 @@ func (l *Log) Append(_ context.Context, entries []msglog.Entry) error {
 func (l *Log) write(batch *pebble.Batch, entries []msglog.Entry) (end int64, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.written-l.released >= l.o.MaxBytes {
+	if l.writtenOffset-l.releasedOffset >= l.opts.MaxBytes {
 		return 0, msglog.ErrFull
 	}
-	end = l.written
+	end = l.writtenOffset
 	for _, e := range entries {
 		data := e.Data
 		e.Data = nil
 		head := e.Encode(nil)
-		op := batch.SetDeferred(len(encodeKey(entryKind, end)), len(head)+len(data))
-		copy(op.Key, encodeKey(entryKind, end))
+		op := batch.SetDeferred(len(encodeKey(entryKeyPrefix, end)), len(head)+len(data))
+		copy(op.Key, encodeKey(entryKeyPrefix, end))
 		copy(op.Value[copy(op.Value, head):], data)
 		err = errors.Join(err, op.Finish())
 		if e.ID != "" {
-			err = errors.Join(err, batch.Set(encodeKey(idKind, end), head, nil))
+			err = errors.Join(err, batch.Set(encodeKey(idKeyPrefix, end), head, nil))
 		}
 		end += int64(len(head) + len(data))
 	}
-	if err = errors.Join(err, batch.Set([]byte(endKey), encodeKey(0, end), nil)); err != nil {
+	if err = errors.Join(err, batch.Set([]byte(endOffsetKey), encodeKey(0, end), nil)); err != nil {
 		return 0, err
 	}
-	if l.o.FS == nil {
+	if l.opts.FS == nil {
 		err = batch.Commit(pebble.NoSync)
 	} else {
 		err = l.db.ApplyNoSyncWait(batch, pebble.Sync)
 	}
 	if err == nil {
-		l.written = end
+		l.writtenOffset = end
 	}
 	return end, err
 }
@@ -198,20 +198,20 @@ func (l *Log) write(batch *pebble.Batch, entries []msglog.Entry) (end int64, err
 func (l *Log) Bounds(context.Context) (first, end int64, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.first, l.durable, nil
+	return l.firstEntryOffset, l.syncedOffset, nil
 }
 
 // Release implements [msglog.Log]. It allows the entries before a checkpointed position to be deleted.
 func (l *Log) Release(_ context.Context, p msglog.Position) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.released = max(l.released, p.Next)
-	if l.history = append(l.history, p); len(l.history) < l.o.Retain {
+	l.releasedOffset = max(l.releasedOffset, p.Next)
+	if l.releasedPositions = append(l.releasedPositions, p); len(l.releasedPositions) < l.opts.Retain {
 		return nil
 	}
-	oldest := l.history[0]
-	l.history = slices.Delete(l.history, 0, 1)
-	return errors.Join(l.deleteBefore(entryKind, &l.first, oldest.Next), l.deleteBefore(idKind, &l.firstID, oldest.IDs))
+	oldest := l.releasedPositions[0]
+	l.releasedPositions = slices.Delete(l.releasedPositions, 0, 1)
+	return errors.Join(l.deleteBefore(entryKeyPrefix, &l.firstEntryOffset, oldest.Next), l.deleteBefore(idKeyPrefix, &l.firstIDOffset, oldest.IDs))
 }
 
 func (l *Log) deleteBefore(kind byte, first *int64, to int64) error {
@@ -227,18 +227,18 @@ func (l *Log) deleteBefore(kind byte, first *int64, to int64) error {
 func (l *Log) Open(_ context.Context, p msglog.Position) (msglog.Cursor, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if p.Next < l.first || p.Next > l.durable {
+	if p.Next < l.firstEntryOffset || p.Next > l.syncedOffset {
 		return nil, fmt.Errorf("%w: the checkpoint continues at offset %d, but %s holds only offsets %d to %d; "+
-			"to continue without the missing messages, restore the checkpoint into a new state directory (-restore)", source.ErrChanged, p.Next, l.o.Dir, l.first, l.durable)
+			"to continue without the missing messages, restore the checkpoint into a new state directory (-restore)", source.ErrChanged, p.Next, l.opts.Dir, l.firstEntryOffset, l.syncedOffset)
 	}
-	l.released, l.neededFrom = max(l.released, p.Next), p
-	return &cursor{log: l, at: p}, nil
+	l.releasedOffset, l.neededFrom = max(l.releasedOffset, p.Next), p
+	return &cursor{log: l, position: p}, nil
 }
 
 type cursor struct {
-	log  *Log
-	at   msglog.Position
-	wake func()
+	log      *Log
+	position msglog.Position
+	wake     func()
 }
 
 // pollBytes is the approximate size of the entries that one poll returns.
@@ -247,37 +247,37 @@ const pollBytes = 1 << 20
 func (c *cursor) Poll() (entries []msglog.Entry, end int64, err error) {
 	l := c.log
 	l.mu.Lock()
-	end = l.durable
-	if c.at.Next == end {
+	end = l.syncedOffset
+	if c.position.Next == end {
 		l.wake = c.wake
 	}
 	l.mu.Unlock()
-	if c.at.IDs < c.at.Next {
-		entries, err = l.scan(idKind, c.at.IDs, c.at.Next)
+	if c.position.IDs < c.position.Next {
+		entries, err = l.scan(idKeyPrefix, c.position.IDs, c.position.Next)
 		if n := len(entries); n > 0 || err != nil {
 			if n > 0 {
-				c.at.IDs = entries[n-1].Next
+				c.position.IDs = entries[n-1].Next
 			}
 			return entries, end, err
 		}
 	}
-	if l.o.FS == nil && c.at.Next-c.releasedOffset() >= min(pollBytes, l.o.MaxBytes) {
-		err = l.Release(context.Background(), msglog.Position{IDs: c.at.Next, Next: c.at.Next})
+	if l.opts.FS == nil && c.position.Next-c.releasedOffset() >= min(pollBytes, l.opts.MaxBytes) {
+		err = l.Release(context.Background(), msglog.Position{IDs: c.position.Next, Next: c.position.Next})
 	}
-	if c.at.IDs = c.at.Next; c.at.Next == end || err != nil {
+	if c.position.IDs = c.position.Next; c.position.Next == end || err != nil {
 		return nil, end, err
 	}
-	if entries, err = l.scan(entryKind, c.at.Next, end); err != nil {
+	if entries, err = l.scan(entryKeyPrefix, c.position.Next, end); err != nil {
 		return nil, end, err
 	}
 	for _, e := range entries {
-		if e.Offset != c.at.Next {
+		if e.Offset != c.position.Next {
 			break
 		}
-		c.at = msglog.Position{IDs: e.Next, Next: e.Next}
+		c.position = msglog.Position{IDs: e.Next, Next: e.Next}
 	}
-	if len(entries) == 0 || c.at.Next != entries[len(entries)-1].Next {
-		return nil, end, fmt.Errorf("%w: the entry at offset %d is missing from %s; restore the last checkpoint into a new state directory (-restore)", source.ErrChanged, c.at.Next, l.o.Dir)
+	if len(entries) == 0 || c.position.Next != entries[len(entries)-1].Next {
+		return nil, end, fmt.Errorf("%w: the entry at offset %d is missing from %s; restore the last checkpoint into a new state directory (-restore)", source.ErrChanged, c.position.Next, l.opts.Dir)
 	}
 	return entries, end, nil
 }
@@ -285,10 +285,10 @@ func (c *cursor) Poll() (entries []msglog.Entry, end int64, err error) {
 func (c *cursor) releasedOffset() int64 {
 	c.log.mu.Lock()
 	defer c.log.mu.Unlock()
-	return c.log.released
+	return c.log.releasedOffset
 }
 
-// scan returns the records of the given kind with offsets in [from, to). It stops after about pollBytes.
+// scan returns the records of the given kind with offsets in [copyFrom, to). It stops after about pollBytes.
 func (l *Log) scan(kind byte, from, to int64) (entries []msglog.Entry, err error) {
 	it, err := l.db.NewIter(&pebble.IterOptions{LowerBound: encodeKey(kind, from), UpperBound: encodeKey(kind, to)})
 	if err != nil {
@@ -303,7 +303,7 @@ func (l *Log) scan(kind byte, from, to int64) (entries []msglog.Entry, err error
 		entries, size = append(entries, e), size+len(value)
 	}
 	if err = errors.Join(err, it.Close()); err != nil {
-		return nil, fmt.Errorf("reading %s: %w", l.o.Dir, err)
+		return nil, fmt.Errorf("reading %s: %w", l.opts.Dir, err)
 	}
 	return entries, nil
 }

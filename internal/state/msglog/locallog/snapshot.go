@@ -52,12 +52,12 @@ func (l *Log) recordReportedPosition(p msglog.Position) {
 // Snapshot updates the log's copy in store, for the checkpoint in progress. It must not be called concurrently.
 func (l *Log) Snapshot(store *checkpoint.Store, name string) error {
 	l.mu.Lock()
-	s, end := l.snapshotState, l.durable
+	s, end := l.snapshotState, l.syncedOffset
 	l.mu.Unlock()
 	if s.neededFrom == s.droppedBefore && end == s.copiedBefore {
 		return nil
 	}
-	c := &snapshotChanges{db: l.db, prefix: snapshotKeyPrefix(name), end: end, drop: s.neededFrom, from: msglog.Position{IDs: max(s.copiedBefore, s.neededFrom.IDs), Next: max(s.copiedBefore, s.neededFrom.Next)}}
+	c := &snapshotChanges{db: l.db, prefix: snapshotKeyPrefix(name), endOffset: end, dropBefore: s.neededFrom, copyFrom: msglog.Position{IDs: max(s.copiedBefore, s.neededFrom.IDs), Next: max(s.copiedBefore, s.neededFrom.Next)}}
 	if err := errors.Join(store.Apply(c), c.err); err != nil {
 		return err
 	}
@@ -69,18 +69,18 @@ func (l *Log) Snapshot(store *checkpoint.Store, name string) error {
 
 // snapshotChanges is an incremental update of the log's copy in the checkpoint store. It implements [checkpoint.Changes].
 type snapshotChanges struct {
-	db         *pebble.DB
-	prefix     []byte
-	drop, from msglog.Position
-	end        int64
-	err        error
+	db                   *pebble.DB
+	prefix               []byte
+	dropBefore, copyFrom msglog.Position
+	endOffset            int64
+	err                  error
 }
 
 func (c *snapshotChanges) prefixedKey(k []byte) []byte { return slices.Concat(c.prefix, k) }
 
 func (c *snapshotChanges) Drops() iter.Seq2[[]byte, []byte] {
 	return func(yield func(start, end []byte) bool) {
-		_ = yield(c.prefixedKey(encodeKey(entryKind, 0)), c.prefixedKey(encodeKey(entryKind, c.drop.Next))) && yield(c.prefixedKey(encodeKey(idKind, 0)), c.prefixedKey(encodeKey(idKind, c.drop.IDs)))
+		_ = yield(c.prefixedKey(encodeKey(entryKeyPrefix, 0)), c.prefixedKey(encodeKey(entryKeyPrefix, c.dropBefore.Next))) && yield(c.prefixedKey(encodeKey(idKeyPrefix, 0)), c.prefixedKey(encodeKey(idKeyPrefix, c.dropBefore.IDs)))
 	}
 }
 
@@ -89,12 +89,12 @@ func (*snapshotChanges) DeletedKeys() iter.Seq[[]byte] { return func(func([]byte
 
 func (c *snapshotChanges) Puts() iter.Seq2[[]byte, []byte] {
 	return func(yield func(key, value []byte) bool) {
-		_ = c.yieldRecords(entryKind, c.from.Next, yield) && c.yieldRecords(idKind, c.from.IDs, yield) && yield(c.prefixedKey([]byte(endKey)), encodeKey(0, c.end))
+		_ = c.yieldRecords(entryKeyPrefix, c.copyFrom.Next, yield) && c.yieldRecords(idKeyPrefix, c.copyFrom.IDs, yield) && yield(c.prefixedKey([]byte(endOffsetKey)), encodeKey(0, c.endOffset))
 	}
 }
 
 func (c *snapshotChanges) yieldRecords(kind byte, from int64, yield func(key, value []byte) bool) (more bool) {
-	it, err := c.db.NewIter(&pebble.IterOptions{LowerBound: encodeKey(kind, from), UpperBound: encodeKey(kind, c.end)})
+	it, err := c.db.NewIter(&pebble.IterOptions{LowerBound: encodeKey(kind, from), UpperBound: encodeKey(kind, c.endOffset)})
 	if c.err = err; err != nil {
 		return false
 	}
@@ -110,7 +110,7 @@ func (c *snapshotChanges) yieldRecords(kind byte, from int64, yield func(key, va
 // restored into a new directory, it is rebuilt from the checkpoint's copy, and rebuilt is set.
 func Resume(o Options, store *checkpoint.Store, name string) (l *Log, rebuilt bool, err error) {
 	prefix := snapshotKeyPrefix(name)
-	end, saved, err := store.Get(slices.Concat(prefix, []byte(endKey)), nil)
+	end, saved, err := store.Get(slices.Concat(prefix, []byte(endOffsetKey)), nil)
 	if err != nil {
 		return nil, false, err
 	}

@@ -55,7 +55,7 @@ func (d *directorySaver) persistAndCommit(x *scheduler.PendingCheckpoint, why ch
 	if d.spill.dirty.Store(false); !why.stop {
 		d.Steps.NotifyCheckpointDurable(m.ID)
 	}
-	d.newest = m
+	d.latestManifest = m
 	d.stats.recordDurable()
 	d.jobState.Commits.recordDurableCheckpoint(m, d.sinkWatermarks(x))
 	if err := d.Between(); err != nil {
@@ -79,8 +79,8 @@ func (d *directorySaver) persistAndCommit(x *scheduler.PendingCheckpoint, why ch
 	if err != nil {
 		return err
 	}
-	d.jobState.Commits.recordCommitLatency(d.arrivals)
-	d.arrivals = nil
+	d.jobState.Commits.recordCommitLatency(d.uncommittedReadTimes)
+	d.uncommittedReadTimes = nil
 	d.acknowledgeSources(ctx, m)
 	return errors.Join(d.store.RecordCommitted(m.ID), d.publishQuarantined(m.ID))
 }
@@ -90,19 +90,19 @@ func (d *directorySaver) End(err error) error {
 		return err
 	}
 	begun := time.Now()
-	if d.pending != nil { // the checkpoint timed out, but the workers completed it before they exited
-		if err := d.applyTaskSnapshots(d.pending); err != nil {
+	if d.pendingCheckpoint != nil { // the checkpoint timed out, but the workers completed it before they exited
+		if err := d.applyTaskSnapshots(d.pendingCheckpoint); err != nil {
 			return err
 		}
 	}
-	if d.pending, err = d.Steps.FinalCheckpoint(d.nextCheckpointID()); err != nil {
+	if d.pendingCheckpoint, err = d.Steps.FinalCheckpoint(d.nextCheckpointID()); err != nil {
 		return err
 	}
 	why := checkpointPurpose{final: true}
 	if d.drainRequest != nil {
 		why.savepoint = d.drainRequest.Savepoint
 	}
-	if err := d.persistAndCommit(d.pending, why); err != nil {
+	if err := d.persistAndCommit(d.pendingCheckpoint, why); err != nil {
 		return err
 	}
 	if d.Host.Driver == nil { // simulations do not time checkpoints
@@ -130,10 +130,10 @@ func (d *directorySaver) peekNextCheckpointID() uint64 {
 // applyTaskSnapshots applies the snapshots of all tasks to the store. It continues after an error, so that no snapshot
 // is lost.
 func (d *directorySaver) applyTaskSnapshots(x *scheduler.PendingCheckpoint) (err error) {
-	d.pending = nil
+	d.pendingCheckpoint = nil
 	d.collectPreparedOutput(x)
 	for _, a := range x.Arrivals {
-		d.arrivals.Add(a)
+		d.uncommittedReadTimes.Add(a)
 	}
 	for _, parts := range x.Stages {
 		for _, p := range parts.Tasks {

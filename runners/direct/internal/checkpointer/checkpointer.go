@@ -140,10 +140,10 @@ type Saver interface {
 	Shutdown(why error)
 	Close() error
 
-	// Ask requests a checkpoint or a savepoint. It returns [ErrEnded] if the attempt ends first.
+	// Ask requests a checkpoint or a savepoint. It returns [ErrAttemptEnded] if the attempt ends first.
 	Ask(ctx context.Context, q control.Request) (control.Response, error)
 	// Query calls the given function, which may read spilled task state from disk, even after Close. If the attempt has
-	// failed, reading spilled state fails with [ErrEnded].
+	// failed, reading spilled state fails with [ErrAttemptEnded].
 	Query(read func() error) error
 	// Report adds the saver's statistics to r.
 	Report(r *runners.CheckpointReport)
@@ -160,8 +160,8 @@ type SimulatedSaver interface {
 	Finish() error
 }
 
-// ErrEnded is returned for a request that arrives after the attempt has ended.
-var ErrEnded = errors.New("the job has ended")
+// ErrAttemptEnded is returned for a request that arrives after the attempt has ended.
+var ErrAttemptEnded = errors.New("the job has ended")
 
 // A permanentError is an error that a restart cannot fix.
 type permanentError struct{ error }

@@ -23,15 +23,15 @@ import (
 // CommitTracker tracks how much of a job's output is committed. It spans attempts, so it can report a commit that hangs
 // before the next attempt's tasks exist. Report is safe for concurrent use.
 type CommitTracker struct {
-	host  env.Host
-	every time.Duration // 0 without a state directory
+	host               env.Host
+	checkpointInterval time.Duration // 0 without a state directory
 
-	mu         sync.Mutex
-	newest     uint64
-	newestAt   time.Time
-	sinks      []runners.CommitReport
-	watermarks map[string]model.Timestamp // each sink's watermark at the newest checkpoint
-	latency    runners.Histogram
+	mu                   sync.Mutex
+	latestCheckpointID   uint64
+	latestCheckpointTime time.Time
+	sinks                []runners.CommitReport
+	watermarks           map[string]model.Timestamp // each sink's watermark at the newest checkpoint
+	latency              runners.Histogram
 }
 
 // latencyBounds are the bucket bounds of the commit latency histogram. They span the usual checkpoint intervals.
@@ -45,7 +45,7 @@ func (c *CommitTracker) initSinkReports(cfg Config) {
 	if cfg.Dir == "" {
 		return
 	}
-	c.host, c.every = cfg.Host, cfg.Every
+	c.host, c.checkpointInterval = cfg.Host, cfg.Every
 	c.latency.Counts = make([]int64, len(latencyBounds)+1)
 	for _, n := range cfg.Plan.Pipeline.Nodes() {
 		if _, writes := n.Spec.(engine.SinkSpec); writes {
@@ -59,7 +59,7 @@ func (c *CommitTracker) initSinkReports(cfg Config) {
 func (c *CommitTracker) recordDurableCheckpoint(m *checkpoint.Manifest, reach map[string]model.Timestamp) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.newest, c.newestAt, c.watermarks = m.ID, m.Created, reach
+	c.latestCheckpointID, c.latestCheckpointTime, c.watermarks = m.ID, m.Created, reach
 	for i, s := range c.sinks {
 		if !slices.ContainsFunc(m.Sinks, func(prepared checkpoint.Sink) bool { return prepared.Name == s.Sink }) {
 			c.sinks[i].Committed, c.sinks[i].Complete = m.Created, reach[s.Sink]
@@ -73,8 +73,8 @@ func (c *CommitTracker) recordRestoreCommitted() {
 	defer c.mu.Unlock()
 	for i := range c.sinks {
 		s := &c.sinks[i]
-		if s.Complete = c.watermarks[s.Sink]; s.Committed.Before(c.newestAt) {
-			s.Committed = c.newestAt
+		if s.Complete = c.watermarks[s.Sink]; s.Committed.Before(c.latestCheckpointTime) {
+			s.Committed = c.latestCheckpointTime
 		}
 	}
 }
@@ -99,7 +99,7 @@ func (c *CommitTracker) updateSinkReport(name string, f func(*runners.CommitRepo
 
 // recordCommitLatency records the time from reading to commit for a set of input elements. It is called once all sinks
 // have committed the results of those elements.
-func (c *CommitTracker) recordCommitLatency(arrivals scheduler.Arrivals) {
+func (c *CommitTracker) recordCommitLatency(arrivals scheduler.ReadTimeLog) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, a := range arrivals {
@@ -112,13 +112,13 @@ func (c *CommitTracker) recordCommitLatency(arrivals scheduler.Arrivals) {
 
 // Report adds the commits, and the newest checkpoint, to r.
 func (c *CommitTracker) Report(r *runners.Report) {
-	if c.every == 0 {
+	if c.checkpointInterval == 0 {
 		return
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	cp := &r.Checkpoints
-	cp.Newest, cp.At, cp.Every = c.newest, c.newestAt, c.every
+	cp.Newest, cp.At, cp.Every = c.latestCheckpointID, c.latestCheckpointTime, c.checkpointInterval
 	r.Commits = slices.Clone(c.sinks)
 	r.Latency = &runners.Histogram{Bounds: slices.Clone(latencyBounds), Counts: slices.Clone(c.latency.Counts), Seconds: c.latency.Seconds}
 	for _, s := range c.sinks {
@@ -177,7 +177,7 @@ func (d *directorySaver) Sizes() []int64 {
 			continue // this state holds only pending asynchronous calls, and its size is negligible
 		}
 		start := binary.BigEndian.AppendUint32(nil, cell.ID)
-		bytes, known := d.store.Size(start, binary.BigEndian.AppendUint32(nil, cell.ID+1))
+		bytes, known := d.store.EstimateRangeSize(start, binary.BigEndian.AppendUint32(nil, cell.ID+1))
 		if !known {
 			return nil
 		}

@@ -35,19 +35,19 @@ type directorySaver struct {
 	cells         []checkpoint.Cell
 	unloadedTasks []unloadedTask // tasks whose state is not loaded yet
 
-	pending  *scheduler.PendingCheckpoint // in progress or timed out; nil once its task snapshots are applied
-	newest   *checkpoint.Manifest         // the last checkpoint taken
-	arrivals scheduler.Arrivals           // read times of elements whose effects are uncommitted
+	pendingCheckpoint    *scheduler.PendingCheckpoint // in progress or timed out; nil once its task snapshots are applied
+	latestManifest       *checkpoint.Manifest         // the last checkpoint taken
+	uncommittedReadTimes scheduler.ReadTimeLog        // read times of elements whose effects are uncommitted
 
-	requests       chan controlRequest
-	requestsClosed chan struct{}   // closed when requests are no longer handled
-	drainRequest   *controlRequest // the pending drain request, or nil
-	backlogRead    <-chan struct{} // closed when the backlog is read; nil unless a drain is reading the backlog
-	draining       bool            // a drain is in progress
+	requests        chan controlRequest
+	requestsClosed  chan struct{}   // closed when requests are no longer handled
+	drainRequest    *controlRequest // the pending drain request, or nil
+	backlogReadDone <-chan struct{} // closed when the backlog is read; nil unless a drain is reading the backlog
+	draining        bool            // a drain is in progress
 
 	unacknowledged []pendingAcknowledgement // oldest first
 
-	ledger *poison.Ledger
+	quarantineLedger *poison.Ledger
 }
 
 func openDirectorySaver(o pendingOutputs) (Saver, error) {
@@ -73,7 +73,7 @@ func openDirectorySaver(o pendingOutputs) (Saver, error) {
 	}
 	d.spill.store = d.store
 	d.jobState.Restored = d.restorePlan.Totals()
-	d.ledger = poison.NewLedger(d.jobState.Restored)
+	d.quarantineLedger = poison.NewLedger(d.jobState.Restored)
 	if err = d.retainUsedStateCells(); err == nil {
 		err = d.startUploads()
 	}
@@ -218,8 +218,8 @@ func (d *directorySaver) Settle(err error, left []engine.PreparedOutput) error {
 	if err == nil {
 		return nil
 	}
-	if d.pending != nil {
-		d.collectPreparedOutput(d.pending)
+	if d.pendingCheckpoint != nil {
+		d.collectPreparedOutput(d.pendingCheckpoint)
 	}
 	d.addPreparedOutput(left)
 	return d.abort(err, d.sinks())
@@ -227,13 +227,13 @@ func (d *directorySaver) Settle(err error, left []engine.PreparedOutput) error {
 
 func (d *directorySaver) Shutdown(why error) {
 	if d.drainRequest != nil {
-		d.drainRequest.response <- controlResponse{err: cmp.Or(why, ErrEnded)}
+		d.drainRequest.response <- controlResponse{err: cmp.Or(why, ErrAttemptEnded)}
 		d.drainRequest = nil
 	}
 	if d.jobState.uploads != nil {
 		// Finish the queued uploads if the job ended cleanly, or if it failed permanently because sink output was lost.
 		d.jobState.uploads.stopUploads(d.Caller, why == nil || errors.Is(why, runners.ErrStopped) || IsPermanent(why))
-		ctx, cancel := context.WithTimeout(d.Caller, commitGrace)
+		ctx, cancel := context.WithTimeout(d.Caller, commitGracePeriod)
 		d.acknowledgeUploadedCheckpoint(ctx)
 		cancel()
 	}

@@ -99,7 +99,7 @@ func (d *directorySaver) NewTask(cfg engine.Config) (*engine.Task, *backend.Spil
 	paging := &backend.SpillConfig{Store: &d.spill, Bytes: d.Memory, Allocate: checkpoint.Allocate}
 	store.EnableSpilling(paging)
 	cfg.Store, cfg.Resumed, cfg.ExpiredUntil = store, d.restorePlan.HasTransform, d.restorePlan.ExpiredUntil
-	cfg.FirstPrepare, cfg.Owner, cfg.Ledger = d.peekNextCheckpointID(), d.store.ID(), d.ledger
+	cfg.FirstPrepare, cfg.Owner, cfg.Ledger = d.peekNextCheckpointID(), d.store.ID(), d.quarantineLedger
 	t, err := engine.NewTask(cfg)
 	if err != nil {
 		return nil, nil, err
@@ -213,7 +213,7 @@ func (d *directorySaver) alignRestoredWatermarks(tasks []unloadedTask) error {
 	for _, t := range tasks {
 		at := d.restorePlan.Progress(t.Stage())
 		if least, most := at.WatermarkRange(t.index, d.Parallelism); most > least && !t.Paused() {
-			if err := t.AlignWatermark(most, at.GroupWatermark); err != nil {
+			if err := t.RaiseWatermarkAfterRescale(most, at.GroupWatermark); err != nil {
 				return err
 			}
 		}

@@ -78,7 +78,7 @@ func (d *directorySaver) runCheckpointLoop(stopped bool, done <-chan struct{}) e
 		case <-d.Stop:
 		case q := <-d.requests:
 			err = d.handleControlRequest(q, done)
-		case <-d.backlogRead:
+		case <-d.backlogReadDone:
 			d.drain()
 		case <-d.Rules.FirstMatch():
 			due.Reset(0)
@@ -94,8 +94,8 @@ func (d *directorySaver) runCheckpointLoop(stopped bool, done <-chan struct{}) e
 	if err != nil {
 		return err
 	}
-	before := d.newest
-	if err := d.takeCheckpoint(checkpointPurpose{stop: true}, done); err != nil || d.newest == before { // if no checkpoint was taken, the job finished first
+	before := d.latestManifest
+	if err := d.takeCheckpoint(checkpointPurpose{stop: true}, done); err != nil || d.latestManifest == before { // if no checkpoint was taken, the job finished first
 		return err
 	}
 	return runners.ErrStopped
@@ -105,7 +105,7 @@ func (d *directorySaver) runCheckpointLoop(stopped bool, done <-chan struct{}) e
 func (d *directorySaver) takeCheckpoint(why checkpointPurpose, done <-chan struct{}) error {
 	begun := time.Now()
 	// The barrier of a timed-out checkpoint is still in flight, and no other barrier can overtake it.
-	if late := d.pending; late != nil {
+	if late := d.pendingCheckpoint; late != nil {
 		if through, err := d.awaitTaskSnapshots(late, done); !through {
 			return err
 		}
@@ -125,12 +125,12 @@ func (d *directorySaver) beginCheckpoint() { d.beginCheckpointFor(checkpointPurp
 // Millrace versions cannot restore a partly finished advance.
 func (d *directorySaver) beginCheckpointFor(why checkpointPurpose) {
 	d.inboxes.beginCheckpoint()
-	d.pending = d.Steps.StartCheckpoint(d.nextCheckpointID(), why.savepoint != "")
+	d.pendingCheckpoint = d.Steps.StartCheckpoint(d.nextCheckpointID(), why.savepoint != "")
 }
 
 // completeCheckpoint finishes the checkpoint in progress, if any.
 func (d *directorySaver) completeCheckpoint(begun time.Time, why checkpointPurpose, done <-chan struct{}) error {
-	x := d.pending
+	x := d.pendingCheckpoint
 	if x == nil {
 		return nil
 	}
@@ -144,14 +144,14 @@ func (d *directorySaver) completeCheckpoint(begun time.Time, why checkpointPurpo
 	return nil
 }
 
-// slowWarningAfter is the age at which a checkpoint is first logged as slow. The interval doubles after each warning.
-const slowWarningAfter = 10 * time.Second
+// slowCheckpointThreshold is the age at which a checkpoint is first logged as slow. The interval doubles after each warning.
+const slowCheckpointThreshold = 10 * time.Second
 
 // awaitTaskSnapshots waits until all tasks have completed x. It returns false if the job ends first or x times out.
 func (d *directorySaver) awaitTaskSnapshots(x *scheduler.PendingCheckpoint, done <-chan struct{}) (through bool, err error) {
 	timeout := time.NewTimer(d.Timeout)
 	defer timeout.Stop()
-	pause := slowWarningAfter
+	pause := slowCheckpointThreshold
 	long := time.NewTimer(pause)
 	defer long.Stop()
 	for {
@@ -195,39 +195,39 @@ func (d *directorySaver) recordCheckpointResult(err error) error {
 
 // checkpointStats counts checkpoints for reports.
 type checkpointStats struct {
-	mu                    sync.Mutex
-	taken, failed, inARow int64
-	last                  time.Duration
-	lastFailure           string
+	mu                                               sync.Mutex
+	completedCount, failedCount, consecutiveFailures int64
+	lastDuration                                     time.Duration
+	lastFailure                                      string
 }
 
 func (t *checkpointStats) recordDurable() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.taken++
+	t.completedCount++
 }
 
 func (t *checkpointStats) recordDuration(d time.Duration) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.last = d
+	t.lastDuration = d
 }
 
 // recordResult records a checkpoint's result, and returns the number of consecutive failures before and after it.
 func (t *checkpointStats) recordResult(err error) (before, now int64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	before, t.inARow = t.inARow, 0
+	before, t.consecutiveFailures = t.consecutiveFailures, 0
 	if err != nil {
-		t.failed, t.inARow, t.lastFailure = t.failed+1, before+1, err.Error()
+		t.failedCount, t.consecutiveFailures, t.lastFailure = t.failedCount+1, before+1, err.Error()
 	}
-	return before, t.inARow
+	return before, t.consecutiveFailures
 }
 
 func (t *checkpointStats) addToReport(r *runners.CheckpointReport) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	r.Taken, r.Last, r.Failed, r.InARow, r.LastFailure = t.taken, t.last, t.failed, t.inARow, t.lastFailure
+	r.Taken, r.Last, r.Failed, r.InARow, r.LastFailure = t.completedCount, t.lastDuration, t.failedCount, t.consecutiveFailures, t.lastFailure
 }
 
 // A controlRequest is a control request with its response channel.
@@ -247,7 +247,7 @@ func (d *directorySaver) Ask(ctx context.Context, q control.Request) (control.Re
 	select {
 	case d.requests <- asked:
 	case <-d.requestsClosed:
-		return control.Response{}, ErrEnded
+		return control.Response{}, ErrAttemptEnded
 	case <-ctx.Done():
 		return control.Response{}, context.Cause(ctx)
 	}
@@ -272,7 +272,7 @@ func IsStopInProgress(err error) bool { return errors.As(err, new(stopInProgress
 
 // handleControlRequest executes q. It returns an error if the job must end.
 func (d *directorySaver) handleControlRequest(q controlRequest, done <-chan struct{}) error {
-	if d.backlogRead != nil && q.Drain && q.SkipBacklog {
+	if d.backlogReadDone != nil && q.Drain && q.SkipBacklog {
 		d.drainRequest.response <- controlResponse{err: errors.New("a later drain request ended the input before the backlog was fully read")}
 		d.drainRequest = nil
 	}
@@ -294,21 +294,21 @@ func (d *directorySaver) handleControlRequest(q controlRequest, done <-chan stru
 		}
 		d.Log.Info("reading the backlog before the drain", "to do", "nothing; to end the input without reading it, repeat the request with -skip-backlog")
 		var err error
-		if d.backlogRead, err = d.Steps.ReadBacklog(); err != nil {
+		if d.backlogReadDone, err = d.Steps.ReadBacklog(); err != nil {
 			d.drainRequest = nil
 			d.inboxes.setRejectMessages(false)
 			q.response <- controlResponse{err: fmt.Errorf("the job was not drained: %w", err)}
 		}
 		return nil
 	}
-	before := d.newest
+	before := d.latestManifest
 	switch err := d.takeCheckpoint(checkpointPurpose{savepoint: q.Savepoint, stop: q.Stop}, done); {
 	case err != nil:
 		d.inboxes.setRejectMessages(false)
 		q.response <- controlResponse{err: err}
 		return d.recordCheckpointResult(err)
-	case d.newest == before:
-		q.response <- controlResponse{err: ErrEnded}
+	case d.latestManifest == before:
+		q.response <- controlResponse{err: ErrAttemptEnded}
 		return nil
 	}
 	q.response <- d.latestCheckpointResponse()
@@ -320,14 +320,14 @@ func (d *directorySaver) handleControlRequest(q controlRequest, done <-chan stru
 
 // latestCheckpointResponse returns a response that identifies the newest checkpoint.
 func (d *directorySaver) latestCheckpointResponse() controlResponse {
-	return controlResponse{Response: control.Response{Checkpoint: d.newest.ID, Dir: checkpoint.DirOf(d.newest)}}
+	return controlResponse{Response: control.Response{Checkpoint: d.latestManifest.ID, Dir: checkpoint.DirName(d.latestManifest)}}
 }
 
 // drain ends the input. All windows then fire, which may take a long time. Tasks finish one by one, so a checkpoint
 // taken meanwhile lacks the splits of the finished tasks. The manifest of such a checkpoint is therefore marked as
 // draining, and a job that resumes from it reads no input.
 func (d *directorySaver) drain() {
-	d.draining, d.backlogRead = true, nil
+	d.draining, d.backlogReadDone = true, nil
 	d.Steps.Stop(true)
 }
 
@@ -356,9 +356,9 @@ func (d *directorySaver) Driven() SimulatedSaver {
 
 func (d *simulatedSaver) Phase() env.CheckpointPhase {
 	switch {
-	case d.pending == nil:
+	case d.pendingCheckpoint == nil:
 		return env.BetweenCheckpoints
-	case isClosed(d.pending.Done):
+	case isClosed(d.pendingCheckpoint.Done):
 		return env.BarrierComplete
 	}
 	return env.BarrierInFlight
@@ -370,7 +370,7 @@ func (d *simulatedSaver) Do(v env.ActionKind) error {
 	case phase == env.BetweenCheckpoints && (v == env.BeginCheckpoint || v == env.Stop):
 		d.beginCheckpoint()
 	case phase == env.BarrierComplete && v == env.CommitCheckpoint:
-		err := d.persistAndCommit(d.pending, checkpointPurpose{stop: d.stopping})
+		err := d.persistAndCommit(d.pendingCheckpoint, checkpointPurpose{stop: d.stopping})
 		if d.stopping {
 			return cmp.Or(err, runners.ErrStopped)
 		}
@@ -383,5 +383,5 @@ func (d *simulatedSaver) Finish() error {
 	if d.Phase() != env.BarrierComplete || d.Host.Dead() {
 		return nil
 	}
-	return d.persistAndCommit(d.pending, checkpointPurpose{})
+	return d.persistAndCommit(d.pendingCheckpoint, checkpointPurpose{})
 }

@@ -22,7 +22,7 @@ import (
 // a complete one.
 type memorySaver struct {
 	pendingOutputs
-	processed map[*model.Node][]source.Split // split positions to acknowledge, for sources that accept acknowledgements
+	splitsToAcknowledge map[*model.Node][]source.Split // split positions to acknowledge, for sources that accept acknowledgements
 }
 
 // ErrNoDirectory is returned for all requests to a job without a state directory.
@@ -70,7 +70,7 @@ func (u *memorySaver) End(err error) error {
 	if failed != nil {
 		return failed
 	}
-	u.processed = map[*model.Node][]source.Split{}
+	u.splitsToAcknowledge = map[*model.Node][]source.Split{}
 	for id, parts := range x.Stages {
 		n := u.Plan.Stages[id].Head
 		if acknowledgingSource(n) == nil {
@@ -83,7 +83,7 @@ func (u *memorySaver) End(err error) error {
 			}
 			list = append(list, p.Splits...)
 		}
-		u.processed[n] = list
+		u.splitsToAcknowledge[n] = list
 	}
 	return err
 }
@@ -106,7 +106,7 @@ func (u *memorySaver) Settle(err error, left []engine.PreparedOutput) error {
 		}
 	}
 	for _, s := range u.Plan.Stages {
-		u.acknowledge(context.WithoutCancel(u.Context), s.Head, u.processed[s.Head])
+		u.acknowledge(context.WithoutCancel(u.Context), s.Head, u.splitsToAcknowledge[s.Head])
 	}
 	return err
 }

@@ -26,9 +26,9 @@ import (
 // quarantineBuffer holds the quarantined elements that are not yet in a file.
 type quarantineBuffer struct {
 	elements []engine.QuarantinedElement
-	// file is the number of a quarantine file whose write failed, or 0. That file may be partly written, so the retry
+	// retryFileNumber is the number of a quarantine file whose write failed, or 0. That file may be partly written, so the retry
 	// overwrites it.
-	file uint64
+	retryFileNumber uint64
 }
 
 func (d *directorySaver) quarantineDir() string {
@@ -63,11 +63,11 @@ func (d *directorySaver) writeQuarantined(id uint64) error {
 			return d.quarantineError(err)
 		}
 	}
-	u.file = cmp.Or(u.file, id)
+	u.retryFileNumber = cmp.Or(u.retryFileNumber, id)
 	if err := d.makeQuarantineDir(); err != nil { // the directory may have been deleted
 		return d.quarantineError(err)
 	}
-	f, err := d.FS.Create(d.hiddenQuarantinePath(u.file), vfs.WriteCategoryUnspecified)
+	f, err := d.FS.Create(d.hiddenQuarantinePath(u.retryFileNumber), vfs.WriteCategoryUnspecified)
 	if err != nil {
 		return d.quarantineError(err)
 	}
@@ -75,7 +75,7 @@ func (d *directorySaver) writeQuarantined(id uint64) error {
 	if err = errors.Join(err, f.Sync(), f.Close(), d.syncDir(d.quarantineDir())); err != nil {
 		return d.quarantineError(err)
 	}
-	d.jobState.unpublishedQuarantine[u.file], *u = u.elements, quarantineBuffer{}
+	d.jobState.unpublishedQuarantine[u.retryFileNumber], *u = u.elements, quarantineBuffer{}
 	return nil
 }
 

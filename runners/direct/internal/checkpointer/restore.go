@@ -77,13 +77,13 @@ func (h *JobState) findLocalCheckpoint() (*checkpoint.CopySource, *runners.PlanD
 // A remoteRestoreLocation is the object store that holds the checkpoint to restore.
 type remoteRestoreLocation struct {
 	*JobState
-	bucket        objectstore.Bucket
-	url, selector string
-	skipped       map[string]error // checkpoints skipped as corrupt, with their errors
+	bucket             objectstore.Bucket
+	url, selector      string
+	corruptCheckpoints map[string]error // checkpoints skipped as corrupt, with their errors
 }
 
 func (h *JobState) openRemoteRestoreLocation(ctx context.Context) (*remoteRestoreLocation, error) {
-	s := &remoteRestoreLocation{JobState: h, skipped: map[string]error{}}
+	s := &remoteRestoreLocation{JobState: h, corruptCheckpoints: map[string]error{}}
 	s.url, s.selector = remote.ParseURL(h.Restore)
 	var err error
 	s.bucket, err = objectstore.Open(ctx, s.url)
@@ -92,7 +92,7 @@ func (h *JobState) openRemoteRestoreLocation(ctx context.Context) (*remoteRestor
 
 // findCheckpoint returns the checkpoint to restore, and its diff against the plan.
 func (s *remoteRestoreLocation) findCheckpoint(ctx context.Context) (*remote.Checkpoint, *runners.PlanDiff, error) {
-	from, err := remote.FindCheckpoint(ctx, s.bucket, s.url, s.selector, backend.DefaultKeyGroups, s.skipped, s.Log)
+	from, err := remote.FindCheckpoint(ctx, s.bucket, s.url, s.selector, backend.DefaultKeyGroups, s.corruptCheckpoints, s.Log)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -143,7 +143,7 @@ func (h *JobState) restoreRemote(ctx context.Context) (err error) {
 			return err
 		}
 		h.Log.Warn("an uploaded checkpoint is corrupt; trying the previous one", "in", s.url, "checkpoint", from.Name(), "reason", err)
-		s.skipped[from.Name()] = err
+		s.corruptCheckpoints[from.Name()] = err
 		if from, err = s.findCompatibleCheckpoint(ctx); err != nil {
 			return err
 		}

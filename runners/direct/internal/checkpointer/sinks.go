@@ -110,7 +110,7 @@ func (o *pendingOutputs) abort(err error, sinks []*model.Node) error {
 		return err
 	}
 	for _, n := range sinks {
-		failed := o.runFinalSinkCall(commitGrace, func(ctx context.Context) error {
+		failed := o.runFinalSinkCall(commitGracePeriod, func(ctx context.Context) error {
 			return n.Spec.(engine.SinkSpec).Abort(ctx, sortByShard(o.notCheckpointed[n]))
 		})
 		if failed != nil {
@@ -155,7 +155,7 @@ func (d *directorySaver) commitSink(ctx context.Context, m *checkpoint.Manifest,
 	})
 	d.jobState.Commits.recordCommitResult(n.Name, err)
 	switch outcome, missing := commit.Classify(err, commit.Attempt{First: lost != nil, AllowLoss: d.AllowDropped, Relocated: elsewhere}); outcome {
-	case commit.Lost:
+	case commit.OutputLost:
 		if commit.MayFindOutputLater(err) {
 			err = missing // omit the advice to look for the output at this location
 		}
@@ -163,10 +163,10 @@ func (d *directorySaver) commitSink(ctx context.Context, m *checkpoint.Manifest,
 			lost = func() string { return d.deletedOutputMessage(m) }
 		}
 		return permanentError{fmt.Errorf("%w; %s", err, lost())}
-	case commit.Discarded:
+	case commit.OutputLossAccepted:
 		d.Log.Warn("prepared output is missing, and is discarded as allowed", "sink", n.Name, "things", len(missing.Things), "what", err)
 		return nil
-	case commit.Consumed:
+	case commit.AssumedCommitted:
 		d.Log.Warn("prepared output is missing; assuming that it was committed and then consumed by its readers", "sink", n.Name, "things", len(missing.Things), "what", missing,
 			"to do", "nothing, if its readers consumed it. Otherwise it is lost; to regenerate it, stop and "+d.rollbackAdvice(m, "if it still exists"))
 		return nil
@@ -182,7 +182,7 @@ func (d *directorySaver) deletedOutputMessage(m *checkpoint.Manifest) string {
 // rollbackAdvice returns advice on how to regenerate the output of m. The second argument is a phrase about the
 // previous checkpoint to include in the advice, such as "if it still exists".
 func (d *directorySaver) rollbackAdvice(m *checkpoint.Manifest, there string) string {
-	if before, newer := d.store.FallbackBefore(m.ID); newer != nil {
+	if before, newer := d.store.FindFallbackCheckpoint(m.ID); newer != nil {
 		return fmt.Sprintf("remove %s and start from checkpoint %d, %s; other results since then are duplicated", strings.Join(newer, " and "), before, there)
 	}
 	return fmt.Sprintf("roll back to an earlier checkpoint. The state directory has none, but the checkpoint storage may: start with another state directory and -restore URL#NUMBER. "+
@@ -251,13 +251,13 @@ func (d *directorySaver) removeUncommittedOutput() error {
 
 // Sink commits have timeouts, because a hung sink would block the next checkpoint and the end of the job.
 
-// commitGrace is how long sinks may keep committing after the job has failed or was cancelled.
-const commitGrace = 10 * time.Second
+// commitGracePeriod is how long sinks may keep committing after the job has failed or was cancelled.
+const commitGracePeriod = 10 * time.Second
 
 // commitTimeout limits a sink's commit in a job without checkpoints.
 const commitTimeout = 10 * time.Minute
 
-// commitContext returns the context for the commits after a durable checkpoint. It is cancelled commitGrace after
+// commitContext returns the context for the commits after a durable checkpoint. It is cancelled commitGracePeriod after
 // the job fails or is cancelled, so that sinks can finish.
 func (d *directorySaver) commitContext() (context.Context, context.CancelFunc) {
 	ctx := context.WithoutCancel(d.Context)
@@ -266,11 +266,11 @@ func (d *directorySaver) commitContext() (context.Context, context.CancelFunc) {
 	}
 	ctx, cancel := context.WithCancelCause(ctx)
 	stop := context.AfterFunc(d.Context, func() {
-		grace := time.NewTimer(commitGrace)
+		grace := time.NewTimer(commitGracePeriod)
 		defer grace.Stop()
 		select {
 		case <-grace.C:
-			cancel(fmt.Errorf("the commit did not finish within %v after the job ended with: %w", commitGrace, context.Cause(d.Context)))
+			cancel(fmt.Errorf("the commit did not finish within %v after the job ended with: %w", commitGracePeriod, context.Cause(d.Context)))
 		case <-ctx.Done():
 		}
 	})
@@ -320,7 +320,7 @@ func callWithTimeout(ctx context.Context, limit time.Duration, option string, f 
 
 // warnWhileCommitIsSlow logs warnings about a slow commit until done is closed.
 func (d *directorySaver) warnWhileCommitIsSlow(done <-chan struct{}, sink string) {
-	begun, pause := time.Now(), slowWarningAfter
+	begun, pause := time.Now(), slowCheckpointThreshold
 	long := time.NewTimer(pause)
 	defer long.Stop()
 	for {

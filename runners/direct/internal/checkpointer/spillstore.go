@@ -18,15 +18,15 @@ type spillStore struct {
 	dirty atomic.Bool // the store has evicted state that its last checkpoint lacks
 
 	// A query takes the read lock while the store is open, and the write lock after the store is closed.
-	queries        sync.RWMutex
-	closed         bool
-	afterClose     bool                             // a query is running after close
-	endedCleanly   bool                             // the attempt ended cleanly
-	lastCheckpoint *checkpoint.LastCheckpointReader // open while a query needs it
+	queryMu            sync.RWMutex
+	closed             bool
+	queryingAfterClose bool                             // a query is running after close
+	endedCleanly       bool                             // the attempt ended cleanly
+	lastCheckpoint     *checkpoint.LastCheckpointReader // open while a query needs it
 }
 
 func (b *spillStore) Get(key, dst []byte) ([]byte, bool, error) {
-	if !b.afterClose {
+	if !b.queryingAfterClose {
 		return b.store.Get(key, dst)
 	}
 	if err := b.openLatestCheckpoint(); err != nil {
@@ -38,7 +38,7 @@ func (b *spillStore) Get(key, dst []byte) ([]byte, bool, error) {
 func (b *spillStore) Take(key, dst []byte) ([]byte, bool, error) { return b.store.Take(key, dst) }
 
 func (b *spillStore) Scan(start, end []byte) (iter.Seq2[[]byte, []byte], func() error) {
-	if !b.afterClose {
+	if !b.queryingAfterClose {
 		return b.store.Scan(start, end)
 	}
 	if err := b.openLatestCheckpoint(); err != nil {
@@ -55,7 +55,7 @@ func (b *spillStore) Write(c *backend.Changes) error {
 func (b *spillStore) openLatestCheckpoint() (err error) {
 	switch {
 	case !b.endedCleanly:
-		return ErrEnded
+		return ErrAttemptEnded
 	case b.dirty.Load():
 		return errors.New("the job has ended, and had spilled rows that are in no checkpoint; restart it and query again")
 	case b.lastCheckpoint == nil:
@@ -69,16 +69,16 @@ func (b *spillStore) openLatestCheckpoint() (err error) {
 
 // query implements Query of [Saver]: it calls read while the spilled state is readable.
 func (b *spillStore) query(read func() error) (err error) {
-	if b.queries.RLock(); !b.closed {
-		defer b.queries.RUnlock()
+	if b.queryMu.RLock(); !b.closed {
+		defer b.queryMu.RUnlock()
 		return read()
 	}
-	b.queries.RUnlock()
-	b.queries.Lock()
-	defer b.queries.Unlock()
-	b.afterClose = true
+	b.queryMu.RUnlock()
+	b.queryMu.Lock()
+	defer b.queryMu.Unlock()
+	b.queryingAfterClose = true
 	defer func() {
-		if b.afterClose = false; b.lastCheckpoint != nil {
+		if b.queryingAfterClose = false; b.lastCheckpoint != nil {
 			err, b.lastCheckpoint = errors.Join(err, b.lastCheckpoint.Close()), nil
 		}
 	}()
@@ -87,8 +87,8 @@ func (b *spillStore) query(read func() error) (err error) {
 
 // close waits for running queries and closes the store. The tasks must have stopped.
 func (b *spillStore) close() error {
-	b.queries.Lock()
-	defer b.queries.Unlock()
+	b.queryMu.Lock()
+	defer b.queryMu.Unlock()
 	b.closed = true
 	return b.store.Close()
 }

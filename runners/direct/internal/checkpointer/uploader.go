@@ -40,18 +40,18 @@ type uploader struct {
 	log            *slog.Logger
 	minBackoff     time.Duration // minimum backoff after a failure
 
-	stop  context.CancelFunc // stops the attempt's uploads
-	ended chan struct{}      // closed when the upload goroutine has exited
+	stop           context.CancelFunc // stops the attempt's uploads
+	uploadLoopDone chan struct{}      // closed when the upload goroutine has exited
 
-	mu       sync.Mutex
-	queue    []queuedUpload // oldest first
-	busy     bool           // an upload is in progress
-	changed  chan struct{}  // closed when any field guarded by mu changes
-	newest   *checkpoint.Manifest
-	oldest   *checkpoint.Manifest // the first checkpoint queued in this call of Run
-	uploaded *checkpoint.Manifest
-	report   runners.ShippingReport
-	failure  error // the last upload error
+	mu            sync.Mutex
+	queue         []queuedUpload // oldest first
+	uploading     bool           // an upload is in progress
+	stateChanged  chan struct{}  // closed when any field guarded by mu changes
+	lastQueued    *checkpoint.Manifest
+	firstQueued   *checkpoint.Manifest // the first checkpoint queued in this call of Run
+	lastUploaded  *checkpoint.Manifest
+	report        runners.ShippingReport
+	lastUploadErr error // the last upload error
 }
 
 type queuedUpload struct {
@@ -79,7 +79,7 @@ func openUploader(ctx context.Context, c Config) (*uploader, error) {
 	if err != nil {
 		host = "an unknown host"
 	}
-	s := &uploader{url: c.Storage, bucket: bucket, log: c.Log.With("to", c.Storage), minBackoff: cmp.Or(c.UploadBackoff, minUploadBackoff), changed: make(chan struct{})}
+	s := &uploader{url: c.Storage, bucket: bucket, log: c.Log.With("to", c.Storage), minBackoff: cmp.Or(c.UploadBackoff, minUploadBackoff), stateChanged: make(chan struct{})}
 	s.report.To = c.Storage
 	s.remoteUploader = remote.NewUploader(bucket, c.Storage, remote.Options{
 		Retain: c.Retain, By: fmt.Sprintf("process %d on %s", os.Getpid(), host), Now: time.Now,
@@ -100,12 +100,12 @@ func (s *uploader) start(ctx context.Context, store *checkpoint.Store) error {
 		s.recordFailure(err)
 	}
 	ctx, s.stop = context.WithCancel(context.WithoutCancel(ctx))
-	s.ended = make(chan struct{})
+	s.uploadLoopDone = make(chan struct{})
 	s.mu.Lock()
-	s.uploaded = nil
+	s.lastUploaded = nil
 	s.mu.Unlock()
 	go func() {
-		defer close(s.ended)
+		defer close(s.uploadLoopDone)
 		s.runUploadLoop(ctx, store)
 	}()
 	return nil
@@ -116,13 +116,13 @@ func (s *uploader) stopUploads(ctx context.Context, wait bool) {
 	if wait {
 		timeout := time.NewTimer(finalUploadTimeout)
 		defer timeout.Stop()
-		err := s.awaitCondition(ctx, timeout.C, func() bool { return !s.busy && len(s.queue) == 0 })
+		err := s.awaitCondition(ctx, timeout.C, func() bool { return !s.uploading && len(s.queue) == 0 })
 		if err != nil {
 			s.log.Error("the last checkpoint was not uploaded", "failure", err)
 		}
 	}
 	s.stop()
-	<-s.ended
+	<-s.uploadLoopDone
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, w := range s.queue {
@@ -135,9 +135,9 @@ func (s *uploader) stopUploads(ctx context.Context, wait bool) {
 func (s *uploader) enqueue(k *checkpoint.PinnedCheckpoint, committed bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.newest = k.Manifest
-	if s.oldest == nil {
-		s.oldest = k.Manifest
+	s.lastQueued = k.Manifest
+	if s.firstQueued == nil {
+		s.firstQueued = k.Manifest
 	}
 	s.queue = append(s.queue, queuedUpload{k, committed})
 	s.dropSuperseded()
@@ -160,8 +160,8 @@ func (s *uploader) dropSuperseded() {
 
 // wakeWaiters wakes all goroutines blocked in awaitCondition or awaitNextUpload.
 func (s *uploader) wakeWaiters() {
-	close(s.changed)
-	s.changed = make(chan struct{})
+	close(s.stateChanged)
+	s.stateChanged = make(chan struct{})
 }
 
 // awaitCondition waits until the condition holds, or returns the reason for giving up. It evaluates the condition with mu
@@ -169,7 +169,7 @@ func (s *uploader) wakeWaiters() {
 func (s *uploader) awaitCondition(ctx context.Context, timeout <-chan time.Time, is func() bool) error {
 	for {
 		s.mu.Lock()
-		done, ended, last, changed := is(), s.report.Ended, s.failure, s.changed
+		done, ended, last, changed := is(), s.report.Ended, s.lastUploadErr, s.stateChanged
 		inARow := s.report.InARow
 		s.mu.Unlock()
 		switch {
@@ -195,7 +195,7 @@ func (s *uploader) awaitCondition(ctx context.Context, timeout <-chan time.Time,
 func (s *uploader) awaitUpload(ctx context.Context, id uint64, timeout time.Duration) error {
 	timer := time.NewTimer(timeout)
 	defer timer.Stop()
-	return s.awaitCondition(ctx, timer.C, func() bool { return s.uploaded != nil && s.uploaded.ID >= id })
+	return s.awaitCondition(ctx, timer.C, func() bool { return s.lastUploaded != nil && s.lastUploaded.ID >= id })
 }
 
 func (s *uploader) runUploadLoop(ctx context.Context, store *checkpoint.Store) {
@@ -230,11 +230,11 @@ func (s *uploader) awaitNextUpload(ctx context.Context) (queuedUpload, bool) {
 		if len(s.queue) > 0 {
 			w := s.queue[0]
 			s.queue = slices.Delete(s.queue, 0, 1)
-			s.busy = true
+			s.uploading = true
 			s.mu.Unlock()
 			return w, true
 		}
-		changed := s.changed
+		changed := s.stateChanged
 		s.mu.Unlock()
 		select {
 		case <-changed:
@@ -263,14 +263,14 @@ func (s *uploader) recordResult(w queuedUpload, err error, stopped bool) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	defer s.wakeWaiters()
-	s.busy = false
+	s.uploading = false
 	switch {
 	case err == nil:
 		w.Release()
-		if n := s.report.InARow; n > 0 || s.uploaded == nil {
+		if n := s.report.InARow; n > 0 || s.lastUploaded == nil {
 			s.log.Info("checkpoints are being uploaded", "checkpoint", w.Manifest.ID, "failed before", n)
 		}
-		s.uploaded, s.report.InARow = w.Manifest, 0
+		s.lastUploaded, s.report.InARow = w.Manifest, 0
 		return true
 	case stopped || remote.IsPermanent(err):
 		w.Release()
@@ -290,7 +290,7 @@ func (s *uploader) recordFailure(err error) {
 	defer s.mu.Unlock()
 	s.report.Failed++
 	s.report.InARow++
-	s.failure, s.report.LastFailure = err, err.Error()
+	s.lastUploadErr, s.report.LastFailure = err, err.Error()
 	switch {
 	case remote.IsPermanent(err):
 		s.report.Ended = true
@@ -307,11 +307,11 @@ func (s *uploader) status() runners.ShippingReport {
 	defer s.mu.Unlock()
 	r := s.report
 	switch {
-	case s.uploaded != nil:
-		r.Checkpoint = s.uploaded.ID
-		r.Lag = max(0, s.newest.Created.Sub(s.uploaded.Created))
-	case s.oldest != nil:
-		r.Lag = max(0, s.newest.Created.Sub(s.oldest.Created))
+	case s.lastUploaded != nil:
+		r.Checkpoint = s.lastUploaded.ID
+		r.Lag = max(0, s.lastQueued.Created.Sub(s.lastUploaded.Created))
+	case s.firstQueued != nil:
+		r.Lag = max(0, s.lastQueued.Created.Sub(s.firstQueued.Created))
 	}
 	return r
 }

@@ -4,37 +4,37 @@ import "time"
 
 // This file records when elements were read, so that the checkpointer can measure their commit latency.
 
-// A ReadBatchTime counts elements that were read at about the same time.
-type ReadBatchTime struct {
+// A TimedReadCount counts elements that were read at about the same time.
+type TimedReadCount struct {
 	At       time.Time
 	Elements int64
 }
 
-// Arrivals lists batches of read elements in chronological order.
-type Arrivals []ReadBatchTime
+// ReadTimeLog lists batches of read elements in chronological order.
+type ReadTimeLog []TimedReadCount
 
 const (
-	// arrivalResolution is the time resolution of arrivals.
-	arrivalResolution = 10 * time.Millisecond
-	// maxArrivals bounds the memory used between checkpoints.
-	maxArrivals = 1024
+	// readTimeResolution is the time resolution of arrivals.
+	readTimeResolution = 10 * time.Millisecond
+	// maxReadTimeEntries bounds the memory used between checkpoints.
+	maxReadTimeEntries = 1024
 )
 
 // Add appends x. If the list is full, it first merges adjacent pairs at their weighted mean time.
-func (a *Arrivals) Add(x ReadBatchTime) {
+func (a *ReadTimeLog) Add(x TimedReadCount) {
 	list := *a
-	if n := len(list); n > 0 && x.At.Sub(list[n-1].At) < arrivalResolution {
+	if n := len(list); n > 0 && x.At.Sub(list[n-1].At) < readTimeResolution {
 		list[n-1].Elements += x.Elements
 		return
 	}
-	if len(list) == maxArrivals {
-		for i := range maxArrivals / 2 {
+	if len(list) == maxReadTimeEntries {
+		for i := range maxReadTimeEntries / 2 {
 			first, second := list[2*i], list[2*i+1]
 			both := first.Elements + second.Elements
 			later := float64(second.At.Sub(first.At)) * float64(second.Elements) / float64(both)
-			list[i] = ReadBatchTime{first.At.Add(time.Duration(later)), both}
+			list[i] = TimedReadCount{first.At.Add(time.Duration(later)), both}
 		}
-		list = list[:maxArrivals/2]
+		list = list[:maxReadTimeEntries/2]
 	}
 	*a = append(list, x)
 }
@@ -42,12 +42,12 @@ func (a *Arrivals) Add(x ReadBatchTime) {
 // recordElementReadTime records when t read the elements of its last scheduling step. The elements belong to the
 // pending checkpoint if t has not yet processed that checkpoint's barrier.
 func (s *Scheduler) recordElementReadTime(t *taskState, r *stepResult) {
-	if !s.timeBounded || t.stage.splits == nil || r.measured.rows == 0 {
+	if !s.stepsTimeLimited || t.stage.splits == nil || r.measurements.elementCount == 0 {
 		return
 	}
-	to := &s.arrivals
+	to := &s.readTimes
 	if s.isBarrierPending(t) && !r.barrierProcessed {
-		to = &s.pending.Arrivals
+		to = &s.pendingCheckpoint.Arrivals
 	}
-	to.Add(ReadBatchTime{t.stats.began, r.measured.rows})
+	to.Add(TimedReadCount{t.stats.stepStartedAt, r.measurements.elementCount})
 }

@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// backlogPollEvery is the longest that a source task sleeps while a drain waits for it to read its backlog.
-const backlogPollEvery = 10 * time.Millisecond
+// backlogPollInterval is the longest that a source task sleeps while a drain waits for it to read its backlog.
+const backlogPollInterval = 10 * time.Millisecond
 
 // ReadBacklog makes the sources read the input that exists now, including splits that were not listed yet. The returned
 // channel is closed once they have read that input. The sources then keep reading until [Scheduler.Stop].
@@ -23,8 +23,8 @@ func (s *Scheduler) ReadBacklog() (<-chan struct{}, error) {
 	read := make(chan struct{})
 	s.backlogRead = read
 	for _, t := range s.tasks {
-		if t.backlogged = t.stage.splits != nil && !t.stage.lockstep && !t.finished; t.backlogged {
-			t.woken = true
+		if t.readingBacklog = t.stage.splits != nil && !t.stage.isScriptedSource && !t.finished; t.readingBacklog {
+			t.readerHasInput = true
 			s.unparkSourceTask(t)
 		}
 	}
@@ -34,7 +34,7 @@ func (s *Scheduler) ReadBacklog() (<-chan struct{}, error) {
 
 // signalIfBacklogRead closes the channel of ReadBacklog if no task has a backlog.
 func (s *Scheduler) signalIfBacklogRead() {
-	if s.backlogRead != nil && !slices.ContainsFunc(s.tasks, func(t *taskState) bool { return t.backlogged && !t.finished }) {
+	if s.backlogRead != nil && !slices.ContainsFunc(s.tasks, func(t *taskState) bool { return t.readingBacklog && !t.finished }) {
 		close(s.backlogRead)
 		s.backlogRead = nil
 	}

@@ -26,43 +26,43 @@ import (
 
 // A taskLoad is a task's resource usage after its last step.
 type taskLoad struct {
-	alignmentFull   bool // the task's alignment buffer is full
-	saturated       bool
-	overloaded      bool
-	saturatedAt     time.Time     // when blockedTime was last updated, if saturated
-	blockedTime     time.Duration // saturated time not yet added to the stage's cost per element
-	overBudget      bool
-	needsCheckpoint bool
-	paused          bool // the task has paused while advancing its watermark or firing timers
-	farOverBudget   bool // the task exceeds its memory budget by half
-	// share is the part of the memory budget that is reserved for the task's state, and resident is the memory that the
+	alignmentBufferFull    bool // the task's alignment buffer is full
+	asyncCallsAtCapacity   bool
+	asyncCallsOverCapacity bool
+	blockedTimeUpdatedAt   time.Time     // when blockedTime was last updated, if saturated
+	blockedTime            time.Duration // saturated time not yet added to the stage's cost per element
+	overMemoryBudget       bool
+	needsCheckpoint        bool
+	watermarkAdvancePaused bool // the task has paused while advancing its watermark or firing timers
+	farOverMemoryBudget    bool // the task exceeds its memory budget by half
+	// reservedBytes is the part of the memory budget that is reserved for the task's state, and resident is the memory that the
 	// state currently uses.
-	share, resident int64
+	reservedBytes, residentBytes int64
 }
 
 // A memoryPool is the memory budget of all tasks that can spill.
-type memoryPool struct{ total, resident, peak int64 }
+type memoryPool struct{ budgetBytes, residentBytes, peakResidentBytes int64 }
 
 // limitFor returns a task's memory limit: its reserved share or the part of the pool that other tasks leave unused,
 // whichever is larger. The limit shrinks as other tasks use more memory.
 func (p *memoryPool) limitFor(r *taskLoad) int64 {
-	return max(r.share, p.total-(p.resident-r.resident))
+	return max(r.reservedBytes, p.budgetBytes-(p.residentBytes-r.residentBytes))
 }
 
 func (p *memoryPool) recordUsage(r *taskLoad, resident int64) {
-	p.resident += resident - r.resident
-	p.peak, r.resident = max(p.peak, p.resident), resident
+	p.residentBytes += resident - r.residentBytes
+	p.peakResidentBytes, r.residentBytes = max(p.peakResidentBytes, p.residentBytes), resident
 }
 
 func (s *Scheduler) takeMessages(t *taskState) []engine.Message {
 	n := min(t.mailbox.len(), s.cfg.Host.Limits.Messages)
-	if n == 0 || s.isWaitingForCheckpoint(t) || s.isRejectingInput(t) || s.isLimitedToSavingState(t) {
+	if n == 0 || s.isWaitingForCheckpoint(t) || s.isRejectingInput(t) || s.isBackpressuredWhileSnapshotting(t) {
 		return nil
 	}
-	if t.load.saturated && !t.load.overloaded {
-		t.load.overloaded = true
-		t.stage.overloaded++
-		s.overloaded++
+	if t.load.asyncCallsAtCapacity && !t.load.asyncCallsOverCapacity {
+		t.load.asyncCallsOverCapacity = true
+		t.stage.overloadedTaskCount++
+		s.overloadedTaskCount++
 	}
 	limit := s.cfg.Host.Limits.Mailbox
 	wasFull := t.mailbox.len() >= limit
@@ -87,33 +87,33 @@ func (s *Scheduler) requeueMessages(t *taskState, left []engine.Message) {
 // isBackpressured reports whether t is backpressured by a downstream stage. Barriers are never blocked.
 func (s *Scheduler) isBackpressured(t *taskState) bool {
 	for _, d := range t.stage.downstream {
-		if d.fullMailboxes > 0 && t.barrier.injected == 0 || t.barrier.processed && d.fullAlignmentBuffers > 0 {
+		if d.fullMailboxes > 0 && t.barrier.idToInject == 0 || t.barrier.processed && d.fullAlignmentBuffers > 0 {
 			return true
 		}
 	}
 	return s.hasOverloadedDownstream(t)
 }
 
-// isLimitedToSavingState reports whether t is backpressured while saving state for a checkpoint. Such a task is still
+// isBackpressuredWhileSnapshotting reports whether t is backpressured while saving state for a checkpoint. Such a task is still
 // scheduled to save state, because the backpressure may not end until the checkpoint is durable. It emits nothing
 // meanwhile except the results of asynchronous calls.
-func (s *Scheduler) isLimitedToSavingState(t *taskState) bool {
-	return t.barrier.saving && s.isBackpressured(t)
+func (s *Scheduler) isBackpressuredWhileSnapshotting(t *taskState) bool {
+	return t.barrier.savingState && s.isBackpressured(t)
 }
 
 // mustWaitToRead reports whether the source task t must wait before it reads more. It may be waiting for the source's
 // other tasks to process the checkpoint barrier, for capacity for asynchronous calls, or for side inputs (sides.go).
 func (s *Scheduler) mustWaitToRead(t *taskState) bool {
-	return t.stage.splits != nil && t.load.saturated || t.barrier.processed && t.stage.tasksBeforeBarrier > 0 || s.isPausedForSideInputs(t)
+	return t.stage.splits != nil && t.load.asyncCallsAtCapacity || t.barrier.processed && t.stage.tasksBeforeBarrier > 0 || s.isPausedForSideInputs(t)
 }
 
 // updateAlignmentBufferCount records how many messages t has buffered for barrier alignment.
 func (s *Scheduler) updateAlignmentBufferCount(t *taskState, held int) {
 	full := held >= s.cfg.Host.Limits.Mailbox
-	if full == t.load.alignmentFull {
+	if full == t.load.alignmentBufferFull {
 		return
 	}
-	if t.load.alignmentFull = full; full {
+	if t.load.alignmentBufferFull = full; full {
 		t.stage.fullAlignmentBuffers++
 	} else if t.stage.fullAlignmentBuffers--; t.stage.fullAlignmentBuffers == 0 {
 		s.enqueueRunnableTasks(t.stage.upstream...)
@@ -122,56 +122,56 @@ func (s *Scheduler) updateAlignmentBufferCount(t *taskState, held int) {
 
 // isRejectingInput reports whether t currently accepts no elements.
 func (s *Scheduler) isRejectingInput(t *taskState) bool {
-	return t.load.saturated && !s.isBarrierPending(t)
+	return t.load.asyncCallsAtCapacity && !s.isBarrierPending(t)
 }
 
 // hasOverloadedDownstream reports whether t must not emit elements, because a downstream task is overloaded.
 func (s *Scheduler) hasOverloadedDownstream(t *taskState) bool {
-	return s.overloaded > 0 && !s.isBarrierPending(t) &&
-		slices.ContainsFunc(t.stage.descendants, func(st *stage) bool { return st.overloaded > 0 })
+	return s.overloadedTaskCount > 0 && !s.isBarrierPending(t) &&
+		slices.ContainsFunc(t.stage.descendants, func(st *stage) bool { return st.overloadedTaskCount > 0 })
 }
 
-// updateCallSaturation records whether t is saturated, meaning at its limit of asynchronous calls. Time spent saturated
+// updateAsyncCallSaturation records whether t is saturated, meaning at its limit of asynchronous calls. Time spent saturated
 // counts toward the stage's measured cost per element, which keeps the queues upstream of slow calls short.
-func (s *Scheduler) updateCallSaturation(t *taskState, saturated bool) {
+func (s *Scheduler) updateAsyncCallSaturation(t *taskState, saturated bool) {
 	r := &t.load
-	if saturated || r.saturated {
+	if saturated || r.asyncCallsAtCapacity {
 		now := time.Now()
-		if r.saturated {
-			r.blockedTime += now.Sub(r.saturatedAt)
+		if r.asyncCallsAtCapacity {
+			r.blockedTime += now.Sub(r.blockedTimeUpdatedAt)
 		}
-		r.saturatedAt = now
+		r.blockedTimeUpdatedAt = now
 	}
-	if r.saturated = saturated; saturated || !r.overloaded {
+	if r.asyncCallsAtCapacity = saturated; saturated || !r.asyncCallsOverCapacity {
 		return
 	}
-	r.overloaded = false
-	t.stage.overloaded--
-	if s.overloaded--; t.stage.overloaded == 0 {
+	r.asyncCallsOverCapacity = false
+	t.stage.overloadedTaskCount--
+	if s.overloadedTaskCount--; t.stage.overloadedTaskCount == 0 {
 		s.enqueueRunnableTasks(s.stages...)
 	}
 }
 
 // updateMemoryUsage records t's memory usage, and warns if it exceeds the budget.
 func (s *Scheduler) updateMemoryUsage(t *taskState, r *stepResult) {
-	m := r.stats.memory
-	s.memory.recordUsage(&t.load, m.resident)
-	tooBig := m.resident > m.budget+m.budget/2
-	if tooBig && !t.load.farOverBudget {
+	m := r.stats.spill
+	s.memory.recordUsage(&t.load, m.residentBytes)
+	tooBig := m.residentBytes > m.budgetBytes+m.budgetBytes/2
+	if tooBig && !t.load.farOverMemoryBudget {
 		t.stats.overBudgetCount++
 		if n := t.stats.overBudgetCount; n&(n-1) == 0 { // log only when the count is a power of two
 			s.cfg.Log.Warn("state exceeds its memory budget; the task waits until a checkpoint is durable; nothing is lost, and a larger -state-memory makes these waits rarer",
-				"transform", t.stage.Head.Name, "task", t.index, "takes", m.resident, "may take", m.budget, "times", n)
+				"transform", t.stage.Head.Name, "task", t.index, "takes", m.residentBytes, "may take", m.budgetBytes, "times", n)
 		}
 	}
-	if r.overBudget && !tooBig && !t.load.overBudget {
-		t.stats.largeGroupCount++
-		if n := t.stats.largeGroupCount; n&(n-1) == 0 {
+	if r.overMemoryBudget && !tooBig && !t.load.overMemoryBudget {
+		t.stats.largeGroupWaitCount++
+		if n := t.stats.largeGroupWaitCount; n&(n-1) == 0 {
 			s.cfg.Log.Info("a large group must be spilled to disk; the task waits until a checkpoint is durable",
 				"transform", t.stage.Head.Name, "task", t.index, "times", n)
 		}
 	}
-	t.load.overBudget, t.load.paused, t.load.farOverBudget = r.overBudget, r.paused, tooBig
+	t.load.overMemoryBudget, t.load.watermarkAdvancePaused, t.load.farOverMemoryBudget = r.overMemoryBudget, r.watermarkAdvancePaused, tooBig
 	s.requestCheckpointIfNeeded(t, r.needsCheckpoint)
 }
 
@@ -197,16 +197,16 @@ func (s *Scheduler) CheckpointNeeded() <-chan struct{} { return s.checkpointNeed
 
 // isWaitingForCheckpoint reports whether t is blocked until a checkpoint starts or becomes durable.
 func (s *Scheduler) isWaitingForCheckpoint(t *taskState) bool {
-	return (t.load.needsCheckpoint || t.load.overBudget && s.lastDurableID < t.barrier.frozenAtID) && !s.isBarrierPending(t)
+	return (t.load.needsCheckpoint || t.load.overMemoryBudget && s.lastDurableID < t.barrier.awaitedDurableID) && !s.isBarrierPending(t)
 }
 
 // consumeDurableNotification reports whether the last checkpoint whose barrier t processed, or a later one, has become
 // durable. It returns true only once per checkpoint.
 func (s *Scheduler) consumeDurableNotification(t *taskState) bool {
-	if t.barrier.frozenAtID == 0 || s.lastDurableID < t.barrier.frozenAtID {
+	if t.barrier.awaitedDurableID == 0 || s.lastDurableID < t.barrier.awaitedDurableID {
 		return false
 	}
-	t.barrier.frozenAtID = 0
+	t.barrier.awaitedDurableID = 0
 	return true
 }
 
@@ -222,15 +222,15 @@ func (s *Scheduler) NotifyCheckpointDurable(id uint64) {
 // wakeTasksOverBudget wakes the tasks that may be waiting for a durable checkpoint.
 func (s *Scheduler) wakeTasksOverBudget() {
 	for _, t := range s.tasks {
-		if t.load.overBudget {
+		if t.load.overMemoryBudget {
 			s.enqueueIfRunnable(t)
 		}
 	}
 }
 
-// IsCheckpointAwaited reports whether some task waits for a checkpoint to begin.
-func (s *Scheduler) IsCheckpointAwaited() bool {
+// AnyTaskAwaitsCheckpoint reports whether some task waits for a checkpoint to begin.
+func (s *Scheduler) AnyTaskAwaitsCheckpoint() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.pending == nil && slices.ContainsFunc(s.tasks, func(t *taskState) bool { return !t.finished && s.isWaitingForCheckpoint(t) })
+	return s.pendingCheckpoint == nil && slices.ContainsFunc(s.tasks, func(t *taskState) bool { return !t.finished && s.isWaitingForCheckpoint(t) })
 }

@@ -29,10 +29,10 @@ func TestBackpressuredTasksAreFoundDownstreamOfManyJoins(t *testing.T) {
 		overfed, task *stage
 		want          bool
 	}{{last, first, true}, {s.stages[1], first, true}, {s.stages[1], s.stages[2], false}, {first, first, false}, {first, last, false}} {
-		s.overloaded, c.overfed.overloaded = 1, 1
+		s.overloadedTaskCount, c.overfed.overloadedTaskCount = 1, 1
 		if got := s.hasOverloadedDownstream(&taskState{stage: c.task}); got != c.want {
 			t.Errorf("stage %d is upstream of the overloaded stage %d: %v", c.task.ID, c.overfed.ID, got)
 		}
-		c.overfed.overloaded = 0
+		c.overfed.overloadedTaskCount = 0
 	}
 }

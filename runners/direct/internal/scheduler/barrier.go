@@ -26,10 +26,10 @@ type PendingCheckpoint struct {
 	Done   chan struct{}
 	Stages []StageSnapshot // by stage ID
 	// Arrivals records when the elements since the previous barrier were read.
-	Arrivals Arrivals
+	Arrivals ReadTimeLog
 
-	remainingTasks int  // tasks whose snapshots are missing
-	noInterrupt    bool // the barrier never interrupts a long watermark advance
+	remainingTasks           int  // tasks whose snapshots are missing
+	waitsForWatermarkAdvance bool // the barrier never interrupts a long watermark advance
 }
 
 // StageSnapshot is a stage's contribution to a checkpoint.
@@ -40,11 +40,11 @@ type StageSnapshot struct {
 
 // A barrierState is a task's progress in the pending checkpoint.
 type barrierState struct {
-	injected   uint64 // ID of a barrier that the scheduler must inject, because no message will deliver it
-	processed  bool
-	saving     bool   // the task has processed the barrier, and still has state to save
-	inputEnded bool   // the task's input has ended, so messages deliver no more barriers
-	frozenAtID uint64 // the ID of the last barrier processed; 0 once the task is notified that the checkpoint is durable
+	idToInject       uint64 // ID of a barrier that the scheduler must inject, because no message will deliver it
+	processed        bool
+	savingState      bool   // the task has processed the barrier, and still has state to save
+	inputEnded       bool   // the task's input has ended, so messages deliver no more barriers
+	awaitedDurableID uint64 // the ID of the last barrier processed; 0 once the task is notified that the checkpoint is durable
 }
 
 // StartCheckpoint starts the checkpoint with the given ID, or returns nil if the job has ended. If patient is true, the
@@ -56,7 +56,7 @@ func (s *Scheduler) StartCheckpoint(id uint64, patient bool) *PendingCheckpoint 
 		return nil
 	}
 	c := s.newPendingCheckpoint(id)
-	c.noInterrupt = patient
+	c.waitsForWatermarkAdvance = patient
 	return c
 }
 
@@ -73,7 +73,7 @@ func (s *Scheduler) FinalCheckpoint(id uint64) (*PendingCheckpoint, error) {
 
 func (s *Scheduler) newPendingCheckpoint(id uint64) *PendingCheckpoint {
 	c := &PendingCheckpoint{ID: id, Begun: s.cfg.Host.Now(), Done: make(chan struct{}), remainingTasks: len(s.tasks)}
-	s.pending, c.Arrivals, s.arrivals = c, s.arrivals, nil
+	s.pendingCheckpoint, c.Arrivals, s.readTimes = c, s.readTimes, nil
 	for _, st := range s.stages {
 		c.Stages = append(c.Stages, StageSnapshot{Tasks: make([]*TaskSnapshot, len(st.tasks))})
 		if st.splits != nil {
@@ -90,33 +90,33 @@ func (s *Scheduler) newPendingCheckpoint(id uint64) *PendingCheckpoint {
 
 // isBarrierPending reports whether t has yet to process the pending barrier.
 func (s *Scheduler) isBarrierPending(t *taskState) bool {
-	return s.pending != nil && !t.barrier.processed
+	return s.pendingCheckpoint != nil && !t.barrier.processed
 }
 
-// shouldYieldToBarrier reports whether t should interrupt its long watermark advance to process the barrier. After an
+// shouldInterruptForBarrier reports whether t should interrupt its long watermark advance to process the barrier. After an
 // interruption, elements may see a lower watermark, which changes which of them are late. Jobs whose lateness must be
 // deterministic are therefore never interrupted: jobs driven by a test script, and jobs that process one element at a
 // time.
-func (s *Scheduler) shouldYieldToBarrier(t *taskState) bool {
-	exact := s.scripted || s.cfg.Parallelism == 1 && s.cfg.SourceBatch == 1
-	return t.load.paused && s.isBarrierPending(t) && !s.pending.noInterrupt && !exact &&
-		s.cfg.Host.Now().Sub(s.pending.Begun) >= s.cfg.Host.Limits.OvertakeAfter
+func (s *Scheduler) shouldInterruptForBarrier(t *taskState) bool {
+	exact := s.scriptedTime || s.cfg.Parallelism == 1 && s.cfg.SourceBatch == 1
+	return t.load.watermarkAdvancePaused && s.isBarrierPending(t) && !s.pendingCheckpoint.waitsForWatermarkAdvance && !exact &&
+		s.cfg.Host.Now().Sub(s.pendingCheckpoint.Begun) >= s.cfg.Host.Limits.OvertakeAfter
 }
 
 // injectBarrier hands t the barrier if no message will deliver it, because t reads a source or its input has ended.
 func (s *Scheduler) injectBarrier(t *taskState) {
 	if s.isBarrierPending(t) && (t.stage.splits != nil || t.barrier.inputEnded) {
-		t.barrier.injected = s.pending.ID
+		t.barrier.idToInject = s.pendingCheckpoint.ID
 	}
 }
 
 // updateCheckpointProgress records whether t has processed the barrier or completed its snapshot in its last scheduling
 // step.
 func (s *Scheduler) updateCheckpointProgress(t *taskState, r *stepResult) {
-	c, p := s.pending, &t.barrier
+	c, p := s.pendingCheckpoint, &t.barrier
 	p.inputEnded = r.inputEnded || r.done
 	if r.barrierProcessed {
-		p.injected, p.processed, p.saving, p.frozenAtID = 0, true, r.snapshot == nil, c.ID
+		p.idToInject, p.processed, p.savingState, p.awaitedDurableID = 0, true, r.snapshot == nil, c.ID
 		if t.stage.splits != nil {
 			s.recordSourceBarrier(t.stage)
 		}
@@ -124,7 +124,7 @@ func (s *Scheduler) updateCheckpointProgress(t *taskState, r *stepResult) {
 	if r.snapshot == nil {
 		return
 	}
-	p.saving = false
+	p.savingState = false
 	c.Stages[t.stage.ID].Tasks[t.index] = r.snapshot
 	c.remainingTasks--
 	s.completeCheckpointIfDone()
@@ -132,8 +132,8 @@ func (s *Scheduler) updateCheckpointProgress(t *taskState, r *stepResult) {
 
 // completeCheckpointIfDone completes the pending checkpoint if it has all task snapshots.
 func (s *Scheduler) completeCheckpointIfDone() {
-	if c := s.pending; c.remainingTasks == 0 {
-		s.pending = nil
+	if c := s.pendingCheckpoint; c.remainingTasks == 0 {
+		s.pendingCheckpoint = nil
 		for _, t := range s.tasks {
 			t.barrier.processed = false
 		}
@@ -147,7 +147,7 @@ func (s *Scheduler) completeCheckpointIfDone() {
 // have done so, it snapshots the unassigned splits and lets the tasks resume reading.
 func (s *Scheduler) recordSourceBarrier(st *stage) {
 	if st.tasksBeforeBarrier--; st.tasksBeforeBarrier == 0 {
-		s.pending.Stages[st.ID].Unread = st.splits.UnreadSplits()
+		s.pendingCheckpoint.Stages[st.ID].Unread = st.splits.UnreadSplits()
 		s.enqueueRunnableTasks(st)
 	}
 }
@@ -169,7 +169,7 @@ func (s *Scheduler) describeUnacknowledgedStagesLocked(c *PendingCheckpoint) str
 				continue
 			case t.state == running:
 				inStep++
-			case t.barrier.saving:
+			case t.barrier.savingState:
 				saving++
 			}
 			left++

@@ -52,19 +52,19 @@ type InitialStateProvider interface {
 
 // New returns a scheduler without tasks. The caller then calls Build, Open, Start, RunTasks, FinalCheckpoint and Close.
 func New(cfg Config) *Scheduler {
-	s := &Scheduler{cfg: cfg, now: model.MinTimestamp, scriptTarget: model.MinTimestamp, timerAt: model.MaxTimestamp}
+	s := &Scheduler{cfg: cfg, now: model.MinTimestamp, scriptTargetTime: model.MinTimestamp, timerAt: model.MaxTimestamp}
 	s.cond.L, s.checkpointNeeded = &s.mu, make(chan struct{}, 1)
 	for _, planned := range cfg.Plan.Stages {
-		st := &stage{Stage: planned, priority: planned.ID, labels: diagnostics.ProfileLabels(planned), sent: make([]int64, len(cfg.Plan.Stages))}
+		st := &stage{Stage: planned, priority: planned.ID, pprofLabels: diagnostics.ProfileLabels(planned), elementsSentByStage: make([]int64, len(cfg.Plan.Stages))}
 		if spec, ok := planned.Head.Spec.(engine.SourceSpec); ok {
 			st.priority = sourcePriority
-			st.bounded, st.lockstep = spec.Bounded(), spec.Lockstep()
+			st.bounded, st.isScriptedSource = spec.Bounded(), spec.Lockstep()
 		}
 		st.elementCost.initEstimate()
-		s.scripted = s.scripted || st.lockstep
+		s.scriptedTime = s.scriptedTime || st.isScriptedSource
 		s.stages = append(s.stages, st)
 	}
-	s.timeBounded = cfg.Host.Driver == nil && !s.scripted
+	s.stepsTimeLimited = cfg.Host.Driver == nil && !s.scriptedTime
 	return s
 }
 
@@ -80,7 +80,7 @@ func (s *Scheduler) Build(from InitialStateProvider) (err error) {
 		board := newSideInputPeerProgress(s.cfg.Parallelism)
 		for i := range s.cfg.Parallelism {
 			s.allocateCacheLinePadding(st)
-			t := &task{lock: newTaskLock(), index: i, timeBounded: s.timeBounded, splits: st.splits, bounded: st.bounded, batch: s.cfg.SourceBatch, padded: s.cfg.Parallelism > 1}
+			t := &task{lock: newTaskLock(), index: i, stepsTimeLimited: s.stepsTimeLimited, splits: st.splits, bounded: st.bounded, maxElementsPerStep: s.cfg.SourceBatch, readersPadded: s.cfg.Parallelism > 1}
 			ts := &taskState{stage: st, index: i, task: t, wakeAt: model.MaxTimestamp}
 			cfg := s.taskConfig(ts)
 			cfg.Pool = pools.poolFor
@@ -93,7 +93,7 @@ func (s *Scheduler) Build(from InitialStateProvider) (err error) {
 				return err
 			}
 			if d := t.Store(); d != nil {
-				d.SetPeers(&taskPeers{shared: board, index: i})
+				d.SetPeers(&taskPeers{stageProgress: board, taskIndex: i})
 			}
 		}
 	}
@@ -112,15 +112,15 @@ func (s *Scheduler) taskConfig(t *taskState) engine.Config {
 		Observe:           t.task.recordEngineEvent,
 		Inspector:         s.cfg.Inspector,
 		Wake:              func() { s.wakeSourceTask(t) },
-		TracksInitialLoad: !s.scripted,
+		TracksInitialLoad: !s.scriptedTime,
 		PoisonFilter:      s.cfg.Rules.NewTaskFilter(),
 	}
 	cfg.After, cfg.Random = s.cfg.Host.SimulatedFuncs(t.stage.ID, t.index)
-	if s.timeBounded {
+	if s.stepsTimeLimited {
 		cfg.BatchLimit = func(stage int) int { return int(s.stages[stage].elementCost.batchLimit.Load()) }
-		cfg.StepTooLong = func() bool { return time.Since(t.task.began) >= longStep }
+		cfg.StepTooLong = func() bool { return time.Since(t.task.stepStartedAt) >= maxUninterruptedStepTime }
 	}
-	if !s.scripted {
+	if !s.scriptedTime {
 		cfg.Ready = func() { s.wakeForAsyncResults(t) }
 	}
 	return cfg
@@ -149,7 +149,7 @@ func (s *Scheduler) Close() (left []engine.PreparedOutput, err error) {
 	var errs []error
 	for _, t := range s.tasks {
 		errs = append(errs, t.task.Close())
-		left = append(left, t.task.prepared...)
+		left = append(left, t.task.finalPreparedOutput...)
 		if part := t.task.pendingSnapshot; part != nil {
 			left = append(left, part.Prepared...)
 		}

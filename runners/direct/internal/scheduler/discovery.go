@@ -16,20 +16,20 @@ import (
 
 // discoveryWatermarks holds two watermarks of a source task: the one that the task has reached, and the highest one
 // that it may emit because a later listing found no new splits.
-type discoveryWatermarks struct{ reached, confirmed model.Timestamp }
+type discoveryWatermarks struct{ uncapped, confirmed model.Timestamp }
 
 // A splitDiscoverer periodically asks one source for new splits.
 type splitDiscoverer struct {
 	scheduler *Scheduler
 	stage     *stage
 	ctx       context.Context
-	// tick is the interval between split listings while a watermark is held back until the next listing. refresh is the
+	// confirmationInterval is the interval between split listings while a watermark is held back until the next listing. refresh is the
 	// interval at all other times.
-	tick, refresh time.Duration
+	confirmationInterval, discoveryInterval time.Duration
 
 	mu               sync.Mutex // held during a listing
 	timer            env.Timer
-	sinceListing     time.Duration // time since the last listing
+	timeSinceListing time.Duration // time since the last listing
 	logSuppressedFor time.Duration // time until another listing failure may be logged
 }
 
@@ -41,12 +41,12 @@ func (s *Scheduler) startSplitDiscovery() (stop func()) {
 		if st.splits == nil || st.splits.GrowingSource() == nil {
 			continue
 		}
-		x := &splitDiscoverer{scheduler: s, stage: st, ctx: ctx, refresh: st.splits.GrowingSource().RefreshEvery()}
-		if x.tick = engine.DiscoveryInterval(st.Head.Spec.(engine.SourceSpec)); x.tick == 0 {
-			x.tick = x.refresh
+		x := &splitDiscoverer{scheduler: s, stage: st, ctx: ctx, discoveryInterval: st.splits.GrowingSource().RefreshEvery()}
+		if x.confirmationInterval = engine.DiscoveryInterval(st.Head.Spec.(engine.SourceSpec)); x.confirmationInterval == 0 {
+			x.confirmationInterval = x.discoveryInterval
 		}
 		x.mu.Lock()
-		x.timer = s.cfg.Host.AfterFunc(x.tick, x.discoverSplits)
+		x.timer = s.cfg.Host.AfterFunc(x.confirmationInterval, x.discoverSplits)
 		x.mu.Unlock()
 		all = append(all, x)
 	}
@@ -67,19 +67,19 @@ func (x *splitDiscoverer) discoverSplits() {
 		return
 	}
 	s := x.scheduler
-	defer func() { x.timer = s.cfg.Host.AfterFunc(x.tick, x.discoverSplits) }()
+	defer func() { x.timer = s.cfg.Host.AfterFunc(x.confirmationInterval, x.discoverSplits) }()
 	waiting := s.unconfirmedWatermarks(x.stage)
-	if x.sinceListing, x.logSuppressedFor = x.sinceListing+x.tick, x.logSuppressedFor-x.tick; waiting == nil && x.sinceListing < x.refresh {
+	if x.timeSinceListing, x.logSuppressedFor = x.timeSinceListing+x.confirmationInterval, x.logSuppressedFor-x.confirmationInterval; waiting == nil && x.timeSinceListing < x.discoveryInterval {
 		return
 	}
-	x.sinceListing = 0
+	x.timeSinceListing = 0
 	added, err := x.stage.splits.AssignNewSplits(x.ctx)
 	switch {
 	case x.ctx.Err() != nil:
 	case err != nil && x.logSuppressedFor <= 0:
-		x.logSuppressedFor = x.refresh
+		x.logSuppressedFor = x.discoveryInterval
 		s.cfg.Log.Warn("a source could not list its new splits, so they are not read yet", "error", err,
-			"to do", "nothing if this is transient: the listing is retried", "in", x.tick)
+			"to do", "nothing if this is transient: the listing is retried", "in", x.confirmationInterval)
 	case len(added) > 0:
 		s.cfg.Log.Info("a source has new splits", "source", x.stage.Head.Name, "splits", added)
 		s.wakeTasksWithNewSplits(x.stage)
@@ -94,11 +94,11 @@ func (x *splitDiscoverer) discoverSplits() {
 func (s *Scheduler) unconfirmedWatermarks(st *stage) (watermarks []model.Timestamp) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if st.openedSplits < st.splits.AssignedCount() || !slices.ContainsFunc(st.tasks, func(t *taskState) bool { return t.discovery.reached > t.discovery.confirmed }) {
+	if st.openedSplits < st.splits.AssignedCount() || !slices.ContainsFunc(st.tasks, func(t *taskState) bool { return t.discovery.uncapped > t.discovery.confirmed }) {
 		return nil
 	}
 	for _, t := range st.tasks {
-		watermarks = append(watermarks, t.discovery.reached)
+		watermarks = append(watermarks, t.discovery.uncapped)
 	}
 	return watermarks
 }
@@ -110,7 +110,7 @@ func (s *Scheduler) confirmWatermarks(st *stage, watermarks []model.Timestamp) {
 	defer s.mu.Unlock()
 	for i, w := range watermarks {
 		if t := st.tasks[i]; w > t.discovery.confirmed {
-			t.discovery.confirmed, t.woken = w, true
+			t.discovery.confirmed, t.readerHasInput = w, true
 			s.unparkSourceTask(t)
 		}
 	}

@@ -10,7 +10,7 @@
 //     accesses a taskState, and the scheduler never accesses a running task.
 //
 // The checkpointer calls [Scheduler.StartCheckpoint] and receives a [TaskSnapshot] from each task. Reports come from [Scheduler.Stats],
-// which copies the scheduler's statistics. Queries read a task between two steps, through [Scheduler.VisitTask].
+// which copies the scheduler's statistics. Queries read a task between two steps, through [Scheduler.WithTaskLocked].
 //
 // Each task has a bounded mailbox. A full mailbox blocks the upstream tasks, which propagates backpressure to the
 // sources (backpressure.go). Steps and batches are bounded by time, so that slow user code does not delay

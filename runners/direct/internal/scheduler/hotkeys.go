@@ -20,20 +20,20 @@ type HotKey struct {
 
 // A mostFrequentKey is the most frequent key in a sample.
 type mostFrequentKey struct {
-	key   string
-	share float64
+	key            string
+	sampleFraction float64
 }
 
 const (
-	// minRows is the smallest number of recent elements from which skew is inferred.
-	minRows = 16
-	// A task must have received hotRows elements, or have worked for hotBusyTime, before its keys can count as hot.
-	hotRows     = 100_000
-	hotBusyTime = 10 * time.Second
-	// hotShare is the minimum share of a sample for a hot key.
-	hotShare = 0.25
-	// hotDecay is the per-second decay factor of recent element counts.
-	hotDecay = 0.8
+	// minElementsForSkew is the smallest number of recent elements from which skew is inferred.
+	minElementsForSkew = 16
+	// A task must have received hotKeyMinElements elements, or have worked for hotKeyBusyThreshold, before its keys can count as hot.
+	hotKeyMinElements   = 100_000
+	hotKeyBusyThreshold = 10 * time.Second
+	// hotKeyMinFraction is the minimum share of a sample for a hot key.
+	hotKeyMinFraction = 0.25
+	// recentElementsDecay is the per-second decay factor of recent element counts.
+	recentElementsDecay = 0.8
 )
 
 // DetectHotKeys updates the hot keys that Stats reports. It returns only those newly detected keys that are the first
@@ -52,15 +52,15 @@ func (s *Scheduler) DetectHotKeys() (first []HotKey) {
 			continue
 		}
 		common := hot.stats.topKey
-		hot.stats.topKey, hot.stats.sample = nil, true
+		hot.stats.topKey, hot.stats.sampleKeys = nil, true
 		switch {
 		case common == nil:
-		case common.share < hotShare:
+		case common.sampleFraction < hotKeyMinFraction:
 			st.hotKey = nil
 		default:
 			st.hotKey = &runners.HotKeyReport{Key: common.key, Share: part}
-			if !st.hotLogged {
-				st.hotLogged, first = true, append(first, HotKey{st.Head, common.key, part})
+			if !st.hotKeyLogged {
+				st.hotKeyLogged, first = true, append(first, HotKey{st.Head, common.key, part})
 			}
 		}
 	}
@@ -74,13 +74,13 @@ func (st *stage) busiestTask() (hot *taskState, part float64) {
 	var all, most float64
 	for _, t := range st.tasks {
 		b := &t.stats
-		b.recentRows, b.checkedRows = b.recentRows*hotDecay+float64(b.rows-b.checkedRows), b.rows
-		if all += b.recentRows; b.recentRows > most {
-			hot, most = t, b.recentRows
+		b.recentElements, b.elementsAtLastCheck = b.recentElements*recentElementsDecay+float64(b.elementCount-b.elementsAtLastCheck), b.elementCount
+		if all += b.recentElements; b.recentElements > most {
+			hot, most = t, b.recentElements
 		}
 	}
 	others := (all - most) / float64(len(st.tasks)-1)
-	if most < minRows || most < 2*others || hot.stats.rows < hotRows && hot.stats.busy < hotBusyTime {
+	if most < minElementsForSkew || most < 2*others || hot.stats.elementCount < hotKeyMinElements && hot.stats.busyTime < hotKeyBusyThreshold {
 		return nil, 0
 	}
 	return hot, (most - others) / all

@@ -26,16 +26,16 @@ import (
 const (
 	// targetStepTime is the target duration of a scheduling step.
 	targetStepTime = 10 * time.Millisecond
-	// longStep is the duration after which a task pauses while closing windows or firing timers.
-	longStep = 100 * time.Millisecond
-	// stepBatches is the number of full batches that a task can process in targetStepTime.
-	stepBatches = 4
+	// maxUninterruptedStepTime is the duration after which a task pauses while closing windows or firing timers.
+	maxUninterruptedStepTime = 100 * time.Millisecond
+	// targetBatchesPerStep is the number of full batches that a task can process in targetStepTime.
+	targetBatchesPerStep = 4
 	// maxWatermarkDelay is the maximum time that a source reads a batch without emitting its watermark.
 	maxWatermarkDelay = 200 * time.Millisecond
 	// These are the batch size and the number of elements that a source reads per scheduling step, until the cost per
 	// element has been measured.
-	initialBatchLimit = 16
-	initialElements   = 16
+	initialBatchLimit      = 16
+	initialElementsPerStep = 16
 )
 
 const (
@@ -45,66 +45,66 @@ const (
 	// MailboxLimit is the number of queued messages at which a mailbox blocks its senders. The output of one step
 	// may exceed it.
 	MailboxLimit = 16
-	// StepMessages is how many messages a task takes in one step.
-	StepMessages = 8
+	// MessagesPerStep is how many messages a task takes in one step.
+	MessagesPerStep = 8
 	// saveEntriesPerStep is the number of state entries that a task saves in one scheduling step.
 	saveEntriesPerStep = 2048
-	// barrierOvertakeAfter is how long a checkpoint waits for a watermark advance before interrupting it.
-	barrierOvertakeAfter = time.Second
+	// barrierInterruptDelay is how long a checkpoint waits for a watermark advance before interrupting it.
+	barrierInterruptDelay = time.Second
 )
 
 // DefaultStepLimits returns the limits of a scheduling step outside simulations.
 func DefaultStepLimits() env.Limits {
-	return env.Limits{Batch: BatchSize, Mailbox: MailboxLimit, Messages: StepMessages, Cells: saveEntriesPerStep, OvertakeAfter: barrierOvertakeAfter}
+	return env.Limits{Batch: BatchSize, Mailbox: MailboxLimit, Messages: MessagesPerStep, Cells: saveEntriesPerStep, OvertakeAfter: barrierInterruptDelay}
 }
 
 // An elementCostEstimator estimates a stage's processing time per element, including the work that the element causes
 // downstream. Only the scheduler accesses its fields, except for batchLimit.
 type elementCostEstimator struct {
-	rows, time float64 // exponentially decayed sums of element counts and durations of scheduling steps
-	cost       float64 // estimated nanoseconds per element
+	decayedElementCount, decayedNanos float64 // exponentially decayed sums of element counts and durations of scheduling steps
+	nanosPerElement                   float64 // estimated nanoseconds per element
 	// batchLimit is the maximum number of elements in a batch. Upstream tasks read it during their steps.
 	batchLimit atomic.Int64
 }
 
 func (p *elementCostEstimator) initEstimate() {
-	p.cost = float64(targetStepTime) / stepBatches / initialBatchLimit
+	p.nanosPerElement = float64(targetStepTime) / targetBatchesPerStep / initialBatchLimit
 	p.batchLimit.Store(initialBatchLimit)
 }
 
 // recordStep adds a step's element count and its duration in nanoseconds.
 func (p *elementCostEstimator) recordStep(rows int64, time float64) {
 	const kept = 7.0 / 8
-	p.rows = p.rows*kept + float64(rows)
-	p.time = p.time*kept + time
-	p.cost = max(p.time/p.rows, 1)
-	p.batchLimit.Store(max(1, int64(float64(targetStepTime)/stepBatches/p.cost)))
+	p.decayedElementCount = p.decayedElementCount*kept + float64(rows)
+	p.decayedNanos = p.decayedNanos*kept + time
+	p.nanosPerElement = max(p.decayedNanos/p.decayedElementCount, 1)
+	p.batchLimit.Store(max(1, int64(float64(targetStepTime)/targetBatchesPerStep/p.nanosPerElement)))
 }
 
 // maxElementsPerStep returns how many elements a source may read in a step.
 func (p *elementCostEstimator) maxElementsPerStep() int {
-	if p.rows == 0 {
-		return initialElements
+	if p.decayedElementCount == 0 {
+		return initialElementsPerStep
 	}
-	return max(1, int(float64(targetStepTime)/p.cost))
+	return max(1, int(float64(targetStepTime)/p.nanosPerElement))
 }
 
 // updateElementCost updates the estimated time per element of t's stage with the measurements of one scheduling step.
 // The caused argument is the estimated time that downstream stages need for the step's output.
 func (s *Scheduler) updateElementCost(t *taskState, w stepMeasurements, caused float64) {
-	if s.timeBounded && w.rows > 0 {
-		t.stage.elementCost.recordStep(w.rows, float64(w.time+t.load.blockedTime)+caused)
+	if s.stepsTimeLimited && w.elementCount > 0 {
+		t.stage.elementCost.recordStep(w.elementCount, float64(w.elapsed+t.load.blockedTime)+caused)
 		t.load.blockedTime = 0
 	}
 }
 
 // maxElementsPerStep returns how many elements the source task t may read in a step.
 func (s *Scheduler) maxElementsPerStep(t *taskState) int {
-	if !s.timeBounded {
+	if !s.stepsTimeLimited {
 		return s.cfg.SourceBatch
 	}
 	n := min(s.cfg.SourceBatch, t.stage.elementCost.maxElementsPerStep())
-	if t.progress.throttled {
+	if t.watermarkRate.throttled {
 		return max(1, n/throttleFactor)
 	}
 	return n

@@ -13,21 +13,21 @@ type cacheLinePadding []any
 // task that gets more assignments is reading small, short-lived splits, which are not worth padding.
 const maxPaddedAssignments = 8
 
-// lineSize is the padding distance: a cache line plus the adjacent prefetched line.
-const lineSize = 128
+// falseSharingDistance is the padding distance: a cache line plus the adjacent prefetched line.
+const falseSharingDistance = 128
 
-// sizeClasses are the allocator's size classes, up to the size at which objects no longer share cache lines.
-var sizeClasses = []int{
+// allocatorSizeClasses are the allocator's size classes, up to the size at which objects no longer share cache lines.
+var allocatorSizeClasses = []int{
 	8, 16, 24, 32, 48, 64, 80, 96, 112, 128, 144, 160, 176, 192, 208, 224, 240, 256,
 	288, 320, 352, 384, 416, 448, 480, 512,
 }
 
-// newCacheLinePadding allocates lineSize bytes in every small size class, both with and without pointers, because Go
+// newCacheLinePadding allocates falseSharingDistance bytes in every small size class, both with and without pointers, because Go
 // segregates those. It takes about 20 KB.
 func newCacheLinePadding() (s cacheLinePadding) {
-	for _, size := range sizeClasses {
+	for _, size := range allocatorSizeClasses {
 		pointers := reflect.ArrayOf(size/8, reflect.TypeFor[*byte]())
-		for n := 0; n < lineSize; n += size {
+		for n := 0; n < falseSharingDistance; n += size {
 			s = append(s, make([]byte, size), reflect.New(pointers).Interface())
 		}
 	}

@@ -14,13 +14,13 @@ func TestTasksShareNoCacheLine(t *testing.T) {
 			s := newCacheLinePadding()
 			other := allocate()
 			between := max(uintptr(one), uintptr(other)) - min(uintptr(one), uintptr(other))
-			if between < lineSize {
-				t.Errorf("objects of two tasks are %d bytes apart, want at least %d", between, lineSize)
+			if between < falseSharingDistance {
+				t.Errorf("objects of two tasks are %d bytes apart, want at least %d", between, falseSharingDistance)
 			}
 			_ = s[0]
 		})
 	}
-	for _, size := range sizeClasses[1:] { // Go packs smaller objects into shared 16-byte blocks
+	for _, size := range allocatorSizeClasses[1:] { // Go packs smaller objects into shared 16-byte blocks
 		check(fmt.Sprintf("%d bytes", size), func() unsafe.Pointer { return unsafe.Pointer(unsafe.SliceData(make([]byte, size))) })
 	}
 	check("a counter", func() unsafe.Pointer { return unsafe.Pointer(new(int64)) })

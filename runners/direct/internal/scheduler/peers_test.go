@@ -8,7 +8,7 @@ import (
 
 func TestStateReleasedByAPeerAfterABarrierStaysInThatCheckpoint(t *testing.T) {
 	b := newSideInputPeerProgress(2)
-	saver, other := &taskPeers{shared: b}, &taskPeers{shared: b, index: 1}
+	saver, other := &taskPeers{stageProgress: b}, &taskPeers{stageProgress: b, taskIndex: 1}
 	want := func(when string, interval int, end model.Timestamp) {
 		t.Helper()
 		if got := saver.Passed(7, interval, 100); got != end {
@@ -37,7 +37,7 @@ func TestOneCheckpointServesAllOverdueTasks(t *testing.T) {
 	}
 	<-s.CheckpointNeeded()
 	asks(second, true) // before the checkpoint has begun
-	s.pending = new(PendingCheckpoint)
+	s.pendingCheckpoint = new(PendingCheckpoint)
 	if asks(first, false) || asks(second, true) {
 		t.Error("one more checkpoint is asked for")
 	}

@@ -34,9 +34,9 @@ func (t *task) readSplits(o stepInput) (resumeAfter time.Duration, err error) {
 	default:
 		t.SetUnassignedSplitsWatermark(d.MinPendingWatermark(t.index))
 	}
-	limit := o.elements
-	if t.probing {
-		limit = min(limit, splits.ProbeElements)
+	limit := o.maxElements
+	if t.probingSplitWatermark {
+		limit = min(limit, splits.WatermarkProbeElements)
 	}
 	status, err := t.pollSource(limit)
 	if err != nil {
@@ -52,23 +52,23 @@ func (t *task) reportSplitProgress(status source.Status) (resumeAfter time.Durat
 		t.splits.MarkSplitFinished(t.index)
 		return status.ResumeAfter, nil
 	}
-	if t.probing {
+	if t.probingSplitWatermark {
 		verdict, err := t.splits.KeepOrReturnProbedSplit(t.Task, t.index)
-		t.probing = verdict == splits.ProbeInconclusive
+		t.probingSplitWatermark = verdict == splits.ProbeInconclusive
 		switch {
 		case err != nil || verdict == splits.ProbeSplitReturned: // the resume delay no longer applies once the split is given back
 			return 0, err
-		case t.probing:
+		case t.probingSplitWatermark:
 			return status.ResumeAfter, nil
 		}
 	}
-	return status.ResumeAfter, t.splits.RebalanceSplit(t.Task, t.index, t.batch)
+	return status.ResumeAfter, t.splits.RebalanceSplit(t.Task, t.index, t.maxElementsPerStep)
 }
 
 // requestSplits assigns the task more splits. If there are none, the task waits or ends.
 func (t *task) requestSplits() (taken bool, err error) {
 	hand := t.splits.NextAssignment(t.index)
-	t.starved, t.probing = hand.Wait, hand.Probe
+	t.needsSplits, t.probingSplitWatermark = hand.Wait, hand.Probe
 	switch {
 	case hand.Wait && t.splits.GrowingSource() != nil:
 		t.SetUnassignedSplitsWatermark(hand.Floor)
@@ -78,7 +78,7 @@ func (t *task) requestSplits() (taken bool, err error) {
 	case len(hand.Splits) == 0:
 		return false, t.EndSource(false)
 	}
-	apart := t.padded && t.paddedAssignments < maxPaddedAssignments
+	apart := t.readersPadded && t.paddedAssignments < maxPaddedAssignments
 	if apart {
 		t.paddedAssignments++
 		t.readerPadding[0] = newCacheLinePadding()
@@ -88,7 +88,7 @@ func (t *task) requestSplits() (taken bool, err error) {
 			return false, err
 		}
 	}
-	t.measured.opened += len(hand.Splits)
+	t.measurements.openedSplits += len(hand.Splits)
 	if apart {
 		t.readerPadding[1] = newCacheLinePadding()
 	}
@@ -100,19 +100,19 @@ func (t *task) requestSplits() (taken bool, err error) {
 // does not depend on the number of elements.
 func (t *task) pollSource(limit int) (source.Status, error) {
 	before := t.ReadCount()
-	batch := t.batch
+	batch := t.maxElementsPerStep
 	if !t.bounded { // keep the watermark as fresh as possible
 		batch = limit
 	}
 	status, err := t.pollWithinAsyncCapacity(limit, batch)
 	if n := t.ReadCount() - before; n > 0 {
-		t.measured.rows += n
-		t.measured.time += time.Since(t.measured.firstEmitAt)
+		t.measurements.elementCount += n
+		t.measurements.elapsed += time.Since(t.measurements.firstEmitAt)
 	}
 	switch now := time.Now(); {
 	case t.watermarkSentAt.IsZero():
 		t.watermarkSentAt = now
-	case err == nil && t.timeBounded && now.Sub(t.watermarkSentAt) >= maxWatermarkDelay:
+	case err == nil && t.stepsTimeLimited && now.Sub(t.watermarkSentAt) >= maxWatermarkDelay:
 		t.watermarkSentAt = now
 		err = t.SendWatermark()
 	}

@@ -21,23 +21,23 @@ import (
 // A Scheduler picks the next task to run, and delivers the tasks' messages. It prefers downstream tasks, so that
 // in-flight elements are processed before more are read.
 type Scheduler struct {
-	cfg         Config
-	scripted    bool // a scripted test source controls processing time
-	timeBounded bool // scheduling steps are limited by elapsed time
+	cfg              Config
+	scriptedTime     bool // a scripted test source controls processing time
+	stepsTimeLimited bool // scheduling steps are limited by elapsed time
 
 	mu   sync.Mutex // guards the fields below, and all stages and task states
 	cond sync.Cond
 
-	stages           []*stage
-	tasks            []*taskState // the tasks of all stages
-	ready            readyQueue
-	lockstep         []*taskState // tasks of scripted test sources, which run only when no other task is runnable
-	seq              uint64
-	runningSteps     int
-	unfinishedTasks  int // tasks that are not finished
-	overloaded       int // number of tasks that have accepted elements beyond their asynchronous call capacity
-	memory           memoryPool
-	checkpointNeeded chan struct{} // see CheckpointNeeded
+	stages              []*stage
+	tasks               []*taskState // the tasks of all stages
+	ready               readyQueue
+	scriptedSourceTasks []*taskState // tasks of scripted test sources, which run only when no other task is runnable
+	enqueueSeq          uint64
+	runningSteps        int
+	unfinishedTasks     int // tasks that are not finished
+	overloadedTaskCount int // number of tasks that have accepted elements beyond their asynchronous call capacity
+	memory              memoryPool
+	checkpointNeeded    chan struct{} // see CheckpointNeeded
 
 	err                       error
 	stopping                  bool
@@ -46,14 +46,14 @@ type Scheduler struct {
 	sourceStoppedEarly        bool          // a source was stopped before its end
 	boundedSourceStoppedEarly bool          // a bounded source was stopped before its end
 
-	now          model.Timestamp
-	scriptTarget model.Timestamp // the processing time that a test script has requested; reached one timer at a time
-	timer        env.Timer
-	timerAt      model.Timestamp
+	now              model.Timestamp
+	scriptTargetTime model.Timestamp // the processing time that a test script has requested; reached one timer at a time
+	timer            env.Timer
+	timerAt          model.Timestamp
 
-	pending       *PendingCheckpoint // the checkpoint in progress
-	lastDurableID uint64             // the last checkpoint that is durable
-	arrivals      Arrivals           // read times of the elements that no checkpoint covers yet
+	pendingCheckpoint *PendingCheckpoint // the checkpoint in progress
+	lastDurableID     uint64             // the last checkpoint that is durable
+	readTimes         ReadTimeLog        // read times of the elements that no checkpoint covers yet
 }
 
 // A stage is a plan stage with the scheduling state of its tasks.
@@ -63,29 +63,29 @@ type stage struct {
 	paddings    []cacheLinePadding // padding between the stage's tasks
 	priority    int                // scheduling priority, highest first
 	elementCost elementCostEstimator
-	labels      context.Context // pprof labels
+	pprofLabels context.Context // pprof labels
 
 	upstream, downstream []*stage
 	descendants          []*stage // all stages transitively downstream
 
 	// Source stages only.
-	splits             *splits.Assigner
-	bounded, lockstep  bool
-	joinedSources      []*stage // the other sources that this source is joined with
-	openedSplits       int      // splits that the source's tasks have opened and reported downstream
-	tasksBeforeBarrier int      // tasks that have not processed the pending barrier
+	splits                    *splits.Assigner
+	bounded, isScriptedSource bool
+	joinedSources             []*stage // the other sources that this source is joined with
+	openedSplits              int      // splits that the source's tasks have opened and reported downstream
+	tasksBeforeBarrier        int      // tasks that have not processed the pending barrier
 
 	// Three task counts: tasks with a full mailbox, tasks that have accepted elements beyond their capacity for
 	// asynchronous calls, and tasks with a full barrier alignment buffer (backpressure.go).
-	fullMailboxes, overloaded, fullAlignmentBuffers int
+	fullMailboxes, overloadedTaskCount, fullAlignmentBuffers int
 
 	sideInputs sideInputDependencies
 
 	// Statistics for the job's report.
-	sent      []int64 // elements sent to each stage
-	dropped   []runners.DroppedElement
-	hotKey    *runners.HotKeyReport
-	hotLogged bool
+	elementsSentByStage []int64 // elements sent to each stage
+	droppedElements     []runners.DroppedElement
+	hotKey              *runners.HotKeyReport
+	hotKeyLogged        bool
 }
 
 // A taskState is the scheduler's record of a task.
@@ -99,15 +99,15 @@ type taskState struct {
 	messageBuffer []engine.Message // reused buffer for the messages of a scheduling step
 
 	// Wake-up conditions (time.go).
-	wakeAt      model.Timestamp // processing time at which the task must be woken
-	parked      bool            // a source task that sleeps until woken
-	timer       env.Timer       // wakes the parked task
-	needsSplits bool            // a source task that waits for splits
-	woken       bool            // a reader has signaled new input since the task's last scheduling step began
-	hasResults  bool            // an asynchronous operator has produced results since the last scheduling step began
-	progress    watermarkRateTracker
-	backlogged  bool // a drain is waiting for the task to read its backlog
-	discovery   discoveryWatermarks
+	wakeAt          model.Timestamp // processing time at which the task must be woken
+	parked          bool            // a source task that sleeps until woken
+	timer           env.Timer       // wakes the parked task
+	needsSplits     bool            // a source task that waits for splits
+	readerHasInput  bool            // a reader has signaled new input since the task's last scheduling step began
+	hasAsyncResults bool            // an asynchronous operator has produced results since the last scheduling step began
+	watermarkRate   watermarkRateTracker
+	readingBacklog  bool // a drain is waiting for the task to read its backlog
+	discovery       discoveryWatermarks
 
 	load    taskLoad
 	barrier barrierState
@@ -133,24 +133,24 @@ func (s *Scheduler) markAllRunnable() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.linkStages()
-	if s.scripted {
+	if s.scriptedTime {
 		s.now = 0 // test scripts begin at the Unix epoch
 	}
 	for _, t := range s.tasks {
 		s.unfinishedTasks++
 		r := t.task.statusAfterRestore()
 		s.deliverOutbox(t, r.outbox)
-		t.wakeAt, t.progress.watermark, t.hasResults = r.wakeAt, r.watermark, r.hasResults
+		t.wakeAt, t.watermarkRate.watermark, t.hasAsyncResults = r.wakeAt, r.watermark, r.hasPendingAsyncCalls
 		t.discovery = discoveryWatermarks{model.MinTimestamp, model.MaxTimestamp}
-		if spec, ok := t.stage.Head.Spec.(engine.SourceSpec); ok && engine.DiscoveryInterval(spec) > 0 && !s.scripted {
+		if spec, ok := t.stage.Head.Spec.(engine.SourceSpec); ok && engine.DiscoveryInterval(spec) > 0 && !s.scriptedTime {
 			t.discovery.confirmed = model.MinTimestamp
 		}
-		t.load.share, t.load.paused = r.share, r.paused
-		s.memory.total += r.share
-		t.stats.restored = r.counts
+		t.load.reservedBytes, t.load.watermarkAdvancePaused = r.reservedBytes, r.watermarkAdvancePaused
+		s.memory.budgetBytes += r.reservedBytes
+		t.stats.restoredCounts = r.counts
 		s.enqueueIfRunnable(t)
 	}
-	if !s.scripted {
+	if !s.scriptedTime {
 		s.processingTime()
 		s.wakeDueTasks() // wake restored tasks whose processing-time timers are already due
 	}
@@ -197,7 +197,7 @@ func (s *Scheduler) WasStoppedEarly() bool {
 
 // hasEnded reports whether scheduling has ended.
 func (s *Scheduler) hasEnded() bool {
-	return s.err != nil || s.unfinishedTasks == 0 && s.pending == nil
+	return s.err != nil || s.unfinishedTasks == 0 && s.pendingCheckpoint == nil
 }
 
 // runWorker is the loop of one worker goroutine.
@@ -218,12 +218,12 @@ func (s *Scheduler) awaitRunnableTask() *taskState {
 			return nil
 		case len(s.ready) > 0:
 			return heap.Remove(&s.ready, s.nextReadyIndex()).(readyTask).taskState
-		case s.scripted && s.runningSteps == 0 && s.now < s.scriptTarget:
+		case s.scriptedTime && s.runningSteps == 0 && s.now < s.scriptTargetTime:
 			s.advanceScriptedTime()
 			continue
-		case len(s.lockstep) > 0 && s.runningSteps == 0:
-			t := s.lockstep[0]
-			s.lockstep = s.lockstep[1:]
+		case len(s.scriptedSourceTasks) > 0 && s.runningSteps == 0:
+			t := s.scriptedSourceTasks[0]
+			s.scriptedSourceTasks = s.scriptedSourceTasks[1:]
 			return t
 		case s.advanceToNextSourceResume():
 			continue
@@ -236,7 +236,7 @@ func (s *Scheduler) awaitRunnableTask() *taskState {
 func (s *Scheduler) SimulationStatus() (ready int, over bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.err == nil && s.scripted {
+	if s.err == nil && s.scriptedTime {
 		s.err = errors.New("direct: a scripted source has its own clock, so it cannot be simulated; use simulate.Stream")
 	}
 	return len(s.ready), s.hasEnded()
@@ -251,33 +251,33 @@ func (s *Scheduler) Step(i int) {
 
 // runStep runs one step of t and applies its result.
 func (s *Scheduler) runStep(t *taskState) {
-	t.state, t.woken, t.hasResults = running, false, false
+	t.state, t.readerHasInput, t.hasAsyncResults = running, false, false
 	s.runningSteps++
 	o := s.stepInput(t)
 	var r stepResult
 	s.callWithoutSchedulerLock(t, func() { r = t.task.step(o) })
-	s.requeueMessages(t, o.messages[len(o.messages)-r.measured.unprocessed:])
+	s.requeueMessages(t, o.messages[len(o.messages)-r.measurements.unprocessedMessages:])
 	caused := s.deliverOutbox(t, r.outbox)
 	// Flush partial batches only if no more messages have arrived for the task. The mailbox can be checked only here,
 	// under the scheduler's lock.
-	if waits := t.mailbox.len() == 0 && (r.outOfWork || t.stage.lockstep); r.err == nil && !r.done && (waits || r.saturated) {
+	if waits := t.mailbox.len() == 0 && (r.outOfWork || t.stage.isScriptedSource); r.err == nil && !r.done && (waits || r.asyncCallsAtCapacity) {
 		s.callWithoutSchedulerLock(t, func() { r.outbox = t.task.flush() })
 		caused += s.deliverOutbox(t, r.outbox)
 	}
 	s.runningSteps--
 	t.state = idle
-	s.updateElementCost(t, r.measured, caused)
+	s.updateElementCost(t, r.measurements, caused)
 	t.stats.recordStep(&r)
-	t.stage.dropped = diagnostics.RecordDroppedElements(t.stage.dropped, t.stage.Head, r.measured.dropped)
+	t.stage.droppedElements = diagnostics.RecordDroppedElements(t.stage.droppedElements, t.stage.Head, r.measurements.droppedSamples)
 	s.recordElementReadTime(t, &r)
 	if r.err != nil {
 		s.fail(r.err)
 		return
 	}
-	if o.backlog && o.read {
-		t.backlogged = !r.backlogRead
-	} else if t.backlogged {
-		t.woken = true // the task has not checked its backlog yet
+	if o.reportBacklogRead && o.readSource {
+		t.readingBacklog = !r.backlogRead
+	} else if t.readingBacklog {
+		t.readerHasInput = true // the task has not checked its backlog yet
 	}
 	s.applyStepResult(t, &r)
 	s.signalIfBacklogRead()
@@ -286,16 +286,16 @@ func (s *Scheduler) runStep(t *taskState) {
 // stepInput returns the input for t's next scheduling step.
 func (s *Scheduler) stepInput(t *taskState) stepInput {
 	if t.finished {
-		return stepInput{barrier: t.barrier.injected, saveEntries: s.cfg.Host.Limits.Cells, stats: t.stats.nextStepStats()}
+		return stepInput{barrierToInject: t.barrier.idToInject, maxEntriesToSave: s.cfg.Host.Limits.Cells, stats: t.stats.nextStepStats()}
 	}
-	o := stepInput{messages: s.takeMessages(t), now: s.processingTime(), saveOnly: s.isLimitedToSavingState(t), barrier: t.barrier.injected}
-	o.read = o.barrier == 0 && !o.saveOnly && (s.canReadSource(t) || t.stage.splits != nil && t.wakeAt <= o.now && !s.mustWaitToRead(t))
-	t.progress.throttled = o.read && s.isAheadOfJoinedSource(t)
-	o.elements, o.saveEntries, o.clockOffset = s.maxElementsPerStep(t), s.cfg.Host.Limits.Cells, s.cfg.Clock.WallClockOffset()
+	o := stepInput{messages: s.takeMessages(t), now: s.processingTime(), saveStateOnly: s.isBackpressuredWhileSnapshotting(t), barrierToInject: t.barrier.idToInject}
+	o.readSource = o.barrierToInject == 0 && !o.saveStateOnly && (s.canReadSource(t) || t.stage.splits != nil && t.wakeAt <= o.now && !s.mustWaitToRead(t))
+	t.watermarkRate.throttled = o.readSource && s.isAheadOfJoinedSource(t)
+	o.maxElements, o.maxEntriesToSave, o.clockOffset = s.maxElementsPerStep(t), s.cfg.Host.Limits.Cells, s.cfg.Clock.WallClockOffset()
 	o.stopping, o.draining, o.resumeEviction, o.barrierPending = s.stopping, s.draining, s.consumeDurableNotification(t), s.isBarrierPending(t)
-	o.backlog = s.backlogRead != nil && t.stage.splits != nil && !t.stage.lockstep
-	o.yieldToBarrier, o.watermarkCap = s.shouldYieldToBarrier(t), t.discovery.confirmed
-	o.stats, o.sample, o.memory = t.stats.nextStepStats(), t.stats.sample, s.memory.limitFor(&t.load)
+	o.reportBacklogRead = s.backlogRead != nil && t.stage.splits != nil && !t.stage.isScriptedSource
+	o.interruptForBarrier, o.watermarkCap = s.shouldInterruptForBarrier(t), t.discovery.confirmed
+	o.stats, o.sampleKeys, o.memoryLimitBytes = t.stats.nextStepStats(), t.stats.sampleKeys, s.memory.limitFor(&t.load)
 	return o
 }
 
@@ -303,10 +303,10 @@ func (s *Scheduler) stepInput(t *taskState) stepInput {
 // if user code calls runtime.Goexit.
 func (s *Scheduler) callWithoutSchedulerLock(t *taskState, f func()) {
 	returned, begun := false, time.Now()
-	t.stats.began = begun
+	t.stats.stepStartedAt = begun
 	s.mu.Unlock()
 	t.task.lock.acquire()
-	pprof.SetGoroutineLabels(t.stage.labels)
+	pprof.SetGoroutineLabels(t.stage.pprofLabels)
 	defer func() {
 		pprof.SetGoroutineLabels(s.cfg.Context)
 		took := time.Since(begun)
@@ -316,7 +316,7 @@ func (s *Scheduler) callWithoutSchedulerLock(t *taskState, f func()) {
 		}
 		t.task.lock.release()
 		s.mu.Lock()
-		t.stats.busy += took
+		t.stats.busyTime += took
 		if !returned {
 			s.runningSteps--
 			s.fail(exited)
@@ -334,23 +334,23 @@ func (s *Scheduler) applyStepResult(t *taskState, r *stepResult) {
 		s.sourceStoppedEarly = s.sourceStoppedEarly || r.stoppedEarly
 		s.boundedSourceStoppedEarly = s.boundedSourceStoppedEarly || r.stoppedEarly && t.stage.bounded
 	}
-	t.stage.openedSplits, t.discovery.reached = t.stage.openedSplits+r.measured.opened, r.uncappedWatermark
+	t.stage.openedSplits, t.discovery.uncapped = t.stage.openedSplits+r.measurements.openedSplits, r.uncappedWatermark
 	if t.discovery.confirmed < model.MaxTimestamp {
-		t.progress.recordStep(r.uncappedWatermark)
+		t.watermarkRate.recordStep(r.uncappedWatermark)
 	} else {
-		t.progress.recordStep(r.stats.watermark)
+		t.watermarkRate.recordStep(r.stats.watermark)
 	}
 	s.scheduleTaskWakeup(t, r)
 	s.throttleSourceIfAhead(t)
 	s.updateMemoryUsage(t, r)
 	s.updateCheckpointProgress(t, r)
 	s.injectBarrier(t)
-	s.updateAlignmentBufferCount(t, r.alignmentBuffered)
-	s.updateCallSaturation(t, r.saturated)
+	s.updateAlignmentBufferCount(t, r.alignmentBufferLen)
+	s.updateAsyncCallSaturation(t, r.asyncCallsAtCapacity)
 	s.updateWaitingElementCount(t)
 	s.enqueueIfRunnable(t)
 	s.wakeTasksWaitingForSplits(t)
-	if s.runningSteps == 0 && len(s.lockstep) > 0 {
+	if s.runningSteps == 0 && len(s.scriptedSourceTasks) > 0 {
 		s.cond.Signal()
 	}
 }
@@ -359,8 +359,8 @@ func (s *Scheduler) applyStepResult(t *taskState, r *stepResult) {
 func (s *Scheduler) deliverOutbox(t *taskState, outbox []engine.Envelope) (caused float64) {
 	for _, e := range outbox {
 		to := s.stages[e.Stage].tasks[e.Task]
-		t.stage.sent[e.Stage] += int64(e.Message.Rows)
-		caused += float64(e.Message.Rows) * to.stage.elementCost.cost
+		t.stage.elementsSentByStage[e.Stage] += int64(e.Message.Rows)
+		caused += float64(e.Message.Rows) * to.stage.elementCost.nanosPerElement
 		to.mailbox.put(e.Message)
 		if to.mailbox.len() == s.cfg.Host.Limits.Mailbox {
 			to.stage.fullMailboxes++
@@ -373,15 +373,15 @@ func (s *Scheduler) deliverOutbox(t *taskState, outbox []engine.Envelope) (cause
 // enqueueIfRunnable makes t runnable if it has work and is not backpressured. Backpressure does not block saving state, or a
 // finished task.
 func (s *Scheduler) enqueueIfRunnable(t *taskState) {
-	if t.state != idle || !s.hasWork(t) || !t.finished && !t.barrier.saving && s.isBackpressured(t) {
+	if t.state != idle || !s.hasWork(t) || !t.finished && !t.barrier.savingState && s.isBackpressured(t) {
 		return
 	}
 	t.state = queued
-	if t.stage.lockstep && !s.stopping && !t.finished {
-		s.lockstep = append(s.lockstep, t)
+	if t.stage.isScriptedSource && !s.stopping && !t.finished {
+		s.scriptedSourceTasks = append(s.scriptedSourceTasks, t)
 	} else {
-		s.seq++
-		heap.Push(&s.ready, readyTask{t, s.priorityOf(t), s.seq})
+		s.enqueueSeq++
+		heap.Push(&s.ready, readyTask{t, s.priorityOf(t), s.enqueueSeq})
 	}
 	s.cond.Signal()
 }
@@ -390,7 +390,7 @@ func (s *Scheduler) enqueueIfRunnable(t *taskState) {
 // already completed its snapshot, it gets the lowest priority, so that it does not starve the tasks that the checkpoint
 // is waiting for.
 func (s *Scheduler) priorityOf(t *taskState) int {
-	if t.load.paused && t.barrier.processed && !t.barrier.saving {
+	if t.load.watermarkAdvancePaused && t.barrier.processed && !t.barrier.savingState {
 		return sourcePriority - 1
 	}
 	return t.stage.priority
@@ -414,14 +414,14 @@ func (s *Scheduler) enqueueRunnableTasks(stages ...*stage) {
 }
 
 func (s *Scheduler) hasWork(t *taskState) bool {
-	if t.barrier.injected != 0 || t.barrier.saving {
+	if t.barrier.idToInject != 0 || t.barrier.savingState {
 		return true
 	}
 	if t.finished || s.isWaitingForCheckpoint(t) {
 		return false
 	}
-	due := t.wakeAt <= s.now && !t.load.saturated && !s.mustWaitToRead(t)
-	return t.load.paused || t.hasResults || t.mailbox.len() > 0 && !s.isRejectingInput(t) || s.canReadSource(t) || due
+	due := t.wakeAt <= s.now && !t.load.asyncCallsAtCapacity && !s.mustWaitToRead(t)
+	return t.load.watermarkAdvancePaused || t.hasAsyncResults || t.mailbox.len() > 0 && !s.isRejectingInput(t) || s.canReadSource(t) || due
 }
 
 // canReadSource reports whether t is a source task that may have input.

@@ -17,18 +17,18 @@ import (
 type sideInputDependencies struct {
 	// For a stage with side inputs, feeders lists all stages upstream of the side inputs, and waiting counts the elements
 	// that wait for the side inputs.
-	feeders []*stage
-	waiting int64
-	// feedsSideInputsOf lists the stages whose side inputs this stage feeds. pausesFor is set only for a source that
+	producerStages  []*stage
+	waitingElements int64
+	// consumerStages lists the stages whose side inputs this stage feeds. backpressuringStages is set only for a source that
 	// feeds no side input, and lists the stages whose waiting elements can pause the source.
-	feedsSideInputsOf, pausesFor []*stage
+	consumerStages, backpressuringStages []*stage
 	// sourcesToWake are the sources whose pause may end with a step of this stage.
 	sourcesToWake []*stage
 }
 
 // linkSideInputs fills in the side-input dependencies of all stages.
 func (s *Scheduler) linkSideInputs() {
-	if s.scripted { // the test script determines the order of the inputs
+	if s.scriptedTime { // the test script determines the order of the inputs
 		return
 	}
 	lookups := slices.DeleteFunc(slices.Clone(s.stages), func(st *stage) bool { return !engine.IsSideInputLookupOnly(st.Head) })
@@ -38,17 +38,17 @@ func (s *Scheduler) linkSideInputs() {
 		}
 		for _, to := range lookups {
 			if slices.ContainsFunc(to.Feeds, feeds) {
-				to.sideInputs.feeders, st.sideInputs.feedsSideInputsOf = append(to.sideInputs.feeders, st), append(st.sideInputs.feedsSideInputsOf, to)
+				to.sideInputs.producerStages, st.sideInputs.consumerStages = append(to.sideInputs.producerStages, st), append(st.sideInputs.consumerStages, to)
 			}
 		}
 	}
 	for _, src := range s.stages {
 		for _, to := range lookups {
-			if src.splits == nil || src.sideInputs.feedsSideInputsOf != nil || !slices.Contains(src.descendants, to) {
+			if src.splits == nil || src.sideInputs.consumerStages != nil || !slices.Contains(src.descendants, to) {
 				continue
 			}
-			src.sideInputs.pausesFor = append(src.sideInputs.pausesFor, to)
-			for _, st := range append([]*stage{to}, to.sideInputs.feeders...) {
+			src.sideInputs.backpressuringStages = append(src.sideInputs.backpressuringStages, to)
+			for _, st := range append([]*stage{to}, to.sideInputs.producerStages...) {
 				st.sideInputs.sourcesToWake = append(st.sideInputs.sourcesToWake, src)
 			}
 		}
@@ -59,16 +59,16 @@ func (s *Scheduler) linkSideInputs() {
 // capacity of st's mailboxes.
 func (s *Scheduler) hasSideInputBacklog(st *stage) bool {
 	limits := s.cfg.Host.Limits
-	return st.sideInputs.waiting >= int64(limits.Batch*limits.Mailbox*len(st.tasks))
+	return st.sideInputs.waitingElements >= int64(limits.Batch*limits.Mailbox*len(st.tasks))
 }
 
 // isPausedForSideInputs reports whether t is a source task that is paused for side inputs.
 func (s *Scheduler) isPausedForSideInputs(t *taskState) bool {
-	for _, to := range t.stage.sideInputs.pausesFor {
+	for _, to := range t.stage.sideInputs.backpressuringStages {
 		if s.stopping || !s.hasSideInputBacklog(to) {
 			continue
 		}
-		for _, st := range to.sideInputs.feeders {
+		for _, st := range to.sideInputs.producerStages {
 			if slices.ContainsFunc(st.tasks, hasPendingInput) {
 				return true
 			}
@@ -83,21 +83,21 @@ func hasPendingInput(t *taskState) bool {
 	if t.stage.splits != nil {
 		return !t.finished && !t.parked
 	}
-	return !t.finished && (t.state == running || t.load.paused || t.mailbox.len() > 0)
+	return !t.finished && (t.state == running || t.load.watermarkAdvancePaused || t.mailbox.len() > 0)
 }
 
 // feedsAwaitedSideInput reports whether t is a source task that feeds a side input for which many elements are waiting.
 func (s *Scheduler) feedsAwaitedSideInput(t *taskState) bool {
-	return slices.ContainsFunc(t.stage.sideInputs.feedsSideInputsOf, s.hasSideInputBacklog)
+	return slices.ContainsFunc(t.stage.sideInputs.consumerStages, s.hasSideInputBacklog)
 }
 
 // updateWaitingElementCount recounts the waiting elements after a step of t, and wakes the sources that may resume.
 func (s *Scheduler) updateWaitingElementCount(t *taskState) {
 	st := t.stage
-	if st.sideInputs.feeders != nil {
-		st.sideInputs.waiting = 0
+	if st.sideInputs.producerStages != nil {
+		st.sideInputs.waitingElements = 0
 		for _, u := range st.tasks {
-			st.sideInputs.waiting += u.stats.waitingElements(st.Head)
+			st.sideInputs.waitingElements += u.stats.waitingElements(st.Head)
 		}
 	}
 	s.enqueueRunnableTasks(st.sideInputs.sourcesToWake...)

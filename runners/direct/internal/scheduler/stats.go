@@ -20,8 +20,8 @@ type stepStats struct {
 	watermark    model.Timestamp
 	awaitsSplits bool // the task has no split until its source discovers more
 	status       engine.TaskStatus
-	read         readProgress
-	memory       spillStats
+	readProgress readProgress
+	spill        spillStats
 }
 
 type nodeCounts struct {
@@ -36,52 +36,52 @@ type readProgress struct {
 }
 
 // spillStats holds a task's spilling statistics, which are zero if it cannot spill.
-type spillStats struct{ compressed, evicted, loaded, resident, budget int64 }
+type spillStats struct{ compressed, evicted, loaded, residentBytes, budgetBytes int64 }
 
 // taskStats holds the statistics that the scheduler keeps per task, for reports.
 type taskStats struct {
-	last, spare *stepStats   // last is nil before the task's first scheduling step
-	restored    []nodeCounts // counters from the checkpoint, reported until the first scheduling step
-	rows        int64
-	busy        time.Duration
-	began       time.Time // start of the current or last scheduling step
+	lastStep, spareBuffer *stepStats   // last is nil before the task's first scheduling step
+	restoredCounts        []nodeCounts // counters from the checkpoint, reported until the first scheduling step
+	elementCount          int64
+	busyTime              time.Duration
+	stepStartedAt         time.Time // start of the current or last scheduling step
 	// The longest checkpoint pause in one step, and the longest barrier alignment.
-	pause, alignment time.Duration
-	overBudgetCount  int64 // times that the task exceeded its memory budget
-	largeGroupCount  int64 // times that the task blocked until a large group could spill
+	maxCheckpointPause, maxAlignmentTime time.Duration
+	overBudgetCount                      int64 // times that the task exceeded its memory budget
+	largeGroupWaitCount                  int64 // times that the task blocked until a large group could spill
 
 	// For hot-key detection: the element count at the last check, and the decayed count of recent elements.
-	checkedRows int64
-	recentRows  float64
-	sample      bool // sample keys in the task's next scheduling step
-	topKey      *mostFrequentKey
+	elementsAtLastCheck int64
+	recentElements      float64
+	sampleKeys          bool // sample keys in the task's next scheduling step
+	topKey              *mostFrequentKey
 }
 
 // nextStepStats returns a stepStats for the next step to fill. Two buffers alternate, so steps do not allocate.
 func (b *taskStats) nextStepStats() *stepStats {
-	if b.spare == nil {
+	if b.spareBuffer == nil {
 		return &stepStats{}
 	}
-	return b.spare
+	return b.spareBuffer
 }
 
 // recordStep adds the measurements of a step.
 func (b *taskStats) recordStep(r *stepResult) {
-	if r.err != nil && b.last != nil {
-		r.stats.read, r.stats.status = b.last.read, b.last.status // a failed scheduling step leaves these two fields stale
+	if r.err != nil && b.lastStep != nil {
+		r.stats.readProgress, r.stats.status = b.lastStep.readProgress, b.lastStep.status // a failed scheduling step leaves these two fields stale
 	}
-	b.last, b.spare = r.stats, b.last
-	b.rows += r.measured.rows
-	b.pause, b.alignment = max(b.pause, r.measured.pause), max(b.alignment, r.measured.alignment)
-	if r.measured.topKey != nil {
-		b.sample, b.topKey = false, r.measured.topKey
+	b.lastStep, b.spareBuffer = r.stats, b.lastStep
+	b.elementCount += r.measurements.elementCount
+	b.maxCheckpointPause, b.maxAlignmentTime = max(b.maxCheckpointPause, r.measurements.checkpointPause), max(b.maxAlignmentTime, r.measurements.alignmentTime)
+	if r.measurements.topKey != nil {
+		b.sampleKeys, b.topKey = false, r.measurements.topKey
 	}
 }
 
 func (b *taskStats) waitingElements(n *model.Node) int64 {
-	counts := b.restored
-	if b.last != nil {
-		counts = b.last.counts
+	counts := b.restoredCounts
+	if b.lastStep != nil {
+		counts = b.lastStep.counts
 	}
 	for _, c := range counts {
 		if c.node == n {
@@ -108,18 +108,18 @@ func (s *Scheduler) Stats() StatsSnapshot {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	v := StatsSnapshot{Counts: map[*model.Node]engine.Counts{}, Sources: map[string]runners.SourceReport{}}
-	v.Checkpoints.Paging.Budget, v.Checkpoints.Paging.Most = s.memory.total, s.memory.peak
+	v.Checkpoints.Paging.Budget, v.Checkpoints.Paging.Most = s.memory.budgetBytes, s.memory.peakResidentBytes
 	for _, t := range s.tasks {
 		v.addTaskStats(&t.stats)
 	}
-	if c := s.pending; c != nil {
+	if c := s.pendingCheckpoint; c != nil {
 		v.Checkpoints.UnderWay, v.Checkpoints.WaitsFor = c.Begun, s.describeUnacknowledgedStagesLocked(c)
 	}
 	now := time.Now()
 	for _, st := range s.stages {
 		v.Stages, v.Tasks = append(v.Stages, s.stageReport(st)), append(v.Tasks, s.taskStatuses(st, now))
-		v.Dropped = append(v.Dropped, st.dropped...)
-		for to, elements := range st.sent {
+		v.Dropped = append(v.Dropped, st.droppedElements...)
+		for to, elements := range st.elementsSentByStage {
 			if slices.Contains(st.downstream, s.stages[to]) {
 				v.Edges = append(v.Edges, runners.EdgeReport{From: st.ID, To: to, Elements: elements})
 			}
@@ -132,17 +132,17 @@ func (s *Scheduler) Stats() StatsSnapshot {
 }
 
 func (v *StatsSnapshot) addTaskStats(b *taskStats) {
-	if b.last == nil {
-		v.addNodeCounts(b.restored)
+	if b.lastStep == nil {
+		v.addNodeCounts(b.restoredCounts)
 		return
 	}
-	v.addNodeCounts(b.last.counts)
-	c, m := &v.Checkpoints, b.last.memory
-	c.LongestPause, c.LongestAlignment = max(c.LongestPause, b.pause), max(c.LongestAlignment, b.alignment)
+	v.addNodeCounts(b.lastStep.counts)
+	c, m := &v.Checkpoints, b.lastStep.spill
+	c.LongestPause, c.LongestAlignment = max(c.LongestPause, b.maxCheckpointPause), max(c.LongestAlignment, b.maxAlignmentTime)
 	c.Paging.Compressed += m.compressed
 	c.Paging.Evicted += m.evicted
 	c.Paging.Loaded += m.loaded
-	c.Paging.Resident += m.resident
+	c.Paging.Resident += m.residentBytes
 	c.Paging.Over += b.overBudgetCount
 }
 
@@ -165,9 +165,9 @@ func (s *Scheduler) stageReport(st *stage) runners.StageReport {
 			rep.Blocked++
 		}
 		rep.Queued += t.mailbox.elementCount()
-		rep.Busy += t.stats.busy
-		rep.Elements += t.stats.rows
-		switch a := t.stats.last; {
+		rep.Busy += t.stats.busyTime
+		rep.Elements += t.stats.elementCount
+		switch a := t.stats.lastStep; {
 		case a == nil:
 			rep.Watermark = model.MinTimestamp
 		case a.awaitsSplits || a.status.Idle:
@@ -195,10 +195,10 @@ func (st *stage) transformNames() []string {
 func (st *stage) sourceReport() (rep runners.SourceReport) {
 	rep.Total, rep.Waiting = st.splits.UnassignedSize()
 	for _, t := range st.tasks {
-		if t.stats.last == nil {
+		if t.stats.lastStep == nil {
 			continue
 		}
-		read := t.stats.last.read
+		read := t.stats.lastStep.readProgress
 		rep.Done += read.Done
 		rep.Total += read.Total
 		for _, x := range read.splits {
@@ -215,14 +215,14 @@ func (st *stage) sourceReport() (rep runners.SourceReport) {
 func (s *Scheduler) taskStatuses(st *stage, now time.Time) []diagnostics.TaskSnapshot {
 	tasks := make([]diagnostics.TaskSnapshot, len(st.tasks))
 	for i, t := range st.tasks {
-		x := diagnostics.TaskSnapshot{Busy: t.stats.busy, Ended: t.finished, Out: model.MinTimestamp}
+		x := diagnostics.TaskSnapshot{Busy: t.stats.busyTime, Ended: t.finished, Out: model.MinTimestamp}
 		x.TaskStatus = engine.TaskStatus{In: model.MinTimestamp, Held: model.MaxTimestamp, Due: model.MaxTimestamp}
-		if a := t.stats.last; a != nil {
+		if a := t.stats.lastStep; a != nil {
 			x.TaskStatus, x.Out = a.status, a.watermark
 			x.Idle = x.Idle || a.awaitsSplits
 		}
-		if t.state == running && s.timeBounded {
-			x.InStep = now.Sub(t.stats.began)
+		if t.state == running && s.stepsTimeLimited {
+			x.InStep = now.Sub(t.stats.stepStartedAt)
 		}
 		tasks[i] = x
 	}

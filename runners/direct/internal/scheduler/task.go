@@ -17,29 +17,29 @@ import (
 // lock may access it.
 type task struct {
 	*engine.Task
-	lock            taskLock
-	index           int
-	timeBounded     bool                    // the task's scheduling steps are limited by elapsed time
-	spillConfig     *backend.SpillConfig    // nil if the task's state never spills
-	began           time.Time               // start of the current step, if the task's state can spill
-	measured        stepMeasurements        // measurements of the current step, including engine events
-	keys            engine.HotKeySampler    // the current key sample
-	alignmentStart  time.Time               // when the pending barrier arrived on the first channel
-	pendingSnapshot *TaskSnapshot           // held until the task's state is saved
-	prepared        []engine.PreparedOutput // final sink output, held until it is added to a snapshot
+	lock                taskLock
+	index               int
+	stepsTimeLimited    bool                    // the task's scheduling steps are limited by elapsed time
+	spillConfig         *backend.SpillConfig    // nil if the task's state never spills
+	stepStartedAt       time.Time               // start of the current step, if the task's state can spill
+	measurements        stepMeasurements        // measurements of the current step, including engine events
+	keySampler          engine.HotKeySampler    // the current key sample
+	alignmentStart      time.Time               // when the pending barrier arrived on the first channel
+	pendingSnapshot     *TaskSnapshot           // held until the task's state is saved
+	finalPreparedOutput []engine.PreparedOutput // final sink output, held until it is added to a snapshot
 
 	// Source tasks only.
-	splits          *splits.Assigner
-	bounded         bool
-	batch           int             // maximum elements per step
-	probing         bool            // the task is reading a split's first elements to learn their event times
-	starved         bool            // the task has nothing to read until it gets splits
-	stoppedEarly    bool            // the task was stopped before the end of its input
-	progress        source.Progress // as of the task's last read
-	watermarkSentAt time.Time       // the last periodic watermark emission
+	splits                *splits.Assigner
+	bounded               bool
+	maxElementsPerStep    int             // maximum elements per step
+	probingSplitWatermark bool            // the task is reading a split's first elements to learn their event times
+	needsSplits           bool            // the task has nothing to read until it gets splits
+	stoppedEarly          bool            // the task was stopped before the end of its input
+	progress              source.Progress // as of the task's last read
+	watermarkSentAt       time.Time       // the last periodic watermark emission
 	// If padded is true, readerPadding is allocated before and after the task's readers, to prevent false sharing.
 	// paddedAssignments counts the split assignments that were padded.
-	padded            bool
+	readersPadded     bool
 	readerPadding     [2]cacheLinePadding
 	paddedAssignments int
 }
@@ -50,23 +50,23 @@ type stepInput struct {
 	now         model.Timestamp
 	clockOffset time.Duration // how far processing time is ahead of the wall clock
 
-	read         bool
-	elements     int             // maximum elements to read
-	watermarkCap model.Timestamp // upper bound for a source's watermark
-	backlog      bool            // if true, report whether the source has read its backlog
-	stopping     bool
-	draining     bool // treat the input as ended
+	readSource        bool
+	maxElements       int             // maximum elements to read
+	watermarkCap      model.Timestamp // upper bound for a source's watermark
+	reportBacklogRead bool            // if true, report whether the source has read its backlog
+	stopping          bool
+	draining          bool // treat the input as ended
 
-	barrier        uint64 // the barrier to inject, or 0
-	saveEntries    int    // state entries to save at a time
-	saveOnly       bool   // only save state, because the task is backpressured
-	resumeEviction bool   // the task's last snapshot is durable, so the task may evict state again
-	barrierPending bool   // the task has yet to process the pending barrier
-	yieldToBarrier bool   // the pending barrier interrupts a long watermark advance
-	memory         int64  // memory limit for spillable state
+	barrierToInject     uint64 // the barrier to inject, or 0
+	maxEntriesToSave    int    // state entries to save at a time
+	saveStateOnly       bool   // only save state, because the task is backpressured
+	resumeEviction      bool   // the task's last snapshot is durable, so the task may evict state again
+	barrierPending      bool   // the task has yet to process the pending barrier
+	interruptForBarrier bool   // the pending barrier interrupts a long watermark advance
+	memoryLimitBytes    int64  // memory limit for spillable state
 
-	stats  *stepStats // buffer to fill
-	sample bool       // if true, sample the next elements to find the most common key
+	stats      *stepStats // buffer to fill
+	sampleKeys bool       // if true, sample the next elements to find the most common key
 }
 
 // A stepResult is the outcome of a scheduling step. After an error, only the fields outbox, measured and stats are
@@ -76,26 +76,26 @@ type stepResult struct {
 	done              bool
 	stoppedEarly      bool // the task is done because its source was stopped
 	outbox            []engine.Envelope
-	measured          stepMeasurements
+	measurements      stepMeasurements
 	stats             *stepStats
 	uncappedWatermark model.Timestamp // a source's watermark before the cap is applied
 
 	backlogRead bool
 
 	// Wake-up conditions.
-	wakeAt      model.Timestamp // the next processing time at which the task must run
-	scriptAt    model.Timestamp // the processing time requested by the task's scripted test source
-	resumeAfter time.Duration   // how long to wait before polling the task's readers again
-	starved     bool            // the task waits for splits
-	skippedRead bool            // a source task did not read, so its wait state is unchanged
-	outOfWork   bool            // the task has no work until messages arrive
+	wakeAt           model.Timestamp // the next processing time at which the task must run
+	scriptTargetTime model.Timestamp // the processing time requested by the task's scripted test source
+	resumeAfter      time.Duration   // how long to wait before polling the task's readers again
+	needsSplits      bool            // the task waits for splits
+	skippedRead      bool            // a source task did not read, so its wait state is unchanged
+	outOfWork        bool            // the task has no work until messages arrive
 
 	// Backpressure state.
-	saturated         bool // the task's asynchronous calls are at capacity
-	alignmentBuffered int  // messages buffered for barrier alignment
-	overBudget        bool // the task's state exceeds the memory budget
-	needsCheckpoint   bool // the task's memory is full of modified state that can be evicted only after a checkpoint
-	paused            bool // the task has paused while advancing its watermark or firing timers
+	asyncCallsAtCapacity   bool // the task's asynchronous calls are at capacity
+	alignmentBufferLen     int  // messages buffered for barrier alignment
+	overMemoryBudget       bool // the task's state exceeds the memory budget
+	needsCheckpoint        bool // the task's memory is full of modified state that can be evicted only after a checkpoint
+	watermarkAdvancePaused bool // the task has paused while advancing its watermark or firing timers
 
 	barrierProcessed bool          // the task processed the barrier in this step
 	snapshot         *TaskSnapshot // set once all the task's state is saved
@@ -115,28 +115,28 @@ type TaskSnapshot struct {
 
 // An initialTaskStatus is a task's status before its first step.
 type initialTaskStatus struct {
-	outbox            []engine.Envelope // messages sent during the restore
-	wakeAt, watermark model.Timestamp
-	hasResults        bool         // asynchronous calls were pending at the checkpoint
-	paused            bool         // the task was advancing its watermark or firing timers at the checkpoint
-	share             int64        // the task's memory share, if its state can spill
-	counts            []nodeCounts // restored counters, such as the row count of a table
+	outbox                 []engine.Envelope // messages sent during the restore
+	wakeAt, watermark      model.Timestamp
+	hasPendingAsyncCalls   bool         // asynchronous calls were pending at the checkpoint
+	watermarkAdvancePaused bool         // the task was advancing its watermark or firing timers at the checkpoint
+	reservedBytes          int64        // the task's memory share, if its state can spill
+	counts                 []nodeCounts // restored counters, such as the row count of a table
 }
 
 func (t *task) statusAfterRestore() initialTaskStatus {
 	b := initialTaskStatus{t.Outbox(), t.NextProcessingTime(), t.Watermark(), t.Waits(), t.Paused(), 0, t.appendTransformCounts(nil)}
 	if t.canSpill() {
-		b.share = t.spillConfig.Bytes
+		b.reservedBytes = t.spillConfig.Bytes
 	}
 	return b
 }
 
 // step runs one scheduling step of the task.
 func (t *task) step(o stepInput) (r stepResult) {
-	t.measured = stepMeasurements{}
+	t.measurements = stepMeasurements{}
 	saved, err := t.execute(o, &r)
-	t.measured.dropped = t.TakeDroppedSamples()
-	r.err, r.outbox, r.measured, r.stats = err, t.Outbox(), t.measured, o.stats
+	t.measurements.droppedSamples = t.TakeDroppedSamples()
+	r.err, r.outbox, r.measurements, r.stats = err, t.Outbox(), t.measurements, o.stats
 	t.fillStats(o.stats, err == nil)
 	if err != nil {
 		return r
@@ -146,24 +146,24 @@ func (t *task) step(o stepInput) (r stepResult) {
 		r.snapshot.Idle = o.stats.status.Idle || o.stats.awaitsSplits
 	}
 	r.done, r.stoppedEarly, r.inputEnded = t.Done(), t.stoppedEarly, t.IsAwaitingFinalResults()
-	r.wakeAt, r.starved, r.uncappedWatermark = t.NextProcessingTime(), t.starved, t.UncappedWatermark()
-	r.scriptAt, _ = t.Now()
-	r.skippedRead = t.splits != nil && !o.read && o.barrier == 0
-	r.outOfWork = t.splits == nil || r.resumeAfter > 0 || r.starved || r.skippedRead
-	r.saturated, r.alignmentBuffered, r.overBudget = t.AsyncCapacity() == 0, t.AlignmentBufferLen(), t.canSpill() && t.Store().OverBudget()
-	r.paused, r.needsCheckpoint = t.Paused(), t.canSpill() && t.Store().NeedsCheckpointToEvict() && !r.done
+	r.wakeAt, r.needsSplits, r.uncappedWatermark = t.NextProcessingTime(), t.needsSplits, t.UncappedWatermark()
+	r.scriptTargetTime, _ = t.Now()
+	r.skippedRead = t.splits != nil && !o.readSource && o.barrierToInject == 0
+	r.outOfWork = t.splits == nil || r.resumeAfter > 0 || r.needsSplits || r.skippedRead
+	r.asyncCallsAtCapacity, r.alignmentBufferLen, r.overMemoryBudget = t.AsyncCapacity() == 0, t.AlignmentBufferLen(), t.canSpill() && t.Store().OverBudget()
+	r.watermarkAdvancePaused, r.needsCheckpoint = t.Paused(), t.canSpill() && t.Store().NeedsCheckpointToEvict() && !r.done
 	return r
 }
 
 // execute runs one scheduling step of the task. It reports whether the step has completed the task's checkpoint snapshot.
 func (t *task) execute(o stepInput, r *stepResult) (saved bool, err error) {
 	if t.Done() { // a finished task must not fire timers
-		if r.barrierProcessed = o.barrier != 0; r.barrierProcessed {
-			if err := t.beginFinalSnapshot(o.barrier); err != nil {
+		if r.barrierProcessed = o.barrierToInject != 0; r.barrierProcessed {
+			if err := t.beginFinalSnapshot(o.barrierToInject); err != nil {
 				return false, err
 			}
 		}
-		return t.saveStateIncrement(o.saveEntries)
+		return t.saveStateIncrement(o.maxEntriesToSave)
 	}
 	if o.resumeEviction {
 		t.Store().NotifyCommitted()
@@ -173,20 +173,20 @@ func (t *task) execute(o stepInput, r *stepResult) (saved bool, err error) {
 	if err := t.processMessages(o); err != nil {
 		return false, err
 	}
-	if r.barrierProcessed, err = t.processBarrier(o.barrier); err != nil {
+	if r.barrierProcessed, err = t.processBarrier(o.barrierToInject); err != nil {
 		return false, err
 	}
-	if saved, err = t.saveStateIncrement(o.saveEntries); err != nil {
+	if saved, err = t.saveStateIncrement(o.maxEntriesToSave); err != nil {
 		return false, err
 	}
-	if o.read {
+	if o.readSource {
 		if r.resumeAfter, err = t.readSplits(o); err != nil {
 			return false, err
 		}
 		if t.progress, err = t.Progress(); err != nil {
 			return false, err
 		}
-		if o.backlog {
+		if o.reportBacklogRead {
 			if r.backlogRead, err = t.HasReadBacklog(); err != nil {
 				return false, err
 			}
@@ -194,12 +194,12 @@ func (t *task) execute(o stepInput, r *stepResult) (saved bool, err error) {
 			// backlog yet either.
 			r.backlogRead = r.backlogRead && (!t.splits.HasMoreSplits(t.index) || t.bounded && r.resumeAfter > 0)
 			if !r.backlogRead {
-				r.resumeAfter = min(r.resumeAfter, backlogPollEvery)
+				r.resumeAfter = min(r.resumeAfter, backlogPollInterval)
 			}
 		}
 	}
 	if t.Done() {
-		t.prepared, err = t.Prepare()
+		t.finalPreparedOutput, err = t.Prepare()
 	}
 	return saved, err
 }
@@ -208,17 +208,17 @@ func (t *task) execute(o stepInput, r *stepResult) (saved bool, err error) {
 // task pauses.
 func (t *task) processMessages(o stepInput) error {
 	if t.canSpill() {
-		t.began = time.Now()
-		if t.AllowPauses(o.barrierPending); o.yieldToBarrier {
-			t.YieldToBarrier()
+		t.stepStartedAt = time.Now()
+		if t.AllowPauses(o.barrierPending); o.interruptForBarrier {
+			t.RequestInterruptForBarrier()
 		}
-		if t.spillConfig.Bytes = o.memory; t.spillConfig.Resident > o.memory || t.Store().HasOversizedValue() {
+		if t.spillConfig.Bytes = o.memoryLimitBytes; t.spillConfig.Resident > o.memoryLimitBytes || t.Store().HasOversizedValue() {
 			if err := t.EvictExcess(); err != nil {
 				return err
 			}
 		}
 	}
-	if !o.saveOnly { // a backpressured task must not fire timers, because they would emit elements
+	if !o.saveStateOnly { // a backpressured task must not fire timers, because they would emit elements
 		// Alternate between timers and messages. Otherwise timers that are always due would starve messages and barriers.
 		messagesFirst := t.PausedInTimers() && len(o.messages) > 0
 		err := t.Resume()
@@ -230,13 +230,13 @@ func (t *task) processMessages(o stepInput) error {
 		}
 	}
 	if t.Paused() {
-		t.measured.unprocessed = len(o.messages)
+		t.measurements.unprocessedMessages = len(o.messages)
 		return nil
 	}
-	if err := t.receiveMessages(o.messages, o.sample); err != nil || t.Paused() {
+	if err := t.receiveMessages(o.messages, o.sampleKeys); err != nil || t.Paused() {
 		return err
 	}
-	return t.Settle()
+	return t.EmitCompletedAsyncResults()
 }
 
 // flush sends the batches that are not full yet.
@@ -252,17 +252,17 @@ func (t *task) receiveMessages(messages []engine.Message, sample bool) error {
 	}
 	begun := time.Now()
 	for i, m := range messages {
-		if sample && m.Batch != nil && t.keys.Add(m.Batch) {
-			key, part := t.keys.MostFrequent()
-			t.measured.topKey, t.keys, sample = &mostFrequentKey{key, part}, engine.HotKeySampler{}, false
+		if sample && m.Batch != nil && t.keySampler.Add(m.Batch) {
+			key, part := t.keySampler.MostFrequent()
+			t.measurements.topKey, t.keySampler, sample = &mostFrequentKey{key, part}, engine.HotKeySampler{}, false
 		}
 		if err := t.Receive(m); err != nil {
 			return err
 		}
-		t.measured.rows += int64(m.Rows)
-		t.measured.time = time.Since(begun) - t.measured.pause
-		if t.timeBounded && t.measured.time >= targetStepTime || t.AsyncCapacity() == 0 || t.Paused() {
-			t.measured.unprocessed = len(messages) - 1 - i
+		t.measurements.elementCount += int64(m.Rows)
+		t.measurements.elapsed = time.Since(begun) - t.measurements.checkpointPause
+		if t.stepsTimeLimited && t.measurements.elapsed >= targetStepTime || t.AsyncCapacity() == 0 || t.Paused() {
+			t.measurements.unprocessedMessages = len(messages) - 1 - i
 			break
 		}
 	}
@@ -293,8 +293,8 @@ func (t *task) beginFinalSnapshot(id uint64) error {
 	} else {
 		t.pendingSnapshot = &TaskSnapshot{Snapshot: t.Snapshot()}
 	}
-	t.pendingSnapshot.Prepared = append(t.prepared, t.pendingSnapshot.Prepared...)
-	t.prepared = nil
+	t.pendingSnapshot.Prepared = append(t.finalPreparedOutput, t.pendingSnapshot.Prepared...)
+	t.finalPreparedOutput = nil
 	return nil
 }
 
@@ -306,7 +306,7 @@ func (t *task) saveStateIncrement(cells int) (saved bool, err error) {
 		return t.pendingSnapshot != nil, nil
 	}
 	begun := time.Now()
-	defer func() { t.measured.pause += time.Since(begun) }()
+	defer func() { t.measurements.checkpointPause += time.Since(begun) }()
 	for {
 		if saved, err = t.Store().Save(cells); err != nil {
 			return false, err
@@ -315,7 +315,7 @@ func (t *task) saveStateIncrement(cells int) (saved bool, err error) {
 			t.pendingSnapshot.Changes = t.Store().Changes()
 			return true, nil
 		}
-		if !t.timeBounded || time.Since(begun) >= min(t.measured.time, targetStepTime) {
+		if !t.stepsTimeLimited || time.Since(begun) >= min(t.measurements.elapsed, targetStepTime) {
 			return false, nil
 		}
 	}
@@ -326,14 +326,14 @@ func (t *task) canSpill() bool { return t.spillConfig != nil && t.Store().IsSpil
 
 // stepMeasurements holds the measurements of a scheduling step.
 type stepMeasurements struct {
-	rows        int64            // elements received or read
-	time        time.Duration    // time spent on the elements counted in rows
-	opened      int              // splits opened
-	unprocessed int              // unprocessed messages
-	pause       time.Duration    // time spent on the checkpoint
-	alignment   time.Duration    // time between the barrier's arrival on the first and on the last channel
-	topKey      *mostFrequentKey // set if the step sampled keys
-	dropped     []engine.DroppedSample
+	elementCount        int64            // elements received or read
+	elapsed             time.Duration    // time spent on the elements counted in rows
+	openedSplits        int              // splits opened
+	unprocessedMessages int              // unprocessed messages
+	checkpointPause     time.Duration    // time spent on the checkpoint
+	alignmentTime       time.Duration    // time between the barrier's arrival on the first and on the last channel
+	topKey              *mostFrequentKey // set if the step sampled keys
+	droppedSamples      []engine.DroppedSample
 	// The times at which the reader emitted its first element and at which barrier processing began.
 	firstEmitAt, snapshotStartedAt time.Time
 }
@@ -343,16 +343,16 @@ func (t *task) recordEngineEvent(e engine.Event) {
 	now := time.Now()
 	switch e {
 	case engine.Emitting:
-		t.measured.firstEmitAt = now
+		t.measurements.firstEmitAt = now
 	case engine.Aligning:
 		t.alignmentStart = now
 	case engine.SnapshotStarted:
-		t.measured.snapshotStartedAt = now
+		t.measurements.snapshotStartedAt = now
 		if !t.alignmentStart.IsZero() {
-			t.measured.alignment, t.alignmentStart = now.Sub(t.alignmentStart), time.Time{}
+			t.measurements.alignmentTime, t.alignmentStart = now.Sub(t.alignmentStart), time.Time{}
 		}
 	case engine.SnapshotDone:
-		t.measured.pause += now.Sub(t.measured.snapshotStartedAt)
+		t.measurements.checkpointPause += now.Sub(t.measurements.snapshotStartedAt)
 	}
 }
 
@@ -361,15 +361,15 @@ func (t *task) recordEngineEvent(e engine.Event) {
 func (t *task) fillStats(a *stepStats, sound bool) {
 	a.counts = t.appendTransformCounts(a.counts[:0])
 	a.watermark = t.Watermark()
-	a.awaitsSplits = t.starved && t.splits.GrowingSource() != nil
+	a.awaitsSplits = t.needsSplits && t.splits.GrowingSource() != nil
 	if sound {
 		a.status = t.Status()
 	}
 	if t.splits != nil && sound {
-		a.read = readProgress{t.progress, t.AppendSplits(a.read.splits[:0])}
+		a.readProgress = readProgress{t.progress, t.AppendSplits(a.readProgress.splits[:0])}
 	}
 	if t.canSpill() {
-		a.memory = spillStats{t.spillConfig.Compressed, t.spillConfig.Evicted, t.spillConfig.Loaded, t.spillConfig.Resident, t.spillConfig.Bytes}
+		a.spill = spillStats{t.spillConfig.Compressed, t.spillConfig.Evicted, t.spillConfig.Loaded, t.spillConfig.Resident, t.spillConfig.Bytes}
 	}
 }
 

@@ -23,11 +23,11 @@ const (
 
 // A watermarkRateTracker tracks the event-time progress of a source task. It is owned by the scheduler.
 type watermarkRateTracker struct {
-	watermark    model.Timestamp
-	stride       time.Duration // decaying maximum of the watermark advance per step
-	stalledSteps int           // steps since the task's watermark moved
-	yielded      bool          // the task gave its turn to a lagging task, and has not run since
-	throttled    bool          // the task was ahead of a joined source when its last scheduling step began
+	watermark            model.Timestamp
+	maxAdvancePerStep    time.Duration // decaying maximum of the watermark advance per step
+	stalledSteps         int           // steps since the task's watermark moved
+	yieldedToLaggingTask bool          // the task gave its turn to a lagging task, and has not run since
+	throttled            bool          // the task was ahead of a joined source when its last scheduling step began
 }
 
 // recordStep records the watermark that a step ended with.
@@ -40,7 +40,7 @@ func (m *watermarkRateTracker) recordStep(to model.Timestamp) {
 	}
 	m.stalledSteps = 0
 	if from > model.MinTimestamp {
-		m.stride = max(m.stride/8*7, to.Sub(from))
+		m.maxAdvancePerStep = max(m.maxAdvancePerStep/8*7, to.Sub(from))
 	}
 }
 
@@ -48,14 +48,14 @@ func (m *watermarkRateTracker) recordStep(to model.Timestamp) {
 // advances in one scheduling step. Tasks of the same source are not compared, because their splits are already read in
 // event-time order.
 func (s *Scheduler) isAheadOfJoinedSource(t *taskState) bool {
-	if !s.timeBounded || s.feedsAwaitedSideInput(t) {
+	if !s.stepsTimeLimited || s.feedsAwaitedSideInput(t) {
 		return false
 	}
-	limit := t.progress.watermark.Add(-t.progress.stride)
+	limit := t.watermarkRate.watermark.Add(-t.watermarkRate.maxAdvancePerStep)
 	for _, st := range t.stage.joinedSources {
 		for _, other := range st.tasks {
-			reads := !other.finished && (!other.parked || other.progress.throttled)
-			if reads && other.progress.stalledSteps < maxStalledSteps && other.progress.watermark < limit {
+			reads := !other.finished && (!other.parked || other.watermarkRate.throttled)
+			if reads && other.watermarkRate.stalledSteps < maxStalledSteps && other.watermarkRate.watermark < limit {
 				return true
 			}
 		}
@@ -66,16 +66,16 @@ func (s *Scheduler) isAheadOfJoinedSource(t *taskState) bool {
 // throttleSourceIfAhead parks t after a step in which it was ahead, and wakes the throttled tasks that are no longer ahead.
 func (s *Scheduler) throttleSourceIfAhead(t *taskState) {
 	if t.parked || t.finished {
-		t.progress.throttled = false
+		t.watermarkRate.throttled = false
 	}
-	if t.progress.throttled {
+	if t.watermarkRate.throttled {
 		t.parked = true
-		s.scheduleSourceUnpark(t, time.Duration(float64(s.maxElementsPerStep(t)*throttleFactor)*t.stage.elementCost.cost))
+		s.scheduleSourceUnpark(t, time.Duration(float64(s.maxElementsPerStep(t)*throttleFactor)*t.stage.elementCost.nanosPerElement))
 	}
 	for _, st := range t.stage.joinedSources {
 		for _, other := range st.tasks {
-			if other.progress.throttled && other.state == idle && !s.isAheadOfJoinedSource(other) {
-				other.progress.throttled = false
+			if other.watermarkRate.throttled && other.state == idle && !s.isAheadOfJoinedSource(other) {
+				other.watermarkRate.throttled = false
 				s.unparkSourceTask(other)
 			}
 		}
@@ -88,16 +88,16 @@ func (s *Scheduler) throttleSourceIfAhead(t *taskState) {
 // cannot starve.
 func (s *Scheduler) nextReadyIndex() int {
 	t := s.ready[0].taskState
-	if s.timeBounded && t.stage.splits != nil && !t.progress.yielded && !s.isBarrierPending(t) {
-		limit := t.progress.watermark.Add(-t.progress.stride)
+	if s.stepsTimeLimited && t.stage.splits != nil && !t.watermarkRate.yieldedToLaggingTask && !s.isBarrierPending(t) {
+		limit := t.watermarkRate.watermark.Add(-t.watermarkRate.maxAdvancePerStep)
 		for i, other := range s.ready {
-			if other.stage == t.stage && other.progress.stalledSteps == 0 && other.progress.watermark < limit {
-				t.progress.yielded = true
+			if other.stage == t.stage && other.watermarkRate.stalledSteps == 0 && other.watermarkRate.watermark < limit {
+				t.watermarkRate.yieldedToLaggingTask = true
 				return i
 			}
 		}
 	}
-	t.progress.yielded = false
+	t.watermarkRate.yieldedToLaggingTask = false
 	return 0
 }
 

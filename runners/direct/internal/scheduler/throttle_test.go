@@ -18,12 +18,12 @@ func TestLaggingSourceTaskCatchesUpWithoutStarvingItsPeer(t *testing.T) {
 		advance  model.Timestamp // of the lagging task, per step
 		wantSkew time.Duration
 	}{{"advancing", second, 2 * time.Second}, {"stalled", 0, 70 * time.Second}} {
-		s, source := &Scheduler{timeBounded: true}, &stage{splits: new(splits.Assigner)}
+		s, source := &Scheduler{stepsTimeLimited: true}, &stage{splits: new(splits.Assigner)}
 		ahead, behind := &taskState{stage: source}, &taskState{stage: source}
-		ahead.progress.watermark = 20 * second
+		ahead.watermarkRate.watermark = 20 * second
 		enqueue := func(task *taskState) {
-			s.seq++
-			heap.Push(&s.ready, readyTask{task, sourcePriority, s.seq})
+			s.enqueueSeq++
+			heap.Push(&s.ready, readyTask{task, sourcePriority, s.enqueueSeq})
 		}
 		enqueue(ahead)
 		enqueue(behind)
@@ -32,15 +32,15 @@ func TestLaggingSourceTaskCatchesUpWithoutStarvingItsPeer(t *testing.T) {
 			task := heap.Remove(&s.ready, s.nextReadyIndex()).(readyTask).taskState
 			if task == ahead {
 				waited = 0
-				task.progress.recordStep(task.progress.watermark + second)
-			} else if task.progress.recordStep(task.progress.watermark + c.advance); waited == 2 {
+				task.watermarkRate.recordStep(task.watermarkRate.watermark + second)
+			} else if task.watermarkRate.recordStep(task.watermarkRate.watermark + c.advance); waited == 2 {
 				t.Fatalf("%s: the lagging task ran three times in a row", c.name)
 			} else {
 				waited++
 			}
 			enqueue(task)
 		}
-		skew := ahead.progress.watermark.Sub(behind.progress.watermark)
+		skew := ahead.watermarkRate.watermark.Sub(behind.watermarkRate.watermark)
 		if (skew - c.wantSkew).Abs() > 2*time.Second {
 			t.Errorf("%s: the skew is %v, want about %v", c.name, skew, c.wantSkew)
 		}

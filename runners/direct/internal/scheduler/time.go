@@ -14,34 +14,34 @@ import (
 
 // processingTime returns the processing time.
 func (s *Scheduler) processingTime() model.Timestamp {
-	if !s.scripted {
+	if !s.scriptedTime {
 		s.now = s.cfg.Clock.Now()
 	}
 	return s.now
 }
 
 // HasScriptedTime reports whether processing time comes from a test script instead of the clock.
-func (s *Scheduler) HasScriptedTime() bool { return s.scripted }
+func (s *Scheduler) HasScriptedTime() bool { return s.scriptedTime }
 
 // scheduleTaskWakeup runs after each scheduling step of t. It records when t must next be woken, and the processing
 // time to which a test script has asked to advance.
 func (s *Scheduler) scheduleTaskWakeup(t *taskState, r *stepResult) {
-	s.scriptTarget = max(s.scriptTarget, r.scriptAt)
+	s.scriptTargetTime = max(s.scriptTargetTime, r.scriptTargetTime)
 	t.wakeAt = r.wakeAt
 	if !r.skippedRead {
-		t.needsSplits = r.starved
-		t.parked = t.needsSplits && !t.stage.splits.CanWaitingTaskProceed(t.index) && !t.woken
+		t.needsSplits = r.needsSplits
+		t.parked = t.needsSplits && !t.stage.splits.CanWaitingTaskProceed(t.index) && !t.readerHasInput
 	}
 	if t.finished {
 		return
 	}
 	if r.resumeAfter > 0 {
-		t.parked = !t.stage.splits.HasNewSplits(t.index) && !t.woken
-		if s.scripted || t.wakeAt > s.now.Add(r.resumeAfter) { // otherwise the processing-time timer wakes the task in time
+		t.parked = !t.stage.splits.HasNewSplits(t.index) && !t.readerHasInput
+		if s.scriptedTime || t.wakeAt > s.now.Add(r.resumeAfter) { // otherwise the processing-time timer wakes the task in time
 			s.scheduleSourceUnpark(t, r.resumeAfter)
 		}
 	}
-	if t.wakeAt < s.timerAt && !s.scripted {
+	if t.wakeAt < s.timerAt && !s.scriptedTime {
 		s.setProcessingTimeTimer(t.wakeAt)
 	}
 }
@@ -49,7 +49,7 @@ func (s *Scheduler) scheduleTaskWakeup(t *taskState, r *stepResult) {
 // advanceScriptedTime advances the processing time of a job driven by a test script. It advances to the next timer, or
 // to the time that the script has requested if that is earlier.
 func (s *Scheduler) advanceScriptedTime() {
-	next := s.scriptTarget
+	next := s.scriptTargetTime
 	for _, t := range s.tasks {
 		if t.wakeAt > s.now {
 			next = min(next, t.wakeAt)
@@ -63,7 +63,7 @@ func (s *Scheduler) advanceScriptedTime() {
 // a source resumes. It does so only when the scripts have ended and no task has work, because nothing else would
 // advance time then. It reports whether a task is now runnable.
 func (s *Scheduler) advanceToNextSourceResume() bool {
-	if !s.scripted || s.runningSteps > 0 || s.isStopRequested() {
+	if !s.scriptedTime || s.runningSteps > 0 || s.isStopRequested() {
 		return false
 	}
 	waits, next := false, model.MaxTimestamp
@@ -71,7 +71,7 @@ func (s *Scheduler) advanceToNextSourceResume() bool {
 		switch {
 		case t.finished:
 			continue
-		case t.stage.lockstep:
+		case t.stage.isScriptedSource:
 			return false
 		}
 		next = min(next, t.wakeAt)
@@ -116,7 +116,7 @@ func (s *Scheduler) unparkSourceTask(t *taskState) {
 func (s *Scheduler) wakeSourceTask(t *taskState) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	t.woken = true
+	t.readerHasInput = true
 	if !t.needsSplits {
 		s.unparkSourceTask(t)
 	}
@@ -126,7 +126,7 @@ func (s *Scheduler) wakeSourceTask(t *taskState) {
 func (s *Scheduler) wakeForAsyncResults(t *taskState) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	t.hasResults = true
+	t.hasAsyncResults = true
 	s.enqueueIfRunnable(t)
 }
 
@@ -172,7 +172,7 @@ func (s *Scheduler) wakeDueTasks() {
 			next = min(next, t.wakeAt)
 		}
 	}
-	if !s.scripted && next < s.timerAt {
+	if !s.scriptedTime && next < s.timerAt {
 		s.setProcessingTimeTimer(next)
 	}
 }

@@ -17,10 +17,10 @@ func newTaskLock() taskLock { return make(taskLock, 1) }
 func (t taskLock) acquire() { t <- struct{}{} }
 func (t taskLock) release() { <-t }
 
-// VisitTask calls f with a task, after waiting for the task's current scheduling step, if any. The task cannot run
-// until f returns, so f must be brief, and it must not modify the task. VisitTask may be called at any time after
+// WithTaskLocked calls f with a task, after waiting for the task's current scheduling step, if any. The task cannot run
+// until f returns, so f must be brief, and it must not modify the task. WithTaskLocked may be called at any time after
 // Start, even after Close.
-func (s *Scheduler) VisitTask(ctx context.Context, stage, index int, f func(*engine.Task)) error {
+func (s *Scheduler) WithTaskLocked(ctx context.Context, stage, index int, f func(*engine.Task)) error {
 	t := s.stages[stage].tasks[index].task
 	select {
 	case t.lock <- struct{}{}:
@@ -45,6 +45,6 @@ func (s *Scheduler) FailedElement(err *model.UserError) *engine.FailedElement {
 // WatermarkHoldCause returns what holds back a task's watermark. It returns the zero HoldCause if the task has failed, or if ctx
 // ends before its current step does.
 func (s *Scheduler) WatermarkHoldCause(ctx context.Context, stage, index int) (h engine.HoldCause) {
-	_ = s.VisitTask(ctx, stage, index, func(t *engine.Task) { h = t.HoldCause() })
+	_ = s.WithTaskLocked(ctx, stage, index, func(t *engine.Task) { h = t.HoldCause() })
 	return h
 }

@@ -18,12 +18,12 @@ import (
 // their order does not matter.
 
 const (
-	// ProbeElements is the number of elements that a task reads from the start of a split to find the split's watermark.
-	ProbeElements = 64
-	// turnBatches is the number of source batches that a task reads from a split before it leaves the residual to the
+	// WatermarkProbeElements is the number of elements that a task reads from the start of a split to find the split's watermark.
+	WatermarkProbeElements = 64
+	// batchesPerSplitTurn is the number of source batches that a task reads from a split before it leaves the residual to the
 	// next task. Reading them should take much longer than opening a file. Tasks differ in event time by a few times this
 	// amount of input.
-	turnBatches = 16
+	batchesPerSplitTurn = 16
 )
 
 // A startedSplit is an unassigned split with a known watermark, which is a lower bound for its elements.
@@ -58,12 +58,14 @@ func (b *startedSplitHeap) Pop() any {
 // already read.
 func (d *Assigner) requeueSplit(x source.Split, watermark model.Timestamp, again bool) {
 	d.seq++
-	d.size += x.Size
-	heap.Push(&d.started, startedSplit{x, watermark, d.seq, again})
+	d.unassignedSize += x.Size
+	heap.Push(&d.startedSplits, startedSplit{x, watermark, d.seq, again})
 }
 
 // popLowestWatermarkSplit removes and returns the started split that is to be read next.
-func (d *Assigner) popLowestWatermarkSplit() startedSplit { return heap.Pop(&d.started).(startedSplit) }
+func (d *Assigner) popLowestWatermarkSplit() startedSplit {
+	return heap.Pop(&d.startedSplits).(startedSplit)
+}
 
 // idleTaskCount returns the number of other tasks that have nothing to read.
 func (d *Assigner) idleTaskCount(task int) (n int) {
@@ -78,10 +80,10 @@ func (d *Assigner) idleTaskCount(task int) (n int) {
 // minUnassignedWatermark returns the lowest watermark of the unassigned splits.
 func (d *Assigner) minUnassignedWatermark() model.Timestamp {
 	switch {
-	case len(d.unstarted) > 0:
+	case len(d.unstartedSplits) > 0:
 		return model.MinTimestamp
-	case len(d.started) > 0:
-		return d.started[0].watermark
+	case len(d.startedSplits) > 0:
+		return d.startedSplits[0].watermark
 	}
 	return model.MaxTimestamp
 }
@@ -105,7 +107,7 @@ func (d *Assigner) KeepOrReturnProbedSplit(t *engine.Task, task int) (ProbeResul
 	d.mu.Lock()
 	lowest, others := d.minUnassignedWatermark(), d.unassignedCount() > 0
 	d.mu.Unlock()
-	if others && !t.EventTimesKnown(ProbeElements) {
+	if others && !t.EventTimesKnown(WatermarkProbeElements) {
 		return ProbeInconclusive, nil
 	}
 	x, watermark, left, err := t.ReleaseSplitIfAhead(lowest)

@@ -19,10 +19,10 @@ const minSplitsToCompact = 1000
 
 // A SplitRange is a sequence of consecutive unread splits, in their compact checkpoint encoding.
 type SplitRange struct {
-	folded []source.Split
+	compactSplits []source.Split
 	// remainingAtStart is the number of splits from the start of this range to the end of the list of unread splits. n is
 	// the number of splits in the range.
-	remainingAtStart, n int
+	remainingAtStart, splitCount int
 }
 
 func asRangeEncodingSource(n *model.Node) (source.Folding, bool) {
@@ -35,12 +35,12 @@ func asRangeEncodingSource(n *model.Node) (source.Folding, bool) {
 // must be called before any task reads.
 func (d *Assigner) CompactUnreadSplits() error {
 	f, ok := asRangeEncodingSource(d.source)
-	left := len(d.unstarted)
+	left := len(d.unstartedSplits)
 	if !ok || left < minSplitsToCompact {
 		return nil
 	}
 	err := engine.CallWithRecover(func() error {
-		for row := range slices.Chunk(d.unstarted, int(math.Sqrt(float64(left)))) {
+		for row := range slices.Chunk(d.unstartedSplits, int(math.Sqrt(float64(left)))) {
 			d.splitRanges = append(d.splitRanges, SplitRange{f.Fold(row), left, len(row)})
 			left -= len(row)
 		}
@@ -82,11 +82,11 @@ func ExpandSplitRanges(ctx context.Context, n *model.Node, saved []source.Split)
 
 // compactedUnreadSplits returns the unread splits in checkpoint form.
 func (d *Assigner) compactedUnreadSplits() (list []source.Split) {
-	left := d.unstarted
+	left := d.unstartedSplits
 	for _, f := range d.splitRanges {
 		if before := len(left) - f.remainingAtStart; before >= 0 {
-			list = append(append(list, left[:before]...), f.folded...)
-			left = left[before+f.n:]
+			list = append(append(list, left[:before]...), f.compactSplits...)
+			left = left[before+f.splitCount:]
 		}
 	}
 	return append(list, left...)

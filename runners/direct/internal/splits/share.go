@@ -17,18 +17,18 @@ import (
 
 // A readerState is the assigner's record of a task.
 type readerState struct {
-	reading          bool            // the task has a split to read
-	mayShare         bool            // the task's split is not known to be unsplittable
-	needsWork        bool            // the task waits for another task to share work
-	watermark        model.Timestamp // watermark of the task's current split
-	initialWatermark model.Timestamp // the split's watermark when it was assigned
-	turnEndsAt       int64           // the task's total read count at which its turn ends
+	reading            bool            // the task has a split to read
+	maybeSplittable    bool            // the task's split is not known to be unsplittable
+	needsWork          bool            // the task waits for another task to share work
+	watermark          model.Timestamp // watermark of the task's current split
+	initialWatermark   model.Timestamp // the split's watermark when it was assigned
+	handoffAtReadCount int64           // the task's total read count at which its turn ends
 }
 
 // canAnyTaskShareSplit reports whether any task may still share its split.
 func (d *Assigner) canAnyTaskShareSplit() bool {
 	for i := range d.readers {
-		if d.readers[i].mayShare {
+		if d.readers[i].maybeSplittable {
 			return true
 		}
 	}
@@ -49,7 +49,7 @@ func (d *Assigner) starvedTaskCount() int {
 
 // MarkSplitFinished records that a task has read its split to the end.
 func (d *Assigner) MarkSplitFinished(task int) {
-	if !d.oneAtATime {
+	if !d.assignsOnDemand {
 		return
 	}
 	d.mu.Lock()
@@ -60,14 +60,14 @@ func (d *Assigner) MarkSplitFinished(task int) {
 // RebalanceSplit records the progress of t, the task with the given index, and splits its work for waiting tasks. The
 // batch argument is t's maximum number of elements per step.
 func (d *Assigner) RebalanceSplit(t *engine.Task, task, batch int) error {
-	if !d.oneAtATime {
+	if !d.assignsOnDemand {
 		return nil
 	}
 	read := t.ReadCount()
-	pieces, turnOver := d.recordProgressAndRequestResiduals(task, read, t.ReadersWatermark())
+	pieces, turnOver := d.recordProgressAndRequestResiduals(task, read, t.MinActiveSplitWatermark())
 	turn := 0 // how many more elements the task may keep of its split; 0 means all
 	if turnOver {
-		turn = turnBatches * batch
+		turn = batchesPerSplitTurn * batch
 	}
 	if pieces == 0 && turn == 0 {
 		return nil
@@ -80,35 +80,35 @@ func (d *Assigner) RebalanceSplit(t *engine.Task, task, batch int) error {
 	for _, x := range slices.Backward(given.Residuals) { // queue the first residual last
 		d.requeueSplit(x, max(r.initialWatermark, given.Watermark), false)
 	}
-	r.mayShare = given.More
+	r.maybeSplittable = given.More
 	if given.Short {
-		r.turnEndsAt = read + int64(turn)
+		r.handoffAtReadCount = read + int64(turn)
 	}
 	return err
 }
 
 // recordProgressAndRequestResiduals records a task's progress. It returns how many residual splits the task should give
-// away, and whether the task has read enough of its split to leave the remainder to the next task (see turnBatches).
+// away, and whether the task has read enough of its split to leave the remainder to the next task (see batchesPerSplitTurn).
 func (d *Assigner) recordProgressAndRequestResiduals(task int, read int64, watermark model.Timestamp) (pieces int, turnOver bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	r := &d.readers[task]
-	if !r.mayShare {
+	if !r.maybeSplittable {
 		return 0, false
 	}
 	// The watermark that the split had when it was assigned may be higher than the one from its first few elements.
 	r.watermark = max(r.initialWatermark, watermark)
 	pieces = d.starvedTaskCount()
 	d.requestedResiduals += pieces
-	return pieces, read >= r.turnEndsAt && (len(d.readers) > 1 || d.unassignedCount() > 0)
+	return pieces, read >= r.handoffAtReadCount && (len(d.readers) > 1 || d.unassignedCount() > 0)
 }
 
 // CanShareSplits reports whether tasks may get work from each other.
-func (d *Assigner) CanShareSplits() bool { return d.oneAtATime }
+func (d *Assigner) CanShareSplits() bool { return d.assignsOnDemand }
 
 // CanWaitingTaskProceed reports whether a waiting task can proceed, either with new work or by ending.
 func (d *Assigner) CanWaitingTaskProceed(task int) bool {
-	if d.growing != nil {
+	if d.growingSource != nil {
 		return d.HasMoreSplits(task)
 	}
 	d.mu.Lock()

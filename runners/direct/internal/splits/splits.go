@@ -27,28 +27,28 @@ import (
 
 // An Assigner assigns the splits of one source to its tasks, which are identified by index.
 type Assigner struct {
-	source        *model.Node
-	lockstep      bool
-	notReplayable bool           // the source loses elements if a split is reopened
-	oneAtATime    bool           // tasks take one split at a time
-	growing       source.Growing // nil if the source gets no more splits
-	listedAt      time.Time      // when the source first listed its splits; zero if unknown
+	source           *model.Node
+	isScriptedSource bool
+	notReplayable    bool           // the source loses elements if a split is reopened
+	assignsOnDemand  bool           // tasks take one split at a time
+	growingSource    source.Growing // nil if the source gets no more splits
+	firstListedAt    time.Time      // when the source first listed its splits; zero if unknown
 
 	mu sync.Mutex
 	// These fields are used if tasks take one split at a time.
-	unstarted          []source.Split   // not read by any task so far
+	unstartedSplits    []source.Split   // not read by any task so far
 	splitRanges        []SplitRange     // the unstarted splits as compact split ranges, in order
-	size               int64            // total size of all unassigned splits, started or not
-	started            startedSplitHeap // unassigned splits that a task has already started
+	unassignedSize     int64            // total size of all unassigned splits, started or not
+	startedSplits      startedSplitHeap // unassigned splits that a task has already started
 	seq                int              // sequence number of the last started split
 	readers            []readerState    // by task
 	requestedResiduals int              // residual splits requested from tasks
 	// These fields are used if all splits are read at once, so that each split stays with its task.
-	assigned [][]source.Split // by task, until the task takes them
-	count    int              // total splits assigned
-	next     int              // the task that gets the next split
-	// known has the IDs of all splits that an unbounded source ever had. It is nil for a bounded source.
-	known map[string]bool
+	assignedByTask [][]source.Split // by task, until the task takes them
+	assignedCount  int              // total splits assigned
+	nextTask       int              // the task that gets the next split
+	// knownSplitIDs has the IDs of all splits that an unbounded source ever had. It is nil for a bounded source.
+	knownSplitIDs map[string]bool
 	// taskWatermarks holds each task's last engine.Task.SlowestWatermark. MinTimestamp means unknown.
 	taskWatermarks []model.Timestamp
 }
@@ -58,7 +58,7 @@ type Assigner struct {
 func NewAssignerFromListing(ctx context.Context, n *model.Node, tasks int, now time.Time) (*Assigner, error) {
 	d := newAssigner(n, tasks, now)
 	hint := tasks
-	if d.oneAtATime {
+	if d.assignsOnDemand {
 		const perTask = 4 // several splits per task balance the load
 		hint *= perTask
 	}
@@ -96,9 +96,9 @@ func NewAssignerFromCheckpoint(n *model.Node, tasks int, from CheckpointedSplits
 	if !d.restoreAssignments(from) {
 		d.assignAll(from.Splits)
 	}
-	if d.known != nil {
+	if d.knownSplitIDs != nil {
 		for _, id := range from.Ended {
-			d.known[id] = true
+			d.knownSplitIDs[id] = true
 		}
 	}
 	return d
@@ -107,24 +107,24 @@ func NewAssignerFromCheckpoint(n *model.Node, tasks int, from CheckpointedSplits
 func newAssigner(n *model.Node, tasks int, listed time.Time) *Assigner {
 	spec := n.Spec.(engine.SourceSpec)
 	d := &Assigner{
-		source: n, lockstep: spec.Lockstep(), notReplayable: engine.NotReplayableReason(spec) != "", oneAtATime: !engine.ReadsSplitsConcurrently(spec),
-		growing: engine.GrowingSourceOf(spec), listedAt: listed,
-		assigned: make([][]source.Split, tasks), taskWatermarks: slices.Repeat([]model.Timestamp{model.MinTimestamp}, tasks),
+		source: n, isScriptedSource: spec.Lockstep(), notReplayable: engine.NotReplayableReason(spec) != "", assignsOnDemand: !engine.ReadsSplitsConcurrently(spec),
+		growingSource: engine.GrowingSourceOf(spec), firstListedAt: listed,
+		assignedByTask: make([][]source.Split, tasks), taskWatermarks: slices.Repeat([]model.Timestamp{model.MinTimestamp}, tasks),
 	}
 	if !spec.Bounded() {
-		d.known = map[string]bool{}
+		d.knownSplitIDs = map[string]bool{}
 	}
-	if d.oneAtATime {
+	if d.assignsOnDemand {
 		d.readers = make([]readerState, tasks)
 	}
 	return d
 }
 
 func (d *Assigner) assignAll(list []source.Split) {
-	if d.oneAtATime {
-		d.unstarted = list
+	if d.assignsOnDemand {
+		d.unstartedSplits = list
 		for _, x := range list {
-			d.size += x.Size
+			d.unassignedSize += x.Size
 		}
 		return
 	}
@@ -135,43 +135,43 @@ func (d *Assigner) assignAll(list []source.Split) {
 
 // assignRoundRobin assigns a split of a concurrent source, round-robin.
 func (d *Assigner) assignRoundRobin(x source.Split) {
-	if d.known != nil {
-		d.known[x.ID] = true
+	if d.knownSplitIDs != nil {
+		d.knownSplitIDs[x.ID] = true
 	}
-	d.assigned[d.next] = append(d.assigned[d.next], x)
-	d.next = (d.next + 1) % len(d.assigned)
-	d.count++
+	d.assignedByTask[d.nextTask] = append(d.assignedByTask[d.nextTask], x)
+	d.nextTask = (d.nextTask + 1) % len(d.assignedByTask)
+	d.assignedCount++
 }
 
 // AssignedCount returns how many splits of a concurrent source have been assigned to tasks.
 func (d *Assigner) AssignedCount() int {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return d.count
+	return d.assignedCount
 }
 
 // restoreAssignments assigns each checkpointed split to its previous task, so that the split's later elements do not
 // overtake elements that are still buffered in that task. It returns false if the parallelism has changed.
 func (d *Assigner) restoreAssignments(from CheckpointedSplits) bool {
-	if d.oneAtATime || from.Of != len(d.assigned) || len(from.Tasks) != len(from.Splits) {
+	if d.assignsOnDemand || from.Of != len(d.assignedByTask) || len(from.Tasks) != len(from.Splits) {
 		return false
 	}
 	for i, x := range from.Splits {
-		d.next = from.Tasks[i]
+		d.nextTask = from.Tasks[i]
 		d.assignRoundRobin(x)
 	}
-	d.next = len(from.Splits) % len(d.assigned)
+	d.nextTask = len(from.Splits) % len(d.assignedByTask)
 	return true
 }
 
 // GrowingSource returns the source if it discovers splits while being read, or nil.
-func (d *Assigner) GrowingSource() source.Growing { return d.growing }
+func (d *Assigner) GrowingSource() source.Growing { return d.growingSource }
 
 // AssignNewSplits assigns the new splits of a growing source, and returns their IDs.
 func (d *Assigner) AssignNewSplits(ctx context.Context) (added []string, err error) {
 	var list []source.Split
 	err = engine.CallWithRecover(func() (err error) {
-		list, err = d.growing.NewSplits(ctx, d.isSplitKnown)
+		list, err = d.growingSource.NewSplits(ctx, d.isSplitKnown)
 		return err
 	})
 	if err != nil {
@@ -180,7 +180,7 @@ func (d *Assigner) AssignNewSplits(ctx context.Context) (added []string, err err
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	for _, x := range list {
-		if !d.known[x.ID] {
+		if !d.knownSplitIDs[x.ID] {
 			d.assignRoundRobin(x)
 			added = append(added, x.ID)
 		}
@@ -191,11 +191,13 @@ func (d *Assigner) AssignNewSplits(ctx context.Context) (added []string, err err
 func (d *Assigner) isSplitKnown(id string) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return d.known[id]
+	return d.knownSplitIDs[id]
 }
 
 // HasNewSplits reports whether a task of a growing source has newly assigned splits.
-func (d *Assigner) HasNewSplits(task int) bool { return d.growing != nil && d.HasMoreSplits(task) }
+func (d *Assigner) HasNewSplits(task int) bool {
+	return d.growingSource != nil && d.HasMoreSplits(task)
+}
 
 // An Assignment is the next work of a task. An assignment without splits ends the task, unless Wait is set.
 type Assignment struct {
@@ -210,25 +212,25 @@ type Assignment struct {
 func (d *Assigner) NextAssignment(task int) Assignment {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if !d.oneAtATime {
-		list := d.assigned[task]
-		d.assigned[task] = nil
-		return Assignment{Splits: list, Floor: model.MaxTimestamp, Wait: len(list) == 0 && d.growing != nil}
+	if !d.assignsOnDemand {
+		list := d.assignedByTask[task]
+		d.assignedByTask[task] = nil
+		return Assignment{Splits: list, Floor: model.MaxTimestamp, Wait: len(list) == 0 && d.growingSource != nil}
 	}
 	r := &d.readers[task]
 	*r = readerState{}
 	var next Assignment
 	switch {
-	case len(d.unstarted) > 0:
-		next.Splits = d.unstarted[:1:1]
-		d.unstarted, d.size = d.unstarted[1:], d.size-d.unstarted[0].Size
-		next.Probe = !d.lockstep && !d.notReplayable && d.unassignedCount() > d.idleTaskCount(task)
-		*r = readerState{reading: true, mayShare: !d.lockstep, watermark: model.MinTimestamp, initialWatermark: model.MinTimestamp}
-	case len(d.started) > 0:
+	case len(d.unstartedSplits) > 0:
+		next.Splits = d.unstartedSplits[:1:1]
+		d.unstartedSplits, d.unassignedSize = d.unstartedSplits[1:], d.unassignedSize-d.unstartedSplits[0].Size
+		next.Probe = !d.isScriptedSource && !d.notReplayable && d.unassignedCount() > d.idleTaskCount(task)
+		*r = readerState{reading: true, maybeSplittable: !d.isScriptedSource, watermark: model.MinTimestamp, initialWatermark: model.MinTimestamp}
+	case len(d.startedSplits) > 0:
 		x := d.popLowestWatermarkSplit()
-		d.size -= x.Size
+		d.unassignedSize -= x.Size
 		next.Splits, next.Again = []source.Split{x.Split}, x.alreadyCounted
-		*r = readerState{reading: true, mayShare: true, watermark: x.watermark, initialWatermark: x.watermark}
+		*r = readerState{reading: true, maybeSplittable: true, watermark: x.watermark, initialWatermark: x.watermark}
 	default:
 		r.needsWork = d.canAnyTaskShareSplit()
 		next.Wait = r.needsWork
@@ -238,19 +240,19 @@ func (d *Assigner) NextAssignment(task int) Assignment {
 }
 
 // unassignedCount returns the number of unassigned splits.
-func (d *Assigner) unassignedCount() int { return len(d.unstarted) + len(d.started) }
+func (d *Assigner) unassignedCount() int { return len(d.unstartedSplits) + len(d.startedSplits) }
 
 // HasMoreSplits reports whether there is a split left for a task to read.
 func (d *Assigner) HasMoreSplits(task int) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return d.unassignedCount()+len(d.assigned[task]) > 0
+	return d.unassignedCount()+len(d.assignedByTask[task]) > 0
 }
 
 // MinPendingWatermark returns the lowest watermark of the splits that the task may still receive: unassigned ones, and
 // those that other tasks may share.
 func (d *Assigner) MinPendingWatermark(task int) model.Timestamp {
-	if !d.oneAtATime {
+	if !d.assignsOnDemand {
 		return model.MaxTimestamp
 	}
 	d.mu.Lock()
@@ -261,7 +263,7 @@ func (d *Assigner) MinPendingWatermark(task int) model.Timestamp {
 func (d *Assigner) minPendingWatermark(task int) model.Timestamp {
 	low := d.minUnassignedWatermark()
 	for i := range d.readers {
-		if r := &d.readers[i]; i != task && r.mayShare {
+		if r := &d.readers[i]; i != task && r.maybeSplittable {
 			low = min(low, r.watermark)
 		}
 	}
@@ -272,7 +274,7 @@ func (d *Assigner) minPendingWatermark(task int) model.Timestamp {
 func (d *Assigner) UnassignedSize() (size int64, n int) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return d.size, d.unassignedCount()
+	return d.unassignedSize, d.unassignedCount()
 }
 
 // UnreadSplits is the checkpointed state of a source, apart from the splits being read.
@@ -287,12 +289,12 @@ type UnreadSplits struct {
 func (d *Assigner) UnreadSplits() UnreadSplits {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	u := UnreadSplits{Splits: d.compactedUnreadSplits(), Known: slices.Sorted(maps.Keys(d.known)), Listed: d.listedAt}
-	for _, x := range d.started {
+	u := UnreadSplits{Splits: d.compactedUnreadSplits(), Known: slices.Sorted(maps.Keys(d.knownSplitIDs)), Listed: d.firstListedAt}
+	for _, x := range d.startedSplits {
 		u.Splits = append(u.Splits, x.Split)
 	}
-	if !d.oneAtATime {
-		u.Assigned = slices.Clone(d.assigned)
+	if !d.assignsOnDemand {
+		u.Assigned = slices.Clone(d.assignedByTask)
 	}
 	return u
 }

@@ -14,14 +14,14 @@ import (
 func TestTasksAreReassignedTheirSplits(t *testing.T) {
 	saved := CheckpointedSplits{Splits: []source.Split{{ID: "a"}, {ID: "b"}, {ID: "c"}, {ID: "d"}}, Tasks: []int{1, 2, 2, 2}, Of: 3}
 	again := func(tasks int) (*Assigner, bool) {
-		d := &Assigner{assigned: make([][]source.Split, tasks)}
+		d := &Assigner{assignedByTask: make([][]source.Split, tasks)}
 		return d, d.restoreAssignments(saved)
 	}
 	d, ok := again(3)
-	if diff := cmp.Diff([][]source.Split{nil, {{ID: "a"}}, {{ID: "b"}, {ID: "c"}, {ID: "d"}}}, d.assigned); !ok || diff != "" {
+	if diff := cmp.Diff([][]source.Split{nil, {{ID: "a"}}, {{ID: "b"}, {ID: "c"}, {ID: "d"}}}, d.assignedByTask); !ok || diff != "" {
 		t.Errorf("%t, (- before, + after):\n%s", ok, diff)
 	}
-	if d, ok := again(2); ok || fmt.Sprint(d.assigned) != "[[] []]" {
-		t.Errorf("two tasks were assigned %v", d.assigned)
+	if d, ok := again(2); ok || fmt.Sprint(d.assignedByTask) != "[[] []]" {
+		t.Errorf("two tasks were assigned %v", d.assignedByTask)
 	}
 }

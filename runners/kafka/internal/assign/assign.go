@@ -51,18 +51,18 @@ const unowned = -1
 type assignmentTable struct {
 	members         []Member
 	localStoreLevel [][]int // by member and key group
-	owner           []int
+	ownerByKeyGroup []int
 }
 
 // Assign returns the assignment of each member.
 func Assign(members []Member, groups int) []Assignment {
-	t := assignmentTable{members: members, owner: slices.Repeat([]int{unowned}, groups)}
+	t := assignmentTable{members: members, ownerByKeyGroup: slices.Repeat([]int{unowned}, groups)}
 	for i, m := range members {
 		t.localStoreLevel = append(t.localStoreLevel, make([]int, groups))
 		for g := range groups {
 			switch {
 			case slices.Contains(m.Owned, g):
-				t.owner[g], t.localStoreLevel[i][g] = i, currentLocalStore
+				t.ownerByKeyGroup[g], t.localStoreLevel[i][g] = i, currentLocalStore
 			case slices.Contains(m.Current, g):
 				t.localStoreLevel[i][g] = currentLocalStore
 			case slices.Contains(m.Copies, g):
@@ -72,7 +72,7 @@ func Assign(members []Member, groups int) []Assignment {
 	}
 	shares := make([]Assignment, len(members))
 	for g, to := range t.targetOwners() {
-		ready := t.owner[g]
+		ready := t.ownerByKeyGroup[g]
 		if ready == unowned {
 			ready = slices.IndexFunc(t.localStoreLevel, func(w []int) bool { return w[g] == currentLocalStore })
 		}
@@ -90,7 +90,7 @@ func Assign(members []Member, groups int) []Assignment {
 // targetOwners returns the eventual owner of each key group. It balances the first 2 key groups, then the first 4, and
 // so on.
 func (t assignmentTable) targetOwners() []int {
-	to, total := slices.Clone(t.owner), make([]int, len(t.members))
+	to, total := slices.Clone(t.ownerByKeyGroup), make([]int, len(t.members))
 	for first, end := 0, 2; first < len(to); first, end = end, 2*end {
 		band := to[first:min(end, len(to))]
 		t.rebalance(band, first, t.keyGroupDeltas(band, first, total))

@@ -25,8 +25,8 @@ import (
 
 // The format version is the first byte of each record key. Format 2 is used only for snapshots in an object store.
 const (
-	Format       = 1
-	storedFormat = 2
+	Format            = 1
+	snapshotRefFormat = 2
 )
 
 // MaxRecordBytes is the maximum record size, well below the brokers' default limit of one megabyte.
@@ -136,8 +136,8 @@ func (v Values) apply(e Entry) error {
 
 // Errors of a Reader.
 var (
-	ErrCorrupt = errors.New("the changelog is corrupt")
-	ErrNewer   = errors.New("a newer version of Millrace has written the changelog")
+	ErrCorrupt     = errors.New("the changelog is corrupt")
+	ErrNewerFormat = errors.New("a newer version of Millrace has written the changelog")
 )
 
 // MissingTransactionError returns the error for a changelog that lacks a transaction.
@@ -157,7 +157,7 @@ type Record struct{ Key, Value []byte }
 const (
 	kindTransaction byte = iota
 	kindSnapshot
-	kindStoredSnapshot
+	kindSnapshotRef
 )
 
 // TransactionRecords returns the Kafka records for the changelog entry of a transaction.

@@ -24,16 +24,16 @@ type Progress struct {
 
 // A Reader replays the committed records of a changelog, in order. The zero value is ready to use.
 type Reader struct {
-	saved   RecoveredState // the recovered state so far, with its values and sizes not yet filled in
-	stored  *SnapshotRef   // location of the last snapshot; nil unless the snapshot is in an object store
-	entries []Entry
-	// firstMissingStep is the number of the first missing transaction, or 0. The gap is harmless if a later snapshot
+	recovered   RecoveredState // the recovered state so far, with its values and sizes not yet filled in
+	snapshotRef *SnapshotRef   // location of the last snapshot; nil unless the snapshot is in an object store
+	entries     []Entry
+	// firstMissingTransaction is the number of the first missing transaction, or 0. The gap is harmless if a later snapshot
 	// includes that transaction.
-	firstMissingStep     uint64
-	step                 EntryAssembler
-	snapshot             EntryAssembler
-	snapshotOffset       int64   // first offset of the snapshot being assembled
-	entriesAfterSnapshot []Entry // entries of the transactions after the snapshot being assembled
+	firstMissingTransaction uint64
+	transactionAssembler    EntryAssembler
+	snapshotAssembler       EntryAssembler
+	snapshotOffset          int64   // first offset of the snapshot being assembled
+	entriesAfterSnapshot    []Entry // entries of the transactions after the snapshot being assembled
 }
 
 // A Header is the decoded key of a changelog record.
@@ -49,43 +49,45 @@ func (r Record) Header() (Header, error) {
 	return k.header(), err
 }
 
-func (k recordKey) header() Header { return Header{k.kind != kindTransaction, k.step, k.part, k.of} }
+func (k recordKey) header() Header {
+	return Header{k.kind != kindTransaction, k.transactionNumber, k.part, k.partCount}
+}
 
 // An EntryAssembler reassembles a changelog entry that was split across Kafka records.
 type EntryAssembler struct {
-	step, next uint64 // the entry's transaction number (0 if no records are expected), and the next record index
-	entry      Entry
+	transactionNumber, nextPart uint64 // the entry's transaction number (0 if no records are expected), and the next record index
+	entry                       Entry
 }
 
 type recordKey struct {
-	kind           byte
-	step, part, of uint64
+	kind                               byte
+	transactionNumber, part, partCount uint64
 }
 
 func (k recordKey) encode() []byte {
 	b := []byte{k.format(), k.kind}
-	for _, n := range []uint64{k.step, k.part, k.of} {
+	for _, n := range []uint64{k.transactionNumber, k.part, k.partCount} {
 		b = binary.AppendUvarint(b, n)
 	}
 	return b
 }
 
 func (k recordKey) format() byte {
-	if k.kind == kindStoredSnapshot {
-		return storedFormat
+	if k.kind == kindSnapshotRef {
+		return snapshotRefFormat
 	}
 	return Format
 }
 
 func parseRecordKey(b []byte) (k recordKey, err error) {
 	switch {
-	case len(b) > 0 && b[0] > storedFormat && b[0] < ' ': // a printable byte indicates a foreign record
-		return k, ErrNewer
-	case len(b) < 2 || b[1] > kindStoredSnapshot || b[0] != recordKey{kind: b[1]}.format():
+	case len(b) > 0 && b[0] > snapshotRefFormat && b[0] < ' ': // a printable byte indicates a foreign record
+		return k, ErrNewerFormat
+	case len(b) < 2 || b[1] > kindSnapshotRef || b[0] != recordKey{kind: b[1]}.format():
 		return k, fmt.Errorf("%w: another producer has written to it", ErrCorrupt)
 	}
 	k.kind, b = b[1], b[2:]
-	for _, to := range []*uint64{&k.step, &k.part, &k.of} {
+	for _, to := range []*uint64{&k.transactionNumber, &k.part, &k.partCount} {
 		v, n := binary.Uvarint(b)
 		if n <= 0 {
 			return k, fmt.Errorf("%w: a record key cannot be decoded", ErrCorrupt)
@@ -99,16 +101,16 @@ func parseRecordKey(b []byte) (k recordKey, err error) {
 // was deleted.
 func (p *EntryAssembler) Add(h Header, value []byte) (e Entry, whole bool) {
 	if h.Part == 0 {
-		*p = EntryAssembler{step: h.Step}
+		*p = EntryAssembler{transactionNumber: h.Step}
 	}
-	if p.step != h.Step || p.next != h.Part {
+	if p.transactionNumber != h.Step || p.nextPart != h.Part {
 		return nil, false
 	}
 	if h.Part == 0 && len(value) == MaxRecordBytes && h.Of < 1<<15 { // preallocate, to avoid repeated copying
 		p.entry = make(Entry, 0, int(h.Of)*MaxRecordBytes)
 	}
 	p.entry = append(p.entry, value...)
-	if p.next++; p.next < h.Of {
+	if p.nextPart++; p.nextPart < h.Of {
 		return nil, false
 	}
 	e, *p = p.entry, EntryAssembler{}
@@ -124,27 +126,27 @@ func (r *Reader) ReplayRecord(offset int64, rec Record) error {
 	if k.kind != kindTransaction {
 		return r.readSnapshotRecord(offset, k, rec.Value)
 	}
-	e, whole := r.step.Add(k.header(), rec.Value)
+	e, whole := r.transactionAssembler.Add(k.header(), rec.Value)
 	if !whole {
-		if r.step.step != k.step && r.firstMissingStep == 0 { // the entry's first records were deleted
-			r.firstMissingStep = r.saved.Step + 1
+		if r.transactionAssembler.transactionNumber != k.transactionNumber && r.firstMissingTransaction == 0 { // the entry's first records were deleted
+			r.firstMissingTransaction = r.recovered.Step + 1
 		}
 		return nil
 	}
-	if r.snapshot.step != 0 {
-		if k.step != r.snapshot.step+uint64(len(r.entriesAfterSnapshot))+1 {
-			r.snapshot, r.entriesAfterSnapshot = EntryAssembler{}, nil // a later transaction is missing, so abandon the snapshot being assembled
+	if r.snapshotAssembler.transactionNumber != 0 {
+		if k.transactionNumber != r.snapshotAssembler.transactionNumber+uint64(len(r.entriesAfterSnapshot))+1 {
+			r.snapshotAssembler, r.entriesAfterSnapshot = EntryAssembler{}, nil // a later transaction is missing, so abandon the snapshot being assembled
 		} else {
 			r.entriesAfterSnapshot = append(r.entriesAfterSnapshot, e)
 		}
 	}
 	switch {
-	case k.step <= r.saved.Step:
-		return fmt.Errorf("at offset %d: %w", offset, DuplicateTransactionError(k.step))
-	case r.firstMissingStep == 0 && k.step > r.saved.Step+1:
-		r.firstMissingStep = r.saved.Step + 1
+	case k.transactionNumber <= r.recovered.Step:
+		return fmt.Errorf("at offset %d: %w", offset, DuplicateTransactionError(k.transactionNumber))
+	case r.firstMissingTransaction == 0 && k.transactionNumber > r.recovered.Step+1:
+		r.firstMissingTransaction = r.recovered.Step + 1
 	}
-	r.saved.Step, r.entries = k.step, append(r.entries, e)
+	r.recovered.Step, r.entries = k.transactionNumber, append(r.entries, e)
 	return nil
 }
 
@@ -152,20 +154,20 @@ func (r *Reader) readSnapshotRecord(offset int64, k recordKey, value []byte) err
 	if k.part == 0 { // an earlier snapshot may have been abandoned
 		r.snapshotOffset, r.entriesAfterSnapshot = offset, nil
 	}
-	if r.firstMissingStep == 0 && k.step > r.saved.Step {
-		r.firstMissingStep = r.saved.Step + 1
+	if r.firstMissingTransaction == 0 && k.transactionNumber > r.recovered.Step {
+		r.firstMissingTransaction = r.recovered.Step + 1
 	}
-	e, whole := r.snapshot.Add(k.header(), value)
+	e, whole := r.snapshotAssembler.Add(k.header(), value)
 	if !whole {
 		return nil
 	}
-	r.saved.Progress = Progress{Step: k.step + uint64(len(r.entriesAfterSnapshot)), SnapshotStep: k.step, Begin: r.snapshotOffset}
-	r.stored, r.entries, r.firstMissingStep, r.entriesAfterSnapshot = nil, r.entriesAfterSnapshot, 0, nil
+	r.recovered.Progress = Progress{Step: k.transactionNumber + uint64(len(r.entriesAfterSnapshot)), SnapshotStep: k.transactionNumber, Begin: r.snapshotOffset}
+	r.snapshotRef, r.entries, r.firstMissingTransaction, r.entriesAfterSnapshot = nil, r.entriesAfterSnapshot, 0, nil
 	if k.kind == kindSnapshot {
 		r.entries = append([]Entry{e}, r.entries...)
 		return nil
 	}
-	if r.stored, whole = decodeSnapshotRef(e); !whole {
+	if r.snapshotRef, whole = decodeSnapshotRef(e); !whole {
 		return fmt.Errorf("at offset %d: %w: the location of a snapshot cannot be read", offset, ErrCorrupt)
 	}
 	return nil
@@ -173,7 +175,7 @@ func (r *Reader) readSnapshotRecord(offset int64, k recordKey, value []byte) err
 
 // TakeRecoveredState returns the recovered state, and resets r. It calls load if the last snapshot is stored externally.
 func (r *Reader) TakeRecoveredState(load func(SnapshotRef) (Entry, error)) (RecoveredState, error) {
-	s, stored, entries, lacks := r.saved, r.stored, r.entries, r.firstMissingStep
+	s, stored, entries, lacks := r.recovered, r.snapshotRef, r.entries, r.firstMissingTransaction
 	if *r = (Reader{}); lacks != 0 {
 		return RecoveredState{}, MissingTransactionError(lacks)
 	}

@@ -23,13 +23,13 @@ func (s *SnapshotRef) Write(p []byte) (int, error) {
 // SnapshotStartRecord returns the first changelog record of a snapshot that is kept in an object store. The record must
 // directly follow the records of the given transaction.
 func SnapshotStartRecord(step uint64) Record {
-	return Record{Key: recordKey{kindStoredSnapshot, step, 0, 2}.encode()}
+	return Record{Key: recordKey{kindSnapshotRef, step, 0, 2}.encode()}
 }
 
 // Record returns the last record of the snapshot. The snapshot must already be durable.
 func (s SnapshotRef) Record(step uint64) Record {
 	value, _ := json.Marshal(s) // cannot fail
-	return Record{recordKey{kindStoredSnapshot, step, 1, 2}.encode(), value}
+	return Record{recordKey{kindSnapshotRef, step, 1, 2}.encode(), value}
 }
 
 func decodeSnapshotRef(b []byte) (s *SnapshotRef, ok bool) {
@@ -40,12 +40,12 @@ func decodeSnapshotRef(b []byte) (s *SnapshotRef, ok bool) {
 // MaxEntrySize returns an upper bound for the size of the changelog entry or snapshot that r is part of.
 func (r Record) MaxEntrySize() int64 {
 	k, _ := parseRecordKey(r.Key) // a Reader reports the error
-	return int64(min(k.of, 1<<32)) * MaxRecordBytes
+	return int64(min(k.partCount, 1<<32)) * MaxRecordBytes
 }
 
 // SnapshotRef returns the snapshot reference in r, if there is one.
 func (r Record) SnapshotRef() (*SnapshotRef, bool) {
-	if k, err := parseRecordKey(r.Key); err != nil || k.kind != kindStoredSnapshot {
+	if k, err := parseRecordKey(r.Key); err != nil || k.kind != kindSnapshotRef {
 		return nil, false
 	}
 	return decodeSnapshotRef(r.Value)

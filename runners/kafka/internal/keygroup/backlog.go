@@ -25,7 +25,7 @@ func (g *Group) BacklogProgress() (Backlog, error) {
 		if err != nil {
 			return Backlog{}, err
 		}
-		listed := r.growing == nil || r.listedAt > model.MinTimestamp
+		listed := r.growingSource == nil || r.listedAt > model.MinTimestamp
 		b = Backlog{b.Read && read && listed && !r.hasUnopenedSplitsWithoutWatermark(), b.Assigned + r.saved.Count, b.Received + len(r.splits)}
 	}
 	return b, nil

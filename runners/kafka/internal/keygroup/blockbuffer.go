@@ -5,8 +5,8 @@ import "encoding/binary"
 // A blockBuffer holds the blocks (batches of encoded elements) of a sinkBuffer, each prefixed with its length, pipeline
 // fingerprint and stage. It grows in chunks, so that appending never copies earlier data. A block never spans chunks.
 type blockBuffer struct {
-	chunks       [][]byte
-	size, logged int // total bytes, and bytes already in the changelog
+	chunks            [][]byte
+	size, loggedBytes int // total bytes, and bytes already in the changelog
 }
 
 // maxBufferChunkBytes bounds the spare capacity of a chunk.
@@ -30,13 +30,13 @@ func (w *blockBuffer) add(fingerprint uint64, f frame) {
 
 // takeUnloggedBytes returns the bytes not yet in the changelog, and marks them as logged.
 func (w *blockBuffer) takeUnloggedBytes() (pieces [][]byte) {
-	skip := w.logged
+	skip := w.loggedBytes
 	for _, p := range w.chunks {
 		if skip < len(p) {
 			pieces = append(pieces, p[skip:])
 		}
 		skip = max(0, skip-len(p))
 	}
-	w.logged = w.size
+	w.loggedBytes = w.size
 	return pieces
 }

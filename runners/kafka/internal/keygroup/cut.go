@@ -56,8 +56,8 @@ type CommitBatchOptions struct {
 	DeferFor time.Duration
 }
 
-// minLogGrowth is the minimum growth of a changelog between snapshots.
-const minLogGrowth = 1 << 20
+// minGrowthBetweenSnapshots is the minimum growth of a changelog between snapshots.
+const minGrowthBetweenSnapshots = 1 << 20
 
 // TakeCommitBatch returns the key group's work since the last commit batch, or nil if there is none or it is deferred.
 func (g *Group) TakeCommitBatch(c CommitBatchOptions) (p *CommitBatch, err error) {
@@ -69,27 +69,27 @@ func (g *Group) TakeCommitBatch(c CommitBatchOptions) (p *CommitBatch, err error
 	if err := engine.CallWithRecover(func() (err error) { deferred, err = g.canSkipTransaction(c); return err }); deferred || err != nil {
 		return nil, err
 	}
-	p = &CommitBatch{Next: g.next}
+	p = &CommitBatch{Next: g.nextOffset}
 	if err := engine.CallWithRecover(func() error { return g.finishBundles(p, c.Last) }); err != nil {
 		return nil, err
 	}
 	g.resetTransactionDeferral()
 	if g.needsAck {
-		p.broadcasts = append(p.broadcasts, frame{kind: ackFrame, number: g.index, body: binary.BigEndian.AppendUint64(nil, uint64(g.next))})
+		p.broadcasts = append(p.broadcasts, frame{kind: ackFrame, number: g.index, body: binary.BigEndian.AppendUint64(nil, uint64(g.nextOffset))})
 	}
-	g.log.writeValue("next", g.next)
-	g.log.writeValue("unfinished", g.partialFrames)
-	g.writeTotals(totalsName, g.totals())
-	g.log.writeValue("owners", append(slices.Clip(g.previousOwners), g.host.Owner))
-	nothing := len(g.log.entry) == 0 && len(p.broadcasts) == 0 && g.bytes == 0 && g.quarantined == nil
-	g.needsAck, g.dirty, g.urgent, g.bytes = false, false, false, 0
+	g.changelog.writeValue("next", g.nextOffset)
+	g.changelog.writeValue("unfinished", g.partialFrames)
+	g.writeTotals(totalsValueName, g.totals())
+	g.changelog.writeValue("owners", append(slices.Clip(g.previousOwners), g.host.Owner))
+	nothing := len(g.changelog.entry) == 0 && len(p.broadcasts) == 0 && g.outgoingBytes == 0 && g.quarantined == nil
+	g.needsAck, g.dirty, g.commitImmediately, g.outgoingBytes = false, false, false, 0
 	if nothing { // everything is already committed
 		return nil, engine.CallWithRecover(func() error { g.acknowledgeSources(c.Last); return g.notifyTasksCommitted() })
 	}
-	p.Sent, g.sent = g.sent, make([][][]byte, len(g.sent))
-	p.Log, p.Quarantined, g.quarantined = g.log.finishEntry(), g.quarantined, nil
-	p.Step = g.log.step
-	if c.MaySnapshot && g.log.bytesSinceSnapshot > g.log.snapshotBytes+minLogGrowth {
+	p.Sent, g.outgoingRecords = g.outgoingRecords, make([][][]byte, len(g.outgoingRecords))
+	p.Log, p.Quarantined, g.quarantined = g.changelog.finishEntry(), g.quarantined, nil
+	p.Step = g.changelog.transactionNumber
+	if c.MaySnapshot && g.changelog.bytesSinceSnapshot > g.changelog.snapshotBytes+minGrowthBetweenSnapshots {
 		err = engine.CallWithRecover(func() (err error) {
 			p.Snapshot, err = g.snapshot()
 			return err
@@ -110,21 +110,21 @@ func (g *Group) finishBundles(p *CommitBatch, last bool) (err error) {
 		if err != nil {
 			return err
 		}
-		if s.marksChanged {
-			g.log.entry.Set(s.valueName("marks"), appendWatermarkStatuses(nil, s.marks...))
+		if s.watermarksChanged {
+			g.changelog.entry.Set(s.valueName("marks"), appendWatermarkStatuses(nil, s.watermarksByKeyGroup...))
 		}
 		// A key group that receives elements marks the sender as active. An idle stage that has sent elements must
 		// therefore announce its idleness again.
-		changed := s.out != s.announced || s.reader != nil && s.reader.opened != s.reader.announcedOpened
-		reweighs := s.out.Idle != s.announced.Idle && g.batchSizeForRateLimits(s) > 0 // a change in idleness redistributes the rate limits; see limits.go
-		if changed && (s.out.hasEnded() || s.out.begun || reweighs || g.hasRemoteConsumers(s)) || s.sent && s.out.Idle {
-			body := appendWatermarkStatuses(nil, s.out)
+		changed := s.outputWatermark != s.lastBroadcastWatermark || s.reader != nil && s.reader.openedSplitCount != s.reader.lastBroadcastSplitCount
+		reweighs := s.outputWatermark.Idle != s.lastBroadcastWatermark.Idle && g.batchSizeForRateLimits(s) > 0 // a change in idleness redistributes the rate limits; see limits.go
+		if changed && (s.outputWatermark.hasEnded() || s.outputWatermark.sinkHasCommitted || reweighs || g.hasRemoteConsumers(s)) || s.sentSinceCommitBatch && s.outputWatermark.Idle {
+			body := appendWatermarkStatuses(nil, s.outputWatermark)
 			if s.reader != nil {
 				body = s.reader.appendSplitCount(body)
 			}
-			p.broadcasts, s.announced = append(p.broadcasts, frame{watermarkFrame, s.ID, g.index, body}), s.out
+			p.broadcasts, s.lastBroadcastWatermark = append(p.broadcasts, frame{watermarkFrame, s.ID, g.index, body}), s.outputWatermark
 		}
-		s.marksChanged, s.ranSinceCommitBatch, s.sent = false, false, false
+		s.watermarksChanged, s.ranSinceCommitBatch, s.sentSinceCommitBatch = false, false, false
 	}
 	return nil
 }
@@ -133,7 +133,7 @@ func (g *Group) finishBundles(p *CommitBatch, last bool) (err error) {
 func (g *Group) hasRemoteConsumers(s *stage) bool {
 	return slices.ContainsFunc(s.Tails, func(t plan.StageOutput) bool {
 		to := g.stages[t.To.ID].sinkBuf
-		return to == nil || !to.local
+		return to == nil || !to.bypassesShuffle
 	})
 }
 
@@ -141,19 +141,19 @@ func (g *Group) finishTaskBundle(s *stage) error {
 	if s.reader != nil {
 		s.task.ExpectSplits(s.reader.hasUnopenedSplitsWithoutWatermark())
 	}
-	result, err := s.task.Finish()
+	result, err := s.task.FinishBundle()
 	if err != nil {
 		return err
 	}
 	g.sendBlocks(s, result.Blocks)
 	g.quarantined = append(g.quarantined, result.Quarantined...)
 	if s.reader == nil {
-		s.out = s.out.merge(watermarkStatus{Mark: s.task.Mark()})
+		s.outputWatermark = s.outputWatermark.merge(watermarkStatus{Mark: s.task.OutputWatermarkStatus()})
 	} else {
-		s.out = s.out.merge(watermarkStatus{Mark: g.sourceWatermarkWithHold(s, s.task.Mark())})
+		s.outputWatermark = s.outputWatermark.merge(watermarkStatus{Mark: g.sourceWatermarkWithHold(s, s.task.OutputWatermarkStatus())})
 		g.saveReader(s, result)
 	}
-	g.log.entry.Append(s.valueName("state"), append(result.Evictions, result.Log)...)
+	g.changelog.entry.Append(s.valueName("state"), append(result.Evictions, result.Log)...)
 	return nil
 }
 
@@ -161,11 +161,11 @@ func (g *Group) finishTaskBundle(s *stage) error {
 func (g *Group) snapshot() (*Snapshot, error) {
 	var e changelog.Entry
 	var tables []string
-	for _, name := range slices.Sorted(maps.Keys(g.log.logged)) {
-		e.Set(name, g.log.logged[name])
+	for _, name := range slices.Sorted(maps.Keys(g.changelog.lastLoggedValues)) {
+		e.Set(name, g.changelog.lastLoggedValues[name])
 	}
 	for _, s := range g.stages {
-		e.Set(s.valueName("marks"), appendWatermarkStatuses(nil, s.marks...))
+		e.Set(s.valueName("marks"), appendWatermarkStatuses(nil, s.watermarksByKeyGroup...))
 		switch {
 		case s.sinkBuf != nil:
 			e.Set(s.valueName("spool"), s.sinkBuf.blocks.chunks...)
@@ -183,10 +183,10 @@ func (g *Group) snapshot() (*Snapshot, error) {
 		}
 	}
 	if tables != nil { // estimate the size as that of the changelog, which has every live key, plus 1/64 for headers
-		return &Snapshot{g.log.step, e, tables, int(g.ChangelogBytes() + g.ChangelogBytes()/64)}, nil
+		return &Snapshot{g.changelog.transactionNumber, e, tables, int(g.ChangelogBytes() + g.ChangelogBytes()/64)}, nil
 	}
-	g.log.snapshotBytes, g.log.bytesSinceSnapshot = len(e), 0
-	return &Snapshot{Step: g.log.step, Values: e}, nil
+	g.changelog.snapshotBytes, g.changelog.bytesSinceSnapshot = len(e), 0
+	return &Snapshot{Step: g.changelog.transactionNumber, Values: e}, nil
 }
 
 // NotifyCommitted notifies the key group that its last commit batch is committed. It commits the sinks and acknowledges the
@@ -221,20 +221,22 @@ func (g *Group) NotifyCommitted(last bool) error {
 }
 
 // ChangelogBytes returns the size of the changelog from its last snapshot on.
-func (g *Group) ChangelogBytes() int64 { return int64(g.log.snapshotBytes + g.log.bytesSinceSnapshot) }
+func (g *Group) ChangelogBytes() int64 {
+	return int64(g.changelog.snapshotBytes + g.changelog.bytesSinceSnapshot)
+}
 
 // A changelogState tracks a key group's changelog.
 type changelogState struct {
-	saved  changelog.Values  // restored values not yet consumed
-	logged map[string][]byte // small values, as last logged
-	entry  changelog.Entry   // changes of the current transaction
+	restoredValues   changelog.Values  // restored values not yet consumed
+	lastLoggedValues map[string][]byte // small values, as last logged
+	entry            changelog.Entry   // changes of the current transaction
 
-	step                              uint64
+	transactionNumber                 uint64
 	snapshotBytes, bytesSinceSnapshot int
 }
 
 func newChangelogState(s changelog.RecoveredState) changelogState {
-	return changelogState{saved: s.Values, logged: map[string][]byte{}, step: s.Step, snapshotBytes: s.SnapshotBytes, bytesSinceSnapshot: s.Since}
+	return changelogState{restoredValues: s.Values, lastLoggedValues: map[string][]byte{}, transactionNumber: s.Step, snapshotBytes: s.SnapshotBytes, bytesSinceSnapshot: s.Since}
 }
 
 // takeRestoredValue removes a restored value and returns a copy, so that a small value does not pin a whole snapshot in memory.
@@ -243,17 +245,17 @@ func (b *changelogState) takeRestoredValue(name string) []byte {
 }
 
 func (b *changelogState) takeRestoredChunks(name string) [][]byte {
-	v := b.saved[name]
-	delete(b.saved, name)
+	v := b.restoredValues[name]
+	delete(b.restoredValues, name)
 	return v
 }
 
 // dropRemovedStages deletes the values of removed stages, so that a later version does not pick them up.
 func (b *changelogState) dropRemovedStages() {
-	for _, name := range slices.Sorted(maps.Keys(b.saved)) {
+	for _, name := range slices.Sorted(maps.Keys(b.restoredValues)) {
 		b.entry.Set(name, nil)
 	}
-	b.saved = nil
+	b.restoredValues = nil
 }
 
 // readValue decodes a value saved by writeValue, if it exists.
@@ -262,7 +264,7 @@ func (b *changelogState) readValue(name string, into any) error {
 	if v == nil {
 		return nil
 	}
-	b.logged[name] = v
+	b.lastLoggedValues[name] = v
 	if err := json.Unmarshal(v, into); err != nil {
 		return MarkPermanent(fmt.Errorf("%w: %s: %w", changelog.ErrCorrupt, name, err))
 	}
@@ -272,8 +274,8 @@ func (b *changelogState) readValue(name string, into any) error {
 // writeValue saves a small value, unless it is unchanged.
 func (b *changelogState) writeValue(name string, value any) (changed bool) {
 	v := mustEncodeJSON(value)
-	if changed = !bytes.Equal(v, b.logged[name]); changed {
-		b.logged[name] = v
+	if changed = !bytes.Equal(v, b.lastLoggedValues[name]); changed {
+		b.lastLoggedValues[name] = v
 		b.entry.Set(name, v)
 	}
 	return changed
@@ -290,6 +292,6 @@ func mustEncodeJSON(value any) []byte {
 // finishEntry returns the records of the current entry, and starts the next.
 func (b *changelogState) finishEntry() []changelog.Record {
 	e := b.entry
-	b.step, b.bytesSinceSnapshot, b.entry = b.step+1, b.bytesSinceSnapshot+len(e), nil
-	return changelog.TransactionRecords(b.step, e)
+	b.transactionNumber, b.bytesSinceSnapshot, b.entry = b.transactionNumber+1, b.bytesSinceSnapshot+len(e), nil
+	return changelog.TransactionRecords(b.transactionNumber, e)
 }

@@ -74,8 +74,8 @@ func (d *transactionDeferral) reachesWindowEnd(from, to model.Timestamp) bool {
 // canSkipTransaction reports whether the key group's work can wait for a later transaction.
 func (g *Group) canSkipTransaction(c CommitBatchOptions) (bool, error) {
 	d, period := &g.deferral, model.Timestamp(0).Add(c.DeferFor)
-	if d.windows == nil || period <= 0 || c.Last || g.urgent || !g.ownershipConfirmed || g.quarantined != nil ||
-		d.elements >= maxDeferredElements || d.bytes+g.bytes >= maxDeferredBytes ||
+	if d.windows == nil || period <= 0 || c.Last || g.commitImmediately || !g.ownershipConfirmed || g.quarantined != nil ||
+		d.elements >= maxDeferredElements || d.bytes+g.outgoingBytes >= maxDeferredBytes ||
 		g.now/period != d.lastBatchAt/period { // all key groups commit at the same period boundaries, so they can share broadcast records
 		return false, nil
 	}
@@ -86,20 +86,20 @@ func (g *Group) canSkipTransaction(c CommitBatchOptions) (bool, error) {
 			}
 			continue
 		}
-		now := s.out.Mark
+		now := s.outputWatermark.Mark
 		if s.reader == nil {
-			now = s.task.Mark()
-			if d.reachesWindowEnd(s.inputAtCommitBatch, s.task.EngineTask().Status().In) {
+			now = s.task.OutputWatermarkStatus()
+			if d.reachesWindowEnd(s.inputWatermarkAtBatch, s.task.EngineTask().Status().In) {
 				return false, nil
 			}
 		} else if s.ranSinceCommitBatch { // the watermark of a source advances only at the end of a bundle
 			g.host.Enter(s.ID)
-			if err := g.finishTaskBundle(s); err != nil || s.reader.opened != s.reader.announcedOpened && g.hasRemoteConsumers(s) {
+			if err := g.finishTaskBundle(s); err != nil || s.reader.openedSplitCount != s.reader.lastBroadcastSplitCount && g.hasRemoteConsumers(s) {
 				return false, err
 			}
-			now = s.out.Mark
+			now = s.outputWatermark.Mark
 		}
-		if was := s.outAtCommitBatch; now.Idle != was.Idle || now.Loaded && !was.Loaded || d.reachesWindowEnd(was.Watermark, now.Watermark) {
+		if was := s.outputWatermarkAtBatch; now.Idle != was.Idle || now.Loaded && !was.Loaded || d.reachesWindowEnd(was.Watermark, now.Watermark) {
 			return false, nil
 		}
 	}
@@ -110,9 +110,9 @@ func (g *Group) canSkipTransaction(c CommitBatchOptions) (bool, error) {
 // changelog.
 func (g *Group) sinkHasWork(s *stage) bool {
 	sp := s.sinkBuf
-	return !sp.saved.Written || sp.saved.Prepared != nil || g.index == 0 && !s.out.begun ||
-		sp.blocks.size > 0 && (sp.due == model.MaxTimestamp || sp.due <= g.now) ||
-		g.sinkInputWatermark(s) == model.MaxTimestamp && !s.out.hasEnded()
+	return !sp.saved.Written || sp.saved.Prepared != nil || g.index == 0 && !s.outputWatermark.sinkHasCommitted ||
+		sp.blocks.size > 0 && (sp.nextFlushAt == model.MaxTimestamp || sp.nextFlushAt <= g.now) ||
+		g.sinkInputWatermark(s) == model.MaxTimestamp && !s.outputWatermark.hasEnded()
 }
 
 // resetTransactionDeferral resets the tracking of deferred work after a commit batch is taken.
@@ -121,8 +121,8 @@ func (g *Group) resetTransactionDeferral() {
 		return
 	}
 	for _, s := range g.stages {
-		if s.outAtCommitBatch = s.out.Mark; s.reader == nil && s.task != nil {
-			s.inputAtCommitBatch = s.task.EngineTask().Status().In
+		if s.outputWatermarkAtBatch = s.outputWatermark.Mark; s.reader == nil && s.task != nil {
+			s.inputWatermarkAtBatch = s.task.EngineTask().Status().In
 		}
 	}
 }

@@ -17,16 +17,16 @@ import (
 
 // holdsSourceWatermark reports whether this key group holds back a source's watermark until split listings confirm it.
 func (g *Group) holdsSourceWatermark(s *stage) bool {
-	return s.reader.listEvery > 0 && g.hasRemoteConsumers(s)
+	return s.reader.discoveryInterval > 0 && g.hasRemoteConsumers(s)
 }
 
 // combinedWatermarkStatus returns the source's watermark status over all key groups, before key group 0 holds it back.
 // Idle key groups are ignored unless all key groups are idle.
 func (s *stage) combinedWatermarkStatus() blocks.Mark {
 	lowest, highest, idle := model.MaxTimestamp, model.MinTimestamp, true
-	for group, m := range s.marks {
+	for group, m := range s.watermarksByKeyGroup {
 		if group == 0 {
-			m.Mark = s.reader.ownMark
+			m.Mark = s.reader.localWatermark
 		}
 		if highest = max(highest, m.Watermark); !m.Idle {
 			lowest, idle = min(lowest, m.Watermark), false
@@ -44,11 +44,11 @@ func (s *stage) combinedWatermarkStatus() blocks.Mark {
 func (g *Group) nextListingTime(s *stage) model.Timestamp {
 	r := s.reader
 	if g.holdsSourceWatermark(s) {
-		if m := s.combinedWatermarkStatus(); m.Idle || r.confirmed.Idle || m.Watermark > r.confirmed.Watermark {
-			return r.listedAt.Add(r.listEvery)
+		if m := s.combinedWatermarkStatus(); m.Idle || r.confirmedWatermark.Idle || m.Watermark > r.confirmedWatermark.Watermark {
+			return r.listedAt.Add(r.discoveryInterval)
 		}
 	}
-	return r.listedAt.Add(r.growing.RefreshEvery())
+	return r.listedAt.Add(r.growingSource.RefreshEvery())
 }
 
 // confirmWatermark releases the source's watermark after a listing that found no new splits. The key group must not
@@ -59,8 +59,8 @@ func (g *Group) confirmWatermark(s *stage) {
 		return
 	}
 	m := s.combinedWatermarkStatus()
-	if m.Watermark = max(m.Watermark, r.confirmed.Watermark); m != r.confirmed {
-		r.confirmed, s.ranSinceCommitBatch, g.dirty = m, true, true
+	if m.Watermark = max(m.Watermark, r.confirmedWatermark.Watermark); m != r.confirmedWatermark {
+		r.confirmedWatermark, s.ranSinceCommitBatch, g.dirty = m, true, true
 	}
 }
 
@@ -70,20 +70,20 @@ func (g *Group) sourceWatermarkWithHold(s *stage, own blocks.Mark) blocks.Mark {
 	r := s.reader
 	// The task's watermark never decreases, so a new split may lag behind it. Count the split as opened only once the
 	// split has caught up with that watermark.
-	if s.task.EngineTask().ReadersWatermark() >= own.Watermark {
-		r.opened = r.saved.Begun
+	if s.task.EngineTask().MinActiveSplitWatermark() >= own.Watermark {
+		r.openedSplitCount = r.saved.Begun
 	}
-	if r.ownMark = own; !g.holdsSourceWatermark(s) {
+	if r.localWatermark = own; !g.holdsSourceWatermark(s) {
 		return own
 	}
-	return blocks.Mark{Watermark: r.confirmed.Watermark, Idle: r.confirmed.Idle && own.Idle, Loaded: own.Loaded}
+	return blocks.Mark{Watermark: r.confirmedWatermark.Watermark, Idle: r.confirmedWatermark.Idle && own.Idle, Loaded: own.Loaded}
 }
 
 // appendSplitCount appends to a source's encoded watermark status the number of splits that the watermark takes into
 // account. Workers of earlier versions ignore the number.
 func (r *sourceReader) appendSplitCount(b []byte) []byte {
-	r.announcedOpened = r.opened
-	return binary.AppendUvarint(b, uint64(r.opened))
+	r.lastBroadcastSplitCount = r.openedSplitCount
+	return binary.AppendUvarint(b, uint64(r.openedSplitCount))
 }
 
 // receiveSplitCount decodes the split count that follows a key group's watermark status m, and records whether the key

@@ -46,32 +46,32 @@ type Host struct {
 // A Group is an open key group. It is not safe for concurrent use. After an error, it may only be inspected and
 // closed.
 type Group struct {
-	plan     *Plan
-	host     Host
-	index    int
-	stages   []*stage
-	now      model.Timestamp
-	log      changelogState
-	readSize readSizeController
+	plan      *Plan
+	host      Host
+	index     int
+	stages    []*stage
+	now       model.Timestamp
+	changelog changelogState
+	readSize  readSizeController
 
 	deferral transactionDeferral
 
-	next               int64          // the offset of the next record
-	partialFrames      map[int][]byte // incomplete frames, by sender
-	versions           map[uint64]stageTranslation
-	previousOwners     []string              // earlier owners, which may have left uncommitted output
-	ownershipConfirmed bool                  // this owner has committed a transaction, which proves exclusive ownership
-	failedElement      *engine.FailedElement // the element on which a sink failed
+	nextOffset            int64          // the offset of the next record
+	partialFrames         map[int][]byte // incomplete frames, by sender
+	translationsByVersion map[uint64]stageTranslation
+	previousOwners        []string              // earlier owners, which may have left uncommitted output
+	ownershipConfirmed    bool                  // this owner has committed a transaction, which proves exclusive ownership
+	failedElement         *engine.FailedElement // the element on which a sink failed
 
-	restored, copied totals.ByTransform // counters restored from the changelog, and counters copied from key group 0
+	restoredTotals, copiedTotals totals.ByTransform // counters restored from the changelog, and counters copied from key group 0
 
 	// Contents of the next commit batch.
-	sent        [][][]byte // records by key group
-	bytes       int
-	quarantined []engine.QuarantinedElement
-	needsAck    bool // the key group has processed a non-broadcast record, and must acknowledge it
-	dirty       bool
-	urgent      bool
+	outgoingRecords   [][][]byte // records by key group
+	outgoingBytes     int
+	quarantined       []engine.QuarantinedElement
+	needsAck          bool // the key group has processed a non-broadcast record, and must acknowledge it
+	dirty             bool
+	commitImmediately bool
 }
 
 // A stage is one of: an exchange's task, a source reader with its task, or a sink's buffer.
@@ -81,15 +81,15 @@ type stage struct {
 	reader  *sourceReader
 	sinkBuf *sinkBuffer
 
-	marks               []watermarkStatus // the last watermark status received from each key group
-	out                 watermarkStatus   // this key group's watermark status at the last commit batch
-	announced           watermarkStatus
-	propagated          blocks.Mark // the combined watermark status last passed downstream; unused for source stages
-	outAtCommitBatch    blocks.Mark // output watermark status at the last commit batch; see deferral.go
-	inputAtCommitBatch  model.Timestamp
-	marksChanged        bool // a received watermark status has changed since the last commit batch
-	ranSinceCommitBatch bool // the task has run since the last commit batch
-	sent                bool // the task has sent blocks since the last commit batch
+	watermarksByKeyGroup   []watermarkStatus // the last watermark status received from each key group
+	outputWatermark        watermarkStatus   // this key group's watermark status at the last commit batch
+	lastBroadcastWatermark watermarkStatus
+	propagatedWatermark    blocks.Mark // the combined watermark status last passed downstream; unused for source stages
+	outputWatermarkAtBatch blocks.Mark // output watermark status at the last commit batch; see deferral.go
+	inputWatermarkAtBatch  model.Timestamp
+	watermarksChanged      bool // a received watermark status has changed since the last commit batch
+	ranSinceCommitBatch    bool // the task has run since the last commit batch
+	sentSinceCommitBatch   bool // the task has sent blocks since the last commit batch
 }
 
 // Open restores a key group from the recovered state, and takes ownership of that state's values.
@@ -98,20 +98,20 @@ func Open(p *Plan, host Host, index int, saved changelog.RecoveredState) (*Group
 		host.Shares = NewRateLimitShares(len(p.Plan.Stages), p.Groups)
 	}
 	g := &Group{
-		plan: p, host: host, index: index, now: model.MinTimestamp, log: newChangelogState(saved), readSize: readSizeController{limit: pollElements, blocksFirstUntil: model.MinTimestamp},
+		plan: p, host: host, index: index, now: model.MinTimestamp, changelog: newChangelogState(saved), readSize: readSizeController{limit: maxElementsPerRead, prioritizeShuffleUntil: model.MinTimestamp},
 		deferral:      transactionDeferral{windows: aggregationWindows(p.Plan)},
-		partialFrames: map[int][]byte{}, versions: map[uint64]stageTranslation{}, sent: make([][][]byte, p.Groups),
-		needsAck: true, dirty: true, urgent: true, // resend acknowledgements and watermark statuses, which this pipeline version may have missed
+		partialFrames: map[int][]byte{}, translationsByVersion: map[uint64]stageTranslation{}, outgoingRecords: make([][][]byte, p.Groups),
+		needsAck: true, dirty: true, commitImmediately: true, // resend acknowledgements and watermark statuses, which this pipeline version may have missed
 	}
 	if err := engine.CallWithRecover(g.open); err != nil {
 		return nil, errors.Join(err, g.Close())
 	}
-	g.log.dropRemovedStages()
+	g.changelog.dropRemovedStages()
 	return g, nil
 }
 
 func (g *Group) open() error {
-	if err := errors.Join(g.log.readValue("next", &g.next), g.log.readValue("unfinished", &g.partialFrames), g.log.readValue("owners", &g.previousOwners), g.renameSavedStages(), g.restoreTotals()); err != nil {
+	if err := errors.Join(g.changelog.readValue("next", &g.nextOffset), g.changelog.readValue("unfinished", &g.partialFrames), g.changelog.readValue("owners", &g.previousOwners), g.renameSavedStages(), g.restoreTotals()); err != nil {
 		return err
 	}
 	calls, err := g.takeImportedCalls()
@@ -119,12 +119,12 @@ func (g *Group) open() error {
 		return err
 	}
 	job := g.plan.WithPendingCalls(calls)
-	job.Ledger = poison.NewLedger(g.restored)
+	job.Ledger = poison.NewLedger(g.restoredTotals)
 	for _, s := range g.plan.Plan.Stages {
-		st := &stage{Stage: s, marks: slices.Repeat([]watermarkStatus{initialWatermarkStatus}, g.plan.Groups), out: initialWatermarkStatus, announced: initialWatermarkStatus, propagated: initialWatermarkStatus.Mark, ranSinceCommitBatch: true}
+		st := &stage{Stage: s, watermarksByKeyGroup: slices.Repeat([]watermarkStatus{initialWatermarkStatus}, g.plan.Groups), outputWatermark: initialWatermarkStatus, lastBroadcastWatermark: initialWatermarkStatus, propagatedWatermark: initialWatermarkStatus.Mark, ranSinceCommitBatch: true}
 		g.stages = append(g.stages, st)
-		if b := g.log.takeRestoredValue(st.valueName("marks")); b != nil {
-			if err := decodeWatermarkStatuses(b, st.marks); err != nil {
+		if b := g.changelog.takeRestoredValue(st.valueName("marks")); b != nil {
+			if err := decodeWatermarkStatuses(b, st.watermarksByKeyGroup); err != nil {
 				return err
 			}
 		}
@@ -133,14 +133,14 @@ func (g *Group) open() error {
 			return err
 		}
 		if st.reader != nil && g.batchSizeForRateLimits(st) > 0 {
-			g.readSize.startSlowly()
+			g.readSize.enableSlowStart()
 		}
 	}
 	if err := calls.Err(); err != nil {
 		return MarkPermanent(err)
 	}
 	for _, from := range g.stages {
-		for group, m := range from.marks {
+		for group, m := range from.watermarksByKeyGroup {
 			if m == initialWatermarkStatus {
 				continue
 			}
@@ -170,18 +170,18 @@ func (s *stage) valueName(what string) string { return what + " " + s.Head.Name 
 // changelog the last pipeline version whose renames were applied.
 func (g *Group) renameSavedStages() error {
 	followed, last := 0, versions.LastVersionWithRenames(g.plan.Versions)
-	if err := g.log.readValue("renamed", &followed); err != nil || followed >= last {
+	if err := g.changelog.readValue("renamed", &followed); err != nil || followed >= last {
 		return err
 	}
 	moved := map[string][]byte{}
-	for _, name := range slices.Sorted(maps.Keys(g.log.saved)) {
+	for _, name := range slices.Sorted(maps.Keys(g.changelog.restoredValues)) {
 		what, was, _ := strings.Cut(name, " ")
 		now := versions.LatestStageName(g.plan.Versions, followed, was)
 		if now == was {
 			continue
 		}
-		if g.log.entry.Set(name, nil); !changelog.IsTaskStateLog(name) {
-			moved[what+" "+now] = g.log.takeRestoredValue(name)
+		if g.changelog.entry.Set(name, nil); !changelog.IsTaskStateLog(name) {
+			moved[what+" "+now] = g.changelog.takeRestoredValue(name)
 			continue
 		}
 		log, err := g.takeStateLog(name)
@@ -193,22 +193,22 @@ func (g *Group) renameSavedStages() error {
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(moved)) {
-		g.log.entry.Set(name, moved[name])
-		g.log.saved[name] = [][]byte{moved[name]}
+		g.changelog.entry.Set(name, moved[name])
+		g.changelog.restoredValues[name] = [][]byte{moved[name]}
 	}
-	g.log.writeValue("renamed", last)
+	g.changelog.writeValue("renamed", last)
 	return nil
 }
 
 // Next returns the offset of the next record to process.
-func (g *Group) Next() int64 { return g.next }
+func (g *Group) Next() int64 { return g.nextOffset }
 
 // ProcessRecordAt processes the record at an offset of the key group's partition.
 func (g *Group) ProcessRecordAt(offset int64, record []byte, now model.Timestamp) error {
-	if offset < g.next {
+	if offset < g.nextOffset {
 		return nil
 	}
-	g.now, g.next, g.dirty = max(g.now, now), offset+1, true
+	g.now, g.nextOffset, g.dirty = max(g.now, now), offset+1, true
 	err := g.processRecord(record)
 	if errors.Is(err, errUnreadableRecord) {
 		return fmt.Errorf("the record at offset %d of partition %d: %w", offset, g.index, err)
@@ -243,9 +243,9 @@ func (g *Group) processRecord(record []byte) error {
 }
 
 func (g *Group) stageTranslationFor(fingerprint uint64) (t stageTranslation, err error) {
-	if t = g.versions[fingerprint]; t == nil {
+	if t = g.translationsByVersion[fingerprint]; t == nil {
 		t, err = g.plan.translationFrom(fingerprint)
-		g.versions[fingerprint] = t
+		g.translationsByVersion[fingerprint] = t
 	}
 	return t, err
 }
@@ -253,7 +253,7 @@ func (g *Group) stageTranslationFor(fingerprint uint64) (t stageTranslation, err
 func (g *Group) processFrame(fingerprint uint64, version stageTranslation, sender int, f frame) error {
 	switch {
 	case f.kind == ackRequestFrame:
-		g.urgent = g.urgent || g.needsAck
+		g.commitImmediately = g.commitImmediately || g.needsAck
 		return nil
 	case f.kind == ackFrame && len(f.body) == 8 && f.number < g.plan.Groups:
 		g.host.Taken(f.number, int64(binary.BigEndian.Uint64(f.body)))
@@ -293,7 +293,7 @@ func (g *Group) processBlock(s *stage, as translatedStage, from, sender int, dat
 	if as.err != nil {
 		return as.err
 	}
-	if from >= 0 && g.stages[from].marks[sender].Idle {
+	if from >= 0 && g.stages[from].watermarksByKeyGroup[sender].Idle {
 		if err := g.receiveWatermarkStatus(g.stages[from], sender, initialWatermarkStatus); err != nil {
 			return err
 		}
@@ -303,15 +303,15 @@ func (g *Group) processBlock(s *stage, as translatedStage, from, sender int, dat
 
 // receiveWatermarkStatus applies the watermark status of a stage in another key group.
 func (g *Group) receiveWatermarkStatus(from *stage, group int, m watermarkStatus) error {
-	was := from.marks[group]
+	was := from.watermarksByKeyGroup[group]
 	if m = was.merge(m); m == was {
 		return nil
 	}
-	from.marks[group], from.marksChanged = m, true
+	from.watermarksByKeyGroup[group], from.watermarksChanged = m, true
 	if m.isActive() != was.isActive() {
 		g.updateRateLimitWeight(from)
 	}
-	g.urgent = g.urgent || m.hasEnded() != was.hasEnded() || m.begun != was.begun // do not delay the end of the job by the transaction interval
+	g.commitImmediately = g.commitImmediately || m.hasEnded() != was.hasEnded() || m.sinkHasCommitted != was.sinkHasCommitted // do not delay the end of the job by the transaction interval
 	return g.propagateWatermarkStatus(from, group)
 }
 
@@ -322,17 +322,17 @@ func (g *Group) receiveWatermarkStatus(from *stage, group int, m watermarkStatus
 // watermarks of the first key groups to become active would overtake the results of the others.
 func (g *Group) propagateWatermarkStatus(from *stage, group int) error {
 	if from.reader != nil {
-		return g.deliverWatermarkStatus(from, group, from.marks[group].Mark)
+		return g.deliverWatermarkStatus(from, group, from.watermarksByKeyGroup[group].Mark)
 	}
 	all := blocks.Mark{Watermark: model.MaxTimestamp, Idle: !from.hasEnded(), Loaded: true}
-	for _, m := range from.marks {
+	for _, m := range from.watermarksByKeyGroup {
 		all = blocks.Mark{Watermark: min(all.Watermark, m.Watermark), Idle: all.Idle && (m.Idle || m.hasEnded()), Loaded: all.Loaded && m.Loaded}
 	}
-	if all == from.propagated {
+	if all == from.propagatedWatermark {
 		return nil
 	}
-	from.propagated = all
-	for group := range from.marks {
+	from.propagatedWatermark = all
+	for group := range from.watermarksByKeyGroup {
 		if err := g.deliverWatermarkStatus(from, group, all); err != nil {
 			return err
 		}
@@ -346,7 +346,7 @@ func (g *Group) deliverWatermarkStatus(from *stage, group int, m blocks.Mark) er
 			if f.From != from.Stage || s.task == nil {
 				continue
 			}
-			if err := g.runTask(s, func(t *blocks.Task) error { return t.ReceiveMark(feed, group, m) }); err != nil {
+			if err := g.runTask(s, func(t *blocks.Task) error { return t.ProcessUpstreamWatermark(feed, group, m) }); err != nil {
 				return err
 			}
 		}
@@ -374,19 +374,19 @@ func (g *Group) runTask(s *stage, f func(*blocks.Task) error) error {
 func (g *Group) sendBlocks(from *stage, list []blocks.Block) {
 	for _, b := range list {
 		f := frame{blockFrame, b.Stage, from.ID, b.Data}
-		if to := g.stages[b.Stage].sinkBuf; to != nil && to.local {
+		if to := g.stages[b.Stage].sinkBuf; to != nil && to.bypassesShuffle {
 			to.blocks.add(g.plan.Fingerprint, f)
-			g.bytes += len(b.Data)
+			g.outgoingBytes += len(b.Data)
 			continue
 		}
-		from.sent = true
+		from.sentSinceCommitBatch = true
 		g.sendFrame(b.Group, f)
 	}
 }
 
 func (g *Group) sendFrame(to int, f frame) {
-	g.sent[to] = g.plan.packFrame(g.sent[to], g.index, f)
-	g.bytes += len(f.body)
+	g.outgoingRecords[to] = g.plan.packFrame(g.outgoingRecords[to], g.index, f)
+	g.outgoingBytes += len(f.body)
 }
 
 // FireTimers fires the processing-time timers that are due.
@@ -418,11 +418,13 @@ func (g *Group) NextWorkTime(reads bool) model.Timestamp {
 }
 
 // PendingBytes returns the size of the blocks sent since the last commit batch.
-func (g *Group) PendingBytes() int { return g.bytes }
+func (g *Group) PendingBytes() int { return g.outgoingBytes }
 
 // HasUncommittedChanges reports whether anything has changed since the last commit batch, and whether other key groups
 // are waiting for those changes to be committed.
-func (g *Group) HasUncommittedChanges() (dirty, urgent bool) { return g.dirty, g.dirty && g.urgent }
+func (g *Group) HasUncommittedChanges() (dirty, urgent bool) {
+	return g.dirty, g.dirty && g.commitImmediately
+}
 
 // HasEnded reports whether all stages have finished in all key groups, and all sinks have committed.
 func (g *Group) HasEnded() bool {
@@ -430,7 +432,7 @@ func (g *Group) HasEnded() bool {
 }
 
 func (s *stage) hasEnded() bool {
-	return !slices.ContainsFunc(s.marks, func(m watermarkStatus) bool { return !m.hasEnded() })
+	return !slices.ContainsFunc(s.watermarksByKeyGroup, func(m watermarkStatus) bool { return !m.hasEnded() })
 }
 
 // Close releases the resources of user code.

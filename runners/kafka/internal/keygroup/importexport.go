@@ -85,9 +85,9 @@ func importSourceProgress(e *changelog.Entry, s *stage, spec engine.SourceSpec, 
 // takeImportedCalls returns the pending asynchronous calls that Import saved, or nil. It deletes them from the
 // changelog in the first commit batch, which also contains their results.
 func (g *Group) takeImportedCalls() (calls *blocks.PendingCalls, err error) {
-	if err = g.log.readValue("calls", &calls); calls != nil {
-		delete(g.log.logged, "calls")
-		g.log.entry.Set("calls", nil)
+	if err = g.changelog.readValue("calls", &calls); calls != nil {
+		delete(g.changelog.lastLoggedValues, "calls")
+		g.changelog.entry.Set("calls", nil)
 	}
 	return calls, err
 }
@@ -127,7 +127,7 @@ func (g *Group) Export(f ExportTarget) error {
 				return err
 			}
 		case r.saved.Dealt:
-			read := SourceProgress{Left: append(fromStoredSplits(r.saved.Left), r.unopenedSplits()...), Watermark: s.out.Watermark}
+			read := SourceProgress{Left: append(fromStoredSplits(r.saved.Left), r.unopenedSplits()...), Watermark: s.outputWatermark.Watermark}
 			for _, id := range r.saved.Known {
 				read.Known = append(read.Known, string(id))
 			}

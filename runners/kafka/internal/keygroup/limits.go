@@ -33,12 +33,12 @@ func (m watermarkStatus) isActive() bool { return !m.Idle && !m.hasEnded() }
 // updateRateLimitWeight recomputes the key group's share of a stage's limits after the stage's watermark statuses have changed.
 func (g *Group) updateRateLimitWeight(s *stage) {
 	active, weight := 0, 0.0
-	for _, m := range s.marks {
+	for _, m := range s.watermarksByKeyGroup {
 		if m.isActive() {
 			active++
 		}
 	}
-	if s.marks[g.index].isActive() {
+	if s.watermarksByKeyGroup[g.index].isActive() {
 		weight = 1 / float64(active)
 	}
 	g.host.Shares[s.ID].SetWeight(g.index, weight)

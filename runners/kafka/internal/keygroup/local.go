@@ -11,8 +11,8 @@ import (
 // openTask opens the task of an exchange.
 func (g *Group) openTask(job *blocks.Job, s *stage) (*blocks.Task, error) {
 	ctx, name := g.stageContext(s), s.valueName("state")
-	log, saved := g.log.saved[name]
-	delete(g.log.saved, name)
+	log, saved := g.changelog.restoredValues[name]
+	delete(g.changelog.restoredValues, name)
 	inTable := saved && log == nil // the state is in the local store's table, unless the stage is new or was just renamed
 	switch {
 	case g.host.Memory != nil:
@@ -32,7 +32,7 @@ func (g *Group) openTask(job *blocks.Job, s *stage) (*blocks.Task, error) {
 // takeStateLog removes a task's state log from the restored values and returns it. If the state is in the local store
 // instead, it is read into memory.
 func (g *Group) takeStateLog(name string) (log [][]byte, err error) {
-	if log = g.log.takeRestoredChunks(name); log == nil {
+	if log = g.changelog.takeRestoredChunks(name); log == nil {
 		err = blocks.SnapshotTable(g.host.Table(name), func(entry []byte) error {
 			log = append(log, slices.Clone(entry))
 			return nil
@@ -77,5 +77,5 @@ func (g *Group) notifyTasksCommitted() error {
 // SetChangelogSize sets the size of the last snapshot and of the entries after it. A key group that spills does not know the
 // size of its snapshots.
 func (g *Group) SetChangelogSize(snapshot, since int) {
-	g.log.snapshotBytes, g.log.bytesSinceSnapshot = snapshot, since
+	g.changelog.snapshotBytes, g.changelog.bytesSinceSnapshot = snapshot, since
 }

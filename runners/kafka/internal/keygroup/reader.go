@@ -19,27 +19,27 @@ import (
 
 // A sourceReader reads the splits of one source that are assigned to its key group.
 type sourceReader struct {
-	spec          engine.SourceSpec
-	growing       source.Growing // nil unless this key group polls for new splits
-	assigns       bool
-	saved         savedReaderState
-	splits        []source.Split // all assigned splits
-	encodedSplits []byte         // the assigned splits, in changelog encoding
-	open          int            // number of splits being read
+	spec             engine.SourceSpec
+	growingSource    source.Growing // nil unless this key group polls for new splits
+	assignsSplits    bool
+	saved            savedReaderState
+	splits           []source.Split // all assigned splits
+	encodedSplits    []byte         // the assigned splits, in changelog encoding
+	activeSplitCount int            // number of splits being read
 
 	// The time of the next read; MinTimestamp means immediately.
 	resumeAt model.Timestamp
 	// When the reader last listed new splits, and last logged that a listing failed.
 	listedAt, warnedAt model.Timestamp
 	// State for holding the source's watermark until a split listing confirms it; see discovery.go.
-	listEvery               time.Duration // split discovery interval; 0 unless this key group holds back the source's watermark
-	ownMark, confirmed      blocks.Mark
-	opened, announcedOpened int
+	discoveryInterval                         time.Duration // split discovery interval; 0 unless this key group holds back the source's watermark
+	localWatermark, confirmedWatermark        blocks.Mark
+	openedSplitCount, lastBroadcastSplitCount int
 
 	// These fields track the read progress that is not yet acknowledged to the source, and the time of the last
 	// acknowledgement.
 	needsAck       bool
-	ended          []source.Split
+	finishedSplits []source.Split
 	acknowledgedAt model.Timestamp
 }
 
@@ -85,23 +85,23 @@ func fromStoredSplits(list []storedSplit) (out []source.Split) {
 }
 
 func (g *Group) openReader(job *blocks.Job, s *stage, spec engine.SourceSpec) (err error) {
-	r := &sourceReader{spec: spec, assigns: g.index == 0, needsAck: true, resumeAt: model.MinTimestamp, listedAt: model.MinTimestamp, warnedAt: model.MinTimestamp, acknowledgedAt: model.MinTimestamp}
+	r := &sourceReader{spec: spec, assignsSplits: g.index == 0, needsAck: true, resumeAt: model.MinTimestamp, listedAt: model.MinTimestamp, warnedAt: model.MinTimestamp, acknowledgedAt: model.MinTimestamp}
 	r.saved.Watermark = int64(model.MinTimestamp)
-	if s.reader = r; r.assigns {
-		r.growing, r.listEvery = engine.GrowingSourceOf(spec), engine.DiscoveryInterval(spec)
+	if s.reader = r; r.assignsSplits {
+		r.growingSource, r.discoveryInterval = engine.GrowingSourceOf(spec), engine.DiscoveryInterval(spec)
 	}
-	if err := errors.Join(g.log.readValue(s.valueName("reader"), &r.saved), r.addSplits(g.log.takeRestoredValue(s.valueName("splits")))); err != nil {
+	if err := errors.Join(g.changelog.readValue(s.valueName("reader"), &r.saved), r.addSplits(g.changelog.takeRestoredValue(s.valueName("splits")))); err != nil {
 		return err
 	}
 	if r.saved.Begun > len(r.splits) {
 		return MarkPermanent(fmt.Errorf("%w: splits of %s are missing", changelog.ErrCorrupt, s.Head.Name))
 	}
-	s.out.Watermark = model.Timestamp(r.saved.Watermark)
-	r.ownMark.Watermark, r.confirmed.Watermark = s.out.Watermark, s.out.Watermark
-	s.task, err = job.ResumeSourceTask(g.stageContext(s), s.ID, g.index, s.out.Watermark, g.host.Wake)
+	s.outputWatermark.Watermark = model.Timestamp(r.saved.Watermark)
+	r.localWatermark.Watermark, r.confirmedWatermark.Watermark = s.outputWatermark.Watermark, s.outputWatermark.Watermark
+	s.task, err = job.ResumeSourceTask(g.stageContext(s), s.ID, g.index, s.outputWatermark.Watermark, g.host.Wake)
 	if err == nil && g.plan.isDrained() {
-		r.growing, r.saved.Left, r.saved.Begun, r.saved.Dealt, r.saved.Listed = nil, nil, len(r.splits), true, true
-		r.listEvery = 0
+		r.growingSource, r.saved.Left, r.saved.Begun, r.saved.Dealt, r.saved.Listed = nil, nil, len(r.splits), true, true
+		r.discoveryInterval = 0
 		s.task.EngineTask().StopExpectingSplits()
 	}
 	for _, x := range fromStoredSplits(r.saved.Left) {
@@ -132,7 +132,7 @@ func (s *stage) openSplit(x source.Split) (err error) {
 			return &model.SourceError{Transform: s.Head.Name, Site: s.Head.Site, Split: id, Err: err}
 		}
 	}
-	s.reader.open++
+	s.reader.activeSplitCount++
 	return s.task.Add(x)
 }
 
@@ -140,12 +140,12 @@ func (g *Group) receiveSplits(s *stage, list []byte) error {
 	if g.plan.isDrained() {
 		return nil
 	}
-	g.log.entry.Append(s.valueName("splits"), list)
+	g.changelog.entry.Append(s.valueName("splits"), list)
 	s.reader.saved.Dealt, s.reader.resumeAt, s.ranSinceCommitBatch = true, model.MinTimestamp, true
 	if err := s.reader.addSplits(list); err != nil {
 		return err
 	}
-	g.urgent = g.urgent || len(s.reader.splits) == 0 // the watermark is held until this key group reports that it has no splits
+	g.commitImmediately = g.commitImmediately || len(s.reader.splits) == 0 // the watermark is held until this key group reports that it has no splits
 	return nil
 }
 
@@ -157,14 +157,14 @@ func (r *sourceReader) hasUnopenedSplitsWithoutWatermark() bool {
 	return !r.saved.Dealt || len(r.unopenedSplits()) > 0
 }
 
-func (r *sourceReader) isDone() bool { return r.open == 0 && len(r.unopenedSplits()) == 0 }
+func (r *sourceReader) isDone() bool { return r.activeSplitCount == 0 && len(r.unopenedSplits()) == 0 }
 
 func (g *Group) nextReadTime(s *stage) model.Timestamp {
 	r, due := s.reader, model.MaxTimestamp
 	switch {
-	case r.assigns && !r.saved.Listed:
+	case r.assignsSplits && !r.saved.Listed:
 		return model.MinTimestamp
-	case r.growing != nil:
+	case r.growingSource != nil:
 		due = g.nextListingTime(s)
 	}
 	if r.isDone() || r.spec.Lockstep() {
@@ -184,7 +184,7 @@ func (g *Group) WakeReaders() {
 
 // Read reads a batch from each source that is ready to be polled. It skips test sources; see [Group.ReadScriptedTestSource].
 func (g *Group) Read(now model.Timestamp) error {
-	g.now, g.readSize.polled = max(g.now, now), 0
+	g.now, g.readSize.lastReadCount = max(g.now, now), 0
 	for _, s := range g.stages {
 		r := s.reader
 		if r == nil || g.nextReadTime(s) > g.now || g.isSinkBufferFull() {
@@ -218,7 +218,7 @@ func (g *Group) ReadScriptedTestSource(stage int, now model.Timestamp) (until mo
 func (g *Group) pollSource(s *stage) error {
 	r := s.reader
 	return g.runTask(s, func(t *blocks.Task) error {
-		for len(r.unopenedSplits()) > 0 && (r.open == 0 || engine.ReadsSplitsConcurrently(r.spec) || r.spec.Lockstep()) {
+		for len(r.unopenedSplits()) > 0 && (r.activeSplitCount == 0 || engine.ReadsSplitsConcurrently(r.spec) || r.spec.Lockstep()) {
 			if err := s.openSplit(r.unopenedSplits()[0]); err != nil {
 				return err
 			}
@@ -227,12 +227,12 @@ func (g *Group) pollSource(s *stage) error {
 		before := t.EngineTask().ReadCount()
 		status, err := t.Poll(g.readSize.elementsToRead(g.batchSizeForRateLimits(s)))
 		polled := t.EngineTask().ReadCount() - before
-		r.saved.Elements, g.readSize.polled = r.saved.Elements+polled, max(g.readSize.polled, int(polled))
+		r.saved.Elements, g.readSize.lastReadCount = r.saved.Elements+polled, max(g.readSize.lastReadCount, int(polled))
 		g.deferral.elements += int(polled)
-		if r.open, r.resumeAt = t.EngineTask().OpenSplitCount(), model.MinTimestamp; status.ResumeAfter > 0 {
+		if r.activeSplitCount, r.resumeAt = t.EngineTask().OpenSplitCount(), model.MinTimestamp; status.ResumeAfter > 0 {
 			r.resumeAt = max(g.now.Add(time.Microsecond), min(g.now.Add(status.ResumeAfter), t.NextProcessingTime()))
 		}
-		g.urgent = g.urgent || r.isDone()
+		g.commitImmediately = g.commitImmediately || r.isDone()
 		return err
 	})
 }
@@ -240,8 +240,8 @@ func (g *Group) pollSource(s *stage) error {
 // assignSplits lists the splits of a source if a listing is due, and sends them to their key groups.
 func (g *Group) assignSplits(s *stage) error {
 	r := s.reader
-	first := r.assigns && !r.saved.Listed
-	if !first && (r.growing == nil || g.nextListingTime(s) > g.now) {
+	first := r.assignsSplits && !r.saved.Listed
+	if !first && (r.growingSource == nil || g.nextListingTime(s) > g.now) {
 		return nil
 	}
 	list, err := g.listNewSplits(s, first)
@@ -252,7 +252,7 @@ func (g *Group) assignSplits(s *stage) error {
 	for _, x := range list {
 		to := ownerOfSplit(r.spec, r.saved.Count, len(hands))
 		hands[to] = append(hands[to], x)
-		if !first && r.listEvery > 0 {
+		if !first && r.discoveryInterval > 0 {
 			if r.saved.Unopened == nil {
 				r.saved.Unopened = map[int]int{}
 			}
@@ -263,14 +263,14 @@ func (g *Group) assignSplits(s *stage) error {
 				}
 			}
 		}
-		if r.saved.Count++; r.growing != nil {
+		if r.saved.Count++; r.growingSource != nil {
 			r.saved.Known = append(r.saved.Known, []byte(x.ID))
 		}
 	}
 	for to, hand := range hands {
 		if first || hand != nil {
 			g.sendFrame(to, frame{kind: splitsFrame, stage: s.ID, body: append(mustEncodeJSON(toStoredSplits(hand)), '\n')})
-			r.saved.Listed, s.ranSinceCommitBatch, g.dirty, g.urgent = true, true, true, true
+			r.saved.Listed, s.ranSinceCommitBatch, g.dirty, g.commitImmediately = true, true, true, true
 		}
 	}
 	return nil
@@ -294,9 +294,9 @@ func (g *Group) listNewSplits(s *stage, first bool) (list []source.Split, err er
 	for _, id := range r.saved.Known {
 		known[string(id)] = true
 	}
-	found, err := r.growing.NewSplits(g.host.Context, func(id string) bool { return known[id] })
+	found, err := r.growingSource.NewSplits(g.host.Context, func(id string) bool { return known[id] })
 	if err != nil {
-		if g.host.Context.Err() == nil && g.now >= r.warnedAt.Add(r.growing.RefreshEvery()) {
+		if g.host.Context.Err() == nil && g.now >= r.warnedAt.Add(r.growingSource.RefreshEvery()) {
 			r.warnedAt = g.now
 			g.plan.Log.Warn("a source could not list its new splits, so they are not read yet", "source", s.Head.Name, "error", err,
 				"to do", "nothing if this is transient: the listing is retried", "in", g.nextListingTime(s).Sub(g.now))
@@ -317,32 +317,32 @@ func (g *Group) listNewSplits(s *stage, first bool) (list []source.Split, err er
 
 func (g *Group) saveReader(s *stage, result blocks.BundleResult) {
 	r := s.reader
-	r.saved.Left, r.saved.Watermark, r.ended = toStoredSplits(result.Splits), int64(s.out.Watermark), append(r.ended, result.Ended...)
-	r.needsAck = g.log.writeValue(s.valueName("reader"), r.saved) || r.needsAck
+	r.saved.Left, r.saved.Watermark, r.finishedSplits = toStoredSplits(result.Splits), int64(s.outputWatermark.Watermark), append(r.finishedSplits, result.Ended...)
+	r.needsAck = g.changelog.writeValue(s.valueName("reader"), r.saved) || r.needsAck
 	if len(result.Ended) > 0 { // ended splits are not in the changelog, so the next owner could not acknowledge them
 		r.acknowledgedAt = model.MinTimestamp
 	}
 }
 
-// acknowledgeEvery is the interval at which read positions are acknowledged to a source. It is longer than the
+// sourceAckInterval is the interval at which read positions are acknowledged to a source. It is longer than the
 // transaction interval, because each key group calls the source separately.
-const acknowledgeEvery = 5 * time.Second
+const sourceAckInterval = 5 * time.Second
 
 // acknowledgeSources reports the committed positions to the sources.
 func (g *Group) acknowledgeSources(last bool) {
 	for _, s := range g.stages {
 		r := s.reader
-		if r == nil || !r.needsAck || !last && g.now < r.acknowledgedAt.Add(acknowledgeEvery) {
+		if r == nil || !r.needsAck || !last && g.now < r.acknowledgedAt.Add(sourceAckInterval) {
 			continue
 		}
 		r.acknowledgedAt = g.now
 		g.host.Enter(s.ID)
-		if to, left := engine.AcknowledgingSourceOf(r.spec), append(fromStoredSplits(r.saved.Left), r.ended...); to != nil && left != nil {
+		if to, left := engine.AcknowledgingSourceOf(r.spec), append(fromStoredSplits(r.saved.Left), r.finishedSplits...); to != nil && left != nil {
 			if err := to.Acknowledge(g.host.Context, left); err != nil {
 				g.plan.Log.Warn("a source could not acknowledge its processed position; retrying later", "source", s.Head.Name, "error", err)
 				continue
 			}
 		}
-		r.needsAck, r.ended = false, nil
+		r.needsAck, r.finishedSplits = false, nil
 	}
 }

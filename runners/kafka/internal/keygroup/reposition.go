@@ -27,14 +27,14 @@ type SavedSource struct {
 
 // SavedValues are the values of a key group that operations need, without its keyed state.
 type SavedValues struct {
-	Sources []*SavedSource // ordered by name
-	names   []string
+	Sources    []*SavedSource // ordered by name
+	valueNames []string
 }
 
 // ExtractSavedValues extracts the SavedValues from a recovered changelog.
 func ExtractSavedValues(state changelog.RecoveredState) (*SavedValues, error) {
-	log, v := newChangelogState(state), &SavedValues{names: slices.Sorted(maps.Keys(state.Values))}
-	for _, value := range v.names {
+	log, v := newChangelogState(state), &SavedValues{valueNames: slices.Sorted(maps.Keys(state.Values))}
+	for _, value := range v.valueNames {
 		name, ok := strings.CutPrefix(value, "reader ")
 		if !ok {
 			continue
@@ -60,9 +60,11 @@ func ExtractSavedValues(state changelog.RecoveredState) (*SavedValues, error) {
 }
 
 // IsFinished reports whether the ith split has been read to its end.
-func (s *SavedSource) IsFinished(i int) bool { return i < s.saved.Begun && s.openIndex(i) < 0 }
+func (s *SavedSource) IsFinished(i int) bool {
+	return i < s.saved.Begun && s.unfinishedSplitIndex(i) < 0
+}
 
-func (s *SavedSource) openIndex(i int) int {
+func (s *SavedSource) unfinishedSplitIndex(i int) int {
 	return slices.IndexFunc(s.saved.Left, func(x storedSplit) bool { return string(x.ID) == s.Splits[i].ID })
 }
 
@@ -70,7 +72,7 @@ func (s *SavedSource) openIndex(i int) int {
 func (s *SavedSource) WritePositions(e *changelog.Entry) {
 	stored := toStoredSplits(s.Splits)
 	for i, x := range stored {
-		if open := s.openIndex(i); open >= 0 {
+		if open := s.unfinishedSplitIndex(i); open >= 0 {
 			s.saved.Left[open] = x
 		}
 	}
@@ -82,7 +84,7 @@ func (s *SavedSource) WritePositions(e *changelog.Entry) {
 // records before the given offset. The named sources read all their Splits again, and all other sources start as in a
 // new application. Sinks keep their state, so that they add to their output instead of replacing it.
 func (v *SavedValues) Rewind(next int64, sources []string) (e changelog.Entry) {
-	for _, name := range v.names {
+	for _, name := range v.valueNames {
 		if what, _, _ := strings.Cut(name, " "); !slices.Contains([]string{"sink", "spool", "owners", "renamed"}, what) {
 			e.Set(name, nil)
 		}

@@ -26,10 +26,10 @@ import (
 // A sinkBuffer buffers the elements for a sink.
 type sinkBuffer struct {
 	sink                 *model.Node
-	local                bool
+	bypassesShuffle      bool
 	blocks               blockBuffer
 	saved                savedSinkState
-	due                  model.Timestamp // the time of the next flush; MaxTimestamp until the next commit batch sets it
+	nextFlushAt          model.Timestamp // the time of the next flush; MaxTimestamp until the next commit batch sets it
 	lossErr              error           // reports lost sink output; returned only once the changelog has recorded the loss
 	hasUncommittedWrites bool            // the sink has written since the last committed batch
 	counts               map[*model.Node]engine.Counts
@@ -59,11 +59,11 @@ type savedCommittable struct {
 const sinkBufferFlushBytes, maxSinkBufferBytes = 16 << 20, 32 << 20
 
 func (g *Group) openSinkBuffer(s *stage, n *model.Node, local bool) error {
-	sp := &sinkBuffer{sink: n, local: local, blocks: restoreBlockBuffer(g.log.takeRestoredValue(s.valueName("spool"))), due: model.MaxTimestamp, counts: map[*model.Node]engine.Counts{}}
+	sp := &sinkBuffer{sink: n, bypassesShuffle: local, blocks: restoreBlockBuffer(g.changelog.takeRestoredValue(s.valueName("spool"))), nextFlushAt: model.MaxTimestamp, counts: map[*model.Node]engine.Counts{}}
 	if s.sinkBuf = sp; sp.blocks.size > 0 { // flush restored elements now, or a key group that moves often would never write them
-		sp.due = model.MinTimestamp
+		sp.nextFlushAt = model.MinTimestamp
 	}
-	if err := g.log.readValue(s.valueName("sink"), &sp.saved); err != nil || sp.saved.Written || g.index > 0 {
+	if err := g.changelog.readValue(s.valueName("sink"), &sp.saved); err != nil || sp.saved.Written || g.index > 0 {
 		return err
 	}
 	t, err := g.plan.NewSinkTask(g.host.Context, s.ID, 0, blocks.Attempt{Owner: g.host.Owner}) // detect an invalid output location early
@@ -82,11 +82,11 @@ func (g *Group) sinkInputWatermark(s *stage) model.Timestamp {
 	w := model.MaxTimestamp
 	for _, f := range s.Feeds {
 		from := g.stages[f.From.ID]
-		if s.sinkBuf.local {
-			w = min(w, from.out.Watermark)
+		if s.sinkBuf.bypassesShuffle {
+			w = min(w, from.outputWatermark.Watermark)
 			continue
 		}
-		for _, m := range from.marks {
+		for _, m := range from.watermarksByKeyGroup {
 			w = min(w, m.Watermark)
 		}
 	}
@@ -96,24 +96,24 @@ func (g *Group) sinkInputWatermark(s *stage) model.Timestamp {
 func (g *Group) flushSinkBuffer(s *stage, last bool) error {
 	sp, over := s.sinkBuf, g.sinkInputWatermark(s) == model.MaxTimestamp
 	wants := sp.blocks.size > 0 || !sp.saved.Written
-	if wants && sp.due == model.MaxTimestamp {
-		sp.due = g.now.Add(g.plan.CommitEvery)
+	if wants && sp.nextFlushAt == model.MaxTimestamp {
+		sp.nextFlushAt = g.now.Add(g.plan.CommitEvery)
 	}
-	may := g.ownershipConfirmed && sp.saved.Prepared == nil && (g.index == 0 || s.marks[0].begun)
-	if wants && may && (over || last || g.now >= sp.due || sp.blocks.size >= sinkBufferFlushBytes) {
+	may := g.ownershipConfirmed && sp.saved.Prepared == nil && (g.index == 0 || s.watermarksByKeyGroup[0].sinkHasCommitted)
+	if wants && may && (over || last || g.now >= sp.nextFlushAt || sp.blocks.size >= sinkBufferFlushBytes) {
 		if err := g.writeToSink(s); err != nil {
 			return err
 		}
-		g.log.entry.Set(s.valueName("spool"), nil)
-		sp.blocks, sp.due = blockBuffer{}, model.MaxTimestamp
+		g.changelog.entry.Set(s.valueName("spool"), nil)
+		sp.blocks, sp.nextFlushAt = blockBuffer{}, model.MaxTimestamp
 	}
-	g.log.entry.Append(s.valueName("spool"), sp.blocks.takeUnloggedBytes()...)
-	g.log.writeValue(s.valueName("sink"), sp.saved)
+	g.changelog.entry.Append(s.valueName("spool"), sp.blocks.takeUnloggedBytes()...)
+	g.changelog.writeValue(s.valueName("sink"), sp.saved)
 	settled := sp.saved.Written && sp.saved.Prepared == nil
 	if settled && over && sp.blocks.size == 0 {
-		s.out = s.out.merge(finalWatermarkStatus)
+		s.outputWatermark = s.outputWatermark.merge(finalWatermarkStatus)
 	}
-	s.out.begun = s.out.begun || settled && g.index == 0
+	s.outputWatermark.sinkHasCommitted = s.outputWatermark.sinkHasCommitted || settled && g.index == 0
 	return nil
 }
 
@@ -134,7 +134,7 @@ func (g *Group) writeToSink(s *stage) (err error) {
 			return err
 		}
 	}
-	result, err := t.Finish()
+	result, err := t.FinishBundle()
 	for _, p := range result.Prepared {
 		sp.saved.Prepared = append(sp.saved.Prepared, savedCommittable{p.Shard.Index, p.Shard.Of, p.Shard.Resumed, p.Shard.FirstPrepare, p.Shard.Owner, p.Data})
 	}
@@ -174,7 +174,7 @@ func (g *Group) commitSink(s *stage) error {
 		return sp.lossErr
 	}
 	if sp.saved.Prepared != nil || !g.ownershipConfirmed {
-		g.dirty, g.urgent = true, g.urgent || !g.ownershipConfirmed || g.index == 0 && !s.out.begun || g.sinkInputWatermark(s) == model.MaxTimestamp
+		g.dirty, g.commitImmediately = true, g.commitImmediately || !g.ownershipConfirmed || g.index == 0 && !s.outputWatermark.sinkHasCommitted || g.sinkInputWatermark(s) == model.MaxTimestamp
 	}
 	var list []sink.Committable
 	for _, p := range sp.saved.Prepared {
@@ -230,14 +230,14 @@ func (g *Group) handleCommitError(sp *sinkBuffer, err error) error {
 	switch outcome, gone := commit.Classify(err, commit.Attempt{First: g.ownershipConfirmed || sp.saved.Lost, AllowLoss: g.plan.AllowLost}); outcome {
 	case commit.Failed:
 		return err
-	case commit.Discarded:
+	case commit.OutputLossAccepted:
 		g.plan.Log.Warn("prepared output is missing, and is discarded as allowed", "sink", sp.sink.Name, "what", gone)
-	case commit.Lost:
+	case commit.OutputLost:
 		sp.lossErr = MarkPermanent(fmt.Errorf("%w; it was removed before it was committed, and is lost: allow the loss (-allow-dropped-state), or start from scratch under another -app", err))
 		if sp.saved.Lost {
 			return sp.lossErr
 		}
-		sp.saved.Lost, g.urgent = true, true
+		sp.saved.Lost, g.commitImmediately = true, true
 	default:
 		g.plan.Log.Warn("prepared output is missing; assuming that it was committed and then consumed by its readers", "sink", sp.sink.Name, "what", gone)
 	}

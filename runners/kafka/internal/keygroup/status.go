@@ -34,16 +34,16 @@ func (g *Group) Status() []StageStatus {
 	list := make([]StageStatus, len(g.stages))
 	for i, s := range g.stages {
 		l := &list[i]
-		l.Mark, l.Counts = s.out.Mark, map[*model.Node]engine.Counts{}
+		l.Mark, l.Counts = s.outputWatermark.Mark, map[*model.Node]engine.Counts{}
 		if g.hasRemoteConsumers(s) {
-			l.Others = make([]blocks.Mark, len(s.marks))
-			for group, m := range s.marks {
+			l.Others = make([]blocks.Mark, len(s.watermarksByKeyGroup))
+			for group, m := range s.watermarksByKeyGroup {
 				l.Others[group] = m.Mark
 			}
 		}
 		if s.sinkBuf != nil {
 			l.Counts, l.Elements = maps.Clone(s.sinkBuf.counts), s.sinkBuf.counts[s.sinkBuf.sink].Written
-			if !s.out.hasEnded() {
+			if !s.outputWatermark.hasEnded() {
 				l.Watermark = g.sinkInputWatermark(s)
 			}
 			l.TaskStatus = engine.TaskStatus{In: l.Watermark, Held: model.MaxTimestamp, Due: model.MaxTimestamp, Loaded: true}
@@ -62,7 +62,7 @@ func (g *Group) Status() []StageStatus {
 		}
 	}
 	for _, n := range g.plan.Plan.Pipeline.Nodes() {
-		if t, ok := g.restored[n.Name]; ok { // reports add up the counts of all stages
+		if t, ok := g.restoredTotals[n.Name]; ok { // reports add up the counts of all stages
 			c := list[0].Counts[n]
 			c.Add(t.AsRestoredCounts())
 			list[0].Counts[n] = c

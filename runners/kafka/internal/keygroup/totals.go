@@ -12,15 +12,15 @@ import (
 // These are the names of optional values in a key group's changelog. The values are written only if they are not empty,
 // and older versions of Millrace discard them.
 const (
-	totalsName = "totals"
-	// copiedName names the value that holds the totals copied from key group 0; see importTotals.
-	copiedName = "copied"
+	totalsValueName = "totals"
+	// copiedTotalsValueName names the value that holds the totals copied from key group 0; see importTotals.
+	copiedTotalsValueName = "copied"
 )
 
 // readTotals reads a saved value, and keeps the entries of the transforms that the pipeline still has.
 func (g *Group) readTotals(name string) (totals.ByTransform, error) {
 	var saved totals.ByTransform
-	if err := g.log.readValue(name, &saved); err != nil {
+	if err := g.changelog.readValue(name, &saved); err != nil {
 		return nil, err
 	}
 	p, renamed, kept := g.plan.Plan.Pipeline, totals.ByTransform{}, totals.ByTransform{}
@@ -35,14 +35,14 @@ func (g *Group) readTotals(name string) (totals.ByTransform, error) {
 }
 
 func (g *Group) writeTotals(name string, all totals.ByTransform) {
-	if len(all) > 0 || g.log.logged[name] != nil {
-		g.log.writeValue(name, all)
+	if len(all) > 0 || g.changelog.lastLoggedValues[name] != nil {
+		g.changelog.writeValue(name, all)
 	}
 }
 
 func (g *Group) restoreTotals() (err error) {
-	if g.restored, err = g.readTotals(totalsName); err == nil {
-		g.copied, err = g.readTotals(copiedName)
+	if g.restoredTotals, err = g.readTotals(totalsValueName); err == nil {
+		g.copiedTotals, err = g.readTotals(copiedTotalsValueName)
 	}
 	return err
 }
@@ -50,7 +50,7 @@ func (g *Group) restoreTotals() (err error) {
 // totals returns the totals since the first start of the application.
 func (g *Group) totals() totals.ByTransform {
 	all := totals.ByTransform{}
-	all.AddAll(g.restored)
+	all.AddAll(g.restoredTotals)
 	for _, s := range g.stages {
 		if s.task != nil {
 			all.AddOperatorCounters(s.task.EngineTask().CheckpointedCounters())
@@ -74,18 +74,18 @@ func importTotals(e *changelog.Entry, all totals.ByTransform, index int) {
 			withheld.Add(name, totals.Total{Withheld: t.Withheld})
 		}
 		if all = withheld; len(all) > 0 {
-			e.Set(copiedName, mustEncodeJSON(all))
+			e.Set(copiedTotalsValueName, mustEncodeJSON(all))
 		}
 	}
 	if len(all) > 0 {
-		e.Set(totalsName, mustEncodeJSON(all))
+		e.Set(totalsValueName, mustEncodeJSON(all))
 	}
 }
 
 // exportTotals returns the key group's share of the totals of a checkpoint.
 func (g *Group) exportTotals() totals.ByTransform {
 	all := g.totals()
-	for name, t := range g.copied {
+	for name, t := range g.copiedTotals {
 		for key, n := range t.Withheld {
 			all.Add(name, totals.Total{Withheld: map[string]int64{key: -n}})
 		}

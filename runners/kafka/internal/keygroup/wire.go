@@ -23,8 +23,8 @@ const (
 	headerSize = 1 + 8 + 2
 	// broadcastSender is the sender of broadcast records.
 	broadcastSender = 0xffff
-	// recordBytes is the target record size. A key group processes a whole record at a time.
-	recordBytes = 64 << 10
+	// targetRecordBytes is the target record size. A key group processes a whole record at a time.
+	targetRecordBytes = 64 << 10
 	// spillingRecordBytes is the target record size if tasks spill. It is smaller, because processing one element may
 	// evict much more state than the element's own size.
 	spillingRecordBytes = 4 << 10
@@ -85,7 +85,7 @@ func IsBroadcast(record []byte) bool {
 // packFrame adds a frame to the records of a sender.
 func (p *Plan) packFrame(records [][]byte, sender int, f frame) [][]byte {
 	size := binary.MaxVarintLen64 + frameHeaderSize + len(f.body)
-	target := recordBytes
+	target := targetRecordBytes
 	if p.Spills {
 		target = spillingRecordBytes
 	}
@@ -102,13 +102,13 @@ func (p *Plan) packFrame(records [][]byte, sender int, f frame) [][]byte {
 	return records
 }
 
-// Broadcasts returns the broadcast records for the commit batches of a transaction. If the waits argument is true, the
+// BroadcastRecords returns the broadcast records for the commit batches of a transaction. If the waits argument is true, the
 // records ask every key group for a prompt acknowledgement.
 //
 // The arrived argument lists the key groups assigned to the worker since its last transaction. The records mark these
 // key groups as active. Their splits may have received elements while they had no owner, and the watermark must not
 // pass those elements during the restore.
-func (p *Plan) Broadcasts(arrived []int, parts []*CommitBatch, waits bool) (records [][]byte) {
+func (p *Plan) BroadcastRecords(arrived []int, parts []*CommitBatch, waits bool) (records [][]byte) {
 	for _, group := range arrived {
 		for _, s := range p.Plan.Stages {
 			records = p.packFrame(records, broadcastSender, frame{watermarkFrame, s.ID, group, appendWatermarkStatuses(nil, initialWatermarkStatus)})
@@ -128,8 +128,8 @@ func (p *Plan) Broadcasts(arrived []int, parts []*CommitBatch, waits bool) (reco
 // A watermarkStatus is the watermark status (watermark, idleness and progress flags) of a stage in one key group.
 type watermarkStatus struct {
 	blocks.Mark
-	// begun reports that a sink has committed at least once.
-	begun bool
+	// sinkHasCommitted reports that a sink has committed at least once.
+	sinkHasCommitted bool
 }
 
 var (
@@ -141,7 +141,7 @@ func (m watermarkStatus) hasEnded() bool { return m.Watermark == model.MaxTimest
 
 // merge combines m with a later status, whose watermark may be lower if the task was reopened.
 func (m watermarkStatus) merge(later watermarkStatus) watermarkStatus {
-	later.Watermark, later.Loaded, later.begun = max(m.Watermark, later.Watermark), m.Loaded || later.Loaded, m.begun || later.begun
+	later.Watermark, later.Loaded, later.sinkHasCommitted = max(m.Watermark, later.Watermark), m.Loaded || later.Loaded, m.sinkHasCommitted || later.sinkHasCommitted
 	later.Idle = later.Idle && !later.hasEnded()
 	return later
 }
@@ -151,7 +151,7 @@ func appendWatermarkStatuses(b []byte, marks ...watermarkStatus) []byte {
 	var last model.Timestamp
 	for _, m := range marks {
 		var flags byte
-		for i, set := range []bool{m.Idle, m.Loaded, m.begun} {
+		for i, set := range []bool{m.Idle, m.Loaded, m.sinkHasCommitted} {
 			if set {
 				flags |= 1 << i
 			}

@@ -16,8 +16,8 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// ErrLost is the error of a local store whose lease has ended, or whose database has failed.
-var ErrLost = errors.New("the local state store is not available")
+// ErrUnavailable is the error of a local store whose lease has ended, or whose database has failed.
+var ErrUnavailable = errors.New("the local state store is not available")
 
 // A database key consists of the key group, one of these kind bytes, and a name.
 const (
@@ -26,7 +26,7 @@ const (
 	appendedChunkKind           // an appended chunk; the hash of the name is followed by a sequence number
 	tableKind                   // a key of a task's state table, after the hash of the table's name
 	pendingTransactionKind      // a transaction's changelog entry, buffered until a snapshot is loaded
-	endKind
+	kindUpperBound
 )
 
 func databaseKey(group int, kind byte, name string) []byte {
@@ -45,23 +45,23 @@ func keyRangeOfName(group int, kind byte, name string) (start, end []byte) {
 // code may outlive its worker, and Pebble must not be closed while it is in use.
 type database struct {
 	*pebble.DB
-	path    string
-	options Options
-	failure chan struct{} // closed by the first failure
+	path     string
+	options  Options
+	failedCh chan struct{} // closed by the first failure
 	// writeSlots is a semaphore that limits the number of concurrent Pebble write batches. Otherwise every key group
 	// would hold a batch in memory during a write stall.
 	writeSlots chan struct{}
 
-	mu                      sync.Mutex
-	users                   int
-	retired, failed, closed bool
-	onClosed                func()
+	mu                             sync.Mutex
+	refCount                       int
+	rejectsNewRefs, failed, closed bool
+	onClosed                       func()
 }
 
 // openDatabase opens or creates the database at path. If that fails, it removes the directory.
 func openDatabase(path string, o Options) (*database, error) {
 	o.FS = cmp.Or(o.FS, vfs.Default)
-	db := &database{path: path, options: o, failure: make(chan struct{}), writeSlots: make(chan struct{}, 4), users: 1}
+	db := &database{path: path, options: o, failedCh: make(chan struct{}), writeSlots: make(chan struct{}, 4), refCount: 1}
 	const minMemTable, maxMemTable = 1 << 20, 64 << 20
 	memTable := min(max(o.MemoryBytes/4, minMemTable), maxMemTable)
 	p := &pebble.Options{
@@ -89,17 +89,17 @@ func openDatabase(path string, o Options) (*database, error) {
 func (db *database) acquire() bool {
 	db.mu.Lock()
 	defer db.mu.Unlock()
-	if !db.retired {
-		db.users++
+	if !db.rejectsNewRefs {
+		db.refCount++
 	}
-	return !db.retired
+	return !db.rejectsNewRefs
 }
 
 // release removes a reference. If the database has failed or is being closed, removing the last reference closes it.
 func (db *database) release() {
 	db.mu.Lock()
-	db.users--
-	last, failed := db.users == 0 && db.retired, db.failed
+	db.refCount--
+	last, failed := db.refCount == 0 && db.rejectsNewRefs, db.failed
 	db.mu.Unlock()
 	if !last {
 		return
@@ -125,10 +125,10 @@ func (db *database) isClosed() bool {
 func (db *database) fail(err error) {
 	db.mu.Lock()
 	defer db.mu.Unlock()
-	first := !db.retired
-	if db.failed, db.retired = true, true; first {
-		db.users++
-		close(db.failure)
+	first := !db.rejectsNewRefs
+	if db.failed, db.rejectsNewRefs = true, true; first {
+		db.refCount++
+		close(db.failedCh)
 		db.options.OnFailure(err)
 		go db.release()
 	}
@@ -140,7 +140,7 @@ func (db *database) failOnError(err error) error {
 		return nil
 	}
 	db.fail(err)
-	return fmt.Errorf("%w: %v", ErrLost, err)
+	return fmt.Errorf("%w: %v", ErrUnavailable, err)
 }
 
 // close flushes the database and stops it from accepting new references. It calls done once the database is closed.
@@ -157,12 +157,12 @@ func (db *database) close(done func()) {
 	if flushed, err := db.AsyncFlush(); db.failOnError(err) == nil {
 		select {
 		case <-flushed:
-		case <-db.failure: // Pebble would retry forever
+		case <-db.failedCh: // Pebble would retry forever
 		}
 	}
 	db.mu.Lock()
 	defer db.mu.Unlock()
-	db.retired = true
+	db.rejectsNewRefs = true
 }
 
 // A reader is the database, a snapshot of it, or a batch on top of it.
@@ -196,7 +196,7 @@ type prefixIterator struct {
 // iterate returns the keys in [start, end), without their first skip bytes.
 func (db *database) iterate(from reader, start, end []byte, skip int) *prefixIterator {
 	if !db.acquire() {
-		return &prefixIterator{err: ErrLost}
+		return &prefixIterator{err: ErrUnavailable}
 	}
 	e := &prefixIterator{db: db, prefix: start[:skip:skip]}
 	if bytes.Compare(start, end) < 0 {

@@ -42,7 +42,7 @@ type Dir struct {
 
 	options Options
 	unlock  func() error
-	groups  []keyGroupLease
+	leases  []keyGroupLease
 
 	mu         sync.Mutex
 	db         *database
@@ -60,20 +60,20 @@ type keyGroupLease struct {
 const (
 	// maxWorkers is the number of workers that can share a directory.
 	maxWorkers = 256
-	// reopenEvery limits how often a failing disk is tried again.
-	reopenEvery = 10 * time.Second
+	// minReopenInterval limits how often a failing disk is tried again.
+	minReopenInterval = 10 * time.Second
 
-	lockName, databaseName, cachesName = "LOCK", "state1", "caches"
+	lockFileName, databaseDirName, cacheDirName = "LOCK", "state1", "caches"
 )
 
 // Open locks the first subdirectory of path that no other worker holds.
 func Open(path string, o Options) (*Dir, error) {
 	for i := range maxWorkers {
-		d := &Dir{Path: filepath.Join(path, strconv.Itoa(i)), options: o, groups: make([]keyGroupLease, o.Groups)}
+		d := &Dir{Path: filepath.Join(path, strconv.Itoa(i)), options: o, leases: make([]keyGroupLease, o.Groups)}
 		if err := os.MkdirAll(d.Path, 0o700); err != nil {
 			return nil, err
 		}
-		lock, err := vfs.Default.Lock(filepath.Join(d.Path, lockName))
+		lock, err := vfs.Default.Lock(filepath.Join(d.Path, lockFileName))
 		if errors.As(err, new(*fs.PathError)) {
 			return nil, err // an I/O error, not lock contention
 		} else if err != nil {
@@ -89,25 +89,25 @@ func Open(path string, o Options) (*Dir, error) {
 }
 
 func (d *Dir) open() (err error) {
-	for g := range d.groups {
-		d.groups[g].lastUsed = time.Now()
+	for g := range d.leases {
+		d.leases[g].lastUsed = time.Now()
 		_ = os.RemoveAll(filepath.Join(d.Path, strconv.Itoa(g))) // remove the cache directory that earlier releases created
 	}
-	caches := filepath.Join(d.Path, cachesName)
+	caches := filepath.Join(d.Path, cacheDirName)
 	_ = os.RemoveAll(caches) // leftovers only take space
 	if err := os.MkdirAll(caches, 0o700); err != nil {
 		return err
 	}
-	if d.db, err = openDatabase(filepath.Join(d.Path, databaseName), d.options); err != nil {
+	if d.db, err = openDatabase(filepath.Join(d.Path, databaseDirName), d.options); err != nil {
 		d.options.OnFailure(err)
-		d.db, err = openDatabase(filepath.Join(d.Path, databaseName), d.options) // the failed attempt has removed the directory
+		d.db, err = openDatabase(filepath.Join(d.Path, databaseDirName), d.options) // the failed attempt has removed the directory
 	}
 	return err
 }
 
 // NewCachePath returns a path for the key cache of a task that spills. The path is random, because a task that is stuck
 // in user code may still use its cache after another worker has locked the directory.
-func (d *Dir) NewCachePath() string { return filepath.Join(d.Path, cachesName, rand.Text()) }
+func (d *Dir) NewCachePath() string { return filepath.Join(d.Path, cacheDirName, rand.Text()) }
 
 // acquireDatabase returns the database with a reference that the caller must release. It replaces one that has failed.
 func (d *Dir) acquireDatabase() (*database, error) {
@@ -116,8 +116,8 @@ func (d *Dir) acquireDatabase() (*database, error) {
 	if d.db.acquire() {
 		return d.db, nil
 	}
-	if d.closed || !d.db.isClosed() || time.Since(d.reopenedAt) < reopenEvery {
-		return nil, ErrLost
+	if d.closed || !d.db.isClosed() || time.Since(d.reopenedAt) < minReopenInterval {
+		return nil, ErrUnavailable
 	}
 	d.reopenedAt = time.Now()
 	db, err := openDatabase(d.db.path, d.options)
@@ -125,7 +125,7 @@ func (d *Dir) acquireDatabase() (*database, error) {
 		return nil, err
 	}
 	if d.db = db; !db.acquire() {
-		return nil, ErrLost
+		return nil, ErrUnavailable
 	}
 	return db, nil
 }
@@ -171,8 +171,8 @@ func (d *Dir) RemoveExpiredStores(now time.Time, after time.Duration, needed fun
 	if d == nil {
 		return
 	}
-	for g := range d.groups {
-		slot, needs := &d.groups[g], needed(g)
+	for g := range d.leases {
+		slot, needs := &d.leases[g], needed(g)
 		if !slot.mu.TryLock() { // in use
 			continue
 		}

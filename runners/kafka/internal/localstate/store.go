@@ -33,40 +33,40 @@ func (p changelogPosition) changelogBytes() int64 { return int64(p.SnapshotBytes
 type SnapshotOpener func(ref changelog.SnapshotRef, read func(io.Reader) error) error
 
 // A KeyGroupStore is an exclusive lease on the local store of a key group. The lease ends when another caller acquires it or the
-// database fails; its methods then return [ErrLost]. One goroutine at a time may use it.
+// database fails; its methods then return [ErrUnavailable]. One goroutine at a time may use it.
 type KeyGroupStore struct {
-	db      *database
-	lease   *keyGroupLease
-	group   int
-	open    SnapshotOpener
-	revoked atomic.Bool
+	db           *database
+	lease        *keyGroupLease
+	group        int
+	openSnapshot SnapshotOpener
+	revoked      atomic.Bool
 
-	position changelogPosition
-	step     changelog.EntryAssembler
-	err      error // the error with which Append failed
+	position             changelogPosition
+	transactionAssembler changelog.EntryAssembler
+	err                  error // the error with which Append failed
 	// incompleteErr is the error that left the local store incomplete, or nil. An incomplete store has no saved changelog position,
 	// and waits for a snapshot.
 	incompleteErr error
-	loading       *snapshotLoadProgress // nil unless the store is incomplete and is loading a snapshot
+	snapshotLoad  *snapshotLoadProgress // nil unless the store is incomplete and is loading a snapshot
 }
 
 // A snapshotLoadProgress tracks the loading of a snapshot into a local store that has missed changelog records.
 type snapshotLoadProgress struct {
-	nextPart uint64
-	partial  changelog.Entry // the bytes of a state change that continues in the snapshot's next record
-	lastStep uint64          // the last transaction buffered in the database until the snapshot is complete
+	nextPart                uint64
+	partialEntry            changelog.Entry // the bytes of a state change that continues in the snapshot's next record
+	lastBufferedTransaction uint64          // the last transaction buffered in the database until the snapshot is complete
 }
 
 // Acquire acquires the lease on a key group's local store, and revokes any previous one.
 func (d *Dir) Acquire(group int, open SnapshotOpener) (*KeyGroupStore, error) {
-	slot := &d.groups[group]
+	slot := &d.leases[group]
 	slot.mu.Lock()
 	defer slot.mu.Unlock()
 	return d.acquireLocked(group, open)
 }
 
 func (d *Dir) acquireLocked(group int, open SnapshotOpener) (*KeyGroupStore, error) {
-	slot := &d.groups[group]
+	slot := &d.leases[group]
 	if slot.holder != nil {
 		slot.holder.revoked.Store(true)
 	}
@@ -75,7 +75,7 @@ func (d *Dir) acquireLocked(group int, open SnapshotOpener) (*KeyGroupStore, err
 		return nil, err
 	}
 	defer db.release()
-	c := &KeyGroupStore{db: db, lease: slot, group: group, open: open}
+	c := &KeyGroupStore{db: db, lease: slot, group: group, openSnapshot: open}
 	if c.position, err = readPosition(db, group); err == nil && c.position.Next == 0 && c.hasKeys() {
 		err = c.clear() // the previous lease holder left a partly loaded snapshot
 	}
@@ -87,7 +87,7 @@ func (d *Dir) acquireLocked(group int, open SnapshotOpener) (*KeyGroupStore, err
 }
 
 func (c *KeyGroupStore) hasKeys() bool {
-	all := c.db.iterate(c.db.DB, databaseKey(c.group, positionKind, ""), databaseKey(c.group, endKind, ""), 0)
+	all := c.db.iterate(c.db.DB, databaseKey(c.group, positionKind, ""), databaseKey(c.group, kindUpperBound, ""), 0)
 	defer all.Close()
 	return all.Next()
 }
@@ -95,7 +95,7 @@ func (c *KeyGroupStore) hasKeys() bool {
 // withDatabase calls f while the database is open, if the lease is held.
 func (c *KeyGroupStore) withDatabase(f func() error) error {
 	if c.revoked.Load() || !c.db.acquire() {
-		return ErrLost
+		return ErrUnavailable
 	}
 	defer c.db.release()
 	return f()
@@ -117,7 +117,7 @@ func (c *KeyGroupStore) write(f func(b *pebble.Batch) error) error {
 		c.lease.mu.Lock()
 		defer c.lease.mu.Unlock()
 		if c.revoked.Load() {
-			return ErrLost
+			return ErrUnavailable
 		}
 		return c.db.failOnError(b.Commit(pebble.NoSync))
 	})
@@ -131,12 +131,12 @@ func (c *KeyGroupStore) Clear() {
 
 // clear removes all values. The caller holds the lock of the keyGroupLease.
 func (c *KeyGroupStore) clear() error {
-	return c.db.failOnError(c.db.DeleteRange(databaseKey(c.group, positionKind, ""), databaseKey(c.group, endKind, ""), pebble.NoSync))
+	return c.db.failOnError(c.db.DeleteRange(databaseKey(c.group, positionKind, ""), databaseKey(c.group, kindUpperBound, ""), pebble.NoSync))
 }
 
 func (c *KeyGroupStore) deleteAll(b *pebble.Batch) error {
 	c.position.Pieces = nil
-	return b.DeleteRange(databaseKey(c.group, positionKind, ""), databaseKey(c.group, endKind, ""), nil)
+	return b.DeleteRange(databaseKey(c.group, positionKind, ""), databaseKey(c.group, kindUpperBound, ""), nil)
 }
 
 // DiskBytes estimates the disk space of the local store, which is compressed and includes some overwritten values. It returns 0
@@ -144,7 +144,7 @@ func (c *KeyGroupStore) deleteAll(b *pebble.Batch) error {
 func (c *KeyGroupStore) DiskBytes() int64 {
 	var n uint64
 	_ = c.withDatabase(func() (err error) {
-		n, err = c.db.EstimateDiskUsage(databaseKey(c.group, positionKind, ""), databaseKey(c.group, endKind, ""))
+		n, err = c.db.EstimateDiskUsage(databaseKey(c.group, positionKind, ""), databaseKey(c.group, kindUpperBound, ""))
 		return err
 	})
 	return int64(n)
@@ -182,14 +182,14 @@ func (c *KeyGroupStore) Append(offset int64, r changelog.Record) error {
 func (c *KeyGroupStore) appendTransactionRecord(offset int64, h changelog.Header, value []byte) error {
 	e, whole := changelog.Entry(value), true
 	if h.Of > 1 { // the assembler copies the value
-		e, whole = c.step.Add(h, value)
+		e, whole = c.transactionAssembler.Add(h, value)
 	}
 	if !whole {
 		return nil // if the entry's first records were deleted, the next transaction or the caller detects the gap
 	}
 	p := &c.position
 	p.Next, p.Pending.Since = offset+1, p.Pending.Since+len(e)
-	switch l := c.loading; {
+	switch l := c.snapshotLoad; {
 	case h.Step <= p.Step:
 		return changelog.DuplicateTransactionError(h.Step)
 	case c.incompleteErr == nil && h.Step == p.Step+1:
@@ -200,8 +200,8 @@ func (c *KeyGroupStore) appendTransactionRecord(offset int64, h changelog.Header
 			}
 			return c.savePosition(b)
 		})
-	case l != nil && h.Step == l.lastStep+1:
-		l.lastStep = h.Step
+	case l != nil && h.Step == l.lastBufferedTransaction+1:
+		l.lastBufferedTransaction = h.Step
 		return c.write(func(b *pebble.Batch) error { return b.Set(c.pendingTransactionKey(h.Step), e, nil) })
 	}
 	c.recordChangelogGap()
@@ -209,7 +209,7 @@ func (c *KeyGroupStore) appendTransactionRecord(offset int64, h changelog.Header
 }
 
 func (c *KeyGroupStore) recordChangelogGap() {
-	if c.loading = nil; c.incompleteErr == nil {
+	if c.snapshotLoad = nil; c.incompleteErr == nil {
 		c.incompleteErr = changelog.MissingTransactionError(c.position.Step + 1)
 	}
 }
@@ -230,7 +230,7 @@ func (c *KeyGroupStore) appendSnapshotRecord(offset int64, h changelog.Header, r
 		p.Pending = changelog.Progress{SnapshotStep: h.Step, Begin: offset}
 		if h.Step > p.Step || h.Step == p.SnapshotStep || c.incompleteErr != nil { // an interrupted import repeats its snapshots
 			c.recordChangelogGap()
-			c.loading = &snapshotLoadProgress{lastStep: h.Step}
+			c.snapshotLoad = &snapshotLoadProgress{lastBufferedTransaction: h.Step}
 			if err := c.write(c.deleteAll); err != nil {
 				return err
 			}
@@ -260,25 +260,25 @@ func (c *KeyGroupStore) appendSnapshotRecord(offset int64, h changelog.Header, r
 // loadSnapshotRecord applies a record of the snapshot that is being loaded. After the last record, the local store is
 // complete again.
 func (c *KeyGroupStore) loadSnapshotRecord(h changelog.Header, value []byte, ref *changelog.SnapshotRef, last bool) error {
-	l := c.loading
+	l := c.snapshotLoad
 	if l == nil || h.Step != c.position.Pending.SnapshotStep || h.Part != l.nextPart {
-		c.loading = nil
+		c.snapshotLoad = nil
 		return nil
 	}
 	if l.nextPart++; ref == nil {
 		if _, err := (snapshotWriter{c}).Write(value); err != nil || !last {
 			return err
 		}
-	} else if err := c.open(*ref, func(r io.Reader) error { _, err := io.Copy(snapshotWriter{c}, r); return err }); err != nil {
-		if c.incompleteErr, c.loading = err, nil; c.IsHeld() {
+	} else if err := c.openSnapshot(*ref, func(r io.Reader) error { _, err := io.Copy(snapshotWriter{c}, r); return err }); err != nil {
+		if c.incompleteErr, c.snapshotLoad = err, nil; c.IsHeld() {
 			return nil // not fatal, because a later snapshot may have replaced this one in the object store
 		}
-		return ErrLost
+		return ErrUnavailable
 	}
-	if len(l.partial) > 0 {
+	if len(l.partialEntry) > 0 {
 		return fmt.Errorf("%w: a snapshot is truncated", changelog.ErrCorrupt)
 	}
-	for step := h.Step + 1; step <= l.lastStep; step++ {
+	for step := h.Step + 1; step <= l.lastBufferedTransaction; step++ {
 		if err := c.write(func(b *pebble.Batch) error {
 			e, _, err := c.db.get(c.db.DB, c.pendingTransactionKey(step), nil)
 			if err == nil {
@@ -292,7 +292,7 @@ func (c *KeyGroupStore) loadSnapshotRecord(h changelog.Header, value []byte, ref
 			return err
 		}
 	}
-	c.position.Step, c.incompleteErr, c.loading = l.lastStep, nil, nil
+	c.position.Step, c.incompleteErr, c.snapshotLoad = l.lastBufferedTransaction, nil, nil
 	return nil
 }
 
@@ -300,12 +300,12 @@ func (c *KeyGroupStore) loadSnapshotRecord(h changelog.Header, value []byte, ref
 type snapshotWriter struct{ *KeyGroupStore }
 
 func (w snapshotWriter) Write(p []byte) (int, error) {
-	l := w.loading
-	l.partial = append(l.partial, p...)
+	l := w.snapshotLoad
+	l.partialEntry = append(l.partialEntry, p...)
 	return len(p), w.write(func(b *pebble.Batch) error {
-		rest, err := w.apply(b, l.partial, false)
-		if len(rest) < len(l.partial) {
-			l.partial = slices.Clone(rest)
+		rest, err := w.apply(b, l.partialEntry, false)
+		if len(rest) < len(l.partialEntry) {
+			l.partialEntry = slices.Clone(rest)
 		}
 		return err
 	})

@@ -209,7 +209,7 @@ func TestOverlayAndSnapshotAreIsolated(t *testing.T) {
 	}
 	next, err := d.Acquire(0, nil)
 	must(t, err)
-	if _, _, err := table.Get([]byte("key"), nil); err != ErrLost || !errors.Is(put(c, 3, "key", "stale"), ErrLost) || contents(t, next)["key"] != "later" {
+	if _, _, err := table.Get([]byte("key"), nil); err != ErrUnavailable || !errors.Is(put(c, 3, "key", "stale"), ErrUnavailable) || contents(t, next)["key"] != "later" {
 		t.Errorf("after its lease, a copy returns %v, and leaves %v", err, contents(t, next))
 	}
 }
@@ -241,7 +241,7 @@ func TestFullDiskEndsTheLeaseInsteadOfBlocking(t *testing.T) {
 	for step := uint64(1); err == nil && step < 10_000; step++ {
 		err = put(c, step, string(binary.BigEndian.AppendUint64(nil, step)), strings.Repeat("x", 100_000))
 	}
-	if !errors.Is(err, ErrLost) || failures.Load() != 1 {
+	if !errors.Is(err, ErrUnavailable) || failures.Load() != 1 {
 		t.Errorf("got %v after %d failures", err, failures.Load())
 	}
 }

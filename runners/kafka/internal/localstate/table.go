@@ -14,13 +14,13 @@ import (
 
 // A batchWriter writes the keys of a table to a batch.
 type batchWriter struct {
-	batch  *pebble.Batch
-	key    []byte // starts with the table's prefix
-	prefix int    // length of the table's prefix
+	batch     *pebble.Batch
+	key       []byte // starts with the table's prefix
+	prefixLen int    // length of the table's prefix
 }
 
 func (w *batchWriter) prefixedKey(key []byte) []byte {
-	w.key = append(w.key[:w.prefix], key...)
+	w.key = append(w.key[:w.prefixLen], key...)
 	return w.key
 }
 
@@ -36,7 +36,7 @@ func (w *batchWriter) DeleteRange(start, end []byte) error {
 // A table implements [blocks.SpillTable]. Writes go to an overlay, an indexed Pebble batch that is never committed to
 // the database.
 type table struct {
-	copy    *KeyGroupStore
+	store   *KeyGroupStore
 	base    reader
 	overlay batchWriter // its Pebble batch is nil while the overlay is empty
 }
@@ -46,7 +46,7 @@ func (c *KeyGroupStore) Table(name string) blocks.SpillTable { return c.tableOve
 
 func (c *KeyGroupStore) tableOverReader(base reader, name string) *table {
 	prefix, _ := keyRangeOfName(c.group, tableKind, name)
-	return &table{c, base, batchWriter{key: prefix, prefix: len(prefix)}}
+	return &table{c, base, batchWriter{key: prefix, prefixLen: len(prefix)}}
 }
 
 func (t *table) reader() reader {
@@ -57,9 +57,9 @@ func (t *table) reader() reader {
 }
 
 func (t *table) Get(key, dst []byte) (value []byte, found bool, err error) {
-	db := t.copy.db
-	if t.copy.revoked.Load() || !db.acquire() {
-		return dst, false, ErrLost
+	db := t.store.db
+	if t.store.revoked.Load() || !db.acquire() {
+		return dst, false, ErrUnavailable
 	}
 	defer db.release()
 	return db.get(t.reader(), t.overlay.prefixedKey(key), dst)
@@ -76,16 +76,16 @@ func (t *table) ScanKeys(start, end []byte, visit func(key []byte) bool) error {
 }
 
 func (t *table) iterate(start, end []byte) *prefixIterator {
-	if t.copy.revoked.Load() {
-		return &prefixIterator{err: ErrLost}
+	if t.store.revoked.Load() {
+		return &prefixIterator{err: ErrUnavailable}
 	}
 	w := &t.overlay
-	return t.copy.db.iterate(t.reader(), slices.Clone(w.prefixedKey(start)), slices.Clone(w.prefixedKey(end)), w.prefix)
+	return t.store.db.iterate(t.reader(), slices.Clone(w.prefixedKey(start)), slices.Clone(w.prefixedKey(end)), w.prefixLen)
 }
 
 func (t *table) writer() *batchWriter {
 	if t.overlay.batch == nil {
-		t.overlay.batch = t.copy.db.NewIndexedBatch()
+		t.overlay.batch = t.store.db.NewIndexedBatch()
 	}
 	return &t.overlay
 }
@@ -98,14 +98,14 @@ func (t *table) DiscardOverlay() { t.overlay.batch = nil }
 
 // A Snapshot holds a local store's tables as of one transaction, while the local store keeps changing.
 type Snapshot struct {
-	copy     *KeyGroupStore
+	store    *KeyGroupStore
 	snapshot *pebble.Snapshot
 }
 
 // Snapshot returns the current tables. The caller must close it.
 func (c *KeyGroupStore) Snapshot() (*Snapshot, error) {
 	if c.revoked.Load() || !c.db.acquire() {
-		return nil, ErrLost
+		return nil, ErrUnavailable
 	}
 	return &Snapshot{c, c.db.NewSnapshot()}, nil
 }
@@ -114,7 +114,7 @@ func (c *KeyGroupStore) Snapshot() (*Snapshot, error) {
 func (s *Snapshot) WriteTables(w io.Writer, names []string) (err error) {
 	var e changelog.Entry
 	for _, name := range names {
-		err = errors.Join(err, blocks.SnapshotTable(s.copy.tableOverReader(s.snapshot, name), func(log []byte) error {
+		err = errors.Join(err, blocks.SnapshotTable(s.store.tableOverReader(s.snapshot, name), func(log []byte) error {
 			e = e[:0]
 			e.Append(name, log)
 			_, err := w.Write(e)
@@ -127,5 +127,5 @@ func (s *Snapshot) WriteTables(w io.Writer, names []string) (err error) {
 // Close releases the snapshot.
 func (s *Snapshot) Close() {
 	_ = s.snapshot.Close() // fails only if the snapshot is already closed
-	s.copy.db.release()
+	s.store.db.release()
 }

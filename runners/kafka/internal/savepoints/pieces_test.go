@@ -17,9 +17,9 @@ import (
 	"github.com/millrace/millrace/windowing"
 )
 
-// lookedUp builds a pipeline that uses the numbers as a side input in two windows. The first numbers of each window
+// sideInputPipeline builds a pipeline that uses the numbers as a side input in two windows. The first numbers of each window
 // wait for the side input, and store the values for their key in got.
-func lookedUp(c *counter, got map[int][]int) *model.Pipeline {
+func sideInputPipeline(c *counter, got map[int][]int) *model.Pipeline {
 	var p model.Pipeline
 	halves := model.WindowingStrategy{Windows: windowing.Fixed{Size: numbers / 2 * time.Microsecond}}
 	all := transforms.Window(transforms.Read(&p, source.Source[int](c)), halves)
@@ -38,7 +38,7 @@ func isPiece(_, value []byte) bool { return len(value) > 0 && value[0] == 254 }
 func TestKeyGroupsGetTheSideInputThatWasSavedInPieces(t *testing.T) {
 	dir, c := filepath.Join(t.TempDir(), "state"), &counter{read: make(chan struct{})}
 	r := direct.Runner{Parallelism: 3, Logger: quiet, Stop: c.read, Checkpoints: direct.Checkpoints{Dir: dir, Memory: 1 << 17}}
-	if _, err := r.Run(t.Context(), lookedUp(c, nil)); !errors.Is(err, runners.ErrStopped) {
+	if _, err := r.Run(t.Context(), sideInputPipeline(c, nil)); !errors.Is(err, runners.ErrStopped) {
 		t.Fatal(err)
 	}
 	if n := countIn(t, dir, isPiece); n != 2*(1+keys) {
@@ -51,7 +51,7 @@ func TestKeyGroupsGetTheSideInputThatWasSavedInPieces(t *testing.T) {
 	}
 	for _, groups := range []int{1, 8, backend.DefaultKeyGroups} {
 		got := map[int][]int{}
-		importAndEnd(t, dir, lookedUp(c, got), groups, 1)
+		importAndEnd(t, dir, sideInputPipeline(c, got), groups, 1)
 		if !maps.EqualFunc(got, want, slices.Equal) {
 			t.Errorf("with %d key groups, %d elements were buffered, and the side input of the first is %v", groups, len(got), got[0])
 		}

@@ -36,12 +36,12 @@ import (
 type LocatedCheckpoint struct {
 	Diff *runners.PlanDiff
 
-	plan      *plan.Plan // the direct runner's plan
-	manifest  *checkpoint.Manifest
-	committed bool
-	copyTo    func(dir string) error
-	inUse     func() error       // nil if this cannot be determined
-	bucket    objectstore.Bucket // nil if the checkpoint is on a local disk
+	plan           *plan.Plan // the direct runner's plan
+	manifest       *checkpoint.Manifest
+	sinksCommitted bool
+	copyTo         func(dir string) error
+	checkNotInUse  func() error       // nil if this cannot be determined
+	bucket         objectstore.Bucket // nil if the checkpoint is on a local disk
 }
 
 // LocateCheckpoint finds a checkpoint. The place argument is interpreted like the direct runner's -restore flag.
@@ -52,7 +52,7 @@ func LocateCheckpoint(ctx context.Context, place string, p *model.Pipeline, o co
 		return nil, err
 	}
 	if err = f.locateCheckpoint(ctx, place, log); err == nil {
-		f.Diff, err = compat.Compare(f.plan, checkpoint.Inspection{Manifest: f.manifest, SinksCommitted: f.committed}, o)
+		f.Diff, err = compat.Compare(f.plan, checkpoint.Inspection{Manifest: f.manifest, SinksCommitted: f.sinksCommitted}, o)
 	}
 	if err != nil {
 		return nil, errors.Join(err, f.Close())
@@ -63,11 +63,11 @@ func LocateCheckpoint(ctx context.Context, place string, p *model.Pipeline, o co
 func (f *LocatedCheckpoint) locateCheckpoint(ctx context.Context, place string, log *slog.Logger) (err error) {
 	if !objectstore.IsURL(place) {
 		c, err := checkpoint.Find(vfs.Default, place, backend.DefaultKeyGroups)
-		if errors.Is(err, checkpoint.ErrForeign) { // replace ErrForeign, whose advice applies only to a new state directory
+		if errors.Is(err, checkpoint.ErrNotStateDirectory) { // replace ErrForeign, whose advice applies only to a new state directory
 			return errors.New("the path is neither a state directory of the direct runner, nor a checkpoint in one")
 		} else if err == nil {
-			f.manifest, f.committed, f.copyTo = c.Manifest, c.SinksCommitted, c.CopyTo
-			f.inUse = c.CheckNotInUse
+			f.manifest, f.sinksCommitted, f.copyTo = c.Manifest, c.SinksCommitted, c.CopyTo
+			f.checkNotInUse = c.CheckNotInUse
 		}
 		return err
 	}
@@ -77,7 +77,7 @@ func (f *LocatedCheckpoint) locateCheckpoint(ctx context.Context, place string, 
 	}
 	s, err := remote.FindCheckpoint(ctx, f.bucket, url, which, backend.DefaultKeyGroups, map[string]error{}, log)
 	if err == nil {
-		f.manifest, f.committed = s.Manifest, s.SinksCommitted
+		f.manifest, f.sinksCommitted = s.Manifest, s.SinksCommitted
 		f.copyTo = func(dir string) error { return s.CopyTo(ctx, vfs.Default, dir, nil) }
 	}
 	return err
@@ -102,10 +102,10 @@ func (f *LocatedCheckpoint) restorePlan() *compat.RestorePlan {
 
 // CheckNotInUse returns an error if the direct runner is still running on the checkpoint's directory. Savepoints are exempt.
 func (f *LocatedCheckpoint) CheckNotInUse() error {
-	if f.inUse == nil || f.manifest.Savepoint != "" {
+	if f.checkNotInUse == nil || f.manifest.Savepoint != "" {
 		return nil
 	}
-	if err := f.inUse(); err != nil {
+	if err := f.checkNotInUse(); err != nil {
 		return fmt.Errorf("the direct runner is still running there, and all its later results would be duplicated; stop it first: %w", err)
 	}
 	return nil
@@ -121,7 +121,7 @@ func (f *LocatedCheckpoint) Check(groups int) error {
 		return errors.New("its input has ended or was drained, so it cannot be resumed; use an earlier checkpoint")
 	case m.HasPartialAdvance():
 		return errors.New("it was taken while many windows or timers fired; " + again + ", and take a named savepoint")
-	case !f.committed && len(m.Sinks) > 0:
+	case !f.sinksCommitted && len(m.Sinks) > 0:
 		return errors.New("its sinks may not have committed; " + again + ", and stop it")
 	}
 	to := f.restorePlan()
@@ -142,7 +142,7 @@ func (f *LocatedCheckpoint) Check(groups int) error {
 // Import calls the given function with the initial snapshot of each key group. It uses dir as scratch space for a copy
 // of the checkpoint, and empties dir before and afterwards.
 func (f *LocatedCheckpoint) Import(ctx context.Context, job *blocks.Job, dir string, take func(group int, s *keygroup.Snapshot) error) (err error) {
-	p := &importSource{restore: f.restorePlan(), plan: f.plan, groups: job.Groups, readings: map[string]keygroup.SourceProgress{}}
+	p := &importSource{restore: f.restorePlan(), plan: f.plan, keyGroupCount: job.Groups, progressBySource: map[string]keygroup.SourceProgress{}}
 	if err := p.readSources(ctx); err != nil {
 		return err
 	}
@@ -174,11 +174,11 @@ var discardLog = slog.New(slog.DiscardHandler)
 
 // importSource implements [keygroup.ImportSource] by reading a checkpoint of the direct runner.
 type importSource struct {
-	restore  *compat.RestorePlan
-	plan     *plan.Plan
-	groups   int
-	store    *checkpoint.Store
-	readings map[string]keygroup.SourceProgress
+	restore          *compat.RestorePlan
+	plan             *plan.Plan
+	keyGroupCount    int
+	store            *checkpoint.Store
+	progressBySource map[string]keygroup.SourceProgress
 }
 
 func (p *importSource) readSources(ctx context.Context) error {
@@ -210,13 +210,13 @@ func (p *importSource) readSources(ctx context.Context) error {
 				r.Known = append(r.Known, x.ID)
 			}
 		}
-		p.readings[s.Head.Name] = r
+		p.progressBySource[s.Head.Name] = r
 	}
 	return nil
 }
 
 func (p *importSource) Reading(s *plan.Stage) (r keygroup.SourceProgress, ok bool) {
-	r, ok = p.readings[s.Head.Name]
+	r, ok = p.progressBySource[s.Head.Name]
 	return r, ok
 }
 
@@ -232,7 +232,7 @@ func (p *importSource) State(s *plan.Stage, group int) (from blocks.ImportedStat
 		return from, false
 	}
 	at := p.restore.Progress(own)
-	watermark, _ := at.WatermarkRange(group, p.groups)
+	watermark, _ := at.WatermarkRange(group, p.keyGroupCount)
 	from = p.importedState(func(string) bool { return true })
 	from.Times = blocks.TaskTimes{Watermark: watermark, Out: at.Out, Now: at.Now}
 	return from, true

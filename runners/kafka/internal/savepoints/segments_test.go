@@ -66,8 +66,8 @@ func (c *counter) Read(_ context.Context, limit int, emit func(*int, model.Times
 	return source.Status{}, nil
 }
 
-// grouped groups the numbers in two windows, and appends each group to got.
-func grouped(c *counter, got map[int][]int) *model.Pipeline {
+// groupByKeyPipeline groups the numbers in two windows, and appends each group to got.
+func groupByKeyPipeline(c *counter, got map[int][]int) *model.Pipeline {
 	var p model.Pipeline
 	keyed := transforms.KeyBy(transforms.Read(&p, source.Source[int](c)), func(n int) int { return n % keys })
 	halves := model.WindowingStrategy{Windows: windowing.Fixed{Size: numbers / 2 * time.Microsecond}}
@@ -137,7 +137,7 @@ func importAndEnd(t *testing.T, dir string, p *model.Pipeline, groups, port int)
 func TestKeyGroupsGetTheGroupsThatWereSavedInSegments(t *testing.T) {
 	dir, c := filepath.Join(t.TempDir(), "state"), &counter{read: make(chan struct{})}
 	r := direct.Runner{Parallelism: 3, Logger: quiet, Stop: c.read, Checkpoints: direct.Checkpoints{Dir: dir, Memory: 1 << 15}}
-	if _, err := r.Run(t.Context(), grouped(c, nil)); !errors.Is(err, runners.ErrStopped) {
+	if _, err := r.Run(t.Context(), groupByKeyPipeline(c, nil)); !errors.Is(err, runners.ErrStopped) {
 		t.Fatal(err)
 	}
 	if n := countIn(t, dir, isSegment); n < keys {
@@ -149,7 +149,7 @@ func TestKeyGroupsGetTheGroupsThatWereSavedInSegments(t *testing.T) {
 	}
 	for _, groups := range []int{1, 8, backend.DefaultKeyGroups} {
 		got := map[int][]int{}
-		importAndEnd(t, dir, grouped(c, got), groups, 0)
+		importAndEnd(t, dir, groupByKeyPipeline(c, got), groups, 0)
 		if !maps.EqualFunc(got, want, slices.Equal) {
 			t.Errorf("%d key groups have %d keys, and the first one has %v", groups, len(got), got[0])
 		}

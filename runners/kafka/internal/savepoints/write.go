@@ -30,7 +30,7 @@ func CheckWritable(dir string, groups int) error {
 
 // Write creates a state directory with one checkpoint in dir. The export callback must export all key groups, in order.
 func Write(dir string, p *model.Pipeline, now time.Time, export func(keygroup.ExportTarget) error) (err error) {
-	f := &exportTarget{totals: totals.ByTransform{}, times: map[string][]blocks.TaskTimes{}, readings: map[string][]keygroup.SourceProgress{}}
+	f := &exportTarget{totals: totals.ByTransform{}, taskTimesByStage: map[string][]blocks.TaskTimes{}, progressBySource: map[string][]keygroup.SourceProgress{}}
 	if f.plan, err = plan.New(p); err != nil {
 		return err
 	}
@@ -65,8 +65,8 @@ type exportTarget struct {
 	lastPrepareNumber uint64
 	totals            totals.ByTransform
 	// One entry per key group, by stage name.
-	times    map[string][]blocks.TaskTimes
-	readings map[string][]keygroup.SourceProgress
+	taskTimesByStage map[string][]blocks.TaskTimes
+	progressBySource map[string][]keygroup.SourceProgress
 }
 
 func (*exportTarget) Groups() int { return backend.DefaultKeyGroups }
@@ -76,23 +76,23 @@ func (f *exportTarget) Written(number uint64) { f.lastPrepareNumber = max(f.last
 func (f *exportTarget) AddTotals(t totals.ByTransform) { f.totals.AddAll(t) }
 
 func (f *exportTarget) Reading(s *plan.Stage, r keygroup.SourceProgress) {
-	f.readings[s.Head.Name] = append(f.readings[s.Head.Name], r)
+	f.progressBySource[s.Head.Name] = append(f.progressBySource[s.Head.Name], r)
 }
 
 func (f *exportTarget) State(s *plan.Stage, of blocks.ExportedState) error {
-	if f.times[s.Head.Name] == nil {
+	if f.taskTimesByStage[s.Head.Name] == nil {
 		for _, c := range of.Cells {
 			f.cells = append(f.cells, checkpoint.Cell(c))
 		}
 	}
-	f.times[s.Head.Name] = append(f.times[s.Head.Name], of.Times)
+	f.taskTimesByStage[s.Head.Name] = append(f.taskTimesByStage[s.Head.Name], of.Times)
 	return f.store.Apply(&of.Changes)
 }
 
 // addStage adds a stage's progress to m. The direct runner infers the progress of omitted stages.
 func (f *exportTarget) addStage(m *checkpoint.Manifest, s *plan.Stage) error {
 	at := checkpoint.Stage{Name: s.Head.Name, Watermark: model.MaxTimestamp, Out: model.MaxTimestamp, Now: model.MinTimestamp}
-	readings, times := f.readings[at.Name], f.times[at.Name]
+	readings, times := f.progressBySource[at.Name], f.taskTimesByStage[at.Name]
 	if readings == nil && times == nil {
 		m.Finished = m.Finished && s.Head.Class != model.Source
 		return nil

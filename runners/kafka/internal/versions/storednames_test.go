@@ -103,7 +103,7 @@ func TestStoredNamesDoNotChange(t *testing.T) {
 			t.Errorf("%s: %v", name, err)
 			continue
 		}
-		v, err := versions.Of(job)
+		v, err := versions.FromJob(job)
 		if err != nil {
 			t.Errorf("%s: %v", name, err)
 			continue

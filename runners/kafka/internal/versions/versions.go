@@ -22,7 +22,7 @@ import (
 
 // A Version that sets Renamed or Drained is written in format 2, so that older programs reject it instead of ignoring
 // those fields.
-const format, extendedFormat = 1, 2
+const baseFormat, extendedFormat = 1, 2
 
 // A Version is a record in the plans topic.
 type Version struct {
@@ -59,7 +59,7 @@ type Stage struct {
 
 // Encode returns the value of v's record.
 func (v Version) Encode() []byte {
-	if v.Format = format; v.Renamed != nil || v.Drained {
+	if v.Format = baseFormat; v.Renamed != nil || v.Drained {
 		v.Format = extendedFormat
 	}
 	b, err := json.Marshal(v)
@@ -75,15 +75,15 @@ func Decode(b []byte) (*Version, error) {
 	switch err := json.Unmarshal(b, &v); {
 	case v.Format > extendedFormat:
 		return nil, errors.New("a newer version of Millrace has written it; use that version")
-	case err != nil || v.Format < format:
+	case err != nil || v.Format < baseFormat:
 		return nil, errors.New("something other than Millrace has written it; choose another application name")
 	}
 	return &v, nil
 }
 
-// Of returns the Version of job, ignoring earlier versions.
-func Of(job *blocks.Job) (*Version, error) {
-	v := &Version{Format: format}
+// FromJob returns the Version of job, ignoring earlier versions.
+func FromJob(job *blocks.Job) (*Version, error) {
+	v := &Version{Format: baseFormat}
 	for _, s := range job.Plan.Stages {
 		fit, err := job.CheckCompatibility(s.ID, nil)
 		if err != nil {
@@ -159,7 +159,7 @@ func CodersForEarlierVersion(job *blocks.Job, stage int, was Stage) ([]engine.Ba
 // NewSuccessor returns the Version of job, given the previous version, which may be nil. It also returns how the
 // upgrade affects the saved state.
 func NewSuccessor(job *blocks.Job, last *Version, allowChangedIO bool) (*Version, []runners.PlanChange, error) {
-	v, err := Of(job)
+	v, err := FromJob(job)
 	if err != nil || last == nil {
 		return v, nil, err
 	}
